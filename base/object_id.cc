@@ -5,10 +5,8 @@
 
 #include <sys/random.h>
 
-#define XXH_INLINE_ALL
-#include <xxhash.h>
-
 #include "base/check.hh"
+#include "base/inline_id_hash.hh"
 
 namespace obj {
 namespace {
@@ -24,9 +22,7 @@ int hex_value(char digit) {
 
 }  // namespace
 
-uint64_t hash(const ObjectId& id, uint64_t seed) {
-  return XXH3_64bits_withSeed(id.bytes.data(), id.bytes.size(), seed);
-}
+uint64_t hash(const ObjectId& id, uint64_t seed) { return inline_hash(id, seed); }
 
 ObjectId random_object_id() {
   ObjectId id;

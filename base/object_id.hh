@@ -3,6 +3,7 @@
 #pragma once
 
 #include <array>
+#include <bit>
 #include <compare>
 #include <cstddef>
 #include <cstdint>
@@ -19,6 +20,10 @@ struct ObjectId {
   std::array<uint8_t, kBytes> bytes{};
 
   friend auto operator<=>(const ObjectId&, const ObjectId&) = default;
+  // As one number: GCC 12 makes a call of memcmp of the default.
+  friend constexpr bool operator==(const ObjectId& left, const ObjectId& right) {
+    return std::bit_cast<__uint128_t>(left.bytes) == std::bit_cast<__uint128_t>(right.bytes);
+  }
 };
 static_assert(sizeof(ObjectId) == ObjectId::kBytes);
 

@@ -92,12 +92,14 @@ int obj_abort(obj_client* client, obj_buffer* buffer) {
 
 // ---- get ---------------------------------------------------------------------------------------
 
-int obj_get(obj_client* client, const obj_id* id, int32_t timeout_ms, obj_view* view) {
+// All in one piece. With so few instructions the CPU reaches the next get while this one waits for
+// memory.
+[[gnu::flatten]] int obj_get(obj_client* client, const obj_id* id, int32_t timeout_ms,
+                             obj_view* view) {
   if (any_null(client, id, view)) [[unlikely]]
     return null_argument("obj_get");
-  return with(client, [&](Client& session) {
-    return obj::client::get(session, id_of(*id), timeout_ms, *view);
-  });
+  return with(client,
+              [&](Client& session) { return obj::client::get(session, *id, timeout_ms, *view); });
 }
 
 int obj_get_many(obj_client* client, const obj_id* ids, size_t count, int32_t timeout_ms,

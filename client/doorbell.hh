@@ -34,7 +34,7 @@ class Doorbell {
   }
 
  private:
-  void ring() const;
+  [[gnu::cold]] void ring() const;
 
   const ControlHeader* control_;
   int eventfd_;

@@ -28,9 +28,10 @@ struct ExtentBounds {
   static constexpr uint64_t kMappable = 4096;
 
   constexpr bool holds(uint64_t offset, uint64_t data_bytes, uint64_t metadata_bytes) const {
-    const auto size_bytes = extent_bytes(data_bytes, metadata_bytes);
-    return size_bytes && offset % kAlign == 0 && *size_bytes <= arena_bytes &&
-           offset <= arena_bytes - *size_bytes;
+    // Of three numbers below kHuge the sum cannot wrap; no memory is as large.
+    constexpr uint64_t kHuge = uint64_t{1} << 62;
+    return (offset | data_bytes | metadata_bytes) < kHuge && offset % kAlign == 0 &&
+           offset + metadata_offset(data_bytes) + metadata_bytes <= arena_bytes;
   }
 
   // The same for the arena or the fallback file, but never for a part of both.

@@ -14,16 +14,19 @@
 
 namespace obj::client {
 
+inline ObjectId id_of(const obj_id& id) { return std::bit_cast<ObjectId>(id); }
+
 // What obj_get() does when the hit path did not succeed: `attempt` says how.
 // REQUIRES: attempt != kViewed.
 [[nodiscard]] Status get_slowly(Client& client, const ObjectId& id, int32_t timeout_ms,
                                 LocalReader::Attempt attempt, obj_view& view);
 
-inline Status get(Client& client, const ObjectId& id, int32_t timeout_ms, obj_view& view) {
-  const auto attempt = client.reader().try_view(id, view);
+// A copy of the id for each way: that of the hit path stays in registers.
+inline Status get(Client& client, const obj_id& id, int32_t timeout_ms, obj_view& view) {
+  const auto attempt = client.reader().try_view(id_of(id), view);
   if (attempt == LocalReader::Attempt::kViewed) [[likely]]
     return OBJ_OK;
-  return get_slowly(client, id, timeout_ms, attempt, view);
+  return get_slowly(client, id_of(id), timeout_ms, attempt, view);
 }
 
 // `views`, `statuses`: one for each id.
@@ -42,7 +45,5 @@ Order get_order(const ObjectId& id, uint64_t deadline_ns, uint32_t cell);
 
 // The view of a get that is Done and succeeded.
 Status fill_view(Client& client, const Operation& operation, obj_view& view);
-
-inline ObjectId id_of(const obj_id& id) { return std::bit_cast<ObjectId>(id); }
 
 }  // namespace obj::client

@@ -43,15 +43,19 @@ class LocalReader {
   // is no daemon any more, which asking will tell.
   // kNoCell: it is there, but all pin cells are in use.
   Attempt try_view(const ObjectId& id, obj_view& view) {
+    // In a large table the head is in no cache. What does not need it is done while it comes.
+    const uint32_t head = table_.head_of(id);
     if (!table_.is_served()) [[unlikely]]
       return Attempt::kAskDaemon;
-    const auto seen = table_.find_sealed(id);
-    if (!seen || !bounds_.holds(seen->offset, seen->data_bytes, seen->metadata_bytes)) {
-      return Attempt::kAskDaemon;
-    }
     const auto cell = pins_.take();
     if (!cell) [[unlikely]]
-      return Attempt::kNoCell;
+      return sees(id) ? Attempt::kNoCell : Attempt::kAskDaemon;
+    const auto seen = table_.find_sealed(id, head);
+    if (!seen || !bounds_.holds(seen->offset, seen->data_bytes, seen->metadata_bytes))
+        [[unlikely]] {
+      pins_.give(*cell);
+      return Attempt::kAskDaemon;
+    }
     const uint64_t word = make_pin(seen->slot, control_generation(seen->control));
     // seq_cst; pairs with the daemon's read of the cells, after it stored Evicting. See "Pins" in
     // docs/notes/pin_protocol.md.
@@ -60,8 +64,8 @@ class LocalReader {
       put_back(*cell);
       return Attempt::kAskDaemon;
     }
-    touches_.note(seen->slot);
     fill(view, *cell, word, seen->offset, seen->data_bytes, seen->metadata_bytes);
+    touches_.note(seen->slot);
     return Attempt::kViewed;
   }
 
@@ -86,8 +90,8 @@ class LocalReader {
     const auto cell = static_cast<uint32_t>(view.private_[1]) - 1;
     if (view.private_[1] >> 32 != client_serial_ || cell >= cells_.size()) return false;
     if (cells_[cell].load(std::memory_order_relaxed) != view.private_[0]) return false;
-    put_back(cell);
     view = obj_view{};
+    put_back(cell);
     return true;
   }
 
@@ -95,8 +99,8 @@ class LocalReader {
   void put_back(uint32_t cell) {
     // Release: our reads of the bytes stay before it.
     cells_[cell].store(0, std::memory_order_release);
-    doorbell_.ring_if_releases_wanted();
     pins_.give(cell);
+    doorbell_.ring_if_releases_wanted();
   }
 
   uint32_t client_serial() const { return client_serial_; }

@@ -38,9 +38,12 @@ class PinPool {
   std::optional<uint32_t> take() {
     if (recent_magazine.pool_serial == serial_) [[likely]] {
       if (const auto cell = recent_magazine.magazine->pop()) [[likely]]
-        return cell;
+        return *cell;
     }
-    return take_slowly();
+    // Unpacked and packed again: else GCC 12 passes both through memory, in pieces that the CPU
+    // cannot forward to their load.
+    if (const auto cell = take_slowly()) return *cell;
+    return std::nullopt;
   }
 
   // REQUIRES: the cell was taken, and is 0.
@@ -54,8 +57,8 @@ class PinPool {
   struct Shared;  // what threads may still hold when the pool is gone
 
  private:
-  std::optional<uint32_t> take_slowly();
-  void give_slowly(uint32_t cell);
+  [[gnu::cold]] std::optional<uint32_t> take_slowly();
+  [[gnu::cold]] void give_slowly(uint32_t cell);
 
   uint64_t serial_;
   std::shared_ptr<Shared> shared_;

@@ -12,6 +12,7 @@
 #include "base/result.hh"
 #include "store/shared/control_header.hh"
 #include "store/shared/slot.hh"
+#include "base/inline_id_hash.hh"
 
 namespace obj {
 
@@ -50,9 +51,18 @@ class TableView {
 
   // The sealed object `id`, or nothing: then ask the daemon.
   std::optional<Sighting> find_sealed(const ObjectId& id) const {
+    return find_sealed(id, head_of(id));
+  }
+
+  // The same in two steps, for who has something to do while the head comes from memory.
+  uint32_t head_of(const ObjectId& id) const {
+    return heads_[inline_hash(id, seed_) & bucket_mask_].load(std::memory_order_acquire);
+  }
+  std::optional<Sighting> find_sealed(const ObjectId& id, uint32_t head) const {
     const IdWords wanted = IdWords::of(id);
-    uint32_t link = heads_[hash(id, seed_) & bucket_mask_].load(std::memory_order_acquire);
-    for (int step = 0; link != 0 && link <= slot_count_ && step < kChainStepsMax; step++) {
+    uint32_t link = head;
+    // The end of a chain, 0, wraps to no slot.
+    for (int step = 0; link - 1 < slot_count_ && step < kChainStepsMax; step++) {
       const Slot& slot = slots_[link - 1];
       const ControlWord control = slot.control.load(std::memory_order_acquire);
       const IdWords found{slot.id_words[0].load(std::memory_order_acquire),
