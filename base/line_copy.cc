@@ -11,13 +11,21 @@
 namespace obj {
 namespace {
 
-#if defined(__x86_64__)
-
-// This far ahead a source is fetched: streaming stores leave the CPU's own prefetcher behind.
-// Beyond the source's end it does nothing.
+// This far ahead memory is fetched: a copy leaves the CPU's own prefetcher behind. Beyond the end
+// it does nothing.
 constexpr size_t kFetchAheadBytes = 1024;
 
-void fetch_ahead(const std::byte* source) { _mm_prefetch(source + kFetchAheadBytes, _MM_HINT_T0); }
+void fetch_ahead(const std::byte* bytes) { __builtin_prefetch(bytes + kFetchAheadBytes); }
+
+void copy_lines_cached(std::byte* destination, const std::byte* source, size_t lines) {
+  for (; lines > 0; lines--, destination += kCacheLineBytes, source += kCacheLineBytes) {
+    fetch_ahead(source);
+    fetch_ahead(destination);
+    std::memcpy(destination, source, kCacheLineBytes);
+  }
+}
+
+#if defined(__x86_64__)
 
 __attribute__((target("avx512f"))) void copy_lines_avx512(std::byte* destination,
                                                           const std::byte* source, size_t lines) {
@@ -49,12 +57,6 @@ void copy_lines_sse2(std::byte* destination, const std::byte* source, size_t lin
   }
 }
 
-#else
-
-void copy_lines_plain(std::byte* destination, const std::byte* source, size_t lines) {
-  std::memcpy(destination, source, lines * kCacheLineBytes);
-}
-
 #endif
 
 }  // namespace
@@ -62,11 +64,11 @@ void copy_lines_plain(std::byte* destination, const std::byte* source, size_t li
 std::span<const LineCopy> line_copies() {
 #if defined(__x86_64__)
   static const std::array copies{
-      LineCopy{"sse2", true, copy_lines_sse2},
+      LineCopy{"cached", true, copy_lines_cached}, LineCopy{"sse2", true, copy_lines_sse2},
       LineCopy{"avx2", __builtin_cpu_supports("avx2") != 0, copy_lines_avx2},
       LineCopy{"avx512", __builtin_cpu_supports("avx512f") != 0, copy_lines_avx512}};
 #else
-  static const std::array copies{LineCopy{"plain", true, copy_lines_plain}};
+  static const std::array copies{LineCopy{"cached", true, copy_lines_cached}};
 #endif
   return copies;
 }

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// base/line_copy.hh -- the ways in which CPUs copy whole cache lines past their caches.
+// base/line_copy.hh -- the ways in which CPUs copy whole cache lines.
 #pragma once
 
 #include <cstddef>
@@ -17,7 +17,8 @@ struct LineCopy {
   void (*copy)(std::byte* destination, const std::byte* source, size_t lines);
 };
 
-// Every way that was compiled in, narrowest first. The first one is always supported.
+// Every way that was compiled in. The first one has ordinary stores and is always supported; the
+// others have non-temporal ones, narrowest first.
 std::span<const LineCopy> line_copies();
 
 }  // namespace obj

@@ -36,14 +36,22 @@ LineCopy widest_copy() {
   return widest;
 }
 
-}  // namespace
+// One core of these writes past its caches more slowly than through them: 64 MiB at 4.1 GB/s
+// against 5.1, memcpy 4.4 (Skylake server, 2026-12; the other two have the same core and mesh).
+bool has_slow_non_temporal_stores() {
+#if defined(__x86_64__)
+  return __builtin_cpu_is("skylake-avx512") || __builtin_cpu_is("cascadelake") ||
+         __builtin_cpu_is("cooperlake");
+#else
+  return false;
+#endif
+}
 
-void streaming_copy(void* destination, const void* source, size_t size_bytes) {
+void copy_by(const LineCopy& way, void* destination, const void* source, size_t size_bytes) {
   if (size_bytes < kStreamingCopyMin) {
     std::memcpy(destination, source, size_bytes);
     return;
   }
-  static const LineCopy widest = widest_copy();
   auto* const to = static_cast<std::byte*>(destination);
   const auto* const from = static_cast<const std::byte*>(source);
   const size_t head =
@@ -51,13 +59,25 @@ void streaming_copy(void* destination, const void* source, size_t size_bytes) {
   std::memcpy(to, from, head);
   size_t copied = head;
   for (; size_bytes - copied >= kBlockBytes; copied += kBlockBytes) {
-    copy_block(widest, to + copied, from + copied);
+    copy_block(way, to + copied, from + copied);
   }
   const size_t lines = (size_bytes - copied) / kCacheLineBytes;
-  widest.copy(to + copied, from + copied, lines);
+  way.copy(to + copied, from + copied, lines);
   copied += lines * kCacheLineBytes;
   std::memcpy(to + copied, from + copied, size_bytes - copied);
   store_barrier();
+}
+
+}  // namespace
+
+void streaming_copy(void* destination, const void* source, size_t size_bytes) {
+  static const LineCopy way =
+      has_slow_non_temporal_stores() ? line_copies().front() : widest_copy();
+  copy_by(way, destination, source, size_bytes);
+}
+
+void non_temporal_copy(void* destination, const void* source, size_t size_bytes) {
+  copy_by(widest_copy(), destination, source, size_bytes);
 }
 
 }  // namespace obj

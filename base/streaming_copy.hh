@@ -8,8 +8,11 @@ namespace obj {
 
 // Like memcpy. From kStreamingCopyMin up it uses the widest non-temporal stores of this CPU, which
 // do not read the destination into the cache first: measured 15 GB/s against 8 for memcpy at
-// 64 MiB (Xeon with AVX-512, 2026-11). All stores are globally visible on return.
+// 64 MiB (Xeon with AVX-512, 2026-11). CPUs on which they are slow get ordinary ones. All stores
+// are globally visible on return.
 void streaming_copy(void* destination, const void* source, size_t size_bytes);
+// The same, with non-temporal stores also where they are slow: the yardstick of large puts.
+void non_temporal_copy(void* destination, const void* source, size_t size_bytes);
 
 // Below this the reader's cache hits are worth more than the store bandwidth.
 inline constexpr size_t kStreamingCopyMin = size_t{1} << 20;

@@ -76,10 +76,11 @@ class StreamingCopy : public testing::Test {
   void expect_copies(size_t size_bytes, size_t target_offset, size_t source_offset) {
     SCOPED_TRACE("size " + std::to_string(size_bytes) + ", target +" +
                  std::to_string(target_offset) + ", source +" + std::to_string(source_offset));
-    expect_exact_copy(
-        target_.all(), kGuardBytes + target_offset,
-        source_.all().subspan(source_offset, size_bytes),
-        [size_bytes](void* to, const void* from) { streaming_copy(to, from, size_bytes); });
+    for (const auto copy : {streaming_copy, non_temporal_copy}) {
+      expect_exact_copy(target_.all(), kGuardBytes + target_offset,
+                        source_.all().subspan(source_offset, size_bytes),
+                        [&](void* to, const void* from) { copy(to, from, size_bytes); });
+    }
   }
 
   AlignedBytes source_{kBytesMax + 256};

@@ -38,7 +38,7 @@ void CopySpeed::pass() {
   memcpy_speeds_.push_back(timed(
       [](void* to, const void* from, size_t size_bytes) { std::memcpy(to, from, size_bytes); },
       destination_, source_));
-  streaming_speeds_.push_back(timed(obj::streaming_copy, destination_, source_));
+  streaming_speeds_.push_back(timed(obj::non_temporal_copy, destination_, source_));
 }
 
 double CopySpeed::memcpy_bytes_per_second() const { return median(memcpy_speeds_); }

@@ -9,7 +9,7 @@
 
 namespace objbench {
 
-// The speed of memcpy(3) and of base/streaming_copy, each a median over its passes.
+// The speed of memcpy(3) and of a non-temporal copy, each a median over its passes.
 //
 // Lifetime: destination and source must outlive it.
 class CopySpeed {
