@@ -8,8 +8,9 @@ project('objd', 'c', 'cpp',
 # Meson 1.0 has no c++23 value for cpp_std.
 add_project_arguments('-std=c++23', '-Wconversion', '-Wsign-conversion', '-Wshadow',
   '-Wold-style-cast', '-Wnon-virtual-dtor', '-Wundef', '-fvisibility-inlines-hidden', language: 'cpp')
+cpp = meson.get_compiler('cpp')
 # GCC 12's library uses in stable_sort() what it deprecates, which Clang takes for our doing.
-if meson.get_compiler('cpp').get_id() == 'clang'
+if cpp.get_id() == 'clang'
   add_project_arguments('-Wno-deprecated-declarations', language: 'cpp')
 endif
 add_project_arguments('-D_GNU_SOURCE', language: ['c', 'cpp'])
@@ -25,6 +26,9 @@ libcrypto = dependency('libcrypto')
 ucx = dependency('ucx')
 ibverbs = dependency('libibverbs')
 rdmacm = dependency('librdmacm')
+cpp.has_header('tsl/robin_map.h', required: true)
+# The daemons' malloc. Sanitizers bring their own.
+mimalloc = get_option('b_sanitize') == 'none' ? cpp.find_library('mimalloc') : []
 
 project_root = include_directories('.')
 

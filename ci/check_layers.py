@@ -49,6 +49,7 @@ ONLY_IN = {
     r"liburing": ["spill"],
     r"(lz4|zstd)\.h": ["spill"],
     r"boost/intrusive/": ["store"],
+    r"tsl/": ["base/flat_map.hh"],
     r"spdlog/": ["base/log.hh", "base/log.cc"],
     r"nlohmann/": ["node", "tools", "tests"],
     r"CLI/": ["tools"],

@@ -8,6 +8,8 @@ build_packages=(
   libboost-dev        # Boost.Intrusive, in store/
   libcli11-dev        # command lines of the tools
   libfmt-dev          # text of the tools; spdlog brings it as well
+  libmimalloc-dev     # the daemons' malloc
+  robin-map-dev       # hash tables of what is in flight
   libspdlog-dev       # log lines
   libsystemd-dev      # readiness notice to systemd
   libcurl4-openssl-dev  # storage in S3

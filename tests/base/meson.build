@@ -5,6 +5,7 @@ foreach name : [
   'check',
   'clock',
   'default_socket',
+  'flat_map',
   'id_index',
   'mapping',
   'memory_file',

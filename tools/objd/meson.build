@@ -6,6 +6,6 @@ objd_settings_lib = static_library('objd_settings',
 objd = executable('objd',
   'main.cc',
   'reload.cc',
-  dependencies: [node_dep, daemon_dep, libsystemd],
+  dependencies: [mimalloc, node_dep, daemon_dep, libsystemd],
   link_with: objd_settings_lib,
   install: true)
