@@ -50,7 +50,8 @@ class PendingAnswers {
     const auto [asked, is_new] = keys_.try_emplace(key);
     if (is_new) unsent_.push_back(key);
     const bool joins = asked->second.stage == Stage::kInFlight && latecomer_ == Latecomer::kJoins;
-    asked->second.waiters.push_back(deadlines_.emplace(deadline_ns, Waiter{key, tag, joins}));
+    asked->second.waiters.push_back(
+        deadlines_.emplace_hint(deadlines_.end(), deadline_ns, Waiter{key, tag, joins}));
     return {};
   }
 

@@ -6,12 +6,12 @@
 #include <cstdint>
 #include <deque>
 #include <span>
-#include <unordered_map>
 #include <vector>
 
 #include "base/object_id.hh"
 #include "base/seeded_id_hash.hh"
 #include "directory/location.hh"
+#include "base/flat_map.hh"
 
 namespace obj::directory {
 
@@ -49,7 +49,7 @@ class ReportQueue {
   uint64_t first_ordinal_ = 0;  // of waiting_.front()
   // Id to ordinal. What is said of a record on shared storage does not replace what is said of the
   // node's own copy.
-  using Ordinals = std::unordered_map<ObjectId, uint64_t, SeededIdHash>;
+  using Ordinals = FlatMap<ObjectId, uint64_t, SeededIdHash>;
   Ordinals& ordinals_of(const CopyReport& report) {
     return report.writer == kNoNode ? copies_ : records_;
   }

@@ -2,7 +2,7 @@
 // node/local_service_storage.cc -- the part of LocalService that deals with objects in storage.
 #include <algorithm>
 #include <optional>
-#include <set>
+#include <vector>
 
 #include "base/clock.hh"
 #include "base/size_text.hh"
@@ -75,15 +75,17 @@ bool LocalService::must_take_turns(std::span<const Waiter> call) {
 // left out.
 uint64_t LocalService::bytes_of(std::span<const Waiter> call) {
   const uint64_t capacity_bytes = store_.ledger().capacity_bytes;
-  std::set<ObjectId> counted;
+  std::vector<ObjectId> ids(call.size());
+  std::ranges::transform(call, ids.begin(), &Waiter::id);
+  std::ranges::sort(ids);
+  ids.erase(std::ranges::unique(ids).begin(), ids.end());
   uint64_t bytes = 0;
-  for (const Waiter& waiter : call) {
-    if (!counted.insert(waiter.id).second) continue;
+  for (const ObjectId& id : ids) {
     uint64_t payload_bytes = 0;
-    if (const auto placement = store_.find_sealed(waiter.id)) {
+    if (const auto placement = store_.find_sealed(id)) {
       if (placement->offset >= capacity_bytes) continue;
       payload_bytes = transfer_bytes(placement->data_bytes, placement->metadata_bytes);
-    } else if (const SpilledObject* const object = storage_->find(waiter.id)) {
+    } else if (const SpilledObject* const object = storage_->find(id)) {
       payload_bytes = transfer_bytes(object->copy.data_bytes, object->copy.metadata_bytes);
     } else {
       continue;

@@ -1,6 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "node/waiters.hh"
 
+#include <utility>
+
 #include "base/check.hh"
 
 namespace obj {
@@ -10,16 +12,42 @@ void Waiters::add(const Waiter& waiter) { enter(waiter, false); }
 void Waiters::hold_back(const Waiter& waiter) { enter(waiter, true); }
 
 void Waiters::enter(const Waiter& waiter, bool is_held_back) {
-  const uint64_t order = next_order_++;
   const auto [place, is_new] =
-      by_session_[waiter.session].emplace(waiter.tag, Record{waiter, order, is_held_back});
+      by_session_[waiter.session].emplace(waiter.tag, Record{waiter, is_held_back});
   OBJ_CHECK(is_new);
-  const Record& record = place->second;
-  (is_held_back ? held_back_ : by_id_)[waiter.id].emplace(order, &record);
-  if (waiter.deadline_ns != kForeverNs)
-    by_deadline_.emplace(std::pair(waiter.deadline_ns, order), &record);
+  Record& record = place->second;
+  link(ids_of(record)[waiter.id], record, &Record::same_id);
+  if (waiter.deadline_ns != kForeverNs) {
+    link(by_deadline_[waiter.deadline_ns], record, &Record::same_deadline);
+  }
   if (waiter.turn != 0) by_turn_[waiter.turn]++;
   size_++;
+}
+
+// `first`: null if the ring is new.
+void Waiters::link(Record*& first, Record& record, Links Record::* ring) {
+  if (first == nullptr) {
+    first = &record;
+    record.*ring = {&record, &record};
+    return;
+  }
+  Record* const last = std::exchange((first->*ring).previous, &record);
+  (last->*ring).next = &record;
+  record.*ring = {first, last};
+}
+
+template <class Rings>
+void Waiters::unlink(Rings& rings, const typename Rings::key_type& key, const Record& record,
+                     Links Record::* ring) {
+  const auto [next, previous] = record.*ring;
+  if (next == &record) {
+    rings.erase(key);
+    return;
+  }
+  (next->*ring).previous = previous;
+  (previous->*ring).next = next;
+  Record*& first = rings.at(key);
+  if (first == &record) first = next;
 }
 
 bool Waiters::let_go(const Waiter& waiter) {
@@ -48,7 +76,7 @@ void Waiters::take_held_back(const ObjectId& id, std::vector<Waiter>& out) {
 
 void Waiters::take_all(ById& from, const ObjectId& id, std::vector<Waiter>& out) {
   for (auto found = from.find(id); found != from.end(); found = from.find(id)) {
-    const Record& first = *found->second.begin()->second;
+    const Record& first = *found->second;
     out.push_back(first.waiter);
     erase(first);
   }
@@ -80,7 +108,7 @@ void Waiters::cancel_session(SessionId session) {
 }
 
 uint64_t Waiters::next_deadline_ns() const {
-  return by_deadline_.empty() ? kForeverNs : by_deadline_.begin()->first.first;
+  return by_deadline_.empty() ? kForeverNs : by_deadline_.begin()->first;
 }
 
 size_t Waiters::size(SessionId session) const {
@@ -89,18 +117,17 @@ size_t Waiters::size(SessionId session) const {
 }
 
 void Waiters::erase(const Record& record) {
-  const Waiter waiter = record.waiter;
-  if (waiter.deadline_ns != kForeverNs) by_deadline_.erase({waiter.deadline_ns, record.order});
-  ById& by_id = record.is_held_back ? held_back_ : by_id_;
-  const auto same_id = by_id.find(waiter.id);
-  same_id->second.erase(record.order);
-  if (same_id->second.empty()) by_id.erase(same_id);
+  const Waiter& waiter = record.waiter;
+  if (waiter.deadline_ns != kForeverNs) {
+    unlink(by_deadline_, waiter.deadline_ns, record, &Record::same_deadline);
+  }
+  unlink(ids_of(record), waiter.id, record, &Record::same_id);
   if (waiter.turn != 0) {
     const auto same_turn = by_turn_.find(waiter.turn);
     if (--same_turn->second == 0) by_turn_.erase(same_turn);
   }
   const auto of_session = by_session_.find(waiter.session);
-  of_session->second.erase(waiter.tag);  // `record` ends here
+  of_session->second.erase(uint32_t{waiter.tag});  // `record` ends here
   if (of_session->second.empty()) by_session_.erase(of_session);
   size_--;
 }

@@ -7,13 +7,13 @@
 #include <optional>
 #include <string>
 #include <unordered_map>
-#include <utility>
 #include <vector>
 
 #include "base/clock.hh"
 #include "base/object_id.hh"
 #include "base/seeded_id_hash.hh"
 #include "store/object_ref.hh"
+#include "base/flat_map.hh"
 
 namespace obj {
 
@@ -61,15 +61,26 @@ class Waiters {
   size_t size(SessionId session) const;
 
  private:
+  struct Record;
+  // Those who have something in common are a ring, in the order in which they came.
+  struct Links {
+    Record* next = nullptr;
+    Record* previous = nullptr;
+  };
   struct Record {
     Waiter waiter;
-    uint64_t order;  // of arrival; unique
     bool is_held_back;
+    Links same_id{};
+    Links same_deadline{};  // as all of a multi-get have
   };
   using OfSession = std::unordered_map<uint32_t, Record>;  // by tag; nodes do not move
+  using ById = FlatMap<ObjectId, Record*, SeededIdHash>;   // the first of each ring
 
-  using ById = std::unordered_map<ObjectId, std::map<uint64_t, const Record*>, SeededIdHash>;
-
+  ById& ids_of(const Record& record) { return record.is_held_back ? held_back_ : by_id_; }
+  static void link(Record*& first, Record& record, Links Record::* ring);
+  template <class Rings>
+  static void unlink(Rings& rings, const typename Rings::key_type& key, const Record& record,
+                     Links Record::* ring);
   void enter(const Waiter& waiter, bool is_held_back);
   void take_all(ById& from, const ObjectId& id, std::vector<Waiter>& out);
   void erase(const Record& record);
@@ -78,9 +89,8 @@ class Waiters {
   std::unordered_map<SessionId, OfSession> by_session_;
   ById by_id_{16, SeededIdHash::random()};  // those who are not held back
   ById held_back_{16, SeededIdHash::random()};
-  std::map<std::pair<uint64_t, uint64_t>, const Record*> by_deadline_;  // those that have one
-  std::unordered_map<uint32_t, size_t> by_turn_;                        // how many
-  uint64_t next_order_ = 0;
+  std::map<uint64_t, Record*> by_deadline_;       // those that have one
+  std::unordered_map<uint32_t, size_t> by_turn_;  // how many
   size_t size_ = 0;
 };
 

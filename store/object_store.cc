@@ -2,7 +2,6 @@
 #include "store/object_store.hh"
 
 #include <algorithm>
-#include <unordered_set>
 
 #include "base/check.hh"
 #include "store/blockers.hh"
@@ -289,12 +288,15 @@ Sight ObjectStore::sight(uint32_t slot) const {
 }
 
 std::vector<Placement> ObjectStore::viewed() {
-  std::unordered_set<uint32_t> slots;
+  std::vector<uint32_t> slots;
   parts_->pins.for_each([&](SessionId session, uint32_t slot) {
     const bool is_evictable = parts_->inventory.entry(slot).place == Place::kEvictable;
-    if (session <= kClientSessionMax && is_evictable) slots.insert(slot);
+    if (session <= kClientSessionMax && is_evictable) slots.push_back(slot);
   });
+  std::ranges::sort(slots);
+  slots.erase(std::ranges::unique(slots).begin(), slots.end());
   std::vector<Placement> viewed;
+  viewed.reserve(slots.size());
   for (const uint32_t slot : slots) viewed.push_back(parts_->inventory.placement(slot));
   return viewed;
 }

@@ -261,7 +261,7 @@ class ObjectStore {
   // Who holds memory that cannot be evicted now: unsealed by session, viewed by session, pinned by
   // owner name; largest first, at most `entries_max`.
   std::vector<Blocker> blockers(uint32_t entries_max);
-  // The objects that could be evicted, did clients not view them; each once.
+  // The objects that could be evicted, did clients not view them; each once, by ascending slot.
   std::vector<Placement> viewed();
 
   // Aborts the process if any internal structure contradicts another. For tests; slow.

@@ -4,6 +4,7 @@
 
 #include <algorithm>
 #include <utility>
+#include <iterator>
 
 #include "base/check.hh"
 
@@ -604,7 +605,8 @@ void PullManager::advance(uint64_t now_ns, std::vector<PullAction>& out) {
   } while (!unsettled_.empty() || !failures_.empty());
   pump(now_ns);
   tell_parted(out);
-  out.insert(out.end(), actions_.begin(), actions_.end());
+  if (out.empty()) return out.swap(actions_);
+  std::ranges::move(actions_, std::back_inserter(out));
   actions_.clear();
 }
 

@@ -5,11 +5,11 @@
 #include <cstdint>
 #include <memory>
 #include <span>
-#include <unordered_map>
 #include <vector>
 
 #include "base/seeded_id_hash.hh"
 #include "fabric/pull/bundle.hh"
+#include "base/flat_map.hh"
 
 namespace obj {
 
@@ -46,7 +46,7 @@ class WantedObjects {
   static void unlink(Want& want);
   static void move(Want& from, Want& to);
 
-  std::unordered_map<ObjectId, std::unique_ptr<WantedObject>, SeededIdHash> objects_;
+  FlatMap<ObjectId, std::unique_ptr<WantedObject>, SeededIdHash> objects_;
 };
 
 // The sources to use of a record that may name thousands: at most `count_max`, whole copies first

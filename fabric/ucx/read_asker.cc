@@ -95,7 +95,7 @@ void ReadAsker::hurry(ReadCookie cookie) {
   if (read.state == PendingRead::State::kUnsent) {
     early_.push_back({cookie, read.is_check(), kHurried});
     link->pending.remove(number);
-    places_.erase(found);
+    places_.erase(cookie);
     return;
   }
   if (std::ranges::find(link->hurried, number, &Hurried::number) != link->hurried.end()) return;

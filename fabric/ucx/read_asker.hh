@@ -20,6 +20,7 @@
 #include "fabric/ucx/pending_reads.hh"
 #include "fabric/ucx/read_wire.hh"
 #include "fabric/ucx/ucx_fabric.hh"
+#include "base/flat_map.hh"
 
 namespace obj::ucx {
 
@@ -117,7 +118,7 @@ class ReadAsker final : public ReadTransport {
 
   std::map<SourceNode, Link> links_;
   std::unordered_map<PeerId, Link*> links_by_peer_;
-  std::unordered_map<ReadCookie, Place> places_;  // of what is in some link's pending
+  FlatMap<ReadCookie, Place> places_;  // of what is in some link's pending
   // Their connection is down, but UCX still has their destination.
   std::map<std::pair<PeerId, uint32_t>, PendingRead> orphans_;
   std::vector<Early> early_;

@@ -20,6 +20,7 @@
 #include "fabric/verbs/path_state.hh"
 #include "fabric/verbs/rails.hh"
 #include "fabric/verbs/shared_table.hh"
+#include "base/flat_map.hh"
 
 namespace obj::verbs {
 
@@ -157,7 +158,7 @@ class Reader final : public ReadTransport {
   uint32_t last_serial_ = 0;
 
   Operations operations_;
-  std::unordered_map<ReadCookie, OperationIndex> places_;  // reads and checks
+  FlatMap<ReadCookie, OperationIndex> places_;  // reads and checks
   std::vector<Early> early_;
   std::vector<Hurried> hurried_;
   std::vector<uint32_t> connecting_;  // serials of lanes whose owner has answered

@@ -3,7 +3,6 @@
 
 #include <algorithm>
 #include <type_traits>
-#include <unordered_set>
 #include <utility>
 #include <variant>
 
@@ -68,7 +67,7 @@ void PullDriver::on_locations(const ObjectId& id, const directory::Located& loca
   const auto watched = watched_.find(id);
   if (watched == watched_.end()) return;
   const ObjectRecord record = record_of(located, self_, reaches_);
-  SourceNode& last_holder = watched->second;
+  SourceNode& last_holder = watched.value();
   if (!record.sources.empty()) {
     last_holder = record.sources.front().node;
   } else if (record.restores_here) {
@@ -129,12 +128,12 @@ void PullDriver::ask_about(SourceNode node) {
 
 void PullDriver::on_create_outcome(const CreateOutcome& outcome, uint64_t now_ns) {
   const PullKey pull = outcome.ticket.tag;
-  const auto asked = asked_.extract(pull);
-  OBJ_CHECK(!asked.empty());
+  const auto asked = extract(asked_, pull);
+  OBJ_CHECK(asked.has_value());
   is_unsettled_ = true;
   if (!outcome.result) return manager_.on_refused(pull, outcome.result.error(), now_ns);
   reserved_bytes_ += extent_bytes(*outcome.result);
-  reserved_.emplace(pull, Reserved{outcome.result->id, asked.mapped(), *outcome.result});
+  reserved_.emplace(pull, Reserved{outcome.result->id, *asked, *outcome.result});
   manager_.on_granted(pull, outcome.result->offset, now_ns);
 }
 
@@ -148,12 +147,10 @@ void PullDriver::settle(uint64_t now_ns) {
     for (const SourceNode node : suspects_.due(now_ns)) ask_about(node);
     stop_trusting(now_ns);
     tell_budget();
-    actions_.clear();
     manager_.advance(now_ns, actions_);
-    // Carrying one out may bring the next: not into the list that we go through.
-    const std::vector<PullAction> actions = std::exchange(actions_, {});
-    for (const PullAction& action : actions) carry_out(action);
-    is_unsettled_ = is_unsettled_ || !actions.empty() || !completions_.empty();
+    for (const PullAction& action : actions_) carry_out(action);
+    is_unsettled_ = is_unsettled_ || !actions_.empty() || !completions_.empty();
+    actions_.clear();
   } while (is_unsettled_);
 }
 
@@ -170,11 +167,11 @@ void PullDriver::tell_completions() {
   const std::vector<Completion> completions = std::exchange(completions_, {});
   for (const Completion& done : completions) {
     // The transport promises one completion for each post: another one would be a bug of ours.
-    const auto posted = posted_.extract(done.cookie);
-    OBJ_CHECK(!posted.empty());
+    const auto posted = extract(posted_, done.cookie);
+    OBJ_CHECK(posted.has_value());
     const ReadTicket ticket = ticket_of(done.cookie);
     const auto tell = [&](const auto& result) {
-      note_end(posted.mapped(), result ? nullptr : &result.error());
+      note_end(*posted, result ? nullptr : &result.error());
       if constexpr (std::is_same_v<decltype(result), const Result<ReadProof>&>) {
         manager_.on_read_done(ticket, result, now_ns_);
       } else {
@@ -211,14 +208,18 @@ std::optional<Placement> PullDriver::find_here(const ObjectId& id) const {
 void PullDriver::look_at_views() {
   viewed_at_ns_ = now_ns_;
   viewed_bytes_ = 0;
-  std::unordered_set<ObjectId, SeededIdHash> viewed(16, watched_.hash_function());
+  std::vector<uint32_t> viewed;  // slots, ascending
   for (const Placement& placement : store_.viewed()) {
     viewed_bytes_ += extent_bytes(placement);
-    viewed.insert(placement.id);
+    viewed.push_back(placement.ref.slot);
   }
+  const auto is_owner_pinned = [this](ObjectRef ref) {
+    const auto sight = store_.look(ref);
+    return sight && sight->owner_pinned;
+  };
   for (auto& [id, local] : local_) {
-    const auto sight = store_.look(local.placement.ref);
-    const bool others_too = viewed.contains(id) || (sight && sight->owner_pinned);
+    const ObjectRef ref = local.placement.ref;
+    const bool others_too = std::ranges::binary_search(viewed, ref.slot) || is_owner_pinned(ref);
     const LocalHold hold = others_too ? LocalHold::kOthersToo : LocalHold::kPulls;
     if (std::exchange(local.hold, hold) == hold) continue;
     manager_.on_local(id, extent_bytes(local.placement), hold, now_ns_);
@@ -277,9 +278,9 @@ void PullDriver::handle(const pull_action::Unpin& action) { unpin(action.id); }
 
 // No effect if it was gone before it could be pinned, or since.
 void PullDriver::unpin(const ObjectId& id) {
-  const auto pinned = pinned_.extract(id);
-  if (pinned.empty()) return;
-  pins_.remove(pinned.mapped());
+  const auto pinned = extract(pinned_, id);
+  if (!pinned) return;
+  pins_.remove(*pinned);
   news_.on_relief();
 }
 
@@ -499,7 +500,7 @@ void PullDriver::stop(uint64_t now_ns) {
   is_stopped_ = true;
   manager_.cancel_all();
   is_unsettled_ = true;
-  for (const auto& [cookie, posted] : std::unordered_map(posted_)) {
+  for (const auto& [cookie, posted] : decltype(posted_)(posted_)) {
     handle(pull_action::HurryPart{ticket_of(cookie), posted.node});
   }
 }

@@ -10,7 +10,6 @@
 #include <cstdint>
 #include <deque>
 #include <functional>
-#include <map>
 #include <optional>
 #include <span>
 #include <string>
@@ -29,6 +28,7 @@
 #include "node/remote/suspects.hh"
 #include "store/admission.hh"
 #include "store/object_store.hh"
+#include "base/flat_map.hh"
 
 namespace obj {
 
@@ -169,7 +169,7 @@ class PullDriver : public ReadCompletions {
   Suspects suspects_;
   // The objects that the manager watches, each with who held a copy when the directory last named
   // one.
-  std::unordered_map<ObjectId, SourceNode, SeededIdHash> watched_;
+  FlatMap<ObjectId, SourceNode, SeededIdHash> watched_;
   // Those of them that are sealed here.
   struct Local {
     Placement placement;
@@ -187,12 +187,12 @@ class PullDriver : public ReadCompletions {
   bool is_stopped_ = false;
 
   std::unordered_map<PullKey, Reserved> reserved_;
-  std::map<PullKey, ObjectShape> asked_;  // of creates that wait in the admission queue
+  FlatMap<PullKey, ObjectShape> asked_;  // of creates that wait in the admission queue
   uint64_t reserved_bytes_ = 0;
   // Given up, but on their way to other nodes still.
   std::unordered_map<uint64_t, Reserved> lingering_;  // by pin word
-  std::unordered_map<ObjectId, ObjectRef, SeededIdHash> pinned_;
-  std::unordered_map<ReadCookie, Posted> posted_;
+  FlatMap<ObjectId, ObjectRef, SeededIdHash> pinned_;
+  FlatMap<ReadCookie, Posted> posted_;
   uint64_t pulled_bytes_ = 0;
   std::vector<Completion> completions_;  // told to the manager at the next settle()
   uint64_t viewed_bytes_ = 0;

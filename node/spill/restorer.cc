@@ -60,7 +60,7 @@ void Restorer::begin(Restore wanted, uint64_t now_ns) {
   by_id_.emplace(id, number);
   restores_.emplace(number, wanted);
   source_of(wanted).queue.push_back(number);
-  if (deadline_ns != kForeverNs) by_deadline_.emplace(deadline_ns, number);
+  if (deadline_ns != kForeverNs) by_deadline_.emplace_hint(by_deadline_.end(), deadline_ns, number);
 }
 
 void Restorer::step(uint64_t now_ns) {
@@ -127,6 +127,7 @@ void Restorer::on_create_outcome(const CreateOutcome& outcome, uint64_t) {
     return fail(number, outcome.result.error());
   }
   restore.stage = Stage::kReading;
+  by_deadline_.erase({restore.deadline_ns, number});  // a read ends by itself
   restore.ref = outcome.result->ref;
   restore.offset = outcome.result->offset;
   waiting_--;
@@ -260,7 +261,7 @@ void Restorer::on_removed(const ObjectId& id) {
   if (restore.stage == Stage::kReading) {
     restore.is_removed = true;  // its memory is the tier's until the read has ended
     if (store_.look(restore.ref)) store_.withdraw(id);  // and the id free
-    by_id_.erase(found);
+    by_id_.erase(restore.copy.id);
     return;
   }
   if (restore.stage == Stage::kWaitsForMemory) admission_.cancel({kSpillSession, number});

@@ -36,6 +36,7 @@
 #include "spill/spill_tier.hh"
 #include "store/admission.hh"
 #include "store/object_store.hh"
+#include "base/flat_map.hh"
 
 namespace obj {
 
@@ -141,7 +142,7 @@ class Restorer {
   const Events events_;
 
   Restores restores_;
-  std::unordered_map<ObjectId, Number, SeededIdHash> by_id_{16, SeededIdHash::random()};
+  FlatMap<ObjectId, Number, SeededIdHash> by_id_{16, SeededIdHash::random()};
   std::map<uint16_t, Source> sources_;                 // by store
   std::set<std::pair<uint64_t, Number>> by_deadline_;  // those that have one which is yet to come
   Number last_number_ = 0;

@@ -69,6 +69,19 @@ TEST(Waiters, expires_at_the_deadline_and_not_before) {
   EXPECT_EQ(waiters.next_deadline_ns(), 100u);
 }
 
+TEST(Waiters, keeps_the_order_of_arrival_whoever_leaves_early) {
+  for (const bool expires : {false, true}) {
+    Waiters waiters;
+    for (uint32_t tag = 0; tag < 5; tag++) waiters.add(waiter_of(1, tag, 1, 100));
+    for (const uint32_t tag : {0u, 2u, 4u}) ASSERT_TRUE(waiters.cancel(1, tag));
+    waiters.add(waiter_of(1, 0, 1, 100));
+    std::vector<Waiter> out;
+    expires ? waiters.take_expired(100, out) : waiters.take_sealed(id_of(1), out);
+    EXPECT_TRUE(std::ranges::equal(out, std::vector{1u, 3u, 0u}, {}, &Waiter::tag));
+    EXPECT_EQ(waiters.next_deadline_ns(), kForeverNs);
+  }
+}
+
 TEST(Waiters, never_expires_one_that_waits_for_ever) {
   Waiters waiters;
   waiters.add(waiter_of(1, 1, 1));
