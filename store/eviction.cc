@@ -14,9 +14,8 @@ Eviction::Eviction(Inventory& inventory, PinScan& pins, Readers& readers)
       known_pins_(inventory),
       leased_(inventory),
       clearing_(inventory, known_pins_),
-      ahead_bytes_(std::min(inventory.extents().capacity_bytes() / kAheadShare, kAheadBytesMax)),
-      ahead_objects_(
-          std::clamp(inventory.table().slot_count() / kAheadShare, 1u, kAheadObjectsMax)) {}
+      ahead_bytes_max_(inventory.extents().capacity_bytes() / kAheadShare),
+      ahead_objects_max_(std::max(inventory.table().slot_count() / kAheadShare, 1u)) {}
 
 Eviction::Room Eviction::make_room(uint64_t size_bytes, uint32_t objects_max, Search search) {
   search_ = search;
@@ -129,8 +128,11 @@ void Eviction::choose_cold_victims(Worth worth, uint64_t stretch_bytes) {
 
 void Eviction::take_coldest(Worth worth, uint64_t stretch_bytes) {
   clearing_.restart(worth);
-  const size_t objects_max = std::min(ahead_objects_, victims_max_);
-  while (victim_bytes_ < ahead_bytes_ && victims_.size() < objects_max) {
+  const size_t steps = std::min(1 + pins_.pins_seen() / kPinsAStep, kStepsMax);
+  const uint64_t bytes_max = std::min(steps * kAheadBytes, ahead_bytes_max_);
+  const auto objects_max =
+      std::min<size_t>({steps * kAheadObjects, ahead_objects_max_, victims_max_});
+  while (victim_bytes_ < bytes_max && victims_.size() < objects_max) {
     stretch_.clear();
     if (!clearing_.near_coldest(stretch_bytes, stretch_)) return;
     if (stretch_.size() > 1 && !are_pins_known_) {

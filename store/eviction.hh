@@ -48,8 +48,12 @@ class Eviction {
 
  private:
   // Evict a little more than asked for, so that the next creates need no scan of their own.
-  static constexpr uint64_t kAheadBytesMax = uint64_t{256} << 10;
-  static constexpr uint32_t kAheadObjectsMax = 256;
+  static constexpr uint64_t kAheadBytes = uint64_t{256} << 10;
+  static constexpr uint32_t kAheadObjects = 256;
+  // As much again for so many pins, up to a limit: else who holds n objects while he gets them
+  // would cost n * n looks at a cell.
+  static constexpr size_t kPinsAStep = 1024;
+  static constexpr size_t kStepsMax = 16;
   static constexpr uint32_t kAheadShare = 128;  // and no more than this part of the whole
   static constexpr size_t kTouchesMax = 65536;  // of one call; older ones count for nothing
   static constexpr uint32_t kVainRoundsMax = 16;
@@ -74,8 +78,8 @@ class Eviction {
   KnownPins known_pins_;
   KnownPins leased_;  // as of the last choose_victims()
   Clearing clearing_;
-  uint64_t ahead_bytes_;
-  uint32_t ahead_objects_;
+  const uint64_t ahead_bytes_max_;
+  const uint32_t ahead_objects_max_;
   Holding evicted_;
 
   // The last call failed. The next one asks for the pins before it disturbs any object, so that it

@@ -67,6 +67,8 @@ class PinScan {
   }
 
   uint64_t scans() const { return scans_; }
+  // Cells that were in use at the last one: what the next one will cost.
+  size_t pins_seen() const { return pins_.size(); }
 
  private:
   // Nonsense, since a cell that is 0 is not collected.

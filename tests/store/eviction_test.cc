@@ -472,6 +472,14 @@ TEST(Eviction, works_ahead_a_little_in_a_large_store) {
   EXPECT_LE(test.missing().size(), 2560u + 256);
 }
 
+TEST(Eviction, works_further_ahead_while_many_pins_make_scans_dear) {
+  FullStore test(131'072);
+  for (size_t i = 120'000; i < 130'000; i++) test.readers.pin(1, test.refs[i]);
+  for (uint64_t i = 0; i < 10'240; i++) test.put(200'000 + i, kKiB);
+  EXPECT_LE(test.readers.scans, 11);
+  EXPECT_LE(test.missing().size(), 10'240u + 131'072 / 128);
+}
+
 // More than 4096 stay, so that the room for a large one is looked for with care, and seldom.
 TEST(Eviction, a_small_create_finds_room_after_a_large_one_found_none) {
   FullStore test(10'000);
