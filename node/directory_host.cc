@@ -13,7 +13,6 @@
 #include "base/clock.hh"
 #include "base/log.hh"
 #include "node/listen_address.hh"
-#include "node/sleep_time.hh"
 
 namespace obj {
 namespace {
@@ -76,8 +75,7 @@ DirectoryHost::DirectoryHost(const DirectoryHostOptions& options, Reactor reacto
 void DirectoryHost::run() {
   while (!stop_bell_.is_stopped()) {
     const uint64_t next_ns = std::min(server_.next_step_ns(), fabric_->next_step_ns());
-    reactor_.run_once(sleep_ms_until(next_ns, monotonic_ns()));
-    const uint64_t now_ns = monotonic_ns();
+    const uint64_t now_ns = reactor_.run_before(next_ns);
     fabric_->step(now_ns);
     server_.step(now_ns);
   }

@@ -21,7 +21,6 @@
 #include "node/cluster_report.hh"
 #include "node/node_id.hh"
 #include "node/remote/locations.hh"
-#include "node/sleep_time.hh"
 #include "node/spill/stored_page.hh"
 #include "node/status_report.hh"
 #include "spill/local_spill.hh"
@@ -301,9 +300,9 @@ void Node::reconfigure(const NodeConfig& config) {
 
 void Node::run(const std::function<bool()>& may_drain) {
   while (!stop_bell_.is_stopped()) {
-    reactor_.run_once(sleep_ms_max());
-    acceptor_.advance(monotonic_ns());
-    if (cluster_ || storage_ || fallback_mover_) step();
+    const uint64_t now_ns = reactor_.run_before(next_step_ns());
+    acceptor_.advance(now_ns);
+    if (cluster_ || storage_ || fallback_mover_) step(now_ns);
   }
   end_connections();
   if (cluster_) drain_cluster();
@@ -320,8 +319,7 @@ void Node::end_connections() {
 }
 
 // What local clients asked goes out, and what came in reaches them, before the next sleep.
-void Node::step() {
-  const uint64_t now_ns = monotonic_ns();
+void Node::step(uint64_t now_ns) {
   if (storage_) storage_->step(now_ns);
   if (cluster_) cluster_->step(now_ns);
   service_.advance(now_ns);
@@ -395,12 +393,12 @@ void Node::drain_cluster() {
   }
 }
 
-int Node::sleep_ms_max() {
+uint64_t Node::next_step_ns() {
   uint64_t deadline_ns = std::min(service_.next_deadline_ns(), acceptor_.next_deadline_ns());
   if (cluster_) deadline_ns = std::min(deadline_ns, cluster_->next_step_ns());
   if (storage_) deadline_ns = std::min(deadline_ns, storage_->next_step_ns());
   if (fallback_mover_) deadline_ns = std::min(deadline_ns, fallback_mover_->next_step_ns());
-  return sleep_ms_until(deadline_ns, monotonic_ns());
+  return deadline_ns;
 }
 
 std::vector<int> Node::on_hello(const Hello& hello, const Peer& peer, Welcome& welcome) {

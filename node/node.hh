@@ -62,12 +62,12 @@ class Node : private HelloHandler, private LineEvents {
   Node(const NodeConfig& config, uint64_t incarnation, Reactor reactor, ListeningSocket socket,
        Arena arena, ObjectTable table);
 
-  int sleep_ms_max();
+  uint64_t next_step_ns();
   std::expected<void, std::string> start_fallback();
   std::expected<void, std::string> start_storage();
   std::expected<void, std::string> start_cluster();
   uint32_t origin_of(const Placement& placement) const;
-  void step();
+  void step(uint64_t now_ns);
   void end_connections();
   void give_back_memory();
   void drain_storage(const std::function<bool()>& may_drain);

@@ -104,6 +104,31 @@ TEST_F(ReactorTest, handles_an_event_that_lands_right_after_arm) {
   expect_prompt(1);
 }
 
+TEST_F(ReactorTest, sleeps_until_its_deadline_and_tells_the_time_after_that) {
+  const uint64_t deadline_ns = monotonic_ns() + 2'500'000;
+  const uint64_t now_ns = reactor_.run_before(deadline_ns);
+  EXPECT_GE(now_ns, deadline_ns);
+  EXPECT_LE(now_ns, monotonic_ns());
+  EXPECT_LT(now_ns, deadline_ns + kSoonNs);
+}
+
+TEST_F(ReactorTest, a_busy_loop_arms_nothing_and_still_hears_its_descriptors) {
+  OneShotSource source;
+  source.before_arm = [] { ADD_FAILURE() << "armed"; };
+  ASSERT_TRUE(reactor_.add(source));
+  const UniqueFd bell = make_bell();
+  CountingHandler handler;
+  uint64_t handled_ns = 0;
+  handler.then = [&] { handled_ns = monotonic_ns(); };
+  ASSERT_TRUE(reactor_.watch(bell.get(), handler));
+  uint64_t now_ns = reactor_.run_before(0);
+  ring(bell);
+  const uint64_t until_ns = now_ns + kSoonNs;
+  while (handler.calls == 0 && now_ns < until_ns) now_ns = reactor_.run_before(0);
+  EXPECT_EQ(handler.calls, 1);
+  EXPECT_GE(now_ns, handled_ns) << "time would run backwards for who steps with it";
+}
+
 TEST_F(ReactorTest, does_not_sleep_when_a_source_could_not_be_armed) {
   OneShotSource source;
   source.may_sleep = false;
