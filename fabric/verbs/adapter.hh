@@ -116,7 +116,6 @@ class Adapter {
 
   virtual uint32_t progress(uint32_t events_max) = 0;
   [[nodiscard]] virtual bool arm() = 0;
-  virtual void disarm() = 0;
   // Once: from now on its events wake the reactor, which outlives it. So does a queue that was
   // connected, or could not be.
   virtual Result<void> wake(Reactor& reactor) = 0;

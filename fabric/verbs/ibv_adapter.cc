@@ -309,9 +309,15 @@ uint32_t IbvAdapter::progress(uint32_t events_max) {
   return static_cast<uint32_t>(count);
 }
 
-bool IbvAdapter::arm() { return ::ibv_req_notify_cq(completions_.get(), 0) == 0; }
+// A request stands until it has caused a notice (ibv_req_notify_cq(3)), and that keeps the channel
+// readable until it is taken.
+bool IbvAdapter::arm() {
+  if (!is_armed_) is_armed_ = ::ibv_req_notify_cq(completions_.get(), 0) == 0;
+  return is_armed_;
+}
 
-void IbvAdapter::disarm() {
+void IbvAdapter::take_notices() {
+  is_armed_ = false;
   if (channel_ == nullptr) return;
   ibv_cq* queue = nullptr;
   void* context = nullptr;
@@ -452,7 +458,7 @@ void IbvAdapter::leave() {
 
 void IbvAdapter::close() {
   connector_.close();
-  disarm();
+  take_notices();
   completions_.reset();
   channel_.reset();
   scratch_.reset();

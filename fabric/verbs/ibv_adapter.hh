@@ -63,7 +63,6 @@ class IbvAdapter final : public Adapter, FdHandler {
   bool is_present() const override;
   uint32_t progress(uint32_t events_max) override;
   [[nodiscard]] bool arm() override;
-  void disarm() override;
   Result<void> wake(Reactor& reactor) override;
   void leave() override;
   void close() override;
@@ -76,7 +75,7 @@ class IbvAdapter final : public Adapter, FdHandler {
   class Doorbell final : public FdHandler {
    public:
     explicit Doorbell(IbvAdapter& adapter) : adapter_(adapter) {}
-    void on_ready() override { adapter_.disarm(); }
+    void on_ready() override { adapter_.take_notices(); }
 
    private:
     IbvAdapter& adapter_;
@@ -84,6 +83,7 @@ class IbvAdapter final : public Adapter, FdHandler {
 
   IbvAdapter(const AdapterOptions& options, AdapterEvents& events)
       : options_(options), events_(events) {}
+  void take_notices();
   Result<void> start(const ChosenPort& chosen, const AdapterMemory& memory);
   Result<void> register_all(const AdapterMemory& memory, uint64_t piece_bytes_max);
 
@@ -120,6 +120,7 @@ class IbvAdapter final : public Adapter, FdHandler {
   uint32_t completions_max_ = 0;
   Reactor* reactor_ = nullptr;  // once it watches both descriptors
   Doorbell doorbell_{*this};
+  bool is_armed_ = false;  // a notice was asked for, and is not taken yet
 
   ContextHandle context_;
   DomainHandle domain_;

@@ -110,12 +110,6 @@ bool VerbsReads::arm() {
   return may_sleep;
 }
 
-void VerbsReads::disarm() {
-  for (const verbs::Rail& rail : rails_) {
-    if (!rail.is_lost) rail.adapter->disarm();
-  }
-}
-
 void VerbsReads::step(uint64_t now_ns) {
   now_ns_ = now_ns;
   if (now_ns >= look_at_ns_) look_for_rails();

@@ -79,7 +79,6 @@ class VerbsReads final : public EventSource, public MessageHandler {
   int fd() const override { return -1; }
   uint32_t progress(uint32_t events_max) override;
   [[nodiscard]] bool arm() override;
-  void disarm() override;
 
   // MessageHandler.
   void on_peer_up(PeerId peer, bool is_ours) override;

@@ -64,7 +64,6 @@ class LyingAdapter : public verbs::Adapter {
   }
   uint32_t progress(uint32_t events_max) override { return real_->progress(events_max); }
   bool arm() override { return real_->arm(); }
-  void disarm() override { real_->disarm(); }
   Result<void> wake(Reactor& reactor) override { return real_->wake(reactor); }
   bool is_present() const override { return real_->is_present(); }
   void leave() override { real_->leave(); }

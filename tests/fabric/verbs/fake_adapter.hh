@@ -71,7 +71,6 @@ class FakeAdapter final : public Adapter {
   bool is_present() const override { return is_there; }
   uint32_t progress(uint32_t) override { return 0; }  // when the test says so: see below
   bool arm() override { return true; }
-  void disarm() override {}
   Result<void> wake(Reactor&) override { return {}; }
   void leave() override {}
   void close() override { EXPECT_TRUE(readings_.empty()) << "closed under its queues"; }
