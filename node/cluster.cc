@@ -199,6 +199,8 @@ void Cluster::step(uint64_t now_ns) {
   impl_->objects_.step(now_ns);
 }
 
+void Cluster::flush() { impl_->between_hosts_->flush(); }
+
 uint64_t Cluster::next_step_ns() {
   return std::min({impl_->fabric_->next_step_ns(), impl_->between_hosts_->next_step_ns(),
                    impl_->same_host_.next_step_ns(), impl_->objects_.next_step_ns()});

@@ -56,6 +56,8 @@ class Cluster {
 
   // See RemoteObjects.
   void step(uint64_t now_ns);
+  // The reads that step() posted leave now, and not after the reactor's next look at all sources.
+  void flush();
   uint64_t next_step_ns();
   void stop(uint64_t now_ns);
   size_t reads_in_flight() const;

@@ -125,6 +125,11 @@ ReadTransport& DataPlane::transport() {
   return impl_->verbs_->transport();
 }
 
+void DataPlane::flush() {
+  if (impl_->verbs_ != nullptr) impl_->verbs_->flush();
+  impl_->ucx_.flush();
+}
+
 void DataPlane::step(uint64_t now_ns) {
   impl_->ucx_.step(now_ns);
   impl_->fallback_.step(now_ns);

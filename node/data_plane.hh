@@ -53,6 +53,8 @@ class DataPlane {
   // After the fabric.
   Result<void> add_to(Reactor& reactor);
   ReadTransport& transport();
+  // Sends what was posted. Reads that cannot be sent complete.
+  void flush();
   void step(uint64_t now_ns);
   uint64_t next_step_ns() const;
 

@@ -327,6 +327,7 @@ void Node::step(uint64_t now_ns) {
   if (storage_) storage_->step(now_ns);
   if (fallback_mover_) fallback_mover_->step(now_ns);
   sessions_.flush();
+  if (cluster_) cluster_->flush();
 }
 
 void Node::drain_storage(const std::function<bool()>& may_drain) {

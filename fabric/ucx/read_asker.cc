@@ -74,6 +74,7 @@ void ReadAsker::post(const RemoteCopy& copy, const PendingRead& read, uint64_t o
   Link& link = found->second;
   if (link.pending.is_full()) return early_.push_back({read.cookie, read.is_check(), kTooMany});
 
+  has_fresh_posts_ = true;
   const uint32_t number = link.pending.add(read);
   OBJ_CHECK(places_.emplace(read.cookie, Place{&link, number}).second);
   link.unsent.push_back({.number = number,
@@ -119,6 +120,7 @@ bool ReadAsker::has_work() const {
 }
 
 uint32_t ReadAsker::work() {
+  has_fresh_posts_ = false;
   uint32_t done = 0;
   for (auto& [node, link] : links_) done += flush(link);
   const std::vector<Early> early = std::exchange(early_, {});

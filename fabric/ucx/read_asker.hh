@@ -56,6 +56,8 @@ class ReadAsker final : public ReadTransport {
   bool has_work() const;
   // We dialled it, and it is not down.
   bool knows(PeerId peer) const { return links_by_peer_.contains(peer); }
+  // Since the last work(). Unlike has_work() it does not look at each node.
+  bool has_fresh_posts() const { return has_fresh_posts_; }
   // Data may come over a stream.
   bool awaits_large() const {
     return std::ranges::any_of(links_,
@@ -121,6 +123,7 @@ class ReadAsker final : public ReadTransport {
   FlatMap<ReadCookie, Place> places_;  // of what is in some link's pending
   // Their connection is down, but UCX still has their destination.
   std::map<std::pair<PeerId, uint32_t>, PendingRead> orphans_;
+  bool has_fresh_posts_ = false;
   std::vector<Early> early_;
   ReadMessageWriter orders_{ReadMessageType::kOrders};
 };

@@ -291,7 +291,11 @@ void UcxFabric::on_bulk_received(ucx::Connection& connection, uint32_t number, b
 
 uint32_t UcxFabric::progress(uint32_t events_max) {
   uint32_t events = 0;
-  while (events < events_max && worker_->progress()) events++;
+  // What comes after a silence mostly comes alone. It is answered before the look for more, which
+  // is a system call.
+  const uint32_t most = was_silent_ ? 1 : events_max;
+  while (events < most && worker_->progress()) events++;
+  was_silent_ = events == 0;
   events += accept_requests();
   events += deliver_bulk_events();
   events += close_doomed();

@@ -164,6 +164,7 @@ class UcxFabric final : public EventSource, ucx::FrameSink, ucx::ConnectionEvent
   PeerId last_peer_ = 0;
   uint64_t next_tick_ns_ = 0;
   std::vector<PeerId> ticking_;  // those that still have to hear of the last tick
+  bool was_silent_ = false;      // at the last progress()
   bool told_of_strangers_ = false;
   std::map<std::string, uint64_t> refusals_;  // by reason: until when no other one is a warning
 };

@@ -43,6 +43,10 @@ class UcxReads final : public EventSource, MessageHandler, ucx::BulkHandler, ucx
   ReadTransport& transport() { return asker_; }
   Result<void> add_to(Reactor& reactor);
 
+  // Sends what was posted, as the next progress() would. Reads that cannot be sent complete.
+  void flush() {
+    if (asker_.has_fresh_posts()) asker_.work();
+  }
   void step(uint64_t now_ns);
   uint64_t next_step_ns() const;
   // Copies of this node that UCX is sending now.

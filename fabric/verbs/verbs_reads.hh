@@ -72,6 +72,8 @@ class VerbsReads final : public EventSource, public MessageHandler {
   std::string ports_text() const;
   bool has_port() const;  // at least one of them is not lost
 
+  // Sends what was posted, as the next progress() would. Reads that cannot be sent complete.
+  void flush() { reader_->work(); }
   void step(uint64_t now_ns);
   uint64_t next_step_ns() const;
 

@@ -77,9 +77,9 @@ Outcome<void> DirectoryNode::turn_until(Done&& done) {
   while (!done()) {
     const uint64_t now_ns = obj::monotonic_ns();
     if (now_ns > until_ns) return std::unexpected("the directory did not answer in 20 s");
-    fabric_->progress(64);
     fabric_->step(now_ns);
     client_->step(now_ns);
+    fabric_->progress(64);
   }
   return {};
 }
