@@ -41,6 +41,11 @@ UniqueFd make_socket(const SocketAddress& address) {
 void set_up(int fd) {
   constexpr int kOn = 1;
   constexpr int kQuietS = 30;
+  // What waits in the kernel leaves the cache, and no small read passes it. Unlike a small send
+  // buffer this does not bound what is on the wire.
+  constexpr int kUnsentBytesMax = 128 << 10;
+  static_cast<void>(
+      ::setsockopt(fd, IPPROTO_TCP, TCP_NOTSENT_LOWAT, &kUnsentBytesMax, sizeof(kUnsentBytesMax)));
   static_cast<void>(::setsockopt(fd, IPPROTO_TCP, TCP_NODELAY, &kOn, sizeof(kOn)));
   static_cast<void>(::setsockopt(fd, SOL_SOCKET, SO_KEEPALIVE, &kOn, sizeof(kOn)));
   static_cast<void>(::setsockopt(fd, IPPROTO_TCP, TCP_KEEPIDLE, &kQuietS, sizeof(kQuietS)));
@@ -223,7 +228,7 @@ void BulkStreams::on_owner_ready(PeerId peer) {
       owner.state = Owner::State::kAttached;
       return;
     }
-    case Owner::State::kAttached: has_news_ = true; return;
+    case Owner::State::kAttached: return readable_.push_back(peer);
   }
   log::info("stream_refused", {{"peer", peer}, {"note", "large reads of it go through UCX"}});
   owners_.erase(found);
@@ -238,8 +243,8 @@ bool BulkStreams::say_token(const Owner& owner) {
 
 uint32_t BulkStreams::receive_some() {
   uint32_t moved = 0;
-  for (auto& [peer, owner] : owners_) {
-    if (owner.state != Owner::State::kAttached) continue;
+  for (const PeerId peer : readable_) {
+    Owner& owner = owners_.at(peer);
     // What comes while we copy what came.
     size_t bytes = 0;
     while (bytes < kReceiveBytes) {
@@ -252,6 +257,7 @@ uint32_t BulkStreams::receive_some() {
     events_.on_stream_moved(peer, true);
     moved++;
   }
+  readable_.clear();
   return moved;
 }
 
@@ -267,18 +273,19 @@ void BulkStreams::drop(PeerId peer) {
     }
   }
   std::erase(sending_, peer);
+  std::erase(readable_, peer);
   if (auto owner = owners_.extract(peer); !owner.empty()) owner.mapped().stream.end();
 }
 
 uint32_t BulkStreams::progress(bool awaits_data) {
-  uint32_t moved = sending_.empty() ? 0 : send_some();
-  const bool has_news = std::exchange(has_news_, false);
-  if (awaits_data || has_news) moved += receive_some();
-  return moved;
+  const uint32_t moved = sending_.empty() ? 0 : send_some();
+  // One system call however many streams there are; a busy reactor makes it too seldom.
+  if (awaits_data && readable_.empty()) on_ready();
+  return moved + receive_some();
 }
 
 bool BulkStreams::arm() {
-  bool may_sleep = !has_news_;
+  bool may_sleep = readable_.empty();
   for (const PeerId peer : sending_) {
     const Reader& reader = readers_.at(peer);
     may_sleep = may_sleep && reader.is_blocked;
@@ -290,6 +297,7 @@ bool BulkStreams::arm() {
 }
 
 void BulkStreams::on_ready() {
+  readable_.clear();
   std::array<epoll_event, kEventsMax> ready;
   const int count = ::epoll_wait(epoll_.get(), ready.data(), kEventsMax, 0);
   for (int i = 0; i < count; i++) {

@@ -133,7 +133,7 @@ class BulkStreams final : public FdHandler {
   std::map<Nonce, PeerId> expected_;
   std::vector<PeerId> sending_;  // readers with something to be sent
   std::unordered_map<PeerId, Owner> owners_;
-  bool has_news_ = false;  // a stream was readable though nothing was asked for: its end, likely
+  std::vector<PeerId> readable_;  // owners, as the last on_ready() found them
   uint64_t reads_sent_ = 0;
   std::vector<uint64_t> taken_;  // scratch
 };

@@ -7,6 +7,15 @@
 #include "base/check.hh"
 
 namespace obj::ucx {
+namespace {
+
+// A stream saves the round trip of a rendezvous, but nothing passes in it. So a read below
+// kLargeBytes goes through UCX while more than kPassedBytes of larger ones wait there.
+constexpr uint64_t kLargeBytes = 128 << 10;
+constexpr uint64_t kPassedBytes = 512 << 10;
+
+}  // namespace
+
 void ReadAnswerer::on_orders(PeerId peer, std::span<const std::byte> message) {
   const auto found = readers_.find(peer);
   if (found == readers_.end()) return;
@@ -103,14 +112,15 @@ void ReadAnswerer::answer_read(PeerId peer, Reader& reader, const OrderRecord& o
 void ReadAnswerer::send_bulk(PeerId peer, Reader& reader, const OrderRecord& order,
                              std::span<const std::byte> data) {
   const uint64_t token = ++last_token_;
-  const bool is_streamed =
-      data.size() >= kStreamedBytesMin && streams_ != nullptr && streams_->is_attached(peer);
-  if (is_streamed) {
+  const bool is_large = data.size() >= kLargeBytes;
+  const bool passes = !is_large && reader.large_bytes > kPassedBytes;
+  if (!passes && streams_ != nullptr && streams_->is_attached(peer)) {
     streams_->send(peer, order.number, data, token);
   } else if (!fabric_.send_bulk(peer, order.number, data, token)) {
     return source_.let_go(order.slot, order.generation);  // the peer is about to be down
   }
   sending_[token] = {peer, order.slot, order.generation, order.size_bytes};
+  if (is_large) reader.large_bytes += order.size_bytes;
   reader.bulk_count++;
   reader.bulk_bytes += order.size_bytes;
 }
@@ -124,6 +134,7 @@ void ReadAnswerer::on_bulk_sent(PeerId peer, uint64_t token) {
   const auto reader = readers_.find(peer);
   if (reader == readers_.end()) return;
   reader->second.takes_nothing = false;
+  if (sent.size_bytes >= kLargeBytes) reader->second.large_bytes -= sent.size_bytes;
   reader->second.bulk_count--;
   reader->second.bulk_bytes -= sent.size_bytes;
 }

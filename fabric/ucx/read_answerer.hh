@@ -58,6 +58,7 @@ class ReadAnswerer {
     OrderQueue orders;
     uint32_t bulk_count = 0;
     uint64_t bulk_bytes = 0;
+    uint64_t large_bytes = 0;    // of them
     bool takes_nothing = false;  // of what was being sent at the last look
   };
   struct Sending {

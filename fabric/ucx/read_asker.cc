@@ -31,7 +31,7 @@ constexpr Error kNoHurry{ErrorCode::kTimeout, 0,
 constexpr Error kHalfArrived{ErrorCode::kDisconnected, 0,
                              "reads: the connection broke while the data arrived"};
 
-bool is_large(const PendingRead& read) { return read.size_bytes >= kStreamedBytesMin; }
+bool is_bulk(const PendingRead& read) { return read.size_bytes > kInlineReadBytesMax; }
 
 }  // namespace
 
@@ -142,7 +142,7 @@ uint32_t ReadAsker::flush(Link& link) {
       if (read->state == PendingRead::State::kUnsent) {
         read->state = PendingRead::State::kSent;
         link.asked++;
-        if (is_large(*read)) link.large_asked++;
+        if (is_bulk(*read)) link.bulk_asked++;
       }
       orders_.add(order);
     }
@@ -193,7 +193,7 @@ void ReadAsker::go_down(Link& link, const Error& why) {
   link.state = Link::State::kDown;
   link.retry_at_ns = now_ns_ + link.backoff.next(jitter_);
   link.unsent.clear();
-  link.asked = link.large_asked = 0;
+  link.asked = link.bulk_asked = 0;
   link.hurried.clear();
   // What the owner answered wrongly is its own error; to the poster the connection broke.
   const bool is_stale = why.code == ErrorCode::kStale;
@@ -249,7 +249,7 @@ bool ReadAsker::accept(Link& link, const Answer& answer) {
 void ReadAsker::complete(Link& link, uint32_t number, const Answer& answer) {
   const PendingRead read = link.pending.remove(number);
   link.asked--;
-  if (is_large(read)) link.large_asked--;
+  if (is_bulk(read)) link.bulk_asked--;
   places_.erase(read.cookie);
   switch (answer.kind) {
     case AnswerKind::kData:
@@ -291,7 +291,7 @@ void ReadAsker::on_bulk_received(PeerId peer, uint32_t number, bool is_filled) {
     OBJ_CHECK(link != nullptr);
     read = link->pending.remove(number);
     link->asked--;
-    if (is_large(read)) link->large_asked--;
+    if (is_bulk(read)) link->bulk_asked--;
     places_.erase(read.cookie);
   }
   if (!is_filled) return fail(read, kHalfArrived);

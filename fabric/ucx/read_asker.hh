@@ -59,9 +59,9 @@ class ReadAsker final : public ReadTransport {
   // Since the last work(). Unlike has_work() it does not look at each node.
   bool has_fresh_posts() const { return has_fresh_posts_; }
   // Data may come over a stream.
-  bool awaits_large() const {
+  bool awaits_bulk() const {
     return std::ranges::any_of(links_,
-                               [](const auto& entry) { return entry.second.large_asked > 0; });
+                               [](const auto& entry) { return entry.second.bulk_asked > 0; });
   }
   // Redials, and what was hurried in vain.
   void step(uint64_t now_ns);
@@ -82,7 +82,7 @@ class ReadAsker final : public ReadTransport {
     PendingReads pending{};
     std::vector<OrderRecord> unsent{};  // some may be complete already
     uint32_t asked = 0;                 // sent and not answered
-    uint32_t large_asked = 0;           // of them, those that may come over a stream
+    uint32_t bulk_asked = 0;            // of them, those that may come over a stream
     std::vector<Hurried> hurried{};
     Backoff backoff;
     uint64_t retry_at_ns = 0;

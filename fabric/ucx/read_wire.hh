@@ -22,8 +22,6 @@ namespace obj::ucx {
 inline constexpr size_t kInlineReadBytesMax = 8 * 1024;
 
 // Of those, the ones from this size on go over a stream if the reader has one (BulkStreams).
-// Smaller ones must not wait behind what a stream has in the kernel.
-inline constexpr size_t kStreamedBytesMin = 128 * 1024;
 
 enum class OrderKind : uint8_t { kRead = 1, kCheck, kHurry };
 

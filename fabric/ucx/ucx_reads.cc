@@ -50,9 +50,10 @@ uint64_t UcxReads::next_step_ns() const {
 }
 
 uint32_t UcxReads::progress(uint32_t) {
+  const uint32_t answered = answerer_.work();  // first, so that it leaves in this turn
   const uint32_t moved =
-      streams_ != nullptr ? streams_->progress(asker_.awaits_large()) : uint32_t{0};
-  return moved + answerer_.work() + asker_.work();
+      streams_ != nullptr ? streams_->progress(asker_.awaits_bulk()) : uint32_t{0};
+  return answered + moved + asker_.work();
 }
 
 bool UcxReads::arm() {

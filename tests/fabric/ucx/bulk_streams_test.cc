@@ -5,6 +5,7 @@
 #include "fabric/ucx/bulk_streams.hh"
 
 #include <gtest/gtest.h>
+#include <poll.h>
 #include <sys/socket.h>
 
 #include <map>
@@ -78,6 +79,10 @@ class BulkStreamsTest : public testing::Test {
   void send(uint32_t number, size_t size_bytes) {
     owner.streams->send(kPeer, number, std::span(content).first(size_bytes), 1000 + number);
   }
+  bool wait_for_news() {
+    pollfd news{reader.streams->fd(), POLLIN, 0};
+    return ::poll(&news, 1, 10'000) == 1;
+  }
   // A connection that says `bytes` and nothing more.
   UniqueFd stranger(uint16_t port, std::span<const std::byte> bytes) {
     SocketAddress address = *parse_socket_address("127.0.0.1:" + std::to_string(port));
@@ -119,6 +124,28 @@ TEST_F(BulkStreamsTest, every_byte_arrives_where_it_is_wanted) {
     ASSERT_TRUE(reader.received.at(number));
     ASSERT_TRUE(std::ranges::equal(got, std::span(content).first(got.size()))) << number;
   }
+}
+
+TEST_F(BulkStreamsTest, what_is_awaited_arrives_without_a_call_of_the_reactor) {
+  attach();
+  reader.destinations[1].resize(1000);
+  send(1, 1000);
+  owner.turn();
+  ASSERT_TRUE(wait_for_news());
+  reader.streams->progress(true);
+  EXPECT_TRUE(reader.received.contains(1));
+}
+
+TEST_F(BulkStreamsTest, a_stream_may_be_dropped_between_its_news_and_its_turn) {
+  attach();
+  send(1, 1000);
+  owner.turn();
+  ASSERT_TRUE(wait_for_news());
+  reader.streams->on_ready();
+  EXPECT_FALSE(reader.streams->arm());
+  reader.streams->drop(kPeer);
+  EXPECT_TRUE(reader.streams->arm());
+  EXPECT_EQ(reader.streams->progress(true), 0u);
 }
 
 TEST_F(BulkStreamsTest, strangers_are_turned_away) {

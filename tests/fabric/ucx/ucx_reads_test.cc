@@ -61,6 +61,41 @@ TEST_P(Carriers, bring_exactly_the_bytes_asked_for) {
 
 INSTANTIATE_TEST_SUITE_P(UcxReads, Carriers, testing::Bool());
 
+TEST(UcxReads, a_read_takes_the_stream_unless_it_would_stand_behind_much_larger_ones) {
+  ReadPeer owner(kOwner, 8 << 20), reader(kReader);
+  reader.connect(owner);
+  std::vector<std::byte> small(10'000), large(4 << 20);
+  ReadCookie last = 0;
+  // How many of them, asked for at once, came over the stream.
+  const auto streamed = [&](std::initializer_list<std::span<std::byte>> destinations) {
+    const uint64_t before = owner.reads->streams()->reads_sent();
+    for (const auto destination : destinations) reader.read(kOwner, ++last, 0, destination);
+    EXPECT_TRUE(run_until({&owner, &reader}, [&] { return reader.completions.done == last; }));
+    return owner.reads->streams()->reads_sent() - before;
+  };
+  ASSERT_TRUE(run_until({&owner, &reader}, [&] { return streamed({large}) == 1; }));
+  EXPECT_EQ(streamed({small, small}), 2u);
+  EXPECT_EQ(streamed({large, small}), 1u);
+  EXPECT_EQ(streamed({small, large}), 2u);
+}
+
+TEST(UcxReads, what_is_flushed_reaches_the_owner_without_a_turn_of_the_reader) {
+  ReadPeer owner(kOwner), reader(kReader);
+  reader.connect(owner);
+  std::vector<std::byte> destination(10'000);
+  ReadCookie last = 0;
+  const auto streamed = [&] { return owner.reads->streams()->reads_sent(); };
+  ASSERT_TRUE(run_until({&owner, &reader}, [&] {
+    if (reader.completions.done < last) return false;
+    if (streamed() == 0) reader.read(kOwner, ++last, 0, destination);
+    return streamed() == 1;
+  }));
+  reader.read(kOwner, ++last, 0, destination);
+  reader.reads->flush();
+  EXPECT_TRUE(run_until({&owner}, [&] { return streamed() == 2; }));
+  EXPECT_TRUE(run_until({&owner, &reader}, [&] { return reader.completions.done == last; }));
+}
+
 TEST(UcxReads, looks_at_a_slot) {
   ReadPeer owner(kOwner), reader(kReader);
   reader.connect(owner);
