@@ -7,12 +7,14 @@
 #include <utility>
 
 #include "base/check.hh"
+#include "spill/prefetch.hh"
 
 namespace obj {
 namespace {
 
-// A record in place is two reads.
-constexpr uint32_t kReadDepth = 64;
+// A record in place is two reads. Half of them may have ended and wait for this thread, and the
+// disk has work all the same.
+constexpr uint32_t kReadDepth = 128;
 // A gap between two wanted records that is cheaper to read than to ask for the second apart.
 constexpr uint64_t kGapMax = uint64_t{16} << 10;
 constexpr uint64_t kRunBytesMax = uint64_t{256} << 10;
@@ -345,6 +347,7 @@ void SpillReader::end_packed(Read& read) {
 
 Result<void> SpillReader::unpack(const Read& read, const RestoreOrder& order) {
   const auto bytes = read.staged.subspan(order.place.offset - read.begin, order.place.size);
+  prefetch(order.destination);
   OBJ_TRY(const PackedRecord record, check_packed(bytes, expected_of(order)));
   return compression_.decompress(record.header.codec, record.stored, order.destination);
 }

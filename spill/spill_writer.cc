@@ -9,6 +9,7 @@
 
 #include "base/check.hh"
 #include "base/log.hh"
+#include "spill/prefetch.hh"
 
 namespace obj {
 namespace {
@@ -21,14 +22,6 @@ constexpr uint32_t kPiecesATurn = 8;
 // A run of free blocks shorter than this is left to those who need no more.
 constexpr uint64_t kCompressedLeast = 256;
 constexpr uint64_t kPackedLeast = uint64_t{128} << 10;
-
-// The hardware's own prefetching ends with a page, and objects of a page or less lie anywhere.
-void prefetch(std::span<const std::byte> payload) {
-  constexpr size_t kLine = 64;
-  constexpr size_t kMost = 4096;
-  const size_t bytes = std::min(payload.size(), kMost);
-  for (size_t at = 0; at < bytes; at += kLine) __builtin_prefetch(payload.data() + at);
-}
 
 RecordHeader header_of(const IndexEntry& entry, uint64_t segment, uint64_t stored_bytes) {
   RecordHeader header{};

@@ -25,7 +25,7 @@ constexpr uint64_t kSliceMax = uint64_t{1} << 30;
 // completes all it has at once, and would have nothing to do until all of it had been looked at.
 constexpr uint64_t kReadBytesATurn = 1 << 20;
 // Calls that block wait in threads of the kernel, by default four a core: a server that does not
-// answer would have them all. A directory has fewer than 200 in flight. They are made when needed.
+// answer would have them all. A directory has fewer than 300 in flight. They are made when needed.
 constexpr unsigned kBlockedCallsMax = 1024;
 
 // The best flags that this kernel takes, best first.
@@ -121,6 +121,12 @@ uint32_t UringDisk::progress(uint32_t events_max) {
   };
   std::array<Done, ready.size()> done;
   const uint32_t most = std::min<uint32_t>(events_max, ready.size());
+  // Since Linux 6.13 a call completes 20 at most. What stayed behind would count as work that the
+  // disk still has, while it has none.
+  for (uint32_t calls = 0; calls < most && has_task_work() && ::io_uring_cq_ready(&ring_) < most;
+       calls++) {
+    ::io_uring_get_events(&ring_);
+  }
   const uint32_t available = ::io_uring_peek_batch_cqe(&ring_, ready.data(), most);
   uint32_t count = 0;
   for (uint64_t read_bytes = 0; count < available && read_bytes < kReadBytesATurn; count++) {
@@ -139,9 +145,12 @@ bool UringDisk::arm() {
   // Taken before the look at the ring: what comes after that rings anew.
   uint64_t rings = 0;
   [[maybe_unused]] const ssize_t size = ::read(bell_.get(), &rings, sizeof rings);
-  if (::io_uring_cq_ready(&ring_) > 0) return false;
-  // Completions whose work the kernel left to this thread.
-  return (__atomic_load_n(ring_.sq.kflags, __ATOMIC_ACQUIRE) & IORING_SQ_TASKRUN) == 0;
+  return ::io_uring_cq_ready(&ring_) == 0 && !has_task_work();
+}
+
+// Completions whose work the kernel left to this thread.
+bool UringDisk::has_task_work() const {
+  return (__atomic_load_n(ring_.sq.kflags, __ATOMIC_ACQUIRE) & IORING_SQ_TASKRUN) != 0;
 }
 
 void UringDisk::post(const DiskOrder& order) {

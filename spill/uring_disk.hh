@@ -61,6 +61,7 @@ class UringDisk : public PosixDisk {
   // The registered buffer that holds all of it, or -1.
   int buffer_of(const DiskOrder& order) const;
   void enable();
+  bool has_task_work() const;
   void register_file(DiskFile file, int fd);
   Result<DiskFile> registered(Result<DiskFile> file);
   void complete(uint32_t slot, int32_t result);

@@ -159,13 +159,13 @@ TEST_F(HungStorage, objects_come_back_from_the_other_directory) {
 }
 
 TEST_F(HungStorage, what_waits_for_it_to_be_read_gives_its_memory_back) {
-  for (int i = 0; i < 120; i++) ASSERT_TRUE(put(100'000));
+  for (int i = 0; i < 240; i++) ASSERT_TRUE(put(100'000));
   for (int i = 0; i < 60; i++) ASSERT_TRUE(put(kObjectBytes));
   std::vector<ObjectId> small = cold(kHung);
   std::erase_if(small, [&](const ObjectId& id) {
     return storage_.find(id)->copy.data_bytes == kObjectBytes;
   });
-  ASSERT_GT(small.size(), 45U);
+  ASSERT_GT(small.size(), 90U);
   hang();
   for (const ObjectId& id : small) storage_.restore(id, kForeverNs, 1);
   go_on(9'000);

@@ -147,7 +147,7 @@ TEST(HungDirectory, reads_go_on_elsewhere) {
 
 // Their memory may be of use until it answers.
 TEST(HungDirectory, reads_that_it_has_not_begun_end_after_ten_seconds) {
-  constexpr uint64_t kRecords = 100;
+  constexpr uint64_t kRecords = 200;
   LocalSpillOptions options = two_directories();
   options.directories.pop_back();
   HungDirectory directory(options);
