@@ -280,7 +280,7 @@ in place when they are got, so that no copy is timed.
 
 *spill_write_1m*, *spill_write_4k*
 	Spilling objects of 1 MiB and of 4 KiB, into files that were written before: GB/s. Yardstick: *fio*
-	writing 1 MiB at depth 16. Target: ratio at least 0.9 and 0.7.
+	writing 1 MiB at depth 16, each file synced once. Target: ratio at least 0.9 and 0.7.
 
 *spill_read_1m*
 	Gets of objects of 1 MiB that are in storage: GB/s. Yardstick: *fio* reading 1 MiB at depth 16.

@@ -3,6 +3,7 @@
 
 #include <fcntl.h>
 #include <fmt/format.h>
+#include <unistd.h>
 
 #include <fstream>
 #include <nlohmann/json.hpp>
@@ -12,6 +13,7 @@
 #include "base/unique_fd.hh"
 #include "tools/objbench/child_process.hh"
 #include "tools/objbench/paired_program.hh"
+#include "base/clock.hh"
 
 namespace objbench {
 namespace {
@@ -64,9 +66,7 @@ std::vector<std::string> arguments_of(const FioSpec& spec, const Memory& memory,
   arguments.insert(arguments.end(), memory.arguments.begin(), memory.arguments.end());
   // One after the other, as objd fills its segments.
   if (spec.mode != "randread") arguments.push_back("--file_service_type=sequential");
-  if (spec.mode == "write") {
-    arguments.insert(arguments.end(), {"--end_fsync=1", "--fsync_on_close=1"});
-  }
+  if (spec.mode == "write") arguments.push_back("--fsync_on_close=1");
   return arguments;
 }
 
@@ -83,6 +83,22 @@ Outcome<FioResult> result_of(const std::string& report, const FioSpec& spec) {
                    json.value("fio version", "fio"), ""};
   if (result.bytes_per_second <= 0) return std::unexpected("fio: moved nothing");
   return result;
+}
+
+// fio 3.33 leaves its last file in the disk's cache, with --end_fsync too: a trace of the device
+// shows no flush. So that is done here, and the time counts.
+Outcome<void> make_durable(const FioSpec& spec, FioResult& result) {
+  const uint64_t started_ns = obj::monotonic_ns();
+  for (const std::string& path : spec.files) {
+    const obj::UniqueFd file(::open(path.c_str(), O_WRONLY | O_CLOEXEC));
+    if (file.get() < 0 || ::fdatasync(file.get()) != 0) return system_failure("sync of " + path);
+  }
+  const double sync_seconds = static_cast<double>(obj::monotonic_ns() - started_ns) / 1e9;
+  const double seconds = static_cast<double>(spec.moved_bytes) / result.bytes_per_second;
+  const double share = seconds / (seconds + sync_seconds);
+  result.bytes_per_second *= share;
+  result.operations_per_second *= share;
+  return {};
 }
 
 Outcome<FioResult> run_with(const Memory& memory, const std::string& path, const FioSpec& spec) {
@@ -103,6 +119,7 @@ Outcome<FioResult> run_with(const Memory& memory, const std::string& path, const
     return std::unexpected("fio: " + joined.error() + (first.empty() ? "" : ": " + first));
   }
   OBJBENCH_TRY(FioResult result, result_of(report, spec));
+  if (spec.mode == "write") OBJBENCH_DO(make_durable(spec, result));
   result.memory = memory.text;
   return result;
 }
