@@ -271,7 +271,7 @@ Debian's perftest run on the same device when the nodes are gone.
 
 *verbs_source_cpu*
 	Run time of the source's threads during gets of 256 MiB: % of the time they take. Yardstick: the same
-	with *transport = ucx*. Target: at most 1.
+	with *transport = ucx*. The reader runs the directory. Target: at most 1.
 
 The figures of storage write to a folder below *TMPDIR* (default: /tmp), at most 4 GiB, which is removed
 afterwards. *fio* (of Debian's package of that name) is run on the files that objd

@@ -21,12 +21,12 @@ Outcome<void> warm_up(const RemoteStage& stage) {
 }
 
 Outcome<Measurement> with_clients(
-    const PrivateCluster& cluster,
+    const PrivateCluster& cluster, size_t source_index,
     const std::function<Outcome<Measurement>(const RemoteStage&)>& measure) {
   const std::vector<std::string> sockets = cluster.sockets();
-  OBJBENCH_TRY(Client source, Client::open(sockets.front(), kRequestsMax));
-  OBJBENCH_TRY(Client reader, Client::open(sockets.back(), kRequestsMax));
-  const RemoteStage stage{source, reader, cluster.pids().front()};
+  OBJBENCH_TRY(Client source, Client::open(sockets[source_index], kRequestsMax));
+  OBJBENCH_TRY(Client reader, Client::open(sockets[1 - source_index], kRequestsMax));
+  const RemoteStage stage{source, reader, cluster.pids()[source_index]};
   OBJBENCH_DO(warm_up(stage));
   return measure(stage);
 }
@@ -44,7 +44,7 @@ Outcome<Measurement> on_remote_stage(
                                       .address = options.address,
                                       .arguments = options.arguments,
                                       .has_cpu_each = options.has_cpu_each}));
-  auto outcome = with_clients(cluster, measure);
+  auto outcome = with_clients(cluster, options.reader_has_directory ? 1 : 0, measure);
   if (!outcome) return std::unexpected(cluster.with_obituaries(outcome.error()));
   return outcome;
 }

@@ -30,6 +30,7 @@ struct RemoteStageOptions {
   std::string address = "127.0.0.1";            // that both listen on
   std::vector<std::string> arguments = {};      // of both objd
   bool has_cpu_each = false;                    // as PrivateCluster's
+  bool reader_has_directory = false;            // else the source runs it
 };
 
 // Starts both, measures, and stops them. Where that fails because one died, the sentence says how.

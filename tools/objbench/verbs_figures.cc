@@ -110,19 +110,21 @@ Outcome<double> idle_cpu_of(pid_t pid) {
 Outcome<SourceCpu> source_cpu(const Surroundings& surroundings, const RdmaDevice& device,
                               const char* transport) {
   SourceCpu cpu;
-  OBJBENCH_DO(on_remote_stage(surroundings, stage_options(device, kCpuBytes, transport),
-                              [&](const RemoteStage& stage) -> Outcome<Measurement> {
-                                double used_us = 0;
-                                double wall_us = 0;
-                                for (uint32_t i = 0; i < kCpuPulls; i++) {
-                                  OBJBENCH_TRY(const auto times_us, pull_times_us(stage));
-                                  used_us += times_us[0];
-                                  wall_us += times_us[1];
-                                }
-                                cpu.pulling = 100 * used_us / wall_us;
-                                OBJBENCH_TRY(cpu.idle, idle_cpu_of(stage.source_pid));
-                                return Measurement{};
-                              }));
+  RemoteStageOptions options = stage_options(device, kCpuBytes, transport);
+  options.reader_has_directory = true;  // its thread would count as the source's
+  OBJBENCH_DO(
+      on_remote_stage(surroundings, options, [&](const RemoteStage& stage) -> Outcome<Measurement> {
+        double used_us = 0;
+        double wall_us = 0;
+        for (uint32_t i = 0; i < kCpuPulls; i++) {
+          OBJBENCH_TRY(const auto times_us, pull_times_us(stage));
+          used_us += times_us[0];
+          wall_us += times_us[1];
+        }
+        cpu.pulling = 100 * used_us / wall_us;
+        OBJBENCH_TRY(cpu.idle, idle_cpu_of(stage.source_pid));
+        return Measurement{};
+      }));
   return cpu;
 }
 
