@@ -287,8 +287,11 @@ in place when they are got, so that no copy is timed.
 	Target: ratio at least 0.9.
 
 *restore_4k*
-	Gets of objects of 4 KiB in random order, those from storage counted, a second. Yardstick: *fio* reading
-	4 KiB at random, depth 32. Target: ratio at least 0.7.
+	One multi-get of 100,000 objects of 4 KiB from storage, named in random order: objects a second. Yardstick:
+	*fio* reading 4 KiB at random, depth 32. Target: ratio at least 0.7.
+
+*restore_4k_single*
+	The same by single gets, 256 in flight, through an arena of 64 MiB.
 
 *spill_cpu*
 	CPU time of objd for a GiB to storage or back, the dearer way: s. Target: at most 0.05.

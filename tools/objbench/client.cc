@@ -35,9 +35,10 @@ Outcome<void> succeeded(int status, const char* call) {
       fmt::format("{}: {}: {}", call, obj_status_name(status), obj_last_error()));
 }
 
-Outcome<Client> Client::open(const std::string& socket, uint32_t requests_max) {
+Outcome<Client> Client::open(const std::string& socket, uint32_t requests_max, uint32_t pins_max) {
   obj_open_options options = OBJ_OPEN_OPTIONS_INIT;
   options.requests_max = requests_max;
+  options.pins_max = pins_max;
   options.name = "objbench";
   obj_client* client = nullptr;
   const char* const path = socket.empty() ? nullptr : socket.c_str();

@@ -18,8 +18,9 @@ namespace objbench {
 
 class Client {
  public:
-  // `requests_max`: a power of two; 0: the library's default.
-  static Outcome<Client> open(const std::string& socket, uint32_t requests_max = 0);
+  // `requests_max`: a power of two; 0: the library's default, as for `pins_max`.
+  static Outcome<Client> open(const std::string& socket, uint32_t requests_max = 0,
+                              uint32_t pins_max = 0);
 
   Client(Client&& other) noexcept : client_(std::exchange(other.client_, nullptr)) {}
   Client& operator=(Client&&) = delete;

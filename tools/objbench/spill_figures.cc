@@ -16,6 +16,7 @@ constexpr uint64_t k1M = 1 << 20;
 constexpr uint64_t k4K = 4 << 10;
 constexpr uint64_t kMovedBytes = uint64_t{1} << 30;
 constexpr uint64_t kSmallArenaBytes = uint64_t{64} << 20;
+constexpr uint64_t kLargeArenaBytes = uint64_t{512} << 20;  // holds kRandomReads objects
 constexpr uint32_t kLargeInFlight = 64;
 constexpr uint32_t kSmallInFlight = 256;
 constexpr uint32_t kRandomDepth = 32;
@@ -71,6 +72,33 @@ Outcome<Measurement> measure_write(const Surroundings& surroundings, uint64_t si
   });
 }
 
+using Reading = std::function<Outcome<SpillPass>(SpillStage&, const std::vector<obj_id>&)>;
+
+// Of small objects, drawn at random from those that only storage has.
+Outcome<Measurement> measure_restores(const Surroundings& surroundings, uint64_t memory_bytes,
+                                      const Reading& read) {
+  return in_directory(surroundings, [&](const std::string& directory) -> Outcome<Measurement> {
+    OBJBENCH_TRY(SpillStage stage, SpillStage::open({.objd = surroundings.objd,
+                                                     .directory = directory,
+                                                     .memory_bytes = memory_bytes}));
+    std::vector<obj_id> ids = random_ids(kMovedBytes / k4K);
+    if (const auto wrote = stage.write(ids, k4K); !wrote) return std::unexpected(wrote.error());
+    OBJBENCH_TRY(const FioResult fio, run_fio_on(directory, {.files = {},
+                                                             .mode = "randread",
+                                                             .block_bytes = k4K,
+                                                             .depth = kRandomDepth,
+                                                             .moved_bytes = kRandomReads * k4K}));
+    ids.resize(ids.size() - memory_bytes / k4K);  // the last ones are in memory still
+    shuffle(ids);
+    ids.resize(kRandomReads);
+    OBJBENCH_TRY(const SpillPass pass, read(stage, ids));
+    return Measurement{
+        pass.restored().objects_per_second(), fio.operations_per_second, pass.restored_objects,
+        fmt::format("{} of {} gets found it in memory; {}", pass.objects - pass.restored_objects,
+                    pass.objects, note_of(text_of(stage), fio))};
+  });
+}
+
 }  // namespace
 
 Outcome<Measurement> measure_spill_write_1m(const Surroundings& surroundings) {
@@ -95,24 +123,14 @@ Outcome<Measurement> measure_spill_read_1m(const Surroundings& surroundings) {
 }
 
 Outcome<Measurement> measure_restore_4k(const Surroundings& surroundings) {
-  return in_directory(surroundings, [&](const std::string& directory) -> Outcome<Measurement> {
-    OBJBENCH_TRY(SpillStage stage, SpillStage::open({.objd = surroundings.objd,
-                                                     .directory = directory,
-                                                     .memory_bytes = kSmallArenaBytes}));
-    std::vector<obj_id> ids = random_ids(kMovedBytes / k4K);
-    if (const auto wrote = stage.write(ids, k4K); !wrote) return std::unexpected(wrote.error());
-    OBJBENCH_TRY(const FioResult fio, run_fio_on(directory, {.files = {},
-                                                             .mode = "randread",
-                                                             .block_bytes = k4K,
-                                                             .depth = kRandomDepth,
-                                                             .moved_bytes = kRandomReads * k4K}));
-    shuffle(ids);
-    ids.resize(kRandomReads);
-    OBJBENCH_TRY(const SpillPass pass, stage.read(ids, k4K, kSmallInFlight));
-    return Measurement{
-        pass.restored().objects_per_second(), fio.operations_per_second, pass.restored_objects,
-        fmt::format("{} of {} gets found it in memory; {}", pass.objects - pass.restored_objects,
-                    pass.objects, note_of(text_of(stage), fio))};
+  return measure_restores(surroundings, kLargeArenaBytes, [](SpillStage& stage, const auto& ids) {
+    return stage.read_at_once(ids, k4K);
+  });
+}
+
+Outcome<Measurement> measure_restore_4k_single(const Surroundings& surroundings) {
+  return measure_restores(surroundings, kSmallArenaBytes, [](SpillStage& stage, const auto& ids) {
+    return stage.read(ids, k4K, kSmallInFlight);
   });
 }
 

@@ -11,6 +11,7 @@ Outcome<Measurement> measure_spill_write_1m(const Surroundings& surroundings);
 Outcome<Measurement> measure_spill_read_1m(const Surroundings& surroundings);
 Outcome<Measurement> measure_spill_write_4k(const Surroundings& surroundings);
 Outcome<Measurement> measure_restore_4k(const Surroundings& surroundings);
+Outcome<Measurement> measure_restore_4k_single(const Surroundings& surroundings);
 
 // spill_cost_figures.cc
 Outcome<Measurement> measure_spill_cpu(const Surroundings& surroundings);

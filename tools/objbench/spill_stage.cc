@@ -108,14 +108,15 @@ Outcome<SpillStage> SpillStage::open(const SpillStageOptions& options) {
   OBJBENCH_TRY(const std::string folders, create_folders(storage, options.copies));
   OBJBENCH_TRY(
       PrivateDaemon daemon,
-      PrivateDaemon::start({.binary = options.objd,
-                            .directory = options.directory,
-                            .memory_bytes = options.memory_bytes,
-                            .objects_max = options.objects_max,
-                            .arguments = {"--spill-directory", folders, "--spill-copies",
-                                          std::to_string(options.copies), "--spill-compression",
-                                          options.compression, "--object-spilling-threshold",
-                                          kAtOnce, "--object-spilling-low-watermark", kAtOnce}}));
+      PrivateDaemon::start(
+          {.binary = options.objd,
+           .directory = options.directory,
+           .memory_bytes = options.memory_bytes,
+           .objects_max = options.objects_max,
+           .arguments = {"--client-pins-max", std::to_string(kAtOnceMax), "--spill-directory",
+                         folders, "--spill-copies", std::to_string(options.copies),
+                         "--spill-compression", options.compression, "--object-spilling-threshold",
+                         kAtOnce, "--object-spilling-low-watermark", kAtOnce}}));
   OBJBENCH_TRY(Client client, Client::open(daemon.socket()));
   OBJBENCH_TRY(std::string pages, client.pages());
   return SpillStage(options, std::move(daemon), std::move(client), std::move(pages));
@@ -187,14 +188,16 @@ Outcome<void> SpillStage::wait_until_durable(uint64_t objects) {
 
 Outcome<SpillPass> SpillStage::timed(uint64_t objects, uint64_t bytes,
                                      const std::function<Outcome<void>()>& work) {
+  OBJBENCH_TRY(const uint64_t restored_before, counter("restored_objects"));
   OBJBENCH_TRY(const uint64_t cpu_before_ns, run_time_ns(daemon_.pid()));
   const uint64_t started_ns = obj::monotonic_ns();
   OBJBENCH_DO(work());
   const uint64_t elapsed_ns = obj::monotonic_ns() - started_ns;
   OBJBENCH_TRY(const uint64_t cpu_after_ns, run_time_ns(daemon_.pid()));
+  OBJBENCH_TRY(const uint64_t restored_after, counter("restored_objects"));
   return SpillPass{.objects = objects,
                    .bytes = bytes,
-                   .restored_objects = 0,
+                   .restored_objects = restored_after - restored_before,
                    .seconds = static_cast<double>(elapsed_ns) / 1e9,
                    .cpu_seconds = static_cast<double>(cpu_after_ns - cpu_before_ns) / 1e9};
 }
@@ -205,6 +208,8 @@ Outcome<SpillPass> SpillStage::write(const std::vector<obj_id>& ids, uint64_t si
   OBJBENCH_TRY(const uint64_t before, counter("spilled_objects"));
   auto pass = timed(counted, counted * size_bytes, [&]() -> Outcome<void> {
     OBJBENCH_DO(put_all(ids, size_bytes));
+    // Asleep until about then: each look at the status is CPU time of the daemon.
+    OBJBENCH_DO(succeeded(obj_spill(client_.get(), &ids[counted - 1]), "obj_spill"));
     return wait_until_durable(before + counted);
   });
   if (!pass) return pass;
@@ -216,7 +221,6 @@ Outcome<SpillPass> SpillStage::write(const std::vector<obj_id>& ids, uint64_t si
 
 Outcome<SpillPass> SpillStage::read(const std::vector<obj_id>& ids, uint64_t size_bytes,
                                     uint32_t in_flight) {
-  OBJBENCH_TRY(const uint64_t before, counter("restored_objects"));
   LatencyHistogram latencies;
   auto pass = timed(ids.size(), ids.size() * size_bytes, [&]() -> Outcome<void> {
     std::vector<Read> window(in_flight);
@@ -236,11 +240,20 @@ Outcome<SpillPass> SpillStage::read(const std::vector<obj_id>& ids, uint64_t siz
     }
     return {};
   });
-  if (!pass) return pass;
-  OBJBENCH_TRY(const uint64_t after, counter("restored_objects"));
-  pass->restored_objects = after - before;
-  pass->latencies = latencies;
+  if (pass) pass->latencies = latencies;
   return pass;
+}
+
+Outcome<SpillPass> SpillStage::read_at_once(const std::vector<obj_id>& ids, uint64_t size_bytes) {
+  // Its views end with it.
+  OBJBENCH_TRY(const Client reader, Client::open(socket(), 0, kAtOnceMax));
+  std::vector<obj_view> views(ids.size());
+  std::vector<int> statuses(ids.size());
+  return timed(ids.size(), ids.size() * size_bytes, [&] {
+    return succeeded(obj_get_many(reader.get(), ids.data(), ids.size(), kTimeoutMs, views.data(),
+                                  statuses.data()),
+                     "obj_get_many");
+  });
 }
 
 Outcome<void> SpillStage::remove(const std::vector<obj_id>& ids) {

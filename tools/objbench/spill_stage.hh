@@ -58,6 +58,9 @@ class SpillStage {
   // Gets the objects in this order, `in_flight` of them at once, and releases each.
   // REQUIRES: ids are of objects of size_bytes.
   Outcome<SpillPass> read(const std::vector<obj_id>& ids, uint64_t size_bytes, uint32_t in_flight);
+  // The same in one multi-get. REQUIRES: the arena holds them all; at most kAtOnceMax.
+  Outcome<SpillPass> read_at_once(const std::vector<obj_id>& ids, uint64_t size_bytes);
+  static constexpr uint32_t kAtOnceMax = 1 << 17;
   Outcome<void> remove(const std::vector<obj_id>& ids);
 
   // Writes and deletes so much once, so that what is timed then goes to files that are written
