@@ -25,9 +25,9 @@
 #include <filesystem>
 #include <functional>
 #include <optional>
-#include <sstream>
 #include <string>
 #include <vector>
+#include <fstream>
 
 #include "base/check.hh"
 #include "base/unique_fd.hh"
@@ -225,11 +225,15 @@ TEST_F(DiskFaults, a_directory_that_is_removed_and_made_anew_works_again) {
   });
 }
 
-// Of a process, as /proc says: memory that the kernel keeps in place for a device.
-uint64_t pinned_kib(pid_t pid) {
-  std::istringstream status(content_of("/proc/" + std::to_string(pid) + "/status"));
-  for (std::string line; std::getline(status, line);) {
-    if (line.starts_with("VmPin:")) return std::stoull(line.substr(6));
+// With the io_uring of a process. Not by its VmPin, where Linux 7.3 does not count those of root.
+uint64_t registered_buffers(pid_t pid) {
+  const std::string name = "UserBufs:";
+  for (const auto& each :
+       std::filesystem::directory_iterator("/proc/" + std::to_string(pid) + "/fdinfo")) {
+    std::ifstream info(each.path());
+    for (std::string line; std::getline(info, line);) {
+      if (line.starts_with(name)) return std::stoull(line.substr(name.size()));
+    }
   }
   return 0;
 }
@@ -241,7 +245,9 @@ TEST_F(DiskFaults, too_little_locked_memory_costs_the_registration_alone) {
     {
       const ObjdProcess objd(flags);
       const Client is_served = objd.open();
-      EXPECT_GE(pinned_kib(objd.pid()), 16 * 1024U) << "the case would show nothing";
+      // A ring that is busy does not tell.
+      EXPECT_TRUE(wait_until([&] { return registered_buffers(objd.pid()) > 0; }))
+          << "the case would show nothing";
     }
     // Root may lock what it likes, but for this right.
     OBJ_CHECK(::prctl(PR_CAPBSET_DROP, CAP_IPC_LOCK) == 0);
@@ -249,7 +255,7 @@ TEST_F(DiskFaults, too_little_locked_memory_costs_the_registration_alone) {
     OBJ_CHECK(::setrlimit(RLIMIT_MEMLOCK, &little) == 0);
     const ObjdProcess objd(flags);
     const Client client = objd.open();
-    EXPECT_LT(pinned_kib(objd.pid()), 1024U);
+    EXPECT_EQ(registered_buffers(objd.pid()), 0U);
     EXPECT_EQ(status_of(client)["storage"]["driver"], "io_uring");
     expect_storage_works(client);
   });
