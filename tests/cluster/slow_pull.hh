@@ -11,8 +11,10 @@ namespace obj {
 // Small chunks and little in flight, so that a pull of some MB takes long enough to be disturbed.
 inline const Flags kSlowPulls{"--object-chunk-size", "64K", "--pull-bandwidth", "4M"};
 
+// Not by its bytes in flight: a slow pull has some for moments only, which every look may miss.
 inline bool is_pulling(const ClusterNode& node) {
-  return node.cluster().at("in_flight_bytes").get<uint64_t>() > 0;
+  const auto report = node.cluster();
+  return report.at("pulls") > 0 && report.at("pulled_bytes") > 0;
 }
 
 // A get under way, until finish().
