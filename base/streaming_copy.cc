@@ -18,7 +18,7 @@ constexpr size_t kRunBytes = kRunLines * kCacheLineBytes;
 
 // Four pages in turn, some lines of each: memory serves several open rows at once. At 64 MiB and at
 // 1 GiB, in GB/s: 15.2 and 12.6, in plain order 11.9 and 9.7, memcpy 7.6 and 11.1 (Xeon with
-// AVX-512, 2026-11); 24.4 and 19.7, 27 and 20, 22.6 and 18.6 (AMD EPYC, 2026-12).
+// AVX-512, 2026-11).
 void copy_block(const LineCopy& way, std::byte* destination, const std::byte* source) {
   for (size_t in_page = 0; in_page < kPageBytes; in_page += kRunBytes) {
     for (size_t page = 0; page < kPagesAtOnce; page++) {
@@ -47,6 +47,16 @@ bool has_slow_non_temporal_stores() {
 #endif
 }
 
+// At 64 MiB 27 GB/s against 24.4 in blocks; of the first generation, at 256 MiB, 11.1 against 9.0
+// (two AMD EPYC, 2026-12).
+bool is_faster_in_plain_order() {
+#if defined(__x86_64__)
+  return __builtin_cpu_is("amd");
+#else
+  return false;
+#endif
+}
+
 void copy_by(const LineCopy& way, void* destination, const void* source, size_t size_bytes) {
   if (size_bytes < kStreamingCopyMin) {
     std::memcpy(destination, source, size_bytes);
@@ -58,7 +68,7 @@ void copy_by(const LineCopy& way, void* destination, const void* source, size_t 
       (kCacheLineBytes - reinterpret_cast<uintptr_t>(to) % kCacheLineBytes) % kCacheLineBytes;
   std::memcpy(to, from, head);
   size_t copied = head;
-  for (; size_bytes - copied >= kBlockBytes; copied += kBlockBytes) {
+  for (; !is_faster_in_plain_order() && size_bytes - copied >= kBlockBytes; copied += kBlockBytes) {
     copy_block(way, to + copied, from + copied);
   }
   const size_t lines = (size_bytes - copied) / kCacheLineBytes;
