@@ -90,8 +90,8 @@ class SameHostReads final : public ReadPlane, public EventSource, public Message
   void on_peer_down(PeerId peer, const Error& why) override;
 
  private:
-  // How much is copied between two looks at everything else that the reactor has to do: 70-130 us.
-  static constexpr uint64_t kTurnBytes = 1 << 20;
+  // Copied between two looks at all else, 0.2 ms at 10 GB/s. Each look finds the caches cold.
+  static constexpr uint64_t kTurnBytes = 2 << 20;
   // A copy that is about to go is gone, or stays after all, within one turn of its owner.
   static constexpr uint64_t kUnsettledNs = 10'000'000;
   static constexpr uint64_t kExchangeNs = 3'000'000'000;
