@@ -112,6 +112,18 @@ TEST_F(ReactorTest, sleeps_until_its_deadline_and_tells_the_time_after_that) {
   EXPECT_LT(now_ns, deadline_ns + kSoonNs);
 }
 
+TEST(Reactor, does_not_trouble_its_loop_while_it_polls_in_vain) {
+  Reactor reactor = Reactor::create(2 * kSoonNs).value();
+  OneShotSource source;
+  source.before_arm = [] { ADD_FAILURE() << "armed"; };
+  ASSERT_TRUE(reactor.add(source));
+  source.post();
+  const uint64_t deadline_ns = reactor.run_before(kForeverNs) + 2'500'000;
+  const uint64_t now_ns = reactor.run_before(deadline_ns);
+  EXPECT_GE(now_ns, deadline_ns);
+  EXPECT_LT(now_ns, deadline_ns + kSoonNs);
+}
+
 TEST_F(ReactorTest, a_busy_loop_arms_nothing_and_still_hears_its_descriptors) {
   OneShotSource source;
   source.before_arm = [] { ADD_FAILURE() << "armed"; };
