@@ -302,7 +302,7 @@ void Node::run(const std::function<bool()>& may_drain) {
   while (!stop_bell_.is_stopped()) {
     const uint64_t now_ns = reactor_.run_before(next_step_ns());
     acceptor_.advance(now_ns);
-    if (cluster_ || storage_ || fallback_mover_) step(now_ns);
+    step(now_ns);
   }
   end_connections();
   if (cluster_) drain_cluster();
@@ -326,6 +326,8 @@ void Node::step(uint64_t now_ns) {
   // What that let in or out of memory may be work for storage at once.
   if (storage_) storage_->step(now_ns);
   if (fallback_mover_) fallback_mover_->step(now_ns);
+  // And these may have made room, or ended a call's turn.
+  if (storage_ || fallback_mover_) service_.advance(now_ns);
   sessions_.flush();
   if (cluster_) cluster_->flush();
 }

@@ -15,16 +15,23 @@ RequestPump::RequestPump(ControlHeader& control, SessionSet& sessions, LocalServ
     : control_(control), sessions_(sessions), service_(service), on_gone_(std::move(on_gone)) {}
 
 uint32_t RequestPump::progress(uint32_t events_max) {
+  // What the dead held is not in the way of those who knew of their death.
+  uint32_t handled = bury_ended();
+  if (handled == 0 && !has_requests()) return 0;
   const uint64_t now_ns = monotonic_ns();
-  uint32_t handled = 0;
-  bury_ended();  // what the dead held is not in the way of those who knew of their death
   turn_ = sessions_.all();
   for (Session* session : turn_) handled += serve(*session, events_max, now_ns);
   bury_ended();
   service_.advance(now_ns);
   sessions_.flush();
-  // What was answered late may have ended a session: not to sleep before it is buried.
-  return handled + static_cast<uint32_t>(sessions_.ending().size());
+  return handled;
+}
+
+// A ring that makes no sense counts: serve() ends its session.
+bool RequestPump::has_requests() const {
+  return std::ranges::any_of(sessions_.all(), [](Session* session) {
+    return session->requests_available().value_or(1) > 0;
+  });
 }
 
 uint32_t RequestPump::serve(Session& session, uint32_t events_max, uint64_t now_ns) {
@@ -58,11 +65,13 @@ uint32_t RequestPump::serve(Session& session, uint32_t events_max, uint64_t now_
   return taken;
 }
 
-void RequestPump::bury_ended() {
+uint32_t RequestPump::bury_ended() {
+  if (sessions_.ending().empty()) return 0;
   for (const SessionId session : sessions_.ending()) on_gone_(session);
   buried_.clear();
   sessions_.forget_ended(buried_);
   for (const SessionId session : buried_) service_.end_session(session);
+  return static_cast<uint32_t>(buried_.size());
 }
 
 bool RequestPump::arm() {

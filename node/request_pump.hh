@@ -12,6 +12,9 @@
 
 namespace obj {
 
+// While no client asks or ends it leaves the service alone: to advance that with time is its
+// owner's task.
+//
 // Lifetime: everything passed to the constructor must outlive it.  Threads: the reactor thread.
 class RequestPump : public EventSource {
  public:
@@ -32,7 +35,8 @@ class RequestPump : public EventSource {
   // Takes up to `events_max` requests of one session, and then those of a call that it is amid, or
   // two such calls could each hold what the other needs. A breach ends the session.
   uint32_t serve(Session& session, uint32_t events_max, uint64_t now_ns);
-  void bury_ended();
+  bool has_requests() const;
+  uint32_t bury_ended();  // how many
 
   ControlHeader& control_;
   SessionSet& sessions_;

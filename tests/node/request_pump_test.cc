@@ -67,6 +67,13 @@ TEST_F(RequestPumpTest, takes_a_multi_get_as_a_whole) {
   EXPECT_EQ(cluster_.bundles[0].size(), 1000u);
 }
 
+TEST_F(RequestPumpTest, the_end_of_a_session_is_an_event_though_nobody_asks) {
+  EXPECT_EQ(pump_.progress(kEventsMax), 0u);
+  sessions_.end(session_.id(), "gone", false);
+  EXPECT_EQ(pump_.progress(kEventsMax), 1u);
+  EXPECT_EQ(sessions_.size(), 0u);
+}
+
 TEST_F(RequestPumpTest, does_not_let_one_call_take_the_turn_for_ever) {
   get_many(8192);
   EXPECT_EQ(pump_.progress(kEventsMax), RequestPump::kCallMax);
