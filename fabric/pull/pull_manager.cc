@@ -3,8 +3,8 @@
 #include "fabric/pull/pull_manager.hh"
 
 #include <algorithm>
-#include <utility>
 #include <iterator>
+#include <utility>
 
 #include "base/check.hh"
 
@@ -42,7 +42,8 @@ PullManager::PullManager(const PullOptions& options, uint64_t seed)
       choice_seed_(jitter_.next()),
       objects_(seed),
       activation_(options_, budget_),
-      scheduler_(options_) {}
+      scheduler_(options_),
+      starts_(options.starts_at_once) {}
 
 PullManager::~PullManager() {
   running_.for_each([this](RunningPull& running) {
@@ -543,6 +544,13 @@ void PullManager::settle_marked(uint64_t now_ns) {
   unsettled_.clear();
 }
 
+void PullManager::start_waiting(uint64_t now_ns) {
+  while (const auto id = starts_.take_due(now_ns)) {
+    if (WantedObject* const object = objects_.find(*id)) mark(*object);
+    settle_marked(now_ns);
+  }
+}
+
 void PullManager::settle(WantedObject& object, uint64_t now_ns) {
   object.unsettled = false;
   settle_pin(object);
@@ -579,7 +587,7 @@ void PullManager::settle_pull(WantedObject& object, uint64_t now_ns) {
     if (!is_right) pull.pull.cancel(pull_actions_);
     after_event(pull, now_ns);
   } else if (needs_pull && !object.sealing && (!record.sources.empty() || record.spilled_at)) {
-    start_pull(object, now_ns);
+    if (starts_.admit(object.id, now_ns)) start_pull(object, now_ns);
   }
 }
 
@@ -602,6 +610,7 @@ void PullManager::advance(uint64_t now_ns, std::vector<PullAction>& out) {
       note_whole(*bundle);
     }
     changed.clear();
+    if (unsettled_.empty()) start_waiting(now_ns);  // last: a new get passes a large bundle
   } while (!unsettled_.empty() || !failures_.empty());
   pump(now_ns);
   tell_parted(out);
@@ -614,7 +623,7 @@ uint64_t PullManager::next_deadline_ns() {
   const uint64_t doom_ns = dooms_.empty() ? kForeverNs : dooms_.front().at_ns;
   const uint64_t parting_ns = partings_.empty() ? kForeverNs : partings_.begin()->first;
   return std::min({doom_ns, parting_ns, activation_.next_deadline_ns(), running_.next_deadline_ns(),
-                   scheduler_.next_deadline_ns()});
+                   scheduler_.next_deadline_ns(), starts_.next_deadline_ns()});
 }
 
 }  // namespace obj

@@ -34,6 +34,7 @@
 #include "fabric/pull/pull_options.hh"
 #include "fabric/pull/read_scheduler.hh"
 #include "fabric/pull/running_pulls.hh"
+#include "fabric/pull/start_queue.hh"
 #include "fabric/pull/wanted_objects.hh"
 
 namespace obj {
@@ -165,6 +166,7 @@ class PullManager {
   void mark(WantedObject& object);
   void mark_all(const Bundle& bundle);
   void settle_marked(uint64_t now_ns);
+  void start_waiting(uint64_t now_ns);
   void settle(WantedObject& object, uint64_t now_ns);
   void settle_pin(WantedObject& object);
   void settle_pull(WantedObject& object, uint64_t now_ns);
@@ -197,6 +199,7 @@ class PullManager {
   PullBudget budget_;
   Activation activation_;
   ReadScheduler scheduler_;
+  StartQueue starts_;
   RunningPulls running_;
 
   std::vector<BundleId> whole_;  // nothing of them was missing at some time since advance()

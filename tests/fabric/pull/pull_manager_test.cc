@@ -10,6 +10,49 @@
 namespace obj {
 namespace {
 
+// ---- large bundles ------------------------------------------------------------------------------
+
+// A bundle of five, of which two may begin at one time.
+class PullManagerStarts : public ::testing::Test {
+ protected:
+  PullManagerStarts() {
+    for (uint32_t object = 1; object <= 5; object++) driver_.located(object, held_by({5}, 100));
+    driver_.advance();
+  }
+
+  ManualDriver driver_{{.starts_at_once = 2}};
+  const BundleId large_ = driver_.get({1, 2, 3, 4, 5});
+};
+
+TEST_F(PullManagerStarts, begins_the_rest_in_order_without_waiting_for_any_event) {
+  EXPECT_EQ(driver_.reserved.size(), 2u);
+  driver_.pass(1);
+  EXPECT_EQ(driver_.reserved.size(), 4u);
+  EXPECT_FALSE(driver_.is_active(5));
+  EXPECT_EQ(driver_.manager.next_deadline_ns(), driver_.now_ns + 1);
+  driver_.pass(1);
+  driver_.finish();
+  EXPECT_TRUE(driver_.is_done(large_));
+  driver_.expect_idle();
+}
+
+TEST_F(PullManagerStarts, a_new_get_passes_what_has_not_begun) {
+  driver_.get({6});
+  driver_.located(6, held_by({5}, 100));
+  driver_.advance_to(driver_.now_ns + 1);
+  EXPECT_TRUE(driver_.is_active(6));
+  EXPECT_FALSE(driver_.is_active(4));
+}
+
+TEST_F(PullManagerStarts, what_is_cancelled_before_it_began_is_never_read) {
+  driver_.manager.cancel(large_);
+  driver_.pass(1);
+  driver_.finish();
+  EXPECT_EQ(driver_.reads_posted, 2u);
+  EXPECT_EQ(driver_.manager.next_deadline_ns(), kForeverNs);
+  driver_.expect_idle();
+}
+
 // ---- locations and subscriptions ----------------------------------------------------------------
 
 TEST(PullManager, reads_nothing_without_a_location) {
