@@ -163,10 +163,12 @@ void LocalService::on(const Caller& caller, uint32_t tag, const op::Get& get) {
 void LocalService::begin_call() {
   if (call_.empty()) return;
   std::vector<Waiter> call = std::exchange(call_, {});
-  refuse_too_large(call);
-  if (must_take_turns(call)) {
-    turns_.add(call, bytes_of(call), waiters_);
-    return give_turns();
+  if (waits_for_storage(call)) {
+    const uint64_t bytes = bytes_of(call);
+    if (!refuse_too_large(call, bytes) && must_take_turns(call)) {
+      turns_.add(call, bytes, waiters_);
+      return give_turns();
+    }
   }
   for (const Waiter& waiter : call) get_or_wait(waiter, PullClass::kGet);
   request_draft();

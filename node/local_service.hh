@@ -185,7 +185,8 @@ class LocalService : public ElsewhereNews, public ColdStorageNews {
 
   // Storage.
   bool is_in_storage(const ObjectId& id) const;
-  void refuse_too_large(std::vector<Waiter>& call);
+  bool waits_for_storage(std::span<const Waiter> call) const;
+  bool refuse_too_large(std::vector<Waiter>& call, uint64_t bytes);
   bool must_take_turns(std::span<const Waiter> call);
   uint64_t bytes_of(std::span<const Waiter> call);
   void give_turns();

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // node/local_service_storage.cc -- the part of LocalService that deals with objects in storage.
 #include <algorithm>
+#include <bit>
 #include <optional>
 #include <vector>
 
@@ -40,35 +41,33 @@ bool LocalService::is_in_storage(const ObjectId& id) const {
 
 // ---- getting ----------------------------------------------------------------------------------
 
-// Its client views all that a call asks for, so that must fit into memory together. Of one that
-// cannot, what is in storage stays there.
-void LocalService::refuse_too_large(std::vector<Waiter>& call) {
+bool LocalService::waits_for_storage(std::span<const Waiter> call) const {
   const auto is_cold = [this](const Waiter& waiter) { return is_in_storage(waiter.id); };
-  if (call.front().deadline_ns <= now_ns_ || std::ranges::none_of(call, is_cold)) return;
-  const uint64_t bytes = bytes_of(call);
+  return call.front().deadline_ns > now_ns_ && std::ranges::any_of(call, is_cold);
+}
+
+// Its client views all that a call asks for, so that must fit into memory together. Of one that
+// cannot, what is in storage stays there. True: it is such a one.
+bool LocalService::refuse_too_large(std::vector<Waiter>& call, uint64_t bytes) {
   const uint64_t capacity_bytes = store_.ledger().capacity_bytes;
-  if (bytes <= capacity_bytes) return;
+  if (bytes <= capacity_bytes) return false;
   const std::string why = "the objects of this call take " + size_text(bytes) +
                           ", and the arena has " + size_text(capacity_bytes) +
                           " (object_store_memory): ask for fewer at once";
   std::erase_if(call, [&](const Waiter& waiter) {
-    if (!is_cold(waiter)) return false;
+    if (!is_in_storage(waiter.id)) return false;
     conclude(waiter.session, waiter.tag, Outcome::kTooLarge, why);
     return true;
   });
+  return true;
 }
 
 // All that it waits for is in this node's storage: then it is certain to come, and soon, once the
 // call has its turn. One that waits for others to put or send something must not keep the rest.
 bool LocalService::must_take_turns(std::span<const Waiter> call) {
-  if (storage_ == nullptr || call.size() < 2 || call.front().deadline_ns <= now_ns_) return false;
-  bool has_cold = false;
-  for (const Waiter& waiter : call) {
-    const bool is_cold = is_in_storage(waiter.id);
-    if (!is_cold && !store_.find_sealed(waiter.id)) return false;
-    has_cold |= is_cold;
-  }
-  return has_cold;
+  return call.size() > 1 && std::ranges::all_of(call, [this](const Waiter& waiter) {
+           return is_in_storage(waiter.id) || store_.find_sealed(waiter.id);
+         });
 }
 
 // What the objects of a call take in the arena, those of other nodes and those in the fallback file
@@ -77,7 +76,7 @@ uint64_t LocalService::bytes_of(std::span<const Waiter> call) {
   const uint64_t capacity_bytes = store_.ledger().capacity_bytes;
   std::vector<ObjectId> ids(call.size());
   std::ranges::transform(call, ids.begin(), &Waiter::id);
-  std::ranges::sort(ids);
+  std::ranges::sort(ids, {}, [](const ObjectId& id) { return std::bit_cast<__uint128_t>(id); });
   ids.erase(std::ranges::unique(ids).begin(), ids.end());
   uint64_t bytes = 0;
   for (const ObjectId& id : ids) {
@@ -207,7 +206,7 @@ void LocalService::have_in_memory(const Waiter& waiter) {
   if (const auto placement = store_.find_sealed(waiter.id)) return grant(waiter, *placement);
   if (!is_in_storage(waiter.id)) return answer(waiter.session, waiter.tag, Outcome::kNotFound);
   std::vector<Waiter> call{waiter};
-  refuse_too_large(call);
+  if (waits_for_storage(call)) refuse_too_large(call, bytes_of(call));
   if (!call.empty()) wait_for_storage(waiter);
 }
 
