@@ -58,6 +58,8 @@ class ElsewhereNews {
 
   // A copy was pulled and sealed here.
   virtual void on_pulled(const Placement& placement) = 0;
+  // No more for now. What follows is bookkeeping, which no client needs to wait for.
+  virtual void on_pulled_batch() = 0;
   // All are here, and stay at least until this call returns.
   virtual void on_bundle_done(BundleId bundle, uint64_t now_ns) = 0;
   // None of its objects can be had: `failures` has one for each, or a single one for all.

@@ -38,6 +38,9 @@ class Answers {
   virtual void complete(SessionId session, const session::Completion& completion,
                         const std::string& detail) = 0;
 
+  // Shows clients what complete() has sent; else they see it at the end of the turn.
+  virtual void flush() {}
+
   // Stores a pin of `ref` into a cell of the session's segment, before the completion that tells
   // it.
   virtual void set_pin(SessionId session, uint32_t pin_cell, ObjectRef ref) = 0;
@@ -111,6 +114,7 @@ class LocalService : public ElsewhereNews, public ColdStorageNews {
 
   // ElsewhereNews.
   void on_pulled(const Placement& placement) override { announce_sealed(placement); }
+  void on_pulled_batch() override { answers_.flush(); }
   void on_bundle_done(BundleId bundle, uint64_t now_ns) override;
   void on_bundle_failed(BundleId bundle, std::span<const PullFailure> failures,
                         uint64_t now_ns) override;

@@ -40,9 +40,6 @@ class SessionSet : public Readers, public Answers {
   // Of all of them: what each scan of the pins has to read, at worst.
   uint64_t pin_cells() const;
 
-  // Publishes what complete() wrote since the last call.
-  void flush();
-
   uint64_t opened() const { return opened_; }
   uint64_t ended() const { return ended_count_; }
   uint64_t breaches() const { return breaches_; }
@@ -55,6 +52,7 @@ class SessionSet : public Readers, public Answers {
   // Answers.
   void complete(SessionId session, const session::Completion& completion,
                 const std::string& detail) override;
+  void flush() override;
   void set_pin(SessionId session, uint32_t pin_cell, ObjectRef ref) override;
   std::string describe(SessionId session) const override;
   int32_t pid(SessionId session) const override;

@@ -149,6 +149,7 @@ void PullDriver::settle(uint64_t now_ns) {
     tell_budget();
     manager_.advance(now_ns, actions_);
     for (const PullAction& action : actions_) carry_out(action);
+    if (std::exchange(has_pulled_, false)) news_.on_pulled_batch();
     is_unsettled_ = is_unsettled_ || !actions_.empty() || !completions_.empty();
     actions_.clear();
   } while (is_unsettled_);
@@ -164,8 +165,7 @@ uint64_t PullDriver::next_step_ns() {
 }
 
 void PullDriver::tell_completions() {
-  const std::vector<Completion> completions = std::exchange(completions_, {});
-  for (const Completion& done : completions) {
+  for (const Completion& done : completions_) {
     // The transport promises one completion for each post: another one would be a bug of ours.
     const auto posted = extract(posted_, done.cookie);
     OBJ_CHECK(posted.has_value());
@@ -180,6 +180,7 @@ void PullDriver::tell_completions() {
     };
     std::visit(tell, done.result);
   }
+  completions_.clear();
 }
 
 void PullDriver::carry_out(const PullAction& action) {
@@ -318,6 +319,7 @@ void PullDriver::handle(const pull_action::Seal& action) {
     manager_.on_local(action.id, extent_bytes(*sealed), LocalHold::kPulls, now_ns_);
   }
   news_.on_pulled(*sealed);
+  has_pulled_ = true;
 }
 
 void PullDriver::handle(const pull_action::Release& action) {

@@ -184,6 +184,7 @@ class PullDriver : public ReadCompletions {
   std::deque<Trusted> trusted_;  // in the order of until_ns
   uint64_t now_ns_ = 0;
   bool is_unsettled_ = false;
+  bool has_pulled_ = false;  // by the actions that are being carried out
   bool is_stopped_ = false;
 
   std::unordered_map<PullKey, Reserved> reserved_;

@@ -88,6 +88,21 @@ TEST_F(WholeClusterTest, nodes_are_connected_before_anything_is_read_and_let_go_
   get_and_check(2, 7);
 }
 
+TEST_F(WholeClusterTest, a_client_has_its_answer_before_its_bundle_is_taken_apart) {
+  start(2);
+  put(1, 7, 10'000);
+  auto& reader = cluster_.node(2);
+  bool was_flushed = false;
+  reader.clients.on_flush = [&] {
+    was_flushed = true;
+    EXPECT_EQ(reader.clients.answers.size(), 1u);
+    EXPECT_EQ(reader.objects.pulls().wanted_objects(), 1u);
+  };
+  get_and_check(2, 7);
+  EXPECT_TRUE(was_flushed);
+  reader.clients.on_flush = nullptr;
+}
+
 TEST_F(WholeClusterTest, an_object_put_on_one_node_is_got_on_another) {
   start(2);
   put(1, 7, 10'000);

@@ -8,6 +8,7 @@
 #include <algorithm>
 #include <cstring>
 #include <deque>
+#include <functional>
 #include <map>
 #include <memory>
 #include <string>
@@ -48,6 +49,9 @@ class FakeClients : public Readers, public Answers {
         answers.emplace(std::pair(session, completion.tag), Answer{completion, detail}).second;
     EXPECT_TRUE(is_first) << "answered twice";
   }
+  void flush() override {
+    if (on_flush) on_flush();
+  }
   void set_pin(SessionId session, uint32_t pin_cell, ObjectRef ref) override {
     pins[{session, pin_cell}] = {make_pin(ref.slot, ref.generation), session};
   }
@@ -56,6 +60,7 @@ class FakeClients : public Readers, public Answers {
 
   std::map<std::pair<SessionId, uint32_t>, Answer> answers;
   std::map<std::pair<SessionId, uint32_t>, HeldPin> pins;
+  std::function<void()> on_flush;
 };
 
 struct WholeNodeOptions {
