@@ -13,6 +13,9 @@ cpp = meson.get_compiler('cpp')
 if cpp.get_id() == 'clang'
   add_project_arguments('-Wno-deprecated-declarations', language: 'cpp')
 endif
+# Meson compiles static libraries as position-independent code, in which GCC inlines no function that
+# another library could replace. Nobody replaces ours.
+add_project_arguments('-fno-semantic-interposition', '-fno-plt', language: 'cpp')
 add_project_arguments('-D_GNU_SOURCE', language: ['c', 'cpp'])
 
 threads = dependency('threads')
