@@ -94,8 +94,8 @@ void DirectoryClient::take_answer(const ObjectId& id, const Answer& answer) {
   finish(lookups_, id, &DirectoryClientOwner::on_located, result);
 }
 
-bool DirectoryClient::take(const wire::Subscribed&) {
-  return std::exchange(subscription_in_flight_, false);
+bool DirectoryClient::take(const wire::Subscribed& message) {
+  return std::exchange(subscription_in_flight_, false) && take(wire::Changes{message.changes});
 }
 
 bool DirectoryClient::take(const wire::Changes& message) {

@@ -214,7 +214,7 @@ bool DirectoryServer::take(Peer& peer, const wire::Lookup& message) {
 bool DirectoryServer::take(Peer& peer, const wire::Subscribe& message) {
   const auto done = state_.subscribe(peer.id, copy_ids(message.ids));
   if (done)
-    reply(peer, wire::encode_bare(writer_, wire::Type::kSubscribed, message.cookie));
+    confirm_subscriptions(peer, message.cookie);
   else
     drop(peer, done.error());
   return true;
@@ -222,7 +222,7 @@ bool DirectoryServer::take(Peer& peer, const wire::Subscribe& message) {
 
 bool DirectoryServer::take(Peer& peer, const wire::Unsubscribe& message) {
   state_.unsubscribe(peer.id, copy_ids(message.ids));
-  reply(peer, wire::encode_bare(writer_, wire::Type::kSubscribed, message.cookie));
+  confirm_subscriptions(peer, message.cookie);
   return true;
 }
 
@@ -255,6 +255,16 @@ void DirectoryServer::acknowledge(Peer& peer, uint64_t sequence, const ReportOut
   writer_.add_body(wire::ReportedBody{outcome.refused, 0});
   for (const ObjectId& id : outcome.conflicts) writer_.add(id);
   reply(peer, writer_.finish());
+}
+
+// In one message with the last changes: a get waits for them, and a second one would be in its way
+// at both ends.
+void DirectoryServer::confirm_subscriptions(Peer& peer, uint64_t cookie) {
+  if (peer.news.type() != wire::Type::kChanges) {
+    return reply(peer, wire::encode_bare(writer_, wire::Type::kSubscribed, cookie));
+  }
+  peer.news.turn_into(wire::Type::kSubscribed, cookie);
+  flush(peer);
 }
 
 // What the peer hears comes in the order in which it happened.

@@ -106,6 +106,7 @@ class DirectoryServer : public MessageHandler, private DirectoryListener {
   void drop_impatient(Peer& peer);
 
   void acknowledge(Peer& peer, uint64_t sequence, const ReportOutcome& outcome);
+  void confirm_subscriptions(Peer& peer, uint64_t cookie);
   void reply(Peer& peer, std::span<const std::byte> message);
   template <class News>
   void add_news(PeerId id, wire::Type type, const News& news);

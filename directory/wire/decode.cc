@@ -152,7 +152,8 @@ Result<Message> decode_body(const Header& header, Bytes body) {
     case Type::kRegistered: return decode_registered(header, body);
     case Type::kReported: return decode_reported(header, body);
     case Type::kLocated: return decode_list<Located, Answers, Answer>(header, body, kLookupIdsMax);
-    case Type::kSubscribed: return decode_bare<Subscribed>(header, body);
+    case Type::kSubscribed:
+      return decode_numbered<Subscribed, LocationChange>(header, body, kMessageBytesMax);
     case Type::kChanges: return decode_unnumbered<Changes, LocationChange>(header, body);
     case Type::kFreed: return decode_numbered<Freed, uint32_t>(header, body, kIdsMax);
     case Type::kFreeOrders: return decode_unnumbered<FreeOrders, FreeOrder>(header, body);

@@ -18,7 +18,7 @@ namespace obj::directory::wire {
 static_assert(std::endian::native == std::endian::little);
 
 inline constexpr uint32_t kMagic = 0x52444a4f;  // "OJDR" as bytes
-inline constexpr uint16_t kVersion = 2;
+inline constexpr uint16_t kVersion = 3;
 
 enum class Type : uint16_t {
   kRegister = 1,

@@ -121,7 +121,7 @@ struct Encoder {
     return writer.finish();
   }
   Bytes operator()(const Located& m) { return list(Type::kLocated, m.cookie, m.answers, Answer{}); }
-  Bytes operator()(const Subscribed& m) { return encode_bare(writer, Type::kSubscribed, m.cookie); }
+  Bytes operator()(const Subscribed& m) { return records(Type::kSubscribed, m.cookie, m.changes); }
   Bytes operator()(const Changes& m) { return records(Type::kChanges, 0, m.changes); }
   Bytes operator()(const Freed& m) { return records(Type::kFreed, m.cookie, m.holders); }
   Bytes operator()(const FreeOrders& m) { return records(Type::kFreeOrders, 0, m.orders); }

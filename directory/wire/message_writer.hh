@@ -21,6 +21,12 @@ class MessageWriter {
     bytes_.resize(sizeof(Header));
   }
 
+  // Keeps the records. REQUIRES: begun, as a type that has the same ones.
+  void turn_into(Type type, uint64_t sequence) {
+    header_.type = static_cast<uint16_t>(type);
+    header_.sequence = sequence;
+  }
+
   Type type() const { return static_cast<Type>(header_.type); }
   // No records yet, or not begun.
   bool empty() const { return header_.count == 0; }

@@ -165,6 +165,7 @@ struct Located {
 };
 struct Subscribed {
   uint64_t cookie;
+  Records<LocationChange> changes;  // as if they had come just before
 };
 struct Changes {
   Records<LocationChange> changes;

@@ -144,7 +144,7 @@ TEST(DirectoryServer, answers_lookups_in_the_order_asked_registered_or_not) {
   }
 }
 
-TEST(DirectoryServer, snapshot_comes_before_the_answer_to_the_subscription) {
+TEST(DirectoryServer, snapshot_comes_in_the_answer_to_the_subscription) {
   Service service;
   service.join(1);
   service.say_reports(1, 3, {sealed(5)});
@@ -152,12 +152,12 @@ TEST(DirectoryServer, snapshot_comes_before_the_answer_to_the_subscription) {
   service.transport.take_sent();
   service.say_ids(9, Type::kSubscribe, 78, {5, 6});
   const auto sent = service.sent_to(9);
-  ASSERT_EQ(sent.size(), 2u);
-  const auto changes = sent[0].as<wire::Changes>().changes;
+  ASSERT_EQ(sent.size(), 1u);
+  const auto changes = sent[0].as<wire::Subscribed>().changes;
   ASSERT_EQ(changes.size(), 2u);
   EXPECT_EQ(changes[0], snapshot_of_one(9, 1, sealed(5)).change);
   EXPECT_EQ(changes[1], nothing(9, 6).change);
-  EXPECT_EQ(sent[1].as<wire::Subscribed>().cookie, 78u);
+  EXPECT_EQ(sent[0].as<wire::Subscribed>().cookie, 78u);
 }
 
 TEST(DirectoryServer, news_of_one_turn_travel_together) {

@@ -121,7 +121,7 @@ inline std::vector<Bytes> sample_messages() {
   writer.begin(Type::kLocated, 20);
   for (const uint32_t copies : {1u, 0u, 8u, 1000u}) writer.add(sample_answer(copies));
   keep(writer.finish());
-  keep(encode_bare(writer, Type::kSubscribed, 20));
+  keep(encode_records<LocationChange>(writer, Type::kSubscribed, 20, sample_changes()));
   keep(encode_records<LocationChange>(writer, Type::kChanges, 0, sample_changes()));
   keep(encode_records<uint32_t>(writer, Type::kFreed, 20, numbers));
   const std::vector<FreeOrder> orders{

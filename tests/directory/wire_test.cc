@@ -95,7 +95,7 @@ TEST(Wire, bytes_lie_where_the_document_says) {
   const Bytes bytes = sample(Type::kReport);
   const auto at = [&](size_t offset) { return std::to_integer<unsigned>(bytes[offset]); };
   EXPECT_EQ(std::string(reinterpret_cast<const char*>(bytes.data()), 4), "OJDR");
-  EXPECT_EQ(at(4), 2u);  // version
+  EXPECT_EQ(at(4), 3u);  // version
   EXPECT_EQ(at(6), 3u);  // report
   EXPECT_EQ(at(8) + 256 * at(9), 24u + 64 * 56);
   EXPECT_EQ(at(12), 64u);         // count
