@@ -587,7 +587,7 @@ void PullManager::settle_pull(WantedObject& object, uint64_t now_ns) {
     if (!is_right) pull.pull.cancel(pull_actions_);
     after_event(pull, now_ns);
   } else if (needs_pull && !object.sealing && (!record.sources.empty() || record.spilled_at)) {
-    if (starts_.admit(object.id, now_ns)) start_pull(object, now_ns);
+    if (starts_.admit(object.id, *object.active_class(), now_ns)) start_pull(object, now_ns);
   }
 }
 

@@ -2,12 +2,14 @@
 // fabric/pull/start_queue.hh -- so many pulls begin at one time, and the others at the next. Pure.
 #pragma once
 
+#include <algorithm>
 #include <cstdint>
 #include <deque>
 #include <optional>
 
 #include "base/clock.hh"
 #include "base/object_id.hh"
+#include "fabric/pull/pull_class.hh"
 
 namespace obj {
 
@@ -18,38 +20,50 @@ class StartQueue {
   // REQUIRES: at_once > 0.
   explicit StartQueue(uint32_t at_once) : at_once_(at_once) {}
 
-  // True: its pull may begin, before those that wait. Else it waits.
-  bool admit(const ObjectId& id, uint64_t now_ns) {
-    if (!has_room(now_ns)) {
-      waiting_.push_back(id);
+  // True: its pull may begin, before those that wait. Else it waits. What was taken out in this
+  // turn does not count against it: a newcomer may be known only after that.
+  bool admit(const ObjectId& id, PullClass pull_class, uint64_t now_ns) {
+    note_time(now_ns);
+    if (begun_ >= at_once_ + std::min(taken_, at_once_)) {
+      waiting_[pull_class].push_back(id);
       return false;
     }
     begun_++;
     return true;
   }
 
-  // Takes out the one that has waited longest, if admit() would let it begin. It may be unwanted
-  // by now, or have begun.
+  // Takes out the oldest of the most urgent class, if the turn has room: admit() will let it begin.
+  // It may be unwanted by now, or have begun.
   std::optional<ObjectId> take_due(uint64_t now_ns) {
-    if (waiting_.empty() || !has_room(now_ns)) return std::nullopt;
-    const ObjectId id = waiting_.front();
-    waiting_.pop_front();
-    return id;
+    note_time(now_ns);
+    if (begun_ >= at_once_) return std::nullopt;
+    for (Line& line : waiting_.values) {
+      if (line.empty()) continue;
+      const ObjectId id = line.front();
+      line.pop_front();
+      taken_++;
+      return id;
+    }
+    return std::nullopt;
   }
 
-  uint64_t next_deadline_ns() const { return waiting_.empty() ? kForeverNs : turn_ns_ + 1; }
+  uint64_t next_deadline_ns() const {
+    return std::ranges::all_of(waiting_.values, &Line::empty) ? kForeverNs : turn_ns_ + 1;
+  }
 
  private:
-  bool has_room(uint64_t now_ns) {
-    if (now_ns != turn_ns_) begun_ = 0;
+  using Line = std::deque<ObjectId>;
+
+  void note_time(uint64_t now_ns) {
+    if (now_ns != turn_ns_) begun_ = taken_ = 0;
     turn_ns_ = now_ns;
-    return begun_ < at_once_;
   }
 
   const uint32_t at_once_;
   uint64_t turn_ns_ = 0;
   uint32_t begun_ = 0;  // in that turn
-  std::deque<ObjectId> waiting_;
+  uint32_t taken_ = 0;  // likewise
+  PerClass<Line> waiting_;
 };
 
 }  // namespace obj

@@ -44,6 +44,28 @@ TEST_F(PullManagerStarts, a_new_get_passes_what_has_not_begun) {
   EXPECT_FALSE(driver_.is_active(4));
 }
 
+TEST_F(PullManagerStarts, a_new_get_passes_also_late_in_a_turn) {
+  driver_.pass(1);
+  driver_.get({6});
+  driver_.located(6, held_by({5}, 100));
+  driver_.advance();
+  EXPECT_TRUE(driver_.is_active(6));
+  EXPECT_FALSE(driver_.is_active(5));
+}
+
+TEST(PullManager, all_of_a_get_begins_before_the_rest_of_a_less_urgent_bundle) {
+  ManualDriver driver({.starts_at_once = 2});
+  driver.request(PullClass::kWait, {1, 2, 3, 4});
+  for (uint32_t object = 1; object <= 4; object++) driver.located(object, held_by({5}, 100));
+  driver.advance();
+  driver.get({5, 6});
+  for (uint32_t object = 5; object <= 6; object++) driver.located(object, held_by({5}, 100));
+  driver.advance();
+  driver.pass(1);
+  EXPECT_TRUE(driver.is_active(6));
+  EXPECT_FALSE(driver.is_active(3));
+}
+
 TEST_F(PullManagerStarts, what_is_cancelled_before_it_began_is_never_read) {
   driver_.manager.cancel(large_);
   driver_.pass(1);
