@@ -126,6 +126,7 @@ std::expected<std::unique_ptr<Cluster>, std::string> Cluster::start(const Cluste
     DirectoryHostOptions host;
     host.fabric = fabric_options(config);
     host.fabric.listen = directory_listen(config);
+    host.poll_us = parts.poll_us;
     auto started = DirectoryThread::start(host);
     if (!started) return std::unexpected(started.error());
     directory_thread = std::move(*started);

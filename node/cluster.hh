@@ -37,6 +37,7 @@ struct ClusterParts {
   OwnMemory memory;  // for neighbours
   ElsewhereNews& news;
   ColdStorage* storage;  // null: there is none
+  uint32_t poll_us;      // of the reactor, and so of an embedded directory
 };
 
 // Lifetime: all parts and the reactor must outlive it.

@@ -236,7 +236,8 @@ std::expected<void, std::string> Node::start_cluster() {
                       .table = table_,
                       .memory = {table_.file().get(), arena_.read_only_file().get(), incarnation_},
                       .news = service_,
-                      .storage = storage_ ? &storage_->storage() : nullptr},
+                      .storage = storage_ ? &storage_->storage() : nullptr,
+                      .poll_us = config_.poll_us},
                      reactor_);
   if (!cluster) return std::unexpected(cluster.error());
   cluster_ = std::move(*cluster);
