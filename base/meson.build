@@ -1,5 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 base_lib = static_library('base',
+  'adaptive_spin.cc',
   'default_socket.cc',
   'error.cc',
   'futex.cc',

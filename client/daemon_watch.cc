@@ -29,13 +29,12 @@ DaemonLine::Heard DaemonWatch::await(uint64_t deadline_ns) {
       if (exchange_.completions_waiting()) return DaemonLine::Heard::kBell;
       cpu_relax();
     }
-    spin_.pause(now_ns);
-    now_ns = monotonic_ns();
+    now_ns = spin_.pause(now_ns);
   }
-  spin_.on_sleep(now_ns);
+  if (exchange_.completions_waiting()) return DaemonLine::Heard::kBell;
   const auto heard = sleep(now_ns, deadline_ns);
   exchange_.announce_wake();
-  spin_.on_wake(monotonic_ns(), heard == DaemonLine::Heard::kBell);
+  if (heard == DaemonLine::Heard::kBell) spin_.on_wake(monotonic_ns());
   return heard;
 }
 

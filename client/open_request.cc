@@ -8,13 +8,14 @@
 #include <bit>
 #include <cstring>
 
+#include "base/adaptive_spin.hh"
 #include "base/default_socket.hh"
 #include "client/session/layout.hh"
 
 namespace obj::client {
 namespace {
 
-constexpr int32_t kSpinUsDefault = 50;
+constexpr int32_t kSpinUsDefault = kPollUsDefault;
 constexpr int32_t kSpinUsMax = 1'000'000;
 constexpr int32_t kOpenTimeoutMs = 5000;
 

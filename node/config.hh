@@ -6,6 +6,7 @@
 #include <string>
 #include <vector>
 
+#include "base/adaptive_spin.hh"
 #include "client/session/layout.hh"
 #include "fabric/pull/pull_class.hh"
 #include "fabric/pull/pull_options.hh"
@@ -94,7 +95,7 @@ struct NodeConfig {
   HugePages huge_pages = HugePages::kAuto;
   bool huge_pages_reserve = false;
   uint32_t objects_max = 1u << 20;
-  uint32_t poll_us = 50;
+  uint32_t poll_us = kPollUsDefault;
   uint32_t sessions_max = 1024;
   uint32_t client_requests_max = session::kRequestsMax;  // a power of two
   uint32_t client_pins_max = 4 * session::kPinsDefault;

@@ -20,7 +20,7 @@ namespace obj {
 struct DirectoryHostOptions {
   UcxFabricOptions fabric;  // listen must be given
   directory::DirectoryOptions directory;
-  uint32_t poll_us = 50;
+  uint32_t poll_us = kPollUsDefault;
 };
 
 // Threads: start(), run() and the destructor on one, as UCX demands; request_stop() from any.

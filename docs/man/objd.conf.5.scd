@@ -58,7 +58,8 @@ A _size_ is a number of bytes, or one with K, M, G or T, which are powers of 102
 *poll_us* = _MICROSECONDS_
 	How long objd goes on looking for requests after the last one before it sleeps. While it looks, a
 	request is answered in a few microseconds; from sleep it takes a wake-up by the kernel. 0 sleeps at
-	once. Default: 50.
+	once. objd looks less while requests are further apart than this, and hardly at all while a program
+	that computes shares its CPU. It holds for an embedded directory, too. Default: 200.
 
 *sessions_max* = _COUNT_
 	How many clients can be connected at once. Default: 1024.

@@ -72,7 +72,7 @@ the file, and the file before the default.
 	Objects that one node may wait for at once. Default 131072.
 
 *--poll-us* _US_
-	How long to poll after the last message before sleeping. Default 50.
+	How long to poll after the last message before sleeping. Default 200.
 
 *--log-level* _LEVEL_, *--log-file* _FILE_
 	As for *objd*(8).

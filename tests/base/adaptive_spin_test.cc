@@ -12,8 +12,7 @@ constexpr uint64_t kLongNs = 10 * kMaxNs;
 
 // Sleeps at `now_ns` and is woken by an event `slept_ns` later. Returns the time then.
 uint64_t sleep_for(AdaptiveSpin& spin, uint64_t now_ns, uint64_t slept_ns) {
-  spin.on_sleep(now_ns);
-  spin.on_wake(now_ns + slept_ns, true);
+  spin.on_wake(now_ns + slept_ns);
   return now_ns + slept_ns;
 }
 
@@ -58,12 +57,62 @@ TEST(AdaptiveSpin, polls_fully_again_when_polling_would_have_paid) {
   EXPECT_EQ(spin.budget_ns(), kMaxNs);
 }
 
-TEST(AdaptiveSpin, a_sleep_that_ended_by_its_time_limit_teaches_nothing) {
+TEST(AdaptiveSpin, a_short_sleep_after_a_poll_in_vain_is_no_reason_to_poll) {
   AdaptiveSpin spin(kMaxNs);
-  spin.on_sleep(0);
-  spin.on_wake(kLongNs, false);
-  EXPECT_EQ(spin.budget_ns(), kMaxNs);
-  EXPECT_FALSE(spin.should_spin(kLongNs));
+  spin.on_activity(0);
+  sleep_for(spin, kMaxNs, kMaxNs / 2);
+  EXPECT_LT(spin.budget_ns(), kMaxNs);
+}
+
+class SpinBesideOthers : public testing::Test {
+ protected:
+  static constexpr uint64_t kMs = 1'000'000;
+  static constexpr uint64_t kSliceNs = 3 * kMs;
+
+  // Offers the CPU, and finds an event when it is back.
+  void be_away(uint64_t away_ns) {
+    spin_.on_yield(now_ns_, now_ns_ + away_ns);
+    now_ns_ += away_ns;
+    spin_.on_activity(now_ns_);
+  }
+  // With an event each millisecond.
+  uint64_t ms_until_it_polls() {
+    uint64_t ms = 0;
+    for (; ms < 10'000 && !spin_.should_spin(now_ns_ + AdaptiveSpin::kSelfishNs); ms++) {
+      spin_.on_activity(now_ns_ += kMs);
+    }
+    return ms;
+  }
+
+  AdaptiveSpin spin_{kMaxNs};
+  uint64_t now_ns_ = 0;
+};
+
+TEST_F(SpinBesideOthers, offers_the_cpu_at_once_for_as_long_as_somebody_takes_it) {
+  be_away(10'000);
+  EXPECT_TRUE(spin_.should_yield(now_ns_));
+  be_away(500);
+  EXPECT_FALSE(spin_.should_yield(now_ns_));
+  EXPECT_TRUE(spin_.should_yield(now_ns_ + AdaptiveSpin::kSelfishNs));
+}
+
+TEST_F(SpinBesideOthers, tries_more_and_more_seldom_beside_one_who_keeps_the_cpu) {
+  for (const uint64_t ms : {1u, 4u, 16u, 64u, 256u, 256u}) {
+    be_away(kSliceNs);
+    EXPECT_EQ(ms_until_it_polls(), ms);
+  }
+}
+
+TEST_F(SpinBesideOthers, still_looks_for_a_moment_without_offering) {
+  be_away(kSliceNs);
+  EXPECT_TRUE(spin_.should_spin(now_ns_));
+  EXPECT_FALSE(spin_.should_yield(now_ns_));
+}
+
+TEST_F(SpinBesideOthers, one_long_wait_among_many_short_ones_changes_nothing) {
+  for (int i = 0; i < 100; i++) be_away(500);
+  be_away(kSliceNs);
+  EXPECT_EQ(ms_until_it_polls(), 0u);
 }
 
 }  // namespace

@@ -6,6 +6,7 @@
 
 #include <fcntl.h>
 #include <gtest/gtest.h>
+#include <sched.h>
 #include <sys/eventfd.h>
 
 #include <cerrno>
@@ -20,6 +21,7 @@ namespace {
 
 constexpr int kSleepMsMax = 10'000;
 constexpr uint64_t kSoonNs = 5'000'000'000;
+constexpr uint64_t kHourNs = 3'600'000'000'000;
 
 UniqueFd make_bell() { return UniqueFd(::eventfd(0, EFD_NONBLOCK | EFD_CLOEXEC)); }
 
@@ -65,6 +67,25 @@ class OneShotSource : public EventSource {
   UniqueFd bell_ = make_bell();
   uint32_t ready_ = 0;
   bool armed_ = false;
+};
+
+// Must not be armed while the reactor may poll. On a busy machine another program takes the CPU
+// between two looks, and then the reactor is right to sleep.
+class PolledSource : public OneShotSource {
+ public:
+  uint32_t progress(uint32_t events_max) override {
+    const uint64_t now_ns = monotonic_ns();
+    has_lost_cpu_ |= now_ns - std::exchange(looked_ns_, now_ns) >= AdaptiveSpin::kKeptNs;
+    return OneShotSource::progress(events_max);
+  }
+  bool arm() override {
+    EXPECT_TRUE(has_lost_cpu_) << "armed while it should poll";
+    return OneShotSource::arm();
+  }
+
+ private:
+  uint64_t looked_ns_ = monotonic_ns();
+  bool has_lost_cpu_ = false;
 };
 
 // Counts its calls; what each call does beside is up to the test.
@@ -113,9 +134,8 @@ TEST_F(ReactorTest, sleeps_until_its_deadline_and_tells_the_time_after_that) {
 }
 
 TEST(Reactor, does_not_trouble_its_loop_while_it_polls_in_vain) {
-  Reactor reactor = Reactor::create(2 * kSoonNs).value();
-  OneShotSource source;
-  source.before_arm = [] { ADD_FAILURE() << "armed"; };
+  Reactor reactor = Reactor::create(kHourNs).value();
+  PolledSource source;
   ASSERT_TRUE(reactor.add(source));
   source.post();
   const uint64_t deadline_ns = reactor.run_before(kForeverNs) + 2'500'000;
@@ -188,13 +208,31 @@ TEST_F(ReactorTest, takes_a_source_without_descriptor) {
 }
 
 TEST_F(ReactorTest, polls_instead_of_arming_until_the_spin_is_over) {
-  Reactor polling = Reactor::create(uint64_t{3'600} * 1'000'000'000).value();
-  OneShotSource source;
+  Reactor polling = Reactor::create(kHourNs).value();
+  PolledSource source;
   ASSERT_TRUE(polling.add(source));
   source.post();
   EXPECT_EQ(polling.run_once(kSleepMsMax), 1u);
-  source.before_arm = [] { ADD_FAILURE() << "armed while it should poll"; };
-  for (int i = 0; i < 100; i++) EXPECT_EQ(polling.run_once(kSleepMsMax), 0u);
+  for (int i = 0; i < 100; i++) EXPECT_EQ(polling.run_once(1), 0u);
+}
+
+TEST(Reactor, sleeps_beside_a_thread_that_computes_on_its_cpu) {
+  Reactor polling = Reactor::create(kHourNs).value();
+  OneShotSource source;
+  ASSERT_TRUE(polling.add(source));
+  source.post();
+  std::jthread([&] {
+    cpu_set_t one{};
+    CPU_SET(static_cast<size_t>(::sched_getcpu()), &one);
+    ASSERT_EQ(::sched_setaffinity(0, sizeof one, &one), 0);
+    const std::jthread computes([](const std::stop_token& stop) {  // inherits the CPU
+      while (!stop.stop_requested()) {
+      }
+    });
+    const uint64_t until_ns = monotonic_ns() + kSoonNs;
+    while (source.disarmed_count == 0 && monotonic_ns() < until_ns) polling.run_once(1);
+  }).join();
+  EXPECT_GT(source.disarmed_count, 0);
 }
 
 TEST_F(ReactorTest, looks_at_descriptors_while_sources_are_busy) {

@@ -389,7 +389,7 @@ std::vector<Setting> settings_of(ObjdCommand& command) {
        [&](const std::string& value) {
          return apply_number(value, 16, 10'000'000, node.objects_max);
        }},
-      {"poll_us", "how long to poll after the last request before sleeping", "50",
+      {"poll_us", "how long to poll after the last request before sleeping", "200",
        [&](const std::string& value) { return apply_number(value, 0, 1'000'000, node.poll_us); }},
       {"sessions_max", "clients connected at once", "1024",
        [&](const std::string& value) { return apply_number(value, 1, 65536, node.sessions_max); }},

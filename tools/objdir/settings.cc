@@ -52,7 +52,7 @@ std::vector<Setting> settings_of(ObjdirCommand& command) {
              "1073741824", 1, directory::ObjectMap::kRecordsMax, directory.objects_max),
       number("subscriptions_per_peer_max", "objects that one node may subscribe to", "131072", 1,
              1u << 24, directory.subscriptions_per_peer_max),
-      number("poll_us", "how long to poll after the last message before sleeping", "50", 0,
+      number("poll_us", "how long to poll after the last message before sleeping", "200", 0,
              1'000'000, command.host.poll_us),
       log_level_setting(command.log_level),
       log_file_setting(command.log_file),

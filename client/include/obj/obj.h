@@ -140,7 +140,7 @@ struct obj_open_options {
 	uint32_t flags;         /* OBJ_READ_ONLY | OBJ_PREFAULT, or 0 */
 	uint32_t pins_max;      /* views held at once; 0: 16384 */
 	uint32_t requests_max;  /* operations in flight at once, a power of two; 0: 4096 */
-	int32_t spin_us;        /* how long a call spins before it sleeps; -1: 50, or 0 on one CPU */
+	int32_t spin_us;        /* how long a call spins before it sleeps; -1: 200, or 0 on one CPU */
 	int32_t timeout_ms;     /* for the hello; 0: 5000 */
 	const char *name;       /* shown by objctl; NULL: the program's name */
 };
