@@ -47,17 +47,17 @@ bool has_slow_non_temporal_stores() {
 #endif
 }
 
-// At 64 MiB 27 GB/s against 24.4 in blocks; of the first generation, at 256 MiB, 11.1 against 9.0
-// (two AMD EPYC, 2026-12).
-bool is_faster_in_plain_order() {
+// In plain order at 64 MiB 27 GB/s against 24.4 in blocks; of the first generation, at 256
+// MiB, 11.1 against 9.0 (two AMD EPYC, 2026-12).
+CopyOrder faster_order() {
 #if defined(__x86_64__)
-  return __builtin_cpu_is("amd");
-#else
-  return false;
+  if (__builtin_cpu_is("amd")) return CopyOrder::kPlain;
 #endif
+  return CopyOrder::kBlocks;
 }
 
-void copy_by(const LineCopy& way, void* destination, const void* source, size_t size_bytes) {
+void copy_by(const LineCopy& way, CopyOrder order, void* destination, const void* source,
+             size_t size_bytes) {
   if (size_bytes < kStreamingCopyMin) {
     std::memcpy(destination, source, size_bytes);
     return;
@@ -68,7 +68,7 @@ void copy_by(const LineCopy& way, void* destination, const void* source, size_t 
       (kCacheLineBytes - reinterpret_cast<uintptr_t>(to) % kCacheLineBytes) % kCacheLineBytes;
   std::memcpy(to, from, head);
   size_t copied = head;
-  for (; !is_faster_in_plain_order() && size_bytes - copied >= kBlockBytes; copied += kBlockBytes) {
+  for (; order == CopyOrder::kBlocks && size_bytes - copied >= kBlockBytes; copied += kBlockBytes) {
     copy_block(way, to + copied, from + copied);
   }
   const size_t lines = (size_bytes - copied) / kCacheLineBytes;
@@ -83,11 +83,15 @@ void copy_by(const LineCopy& way, void* destination, const void* source, size_t 
 void streaming_copy(void* destination, const void* source, size_t size_bytes) {
   static const LineCopy way =
       has_slow_non_temporal_stores() ? line_copies().front() : widest_copy();
-  copy_by(way, destination, source, size_bytes);
+  copy_by(way, faster_order(), destination, source, size_bytes);
 }
 
 void non_temporal_copy(void* destination, const void* source, size_t size_bytes) {
-  copy_by(widest_copy(), destination, source, size_bytes);
+  copy_in_order(faster_order(), destination, source, size_bytes);
+}
+
+void copy_in_order(CopyOrder order, void* destination, const void* source, size_t size_bytes) {
+  copy_by(widest_copy(), order, destination, source, size_bytes);
 }
 
 }  // namespace obj

@@ -14,6 +14,12 @@ void streaming_copy(void* destination, const void* source, size_t size_bytes);
 // The same, with non-temporal stores also where they are slow: the yardstick of large puts.
 void non_temporal_copy(void* destination, const void* source, size_t size_bytes);
 
+// Line after line, or some lines of several pages in turn. The two above take this CPU's faster
+// one.
+enum class CopyOrder { kPlain, kBlocks };
+// As non_temporal_copy().
+void copy_in_order(CopyOrder order, void* destination, const void* source, size_t size_bytes);
+
 // Below this the reader's cache hits are worth more than the store bandwidth.
 inline constexpr size_t kStreamingCopyMin = size_t{1} << 20;
 

@@ -67,6 +67,11 @@ void expect_exact_copy(std::span<std::byte> arena, size_t place, std::span<const
   ASSERT_TRUE(all_guard(after));
 }
 
+template <CopyOrder kOrder>
+void copy_in(void* destination, const void* source, size_t size_bytes) {
+  copy_in_order(kOrder, destination, source, size_bytes);
+}
+
 class StreamingCopy : public testing::Test {
  protected:
   static constexpr size_t kBytesMax = kStreamingCopyMin + 4096;
@@ -76,7 +81,8 @@ class StreamingCopy : public testing::Test {
   void expect_copies(size_t size_bytes, size_t target_offset, size_t source_offset) {
     SCOPED_TRACE("size " + std::to_string(size_bytes) + ", target +" +
                  std::to_string(target_offset) + ", source +" + std::to_string(source_offset));
-    for (const auto copy : {streaming_copy, non_temporal_copy}) {
+    for (const auto copy :
+         {streaming_copy, copy_in<CopyOrder::kPlain>, copy_in<CopyOrder::kBlocks>}) {
       expect_exact_copy(target_.all(), kGuardBytes + target_offset,
                         source_.all().subspan(source_offset, size_bytes),
                         [&](void* to, const void* from) { copy(to, from, size_bytes); });
