@@ -30,6 +30,7 @@ ClusterOptions options_at_random(Jitter& jitter) {
   options.node.pull.pull_timeout_ms = 2000;
   options.node.pull.give_up_ms = 8000;
   options.node.pull.check_every_chunks = one_of(1u, 2u, 4u);
+  if (options.nodes == 5) options.node.pull.starts_at_once = 1;  // no run reaches the usual bound
   options.fabric.latency_ns_max = one_of(20u, 200u, 5000u) * 1000;
   options.fabric.bytes_per_s = one_of(1u, 20u, 1000u) * 1'000'000;
   options.fabric.error_one_in = one_of(0u, 0u, 30u, 8u);
