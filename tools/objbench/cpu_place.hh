@@ -8,9 +8,9 @@
 
 namespace objbench {
 
-// Two daemons that wait for one another are put on one CPU by the kernel, and stay there, half as
-// fast, for a whole transfer. While this lives the calling thread, and what it starts, has one CPU:
-// the same for `index` and for index + how many there are.
+// The kernel puts two programs that wait for one another on one CPU, and may leave them there for
+// seconds while another is idle. While this lives the calling thread, and what it starts, has half
+// of its CPUs: the first half for an even `index`, else the second. One CPU is both halves.
 class CpuPlace {
  public:
   explicit CpuPlace(size_t index);

@@ -16,6 +16,7 @@
 
 #include "base/clock.hh"
 #include "tools/objbench/client.hh"
+#include "tools/objbench/cpu_place.hh"
 #include "tools/objbench/directory_node.hh"
 #include "tools/objbench/percentiles.hh"
 #include "tools/objbench/private_cluster.hh"
@@ -51,7 +52,8 @@ Outcome<Directories> start_directories(const Surroundings& surroundings, size_t 
     OBJBENCH_TRY(PrivateCluster daemon, PrivateCluster::start({.binary = surroundings.objd,
                                                                .directory = folder,
                                                                .nodes = 1,
-                                                               .memory_bytes = kArenaBytes}));
+                                                               .memory_bytes = kArenaBytes,
+                                                               .are_apart = true}));
     OBJBENCH_TRY(const Client client, Client::open(daemon.sockets().front()));
     OBJBENCH_TRY(const nlohmann::json status, client.status());
     all.addresses.push_back(status.value("/cluster/directory"_json_pointer, std::string()));
@@ -67,6 +69,7 @@ Outcome<Measurement> on_directories(const Surroundings& surroundings, size_t cou
                                     const Measure& measure) {
   OBJBENCH_TRY(Directories directories, start_directories(surroundings, count));
   const auto run = [&]() -> Outcome<Measurement> {
+    const CpuPlace place(1);
     OBJBENCH_TRY(const std::unique_ptr<DirectoryNode> node,
                  DirectoryNode::join(directories.addresses));
     for (uint64_t first = 0; first < kObjects; first += kReportsAtOnce) {

@@ -28,8 +28,8 @@ constexpr uint32_t k1GPulls = 3;
 Outcome<Measurement> measure_pulls(const Surroundings& surroundings, const std::string& transports,
                                    uint64_t size_bytes, uint32_t count) {
   // The object, one that is being freed while the next is put, and room to spare.
-  const RemoteStageOptions options{
-      .memory_bytes = size_bytes * 9 / 4 + k64M, .transports = transports, .has_cpu_each = true};
+  const RemoteStageOptions options{.memory_bytes = size_bytes * 9 / 4 + k64M,
+                                   .transports = transports};
   return on_remote_stage(
       surroundings, options, [&](const RemoteStage& stage) -> Outcome<Measurement> {
         OBJBENCH_TRY(const auto speeds, pull_speeds(stage, size_bytes, count));

@@ -15,6 +15,7 @@
 #include "base/clock.hh"
 #include "base/unique_fd.hh"
 #include "tools/objbench/child_process.hh"
+#include "tools/objbench/cpu_place.hh"
 
 namespace objbench {
 namespace {
@@ -48,22 +49,20 @@ Outcome<std::string> find_program(const std::string& name, const std::string& pa
 Outcome<std::string> run_pair(const PairedProgram& program) {
   OBJBENCH_TRY(const std::string path, find_program(program.name, program.package));
   const obj::UniqueFd nowhere(::open("/dev/null", O_WRONLY | O_CLOEXEC));
-  OBJBENCH_TRY(const ChildProcess listener,
-               ChildProcess::execute({.path = path,
-                                      .arguments = program.listener_arguments,
-                                      .environment = program.environment,
-                                      .output = nowhere.get(),
-                                      .error = nowhere.get()}));
+  const auto start = [&](size_t side, const std::vector<std::string>& arguments, int output) {
+    const CpuPlace place(side);
+    return ChildProcess::execute({.path = path,
+                                  .arguments = arguments,
+                                  .environment = program.environment,
+                                  .output = output,
+                                  .error = output});
+  };
+  OBJBENCH_TRY(const ChildProcess listener, start(0, program.listener_arguments, nowhere.get()));
   const uint64_t deadline_ns = obj::deadline_after_ms(obj::monotonic_ns(), kReadyMs);
   while (true) {
     const obj::UniqueFd output(::memfd_create(program.name.c_str(), MFD_CLOEXEC));
     if (output.get() < 0) return system_failure("memfd_create");
-    OBJBENCH_TRY(ChildProcess connector,
-                 ChildProcess::execute({.path = path,
-                                        .arguments = program.connector_arguments,
-                                        .environment = program.environment,
-                                        .output = output.get(),
-                                        .error = output.get()}));
+    OBJBENCH_TRY(ChildProcess connector, start(1, program.connector_arguments, output.get()));
     const auto joined = connector.join(kTestMs);
     std::string text = content_of(output.get());
     if (joined) return text;

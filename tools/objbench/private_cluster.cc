@@ -91,7 +91,7 @@ Outcome<PrivateCluster> PrivateCluster::start(const Options& options) {
     std::filesystem::create_directory(node.directory, error);
     if (error) return std::unexpected(node.directory + ": " + error.message());
     std::optional<CpuPlace> place;
-    if (options.has_cpu_each) place.emplace(index);
+    if (options.are_apart) place.emplace(index);
     OBJBENCH_TRY(PrivateDaemon daemon, PrivateDaemon::start(node));
     cluster.nodes_.push_back(std::move(daemon));
     if (index == 0) {

@@ -25,7 +25,7 @@ class PrivateCluster {
     std::string transports = "tcp";           // UCX_TLS
     std::string address = "127.0.0.1";        // that all listen on, at ports of their own
     std::vector<std::string> arguments = {};  // further flags, of each node
-    bool has_cpu_each = false;                // as CpuPlace gives it
+    bool are_apart = false;                   // each at the CpuPlace of its index
   };
 
   // Returns once the directory knows all nodes.

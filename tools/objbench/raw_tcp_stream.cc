@@ -13,6 +13,7 @@
 #include "base/unique_fd.hh"
 #include "tools/objbench/child_process.hh"
 #include "tools/objbench/copy_speed.hh"
+#include "tools/objbench/cpu_place.hh"
 #include "tools/objbench/percentiles.hh"
 
 namespace objbench {
@@ -63,8 +64,12 @@ Outcome<double> raw_tcp_stream_bytes_per_second(uint64_t size_bytes, uint32_t pa
   if (listener.get() < 0) return system_failure("socket");
   OBJBENCH_TRY(const sockaddr_in address, listen_on(listener));
   std::vector<std::byte> data(size_bytes, std::byte{0x5a});
-  OBJBENCH_TRY(const ChildProcess sender,
-               ChildProcess::fork([&] { return send_for_ever(address, data); }));
+  const auto send = [&] {
+    const CpuPlace place(0);
+    return send_for_ever(address, data);
+  };
+  OBJBENCH_TRY(const ChildProcess sender, ChildProcess::fork(send));
+  const CpuPlace place(1);
   const obj::UniqueFd socket(::accept(listener.get(), nullptr, nullptr));
   if (socket.get() < 0) return system_failure("accept");
   OBJBENCH_DO(receive(socket, data));  // touches our copy of the pages, and opens the window

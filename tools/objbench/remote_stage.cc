@@ -36,14 +36,13 @@ Outcome<Measurement> with_clients(
 Outcome<Measurement> on_remote_stage(
     const Surroundings& surroundings, const RemoteStageOptions& options,
     const std::function<Outcome<Measurement>(const RemoteStage&)>& measure) {
-  OBJBENCH_TRY(PrivateCluster cluster,
-               PrivateCluster::start({.binary = surroundings.objd,
-                                      .directory = surroundings.directory,
-                                      .memory_bytes = options.memory_bytes,
-                                      .transports = options.transports,
-                                      .address = options.address,
-                                      .arguments = options.arguments,
-                                      .has_cpu_each = options.has_cpu_each}));
+  OBJBENCH_TRY(PrivateCluster cluster, PrivateCluster::start({.binary = surroundings.objd,
+                                                              .directory = surroundings.directory,
+                                                              .memory_bytes = options.memory_bytes,
+                                                              .transports = options.transports,
+                                                              .address = options.address,
+                                                              .arguments = options.arguments,
+                                                              .are_apart = true}));
   auto outcome = with_clients(cluster, options.reader_has_directory ? 1 : 0, measure);
   if (!outcome) return std::unexpected(cluster.with_obituaries(outcome.error()));
   return outcome;

@@ -17,7 +17,8 @@
 
 namespace objbench {
 
-// Two nodes, and a client of each. They know each other and have exchanged an object.
+// Two nodes with CPUs of their own, and a client of each. They know each other and have exchanged
+// an object.
 struct RemoteStage {
   Client& source;
   Client& reader;
@@ -29,7 +30,6 @@ struct RemoteStageOptions {
   std::string transports = "tcp";               // UCX_TLS
   std::string address = "127.0.0.1";            // that both listen on
   std::vector<std::string> arguments = {};      // of both objd
-  bool has_cpu_each = false;                    // as PrivateCluster's
   bool reader_has_directory = false;            // else the source runs it
 };
 

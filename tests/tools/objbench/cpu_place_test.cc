@@ -18,12 +18,16 @@ std::vector<size_t> allowed_cpus() {
   return cpus;
 }
 
-TEST(CpuPlace, GivesOneCpuAfterTheOtherAndThenAllAgain) {
+std::vector<size_t> cpus_at(size_t index) {
+  const CpuPlace place(index);
+  return allowed_cpus();
+}
+
+TEST(CpuPlace, gives_each_side_its_half_and_then_all_again) {
   const std::vector<size_t> all = allowed_cpus();
-  for (size_t index = 0; index < 2 * all.size(); index++) {
-    const CpuPlace place(index);
-    EXPECT_EQ(allowed_cpus(), std::vector{all[index % all.size()]});
-  }
+  const auto middle = all.begin() + std::ssize(all) / 2;
+  EXPECT_EQ(cpus_at(0), all.size() == 1 ? all : std::vector(all.begin(), middle));
+  EXPECT_EQ(cpus_at(1), std::vector(middle, all.end()));
   EXPECT_EQ(allowed_cpus(), all);
 }
 
