@@ -8,6 +8,7 @@
 
 #include <algorithm>
 #include <cerrno>
+#include <csignal>
 #include <utility>
 
 #include "base/check.hh"
@@ -22,6 +23,7 @@ namespace {
 // Of one stream in one turn: less costs speed, more keeps others waiting, 0.2 ms as it is.
 constexpr size_t kSendBytes = 1 << 20;
 constexpr size_t kReceiveBytes = 512 * 1024;
+constexpr size_t kLendersMax = 32;  // each has two more descriptors
 constexpr size_t kNewcomersMax = 256;
 constexpr uint64_t kGreetingNs = 3'000'000'000;
 constexpr int kEventsMax = 32;
@@ -63,6 +65,7 @@ Result<std::unique_ptr<BulkStreams>> BulkStreams::create(BulkHandler& handler,
                                                          StreamEvents& events) {
   UniqueFd epoll(::epoll_create1(EPOLL_CLOEXEC));
   if (epoll.get() < 0) return failed("epoll_create1");
+  std::signal(SIGPIPE, SIG_IGN);
   return std::unique_ptr<BulkStreams>(new BulkStreams(std::move(epoll), handler, events));
 }
 
@@ -164,10 +167,10 @@ bool BulkStreams::is_attached(PeerId reader) const {
 }
 
 void BulkStreams::send(PeerId peer, uint32_t number, std::span<const std::byte> data,
-                       uint64_t token) {
+                       uint64_t token, bool may_lend) {
   Reader& reader = readers_.at(peer);
   if (reader.stream->empty()) sending_.push_back(peer);
-  reader.stream->push(number, data, token);
+  reader.stream->push(number, data, token, may_lend && sending_.size() <= kLendersMax);
 }
 
 uint32_t BulkStreams::send_some() {
@@ -176,19 +179,18 @@ uint32_t BulkStreams::send_some() {
     Reader& reader = readers_.at(peer);
     taken_.clear();
     const auto sent = reader.stream->send(kSendBytes, taken_);
+    reads_sent_ += taken_.size();
+    for (const uint64_t token : taken_) handler_.on_bulk_sent(peer, token);
     if (!sent) {
       events_.on_stream_lost(peer, sent.error());
       return true;
     }
     reader.is_blocked = *sent == 0;
-    if (*sent > 0) {
+    if (*sent > 0 || !taken_.empty()) {
       events_.on_stream_moved(peer, false);
       moved++;
     }
-    reads_sent_ += taken_.size();
-    const bool is_done = reader.stream->empty();
-    for (const uint64_t token : taken_) handler_.on_bulk_sent(peer, token);
-    return is_done;
+    return reader.stream->empty();
   });
   return moved;
 }
@@ -224,7 +226,7 @@ void BulkStreams::on_owner_ready(PeerId peer) {
       StreamHeader word{1, 1};
       const ssize_t received = ::recv(fd, &word, sizeof(word), MSG_DONTWAIT);
       if (received < 0 && (errno == EAGAIN || errno == EINTR)) return;
-      if (received != sizeof(word) || word.number != 0 || word.size_bytes != 0) break;
+      if (received != sizeof(word) || word != kWelcome) break;
       owner.state = Owner::State::kAttached;
       return;
     }
@@ -267,7 +269,7 @@ void BulkStreams::drop(PeerId peer) {
   if (const auto reader = readers_.extract(peer); !reader.empty()) {
     expected_.erase(reader.mapped().token);
     if (reader.mapped().stream) {
-      for (const uint64_t token : reader.mapped().stream->tokens()) {
+      for (const uint64_t token : reader.mapped().stream->end()) {
         handler_.on_bulk_sent(peer, token);
       }
     }
@@ -289,9 +291,11 @@ bool BulkStreams::arm() {
   for (const PeerId peer : sending_) {
     const Reader& reader = readers_.at(peer);
     may_sleep = may_sleep && reader.is_blocked;
-    if (reader.is_blocked) {
-      change(reader.stream->fd(), Role::kReader, peer, EPOLLOUT | EPOLLONESHOT);
-    }
+    if (!reader.is_blocked) continue;
+    uint32_t events = EPOLLONESHOT;
+    if (reader.stream->has_unsent()) events |= EPOLLOUT;
+    if (reader.stream->awaits_receipts()) events |= EPOLLIN;
+    change(reader.stream->fd(), Role::kReader, peer, events);
   }
   return may_sleep;
 }

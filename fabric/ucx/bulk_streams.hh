@@ -48,7 +48,7 @@ class StreamEvents {
 // Reactor:  watch fd() with this as its handler.
 class BulkStreams final : public FdHandler {
  public:
-  // kSystem.
+  // The process ignores SIGPIPE from now on. kSystem.
   static Result<std::unique_ptr<BulkStreams>> create(BulkHandler& handler, StreamEvents& events);
 
   // ---- the owner's side ------------------------------------------------------------------------
@@ -58,8 +58,10 @@ class BulkStreams final : public FdHandler {
   std::optional<StreamOffer> offer(PeerId reader);
   bool is_attached(PeerId reader) const;
   uint64_t reads_sent() const { return reads_sent_; }
-  // As UcxFabric::send_bulk(). REQUIRES: is_attached().
-  void send(PeerId reader, uint32_t number, std::span<const std::byte> data, uint64_t token);
+  // As UcxFabric::send_bulk(). `may_lend`: rather a round trip more than a copy.
+  // REQUIRES: is_attached().
+  void send(PeerId reader, uint32_t number, std::span<const std::byte> data, uint64_t token,
+            bool may_lend = false);
 
   // ---- the reader's side -----------------------------------------------------------------------
   // `host`: where this owner was dialled.
@@ -131,7 +133,7 @@ class BulkStreams final : public FdHandler {
   std::map<int, Newcomer> newcomers_;
   std::unordered_map<PeerId, Reader> readers_;
   std::map<Nonce, PeerId> expected_;
-  std::vector<PeerId> sending_;  // readers with something to be sent
+  std::vector<PeerId> sending_;  // readers with something to be sent, or lent
   std::unordered_map<PeerId, Owner> owners_;
   std::vector<PeerId> readable_;  // owners, as the last on_ready() found them
   uint64_t reads_sent_ = 0;

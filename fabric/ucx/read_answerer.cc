@@ -13,6 +13,8 @@ namespace {
 // kLargeBytes goes through UCX while more than kPassedBytes of larger ones wait there.
 constexpr uint64_t kLargeBytes = 128 << 10;
 constexpr uint64_t kPassedBytes = 512 << 10;
+// From here on a copy costs more than a receipt, if other reads hide its round trip: decision 56.
+constexpr uint64_t kLentBytes = 256 << 10;
 
 }  // namespace
 
@@ -115,7 +117,8 @@ void ReadAnswerer::send_bulk(PeerId peer, Reader& reader, const OrderRecord& ord
   const bool is_large = data.size() >= kLargeBytes;
   const bool passes = !is_large && reader.large_bytes > kPassedBytes;
   if (!passes && streams_ != nullptr && streams_->is_attached(peer)) {
-    streams_->send(peer, order.number, data, token);
+    const bool has_company = order.object_offset > 0 || reader.bulk_count > 0;
+    streams_->send(peer, order.number, data, token, has_company && data.size() >= kLentBytes);
   } else if (!fabric_.send_bulk(peer, order.number, data, token)) {
     return source_.let_go(order.slot, order.generation);  // the peer is about to be down
   }

@@ -18,10 +18,8 @@
 
 namespace obj::ucx {
 
-// Larger reads travel as bulk frames, smaller ones inside answers.
+// Larger reads travel over a stream or as bulk frames, smaller ones inside answers.
 inline constexpr size_t kInlineReadBytesMax = 8 * 1024;
-
-// Of those, the ones from this size on go over a stream if the reader has one (BulkStreams).
 
 enum class OrderKind : uint8_t { kRead = 1, kCheck, kHurry };
 

@@ -20,6 +20,7 @@ fuzzers = {
   'socket': node_dep,
   'spill_index': spill_dep,
   'spill_segment': spill_dep,
+  'stream': ucx_dep,
   'table_view': table_view_dep,
   'ucx_wire': ucx_dep,
   'verbs_wire': verbs_dep,

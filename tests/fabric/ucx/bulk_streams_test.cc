@@ -6,6 +6,7 @@
 
 #include <gtest/gtest.h>
 #include <poll.h>
+#include <sys/resource.h>
 #include <sys/socket.h>
 
 #include <map>
@@ -76,8 +77,17 @@ class BulkStreamsTest : public testing::Test {
     ASSERT_TRUE(run_until([&] { return owner.streams->is_attached(kPeer); }));
     reader.turn();  // it is welcomed
   }
-  void send(uint32_t number, size_t size_bytes) {
-    owner.streams->send(kPeer, number, std::span(content).first(size_bytes), 1000 + number);
+  void send(uint32_t number, size_t size_bytes, bool may_lend = false) {
+    owner.streams->send(kPeer, number, std::span(content).first(size_bytes), 1000 + number,
+                        may_lend);
+  }
+  // So little that all of it is at the reader's door afterwards.
+  void lend_a_little() {
+    attach();
+    reader.destinations[1].resize(1000);
+    send(1, 1000, true);
+    owner.turn();
+    ASSERT_TRUE(wait_for_news());
   }
   bool wait_for_news() {
     pollfd news{reader.streams->fd(), POLLIN, 0};
@@ -113,7 +123,7 @@ TEST_F(BulkStreamsTest, every_byte_arrives_where_it_is_wanted) {
   for (uint32_t number = 0; number < kReads; number++) {
     const size_t size = number % 10 == 0 ? 1 + random() % content.size() : 1 + random() % 300'000;
     reader.destinations[number].resize(size);
-    send(number, size);
+    send(number, size, random() % 2 == 0);
     if (number % 7 == 0) owner.turn();
   }
   ASSERT_TRUE(run_until([&] { return reader.received.size() == kReads; }));
@@ -124,6 +134,54 @@ TEST_F(BulkStreamsTest, every_byte_arrives_where_it_is_wanted) {
     ASSERT_TRUE(reader.received.at(number));
     ASSERT_TRUE(std::ranges::equal(got, std::span(content).first(got.size()))) << number;
   }
+}
+
+TEST_F(BulkStreamsTest, what_is_lent_is_held_until_its_receipt_which_wakes_the_owner) {
+  lend_a_little();
+  owner.turn();
+  EXPECT_TRUE(owner.sent.empty());
+  ASSERT_TRUE(owner.streams->arm());
+  pollfd receipt{owner.streams->fd(), POLLIN, 0};
+  EXPECT_EQ(::poll(&receipt, 1, 0), 0);
+  reader.turn();
+  EXPECT_TRUE(reader.received.empty());
+  EXPECT_EQ(::poll(&receipt, 1, 10'000), 1);
+  ASSERT_TRUE(run_until([&] { return reader.received.contains(1); }));
+  EXPECT_TRUE(reader.received.at(1));
+  EXPECT_EQ(owner.sent.size(), 1u);
+}
+
+// The reuse hazard: the reader stands still, is dropped, and then finds other bytes in its socket.
+TEST_F(BulkStreamsTest, what_was_lent_to_a_reader_that_is_dropped_never_completes) {
+  lend_a_little();
+  owner.streams->drop(kPeer);
+  EXPECT_EQ(owner.sent.size(), 1u);
+  std::ranges::fill(content, std::byte{'x'});
+  ASSERT_TRUE(run_until([&] { return reader.lost.contains(kPeer); }));
+  reader.streams->drop(kPeer);
+  EXPECT_FALSE(reader.received.at(1));
+}
+
+TEST_F(BulkStreamsTest, an_owner_without_a_pipe_copies) {
+  attach();
+  reader.destinations[1].resize(content.size());
+  send(1, content.size(), true);
+  rlimit files{};
+  ASSERT_EQ(::getrlimit(RLIMIT_NOFILE, &files), 0);
+  const rlimit none{0, files.rlim_max};
+  ASSERT_EQ(::setrlimit(RLIMIT_NOFILE, &none), 0);
+  EXPECT_TRUE(run_until([&] { return reader.received.contains(1); }));
+  ASSERT_EQ(::setrlimit(RLIMIT_NOFILE, &files), 0);
+  EXPECT_TRUE(reader.destinations.at(1) == content);
+}
+
+TEST_F(BulkStreamsTest, an_owner_outlives_a_reader_that_goes_while_it_lends) {
+  attach();
+  reader.streams->drop(kPeer);
+  send(1, content.size(), true);
+  ASSERT_TRUE(run_until([&] { return owner.lost.contains(kPeer); }));
+  owner.streams->drop(kPeer);
+  EXPECT_EQ(owner.sent.size(), 1u);
 }
 
 TEST_F(BulkStreamsTest, what_is_awaited_arrives_without_a_call_of_the_reactor) {
