@@ -2,6 +2,7 @@
 // tools/objbench/small_pull_figures.cc -- ucx_tcp_*_4k: small objects of another node.
 #include <fmt/format.h>
 
+#include "tools/objbench/bare_get.hh"
 #include "tools/objbench/percentiles.hh"
 #include "tools/objbench/remote_figures.hh"
 #include "tools/objbench/remote_gets.hh"
@@ -27,6 +28,8 @@ Outcome<Measurement> measure_get_4k(const Surroundings& surroundings, Locations 
   if (!outcome) return outcome;
   OBJBENCH_TRY(const double round_trip_us, message_round_trip_us("tcp"));
   outcome->yardstick = round_trip_us;
+  OBJBENCH_TRY(const double bare_us, bare_get_us());
+  outcome->note += fmt::format("; three processes that only pass 4 KiB on: {:.1f} us", bare_us);
   outcome->note += "; twice the latency that " + perftest_version() + " -t ucp_am_lat prints";
   return outcome;
 }
