@@ -3,8 +3,6 @@
 
 #include <utility>
 
-#include "base/check.hh"
-
 namespace obj {
 
 void Waiters::add(const Waiter& waiter) { enter(waiter, false); }
@@ -12,10 +10,8 @@ void Waiters::add(const Waiter& waiter) { enter(waiter, false); }
 void Waiters::hold_back(const Waiter& waiter) { enter(waiter, true); }
 
 void Waiters::enter(const Waiter& waiter, bool is_held_back) {
-  const auto [place, is_new] =
-      by_session_[waiter.session].emplace(waiter.tag, Record{waiter, is_held_back});
-  OBJ_CHECK(is_new);
-  Record& record = place->second;
+  Record& record = *records_.add(waiter.session, waiter.tag,
+                                 std::make_unique<Record>(Record{waiter, is_held_back}));
   link(ids_of(record)[waiter.id], record, &Record::same_id);
   if (waiter.deadline_ns != kForeverNs) {
     link(by_deadline_[waiter.deadline_ns], record, &Record::same_deadline);
@@ -51,12 +47,10 @@ void Waiters::unlink(Rings& rings, const typename Rings::key_type& key, const Re
 }
 
 bool Waiters::let_go(const Waiter& waiter) {
-  const auto of_session = by_session_.find(waiter.session);
-  if (of_session == by_session_.end()) return false;
-  const auto found = of_session->second.find(waiter.tag);
+  const auto* const record = records_.find(waiter.session, waiter.tag);
   // The client may have used the tag for something else since.
-  if (found == of_session->second.end() || found->second.waiter.turn != waiter.turn) return false;
-  erase(found->second);
+  if (record == nullptr || (*record)->waiter.turn != waiter.turn) return false;
+  erase(**record);
   return true;
 }
 
@@ -91,32 +85,27 @@ void Waiters::take_expired(uint64_t now_ns, std::vector<Waiter>& out) {
 }
 
 std::optional<Waiter> Waiters::cancel(SessionId session, uint32_t tag) {
-  const auto of_session = by_session_.find(session);
-  if (of_session == by_session_.end()) return std::nullopt;
-  const auto found = of_session->second.find(tag);
-  if (found == of_session->second.end()) return std::nullopt;
-  const Waiter waiter = found->second.waiter;
-  erase(found->second);
+  const auto* const record = records_.find(session, tag);
+  if (record == nullptr) return std::nullopt;
+  const Waiter waiter = (*record)->waiter;
+  erase(**record);
   return waiter;
 }
 
 void Waiters::cancel_session(SessionId session) {
-  for (auto found = by_session_.find(session); found != by_session_.end();
-       found = by_session_.find(session)) {
-    erase(found->second.begin()->second);
-  }
+  for (const auto& record : records_.take_session(session)) leave_rings(*record);
 }
 
 uint64_t Waiters::next_deadline_ns() const {
   return by_deadline_.empty() ? kForeverNs : by_deadline_.begin()->first;
 }
 
-size_t Waiters::size(SessionId session) const {
-  const auto found = by_session_.find(session);
-  return found == by_session_.end() ? 0 : found->second.size();
+void Waiters::erase(const Record& record) {
+  leave_rings(record);
+  records_.erase(record.waiter.session, record.waiter.tag);
 }
 
-void Waiters::erase(const Record& record) {
+void Waiters::leave_rings(const Record& record) {
   const Waiter& waiter = record.waiter;
   if (waiter.deadline_ns != kForeverNs) {
     unlink(by_deadline_, waiter.deadline_ns, record, &Record::same_deadline);
@@ -126,9 +115,6 @@ void Waiters::erase(const Record& record) {
     const auto same_turn = by_turn_.find(waiter.turn);
     if (--same_turn->second == 0) by_turn_.erase(same_turn);
   }
-  const auto of_session = by_session_.find(waiter.session);
-  of_session->second.erase(uint32_t{waiter.tag});  // `record` ends here
-  if (of_session->second.empty()) by_session_.erase(of_session);
   size_--;
 }
 

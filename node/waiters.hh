@@ -4,16 +4,18 @@
 
 #include <cstdint>
 #include <map>
+#include <memory>
 #include <optional>
 #include <string>
 #include <unordered_map>
 #include <vector>
 
 #include "base/clock.hh"
+#include "base/flat_map.hh"
 #include "base/object_id.hh"
 #include "base/seeded_id_hash.hh"
+#include "node/request_table.hh"
 #include "store/object_ref.hh"
-#include "base/flat_map.hh"
 
 namespace obj {
 
@@ -58,7 +60,7 @@ class Waiters {
 
   uint64_t next_deadline_ns() const;
   size_t size() const { return size_; }
-  size_t size(SessionId session) const;
+  size_t size(SessionId session) const { return records_.size(session); }
 
  private:
   struct Record;
@@ -73,8 +75,7 @@ class Waiters {
     Links same_id{};
     Links same_deadline{};  // as all of a multi-get have
   };
-  using OfSession = std::unordered_map<uint32_t, Record>;  // by tag; nodes do not move
-  using ById = FlatMap<ObjectId, Record*, SeededIdHash>;   // the first of each ring
+  using ById = FlatMap<ObjectId, Record*, SeededIdHash>;  // the first of each ring
 
   ById& ids_of(const Record& record) { return record.is_held_back ? held_back_ : by_id_; }
   static void link(Record*& first, Record& record, Links Record::* ring);
@@ -84,9 +85,10 @@ class Waiters {
   void enter(const Waiter& waiter, bool is_held_back);
   void take_all(ById& from, const ObjectId& id, std::vector<Waiter>& out);
   void erase(const Record& record);
+  void leave_rings(const Record& record);
 
   // Every step is O(log n): one client may have 65,536 waiters on one id with one deadline.
-  std::unordered_map<SessionId, OfSession> by_session_;
+  RequestTable<std::unique_ptr<Record>> records_;
   ById by_id_{16, SeededIdHash::random()};  // those who are not held back
   ById held_back_{16, SeededIdHash::random()};
   std::map<uint64_t, Record*> by_deadline_;       // those that have one

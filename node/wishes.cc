@@ -5,7 +5,6 @@
 #include <unordered_set>
 #include <utility>
 
-#include "base/check.hh"
 #include "base/seeded_id_hash.hh"
 
 namespace obj {
@@ -24,26 +23,20 @@ std::optional<Wishes::Draft> Wishes::add(PullClass pull_class, const Wish& wish)
 std::optional<Wishes::Draft> Wishes::take_draft() { return std::exchange(draft_, std::nullopt); }
 
 void Wishes::requested(BundleId bundle, const Draft& draft) {
-  Bundle& added = bundles_[bundle];
-  added.pull_class = draft.pull_class;
-  added.ids = draft.wishes.size();
-  for (const Wish& wish : draft.wishes) {
-    added.waiting.emplace(key(wish.session, wish.tag), wish.id);
-    const bool is_new = by_session_[wish.session].emplace(wish.tag, bundle).second;
-    OBJ_CHECK(is_new);
-  }
+  enter(bundle, draft.pull_class, draft.wishes.size(), draft.wishes);
+}
+
+void Wishes::enter(BundleId bundle, PullClass pull_class, size_t ids, std::vector<Wish> wishes) {
+  for (const Wish& wish : wishes) bundle_of_.add(wish.session, wish.tag, bundle);
+  const size_t count = wishes.size();
+  bundles_.emplace(bundle, Bundle{pull_class, ids, std::move(wishes), count});
 }
 
 std::optional<Wishes::Unwanted> Wishes::leave(SessionId session, uint32_t tag) {
-  const auto of_session = by_session_.find(session);
-  if (of_session != by_session_.end()) {
-    const auto found = of_session->second.find(tag);
-    if (found != of_session->second.end()) {
-      const BundleId bundle = found->second;
-      of_session->second.erase(found);
-      if (of_session->second.empty()) by_session_.erase(of_session);
-      return remove(bundle, key(session, tag));
-    }
+  if (const BundleId* const found = bundle_of_.find(session, tag)) {
+    const BundleId bundle = *found;
+    bundle_of_.erase(session, tag);
+    return count_out(bundle);
   }
   // Not requested yet.
   if (draft_) {
@@ -56,63 +49,47 @@ std::optional<Wishes::Unwanted> Wishes::leave(SessionId session, uint32_t tag) {
 
 void Wishes::leave_session(SessionId session, std::vector<BundleId>& unwanted) {
   if (draft_ && draft_->wishes.front().session == session) draft_.reset();
-  const auto of_session = by_session_.extract(session);
-  if (of_session.empty()) return;
-  for (const auto& [tag, bundle] : of_session.mapped()) {
-    if (remove(bundle, key(session, tag))) unwanted.push_back(bundle);
+  for (const BundleId bundle : bundle_of_.take_session(session)) {
+    if (count_out(bundle)) unwanted.push_back(bundle);
   }
 }
 
-// Returns the bundle if that was the last one.
-std::optional<Wishes::Unwanted> Wishes::remove(BundleId bundle, uint64_t key) {
-  const auto found = bundles_.find(bundle);
-  OBJ_CHECK(found != bundles_.end());
-  found->second.waiting.erase(key);
-  if (!found->second.waiting.empty()) return std::nullopt;
-  const Unwanted unwanted{bundle, found->second.ids};
-  bundles_.erase(found);
-  return unwanted;
+// One of its wishes has left. Returns the bundle if that was the last one.
+std::optional<Wishes::Unwanted> Wishes::count_out(BundleId bundle) {
+  if (--bundles_.at(bundle).waiting > 0) return std::nullopt;
+  return Unwanted{bundle, extract(bundles_, bundle)->ids};
 }
 
 std::vector<BundleId> Wishes::part(BundleId bundle, BundleId part, std::span<const ObjectId> ids) {
   const auto found = bundles_.find(bundle);
   if (found == bundles_.end()) return {part};
+  const size_t all_ids = found->second.ids;
+  const size_t parted_ids = std::min(ids.size(), all_ids);
   const std::unordered_set<ObjectId, SeededIdHash> leaving(ids.begin(), ids.end(), ids.size(),
                                                            SeededIdHash::random());
-  Bundle& left = found->second;
-  Bundle parted{left.pull_class, std::min(ids.size(), left.ids), {}};
-  left.ids -= parted.ids;
-  std::erase_if(left.waiting, [&](const auto& wish) {
-    const auto& [key, id] = wish;
-    if (!leaving.contains(id)) return false;
-    parted.waiting.emplace(key, id);
-    by_session_.at(static_cast<SessionId>(key >> 32)).at(static_cast<uint32_t>(key)) = part;
-    return true;
-  });
+  const Draft all = end(bundle);
+  std::vector<Wish> left;
+  std::vector<Wish> parted;
+  for (const Wish& wish : all.wishes) (leaving.contains(wish.id) ? parted : left).push_back(wish);
   std::vector<BundleId> unwanted;
-  if (left.waiting.empty()) {
-    unwanted.push_back(bundle);
-    bundles_.erase(found);
-  }
-  if (parted.waiting.empty()) {
-    unwanted.push_back(part);
-  } else {
-    bundles_.emplace(part, std::move(parted));
-  }
+  const auto go_on = [&](BundleId as, size_t id_count, std::vector<Wish>& wishes) {
+    if (wishes.empty()) return unwanted.push_back(as);
+    enter(as, all.pull_class, id_count, std::move(wishes));
+  };
+  go_on(bundle, all_ids - parted_ids, left);
+  go_on(part, parted_ids, parted);
   return unwanted;
 }
 
 Wishes::Draft Wishes::end(BundleId bundle) {
-  const auto ended = bundles_.extract(bundle);
-  if (ended.empty()) return {};
-  Draft left{ended.mapped().pull_class, {}};
-  for (const auto& [key, id] : ended.mapped().waiting) {
-    const auto session = static_cast<SessionId>(key >> 32);
-    const auto tag = static_cast<uint32_t>(key);
-    left.wishes.push_back({session, tag, id});
-    const auto of_session = by_session_.find(session);
-    of_session->second.erase(tag);
-    if (of_session->second.empty()) by_session_.erase(of_session);
+  const auto ended = extract(bundles_, bundle);
+  if (!ended) return {};
+  Draft left{ended->pull_class, {}};
+  for (const Wish& wish : ended->wishes) {
+    const BundleId* const found = bundle_of_.find(wish.session, wish.tag);
+    if (found == nullptr || *found != bundle) continue;
+    bundle_of_.erase(wish.session, wish.tag);
+    left.wishes.push_back(wish);
   }
   return left;
 }

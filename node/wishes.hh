@@ -9,12 +9,13 @@
 #include <cstdint>
 #include <optional>
 #include <span>
-#include <unordered_map>
 #include <vector>
 
+#include "base/flat_map.hh"
 #include "base/object_id.hh"
 #include "fabric/pull/bundle_id.hh"
 #include "fabric/pull/pull_class.hh"
+#include "node/request_table.hh"
 #include "store/object_ref.hh"
 
 namespace obj {
@@ -67,16 +68,17 @@ class Wishes {
  private:
   struct Bundle {
     PullClass pull_class;
-    size_t ids;                                      // also those that nobody waits for any more
-    std::unordered_map<uint64_t, ObjectId> waiting;  // by session and tag
+    size_t ids;                // also those that nobody waits for any more
+    std::vector<Wish> wishes;  // also those that have left: the tag may be another's by now
+    size_t waiting;
   };
 
-  static uint64_t key(SessionId session, uint32_t tag) { return uint64_t{session} << 32 | tag; }
-  std::optional<Unwanted> remove(BundleId bundle, uint64_t key);
+  void enter(BundleId bundle, PullClass pull_class, size_t ids, std::vector<Wish> wishes);
+  std::optional<Unwanted> count_out(BundleId bundle);
 
   std::optional<Draft> draft_;
-  std::unordered_map<BundleId, Bundle> bundles_;
-  std::unordered_map<SessionId, std::unordered_map<uint32_t, BundleId>> by_session_;
+  FlatMap<BundleId, Bundle> bundles_;
+  RequestTable<BundleId> bundle_of_;  // the wishes that wait
 };
 
 }  // namespace obj

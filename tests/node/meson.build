@@ -19,6 +19,7 @@ foreach name : [
   'read_routes',
   'refusals',
   'request_pump',
+  'request_table',
   'same_host_reads',
   'session',
   'socket_path',

@@ -125,6 +125,16 @@ TEST_F(WishesTest, the_end_of_a_bundle_tells_who_still_waits) {
   EXPECT_EQ(wishes_.size(), 1u);
 }
 
+TEST_F(WishesTest, a_tag_that_is_used_again_has_nothing_to_do_with_its_former_bundle) {
+  request(7, 1, {10, 11, 12});
+  EXPECT_FALSE(wishes_.leave(1, 10));
+  request(8, 1, {10});
+  EXPECT_THAT(wishes_.part(7, 9, std::vector{id_of(10), id_of(11)}), ElementsAre());
+  EXPECT_THAT(tags_of(wishes_.end(9)), ElementsAre(11));
+  EXPECT_THAT(tags_of(wishes_.end(7)), ElementsAre(12));
+  EXPECT_EQ(wishes_.leave(1, 10)->bundle, BundleId{8});
+}
+
 // CPU time, as for the waiters.
 TEST(Wishes, ids_that_were_made_to_collide_part_as_fast_as_others) {
   constexpr uint32_t kCount = 20'000;
