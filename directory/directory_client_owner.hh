@@ -41,8 +41,9 @@ class DirectoryClientOwner {
   // The end of a lookup(). kNotFound: no node holds it. kTimeout: no answer, or nobody could say
   // yet. kDisconnected: the directory could not be reached.
   virtual void on_located(RequestTag tag, const Result<Located>& located) = 0;
-  // A subscribed id: once with what is known at first, then once for each real change. All copies;
-  // but none, said twice perhaps, while this node is having the object deleted.
+  // A subscribed id: once with what is known at first, then once for each real change. All copies,
+  // but perhaps this node's own secondary one; none, said twice perhaps, while this node is having
+  // the object deleted.
   virtual void on_locations(const ObjectId& id, const Located& located) = 0;
   // The end of a free(): how many holders were told. Errors as on_located(), but kNotFound.
   virtual void on_freed(RequestTag tag, const Result<uint32_t>& holders) = 0;

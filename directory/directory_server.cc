@@ -6,6 +6,17 @@
 #include "base/log.hh"
 
 namespace obj::directory {
+namespace {
+
+// Who pulls an object subscribes to it until its own copy is reported. Each pull would end with the
+// news of that copy, sent to the one node that knows. A change with a mark frames a snapshot.
+bool is_echo(const LocationChange& change, NodeId subscriber) {
+  const auto& [holder, copy] = change.location;
+  return change.kind == ChangeKind::kAdded && !change.first && !change.last &&
+         holder.node == subscriber && copy.role == CopyRole::kSecondary;
+}
+
+}  // namespace
 
 DirectoryServer::DirectoryServer(MessageTransport& transport, const DirectoryOptions& options,
                                  uint64_t seed, uint64_t epoch, uint64_t now_ns)
@@ -56,6 +67,8 @@ void DirectoryServer::on_peer_down(PeerId id, const Error&) {
 }
 
 void DirectoryServer::on_change(PeerId subscriber, const LocationChange& change) {
+  const Peer* const peer = find(subscriber);
+  if (peer == nullptr || is_echo(change, peer->node)) return;
   add_news(subscriber, wire::Type::kChanges, change);
 }
 
@@ -132,7 +145,7 @@ bool DirectoryServer::take(Peer& peer, const wire::Register& message) {
                           .status = wire::RegisterStatus::kAccepted,
                           .inventory_needed = false};
   if (registration) {
-    peer.is_node = true;
+    peer.node = message.info.node.node;
     answer.applied_sequence = registration->applied_sequence;
     answer.inventory_needed = registration->inventory_needed;
     log::info("directory_node_up", {{"node", message.info.node.node},

@@ -55,7 +55,7 @@ class DirectoryServer : public MessageHandler, private DirectoryListener {
   struct Peer {
     PeerId id;
     bool hung_up = false;                      // nothing from it counts any more
-    bool is_node = false;                      // it has registered
+    NodeId node = kNoNode;                     // as which it has registered
     bool has_news = false;                     // it is in with_news_
     wire::MessageWriter news;                  // changes or free orders, not yet sent
     std::deque<std::vector<std::byte>> inbox;  // the first one is handled in part

@@ -57,7 +57,7 @@ bool DirectoryServer::may_miss_some(const Peer& asker, std::span<const ObjectId>
 bool DirectoryServer::has_other_nodes(const Peer& peer) const {
   return std::ranges::any_of(peers_, [&](const auto& known) {
     const Peer& other = known.second;
-    return other.is_node && !other.hung_up && other.id != peer.id;
+    return other.node != kNoNode && !other.hung_up && other.id != peer.id;
   });
 }
 
@@ -91,7 +91,7 @@ std::vector<PeerId> DirectoryServer::whom_to_call() const {
   }
   std::erase_if(called, [&](PeerId id) {
     const auto peer = peers_.find(id);
-    return peer == peers_.end() || peer->second.hung_up || !peer->second.is_node;
+    return peer == peers_.end() || peer->second.hung_up || peer->second.node == kNoNode;
   });
   return {called.begin(), called.end()};
 }

@@ -160,6 +160,21 @@ TEST(DirectoryServer, snapshot_comes_in_the_answer_to_the_subscription) {
   EXPECT_EQ(sent[0].as<wire::Subscribed>().cookie, 78u);
 }
 
+TEST(DirectoryServer, tells_of_a_pulled_copy_all_subscribers_but_its_holder) {
+  Service service;
+  for (const PeerId peer : {1u, 2u, 3u}) service.join(peer);
+  service.say_reports(1, 3, {sealed(5)});
+  for (const PeerId peer : {2u, 3u}) service.say_ids(peer, Type::kSubscribe, 1, {5});
+  const auto messages_after_pull = [&](PeerId puller, PeerId subscriber) {
+    service.say_reports(puller, 3, {pulled(5)});
+    service.step_ms(1);
+    return std::ranges::count_if(service.sent_to(subscriber),
+                                 [](const auto& sent) { return sent.type() == Type::kChanges; });
+  };
+  EXPECT_EQ(messages_after_pull(2, 2), 0);
+  EXPECT_EQ(messages_after_pull(3, 2), 1);
+}
+
 TEST(DirectoryServer, news_of_one_turn_travel_together) {
   Service service;
   service.join(1);
