@@ -119,7 +119,7 @@ class DirectoryClient : public MessageHandler {
 
  private:
   using ObjectQuestions = PendingAnswers<ObjectId, SeededIdHash>;
-  using NodeQuestions = PendingAnswers<NodeId, std::hash<NodeId>>;
+  using NodeQuestions = PendingAnswers<NodeId, NumberHash>;
 
   // Told to the owner when our own state is in order.
   using News = std::function<void(DirectoryClientOwner&)>;
@@ -174,7 +174,7 @@ class DirectoryClient : public MessageHandler {
   void take_answer(const ObjectId& id, const Answer& answer);
   // Ends the questions under `key`: each tag is told `result` by `tell`, a function of the owner.
   template <class Questions, class Key, class Tell, class Answered>
-  void finish(Questions& questions, const Key& key, Tell tell, const Answered& result);
+  void finish(Questions& questions, const Key& key, Tell tell, Answered result);
   bool take_node_page(uint64_t cookie, wire::NodeAnswers answers);
 
   // Fixed after construction.

@@ -17,13 +17,13 @@ uint64_t ask_again_after_ns(uint32_t attempts) {
 }  // namespace
 
 template <class Questions, class Key, class Tell, class Answered>
-void DirectoryClient::finish(Questions& questions, const Key& key, Tell tell,
-                             const Answered& result) {
+void DirectoryClient::finish(Questions& questions, const Key& key, Tell tell, Answered result) {
   tags_.clear();
   questions.finish(key, tags_);
-  for (const RequestTag tag : tags_) {
-    news_.push_back(
-        [tell, tag, result](DirectoryClientOwner& owner) { (owner.*tell)(tag, result); });
+  for (const RequestTag& tag : tags_) {
+    const bool is_last = &tag == &tags_.back();
+    news_.push_back([tell, tag, result = is_last ? std::move(result) : Answered(result)](
+                        DirectoryClientOwner& owner) { (owner.*tell)(tag, result); });
   }
 }
 
@@ -91,7 +91,7 @@ void DirectoryClient::take_answer(const ObjectId& id, const Answer& answer) {
   } else {
     cache_.forget(id);
   }
-  finish(lookups_, id, &DirectoryClientOwner::on_located, result);
+  finish(lookups_, id, &DirectoryClientOwner::on_located, std::move(result));
 }
 
 bool DirectoryClient::take(const wire::Subscribed& message) {

@@ -5,17 +5,19 @@
 
 namespace obj::directory {
 
-void LocationCache::put(const ObjectId& id, Located located, uint64_t now_ns) {
+void LocationCache::put(const ObjectId& id, const Located& located, uint64_t now_ns) {
   forget(id);
-  std::erase_if(located.copies, [](const Location& location) {
+  if (entries_max_ == 0) return;
+  Located in_memory = located;
+  std::erase_if(in_memory.copies, [](const Location& location) {
     return location.copy.state == CopyState::kSpilled || location.copy.state == CopyState::kShared;
   });
-  if (entries_max_ == 0 || located.copies.empty()) return;
+  if (in_memory.copies.empty()) return;
   if (entries_.size() >= entries_max_) {
     by_id_.erase(entries_.back().id);
     entries_.pop_back();
   }
-  entries_.push_front({id, std::move(located), now_ns});
+  entries_.push_front({id, std::move(in_memory), now_ns});
   by_id_[id] = entries_.begin();
 }
 
@@ -39,10 +41,7 @@ void LocationCache::invalidate(const ObjectId& id, const NodeRef& node) {
 }
 
 void LocationCache::forget(const ObjectId& id) {
-  const auto known = by_id_.find(id);
-  if (known == by_id_.end()) return;
-  entries_.erase(known->second);
-  by_id_.erase(known);
+  if (const auto known = extract(by_id_, id)) entries_.erase(*known);
 }
 
 }  // namespace obj::directory

@@ -4,8 +4,8 @@
 
 #include <cstdint>
 #include <list>
-#include <unordered_map>
 
+#include "base/flat_map.hh"
 #include "base/object_id.hh"
 #include "base/seeded_id_hash.hh"
 #include "directory/directory_client_owner.hh"
@@ -23,7 +23,7 @@ class LocationCache {
   LocationCache(size_t entries_max, uint64_t hash_seed)
       : entries_max_(entries_max), by_id_(16, SeededIdHash{hash_seed}) {}
 
-  void put(const ObjectId& id, Located located, uint64_t now_ns);
+  void put(const ObjectId& id, const Located& located, uint64_t now_ns);
   // Valid until the next call of anything here. Null: not known, or for longer than kFreshNs.
   const Located* find(const ObjectId& id, uint64_t now_ns);
   // This node's copy is not there, or not what it was said to be.
@@ -43,7 +43,7 @@ class LocationCache {
 
   size_t entries_max_;
   std::list<Entry> entries_;  // the most recently used first
-  std::unordered_map<ObjectId, std::list<Entry>::iterator, SeededIdHash> by_id_;
+  FlatMap<ObjectId, std::list<Entry>::iterator, SeededIdHash> by_id_;
 };
 
 }  // namespace obj::directory

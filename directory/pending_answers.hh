@@ -7,11 +7,11 @@
 #include <functional>
 #include <map>
 #include <optional>
-#include <unordered_map>
 #include <utility>
 #include <vector>
 
 #include "base/clock.hh"
+#include "base/flat_map.hh"
 #include "base/result.hh"
 
 namespace obj::directory {
@@ -47,10 +47,11 @@ class PendingAnswers {
     if (deadlines_.size() >= waiting_max_) {
       return std::unexpected(Error{ErrorCode::kLimit, 0, "questions to the directory"});
     }
-    const auto [asked, is_new] = keys_.try_emplace(key);
+    const auto [place, is_new] = keys_.try_emplace(key);
     if (is_new) unsent_.push_back(key);
-    const bool joins = asked->second.stage == Stage::kInFlight && latecomer_ == Latecomer::kJoins;
-    asked->second.waiters.push_back(
+    Asked& asked = place.value();
+    const bool joins = asked.stage == Stage::kInFlight && latecomer_ == Latecomer::kJoins;
+    asked.waiters.push_back(
         deadlines_.emplace_hint(deadlines_.end(), deadline_ns, Waiter{key, tag, joins}));
     return {};
   }
@@ -60,12 +61,10 @@ class PendingAnswers {
     while (!later_.empty() && later_.begin()->first <= now_ns) {
       const Key key = later_.begin()->second;
       later_.erase(later_.begin());
-      const auto asked = keys_.find(key);
-      if (asked == keys_.end() || asked->second.stage != Stage::kLater) continue;
-      asked->second.stage = Stage::kUnsent;
-      unsent_.push_back(key);
+      if (Asked* const asked = find(key, Stage::kLater)) send_again(key, *asked);
     }
-    while (!unsent_.empty() && !is_unsent(unsent_.front())) unsent_.pop_front();
+    while (!unsent_.empty() && find(unsent_.front(), Stage::kUnsent) == nullptr)
+      unsent_.pop_front();
     return !unsent_.empty();
   }
 
@@ -74,11 +73,10 @@ class PendingAnswers {
   const std::vector<Key>& take_batch(Cookie cookie, size_t count_max) {
     std::vector<Key>& batch = in_flight_[cookie];
     while (!unsent_.empty() && batch.size() < count_max) {
-      if (is_unsent(unsent_.front())) {
+      if (Asked* const asked = find(unsent_.front(), Stage::kUnsent)) {
         batch.push_back(unsent_.front());
-        Asked& asked = keys_.find(unsent_.front())->second;
-        asked.stage = Stage::kInFlight;
-        for (const auto& waiter : asked.waiters) waiter->second.is_in_flight = true;
+        asked->stage = Stage::kInFlight;
+        for (const auto& waiter : asked->waiters) waiter->second.is_in_flight = true;
       }
       unsent_.pop_front();
     }
@@ -100,18 +98,13 @@ class PendingAnswers {
   void finish(const Key& key, std::vector<Tag>& tags) {
     const auto asked = keys_.find(key);
     if (asked == keys_.end()) return;
-    std::erase_if(asked->second.waiters, [&](const auto& waiter) {
+    std::erase_if(asked.value().waiters, [&](const auto& waiter) {
       if (!waiter->second.is_in_flight) return false;
       tags.push_back(waiter->second.tag);
       deadlines_.erase(waiter);
       return true;
     });
-    if (asked->second.waiters.empty()) {
-      end(asked);
-      return;
-    }
-    asked->second.stage = Stage::kUnsent;
-    unsent_.push_back(key);
+    send_again(key, asked.value());
   }
 
   // The answer was no answer yet: sent again at `at_ns`. How often that happened to the key.
@@ -119,27 +112,16 @@ class PendingAnswers {
   void ask_later(const Key& key, uint64_t at_ns) {
     const auto asked = keys_.find(key);
     if (asked == keys_.end()) return;
-    if (asked->second.waiters.empty()) {
-      end(asked);
-      return;
-    }
-    asked->second.stage = Stage::kLater;
-    asked->second.attempts++;
+    if (asked->second.waiters.empty()) return end(key);
+    asked.value().stage = Stage::kLater;
+    asked.value().attempts++;
     later_.emplace(at_ns, key);
   }
 
   // The connection is gone and no answer will come: all that is in flight is unsent again.
   void requeue() {
     for (auto& [cookie, batch] : in_flight_) {
-      for (const Key& key : batch) {
-        const auto asked = keys_.find(key);
-        if (asked->second.waiters.empty()) {
-          end(asked);
-          continue;
-        }
-        asked->second.stage = Stage::kUnsent;
-        unsent_.push_back(key);
-      }
+      for (const Key& key : batch) send_again(key, keys_.at(key));
     }
     in_flight_.clear();
   }
@@ -149,12 +131,10 @@ class PendingAnswers {
     while (!deadlines_.empty() && deadlines_.begin()->first <= now_ns) {
       const auto waiter = deadlines_.begin();
       tags.push_back(waiter->second.tag);
-      const auto asked = keys_.find(waiter->second.key);
-      std::erase(asked->second.waiters, waiter);
+      Asked& asked = keys_.at(waiter->second.key);
+      std::erase(asked.waiters, waiter);
       // One in flight stays, so that its answer finds it.
-      if (asked->second.waiters.empty() && asked->second.stage != Stage::kInFlight) {
-        end(asked);
-      }
+      if (asked.waiters.empty() && asked.stage != Stage::kInFlight) end(waiter->second.key);
       deadlines_.erase(waiter);
     }
     // While there is no connection nothing is taken from them, and questions go on to come.
@@ -190,15 +170,22 @@ class PendingAnswers {
     std::vector<typename Deadlines::iterator> waiters;
   };
 
-  void end(typename std::unordered_map<Key, Asked, Hash>::iterator asked) {
-    on_end_(asked->first);
-    keys_.erase(asked);
+  void end(const Key& key) {
+    on_end_(key);
+    keys_.erase(key);
   }
 
-  // A key may lie in unsent_ after its stage moved on; then it is skipped.
-  bool is_unsent(const Key& key) const {
+  // Unless nobody waits for it.
+  void send_again(const Key& key, Asked& asked) {
+    if (asked.waiters.empty()) return end(key);
+    asked.stage = Stage::kUnsent;
+    unsent_.push_back(key);
+  }
+
+  // Null if it is not at this stage: a key may lie in unsent_ or later_ after it moved on.
+  Asked* find(const Key& key, Stage stage) {
     const auto asked = keys_.find(key);
-    return asked != keys_.end() && asked->second.stage == Stage::kUnsent;
+    return asked != keys_.end() && asked->second.stage == stage ? &asked.value() : nullptr;
   }
 
   // Fixed after construction.
@@ -206,7 +193,7 @@ class PendingAnswers {
   Latecomer latecomer_;
   std::function<void(const Key&)> on_end_;
 
-  std::unordered_map<Key, Asked, Hash> keys_;
+  FlatMap<Key, Asked, Hash> keys_;
   Deadlines deadlines_;
   std::deque<Key> unsent_;
   std::multimap<uint64_t, Key> later_;

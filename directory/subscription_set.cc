@@ -28,10 +28,12 @@ bool same_copies(std::vector<Location> left, std::vector<Location> right) {
 // Who was about to leave stays, and asks what it has missed. The directory must not take a node for
 // one that does not subscribe while that pulls by what it heard before: a delete would pass it by.
 void SubscriptionSet::add(const ObjectId& id) {
-  const auto [watched, is_new] = watched_.try_emplace(id);
-  if (!is_new || !connected_) return;
-  watched->second.counted = leaving_.erase(id) > 0;
-  if (watched->second.counted) {
+  std::unique_ptr<Watched>& watched = watched_[id];
+  if (watched != nullptr) return;
+  watched = std::make_unique<Watched>();
+  if (!connected_) return;
+  watched->counted = leaving_.erase(id) > 0;
+  if (watched->counted) {
     joining_.push_front(id);
   } else {
     joining_.push_back(id);
@@ -39,26 +41,29 @@ void SubscriptionSet::add(const ObjectId& id) {
 }
 
 void SubscriptionSet::remove(const ObjectId& id) {
-  const auto watched = watched_.extract(id);
-  if (watched.empty()) return;
-  if (watched.mapped().counted) leaving_.insert(id);
+  const auto watched = extract(watched_, id);
+  if (!watched) return;
+  if ((*watched)->counted) leaving_.insert(id);
   forget_withdrawn_wishes();
 }
 
+SubscriptionSet::Watched* SubscriptionSet::find(const ObjectId& id) const {
+  const auto found = watched_.find(id);
+  return found == watched_.end() ? nullptr : found->second.get();
+}
+
 bool SubscriptionSet::is_nowhere(const ObjectId& id) const {
-  const auto watched = watched_.find(id);
-  return watched != watched_.end() && watched->second.answered &&
-         watched->second.located.copies.empty();
+  const Watched* const watched = find(id);
+  return watched != nullptr && watched->answered && watched->located.copies.empty();
 }
 
 bool SubscriptionSet::is_joining(const ObjectId& id) const {
-  const auto watched = watched_.find(id);
-  return watched != watched_.end() && !watched->second.asked;
+  const Watched* const watched = find(id);
+  return watched != nullptr && !watched->asked;
 }
 
 bool SubscriptionSet::can_join() const {
-  return !joining_.empty() &&
-         (told_ < told_max_ || watched_.find(joining_.front())->second.counted);
+  return !joining_.empty() && (told_ < told_max_ || find(joining_.front())->counted);
 }
 
 void SubscriptionSet::forget_withdrawn_wishes() {
@@ -66,9 +71,9 @@ void SubscriptionSet::forget_withdrawn_wishes() {
 }
 
 bool SubscriptionSet::apply(const LocationChange& change) {
-  const auto found = watched_.find(change.id);
-  if (found == watched_.end()) return false;  // we unsubscribed meanwhile
-  Watched& watched = found->second;
+  Watched* const found = find(change.id);
+  if (found == nullptr) return false;  // we unsubscribed meanwhile
+  Watched& watched = *found;
   if (!watched.counted) return false;  // it comes of one that we gave up
   if (change.first) {
     watched.in_snapshot = true;
@@ -121,8 +126,8 @@ bool SubscriptionSet::apply_one(Watched& watched, const LocationChange& change) 
 void SubscriptionSet::tell_all_again() {
   tell_nothing();
   connected_ = true;
-  for (auto& [id, watched] : watched_) {
-    watched.in_snapshot = false;
+  for (const auto& [id, watched] : watched_) {
+    watched->in_snapshot = false;
     joining_.push_back(id);
   }
 }
@@ -132,7 +137,9 @@ void SubscriptionSet::tell_nothing() {
   told_ = 0;
   joining_.clear();
   leaving_.clear();
-  for (auto& [id, watched] : watched_) watched.counted = watched.asked = watched.answered = false;
+  for (const auto& [id, watched] : watched_) {
+    watched->counted = watched->asked = watched->answered = false;
+  }
 }
 
 SubscriptionSet::Batch SubscriptionSet::take_untold(size_t count_max) {
@@ -147,7 +154,7 @@ SubscriptionSet::Batch SubscriptionSet::take_untold(size_t count_max) {
   }
   while (can_join() && batch.ids.size() < count_max) {
     batch.ids.push_back(joining_.front());
-    Watched& watched = watched_.find(joining_.front())->second;
+    Watched& watched = *find(joining_.front());
     if (!std::exchange(watched.counted, true)) told_++;
     watched.asked = true;
     forget_withdrawn_wishes();

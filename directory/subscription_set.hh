@@ -4,10 +4,11 @@
 
 #include <cstdint>
 #include <deque>
-#include <unordered_map>
+#include <memory>
 #include <unordered_set>
 #include <vector>
 
+#include "base/flat_map.hh"
 #include "base/object_id.hh"
 #include "base/seeded_id_hash.hh"
 #include "directory/directory_client_owner.hh"
@@ -37,7 +38,7 @@ class SubscriptionSet {
   // True: located() is news for the owner.
   [[nodiscard]] bool apply(const LocationChange& change);
   // REQUIRES: contains(id).
-  const Located& located(const ObjectId& id) const { return watched_.find(id)->second.located; }
+  const Located& located(const ObjectId& id) const { return find(id)->located; }
   // The directory has said over this connection that nobody holds it.
   bool is_nowhere(const ObjectId& id) const;
 
@@ -73,6 +74,8 @@ class SubscriptionSet {
     bool answered = false;  // and has said it all
   };
 
+  // Null: not subscribed.
+  Watched* find(const ObjectId& id) const;
   bool finish_snapshot(Watched& watched);
   static bool apply_one(Watched& watched, const LocationChange& change);
   bool can_join() const;
@@ -81,7 +84,7 @@ class SubscriptionSet {
 
   const size_t told_max_;
   size_t told_ = 0;  // what the directory counts as ours
-  std::unordered_map<ObjectId, Watched, SeededIdHash> watched_;
+  FlatMap<ObjectId, std::unique_ptr<Watched>, SeededIdHash> watched_;
   // To be subscribed, in order. May hold ids that left, or were told meanwhile; never at the front.
   std::deque<ObjectId> joining_;
   std::unordered_set<ObjectId, SeededIdHash> leaving_;  // to be unsubscribed
