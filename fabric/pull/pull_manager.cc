@@ -16,7 +16,9 @@ namespace {
 constexpr uint64_t kExtentBytesMax = uint64_t{1} << 43;
 static_assert(kExtentBytesMax <= UINT64_MAX / PullManager::kObjectsMax);
 
-constexpr uint64_t kPartingNsPerObject = 1'000;
+// More than it takes to locate one, up to 3 us (Skylake server, 2026-12): else large bundles would
+// be parted although nothing is missing.
+constexpr uint64_t kPartingNsPerObject = 4'000;
 constexpr uint64_t kDeathIsToldNs = 5'000'000'000;  // at most, after its copies are off the record
 
 PullOptions for_prefetches(PullOptions options) {
