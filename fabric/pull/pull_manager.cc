@@ -350,20 +350,19 @@ bool PullManager::is_plausible(const ObjectShape& shape) const {
 }
 
 // Without what is impossible, and more sources than are of use.
-ObjectRecord PullManager::usable_part(const ObjectId& id, const ObjectRecord& record) const {
+ObjectRecord PullManager::usable_part(const ObjectId& id, ObjectRecord record) const {
   if (!record.shape || !is_plausible(*record.shape)) {
     return {.shape = std::nullopt, .being_made = record.being_made};
   }
-  ObjectRecord usable = record;
-  usable.sources = choose_sources(std::move(usable.sources), record.shape->transfer_bytes,
+  record.sources = choose_sources(std::move(record.sources), record.shape->transfer_bytes,
                                   options_.sources_max, choice_seed_ ^ hash(id, 0));
-  return usable;
+  return record;
 }
 
-void PullManager::on_located(const ObjectId& id, const ObjectRecord& record, uint64_t now_ns) {
+void PullManager::on_located(const ObjectId& id, ObjectRecord record, uint64_t now_ns) {
   WantedObject* const object = objects_.find(id);
   if (object == nullptr || object->wants == nullptr) return;
-  ObjectRecord usable = usable_part(id, record);
+  ObjectRecord usable = usable_part(id, std::move(record));
   if (usable == object->record) return;
   object->record = std::move(usable);
   note_holders(*object, now_ns);

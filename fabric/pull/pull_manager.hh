@@ -68,7 +68,7 @@ class PullManager {
 
   // ---- what is the case ------------------------------------------------------------------------
   // The directory's word on a subscribed object; without this node's own copies. Others: ignored.
-  void on_located(const ObjectId& id, const ObjectRecord& record, uint64_t now_ns);
+  void on_located(const ObjectId& id, ObjectRecord record, uint64_t now_ns);
   // Sealed in this node's memory, whoever brought it; also when `hold` changes, together with the
   // limit of on_budget(). Not subscribed: ignored.
   void on_local(const ObjectId& id, uint64_t extent_bytes, LocalHold hold, uint64_t now_ns);
@@ -113,6 +113,7 @@ class PullManager {
   uint64_t in_flight_bytes() const { return scheduler_.in_flight_bytes(); }
   size_t wanted_objects() const { return objects_.size(); }
   bool is_wanted(const ObjectId& id) const;
+  bool are_all_bundles_active() const { return bundles_.size() == activation_.active_bundles(); }
   size_t running_pulls() const { return running_.size(); }
   std::vector<TransferDescription> transfers(uint64_t now_ns);
   // Aborts the process if any account differs from the same counted anew. For tests; slow.
@@ -153,7 +154,7 @@ class PullManager {
 
   // What is known of objects.
   bool is_plausible(const ObjectShape& shape) const;
-  ObjectRecord usable_part(const ObjectId& id, const ObjectRecord& record) const;
+  ObjectRecord usable_part(const ObjectId& id, ObjectRecord record) const;
   void set_extent(WantedObject& object, uint64_t extent_bytes);
   void update_located(WantedObject& object, uint64_t now_ns);
   static void note_holders(WantedObject& object, uint64_t now_ns);

@@ -40,7 +40,6 @@ PullDriver::PullDriver(const PullParts& parts, const PullOptions& options, Sourc
       news_(news),
       manager_(options, seed),
       watched_(16, SeededIdHash{seed}),
-      local_(16, SeededIdHash{seed}),
       pinned_(16, SeededIdHash{seed}) {
   const uint64_t capacity_bytes = store_.ledger().capacity_bytes;
   manager_.on_budget(capacity_bytes, capacity_bytes);
@@ -66,8 +65,8 @@ void PullDriver::on_locations(const ObjectId& id, const directory::Located& loca
                               uint64_t now_ns) {
   const auto watched = watched_.find(id);
   if (watched == watched_.end()) return;
-  const ObjectRecord record = record_of(located, self_, reaches_);
-  SourceNode& last_holder = watched.value();
+  ObjectRecord record = record_of(located, self_, reaches_);
+  SourceNode& last_holder = watched.value().last_holder;
   if (!record.sources.empty()) {
     last_holder = record.sources.front().node;
   } else if (record.restores_here) {
@@ -77,19 +76,21 @@ void PullDriver::on_locations(const ObjectId& id, const directory::Located& loca
   } else if (const SourceNode holder = std::exchange(last_holder, {}); holder.node != 0) {
     suspects_.add(holder, now_ns);  // withdrawn, or its holder died: that is a difference
   }
-  manager_.on_located(id, record, now_ns);
+  manager_.on_located(id, std::move(record), now_ns);
   is_unsettled_ = true;
 }
 
 void PullDriver::on_sealed(const Placement& placement, uint64_t now_ns) {
-  if (!watched_.contains(placement.id)) return;
+  const auto watched = watched_.find(placement.id);
+  if (watched == watched_.end()) return;
   now_ns_ = now_ns;
-  tell_local(placement.id, placement);
+  tell_local(watched.value(), placement);
 }
 
 void PullDriver::on_gone(const Placement& placement, uint64_t now_ns) {
-  if (!watched_.contains(placement.id)) return;
-  local_.erase(placement.id);
+  const auto watched = watched_.find(placement.id);
+  if (watched == watched_.end()) return;
+  forget_local(watched.value());
   unpin(placement.id);
   manager_.on_local_gone(placement.id, now_ns);
   is_unsettled_ = true;
@@ -98,10 +99,21 @@ void PullDriver::on_gone(const Placement& placement, uint64_t now_ns) {
 }
 
 // It is sealed here; who else holds it is found out when views are looked at.
-void PullDriver::tell_local(const ObjectId& id, const Placement& placement) {
-  local_.insert_or_assign(id, Local{placement});
-  manager_.on_local(id, extent_bytes(placement), LocalHold::kPulls, now_ns_);
+void PullDriver::tell_local(Watched& watched, const Placement& placement) {
+  forget_local(watched);
+  watched.local = static_cast<uint32_t>(local_.size());
+  local_.push_back({placement.id, placement.ref, extent_bytes(placement)});
+  manager_.on_local(placement.id, extent_bytes(placement), LocalHold::kPulls, now_ns_);
   is_unsettled_ = true;
+}
+
+// The last one moves into its place.
+void PullDriver::forget_local(Watched& watched) {
+  if (!watched.local) return;
+  local_[*watched.local] = local_.back();
+  watched_.at(local_.back().id).local = watched.local;
+  local_.pop_back();
+  watched.local.reset();
 }
 
 void PullDriver::on_read_done(ReadCookie cookie, const Result<ReadProof>& result) {
@@ -158,7 +170,7 @@ void PullDriver::settle(uint64_t now_ns) {
 uint64_t PullDriver::next_step_ns() {
   if (is_unsettled_ || !completions_.empty()) return 0;
   // A view that goes makes room, as does a prefetched object that was read, and nobody tells.
-  const bool looks_at_views = !watched_.empty() && (viewed_bytes_ > 0 || store_.unread_bytes() > 0);
+  const bool looks_at_views = views_matter() && (viewed_bytes_ > 0 || store_.unread_bytes() > 0);
   return std::min({manager_.next_deadline_ns(), suspects_.next_ns(),
                    trusted_.empty() ? kForeverNs : trusted_.front().until_ns,
                    looks_at_views ? next_look_ns() : kForeverNs});
@@ -190,7 +202,7 @@ void PullDriver::carry_out(const PullAction& action) {
 // What pulls may hold: the arena less what others hold.
 void PullDriver::tell_budget() {
   if (watched_.empty()) return;
-  if (now_ns_ >= next_look_ns()) look_at_views();
+  if (views_matter() && now_ns_ >= next_look_ns()) look_at_views();
   const Ledger& ledger = store_.ledger();
   const uint64_t others_bytes = ledger.unsealed.bytes - reserved_bytes_ +
                                 ledger.owner_pinned.bytes + ledger.withdrawn.bytes + viewed_bytes_;
@@ -203,6 +215,12 @@ void PullDriver::tell_budget() {
 std::optional<Placement> PullDriver::find_here(const ObjectId& id) const {
   const auto sight = store_.look_up(id);
   return sight && sight->sealed ? std::optional(sight->placement) : std::nullopt;
+}
+
+// They decide which bundle may start, and which has to make way. While all run, and all find
+// memory, there is nothing to decide.
+bool PullDriver::views_matter() const {
+  return !watched_.empty() && (!manager_.are_all_bundles_active() || admission_.waiting() > 0);
 }
 
 // What clients view shows only when all their pin cells are read: now and then.
@@ -218,21 +236,21 @@ void PullDriver::look_at_views() {
     const auto sight = store_.look(ref);
     return sight && sight->owner_pinned;
   };
-  for (auto& [id, local] : local_) {
-    const ObjectRef ref = local.placement.ref;
+  for (Local& local : local_) {
+    const ObjectRef ref = local.ref;
     const bool others_too = std::ranges::binary_search(viewed, ref.slot) || is_owner_pinned(ref);
     const LocalHold hold = others_too ? LocalHold::kOthersToo : LocalHold::kPulls;
     if (std::exchange(local.hold, hold) == hold) continue;
-    manager_.on_local(id, extent_bytes(local.placement), hold, now_ns_);
+    manager_.on_local(local.id, local.extent_bytes, hold, now_ns_);
   }
 }
 
 // ---- directory ----------------------------------------------------------------------------------
 
 void PullDriver::handle(const pull_action::Subscribe& action) {
-  watched_.try_emplace(action.id);
+  Watched& watched = watched_[action.id];
   if (const auto placement = find_here(action.id)) {
-    tell_local(action.id, *placement);
+    tell_local(watched, *placement);
   } else {
     restore_(action.id);  // whatever the directory knows of it
   }
@@ -250,8 +268,8 @@ void PullDriver::stop_trusting(uint64_t now_ns) {
 }
 
 void PullDriver::handle(const pull_action::Unsubscribe& action) {
+  forget_local(watched_[action.id]);
   watched_.erase(action.id);
-  local_.erase(action.id);
   directory_.unsubscribe(action.id);
 }
 
@@ -302,9 +320,9 @@ void PullDriver::handle(const pull_action::Reserve& action) {
 }
 
 void PullDriver::handle(const pull_action::Seal& action) {
-  const auto reserved = reserved_.extract(action.pull);
-  OBJ_CHECK(!reserved.empty());
-  const Reserved& copy = reserved.mapped();
+  const auto reserved = extract(reserved_, action.pull);
+  OBJ_CHECK(reserved.has_value());
+  const Reserved& copy = *reserved;
   reserved_bytes_ -= extent_bytes(copy.placement);
   if (!store_.look(copy.placement.ref)) {
     // Deleted while it was pulled.
@@ -327,9 +345,9 @@ void PullDriver::handle(const pull_action::Release& action) {
     asked_.erase(action.pull);
     return;
   }
-  const auto reserved = reserved_.extract(action.pull);
-  if (reserved.empty()) return;  // refused in this very turn
-  const Reserved& copy = reserved.mapped();
+  const auto reserved = extract(reserved_, action.pull);
+  if (!reserved) return;  // refused in this very turn
+  const Reserved& copy = *reserved;
   const ObjectRef ref = copy.placement.ref;
   reserved_bytes_ -= extent_bytes(copy.placement);
   // One that was deleted was withdrawn then. By now another copy may have its id.

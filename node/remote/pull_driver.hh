@@ -92,7 +92,7 @@ class PullDriver : public ReadCompletions {
   void stop(uint64_t now_ns);
 
  private:
-  // How often the clients' pins are read while anything is wanted: the more of it is here, the
+  // How often the clients' pins are read while they matter: the more of what is wanted is here, the
   // rarer, so that it takes a tenth of the time at most.
   static constexpr uint64_t kViewsEveryNs = 10'000'000;
   static constexpr uint64_t kViewNs = 2000;
@@ -101,6 +101,18 @@ class PullDriver : public ReadCompletions {
   // How long locations that are known already are trusted alone: most small objects are here by
   // then, and the directory need not be asked.
   static constexpr uint64_t kTrustNs = 1'000'000;
+
+  // An object that the manager watches.
+  struct Watched {
+    SourceNode last_holder;         // who held a copy when the directory last named one
+    std::optional<uint32_t> local;  // its place in local_, if it is sealed here
+  };
+  struct Local {
+    ObjectId id;
+    ObjectRef ref;
+    uint64_t extent_bytes;
+    LocalHold hold = LocalHold::kPulls;  // as the manager was told
+  };
 
   struct Reserved {
     ObjectId id;
@@ -146,10 +158,12 @@ class PullDriver : public ReadCompletions {
   void unpin(const ObjectId& id);
   void give_up(const Reserved& reserved);
   void give_back(const Reserved& reserved);
-  void tell_local(const ObjectId& id, const Placement& placement);
+  void tell_local(Watched& watched, const Placement& placement);
+  void forget_local(Watched& watched);
   void stop_trusting(uint64_t now_ns);
   std::optional<Placement> find_here(const ObjectId& id) const;
   void tell_budget();
+  bool views_matter() const;
   void look_at_views();
 
   ObjectStore& store_;
@@ -167,16 +181,10 @@ class PullDriver : public ReadCompletions {
   PullManager manager_;
   NodeBook nodes_;
   Suspects suspects_;
-  // The objects that the manager watches, each with who held a copy when the directory last named
-  // one.
-  FlatMap<ObjectId, SourceNode, SeededIdHash> watched_;
-  // Those of them that are sealed here.
-  struct Local {
-    Placement placement;
-    LocalHold hold = LocalHold::kPulls;  // as the manager was told
-  };
-  std::unordered_map<ObjectId, Local, SeededIdHash> local_;
-  // Of them, those to which we are not subscribed yet. May name some that are not watched any more.
+  FlatMap<ObjectId, Watched, SeededIdHash> watched_;
+  std::vector<Local> local_;
+  // Of the watched, those to which we are not subscribed yet. May name some that are not watched
+  // any more.
   struct Trusted {
     ObjectId id;
     uint64_t until_ns;
@@ -187,7 +195,7 @@ class PullDriver : public ReadCompletions {
   bool has_pulled_ = false;  // by the actions that are being carried out
   bool is_stopped_ = false;
 
-  std::unordered_map<PullKey, Reserved> reserved_;
+  FlatMap<PullKey, Reserved> reserved_;
   FlatMap<PullKey, ObjectShape> asked_;  // of creates that wait in the admission queue
   uint64_t reserved_bytes_ = 0;
   // Given up, but on their way to other nodes still.

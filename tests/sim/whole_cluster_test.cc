@@ -501,6 +501,24 @@ TEST_F(WholeClusterTest, what_is_wanted_and_not_there_costs_no_time) {
   EXPECT_LT(std::clock() - begin, CLOCKS_PER_SEC / 2);
 }
 
+TEST_F(WholeClusterTest, what_clients_view_is_looked_at_only_while_a_bundle_waits) {
+  start(2, {.pull = {.object_chunk_size = 1000}});
+  put(1, 7, 40'000);
+  WholeNode& reader = cluster_.node(2);
+  reader.objects.pulls().set_pull_bandwidth(1000, 0);
+  const uint32_t slow = get(2, 7);
+  const auto looks_in_a_while = [&] {
+    const uint64_t before = reader.store.counters().pin_scans;
+    cluster_.run_ms(100);
+    return reader.store.counters().pin_scans - before;
+  };
+  ASSERT_TRUE(cluster_.run_until([&] { return reader.objects.pulls().running_pulls() == 1; }));
+  EXPECT_EQ(looks_in_a_while(), 0u);
+  get(2, 8);  // nobody has it
+  EXPECT_GT(looks_in_a_while(), 0u);
+  EXPECT_EQ(reader.answer(slow), nullptr);
+}
+
 TEST_F(WholeClusterTest, a_push_brings_the_object_to_the_target_once) {
   start(2);
   put(1, 7, 500);
