@@ -53,6 +53,17 @@ void set_up(int fd) {
   static_cast<void>(::setsockopt(fd, IPPROTO_TCP, TCP_KEEPIDLE, &kQuietS, sizeof(kQuietS)));
 }
 
+// The kernel sizes the window by the round trip, as if the reader had nothing to do: where that is
+// short the two ends take turns. SO_RCVBUF would end its tuning, and is bounded by rmem_max, 208
+// KiB by default. But it makes room for a low-water mark, up to half of tcp_rmem, and the room
+// stays (tcp_set_rcvlowat(), Linux 4.18). Pulls of 64 MiB: 2.46 GB/s against 2.27 (Skylake server,
+// 2026-12).
+void widen_window(int fd) {
+  for (const int bytes : {8 << 20, 1}) {
+    static_cast<void>(::setsockopt(fd, SOL_SOCKET, SO_RCVLOWAT, &bytes, sizeof(bytes)));
+  }
+}
+
 // At the same place for both families.
 SocketAddress with_port(SocketAddress address, uint16_t port) {
   reinterpret_cast<sockaddr_in&>(address.storage).sin_port = htons(port);
@@ -238,6 +249,7 @@ void BulkStreams::on_owner_ready(PeerId peer) {
 
 bool BulkStreams::say_token(const Owner& owner) {
   set_up(owner.stream.fd());
+  widen_window(owner.stream.fd());
   const ssize_t sent = ::send(owner.stream.fd(), owner.token.data(), owner.token.size(),
                               MSG_DONTWAIT | MSG_NOSIGNAL);
   return sent == static_cast<ssize_t>(owner.token.size());
