@@ -21,6 +21,7 @@ objbench_parts_lib = static_library('objbench_parts',
 objbench_parts_dep = declare_dependency(link_with: objbench_parts_lib,
   include_directories: project_root, dependencies: [base_dep, json, fmt])
 
+# With the daemons' malloc: it takes a node's part towards the directory.
 objbench = executable('objbench',
   'bare_get.cc',
   'build_kind.cc',
@@ -83,6 +84,6 @@ objbench = executable('objbench',
     '-DOBJBENCH_BUILDTYPE="@0@"'.format(get_option('buildtype')),
     '-DOBJBENCH_OPTIMIZATION="@0@"'.format(get_option('optimization')),
     '-DOBJBENCH_SANITIZE="@0@"'.format(get_option('b_sanitize'))],
-  dependencies: [objbench_parts_dep, obj_dep, threads, cli11, json, fmt, directory_dep, ucx_dep],
+  dependencies: [mimalloc, objbench_parts_dep, obj_dep, threads, cli11, json, fmt, directory_dep, ucx_dep],
   install_rpath: beside_library,
   install: true)
