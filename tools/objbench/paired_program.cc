@@ -16,6 +16,7 @@
 #include "base/unique_fd.hh"
 #include "tools/objbench/child_process.hh"
 #include "tools/objbench/cpu_place.hh"
+#include "tools/objbench/loopback_connection.hh"
 
 namespace objbench {
 namespace {
@@ -75,13 +76,7 @@ Outcome<std::string> run_pair(const PairedProgram& program) {
 
 Outcome<uint16_t> free_port() {
   const obj::UniqueFd socket(::socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC, 0));
-  sockaddr_in address{};
-  address.sin_family = AF_INET;
-  address.sin_addr.s_addr = htonl(INADDR_LOOPBACK);
-  socklen_t size = sizeof address;
-  auto* const any = reinterpret_cast<sockaddr*>(&address);
-  if (::bind(socket.get(), any, size) != 0) return system_failure("bind");
-  if (::getsockname(socket.get(), any, &size) != 0) return system_failure("getsockname");
+  OBJBENCH_TRY(const sockaddr_in address, bind_to_loopback(socket));
   return ntohs(address.sin_port);
 }
 
