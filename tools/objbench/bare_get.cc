@@ -20,8 +20,8 @@ namespace objbench {
 namespace {
 
 constexpr size_t kOrderBytes = 64;
-constexpr size_t kObjectBytes = 4096;
-constexpr size_t kGets = 2000;
+constexpr size_t kBareObjectBytes = 4096;
+constexpr size_t kBareGets = 2000;
 constexpr uint64_t kPatienceNs = 5'000'000'000;
 
 // Asks epoll before it receives, as UCX does.
@@ -41,13 +41,13 @@ class PolledSocket {
  private:
   const int socket_;
   const obj::UniqueFd epoll_{::epoll_create1(EPOLL_CLOEXEC)};
-  std::array<std::byte, kObjectBytes> buffer_{};
+  std::array<std::byte, kBareObjectBytes> buffer_{};
 };
 
 // Both go on until they are killed.
 int be_source(PolledSocket socket) {
   const CpuPlace place(0);
-  while (socket.receive(kOrderBytes) && socket.send(kObjectBytes)) {
+  while (socket.receive(kOrderBytes) && socket.send(kBareObjectBytes)) {
   }
   return 1;
 }
@@ -56,7 +56,7 @@ int be_reader(PolledSocket socket, std::atomic<bool>& is_asked) {
   const CpuPlace place(1);
   for (;; is_asked = false) {
     while (!is_asked) ::sched_yield();
-    if (!socket.send(kOrderBytes) || !socket.receive(kObjectBytes)) return 1;
+    if (!socket.send(kOrderBytes) || !socket.receive(kBareObjectBytes)) return 1;
   }
 }
 
@@ -70,7 +70,7 @@ Outcome<double> bare_get_us() {
   OBJBENCH_TRY(const ChildProcess reader,
                ChildProcess::fork([&] { return be_reader(PolledSocket(ends.reader), *is_asked); }));
   std::vector<double> latencies;
-  while (latencies.size() < kGets) {
+  while (latencies.size() < kBareGets) {
     const uint64_t started_ns = obj::monotonic_ns();
     for (*is_asked = true; *is_asked; ::sched_yield()) {
       if (obj::monotonic_ns() - started_ns > kPatienceNs)

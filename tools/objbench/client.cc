@@ -7,11 +7,11 @@ namespace objbench {
 namespace {
 
 // Long enough for a create that has to wait, short enough that nothing hangs for ever.
-constexpr int32_t kTimeoutMs = 10'000;
+constexpr int32_t kClientTimeoutMs = 10'000;
 
 // What `call` reports. Its report may be that there is none, and why.
 template <class Read>
-Outcome<nlohmann::json> json_of(const char* call, Read read) {
+Outcome<nlohmann::json> read_json(const char* call, Read read) {
   std::string text(64 << 10, '\0');
   size_t needed_bytes = 0;
   OBJBENCH_DO(succeeded(read(text.data(), text.size(), &needed_bytes), call));
@@ -47,13 +47,13 @@ Outcome<Client> Client::open(const std::string& socket, uint32_t requests_max, u
 }
 
 Outcome<nlohmann::json> Client::status(uint32_t topic) const {
-  return json_of("obj_status", [&](char* text, size_t capacity, size_t* needed_bytes) {
+  return read_json("obj_status", [&](char* text, size_t capacity, size_t* needed_bytes) {
     return obj_status(client_, topic, text, capacity, needed_bytes);
   });
 }
 
 Outcome<nlohmann::json> Client::locate(const obj_id& id) const {
-  return json_of("obj_locate", [&](char* text, size_t capacity, size_t* needed_bytes) {
+  return read_json("obj_locate", [&](char* text, size_t capacity, size_t* needed_bytes) {
     return obj_locate(client_, &id, text, capacity, needed_bytes);
   });
 }
@@ -70,8 +70,9 @@ std::vector<obj_id> random_ids(size_t count) {
 }
 
 Outcome<void> put(const Client& client, const obj_id& id, std::span<const std::byte> data) {
-  return succeeded(obj_put(client.get(), &id, data.data(), data.size(), nullptr, 0, kTimeoutMs),
-                   "obj_put");
+  return succeeded(
+      obj_put(client.get(), &id, data.data(), data.size(), nullptr, 0, kClientTimeoutMs),
+      "obj_put");
 }
 
 Outcome<void> remove(const Client& client, const obj_id& id) {

@@ -7,6 +7,7 @@
 #include <nlohmann/json.hpp>
 
 #include "tools/objbench/build_kind.hh"
+#include "tools/objbench/command_output.hh"
 #include "tools/objbench/daemon_binary.hh"
 #include "tools/objbench/figure_output.hh"
 #include "tools/objbench/figure_registry.hh"
@@ -16,7 +17,6 @@
 namespace objbench {
 namespace {
 
-constexpr int kUsageError = 2;
 // For one run of one figure, the slowest of which takes some ten seconds on a quiet machine.
 constexpr uint32_t kDeadlineS = 300;
 
@@ -66,8 +66,8 @@ Outcome<Measurement> run_once(const Figure& figure, const Surroundings& surround
   return unpacked(text);
 }
 
-FigureResult measure(const Figure& figure, uint32_t repeat, const Surroundings& surroundings,
-                     Supervisor& supervisor) {
+FigureResult measure_figure(const Figure& figure, uint32_t repeat, const Surroundings& surroundings,
+                            Supervisor& supervisor) {
   if (figure.measure == nullptr) return not_measured(figure, figure.missing);
   std::vector<Measurement> runs;
   while (runs.size() < repeat) {
@@ -76,11 +76,6 @@ FigureResult measure(const Figure& figure, uint32_t repeat, const Surroundings& 
     runs.push_back(*run);
   }
   return judge(figure, runs);
-}
-
-void print(const std::string& text) {
-  std::fputs(text.c_str(), stdout);
-  std::fflush(stdout);
 }
 
 }  // namespace
@@ -103,7 +98,7 @@ int run_figures(const FiguresOptions& options, Supervisor& supervisor) {
   fmt::print(options.as_json ? stderr : stdout, "{}\n", machine_text(*objd));
   if (!options.as_json) print(table_head());
   for (const Figure* figure : *chosen) {
-    const FigureResult result = measure(*figure, options.repeat, surroundings, supervisor);
+    const FigureResult result = measure_figure(*figure, options.repeat, surroundings, supervisor);
     if (supervisor.interrupted_by()) break;
     print(options.as_json ? json_of(result) : text_of(result));
   }

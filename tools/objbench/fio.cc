@@ -41,18 +41,18 @@ void allow_huge_pages(uint64_t size_bytes) {
   if (std::ifstream(kFile) >> pages) std::ofstream(kFile) << pages + size_bytes / kPageBytes + 2;
 }
 
-std::string list_of(const std::vector<std::string>& files) {
+std::string fio_file_list(const std::vector<std::string>& files) {
   std::string list = files.front();
   for (const std::string& file : std::span(files).subspan(1)) list += ":" + file;
   return list;
 }
 
-std::vector<std::string> arguments_of(const FioSpec& spec, const Memory& memory,
-                                      const std::string& report) {
+std::vector<std::string> fio_arguments(const FioSpec& spec, const Memory& memory,
+                                       const std::string& report) {
   std::vector<std::string> arguments = {
       "--name=yardstick",
       "--thread",  // one process, which ends with this one
-      "--filename=" + list_of(spec.files),
+      "--filename=" + fio_file_list(spec.files),
       "--ioengine=io_uring",
       "--direct=1",
       "--registerfiles",
@@ -71,7 +71,7 @@ std::vector<std::string> arguments_of(const FioSpec& spec, const Memory& memory,
 }
 
 // fio writes its complaints, a line each, before the JSON.
-Outcome<FioResult> result_of(const std::string& report, const FioSpec& spec) {
+Outcome<FioResult> fio_result(const std::string& report, const FioSpec& spec) {
   std::ifstream file(report);
   std::string text(std::istreambuf_iterator<char>(file), {});
   text.erase(0, std::min(text.find('{'), text.size()));
@@ -108,7 +108,7 @@ Outcome<FioResult> run_with(const Memory& memory, const std::string& path, const
   if (output.get() < 0) return system_failure("open " + words);
   OBJBENCH_TRY(ChildProcess fio,
                ChildProcess::execute({.path = path,
-                                      .arguments = arguments_of(spec, memory, report),
+                                      .arguments = fio_arguments(spec, memory, report),
                                       .environment = {},
                                       .output = output.get(),
                                       .error = output.get()}));
@@ -118,7 +118,7 @@ Outcome<FioResult> run_with(const Memory& memory, const std::string& path, const
     std::getline(said, first);
     return std::unexpected("fio: " + joined.error() + (first.empty() ? "" : ": " + first));
   }
-  OBJBENCH_TRY(FioResult result, result_of(report, spec));
+  OBJBENCH_TRY(FioResult result, fio_result(report, spec));
   if (spec.mode == "write") OBJBENCH_DO(make_durable(spec, result));
   result.memory = memory.text;
   return result;

@@ -17,7 +17,7 @@
 namespace objbench {
 namespace {
 
-constexpr int32_t kTimeoutMs = 10'000;
+constexpr int32_t kFirstPutTimeoutMs = 10'000;
 constexpr int kProcessMs = 120'000;
 
 // bytes/s of one put. The object is deleted again, untimed.
@@ -42,8 +42,8 @@ Outcome<FirstPut> time_first_put(const std::string& socket, size_t size_bytes,
 
   const obj_id id = random_ids(1).front();
   obj_buffer buffer;
-  OBJBENCH_DO(
-      succeeded(obj_create(client.get(), &id, size_bytes, 0, kTimeoutMs, &buffer), "obj_create"));
+  OBJBENCH_DO(succeeded(obj_create(client.get(), &id, size_bytes, 0, kFirstPutTimeoutMs, &buffer),
+                        "obj_create"));
   CopySpeed copies({static_cast<std::byte*>(buffer.data), size_bytes}, source);
   std::vector<double> later;
   while (later.size() < later_puts) {

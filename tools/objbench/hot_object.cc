@@ -17,8 +17,8 @@ namespace objbench {
 namespace {
 
 constexpr uint32_t kReadersMax = 8;
-constexpr size_t kWarmUpSamples = 1000;
-constexpr size_t kSamples = 20'000;
+constexpr size_t kHotWarmUpSamples = 1000;
+constexpr size_t kHotSamples = 20'000;
 constexpr int kEndMs = 60'000;
 
 // Shared by the readers.
@@ -32,10 +32,10 @@ Outcome<void> read_hot(Meeting& meeting, uint32_t self, uint32_t readers, const 
                        const obj_id& id) {
   OBJBENCH_TRY(const Client client, Client::open(socket));
   HitLatency latency(client, {&id, 1});
-  OBJBENCH_DO(latency.samples(kWarmUpSamples));
+  OBJBENCH_DO(latency.samples(kHotWarmUpSamples));
   meeting.ready++;
   while (meeting.ready < readers) obj::cpu_relax();
-  OBJBENCH_TRY(auto samples, latency.samples(kSamples));
+  OBJBENCH_TRY(auto samples, latency.samples(kHotSamples));
   meeting.p50_ns[self] = median(std::move(samples));
   meeting.finished++;
   while (meeting.finished < readers) OBJBENCH_DO(latency.sample());

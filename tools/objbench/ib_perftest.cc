@@ -27,8 +27,8 @@ std::vector<std::string> arguments_of(const IbReadSpec& spec, uint16_t port) {
   return arguments;
 }
 
-Outcome<std::string> run(const char* program, const IbReadSpec& spec,
-                         const std::vector<std::string>& more) {
+Outcome<std::string> run_ib_program(const char* program, const IbReadSpec& spec,
+                                    const std::vector<std::string>& more) {
   OBJBENCH_TRY(const uint16_t port, free_port());
   std::vector<std::string> listener = arguments_of(spec, port);
   listener.insert(listener.end(), more.begin(), more.end());
@@ -44,15 +44,16 @@ Outcome<std::string> run(const char* program, const IbReadSpec& spec,
 
 Outcome<std::optional<IbBandwidth>> run_ib_read_bw(const IbReadSpec& spec) {
   return retried([&]() -> Outcome<std::optional<IbBandwidth>> {
-    OBJBENCH_TRY(const std::string text,
-                 run("ib_read_bw", spec, {"--report_gbits", "-t", std::to_string(spec.depth)}));
+    OBJBENCH_TRY(
+        const std::string text,
+        run_ib_program("ib_read_bw", spec, {"--report_gbits", "-t", std::to_string(spec.depth)}));
     return ib_bandwidth(text);
   });
 }
 
 Outcome<std::optional<double>> run_ib_read_lat(const IbReadSpec& spec) {
   return retried([&]() -> Outcome<std::optional<double>> {
-    OBJBENCH_TRY(const std::string text, run("ib_read_lat", spec, {}));
+    OBJBENCH_TRY(const std::string text, run_ib_program("ib_read_lat", spec, {}));
     return ib_latency_us(text);
   });
 }

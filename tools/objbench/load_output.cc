@@ -12,7 +12,7 @@ constexpr const char* kOpNames[] = {"get", "put", "delete", "mixed"};  // by Loa
 constexpr const char* kTimedNames[] = {"get", "put", "delete"};        // by TimedOp
 constexpr const char* kPatternNames[] = {"sequential", "random", "zipf"};
 
-Json json_of(const char* name, const LatencyHistogram& latencies) {
+Json latency_json(const char* name, const LatencyHistogram& latencies) {
   return {{"op", name},
           {"count", latencies.count()},
           {"p50_ns", latencies.percentile_ns(0.5)},
@@ -44,7 +44,7 @@ Json json_of(const LoadSpec& spec, const LoadTally& tally, const std::string& pa
   Json latencies = Json::array();
   for (size_t op = 0; op < kTimedOps; op++) {
     if (tally.latencies[op].count() == 0) continue;
-    latencies.push_back(json_of(kTimedNames[op], tally.latencies[op]));
+    latencies.push_back(latency_json(kTimedNames[op], tally.latencies[op]));
   }
   const double bytes = static_cast<double>(spec.size_bytes + spec.metadata_bytes);
   return {{"op", kOpNames[static_cast<size_t>(spec.op)]},

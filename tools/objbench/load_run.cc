@@ -37,7 +37,7 @@ struct LoadPlan {
   }
 };
 
-void fail(LoadMeeting& meeting, const std::string& sentence) {
+void record_failure(LoadMeeting& meeting, const std::string& sentence) {
   if (meeting.failures++ == 0) {  // only the first one may write
     std::strncpy(meeting.failure.data(), sentence.c_str(), meeting.failure.size() - 1);
   }
@@ -82,7 +82,7 @@ Outcome<void> run_process(const LoadPlan& plan, uint32_t process, LoadMeeting& m
       if (tally) {
         tallies[thread] = *tally;
       } else {
-        fail(meeting, tally.error());
+        record_failure(meeting, tally.error());
       }
     });
   }
@@ -102,7 +102,7 @@ Outcome<void> run_processes(const LoadPlan& plan, LoadMeeting& meeting) {
   for (uint32_t process = 0; process < plan.spec.processes; process++) {
     OBJBENCH_TRY(ChildProcess child, ChildProcess::fork([&, process] {
                    const auto done = run_process(plan, process, meeting);
-                   if (!done) fail(meeting, done.error());
+                   if (!done) record_failure(meeting, done.error());
                    return 0;
                  }));
     processes.push_back(std::move(child));
@@ -110,7 +110,7 @@ Outcome<void> run_processes(const LoadPlan& plan, LoadMeeting& meeting) {
   const int limit_ms = static_cast<int>(plan.spec.seconds) * 1000 + kGraceMs;
   for (ChildProcess& process : processes) {
     const auto joined = process.join(limit_ms);
-    if (!joined) fail(meeting, joined.error());  // before the others, which then stop
+    if (!joined) record_failure(meeting, joined.error());  // before the others, which then stop
   }
   return {};
 }

@@ -7,7 +7,7 @@
 namespace objbench {
 namespace {
 
-constexpr int32_t kTimeoutMs = 10'000;
+constexpr int32_t kWorkerTimeoutMs = 10'000;
 constexpr uint64_t kMixedPutEvery = 10;
 
 const char* call_of(TimedOp op) {
@@ -99,8 +99,8 @@ Outcome<void> LoadWorker::begin(Place& place, TimedOp op) {
 int LoadWorker::begin_get(Place& place) {
   const obj_id& id = objects_.stored[objects_.order[next_stored_]];
   next_stored_ = next_stored_ + 1 == objects_.order.size() ? 0 : next_stored_ + 1;
-  if (is_blocking_) return obj_get(client_.get(), &id, kTimeoutMs, &place.view);
-  return obj_get_async(client_.get(), &id, kTimeoutMs, &place.view, &place.request);
+  if (is_blocking_) return obj_get(client_.get(), &id, kWorkerTimeoutMs, &place.view);
+  return obj_get_async(client_.get(), &id, kWorkerTimeoutMs, &place.view, &place.request);
 }
 
 int LoadWorker::begin_put(Place& place) {
@@ -109,10 +109,10 @@ int LoadWorker::begin_put(Place& place) {
   const std::span<const std::byte> metadata = objects_.metadata;
   if (is_blocking_) {
     return obj_put(client_.get(), &id, data.data(), data.size(), metadata.data(), metadata.size(),
-                   kTimeoutMs);
+                   kWorkerTimeoutMs);
   }
   return obj_put_async(client_.get(), &id, data.data(), data.size(), metadata.data(),
-                       metadata.size(), kTimeoutMs, &place.request);
+                       metadata.size(), kWorkerTimeoutMs, &place.request);
 }
 
 int LoadWorker::begin_delete(Place& place) {
@@ -125,7 +125,7 @@ Outcome<void> LoadWorker::collect(Place& place) {
   if (!place.busy) return {};
   place.busy = false;
   if (place.request != nullptr) {
-    OBJBENCH_DO(succeeded(obj_wait_all(client_.get(), &place.request, 1, kTimeoutMs, nullptr),
+    OBJBENCH_DO(succeeded(obj_wait_all(client_.get(), &place.request, 1, kWorkerTimeoutMs, nullptr),
                           call_of(place.op)));
   }
   if (place.op == kTimedGet) obj_release(client_.get(), &place.view);

@@ -8,6 +8,7 @@
 #include <optional>
 #include <string>
 
+#include "tools/objbench/command_output.hh"
 #include "tools/objbench/figures_command.hh"
 #include "tools/objbench/first_put.hh"
 #include "tools/objbench/local_command.hh"
@@ -18,8 +19,6 @@
 
 namespace objbench {
 namespace {
-
-constexpr int kUsageError = 2;
 
 constexpr const char* kExamples =
     "Examples:\n"

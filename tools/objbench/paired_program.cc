@@ -23,10 +23,10 @@ namespace {
 
 constexpr int kTestMs = 60'000;
 // The listener tells nobody when it is ready, so the other is started until it is let in.
-constexpr int kReadyMs = 10'000;
-constexpr uint32_t kPauseUs = 50'000;
+constexpr int kServerReadyMs = 10'000;
+constexpr uint32_t kServerPauseUs = 50'000;
 
-std::string content_of(int fd) {
+std::string file_content(int fd) {
   std::string text(16 << 10, '\0');
   const ssize_t count = ::pread(fd, text.data(), text.size(), 0);
   text.resize(count > 0 ? static_cast<size_t>(count) : 0);
@@ -59,18 +59,18 @@ Outcome<std::string> run_pair(const PairedProgram& program) {
                                   .error = output});
   };
   OBJBENCH_TRY(const ChildProcess listener, start(0, program.listener_arguments, nowhere.get()));
-  const uint64_t deadline_ns = obj::deadline_after_ms(obj::monotonic_ns(), kReadyMs);
+  const uint64_t deadline_ns = obj::deadline_after_ms(obj::monotonic_ns(), kServerReadyMs);
   while (true) {
     const obj::UniqueFd output(::memfd_create(program.name.c_str(), MFD_CLOEXEC));
     if (output.get() < 0) return system_failure("memfd_create");
     OBJBENCH_TRY(ChildProcess connector, start(1, program.connector_arguments, output.get()));
     const auto joined = connector.join(kTestMs);
-    std::string text = content_of(output.get());
+    std::string text = file_content(output.get());
     if (joined) return text;
     if (obj::monotonic_ns() >= deadline_ns) {
       return std::unexpected(program.name + ": " + joined.error() + ": " + text);
     }
-    ::usleep(kPauseUs);
+    ::usleep(kServerPauseUs);
   }
 }
 

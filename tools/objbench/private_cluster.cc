@@ -17,9 +17,9 @@ namespace objbench {
 namespace {
 
 constexpr int kJoinMs = 20'000;
-constexpr uint32_t kPauseUs = 20'000;
+constexpr uint32_t kClusterPauseUs = 20'000;
 // A node that dies is noticed by its client first, a little before it can be waited for.
-constexpr int kDeathMs = 200;
+constexpr int kNodeDeathMs = 200;
 
 PrivateDaemon::Options node_options(const PrivateCluster::Options& options, size_t index,
                                     const std::string& directory_address) {
@@ -65,13 +65,13 @@ Outcome<void> wait_for_nodes(const PrivateDaemon& node, size_t count) {
     const auto report = client.status(OBJ_STATUS_NODES);
     if (report && nodes_alive(*report) == count) return {};
     last = report ? fmt::format("{} of {} nodes", nodes_alive(*report), count) : report.error();
-    ::usleep(kPauseUs);
+    ::usleep(kClusterPauseUs);
   }
   return std::unexpected(
       fmt::format("the nodes did not find each other in {} s: {}", kJoinMs / 1000, last));
 }
 
-Outcome<void> require_memory(const PrivateCluster::Options& options) {
+Outcome<void> require_cluster_memory(const PrivateCluster::Options& options) {
   const uint64_t needed_bytes = options.memory_bytes * options.nodes;
   if (available_memory_bytes() >= needed_bytes) return {};
   return std::unexpected(fmt::format("needs {} MiB of memory for {} arenas, {} MiB are available",
@@ -82,7 +82,7 @@ Outcome<void> require_memory(const PrivateCluster::Options& options) {
 }  // namespace
 
 Outcome<PrivateCluster> PrivateCluster::start(const Options& options) {
-  OBJBENCH_DO(require_memory(options));
+  OBJBENCH_DO(require_cluster_memory(options));
   PrivateCluster cluster;
   std::string directory_address;
   for (size_t index = 0; index < options.nodes; index++) {
@@ -123,7 +123,7 @@ std::vector<pid_t> PrivateCluster::pids() const {
 
 std::string PrivateCluster::with_obituaries(const std::string& sentence) {
   std::string text = sentence;
-  int patience_ms = kDeathMs;
+  int patience_ms = kNodeDeathMs;
   for (size_t index = 0; index < nodes_.size(); index++) {
     const std::string obituary = nodes_[index].obituary(std::exchange(patience_ms, 0));
     if (!obituary.empty()) text += fmt::format(" (node {}: {})", index + 1, obituary);

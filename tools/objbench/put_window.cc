@@ -4,14 +4,15 @@
 namespace objbench {
 namespace {
 
-constexpr int32_t kTimeoutMs = 10'000;
+constexpr int32_t kWindowTimeoutMs = 10'000;
 constexpr size_t kFillInFlight = 64;
 
 }  // namespace
 
 Outcome<void> PutWindow::collect(obj_request*& request) {
   if (request == nullptr) return {};
-  return succeeded(obj_wait_all(client_.get(), &request, 1, kTimeoutMs, nullptr), "obj_put_async");
+  return succeeded(obj_wait_all(client_.get(), &request, 1, kWindowTimeoutMs, nullptr),
+                   "obj_put_async");
 }
 
 Outcome<void> PutWindow::put(const obj_id& id, std::span<const std::byte> data,
@@ -20,7 +21,7 @@ Outcome<void> PutWindow::put(const obj_id& id, std::span<const std::byte> data,
   next_ = next_ + 1 == requests_.size() ? 0 : next_ + 1;
   OBJBENCH_DO(collect(request));
   return succeeded(obj_put_async(client_.get(), &id, data.data(), data.size(), metadata.data(),
-                                 metadata.size(), kTimeoutMs, &request),
+                                 metadata.size(), kWindowTimeoutMs, &request),
                    "obj_put_async");
 }
 

@@ -32,7 +32,7 @@ int send_for_ever(const obj::UniqueFd& socket, const std::vector<std::byte>& dat
   }
 }
 
-Outcome<void> receive(const obj::UniqueFd& socket, std::vector<std::byte>& data) {
+Outcome<void> receive_all(const obj::UniqueFd& socket, std::vector<std::byte>& data) {
   for (size_t at = 0; at < data.size();) {
     const size_t size = std::min(kCallBytes, data.size() - at);
     const ssize_t received = ::recv(socket.get(), data.data() + at, size, 0);
@@ -51,11 +51,12 @@ Outcome<double> raw_tcp_stream_bytes_per_second(uint64_t size_bytes, uint32_t pa
                ChildProcess::fork([&] { return send_for_ever(ends.source, data); }));
   ends.source = obj::UniqueFd(-1);  // so that the sender's death ends the stream
   const CpuPlace place(1);
-  OBJBENCH_DO(receive(ends.reader, data));  // touches our copy of the pages, and opens the window
+  OBJBENCH_DO(
+      receive_all(ends.reader, data));  // touches our copy of the pages, and opens the window
   std::vector<double> speeds;
   while (speeds.size() < passes) {
     const uint64_t started_ns = obj::monotonic_ns();
-    OBJBENCH_DO(receive(ends.reader, data));
+    OBJBENCH_DO(receive_all(ends.reader, data));
     speeds.push_back(bytes_per_second(size_bytes, obj::monotonic_ns() - started_ns));
   }
   return median(std::move(speeds));

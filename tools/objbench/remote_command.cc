@@ -7,9 +7,9 @@
 #include <cstdio>
 
 #include "tools/objbench/build_kind.hh"
+#include "tools/objbench/command_output.hh"
 #include "tools/objbench/daemon_binary.hh"
 #include "tools/objbench/ib_perftest.hh"
-#include "tools/objbench/machine.hh"
 #include "tools/objbench/private_cluster.hh"
 #include "tools/objbench/remote_output.hh"
 #include "tools/objbench/temporary_directory.hh"
@@ -20,25 +20,19 @@ namespace {
 
 using Json = nlohmann::ordered_json;
 
-constexpr int kFailed = 1;
-constexpr int kUsageError = 2;
-constexpr uint32_t kGraceS = 300;  // for starting nodes, for what is between rounds, for comparing
+constexpr uint32_t kRemoteGraceS =
+    300;  // for starting nodes, for what is between rounds, for comparing
 constexpr uint64_t kDefaultChunkBytes = 1 << 20;
 constexpr uint64_t kComparedBytes = uint64_t{1} << 30;
 constexpr uint64_t kComparedMax = 100'000;  // iterations, where messages are small
 constexpr uint64_t kReadsMax = 5'000;       // of perftest, whose device may be a slow one
-
-int fail(int exit_status, const std::string& sentence) {
-  fmt::print(stderr, "objbench: {}\n", sentence);
-  return exit_status;
-}
 
 uint32_t nodes_needed(const RemoteOptions& options) {
   return options.load.sources + options.load.readers;
 }
 
 // Whether there are as many nodes as the load needs.
-Outcome<void> check(const RemoteOptions& options) {
+Outcome<void> check_node_count(const RemoteOptions& options) {
   const size_t nodes = options.sockets.empty() ? options.spawn : options.sockets.size();
   const bool is_chosen = !options.sockets.empty() || options.spawn > 0;
   if (!is_chosen || nodes >= nodes_needed(options)) return {};
@@ -161,13 +155,8 @@ Outcome<std::string> comparison(const RemoteOptions& options) {
   return tests.dump();
 }
 
-// On standard error in JSON, whose standard output is the report and nothing else.
-void print_machine(const std::string& objd, bool as_json) {
-  fmt::print(as_json ? stderr : stdout, "{}\n", machine_text(objd));
-}
-
-Outcome<std::string> run_load(const RemoteOptions& options, Supervisor& supervisor) {
-  const uint32_t deadline_s = options.load.seconds + kGraceS;
+Outcome<std::string> supervised_load_report(const RemoteOptions& options, Supervisor& supervisor) {
+  const uint32_t deadline_s = options.load.seconds + kRemoteGraceS;
   if (!options.sockets.empty()) {
     print_machine(options.sockets.front(), options.as_json);
     return supervisor.run([&] { return load_report(options, options.sockets); }, deadline_s);
@@ -179,15 +168,15 @@ Outcome<std::string> run_load(const RemoteOptions& options, Supervisor& supervis
                         deadline_s);
 }
 
-Outcome<Json> run(const RemoteOptions& options, Supervisor& supervisor) {
-  OBJBENCH_TRY(const std::string text, run_load(options, supervisor));
+Outcome<Json> remote_report(const RemoteOptions& options, Supervisor& supervisor) {
+  OBJBENCH_TRY(const std::string text, supervised_load_report(options, supervisor));
   Json report = Json::parse(text);
   if (options.chunk_bytes > 0) report["object_chunk_size"] = options.chunk_bytes;
   if (!options.transport.empty()) report["transport"] = options.transport;
   if (options.compare) {
     // When the nodes are gone, and leave it the cores.
     OBJBENCH_TRY(const std::string tests,
-                 supervisor.run([&] { return comparison(options); }, kGraceS));
+                 supervisor.run([&] { return comparison(options); }, kRemoteGraceS));
     report["comparison"] = Json::parse(tests);
   }
   return report;
@@ -197,8 +186,9 @@ Outcome<Json> run(const RemoteOptions& options, Supervisor& supervisor) {
 
 int run_remote(const RemoteOptions& options, Supervisor& supervisor) {
   if (const auto reason = build_refusal()) return fail(kUsageError, *reason);
-  if (const auto checked = check(options); !checked) return fail(kUsageError, checked.error());
-  const auto report = run(options, supervisor);
+  if (const auto checked = check_node_count(options); !checked)
+    return fail(kUsageError, checked.error());
+  const auto report = remote_report(options, supervisor);
   if (!report) return fail(kFailed, report.error());
   fmt::print("{}", options.as_json ? report->dump() + "\n" : remote_text_of(*report));
   return 0;

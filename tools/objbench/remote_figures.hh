@@ -6,6 +6,8 @@
 
 namespace objbench {
 
+inline constexpr uint64_t kMiB = uint64_t{1} << 20;
+
 // large_pull_figures.cc
 Outcome<Measurement> measure_tcp_pull_64m(const Surroundings& surroundings);
 Outcome<Measurement> measure_tcp_pull_1g(const Surroundings& surroundings);

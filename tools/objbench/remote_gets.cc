@@ -8,20 +8,20 @@
 namespace objbench {
 namespace {
 
-constexpr size_t kSmallBytes = 4096;
+constexpr size_t kSmallGetBytes = 4096;
 constexpr size_t kWarmUpGets = 200;
-constexpr int32_t kTimeoutMs = 60'000;
+constexpr int32_t kRemoteTimeoutMs = 60'000;
 
 // us of one multi-get of all of them. Checks them, untimed.
 Outcome<double> timed_get_many_us(const Client& reader, std::span<const obj_id> ids) {
   std::vector<obj_view> views(ids.size());
   std::vector<int> statuses(ids.size());
   const uint64_t started_ns = obj::monotonic_ns();
-  OBJBENCH_DO(succeeded(
-      obj_get_many(reader.get(), ids.data(), ids.size(), kTimeoutMs, views.data(), statuses.data()),
-      "obj_get_many"));
+  OBJBENCH_DO(succeeded(obj_get_many(reader.get(), ids.data(), ids.size(), kRemoteTimeoutMs,
+                                     views.data(), statuses.data()),
+                        "obj_get_many"));
   const double elapsed_us = static_cast<double>(obj::monotonic_ns() - started_ns) / 1e3;
-  for (size_t i = 0; i < ids.size(); i++) OBJBENCH_DO(is_whole(views[i], ids[i], kSmallBytes));
+  for (size_t i = 0; i < ids.size(); i++) OBJBENCH_DO(is_whole(views[i], ids[i], kSmallGetBytes));
   OBJBENCH_DO(
       succeeded(obj_release_many(reader.get(), views.data(), views.size()), "obj_release_many"));
   return elapsed_us;
@@ -31,7 +31,7 @@ Outcome<double> timed_get_many_us(const Client& reader, std::span<const obj_id> 
 Outcome<std::vector<double>> timed_gets_us(const Client& reader, std::span<const obj_id> ids) {
   std::vector<double> latencies;
   for (const obj_id& id : ids) {
-    OBJBENCH_TRY(const double elapsed_us, timed_get_us(reader, id, kSmallBytes));
+    OBJBENCH_TRY(const double elapsed_us, timed_get_us(reader, id, kSmallGetBytes));
     latencies.push_back(elapsed_us);
   }
   return latencies;
@@ -61,7 +61,7 @@ Outcome<std::vector<double>> pull_speeds(const RemoteStage& stage, uint64_t size
 Outcome<std::vector<double>> small_get_latencies_us(const RemoteStage& stage, Locations locations,
                                                     size_t count) {
   const std::vector<obj_id> ids = random_ids(kWarmUpGets + count);
-  OBJBENCH_DO(store_reported(stage.source, ids, kSmallBytes));
+  OBJBENCH_DO(store_reported(stage.source, ids, kSmallGetBytes));
   if (locations == Locations::kCached) OBJBENCH_DO(learn_locations(stage.reader, ids));
   const std::span<const obj_id> all(ids);
   OBJBENCH_DO(timed_gets_us(stage.reader, all.first(kWarmUpGets)));
@@ -73,7 +73,7 @@ Outcome<std::vector<double>> small_multi_get_rates(const RemoteStage& stage, siz
   std::vector<double> rates;
   while (rates.size() < rounds) {
     const std::vector<obj_id> ids = random_ids(objects);
-    OBJBENCH_DO(store_reported(stage.source, ids, kSmallBytes));
+    OBJBENCH_DO(store_reported(stage.source, ids, kSmallGetBytes));
     OBJBENCH_TRY(const double elapsed_us, timed_get_many_us(stage.reader, ids));
     rates.push_back(static_cast<double>(ids.size()) / (elapsed_us / 1e6));
     OBJBENCH_DO(remove_all(stage.source, ids));

@@ -14,7 +14,7 @@ namespace objbench {
 namespace {
 
 constexpr int kReportMs = 10'000;
-constexpr uint32_t kPauseUs = 500;
+constexpr uint32_t kReportPauseUs = 500;
 constexpr std::byte kFiller{0x5a};
 
 size_t mark_bytes_of(size_t size_bytes) { return std::min(size_bytes / 2, size_t{OBJ_ID_BYTES}); }
@@ -54,7 +54,7 @@ Outcome<void> wait_for_copies(const Client& client, const obj_id& id, size_t cop
     OBJBENCH_TRY(const nlohmann::json report, client.locate(id));
     known = copies_in(report);
     if (known >= copies) return {};
-    ::usleep(kPauseUs);
+    ::usleep(kReportPauseUs);
   }
   return std::unexpected(fmt::format("the directory knew of {} of {} copies after {} s", known,
                                      copies, kReportMs / 1000));

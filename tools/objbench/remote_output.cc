@@ -8,7 +8,7 @@ namespace {
 
 using Json = nlohmann::ordered_json;
 
-std::string time_text(const Json& report, const char* field) {
+std::string field_time_text(const Json& report, const char* field) {
   const auto time_ns = report[field].get<double>();
   if (time_ns < 1e6) return fmt::format("{:.3g} us", time_ns / 1e3);
   return fmt::format("{:.4g} ms", time_ns / 1e6);
@@ -22,7 +22,7 @@ std::string name_of(const Json& test) {
 }
 
 // What its test of a whole stream has of ours, and its test of one operation.
-std::string line_of(const Json& report, const Json& test) {
+std::string comparison_line(const Json& report, const Json& test) {
   const auto size_bytes = test["size_bytes"].get<uint64_t>();
   if (!test.contains("bytes_per_second") && !test.contains("p50_us")) {
     return name_of(test) + ": not measured, it printed no finite number\n";
@@ -42,7 +42,7 @@ std::string line_of(const Json& report, const Json& test) {
 
 std::string comparison_text(const Json& report) {
   std::string text = "\n";
-  for (const Json& test : report["comparison"]) text += line_of(report, test);
+  for (const Json& test : report["comparison"]) text += comparison_line(report, test);
   return text;
 }
 
@@ -74,9 +74,10 @@ std::string remote_text_of(const Json& report) {
       report["size_bytes"].get<uint64_t>(), report["sources"].get<uint32_t>(),
       report["readers"].get<uint32_t>(), report["in_flight"].get<uint32_t>(),
       report["objects_per_second"].get<double>(), report["bytes_per_second"].get<double>() / 1e9,
-      report["gets"].get<uint64_t>(), report["seconds"].get<double>(), time_text(report, "p50_ns"),
-      time_text(report, "p90_ns"), time_text(report, "p99_ns"), time_text(report, "p999_ns"),
-      time_text(report, "max_ns"));
+      report["gets"].get<uint64_t>(), report["seconds"].get<double>(),
+      field_time_text(report, "p50_ns"), field_time_text(report, "p90_ns"),
+      field_time_text(report, "p99_ns"), field_time_text(report, "p999_ns"),
+      field_time_text(report, "max_ns"));
   return report.contains("comparison") ? text + comparison_text(report) : text;
 }
 

@@ -7,7 +7,7 @@
 namespace objbench {
 namespace {
 
-constexpr int32_t kGetMs = 60'000;
+constexpr int32_t kTimedGetMs = 60'000;
 constexpr size_t kWarmUpBytes = 1 << 20;
 // Above every limit of objects that a figure gets in one call.
 constexpr uint32_t kRequestsMax = 16'384;
@@ -51,7 +51,7 @@ Outcome<Measurement> on_remote_stage(
 Outcome<double> timed_get_us(const Client& reader, const obj_id& id, size_t size_bytes) {
   obj_view view;
   const uint64_t started_ns = obj::monotonic_ns();
-  OBJBENCH_DO(succeeded(obj_get(reader.get(), &id, kGetMs, &view), "obj_get"));
+  OBJBENCH_DO(succeeded(obj_get(reader.get(), &id, kTimedGetMs, &view), "obj_get"));
   const double elapsed_us = static_cast<double>(obj::monotonic_ns() - started_ns) / 1e3;
   const auto whole = is_whole(view, id, size_bytes);
   OBJBENCH_DO(succeeded(obj_release(reader.get(), &view), "obj_release"));

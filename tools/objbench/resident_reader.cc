@@ -8,8 +8,8 @@
 namespace objbench {
 namespace {
 
-constexpr size_t kObjects = 64;
-constexpr size_t kObjectBytes = 4096;
+constexpr size_t kResidentObjects = 64;
+constexpr size_t kResidentBytes = 4096;
 constexpr std::chrono::microseconds kPause{100};
 
 Outcome<uint64_t> timed_get(const Client& client, const obj_id& id) {
@@ -24,8 +24,8 @@ Outcome<uint64_t> timed_get(const Client& client, const obj_id& id) {
 
 Outcome<ResidentReader> ResidentReader::start(const std::string& socket) {
   OBJBENCH_TRY(Client client, Client::open(socket));
-  std::vector<obj_id> ids = random_ids(kObjects);
-  const std::vector<std::byte> data(kObjectBytes);
+  std::vector<obj_id> ids = random_ids(kResidentObjects);
+  const std::vector<std::byte> data(kResidentBytes);
   for (const obj_id& id : ids) {
     OBJBENCH_DO(put(client, id, data));
     OBJBENCH_DO(succeeded(obj_pin(client.get(), &id, "objbench"), "obj_pin"));

@@ -15,7 +15,7 @@
 namespace objbench {
 namespace {
 
-constexpr int kSamples = 2000;
+constexpr int kRingSamples = 2000;
 constexpr int kTripsPerSample = 64;
 // A few hundred milliseconds: the peer is gone, or has no core to run on.
 constexpr uint32_t kSpinsMax = 100'000'000;
@@ -71,7 +71,7 @@ Outcome<double> ring_round_trip_ns() {
   obj::RingConsumer<Entry> answers(rings->back.positions, rings->back.entries);
   std::vector<double> samples;
   Entry entry{};
-  for (int sample = 0; sample < kSamples; sample++) {
+  for (int sample = 0; sample < kRingSamples; sample++) {
     const uint64_t started_ns = obj::monotonic_ns();
     for (int trip = 0; trip < kTripsPerSample; trip++) {
       send(requests, entry);

@@ -11,15 +11,15 @@
 namespace objbench {
 namespace {
 
-constexpr size_t kSmallBytes = 1024;
+constexpr size_t kRoomObjectBytes = 1024;
 constexpr size_t kDeletes = 50'000;
 constexpr size_t kEvictedObjects = 100'000;
-constexpr int32_t kTimeoutMs = 10'000;
+constexpr int32_t kRoomTimeoutMs = 10'000;
 
 // As many whole 2 MiB pages as the small objects need: full when they are in.
-constexpr uint64_t kPageBytes = uint64_t{2} << 20;
+constexpr uint64_t kRoomPageBytes = uint64_t{2} << 20;
 constexpr uint64_t kEvictArenaBytes =
-    (kEvictedObjects * kSmallBytes + kPageBytes - 1) / kPageBytes * kPageBytes;
+    (kEvictedObjects * kRoomObjectBytes + kRoomPageBytes - 1) / kRoomPageBytes * kRoomPageBytes;
 
 Outcome<uint64_t> evicted_objects(const Client& client) {
   OBJBENCH_TRY(const nlohmann::json report, client.status());
@@ -32,7 +32,7 @@ Outcome<uint64_t> large_create_ns(const Client& client) {
   obj_buffer buffer;
   const uint64_t started_ns = obj::monotonic_ns();
   OBJBENCH_DO(succeeded(
-      obj_create(client.get(), &id, kEvictedObjects * kSmallBytes, 0, kTimeoutMs, &buffer),
+      obj_create(client.get(), &id, kEvictedObjects * kRoomObjectBytes, 0, kRoomTimeoutMs, &buffer),
       "obj_create"));
   const uint64_t elapsed_ns = obj::monotonic_ns() - started_ns;
   OBJBENCH_DO(succeeded(obj_abort(client.get(), &buffer), "obj_abort"));
@@ -44,7 +44,7 @@ Outcome<uint64_t> large_create_ns(const Client& client) {
 Outcome<Measurement> measure_delete(const Surroundings& surroundings) {
   return on_local_stage(surroundings, {}, [](const LocalStage& stage) -> Outcome<Measurement> {
     const std::vector<obj_id> ids = random_ids(kDeletes);
-    OBJBENCH_DO(fill(stage.client, ids, kSmallBytes));
+    OBJBENCH_DO(fill(stage.client, ids, kRoomObjectBytes));
     std::vector<double> latencies;
     latencies.reserve(ids.size());
     for (const obj_id& id : ids) {
@@ -64,7 +64,8 @@ Outcome<Measurement> measure_evict(const Surroundings& surroundings) {
   const LocalStageOptions options{.memory_bytes = kEvictArenaBytes,
                                   .objects_max = kEvictedObjects * 2};
   return on_local_stage(surroundings, options, [](const LocalStage& stage) -> Outcome<Measurement> {
-    OBJBENCH_DO(fill(stage.client, random_ids(kEvictArenaBytes / kSmallBytes), kSmallBytes));
+    OBJBENCH_DO(
+        fill(stage.client, random_ids(kEvictArenaBytes / kRoomObjectBytes), kRoomObjectBytes));
     OBJBENCH_TRY(const uint64_t before, evicted_objects(stage.client));
     OBJBENCH_TRY(const uint64_t elapsed_ns, large_create_ns(stage.client));
     OBJBENCH_TRY(const uint64_t after, evicted_objects(stage.client));
@@ -74,7 +75,7 @@ Outcome<Measurement> measure_evict(const Surroundings& surroundings) {
                        {},
                        evicted,
                        fmt::format("one create of {} MiB evicted {} objects in {:.1f} ms",
-                                   (kEvictedObjects * kSmallBytes) >> 20, evicted,
+                                   (kEvictedObjects * kRoomObjectBytes) >> 20, evicted,
                                    static_cast<double>(elapsed_ns) / 1e6)};
   });
 }

@@ -15,8 +15,7 @@
 namespace objbench {
 namespace {
 
-constexpr uint64_t kMiB = uint64_t{1} << 20;
-constexpr int32_t kTimeoutMs = 60'000;
+constexpr int32_t kSharingTimeoutMs = 60'000;
 
 // pull_rate_limit_error: so many objects take kLimitS at the limit.
 constexpr size_t kLimitedObjects = 64;
@@ -29,7 +28,7 @@ constexpr uint64_t kFairBytes = 256 * kMiB;
 constexpr uint32_t kFairRounds = 3;
 
 // get_64k_beside_prefetch.
-constexpr uint64_t kSmallBytes = 64 << 10;
+constexpr uint64_t kUrgentGetBytes = 64 << 10;
 constexpr uint64_t kPrefetchBytes = 1024 * kMiB;
 constexpr size_t kSmallObjects = 400;  // more than fit beside one prefetch
 constexpr uint32_t kPrefetches = 3;
@@ -38,9 +37,9 @@ Outcome<uint64_t> elapsed_of_get_many_ns(const Client& reader, std::span<const o
   std::vector<obj_view> views(ids.size());
   std::vector<int> statuses(ids.size());
   const uint64_t started_ns = obj::monotonic_ns();
-  OBJBENCH_DO(succeeded(
-      obj_get_many(reader.get(), ids.data(), ids.size(), kTimeoutMs, views.data(), statuses.data()),
-      "obj_get_many"));
+  OBJBENCH_DO(succeeded(obj_get_many(reader.get(), ids.data(), ids.size(), kSharingTimeoutMs,
+                                     views.data(), statuses.data()),
+                        "obj_get_many"));
   const uint64_t elapsed_ns = obj::monotonic_ns() - started_ns;
   OBJBENCH_DO(
       succeeded(obj_release_many(reader.get(), views.data(), views.size()), "obj_release_many"));
@@ -55,8 +54,9 @@ Outcome<std::array<uint64_t, 2>> elapsed_of_two_ns(const Client& reader,
   std::array<uint64_t, 2> elapsed_ns{};
   const uint64_t started_ns = obj::monotonic_ns();
   for (size_t i = 0; i < 2; i++) {
-    OBJBENCH_DO(succeeded(obj_get_async(reader.get(), &ids[i], kTimeoutMs, &views[i], &requests[i]),
-                          "obj_get_async"));
+    OBJBENCH_DO(
+        succeeded(obj_get_async(reader.get(), &ids[i], kSharingTimeoutMs, &views[i], &requests[i]),
+                  "obj_get_async"));
   }
   while (elapsed_ns[0] == 0 || elapsed_ns[1] == 0) {
     for (size_t i = 0; i < 2; i++) {
@@ -83,11 +83,12 @@ Outcome<bool> is_here(const Client& client, const obj_id& id) {
 // us of gets of fresh objects, one at a time, for as long as the prefetch of `large` runs.
 Outcome<std::vector<double>> gets_beside_us(const RemoteStage& stage, const obj_id& large) {
   const std::vector<obj_id> ids = random_ids(kSmallObjects);
-  OBJBENCH_DO(store_reported(stage.source, ids, kSmallBytes));
-  OBJBENCH_DO(succeeded(obj_prefetch(stage.reader.get(), &large, 1, kTimeoutMs), "obj_prefetch"));
+  OBJBENCH_DO(store_reported(stage.source, ids, kUrgentGetBytes));
+  OBJBENCH_DO(
+      succeeded(obj_prefetch(stage.reader.get(), &large, 1, kSharingTimeoutMs), "obj_prefetch"));
   std::vector<double> latencies;
   for (const obj_id& id : ids) {
-    OBJBENCH_TRY(const double elapsed_us, timed_get_us(stage.reader, id, kSmallBytes));
+    OBJBENCH_TRY(const double elapsed_us, timed_get_us(stage.reader, id, kUrgentGetBytes));
     OBJBENCH_TRY(const bool is_over, is_here(stage.reader, large));
     if (is_over) break;
     latencies.push_back(elapsed_us);
@@ -100,10 +101,10 @@ Outcome<std::vector<double>> gets_beside_us(const RemoteStage& stage, const obj_
 
 Outcome<std::vector<double>> gets_on_idle_link_us(const RemoteStage& stage) {
   const std::vector<obj_id> ids = random_ids(kSmallObjects);
-  OBJBENCH_DO(store_reported(stage.source, ids, kSmallBytes));
+  OBJBENCH_DO(store_reported(stage.source, ids, kUrgentGetBytes));
   std::vector<double> latencies;
   for (const obj_id& id : ids) {
-    OBJBENCH_TRY(const double elapsed_us, timed_get_us(stage.reader, id, kSmallBytes));
+    OBJBENCH_TRY(const double elapsed_us, timed_get_us(stage.reader, id, kUrgentGetBytes));
     latencies.push_back(elapsed_us);
   }
   OBJBENCH_DO(remove_all(stage.source, ids));

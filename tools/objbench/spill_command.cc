@@ -7,6 +7,7 @@
 #include <cstdio>
 
 #include "tools/objbench/build_kind.hh"
+#include "tools/objbench/command_output.hh"
 #include "tools/objbench/daemon_binary.hh"
 #include "tools/objbench/fio.hh"
 #include "tools/objbench/machine.hh"
@@ -20,19 +21,13 @@ namespace {
 
 using Json = nlohmann::ordered_json;
 
-constexpr int kFailed = 1;
-constexpr int kUsageError = 2;
 constexpr uint64_t kTotalBytesMin = uint64_t{1} << 30;
 constexpr uint64_t kInFlightDefault = 32;
-constexpr uint32_t kGraceS = 900;  // for starting; or for six runs of fio, of two minutes at most
+constexpr uint32_t kSpillGraceS =
+    900;  // for starting; or for six runs of fio, of two minutes at most
 constexpr uint64_t kSlowestBytesPerSecond = 1 << 20;
 // For who has too little disk.
 constexpr const char* kDiskRemedy = "choose another --directory or a smaller --total";
-
-int fail(int exit_status, const std::string& sentence) {
-  fmt::print(stderr, "objbench: {}\n", sentence);
-  return exit_status;
-}
 
 SpillSpec spec_of(const SpillOptions& options, uint64_t size_bytes) {
   const uint64_t fitting = options.memory_bytes / 4 / std::max<uint64_t>(size_bytes, 1);
@@ -47,7 +42,7 @@ SpillSpec spec_of(const SpillOptions& options, uint64_t size_bytes) {
 }
 
 // Everything that can be known beforehand, so that nothing is measured in vain.
-Outcome<void> check(const SpillOptions& options) {
+Outcome<void> check_options(const SpillOptions& options) {
   for (const uint64_t size_bytes : options.sizes_bytes) {
     OBJBENCH_DO(check(spec_of(options, size_bytes)));
   }
@@ -66,9 +61,9 @@ struct Places {
   std::string storage;
 };
 
-Outcome<Json> measure(const SpillSpec& spec, bool compare, const Places& places,
-                      Supervisor& supervisor) {
-  const uint64_t deadline_s = kGraceS + spec.total_bytes / kSlowestBytesPerSecond;
+Outcome<Json> measure_size(const SpillSpec& spec, bool compare, const Places& places,
+                           Supervisor& supervisor) {
+  const uint64_t deadline_s = kSpillGraceS + spec.total_bytes / kSlowestBytesPerSecond;
   OBJBENCH_TRY(const StorageFolder storage,
                StorageFolder::create(places.storage, disk_bytes(spec), kDiskRemedy));
   const auto load = [&]() -> Outcome<std::string> {
@@ -83,18 +78,13 @@ Outcome<Json> measure(const SpillSpec& spec, bool compare, const Places& places,
     OBJBENCH_TRY(const Json tests, compare_with_fio(spec, storage.path()));
     return tests.dump();
   };
-  OBJBENCH_TRY(const std::string tests, supervisor.run(comparison, kGraceS));
+  OBJBENCH_TRY(const std::string tests, supervisor.run(comparison, kSpillGraceS));
   size_t pass = 0;
   for (const Json& test : Json::parse(tests)) report["passes"][pass++]["comparison"] = test;
   return report;
 }
 
-void print(const std::string& text) {
-  std::fputs(text.c_str(), stdout);
-  std::fflush(stdout);
-}
-
-Outcome<void> run(const SpillOptions& options, Supervisor& supervisor) {
+Outcome<void> run_sizes(const SpillOptions& options, Supervisor& supervisor) {
   OBJBENCH_TRY(const std::string objd, find_daemon_binary(options.objd));
   OBJBENCH_TRY(const auto directory, TemporaryDirectory::create());
   OBJBENCH_TRY(const auto storage, TemporaryDirectory::create(options.directory));
@@ -102,8 +92,9 @@ Outcome<void> run(const SpillOptions& options, Supervisor& supervisor) {
   fmt::print(options.as_json ? stderr : stdout, "{}\n", machine_text(objd));
   if (!options.as_json) print(spill_table_head(options.compare));
   for (const uint64_t size_bytes : options.sizes_bytes) {
-    OBJBENCH_TRY(const Json report, measure(spec_of(options, size_bytes), options.compare,
-                                            {objd, directory.path(), storage.path()}, supervisor));
+    OBJBENCH_TRY(const Json report,
+                 measure_size(spec_of(options, size_bytes), options.compare,
+                              {objd, directory.path(), storage.path()}, supervisor));
     print(options.as_json ? report.dump() + "\n" : spill_text_of(report));
   }
   return {};
@@ -113,8 +104,9 @@ Outcome<void> run(const SpillOptions& options, Supervisor& supervisor) {
 
 int run_spill(const SpillOptions& options, Supervisor& supervisor) {
   if (const auto reason = build_refusal()) return fail(kUsageError, *reason);
-  if (const auto checked = check(options); !checked) return fail(kUsageError, checked.error());
-  const auto done = run(options, supervisor);
+  if (const auto checked = check_options(options); !checked)
+    return fail(kUsageError, checked.error());
+  const auto done = run_sizes(options, supervisor);
   return done ? 0 : fail(kFailed, done.error());
 }
 

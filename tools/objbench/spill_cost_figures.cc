@@ -13,21 +13,19 @@
 namespace objbench {
 namespace {
 
-constexpr uint64_t k1M = 1 << 20;
-constexpr uint64_t kArenaBytes = uint64_t{256} << 20;
-constexpr uint64_t kMovedBytes = uint64_t{1} << 30;
+constexpr uint64_t kCostArenaBytes = uint64_t{256} << 20;
 constexpr uint32_t kInFlight = 32;
 constexpr uint32_t kRounds = 3;
-constexpr uint64_t kDiskBytes = uint64_t{4} << 30;
+constexpr uint64_t kCostDiskBytes = uint64_t{4} << 30;
 
 Outcome<Measurement> on_spill_stage(
     const Surroundings& surroundings,
     const std::function<Outcome<Measurement>(SpillStage&)>& measure) {
   OBJBENCH_TRY(const StorageFolder directory,
-               StorageFolder::create(surroundings.directory, kDiskBytes));
+               StorageFolder::create(surroundings.directory, kCostDiskBytes));
   OBJBENCH_TRY(SpillStage stage, SpillStage::open({.objd = surroundings.objd,
                                                    .directory = directory.path(),
-                                                   .memory_bytes = kArenaBytes}));
+                                                   .memory_bytes = kCostArenaBytes}));
   return measure(stage);
 }
 
@@ -58,7 +56,7 @@ Outcome<Measurement> measure_spill_rss_growth(const Surroundings& surroundings) 
       if (const auto now = stage.private_bytes()) peak = std::max(peak, *now);
       looks++;
     });
-    const std::vector<obj_id> ids = random_ids(10 * kArenaBytes / k1M);
+    const std::vector<obj_id> ids = random_ids(10 * kCostArenaBytes / k1M);
     if (const auto pass = stage.write(ids, k1M); !pass) return std::unexpected(pass.error());
     OBJBENCH_TRY(const uint64_t after, stage.private_bytes());
     peak = std::max(peak, after);
@@ -66,7 +64,7 @@ Outcome<Measurement> measure_spill_rss_growth(const Surroundings& surroundings) 
                        {},
                        looks,
                        fmt::format("arena {} MiB; besides it {} MiB before, {} at most",
-                                   kArenaBytes >> 20, before >> 20, peak >> 20)};
+                                   kCostArenaBytes >> 20, before >> 20, peak >> 20)};
   });
 }
 
@@ -78,7 +76,7 @@ Outcome<Measurement> measure_working_set_3x(const Surroundings& surroundings) {
     OBJBENCH_TRY(const SpillPass once, stage.read(large, k1M, kInFlight));
     OBJBENCH_DO(stage.remove(large));
 
-    const std::vector<obj_id> ids = random_ids(3 * kArenaBytes / k1M);
+    const std::vector<obj_id> ids = random_ids(3 * kCostArenaBytes / k1M);
     if (const auto wrote = stage.write(ids, k1M); !wrote) return std::unexpected(wrote.error());
     uint64_t bytes = 0;
     uint64_t restored = 0;
@@ -93,14 +91,14 @@ Outcome<Measurement> measure_working_set_3x(const Surroundings& surroundings) {
         static_cast<double>(bytes) / seconds / 1e9, once.restored().bytes_per_second() / 1e9,
         ids.size() * kRounds,
         fmt::format("{} rounds over {} MiB, arena {} MiB ({}); {} of {} gets came from storage",
-                    kRounds, 3 * kArenaBytes >> 20, kArenaBytes >> 20, stage.pages(), restored,
-                    ids.size() * kRounds)};
+                    kRounds, 3 * kCostArenaBytes >> 20, kCostArenaBytes >> 20, stage.pages(),
+                    restored, ids.size() * kRounds)};
   });
 }
 
 Outcome<Measurement> measure_get_beside_restores(const Surroundings& surroundings) {
   return on_spill_stage(surroundings, [](SpillStage& stage) -> Outcome<Measurement> {
-    const std::vector<obj_id> ids = random_ids(3 * kArenaBytes / k1M);
+    const std::vector<obj_id> ids = random_ids(3 * kCostArenaBytes / k1M);
     if (const auto wrote = stage.write(ids, k1M); !wrote) return std::unexpected(wrote.error());
     OBJBENCH_TRY(ResidentReader reader, ResidentReader::start(stage.socket()));
     double seconds = 0;

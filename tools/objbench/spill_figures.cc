@@ -12,9 +12,7 @@
 namespace objbench {
 namespace {
 
-constexpr uint64_t k1M = 1 << 20;
 constexpr uint64_t k4K = 4 << 10;
-constexpr uint64_t kMovedBytes = uint64_t{1} << 30;
 constexpr uint64_t kSmallArenaBytes = uint64_t{64} << 20;
 constexpr uint64_t kLargeArenaBytes = uint64_t{512} << 20;  // holds kRandomReads objects
 constexpr uint32_t kLargeInFlight = 64;
@@ -33,7 +31,7 @@ Outcome<Measurement> in_directory(
   return measure(directory.path());
 }
 
-std::string text_of(const SpillStage& stage) {
+std::string stage_text(const SpillStage& stage) {
   return fmt::format("arena {}, {}", stage.pages(), stage.driver().value_or("unknown driver"));
 }
 
@@ -43,7 +41,7 @@ Outcome<FioResult> run_fio_on(const std::string& directory, FioSpec spec) {
   return run_fio(spec);
 }
 
-std::string note_of(const std::string& stage, const FioResult& fio) {
+std::string fio_note(const std::string& stage, const FioResult& fio) {
   return fmt::format("{}; {} io_uring O_DIRECT on the same files, buffers on {}", stage,
                      fio.version, fio.memory);
 }
@@ -59,7 +57,7 @@ Outcome<Write> write_once(const Surroundings& surroundings, const std::string& d
                SpillStage::open({.objd = surroundings.objd, .directory = directory}));
   OBJBENCH_DO(stage.warm_up(kMovedBytes, size_bytes));
   OBJBENCH_TRY(const SpillPass pass, stage.write(random_ids(kMovedBytes / size_bytes), size_bytes));
-  return Write{pass, text_of(stage)};
+  return Write{pass, stage_text(stage)};
 }
 
 Outcome<Measurement> measure_write(const Surroundings& surroundings, uint64_t size_bytes) {
@@ -68,7 +66,7 @@ Outcome<Measurement> measure_write(const Surroundings& surroundings, uint64_t si
     // objd has ended, whose files this overwrites.
     OBJBENCH_TRY(const FioResult fio, run_fio_on(directory, {.files = {}, .mode = "write"}));
     return Measurement{write.pass.bytes_per_second() / 1e9, fio.bytes_per_second / 1e9,
-                       write.pass.objects, note_of(write.stage, fio)};
+                       write.pass.objects, fio_note(write.stage, fio)};
   });
 }
 
@@ -95,7 +93,7 @@ Outcome<Measurement> measure_restores(const Surroundings& surroundings, uint64_t
     return Measurement{
         pass.restored().objects_per_second(), fio.operations_per_second, pass.restored_objects,
         fmt::format("{} of {} gets found it in memory; {}", pass.objects - pass.restored_objects,
-                    pass.objects, note_of(text_of(stage), fio))};
+                    pass.objects, fio_note(stage_text(stage), fio))};
   });
 }
 
@@ -118,7 +116,7 @@ Outcome<Measurement> measure_spill_read_1m(const Surroundings& surroundings) {
     OBJBENCH_TRY(const FioResult fio, run_fio_on(directory, {.files = {}, .mode = "read"}));
     OBJBENCH_TRY(const SpillPass pass, stage.read(ids, k1M, kLargeInFlight));
     return Measurement{pass.restored().bytes_per_second() / 1e9, fio.bytes_per_second / 1e9,
-                       pass.restored_objects, note_of(text_of(stage), fio)};
+                       pass.restored_objects, fio_note(stage_text(stage), fio)};
   });
 }
 

@@ -6,6 +6,9 @@
 
 namespace objbench {
 
+inline constexpr uint64_t k1M = 1 << 20;
+inline constexpr uint64_t kMovedBytes = uint64_t{1} << 30;
+
 // spill_figures.cc
 Outcome<Measurement> measure_spill_write_1m(const Surroundings& surroundings);
 Outcome<Measurement> measure_spill_read_1m(const Surroundings& surroundings);

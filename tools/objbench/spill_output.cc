@@ -10,7 +10,7 @@ namespace {
 
 using Json = nlohmann::ordered_json;
 
-Json json_of(const char* name, const SpillPass& pass) {
+Json pass_json(const char* name, const SpillPass& pass) {
   return {{"pass", name},
           {"objects", pass.objects},
           {"seconds", pass.seconds},
@@ -20,7 +20,7 @@ Json json_of(const char* name, const SpillPass& pass) {
 }
 
 Json json_of_reads(const char* name, const SpillPass& pass) {
-  Json json = json_of(name, pass.restored());
+  Json json = pass_json(name, pass.restored());
   json["found_in_memory"] = pass.objects - pass.restored_objects;
   json["p50_ns"] = pass.latencies.percentile_ns(0.5);
   json["p99_ns"] = pass.latencies.percentile_ns(0.99);
@@ -37,7 +37,7 @@ std::string gets_text(const Json& report, const Json& pass) {
                      milliseconds("p50_ns"), milliseconds("p99_ns"), milliseconds("max_ns"));
 }
 
-std::string comparison_text(const Json& pass) {
+std::string fio_comparison_text(const Json& pass) {
   if (!pass.contains("comparison")) return "";
   const Json& test = pass["comparison"];
   const double theirs = test["bytes_per_second"].get<double>();
@@ -59,7 +59,7 @@ Json json_of(const SpillSpec& spec, const SpillTally& tally) {
           {"pages", tally.pages},
           {"driver", tally.driver},
           {"passes",
-           {json_of("write", tally.write), json_of_reads("read", tally.read),
+           {pass_json("write", tally.write), json_of_reads("read", tally.read),
             json_of_reads("random", tally.random)}}};
 }
 
@@ -76,7 +76,8 @@ std::string spill_text_of(const Json& report) {
     text += fmt::format(
         "{:>9} {:<6} {:>8.3g} {:>10.0f} {:>9.3f} {}{}\n", size, pass["pass"].get<std::string>(),
         pass["bytes_per_second"].get<double>() / 1e9, pass["objects_per_second"].get<double>(),
-        pass["cpu_seconds_per_gib"].get<double>(), gets_text(report, pass), comparison_text(pass));
+        pass["cpu_seconds_per_gib"].get<double>(), gets_text(report, pass),
+        fio_comparison_text(pass));
   }
   return text;
 }

@@ -17,7 +17,7 @@
 namespace objbench {
 namespace {
 
-constexpr int32_t kTimeoutMs = 60'000;
+constexpr int32_t kSpillTimeoutMs = 60'000;
 constexpr uint32_t kLookEveryUs = 500;
 constexpr uint64_t kInFlightBytesMax = 32 << 20;
 constexpr size_t kInFlightMax = 1024;
@@ -43,7 +43,7 @@ struct Read {
 };
 
 Outcome<void> finish(const Client& client, obj_request*& request, const char* call) {
-  return succeeded(obj_wait_all(client.get(), &request, 1, kTimeoutMs, nullptr), call);
+  return succeeded(obj_wait_all(client.get(), &request, 1, kSpillTimeoutMs, nullptr), call);
 }
 
 // In each 64 bytes, as many of noise and the rest zero.
@@ -154,8 +154,8 @@ Outcome<void> SpillStage::put_all(const std::vector<obj_id>& ids, uint64_t size_
     }
     if (step < ids.size()) {
       Put& put = window[step % depth];
-      OBJBENCH_DO(succeeded(obj_create_async(client_.get(), &ids[step], size_bytes, 0, kTimeoutMs,
-                                             &put.buffer, &put.request),
+      OBJBENCH_DO(succeeded(obj_create_async(client_.get(), &ids[step], size_bytes, 0,
+                                             kSpillTimeoutMs, &put.buffer, &put.request),
                             "obj_create_async"));
     }
     // In a window of one, the step at which it is created.
@@ -174,13 +174,13 @@ Outcome<void> SpillStage::put_all(const std::vector<obj_id>& ids, uint64_t size_
 }
 
 Outcome<void> SpillStage::wait_until_durable(uint64_t objects) {
-  const uint64_t deadline_ns = obj::deadline_after_ms(obj::monotonic_ns(), kTimeoutMs);
+  const uint64_t deadline_ns = obj::deadline_after_ms(obj::monotonic_ns(), kSpillTimeoutMs);
   while (true) {
     OBJBENCH_TRY(const uint64_t spilled, counter("spilled_objects"));
     if (spilled >= objects) return {};
     if (obj::monotonic_ns() >= deadline_ns) {
       return std::unexpected(fmt::format("{} of {} objects were not spilled within {} s",
-                                         objects - spilled, objects, kTimeoutMs / 1000));
+                                         objects - spilled, objects, kSpillTimeoutMs / 1000));
     }
     ::usleep(kLookEveryUs);
   }
@@ -234,9 +234,9 @@ Outcome<SpillPass> SpillStage::read(const std::vector<obj_id>& ids, uint64_t siz
       }
       if (step >= ids.size()) continue;
       read.started_ns = obj::monotonic_ns();
-      OBJBENCH_DO(
-          succeeded(obj_get_async(client_.get(), &ids[step], kTimeoutMs, &read.view, &read.request),
-                    "obj_get_async"));
+      OBJBENCH_DO(succeeded(
+          obj_get_async(client_.get(), &ids[step], kSpillTimeoutMs, &read.view, &read.request),
+          "obj_get_async"));
     }
     return {};
   });
@@ -250,8 +250,8 @@ Outcome<SpillPass> SpillStage::read_at_once(const std::vector<obj_id>& ids, uint
   std::vector<obj_view> views(ids.size());
   std::vector<int> statuses(ids.size());
   return timed(ids.size(), ids.size() * size_bytes, [&] {
-    return succeeded(obj_get_many(reader.get(), ids.data(), ids.size(), kTimeoutMs, views.data(),
-                                  statuses.data()),
+    return succeeded(obj_get_many(reader.get(), ids.data(), ids.size(), kSpillTimeoutMs,
+                                  views.data(), statuses.data()),
                      "obj_get_many");
   });
 }
@@ -283,7 +283,7 @@ Outcome<void> SpillStage::warm_up(uint64_t bytes, uint64_t size_bytes) {
 
 // What was removed is room for others after the next commit.
 Outcome<void> SpillStage::wait_until_free() {
-  const uint64_t deadline_ns = obj::deadline_after_ms(obj::monotonic_ns(), kTimeoutMs);
+  const uint64_t deadline_ns = obj::deadline_after_ms(obj::monotonic_ns(), kSpillTimeoutMs);
   while (obj::monotonic_ns() < deadline_ns) {
     OBJBENCH_TRY(const nlohmann::json report, client_.status());
     const auto& directories = report.at("/storage/directories"_json_pointer);

@@ -20,9 +20,8 @@
 namespace objbench {
 namespace {
 
-constexpr uint64_t kMiB = uint64_t{1} << 20;
-constexpr uint64_t kChunkBytes = kMiB;  // objd's default object_chunk_size
-constexpr uint64_t kSmallBytes = 4096;
+constexpr uint64_t kVerbsChunkBytes = kMiB;  // objd's default object_chunk_size
+constexpr uint64_t kVerbsSmallBytes = 4096;
 
 // verbs_pull_64m.
 constexpr uint64_t kPullBytes = 64 * kMiB;
@@ -31,11 +30,11 @@ constexpr uint32_t kPullDepth = 16;  // chunks that objd has posted to one sourc
 constexpr uint64_t kPullReads = 512;
 
 // verbs_get_4k_cached.
-constexpr size_t kGets = 1000;
+constexpr size_t kVerbsGets = 1000;
 
 // verbs_multi_get_4k.
-constexpr size_t kManyObjects = 1000;
-constexpr uint32_t kManyRounds = 15;
+constexpr size_t kVerbsManyObjects = 1000;
+constexpr uint32_t kVerbsManyRounds = 15;
 constexpr uint32_t kManyDepth = 128;  // reads of a queue pair, objd's and perftest's default
 constexpr uint64_t kManyReads = 5000;
 
@@ -137,7 +136,10 @@ Outcome<Measurement> measure_verbs_pull_64m(const Surroundings& surroundings) {
     return Measurement{median(speeds) / 1e6, {}, kPulls, range_text(speeds, 1e6, device)};
   };
   return beside_ib_read_bw(
-      {.device = device, .size_bytes = kChunkBytes, .depth = kPullDepth, .iterations = kPullReads},
+      {.device = device,
+       .size_bytes = kVerbsChunkBytes,
+       .depth = kPullDepth,
+       .iterations = kPullReads},
       [&] {
         return on_remote_stage(surroundings, stage_options(device, kPullBytes, "verbs"), pull);
       },
@@ -147,15 +149,17 @@ Outcome<Measurement> measure_verbs_pull_64m(const Surroundings& surroundings) {
 Outcome<Measurement> measure_verbs_get_4k_cached(const Surroundings& surroundings) {
   OBJBENCH_TRY(const RdmaDevice device, find_rdma_device(surroundings.rdma_device));
   const auto get = [&](const RemoteStage& stage) -> Outcome<Measurement> {
-    OBJBENCH_TRY(const auto latencies, small_get_latencies_us(stage, Locations::kCached, kGets));
+    OBJBENCH_TRY(const auto latencies,
+                 small_get_latencies_us(stage, Locations::kCached, kVerbsGets));
     const std::string note =
         fmt::format("on {}, p50; p99 {:.1f} us", device.text(), percentile(latencies, 0.99));
-    return Measurement{median(latencies), {}, kGets, note};
+    return Measurement{median(latencies), {}, kVerbsGets, note};
   };
   OBJBENCH_TRY(Measurement figure,
                on_remote_stage(surroundings, stage_options(device, 0, "verbs"), get));
   OBJBENCH_TRY(figure.yardstick,
-               run_ib_read_lat({.device = device, .size_bytes = kSmallBytes, .iterations = kGets}));
+               run_ib_read_lat(
+                   {.device = device, .size_bytes = kVerbsSmallBytes, .iterations = kVerbsGets}));
   figure.note += "; " + yardstick_note(figure, "ib_read_lat");
   return figure;
 }
@@ -163,11 +167,16 @@ Outcome<Measurement> measure_verbs_get_4k_cached(const Surroundings& surrounding
 Outcome<Measurement> measure_verbs_multi_get_4k(const Surroundings& surroundings) {
   OBJBENCH_TRY(const RdmaDevice device, find_rdma_device(surroundings.rdma_device));
   const auto get_many = [&](const RemoteStage& stage) -> Outcome<Measurement> {
-    OBJBENCH_TRY(const auto rates, small_multi_get_rates(stage, kManyObjects, kManyRounds));
-    return Measurement{median(rates), {}, kManyRounds * kManyObjects, range_text(rates, 1, device)};
+    OBJBENCH_TRY(const auto rates,
+                 small_multi_get_rates(stage, kVerbsManyObjects, kVerbsManyRounds));
+    return Measurement{
+        median(rates), {}, kVerbsManyRounds * kVerbsManyObjects, range_text(rates, 1, device)};
   };
   return beside_ib_read_bw(
-      {.device = device, .size_bytes = kSmallBytes, .depth = kManyDepth, .iterations = kManyReads},
+      {.device = device,
+       .size_bytes = kVerbsSmallBytes,
+       .depth = kManyDepth,
+       .iterations = kManyReads},
       [&] { return on_remote_stage(surroundings, stage_options(device, 0, "verbs"), get_many); },
       [](const IbBandwidth& reads) { return reads.reads_per_second; });
 }
