@@ -15,7 +15,7 @@ uint32_t LatencyHistogram::bucket_of(uint64_t latency_ns) {
   if (latency_ns < kSteps) return static_cast<uint32_t>(latency_ns);
   const auto shift = static_cast<uint32_t>(std::bit_width(latency_ns)) - 1 - kStepBits;
   const auto step = static_cast<uint32_t>(latency_ns >> shift) - kSteps;
-  return std::min((shift + 1) * kSteps + step, kBuckets - 1);
+  return (shift + 1) * kSteps + step;
 }
 
 uint64_t LatencyHistogram::upper_end_ns(uint32_t bucket) {

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// tools/objbench/latency_histogram.hh -- any number of latencies in 15 KiB, to within 2%.
+// tools/objbench/latency_histogram.hh -- any number of latencies in 30 KiB, to within 2%.
 #pragma once
 
 #include <array>
@@ -26,8 +26,7 @@ class LatencyHistogram {
  private:
   static constexpr uint32_t kStepBits = 6;
   static constexpr uint32_t kSteps = 1u << kStepBits;
-  // Values up to 2^36 ns, a minute: what takes longer is counted in the last step.
-  static constexpr uint32_t kValueBits = 36;
+  static constexpr uint32_t kValueBits = 64;  // the error bound holds for every value
   static constexpr uint32_t kBuckets = (kValueBits - kStepBits + 1) * kSteps;
 
   static uint32_t bucket_of(uint64_t latency_ns);

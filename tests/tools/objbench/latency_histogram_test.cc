@@ -36,18 +36,29 @@ TEST(LatencyHistogram, never_tells_more_than_the_maximum) {
   EXPECT_EQ(histogram.max_ns(), 1'000'000'007u);
 }
 
-TEST(LatencyHistogram, counts_what_is_longer_than_it_can_tell) {
+TEST(LatencyHistogram, reports_the_largest_possible_value) {
   LatencyHistogram histogram;
   histogram.record(5);
   histogram.record(UINT64_MAX);
   EXPECT_EQ(histogram.count(), 2u);
   EXPECT_EQ(histogram.max_ns(), UINT64_MAX);
   EXPECT_EQ(histogram.percentile_ns(0.5), 5u);
-  EXPECT_GE(histogram.percentile_ns(1), uint64_t{1} << 35);
+  EXPECT_EQ(histogram.percentile_ns(1), UINT64_MAX);
 }
 
-TEST(LatencyHistogram, is_within_two_percent_of_the_exact_percentiles) {
-  std::mt19937_64 random(obj::test_seed());
+TEST(LatencyHistogram, is_within_two_percent_at_every_magnitude) {
+  for (uint32_t bit = 0; bit < 64; bit++) {
+    const uint64_t value = uint64_t{1} << bit;
+    LatencyHistogram histogram;
+    histogram.record(value);
+    histogram.record(UINT64_MAX);  // keeps max_ns() from capping the answer
+    EXPECT_GE(histogram.percentile_ns(0.5), value) << bit;
+    EXPECT_LE(histogram.percentile_ns(0.5), value + value / 50) << bit;
+  }
+}
+
+void expect_percentiles_within_two_percent(uint64_t seed) {
+  std::mt19937_64 random(seed);
   std::lognormal_distribution<double> latency(9, 3);
   LatencyHistogram histogram;
   std::vector<double> exact;
@@ -62,6 +73,15 @@ TEST(LatencyHistogram, is_within_two_percent_of_the_exact_percentiles) {
     EXPECT_GE(found, wanted) << fraction;
     EXPECT_LE(found, wanted * 1.02) << fraction;
   }
+}
+
+TEST(LatencyHistogram, is_within_two_percent_of_the_exact_percentiles) {
+  expect_percentiles_within_two_percent(obj::test_seed());
+}
+
+// This seed draws a latency above 2^36 ns, which is more than a minute.
+TEST(LatencyHistogram, is_within_two_percent_with_an_outlier_of_over_a_minute) {
+  expect_percentiles_within_two_percent(1048478136);
 }
 
 TEST(LatencyHistogram, merged_equals_one_that_saw_everything) {
