@@ -32,7 +32,8 @@ MAY_INCLUDE = {
     "tools/objd": ["base", "node", "tools/daemon", "tools/standard_descriptors.hh"],
     "tools/objdir": ["base", "node", "tools/daemon", "tools/standard_descriptors.hh"],
     # Measures the directory as a node speaks to it: there is no public call for that.
-    "tools/objbench": ["base", "directory", "fabric", "tools/standard_descriptors.hh"],
+    # The baseline of spill_cpu is spill's own checksum.
+    "tools/objbench": ["base", "directory", "fabric", "spill/checksum.hh", "tools/standard_descriptors.hh"],
     "examples": [],
     "bench": ["base", "store", "fabric", "directory", "spill", "node", "client"],
     "tests": ["base", "store", "fabric", "directory", "spill", "node", "client", "tools"],

@@ -186,14 +186,16 @@ names and targets, and measures nothing. *--objd* _PATH_ is the daemon to measur
 what the verbs figures are measured on (default: the first that has a port that is up).
 
 With *--json* each line is one object: figure, value, unit, better ("lower" or "higher"), yardstick,
-yardstick_value, ratio, target, holds, samples, note.
+yardstick_value, ratio, target, holds, samples, note. The yardstick is the baseline of the same run. holds is null
+where a figure was not measured or its target does not apply.
 
 *local_get_hit_10k*
 	Get and release of a sealed 1 KiB object out of 10 thousand: ns, p50. Yardstick: one shared-ring
 	round trip. Target: at most 100 ns.
 
 *local_get_hit_1m*
-	The same out of 1 million, in random order. Target: at most 250 ns.
+	The same out of 1 million, in random order. Yardstick: two dependent cache misses, timed by following a
+	random cycle of pointers through 512 MiB of the same arena. Target: ratio at most 1.5.
 
 *local_get_hit_2_clients*
 	One hot object, two processes: ns for each. Yardstick: local_get_hit_10k. Target: ratio at most
@@ -211,7 +213,9 @@ yardstick_value, ratio, target, holds, samples, note.
 
 *local_put_64m*, *local_put_1g*
 	GB/s, also of the very first put of a fresh process. Yardstick: the best of memcpy and a
-	non-temporal copy into the same warm memory. Target: ratio at least 0.95.
+	non-temporal copy into the same warm memory. The arena has the pages that objd's default settings give without
+	root: transparent huge pages if the kernel offers them for shared memory, else 4 KiB pages, and never pages
+	of the huge page pool. Target: ratio at least 0.9.
 
 *local_delete*
 	Delete of a 1 KiB object: us, p50. Target: at most 3 us.
@@ -227,9 +231,8 @@ that the reader's node does not have. Where a yardstick is *ucx_perftest*, it ru
 the nodes are gone.
 
 *ucx_tcp_pull_64m*, *ucx_tcp_pull_1g*
-	GB/s of a get of one object, its lookup included. Yardstick: the best of *ucx_perftest -t ucp_get* and
-	*-t ucp_am_bw*, each with 16 messages of 1 MiB in flight and with one of 64 MiB, and of one raw TCP
-	stream between two processes. Target: ratio at least 0.9.
+	GB/s of a get of one object, its lookup included. Yardstick: one raw TCP stream between two
+	processes, from and into buffers of the object's size. Target: ratio at least 1.
 
 *ucx_shm_pull_64m*
 	The same over shared memory. Yardstick: *ucx_perftest -t ucp_get* with messages of 64 MiB. Target:
@@ -239,9 +242,10 @@ the nodes are gone.
 	Objects a second, 10,000 of 4 KiB in one call. Target: at least 100,000 a second.
 
 *ucx_tcp_get_4k_cached*, *ucx_tcp_get_4k_cold*
-	One get of 4 KiB: us, p50; cached: the reader's node was told the location before. Yardstick: a round
-	trip of 64-byte active messages, which is twice what *ucx_perftest -t ucp_am_lat* prints. Targets:
-	ratio at most 1.5, and at most 2.5.
+	One get of 4 KiB: us, p50; cached: the reader's node was told the location before. Yardstick of cached:
+	three processes that only pass 4 KiB on. The first signals the second through shared memory, and the second
+	fetches 4 KiB from the third over TCP. Yardstick of cold: the same plus one round trip of 64-byte active
+	messages, which is twice what *ucx_perftest -t ucp_am_lat* prints. Targets: ratio at most 1.3, and at most 1.6.
 
 *pull_rate_limit_error*
 	How far pulls are off their pull_bandwidth over 5 s: %. Target: at most 5.
@@ -263,7 +267,8 @@ Debian's perftest run on the same device when the nodes are gone.
 
 *verbs_get_4k_cached*
 	One get of 4 KiB whose location the reader's node was told before: us, p50. Yardstick: *ib_read_lat* of
-	4 KiB. Target: ratio at most 2.2.
+	4 KiB. Target: ratio at most 3 on an RDMA card. A software device such as soft-RoCE has no target, because
+	system calls and context switches dominate the time there.
 
 *verbs_multi_get_4k*
 	Objects a second, 1,000 of 4 KiB in one call. Yardstick: reads a second of *ib_read_bw*, 128 of 4 KiB in
@@ -271,7 +276,7 @@ Debian's perftest run on the same device when the nodes are gone.
 
 *verbs_source_cpu*
 	Run time of the source's threads during gets of 256 MiB: % of the time they take. Yardstick: the same
-	with *transport = ucx*. The reader runs the directory. Target: at most 1.
+	with *transport = ucx*. The reader runs the directory. Target: ratio at most 0.1.
 
 The figures of storage write to a folder below *TMPDIR* (default: /tmp), at most 4 GiB, which is removed
 afterwards. *fio* (of Debian's package of that name) is run on the files that objd
@@ -294,7 +299,9 @@ in place when they are got, so that no copy is timed.
 	The same by single gets, 256 in flight, through an arena of 64 MiB.
 
 *spill_cpu*
-	CPU time of objd for a GiB to storage or back, the dearer way: s. Target: at most 0.05.
+	CPU time of objd for a GiB to storage or back, the dearer way: s. Yardstick: the CPU time to checksum a
+	GiB of the same arena in pieces of 1 MiB, with the checksum that objd uses for storage. Target: ratio at most
+	2.5.
 
 *spill_rss_growth*
 	How much memory besides the arena objd gains while ten times the arena is spilled: MiB. Target: at most

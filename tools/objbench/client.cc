@@ -79,4 +79,15 @@ Outcome<void> remove(const Client& client, const obj_id& id) {
   return succeeded(obj_delete(client.get(), &id), "obj_delete");
 }
 
+Outcome<double> measure_in_arena(const Client& client, size_t size_bytes,
+                                 double (*measure)(std::span<std::byte> memory)) {
+  const obj_id id = random_ids(1).front();
+  obj_buffer buffer;
+  OBJBENCH_DO(succeeded(obj_create(client.get(), &id, size_bytes, 0, kClientTimeoutMs, &buffer),
+                        "obj_create"));
+  const double result = measure({static_cast<std::byte*>(buffer.data), size_bytes});
+  OBJBENCH_DO(succeeded(obj_abort(client.get(), &buffer), "obj_abort"));
+  return result;
+}
+
 }  // namespace objbench

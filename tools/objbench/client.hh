@@ -50,4 +50,9 @@ std::vector<obj_id> random_ids(size_t count);
 Outcome<void> put(const Client& client, const obj_id& id, std::span<const std::byte> data);
 Outcome<void> remove(const Client& client, const obj_id& id);
 
+// Runs `measure` on an unsealed object of `size_bytes`, then aborts the object. A baseline measured
+// there uses the same kind of pages as the daemon.
+Outcome<double> measure_in_arena(const Client& client, size_t size_bytes,
+                                 double (*measure)(std::span<std::byte> memory));
+
 }  // namespace objbench

@@ -65,7 +65,9 @@ FigureResult judge(const Figure& figure, const std::vector<Measurement>& runs) {
   if (result.yardstick && *result.yardstick > 0) result.ratio = *result.value / *result.yardstick;
   const bool is_of_ratio = figure.target.of == Target::Of::kRatio;
   const std::optional<double> judged = is_of_ratio ? result.ratio : result.value;
-  if (judged) result.holds = is_within(figure.target, *judged);
+  if (judged && std::ranges::all_of(runs, &Measurement::has_target)) {
+    result.holds = is_within(figure.target, *judged);
+  }
   return result;
 }
 

@@ -24,6 +24,8 @@ struct Measurement {
   std::optional<double> yardstick;  // measured in the same run, in the figure's unit
   uint64_t samples = 0;
   std::string note;  // what a reader of the number should know
+  bool has_target =
+      true;  // false: the target does not apply to this hardware, so there is no verdict
 };
 
 enum class Better : uint8_t { kLower, kHigher };

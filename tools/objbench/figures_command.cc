@@ -42,14 +42,17 @@ Outcome<std::vector<const Figure*>> choose(const std::vector<std::string>& names
 }
 
 std::string packed(const Measurement& run) {
-  nlohmann::json json{{"value", run.value}, {"samples", run.samples}, {"note", run.note}};
+  nlohmann::json json{{"value", run.value},
+                      {"samples", run.samples},
+                      {"note", run.note},
+                      {"has_target", run.has_target}};
   if (run.yardstick) json["yardstick"] = *run.yardstick;
   return json.dump(-1, ' ', false, nlohmann::json::error_handler_t::replace);
 }
 
 Measurement unpacked(const std::string& text) {
   const auto json = nlohmann::json::parse(text);
-  Measurement run{json["value"], {}, json["samples"], json["note"]};
+  Measurement run{json["value"], {}, json["samples"], json["note"], json["has_target"]};
   if (json.contains("yardstick")) run.yardstick = json["yardstick"].get<double>();
   return run;
 }

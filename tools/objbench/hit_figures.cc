@@ -5,6 +5,7 @@
 #include <algorithm>
 #include <random>
 
+#include "tools/objbench/cache_miss.hh"
 #include "tools/objbench/hit_latency.hh"
 #include "tools/objbench/hot_object.hh"
 #include "tools/objbench/local_figures.hh"
@@ -19,6 +20,7 @@ namespace {
 constexpr size_t kHitObjectBytes = 1024;
 constexpr size_t kWarmUpSamples = 1000;
 constexpr size_t kSamples = 20'000;
+constexpr size_t kCacheMissBytes = size_t{512} << 20;  // larger than a last-level cache
 
 // Small objects and then room to spare, so that nothing is evicted.
 LocalStageOptions room_for_hits(uint32_t objects) {
@@ -54,11 +56,13 @@ Outcome<Measurement> measure_get_hit_10k(const Surroundings& surroundings) {
 }
 
 Outcome<Measurement> measure_get_hit_1m(const Surroundings& surroundings) {
-  return on_local_stage(surroundings, room_for_hits(1'000'000),
-                        [](const LocalStage& stage) -> Outcome<Measurement> {
-                          OBJBENCH_TRY(const double value, hit_among(stage.client, 1'000'000));
-                          return Measurement{value, {}, kSamples, batches_text(stage)};
-                        });
+  return on_local_stage(
+      surroundings, room_for_hits(1'000'000), [](const LocalStage& stage) -> Outcome<Measurement> {
+        OBJBENCH_TRY(const double miss_ns,
+                     measure_in_arena(stage.client, kCacheMissBytes, dependent_load_ns));
+        OBJBENCH_TRY(const double value, hit_among(stage.client, 1'000'000));
+        return Measurement{value, 2 * miss_ns, kSamples, batches_text(stage)};
+      });
 }
 
 Outcome<Measurement> measure_get_hit_2_clients(const Surroundings& surroundings) {

@@ -3,8 +3,6 @@
 // of the transport.
 #include <fmt/format.h>
 
-#include <algorithm>
-
 #include "tools/objbench/percentiles.hh"
 #include "tools/objbench/raw_tcp_stream.hh"
 #include "tools/objbench/remote_figures.hh"
@@ -17,8 +15,6 @@ namespace {
 
 constexpr uint64_t k64M = uint64_t{64} << 20;
 constexpr uint64_t k1G = uint64_t{1} << 30;
-constexpr uint64_t kChunkBytes = 1 << 20;  // objd's default object_chunk_size
-constexpr uint32_t kDepth = 16;
 constexpr uint64_t kYardstickBytes = uint64_t{1} << 30;  // moved by each run of ucx_perftest
 constexpr uint32_t kRawPasses = 5;
 constexpr uint32_t k64MPulls = 15;
@@ -41,34 +37,11 @@ Outcome<Measurement> measure_pulls(const Surroundings& surroundings, const std::
       });
 }
 
-// GB/s of ucx_perftest with messages of a size.
-Outcome<double> perftest_speed(const std::string& test, const std::string& transports,
-                               uint64_t size_bytes, uint32_t outstanding) {
-  OBJBENCH_TRY(const PerftestResult result,
-               run_perftest({.test = test,
-                             .size_bytes = size_bytes,
-                             .outstanding = outstanding,
-                             .iterations = kYardstickBytes / size_bytes,
-                             .transports = transports}));
-  return result.bytes_per_second / 1e9;
-}
-
-// The better of chunks in flight like ours and of large messages, over TCP.
-Outcome<double> best_over_tcp(const std::string& test) {
-  OBJBENCH_TRY(const double chunks, perftest_speed(test, "tcp", kChunkBytes, kDepth));
-  OBJBENCH_TRY(const double large, perftest_speed(test, "tcp", k64M, 1));
-  return std::max(chunks, large);
-}
-
 Outcome<Measurement> measure_tcp_pull(const Surroundings& surroundings, uint64_t size_bytes,
                                       uint32_t count) {
   OBJBENCH_TRY(Measurement figure, measure_pulls(surroundings, "tcp", size_bytes, count));
-  OBJBENCH_TRY(const double get, best_over_tcp("ucp_get"));
-  OBJBENCH_TRY(const double messages, best_over_tcp("ucp_am_bw"));
   OBJBENCH_TRY(const double raw, raw_tcp_stream_bytes_per_second(size_bytes, kRawPasses));
-  figure.yardstick = std::max({get, messages, raw / 1e9});
-  figure.note += fmt::format("; {}: get {:.2f}, active messages {:.2f}; raw TCP {:.2f}",
-                             perftest_version(), get, messages, raw / 1e9);
+  figure.yardstick = raw / 1e9;
   return figure;
 }
 
@@ -87,8 +60,11 @@ Outcome<Measurement> measure_shm_pull_64m(const Surroundings& surroundings) {
   OBJBENCH_TRY(Measurement figure, measure_pulls(surroundings, "tcp,shm", k64M, k64MPulls));
   // Messages as large as the object: the program reads the same memory again and again, and a chunk
   // of it would stay in the cache, where no object is.
-  OBJBENCH_TRY(const double get, perftest_speed("ucp_get", "shm", k64M, 1));
-  figure.yardstick = get;
+  OBJBENCH_TRY(const PerftestResult get, run_perftest({.test = "ucp_get",
+                                                       .size_bytes = k64M,
+                                                       .iterations = kYardstickBytes / k64M,
+                                                       .transports = "shm"}));
+  figure.yardstick = get.bytes_per_second / 1e9;
   figure.note += "; " + perftest_version() + ", messages of 64 MiB";
   return figure;
 }

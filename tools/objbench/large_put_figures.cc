@@ -25,7 +25,7 @@ Outcome<Measurement> measure_large_put(const Surroundings& surroundings, uint64_
                                        needed_bytes >> 20, available_memory_bytes() >> 20));
   }
   return on_local_stage(
-      surroundings, {.memory_bytes = memory_bytes},
+      surroundings, {.memory_bytes = memory_bytes, .uses_huge_page_pool = false},
       [&](const LocalStage& stage) -> Outcome<Measurement> {
         OBJBENCH_TRY(const FirstPut speeds,
                      time_first_put_of_process(stage.daemon.socket(), size_bytes, later_puts));

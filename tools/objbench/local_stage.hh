@@ -23,6 +23,7 @@ struct LocalStage {
 struct LocalStageOptions {
   uint64_t memory_bytes = uint64_t{256} << 20;
   uint32_t objects_max = 1u << 20;
+  bool uses_huge_page_pool = true;  // see PrivateDaemon::Options
 };
 
 // Starts a daemon and a client, measures, and stops both. Where that fails because the daemon died,

@@ -4,6 +4,7 @@ fmt = dependency('fmt')
 # What needs neither libobj nor to know how it was built, apart so that tests can link it.
 objbench_parts_lib = static_library('objbench_parts',
   'access_order.cc',
+  'cache_miss.cc',
   'child_process.cc',
   'cpu_place.cc',
   'figure.cc',
@@ -84,6 +85,7 @@ objbench = executable('objbench',
     '-DOBJBENCH_BUILDTYPE="@0@"'.format(get_option('buildtype')),
     '-DOBJBENCH_OPTIMIZATION="@0@"'.format(get_option('optimization')),
     '-DOBJBENCH_SANITIZE="@0@"'.format(get_option('b_sanitize'))],
-  dependencies: [mimalloc, objbench_parts_dep, obj_dep, threads, cli11, json, fmt, directory_dep, ucx_dep],
+  dependencies: [mimalloc, objbench_parts_dep, obj_dep, threads, cli11, json, fmt, directory_dep,
+    spill_dep, ucx_dep],
   install_rpath: beside_library,
   install: true)

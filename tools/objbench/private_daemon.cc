@@ -38,9 +38,16 @@ ChildProcess::Program program_of(const PrivateDaemon::Options& options) {
       // An empty configuration file, so that the machine's own does not count.
       .arguments = {"--config", "/dev/null", "--socket", socket_path(options.directory),
                     "--object-store-memory", std::to_string(options.memory_bytes), "--objects-max",
-                    std::to_string(options.objects_max), "--huge-pages", "2M",
-                    "--huge-pages-reserve", "true"},
+                    std::to_string(options.objects_max)},
       .environment = options.environment};
+  if (options.uses_huge_page_pool) {
+    program.arguments.insert(program.arguments.end(),
+                             {"--huge-pages", "2M", "--huge-pages-reserve", "true"});
+  } else {
+    // The default, "auto", would use a pool that an earlier daemon has enlarged. Without a pool it
+    // makes this same choice.
+    program.arguments.insert(program.arguments.end(), {"--huge-pages", "transparent"});
+  }
   program.arguments.insert(program.arguments.end(), options.arguments.begin(),
                            options.arguments.end());
   return program;

@@ -22,6 +22,9 @@ class PrivateDaemon {
     uint32_t objects_max = 0;
     std::vector<std::string> arguments = {};    // further flags
     std::vector<std::string> environment = {};  // NAME=value
+    // False: the arena gets the pages that objd's defaults give on a machine with no huge page
+    // pool.
+    bool uses_huge_page_pool = true;
   };
 
   // Returns once clients can connect. Fails where the memory is not there, or with objd's last

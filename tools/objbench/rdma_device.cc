@@ -62,6 +62,12 @@ std::optional<RdmaDevice> usable_port(const fs::path& port, const std::string& n
   return std::nullopt;
 }
 
+// A card has a bus device. Software drivers have none, or name their network interface in `parent`.
+bool is_software_device(const fs::path& device) {
+  std::error_code error;
+  return fs::exists(device / "parent", error) || !fs::exists(device / "device", error);
+}
+
 bool is_wanted(const std::string& wanted, const std::string& name, const std::string& port) {
   return wanted.empty() || wanted == name || wanted == name + ":" + port;
 }
@@ -79,7 +85,10 @@ Outcome<RdmaDevice> find_rdma_device(const std::string& wanted, const std::strin
       seen += fmt::format("{}{}:{} ({})", seen.empty() ? "" : ", ", name, port,
                           line_of(ports / port / "state"));
       if (!is_wanted(wanted, name, port)) continue;
-      if (auto device = usable_port(ports / port, name, number)) return *device;
+      if (auto device = usable_port(ports / port, name, number)) {
+        device->is_software = is_software_device(fs::path(sysfs) / name);
+        return *device;
+      }
     }
   }
   if (seen.empty()) {

@@ -17,6 +17,8 @@ struct RdmaDevice {
   std::optional<uint32_t> gid_index;
   // Where nodes listen so that they use it: that IPv4 address. Empty for InfiniBand.
   std::string address;
+  // The kernel emulates the device on a network interface (soft-RoCE, soft-iWARP).
+  bool is_software = false;
 
   // As objd takes it: "mlx5_0:1".
   std::string text() const { return name + ":" + std::to_string(port); }

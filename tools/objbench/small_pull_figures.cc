@@ -26,11 +26,15 @@ Outcome<Measurement> measure_get_4k(const Surroundings& surroundings, Locations 
                            fmt::format("p50; p99 {:.1f} us", percentile(latencies, 0.99))};
       });
   if (!outcome) return outcome;
-  OBJBENCH_TRY(const double round_trip_us, message_round_trip_us("tcp"));
-  outcome->yardstick = round_trip_us;
   OBJBENCH_TRY(const double bare_us, bare_get_us());
-  outcome->note += fmt::format("; three processes that only pass 4 KiB on: {:.1f} us", bare_us);
-  outcome->note += "; twice the latency that " + perftest_version() + " -t ucp_am_lat prints";
+  outcome->yardstick = bare_us;
+  if (locations == Locations::kCached) return outcome;
+  // A get with an unknown location first asks the directory.
+  OBJBENCH_TRY(const double round_trip_us, message_round_trip_us("tcp"));
+  outcome->yardstick = bare_us + round_trip_us;
+  outcome->note +=
+      fmt::format("; three processes {:.1f} us, round trip {:.1f} us ({} -t ucp_am_lat)", bare_us,
+                  round_trip_us, perftest_version());
   return outcome;
 }
 

@@ -4,7 +4,9 @@
 #include <fmt/format.h>
 
 #include <algorithm>
+#include <ctime>
 
+#include "spill/checksum.hh"
 #include "tools/objbench/resident_reader.hh"
 #include "tools/objbench/spill_figures.hh"
 #include "tools/objbench/spill_stage.hh"
@@ -29,17 +31,42 @@ Outcome<Measurement> on_spill_stage(
   return measure(stage);
 }
 
+double thread_cpu_seconds() {
+  timespec now{};
+  ::clock_gettime(CLOCK_THREAD_CPUTIME_ID, &now);
+  return static_cast<double>(now.tv_sec) + static_cast<double>(now.tv_nsec) / 1e9;
+}
+
+// Checksums kMovedBytes in objects of 1 MiB, cycling through `memory` as the daemon cycles through
+// its arena.
+double checksum_cpu_seconds_per_gib(std::span<std::byte> memory) {
+  std::ranges::fill(memory, std::byte{0x5a});  // takes the page faults before the clock starts
+  const uint64_t objects = memory.size() / k1M;
+  const double before = thread_cpu_seconds();
+  for (uint64_t i = 0; i < kMovedBytes / k1M; i++) {
+    [[maybe_unused]] const volatile uint64_t sum =
+        obj::spill_checksum(memory.subspan(i % objects * k1M, k1M));
+  }
+  return (thread_cpu_seconds() - before) * (1 << 30) / kMovedBytes;
+}
+
+// REQUIRES: the arena is empty.
+Outcome<double> checksum_baseline(const SpillStage& stage) {
+  OBJBENCH_TRY(const Client client, Client::open(stage.socket()));
+  return measure_in_arena(client, kCostArenaBytes, checksum_cpu_seconds_per_gib);
+}
+
 }  // namespace
 
 Outcome<Measurement> measure_spill_cpu(const Surroundings& surroundings) {
   return on_spill_stage(surroundings, [](SpillStage& stage) -> Outcome<Measurement> {
+    OBJBENCH_TRY(const double checksum_seconds, checksum_baseline(stage));
     OBJBENCH_DO(stage.warm_up(kMovedBytes, k1M));
     const std::vector<obj_id> ids = random_ids(kMovedBytes / k1M);
     OBJBENCH_TRY(const SpillPass out, stage.write(ids, k1M));
     OBJBENCH_TRY(const SpillPass in, stage.read(ids, k1M, kInFlight));
     const double each_way[] = {out.cpu_seconds_per_gib(), in.cpu_seconds_per_gib()};
-    return Measurement{*std::ranges::max_element(each_way),
-                       {},
+    return Measurement{*std::ranges::max_element(each_way), checksum_seconds,
                        out.objects + in.objects,
                        fmt::format("the dearer way; objects of 1 MiB, all of the daemon: out "
                                    "{:.3f}, in {:.3f}; arena {}",

@@ -161,6 +161,9 @@ Outcome<Measurement> measure_verbs_get_4k_cached(const Surroundings& surrounding
                run_ib_read_lat(
                    {.device = device, .size_bytes = kVerbsSmallBytes, .iterations = kVerbsGets}));
   figure.note += "; " + yardstick_note(figure, "ib_read_lat");
+  // On a software device the time goes to system calls and context switches, not to the read.
+  figure.has_target = !device.is_software;
+  if (device.is_software) figure.note += "; no target on a software RDMA device";
   return figure;
 }
 

@@ -9,6 +9,8 @@
 
 #include "tests/seed.hh"
 
+#include "tools/objbench/cache_miss.hh"
+
 namespace objbench {
 namespace {
 
@@ -54,6 +56,23 @@ TEST(AccessOrder, of_one_object_is_that_object) {
   for (const Pattern pattern : {Pattern::kSequential, Pattern::kRandom, Pattern::kZipf}) {
     const auto order = access_order(pattern, 1, 10, 0.99, obj::test_seed());
     EXPECT_EQ(std::accumulate(order.begin(), order.end(), 0u), 0u);
+  }
+}
+
+TEST(LinkRandomCycle, visits_every_line_once_and_rarely_its_neighbour) {
+  for (const size_t count : {1u, 2u, 3u, 1000u}) {
+    std::vector<CacheLine> lines(count);
+    link_random_cycle(lines);
+    size_t steps = 0;
+    size_t neighbours = 0;
+    const CacheLine* line = lines.data();
+    do {
+      if (line->next == line + 1 || line->next + 1 == line) neighbours++;
+      line = line->next;
+      steps++;
+    } while (line != lines.data() && steps <= count);
+    EXPECT_EQ(steps, count);
+    EXPECT_LT(neighbours, 20u);
   }
 }
 

@@ -116,6 +116,19 @@ class Measuring(unittest.TestCase):
         self.assertGreater(figure["samples"], 0)
         self.assertIn("cpu", done.err)
 
+    def test_figures_are_judged_by_a_baseline_of_the_same_run(self):
+        targets = {"local_get_hit_1m": "ratio <= 1.5", "local_put_64m": "ratio >= 0.9",
+                   "ucx_tcp_pull_64m": "ratio >= 1", "ucx_tcp_get_4k_cached": "ratio <= 1.3",
+                   "ucx_tcp_get_4k_cold": "ratio <= 1.6", "spill_cpu": "ratio <= 2.5"}
+        for name, target in targets.items():
+            with Scratch() as scratch, self.subTest(name):
+                figure = json.loads(scratch.run("figures", name, "--repeat", "1", "--json").out)
+                self.assertEqual(figure["target"], target)
+                self.assertIsNotNone(figure["holds"], figure["note"])
+                self.assertGreater(figure["yardstick_value"], 0)
+                if name == "local_put_64m":
+                    self.assertNotIn("hugetlb", figure["note"])
+
     def test_remote_reports_what_readers_got_and_nothing_is_left(self):
         with Scratch() as scratch:
             done = scratch.run("remote", "--readers", "2", "--size", "64K", "--seconds", "1",

@@ -54,6 +54,15 @@ TEST(Judge, holds_nothing_when_the_yardstick_is_missing) {
   EXPECT_FALSE(result.holds.has_value());
 }
 
+TEST(Judge, reports_the_ratio_without_a_verdict_where_the_target_does_not_apply) {
+  const Figure figure = figure_with(kRatioAtLeastHalf);
+  Measurement measurement = run(2, 8);
+  measurement.has_target = false;
+  const FigureResult result = judge(figure, {measurement});
+  EXPECT_EQ(result.ratio, 0.25);
+  EXPECT_FALSE(result.holds.has_value());
+}
+
 TEST(Judge, tells_the_note_of_the_run_in_the_middle_and_the_spread) {
   const Figure figure = figure_with(kAtMost3);
   const FigureResult result =

@@ -79,6 +79,19 @@ TEST_F(RdmaDevices, infiniband_needs_no_gid) {
   EXPECT_EQ(device->address, "");
 }
 
+TEST_F(RdmaDevices, distinguishes_cards_from_software_devices) {
+  for (const std::string name : {"card", "no_bus_device", "with_parent"}) {
+    add_port(name + "/ports/1", "4: ACTIVE");
+    add_gid(name + "/ports/1", 0, kIpv4, "RoCE v2");
+  }
+  write("card/device/vendor", "0x15b3");
+  write("with_parent/device/vendor", "0x8086");
+  write("with_parent/parent", "eth0");
+  EXPECT_FALSE(find("card")->is_software);
+  EXPECT_TRUE(find("no_bus_device")->is_software);
+  EXPECT_TRUE(find("with_parent")->is_software);
+}
+
 TEST_F(RdmaDevices, without_a_usable_port_names_what_is_there) {
   EXPECT_NE(find().error().find("no RDMA device"), std::string::npos);
   add_port("mlx5_0/ports/1", "1: DOWN");
