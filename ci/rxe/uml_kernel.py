@@ -4,8 +4,6 @@
 It is kept under $OBJ_RXE_CACHE (default: objd/ in the user's cache folder) as uml-HASH, by what it is made
 of: uml/config, the patches, the version of the sources, the compiler. $OBJ_RXE_UML_KERNEL names another.
 """
-import contextlib
-import fcntl
 import hashlib
 import os
 import pathlib
@@ -14,6 +12,7 @@ import subprocess
 import time
 
 import processes
+from kernel_cache import cache_folder, locked
 
 UML = pathlib.Path(__file__).resolve().parent / "uml"
 PACKAGE = "linux-source-6.1"
@@ -30,13 +29,6 @@ class Unbuilt(Exception):
     """There is no kernel; says why and what to do."""
 
 
-def cache_folder():
-    if "OBJ_RXE_CACHE" in os.environ:
-        return pathlib.Path(os.environ["OBJ_RXE_CACHE"])
-    home = pathlib.Path(os.environ.get("XDG_CACHE_HOME") or pathlib.Path.home() / ".cache")
-    return home / "objd"
-
-
 def output_of(*command):
     run = subprocess.run(command, capture_output=True, text=True, check=False)
     return run.stdout.strip() if run.returncode == 0 else ""
@@ -45,8 +37,8 @@ def output_of(*command):
 def source_version():
     version = output_of("dpkg-query", "-W", "-f", "${Version}", PACKAGE)
     if not SOURCES.exists():
-        raise Unbuilt(f"{SOURCES} is not there. Run ci/setup, or: apt-get install {PACKAGE} "
-                      "bc flex bison xz-utils")
+        raise Unbuilt(f"{SOURCES} is not there. Run ci/setup --with uml, or: "
+                      f"apt-get install {PACKAGE} bc flex bison xz-utils")
     return version or f"size {SOURCES.stat().st_size}"
 
 
@@ -55,18 +47,6 @@ def key():
     parts = [source_version(), output_of("gcc", "-dumpfullversion"), repr((LEFT_OUT, REQUIRED))]
     parts += [path.read_text() for path in sorted(UML.iterdir())]
     return hashlib.sha256("\0".join(parts).encode()).hexdigest()[:16]
-
-
-@contextlib.contextmanager
-def locked(path, say):
-    """One builder at a time, also among processes; the kernel lets go for one that dies."""
-    with path.open("a") as lock:
-        try:
-            fcntl.flock(lock, fcntl.LOCK_EX | fcntl.LOCK_NB)
-        except BlockingIOError:
-            say("waiting for another process that builds the kernel")
-            fcntl.flock(lock, fcntl.LOCK_EX)
-        yield
 
 
 def step(log, *command, **options):

@@ -2,7 +2,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """ci/rxe/run is believed: what fails in a guest fails outside, and nothing of a guest stays behind.
 
-Run by ci/tiers/35-rxe, outside of any guest. A line for each case goes to $CI_RESULTS, if that is set.
+Run by the tier rxe, outside of any guest. A line for each case goes to $CI_RESULTS, if that is set.
 """
 import os
 import pathlib
@@ -20,9 +20,9 @@ LIMIT_S = 120
 COMPLAINED, TIMED_OUT, NO_GUEST = 120, 124, 125
 
 
-def run(*arguments, **environment):
+def run(*arguments, limit_s=LIMIT_S, **environment):
     return subprocess.run([RUN, *arguments], capture_output=True, text=True, check=False, cwd=ROOT,
-                          env={**os.environ, **environment}, timeout=LIMIT_S)
+                          env={**os.environ, **environment}, timeout=limit_s)
 
 
 def processes_with(word):
@@ -137,7 +137,12 @@ class Run(unittest.TestCase):
         done = subprocess.run([*hidden, RUN, "true"], capture_output=True, text=True, check=False, cwd=ROOT,
                               timeout=LIMIT_S)
         self.assertEqual(done.returncode, NO_GUEST, done.stderr)
+        self.assertIn("ci/setup --with uml", done.stderr)
         self.assertIn("apt-get install linux-source-6.1", done.stderr)
+
+    def test_qemu_guest_loads_modules_on_demand_from_the_cache(self):
+        done = run("--qemu", "sh", "-c", "ip link add br0 type bridge && ls -d /sys/module/bridge", limit_s=600)
+        self.assertEqual((done.returncode, done.stdout), (0, "/sys/module/bridge\n"), done.stderr)
 
 
 class Result(unittest.TextTestResult):
