@@ -44,7 +44,7 @@ ChildProcess::Program program_of(const PrivateDaemon::Options& options) {
     program.arguments.insert(program.arguments.end(),
                              {"--huge-pages", "2M", "--huge-pages-reserve", "true"});
   } else {
-    // The default, "auto", would use a pool that an earlier daemon has enlarged. Without a pool it
+    // The default, "auto", would use a pool that the administrator has set up. Without a pool it
     // makes this same choice.
     program.arguments.insert(program.arguments.end(), {"--huge-pages", "transparent"});
   }
