@@ -1,0 +1,258 @@
+#!/usr/bin/env python3
+# SPDX-License-Identifier: Apache-2.0
+"""The part of `ci/demo --rdma` that runs in the guest: moves a file between two nodes over verbs.
+
+The working directory holds objd, objctl and libobj.so.0. Exits with 1 unless the checksums agree
+and the counters of objd and of the device show that one-sided reads moved every byte.
+Usage: demo_rdma.py FILE SHA256
+"""
+import contextlib
+import ctypes
+import hashlib
+import json
+import os
+import pathlib
+import re
+import shlex
+import subprocess
+import sys
+import tempfile
+import time
+from collections.abc import Iterator
+from typing import Any, NamedTuple
+
+import demo_transport
+
+DEVICE, ADDRESS, GID_INDEX = "rxe0", "10.99.0.1", 1  # as ci/rxe/guest/one-device makes them
+PACKET_BYTES = 4096  # the largest payload of a RoCE packet
+PERFTEST_PORT = 18515
+MIB = 1 << 20
+OBJECT_NAME = "file"
+# An emulated guest on a busy host stalls for seconds, which must not count as a node's death.
+PATIENT = ["--heartbeat-ms", "10000", "--pull-timeout-ms", "60000"]
+STEP_LIMIT_S = 300
+
+
+class Failure(Exception):
+    """The demo did not show what it claims."""
+
+
+class Node(NamedTuple):
+    pid: int
+    socket: str
+    directory: str
+
+
+class Transfer(NamedTuple):
+    seconds: float
+    source_cpu_s: float
+    reader_cpu_s: float
+    packets: int
+    sha256: str
+
+
+class View(ctypes.Structure):
+    """struct obj_view"""
+    _fields_ = [("data", ctypes.c_void_p), ("metadata", ctypes.c_void_p),
+                ("data_bytes", ctypes.c_uint64), ("metadata_bytes", ctypes.c_uint64),
+                ("private", ctypes.c_uint64 * 2)]
+
+
+def say(title: str) -> None:
+    print(f"\n== {title}", flush=True)
+
+
+def note(*lines: str) -> None:
+    print("\n".join(f"   {line}" for line in lines), flush=True)
+
+
+def output_of(*command: str) -> str:
+    done = subprocess.run(command, capture_output=True, text=True, check=False)
+    if done.returncode != 0:
+        raise Failure(f"{shlex.join(command)} exited with status {done.returncode}:\n"
+                      f"{done.stdout}{done.stderr}")
+    return done.stdout
+
+
+def report(node: Node, command: str) -> Any:
+    return json.loads(output_of("./objctl", "--socket", node.socket, command, "--json"))
+
+
+def wait_for(pattern: str, path: pathlib.Path, process: subprocess.Popen[bytes]) -> bool:
+    """Waits until the file matches. False if the process ends or the time runs out before."""
+    deadline = time.monotonic() + STEP_LIMIT_S
+    while not re.search(pattern, path.read_text(errors="replace")):
+        if process.poll() is not None or time.monotonic() > deadline:
+            return False
+        time.sleep(0.1)
+    return True
+
+
+@contextlib.contextmanager
+def running(command: list[str], log: pathlib.Path) -> Iterator[subprocess.Popen[bytes]]:
+    """Runs a program for the length of the block, and adds its output to a Failure."""
+    with log.open("wb") as file, subprocess.Popen(command, stdout=file, stderr=file) as process:
+        try:
+            yield process
+        except Failure as failure:
+            raise Failure(f"{failure}\n{log.name}:\n{log.read_text(errors='replace')}") from None
+        finally:
+            process.kill()
+
+
+@contextlib.contextmanager
+def started_node(path: pathlib.Path, arena_mib: int, *directory: str) -> Iterator[Node]:
+    socket, log = f"{path}.sock", path.with_suffix(".log")
+    options = ["--transport", "verbs", "--listen", f"{ADDRESS}:0", *directory]
+    note(f"{path.name}$ objd {shlex.join(options)}")
+    options += ["--socket", socket, "--object-store-memory", f"{arena_mib}M",
+                "--objects-max", "1024", *PATIENT]
+    with running(["./objd", *options], log) as process:
+        is_ready = wait_for("event=ready", log, process)
+        address = re.search(r"event=cluster_ready .*directory=(\S+)", log.read_text())
+        if not is_ready or address is None:
+            raise Failure(f"the {path.name} did not become ready")
+        yield Node(process.pid, socket, address[1])
+
+
+def wait_for_verbs(reader: Node) -> None:
+    """Waits for the queue pairs, so that the measured time does not include connecting them."""
+    deadline = time.monotonic() + STEP_LIMIT_S
+    while True:
+        nodes = report(reader, "nodes")["nodes"]
+        if any(node["transport"] == "verbs" for node in nodes):
+            return
+        if time.monotonic() > deadline:
+            raise Failure(f"the reader did not connect to the source over verbs: {nodes}")
+        time.sleep(0.2)
+
+
+def cpu_clock(node: Node) -> int:
+    """The clock that counts the CPU time of all threads of a daemon."""
+    clock = ctypes.c_int()
+    if ctypes.CDLL(None).clock_getcpuclockid(node.pid, ctypes.byref(clock)) != 0:
+        raise Failure(f"the daemon at {node.socket} has ended")
+    return clock.value
+
+
+def packets_sent() -> int:
+    time.sleep(0.05)  # sysfs serves a cached value for about 10 ms
+    counters = pathlib.Path("/sys/class/infiniband", DEVICE, "ports/1/hw_counters")
+    return int((counters / "sent_pkts").read_text())
+
+
+def timed_get(source: Node, reader: Node) -> Transfer:
+    """Calls libobj directly, because starting objctl in the guest takes as long as a small pull."""
+    lib = ctypes.CDLL("./libobj.so.0")
+    lib.obj_last_error.restype = ctypes.c_char_p
+    client, key, view = ctypes.c_void_p(), ctypes.create_string_buffer(16), View()
+    lib.obj_id_from_name(OBJECT_NAME.encode(), key)
+    if lib.obj_open(reader.socket.encode(), None, ctypes.byref(client)) != 0:
+        raise Failure(f"obj_open: {lib.obj_last_error().decode()}")
+    try:
+        clocks = [time.CLOCK_MONOTONIC, cpu_clock(source), cpu_clock(reader)]
+        packets = packets_sent()
+        before = [time.clock_gettime(clock) for clock in clocks]
+        status = lib.obj_get(client, key, STEP_LIMIT_S * 1000, ctypes.byref(view))
+        seconds, source_s, reader_s = (time.clock_gettime(clock) - start
+                                       for clock, start in zip(clocks, before))
+        if status != 0:
+            raise Failure(f"obj_get: {lib.obj_last_error().decode()}")
+        digest = hashlib.sha256((ctypes.c_char * view.data_bytes).from_address(view.data))
+        lib.obj_release(client, ctypes.byref(view))
+        return Transfer(seconds, source_s, reader_s, packets_sent() - packets, digest.hexdigest())
+    finally:
+        lib.obj_close(client)
+
+
+def check_counters(reader: Node, transfer: Transfer, size: int) -> None:
+    cluster = report(reader, "status")["cluster"]
+    downgrades = cluster["downgrades"]
+    note("reader$ objctl status --json",
+         f"    transport                {cluster['transport']}",
+         f"    bytes pulled             {cluster['pulled_bytes']} (the file has {size})",
+         f"    reads that fell back     {downgrades['diverted'] + downgrades['asked_again']}",
+         f"    bytes by shared memory   {cluster['same_host']['read_bytes']}",
+         f"{DEVICE} itself counted {transfer.packets} packets of up to {PACKET_BYTES} bytes.")
+    if reason := demo_transport.why_not_verbs(cluster):
+        raise Failure(f"the bytes did not all go over verbs: {reason}")
+    if min(cluster["pulled_bytes"], transfer.packets * PACKET_BYTES) < size:
+        raise Failure("the counters do not account for the whole file")
+
+
+def move(file: pathlib.Path, sha256: str, folder: pathlib.Path) -> Transfer:
+    size = file.stat().st_size
+    arena_mib = size * 9 // 8 // MIB + 16
+    say(f"1. Two nodes on the soft-RoCE device {DEVICE}")
+    # The reader runs the directory, whose thread would otherwise count as the source's CPU time.
+    runs_directory = ["--directory-listen", f"{ADDRESS}:0"]
+    with (started_node(folder / "reader", arena_mib, *runs_directory) as reader,
+          started_node(folder / "source", arena_mib, "--directory", reader.directory) as source):
+        wait_for_verbs(reader)
+        say("2. The reader gets a file that only the source has")
+        put = ["put", "--no-progress", "--name", OBJECT_NAME]
+        note(f"source$ objctl {shlex.join([*put, file.name])}")
+        output_of("./objctl", "--socket", source.socket, *put, str(file))
+        note("reader: obj_get() reads it from the source's arena straight into the reader's arena.")
+        transfer = timed_get(source, reader)
+        note(f"    sha256 of the file       {sha256}",
+             f"    sha256 on the reader     {transfer.sha256}")
+        if transfer.sha256 != sha256:
+            raise Failure("the checksums differ")
+        note("The checksums are equal.")
+        say("3. The counters show that verbs moved the bytes")
+        check_counters(reader, transfer, size)
+    return transfer
+
+
+def ib_read_bw(size: int, folder: pathlib.Path) -> float:
+    """Bytes per second of plain reads, with objd's default chunk size and depth."""
+    reads = min(max(size // MIB, 16), 256)
+    # -u 18: with the default ack timeout, reads at this depth are retransmitted in a slow guest.
+    command = ["ib_read_bw", "-d", DEVICE, "-x", str(GID_INDEX), "-p", str(PERFTEST_PORT), "-F",
+               "-u", "18", "-s", str(MIB), "-t", "16", "-n", str(reads)]
+    with running(command, folder / "ib_read_bw.log") as server:
+        if not wait_for(f":{PERFTEST_PORT:04X} 0+:0000 0A", pathlib.Path("/proc/net/tcp"), server):
+            raise Failure("the server of ib_read_bw does not listen")
+        text = output_of(*command, "127.0.0.1")
+    # The columns: bytes, iterations, peak MiB/s, average MiB/s, million reads per second.
+    row = re.search(rf"(?m)^\s*{MIB}\s+{reads}\s+\S+\s+([\d.]+)", text)
+    if row is None:
+        raise Failure(f"ib_read_bw printed no rate:\n{text}")
+    return float(row[1]) * MIB
+
+
+def print_rates(transfer: Transfer, size: int, baseline: float) -> None:
+    def cpu(seconds: float) -> str:
+        return f"{seconds * 1000:8.1f} ms, {100 * seconds / transfer.seconds:.1f} % of one CPU"
+
+    note(f"objd                    {size / transfer.seconds / 1e6:8.1f} MB/s "
+         f"({size} bytes in {transfer.seconds:.2f} s)",
+         f"ib_read_bw              {baseline / 1e6:8.1f} MB/s (16 reads of 1 MiB in flight)",
+         f"source daemon's CPU     {cpu(transfer.source_cpu_s)}",
+         f"reader daemon's CPU     {cpu(transfer.reader_cpu_s)}",
+         "The source daemon sends no data: the device reads its memory.",
+         "Rates in an emulated guest say nothing about an RDMA card. This device is kernel code",
+         "on emulated CPUs, and both rates vary with the load of the host.")
+
+
+def main() -> int:
+    if len(sys.argv) != 3:
+        print(__doc__, file=sys.stderr)
+        return 2
+    file, sha256 = pathlib.Path(sys.argv[1]), sys.argv[2]
+    size = file.stat().st_size
+    os.environ["LD_LIBRARY_PATH"] = os.getcwd()
+    try:
+        with tempfile.TemporaryDirectory(dir="/run") as folder:
+            transfer = move(file, sha256, pathlib.Path(folder))
+            say("4. The rate, beside ib_read_bw on the same device")
+            print_rates(transfer, size, ib_read_bw(size, pathlib.Path(folder)))
+    except Failure as failure:
+        print(f"ci/demo --rdma failed: {failure}", file=sys.stderr)
+        return 1
+    return 0
+
+
+if __name__ == "__main__":
+    sys.exit(main())

@@ -1,0 +1,116 @@
+# SPDX-License-Identifier: Apache-2.0
+# ci/demo_steps.sh -- the output of ci/demo and its two parts that use RDMA. Sourced by ci/demo.
+# The caller is in the project's root, has the programs in PATH, and sets $scratch to a temporary directory.
+# shellcheck shell=bash disable=SC2154
+# shellcheck source=ci/private_objd.sh
+. ci/private_objd.sh
+
+say() { printf '\n== %s\n' "$*"; }
+note() { printf '   %s\n' "$@"; }
+
+# show PROGRAM ARGUMENT...: prints the command as it would be typed, then runs it in $scratch.
+show() {
+  printf '   $ %s\n' "$*"
+  (cd "$scratch" && "$@" 2>&1) | sed 's/^/       /'
+}
+
+# active_rdma_ports: prints this machine's active ports as DEVICE:PORT, on one line.
+active_rdma_ports() {
+  { grep -ls ': ACTIVE' /sys/class/infiniband/*/ports/*/state || true; } \
+    | awk -F/ '{ print $5 ":" $7 }' | paste -sd ' '
+}
+
+# several_nodes ARENA_MIB: starts three nodes and moves files between them, among these README.md and part.bin
+# of $scratch. The nodes keep running. With transport = auto, objd itself falls back to TCP and says why.
+several_nodes() {
+  local node_mib=$1 ports options=() files file node started ms wanted
+  ports=$(active_rdma_ports)
+  if [ -n "$ports" ]; then
+    note "This machine has RDMA (active: $ports), so the nodes read each other over verbs. --same-host off"
+    note "keeps them from copying from each other's shared memory, as daemons on one host otherwise do."
+    options=(--same-host off)
+    ulimit -S -l hard  # verbs pins each arena
+  else
+    note "This machine has no RDMA device with an active port, so the nodes copy from each other's shared"
+    note "memory. \`ci/demo --rdma\` shows one-sided RDMA reads, in a guest that brings its own device."
+  fi
+  note "Each node has an arena of $node_mib MiB. The first one runs the directory, which knows who has what."
+  note "\$ objd --listen 127.0.0.1:0 ${options[*]:+${options[*]} }--directory-listen 127.0.0.1:0   # the others: --directory HOST:PORT"
+  # Only messages use the listen address. Reads use the port's own address, so no TCP port opens to the network.
+  start_nodes objd "$scratch" 3 --object-store-memory "${node_mib}M" "${options[@]}"
+  wait_for_nodes objctl
+  show objctl --socket node1/objd.sock nodes
+  note "Three files go in on node 1: the README, the program objd itself, and random bytes."
+  cp "$(command -v objd)" "$scratch/objd.bin"
+  files=(README.md objd.bin part.bin)
+  for file in "${files[@]}"; do
+    objctl --socket "${node_sockets[0]}" put --no-progress --name "$file" "$scratch/$file" > /dev/null
+  done
+  note "Each is read on nodes 2 and 3. Nobody says where it is: the directory knows, and the bytes come straight"
+  note "from one arena into the other."
+  for node in 2 3; do
+    for file in "${files[@]}"; do
+      started=$(date +%s%N)
+      objctl --socket "${node_sockets[node - 1]}" get --no-progress --timeout 30000 "name:$file" "$scratch/$file.$node"
+      ms=$((($(date +%s%N) - started) / 1000000))
+      wanted=$(sha256sum < "$scratch/$file")
+      if [ "$(sha256sum < "$scratch/$file.$node")" != "$wanted" ]; then
+        echo "$file came to node $node with other bytes" >&2
+        exit 1
+      fi
+      printf '       node %d  %-10s %12d bytes  %5d ms  sha256 %s: equal\n' \
+        "$node" "$file" "$(stat -c %s "$scratch/$file")" "$ms" "${wanted:0:12}"
+    done
+  done
+  note "The daemons' counters say which transport moved the bytes:"
+  for node in 2 3; do
+    printf '       node %d  ' "$node"
+    objctl --socket "${node_sockets[node - 1]}" status --json | python3 ci/demo_transport.py
+  done
+  if [ -n "$ports" ] && grep -q event=transport_downgrade "$scratch"/node*/objd.log; then
+    note "Verbs could not be used for the reason above, so the nodes went on over TCP. \`objctl doctor\` below"
+    note "examines the device and prints the fix. \`ci/demo --rdma\` shows verbs in a guest."
+  fi
+  note "Now every node has a copy. The primary one stays; the secondary ones make room when memory runs short."
+  show objctl --socket node3/objd.sock where name:part.bin
+  show objctl --socket node1/objd.sock nodes
+  note "Deleted on one node, it is gone on all:"
+  show objctl --socket node2/objd.sock rm name:part.bin
+  show objctl --socket node3/objd.sock where name:part.bin || true
+}
+
+# stop_guest: switches off the guest of rdma_in_guest, if one runs.
+guest_pid=
+stop_guest() {
+  if [ -n "$guest_pid" ] && kill -TERM "$guest_pid" 2> /dev/null; then wait "$guest_pid"; fi
+}
+
+# rdma_in_guest BUILD FILE: runs ci/demo_rdma.py in the QEMU guest.
+rdma_in_guest() {
+  local build=$1 file=$2 run=$PWD/ci/rxe/run name size_mib guest_mib free_mib sha256
+  name=files/${file##*/}
+  size_mib=$(($(stat -L -c %s "$file") >> 20))
+  guest_mib=$((1024 + size_mib * 5 / 2))  # two arenas hold the file
+  free_mib=$(awk '/^MemAvailable:/ { print int($2 / 1024) }' /proc/meminfo)
+  if [ "$guest_mib" -gt "$free_mib" ]; then
+    echo "ci/demo: the guest needs $guest_mib MiB of memory for $file, and $free_mib MiB are available." \
+      "Name a smaller file: ci/demo --rdma FILE" >&2
+    return 1
+  fi
+  # The guest has its own /run and /dev/shm, so it gets copies in a folder that is shared wherever it lies.
+  mkdir "$scratch/files"
+  cp -L "$build"/{tools/objd/objd,tools/objctl/objctl,client/libobj.so.0} ci/demo_{rdma,transport}.py "$scratch"
+  cp -L "$file" "$scratch/$name"
+  sha256=$(sha256sum < "$scratch/$name")
+
+  say "A guest with an RDMA device"
+  note "QEMU boots Debian's kernel, whose soft-RoCE driver is an RDMA device in software. The file to move is"
+  note "$file ($(stat -c %s "$scratch/$name") bytes)."
+  (cd "$scratch" && GUEST_MEMORY=${guest_mib}M GUEST_LIMIT_S=${GUEST_LIMIT_S:-$((900 + size_mib))} \
+    exec "$run" --qemu --out . python3 -B demo_rdma.py "$name" "${sha256%% *}") &
+  guest_pid=$!  # in the background, so that a signal reaches the caller's traps at once
+  wait "$guest_pid" || { guest_pid=; return 1; }
+  guest_pid=
+  say "The end"
+  note "The file moved by one-sided RDMA reads, and the guest is gone. Next: docs/verbs.md and docs/rxe.md."
+}
