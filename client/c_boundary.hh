@@ -2,11 +2,7 @@
 // client/c_boundary.hh -- what every function of obj.h does first and last: check, call, catch.
 #pragma once
 
-// The library is compiled with hidden symbols; what obj.h declares is what it exports. So whoever
-// defines its functions includes this file before any other that includes obj.h.
-#pragma GCC visibility push(default)
 #include <obj/obj.h>
-#pragma GCC visibility pop
 
 #include <cstdint>
 #include <new>

@@ -75,12 +75,12 @@ class ThreadMagazines {
   std::vector<Entry> entries_;
 };
 
-constinit thread_local bool thread_is_ending = false;
+constinit thread_local bool magazines_are_gone = false;
 thread_local ThreadMagazines thread_magazines;
 
 ThreadMagazines::~ThreadMagazines() {
   // Destructors that run after this one may still release views: they go to the pool itself.
-  thread_is_ending = true;
+  magazines_are_gone = true;
   recent_magazine = {0, nullptr};
   for (const Entry& entry : entries_) {
     // In a forked child the lock may be held for ever, and the cells are the parent's.
@@ -111,7 +111,7 @@ void ThreadMagazines::forget_closed() {
 }
 
 Magazine* own_magazine(const std::shared_ptr<PinPool::Shared>& pool) {
-  if (thread_is_ending) return nullptr;
+  if (magazines_are_gone) return nullptr;
   Magazine* const magazine = thread_magazines.find_or_add(pool);
   if (magazine != nullptr) recent_magazine = {pool->serial, magazine};
   return magazine;

@@ -20,6 +20,9 @@ namespace obj {
 
 // The asker's name for one question; any number.
 using QuestionTag = uint64_t;
+inline QuestionTag question_tag(SessionId session, uint32_t tag) {
+  return uint64_t{session} << 32 | tag;
+}
 
 // Threads: the reactor thread.
 class Elsewhere {

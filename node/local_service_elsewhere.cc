@@ -13,7 +13,6 @@ namespace {
 
 using session::Outcome;
 
-QuestionTag question(SessionId session, uint32_t tag) { return uint64_t{session} << 32 | tag; }
 SessionId session_of(QuestionTag tag) { return static_cast<SessionId>(tag >> 32); }
 uint32_t tag_of(QuestionTag tag) { return static_cast<uint32_t>(tag); }
 
@@ -136,7 +135,8 @@ void LocalService::on(const Caller& caller, uint32_t tag, const op::Push& push) 
   if (elsewhere_ == nullptr) {
     return conclude(caller.session, tag, Outcome::kUnavailable, kAlone);
   }
-  const auto asked = elsewhere_->push(push.id, push.node, question(caller.session, tag), now_ns_);
+  const auto asked =
+      elsewhere_->push(push.id, push.node, question_tag(caller.session, tag), now_ns_);
   if (!asked) answer(caller.session, tag, Outcome::kLimit);
 }
 
@@ -149,7 +149,7 @@ void LocalService::on(const Caller& caller, uint32_t tag, const op::Delete& del)
   on_deleted(del.id, was_cold);
   relief_ = true;
   if (elsewhere_ == nullptr) return answer(caller.session, tag, Outcome::kOk);
-  const auto asked = elsewhere_->free(del.id, question(caller.session, tag), now_ns_);
+  const auto asked = elsewhere_->free(del.id, question_tag(caller.session, tag), now_ns_);
   if (!asked) answer(caller.session, tag, Outcome::kLimit);
 }
 

@@ -18,8 +18,6 @@ using session::Outcome;
 
 constexpr const char* kNoStorage = "this objd has no storage: it has no spill_directory";
 
-QuestionTag question(SessionId session, uint32_t tag) { return uint64_t{session} << 32 | tag; }
-
 Outcome outcome_of_restore(const Error& error) {
   switch (error.code) {
     case ErrorCode::kInvalid:
@@ -193,7 +191,7 @@ void LocalService::on(const Caller& caller, uint32_t tag, const op::Spill& spill
   if (storage_ == nullptr) {
     return conclude(caller.session, tag, Outcome::kUnavailable, kNoStorage);
   }
-  storage_->spill(spill.id, question(caller.session, tag));
+  storage_->spill(spill.id, question_tag(caller.session, tag));
 }
 
 void LocalService::on(const Caller& caller, uint32_t tag, const op::Restore& restore) {

@@ -18,7 +18,7 @@
 namespace obj {
 namespace {
 
-constexpr int kBacklog = 128;
+constexpr int kClientBacklog = 128;
 
 std::unexpected<std::string> failed(const std::string& what) {
   return std::unexpected(what + ": " + std::system_category().message(errno));
@@ -131,7 +131,7 @@ std::expected<ListeningSocket, std::string> ListeningSocket::listen(const std::s
   if (bound != 0) return failed("bind('" + path + "')");
   if (::chmod(path.c_str(), mode) != 0) return failed("chmod('" + path + "')");
   refuse_descriptors(socket.get());
-  if (::listen(socket.get(), kBacklog) != 0) return failed("listen('" + path + "')");
+  if (::listen(socket.get(), kClientBacklog) != 0) return failed("listen('" + path + "')");
   return ListeningSocket(path, std::move(lock), std::move(socket));
 }
 

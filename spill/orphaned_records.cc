@@ -14,8 +14,8 @@
 namespace obj {
 namespace {
 
-constexpr uint64_t kSecondNs = 1'000'000'000;
-constexpr uint64_t kClosePatienceNs = 10 * kSecondNs;
+constexpr uint64_t kNsPerSecond = 1'000'000'000;
+constexpr uint64_t kClosePatienceNs = 10 * kNsPerSecond;
 
 constexpr std::chrono::milliseconds kPause{200};
 
@@ -32,7 +32,7 @@ std::unique_ptr<LocalSpill> open_store_of(const OrphanedRecords::OpenDisk& open_
                                           SpillDirectoryOptions directory, uint32_t owner) {
   directory.owner = owner;
   // Another node may be at it just now. A living owner does not let go.
-  directory.lock_patience_ns = kSecondNs;
+  directory.lock_patience_ns = kNsPerSecond;
   auto disk = open_disk();
   if (!disk) return nullptr;
   auto opened = LocalSpill::open({.directories = {directory}, .writer = {}}, std::move(*disk), {});

@@ -12,7 +12,7 @@
 namespace obj {
 namespace {
 
-constexpr uint64_t kLookNs = 1'000'000'000;
+constexpr uint64_t kPunchIntervalNs = 1'000'000'000;
 // So much a second, so that discards do not starve reads and writes.
 constexpr uint64_t kBudgetBytes = uint64_t{256} << 20;
 constexpr uint64_t kPunchLeast = uint64_t{1} << 20;
@@ -22,7 +22,7 @@ constexpr uint64_t kPunchMost = uint64_t{64} << 20;
 
 void SpillDirectory::look_at_file_system() {
   if (now_ns_ < look_again_ns_ || !is_working() || cannot_punch_) return;
-  look_again_ns_ = now_ns_ + kLookNs;
+  look_again_ns_ = now_ns_ + kPunchIntervalNs;
   has_freed_ = false;
   const auto room = io_.room(directory_);
   if (!room) return;

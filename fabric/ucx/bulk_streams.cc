@@ -2,7 +2,7 @@
 #include "fabric/ucx/bulk_streams.hh"
 
 #include <netinet/in.h>
-#include <netinet/tcp.h>
+#include <linux/tcp.h>
 #include <sys/epoll.h>
 #include <sys/socket.h>
 

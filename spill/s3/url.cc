@@ -60,7 +60,7 @@ bool is_authority(std::string_view text) {
 }
 
 // Slashes at the ends are gone, so that "a", "a/" and "/a" are one place.
-std::string_view trimmed(std::string_view text) {
+std::string_view without_outer_slashes(std::string_view text) {
   while (text.starts_with('/')) text.remove_prefix(1);
   while (text.ends_with('/')) text.remove_suffix(1);
   return text;
@@ -118,7 +118,7 @@ Result<Store> parse_store(std::string_view url) {
   store.bucket = location.substr(0, slash);
   if (!is_bucket(store.bucket))
     return broken("s3 URL: a bucket has 3 to 63 lower-case letters, digits, dots and hyphens");
-  if (slash != std::string_view::npos) store.prefix = trimmed(location.substr(slash));
+  if (slash != std::string_view::npos) store.prefix = without_outer_slashes(location.substr(slash));
   if (store.prefix.size() > kPrefixLettersMax ||
       !std::ranges::all_of(store.prefix, is_prefix_letter))
     return broken("s3 URL: a prefix has at most 512 letters, digits, dots, hyphens, _ and /");

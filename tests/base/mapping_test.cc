@@ -12,7 +12,7 @@
 
 #include "base/memory_file.hh"
 
-namespace obj {
+namespace obj::mapping_test {
 namespace {
 
 constexpr char kName[] = "objd-of-a-test";
@@ -130,4 +130,4 @@ TEST(MappingDeathTest, refuses_sizes_and_alignments_that_cannot_be) {
 }
 
 }  // namespace
-}  // namespace obj
+}  // namespace obj::mapping_test

@@ -17,7 +17,7 @@
 
 #include "base/mapping.hh"
 
-namespace obj {
+namespace obj::memory_file_test {
 namespace {
 
 constexpr uint64_t kSizeBytes = uint64_t{4} * 4096;
@@ -171,4 +171,4 @@ TEST(MemoryFileDeathTest, refuses_a_size_that_is_no_whole_number_of_pages) {
 }
 
 }  // namespace
-}  // namespace obj
+}  // namespace obj::memory_file_test

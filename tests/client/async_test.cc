@@ -15,7 +15,7 @@
 #include "tests/client/support/fake_daemon.hh"
 #include "tests/client/support/open_client.hh"
 
-namespace obj::test {
+namespace obj::test::async_test {
 namespace {
 
 using session::RequestOp;
@@ -399,4 +399,4 @@ TEST_F(AsyncTest, threads_may_collect_each_others_requests) {
 }
 
 }  // namespace
-}  // namespace obj::test
+}  // namespace obj::test::async_test

@@ -4,7 +4,7 @@
 
 #include <gtest/gtest.h>
 
-namespace obj::client {
+namespace obj::client::extent_bounds_test {
 namespace {
 
 constexpr ExtentBounds kBounds{4096, 8};
@@ -33,4 +33,4 @@ TEST(ExtentBounds, refuses_sums_that_wrap) {
 }
 
 }  // namespace
-}  // namespace obj::client
+}  // namespace obj::client::extent_bounds_test

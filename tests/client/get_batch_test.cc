@@ -21,7 +21,7 @@
 #include "tests/client/support/fake_daemon.hh"
 #include "tests/client/support/open_client.hh"
 
-namespace obj::test {
+namespace obj::test::get_batch_test {
 namespace {
 
 using session::Completion;
@@ -142,4 +142,4 @@ TEST_F(GetBatchTest, without_time_asks_for_each_once) {
 }
 
 }  // namespace
-}  // namespace obj::test
+}  // namespace obj::test::get_batch_test

@@ -7,7 +7,7 @@
 #include "base/clock.hh"
 #include "client/answers.hh"
 
-namespace obj::client {
+namespace obj::client::operation_test {
 namespace {
 
 using session::Completion;
@@ -286,4 +286,4 @@ TEST(Operation, reset_forgets_everything) {
 }
 
 }  // namespace
-}  // namespace obj::client
+}  // namespace obj::client::operation_test

@@ -15,7 +15,7 @@
 #include "tests/client/support/fake_daemon.hh"
 #include "tests/client/support/open_client.hh"
 
-namespace obj::test {
+namespace obj::test::waiting_test {
 namespace {
 
 using session::RequestOp;
@@ -387,4 +387,4 @@ TEST_F(WaitingTest, waits_of_many_objects_at_once_do_not_block_each_other) {
 }
 
 }  // namespace
-}  // namespace obj::test
+}  // namespace obj::test::waiting_test

@@ -17,7 +17,7 @@
 #include "tests/tcp_filter.hh"
 #include "tests/temp_dir.hh"
 
-namespace obj {
+namespace obj::faults_test {
 namespace {
 
 using std::chrono::steady_clock;
@@ -367,4 +367,4 @@ TEST(ClusterFaults, a_thousand_gets_of_one_object_are_one_transfer) {
 }
 
 }  // namespace
-}  // namespace obj
+}  // namespace obj::faults_test

@@ -8,7 +8,7 @@
 
 #include "tests/cluster/cluster.hh"
 
-namespace obj {
+namespace obj::remote_get_test {
 namespace {
 
 constexpr int32_t kPatienceMs = 20'000;
@@ -251,4 +251,4 @@ TEST(RemoteGet, one_node_ends_cleanly_while_others_read_from_it) {
 }
 
 }  // namespace
-}  // namespace obj
+}  // namespace obj::remote_get_test

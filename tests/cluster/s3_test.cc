@@ -9,7 +9,7 @@
 #include "tests/loopback/support/wait_until.hh"
 #include "tests/spill/s3/support/s3_server.hh"
 
-namespace obj {
+namespace obj::s3_test {
 namespace {
 
 constexpr size_t kMiB = size_t{1} << 20;
@@ -43,4 +43,4 @@ TEST(SharedBucket, what_a_killed_node_wrote_is_read_by_another_one) {
 }
 
 }  // namespace
-}  // namespace obj
+}  // namespace obj::s3_test

@@ -8,7 +8,7 @@
 
 #include "tests/cluster/cluster.hh"
 
-namespace obj {
+namespace obj::same_host_test {
 namespace {
 
 using std::chrono::steady_clock;
@@ -158,4 +158,4 @@ TEST(SameHost, objects_that_are_evicted_while_they_are_read_are_whole_or_not_the
 }
 
 }  // namespace
-}  // namespace obj
+}  // namespace obj::same_host_test

@@ -8,7 +8,7 @@
 #include "tests/cluster/cluster.hh"
 #include "tests/temp_dir.hh"
 
-namespace obj {
+namespace obj::storage_test {
 namespace {
 
 constexpr int32_t kPatienceMs = 20'000;
@@ -207,4 +207,4 @@ TEST(InTheFallbackFile, an_object_comes_to_another_node_when_its_own_has_memory_
 }
 
 }  // namespace
-}  // namespace obj
+}  // namespace obj::storage_test

@@ -9,7 +9,7 @@
 #include "base/log.hh"
 #include "tests/seed.hh"
 
-namespace obj::directory {
+namespace obj::directory::cluster_test {
 namespace {
 
 constexpr uint32_t kNodes = 5;
@@ -460,4 +460,4 @@ TEST(Cluster, subscribers_hear_that_a_killed_nodes_copies_are_gone) {
 }
 
 }  // namespace
-}  // namespace obj::directory
+}  // namespace obj::directory::cluster_test

@@ -121,7 +121,7 @@ class DirectoryModel {
 };
 
 // What a subscriber knows from snapshots and changes. Each change must be one.
-class Replica {
+class ModelReplica {
  public:
   void apply(const LocationChange& change) {
     if (change.first) copies_.clear();

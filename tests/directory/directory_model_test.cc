@@ -14,7 +14,7 @@
 #include "tests/directory/test_directory.hh"
 #include "tests/seed.hh"
 
-namespace obj::directory {
+namespace obj::directory::directory_model_test {
 namespace {
 
 constexpr uint32_t kNodes = 5;
@@ -266,7 +266,7 @@ class RandomWalk {
   DirectoryModel model_;
   std::map<NodeId, Node> nodes_;
   PeerId next_peer_ = 1;
-  std::map<PeerId, std::map<ObjectId, Replica>> replicas_;
+  std::map<PeerId, std::map<ObjectId, ModelReplica>> replicas_;
   PeerId subscriber_ = 0;
   PeerId subscriber_base_ = 1'000'000;
 };
@@ -286,4 +286,4 @@ TEST(DirectoryModel, equals_the_state_after_any_commands) {
 }
 
 }  // namespace
-}  // namespace obj::directory
+}  // namespace obj::directory::directory_model_test

@@ -4,7 +4,7 @@
 
 #include "tests/directory/test_directory.hh"
 
-namespace obj::directory {
+namespace obj::directory::free_test {
 namespace {
 
 using Holders = std::vector<NodeId>;
@@ -259,4 +259,4 @@ TEST(Free, spares_what_is_put_anew_while_a_holder_is_dead) {
 }
 
 }  // namespace
-}  // namespace obj::directory
+}  // namespace obj::directory::free_test

@@ -5,7 +5,7 @@
 
 #include "tests/directory/test_directory.hh"
 
-namespace obj::directory {
+namespace obj::directory::promotion_test {
 namespace {
 
 using Promotions = std::vector<Promoted>;
@@ -131,4 +131,4 @@ TEST(Promotion, never_saves_what_is_deleted) {
 }
 
 }  // namespace
-}  // namespace obj::directory
+}  // namespace obj::directory::promotion_test

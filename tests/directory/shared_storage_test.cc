@@ -5,7 +5,7 @@
 
 #include "tests/directory/test_directory.hh"
 
-namespace obj::directory {
+namespace obj::directory::shared_storage_test {
 namespace {
 
 constexpr uint32_t kStore = 99;
@@ -177,4 +177,4 @@ TEST(SharedStorage, object_with_one_copy_takes_no_more_memory_for_it) {
 }
 
 }  // namespace
-}  // namespace obj::directory
+}  // namespace obj::directory::shared_storage_test

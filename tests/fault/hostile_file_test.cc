@@ -11,7 +11,7 @@
 
 #include "tests/fault/honest_witness.hh"
 
-namespace obj {
+namespace obj::hostile_file_test {
 namespace {
 
 constexpr uint64_t kMiB = uint64_t{1} << 20;
@@ -114,4 +114,4 @@ TEST_F(HostileFile, cut_short_leaves_nothing_that_waits_for_room_in_the_arena_fo
 }
 
 }  // namespace
-}  // namespace obj
+}  // namespace obj::hostile_file_test

@@ -13,7 +13,7 @@
 #include "tests/loopback/support/child.hh"
 #include "tests/seed.hh"
 
-namespace obj {
+namespace obj::hostile_segment_test {
 namespace {
 
 using session::Outcome;
@@ -277,4 +277,4 @@ TEST_F(HostileSegment, whose_requests_change_under_way_does_no_harm) {
 }
 
 }  // namespace
-}  // namespace obj
+}  // namespace obj::hostile_segment_test

@@ -257,7 +257,7 @@ class Play {
   Admission admission_;
   LocalService service_;
   FakeElsewhere elsewhere_;
-  FakeDisk disk_;
+  FakeTierDisk disk_;
   FakeTier tier_{disk_};
   std::optional<Storage> storage_;
   uint64_t now_ns_ = 1'000'000'000;

@@ -38,7 +38,7 @@
 #include "tests/loopback/support/wait_until.hh"
 #include "tests/temp_dir.hh"
 
-namespace obj {
+namespace obj::disk_faults_test {
 namespace {
 
 constexpr uint64_t kMiB = uint64_t{1} << 20;
@@ -344,4 +344,4 @@ TEST_F(DiskFaults, one_of_two_disks_that_does_not_answer_costs_only_itself) {
 }
 
 }  // namespace
-}  // namespace obj
+}  // namespace obj::disk_faults_test

@@ -21,7 +21,7 @@
 #include "tests/seed.hh"
 #include "tests/temp_dir.hh"
 
-namespace obj {
+namespace obj::fallback_test {
 namespace {
 
 constexpr uint64_t kMiB = uint64_t{1} << 20;
@@ -305,4 +305,4 @@ TEST(FallbackDirectory, that_cannot_be_used_is_refused_with_cause_and_mend) {
 }
 
 }  // namespace
-}  // namespace obj
+}  // namespace obj::fallback_test

@@ -16,7 +16,7 @@
 #include "tests/loopback/support/objd_process.hh"
 #include "tests/loopback/support/wait_until.hh"
 
-namespace obj {
+namespace obj::full_arena_test {
 namespace {
 
 constexpr uint64_t kMiB = uint64_t{1} << 20;
@@ -234,4 +234,4 @@ TEST_F(FullArena, evicts_when_slots_run_out_before_memory_does) {
 }
 
 }  // namespace
-}  // namespace obj
+}  // namespace obj::full_arena_test

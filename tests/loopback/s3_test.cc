@@ -13,7 +13,7 @@
 #include "tests/loopback/support/wait_until.hh"
 #include "tests/spill/s3/support/s3_server.hh"
 
-namespace obj {
+namespace obj::s3_test {
 namespace {
 
 constexpr size_t kMiB = size_t{1} << 20;
@@ -124,4 +124,4 @@ TEST(InBucket, a_server_that_is_silent_at_the_start_is_taken_in_when_it_answers)
 }
 
 }  // namespace
-}  // namespace obj
+}  // namespace obj::s3_test

@@ -27,7 +27,7 @@
 #include "tests/loopback/support/wait_until.hh"
 #include "tests/temp_dir.hh"
 
-namespace obj {
+namespace obj::storage_test {
 namespace {
 
 constexpr uint64_t kMiB = uint64_t{1} << 20;
@@ -509,4 +509,4 @@ TEST(NoStorage, spill_says_so) {
 }
 
 }  // namespace
-}  // namespace obj
+}  // namespace obj::storage_test

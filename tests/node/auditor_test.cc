@@ -7,7 +7,7 @@
 
 #include "tests/store/test_store.hh"
 
-namespace obj {
+namespace obj::auditor_test {
 namespace {
 
 constexpr uint64_t kMs = 1'000'000;
@@ -36,4 +36,4 @@ TEST(Auditor, recounts_again_after_a_hundred_times_as_long_and_answers_meanwhile
 }
 
 }  // namespace
-}  // namespace obj
+}  // namespace obj::auditor_test

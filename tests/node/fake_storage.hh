@@ -12,7 +12,7 @@
 
 namespace obj {
 
-class FakeStorage : public ColdStorage {
+class FakeColdStorage : public ColdStorage {
  public:
   // A record of an object that is not in memory.
   void add(const ObjectId& id, uint64_t data_bytes) {

@@ -25,7 +25,7 @@
 namespace obj {
 
 // What a disk keeps when the process that wrote it is gone.
-struct FakeDisk {
+struct FakeTierDisk {
   struct Record {
     SpillCopy copy;
     std::vector<std::byte> payload;
@@ -56,7 +56,7 @@ struct FakeDisk {
 class FakeTier : public SpillTier {
  public:
   // `writer`: who this node is to those that share the disk with it.
-  explicit FakeTier(FakeDisk& disk, uint32_t writer = 0)
+  explicit FakeTier(FakeTierDisk& disk, uint32_t writer = 0)
       : disk_(disk), writer_(disk.mark != 0 ? writer : 0) {}
   std::vector<FoundRecord> found() const { return disk_.found(writer_); }
 
@@ -195,7 +195,7 @@ class FakeTier : public SpillTier {
     return {};
   }
 
-  FakeDisk& disk_;
+  FakeTierDisk& disk_;
   const uint32_t writer_;
   SpillCompletions* completions_ = nullptr;
   std::vector<std::variant<WriteOrder, RestoreOrder>> pending_;

@@ -10,7 +10,7 @@
 #include "tests/store/test_store.hh"
 #include "tests/temp_dir.hh"
 
-namespace obj {
+namespace obj::fallback_mover_test {
 namespace {
 
 constexpr uint64_t kArenaBytes = 64 << 10;
@@ -111,4 +111,4 @@ TEST_F(FallbackMoverTest, moves_the_others_when_owners_keep_many_that_storage_ha
 }
 
 }  // namespace
-}  // namespace obj
+}  // namespace obj::fallback_mover_test

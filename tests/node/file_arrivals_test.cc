@@ -11,7 +11,7 @@
 
 #include "tests/temp_dir.hh"
 
-namespace obj {
+namespace obj::file_arrivals_test {
 namespace {
 
 constexpr uint64_t kMiB = uint64_t{1} << 20;
@@ -86,4 +86,4 @@ TEST_F(ArrivalsInFile, begin_anew_when_a_client_has_cut_off_what_was_written) {
 }
 
 }  // namespace
-}  // namespace obj
+}  // namespace obj::file_arrivals_test

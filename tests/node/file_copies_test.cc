@@ -12,7 +12,7 @@
 
 #include "tests/temp_dir.hh"
 
-namespace obj {
+namespace obj::file_copies_test {
 namespace {
 
 constexpr uint64_t kMiB = uint64_t{1} << 20;
@@ -102,4 +102,4 @@ TEST_F(CopiesOfFile, one_that_is_held_for_ever_keeps_no_other_from_being_copied)
 }
 
 }  // namespace
-}  // namespace obj
+}  // namespace obj::file_copies_test

@@ -15,7 +15,7 @@
 #include "tests/spill/fake_disk.hh"
 #include "tests/store/test_store.hh"
 
-namespace obj {
+namespace obj::hung_storage_test {
 namespace {
 
 constexpr uint64_t kMiB = uint64_t{1} << 20;
@@ -180,4 +180,4 @@ TEST_F(HungStorage, what_waits_for_it_to_be_read_gives_its_memory_back) {
 }
 
 }  // namespace
-}  // namespace obj
+}  // namespace obj::hung_storage_test

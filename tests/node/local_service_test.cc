@@ -20,7 +20,7 @@
 #include "tests/node/fake_elsewhere.hh"
 #include "tests/node/fake_storage.hh"
 
-namespace obj {
+namespace obj::local_service_test {
 namespace {
 
 using session::Completion;
@@ -309,7 +309,7 @@ TEST_F(LocalServiceTest, describes_an_object_with_its_pins) {
 }
 
 TEST_F(LocalServiceTest, pins_what_is_in_storage_in_the_turn_in_which_it_arrives) {
-  FakeStorage storage;
+  FakeColdStorage storage;
   service_.set_storage(storage);
   storage.add(id_of(1), 100);
   ask(1, 1, op::Unpin{id_of(1), "job-7"});
@@ -329,7 +329,7 @@ TEST_F(LocalServiceTest, pins_what_is_in_storage_in_the_turn_in_which_it_arrives
 }
 
 TEST_F(LocalServiceTest, a_get_that_waits_has_what_turns_up_in_storage) {
-  FakeStorage storage;
+  FakeColdStorage storage;
   service_.set_storage(storage);
   ask(1, 1, op::Get{id_of(1), 1000, 0});
   EXPECT_TRUE(storage.restored.empty());
@@ -339,7 +339,7 @@ TEST_F(LocalServiceTest, a_get_that_waits_has_what_turns_up_in_storage) {
 }
 
 TEST_F(LocalServiceTest, pins_nothing_that_storage_does_not_bring_in_time) {
-  FakeStorage storage;
+  FakeColdStorage storage;
   service_.set_storage(storage);
   storage.add(id_of(1), 100);
   ask(1, 1, op::Pin{id_of(1), "late", 20});
@@ -576,7 +576,7 @@ TEST_F(PrefetchTest, what_is_left_of_a_client_that_ended_goes_when_nobody_reads_
 TEST_F(PrefetchTest, what_storage_has_comes_as_fast_as_others_are_read) {
   constexpr uint32_t kObjects = 64;
   constexpr uint64_t kBytes = 4096;
-  FakeStorage storage;
+  FakeColdStorage storage;
   service_.set_storage(storage);
   for (uint32_t i = 0; i < kObjects; i++) storage.add(numbered(i), kBytes);
   prefetch(1, 0, kObjects);
@@ -607,7 +607,7 @@ TEST_F(PrefetchTest, what_storage_has_comes_as_fast_as_others_are_read) {
 }
 
 TEST_F(PrefetchTest, what_a_get_waits_for_in_storage_has_had_its_reader) {
-  FakeStorage storage;
+  FakeColdStorage storage;
   service_.set_storage(storage);
   storage.add(numbered(1), 4096);
   prefetch(1, 1, 1);
@@ -672,4 +672,4 @@ TEST_F(CrowdedServiceTest, forgets_the_huge_object_of_a_session_that_ends) {
 }
 
 }  // namespace
-}  // namespace obj
+}  // namespace obj::local_service_test

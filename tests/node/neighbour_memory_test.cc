@@ -18,7 +18,7 @@
 #include "tests/node/same_host_memory.hh"
 #include "tests/seed.hh"
 
-namespace obj {
+namespace obj::neighbour_memory_test {
 namespace {
 
 constexpr uint64_t kIncarnation = 77;
@@ -208,4 +208,4 @@ TEST_F(NeighbourMemoryTest, memory_that_is_reused_under_a_reader_is_never_believ
 }
 
 }  // namespace
-}  // namespace obj
+}  // namespace obj::neighbour_memory_test

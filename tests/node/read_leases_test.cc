@@ -8,7 +8,7 @@
 
 #include "fabric/lease_notices.hh"
 
-namespace obj {
+namespace obj::read_leases_test {
 namespace {
 
 constexpr uint64_t kStartNs = 5'000'000'000'000;
@@ -110,4 +110,4 @@ TEST(LeaseNotices, stay_a_bounded_number_while_no_read_goes_out) {
 }
 
 }  // namespace
-}  // namespace obj
+}  // namespace obj::read_leases_test

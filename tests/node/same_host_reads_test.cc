@@ -23,7 +23,7 @@
 #include "tests/fabric/told_leases.hh"
 #include "tests/node/same_host_memory.hh"
 
-namespace obj {
+namespace obj::same_host_reads_test {
 namespace {
 
 constexpr SourceNode kReader{1, 11};
@@ -393,4 +393,4 @@ TEST_F(SameHostReadsTest, garbage_in_messages_costs_its_connection) {
 }
 
 }  // namespace
-}  // namespace obj
+}  // namespace obj::same_host_reads_test

@@ -12,7 +12,7 @@
 #include "tests/store/test_store.hh"
 #include "tests/temp_dir.hh"
 
-namespace obj {
+namespace obj::storage_host_test {
 namespace {
 
 constexpr uint64_t kMiB = uint64_t{1} << 20;
@@ -99,4 +99,4 @@ TEST_F(StorageHostTest, a_clean_end_is_over_when_nobody_waits_for_it_any_more) {
 }
 
 }  // namespace
-}  // namespace obj
+}  // namespace obj::storage_host_test

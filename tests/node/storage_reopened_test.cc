@@ -14,7 +14,7 @@
 #include "tests/spill/fake_disk.hh"
 #include "tests/store/test_store.hh"
 
-namespace obj {
+namespace obj::storage_reopened_test {
 namespace {
 
 constexpr uint64_t kMiB = uint64_t{1} << 20;
@@ -189,4 +189,4 @@ TEST(StorageReopened, what_one_lost_segment_leaves_of_a_directory_is_not_written
 }
 
 }  // namespace
-}  // namespace obj
+}  // namespace obj::storage_reopened_test

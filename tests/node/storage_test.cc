@@ -18,7 +18,7 @@
 #include "tests/store/test_store.hh"
 #include "tests/temp_dir.hh"
 
-namespace obj {
+namespace obj::storage_test {
 namespace {
 
 constexpr uint64_t kKiB = 1024;
@@ -68,8 +68,8 @@ class SpillReaders : public Readers {
 };
 
 struct SpillingStore {
-  explicit SpillingStore(FakeDisk& on, uint64_t arena_bytes = 64 * kKiB, StorageOptions with = {},
-                         uint32_t slots = 512, uint64_t reserve_bytes = 0,
+  explicit SpillingStore(FakeTierDisk& on, uint64_t arena_bytes = 64 * kKiB,
+                         StorageOptions with = {}, uint32_t slots = 512, uint64_t reserve_bytes = 0,
                          const FallbackFile* file = nullptr)
       : disk(on),
         segment(slots),
@@ -186,7 +186,7 @@ struct SpillingStore {
     EXPECT_EQ(storage.spilled().totals(), storage.spilled().recount());
   }
 
-  FakeDisk& disk;
+  FakeTierDisk& disk;
   TestSegment segment;
   ObjectTable table;
   DaemonPins pins;
@@ -203,7 +203,7 @@ struct SpillingStore {
 };
 
 TEST(Storage, spills_from_the_high_watermark_to_the_low_one) {
-  FakeDisk disk;
+  FakeTierDisk disk;
   SpillingStore test(disk);
   for (uint64_t number = 1; number <= 51; number++) EXPECT_FALSE(test.put(number, kKiB));
   test.settle();
@@ -218,7 +218,7 @@ TEST(Storage, spills_from_the_high_watermark_to_the_low_one) {
 }
 
 TEST(Storage, three_times_the_arena_goes_in_and_comes_back_byte_exact) {
-  FakeDisk disk;
+  FakeTierDisk disk;
   SpillingStore test(disk);
   constexpr uint64_t kObjects = 192;
   for (uint64_t number = 1; number <= kObjects; number++) {
@@ -236,7 +236,7 @@ TEST(Storage, three_times_the_arena_goes_in_and_comes_back_byte_exact) {
 }
 
 TEST(Storage, a_create_that_waits_has_a_stretch_spilled_for_it) {
-  FakeDisk disk;
+  FakeTierDisk disk;
   SpillingStore test(disk);
   for (uint64_t number = 1; number <= 64; number++) ASSERT_FALSE(test.put(number, kKiB));
   EXPECT_FALSE(
@@ -248,7 +248,7 @@ TEST(Storage, a_create_that_waits_has_a_stretch_spilled_for_it) {
 }
 
 TEST(Storage, ten_restores_of_one_object_are_one_read) {
-  FakeDisk disk;
+  FakeTierDisk disk;
   SpillingStore test(disk);
   ASSERT_NO_FATAL_FAILURE(test.leave_first_in_storage());
   for (int i = 0; i < 10; i++) test.restore(1);
@@ -262,7 +262,7 @@ TEST(Storage, ten_restores_of_one_object_are_one_read) {
 }
 
 TEST(Storage, what_the_disk_could_not_read_once_is_read_again) {
-  FakeDisk disk;
+  FakeTierDisk disk;
   SpillingStore test(disk);
   ASSERT_NO_FATAL_FAILURE(test.leave_first_in_storage());
   for (uint64_t number = 2; number < 40; number++) test.remove(number);
@@ -281,7 +281,7 @@ TEST(Storage, what_the_disk_could_not_read_once_is_read_again) {
 }
 
 TEST(Storage, a_spill_by_name_is_told_when_it_is_durable_and_done_once) {
-  FakeDisk disk;
+  FakeTierDisk disk;
   SpillingStore test(disk);
   ASSERT_FALSE(test.put(1, kKiB));
   test.storage.spill(numbered_id(1), 1);
@@ -301,7 +301,7 @@ TEST(Storage, a_spill_by_name_is_told_when_it_is_durable_and_done_once) {
 }
 
 TEST(Storage, what_a_client_reads_is_not_chosen_and_is_a_candidate_again_on_release) {
-  FakeDisk disk;
+  FakeTierDisk disk;
   SpillingStore test(disk, 4 * kKiB);
   for (uint64_t number = 1; number <= 4; number++) ASSERT_FALSE(test.put(number, kKiB));
   for (uint64_t number = 1; number <= 4; number++) {
@@ -318,7 +318,7 @@ TEST(Storage, what_a_client_reads_is_not_chosen_and_is_a_candidate_again_on_rele
 
 // Others create with what that frees, and would all stand still without it.
 TEST(Storage, a_create_that_waits_for_a_reader_does_not_stop_the_watermark) {
-  FakeDisk disk;
+  FakeTierDisk disk;
   SpillingStore test(disk);
   for (uint64_t number = 1; number <= 60; number++) ASSERT_FALSE(test.put(number, kKiB));
   test.readers.clients.pin(1, test.store.find_sealed(numbered_id(30))->ref);
@@ -333,7 +333,7 @@ TEST(Storage, a_create_that_waits_for_a_reader_does_not_stop_the_watermark) {
 }
 
 TEST(Storage, a_failed_write_leaves_the_object_and_is_tried_again_later) {
-  FakeDisk disk;
+  FakeTierDisk disk;
   SpillingStore test(disk, 4 * kKiB);
   for (uint64_t number = 1; number <= 4; number++) ASSERT_FALSE(test.put(number, kKiB));
   test.tier.write_error = Error{ErrorCode::kSystem, 5, "fake"};
@@ -353,7 +353,7 @@ TEST(Storage, a_failed_write_leaves_the_object_and_is_tried_again_later) {
 }
 
 TEST(Storage, errors_of_some_writes_of_a_batch_leave_the_others_safe) {
-  FakeDisk disk;
+  FakeTierDisk disk;
   disk.capacity_bytes = 2 * kKiB;
   SpillingStore test(disk, 10 * kKiB);
   for (uint64_t number = 1; number <= 10; number++) ASSERT_FALSE(test.put(number, kKiB));
@@ -364,7 +364,7 @@ TEST(Storage, errors_of_some_writes_of_a_batch_leave_the_others_safe) {
 }
 
 TEST(Storage, a_full_disk_is_a_sentence_after_the_grace_and_over_once_there_is_room) {
-  FakeDisk disk;
+  FakeTierDisk disk;
   disk.capacity_bytes = 0;
   SpillingStore test(disk, 4 * kKiB);
   for (uint64_t number = 1; number <= 4; number++) ASSERT_FALSE(test.put(number, kKiB));
@@ -383,7 +383,7 @@ TEST(Storage, a_full_disk_is_a_sentence_after_the_grace_and_over_once_there_is_r
 }
 
 TEST(Storage, an_old_error_is_not_why_a_create_waits_for_what_others_hold) {
-  FakeDisk disk;
+  FakeTierDisk disk;
   disk.capacity_bytes = 0;
   SpillingStore test(disk, 4 * kKiB);
   for (uint64_t number = 1; number <= 4; number++) ASSERT_FALSE(test.put(number, kKiB));
@@ -407,7 +407,7 @@ TEST(Storage, an_old_error_is_not_why_a_create_waits_for_what_others_hold) {
 }
 
 TEST(Storage, an_object_deleted_while_it_is_spilled_leaves_nothing_behind) {
-  FakeDisk disk;
+  FakeTierDisk disk;
   SpillingStore test(disk);
   ASSERT_FALSE(test.put(1, kKiB, 1));
   test.storage.spill(numbered_id(1), 1);
@@ -435,7 +435,7 @@ TEST(Storage, an_object_deleted_while_it_is_spilled_leaves_nothing_behind) {
 }
 
 TEST(Storage, an_object_deleted_while_it_is_restored_is_gone_and_its_id_free) {
-  FakeDisk disk;
+  FakeTierDisk disk;
   SpillingStore test(disk);
   disk.records[5] = {{numbered_id(1), 7, kKiB, 0}, SpillingStore::content(1, 0, kKiB)};
   test.storage.found({{numbered_id(1), 7, kKiB, 0}, {0, 0, 5, kKiB}});
@@ -453,7 +453,7 @@ TEST(Storage, an_object_deleted_while_it_is_restored_is_gone_and_its_id_free) {
 }
 
 TEST(Storage, a_damaged_or_lost_record_is_a_distinct_error_and_costs_no_memory) {
-  FakeDisk disk;
+  FakeTierDisk disk;
   disk.records[1] = {{numbered_id(1), 7, kKiB, 0}, SpillingStore::content(1, 0, kKiB), true};
   disk.records[2] = {{numbered_id(2), 7, kKiB, 0}, SpillingStore::content(2, 0, kKiB)};
   SpillingStore test(disk);
@@ -470,7 +470,7 @@ TEST(Storage, a_damaged_or_lost_record_is_a_distinct_error_and_costs_no_memory) 
 }
 
 TEST(Storage, records_found_at_the_start_are_taken_ids_that_come_back) {
-  FakeDisk disk;
+  FakeTierDisk disk;
   {
     SpillingStore before(disk);
     for (uint64_t number = 1; number <= 3; number++) {
@@ -492,7 +492,7 @@ TEST(Storage, records_found_at_the_start_are_taken_ids_that_come_back) {
 }
 
 TEST(Storage, a_restore_that_finds_no_room_ends_at_its_deadline) {
-  FakeDisk disk;
+  FakeTierDisk disk;
   disk.records[1] = {{numbered_id(1), 7, kKiB, 0}, SpillingStore::content(1, 0, kKiB)};
   SpillingStore test(disk, 4 * kKiB);
   const auto unsealed = test.store.create({numbered_id(2), 4 * kKiB, 0, 1});
@@ -510,7 +510,7 @@ TEST(Storage, a_restore_that_finds_no_room_ends_at_its_deadline) {
 }
 
 TEST(Storage, a_restore_that_has_ended_leaves_nothing_until_its_deadline) {
-  FakeDisk disk;
+  FakeTierDisk disk;
   SpillingStore test(disk);
   ASSERT_NO_FATAL_FAILURE(test.leave_first_in_storage());
   for (uint64_t number = 2; number < 80; number++) test.remove(number);
@@ -522,7 +522,7 @@ TEST(Storage, a_restore_that_has_ended_leaves_nothing_until_its_deadline) {
 }
 
 TEST(Storage, a_record_that_is_moved_while_its_restore_waits_is_found) {
-  FakeDisk disk;
+  FakeTierDisk disk;
   disk.records[1] = {{numbered_id(1), 7, kKiB, 0}, SpillingStore::content(1, 0, kKiB)};
   disk.next_offset = 2;
   SpillingStore test(disk, 4 * kKiB);
@@ -540,7 +540,7 @@ TEST(Storage, a_record_that_is_moved_while_its_restore_waits_is_found) {
 
 // As when the disk fails a read of several, and one is moved before it is read by itself.
 TEST(Storage, a_record_that_is_moved_while_it_is_read_is_read_where_it_is_now) {
-  FakeDisk disk;
+  FakeTierDisk disk;
   disk.records[1] = {{numbered_id(1), 7, kKiB, 0}, SpillingStore::content(1, 0, kKiB)};
   disk.next_offset = 2;
   SpillingStore test(disk);
@@ -556,7 +556,7 @@ TEST(Storage, a_record_that_is_moved_while_it_is_read_is_read_where_it_is_now) {
 
 // Somebody removed the directory.
 TEST(Storage, what_was_in_a_lost_store_is_spilled_anew_or_gone) {
-  FakeDisk disk;
+  FakeTierDisk disk;
   disk.records[1] = {{numbered_id(1), 7, kKiB, 0}, SpillingStore::content(1, 0, kKiB)};
   disk.next_offset = 2;
   SpillingStore test(disk);
@@ -577,7 +577,7 @@ TEST(Storage, what_was_in_a_lost_store_is_spilled_anew_or_gone) {
 }
 
 TEST(Storage, records_of_a_store_that_works_late_are_taken_but_not_over_newer_objects) {
-  FakeDisk disk;
+  FakeTierDisk disk;
   SpillingStore test(disk);
   ASSERT_FALSE(test.put(2, kKiB, 5));
   for (const uint64_t n : {1UL, 2UL}) {
@@ -595,7 +595,7 @@ TEST(Storage, records_of_a_store_that_works_late_are_taken_but_not_over_newer_ob
 }
 
 TEST(Storage, a_record_that_is_found_again_makes_what_memory_has_of_that_put_safe) {
-  FakeDisk disk;
+  FakeTierDisk disk;
   SpillingStore test(disk);
   ASSERT_FALSE(test.put(1, kKiB, 3));
   test.storage.spill(numbered_id(1), 1);
@@ -613,7 +613,7 @@ TEST(Storage, a_record_that_is_found_again_makes_what_memory_has_of_that_put_saf
 // A restore must never wait for a spill that waits for it: here all memory is only copies, storage
 // is slow, creates and restores wait, and everything ends.
 TEST(Storage, restores_and_spills_do_not_wait_for_each_other) {
-  FakeDisk disk;
+  FakeTierDisk disk;
   for (uint64_t n = 1000; n < 1032; n++) {
     disk.records[n] = {{numbered_id(n), 7, kKiB, 0}, SpillingStore::content(n, 0, kKiB)};
   }
@@ -636,8 +636,8 @@ TEST(Storage, restores_and_spills_do_not_wait_for_each_other) {
 // ---- storage is full, and memory has nothing but only copies ------------------------------------
 
 // A disk that has objects 1000, 1001, ... of this size, and no room for anything else.
-FakeDisk full_disk(uint64_t objects, uint64_t bytes) {
-  FakeDisk disk;
+FakeTierDisk full_disk(uint64_t objects, uint64_t bytes) {
+  FakeTierDisk disk;
   for (uint64_t n = 1000; n < 1000 + objects; n++) {
     disk.records[n] = {{numbered_id(n), 7, bytes, 0}, SpillingStore::content(n, 0, bytes)};
   }
@@ -665,7 +665,7 @@ void restore_each(SpillingStore& test, uint64_t objects) {
 }
 
 TEST(Storage, restores_find_room_though_nothing_can_be_spilled) {
-  FakeDisk disk = full_disk(32, kKiB);
+  FakeTierDisk disk = full_disk(32, kKiB);
   SpillingStore test(disk, 64 * kKiB, {}, 512, 4 * kKiB);
   const uint64_t only_copies = fill_with_only_copies(test);
   EXPECT_EQ(only_copies, 60u);
@@ -681,14 +681,14 @@ TEST(Storage, restores_find_room_though_nothing_can_be_spilled) {
 }
 
 TEST(Storage, restores_find_a_slot_though_only_copies_fill_the_table) {
-  FakeDisk disk = full_disk(8, kKiB);
+  FakeTierDisk disk = full_disk(8, kKiB);
   SpillingStore test(disk, 64 * kKiB, {}, 128, 8 * kKiB);
   EXPECT_EQ(fill_with_only_copies(test, 1), 126u);
   restore_each(test, 8);
 }
 
 TEST(Storage, a_restore_that_is_too_large_for_the_reserve_keeps_no_other_from_it) {
-  FakeDisk disk = full_disk(8, kKiB);
+  FakeTierDisk disk = full_disk(8, kKiB);
   disk.records[999] = {{numbered_id(999), 7, 8 * kKiB, 0},
                        SpillingStore::content(999, 0, 8 * kKiB)};
   disk.capacity_bytes = disk.used_bytes();
@@ -719,7 +719,7 @@ class RestoredToFile : public testing::Test {
   static constexpr uint64_t kObjectBytes = 8 * kKiB;  // twice the reserve
   TempDir directory_;
   FallbackFile file_ = FallbackFile::create(directory_.path(), 20 * kKiB).value();
-  FakeDisk disk_ = full_disk(6, kObjectBytes);
+  FakeTierDisk disk_ = full_disk(6, kObjectBytes);
   SpillingStore test_{disk_, 64 * kKiB, {}, 512, 4 * kKiB, &file_};
 };
 
@@ -781,7 +781,7 @@ TEST_F(RestoredToFile, a_damaged_record_costs_no_room_there) {
 }
 
 TEST(Storage, a_restore_that_waits_for_a_full_disk_keeps_no_create_waiting) {
-  FakeDisk disk = full_disk(1, 8 * kKiB);
+  FakeTierDisk disk = full_disk(1, 8 * kKiB);
   SpillingStore test(disk);
   fill_with_only_copies(test);
   for (uint64_t number = 1; number <= 4; number++) test.remove(number);
@@ -798,7 +798,7 @@ TEST(Storage, a_restore_that_waits_for_a_full_disk_keeps_no_create_waiting) {
 }
 
 TEST(Storage, a_restore_that_waits_for_a_full_disk_keeps_nobody_awake) {
-  FakeDisk disk = full_disk(1, 8 * kKiB);
+  FakeTierDisk disk = full_disk(1, 8 * kKiB);
   SpillingStore test(disk);
   fill_with_only_copies(test);
   test.restore(1000);
@@ -810,7 +810,7 @@ TEST(Storage, a_restore_that_waits_for_a_full_disk_keeps_nobody_awake) {
 }
 
 TEST(Storage, what_is_held_in_the_reserve_stays_and_makes_room_when_let_go) {
-  FakeDisk disk = full_disk(4, 2 * kKiB);
+  FakeTierDisk disk = full_disk(4, 2 * kKiB);
   SpillingStore test(disk, 64 * kKiB, {}, 512, 4 * kKiB);
   fill_with_only_copies(test);
   for (const uint64_t n : {1000UL, 1001UL}) {
@@ -834,7 +834,7 @@ TEST(Storage, what_is_held_in_the_reserve_stays_and_makes_room_when_let_go) {
 }
 
 TEST(Storage, a_clean_end_writes_all_that_could_be_lost) {
-  FakeDisk disk;
+  FakeTierDisk disk;
   SpillingStore test(disk);
   for (uint64_t number = 1; number <= 30; number++) ASSERT_FALSE(test.put(number, kKiB));
   test.readers.clients.pin(1, test.store.find_sealed(numbered_id(3))->ref);
@@ -852,7 +852,7 @@ TEST(Storage, random_operations_keep_every_byte_and_every_book) {
   const TempDir directory;
   const FallbackFile file = FallbackFile::create(directory.path(), 12 * kKiB).value();
   for (int round = 0; round < 20; round++) {
-    FakeDisk disk;
+    FakeTierDisk disk;
     disk.capacity_bytes = round % 4 == 0 ? 40 * kKiB : UINT64_MAX;
     StorageOptions options;
     options.spiller.retry_ns = 50;
@@ -946,4 +946,4 @@ TEST(Storage, random_operations_keep_every_byte_and_every_book) {
 }
 
 }  // namespace
-}  // namespace obj
+}  // namespace obj::storage_test

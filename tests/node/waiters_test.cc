@@ -12,7 +12,7 @@
 #include "tests/base/colliding_ids.hh"
 #include "tests/seed.hh"
 
-namespace obj {
+namespace obj::waiters_test {
 namespace {
 
 ObjectId id_of(uint8_t n) {
@@ -181,4 +181,4 @@ TEST(Waiters, ids_that_were_made_to_collide_cost_no_more_than_others) {
 }
 
 }  // namespace
-}  // namespace obj
+}  // namespace obj::waiters_test

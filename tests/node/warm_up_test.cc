@@ -13,7 +13,7 @@
 
 #include "tests/seed.hh"
 
-namespace obj {
+namespace obj::warm_up_test {
 namespace {
 
 constexpr uint64_t kMs = 1'000'000;
@@ -175,4 +175,4 @@ TEST(WarmUp, a_thousand_nodes_that_start_at_once_make_no_storm) {
 }
 
 }  // namespace
-}  // namespace obj
+}  // namespace obj::warm_up_test

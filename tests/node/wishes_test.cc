@@ -10,7 +10,7 @@
 
 #include "tests/base/colliding_ids.hh"
 
-namespace obj {
+namespace obj::wishes_test {
 namespace {
 
 using ::testing::ElementsAre;
@@ -152,4 +152,4 @@ TEST(Wishes, ids_that_were_made_to_collide_part_as_fast_as_others) {
 }
 
 }  // namespace
-}  // namespace obj
+}  // namespace obj::wishes_test

@@ -9,7 +9,7 @@
 #include "tests/seed.hh"
 #include "tests/sim/whole_cluster.hh"
 
-namespace obj::sim {
+namespace obj::sim::shared_storage_test {
 namespace {
 
 using session::Outcome;
@@ -20,7 +20,7 @@ class SharedDisk : public ::testing::Test {
  protected:
   explicit SharedDisk(size_t directories = 1) : cluster(1, directories) { disk.mark = 4711; }
 
-  WholeNode& start(uint32_t number, FakeDisk* on = nullptr) {
+  WholeNode& start(uint32_t number, FakeTierDisk* on = nullptr) {
     WholeNodeOptions options;
     options.arena_bytes = 64 * kKiB;
     options.pull.object_chunk_size = 4 * kKiB;
@@ -67,7 +67,7 @@ class SharedDisk : public ::testing::Test {
     EXPECT_EQ(node(at).store.ledger(), node(at).store.recount());
   }
 
-  FakeDisk disk;
+  FakeTierDisk disk;
   WholeCluster cluster;
 };
 
@@ -87,7 +87,7 @@ TEST_F(SharedDisk, any_node_restores_what_a_dead_one_wrote) {
 }
 
 TEST_F(SharedDisk, what_lies_on_a_disk_of_its_own_is_gone_with_its_node) {
-  FakeDisk own;
+  FakeTierDisk own;
   start(1, &own);
   start(2);
   put_and_spill(1, 1, kKiB);
@@ -294,4 +294,4 @@ TEST_F(SharedDisk, survives_random_deaths) {
 }
 
 }  // namespace
-}  // namespace obj::sim
+}  // namespace obj::sim::shared_storage_test

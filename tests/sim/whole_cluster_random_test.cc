@@ -15,7 +15,7 @@
 #include "tests/seed.hh"
 #include "tests/sim/whole_cluster.hh"
 
-namespace obj::sim {
+namespace obj::sim::whole_cluster_random_test {
 namespace {
 
 using session::Outcome;
@@ -188,7 +188,7 @@ class RandomRun {
 
   std::mt19937_64 random_;
   const uint32_t directories_;
-  std::map<uint32_t, FakeDisk> disks_;  // by node
+  std::map<uint32_t, FakeTierDisk> disks_;  // by node
   WholeCluster cluster_;
   const bool has_disks_;
   uint32_t steps_ = 0;
@@ -210,4 +210,4 @@ TEST(WholeClusterRandom, is_right_whatever_happens) {
 }
 
 }  // namespace
-}  // namespace obj::sim
+}  // namespace obj::sim::whole_cluster_random_test

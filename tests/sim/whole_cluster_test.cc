@@ -563,7 +563,7 @@ TEST_F(WholeClusterTest, the_last_copy_of_a_dead_nodes_object_is_kept_as_a_prima
 }
 
 TEST_F(WholeClusterTest, the_last_copy_of_a_dead_nodes_object_goes_to_storage) {
-  FakeDisk disk;
+  FakeTierDisk disk;
   WholeNodeOptions options;
   options.disk = &disk;
   start(2);

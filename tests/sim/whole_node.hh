@@ -71,7 +71,7 @@ struct WholeNodeOptions {
   uint32_t warm_connections = 0;
   std::vector<std::string> directories = {"directory:1"};
   // Its storage, which outlives it; null: it has none.
-  FakeDisk* disk = nullptr;
+  FakeTierDisk* disk = nullptr;
   StorageOptions storage{};
 };
 

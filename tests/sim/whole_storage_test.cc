@@ -13,7 +13,7 @@
 #include "tests/seed.hh"
 #include "tests/sim/whole_cluster.hh"
 
-namespace obj::sim {
+namespace obj::sim::whole_storage_test {
 namespace {
 
 using session::Outcome;
@@ -85,7 +85,7 @@ class WholeStorage : public ::testing::Test {
     EXPECT_EQ(node().storage->spilled().totals(), node().storage->spilled().recount());
   }
 
-  FakeDisk disk;
+  FakeTierDisk disk;
   WholeCluster cluster;
 };
 
@@ -566,7 +566,7 @@ class SpilledElsewhere : public WholeStorage {
     EXPECT_TRUE(std::ranges::equal(reader().bytes(answer), whole_content(id, bytes))) << id;
     reader().release(0);
   }
-  static void damage(FakeDisk& of, uint32_t id) {
+  static void damage(FakeTierDisk& of, uint32_t id) {
     for (auto& [offset, record] : of.records) record.is_damaged |= record.copy.id == whole_id(id);
   }
   static bool is_primary(WholeNode& at, uint32_t id) {
@@ -829,7 +829,7 @@ TEST_F(SpilledElsewhere, a_record_that_is_out_of_reach_stays_though_another_node
 
 // The copies of the second node became the primaries when the first one died, and were spilled too.
 TEST_F(SpilledElsewhere, of_two_records_the_one_that_is_not_damaged_is_read) {
-  FakeDisk second_disk;
+  FakeTierDisk second_disk;
   WholeNodeOptions second;
   second.disk = &second_disk;
   start();
@@ -871,7 +871,7 @@ TEST_F(SpilledElsewhere, of_two_records_the_one_that_is_not_damaged_is_read) {
 TEST_F(SpilledElsewhere, a_primary_makes_room_for_a_pull_of_its_size) {
   WholeNodeOptions options;
   options.arena_bytes = 75 * kKiB;
-  FakeDisk reader_disk;
+  FakeTierDisk reader_disk;
   options.disk = &reader_disk;
   start(75 * kKiB);
   cluster.start_node(kReader, options);
@@ -886,4 +886,4 @@ TEST_F(SpilledElsewhere, a_primary_makes_room_for_a_pull_of_its_size) {
 }
 
 }  // namespace
-}  // namespace obj::sim
+}  // namespace obj::sim::whole_storage_test

@@ -13,7 +13,7 @@
 
 #include "tests/spill/fake_tier.hh"
 
-namespace obj {
+namespace obj::cleaner_test {
 namespace {
 
 constexpr uint64_t kMiB = uint64_t{1} << 20;
@@ -237,4 +237,4 @@ TEST(Cleaner, forgets_what_is_removed_while_it_is_moved) {
 }
 
 }  // namespace
-}  // namespace obj
+}  // namespace obj::cleaner_test

@@ -15,7 +15,7 @@
 #include "tests/spill/fake_tier.hh"
 #include "tests/spill/tier_probe.hh"
 
-namespace obj {
+namespace obj::crash_test {
 namespace {
 
 constexpr uint64_t kMiB = uint64_t{1} << 20;
@@ -395,4 +395,4 @@ INSTANTIATE_TEST_SUITE_P(Ends, Crash, testing::Values(End::kKilled, End::kPowerL
                          });
 
 }  // namespace
-}  // namespace obj
+}  // namespace obj::crash_test

@@ -10,7 +10,7 @@
 #include "tests/spill/fake_tier.hh"
 #include "tests/spill/tier_probe.hh"
 
-namespace obj {
+namespace obj::faults_test {
 namespace {
 
 constexpr uint64_t kMiB = uint64_t{1} << 20;
@@ -910,4 +910,4 @@ TEST(SpillFaults, a_sync_that_fails_fails_the_writes_under_way) {
 }
 
 }  // namespace
-}  // namespace obj
+}  // namespace obj::faults_test

@@ -12,7 +12,7 @@
 
 #include "tests/spill/fake_tier.hh"
 
-namespace obj {
+namespace obj::hung_directory_test {
 namespace {
 
 constexpr uint64_t kMiB = uint64_t{1} << 20;
@@ -263,4 +263,4 @@ TEST(HungDirectory, if_it_is_the_only_one_what_is_not_begun_fails_until_it_answe
 }
 
 }  // namespace
-}  // namespace obj
+}  // namespace obj::hung_directory_test

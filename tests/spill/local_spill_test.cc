@@ -13,7 +13,7 @@
 #include "tests/spill/tier_probe.hh"
 #include "tests/temp_dir.hh"
 
-namespace obj {
+namespace obj::local_spill_test {
 namespace {
 
 constexpr uint64_t kMiB = uint64_t{1} << 20;
@@ -148,4 +148,4 @@ INSTANTIATE_TEST_SUITE_P(Drivers, LocalSpillOnFiles,
                          });
 
 }  // namespace
-}  // namespace obj
+}  // namespace obj::local_spill_test

@@ -15,7 +15,7 @@
 #include "spill/open_disk.hh"
 #include "tests/temp_dir.hh"
 
-namespace obj {
+namespace obj::posix_disk_test {
 namespace {
 
 class LastOutcome : public DiskCompletions {
@@ -92,4 +92,4 @@ TEST(PosixDisk, calls_of_one_poster_that_wait_for_ever_keep_no_other_waiting) {
 }
 
 }  // namespace
-}  // namespace obj
+}  // namespace obj::posix_disk_test

@@ -7,7 +7,7 @@
 #include <algorithm>
 #include <vector>
 
-namespace obj {
+namespace obj::segment_set_test {
 namespace {
 
 constexpr uint64_t kMiB = 1 << 20;
@@ -77,4 +77,4 @@ TEST_F(SegmentSetTest, prefers_what_is_meant_for_the_layout_also_when_it_is_new)
 }
 
 }  // namespace
-}  // namespace obj
+}  // namespace obj::segment_set_test

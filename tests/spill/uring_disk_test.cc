@@ -18,7 +18,7 @@
 
 #include "tests/temp_dir.hh"
 
-namespace obj {
+namespace obj::uring_disk_test {
 namespace {
 
 constexpr uint64_t kMiB = uint64_t{1} << 20;
@@ -92,4 +92,4 @@ TEST(UringDisk, moves_bytes_in_and_across_the_slices_of_large_memory) {
 }
 
 }  // namespace
-}  // namespace obj
+}  // namespace obj::uring_disk_test

@@ -11,7 +11,7 @@
 #include "tests/seed.hh"
 #include "tests/store/test_store.hh"
 
-namespace obj {
+namespace obj::admission_test {
 namespace {
 
 constexpr uint64_t kKiB = 1024;
@@ -418,4 +418,4 @@ TEST(Admission, answers_each_ticket_exactly_once_in_random_walks) {
 }
 
 }  // namespace
-}  // namespace obj
+}  // namespace obj::admission_test

@@ -11,7 +11,7 @@
 
 #include "tests/store/fake_system.hh"
 
-namespace obj {
+namespace obj::arena_test {
 namespace {
 
 using testing::AllOf;
@@ -218,4 +218,4 @@ TEST(Arena, uses_huge_pages_of_this_machine_if_it_has_any) {
 }
 
 }  // namespace
-}  // namespace obj
+}  // namespace obj::arena_test

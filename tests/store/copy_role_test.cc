@@ -11,7 +11,7 @@
 #include "tests/seed.hh"
 #include "tests/store/test_store.hh"
 
-namespace obj {
+namespace obj::copy_role_test {
 namespace {
 
 constexpr uint64_t kKiB = 1024;
@@ -175,4 +175,4 @@ TEST(CopyRole, no_primary_goes_while_any_secondary_is_free_to) {
 }
 
 }  // namespace
-}  // namespace obj
+}  // namespace obj::copy_role_test

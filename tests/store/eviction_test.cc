@@ -12,7 +12,7 @@
 #include "tests/seed.hh"
 #include "tests/store/test_store.hh"
 
-namespace obj {
+namespace obj::eviction_test {
 namespace {
 
 constexpr uint64_t kKiB = 1024;
@@ -495,4 +495,4 @@ TEST(Eviction, a_small_create_finds_room_after_a_large_one_found_none) {
 }
 
 }  // namespace
-}  // namespace obj
+}  // namespace obj::eviction_test

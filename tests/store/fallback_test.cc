@@ -13,7 +13,7 @@
 #include "tests/seed.hh"
 #include "tests/store/test_store.hh"
 
-namespace obj {
+namespace obj::fallback_test {
 namespace {
 
 constexpr uint64_t kKiB = 1024;
@@ -393,4 +393,4 @@ TEST(Fallback, the_ledger_equals_a_recount_after_any_mix) {
 }
 
 }  // namespace
-}  // namespace obj
+}  // namespace obj::fallback_test

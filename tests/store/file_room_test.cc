@@ -10,7 +10,7 @@
 
 #include "tests/seed.hh"
 
-namespace obj {
+namespace obj::file_room_test {
 namespace {
 
 constexpr uint64_t kGranule = FileRoom::kGranuleBytes;
@@ -89,4 +89,4 @@ TEST(FileRoom, is_whole_again_after_any_mix) {
 }
 
 }  // namespace
-}  // namespace obj
+}  // namespace obj::file_room_test

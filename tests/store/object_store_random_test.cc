@@ -16,7 +16,7 @@
 #include "tests/seed.hh"
 #include "tests/store/test_store.hh"
 
-namespace obj {
+namespace obj::object_store_random_test {
 namespace {
 
 constexpr uint32_t kSlots = 48;
@@ -352,4 +352,4 @@ TEST(ObjectStoreRandom, agrees_with_a_model_after_each_step) {
 }
 
 }  // namespace
-}  // namespace obj
+}  // namespace obj::object_store_random_test

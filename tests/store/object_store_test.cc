@@ -10,7 +10,7 @@
 #include "store/extent_allocator.hh"
 #include "tests/store/test_store.hh"
 
-namespace obj {
+namespace obj::object_store_test {
 namespace {
 
 using Why = Blocker::Why;
@@ -512,4 +512,4 @@ TEST(ObjectStore, counts_its_pin_scans) {
 }
 
 }  // namespace
-}  // namespace obj
+}  // namespace obj::object_store_test

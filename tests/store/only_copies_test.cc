@@ -15,7 +15,7 @@
 #include "tests/seed.hh"
 #include "tests/store/test_store.hh"
 
-namespace obj {
+namespace obj::only_copies_test {
 namespace {
 
 constexpr uint64_t kKiB = 1024;
@@ -244,4 +244,4 @@ TEST(OnlyCopies, objects_of_the_file_that_find_no_room_leave_time_for_others) {
 }
 
 }  // namespace
-}  // namespace obj
+}  // namespace obj::only_copies_test

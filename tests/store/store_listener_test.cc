@@ -15,7 +15,7 @@
 #include "tests/seed.hh"
 #include "tests/store/test_store.hh"
 
-namespace obj {
+namespace obj::store_listener_test {
 namespace {
 
 constexpr uint64_t kKiB = 1024;
@@ -215,4 +215,4 @@ TEST(StoreLook, lists_all_that_stay_while_others_come_and_go) {
 }
 
 }  // namespace
-}  // namespace obj
+}  // namespace obj::store_listener_test

@@ -13,7 +13,7 @@
 #include "tests/loopback/support/program.hh"
 #include "tests/temp_dir.hh"
 
-namespace obj {
+namespace obj::cluster_test {
 namespace {
 
 constexpr int kPatienceMs = 20'000;
@@ -170,4 +170,4 @@ TEST(VerbsCluster, with_too_little_locked_memory_auto_reads_over_ucx_and_is_loud
 }
 
 }  // namespace
-}  // namespace obj
+}  // namespace obj::cluster_test

@@ -8,7 +8,7 @@
 #include "tests/cluster/cluster.hh"
 #include "tests/verbs/shell.hh"
 
-namespace obj {
+namespace obj::device_removal_test {
 namespace {
 
 constexpr int kPatienceMs = 30'000;
@@ -80,4 +80,4 @@ TEST_F(DeviceRemoval, ends_the_get_with_an_error_where_ucx_may_not_be_used) {
 }
 
 }  // namespace
-}  // namespace obj
+}  // namespace obj::device_removal_test

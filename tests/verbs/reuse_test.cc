@@ -19,7 +19,7 @@
 #include "tests/seed.hh"
 #include "tests/verbs/verbs_peer.hh"
 
-namespace obj {
+namespace obj::reuse_test {
 namespace {
 
 constexpr SourceNode kOwner{1, 10};
@@ -181,4 +181,4 @@ TEST(Reuse, between_data_and_check_is_noticed_every_time) {
 }
 
 }  // namespace
-}  // namespace obj
+}  // namespace obj::reuse_test

@@ -13,7 +13,7 @@
 #include "tests/seed.hh"
 #include "tests/verbs/verbs_peer.hh"
 
-namespace obj {
+namespace obj::verbs_reads_test {
 namespace {
 
 constexpr SourceNode kOwner{1, 10};
@@ -347,4 +347,4 @@ TEST(VerbsReads, a_hurried_read_ends_although_the_owner_is_silent) {
 }
 
 }  // namespace
-}  // namespace obj
+}  // namespace obj::verbs_reads_test

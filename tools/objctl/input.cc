@@ -15,7 +15,7 @@ namespace objctl {
 namespace {
 
 // Large enough that system calls cost nothing, small enough that a bar moves.
-constexpr size_t kChunkBytes = size_t{8} << 20;
+constexpr size_t kInputChunkBytes = size_t{8} << 20;
 
 // What is left of a regular file from where its descriptor stands; 0 if it is no regular file, and
 // for those of /proc, which say 0 and have content.
@@ -55,7 +55,8 @@ Outcome<void> Input::copy_to(std::span<std::byte> destination, Progress& progres
   std::span<const std::byte> spooled = spool_.bytes();
   while (!destination.empty()) {
     if (Interruption::noted()) return interrupted(label_);
-    const std::span<std::byte> chunk = destination.first(std::min(destination.size(), kChunkBytes));
+    const std::span<std::byte> chunk =
+        destination.first(std::min(destination.size(), kInputChunkBytes));
     if (is_spooled_) {
       std::memcpy(chunk.data(), spooled.data(), chunk.size());
       spooled = spooled.subspan(chunk.size());

@@ -14,7 +14,7 @@ namespace {
 
 using State = PortFact::State;
 
-bool runs(const MachineFacts& facts) { return facts.daemon_absent.empty(); }
+bool daemon_runs(const MachineFacts& facts) { return facts.daemon_absent.empty(); }
 
 std::string joined(const std::vector<std::string>& words) {
   std::string text;
@@ -157,12 +157,13 @@ Finding check_listen(const MachineFacts& facts) {
   const PortFact& port = facts.listen;
   if (port.state == State::kNotAsked) {
     return {"listen", Verdict::kOk,
-            runs(facts) && !facts.is_alone ? "objd does not tell where it listens"
-                                           : "this node is alone: there is no listen address",
+            daemon_runs(facts) && !facts.is_alone
+                ? "objd does not tell where it listens"
+                : "this node is alone: there is no listen address",
             ""};
   }
   if (port.state == State::kUnknownHost) return unknown_host("listen", port.address);
-  if (!runs(facts)) return listen_of_planned(port);
+  if (!daemon_runs(facts)) return listen_of_planned(port);
   if (port.state == State::kConnected && is_loopback(port.address)) {
     return {"listen", Verdict::kOk, "only nodes on this machine reach objd at " + port.address, ""};
   }
@@ -182,7 +183,7 @@ Finding check_listen(const MachineFacts& facts) {
 
 Finding check_directory(const MachineFacts& facts) {
   const PortFact& port = facts.directory;
-  if (runs(facts) && facts.is_alone) {
+  if (daemon_runs(facts) && facts.is_alone) {
     return {"directory", Verdict::kOk, "this node is alone: it needs no directory", ""};
   }
   const bool is_connected = facts.directory_connected.value_or(false);

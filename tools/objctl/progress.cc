@@ -16,8 +16,8 @@
 namespace objctl {
 namespace {
 
-constexpr size_t kBarMax = 40;
-constexpr size_t kBarMin = 8;
+constexpr size_t kProgressBarMax = 40;
+constexpr size_t kProgressBarMin = 8;
 constexpr const char* kEraseLine = "\r\x1b[K";
 
 // "50%  1 GiB of 2 GiB  1.2 GiB/s  0:01 left"
@@ -42,9 +42,9 @@ std::string progress_line(const std::string& label, uint64_t done_bytes, uint64_
   if (display_columns(name) + fixed > columns) name = "";
   const size_t used = display_columns(name) + fixed + 4;  // a gap and two brackets
   std::string line = name.empty() ? "" : name + "  ";
-  if (total_bytes > 0 && used + kBarMin <= columns) {
+  if (total_bytes > 0 && used + kProgressBarMin <= columns) {
     const BarPart done{done_bytes, '#'};
-    line += bar({&done, 1}, total_bytes, std::min(kBarMax, columns - used)) + "  ";
+    line += bar({&done, 1}, total_bytes, std::min(kProgressBarMax, columns - used)) + "  ";
   }
   line += numbers;
   return line.size() > columns && name.empty() ? line.substr(0, columns) : line;

@@ -11,7 +11,7 @@ namespace objctl {
 namespace {
 
 // How often the bar moves, and signals are looked for.
-constexpr int32_t kTickMs = 100;
+constexpr int32_t kPollTickMs = 100;
 
 uint64_t sum_of_bytes(const std::vector<SizedObject>& objects) {
   return std::accumulate(
@@ -65,7 +65,7 @@ int RequestWindow::begin(const SizedObject& object) {
 
 Outcome<int> RequestWindow::look_at_oldest() {
   Flight& oldest = flights_.front();
-  const int status = obj_wait_all(session_.get(), &oldest.request, 1, kTickMs, nullptr);
+  const int status = obj_wait_all(session_.get(), &oldest.request, 1, kPollTickMs, nullptr);
   const SizedObject& object = *oldest.object;
   if (oldest.request != nullptr) {
     progress_.advance(0);

@@ -14,7 +14,7 @@ namespace objctl {
 namespace {
 
 constexpr size_t kFirstBytes = size_t{1} << 20;
-constexpr size_t kChunkBytes = size_t{8} << 20;
+constexpr size_t kSpoolChunkBytes = size_t{8} << 20;
 
 }  // namespace
 
@@ -31,7 +31,7 @@ Outcome<void> Spool::collect(int fd, uint64_t size_bytes_max, const std::string&
                              Progress& progress) {
   while (true) {
     if (used_bytes_ == mapped_bytes_) OBJCTL_DO(grow(label));
-    const size_t room = std::min(mapped_bytes_ - used_bytes_, kChunkBytes);
+    const size_t room = std::min(mapped_bytes_ - used_bytes_, kSpoolChunkBytes);
     OBJCTL_TRY(const size_t got, read_whole(fd, {base_ + used_bytes_, room}, label));
     used_bytes_ += got;
     progress.advance(got);

@@ -14,9 +14,9 @@ namespace {
 
 using Clock = std::chrono::steady_clock;
 
-class Top : public Frames {
+class TopFrames : public Frames {
  public:
-  Top(const Session& session, bool as_json) : session_(session), as_json_(as_json) {}
+  TopFrames(const Session& session, bool as_json) : session_(session), as_json_(as_json) {}
 
   Outcome<void> refresh(Screen& screen) override {
     OBJCTL_TRY(Json status, status_report(session_, 0));
@@ -46,7 +46,7 @@ class Top : public Frames {
 
 Outcome<int> run(const TopOptions& options, const GlobalOptions& global) {
   OBJCTL_TRY(const Session session, Session::open(global, Session::Access::kRead));
-  Top top(session, global.json);
+  TopFrames top(session, global.json);
   OBJCTL_DO(show_frames(top, options.frames_max, options.interval_s));
   return kExitOk;
 }

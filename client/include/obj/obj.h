@@ -41,6 +41,11 @@
 extern "C" {
 #endif
 
+/* The library is compiled with hidden symbols, and exports what this header declares. */
+#ifdef __GNUC__
+#pragma GCC visibility push(default)
+#endif
+
 #define OBJ_ID_BYTES 16
 #define OBJ_OWNER_BYTES_MAX 31          /* longest owner name, without its NUL */
 #define OBJ_METADATA_BYTES_MAX 0x7fffffffu
@@ -471,6 +476,10 @@ int obj_wait_any(struct obj_client *client, struct obj_request **requests, size_
 /* Ask an operation to end early. It still completes, with OBJ_ECANCELLED or with its result, and
  * must be collected. */
 int obj_cancel(struct obj_client *client, struct obj_request *request);
+
+#ifdef __GNUC__
+#pragma GCC visibility pop
+#endif
 
 #ifdef __cplusplus
 }

@@ -15,7 +15,7 @@
 #include "fabric/pull/wanted_objects.hh"
 #include "tests/seed.hh"
 
-namespace obj {
+namespace obj::activation_test {
 namespace {
 
 constexpr uint64_t kMs = 1'000'000;
@@ -338,4 +338,4 @@ TEST(Activation, a_prefetch_does_not_push_out_what_another_brought_and_nobody_ha
 }
 
 }  // namespace
-}  // namespace obj
+}  // namespace obj::activation_test

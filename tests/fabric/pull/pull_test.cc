@@ -12,7 +12,7 @@
 
 #include "tests/seed.hh"
 
-namespace obj {
+namespace obj::pull_test {
 namespace {
 
 constexpr uint64_t kMs = 1'000'000;
@@ -745,4 +745,4 @@ TEST(Pull, random_walks_end_with_right_bytes_or_none) {
 }
 
 }  // namespace
-}  // namespace obj
+}  // namespace obj::pull_test

@@ -4,7 +4,7 @@
 
 #include <gtest/gtest.h>
 
-namespace obj {
+namespace obj::rate_meter_test {
 namespace {
 
 constexpr uint64_t kMs = 1'000'000;
@@ -72,4 +72,4 @@ TEST(RateMeter, an_old_rate_is_forgotten) {
 }
 
 }  // namespace
-}  // namespace obj
+}  // namespace obj::rate_meter_test

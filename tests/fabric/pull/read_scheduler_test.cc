@@ -9,7 +9,7 @@
 #include <map>
 #include <vector>
 
-namespace obj {
+namespace obj::read_scheduler_test {
 namespace {
 
 constexpr uint64_t kMs = 1'000'000;
@@ -280,4 +280,4 @@ TEST(ReadScheduler, the_window_of_prefetches_follows_the_speed_of_their_source) 
 }
 
 }  // namespace
-}  // namespace obj
+}  // namespace obj::read_scheduler_test

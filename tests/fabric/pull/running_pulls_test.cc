@@ -6,7 +6,7 @@
 
 #include <set>
 
-namespace obj {
+namespace obj::running_pulls_test {
 namespace {
 
 constexpr uint64_t kMs = 1'000'000;
@@ -53,4 +53,4 @@ TEST(RunningPulls, gives_a_pull_when_its_deadline_comes_and_not_before) {
 }
 
 }  // namespace
-}  // namespace obj
+}  // namespace obj::running_pulls_test

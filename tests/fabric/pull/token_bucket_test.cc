@@ -6,7 +6,7 @@
 
 #include <algorithm>
 
-namespace obj {
+namespace obj::token_bucket_test {
 namespace {
 
 constexpr uint64_t kSecond = 1'000'000'000;
@@ -72,4 +72,4 @@ TEST(TokenBucket, a_new_rate_holds_at_once_also_for_the_debt) {
 }
 
 }  // namespace
-}  // namespace obj
+}  // namespace obj::token_bucket_test

@@ -51,8 +51,9 @@ inline NameServer& name_server() {
 
 }  // namespace obj
 
-extern "C" int getaddrinfo(const char* node, const char* service, const addrinfo* hints,
-                           addrinfo** found) {
+// Weak, since several sources of one program may include this header.
+extern "C" [[gnu::weak]] int getaddrinfo(const char* node, const char* service,
+                                         const addrinfo* hints, addrinfo** found) {
   static const auto real =
       reinterpret_cast<decltype(&getaddrinfo)>(::dlsym(RTLD_NEXT, "getaddrinfo"));
   const bool is_name = node != nullptr && std::string(node).ends_with(".test");

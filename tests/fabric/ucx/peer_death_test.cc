@@ -13,7 +13,7 @@
 #include "tests/seed.hh"
 #include "tests/tcp_filter.hh"
 
-namespace obj {
+namespace obj::peer_death_test {
 namespace {
 
 constexpr SourceNode kOwner{1, 10};
@@ -193,4 +193,4 @@ TEST(PeerDeath, garbage_on_any_port_harms_nobody) {
 }
 
 }  // namespace
-}  // namespace obj
+}  // namespace obj::peer_death_test

@@ -10,7 +10,7 @@
 #include "tests/fabric/ucx/read_peer.hh"
 #include "tests/seed.hh"
 
-namespace obj {
+namespace obj::ucx_reads_test {
 namespace {
 
 constexpr SourceNode kOwner{1, 10};
@@ -364,4 +364,4 @@ TEST(UcxReads, large_object_in_chunks) {
 }
 
 }  // namespace
-}  // namespace obj
+}  // namespace obj::ucx_reads_test

@@ -3,7 +3,7 @@
 
 #include <gtest/gtest.h>
 
-namespace obj::verbs {
+namespace obj::verbs::lane_state_test {
 namespace {
 
 using State = LaneState::State;
@@ -100,4 +100,4 @@ TEST(LaneState, comes_back_sooner_when_somebody_waits) {
 }
 
 }  // namespace
-}  // namespace obj::verbs
+}  // namespace obj::verbs::lane_state_test

@@ -4,7 +4,7 @@
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
-namespace obj::verbs {
+namespace obj::verbs::locked_memory_test {
 namespace {
 
 using testing::HasSubstr;
@@ -41,4 +41,4 @@ TEST(LockedMemory, is_read_of_this_process) {
 }
 
 }  // namespace
-}  // namespace obj::verbs
+}  // namespace obj::verbs::locked_memory_test

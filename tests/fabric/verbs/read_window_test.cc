@@ -11,7 +11,7 @@
 #include "fabric/verbs/pieces.hh"
 #include "tests/seed.hh"
 
-namespace obj::verbs {
+namespace obj::verbs::read_window_test {
 namespace {
 
 constexpr uint32_t kSerial = 7;
@@ -189,4 +189,4 @@ TEST(LaneChoice, tries_a_rail_of_unknown_speed_and_has_none_when_none_is_up) {
 }
 
 }  // namespace
-}  // namespace obj::verbs
+}  // namespace obj::verbs::read_window_test

@@ -13,7 +13,7 @@
 #include "tests/fabric/verbs/test_table.hh"
 #include "tests/seed.hh"
 
-namespace obj::verbs {
+namespace obj::verbs::verbs_reads_test {
 namespace {
 
 constexpr SourceNode kOwner{1, 10};
@@ -623,4 +623,4 @@ TEST(VerbsRefusal, tells_readers_why_this_node_cannot_be_read_over_verbs) {
 }
 
 }  // namespace
-}  // namespace obj::verbs
+}  // namespace obj::verbs::verbs_reads_test

@@ -19,7 +19,7 @@
 #include "tests/spill/s3/support/s3_server.hh"
 #include "tests/spill/tier_probe.hh"
 
-namespace obj::s3 {
+namespace obj::s3::real_server_test {
 namespace {
 
 constexpr uint64_t kMiB = uint64_t{1} << 20;
@@ -204,4 +204,4 @@ TEST_F(Bucket, causes_are_told_apart) {
 }
 
 }  // namespace
-}  // namespace obj::s3
+}  // namespace obj::s3::real_server_test

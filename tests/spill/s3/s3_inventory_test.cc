@@ -15,7 +15,7 @@
 #include "spill/s3/pack_format.hh"
 #include "tests/spill/tier_probe.hh"
 
-namespace obj::s3 {
+namespace obj::s3::s3_inventory_test {
 namespace {
 
 constexpr uint32_t kOwner = 7;
@@ -189,4 +189,4 @@ TEST(S3Inventory, leaves_a_key_that_is_smaller_than_its_name_says) {
 }
 
 }  // namespace
-}  // namespace obj::s3
+}  // namespace obj::s3::s3_inventory_test

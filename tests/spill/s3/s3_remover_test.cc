@@ -8,7 +8,7 @@
 
 #include "tests/spill/s3/support/scripted_server.hh"
 
-namespace obj::s3 {
+namespace obj::s3::s3_remover_test {
 namespace {
 
 constexpr uint64_t kSecondNs = 1'000'000'000;
@@ -61,4 +61,4 @@ TEST_F(Removals, are_given_up_at_the_end_when_they_are_refused) {
 }
 
 }  // namespace
-}  // namespace obj::s3
+}  // namespace obj::s3::s3_remover_test

@@ -14,7 +14,7 @@
 #include "tests/spill/s3/support/scripted_server.hh"
 #include "tests/spill/tier_probe.hh"
 
-namespace obj::s3 {
+namespace obj::s3::s3_writer_test {
 namespace {
 
 constexpr uint64_t kMiB = uint64_t{1} << 20;
@@ -169,4 +169,4 @@ TEST_F(Writes, follow_one_that_tries_whether_the_bucket_works_again) {
 }
 
 }  // namespace
-}  // namespace obj::s3
+}  // namespace obj::s3::s3_writer_test

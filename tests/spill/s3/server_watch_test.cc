@@ -20,7 +20,7 @@
 #include "tests/spill/s3/support/scripted_server.hh"
 #include "tests/spill/tier_probe.hh"
 
-namespace obj::s3 {
+namespace obj::s3::server_watch_test {
 namespace {
 
 constexpr uint64_t kMiB = uint64_t{1} << 20;
@@ -171,4 +171,4 @@ TEST_F(Silence, of_a_socket_is_noticed) {
 }
 
 }  // namespace
-}  // namespace obj::s3
+}  // namespace obj::s3::server_watch_test

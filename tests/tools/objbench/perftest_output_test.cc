@@ -5,7 +5,7 @@
 
 #include <gtest/gtest.h>
 
-namespace objbench {
+namespace objbench::perftest_output_test {
 namespace {
 
 constexpr const char* kTitles =
@@ -36,4 +36,4 @@ TEST(PerftestOutput, refuses_what_is_no_result_and_quotes_it) {
 }
 
 }  // namespace
-}  // namespace objbench
+}  // namespace objbench::perftest_output_test

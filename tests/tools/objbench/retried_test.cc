@@ -12,7 +12,7 @@
 
 #include "tools/objbench/ib_perftest_output.hh"
 
-namespace objbench {
+namespace objbench::retried_test {
 namespace {
 
 const std::string kTitles = " #bytes #iterations t_min[usec] t_typical[usec]\n";
@@ -48,4 +48,4 @@ TEST(Retried, does_not_repeat_what_failed) {
 }
 
 }  // namespace
-}  // namespace objbench
+}  // namespace objbench::retried_test

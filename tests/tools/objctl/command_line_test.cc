@@ -3,7 +3,7 @@
 
 #include <gtest/gtest.h>
 
-namespace objctl {
+namespace objctl::command_line_test {
 namespace {
 
 constexpr const char* kHex = "00112233445566778899aabbccddeeff";
@@ -262,4 +262,4 @@ TEST(CommandLine, help_of_every_command_has_an_example) {
 }
 
 }  // namespace
-}  // namespace objctl
+}  // namespace objctl::command_line_test

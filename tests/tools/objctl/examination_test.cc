@@ -9,7 +9,7 @@
 
 #include "tools/objctl/json_fields.hh"
 
-namespace objctl {
+namespace objctl::examination_test {
 namespace {
 
 using State = PortFact::State;
@@ -359,4 +359,4 @@ TEST(Examination, prints_findings_with_their_mend) {
 }
 
 }  // namespace
-}  // namespace objctl
+}  // namespace objctl::examination_test

@@ -3,7 +3,7 @@
 
 #include <gtest/gtest.h>
 
-namespace objctl {
+namespace objctl::object_name_test {
 namespace {
 
 constexpr const char* kHex = "00112233445566778899aabbccddeeff";
@@ -42,4 +42,4 @@ TEST(ObjectName, refuses_everything_else) {
 }
 
 }  // namespace
-}  // namespace objctl
+}  // namespace objctl::object_name_test

@@ -3,7 +3,7 @@
 
 #include <gtest/gtest.h>
 
-namespace objctl {
+namespace objctl::progress_test {
 namespace {
 
 constexpr uint64_t kGiB = uint64_t{1} << 30;
@@ -42,4 +42,4 @@ TEST(ProgressLine, makes_labels_harmless) {
 }
 
 }  // namespace
-}  // namespace objctl
+}  // namespace objctl::progress_test

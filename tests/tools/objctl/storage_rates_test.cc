@@ -5,7 +5,7 @@
 
 #include "tools/objctl/storage_page.hh"
 
-namespace objctl {
+namespace objctl::storage_rates_test {
 namespace {
 
 Json report(const char* directories) {
@@ -39,4 +39,4 @@ TEST(StorageRates, are_absent_where_nothing_is_known_to_compare_with) {
 }
 
 }  // namespace
-}  // namespace objctl
+}  // namespace objctl::storage_rates_test

@@ -3,7 +3,7 @@
 
 #include <gtest/gtest.h>
 
-namespace objctl {
+namespace objctl::top_page_test {
 namespace {
 
 Json report(uint64_t puts, uint64_t evicted_bytes, const char* incarnation = "a") {
@@ -44,4 +44,4 @@ TEST(TopPage, fits_its_bar_to_the_terminal) {
 }
 
 }  // namespace
-}  // namespace objctl
+}  // namespace objctl::top_page_test
