@@ -3,7 +3,9 @@ project('objd', 'c', 'cpp',
   version: '0.1.0',
   license: 'Apache-2.0',
   meson_version: '>= 1.0.0',
-  default_options: ['buildtype=release', 'warning_level=3', 'c_std=c11', 'b_ndebug=false'])
+  default_options: ['buildtype=release', 'warning_level=3', 'c_std=c11', 'b_ndebug=false',
+    # Headers take most of the time to compile, so sources are compiled in groups.
+    'unity=on', 'unity_size=16'])
 
 # Meson 1.0 has no c++23 value for cpp_std.
 add_project_arguments('-std=c++23', '-Wconversion', '-Wsign-conversion', '-Wshadow',
@@ -13,9 +15,15 @@ cpp = meson.get_compiler('cpp')
 if cpp.get_id() == 'clang'
   add_project_arguments('-Wno-deprecated-declarations', language: 'cpp')
 endif
+# GCC takes a source that a unity build includes for a header, whose types must not be file-local.
+if meson.is_unity() and cpp.get_id() == 'gcc'
+  add_project_arguments('-Wno-subobject-linkage', language: 'cpp')
+endif
 # Meson compiles static libraries as position-independent code, in which GCC inlines no function that
 # another library could replace. Nobody replaces ours.
 add_project_arguments('-fno-semantic-interposition', '-fno-plt', language: 'cpp')
+# A unity build includes sources by their absolute paths, which __FILE__ would put into the programs.
+add_project_arguments('-fmacro-prefix-map=' + meson.project_build_root() + '/=', language: ['c', 'cpp'])
 add_project_arguments('-D_GNU_SOURCE', language: ['c', 'cpp'])
 
 threads = dependency('threads')

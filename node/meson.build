@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 # By itself, for objctl too.
-listen_address_lib = static_library('listen_address', 'listen_address.cc', dependencies: [base_dep, ucx_dep])
-listen_address_dep = declare_dependency(link_with: listen_address_lib, dependencies: [base_dep, ucx_dep])
+listen_address_lib = static_library('listen_address', 'listen_address.cc', dependencies: socket_address_dep)
+listen_address_dep = declare_dependency(link_with: listen_address_lib, dependencies: socket_address_dep)
 
 # By itself, so that objdir need not have a store.
 directory_host_lib = static_library('directory_host',

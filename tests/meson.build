@@ -1,21 +1,56 @@
 # SPDX-License-Identifier: Apache-2.0
-# Each folder lists its own tests; how to add one is in HACKING.md, "Tests".
-#
-#   tests/<folder>/<file>_test.cc is the test '<folder>/<file>' of the executable <folder>_<file>_test
-#   suite: one of those in HACKING.md, "Tests"; 'threads' besides, if the test or what it tests starts
-#     threads: ThreadSanitizer's tier runs those
-#   dependencies: test_deps and the library under test; exit code 77 means skipped
+# Each folder lists its own tests; HACKING.md, "Tests", says how to add one.
 if not get_option('tests')
   subdir_done()
 endif
 
-# GoogleTest with its main(), and matchers. Its macros are most of what there is to compile: optimised
-# as the product is, the tests would take longer to build than the product.
-test_deps = [dependency('gtest_main'), dependency('gmock'), base_dep,
-             declare_dependency(compile_args: get_option('b_sanitize') == 'none' ? '-O1' : '-O0')]
+is_sanitized = get_option('b_sanitize') != 'none'
+
+# GoogleTest's macros are most of what there is to compile, so tests are not optimised. Those that
+# compute for long add optimised_test to their dependencies.
+test_deps = [dependency('gtest'), dependency('gmock'), base_dep, declare_dependency(compile_args: '-O0')]
+optimised_test = declare_dependency(compile_args: is_sanitized ? [] : '-O1')
+file_filter_dep = declare_dependency(
+  link_with: static_library('file_filter', 'file_filter.cc', dependencies: test_deps))
+test_main_dep = declare_dependency(
+  link_with: static_library('test_main', 'test_main.cc', dependencies: [test_deps, file_filter_dep]))
+
+# The tests of a folder share one program, since compiling and linking a program for each file takes
+# several times as long. Each file is still a test, and a process, of its own. A folder adds:
+#
+#   folder        below tests/
+#   tests         NAME for each NAME_test.cc; the test is called FOLDER/NAME
+#   dependencies  the libraries under test
+#   options       keyword arguments of test() for all of them
+#   options_of    optional: by NAME, keyword arguments that replace those
+#   sources       optional: further files
+#   name          optional: the program is NAME_test; by default the folder's name, with _ for /
+gtest_programs = []
+with_threads = {'suite': ['unit', 'threads']}
 
 folders = ['base', 'meta', 'store', 'client', 'fabric', 'directory', 'spill', 'node', 'sim', 'loopback', 'cluster', 'verbs',
            'tools', 'fault', 'stress', 'rxe', 'fuzz']
 foreach folder : folders
   subdir(folder)
+endforeach
+
+foreach entry : gtest_programs
+  sources = []
+  test_names = []
+  foreach name : entry['tests']
+    test_names += entry['folder'] / name
+    sources += entry['folder'] / name + '_test.cc'
+  endforeach
+  program = executable(entry.get('name', entry['folder'].underscorify()) + '_test',
+    sources, entry.get('sources', []),
+    dependencies: [test_deps, test_main_dep, entry['dependencies']])
+  foreach name : entry['tests']
+    test_name = entry['folder'] / name
+    test(test_name, program, args: '--file=' + test_name, protocol: 'gtest',
+      kwargs: entry['options'] + entry.get('options_of', {}).get(name, {}))
+  endforeach
+  if entry['folder'] == 'base'
+    test('meta/file_filter', python, args: [files('meta/file_filter_test.py'), program, test_names],
+      suite: 'unit')
+  endif
 endforeach

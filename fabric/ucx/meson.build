@@ -1,4 +1,8 @@
 # SPDX-License-Identifier: Apache-2.0
+# By itself: a unity build links a library whole or not at all, and objctl must not load UCX.
+socket_address_lib = static_library('socket_address', 'socket_address.cc', dependencies: base_dep)
+socket_address_dep = declare_dependency(link_with: socket_address_lib, dependencies: base_dep)
+
 ucx_lib = static_library('ucx',
   'bulk_stream.cc',
   'bulk_streams.cc',
@@ -16,11 +20,10 @@ ucx_lib = static_library('ucx',
   'read_wire.cc',
   'settings.cc',
   'silent_diallers.cc',
-  'socket_address.cc',
   'status.cc',
   'ucx_fabric.cc',
   'ucx_log.cc',
   'ucx_reads.cc',
   'worker.cc',
-  dependencies: [base_dep, log_dep, ucx, libcrypto])
-ucx_dep = declare_dependency(link_with: ucx_lib, dependencies: [base_dep, log_dep, ucx, libcrypto])
+  dependencies: [socket_address_dep, log_dep, ucx, libcrypto])
+ucx_dep = declare_dependency(link_with: ucx_lib, dependencies: [socket_address_dep, log_dep, ucx, libcrypto])

@@ -4,38 +4,45 @@ client_support_lib = static_library('client_test_support',
   'support/fake_memory.cc',
   'support/listener.cc',
   dependencies: [test_deps, obj_static_dep])
-client_test_deps = [test_deps, obj_static_dep,
-  declare_dependency(link_with: client_support_lib, dependencies: obj_static_dep)]
+client_test_dep = declare_dependency(link_with: client_support_lib, dependencies: obj_static_dep)
 
-foreach name : [
-  'answers',
-  'arena_writer',
-  'async',
-  'cluster_calls',
-  'detail_text',
-  'exchange',
-  'extent_bounds',
-  'fallback_copies',
-  'faults',
-  'fork',
-  'fork_guard',
-  'get_batch',
-  'ids',
-  'last_error',
-  'listener_check',
-  'looking',
-  'objects',
-  'open',
-  'open_request',
-  'operation',
-  'pin_pool',
-  'threads',
-  'waiting',
-]
-  test('client/' + name,
-    executable('client_' + name + '_test', name + '_test.cc', dependencies: client_test_deps),
-    suite: ['unit', 'threads'], protocol: 'gtest', timeout: 120)
-endforeach
+gtest_programs += {
+  'folder': 'client',
+  'tests': [
+    'arena_writer',
+    'async',
+    'cluster_calls',
+    'detail_text',
+    'exchange',
+    'extent_bounds',
+    'fallback_copies',
+    'faults',
+    'fork',
+    'fork_guard',
+    'get_batch',
+    'ids',
+    'last_error',
+    'listener_check',
+    'looking',
+    'objects',
+    'open',
+    'open_request',
+    'operation',
+    'pin_pool',
+    'threads',
+    'waiting',
+  ],
+  'dependencies': client_test_dep,
+  'options': {'suite': ['unit', 'threads'], 'timeout': 120},
+}
+# This test replaces operator new, so it has a program of its own.
+gtest_programs += {
+  'folder': 'client',
+  'name': 'client_answers',
+  'tests': ['answers'],
+  'dependencies': client_test_dep,
+  'options': {'suite': ['unit', 'threads'], 'timeout': 120},
+}
 
 # A user's own warnings, whatever the project's are.
 test('client/obj_h_c11',
@@ -47,7 +54,7 @@ test('client/obj_h_cxx',
     cpp_args: ['-Wall', '-Wextra', '-Wpedantic', '-Wconversion', '-Wold-style-cast', '-Werror']),
   suite: 'unit')
 # A sanitizer's runtime is one more library, and exports symbols of its own.
-if get_option('b_sanitize') == 'none'
+if not is_sanitized
   test('client/exported_symbols', find_program('exported_symbols.py'),
     args: [libobj, obj_map, files('../../client/include/obj/obj.h')],
     suite: 'unit')

@@ -2,15 +2,21 @@
 # Several objd processes on this machine, over UCX on the loopback device.
 cluster_lib = static_library('cluster_support', 'cluster.cc', dependencies: loopback_deps)
 cluster_deps = loopback_deps + [declare_dependency(link_with: cluster_lib)]
+# tests/verbs/ runs these once more, with every read over verbs.
+cluster_transport_tests = files('faults_test.cc', 'remote_get_test.cc')
 
-foreach name : ['remote_get', 'faults', 'same_host', 'storage']
-  test('cluster/' + name,
-    executable('cluster_' + name + '_test', name + '_test.cc', dependencies: cluster_deps),
-    suite: 'cluster', protocol: 'gtest', env: objd_env, depends: objd, timeout: 300)
-endforeach
-
-# With a server that is installed as a package.
-test('cluster/s3',
-  executable('cluster_s3_test', 's3_test.cc', dependencies: cluster_deps),
-  suite: 'cluster', protocol: 'gtest', depends: objd, timeout: 300,
-  env: {'OBJD': objd.full_path(), 'S3_SERVER': s3_server_script})
+gtest_programs += {
+  'folder': 'cluster',
+  'tests': [
+    'faults',
+    'remote_get',
+    's3',
+    'same_host',
+    'storage',
+  ],
+  'dependencies': cluster_deps,
+  'options': {'suite': 'cluster', 'env': objd_env, 'depends': objd, 'timeout': 300},
+  'options_of': {
+    's3': {'env': objd_env + s3_server_env},
+  },
+}

@@ -8,15 +8,18 @@ man_pages = meson.project_source_root() / 'docs' / 'man'
 completions = meson.project_source_root() / 'tools' / 'completion'
 
 test('tools/completion', files('completion_test.sh'), args: completions / 'objctl', suite: 'tools')
+# UCX's constructors would slow each command down, and take over its signals.
+test('tools/objctl_without_ucx', find_program('sh'),
+  args: ['-c', 'needed=$(ldd "$0") && ! echo "$needed" | grep "libuc[ps]"', objctl], suite: 'tools')
 test('tools/man_pages', python,
   args: [files('man_pages_test.py', '../../client/include/obj/obj.h'), man_pages / 'libobj.3.scd',
          meson.get_compiler('c').cmd_array()],
   suite: 'tools')
 
 # It shows nothing more under a sanitizer, and takes minutes there.
-if get_option('b_sanitize') == 'none'
+if not is_sanitized
   test('tools/large_file', files('large_file_test.sh'), args: [objd, objctl],
-    suite: 'tools', timeout: 600, is_parallel: false)
+    suite: 'stress', timeout: 600, is_parallel: false)
 endif
 
 foreach name, limit_s : {'interrupted_put': 60, 'ipv6': 60, 'metrics': 60, 'nodes': 180, 'reload': 180, 'storage': 180}

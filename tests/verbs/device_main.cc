@@ -6,9 +6,10 @@
 
 #include "fabric/verbs/device_list.hh"
 #include "fabric/verbs/port_choice.hh"
+#include "tests/file_filter.hh"
 
 int main(int argc, char** argv) {
-  testing::InitGoogleTest(&argc, argv);
+  if (!obj::select_test_cases(argc, argv)) return 2;
   const auto ports = obj::verbs::choose_ports(obj::verbs::list_devices(), {});
   if (!ports) {
     std::printf("skipped: %s\n", ports.error().c_str());

@@ -4,10 +4,11 @@
 
 #include <cstdio>
 
+#include "tests/file_filter.hh"
 #include "tests/verbs/shell.hh"
 
 int main(int argc, char** argv) {
-  testing::InitGoogleTest(&argc, argv);
+  if (!obj::select_test_cases(argc, argv)) return 2;
   if (obj::shell("rdma link show rxa/1 && rdma link show rxb/1").exit_code != 0) {
     std::printf("skipped: needs ci/rxe/run --two-devices\n");
     return 77;

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// tests/sim/sim_mutants_test.cc -- would the simulator find the bugs that it is for?
+// tests/sim/mutants_test.cc -- would the simulator find the bugs that it is for?
 //
 // Runs the seeds of the normal run with each mutant of the sources (tests/sim/mutants/meson.build),
 // and passes only if every one breaks an invariant, and the one that it should. SIM_MUTANTS lists

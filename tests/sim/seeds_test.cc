@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// tests/sim/sim_seeds_test.cc -- random lives of small clusters: the seeds of the normal run, which
+// tests/sim/seeds_test.cc -- random lives of small clusters: the seeds of the normal run, which
 // the mutants must fail, and fresh ones (OBJ_SEED=N for one of those again).
 #include <gtest/gtest.h>
 

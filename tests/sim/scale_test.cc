@@ -1,11 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
-// tests/sim/sim_scale_test.cc -- a thousand nodes and few objects, some nodes dying meanwhile.
+// tests/sim/scale_test.cc -- a thousand nodes and few objects, some nodes dying meanwhile.
 #include <gtest/gtest.h>
 
 #include "tests/seed.hh"
 #include "tests/sim/sim_cluster.hh"
 
-namespace obj::sim {
+namespace obj::sim::scale_test {
 namespace {
 
 constexpr uint64_t kMs = 1'000'000;
@@ -61,4 +61,4 @@ TEST(SimScale, a_thousand_nodes_exchange_their_objects) {
 }
 
 }  // namespace
-}  // namespace obj::sim
+}  // namespace obj::sim::scale_test

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// tests/sim/sim_pulls_test.cc -- whole stories in a simulated cluster: real pull managers, real
+// tests/sim/pulls_test.cc -- whole stories in a simulated cluster: real pull managers, real
 // bytes, and one fault each. The invariants are checked after every event by the simulator itself.
 #include <gtest/gtest.h>
 
@@ -10,7 +10,7 @@
 #include "tests/seed.hh"
 #include "tests/sim/sim_cluster.hh"
 
-namespace obj::sim {
+namespace obj::sim::pulls_test {
 namespace {
 
 constexpr uint64_t kMs = 1'000'000;
@@ -359,4 +359,4 @@ TEST_F(SimPulls, partial_copies_serve_later_readers) {
 }
 
 }  // namespace
-}  // namespace obj::sim
+}  // namespace obj::sim::pulls_test

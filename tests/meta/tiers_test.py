@@ -1,0 +1,86 @@
+#!/usr/bin/env python3
+# SPDX-License-Identifier: Apache-2.0
+"""Which tiers ci/test runs, with which seeds and packages: the real driver over planted tiers."""
+import os
+import shutil
+import subprocess
+import unittest
+
+from planted_tree import CI, PlantedTree
+
+TIER = """#!/bin/sh
+# {name} -- a planted tier
+{marks}
+echo "{name} ${{OBJ_SEED:-fixed}}" >> ran
+"""
+
+
+class Driver(PlantedTree):
+    def setUp(self):
+        super().setUp()
+        self.plant("ci/expected_skips.txt", "")
+        for name in "test", "run_tiers.py", "expected_skips.py", "outcomes.py":
+            shutil.copy(CI / name, self.root / "ci")
+        self.script("ci/setup", '#!/bin/sh\necho "setup $*" >> ran\n')
+        self.script("ci/tiers/1-quick", TIER.format(name="quick", marks=""))
+        self.script("ci/tiers/2-slow", TIER.format(name="slow", marks="# long\n# packages: uml"))
+
+    def script(self, name, text):
+        self.plant(name, text)
+        (self.root / name).chmod(0o755)
+
+    def run_test(self, *arguments, **variables):
+        """The lines that ci/test printed, and those that the planted scripts left."""
+        environment = {name: value for name, value in os.environ.items() if name != "OBJ_SEED"}
+        self.plant("ran", "")
+        done = subprocess.run([self.root / "ci/test", *arguments], capture_output=True, text=True,
+                              env={**environment, **variables}, check=False)
+        ran = [line.strip() for line in (self.root / "ran").read_text().splitlines()]
+        return done.stdout.splitlines(), ran
+
+    def test_leaves_out_long_tiers_and_their_packages(self):
+        printed, ran = self.run_test()
+        self.assertEqual(ran, ["setup", "quick fixed"])
+        self.assertEqual(printed[-1], "1 passed, 0 failed, 0 skipped")
+
+    def test_long_runs_all_tiers_with_fresh_seeds(self):
+        printed, ran = self.run_test("--long")
+        self.assertEqual(ran, ["setup --with uml", "quick random", "slow random"])
+        self.assertEqual(printed[-1], "2 passed, 0 failed, 0 skipped")
+
+    def test_long_keeps_a_given_seed(self):
+        self.assertEqual(self.run_test("--long", OBJ_SEED="7")[1][1:], ["quick 7", "slow 7"])
+
+    def test_a_long_tier_runs_by_its_name(self):
+        self.assertEqual(self.run_test("--tier", "slow")[1], ["setup --with uml", "slow fixed"])
+
+    def test_list_marks_long_tiers_and_installs_nothing(self):
+        printed, ran = self.run_test("--list")
+        self.assertEqual([line.split()[:2] for line in printed], [["quick", "a"], ["slow", "long"]])
+        self.assertEqual(ran, [])
+
+    def test_a_failed_setup_is_a_failure(self):
+        self.script("ci/setup", "#!/bin/sh\nexit 1\n")
+        printed, ran = self.run_test()
+        self.assertEqual((printed[-1], ran), ("0 passed, 1 failed, 0 skipped", []))
+
+
+def packages(*arguments):
+    return subprocess.run([CI / "setup", "--list", *arguments], capture_output=True, text=True,
+                          check=True).stdout.split()
+
+
+class Packages(unittest.TestCase):
+    def test_no_group_installs_a_kernel(self):
+        everything = packages("--with", "guest", "--with", "uml", "--with", "sanitizers")
+        self.assertIn("qemu-system-x86", everything)
+        self.assertEqual([name for name in everything if name.startswith("linux-image")], [])
+
+    def test_packages_of_long_tiers_come_only_on_request(self):
+        for group, package in ("uml", "linux-source-6.1"), ("sanitizers", "libclang-rt-19-dev"):
+            self.assertNotIn(package, packages())
+            self.assertIn(package, packages("--with", group))
+
+
+if __name__ == "__main__":
+    unittest.main()
