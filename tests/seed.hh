@@ -6,14 +6,19 @@
 #include <cstdio>
 #include <cstdlib>
 #include <random>
+#include <string_view>
 
 namespace obj {
 
-// OBJ_SEED if it is set, else a fresh one. Printed each time, so that a failed run can be repeated.
+// A fixed seed, so that a test gives the same result each time. OBJ_SEED names another, or with
+// "random" asks for a fresh one. Printed each time, so that a failed run can be repeated.
 inline uint64_t test_seed() {
-  const char* given = std::getenv("OBJ_SEED");
-  const uint64_t seed =
-      given != nullptr ? std::strtoull(given, nullptr, 0) : std::random_device{}();
+  const char* const given = std::getenv("OBJ_SEED");
+  uint64_t seed = 2'718'281'828;
+  if (given != nullptr) {
+    seed = std::string_view(given) == "random" ? std::random_device{}()
+                                               : std::strtoull(given, nullptr, 0);
+  }
   std::printf("OBJ_SEED=%llu\n", static_cast<unsigned long long>(seed));
   return seed;
 }

@@ -19,6 +19,7 @@
 #include <vector>
 
 #include "tests/client/support/end_forked_child.hh"
+#include "tests/seed.hh"
 
 namespace obj::client {
 namespace {
@@ -192,10 +193,7 @@ TEST(PinPool, thread_exit_in_a_forked_child_takes_no_lock) {
 TEST(PinPool, loses_and_doubles_no_cell_when_many_threads_pass_cells_around) {
   constexpr uint32_t kCells = 100;
   constexpr int kThreads = 4;
-  const char* const seed_text = std::getenv("OBJ_SEED");
-  const uint64_t seed =
-      seed_text != nullptr ? std::strtoull(seed_text, nullptr, 0) : std::random_device{}();
-  std::printf("OBJ_SEED=%llu\n", static_cast<unsigned long long>(seed));
+  const uint64_t seed = test_seed();
 
   Pool pool(kCells);
   std::mutex mutex;

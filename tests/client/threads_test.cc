@@ -15,18 +15,12 @@
 #include "tests/client/support/fake_daemon.hh"
 #include "tests/client/support/held_up_bytes.hh"
 #include "tests/client/support/open_client.hh"
+#include "tests/seed.hh"
 
 namespace obj::test {
 namespace {
 
 constexpr int kThreads = 4;
-
-uint64_t seed() {
-  const char* const text = std::getenv("OBJ_SEED");
-  const uint64_t value = text != nullptr ? std::strtoull(text, nullptr, 0) : std::random_device{}();
-  std::printf("OBJ_SEED=%llu\n", static_cast<unsigned long long>(value));
-  return value;
-}
 
 void in_threads(const std::function<void(int)>& body) {
   std::vector<std::thread> threads;
@@ -42,7 +36,7 @@ void mixed_calls(int32_t spin_us) {
   client::OpenRequest request;
   request.spin_ns = static_cast<uint64_t>(spin_us) * 1000;
   const ClientHandle client = open_client(daemon.path(), request);
-  const uint64_t base_seed = seed();
+  const uint64_t base_seed = test_seed();
   in_threads([&](int thread) {
     std::mt19937_64 random(base_seed + static_cast<uint64_t>(thread));
     for (int i = 0; i < 300; i++) {
