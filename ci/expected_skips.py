@@ -139,9 +139,16 @@ def judge(rules, tier, found):
     return [judge_one(rules, tier, outcome) for outcome in found]
 
 
-def unused(rules, found_by_tier):
-    """A failure for each rule that names no test of any tier (after a run of all of them)."""
+def awaits_other_tiers(rule, ran, tier_names):
+    """Whether the rule is for tiers that exist and of which none ran."""
+    its_tiers = set(fnmatch.filter(tier_names, rule.tier))
+    return bool(its_tiers) and its_tiers.isdisjoint(ran)
+
+
+def unused(rules, found_by_tier, tier_names):
+    """A failure for each rule that names no test of the tiers that ran. `tier_names`: all there are."""
     used = {rule for tier, found in found_by_tier.items() for outcome in found
             for rule in rules_for(rules, tier, outcome)}
     return [Outcome("fail", rule.test, "is in expected_skips.txt but there is no such test")
-            for rule in rules if rule not in used]
+            for rule in rules
+            if rule not in used and not awaits_other_tiers(rule, found_by_tier, tier_names)]

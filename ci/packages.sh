@@ -32,21 +32,24 @@ test_packages=(
   fio                 # the yardstick of what is spilled
   e2fsprogs           # mkfs.ext4, for a disk that is frozen
   python3             # the driver of ci/test and the checks
-  ccache              # each tier builds the tree anew with other options
+  ccache              # what one clone has compiled serves the next
   git                 # which files are the project's
   systemd procps      # systemd-analyze, which checks the units; kill, which they call
   ucx-utils           # ucx_perftest, the yardstick of the fabric's figures
-  # ci/rxe, the guests with an RDMA device:
-  linux-source-6.1 make bc flex bison xz-utils patch  # to build the User-Mode Linux kernel
-  qemu-system-x86 linux-image-amd64 busybox-static cpio kmod  # the other guest
-  iproute2            # rdma, tc
-  ibverbs-utils       # ibv_devinfo, ibv_rc_pingpong
-  perftest            # ib_read_bw, ib_read_lat: the yardsticks of the verbs figures
-  util-linux          # unshare and setpriv, for tests that need other users or file systems
+  iproute2 util-linux # ip, unshare and setpriv, for tests that need other networks, users or file systems
 )
 
-# To check the sources: the second compiler, its sanitizers and libFuzzer, linters.
-check_packages=(
-  clang-19 libclang-rt-19-dev clang-tidy-19 clang-format-19
-  shellcheck
+# To check the sources.
+check_packages=(clang-19 clang-tidy-19 clang-format-19 shellcheck flake8 mypy)
+
+# For the QEMU guest with an RDMA device. Its kernel is downloaded into a cache folder, not installed.
+guest_packages=(
+  qemu-system-x86 busybox-static cpio kmod
+  iproute2            # rdma, tc
+  ibverbs-utils       # ibv_devinfo, ibv_rc_pingpong
+  perftest            # ib_read_bw, ib_read_lat: the baselines of the verbs figures
 )
+
+# Only for long tiers: to build the User-Mode Linux kernel; Clang's sanitizers and libFuzzer.
+uml_packages=(linux-source-6.1 make bc flex bison xz-utils patch)
+sanitizer_packages=(libclang-rt-19-dev)

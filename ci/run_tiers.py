@@ -4,7 +4,8 @@
 
 A tier is an executable file. It writes one line per test case to the file $CI_RESULTS (see
 ci/outcomes.py); its output goes to build/ci-logs/NAME.log. Its second comment line says what it is
-for, and "# time limit: N s", if there, how long it may take.
+for. Further lines may say "# time limit: N s", "# long" (only --long or --tier runs it), and
+"# packages: GROUP" (a group of ci/setup, installed only when the tier runs).
 Called by ci/test, which explains the arguments.
 """
 import argparse
@@ -35,6 +36,8 @@ class Tier:
         self.name = path.name.split("-", 1)[1]
         self.purpose = re.search(r"^# \S+ -- (.*)$", text, re.MULTILINE)[1]
         self.limit_seconds = int(limit[1]) if limit else LIMIT_SECONDS
+        self.is_long = "# long" in text.splitlines()
+        self.package_groups = re.findall(r"^# packages: (\S+)$", text, re.MULTILINE)
         self.log = LOGS / f"{self.name}.log"
 
 
@@ -93,24 +96,39 @@ def report(tier, found, seconds):
         print("    ----", flush=True)
 
 
-def choose(names):
+def choose(names, with_long):
     tiers = all_tiers()
     unknown = set(names) - {tier.name for tier in tiers}
     if unknown:
         sys.exit(f"ci/test: no tier {', '.join(sorted(unknown))}; see ci/test --list")
-    return [tier for tier in tiers if not names or tier.name in names]
+    if names:
+        return [tier for tier in tiers if tier.name in names]
+    return [tier for tier in tiers if with_long or not tier.is_long]
+
+
+def install_packages(tiers):
+    """Before the first tier, since sudo may ask for a password. Whether all are there."""
+    groups = sorted({group for tier in tiers for group in tier.package_groups})
+    options = [word for group in groups for word in ("--with", group)]
+    return subprocess.run([ROOT / "ci" / "setup", *options], check=False).returncode == 0
 
 
 def main():
     parser = argparse.ArgumentParser(prog="ci/test")
     parser.add_argument("--list", action="store_true")
+    parser.add_argument("--long", action="store_true")
     parser.add_argument("--tier", action="append", default=[])
     arguments = parser.parse_args()
-    tiers = choose(arguments.tier)
+    tiers = choose(arguments.tier, arguments.long or arguments.list)
     if arguments.list:
         for tier in tiers:
-            print(f"{tier.name:12} {tier.purpose}")
+            print(f"{tier.name:9} {'long' if tier.is_long else '':5} {tier.purpose}")
         return 0
+    if not install_packages(tiers):
+        print("setup failed, so nothing was tested\n0 passed, 1 failed, 0 skipped")
+        return 1
+    if arguments.long:
+        os.environ.setdefault("OBJ_SEED", "random")
 
     signal.signal(signal.SIGTERM, lambda *_: sys.exit(128 + signal.SIGTERM))  # with all `finally`
     LOGS.mkdir(parents=True, exist_ok=True)
@@ -125,7 +143,7 @@ def main():
         found_by_tier[tier.name] = found
     everything = [outcome for found in found_by_tier.values() for outcome in found]
     if not arguments.tier:
-        stale = expected_skips.unused(rules, found_by_tier)
+        stale = expected_skips.unused(rules, found_by_tier, [tier.name for tier in all_tiers()])
         for outcome in stale:
             print(f"FAILED {outcome.test}  {outcome.reason}")
         everything += stale

@@ -4,7 +4,7 @@
 set -euo pipefail
 
 jobs=$(nproc)
-export CCACHE_NOHASHDIR=1  # what one clone has compiled serves the next, wherever it lies
+export CCACHE_NOHASHDIR=1 CCACHE_BASEDIR=$PWD  # what one clone has compiled serves the next, wherever it lies
 
 # The project's files by pattern, committed or about to be, whoever owns the clone.
 project_files() {
@@ -24,6 +24,11 @@ configure() {
   fi
 }
 
+configure_release() { configure build-release --buildtype=release -Dwerror=true; }
+
+# Each source by itself, not optimised.
+configure_nounity() { configure build-nounity -Dunity=off -Ddebug=false -Doptimization=0 -Dwerror=true; }
+
 build() { ninja -C "$1" -j "$jobs"; }
 
 # build_suites DIR SUITE...: only what the tests of these suites run.
@@ -37,6 +42,28 @@ run_tests() {
   meson test -C "$dir" --no-rebuild --num-processes "$jobs" --print-errorlogs "$@" || code=$?
   python3 ci/outcomes.py "$dir"/meson-logs/testlog*.json >> "$CI_RESULTS"
   return "$code"
+}
+
+# in_guest NAME SUITE OPTION...: a suite of build-release in a guest of ci/rxe/run with these options;
+# its cases are reported as NAME:TEST. Fails if a test fails, none runs, or the guest's kernel complains.
+in_guest() {
+  local name=$1 suite=$2 code=0 logs outcomes
+  shift 2
+  echo "== $name"
+  logs=$(mktemp -d)
+  # Well within a tier's limit, so that what is too slow is named.
+  GUEST_LIMIT_S=900 ci/rxe/run "$@" --out "$logs" ci/rxe/suite build-release "$suite" "$logs/log" || code=$?
+  touch "$logs/log"
+  outcomes=$(python3 ci/outcomes.py "$logs/log" | sed "s/^\([a-z]*\) /\1 $name:/")
+  rm -rf "$logs"
+  if [ -z "$outcomes" ]; then
+    outcomes="fail $name:guest no test ran; exit status $code"
+  elif [ "$code" -ne 0 ] && ! grep -q '^fail ' <<< "$outcomes"; then
+    # Not the tests: the guest died, took too long, or its kernel complained.
+    outcomes+=$'\n'"fail $name:guest exit status $code; see the tier's log"
+  fi
+  echo "$outcomes" >> "$CI_RESULTS"
+  ! grep -q '^fail ' <<< "$outcomes"
 }
 
 # Any report of a sanitizer ends the process, so that the test fails.

@@ -102,11 +102,18 @@ class ExpectedSkips(unittest.TestCase):
         self.assertEqual(expected_skips.judge(rules, "asan", [skip])[0].kind, "fail")
         self.assertEqual(expected_skips.judge(rules, "tsan", [skip]), [skip])
 
+    def test_rule_is_stale_only_if_its_tier_ran_or_does_not_exist(self):
+        rules = expected_skips.parse("always asan base/gone -- too slow\n")
+        ran = {"release": [Outcome("pass", "base/other")]}
+        self.assertEqual(expected_skips.unused(rules, ran, ["release", "asan"]), [])
+        self.assertEqual(len(expected_skips.unused(rules, ran, ["release"])), 1)
+        self.assertEqual(len(expected_skips.unused(rules, {**ran, "asan": []}, ["release", "asan"])), 1)
+
     def test_rule_that_names_no_test_becomes_a_failure(self):
         found = {"release": [Outcome("pass", "base/other")]}
-        self.assertEqual(len(expected_skips.unused(self.RULES, found)), 1)
+        self.assertEqual(len(expected_skips.unused(self.RULES, found, ["release", "asan"])), 1)
         found["asan"] = [Outcome("skip", "base/ring/Ring.maps")]
-        self.assertEqual(expected_skips.unused(self.RULES, found), [])
+        self.assertEqual(expected_skips.unused(self.RULES, found, ["release", "asan"]), [])
 
     def test_rule_without_a_reason_or_of_an_unknown_condition_is_refused(self):
         for line in ["always * base/ring", "sometimes * base/ring -- for fun"]:
