@@ -6,10 +6,8 @@ endif
 
 is_sanitized = get_option('b_sanitize') != 'none'
 
-# GoogleTest's macros are most of what there is to compile, so tests are not optimised. Those that
-# compute for long add optimised_test to their dependencies.
+# GoogleTest's macros are most of what there is to compile, so tests are not optimised.
 test_deps = [dependency('gtest'), dependency('gmock'), base_dep, declare_dependency(compile_args: '-O0')]
-optimised_test = declare_dependency(compile_args: is_sanitized ? [] : '-O1')
 file_filter_dep = declare_dependency(
   link_with: static_library('file_filter', 'file_filter.cc', dependencies: test_deps))
 test_main_dep = declare_dependency(
@@ -23,6 +21,7 @@ test_main_dep = declare_dependency(
 #   dependencies  the libraries under test
 #   options       keyword arguments of test() for all of them
 #   options_of    optional: by NAME, keyword arguments that replace those
+#   optimised     optional: true for tests that compute for longer than optimising them takes
 #   sources       optional: further files
 #   name          optional: the program is NAME_test; by default the folder's name, with _ for /
 gtest_programs = []
@@ -43,6 +42,7 @@ foreach entry : gtest_programs
   endforeach
   program = executable(entry.get('name', entry['folder'].underscorify()) + '_test',
     sources, entry.get('sources', []),
+    cpp_args: entry.get('optimised', false) and not is_sanitized ? '-O1' : [],
     dependencies: [test_deps, test_main_dep, entry['dependencies']])
   foreach name : entry['tests']
     test_name = entry['folder'] / name

@@ -10,7 +10,7 @@ sim_lib = static_library('sim',
   dependencies: pull_dep)
 sim_dep = declare_dependency(link_with: sim_lib, dependencies: pull_dep)
 
-sim_test_deps = [optimised_test, declare_dependency(compile_args: is_sanitized ? '-DSIM_SANITIZED' : [])]
+sim_size_dep = declare_dependency(compile_args: is_sanitized ? '-DSIM_SANITIZED' : [])
 
 # Not a test by itself: sim_seed_run FIRST LAST goes through seeds for as long as one likes.
 executable('sim_seed_run', 'seed_run_main.cc', dependencies: sim_dep)
@@ -18,7 +18,8 @@ executable('sim_seed_run', 'seed_run_main.cc', dependencies: sim_dep)
 gtest_programs += {
   'folder': 'sim',
   'tests': ['pulls', 'scale', 'seeds'],
-  'dependencies': [sim_test_deps, sim_dep],
+  'dependencies': [sim_size_dep, sim_dep],
+  'optimised': true,
   'options': {'suite': 'sim', 'timeout': 300},
 }
 
@@ -27,7 +28,8 @@ gtest_programs += {
   'folder': 'sim',
   'name': 'sim_whole',
   'tests': ['shared_storage', 'whole_cluster', 'whole_cluster_random', 'whole_storage'],
-  'dependencies': [sim_test_deps, node_dep],
+  'dependencies': [sim_size_dep, node_dep],
+  'optimised': true,
   'options': {'suite': 'sim', 'timeout': 300},
 }
 

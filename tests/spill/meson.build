@@ -23,6 +23,7 @@ gtest_programs += {
     'uring_disk',
   ],
   'dependencies': spill_dep,
+  'optimised': true,
   'options': {'suite': 'unit', 'timeout': 240},
   'options_of': {
     'local_spill': with_threads,

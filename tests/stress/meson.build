@@ -8,6 +8,7 @@ gtest_programs += {
   ],
   'sources': files('busy_client.cc', 'pin_stress/blind_node.cc', 'pin_stress/reader.cc',
     'pin_stress/writer.cc'),
-  'dependencies': [loopback_deps, optimised_test],
+  'dependencies': loopback_deps,
+  'optimised': true,
   'options': {'suite': 'stress', 'env': objd_env, 'depends': objd, 'timeout': 400, 'is_parallel': false},
 }
