@@ -47,6 +47,7 @@ ONLY_IN = {
     r"uc[pst]/": ["fabric/ucx"],
     r"openssl/": ["fabric/ucx", "spill/s3"],
     r"curl/": ["spill/s3"],
+    r"pugixml": ["spill/s3"],
     r"liburing": ["spill"],
     r"(lz4|zstd)\.h": ["spill"],
     r"boost/intrusive/": ["store"],

@@ -13,6 +13,7 @@ build_packages=(
   libspdlog-dev       # log lines
   libsystemd-dev      # readiness notice to systemd
   libcurl4-openssl-dev  # storage in S3
+  libpugixml-dev      # the XML answers of S3
   libssl-dev          # HMAC of the fabric's handshake and of requests to S3
   libucx-dev          # messages and reads between nodes
   libibverbs-dev      # reads as one-sided RDMA

@@ -30,10 +30,16 @@ Error error_of(CURLcode code) {
   switch (code) {
     case CURLE_OPERATION_TIMEDOUT: return {ErrorCode::kTimeout, 0, why};
     case CURLE_COULDNT_RESOLVE_HOST:
+    case CURLE_COULDNT_RESOLVE_PROXY:
     case CURLE_COULDNT_CONNECT:
     case CURLE_SSL_CONNECT_ERROR: return {ErrorCode::kDisconnected, ENOTCONN, why};
     case CURLE_SSL_CACERT_BADFILE:
     case CURLE_PEER_FAILED_VERIFICATION: return {ErrorCode::kSystem, ENOTCONN, why};
+    case CURLE_WRITE_ERROR:
+      return {ErrorCode::kDisconnected, 0, "the answer is longer than what was requested"};
+    case CURLE_UNSUPPORTED_PROTOCOL:  // the answer has no status line
+    case CURLE_WEIRD_SERVER_REPLY:
+    case CURLE_BAD_CONTENT_ENCODING:
     case CURLE_GOT_NOTHING:
     case CURLE_PARTIAL_FILE:
     case CURLE_RECV_ERROR:
@@ -97,6 +103,17 @@ struct CurlTransport::Exchange {
     }
     if (const std::string etag = value_of(line, "etag:"); !etag.empty()) {
       exchange.answer.etag = etag;
+    }
+    if (const std::string range = value_of(line, "content-range:"); !range.empty()) {
+      exchange.answer.content_range = range;
+    }
+    if (const std::string region = value_of(line, "x-amz-bucket-region:"); !region.empty()) {
+      exchange.answer.bucket_region = region;
+    }
+    const std::string version = value_of(line, "x-amz-version-id:");
+    if ((!version.empty() && version != "null") ||
+        value_of(line, "x-amz-delete-marker:") == "true") {
+      exchange.answer.is_versioned = true;
     }
     if (const std::string date = value_of(line, "date:"); !date.empty()) {
       exchange.answer.date_s = std::max<int64_t>(0, ::curl_getdate(date.c_str(), nullptr));

@@ -2,7 +2,8 @@
 // spill/s3/documents.hh -- what the XML documents of S3 say: listings, uploads, errors.
 //
 // "Actions" of the S3 API reference: ListObjectsV2, ListMultipartUploads, CreateMultipartUpload,
-// CompleteMultipartUpload, Error responses.
+// CompleteMultipartUpload, Error responses. Each decoder returns kInvalid unless the text is
+// exactly one complete document of its kind.
 #pragma once
 
 #include <cstdint>
@@ -24,7 +25,6 @@ struct KeyListing {
   std::vector<ListedKey> keys;
   std::string next;  // continuation-token of the next page; empty: this is the last
 };
-// kInvalid: not such a document.
 Result<KeyListing> decode_key_listing(std::string_view xml);
 
 struct ListedUpload {
@@ -38,12 +38,21 @@ struct UploadListing {
 };
 Result<UploadListing> decode_upload_listing(std::string_view xml);
 
-Result<std::string> decode_upload_id(std::string_view xml);
+// The results of CreateMultipartUpload and CompleteMultipartUpload. A key is empty if the server
+// does not repeat it.
+Result<ListedUpload> decode_created_upload(std::string_view xml);
+Result<std::string> decode_completed_key(std::string_view xml);
 
 // The body of CompleteMultipartUpload: the parts' etags, the first part's first.
 std::string encode_parts(std::span<const std::string> etags);
 
-// The <Code> of an <Error>, such as NoSuchKey. Empty: it is none.
-std::string decode_error_code(std::string_view xml);
+// An <Error> document. Every field but the code may be empty.
+struct ServerError {
+  std::string code;  // such as NoSuchKey
+  std::string message;
+  std::string key;
+  std::string region;  // the one that the request should have been signed for
+};
+Result<ServerError> decode_error(std::string_view xml);
 
 }  // namespace obj::s3

@@ -27,10 +27,13 @@ struct HttpRequest {
 
 struct HttpAnswer {
   uint32_t status = 0;
-  std::string text;         // the body, if it was not wanted elsewhere; at most kTextBytesMax
-  std::string etag;         // with its quotes
-  int64_t date_s = 0;       // since 1970, by the server's clock; 0: it does not say
-  uint64_t into_bytes = 0;  // of HttpRequest::into that were filled
+  std::string text;           // the body, if it was not wanted elsewhere; at most kTextBytesMax
+  std::string etag;           // with its quotes
+  std::string content_range;  // "bytes 0-95/4096"; empty: not sent
+  std::string bucket_region;  // x-amz-bucket-region; empty: not sent
+  bool is_versioned = false;  // the answer names a version of the key, or a delete marker
+  int64_t date_s = 0;         // since 1970, by the server's clock; 0: it does not say
+  uint64_t into_bytes = 0;    // of HttpRequest::into that were filled
 
   static constexpr size_t kTextBytesMax = size_t{16} << 20;
 };
@@ -40,8 +43,8 @@ class HttpCompletions {
  public:
   virtual ~HttpCompletions() = default;
   // Any answer is a success here, whatever its status. Else kTimeout, kDisconnected (no connection,
-  // or it ended early) or kSystem (such as a certificate that does not hold). ENOTCONN: the server
-  // never saw the request.
+  // it ended early, or the answer is not HTTP or too long) or kSystem (such as a certificate that
+  // does not hold). ENOTCONN: the server never saw the request.
   virtual void on_http_done(uint64_t cookie, const Result<HttpAnswer>& answer) = 0;
 };
 

@@ -1,25 +1,26 @@
 # SPDX-License-Identifier: Apache-2.0
 libcurl = dependency('libcurl')
+pugixml = dependency('pugixml')
 
 spill_s3_lib = static_library('spill_s3',
   'credentials.cc',
   'curl_transport.cc',
   'documents.cc',
+  'hasher.cc',
   'key_name.cc',
   'pack_format.cc',
   's3_client.cc',
   's3_inventory.cc',
   's3_reader.cc',
   's3_remover.cc',
+  's3_request.cc',
   's3_spill.cc',
   's3_writer.cc',
   'server_watch.cc',
-  'sha256.cc',
   'signature.cc',
   'stored_keys.cc',
   'trouble.cc',
   'url.cc',
-  'xml.cc',
-  dependencies: [spill_dep, libcrypto, libcurl])
+  dependencies: [spill_dep, libcrypto, libcurl, pugixml])
 spill_s3_dep = declare_dependency(link_with: spill_s3_lib,
   dependencies: [spill_dep, libcrypto, libcurl])

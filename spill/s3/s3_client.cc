@@ -17,6 +17,9 @@ namespace {
 constexpr uint64_t kSlowNs = 600'000'000'000;
 constexpr uint64_t kQuestionNs = 10'000'000'000;
 constexpr size_t kHashedAtOnce = size_t{1} << 20;
+// The log gets each distinct answer once in a period, and only so many: messages may all differ.
+constexpr uint64_t kLogPeriodNs = 600'000'000'000;
+constexpr size_t kLoggedAnswersMax = 16;
 constexpr Error kCancelled{ErrorCode::kCancelled, 0, "S3: not wanted any more"};
 
 uint64_t bytes_moved(const S3Request& request) {
@@ -71,6 +74,10 @@ S3Client::Job* S3Client::find(Cookie cookie) const {
 }
 
 bool S3Client::step(uint64_t now_ns) {
+  if (now_ns >= forget_answers_ns_) {
+    logged_answers_.clear();
+    forget_answers_ns_ = now_ns + kLogPeriodNs;
+  }
   const std::vector<Cut> cuts = std::exchange(cuts_, {});
   for (const Cut& each : cuts) {
     if (jobs_.contains(each.cookie)) end(each.cookie, std::unexpected(each.why));
@@ -96,16 +103,31 @@ bool S3Client::begin_some() {
     std::deque<Cookie>& queue = may_read ? reads_ : writes_;
     const Cookie cookie = queue.front();
     Job* const job = find(cookie);
-    if (job != nullptr && job->payload_sha256.empty() && !hash_some(*job)) return true;
+    if (job != nullptr && !hash_some(*job)) return true;
     queue.pop_front();
     if (job != nullptr) start(cookie, *job);
   }
   return false;
 }
 
-// True once the hash is there.
+// True once the job has all hashes that it needs.
 bool S3Client::hash_some(Job& job) const {
-  if (!job.hashing) job.hashing.emplace();
+  if (job.payload_sha256.empty()) {
+    const auto hash = advance(job, Hasher::Algorithm::kSha256);
+    if (!hash) return false;
+    job.payload_sha256 = hex_digits(*hash);
+  }
+  if (sends_md5_ && job.request.method == "PUT" && job.payload_md5.empty()) {
+    const auto hash = advance(job, Hasher::Algorithm::kMd5);
+    if (!hash) return false;
+    job.payload_md5 = base64(*hash);
+  }
+  return true;
+}
+
+// Hashes the next piece of the body. Returns the hash after the last piece.
+std::optional<std::vector<unsigned char>> S3Client::advance(Job& job, Hasher::Algorithm algorithm) {
+  if (!job.hashing) job.hashing.emplace(algorithm);
   uint64_t skip = job.hashed_bytes;
   size_t left = kHashedAtOnce;
   for (const auto& each : job.request.body) {
@@ -118,11 +140,12 @@ bool S3Client::hash_some(Job& job) const {
     job.hashed_bytes += piece.size();
     left -= piece.size();
     skip = 0;
-    if (left == 0) return false;
+    if (left == 0) return std::nullopt;
   }
-  job.payload_sha256 = job.hashing->hex();
+  std::vector<unsigned char> hash = job.hashing->finish();
   job.hashing.reset();
-  return true;
+  job.hashed_bytes = 0;
+  return hash;
 }
 
 void S3Client::start(Cookie cookie, Job& job) {
@@ -134,7 +157,8 @@ void S3Client::start(Cookie cookie, Job& job) {
                                      {"x-amz-content-sha256", job.payload_sha256},
                                      {"x-amz-date", date}},
                          .payload_sha256 = job.payload_sha256};
-  if (!job.request.range.empty()) signed_request.headers["range"] = job.request.range;
+  if (job.request.range) signed_request.headers["range"] = range_header(*job.request.range);
+  if (!job.payload_md5.empty()) signed_request.headers["content-md5"] = job.payload_md5;
   if (!credentials_.session_token.empty()) {
     signed_request.headers["x-amz-security-token"] = credentials_.session_token;
   }
@@ -167,11 +191,15 @@ void S3Client::on_http_done(Cookie cookie, const Result<HttpAnswer>& answer) {
   job.is_in_flight = false;
   (is_read(job) ? reads_in_flight_ : writes_in_flight_)--;
   if (is_heard(answer)) answers_++;
-  const auto trouble = trouble_of(answer);
+  if (answer && answer->is_versioned) note_versioning();
+  const auto trouble = trouble_of(job.request, answer);
   if (!trouble) return end(cookie, answer);
+  note_answer(job, *trouble);
   job.is_in_doubt |= trouble->leaves_doubt;
-  const bool may_try = job.tries < options_.retry.tries_max && !job.request.is_question;
-  if (may_try && trouble->is_about_keys && has_better_keys(job)) {
+  const bool may_try = job.tries < std::min(options_.retry.tries_max, trouble->tries_max) &&
+                       !job.request.is_question;
+  if (may_try && ((trouble->is_about_keys && has_better_keys(job)) ||
+                  (trouble->needs_md5 && can_add_md5(job)))) {
     return queue_of(job).push_front(cookie);
   }
   if (!may_try || !trouble->may_pass) return end(cookie, std::unexpected(trouble->error));
@@ -193,6 +221,42 @@ bool S3Client::has_better_keys(const Job& job) {
   keys_++;
   log::info("s3_credentials_renewed", {{"file", credentials_file_}});
   return true;
+}
+
+bool S3Client::can_add_md5(const Job& job) {
+  if (!job.payload_md5.empty() || !Hasher::has_md5()) return false;
+  if (!std::exchange(sends_md5_, true)) log::info("s3_sends_md5", {{"bucket", store_.bucket}});
+  return true;
+}
+
+void S3Client::note_answer(const Job& job, const Trouble& trouble) {
+  if (trouble.answer.empty()) return;
+  last_answers_[trouble.error.where] = trouble.answer;
+  // Absence is often expected, so the caller decides whether to report it.
+  if (trouble.error.code == ErrorCode::kNotFound) return;
+  if (logged_answers_.size() == kLoggedAnswersMax) return;
+  if (!logged_answers_.insert(trouble.answer).second) return;
+  log::warn("s3_request_failed", {{"bucket", store_.bucket},
+                                  {"method", job.request.method},
+                                  {"key", job.request.key},
+                                  {"answer", trouble.answer},
+                                  {"retried", trouble.may_pass}});
+}
+
+void S3Client::note_versioning() {
+  if (std::exchange(is_versioned_, true)) return;
+  log::warn("s3_bucket_versioned",
+            {{"bucket", store_.bucket},
+             {"cause", "the bucket has versioning, so deleting an object frees no space"},
+             {"hint",
+              "add a lifecycle rule with NoncurrentVersionExpiration and "
+              "ExpiredObjectDeleteMarker, or use a bucket without versioning"}});
+}
+
+std::string S3Client::describe(const Error& error) const {
+  const std::string text = log::Field("", error).value;
+  const auto answer = last_answers_.find(error.where);
+  return answer == last_answers_.end() ? text : text + "; the server answered " + answer->second;
 }
 
 void S3Client::end(Cookie cookie, const Result<HttpAnswer>& answer) {

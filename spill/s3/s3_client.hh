@@ -8,31 +8,21 @@
 #include <map>
 #include <memory>
 #include <optional>
+#include <set>
 #include <span>
 #include <string>
 #include <unordered_map>
 #include <vector>
 
 #include "spill/answer_watch.hh"
+#include "spill/s3/hasher.hh"
 #include "spill/s3/http.hh"
-#include "spill/s3/sha256.hh"
+#include "spill/s3/s3_request.hh"
 #include "spill/s3/signature.hh"
 #include "spill/s3/trouble.hh"
 #include "spill/s3/url.hh"
 
 namespace obj::s3 {
-
-struct S3Request {
-  std::string method = {};
-  std::string key = {};  // without the store's prefix; empty: the bucket itself
-  std::map<std::string, std::string> query = {};
-  std::string range = {};                             // "bytes=0-95"; empty: all
-  std::vector<std::span<const std::byte>> body = {};  // stays until the end, as `into` does
-  std::string text = {};                              // the body, where that is a small document
-  std::vector<std::span<std::byte>> into = {};
-  bool is_slow = false;      // the server may work for minutes before it answers
-  bool is_question = false;  // whether the server answers: one try, and also while suspended
-};
 
 // Called from S3Client's step() and from the transport's progress().
 class S3Listener {
@@ -55,7 +45,8 @@ struct S3ClientOptions {
   uint64_t least_bytes_per_s = 100'000;
 };
 
-// Bodies are hashed for the signature where TLS does not guard them, a piece in each step.
+// Bodies are hashed for the signature where TLS does not guard them, a piece in each step. MD5 is
+// slow, so bodies carry it only once the bucket has demanded it.
 //
 // Lifetime: transport and listeners must outlive it.
 // Threads:  one.
@@ -67,6 +58,8 @@ class S3Client : public AnswerSource, private HttpCompletions {
   ~S3Client() override;
 
   const Store& store() const { return store_; }
+  // The text of an error that a request ended with, and the server's latest words for it.
+  std::string describe(const Error& error) const;
 
   // A number for cancel().
   uint64_t post(S3Request request, S3Listener& listener, uint64_t tag);
@@ -96,9 +89,10 @@ class S3Client : public AnswerSource, private HttpCompletions {
     bool is_cut = false;  // ends with the next step()
     uint32_t tries = 0;
     uint32_t keys = 0;  // which credentials it was signed with
-    std::optional<Sha256> hashing;
+    std::optional<Hasher> hashing;
     uint64_t hashed_bytes = 0;
     std::string payload_sha256;
+    std::string payload_md5;  // empty: not sent
   };
   using Cookie = uint64_t;
   struct Cut {
@@ -114,7 +108,11 @@ class S3Client : public AnswerSource, private HttpCompletions {
   Job* find(Cookie cookie) const;
   void on_http_done(Cookie cookie, const Result<HttpAnswer>& answer) override;
   bool has_better_keys(const Job& job);
+  bool can_add_md5(const Job& job);
+  void note_answer(const Job& job, const Trouble& trouble);
+  void note_versioning();
   bool hash_some(Job& job) const;
+  static std::optional<std::vector<unsigned char>> advance(Job& job, Hasher::Algorithm algorithm);
   bool begin_some();
   void start(Cookie cookie, Job& job);
   void cut(Cookie cookie, Job& job, const Error& why);
@@ -131,6 +129,12 @@ class S3Client : public AnswerSource, private HttpCompletions {
 
   Credentials credentials_;
   uint32_t keys_ = 0;  // how often they were renewed
+  bool sends_md5_ = false;
+  bool is_versioned_ = false;
+  // By Error::where, of which there are few: the server's latest words. An Error cannot own text.
+  std::map<std::string_view, std::string> last_answers_;
+  std::set<std::string> logged_answers_;  // until forget_answers_ns_
+  uint64_t forget_answers_ns_ = 0;
   std::unordered_map<Cookie, std::unique_ptr<Job>> jobs_;
   // In these may be some that were cut, or have ended so.
   std::deque<Cookie> reads_;   // that can begin

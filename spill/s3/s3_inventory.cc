@@ -20,6 +20,8 @@ constexpr Error kNumberTaken{ErrorCode::kInvalid, 0,
 constexpr const char* kNoUploads =
     "unfinished uploads stay in the bucket: allow s3:ListBucketMultipartUploads, or have it expire "
     "them";
+constexpr Error kEmptyKey{ErrorCode::kInvalid, 0, "it is empty"};
+static_assert(sizeof(PackHead) + kPackRecordsMax / 8 <= kPackFrontBytes, "marks take one request");
 constexpr Error kTooSmall{ErrorCode::kInvalid, 0, "it is smaller than the object that it names"};
 
 // When the key was written, in nanoseconds by this machine's clock: directories number records by
@@ -136,8 +138,9 @@ Result<void> S3Inventory::take_keys(const HttpAnswer& answer) {
 
 void S3Inventory::note(const KeyName& name, uint64_t size_bytes, uint64_t written_ns) {
   greatest_number_ = std::max(greatest_number_, static_cast<uint32_t>(name.number));
+  if (size_bytes == 0) return skip(name, kEmptyKey);  // no range of it can be requested
   if (name.kind == KeyKind::kPack) packs_[name.number] = {size_bytes, written_ns, {}};
-  if (name.kind == KeyKind::kGone) marks_.push_back(name.number);
+  if (name.kind == KeyKind::kGone) marks_[name.number] = size_bytes;
   if (name.kind != KeyKind::kAlone) return;
   if (keys_.contains(name.number)) return skip(name, kNumberTaken);
   if (!could_hold(size_bytes, name.copy)) return skip(name, kTooSmall);
@@ -169,7 +172,7 @@ Result<void> S3Inventory::take_uploads(const HttpAnswer& answer) {
 
 void S3Inventory::look_into_packs() {
   phase_ = Phase::kMarks;
-  to_fetch_ = std::exchange(marks_, {});
+  for (const auto& [number, size_bytes] : marks_) to_fetch_.push_back(number);
   fetch_more();
 }
 
@@ -178,7 +181,7 @@ void S3Inventory::fetch_more() {
     const SegmentNumber number = to_fetch_.back();
     to_fetch_.pop_back();
     if (phase_ == Phase::kPacks) {
-      fetch_front(number, kPackFrontBytes);
+      fetch({KeyKind::kPack, number, {}}, std::min(kPackFrontBytes, packs_[number].size_bytes));
       continue;
     }
     const KeyName name{KeyKind::kGone, number, {}};
@@ -187,8 +190,7 @@ void S3Inventory::fetch_more() {
       remover_.remove_key(name);
       continue;
     }
-    in_flight_++;
-    client_.post({.method = "GET", .key = to_text(name)}, *this, number);
+    fetch(name, std::min(kPackFrontBytes, marks_[number]));
   }
   if (in_flight_ > 0) return;
   if (phase_ == Phase::kPacks) {
@@ -200,13 +202,10 @@ void S3Inventory::fetch_more() {
   fetch_more();
 }
 
-void S3Inventory::fetch_front(SegmentNumber number, uint64_t bytes) {
-  const uint64_t last = std::max<uint64_t>(1, std::min(bytes, packs_[number].size_bytes)) - 1;
+void S3Inventory::fetch(const KeyName& name, uint64_t size_bytes) {
   in_flight_++;
-  client_.post({.method = "GET",
-                .key = to_text({KeyKind::kPack, number, {}}),
-                .range = "bytes=0-" + std::to_string(last)},
-               *this, number);
+  client_.post({.method = "GET", .key = to_text(name), .range = ByteRange{0, size_bytes}}, *this,
+               name.number);
 }
 
 Result<void> S3Inventory::take_marks(SegmentNumber number, const HttpAnswer& answer) {
@@ -226,7 +225,7 @@ Result<void> S3Inventory::take_front(SegmentNumber number, const HttpAnswer& ans
   const auto count = decode_pack_count(front, number);
   if (count && index_end(*count) > front.size() && front.size() < pack.size_bytes &&
       front.size() <= kPackFrontBytes) {
-    fetch_front(number, index_end(*count));
+    fetch({KeyKind::kPack, number, {}}, std::min(index_end(*count), pack.size_bytes));
     return {};
   }
   const KeyName name{KeyKind::kPack, number, {}};

@@ -58,7 +58,7 @@ class S3Inventory : public S3Listener {
   void note(const KeyName& name, uint64_t size_bytes, uint64_t written_ns);
   void skip(const KeyName& name, const Error& error);
   void fetch_more();
-  void fetch_front(SegmentNumber number, uint64_t bytes);
+  void fetch(const KeyName& name, uint64_t size_bytes);
   Result<void> take_marks(SegmentNumber number, const HttpAnswer& answer);
   Result<void> take_front(SegmentNumber number, const HttpAnswer& answer);
   void add_pack(SegmentNumber number, const Pack& pack, std::span<const IndexEntry> entries);
@@ -73,8 +73,8 @@ class S3Inventory : public S3Listener {
 
   Phase phase_ = Phase::kKeys;
   std::map<SegmentNumber, Pack> packs_;
-  std::vector<SegmentNumber> marks_;
-  std::vector<SegmentNumber> to_fetch_;  // of this phase
+  std::map<SegmentNumber, uint64_t> marks_;  // the sizes of their keys
+  std::vector<SegmentNumber> to_fetch_;      // of this phase
   uint32_t in_flight_ = 0;
   uint64_t answers_ = 0;
   std::vector<FoundRecord> found_;

@@ -16,10 +16,6 @@ constexpr uint64_t kRunBytesMax = uint64_t{2} << 20;
 // Of a record that is alone: whole pieces, so that each is summed when it comes.
 constexpr uint64_t kRangeBytes = 8 * kPieceBytes;
 
-std::string range_text(uint64_t begin, uint64_t size) {
-  return "bytes=" + std::to_string(begin) + '-' + std::to_string(begin + size - 1);
-}
-
 bool is_alone(const RestoreOrder& order) { return order.destination.size() >= kAloneMin; }
 
 // A place may come from another node.
@@ -99,10 +95,10 @@ void S3Reader::post_alone(uint64_t index, Read& read) {
     S3Request request{.method = "GET", .key = to_text(name)};
     if (at == 0) {
       request.into = {bytes_of(record.header), part};
-      request.range = range_text(0, sizeof(RecordHeader) + part.size());
+      request.range = ByteRange{0, sizeof(RecordHeader) + part.size()};
     } else {
       request.into = {part};
-      request.range = range_text(sizeof(RecordHeader) + at, part.size());
+      request.range = ByteRange{sizeof(RecordHeader) + at, part.size()};
     }
     read.pending++;
     client_.post(std::move(request), *this, at / kRangeBytes << 32 | index);
@@ -114,7 +110,7 @@ void S3Reader::post_packed(uint64_t index, Read& read) {
   const SpillPlace& last = read.records.back()->order.place;
   const KeyName name{KeyKind::kPack, first.segment, {}};
   S3Request request{.method = "GET", .key = to_text(name)};
-  request.range = range_text(first.offset, last.offset + last.size - first.offset);
+  request.range = ByteRange{first.offset, last.offset + last.size - first.offset};
   for (const auto& record : read.records) {
     const auto destination = record->order.destination;
     const uint64_t used = sizeof(RecordHeader) + destination.size();

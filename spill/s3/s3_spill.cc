@@ -25,8 +25,12 @@ std::string location_of(const Store& store) {
   return "s3://" + store.bucket + '/' + (store.prefix.empty() ? "" : store.prefix + '/');
 }
 
+std::string sentence_of(const std::string& url, const std::string& cause) {
+  return url + " cannot be used: " + cause;
+}
+
 std::string sentence_of(const std::string& url, const Error& error) {
-  return url + " cannot be used: " + log::Field("", error).value;
+  return sentence_of(url, log::Field("", error).value);
 }
 
 // Takes NAME and a number off the front.
@@ -135,7 +139,7 @@ std::expected<void, std::string> S3Spill::take_stock() {
     const Error why = is_late ? late : *inventory_->error();
     client_.cancel_all();
     client_.step(monotonic_ns());
-    return std::unexpected(sentence_of(options_.url, why));
+    return std::unexpected(sentence_of(options_.url, client_.describe(why)));
   }
   end_stock();
   return {};
@@ -161,7 +165,7 @@ void S3Spill::look_again(uint64_t now_ns) {
   }
   if (!inventory_->is_done()) return;
   if (inventory_->error()) {
-    why_not_ = sentence_of(options_.url, *inventory_->error());
+    why_not_ = sentence_of(options_.url, client_.describe(*inventory_->error()));
     log::debug("s3_bucket_away", {{"cause", why_not_}});
     inventory_.reset();
     look_at_ns_ = now_ns + pause_.next(jitter_);
@@ -294,7 +298,7 @@ SpillStatus S3Spill::status() const {
   bucket.is_working = is_working();
   bucket.failure = why_not_;
   if (server_.is_silent()) bucket.failure = ServerWatch::kSilent.where;
-  if (writer_.failure()) bucket.failure = log::Field("", *writer_.failure()).value;
+  if (writer_.failure()) bucket.failure = client_.describe(*writer_.failure());
   bucket.segments = keys_.size();
   bucket.ledger = keys_.ledger();
   bucket.room_bytes = room_bytes();

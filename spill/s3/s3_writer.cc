@@ -191,7 +191,7 @@ void S3Writer::look_whether_it_came(SegmentNumber number, Upload& upload) {
   if (!upload.found.empty()) return;
   upload.found.resize(upload.front.size());
   S3Request request{.method = "GET", .key = to_text(upload.name), .into = {upload.found}};
-  request.range = "bytes=0-" + std::to_string(upload.found.size() - 1);
+  request.range = ByteRange{0, upload.found.size()};
   upload.pending = 1;
   client_.post(std::move(request), *this, tag_of(number, 0));
 }
@@ -240,12 +240,8 @@ void S3Writer::go_on(SegmentNumber number, Upload& upload, const HttpAnswer& ans
       upload.name.kind == KeyKind::kAlone && upload.size_bytes() > options_.part_bytes;
   if (!has_parts || upload.is_completing) return;
   if (!upload.etags.empty()) return complete_parts(number, upload);
-  auto upload_id = decode_upload_id(answer.text);
-  if (!upload_id) {
-    upload.error = upload_id.error();
-    return;
-  }
-  upload.upload_id = std::move(*upload_id);
+  // The client has checked the document.
+  upload.upload_id = decode_created_upload(answer.text)->upload_id;
   send_parts(number, upload);
 }
 

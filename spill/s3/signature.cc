@@ -9,7 +9,7 @@
 #include <chrono>
 
 #include "base/check.hh"
-#include "spill/s3/sha256.hh"
+#include "spill/s3/hasher.hh"
 
 namespace obj::s3 {
 
@@ -68,9 +68,9 @@ std::string digits(int64_t value, std::size_t count) {
 }  // namespace
 
 std::string sha256_hex(std::span<const std::byte> bytes) {
-  Sha256 sum;
+  Hasher sum(Hasher::Algorithm::kSha256);
   sum.add(bytes);
-  return sum.hex();
+  return hex_digits(sum.finish());
 }
 
 std::string sha256_hex(std::string_view text) { return sha256_hex(std::as_bytes(std::span(text))); }

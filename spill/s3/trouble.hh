@@ -4,26 +4,34 @@
 
 #include <cstdint>
 #include <optional>
+#include <string>
 
 #include "base/result.hh"
 #include "spill/s3/http.hh"
+#include "spill/s3/s3_request.hh"
 
 namespace obj::s3 {
 
 struct Trouble {
   Error error;  // `where` is a sentence for operators: cause and mend
   bool may_pass = false;
-  bool is_about_keys = false;  // other credentials would help
-  bool leaves_doubt = false;   // the server may have done it all the same, or do it yet
+  bool is_about_keys = false;       // other credentials would help
+  bool leaves_doubt = false;        // the server may have done it all the same, or do it yet
+  bool is_about_region = false;     // the request was signed for the wrong region
+  bool needs_md5 = false;           // the bucket takes no body without a checksum
+  uint32_t tries_max = UINT32_MAX;  // fewer than usual where a repeated answer is to be believed
+  std::string region = {};          // the bucket's, if the server named it
+  // The server's status, code and message as one printable line. Empty: no answer came.
+  std::string answer = {};
 };
 
-// Nothing: the request did what it should. A 200 that carries an <Error>, as the completion of an
-// upload may, is one.
+// Returns nothing only if the answer is_result_of() the request. An answer that is neither that nor
+// an S3 error comes from a gateway or was cut off, and is worth another try.
 //
-//   kNotFound  no such key                     kDisconnected, kTimeout  as the transport says
+//   kNotFound  NoSuchKey or NoSuchUpload       kDisconnected, kTimeout  as the transport says
 //   kInvalid   bytes were damaged on the way   kLimit                   a quota is used up
 //   kSystem    everything else: credentials, bucket, region, clock, the server's own failures
-std::optional<Trouble> trouble_of(const Result<HttpAnswer>& answer);
+std::optional<Trouble> trouble_of(const S3Request& request, const Result<HttpAnswer>& answer);
 
 // Between tries: doubled each time, and spread, so that nodes that failed together do not come back
 // together.

@@ -21,8 +21,9 @@ constexpr SegmentNumber kNumber = 5;
 
 void read_document(std::string_view xml) {
   (void)s3::decode_upload_listing(xml);
-  (void)s3::decode_upload_id(xml);
-  (void)s3::decode_error_code(xml);
+  (void)s3::decode_created_upload(xml);
+  (void)s3::decode_completed_key(xml);
+  (void)s3::decode_error(xml);
   const auto listing = s3::decode_key_listing(xml);
   if (!listing) return;
   for (const s3::ListedKey& each : listing->keys) OBJ_CHECK(!each.key.empty());

@@ -6,8 +6,6 @@
 
 #include <gtest/gtest.h>
 
-#include "spill/s3/xml.hh"
-
 namespace obj::s3 {
 namespace {
 
@@ -33,10 +31,12 @@ TEST(KeyListing, has_keys_with_sizes_and_a_token_for_the_rest) {
 
 TEST(KeyListing, is_refused_when_part_of_it_would_be_lost) {
   for (const char* const xml :
-       {"", "<html/>", "<ListBucketResult>",
+       {"", "<html/>", "<ListBucketResult>", "<ListBucketResult/>",
         "<ListBucketResult><IsTruncated>true</IsTruncated></ListBucketResult>",
-        "<ListBucketResult><Contents><Key>a</Key></Contents></ListBucketResult>",
-        "<ListBucketResult><Contents><Key>a</Key><Size>-1</Size></Contents></ListBucketResult>"}) {
+        "<ListBucketResult><IsTruncated>false</IsTruncated>"
+        "<Contents><Key>a</Key></Contents></ListBucketResult>",
+        "<ListBucketResult><IsTruncated>false</IsTruncated>"
+        "<Contents><Key>a</Key><Size>-1</Size></Contents></ListBucketResult>"}) {
     EXPECT_FALSE(decode_key_listing(xml).has_value()) << xml;
   }
 }
@@ -54,23 +54,38 @@ TEST(UploadListing, has_uploads_and_markers) {
 }
 
 TEST(Parts, are_numbered_from_one_and_escaped) {
-  const std::vector<std::string> etags{"\"a\"", "b"};
-  const auto xml = parse_xml(encode_parts(etags));
-  ASSERT_TRUE(xml.has_value());
-  ASSERT_EQ(xml->children.size(), 2U);
-  EXPECT_EQ(xml->children[0].text_of("PartNumber"), "1");
-  EXPECT_EQ(xml->children[0].text_of("ETag"), "\"a\"");
-  EXPECT_EQ(xml->children[1].text_of("PartNumber"), "2");
+  const std::vector<std::string> etags{"\"a\"", "<b&"};
+  EXPECT_EQ(encode_parts(etags),
+            "<CompleteMultipartUpload><Part><PartNumber>1</PartNumber><ETag>\"a\"</ETag></Part>"
+            "<Part><PartNumber>2</PartNumber><ETag>&lt;b&amp;</ETag></Part>"
+            "</CompleteMultipartUpload>");
 }
 
-TEST(Xml, that_is_not_well_formed_is_refused) {
+TEST(Document, may_have_blanks_a_declaration_and_namespace_prefixes) {
+  for (const char* const xml : {" \n<?xml version=\"1.0\"?>\n  <Error><Code>A</Code></Error>\n",
+                                "\xEF\xBB\xBF<Error><!-- c --><Code><![CDATA[A]]></Code></Error>",
+                                "<s3:Error xmlns:s3=\"x\"><s3:Code>A</s3:Code></s3:Error>"}) {
+    EXPECT_EQ(decode_error(xml).value_or(ServerError{}).code, "A") << xml;
+  }
+}
+
+TEST(Document, is_refused_if_it_is_cut_anywhere) {
+  const std::string whole =
+      "<?xml version=\"1.0\"?> <CompleteMultipartUploadResult xmlns=\"x\"><Key>k</Key>"
+      "<ETag>&quot;e&quot;</ETag></CompleteMultipartUploadResult>";
+  EXPECT_EQ(decode_completed_key(whole).value_or(""), "k");
+  for (size_t size = 0; size < whole.size(); size++) {
+    EXPECT_FALSE(decode_completed_key(whole.substr(0, size)).has_value()) << size;
+  }
+}
+
+TEST(Document, is_refused_if_anything_stands_beside_its_root) {
+  const std::string good = "<Error><Code>A</Code></Error>";
   std::string deep;
   for (int i = 0; i < 100'000; i++) deep += "<a>";
-  for (const std::string& xml :
-       {std::string("<a>"), std::string("<a></b>"), std::string("<a/><b/>"), std::string("a"),
-        std::string("<a>&unknown;</a>"), std::string("<a>&#0;</a>"),
-        std::string("<!DOCTYPE a><a/>"), std::string("<!-- <a/>"), std::string("</a>"), deep}) {
-    EXPECT_FALSE(parse_xml(xml).has_value()) << xml.substr(0, 40);
+  for (const std::string& xml : {good + good, good + "x", good + "<", "x" + good, good + "<a>",
+                                 good + '\0' + good, "<!DOCTYPE Error>" + good, deep + good}) {
+    EXPECT_FALSE(decode_error(xml).has_value()) << xml.substr(0, 60);
   }
 }
 

@@ -12,6 +12,7 @@ gtest_programs += {
     's3_client',
     's3_inventory',
     's3_remover',
+    's3_request',
     's3_spill',
     's3_writer',
     'server_watch',

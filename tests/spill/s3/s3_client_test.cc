@@ -20,7 +20,8 @@
 namespace obj::s3 {
 namespace {
 
-const std::string kGood = FaultyServer::answer("206 Partial Content", "eight by");
+const std::string kGood =
+    FaultyServer::answer("206 Partial Content", "eight by", "Content-Range: bytes 0-7/9");
 
 class Listener : public S3Listener {
  public:
@@ -40,7 +41,8 @@ class Asked {
     options.patience_ns = patience_ns;
     S3Client client(*parse_store(server.url()), {"key", "secret", ""}, "", **transport, options);
     Listener listener;
-    client.post({.method = "GET", .key = "k", .range = "bytes=0-7", .into = {bytes}}, listener, 1);
+    client.post({.method = "GET", .key = "k", .range = ByteRange{0, 8}, .into = {bytes}}, listener,
+                1);
     const uint64_t deadline_ns = monotonic_ns() + 60'000'000'000;
     while (listener.answers.empty() && monotonic_ns() < deadline_ns) {
       client.step(monotonic_ns());
@@ -49,6 +51,7 @@ class Asked {
     EXPECT_EQ(listener.answers.size(), 1U);
     EXPECT_TRUE(client.is_idle());
     if (!listener.answers.empty()) answer = listener.answers[0];
+    if (!answer) description = client.describe(answer.error());
     bytes_moved = (*transport)->bytes_moved();
   }
 
@@ -56,6 +59,7 @@ class Asked {
 
   std::array<std::byte, 8> bytes{};
   Result<HttpAnswer> answer;
+  std::string description;
   uint64_t bytes_moved = 0;
 };
 
@@ -64,25 +68,25 @@ class SlowServer : public HttpTransport {
  public:
   void start(const HttpRequest& request, uint64_t cookie) override {
     methods[request.method]++;
-    waiting_.push_back(cookie);
+    waiting_.emplace_back(cookie, ScriptedServer::success(request));
   }
-  void cancel(uint64_t cookie) override { std::erase(waiting_, cookie); }
+  void cancel(uint64_t cookie) override {
+    std::erase_if(waiting_, [&](const auto& each) { return each.first == cookie; });
+  }
   uint64_t bytes_moved() const override { return 0; }
   void set_completions(HttpCompletions& completions) override { completions_ = &completions; }
   int fd() const override { return -1; }
   bool arm() override { return true; }
   uint32_t progress(uint32_t) override {
-    const std::vector<uint64_t> now = std::exchange(waiting_, {});
-    HttpAnswer good;
-    good.status = 200;
-    for (const uint64_t cookie : now) completions_->on_http_done(cookie, good);
+    const auto now = std::exchange(waiting_, {});
+    for (const auto& [cookie, answer] : now) completions_->on_http_done(cookie, answer);
     return static_cast<uint32_t>(now.size());
   }
 
   std::map<std::string, size_t> methods;  // how many requests came
 
  private:
-  std::vector<uint64_t> waiting_;
+  std::vector<std::pair<uint64_t, Result<HttpAnswer>>> waiting_;
   HttpCompletions* completions_ = nullptr;
 };
 
@@ -116,7 +120,12 @@ TEST(S3Client, tries_again_what_may_pass) {
        {FaultyServer::answer("500 Internal Server Error"),
         FaultyServer::answer("503 Slow Down", "<Error><Code>SlowDown</Code></Error>"),
         kGood.substr(0, kGood.size() - 3),  // a body that is cut off
-        kGood.substr(0, 20), std::string("HTTP/1.1 ")}) {
+        FaultyServer::answer("404 Not Found", "<html>no route</html>"),
+        FaultyServer::answer("200 OK", "short"), FaultyServer::answer("200 OK", "8 others"),
+        FaultyServer::answer("200 OK", "<html>a page longer than the range</html>"),
+        FaultyServer::answer("206 Partial Content", "ight byt", "Content-Range: bytes 1-8/9"),
+        FaultyServer::answer("206 Partial Content", "page", "Content-Range: bytes 0-3/4"),
+        std::string("SSH-2.0-server\r\n"), kGood.substr(0, 20), std::string("HTTP/1.1 ")}) {
     FaultyServer server({fault, fault, kGood});
     const Asked asked(server);
     EXPECT_TRUE(asked.is_good()) << fault;
@@ -164,6 +173,57 @@ TEST(S3Client, does_not_repeat_what_cannot_pass) {
   ASSERT_FALSE(asked.answer.has_value());
   EXPECT_THAT(asked.answer.error().where, testing::HasSubstr("credentials"));
   EXPECT_EQ(server.asked(), 1U);
+}
+
+TEST(S3Client, describes_a_refusal_in_the_words_of_the_server) {
+  FaultyServer server({FaultyServer::answer(
+      "301 Moved", "<Error><Code>PermanentRedirect</Code><Message>Not here</Message></Error>",
+      "X-Amz-Bucket-Region: eu-west-3")});
+  EXPECT_THAT(Asked(server).description,
+              testing::EndsWith("HTTP 301 PermanentRedirect (bucket region eu-west-3): Not here"));
+}
+
+TEST(S3Client, calls_a_key_damaged_that_stays_too_short) {
+  FaultyServer server(
+      {FaultyServer::answer("206 Partial Content", "eigh", "Content-Range: bytes 0-3/4")});
+  const Asked asked(server);
+  ASSERT_FALSE(asked.answer.has_value());
+  EXPECT_EQ(asked.answer.error().code, ErrorCode::kInvalid);
+}
+
+TEST(S3Client, notices_a_versioned_bucket) {
+  for (const auto& [header, is_versioned] :
+       {std::pair("x-amz-delete-marker: true", true), std::pair("x-amz-version-id: 3HL4", true),
+        std::pair("x-amz-version-id: null", false)}) {
+    FaultyServer server(
+        {FaultyServer::answer("206 Partial Content", "eight by",
+                              std::string("Content-Range: bytes 0-7/9\r\n") + header)});
+    EXPECT_EQ(Asked(server).answer.value().is_versioned, is_versioned) << header;
+  }
+}
+
+TEST(S3Client, sends_md5_once_the_bucket_has_demanded_it) {
+  ScriptedServer server([](const HttpRequest& request) {
+    // The MD5 of "abc" in RFC 1321.
+    if (std::ranges::count(request.headers, "content-md5: kAFQmDzST7DWlj99KOF/cg==") == 1) {
+      return ScriptedServer::success(request);
+    }
+    return ScriptedServer::answer(400,
+                                  "<Error><Code>InvalidRequest</Code>"
+                                  "<Message>Object Lock needs Content-MD5</Message></Error>");
+  });
+  S3Client client(*parse_store("s3://bucket?endpoint=http://127.0.0.1:1"), {"key", "secret", ""},
+                  "", server, {});
+  Listener listener;
+  for (int put = 0; put < 2; put++) {
+    client.post({.method = "PUT", .key = "k", .text = "abc"}, listener, 0);
+    while (!client.is_idle()) {
+      client.step(1);
+      server.progress(64);
+    }
+    EXPECT_TRUE(listener.answers.back().has_value());
+  }
+  EXPECT_EQ(server.asked("PUT"), 3);
 }
 
 TEST(S3Client, does_not_wait_for_ever_for_a_silent_server) {

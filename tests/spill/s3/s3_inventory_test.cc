@@ -8,6 +8,7 @@
 #include <ctime>
 #include <deque>
 #include <map>
+#include <optional>
 #include <string>
 #include <utility>
 #include <vector>
@@ -23,7 +24,7 @@ constexpr uint64_t kMiB = uint64_t{1} << 20;
 
 SegmentNumber number_of_key(uint32_t number) { return SegmentNumber{kOwner} << 32 | number; }
 
-// Lists all keys at once, has no uploads, and sends whole keys.
+// Lists all keys at once, has no uploads, and sends whole keys: all are small.
 class FakeBucket : public HttpTransport {
  public:
   void add_alone(uint32_t number, const SpillCopy& copy) {
@@ -50,12 +51,25 @@ class FakeBucket : public HttpTransport {
   }
 
   void refuse_uploads(uint32_t status) { uploads_status_ = status; }
+  void mark_gone(uint32_t number) {
+    const std::string key = to_text({KeyKind::kGone, number_of_key(number), {}});
+    packs_[key] = encode_gone(number_of_key(number), {true});
+    sizes_[key] = packs_[key].size();
+  }
+  // A gateway answers the first request that has `part` in its URL.
+  void intercept(const std::string& part, uint32_t status) { intercepted_ = {part, status}; }
 
   void start(const HttpRequest& request, uint64_t cookie) override {
     HttpAnswer answer;
     answer.status = request.url.contains("uploads") ? uploads_status_ : 200;
     answer.date_s = date_s_;
     answer.text = text_for(request.url);
+    answer.etag = "e";
+    if (answer.status != 200) answer.text = "<Error><Code>Refused</Code></Error>";
+    if (intercepted_ && request.url.contains(intercepted_->first)) {
+      answer.status = std::exchange(intercepted_, std::nullopt)->second;
+      answer.text = "<html>Gateway</html>";
+    }
     answers_.emplace_back(cookie, std::move(answer));
   }
   void cancel(uint64_t) override {}
@@ -88,6 +102,7 @@ class FakeBucket : public HttpTransport {
   }
 
   uint32_t uploads_status_ = 200;
+  std::optional<std::pair<std::string, uint32_t>> intercepted_;
   std::string modified_;
   int64_t date_s_ = 0;
   std::map<std::string, uint64_t> sizes_;
@@ -108,7 +123,7 @@ Stock take_stock(FakeBucket& bucket) {
   S3Inventory inventory(client, keys, remover, kOwner, 1000);
   inventory.begin();
   for (uint64_t turn = 1; !inventory.is_done() && turn < 1000; turn++) {
-    client.step(turn);
+    client.step(turn * 1'000'000);
     bucket.progress(64);
   }
   EXPECT_TRUE(inventory.is_done());
@@ -148,6 +163,21 @@ TEST(S3Inventory, tells_when_records_were_written_by_the_clock_of_this_machine) 
     const auto written_s = static_cast<int64_t>(each.sequence / 1'000'000'000);
     EXPECT_GE(written_s, now_s - kHourS);
     EXPECT_LE(written_s, std::time(nullptr) - kHourS + 1);
+  }
+}
+
+TEST(S3Inventory, finds_the_same_records_after_a_page_of_a_gateway) {
+  for (const char* const call : {"list-type", "uploads", "1.pack", "2.gone"}) {
+    for (const uint32_t status : {200U, 404U}) {
+      FakeBucket bucket;
+      bucket.add_pack(1, copy_of(1, 1000));
+      bucket.add_pack(2, copy_of(2, 1000));
+      bucket.mark_gone(2);
+      bucket.intercept(call, status);
+      const Stock stock = take_stock(bucket);
+      ASSERT_EQ(stock.found.size(), 1U) << call << status;
+      EXPECT_EQ(stock.found[0].copy, copy_of(1, 1000));
+    }
   }
 }
 

@@ -30,7 +30,9 @@ class Removals : public testing::Test {
   }
 
   bool refuses_ = false;
+  uint32_t page_status_ = 0;  // 0: no gateway answers
   ScriptedServer server_{[this](const HttpRequest&) {
+    if (page_status_ != 0) return ScriptedServer::answer(page_status_, "<html>Gateway</html>");
     return refuses_ ? ScriptedServer::refusal(403, "ExpiredToken") : ScriptedServer::answer(204);
   }};
   S3Client client_{*parse_store("s3://bucket"), {"key", "secret", ""}, "", server_, {}};
@@ -49,6 +51,18 @@ TEST_F(Removals, pause_together_after_a_refusal) {
   refuses_ = false;
   let_pass(20 * kSecondNs);
   EXPECT_TRUE(remover_.is_idle());
+}
+
+TEST_F(Removals, are_not_done_when_a_gateway_answers) {
+  for (const uint32_t status : {200U, 404U}) {
+    page_status_ = status;
+    remover_.remove_key({KeyKind::kAlone, 1, {}});
+    let_pass(30 * kSecondNs);
+    EXPECT_FALSE(remover_.is_idle()) << status;
+    page_status_ = 0;
+    let_pass(30 * kSecondNs);
+    EXPECT_TRUE(remover_.is_idle());
+  }
 }
 
 TEST_F(Removals, are_given_up_at_the_end_when_they_are_refused) {

@@ -26,8 +26,10 @@ class ForgetfulBucket : public HttpTransport {
   void start(const HttpRequest& request, uint64_t cookie) override {
     HttpAnswer answer;
     answer.status = 200;
+    answer.etag = "e";
     if (request.url.contains("list-type=2")) {
-      answer.text = "<ListBucketResult>" + listed(request.url) + "</ListBucketResult>";
+      answer.text = "<ListBucketResult><IsTruncated>false</IsTruncated>" + listed(request.url) +
+                    "</ListBucketResult>";
     }
     if (request.url.contains("uploads")) {
       answer.text = "<ListMultipartUploadsResult></ListMultipartUploadsResult>";
@@ -111,14 +113,12 @@ TEST(S3Spill, numbers_keys_anew_after_a_restart_on_an_empty_bucket) {
   S3SpillOptions options;
   options.url = "s3://bucket";
   const auto number_at = [&](int64_t date_s) {
-    const auto opened = S3Spill::open(
-        options, std::make_unique<ScriptedServer>([&](const HttpRequest& request) {
-          const bool lists_keys = request.url.contains("list-type=2");
-          auto answer = ScriptedServer::answer(
-              200, lists_keys ? "<ListBucketResult/>" : "<ListMultipartUploadsResult/>");
-          answer->date_s = date_s;
-          return answer;
-        }));
+    const auto opened =
+        S3Spill::open(options, std::make_unique<ScriptedServer>([&](const HttpRequest& request) {
+                        auto answer = ScriptedServer::success(request);
+                        answer->date_s = date_s;
+                        return answer;
+                      }));
     EXPECT_TRUE(opened.has_value());
     TierProbe probe;
     (*opened)->set_completions(probe);

@@ -53,7 +53,7 @@ class Writes : public testing::Test {
   bool is_written() const { return probe_.written(last_cookie_)->has_value(); }
 
   static constexpr uint64_t kStepNs = 10'000'000;
-  ScriptedServer::Script answers_ = [](const HttpRequest&) { return ScriptedServer::answer(200); };
+  ScriptedServer::Script answers_ = ScriptedServer::success;
   ScriptedServer server_{[this](const HttpRequest& request) { return answers_(request); }};
   S3Client client_{*parse_store("s3://bucket"), {"key", "secret", ""}, "", server_, {}};
   S3Remover remover_{client_, [](SegmentNumber) { return false; }};
@@ -96,10 +96,31 @@ TEST_F(Writes, that_may_have_come_after_all_are_removed) {
   EXPECT_EQ(server_.asked("DELETE", ".pack"), 1);
 }
 
+TEST_F(Writes, are_not_durable_after_a_200_without_the_result) {
+  for (const char* const call : {".pack", "uploads=", "partNumber=2", ".obj?uploadId="}) {
+    answers_ = [&](const HttpRequest& request) {
+      const bool is_hit = request.method != "DELETE" && request.url.contains(call);
+      return is_hit ? ScriptedServer::answer(200, " \n") : ScriptedServer::success(request);
+    };
+    write_to_its_end(1, call == std::string_view(".pack") ? 100 : 9 * kMiB);
+    EXPECT_FALSE(is_written()) << call;
+  }
+}
+
+TEST_F(Writes, are_completed_again_after_a_cut_off_result) {
+  answers_ = [this](const HttpRequest& request) {
+    const bool is_first = request.method == "POST" && server_.asked("POST", "uploadId=") == 1;
+    return is_first ? ScriptedServer::answer(200, "<Error><Code>Inter")
+                    : ScriptedServer::success(request);
+  };
+  write_to_its_end(1, 9 * kMiB);
+  EXPECT_TRUE(is_written());
+  EXPECT_EQ(server_.asked("POST", "uploadId="), 2);
+}
+
 TEST_F(Writes, end_with_the_first_part_that_fails) {
   answers_ = [](const HttpRequest& request) -> std::optional<Result<HttpAnswer>> {
-    if (request.method == "POST")
-      return ScriptedServer::answer(200, "<R><UploadId>u</UploadId></R>");
+    if (request.method == "POST") return ScriptedServer::success(request);
     if (request.url.contains("partNumber=2")) return ScriptedServer::refusal(403, "ExpiredToken");
     return std::nullopt;
   };
@@ -125,8 +146,12 @@ TEST_F(Writes, that_were_completed_unheard_are_good_if_their_key_is_there) {
       }
       if (request.method == "GET" && is_there) {
         std::ranges::copy(front, request.into[0].begin());
+        auto found = ScriptedServer::answer(206);
+        found->into_bytes = front.size();
+        found->content_range = "bytes 0-95/31457376";
+        return found;
       }
-      return ScriptedServer::answer(200, "<R><UploadId>u</UploadId></R>");
+      return ScriptedServer::success(request);
     };
     write_to_its_end(1, 30 * kMiB);
     EXPECT_EQ(is_written(), is_there);
@@ -137,9 +162,9 @@ TEST_F(Writes, that_were_completed_unheard_are_good_if_their_key_is_there) {
 
 // The first try may be carried out after the second one, and after the key was deleted.
 TEST_F(Writes, that_may_come_twice_are_removed_twice) {
-  answers_ = [this](const HttpRequest&) -> Result<HttpAnswer> {
+  answers_ = [this](const HttpRequest& request) -> Result<HttpAnswer> {
     if (server_.asked("PUT") == 1) return std::unexpected(Error{ErrorCode::kTimeout});
-    return ScriptedServer::answer(200);
+    return ScriptedServer::success(request);
   };
   write_to_its_end(1, 100);
   ASSERT_TRUE(is_written());
@@ -162,7 +187,7 @@ TEST_F(Writes, follow_one_that_tries_whether_the_bucket_works_again) {
   EXPECT_FALSE(is_written());
   EXPECT_EQ(server_.asked("PUT"), before + 1);
 
-  answers_ = [](const HttpRequest&) { return ScriptedServer::answer(200); };
+  answers_ = ScriptedServer::success;
   write_to_its_end(100, 2 * kMiB);
   EXPECT_TRUE(is_written());
   EXPECT_EQ(keys_.size(), 100U);

@@ -39,15 +39,7 @@ class Silence : public testing::Test {
   // Nothing: this request is left without an answer.
   std::optional<Result<HttpAnswer>> answer(const HttpRequest& request) const {
     if (is_silent_ || (is_completing_slowly_ && request.url.contains("uploadId="))) return {};
-    if (request.url.contains("list-type=2")) {
-      return ScriptedServer::answer(200, "<ListBucketResult></ListBucketResult>");
-    }
-    if (request.method == "GET" && request.url.contains("uploads=")) {
-      return ScriptedServer::answer(200, "<ListMultipartUploadsResult/>");
-    }
-    return ScriptedServer::answer(200,
-                                  "<InitiateMultipartUploadResult><UploadId>u</UploadId>"
-                                  "</InitiateMultipartUploadResult>");
+    return ScriptedServer::success(request);
   }
   void open() {
     auto server = std::make_unique<ScriptedServer>(

@@ -43,9 +43,10 @@ class FaultyServer {
     thread_.join();
   }
 
-  static std::string answer(const std::string& status, const std::string& body = "") {
-    return "HTTP/1.1 " + status + "\r\nContent-Length: " + std::to_string(body.size()) +
-           "\r\nConnection: close\r\n\r\n" + body;
+  static std::string answer(const std::string& status, const std::string& body = "",
+                            const std::string& header = "Server: faulty") {
+    return "HTTP/1.1 " + status + "\r\nContent-Length: " + std::to_string(body.size()) + "\r\n" +
+           header + "\r\nConnection: close\r\n\r\n" + body;
   }
 
   std::string url() const {

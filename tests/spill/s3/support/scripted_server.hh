@@ -29,6 +29,29 @@ class ScriptedServer : public HttpTransport {
     answer.text = std::move(text);
     return answer;
   }
+  // What S3 answers to `request` in an empty bucket that takes all writes.
+  static Result<HttpAnswer> success(const HttpRequest& request) {
+    if (request.method == "DELETE") return answer(204);
+    if (request.method == "PUT") {
+      auto stored = answer(200);
+      stored->etag = "\"e\"";
+      return stored;
+    }
+    if (request.url.contains("list-type=2")) {
+      return answer(200, "<ListBucketResult><IsTruncated>false</IsTruncated></ListBucketResult>");
+    }
+    if (request.method == "GET") {
+      return request.url.contains("uploads=") ? answer(200, "<ListMultipartUploadsResult/>")
+                                              : refusal(404, "NoSuchKey");
+    }
+    if (request.url.contains("uploads=")) {
+      return answer(200,
+                    "<InitiateMultipartUploadResult><UploadId>u</UploadId>"
+                    "</InitiateMultipartUploadResult>");
+    }
+    return answer(200,
+                  "<CompleteMultipartUploadResult><ETag>e</ETag></CompleteMultipartUploadResult>");
+  }
   static Result<HttpAnswer> refusal(uint32_t status, const std::string& code) {
     return answer(status, "<Error><Code>" + code + "</Code></Error>");
   }
