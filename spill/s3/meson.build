@@ -3,7 +3,8 @@ libcurl = dependency('libcurl')
 pugixml = dependency('pugixml')
 
 spill_s3_lib = static_library('spill_s3',
-  'credentials.cc',
+  'aws_file.cc',
+  'aws_settings.cc',
   'curl_transport.cc',
   'documents.cc',
   'hasher.cc',

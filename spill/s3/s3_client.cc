@@ -8,7 +8,6 @@
 #include "base/check.hh"
 #include "base/clock.hh"
 #include "base/log.hh"
-#include "spill/s3/credentials.hh"
 
 namespace obj::s3 {
 namespace {
@@ -36,12 +35,12 @@ bool is_same(const Credentials& one, const Credentials& other) {
 
 }  // namespace
 
-S3Client::S3Client(Store store, Credentials credentials, std::string credentials_file,
-                   HttpTransport& transport, const S3ClientOptions& options)
-    : store_(std::move(store)),
-      credentials_file_(std::move(credentials_file)),
+S3Client::S3Client(Store store, Credentials credentials, KeyFile key_file, HttpTransport& transport,
+                   const S3ClientOptions& options)
+    : key_file_(std::move(key_file)),
       transport_(transport),
       options_(options),
+      store_(std::move(store)),
       credentials_(std::move(credentials)),
       random_(monotonic_ns() | 1) {
   transport_.set_completions(*this);
@@ -199,6 +198,7 @@ void S3Client::on_http_done(Cookie cookie, const Result<HttpAnswer>& answer) {
   const bool may_try = job.tries < std::min(options_.retry.tries_max, trouble->tries_max) &&
                        !job.request.is_question;
   if (may_try && ((trouble->is_about_keys && has_better_keys(job)) ||
+                  (trouble->is_about_region && has_better_region(job, trouble->region)) ||
                   (trouble->needs_md5 && can_add_md5(job)))) {
     return queue_of(job).push_front(cookie);
   }
@@ -214,12 +214,25 @@ void S3Client::on_http_done(Cookie cookie, const Result<HttpAnswer>& answer) {
 // Keys that expire are renewed in the file by whoever issues them.
 bool S3Client::has_better_keys(const Job& job) {
   if (job.keys != keys_) return true;
-  if (credentials_file_.empty()) return false;
-  auto found = load_credentials(credentials_file_);
+  if (key_file_.path.empty()) return false;
+  auto found = reload_keys(key_file_, AwsEnvironment::of_process());
   if (!found || is_same(*found, credentials_)) return false;
   credentials_ = std::move(*found);
   keys_++;
-  log::info("s3_credentials_renewed", {{"file", credentials_file_}});
+  log::info("s3_credentials_renewed", {{"file", key_file_.path}});
+  return true;
+}
+
+// An inherited region may be meant for other buckets. If the server names none, the default is the
+// best guess.
+bool S3Client::has_better_region(const Job& job, const std::string& named) {
+  if (job.keys != keys_) return true;
+  const std::string region = is_region(named) ? named : std::string(kDefaultRegion);
+  if (store_.is_region_fixed || region == store_.region) return false;
+  log::info("s3_region_changed",
+            {{"bucket", store_.bucket}, {"from", store_.region}, {"to", region}});
+  store_.region = region;
+  keys_++;
   return true;
 }
 

@@ -15,6 +15,7 @@
 #include <vector>
 
 #include "spill/answer_watch.hh"
+#include "spill/s3/aws_settings.hh"
 #include "spill/s3/hasher.hh"
 #include "spill/s3/http.hh"
 #include "spill/s3/s3_request.hh"
@@ -52,9 +53,10 @@ struct S3ClientOptions {
 // Threads:  one.
 class S3Client : public AnswerSource, private HttpCompletions {
  public:
-  // `credentials_file`: read again when the keys are refused; empty: they are from elsewhere.
-  S3Client(Store store, Credentials credentials, std::string credentials_file,
-           HttpTransport& transport, const S3ClientOptions& options);
+  // `key_file` is read again when the keys are refused. Unless the store's region is fixed, the
+  // client changes to the region that the server asks for.
+  S3Client(Store store, Credentials credentials, KeyFile key_file, HttpTransport& transport,
+           const S3ClientOptions& options);
   ~S3Client() override;
 
   const Store& store() const { return store_; }
@@ -108,6 +110,7 @@ class S3Client : public AnswerSource, private HttpCompletions {
   Job* find(Cookie cookie) const;
   void on_http_done(Cookie cookie, const Result<HttpAnswer>& answer) override;
   bool has_better_keys(const Job& job);
+  bool has_better_region(const Job& job, const std::string& named);
   bool can_add_md5(const Job& job);
   void note_answer(const Job& job, const Trouble& trouble);
   void note_versioning();
@@ -122,13 +125,13 @@ class S3Client : public AnswerSource, private HttpCompletions {
   static bool is_read(const Job& job) { return job.request.method == "GET"; }
 
   // Fixed after construction.
-  Store store_;
-  std::string credentials_file_;
+  KeyFile key_file_;
   HttpTransport& transport_;
   S3ClientOptions options_;
 
+  Store store_;
   Credentials credentials_;
-  uint32_t keys_ = 0;  // how often they were renewed
+  uint32_t keys_ = 0;  // how often they or the region changed
   bool sends_md5_ = false;
   bool is_versioned_ = false;
   // By Error::where, of which there are few: the server's latest words. An Error cannot own text.

@@ -11,7 +11,6 @@
 #include "base/check.hh"
 #include "base/clock.hh"
 #include "base/log.hh"
-#include "spill/s3/credentials.hh"
 #include "spill/s3/curl_transport.hh"
 #include "spill/store_mark.hh"
 
@@ -23,6 +22,24 @@ constexpr uint64_t kRoomBytes = uint64_t{1} << 50;
 
 std::string location_of(const Store& store) {
   return "s3://" + store.bucket + '/' + (store.prefix.empty() ? "" : store.prefix + '/');
+}
+
+uint32_t mark_of(const Store& store) {
+  return store_mark("s3 " + authority_of(store) + store.endpoint_path + '/' + store.bucket + '/' +
+                    store.prefix);
+}
+
+void log_settings(const AwsSettings& settings) {
+  const std::string location = location_of(settings.store);
+  log::info("s3_settings", {{"location", location},
+                            {"keys_from", settings.keys_source},
+                            {"region", settings.store.region},
+                            {"region_from", settings.region_source},
+                            {"host", host_of(settings.store)},
+                            {"host_from", settings.endpoint_source}});
+  for (const std::string& each : settings.warnings) {
+    log::warn("s3_settings_warning", {{"location", location}, {"cause", each}});
+  }
 }
 
 std::string sentence_of(const std::string& url, const std::string& cause) {
@@ -85,20 +102,21 @@ std::expected<std::unique_ptr<S3Spill>, std::string> S3Spill::make(
     const S3SpillOptions& options, std::unique_ptr<HttpTransport> transport) {
   auto store = parse_store(options.url);
   if (!store) return std::unexpected(sentence_of(options.url, store.error()));
-  auto credentials = load_credentials(options.credentials_file);
-  if (!credentials) return std::unexpected(sentence_of(options.url, credentials.error()));
-  return std::unique_ptr<S3Spill>(
-      new S3Spill(options, std::move(*store), std::move(*credentials), std::move(transport)));
+  auto settings =
+      find_aws_settings(std::move(*store), options.credentials_file, AwsEnvironment::of_process());
+  if (!settings) return std::unexpected(sentence_of(options.url, settings.error()));
+  log_settings(*settings);
+  return std::unique_ptr<S3Spill>(new S3Spill(options, std::move(*settings), std::move(transport)));
 }
 
-S3Spill::S3Spill(const S3SpillOptions& options, Store store, Credentials credentials,
+S3Spill::S3Spill(const S3SpillOptions& options, AwsSettings settings,
                  std::unique_ptr<HttpTransport> transport)
     : options_(options),
-      location_(location_of(store)),
-      mark_(store_mark("s3 " + store.authority + '/' + store.bucket + '/' + store.prefix)),
+      location_(location_of(settings.store)),
+      mark_(mark_of(settings.store)),
       transport_(std::move(transport)),
-      client_(std::move(store), std::move(credentials), options.credentials_file, *transport_,
-              options.client),
+      client_(std::move(settings.store), std::move(settings.credentials),
+              std::move(settings.key_file), *transport_, options.client),
       server_(client_),
       reader_(client_),
       remover_(client_, [this](SegmentNumber number) { return reader_.is_reading(number); }),
@@ -146,6 +164,7 @@ std::expected<void, std::string> S3Spill::take_stock() {
 }
 
 void S3Spill::end_stock() {
+  mark_ = mark_of(client_.store());  // the server may have corrected the region
   found_ = inventory_->take_found();
   writer_.set_next_number(first_number(inventory_->greatest_number(), inventory_->date_s()));
   log::info("s3_bucket_open", {{"location", location_},

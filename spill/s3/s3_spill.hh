@@ -24,7 +24,7 @@ namespace obj::s3 {
 
 struct S3SpillOptions {
   std::string url;               // parse_store()'s
-  std::string credentials_file;  // empty: the environment's
+  std::string credentials_file;  // empty: found as AWS's tools find them
   uint32_t owner = 0;            // of the keys: this node's id, of which the bucket knows one
   uint64_t start_patience_ns = 300'000'000'000;  // for each answer while keys are listed
   uint32_t listing_keys_max = 1000;              // of one page
@@ -77,7 +77,7 @@ class S3Spill : public DrivenTier {
   uint64_t room_bytes() const override;
 
  private:
-  S3Spill(const S3SpillOptions& options, Store store, Credentials credentials,
+  S3Spill(const S3SpillOptions& options, AwsSettings settings,
           std::unique_ptr<HttpTransport> transport);
   static std::expected<std::unique_ptr<S3Spill>, std::string> make(
       const S3SpillOptions& options, std::unique_ptr<HttpTransport> transport);
@@ -93,8 +93,8 @@ class S3Spill : public DrivenTier {
   // Fixed after construction.
   S3SpillOptions options_;
   std::string location_;  // s3://BUCKET/PREFIX/
-  uint32_t mark_;         // of the bucket and prefix, the same on every node
 
+  uint32_t mark_;  // of the bucket and prefix, the same on every node that has opened it
   std::unique_ptr<HttpTransport> transport_;
   StoredKeys keys_;
   S3Client client_;

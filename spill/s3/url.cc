@@ -2,9 +2,13 @@
 // spill/s3/url.cc -- s3://BUCKET/PREFIX?region=R&endpoint=E, and where requests to it go.
 #include "spill/s3/url.hh"
 
+#include <arpa/inet.h>
+
 #include <algorithm>
+#include <array>
 #include <charconv>
 #include <optional>
+#include <utility>
 
 namespace obj::s3 {
 
@@ -27,12 +31,10 @@ bool is_lower_or_digit(char letter) {
 
 bool is_host_letter(char letter) {
   return is_lower_or_digit(letter) || (letter >= 'A' && letter <= 'Z') || letter == '-' ||
-         letter == '.';
+         letter == '.' || letter == '_';
 }
 
-bool is_prefix_letter(char letter) {
-  return is_host_letter(letter) || letter == '_' || letter == '/';
-}
+bool is_prefix_letter(char letter) { return is_host_letter(letter) || letter == '/'; }
 
 bool is_bucket(std::string_view text) {
   return text.size() >= kBucketLettersMin && text.size() <= kBucketLettersMax &&
@@ -42,16 +44,19 @@ bool is_bucket(std::string_view text) {
          });
 }
 
-bool is_region(std::string_view text) {
-  return !text.empty() && text.size() <= kBucketLettersMax &&
-         std::ranges::all_of(text, [](char c) { return is_lower_or_digit(c) || c == '-'; });
+bool is_host(std::string_view text) {
+  if (text.starts_with('[') && text.ends_with(']')) {
+    in6_addr address{};
+    const std::string inside(text.substr(1, text.size() - 2));
+    return ::inet_pton(AF_INET6, inside.c_str(), &address) == 1;
+  }
+  return !text.empty() && text.size() <= kHostLettersMax &&
+         std::ranges::all_of(text, is_host_letter);
 }
 
 bool is_authority(std::string_view text) {
-  const auto colon = text.find(':');
-  const auto host = text.substr(0, colon);
-  if (host.empty() || host.size() > kHostLettersMax) return false;
-  if (!std::ranges::all_of(host, is_host_letter)) return false;
+  const auto colon = text.find(':', text.starts_with('[') ? text.find(']') : 0);
+  if (!is_host(text.substr(0, colon))) return false;
   if (colon == std::string_view::npos) return true;
   const auto digits = text.substr(colon + 1);
   unsigned port = 0;
@@ -70,6 +75,7 @@ struct Parameters {
   std::optional<std::string_view> region;
   std::optional<std::string_view> endpoint;
   std::optional<std::string_view> addressing;
+  std::optional<std::string_view> profile;
 };
 
 Result<Parameters> parse_parameters(std::string_view text) {
@@ -83,29 +89,62 @@ Result<Parameters> parse_parameters(std::string_view text) {
     auto* place = name == "region"       ? &found.region
                   : name == "endpoint"   ? &found.endpoint
                   : name == "addressing" ? &found.addressing
+                  : name == "profile"    ? &found.profile
                                          : nullptr;
     if (place == nullptr)
-      return broken("s3 URL: the parameters are region, endpoint and addressing");
+      return broken("s3 URL: the parameters are region, endpoint, addressing and profile");
     if (place->has_value()) return broken("s3 URL: a parameter is given twice");
     *place = pair.substr(equals + 1);
   }
   return found;
 }
 
-Result<void> apply_endpoint(std::string_view endpoint, Store& store) {
+// AWS has a domain for each partition, and the name of a region tells its partition.
+std::string_view domain_of(std::string_view region) {
+  constexpr auto kDomains = std::to_array<std::pair<std::string_view, std::string_view>>({
+      {"cn-", "amazonaws.com.cn"},
+      {"eusc-", "amazonaws.eu"},
+      {"us-iso-", "c2s.ic.gov"},
+      {"us-isob-", "sc2s.sgov.gov"},
+      {"us-isof-", "csp.hci.ic.gov"},
+      {"eu-isoe-", "cloud.adc-e.uk"},
+  });
+  for (const auto& [start, domain] : kDomains) {
+    if (region.starts_with(start)) return domain;
+  }
+  return "amazonaws.com";
+}
+
+bool is_path_style(const Store& store) {
+  if (store.addressing == Store::Addressing::kDefault) {
+    return !store.endpoint.empty() || store.bucket.contains('.');
+  }
+  return store.addressing == Store::Addressing::kPath;
+}
+
+}  // namespace
+
+bool is_region(std::string_view text) {
+  return !text.empty() && text.size() <= kBucketLettersMax &&
+         std::ranges::all_of(text, [](char c) { return is_lower_or_digit(c) || c == '-'; });
+}
+
+Result<Store> with_endpoint(Store store, std::string_view endpoint) {
   constexpr std::string_view kHttp = "http://";
   constexpr std::string_view kHttps = "https://";
   store.tls = endpoint.starts_with(kHttps);
   if (!store.tls && !endpoint.starts_with(kHttp))
     return broken("s3 URL: endpoint begins with https:// or http://");
   endpoint.remove_prefix(store.tls ? kHttps.size() : kHttp.size());
-  if (endpoint.ends_with('/')) endpoint.remove_suffix(1);
-  if (!is_authority(endpoint)) return broken("s3 URL: endpoint is a host, perhaps with :PORT");
-  store.authority = endpoint;
-  return {};
+  store.endpoint = endpoint.substr(0, endpoint.find('/'));
+  const auto path = without_outer_slashes(endpoint.substr(store.endpoint.size()));
+  if (!is_authority(store.endpoint) || !std::ranges::all_of(path, is_prefix_letter))
+    return broken("s3 URL: endpoint is a host or [IPv6 address], perhaps with :PORT and /PATH");
+  if (store.endpoint.starts_with('[') && !is_path_style(store))
+    return broken("s3 URL: addressing=virtual needs a host name; use addressing=path");
+  store.endpoint_path = path.empty() ? "" : '/' + std::string(path);
+  return store;
 }
-
-}  // namespace
 
 Result<Store> parse_store(std::string_view url) {
   if (!url.starts_with(kScheme)) return broken("s3 URL: it begins with s3://");
@@ -127,26 +166,30 @@ Result<Store> parse_store(std::string_view url) {
   OBJ_TRY(const Parameters parameters, parse_parameters(text));
   store.region = parameters.region.value_or(store.region);
   if (!is_region(store.region)) return broken("s3 URL: a region is like us-east-1");
-  store.authority = "s3." + store.region + ".amazonaws.com";
-  store.path_style = parameters.endpoint.has_value() || store.bucket.contains('.');
-  if (parameters.endpoint) {
-    const auto applied = apply_endpoint(*parameters.endpoint, store);
-    if (!applied.has_value()) return std::unexpected(applied.error());
-  }
+  store.is_region_fixed = parameters.region.has_value();
+  store.profile = parameters.profile.value_or("");
+  if (parameters.profile && store.profile.empty()) return broken("s3 URL: profile needs a name");
   if (parameters.addressing) {
-    store.path_style = *parameters.addressing == "path";
-    if (!store.path_style && *parameters.addressing != "virtual")
+    const bool is_path = *parameters.addressing == "path";
+    if (!is_path && *parameters.addressing != "virtual")
       return broken("s3 URL: addressing is path or virtual");
+    store.addressing = is_path ? Store::Addressing::kPath : Store::Addressing::kVirtual;
   }
+  if (parameters.endpoint) return with_endpoint(std::move(store), *parameters.endpoint);
   return store;
 }
 
+std::string authority_of(const Store& store) {
+  if (!store.endpoint.empty()) return store.endpoint;
+  return "s3." + store.region + '.' + std::string(domain_of(store.region));
+}
+
 std::string host_of(const Store& store) {
-  return store.path_style ? store.authority : store.bucket + '.' + store.authority;
+  return is_path_style(store) ? authority_of(store) : store.bucket + '.' + authority_of(store);
 }
 
 std::string path_of(const Store& store, std::string_view key) {
-  std::string path = store.path_style ? '/' + store.bucket : "";
+  std::string path = store.endpoint_path + (is_path_style(store) ? '/' + store.bucket : "");
   if (key.empty()) return path.empty() ? "/" : path;
   if (!store.prefix.empty()) path += '/' + store.prefix;
   return path + '/' + std::string(key);

@@ -9,6 +9,7 @@
 #include <vector>
 
 #include "base/check.hh"
+#include "spill/s3/aws_file.hh"
 #include "spill/s3/documents.hh"
 #include "spill/s3/key_name.hh"
 #include "spill/s3/pack_format.hh"
@@ -30,6 +31,7 @@ void read_document(std::string_view xml) {
 }
 
 void read_name(std::string_view text) {
+  (void)s3::parse_aws_file(text);
   const auto name = s3::parse_key_name(text);
   if (name) OBJ_CHECK(s3::to_text(*name) == text);
 }

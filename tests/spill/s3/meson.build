@@ -5,7 +5,8 @@ s3_server_env = {'S3_SERVER': meson.current_source_dir() / 'support/s3_server.py
 gtest_programs += {
   'folder': 'spill/s3',
   'tests': [
-    'credentials',
+    'aws_file',
+    'aws_settings',
     'documents',
     'pack_format',
     'real_server',

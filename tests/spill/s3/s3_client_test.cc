@@ -7,6 +7,7 @@
 
 #include <array>
 #include <cstring>
+#include <fstream>
 #include <map>
 #include <utility>
 #include <vector>
@@ -16,6 +17,7 @@
 #include "spill/s3/s3_remover.hh"
 #include "tests/spill/s3/support/faulty_server.hh"
 #include "tests/spill/s3/support/scripted_server.hh"
+#include "tests/temp_dir.hh"
 
 namespace obj::s3 {
 namespace {
@@ -39,7 +41,7 @@ class Asked {
     S3ClientOptions options;
     options.retry = {.tries_max = 3, .first_ns = 1'000'000, .most_ns = 2'000'000};
     options.patience_ns = patience_ns;
-    S3Client client(*parse_store(server.url()), {"key", "secret", ""}, "", **transport, options);
+    S3Client client(*parse_store(server.url()), {"key", "secret", ""}, {}, **transport, options);
     Listener listener;
     client.post({.method = "GET", .key = "k", .range = ByteRange{0, 8}, .into = {bytes}}, listener,
                 1);
@@ -92,7 +94,7 @@ class SlowServer : public HttpTransport {
 
 TEST(S3Client, neither_reads_nor_removals_keep_writes_waiting) {
   SlowServer server;
-  S3Client client(*parse_store("s3://bucket"), {"key", "secret", ""}, "", server, {});
+  S3Client client(*parse_store("s3://bucket"), {"key", "secret", ""}, {}, server, {});
   S3Remover remover(client, [](SegmentNumber) { return false; });
   Listener listener;
   for (uint32_t i = 0; i < 1000; i++) {
@@ -137,7 +139,7 @@ TEST(S3Client, tries_again_what_may_pass) {
 TEST(S3Client, pauses_from_the_failure_on) {
   constexpr uint64_t kHourNs = 3'600'000'000'000;
   ScriptedServer server([](const HttpRequest&) { return ScriptedServer::answer(500); });
-  S3Client client(*parse_store("s3://bucket"), {"key", "secret", ""}, "", server, {});
+  S3Client client(*parse_store("s3://bucket"), {"key", "secret", ""}, {}, server, {});
   Listener listener;
   client.post({.method = "GET", .key = "k"}, listener, 0);
   client.step(1);
@@ -213,7 +215,7 @@ TEST(S3Client, sends_md5_once_the_bucket_has_demanded_it) {
                                   "<Message>Object Lock needs Content-MD5</Message></Error>");
   });
   S3Client client(*parse_store("s3://bucket?endpoint=http://127.0.0.1:1"), {"key", "secret", ""},
-                  "", server, {});
+                  {}, server, {});
   Listener listener;
   for (int put = 0; put < 2; put++) {
     client.post({.method = "PUT", .key = "k", .text = "abc"}, listener, 0);
@@ -224,6 +226,42 @@ TEST(S3Client, sends_md5_once_the_bucket_has_demanded_it) {
     EXPECT_TRUE(listener.answers.back().has_value());
   }
   EXPECT_EQ(server.asked("PUT"), 3);
+}
+
+// Whether a DELETE succeeds. The server sends `refusal` unless the signature contains `wanted`.
+bool is_signed_with(const std::string& wanted, const Result<HttpAnswer>& refusal,
+                    const std::string& parameters, const KeyFile& key_file = {}) {
+  ScriptedServer server([&](const HttpRequest& request) {
+    return request.headers.back().contains(wanted) ? ScriptedServer::success(request) : refusal;
+  });
+  S3Client client(*parse_store("s3://bucket?endpoint=http://127.0.0.1:1" + parameters),
+                  {"key", "secret", ""}, key_file, server, {});
+  Listener listener;
+  client.post({.method = "DELETE", .key = "k"}, listener, 0);
+  while (!client.is_idle()) {
+    client.step(1);
+    server.progress(64);
+  }
+  return listener.answers.at(0).has_value();
+}
+
+TEST(S3Client, changes_to_the_region_of_the_bucket_unless_the_url_names_one) {
+  auto redirect = ScriptedServer::refusal(301, "PermanentRedirect");
+  redirect->bucket_region = "eu-west-3";
+  EXPECT_TRUE(is_signed_with("/eu-west-3/", redirect, ""));
+  EXPECT_FALSE(is_signed_with("/eu-west-3/", redirect, "&region=us-east-1"));
+  redirect->bucket_region = "other.example/";
+  EXPECT_FALSE(is_signed_with("other.example", redirect, ""));
+}
+
+TEST(S3Client, reads_its_own_profile_again_when_the_token_is_too_old) {
+  const TempDir folder;
+  std::ofstream(folder.file("keys"))
+      << "[default]\naws_access_key_id=other\naws_secret_access_key=s\n"
+         "[work]\naws_access_key_id=new\naws_secret_access_key=s\n";
+  EXPECT_TRUE(is_signed_with("Credential=new/",
+                             ScriptedServer::refusal(400, "TokenRefreshRequired"), "",
+                             {folder.file("keys"), "work"}));
 }
 
 TEST(S3Client, does_not_wait_for_ever_for_a_silent_server) {

@@ -117,7 +117,7 @@ struct Stock {
 };
 
 Stock take_stock(FakeBucket& bucket) {
-  S3Client client(*parse_store("s3://bucket"), {"key", "secret", ""}, "", bucket, {});
+  S3Client client(*parse_store("s3://bucket"), {"key", "secret", ""}, {}, bucket, {});
   StoredKeys keys;
   S3Remover remover(client, [](SegmentNumber) { return false; });
   S3Inventory inventory(client, keys, remover, kOwner, 1000);

@@ -35,7 +35,7 @@ class Removals : public testing::Test {
     if (page_status_ != 0) return ScriptedServer::answer(page_status_, "<html>Gateway</html>");
     return refuses_ ? ScriptedServer::refusal(403, "ExpiredToken") : ScriptedServer::answer(204);
   }};
-  S3Client client_{*parse_store("s3://bucket"), {"key", "secret", ""}, "", server_, {}};
+  S3Client client_{*parse_store("s3://bucket"), {"key", "secret", ""}, {}, server_, {}};
   S3Remover remover_{client_, [](SegmentNumber) { return false; }};
   uint64_t now_ns_ = kSecondNs;
 };

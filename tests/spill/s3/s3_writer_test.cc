@@ -55,7 +55,7 @@ class Writes : public testing::Test {
   static constexpr uint64_t kStepNs = 10'000'000;
   ScriptedServer::Script answers_ = ScriptedServer::success;
   ScriptedServer server_{[this](const HttpRequest& request) { return answers_(request); }};
-  S3Client client_{*parse_store("s3://bucket"), {"key", "secret", ""}, "", server_, {}};
+  S3Client client_{*parse_store("s3://bucket"), {"key", "secret", ""}, {}, server_, {}};
   S3Remover remover_{client_, [](SegmentNumber) { return false; }};
   StoredKeys keys_;
   S3Writer writer_{client_, keys_, remover_, 7, {}};

@@ -36,6 +36,23 @@ TEST(StoreUrl, with_an_endpoint_puts_the_bucket_in_the_path) {
   EXPECT_EQ(path_of(store, ""), "/bucket");
 }
 
+TEST(StoreUrl, takes_an_endpoint_with_an_ipv6_address_an_underscore_or_a_path) {
+  EXPECT_EQ(host_of(parsed("s3://bucket?endpoint=http://[::1]:9000")), "[::1]:9000");
+  EXPECT_EQ(host_of(parsed("s3://bucket?endpoint=http://[fd00::2]")), "[fd00::2]");
+  const Store store = parsed("s3://bucket/a?endpoint=https://my_store:9000/api/s3/");
+  EXPECT_EQ(host_of(store), "my_store:9000");
+  EXPECT_EQ(path_of(store, "key"), "/api/s3/bucket/a/key");
+}
+
+TEST(StoreUrl, goes_to_the_domain_of_the_regions_partition) {
+  EXPECT_EQ(authority_of(parsed("s3://bucket?region=cn-north-1")),
+            "s3.cn-north-1.amazonaws.com.cn");
+  EXPECT_EQ(authority_of(parsed("s3://bucket?region=eusc-de-east-1")),
+            "s3.eusc-de-east-1.amazonaws.eu");
+  EXPECT_EQ(authority_of(parsed("s3://bucket?region=us-gov-west-1")),
+            "s3.us-gov-west-1.amazonaws.com");
+}
+
 TEST(StoreUrl, lets_addressing_be_chosen) {
   EXPECT_EQ(host_of(parsed("s3://bucket?endpoint=https://h:1/&addressing=virtual")), "bucket.h:1");
   EXPECT_EQ(path_of(parsed("s3://bucket?addressing=path"), "k"), "/bucket/k");
@@ -68,7 +85,13 @@ TEST(StoreUrl, is_refused_when_it_breaks_a_rule) {
                           "s3://bucket?endpoint=http://h:65536",
                           "s3://bucket?endpoint=http://h:9x",
                           "s3://bucket?endpoint=http://u@h",
-                          "s3://bucket?endpoint=http://h/path",
+                          "s3://bucket?endpoint=http://h/a b",
+                          "s3://bucket?endpoint=http://::1",
+                          "s3://bucket?endpoint=http://[::1",
+                          "s3://bucket?endpoint=http://[h]",
+                          "s3://bucket?endpoint=http://[::1]9",
+                          "s3://bucket?endpoint=http://[::1]&addressing=virtual",
+                          "s3://bucket?profile=",
                           "s3://bucket?addressing=both",
                           "s3://bucket\n"}) {
     const auto store = parse_store(url);
