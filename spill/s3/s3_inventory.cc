@@ -181,7 +181,7 @@ void S3Inventory::fetch_more() {
     const SegmentNumber number = to_fetch_.back();
     to_fetch_.pop_back();
     if (phase_ == Phase::kPacks) {
-      fetch({KeyKind::kPack, number, {}}, std::min(kPackFrontBytes, packs_[number].size_bytes));
+      fetch({KeyKind::kPack, number, {}}, kPackFrontBytes);
       continue;
     }
     const KeyName name{KeyKind::kGone, number, {}};
@@ -190,7 +190,7 @@ void S3Inventory::fetch_more() {
       remover_.remove_key(name);
       continue;
     }
-    fetch(name, std::min(kPackFrontBytes, marks_[number]));
+    fetch(name, kPackFrontBytes);
   }
   if (in_flight_ > 0) return;
   if (phase_ == Phase::kPacks) {
@@ -202,10 +202,12 @@ void S3Inventory::fetch_more() {
   fetch_more();
 }
 
-void S3Inventory::fetch(const KeyName& name, uint64_t size_bytes) {
+void S3Inventory::fetch(const KeyName& name, uint64_t bytes_max) {
+  const uint64_t key_bytes =
+      name.kind == KeyKind::kPack ? packs_[name.number].size_bytes : marks_[name.number];
+  const ByteRange front{0, std::min(bytes_max, key_bytes), key_bytes};
   in_flight_++;
-  client_.post({.method = "GET", .key = to_text(name), .range = ByteRange{0, size_bytes}}, *this,
-               name.number);
+  client_.post({.method = "GET", .key = to_text(name), .range = front}, *this, name.number);
 }
 
 Result<void> S3Inventory::take_marks(SegmentNumber number, const HttpAnswer& answer) {
@@ -225,7 +227,7 @@ Result<void> S3Inventory::take_front(SegmentNumber number, const HttpAnswer& ans
   const auto count = decode_pack_count(front, number);
   if (count && index_end(*count) > front.size() && front.size() < pack.size_bytes &&
       front.size() <= kPackFrontBytes) {
-    fetch({KeyKind::kPack, number, {}}, std::min(index_end(*count), pack.size_bytes));
+    fetch({KeyKind::kPack, number, {}}, index_end(*count));
     return {};
   }
   const KeyName name{KeyKind::kPack, number, {}};

@@ -58,7 +58,7 @@ class S3Inventory : public S3Listener {
   void note(const KeyName& name, uint64_t size_bytes, uint64_t written_ns);
   void skip(const KeyName& name, const Error& error);
   void fetch_more();
-  void fetch(const KeyName& name, uint64_t size_bytes);
+  void fetch(const KeyName& name, uint64_t bytes_max);
   Result<void> take_marks(SegmentNumber number, const HttpAnswer& answer);
   Result<void> take_front(SegmentNumber number, const HttpAnswer& answer);
   void add_pack(SegmentNumber number, const Pack& pack, std::span<const IndexEntry> entries);

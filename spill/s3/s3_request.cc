@@ -48,7 +48,11 @@ bool is_upload_listing(const S3Request& request, const HttpAnswer& answer) {
 bool is_requested_range(const S3Request& request, const HttpAnswer& answer) {
   if (!request.range || received_bytes(request, answer) != request.range->size_bytes) return false;
   if (!answer.content_range.empty()) {
-    return answer.content_range.starts_with("bytes " + first_to_last(*request.range) + '/');
+    const std::string start = "bytes " + first_to_last(*request.range) + '/';
+    if (!answer.content_range.starts_with(start)) return false;
+    const std::string total = answer.content_range.substr(start.size());
+    const uint64_t key_bytes = request.range->key_bytes;
+    return key_bytes == 0 || total == "*" || total == std::to_string(key_bytes);
   }
   // A server may answer 200 if the range covers the whole key.
   return answer.status == 200 && request.range->offset == 0 && !answer.etag.empty();

@@ -18,6 +18,7 @@ namespace obj::s3 {
 struct ByteRange {
   uint64_t offset = 0;
   uint64_t size_bytes = 0;  // 1 or more
+  uint64_t key_bytes = 0;   // the size of the whole key; 0: not known
 };
 // The value of the header `range`, such as "bytes=0-95".
 std::string range_header(const ByteRange& range);

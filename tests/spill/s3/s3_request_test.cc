@@ -89,6 +89,9 @@ TEST(ResultOfACall, to_read_has_exactly_the_requested_range) {
     EXPECT_FALSE(reports_shorter_key(request, wrong));
   }
   EXPECT_TRUE(reports_shorter_key(request, answer(206, "ab", "e", "bytes 4-5/6")));
+  request.range = ByteRange{4, 3, 9};
+  EXPECT_TRUE(is_result_of(request, answer(206, "abc", "e", "bytes 4-6/9")));
+  EXPECT_FALSE(is_result_of(request, answer(206, "abc", "e", "bytes 4-6/90"))) << "another file";
   request.range = ByteRange{0, 3};
   EXPECT_TRUE(is_result_of(request, answer(200, "abc", "e"))) << "the whole key";
   EXPECT_FALSE(is_result_of(request, answer(200, "abc")));
