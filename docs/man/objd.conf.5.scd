@@ -175,8 +175,9 @@ A _size_ is a number of bytes, or one with K, M, G or T, which are powers of 102
 	a fixed *node_id* or address, by which they find their own files again.
 
 	An entry can be a bucket, *s3://*_BUCKET_/_PREFIX_, with parameters behind a *?*, joined by *&*:
-	*region=*_REGION_ (default: us-east-1), *endpoint=http*[*s*]*://*_HOST_[:_PORT_] for servers other than
-	AWS, *addressing=path* or *virtual*. Folders are used first, wherever the bucket stands in the list;
+	*region=*_REGION_, *endpoint=http*[*s*]*://*_HOST_[:_PORT_][/_PATH_] for servers other than AWS (an IPv6
+	address goes in brackets), *addressing=path* or *virtual*, and *profile=*_NAME_.
+	Folders are used first, wherever the bucket stands in the list;
 	it takes what they cannot: full, failing, or not there. Nodes can share a bucket and prefix, if their
 	*node_id* differ; it must be the same again after a restart for objects to be found. A bucket that
 	cannot be reached at the start is looked for again, up to every 30 s, if there is other storage: what
@@ -187,11 +188,39 @@ A _size_ is a number of bytes, or one with K, M, G or T, which are powers of 102
 	*s3:ListBucketMultipartUploads* objd works, and large uploads that it was killed in stay until a rule of
 	the bucket expires them.
 
+	Without *region=*, objd takes the first of AWS_REGION, AWS_DEFAULT_REGION, the profile's *region* in the
+	AWS config file (AWS_CONFIG_FILE, or ~/.aws/config) and us-east-1. It changes the region if the server
+	asks for another one.
+
+	Without *endpoint=*, objd takes the first of AWS_ENDPOINT_URL_S3, AWS_ENDPOINT_URL, the *endpoint_url* for
+	s3 in the profile's *services* section, the profile's own *endpoint_url*, and AWS's server for the region.
+	AWS_IGNORE_CONFIGURED_ENDPOINT_URLS=true leaves only the last. With *s3_credentials_file*, an endpoint in
+	the config file counts only if AWS_CONFIG_FILE or the name of the profile is given. The log line
+	*s3_settings* says where keys, region and endpoint came from.
+
+	In a bucket with versioning a delete frees no space, and objd warns once. Give such a bucket a lifecycle
+	rule with *NoncurrentVersionExpiration* and *ExpiredObjectDeleteMarker*. If a bucket demands checksums, as
+	one with Object Lock does, objd sends Content-MD5, which costs CPU time.
+
+	objd does not support directory buckets (S3 Express); use a general purpose bucket. It does not choose
+	FIPS or dual-stack servers; name them with *endpoint=*.
+
 *s3_credentials_file* = _PATH_
-	Where the keys for buckets are: a file as other tools of AWS use it, of which *[default]* is read, and
-	read again when keys are refused. Default: none; AWS_ACCESS_KEY_ID, AWS_SECRET_ACCESS_KEY and
-	AWS_SESSION_TOKEN are then taken from objd's environment. AWS_CA_BUNDLE can name a file of
-	certificates to trust.
+	A credentials file in the syntax of AWS's tools, with the keys for buckets. objd reads the section that
+	*profile=* names; else *[default]*; and if that has no keys, the section that AWS_PROFILE names.
+	Default: none.
+
+	Without this file objd takes AWS_ACCESS_KEY_ID, AWS_SECRET_ACCESS_KEY and AWS_SESSION_TOKEN from its
+	environment. If they are not set, or the bucket has *profile=*, it looks for the profile in the shared
+	credentials file (AWS_SHARED_CREDENTIALS_FILE, or ~/.aws/credentials) and then in the config file. The
+	profile is the first of *profile=*, AWS_PROFILE, AWS_DEFAULT_PROFILE and *default*.
+
+	objd reads the file of keys again when the server refuses them. It refuses a credentials or config file
+	above 1 MiB. AWS_CA_BUNDLE can name a file of certificates to trust; *ca_bundle* and the config file's
+	other settings are not read.
+
+	objd does not support instance or pod roles, *role_arn*, single sign-on or *credential_process*. Have
+	another program write their keys to this file and renew them there.
 
 *object_spilling_threshold* = _SHARE_
 	How much of the arena may hold what is nowhere else before objects are spilled, coldest first. Default:
