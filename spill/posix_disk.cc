@@ -10,6 +10,7 @@
 #include <sys/sysmacros.h>
 #include <unistd.h>
 
+#include <algorithm>
 #include <array>
 #include <atomic>
 #include <cerrno>
@@ -17,6 +18,7 @@
 #include <utility>
 
 #include "base/log.hh"
+#include "spill/segment_format.hh"
 
 namespace obj {
 namespace {
@@ -71,6 +73,16 @@ ssize_t run(int fd, const DiskOrder& order) {
   return 0;
 }
 
+void warn_of_page_cache(const char* name, const std::string& cause, const char* fix) {
+  static std::atomic<bool> was_said = false;  // relaxed: it guards nothing but the line
+  if (was_said.exchange(true, std::memory_order_relaxed)) return;
+  log::warn(
+      "spill_buffered",
+      {{"file", name},
+       {"cause", cause + ": what is spilled goes through the page cache and takes memory there"},
+       {"mend", fix}});
+}
+
 }  // namespace
 
 Result<uint64_t> run_disk_call(int fd, const DiskOrder& order) {
@@ -122,19 +134,34 @@ int segment_flags(DiskIo::Open how) {
   return O_RDONLY | kAlways;
 }
 
+uint32_t direct_io_alignment([[maybe_unused]] int fd) {
+#ifdef STATX_DIOALIGN
+  // AT_STATX_DONT_SYNC: the reactor must not wait for a file server.
+  struct statx status{};
+  if (::statx(fd, "", AT_EMPTY_PATH | AT_STATX_DONT_SYNC, STATX_DIOALIGN, &status) == 0 &&
+      (status.stx_mask & STATX_DIOALIGN) != 0) {
+    return std::max(status.stx_dio_mem_align, status.stx_dio_offset_align);
+  }
+#endif
+  return 0;
+}
+
+void fit_direct_io(int fd, const char* name, uint32_t alignment_bytes) {
+  if (alignment_bytes <= kSpillBlock) return;
+  // If this fails, so do the file's reads and writes, and they are reported.
+  (void)::fcntl(fd, F_SETFL, ::fcntl(fd, F_GETFL) & ~O_DIRECT);
+  warn_of_page_cache(
+      name,
+      "its file system needs direct I/O aligned to " + std::to_string(alignment_bytes) + " bytes",
+      "spill to a disk with sectors of at most 4096 bytes");
+}
+
 int open_segment(int directory, const char* name, DiskIo::Open how) {
   const int flags = segment_flags(how);
   const int file = ::openat(directory, name, flags, 0600);
+  if (file >= 0) fit_direct_io(file, name, direct_io_alignment(file));
   if (file >= 0 || errno != EINVAL) return file;
-  static std::atomic<bool> was_said = false;  // relaxed: it guards nothing but the line
-  if (!was_said.exchange(true, std::memory_order_relaxed)) {
-    log::warn("spill_buffered",
-              {{"file", name},
-               {"cause",
-                "its file system refuses O_DIRECT: what is spilled goes through the page "
-                "cache and takes memory there"},
-               {"mend", "spill to ext4 or xfs"}});
-  }
+  warn_of_page_cache(name, "its file system refuses O_DIRECT", "spill to ext4 or xfs");
   // With O_EXCL the first try may have made the name.
   return ::openat(directory, name, flags & ~(O_EXCL | O_DIRECT), 0600);
 }

@@ -57,6 +57,11 @@ const char* call_of(DiskOrder::Kind kind);
 bool is_open(DiskOrder::Kind kind);
 // How io_uring opens a segment; open_segment() does it where that fails with EINVAL.
 int segment_flags(DiskIo::Open how);
+// The alignment in bytes that direct I/O on this file needs; 0 if the kernel does not say.
+uint32_t direct_io_alignment(int fd);
+// Turns O_DIRECT off, with one warning, if the blocks of a segment are too small for that
+// alignment.
+void fit_direct_io(int fd, const char* name, uint32_t alignment_bytes);
 // With O_DIRECT; where the file system refuses it, without, and says so once. -1 with errno.
 int open_segment(int directory, const char* name, DiskIo::Open how);
 

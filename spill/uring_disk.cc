@@ -88,7 +88,7 @@ UringDisk::~UringDisk() {
   while (in_flight_ > 0) {
     submit();
     io_uring_cqe* cqe = nullptr;
-    if (::io_uring_wait_cqe(&ring_, &cqe) == 0) progress(kEntries);
+    if (is_submit_refused_ || ::io_uring_wait_cqe(&ring_, &cqe) == 0) progress(kEntries);
   }
   ::io_uring_queue_exit(&ring_);
 }
@@ -137,7 +137,7 @@ uint32_t UringDisk::progress(uint32_t events_max) {
   // Given back first: completions may post, and what they post completes later.
   ::io_uring_cq_advance(&ring_, count);
   for (uint32_t i = 0; i < count; i++) complete(done[i].slot, done[i].result);
-  if (count > 0 && !waiting_.empty()) submit();
+  if (is_submit_refused_ || (count > 0 && !waiting_.empty())) submit();
   return count;
 }
 
@@ -145,7 +145,7 @@ bool UringDisk::arm() {
   // Taken before the look at the ring: what comes after that rings anew.
   uint64_t rings = 0;
   [[maybe_unused]] const ssize_t size = ::read(bell_.get(), &rings, sizeof rings);
-  return ::io_uring_cq_ready(&ring_) == 0 && !has_task_work();
+  return ::io_uring_cq_ready(&ring_) == 0 && !has_task_work() && !is_submit_refused_;
 }
 
 // Completions whose work the kernel left to this thread.
@@ -172,8 +172,8 @@ void UringDisk::submit() {
   if (!is_enabled_) enable();
   for (;;) {
     if (::io_uring_sq_ready(&ring_) > 0) {
-      // Fewer than all, or EBUSY, is no loss: the rest goes with the next call.
       const int taken = ::io_uring_submit(&ring_);
+      is_submit_refused_ = ::io_uring_sq_ready(&ring_) > 0;
       if (taken <= 0) return;
     }
     if (waiting_.empty()) return;
@@ -286,6 +286,7 @@ int32_t UringDisk::finish(const DiskOrder& order, uint32_t slot, int32_t result)
     return statuses_[slot].stx_nlink > 0 ? 0 : -ENOENT;
   }
   if (!is_open(order.kind)) return result;
+  if (result >= 0) fit_direct_io(result, order.name, direct_io_alignment(result));
   if (result == -EINVAL) {
     // O_DIRECT is refused after the file was made, and then its name is in the way.
     if (order.kind == DiskOrder::Kind::kCreate) ::unlinkat(fd, order.name, 0);

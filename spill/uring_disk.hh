@@ -71,6 +71,9 @@ class UringDisk : public PosixDisk {
   // ring's own descriptor is silent about the latter (Linux 6.18).
   UniqueFd bell_{-1};
   bool is_enabled_ = false;
+  // The kernel left entries in the queue (EAGAIN, EBUSY, or a short count). No event says when it
+  // would take them, so the reactor stays awake and progress() submits again.
+  bool is_submit_refused_ = false;
   std::vector<bool> is_file_registered_;  // of the first files
   uint32_t in_flight_ = 0;
   std::vector<std::span<std::byte>> slices_;

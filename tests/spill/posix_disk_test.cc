@@ -34,6 +34,20 @@ TEST(PosixDisk, room_taken_without_preallocation_never_cuts_a_file_off) {
   EXPECT_EQ(::lseek(file.get(), 0, SEEK_END), 8192);
 }
 
+TEST(PosixDisk, uses_the_page_cache_only_if_direct_io_needs_more_than_a_block) {
+  const TempDir folder;
+  const UniqueFd file(::open(folder.file("segment").c_str(), O_RDWR | O_CREAT, 0600));
+  // This fails on tmpfs before Linux 6.6, where the flag then has to stay off.
+  const bool has_direct_io = ::fcntl(file.get(), F_SETFL, O_DIRECT) == 0;
+  const auto is_direct_with = [&](uint32_t alignment_bytes) {
+    fit_direct_io(file.get(), "segment", alignment_bytes);
+    return (::fcntl(file.get(), F_GETFL) & O_DIRECT) != 0;
+  };
+  EXPECT_EQ(is_direct_with(0), has_direct_io);
+  EXPECT_EQ(is_direct_with(4096), has_direct_io);
+  EXPECT_FALSE(is_direct_with(16384));
+}
+
 // As after a mount on its path: what is written to the old one is not there after a restart.
 TEST(PosixDisk, notices_that_the_path_of_a_directory_leads_elsewhere) {
   const TempDir folder;

@@ -11,15 +11,20 @@
 #include <unistd.h>
 
 #include <algorithm>
+#include <cerrno>
 #include <cstring>
 #include <iterator>
 #include <optional>
 #include <span>
+#include <utility>
 
+#include "base/clock.hh"
 #include "tests/temp_dir.hh"
 
 namespace obj::uring_disk_test {
 namespace {
+
+int submits_to_refuse = 0;
 
 constexpr uint64_t kMiB = uint64_t{1} << 20;
 constexpr uint64_t kSliceBytes = 1024 * kMiB;
@@ -91,5 +96,30 @@ TEST(UringDisk, moves_bytes_in_and_across_the_slices_of_large_memory) {
   (*disk)->close_file(file);
 }
 
+TEST(UringDisk, submits_again_by_itself_after_the_kernel_refused) {
+  const TempDir folder;
+  LastOutcome last;
+  auto disk = UringDisk::create();
+  if (!disk) GTEST_SKIP() << "io_uring is forbidden here";
+  const DiskFile directory = (*disk)->open_directory(folder.path()).value();
+  submits_to_refuse = 3;
+  (*disk)->post({.kind = DiskOrder::Kind::kCheckName, .file = directory, .poster = &last});
+  (*disk)->submit();
+  EXPECT_FALSE((*disk)->arm()) << "no event would wake the reactor";
+  const uint64_t deadline_ns = monotonic_ns() + 10'000'000'000;
+  while (!last.outcome && monotonic_ns() < deadline_ns) (*disk)->progress(1);
+  EXPECT_EQ(std::exchange(submits_to_refuse, 0), 0);
+  EXPECT_TRUE(last.outcome.has_value());
+  EXPECT_TRUE((*disk)->arm());
+}
+
 }  // namespace
+
+// Replaces liburing's function in this program, to fail as a kernel does that is short of memory.
+extern "C" int io_uring_submit(io_uring* ring) {
+  if (submits_to_refuse == 0) return ::io_uring_submit_and_wait(ring, 0);
+  submits_to_refuse--;
+  return -EAGAIN;
+}
+
 }  // namespace obj::uring_disk_test
