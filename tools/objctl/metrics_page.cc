@@ -42,8 +42,13 @@ void add_directories(Exposition& page, const Json& directories, const char* name
   if (!directories.is_array()) return;
   for (const auto& [key, name, help] : metrics) {
     page.begin(name, help);
+    // Paths that differ only in bytes that are not UTF-8 are equal in JSON, and Prometheus takes no
+    // two series with equal labels.
+    std::map<std::string, unsigned> uses;
     for (const Json& directory : directories) {
-      page.sample({{"directory", label_of(field(directory, name_key))}}, field(directory, key));
+      std::string label = label_of(field(directory, name_key));
+      if (const unsigned use = ++uses[label]; use > 1) label += " #" + std::to_string(use);
+      page.sample({{"directory", label}}, field(directory, key));
     }
   }
 }

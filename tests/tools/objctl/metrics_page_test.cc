@@ -41,6 +41,14 @@ TEST(MetricsPage, says_of_storage_whether_it_can_be_written) {
   EXPECT_TRUE(has_line(metrics_page(status, Json()), "objd_storage_trouble 1"));
 }
 
+TEST(MetricsPage, tells_directories_apart_whose_paths_are_equal_in_json) {
+  const Json status = Json::parse(R"({"storage": {"directories": [
+    {"path": "/a", "segments": 1}, {"path": "/a", "segments": 2}]}})");
+  const std::string page = metrics_page(status, Json());
+  EXPECT_TRUE(page.contains("{directory=\"/a\"} 1\n")) << page;
+  EXPECT_TRUE(page.contains("{directory=\"/a #2\"} 2\n")) << page;
+}
+
 TEST(MetricsPage, takes_any_report) {
   for (const char* part : {"arena", "ledger", "blockers", "sessions", "cluster", "storage"}) {
     for (const Json& odd : {Json(), Json(1), Json("text"), Json::array({1}), Json::object()}) {
