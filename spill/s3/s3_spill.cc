@@ -11,7 +11,6 @@
 #include "base/check.hh"
 #include "base/clock.hh"
 #include "base/log.hh"
-#include "spill/s3/credentials.hh"
 #include "spill/s3/curl_transport.hh"
 #include "spill/store_mark.hh"
 
@@ -25,8 +24,30 @@ std::string location_of(const Store& store) {
   return "s3://" + store.bucket + '/' + (store.prefix.empty() ? "" : store.prefix + '/');
 }
 
+uint32_t mark_of(const Store& store) {
+  return store_mark("s3 " + authority_of(store) + store.endpoint_path + '/' + store.bucket + '/' +
+                    store.prefix);
+}
+
+void log_settings(const AwsSettings& settings) {
+  const std::string location = location_of(settings.store);
+  log::info("s3_settings", {{"location", location},
+                            {"keys_from", settings.keys_source},
+                            {"region", settings.store.region},
+                            {"region_from", settings.region_source},
+                            {"host", host_of(settings.store)},
+                            {"host_from", settings.endpoint_source}});
+  for (const std::string& each : settings.warnings) {
+    log::warn("s3_settings_warning", {{"location", location}, {"cause", each}});
+  }
+}
+
+std::string sentence_of(const std::string& url, const std::string& cause) {
+  return url + " cannot be used: " + cause;
+}
+
 std::string sentence_of(const std::string& url, const Error& error) {
-  return url + " cannot be used: " + log::Field("", error).value;
+  return sentence_of(url, log::Field("", error).value);
 }
 
 // Takes NAME and a number off the front.
@@ -81,20 +102,21 @@ std::expected<std::unique_ptr<S3Spill>, std::string> S3Spill::make(
     const S3SpillOptions& options, std::unique_ptr<HttpTransport> transport) {
   auto store = parse_store(options.url);
   if (!store) return std::unexpected(sentence_of(options.url, store.error()));
-  auto credentials = load_credentials(options.credentials_file);
-  if (!credentials) return std::unexpected(sentence_of(options.url, credentials.error()));
-  return std::unique_ptr<S3Spill>(
-      new S3Spill(options, std::move(*store), std::move(*credentials), std::move(transport)));
+  auto settings =
+      find_aws_settings(std::move(*store), options.credentials_file, AwsEnvironment::of_process());
+  if (!settings) return std::unexpected(sentence_of(options.url, settings.error()));
+  log_settings(*settings);
+  return std::unique_ptr<S3Spill>(new S3Spill(options, std::move(*settings), std::move(transport)));
 }
 
-S3Spill::S3Spill(const S3SpillOptions& options, Store store, Credentials credentials,
+S3Spill::S3Spill(const S3SpillOptions& options, AwsSettings settings,
                  std::unique_ptr<HttpTransport> transport)
     : options_(options),
-      location_(location_of(store)),
-      mark_(store_mark("s3 " + store.authority + '/' + store.bucket + '/' + store.prefix)),
+      location_(location_of(settings.store)),
+      mark_(mark_of(settings.store)),
       transport_(std::move(transport)),
-      client_(std::move(store), std::move(credentials), options.credentials_file, *transport_,
-              options.client),
+      client_(std::move(settings.store), std::move(settings.credentials),
+              std::move(settings.key_file), *transport_, options.client),
       server_(client_),
       reader_(client_),
       remover_(client_, [this](SegmentNumber number) { return reader_.is_reading(number); }),
@@ -135,13 +157,14 @@ std::expected<void, std::string> S3Spill::take_stock() {
     const Error why = is_late ? late : *inventory_->error();
     client_.cancel_all();
     client_.step(monotonic_ns());
-    return std::unexpected(sentence_of(options_.url, why));
+    return std::unexpected(sentence_of(options_.url, client_.describe(why)));
   }
   end_stock();
   return {};
 }
 
 void S3Spill::end_stock() {
+  mark_ = mark_of(client_.store());  // the server may have corrected the region
   found_ = inventory_->take_found();
   writer_.set_next_number(first_number(inventory_->greatest_number(), inventory_->date_s()));
   log::info("s3_bucket_open", {{"location", location_},
@@ -161,7 +184,7 @@ void S3Spill::look_again(uint64_t now_ns) {
   }
   if (!inventory_->is_done()) return;
   if (inventory_->error()) {
-    why_not_ = sentence_of(options_.url, *inventory_->error());
+    why_not_ = sentence_of(options_.url, client_.describe(*inventory_->error()));
     log::debug("s3_bucket_away", {{"cause", why_not_}});
     inventory_.reset();
     look_at_ns_ = now_ns + pause_.next(jitter_);
@@ -294,7 +317,7 @@ SpillStatus S3Spill::status() const {
   bucket.is_working = is_working();
   bucket.failure = why_not_;
   if (server_.is_silent()) bucket.failure = ServerWatch::kSilent.where;
-  if (writer_.failure()) bucket.failure = log::Field("", *writer_.failure()).value;
+  if (writer_.failure()) bucket.failure = client_.describe(*writer_.failure());
   bucket.segments = keys_.size();
   bucket.ledger = keys_.ledger();
   bucket.room_bytes = room_bytes();

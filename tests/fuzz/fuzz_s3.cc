@@ -9,6 +9,7 @@
 #include <vector>
 
 #include "base/check.hh"
+#include "spill/s3/aws_file.hh"
 #include "spill/s3/documents.hh"
 #include "spill/s3/key_name.hh"
 #include "spill/s3/pack_format.hh"
@@ -21,14 +22,16 @@ constexpr SegmentNumber kNumber = 5;
 
 void read_document(std::string_view xml) {
   (void)s3::decode_upload_listing(xml);
-  (void)s3::decode_upload_id(xml);
-  (void)s3::decode_error_code(xml);
+  (void)s3::decode_created_upload(xml);
+  (void)s3::decode_completed_key(xml);
+  (void)s3::decode_error(xml);
   const auto listing = s3::decode_key_listing(xml);
   if (!listing) return;
   for (const s3::ListedKey& each : listing->keys) OBJ_CHECK(!each.key.empty());
 }
 
 void read_name(std::string_view text) {
+  (void)s3::parse_aws_file(text);
   const auto name = s3::parse_key_name(text);
   if (name) OBJ_CHECK(s3::to_text(*name) == text);
 }

@@ -5,13 +5,15 @@ s3_server_env = {'S3_SERVER': meson.current_source_dir() / 'support/s3_server.py
 gtest_programs += {
   'folder': 'spill/s3',
   'tests': [
-    'credentials',
+    'aws_file',
+    'aws_settings',
     'documents',
     'pack_format',
     'real_server',
     's3_client',
     's3_inventory',
     's3_remover',
+    's3_request',
     's3_spill',
     's3_writer',
     'server_watch',
