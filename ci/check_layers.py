@@ -23,6 +23,9 @@ MAY_INCLUDE = {
     "node": ["base", "store", "fabric", "directory", "spill", "client/session"],
     # Operators' tools use the public C API, like everyone else.
     "tools": [],
+    # All programs read sizes, lists and choices with the same parsers.
+    "tools/argument_values.hh": ["base/parse.hh"],
+    "tools/objctl": ["base", "tools/argument_values.hh", "tools/standard_descriptors.hh"],
     # What objd would make of the machine, also where no objd runs yet: its own code tells doctor.
     "tools/objctl/rdma_ports.cc": ["tools/objctl", "fabric/verbs"],
     "tools/objctl/tcp_attempt.cc": ["tools/objctl", "node/listen_address.hh"],
@@ -33,7 +36,8 @@ MAY_INCLUDE = {
     "tools/objdir": ["base", "node", "tools/daemon", "tools/standard_descriptors.hh"],
     # Measures the directory as a node speaks to it: there is no public call for that.
     # The baseline of spill_cpu is spill's own checksum.
-    "tools/objbench": ["base", "directory", "fabric", "spill/checksum.hh", "tools/standard_descriptors.hh"],
+    "tools/objbench": ["base", "directory", "fabric", "spill/checksum.hh", "tools/argument_values.hh",
+                       "tools/standard_descriptors.hh"],
     "examples": [],
     "bench": ["base", "store", "fabric", "directory", "spill", "node", "client"],
     "tests": ["base", "store", "fabric", "directory", "spill", "node", "client", "tools"],

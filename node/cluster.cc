@@ -11,6 +11,7 @@
 #include "base/check.hh"
 #include "base/clock.hh"
 #include "base/log.hh"
+#include "base/parse.hh"
 #include "fabric/ucx/ucx_fabric.hh"
 #include "node/directory_host.hh"
 #include "node/listen_address.hh"
@@ -36,12 +37,6 @@ std::pair<std::string, uint32_t> split(const std::string& address) {
   uint32_t port = 0;
   std::from_chars(address.data() + colon + 1, address.data() + address.size(), port);
   return {address.substr(0, colon), port};
-}
-
-std::string joined(const std::vector<std::string>& addresses) {
-  std::string list;
-  for (const std::string& address : addresses) list += (list.empty() ? "" : ",") + address;
-  return list;
 }
 
 std::string directory_listen(const ClusterConfig& config) {
@@ -84,7 +79,7 @@ class Cluster::Impl {
                    {.is_on = same_host, .seed = options.seed}),
         fabric_(std::move(fabric)),
         self_(options.directory.node.node),
-        directory_address_(joined(options.directory.addresses)) {
+        directory_address_(join_list(options.directory.addresses)) {
     if (parts.storage != nullptr) objects_.set_storage(*parts.storage);
     fabric_->attach(Service::kDirectory, objects_.directory_handler());
     fabric_->attach(Service::kNode, objects_.node_handler());

@@ -4,6 +4,8 @@
 #include <algorithm>
 #include <utility>
 
+#include "base/parse.hh"
+
 namespace obj {
 namespace {
 
@@ -34,12 +36,15 @@ std::expected<SpillPath, std::string> parse_entry(std::string_view entry) {
   bool is_said = false;
   while (has_options && (!entry.empty() || !is_said)) {
     const std::string option(take_until(entry, '&'));
-    if (option != "shared=true" && option != "shared=false") {
+    std::string_view value = option;
+    const bool is_known = lower_case(trimmed(take_until(value, '='))) == "shared";
+    const auto is_shared = parse_bool(value);
+    if (!is_known || !is_shared) {
       return wrong("has an entry with the option \"" + option + "\" (" + whole +
                    "): a directory has only shared=true or shared=false");
     }
     if (std::exchange(is_said, true)) return wrong("says `shared` twice for " + result.path);
-    result.is_shared = option == "shared=true";
+    result.is_shared = *is_shared;
   }
   return result;
 }
@@ -48,8 +53,11 @@ std::expected<SpillPath, std::string> parse_entry(std::string_view entry) {
 
 std::expected<std::vector<SpillPath>, std::string> parse_spill_entries(std::string_view text) {
   std::vector<SpillPath> entries;
-  while (!text.empty()) {
-    auto entry = parse_entry(take_until(text, ','));
+  // A single path is taken as it is, since a folder's name may end in a blank or a quote.
+  const bool is_single_path = text.starts_with('/') && !text.contains(',');
+  for (const std::string& item :
+       is_single_path ? std::vector{std::string(text)} : split_list(text)) {
+    auto entry = parse_entry(item);
     if (!entry) return std::unexpected(entry.error());
     if (std::ranges::find(entries, entry->path, &SpillPath::path) != entries.end()) {
       return wrong("names " + entry->path + " twice");

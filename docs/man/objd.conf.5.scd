@@ -11,15 +11,39 @@ objd.conf - configuration of the object store daemon
 
 # DESCRIPTION
 
-*objd*(8) reads this file at start, or another one with *--config*. Each line is _key_ = _value_. A line
-that begins with *#* or *;* is a comment, and so is what follows a value from a *#* behind a blank on. A
-value may stand in quotes, and must if it holds such a *#*. There are no sections, and a key stands on one
-line only: lists have commas. What means nothing keeps objd from starting, with a message that names it.
+*objd*(8) reads this file at start, or another one with *--config*. The file is UTF-8 text of at most 1 MiB,
+with any line ending. Each line is _key_ = _value_. A key may have upper-case letters, and dashes for
+underscores. There are no sections, and a key stands on one line only: lists have commas. An unknown key or a
+wrong value keeps objd from starting, with a message that names the line and the cause.
+
+A line that begins with *#* or *;* is a comment, and so is the rest of a line from a *#* or *;* that follows a
+blank. A value may stand in quotes, and must if it holds such a character. The exception is a path such as
+_/a ;b_, where text follows the *;* directly: objd takes all of it as the path, and prints a warning.
 
 Every key is an option of objd too, with dashes for underscores, and the option goes before the file.
 *objd --print-config* shows what is in force and where it comes from.
 
-A _size_ is a number of bytes, or one with K, M, G or T, which are powers of 1024: 4096, 512M, 8GiB.
+# VALUES
+
+objd, objdir, objctl and objbench read sizes, lists, booleans and choices in the same way. Letter case does not
+matter in units, booleans and choices.
+
+_SIZE_
+	A number of bytes, or a number with a unit from K to E. Every unit is a power of 1024, however it is
+	spelled: 4G, 4g, 4Gi, 4GB and 4 GiB are the same. Decimals need a point and a unit: 1.5G. A bandwidth
+	may end in /s; it may not end in a lower-case b, which often means bits.
+
+_COUNT_, _NUMBER_, times
+	A whole number without a unit. In objd and objdir its digits may be grouped: 1_000_000, 1,048,576.
+
+_BOOL_
+	true, yes, on or 1; false, no, off or 0. Where a key offers *off* or *none*, false selects it.
+
+Shares
+	0.8, 80% or 80 %.
+
+Lists
+	Items are separated by commas. Blanks around a comma, and a comma at the end, are ignored.
 
 # KEYS
 

@@ -5,6 +5,8 @@
 #include <string_view>
 #include <utility>
 
+#include "base/parse.hh"
+
 namespace obj::verbs {
 namespace {
 
@@ -23,16 +25,6 @@ std::vector<Candidate> candidates_of(std::span<const DeviceInfo> devices) {
     for (const PortInfo& port : device.ports) all.push_back({&device, &port});
   }
   return all;
-}
-
-std::vector<std::string> split(const std::string& list) {
-  std::vector<std::string> names;
-  for (size_t from = 0; from <= list.size();) {
-    const size_t comma = std::min(list.find(',', from), list.size());
-    if (comma > from) names.push_back(list.substr(from, comma - from));
-    from = comma + 1;
-  }
-  return names;
 }
 
 bool has_address(const Candidate& candidate, const PortWishes& wishes) {
@@ -105,7 +97,7 @@ std::expected<std::vector<ChosenPort>, std::string> choose_ports(
     result.push_back(chosen(usable.front(), wishes));
     return result;
   }
-  const std::vector<std::string> names = split(wishes.devices);
+  const std::vector<std::string> names = split_list(wishes.devices);
   for (const std::string& name : names) {
     bool is_there = false;
     for (const Candidate& candidate : usable) {

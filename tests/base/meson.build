@@ -13,6 +13,7 @@ gtest_programs += {
     'mapping',
     'memory_file',
     'object_id',
+    'parse',
     'reactor',
     'result',
     'size_text',

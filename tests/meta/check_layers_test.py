@@ -44,8 +44,8 @@ class CheckLayers(PlantedTree):
         self.expect_found("store/shared/ may not include store/arena.hh")
 
     def test_finds_a_tool_that_goes_round_the_public_api(self):
-        self.plant("tools/objctl/main.cc", '#include "base/result.hh"\n')
-        self.expect_found("tools/ may not include base/result.hh")
+        self.plant("tools/objctl/main.cc", '#include "node/node.hh"\n')
+        self.expect_found("tools/objctl/ may not include node/node.hh")
 
     def test_finds_a_product_file_that_includes_tests(self):
         self.plant("node/a.cc", '#include "tests/seed.hh"\n')

@@ -10,6 +10,7 @@
 #include <iostream>
 #include <map>
 
+#include "base/parse.hh"
 #include "tools/daemon/config_file.hh"
 
 namespace obj {
@@ -28,6 +29,26 @@ struct Value {
 };
 using Values = std::map<std::string, Value>;
 
+std::optional<std::string> nearest_key(const std::string& key, const Values& values) {
+  std::vector<std::string> keys;
+  for (const auto& [known, value] : values) keys.push_back(known);
+  return nearest_word(key, keys);
+}
+
+std::string unknown_key(const std::string& key, const Values& values) {
+  const auto nearest = nearest_key(key, values);
+  return "unknown key '" + key + "'; " +
+         (nearest ? "did you mean " + *nearest + "?" : "--print-config lists the keys");
+}
+
+void suggest_flags(const std::vector<std::string>& unknown, const Values& values) {
+  for (const std::string& word : unknown) {
+    if (!word.starts_with("--")) continue;
+    const auto nearest = nearest_key(canonical_key(word.substr(0, word.find('='))), values);
+    if (nearest) std::cerr << "Did you mean " << flag_name(*nearest) << "?\n";
+  }
+}
+
 // Reads key = value lines into `values`. A missing file is a problem only if it was asked for.
 Problem read_file(const std::string& path, bool is_asked_for, Values& values) {
   std::ifstream file(path);
@@ -43,10 +64,14 @@ Problem read_file(const std::string& path, bool is_asked_for, Values& values) {
   for (const ConfigLine& line : *lines) {
     const std::string place = path + ": line " + std::to_string(line.number) + ": ";
     const auto found = values.find(line.key);
-    if (found == values.end()) return place + "unknown key '" + line.key + "'";
+    if (found == values.end()) return place + unknown_key(line.key, values);
     // One of two values would be lost without a word, a folder of a list for example.
     if (const size_t before = found->second.line; before != 0) {
       return place + line.key + " has a value already, on line " + std::to_string(before);
+    }
+    if (line.may_hold_comment) {
+      std::cerr << place << "warning: the path is '" << line.value
+                << "'; write # if a comment begins at the ;, or else put the path in quotes\n";
     }
     found->second = {line.value, path, line.number};
   }
@@ -99,18 +124,19 @@ CommandLine read_command_line(const Program& program, std::span<const Setting> s
       app.add_option(flag_name(setting.key), value, help);
     }
   }
-  try {  // CLI11 reports by throwing; that ends here
-    app.parse(argc, argv);
-  } catch (const CLI::ParseError& error) {
-    return {
-        .what = CommandLine::What::kExit, .exit_code = app.exit(error) == 0 ? 0 : 2, .shown = {}};
-  }
-
   Values values;
   for (const Setting& setting : settings) {
     values[setting.key] = {
         .text = setting.default_value, .origin = setting.default_origin, .is_given = false};
   }
+  try {  // CLI11 reports by throwing; that ends here
+    app.parse(argc, argv);
+  } catch (const CLI::ParseError& error) {
+    const int exit_code = app.exit(error) == 0 ? 0 : 2;
+    if (exit_code != 0) suggest_flags(app.remaining(), values);
+    return {.what = CommandLine::What::kExit, .exit_code = exit_code, .shown = {}};
+  }
+
   const bool is_asked_for = config_option->count() > 0;
   if (const Problem problem = read_file(is_asked_for ? config_path : program.default_config_file,
                                         is_asked_for, values)) {

@@ -11,19 +11,22 @@
 
 namespace obj {
 
+inline constexpr size_t kConfigBytesMax = 1 << 20;
+
 struct ConfigLine {
   size_t number = 0;  // in the file; the first is 1
-  std::string key;
+  std::string key;    // canonical
   std::string value;
+  bool may_hold_comment = false;  // a path such as "/a ;b", which its author may not have meant
 };
 
-// KEY = VALUE lines, without those that are empty or begin with # or ;. The value is all that
-// stands behind the first =, lists and brackets included, up to a comment: a # behind a blank. One
-// in quotes may hold such a # and blanks at its ends. On failure: a sentence with the number of the
-// line.
+// KEY = VALUE lines with any line ending, without those that are empty or begin with # or ;. The
+// value is all that stands behind the first =, lists and brackets included, up to a comment: a # or
+// ; behind a blank. One in quotes may hold these, and blanks at its ends. Reads at most one byte
+// more than kConfigBytesMax. On failure: a sentence, with the number of the line if there is one.
 std::expected<std::vector<ConfigLine>, std::string> read_config_lines(std::istream& file);
 
-// Without the blanks around it.
-std::string_view trimmed(std::string_view text);
+// "objects_max" for "OBJECTS_MAX", "objects-max" and "--objects-max".
+std::string canonical_key(std::string_view typed);
 
 }  // namespace obj

@@ -15,6 +15,7 @@ inline Setting log_level_setting(log::Level& target) {
             static const std::map<std::string, log::Level> kLevels{{"debug", log::Level::kDebug},
                                                                    {"info", log::Level::kInfo},
                                                                    {"warn", log::Level::kWarn},
+                                                                   {"warning", log::Level::kWarn},
                                                                    {"error", log::Level::kError}};
             return apply_choice(value, kLevels, target);
           }};

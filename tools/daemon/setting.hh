@@ -3,11 +3,13 @@
 #pragma once
 
 #include <cstdint>
-#include <expected>
 #include <functional>
 #include <map>
 #include <optional>
 #include <string>
+#include <vector>
+
+#include "base/parse.hh"
 
 namespace obj {
 
@@ -30,20 +32,20 @@ Problem apply_number(const std::string& text, uint32_t least, uint32_t most, uin
 Problem apply_power_of_two(const std::string& text, uint32_t least, uint32_t most,
                            uint32_t& target);
 
+Problem apply_bool(const std::string& text, bool& target);
+// A list of device or transport names. `target` gets them with commas and without blanks.
+Problem apply_names(const std::string& text, std::string& target);
+
 template <class Value>
 Problem apply_choice(const std::string& text, const std::map<std::string, Value>& choices,
                      Value& target) {
-  const auto found = choices.find(text);
-  if (found == choices.end()) {
-    std::string names;
-    for (const auto& [name, value] : choices) names += (names.empty() ? "" : ", ") + name;
-    return "must be one of " + names;
-  }
-  target = found->second;
+  std::vector<std::string> names;
+  names.reserve(choices.size());
+  for (const auto& [name, value] : choices) names.push_back(name);
+  const auto index = parse_choice(text, names);
+  if (!index) return index.error();
+  target = choices.at(names[*index]);
   return {};
 }
-
-// "4096", "512M", "8GiB" (powers of 1024), as bytes; a sentence if it is not a size.
-std::expected<uint64_t, std::string> parse_size(const std::string& text);
 
 }  // namespace obj

@@ -8,6 +8,7 @@
 #include <optional>
 #include <string>
 
+#include "tools/argument_values.hh"
 #include "tools/objbench/command_output.hh"
 #include "tools/objbench/figures_command.hh"
 #include "tools/objbench/first_put.hh"
@@ -60,25 +61,15 @@ void add_figures(CLI::App& app, FiguresOptions& options) {
                       "DEVICE or DEVICE:PORT of the verbs figures (default: the first that is up)");
 }
 
-// Bytes, 64K or 1M. By itself, CLI11 takes -1 for the largest number there is.
-CLI::Validator size_value() {
-  return CLI::Validator(
-      [](std::string& text) {
-        if (text.starts_with('-')) return "a size is not negative: " + text;
-        return CLI::AsSizeValue(false)(text);
-      },
-      "");
-}
-
 void add_load(CLI::App& command, Arguments& arguments) {
   LoadSpec& load = arguments.local.load;
   command.add_option("--op", arguments.op, "get, put, delete, or mixed: 9 gets to 1 put")
-      ->check(CLI::IsMember({"get", "put", "delete", "mixed"}).description(""))
+      ->transform(obj::choice_argument({"get", "put", "delete", "mixed"}))
       ->capture_default_str();
   command.add_option("--size", load.size_bytes, "data of an object: bytes, 64K, 1M (default: 1K)")
-      ->transform(size_value());
+      ->transform(obj::size_argument());
   command.add_option("--metadata", load.metadata_bytes, "metadata of an object (default: 0)")
-      ->transform(size_value());
+      ->transform(obj::size_argument());
   command.add_option("--objects", load.objects, "objects, of all workers together")
       ->check(CLI::Range(1, 10'000'000))
       ->capture_default_str();
@@ -113,7 +104,7 @@ CLI::App* add_local(CLI::App& app, Arguments& arguments) {
   command
       ->add_option("--memory", options.memory_bytes,
                    "arena of the private objd: bytes, 512M, 4G (default: what the load needs)")
-      ->transform(size_value())
+      ->transform(obj::size_argument())
       ->excludes(socket);
   command->add_option("--objd", options.objd, "the daemon to start (default: beside objbench)")
       ->excludes(socket);
@@ -123,7 +114,7 @@ CLI::App* add_local(CLI::App& app, Arguments& arguments) {
 
 void add_remote_load(CLI::App& command, RemoteSpec& load) {
   command.add_option("--size", load.size_bytes, "data of an object: bytes, 64K, 1G (default: 1M)")
-      ->transform(size_value());
+      ->transform(obj::size_argument());
   command.add_option("--in-flight", load.in_flight, "gets in flight, of each reader")
       ->check(CLI::Range(1, 4096))
       ->capture_default_str();
@@ -154,18 +145,18 @@ void add_remote(CLI::App& app, RemoteOptions& options) {
   command
       ->add_option("--chunk", options.chunk_bytes,
                    "how much one read of the private nodes brings (default: 1M)")
-      ->transform(size_value())
+      ->transform(obj::size_argument())
       ->excludes(sockets);
   command
       ->add_option("--memory", options.memory_bytes,
                    "arena of each private node (default: what the load needs)")
-      ->transform(size_value())
+      ->transform(obj::size_argument())
       ->excludes(sockets);
   auto* const transport =
       command
           ->add_option("--transport", options.transport,
                        "data plane of the private nodes: verbs, ucx, auto (default: objd's)")
-          ->check(CLI::IsMember({"verbs", "ucx", "auto"}).description(""))
+          ->transform(obj::choice_argument({"verbs", "ucx", "auto"}))
           ->excludes(sockets);
   command
       ->add_option("--rdma-device", options.rdma_device,
@@ -185,7 +176,7 @@ void add_remote(CLI::App& app, RemoteOptions& options) {
 void add_spill(CLI::App& app, SpillOptions& options) {
   CLI::App* const command = app.add_subcommand(
       "spill", "Write objects to storage and read them back, in order and at random");
-  const CLI::Validator size = size_value();
+  const CLI::Validator size = obj::size_argument();
   command
       ->add_option("--size", options.sizes_bytes,
                    "data of an object; several: 4K,1M, or once for each (default: 4K,64K,1M)")
@@ -209,7 +200,7 @@ void add_spill(CLI::App& app, SpillOptions& options) {
   command
       ->add_option("--compression", options.compression,
                    "none, lz4 or zstd, for objects below 1M, which then get half as large")
-      ->check(CLI::IsMember({"none", "lz4", "zstd"}).description(""))
+      ->transform(obj::choice_argument({"none", "lz4", "zstd"}))
       ->capture_default_str();
   command->add_option("--directory", options.directory,
                       "a folder on the disk to measure (default: $TMPDIR or /tmp)");

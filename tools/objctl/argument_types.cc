@@ -7,8 +7,8 @@
 #include <cstdint>
 #include <optional>
 
+#include "base/parse.hh"
 #include "tools/objctl/address_text.hh"
-#include "tools/objctl/size_text.hh"
 
 namespace objctl {
 namespace {
@@ -44,11 +44,6 @@ CLI::Validator is_object_name() {
                     "is neither 32 hex digits nor name:NAME");
 }
 
-CLI::Validator is_size() {
-  return check_that([](const std::string& text) { return parse_size(text).has_value(); },
-                    "is no size such as 4096, 64K or 1.5GiB");
-}
-
 CLI::Validator is_hex() {
   return check_that(
       [](const std::string& text) {
@@ -76,8 +71,12 @@ CLI::Validator is_node() {
 }
 
 CLI::Validator is_address() {
-  return check_that([](const std::string& text) { return host_port_from(text).has_value(); },
-                    "is no HOST:PORT such as 10.0.0.7:7461");
+  return CLI::Validator(
+      [](std::string& text) {
+        text = std::string(obj::trimmed(text));
+        return host_port_from(text) ? "" : "`" + text + "` is no HOST:PORT such as 10.0.0.7:7461";
+      },
+      "");
 }
 
 CLI::Validator is_not_empty() {

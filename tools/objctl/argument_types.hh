@@ -21,8 +21,6 @@ inline bool lexical_cast(const std::string& text, ObjectName& object) {
 
 // 32 hex digits or name:NAME.
 CLI::Validator is_object_name();
-// 4096, 64K, 1.5GiB.
-CLI::Validator is_size();
 // 1..32 hex digits.
 CLI::Validator is_hex();
 // 1..OBJ_OWNER_BYTES_MAX bytes.
@@ -31,7 +29,7 @@ CLI::Validator is_owner();
 CLI::Validator is_count();
 // The number of a node, which is not 0 and fits in 32 bits.
 CLI::Validator is_node();
-// HOST:PORT or [V6]:PORT.
+// HOST:PORT or [V6]:PORT. With transform() it also removes the blanks around an item of a list.
 CLI::Validator is_address();
 // Text that is not empty.
 CLI::Validator is_not_empty();

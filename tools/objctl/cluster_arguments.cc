@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 // tools/objctl/cluster_arguments.cc -- the arguments of nodes, where, transfers, prefetch, push,
 // spill, restore, spill-status and doctor.
+#include "tools/argument_values.hh"
 #include "tools/objctl/argument_types.hh"
-#include "tools/objctl/size_text.hh"
 #include "tools/objctl/subcommand.hh"
 
 namespace objctl {
@@ -120,38 +120,28 @@ class SpillStatus : public Plain<SpillStatusOptions> {
   }
 };
 
-class Doctor : public Subcommand {
+class Doctor : public Plain<DoctorOptions> {
  public:
   CLI::App* declare(CLI::App& root) override {
     CLI::App* const app = root.add_subcommand(
         "doctor", "Examine this machine and its objd; exit code 1 if there is a problem");
-    app->add_option("--memory", memory_,
+    app->add_option("--memory", options_.memory_bytes,
                     "How large the arena of an objd that is not running shall be")
-        ->check(is_size())
+        ->transform(obj::size_argument())
         ->type_name("SIZE");
     app->add_option("--listen", options_.listen, "Where an objd that is not running shall listen")
-        ->check(is_address())
+        ->transform(is_address())
         ->type_name("HOST:PORT");
     app->add_option("--directory", options_.directories,
                     "The directory that it shall find there; several: with commas")
         ->delimiter(',')
-        ->check(is_address())
+        ->transform(is_address())
         ->type_name("HOST:PORT");
     add_examples(*app,
                  "  objctl doctor\n"
                  "  objctl doctor --memory 64G --listen 10.0.0.7:7461 --directory 10.0.0.1:7462\n");
     return app;
   }
-
-  Converted command() const override {
-    DoctorOptions options = options_;
-    if (!memory_.empty()) options.memory_bytes = parse_size(memory_);
-    return options;
-  }
-
- private:
-  DoctorOptions options_;
-  std::string memory_;
 };
 
 }  // namespace

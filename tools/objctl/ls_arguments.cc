@@ -4,8 +4,8 @@
 #include <cctype>
 #include <map>
 
+#include "tools/argument_values.hh"
 #include "tools/objctl/argument_types.hh"
-#include "tools/objctl/size_text.hh"
 #include "tools/objctl/subcommand.hh"
 
 namespace objctl {
@@ -24,15 +24,16 @@ class Ls : public Subcommand {
     app->add_flag("-q,--quiet", columns.ids_only, "Only the ids");
     app->add_option("--state", states_,
                     "Only creating, sealed, evicting or spilled ones; a list with commas")
-        ->check(CLI::IsMember({"creating", "sealed", "evicting", "spilled"}).description(""))
+        ->transform(obj::choice_argument({"creating", "sealed", "evicting", "spilled"}))
         ->delimiter(',')
         ->allow_extra_args(false)  // what follows is the prefix
         ->type_name("STATE");
-    app->add_option("--min-size", min_size_, "Only objects with at least this much data, e.g. 64M")
-        ->check(is_size())
+    app->add_option("--min-size", options_.filter.size_bytes_min,
+                    "Only objects with at least this much data, e.g. 64M")
+        ->transform(obj::size_argument())
         ->type_name("SIZE");
     app->add_option("--sort", key_, "By id (default), size, state or none, which is quickest")
-        ->check(CLI::IsMember({"id", "size", "state", "none"}).description(""))
+        ->transform(obj::choice_argument({"id", "size", "state", "none"}))
         ->type_name("KEY");
     app->add_flag("-r,--reverse", options_.order.is_reversed, "The other way round");
     app->add_option("--limit", options_.limit, "At most so many")
@@ -53,7 +54,6 @@ class Ls : public Subcommand {
     for (const std::string& state : states_) {
       options.filter.states.push_back(state_from(state).value_or(0));
     }
-    if (!min_size_.empty()) options.filter.size_bytes_min = parse_size(min_size_).value_or(0);
     return options;
   }
 
@@ -65,7 +65,6 @@ class Ls : public Subcommand {
   LsOptions options_;
   std::string prefix_;
   std::vector<std::string> states_;
-  std::string min_size_;
   std::string key_ = "id";
 };
 

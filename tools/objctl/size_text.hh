@@ -1,9 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-// tools/objctl/size_text.hh -- numbers of bytes and of things as people read and write them.
+// tools/objctl/size_text.hh -- numbers of bytes and of things as people read them.
 #pragma once
 
 #include <cstdint>
-#include <optional>
 #include <string>
 #include <string_view>
 
@@ -17,9 +16,5 @@ std::string human_rate(double bytes_per_s);
 
 // "1,048,576".
 std::string grouped(uint64_t count);
-
-// Bytes with an optional unit: 4096, 64K, 1.5GiB, 2mb. K, M, G, T and P are powers of 1024.
-// Nothing if the text is something else or the size has no place in 64 bits.
-std::optional<uint64_t> parse_size(std::string_view text);
 
 }  // namespace objctl

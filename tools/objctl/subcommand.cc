@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "tools/objctl/subcommand.hh"
 
+#include "tools/argument_values.hh"
 #include "tools/objctl/argument_types.hh"
 
 namespace objctl {
@@ -130,7 +131,7 @@ class Completion : public Plain<CompletionOptions> {
     CLI::App* const app = root.add_subcommand("completion", "Print the shell's completion script");
     app->add_option("SHELL", options_.shell, "bash")
         ->required()
-        ->check(CLI::IsMember({"bash"}).description(""))
+        ->transform(obj::choice_argument({"bash"}))
         ->type_name("");
     add_examples(*app, "  eval \"$(objctl completion bash)\"\n");
     return app;

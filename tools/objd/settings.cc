@@ -1,19 +1,21 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "tools/objd/settings.hh"
 
+#include <unistd.h>
+
 #include <algorithm>
 #include <charconv>
+#include <cmath>
 #include <cstdlib>
 #include <iterator>
 #include <map>
-#include <ranges>
 #include <utility>
 #include <vector>
 
 #include "base/default_socket.hh"
+#include "base/parse.hh"
 #include "base/size_text.hh"
 #include "node/spill_entries.hh"
-#include "tools/daemon/config_file.hh"
 #include "tools/daemon/log_settings.hh"
 #include "tools/daemon/secret_file.hh"
 #include "tools/daemon/setting.hh"
@@ -23,29 +25,42 @@ namespace {
 
 constexpr size_t kDirectoriesMax = 7;
 constexpr uint64_t kArenaGranule = uint64_t{2} << 20;
-const std::map<std::string, bool> kBooleans{{"true", true}, {"false", false}, {"on", true},
-                                            {"off", false}, {"yes", true},    {"no", false}};
+
+// "0.8", "80%" or "80 %", as 0.8. Empty if the text is no number.
+std::optional<double> share_in(std::string_view text) {
+  text = trimmed(text);
+  const bool is_percent = text.ends_with('%');
+  if (is_percent) text = trimmed(text.substr(0, text.size() - 1));
+  double value = 0;
+  const auto [stop, error] = std::from_chars(text.data(), text.data() + text.size(), value);
+  if (error != std::errc{} || stop != text.data() + text.size()) return std::nullopt;
+  return is_percent ? value / 100 : value;
+}
+
+std::string comma_hint(const std::string& text) {
+  return text.contains(',') ? "; write a decimal point, not a comma" : "";
+}
 
 Problem apply_memory(const std::string& text, NodeConfig& node) {
   uint64_t bytes = 0;
-  if (text.ends_with('%')) {
-    uint32_t percent = 0;
-    if (const Problem problem = apply_number(text.substr(0, text.size() - 1), 1, 95, percent)) {
-      return "must be 1% to 95%, or a size";
-    }
-    bytes = usable_memory_bytes() / 100 * percent;
+  if (trimmed(text).ends_with('%')) {
+    const double share = share_in(text).value_or(0);
+    if (!(share >= 0.01 && share <= 0.95)) return "must be 1% to 95%, or a size" + comma_hint(text);
+    const uint64_t percent_bytes = usable_memory_bytes() / 100;
+    bytes = percent_bytes * static_cast<uint64_t>(std::lround(share * 10'000)) / 100;
   } else {
     const auto size = parse_size(text);
     if (!size) return size.error();
     bytes = *size;
   }
   bytes -= bytes % kArenaGranule;
-  if (bytes == 0) return "must be at least 2 MiB";
+  if (bytes == 0) return "must be at least 2 MiB; a number without a unit means bytes";
   node.object_store_memory_bytes = bytes;
   return {};
 }
 
-Problem apply_mode(const std::string& text, NodeConfig& node) {
+Problem apply_mode(const std::string& typed, NodeConfig& node) {
+  const std::string_view text = trimmed(typed);
   uint32_t mode = 0;
   const auto [end, error] = std::from_chars(text.data(), text.data() + text.size(), mode, 8);
   if (error != std::errc{} || end != text.data() + text.size() || mode > 0777) {
@@ -75,7 +90,12 @@ Problem apply_chunk_size(const std::string& text, PullOptions& pull) {
 // "HOST:PORT", "[V6]:PORT", or nothing.
 constexpr const char* kNeedsListen = "needs a `listen` address for other nodes";
 
-Problem apply_address(const std::string& text, std::string& target) {
+Problem apply_address(const std::string& typed, std::string& target) {
+  const std::string text(trimmed(typed));
+  if (text.find_first_of(" \t;,/") != std::string::npos) {
+    return "must be HOST:PORT without blanks or a scheme; only `directory` takes several, "
+           "separated by commas";
+  }
   const size_t colon = text.rfind(':');
   uint32_t port = 0;
   const bool has_host = colon != std::string::npos && colon > 0;
@@ -90,7 +110,7 @@ Problem apply_address(const std::string& text, std::string& target) {
 // Others are told this address, so it must lead here from there.
 Problem apply_listen(const std::string& text, ClusterConfig& cluster) {
   if (Problem problem = apply_address(text, cluster.listen)) return problem;
-  const std::string host = text.substr(0, text.rfind(':'));
+  const std::string host = cluster.listen.substr(0, cluster.listen.rfind(':'));
   const bool is_wildcard = host == "0.0.0.0" || host == "*" || host == "[::]" || host == "::";
   if (is_wildcard) return "must name the address at which other nodes reach this one";
   return {};
@@ -104,20 +124,30 @@ Problem apply_secret_file(const std::string& path, ClusterConfig& cluster) {
   return {};
 }
 
+// A size, with or without "/s".
+Problem apply_bandwidth(const std::string& typed, uint64_t& target) {
+  std::string_view text = trimmed(typed);
+  if (text.ends_with("/s")) text.remove_suffix(2);
+  // Link rates are given in bits, so "10Gb" may mean an eighth of "10GB".
+  const std::string lower = lower_case(text);
+  if (text.ends_with('b') || lower.ends_with("bit") || lower.ends_with("bps")) {
+    return "may mean bits; give bytes per second, such as 100MiB";
+  }
+  return apply_size(std::string(text), 0, uint64_t{1} << 50, target);
+}
+
 Setting bandwidth_setting(const std::string& key, const std::string& whose, uint64_t& target) {
   return {key, "bytes per second of " + whose + "; 0: no limit", "0",
-          [&target](const std::string& value) {
-            return apply_size(value, 0, uint64_t{1} << 50, target);
-          }};
+          [&target](const std::string& value) { return apply_bandwidth(value, target); }};
 }
 
 // Alone, a node would run as if it had no directory. REQUIRES: `listen` has been applied.
 Problem apply_directory_address(const std::string& text, const ClusterConfig& cluster,
                                 std::string& target) {
   if (Problem problem = apply_address(text, target)) return problem;
-  if (!text.empty() && cluster.listen.empty()) return kNeedsListen;
-  const std::string port = text.substr(std::min(text.size(), text.rfind(':')));
-  if (!text.empty() && port != ":0" && text == cluster.listen) {
+  if (target.empty()) return {};
+  if (cluster.listen.empty()) return kNeedsListen;
+  if (!target.ends_with(":0") && target == cluster.listen) {
     return "is `listen` of this node; a directory has a port of its own, mostly the one after it";
   }
   return {};
@@ -126,8 +156,7 @@ Problem apply_directory_address(const std::string& text, const ClusterConfig& cl
 // One, or several with commas.
 Problem apply_directories(const std::string& text, ClusterConfig& cluster) {
   std::vector<std::string> directories;
-  for (const auto part : std::views::split(text, ',')) {
-    std::string address(trimmed(std::string_view(part.begin(), part.end())));
+  for (std::string& address : split_list(text)) {
     if (Problem problem = apply_directory_address(address, cluster, address)) return problem;
     if (address.empty()) return "has an empty place in its list";
     if (std::ranges::find(directories, address) != directories.end()) {
@@ -146,7 +175,8 @@ Problem apply_directory_listen(const std::string& text, ClusterConfig& cluster) 
     return problem;
   }
   const std::vector<std::string>& all = cluster.directories;
-  if (!text.empty() && !all.empty() && std::ranges::find(all, text) == all.end()) {
+  const std::string& own = cluster.directory_listen;
+  if (!own.empty() && !all.empty() && std::ranges::find(all, own) == all.end()) {
     return "is not in the list `directory`, so that nobody would ask it: add it there, on all "
            "nodes";
   }
@@ -156,7 +186,7 @@ Problem apply_directory_listen(const std::string& text, ClusterConfig& cluster) 
 // REQUIRES: `listen`, `directory` and `directory_listen` have been applied.
 Problem apply_embedded(const std::string& text, const ClusterConfig& cluster) {
   bool is_embedded = false;
-  if (Problem problem = apply_choice(text, kBooleans, is_embedded)) return problem;
+  if (Problem problem = apply_bool(text, is_embedded)) return problem;
   if (is_embedded && !cluster.directories.empty() && cluster.directory_listen.empty()) {
     return "needs `directory_listen`: which one of `directory` does this objd run?";
   }
@@ -186,10 +216,7 @@ std::vector<Setting> cluster_settings_of(ClusterConfig& cluster) {
          return apply_number(value, 0, UINT32_MAX, cluster.node_id);
        }},
       {"net_devices", "network devices to use (UCX_NET_DEVICES); empty: all", "",
-       [&](const std::string& value) -> Problem {
-         cluster.net_devices = value;
-         return {};
-       }},
+       [&](const std::string& value) { return apply_names(value, cluster.net_devices); }},
       {"same_host",
        "with transport auto: read from the memory of daemons on this host: auto or off", "auto",
        [&](const std::string& value) {
@@ -207,11 +234,7 @@ std::vector<Setting> cluster_settings_of(ClusterConfig& cluster) {
        }},
       {"rdma_device",
        "ports for verbs: mlx5_0, mlx5_0:1, several with commas, all; empty: one, chosen by objd",
-       "",
-       [&](const std::string& value) -> Problem {
-         cluster.rdma_device = value;
-         return {};
-       }},
+       "", [&](const std::string& value) { return apply_names(value, cluster.rdma_device); }},
       {"rdma_traffic_class", "traffic class of RoCEv2 packets (DSCP << 2), as the network wants it",
        "0",
        [&](const std::string& value) {
@@ -247,20 +270,21 @@ std::vector<Setting> cluster_settings_of(ClusterConfig& cluster) {
 Problem apply_directories(const std::string& text, std::vector<SpillPath>& target) {
   auto entries = parse_spill_entries(text);
   if (!entries) return entries.error();
+  for (const SpillPath& entry : *entries) {
+    const std::string& path = entry.path;
+    const bool looks_like_list = path.contains(" /") || path.contains(";/") || path.contains(":/");
+    if (!entry.is_bucket() && looks_like_list && ::access(path.c_str(), F_OK) != 0) {
+      return "names '" + path + "', which does not exist; separate several paths by commas";
+    }
+  }
   target = std::move(*entries);
   return {};
 }
 
 // 0.8, or 80%.
 Problem apply_share(const std::string& text, double& target) {
-  const bool is_percent = text.ends_with('%');
-  const char* const end = text.data() + text.size() - (is_percent ? 1 : 0);
-  double value = 0;
-  const auto [stop, error] = std::from_chars(text.data(), end, value);
-  if (is_percent) value /= 100;
-  if (error != std::errc{} || stop != end || !(value > 0 && value <= 1)) {
-    return "must be a share such as 0.8 or 80%";
-  }
+  const double value = share_in(text).value_or(0);
+  if (!(value > 0 && value <= 1)) return "must be a share such as 0.8 or 80%" + comma_hint(text);
   target = value;
   return {};
 }
@@ -289,7 +313,7 @@ std::string fitted_low_watermark(const SpillConfig& spill) {
 
 // REQUIRES: the directories have been applied.
 Problem apply_drain(const std::string& text, SpillConfig& spill) {
-  if (Problem problem = apply_choice(text, kBooleans, spill.drain_to_disk)) return problem;
+  if (Problem problem = apply_bool(text, spill.drain_to_disk)) return problem;
   if (spill.drain_to_disk && !spill.is_wanted()) return "needs a spill_directory to write to";
   return {};
 }
@@ -382,9 +406,7 @@ std::vector<Setting> settings_of(ObjdCommand& command) {
       {"huge_pages", "auto, off, transparent, 2M or 1G", "auto",
        [&](const std::string& value) { return apply_choice(value, kHugePages, node.huge_pages); }},
       {"huge_pages_reserve", "raise vm.nr_overcommit_hugepages if the pool is too small", "false",
-       [&](const std::string& value) {
-         return apply_choice(value, kBooleans, node.huge_pages_reserve);
-       }},
+       [&](const std::string& value) { return apply_bool(value, node.huge_pages_reserve); }},
       {"objects_max", "objects that the table holds, up to 10000000", "1048576",
        [&](const std::string& value) {
          return apply_number(value, 16, 10'000'000, node.objects_max);

@@ -23,8 +23,8 @@ std::vector<Setting> settings_of(ObjdirCommand& command) {
   return {
       {"listen", "HOST:PORT on which nodes connect; port 0: any", "127.0.0.1:7710",
        [&](const std::string& value) -> Problem {
-         if (value.empty()) return "must be HOST:PORT";
-         fabric.listen = value;
+         fabric.listen = trimmed(value);
+         if (fabric.listen.empty()) return "must be HOST:PORT";
          return {};
        }},
       {"secret_file", "file with the cluster's secret; empty: whoever reaches the port is let in",
@@ -37,10 +37,7 @@ std::vector<Setting> settings_of(ObjdirCommand& command) {
          return {};
        }},
       {"net_devices", "network devices to use (UCX_NET_DEVICES); empty: all", "",
-       [&](const std::string& value) -> Problem {
-         fabric.transport.net_devices = value;
-         return {};
-       }},
+       [&](const std::string& value) { return apply_names(value, fabric.transport.net_devices); }},
       number("lease_ms", "a node that is silent for so long is dead", "1000", 100, 600'000,
              directory.lease_ms),
       number("rebuild_grace_ms", "after the start, how long nodes may take to find the way back",

@@ -5,6 +5,7 @@
 
 #include <gtest/gtest.h>
 
+#include <fstream>
 #include <sstream>
 
 namespace obj {
@@ -45,13 +46,47 @@ TEST(ConfigFile, gives_each_line_its_number_key_and_value) {
   EXPECT_EQ(lines->back().value, "/run/a b]");
 }
 
-TEST(ConfigFile, skips_a_byte_order_mark_where_it_begins_and_nowhere_else) {
-  std::istringstream file("\xef\xbb\xbfobjects_max = 16\n\xef\xbb\xbfsocket = /s\n");
+TEST(ConfigFile, skips_byte_order_marks_and_no_break_spaces) {
+  std::istringstream file("\ufeffobjects_max\u00a0=\u00a016\u00a0# a\n\ufeffsocket = /s\n\x1a");
   const auto lines = read_config_lines(file);
   ASSERT_TRUE(lines) << lines.error();
   ASSERT_EQ(lines->size(), 2u);
   EXPECT_EQ(lines->front().key, "objects_max");
-  EXPECT_EQ(lines->back().key, "\xef\xbb\xbfsocket");
+  EXPECT_EQ(lines->front().value, "16");
+  EXPECT_EQ(lines->back().key, "socket");
+}
+
+TEST(ConfigFile, counts_lines_alike_with_every_line_ending) {
+  for (const std::string end : {"\n", "\r\n", "\r", "\r\r\n", "\u2028"}) {
+    std::istringstream file("# node" + end + end + "a = 1" + end + "b = 2");
+    const auto lines = read_config_lines(file);
+    ASSERT_TRUE(lines) << lines.error();
+    ASSERT_EQ(lines->size(), 2u);
+    EXPECT_EQ(lines->front().value, "1");
+    EXPECT_EQ(lines->back().number, 4u);
+  }
+}
+
+TEST(ConfigFile, takes_keys_in_any_case_and_with_dashes) {
+  for (const std::string key : {"OBJECTS_MAX", "objects-max", "--objects-max"}) {
+    std::istringstream file(key + " = 1");
+    EXPECT_EQ(read_config_lines(file).value().at(0).key, "objects_max");
+  }
+}
+
+TEST(ConfigFile, refuses_utf16_and_more_than_one_mebibyte) {
+  EXPECT_TRUE(refusal_of(std::string("a\0=\0b\0", 6)).contains("UTF-16"));
+  EXPECT_EQ(refusal_of(std::string(kConfigBytesMax, '#')), "none");
+  std::ifstream endless("/dev/zero");
+  EXPECT_TRUE(read_config_lines(endless).error().contains("1 MiB"));
+}
+
+TEST(ConfigFile, marks_a_path_that_may_hold_a_comment) {
+  std::istringstream file("a = /a ;b\nb = \"/a ;b\"\nc = /a ; b\n");
+  const auto lines = read_config_lines(file).value();
+  EXPECT_TRUE(lines.at(0).may_hold_comment);
+  EXPECT_FALSE(lines.at(1).may_hold_comment);
+  EXPECT_FALSE(lines.at(2).may_hold_comment);
 }
 
 TEST(ConfigFile, takes_the_lines_that_objctl_doctor_prints) {
@@ -67,6 +102,9 @@ TEST(ConfigFile, takes_the_lines_that_objctl_doctor_prints) {
 TEST(ConfigFile, ends_a_value_at_a_comment_and_nowhere_else) {
   EXPECT_EQ(value_of("log_file = /a;b#c"), "/a;b#c");
   EXPECT_EQ(value_of("log_file = /a ;b"), "/a ;b");
+  EXPECT_EQ(value_of("log_file = /a ; a note"), "/a");
+  EXPECT_EQ(value_of("log_file = \"/a\" ; a note"), "/a");
+  EXPECT_EQ(value_of("poll_us = 5 ;note"), "5");
   EXPECT_EQ(value_of("log_file = # standard error"), "");
   EXPECT_EQ(value_of("log_file ="), "");
 }
@@ -76,6 +114,7 @@ TEST(ConfigFile, takes_one_pair_of_quotes_off) {
   EXPECT_EQ(value_of("log_file = '/a\"b'"), "/a\"b");
   EXPECT_EQ(value_of("log_file = \"/a\"b\""), "/a\"b");
   EXPECT_EQ(value_of("log_file = \"\""), "");
+  EXPECT_EQ(value_of("log_file = \u201c/a\u201d"), "/a");
 }
 
 TEST(ConfigFile, names_the_line_that_means_nothing) {

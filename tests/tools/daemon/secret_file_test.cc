@@ -47,6 +47,16 @@ class SecretFile : public testing::Test {
   const std::string path_ = dir_.file("etc/secret");
 };
 
+TEST_F(SecretFile, is_not_cut_short_at_a_line_end) {
+  mend("others: ");
+  std::ofstream(path_) << std::string(kSecretBytesMax, 'a') << "\r\n";
+  EXPECT_EQ(read_secret_file(path_), std::string(kSecretBytesMax, 'a'));
+  std::ofstream(path_, std::ios::app) << "more";
+  EXPECT_FALSE(read_secret_file(path_).has_value());
+  std::filesystem::resize_file(path_, 1 << 30);
+  EXPECT_TRUE(read_secret_file(path_).error().contains("1 MiB"));
+}
+
 TEST_F(SecretFile, that_is_missing_or_empty_is_made_by_the_line_in_the_refusal) {
   mend("others: ");
   const auto first = read_secret_file(path_);

@@ -36,29 +36,5 @@ TEST(Grouped, puts_a_comma_before_each_third_digit) {
   EXPECT_EQ(grouped(UINT64_MAX), "18,446,744,073,709,551,615");
 }
 
-TEST(ParseSize, takes_bytes_and_units_in_their_usual_spellings) {
-  EXPECT_EQ(parse_size("0"), 0u);
-  EXPECT_EQ(parse_size("4096"), 4096u);
-  for (const char* text : {"64K", "64k", "64kb", "64KB", "64KiB", "64 KiB"}) {
-    EXPECT_EQ(parse_size(text), 65536u) << text;
-  }
-  EXPECT_EQ(parse_size("1.5GiB"), uint64_t{3} << 29);
-  EXPECT_EQ(parse_size("2T"), uint64_t{2} << 40);
-  EXPECT_EQ(parse_size("7B"), 7u);
-}
-
-TEST(ParseSize, refuses_what_is_no_size) {
-  for (const char* text :
-       {"", "K", "-1", "1X", "1KK", "1KiBs", "0x10", "nan", "inf", "1e3", "1  K"}) {
-    EXPECT_EQ(parse_size(text), std::nullopt) << text;
-  }
-}
-
-TEST(ParseSize, refuses_what_has_no_place_in_64_bits) {
-  EXPECT_EQ(parse_size("16383P"), uint64_t{16383} << 50);
-  EXPECT_EQ(parse_size("16384P"), std::nullopt);
-  EXPECT_EQ(parse_size("99999999999999999999"), std::nullopt);
-}
-
 }  // namespace
 }  // namespace objctl
