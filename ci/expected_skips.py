@@ -94,6 +94,7 @@ CONDITIONS = {
     "no-passrights": lambda: not sockets_refuse_descriptors(),
     "no-io-uring": lambda: not io_uring_allowed(),
     "no-swift": lambda: not swift_installed(),
+    "no-micromamba": lambda: shutil.which("micromamba") is None,
     "no-rdma": lambda: not rdma_device_up(),
     "little-room": lambda: not room_for_large_file(),
 }

@@ -51,6 +51,7 @@ UcxFabricOptions fabric_options(const ClusterConfig& config) {
   options.secret = config.secret;
   options.heartbeat_period_ms = config.heartbeat_ms;
   options.transport.net_devices = config.net_devices;
+  options.transport.transports = config.ucx_transports;
   return options;
 }
 

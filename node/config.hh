@@ -38,9 +38,10 @@ struct ClusterConfig {
   // HOST:PORT of the one that this node runs, one of `directories` if there are any; empty: none of
   // them, or else host of `listen`, its port + 1.
   std::string directory_listen;
-  std::string secret;       // that all nodes share; empty: whoever reaches the port is let in
-  uint32_t node_id = 0;     // 0: drawn from the address
-  std::string net_devices;  // UCX_NET_DEVICES; empty: as the environment says
+  std::string secret;          // that all nodes share; empty: whoever reaches the port is let in
+  uint32_t node_id = 0;        // 0: drawn from the address
+  std::string net_devices;     // UCX_NET_DEVICES; empty: chosen by the fabric
+  std::string ucx_transports;  // UCX_TLS; empty: TCP
   Transport transport = Transport::kAuto;
   std::string rdma_device;         // ports for verbs, e.g. "mlx5_0:1"; empty: one, chosen
   uint8_t rdma_traffic_class = 0;  // of RoCEv2 packets

@@ -42,7 +42,7 @@ Every key of *objd.conf*(5) is an option too, with dashes for underscores: *--so
 *--object-store-memory*, *--huge-pages*, *--huge-pages-reserve*, *--objects-max*, *--poll-us*,
 *--sessions-max*, *--client-requests-max*, *--client-pins-max*, *--listen*, *--directory*,
 *--embedded-directory*, *--directory-listen*, *--secret-file*, *--node-id*, *--net-devices*, *--same-host*,
-*--warm-connections*, *--transport*,
+*--ucx-transports*, *--warm-connections*, *--transport*,
 *--rdma-device*, *--rdma-traffic-class*, *--object-chunk-size*, *--max-bytes-in-flight*,
 *--pull-timeout-ms*, *--pull-bandwidth*, *--pull-bandwidth-get*, *--pull-bandwidth-wait*,
 *--pull-bandwidth-prefetch*, *--heartbeat-ms*, *--spill-directory*, *--s3-credentials-file*, *--object-spilling-threshold*,
@@ -127,6 +127,21 @@ once.
 	Set by *systemd*(1) for services of Type=notify: objd tells it when it is ready for clients and
 	when it stops, and asks for more time than the unit allows where a large arena is filled at the start
 	or much is written at the end. See *sd_notify*(3).
+
+*UCX_*\*
+	UCX reads its variables as usual, with the exceptions below. objd logs each variable that it ignores as
+	ucx_variable_ignored, and the others with UCX's version as ucx_settings. It ignores a value that UCX
+	does not start with, or that would keep this node from connecting to others.
+
+*UCX_NET_DEVICES*
+	Used if *net_devices* is empty and the list has the interface of *listen*.
+
+*UCX_TLS*
+	Used if *ucx_transports* is empty, the list allows tcp, and UCX_CM_USE_ALL_DEVICES is y.
+
+*UCX_CM_USE_ALL_DEVICES*
+	objd's default is n, unless *ucx_transports* names more than TCP. All nodes and directories must have
+	the same value.
 
 # FILES
 

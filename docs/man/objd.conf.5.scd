@@ -130,8 +130,17 @@ Lists
 	containers, a node alone has to be given a number to use shared folders and buckets. Default: 0.
 
 *net_devices* = _NAMES_
-	The network devices that UCX may use, as in UCX_NET_DEVICES. With several, UCX stripes over all of
-	them, loopback included. Default: empty, as UCX finds.
+	The devices that UCX may use, with commas. The list must have the interface of *listen*, and those through
+	which this node reaches the directory and other nodes. UCX opens a port on each of them, so name only
+	those of the storage network where the host has others. Default: empty. Connections to this node then use
+	the interface of *listen*, and connections from it the interface that the kernel routes them through.
+	With IPv6 or further *ucx_transports*, empty means the interface of *listen* and the RDMA ports.
+
+*ucx_transports* = _NAMES_
+	The transports that UCX may use, with commas and named as in UCX_TLS, such as _rc_ or _shm_. They carry
+	the messages between nodes and to the directory, and reads that do not use verbs. TCP is always
+	included. Either all nodes and directories name more than TCP, or none does; otherwise they refuse each
+	other. Default: empty, TCP alone.
 
 *transport* = auto | verbs | ucx
 	What reads of other nodes go over. *verbs*: one-sided RDMA, and an error where that cannot be had;

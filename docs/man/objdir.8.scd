@@ -49,8 +49,9 @@ the file, and the file before the default.
 	everybody. Empty, the default: whoever reaches the port is let in. The secret keeps strangers out; it
 	does not encrypt.
 
-*--net-devices* _LIST_
-	Network devices to use, as for UCX_NET_DEVICES. Empty: all.
+*--net-devices* _LIST_, *--ucx-transports* _LIST_
+	The devices and transports that UCX may use, as in *objd.conf*(5). objdir treats UCX's variables as
+	*objd*(8) does.
 
 *--lease-ms* _MS_
 	A node that is silent for so long is dead, and its copies are forgotten. Default 1000.

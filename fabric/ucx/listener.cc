@@ -62,6 +62,13 @@ Result<void> Listener::listen(Worker& worker, const std::string& address) {
   return {};
 }
 
+bool Listener::uses_all_devices(ucp_conn_request_h request) {
+  ucp_conn_request_attr_t attributes{};
+  attributes.field_mask = UCP_CONN_REQUEST_ATTR_FIELD_CLIENT_ID;
+  return ::ucp_conn_request_query(request, &attributes) != UCS_OK ||
+         attributes.client_id != kOneDeviceClientId;
+}
+
 // Inside UCX's own loop: the request is only noted here.
 void Listener::on_request(ucp_conn_request_h request, void* self) {
   Listener& listener = *static_cast<Listener*>(self);

@@ -28,6 +28,8 @@ class Listener {
   // Those that dialled in since the last call. Each must become an endpoint, or be rejected.
   std::vector<ucp_conn_request_h> take_requests() { return std::exchange(requests_, {}); }
   bool has_requests() const { return !requests_.empty(); }
+  // Whether the dialler has SettingsPlan::uses_all_devices.
+  static bool uses_all_devices(ucp_conn_request_h request);
   void reject(ucp_conn_request_h request) { ::ucp_listener_reject(listener_.get(), request); }
   bool is_ipv6() const { return is_ipv6_; }
   // False: a stranger can end this process with a few bytes.

@@ -2,11 +2,16 @@
 #include "fabric/ucx/settings.hh"
 
 #include <ucs/config/global_opts.h>
+#include <unistd.h>
 
 #include <algorithm>
 #include <cstdlib>
+#include <filesystem>
 #include <string>
+#include <string_view>
+#include <vector>
 
+#include "base/log.hh"
 #include "fabric/ucx/own_sockets.hh"
 #include "fabric/ucx/status.hh"
 #include "fabric/ucx/ucx_log.hh"
@@ -14,27 +19,54 @@
 namespace obj::ucx {
 namespace {
 
-struct Setting {
-  const char* name;
-  const char* value;
-};
+// Without those that equal `defaults`: an earlier fabric of this process may have set them.
+Variables inherited_variables(const Variables& defaults) {
+  Variables variables;
+  for (char** entry = ::environ; *entry != nullptr; entry++) {
+    const std::string_view text = *entry;
+    const size_t equals = text.find('=');
+    if (!text.starts_with("UCX_") || equals == std::string_view::npos) continue;
+    variables.emplace(text.substr(0, equals), text.substr(equals + 1));
+  }
+  std::erase_if(variables,
+                [&](const auto& each) { return std::ranges::count(defaults, each) > 0; });
+  return variables;
+}
 
-// Each with its reason in "What of UCX we avoid" in docs/ucx.md. Transport modules read these from
-// the environment only; ucp_config_modify() does not reach them.
-constexpr Setting kEnvironment[] = {
-    {"UCX_TCP_CM_REUSEADDR", "y"},
-    {"UCX_TCP_MAX_POLL", "1"},
-    {"UCX_TCP_PUT_ENABLE", "n"},
-    {"UCX_PROTO_ENABLE", "n"},
-};
-// Read by the shared memory transports alone. UCX complains, on standard output, of a setting that
-// nobody reads, and decides whether it may before we run.
-constexpr Setting kOfSharedMemory{"UCX_MM_ERROR_HANDLING", "y"};
+void ignore_variable(const std::string& name, const std::string& value, std::string_view reason) {
+  ::unsetenv(name.c_str());
+  log::warn("ucx_variable_ignored", {{"name", name}, {"value", value}, {"reason", reason}});
+}
 
-void set_environment(const TransportChoice& choice) {
-  for (const auto& [name, value] : kEnvironment) ::setenv(name, value, 0);
-  if (choice.is_ipv6) ::setenv("UCX_TCP_AF_PRIO", "inet6,inet", 0);
-  if (!is_tcp_alone(choice)) ::setenv(kOfSharedMemory.name, kOfSharedMemory.value, 0);
+// Empty if the folder does not exist.
+std::vector<std::string> names_in(const std::filesystem::path& folder) {
+  std::vector<std::string> names;
+  std::error_code error;
+  for (std::filesystem::directory_iterator entry(folder, error), end; entry != end;
+       entry.increment(error)) {
+    names.push_back(entry->path().filename());
+  }
+  return names;
+}
+
+// UCX finds its devices in sysfs too.
+HostFacts host_facts(const std::optional<SocketAddress>& listen) {
+  HostFacts host;
+  if (listen) host.listen_interface = interface_of(*listen);
+  host.is_ipv6 = listen && listen->is_ipv6();
+  host.interfaces = names_in("/sys/class/net");
+  const std::filesystem::path cards = "/sys/class/infiniband";
+  for (const std::string& card : names_in(cards)) {
+    for (const std::string& port : names_in(cards / card / "ports")) {
+      host.rdma_ports.push_back(std::string(card).append(":").append(port));
+    }
+  }
+  unsigned major = 0;
+  unsigned minor = 0;
+  unsigned release = 0;
+  ::ucp_get_version(&major, &minor, &release);
+  host.ucx_version = 100 * major + minor;
+  return host;
 }
 
 // Sockets that a worker may have: without it 1024, and one more is closed twice (UCX 1.13), which
@@ -48,24 +80,28 @@ void allow_many_sockets() {
   static_cast<void>(::ucs_global_opts_set_value("ASYNC_MAX_EVENTS", most.c_str()));
 }
 
-// For this context alone, so that two fabrics in one process can differ.
-Result<void> set(ucp_config_t* config, const char* name, const std::string& value) {
-  if (value.empty() || std::getenv((std::string("UCX_") + name).c_str()) != nullptr) return {};
-  const ucs_status_t status = ::ucp_config_modify(config, name, value.c_str());
-  if (status != UCS_OK) return std::unexpected(error_of_call(status, "ucp_config_modify"));
-  return {};
-}
-
 }  // namespace
 
-bool is_tcp_alone(const TransportChoice& choice) {
-  const char* const of_user = std::getenv("UCX_TLS");
-  const std::string tls = of_user != nullptr ? of_user : choice.tls;
-  return tls == "tcp" || tls == "tcp,self" || tls == "self,tcp";
+SettingsPlan prepare_settings(const TransportChoice& choice,
+                              const std::optional<SocketAddress>& listen) {
+  const Variables inherited = inherited_variables({});
+  SettingsPlan plan = plan_settings(choice, host_facts(listen), inherited);
+  for (const auto& [name, reason] : plan.ignored) ignore_variable(name, inherited.at(name), reason);
+  std::string kept;
+  for (const auto& [name, value] : inherited_variables(plan.defaults)) {
+    kept.append(kept.empty() ? "" : " ").append(name).append("=").append(value);
+  }
+  log::info("ucx_settings", {{"version", ::ucp_get_version_string()},
+                             {"transports", plan.transports},
+                             {"net_devices", plan.net_devices.empty() ? "all" : plan.net_devices},
+                             {"use_all_devices", plan.uses_all_devices},
+                             {"inherited", kept}});
+  return plan;
 }
 
-Result<ConfigHandle> read_config(const TransportChoice& choice) {
-  set_environment(choice);
+Result<ConfigHandle> read_config(const SettingsPlan& plan) {
+  // Transport modules read only the environment; ucp_config_modify() does not reach them.
+  for (const auto& [name, value] : plan.defaults) ::setenv(name.c_str(), value.c_str(), 0);
   allow_many_sockets();
   take_over_ucx_log();
   ucp_config_t* read = nullptr;
@@ -73,19 +109,30 @@ Result<ConfigHandle> read_config(const TransportChoice& choice) {
     return std::unexpected(error_of_call(status, "ucp_config_read"));
   }
   ConfigHandle config(read, &::ucp_config_release);
+  // For this context alone, so that two fabrics in one process can differ.
   const std::pair<const char*, std::string> settings[] = {
-      {"TLS", choice.tls},
-      {"NET_DEVICES", choice.net_devices},
-      {"SOCKADDR_TLS_PRIORITY", "tcp"},
-      {"MAX_EAGER_RAILS", "1"},
-      {"MAX_RNDV_RAILS", "1"},
+      {"TLS", plan.transports},
+      {"NET_DEVICES", plan.net_devices},
+      {"CM_USE_ALL_DEVICES", plan.uses_all_devices ? "y" : "n"},
   };
   for (const auto& [name, value] : settings) {
-    if (const auto done = set(config.get(), name, value); !done) {
-      return std::unexpected(done.error());
-    }
+    if (value.empty()) continue;
+    const ucs_status_t status = ::ucp_config_modify(config.get(), name, value.c_str());
+    if (status != UCS_OK) return std::unexpected(error_of_call(status, "ucp_config_modify"));
   }
   return config;
+}
+
+bool remove_refused_variables(const SettingsPlan& plan, const std::function<bool()>& starts) {
+  const Variables inherited = inherited_variables(plan.defaults);
+  if (inherited.empty()) return false;
+  for (const auto& [name, value] : inherited) ::unsetenv(name.c_str());
+  const bool starts_without = starts();
+  for (const auto& [name, value] : inherited) {
+    ::setenv(name.c_str(), value.c_str(), 1);
+    if (starts_without && !starts()) ignore_variable(name, value, "UCX does not start with it");
+  }
+  return starts_without;
 }
 
 }  // namespace obj::ucx

@@ -1,29 +1,33 @@
 // SPDX-License-Identifier: Apache-2.0
 // fabric/ucx/settings.hh -- how UCX is set up before its first use.
+//
+// Threads: these functions change the environment, so call them before other threads read it.
 #pragma once
 
 #include <ucp/api/ucp.h>
 
+#include <functional>
 #include <memory>
-#include <string>
+#include <optional>
 
 #include "base/result.hh"
+#include "fabric/ucx/settings_plan.hh"
+#include "fabric/ucx/socket_address.hh"
 
 namespace obj::ucx {
 
-struct TransportChoice {
-  std::string tls = "tcp";    // UCX_TLS, unless the user's environment has it
-  std::string net_devices{};  // UCX_NET_DEVICES, likewise; empty: all
-  bool is_ipv6 = false;       // what nodes call each other by
-};
-
 using ConfigHandle = std::unique_ptr<ucp_config_t, decltype(&::ucp_config_release)>;
 
-// UCX carries everything over TCP, whatever the user's environment says.
-bool is_tcp_alone(const TransportChoice& choice);
+// Plans the settings for this host. Removes the inherited variables that the plan ignores from the
+// environment, and logs each of them, the plan and UCX's version.
+SettingsPlan prepare_settings(const TransportChoice& choice,
+                              const std::optional<SocketAddress>& listen);
 
-// Sets the process's environment where the user did not, then reads UCX's configuration.
-// Threads: before others run that may read the environment.
-Result<ConfigHandle> read_config(const TransportChoice& choice);
+// Puts the plan's defaults into the environment, then reads UCX's configuration.
+Result<ConfigHandle> read_config(const SettingsPlan& plan);
+
+// For use after UCX failed to start. Removes and logs the inherited variables with which `starts`
+// fails. Returns false, and keeps all of them, if it fails without them too.
+bool remove_refused_variables(const SettingsPlan& plan, const std::function<bool()>& starts);
 
 }  // namespace obj::ucx

@@ -86,17 +86,20 @@ Result<SocketAddress> parse_numeric_address(const std::string& text) {
 
 std::string interface_of(const SocketAddress& address) {
   const auto ip_of = [](const sockaddr* each) {
-    return reinterpret_cast<const sockaddr_in6*>(each)->sin6_addr;
+    const auto bytes = [](const auto& ip) {
+      return std::string_view(reinterpret_cast<const char*>(&ip), sizeof ip);
+    };
+    return each->sa_family == AF_INET6
+               ? bytes(reinterpret_cast<const sockaddr_in6*>(each)->sin6_addr)
+               : bytes(reinterpret_cast<const sockaddr_in*>(each)->sin_addr);
   };
-  const in6_addr wanted = ip_of(address.get());
   ifaddrs* all = nullptr;
   if (::getifaddrs(&all) != 0) return {};
   std::string name;
   for (const ifaddrs* each = all; each != nullptr && name.empty(); each = each->ifa_next) {
-    const bool is_ipv6 = each->ifa_addr != nullptr && each->ifa_addr->sa_family == AF_INET6;
-    if (!is_ipv6) continue;
-    const in6_addr ip = ip_of(each->ifa_addr);
-    if (std::memcmp(&ip, &wanted, sizeof ip) == 0) name = each->ifa_name;
+    if (each->ifa_addr == nullptr || each->ifa_addr->sa_family != address.storage.ss_family)
+      continue;
+    if (ip_of(each->ifa_addr) == ip_of(address.get())) name = each->ifa_name;
   }
   ::freeifaddrs(all);
   return name;

@@ -31,7 +31,7 @@ Result<SocketAddress> parse_socket_address(const std::string& text);
 // The same for digits, at once. kNotFound: it is a name.
 Result<SocketAddress> parse_numeric_address(const std::string& text);
 
-// The network interface that has this IPv6 address; empty: none, or all, as with "::".
+// The network interface that has this address; empty: none, or all, as with "::".
 std::string interface_of(const SocketAddress& address);
 
 // "?" if the family is unknown.

@@ -23,6 +23,10 @@ constexpr uint64_t kLonelyTickNs = 1'000'000'000;  // without a peer
 constexpr size_t kTicksATurn = 256;                // each may send a heartbeat, for 3 us
 constexpr size_t kPeersAPeriod = 1000;             // with more, each hears of us less often
 
+constexpr Error kOtherDevices{ErrorCode::kInvalid, 0,
+                              "accept: only one side uses more than TCP; give all nodes and "
+                              "directories the same ucx_transports and UCX_CM_USE_ALL_DEVICES"};
+
 ucx::ConnectionLimits limits_of(const UcxFabricOptions& options) {
   const uint32_t tick_ms = std::max(options.heartbeat_period_ms / 2, 1u);
   return {.tick_ms = tick_ms,
@@ -57,22 +61,20 @@ Result<std::unique_ptr<UcxFabric>> UcxFabric::create(const UcxFabricOptions& opt
 }
 
 Result<void> UcxFabric::start() {
-  ucx::TransportChoice transport = options_.transport;
+  std::optional<ucx::SocketAddress> where;
   if (!options_.listen.empty()) {
-    OBJ_TRY(const ucx::SocketAddress where, ucx::parse_socket_address(options_.listen));
-    transport.is_ipv6 = where.is_ipv6();
-    if (where.is_ipv6() && !where.is_global()) {
+    OBJ_TRY(where, ucx::parse_socket_address(options_.listen));
+    if (where->is_ipv6() && !where->is_global()) {
       return std::unexpected(Error{ErrorCode::kInvalid, 0,
                                    "UCX, which needs a global IPv6 address of one interface; for "
                                    "this machine alone use 127.0.0.1"});
     }
-    // One with an IPv4 address alone is not for IPv6 peers, and UCX does not see to that.
-    const bool may_be_any = !where.is_ipv6() || !transport.net_devices.empty();
-    if (!may_be_any) transport.net_devices = ucx::interface_of(where);
   }
+  const ucx::SettingsPlan plan = ucx::prepare_settings(options_.transport, where);
+  is_tcp_alone_ = plan.is_tcp_alone();
   options_.peers_max = peers_that_fit(options_.peers_max);
   const std::vector<in_port_t> others = ucx::listening_ports();
-  OBJ_TRY(worker_, ucx::Worker::create(transport, *this));
+  OBJ_TRY(worker_, ucx::Worker::create(plan, *this));
   if (options_.listen.empty()) return {};
   OBJ_TRY(listener_, ucx::Listener::create(*worker_, options_.listen));
   std::vector<in_port_t> ports = ucx::listening_ports();
@@ -250,13 +252,16 @@ void UcxFabric::on_up(ucx::Connection& connection) {
 }
 
 // Who is refused dials again every few seconds, until somebody mends it.
-void UcxFabric::on_refused(ucx::Connection& connection, const Error& why) {
+log::Level UcxFabric::refusal_level(const Error& why) {
   const uint64_t now_ns = monotonic_ns();
   uint64_t& quiet_until_ns = refusals_[why.where];
   const bool is_news = now_ns >= quiet_until_ns;
   if (is_news) quiet_until_ns = now_ns + kRefusalsQuietNs;
-  log::write(is_news ? log::Level::kWarn : log::Level::kDebug, "peer_refused",
-             {{"peer", connection.id()}, {"error", why}});
+  return is_news ? log::Level::kWarn : log::Level::kDebug;
+}
+
+void UcxFabric::on_refused(ucx::Connection& connection, const Error& why) {
+  log::write(refusal_level(why), "peer_refused", {{"peer", connection.id()}, {"error", why}});
 }
 
 void UcxFabric::on_doomed(ucx::Connection& connection) { doomed_.push_back(connection.id()); }
@@ -313,6 +318,11 @@ uint32_t UcxFabric::accept_requests() {
   if (listener_ == nullptr) return 0;
   const auto requests = listener_->take_requests();
   for (ucp_conn_request_h request : requests) {
+    if (ucx::Listener::uses_all_devices(request) != worker_->uses_all_devices()) {
+      log::write(refusal_level(kOtherDevices), "peer_refused", {{"error", kOtherDevices}});
+      listener_->reject(request);
+      continue;
+    }
     make_room();
     if (connections_.size() + closing_.size() >= options_.peers_max) {
       log::warn("peer_rejected", {{"peers_max", options_.peers_max}});

@@ -12,6 +12,7 @@
 #include <vector>
 
 #include "base/event_source.hh"
+#include "base/log.hh"
 #include "base/result.hh"
 #include "fabric/message_transport.hh"
 #include "fabric/pull/source.hh"
@@ -59,7 +60,7 @@ class UcxFabric final : public EventSource, ucx::FrameSink, ucx::ConnectionEvent
   const std::string& listen_address() const;
   // Whether strangers at that address can do no harm: see ucx::PortGuard.
   bool is_guarded() const;
-  bool is_tcp_alone() const { return ucx::is_tcp_alone(options_.transport); }
+  bool is_tcp_alone() const { return is_tcp_alone_; }
   // Where the peer was dialled. REQUIRES: we dialled it, and it is not down.
   const ucx::SocketAddress& dialled_address(PeerId peer) const;
   // Who the peer proved to be. Nothing: not up.
@@ -111,6 +112,7 @@ class UcxFabric final : public EventSource, ucx::FrameSink, ucx::ConnectionEvent
 
   explicit UcxFabric(const UcxFabricOptions& options);
   Result<void> start();
+  log::Level refusal_level(const Error& why);
   Result<PeerId> dial(Service service, const std::string& address);
   Result<void> send(PeerId peer, std::span<const std::byte> message);
 
@@ -165,6 +167,7 @@ class UcxFabric final : public EventSource, ucx::FrameSink, ucx::ConnectionEvent
   uint64_t next_tick_ns_ = 0;
   std::vector<PeerId> ticking_;  // those that still have to hear of the last tick
   bool was_silent_ = false;      // at the last progress()
+  bool is_tcp_alone_ = true;
   bool told_of_strangers_ = false;
   std::map<std::string, uint64_t> refusals_;  // by reason: until when no other one is a warning
 };

@@ -5,8 +5,15 @@
 
 namespace obj::ucx {
 
-Result<std::unique_ptr<Worker>> Worker::create(const TransportChoice& choice, FrameSink& sink) {
-  OBJ_TRY(const ConfigHandle config, read_config(choice));
+Result<std::unique_ptr<Worker>> Worker::create(const SettingsPlan& plan, FrameSink& sink) {
+  auto worker = try_create(plan, sink);
+  const auto starts = [&] { return try_create(plan, sink).has_value(); };
+  if (!worker && remove_refused_variables(plan, starts)) return try_create(plan, sink);
+  return worker;
+}
+
+Result<std::unique_ptr<Worker>> Worker::try_create(const SettingsPlan& plan, FrameSink& sink) {
+  OBJ_TRY(const ConfigHandle config, read_config(plan));
 
   ucp_params_t context_params{};
   context_params.field_mask = UCP_PARAM_FIELD_FEATURES | UCP_PARAM_FIELD_NAME;
@@ -16,7 +23,7 @@ Result<std::unique_ptr<Worker>> Worker::create(const TransportChoice& choice, Fr
   ucs_status_t status = ::ucp_init(&context_params, config.get(), &context);
   if (status != UCS_OK) {
     // Where none are named UCX takes any.
-    const char* const call = choice.net_devices.empty()
+    const char* const call = plan.net_devices.empty()
                                  ? "ucp_init"
                                  : "ucp_init; net_devices must name network devices that are up";
     return std::unexpected(error_of_call(status, call));
@@ -24,7 +31,8 @@ Result<std::unique_ptr<Worker>> Worker::create(const TransportChoice& choice, Fr
   ContextHandle owned_context(context, &::ucp_cleanup);
 
   ucp_worker_params_t worker_params{};
-  worker_params.field_mask = UCP_WORKER_PARAM_FIELD_THREAD_MODE;
+  worker_params.field_mask = UCP_WORKER_PARAM_FIELD_THREAD_MODE | UCP_WORKER_PARAM_FIELD_CLIENT_ID;
+  worker_params.client_id = kOneDeviceClientId;
   worker_params.thread_mode = UCS_THREAD_MODE_SINGLE;
   ucp_worker_h worker = nullptr;
   status = ::ucp_worker_create(context, &worker_params, &worker);
@@ -33,6 +41,7 @@ Result<std::unique_ptr<Worker>> Worker::create(const TransportChoice& choice, Fr
 
   std::unique_ptr<Worker> created(
       new Worker(std::move(owned_context), std::move(owned_worker), sink));
+  created->uses_all_devices_ = plan.uses_all_devices;
   if (const auto attached = created->attach(); !attached) {
     return std::unexpected(attached.error());
   }

@@ -7,6 +7,7 @@
 #include <cstddef>
 #include <memory>
 #include <span>
+#include <utility>
 
 #include "base/result.hh"
 #include "fabric/ucx/settings.hh"
@@ -14,6 +15,10 @@
 namespace obj::ucx {
 
 inline constexpr unsigned kFrameMessageId = 7;  // of UCX's active messages
+
+// A worker without SettingsPlan::uses_all_devices dials with this UCX client id. UCX aborts such a
+// dialler if a listener that uses all devices accepts it, so the listener checks the id first.
+inline constexpr uint64_t kOneDeviceClientId = 0x6f626a64'00000001;
 
 struct ArrivedFrame {
   ucp_ep_h from;                       // null: the sender did not say, or is gone
@@ -36,9 +41,10 @@ class FrameSink {
 class Worker {
  public:
   // `sink` must outlive it.
-  static Result<std::unique_ptr<Worker>> create(const TransportChoice& choice, FrameSink& sink);
+  static Result<std::unique_ptr<Worker>> create(const SettingsPlan& plan, FrameSink& sink);
 
   ucp_worker_h get() const { return worker_.get(); }
+  bool uses_all_devices() const { return uses_all_devices_; }
   // Readable when an armed worker has an event.
   int fd() const { return fd_; }
   // False: nothing happened.
@@ -52,6 +58,7 @@ class Worker {
 
   Worker(ContextHandle context, WorkerHandle worker, FrameSink& sink)
       : context_(std::move(context)), worker_(std::move(worker)), sink_(sink) {}
+  static Result<std::unique_ptr<Worker>> try_create(const SettingsPlan& plan, FrameSink& sink);
   Result<void> attach();
   static ucs_status_t on_active_message(void* self, const void* header, size_t header_bytes,
                                         void* data, size_t data_bytes,
@@ -60,6 +67,7 @@ class Worker {
   ContextHandle context_;
   WorkerHandle worker_;
   FrameSink& sink_;
+  bool uses_all_devices_ = false;
   int fd_ = -1;  // the worker's
 };
 

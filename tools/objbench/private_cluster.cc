@@ -33,6 +33,9 @@ PrivateDaemon::Options node_options(const PrivateCluster::Options& options, size
   // Nodes that have TCP alone stand for nodes of several hosts.
   if (options.transports == "tcp") {
     node.arguments.insert(node.arguments.end(), {"--same-host", "off"});
+  } else {
+    // Not --ucx-transports: --objd may name a build without that flag.
+    node.environment.emplace_back("UCX_CM_USE_ALL_DEVICES=y");
   }
   const bool has_directory = directory_address.empty();
   node.arguments.emplace_back(has_directory ? "--directory-listen" : "--directory");

@@ -19,6 +19,7 @@
 #include "tools/daemon/log_settings.hh"
 #include "tools/daemon/secret_file.hh"
 #include "tools/daemon/setting.hh"
+#include "tools/daemon/ucx_settings.hh"
 
 namespace obj {
 namespace {
@@ -215,8 +216,8 @@ std::vector<Setting> cluster_settings_of(ClusterConfig& cluster) {
        [&](const std::string& value) {
          return apply_number(value, 0, UINT32_MAX, cluster.node_id);
        }},
-      {"net_devices", "network devices to use (UCX_NET_DEVICES); empty: all", "",
-       [&](const std::string& value) { return apply_names(value, cluster.net_devices); }},
+      net_devices_setting(cluster.net_devices),
+      ucx_transports_setting(cluster.ucx_transports),
       {"same_host",
        "with transport auto: read from the memory of daemons on this host: auto or off", "auto",
        [&](const std::string& value) {

@@ -6,6 +6,7 @@
 #include "tools/daemon/log_settings.hh"
 #include "tools/daemon/secret_file.hh"
 #include "tools/daemon/setting.hh"
+#include "tools/daemon/ucx_settings.hh"
 
 namespace obj {
 namespace {
@@ -36,8 +37,8 @@ std::vector<Setting> settings_of(ObjdirCommand& command) {
          fabric.secret = std::move(*secret);
          return {};
        }},
-      {"net_devices", "network devices to use (UCX_NET_DEVICES); empty: all", "",
-       [&](const std::string& value) { return apply_names(value, fabric.transport.net_devices); }},
+      net_devices_setting(fabric.transport.net_devices),
+      ucx_transports_setting(fabric.transport.transports),
       number("lease_ms", "a node that is silent for so long is dead", "1000", 100, 600'000,
              directory.lease_ms),
       number("rebuild_grace_ms", "after the start, how long nodes may take to find the way back",

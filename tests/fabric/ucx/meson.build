@@ -18,6 +18,7 @@ gtest_programs += {
     'peer_death',
     'port_guard',
     'read_wire',
+    'settings_plan',
     'silent_diallers',
     'ucx_fabric',
     'ucx_log',
