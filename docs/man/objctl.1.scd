@@ -167,7 +167,7 @@ They may stand before or after the command.
 *doctor* [*--memory* _SIZE_] [*--listen* _HOST:PORT_] [*--directory* _HOST:PORT_[,...]]
 	Examine this machine and its objd: memory, huge pages, locked memory, /dev/shm, io_uring, storage, RDMA devices
 	(ports, GIDs in the order in which objd tries them, limits, nodes that did not answer the probe),
-	UCX's transports, whether objd and its directory can be reached. Each finding is *ok*, *warning* or
+	UCX's transports, whether objd and its directory can be reached, whether it has a secret. Each finding is *ok*, *warning* or
 	*PROBLEM*, says what follows from it, and has the line that mends it. The exit status is 1 if there is
 	a problem.
 

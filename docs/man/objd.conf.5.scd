@@ -120,8 +120,8 @@ Lists
 
 *secret_file* = _PATH_
 	A file whose content all nodes of the cluster share. Who does not know it is refused; bytes on the wire
-	are not encrypted, so *listen* belongs on a network that strangers cannot reach. Empty: no secret.
-	Default: empty.
+	are not encrypted, so *listen* belongs on a network that strangers cannot reach. Empty: no secret;
+	objd then warns at the start and in *objctl doctor*, unless *listen* is a loopback address. Default: empty.
 
 *node_id* = _NUMBER_
 	The number of this node, unlike all others of the cluster and of storage that nodes share: one that a

@@ -77,6 +77,12 @@ Result<void> UcxFabric::start() {
   OBJ_TRY(worker_, ucx::Worker::create(plan, *this));
   if (options_.listen.empty()) return {};
   OBJ_TRY(listener_, ucx::Listener::create(*worker_, options_.listen));
+  if (options_.secret.empty() && !where->is_loopback()) {
+    log::warn("no_secret",
+              {{"listen", listener_->address()},
+               {"note", "anyone who reaches this port can read and delete all objects"},
+               {"mend", "set secret_file on all nodes and directories"}});
+  }
   std::vector<in_port_t> ports = ucx::listening_ports();
   std::erase_if(ports, [&](in_port_t port) { return std::ranges::count(others, port) > 0; });
   silent_.emplace(std::move(ports), options_.connect_timeout_ms);

@@ -1,9 +1,9 @@
 #!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
-"""Two hosts form a cluster despite Docker's bridge, a second network, and UCX variables left by MPI.
+"""Two hosts form a cluster despite Docker's bridge, a second network, and MPI's UCX variables.
 
-The hosts are network namespaces of this test. With NEWER_UCX, the lib folder of another UCX, the test
-instead mixes that UCX with the system's; ci/tiers/36-ucx does so.
+The hosts are network namespaces of this test. With NEWER_UCX, the lib folder of another UCX, the
+test instead mixes that UCX with the system's; ci/tiers/36-ucx does so.
 Usage: site_network_test.py OBJD OBJDIR OBJCTL [NEWER_UCX]
 """
 import contextlib
@@ -20,8 +20,8 @@ OBJD, OBJDIR, OBJCTL = sys.argv[1:4]
 NEWER_UCX = sys.argv[4] if len(sys.argv) > 4 else None
 SKIPPED = 77
 
-# Host N has 10.1.0.N on eth0, 10.2.0.N on the bridge br0, and the same address on docker0 as the other.
-# Where the kernel has no bridges, br0 and docker0 are plain interfaces.
+# Host N has 10.1.0.N on eth0 and 10.2.0.N on the bridge br0. Both have 172.17.0.1 on docker0.
+# Where the kernel has no bridges, br0 is a plain interface.
 NETWORK = """set -e
 mount -t tmpfs none /run
 ip netns add host1
@@ -31,7 +31,11 @@ ip link add eth1 netns host1 type veth peer name eth1 netns host2
 for n in 1 2; do
   ip="ip -n host$n"
   $ip link add docker0 type veth peer name container
-  if $ip link add br0 type bridge; then $ip link set eth1 master br0 up; else $ip link set eth1 name br0; fi
+  if $ip link add br0 type bridge; then
+    $ip link set eth1 master br0 up
+  else
+    $ip link set eth1 name br0
+  fi
   $ip address add 10.1.0.$n/24 dev eth0
   $ip address add 10.2.0.$n/24 dev br0
   $ip address add 172.17.0.1/16 dev docker0
@@ -61,11 +65,12 @@ class Daemon:
         self.folder = pathlib.Path(stack.enter_context(tempfile.TemporaryDirectory()))
         self.enter = ["ip", "netns", "exec", f"host{host}"]
         if command[0] == OBJD:
-            command += ["--socket", self.folder / "socket", "--object-store-memory", "32M", "--objects-max", "100",
-                        "--huge-pages", "off", "--same-host", "off", "--transport", "ucx"]
+            command += ["--socket", self.folder / "socket", "--object-store-memory", "32M",
+                        "--objects-max", "100", "--huge-pages", "off", "--same-host", "off",
+                        "--transport", "ucx"]
         with (self.folder / "log").open("w") as log:
-            self.process = subprocess.Popen([*self.enter, *command, "--config", "/dev/null"], stderr=log,
-                                            env={**os.environ, **variables})
+            self.process = subprocess.Popen([*self.enter, *command, "--config", "/dev/null"],
+                                            stderr=log, env={**os.environ, **variables})
         stack.callback(self.stop)
         wait_until(lambda: self.process.poll() is not None or self.events("ready"))
 
@@ -76,11 +81,12 @@ class Daemon:
 
     def events(self, name):
         """The log lines of this event, as one text."""
-        return "".join(line for line in (self.folder / "log").read_text().splitlines() if f"event={name} " in line)
+        lines = (self.folder / "log").read_text().splitlines()
+        return "".join(line for line in lines if f"event={name} " in line)
 
     def objctl(self, *arguments, data=None, check=True):
-        return subprocess.run([*self.enter, OBJCTL, "--socket", self.folder / "socket", *arguments], input=data,
-                              stdout=subprocess.PIPE, check=check).stdout
+        command = [*self.enter, OBJCTL, "--socket", self.folder / "socket", *arguments]
+        return subprocess.run(command, input=data, stdout=subprocess.PIPE, check=check).stdout
 
 
 class Hosts(unittest.TestCase):
@@ -103,19 +109,23 @@ class Hosts(unittest.TestCase):
 
 class SystemUcx(Hosts):
     def test_listen_alone_is_enough_beside_docker(self):
-        self.expect_cluster(self.node(1, "10.1.0.1"), self.node(2, "10.1.0.2", "--directory", "10.1.0.1:7462"))
+        self.expect_cluster(self.node(1, "10.1.0.1"),
+                            self.node(2, "10.1.0.2", "--directory", "10.1.0.1:7462"))
 
     def test_the_directory_may_listen_everywhere_and_be_on_another_network(self):
         Daemon(self.stack, 1, [OBJDIR, "--listen", "0.0.0.0:7710"], {"UCX_NET_DEVICES": "mlx5_9:1"})
-        self.expect_cluster(*(self.node(n, f"10.1.0.{n}", "--directory", "10.2.0.1:7710") for n in (1, 2)))
+        flags = ("--directory", "10.2.0.1:7710")
+        self.expect_cluster(*(self.node(n, f"10.1.0.{n}", *flags) for n in (1, 2)))
 
     def test_a_node_on_loopback_reads_from_another_host(self):
-        self.expect_read(self.node(1, "10.1.0.1"), self.node(2, "127.0.0.1", "--directory", "10.1.0.1:7462"))
+        self.expect_read(self.node(1, "10.1.0.1"),
+                         self.node(2, "127.0.0.1", "--directory", "10.1.0.1:7462"))
 
     def test_variables_that_cannot_work_are_ignored_and_others_stay(self):
         broken = {"UCX_TLS": "rc,sm,self", "UCX_NET_DEVICES": "mlx5_9:1", "UCX_UNIFIED_MODE": "y",
                   "UCX_RNDV_THRESH": "no size", "UCX_TCP_SNDBUF": "no size"}
-        second = self.node(2, "10.1.0.2", "--directory", "10.1.0.1:7462", **broken, UCX_TCP_RCVBUF="1m")
+        second = self.node(2, "10.1.0.2", "--directory", "10.1.0.1:7462", **broken,
+                           UCX_TCP_RCVBUF="1m")
         self.expect_cluster(self.node(1, "10.1.0.1"), second)
         for name in broken:
             self.assertIn(name, second.events("ucx_variable_ignored"))
@@ -133,12 +143,23 @@ class SystemUcx(Hosts):
             json.loads(second.objctl("status", "--json"))["cluster"]["directory_trouble"]))
         self.assertIn("ucx_transports", first.events("peer_refused"))
 
+    def test_a_missing_secret_is_reported_off_loopback_only(self):
+        secret = self.enterContext(tempfile.NamedTemporaryFile("w"))
+        print("a secret", file=secret, flush=True)
+        for node, is_open in ((self.node(1, "10.1.0.1"), True), (self.node(1, "127.0.0.1"), False),
+                              (self.node(2, "10.1.0.2", "--secret-file", secret.name), False)):
+            self.assertEqual(bool(node.events("no_secret")), is_open)
+            findings = map(json.loads, node.objctl("doctor", "--json", check=False).splitlines())
+            warnings = [each["check"] for each in findings if each["verdict"] == "warning"]
+            self.assertEqual("secret" in warnings, is_open)
+
 
 class NewerUcx(Hosts):
     def expect_versions_connect(self, network, first_is_newer, second_is_newer):
         newer = {"LD_LIBRARY_PATH": NEWER_UCX}
         first = self.node(1, f"{network}.1", **(newer if first_is_newer else {}))
-        second = self.node(2, f"{network}.2", "--directory", f"{network}.1:7462", **(newer if second_is_newer else {}))
+        second = self.node(2, f"{network}.2", "--directory", f"{network}.1:7462",
+                           **(newer if second_is_newer else {}))
         for node, is_newer in ((first, first_is_newer), (second, second_is_newer)):
             maps = pathlib.Path(f"/proc/{node.process.pid}/maps").read_text()
             self.assertEqual(os.path.realpath(NEWER_UCX) in maps, is_newer)
@@ -160,6 +181,7 @@ if __name__ == "__main__":
         if subprocess.run([*UNSHARE, "true"], check=False, capture_output=True).returncode != 0:
             print("needs CAP_SYS_ADMIN, to make network namespaces")
             sys.exit(SKIPPED)
-        os.execvpe("unshare", [*UNSHARE, sys.executable, *sys.argv], {**os.environ, "OBJ_TEST_IS_UNSHARED": "1"})
+        os.execvpe("unshare", [*UNSHARE, sys.executable, *sys.argv],
+                   {**os.environ, "OBJ_TEST_IS_UNSHARED": "1"})
     make_hosts()
     unittest.main(argv=[sys.argv[0], "NewerUcx" if NEWER_UCX else "SystemUcx"], buffer=True)

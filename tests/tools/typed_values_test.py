@@ -13,7 +13,8 @@ OBJD, OBJDIR, OBJCTL = sys.argv[1:4]
 
 
 def run(*command, text=""):
-    return subprocess.run(command, input=text, capture_output=True, text=True, check=False, timeout=20)
+    return subprocess.run(command, input=text, capture_output=True, text=True, check=False,
+                          timeout=20)
 
 
 def check_config(program, text):
@@ -55,7 +56,8 @@ class TypedValues(unittest.TestCase):
 
     def test_objctl_shares_the_parsers(self):
         ls = (OBJCTL, "--socket", "/nowhere/socket", "ls")
-        self.assertEqual(run(*ls, "--min-size", "4 Gi", "--state", "Sealed, spilled").stderr, run(*ls).stderr)
+        typed = ("--min-size", "4 Gi", "--state", "Sealed, spilled")
+        self.assertEqual(run(*ls, *typed).stderr, run(*ls).stderr)
         self.assertIn("comma", run(*ls, "--min-size", "1,5G").stderr)
 
 

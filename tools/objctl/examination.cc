@@ -78,6 +78,7 @@ std::vector<Finding> examine(const MachineFacts& facts) {
   for (const auto check : {check_transports, check_listen, check_directory}) {
     findings.push_back(check(facts));
   }
+  std::ranges::move(check_secret(facts), std::back_inserter(findings));
   return findings;
 }
 

@@ -44,6 +44,8 @@ std::vector<Finding> check_storage(const MachineFacts& facts);
 std::vector<Finding> check_rdma(const MachineFacts& facts);
 Finding check_transports(const MachineFacts& facts);
 Finding check_listen(const MachineFacts& facts);
+// Empty unless an objd runs that other machines can reach.
+std::vector<Finding> check_secret(const MachineFacts& facts);
 Finding check_directory(const MachineFacts& facts);
 
 }  // namespace objctl

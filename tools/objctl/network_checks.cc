@@ -181,6 +181,17 @@ Finding check_listen(const MachineFacts& facts) {
           connect_mend(port, who_listens(port.address))};
 }
 
+std::vector<Finding> check_secret(const MachineFacts& facts) {
+  const std::string& address = facts.listen.address;
+  if (!daemon_runs(facts) || address.empty() || is_loopback(address)) return {};
+  if (!facts.secret_file.empty()) {
+    return {{"secret", Verdict::kOk, "peers must know the secret in " + facts.secret_file, ""}};
+  }
+  return {{"secret", Verdict::kWarning,
+           "objd has no secret: anyone who reaches " + address + " can read and delete all objects",
+           "secret_file = FILE   # in objd.conf, with the same content on all nodes"}};
+}
+
 Finding check_directory(const MachineFacts& facts) {
   const PortFact& port = facts.directory;
   if (daemon_runs(facts) && facts.is_alone) {

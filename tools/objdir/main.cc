@@ -21,9 +21,6 @@ int run(const ObjdirCommand& command) {
     std::cerr << "objdir: cannot append to log_file '" << command.log_file << "'\n";
     return 1;
   }
-  if (command.host.fabric.secret.empty()) {
-    log::warn("no_secret", {{"listen", command.host.fabric.listen}, {"mend", "secret_file"}});
-  }
   raise_open_files_limit();  // each node takes a few
   block_daemon_signals();    // UCX starts a thread
   auto host = DirectoryHost::start(command.host);

@@ -43,6 +43,7 @@ MachineFacts healthy() {
   facts.listen = {State::kConnected, "10.0.0.7:7461", 0};
   facts.directory = {State::kConnected, "10.0.0.1:7462", 0};
   facts.directory_connected = true;
+  facts.secret_file = "/etc/objd/secret";
   return facts;
 }
 
@@ -68,7 +69,7 @@ void expect(const Finding& finding, Verdict verdict, const std::string& says,
 
 TEST(Examination, finds_nothing_on_a_healthy_machine) {
   const std::vector<Finding> findings = examine(healthy());
-  EXPECT_EQ(findings.size(), 12u);
+  EXPECT_EQ(findings.size(), 13u);
   for (const Finding& finding : findings) {
     EXPECT_EQ(finding.verdict, Verdict::kOk) << finding.check << ": " << finding.says;
     EXPECT_EQ(finding.mend, "") << finding.check;
@@ -278,6 +279,14 @@ TEST(Examination, warns_of_a_port_that_strangers_can_harm) {
   expect(check_listen(facts), Verdict::kWarning, "10.0.0.7:7461", "CAP_NET_ADMIN");
 }
 
+TEST(Examination, warns_of_a_missing_secret_off_loopback_only) {
+  MachineFacts facts = healthy();
+  facts.secret_file = "";
+  expect(check_secret(facts).at(0), Verdict::kWarning, "10.0.0.7:7461", "secret_file = FILE");
+  facts.listen.address = "127.0.0.1:7461";
+  EXPECT_TRUE(check_secret(facts).empty());
+}
+
 TEST(Examination, wants_the_planned_address_to_be_free) {
   MachineFacts facts = planned();
   facts.listen = {State::kFailed, "10.0.0.7:7461", EADDRINUSE};
@@ -306,6 +315,7 @@ TEST(Examination, tells_an_absent_directory_from_one_that_does_not_let_objd_in) 
 // An objdir without the secret, or in the place of a dead objd, would keep nodes out.
 TEST(Examination, has_a_dead_directory_started_as_it_was) {
   MachineFacts facts = healthy();
+  facts.secret_file = "";
   facts.directory_connected = false;
   facts.directory = {State::kFailed, "10.0.0.1:7462", ECONNREFUSED};
   EXPECT_EQ(check_directory(facts).mend,
