@@ -81,12 +81,13 @@ TEST(SilentDiallers, lose_their_places_at_once_when_descriptors_run_out) {
   TestNode client({}, false);
   const std::string& address = server.fabric->listen_address();
   const auto port = static_cast<uint16_t>(std::stoul(address.substr(address.rfind(':') + 1)));
+  // Measured first: UCX accepts the crowd on a thread of its own.
+  const auto lowest = static_cast<rlim_t>(UniqueFd(::dup(STDERR_FILENO)).get());
   const pid_t crowd = start_crowd(htons(port), kDescriptors + 20);
   ASSERT_GT(crowd, 0);
 
   rlimit files{};
   ASSERT_EQ(::getrlimit(RLIMIT_NOFILE, &files), 0);
-  const auto lowest = static_cast<rlim_t>(UniqueFd(::dup(STDERR_FILENO)).get());
   const rlimit few{lowest + kDescriptors, files.rlim_max};
   ASSERT_EQ(::setrlimit(RLIMIT_NOFILE, &few), 0);
   EXPECT_TRUE(run_until({&server}, [] { return !has_free_descriptors(1); }));
