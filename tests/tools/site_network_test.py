@@ -20,8 +20,9 @@ OBJD, OBJDIR, OBJCTL = sys.argv[1:4]
 NEWER_UCX = sys.argv[4] if len(sys.argv) > 4 else None
 SKIPPED = 77
 
-# Host N has 10.1.0.N on eth0 and 10.2.0.N on the bridge br0. Both have 172.17.0.1 on docker0.
-# Where the kernel has no bridges, br0 is a plain interface.
+# Host N has 10.1.0.N on eth0 and 10.2.0.N on the bridge br0. Where the kernel has no bridges, br0
+# is a plain interface. Docker's networks have the same addresses on both hosts; there are eight,
+# because the order in which UCX sees interfaces is random.
 NETWORK = """set -e
 mount -t tmpfs none /run
 ip netns add host1
@@ -30,7 +31,6 @@ ip link add eth0 netns host1 type veth peer name eth0 netns host2
 ip link add eth1 netns host1 type veth peer name eth1 netns host2
 for n in 1 2; do
   ip="ip -n host$n"
-  $ip link add docker0 type veth peer name container
   if $ip link add br0 type bridge; then
     $ip link set eth1 master br0 up
   else
@@ -38,8 +38,12 @@ for n in 1 2; do
   fi
   $ip address add 10.1.0.$n/24 dev eth0
   $ip address add 10.2.0.$n/24 dev br0
-  $ip address add 172.17.0.1/16 dev docker0
-  for device in lo eth0 br0 docker0 container; do $ip link set $device up; done
+  for device in lo eth0 br0; do $ip link set $device up; done
+  for i in 0 1 2 3 4 5 6 7; do
+    $ip link add docker$i up type veth peer name container$i
+    $ip link set container$i up
+    $ip address add 172.2$i.0.1/16 dev docker$i
+  done
 done"""
 
 
