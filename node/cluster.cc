@@ -11,6 +11,7 @@
 #include "base/check.hh"
 #include "base/clock.hh"
 #include "base/log.hh"
+#include "base/parse.hh"
 #include "fabric/ucx/ucx_fabric.hh"
 #include "node/directory_host.hh"
 #include "node/listen_address.hh"
@@ -38,12 +39,6 @@ std::pair<std::string, uint32_t> split(const std::string& address) {
   return {address.substr(0, colon), port};
 }
 
-std::string joined(const std::vector<std::string>& addresses) {
-  std::string list;
-  for (const std::string& address : addresses) list += (list.empty() ? "" : ",") + address;
-  return list;
-}
-
 std::string directory_listen(const ClusterConfig& config) {
   if (!config.directory_listen.empty()) return config.directory_listen;
   const auto [host, port] = split(config.listen);
@@ -56,6 +51,7 @@ UcxFabricOptions fabric_options(const ClusterConfig& config) {
   options.secret = config.secret;
   options.heartbeat_period_ms = config.heartbeat_ms;
   options.transport.net_devices = config.net_devices;
+  options.transport.transports = config.ucx_transports;
   return options;
 }
 
@@ -84,7 +80,7 @@ class Cluster::Impl {
                    {.is_on = same_host, .seed = options.seed}),
         fabric_(std::move(fabric)),
         self_(options.directory.node.node),
-        directory_address_(joined(options.directory.addresses)) {
+        directory_address_(join_list(options.directory.addresses)) {
     if (parts.storage != nullptr) objects_.set_storage(*parts.storage);
     fabric_->attach(Service::kDirectory, objects_.directory_handler());
     fabric_->attach(Service::kNode, objects_.node_handler());

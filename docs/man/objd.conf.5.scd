@@ -11,15 +11,39 @@ objd.conf - configuration of the object store daemon
 
 # DESCRIPTION
 
-*objd*(8) reads this file at start, or another one with *--config*. Each line is _key_ = _value_. A line
-that begins with *#* or *;* is a comment, and so is what follows a value from a *#* behind a blank on. A
-value may stand in quotes, and must if it holds such a *#*. There are no sections, and a key stands on one
-line only: lists have commas. What means nothing keeps objd from starting, with a message that names it.
+*objd*(8) reads this file at start, or another one with *--config*. The file is UTF-8 text of at most 1 MiB,
+with any line ending. Each line is _key_ = _value_. A key may have upper-case letters, and dashes for
+underscores. There are no sections, and a key stands on one line only: lists have commas. An unknown key or a
+wrong value keeps objd from starting, with a message that names the line and the cause.
+
+A line that begins with *#* or *;* is a comment, and so is the rest of a line from a *#* or *;* that follows a
+blank. A value may stand in quotes, and must if it holds such a character. The exception is a path such as
+_/a ;b_, where text follows the *;* directly: objd takes all of it as the path, and prints a warning.
 
 Every key is an option of objd too, with dashes for underscores, and the option goes before the file.
 *objd --print-config* shows what is in force and where it comes from.
 
-A _size_ is a number of bytes, or one with K, M, G or T, which are powers of 1024: 4096, 512M, 8GiB.
+# VALUES
+
+objd, objdir, objctl and objbench read sizes, lists, booleans and choices in the same way. Letter case does not
+matter in units, booleans and choices.
+
+_SIZE_
+	A number of bytes, or a number with a unit from K to E. Every unit is a power of 1024, however it is
+	spelled: 4G, 4g, 4Gi, 4GB and 4 GiB are the same. Decimals need a point and a unit: 1.5G. A bandwidth
+	may end in /s; it may not end in a lower-case b, which often means bits.
+
+_COUNT_, _NUMBER_, times
+	A whole number without a unit. In objd and objdir its digits may be grouped: 1_000_000, 1,048,576.
+
+_BOOL_
+	true, yes, on or 1; false, no, off or 0. Where a key offers *off* or *none*, false selects it.
+
+Shares
+	0.8, 80% or 80 %.
+
+Lists
+	Items are separated by commas. Blanks around a comma, and a comma at the end, are ignored.
 
 # KEYS
 
@@ -96,8 +120,8 @@ A _size_ is a number of bytes, or one with K, M, G or T, which are powers of 102
 
 *secret_file* = _PATH_
 	A file whose content all nodes of the cluster share. Who does not know it is refused; bytes on the wire
-	are not encrypted, so *listen* belongs on a network that strangers cannot reach. Empty: no secret.
-	Default: empty.
+	are not encrypted, so *listen* belongs on a network that strangers cannot reach. Empty: no secret;
+	objd then warns at the start and in *objctl doctor*, unless *listen* is a loopback address. Default: empty.
 
 *node_id* = _NUMBER_
 	The number of this node, unlike all others of the cluster and of storage that nodes share: one that a
@@ -106,8 +130,17 @@ A _size_ is a number of bytes, or one with K, M, G or T, which are powers of 102
 	containers, a node alone has to be given a number to use shared folders and buckets. Default: 0.
 
 *net_devices* = _NAMES_
-	The network devices that UCX may use, as in UCX_NET_DEVICES. With several, UCX stripes over all of
-	them, loopback included. Default: empty, as UCX finds.
+	The devices that UCX may use, with commas. The list must have the interface of *listen*, and those through
+	which this node reaches the directory and other nodes. UCX opens a port on each of them, so name only
+	those of the storage network where the host has others. Default: empty. Connections to this node then use
+	the interface of *listen*, and connections from it the interface that the kernel routes them through.
+	With IPv6 or further *ucx_transports*, empty means the interface of *listen* and the RDMA ports.
+
+*ucx_transports* = _NAMES_
+	The transports that UCX may use, with commas and named as in UCX_TLS, such as _rc_ or _shm_. They carry
+	the messages between nodes and to the directory, and reads that do not use verbs. TCP is always
+	included. Either all nodes and directories name more than TCP, or none does; otherwise they refuse each
+	other. Default: empty, TCP alone.
 
 *transport* = auto | verbs | ucx
 	What reads of other nodes go over. *verbs*: one-sided RDMA, and an error where that cannot be had;
