@@ -15,7 +15,7 @@ namespace {
 using Page = std::atomic<ForkEpoch>;
 
 // Set once, inherited by children, whose kernel has wiped the page behind it.
-constinit std::atomic<Page*> page{nullptr};
+constinit std::atomic<Page*> epoch_page{nullptr};
 // Ordinary memory: a child goes on counting from where its parent was.
 constinit std::atomic<ForkEpoch> epochs_given{0};
 
@@ -31,7 +31,7 @@ Result<Page*> make_page() {
   }
   auto* const fresh = new (memory) Page(0);
   Page* expected = nullptr;
-  if (page.compare_exchange_strong(expected, fresh)) return fresh;
+  if (epoch_page.compare_exchange_strong(expected, fresh)) return fresh;
   ::munmap(memory, size_bytes);  // another thread was first
   return expected;
 }
@@ -39,7 +39,7 @@ Result<Page*> make_page() {
 }  // namespace
 
 Result<ForkEpoch> process_epoch() {
-  Page* mine = page.load(std::memory_order_acquire);
+  Page* mine = epoch_page.load(std::memory_order_acquire);
   if (mine == nullptr) {
     OBJ_TRY(mine, make_page());
   }
@@ -51,7 +51,7 @@ Result<ForkEpoch> process_epoch() {
 }
 
 const std::atomic<ForkEpoch>& fork_page() {
-  const Page* const mine = page.load(std::memory_order_acquire);
+  const Page* const mine = epoch_page.load(std::memory_order_acquire);
   OBJ_CHECK(mine != nullptr);
   return *mine;
 }
