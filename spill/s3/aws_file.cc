@@ -8,6 +8,7 @@
 #include <array>
 #include <cerrno>
 
+#include "base/parse.hh"
 #include "base/unique_fd.hh"
 
 namespace obj::s3 {
@@ -46,13 +47,6 @@ std::string_view setting_value(std::string_view name, std::string_view rest) {
 }
 
 }  // namespace
-
-std::string_view trimmed(std::string_view text) {
-  constexpr std::string_view kBlanks = " \t\r\n";
-  const size_t first = text.find_first_not_of(kBlanks);
-  if (first == std::string_view::npos) return {};
-  return text.substr(first, text.find_last_not_of(kBlanks) - first + 1);
-}
 
 Result<std::string> read_aws_file(const std::string& path) {
   const UniqueFd file(::open(path.c_str(), O_RDONLY | O_CLOEXEC));

@@ -29,7 +29,4 @@ using AwsFile = std::map<std::string, AwsSection, std::less<>>;
 // order mark. Skips other lines. The last of two equal settings counts. kInvalid: UTF-16.
 Result<AwsFile> parse_aws_file(std::string_view text);
 
-// Without blanks and line endings at either end.
-std::string_view trimmed(std::string_view text);
-
 }  // namespace obj::s3

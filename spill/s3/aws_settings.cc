@@ -11,6 +11,7 @@
 #include <system_error>
 #include <utility>
 
+#include "base/parse.hh"
 #include "spill/s3/aws_file.hh"
 
 namespace obj::s3 {
