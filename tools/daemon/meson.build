@@ -4,5 +4,6 @@ daemon_lib = static_library('daemon',
   'config_file.cc',
   'secret_file.cc',
   'setting.cc',
+  override_options: tool_options,
   dependencies: [base_dep, log_dep, cli11])
 daemon_dep = declare_dependency(link_with: daemon_lib, dependencies: [base_dep, log_dep])

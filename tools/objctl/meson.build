@@ -78,12 +78,14 @@ objctl_lib = static_library('objctl',
   'where.cc',
   include_directories: project_root,
   cpp_args: '-DOBJCTL_VERSION="@0@"'.format(meson.project_version()),
+  override_options: tool_options,
   dependencies: [obj_dep.partial_dependency(compile_args: true, includes: true), base_dep, listen_address_dep,
                  store_dep, verbs_dep, cli11, json, fmt])
 
 objctl = executable('objctl', 'main.cc',
   include_directories: project_root,
   link_with: objctl_lib,
+  override_options: tool_options,
   dependencies: [obj_dep, cli11, json, fmt],
   install_rpath: beside_library,
   install: true)
