@@ -19,6 +19,10 @@ endif
 if meson.is_unity() and cpp.get_id() == 'gcc'
   add_project_arguments('-Wno-subobject-linkage', language: 'cpp')
 endif
+# GCC 12 sees overlapping copies in std::string's assignment, depending on what it inlines.
+if cpp.get_id() == 'gcc' and cpp.version().version_compare('<13')
+  add_project_arguments('-Wno-restrict', language: 'cpp')
+endif
 # Meson compiles static libraries as position-independent code, in which GCC inlines no function that
 # another library could replace. Nobody replaces ours.
 add_project_arguments('-fno-semantic-interposition', '-fno-plt', language: 'cpp')
