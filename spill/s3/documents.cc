@@ -110,8 +110,17 @@ Result<ListedUpload> decode_created_upload(std::string_view xml) {
 Result<std::string> decode_completed_key(std::string_view xml) {
   pugi::xml_document document;
   OBJ_TRY(const pugi::xml_node root, parse_root(document, xml, "CompleteMultipartUploadResult"));
-  if (text_of(root, "ETag").empty()) return unlike("S3: a completed upload has no ETag");
-  return text_of(root, "Key");
+  // Ceph leaves the ETag empty, for instance when it gets the request a second time.
+  std::string key = text_of(root, "Key");
+  if (key.empty() && text_of(root, "ETag").empty()) {
+    return unlike("S3: a completed upload has neither key nor ETag");
+  }
+  return key;
+}
+
+bool is_abort_result(std::string_view xml) {
+  pugi::xml_document document;
+  return parse_root(document, xml, "AbortMultipartUploadOutput").has_value();
 }
 
 std::string encode_parts(std::span<const std::string> etags) {

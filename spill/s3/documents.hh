@@ -43,6 +43,9 @@ Result<UploadListing> decode_upload_listing(std::string_view xml);
 Result<ListedUpload> decode_created_upload(std::string_view xml);
 Result<std::string> decode_completed_key(std::string_view xml);
 
+// AWS answers AbortMultipartUpload without a body; some versions of SeaweedFS send this document.
+bool is_abort_result(std::string_view xml);
+
 // The body of CompleteMultipartUpload: the parts' etags, the first part's first.
 std::string encode_parts(std::span<const std::string> etags);
 

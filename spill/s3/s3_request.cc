@@ -65,7 +65,10 @@ std::string range_header(const ByteRange& range) { return "bytes=" + first_to_la
 bool is_result_of(const S3Request& request, const HttpAnswer& answer) {
   // 202 only promises to do the work later.
   if (answer.status / 100 != 2 || answer.status == 202) return false;
-  if (request.method == "DELETE") return has_no_body(answer);
+  if (request.method == "DELETE") {
+    return has_no_body(answer) ||
+           (request.query.contains("uploadId") && is_abort_result(answer.text));
+  }
   if (request.method == "PUT") return has_no_body(answer) && !answer.etag.empty();
   if (request.method == "POST" && request.query.contains("uploads")) {
     const auto upload = decode_created_upload(answer.text);

@@ -72,6 +72,22 @@ TEST(ResultOfACall, to_delete_has_no_body) {
   EXPECT_FALSE(is_result_of(request, answer(404, "")));
 }
 
+TEST(ResultOfACall, to_complete_an_upload_has_the_key_or_an_etag) {
+  const S3Request request{.method = "POST", .key = "k", .query = {{"uploadId", "u"}}};
+  const char* const root = "CompleteMultipartUploadResult";
+  EXPECT_TRUE(is_result_of(request, document(root, "<Key>p/k</Key><ETag></ETag>")));
+  EXPECT_TRUE(is_result_of(request, document(root, "<ETag>e</ETag>")));
+  EXPECT_FALSE(is_result_of(request, document(root, "<Key></Key><ETag></ETag>")));
+}
+
+TEST(ResultOfACall, to_abort_an_upload_may_be_a_document) {
+  const HttpAnswer aborted = document("AbortMultipartUploadOutput", "");
+  const S3Request request{.method = "DELETE", .key = "k", .query = {{"uploadId", "u"}}};
+  EXPECT_TRUE(is_result_of(request, aborted));
+  EXPECT_FALSE(is_result_of(request, document("html", "")));
+  EXPECT_FALSE(is_result_of({.method = "DELETE", .key = "k"}, aborted));
+}
+
 TEST(ResultOfACall, does_not_name_another_key) {
   for (Call& call : calls()) {
     if (call.request.method != "POST") continue;
