@@ -130,11 +130,12 @@ Lists
 	containers, a node alone has to be given a number to use shared folders and buckets. Default: 0.
 
 *net_devices* = _NAMES_
-	The devices that UCX may use, with commas. The list must have the interface of *listen*, and those through
+	The devices that UCX may use, with commas. objd adds the interface of *listen*. The list must have those through
 	which this node reaches the directory and other nodes. UCX opens a port on each of them, so name only
 	those of the storage network where the host has others. Default: empty. Connections to this node then use
 	the interface of *listen*, and connections from it the interface that the kernel routes them through.
-	With IPv6 or further *ucx_transports*, empty means the interface of *listen* and the RDMA ports.
+	With IPv6, empty means the interface of *listen* alone; with further *ucx_transports*, that interface and the
+	RDMA ports.
 
 *ucx_transports* = _NAMES_
 	The transports that UCX may use, with commas and named as in UCX_TLS, such as _rc_ or _shm_. They carry

@@ -46,6 +46,18 @@ std::string default_devices(const HostFacts& host, bool uses_all_devices) {
   return join_list(devices);
 }
 
+// Connections begin on the interface of `listen`, so without it nobody could reach the node. A list
+// that names no device of this host is a mistake, and stays for UCX to refuse.
+std::string with_listen_interface(const std::string& devices, const HostFacts& host) {
+  const auto is_listed = [&](const std::string& name) { return lists(devices, name); };
+  const bool names_a_device = std::ranges::any_of(host.interfaces, is_listed) ||
+                              std::ranges::any_of(host.rdma_ports, is_listed);
+  if (!names_a_device || host.listen_interface.empty() || is_listed(host.listen_interface)) {
+    return devices;
+  }
+  return devices + ',' + host.listen_interface;
+}
+
 // Why an inherited variable must not take effect. Empty: it may.
 std::string objection(std::string_view name, const std::string& value,
                       const TransportChoice& choice, const HostFacts& host, bool uses_all_devices) {
@@ -115,7 +127,7 @@ SettingsPlan plan_settings(const TransportChoice& choice, const HostFacts& host,
   plan.net_devices =
       choice.net_devices.empty()
           ? in_effect("UCX_NET_DEVICES", default_devices(host, plan.uses_all_devices))
-          : choice.net_devices;
+          : with_listen_interface(choice.net_devices, host);
   plan.defaults = default_variables(host, plan.is_tcp_alone());
   return plan;
 }

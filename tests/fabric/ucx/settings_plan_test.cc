@@ -47,6 +47,16 @@ TEST(SettingsPlan, lets_keys_win_over_variables) {
   EXPECT_EQ(plan.ignored.size(), 3u);
 }
 
+TEST(SettingsPlan, adds_the_listen_interface_to_net_devices) {
+  const auto devices = [](const char* named) {
+    return ucx::plan_settings({.net_devices = named}, host(), {}).net_devices;
+  };
+  EXPECT_EQ(devices("docker0"), "docker0,eth0");
+  EXPECT_EQ(devices("mlx5_0:1"), "mlx5_0:1,eth0");
+  EXPECT_EQ(devices("eth0,lo"), "eth0,lo");
+  EXPECT_EQ(devices("misspelt0"), "misspelt0");
+}
+
 TEST(SettingsPlan, ignores_variables_that_cannot_work) {
   for (const char* transports : {"rc,sm,self", "^tcp", "", "tcp,sm"}) {
     EXPECT_TRUE(is_ignored("UCX_TLS", transports)) << transports;
