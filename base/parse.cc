@@ -171,10 +171,13 @@ Parsed<size_t> parse_choice(std::string_view text, std::span<const std::string> 
 std::vector<std::string> split_list(std::string_view text) {
   text = trimmed(text);
   if (text.starts_with('[') && text.ends_with(']')) text = trimmed(text.substr(1, text.size() - 2));
+  // A single quotation mark quotes nothing: it is a part of a name.
+  const bool has_quotes = text.find_first_of("\"'") != text.find_last_of("\"'");
   std::vector<std::string> items;
   while (!text.empty()) {
     const size_t end = std::min(text.find(','), text.size());
-    items.emplace_back(without_quotes(trimmed(text.substr(0, end))));
+    const std::string_view item = trimmed(text.substr(0, end));
+    items.emplace_back(has_quotes ? without_quotes(item) : item);
     text.remove_prefix(std::min(end + 1, text.size()));
   }
   return items;

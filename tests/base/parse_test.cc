@@ -79,6 +79,7 @@ TEST(SplitList, drops_blanks_quotes_brackets_and_a_last_comma) {
   }
   EXPECT_EQ(split_list("[fd00::1]:1,[fd00::2]:2"), (Words{"[fd00::1]:1", "[fd00::2]:2"}));
   EXPECT_EQ(split_list("a,,b"), (Words{"a", "", "b"}));
+  EXPECT_EQ(split_list("/a,/james'"), (Words{"/a", "/james'"}));
   EXPECT_EQ(split_list(" "), Words{});
 }
 

@@ -238,7 +238,8 @@ TEST(Daemon, runs_a_directory_that_others_can_name) {
   EXPECT_THAT(refusal(listening({"--directory", three, "--directory-listen", "127.0.0.1:4"})),
               HasSubstr("nobody would ask it"));
   EXPECT_THAT(refusal(listening({"--directory", "127.0.0.1:1,127.0.0.1:1"})), HasSubstr("twice"));
-  EXPECT_THAT(refusal(listening({"--directory", "127.0.0.1:1,"})), HasSubstr("empty place"));
+  EXPECT_THAT(refusal(listening({"--directory", "127.0.0.1:1,,127.0.0.1:2"})),
+              HasSubstr("empty place"));
   refusal({"--embedded-directory"});  // nobody could reach it
 }
 

@@ -3,6 +3,7 @@
 
 #include <algorithm>
 #include <optional>
+#include <span>
 #include <string_view>
 #include <utility>
 
@@ -13,8 +14,9 @@ namespace {
 
 constexpr size_t kNowhere = std::string_view::npos;
 // The longest first. A CRLF file that was converted once more has two CRs.
-constexpr std::string_view kLineEnds[] = {"\r\r\n", "\r\n",   "\n",    "\r",
-                                          "\u0085", "\u2028", "\u2029"};
+constexpr std::string_view kLineEnds[] = {"\r\r\n", "\r\n", "\n", "\r"};
+// These end lines only in a file without the others; elsewhere they are text, in a comment perhaps.
+constexpr std::string_view kUnicodeLineEnds[] = {"\u0085", "\u2028", "\u2029"};
 // Word processors replace straight quotes by the last two pairs.
 constexpr std::pair<std::string_view, std::string_view> kQuotes[] = {
     {"\"", "\""}, {"'", "'"}, {"\u201c", "\u201d"}, {"\u2018", "\u2019"}};
@@ -34,9 +36,9 @@ std::expected<std::string, std::string> read_text(std::istream& file) {
 }
 
 // Removes the first line and its end from `text`.
-std::string_view take_line(std::string_view& text) {
+std::string_view take_line(std::string_view& text, std::span<const std::string_view> ends) {
   for (size_t at = 0; at < text.size(); at++) {
-    for (const std::string_view end : kLineEnds) {
+    for (const std::string_view end : ends) {
       if (!text.substr(at).starts_with(end)) continue;
       return std::exchange(text, text.substr(at + end.size())).substr(0, at);
     }
@@ -91,8 +93,10 @@ std::expected<std::vector<ConfigLine>, std::string> read_config_lines(std::istre
   if (!text) return std::unexpected(text.error());
   std::vector<ConfigLine> lines;
   std::string_view rest = *text;
+  std::span<const std::string_view> ends = kLineEnds;
+  if (rest.find_first_of("\r\n") == kNowhere) ends = kUnicodeLineEnds;
   for (size_t number = 1; !rest.empty(); number++) {
-    const std::string_view line = trimmed(take_line(rest));
+    const std::string_view line = trimmed(take_line(rest, ends));
     if (line.empty() || line.starts_with('#') || line.starts_with(';')) continue;
     const auto wrong = [&](const char* what) {
       return std::unexpected("line " + std::to_string(number) + " " + what + ": " +

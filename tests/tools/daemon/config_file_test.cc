@@ -67,6 +67,10 @@ TEST(ConfigFile, counts_lines_alike_with_every_line_ending) {
   }
 }
 
+TEST(ConfigFile, keeps_a_unicode_line_separator_inside_its_comment) {
+  EXPECT_EQ(value_of("a = 1 # pasted\u2028text"), "1");
+}
+
 TEST(ConfigFile, takes_keys_in_any_case_and_with_dashes) {
   for (const std::string key : {"OBJECTS_MAX", "objects-max", "--objects-max"}) {
     std::istringstream file(key + " = 1");
