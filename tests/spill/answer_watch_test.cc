@@ -11,7 +11,7 @@
 #include "spill/disk_work.hh"
 #include "tests/spill/fake_disk.hh"
 
-namespace obj {
+namespace obj::answer_watch_test {
 namespace {
 
 constexpr uint64_t kSecondNs = 1'000'000'000;
@@ -82,4 +82,4 @@ TEST_F(Answers, that_nobody_could_hear_are_no_silence) {
 }
 
 }  // namespace
-}  // namespace obj
+}  // namespace obj::answer_watch_test
