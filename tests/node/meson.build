@@ -34,6 +34,7 @@ gtest_programs += {
     'wishes',
     'without_verbs',
   ],
+  'sources': name_server,
   'dependencies': node_dep,
   'options': {'suite': 'unit', 'timeout': 120},
   'options_of': {

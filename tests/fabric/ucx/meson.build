@@ -5,6 +5,9 @@ ucx_test_peer = executable('ucx_test_peer', 'test_peer_main.cc',
 ucx_test_env = environment({'UCX_LOG_LEVEL': 'fatal', 'OBJ_TEST_PEER': ucx_test_peer.full_path()})
 with_ucx_peer = {'suite': 'loopback', 'env': ucx_test_env, 'depends': ucx_test_peer, 'timeout': 120}
 
+# Replaces getaddrinfo() in the program that has it.
+name_server = files('name_server.cc')
+
 gtest_programs += {
   'folder': 'fabric/ucx',
   'tests': [
@@ -24,6 +27,7 @@ gtest_programs += {
     'ucx_log',
     'ucx_reads',
   ],
+  'sources': name_server,
   'dependencies': ucx_dep,
   'options': {'suite': 'unit'},
   'options_of': {

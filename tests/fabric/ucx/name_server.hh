@@ -1,11 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 // tests/fabric/ucx/name_server.hh -- getaddrinfo() of this program: names are answered when the
-// test says so. Included by one file of a program.
+// test says so. The program needs name_server.cc among its sources.
 //
 // Fault model: no answer, for as long as the test likes.
 #pragma once
 
-#include <dlfcn.h>
 #include <netdb.h>
 
 #include <chrono>
@@ -50,18 +49,3 @@ inline NameServer& name_server() {
 }
 
 }  // namespace obj
-
-// Weak, since several sources of one program may include this header.
-extern "C" [[gnu::weak]] int getaddrinfo(const char* node, const char* service,
-                                         const addrinfo* hints, addrinfo** found) {
-  static const auto real =
-      reinterpret_cast<decltype(&getaddrinfo)>(::dlsym(RTLD_NEXT, "getaddrinfo"));
-  const bool is_name = node != nullptr && std::string(node).ends_with(".test");
-  if (!is_name || (hints->ai_flags & AI_NUMERICHOST) != 0) {
-    return real(node, service, hints, found);
-  }
-  const std::string answer = obj::name_server().ask();
-  addrinfo digits = *hints;
-  digits.ai_flags |= AI_NUMERICHOST;
-  return answer.empty() ? EAI_AGAIN : real(answer.c_str(), service, &digits, found);
-}

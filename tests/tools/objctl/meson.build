@@ -29,6 +29,7 @@ gtest_programs += {
     'time_text',
     'top_page',
   ],
+  'sources': name_server,
   'dependencies': [objctl_test_dep, obj_dep],
   'options': {'suite': 'unit'},
 }
