@@ -2,42 +2,69 @@
 # SPDX-License-Identifier: Apache-2.0
 """Fails when an #include crosses the folder diagram in docs/architecture.md.
 
-The table below is that diagram; a value names a folder or one file of it. The longest key that
-holds a source decides.
+The table below is that diagram; a value names a folder, one file, or with /* the files of a folder
+without its subfolders. The longest key that holds a source decides.
 Usage: check_layers.py [root]
 """
 import pathlib
 import re
 import sys
 
+DIRECTORY = ["base", "fabric/message_transport.hh", "fabric/source_node.hh"]
+CLIENT = ["base", "store/shared", "client/*", "client/session"]
+NODE = ["base", "store", "client/session", "node/base"]
+OBJBENCH = ["base", "tools/objbench/harness"]
 MAY_INCLUDE = {
     "base": [],
     "store/shared": ["base"],
     "store": ["base"],
     "fabric": ["base"],
+    # Reads the object table of another daemon on this host.
+    "fabric/shm": ["base", "fabric", "store/shared"],
     # Whom it talks to, and over what: the vocabulary of everything between nodes.
-    "directory": ["base", "fabric/message_transport.hh", "fabric/source_node.hh"],
+    "directory": DIRECTORY,
+    "directory/client": [*DIRECTORY, "directory/*", "directory/wire"],
+    "directory/server": [*DIRECTORY, "directory/*", "directory/wire"],
     "spill": ["base"],
+    "spill/io": ["base", "spill/*"],
+    "spill/disk": ["base", "spill/*", "spill/io"],
+    "spill/s3": ["base", "spill/*"],
     # libobj sees the daemon only through what it shares with it.
     "client": ["base", "store/shared"],
-    "node": ["base", "store", "fabric", "directory", "spill", "client/session"],
+    "client/local": CLIENT,
+    "client/connect": CLIENT,
+    "client/rpc": [*CLIENT, "client/local"],
+    "node": [*NODE, "directory", "fabric", "spill"],
+    "node/base": [*NODE, "directory/*", "fabric", "spill/*"],
+    "node/service": [*NODE, "directory/*", "fabric/pull", "spill/*"],
+    "node/session": [*NODE, "node/service"],
+    "node/cluster": [*NODE, "directory", "fabric", "node/directory_host.hh", "spill/*"],
+    "node/spill": [*NODE, "directory/*", "spill"],
+    "node/status": [*NODE, "directory", "fabric", "spill", "node/cluster", "node/service",
+                    "node/session", "node/spill"],
     # Operators' tools use the public C API, like everyone else.
     "tools": [],
     # All programs read sizes, lists and choices with the same parsers.
     "tools/argument_values.hh": ["base/parse.hh"],
     "tools/objctl": ["base", "tools/argument_values.hh", "tools/standard_descriptors.hh"],
+    "tools/objctl/term": ["base", "tools/objctl/io/descriptor.hh", "tools/objctl/io/failure.hh"],
+    "tools/objctl/pages": ["base", "tools/objctl/io", "tools/objctl/term"],
     # What objd would make of the machine, also where no objd runs yet: its own code tells doctor.
-    "tools/objctl/rdma_ports.cc": ["tools/objctl", "fabric/verbs"],
-    "tools/objctl/tcp_attempt.cc": ["tools/objctl", "node/listen_address.hh"],
-    "tools/objctl/usable_memory.cc": ["tools/objctl", "store/system_memory.hh"],
+    "tools/objctl/doctor/rdma_ports.cc": ["tools/objctl", "fabric/verbs"],
+    "tools/objctl/doctor/tcp_attempt.cc": ["tools/objctl", "fabric/listen_address.hh"],
+    "tools/objctl/doctor/usable_memory.cc": ["tools/objctl", "store/system_memory.hh"],
     # What the daemons' mains share: configuration and signals.
     "tools/daemon": ["base", "node"],
     "tools/objd": ["base", "node", "tools/daemon", "tools/standard_descriptors.hh"],
     "tools/objdir": ["base", "node", "tools/daemon", "tools/standard_descriptors.hh"],
     # Measures the directory as a node speaks to it: there is no public call for that.
     # The baseline of spill_cpu is spill's own checksum.
-    "tools/objbench": ["base", "directory", "fabric", "spill/checksum.hh", "tools/argument_values.hh",
-                       "tools/standard_descriptors.hh"],
+    "tools/objbench": ["base", "tools/argument_values.hh", "tools/standard_descriptors.hh"],
+    "tools/objbench/harness": ["base"],
+    "tools/objbench/baselines": OBJBENCH,
+    "tools/objbench/load": [*OBJBENCH, "tools/objbench/baselines"],
+    "tools/objbench/figures": [*OBJBENCH, "tools/objbench/baselines", "directory", "fabric",
+                               "spill/checksum.hh"],
     "examples": [],
     "bench": ["base", "store", "fabric", "directory", "spill", "node", "client"],
     "tests": ["base", "store", "fabric", "directory", "spill", "node", "client", "tools"],
@@ -52,7 +79,7 @@ ONLY_IN = {
     r"openssl/": ["fabric/ucx", "spill/s3"],
     r"curl/": ["spill/s3"],
     r"pugixml": ["spill/s3"],
-    r"liburing": ["spill"],
+    r"liburing": ["spill/io"],
     r"(lz4|zstd)\.h": ["spill"],
     r"boost/intrusive/": ["store"],
     r"tsl/": ["base/flat_map.hh"],
@@ -67,7 +94,8 @@ INCLUDE = re.compile(r'^\s*#\s*include\s+[<"]([^>"]+)[>"]')
 
 
 def within(path, allowed):
-    return any(path == a or path.startswith(a + "/") for a in allowed)
+    beside = path.rpartition("/")[0] + "/*"
+    return any(a in (path, beside) or path.startswith(a + "/") for a in allowed)
 
 
 def rule_for(name):

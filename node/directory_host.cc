@@ -12,7 +12,7 @@
 
 #include "base/clock.hh"
 #include "base/log.hh"
-#include "node/listen_address.hh"
+#include "fabric/listen_address.hh"
 
 namespace obj {
 namespace {

@@ -11,9 +11,9 @@
 #include <thread>
 
 #include "base/reactor.hh"
-#include "directory/directory_server.hh"
+#include "directory/server/directory_server.hh"
 #include "fabric/ucx/ucx_fabric.hh"
-#include "node/stop_bell.hh"
+#include "base/stop_bell.hh"
 
 namespace obj {
 

@@ -6,7 +6,7 @@
 #include <expected>
 #include <string>
 
-#include "node/config.hh"
+#include "node/base/config.hh"
 
 namespace obj {
 

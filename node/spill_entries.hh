@@ -7,7 +7,7 @@
 #include <string_view>
 #include <vector>
 
-#include "node/config.hh"
+#include "node/base/config.hh"
 
 namespace obj {
 

@@ -10,7 +10,7 @@
 #include <vector>
 
 #include "spill/segment_format.hh"
-#include "spill/segment_room.hh"
+#include "spill/disk/segment_room.hh"
 
 namespace obj {
 

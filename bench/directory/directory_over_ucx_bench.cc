@@ -15,7 +15,7 @@
 #include "base/log.hh"
 #include "bench/directory/synthetic_cluster.hh"
 #include "bench/release_only.hh"
-#include "directory/directory_client.hh"
+#include "directory/client/directory_client.hh"
 #include "fabric/ucx/ucx_fabric.hh"
 #include "node/directory_host.hh"
 

@@ -10,7 +10,7 @@
 
 #include "bench/release_only.hh"
 #include "bench/store/fixed_pins.hh"
-#include "node/all_readers.hh"
+#include "node/base/all_readers.hh"
 #include "store/object_table.hh"
 
 namespace obj {

@@ -23,8 +23,8 @@
 #include "base/clock.hh"
 #include "base/reactor.hh"
 #include "bench/release_only.hh"
-#include "spill/local_spill.hh"
-#include "spill/open_disk.hh"
+#include "spill/disk/local_spill.hh"
+#include "spill/io/open_disk.hh"
 
 namespace obj {
 namespace {

@@ -11,7 +11,7 @@
 #include <vector>
 
 #include "base/result.hh"
-#include "fabric/ucx/port_guard.hh"
+#include "fabric/ucx/workarounds/port_guard.hh"
 #include "fabric/ucx/worker.hh"
 
 namespace obj::ucx {

@@ -9,7 +9,7 @@
 
 #include "base/clock.hh"
 #include "fabric/read_source.hh"
-#include "fabric/ucx/bulk_streams.hh"
+#include "fabric/tcp/bulk_streams.hh"
 #include "fabric/ucx/order_queue.hh"
 #include "fabric/ucx/read_wire.hh"
 #include "fabric/ucx/ucx_fabric.hh"

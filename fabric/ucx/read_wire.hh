@@ -89,7 +89,7 @@ struct Answer {
 std::optional<std::vector<OrderRecord>> decode_orders(std::span<const std::byte> message);
 std::optional<std::vector<Answer>> decode_answers(std::span<const std::byte> message);
 
-// Where the owner takes a connection for large reads (fabric/ucx/bulk_streams.hh). What the reader
+// Where the owner takes a connection for large reads (fabric/tcp/bulk_streams.hh). What the reader
 // says first there is the token.
 struct StreamOffer {
   uint16_t port;

@@ -12,7 +12,7 @@
 #include <vector>
 
 #include "base/log.hh"
-#include "fabric/ucx/own_sockets.hh"
+#include "fabric/ucx/workarounds/own_sockets.hh"
 #include "fabric/ucx/status.hh"
 #include "fabric/ucx/ucx_log.hh"
 

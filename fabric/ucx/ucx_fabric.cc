@@ -9,7 +9,7 @@
 #include "base/check.hh"
 #include "base/clock.hh"
 #include "base/log.hh"
-#include "fabric/ucx/own_sockets.hh"
+#include "fabric/ucx/workarounds/own_sockets.hh"
 #include "fabric/ucx/proof.hh"
 
 namespace obj {

@@ -16,13 +16,13 @@
 #include "base/result.hh"
 #include "fabric/message_transport.hh"
 #include "fabric/pull/source.hh"
-#include "fabric/ucx/bulk.hh"
+#include "fabric/tcp/bulk.hh"
 #include "fabric/ucx/connection.hh"
 #include "fabric/ucx/listener.hh"
 #include "fabric/ucx/name_lookup.hh"
 #include "fabric/ucx/service.hh"
 #include "fabric/ucx/settings.hh"
-#include "fabric/ucx/silent_diallers.hh"
+#include "fabric/ucx/workarounds/silent_diallers.hh"
 #include "fabric/ucx/worker.hh"
 
 namespace obj {

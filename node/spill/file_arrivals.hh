@@ -11,7 +11,7 @@
 #include <span>
 
 #include "base/result.hh"
-#include "spill/aligned_buffer.hh"
+#include "spill/io/aligned_buffer.hh"
 #include "spill/spill_tier.hh"
 #include "store/fallback_file.hh"
 

@@ -10,7 +10,7 @@
 #include <vector>
 
 #include "base/result.hh"
-#include "spill/aligned_buffer.hh"
+#include "spill/io/aligned_buffer.hh"
 #include "spill/spill_tier.hh"
 #include "store/fallback_file.hh"
 

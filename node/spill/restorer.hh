@@ -32,7 +32,7 @@
 #include "base/clock.hh"
 #include "base/seeded_id_hash.hh"
 #include "node/spill/file_arrivals.hh"
-#include "node/spill/spilled_objects.hh"
+#include "node/base/spilled_objects.hh"
 #include "spill/spill_tier.hh"
 #include "store/admission.hh"
 #include "store/object_store.hh"

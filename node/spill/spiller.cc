@@ -6,7 +6,7 @@
 
 #include "base/check.hh"
 #include "base/log.hh"
-#include "node/lost_object.hh"
+#include "node/spill/lost_object.hh"
 #include "store/object_extent.hh"
 #include "store/shared/slot.hh"
 

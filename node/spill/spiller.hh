@@ -17,10 +17,10 @@
 #include <vector>
 
 #include "base/clock.hh"
-#include "node/daemon_pins.hh"
-#include "node/elsewhere.hh"
+#include "node/base/daemon_pins.hh"
+#include "node/base/elsewhere.hh"
 #include "node/spill/file_copies.hh"
-#include "node/spill/spilled_objects.hh"
+#include "node/base/spilled_objects.hh"
 #include "spill/spill_tier.hh"
 #include "store/object_store.hh"
 

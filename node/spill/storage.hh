@@ -14,10 +14,10 @@
 #include <unordered_set>
 
 #include "base/seeded_id_hash.hh"
-#include "node/cold_storage.hh"
-#include "node/daemon_pins.hh"
+#include "node/base/cold_storage.hh"
+#include "node/base/daemon_pins.hh"
 #include "node/spill/restorer.hh"
-#include "node/spill/spilled_objects.hh"
+#include "node/base/spilled_objects.hh"
 #include "node/spill/spiller.hh"
 #include "spill/spill_tier.hh"
 #include "store/admission.hh"

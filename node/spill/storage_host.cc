@@ -10,8 +10,8 @@
 #include "base/clock.hh"
 #include "base/log.hh"
 #include "base/size_text.hh"
-#include "spill/local_spill.hh"
-#include "spill/open_disk.hh"
+#include "spill/disk/local_spill.hh"
+#include "spill/io/open_disk.hh"
 #include "spill/s3/s3_spill.hh"
 #include "spill/tier_chain.hh"
 

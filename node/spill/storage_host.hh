@@ -10,7 +10,7 @@
 #include <vector>
 
 #include "base/reactor.hh"
-#include "node/config.hh"
+#include "node/base/config.hh"
 #include "node/spill/storage.hh"
 #include "spill/driven_tier.hh"
 

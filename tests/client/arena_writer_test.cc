@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // tests/client/arena_writer_test.cc -- bytes arrive whole, and ranges are mapped once.
-#include "client/arena_writer.hh"
+#include "client/local/arena_writer.hh"
 
 #include <gtest/gtest.h>
 #include <sys/resource.h>

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // tests/client/exchange_test.cc -- tags and rings against a daemon's end that the test moves by
 // hand.
-#include "client/exchange.hh"
+#include "client/rpc/exchange.hh"
 
 #include <gtest/gtest.h>
 #include <sys/eventfd.h>

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // tests/client/extent_bounds_test.cc -- extents at and beyond every edge.
-#include "client/extent_bounds.hh"
+#include "client/local/extent_bounds.hh"
 
 #include <gtest/gtest.h>
 

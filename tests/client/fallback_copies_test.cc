@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // Goal: views and buffers in the fallback file are memory that nobody can take away, and what is
 // not in the file any more is an error. Method: a file in memory, which the test cuts short.
-#include "client/fallback_copies.hh"
+#include "client/local/fallback_copies.hh"
 
 #include <gtest/gtest.h>
 #include <sys/mman.h>

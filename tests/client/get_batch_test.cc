@@ -2,7 +2,7 @@
 // tests/client/get_batch_test.cc -- obj_get_many() of more missing objects than there are tags.
 //
 // Method: a daemon that, as objd does, brings objects of other nodes only to those who wait.
-#include "client/get_batch.hh"
+#include "client/api/get_batch.hh"
 
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>

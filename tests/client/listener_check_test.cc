@@ -4,7 +4,7 @@
 //
 // Method: sockets on which nobody answers. A client that accepts who listens says hello and waits
 // in vain; one that does not never gets so far.
-#include "client/listener_check.hh"
+#include "client/connect/listener_check.hh"
 
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
@@ -16,7 +16,7 @@
 #include <cstring>
 #include <string>
 
-#include "client/handshake.hh"
+#include "client/connect/handshake.hh"
 #include "tests/client/support/listener.hh"
 
 namespace obj::client {

@@ -12,9 +12,9 @@
 
 #include "base/clock.hh"
 #include "base/memory_file.hh"
-#include "client/object_list.hh"
+#include "client/api/object_list.hh"
 #include "client/session/hello.hh"
-#include "client/status_channel.hh"
+#include "client/connect/status_channel.hh"
 #include "tests/client/support/fake_daemon.hh"
 #include "tests/client/support/open_client.hh"
 

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // tests/client/open_request_test.cc -- options of this, older and newer programs.
-#include "client/open_request.hh"
+#include "client/connect/open_request.hh"
 
 #include <gtest/gtest.h>
 

@@ -1,11 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
 // tests/client/operation_test.cc -- every path through the state machine of one operation.
-#include "client/operation.hh"
+#include "client/rpc/operation.hh"
 
 #include <gtest/gtest.h>
 
 #include "base/clock.hh"
-#include "client/answers.hh"
+#include "client/api/answers.hh"
 
 namespace obj::client::operation_test {
 namespace {

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // tests/client/pin_pool_test.cc -- cells are handed out once, all of them, whatever threads do.
-#include "client/pin_pool.hh"
+#include "client/local/pin_pool.hh"
 
 #include <gtest/gtest.h>
 #include <sys/wait.h>

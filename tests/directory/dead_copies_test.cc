@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-#include "directory/dead_copies.hh"
+#include "directory/server/dead_copies.hh"
 
 #include <gtest/gtest.h>
 

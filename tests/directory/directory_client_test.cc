@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // The client alone; the test plays the directory, message by message.
-#include "directory/directory_client.hh"
+#include "directory/client/directory_client.hh"
 
 #include <gtest/gtest.h>
 

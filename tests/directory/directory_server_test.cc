@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // The server alone; the test plays its peers: what they are answered, what becomes of those that
 // send nonsense or do not read, and how much work one of them gets at a time.
-#include "directory/directory_server.hh"
+#include "directory/server/directory_server.hh"
 
 #include <gtest/gtest.h>
 

@@ -16,8 +16,8 @@
 #include <string>
 #include <vector>
 
-#include "directory/directory_client.hh"
-#include "directory/directory_server.hh"
+#include "directory/client/directory_client.hh"
+#include "directory/server/directory_server.hh"
 #include "tests/directory/fake_network.hh"
 #include "tests/directory/test_directory.hh"
 

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // What was put while its id is being deleted: told once that has ended, and found without a walk.
-#include "directory/held_back_reports.hh"
+#include "directory/client/held_back_reports.hh"
 
 #include <gtest/gtest.h>
 

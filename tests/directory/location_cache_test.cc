@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // The cache of answers: bounded, most recently used kept, wrong copies taken out one by one.
-#include "directory/location_cache.hh"
+#include "directory/client/location_cache.hh"
 
 #include <gtest/gtest.h>
 

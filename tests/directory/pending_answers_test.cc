@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // Questions: coalesced by key, sent again after a lost connection, and each ended exactly once.
-#include "directory/pending_answers.hh"
+#include "directory/client/pending_answers.hh"
 
 #include <gtest/gtest.h>
 

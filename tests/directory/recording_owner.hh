@@ -6,7 +6,7 @@
 #include <utility>
 #include <vector>
 
-#include "directory/directory_client_owner.hh"
+#include "directory/client/directory_client_owner.hh"
 
 namespace obj::directory {
 

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // The reports of a node: the last state of each object, in the order in which objects first
 // changed.
-#include "directory/report_queue.hh"
+#include "directory/client/report_queue.hh"
 
 #include <gtest/gtest.h>
 

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // What a client makes of snapshots and changes: the present state, and news exactly when it
 // changed.
-#include "directory/subscription_set.hh"
+#include "directory/client/subscription_set.hh"
 
 #include <gtest/gtest.h>
 

@@ -13,7 +13,7 @@
 #include <utility>
 #include <vector>
 
-#include "directory/directory_state.hh"
+#include "directory/server/directory_state.hh"
 
 namespace obj::directory {
 

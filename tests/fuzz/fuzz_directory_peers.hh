@@ -6,8 +6,8 @@
 #include <cstddef>
 #include <span>
 
-#include "directory/directory_client.hh"
-#include "directory/directory_server.hh"
+#include "directory/client/directory_client.hh"
+#include "directory/server/directory_server.hh"
 #include "tests/directory/recording_owner.hh"
 #include "tests/directory/scripted_transport.hh"
 #include "tests/directory/test_directory.hh"

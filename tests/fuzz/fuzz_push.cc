@@ -6,7 +6,7 @@
 #include <span>
 
 #include "base/check.hh"
-#include "node/remote/push_wire.hh"
+#include "node/cluster/push_wire.hh"
 
 extern "C" int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size_bytes) {
   const auto bytes = std::as_bytes(std::span(data, size_bytes));

@@ -15,9 +15,9 @@
 #include <vector>
 
 #include "base/check.hh"
-#include "node/daemon_pins.hh"
-#include "node/local_service.hh"
-#include "node/operation.hh"
+#include "node/base/daemon_pins.hh"
+#include "node/service/local_service.hh"
+#include "node/service/operation.hh"
 #include "node/spill/storage.hh"
 #include "store/object_table.hh"
 #include "store/shared/pin_cell.hh"

@@ -8,7 +8,7 @@
 #include <span>
 
 #include "base/check.hh"
-#include "node/same_host/same_host_wire.hh"
+#include "fabric/shm/same_host_wire.hh"
 
 namespace {
 

@@ -3,8 +3,8 @@
 #include <vector>
 
 #include "base/check.hh"
-#include "node/operation.hh"
-#include "node/session.hh"
+#include "node/service/operation.hh"
+#include "node/session/session.hh"
 #include "tests/fuzz/fuzz_request_input.hh"
 
 namespace {

@@ -5,7 +5,7 @@
 #include <vector>
 
 #include "base/check.hh"
-#include "spill/segment_recovery.hh"
+#include "spill/disk/segment_recovery.hh"
 #include "tests/fuzz/fuzz_input.hh"
 
 namespace {

@@ -8,7 +8,7 @@
 #include <vector>
 
 #include "base/check.hh"
-#include "fabric/ucx/bulk_stream.hh"
+#include "fabric/tcp/bulk_stream.hh"
 
 namespace obj::ucx {
 namespace {

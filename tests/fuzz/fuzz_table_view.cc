@@ -7,7 +7,7 @@
 #include <memory>
 
 #include "base/check.hh"
-#include "client/extent_bounds.hh"
+#include "client/local/extent_bounds.hh"
 #include "store/shared/table_view.hh"
 #include "tests/fuzz/fuzz_input.hh"
 

@@ -13,7 +13,7 @@
 #include "base/clock.hh"
 #include "base/log.hh"
 #include "base/unique_fd.hh"
-#include "directory/directory_client.hh"
+#include "directory/client/directory_client.hh"
 #include "fabric/ucx/ucx_fabric.hh"
 #include "tests/directory/recording_owner.hh"
 #include "tests/directory/test_directory.hh"

@@ -15,7 +15,7 @@ class CheckLayers(PlantedTree):
     def test_accepts_a_tree_that_keeps_the_rules(self):
         self.plant("base/a.hh", "#include <cstdint>\n")
         self.plant("store/arena.cc", '#include "base/a.hh"\n#include <boost/intrusive/set.hpp>\n')
-        self.plant("client/c_api.cc", '#include "store/shared/slot.hh"\n#include <obj/obj.h>\n')
+        self.plant("client/api/c_api.cc", '#include "store/shared/slot.hh"\n#include <obj/obj.h>\n')
         self.plant("tools/objctl/main.cc", "#include <obj/obj.h>\n#include <CLI/CLI.hpp>\n")
         self.plant("tests/store/arena_test.cc", '#include "store/arena.hh"\n#include <gtest/gtest.h>\n')
         self.assertEqual(self.check("check_layers.py"), (0, "layers: ok\n"))
@@ -36,7 +36,7 @@ class CheckLayers(PlantedTree):
         self.assertIn("directory/ may not include fabric/read_source.hh", output)
 
     def test_finds_a_client_that_includes_the_private_store(self):
-        self.plant("client/c_api.cc", '#include "store/object_store.hh"\n')
+        self.plant("client/api/c_api.cc", '#include "store/object_store.hh"\n')
         self.expect_found("client/ may not include store/object_store.hh")
 
     def test_finds_a_shared_header_that_includes_the_private_store(self):

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // Goal: audits are true, and cannot keep the reactor busy. Method: a clock by which each takes a
 // millisecond.
-#include "node/auditor.hh"
+#include "node/status/auditor.hh"
 
 #include <gtest/gtest.h>
 

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // Goal: calls have their turn in order, as far as they fit together, and one that ended while it
 // waited leaves nothing behind. Method: calls of two gets each, which end as tests say.
-#include "node/call_turns.hh"
+#include "node/service/call_turns.hh"
 
 #include <gtest/gtest.h>
 

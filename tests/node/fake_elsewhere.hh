@@ -6,7 +6,7 @@
 #include <string>
 #include <vector>
 
-#include "node/elsewhere.hh"
+#include "node/base/elsewhere.hh"
 
 namespace obj {
 

@@ -8,7 +8,7 @@
 #include <string>
 #include <vector>
 
-#include "node/cold_storage.hh"
+#include "node/base/cold_storage.hh"
 
 namespace obj {
 

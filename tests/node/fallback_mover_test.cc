@@ -1,12 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
 // The mover empties the fallback file, whatever part of it cannot be read or is gone.
-#include "node/fallback_mover.hh"
+#include "node/spill/fallback_mover.hh"
 
 #include <fcntl.h>
 #include <gtest/gtest.h>
 #include <unistd.h>
 
-#include "spill/aligned_buffer.hh"
+#include "spill/io/aligned_buffer.hh"
 #include "tests/store/test_store.hh"
 #include "tests/temp_dir.hh"
 

@@ -10,8 +10,8 @@
 #include <vector>
 
 #include "node/spill/storage.hh"
-#include "spill/aligned_buffer.hh"
-#include "spill/local_spill.hh"
+#include "spill/io/aligned_buffer.hh"
+#include "spill/disk/local_spill.hh"
 #include "tests/spill/fake_disk.hh"
 #include "tests/store/test_store.hh"
 

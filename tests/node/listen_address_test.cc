@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // Goal: nobody listens, without knowing it, where no other machine can connect.
 // Method: a name server of the test's own gives names the addresses that /etc/hosts has on Debian.
-#include "node/listen_address.hh"
+#include "fabric/listen_address.hh"
 
 #include <gtest/gtest.h>
 

@@ -4,7 +4,7 @@
 //
 // The store, the table and the admission queue are real, over a small arena; the test is the client
 // and the clock.
-#include "node/local_service.hh"
+#include "node/service/local_service.hh"
 
 #include <gtest/gtest.h>
 

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // Goal: what is read from the memory of a daemon on this host is the object asked for, or the read
 // says that it is not; a file that could hurt us is not mapped.
-#include "node/same_host/neighbour_memory.hh"
+#include "fabric/shm/neighbour_memory.hh"
 
 #include <fcntl.h>
 #include <gtest/gtest.h>

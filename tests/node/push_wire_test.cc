@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // tests/node/push_wire_test.cc -- the messages of obj_push(), as bytes.
-#include "node/remote/push_wire.hh"
+#include "node/cluster/push_wire.hh"
 
 #include <gtest/gtest.h>
 

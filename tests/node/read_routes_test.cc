@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // Which of several data planes a read takes. The planes note what they are asked for.
-#include "node/remote/read_routes.hh"
+#include "node/cluster/read_routes.hh"
 
 #include <gtest/gtest.h>
 

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // Goal: however often clients are refused, the log gets a few lines, and the first of each reason.
-#include "node/refusals.hh"
+#include "node/session/refusals.hh"
 
 #include <gtest/gtest.h>
 

@@ -2,7 +2,7 @@
 // tests/node/request_pump_test.cc -- how many requests a client gets served in a turn.
 //
 // Real sessions and the real service; the test is the client, and the rest of the cluster.
-#include "node/request_pump.hh"
+#include "node/session/request_pump.hh"
 
 #include <gtest/gtest.h>
 

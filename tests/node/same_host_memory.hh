@@ -12,7 +12,7 @@
 #include "base/mapping.hh"
 #include "base/memory_file.hh"
 #include "fabric/read_transport.hh"
-#include "node/same_host/memory_server.hh"
+#include "fabric/shm/memory_server.hh"
 #include "store/object_table.hh"
 
 namespace obj {

@@ -4,7 +4,7 @@
 //
 // The sockets and the memory are real. The messages are not: FakeWire carries them between the two
 // of this test, whose identities it knows.
-#include "node/same_host/same_host_reads.hh"
+#include "fabric/shm/same_host_reads.hh"
 
 #include <gtest/gtest.h>
 #include <sys/socket.h>
@@ -19,7 +19,7 @@
 
 #include "base/clock.hh"
 #include "base/packet.hh"
-#include "node/same_host/abstract_address.hh"
+#include "fabric/shm/abstract_address.hh"
 #include "tests/fabric/told_leases.hh"
 #include "tests/node/same_host_memory.hh"
 

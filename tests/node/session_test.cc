@@ -3,7 +3,7 @@
 // anything.
 //
 // The test maps the segment a second time and plays the client on it.
-#include "node/session.hh"
+#include "node/session/session.hh"
 
 #include <gtest/gtest.h>
 #include <unistd.h>

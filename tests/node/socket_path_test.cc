@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // tests/node/socket_path_test.cc -- one listener a path; stale files are replaced, others are not.
-#include "node/socket_path.hh"
+#include "node/session/socket_path.hh"
 
 #include <gtest/gtest.h>
 #include <sys/stat.h>

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // tests/node/waiters_test.cc -- each waiter leaves exactly once, whichever way.
-#include "node/waiters.hh"
+#include "node/service/waiters.hh"
 
 #include <gtest/gtest.h>
 

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // tests/node/wishes_test.cc -- which waiting requests want which bundle.
-#include "node/wishes.hh"
+#include "node/service/wishes.hh"
 
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>

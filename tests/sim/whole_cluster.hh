@@ -11,7 +11,7 @@
 #include <string>
 #include <vector>
 
-#include "directory/directory_server.hh"
+#include "directory/server/directory_server.hh"
 #include "tests/sim/whole_node.hh"
 
 namespace obj::sim {

@@ -15,11 +15,11 @@
 #include <utility>
 #include <vector>
 
-#include "node/all_readers.hh"
-#include "node/daemon_pins.hh"
-#include "node/local_service.hh"
-#include "node/remote/locations.hh"
-#include "node/remote/remote_objects.hh"
+#include "node/base/all_readers.hh"
+#include "node/base/daemon_pins.hh"
+#include "node/service/local_service.hh"
+#include "node/cluster/locations.hh"
+#include "node/cluster/remote_objects.hh"
 #include "node/spill/storage.hh"
 #include "store/object_table.hh"
 #include "store/shared/pin_cell.hh"

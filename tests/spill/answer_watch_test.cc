@@ -8,7 +8,7 @@
 
 #include <algorithm>
 
-#include "spill/disk_work.hh"
+#include "spill/io/disk_work.hh"
 #include "tests/spill/fake_disk.hh"
 
 namespace obj::answer_watch_test {

@@ -9,7 +9,7 @@
 #include <random>
 #include <set>
 
-#include "spill/local_spill.hh"
+#include "spill/disk/local_spill.hh"
 #include "tests/seed.hh"
 #include "tests/spill/fake_disk.hh"
 #include "tests/spill/fake_tier.hh"

@@ -26,7 +26,7 @@
 #include <vector>
 
 #include "base/check.hh"
-#include "spill/disk_io.hh"
+#include "spill/io/disk_io.hh"
 
 namespace obj {
 

@@ -8,7 +8,7 @@
 #include <string>
 #include <vector>
 
-#include "spill/local_spill.hh"
+#include "spill/disk/local_spill.hh"
 #include "tests/spill/fake_disk.hh"
 #include "tests/spill/tier_probe.hh"
 

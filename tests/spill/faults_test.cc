@@ -5,7 +5,7 @@
 
 #include <set>
 
-#include "spill/local_spill.hh"
+#include "spill/disk/local_spill.hh"
 #include "tests/spill/fake_disk.hh"
 #include "tests/spill/fake_tier.hh"
 #include "tests/spill/tier_probe.hh"

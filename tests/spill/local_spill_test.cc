@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // The tier on real files, through each driver: what was written comes back, also after a restart;
 // what was removed does not; damage and foreign bytes are errors of their own.
-#include "spill/local_spill.hh"
+#include "spill/disk/local_spill.hh"
 
 #include <fcntl.h>
 #include <gtest/gtest.h>
@@ -9,7 +9,7 @@
 #include <array>
 #include <filesystem>
 
-#include "spill/open_disk.hh"
+#include "spill/io/open_disk.hh"
 #include "tests/spill/tier_probe.hh"
 #include "tests/temp_dir.hh"
 

@@ -2,7 +2,7 @@
 // What is told of deletes in the name of a dead node: only what the next start will not find.
 //
 // Method: the directory is in memory, and each order about it gets a disk of its own, which fails.
-#include "spill/orphaned_records.hh"
+#include "spill/disk/orphaned_records.hh"
 
 #include <gtest/gtest.h>
 

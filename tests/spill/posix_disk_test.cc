@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // What a file system cannot do is made up for on real files.
-#include "spill/posix_disk.hh"
+#include "spill/io/posix_disk.hh"
 
 #include <fcntl.h>
 #include <gtest/gtest.h>
@@ -12,7 +12,7 @@
 #include <string>
 
 #include "base/clock.hh"
-#include "spill/open_disk.hh"
+#include "spill/io/open_disk.hh"
 #include "tests/temp_dir.hh"
 
 namespace obj::posix_disk_test {

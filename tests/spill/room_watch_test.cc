@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // A file system that does not answer keeps nobody waiting: its answers are a test's.
-#include "spill/room_watch.hh"
+#include "spill/io/room_watch.hh"
 
 #include <gtest/gtest.h>
 

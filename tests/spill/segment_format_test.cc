@@ -5,7 +5,7 @@
 #include <gtest/gtest.h>
 
 #include "spill/checksum.hh"
-#include "spill/record_check.hh"
+#include "spill/disk/record_check.hh"
 #include "spill/segment_name.hh"
 
 namespace obj {

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // Blocks are free exactly if nobody uses them; against a plain count for each block.
-#include "spill/segment_room.hh"
+#include "spill/disk/segment_room.hh"
 
 #include <gtest/gtest.h>
 

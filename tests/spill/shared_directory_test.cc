@@ -7,7 +7,7 @@
 #include <thread>
 #include <vector>
 
-#include "spill/open_disk.hh"
+#include "spill/io/open_disk.hh"
 #include "tests/spill/fake_tier.hh"
 #include "tests/temp_dir.hh"
 

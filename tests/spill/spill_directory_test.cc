@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // When a directory reuses room, when it grows, and what it reads at a start: on a disk in memory, a
 // step at a time.
-#include "spill/spill_directory.hh"
+#include "spill/disk/spill_directory.hh"
 
 #include <gtest/gtest.h>
 

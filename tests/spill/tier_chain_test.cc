@@ -12,7 +12,7 @@
 #include <memory>
 #include <vector>
 
-#include "spill/local_spill.hh"
+#include "spill/disk/local_spill.hh"
 #include "tests/spill/fake_tier.hh"
 
 namespace obj {

@@ -18,8 +18,8 @@
 #include <vector>
 
 #include "base/clock.hh"
-#include "spill/aligned_buffer.hh"
-#include "spill/local_spill.hh"
+#include "spill/io/aligned_buffer.hh"
+#include "spill/disk/local_spill.hh"
 
 namespace obj {
 

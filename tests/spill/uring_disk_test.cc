@@ -3,7 +3,7 @@
 // border, is written and read as well; so is all of it where the limit of locked memory forbids to
 // register it. Method: 2 MiB of memory that is mapped so often that it
 // fills that much address space, so nothing of that size is needed.
-#include "spill/uring_disk.hh"
+#include "spill/io/uring_disk.hh"
 
 #include <fcntl.h>
 #include <gtest/gtest.h>

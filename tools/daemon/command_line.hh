@@ -8,7 +8,7 @@
 #include <string>
 #include <vector>
 
-#include "node/config.hh"
+#include "node/base/config.hh"
 #include "tools/daemon/setting.hh"
 
 namespace obj {

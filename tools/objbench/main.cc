@@ -9,13 +9,13 @@
 #include <string>
 
 #include "tools/argument_values.hh"
-#include "tools/objbench/command_output.hh"
-#include "tools/objbench/figures_command.hh"
-#include "tools/objbench/first_put.hh"
-#include "tools/objbench/local_command.hh"
-#include "tools/objbench/remote_command.hh"
-#include "tools/objbench/spill_command.hh"
-#include "tools/objbench/supervisor.hh"
+#include "tools/objbench/harness/command_output.hh"
+#include "tools/objbench/figures/figures_command.hh"
+#include "tools/objbench/figures/first_put.hh"
+#include "tools/objbench/load/local_command.hh"
+#include "tools/objbench/load/remote_command.hh"
+#include "tools/objbench/load/spill_command.hh"
+#include "tools/objbench/harness/supervisor.hh"
 #include "tools/standard_descriptors.hh"
 
 namespace objbench {

@@ -1,9 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 // tools/objctl/main.cc -- the operator's tool.
-#include "tools/objctl/command_line.hh"
-#include "tools/objctl/commands.hh"
-#include "tools/objctl/descriptor.hh"
-#include "tools/objctl/interruption.hh"
+#include "tools/objctl/cli/command_line.hh"
+#include "tools/objctl/commands/commands.hh"
+#include "tools/objctl/io/descriptor.hh"
+#include "tools/objctl/io/interruption.hh"
 #include "tools/standard_descriptors.hh"
 
 int main(int argc, char** argv) {

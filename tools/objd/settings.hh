@@ -5,7 +5,7 @@
 #include <string>
 
 #include "base/log.hh"
-#include "node/config.hh"
+#include "node/base/config.hh"
 #include "tools/daemon/command_line.hh"
 
 namespace obj {

@@ -12,8 +12,8 @@
 #include <string_view>
 
 #include "base/object_id.hh"
-#include "client/client.hh"
-#include "client/open_request.hh"
+#include "client/api/client.hh"
+#include "client/connect/open_request.hh"
 
 namespace obj::test {
 

@@ -2,7 +2,7 @@
 // Streams between an owner and a reader of one process; the connection over UCX that introduces
 // them is the test's own word. Faults: strangers, a token that is used twice, an end that goes
 // away in the middle.
-#include "fabric/ucx/bulk_streams.hh"
+#include "fabric/tcp/bulk_streams.hh"
 
 #include <gtest/gtest.h>
 #include <poll.h>

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // What passes a guarded port, with plain sockets in the place of UCX's.
-#include "fabric/ucx/port_guard.hh"
+#include "fabric/ucx/workarounds/port_guard.hh"
 
 #include <gtest/gtest.h>
 #include <netinet/in.h>

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // Who connects to a node's ports and says nothing keeps nobody else out.
-#include "fabric/ucx/silent_diallers.hh"
+#include "fabric/ucx/workarounds/silent_diallers.hh"
 
 #include <arpa/inet.h>
 #include <gtest/gtest.h>
@@ -10,7 +10,7 @@
 #include <csignal>
 
 #include "base/unique_fd.hh"
-#include "fabric/ucx/own_sockets.hh"
+#include "fabric/ucx/workarounds/own_sockets.hh"
 #include "tests/fabric/ucx/test_node.hh"
 
 namespace obj {

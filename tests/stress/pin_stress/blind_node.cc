@@ -8,11 +8,11 @@
 #include <vector>
 
 #include "base/clock.hh"
-#include "node/acceptor.hh"
-#include "node/local_service.hh"
-#include "node/request_pump.hh"
-#include "node/session_line.hh"
-#include "node/session_set.hh"
+#include "node/session/acceptor.hh"
+#include "node/service/local_service.hh"
+#include "node/session/request_pump.hh"
+#include "node/session/session_line.hh"
+#include "node/session/session_set.hh"
 #include "store/arena.hh"
 #include "store/object_store.hh"
 #include "store/object_table.hh"

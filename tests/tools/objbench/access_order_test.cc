@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // tests/tools/objbench/access_order_test.cc -- the order in which a load visits its objects.
-#include "tools/objbench/access_order.hh"
+#include "tools/objbench/harness/access_order.hh"
 
 #include <gtest/gtest.h>
 
@@ -9,7 +9,7 @@
 
 #include "tests/seed.hh"
 
-#include "tools/objbench/cache_miss.hh"
+#include "tools/objbench/baselines/cache_miss.hh"
 
 namespace objbench {
 namespace {

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-#include "tools/objbench/cpu_place.hh"
+#include "tools/objbench/harness/cpu_place.hh"
 
 #include <gtest/gtest.h>
 

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // tests/tools/objbench/figure_output_test.cc -- what programs and people read of a figure.
-#include "tools/objbench/figure_output.hh"
+#include "tools/objbench/figures/figure_output.hh"
 
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // tests/tools/objbench/figure_test.cc -- how repeats of a figure become one verdict.
-#include "tools/objbench/figure.hh"
+#include "tools/objbench/harness/figure.hh"
 
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // Goal: the yardstick's output is understood as that program means it, or refused.
 // Method: what perftest 6.06 prints, and what it prints when it fails.
-#include "tools/objbench/ib_perftest_output.hh"
+#include "tools/objbench/baselines/ib_perftest_output.hh"
 
 #include <gtest/gtest.h>
 

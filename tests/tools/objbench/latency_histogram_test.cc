@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // tests/tools/objbench/latency_histogram_test.cc -- the histogram against exact percentiles of the
 // same values.
-#include "tools/objbench/latency_histogram.hh"
+#include "tools/objbench/harness/latency_histogram.hh"
 
 #include <gtest/gtest.h>
 
@@ -9,7 +9,7 @@
 #include <vector>
 
 #include "tests/seed.hh"
-#include "tools/objbench/percentiles.hh"
+#include "tools/objbench/harness/percentiles.hh"
 
 namespace objbench {
 namespace {

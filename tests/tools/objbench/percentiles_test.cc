@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // tests/tools/objbench/percentiles_test.cc -- medians and nearest-rank percentiles, by hand-made
 // samples.
-#include "tools/objbench/percentiles.hh"
+#include "tools/objbench/harness/percentiles.hh"
 
 #include <gtest/gtest.h>
 

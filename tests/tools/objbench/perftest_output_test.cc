@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // Goal: the yardstick's output is understood as that program means it, or refused.
 // Method: what ucx_perftest of UCX 1.13 prints with -v -f, and what it prints when it fails.
-#include "tools/objbench/perftest_output.hh"
+#include "tools/objbench/baselines/perftest_output.hh"
 
 #include <gtest/gtest.h>
 

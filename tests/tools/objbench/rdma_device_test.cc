@@ -1,14 +1,14 @@
 // SPDX-License-Identifier: Apache-2.0
 // Goal: figures are measured on a port that is up, by a GID that other programs can use.
 // Method: folders laid out as the kernel's.
-#include "tools/objbench/rdma_device.hh"
+#include "tools/objbench/harness/rdma_device.hh"
 
 #include <gtest/gtest.h>
 
 #include <filesystem>
 #include <fstream>
 
-#include "tools/objbench/temporary_directory.hh"
+#include "tools/objbench/harness/temporary_directory.hh"
 
 namespace objbench {
 namespace {

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // tests/tools/objbench/supervisor_test.cc -- measurements that end badly: nothing of them is left.
-#include "tools/objbench/supervisor.hh"
+#include "tools/objbench/harness/supervisor.hh"
 
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
@@ -11,9 +11,9 @@
 #include <cerrno>
 #include <cstdio>
 
-#include "tools/objbench/child_process.hh"
-#include "tools/objbench/shared_value.hh"
-#include "tools/objbench/temporary_directory.hh"
+#include "tools/objbench/harness/child_process.hh"
+#include "tools/objbench/harness/shared_value.hh"
+#include "tools/objbench/harness/temporary_directory.hh"
 
 namespace objbench {
 namespace {

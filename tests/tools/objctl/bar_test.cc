@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-#include "tools/objctl/bar.hh"
+#include "tools/objctl/term/bar.hh"
 
 #include <gtest/gtest.h>
 

@@ -2,7 +2,7 @@
 // Goal: the pages show what objd reports of the cluster, and no report can break them.
 // Method: whole reports against the pages they must give, then the same with every field taken away
 // or replaced by something of another type.
-#include "tools/objctl/cluster_pages.hh"
+#include "tools/objctl/pages/cluster_pages.hh"
 
 #include <gtest/gtest.h>
 

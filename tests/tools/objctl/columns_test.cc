@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-#include "tools/objctl/columns.hh"
+#include "tools/objctl/term/columns.hh"
 
 #include <gtest/gtest.h>
 

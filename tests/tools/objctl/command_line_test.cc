@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-#include "tools/objctl/command_line.hh"
+#include "tools/objctl/cli/command_line.hh"
 
 #include <gtest/gtest.h>
 

@@ -1,13 +1,13 @@
 // SPDX-License-Identifier: Apache-2.0
 // Goal: doctor's judgement names what is wrong and the line that mends it, and is silent otherwise.
 // Method: a machine on which all is well; each test changes the facts that it is about.
-#include "tools/objctl/examination.hh"
+#include "tools/objctl/doctor/examination.hh"
 
 #include <gtest/gtest.h>
 
 #include <cerrno>
 
-#include "tools/objctl/json_fields.hh"
+#include "tools/objctl/io/json_fields.hh"
 
 namespace objctl::examination_test {
 namespace {

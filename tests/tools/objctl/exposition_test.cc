@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // Goal: the text is what Prometheus's format asks for, whatever bytes the labels have.
-#include "tools/objctl/exposition.hh"
+#include "tools/objctl/pages/exposition.hh"
 
 #include <gtest/gtest.h>
 

@@ -1,11 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
-#include "tools/objctl/failure.hh"
+#include "tools/objctl/io/failure.hh"
 
 #include <gtest/gtest.h>
 
 #include <cerrno>
 
-#include "tools/objctl/json_fields.hh"
+#include "tools/objctl/io/json_fields.hh"
 
 namespace objctl {
 namespace {

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // Goal: doctor reads rightly what kernel and programs print, and what a real attempt comes to.
 // Method: texts as they are printed; attempts on sockets of this test's own; this very machine.
-#include "tools/objctl/gathering.hh"
+#include "tools/objctl/doctor/gathering.hh"
 
 #include <arpa/inet.h>
 #include <fcntl.h>
@@ -17,12 +17,12 @@
 #include "tests/fabric/ucx/name_server.hh"
 #include "tests/store/fake_system.hh"
 #include "tests/temp_dir.hh"
-#include "tools/objctl/address_text.hh"
-#include "tools/objctl/descriptor.hh"
-#include "tools/objctl/examination.hh"
-#include "tools/objctl/socket_access.hh"
-#include "tools/objctl/tcp_attempt.hh"
-#include "tools/objctl/usable_memory.hh"
+#include "tools/objctl/term/address_text.hh"
+#include "tools/objctl/io/descriptor.hh"
+#include "tools/objctl/doctor/examination.hh"
+#include "tools/objctl/doctor/socket_access.hh"
+#include "tools/objctl/doctor/tcp_attempt.hh"
+#include "tools/objctl/doctor/usable_memory.hh"
 
 namespace objctl {
 namespace {

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // Goal: an input gives all of its bytes, whatever kind of file it is, or says why not.
-#include "tools/objctl/input.hh"
+#include "tools/objctl/io/input.hh"
 
 #include <fcntl.h>
 #include <gtest/gtest.h>

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // Goal: a first signal lets the tool tidy up, a second one kills, and afterwards all is as before.
 // Method: children that raise signals, and how they die.
-#include "tools/objctl/interruption.hh"
+#include "tools/objctl/io/interruption.hh"
 
 #include <gtest/gtest.h>
 #include <sched.h>
@@ -11,7 +11,7 @@
 #include <fstream>
 #include <string>
 
-#include "tools/objctl/descriptor.hh"
+#include "tools/objctl/io/descriptor.hh"
 
 namespace objctl {
 namespace {

@@ -1,11 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
-#include "tools/objctl/listing.hh"
+#include "tools/objctl/pages/listing.hh"
 
 #include <gtest/gtest.h>
 
 #include <cstring>
 
-#include "tools/objctl/json_fields.hh"
+#include "tools/objctl/io/json_fields.hh"
 
 namespace objctl {
 namespace {

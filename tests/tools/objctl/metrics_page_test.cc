@@ -2,7 +2,7 @@
 // Goal: what has no metric of its own is summed up rightly, and no report can break the page.
 // Method: reports against the samples they must give. That every number of a real report is there
 // is shown by tests/tools/metrics_test.sh.
-#include "tools/objctl/metrics_page.hh"
+#include "tools/objctl/pages/metrics_page.hh"
 
 #include <gtest/gtest.h>
 

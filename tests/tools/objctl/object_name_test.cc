@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-#include "tools/objctl/object_name.hh"
+#include "tools/objctl/io/object_name.hh"
 
 #include <gtest/gtest.h>
 

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // Goal: a file is there whole or not at all, and what it replaces is kept until then.
-#include "tools/objctl/output_file.hh"
+#include "tools/objctl/io/output_file.hh"
 
 #include <fcntl.h>
 #include <gtest/gtest.h>

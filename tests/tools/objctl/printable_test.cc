@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-#include "tools/objctl/printable.hh"
+#include "tools/objctl/term/printable.hh"
 
 #include <gtest/gtest.h>
 

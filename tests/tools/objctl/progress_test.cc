@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-#include "tools/objctl/progress.hh"
+#include "tools/objctl/term/progress.hh"
 
 #include <gtest/gtest.h>
 

@@ -2,7 +2,7 @@
 // Goal: many calls are in flight at once, but not too many; each failure is told, and no call is
 // waited for for ever.
 // Method: a libobj that completes requests only when they are waited for, or never.
-#include "tools/objctl/request_window.hh"
+#include "tools/objctl/io/request_window.hh"
 
 #include <gtest/gtest.h>
 

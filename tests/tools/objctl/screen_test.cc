@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // Goal: whatever ends the screen, the terminal is given back as it was.
 // Method: a child behind a pseudo-terminal shows a page, and the test plays the user.
-#include "tools/objctl/screen.hh"
+#include "tools/objctl/term/screen.hh"
 
 #include <fcntl.h>
 #include <gtest/gtest.h>

@@ -2,7 +2,7 @@
 // Goal: the page shows what a report holds, leaves out what it lacks, and no report can break it.
 // Method: a whole report against the page it must give, then the same report with every field taken
 // away or replaced by something of another type.
-#include "tools/objctl/status_page.hh"
+#include "tools/objctl/pages/status_page.hh"
 
 #include <gtest/gtest.h>
 

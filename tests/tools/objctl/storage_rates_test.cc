@@ -1,9 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
-#include "tools/objctl/storage_rates.hh"
+#include "tools/objctl/pages/storage_rates.hh"
 
 #include <gtest/gtest.h>
 
-#include "tools/objctl/storage_page.hh"
+#include "tools/objctl/pages/storage_page.hh"
 
 namespace objctl::storage_rates_test {
 namespace {

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-#include "tools/objctl/terminal.hh"
+#include "tools/objctl/term/terminal.hh"
 
 #include <fcntl.h>
 #include <gtest/gtest.h>

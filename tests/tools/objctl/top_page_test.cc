@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-#include "tools/objctl/top_page.hh"
+#include "tools/objctl/pages/top_page.hh"
 
 #include <gtest/gtest.h>
 

@@ -1,0 +1,116 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "client/api/put_calls.hh"
+
+#include <cinttypes>
+
+#include "base/clock.hh"
+#include "client/api/blocking_run.hh"
+#include "client/api/fallback_calls.hh"
+
+namespace obj::client {
+namespace {
+
+OrStatus<Order> order_of(Order::Kind kind, const Client& client, const NewObject& object,
+                         int32_t timeout_ms) {
+  if (client.is_read_only()) {
+    return std::unexpected(
+        fail(OBJ_EREADONLY, "this client is read-only: open one without OBJ_READ_ONLY"));
+  }
+  if (object.metadata_bytes > OBJ_METADATA_BYTES_MAX) {
+    return std::unexpected(fail(OBJ_EINVAL, "%" PRIu64 " bytes of metadata are more than %u",
+                                object.metadata_bytes, OBJ_METADATA_BYTES_MAX));
+  }
+  const auto size_bytes = extent_bytes(object.data_bytes, object.metadata_bytes);
+  if (!size_bytes || *size_bytes > client.arena_bytes()) {
+    return std::unexpected(fail(OBJ_ETOOLARGE,
+                                "%" PRIu64 " bytes and %" PRIu64
+                                " of metadata can never fit: the arena is smaller; give objd a "
+                                "larger one (object_store_memory)",
+                                object.data_bytes, object.metadata_bytes));
+  }
+  Order order{kind};
+  order.id = object.id;
+  order.deadline_ns = deadline_after_ms(monotonic_ns(), timeout_ms);
+  order.data_bytes = object.data_bytes;
+  order.metadata_bytes = static_cast<uint32_t>(object.metadata_bytes);
+  order.data = object.data;
+  order.metadata = object.metadata;
+  return order;
+}
+
+}  // namespace
+
+OrStatus<Order> put_order(const Client& client, const NewObject& object, int32_t timeout_ms) {
+  return order_of(Order::Kind::kPut, client, object, timeout_ms);
+}
+
+OrStatus<Order> create_order(const Client& client, const NewObject& object, int32_t timeout_ms) {
+  return order_of(Order::Kind::kCreate, client, object, timeout_ms);
+}
+
+// A buffer's private words: the generation, and {serial of the client, slot + 1}.
+OrStatus<Order> buffer_order(const Client& client, Order::Kind kind, const obj_buffer& buffer) {
+  const auto slot_plus_1 = static_cast<uint32_t>(buffer.private_[1]);
+  if (buffer.private_[1] >> 32 != client.serial() || slot_plus_1 == 0) {
+    return std::unexpected(
+        fail(OBJ_EINVAL, "the buffer is not one of this client, or it is used up already"));
+  }
+  Order order{kind};
+  order.slot = slot_plus_1 - 1;
+  order.generation = buffer.private_[0];
+  return order;
+}
+
+Status fill_buffer(Client& client, const Operation& operation, obj_buffer& buffer) {
+  const Order& order = operation.order();
+  std::byte* start = client.writable_arena().data();
+  if (client.fallback().is_beyond_arena(operation.place_offset())) {
+    const auto opened = open_buffer_in_file(client, operation);
+    if (!opened) return opened.error();
+    start = *opened;
+  } else {
+    start += operation.place_offset();
+  }
+  buffer.data = start;
+  buffer.metadata = start + metadata_offset(order.data_bytes);
+  buffer.data_bytes = order.data_bytes;
+  buffer.metadata_bytes = order.metadata_bytes;
+  buffer.private_[0] = operation.answer().generation;
+  buffer.private_[1] = uint64_t{client.serial()} << 32 | (uint64_t{operation.answer().slot} + 1);
+  return OBJ_OK;
+}
+
+Status put(Client& client, const NewObject& object, int32_t timeout_ms) {
+  const auto order = put_order(client, object, timeout_ms);
+  if (!order) return order.error();
+  const auto finished = run(client, *order);
+  return finished ? OBJ_OK : finished.error();
+}
+
+Status create(Client& client, const NewObject& object, int32_t timeout_ms, obj_buffer& buffer) {
+  const auto order = create_order(client, object, timeout_ms);
+  if (!order) return order.error();
+  const auto finished = run(client, *order);
+  if (!finished) return finished.error();
+  return fill_buffer(client, **finished, buffer);
+}
+
+Status end_buffer(Client& client, Order::Kind kind, obj_buffer& buffer) {
+  const auto order = buffer_order(client, kind, buffer);
+  if (!order) return order.error();
+  if (kind == Order::Kind::kSeal) {
+    const Status saved = save_buffer(client, buffer);
+    if (saved != OBJ_OK) {
+      const Status aborted = end_buffer(client, Order::Kind::kAbort, buffer);
+      return buffer.data == nullptr ? saved : aborted;
+    }
+  }
+  const uint64_t gives_up_ns = give_up_ns(client, order->deadline_ns);
+  const auto admitted = client.progress().admit(*order, gives_up_ns);
+  if (!admitted) return admitted.error();
+  close_buffer(client, buffer);
+  const auto finished = run_admitted(client, *order, *admitted, gives_up_ns);
+  return finished ? OBJ_OK : finished.error();
+}
+
+}  // namespace obj::client

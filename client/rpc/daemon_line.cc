@@ -1,0 +1,50 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "client/rpc/daemon_line.hh"
+
+#include <poll.h>
+#include <sys/socket.h>
+#include <unistd.h>
+
+#include "base/clock.hh"
+
+namespace obj::client {
+namespace {
+
+constexpr short kGone = POLLRDHUP | POLLHUP | POLLERR | POLLNVAL;
+
+}  // namespace
+
+DaemonLine::Heard DaemonLine::sleep(uint64_t now_ns, uint64_t deadline_ns) const {
+  if (now_ns >= deadline_ns) return Heard::kNothing;
+  pollfd fds[] = {{bell_, POLLIN, 0}, {socket_, POLLRDHUP, 0}};
+  const timespec timeout = timespec_of(deadline_ns - now_ns);
+  const int ready = ::ppoll(fds, 2, deadline_ns == kForeverNs ? nullptr : &timeout, nullptr);
+  if (ready <= 0) return Heard::kNothing;
+  if ((fds[0].revents & POLLIN) != 0) {
+    // A byte for each ring; what is left in it only wakes us once more for nothing.
+    char rings[64];
+    [[maybe_unused]] const ssize_t got = ::read(bell_, rings, sizeof rings);
+  }
+  return ((fds[0].revents | fds[1].revents) & kGone) != 0 ? Heard::kHangUp : Heard::kBell;
+}
+
+bool DaemonLine::is_hung_up() const {
+  pollfd fd{socket_, POLLRDHUP, 0};
+  return ::poll(&fd, 1, 0) > 0 && (fd.revents & kGone) != 0;
+}
+
+void DaemonLine::hang_up() const { ::shutdown(socket_, SHUT_RDWR); }
+
+void DaemonLine::take_leave() const {
+  constexpr uint64_t kPatienceNs = 1'000'000'000;
+  // It closes its end when it is done; ours can still hear that.
+  ::shutdown(socket_, SHUT_WR);
+  const uint64_t until_ns = monotonic_ns() + kPatienceNs;
+  for (uint64_t now_ns = 0; !is_hung_up() && (now_ns = monotonic_ns()) < until_ns;) {
+    pollfd fd{socket_, POLLRDHUP, 0};
+    const timespec timeout = timespec_of(until_ns - now_ns);
+    ::ppoll(&fd, 1, &timeout, nullptr);
+  }
+}
+
+}  // namespace obj::client

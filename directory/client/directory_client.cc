@@ -1,0 +1,361 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "directory/client/directory_client.hh"
+
+#include <algorithm>
+#include <utility>
+
+#include "base/check.hh"
+#include "base/log.hh"
+
+namespace obj::directory {
+
+DirectoryClient::DirectoryClient(MessageTransport& transport, DirectoryClientOwner& owner,
+                                 const DirectoryClientOptions& options, uint64_t seed,
+                                 uint64_t now_ns)
+    : owner_(owner),
+      options_(options),
+      now_ns_(now_ns),
+      lookups_(options.questions_max, SeededIdHash{seed}),
+      frees_(options.questions_max, SeededIdHash{seed}, Latecomer::kAsksAgain,
+             [this](const ObjectId& id) { end_free(id); }),
+      node_queries_(options.questions_max, {}),
+      node_lists_(options.questions_max, {}),
+      cache_(options.cache_entries_max, seed),
+      held_back_(seed),
+      subscriptions_(seed) {
+  OBJ_CHECK(!options.addresses.empty());
+  const size_t pending_max = options.pending_reports_max / options.addresses.size();
+  for (const std::string& address : options.addresses) {
+    replicas_.push_back(std::make_unique<Replica>(
+        transport,
+        [this](uint64_t& cursor, std::span<CopyReport> chunk) {
+          return next_of_inventory(cursor, chunk);
+        },
+        address, ReplicaOptions{options.link, options.node, pending_max}, seed + replicas_.size(),
+        now_ns));
+  }
+}
+
+void DirectoryClient::step(uint64_t now_ns) {
+  now_ns_ = now_ns;
+  for (const auto& replica : replicas_) {
+    replica->step(now_ns, load_, replica.get() == asked_ && answer_due());
+  }
+  pick_replica();
+  expire();  // first: a delete that nobody waits for any more must not be sent
+  flush();
+  tell_owner();
+}
+
+uint64_t DirectoryClient::next_step_ns() {
+  uint64_t next = UINT64_MAX;
+  for (const auto& replica : replicas_) {
+    next = std::min(next, replica->next_step_ns(may_take_stock(*replica)));
+  }
+  if (connected() && !subscription_in_flight_) {
+    if (subscriptions_due()) return 0;
+    if (!must_report_first()) next = std::min(next, leaving_due_ns_);
+  }
+  const auto consider = [&](auto& questions) {
+    const bool can_send = connected() && questions.batches_in_flight() < kQuestionBatchesMax;
+    if (can_send && questions.has_unsent(now_ns_)) next = 0;
+    if (can_send) next = std::min(next, questions.next_unsent_ns());
+    next = std::min(next, questions.next_deadline_ns());
+  };
+  consider(lookups_);
+  consider(frees_);
+  consider(node_queries_);
+  consider(node_lists_);
+  return next;
+}
+
+// ---- several directories ------------------------------------------------------------------------
+
+Replica* DirectoryClient::find(PeerId peer) {
+  const auto found = std::ranges::find_if(
+      replicas_, [&](const auto& replica) { return replica->link().is(peer); });
+  return found == replicas_.end() ? nullptr : found->get();
+}
+
+// One that is slow must not hold up those before it, which are asked.
+bool DirectoryClient::may_take_stock(const Replica& replica) const {
+  bool is_before = true;
+  return std::ranges::none_of(replicas_, [&](const auto& other) {
+    if (other.get() == &replica) {
+      is_before = false;
+      return false;
+    }
+    return other->is_taking_stock() || (is_before && other->owes_stock());
+  });
+}
+
+// All nodes ask the first one that they reach, so that they see the same. But one that was started
+// just now, as together with this node, has not heard from all.
+Replica* DirectoryClient::best_replica() const {
+  Replica* best = asked_;
+  for (const auto& replica : replicas_) {
+    const bool is_newcomer = std::ranges::any_of(
+        replicas_, [&](const auto& other) { return replica->is_newcomer_beside(*other); });
+    if (is_newcomer) continue;
+    if (replica->is_settled()) return replica.get();
+    if (best == nullptr && replica->link().ready()) best = replica.get();
+  }
+  return best;
+}
+
+void DirectoryClient::pick_replica() {
+  for (const auto& replica : replicas_) {
+    if (replica->take_lost() && replica.get() == asked_) stop_asking();
+  }
+  Replica* const best = best_replica();
+  if (best == asked_) return;
+  if (asked_ != nullptr) {
+    asked_->link().begin_anew();
+    asked_->take_lost();
+    stop_asking();
+  }
+  asked_ = best;
+  subscriptions_.tell_all_again();
+  if (replicas_.size() > 1) log::info("directory_asked", {{"address", asked_->link().address()}});
+}
+
+// What was in flight may or may not have arrived; all of it can be said twice.
+void DirectoryClient::stop_asking() {
+  asked_ = nullptr;
+  lookups_.requeue();
+  frees_.requeue();
+  node_queries_.requeue();
+  node_lists_.requeue();
+  subscriptions_.tell_nothing();
+  subscription_in_flight_ = false;
+  leaving_due_ns_ = UINT64_MAX;
+}
+
+const std::optional<Error>& DirectoryClient::trouble() const {
+  return (asked_ != nullptr ? asked_ : replicas_.front().get())->link().trouble();
+}
+
+std::vector<ReplicaStatus> DirectoryClient::replicas() const {
+  std::vector<ReplicaStatus> statuses;
+  for (const auto& replica : replicas_) {
+    const DirectoryLink& link = replica->link();
+    statuses.push_back({link.address(), link.ready(), replica.get() == asked_, link.trouble()});
+  }
+  return statuses;
+}
+
+// ---- what is said -------------------------------------------------------------------------------
+
+void DirectoryClient::report(const ObjectId& id, const ObjectShape& shape, const Copy& copy) {
+  const bool is_one_more = copy.role == CopyRole::kSecondary && copy.state == CopyState::kSealed;
+  put_report(held(id, shape, copy), !is_one_more);
+}
+
+void DirectoryClient::withdraw(const ObjectId& id, uint32_t slot, uint64_t generation) {
+  put_report(removed(id, slot, generation), false);
+}
+
+void DirectoryClient::report_stored(const ObjectId& id, const ObjectShape& shape,
+                                    const Copy& record, NodeId writer) {
+  put_report(stored(id, shape, record, writer), true);
+}
+
+void DirectoryClient::withdraw_stored(const ObjectId& id, NodeId writer) {
+  put_report(unstored(id, writer), false);
+}
+
+void DirectoryClient::unsubscribe(const ObjectId& id) {
+  subscriptions_.remove(id);
+  leaving_due_ns_ = subscriptions_.has_untold()
+                        ? std::min(leaving_due_ns_, now_ns_ + Replica::kPatienceNs)
+                        : UINT64_MAX;
+}
+
+void DirectoryClient::put_report(const CopyReport& report, bool is_urgent) {
+  OBJ_CHECK(report.copy.generation <= kCopyGenerationMax);
+  if (is_held_back(report)) return held_back_.put(report);
+  if (!held_back_.empty()) held_back_.forget(report);
+  is_urgent |= frees_.waits_for(report.id);
+  for (const auto& replica : replicas_) replica->put(report, is_urgent);
+}
+
+// What this node put under an id that it is deleting is new. Of what it pulled, and of a dead
+// node's record, the delete must hear: they may be of the old object.
+bool DirectoryClient::is_held_back(const CopyReport& report) const {
+  const bool is_own = report.writer == kNoNode || report.writer == options_.node.node.node;
+  return report.kind == ReportKind::kHeld && is_own && report.copy.role == CopyRole::kPrimary &&
+         frees_.waits_for(report.id);
+}
+
+void DirectoryClient::hurry_reports() {
+  for (const auto& replica : replicas_) replica->hurry();
+}
+
+void DirectoryClient::tell_held_back() {
+  const auto is_deleted = [&](const ObjectId& id) { return frees_.waits_for(id); };
+  for (const CopyReport& report : held_back_.take(is_deleted)) put_report(report, true);
+}
+
+size_t DirectoryClient::next_of_inventory(uint64_t& cursor, std::span<CopyReport> chunk) {
+  for (;;) {
+    const auto listed = chunk.first(owner_.next_of_inventory(cursor, chunk));
+    const auto untold = std::ranges::partition(
+        listed, [&](const CopyReport& report) { return !is_held_back(report); });
+    for (const CopyReport& report : untold) held_back_.put(report);
+    if (listed.empty() || untold.size() < listed.size()) return listed.size() - untold.size();
+  }
+}
+
+Result<void> DirectoryClient::lookup(const ObjectId& id, RequestTag tag, uint64_t deadline_ns) {
+  return lookups_.add(id, tag, deadline_ns);
+}
+
+Result<void> DirectoryClient::free(const ObjectId& id, RequestTag tag, uint64_t deadline_ns) {
+  hurry_reports();  // the answer waits until we have said that our own copy is gone
+  cache_.forget(id);
+  const bool is_first = !frees_.waits_for(id);
+  const auto added = frees_.add(id, tag, deadline_ns);
+  // Who waits here for the next put would else have this one again, from a node that has not heard
+  // of its end.
+  if (added && is_first && has_copies(id)) tell_locations(id, {});
+  return added;
+}
+
+void DirectoryClient::end_free(const ObjectId& id) {
+  held_back_.release(id);
+  if (has_copies(id)) tell_locations(id, subscriptions_.located(id));
+}
+
+bool DirectoryClient::has_copies(const ObjectId& id) const {
+  return subscriptions_.contains(id) && !subscriptions_.located(id).copies.empty();
+}
+
+// Unless it has been unsubscribed by then.
+void DirectoryClient::tell_locations(const ObjectId& id, const Located& located) {
+  news_.push_back([this, id, located](DirectoryClientOwner& owner) {
+    if (subscriptions_.contains(id)) owner.on_locations(id, located);
+  });
+}
+
+Result<void> DirectoryClient::find_node(NodeId node, RequestTag tag, uint64_t deadline_ns) {
+  return node_queries_.add(node, tag, deadline_ns);
+}
+
+Result<void> DirectoryClient::list_nodes(NodeId after, RequestTag tag, uint64_t deadline_ns) {
+  return node_lists_.add(after, tag, deadline_ns);
+}
+
+const Located* DirectoryClient::known(const ObjectId& id) {
+  if (frees_.waits_for(id)) return nullptr;
+  return has_copies(id) ? &subscriptions_.located(id) : cache_.find(id, now_ns_);
+}
+
+bool DirectoryClient::caught_up() const {
+  return connected() && std::ranges::all_of(replicas_, [](const auto& replica) {
+           return !replica->link().ready() || replica->is_up_to_date();
+         });
+}
+
+bool DirectoryClient::may_report_much() const {
+  return connected() && std::ranges::none_of(replicas_, [](const auto& replica) {
+           return replica->link().ready() && replica->is_behind();
+         });
+}
+
+void DirectoryClient::on_peer_up(PeerId peer, bool) {
+  if (Replica* const replica = find(peer)) replica->link().on_up(now_ns_);
+}
+
+void DirectoryClient::on_peer_down(PeerId peer, const Error& why) {
+  Replica* const replica = find(peer);
+  if (replica == nullptr) return;
+  replica->link().on_down(why, now_ns_);
+  pick_replica();
+}
+
+bool DirectoryClient::answer_due() const {
+  return subscription_in_flight_ || lookups_.batches_in_flight() > 0 ||
+         frees_.batches_in_flight() > 0 || node_queries_.batches_in_flight() > 0 ||
+         node_lists_.batches_in_flight() > 0;
+}
+
+bool DirectoryClient::subscriptions_due() const {
+  if (must_report_first()) return false;
+  return subscriptions_.has_urgent() || (subscriptions_.has_untold() && now_ns_ >= leaving_due_ns_);
+}
+
+// A delete asks only those who subscribe for what they have not reported yet.
+bool DirectoryClient::must_report_first() const {
+  return subscriptions_.is_leaving_next() && asked_->has_waiting_reports();
+}
+
+void DirectoryClient::flush() {
+  // Ahead of the reports: one may withdraw our own copy of what is deleted, and a directory that
+  // knows no holder asks all nodes.
+  send_frees();
+  for (const auto& replica : replicas_) {
+    if (replica->link().ready()) replica->send_reports(may_take_stock(*replica));
+  }
+  if (connected() && subscriptions_due() && !subscription_in_flight_) send_subscriptions();
+  send_questions();
+  pick_replica();  // a full transport costs the connection
+}
+
+void DirectoryClient::send_subscriptions() {
+  const SubscriptionSet::Batch batch = subscriptions_.take_untold(wire::kIdsMax);
+  if (!subscriptions_.has_untold()) leaving_due_ns_ = UINT64_MAX;
+  const wire::Type type = batch.subscribe ? wire::Type::kSubscribe : wire::Type::kUnsubscribe;
+  subscription_in_flight_ = true;
+  asked_->link().send(wire::encode_records<ObjectId>(writer_, type, ++last_cookie_, batch.ids));
+}
+
+template <class Questions, class Encode>
+void DirectoryClient::send_each(Questions& questions, size_t count_max, Encode&& encode) {
+  while (connected() && questions.batches_in_flight() < kQuestionBatchesMax &&
+         questions.has_unsent(now_ns_)) {
+    asked_->link().send(encode(questions.take_batch(++last_cookie_, count_max)));
+  }
+}
+
+void DirectoryClient::send_frees() {
+  send_each(frees_, wire::kIdsMax, [&](const std::vector<ObjectId>& ids) {
+    return wire::encode_records<ObjectId>(writer_, wire::Type::kFree, last_cookie_, ids);
+  });
+}
+
+void DirectoryClient::send_questions() {
+  send_each(lookups_, wire::kLookupIdsMax, [&](const std::vector<ObjectId>& ids) {
+    return wire::encode_records<ObjectId>(writer_, wire::Type::kLookup, last_cookie_, ids);
+  });
+  send_each(node_queries_, wire::kNodesMax, [&](const std::vector<NodeId>& nodes) {
+    return wire::encode_records<NodeId>(writer_, wire::Type::kNodeQuery, last_cookie_, nodes);
+  });
+  send_each(node_lists_, 1, [&](const std::vector<NodeId>& after) {
+    return wire::encode_node_list(writer_, last_cookie_, after.front());
+  });
+}
+
+void DirectoryClient::expire() {
+  const std::unexpected why(connected() ? Error{ErrorCode::kTimeout, 0, "directory: answer"}
+                                        : Error{ErrorCode::kDisconnected, 0, "directory"});
+  const auto collect = [&](auto& questions, auto tell) {
+    tags_.clear();
+    questions.expire(now_ns_, tags_);
+    for (const RequestTag tag : tags_) {
+      news_.push_back([tell, tag, why](DirectoryClientOwner& owner) { (owner.*tell)(tag, why); });
+    }
+  };
+  collect(lookups_, &DirectoryClientOwner::on_located);
+  collect(frees_, &DirectoryClientOwner::on_freed);
+  tell_held_back();
+  collect(node_queries_, &DirectoryClientOwner::on_node);
+  collect(node_lists_, &DirectoryClientOwner::on_nodes);
+}
+
+void DirectoryClient::tell_owner() {
+  if (news_.empty()) return;
+  const std::vector<News> news = std::exchange(news_, {});
+  for (const News& tell : news) tell(owner_);
+}
+
+}  // namespace obj::directory

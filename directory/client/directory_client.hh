@@ -1,0 +1,209 @@
+// SPDX-License-Identifier: Apache-2.0
+// directory/client/directory_client.hh -- a node's side of the directory: reports, lookups,
+// subscriptions, frees.
+//
+// All calls only queue; step() sends. What is asked ends: with an answer, or at its deadline. What
+// was reported is told again, in full, to a directory that was started again. Where there are
+// several directories all are told, and one is asked: the first of the list that is there. See
+// docs/directory.md. What is sent and when is in directory_client.cc, what comes back in
+// directory_client_answers.cc.
+#pragma once
+
+#include <cstdint>
+#include <functional>
+#include <memory>
+#include <optional>
+#include <span>
+#include <string>
+#include <vector>
+
+#include "base/result.hh"
+#include "base/seeded_id_hash.hh"
+#include "directory/client/directory_client_owner.hh"
+#include "directory/client/directory_link.hh"
+#include "directory/client/held_back_reports.hh"
+#include "directory/client/location_cache.hh"
+#include "directory/client/pending_answers.hh"
+#include "directory/client/replica.hh"
+#include "directory/client/subscription_set.hh"
+#include "directory/wire/message_writer.hh"
+#include "directory/wire/messages.hh"
+#include "fabric/message_transport.hh"
+
+namespace obj::directory {
+
+struct DirectoryClientOptions {
+  std::vector<std::string> addresses = {};  // of the directories, "host:port"; alike on all nodes
+  LinkOptions link;
+  NodeInfo node;                          // this node; a larger incarnation after each start
+  size_t pending_reports_max = 1u << 20;  // beyond that, an inventory instead
+  size_t questions_max = 1u << 20;        // lookups, frees and node queries, each
+  size_t cache_entries_max = 1u << 16;
+};
+
+// A directory, for people.
+struct ReplicaStatus {
+  std::string address;
+  bool is_connected = false;
+  bool is_asked = false;
+  std::optional<Error> trouble;  // why it is not connected, as far as is known
+};
+
+// Lifetime: `transport` and `owner` must outlive it.
+// Threads:  the reactor thread.
+// Limits:   see DirectoryClientOptions; at most one batch of reports, one of subscriptions and
+//           kQuestionBatchesMax of each kind of question are in flight.
+class DirectoryClient : public MessageHandler {
+ public:
+  // `seed`: random and secret; of hash tables and jitter. REQUIRES: options.addresses has some.
+  DirectoryClient(MessageTransport& transport, DirectoryClientOwner& owner,
+                  const DirectoryClientOptions& options, uint64_t seed, uint64_t now_ns);
+
+  // Time passes, and what was queued is sent. Call it after each progress() of the transport and
+  // at next_step_ns() at the latest.
+  void step(uint64_t now_ns);
+  // 0: there is something to send now.
+  uint64_t next_step_ns();
+
+  // ---- what this node holds --------------------------------------------------------------------
+  // A copy that is being filled, is sealed, changed its role: the last state counts. One more whole
+  // secondary copy, and one less of any kind, may wait Replica::kPatienceNs for others: nobody
+  // waits for it.
+  void report(const ObjectId& id, const ObjectShape& shape, const Copy& copy);
+  // REQUIRES: in the order in which it happened: before the report of the next copy of `id`, also
+  // if readers keep the deleted one in memory for a while. Call it before the copy's memory is
+  // reused. The directory may still name it for a moment; its readers find out by the generation.
+  void withdraw(const ObjectId& id, uint32_t slot, uint64_t generation);
+  // The same for a record on shared storage; `writer`: this node, or a dead one for which it
+  // speaks.
+  void report_stored(const ObjectId& id, const ObjectShape& shape, const Copy& record,
+                     NodeId writer);
+  void withdraw_stored(const ObjectId& id, NodeId writer);
+  void set_load(const NodeLoad& load) { load_ = load; }
+
+  // ---- questions --------------------------------------------------------------------------------
+  // Each is answered once under its tag, never from inside the call. kLimit.
+  Result<void> lookup(const ObjectId& id, RequestTag tag, uint64_t deadline_ns);
+  Result<void> free(const ObjectId& id, RequestTag tag, uint64_t deadline_ns);
+  Result<void> find_node(NodeId node, RequestTag tag, uint64_t deadline_ns);
+  // Up to wire::kNodesMax nodes with larger ids than `after`; none: there are no more.
+  Result<void> list_nodes(NodeId after, RequestTag tag, uint64_t deadline_ns);
+
+  // What is known without asking: by subscription, or the last answer. Null: nothing, or we are
+  // having it deleted. Valid until the next call of anything here.
+  const Located* known(const ObjectId& id);
+  // We subscribe to it, and the directory has said over this connection that nobody holds it.
+  bool is_nowhere(const ObjectId& id) const { return subscriptions_.is_nowhere(id); }
+  // The copy of `node` was not there.
+  void invalidate(const ObjectId& id, const NodeRef& node) { cache_.invalidate(id, node); }
+
+  // Repeats have no effect. on_locations() says what is known, and then each change.
+  void subscribe(const ObjectId& id) { subscriptions_.add(id); }
+  void unsubscribe(const ObjectId& id);
+
+  // Each directory that is connected knows all that was reported (but for what it refused).
+  bool caught_up() const;
+  // None of them has an inventory under way, or much else to be told: there may be more.
+  bool may_report_much() const;
+  bool connected() const { return asked_ != nullptr && asked_->link().ready(); }
+  // Why it is not, as far as is known.
+  const std::optional<Error>& trouble() const;
+  std::vector<ReplicaStatus> replicas() const;
+  uint64_t reports_refused() const { return reports_refused_; }
+
+  void on_peer_up(PeerId peer, bool is_ours) override;
+  void on_message(PeerId peer, std::span<const std::byte> message) override;
+  void on_peer_down(PeerId peer, const Error& why) override;
+
+  static constexpr size_t kQuestionBatchesMax = 8;
+
+ private:
+  using ObjectQuestions = PendingAnswers<ObjectId, SeededIdHash>;
+  using NodeQuestions = PendingAnswers<NodeId, NumberHash>;
+
+  // Told to the owner when our own state is in order.
+  using News = std::function<void(DirectoryClientOwner&)>;
+
+  void put_report(const CopyReport& report, bool is_urgent);
+  void hurry_reports();
+  bool is_held_back(const CopyReport& report) const;
+  void tell_held_back();
+  void end_free(const ObjectId& id);
+  bool has_copies(const ObjectId& id) const;
+  void tell_locations(const ObjectId& id, const Located& located);
+  size_t next_of_inventory(uint64_t& cursor, std::span<CopyReport> chunk);
+  bool subscriptions_due() const;
+  bool must_report_first() const;
+  bool answer_due() const;
+
+  Replica* find(PeerId peer);
+  bool may_take_stock(const Replica& replica) const;
+  void pick_replica();
+  Replica* best_replica() const;
+  void stop_asking();
+
+  void flush();
+  void send_frees();
+  void send_subscriptions();
+  void send_questions();
+  template <class Questions, class Encode>
+  void send_each(Questions& questions, size_t count_max, Encode&& encode);
+  void expire();
+  void tell_owner();
+
+  // Each returns false if the message cannot be: a broken directory.
+  bool take(Replica& from, const wire::Registered& message);
+  bool take(Replica& from, const wire::RollCall& message) { return from.take(message); }
+  bool take(Replica& from, const wire::Reported& message);
+  bool take(Replica& from, const wire::FreeOrders& message);
+  bool take(Replica& from, const wire::PromoteOrders& message);
+  // All else answers a question.
+  template <class Answer>
+  bool take(Replica& from, const Answer& answer) {
+    return &from == asked_ && take(answer);
+  }
+  bool take(const wire::Located& message);
+  bool take(const wire::Subscribed& message);
+  bool take(const wire::Changes& message);
+  bool take(const wire::Freed& message);
+  bool take(const wire::Nodes& message);
+  template <class Other>
+  bool take(const Other&) {
+    return false;
+  }  // not for a node
+  void take_answer(const ObjectId& id, const Answer& answer);
+  // Ends the questions under `key`: each tag is told `result` by `tell`, a function of the owner.
+  template <class Questions, class Key, class Tell, class Answered>
+  void finish(Questions& questions, const Key& key, Tell tell, Answered result);
+  bool take_node_page(uint64_t cookie, wire::NodeAnswers answers);
+
+  // Fixed after construction.
+  DirectoryClientOwner& owner_;
+  DirectoryClientOptions options_;
+  NodeLoad load_;
+
+  uint64_t now_ns_;
+  std::vector<std::unique_ptr<Replica>> replicas_;  // fixed after construction
+  Replica* asked_ = nullptr;                        // one of them; null: none is there
+  uint64_t reports_refused_ = 0;
+
+  // Questions.
+  wire::MessageWriter writer_;
+  uint64_t last_cookie_ = 0;
+  ObjectQuestions lookups_;
+  ObjectQuestions frees_;
+  NodeQuestions node_queries_;
+  NodeQuestions node_lists_;  // by the id after which the page begins
+  LocationCache cache_;
+
+  HeldBackReports held_back_;
+
+  SubscriptionSet subscriptions_;
+  bool subscription_in_flight_ = false;
+  uint64_t leaving_due_ns_ = UINT64_MAX;  // when what we unsubscribed from must be told
+
+  std::vector<News> news_;
+  std::vector<RequestTag> tags_;  // scratch
+};
+
+}  // namespace obj::directory

@@ -1,0 +1,133 @@
+// SPDX-License-Identifier: Apache-2.0
+// directory/client/replica.hh -- one of the cluster's directories, as a node tells it what it
+// holds.
+//
+// Reports go in batches, one in flight. A directory that does not know us is told everything: an
+// inventory.
+//
+//   Owed -> Begun -> Listing -> Ending -> None; Owed again when the connection is lost before that,
+//   or another directory goes before this one.
+#pragma once
+
+#include <cstdint>
+#include <functional>
+#include <optional>
+#include <span>
+#include <string>
+
+#include "directory/client/directory_link.hh"
+#include "directory/client/report_queue.hh"
+#include "directory/wire/message_writer.hh"
+#include "directory/wire/messages.hh"
+#include "fabric/message_transport.hh"
+
+namespace obj::directory {
+
+// As next_of_inventory() of the owner.
+using ListCopies = std::function<size_t(uint64_t& cursor, std::span<CopyReport> chunk)>;
+
+struct ReplicaOptions {
+  LinkOptions link;
+  NodeInfo node;
+  size_t pending_reports_max;  // beyond that, an inventory instead
+};
+
+// Lifetime: `transport` must outlive it.  Threads: the reactor thread.
+class Replica {
+ public:
+  Replica(MessageTransport& transport, ListCopies list_copies, const std::string& address,
+          const ReplicaOptions& options, uint64_t seed, uint64_t now_ns);
+
+  DirectoryLink& link() { return link_; }
+  const DirectoryLink& link() const { return link_; }
+  // It is there, and had the time to hear from all nodes if it was started again.
+  bool is_settled() const { return link_.ready() && now_ns_ >= settled_ns_; }
+  // We have just met it, and it was started long after `other`, which therefore knows more.
+  bool is_newcomer_beside(const Replica& other) const;
+  // Both lead to one directory, which was started at `epoch`. It keeps one connection of a node,
+  // the latest: by now it has ended ours for that of `other`, or will.
+  bool is_ousted_by(const Replica& other, uint64_t epoch) const {
+    return &other != this && epoch_ == epoch && link_.was_ready_beside(other.link_);
+  }
+  // True once for each time that the connection was lost.
+  bool take_lost();
+
+  // `is_asked`: somebody waits for an answer of this one.
+  void step(uint64_t now_ns, const NodeLoad& load, bool is_asked);
+  // 0: there is something to send now.
+  uint64_t next_step_ns(bool may_take_stock) const;
+
+  void put(const CopyReport& report, bool is_urgent);
+  // What waits for company goes now.
+  void hurry() {
+    if (reports_.waiting() > 0) reports_due_ns_ = now_ns_;
+  }
+  // It knows all that was reported (but for what it refused).
+  bool is_up_to_date() const;
+  // Something is still to be sent, and fits into the next batch. An inventory that is owed will say
+  // it all.
+  bool has_waiting_reports() const {
+    return inventory_ != Inventory::kOwed && reports_.waiting() > 0 &&
+           reports_.waiting() < wire::kReportsMax;
+  }
+  // Whoever has very much to report should wait now.
+  bool is_behind() const {
+    return inventory_ != Inventory::kNone || reports_.waiting() >= wire::kReportsMax;
+  }
+  // The owner lists its copies to one directory at a time.
+  bool is_taking_stock() const {
+    return inventory_ == Inventory::kBegun || inventory_ == Inventory::kListing;
+  }
+  bool owes_stock() const { return link_.ready() && inventory_ == Inventory::kOwed; }
+  // Sends what is due, and the answer to a roll call behind it. REQUIRES: link().ready().
+  void send_reports(bool may_take_stock);
+
+  // Each returns false if the message cannot be: a broken directory.
+  bool take(const wire::Registered& message);
+  bool take(const wire::Reported& message);
+  bool take(const wire::RollCall& message);
+
+  // How long what nobody waits for is gathered. Sent one by one such messages would cost a node
+  // that pulls small objects more than the pulls.
+  static constexpr uint64_t kPatienceNs = 1'000'000;
+  // After a connection that is not the first one, until is_settled(); and up to a fifth more, so
+  // that not all nodes come back at once.
+  static constexpr uint64_t kSettlingNs = 10'000'000'000;
+
+ private:
+  enum class Inventory : uint8_t { kNone, kOwed, kBegun, kListing, kEnding };
+
+  bool is_due(bool may_take_stock) const;
+  void send_inventory();
+  void send_batch();
+  void send_report(std::span<const std::byte> message);
+  void answer_roll_call();
+
+  // Fixed after construction.
+  const ListCopies list_copies_;
+  const std::string address_;
+  const size_t pending_reports_max_;
+  const uint64_t settling_ns_;
+
+  uint64_t now_ns_;
+  DirectoryLink link_;
+  wire::MessageWriter writer_;
+  bool was_ready_ = false;
+  uint64_t met_ns_ = 0;
+  uint64_t settled_ns_ = 0;
+  uint64_t epoch_ = 0;  // when it was started, by its own clock
+
+  ReportQueue reports_;
+  Inventory inventory_ = Inventory::kOwed;
+  uint64_t inventory_cursor_ = 0;
+  uint64_t sequence_ = 0;                 // of the last report
+  bool report_in_flight_ = false;         // `sequence_` is not acknowledged yet
+  uint64_t reports_due_ns_ = UINT64_MAX;  // when those that wait must go
+  struct Called {
+    uint64_t number;
+    uint64_t reports;  // that must have gone before the answer
+  };
+  std::optional<Called> called_;
+};
+
+}  // namespace obj::directory

@@ -1,0 +1,363 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "directory/server/holdings.hh"
+
+#include <algorithm>
+
+#include "base/check.hh"
+
+namespace obj::directory {
+namespace {
+
+// Room on storage is reused without a generation that says so: there the put must be the same, too.
+bool is_same_copy(const CopyEntry& entry, uint32_t origin, const CopyReport& report) {
+  const Copy& copy = report.copy;
+  if (entry.slot != copy.slot || entry.generation() != copy.generation) return false;
+  return !entry.is_shared() || (entry.offset == copy.offset && origin == report.shape.origin);
+}
+
+bool lies_in_arena(const CopyReport& report, uint64_t arena_bytes) {
+  // In storage, and of any size.
+  if (report.copy.state == CopyState::kSpilled || report.copy.state == CopyState::kShared) {
+    return true;
+  }
+  uint64_t room = arena_bytes;
+  for (const uint64_t part :
+       {report.copy.offset, report.shape.data_bytes, uint64_t{report.shape.metadata_bytes}}) {
+    if (part > room) return false;
+    room -= part;
+  }
+  return true;
+}
+
+}  // namespace
+
+Holdings::Holdings(uint64_t seed, uint32_t objects_max, uint32_t subscriptions_per_peer_max,
+                   const NodeRegistry& nodes, DirectoryListener& listener)
+    : nodes_(nodes),
+      listener_(listener),
+      objects_max_(objects_max),
+      objects_(seed),
+      subscriptions_(subscriptions_per_peer_max),
+      freed_(seed),
+      dead_(seed) {
+  OBJ_CHECK(objects_max <= ObjectMap::kRecordsMax);
+}
+
+void Holdings::retire(TenureNumber tenure) {
+  tenures_.retire(tenure);
+  if (tenures_.retired_copies() == 0) return;
+  watches_to_sweep_ = subscriptions_.end();
+  records_to_sweep_ = objects_.end();
+}
+
+void Holdings::end_inventory(NodeId writer) {
+  for (const TenureNumber tenure : writers_.end_inventory(writer)) retire(tenure);
+}
+
+Holdings::Outcome Holdings::apply_one(const Holder& holder, const CopyReport& report,
+                                      uint64_t hash) {
+  work_++;
+  const std::optional<Holder> by = speaker(holder, report);
+  if (!by) return Outcome::kTaken;
+  if (report.kind == ReportKind::kHeld) return hold(*by, report, hash);
+  remove(*by, report, hash);
+  return Outcome::kTaken;
+}
+
+// Of what a node wrote to shared storage others may speak only when it is dead: it knows better.
+std::optional<Holder> Holdings::speaker(const Holder& holder, const CopyReport& report) {
+  if (report.writer == kNoNode) return holder;
+  if (report.writer != holder.node && is_alive(report.writer)) return std::nullopt;
+  return Holder{report.writer, writers_.tenure(report.writer), UINT64_MAX, true};
+}
+
+Holdings::Outcome Holdings::hold(const Holder& holder, const CopyReport& report, uint64_t hash) {
+  if (!lies_in_arena(report, holder.arena_bytes)) return Outcome::kRefused;
+  const uint32_t number = objects_.find_or_add(report.id, hash, objects_max_);
+  if (number == 0) return Outcome::kRefused;
+  ObjectRecord& record = objects_[number];
+  settle(record);
+  const Outcome outcome = hold_in(holder, report, record);
+  promote_one(record);
+  erase_if_unused(number);
+  return outcome;
+}
+
+Holdings::Outcome Holdings::hold_in(const Holder& holder, const CopyReport& report,
+                                    ObjectRecord& record) {
+  const Copies::Position own = own_copy(record, holder);
+  if (own.found &&
+      is_same_copy(copies_.entry(record, own), copies_.shape(record, own).origin, report)) {
+    return hold_same(holder, report, record, own);
+  }
+  // The copy that we know of is gone. If the new one has the same bytes, it takes its place, which
+  // is one change and not two.
+  if (own.found && copies_.is_shown(record, own) && record.shape() == report.shape) {
+    replace(copies_.entry(record, own), CopyEntry::of(report.copy, holder.tenure));
+    tell_all(record, ChangeKind::kChanged, report.shape, location(copies_.entry(record, own)));
+    return Outcome::kTaken;
+  }
+  // What was freed stays so, also if its holder moved it before the order could reach it.
+  if (own.found && copies_.entry(record, own).freeing()) {
+    freed_.add(report.id, copies_.shape(record, own).origin);
+  }
+  if (own.found) erase_copy(record, own);
+  return hold_new(holder, report, record);
+}
+
+// The report is about the generation that we know.
+Holdings::Outcome Holdings::hold_same(const Holder& holder, const CopyReport& report,
+                                      ObjectRecord& record, Copies::Position own) {
+  CopyEntry& entry = copies_.entry(record, own);
+  const Copy known = entry.copy();
+  const bool runs_back =
+      known.state == CopyState::kSealed && report.copy.state == CopyState::kPartial;
+  if (copies_.shape(record, own) != report.shape || known.offset != report.copy.offset ||
+      runs_back) {
+    return Outcome::kRefused;
+  }
+  const bool in_new_inventory = entry.tenure != holder.tenure;
+  CopyEntry updated = CopyEntry::of(report.copy, holder.tenure);
+  if (entry.freeing()) updated.generation_and_flags |= CopyEntry::kFreeing;
+  if (entry.promoting() && !updated.is_kept()) {
+    updated.generation_and_flags |= CopyEntry::kPromoting;
+  }
+  replace(entry, updated);
+
+  // Only an inventory says that an order got lost; other reports may have crossed it.
+  if (entry.freeing()) {
+    if (in_new_inventory) order_free(record, entry, report.shape.origin, std::nullopt);
+    return Outcome::kTaken;
+  }
+  if (entry.promoting() && in_new_inventory) order_promotion(record, entry);
+  if (!copies_.is_shown(record, own)) return Outcome::kConflict;
+  if (known != report.copy) {
+    tell_all(record, ChangeKind::kChanged, report.shape, location(entry));
+  }
+  return Outcome::kTaken;
+}
+
+Holdings::Outcome Holdings::hold_new(const Holder& holder, const CopyReport& report,
+                                     ObjectRecord& record) {
+  bool contradicts = false;
+  copies_.for_each(record, [&](const CopyEntry& entry, const ObjectShape& shape) {
+    contradicts |= !entry.freeing() && shape.origin == report.shape.origin && shape != report.shape;
+  });
+  if (contradicts) return Outcome::kRefused;
+
+  CopyEntry entry = CopyEntry::of(report.copy, holder.tenure);
+  const bool was_freed = freed_.contains(report.id, report.shape.origin) ||
+                         dead_.is_freed(report.id, report.shape.origin);
+  if (was_freed) entry.generation_and_flags |= CopyEntry::kFreeing;
+  const Copies::Position position = copies_.add(record, entry, report.shape);
+  tenures_.count(entry);
+  if (was_freed) {
+    order_free(record, entry, report.shape.origin, std::nullopt);
+    return Outcome::kTaken;
+  }
+  if (!copies_.is_shown(record, position)) return Outcome::kConflict;
+  tell_all(record, ChangeKind::kAdded, report.shape, location(entry));
+  return Outcome::kTaken;
+}
+
+void Holdings::remove(const Holder& holder, const CopyReport& report, uint64_t hash) {
+  const uint32_t number = objects_.find(report.id, hash);
+  if (number == 0) return;
+  ObjectRecord& record = objects_[number];
+  settle(record);
+  const Copies::Position own = own_copy(record, holder);
+  // Whatever its generation: the copy that was removed may be one that came and went between two
+  // reports, in the place of the one that we know. A node's reports are in order, so none comes
+  // late.
+  if (own.found) erase_copy(record, own);
+  promote_one(record);
+  erase_if_unused(number);
+}
+
+// REQUIRES: the record is settled, so each node has at most one copy in it, and wrote one record.
+Copies::Position Holdings::own_copy(const ObjectRecord& record, const Holder& holder) const {
+  return copies_.find(record, [&](const CopyEntry& entry) {
+    return entry.tenure == holder.tenure || (tenures_.node(entry.tenure).node == holder.node &&
+                                             entry.is_shared() == holder.is_writer);
+  });
+}
+
+void Holdings::replace(CopyEntry& entry, const CopyEntry& by) {
+  tenures_.discount(entry);
+  entry = by;
+  tenures_.count(entry);
+}
+
+void Holdings::mark(CopyEntry& entry, uint64_t flag) {
+  CopyEntry marked = entry;
+  marked.generation_and_flags |= flag;
+  replace(entry, marked);
+}
+
+// When memory runs short each node gives up its secondary copies first, for somebody else has a
+// primary. Where nobody has one any more, one of them takes its place.
+// REQUIRES: the record is settled.
+void Holdings::promote_one(ObjectRecord& record) {
+  if (!copies_.shows_any(record) || record.first.is_kept()) return;
+  bool is_kept = false;
+  CopyEntry* heir = nullptr;
+  const auto is_connected = [&](const CopyEntry& entry) {
+    return tenures_.peer(entry.tenure).has_value();
+  };
+  copies_.for_each_shown(record, [&](CopyEntry& entry) {
+    is_kept |= entry.is_kept();
+    if (!entry.is_sealed()) return;
+    if (heir == nullptr || (!is_connected(*heir) && is_connected(entry))) heir = &entry;
+  });
+  if (is_kept || heir == nullptr) return;
+  if (rebuilding_) {
+    lacks_primaries_ = true;  // or the node that has it was not heard yet
+    return;
+  }
+  mark(*heir, CopyEntry::kPromoting);
+  heir_ = heir->tenure;
+  order_promotion(record, *heir);
+}
+
+void Holdings::order_promotion(const ObjectRecord& record, const CopyEntry& entry) {
+  const std::optional<PeerId> peer = tenures_.peer(entry.tenure);
+  if (peer) listener_.on_promote(*peer, {record.id, entry.generation(), entry.slot});
+}
+
+void Holdings::erase_copy(ObjectRecord& record, Copies::Position position) {
+  const bool was_shown = copies_.is_shown(record, position);
+  const CopyEntry entry = copies_.entry(record, position);
+  const ObjectShape shape = copies_.shape(record, position);
+  const Location gone = location(entry);
+  copies_.erase(record, position);
+  tenures_.discount(entry);
+  if (!was_shown) return;
+  tell_all(record, ChangeKind::kRemoved, shape, gone);
+  // The last copy of that put: another put of this id comes forward.
+  if (record.origin == shape.origin) return;
+  copies_.for_each_shown(record, [&](const CopyEntry& shown) {
+    tell_all(record, ChangeKind::kAdded, record.shape(), location(shown));
+  });
+}
+
+// Its node may still have it, and return. Records on shared storage are not gone with their writer.
+void Holdings::erase_dead_copy(ObjectRecord& record, Copies::Position position) {
+  const CopyEntry& entry = copies_.entry(record, position);
+  if (!entry.is_shared()) {
+    dead_.add(record.id, copies_.shape(record, position).origin, entry.freeing());
+  }
+  erase_copy(record, position);
+}
+
+// Takes out the copies of retired tenures. Those that are not shown go first: they must not come
+// forward only to be removed.
+void Holdings::settle(ObjectRecord& record) {
+  if (tenures_.retired_copies() == 0) return;
+  bool is_changed = false;
+  for (const bool shown : {false, true}) {
+    for (;;) {
+      const Copies::Position dead = copies_.find_at(record, [&](Copies::Position position) {
+        return !tenures_.is_live(copies_.entry(record, position).tenure) &&
+               copies_.is_shown(record, position) == shown;
+      });
+      if (!dead.found) break;
+      erase_dead_copy(record, dead);
+      is_changed = true;
+    }
+  }
+  if (is_changed) promote_one(record);
+}
+
+void Holdings::erase_if_unused(uint32_t number) {
+  if (!objects_[number].in_use()) objects_.erase(number);
+}
+
+void Holdings::order_free(const ObjectRecord& record, const CopyEntry& entry, uint32_t origin,
+                          std::optional<PeerId> asker) {
+  FreeOrder order{.id = record.id, .generation = entry.generation(), .slot = entry.slot};
+  std::optional<PeerId> peer = tenures_.peer(entry.tenure);
+  if (entry.is_shared()) {
+    order.writer = tenures_.node(entry.tenure).node;
+    order.origin = origin;
+    order.offset = entry.offset;
+    peer = is_alive(order.writer) ? nodes_.find(order.writer)->peer : asker;
+  }
+  if (peer) listener_.on_free(*peer, order);
+}
+
+uint32_t Holdings::free(const ObjectId& id, std::optional<PeerId> asker) {
+  const uint32_t number = objects_.find(id, objects_.hash_of(id));
+  if (number != 0) settle(objects_[number]);
+  dead_.free(id);
+  if (number == 0) return 0;
+  ObjectRecord& record = objects_[number];
+  copies_.for_each_shown(record, [&](const CopyEntry& entry) {
+    tell_all(record, ChangeKind::kRemoved, record.shape(), location(entry));
+  });
+  uint32_t holders = 0;
+  copies_.for_each(record, [&](CopyEntry& entry, const ObjectShape& shape) {
+    if (entry.freeing()) return;
+    freed_.add(id, shape.origin);
+    // Many nodes may have copies that they have not listed yet, for longer than that remembers.
+    if (rebuilding_) dead_.add(id, shape.origin, true);
+    mark(entry, CopyEntry::kFreeing);
+    order_free(record, entry, shape.origin, asker);
+    // A living writer has a copy of its own as well.
+    if (!entry.is_shared() || !is_alive(tenures_.node(entry.tenure).node)) holders++;
+  });
+  erase_if_unused(number);
+  return holders;
+}
+
+bool Holdings::is_being_freed(const ObjectId& id) const {
+  const uint32_t number = objects_.find(id, objects_.hash_of(id));
+  if (number == 0) return false;
+  const auto is_awaited = [&](const CopyEntry& entry) {
+    return entry.freeing() && !entry.is_shared() && tenures_.is_live(entry.tenure) &&
+           tenures_.peer(entry.tenure).has_value();
+  };
+  return copies_.find(objects_[number], is_awaited).found;
+}
+
+void Holdings::lookup(std::span<const ObjectId> ids, LookupStatus missing,
+                      std::span<Answer> answers) {
+  OBJ_CHECK(answers.size() >= ids.size());
+  for (size_t done = 0; done < ids.size(); done += kGroup) {
+    const auto group = ids.subspan(done, std::min(kGroup, ids.size() - done));
+    prefetch(group);
+    for (size_t i = 0; i < group.size(); i++) {
+      answer(objects_.find(group[i], hashes_[i]), missing, answers[done + i]);
+    }
+  }
+}
+
+void Holdings::answer(uint32_t number, LookupStatus missing, Answer& answer) {
+  answer.status = missing;
+  answer.shape = {};
+  answer.copies_known = 0;
+  answer.copies_shown = 0;
+  if (number == 0) return;
+  ObjectRecord& record = objects_[number];
+  settle(record);
+  if (copies_.shows_any(record)) {
+    answer.status = LookupStatus::kFound;
+    answer.shape = record.shape();
+    show_copies(record, answer);
+  }
+  erase_if_unused(number);
+}
+
+void Holdings::show_copies(ObjectRecord& record, Answer& answer) {
+  uint32_t known = 0;
+  copies_.for_each_shown(record, [&](const CopyEntry&) { known++; });
+  const uint32_t first = known > kCopiesShownMax ? rotation_++ % known : 0;
+  uint32_t index = 0;
+  copies_.for_each_shown(record, [&](const CopyEntry& entry) {
+    const uint32_t place = (index++ + known - first) % known;
+    if (place < kCopiesShownMax) answer.copies[place] = location(entry);
+  });
+  answer.copies_known = known;
+  answer.copies_shown = std::min(known, kCopiesShownMax);
+}
+
+}  // namespace obj::directory

@@ -1,0 +1,210 @@
+// SPDX-License-Identifier: Apache-2.0
+// directory/server/holdings.hh -- what is known of all objects, and who is told when it changes.
+//
+// The rules: "What is known of an object" in docs/directory.md. Which node may report when is
+// decided above, in DirectoryState. The facts are in holdings.cc, who hears of them in
+// holdings_news.cc.
+#pragma once
+
+#include <algorithm>
+#include <array>
+#include <cstdint>
+#include <optional>
+#include <span>
+
+#include "base/result.hh"
+#include "directory/server/copies.hh"
+#include "directory/server/dead_copies.hh"
+#include "directory/server/directory_listener.hh"
+#include "directory/server/freed_puts.hh"
+#include "directory/location.hh"
+#include "directory/location_answer.hh"
+#include "directory/server/node_registry.hh"
+#include "directory/server/object_map.hh"
+#include "directory/server/subscriptions.hh"
+#include "directory/server/tenures.hh"
+#include "directory/server/writers.hh"
+
+namespace obj::directory {
+
+// Who reports; or whose records on shared storage are reported.
+struct Holder {
+  NodeId node;
+  TenureNumber tenure;
+  uint64_t arena_bytes;
+  bool is_writer = false;
+};
+
+// Lifetime: `nodes` and `listener` must outlive it.  Threads: the reactor thread.
+// Limits:   copies of new objects are refused once there are `objects_max`. Subscriptions to ids
+//           that are not known come on top; they are limited per subscriber.
+class Holdings {
+ public:
+  Holdings(uint64_t seed, uint32_t objects_max, uint32_t subscriptions_per_peer_max,
+           const NodeRegistry& nodes, DirectoryListener& listener);
+
+  Tenures& tenures() { return tenures_; }
+  const Tenures& tenures() const { return tenures_; }
+  // All its copies vanish from answers now; subscribers hear of it in sweep().
+  void retire(TenureNumber tenure);
+
+  // The node names its records on shared storage anew, together with its copies. What it has not
+  // named at the end vanishes.
+  void begin_inventory(NodeId writer) { writers_.begin_inventory(writer); }
+  void end_inventory(NodeId writer);
+  // Orders are under way to it, or were lost.
+  bool owes_orders(const NodeEntry& node) const {
+    return tenures_.ordered(node.tenure) > 0 || writers_.owes_frees(node.info.node.node);
+  }
+
+  enum class Outcome : uint8_t {
+    kTaken,
+    kConflict,  // kept, but shown to nobody: another put of this id was here first
+    kRefused,   // cannot be true (beyond the arena, sizes that disagree), or no room
+  };
+  // The reports change one object each, in order. Stops after a report when `work_max` changes have
+  // been told; returns how many reports were handled. `outcome(index, Outcome)` is called for each.
+  template <class Tell>
+  size_t apply(const Holder& holder, std::span<const CopyReport> reports, uint32_t work_max,
+               Tell&& outcome) {
+    work_ = 0;
+    size_t done = 0;
+    while (done < reports.size() && work_ < work_max) {
+      const auto group = reports.subspan(done, std::min(kGroup, reports.size() - done));
+      prefetch(group);
+      for (size_t i = 0; i < group.size() && work_ < work_max; i++) {
+        outcome(done, apply_one(holder, group[i], hashes_[i]));
+        done++;
+      }
+    }
+    return done;
+  }
+
+  // answers[i] for ids[i]. `missing`: the status of ids that are not here.
+  // REQUIRES: answers.size() >= ids.size().
+  void lookup(std::span<const ObjectId> ids, LookupStatus missing, std::span<Answer> answers);
+
+  // Snapshots now, or, while it is being rebuilt, what is known and the snapshot later.
+  // kLimit: too many subscriptions; the ids before that one are subscribed.
+  Result<void> subscribe(PeerId peer, std::span<const ObjectId> ids);
+  void unsubscribe(PeerId peer, std::span<const ObjectId> ids);
+  template <class Tell>
+  void for_each_subscriber(const ObjectId& id, Tell&& tell) const {
+    const uint32_t number = objects_.find(id, objects_.hash_of(id));
+    if (number != 0) subscriptions_.for_each(objects_[number], tell);
+  }
+  void drop_peer(PeerId peer) { subscriptions_.drop_peer(peer); }
+
+  // Hides all copies of `id` and orders their holders to delete them. How many holders. What a dead
+  // node wrote to shared storage is for `asker` to delete; what else it had, for itself if it
+  // returns.
+  uint32_t free(const ObjectId& id, std::optional<PeerId> asker);
+  // A node that is connected has yet to delete its copy. Nobody finds records on shared storage
+  // once they are hidden, so they do not count.
+  bool is_being_freed(const ObjectId& id) const;
+
+  // Whether there may be copies that nobody has told of yet; true at first. When that is over, the
+  // snapshots and promotions that were put off are due, and done by sweep().
+  void set_rebuilding(bool rebuilding);
+  // Up to about `work_max` records cleaned or subscribers told. Returns the work done; 0: there is
+  // nothing to do, or not before an heir has followed its orders.
+  uint32_t sweep(uint32_t work_max);
+  // Orders to keep copies as primaries that one node may have before it. A dead node leaves
+  // millions behind, and a peer with 16 MiB unread is hung up on; this is an eighth of that.
+  static constexpr uint32_t kPromotionsMax = 1 << 16;
+
+  uint32_t objects() const { return objects_.size(); }
+  uint32_t subscriptions() const { return subscriptions_.size(); }
+  uint32_t snapshots_owed() const { return subscriptions_.snapshots_owed(); }
+  // Memory, as computed.
+  uint64_t bytes() const { return objects_.bytes() + copies_.bytes() + subscriptions_.bytes(); }
+
+ private:
+  // As many cache misses as a core keeps in flight a few times over, and small in the first cache.
+  static constexpr size_t kGroup = 64;
+
+  static const ObjectId& id_of(const ObjectId& id) { return id; }
+  static const ObjectId& id_of(const CopyReport& report) { return report.id; }
+  // Fills hashes_ and has the records on their way into the cache.
+  template <class Item>
+  void prefetch(std::span<const Item> group) {
+    for (size_t i = 0; i < group.size(); i++) {
+      hashes_[i] = objects_.hash_of(id_of(group[i]));
+      objects_.prefetch_index(hashes_[i]);
+    }
+    for (size_t i = 0; i < group.size(); i++) objects_.prefetch_record(hashes_[i]);
+  }
+  Outcome apply_one(const Holder& holder, const CopyReport& report, uint64_t hash);
+  Outcome hold(const Holder& holder, const CopyReport& report, uint64_t hash);
+  Outcome hold_in(const Holder& holder, const CopyReport& report, ObjectRecord& record);
+  Outcome hold_same(const Holder& holder, const CopyReport& report, ObjectRecord& record,
+                    Copies::Position own);
+  Outcome hold_new(const Holder& holder, const CopyReport& report, ObjectRecord& record);
+  void remove(const Holder& holder, const CopyReport& report, uint64_t hash);
+
+  // In whose name a report counts. Nothing: it does not.
+  std::optional<Holder> speaker(const Holder& holder, const CopyReport& report);
+  bool is_alive(NodeId node) const {
+    const NodeEntry* const entry = nodes_.find(node);
+    return entry != nullptr && entry->stage != NodeStage::kDead;
+  }
+
+  Copies::Position own_copy(const ObjectRecord& record, const Holder& holder) const;
+  void replace(CopyEntry& entry, const CopyEntry& by);
+  void erase_copy(ObjectRecord& record, Copies::Position position);
+  void erase_dead_copy(ObjectRecord& record, Copies::Position position);
+  void settle(ObjectRecord& record);
+  void erase_if_unused(uint32_t number);
+  void mark(CopyEntry& entry, uint64_t flag);
+  void promote_one(ObjectRecord& record);
+  void order_promotion(const ObjectRecord& record, const CopyEntry& entry);
+  void order_free(const ObjectRecord& record, const CopyEntry& entry, uint32_t origin,
+                  std::optional<PeerId> asker);
+
+  void answer(uint32_t number, LookupStatus missing, Answer& answer);
+  void show_copies(ObjectRecord& record, Answer& answer);
+  Result<void> subscribe_one(PeerId peer, const ObjectId& id);
+  void give_snapshot(uint32_t watch, bool complete);
+
+  Location location(const CopyEntry& entry) const {
+    return {tenures_.node(entry.tenure), entry.copy()};
+  }
+  void tell_all(const ObjectRecord& record, ChangeKind kind, const ObjectShape& shape,
+                const Location& location);
+
+  bool is_heir_busy() const {
+    return tenures_.is_live(heir_) && tenures_.peer(heir_) &&
+           tenures_.promoting(heir_) >= kPromotionsMax;
+  }
+  uint32_t sweep_watches(uint32_t work_max);
+  uint32_t sweep_records(uint32_t work_max);
+  uint32_t reap_watches(uint32_t work_max);
+
+  const NodeRegistry& nodes_;
+  DirectoryListener& listener_;
+  uint32_t objects_max_;
+  Tenures tenures_;
+  Writers writers_{tenures_};
+  ObjectMap objects_;
+  Copies copies_;
+  Subscriptions subscriptions_;
+  FreedPuts freed_;
+  DeadCopies dead_;
+
+  bool rebuilding_ = true;
+  bool lacks_primaries_ = false;   // puts without one were seen meanwhile
+  TenureNumber heir_ = kNoTenure;  // of the last promotion
+
+  uint32_t work_ = 0;      // changes told and reports handled since apply() or sweep() began
+  uint32_t rotation_ = 0;  // which of many copies the next answer shows
+
+  // The sweeps go round from where they are, this many steps more.
+  uint32_t next_watch_ = 1;
+  uint32_t watches_to_sweep_ = 0;
+  uint32_t next_record_ = 1;
+  uint32_t records_to_sweep_ = 0;
+
+  std::array<uint64_t, kGroup> hashes_;  // of the group being handled
+};
+
+}  // namespace obj::directory

@@ -1,0 +1,61 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "fabric/ucx/workarounds/own_sockets.hh"
+
+#include <sys/resource.h>
+
+#include <fstream>
+#include <optional>
+#include <string>
+
+namespace obj::ucx {
+namespace {
+
+std::optional<in_port_t> bound_port(int fd) {
+  sockaddr_storage bound{};
+  socklen_t size = sizeof(bound);
+  const bool is_bound = ::getsockname(fd, reinterpret_cast<sockaddr*>(&bound), &size) == 0 &&
+                        (bound.ss_family == AF_INET || bound.ss_family == AF_INET6);
+  return is_bound ? std::optional(port_of(bound)) : std::nullopt;
+}
+
+}  // namespace
+
+in_port_t port_of(const sockaddr_storage& address) {
+  // At the same place for both families.
+  return reinterpret_cast<const sockaddr_in&>(address).sin_port;
+}
+
+bool is_at(int fd, in_port_t port) { return bound_port(fd) == port; }
+
+bool listens(int fd) {
+  int answer = 0;
+  socklen_t size = sizeof(answer);
+  return ::getsockopt(fd, SOL_SOCKET, SO_ACCEPTCONN, &answer, &size) == 0 && answer != 0;
+}
+
+uint64_t descriptors_max() {
+  rlimit files{RLIM_INFINITY, RLIM_INFINITY};
+  static_cast<void>(::getrlimit(RLIMIT_NOFILE, &files));
+  return files.rlim_cur;
+}
+
+int descriptors_end() {
+  std::ifstream status("/proc/self/status");
+  for (std::string word; status >> word;) {
+    int places = 0;
+    if (word == "FDSize:" && status >> places) return places;
+  }
+  return 0;
+}
+
+std::vector<in_port_t> listening_ports() {
+  std::vector<in_port_t> ports;
+  const int end = descriptors_end();
+  for (int fd = 0; fd < end; fd++) {
+    if (!listens(fd)) continue;
+    if (const auto port = bound_port(fd)) ports.push_back(*port);
+  }
+  return ports;
+}
+
+}  // namespace obj::ucx

@@ -1,0 +1,31 @@
+// SPDX-License-Identifier: Apache-2.0
+// fabric/ucx/workarounds/own_sockets.hh -- this process's table of descriptors, and the sockets in
+// it: UCX does not tell those of its own.
+#pragma once
+
+#include <netinet/in.h>
+#include <sys/socket.h>
+
+#include <cstdint>
+#include <vector>
+
+namespace obj::ucx {
+
+// In network order.
+in_port_t port_of(const sockaddr_storage& address);
+
+// It is bound to that port, in network order.
+bool is_at(int fd, in_port_t port);
+
+bool listens(int fd);
+
+// How many descriptors this process may have open.
+uint64_t descriptors_max();
+
+// Places in the table, in use or not. 0: it cannot be told, as when there is no place left.
+int descriptors_end();
+
+// Where this process listens for TCP connections, in network order.
+std::vector<in_port_t> listening_ports();
+
+}  // namespace obj::ucx

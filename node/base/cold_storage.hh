@@ -1,0 +1,122 @@
+// SPDX-License-Identifier: Apache-2.0
+// node/base/cold_storage.hh -- seam: objects in storage, as the local service and the cluster
+// need them.
+//
+// Implemented by Storage (node/spill/). A node without spill_directory has none. See docs/spill.md.
+#pragma once
+
+#include <cstdint>
+#include <functional>
+#include <optional>
+#include <string>
+#include <vector>
+
+#include "base/object_id.hh"
+#include "base/result.hh"
+#include "node/base/elsewhere.hh"
+#include "node/base/spilled_objects.hh"
+#include "spill/spill_tier.hh"
+#include "store/admission.hh"
+#include "store/object_ref.hh"
+
+namespace obj {
+
+// Who keeps other nodes informed.
+class ColdStorageWatcher {
+ public:
+  virtual ~ColdStorageWatcher() = default;
+  // These two must not change the storage.
+  // An object in memory is durable now, or one that nobody knew was found in storage.
+  virtual void on_recorded(const SpilledObject& object) = 0;
+  // The record of an object, which was in memory too or not, is about to go.
+  virtual void on_forgotten(const SpilledObject& object) = 0;
+  virtual void on_left_removed(const LeftRecord& record) = 0;
+  virtual void on_left_found(const std::vector<LeftRecord>& records) = 0;
+  // The record of this node cannot be read back: it is damaged, or its bytes are gone.
+  virtual void on_damaged(const ObjectId& id) = 0;
+  // Asks who else has the object: in memory, or, unless `only_in_memory`, in storage. `done` is
+  // told once whether anybody has, never from inside. False: nobody can be asked.
+  virtual bool find_elsewhere(const ObjectId& id, bool only_in_memory,
+                              std::function<void(bool)> done) = 0;
+  // What restore_shared() should bring cannot be read here. True: somebody else was asked for it.
+  virtual bool on_unreadable(const ObjectId& id) = 0;
+};
+
+// Threads: the reactor thread.
+class ColdStorage {
+ public:
+  virtual ~ColdStorage() = default;
+
+  // The record of this id, whether the object is in memory too or not. Null: there is none. Valid
+  // until the next call of anything here.
+  virtual const SpilledObject* find(const ObjectId& id) const = 0;
+
+  // Brings the object back into memory, if there is room before the deadline.
+  // ColdStorageNews::on_restored() or on_restore_failed() follows, never from inside this call,
+  // unless the deadline or a remove() comes first. Asked often, it is read once.
+  // No record: no effect.
+  virtual void restore(const ObjectId& id, uint64_t deadline_ns, uint64_t now_ns) = 0;
+
+  // The same for a record that another node wrote to storage which this one reaches as well. It
+  // becomes a secondary copy. In memory, with a record of its own, or not reached: no effect.
+  virtual void restore_shared(const SpillCopy& copy, const SharedPlace& place, uint64_t deadline_ns,
+                              uint64_t now_ns) = 0;
+  virtual bool reaches(const SharedPlace& place) const = 0;
+  // For people; empty: not reached.
+  virtual std::string url(const SharedPlace& place) const = 0;
+  // Of this node's record of that id; empty: there is none.
+  virtual std::string url(const ObjectId& id) const = 0;
+  // How other nodes know a record of this one. Nothing: they do not reach it.
+  virtual std::optional<SharedPlace> shared_place(const SpilledObject& object) const = 0;
+
+  // The object is deleted: so is its record, and what of it is on its way. Absent: no effect.
+  virtual void remove(const ObjectId& id) = 0;
+
+  // The object is deleted whose record a dead node left on storage that this one reaches.
+  // ColdStorageWatcher::on_left_removed() follows once it is gone for good, if that can be.
+  virtual void remove_left(const LeftRecord& record) = 0;
+  // The directory knows nothing any more, perhaps: ColdStorageWatcher::on_left_found() follows if
+  // dead nodes left records of which this node is to tell it.
+  virtual void look_for_left() = 0;
+
+  // Makes the primary `id` safe. on_spilled() follows, never from inside this call.
+  virtual void spill(const ObjectId& id, QuestionTag tag) = 0;
+
+  // Why nothing that storage could do will make room for what waits: a sentence; empty: it may.
+  virtual std::string why_hopeless(uint64_t now_ns) const = 0;
+  // The same for what waited last, however short it did.
+  virtual std::string why_no_room() const = 0;
+
+  // Until another is set; null: nobody.
+  virtual void set_watcher(ColdStorageWatcher* watcher) = 0;
+
+  // The ids of all that is in storage only.
+  virtual std::vector<ObjectId> list_cold() const = 0;
+  // Those whose records other nodes reach, in memory or not.
+  virtual std::vector<ObjectId> list_shared() const = 0;
+
+  // The answer to a create of kSpillSession that waited in the admission queue.
+  virtual void on_create_outcome(const CreateOutcome& outcome, uint64_t now_ns) = 0;
+};
+
+class ColdStorageNews {
+ public:
+  virtual ~ColdStorageNews() = default;
+
+  // It is in memory, sealed, at least until this call returns.
+  virtual void on_restored(const Placement& placement) = 0;
+  // kInvalid: the record is damaged; kNotFound: it is gone; kSystem; kOutOfMemory: no room in time;
+  // kCancelled: deleted. `why` is a sentence.
+  virtual void on_restore_failed(const ObjectId& id, const Error& error,
+                                 const std::string& why) = 0;
+  // Its record could not be read and is gone, since another node has the object: who waits for it
+  // must get it from there.
+  virtual void on_left_to_others(const ObjectId& id) = 0;
+  // Its record turned up late, in storage that was away: who waits for the object can have it now.
+  virtual void on_turned_up(const ObjectId& id) = 0;
+  virtual void on_spilled(QuestionTag tag, const Result<void>& result, const std::string& why) = 0;
+  // Objects may leave memory now that could not before.
+  virtual void on_storage_relief() = 0;
+};
+
+}  // namespace obj

@@ -1,0 +1,46 @@
+// SPDX-License-Identifier: Apache-2.0
+// node/cluster/held_copies.hh -- what other nodes may read of this one's memory, and holds
+// meanwhile.
+#pragma once
+
+#include <cstddef>
+#include <functional>
+#include <span>
+
+#include "fabric/read_source.hh"
+#include "node/base/daemon_pins.hh"
+#include "node/base/read_leases.hh"
+#include "store/object_store.hh"
+
+namespace obj {
+
+// Lifetime: everything passed to the constructor must outlive it.
+// Threads:  the reactor thread.
+class HeldCopies : public ReadSource {
+ public:
+  // `on_unheld`: nobody holds this copy any more.
+  HeldCopies(ObjectStore& store, DaemonPins& pins, ReadLeases& leases,
+             std::span<const std::byte> arena, std::function<void(ObjectRef)> on_unheld)
+      : store_(store),
+        pins_(pins),
+        leases_(leases),
+        arena_(arena),
+        on_unheld_(std::move(on_unheld)) {}
+
+  Result<Held> hold(const ObjectId& id, uint32_t slot, uint64_t generation) override;
+  void let_go(uint32_t slot, uint64_t generation) override;
+  void lease(uint32_t slot, uint64_t generation) override { leases_.add({slot, generation}); }
+  Result<SlotSighting> look(const ObjectId& id, uint32_t slot, uint64_t generation) override;
+
+ private:
+  // What is longer comes in several reads, with moments between them in which nobody holds it.
+  static constexpr uint64_t kOneReadBytes = 1 << 20;
+
+  ObjectStore& store_;
+  DaemonPins& pins_;
+  ReadLeases& leases_;
+  std::span<const std::byte> arena_;
+  std::function<void(ObjectRef)> on_unheld_;
+};
+
+}  // namespace obj

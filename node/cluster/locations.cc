@@ -1,0 +1,73 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "node/cluster/locations.hh"
+
+#include "store/extent_allocator.hh"
+#include "store/shared/slot.hh"
+
+namespace obj {
+
+ObjectShape shape_of(const directory::ObjectShape& shape) {
+  ObjectShape result;
+  result.data_bytes = shape.data_bytes;
+  result.metadata_bytes = shape.metadata_bytes;
+  result.origin = shape.origin;
+  result.transfer_bytes = transfer_bytes(shape.data_bytes, shape.metadata_bytes);
+  result.extent_bytes = ExtentAllocator::extent_bytes(result.transfer_bytes);
+  return result;
+}
+
+directory::Copy copy_of(const SharedPlace& place) {
+  return directory::shared_copy(place.store, static_cast<uint32_t>(place.segment),
+                                place.offset_units, place.size_units);
+}
+
+SharedPlace place_of(const directory::Copy& copy, directory::NodeId writer) {
+  return {.store = copy.slot,
+          .segment = uint64_t{writer} << 32 | copy.offset >> 32,
+          .offset_units = static_cast<uint32_t>(copy.offset),
+          .size_units = static_cast<uint32_t>(copy.generation)};
+}
+
+ObjectRecord record_of(const directory::Located& located, SourceNode self, const Reaches& reaches) {
+  ObjectRecord record;
+  if (located.copies.empty() || located.shape.data_bytes > kDataBytesMax) return record;
+  record.shape = shape_of(located.shape);
+  for (const directory::Location& location : located.copies) {
+    if (location.node.node == self.node) continue;
+    const directory::Copy& copy = location.copy;
+    if (copy.state == directory::CopyState::kShared) {
+      record.restores_here |= reaches(place_of(copy, location.node.node));
+      continue;
+    }
+    if (copy.state == directory::CopyState::kSpilled) {
+      record.spilled_at = location.node;
+      continue;
+    }
+    const bool is_whole = copy.state == directory::CopyState::kSealed;
+    record.sources.push_back({.node = location.node,
+                              .slot = copy.slot,
+                              .generation = copy.generation,
+                              .offset = copy.offset,
+                              .ready_bytes = is_whole ? record.shape->transfer_bytes : 0});
+  }
+  if (record.restores_here) record.spilled_at = self;
+  return record;
+}
+
+directory::ObjectShape shape_of(const Placement& placement, SourceNode self) {
+  const uint32_t origin = placement.origin != 0
+                              ? placement.origin
+                              : directory::origin_of({self.node, self.incarnation},
+                                                     placement.ref.slot, placement.ref.generation);
+  return {placement.data_bytes, placement.metadata_bytes, origin};
+}
+
+directory::Copy copy_of(const Placement& placement, directory::CopyState state) {
+  return {.offset = placement.offset,
+          .generation = placement.ref.generation,
+          .slot = placement.ref.slot,
+          .state = state,
+          .role = placement.role};
+}
+
+}  // namespace obj

@@ -1,0 +1,174 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "node/session/acceptor.hh"
+
+#include <sys/syscall.h>
+#include <unistd.h>
+
+#include <algorithm>
+#include <cerrno>
+#include <cstring>
+#include <utility>
+
+#include "base/clock.hh"
+#include "base/log.hh"
+#include "base/packet.hh"
+
+namespace obj {
+namespace {
+
+using session::Hello;
+using session::Welcome;
+using session::WelcomeStatus;
+
+#ifndef SO_PEERPIDFD  // Linux 6.5; the running kernel may be newer than the headers
+#define SO_PEERPIDFD 77
+#endif
+
+// A pidfd of the process at the other end, or none. SO_PEERPIDFD cannot be fooled by a process id
+// that was used again, and knows processes outside our PID namespace; pidfd_open(2) can, in the
+// instant between connect and accept, and does not.
+UniqueFd open_process(int socket, int32_t pid) {
+  int pidfd = -1;
+  socklen_t size = sizeof pidfd;
+  if (::getsockopt(socket, SOL_SOCKET, SO_PEERPIDFD, &pidfd, &size) == 0) return UniqueFd(pidfd);
+  return UniqueFd(static_cast<int>(::syscall(SYS_pidfd_open, pid, 0)));
+}
+
+// Of a session's socket: some dozen replies.
+constexpr int kSendBytes = 16 << 10;
+
+std::string printable_name(const char (&name)[session::kNameBytes]) {
+  const char* const end = std::find(std::begin(name), std::end(name), '\0');
+  std::string text(std::begin(name), end);
+  // Names go to terminals: no control characters, no broken UTF-8.
+  std::replace_if(text.begin(), text.end(), [](char c) { return c < ' ' || c > '~'; }, '?');
+  return text;
+}
+
+Welcome refusal(WelcomeStatus status, const char* text) {
+  Welcome welcome{};
+  welcome.magic = session::kHelloMagic;
+  welcome.version = session::kProtocolVersion;
+  welcome.status = status;
+  std::strncpy(welcome.text, text, sizeof welcome.text - 1);
+  return welcome;
+}
+
+}  // namespace
+
+Acceptor::Acceptor(ListeningSocket socket, Reactor& reactor, HelloHandler& handler)
+    : socket_(std::move(socket)), reactor_(reactor), handler_(handler) {}
+
+Acceptor::~Acceptor() {
+  while (!pending_.empty()) dismiss(*pending_.front());
+}
+
+void Acceptor::send_refusal(int socket, const Welcome& welcome) {
+  if (const uint64_t times = refusals_.add(welcome.text); times > 0) {
+    log::warn("hello_refused", {{"reason", welcome.text}, {"times", times}});
+  }
+  // It may not even listen any more; either way the connection ends here.
+  static_cast<void>(send_packet(socket, std::as_bytes(std::span(&welcome, 1)), {}).has_value());
+}
+
+Result<void> Acceptor::start() { return reactor_.watch(socket_.fd(), *this); }
+
+void Acceptor::close() {
+  reactor_.unwatch(socket_.fd(), *this);
+  socket_.close();
+  while (!pending_.empty()) dismiss(*pending_.front());
+}
+
+void Acceptor::on_ready() {
+  closed_.clear();
+  constexpr int kAcceptsPerTurnMax = 16;
+  for (int i = 0; i < kAcceptsPerTurnMax; i++) {
+    UniqueFd socket(::accept4(socket_.fd(), nullptr, nullptr, SOCK_CLOEXEC | SOCK_NONBLOCK));
+    if (socket.get() < 0) {
+      const bool has_failed = errno != EAGAIN && errno != EINTR && errno != ECONNABORTED;
+      if (has_failed) turn_away(Error{ErrorCode::kSystem, errno, "accept4"});
+      return;
+    }
+    accept_failed_ = false;
+    // Replies hold files of memory until they are read: few may wait.
+    ::setsockopt(socket.get(), SOL_SOCKET, SO_SNDBUF, &kSendBytes, sizeof kSendBytes);
+    if (pending_.size() == kPendingMax) dismiss(*pending_.front());
+    auto pending =
+        std::make_unique<PendingConnection>(*this, std::move(socket), monotonic_ns() + kHelloNs);
+    if (reactor_.watch(pending->socket_.get(), *pending)) pending_.push_back(std::move(pending));
+  }
+}
+
+// There is no descriptor left for who connects, most likely.
+void Acceptor::turn_away(const Error& error) {
+  if (!std::exchange(accept_failed_, true)) {
+    log::error("accept_failed",
+               {{"error", error}, {"mend", "raise the limit of open files (LimitNOFILE=)"}});
+  }
+  spare_.lend([this] {
+    const UniqueFd socket(::accept4(socket_.fd(), nullptr, nullptr, SOCK_CLOEXEC | SOCK_NONBLOCK));
+    if (socket.get() < 0) return;
+    // A hello that nobody has read when the socket is closed would take our answer along.
+    Hello unread;
+    static_cast<void>(::recv(socket.get(), &unread, sizeof unread, MSG_DONTWAIT));
+    send_refusal(socket.get(), refusal(WelcomeStatus::kLimit,
+                                       "objd has no open file left for a session: raise its limit "
+                                       "(LimitNOFILE=)"));
+  });
+}
+
+void Acceptor::on_pending(PendingConnection& pending) {
+  Hello hello;
+  const ssize_t size =
+      ::recv(pending.socket_.get(), &hello, sizeof hello, MSG_DONTWAIT | MSG_TRUNC);
+  if (size < 0 && (errno == EAGAIN || errno == EINTR)) return;
+  UniqueFd socket = dismiss(pending);
+  if (size <= 0) return;  // it left
+  if (size != sizeof hello || hello.magic != session::kHelloMagic) {
+    return send_refusal(socket.get(), refusal(WelcomeStatus::kBadHello, "not a hello of libobj"));
+  }
+  if (hello.version != session::kProtocolVersion) {
+    return send_refusal(socket.get(),
+                        refusal(WelcomeStatus::kVersion,
+                                "libobj and objd are of different versions: install the same"));
+  }
+  greet(std::move(socket), hello);
+}
+
+void Acceptor::greet(UniqueFd socket, const Hello& hello) {
+  ucred credentials{};
+  socklen_t size = sizeof credentials;
+  if (::getsockopt(socket.get(), SOL_SOCKET, SO_PEERCRED, &credentials, &size) != 0) return;
+  const bool read_only = (hello.flags & session::kHelloReadOnly) != 0;
+  const Peer peer{credentials.pid, credentials.uid, read_only, printable_name(hello.name)};
+  UniqueFd process = open_process(socket.get(), credentials.pid);
+
+  Welcome welcome = refusal(WelcomeStatus::kAccepted, "");
+  const std::vector<int> fds = handler_.on_hello(hello, peer, welcome);
+  if (welcome.status != WelcomeStatus::kAccepted) return send_refusal(socket.get(), welcome);
+  if (!send_packet(socket.get(), std::as_bytes(std::span(&welcome, 1)), fds)) {
+    return handler_.on_not_welcomed(welcome.session_id);
+  }
+  handler_.on_welcomed(welcome.session_id, {std::move(socket), std::move(process)});
+}
+
+UniqueFd Acceptor::dismiss(PendingConnection& pending) {
+  reactor_.unwatch(pending.socket_.get(), pending);
+  UniqueFd socket = std::move(pending.socket_);
+  const auto place = std::find_if(pending_.begin(), pending_.end(), [&](const auto& candidate) {
+    return candidate.get() == &pending;
+  });
+  closed_.splice(closed_.end(), pending_, place);
+  return socket;
+}
+
+void Acceptor::advance(uint64_t now_ns) {
+  closed_.clear();
+  while (!pending_.empty() && pending_.front()->deadline_ns_ <= now_ns) dismiss(*pending_.front());
+}
+
+uint64_t Acceptor::next_deadline_ns() const {
+  return pending_.empty() ? kForeverNs : pending_.front()->deadline_ns_;
+}
+
+}  // namespace obj

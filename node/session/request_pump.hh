@@ -1,0 +1,49 @@
+// SPDX-License-Identifier: Apache-2.0
+// node/session/request_pump.hh -- takes requests from all sessions' rings to the service, in turn.
+#pragma once
+
+#include <cstdint>
+#include <functional>
+#include <vector>
+
+#include "base/event_source.hh"
+#include "node/service/local_service.hh"
+#include "node/session/session_set.hh"
+
+namespace obj {
+
+// While no client asks or ends it leaves the service alone: to advance that with time is its
+// owner's task.
+//
+// Lifetime: everything passed to the constructor must outlive it.  Threads: the reactor thread.
+class RequestPump : public EventSource {
+ public:
+  // Requests of one call that are taken in a turn, whatever the turn's limit: as many as a client
+  // has in flight by default.
+  static constexpr uint32_t kCallMax = session::kRequestsDefault;
+
+  // `on_gone` is told each session that is about to be removed: who watches its bell must let go.
+  RequestPump(ControlHeader& control, SessionSet& sessions, LocalService& service,
+              std::function<void(SessionId)> on_gone);
+
+  int fd() const override { return -1; }  // each session has a bell of its own
+  uint32_t progress(uint32_t events_max) override;
+  bool arm() override;
+  void disarm() override;
+
+ private:
+  // Takes up to `events_max` requests of one session, and then those of a call that it is amid, or
+  // two such calls could each hold what the other needs. A breach ends the session.
+  uint32_t serve(Session& session, uint32_t events_max, uint64_t now_ns);
+  bool has_requests() const;
+  uint32_t bury_ended();  // how many
+
+  ControlHeader& control_;
+  SessionSet& sessions_;
+  LocalService& service_;
+  std::function<void(SessionId)> on_gone_;
+  std::vector<Session*> turn_;     // scratch: sessions may end while we go through them
+  std::vector<SessionId> buried_;  // scratch
+};
+
+}  // namespace obj

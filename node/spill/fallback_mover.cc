@@ -1,0 +1,145 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "node/spill/fallback_mover.hh"
+
+#include <algorithm>
+#include <array>
+#include <utility>
+
+#include "base/log.hh"
+#include "node/spill/lost_object.hh"
+#include "store/shared/slot.hh"
+
+namespace obj {
+
+FallbackMover::FallbackMover(FallbackFile& file, ObjectStore& store, const Admission& admission,
+                             DaemonPins& pins, std::span<std::byte> arena, Questions questions)
+    : file_(file),
+      store_(store),
+      admission_(admission),
+      pins_(pins),
+      arena_(arena),
+      questions_(std::move(questions)) {}
+
+void FallbackMover::step(uint64_t now_ns) {
+  next_step_ns_ = std::max(retry_at_ns_, now_ns);
+  if (now_ns < retry_at_ns_) return;
+  const bool is_used = store_.ledger().fallback.objects > 0;
+  if (is_used && file_.whole_bytes() < file_.size_bytes()) return mend(now_ns);
+  const bool has_cleaned = clean(now_ns);
+  if (move_) return go_on(now_ns);
+  if (has_cleaned) return;
+  const bool is_empty = store_.ledger().fallback.objects == 0;
+  next_step_ns_ = is_empty ? kForeverNs : look_at_ns_;
+  if (is_empty || now_ns < look_at_ns_) return;
+  if (begin_move(now_ns)) return go_on(now_ns);
+  next_step_ns_ = look_at_ns_;
+}
+
+// A client has cut the file short. What lay there is lost: were it still here when somebody writes
+// behind it, it would be read as zeros.
+void FallbackMover::mend(uint64_t now_ns) {
+  const uint64_t end = arena_.size() + file_.whole_bytes();
+  std::array<Placement, 256> chunk;
+  uint32_t cursor = 0;
+  while (const size_t found = store_.list_sealed(cursor, chunk)) {
+    for (const Placement& each : std::span(chunk).first(found)) {
+      if (each.offset + transfer_bytes(each.data_bytes, each.metadata_bytes) <= end) continue;
+      if (questions_.is_stored(each)) {
+        store_.remove(each.id);
+      } else {
+        remove_lost(store_, each.ref);
+      }
+    }
+  }
+  if (const auto mended = file_.make_whole(); !mended) return note_error(mended.error(), now_ns);
+  // The walk over all objects is not to be had more often.
+  retry_at_ns_ = next_step_ns_ = now_ns + kRetryNs;
+}
+
+// True: there was something, and there may be more.
+bool FallbackMover::clean(uint64_t now_ns) {
+  const auto range = store_.next_dirty(kCleanedBytes);
+  if (!range) return false;
+  if (const auto zeroed = file_.zero(*range); !zeroed) {
+    note_error(zeroed.error(), now_ns);
+  } else {
+    store_.cleaned(*range);
+    is_failing_ = false;
+  }
+  return true;
+}
+
+// Creates that wait are first in line for memory.
+bool FallbackMover::begin_move(uint64_t now_ns) {
+  look_at_ns_ = now_ns + kLookEveryNs;
+  if (admission_.waiting() > 0) return false;
+  if (now_ns >= unreadable_until_ns_) unreadable_.clear();
+  for (const Placement& from : store_.list_movable(kTriedMax + unreadable_.size())) {
+    if (is_unreadable(from.ref)) continue;
+    const auto copy = store_.begin_move(from.ref, questions_.origin_of(from));
+    if (copy) {
+      // Its room stays as it is until the copy is whole, whoever removes it.
+      pins_.add(from.ref);
+      const uint64_t size_bytes = transfer_bytes(from.data_bytes, from.metadata_bytes);
+      move_ = Move{from, copy->ref, arena_.subspan(copy->offset, size_bytes)};
+      return true;
+    }
+    if (store_.is_clearing()) {
+      look_at_ns_ = now_ns;  // the arena makes room for it, a part at a time
+      return false;
+    }
+  }
+  return false;
+}
+
+void FallbackMover::go_on(uint64_t now_ns) {
+  Move& move = *move_;
+  const uint64_t left_bytes = move.target.size() - move.copied_bytes;
+  const uint64_t slice_bytes = std::min(left_bytes, kCopiedBytes);
+  const auto read = file_.read(move.from.offset - arena_.size() + move.copied_bytes,
+                               move.target.subspan(move.copied_bytes, slice_bytes));
+  if (!read && read.error().code == ErrorCode::kNotFound) {
+    remove_lost(store_, move.from.ref);
+    return end_move();
+  }
+  if (!read) return give_up_move(read.error(), now_ns);
+  is_failing_ = false;
+  move.copied_bytes += slice_bytes;
+  if (move.copied_bytes == move.target.size()) end_move();
+}
+
+void FallbackMover::end_move() {
+  const Move move = *std::exchange(move_, std::nullopt);
+  pins_.remove(move.from.ref);
+  if (!store_.end_move(move.from.ref, move.copy)) {
+    counters_.vain_moves++;
+    return;
+  }
+  counters_.moved.objects++;
+  counters_.moved.bytes += move.target.size();
+  look_at_ns_ = 0;  // the next one may fit too
+}
+
+// One bad sector must not keep the others in the file, nor memory in the arena.
+void FallbackMover::give_up_move(const Error& error, uint64_t now_ns) {
+  const Move move = *std::exchange(move_, std::nullopt);
+  pins_.remove(move.from.ref);
+  (void)store_.abort(move.copy, kSpillSession);  // kStale: nobody could find the copy
+  unreadable_[move.from.ref.slot] = move.from.ref.generation;
+  unreadable_until_ns_ = now_ns + kUnreadableNs;
+  note_error(error, now_ns);
+}
+
+bool FallbackMover::is_unreadable(ObjectRef ref) const {
+  const auto found = unreadable_.find(ref.slot);
+  return found != unreadable_.end() && found->second == ref.generation;
+}
+
+// It is tried again: the object is where it was, and clients read it there.
+void FallbackMover::note_error(const Error& error, uint64_t now_ns) {
+  if (!is_failing_) log::error("fallback_file_fails", {{"error", error}});
+  is_failing_ = true;
+  retry_at_ns_ = next_step_ns_ = now_ns + kRetryNs;
+}
+
+}  // namespace obj

@@ -1,0 +1,90 @@
+// SPDX-License-Identifier: Apache-2.0
+// node/spill/fallback_mover.hh -- empties the fallback file, cleans what was left there, and mends
+// it.
+#pragma once
+
+#include <cstddef>
+#include <cstdint>
+#include <functional>
+#include <optional>
+#include <span>
+#include <unordered_map>
+
+#include "base/clock.hh"
+#include "node/base/daemon_pins.hh"
+#include "store/admission.hh"
+#include "store/fallback_file.hh"
+#include "store/object_store.hh"
+
+namespace obj {
+
+struct FallbackCounters {
+  Holding moved;            // into the arena
+  uint64_t vain_moves = 0;  // copied, but somebody came to read the object meanwhile
+};
+
+// A slice at a time, so that no turn of the reactor waits long for a disk. See "Leaving" in
+// docs/fallback.md.
+//
+// Lifetime: everything passed to the constructor must outlive it.
+// Threads:  the reactor thread.
+class FallbackMover {
+ public:
+  struct Questions {
+    // The put that the bytes at this place stem from, as the directory knows it.
+    std::function<uint32_t(const Placement&)> origin_of;
+    // Whether storage has the object, whose bytes here are lost: Storage::outlives().
+    std::function<bool(const Placement&)> is_stored;
+  };
+  FallbackMover(FallbackFile& file, ObjectStore& store, const Admission& admission,
+                DaemonPins& pins, std::span<std::byte> arena, Questions questions);
+
+  void step(uint64_t now_ns);
+  uint64_t next_step_ns() const { return next_step_ns_; }
+
+  const FallbackCounters& counters() const { return counters_; }
+
+ private:
+  static constexpr uint64_t kCleanedBytes = 8 << 20;  // of one step
+  static constexpr uint64_t kCopiedBytes = 4 << 20;
+  static constexpr size_t kTriedMax = 16;  // objects that are offered to the arena at one look
+  // Readers do not tell when they let go, nor does memory when it is there.
+  static constexpr uint64_t kLookEveryNs = 20'000'000;
+  static constexpr uint64_t kRetryNs = 1'000'000'000;  // after an error of the file, or a mend
+  // Objects that could not be read are left where they are for so long.
+  static constexpr uint64_t kUnreadableNs = 60'000'000'000;
+
+  struct Move {
+    Placement from;
+    ObjectRef copy;
+    std::span<std::byte> target;
+    uint64_t copied_bytes = 0;
+  };
+
+  void mend(uint64_t now_ns);
+  bool clean(uint64_t now_ns);
+  bool begin_move(uint64_t now_ns);
+  void go_on(uint64_t now_ns);
+  void end_move();
+  void give_up_move(const Error& error, uint64_t now_ns);
+  bool is_unreadable(ObjectRef ref) const;
+  void note_error(const Error& error, uint64_t now_ns);
+
+  FallbackFile& file_;
+  ObjectStore& store_;
+  const Admission& admission_;
+  DaemonPins& pins_;
+  const std::span<std::byte> arena_;
+  const Questions questions_;
+
+  std::optional<Move> move_;
+  std::unordered_map<uint32_t, uint64_t> unreadable_;  // generations by slot
+  uint64_t unreadable_until_ns_ = 0;
+  uint64_t next_step_ns_ = 0;
+  uint64_t look_at_ns_ = 0;
+  uint64_t retry_at_ns_ = 0;
+  bool is_failing_ = false;
+  FallbackCounters counters_;
+};
+
+}  // namespace obj

@@ -1,0 +1,204 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "node/status/cluster_report.hh"
+
+#include <algorithm>
+#include <cstdio>
+#include <nlohmann/json.hpp>
+#include <optional>
+#include <vector>
+
+#include "base/log.hh"
+
+namespace obj {
+namespace {
+
+using Json = nlohmann::ordered_json;
+
+std::string text_of(const Json& json) {
+  // Addresses come from other nodes and may hold any bytes.
+  return json.dump(-1, ' ', false, Json::error_handler_t::replace);
+}
+
+std::string failure(const std::string& why) { return text_of({{"error", why}}); }
+std::string failure(const Error& error) {
+  return failure("the directory did not answer: " + log::Field("", error).value);
+}
+std::string alone() { return failure("this objd is alone: it has no listen address"); }
+
+const char* status_text(directory::NodeStatus status) {
+  switch (status) {
+    case directory::NodeStatus::kAlive: return "alive";
+    case directory::NodeStatus::kDead: return "dead";
+    case directory::NodeStatus::kUnknown: break;
+  }
+  return "unknown";
+}
+
+const char* state_text(directory::CopyState state) {
+  switch (state) {
+    case directory::CopyState::kSealed: return "sealed";
+    case directory::CopyState::kSpilled: return "spilled";
+    case directory::CopyState::kShared: return "shared";
+    case directory::CopyState::kPartial: break;
+  }
+  return "partial";
+}
+
+Json text_or_null(const std::optional<Error>& error) {
+  return error ? Json(log::Field("", *error).value) : Json();
+}
+
+Json json_of(const std::vector<directory::ReplicaStatus>& directories) {
+  Json list = Json::array();
+  for (const directory::ReplicaStatus& each : directories) {
+    list.push_back({{"address", each.address},
+                    {"connected", each.is_connected},
+                    {"asked", each.is_asked},
+                    {"trouble", text_or_null(each.trouble)}});
+  }
+  return list;
+}
+
+// What reads of that node go over; nothing if there were none, or no choice.
+Json json_of(const directory::NodeAnswer& node, const std::vector<ReadPath>& paths) {
+  const auto path = std::ranges::find(paths, node.info.node, &ReadPath::node);
+  const bool is_known = path != paths.end();
+  return {{"node", node.info.node.node},
+          {"incarnation", incarnation_text(node.info.node.incarnation)},
+          {"status", status_text(node.status)},
+          {"address", node.info.address},
+          {"arena_bytes", node.info.arena_bytes},
+          {"used_bytes", node.load.used_bytes},
+          {"load", node.load.load},
+          {"transport", is_known ? Json(path->transport) : Json()},
+          {"transport_text", is_known ? Json(path->text) : Json()}};
+}
+
+// `url`: of its record, if there is one that this node reaches.
+Json json_of(const directory::Location& location, const std::string& url) {
+  const directory::Copy& copy = location.copy;
+  if (copy.state == directory::CopyState::kShared) {
+    return {{"node", location.node.node},
+            {"role", "record"},
+            {"state", state_text(copy.state)},
+            {"url", url.empty() ? Json() : Json(url)}};
+  }
+  Json json{{"node", location.node.node},
+            {"incarnation", incarnation_text(location.node.incarnation)},
+            {"role", copy.role == CopyRole::kPrimary ? "primary" : "secondary"},
+            {"state", state_text(copy.state)},
+            {"slot", copy.slot},
+            {"generation", copy.generation},
+            {"offset", copy.offset}};
+  if (!url.empty()) json["url"] = url;
+  return json;
+}
+
+Json json_of(const TransferDescription& transfer) {
+  Json sources = Json::array();
+  for (const auto& [node, bytes_per_s] : transfer.sources) {
+    sources.push_back({{"node", node.node}, {"bytes_per_s", bytes_per_s}});
+  }
+  return {{"id", to_hex(transfer.id)},        {"class", to_string(transfer.pull_class)},
+          {"bytes", transfer.transfer_bytes}, {"done_bytes", transfer.verified_bytes},
+          {"waits_for", transfer.waits_for},  {"sources", sources}};
+}
+
+Json json_of(const verbs::Downgrades& downgrades, uint64_t now_ns) {
+  Json last;
+  if (const auto& one = downgrades.last) {
+    last = {{"node", one->node != 0 ? Json(one->node) : Json()},
+            {"why", one->why},
+            {"age_s", static_cast<double>(now_ns - std::min(one->at_ns, now_ns)) / 1e9}};
+  }
+  return {{"everywhere", downgrades.is_everywhere},
+          {"nodes", downgrades.nodes},
+          {"count", downgrades.count},
+          {"diverted", downgrades.diverted},
+          {"asked_again", downgrades.asked_again},
+          {"last", last}};
+}
+
+}  // namespace
+
+std::string incarnation_text(uint64_t incarnation) {
+  char text[17];
+  std::snprintf(text, sizeof text, "%016llx", static_cast<unsigned long long>(incarnation));
+  return text;
+}
+
+std::string transfers_report(Cluster* cluster, uint64_t now_ns) {
+  if (cluster == nullptr) return alone();
+  PullManager& pulls = cluster->objects().pulls();
+  Json list = Json::array();
+  for (const TransferDescription& transfer : pulls.transfers(now_ns)) {
+    list.push_back(json_of(transfer));
+  }
+  return text_of({{"transfers", list},
+                  {"wanted_objects", pulls.wanted_objects()},
+                  {"in_flight_bytes", pulls.in_flight_bytes()}});
+}
+
+void report_nodes(Cluster* cluster, uint64_t now_ns, const ReportReader& done) {
+  if (cluster == nullptr) return done(alone());
+  const uint32_t self = cluster->self().node;
+  const auto answer = [cluster, self,
+                       done](const Result<std::vector<directory::NodeAnswer>>& nodes) {
+    if (!nodes) return done(failure(nodes.error()));
+    const std::vector<ReadPath> paths = cluster->read_paths();
+    Json list = Json::array();
+    for (const directory::NodeAnswer& node : *nodes) list.push_back(json_of(node, paths));
+    done(text_of({{"self", self}, {"nodes", list}}));
+  };
+  const auto asked = cluster->objects().list_nodes(now_ns, answer);
+  if (!asked) done(failure(asked.error()));
+}
+
+void report_locations(Cluster* cluster, const ObjectId& id, uint64_t now_ns,
+                      const ReportReader& done) {
+  if (cluster == nullptr) return done(alone());
+  const auto answer = [cluster, id, done](const Result<directory::Located>& located) {
+    if (!located && located.error().code == ErrorCode::kNotFound) {
+      return done(text_of({{"id", to_hex(id)}, {"copies_known", 0}, {"copies", Json::array()}}));
+    }
+    if (!located) return done(failure(located.error()));
+    Json copies = Json::array();
+    for (const directory::Location& location : located->copies) {
+      copies.push_back(json_of(location, cluster->objects().url_of(id, location)));
+    }
+    done(text_of({{"id", to_hex(id)},
+                  {"data_bytes", located->shape.data_bytes},
+                  {"metadata_bytes", located->shape.metadata_bytes},
+                  {"copies_known", located->copies_known},
+                  {"copies", copies}}));
+  };
+  const auto asked = cluster->objects().locate(id, now_ns, answer);
+  if (!asked) done(failure(asked.error()));
+}
+
+std::string cluster_summary(Cluster& cluster, uint64_t now_ns) {
+  RemoteObjects& objects = cluster.objects();
+  const SameHostCounts same_host = cluster.same_host();
+  return text_of({{"node", cluster.self().node},
+                  {"address", cluster.address()},
+                  {"address_guarded", cluster.is_guarded()},
+                  {"transport", cluster.transport_text()},
+                  {"downgrades", json_of(cluster.downgrades(), now_ns)},
+                  {"directory", cluster.directory_address()},
+                  {"directory_embedded", cluster.has_directory()},
+                  {"directory_connected", objects.directory().connected()},
+                  {"directory_trouble", text_or_null(objects.directory().trouble())},
+                  {"directories", json_of(objects.directory().replicas())},
+                  {"reports_refused", objects.directory().reports_refused()},
+                  {"pulls", objects.pulls().running_pulls()},
+                  {"wanted_objects", objects.pulls().wanted_objects()},
+                  {"in_flight_bytes", objects.pulls().in_flight_bytes()},
+                  {"reads_in_flight", objects.reads_in_flight()},
+                  {"pulled_bytes", objects.pulled_bytes()},
+                  {"same_host",
+                   {{"neighbours", same_host.neighbours},
+                    {"readers", same_host.readers},
+                    {"read_bytes", same_host.read_bytes}}}});
+}
+
+}  // namespace obj

@@ -1,0 +1,190 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "spill/disk/orphaned_records.hh"
+
+#include <algorithm>
+#include <iterator>
+#include <memory>
+#include <unordered_map>
+#include <utility>
+
+#include "base/clock.hh"
+#include "base/log.hh"
+#include "spill/disk/local_spill.hh"
+
+namespace obj {
+namespace {
+
+constexpr uint64_t kNsPerSecond = 1'000'000'000;
+constexpr uint64_t kClosePatienceNs = 10 * kNsPerSecond;
+
+constexpr std::chrono::milliseconds kPause{200};
+
+// What this thread opens only reads indexes and removes.
+class Nobody : public SpillCompletions {
+ public:
+  void on_written(SpillCookie, const Result<SpillPlace>&) override {}
+  void on_restored(SpillCookie, const Result<void>&) override {}
+  void on_moved(const ObjectId&, const SpillPlace&, const SpillPlace&) override {}
+};
+
+// Null: the owner lives, or the directory cannot be read.
+std::unique_ptr<LocalSpill> open_store_of(const OrphanedRecords::OpenDisk& open_disk,
+                                          SpillDirectoryOptions directory, uint32_t owner) {
+  directory.owner = owner;
+  // Another node may be at it just now. A living owner does not let go.
+  directory.lock_patience_ns = kNsPerSecond;
+  auto disk = open_disk();
+  if (!disk) return nullptr;
+  auto opened = LocalSpill::open({.directories = {directory}, .writer = {}}, std::move(*disk), {});
+  return opened ? std::move(*opened) : nullptr;
+}
+
+// False: what was removed may not be gone for good.
+bool close_store(LocalSpill& store) {
+  Nobody nobody;
+  store.set_completions(nobody);
+  const bool is_in_time = store.close(monotonic_ns() + kClosePatienceNs);
+  // A store that fails is closed all the same, and keeps the error until a commit succeeds.
+  return is_in_time && store.status().directories.front().failure.empty();
+}
+
+// Those of `records`, all of one writer, that are gone for good afterwards. Blocks.
+std::vector<LeftRecord> remove_all(const OrphanedRecords::OpenDisk& open_disk,
+                                   const SpillDirectoryOptions& directory,
+                                   const std::vector<LeftRecord>& records) {
+  const auto store = open_store_of(open_disk, directory, directory.owner);
+  if (store == nullptr) return {};
+  struct Wanted {
+    LeftRecord record;
+    bool is_found = false;
+  };
+  std::unordered_multimap<ObjectId, Wanted, ObjectIdHash> wanted;
+  for (const LeftRecord& record : records) wanted.emplace(record.copy.id, Wanted{record});
+  for (const FoundRecord& found : store->findings().records) {
+    auto [each, end] = wanted.equal_range(found.copy.id);
+    for (; each != end; ++each) {
+      if (each->second.record.copy.origin != found.copy.origin) continue;
+      each->second.is_found = true;
+      store->remove(found.place);
+    }
+  }
+  // What is not there is gone, unless it is in what could not be read.
+  const SpillFindings& findings = store->findings();
+  const bool is_all_read = findings.damaged_segments + findings.unread_pages == 0;
+  if (!close_store(*store)) return {};
+  std::vector<LeftRecord> gone;
+  for (const auto& [id, each] : wanted) {
+    if (each.is_found || is_all_read) gone.push_back(each.record);
+  }
+  return gone;
+}
+
+// Who was ever here, by their locks: first the one before `self` in the ring, and so on.
+std::vector<uint32_t> predecessors(const OrphanedRecords::OpenDisk& open_disk,
+                                   const SpillDirectoryOptions& directory) {
+  std::vector<uint32_t> owners;
+  const auto disk = open_disk();
+  if (!disk) return owners;
+  const auto opened = (*disk)->open_directory(directory.path);
+  const auto names = opened ? (*disk)->list(*opened) : Result<std::vector<std::string>>{};
+  if (!names) return owners;
+  for (const std::string& name : *names) {
+    const auto owner = lock_owner(name);
+    if (owner && *owner != directory.owner) owners.push_back(*owner);
+  }
+  std::ranges::sort(owners, {}, [&](uint32_t owner) { return directory.owner - owner; });
+  return owners;
+}
+
+// Blocks.
+std::vector<LeftRecord> find_all(const OrphanedRecords::OpenDisk& open_disk,
+                                 const SpillDirectoryOptions& directory) {
+  std::vector<LeftRecord> records;
+  for (const uint32_t owner : predecessors(open_disk, directory)) {
+    const auto store = open_store_of(open_disk, directory, owner);
+    if (store == nullptr) break;
+    for (const FoundRecord& found : store->findings().records) {
+      const auto place = store->shared_place(found.place);
+      if (place) records.push_back({found.copy, *place});
+    }
+    close_store(*store);
+  }
+  return records;
+}
+
+}  // namespace
+
+OrphanedRecords::~OrphanedRecords() {
+  if (!thread_.joinable()) return;
+  {
+    const std::lock_guard lock(mutex_);
+    is_ending_ = true;
+  }
+  has_orders_.notify_one();
+  thread_.join();
+}
+
+void OrphanedRecords::remove(const SpillDirectoryOptions& directory, const LeftRecord& record) {
+  SpillDirectoryOptions its_own = directory;
+  its_own.owner = record.place.writer();
+  ask(its_own, record);
+}
+
+void OrphanedRecords::look(const SpillDirectoryOptions& directory) { ask(directory, {}); }
+
+void OrphanedRecords::ask(const SpillDirectoryOptions& directory, const LeftRecord& record) {
+  pending_++;
+  {
+    const std::lock_guard lock(mutex_);
+    orders_.push_back({directory, record});
+  }
+  has_orders_.notify_one();
+  if (!thread_.joinable()) thread_ = std::thread([this] { work(); });
+}
+
+OrphanedRecords::News OrphanedRecords::take_news() {
+  const std::lock_guard lock(mutex_);
+  pending_ -= std::exchange(done_, 0);
+  return std::exchange(news_, {});
+}
+
+// The oldest one, with all that are about the same node's records: opening those reads indexes.
+std::vector<OrphanedRecords::Order> OrphanedRecords::take_orders() {
+  const Order first = orders_.front();
+  const auto is_other = [&](const Order& order) {
+    return order.directory.path != first.directory.path ||
+           order.directory.owner != first.directory.owner ||
+           (order.record.place.store == 0) != (first.record.place.store == 0);
+  };
+  const auto same = std::stable_partition(orders_.begin(), orders_.end(), is_other);
+  std::vector<Order> orders(same, orders_.end());
+  orders_.erase(same, orders_.end());
+  return orders;
+}
+
+void OrphanedRecords::work() {
+  std::unique_lock lock(mutex_);
+  for (;;) {
+    has_orders_.wait(lock, [this] { return is_ending_ || !orders_.empty(); });
+    if (is_ending_) return;
+    const std::vector<Order> orders = take_orders();
+    lock.unlock();
+    const SpillDirectoryOptions& directory = orders.front().directory;
+    News news;
+    if (orders.front().record.place.store == 0) {
+      news.found = find_all(open_disk_, directory);
+    } else {
+      std::vector<LeftRecord> records;
+      for (const Order& order : orders) records.push_back(order.record);
+      news.removed = remove_all(open_disk_, directory, records);
+    }
+    lock.lock();
+    std::ranges::move(news.found, std::back_inserter(news_.found));
+    std::ranges::move(news.removed, std::back_inserter(news_.removed));
+    done_ += orders.size();
+    // A node that comes back tries to have its lock every 50 ms.
+    has_orders_.wait_for(lock, kPause, [this] { return is_ending_; });
+  }
+}
+
+}  // namespace obj

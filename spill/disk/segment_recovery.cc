@@ -1,0 +1,172 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "spill/disk/segment_recovery.hh"
+
+#include <algorithm>
+#include <cstring>
+#include <ranges>
+#include <utility>
+
+#include "base/check.hh"
+
+namespace obj {
+namespace {
+
+// Whether a record of these sizes can lie there: nothing that follows needs to doubt it.
+bool is_possible(const IndexEntry& entry, const SegmentShape& shape) {
+  if (entry.offset() < shape.records_begin() || entry.size_bytes() == 0) return false;
+  if (entry.offset() >= shape.segment_bytes) return false;
+  if (entry.size_bytes() > shape.segment_bytes - entry.offset()) return false;
+  if (entry.payload_bytes > shape.segment_bytes) {
+    // Compressed payloads are never larger than a run, and others lie in the segment.
+    return false;
+  }
+  if (!could_hold(entry.payload_bytes, entry.what())) return false;
+  const RecordShape raw = raw_shape(entry.payload_bytes);
+  if (entry.layout != shape_of(entry.payload_bytes, entry.size_bytes()).layout) return false;
+  if (entry.layout == RecordLayout::kInPlace && entry.offset() % kSpillBlock != 0) return false;
+  const bool is_raw = entry.size_bytes() == raw.size_bytes();
+  if (is_raw != (entry.codec == SpillCodec::kNone)) return false;
+  return is_raw ||
+         (entry.size_bytes() < raw.size_bytes() && entry.size_bytes() > sizeof(RecordHeader) &&
+          entry.size_bytes() <= kFusedBytesMax);
+}
+
+// It is as it was written, whatever it says.
+bool is_whole(std::span<const std::byte> block) {
+  SegmentHeader header;
+  if (block.size() < sizeof header) return false;
+  std::memcpy(&header, block.data(), sizeof header);
+  SegmentHeader sealed = header;
+  seal(sealed);
+  return sealed.checksum == header.checksum;
+}
+
+bool is_same(const IndexEntry& one, const IndexEntry& other) {
+  return one.offset_units == other.offset_units && one.sequence == other.sequence;
+}
+
+}  // namespace
+
+IndexReading::IndexReading(uint64_t number, const SegmentShape& shape, uint64_t file_bytes)
+    : found_{.segment = Segment(number, shape)}, shape_(shape), file_bytes_(file_bytes) {
+  OBJ_CHECK(shape.is_sound());
+}
+
+void IndexReading::read(uint32_t first, std::span<const std::byte> pages) {
+  OBJ_CHECK(pages.size() % kSpillBlock == 0 &&
+            first + pages.size() / kSpillBlock <= shape_.page_count());
+  for (uint64_t at = 0; at < pages.size(); at += kSpillBlock) {
+    const auto page = pages.subspan(at, kSpillBlock);
+    if (!is_zero(page)) read_page(first + static_cast<uint32_t>(at / kSpillBlock), page);
+  }
+}
+
+RecoveredSegment IndexReading::finish() {
+  drop_overlaps();
+  std::ranges::sort(candidates_, {}, &Candidate::slot);
+  for (const Candidate& each : candidates_) found_.segment.restore_entry(each.slot, each.entry);
+  return std::move(found_);
+}
+
+void IndexReading::read_page(uint32_t number, std::span<const std::byte> bytes) {
+  IndexPage page;
+  std::memcpy(&page, bytes.data(), sizeof page);
+  if (is_sound(page.head, found_.segment.number(), number)) {
+    found_.durable_sequence = std::max(found_.durable_sequence, page.head.durable_sequence);
+  } else if (!is_zero(bytes.first(sizeof page.head))) {
+    found_.damaged_pages++;
+    found_.segment.touch_page(number);
+  }
+  for (uint32_t i = 0; i < IndexPage::kEntries; i++) {
+    if (is_zero(std::as_bytes(std::span(&page.entries[i], 1)))) continue;
+    read_entry(number * IndexPage::kEntries + i, page.entries[i]);
+  }
+}
+
+void IndexReading::read_entry(uint32_t slot, const IndexEntry& entry) {
+  if (!is_sound(entry, found_.segment.number(), slot) || !is_possible(entry, shape_)) {
+    found_.damaged_entries++;
+    return found_.segment.touch_page(slot / IndexPage::kEntries);
+  }
+  found_.last_sequence = std::max(found_.last_sequence, entry.sequence);
+  if (entry.offset() + entry.size_bytes() > file_bytes_) return lose(slot);
+  candidates_.push_back({slot, entry});
+}
+
+void IndexReading::lose(uint32_t slot) {
+  found_.lost_records++;
+  found_.segment.touch_page(slot / IndexPage::kEntries);
+}
+
+// Two records never share bytes. Where an index says so, the later one was written over the
+// earlier.
+void IndexReading::drop_overlaps() {
+  std::ranges::sort(candidates_, {}, [](const Candidate& each) {
+    return std::pair(each.entry.offset_units, each.slot);
+  });
+  std::vector<Candidate> kept;
+  for (const Candidate& each : candidates_) {
+    bool is_kept = true;
+    while (is_kept && !kept.empty() && end_of(kept.back()) > each.entry.offset()) {
+      if (is_same(kept.back().entry, each.entry)) {
+        // An entry that left a page which could not be written, mostly for a later one.
+        found_.segment.touch_page(kept.back().slot / IndexPage::kEntries);
+        kept.pop_back();
+      } else if (kept.back().entry.sequence > each.entry.sequence) {
+        lose(each.slot);
+        is_kept = false;
+      } else {
+        lose(kept.back().slot);
+        kept.pop_back();
+      }
+    }
+    if (is_kept) kept.push_back(each);
+  }
+  candidates_ = std::move(kept);
+}
+
+uint64_t IndexReading::end_of(const Candidate& each) {
+  return each.entry.offset() + each.entry.size_bytes();
+}
+
+Result<SegmentShape> read_segment_header(uint64_t number, std::span<const std::byte> block) {
+  SegmentHeader header;
+  if (block.size() < sizeof header) {
+    return std::unexpected(Error{ErrorCode::kInvalid, 0, "segment header: file too short"});
+  }
+  std::memcpy(&header, block.data(), sizeof header);
+  if (!is_sound(header, number)) {
+    return std::unexpected(Error{ErrorCode::kInvalid, 0, "segment header: damaged"});
+  }
+  const SegmentShape shape{header.segment_bytes, header.index_bytes};
+  if (!shape.is_sound()) {
+    return std::unexpected(Error{ErrorCode::kInvalid, 0, "segment header: impossible sizes"});
+  }
+  return shape;
+}
+
+uint32_t index_pages_max(uint64_t file_bytes) {
+  return SegmentShape::with(file_bytes, SegmentShape::kBytesARecord.front()).page_count();
+}
+
+bool is_index_page(uint64_t number, uint32_t page, std::span<const std::byte> bytes) {
+  IndexPageHead head;
+  std::memcpy(&head, bytes.data(), sizeof head);
+  return is_sound(head, number, page);
+}
+
+// Entries lie where they do whatever the shape, and records behind the true index: so the smallest
+// shape that has room for all pages that were written is as good as the true one.
+Result<SegmentShape> rebuild_shape(uint64_t file_bytes, std::span<const std::byte> header,
+                                   uint32_t written_pages) {
+  if (is_whole(header)) {
+    return std::unexpected(Error{ErrorCode::kInvalid, 0, "segment header: of another segment"});
+  }
+  for (const uint64_t bytes_a_record : SegmentShape::kBytesARecord | std::views::reverse) {
+    const SegmentShape shape = SegmentShape::with(file_bytes, bytes_a_record);
+    if (written_pages > 0 && shape.is_sound() && shape.page_count() >= written_pages) return shape;
+  }
+  return std::unexpected(Error{ErrorCode::kInvalid, 0, "segment header: damaged"});
+}
+
+}  // namespace obj

@@ -1,0 +1,382 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "spill/disk/spill_reader.hh"
+
+#include <algorithm>
+#include <cerrno>
+#include <cstring>
+#include <utility>
+
+#include "base/check.hh"
+#include "spill/prefetch.hh"
+
+namespace obj {
+namespace {
+
+// A record in place is two reads. Half of them may have ended and wait for this thread, and the
+// disk has work all the same.
+constexpr uint32_t kReadDepth = 128;
+// A gap between two wanted records that is cheaper to read than to ask for the second apart.
+constexpr uint64_t kGapMax = uint64_t{16} << 10;
+constexpr uint64_t kRunBytesMax = uint64_t{256} << 10;
+
+// Tags are {piece, index of the read}; the piece of a head or a run is none.
+constexpr uint64_t kNoPiece = INT32_MAX;
+// Those of openings are greater, which no piece number reaches.
+constexpr uint64_t kOpeningFirst = uint64_t{1} << 63;
+constexpr uint64_t tag_of(uint64_t index, uint64_t piece) { return piece << 32 | index; }
+
+Error no_such_segment() { return {ErrorCode::kNotFound, ENOENT, "no such segment"}; }
+
+ExpectedRecord expected_of(const RestoreOrder& order) {
+  return {order.place.segment, order.place.offset, order.place.size, order.copy,
+          order.destination.size()};
+}
+
+uint64_t first_block(const SpillPlace& place) { return place.offset / kSpillBlock * kSpillBlock; }
+uint64_t end_block(const SpillPlace& place) {
+  return round_up(place.offset + place.size, kSpillBlock);
+}
+
+// Whether a record of this payload can have that place at all: a place may come from another node.
+bool is_possible(const RestoreOrder& order) {
+  const SpillPlace& place = order.place;
+  constexpr uint64_t kEndMax = kRecordAlign * UINT32_MAX;
+  if (place.offset % kRecordAlign != 0 || place.size % kRecordAlign != 0) return false;
+  if (place.offset > kEndMax || place.size > kEndMax - place.offset) return false;
+  const RecordShape shape = shape_of(order.destination.size(), place.size);
+  if (shape.layout == RecordLayout::kInPlace) return place.offset % kSpillBlock == 0;
+  return place.size >= sizeof(RecordHeader) && place.size <= kFusedBytesMax;
+}
+
+}  // namespace
+
+SpillReader::~SpillReader() { OBJ_CHECK(reads_.size() == free_.size()); }
+
+void SpillReader::restore(std::span<const RestoreOrder> orders) {
+  for (const RestoreOrder& order : orders) {
+    const bool is_small = order.destination.size() < kInPlaceMin;
+    OBJ_CHECK(is_small || reinterpret_cast<uintptr_t>(order.destination.data()) % kSpillBlock == 0);
+    wait({order});
+  }
+}
+
+void SpillReader::wait(const Job& job) {
+  const SpillPlace& place = job.order.place;
+  lanes_[place.store].waiting.emplace(Position{place.segment, place.offset}, job);
+}
+
+size_t SpillReader::waiting() const {
+  size_t sum = 0;
+  for (const auto& [store, lane] : lanes_) sum += lane.waiting.size();
+  return sum;
+}
+
+void SpillReader::follow(const SpillPlace& from, const SpillPlace& to) {
+  const Position position{from.segment, from.offset};
+  Waiting& waiting = lanes_[from.store].waiting;
+  for (auto at = waiting.find(position); at != waiting.end(); at = waiting.find(position)) {
+    Job job = at->second;
+    waiting.erase(at);
+    job.order.place = to;
+    wait(job);
+  }
+}
+
+bool SpillReader::is_reading(uint16_t store) const {
+  return std::ranges::any_of(
+             reads_, [&](const auto& read) { return read != nullptr && read->store == store; }) ||
+         std::ranges::any_of(openings_,
+                             [&](const auto& each) { return each.second.store == store; });
+}
+
+bool SpillReader::step() {
+  for (auto& [tag, opening] : openings_) {
+    if (!is_silent(opening.store)) continue;
+    for (const Job& job : std::exchange(opening.jobs, {})) wait(job);
+  }
+  for (auto& [store, lane] : lanes_) {
+    while (may_post(store)) {
+      if (lane.unposted) {
+        post_pieces(lane);
+      } else if (lane.waiting.empty() || !post_next(lane)) {
+        break;
+      }
+    }
+  }
+  // In the same step, since the next one may begin with the loss of the directory, and of what is
+  // known of other copies.
+  const std::vector<Ended> ended = std::exchange(ended_, {});
+  for (const Ended& each : ended) tell(each.job, each.result);
+  return !ended.empty();
+}
+
+bool SpillReader::is_silent(uint16_t store) const {
+  return store < directories_.size() && directories_[store] != nullptr &&
+         directories_[store]->is_silent();
+}
+
+// What is for a directory that is silent, or not there, ends at once.
+bool SpillReader::may_post(uint16_t store) const {
+  return store >= directories_.size() || directories_[store] == nullptr || is_silent(store) ||
+         directories_[store]->work().reads_in_flight() < kReadDepth;
+}
+
+void SpillReader::cancel_waiting() {
+  for (auto& [store, lane] : lanes_) {
+    for (const auto& [position, job] : std::exchange(lane.waiting, {})) {
+      ended_.push_back({job, std::unexpected(Error{ErrorCode::kCancelled, 0, "restore: closing"})});
+    }
+  }
+}
+
+// False if there is no staging now.
+bool SpillReader::post_next(Lane& lane) {
+  auto at = lane.waiting.lower_bound(lane.next);
+  if (at == lane.waiting.end()) at = lane.waiting.begin();
+  const RestoreOrder& order = at->second.order;
+  const auto file = admit(order);
+  if (!file || !*file) {
+    const Job job = at->second;
+    lane.waiting.erase(at);
+    file ? open_for(job) : ended_.push_back({job, std::unexpected(file.error())});
+    return true;
+  }
+  const RecordShape shape = shape_of(order.destination.size(), order.place.size);
+  return shape.layout == RecordLayout::kPacked ? start_packed(lane, at, **file)
+                                               : start_in_place(lane, at, **file);
+}
+
+void SpillReader::open_for(const Job& job) {
+  const SpillPlace& place = job.order.place;
+  const auto known = std::ranges::find_if(openings_, [&](const auto& each) {
+    return each.second.store == place.store && each.second.segment == place.segment;
+  });
+  if (known != openings_.end()) return known->second.jobs.push_back(job);
+  const uint64_t tag = kOpeningFirst + next_opening_++;
+  Opening& opening = openings_[tag];
+  opening = {place.store, place.segment, segment_name(place.segment), 0, {job}};
+  DiskOrder order{.kind = DiskOrder::Kind::kOpen};
+  order.file = directories_[place.store]->directory();
+  order.name = opening.name.c_str();
+  order.opened = &opening.file;
+  directories_[place.store]->work().post(order, *this, tag);
+}
+
+void SpillReader::on_opened(uint64_t tag, const Result<void>& result) {
+  const Opening opening = openings_.extract(tag).mapped();
+  if (result) directories_[opening.store]->opened(opening.segment, opening.file);
+  for (const Job& job : opening.jobs) {
+    if (result) {
+      wait(job);
+    } else if (result.error().system_errno == ENOENT) {
+      ended_.push_back({job, std::unexpected(no_such_segment())});
+    } else {
+      ended_.push_back({job, std::unexpected(result.error())});
+    }
+  }
+}
+
+// Nothing: the file must be opened first. kNotFound, kTimeout.
+Result<std::optional<DiskFile>> SpillReader::admit(const RestoreOrder& order) const {
+  const SpillPlace& place = order.place;
+  if (place.store >= directories_.size() || directories_[place.store] == nullptr ||
+      !is_possible(order)) {
+    return std::unexpected(Error{ErrorCode::kNotFound, 0, "restore: no such place"});
+  }
+  SpillDirectory& directory = *directories_[place.store];
+  // It is let go once nobody reads from it; its files could be read for as long as that takes.
+  if (directory.is_gone()) {
+    return std::unexpected(Error{ErrorCode::kNotFound, ENOENT, "restore: directory removed"});
+  }
+  if (directory.is_silent()) return std::unexpected(*directory.failure());
+  if (directory.is_own(place.segment)) {
+    const IndexEntry* const entry = directory.find(place.segment, place.offset);
+    if (entry == nullptr || entry->what() != order.copy || entry->size_bytes() != place.size ||
+        entry->payload_bytes != order.destination.size()) {
+      return std::unexpected(Error{ErrorCode::kNotFound, 0, "restore: no such record"});
+    }
+  }
+  return directory.file_for_read(place.segment);
+}
+
+// Keeps the room of the record as it is; the order is the read's from now on.
+void SpillReader::take(Lane& lane, Waiting::iterator at, Read& read) {
+  const SpillPlace& place = at->second.order.place;
+  SpillDirectory& directory = *directories_[place.store];
+  if (directory.is_own(place.segment)) directory.pin(place.segment, place.offset, place.size);
+  lane.next = at->first;
+  read.jobs.push_back(at->second);
+  lane.waiting.erase(at);
+}
+
+bool SpillReader::start_packed(Lane& lane, Waiting::iterator first, DiskFile file) {
+  const SpillPlace place = first->second.order.place;
+  const uint64_t begin = first_block(place);
+  uint64_t end = end_block(place);
+  std::vector<Waiting::iterator> run{first};
+  for (auto at = std::next(first); at != lane.waiting.end() && !first->second.is_alone; ++at) {
+    const RestoreOrder& order = at->second.order;
+    if (order.place.segment != place.segment) break;
+    if (at->second.is_alone || !admit(order)) break;
+    const RecordShape shape = shape_of(order.destination.size(), order.place.size);
+    if (shape.layout != RecordLayout::kPacked) break;
+    if (first_block(order.place) > end + kGapMax) break;
+    if (end_block(order.place) - begin > kRunBytesMax) break;
+    end = std::max(end, end_block(order.place));
+    run.push_back(at);
+  }
+  const auto staged = directories_[place.store]->staging().take(end - begin);
+  if (staged.empty()) return false;
+  auto read = std::make_unique<Read>();
+  read->store = place.store;
+  read->file = file;
+  read->begin = begin;
+  read->staged = staged;
+  read->is_posted = true;
+  for (const auto at : run) take(lane, at, *read);
+  const uint64_t index = add(std::move(read));
+  post_read(tag_of(index, kNoPiece), *reads_[index], begin, staged);
+  return true;
+}
+
+bool SpillReader::start_in_place(Lane& lane, Waiting::iterator at, DiskFile file) {
+  const RestoreOrder& order = at->second.order;
+  const RecordShape shape = shape_of(order.destination.size(), order.place.size);
+  const auto staged = directories_[order.place.store]->staging().take(shape.head_bytes);
+  if (staged.empty()) return false;
+  auto read = std::make_unique<Read>();
+  read->store = order.place.store;
+  read->file = file;
+  read->begin = order.place.offset;
+  read->staged = staged;
+  read->is_in_place = true;
+  read->shape = shape;
+  read->sums = PieceSums((shape.body_bytes + kPieceBytes - 1) / kPieceBytes + 1);
+  take(lane, at, *read);
+  const uint64_t index = add(std::move(read));
+  post_read(tag_of(index, kNoPiece), *reads_[index], reads_[index]->begin, staged);
+  lane.unposted = index;
+  post_pieces(lane);
+  return true;
+}
+
+void SpillReader::post_pieces(Lane& lane) {
+  const uint64_t index = *lane.unposted;
+  Read& read = *reads_[index];
+  const uint64_t body_bytes = read.shape.body_bytes;
+  const auto body = read.jobs[0].order.destination.first(body_bytes);
+  if (is_silent(read.store) && !read.error) read.error = directories_[read.store]->failure();
+  while (!read.error && read.next_piece * kPieceBytes < body_bytes) {
+    if (!may_post(read.store)) return;
+    const uint64_t at = read.next_piece * kPieceBytes;
+    post_read(tag_of(index, read.next_piece++), read, read.begin + read.shape.head_bytes + at,
+              body.subspan(at, std::min(kPieceBytes, body_bytes - at)));
+  }
+  lane.unposted.reset();
+  read.is_posted = true;
+  if (read.pending == 0) end(index);
+}
+
+void SpillReader::post_read(uint64_t tag, const Read& read, uint64_t offset,
+                            std::span<std::byte> memory) {
+  DiskOrder order{.kind = DiskOrder::Kind::kRead, .file = read.file};
+  order.offset = offset;
+  order.size_bytes = memory.size();
+  order.memory = memory.data();
+  reads_[static_cast<uint32_t>(tag)]->pending++;
+  directories_[read.store]->work().post(order, *this, tag);
+}
+
+uint64_t SpillReader::add(std::unique_ptr<Read> read) {
+  if (free_.empty()) {
+    reads_.push_back(std::move(read));
+    return reads_.size() - 1;
+  }
+  const uint64_t index = free_.back();
+  free_.pop_back();
+  reads_[index] = std::move(read);
+  return index;
+}
+
+void SpillReader::on_work_done(uint64_t tag, const Result<void>& result) {
+  if (tag >= kOpeningFirst) return on_opened(tag, result);
+  const uint64_t index = static_cast<uint32_t>(tag);
+  const uint64_t piece = tag >> 32;
+  Read& read = *reads_[index];
+  read.pending--;
+  if (!result && !read.error) read.error = result.error();
+  if (piece != kNoPiece && !read.error) {
+    const uint64_t at = piece * kPieceBytes;
+    const uint64_t bytes = std::min(kPieceBytes, read.shape.body_bytes - at);
+    read.sums.set(piece, spill_checksum(read.jobs[0].order.destination.subspan(at, bytes)));
+  }
+  if (read.pending == 0 && read.is_posted) end(index);
+}
+
+void SpillReader::end(uint64_t index) {
+  const std::unique_ptr<Read> read = std::move(reads_[index]);
+  free_.push_back(index);
+  for (const Job& job : read->jobs) {
+    const SpillPlace& place = job.order.place;
+    SpillDirectory& directory = *directories_[place.store];
+    if (directory.is_own(place.segment)) directory.unpin(place.segment, place.offset, place.size);
+  }
+  if (read->is_in_place) {
+    ended_.push_back({read->jobs[0], finish_in_place(*read)});
+  } else {
+    end_packed(*read);
+  }
+  directories_[read->store]->staging().give_back(read->staged);
+  for (const Ended& each : std::exchange(ended_, {})) tell(each.job, each.result);
+}
+
+void SpillReader::end_packed(Read& read) {
+  // One bad block, or the end of the file, must not cost its neighbours.
+  const bool tries_again = read.error && read.jobs.size() > 1;
+  for (Job& job : read.jobs) {
+    if (tries_again) {
+      job.is_alone = true;
+      wait(job);
+    } else if (read.error) {
+      ended_.push_back({job, std::unexpected(*read.error)});
+    } else {
+      ended_.push_back({job, unpack(read, job.order)});
+    }
+  }
+}
+
+Result<void> SpillReader::unpack(const Read& read, const RestoreOrder& order) {
+  const auto bytes = read.staged.subspan(order.place.offset - read.begin, order.place.size);
+  prefetch(order.destination);
+  OBJ_TRY(const PackedRecord record, check_packed(bytes, expected_of(order)));
+  return compression_.decompress(record.header.codec, record.stored, order.destination);
+}
+
+Result<void> SpillReader::finish_in_place(Read& read) const {
+  if (read.error) return std::unexpected(*read.error);
+  const RestoreOrder& order = read.jobs[0].order;
+  OBJ_TRY(const RecordHeader header, check_header(read.staged, expected_of(order)));
+  const auto tail = read.staged.subspan(sizeof header, read.shape.tail_bytes);
+  read.sums.set(read.next_piece, spill_checksum(tail));
+  if (read.sums.total() != header.payload_checksum) return std::unexpected(damaged_payload());
+  std::memcpy(order.destination.data() + read.shape.body_bytes, tail.data(), tail.size());
+  return {};
+}
+
+void SpillReader::tell(const Job& job, const Result<void>& result) {
+  const RestoreOrder& order = job.order;
+  const uint16_t store = order.place.store;
+  if (store < directories_.size() && directories_[store] != nullptr) {
+    directories_[store]->on_restored(result, order.place.size);
+  }
+  const auto second = result || job.is_second ? std::nullopt : twins_.find(order.place);
+  if (second && result.error().code != ErrorCode::kCancelled) {
+    Job again{job};
+    again.order.place = *second;
+    again.is_second = true;
+    return wait(again);
+  }
+  completions_->on_restored(order.cookie, result);
+}
+
+}  // namespace obj

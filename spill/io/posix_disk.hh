@@ -1,0 +1,68 @@
+// SPDX-License-Identifier: Apache-2.0
+// spill/io/posix_disk.hh -- the files of a disk by number, and the calls on them that block.
+#pragma once
+
+#include <sys/stat.h>
+
+#include <cstdint>
+#include <map>
+#include <string>
+#include <vector>
+
+#include "base/result.hh"
+#include "base/unique_fd.hh"
+#include "spill/io/disk_io.hh"
+#include "spill/io/room_watch.hh"
+
+namespace obj {
+
+// What each disk of real files does the same way. How reads and writes are done is its own.
+class PosixDisk : public DiskIo {
+ public:
+  Result<DiskFile> open_directory(const std::string& path) override;
+  Result<DiskFile> lock(DiskFile directory, const std::string& name) override;
+  Result<std::string> settle_text(DiskFile directory, const std::string& name,
+                                  const std::string& text) override;
+  Result<std::vector<std::string>> list(DiskFile directory) override;
+  Result<DiskFile> open_file(DiskFile directory, const std::string& name, Open how) override;
+  Result<uint64_t> file_bytes(DiskFile file) override;
+  Result<void> remove_file(DiskFile directory, const std::string& name) override;
+  Result<DiskRoom> room(DiskFile directory) override;
+  void close_file(DiskFile file) override;
+  Result<uint64_t> run_now(const DiskOrder& order) override;
+
+ protected:
+  // Whether that is what open_directory() found for `directory`.
+  bool is_directory(DiskFile directory, const struct statx& status) const;
+  int fd_of(DiskFile file) const { return files_[file].get(); }
+  // One that an order opened.
+  DiskFile keep(UniqueFd fd);
+
+ private:
+  std::vector<UniqueFd> files_;
+  std::vector<DiskFile> unused_;
+  std::map<DiskFile, RoomWatch> rooms_;  // of directories that were asked for it
+  std::map<DiskFile, struct stat> directories_;
+};
+
+// Does the order with the calls that block; of one that opens a file, returns the descriptor. Any
+// thread.
+Result<uint64_t> run_disk_call(int fd, const DiskOrder& order);
+// For file systems without preallocation: the file has `size_bytes` at least, and room comes as it
+// is written. 0, or -1 with errno.
+int enlarge_file(int fd, uint64_t size_bytes);
+// kLimit for a full disk, else kSystem.
+Error disk_error(int system_errno, const char* where);
+const char* call_of(DiskOrder::Kind kind);
+bool is_open(DiskOrder::Kind kind);
+// How io_uring opens a segment; open_segment() does it where that fails with EINVAL.
+int segment_flags(DiskIo::Open how);
+// The alignment in bytes that direct I/O on this file needs; 0 if the kernel does not say.
+uint32_t direct_io_alignment(int fd);
+// Turns O_DIRECT off, with one warning, if the blocks of a segment are too small for that
+// alignment.
+void fit_direct_io(int fd, const char* name, uint32_t alignment_bytes);
+// With O_DIRECT; where the file system refuses it, without, and says so once. -1 with errno.
+int open_segment(int directory, const char* name, DiskIo::Open how);
+
+}  // namespace obj

@@ -1,0 +1,135 @@
+// SPDX-License-Identifier: Apache-2.0
+// tools/objbench/figures/spill_figures.cc -- spill_write_*, spill_read_1m and restore_4k: to
+// storage and back at the speed of the file system.
+#include "tools/objbench/figures/spill_figures.hh"
+
+#include <fmt/format.h>
+
+#include "tools/objbench/baselines/fio.hh"
+#include "tools/objbench/harness/spill_stage.hh"
+#include "tools/objbench/harness/storage_folder.hh"
+
+namespace objbench {
+namespace {
+
+constexpr uint64_t k4K = 4 << 10;
+constexpr uint64_t kSmallArenaBytes = uint64_t{64} << 20;
+constexpr uint64_t kLargeArenaBytes = uint64_t{512} << 20;  // holds kRandomReads objects
+constexpr uint32_t kLargeInFlight = 64;
+constexpr uint32_t kSmallInFlight = 256;
+constexpr uint32_t kRandomDepth = 32;
+constexpr size_t kRandomReads = 100'000;
+// What is spilled, and segments that wait to be used again.
+constexpr uint64_t kDiskBytes = uint64_t{3} << 30;
+
+// What is written goes when the figure has been measured.
+Outcome<Measurement> in_directory(
+    const Surroundings& surroundings,
+    const std::function<Outcome<Measurement>(const std::string&)>& measure) {
+  OBJBENCH_TRY(const StorageFolder directory,
+               StorageFolder::create(surroundings.directory, kDiskBytes));
+  return measure(directory.path());
+}
+
+std::string stage_text(const SpillStage& stage) {
+  return fmt::format("arena {}, {}", stage.pages(), stage.driver().value_or("unknown driver"));
+}
+
+// On objd's own files: the same disk is twice as fast in one place as in another.
+Outcome<FioResult> run_fio_on(const std::string& directory, FioSpec spec) {
+  OBJBENCH_TRY(spec.files, written_files(directory, kMovedBytes));
+  return run_fio(spec);
+}
+
+std::string fio_note(const std::string& stage, const FioResult& fio) {
+  return fmt::format("{}; {} io_uring O_DIRECT on the same files, buffers on {}", stage,
+                     fio.version, fio.memory);
+}
+
+struct Write {
+  SpillPass pass;
+  std::string stage;
+};
+
+Outcome<Write> write_once(const Surroundings& surroundings, const std::string& directory,
+                          uint64_t size_bytes) {
+  OBJBENCH_TRY(SpillStage stage,
+               SpillStage::open({.objd = surroundings.objd, .directory = directory}));
+  OBJBENCH_DO(stage.warm_up(kMovedBytes, size_bytes));
+  OBJBENCH_TRY(const SpillPass pass, stage.write(random_ids(kMovedBytes / size_bytes), size_bytes));
+  return Write{pass, stage_text(stage)};
+}
+
+Outcome<Measurement> measure_write(const Surroundings& surroundings, uint64_t size_bytes) {
+  return in_directory(surroundings, [&](const std::string& directory) -> Outcome<Measurement> {
+    OBJBENCH_TRY(const Write write, write_once(surroundings, directory, size_bytes));
+    // objd has ended, whose files this overwrites.
+    OBJBENCH_TRY(const FioResult fio, run_fio_on(directory, {.files = {}, .mode = "write"}));
+    return Measurement{write.pass.bytes_per_second() / 1e9, fio.bytes_per_second / 1e9,
+                       write.pass.objects, fio_note(write.stage, fio)};
+  });
+}
+
+using Reading = std::function<Outcome<SpillPass>(SpillStage&, const std::vector<obj_id>&)>;
+
+// Of small objects, drawn at random from those that only storage has.
+Outcome<Measurement> measure_restores(const Surroundings& surroundings, uint64_t memory_bytes,
+                                      const Reading& read) {
+  return in_directory(surroundings, [&](const std::string& directory) -> Outcome<Measurement> {
+    OBJBENCH_TRY(SpillStage stage, SpillStage::open({.objd = surroundings.objd,
+                                                     .directory = directory,
+                                                     .memory_bytes = memory_bytes}));
+    std::vector<obj_id> ids = random_ids(kMovedBytes / k4K);
+    if (const auto wrote = stage.write(ids, k4K); !wrote) return std::unexpected(wrote.error());
+    OBJBENCH_TRY(const FioResult fio, run_fio_on(directory, {.files = {},
+                                                             .mode = "randread",
+                                                             .block_bytes = k4K,
+                                                             .depth = kRandomDepth,
+                                                             .moved_bytes = kRandomReads * k4K}));
+    ids.resize(ids.size() - memory_bytes / k4K);  // the last ones are in memory still
+    shuffle(ids);
+    ids.resize(kRandomReads);
+    OBJBENCH_TRY(const SpillPass pass, read(stage, ids));
+    return Measurement{
+        pass.restored().objects_per_second(), fio.operations_per_second, pass.restored_objects,
+        fmt::format("{} of {} gets found it in memory; {}", pass.objects - pass.restored_objects,
+                    pass.objects, fio_note(stage_text(stage), fio))};
+  });
+}
+
+}  // namespace
+
+Outcome<Measurement> measure_spill_write_1m(const Surroundings& surroundings) {
+  return measure_write(surroundings, k1M);
+}
+
+Outcome<Measurement> measure_spill_write_4k(const Surroundings& surroundings) {
+  return measure_write(surroundings, k4K);
+}
+
+Outcome<Measurement> measure_spill_read_1m(const Surroundings& surroundings) {
+  return in_directory(surroundings, [&](const std::string& directory) -> Outcome<Measurement> {
+    OBJBENCH_TRY(SpillStage stage,
+                 SpillStage::open({.objd = surroundings.objd, .directory = directory}));
+    const std::vector<obj_id> ids = random_ids(kMovedBytes / k1M);
+    if (const auto wrote = stage.write(ids, k1M); !wrote) return std::unexpected(wrote.error());
+    OBJBENCH_TRY(const FioResult fio, run_fio_on(directory, {.files = {}, .mode = "read"}));
+    OBJBENCH_TRY(const SpillPass pass, stage.read(ids, k1M, kLargeInFlight));
+    return Measurement{pass.restored().bytes_per_second() / 1e9, fio.bytes_per_second / 1e9,
+                       pass.restored_objects, fio_note(stage_text(stage), fio)};
+  });
+}
+
+Outcome<Measurement> measure_restore_4k(const Surroundings& surroundings) {
+  return measure_restores(surroundings, kLargeArenaBytes, [](SpillStage& stage, const auto& ids) {
+    return stage.read_at_once(ids, k4K);
+  });
+}
+
+Outcome<Measurement> measure_restore_4k_single(const Surroundings& surroundings) {
+  return measure_restores(surroundings, kSmallArenaBytes, [](SpillStage& stage, const auto& ids) {
+    return stage.read(ids, k4K, kSmallInFlight);
+  });
+}
+
+}  // namespace objbench

@@ -1,0 +1,121 @@
+// SPDX-License-Identifier: Apache-2.0
+// tools/objctl/commands/get.cc -- `objctl get`: an object becomes a file, written straight from the
+// arena.
+#include <algorithm>
+#include <chrono>
+#include <cstring>
+
+#include "tools/objctl/pages/cluster_pages.hh"
+#include "tools/objctl/commands/commands.hh"
+#include "tools/objctl/io/interruption.hh"
+#include "tools/objctl/io/json_fields.hh"
+#include "tools/objctl/io/output_file.hh"
+#include "tools/objctl/term/progress.hh"
+#include "tools/objctl/io/session.hh"
+#include "tools/objctl/io/status_report.hh"
+#include "tools/objctl/term/terminal.hh"
+
+namespace objctl {
+namespace {
+
+// The first wait for an object that is known to be somewhere. The next ones are longer, since a
+// pull that is given up begins anew.
+constexpr int32_t kFirstWaitMs = 60'000;
+constexpr int32_t kLongestWaitMs = kFirstWaitMs << 10;
+constexpr size_t kChunkBytes = size_t{8} << 20;
+// How far to look for a zero byte, the mark of data that is no text.
+constexpr size_t kPeekBytes = 4096;
+
+std::span<const std::byte> bytes_of(const obj_view& view, const GetOptions& options) {
+  if (options.metadata_only) {
+    return {static_cast<const std::byte*>(view.metadata), view.metadata_bytes};
+  }
+  return {static_cast<const std::byte*>(view.data), view.data_bytes};
+}
+
+bool looks_binary(std::span<const std::byte> bytes) {
+  return std::memchr(bytes.data(), 0, std::min(bytes.size(), kPeekBytes)) != nullptr;
+}
+
+Outcome<void> write_to(OutputFile& output, std::span<const std::byte> bytes,
+                       const GetOptions& options) {
+  const auto shown = options.no_progress ? Progress::Shown::kNever : Progress::Shown::kAuto;
+  Progress progress(output.label(), bytes.size(), shown);
+  while (!bytes.empty()) {
+    if (Interruption::noted()) return interrupted(output.label());
+    const auto chunk = bytes.first(std::min(bytes.size(), kChunkBytes));
+    OBJCTL_DO(write_whole(output.fd(), chunk, output.label()));
+    progress.advance(chunk.size());
+    bytes = bytes.subspan(chunk.size());
+  }
+  return {};
+}
+
+// In this node's storage, being made here, or on another node.
+Outcome<bool> is_known(const Session& session, const ObjectName& object) {
+  obj_info info = {};
+  if (obj_stat(session.get(), &object.id, &info) == OBJ_OK) return true;
+  const Outcome<Json> locations = location_report(session, object);
+  if (locations.has_value()) return is_somewhere(*locations);
+  OBJCTL_TRY(const Json status, status_report(session, 0));
+  const bool is_alone = !field(status, "cluster").is_object();
+  if (is_alone) return false;
+  const Failure& why = locations.error();
+  return std::unexpected(Failure{why.status, "get " + object.spelling, why.cause});
+}
+
+Outcome<obj_view> get(const Session& session, const ObjectName& object, int32_t timeout_ms) {
+  obj_view view = {};
+  const int status = obj_get(session.get(), &object.id, timeout_ms, &view);
+  if (status != OBJ_OK) return library_failure(status, "get " + object.spelling);
+  return view;
+}
+
+// Without a time limit of the user's: as long as somebody has the object, and no longer.
+Outcome<obj_view> get_known(const Session& session, const ObjectName& object, bool as_json) {
+  for (int32_t wait_ms = 0;; wait_ms = std::clamp(wait_ms * 2, kFirstWaitMs, kLongestWaitMs)) {
+    Outcome<obj_view> view = get(session, object, wait_ms);
+    if (view.has_value()) return view;
+    const int status = view.error().status;
+    const bool may_come = status == OBJ_ENOTFOUND || status == OBJ_ETIMEOUT;
+    if (!may_come) return view;
+    OBJCTL_TRY(const bool is_to_come, is_known(session, object));
+    if (!is_to_come) return view;
+    if (wait_ms == 0 || as_json) continue;  // a program reads an end, not how it is going
+    Failure so_far = view.error();
+    so_far.cause += "; still waiting";
+    complain(failure_line(so_far, false));
+  }
+}
+
+}  // namespace
+
+Outcome<int> run(const GetOptions& options, const GlobalOptions& global) {
+  OBJCTL_TRY(const Session session, Session::open(global, Session::Access::kRead));
+  const std::string what = "get " + options.object.spelling;
+  OBJCTL_TRY(const obj_view view, global.timeout_ms
+                                      ? get(session, options.object, *global.timeout_ms)
+                                      : get_known(session, options.object, global.json));
+
+  const std::span<const std::byte> bytes = bytes_of(view, options);
+  if (options.file.empty() && is_terminal(STDOUT_FILENO) && looks_binary(bytes)) {
+    return std::unexpected(Failure{
+        OBJ_EINVAL, what, "binary data could upset the terminal; name a FILE, or - to insist"});
+  }
+  const Interruption interruption;
+  const auto start = std::chrono::steady_clock::now();
+  OBJCTL_TRY(OutputFile output, OutputFile::open(options.file.empty() ? "-" : options.file));
+  OBJCTL_DO(write_to(output, bytes, options));
+  OBJCTL_DO(output.commit(options.sync));
+  const std::chrono::duration<double> took = std::chrono::steady_clock::now() - start;
+  // Where the object itself goes to standard output there is no room for a report.
+  if (global.json && output.fd() != STDOUT_FILENO) {
+    OBJCTL_DO(print(json_line({{"id", id_text(options.object.id)},
+                               {"file", options.file},
+                               {"bytes", bytes.size()},
+                               {"seconds", took.count()}})));
+  }
+  return kExitOk;
+}
+
+}  // namespace objctl

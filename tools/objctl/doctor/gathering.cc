@@ -1,0 +1,227 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "tools/objctl/doctor/gathering.hh"
+
+#include <fmt/format.h>
+#include <linux/io_uring.h>
+#include <sys/resource.h>
+#include <sys/statvfs.h>
+#include <sys/syscall.h>
+#include <unistd.h>
+
+#include <algorithm>
+#include <cerrno>
+#include <charconv>
+#include <cstdio>
+#include <filesystem>
+#include <fstream>
+#include <memory>
+
+#include "tools/objctl/term/address_text.hh"
+#include "tools/objctl/io/descriptor.hh"
+#include "tools/objctl/doctor/rdma_ports.hh"
+#include "tools/objctl/doctor/tcp_attempt.hh"
+#include "tools/objctl/doctor/usable_memory.hh"
+
+namespace objctl {
+namespace {
+
+namespace fs = std::filesystem;
+
+constexpr int kConnectMs = 2000;
+constexpr uint32_t kCapIpcLock = 14;  // CAP_IPC_LOCK, a bit of CapEff in /proc/PID/status
+constexpr uint64_t kDefaultArenaPercent = 30;
+
+std::string content_of(const fs::path& path) {
+  std::ifstream file(path);
+  return {std::istreambuf_iterator<char>(file), {}};
+}
+
+std::string first_word(const fs::path& path) {
+  std::ifstream file(path);
+  std::string word;
+  file >> word;
+  return word;
+}
+
+uint64_t number_in(const fs::path& path) {
+  std::ifstream file(path);
+  uint64_t number = 0;
+  file >> number;
+  return file ? number : 0;
+}
+
+void gather_memory(std::optional<pid_t> daemon, MachineFacts& facts) {
+  gather_usable_memory(daemon, facts);
+  const fs::path pool = "/sys/kernel/mm/hugepages/hugepages-2048kB";
+  facts.huge_pages_free = number_in(pool / "free_hugepages");
+  facts.huge_pages_overcommit = number_in(pool / "nr_overcommit_hugepages");
+  facts.shmem_enabled =
+      chosen_word(content_of("/sys/kernel/mm/transparent_hugepage/shmem_enabled"));
+  struct statvfs shm = {};
+  if (::statvfs("/dev/shm", &shm) == 0) facts.shm_free_bytes = shm.f_bavail * shm.f_frsize;
+}
+
+void gather_locking(std::optional<pid_t> daemon, MachineFacts& facts) {
+  const std::string process = daemon ? std::to_string(*daemon) : "self";
+  const std::string status = content_of(fs::path("/proc") / process / "status");
+  const uint64_t capabilities = number_after(status, "CapEff:", 16).value_or(0);
+  facts.may_lock_all = (capabilities >> kCapIpcLock & 1) != 0;
+  rlimit limit = {};
+  // Another user's objd does not show its limits; ours are then the best guess.
+  if (::prlimit(daemon.value_or(0), RLIMIT_MEMLOCK, nullptr, &limit) != 0) {
+    ::getrlimit(RLIMIT_MEMLOCK, &limit);
+  }
+  if (limit.rlim_cur != RLIM_INFINITY) facts.memlock_bytes = limit.rlim_cur;
+}
+
+void gather_io_uring(MachineFacts& facts) {
+  const std::string disabled = first_word("/proc/sys/kernel/io_uring_disabled");
+  facts.io_uring_disabled = disabled.empty() ? 0 : std::atoi(disabled.c_str());
+  io_uring_params params = {};
+  const Descriptor ring(static_cast<int>(::syscall(SYS_io_uring_setup, 1, &params)));
+  facts.io_uring_errno = ring.is_open() ? 0 : errno;
+}
+
+// What `ucx_info -d` prints; nothing if there is no such program.
+std::optional<std::string> ucx_info_text() {
+  struct Close {
+    void operator()(FILE* pipe) const { ::pclose(pipe); }
+  };
+  const std::unique_ptr<FILE, Close> pipe(::popen("ucx_info -d 2>/dev/null", "re"));
+  if (pipe == nullptr) return std::nullopt;
+  std::string text;
+  char part[4096];
+  while (const size_t size = std::fread(part, 1, sizeof part, pipe.get())) text.append(part, size);
+  if (text.empty()) return std::nullopt;
+  return text;
+}
+
+void gather_storage(const Json& storage, MachineFacts& facts) {
+  if (!storage.is_object()) return;
+  facts.storage.emplace();
+  const Json& trouble = field(storage, "trouble");
+  if (trouble.is_string()) facts.storage->trouble = as_text(trouble);
+  for (const Json& each : field(storage, "directories")) {
+    facts.storage->directories.push_back(
+        {as_text(field(each, "path")), as_flag(field(each, "working")).value_or(true),
+         as_text(field(each, "failure")), as_count(field(each, "damaged_records")).value_or(0)});
+  }
+}
+
+// Where an objd that listens on `address` runs a directory, if it is told of none.
+std::string next_port(const std::string& address) {
+  const auto parts = host_port_from(address);
+  if (!parts || parts->port == 0) return address;
+  return address.substr(0, address.rfind(':') + 1) + std::to_string(parts->port + 1);
+}
+
+}  // namespace
+
+std::vector<std::string> transports_in(std::string_view ucx_info_text) {
+  constexpr std::string_view kLabel = "Transport:";
+  std::vector<std::string> transports;
+  for (size_t at = ucx_info_text.find(kLabel); at != std::string_view::npos;
+       at = ucx_info_text.find(kLabel, at + 1)) {
+    std::string_view rest = ucx_info_text.substr(at + kLabel.size());
+    rest.remove_prefix(std::min(rest.find_first_not_of(' '), rest.size()));
+    const std::string name(rest.substr(0, rest.find_first_of(" \n")));
+    if (std::ranges::find(transports, name) == transports.end()) transports.push_back(name);
+  }
+  return transports;
+}
+
+std::string chosen_word(std::string_view text) {
+  const size_t open = text.find('[');
+  const size_t close = text.find(']');
+  if (open == std::string_view::npos || close == std::string_view::npos || close < open) return "";
+  return std::string(text.substr(open + 1, close - open - 1));
+}
+
+std::optional<uint64_t> number_after(std::string_view text, std::string_view key, int base) {
+  size_t at = text.starts_with(key) ? 0 : text.find(std::string("\n").append(key));
+  if (at == std::string_view::npos) return std::nullopt;
+  if (at != 0) at++;
+  at = text.find_first_not_of(" \t", at + key.size());
+  if (at == std::string_view::npos) return std::nullopt;
+  uint64_t number = 0;
+  const auto [rest, error] =
+      std::from_chars(text.data() + at, text.data() + text.size(), number, base);
+  if (error != std::errc{}) return std::nullopt;
+  return number;
+}
+
+void gather_machine(std::optional<pid_t> daemon, MachineFacts& facts) {
+  gather_memory(daemon, facts);
+  gather_locking(daemon, facts);
+  facts.rdma_ports = rdma_ports();
+  gather_io_uring(facts);
+  if (const auto text = ucx_info_text()) facts.ucx_transports = transports_in(*text);
+}
+
+// The first that cannot be reached, or else the first.
+PortFact attempt_connect_all(const std::vector<std::string>& addresses) {
+  PortFact first;
+  for (const std::string& address : addresses) {
+    const PortFact fact = attempt_connect(address, kConnectMs);
+    if (fact.state != PortFact::State::kConnected) return fact;
+    if (first.state == PortFact::State::kNotAsked) first = fact;
+  }
+  return first;
+}
+
+void gather_directories(const Json& directories, MachineFacts& facts) {
+  std::vector<std::string> addresses;
+  for (const Json& each : directories) {
+    const std::string address = as_text(field(each, "address"));
+    if (as_flag(field(each, "asked")).value_or(false)) facts.directory.address = address;
+    addresses.push_back(address);
+    if (as_flag(field(each, "connected")).value_or(true)) continue;
+    facts.directories_missing += (facts.directories_missing.empty() ? "" : ", ") + address;
+  }
+  if (!facts.directory_connected.value_or(false)) facts.directory = attempt_connect_all(addresses);
+}
+
+void gather_daemon(const Json& status, MachineFacts& facts) {
+  const Json& arena = field(status, "arena");
+  facts.arena_bytes = as_count(field(arena, "capacity_bytes")).value_or(0);
+  if (field(arena, "pages").is_string()) facts.arena_pages = as_text(field(arena, "pages"));
+  gather_storage(field(status, "storage"), facts);
+  const Json& cluster = field(status, "cluster");
+  facts.is_alone = !cluster.is_object();
+  if (facts.is_alone) return;
+  const auto text = [&cluster](const char* key) {
+    return field(cluster, key).is_string() ? as_text(field(cluster, key)) : std::string();
+  };
+  facts.transport_in_use = text("transport");
+  facts.directory_connected = as_flag(field(cluster, "directory_connected"));
+  facts.directory_trouble = text("directory_trouble");
+  const Json& secret_file = field(field(status, "config", "secret_file"), "value");
+  if (secret_file.is_string()) facts.secret_file = as_text(secret_file);
+  facts.listen = attempt_connect(text("address"), kConnectMs);
+  facts.is_guarded = as_flag(field(cluster, "address_guarded")).value_or(true);
+  gather_directories(field(cluster, "directories"), facts);
+}
+
+void gather_ways(const Json& nodes, MachineFacts& facts) {
+  for (const Json& node : field(nodes, "nodes")) {
+    const Json& transport = field(node, "transport");
+    if (!transport.is_string()) continue;  // nothing was read from it yet
+    facts.ways.push_back({as_count(field(node, "node")).value_or(0), transport == "verbs",
+                          as_text(field(node, "transport_text"))});
+  }
+}
+
+void gather_plan(const DoctorOptions& options, MachineFacts& facts) {
+  if (facts.daemon_absent.empty()) return;
+  facts.arena_bytes =
+      options.memory_bytes.value_or(facts.memory_bytes / 100 * kDefaultArenaPercent);
+  facts.is_alone = options.listen.empty();
+  facts.listen = attempt_bind(options.listen);
+  facts.directory = attempt_connect_all(options.directories);
+  const bool is_listen_free = facts.listen.state == PortFact::State::kFree;
+  if (is_listen_free && options.directories.empty()) {
+    facts.own_directory = attempt_bind(next_port(options.listen));
+  }
+}
+
+}  // namespace objctl

@@ -1,0 +1,47 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "tools/objctl/doctor/rdma_ports.hh"
+
+#include <fmt/format.h>
+
+#include "fabric/verbs/device_list.hh"
+#include "fabric/verbs/port_choice.hh"
+
+namespace objctl {
+namespace {
+
+using obj::verbs::DeviceInfo;
+using obj::verbs::GidEntry;
+using obj::verbs::PortInfo;
+
+std::string link_of(const PortInfo& port) {
+  return fmt::format("{}, {:g} Gbit/s, MTU {}", port.is_ethernet ? "RoCE" : "InfiniBand",
+                     static_cast<double>(port.bits_per_s) / 1e9, port.mtu_bytes);
+}
+
+RdmaPort port_of(const DeviceInfo& device, const PortInfo& port) {
+  RdmaPort result{.device = device.name, .number = port.number};
+  result.obstacle = obj::verbs::obstacle(device, port);
+  result.link = link_of(port);
+  for (const GidEntry& gid : obj::verbs::ranked(port.gids, std::nullopt)) {
+    if (!result.gids.empty()) result.gids += ", ";
+    result.gids += fmt::format("{} {}", to_string(gid.kind), obj::verbs::to_text(gid.gid));
+  }
+  result.queue_pairs_max = device.queue_pairs_max;
+  result.reads_max = device.reads_out_max;
+  result.region_bytes_max = device.region_bytes_max;
+  return result;
+}
+
+}  // namespace
+
+std::vector<RdmaPort> rdma_ports() {
+  std::vector<RdmaPort> ports;
+  for (const DeviceInfo& device : obj::verbs::list_devices()) {
+    // One that cannot be opened does not tell its ports.
+    if (device.ports.empty()) ports.push_back({.device = device.name, .obstacle = device.problem});
+    for (const PortInfo& port : device.ports) ports.push_back(port_of(device, port));
+  }
+  return ports;
+}
+
+}  // namespace objctl

@@ -1,0 +1,175 @@
+// SPDX-License-Identifier: Apache-2.0
+// tools/objctl/pages/metric_catalogue.hh -- which fields of the status report are metrics, and
+// their names.
+//
+// A name is the field's path in the report, with seconds and bytes spelled out; a counter's ends in
+// _total. Dashboards depend on them: append, never rename.
+#pragma once
+
+#include <array>
+#include <utility>
+
+namespace objctl {
+
+struct FieldMetric {
+  const char* key;
+  const char* name;
+  const char* help;  // without backslashes and line ends
+};
+
+constexpr std::array<FieldMetric, 1> kDaemonMetrics = {{
+    {"uptime_s", "objd_uptime_seconds", "Since objd started."},
+}};
+
+constexpr std::array<FieldMetric, 4> kArenaMetrics = {{
+    {"capacity_bytes", "objd_arena_capacity_bytes", "Memory for objects, less the reserve."},
+    {"free_bytes", "objd_arena_free_bytes", "Memory that no object uses."},
+    {"largest_free_bytes", "objd_arena_largest_free_bytes",
+     "Size of the largest object that could be created now without evicting."},
+    {"populate_s", "objd_arena_populate_seconds", "How long filling in the memory took at start."},
+}};
+
+constexpr std::array<FieldMetric, 3> kTableMetrics = {{
+    {"objects", "objd_table_objects", "Objects in the table, sealed or not."},
+    {"objects_max", "objd_table_objects_max", "Objects that the table can hold."},
+    {"bytes_per_object", "objd_table_bytes_per_object",
+     "Memory of the table for each object that it can hold."},
+}};
+
+// Each object is in one of them.
+constexpr std::array<const char*, 5> kLedgerAccounts = {"unsealed", "sealed", "withdrawn",
+                                                        "reserve", "fallback"};
+
+constexpr std::array<FieldMetric, 2> kLedgerMetrics = {{
+    {"reserve_capacity_bytes", "objd_ledger_reserve_capacity_bytes",
+     "Memory that is kept for what comes back from storage."},
+    {"fallback_capacity_bytes", "objd_ledger_fallback_capacity_bytes",
+     "Size of the fallback file; 0: there is none."},
+}};
+
+// Parts of the account "sealed". They overlap, so they are no labels of one metric.
+constexpr std::array<std::pair<const char*, std::array<FieldMetric, 2>>, 4> kSealedPartMetrics = {{
+    {"owner_pinned",
+     {{{"bytes", "objd_ledger_owner_pinned_bytes", "Sealed memory that owners pinned."},
+       {"objects", "objd_ledger_owner_pinned_objects", "Sealed objects that owners pinned."}}}},
+    {"secondary",
+     {{{"bytes", "objd_ledger_secondary_bytes", "Sealed memory of copies from other nodes."},
+       {"objects", "objd_ledger_secondary_objects", "Sealed copies from other nodes."}}}},
+    {"being_spilled",
+     {{{"bytes", "objd_ledger_being_spilled_bytes", "Sealed memory on its way to storage."},
+       {"objects", "objd_ledger_being_spilled_objects",
+        "Sealed objects on their way to storage."}}}},
+    {"spilled",
+     {{{"bytes", "objd_ledger_spilled_bytes", "Sealed memory that is safe in storage, too."},
+       {"objects", "objd_ledger_spilled_objects",
+        "Sealed objects that are safe in storage, too."}}}},
+}};
+
+constexpr std::array<FieldMetric, 2> kWaitingMetrics = {{
+    {"creates", "objd_waiting_creates", "Creates that wait for memory."},
+    {"gets", "objd_waiting_gets", "Gets that wait for objects."},
+}};
+
+constexpr std::array<FieldMetric, 20> kCounterMetrics = {{
+    {"puts", "objd_puts_total", "Small objects put in one message."},
+    {"creates", "objd_creates_total", "Objects created to be filled in place."},
+    {"seals", "objd_seals_total", "Created objects that were sealed."},
+    {"aborts", "objd_aborts_total", "Created objects that were given up."},
+    {"slow_gets", "objd_slow_gets_total",
+     "Gets that came as a message; the others are not counted."},
+    {"waits", "objd_waits_total", "Waits for objects."},
+    {"deletes", "objd_deletes_total", "Deletes."},
+    {"evicted_objects", "objd_evicted_objects_total", "Objects evicted."},
+    {"evicted_bytes", "objd_evicted_bytes_total", "Memory of the objects evicted."},
+    {"pin_scans", "objd_pin_scans_total", "Batches of victims for which all pins were read."},
+    {"sessions_opened", "objd_sessions_opened_total", "Clients that connected."},
+    {"sessions_ended", "objd_sessions_ended_total", "Clients that left, or died."},
+    {"protocol_errors", "objd_protocol_errors_total",
+     "Sessions ended because they broke the protocol."},
+    {"out_of_memory", "objd_out_of_memory_total",
+     "Creates and puts that failed for want of memory."},
+    {"prefetches", "objd_prefetches_total", "Prefetches."},
+    {"pushes", "objd_pushes_total", "Pushes to other nodes."},
+    {"remote_failures", "objd_remote_failures_total",
+     "Gets and waits that ended because an object could not be brought here."},
+    {"spills", "objd_spills_total", "Spills that clients asked for."},
+    {"restores", "objd_restores_total", "Gets and restores of what was in storage only."},
+    {"restore_failures", "objd_restore_failures_total", "Those of them that failed."},
+}};
+
+constexpr std::array<FieldMetric, 9> kClusterMetrics = {{
+    {"address_guarded", "objd_cluster_address_guarded",
+     "1 if strangers can do no harm at the address of objd, else 0."},
+    {"directory_embedded", "objd_cluster_directory_embedded",
+     "1 if the directory is in this objd, else 0."},
+    {"directory_connected", "objd_cluster_directory_connected",
+     "1 if the directory is connected, else 0."},
+    {"reports_refused", "objd_cluster_reports_refused_total",
+     "Reports that the directory did not take."},
+    {"pulls", "objd_cluster_pulls", "Objects that are being brought here."},
+    {"wanted_objects", "objd_cluster_wanted_objects", "Objects that are wanted here."},
+    {"in_flight_bytes", "objd_cluster_in_flight_bytes",
+     "What was asked of other nodes and has not come yet."},
+    {"reads_in_flight", "objd_cluster_reads_in_flight", "Reads of other nodes that are under way."},
+    {"pulled_bytes", "objd_cluster_pulled_bytes_total", "What came from other nodes."},
+}};
+
+constexpr std::array<FieldMetric, 5> kDowngradeMetrics = {{
+    {"everywhere", "objd_cluster_downgrades_everywhere",
+     "1 if no node is read over verbs although that was wanted, else 0."},
+    {"nodes", "objd_cluster_downgrades_nodes", "Nodes last read over UCX instead of verbs."},
+    {"count", "objd_cluster_downgrades_total", "Changes of nodes from verbs to UCX."},
+    {"diverted", "objd_cluster_downgrades_diverted_total", "Reads that went over UCX at once."},
+    {"asked_again", "objd_cluster_downgrades_asked_again_total",
+     "Reads that went over UCX after they had broken over verbs."},
+}};
+
+constexpr std::array<FieldMetric, 3> kSameHostMetrics = {{
+    {"neighbours", "objd_cluster_same_host_neighbours",
+     "Daemons on this machine whose memory this one reads."},
+    {"readers", "objd_cluster_same_host_readers",
+     "Daemons on this machine that read this one's memory."},
+    {"read_bytes", "objd_cluster_same_host_read_bytes_total",
+     "What was read from the memory of daemons on this machine."},
+}};
+
+constexpr std::array<FieldMetric, 13> kStorageMetrics = {{
+    {"objects", "objd_storage_objects", "Objects that have a record in storage."},
+    {"bytes", "objd_storage_bytes", "Size of their records."},
+    {"only_in_storage", "objd_storage_only_in_storage", "Those that are not in memory as well."},
+    {"spilling", "objd_storage_spilling", "Objects that are being written."},
+    {"spilling_bytes", "objd_storage_spilling_bytes",
+     "Size of the objects that are being written."},
+    {"restoring", "objd_storage_restoring", "Objects that are being read back."},
+    {"spilled_objects", "objd_storage_spilled_objects_total", "Objects written."},
+    {"spilled_bytes", "objd_storage_spilled_bytes_total", "Size of the objects written."},
+    {"failed_spills", "objd_storage_failed_spills_total",
+     "Writes of objects that failed, each try of the same object counted."},
+    {"restored_objects", "objd_storage_restored_objects_total", "Objects read back."},
+    {"restored_bytes", "objd_storage_restored_bytes_total", "Size of the objects read back."},
+    {"damaged_records", "objd_storage_damaged_records_total", "Records found damaged or gone."},
+    {"failed_restores", "objd_storage_failed_restores_total", "Reads of objects that failed."},
+}};
+
+// Each has a sample for every spill directory.
+constexpr std::array<FieldMetric, 15> kDirectoryMetrics = {{
+    {"shared", "objd_storage_directories_shared", "1 if nodes share the directory, else 0."},
+    {"working", "objd_storage_directories_working", "0 if the directory is left out, else 1."},
+    {"segments", "objd_storage_directories_segments", "Segment files."},
+    {"live_records", "objd_storage_directories_live_records", "Records of objects that exist."},
+    {"live_bytes", "objd_storage_directories_live_bytes", "Their size."},
+    {"dead_bytes", "objd_storage_directories_dead_bytes",
+     "Size of what belongs to no object any more."},
+    {"room_bytes", "objd_storage_directories_room_bytes", "How much more can be written."},
+    {"queued_bytes", "objd_storage_directories_queued_bytes",
+     "What is being written, or is not durable yet."},
+    {"records_written", "objd_storage_directories_records_written_total", "Records written."},
+    {"bytes_written", "objd_storage_directories_bytes_written_total", "Bytes written."},
+    {"records_restored", "objd_storage_directories_records_restored_total", "Records read back."},
+    {"bytes_restored", "objd_storage_directories_bytes_restored_total", "Bytes read back."},
+    {"write_errors", "objd_storage_directories_write_errors_total", "Writes that failed."},
+    {"read_errors", "objd_storage_directories_read_errors_total", "Reads that failed."},
+    {"damaged_records", "objd_storage_directories_damaged_records_total", "Records found damaged."},
+}};
+
+}  // namespace objctl

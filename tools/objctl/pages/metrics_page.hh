@@ -1,0 +1,19 @@
+// SPDX-License-Identifier: Apache-2.0
+// tools/objctl/pages/metrics_page.hh -- what objd reports as metrics for Prometheus. Pure.
+//
+// What the JSON lacks the page leaves out; see json_fields.hh.
+#pragma once
+
+#include <string>
+
+#include "tools/objctl/io/json_fields.hh"
+
+namespace objctl {
+
+// `status`: the status report. `nodes`: that of OBJ_STATUS_NODES; null: there is none.
+std::string metrics_page(const Json& status, const Json& nodes);
+
+// Of an objd that does not answer.
+std::string metrics_page_of_silence();
+
+}  // namespace objctl
