@@ -112,5 +112,5 @@ rdma_in_guest() {
   wait "$guest_pid" || { guest_pid=; return 1; }
   guest_pid=
   say "The end"
-  note "The file moved by one-sided RDMA reads, and the guest is gone. Next: docs/verbs.md and docs/rxe.md."
+  note "The file moved by one-sided RDMA reads, and the guest is gone. Next: docs/internals/verbs.md and docs/internals/rxe.md."
 }

@@ -58,7 +58,7 @@ inline Copy spilled_copy(uint32_t origin) {
 
 // Where a record lies on shared storage is packed into the fields of a copy: what names the store
 // to all nodes, the number of the segment among its writer's, and the record in it. The writer is
-// in the Location. See docs/directory.md.
+// in the Location. See docs/internals/directory.md.
 inline Copy shared_copy(uint32_t store, uint32_t segment, uint32_t offset, uint32_t size) {
   return {.offset = uint64_t{segment} << 32 | offset,
           .generation = size,

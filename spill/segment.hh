@@ -47,7 +47,7 @@ struct SpillLedger {
 // Pure: what is to be written where, and what the index says. Does no I/O.
 //
 // A record's life: reserve() room and a slot, write, publish(), write the dirty pages, sync,
-// finish(). Its end: retract(), write the dirty pages, sync, settle(). See docs/spill_format.md.
+// finish(). Its end: retract(), write dirty pages, sync, settle(): docs/internals/spill_format.md.
 class Segment {
  public:
   // REQUIRES: shape.is_sound().

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// spill/segment_format.hh -- the bytes of a segment file, as docs/spill_format.md describes them.
+// spill/segment_format.hh -- the bytes of a segment file: docs/internals/spill_format.md.
 #pragma once
 
 #include <bit>

@@ -212,7 +212,7 @@ void ObjectTable::seal(uint32_t slot) {
 }
 
 void ObjectTable::begin_eviction(uint32_t slot) {
-  // seq_cst; pairs with TableView::still(). See "Pins" in docs/notes/pin_protocol.md.
+  // seq_cst; pairs with TableView::still(). See "Pins" in docs/internals/pin_protocol.md.
   move(slot, SlotState::kSealed, SlotState::kEvicting, std::memory_order_seq_cst);
 }
 

@@ -38,8 +38,8 @@ struct NewObject {
   uint32_t origin = 0;
 };
 
-// The storage layout is docs/control_segment.md; who may be looked at when is
-// docs/notes/pin_protocol.md. It keeps the slots and the index consistent, and knows nothing of
+// The storage layout is docs/internals/control_segment.md; who may be looked at when is
+// docs/internals/pin_protocol.md. It keeps the slots and the index consistent, and knows nothing of
 // memory, pins or eviction.
 //
 //   add()            Free -> Creating, in the index

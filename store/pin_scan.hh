@@ -16,7 +16,7 @@ namespace obj {
 // slot and generation of an object that is here.
 //
 // That an object is not pinned is certain only if its slot was Evicting before the call: see "Pins"
-// in docs/notes/pin_protocol.md. For other objects the answer is a snapshot.
+// in docs/internals/pin_protocol.md. For other objects the answer is a snapshot.
 //
 // Lifetime: both must outlive it.  Threads: the reactor thread.
 class PinScan {

@@ -14,7 +14,8 @@ namespace obj {
 
 // The reserve is the end of the arena, where only restores are placed, and only if the rest has no
 // room: when all else is full of only copies that storage does not take, objects still come back.
-// What lies there has a record, so it can leave without a write. See "Restores" in docs/spill.md.
+// What lies there has a record, so it leaves without a write: "Restores" in
+// docs/internals/spill.md.
 //
 // Lifetime: all must outlive it.  Threads: the reactor thread.
 class ReserveResidents {

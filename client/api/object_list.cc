@@ -11,7 +11,7 @@ namespace {
 constexpr int kReadsMax = 4;
 
 // One consistent look at a slot, or nothing if it is free or its object was deleted. See
-// "Generations" in docs/notes/pin_protocol.md.
+// "Generations" in docs/internals/pin_protocol.md.
 std::optional<obj_info> look_at(const Slot& slot) {
   for (int read = 0; read < kReadsMax; read++) {
     const ControlWord control = slot.control.load(std::memory_order_acquire);

@@ -26,7 +26,7 @@ class Doorbell {
 
   // After pin cells were cleared. No fence: the daemon makes up for it with membarrier(2). The
   // signal fence keeps the compiler from doing this load first. See "Releases" in
-  // docs/notes/pin_protocol.md.
+  // docs/internals/pin_protocol.md.
   void ring_if_releases_wanted() const {
     std::atomic_signal_fence(std::memory_order_seq_cst);
     if (control_->releases_wanted.load(std::memory_order_relaxed) != 0) [[unlikely]]

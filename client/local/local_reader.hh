@@ -59,7 +59,7 @@ class LocalReader {
     }
     const uint64_t word = make_pin(seen->slot, control_generation(seen->control));
     // seq_cst; pairs with the daemon's read of the cells, after it stored Evicting. See "Pins" in
-    // docs/notes/pin_protocol.md.
+    // docs/internals/pin_protocol.md.
     cells_[*cell].store(word, std::memory_order_seq_cst);
     if (!table_.still(seen->slot, seen->control)) [[unlikely]] {
       put_back(*cell);

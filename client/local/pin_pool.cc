@@ -142,7 +142,7 @@ void PinPool::Shared::take_from_pool(size_t count_max, std::vector<uint32_t>& ta
     for (uint32_t i = 0; i < fresh_count; i++) taken.push_back(fresh + i);
     fresh += fresh_count;
     // seq_cst, and before the first use of these cells: a scan that must see one of them sees the
-    // mark too. See "Pins" in docs/notes/pin_protocol.md.
+    // mark too. See "Pins" in docs/internals/pin_protocol.md.
     cells_used->store(fresh, std::memory_order_seq_cst);
   }
   for (size_t i = 0; taken.empty() && i < magazines.size(); i++) {

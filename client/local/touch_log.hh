@@ -15,7 +15,7 @@ namespace obj::client {
 uint32_t give_thread_lane();
 
 // Threads of one lane may overwrite each other's notes; all that is lost is a hint. See "Recency"
-// in docs/notes/pin_protocol.md.
+// in docs/internals/pin_protocol.md.
 //
 // Lifetime: `lanes`, in the session segment, must outlive it.  Threads: any.
 class TouchLog {

@@ -7,7 +7,7 @@
 //   daemon -> client   StatusReply, with 1 descriptor: a memfd that holds JSON text
 //
 // The socket stays open for the life of the session: its end is how each side learns of the other's
-// death. See docs/session_protocol.md.
+// death. See docs/internals/session_protocol.md.
 #pragma once
 
 #include <cstdint>

@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 // client/session/layout.hh -- the session segment that one client and the daemon share.
 //
-// Byte offsets, the life of a session and who may write what: docs/session_protocol.md. The daemon
-// makes the segment, sized by what the client asked for, and treats all of its content as hostile.
+// Byte offsets, a session's life and who may write what: docs/internals/session_protocol.md. The
+// daemon makes the segment, sized as the client asked, and treats all of its content as hostile.
 #pragma once
 
 #include <atomic>
@@ -148,7 +148,7 @@ struct DetailSlot {
 };
 static_assert(sizeof(DetailSlot) == kDetailBytes);
 
-// What would wake a client: see "Bells" in docs/session_protocol.md.
+// What would wake a client: see "Bells" in docs/internals/session_protocol.md.
 inline constexpr uint32_t kClientAwake = 0;
 inline constexpr uint32_t kClientSleepsOnBell = 1;
 inline constexpr uint32_t kClientSleepsOnRing = 2;  // on the position of the completions: futex(2)

@@ -2,7 +2,7 @@
 // directory/server/directory_state.hh -- the directory: commands in, answers and events out. Pure.
 //
 // Deterministic: the same commands with the same clock and seed give the same answers and events.
-// What it promises and why: docs/directory.md.
+// What it promises and why: docs/internals/directory.md.
 #pragma once
 
 #include <cstdint>

@@ -1,9 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 // directory/wire/layout.hh -- the fixed structs of the directory's messages, as bytes.
 //
-// Little-endian; offsets and meaning: docs/directory.md, "Messages". Messages are copied in and out
-// of these structs (they may lie anywhere), so a big-endian machine would need a swap in two
-// places.
+// Little-endian; offsets and meaning: docs/internals/directory.md, "Messages". Messages are copied
+// in and out of these structs (they may lie anywhere), so a big-endian machine would need a swap in
+// two places.
 #pragma once
 
 #include <bit>

@@ -15,7 +15,7 @@
 // A chunk is verified when, after its data arrived, a look at the source's slot (a separate, later
 // read) shows the same generation, or when the data plane proved as much with the read itself. Then
 // the bytes are from before any reuse of the source's memory. If the generation moved on, all
-// chunks of that source that were not verified are missing again. See docs/pull_manager.md.
+// unverified chunks of that source are missing again. See docs/internals/pull_manager.md.
 #pragma once
 
 #include <cstdint>

@@ -3,7 +3,7 @@
 //
 // Somebody who wants a set of objects here requests a bundle. The manager subscribes to where they
 // are, starts bundles within the memory budget, pulls what is missing, each object once however
-// many bundles want it, and reports each bundle done or failed, once. See docs/pull_manager.md.
+// many bundles want it, and reports each bundle's result once. See docs/internals/pull_manager.md.
 //
 // The driver reports what happened (on_...), then calls advance() and carries out the actions, in
 // order. Events of one batch cost little; decisions are made in advance().

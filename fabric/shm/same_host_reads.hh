@@ -9,7 +9,7 @@
 //                               Waiting <------'     .---------> Far: UCX for the rest of its life
 //                                  '-- too often, or elsewhere --'
 //
-// See docs/same_host.md.
+// See docs/internals/same_host.md.
 #pragma once
 
 #include <cstdint>

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // fabric/shm/same_host_wire.hh -- what two daemons say to find that they share a host, and to
-// hand over memory. Byte offsets: docs/same_host.md.
+// hand over memory. Byte offsets: docs/internals/same_host.md.
 //
 // Ask and Answer are messages of Service::kSameHost, little-endian. Claim, Grant and Reading are
 // packets on the owner's socket, and so in host order.

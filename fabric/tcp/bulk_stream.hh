@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // fabric/tcp/bulk_stream.hh -- one TCP connection for large reads: the owner's end, and the
-// reader's. Layout: "Reads" in docs/ucx.md.
+// reader's. Layout: "Reads" in docs/internals/ucx.md.
 #pragma once
 
 #include <array>

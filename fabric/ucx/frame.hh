@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// fabric/ucx/frame.hh -- the header of each frame. Layout: "Frames" in docs/ucx.md.
+// fabric/ucx/frame.hh -- the header of each frame. Layout: "Frames" in docs/internals/ucx.md.
 #pragma once
 
 #include <bit>

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// fabric/ucx/handshake_wire.hh -- frames of the handshake. Layout: "Frames" in docs/ucx.md.
+// fabric/ucx/handshake_wire.hh -- handshake frames. Layout: "Frames" in docs/internals/ucx.md.
 #pragma once
 
 #include <array>

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// fabric/ucx/read_wire.hh -- messages of the reads service. Layout: "Reads" in docs/ucx.md.
+// fabric/ucx/read_wire.hh -- messages of the reads service: "Reads" in docs/internals/ucx.md.
 #pragma once
 
 #include <cstddef>

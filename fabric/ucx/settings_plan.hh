@@ -37,7 +37,7 @@ struct SettingsPlan {
   bool is_tcp_alone() const;
 };
 
-// "Settings" in docs/ucx.md has the rules and their reasons.
+// "Settings" in docs/internals/ucx.md has the rules and their reasons.
 SettingsPlan plan_settings(const TransportChoice& choice, const HostFacts& host,
                            const Variables& inherited);
 

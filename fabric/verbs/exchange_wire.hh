@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // fabric/verbs/exchange_wire.hh -- messages by which two daemons connect queue pairs. Layout:
-// "Exchange" in docs/verbs.md.
+// "Exchange" in docs/internals/verbs.md.
 //
 // They travel on connections that passed the handshake (secret, incarnation), so keys of memory are
 // told only to members of the cluster; but every byte is input.

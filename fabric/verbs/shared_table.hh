@@ -31,7 +31,7 @@ class SharedTable {
   virtual bool is_start_of(Line line, SourceNode node) const = 0;
 
   // kStale: the slot is free or not a slot at all. Otherwise what its words say, each from some
-  // instant during the READ. See "The check" in docs/verbs.md for why that is enough.
+  // instant during the READ. See "The check" in docs/internals/verbs.md for why that is enough.
   virtual Result<SlotSighting> sighting(Line line) const = 0;
 };
 

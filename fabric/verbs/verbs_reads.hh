@@ -2,7 +2,7 @@
 // fabric/verbs/verbs_reads.hh -- reads of other nodes' objects as one-sided RDMA, and queue pairs
 // through which others read this node's.
 //
-// See docs/verbs.md.
+// See docs/internals/verbs.md.
 #pragma once
 
 #include <cstdint>

@@ -2,7 +2,8 @@
 // node/base/cold_storage.hh -- seam: objects in storage, as the local service and the cluster
 // need them.
 //
-// Implemented by Storage (node/spill/). A node without spill_directory has none. See docs/spill.md.
+// Implemented by Storage (node/spill/). Absent without spill_directory. See
+// docs/internals/spill.md.
 #pragma once
 
 #include <cstdint>

@@ -3,7 +3,7 @@
 // tells the directory, and what others may read here.
 //
 // No I/O of its own and no clock: it works on the seams MessageTransport and ReadTransport.
-// See docs/several_nodes.md.
+// See docs/internals/several_nodes.md.
 #pragma once
 
 #include <cstddef>

@@ -142,7 +142,7 @@ class LocalService : public ElsewhereNews, public ColdStorageNews {
 
  private:
   // While anything waits for pins to go, look again this often even if nobody rings: a client need
-  // not be well-behaved (docs/notes/pin_protocol.md).
+  // not be well-behaved (docs/internals/pin_protocol.md).
   static constexpr uint64_t kRescanNs = 10'000'000;
   // Ids that prefetches want of other nodes at once, whoever asked: each takes a subscription that
   // somebody's get may need.

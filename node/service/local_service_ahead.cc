@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // node/service/local_service_ahead.cc -- the part of LocalService that brings objects before their
-// readers come: prefetches, and what other nodes push. See docs/pull_manager.md, "Prefetches".
+// readers come: prefetches and pushes. See "Prefetches" in docs/internals/pull_manager.md.
 #include <algorithm>
 #include <span>
 

@@ -96,7 +96,7 @@ void SessionSet::collect_touches(std::vector<uint32_t>& slots) {
 void SessionSet::want_releases(bool wanted) {
   control_.releases_wanted.store(wanted ? 1 : 0, std::memory_order_seq_cst);
   // Clients look at the flag without a fence, so bring the fence to them: see "Releases" in
-  // docs/notes/pin_protocol.md. Where the kernel has no such command the timer has to do.
+  // docs/internals/pin_protocol.md. Where the kernel has no such command the timer has to do.
   if (wanted) ::syscall(SYS_membarrier, MEMBARRIER_CMD_GLOBAL_EXPEDITED, 0, 0);
 }
 

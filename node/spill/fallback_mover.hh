@@ -24,7 +24,7 @@ struct FallbackCounters {
 };
 
 // A slice at a time, so that no turn of the reactor waits long for a disk. See "Leaving" in
-// docs/fallback.md.
+// docs/internals/fallback.md.
 //
 // Lifetime: everything passed to the constructor must outlive it.
 // Threads:  the reactor thread.

@@ -6,7 +6,7 @@
 //       '------- error ---------'      removed meanwhile: its record goes when the write has ended
 //
 // No I/O and no clock of its own: it works on the store and on the seam SpillTier. See
-// docs/spill.md.
+// docs/internals/spill.md.
 #pragma once
 
 #include <cstddef>

@@ -2,7 +2,7 @@
 // node/spill/storage.hh -- the node's storage: what is in it, what goes there, what comes back.
 //
 // Joins the Spiller and the Restorer to the store, to the tier and to those who ask. No I/O and no
-// clock of its own. See docs/spill.md.
+// clock of its own. See docs/internals/spill.md.
 #pragma once
 
 #include <cstddef>

@@ -70,7 +70,7 @@ struct SpillFindings {
 
 // The writes of records are others' work (local_spill.hh); this gives out the room for them, and
 // makes what was written durable: index pages, then one sync of each file, one commit at a time,
-// with all that was written since the last one began. docs/spill_format.md says why in that order.
+// with all that was written since the last one began. See docs/internals/spill_format.md.
 //
 // After an error it is left alone for a while, which grows from 1 s to 1 min, and then tried again.
 // So it is when its server does not answer, and until it does.

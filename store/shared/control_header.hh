@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 // store/shared/control_header.hh -- the first page of the control segment.
 //
-// Byte offsets: docs/control_segment.md. The segment is this page, then `bucket_count` 32-bit chain
-// heads (slot + 1; 0: empty), then, 64-byte aligned, `slot_count` slots.
+// Offsets: docs/internals/control_segment.md. The segment is this page, then `bucket_count`
+// 32-bit chain heads (slot + 1; 0: empty), then, 64-byte aligned, `slot_count` slots.
 #pragma once
 
 #include <atomic>
@@ -37,7 +37,7 @@ struct ControlHeader {
   alignas(64) std::atomic<uint32_t> daemon_sleeps;  // 64
 
   // Somebody waits for pins to go: whoever clears a pin cell must ring its doorbell. Set rarely,
-  // with membarrier(2), so that the clients' side needs no fence. See docs/notes/pin_protocol.md.
+  // with membarrier(2), so that clients need no fence. See docs/internals/pin_protocol.md.
   alignas(64) std::atomic<uint32_t> releases_wanted;  // 128
 
   // Not held: the daemon is gone, and what the table shows with it. On the line above, which every

@@ -9,7 +9,7 @@
 //   daemon: control := Evicting (seq_cst); read every cell (seq_cst)  -> pinned ones go back
 //
 // In the single order of seq_cst operations one of the two stores comes first, so either the client
-// sees Evicting or the daemon sees the cell. See docs/notes/pin_protocol.md.
+// sees Evicting or the daemon sees the cell. See docs/internals/pin_protocol.md.
 #pragma once
 
 #include <atomic>

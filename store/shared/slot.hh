@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // store/shared/slot.hh -- one object's entry in the control segment, shared with every process.
 //
-// Byte offsets and the protocol around them: docs/control_segment.md.
+// Byte offsets and the protocol around them: docs/internals/control_segment.md.
 #pragma once
 
 #include <atomic>
@@ -33,7 +33,7 @@ inline constexpr uint64_t kGenerationMax = (uint64_t{1} << 48) - 1;
 // Ordering: a reader loads `control` (acquire), then the fields (acquire), then `control` again.
 // The daemon moves `control` to a new generation before it stores any field, and stores fields with
 // release: a reader that saw a new field also sees the new control word in its last load, and
-// drops what it read. See "Generations" in docs/notes/pin_protocol.md.
+// drops what it read. See "Generations" in docs/internals/pin_protocol.md.
 struct alignas(64) Slot {
   std::atomic<ControlWord> control;      // offset 0
   std::atomic<uint64_t> id_words[2];     // 8: the id's 16 bytes, in memory order

@@ -96,7 +96,7 @@ TEST(CopiesReported, many_copies_are_counted_and_shown_in_turn) {
   for (const auto& [node, times] : shown) EXPECT_EQ(times, 16) << "node " << node;
 }
 
-// The outcome that docs/directory.md promises for two puts of one id.
+// The outcome that docs/internals/directory.md promises for two puts of one id.
 TEST(TwoPuts, first_put_known_is_the_object_and_the_other_holder_is_told) {
   TestDirectory directory;
   directory.join(1);

@@ -90,7 +90,7 @@ TEST(Wire, nodes_come_back) {
   EXPECT_EQ(answer.info.node.node, 12u);
 }
 
-// The offsets of docs/directory.md, not those of whatever the structs are.
+// The offsets of docs/internals/directory.md, not those of whatever the structs are.
 TEST(Wire, bytes_lie_where_the_document_says) {
   const Bytes bytes = sample(Type::kReport);
   const auto at = [&](size_t offset) { return std::to_integer<unsigned>(bytes[offset]); };

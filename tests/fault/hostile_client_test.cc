@@ -2,7 +2,7 @@
 // tests/fault/hostile_client_test.cc -- requests that nobody honest would post.
 //
 // Method: a session by hand posts them to a real objd. What the protocol calls nonsense ends the
-// session; what merely names nothing gets an answer (docs/session_protocol.md).
+// session; what merely names nothing gets an answer (docs/internals/session_protocol.md).
 #include <gtest/gtest.h>
 
 #include <cstring>

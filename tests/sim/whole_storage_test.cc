@@ -216,7 +216,7 @@ TEST_F(WholeStorage, random_multi_gets_end_whatever_is_deleted_meanwhile) {
   const auto ask = [&] {
     std::map<uint32_t, uint32_t>& call = calls.emplace_back();
     for (size_t left = 2 + random() % 9; left > 0; left--) {
-      // Who waits for a put takes no turns: see the known hole in docs/spill.md.
+      // Who waits for a put takes no turns: see the known hole in docs/internals/spill.md.
       ObjectId id;
       do {
         id = whole_id(static_cast<uint32_t>(1 + random() % kObjects));

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// The bytes of docs/spill_format.md: shapes of records, what is sound, names and URLs.
+// The bytes of docs/internals/spill_format.md: shapes of records, what is sound, names and URLs.
 #include "spill/segment_format.hh"
 
 #include <gtest/gtest.h>

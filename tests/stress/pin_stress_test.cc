@@ -3,8 +3,8 @@
 //
 // Method: a small arena; a writer that keeps making objects whose every byte tells whose it is, so
 // that memory is reused all the time; readers that get them and check every byte, when they get a
-// view and again when they release it. docs/notes/pin_protocol.md says that no byte is ever wrong;
-// the control, a daemon that skips the scan of pins, shows that this test would see it.
+// view and again when they release it. docs/internals/pin_protocol.md says that no byte is ever
+// wrong; the control, a daemon that skips the scan of pins, shows that this test would see it.
 #include <gtest/gtest.h>
 
 #include <functional>

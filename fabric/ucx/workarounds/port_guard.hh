@@ -14,7 +14,7 @@ namespace obj::ucx {
 // exactly `length` bytes, 1 to 65535). A scanner's or a lost client's bytes never reach UCX, which
 // asserts on them. Bulk data goes over other sockets.
 //
-// Not a protection against bytes that were made to pass; see docs/ucx.md.
+// Not a protection against bytes that were made to pass; see docs/internals/ucx.md.
 class PortGuard {
  public:
   // Guards the socket that listens at `address`. kNotFound: there is none.

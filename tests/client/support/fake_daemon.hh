@@ -2,9 +2,9 @@
 // tests/client/support/fake_daemon.hh -- a daemon of one session on a thread, for faults that a
 // real one does not make.
 //
-// It keeps the protocol of docs/session_protocol.md and the states of the table, and evicts
-// nothing. What it can do wrong: not answer (freeze), refuse small puts (no_room), answer anything
-// at all (answer), die (die).
+// It keeps the protocol of docs/internals/session_protocol.md and the states of the table, and
+// evicts nothing. What it can do wrong: not answer (freeze), refuse small puts (no_room), answer
+// anything at all (answer), die (die).
 #pragma once
 
 #include <atomic>

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
-// tests/fabric/pull/pull_manager_test.cc -- what docs/pull_manager.md promises of bundles, one by
-// one, with a driver that the test plays itself (tests/fabric/pull/manual_driver.hh).
+// tests/fabric/pull/pull_manager_test.cc -- what docs/internals/pull_manager.md promises of
+// bundles, with a driver that the test plays itself (tests/fabric/pull/manual_driver.hh).
 #include "fabric/pull/pull_manager.hh"
 
 #include <gtest/gtest.h>

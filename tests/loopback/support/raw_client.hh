@@ -3,7 +3,7 @@
 // not.
 //
 // It uses no libobj, so that a test can write whatever it likes into the segment and the socket.
-// The rules it may break are in docs/session_protocol.md.
+// The rules it may break are in docs/internals/session_protocol.md.
 #pragma once
 
 #include <cstdint>

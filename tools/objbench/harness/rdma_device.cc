@@ -18,7 +18,7 @@ namespace fs = std::filesystem;
 
 constexpr uint32_t kGidsMax = 256;  // as many as a port of current cards has
 constexpr const char* kHowToGetOne =
-    "ci/rxe/run brings one in a guest, ci/rxe/setup-host makes one (docs/rxe.md)";
+    "ci/rxe/run brings one in a guest, ci/rxe/setup-host makes one (docs/internals/rxe.md)";
 
 std::string line_of(const fs::path& path) {
   std::ifstream file(path);

@@ -11,7 +11,7 @@ namespace {
 
 using Json = nlohmann::ordered_json;
 
-// How objd writes: docs/spill_format.md.
+// How objd writes: docs/internals/spill_format.md.
 constexpr uint64_t kBlockBytes = 4096;
 constexpr uint64_t kPieceBytes = 1 << 20;           // of a large object, or many packed ones
 constexpr uint64_t kInPlaceMin = 64 << 10;          // smaller objects are packed
