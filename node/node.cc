@@ -20,7 +20,6 @@
 #include "base/size_text.hh"
 #include "node/status/cluster_report.hh"
 #include "node/node_id.hh"
-#include "node/cluster/locations.hh"
 #include "node/status/stored_page.hh"
 #include "node/status/status_report.hh"
 #include "spill/disk/local_spill.hh"
@@ -157,9 +156,10 @@ std::expected<std::unique_ptr<Node>, std::string> Node::start(const NodeConfig& 
                                     .reserve_huge_pages = config.huge_pages_reserve});
   if (!table) return std::unexpected(sentence("object table (objects_max)", table.error()));
 
-  std::unique_ptr<Node> node(new Node(config, incarnation, std::move(*reactor), std::move(*socket),
+  NodeConfig with_id = config;
+  with_id.cluster.node_id = *node_id;
+  std::unique_ptr<Node> node(new Node(with_id, incarnation, std::move(*reactor), std::move(*socket),
                                       std::move(*arena), std::move(*table)));
-  node->config_.cluster.node_id = *node_id;
   log::info("table_ready", {{"objects_max", config.objects_max}, {"pages", node->table_pages_}});
   const auto watching = node->stop_bell_.start();
   if (!watching) return std::unexpected(sentence("eventfd", watching.error()));
@@ -189,59 +189,26 @@ std::expected<void, std::string> Node::start_fallback() {
   fallback_ = std::move(*file);
   log::info("fallback_ready", {{"directory", config_.fallback.directory},
                                {"size", size_text(fallback_->size_bytes())}});
-  store_.set_fallback(fallback_->size_bytes());
-  service_.set_fallback_grace(config_.spill.oom_grace_period_s * kNsPerSecond);
-  fallback_mover_ = std::make_unique<FallbackMover>(
-      *fallback_, store_, admission_, spill_pins_, arena_.bytes(),
-      FallbackMover::Questions{
-          .origin_of = [this](const Placement& placement) { return origin_of(placement); },
-          .is_stored =
-              [this](const Placement& placement) {
-                return storage_ && storage_->storage().outlives(placement);
-              }});
+  core_.attach(*fallback_, config_.spill.oom_grace_period_s * kNsPerSecond);
   return {};
 }
 
-uint32_t Node::origin_of(const Placement& placement) const {
-  const SourceNode self = cluster_ ? cluster_->self() : SourceNode{0, incarnation_};
-  return shape_of(placement, self).origin;
-}
-
 std::expected<void, std::string> Node::start_storage() {
-  const auto origin = [this](const Placement& placement) { return origin_of(placement); };
-  auto storage = StorageHost::start(config_.spill,
-                                    {.node_id = config_.cluster.node_id,
-                                     .store = store_,
-                                     .admission = admission_,
-                                     .pins = spill_pins_,
-                                     .arena = arena_.bytes(),
-                                     .news = service_,
-                                     .origin_of = origin,
-                                     .fallback = fallback_ ? &*fallback_ : nullptr},
-                                    reactor_);
+  auto storage =
+      StorageHost::start(config_.spill, config_.cluster.node_id, core_.storage_parts(), reactor_);
   if (!storage) return std::unexpected(storage.error());
   storage_ = std::move(*storage);
-  service_.set_storage(storage_->storage());
+  core_.attach(storage_->storage(), *storage_);
   return {};
 }
 
 std::expected<void, std::string> Node::start_cluster() {
-  auto cluster =
-      Cluster::start(config_.cluster, incarnation_,
-                     {.store = store_,
-                      .admission = admission_,
-                      .pins = daemon_pins_,
-                      .leases = leases_,
-                      .arena = arena_.bytes(),
-                      .table = table_,
-                      .memory = {table_.file().get(), arena_.read_only_file().get(), incarnation_},
-                      .news = service_,
-                      .storage = storage_ ? &storage_->storage() : nullptr,
-                      .poll_us = config_.poll_us},
-                     reactor_);
+  const OwnMemory memory{table_.file().get(), arena_.read_only_file().get(), incarnation_};
+  auto cluster = Cluster::start(config_.cluster, incarnation_, core_.cluster_parts(),
+                                {table_, memory, config_.poll_us}, reactor_);
   if (!cluster) return std::unexpected(cluster.error());
   cluster_ = std::move(*cluster);
-  service_.set_elsewhere(cluster_->elsewhere());
+  core_.attach(cluster_->objects(), *cluster_);
   return {};
 }
 
@@ -265,11 +232,13 @@ Node::Node(const NodeConfig& config, uint64_t incarnation, Reactor reactor, List
       table_(std::move(table)),
       table_pages_(pages_text(SystemFiles(), table_.file(), table_.segment())),
       sessions_(table_.header()),
-      readers_(sessions_, daemon_pins_, spill_pins_, leases_),
-      store_(table_, arena_.bytes().size(), readers_, arena_.reserve_bytes()),
-      admission_(store_),
-      service_(store_, admission_, readers_, sessions_, arena_.bytes()),
-      pump_(table_.header(), sessions_, service_,
+      core_({.self = {config.cluster.is_alone() ? 0 : config.cluster.node_id, incarnation},
+             .table = table_,
+             .arena = arena_.bytes(),
+             .reserve_bytes = arena_.reserve_bytes(),
+             .clients = sessions_,
+             .answers = sessions_}),
+      pump_(table_.header(), sessions_, core_.service(),
             [this](SessionId session) { lines_.erase(session); }),
       acceptor_(std::move(socket), reactor_, *this),
       stop_bell_(reactor_) {}
@@ -280,7 +249,6 @@ Node::~Node() {
   welcoming_.clear();
   cluster_.reset();
   storage_.reset();
-  fallback_mover_.reset();
   give_back_memory();
 }
 
@@ -288,8 +256,8 @@ Node::~Node() {
 // they view stays.
 void Node::give_back_memory() {
   if (sessions_.size() == 0) return;
-  store_.remove_all();
-  store_.visit_free(
+  core_.store().remove_all();
+  core_.store().visit_free(
       [this](uint64_t offset, uint64_t size_bytes) { arena_.give_back(offset, size_bytes); });
 }
 
@@ -301,9 +269,10 @@ void Node::reconfigure(const NodeConfig& config) {
 
 void Node::run(const std::function<bool()>& may_drain) {
   while (!stop_bell_.is_stopped()) {
-    const uint64_t now_ns = reactor_.run_before(next_step_ns());
+    const uint64_t now_ns =
+        reactor_.run_before(std::min(core_.next_deadline_ns(), acceptor_.next_deadline_ns()));
     acceptor_.advance(now_ns);
-    step(now_ns);
+    core_.step(now_ns);
   }
   end_connections();
   if (cluster_) drain_cluster();
@@ -317,20 +286,6 @@ void Node::end_connections() {
   table_.retire();
   acceptor_.close();
   lines_.clear();
-}
-
-// What local clients asked goes out, and what came in reaches them, before the next sleep.
-void Node::step(uint64_t now_ns) {
-  if (storage_) storage_->step(now_ns);
-  if (cluster_) cluster_->step(now_ns);
-  service_.advance(now_ns);
-  // What that let in or out of memory may be work for storage at once.
-  if (storage_) storage_->step(now_ns);
-  if (fallback_mover_) fallback_mover_->step(now_ns);
-  // And these may have made room, or ended a call's turn.
-  if (storage_ || fallback_mover_) service_.advance(now_ns);
-  sessions_.flush();
-  if (cluster_) cluster_->flush();
 }
 
 void Node::drain_storage(const std::function<bool()>& may_drain) {
@@ -354,7 +309,7 @@ Holding Node::held_by_memory_alone() const {
   std::vector<Placement> chunk(kChunk);
   Holding held;
   uint32_t cursor = 0;
-  while (const size_t found = store_.list_sealed(cursor, chunk)) {
+  while (const size_t found = core_.store().list_sealed(cursor, chunk)) {
     for (const Placement& each : std::span(chunk).first(found)) {
       const bool is_stored = storage_ && storage_->storage().find(each.id) != nullptr;
       if (is_stored || each.role == CopyRole::kSecondary) continue;
@@ -362,7 +317,7 @@ Holding Node::held_by_memory_alone() const {
       held.bytes += extent_bytes(each);
     }
   }
-  const Holding& being_spilled = store_.ledger().being_spilled;
+  const Holding& being_spilled = core_.store().ledger().being_spilled;
   return {held.objects - being_spilled.objects, held.bytes - being_spilled.bytes};
 }
 
@@ -378,7 +333,7 @@ void Node::tell_losses() const {
 
 void Node::turn_cluster(int sleep_ms_max) {
   reactor_.run_once(sleep_ms_max);
-  cluster_->step(monotonic_ns());
+  core_.step_cluster(monotonic_ns());
 }
 
 void Node::turn_cluster_until(const std::function<bool()>& is_done) {
@@ -390,19 +345,11 @@ void Node::turn_cluster_until(const std::function<bool()>& is_done) {
 
 // The memory of posted reads is not ours to unmap before they completed.
 void Node::drain_cluster() {
-  cluster_->stop(monotonic_ns());
-  turn_cluster_until([this] { return cluster_->reads_in_flight() == 0; });
-  if (cluster_->reads_in_flight() > 0) {
-    log::warn("reads_left_behind", {{"reads", cluster_->reads_in_flight()}});
+  cluster_->objects().stop(monotonic_ns());
+  turn_cluster_until([this] { return cluster_->objects().reads_in_flight() == 0; });
+  if (cluster_->objects().reads_in_flight() > 0) {
+    log::warn("reads_left_behind", {{"reads", cluster_->objects().reads_in_flight()}});
   }
-}
-
-uint64_t Node::next_step_ns() {
-  uint64_t deadline_ns = std::min(service_.next_deadline_ns(), acceptor_.next_deadline_ns());
-  if (cluster_) deadline_ns = std::min(deadline_ns, cluster_->next_step_ns());
-  if (storage_) deadline_ns = std::min(deadline_ns, storage_->next_step_ns());
-  if (fallback_mover_) deadline_ns = std::min(deadline_ns, fallback_mover_->next_step_ns());
-  return deadline_ns;
 }
 
 std::vector<int> Node::on_hello(const Hello& hello, const Peer& peer, Welcome& welcome) {
@@ -478,7 +425,7 @@ void Node::on_line_end(SessionId session, const std::string& reason, bool is_bre
   sessions_.end(session, reason, is_breach);  // the pump buries it, and its line
 }
 
-void Node::on_line_bell(SessionId) { service_.on_bell(); }
+void Node::on_line_bell(SessionId) { core_.service().on_bell(); }
 
 void Node::on_line_status(SessionId session, const session::StatusQuery& query) {
   using session::StatusTopic;
@@ -487,8 +434,8 @@ void Node::on_line_status(SessionId session, const session::StatusQuery& query) 
   switch (query.topic) {
     case StatusTopic::kStatus:
     case StatusTopic::kStatusAudit: {
-      const StatusSources sources{config_,         arena_,    table_pages_, store_,
-                                  table_.header(), sessions_, service_,     cluster_.get(),
+      const StatusSources sources{config_,         arena_,    table_pages_,    core_.store(),
+                                  table_.header(), sessions_, core_.service(), cluster_.get(),
                                   storage_.get(),  auditor_,  started_ns_};
       return answer(status_report(sources, query.topic == StatusTopic::kStatusAudit, now_ns));
     }

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// node/node.hh -- the daemon without its main: one node's memory, its clients, its loop.
+// node/node.hh -- the daemon without its main: starts and stops a NodeCore, and connects clients.
 #pragma once
 
 #include <expected>
@@ -13,22 +13,17 @@
 #include "base/mapping.hh"
 #include "base/reactor.hh"
 #include "node/session/acceptor.hh"
-#include "node/base/all_readers.hh"
 #include "node/status/auditor.hh"
 #include "node/cluster/cluster.hh"
 #include "node/base/config.hh"
-#include "node/base/daemon_pins.hh"
-#include "node/spill/fallback_mover.hh"
-#include "node/service/local_service.hh"
+#include "node/node_core.hh"
 #include "node/session/request_pump.hh"
 #include "node/session/session_line.hh"
 #include "node/session/session_set.hh"
 #include "node/spill/storage_host.hh"
 #include "base/stop_bell.hh"
-#include "store/admission.hh"
 #include "store/arena.hh"
 #include "store/fallback_file.hh"
-#include "store/object_store.hh"
 #include "store/object_table.hh"
 
 namespace obj {
@@ -62,12 +57,9 @@ class Node : private HelloHandler, private LineEvents {
   Node(const NodeConfig& config, uint64_t incarnation, Reactor reactor, ListeningSocket socket,
        Arena arena, ObjectTable table);
 
-  uint64_t next_step_ns();
   std::expected<void, std::string> start_fallback();
   std::expected<void, std::string> start_storage();
   std::expected<void, std::string> start_cluster();
-  uint32_t origin_of(const Placement& placement) const;
-  void step(uint64_t now_ns);
   void end_connections();
   void give_back_memory();
   void drain_storage(const std::function<bool()>& may_drain);
@@ -99,19 +91,12 @@ class Node : private HelloHandler, private LineEvents {
   ObjectTable table_;
   std::string table_pages_;
   SessionSet sessions_;
-  DaemonPins daemon_pins_;
-  DaemonPins spill_pins_{kSpillSession};
-  ReadLeases leases_;
-  AllReaders readers_;
-  ObjectStore store_;
-  Admission admission_;
+  NodeCore core_;
   Auditor auditor_;
-  LocalService service_;
   RequestPump pump_;
   Acceptor acceptor_;
   StopBell stop_bell_;
-  std::optional<FallbackFile> fallback_;  // nothing: there is none, and no mover
-  std::unique_ptr<FallbackMover> fallback_mover_;
+  std::optional<FallbackFile> fallback_;  // nothing: there is none
   std::unique_ptr<StorageHost> storage_;  // null: there is none
   std::unique_ptr<Cluster> cluster_;
 

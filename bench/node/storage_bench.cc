@@ -86,10 +86,9 @@ void put_and_spill(benchmark::State& state) {
                    .admission = admission,
                    .pins = spills,
                    .arena = arena,
-                   .tier = tier,
                    .news = news,
                    .origin_of = [](const Placement&) { return 1u; }},
-                  {.spiller = {.high = 0.01, .low = 0.01}, .restorer = {}});
+                  tier, {.spiller = {.high = 0.01, .low = 0.01}, .restorer = {}});
   completions = &storage;
   uint64_t number = 0;
   uint64_t now_ns = 0;

@@ -60,28 +60,21 @@ UcxFabricOptions fabric_options(const ClusterConfig& config) {
 class Cluster::Impl {
  public:
   Impl(std::unique_ptr<DirectoryThread> directory_thread, std::unique_ptr<UcxFabric> fabric,
-       const ClusterParts& parts, const RemoteOptions& options, bool same_host, Reactor& reactor)
+       const ClusterParts& parts, const OwnMemory& memory, const RemoteOptions& options,
+       bool same_host, Reactor& reactor)
       : directory_thread_(std::move(directory_thread)),
-        objects_({.store = parts.store,
-                  .admission = parts.admission,
-                  .pins = parts.pins,
-                  .leases = parts.leases,
-                  .arena = parts.arena,
-                  .to_directory = fabric->transport(Service::kDirectory),
-                  .to_nodes = fabric->transport(Service::kNode),
-                  .news = parts.news},
+        objects_(parts, fabric->transport(Service::kDirectory), fabric->transport(Service::kNode),
                  options, monotonic_ns()),
         same_host_({.messages = fabric->transport(Service::kSameHost),
                     .identity = [from = fabric.get()](PeerId peer) { return from->identity(peer); },
                     .completions = objects_.read_completions(),
                     .source = objects_.read_source(),
-                    .memory = parts.memory,
+                    .memory = memory,
                     .reactor = reactor},
                    {.is_on = same_host, .seed = options.seed}),
         fabric_(std::move(fabric)),
         self_(options.directory.node.node),
         directory_address_(join_list(options.directory.addresses)) {
-    if (parts.storage != nullptr) objects_.set_storage(*parts.storage);
     fabric_->attach(Service::kDirectory, objects_.directory_handler());
     fabric_->attach(Service::kNode, objects_.node_handler());
     fabric_->attach(Service::kSameHost, same_host_);
@@ -115,6 +108,7 @@ class Cluster::Impl {
 std::expected<std::unique_ptr<Cluster>, std::string> Cluster::start(const ClusterConfig& config,
                                                                     uint64_t incarnation,
                                                                     const ClusterParts& parts,
+                                                                    const NetworkParts& network,
                                                                     Reactor& reactor) {
   if (auto trouble = hidden_loopback(config.listen)) return std::unexpected(std::move(*trouble));
   std::unique_ptr<DirectoryThread> directory_thread;
@@ -122,7 +116,7 @@ std::expected<std::unique_ptr<Cluster>, std::string> Cluster::start(const Cluste
     DirectoryHostOptions host;
     host.fabric = fabric_options(config);
     host.fabric.listen = directory_listen(config);
-    host.poll_us = parts.poll_us;
+    host.poll_us = network.poll_us;
     auto started = DirectoryThread::start(host);
     if (!started) return std::unexpected(started.error());
     directory_thread = std::move(*started);
@@ -150,13 +144,13 @@ std::expected<std::unique_ptr<Cluster>, std::string> Cluster::start(const Cluste
   // Who names a transport wants that one.
   const bool same_host = config.same_host && config.transport == Transport::kAuto;
   auto impl = std::make_unique<Impl>(std::move(directory_thread), std::move(*fabric), parts,
-                                     options, same_host, reactor);
+                                     network.memory, options, same_host, reactor);
   auto between_hosts = DataPlane::create(config,
                                          {.fabric = *impl->fabric_,
                                           .source = impl->objects_.read_source(),
                                           .completions = impl->objects_.read_completions(),
                                           .arena = parts.arena,
-                                          .table = parts.table},
+                                          .table = network.table},
                                          options.seed);
   if (!between_hosts) return std::unexpected(between_hosts.error());
   impl->set_reads(std::move(*between_hosts));
@@ -186,25 +180,20 @@ void Cluster::set_pull_bandwidth(const PullBandwidth& bandwidth) {
 Cluster::Cluster(std::unique_ptr<Impl> impl) : impl_(std::move(impl)) {}
 Cluster::~Cluster() = default;
 
-Elsewhere& Cluster::elsewhere() { return impl_->objects_; }
 RemoteObjects& Cluster::objects() { return impl_->objects_; }
 
 void Cluster::step(uint64_t now_ns) {
   impl_->fabric_->step(now_ns);
   impl_->between_hosts_->step(now_ns);
   impl_->same_host_.step(now_ns);
-  impl_->objects_.step(now_ns);
 }
 
 void Cluster::flush() { impl_->between_hosts_->flush(); }
 
-uint64_t Cluster::next_step_ns() {
+uint64_t Cluster::next_deadline_ns() {
   return std::min({impl_->fabric_->next_step_ns(), impl_->between_hosts_->next_step_ns(),
-                   impl_->same_host_.next_step_ns(), impl_->objects_.next_step_ns()});
+                   impl_->same_host_.next_step_ns()});
 }
-
-void Cluster::stop(uint64_t now_ns) { impl_->objects_.stop(now_ns); }
-size_t Cluster::reads_in_flight() const { return impl_->objects_.reads_in_flight(); }
 
 SourceNode Cluster::self() const { return impl_->self_; }
 const std::string& Cluster::address() const { return impl_->fabric_->listen_address(); }

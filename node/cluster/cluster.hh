@@ -11,57 +11,42 @@
 #include <string>
 
 #include "base/reactor.hh"
-#include "node/base/cold_storage.hh"
 #include "node/base/config.hh"
-#include "node/base/daemon_pins.hh"
 #include "node/cluster/data_plane.hh"
-#include "node/base/elsewhere.hh"
-#include "node/base/read_leases.hh"
+#include "node/base/io_driver.hh"
 #include "node/cluster/remote_objects.hh"
 #include "fabric/shm/memory_server.hh"
 #include "fabric/shm/same_host_counts.hh"
-#include "store/admission.hh"
-#include "store/object_store.hh"
 #include "store/object_table.hh"
 
 namespace obj {
 
-// The parts of the node that the cluster works on.
-struct ClusterParts {
-  ObjectStore& store;
-  Admission& admission;
-  DaemonPins& pins;
-  ReadLeases& leases;
-  std::span<std::byte> arena;
+// What the transports need besides ClusterParts.
+struct NetworkParts {
   const ObjectTable& table;
   OwnMemory memory;  // for neighbours
-  ElsewhereNews& news;
-  ColdStorage* storage;  // null: there is none
-  uint32_t poll_us;      // of the reactor, and so of an embedded directory
+  uint32_t poll_us;  // of the reactor, and so of an embedded directory
 };
 
 // Lifetime: all parts and the reactor must outlive it.
 // Threads:  the reactor thread; an embedded directory has one of its own.
-class Cluster {
+class Cluster : public IoDriver {
  public:
   // Listens, and starts to look for the directory in the background. On failure: a sentence with
   // cause and mend.
   static std::expected<std::unique_ptr<Cluster>, std::string> start(const ClusterConfig& config,
                                                                     uint64_t incarnation,
                                                                     const ClusterParts& parts,
+                                                                    const NetworkParts& network,
                                                                     Reactor& reactor);
-  ~Cluster();
+  ~Cluster() override;
 
-  Elsewhere& elsewhere();
   RemoteObjects& objects();
 
-  // See RemoteObjects.
-  void step(uint64_t now_ns);
-  // The reads that step() posted leave now, and not after the reactor's next look at all sources.
-  void flush();
-  uint64_t next_step_ns();
-  void stop(uint64_t now_ns);
-  size_t reads_in_flight() const;
+  // IoDriver.
+  void step(uint64_t now_ns) override;
+  void flush() override;
+  uint64_t next_deadline_ns() override;
 
   void set_pull_bandwidth(const PullBandwidth& bandwidth);
 

@@ -35,21 +35,23 @@ std::vector<SourceNode> other_holders(const directory::Located& located, SourceN
 
 }  // namespace
 
-RemoteObjects::RemoteObjects(const RemoteSeams& seams, const RemoteOptions& options,
+RemoteObjects::RemoteObjects(const ClusterParts& parts, MessageTransport& to_directory,
+                             MessageTransport& to_nodes, const RemoteOptions& options,
                              uint64_t now_ns)
-    : store_(seams.store),
-      news_(seams.news),
+    : store_(parts.store),
+      storage_(parts.storage),
+      news_(parts.news),
       self_(self_of(options.directory)),
-      arena_bytes_(seams.arena.size()),
-      leases_(seams.leases),
+      arena_bytes_(parts.arena.size()),
+      leases_(parts.leases),
       now_ns_(now_ns),
-      directory_(seams.to_directory, *this, options.directory, options.seed, now_ns),
+      directory_(to_directory, *this, options.directory, options.seed, now_ns),
       left_(directory_),
       driver_(
-          {.store = seams.store,
-           .admission = seams.admission,
-           .pins = seams.pins,
-           .arena = seams.arena,
+          {.store = parts.store,
+           .admission = parts.admission,
+           .pins = parts.pins,
+           .arena = parts.arena,
            .directory = directory_,
            .restore = [this](const ObjectId& id) { return restore(id); },
            .reaches =
@@ -57,10 +59,10 @@ RemoteObjects::RemoteObjects(const RemoteSeams& seams, const RemoteOptions& opti
                  return storage_ != nullptr && storage_->reaches(place);
                },
            .ask_restore = [this](const ObjectId& id, SourceNode node) { ask_restore(id, node); }},
-          options.pull, self_, options.seed, seams.news),
-      held_(seams.store, seams.pins, seams.leases, seams.arena,
+          options.pull, self_, options.seed, parts.news),
+      held_(parts.store, parts.pins, parts.leases, parts.arena,
             [this](ObjectRef ref) { driver_.on_unheld(ref); }),
-      pushes_(seams.to_nodes,
+      pushes_(to_nodes,
               {.on_asked = [this](const ObjectId& id) { return news_.on_push(id, now_ns_); },
                .on_restore_asked = [this](const ObjectId& id) { return on_restore_asked(id); },
                .on_restore_refused = [this](const ObjectId& id,
@@ -69,16 +71,12 @@ RemoteObjects::RemoteObjects(const RemoteSeams& seams, const RemoteOptions& opti
                                    const std::string& why) { news_.on_pushed(tag, result, why); }}),
       warm_up_(options.warm_connections, self_, options.seed, now_ns) {
   store_.add_listener(*this);
+  if (storage_ != nullptr) storage_->set_watcher(this);
 }
 
 RemoteObjects::~RemoteObjects() {
   store_.remove_listener(*this);
   if (storage_ != nullptr) storage_->set_watcher(nullptr);
-}
-
-void RemoteObjects::set_storage(ColdStorage& storage) {
-  storage_ = &storage;
-  storage.set_watcher(this);
 }
 
 void RemoteObjects::step(uint64_t now_ns) {

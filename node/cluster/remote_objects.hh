@@ -45,16 +45,15 @@ struct RemoteOptions {
   uint64_t seed = 0;              // random and secret
 };
 
-// What it is made of. All must outlive it.
-struct RemoteSeams {
+// The parts of the node that the cluster works on. All must outlive it.
+struct ClusterParts {
   ObjectStore& store;
   Admission& admission;
   DaemonPins& pins;
   ReadLeases& leases;  // that other nodes are given
   std::span<std::byte> arena;
-  MessageTransport& to_directory;  // calls directory_handler()
-  MessageTransport& to_nodes;      // calls node_handler()
   ElsewhereNews& news;
+  ColdStorage* storage;  // null: there is none
 };
 
 // Threads: the reactor thread.
@@ -63,7 +62,9 @@ class RemoteObjects : public Elsewhere,
                       private StoreListener,
                       private ColdStorageWatcher {
  public:
-  RemoteObjects(const RemoteSeams& seams, const RemoteOptions& options, uint64_t now_ns);
+  // `to_directory` must call directory_handler(), and `to_nodes` node_handler().
+  RemoteObjects(const ClusterParts& parts, MessageTransport& to_directory,
+                MessageTransport& to_nodes, const RemoteOptions& options, uint64_t now_ns);
   ~RemoteObjects() override;
 
   // Who the transports talk to.
@@ -73,8 +74,6 @@ class RemoteObjects : public Elsewhere,
   ReadSource& read_source() { return held_; }
   // The transport that calls read_completions(). Before the first step().
   void attach(ReadTransport& reads) { driver_.attach(reads); }
-  // The node's storage, which must outlive this. Before the first step().
-  void set_storage(ColdStorage& storage);
 
   // Time passes: sends, decides, acts. Call it after each progress() of the transports and each
   // batch of local requests, and at next_step_ns() at the latest.
@@ -173,7 +172,7 @@ class RemoteObjects : public Elsewhere,
   directory::Copy sealed_copy(const Placement& placement) const;
 
   ObjectStore& store_;
-  ColdStorage* storage_ = nullptr;  // null: there is none
+  ColdStorage* const storage_;  // null: there is none
   ElsewhereNews& news_;
   const SourceNode self_;
   const uint64_t arena_bytes_;

@@ -17,13 +17,13 @@ bool is_damaged(const Error& error) {
 
 }  // namespace
 
-Storage::Storage(const StorageParts& parts, const StorageOptions& options)
+Storage::Storage(const StorageParts& parts, SpillTier& tier, const StorageOptions& options)
     : store_(parts.store),
       admission_(parts.admission),
-      tier_(parts.tier),
+      tier_(tier),
       news_(parts.news),
       grace_ns_(options.grace_ns),
-      spiller_(parts.store, parts.pins, parts.arena, parts.fallback, parts.tier, spilled_,
+      spiller_(parts.store, parts.pins, parts.arena, parts.fallback, tier, spilled_,
                options.spiller,
                {.origin_of = parts.origin_of,
                 .on_safe =
@@ -36,7 +36,7 @@ Storage::Storage(const StorageParts& parts, const StorageOptions& options)
                     },
                 .on_relief = [this] { news_.on_storage_relief(); }}),
       restorer_(
-          parts.store, parts.admission, parts.arena, parts.fallback, parts.tier, spilled_,
+          parts.store, parts.admission, parts.arena, parts.fallback, tier, spilled_,
           options.restorer,
           {.on_restored = [this](const Placement& placement) { news_.on_restored(placement); },
            .on_failed = [this](const ObjectId& id, const SpillPlace& place,

@@ -40,7 +40,6 @@ struct StorageParts {
   Admission& admission;
   DaemonPins& pins;
   std::span<std::byte> arena;
-  SpillTier& tier;
   ColdStorageNews& news;
   // The put that a primary in memory stems from, as other nodes know it.
   std::function<uint32_t(const Placement&)> origin_of;
@@ -50,7 +49,7 @@ struct StorageParts {
 // Threads: the reactor thread.
 class Storage : public ColdStorage, public SpillCompletions, private StoreListener {
  public:
-  Storage(const StorageParts& parts, const StorageOptions& options);
+  Storage(const StorageParts& parts, SpillTier& tier, const StorageOptions& options);
   ~Storage() override;
 
   // A record that was there when the node started. Of several of one id, the first counts, and the

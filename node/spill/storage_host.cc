@@ -64,13 +64,13 @@ struct OpenedTiers {
   std::vector<SpillDirectoryStatus> left_out;
 };
 
-std::expected<void, std::string> open_directories(const SpillConfig& config,
-                                                  const StorageHostParts& parts, OpenedTiers& to) {
-  const LocalSpillOptions options = tier_options(config, parts.node_id);
+std::expected<void, std::string> open_directories(const SpillConfig& config, uint32_t node_id,
+                                                  std::span<std::byte> arena, OpenedTiers& to) {
+  const LocalSpillOptions options = tier_options(config, node_id);
   if (options.directories.empty()) return {};
   auto disk = open_disk(DiskDriver::kAuto);
   if (!disk) return std::unexpected("spill_directory: " + log::Field("", disk.error()).value);
-  auto tier = LocalSpill::open(options, std::move(*disk), parts.arena);
+  auto tier = LocalSpill::open(options, std::move(*disk), arena);
   if (!tier) return std::unexpected("spill_directory: " + tier.error().sentence);
   to.links.push_back({std::move(*tier), static_cast<uint16_t>(options.directories.size())});
   return {};
@@ -124,12 +124,12 @@ std::unique_ptr<DrivenTier> join(std::vector<TierChain::Link> links) {
 }  // namespace
 
 std::expected<std::unique_ptr<StorageHost>, std::string> StorageHost::start(
-    const SpillConfig& config, const StorageHostParts& parts, Reactor& reactor) {
+    const SpillConfig& config, uint32_t node_id, const StorageParts& parts, Reactor& reactor) {
   OpenedTiers opened;
-  if (auto done = open_directories(config, parts, opened); !done) {
+  if (auto done = open_directories(config, node_id, parts.arena, opened); !done) {
     return std::unexpected(done.error());
   }
-  if (auto done = open_buckets(config, parts.node_id, opened); !done) {
+  if (auto done = open_buckets(config, node_id, opened); !done) {
     return std::unexpected(done.error());
   }
   std::unique_ptr<StorageHost> host(
@@ -148,18 +148,9 @@ std::expected<std::unique_ptr<StorageHost>, std::string> StorageHost::start(
   return host;
 }
 
-StorageHost::StorageHost(std::unique_ptr<DrivenTier> tier, const StorageHostParts& parts,
+StorageHost::StorageHost(std::unique_ptr<DrivenTier> tier, const StorageParts& parts,
                          const StorageOptions& options)
-    : tier_(std::move(tier)),
-      storage_({.store = parts.store,
-                .admission = parts.admission,
-                .pins = parts.pins,
-                .arena = parts.arena,
-                .tier = *tier_,
-                .news = parts.news,
-                .origin_of = parts.origin_of,
-                .fallback = parts.fallback},
-               options) {
+    : tier_(std::move(tier)), storage_(parts, *tier_, options) {
   tier_->set_completions(storage_);
   for (const FoundRecord& record : tier_->take_found()) storage_.found(record);
 }
@@ -174,16 +165,6 @@ StorageHost::~StorageHost() {
   if (!tier_->close(monotonic_ns() + kClosePatienceNs)) {
     log::warn("spills_left_behind", {{"note", "the disks did not finish in time"}});
   }
-}
-
-void StorageHost::step(uint64_t now_ns) {
-  storage_.step(now_ns);
-  has_more_ = tier_->step(now_ns);
-}
-
-uint64_t StorageHost::next_step_ns() const {
-  if (has_more_) return 0;
-  return std::min(storage_.next_step_ns(), tier_->due_ns());
 }
 
 // How long a drain may last: until its deadline, or until who waits for it has had enough.

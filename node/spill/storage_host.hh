@@ -11,42 +11,34 @@
 
 #include "base/reactor.hh"
 #include "node/base/config.hh"
+#include "node/base/io_driver.hh"
 #include "node/spill/storage.hh"
 #include "spill/driven_tier.hh"
 
 namespace obj {
 
-// What storage works on; see StorageParts.
-struct StorageHostParts {
-  uint32_t node_id;  // whose records they are, where other nodes write too
-  ObjectStore& store;
-  Admission& admission;
-  DaemonPins& pins;
-  std::span<std::byte> arena;
-  ColdStorageNews& news;
-  std::function<uint32_t(const Placement&)> origin_of;
-  const FallbackFile* fallback;  // null: there is none
-};
-
 class DrainLimit;
 
 // Lifetime: all parts must outlive it, and so must the reactor that it is added to.
 // Threads:  the reactor thread.
-class StorageHost {
+class StorageHost : public IoDriver {
  public:
   // Opens the directories and takes stock of what is in them. On failure: a sentence with cause and
-  // mend.
-  static std::expected<std::unique_ptr<StorageHost>, std::string> start(
-      const SpillConfig& config, const StorageHostParts& parts, Reactor& reactor);
+  // mend. `node_id` names this node's records where other nodes write too.
+  static std::expected<std::unique_ptr<StorageHost>, std::string> start(const SpillConfig& config,
+                                                                        uint32_t node_id,
+                                                                        const StorageParts& parts,
+                                                                        Reactor& reactor);
   // Waits for what the disks have still to do.
-  ~StorageHost();
+  ~StorageHost() override;
 
   Storage& storage() { return storage_; }
   // Of what could not be opened as well.
   SpillStatus tier_status() const;
 
-  void step(uint64_t now_ns);
-  uint64_t next_step_ns() const;
+  // IoDriver.
+  void step(uint64_t now_ns) override { has_more_ = tier_->step(now_ns); }
+  uint64_t next_deadline_ns() override { return has_more_ ? 0 : tier_->due_ns(); }
 
   // For a clean end: writes everything that could be lost, and tries again what fails. Blocks, up
   // to the deadline, or until the disks take nothing any more or may_go_on() says false; it is
@@ -54,7 +46,7 @@ class StorageHost {
   uint64_t drain(uint64_t deadline_ns, const std::function<bool()>& may_go_on);
 
  private:
-  StorageHost(std::unique_ptr<DrivenTier> tier, const StorageHostParts& parts,
+  StorageHost(std::unique_ptr<DrivenTier> tier, const StorageParts& parts,
               const StorageOptions& options);
   void finish_writes(DrainLimit& limit);
 

@@ -153,10 +153,9 @@ class Play {
                                   .admission = admission_,
                                   .pins = sessions_.spills,
                                   .arena = arena_,
-                                  .tier = tier_,
                                   .news = service_,
                                   .origin_of = [](const Placement&) { return 1; }},
-                     StorageOptions{});
+                     tier_, StorageOptions{});
     tier_.attach(*storage_);
     service_.set_storage(*storage_);
     sessions_.has_storage = true;

@@ -115,9 +115,9 @@ class HungStorage : public testing::Test {
                     .admission = admission_,
                     .pins = pins_,
                     .arena = arena_.bytes(),
-                    .tier = *tier_,
                     .news = news_,
                     .origin_of = [](const Placement& each) { return each.ref.slot + 1; }},
+                   *tier_,
                    {.spiller = {}, .restorer = {.in_flight_bytes_max = 4 * kObjectBytes}}};
 
  private:

@@ -34,9 +34,8 @@ class StorageHostTest : public ::testing::Test {
   void SetUp() override {
     SpillConfig config;
     config.directories = {{one.path(), false}, {other.path(), false}};
-    auto started = StorageHost::start(config,
-                                      {.node_id = 1,
-                                       .store = memory.store,
+    auto started = StorageHost::start(config, 1,
+                                      {.store = memory.store,
                                        .admission = admission,
                                        .pins = pins,
                                        .arena = arena.bytes(),

@@ -102,9 +102,9 @@ class Life {
                     .admission = admission_,
                     .pins = pins_,
                     .arena = arena_.bytes(),
-                    .tier = *tier_,
                     .news = news_,
                     .origin_of = [this](const Placement& each) { return origin_of(each); }},
+                   *tier_,
                    {}};
   uint64_t now_ns_ = kMs;
 };

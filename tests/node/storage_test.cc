@@ -85,11 +85,10 @@ struct SpillingStore {
                  .admission = admission,
                  .pins = pins,
                  .arena = arena,
-                 .tier = tier,
                  .news = news,
                  .origin_of = [this](const Placement& placement) { return origin(placement); },
                  .fallback = file},
-                with) {
+                tier, with) {
     if (fallback != nullptr) store.set_fallback(fallback->size_bytes());
     tier.attach(storage);
     for (const FoundRecord& record : disk.found()) storage.found(record);

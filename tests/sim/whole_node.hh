@@ -1,6 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// tests/sim/whole_node.hh -- one node with all its real decisions (store, admission, local service,
-// pulls, directory client) on a fake network, fake reads, a fake clock and fake clients.
+// tests/sim/whole_node.hh -- the daemon's NodeCore on a fake network, disk, clock and clients.
 #pragma once
 
 #include <gtest/gtest.h>
@@ -15,12 +14,7 @@
 #include <utility>
 #include <vector>
 
-#include "node/base/all_readers.hh"
-#include "node/base/daemon_pins.hh"
-#include "node/service/local_service.hh"
-#include "node/cluster/locations.hh"
-#include "node/cluster/remote_objects.hh"
-#include "node/spill/storage.hh"
+#include "node/node_core.hh"
 #include "store/object_table.hh"
 #include "store/shared/pin_cell.hh"
 #include "tests/directory/fake_network.hh"
@@ -91,28 +85,22 @@ class WholeNode {
         to_directory_(network, address_of(self.node) + "/directory"),
         to_nodes_(network, address_of(self.node)),
         reads_(fabric, self),
-        readers_(clients, pins_, spill_pins_, leases_),
-        store(table_, options.arena_bytes, readers_, options.reserve_bytes),
-        admission_(store),
-        service(store, admission_, readers_, clients, arena_),
+        core_({.self = self,
+               .table = table_,
+               .arena = arena_,
+               .reserve_bytes = options.reserve_bytes,
+               .clients = clients,
+               .answers = clients}),
         tier(options.disk != nullptr ? std::make_unique<FakeTier>(*options.disk, self.node)
                                      : nullptr),
-        storage(make_storage(options)),
-        objects({.store = store,
-                 .admission = admission_,
-                 .pins = pins_,
-                 .leases = leases_,
-                 .arena = arena_,
-                 .to_directory = to_directory_,
-                 .to_nodes = to_nodes_,
-                 .news = service},
+        storage(start_storage(options.storage)),
+        objects(core_.cluster_parts(), to_directory_, to_nodes_,
                 remote_options(self, options, seed), now_ns) {
     to_directory_.set_handler(objects.directory_handler());
     to_nodes_.set_handler(objects.node_handler());
     reads_.attach(objects.read_completions(), objects.read_source(), arena_);
     objects.attach(reads_);
-    service.set_elsewhere(objects);
-    if (storage) start_storage();
+    core_.attach(objects, network_);
     now_ns_ = now_ns;
   }
 
@@ -130,13 +118,8 @@ class WholeNode {
   void step(uint64_t now_ns) {
     if (frozen_) return;
     now_ns_ = now_ns;
-    reads_.step(now_ns);
     if (tier) tier->complete(disk_completions_max);
-    if (storage) storage->step(now_ns);
-    objects.step(now_ns);
-    service.advance(now_ns);
-    if (storage) storage->step(now_ns);
-    objects.step(now_ns);
+    core_.step(now_ns);
   }
 
   // ---- a client of session 1 -------------------------------------------------------------------
@@ -180,25 +163,19 @@ class WholeNode {
   }
 
  private:
-  std::unique_ptr<Storage> make_storage(const WholeNodeOptions& options) {
+  struct Network : IoDriver {
+    explicit Network(FakeReads& with) : reads(with) {}
+    void step(uint64_t now_ns) override { reads.step(now_ns); }
+    FakeReads& reads;
+  };
+
+  std::unique_ptr<Storage> start_storage(const StorageOptions& options) {
     if (!tier) return nullptr;
-    return std::make_unique<Storage>(StorageParts{.store = store,
-                                                  .admission = admission_,
-                                                  .pins = spill_pins_,
-                                                  .arena = arena_,
-                                                  .tier = *tier,
-                                                  .news = service,
-                                                  .origin_of =
-                                                      [this](const Placement& placement) {
-                                                        return shape_of(placement, self_).origin;
-                                                      }},
-                                     options.storage);
-  }
-  void start_storage() {
-    tier->attach(*storage);
-    for (const FoundRecord& record : tier->found()) storage->found(record);
-    service.set_storage(*storage);
-    objects.set_storage(*storage);
+    auto started = std::make_unique<Storage>(core_.storage_parts(), *tier, options);
+    tier->attach(*started);
+    for (const FoundRecord& record : tier->found()) started->found(record);
+    core_.attach(*started, disks_);
+    return started;
   }
   static RemoteOptions remote_options(SourceNode self, const WholeNodeOptions& options,
                                       uint64_t seed) {
@@ -221,24 +198,18 @@ class WholeNode {
   directory::FakeEndpoint to_directory_;
   directory::FakeEndpoint to_nodes_;
   FakeReads reads_;
-  DaemonPins pins_;
-  DaemonPins spill_pins_{kSpillSession};
-  ReadLeases leases_;
+  Network network_{reads_};
+  IoDriver disks_;  // the fake tier has nothing to submit
 
  public:
   FakeClients clients;
 
  private:
-  AllReaders readers_;
+  NodeCore core_;
 
  public:
-  ObjectStore store;
-
- private:
-  Admission admission_;
-
- public:
-  LocalService service;
+  ObjectStore& store = core_.store();
+  LocalService& service = core_.service();
   std::unique_ptr<FakeTier> tier;
   std::unique_ptr<Storage> storage;  // ends after `objects`, which watches it
   RemoteObjects objects;

@@ -1,0 +1,103 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "node/node_core.hh"
+
+#include <algorithm>
+
+#include "node/cluster/locations.hh"
+
+namespace obj {
+
+NodeCore::NodeCore(const Parts& parts)
+    : self_(parts.self),
+      arena_(parts.arena),
+      answers_(parts.answers),
+      readers_(parts.clients, pull_pins_, spill_pins_, leases_),
+      store_(parts.table, arena_.size(), readers_, parts.reserve_bytes),
+      admission_(store_),
+      service_(store_, admission_, readers_, answers_, arena_) {}
+
+void NodeCore::attach(FallbackFile& file, uint64_t grace_ns) {
+  fallback_ = &file;
+  store_.set_fallback(file.size_bytes());
+  service_.set_fallback_grace(grace_ns);
+  const auto origin = [this](const Placement& placement) { return origin_of(placement); };
+  const auto is_stored = [this](const Placement& placement) {
+    return storage_ != nullptr && storage_->outlives(placement);
+  };
+  fallback_mover_.emplace(file, store_, admission_, spill_pins_, arena_,
+                          FallbackMover::Questions{origin, is_stored});
+}
+
+StorageParts NodeCore::storage_parts() {
+  return {.store = store_,
+          .admission = admission_,
+          .pins = spill_pins_,
+          .arena = arena_,
+          .news = service_,
+          .origin_of = [this](const Placement& placement) { return origin_of(placement); },
+          .fallback = fallback_};
+}
+
+void NodeCore::attach(Storage& storage, IoDriver& disks) {
+  storage_ = &storage;
+  disks_ = &disks;
+  service_.set_storage(storage);
+}
+
+ClusterParts NodeCore::cluster_parts() {
+  return {.store = store_,
+          .admission = admission_,
+          .pins = pull_pins_,
+          .leases = leases_,
+          .arena = arena_,
+          .news = service_,
+          .storage = storage_};
+}
+
+void NodeCore::attach(RemoteObjects& cluster, IoDriver& network) {
+  cluster_ = &cluster;
+  network_ = &network;
+  service_.set_elsewhere(cluster);
+}
+
+void NodeCore::step(uint64_t now_ns) {
+  step_storage(now_ns);
+  step_cluster(now_ns);
+  service_.advance(now_ns);
+  // The service may have admitted a restore, or left a create waiting for a spill.
+  step_storage(now_ns);
+  if (fallback_mover_) fallback_mover_->step(now_ns);
+  // These two may have freed memory, or completed a multi-get that others wait behind.
+  if (storage_ != nullptr || fallback_mover_) service_.advance(now_ns);
+  answers_.flush();
+  if (cluster_ != nullptr) network_->flush();
+}
+
+void NodeCore::step_storage(uint64_t now_ns) {
+  if (storage_ == nullptr) return;
+  storage_->step(now_ns);
+  disks_->step(now_ns);
+}
+
+void NodeCore::step_cluster(uint64_t now_ns) {
+  if (cluster_ == nullptr) return;
+  network_->step(now_ns);
+  cluster_->step(now_ns);
+}
+
+uint64_t NodeCore::next_deadline_ns() {
+  uint64_t next_ns = service_.next_deadline_ns();
+  if (cluster_ != nullptr) {
+    next_ns = std::min({next_ns, network_->next_deadline_ns(), cluster_->next_step_ns()});
+  }
+  if (storage_ != nullptr) {
+    next_ns = std::min({next_ns, disks_->next_deadline_ns(), storage_->next_step_ns()});
+  }
+  return fallback_mover_ ? std::min(next_ns, fallback_mover_->next_step_ns()) : next_ns;
+}
+
+uint32_t NodeCore::origin_of(const Placement& placement) const {
+  return shape_of(placement, self_).origin;
+}
+
+}  // namespace obj

@@ -1,0 +1,88 @@
+// SPDX-License-Identifier: Apache-2.0
+// node/node_core.hh -- all decisions of one node, and the order in which they run.
+//
+// The daemon (node/node.hh) and the simulator (tests/sim/whole_node.hh) run this same class. It has
+// no clock, socket or thread: clients, disks and the network are behind seams.
+#pragma once
+
+#include <cstddef>
+#include <cstdint>
+#include <optional>
+#include <span>
+
+#include "fabric/source_node.hh"
+#include "node/base/all_readers.hh"
+#include "node/base/daemon_pins.hh"
+#include "node/base/io_driver.hh"
+#include "node/base/read_leases.hh"
+#include "node/cluster/remote_objects.hh"
+#include "node/service/local_service.hh"
+#include "node/spill/fallback_mover.hh"
+#include "node/spill/storage.hh"
+#include "store/admission.hh"
+#include "store/fallback_file.hh"
+#include "store/object_store.hh"
+#include "store/object_table.hh"
+
+namespace obj {
+
+// A node can have a fallback file, storage and a cluster. Attach them in that order, before the
+// first step(). Build Storage from storage_parts() and RemoteObjects from cluster_parts().
+//
+// Lifetime: the constructor's arguments must outlive it. Whatever is attached must live until the
+//           last call, and be destroyed before the core is.
+// Threads:  the reactor thread.
+class NodeCore {
+ public:
+  struct Parts {
+    SourceNode self;  // node 0: not in a cluster
+    ObjectTable& table;
+    std::span<std::byte> arena;
+    uint64_t reserve_bytes;  // of the arena, kept for restores
+    Readers& clients;
+    Answers& answers;
+  };
+  explicit NodeCore(const Parts& parts);
+
+  // A create goes to the file after it has waited `grace_ns` for memory.
+  void attach(FallbackFile& file, uint64_t grace_ns);
+  StorageParts storage_parts();
+  void attach(Storage& storage, IoDriver& disks);
+  ClusterParts cluster_parts();
+  void attach(RemoteObjects& cluster, IoDriver& network);
+
+  // One iteration. Call it after each poll of the event sources, and by next_deadline_ns().
+  void step(uint64_t now_ns);
+  uint64_t next_deadline_ns();
+  // Only the cluster's part of step(), for start-up and shutdown, when no client is served.
+  void step_cluster(uint64_t now_ns);
+
+  ObjectStore& store() { return store_; }
+  const ObjectStore& store() const { return store_; }
+  LocalService& service() { return service_; }
+
+ private:
+  void step_storage(uint64_t now_ns);
+  uint32_t origin_of(const Placement& placement) const;
+
+  const SourceNode self_;
+  const std::span<std::byte> arena_;
+  Answers& answers_;
+  DaemonPins pull_pins_;
+  DaemonPins spill_pins_{kSpillSession};
+  ReadLeases leases_;
+  AllReaders readers_;
+  ObjectStore store_;
+  Admission admission_;
+  LocalService service_;
+
+  // Null or empty unless attached.
+  const FallbackFile* fallback_ = nullptr;
+  std::optional<FallbackMover> fallback_mover_;
+  Storage* storage_ = nullptr;
+  IoDriver* disks_ = nullptr;
+  RemoteObjects* cluster_ = nullptr;
+  IoDriver* network_ = nullptr;
+};
+
+}  // namespace obj
