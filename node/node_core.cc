@@ -33,7 +33,7 @@ StorageParts NodeCore::storage_parts() {
           .admission = admission_,
           .pins = spill_pins_,
           .arena = arena_,
-          .news = service_,
+          .listener = service_.restore_listener(),
           .origin_of = [this](const Placement& placement) { return origin_of(placement); },
           .fallback = fallback_};
 }
@@ -50,14 +50,14 @@ ClusterParts NodeCore::cluster_parts() {
           .pins = pull_pins_,
           .leases = leases_,
           .arena = arena_,
-          .news = service_,
+          .listeners = service_.cluster_listeners(),
           .storage = storage_};
 }
 
 void NodeCore::attach(RemoteObjects& cluster, IoDriver& network) {
   cluster_ = &cluster;
   network_ = &network;
-  service_.set_elsewhere(cluster);
+  service_.set_cluster(cluster);
 }
 
 void NodeCore::step(uint64_t now_ns) {

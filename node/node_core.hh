@@ -16,7 +16,7 @@
 #include "node/base/io_driver.hh"
 #include "node/base/read_leases.hh"
 #include "node/cluster/remote_objects.hh"
-#include "node/service/local_service.hh"
+#include "node/service/dispatcher.hh"
 #include "node/spill/fallback_mover.hh"
 #include "node/spill/storage.hh"
 #include "store/admission.hh"
@@ -59,7 +59,7 @@ class NodeCore {
 
   ObjectStore& store() { return store_; }
   const ObjectStore& store() const { return store_; }
-  LocalService& service() { return service_; }
+  Dispatcher& service() { return service_; }
 
  private:
   void step_storage(uint64_t now_ns);
@@ -74,7 +74,7 @@ class NodeCore {
   AllReaders readers_;
   ObjectStore store_;
   Admission admission_;
-  LocalService service_;
+  Dispatcher service_;
 
   // Null or empty unless attached.
   const FallbackFile* fallback_ = nullptr;

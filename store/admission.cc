@@ -232,7 +232,7 @@ bool Admission::cancel(CreateTicket ticket) {
 void Admission::cancel_session(SessionId session) {
   // Nobody ends the session that restores are of.
   for (auto waiting = creates_.begin(); waiting != creates_.end();) {
-    waiting = waiting->ticket.session == session ? erase(waiting) : std::next(waiting);
+    waiting = waiting->spec.creator == session ? erase(waiting) : std::next(waiting);
   }
 }
 

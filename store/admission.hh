@@ -10,6 +10,7 @@
 #include <map>
 #include <optional>
 #include <unordered_map>
+#include <utility>
 #include <vector>
 
 #include "base/clock.hh"
@@ -17,10 +18,12 @@
 
 namespace obj {
 
-// The caller's name for one create.
+class AdmissionListener;
+
+// Names one create: who hears of its outcome, and that listener's number for it.
 struct CreateTicket {
-  SessionId session;
-  uint32_t tag;
+  AdmissionListener* listener;
+  uint64_t tag;
 
   friend bool operator==(const CreateTicket&, const CreateTicket&) = default;
 };
@@ -28,6 +31,13 @@ struct CreateTicket {
 struct CreateOutcome {
   CreateTicket ticket;
   Result<Placement> result;
+};
+
+// The queue never calls a listener itself. Its driver does, with the outcomes that it got back.
+class AdmissionListener {
+ public:
+  virtual ~AdmissionListener() = default;
+  virtual void on_admission(const CreateOutcome& outcome, uint64_t now_ns) = 0;
 };
 
 // First come first served: a create that would fit still waits behind one that does not, so that a
@@ -70,6 +80,12 @@ class Admission {
   // restore by that, and creates need not wait for it.
   void set_can_spill(bool can_spill) { can_spill_ = can_spill; }
 
+  // Asks the driver for a retry(): memory may be free or evictable now, or the queue has a new
+  // front.
+  void wake() { is_woken_ = true; }
+  // Whether wake() was called since the last call of this.
+  bool take_wake() { return std::exchange(is_woken_, false); }
+
   // Whether retry() has more to do at once, though no memory came back.
   bool needs_turn() const { return needs_turn_; }
 
@@ -78,7 +94,7 @@ class Admission {
 
   // Forgets a waiting create; false if there is none. No outcome will come.
   bool cancel(CreateTicket ticket);
-  // Forgets all of a session's.
+  // Forgets all whose creator is this session.
   void cancel_session(SessionId session);
 
   size_t waiting() const { return restores_.size() + creates_.size(); }
@@ -107,7 +123,7 @@ class Admission {
   };
   struct TicketHash {
     size_t operator()(CreateTicket ticket) const {
-      return std::hash<uint64_t>()(uint64_t{ticket.session} << 32 | ticket.tag);
+      return std::hash<AdmissionListener*>()(ticket.listener) + ticket.tag;
     }
   };
 
@@ -141,6 +157,7 @@ class Admission {
   std::unordered_map<CreateTicket, Queue::iterator, TicketHash> by_ticket_;
   ByDeadline by_deadline_;
   bool needs_turn_ = false;
+  bool is_woken_ = false;
   // When last looked at: no room can be made for the first restore, whatever is spilled.
   bool is_restore_stuck_ = false;
   bool is_restore_hopeless_ = false;  // as a search said that may have been slow

@@ -56,14 +56,12 @@ class PromptTier : public SpillTier {
   uint64_t end_ = 0;
 };
 
-class NoNews : public ColdStorageNews {
+class NoNews : public RestoreListener {
  public:
   void on_restored(const Placement&) override {}
   void on_restore_failed(const ObjectId&, const Error&, const std::string&) override {}
-  void on_left_to_others(const ObjectId&) override {}
-  void on_turned_up(const ObjectId&) override {}
-  void on_spilled(QuestionTag, const Result<void>&, const std::string&) override {}
-  void on_storage_relief() override {}
+  void on_record_dropped(const ObjectId&) override {}
+  void on_record_found(const ObjectId&) override {}
 };
 
 // Puts objects without end into an arena that is spilled as it fills: each is created, sealed,
@@ -86,7 +84,7 @@ void put_and_spill(benchmark::State& state) {
                    .admission = admission,
                    .pins = spills,
                    .arena = arena,
-                   .news = news,
+                   .listener = news,
                    .origin_of = [](const Placement&) { return 1u; }},
                   tier, {.spiller = {.high = 0.01, .low = 0.01}, .restorer = {}});
   completions = &storage;

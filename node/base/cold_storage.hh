@@ -14,10 +14,9 @@
 
 #include "base/object_id.hh"
 #include "base/result.hh"
-#include "node/base/elsewhere.hh"
+#include "node/base/done_callback.hh"
 #include "node/base/spilled_objects.hh"
 #include "spill/spill_tier.hh"
-#include "store/admission.hh"
 #include "store/object_ref.hh"
 
 namespace obj {
@@ -53,7 +52,7 @@ class ColdStorage {
   virtual const SpilledObject* find(const ObjectId& id) const = 0;
 
   // Brings the object back into memory, if there is room before the deadline.
-  // ColdStorageNews::on_restored() or on_restore_failed() follows, never from inside this call,
+  // RestoreListener::on_restored() or on_restore_failed() follows, never from inside this call,
   // unless the deadline or a remove() comes first. Asked often, it is read once.
   // No record: no effect.
   virtual void restore(const ObjectId& id, uint64_t deadline_ns, uint64_t now_ns) = 0;
@@ -80,8 +79,8 @@ class ColdStorage {
   // dead nodes left records of which this node is to tell it.
   virtual void look_for_left() = 0;
 
-  // Makes the primary `id` safe. on_spilled() follows, never from inside this call.
-  virtual void spill(const ObjectId& id, QuestionTag tag) = 0;
+  // Makes the primary `id` safe. kNotFound, kCancelled (deleted meanwhile), or storage's error.
+  virtual void spill(const ObjectId& id, const DoneCallback& done) = 0;
 
   // Why nothing that storage could do will make room for what waits: a sentence; empty: it may.
   virtual std::string why_hopeless(uint64_t now_ns) const = 0;
@@ -95,14 +94,11 @@ class ColdStorage {
   virtual std::vector<ObjectId> list_cold() const = 0;
   // Those whose records other nodes reach, in memory or not.
   virtual std::vector<ObjectId> list_shared() const = 0;
-
-  // The answer to a create of kSpillSession that waited in the admission queue.
-  virtual void on_create_outcome(const CreateOutcome& outcome, uint64_t now_ns) = 0;
 };
 
-class ColdStorageNews {
+class RestoreListener {
  public:
-  virtual ~ColdStorageNews() = default;
+  virtual ~RestoreListener() = default;
 
   // It is in memory, sealed, at least until this call returns.
   virtual void on_restored(const Placement& placement) = 0;
@@ -112,12 +108,9 @@ class ColdStorageNews {
                                  const std::string& why) = 0;
   // Its record could not be read and is gone, since another node has the object: who waits for it
   // must get it from there.
-  virtual void on_left_to_others(const ObjectId& id) = 0;
+  virtual void on_record_dropped(const ObjectId& id) = 0;
   // Its record turned up late, in storage that was away: who waits for the object can have it now.
-  virtual void on_turned_up(const ObjectId& id) = 0;
-  virtual void on_spilled(QuestionTag tag, const Result<void>& result, const std::string& why) = 0;
-  // Objects may leave memory now that could not before.
-  virtual void on_storage_relief() = 0;
+  virtual void on_record_found(const ObjectId& id) = 0;
 };
 
 }  // namespace obj

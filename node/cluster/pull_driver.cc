@@ -27,7 +27,7 @@ RemoteCopy copy_of(const ObjectId& id, const Source& source) {
 }  // namespace
 
 PullDriver::PullDriver(const PullParts& parts, const PullOptions& options, SourceNode self,
-                       uint64_t seed, ElsewhereNews& news)
+                       uint64_t seed, const ClusterListeners& listeners)
     : store_(parts.store),
       admission_(parts.admission),
       pins_(parts.pins),
@@ -37,7 +37,7 @@ PullDriver::PullDriver(const PullParts& parts, const PullOptions& options, Sourc
       reaches_(parts.reaches),
       ask_restore_(parts.ask_restore),
       self_(self),
-      news_(news),
+      listeners_(listeners),
       manager_(options, seed),
       watched_(16, SeededIdHash{seed}),
       pinned_(16, SeededIdHash{seed}) {
@@ -138,8 +138,8 @@ void PullDriver::ask_about(SourceNode node) {
   if (!asked) log::debug("node_question", {{"node", node.node}, {"", asked.error()}});
 }
 
-void PullDriver::on_create_outcome(const CreateOutcome& outcome, uint64_t now_ns) {
-  const PullKey pull = outcome.ticket.tag;
+void PullDriver::on_admission(const CreateOutcome& outcome, uint64_t now_ns) {
+  const auto pull = static_cast<PullKey>(outcome.ticket.tag);
   const auto asked = extract(asked_, pull);
   OBJ_CHECK(asked.has_value());
   is_unsettled_ = true;
@@ -161,7 +161,7 @@ void PullDriver::settle(uint64_t now_ns) {
     tell_budget();
     manager_.advance(now_ns, actions_);
     for (const PullAction& action : actions_) carry_out(action);
-    if (std::exchange(has_pulled_, false)) news_.on_pulled_batch();
+    if (std::exchange(has_pulled_, false)) listeners_.pulls.on_pulled_batch();
     is_unsettled_ = is_unsettled_ || !actions_.empty() || !completions_.empty();
     actions_.clear();
   } while (is_unsettled_);
@@ -288,7 +288,7 @@ void PullDriver::handle(const pull_action::Pin& action) {
   const auto placement = find_here(action.id);
   if (!placement) return manager_.on_local_gone(action.id, now_ns_);
   pins_.add(placement->ref);
-  if (action.is_ahead) news_.on_expected(placement->ref);
+  if (action.is_ahead) listeners_.prefetches.on_prefetched(placement->ref);
   const bool is_new = pinned_.emplace(action.id, placement->ref).second;
   OBJ_CHECK(is_new);
 }
@@ -300,7 +300,7 @@ void PullDriver::unpin(const ObjectId& id) {
   const auto pinned = extract(pinned_, id);
   if (!pinned) return;
   pins_.remove(*pinned);
-  news_.on_relief();
+  admission_.wake();
 }
 
 void PullDriver::handle(const pull_action::Reserve& action) {
@@ -311,11 +311,11 @@ void PullDriver::handle(const pull_action::Reserve& action) {
                         .role = CopyRole::kSecondary,
                         .origin = action.shape.origin};
   asked_.emplace(action.pull, action.shape);
-  const auto outcome = admission_.submit(spec, {kPullSession, action.pull}, now_ns_, kForeverNs);
+  const auto outcome = admission_.submit(spec, {this, action.pull}, now_ns_, kForeverNs);
   if (outcome) {
-    on_create_outcome(*outcome, now_ns_);
+    on_admission(*outcome, now_ns_);
   } else {
-    news_.on_relief();  // it is in the queue now: whoever serves that must know
+    admission_.wake();  // it is in the queue now: whoever serves that must know
   }
 }
 
@@ -331,17 +331,17 @@ void PullDriver::handle(const pull_action::Seal& action) {
   }
   const auto sealed = store_.seal(copy.placement.ref, kPullSession);
   OBJ_CHECK(sealed.has_value());
-  if (action.is_ahead) news_.on_expected(sealed->ref);
+  if (action.is_ahead) listeners_.prefetches.on_prefetched(sealed->ref);
   // Whoever wanted it has gone meanwhile, and with him the word on what is sealed here.
   if (!watched_.contains(action.id)) {
     manager_.on_local(action.id, extent_bytes(*sealed), LocalHold::kPulls, now_ns_);
   }
-  news_.on_pulled(*sealed);
+  listeners_.pulls.on_pulled(*sealed);
   has_pulled_ = true;
 }
 
 void PullDriver::handle(const pull_action::Release& action) {
-  if (admission_.cancel({kPullSession, action.pull})) {
+  if (admission_.cancel({this, action.pull})) {
     asked_.erase(action.pull);
     return;
   }
@@ -368,14 +368,14 @@ void PullDriver::give_up(const Reserved& reserved) {
 void PullDriver::on_unheld(ObjectRef ref) {
   const auto lingering = lingering_.extract(make_pin(ref.slot, ref.generation));
   if (!lingering.empty()) give_back(lingering.mapped());
-  news_.on_relief();
+  admission_.wake();
 }
 
 void PullDriver::give_back(const Reserved& reserved) {
   const auto aborted = store_.abort(reserved.placement.ref, kPullSession);
   // It may have been deleted meanwhile, which gives the memory back just the same.
   if (!aborted) log::debug("pull_abort", {{"id", to_hex(reserved.id)}, {"", aborted.error()}});
-  news_.on_relief();
+  admission_.wake();
 }
 
 void PullDriver::handle(const pull_action::ShowReady& action) {
@@ -502,17 +502,17 @@ void PullDriver::handle(const pull_action::HurryPart& action) {
 // ---- ends ---------------------------------------------------------------------------------------
 
 void PullDriver::handle(const pull_action::BundleDone& action) {
-  news_.on_bundle_done(action.bundle, now_ns_);
+  listeners_.pulls.on_bundle_done(action.bundle, now_ns_);
 }
 
 void PullDriver::handle(const pull_action::BundleFailed& action) {
   log::warn("pull_failed",
             {{"why", to_text(action.failures.front())}, {"others", action.failures.size() - 1}});
-  news_.on_bundle_failed(action.bundle, action.failures, now_ns_);
+  listeners_.pulls.on_bundle_failed(action.bundle, action.failures, now_ns_);
 }
 
 void PullDriver::handle(const pull_action::BundleParted& action) {
-  news_.on_bundle_parted(action.bundle, action.part, action.ids);
+  listeners_.pulls.on_bundle_split(action.bundle, action.part, action.ids);
 }
 
 void PullDriver::stop(uint64_t now_ns) {

@@ -22,7 +22,7 @@
 #include "fabric/pull/pull_manager.hh"
 #include "fabric/read_transport.hh"
 #include "node/base/daemon_pins.hh"
-#include "node/base/elsewhere.hh"
+#include "node/base/cluster_client.hh"
 #include "node/cluster/locations.hh"
 #include "fabric/node_book.hh"
 #include "node/cluster/suspects.hh"
@@ -47,11 +47,11 @@ struct PullParts {
   std::function<void(const ObjectId&, SourceNode)> ask_restore;
 };
 
-class PullDriver : public ReadCompletions {
+class PullDriver : public ReadCompletions, private AdmissionListener {
  public:
-  // `news`: on_pulled(), on_bundle_...() and on_relief() come from settle() and on_unheld().
+  // The listeners are called from settle().
   PullDriver(const PullParts& parts, const PullOptions& options, SourceNode self, uint64_t seed,
-             ElsewhereNews& news);
+             const ClusterListeners& listeners);
 
   // The transport that tells this its completions. Before the first settle().
   void attach(ReadTransport& reads) { reads_ = &reads; }
@@ -66,7 +66,6 @@ class PullDriver : public ReadCompletions {
   void on_locations(const ObjectId& id, const directory::Located& located, uint64_t now_ns);
   void on_node(directory::RequestTag tag, const Result<directory::NodeAnswer>& node,
                uint64_t now_ns);
-  void on_create_outcome(const CreateOutcome& outcome, uint64_t now_ns);
   void on_sealed(const Placement& placement, uint64_t now_ns);
   void on_gone(const Placement& placement, uint64_t now_ns);
   void on_read_done(ReadCookie cookie, const Result<ReadProof>& result) override;
@@ -130,6 +129,7 @@ class PullDriver : public ReadCompletions {
     std::variant<Result<ReadProof>, Result<SlotSighting>> result;
   };
 
+  void on_admission(const CreateOutcome& outcome, uint64_t now_ns) override;
   void tell_completions();
   void note_end(const Posted& posted, const Error* error);
   void ask_about(SourceNode node);
@@ -176,7 +176,7 @@ class PullDriver : public ReadCompletions {
   const std::function<void(const ObjectId&, SourceNode)> ask_restore_;
   ReadTransport* reads_ = nullptr;
   const SourceNode self_;
-  ElsewhereNews& news_;
+  const ClusterListeners listeners_;
 
   PullManager manager_;
   NodeBook nodes_;

@@ -13,14 +13,14 @@ namespace obj {
 
 using push_wire::Message;
 
-Result<void> Pushes::push(const ObjectId& id, const std::string& address, uint64_t tag,
+Result<void> Pushes::push(const ObjectId& id, const std::string& address, const DoneCallback& done,
                           uint64_t deadline_ns) {
   if (pending_.size() >= kInFlightMax) {
     return std::unexpected(Error{ErrorCode::kLimit, 0, "pushes in flight"});
   }
   const uint64_t cookie = ++last_cookie_;
   const auto peer = peer_at(address);
-  pending_.emplace(cookie, Pending{tag, peer.value_or(PeerId{0}), deadline_ns});
+  pending_.emplace(cookie, Pending{done, peer.value_or(PeerId{0}), deadline_ns});
   if (!peer) {
     end(cookie, std::unexpected(Error{ErrorCode::kDisconnected, 0, "dial"}),
         "the node's address cannot be dialled: " + address);
@@ -66,7 +66,7 @@ std::optional<PeerId> Pushes::peer_at(const std::string& address) {
 
 void Pushes::end(uint64_t cookie, const Result<void>& result, std::string why) {
   const auto pending = pending_.extract(cookie);
-  if (!pending.empty()) ended_.push_back({pending.mapped().tag, result, std::move(why)});
+  if (!pending.empty()) ended_.push_back({pending.mapped().done, result, std::move(why)});
 }
 
 void Pushes::step(uint64_t now_ns) {
@@ -80,7 +80,7 @@ void Pushes::step(uint64_t now_ns) {
   }
   for (; !ended_.empty(); ended_.pop_front()) {
     const Ended ended = std::move(ended_.front());
-    events_.on_pushed(ended.tag, ended.result, ended.why);
+    ended.done(ended.result, ended.why);
   }
   for (const Restore& restore : std::exchange(refused_restores_, {})) {
     events_.on_restore_refused(restore.id, restore.node);

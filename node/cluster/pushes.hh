@@ -17,6 +17,7 @@
 #include "base/result.hh"
 #include "fabric/message_transport.hh"
 #include "fabric/source_node.hh"
+#include "node/base/done_callback.hh"
 
 namespace obj {
 
@@ -37,15 +38,13 @@ class Pushes : public MessageHandler {
     std::function<bool(const ObjectId& id)> on_restore_asked;
     // The same, said by the node that was asked.
     std::function<void(const ObjectId& id, SourceNode node)> on_restore_refused;
-    // The end of a push().
-    std::function<void(uint64_t tag, const Result<void>& result, const std::string& why)> on_pushed;
   };
 
   Pushes(MessageTransport& transport, Events events)
       : transport_(transport), events_(std::move(events)) {}
 
   // The node's address is known. kLimit.
-  Result<void> push(const ObjectId& id, const std::string& address, uint64_t tag,
+  Result<void> push(const ObjectId& id, const std::string& address, const DoneCallback& done,
                     uint64_t deadline_ns);
 
   // Asks the node, which is at that address, to bring the object back. If it does, the directory
@@ -62,12 +61,12 @@ class Pushes : public MessageHandler {
 
  private:
   struct Pending {
-    uint64_t tag;
+    DoneCallback done;
     PeerId peer;
     uint64_t deadline_ns;
   };
   struct Ended {
-    uint64_t tag;
+    DoneCallback done;
     Result<void> result;
     std::string why;
   };

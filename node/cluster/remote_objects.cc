@@ -40,7 +40,7 @@ RemoteObjects::RemoteObjects(const ClusterParts& parts, MessageTransport& to_dir
                              uint64_t now_ns)
     : store_(parts.store),
       storage_(parts.storage),
-      news_(parts.news),
+      listeners_(parts.listeners),
       self_(self_of(options.directory)),
       arena_bytes_(parts.arena.size()),
       leases_(parts.leases),
@@ -59,16 +59,16 @@ RemoteObjects::RemoteObjects(const ClusterParts& parts, MessageTransport& to_dir
                  return storage_ != nullptr && storage_->reaches(place);
                },
            .ask_restore = [this](const ObjectId& id, SourceNode node) { ask_restore(id, node); }},
-          options.pull, self_, options.seed, parts.news),
+          options.pull, self_, options.seed, parts.listeners),
       held_(parts.store, parts.pins, parts.leases, parts.arena,
             [this](ObjectRef ref) { driver_.on_unheld(ref); }),
-      pushes_(to_nodes,
-              {.on_asked = [this](const ObjectId& id) { return news_.on_push(id, now_ns_); },
-               .on_restore_asked = [this](const ObjectId& id) { return on_restore_asked(id); },
-               .on_restore_refused = [this](const ObjectId& id,
-                                            SourceNode node) { on_restore_refused(id, node); },
-               .on_pushed = [this](uint64_t tag, const Result<void>& result,
-                                   const std::string& why) { news_.on_pushed(tag, result, why); }}),
+      pushes_(
+          to_nodes,
+          {.on_asked =
+               [this](const ObjectId& id) { return listeners_.prefetches.on_push(id, now_ns_); },
+           .on_restore_asked = [this](const ObjectId& id) { return on_restore_asked(id); },
+           .on_restore_refused = [this](const ObjectId& id,
+                                        SourceNode node) { on_restore_refused(id, node); }}),
       warm_up_(options.warm_connections, self_, options.seed, now_ns) {
   store_.add_listener(*this);
   if (storage_ != nullptr) storage_->set_watcher(this);
@@ -125,25 +125,21 @@ void RemoteObjects::ask_who_is_alive() {
 
 // ---- what this node wants -----------------------------------------------------------------------
 
-Result<BundleId> RemoteObjects::want(PullClass pull_class, std::span<const ObjectId> ids,
-                                     uint64_t now_ns) {
+Result<BundleId> RemoteObjects::request(PullClass pull_class, std::span<const ObjectId> ids,
+                                        uint64_t now_ns) {
   return driver_.request(pull_class, ids, now_ns);
 }
 
-void RemoteObjects::unwant(BundleId bundle) { driver_.cancel(bundle); }
+void RemoteObjects::cancel(BundleId bundle) { driver_.cancel(bundle); }
 
-Elsewhere::Whereabouts RemoteObjects::whereabouts(const ObjectId& id) {
-  if (directory_.is_nowhere(id)) return Whereabouts::kNowhere;
+Availability RemoteObjects::availability(const ObjectId& id) {
+  if (directory_.is_nowhere(id)) return Availability::kNowhere;
   const auto* const located = directory_.known(id);
-  if (located == nullptr || located->copies.empty()) return Whereabouts::kUnknown;
+  if (located == nullptr || located->copies.empty()) return Availability::kUnknown;
   const bool is_spilled = std::ranges::all_of(located->copies, [](const auto& location) {
     return location.copy.state == CopyState::kSpilled || location.copy.state == CopyState::kShared;
   });
-  return is_spilled ? Whereabouts::kSpilled : Whereabouts::kSomewhere;
-}
-
-void RemoteObjects::on_create_outcome(const CreateOutcome& outcome, uint64_t now_ns) {
-  driver_.on_create_outcome(outcome, now_ns);
+  return is_spilled ? Availability::kSpilled : Availability::kInMemory;
 }
 
 void RemoteObjects::on_locations(const ObjectId& id, const directory::Located& located) {
@@ -280,16 +276,12 @@ void RemoteObjects::on_free_order(const directory::FreeOrder& order) {
                                                        ? record->copy.origin == order.generation
                                                        : record->ref == ref);
   if (!is_in_memory && !is_in_storage) return;
-  remove(order.id, is_in_memory || record->in_memory);
+  delete_here(order.id, is_in_memory || record->in_memory);
 }
 
-void RemoteObjects::remove(const ObjectId& id, bool is_in_memory) {
-  const SpilledObject* const record = storage_ != nullptr ? storage_->find(id) : nullptr;
-  const bool is_cold = record != nullptr && !record->in_memory;
-  if (is_in_memory) store_.withdraw(id);
-  if (storage_ != nullptr) storage_->remove(id);
-  news_.on_deleted(id, is_cold);
-  news_.on_relief();
+void RemoteObjects::delete_here(const ObjectId& id, bool is_in_memory) {
+  using enum DeleteListener::Scope;
+  listeners_.deletes.delete_here(id, is_in_memory ? kMemoryAndStorage : kStorageOnly);
 }
 
 // A record that other nodes reach. With it goes what this node has of that put in memory. Of a dead
@@ -304,7 +296,7 @@ void RemoteObjects::on_free_order_in_storage(const directory::FreeOrder& order) 
   }
   const SpilledObject* const record = storage_->find(order.id);
   if (record == nullptr || record->copy.origin != order.origin) return;
-  remove(order.id, record->in_memory);
+  delete_here(order.id, record->in_memory);
 }
 
 // One that is gone by now has been withdrawn, which is the answer.
@@ -388,7 +380,7 @@ void RemoteObjects::on_restore_refused(const ObjectId& id, SourceNode node) {
   const auto refused = std::ranges::find(spillers, node);
   if (refused == spillers.end()) return;  // its record is gone by now
   if (refused != spillers.begin()) return ask_restore(id, *std::prev(refused));
-  news_.on_damaged_elsewhere(
+  listeners_.pulls.on_remote_damaged(
       id, "its record in the storage of node " + std::to_string(node.node) + " is damaged");
 }
 
@@ -421,22 +413,25 @@ void RemoteObjects::on_conflict(const ObjectId& id) {
 
 // ---- delete, push -------------------------------------------------------------------------------
 
-Result<void> RemoteObjects::free(const ObjectId& id, QuestionTag tag, uint64_t now_ns) {
-  return directory_.free(id, tag, now_ns + kAnswerNs);
+Result<void> RemoteObjects::remove(const ObjectId& id, uint64_t now_ns, DoneCallback done) {
+  const auto asked = directory_.free(id, ++last_question_, now_ns + kAnswerNs);
+  if (asked) deleting_.emplace(last_question_, std::move(done));
+  return asked;
 }
 
 void RemoteObjects::on_freed(directory::RequestTag tag, const Result<uint32_t>& holders) {
-  news_.on_freed(tag, holders,
-                 holders ? ""
-                         : "deleted here, but the directory could not be told (" +
-                               sentence(holders.error()) + "): other nodes may keep copies");
+  const DoneCallback done = std::move(deleting_.extract(tag).mapped());
+  if (holders) return done({}, "");
+  done(std::unexpected(holders.error()), "deleted here, but the directory could not be told (" +
+                                             sentence(holders.error()) +
+                                             "): other nodes may keep copies");
 }
 
-Result<void> RemoteObjects::push(const ObjectId& id, uint32_t node, QuestionTag tag,
-                                 uint64_t now_ns) {
+Result<void> RemoteObjects::push(const ObjectId& id, uint32_t node, uint64_t now_ns,
+                                 DoneCallback done) {
   const directory::RequestTag question = tag_of(Asker::kPush, ++last_question_);
   const auto asked = directory_.find_node(node, question, now_ns + kAnswerNs);
-  if (asked) push_wishes_.emplace(question, PushWish{id, tag});
+  if (asked) push_wishes_.emplace(question, PushWish{id, std::move(done)});
   return asked;
 }
 
@@ -448,20 +443,19 @@ void RemoteObjects::on_node(directory::RequestTag tag, const Result<directory::N
   }
   const auto wish = push_wishes_.extract(tag);
   if (wish.empty()) return driver_.on_node(tag, node, now_ns_);
-  const auto [id, question] = wish.mapped();
+  const auto& [id, done] = wish.mapped();
   if (!node) {
-    return news_.on_pushed(
-        question, std::unexpected(node.error()),
-        "the directory did not say where the node is: " + sentence(node.error()));
+    return done(std::unexpected(node.error()),
+                "the directory did not say where the node is: " + sentence(node.error()));
   }
   if (node->status != directory::NodeStatus::kAlive) {
-    return news_.on_pushed(question, std::unexpected(Error{ErrorCode::kNotFound, 0, "node"}),
-                           "no node " + std::to_string(node->info.node.node) +
-                               " is alive: `objctl nodes` lists those that are");
+    return done(std::unexpected(Error{ErrorCode::kNotFound, 0, "node"}),
+                "no node " + std::to_string(node->info.node.node) +
+                    " is alive: `objctl nodes` lists those that are");
   }
-  const auto pushed = pushes_.push(id, node->info.address, question, now_ns_ + kAnswerNs);
+  const auto pushed = pushes_.push(id, node->info.address, done, now_ns_ + kAnswerNs);
   if (!pushed) {
-    news_.on_pushed(question, pushed, "too many pushes are in flight");
+    done(pushed, "too many pushes are in flight");
   }
 }
 

@@ -25,7 +25,7 @@
 #include "fabric/read_transport.hh"
 #include "node/base/cold_storage.hh"
 #include "node/base/daemon_pins.hh"
-#include "node/base/elsewhere.hh"
+#include "node/base/cluster_client.hh"
 #include "node/cluster/held_copies.hh"
 #include "node/cluster/left_records.hh"
 #include "node/cluster/pull_driver.hh"
@@ -52,12 +52,12 @@ struct ClusterParts {
   DaemonPins& pins;
   ReadLeases& leases;  // that other nodes are given
   std::span<std::byte> arena;
-  ElsewhereNews& news;
+  ClusterListeners listeners;
   ColdStorage* storage;  // null: there is none
 };
 
 // Threads: the reactor thread.
-class RemoteObjects : public Elsewhere,
+class RemoteObjects : public ClusterClient,
                       private directory::DirectoryClientOwner,
                       private StoreListener,
                       private ColdStorageWatcher {
@@ -81,14 +81,13 @@ class RemoteObjects : public Elsewhere,
   // 0: there is something to do now.
   uint64_t next_step_ns();
 
-  // Elsewhere.
-  Result<BundleId> want(PullClass pull_class, std::span<const ObjectId> ids,
-                        uint64_t now_ns) override;
-  void unwant(BundleId bundle) override;
-  Whereabouts whereabouts(const ObjectId& id) override;
-  Result<void> free(const ObjectId& id, QuestionTag tag, uint64_t now_ns) override;
-  Result<void> push(const ObjectId& id, uint32_t node, QuestionTag tag, uint64_t now_ns) override;
-  void on_create_outcome(const CreateOutcome& outcome, uint64_t now_ns) override;
+  // ClusterClient.
+  Result<BundleId> request(PullClass pull_class, std::span<const ObjectId> ids,
+                           uint64_t now_ns) override;
+  void cancel(BundleId bundle) override;
+  Availability availability(const ObjectId& id) override;
+  Result<void> remove(const ObjectId& id, uint64_t now_ns, DoneCallback done) override;
+  Result<void> push(const ObjectId& id, uint32_t node, uint64_t now_ns, DoneCallback done) override;
 
   // ---- for operators ---------------------------------------------------------------------------
   PullManager& pulls() { return driver_.manager(); }
@@ -123,7 +122,7 @@ class RemoteObjects : public Elsewhere,
 
   struct PushWish {
     ObjectId id;
-    QuestionTag tag;
+    DoneCallback done;
   };
 
   // DirectoryClientOwner.
@@ -168,12 +167,12 @@ class RemoteObjects : public Elsewhere,
   size_t next_of_storage_inventory(size_t& next, std::span<directory::CopyReport> chunk);
   void on_free_order_in_storage(const directory::FreeOrder& order);
   // Takes all of it from this node. `is_in_memory`: also from there.
-  void remove(const ObjectId& id, bool is_in_memory);
+  void delete_here(const ObjectId& id, bool is_in_memory);
   directory::Copy sealed_copy(const Placement& placement) const;
 
   ObjectStore& store_;
   ColdStorage* const storage_;  // null: there is none
-  ElsewhereNews& news_;
+  const ClusterListeners listeners_;
   const SourceNode self_;
   const uint64_t arena_bytes_;
   ReadLeases& leases_;
@@ -190,6 +189,7 @@ class RemoteObjects : public Elsewhere,
   std::unordered_map<directory::RequestTag, PushWish> push_wishes_;
   std::unordered_map<directory::RequestTag, ObjectId> restore_wishes_;
   std::unordered_map<directory::RequestTag, Whereabout> locating_;
+  std::unordered_map<directory::RequestTag, DoneCallback> deleting_;
   struct Listing {
     std::vector<directory::NodeAnswer> nodes;  // so far
     AllNodes done;

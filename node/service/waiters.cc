@@ -92,8 +92,18 @@ std::optional<Waiter> Waiters::cancel(SessionId session, uint32_t tag) {
   return waiter;
 }
 
-void Waiters::cancel_session(SessionId session) {
-  for (const auto& record : records_.take_session(session)) leave_rings(*record);
+std::vector<Waiter> Waiters::cancel_session(SessionId session) {
+  std::vector<Waiter> cancelled;
+  for (const auto& record : records_.take_session(session)) {
+    leave_rings(*record);
+    cancelled.push_back(record->waiter);
+  }
+  return cancelled;
+}
+
+const Waiter* Waiters::find(SessionId session, uint32_t tag) {
+  const auto* const record = records_.find(session, tag);
+  return record == nullptr ? nullptr : &(*record)->waiter;
 }
 
 uint64_t Waiters::next_deadline_ns() const {

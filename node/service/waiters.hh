@@ -14,6 +14,7 @@
 #include "base/flat_map.hh"
 #include "base/object_id.hh"
 #include "base/seeded_id_hash.hh"
+#include "fabric/pull/bundle_id.hh"
 #include "node/service/request_table.hh"
 #include "store/object_ref.hh"
 
@@ -28,6 +29,7 @@ struct Waiter {
   std::optional<uint32_t> pin_cell;  // a get: pin there when it comes; nothing: a wait
   uint32_t turn = 0;                 // of its call, if calls take turns: node/service/call_turns.hh
   std::string owner = {};            // a pin: on whose behalf; empty: it is none
+  BundleId bundle = 0;               // that pulls the object for it; 0: none
 };
 
 // Pure. Each waiter added leaves by exactly one of take_sealed(), take_held_back(), take_expired(),
@@ -56,7 +58,10 @@ class Waiters {
 
   // Removes one. Nothing if it does not wait.
   std::optional<Waiter> cancel(SessionId session, uint32_t tag);
-  void cancel_session(SessionId session);
+  std::vector<Waiter> cancel_session(SessionId session);
+
+  // Null if it does not wait. Valid until it is removed.
+  const Waiter* find(SessionId session, uint32_t tag);
 
   uint64_t next_deadline_ns() const;
   size_t size() const { return size_; }

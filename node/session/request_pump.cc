@@ -10,7 +10,7 @@
 
 namespace obj {
 
-RequestPump::RequestPump(ControlHeader& control, SessionSet& sessions, LocalService& service,
+RequestPump::RequestPump(ControlHeader& control, SessionSet& sessions, Dispatcher& service,
                          std::function<void(SessionId)> on_gone)
     : control_(control), sessions_(sessions), service_(service), on_gone_(std::move(on_gone)) {}
 

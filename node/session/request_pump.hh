@@ -7,7 +7,7 @@
 #include <vector>
 
 #include "base/event_source.hh"
-#include "node/service/local_service.hh"
+#include "node/service/dispatcher.hh"
 #include "node/session/session_set.hh"
 
 namespace obj {
@@ -23,7 +23,7 @@ class RequestPump : public EventSource {
   static constexpr uint32_t kCallMax = session::kRequestsDefault;
 
   // `on_gone` is told each session that is about to be removed: who watches its bell must let go.
-  RequestPump(ControlHeader& control, SessionSet& sessions, LocalService& service,
+  RequestPump(ControlHeader& control, SessionSet& sessions, Dispatcher& service,
               std::function<void(SessionId)> on_gone);
 
   int fd() const override { return -1; }  // each session has a bell of its own
@@ -40,7 +40,7 @@ class RequestPump : public EventSource {
 
   ControlHeader& control_;
   SessionSet& sessions_;
-  LocalService& service_;
+  Dispatcher& service_;
   std::function<void(SessionId)> on_gone_;
   std::vector<Session*> turn_;     // scratch: sessions may end while we go through them
   std::vector<SessionId> buried_;  // scratch

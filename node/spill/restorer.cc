@@ -107,16 +107,16 @@ void Restorer::ask_for_memory(Number number, uint64_t now_ns) {
                         .origin = restore.copy.origin,
                         .safety = restore.is_foreign ? Safety::kOnlyCopy : Safety::kSpilled};
   // Its deadline is kept here, since it moves when somebody else comes to want it too.
-  const auto outcome = admission_.submit(spec, {kSpillSession, number}, now_ns, kForeverNs);
+  const auto outcome = admission_.submit(spec, {this, number}, now_ns, kForeverNs);
   if (outcome) {
-    on_create_outcome(*outcome, now_ns);
+    on_admission(*outcome, now_ns);
   } else {
-    events_.on_relief();
+    admission_.wake();
   }
 }
 
-void Restorer::on_create_outcome(const CreateOutcome& outcome, uint64_t) {
-  const Number number = outcome.ticket.tag;
+void Restorer::on_admission(const CreateOutcome& outcome, uint64_t) {
+  const auto number = static_cast<Number>(outcome.ticket.tag);
   Restore& restore = restores_.at(number);
   if (!outcome.result) {
     // It is here after all, or being pulled: who waits hears of that.
@@ -198,10 +198,10 @@ void Restorer::finish(Number number, const Result<void>& result) {
   const Restore restore = end(number);
   if (!result || restore.is_removed) {
     (void)store_.abort(restore.ref, kSpillSession);
-    return events_.on_relief();
+    return admission_.wake();
   }
   const auto sealed = store_.seal(restore.ref, kSpillSession);
-  events_.on_relief();
+  admission_.wake();
   if (!sealed) return;
   counters_.read.objects++;
   counters_.read.bytes += restore.bytes;
@@ -217,7 +217,7 @@ void Restorer::queue_again(Number number) {
   if (restore.deadline_ns != kForeverNs) by_deadline_.emplace(restore.deadline_ns, number);
   const auto aborted = store_.abort(restore.ref, kSpillSession);
   OBJ_CHECK(aborted.has_value());  // removed ones do not come here
-  events_.on_relief();
+  admission_.wake();
 }
 
 void Restorer::stop_reading(Number number, const Restore& restore) {
@@ -239,7 +239,7 @@ void Restorer::fail(Number number, const Error& error) {
     OBJ_CHECK(aborted.has_value());  // removed ones do not come here
     const bool is_damaged = error.code == ErrorCode::kInvalid || error.code == ErrorCode::kNotFound;
     (is_damaged ? counters_.damaged : counters_.failed_reads)++;
-    events_.on_relief();
+    admission_.wake();
   }
   events_.on_failed(restore.copy.id, restore.place, error);
 }
@@ -264,7 +264,7 @@ void Restorer::on_removed(const ObjectId& id) {
     by_id_.erase(restore.copy.id);
     return;
   }
-  if (restore.stage == Stage::kWaitsForMemory) admission_.cancel({kSpillSession, number});
+  if (restore.stage == Stage::kWaitsForMemory) admission_.cancel({this, number});
   end(number);
 }
 
@@ -275,7 +275,7 @@ void Restorer::give_up_late(uint64_t now_ns) {
     by_deadline_.erase(by_deadline_.begin());
     const Restore& late = restores_.at(number);
     if (late.stage == Stage::kReading) continue;
-    if (late.stage == Stage::kWaitsForMemory) admission_.cancel({kSpillSession, number});
+    if (late.stage == Stage::kWaitsForMemory) admission_.cancel({this, number});
     const bool is_answering = tier_.is_answering(late.place);
     fail(number, {is_answering ? ErrorCode::kOutOfMemory : ErrorCode::kTimeout, 0, "restore"});
   }

@@ -57,12 +57,11 @@ struct RestoreCounters {
 
 // Lifetime: everything passed to the constructor must outlive it.
 // Threads:  the reactor thread.
-class Restorer {
+class Restorer : private AdmissionListener {
  public:
   struct Events {
     std::function<void(const Placement&)> on_restored;
     std::function<void(const ObjectId&, const SpillPlace&, const Error&)> on_failed;
-    std::function<void()> on_relief;  // memory came back, or the admission queue has a new front
   };
 
   // `fallback`: the fallback file, or null.
@@ -83,7 +82,6 @@ class Restorer {
   void step(uint64_t now_ns);
   uint64_t next_step_ns() const;
 
-  void on_create_outcome(const CreateOutcome& outcome, uint64_t now_ns);
   void on_restored(SpillCookie cookie, const Result<void>& result);
   // The object is deleted: nobody is told of it any more. Its record may go.
   void on_removed(const ObjectId& id);
@@ -116,6 +114,7 @@ class Restorer {
     uint64_t reading_bytes = 0;  // of memory that is being read into
   };
 
+  void on_admission(const CreateOutcome& outcome, uint64_t now_ns) override;
   void begin(Restore restore, uint64_t now_ns);
   Source& source_of(const Restore& restore) { return sources_[restore.place.store]; }
   void ask_for_memory(Source& source, uint64_t now_ns);

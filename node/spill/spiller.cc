@@ -19,10 +19,11 @@ uint64_t share(uint64_t bytes, double part) {
 
 }  // namespace
 
-Spiller::Spiller(ObjectStore& store, DaemonPins& pins, std::span<const std::byte> arena,
-                 const FallbackFile* fallback, SpillTier& tier, SpilledObjects& spilled,
-                 const SpillerOptions& options, Events events)
+Spiller::Spiller(ObjectStore& store, Admission& admission, DaemonPins& pins,
+                 std::span<const std::byte> arena, const FallbackFile* fallback, SpillTier& tier,
+                 SpilledObjects& spilled, const SpillerOptions& options, Events events)
     : store_(store),
+      admission_(admission),
       pins_(pins),
       arena_(arena),
       tier_(tier),
@@ -35,7 +36,7 @@ Spiller::Spiller(ObjectStore& store, DaemonPins& pins, std::span<const std::byte
 
 void Spiller::step(const CreateSpec* waiting, uint64_t now_ns) {
   for (const Answer& answer : std::exchange(answers_, {})) {
-    events_.on_answer(answer.tag, answer.result);
+    answer.done(answer.result, answer.result ? "" : last_error_);
   }
   next_step_ns_ = kForeverNs;
   if (may_write(now_ns)) {
@@ -133,7 +134,7 @@ Spiller::Write& Spiller::begin(const Placement& placement, bool is_for_create) {
            .ref = placement.ref,
            .number = ++last_number_,
            .bytes = extent_bytes(placement),
-           .tags = {},
+           .callbacks = {},
            .is_removed = false,
            .is_for_create = is_for_create,
            .is_delayed = false};
@@ -181,8 +182,8 @@ void Spiller::post() {
   if (!orders_.empty()) tier_.write(std::exchange(orders_, {}));
 }
 
-void Spiller::request(const ObjectId& id, QuestionTag tag) {
-  const auto answer = [&](Result<void> result) { answers_.push_back({tag, std::move(result)}); };
+void Spiller::request(const ObjectId& id, const DoneCallback& done) {
+  const auto answer = [&](Result<void> result) { answers_.push_back({done, std::move(result)}); };
   next_step_ns_ = 0;
   if (spilled_.find(id) != nullptr) return answer({});
   const auto sight = store_.look_up(id);
@@ -192,7 +193,7 @@ void Spiller::request(const ObjectId& id, QuestionTag tag) {
   // The node that has the primary cares for it.
   if (sight->placement.role == CopyRole::kSecondary) return answer({});
   Write* const under_way = find_write(sight->placement.ref);
-  (under_way != nullptr ? *under_way : begin(sight->placement, false)).tags.push_back(tag);
+  (under_way != nullptr ? *under_way : begin(sight->placement, false)).callbacks.push_back(done);
 }
 
 template <class Visit>
@@ -245,12 +246,12 @@ void Spiller::on_written(SpillCookie cookie, const Result<SpillPlace>& place, ui
     counters_.removed_while_written++;
     pins_.remove(write.ref);
     if (place) tier_.remove(*place);
-    return events_.on_relief();  // its memory waited for this
+    return admission_.wake();  // its memory waited for this
   }
   if (!place) {
     store_.set_safety(write.ref, Safety::kOnlyCopy);
     note_error(place.error(), now_ns);
-    return answer_all(write.tags, std::unexpected(place.error()));
+    return answer_all(write.callbacks, std::unexpected(place.error()));
   }
   if (failing_since_ns_ != kForeverNs && write.number > failed_up_to_) {
     log::info("spill_works_again", {});
@@ -259,8 +260,8 @@ void Spiller::on_written(SpillCookie cookie, const Result<SpillPlace>& place, ui
   counters_.written.objects++;
   counters_.written.bytes += write.bytes;
   note_safe({write.copy, *place, write.ref, true});
-  answer_all(write.tags, {});
-  events_.on_relief();
+  answer_all(write.callbacks, {});
+  admission_.wake();
 }
 
 // It is not on its way to free memory any more.
@@ -313,8 +314,8 @@ void Spiller::note_error(const Error& error, uint64_t now_ns) {
             {{"why", last_error_}, {"note", "objects stay in memory, and are tried again"}});
 }
 
-void Spiller::answer_all(const std::vector<QuestionTag>& tags, const Result<void>& result) {
-  for (const QuestionTag tag : tags) answers_.push_back({tag, result});
+void Spiller::answer_all(const std::vector<DoneCallback>& callbacks, const Result<void>& result) {
+  for (const DoneCallback& done : callbacks) answers_.push_back({done, result});
 }
 
 // Told before its memory is given up, which the pin then prevents until the write has ended.
@@ -323,7 +324,7 @@ void Spiller::on_removed(ObjectRef ref) {
   if (write == nullptr) return;
   write->is_removed = true;
   pins_.add(ref);
-  answer_all(std::exchange(write->tags, {}),
+  answer_all(std::exchange(write->callbacks, {}),
              std::unexpected(Error{ErrorCode::kCancelled, 0, "deleted"}));
   next_step_ns_ = 0;
 }

@@ -18,10 +18,11 @@
 
 #include "base/clock.hh"
 #include "node/base/daemon_pins.hh"
-#include "node/base/elsewhere.hh"
+#include "node/base/done_callback.hh"
 #include "node/spill/file_copies.hh"
 #include "node/base/spilled_objects.hh"
 #include "spill/spill_tier.hh"
+#include "store/admission.hh"
 #include "store/object_store.hh"
 
 namespace obj {
@@ -50,23 +51,22 @@ class Spiller {
     // The put that the bytes at this place stem from, as the directory knows it.
     std::function<uint32_t(const Placement&)> origin_of;
     std::function<void(const SpilledObject&)> on_safe;  // durable now, and in memory still
-    std::function<void(QuestionTag tag, const Result<void>& result)> on_answer;
-    std::function<void()> on_relief;
   };
 
   // `fallback`: the fallback file, or null.
-  Spiller(ObjectStore& store, DaemonPins& pins, std::span<const std::byte> arena,
-          const FallbackFile* fallback, SpillTier& tier, SpilledObjects& spilled,
-          const SpillerOptions& options, Events events);
+  Spiller(ObjectStore& store, Admission& admission, DaemonPins& pins,
+          std::span<const std::byte> arena, const FallbackFile* fallback, SpillTier& tier,
+          SpilledObjects& spilled, const SpillerOptions& options, Events events);
 
   // Chooses and writes what is due. `waiting`: the create that waits for memory, if one does.
   void step(const CreateSpec* waiting, uint64_t now_ns);
   // When step() has something to do though nothing happened.
   uint64_t next_step_ns() const { return next_step_ns_; }
 
-  // Asked for by name: written whoever reads it. on_answer() follows, at step() at the earliest:
-  // Ok once it is durable; kNotFound, kCancelled (removed meanwhile), or what storage said.
-  void request(const ObjectId& id, QuestionTag tag);
+  // Asked for by name: written whoever reads it. `done` is called at the next step() at the
+  // earliest: Ok once it is durable; kNotFound, kCancelled (removed meanwhile), or what storage
+  // said.
+  void request(const ObjectId& id, const DoneCallback& done);
   // All that could still be lost and is not on its way, for a clean end. How many.
   size_t request_all();
   // What would be lost, were memory and the fallback file lost. O(slots).
@@ -110,13 +110,13 @@ class Spiller {
     ObjectRef ref;
     uint64_t number = 0;  // of all that ever began; 0: it ended, and the next may have its place
     uint64_t bytes = 0;
-    std::vector<QuestionTag> tags;
+    std::vector<DoneCallback> callbacks;
     bool is_removed = false;
     bool is_for_create = false;
     bool is_delayed = false;
   };
   struct Answer {
-    QuestionTag tag;
+    DoneCallback done;
     Result<void> result;
   };
 
@@ -137,10 +137,11 @@ class Spiller {
   void look_again();
   SpillCopy copy_of(const Placement& placement) const;
   void note_safe(const SpilledObject& object);
-  void answer_all(const std::vector<QuestionTag>& tags, const Result<void>& result);
+  void answer_all(const std::vector<DoneCallback>& callbacks, const Result<void>& result);
   void note_error(const Error& error, uint64_t now_ns);
 
   ObjectStore& store_;
+  Admission& admission_;
   DaemonPins& pins_;
   const std::span<const std::byte> arena_;
   SpillTier& tier_;

@@ -21,27 +21,21 @@ Storage::Storage(const StorageParts& parts, SpillTier& tier, const StorageOption
     : store_(parts.store),
       admission_(parts.admission),
       tier_(tier),
-      news_(parts.news),
+      listener_(parts.listener),
       grace_ns_(options.grace_ns),
-      spiller_(parts.store, parts.pins, parts.arena, parts.fallback, tier, spilled_,
-               options.spiller,
+      spiller_(parts.store, parts.admission, parts.pins, parts.arena, parts.fallback, tier,
+               spilled_, options.spiller,
                {.origin_of = parts.origin_of,
                 .on_safe =
                     [this](const SpilledObject& object) {
                       if (watcher_ != nullptr) watcher_->on_recorded(object);
-                    },
-                .on_answer =
-                    [this](QuestionTag tag, const Result<void>& result) {
-                      news_.on_spilled(tag, result, result ? "" : spiller_.last_error());
-                    },
-                .on_relief = [this] { news_.on_storage_relief(); }}),
+                    }}),
       restorer_(
           parts.store, parts.admission, parts.arena, parts.fallback, tier, spilled_,
           options.restorer,
-          {.on_restored = [this](const Placement& placement) { news_.on_restored(placement); },
+          {.on_restored = [this](const Placement& placement) { listener_.on_restored(placement); },
            .on_failed = [this](const ObjectId& id, const SpillPlace& place,
-                               const Error& error) { tell_failure(id, place, error); },
-           .on_relief = [this] { news_.on_storage_relief(); }}) {
+                               const Error& error) { tell_failure(id, place, error); }}) {
   store_.keep_only_copies(spilled_);
   store_.add_listener(*this);
 }
@@ -193,7 +187,7 @@ void Storage::on_found(const FoundRecord& record) {
   found(record);
   if (!is_new) return;
   if (watcher_ != nullptr) watcher_->on_recorded(*spilled_.find(record.copy.id));
-  news_.on_turned_up(record.copy.id);
+  listener_.on_record_found(record.copy.id);
 }
 
 void Storage::on_gone(const Placement& placement, Departure why) {
@@ -211,11 +205,11 @@ void Storage::on_gone(const Placement& placement, Departure why) {
 
 void Storage::tell_failure(const ObjectId& id, const SpillPlace& place, const Error& error) {
   if (error.code == ErrorCode::kOutOfMemory) {
-    return news_.on_restore_failed(id, error, "there was no room for it in memory in time");
+    return listener_.on_restore_failed(id, error, "there was no room for it in memory in time");
   }
   if (error.code == ErrorCode::kLimit) {
     log::error("restore_failed", {{"id", to_hex(id)}, {"error", error}});
-    return news_.on_restore_failed(id, error, "the fallback file could not be written");
+    return listener_.on_restore_failed(id, error, "the fallback file could not be written");
   }
   const bool is_foreign = spilled_.find(id) == nullptr;
   if (is_foreign && watcher_ != nullptr && watcher_->on_unreadable(id)) return;
@@ -229,7 +223,7 @@ void Storage::tell_failure(const ObjectId& id, const SpillPlace& place, const Er
     log::error("restore_failed", {{"id", to_hex(id)}, {"why", why}, {"error", error}});
   }
   if (!is_foreign && ask_elsewhere(id, error, why)) return;
-  news_.on_restore_failed(id, error, why);
+  listener_.on_restore_failed(id, error, why);
 }
 
 // A record that is of no use must not hide a good copy: its id is taken, and other nodes give up
@@ -243,7 +237,7 @@ bool Storage::ask_elsewhere(const ObjectId& id, const Error& error, const std::s
     if (is_elsewhere) {
       leave_to_others(id);
     } else {
-      news_.on_restore_failed(id, error, why);
+      listener_.on_restore_failed(id, error, why);
     }
   };
   // Another record may be as bad as this one, which the disk may be able to read some day.
@@ -256,10 +250,9 @@ bool Storage::ask_elsewhere(const ObjectId& id, const Error& error, const std::s
 void Storage::leave_to_others(const ObjectId& id) {
   const auto sight = store_.look_up(id);
   if (sight && sight->sealed) return;  // it could be read after all
-  store_.remove(id);                   // it may be being read once more
   remove(id);
   log::warn("record_given_up", {{"id", to_hex(id)}, {"note", "another node has the object"}});
-  news_.on_left_to_others(id);
+  listener_.on_record_dropped(id);
 }
 
 }  // namespace obj

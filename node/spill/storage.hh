@@ -40,7 +40,7 @@ struct StorageParts {
   Admission& admission;
   DaemonPins& pins;
   std::span<std::byte> arena;
-  ColdStorageNews& news;
+  RestoreListener& listener;
   // The put that a primary in memory stems from, as other nodes know it.
   std::function<uint32_t(const Placement&)> origin_of;
   const FallbackFile* fallback = nullptr;  // null: there is none
@@ -83,15 +83,12 @@ class Storage : public ColdStorage, public SpillCompletions, private StoreListen
   void remove(const ObjectId& id) override;
   void remove_left(const LeftRecord& record) override { tier_.remove_left(record); }
   void look_for_left() override { tier_.look_for_left(); }
-  void spill(const ObjectId& id, QuestionTag tag) override { spiller_.request(id, tag); }
+  void spill(const ObjectId& id, const DoneCallback& done) override { spiller_.request(id, done); }
   std::string why_hopeless(uint64_t now_ns) const override;
   std::string why_no_room() const override { return spiller_.why_no_room(); }
   void set_watcher(ColdStorageWatcher* watcher) override { watcher_ = watcher; }
   std::vector<ObjectId> list_cold() const override;
   std::vector<ObjectId> list_shared() const override;
-  void on_create_outcome(const CreateOutcome& outcome, uint64_t now_ns) override {
-    restorer_.on_create_outcome(outcome, now_ns);
-  }
 
   // SpillCompletions.
   void on_written(SpillCookie cookie, const Result<SpillPlace>& place) override;
@@ -130,7 +127,7 @@ class Storage : public ColdStorage, public SpillCompletions, private StoreListen
   ObjectStore& store_;
   Admission& admission_;
   SpillTier& tier_;
-  ColdStorageNews& news_;
+  RestoreListener& listener_;
   ColdStorageWatcher* watcher_ = nullptr;
   const uint64_t grace_ns_;
   ObjectId front_id_{};                   // the create that waits

@@ -8,7 +8,7 @@
 #include "node/status/auditor.hh"
 #include "node/cluster/cluster.hh"
 #include "node/base/config.hh"
-#include "node/service/local_service.hh"
+#include "node/service/dispatcher.hh"
 #include "node/session/session_set.hh"
 #include "node/spill/storage_host.hh"
 #include "store/arena.hh"
@@ -24,7 +24,7 @@ struct StatusSources {
   ObjectStore& store;
   const ControlHeader& control;
   SessionSet& sessions;
-  const LocalService& service;
+  const Dispatcher& service;
   Cluster* cluster;      // null: the node is alone
   StorageHost* storage;  // null: there is none
   Auditor& auditor;

@@ -16,7 +16,7 @@
 
 #include "base/check.hh"
 #include "node/base/daemon_pins.hh"
-#include "node/service/local_service.hh"
+#include "node/service/dispatcher.hh"
 #include "node/service/operation.hh"
 #include "node/spill/storage.hh"
 #include "store/object_table.hh"
@@ -56,7 +56,7 @@ class FakeSessions : public Readers, public Answers {
 
   void complete(SessionId id, const session::Completion& completion, const std::string&) override {
     const auto found = sessions.find(id);
-    if (found == sessions.end() && has_storage) return;
+    if (found == sessions.end() && may_be_gone) return;
     OBJ_CHECK(found != sessions.end());
     OBJ_CHECK(completion.tag < kLayout.requests_max);
     OBJ_CHECK(found->second.is_open[completion.tag]);
@@ -73,38 +73,33 @@ class FakeSessions : public Readers, public Answers {
   std::map<SessionId, FakeSession> sessions;
   std::vector<uint32_t> touches;
   DaemonPins spills{kSpillSession};
-  bool has_storage = false;  // which answers sessions that are gone, too
+  bool may_be_gone = false;  // storage and the cluster also answer sessions that have ended
 };
 
 // Bundles, deletes and pushes that are under way.
-class FakeElsewhere : public Elsewhere {
+class FakeClusterClient : public ClusterClient {
  public:
-  Result<BundleId> want(PullClass, std::span<const ObjectId> ids, uint64_t) override {
+  Result<BundleId> request(PullClass, std::span<const ObjectId> ids, uint64_t) override {
     OBJ_CHECK(!ids.empty());
     if (wanted.size() >= kWantedMax) return std::unexpected(Error{ErrorCode::kLimit});
     wanted.emplace(++last_bundle_, ids.front());
     return last_bundle_;
   }
-  void unwant(BundleId bundle) override { OBJ_CHECK(wanted.erase(bundle) == 1); }
-  Whereabouts whereabouts(const ObjectId& id) override {
-    return static_cast<Whereabouts>(id.bytes[0] % 4);
+  void cancel(BundleId bundle) override { OBJ_CHECK(wanted.erase(bundle) == 1); }
+  Availability availability(const ObjectId& id) override {
+    return static_cast<Availability>(id.bytes[0] % 4);
   }
-  Result<void> free(const ObjectId&, QuestionTag tag, uint64_t) override {
-    frees.push_back(tag);
+  Result<void> remove(const ObjectId&, uint64_t, DoneCallback done) override {
+    pending.push_back(std::move(done));
     return {};
   }
-  Result<void> push(const ObjectId&, uint32_t, QuestionTag tag, uint64_t) override {
-    pushes.push_back(tag);
-    return {};
-  }
-  void on_create_outcome(const CreateOutcome&, uint64_t) override {
-    check_failed(__FILE__, __LINE__, "nothing was pulled");
+  Result<void> push(const ObjectId& id, uint32_t, uint64_t now_ns, DoneCallback done) override {
+    return remove(id, now_ns, std::move(done));
   }
 
   static constexpr size_t kWantedMax = 8;
   std::map<BundleId, ObjectId> wanted;  // with one of its ids
-  std::vector<QuestionTag> frees;
-  std::vector<QuestionTag> pushes;
+  std::vector<DoneCallback> pending;    // deletes and pushes
 
  private:
   BundleId last_bundle_ = 0;
@@ -122,7 +117,7 @@ class Play {
         store_(table_, kArenaBytes, sessions_),
         admission_(store_),
         service_(store_, admission_, sessions_, sessions_, arena_) {
-    if (input_.below(2) == 1) service_.set_elsewhere(elsewhere_);
+    if (input_.below(2) == 1) service_.set_cluster(cluster_);
     if (input_.below(2) == 1) start_storage();
   }
 
@@ -134,7 +129,7 @@ class Play {
     for (const SessionId id : ids_) end(id);
     advance(1'000);
     // What was prefetched is wanted until its time is over, perhaps for ever; nothing else is.
-    while (!elsewhere_.wanted.empty()) end_bundle();
+    while (!cluster_.wanted.empty()) end_bundle();
     while (storage_ && storage_->in_flight() > 0) {
       tier_.complete();
       advance(1'000);
@@ -153,12 +148,12 @@ class Play {
                                   .admission = admission_,
                                   .pins = sessions_.spills,
                                   .arena = arena_,
-                                  .news = service_,
+                                  .listener = service_.restore_listener(),
                                   .origin_of = [](const Placement&) { return 1; }},
                      tier_, StorageOptions{});
     tier_.attach(*storage_);
     service_.set_storage(*storage_);
-    sessions_.has_storage = true;
+    sessions_.may_be_gone = true;
   }
 
   void step() {
@@ -185,28 +180,25 @@ class Play {
   }
 
   void end_bundle() {
-    if (elsewhere_.wanted.empty()) return;
-    const auto [bundle, id] = *elsewhere_.wanted.begin();
-    elsewhere_.wanted.erase(bundle);
-    if (input_.below(2) == 0) return service_.on_bundle_done(bundle, now_ns_);
+    if (cluster_.wanted.empty()) return;
+    const auto [bundle, id] = *cluster_.wanted.begin();
+    cluster_.wanted.erase(bundle);
+    if (input_.below(2) == 0)
+      return service_.cluster_listeners().pulls.on_bundle_done(bundle, now_ns_);
     const bool is_too_large = input_.below(2) == 0;
     const ErrorCode code = is_too_large ? ErrorCode::kTooLarge : ErrorCode::kDisconnected;
-    service_.on_bundle_failed(bundle, std::vector<PullFailure>{{.error = {code}, .object = id}},
-                              now_ns_);
+    service_.cluster_listeners().pulls.on_bundle_failed(
+        bundle, std::vector<PullFailure>{{.error = {code}, .object = id}}, now_ns_);
   }
 
   // Of sessions that may be gone by now.
   void answer_questions() {
-    const Error why{ErrorCode::kTimeout};
-    for (const QuestionTag tag : std::exchange(elsewhere_.frees, {})) {
-      if (!sessions_.sessions.contains(static_cast<SessionId>(tag >> 32))) continue;
-      const bool is_told = input_.below(2) == 0;
-      service_.on_freed(tag, is_told ? Result<uint32_t>(1) : std::unexpected(why), "why");
+    const bool may_be_gone = std::exchange(sessions_.may_be_gone, true);
+    const Result<void> failure = std::unexpected(Error{ErrorCode::kTimeout});
+    for (const DoneCallback& done : std::exchange(cluster_.pending, {})) {
+      done(input_.below(2) == 0 ? Result<void>() : failure, "why");
     }
-    for (const QuestionTag tag : std::exchange(elsewhere_.pushes, {})) {
-      if (!sessions_.sessions.contains(static_cast<SessionId>(tag >> 32))) continue;
-      service_.on_pushed(tag, {}, "");
-    }
+    sessions_.may_be_gone = may_be_gone;
   }
 
   // As Session and RequestPump do it: a breach ends the session.
@@ -254,8 +246,8 @@ class Play {
   std::vector<std::byte> staging_;
   ObjectStore store_;
   Admission admission_;
-  LocalService service_;
-  FakeElsewhere elsewhere_;
+  Dispatcher service_;
+  FakeClusterClient cluster_;
   FakeTierDisk disk_;
   FakeTier tier_{disk_};
   std::optional<Storage> storage_;

@@ -38,13 +38,12 @@ class FakeColdStorage : public ColdStorage {
   std::optional<SharedPlace> shared_place(const SpilledObject&) const override { return {}; }
   void remove_left(const LeftRecord&) override {}
   void look_for_left() override {}
-  void spill(const ObjectId&, QuestionTag) override {}
+  void spill(const ObjectId&, const DoneCallback&) override {}
   std::string why_hopeless(uint64_t) const override { return {}; }
   std::string why_no_room() const override { return {}; }
   void set_watcher(ColdStorageWatcher*) override {}
   std::vector<ObjectId> list_cold() const override { return {}; }
   std::vector<ObjectId> list_shared() const override { return {}; }
-  void on_create_outcome(const CreateOutcome&, uint64_t) override {}
 
   std::map<ObjectId, SpilledObject> objects;
   std::map<ObjectId, uint64_t> restored;  // and until when it is wanted

@@ -25,14 +25,12 @@ constexpr uint64_t kObjectBytes = kMiB;
 constexpr uint16_t kHung = 0;
 constexpr uint16_t kHealthy = 1;
 
-class Restored : public ColdStorageNews {
+class Restored : public RestoreListener {
  public:
   void on_restored(const Placement& placement) override { ids.insert(placement.id); }
   void on_restore_failed(const ObjectId&, const Error&, const std::string&) override {}
-  void on_left_to_others(const ObjectId&) override {}
-  void on_turned_up(const ObjectId&) override {}
-  void on_spilled(QuestionTag, const Result<void>&, const std::string&) override {}
-  void on_storage_relief() override {}
+  void on_record_dropped(const ObjectId&) override {}
+  void on_record_found(const ObjectId&) override {}
 
   std::set<ObjectId> ids;
 };
@@ -69,7 +67,8 @@ class HungStorage : public testing::Test {
   bool put(uint64_t data_bytes, uint64_t patience_ms = 1000) {
     created_.reset();
     const CreateSpec spec{numbered_id(++last_number_), data_bytes, 0, 1};
-    if (const auto outcome = admission_.submit(spec, {1, 1}, now_ns_, kForeverNs)) take(*outcome);
+    if (const auto outcome = admission_.submit(spec, {nullptr, 1}, now_ns_, kForeverNs))
+      take(*outcome);
     for (uint64_t ms = 0; !created_ && ms < patience_ms; ms++) go_on(1);
     return created_ && memory_.store.seal(created_->ref, 1).has_value();
   }
@@ -86,8 +85,8 @@ class HungStorage : public testing::Test {
 
  private:
   void take(const CreateOutcome& outcome) {
-    if (outcome.ticket.session == kSpillSession) {
-      storage_.on_create_outcome(outcome, now_ns_);
+    if (outcome.ticket.listener != nullptr) {
+      outcome.ticket.listener->on_admission(outcome, now_ns_);
     } else if (outcome.result) {
       created_ = *outcome.result;
     }
@@ -115,7 +114,7 @@ class HungStorage : public testing::Test {
                     .admission = admission_,
                     .pins = pins_,
                     .arena = arena_.bytes(),
-                    .news = news_,
+                    .listener = news_,
                     .origin_of = [](const Placement& each) { return each.ref.slot + 1; }},
                    *tier_,
                    {.spiller = {}, .restorer = {.in_flight_bytes_max = 4 * kObjectBytes}}};

@@ -9,7 +9,7 @@
 #include <vector>
 
 #include "store/object_table.hh"
-#include "tests/node/fake_elsewhere.hh"
+#include "tests/node/fake_cluster_client.hh"
 
 namespace obj {
 namespace {
@@ -24,7 +24,7 @@ class RequestPumpTest : public ::testing::Test {
   static constexpr uint32_t kEventsMax = 64;
   static constexpr Layout kLayout = Layout::of(8192, 8192);
 
-  RequestPumpTest() { service_.set_elsewhere(cluster_); }
+  RequestPumpTest() { service_.set_cluster(cluster_); }
 
   // A client asks for `count` objects in one call.
   void get_many(uint32_t count) {
@@ -50,8 +50,8 @@ class RequestPumpTest : public ::testing::Test {
   SessionSet sessions_{table_.header()};
   ObjectStore store_{table_, kArenaBytes, sessions_};
   Admission admission_{store_};
-  LocalService service_{store_, admission_, sessions_, sessions_, arena_};
-  FakeElsewhere cluster_;
+  Dispatcher service_{store_, admission_, sessions_, sessions_, arena_};
+  FakeClusterClient cluster_;
   RequestPump pump_{table_.header(), sessions_, service_, [](SessionId) {}};
   Session& session_ = sessions_.admit(std::make_unique<Session>(
       Session::create(sessions_.next_id(), Peer{1, 2, false, "test"}, kLayout).value()));

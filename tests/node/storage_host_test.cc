@@ -19,14 +19,12 @@ constexpr uint64_t kMiB = uint64_t{1} << 20;
 constexpr uint64_t kObjectBytes = 40'000;
 constexpr uint64_t kSecond = 1'000'000'000;
 
-class NoNews : public ColdStorageNews {
+class NoNews : public RestoreListener {
  public:
   void on_restored(const Placement&) override {}
   void on_restore_failed(const ObjectId&, const Error&, const std::string&) override {}
-  void on_left_to_others(const ObjectId&) override {}
-  void on_turned_up(const ObjectId&) override {}
-  void on_spilled(QuestionTag, const Result<void>&, const std::string&) override {}
-  void on_storage_relief() override {}
+  void on_record_dropped(const ObjectId&) override {}
+  void on_record_found(const ObjectId&) override {}
 };
 
 class StorageHostTest : public ::testing::Test {
@@ -39,7 +37,7 @@ class StorageHostTest : public ::testing::Test {
                                        .admission = admission,
                                        .pins = pins,
                                        .arena = arena.bytes(),
-                                       .news = news,
+                                       .listener = news,
                                        .origin_of = [](const Placement&) { return 1; },
                                        .fallback = &fallback},
                                       reactor);

@@ -22,14 +22,12 @@ constexpr uint64_t kMs = 1'000'000;
 constexpr uint64_t kObjectBytes = 3000;
 constexpr uint64_t kObjects = 400;  // more than one segment of 1 MiB
 
-class NoNews : public ColdStorageNews {
+class NoNews : public RestoreListener {
  public:
   void on_restored(const Placement&) override {}
   void on_restore_failed(const ObjectId&, const Error&, const std::string&) override {}
-  void on_left_to_others(const ObjectId&) override {}
-  void on_turned_up(const ObjectId&) override {}
-  void on_spilled(QuestionTag, const Result<void>&, const std::string&) override {}
-  void on_storage_relief() override {}
+  void on_record_dropped(const ObjectId&) override {}
+  void on_record_found(const ObjectId&) override {}
 };
 
 // A daemon's life, as far as storage is concerned.
@@ -102,7 +100,7 @@ class Life {
                     .admission = admission_,
                     .pins = pins_,
                     .arena = arena_.bytes(),
-                    .news = news_,
+                    .listener = news_,
                     .origin_of = [this](const Placement& each) { return origin_of(each); }},
                    *tier_,
                    {}};

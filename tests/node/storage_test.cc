@@ -24,7 +24,7 @@ namespace {
 constexpr uint64_t kKiB = 1024;
 constexpr uint64_t kSecond = 1'000'000'000;
 
-class News : public ColdStorageNews {
+class News : public RestoreListener {
  public:
   struct Failure {
     ErrorCode code;
@@ -34,21 +34,21 @@ class News : public ColdStorageNews {
   void on_restore_failed(const ObjectId& id, const Error& error, const std::string& why) override {
     failed[id] = {error.code, why};
   }
-  void on_left_to_others(const ObjectId& id) override { left_to_others.insert(id); }
-  void on_turned_up(const ObjectId& id) override { turned_up.insert(id); }
-  void on_spilled(QuestionTag tag, const Result<void>& result, const std::string&) override {
-    EXPECT_TRUE(
-        answers.emplace(tag, result ? std::nullopt : std::optional(result.error().code)).second)
-        << "answered twice";
+  void on_record_dropped(const ObjectId& id) override { left_to_others.insert(id); }
+  void on_record_found(const ObjectId& id) override { turned_up.insert(id); }
+  // Records the end of a spill in `answers`.
+  DoneCallback answer(uint64_t tag) {
+    return [this, tag](const Result<void>& result, const std::string&) {
+      const auto code = result ? std::nullopt : std::optional(result.error().code);
+      EXPECT_TRUE(answers.emplace(tag, code).second) << "answered twice";
+    };
   }
-  void on_storage_relief() override { relief = true; }
 
   std::map<ObjectId, int> restored;
   std::map<ObjectId, Failure> failed;
   std::set<ObjectId> left_to_others;
   std::set<ObjectId> turned_up;
-  std::map<QuestionTag, std::optional<ErrorCode>> answers;
-  bool relief = false;
+  std::map<uint64_t, std::optional<ErrorCode>> answers;
 };
 
 // A store with its storage, whose pins are the fake readers' and the spiller's.
@@ -85,7 +85,7 @@ struct SpillingStore {
                  .admission = admission,
                  .pins = pins,
                  .arena = arena,
-                 .news = news,
+                 .listener = news,
                  .origin_of = [this](const Placement& placement) { return origin(placement); },
                  .fallback = file},
                 tier, with) {
@@ -130,8 +130,8 @@ struct SpillingStore {
       admission.use_fallback(0, outcomes);
     }
     for (const CreateOutcome& outcome : outcomes) {
-      if (outcome.ticket.session == kSpillSession) {
-        storage.on_create_outcome(outcome, now_ns);
+      if (outcome.ticket.listener != nullptr) {
+        outcome.ticket.listener->on_admission(outcome, now_ns);
       } else {
         created.push_back(outcome);
       }
@@ -153,7 +153,7 @@ struct SpillingStore {
   // Object 1 has a record, and those from 2 on have driven it out of memory.
   void leave_first_in_storage() {
     ASSERT_FALSE(put(1, kKiB));
-    storage.spill(numbered_id(1), 1);
+    storage.spill(numbered_id(1), news.answer(1));
     settle();
     for (uint64_t number = 2; in_memory(1); number++) (void)put(number, kKiB);
   }
@@ -238,8 +238,8 @@ TEST(Storage, a_create_that_waits_has_a_stretch_spilled_for_it) {
   FakeTierDisk disk;
   SpillingStore test(disk);
   for (uint64_t number = 1; number <= 64; number++) ASSERT_FALSE(test.put(number, kKiB));
-  EXPECT_FALSE(
-      test.admission.submit({numbered_id(100), 40 * kKiB, 0, 1}, {1, 1}, test.now_ns, kForeverNs));
+  EXPECT_FALSE(test.admission.submit({numbered_id(100), 40 * kKiB, 0, 1}, {nullptr, 1}, test.now_ns,
+                                     kForeverNs));
   test.settle();
   ASSERT_EQ(test.created.size(), 1u);
   EXPECT_TRUE(test.created[0].result.has_value());
@@ -283,18 +283,18 @@ TEST(Storage, a_spill_by_name_is_told_when_it_is_durable_and_done_once) {
   FakeTierDisk disk;
   SpillingStore test(disk);
   ASSERT_FALSE(test.put(1, kKiB));
-  test.storage.spill(numbered_id(1), 1);
-  test.storage.spill(numbered_id(1), 2);
-  test.storage.spill(numbered_id(9), 3);
+  test.storage.spill(numbered_id(1), test.news.answer(1));
+  test.storage.spill(numbered_id(1), test.news.answer(2));
+  test.storage.spill(numbered_id(9), test.news.answer(3));
   test.step(1);
   test.step(1);
   EXPECT_EQ(test.news.answers.size(), 1u);
   EXPECT_EQ(test.news.answers.at(3), ErrorCode::kNotFound);
   EXPECT_EQ(test.store.ledger().being_spilled.objects, 1u);
   test.settle();
-  test.storage.spill(numbered_id(1), 4);
+  test.storage.spill(numbered_id(1), test.news.answer(4));
   test.settle();
-  for (const QuestionTag tag : {1u, 2u, 4u}) EXPECT_EQ(test.news.answers.at(tag), std::nullopt);
+  for (const uint64_t tag : {1u, 2u, 4u}) EXPECT_EQ(test.news.answers.at(tag), std::nullopt);
   EXPECT_EQ(test.tier.writes, 1);
   EXPECT_EQ(test.store.ledger().spilled.objects, 1u);
 }
@@ -321,8 +321,8 @@ TEST(Storage, a_create_that_waits_for_a_reader_does_not_stop_the_watermark) {
   SpillingStore test(disk);
   for (uint64_t number = 1; number <= 60; number++) ASSERT_FALSE(test.put(number, kKiB));
   test.readers.clients.pin(1, test.store.find_sealed(numbered_id(30))->ref);
-  ASSERT_FALSE(
-      test.admission.submit({numbered_id(100), 60 * kKiB, 0, 1}, {1, 1}, test.now_ns, kForeverNs));
+  ASSERT_FALSE(test.admission.submit({numbered_id(100), 60 * kKiB, 0, 1}, {nullptr, 1}, test.now_ns,
+                                     kForeverNs));
   for (int turn = 0; turn < 10; turn++) {
     test.step(20'000'000);
     test.tier.complete();
@@ -336,7 +336,7 @@ TEST(Storage, a_failed_write_leaves_the_object_and_is_tried_again_later) {
   SpillingStore test(disk, 4 * kKiB);
   for (uint64_t number = 1; number <= 4; number++) ASSERT_FALSE(test.put(number, kKiB));
   test.tier.write_error = Error{ErrorCode::kSystem, 5, "fake"};
-  test.storage.spill(numbered_id(1), 1);
+  test.storage.spill(numbered_id(1), test.news.answer(1));
   test.settle();
   EXPECT_EQ(test.news.answers.at(1), ErrorCode::kSystem);
   EXPECT_EQ(test.store.ledger().being_spilled.objects, 0u);
@@ -368,7 +368,7 @@ TEST(Storage, a_full_disk_is_a_sentence_after_the_grace_and_over_once_there_is_r
   SpillingStore test(disk, 4 * kKiB);
   for (uint64_t number = 1; number <= 4; number++) ASSERT_FALSE(test.put(number, kKiB));
   EXPECT_FALSE(
-      test.admission.submit({numbered_id(5), kKiB, 0, 1}, {1, 1}, test.now_ns, kForeverNs));
+      test.admission.submit({numbered_id(5), kKiB, 0, 1}, {nullptr, 1}, test.now_ns, kForeverNs));
   test.settle();
   EXPECT_EQ(test.storage.why_hopeless(test.now_ns), "");
   test.step(3 * kSecond);
@@ -387,17 +387,17 @@ TEST(Storage, an_old_error_is_not_why_a_create_waits_for_what_others_hold) {
   SpillingStore test(disk, 4 * kKiB);
   for (uint64_t number = 1; number <= 4; number++) ASSERT_FALSE(test.put(number, kKiB));
   EXPECT_FALSE(
-      test.admission.submit({numbered_id(5), kKiB, 0, 1}, {1, 5}, test.now_ns, kForeverNs));
+      test.admission.submit({numbered_id(5), kKiB, 0, 1}, {nullptr, 5}, test.now_ns, kForeverNs));
   test.settle();
   for (uint64_t number = 1; number <= 4; number++) test.store.withdraw(numbered_id(number));
   test.settle();
   ASSERT_EQ(test.created.size(), 1u);
   for (uint32_t tag = 6; tag <= 8; tag++) {
-    ASSERT_TRUE(
-        test.admission.submit({numbered_id(tag), kKiB, 0, 1}, {1, tag}, test.now_ns, kForeverNs));
+    ASSERT_TRUE(test.admission.submit({numbered_id(tag), kKiB, 0, 1}, {nullptr, tag}, test.now_ns,
+                                      kForeverNs));
   }
   EXPECT_FALSE(
-      test.admission.submit({numbered_id(9), kKiB, 0, 1}, {1, 9}, test.now_ns, kForeverNs));
+      test.admission.submit({numbered_id(9), kKiB, 0, 1}, {nullptr, 9}, test.now_ns, kForeverNs));
   test.step(3 * kSecond);
   test.settle();
   test.step(3 * kSecond);
@@ -409,7 +409,7 @@ TEST(Storage, an_object_deleted_while_it_is_spilled_leaves_nothing_behind) {
   FakeTierDisk disk;
   SpillingStore test(disk);
   ASSERT_FALSE(test.put(1, kKiB, 1));
-  test.storage.spill(numbered_id(1), 1);
+  test.storage.spill(numbered_id(1), test.news.answer(1));
   test.step(1);
   EXPECT_EQ(test.pins.size(), 0u);  // every eviction reads them all
   const Blocker spilling{Blocker::Why::kSpilling, kSpillSession, "", {1, kKiB}};
@@ -418,7 +418,7 @@ TEST(Storage, an_object_deleted_while_it_is_spilled_leaves_nothing_behind) {
   EXPECT_EQ(test.store.ledger().withdrawn.objects, 1u);  // its memory is the tier's
   EXPECT_EQ(test.store.blockers(10), std::vector{spilling});
   ASSERT_FALSE(test.put(1, 2 * kKiB, 2));  // the id is free
-  test.storage.spill(numbered_id(1), 2);
+  test.storage.spill(numbered_id(1), test.news.answer(2));
   test.settle();
   EXPECT_EQ(test.news.answers.at(1), ErrorCode::kCancelled);
   EXPECT_EQ(test.news.answers.at(2), std::nullopt);
@@ -474,7 +474,7 @@ TEST(Storage, records_found_at_the_start_are_taken_ids_that_come_back) {
     SpillingStore before(disk);
     for (uint64_t number = 1; number <= 3; number++) {
       ASSERT_FALSE(before.put(number, kKiB));
-      before.storage.spill(numbered_id(number), number);
+      before.storage.spill(numbered_id(number), before.news.answer(number));
     }
     before.settle();
     ASSERT_FALSE(before.put(4, kKiB));  // was never spilled
@@ -560,7 +560,7 @@ TEST(Storage, what_was_in_a_lost_store_is_spilled_anew_or_gone) {
   disk.next_offset = 2;
   SpillingStore test(disk);
   ASSERT_FALSE(test.put(2, kKiB));
-  test.storage.spill(numbered_id(2), 1);
+  test.storage.spill(numbered_id(2), test.news.answer(1));
   test.settle();
   EXPECT_EQ(test.storage.count_unsafe(), 0U);
 
@@ -597,7 +597,7 @@ TEST(Storage, a_record_that_is_found_again_makes_what_memory_has_of_that_put_saf
   FakeTierDisk disk;
   SpillingStore test(disk);
   ASSERT_FALSE(test.put(1, kKiB, 3));
-  test.storage.spill(numbered_id(1), 1);
+  test.storage.spill(numbered_id(1), test.news.answer(1));
   test.settle();
   test.storage.on_store_lost(0);
   EXPECT_EQ(test.storage.count_unsafe(), 1U);
@@ -619,8 +619,8 @@ TEST(Storage, restores_and_spills_do_not_wait_for_each_other) {
   disk.next_offset = 5000;
   SpillingStore test(disk, 16 * kKiB);
   for (uint64_t number = 1; number <= 16; number++) ASSERT_FALSE(test.put(number, kKiB));
-  EXPECT_FALSE(
-      test.admission.submit({numbered_id(99), 8 * kKiB, 0, 1}, {1, 1}, test.now_ns, kForeverNs));
+  EXPECT_FALSE(test.admission.submit({numbered_id(99), 8 * kKiB, 0, 1}, {nullptr, 1}, test.now_ns,
+                                     kForeverNs));
   for (uint64_t n = 1000; n < 1032; n++) test.restore(n);
   for (int turn = 0; turn < 10'000 && test.news.restored.size() < 32; turn++) {
     test.step(1);
@@ -786,8 +786,8 @@ TEST(Storage, a_restore_that_waits_for_a_full_disk_keeps_no_create_waiting) {
   for (uint64_t number = 1; number <= 4; number++) test.remove(number);
   test.restore(1000);
   test.settle();
-  const auto created = test.admission.submit({numbered_id(500), kKiB, 0, 1}, {1, 1}, test.now_ns,
-                                             test.now_ns + kSecond);
+  const auto created = test.admission.submit({numbered_id(500), kKiB, 0, 1}, {nullptr, 1},
+                                             test.now_ns, test.now_ns + kSecond);
   ASSERT_TRUE(created.has_value());
   EXPECT_TRUE(created->result.has_value());
   for (uint64_t number = 5; number <= 16; number++) test.remove(number);
@@ -864,7 +864,7 @@ TEST(Storage, random_operations_keep_every_byte_and_every_book) {
     std::map<uint64_t, uint64_t> versions;  // of the ids that exist
     std::set<uint64_t> pinned;
     uint64_t next_version = 1;
-    QuestionTag next_tag = 1;
+    uint64_t next_tag = 1;
     for (int i = 0; i < 3000; i++) {
       const uint64_t number = 1 + random() % 60;
       const ObjectId id = numbered_id(number);
@@ -880,7 +880,7 @@ TEST(Storage, random_operations_keep_every_byte_and_every_book) {
           }
           break;
         }
-        case 3: test->storage.spill(id, next_tag++); break;
+        case 3: test->storage.spill(id, test->news.answer(next_tag++)); break;
         case 4:
         case 5: {
           if (test->in_memory(number)) {

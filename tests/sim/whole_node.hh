@@ -141,7 +141,7 @@ class WholeNode {
     if (!created) return false;
     std::ranges::copy(data, arena_.begin() + static_cast<ptrdiff_t>(created->offset));
     const auto sealed = store.seal(created->ref, 1);
-    service.on_pulled(*sealed);
+    service.cluster_listeners().pulls.on_pulled(*sealed);
     return true;
   }
   // Sealed in memory, or in storage.
@@ -209,7 +209,7 @@ class WholeNode {
 
  public:
   ObjectStore& store = core_.store();
-  LocalService& service = core_.service();
+  Dispatcher& service = core_.service();
   std::unique_ptr<FakeTier> tier;
   std::unique_ptr<Storage> storage;  // ends after `objects`, which watches it
   RemoteObjects objects;

@@ -22,7 +22,7 @@ struct TestAdmission : TestStore {
 
   std::optional<CreateOutcome> submit(uint32_t tag, uint64_t bytes, uint64_t now_ns,
                                       uint64_t deadline_ns, SessionId session = 1) {
-    return admission.submit({numbered_id(tag), bytes, 0, session}, {session, tag}, now_ns,
+    return admission.submit({numbered_id(tag), bytes, 0, session}, {nullptr, tag}, now_ns,
                             deadline_ns);
   }
   // The tags answered, in order; negative if refused.
@@ -58,7 +58,7 @@ TEST(Admission, answers_at_once_when_there_is_room) {
   TestAdmission test;
   const auto outcome = test.submit(1, kKiB, 0, kForeverNs);
   ASSERT_TRUE(outcome.has_value());
-  EXPECT_EQ(outcome->ticket, (CreateTicket{1, 1}));
+  EXPECT_EQ(outcome->ticket, (CreateTicket{nullptr, 1}));
   EXPECT_TRUE(outcome->result.has_value());
   EXPECT_EQ(test.admission.waiting(), 0u);
   EXPECT_EQ(test.admission.next_deadline_ns(), kForeverNs);
@@ -232,9 +232,12 @@ TEST(Admission, says_nothing_more_about_a_cancelled_one) {
   test.fill();
   ASSERT_FALSE(test.submit(5, kKiB, 0, 100).has_value());
   ASSERT_FALSE(test.submit(6, kKiB, 0, 200).has_value());
-  EXPECT_TRUE(test.admission.cancel({1, 5}));
-  EXPECT_FALSE(test.admission.cancel({1, 5}));
-  EXPECT_FALSE(test.admission.cancel({2, 6}));
+  EXPECT_TRUE(test.admission.cancel({nullptr, 5}));
+  EXPECT_FALSE(test.admission.cancel({nullptr, 5}));
+  struct : AdmissionListener {
+    void on_admission(const CreateOutcome&, uint64_t) override {}
+  } other;
+  EXPECT_FALSE(test.admission.cancel({&other, 6}));
   EXPECT_EQ(test.admission.next_deadline_ns(), 200u);
   EXPECT_EQ(test.retry(150), Tags{});
   test.abort(1);
@@ -269,7 +272,7 @@ struct CrowdedAdmission : TestStore {
     for (uint64_t number = 0; number < kCount; number++) put(number, kKiB);
   }
   std::optional<CreateOutcome> submit(uint32_t tag, uint64_t kib, uint64_t deadline_ns) {
-    return admission.submit({numbered_id(kCount + tag), kib * kKiB, 0, 1}, {1, tag}, 0,
+    return admission.submit({numbered_id(kCount + tag), kib * kKiB, 0, 1}, {nullptr, tag}, 0,
                             deadline_ns);
   }
   // One turn; the tags answered, negative if refused.
@@ -333,7 +336,7 @@ TEST(Admission, a_create_whose_room_was_taken_meanwhile_fails_at_its_deadline) {
 TEST(Admission, a_cancelled_huge_create_asks_for_no_more_turns) {
   CrowdedAdmission test;
   EXPECT_FALSE(test.submit(1, CrowdedAdmission::kCount, kForeverNs).has_value());
-  EXPECT_TRUE(test.admission.cancel({1, 1}));
+  EXPECT_TRUE(test.admission.cancel({nullptr, 1}));
   EXPECT_FALSE(test.admission.needs_turn());
   const uint64_t evicted = test.store.counters().evicted.objects;
   EXPECT_TRUE(test.submit(2, 1, 0)->result.has_value());
@@ -400,7 +403,7 @@ TEST(Admission, answers_each_ticket_exactly_once_in_random_walks) {
         unsealed.pop_back();
       } else if (action == 5 && !waiting.empty()) {
         const uint32_t tag = waiting.begin()->first;
-        ASSERT_TRUE(test.admission.cancel({1, tag}));
+        ASSERT_TRUE(test.admission.cancel({nullptr, tag}));
         waiting.erase(tag);
       } else {
         for (const int answer : test.retry(now_ns)) {

@@ -221,14 +221,15 @@ struct Queue : FallbackStore {
 
   bool submit(uint32_t tag, uint64_t bytes, uint64_t now_ns, SessionId session = 1) {
     return admission
-        .submit({numbered_id(tag), bytes, 0, session}, {session, tag}, now_ns, kForeverNs)
+        .submit({numbered_id(tag), bytes, 0, session}, {nullptr, tag}, now_ns, kForeverNs)
         .has_value();
   }
   std::vector<uint32_t> use_fallback(uint64_t since_ns) {
     outcomes.clear();
     admission.use_fallback(since_ns, outcomes);
     std::vector<uint32_t> tags;
-    for (const CreateOutcome& outcome : outcomes) tags.push_back(outcome.ticket.tag);
+    for (const CreateOutcome& outcome : outcomes)
+      tags.push_back(static_cast<uint32_t>(outcome.ticket.tag));
     return tags;
   }
 
@@ -257,7 +258,8 @@ TEST(Fallback, a_create_that_is_larger_than_the_file_does_not_hold_up_the_others
   test.store.set_fallback(kGranule);
   Admission admission(test.store);
   const auto submit = [&](uint32_t tag, uint64_t bytes) {
-    return admission.submit({numbered_id(tag), bytes, 0, 1}, {1, tag}, 0, kForeverNs).has_value();
+    return admission.submit({numbered_id(tag), bytes, 0, 1}, {nullptr, tag}, 0, kForeverNs)
+        .has_value();
   };
   ASSERT_TRUE(submit(1, 4 * kGranule));
   EXPECT_FALSE(submit(2, 2 * kGranule));
@@ -292,11 +294,11 @@ TEST(Fallback, what_no_reserve_could_take_comes_back_there_at_once_if_nothing_ca
   CreateSpec spec{numbered_id(2), kKiB, 0, kSpillSession};
   spec.safety = Safety::kSpilled;
   std::vector<CreateOutcome> outcomes;
-  ASSERT_FALSE(admission.submit(spec, {kSpillSession, 2}, 100, kForeverNs));
+  ASSERT_FALSE(admission.submit(spec, {nullptr, 102}, 100, kForeverNs));
   CreateSpec foreign = spec;
   foreign.id = numbered_id(3);
   foreign.role = CopyRole::kSecondary;
-  ASSERT_FALSE(admission.submit(foreign, {kSpillSession, 3}, 100, kForeverNs));
+  ASSERT_FALSE(admission.submit(foreign, {nullptr, 103}, 100, kForeverNs));
   const auto try_again = [&](uint64_t since_ns) {
     admission.retry(101, outcomes);
     admission.use_fallback(since_ns, outcomes);
@@ -306,7 +308,7 @@ TEST(Fallback, what_no_reserve_could_take_comes_back_there_at_once_if_nothing_ca
   admission.set_can_spill(false);
   try_again(99);
   ASSERT_EQ(outcomes.size(), 1u);
-  EXPECT_EQ(outcomes[0].ticket.tag, 2u);
+  EXPECT_EQ(outcomes[0].ticket.tag, 102u);
   EXPECT_EQ(outcomes[0].result->offset, kArena);
   try_again(101);
   EXPECT_EQ(outcomes.size(), 1u) << "a copy without a record here would stay in the file";

@@ -120,10 +120,10 @@ TEST(OnlyCopies, restores_pass_creates_that_wait) {
   KeepingStore test(64, 4 * kKiB);
   Admission admission(test.store);
   const ObjectRef large = test.put(1, 3 * kKiB);
-  EXPECT_FALSE(admission.submit({numbered_id(2), 4 * kKiB, 0, 1}, {1, 1}, 0, 1000));
+  EXPECT_FALSE(admission.submit({numbered_id(2), 4 * kKiB, 0, 1}, {nullptr, 1}, 0, 1000));
   const auto outcome = admission.submit(
       {numbered_id(3), kKiB, 0, kSpillSession, CopyRole::kPrimary, 5, Safety::kSpilled},
-      {kSpillSession, 1}, 0, 1000);
+      {nullptr, 2}, 0, 1000);
   ASSERT_TRUE(outcome.has_value());
   EXPECT_TRUE(outcome->result.has_value());
   EXPECT_EQ(admission.front()->id, numbered_id(2));
@@ -209,8 +209,8 @@ TEST(OnlyCopies, large_creates_that_find_no_room_leave_time_for_others) {
   Admission admission(test.store);
   admission.set_can_spill(false);  // so that those behind the first are tried too
   for (uint32_t tag = 0; tag < 17; tag++) {
-    ASSERT_FALSE(admission.submit({numbered_id(1'000'000 + tag), test.kLargeBytes, 0, 1}, {1, tag},
-                                  tag, kForeverNs));
+    ASSERT_FALSE(admission.submit({numbered_id(1'000'000 + tag), test.kLargeBytes, 0, 1},
+                                  {nullptr, tag}, tag, kForeverNs));
   }
   std::vector<CreateOutcome> outcomes;
   const uint64_t start_ns = thread_cpu_ns();

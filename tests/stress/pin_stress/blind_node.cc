@@ -9,7 +9,7 @@
 
 #include "base/clock.hh"
 #include "node/session/acceptor.hh"
-#include "node/service/local_service.hh"
+#include "node/service/dispatcher.hh"
 #include "node/session/request_pump.hh"
 #include "node/session/session_line.hh"
 #include "node/session/session_set.hh"
@@ -105,7 +105,7 @@ class BlindNode : private HelloHandler, private LineEvents {
   BlindReaders readers_;
   ObjectStore store_;
   Admission admission_;
-  LocalService service_;
+  Dispatcher service_;
   RequestPump pump_;
   Acceptor acceptor_;
   std::unordered_map<SessionId, std::unique_ptr<Session>> welcoming_;

@@ -1,10 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
-// tests/node/local_service_test.cc -- what clients are answered, with a fake clock and fake
+// tests/node/dispatcher_test.cc -- what clients are answered, with a fake clock and fake
 // sessions.
 //
 // The store, the table and the admission queue are real, over a small arena; the test is the client
 // and the clock.
-#include "node/service/local_service.hh"
+#include "node/service/dispatcher.hh"
 
 #include <gtest/gtest.h>
 
@@ -12,15 +12,16 @@
 #include <deque>
 #include <map>
 #include <memory>
+#include <utility>
 #include <vector>
 
 #include "directory/limits.hh"
 #include "store/object_table.hh"
 #include "store/shared/pin_cell.hh"
-#include "tests/node/fake_elsewhere.hh"
+#include "tests/node/fake_cluster_client.hh"
 #include "tests/node/fake_storage.hh"
 
-namespace obj::local_service_test {
+namespace obj::dispatcher_test {
 namespace {
 
 using session::Completion;
@@ -66,9 +67,9 @@ class FakeSessions : public Readers, public Answers {
   bool releases_wanted = false;
 };
 
-class LocalServiceTest : public ::testing::Test {
+class DispatcherTest : public ::testing::Test {
  protected:
-  explicit LocalServiceTest(uint32_t slot_count = 64, uint64_t arena_bytes = kArenaBytes)
+  explicit DispatcherTest(uint32_t slot_count = 64, uint64_t arena_bytes = kArenaBytes)
       : table_(ObjectTable::create(
                    {.slot_count = slot_count, .incarnation = 1, .arena_bytes = arena_bytes})
                    .value()),
@@ -100,6 +101,7 @@ class LocalServiceTest : public ::testing::Test {
   Outcome outcome(SessionId session, uint32_t tag) {
     return answer(session, tag).completion.outcome;
   }
+  PullListener& pulls() { return service_.cluster_listeners().pulls; }
   bool silent() const { return sessions_.answers.empty(); }
 
   static ObjectId id_of(uint8_t n) {
@@ -124,11 +126,11 @@ class LocalServiceTest : public ::testing::Test {
   std::vector<std::byte> staging_;
   ObjectStore store_;
   Admission admission_;
-  LocalService service_;
+  Dispatcher service_;
   uint64_t now_ns_ = 1'000 * kMs;
 };
 
-TEST_F(LocalServiceTest, puts_inline_bytes_where_it_says) {
+TEST_F(DispatcherTest, puts_inline_bytes_where_it_says) {
   std::memcpy(staging_.data(), "hello", 5);
   std::memcpy(staging_.data() + 8, "meta", 4);
   ask(1, 3, op::PutInline{id_of(1), 5, 4, 0});
@@ -139,7 +141,7 @@ TEST_F(LocalServiceTest, puts_inline_bytes_where_it_says) {
   EXPECT_TRUE(store_.find_sealed(id_of(1)).has_value());
 }
 
-TEST_F(LocalServiceTest, answers_a_get_that_waits_when_the_object_is_sealed_and_pins_it_first) {
+TEST_F(DispatcherTest, answers_a_get_that_waits_when_the_object_is_sealed_and_pins_it_first) {
   ask(2, 7, op::Get{id_of(1), -1, 5});
   EXPECT_TRUE(silent());
   ask(1, 1, op::Create{id_of(1), 100, 0, 0});
@@ -153,7 +155,7 @@ TEST_F(LocalServiceTest, answers_a_get_that_waits_when_the_object_is_sealed_and_
   EXPECT_EQ(outcome(1, 2), Outcome::kOk);
 }
 
-TEST_F(LocalServiceTest, tells_absent_from_late_when_a_get_runs_out_of_time) {
+TEST_F(DispatcherTest, tells_absent_from_late_when_a_get_runs_out_of_time) {
   ask(1, 1, op::Create{id_of(1), 100, 0, 0});
   EXPECT_EQ(outcome(1, 1), Outcome::kOk);
   ask(2, 1, op::Get{id_of(1), 5, 0});
@@ -166,14 +168,14 @@ TEST_F(LocalServiceTest, tells_absent_from_late_when_a_get_runs_out_of_time) {
   EXPECT_EQ(outcome(2, 2), Outcome::kNotFound);
 }
 
-TEST_F(LocalServiceTest, answers_a_timeout_of_zero_at_once) {
+TEST_F(DispatcherTest, answers_a_timeout_of_zero_at_once) {
   ask(1, 1, op::Get{id_of(1), 0, 0});
   EXPECT_EQ(outcome(1, 1), Outcome::kNotFound);
   ask(1, 2, op::Wait{id_of(1), 0});
   EXPECT_EQ(outcome(1, 2), Outcome::kNotFound);
 }
 
-TEST_F(LocalServiceTest, grants_a_waiting_create_when_a_view_is_released) {
+TEST_F(DispatcherTest, grants_a_waiting_create_when_a_view_is_released) {
   put(1, kArenaBytes - 4096);
   view(1);
   ask(1, 1, op::Create{id_of(2), kArenaBytes - 8192, 0, 1000});
@@ -186,7 +188,7 @@ TEST_F(LocalServiceTest, grants_a_waiting_create_when_a_view_is_released) {
   EXPECT_FALSE(sessions_.releases_wanted);
 }
 
-TEST_F(LocalServiceTest, notices_a_release_without_a_bell_within_10_ms) {
+TEST_F(DispatcherTest, notices_a_release_without_a_bell_within_10_ms) {
   put(1, kArenaBytes - 4096);
   view(1);
   ask(1, 1, op::Create{id_of(2), kArenaBytes - 8192, 0, -1});
@@ -196,7 +198,7 @@ TEST_F(LocalServiceTest, notices_a_release_without_a_bell_within_10_ms) {
   EXPECT_EQ(outcome(1, 1), Outcome::kOk);
 }
 
-TEST_F(LocalServiceTest, names_who_holds_the_memory_when_a_create_runs_out_of_time) {
+TEST_F(DispatcherTest, names_who_holds_the_memory_when_a_create_runs_out_of_time) {
   put(1, kArenaBytes - 4096);
   view(1);
   ask(1, 1, op::Create{id_of(2), kArenaBytes - 8192, 0, 20});
@@ -209,7 +211,7 @@ TEST_F(LocalServiceTest, names_who_holds_the_memory_when_a_create_runs_out_of_ti
   EXPECT_EQ(service_.next_deadline_ns(), kForeverNs);
 }
 
-TEST_F(LocalServiceTest, keeps_creates_in_order_and_sends_small_puts_behind_them) {
+TEST_F(DispatcherTest, keeps_creates_in_order_and_sends_small_puts_behind_them) {
   put(1, kArenaBytes - 4096);
   view(1);
   ask(1, 1, op::Create{id_of(2), kArenaBytes - 8192, 0, -1});
@@ -224,7 +226,7 @@ TEST_F(LocalServiceTest, keeps_creates_in_order_and_sends_small_puts_behind_them
   EXPECT_EQ(outcome(1, 2), Outcome::kOk);
 }
 
-TEST_F(LocalServiceTest, ends_what_a_session_waited_for_when_it_goes) {
+TEST_F(DispatcherTest, ends_what_a_session_waited_for_when_it_goes) {
   put(1, kArenaBytes - 4096);
   view(1);
   ask(1, 1, op::Create{id_of(2), kArenaBytes - 8192, 0, -1});
@@ -238,7 +240,7 @@ TEST_F(LocalServiceTest, ends_what_a_session_waited_for_when_it_goes) {
   EXPECT_TRUE(silent());
 }
 
-TEST_F(LocalServiceTest, cancels_waiting_operations_and_ignores_cancels_of_others) {
+TEST_F(DispatcherTest, cancels_waiting_operations_and_ignores_cancels_of_others) {
   ask(1, 2, op::Get{id_of(5), -1, 0});
   ask(1, 0, op::Cancel{2});
   EXPECT_EQ(outcome(1, 2), Outcome::kCancelled);
@@ -246,7 +248,7 @@ TEST_F(LocalServiceTest, cancels_waiting_operations_and_ignores_cancels_of_other
   EXPECT_TRUE(silent());
 }
 
-TEST_F(LocalServiceTest, refuses_writes_of_read_only_sessions) {
+TEST_F(DispatcherTest, refuses_writes_of_read_only_sessions) {
   put(1, 10);
   uint32_t tag = 0;
   for (const Operation& operation :
@@ -261,7 +263,7 @@ TEST_F(LocalServiceTest, refuses_writes_of_read_only_sessions) {
   EXPECT_EQ(outcome(1, tag), Outcome::kOk);
 }
 
-TEST_F(LocalServiceTest, refuses_to_seal_or_abort_what_another_creates) {
+TEST_F(DispatcherTest, refuses_to_seal_or_abort_what_another_creates) {
   ask(1, 1, op::Create{id_of(1), 10, 0, 0});
   const auto created = answer(1, 1).completion;
   const ObjectRef ref{created.slot, created.generation};
@@ -279,7 +281,7 @@ TEST_F(LocalServiceTest, refuses_to_seal_or_abort_what_another_creates) {
   EXPECT_EQ(outcome(1, 5), Outcome::kNotFound);
 }
 
-TEST_F(LocalServiceTest, refuses_duplicates_and_what_can_never_fit) {
+TEST_F(DispatcherTest, refuses_duplicates_and_what_can_never_fit) {
   put(1, 10);
   ask(1, 1, op::Create{id_of(1), 10, 0, -1});
   EXPECT_EQ(outcome(1, 1), Outcome::kExists);
@@ -291,7 +293,7 @@ TEST_F(LocalServiceTest, refuses_duplicates_and_what_can_never_fit) {
   EXPECT_EQ(outcome(1, 3), Outcome::kTooLarge);
 }
 
-TEST_F(LocalServiceTest, describes_an_object_with_its_pins) {
+TEST_F(DispatcherTest, describes_an_object_with_its_pins) {
   put(1, 10);
   view(1);
   ask(1, 1, op::Pin{id_of(1), "job-7"});
@@ -308,7 +310,7 @@ TEST_F(LocalServiceTest, describes_an_object_with_its_pins) {
   EXPECT_EQ(outcome(1, 4), Outcome::kNotFound);
 }
 
-TEST_F(LocalServiceTest, pins_what_is_in_storage_in_the_turn_in_which_it_arrives) {
+TEST_F(DispatcherTest, pins_what_is_in_storage_in_the_turn_in_which_it_arrives) {
   FakeColdStorage storage;
   service_.set_storage(storage);
   storage.add(id_of(1), 100);
@@ -321,24 +323,24 @@ TEST_F(LocalServiceTest, pins_what_is_in_storage_in_the_turn_in_which_it_arrives
   const auto created = store_.create({id_of(1), 100, 0, kSpillSession});
   ASSERT_TRUE(created.has_value());
   storage.objects[id_of(1)].in_memory = true;
-  service_.on_restored(store_.seal(created->ref, kSpillSession).value());
+  service_.restore_listener().on_restored(store_.seal(created->ref, kSpillSession).value());
   EXPECT_EQ(outcome(1, 2), Outcome::kOk);
   EXPECT_EQ(store_.ledger().owner_pinned.objects, 1u);
   ask(1, 3, op::Unpin{id_of(1), "job-7"});
   EXPECT_EQ(outcome(1, 3), Outcome::kOk);
 }
 
-TEST_F(LocalServiceTest, a_get_that_waits_has_what_turns_up_in_storage) {
+TEST_F(DispatcherTest, a_get_that_waits_has_what_turns_up_in_storage) {
   FakeColdStorage storage;
   service_.set_storage(storage);
   ask(1, 1, op::Get{id_of(1), 1000, 0});
   EXPECT_TRUE(storage.restored.empty());
   storage.add(id_of(1), 100);
-  service_.on_turned_up(id_of(1));
+  service_.restore_listener().on_record_found(id_of(1));
   EXPECT_TRUE(storage.restored.contains(id_of(1)));
 }
 
-TEST_F(LocalServiceTest, pins_nothing_that_storage_does_not_bring_in_time) {
+TEST_F(DispatcherTest, pins_nothing_that_storage_does_not_bring_in_time) {
   FakeColdStorage storage;
   service_.set_storage(storage);
   storage.add(id_of(1), 100);
@@ -353,12 +355,12 @@ TEST_F(LocalServiceTest, pins_nothing_that_storage_does_not_bring_in_time) {
 
   const auto created = store_.create({id_of(1), 100, 0, kSpillSession});
   ASSERT_TRUE(created.has_value());
-  service_.on_restored(store_.seal(created->ref, kSpillSession).value());
+  service_.restore_listener().on_restored(store_.seal(created->ref, kSpillSession).value());
   EXPECT_TRUE(silent());
   EXPECT_EQ(store_.ledger().owner_pinned.objects, 0u);
 }
 
-TEST_F(LocalServiceTest, gives_a_deleted_objects_memory_back_when_its_last_view_goes) {
+TEST_F(DispatcherTest, gives_a_deleted_objects_memory_back_when_its_last_view_goes) {
   put(1, 4096);
   view(1);
   ask(1, 1, op::Delete{id_of(1)});
@@ -378,7 +380,7 @@ TEST_F(LocalServiceTest, gives_a_deleted_objects_memory_back_when_its_last_view_
   EXPECT_EQ(service_.next_deadline_ns(), kForeverNs);
 }
 
-TEST_F(LocalServiceTest, gives_a_deleted_objects_memory_to_a_create_that_cannot_wait) {
+TEST_F(DispatcherTest, gives_a_deleted_objects_memory_to_a_create_that_cannot_wait) {
   put(1, kArenaBytes - 4096);
   put(2, 64);
   view(1);
@@ -392,7 +394,7 @@ TEST_F(LocalServiceTest, gives_a_deleted_objects_memory_to_a_create_that_cannot_
 
 // Each look reads every pin cell of every client: a client that asks for many must not hold up the
 // others.
-TEST_F(LocalServiceTest, looks_at_the_pins_once_for_all_deletes_and_once_for_all_stats_of_a_turn) {
+TEST_F(DispatcherTest, looks_at_the_pins_once_for_all_deletes_and_once_for_all_stats_of_a_turn) {
   for (uint8_t id = 1; id <= 40; id++) put(id, 64);
   const uint64_t scans = store_.counters().pin_scans;
   for (uint8_t id = 1; id <= 20; id++) {
@@ -410,7 +412,7 @@ TEST_F(LocalServiceTest, looks_at_the_pins_once_for_all_deletes_and_once_for_all
   EXPECT_EQ(store_.ledger().withdrawn.objects, 0u);
 }
 
-TEST_F(LocalServiceTest, counts_a_view_that_is_older_than_the_stat_whoever_asked_before) {
+TEST_F(DispatcherTest, counts_a_view_that_is_older_than_the_stat_whoever_asked_before) {
   put(1, 10);
   service_.handle({1, false, staging_}, 1, op::Stat{id_of(1)}, now_ns_);
   sessions_.set_pin(2, 0, store_.find_sealed(id_of(1))->ref);  // on the hit path
@@ -421,7 +423,7 @@ TEST_F(LocalServiceTest, counts_a_view_that_is_older_than_the_stat_whoever_asked
   EXPECT_EQ(sessions_.answers.back().completion.views, 1u);
 }
 
-TEST_F(LocalServiceTest, gives_a_create_the_memory_that_was_deleted_in_the_same_turn) {
+TEST_F(DispatcherTest, gives_a_create_the_memory_that_was_deleted_in_the_same_turn) {
   put(1, kArenaBytes / 2);
   put(2, kArenaBytes / 2);
   service_.handle({1, false, staging_}, 1, op::Delete{id_of(2)}, now_ns_);
@@ -432,63 +434,149 @@ TEST_F(LocalServiceTest, gives_a_create_the_memory_that_was_deleted_in_the_same_
   EXPECT_TRUE(store_.find_sealed(id_of(1)).has_value()) << "evicted in vain";
 }
 
-TEST_F(LocalServiceTest, keeps_prefetches_of_two_clients_apart) {
-  FakeElsewhere cluster;
-  service_.set_elsewhere(cluster);
+TEST_F(DispatcherTest, keeps_prefetches_of_two_clients_apart) {
+  FakeClusterClient cluster;
+  service_.set_cluster(cluster);
   // One client's requests end amid a call.
   service_.handle({1, false, staging_}, 1, op::Prefetch{id_of(1), 20, true}, now_ns_);
   service_.handle({2, false, staging_}, 1, op::Prefetch{id_of(2), -1, false}, now_ns_);
   service_.advance(now_ns_);
   EXPECT_EQ(cluster.bundles, (std::vector<std::vector<ObjectId>>{{id_of(1)}, {id_of(2)}}));
   pass(20 * kMs);
-  EXPECT_EQ(cluster.unwanted, std::vector<BundleId>{1});
+  EXPECT_EQ(cluster.cancelled, std::vector<BundleId>{1});
 }
 
-TEST_F(LocalServiceTest, brings_on_what_a_get_had_no_time_for) {
-  FakeElsewhere cluster;
-  service_.set_elsewhere(cluster);
-  cluster.where = Elsewhere::Whereabouts::kSomewhere;
+TEST_F(DispatcherTest, brings_on_what_a_get_had_no_time_for) {
+  FakeClusterClient cluster;
+  service_.set_cluster(cluster);
+  cluster.where = Availability::kInMemory;
   service_.handle({1, false, staging_}, 1, op::Get{id_of(1), 20, 0, false}, now_ns_);
   pass(20 * kMs);
   EXPECT_EQ(outcome(1, 1), Outcome::kTimeout);
-  EXPECT_TRUE(cluster.unwanted.empty());
+  EXPECT_TRUE(cluster.cancelled.empty());
   // Who asks again in time has what was brought meanwhile.
   service_.handle({1, false, staging_}, 2, op::Get{id_of(1), 20, 0, false}, now_ns_);
   pass(1000 * kMs);
-  EXPECT_EQ(cluster.unwanted, std::vector<BundleId>{1});
+  EXPECT_EQ(cluster.cancelled, std::vector<BundleId>{1});
   pass(1000 * kMs);
-  EXPECT_EQ(cluster.unwanted, (std::vector<BundleId>{1, 2}));
+  EXPECT_EQ(cluster.cancelled, (std::vector<BundleId>{1, 2}));
 }
 
-TEST_F(LocalServiceTest, brings_on_what_a_wait_left_over_and_nothing_that_was_cancelled) {
-  FakeElsewhere cluster;
-  service_.set_elsewhere(cluster);
-  cluster.where = Elsewhere::Whereabouts::kSomewhere;
+TEST_F(DispatcherTest, brings_on_what_a_wait_left_over_and_nothing_that_was_cancelled) {
+  FakeClusterClient cluster;
+  service_.set_cluster(cluster);
+  cluster.where = Availability::kInMemory;
   service_.handle({1, false, staging_}, 1, op::Wait{id_of(1), 300}, now_ns_);
   service_.handle({1, false, staging_}, 2, op::Get{id_of(2), 300, 0, false}, now_ns_);
   service_.handle({1, false, staging_}, 3, op::Cancel{1}, now_ns_);
   service_.handle({1, false, staging_}, 4, op::Cancel{2}, now_ns_);
   pass(0);
-  EXPECT_EQ(cluster.unwanted, std::vector<BundleId>{2});
+  EXPECT_EQ(cluster.cancelled, std::vector<BundleId>{2});
   pass(300 * kMs);
-  EXPECT_EQ(cluster.unwanted, (std::vector<BundleId>{2, 1}));
+  EXPECT_EQ(cluster.cancelled, (std::vector<BundleId>{2, 1}));
 }
 
 // As obj_get_many() does, when others among very many objects have to have their turn.
-TEST_F(LocalServiceTest, brings_on_what_is_cancelled_to_be_asked_for_again) {
-  FakeElsewhere cluster;
-  service_.set_elsewhere(cluster);
-  cluster.where = Elsewhere::Whereabouts::kSomewhere;
+TEST_F(DispatcherTest, brings_on_what_is_cancelled_to_be_asked_for_again) {
+  FakeClusterClient cluster;
+  service_.set_cluster(cluster);
+  cluster.where = Availability::kInMemory;
   service_.handle({1, false, staging_}, 1, op::Get{id_of(1), 5000, 0, false}, now_ns_);
   service_.handle({1, false, staging_}, 2, op::Cancel{1, true}, now_ns_);
   pass(900 * kMs);
-  EXPECT_TRUE(cluster.unwanted.empty());
+  EXPECT_TRUE(cluster.cancelled.empty());
   pass(200 * kMs);
-  EXPECT_EQ(cluster.unwanted, std::vector<BundleId>{1});
+  EXPECT_EQ(cluster.cancelled, std::vector<BundleId>{1});
+}
+
+// Which requests wait in which bundle. A get's tag is also its object's number.
+class BundleTest : public DispatcherTest {
+ protected:
+  using Bundles = std::vector<BundleId>;
+  using Tags = std::vector<uint32_t>;
+
+  BundleTest() { service_.set_cluster(cluster_); }
+
+  void multi_get(SessionId session, const std::vector<uint8_t>& ids) {
+    for (const uint8_t id : ids) {
+      service_.handle({session, false, staging_}, id, op::Get{id_of(id), -1, id, id != ids.back()},
+                      now_ns_);
+    }
+  }
+  void cancel(SessionId session, uint8_t tag) {
+    ask(session, 0, op::Cancel{tag});
+    EXPECT_EQ(outcome(session, tag), Outcome::kCancelled);
+  }
+  // Fails the bundle, and returns the requests that this answers.
+  Tags fail(BundleId bundle) {
+    pulls().on_bundle_failed(
+        bundle, std::vector<PullFailure>{{.error = {ErrorCode::kDisconnected}}}, now_ns_);
+    Tags tags;
+    for (const auto& each : std::exchange(sessions_.answers, {})) {
+      EXPECT_EQ(each.completion.outcome, Outcome::kUnavailable);
+      tags.push_back(each.completion.tag);
+    }
+    return tags;
+  }
+
+  FakeClusterClient cluster_;
+};
+
+TEST_F(BundleTest, is_cancelled_when_its_last_request_leaves) {
+  multi_get(1, {10, 11});
+  ASSERT_EQ(cluster_.bundles.size(), 1u);
+  cancel(1, 10);
+  EXPECT_EQ(cluster_.cancelled, Bundles{});
+  cancel(1, 11);
+  EXPECT_EQ(cluster_.cancelled, Bundles{1});
+}
+
+TEST_F(BundleTest, a_session_that_ends_cancels_only_its_own) {
+  multi_get(1, {10, 11});
+  multi_get(2, {10});
+  multi_get(1, {12});
+  service_.end_session(1);
+  EXPECT_EQ(cluster_.cancelled, (Bundles{1, 3}));
+  EXPECT_EQ(fail(2), Tags{10});
+}
+
+TEST_F(BundleTest, requests_follow_their_objects_into_a_split) {
+  multi_get(1, {10, 11, 12});
+  pulls().on_bundle_split(1, 8, std::vector{id_of(10), id_of(12)});
+  EXPECT_EQ(fail(8), (Tags{10, 12}));
+  cancel(1, 11);
+  EXPECT_EQ(cluster_.cancelled, Bundles{1});
+}
+
+TEST_F(BundleTest, the_side_of_a_split_that_no_request_waits_for_is_cancelled) {
+  multi_get(1, {10, 11});
+  cancel(1, 10);
+  pulls().on_bundle_split(1, 8, std::vector{id_of(10)});
+  pulls().on_bundle_split(1, 9, std::vector{id_of(11)});
+  pulls().on_bundle_split(1, 10, std::vector{id_of(11)});
+  EXPECT_EQ(cluster_.cancelled, (Bundles{8, 1, 10}));
+  EXPECT_EQ(fail(9), Tags{11});
+}
+
+TEST_F(BundleTest, a_reused_tag_has_nothing_to_do_with_its_former_bundle) {
+  multi_get(1, {10, 11});
+  cancel(1, 10);
+  multi_get(1, {10});
+  EXPECT_EQ(fail(1), Tags{11});
+  EXPECT_EQ(fail(2), Tags{10});
+}
+
+TEST_F(BundleTest, requests_again_what_is_missing_when_it_is_done) {
+  multi_get(1, {10, 11});
+  put(10, 100);
+  pulls().on_bundle_done(1, now_ns_);
+  EXPECT_EQ(outcome(1, 10), Outcome::kOk);
+  EXPECT_EQ(cluster_.bundles.back(), std::vector{id_of(11)});
+  EXPECT_EQ(fail(2), Tags{11});
 }
 
 // What clients name ahead of time: ids by the ten thousand.
-class PrefetchTest : public LocalServiceTest {
+class PrefetchTest : public DispatcherTest {
  protected:
   static constexpr size_t kWantedMax = directory::kSubscriptionsMax / 2;
 
@@ -511,15 +599,15 @@ class PrefetchTest : public LocalServiceTest {
     return ids;
   }
 
-  FakeElsewhere cluster_;
+  FakeClusterClient cluster_;
 };
 
 TEST_F(PrefetchTest, wants_a_long_epoch_little_by_little_and_in_its_order) {
-  service_.set_elsewhere(cluster_);
+  service_.set_cluster(cluster_);
   prefetch(1, 0, 3 * kWantedMax);
   EXPECT_EQ(wanted(), kWantedMax);
   for (BundleId bundle = 1; bundle <= cluster_.bundles.size(); bundle++) {
-    service_.on_bundle_done(bundle, now_ns_);
+    pulls().on_bundle_done(bundle, now_ns_);
     service_.advance(now_ns_);
   }
   ASSERT_EQ(wanted(), 3 * kWantedMax);
@@ -527,15 +615,15 @@ TEST_F(PrefetchTest, wants_a_long_epoch_little_by_little_and_in_its_order) {
   for (const auto& bundle : cluster_.bundles) {
     for (const ObjectId& id : bundle) ASSERT_EQ(id, numbered(next++));
   }
-  EXPECT_TRUE(cluster_.unwanted.empty());
+  EXPECT_TRUE(cluster_.cancelled.empty());
 }
 
 TEST_F(PrefetchTest, clients_have_turns) {
-  service_.set_elsewhere(cluster_);
+  service_.set_cluster(cluster_);
   prefetch(1, 0, 2 * kWantedMax);
   prefetch(2, 1'000'000, 10);
   const size_t before = cluster_.bundles.size();
-  service_.on_bundle_done(1, now_ns_);
+  pulls().on_bundle_done(1, now_ns_);
   service_.advance(now_ns_);
   ASSERT_GT(cluster_.bundles.size(), before);
   EXPECT_EQ(cluster_.bundles[before].front(), numbered(1'000'000));
@@ -543,20 +631,20 @@ TEST_F(PrefetchTest, clients_have_turns) {
 
 // They take all that the directory lets this node ask for.
 TEST_F(PrefetchTest, objects_that_never_come_make_way_for_others_in_the_end) {
-  service_.set_elsewhere(cluster_);
+  service_.set_cluster(cluster_);
   prefetch(1, 0, kWantedMax);
   prefetch(1, 1'000'000, 10);
   pass(ReadAhead::kPatienceNs - 1);
   EXPECT_EQ(wanted(), kWantedMax);
   EXPECT_LE(service_.next_deadline_ns(), now_ns_ + 10 * kMs);
   pass(1);
-  EXPECT_EQ(cluster_.unwanted, std::vector<BundleId>{1});
+  EXPECT_EQ(cluster_.cancelled, std::vector<BundleId>{1});
   EXPECT_EQ(cluster_.bundles.back().front(), numbered(1'000'000));
 }
 
 // A training run was killed; another one pauses.
 TEST_F(PrefetchTest, what_is_left_of_a_client_that_ended_goes_when_nobody_reads_what_came) {
-  service_.set_elsewhere(cluster_);
+  service_.set_cluster(cluster_);
   prefetch(1, 0, kWantedMax + 100);
   prefetch(2, 1'000'000, 50);
   service_.end_session(1);
@@ -566,7 +654,8 @@ TEST_F(PrefetchTest, what_is_left_of_a_client_that_ended_goes_when_nobody_reads_
                                       .creator = kPullSession,
                                       .role = CopyRole::kSecondary});
   ASSERT_TRUE(created.has_value());
-  service_.on_expected(store_.seal(created->ref, kPullSession).value().ref);
+  service_.cluster_listeners().prefetches.on_prefetched(
+      store_.seal(created->ref, kPullSession).value().ref);
   pass(ReadAhead::kPatienceNs);
   EXPECT_EQ(store_.unread_bytes(), 0u);
   EXPECT_EQ(wanted(), kWantedMax + 50);
@@ -593,7 +682,7 @@ TEST_F(PrefetchTest, what_storage_has_comes_as_fast_as_others_are_read) {
                                           .safety = Safety::kSpilled});
       ASSERT_TRUE(created.has_value());
       object.in_memory = true;
-      service_.on_restored(store_.seal(created->ref, kSpillSession).value());
+      service_.restore_listener().on_restored(store_.seal(created->ref, kSpillSession).value());
       pass(0);
     }
     EXPECT_LE(storage.restored.size(), next + kArenaBytes / kBytes * 3 / 4);
@@ -617,16 +706,16 @@ TEST_F(PrefetchTest, what_a_get_waits_for_in_storage_has_had_its_reader) {
                                       .metadata_bytes = 0,
                                       .creator = kSpillSession,
                                       .safety = Safety::kSpilled});
-  service_.on_restored(store_.seal(created->ref, kSpillSession).value());
+  service_.restore_listener().on_restored(store_.seal(created->ref, kSpillSession).value());
   EXPECT_EQ(outcome(1, 7), Outcome::kOk);
   EXPECT_EQ(store_.unread_bytes(), 0u);
 }
 
 // Full of small objects, more than one turn evicts.
-class CrowdedServiceTest : public LocalServiceTest {
+class CrowdedServiceTest : public DispatcherTest {
  protected:
   static constexpr uint32_t kObjects = 4 * Admission::kEvictionsMax;
-  CrowdedServiceTest() : LocalServiceTest(2 * kObjects, uint64_t{kObjects} * 64) {
+  CrowdedServiceTest() : DispatcherTest(2 * kObjects, uint64_t{kObjects} * 64) {
     for (uint32_t number = 1; number <= kObjects; number++) {
       ObjectId id;
       std::memcpy(id.bytes.data() + 8, &number, sizeof number);
@@ -672,4 +761,4 @@ TEST_F(CrowdedServiceTest, forgets_the_huge_object_of_a_session_that_ends) {
 }
 
 }  // namespace
-}  // namespace obj::local_service_test
+}  // namespace obj::dispatcher_test

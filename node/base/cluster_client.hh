@@ -1,0 +1,94 @@
+// SPDX-License-Identifier: Apache-2.0
+// node/base/cluster_client.hh -- seam between the services (node/service/) and the cluster
+// (node/cluster/). All calls are made on the reactor thread.
+#pragma once
+
+#include <cstdint>
+#include <span>
+#include <string>
+
+#include "base/object_id.hh"
+#include "base/result.hh"
+#include "fabric/pull/bundle_id.hh"
+#include "fabric/pull/pull_class.hh"
+#include "fabric/pull/pull_failure.hh"
+#include "node/base/done_callback.hh"
+#include "store/object_ref.hh"
+
+namespace obj {
+
+// What the directory has said about an object that is requested and not on this node.
+enum class Availability : uint8_t {
+  kNowhere,
+  kInMemory,
+  kUnknown,  // the directory has not answered yet, or is unreachable
+  kSpilled,  // only in storage
+};
+
+class ClusterClient {
+ public:
+  virtual ~ClusterClient() = default;
+
+  // Pulls all of `ids` (duplicates allowed) into this node's memory. Unless cancel() comes first,
+  // PullListener hears once that the bundle is done or has failed, never from inside this call.
+  // kLimit: too many objects are requested. kDisconnected: the node is shutting down.
+  virtual Result<BundleId> request(PullClass pull_class, std::span<const ObjectId> ids,
+                                   uint64_t now_ns) = 0;
+  // Has no effect on a bundle that has ended.
+  virtual void cancel(BundleId bundle) = 0;
+  virtual Availability availability(const ObjectId& id) = 0;
+
+  // Has every other holder delete the object. On kLimit, `done` is not called.
+  virtual Result<void> remove(const ObjectId& id, uint64_t now_ns, DoneCallback done) = 0;
+  // Asks `node` to prefetch the object. On kLimit, `done` is not called.
+  virtual Result<void> push(const ObjectId& id, uint32_t node, uint64_t now_ns,
+                            DoneCallback done) = 0;
+};
+
+class PullListener {
+ public:
+  virtual ~PullListener() = default;
+
+  // A pulled copy was sealed on this node.
+  virtual void on_pulled(const Placement& placement) = 0;
+  // The batch of on_pulled() calls is over. Clients need not wait for the bookkeeping that follows.
+  virtual void on_pulled_batch() = 0;
+  // All its objects are in memory, and stay there at least until this call returns.
+  virtual void on_bundle_done(BundleId bundle, uint64_t now_ns) = 0;
+  // None of its objects can be pulled. `failures` has one entry for each, or one for all.
+  virtual void on_bundle_failed(BundleId bundle, std::span<const PullFailure> failures,
+                                uint64_t now_ns) = 0;
+  // `ids` leave `bundle` and form the new bundle `part`: either only they are available yet, or
+  // they have failed.
+  virtual void on_bundle_split(BundleId bundle, BundleId part, std::span<const ObjectId> ids) = 0;
+  // No node has the object in memory, and every record of it in storage is damaged.
+  virtual void on_remote_damaged(const ObjectId& id, const std::string& why) = 0;
+};
+
+class PrefetchListener {
+ public:
+  virtual ~PrefetchListener() = default;
+
+  // This local copy belongs to a prefetch, and has not been read yet.
+  virtual void on_prefetched(ObjectRef copy) = 0;
+  // Another node asks this one to prefetch the object. False: the prefetch queue is full.
+  virtual bool on_push(const ObjectId& id, uint64_t now_ns) = 0;
+};
+
+class DeleteListener {
+ public:
+  enum class Scope : uint8_t { kMemoryAndStorage, kStorageOnly };
+
+  virtual ~DeleteListener() = default;
+
+  // Deletes this node's copy of the object.
+  virtual void delete_here(const ObjectId& id, Scope scope) = 0;
+};
+
+struct ClusterListeners {
+  PullListener& pulls;
+  PrefetchListener& prefetches;
+  DeleteListener& deletes;
+};
+
+}  // namespace obj

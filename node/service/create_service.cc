@@ -1,0 +1,160 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "node/service/create_service.hh"
+
+#include <algorithm>
+#include <cstring>
+#include <string>
+
+#include "base/check.hh"
+#include "base/size_text.hh"
+#include "store/shared/slot.hh"
+
+namespace obj {
+
+using session::Outcome;
+
+void CreateService::create(RequestId request, const op::Create& create) {
+  context_.counters.creates++;
+  const uint64_t now_ns = context_.now_ns;
+  const CreateSpec spec{create.id, create.data_bytes, create.metadata_bytes, request.session};
+  const auto outcome = context_.admission.submit(spec, ticket_of(request), now_ns,
+                                                 deadline_after_ms(now_ns, create.timeout_ms));
+  if (outcome) on_admission(*outcome, now_ns);
+}
+
+CreateTicket CreateService::ticket_of(RequestId request) {
+  return {this, uint64_t{request.session} << 32 | request.tag};
+}
+
+void CreateService::on_admission(const CreateOutcome& outcome, uint64_t now_ns) {
+  const uint64_t key = outcome.ticket.tag;
+  const RequestId request{static_cast<SessionId>(key >> 32), static_cast<uint32_t>(key)};
+  if (outcome.result) return context_.answer(request, *outcome.result);
+  const Error& error = outcome.result.error();
+  std::string detail;
+  if (error.code == ErrorCode::kOutOfMemory) {
+    context_.counters.out_of_memory++;
+    if (context_.storage != nullptr) detail = context_.storage->why_hopeless(now_ns);
+    if (!detail.empty()) detail += "; ";
+    detail += context_.memory_holders();
+  } else if (error.code == ErrorCode::kTooLarge) {
+    const uint64_t capacity_bytes = context_.store.ledger().capacity_bytes;
+    detail = "the arena has " + size_text(capacity_bytes) + " (object_store_memory)";
+  }
+  context_.answer(request, outcome_of(error), detail);
+}
+
+// An inline put must not overtake waiting creates, and it cannot wait, because its bytes are in the
+// client's staging block. On kNoRoom the client sends a create instead.
+void CreateService::put(RequestId request, const op::PutInline& put,
+                        std::span<const std::byte> staging) {
+  if (context_.admission.waiting() > 0) return context_.answer(request, Outcome::kNoRoom);
+  const auto created = context_.store.create(
+      {put.id, put.data_bytes, put.metadata_bytes, request.session}, UINT32_MAX, Search::kQuick);
+  if (!created) {
+    const bool no_room = created.error().code == ErrorCode::kOutOfMemory;
+    return context_.answer(request, no_room ? Outcome::kNoRoom : outcome_of(created.error()));
+  }
+  const uint64_t block_start = uint64_t{put.staging_block} * session::kStagingBlockBytes;
+  std::memcpy(arena_.data() + created->offset, staging.data() + block_start,
+              metadata_offset(put.data_bytes) + put.metadata_bytes);
+  const auto sealed = context_.store.seal(created->ref, request.session);
+  OBJ_CHECK(sealed.has_value());
+  context_.counters.puts++;
+  gets_.on_sealed(*sealed);
+  context_.answer(request, *sealed);
+}
+
+void CreateService::seal(RequestId request, const op::Seal& seal) {
+  context_.counters.seals++;
+  // The object becomes evictable or, if it was deleted meanwhile, its memory comes back.
+  context_.admission.wake();
+  const auto sealed = context_.store.seal(seal.ref, request.session);
+  if (!sealed) return context_.answer(request, outcome_of(sealed.error()));
+  gets_.on_sealed(*sealed);
+  context_.answer(request, *sealed);
+}
+
+void CreateService::abort(RequestId request, const op::Abort& abort) {
+  context_.counters.aborts++;
+  context_.admission.wake();
+  context_.answer(request, context_.store.abort(abort.ref, request.session));
+}
+
+bool CreateService::cancel(RequestId request) {
+  if (!context_.admission.cancel(ticket_of(request))) return false;
+  context_.admission.wake();  // the creates behind it may fit
+  return true;
+}
+
+void CreateService::end_session(SessionId session) {
+  context_.admission.cancel_session(session);
+  context_.store.end_session(session);
+  context_.admission.wake();
+}
+
+void CreateService::advance() {
+  Admission& admission = context_.admission;
+  const uint64_t now_ns = context_.now_ns;
+  update_release_doorbell();
+  const bool is_woken = admission.take_wake();
+  const bool is_scan_due = rescan_at_ns_ != kForeverNs && (is_woken || now_ns >= rescan_at_ns_);
+  if (is_scan_due || admission.next_deadline_ns() <= now_ns || admission.needs_turn()) {
+    context_.store.reap();
+    admission.retry(now_ns, outcomes_);
+    deliver_outcomes();
+    rescan_at_ns_ = now_ns + kRescanNs;
+  }
+  if (admission.waiting() > 0 && !admission.needs_turn()) handle_no_room();
+  update_release_doorbell();
+}
+
+uint64_t CreateService::next_deadline_ns() const {
+  if (context_.admission.needs_turn()) return context_.now_ns;  // there is more to evict
+  return std::min(context_.admission.next_deadline_ns(), rescan_at_ns_);
+}
+
+void CreateService::deliver_outcomes() {
+  for (const CreateOutcome& outcome : outcomes_) {
+    outcome.ticket.listener->on_admission(outcome, context_.now_ns);
+  }
+  outcomes_.clear();
+}
+
+// The arena has no room, so the fallback file is next. Once storage has failed for the whole grace
+// period, the creates that do not fit into the file fail.
+void CreateService::handle_no_room() {
+  const uint64_t now_ns = context_.now_ns;
+  const bool has_storage_failed =
+      context_.storage != nullptr && !context_.storage->why_hopeless(now_ns).empty();
+  if (fallback_grace_ns_ != kForeverNs) {
+    if (now_ns < fallback_at_ns_) return;
+    fallback_at_ns_ = now_ns + kRescanNs;
+    const uint64_t grace_ns = has_storage_failed ? 0 : fallback_grace_ns_;
+    if (now_ns >= grace_ns) context_.admission.use_fallback(now_ns - grace_ns, outcomes_);
+    deliver_outcomes();
+    // The file will have more room once this range is zeroed.
+    if (context_.store.next_dirty(FileRoom::kGranuleBytes)) return;
+  }
+  if (!has_storage_failed) return;
+  context_.admission.fail_creates(outcomes_);
+  deliver_outcomes();
+}
+
+// Clients ring after a release only while a ticket waits, because ringing makes a release 30 times
+// slower. Deleted objects that are still viewed are reaped by the timer alone.
+void CreateService::update_release_doorbell() {
+  const bool wanted = context_.admission.waiting() > 0;
+  const bool began = wanted && !releases_wanted_;
+  if (wanted != releases_wanted_) readers_.want_releases(wanted);
+  releases_wanted_ = wanted;
+  if (!wanted && !context_.store.has_withdrawn()) {
+    rescan_at_ns_ = kForeverNs;
+  } else if (began || rescan_at_ns_ == kForeverNs) {
+    // A client may have released a view just before it saw the flag: scan once more now.
+    context_.admission.wake();
+    rescan_at_ns_ = context_.now_ns;
+  }
+}
+
+}  // namespace obj

@@ -1,0 +1,65 @@
+// SPDX-License-Identifier: Apache-2.0
+// node/service/create_service.hh -- creates objects for clients, and runs the admission queue.
+#pragma once
+
+#include <cstddef>
+#include <cstdint>
+#include <span>
+#include <vector>
+
+#include "base/clock.hh"
+#include "node/service/get_service.hh"
+#include "node/service/operation.hh"
+#include "node/service/service_context.hh"
+
+namespace obj {
+
+// The one class that reacts to memory pressure. It retries the admission queue, sends tickets to
+// the fallback file, and fails them when storage cannot make room. It hands each outcome to the
+// ticket's listener: this class for a client, PullDriver for a pull, Restorer for a restore.
+//
+// Threads: the reactor thread.
+class CreateService : private AdmissionListener {
+ public:
+  CreateService(ServiceContext& context, GetService& gets, Readers& readers,
+                std::span<std::byte> arena)
+      : context_(context), gets_(gets), readers_(readers), arena_(arena) {}
+
+  // There is a fallback file, and a create goes there after it has waited so long.
+  void set_fallback_grace(uint64_t grace_ns) { fallback_grace_ns_ = grace_ns; }
+
+  void create(RequestId request, const op::Create& create);
+  void put(RequestId request, const op::PutInline& put, std::span<const std::byte> staging);
+  void seal(RequestId request, const op::Seal& seal);
+  void abort(RequestId request, const op::Abort& abort);
+  // Does not answer. False: `request` is not a waiting create.
+  bool cancel(RequestId request);
+  void end_session(SessionId session);
+
+  void advance();
+  uint64_t next_deadline_ns() const;
+
+ private:
+  // While anything waits for views to be released, pins are scanned this often even if no client
+  // rings, because a client can misbehave. See docs/internals/pin_protocol.md.
+  static constexpr uint64_t kRescanNs = 10'000'000;
+
+  void on_admission(const CreateOutcome& outcome, uint64_t now_ns) override;
+  CreateTicket ticket_of(RequestId request);
+  void deliver_outcomes();
+  void handle_no_room();
+  void update_release_doorbell();
+
+  ServiceContext& context_;
+  GetService& gets_;
+  Readers& readers_;
+  const std::span<std::byte> arena_;
+
+  bool releases_wanted_ = false;             // what clients were told last
+  uint64_t rescan_at_ns_ = kForeverNs;       // kForeverNs: nothing waits for a release
+  uint64_t fallback_grace_ns_ = kForeverNs;  // kForeverNs: there is no fallback file
+  uint64_t fallback_at_ns_ = 0;              // the next attempt to use the file
+  std::vector<CreateOutcome> outcomes_;      // not delivered yet
+};
+
+}  // namespace obj

@@ -1,0 +1,162 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "node/service/dispatcher.hh"
+
+#include <algorithm>
+#include <variant>
+
+#include "store/shared/slot.hh"
+
+namespace obj {
+namespace {
+
+using session::Outcome;
+
+template <class... Handlers>
+struct ByOperation : Handlers... {
+  using Handlers::operator()...;
+};
+template <class... Handlers>
+ByOperation(Handlers...) -> ByOperation<Handlers...>;
+
+template <class... Kinds>
+bool is_one_of(const Operation& operation) {
+  return (std::holds_alternative<Kinds>(operation) || ...);
+}
+
+bool needs_write_access(const Operation& operation) {
+  return is_one_of<op::Create, op::PutInline, op::Delete, op::Pin, op::Unpin, op::Spill>(operation);
+}
+
+}  // namespace
+
+Dispatcher::Dispatcher(ObjectStore& store, Admission& admission, Readers& readers, Answers& answers,
+                       std::span<std::byte> arena)
+    : context_{store, admission, answers},
+      prefetcher_(context_),
+      gets_(context_, prefetcher_),
+      creates_(context_, gets_, readers, arena),
+      deleter_(context_, gets_) {}
+
+void Dispatcher::handle(const Caller& caller, uint32_t tag, const Operation& operation,
+                        uint64_t now_ns) {
+  context_.now_ns = now_ns;
+  const RequestId request{caller.session, tag};
+  if (caller.read_only && needs_write_access(operation)) {
+    return context_.answer(request, Outcome::kReadOnly);
+  }
+  const ByOperation route{
+      [&](const op::Create& args) { creates_.create(request, args); },
+      [&](const op::PutInline& args) { creates_.put(request, args, caller.staging); },
+      [&](const op::Seal& args) { creates_.seal(request, args); },
+      [&](const op::Abort& args) { creates_.abort(request, args); },
+      [&](const op::Get& args) { gets_.get(request, args); },
+      [&](const op::Wait& args) { gets_.wait(request, args); },
+      [&](const op::Pin& args) { gets_.pin(request, args); },
+      [&](const op::Restore& args) { gets_.restore(request, args); },
+      [&](const op::Prefetch& args) { prefetcher_.prefetch(request, args); },
+      [&](const op::Delete& args) { deleter_.delete_everywhere(request, args.id); },
+      [&](const op::Stat& args) { stats_.push_back({request, args.id}); },
+      [&](const op::Cancel& args) { cancel(request.session, args); },
+      [&](const op::Unpin& args) { unpin(request, args); },
+      [&](const op::Push& args) { push(request, args); },
+      [&](const op::Spill& args) { spill(request, args); },
+  };
+  std::visit(route, operation);
+}
+
+void Dispatcher::end_session(SessionId session) {
+  std::erase_if(stats_, [&](const PendingStat& stat) { return stat.request.session == session; });
+  prefetcher_.end_session(session);
+  gets_.end_session(session);
+  creates_.end_session(session);
+}
+
+void Dispatcher::advance(uint64_t now_ns) {
+  context_.now_ns = now_ns;
+  // These two read all pin cells, so they run once for all deletes and stats of the iteration.
+  context_.store.reap_withdrawn();
+  answer_stats();
+  gets_.advance();
+  prefetcher_.advance();
+  creates_.advance();
+  context_.cached_holders.clear();
+}
+
+uint64_t Dispatcher::next_deadline_ns() const {
+  return std::min({gets_.waiters().next_deadline_ns(), prefetcher_.next_deadline_ns(),
+                   creates_.next_deadline_ns()});
+}
+
+void Dispatcher::cancel(SessionId session, const op::Cancel& cancel) {
+  const RequestId target{session, cancel.target_tag};
+  if (gets_.cancel(target, cancel.is_wanted_again) || creates_.cancel(target)) {
+    context_.answer(target, Outcome::kCancelled);
+  }
+}
+
+void Dispatcher::unpin(RequestId request, const op::Unpin& unpin) {
+  context_.admission.wake();
+  // A pinned object stays in memory, so an object that is only in storage has no pin.
+  if (!context_.store.find_sealed(unpin.id) && context_.is_cold(unpin.id)) {
+    return context_.answer(request, Outcome::kNotOwner);
+  }
+  context_.answer(request, context_.store.unpin(unpin.id, unpin.owner));
+}
+
+void Dispatcher::push(RequestId request, const op::Push& push) {
+  context_.counters.pushes++;
+  if (context_.cluster == nullptr) {
+    return context_.answer(request, Outcome::kUnavailable, kNoClusterText);
+  }
+  const auto started = context_.cluster->push(push.id, push.node, context_.now_ns,
+                                              context_.answer_when_done(request));
+  if (!started) context_.answer(request, Outcome::kLimit);
+}
+
+void Dispatcher::spill(RequestId request, const op::Spill& spill) {
+  context_.counters.spills++;
+  if (context_.storage == nullptr) {
+    return context_.answer(request, Outcome::kUnavailable,
+                           "this objd has no storage: it has no spill_directory");
+  }
+  const auto done = [this, request](const Result<void>& result, const std::string& why) {
+    if (result) return context_.answer(request, Outcome::kOk);
+    const ErrorCode code = result.error().code;
+    if (code == ErrorCode::kNotFound || code == ErrorCode::kCancelled) {
+      return context_.answer(request, Outcome::kNotFound);
+    }
+    context_.answer(request, Outcome::kUnavailable, why);
+  };
+  context_.storage->spill(spill.id, done);
+}
+
+void Dispatcher::answer_stats() {
+  if (stats_.empty()) return;
+  std::vector<ObjectId> ids(stats_.size());
+  std::ranges::transform(stats_, ids.begin(), &PendingStat::id);
+  const auto descriptions = context_.store.describe(ids);
+  for (size_t i = 0; i < stats_.size(); i++) answer_stat(stats_[i], descriptions[i]);
+  stats_.clear();
+}
+
+void Dispatcher::answer_stat(const PendingStat& stat,
+                             const std::optional<ObjectDescription>& description) {
+  session::Completion completion =
+      completion_of(stat.request.tag, description ? description->placement : Placement{});
+  if (description) {
+    completion.state =
+        static_cast<uint16_t>(description->sealed ? SlotState::kSealed : SlotState::kCreating);
+    completion.owner_pins = description->owner_pins;
+    completion.views = description->views;
+    completion.creator_pid = context_.answers.pid(description->creator);
+  } else if (const SpillCopy* const copy = context_.find_cold(stat.id)) {
+    completion.state = session::kStateSpilled;
+    completion.data_bytes = copy->data_bytes;
+    completion.metadata_bytes = copy->metadata_bytes;
+  } else {
+    completion.outcome = Outcome::kNotFound;
+  }
+  context_.answers.complete(stat.request.session, completion, {});
+}
+
+}  // namespace obj

@@ -1,0 +1,85 @@
+// SPDX-License-Identifier: Apache-2.0
+// node/service/dispatcher.hh -- routes the requests of local clients to the services.
+#pragma once
+
+#include <cstddef>
+#include <cstdint>
+#include <optional>
+#include <span>
+#include <vector>
+
+#include "node/service/create_service.hh"
+#include "node/service/get_service.hh"
+#include "node/service/object_deleter.hh"
+#include "node/service/operation.hh"
+#include "node/service/prefetcher.hh"
+#include "node/service/service_context.hh"
+
+namespace obj {
+
+struct Caller {
+  SessionId session;
+  bool read_only;
+  std::span<const std::byte> staging;  // the session's staging blocks, which the client can write
+};
+
+// Owns the services, and itself answers the requests that need none: stat, unpin, push and spill.
+// No I/O and no clock.
+//
+// Lifetime: the arguments of the constructor and of the setters must outlive it.
+// Threads:  the reactor thread.
+class Dispatcher {
+ public:
+  Dispatcher(ObjectStore& store, Admission& admission, Readers& readers, Answers& answers,
+             std::span<std::byte> arena);
+
+  // The optional parts of a node. Set them before the first request.
+  void set_cluster(ClusterClient& cluster) { context_.cluster = &cluster; }
+  void set_storage(ColdStorage& storage) { context_.storage = &storage; }
+  void set_fallback_grace(uint64_t grace_ns) { creates_.set_fallback_grace(grace_ns); }
+  ClusterListeners cluster_listeners() { return {gets_, prefetcher_, deleter_}; }
+  RestoreListener& restore_listener() { return gets_; }
+
+  // Carries out one checked request. Every operation but Cancel gets exactly one completion, now or
+  // later, unless its session ends first.
+  // REQUIRES: `tag` names no other operation of the session in flight.
+  void handle(const Caller& caller, uint32_t tag, const Operation& operation, uint64_t now_ns);
+  // REQUIRES: Readers no longer shows the session's pins.
+  void end_session(SessionId session);
+  // A client rang the doorbell: it may have released a view.
+  void on_bell() { context_.admission.wake(); }
+
+  // Runs what is due. Call it after each batch of requests, and at next_deadline_ns().
+  void advance(uint64_t now_ns);
+  uint64_t next_deadline_ns() const;
+
+  const ServiceCounters& counters() const { return context_.counters; }
+  size_t waiting_creates() const { return context_.admission.waiting(); }
+  size_t waiting_gets() const { return gets_.waiters().size(); }
+  size_t waiting_gets(SessionId session) const { return gets_.waiters().size(session); }
+
+ private:
+  struct PendingStat {
+    RequestId request;
+    ObjectId id;
+  };
+
+  void cancel(SessionId session, const op::Cancel& cancel);
+  void unpin(RequestId request, const op::Unpin& unpin);
+  void push(RequestId request, const op::Push& push);
+  void spill(RequestId request, const op::Spill& spill);
+  void answer_stats();
+  void answer_stat(const PendingStat& stat, const std::optional<ObjectDescription>& description);
+
+  ServiceContext context_;
+  // Each service calls only those above it.
+  Prefetcher prefetcher_;
+  GetService gets_;
+  CreateService creates_;
+  ObjectDeleter deleter_;
+  // Answered after all requests of the iteration, so that one scan of the pins serves them all and
+  // counts every view that was taken before its stat was sent.
+  std::vector<PendingStat> stats_;
+};
+
+}  // namespace obj

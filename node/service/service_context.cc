@@ -1,0 +1,109 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "node/service/service_context.hh"
+
+#include "base/check.hh"
+#include "base/size_text.hh"
+
+namespace obj {
+namespace {
+
+using session::Outcome;
+
+std::string blocker_text(const Blocker& blocker, const Answers& answers) {
+  switch (blocker.why) {
+    case Blocker::Why::kUnsealed: return "unsealed by " + answers.describe(blocker.session);
+    case Blocker::Why::kViewed: return "viewed by " + answers.describe(blocker.session);
+    case Blocker::Why::kWithdrawn:
+      return "deleted but still viewed by " + answers.describe(blocker.session);
+    case Blocker::Why::kOwnerPinned: return "pinned by owner " + blocker.owner;
+    case Blocker::Why::kPulled: return "being pulled here";
+    case Blocker::Why::kSpilling: return "being written to storage";
+    case Blocker::Why::kRestoring: return "being read back from storage";
+    case Blocker::Why::kUnspilled: return "that are only copies and not in storage yet";
+    case Blocker::Why::kRemote: return "held by the daemon: sent to or wanted by other nodes";
+  }
+  return {};
+}
+
+}  // namespace
+
+Outcome outcome_of(const Error& error) {
+  switch (error.code) {
+    case ErrorCode::kNotFound:
+    case ErrorCode::kStale:
+    case ErrorCode::kInvalid: return Outcome::kNotFound;
+    case ErrorCode::kExists: return Outcome::kExists;
+    case ErrorCode::kTimeout: return Outcome::kTimeout;
+    case ErrorCode::kOutOfMemory: return Outcome::kOutOfMemory;
+    case ErrorCode::kTooLarge: return Outcome::kTooLarge;
+    case ErrorCode::kNotOwner: return Outcome::kNotOwner;
+    case ErrorCode::kReadOnly: return Outcome::kReadOnly;
+    case ErrorCode::kCancelled: return Outcome::kCancelled;
+    case ErrorCode::kLimit: return Outcome::kLimit;
+    case ErrorCode::kDisconnected:
+    case ErrorCode::kVersion:
+    case ErrorCode::kSystem: break;
+  }
+  check_failed(__FILE__, __LINE__, "an error that the store does not have");
+}
+
+session::Completion completion_of(uint32_t tag, const Placement& placement) {
+  session::Completion completion{};
+  completion.tag = tag;
+  completion.outcome = Outcome::kOk;
+  completion.generation = placement.ref.generation;
+  completion.slot = placement.ref.slot;
+  completion.offset = placement.offset;
+  completion.data_bytes = placement.data_bytes;
+  completion.metadata_bytes = placement.metadata_bytes;
+  return completion;
+}
+
+void ServiceContext::answer(RequestId request, Outcome outcome, const std::string& detail) const {
+  session::Completion completion{};
+  completion.tag = request.tag;
+  completion.outcome = outcome;
+  answers.complete(request.session, completion, detail);
+}
+
+void ServiceContext::answer(RequestId request, const Result<void>& store_result) const {
+  answer(request, store_result ? Outcome::kOk : outcome_of(store_result.error()));
+}
+
+void ServiceContext::answer(RequestId request, const Placement& placement) const {
+  answers.complete(request.session, completion_of(request.tag, placement), {});
+}
+
+DoneCallback ServiceContext::answer_when_done(RequestId request) const {
+  return [this, request](const Result<void>& result, const std::string& why) {
+    answer(request, result ? Outcome::kOk : Outcome::kUnavailable, why);
+  };
+}
+
+const SpillCopy* ServiceContext::find_cold(const ObjectId& id) const {
+  const SpilledObject* const object = storage != nullptr ? storage->find(id) : nullptr;
+  return object != nullptr && !object->in_memory ? &object->copy : nullptr;
+}
+
+const std::string& ServiceContext::memory_holders() {
+  constexpr uint32_t kNamedMax = 6;
+  std::string& text = cached_holders;
+  if (!text.empty()) return text;
+  const Ledger& ledger = store.ledger();
+  text = size_text(ledger.free_bytes) + " of " + size_text(ledger.capacity_bytes) + " free";
+  if (store.is_table_full()) text += "; the table is full of objects (raise objects_max)";
+  if (ledger.fallback_capacity_bytes > 0) {
+    text += "; " + size_text(ledger.fallback.bytes) + " of " +
+            size_text(ledger.fallback_capacity_bytes) + " in use in the fallback file";
+  }
+  for (const Blocker& blocker : store.blockers(kNamedMax)) {
+    text += "; " + size_text(blocker.held.bytes) + " in " + std::to_string(blocker.held.objects) +
+            " " + blocker_text(blocker, answers);
+  }
+  if (admission.waiting_creates() > 0) {
+    text += "; " + std::to_string(admission.waiting_creates()) + " other creates wait";
+  }
+  return text;
+}
+
+}  // namespace obj

@@ -1,0 +1,71 @@
+// SPDX-License-Identifier: Apache-2.0
+// node/service/service_context.hh -- the state and the ways to answer that all services share.
+#pragma once
+
+#include <cstdint>
+#include <string>
+
+#include "node/base/cluster_client.hh"
+#include "node/base/cold_storage.hh"
+#include "node/service/answers.hh"
+#include "store/admission.hh"
+#include "store/object_store.hh"
+
+namespace obj {
+
+struct RequestId {
+  SessionId session;
+  uint32_t tag;
+};
+
+struct ServiceCounters {
+  uint64_t puts = 0;  // inline
+  uint64_t creates = 0;
+  uint64_t seals = 0;
+  uint64_t aborts = 0;
+  uint64_t slow_gets = 0;  // those that came as a message
+  uint64_t waits = 0;
+  uint64_t deletes = 0;
+  uint64_t out_of_memory = 0;
+  uint64_t prefetches = 0;
+  uint64_t pushes = 0;
+  uint64_t remote_failures = 0;  // gets and waits that ended because a pull failed
+  uint64_t spills = 0;           // asked for by name
+  uint64_t restores = 0;         // gets and restores of objects that were only in storage
+  uint64_t restore_failures = 0;
+};
+
+inline constexpr const char* kNoClusterText = "this objd is alone: it has no `listen` address";
+
+// The outcome for an error of the store.
+session::Outcome outcome_of(const Error& error);
+// A successful completion that tells where the object is.
+session::Completion completion_of(uint32_t tag, const Placement& placement);
+
+// Threads: the reactor thread.
+struct ServiceContext {
+  void answer(RequestId request, session::Outcome outcome, const std::string& detail = {}) const;
+  void answer(RequestId request, const Result<void>& store_result) const;
+  void answer(RequestId request, const Placement& placement) const;
+  // A callback that answers the request with kOk or kUnavailable.
+  DoneCallback answer_when_done(RequestId request) const;
+
+  // The record of an object that is in storage and not (yet) sealed in memory. Null otherwise.
+  const SpillCopy* find_cold(const ObjectId& id) const;
+  bool is_cold(const ObjectId& id) const { return find_cold(id) != nullptr; }
+
+  // A message that names who holds the memory. Making it reads all pins, and many requests can time
+  // out at once, so it is cached for the iteration.
+  const std::string& memory_holders();
+
+  ObjectStore& store;
+  Admission& admission;
+  Answers& answers;
+  ClusterClient* cluster = nullptr;  // null: the node is alone
+  ColdStorage* storage = nullptr;    // null: nothing is spilled
+  uint64_t now_ns = 0;               // of the request or event being handled
+  ServiceCounters counters{};
+  std::string cached_holders{};
+};
+
+}  // namespace obj
