@@ -65,6 +65,8 @@ MAY_INCLUDE = {
     "tools/objbench/load": [*OBJBENCH, "tools/objbench/baselines"],
     "tools/objbench/figures": [*OBJBENCH, "tools/objbench/baselines", "directory", "fabric",
                                "spill/checksum.hh"],
+    # Sizes the arena by the cgroup limits that objd itself reads.
+    "tools/objrun": ["base", "store/system_memory.hh", "tools/standard_descriptors.hh"],
     "examples": [],
     "bench": ["base", "store", "fabric", "directory", "spill", "node", "client"],
     "tests": ["base", "store", "fabric", "directory", "spill", "node", "client", "tools"],

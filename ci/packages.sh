@@ -36,6 +36,7 @@ test_packages=(
   ccache              # what one clone has compiled serves the next
   git                 # which files are the project's
   systemd procps      # systemd-analyze, which checks the units; kill, which they call
+  openmpi-bin libopenmpi-dev  # the launcher of objrun's tests; the examples in examples/mpi
   ucx-utils           # ucx_perftest, the yardstick of the fabric's figures
   iproute2 util-linux # ip, unshare and setpriv, for tests that need other networks, users or file systems
 )

@@ -4,7 +4,7 @@ if not get_option('man')
 endif
 
 scdoc = find_program('scdoc')
-foreach page : ['objctl.1', 'objbench.1', 'libobj.3', 'objd.conf.5', 'objd.8', 'objdir.8']
+foreach page : ['objctl.1', 'objbench.1', 'objrun.1', 'libobj.3', 'objd.conf.5', 'objd.8', 'objdir.8']
   section = page.split('.')[-1]
   custom_target(page,
     input: page + '.scd',

@@ -41,6 +41,7 @@ test('tools/units', files('units_test.sh'),
 foreach program, pages : {'objctl': [objctl, ['objctl.1']],
                           'objd': [objd, ['objd.8', 'objd.conf.5']],
                           'objdir': [objdir, ['objdir.8']],
+                          'objrun': [objrun, ['objrun.1']],
                           'objbench': [objbench, ['objbench.1']]}
   page_files = []
   foreach page : pages[1]

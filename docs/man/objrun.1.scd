@@ -1,0 +1,166 @@
+objrun(1)
+; SPDX-License-Identifier: Apache-2.0
+
+# NAME
+
+objrun - run a program with an object store that belongs to its job
+
+# SYNOPSIS
+
+*objrun* [_OPTION_]... _PROGRAM_ [_ARGUMENT_]...
+
+*mpirun* ... *objrun* [_OPTION_]... _PROGRAM_ [_ARGUMENT_]...
+
+*srun* ... *objrun* [_OPTION_]... _PROGRAM_ [_ARGUMENT_]...
+
+# DESCRIPTION
+
+*objrun* starts one *objd*(8) on each host of a job, joins the daemons into a cluster, sets OBJD_SOCKET and
+runs _PROGRAM_. It needs no root and reads no configuration file. It works under Open MPI's mpirun, MPICH's
+mpiexec, Slurm's srun, and by itself. Each launch is a job with a store of its own; under Slurm that is
+each step.
+
+No program starts before the daemons of all hosts are ready. The daemons run until the job's last rank on any
+host has ended. Then they stop, and their objects are gone. If a rank's script calls objrun twice, the second
+call waits until all ranks have finished the first, and gets a new store.
+
+# OPTIONS
+
+Options end at _PROGRAM_. Give all ranks the same ones: on each host, the first rank's options count.
+
+*--memory* _SIZE_ | _N_%
+	The arena on each host, as a size or as a share of the job's memory limit there. That limit is the least
+	of the host's memory, the control group's limit, what Slurm has granted, and half of the limit on the
+	address space. Default: 30%, and at most half of the free memory. A job without a limit gets at most
+	1 GiB for each of its ranks on the host. objd allocates the whole arena when it starts.
+
+*--spill* _FOLDER_
+	Write objects to disk when memory is full, instead of evicting them. Each daemon gets a new subfolder,
+	which is removed when the job ends. May be repeated. For storage that outlasts the job, or a bucket, set
+	*spill_directory* instead.
+
+*--set* _KEY_=_VALUE_
+	Any setting of *objd.conf*(5), except those that objrun chooses: *socket*, *listen*, *directory*,
+	*directory_listen*, *embedded_directory*, *secret_file* and *node_id*. May be repeated.
+
+*--job* _NAME_
+	Name the job, so that other programs of the same user can join it. Two running jobs should not have the
+	same name; on a host that they share, the second is refused.
+
+*--join* _NAME_
+	Run _PROGRAM_ with the store of the job _NAME_, and wait for that job if it has not started yet. On one
+	of the job's hosts the program uses the daemon there. On another host objrun adds a daemon to the
+	cluster. All daemons stay until this program has ended too, unless Slurm ends their step.
+
+*--attach*
+	Start nothing, check that the machine's daemon answers, and run _PROGRAM_ with it. That daemon is the
+	one at $OBJD_SOCKET, else at /run/objd/objd.sock, else the user's own. Jobs that attach share its objects.
+
+*--rendezvous* _FOLDER_
+	A folder that all hosts share, in which they find each other. NFS will do. A job without a name on one
+	host does not use it. Default: $OBJRUN_RENDEZVOUS, else ~/.cache.
+
+*--interface* _NAME_ | _SUBNET_
+	The network that the daemons use, such as _ib0_ or _10.1.0.0/16_. By default the first host to arrive
+	prefers InfiniBand, then the address of its host name, then its default route; container bridges and
+	loopback come last. The other hosts use the address from which they reach that one.
+
+*--hosts* _LIST_
+	The job's hosts, such as _a,n[01-16]_. It is only used to name a host that does not arrive. Slurm and
+	Open MPI provide this list; MPICH does not, nor does an Open MPI that lacks libpmix.so.2.
+
+*--timeout* _SECONDS_
+	How long to wait for the other hosts, or for the job to join. A daemon also has this long to stop.
+	Default: 60.
+
+*--version*
+	Print the version, and exit.
+
+*-h*, *--help*
+	Print help, and exit.
+
+# PROCESSES AND SIGNALS
+
+The program is a child of objrun, with the same standard streams, terminal and process group. It gets each
+signal once, whether that is sent to objrun or to the whole group; a helper named signal-witness tells the two
+apart. objrun ends as the program does: with its exit status, or by the same signal.
+
+On each host a supervisor named objrun-host owns the daemon. It is in a session of its own.
+
+Slurm kills what is left of a step on a host when the tasks there have ended. Under srun and MPICH, objrun
+therefore stays after its program has succeeded, until the job is over. After a failure it exits at once, so
+that the launcher can react. If all tasks of a host fail, Slurm may kill that host's daemon early. Slurm also
+sends SIGTERM and SIGINT to the daemons, which then stop; they ignore SIGUSR1 and SIGUSR2.
+
+No daemon outlives its job:
+
+- If objrun is killed, the kernel kills its program, and the rank counts as ended.
+- If the supervisor is killed, the kernel kills the daemon. The programs go on, and get OBJ_EDISCONNECTED.
+- If the launcher is killed, objrun sends its program SIGTERM, and SIGKILL three seconds later.
+- A host that does not answer for a minute counts as ended. The first host to arrive runs the directory; if it
+  is lost, the others cannot find each other's objects, and each stops with its own last rank.
+
+A host waits for its ranks that have not called objrun yet. Under Open MPI it waits as long as the launcher
+runs; otherwise for the timeout after its last rank has ended.
+
+# SECURITY
+
+Each job has a new random secret. It is only in files of mode 0600, in folders of mode 0700. Only the job's
+user can connect to the daemons' sockets. A job on several hosts, or with a name, opens TCP ports that the
+system chooses. Its traffic is not encrypted, so use a network that strangers cannot reach.
+
+# EXIT STATUS
+
+That of _PROGRAM_, or:
+
+*125*
+	objrun failed: an option is wrong, a host did not arrive, or a daemon did not start.
+
+*126*
+	_PROGRAM_ cannot be run.
+
+*127*
+	_PROGRAM_ was not found.
+
+# ENVIRONMENT
+
+*OBJD_SOCKET*
+	Set for the program: the socket of this host's daemon.
+
+*OBJRUN_RANK*, *OBJRUN_RANKS*
+	Set for the program: its rank and the number of ranks, under any launcher.
+
+*OBJRUN_RENDEZVOUS*
+	The default rendezvous folder.
+
+*TMPDIR*
+	Holds the socket's folder. If it is too long for a socket, objrun uses /tmp or /dev/shm.
+
+*PATH*
+	Searched for _PROGRAM_, and for objd if there is none beside objrun.
+
+# FILES
+
+~/.cache/objrun-_UID_/
+	Has a job's address and secret while its hosts arrive, or while a named job runs. A later job removes
+	what a killed one has left, after a day.
+
+$TMPDIR/objrun-_UID_-\*/
+	Has the socket and the daemon's log, objd.log, while the job runs. Set *log_file* to keep the log. If all
+	of a job's processes are killed at once, the host's next job removes this folder and the spill subfolders.
+
+# EXAMPLES
+
+```
+objrun ./app
+mpirun -n 64 objrun --memory 16G ./app
+srun objrun --spill /local/scratch --set spill_compression=lz4 ./app
+
+mpirun -n 64 objrun --job heat ./simulation &
+objrun --join heat ./analysis
+objrun --join heat objctl status
+```
+
+# SEE ALSO
+
+*objd*(8), *objd.conf*(5), *objctl*(1), *libobj*(3)

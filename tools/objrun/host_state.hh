@@ -1,0 +1,79 @@
+// SPDX-License-Identifier: Apache-2.0
+// tools/objrun/host_state.hh -- decides when a host's ranks run and when its daemon ends. Pure.
+#pragma once
+
+#include <cstdint>
+#include <map>
+#include <optional>
+#include <set>
+#include <string>
+#include <utility>
+#include <vector>
+
+#include "tools/objrun/message.hh"
+
+namespace objrun {
+
+// A host is busy while a wrapper waits for the store or runs its program, and while some of its
+// ranks have not come yet. The caller reports events, calls settle(), and sends the deliveries.
+class HostState {
+ public:
+  static constexpr PeerId kCoordinator = 0;  // wrappers have other ids
+
+  struct Terms {
+    std::string job_id;
+    std::string host;
+    std::string socket;
+    uint32_t local_ranks;  // 0: only guests come
+    // How long a host without running ranks waits for those that have not come. They may be
+    // started without objrun, and never come.
+    uint64_t late_rank_wait_ns;
+  };
+
+  explicit HostState(Terms terms) : terms_(std::move(terms)) {}
+
+  void on_wrapper_message(PeerId wrapper, const Message& message);
+  void on_wrapper_closed(PeerId wrapper);
+  void on_coordinator_message(const Message& message);
+  void on_coordinator_closed();
+  void on_launcher_ended() { has_launcher_ended_ = true; }
+  // Ends a job that has not started. Later the text is only shown: the ranks decide what to do.
+  void on_trouble(const std::string& text);
+  void settle(uint64_t now_ns);
+
+  std::vector<Delivery> take_deliveries() { return std::exchange(deliveries_, {}); }
+  bool has_started() const { return has_started_; }
+  // Set when the daemon is to stop: "stop", or the "fail" or "missing" for waiting_wrappers().
+  const std::optional<Message>& ending() const { return ending_; }
+  std::vector<PeerId> waiting_wrappers() const;
+
+ private:
+  enum class Stage { kWaiting, kRunning, kLeaving, kLingering };
+  struct Wrapper {
+    std::optional<uint32_t> rank;  // empty: a guest
+    Stage stage = Stage::kWaiting;
+
+    bool is_active() const { return stage == Stage::kWaiting || stage == Stage::kRunning; }
+  };
+
+  void on_rank(PeerId wrapper, const std::string& job_id, uint32_t rank);
+  void start_waiting_wrappers();
+  void release_leaving_wrappers();
+  bool expects_ranks(uint64_t now_ns) const;
+
+  Terms terms_;
+  std::map<PeerId, Wrapper> wrappers_;
+  std::set<uint32_t> started_ranks_;
+  uint64_t last_active_ns_ = 0;
+  bool has_lost_wrapper_ = false;
+  bool has_started_ = false;
+  bool is_idle_ = false;          // as last told to the coordinator
+  bool may_run_ = false;          // the coordinator knows that this host is busy
+  bool are_others_busy_ = false;  // its answer to the last "idle"
+  bool has_coordinator_ = true;
+  bool has_launcher_ended_ = false;
+  std::optional<Message> ending_;
+  std::vector<Delivery> deliveries_;
+};
+
+}  // namespace objrun

@@ -1,0 +1,92 @@
+// SPDX-License-Identifier: Apache-2.0
+// tools/objrun/main.cc -- objrun: runs a program with an object store that belongs to its job.
+#include <fcntl.h>
+#include <obj/obj.h>
+#include <unistd.h>
+
+#include <cstdio>
+#include <cstdlib>
+
+#include "base/default_socket.hh"
+#include "tools/objrun/launch.hh"
+#include "tools/objrun/wrapper.hh"
+#include "tools/standard_descriptors.hh"
+
+namespace objrun {
+namespace {
+
+// Keeps objrun's sockets off the standard descriptors that are closed. They are closed again for
+// the program.
+void reserve_standard_descriptors() {
+  for (const int fd : {STDIN_FILENO, STDOUT_FILENO, STDERR_FILENO}) {
+    if (::fcntl(fd, F_GETFD) < 0) static_cast<void>(::open("/dev/null", O_RDONLY | O_CLOEXEC));
+  }
+}
+
+Outcome<Launch> describe_launch(const Options& options) {
+  const Environment environment = current_environment();
+  const auto launcher = LauncherProcess::find(launcher_mark(environment));
+  char host[256] = "";
+  ::gethostname(host, sizeof host - 1);
+  OBJ_TRY(Job job, identify_job(environment, host, launcher.command()));
+  if (job.ranks == 1) job.id = obj::to_hex(obj::random_object_id());
+  if (job.id.empty()) job.id = options.name;
+  if (job.id.empty()) {
+    return std::unexpected("the launcher does not say which job this is; name it with --job");
+  }
+  job.id = digest(job.id);
+  return Launch{options, job, launcher};
+}
+
+void export_rank(const Job& job) {
+  ::setenv("OBJRUN_RANK", std::to_string(job.rank).c_str(), 1);
+  ::setenv("OBJRUN_RANKS", std::to_string(job.ranks).c_str(), 1);
+}
+
+// Returns only on failure.
+std::string run_attached(const Options& options) {
+  std::string socket = obj::kMachineSocketPath;
+  if (::access(socket.c_str(), F_OK) != 0 && ::access(obj::own_socket_path().c_str(), F_OK) == 0) {
+    socket = obj::own_socket_path();
+  }
+  socket = obj::chosen_socket_path().value_or(socket);
+  char host[256] = "";
+  ::gethostname(host, sizeof host - 1);
+  obj_client* client = nullptr;
+  // Without a path libobj checks who owns a socket that the user has not named.
+  const bool is_own = socket == obj::own_socket_path();
+  if (obj_open(is_own ? nullptr : socket.c_str(), nullptr, &client) != OBJ_OK) {
+    return std::string("host ") + host + ": --attach: " + obj_last_error();
+  }
+  obj_close(client);
+  ::setenv("OBJD_SOCKET", socket.c_str(), 1);
+  // The machine's daemon works under any launcher, also one that objrun does not know.
+  if (const auto job = identify_job(current_environment(), host, {})) export_rank(*job);
+  execute(options.command);
+}
+
+// Returns only on failure.
+std::string run(const Options& options) {
+  if (options.mode == Options::Mode::kAttach) return run_attached(options);
+  const auto launch = describe_launch(options);
+  if (!launch) return launch.error();
+  export_rank(launch->job);
+  return run_wrapped(*launch);
+}
+
+}  // namespace
+}  // namespace objrun
+
+int main(int argc, char** argv) {
+  using Mode = objrun::Options::Mode;
+  objrun::reserve_standard_descriptors();
+  const auto options = objrun::parse_options({argv + 1, argv + argc});
+  if (options && (options->mode == Mode::kHelp || options->mode == Mode::kVersion)) {
+    std::fputs(options->mode == Mode::kHelp ? objrun::help_text() : "objrun " OBJRUN_VERSION "\n",
+               stdout);
+    return obj::status_after_printing("objrun", 0);
+  }
+  const std::string problem = options ? objrun::run(*options) : options.error();
+  if (!problem.empty()) objrun::complain(problem);
+  return objrun::kExitFailure;
+}

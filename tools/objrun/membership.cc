@@ -1,0 +1,181 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "tools/objrun/membership.hh"
+
+#include <sys/random.h>
+
+#include "base/clock.hh"
+#include "tools/objrun/network.hh"
+
+namespace objrun {
+namespace {
+
+constexpr uint64_t kHelloWaitNs = 30'000'000'000;
+constexpr uint64_t kRefreshNs = 3600'000'000'000;
+constexpr useconds_t kEntryPauseUs = 50'000;
+
+Outcome<std::string> random_secret() {
+  std::string secret;
+  unsigned char bytes[32];
+  if (::getentropy(bytes, sizeof bytes) != 0) return system_failure("getentropy");
+  for (const unsigned char byte : bytes) {
+    secret += "0123456789abcdef"[byte >> 4];
+    secret += "0123456789abcdef"[byte & 15];
+  }
+  return secret;
+}
+
+}  // namespace
+
+Outcome<bool> Membership::establish(uint64_t ready_deadline_ns) {
+  const Options& options = launch_.options;
+  const uint64_t deadline_ns = obj::monotonic_ns() + options.timeout_ns();
+  if (!launch_.is_networked()) return lead(deadline_ns, ready_deadline_ns);
+  OBJ_TRY(rendezvous_, Rendezvous::open(options.rendezvous));
+  OBJ_TRY(address_, choose_address(host_addresses(options.interface.empty()), options.interface));
+  if (!launch_.is_guest()) return elect(deadline_ns, ready_deadline_ns);
+  const auto invitation = rendezvous_->read(Rendezvous::entry_for_guests(options.name));
+  return invitation && follow(*invitation, deadline_ns);
+}
+
+Outcome<bool> Membership::elect(uint64_t deadline_ns, uint64_t ready_deadline_ns) {
+  OBJ_TRY(obj::UniqueFd listener, listen_on_address(address_));
+  invitation_.host = launch_.job.host;
+  invitation_.coordinator = local_endpoint(listener.get());
+  OBJ_TRY(invitation_.token, random_secret());
+  OBJ_TRY(invitation_.secret, random_secret());
+  uint32_t number = 0;
+  while (obj::monotonic_ns() < deadline_ns) {
+    OBJ_TRY(const bool is_first, rendezvous_->claim(entry_name(number), invitation_));
+    if (is_first) {
+      entries_ = number + 1;
+      listener_ = std::move(listener);
+      rendezvous_->remove_expired();
+      return lead(deadline_ns, ready_deadline_ns);
+    }
+    if (const auto invitation = rendezvous_->read(entry_name(number))) {
+      if (follow(*invitation, deadline_ns)) return true;
+      number++;
+    } else {
+      ::usleep(kEntryPauseUs);
+    }
+  }
+  if (!failed_attempt_.empty()) return std::unexpected(failed_attempt_);
+  return std::unexpected("cannot read " + rendezvous_->path() + "/" + entry_name(number) +
+                         "; remove it, or choose another --rendezvous");
+}
+
+// The leading host is a member like any other, over a pair of sockets.
+Outcome<bool> Membership::lead(uint64_t deadline_ns, uint64_t ready_deadline_ns) {
+  int pair[2];
+  if (::socketpair(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0, pair) != 0) {
+    return system_failure("socketpair");
+  }
+  upstream_.emplace(obj::UniqueFd(pair[0]));
+  peers_.emplace(++last_peer_, Peer{Channel(obj::UniqueFd(pair[1])), 0});
+  coordinator_.emplace(
+      Coordinator::Terms{launch_.job.ranks, invitation_.token, deadline_ns, ready_deadline_ns});
+  coordinator_->on_message(last_peer_, hello(invitation_.token));
+  return true;
+}
+
+bool Membership::follow(const Invitation& invitation, uint64_t deadline_ns) {
+  auto channel = connect_to_endpoint(invitation.coordinator, deadline_ns);
+  if (channel) channel->send(hello(invitation.token));
+  if (!channel || channel->receive(deadline_ns) != Message{"welcome"}) {
+    failed_attempt_ = "cannot reach host " + invitation.host + " at " +
+                      invitation.coordinator.address + " port " + invitation.coordinator.port +
+                      " (" + (channel ? "no answer" : channel.error()) +
+                      "); choose a network that all hosts share with --interface";
+    return false;
+  }
+  // The address from which the leader was reached is on a network that both have.
+  if (launch_.options.interface.empty()) address_ = local_endpoint(channel->fd()).address;
+  upstream_ = std::move(*channel);
+  invitation_ = invitation;
+  failed_attempt_.clear();
+  return true;
+}
+
+Message Membership::hello(const std::string& token) const {
+  const Job& job = launch_.job;
+  return {"hello",
+          {token, job.host, std::to_string(job.rank),
+           std::to_string(launch_.is_guest() ? 0 : job.local_ranks)}};
+}
+
+std::string Membership::entry_name(uint32_t number) const {
+  return launch_.job.id + "." + std::to_string(number);
+}
+
+void Membership::add_descriptors(std::vector<pollfd>& watched) const {
+  watched.push_back({listener_.get(), POLLIN, 0});
+  for (const auto& [id, peer] : peers_) watched.push_back({peer.channel.fd(), POLLIN, 0});
+}
+
+void Membership::serve(uint64_t now_ns) {
+  if (!coordinator_) return;
+  while (auto channel = accept_channel(listener_.get())) {
+    peers_.emplace(++last_peer_, Peer{std::move(*channel), now_ns});
+  }
+  for (auto entry = peers_.begin(); entry != peers_.end();) {
+    auto& [id, peer] = *entry;
+    bool is_wanted = true;
+    while (is_wanted) {
+      const auto message = peer.channel.receive();
+      if (!message) break;
+      is_wanted = coordinator_->on_message(id, *message);
+    }
+    if (!coordinator_->is_member(id) && now_ns - peer.accepted_ns > kHelloWaitNs) is_wanted = false;
+    if (is_wanted && !peer.channel.is_closed()) {
+      ++entry;
+    } else {
+      coordinator_->on_closed(id);
+      entry = peers_.erase(entry);
+    }
+  }
+  coordinator_->on_time(now_ns);
+  // Before any rank hears of it: a script's next objrun must not find this one's entries.
+  update_entries(now_ns);
+  for (const Delivery& delivery : coordinator_->take_deliveries()) {
+    const auto peer = peers_.find(delivery.to);
+    if (peer != peers_.end()) peer->second.channel.send(delivery.message);
+  }
+}
+
+void Membership::update_entries(uint64_t now_ns) {
+  const Coordinator::Phase phase = coordinator_->phase();
+  if (phase == Coordinator::Phase::kForming) return;
+  if (phase == Coordinator::Phase::kOver || launch_.options.name.empty()) return withdraw();
+  const std::string for_guests = Rendezvous::entry_for_guests(launch_.options.name);
+  if (!invites_guests_) {
+    rendezvous_->rename(entry_name(entries_ - 1), for_guests);
+    withdraw();
+    invites_guests_ = true;
+    refreshed_ns_ = now_ns;
+  } else if (now_ns - refreshed_ns_ > kRefreshNs) {
+    rendezvous_->refresh(for_guests);
+    refreshed_ns_ = now_ns;
+  }
+}
+
+void Membership::withdraw() {
+  while (entries_ > 0) rendezvous_->remove(entry_name(--entries_));
+  if (!std::exchange(invites_guests_, false)) return;
+  // A later job on other hosts may have taken the name.
+  const std::string for_guests = Rendezvous::entry_for_guests(launch_.options.name);
+  const auto current = rendezvous_->read(for_guests);
+  if (current && current->token == invitation_.token) rendezvous_->remove(for_guests);
+}
+
+void Membership::leave(uint64_t deadline_ns) {
+  upstream_->finish();
+  if (!coordinator_) return upstream_->await_close(deadline_ns);
+  serve(obj::monotonic_ns());
+  withdraw();
+  for (auto& [id, peer] : peers_) {
+    if (coordinator_->is_member(id)) peer.channel.await_close(deadline_ns);
+  }
+  peers_.clear();
+}
+
+}  // namespace objrun

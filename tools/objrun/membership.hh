@@ -1,0 +1,78 @@
+// SPDX-License-Identifier: Apache-2.0
+// tools/objrun/membership.hh -- connects a supervisor to its job's coordinator, and runs that
+// coordinator on the host that arrives first.
+#pragma once
+
+#include <poll.h>
+
+#include <map>
+#include <optional>
+#include <string>
+#include <vector>
+
+#include "tools/objrun/channel.hh"
+#include "tools/objrun/coordinator.hh"
+#include "tools/objrun/launch.hh"
+#include "tools/objrun/rendezvous.hh"
+
+namespace objrun {
+
+// The host that creates the entry JOB.0 in the rendezvous folder leads. If that entry leads nowhere
+// it is stale, and the hosts compete for JOB.1: removing it would race with its replacement. The
+// entries are removed as soon as the job has started.
+// Lifetime: the Launch must outlive it.
+class Membership {
+ public:
+  explicit Membership(const Launch& launch) : launch_(launch) {}
+  Membership(const Membership&) = delete;
+  ~Membership() { withdraw(); }
+
+  // Blocks until this host leads or is admitted, at most for the timeout. False: the job that a
+  // guest host wanted to join is gone.
+  Outcome<bool> establish(uint64_t ready_deadline_ns);
+
+  // The rest REQUIRES that establish() returned true.
+  Channel& coordinator() { return *upstream_; }
+  const std::string& address() const { return address_; }  // empty: the job has no network
+  const std::string& secret() const { return invitation_.secret; }
+  const std::string& failed_attempt() const { return failed_attempt_; }  // to reach another host
+
+  // The coordinator's part of the event loop. Nothing on other hosts.
+  void add_descriptors(std::vector<pollfd>& watched) const;
+  void serve(uint64_t now_ns);
+
+  // Says that this host's daemon is gone, and waits until all are, or until `deadline_ns`.
+  void leave(uint64_t deadline_ns);
+
+ private:
+  struct Peer {
+    Channel channel;
+    uint64_t accepted_ns;
+  };
+
+  Outcome<bool> elect(uint64_t deadline_ns, uint64_t ready_deadline_ns);
+  Outcome<bool> lead(uint64_t deadline_ns, uint64_t ready_deadline_ns);
+  bool follow(const Invitation& invitation, uint64_t deadline_ns);
+  Message hello(const std::string& token) const;
+  std::string entry_name(uint32_t number) const;
+  void update_entries(uint64_t now_ns);
+  void withdraw();
+
+  const Launch& launch_;
+  std::optional<Rendezvous> rendezvous_;
+  Invitation invitation_;
+  std::string address_;
+  std::string failed_attempt_;
+  std::optional<Channel> upstream_;
+
+  // Only on the leading host.
+  std::optional<Coordinator> coordinator_;
+  obj::UniqueFd listener_{-1};
+  std::map<PeerId, Peer> peers_;
+  PeerId last_peer_ = 0;
+  uint32_t entries_ = 0;  // JOB.0 up to this host's own, until they are removed
+  bool invites_guests_ = false;
+  uint64_t refreshed_ns_ = 0;
+};
+
+}  // namespace objrun

@@ -1,0 +1,61 @@
+// SPDX-License-Identifier: Apache-2.0
+// tools/objrun/message.hh -- what wrappers, supervisors and the coordinator say to each other.
+//
+// Each rank's objrun process is a wrapper. Each host has one supervisor, which owns the daemon.
+// The supervisor that arrives first also runs the job's coordinator.
+//
+//   wrapper to supervisor
+//     rank JOB RANK              a rank of the launch JOB wants the store
+//     guest                      so does a program that joins
+//     end | linger               the program has ended; linger: hold me until the job is over
+//   supervisor to wrapper
+//     run SOCKET                 start the program
+//     later                      this rank has run before: ask again when the connection closes
+//     note TEXT                  print this
+//     bye                        you may exit
+//     fail [TEXT], missing ...   the job cannot start; without TEXT another wrapper has said why
+//   supervisor to coordinator
+//     hello TOKEN HOST RANK LOCAL_RANKS     RANK is any of the host's; a guest host has 0 ranks
+//     ready DIRECTORY            the daemon serves, and uses this directory
+//     idle | busy                no rank runs or is expected here; one has come after all
+//     fail TEXT
+//   coordinator to supervisor
+//     welcome
+//     start NODE_ID DIRECTORY    start the daemon; without DIRECTORY it runs the directory itself
+//     go                         all hosts are ready; also the answer to busy
+//     wait                       the answer to idle while another host is busy
+//     stop                       all hosts are idle
+//     fail TEXT
+//     missing COUNT HOSTS RANKS  COUNT ranks did not arrive; those that did, one rank of each host
+#pragma once
+
+#include <cstdint>
+#include <string>
+#include <vector>
+
+#include "base/parse.hh"
+
+namespace objrun {
+
+struct Message {
+  std::string verb;
+  std::vector<std::string> fields = {};
+
+  // A field that is missing is empty, and a number that is missing is 0.
+  std::string field(size_t index) const { return index < fields.size() ? fields[index] : ""; }
+  uint32_t number(size_t index) const {
+    return static_cast<uint32_t>(obj::parse_count(field(index)).value_or(0));
+  }
+  bool operator==(const Message&) const = default;
+};
+
+using PeerId = uint64_t;
+
+struct Delivery {
+  PeerId to;
+  Message message;
+
+  bool operator==(const Delivery&) const = default;
+};
+
+}  // namespace objrun

@@ -1,0 +1,29 @@
+// SPDX-License-Identifier: Apache-2.0
+// tools/objrun/network.hh -- which of this host's addresses the job uses.
+#pragma once
+
+#include <string>
+#include <vector>
+
+#include "tools/objrun/outcome.hh"
+
+namespace objrun {
+
+struct HostAddress {
+  std::string interface;
+  std::string address;  // numeric
+  bool has_default_route = false;
+  bool has_host_name = false;  // this host's name resolves to it
+};
+
+// The best of the addresses that `wanted` matches: an interface, an address or a subnet; empty
+// matches all. The order is InfiniBand, the host's name, the default route, any other network,
+// container bridges, loopback; IPv4 comes before IPv6. Pure.
+Outcome<std::string> choose_address(const std::vector<HostAddress>& addresses,
+                                    const std::string& wanted);
+
+// The addresses of the interfaces that are up, without link-local IPv6 ones. May ask a name server
+// if `resolves` and there are several networks.
+std::vector<HostAddress> host_addresses(bool resolves);
+
+}  // namespace objrun

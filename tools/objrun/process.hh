@@ -1,0 +1,53 @@
+// SPDX-License-Identifier: Apache-2.0
+// tools/objrun/process.hh -- what objrun reads about processes, and does to its own.
+#pragma once
+
+#include <sys/types.h>
+
+#include <string>
+#include <vector>
+
+#include "tools/objrun/job.hh"
+
+namespace objrun {
+
+// The launcher's process on this host: mpirun, orted, slurmstepd or hydra_pmi_proxy.
+class LauncherProcess {
+ public:
+  // The nearest ancestor whose environment lacks `mark`, so shells in between are passed over.
+  // The result is unknown if `mark` is empty or that ancestor is init.
+  static LauncherProcess find(const std::string& mark);
+
+  pid_t pid() const { return pid_; }  // 0: unknown
+  bool has_ended() const;             // false if it is unknown
+  std::vector<std::string> command() const;
+
+ private:
+  pid_t pid_ = 0;
+  std::string start_time_;  // tells it from a later process with its pid
+};
+
+Environment current_environment();
+
+// The whole file. Empty if it cannot be read.
+std::string read_file(const std::string& path);
+
+// Closes every descriptor from 3 up, but for `kept`.
+void close_other_descriptors(const std::vector<int>& kept);
+
+void redirect_to_null(int fd);
+
+// Changes what ps(1) shows for a forked helper, so that signals by name find the right process.
+// Overwrites the process's arguments.
+void set_process_title(const std::string& title);
+
+// In a child: the kernel kills it when `parent` ends. Ends at once if that has happened.
+void die_with(pid_t parent);
+
+// Replaces the process. If that fails: prints why, and exits with 126 or 127.
+[[noreturn]] void execute(const std::vector<std::string>& command);
+
+// Writes "objrun: TEXT" to standard error in one piece.
+void complain(const std::string& text);
+
+}  // namespace objrun
