@@ -3,3 +3,4 @@
 foreach name : ['put_get', 'mpi_style']
   executable('example_' + name, name + '.c', dependencies: obj_dep)
 endforeach
+subdir('mpi')

@@ -1,0 +1,9 @@
+# SPDX-License-Identifier: Apache-2.0
+mpi = dependency('mpi', language: 'c', required: false, include_type: 'system')
+mpi_examples = []
+if mpi.found()
+  foreach name : ['broadcast', 'shuffle', 'simulation']
+    mpi_examples += executable(name, name + '.c', dependencies: [obj_dep, mpi])
+  endforeach
+  mpi_examples += executable('analysis', 'analysis.c', dependencies: obj_dep)
+endif
