@@ -4,7 +4,7 @@
 // For data that are no atomics: the bytes of objects, which other processes read while they may be
 // overwritten, and look at the generation afterwards. Fences of the language say nothing about
 // non-temporal stores, and ThreadSanitizer does not understand them. See
-// docs/decisions/0030-barriers-for-plain-bytes.md.
+// "Barriers" in docs/internals/same_host.md.
 #pragma once
 
 #if defined(__x86_64__)

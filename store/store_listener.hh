@@ -25,7 +25,7 @@ class StoreListener {
   virtual void on_sealed(const Placement& placement) = 0;
   // A sealed object, or an unsealed one of which something was shown ready, has left the index:
   // evicted, removed, aborted, or its creator ended. Exactly once for each, before its generation
-  // moves on. Removed: a pin that is added here still keeps its memory (decision 44).
+  // moves on. Removed: a pin added here still keeps its memory (docs/internals/spill.md).
   virtual void on_gone(const Placement& placement, Departure why) = 0;
 };
 

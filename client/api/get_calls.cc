@@ -115,7 +115,7 @@ Status get_many(Client& client, std::span<const obj_id> ids, int32_t timeout_ms,
     }
   }
   if (!misses.empty() && timeout_ms != 0 && are_in_the_way(client, views)) {
-    // They come again in this call's turn: "Multi-gets take turns" in docs/internals/spill.md.
+    // They come again in this call's turn: "Multi-get admission" in docs/internals/spill.md.
     const std::vector<size_t> hits = let_go(client, views);
     misses.insert(misses.begin(), hits.begin(), hits.end());
   }

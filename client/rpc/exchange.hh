@@ -65,7 +65,7 @@ class Exchange {
 
   bool is_daemon_asleep() const { return doorbell_.is_daemon_asleep(); }
 
-  // Before and after a sleep. See "Bells" in docs/internals/session_protocol.md.
+  // Before and after a sleep. See "Doorbells" in docs/internals/session_protocol.md.
   void announce_sleep(uint32_t on) { header_->client_sleeps.store(on, std::memory_order_seq_cst); }
   void announce_wake() {
     header_->client_sleeps.store(session::kClientAwake, std::memory_order_relaxed);

@@ -148,7 +148,7 @@ struct DetailSlot {
 };
 static_assert(sizeof(DetailSlot) == kDetailBytes);
 
-// What would wake a client: see "Bells" in docs/internals/session_protocol.md.
+// What would wake a client: see "Doorbells" in docs/internals/session_protocol.md.
 inline constexpr uint32_t kClientAwake = 0;
 inline constexpr uint32_t kClientSleepsOnBell = 1;
 inline constexpr uint32_t kClientSleepsOnRing = 2;  // on the position of the completions: futex(2)

@@ -15,7 +15,7 @@
 namespace obj {
 
 // The owner changes both while we look: what is copied counts only if still() says kSame after it.
-// See "Reading beside the owner" in docs/internals/same_host.md. The owner may be stopped or dead:
+// See "Reading without a pin" in docs/internals/same_host.md. The owner may be stopped or dead:
 // the memory stays until this is destroyed.
 //
 // Threads: any one at a time.

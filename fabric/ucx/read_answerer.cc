@@ -13,7 +13,7 @@ namespace {
 // kLargeBytes goes through UCX while more than kPassedBytes of larger ones wait there.
 constexpr uint64_t kLargeBytes = 128 << 10;
 constexpr uint64_t kPassedBytes = 512 << 10;
-// From here on a copy costs more than a receipt, if other reads hide its round trip: decision 56.
+// From here on a copy costs more than a receipt whose round trip is hidden: docs/internals/ucx.md.
 constexpr uint64_t kLentBytes = 256 << 10;
 
 }  // namespace

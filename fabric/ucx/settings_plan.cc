@@ -92,7 +92,7 @@ std::string objection(std::string_view name, const std::string& value,
   return "";
 }
 
-// "What of UCX we avoid" in docs/internals/ucx.md has the reason for each. UCX complains of a
+// "UCX defects and workarounds" in docs/internals/ucx.md has the reasons. UCX complains of a
 // variable that nothing reads, so some are conditional.
 Variables default_variables(const HostFacts& host, bool is_tcp_alone) {
   Variables defaults{{"UCX_MAX_EAGER_RAILS", "1"},  {"UCX_MAX_RNDV_RAILS", "1"},
