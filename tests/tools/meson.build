@@ -29,7 +29,7 @@ test('tools/site_network', python, args: [files('site_network_test.py'), objd, o
   suite: 'tools', timeout: 180)
 test('tools/typed_values', python, args: [files('typed_values_test.py'), objd, objdir, objctl], suite: 'tools')
 test('tools/readme_tour', files('readme_tour_test.sh'),
-  args: [meson.project_source_root() / 'README.md', objd, objctl], suite: 'tools', timeout: 120)
+  args: [meson.project_source_root(), objd, objctl], suite: 'tools', timeout: 120)
 test('tools/service', files('service_test.sh'),
   args: [meson.project_build_root(), units[0]], depends: [objd, objctl],
   suite: 'tools', timeout: 180)

@@ -1,27 +1,64 @@
 #!/usr/bin/env bash
 # SPDX-License-Identifier: Apache-2.0
-# Goal: the README's tour runs as it stands there, pasted at once, also where objd takes long to start.
-# Method: its commands, with smaller sizes, and an objd that begins late.
-# Usage: readme_tour_test.sh README OBJD OBJCTL
+# Goal: the shell commands of the README and of the first guide work when they are pasted at once,
+# even if objd is slow to start.
+# Method: run them with smaller sizes and a delayed objd. The two machines are two folders on the loopback.
+# Usage: readme_tour_test.sh SOURCE_ROOT OBJD OBJCTL
 set -euo pipefail
-readme=$1 objd=$(realpath "$2") objctl=$(realpath "$3")
+root=$(realpath "$1") objd=$(realpath "$2") objctl=$(realpath "$3")
+guide=$root/docs/guide/first_steps.md
 dir=$(mktemp -d)
-finish() {
-  if [ -e "$dir/pid" ]; then kill "$(cat "$dir/pid")" 2> /dev/null || true; fi  # gone, if all went well
-  rm -rf "$dir"
+stop_daemons() {
+  xargs -r kill < "$dir/pids" 2> /dev/null || true  # the commands may have stopped them
+  : > "$dir/pids"
 }
-trap finish EXIT
+trap 'stop_daemons; rm -rf "$dir"' EXIT
 
-mkdir "$dir/bin"
-printf '#!/bin/sh\necho $$ > "%s"\nsleep 2\nexec "%s" "$@"\n' "$dir/pid" "$objd" > "$dir/bin/objd"
+mkdir "$dir"/{bin,readme,one,two}
+: > "$dir/pids"
+printf '#!/bin/sh\necho $$ >> "%s"\nsleep 1\nexec "%s" "$@"\n' "$dir/pids" "$objd" > "$dir/bin/objd"
 chmod +x "$dir/bin/objd"
 ln -s "$objctl" "$dir/bin/objctl"
+export PATH=$dir/bin:$PATH OBJD_SOCKET=$dir/default.sock
 
-# The first commands of that chapter.
-awk '/^## / { inside = $0 == "## A tour" } inside && sub(/^    \$ /, "") { print; seen = 1; next } seen { exit }' \
-  "$readme" | sed 's/1G/16M/; s/4G/64M/' > "$dir/tour"
-cat "$dir/tour"
-grep -q 'objctl get' "$dir/tour"
-cd "$dir"
-PATH=$dir/bin:$PATH OBJD_SOCKET=$dir/default.sock timeout 60 bash -e tour
-cmp model.bin copy.bin
+# commands PAGE HEADING: the first block of commands in that section, with their prompts.
+commands() {
+  awk -v heading="## $2" '/^## / { inside = $0 == heading }
+    inside && /^    [a-z]*\$ / { print substr($0, 5); seen = 1; next } seen { exit }' "$1"
+}
+# run FOLDER: runs the commands on standard input there.
+run() {
+  sed 's/^\$ //; s/1G/16M/; s/4G/64M/' > "$dir/script"
+  (cd "$dir/$1" && timeout 60 bash -ev "$dir/script")
+  stop_daemons
+}
+
+commands "$root/README.md" Example | run readme
+cmp /bin/bash "$dir/readme/copy.bin"
+
+commands "$guide" 'A tour' | run one
+cmp "$dir/one/model.bin" "$dir/one/copy.bin"
+
+# The directory listens on the port after the node's, so both must be free.
+port=$(python3 -c '
+import socket
+while True:
+    with socket.create_server(("127.0.0.1", 0)) as node, socket.socket() as directory:
+        port = node.getsockname()[1]
+        try:
+            directory.bind(("127.0.0.1", port + 1))
+        except (OSError, OverflowError):
+            continue
+    print(port)
+    break')
+commands "$guide" 'Two machines' | sed -E "
+  s|scp -p secret 10.0.0.2:|cp -p secret ../two|
+  s|10.0.0.1:7461|127.0.0.1:$port|; s|10.0.0.1:7462|127.0.0.1:$((port + 1))|; s|10.0.0.2:7461|127.0.0.1:0|
+  s| objd | objd --config /dev/null --object-store-memory 64M |
+  s|^([a-z]+)\\$ |cd ../\\1; export OBJD_SOCKET=\$PWD/objd.sock; |" > "$dir/two_machines"
+if grep -E 'scp|10\.0\.' "$dir/two_machines"; then
+  echo "these commands would leave this machine: extend the substitutions above" >&2
+  exit 1
+fi
+run one < "$dir/two_machines"
+cmp "$dir/one/model.bin" "$dir/two/copy.bin"
