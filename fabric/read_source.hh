@@ -35,6 +35,9 @@ class ReadSource {
 
   // The same look without a hold.
   virtual Result<SlotSighting> look(const ObjectId& id, uint32_t slot, uint64_t generation) = 0;
+
+  // The transport has taken this many bytes of a held copy to send them. For the metrics.
+  virtual void on_sent(uint64_t /*size_bytes*/) {}
 };
 
 }  // namespace obj

@@ -43,6 +43,9 @@ struct CheckOrder {
   RemoteCopy copy;
 };
 
+// The transport that carried a read.
+enum class ReadVia : uint8_t { kSharedMemory, kUcx, kVerbs };
+
 // Called from the transport's progress() and step(), on the reactor thread, never from inside a
 // call of ReadTransport.
 class ReadCompletions {
@@ -53,6 +56,12 @@ class ReadCompletions {
   // more), or not as long. kDisconnected: no connection, or it broke. kCancelled: hurried.
   virtual void on_read_done(ReadCookie cookie, const Result<ReadProof>& result) = 0;
   virtual void on_check_done(ReadCookie cookie, const Result<SlotSighting>& result) = 0;
+
+  // A successful on_read_done() that names the transport, for the metrics. Reads that succeed
+  // through on_read_done() itself count as ReadVia::kVerbs.
+  virtual void on_read_arrived(ReadCookie cookie, ReadProof proof, ReadVia /*via*/) {
+    on_read_done(cookie, proof);
+  }
 };
 
 // Threads: the reactor thread.

@@ -266,7 +266,19 @@ others may be added.
 	because no other node could give the object. spills: those asked for by name; restores: gets and restores
 	of what was in storage only.
 
-*cluster*: node, address, address_guarded, transport, downgrades, directory, directory_embedded, directory_connected, directory_trouble, directories, reports_refused, pulls, wanted_objects, in_flight_bytes, reads_in_flight, pulled_bytes, same_host
+*get_latency*: bounds_s, lookup, queue, transfer, restore
+	Histograms of the time that objects from other nodes and from storage took to arrive. Each phase has
+	count, sum_s and buckets: for each of bounds_s, how many took at most that long.
+
+	lookup lasts until the directory names a copy, so it includes waiting for an object that is not put yet.
+	queue lasts until the first read is posted: the object waits for memory, bandwidth or earlier gets.
+	transfer lasts until the copy is sealed, and includes connecting to the holder. restore counts each
+	object that this node read back from storage, and each wait for another node to do so.
+
+	An object counts once, however many clients waited for it. Local hits, failed gets and pulls that only a
+	prefetch asked for are not counted.
+
+*cluster*: node, address, address_guarded, transport, downgrades, directory, directory_embedded, directory_connected, directory_trouble, directories, reports_refused, pulls, wanted_objects, in_flight_bytes, reads_in_flight, pulled_bytes, traffic, same_host
 	Absent if this node is alone. node: its number; address: where other nodes reach it, and
 	address_guarded whether strangers there can do no harm; transport: what it reads the others over, with the RDMA ports in use or why there are none; directory: the
 	address that other nodes must name as theirs, and directory_embedded whether this objd runs it.
@@ -276,6 +288,14 @@ others may be added.
 	of wanted_objects; in_flight_bytes and reads_in_flight: what was asked of other nodes and has not
 	come yet; pulled_bytes: what came since the start. same_host: neighbours, the daemons on this machine
 	whose memory this one reads, readers, those that read its own, and the read_bytes.
+
+*cluster.traffic*: shm, ucx, verbs
+	Object bytes by transport: shm between daemons on one host, ucx over TCP or whatever else UCX uses,
+	verbs by RDMA. Each has sent_bytes, received_bytes and received_from_bytes, which splits received_bytes
+	by the holder's node number (256 holders at most; the rest is "other").
+
+	sent_bytes is null for shm and verbs: those reads are one-sided and the holder does not see them. What a
+	node sent that way is the sum of its entries in the other nodes' received_from_bytes.
 
 *cluster.downgrades*: everywhere, nodes, count, diverted, asked_again, last
 	What is read over UCX although this node has RDMA devices and *transport* = auto, which costs speed

@@ -302,7 +302,8 @@ bool SameHostReads::advance_read(const NeighbourMemory& memory, const ReadOrder&
   }
   if (still == Still::kSame) {
     read_bytes_ += order.size_bytes;
-    parts_.completions.on_read_done(order.cookie, ReadProof::kSameGeneration);
+    parts_.completions.on_read_arrived(order.cookie, ReadProof::kSameGeneration,
+                                       ReadVia::kSharedMemory);
   } else {
     fail(job, kMovedOn);
   }

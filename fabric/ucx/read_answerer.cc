@@ -96,6 +96,7 @@ void ReadAnswerer::answer_read(PeerId peer, Reader& reader, const OrderRecord& o
   const bool fits = held->sighting.offset == order.extent_offset &&
                     order.object_offset <= ready_bytes &&
                     order.size_bytes <= ready_bytes - order.object_offset;
+  if (fits) source_.on_sent(order.size_bytes);
   if (fits && order.size_bytes > kInlineReadBytesMax) {
     return send_bulk(peer, reader, order,
                      held->ready.subspan(order.object_offset, order.size_bytes));

@@ -254,7 +254,7 @@ void ReadAsker::complete(Link& link, uint32_t number, const Answer& answer) {
   switch (answer.kind) {
     case AnswerKind::kData:
       std::memcpy(read.destination, answer.content.data(), read.size_bytes);
-      return completions_.on_read_done(read.cookie, ReadProof::kSameGeneration);
+      return completions_.on_read_arrived(read.cookie, ReadProof::kSameGeneration, ReadVia::kUcx);
     case AnswerKind::kSighting: return completions_.on_check_done(read.cookie, answer.sighting);
     case AnswerKind::kStale: return fail(read, kStaleCopy);
     case AnswerKind::kRefused: return fail(read, kRefusedOrder);
@@ -295,7 +295,7 @@ void ReadAsker::on_bulk_received(PeerId peer, uint32_t number, bool is_filled) {
     places_.erase(read.cookie);
   }
   if (!is_filled) return fail(read, kHalfArrived);
-  completions_.on_read_done(read.cookie, ReadProof::kSameGeneration);
+  completions_.on_read_arrived(read.cookie, ReadProof::kSameGeneration, ReadVia::kUcx);
 }
 
 // ---- time --------------------------------------------------------------------------------------

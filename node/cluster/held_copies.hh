@@ -31,6 +31,10 @@ class HeldCopies : public ReadSource {
   void let_go(uint32_t slot, uint64_t generation) override;
   void lease(uint32_t slot, uint64_t generation) override { leases_.add({slot, generation}); }
   Result<SlotSighting> look(const ObjectId& id, uint32_t slot, uint64_t generation) override;
+  void on_sent(uint64_t size_bytes) override { sent_bytes_ += size_bytes; }
+
+  // Over UCX. Reads through shared memory or verbs do not involve this process.
+  uint64_t sent_bytes() const { return sent_bytes_; }
 
  private:
   // What is longer comes in several reads, with moments between them in which nobody holds it.
@@ -41,6 +45,7 @@ class HeldCopies : public ReadSource {
   ReadLeases& leases_;
   std::span<const std::byte> arena_;
   std::function<void(ObjectRef)> on_unheld_;
+  uint64_t sent_bytes_ = 0;
 };
 
 }  // namespace obj

@@ -66,6 +66,9 @@ void PullDriver::on_locations(const ObjectId& id, const directory::Located& loca
   const auto watched = watched_.find(id);
   if (watched == watched_.end()) return;
   ObjectRecord record = record_of(located, self_, reaches_);
+  if (!record.sources.empty() || record.spilled_at) {
+    watched.value().timeline.on_located(!record.sources.empty(), now_ns);
+  }
   SourceNode& last_holder = watched.value().last_holder;
   if (!record.sources.empty()) {
     last_holder = record.sources.front().node;
@@ -91,6 +94,7 @@ void PullDriver::on_gone(const Placement& placement, uint64_t now_ns) {
   const auto watched = watched_.find(placement.id);
   if (watched == watched_.end()) return;
   forget_local(watched.value());
+  watched.value().timeline = PullTimeline(now_ns);
   unpin(placement.id);
   manager_.on_local_gone(placement.id, now_ns);
   is_unsettled_ = true;
@@ -120,13 +124,18 @@ void PullDriver::on_read_done(ReadCookie cookie, const Result<ReadProof>& result
   completions_.push_back({cookie, result});
 }
 
+void PullDriver::on_read_arrived(ReadCookie cookie, ReadProof proof, ReadVia via) {
+  completions_.push_back({cookie, Result<ReadProof>(proof), via});
+}
+
 void PullDriver::on_check_done(ReadCookie cookie, const Result<SlotSighting>& result) {
   completions_.push_back({cookie, result});
 }
 
-void PullDriver::note_end(const Posted& posted, const Error* error) {
+void PullDriver::note_end(const Posted& posted, const Error* error, ReadVia via) {
   if (error == nullptr) {
     pulled_bytes_ += posted.size_bytes;
+    if (posted.size_bytes > 0) received_bytes_.add(via, posted.node.node, posted.size_bytes);
     suspects_.remove(posted.node);
   } else if (error->code == ErrorCode::kDisconnected) {
     suspects_.add(posted.node, now_ns_);
@@ -183,7 +192,7 @@ void PullDriver::tell_completions() {
     OBJ_CHECK(posted.has_value());
     const ReadTicket ticket = ticket_of(done.cookie);
     const auto tell = [&](const auto& result) {
-      note_end(*posted, result ? nullptr : &result.error());
+      note_end(*posted, result ? nullptr : &result.error(), done.via);
       if constexpr (std::is_same_v<decltype(result), const Result<ReadProof>&>) {
         manager_.on_read_done(ticket, result, now_ns_);
       } else {
@@ -249,6 +258,7 @@ void PullDriver::look_at_views() {
 
 void PullDriver::handle(const pull_action::Subscribe& action) {
   Watched& watched = watched_[action.id];
+  watched.timeline = PullTimeline(now_ns_);
   if (const auto placement = find_here(action.id)) {
     tell_local(watched, *placement);
   } else {
@@ -333,8 +343,10 @@ void PullDriver::handle(const pull_action::Seal& action) {
   OBJ_CHECK(sealed.has_value());
   if (action.is_ahead) news_.on_expected(sealed->ref);
   // Whoever wanted it has gone meanwhile, and with him the word on what is sealed here.
-  if (!watched_.contains(action.id)) {
+  if (const auto watched = watched_.find(action.id); watched == watched_.end()) {
     manager_.on_local(action.id, extent_bytes(*sealed), LocalHold::kPulls, now_ns_);
+  } else if (!action.is_ahead) {
+    watched->second.timeline.record(copy.first_read_ns.value_or(now_ns_), now_ns_, latency_);
   }
   news_.on_pulled(*sealed);
   has_pulled_ = true;
@@ -389,7 +401,9 @@ void PullDriver::handle(const pull_action::ShowReady& action) {
 // ---- reads --------------------------------------------------------------------------------------
 
 void PullDriver::handle(const pull_action::PostRead& action) {
-  const ObjectShape& shape = reserved_.at(action.ticket.pull).shape;
+  Reserved& copy = reserved_.at(action.ticket.pull);
+  if (!copy.first_read_ns) copy.first_read_ns = now_ns_;
+  const ObjectShape& shape = copy.shape;
   const bool is_part = action.size_bytes < transfer_bytes(shape.data_bytes, shape.metadata_bytes);
   post(action.source.node, ReadOrder{.cookie = cookie_of(action.ticket),
                                      .copy = copy_of(action.id, action.source),

@@ -25,6 +25,7 @@
 #include "node/base/elsewhere.hh"
 #include "node/cluster/locations.hh"
 #include "fabric/node_book.hh"
+#include "node/cluster/pull_metrics.hh"
 #include "node/cluster/suspects.hh"
 #include "store/admission.hh"
 #include "store/object_store.hh"
@@ -70,6 +71,7 @@ class PullDriver : public ReadCompletions {
   void on_sealed(const Placement& placement, uint64_t now_ns);
   void on_gone(const Placement& placement, uint64_t now_ns);
   void on_read_done(ReadCookie cookie, const Result<ReadProof>& result) override;
+  void on_read_arrived(ReadCookie cookie, ReadProof proof, ReadVia via) override;
   void on_check_done(ReadCookie cookie, const Result<SlotSighting>& result) override;
   // Nobody reads this copy of ours any more.
   void on_unheld(ObjectRef ref);
@@ -86,6 +88,9 @@ class PullDriver : public ReadCompletions {
 
   // Bytes that reads brought since the start, whether they were needed in the end or not.
   uint64_t pulled_bytes() const { return pulled_bytes_; }
+  const ReceivedBytes& received_bytes() const { return received_bytes_; }
+  // Of the pulls that a request was waiting for when they finished: prefetches are left out.
+  const PullLatency& latency() const { return latency_; }
   // Posted and not completed: their memory is not ours.
   size_t reads_in_flight() const { return posted_.size(); }
   // Nothing is wanted any more, and nobody is told; posted reads complete as soon as they can.
@@ -106,6 +111,7 @@ class PullDriver : public ReadCompletions {
   struct Watched {
     SourceNode last_holder;         // who held a copy when the directory last named one
     std::optional<uint32_t> local;  // its place in local_, if it is sealed here
+    PullTimeline timeline;
   };
   struct Local {
     ObjectId id;
@@ -119,6 +125,7 @@ class PullDriver : public ReadCompletions {
     ObjectShape shape;
     Placement placement;
     bool is_shown = false;
+    std::optional<uint64_t> first_read_ns{};
   };
 
   struct Posted {
@@ -128,10 +135,11 @@ class PullDriver : public ReadCompletions {
   struct Completion {
     ReadCookie cookie;
     std::variant<Result<ReadProof>, Result<SlotSighting>> result;
+    ReadVia via = ReadVia::kVerbs;
   };
 
   void tell_completions();
-  void note_end(const Posted& posted, const Error* error);
+  void note_end(const Posted& posted, const Error* error, ReadVia via);
   void ask_about(SourceNode node);
   void carry_out(const PullAction& action);
   void handle(const pull_action::Subscribe& action);
@@ -203,6 +211,8 @@ class PullDriver : public ReadCompletions {
   FlatMap<ObjectId, ObjectRef, SeededIdHash> pinned_;
   FlatMap<ReadCookie, Posted> posted_;
   uint64_t pulled_bytes_ = 0;
+  ReceivedBytes received_bytes_;
+  PullLatency latency_;
   std::vector<Completion> completions_;  // told to the manager at the next settle()
   uint64_t viewed_bytes_ = 0;
   uint64_t viewed_at_ns_ = 0;

@@ -96,6 +96,9 @@ class RemoteObjects : public Elsewhere,
   directory::DirectoryClient& directory() { return directory_; }
   size_t reads_in_flight() const { return driver_.reads_in_flight(); }
   uint64_t pulled_bytes() const { return driver_.pulled_bytes(); }
+  const ReceivedBytes& received_bytes() const { return driver_.received_bytes(); }
+  uint64_t sent_bytes() const { return held_.sent_bytes(); }
+  const PullLatency& pull_latency() const { return driver_.latency(); }
   // Where the record lies that this copy of `id` is or has, as a URL here; empty: this node does
   // not reach it, or there is none.
   std::string url_of(const ObjectId& id, const directory::Location& location) const;

@@ -57,6 +57,7 @@ void Restorer::begin(Restore wanted, uint64_t now_ns) {
   if (deadline_ns <= now_ns) return;
   const Number number = ++last_number_;
   wanted.bytes = extent_bytes(wanted.copy.data_bytes, wanted.copy.metadata_bytes);
+  wanted.requested_ns = now_ns;
   by_id_.emplace(id, number);
   restores_.emplace(number, wanted);
   source_of(wanted).queue.push_back(number);
@@ -68,6 +69,8 @@ void Restorer::step(uint64_t now_ns) {
   for (auto& [store, source] : sources_) ask_for_memory(source, now_ns);
   bring_to_file();
   post();
+  for (const uint64_t requested_ns : finished_) counters_.latency.add(requested_ns, now_ns);
+  finished_.clear();
 }
 
 void Restorer::ask_for_memory(Source& source, uint64_t now_ns) {
@@ -203,6 +206,7 @@ void Restorer::finish(Number number, const Result<void>& result) {
   const auto sealed = store_.seal(restore.ref, kSpillSession);
   events_.on_relief();
   if (!sealed) return;
+  finished_.push_back(restore.requested_ns);
   counters_.read.objects++;
   counters_.read.bytes += restore.bytes;
   if (!restore.is_foreign) spilled_.came_to_memory(restore.copy.id, sealed->ref);
@@ -282,7 +286,7 @@ void Restorer::give_up_late(uint64_t now_ns) {
 }
 
 uint64_t Restorer::next_step_ns() const {
-  if (!orders_.empty() || arrivals_.is_busy()) return 0;
+  if (!orders_.empty() || arrivals_.is_busy() || !finished_.empty()) return 0;
   for (const auto& [store, source] : sources_) {
     if (source.queue.empty() || source.reading > 0) continue;
     const auto front = restores_.find(source.queue.front());

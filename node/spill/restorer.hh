@@ -31,6 +31,7 @@
 
 #include "base/clock.hh"
 #include "base/seeded_id_hash.hh"
+#include "node/base/duration_histogram.hh"
 #include "node/spill/file_arrivals.hh"
 #include "node/base/spilled_objects.hh"
 #include "spill/spill_tier.hh"
@@ -53,6 +54,7 @@ struct RestoreCounters {
   Holding read;
   uint64_t damaged = 0;  // records whose bytes are not what was written, or gone
   uint64_t failed_reads = 0;
+  DurationHistogram latency;  // from the first request until the object is sealed
 };
 
 // Lifetime: everything passed to the constructor must outlive it.
@@ -98,6 +100,7 @@ class Restorer {
     SpillCopy copy;
     SpillPlace place;
     uint64_t deadline_ns = 0;
+    uint64_t requested_ns = 0;
     Stage stage = Stage::kQueued;
     ObjectRef ref{};
     uint64_t offset = 0;  // of its memory; from the arena's size on, in the fallback file
@@ -148,6 +151,8 @@ class Restorer {
   Number last_number_ = 0;
   size_t waiting_ = 0;  // for memory
   RestoreCounters counters_;
+  // When each was requested. Completions carry no time, so the next step() measures them.
+  std::vector<uint64_t> finished_;
 
   FileArrivals arrivals_;
   std::vector<RestoreOrder> orders_;  // posted at the end of step()

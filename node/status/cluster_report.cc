@@ -3,6 +3,7 @@
 
 #include <algorithm>
 #include <cstdio>
+#include <map>
 #include <nlohmann/json.hpp>
 #include <optional>
 #include <vector>
@@ -119,6 +120,27 @@ Json json_of(const verbs::Downgrades& downgrades, uint64_t now_ns) {
           {"last", last}};
 }
 
+// `sent_bytes`: null where the holder does not see the reads.
+Json traffic_json(const ReceivedBytes& received, ReadVia via, const Json& sent_bytes) {
+  const ReceivedBytes::ByHolder& by_holder = received.by_holder(via);
+  uint64_t received_bytes = 0;
+  Json holders = Json::object();
+  for (const auto& [holder, bytes] : std::map(by_holder.begin(), by_holder.end())) {
+    holders[holder == ReceivedBytes::kOtherHolders ? "other" : std::to_string(holder)] = bytes;
+    received_bytes += bytes;
+  }
+  return {{"sent_bytes", sent_bytes},
+          {"received_bytes", received_bytes},
+          {"received_from_bytes", holders}};
+}
+
+Json traffic_json(const RemoteObjects& objects) {
+  const ReceivedBytes& received = objects.received_bytes();
+  return {{"shm", traffic_json(received, ReadVia::kSharedMemory, Json())},
+          {"ucx", traffic_json(received, ReadVia::kUcx, objects.sent_bytes())},
+          {"verbs", traffic_json(received, ReadVia::kVerbs, Json())}};
+}
+
 }  // namespace
 
 std::string incarnation_text(uint64_t incarnation) {
@@ -195,6 +217,7 @@ std::string cluster_summary(Cluster& cluster, uint64_t now_ns) {
                   {"in_flight_bytes", objects.pulls().in_flight_bytes()},
                   {"reads_in_flight", objects.reads_in_flight()},
                   {"pulled_bytes", objects.pulled_bytes()},
+                  {"traffic", traffic_json(objects)},
                   {"same_host",
                    {{"neighbours", same_host.neighbours},
                     {"readers", same_host.readers},

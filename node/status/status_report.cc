@@ -131,6 +131,29 @@ Json counters_json(const StatusSources& sources) {
           {"restore_failures", service.restore_failures}};
 }
 
+Json json_of(const DurationHistogram& histogram) {
+  return {{"count", histogram.count()},
+          {"sum_s", histogram.sum_s()},
+          {"buckets", histogram.cumulative()}};
+}
+
+Json get_latency_json(const StatusSources& sources) {
+  PullLatency latency;
+  if (sources.cluster != nullptr) latency = sources.cluster->objects().pull_latency();
+  if (sources.storage != nullptr) {
+    latency.restore.add(sources.storage->storage().restorer().counters().latency);
+  }
+  Json bounds = Json::array();
+  for (const uint64_t bound_us : DurationHistogram::kBoundsUs) {
+    bounds.push_back(static_cast<double>(bound_us) / 1e6);
+  }
+  return {{"bounds_s", bounds},
+          {"lookup", json_of(latency.lookup)},
+          {"queue", json_of(latency.queue)},
+          {"transfer", json_of(latency.transfer)},
+          {"restore", json_of(latency.restore)}};
+}
+
 Json sessions_json(const StatusSources& sources, std::span<const Blocker> blockers,
                    uint64_t now_ns) {
   std::vector<HeldPin> pins;
@@ -184,6 +207,7 @@ std::string status_report(const StatusSources& sources, bool audit, uint64_t now
       {"waiting",
        {{"creates", sources.service.waiting_creates()}, {"gets", sources.service.waiting_gets()}}},
       {"counters", counters_json(sources)},
+      {"get_latency", get_latency_json(sources)},
       {"sessions", sessions_json(sources, blockers, now_ns)},
       {"config", config_json(sources.config)}};
   if (sources.cluster != nullptr) {

@@ -27,6 +27,7 @@ foreach name, limit_s : {'interrupted_put': 60, 'ipv6': 60, 'metrics': 60, 'node
 endforeach
 test('tools/site_network', python, args: [files('site_network_test.py'), objd, objdir, objctl],
   suite: 'tools', timeout: 180)
+test('tools/get_metrics', python, args: [files('get_metrics_test.py'), objd, objctl], suite: 'tools', timeout: 180)
 test('tools/typed_values', python, args: [files('typed_values_test.py'), objd, objdir, objctl], suite: 'tools')
 test('tools/readme_tour', files('readme_tour_test.sh'),
   args: [meson.project_source_root() / 'README.md', objd, objctl], suite: 'tools', timeout: 120)

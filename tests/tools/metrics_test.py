@@ -17,11 +17,12 @@ BEFORE, PAGE, AFTER = (pathlib.Path(path).read_text() for path in sys.argv[1:])
 NAME = r"[a-zA-Z_:][a-zA-Z0-9_:]*"
 LABEL = r'([a-zA-Z_][a-zA-Z0-9_]*)="((?:[^"\\\n]|\\[\\"n])*)"'
 HELP = re.compile(rf"# HELP ({NAME}) (?:[^\\]|\\[\\n])+")
-TYPE = re.compile(rf"# TYPE ({NAME}) (counter|gauge)")
+TYPE = re.compile(rf"# TYPE ({NAME}) (counter|gauge|histogram)")
 SAMPLE = re.compile(rf"({NAME})(?:\{{({LABEL}(?:,{LABEL})*)\}})? (\S+)")
 
 # Parts of the report that are summed up, or are no metrics.
-ELSEWHERE = {"pid", "blockers", "sessions", "config", "cluster.node", "cluster.downgrades.last"}
+ELSEWHERE = {"pid", "blockers", "sessions", "config", "cluster.node", "cluster.downgrades.last",
+             "get_latency", "cluster.traffic"}
 OTHER_NAMES = {"cluster.downgrades.count": "cluster_downgrades"}
 ACCOUNTS = {"unsealed", "sealed", "withdrawn", "reserve", "fallback"}
 
@@ -29,7 +30,7 @@ ACCOUNTS = {"unsealed", "sealed", "withdrawn", "reserve", "fallback"}
 def parse(page):
     """{(name, labels): value}; ValueError for what a strict reader would not take."""
     samples, kinds, helped = {}, {}, None
-    name = None
+    name, sampled = None, set()
     if not page.endswith("\n"):
         raise ValueError("the last line has no end")
     for line in page[:-1].split("\n"):
@@ -44,16 +45,18 @@ def parse(page):
         elif found := SAMPLE.fullmatch(line):
             labels = frozenset(re.findall(LABEL, found[2] or ""))
             value = float(found[found.re.groups])
-            if found[1] != name or name not in kinds:
+            suffixes = ("_bucket", "_sum", "_count") if kinds.get(name) == "histogram" else ("",)
+            if name not in kinds or found[1] not in (name + suffix for suffix in suffixes):
                 raise ValueError(f"not in the group of its metric: {line}")
-            if (name, labels) in samples:
+            if (found[1], labels) in samples:
                 raise ValueError(f"twice: {line}")
             if (kinds[name] == "counter") != name.endswith("_total") or value < 0:
                 raise ValueError(f"no {kinds[name]}: {line}")
-            samples[name, labels] = value
+            samples[found[1], labels] = value
+            sampled.add(name)
         else:
             raise ValueError(f"neither comment nor sample: {line}")
-    if set(kinds) != {name for name, _ in samples}:
+    if set(kinds) != sampled:
         raise ValueError("a metric has no sample")
     return samples
 
@@ -104,6 +107,16 @@ class Metrics(unittest.TestCase):
         self.assertEqual(samples["objd_sessions", frozenset()], 1)
         self.assertEqual(samples["objd_cluster_nodes", frozenset({("status", "alive")})], 1)
         self.assertGreater(samples["objd_blockers_bytes", frozenset({("why", "owner_pinned")})], 0)
+
+    def test_have_the_histograms_of_the_report(self):
+        samples = parse(PAGE)
+        latency = json.loads(AFTER)["get_latency"]
+        self.assertEqual(latency["restore"]["count"], 0)
+        for phase in latency.keys() - {"bounds_s"}:
+            buckets = {float(dict(labels)["le"]): value for (name, labels), value in samples.items()
+                       if name == "objd_get_latency_seconds_bucket" and ("phase", phase) in labels}
+            self.assertEqual(list(buckets), [*latency["bounds_s"], float("inf")])
+            self.assertEqual(list(buckets.values()), [*latency[phase]["buckets"], latency[phase]["count"]])
 
     def test_would_not_pass_if_they_were_broken(self):
         for old, new in (("# HELP objd_up", "# HELP objd-up"), ("objd_up 1", "objd_up one"),

@@ -49,6 +49,8 @@ TEST(VerbsCluster, reads_over_verbs_by_itself_where_a_port_is_there) {
   EXPECT_EQ(transport_to(cluster[1], cluster[0]), "verbs") << nodes_of(cluster[1].client);
   const std::string text = cluster[1].cluster().at("transport");
   EXPECT_EQ(text.find("verbs over "), 0u) << text;
+  const auto traffic = cluster[1].cluster().at("traffic");
+  EXPECT_GE(traffic.at("verbs").at("received_bytes"), 3'000'000) << traffic;
 }
 
 TEST(VerbsCluster, connects_before_anything_is_read) {

@@ -24,9 +24,19 @@ class Exposition {
   // REQUIRES: the metric has no other sample with these labels.
   void sample(const Labels& labels, const Json& value);
 
+  // The histogram() calls that follow are of this metric. REQUIRES: as begin().
+  void begin_histogram(const char* name, const char* help);
+  // `buckets` has a cumulative count for each of `bounds`. If the two do not match, or a value is
+  // no number, the whole histogram is left out.
+  void histogram(const Labels& labels, const Json& bounds, const Json& buckets, const Json& count,
+                 const Json& sum);
+
   const std::string& text() const { return text_; }
 
  private:
+  void write(const char* suffix, const Labels& labels, const Json& value);
+
+  const char* type_ = nullptr;
   const char* name_ = nullptr;
   const char* help_ = nullptr;
   bool has_header_ = false;

@@ -97,6 +97,25 @@ constexpr std::array<FieldMetric, 20> kCounterMetrics = {{
     {"restore_failures", "objd_restore_failures_total", "Those of them that failed."},
 }};
 
+// A histogram with the label phase.
+constexpr FieldMetric kGetLatencyMetric = {
+    "get_latency", "objd_get_latency_seconds",
+    "Time that a get of an object from another node or from storage spent in each phase."};
+constexpr std::array<const char*, 4> kGetPhases = {"lookup", "queue", "transfer", "restore"};
+
+// Each has the label transport.
+constexpr std::array<FieldMetric, 2> kTrafficMetrics = {{
+    {"sent_bytes", "objd_cluster_sent_bytes_total",
+     "Object bytes sent to other nodes. A holder does not see reads over shm or verbs: add up "
+     "objd_cluster_received_from_bytes_total by holder for those."},
+    {"received_bytes", "objd_cluster_received_bytes_total",
+     "Object bytes received from other nodes."},
+}};
+// Has the labels transport and holder.
+constexpr FieldMetric kReceivedFromMetric = {"received_from_bytes",
+                                             "objd_cluster_received_from_bytes_total",
+                                             "Object bytes received from each other node."};
+
 constexpr std::array<FieldMetric, 9> kClusterMetrics = {{
     {"address_guarded", "objd_cluster_address_guarded",
      "1 if strangers can do no harm at the address of objd, else 0."},

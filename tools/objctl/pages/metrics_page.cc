@@ -96,6 +96,31 @@ void add_sessions(Exposition& page, const Json& sessions) {
           sum_of(sessions, "in_flight"));
 }
 
+void add_get_latency(Exposition& page, const Json& status) {
+  const Json& latency = field(status, kGetLatencyMetric.key);
+  page.begin_histogram(kGetLatencyMetric.name, kGetLatencyMetric.help);
+  for (const char* const phase : kGetPhases) {
+    page.histogram({{"phase", phase}}, field(latency, "bounds_s"), field(latency, phase, "buckets"),
+                   field(latency, phase, "count"), field(latency, phase, "sum_s"));
+  }
+}
+
+void add_traffic(Exposition& page, const Json& traffic) {
+  if (!traffic.is_object()) return;
+  for (const auto& [key, name, help] : kTrafficMetrics) {
+    page.begin(name, help);
+    for (const auto& transport : traffic.items()) {
+      page.sample({{"transport", transport.key()}}, field(transport.value(), key));
+    }
+  }
+  page.begin(kReceivedFromMetric.name, kReceivedFromMetric.help);
+  for (const auto& transport : traffic.items()) {
+    for (const auto& holder : field(transport.value(), kReceivedFromMetric.key).items()) {
+      page.sample({{"transport", transport.key()}, {"holder", holder.key()}}, holder.value());
+    }
+  }
+}
+
 void add_cluster(Exposition& page, const Json& cluster) {
   if (!cluster.is_object()) return;
   add_one(page, "objd_cluster_info", "This node's number, and where others reach it.", 1,
@@ -109,6 +134,7 @@ void add_cluster(Exposition& page, const Json& cluster) {
   add_directories(page, field(cluster, "directories"), "address", kStates);
   add_fields(page, field(cluster, "downgrades"), kDowngradeMetrics);
   add_fields(page, field(cluster, "same_host"), kSameHostMetrics);
+  add_traffic(page, field(cluster, "traffic"));
 }
 
 void add_nodes(Exposition& page, const Json& nodes) {
@@ -144,6 +170,7 @@ std::string metrics_page(const Json& status, const Json& nodes) {
   add_blockers(page, field(status, "blockers"));
   add_fields(page, field(status, "waiting"), kWaitingMetrics);
   add_fields(page, field(status, "counters"), kCounterMetrics);
+  add_get_latency(page, status);
   add_sessions(page, field(status, "sessions"));
   add_cluster(page, field(status, "cluster"));
   add_nodes(page, field(nodes, "nodes"));
