@@ -11,26 +11,27 @@ objd - object store of one node, in shared memory
 
 # DESCRIPTION
 
-*objd* keeps immutable objects in one piece of shared memory, the arena, for the processes of its node.
-They reach it through *libobj*(3): a process maps the arena and reads an object in place, without a
-copy, and if the object is there also without a message to objd.
+*objd* keeps immutable objects in a region of shared memory, the arena, for the processes of its node.
+A process uses *libobj*(3) to map the arena and reads objects in place. If the object is local, a get
+copies nothing and sends no message to objd.
 
-The arena is allocated and filled in at start, so that the first put is as fast as any later one. When
-it is full, objd evicts the least recently used objects that nobody holds. Objects that are viewed, are
-pinned by an owner or are still being created stay; if they leave no room, a create waits as long as its
-caller allows, and then fails naming who holds the memory. *objctl*(1) *status* shows the same.
+objd allocates and populates the arena at start, so that the first put does not wait for the kernel to
+allocate memory. When the arena is full, objd evicts the least recently used objects. It keeps objects that
+are viewed, pinned by an owner, or still being created. If these leave no room, a create waits until its
+timeout and then fails with an error that names who holds the memory. *objctl*(1) *status* shows the same
+information.
 
-A client that dies, at whatever instant, loses its views and its unsealed objects, and costs nobody
-else anything. Without *spill_directory* all objects are gone when objd ends.
+A client may die at any moment. objd then releases its views and discards its unsealed objects, and other
+clients are not affected. Without *spill_directory*, all objects are lost when objd ends.
 
 # OPTIONS
 
 *--config* _FILE_
-	Read this configuration file instead of /etc/objd/objd.conf. It must exist; the default one need
-	not.
+	Read this configuration file instead of /etc/objd/objd.conf. The file must exist, whereas the
+	default file is optional.
 
 *--print-config*
-	Print each value that would be in force and where it comes from, and exit.
+	Print the effective value and the source of each setting, and exit.
 
 *--version*
 	Print the version, and exit.
@@ -48,68 +49,71 @@ Every key of *objd.conf*(5) is an option too, with dashes for underscores: *--so
 *--pull-bandwidth-prefetch*, *--heartbeat-ms*, *--spill-directory*, *--s3-credentials-file*, *--object-spilling-threshold*,
 *--object-spilling-low-watermark*, *--min-spilling-size*, *--max-fused-object-count*,
 *--local-fs-capacity-threshold*, *--spill-compression*, *--spill-copies*, *--oom-grace-period-s*,
-*--drain-to-disk*, *--fallback-directory*, *--fallback-capacity*, *--log-level*, *--log-file*. An option goes before the file, and the file before the default.
+*--drain-to-disk*, *--fallback-directory*, *--fallback-capacity*, *--log-level*, *--log-file*.
+An option overrides the file, and the file overrides the default.
 
 # SOCKET
 
-objd listens on a Unix socket of type SOCK_SEQPACKET. Whoever may write to the socket file, by its mode,
-is a full client: there are no rights on single objects. Clients that open read-only get memory that
-they cannot write.
+objd listens on a Unix socket of type SOCK_SEQPACKET. Every user who may write to the socket file is a full
+client: there are no rights on single objects. Clients that open a read-only session receive memory that they
+cannot write.
 
-Before Linux 6.16 who may connect can also stop objd for as long as he likes, by sending it a network connection
-that takes long to close: on such a kernel let only those in who may do that.
+Before Linux 6.16, any client can block objd indefinitely by sending it a network socket that takes long to
+close. On such a kernel, admit only trusted users.
 
-Beside the socket lies a lock file, _SOCKET_.lock. A second objd on the same socket is refused; a socket
-file that a dead objd left behind is replaced.
+objd keeps a lock file, _SOCKET_.lock, beside the socket. It refuses to start if another objd uses the socket,
+and it replaces a socket file that a dead objd left behind.
 
 # AS A SERVICE
 
-One objd can serve all users of a machine. What is installed has a unit for *systemd*(1), which runs it as
-the user objd. Clients find its socket, /run/objd/objd.sock, where they run no objd of their own and name no
-other. Members of the group objd may connect; *socket_mode* = 0666 lets everybody in.
+One objd can serve all users of a machine. The installed *systemd*(1) unit runs it as the user objd. Clients
+use its socket, /run/objd/objd.sock, unless they name another socket or run their own objd. Members of the group
+objd may connect; *socket_mode* = 0666 admits all users.
 
 ```
-# systemd-sysusers                      makes the user and the group
+# systemd-sysusers                      creates the user and the group
 # systemctl daemon-reload
 # systemctl enable --now objd
-# usermod --append --groups objd alice  from alice's next login on
+# usermod --append --groups objd alice  takes effect at the next login
 ```
 
-It reads /etc/objd/objd.conf. The user objd must be able to read *secret_file* and to write to each
-*spill_directory*, for which /var/lib/objd is a place. *systemctl reload objd* sends SIGHUP.
-*huge_pages_reserve* needs root: set vm.nr_overcommit_hugepages by *sysctl*(8) instead, or User=root and
-CapabilityBoundingSet=CAP_NET_ADMIN CAP_DAC_OVERRIDE by *systemctl edit objd*. The directory of a
-cluster has a unit too, objdir.service: see *objdir*(8).
+The service reads /etc/objd/objd.conf. The user objd must be able to read *secret_file* and to write to each
+*spill_directory*, for example below /var/lib/objd. *systemctl reload objd* sends SIGHUP.
+
+*huge_pages_reserve* needs root. Either set vm.nr_overcommit_hugepages with *sysctl*(8) instead, or set User=root
+and CapabilityBoundingSet=CAP_NET_ADMIN CAP_DAC_OVERRIDE with *systemctl edit objd*.
+
+A cluster's directory has its own unit, objdir.service; see *objdir*(8).
 
 # SIGNALS
 
 *SIGTERM*, *SIGINT*
-	End in order: no more clients are admitted, those that are connected see the connection end, socket
-	and shared memory are given back. With *drain_to_disk* what only memory holds is then written to
-	storage, which can take minutes; another signal after a second or more cuts that short, and the log
-	says how many objects are lost. The exit status is 0.
+	Shut down cleanly, with exit status 0. objd stops accepting clients, disconnects the connected ones, and
+	releases its socket and shared memory. With *drain_to_disk*, it also writes all objects that exist only in
+	memory to storage, which can take minutes. A second signal, at least one second later, ends the drain, and
+	the log says how many objects are lost.
 
 *SIGHUP*
-	Open *log_file* anew, as is wanted after a rotation: rename the file, then send the signal. Read the
-	configuration file again, and take over *log_level* and every *pull_bandwidth*. A change of another key
-	is logged as setting_needs_restart and waits for that. If the file is wrong, no setting changes.
+	Reopen *log_file*. To rotate the log, rename the file and then send the signal. objd also reads the
+	configuration file again and applies *log_level* and all *pull_bandwidth* keys. It logs a change of any other
+	key as setting_needs_restart. If the file has an error, no setting changes.
 
 # EXIT STATUS
 
 *0*
-	Ended in order.
+	Clean shutdown.
 
 *1*
-	It could not start; the reason is on standard error and in the log. Common ones: another objd has
-	the socket, or the memory for the arena is not to be had.
+	objd could not start. The reason is on standard error and in the log. Commonly another objd uses the
+	socket, or there is not enough memory for the arena.
 
 *2*
 	The options or the configuration file are wrong.
 
 # LOG
 
-One line an event: time, level, and key=value pairs, beginning with event=. State changes are logged
-once.
+Each event is one line: time, level, and key=value pairs, of which the first is event=. A change of state is
+logged once.
 
 ```
 2026-11-22T16:00:00.123Z info event=ready socket=/run/objd/objd.sock pid=4711
@@ -118,15 +122,14 @@ once.
 # ENVIRONMENT
 
 *OBJD_SOCKET*
-	The socket, if neither option nor file says otherwise.
+	The socket, unless an option or the configuration file sets it.
 
 *XDG_RUNTIME_DIR*
-	The socket is $XDG_RUNTIME_DIR/objd/objd.sock for users other than root, where nothing else is said.
+	For users other than root, the default socket is $XDG_RUNTIME_DIR/objd/objd.sock.
 
 *NOTIFY_SOCKET*
-	Set by *systemd*(1) for services of Type=notify: objd tells it when it is ready for clients and
-	when it stops, and asks for more time than the unit allows where a large arena is filled at the start
-	or much is written at the end. See *sd_notify*(3).
+	Set by *systemd*(1) for services of Type=notify. objd reports when it is ready and when it stops. It extends
+	the unit's timeout while it populates a large arena or drains to storage. See *sd_notify*(3).
 
 *UCX_*\*
 	UCX reads its variables as usual, with the exceptions below. objd logs each variable that it ignores as
@@ -150,14 +153,14 @@ once.
 	Configuration, see *objd.conf*(5).
 
 /run/objd/objd.sock
-	The socket of the machine's objd, which root or the service runs.
+	The socket of the machine-wide objd, which root or the service runs.
 
 /var/lib/objd
-	Belongs to the service; a place for *spill_directory*.
+	The service's own folder, suitable for *spill_directory*.
 
 # EXAMPLES
 
-A daemon of one's own, for a try:
+Start a private daemon:
 
 ```
 $ objd --config /dev/null --socket /tmp/try.sock --object-store-memory 1G &

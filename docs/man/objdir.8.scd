@@ -11,24 +11,26 @@ objdir - directory of a cluster: which node holds which object
 
 # DESCRIPTION
 
-*objdir* knows which *objd*(8) of a cluster holds which object. The nodes tell it what they hold, ask it
-where others' objects are, and are told when that changes. It keeps all this in memory, about 80 bytes an
-object, and writes nothing to disk: when it is started again, the nodes tell it anew. Until they have, an
-object that it does not know of is "ask again", never "not found".
+*objdir* tracks which *objd*(8) of a cluster holds which object. Nodes report their copies to it, look up
+the locations of other objects, and subscribe to changes.
 
-Several of them make a cluster survive the loss of one: nodes tell all that they know of, and ask one. They
-need not know each other.
+objdir keeps its table in memory, about 80 bytes for each object, and writes nothing to disk. After a restart,
+the nodes report their copies again. Until they have, objdir answers "ask again" for an unknown object, never
+"not found".
 
-A wrong or old answer does no harm: who reads an object checks at its holder that it is still the same.
+With several directories, a cluster survives the loss of one. Each node reports to all of them and queries one.
+The directories do not know each other.
+
+A stale location is harmless, because a reader verifies each copy at its holder.
 
 # OPTIONS
 
 *--config* _FILE_
-	Read this configuration file instead of /etc/objd/objdir.conf. It must exist; the default one need
-	not.
+	Read this configuration file instead of /etc/objd/objdir.conf. The file must exist, whereas the
+	default file is optional.
 
 *--print-config*
-	Print each value that would be in force and where it comes from, and exit. The output is a
+	Print the effective value and the source of each setting, and exit. The output is a valid
 	configuration file.
 
 *--version*
@@ -37,40 +39,39 @@ A wrong or old answer does no harm: who reads an object checks at its holder tha
 *-h*, *--help*
 	Print help, and exit.
 
-The following are keys of the configuration file too, with underscores for dashes. An option goes before
-the file, and the file before the default.
+The following options are also keys of the configuration file, with underscores for dashes. An option overrides
+the file, and the file overrides the default.
 
 *--listen* _HOST:PORT_
-	Where nodes connect. The default, 127.0.0.1:7710, is for one machine: give the address of the
-	network that the nodes share. Port 0 takes any that is free, and logs it.
+	The address that nodes connect to. The default, 127.0.0.1:7710, serves only one machine; for a cluster, give
+	an address on the nodes' network. With port 0, objdir chooses a free port and logs it.
 
 *--secret-file* _FILE_
-	The secret that all nodes of the cluster and their directory share. It must not be readable by
-	everybody. Empty, the default: whoever reaches the port is let in. The secret keeps strangers out; it
-	does not encrypt.
+	The file with the secret that the cluster's nodes and directories share. It must not be world-readable. By
+	default there is no secret, and any process that reaches the port is admitted. The secret authenticates
+	peers; it does not encrypt.
 
 *--net-devices* _LIST_, *--ucx-transports* _LIST_
 	The devices and transports that UCX may use, as in *objd.conf*(5). objdir treats UCX's variables as
 	*objd*(8) does.
 
 *--lease-ms* _MS_
-	A node that is silent for so long is dead, and its copies are forgotten. Default 1000.
+	A node that is silent for this long is declared dead, and its copies are dropped. Default 1000.
 
 *--rebuild-grace-ms* _MS_
-	How long after the start nodes may take to find the way back, before an unknown object is "not
-	found". Default 3000.
+	How long after its start objdir waits for nodes to reconnect before it answers "not found". Default 3000.
 
 *--inventory-stall-ms* _MS_
-	A node that stands still for so long while it tells what it holds is dead. Default 10000.
+	A node that makes no progress for this long while it lists its copies is declared dead. Default 10000.
 
 *--nodes-max* _N_
-	Nodes alive at once, up to 880.
+	The maximum number of live nodes, up to 880.
 
 *--objects-max* _N_
-	Objects known at once. Copies of further ones are refused.
+	The maximum number of objects. Reports of further objects are refused.
 
 *--subscriptions-per-peer-max* _N_
-	Objects that one node may wait for at once. Default 131072.
+	The maximum number of objects that one node may wait for. Default 131072.
 
 *--poll-us* _US_
 	How long to poll after the last message before sleeping. Default 200.
@@ -81,10 +82,10 @@ the file, and the file before the default.
 # SIGNALS
 
 *SIGTERM*, *SIGINT*
-	End in order. The exit status is 0.
+	Shut down cleanly, with exit status 0.
 
 *SIGHUP*
-	Open *log_file* anew, as is wanted after a rotation. The configuration is not read again.
+	Reopen *log_file*, for log rotation. The configuration is not read again.
 
 # READINESS
 
@@ -93,12 +94,12 @@ as the user objd; see "AS A SERVICE" in *objd*(8).
 
 # EXIT STATUS
 
-0 after a signal to end; 1 if it could not start, with the reason on standard error; 2 for a wrong option
+0 after a clean shutdown; 1 if objdir could not start, with the reason on standard error; 2 for a wrong option
 or configuration.
 
 # EXAMPLES
 
-A configuration file, whose form is that of *objd.conf*(5). Nodes name this address as their *directory*:
+A configuration file, in the syntax of *objd.conf*(5). Nodes set *directory* to this address:
 
 ```
 listen = 10.0.0.1:7710
