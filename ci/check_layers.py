@@ -85,6 +85,7 @@ ONLY_IN = {
     r"tsl/": ["base/flat_map.hh"],
     r"spdlog/": ["base/log.hh", "base/log.cc"],
     r"nlohmann/": ["node", "tools", "tests"],
+    r"httplib\.h": ["tools/objctl/exporter"],
     r"CLI/": ["tools"],
     r"systemd/": ["tools/objd", "tools/objdir"],
     r"benchmark/": ["bench"],

@@ -118,8 +118,8 @@ They may stand before or after the command.
 	standard output is no terminal, or objctl runs in the background, the frames are printed one after
 	the other.
 
-*metrics* [*-o*|*--output* _FILE_]
-	Print the daemon's state as metrics for Prometheus, or replace _FILE_ by them at once. See METRICS.
+*metrics* [*-o*|*--output* _FILE_ | *--listen* _HOST:PORT_]
+	Print the daemon's state as metrics for Prometheus, replace _FILE_ by them at once, or serve them over HTTP. See METRICS.
 
 *nodes*
 	Show the nodes of the cluster as the directory knows them: number, status, address, how much of the
@@ -354,6 +354,11 @@ of each spill directory have the label directory, and so have those of the clust
 *objd_blockers_bytes* and *objd_blockers_objects* the label why. *objd_cluster_nodes* counts the nodes by status, as the
 directory knows them.
 
+*objd_get_latency_seconds* is a histogram with the label phase; get_latency above explains the phases.
+*objd_cluster_received_bytes_total* and *objd_cluster_sent_bytes_total* have the label transport, and the latter
+exists for ucx only. The sum of *objd_cluster_received_from_bytes_total* over all nodes, by holder, is what each
+node sent over any transport.
+
 If objd does not answer, *objd_up* is 0 and nothing else is there; the exit status tells it too. Where
 node_exporter runs, its textfile collector can read them, with a line in a file of /etc/cron.d:
 
@@ -361,18 +366,16 @@ node_exporter runs, its textfile collector can read them, with a line in a file 
 * * * * * root /usr/local/bin/objctl metrics --output /var/lib/prometheus/node-exporter/objd.prom
 ```
 
-Where there is none, a script answers Prometheus itself:
+With *--listen*, objctl prints its URL and answers GET /metrics until SIGTERM, SIGINT or SIGHUP, and then exits
+with 0. Each request reads the daemon's current state. While objd is down the answer is *objd_up* 0, so objctl
+need not restart with it. _HOST_ is a name, an IPv4 address or an IPv6 address in brackets; 0.0.0.0 means all IPv4
+addresses and [::] all of both kinds. Port 0 takes a free port. There is no authentication and no TLS.
 
-```
-#!/bin/sh
-# objd-metrics, for: socat TCP-LISTEN:9461,reuseaddr,fork EXEC:objd-metrics
-sed '/^.$/q' > /dev/null   # the request, to its empty line
-printf 'HTTP/1.0 200 OK\\r\\nContent-Type: text/plain; version=0.0.4\\r\\n\\r\\n'
-exec objctl metrics
-```
+A request may take 10 s and 16 KiB. Beyond 64 open connections, a new one displaces the oldest.
 
-Worth an alarm: *objd_up* or *objd_cluster_directory_connected* at 0, *objd_storage_trouble* or
-*objd_waiting_creates* above 0 for minutes, and any increase of *objd_out_of_memory_total*.
+The unit objd-metrics.service runs this on localhost:9461. OBJD_METRICS_LISTEN in /etc/default/objd-metrics sets
+another address. Alert rules (objd-alerts.yml) and a Grafana dashboard (objd-dashboard.json) are installed in
+share/objd below the prefix.
 
 # ENVIRONMENT
 

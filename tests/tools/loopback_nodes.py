@@ -5,6 +5,7 @@ import pathlib
 import subprocess
 import tempfile
 import time
+import urllib.parse
 
 
 def wait_until(condition):
@@ -70,3 +71,10 @@ class Node:
 
     def get(self, name):
         return len(self.run("get", f"name:{name}", "-"))
+
+
+def start_exporter(case, objctl, address="127.0.0.1:0"):
+    """The process of `objctl metrics --listen`, and its port."""
+    process = spawn(case, [*objctl, "--json", "metrics", "--listen", address],
+                    stdout=subprocess.PIPE)
+    return process, urllib.parse.urlsplit(json.loads(process.stdout.readline())["url"]).port

@@ -17,8 +17,8 @@ units=()
 while [ $# -gt 0 ]; do
   unit=$folder/$(basename "$1")
   # Where it will be installed nothing may be yet.
-  sed "s|^ExecStart=.*/$(basename "$2")$|ExecStart=$2|" "$1" > "$unit"
-  grep -qxF "ExecStart=$2" "$unit"
+  sed "s|^ExecStart=[^ ]*/$(basename "$2")\b|ExecStart=$2|" "$1" > "$unit"
+  grep -qwF "ExecStart=$2" "$unit"
   units+=("$unit")
   shift 2
 done

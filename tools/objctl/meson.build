@@ -6,6 +6,10 @@ completion_script = configure_file(
   output: 'completion_script.cc',
   configuration: {'SCRIPT': import('fs').read('../completion/objctl')})
 
+# objctl finds it by a relative path, so that an installation can be moved.
+exporter_dir = get_option('libexecdir') / 'objd'
+exporter_from_bindir = '..' / exporter_dir
+
 # Apart from main(), so that tests can link it with another libobj.
 objctl_lib = static_library('objctl',
   'cli/argument_types.cc',
@@ -77,7 +81,8 @@ objctl_lib = static_library('objctl',
   'term/terminal.cc',
   'term/time_text.cc',
   include_directories: project_root,
-  cpp_args: '-DOBJCTL_VERSION="@0@"'.format(meson.project_version()),
+  cpp_args: ['-DOBJCTL_VERSION="@0@"'.format(meson.project_version()),
+             '-DOBJCTL_EXPORTER_DIR="@0@"'.format(exporter_from_bindir)],
   override_options: tool_options,
   dependencies: [obj_dep.partial_dependency(compile_args: true, includes: true), base_dep, listen_address_dep,
                  store_dep, verbs_dep, cli11, json, fmt])
@@ -89,3 +94,19 @@ objctl = executable('objctl', 'main.cc',
   dependencies: [obj_dep, cli11, json, fmt],
   install_rpath: beside_library,
   install: true)
+
+# `objctl metrics --listen`. It implements httplib::Stream, which changes between minor versions.
+httplib = dependency('cpp-httplib', version: ['>= 0.11.4', '< 0.12'], required: get_option('exporter'))
+if httplib.found()
+  objctl_exporter = executable('objctl-exporter',
+    'exporter/http_server.cc',
+    'exporter/listen_sockets.cc',
+    'exporter/main.cc',
+    include_directories: project_root,
+    link_with: objctl_lib,
+    override_options: tool_options,
+    dependencies: [obj_dep, cli11, json, fmt, httplib, threads],
+    install_rpath: '$ORIGIN' / '..' / '..' / get_option('libdir'),
+    install_dir: exporter_dir,
+    install: true)
+endif

@@ -6,7 +6,7 @@ if unit_dir == ''
   unit_dir = get_option('prefix') / 'lib' / 'systemd' / 'system'
 endif
 units = []
-foreach unit : ['objd.service', 'objdir.service']
+foreach unit : ['objd.service', 'objdir.service', 'objd-metrics.service']
   units += configure_file(input: unit + '.in', output: unit,
     configuration: {'bindir': get_option('prefix') / get_option('bindir')},
     install_dir: unit_dir)

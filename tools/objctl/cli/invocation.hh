@@ -78,7 +78,8 @@ struct TopOptions {
 };
 
 struct MetricsOptions {
-  std::string output;  // empty: standard output
+  std::string output;    // empty: standard output
+  std::string listen{};  // HOST:PORT; empty: print once
 };
 
 struct NodesOptions {};

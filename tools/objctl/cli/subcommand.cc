@@ -120,7 +120,13 @@ class Metrics : public Plain<MetricsOptions> {
                     "Write them to this file, which is replaced at once; - is standard output")
         ->check(is_not_empty())
         ->type_name("FILE");
-    add_examples(*app, "  objctl metrics --output /var/lib/prometheus/node-exporter/objd.prom\n");
+    app->add_option("--listen", options_.listen, "Serve them at http://HOST:PORT/metrics instead")
+        ->transform(is_address())
+        ->excludes("--output")
+        ->type_name("HOST:PORT");
+    add_examples(*app,
+                 "  objctl metrics --listen 0.0.0.0:9461\n"
+                 "  objctl metrics --output /var/lib/prometheus/node-exporter/objd.prom\n");
     return app;
   }
 };

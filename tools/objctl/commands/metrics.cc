@@ -1,5 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
 // tools/objctl/commands/metrics.cc -- `objctl metrics`: the daemon's state for Prometheus.
+#include <unistd.h>
+
+#include <cerrno>
+#include <filesystem>
+#include <vector>
+
 #include "tools/objctl/commands/commands.hh"
 #include "tools/objctl/io/interruption.hh"
 #include "tools/objctl/pages/metrics_page.hh"
@@ -9,7 +15,34 @@
 namespace objctl {
 namespace {
 
-Outcome<std::string> ask(const GlobalOptions& global) {
+// Replaces this process by objctl-exporter, so it returns only a failure.
+std::unexpected<Failure> become_exporter(const std::string& address, const GlobalOptions& global) {
+  std::vector<std::string> words = {"objctl", "metrics", "--listen=" + address};
+  if (!global.socket.empty()) words.push_back("--socket=" + global.socket);
+  if (global.timeout_ms) words.push_back("--timeout=" + std::to_string(*global.timeout_ms));
+  if (global.json) words.emplace_back("--json");
+  std::vector<char*> arguments;
+  for (std::string& word : words) arguments.push_back(word.data());
+  arguments.push_back(nullptr);
+
+  std::error_code ignored;
+  const auto folder = std::filesystem::read_symlink("/proc/self/exe", ignored).parent_path();
+  const auto installed = (folder / OBJCTL_EXPORTER_DIR / "objctl-exporter").lexically_normal();
+  // In a build tree it is beside objctl.
+  for (const std::filesystem::path& program : {installed, folder / "objctl-exporter"}) {
+    if (folder.empty()) break;  // without /proc, the paths would be relative to the caller's folder
+    ::execv(program.c_str(), arguments.data());
+    if (errno != ENOENT) return system_failure(errno, "run " + program.string());
+  }
+  return std::unexpected(Failure{OBJ_ESYSTEM, "metrics --listen",
+                                 installed.string() +
+                                     " is missing; install cpp-httplib (libcpp-httplib-dev), then "
+                                     "build and install objd with -Dexporter=enabled"});
+}
+
+}  // namespace
+
+Outcome<std::string> read_metrics(const GlobalOptions& global) {
   OBJCTL_TRY(const Session session, Session::open(global, Session::Access::kRead));
   OBJCTL_TRY(const Json status, status_report(session, 0));
   Json nodes;
@@ -20,11 +53,10 @@ Outcome<std::string> ask(const GlobalOptions& global) {
   return metrics_page(status, nodes);
 }
 
-}  // namespace
-
 // A failure to ask is written too: the numbers of an objd that is gone must not stay.
 Outcome<int> run(const MetricsOptions& options, const GlobalOptions& global) {
-  const Outcome<std::string> page = ask(global);
+  if (!options.listen.empty()) return become_exporter(options.listen, global);
+  const Outcome<std::string> page = read_metrics(global);
   const std::string text = page.has_value() ? *page : metrics_page_of_silence();
   const Interruption interruption;
   OBJCTL_TRY(OutputFile output, OutputFile::open(options.output.empty() ? "-" : options.output));

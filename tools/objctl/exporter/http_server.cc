@@ -1,0 +1,170 @@
+// SPDX-License-Identifier: Apache-2.0
+// cpp-httplib parses, routes and answers requests. Its own accept loop is not used: that one limits
+// neither the size nor the duration of a request, so a few slow clients occupy all of its threads.
+#include "tools/objctl/exporter/http_server.hh"
+
+#include <httplib.h>
+#include <poll.h>
+#include <sys/socket.h>
+
+#include <algorithm>
+#include <atomic>
+#include <cerrno>
+#include <cstdint>
+#include <list>
+#include <system_error>
+#include <thread>
+#include <vector>
+
+#include "base/clock.hh"
+
+namespace objctl {
+namespace {
+
+constexpr size_t kRequestBytesMax = 16 << 10;  // Prometheus sends about 300
+constexpr int32_t kTransferMs = 10'000;        // Prometheus's default scrape timeout
+constexpr size_t kConnectionsMax = 64;
+// A displaced connection keeps its thread while that waits for a daemon that does not answer.
+constexpr size_t kThreadsMax = 4 * kConnectionsMax;
+constexpr int kAcceptRetryMs = 100;
+
+// A non-blocking socket with one deadline for the whole request and one for the whole response.
+class BoundedStream final : public httplib::Stream {
+ public:
+  explicit BoundedStream(int fd) : fd_(fd), deadline_ns_(new_deadline_ns()) {}
+
+  bool is_readable() const override { return wait_for(POLLIN); }
+  bool is_writable() const override { return true; }  // write() waits
+
+  ssize_t read(char* bytes, size_t size) override {
+    if (left_bytes_ == 0 || !wait_for(POLLIN)) return -1;
+    const ssize_t received = ::recv(fd_, bytes, std::min(size, left_bytes_), 0);
+    if (received > 0) left_bytes_ -= static_cast<size_t>(received);
+    return received;
+  }
+
+  ssize_t write(const char* bytes, size_t size) override {
+    if (!std::exchange(is_responding_, true)) deadline_ns_ = new_deadline_ns();
+    return wait_for(POLLOUT) ? ::send(fd_, bytes, size, MSG_NOSIGNAL) : -1;
+  }
+
+  // No handler looks at the addresses.
+  void get_remote_ip_and_port(std::string&, int&) const override {}
+  void get_local_ip_and_port(std::string&, int&) const override {}
+  socket_t socket() const override { return fd_; }
+
+ private:
+  static uint64_t new_deadline_ns() {
+    return obj::deadline_after_ms(obj::monotonic_ns(), kTransferMs);
+  }
+
+  bool wait_for(short event) const {
+    const uint64_t now_ns = obj::monotonic_ns();
+    if (now_ns >= deadline_ns_) return false;
+    const timespec left = obj::timespec_of(deadline_ns_ - now_ns);
+    pollfd waited{fd_, event, 0};
+    return ::ppoll(&waited, 1, &left, nullptr) > 0;
+  }
+
+  const int fd_;
+  uint64_t deadline_ns_;
+  size_t left_bytes_ = kRequestBytesMax;
+  bool is_responding_ = false;
+};
+
+class Responder final : private httplib::Server {
+ public:
+  explicit Responder(const std::function<std::string()>& page) : page_(page) {
+    // This handler runs before a body would be read.
+    set_pre_routing_handler([this](const httplib::Request& request, httplib::Response& response) {
+      route(request, response);
+      return HandlerResponse::Handled;
+    });
+  }
+
+  void answer(int fd) {
+    BoundedStream stream(fd);
+    bool is_closed = false;
+    // Every scrape is a new page, so a range of it has no use.
+    process_request(stream, true, is_closed,
+                    [](httplib::Request& request) { request.ranges.clear(); });
+  }
+
+ private:
+  void route(const httplib::Request& request, httplib::Response& response) const {
+    if (request.method != "GET" && request.method != "HEAD") {
+      response.status = 405;
+      response.set_header("Allow", "GET, HEAD");
+    } else if (request.path == "/metrics") {
+      response.set_content(page_(), "text/plain; version=0.0.4; charset=utf-8");
+    } else {
+      response.status = request.path == "/" ? 200 : 404;
+      response.set_content("objd's metrics are at /metrics\n", "text/plain");
+    }
+  }
+
+  const std::function<std::string()>& page_;
+};
+
+class Connection {
+ public:
+  Connection(obj::UniqueFd socket, Responder& responder)
+      : socket_(std::move(socket)), thread_([this, &responder] {
+          responder.answer(socket_.get());
+          ::shutdown(socket_.get(), SHUT_RDWR);
+          is_done_ = true;
+        }) {}
+
+  bool is_done() const { return is_done_; }
+  bool is_open() const { return !is_aborted_; }
+  // Makes the thread's reads and writes fail.
+  void abort() {
+    ::shutdown(socket_.get(), SHUT_RDWR);
+    is_aborted_ = true;
+  }
+
+ private:
+  obj::UniqueFd socket_;
+  bool is_aborted_ = false;
+  std::atomic<bool> is_done_ = false;  // set by the thread, read by the accept loop
+  std::jthread thread_;                // last, so that it is joined before the socket closes
+};
+
+// False if the process lacks descriptors, memory or threads.
+bool accept_connection(int listener, std::list<Connection>& connections, Responder& responder) {
+  connections.remove_if(std::mem_fn(&Connection::is_done));
+  obj::UniqueFd socket(::accept4(listener, nullptr, nullptr, SOCK_NONBLOCK | SOCK_CLOEXEC));
+  if (socket.get() < 0) return errno == EAGAIN || errno == ECONNABORTED;
+  if (connections.size() >= kThreadsMax) return false;
+  const auto open = std::ranges::count_if(connections, &Connection::is_open);
+  if (static_cast<size_t>(open) >= kConnectionsMax) {
+    std::ranges::find_if(connections, &Connection::is_open)->abort();
+  }
+  try {
+    connections.emplace_back(std::move(socket), responder);
+  } catch (const std::system_error&) {
+    return false;
+  }
+  return true;
+}
+
+}  // namespace
+
+void serve_metrics(std::span<const obj::UniqueFd> listeners, int stop_fd,
+                   const std::function<std::string()>& page) {
+  Responder responder(page);
+  std::list<Connection> connections;  // the oldest first
+  std::vector<pollfd> waited{{stop_fd, POLLIN, 0}};
+  for (const obj::UniqueFd& listener : listeners) waited.push_back({listener.get(), POLLIN, 0});
+  while (waited.front().revents == 0) {
+    if (::poll(waited.data(), waited.size(), -1) <= 0) continue;
+    for (const pollfd& listener : std::span(waited).subspan(1)) {
+      if (listener.revents != 0 && !accept_connection(listener.fd, connections, responder)) {
+        ::poll(waited.data(), 1, kAcceptRetryMs);
+      }
+    }
+  }
+  for (Connection& connection : connections) connection.abort();
+}
+
+}  // namespace objctl
