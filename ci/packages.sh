@@ -7,6 +7,7 @@ build_packages=(
   g++ meson ninja-build pkgconf
   libboost-dev        # Boost.Intrusive, in store/
   libcli11-dev        # command lines of the tools
+  libcpp-httplib-dev  # HTTP of objctl metrics --listen
   libfmt-dev          # text of the tools; spdlog brings it as well
   libmimalloc-dev     # the daemons' malloc
   robin-map-dev       # hash tables of what is in flight
@@ -36,6 +37,7 @@ test_packages=(
   ccache              # what one clone has compiled serves the next
   git                 # which files are the project's
   systemd procps      # systemd-analyze, which checks the units; kill, which they call
+  prometheus          # scrapes objctl metrics; promtool checks the alert rules
   ucx-utils           # ucx_perftest, the yardstick of the fabric's figures
   iproute2 util-linux # ip, unshare and setpriv, for tests that need other networks, users or file systems
 )

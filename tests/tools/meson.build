@@ -8,9 +8,9 @@ man_pages = meson.project_source_root() / 'docs' / 'man'
 completions = meson.project_source_root() / 'tools' / 'completion'
 
 test('tools/completion', files('completion_test.sh'), args: completions / 'objctl', suite: 'tools')
-# UCX's constructors would slow each command down, and take over its signals.
+# UCX's constructors would slow each command down, and take over its signals. cpp-httplib would slow it too.
 test('tools/objctl_without_ucx', find_program('sh'),
-  args: ['-c', 'needed=$(ldd "$0") && ! echo "$needed" | grep "libuc[ps]"', objctl], suite: 'tools')
+  args: ['-c', 'needed=$(ldd "$0") && ! echo "$needed" | grep -E "libuc[ps]|httplib"', objctl], suite: 'tools')
 test('tools/man_pages', python,
   args: [files('man_pages_test.py', '../../client/include/obj/obj.h'), man_pages / 'libobj.3.scd',
          meson.get_compiler('c').cmd_array()],
@@ -28,6 +28,12 @@ endforeach
 test('tools/site_network', python, args: [files('site_network_test.py'), objd, objdir, objctl],
   suite: 'tools', timeout: 180)
 test('tools/get_metrics', python, args: [files('get_metrics_test.py'), objd, objctl], suite: 'tools', timeout: 180)
+if httplib.found()
+  foreach name : ['exporter', 'prometheus']
+    test('tools/' + name, python, args: [files(name + '_test.py'), objd, objctl], depends: objctl_exporter,
+      suite: 'tools', timeout: 180)
+  endforeach
+endif
 test('tools/typed_values', python, args: [files('typed_values_test.py'), objd, objdir, objctl], suite: 'tools')
 test('tools/readme_tour', files('readme_tour_test.sh'),
   args: [meson.project_source_root() / 'README.md', objd, objctl], suite: 'tools', timeout: 120)
@@ -35,7 +41,8 @@ test('tools/service', files('service_test.sh'),
   args: [meson.project_build_root(), units[0]], depends: [objd, objctl],
   suite: 'tools', timeout: 180)
 test('tools/units', files('units_test.sh'),
-  args: [units[0], objd.full_path(), units[1], objdir.full_path()], depends: [objd, objdir],
+  args: [units[0], objd.full_path(), units[1], objdir.full_path(), units[2], objctl.full_path()],
+  depends: [objd, objdir, objctl],
   suite: 'tools')
 
 # program: [its pages]

@@ -1,0 +1,100 @@
+# SPDX-License-Identifier: Apache-2.0
+# Prometheus alert rules for objd. Name this file under rule_files in prometheus.yml.
+# ObjdExporterDown expects the scrape job to be called "objd".
+groups:
+  - name: objd
+    rules:
+      - alert: ObjdExporterDown
+        expr: up{job="objd"} == 0
+        for: 2m
+        labels: {severity: warning}
+        annotations:
+          summary: "Prometheus cannot scrape {{ $labels.instance }}. Check the host and objd-metrics.service."
+
+      - alert: ObjdDown
+        expr: objd_up == 0
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "objd on {{ $labels.instance }} does not answer. See journalctl -u objd."
+
+      - alert: ObjdRestarting
+        expr: resets(objd_uptime_seconds[30m]) >= 3
+        labels: {severity: warning}
+        annotations:
+          summary: "objd on {{ $labels.instance }} keeps restarting. See journalctl -u objd."
+
+      - alert: ObjdDirectoryUnreachable
+        expr: objd_cluster_directory_connected == 0
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.instance }} reaches no directory and cannot locate objects. Run objctl doctor there."
+
+      - alert: ObjdDirectoryReplicaUnreachable
+        expr: objd_cluster_directories_connected == 0 and ignoring (directory) objd_cluster_directory_connected == 1
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} cannot reach the directory at {{ $labels.directory }} and relies on the others."
+
+      - alert: ObjdOutOfMemory
+        expr: increase(objd_out_of_memory_total[10m]) > 0
+        labels: {severity: warning}
+        annotations:
+          summary: "Puts on {{ $labels.instance }} failed for lack of memory. objctl status shows who holds it."
+
+      - alert: ObjdPutsWaiting
+        expr: objd_waiting_creates > 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "Puts on {{ $labels.instance }} are waiting for memory. objctl status shows who holds it."
+
+      - alert: ObjdObjectTableNearlyFull
+        expr: objd_table_objects / objd_table_objects_max > 0.9
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: "The object table on {{ $labels.instance }} is over 90% full. Raise objects_max."
+
+      - alert: ObjdRemoteGetsFailing
+        expr: increase(objd_remote_failures_total[10m]) > 0
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} could not fetch objects from other nodes. Look for pull_failed in its log."
+
+      # Lookup is left out: it includes waiting for an object that has not been put yet.
+      - alert: ObjdSlowGets
+        expr: histogram_quantile(0.9, rate(objd_get_latency_seconds_bucket{phase!="lookup"}[5m])) > 5
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "A tenth of the slow gets on {{ $labels.instance }} spend over 5 s in the phase {{ $labels.phase }}."
+
+      - alert: ObjdRdmaFallback
+        expr: objd_cluster_downgrades_everywhere == 1 or objd_cluster_downgrades_nodes > 0
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} has RDMA but reads over TCP. objctl nodes shows why."
+
+      - alert: ObjdStorageUnwritable
+        expr: objd_storage_trouble == 1
+        for: 5m
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.instance }} cannot spill. objctl spill-status shows why."
+
+      - alert: ObjdSpillDirectoryFailed
+        expr: objd_storage_directories_working == 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} has stopped using {{ $labels.directory }}. objctl spill-status shows why."
+
+      - alert: ObjdDamagedRecords
+        expr: increase(objd_storage_damaged_records_total[1h]) > 0
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.instance }} found spilled objects damaged or missing. Check its disks."
