@@ -1,9 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
-// What a start does with a directory: lock it, read its indexes, and settle what was under way when
-// the last daemon ended. Blocks.
+#include "spill/disk/directory_recovery.hh"
+
 #include <algorithm>
 #include <chrono>
 #include <functional>
+#include <iterator>
 #include <thread>
 #include <utility>
 
@@ -14,7 +15,6 @@
 #include "spill/checksum.hh"
 #include "spill/disk/record_check.hh"
 #include "spill/disk/segment_recovery.hh"
-#include "spill/disk/spill_directory.hh"
 #include "spill/store_mark.hh"
 
 namespace obj {
@@ -23,31 +23,30 @@ namespace {
 // The writes of a daemon that was killed take less.
 constexpr uint64_t kLockQuietNs = 1'000'000'000;
 
-}  // namespace
-
-class SpillDirectory::Opening {
+class DirectoryRecovery {
  public:
-  Opening(SpillDirectory& directory, SpillFindings& findings)
-      : to_(directory), io_(directory.io_), findings_(findings) {}
+  DirectoryRecovery(SegmentFiles& files, SpillFindings& findings)
+      : files_(files), io_(files.io), findings_(findings) {}
 
-  Result<void> run() {
-    OBJ_TRY(to_.directory_, io_.open_directory(to_.options_.path));
+  Result<RecoveredDirectory> run() {
+    OBJ_TRY(files_.directory, io_.open_directory(files_.options.path));
     const auto read = read_all();
-    if (!read) to_.close_files();
-    return read;
+    if (read) return std::move(recovered_);
+    files_.close();
+    return std::unexpected(read.error());
   }
 
  private:
   Result<void> read_all() {
-    OBJ_TRY(to_.lock_, lock());
-    OBJ_TRY(to_.mark_, find_mark());
-    OBJ_TRY(std::vector<std::string> names, io_.list(to_.directory_));
+    OBJ_TRY(files_.lock, lock());
+    OBJ_TRY(recovered_.mark, find_mark());
+    OBJ_TRY(std::vector<std::string> names, io_.list(files_.directory));
     std::ranges::sort(names);
     warn_of_other_kind(names);
     for (const std::string& name : names) {
       const auto number = segment_number(name);
-      if (!number || !to_.is_own(*number)) continue;
-      to_.next_number_ = std::max(to_.next_number_, static_cast<uint32_t>(*number) + 1);
+      if (!number || !files_.is_own(*number)) continue;
+      recovered_.next_number = std::max(recovered_.next_number, static_cast<uint32_t>(*number) + 1);
       if (const auto done = open_segment(*number, name); !done) {
         return std::unexpected(done.error());
       }
@@ -61,29 +60,29 @@ class SpillDirectory::Opening {
   void warn_of_other_kind(const std::vector<std::string>& names) const {
     const auto is_other = [this](const std::string& name) {
       const auto number = segment_number(name);
-      return number && (owner_of(*number) != 0) != to_.options_.is_shared;
+      return number && (owner_of(*number) != 0) != files_.options.is_shared;
     };
     const auto segments = std::ranges::count_if(names, is_other);
     if (segments == 0) return;
     log::warn("spill_segments_not_read",
-              {{"directory", to_.options_.path},
+              {{"directory", files_.options.path},
                {"segments", segments},
-               {"cause", to_.options_.is_shared ? "they were written without ?shared=true"
-                                                : "they were written with ?shared=true"}});
+               {"cause", files_.options.is_shared ? "they were written without ?shared=true"
+                                                  : "they were written with ?shared=true"}});
   }
 
   Result<DiskFile> lock() {
-    const std::string name = lock_name(to_.options_.owner);
+    const std::string name = lock_name(files_.options.owner);
     const uint64_t begin_ns = monotonic_ns();
-    const uint64_t until_ns = begin_ns + to_.options_.lock_patience_ns;
+    const uint64_t until_ns = begin_ns + files_.options.lock_patience_ns;
     bool is_told = false;
     for (;;) {
-      auto locked = io_.lock(to_.directory_, name);
+      auto locked = io_.lock(files_.directory, name);
       const bool is_taken = !locked && locked.error().code == ErrorCode::kExists;
       if (!is_taken || monotonic_ns() >= until_ns) return locked;
       if (monotonic_ns() - begin_ns > kLockQuietNs && !std::exchange(is_told, true)) {
         log::info("spill_directory_locked",
-                  {{"directory", to_.options_.path},
+                  {{"directory", files_.options.path},
                    {"waiting_ms_max", (until_ns - begin_ns) / 1'000'000}});
       }
       std::this_thread::sleep_for(std::chrono::milliseconds(50));
@@ -92,12 +91,12 @@ class SpillDirectory::Opening {
 
   // By what the first node that came here called it.
   Result<uint32_t> find_mark() {
-    if (!to_.options_.is_shared) return 0;
+    if (!files_.options.is_shared) return 0;
     const std::string proposal = to_hex(random_object_id());
-    OBJ_TRY(const std::string identity, io_.settle_text(to_.directory_, "identity", proposal));
+    OBJ_TRY(const std::string identity, io_.settle_text(files_.directory, "identity", proposal));
     // Other nodes will be told of records by that name: it must not change with a power loss.
     if (identity == proposal) {
-      const DiskOrder order{.kind = DiskOrder::Kind::kSync, .file = to_.directory_};
+      const DiskOrder order{.kind = DiskOrder::Kind::kSync, .file = files_.directory};
       if (const auto synced = io_.run_now(order); !synced) return std::unexpected(synced.error());
     }
     return store_mark(identity);
@@ -105,7 +104,7 @@ class SpillDirectory::Opening {
 
   // An error that others would share: without descriptors all that follow would be skipped.
   Result<void> open_segment(SegmentNumber number, const std::string& name) {
-    const auto file = io_.open_file(to_.directory_, name, DiskIo::Open::kReadWrite);
+    const auto file = io_.open_file(files_.directory, name, DiskIo::Open::kReadWrite);
     if (!file && is_out_of_files(file.error())) return std::unexpected(file.error());
     if (!file) {
       skip(name, file.error());
@@ -116,7 +115,7 @@ class SpillDirectory::Opening {
     io_.close_file(*file);
     // Made, and never used: its header is part of its first commit.
     if (read.error().code == ErrorCode::kNotFound) {
-      (void)io_.remove_file(to_.directory_, name);
+      (void)io_.remove_file(files_.directory, name);
     } else {
       skip(name, read.error());
     }
@@ -126,7 +125,7 @@ class SpillDirectory::Opening {
   void skip(const std::string& name, const Error& error) {
     findings_.damaged_segments++;
     log::error("spill_segment_skipped",
-               {{"directory", to_.options_.path},
+               {{"directory", files_.options.path},
                 {"segment", name},
                 {"cause", error},
                 {"then",
@@ -162,9 +161,9 @@ class SpillDirectory::Opening {
       (void)io_.run_now(order);  // else the writes will say so
     }
     take(name, std::move(found));
-    to_.files_.emplace(number, file);
+    files_.open.emplace(number, file);
     // The header is written anew with the next commit.
-    if (!told && header) to_.new_segments_.push_back(number);
+    if (!told && header) recovered_.backlog.headers.push_back(number);
     return {};
   }
 
@@ -205,7 +204,7 @@ class SpillDirectory::Opening {
     segment.close_room();
     findings_.unread_pages += pages.size();
     log::error("spill_index_unread",
-               {{"directory", to_.options_.path},
+               {{"directory", files_.options.path},
                 {"segment", name},
                 {"pages", pages.size()},
                 {"then",
@@ -227,7 +226,7 @@ class SpillDirectory::Opening {
     OBJ_TRY(const auto unread, read_index(file, pages_max, note_written));
     if (!unread.empty()) return std::unexpected(Error{ErrorCode::kSystem, EIO, "segment index"});
     OBJ_TRY(const SegmentShape shape, rebuild_shape(file_bytes, header, written_pages));
-    log::warn("spill_header_rebuilt", {{"directory", to_.options_.path}, {"segment", name}});
+    log::warn("spill_header_rebuilt", {{"directory", files_.options.path}, {"segment", name}});
     return shape;
   }
 
@@ -235,7 +234,7 @@ class SpillDirectory::Opening {
     findings_.damaged_entries += found.damaged_entries;
     findings_.lost_records += found.lost_records;
     if (found.damaged_entries + found.lost_records + found.damaged_pages > 0) {
-      log::error("spill_index_damaged", {{"directory", to_.options_.path},
+      log::error("spill_index_damaged", {{"directory", files_.options.path},
                                          {"segment", name},
                                          {"damaged_entries", found.damaged_entries},
                                          {"damaged_pages", found.damaged_pages},
@@ -243,21 +242,21 @@ class SpillDirectory::Opening {
     }
     durable_ = std::max(durable_, found.durable_sequence);
     last_ = std::max(last_, found.last_sequence);
-    to_.segments_.add(std::move(found.segment));
+    files_.segments.add(std::move(found.segment));
   }
 
   // Records that the last commits may not have completed: believed if all their bytes are there, or
   // cannot be read now, since most were acknowledged and a restore compares the checksum again.
   // Then pages and bytes are made durable, since what was read may have been in a cache only.
   void settle() {
-    for (auto& [number, segment] : to_.segments_) {
+    for (auto& [number, segment] : files_.segments) {
       std::vector<IndexEntry> doubtful;
       segment.for_each([&](const IndexEntry& entry) {
         if (entry.sequence > durable_) doubtful.push_back(entry);
       });
-      std::vector<Removal> gone;
+      std::vector<PendingRemoval> gone;
       for (const IndexEntry& entry : doubtful) {
-        const auto whole = is_whole(to_.files_.at(number), expected(number, entry));
+        const auto whole = is_whole(files_.open.at(number), expected(number, entry));
         if (!whole) note_unread(number, entry, whole.error());
         if (whole.value_or(true)) continue;
         segment.retract(entry.offset());
@@ -266,28 +265,28 @@ class SpillDirectory::Opening {
       findings_.unfinished_records += gone.size();
       if (doubtful.empty() && !segment.is_dirty()) continue;
       if (make_durable(segment)) {
-        for (const Removal& each : gone) segment.settle(each.offset, each.size_bytes);
+        for (const PendingRemoval& each : gone) segment.settle(each.offset, each.size_bytes);
       } else {
         // A later commit does it; until then the room is kept.
-        to_.removals_.insert(to_.removals_.end(), gone.begin(), gone.end());
+        std::ranges::copy(gone, std::back_inserter(recovered_.backlog.removals));
       }
     }
-    to_.sequences_ = SequenceLine(std::max(durable_, last_) + 1);
-    to_.promised_ = durable_;
+    recovered_.backlog.last_sequence = last_;
+    recovered_.backlog.durable_sequence = durable_;
   }
 
   void note_unread(SegmentNumber number, const IndexEntry& entry, const Error& error) {
     findings_.unread.insert(place_of(number, entry));
     if (std::exchange(said_unread_, true)) return;
     log::warn("spill_record_not_checked",
-              {{"directory", to_.options_.path},
+              {{"directory", files_.options.path},
                {"segment", segment_name(number)},
                {"cause", error},
                {"then", "it is kept, and checked when it is restored"}});
   }
 
   bool make_durable(Segment& segment) {
-    const DiskFile file = to_.files_.at(segment.number());
+    const DiskFile file = files_.open.at(segment.number());
     const std::vector<uint32_t> pages = segment.take_dirty_pages();
     const bool is_done =
         std::ranges::all_of(pages,
@@ -296,7 +295,7 @@ class SpillDirectory::Opening {
     if (is_done) return true;
     for (const uint32_t page : pages) segment.touch_page(page);
     log::error("spill_index_not_written",
-               {{"directory", to_.options_.path}, {"segment", segment_name(segment.number())}});
+               {{"directory", files_.options.path}, {"segment", segment_name(segment.number())}});
     return false;
   }
 
@@ -366,40 +365,37 @@ class SpillDirectory::Opening {
   }
 
   SpillPlace place_of(SegmentNumber number, const IndexEntry& entry) const {
-    return {to_.store_, number, entry.offset(), entry.size_bytes()};
+    return {files_.store, number, entry.offset(), entry.size_bytes()};
   }
 
   void report() {
     uint64_t records = 0;
-    for (auto& [number, segment] : to_.segments_) {
+    for (auto& [number, segment] : files_.segments) {
       segment.for_each([&, segment_number = number](const IndexEntry& entry) {
         records++;
         auto& found = entry.copy == 0 ? findings_.records : findings_.second_copies;
         found.push_back({entry.what(), place_of(segment_number, entry), entry.sequence});
       });
     }
-    log::info("spill_directory_open", {{"directory", to_.options_.path},
-                                       {"segments", to_.segments_.count()},
+    log::info("spill_directory_open", {{"directory", files_.options.path},
+                                       {"segments", files_.segments.count()},
                                        {"records", records},
-                                       {"live_bytes", to_.ledger().live_bytes}});
+                                       {"live_bytes", files_.segments.ledger().live_bytes}});
   }
 
-  SpillDirectory& to_;
+  SegmentFiles& files_;
   DiskIo& io_;
   SpillFindings& findings_;
+  RecoveredDirectory recovered_;
   uint64_t durable_ = 0;
   uint64_t last_ = 0;
   bool said_unread_ = false;
 };
 
-Result<std::unique_ptr<SpillDirectory>> SpillDirectory::open(const SpillDirectoryOptions& options,
-                                                             uint16_t store, DiskIo& io,
-                                                             DiskWork& work, Staging& staging,
-                                                             SpillFindings& findings) {
-  std::unique_ptr<SpillDirectory> directory(new SpillDirectory(options, store, io, work, staging));
-  const auto opened = Opening(*directory, findings).run();
-  if (!opened) return std::unexpected(opened.error());
-  return directory;
+}  // namespace
+
+Result<RecoveredDirectory> recover_directory(SegmentFiles& files, SpillFindings& findings) {
+  return DirectoryRecovery(files, findings).run();
 }
 
 }  // namespace obj

@@ -1,0 +1,58 @@
+// SPDX-License-Identifier: Apache-2.0
+// spill/disk/segment_files.hh -- the open files of one spill directory.
+#pragma once
+
+#include <cstdint>
+#include <map>
+#include <optional>
+#include <string>
+
+#include "spill/io/disk_work.hh"
+#include "spill/segment_name.hh"
+#include "spill/segment_set.hh"
+
+namespace obj {
+
+struct SpillDirectoryOptions {
+  std::string path;        // absolute
+  bool is_shared = false;  // other nodes read, and have segments of their own, here
+  uint32_t owner = 0;      // of the segments; 0 unless shared
+  // How long a start waits for the lock. A killed daemon holds it until its last writes end, and
+  // other nodes hold it while they delete a dead owner's records.
+  uint64_t lock_patience_ns = 1'000'000'000;
+  uint64_t segment_bytes = uint64_t{256} << 20;
+  uint64_t capacity_bytes = UINT64_MAX;  // of all its segments
+  double capacity_threshold = 0.95;      // of the file system, whoever uses it
+};
+
+// The data that all parts of a SpillDirectory work on. It holds no policy.
+struct SegmentFiles {
+  SpillDirectoryOptions options;
+  uint16_t store = 0;  // the directory's number in a SpillPlace
+  DiskIo& io;
+  DiskWork& work;
+
+  DiskFile directory = 0;
+  std::optional<DiskFile> lock{};
+  SegmentSet segments{};                     // this owner's
+  std::map<SegmentNumber, DiskFile> open{};  // also segments of other owners
+
+  bool is_own(SegmentNumber segment) const { return owner_of(segment) == options.owner; }
+  // The bytes of the file system that must stay free.
+  uint64_t guard_bytes(const DiskRoom& room) const {
+    return static_cast<uint64_t>((1.0 - options.capacity_threshold) *
+                                 static_cast<double>(room.total_bytes));
+  }
+  // Fails with ENOENT if the configured path no longer leads to `directory`.
+  DiskOrder path_check() const {
+    return {.kind = DiskOrder::Kind::kCheckName, .file = directory, .name = options.path.c_str()};
+  }
+  // REQUIRES: no I/O is in flight.
+  void close() {
+    for (const auto& [number, file] : open) io.close_file(file);
+    if (lock) io.close_file(*lock);
+    io.close_file(directory);
+  }
+};
+
+}  // namespace obj
