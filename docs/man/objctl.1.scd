@@ -118,8 +118,8 @@ They may stand before or after the command.
 	standard output is no terminal, or objctl runs in the background, the frames are printed one after
 	the other.
 
-*metrics* [*-o*|*--output* _FILE_]
-	Print the daemon's state as metrics for Prometheus, or replace _FILE_ by them at once. See METRICS.
+*metrics* [*-o*|*--output* _FILE_ | *--listen* _HOST:PORT_]
+	Print the daemon's state as metrics for Prometheus, replace _FILE_ by them at once, or serve them over HTTP. See METRICS.
 
 *nodes*
 	Show the nodes of the cluster as the directory knows them: number, status, address, how much of the
@@ -266,7 +266,19 @@ others may be added.
 	because no other node could give the object. spills: those asked for by name; restores: gets and restores
 	of what was in storage only.
 
-*cluster*: node, address, address_guarded, transport, downgrades, directory, directory_embedded, directory_connected, directory_trouble, directories, reports_refused, pulls, wanted_objects, in_flight_bytes, reads_in_flight, pulled_bytes, same_host
+*get_latency*: bounds_s, lookup, queue, transfer, restore
+	Histograms of the time that objects from other nodes and from storage took to arrive. Each phase has
+	count, sum_s and buckets: for each of bounds_s, how many took at most that long.
+
+	lookup lasts until the directory names a copy, so it includes waiting for an object that is not put yet.
+	queue lasts until the first read is posted: the object waits for memory, bandwidth or earlier gets.
+	transfer lasts until the copy is sealed, and includes connecting to the holder. restore counts each
+	object that this node read back from storage, and each wait for another node to do so.
+
+	An object counts once, however many clients waited for it. Local hits, failed gets and pulls that only a
+	prefetch asked for are not counted.
+
+*cluster*: node, address, address_guarded, transport, downgrades, directory, directory_embedded, directory_connected, directory_trouble, directories, reports_refused, pulls, wanted_objects, in_flight_bytes, reads_in_flight, pulled_bytes, traffic, same_host
 	Absent if this node is alone. node: its number; address: where other nodes reach it, and
 	address_guarded whether strangers there can do no harm; transport: what it reads the others over, with the RDMA ports in use or why there are none; directory: the
 	address that other nodes must name as theirs, and directory_embedded whether this objd runs it.
@@ -276,6 +288,14 @@ others may be added.
 	of wanted_objects; in_flight_bytes and reads_in_flight: what was asked of other nodes and has not
 	come yet; pulled_bytes: what came since the start. same_host: neighbours, the daemons on this machine
 	whose memory this one reads, readers, those that read its own, and the read_bytes.
+
+*cluster.traffic*: shm, ucx, verbs
+	Object bytes by transport: shm between daemons on one host, ucx over TCP or whatever else UCX uses,
+	verbs by RDMA. Each has sent_bytes, received_bytes and received_from_bytes, which splits received_bytes
+	by the holder's node number (256 holders at most; the rest is "other").
+
+	sent_bytes is null for shm and verbs: those reads are one-sided and the holder does not see them. What a
+	node sent that way is the sum of its entries in the other nodes' received_from_bytes.
 
 *cluster.downgrades*: everywhere, nodes, count, diverted, asked_again, last
 	What is read over UCX although this node has RDMA devices and *transport* = auto, which costs speed
@@ -334,6 +354,11 @@ of each spill directory have the label directory, and so have those of the clust
 *objd_blockers_bytes* and *objd_blockers_objects* the label why. *objd_cluster_nodes* counts the nodes by status, as the
 directory knows them.
 
+*objd_get_latency_seconds* is a histogram with the label phase; get_latency above explains the phases.
+*objd_cluster_received_bytes_total* and *objd_cluster_sent_bytes_total* have the label transport, and the latter
+exists for ucx only. The sum of *objd_cluster_received_from_bytes_total* over all nodes, by holder, is what each
+node sent over any transport.
+
 If objd does not answer, *objd_up* is 0 and nothing else is there; the exit status tells it too. Where
 node_exporter runs, its textfile collector can read them, with a line in a file of /etc/cron.d:
 
@@ -341,18 +366,16 @@ node_exporter runs, its textfile collector can read them, with a line in a file 
 * * * * * root /usr/local/bin/objctl metrics --output /var/lib/prometheus/node-exporter/objd.prom
 ```
 
-Where there is none, a script answers Prometheus itself:
+With *--listen*, objctl prints its URL and answers GET /metrics until SIGTERM, SIGINT or SIGHUP, and then exits
+with 0. Each request reads the daemon's current state. While objd is down the answer is *objd_up* 0, so objctl
+need not restart with it. _HOST_ is a name, an IPv4 address or an IPv6 address in brackets; 0.0.0.0 means all IPv4
+addresses and [::] all of both kinds. Port 0 takes a free port. There is no authentication and no TLS.
 
-```
-#!/bin/sh
-# objd-metrics, for: socat TCP-LISTEN:9461,reuseaddr,fork EXEC:objd-metrics
-sed '/^.$/q' > /dev/null   # the request, to its empty line
-printf 'HTTP/1.0 200 OK\\r\\nContent-Type: text/plain; version=0.0.4\\r\\n\\r\\n'
-exec objctl metrics
-```
+A request may take 10 s and 16 KiB. Beyond 64 open connections, a new one displaces the oldest.
 
-Worth an alarm: *objd_up* or *objd_cluster_directory_connected* at 0, *objd_storage_trouble* or
-*objd_waiting_creates* above 0 for minutes, and any increase of *objd_out_of_memory_total*.
+The unit objd-metrics.service runs this on localhost:9461. OBJD_METRICS_LISTEN in /etc/default/objd-metrics sets
+another address. Alert rules (objd-alerts.yml) and a Grafana dashboard (objd-dashboard.json) are installed in
+share/objd below the prefix.
 
 # ENVIRONMENT
 
