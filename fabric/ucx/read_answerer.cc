@@ -13,7 +13,7 @@ namespace {
 // kLargeBytes goes through UCX while more than kPassedBytes of larger ones wait there.
 constexpr uint64_t kLargeBytes = 128 << 10;
 constexpr uint64_t kPassedBytes = 512 << 10;
-// From here on a copy costs more than a receipt, if other reads hide its round trip: decision 56.
+// From here on a copy costs more than a receipt whose round trip is hidden: docs/internals/ucx.md.
 constexpr uint64_t kLentBytes = 256 << 10;
 
 }  // namespace
@@ -96,6 +96,7 @@ void ReadAnswerer::answer_read(PeerId peer, Reader& reader, const OrderRecord& o
   const bool fits = held->sighting.offset == order.extent_offset &&
                     order.object_offset <= ready_bytes &&
                     order.size_bytes <= ready_bytes - order.object_offset;
+  if (fits) source_.on_sent(order.size_bytes);
   if (fits && order.size_bytes > kInlineReadBytesMax) {
     return send_bulk(peer, reader, order,
                      held->ready.subspan(order.object_offset, order.size_bytes));
