@@ -45,7 +45,8 @@ void NodeCore::attach(Storage& storage, IoDriver& disks) {
 }
 
 ClusterParts NodeCore::cluster_parts() {
-  return {.store = store_,
+  return {.self = self_,
+          .store = store_,
           .admission = admission_,
           .pins = pull_pins_,
           .leases = leases_,

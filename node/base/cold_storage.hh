@@ -22,9 +22,9 @@
 namespace obj {
 
 // Who keeps other nodes informed.
-class ColdStorageWatcher {
+class RecordListener {
  public:
-  virtual ~ColdStorageWatcher() = default;
+  virtual ~RecordListener() = default;
   // These two must not change the storage.
   // An object in memory is durable now, or one that nobody knew was found in storage.
   virtual void on_recorded(const SpilledObject& object) = 0;
@@ -32,8 +32,12 @@ class ColdStorageWatcher {
   virtual void on_forgotten(const SpilledObject& object) = 0;
   virtual void on_left_removed(const LeftRecord& record) = 0;
   virtual void on_left_found(const std::vector<LeftRecord>& records) = 0;
-  // The record of this node cannot be read back: it is damaged, or its bytes are gone.
-  virtual void on_damaged(const ObjectId& id) = 0;
+};
+
+// Finds a replacement on other nodes for a record that cannot be read.
+class RecordRecovery {
+ public:
+  virtual ~RecordRecovery() = default;
   // Asks who else has the object: in memory, or, unless `only_in_memory`, in storage. `done` is
   // told once whether anybody has, never from inside. False: nobody can be asked.
   virtual bool find_elsewhere(const ObjectId& id, bool only_in_memory,
@@ -50,6 +54,8 @@ class ColdStorage {
   // The record of this id, whether the object is in memory too or not. Null: there is none. Valid
   // until the next call of anything here.
   virtual const SpilledObject* find(const ObjectId& id) const = 0;
+  // Whether that record was damaged, or its bytes were gone, when it was last read.
+  virtual bool is_damaged(const ObjectId& id) const = 0;
 
   // Brings the object back into memory, if there is room before the deadline.
   // RestoreListener::on_restored() or on_restore_failed() follows, never from inside this call,
@@ -73,9 +79,9 @@ class ColdStorage {
   virtual void remove(const ObjectId& id) = 0;
 
   // The object is deleted whose record a dead node left on storage that this one reaches.
-  // ColdStorageWatcher::on_left_removed() follows once it is gone for good, if that can be.
+  // RecordListener::on_left_removed() follows once it is gone for good, if that can be.
   virtual void remove_left(const LeftRecord& record) = 0;
-  // The directory knows nothing any more, perhaps: ColdStorageWatcher::on_left_found() follows if
+  // The directory knows nothing any more, perhaps: RecordListener::on_left_found() follows if
   // dead nodes left records of which this node is to tell it.
   virtual void look_for_left() = 0;
 
@@ -88,7 +94,8 @@ class ColdStorage {
   virtual std::string why_no_room() const = 0;
 
   // Until another is set; null: nobody.
-  virtual void set_watcher(ColdStorageWatcher* watcher) = 0;
+  virtual void set_record_listener(RecordListener* listener) = 0;
+  virtual void set_recovery(RecordRecovery* recovery) = 0;
 
   // The ids of all that is in storage only.
   virtual std::vector<ObjectId> list_cold() const = 0;

@@ -26,21 +26,26 @@ RemoteCopy copy_of(const ObjectId& id, const Source& source) {
 
 }  // namespace
 
-PullDriver::PullDriver(const PullParts& parts, const PullOptions& options, SourceNode self,
-                       uint64_t seed, const ClusterListeners& listeners)
+PullDriver::PullDriver(const ClusterParts& parts, directory::DirectoryClient& directory,
+                       DirectoryQueries& queries, RemoteRestores& restores, WarmUp warm_up,
+                       const PullOptions& options, uint64_t seed)
     : store_(parts.store),
       admission_(parts.admission),
       pins_(parts.pins),
       arena_(parts.arena),
-      directory_(parts.directory),
-      restore_(parts.restore),
-      reaches_(parts.reaches),
-      ask_restore_(parts.ask_restore),
-      self_(self),
-      listeners_(listeners),
+      directory_(directory),
+      restores_(restores),
+      listeners_(parts.listeners),
       manager_(options, seed),
-      watched_(16, SeededIdHash{seed}),
-      pinned_(16, SeededIdHash{seed}) {
+      peers_(
+          queries, *this,
+          [this](SourceNode node) {
+            manager_.on_node_down(node, now_ns_);
+            is_unsettled_ = true;
+          },
+          std::move(warm_up)),
+      objects_(16, SeededIdHash{seed}) {
+  store_.add_listener(*this);
   const uint64_t capacity_bytes = store_.ledger().capacity_bytes;
   manager_.on_budget(capacity_bytes, capacity_bytes);
 }
@@ -63,13 +68,13 @@ void PullDriver::cancel(BundleId bundle) {
 
 void PullDriver::on_locations(const ObjectId& id, const directory::Located& located,
                               uint64_t now_ns) {
-  const auto watched = watched_.find(id);
-  if (watched == watched_.end()) return;
-  ObjectRecord record = record_of(located, self_, reaches_);
+  Object* const object = find_watched(id);
+  if (object == nullptr) return;
+  ObjectRecord record = restores_.sources_of(located);
   if (!record.sources.empty() || record.spilled_at) {
-    watched.value().timeline.on_located(!record.sources.empty(), now_ns);
+    object->timeline.on_located(!record.sources.empty(), now_ns);
   }
-  SourceNode& last_holder = watched.value().last_holder;
+  SourceNode& last_holder = object->last_holder;
   if (!record.sources.empty()) {
     last_holder = record.sources.front().node;
   } else if (record.restores_here) {
@@ -77,47 +82,49 @@ void PullDriver::on_locations(const ObjectId& id, const directory::Located& loca
   } else if (record.spilled_at) {
     last_holder = *record.spilled_at;
   } else if (const SourceNode holder = std::exchange(last_holder, {}); holder.node != 0) {
-    suspects_.add(holder, now_ns);  // withdrawn, or its holder died: that is a difference
+    peers_.suspect(holder, now_ns);  // withdrawn, or its holder died: that is a difference
   }
   manager_.on_located(id, std::move(record), now_ns);
   is_unsettled_ = true;
 }
 
-void PullDriver::on_sealed(const Placement& placement, uint64_t now_ns) {
-  const auto watched = watched_.find(placement.id);
-  if (watched == watched_.end()) return;
-  now_ns_ = now_ns;
-  tell_local(watched.value(), placement);
+void PullDriver::on_sealed(const Placement& placement) {
+  if (Object* const object = find_watched(placement.id)) tell_local(*object, placement);
 }
 
-void PullDriver::on_gone(const Placement& placement, uint64_t now_ns) {
-  const auto watched = watched_.find(placement.id);
-  if (watched == watched_.end()) return;
-  forget_local(watched.value());
-  watched.value().timeline = PullTimeline(now_ns);
+void PullDriver::on_gone(const Placement& placement, Departure why) {
+  Object* const object = find_watched(placement.id);
+  if (object == nullptr || why == Departure::kMoved) return;
+  forget_local(*object);
+  object->timeline = PullTimeline(now_ns_);
   unpin(placement.id);
-  manager_.on_local_gone(placement.id, now_ns);
+  manager_.on_local_gone(placement.id, now_ns_);
   is_unsettled_ = true;
   // Evicted to storage before the manager could pin it.
-  if (manager_.is_wanted(placement.id)) restore_(placement.id);
+  if (manager_.is_wanted(placement.id)) restores_.restore_here(placement.id);
+}
+
+PullDriver::Object* PullDriver::find_watched(const ObjectId& id) {
+  const auto found = objects_.find(id);
+  return found != objects_.end() && found->second.is_watched ? &found.value() : nullptr;
 }
 
 // It is sealed here; who else holds it is found out when views are looked at.
-void PullDriver::tell_local(Watched& watched, const Placement& placement) {
-  forget_local(watched);
-  watched.local = static_cast<uint32_t>(local_.size());
+void PullDriver::tell_local(Object& object, const Placement& placement) {
+  forget_local(object);
+  object.local = static_cast<uint32_t>(local_.size());
   local_.push_back({placement.id, placement.ref, extent_bytes(placement)});
   manager_.on_local(placement.id, extent_bytes(placement), LocalHold::kPulls, now_ns_);
   is_unsettled_ = true;
 }
 
 // The last one moves into its place.
-void PullDriver::forget_local(Watched& watched) {
-  if (!watched.local) return;
-  local_[*watched.local] = local_.back();
-  watched_.at(local_.back().id).local = watched.local;
+void PullDriver::forget_local(Object& object) {
+  if (!object.local) return;
+  local_[*object.local] = local_.back();
+  objects_.at(local_.back().id).local = object.local;
   local_.pop_back();
-  watched.local.reset();
+  object.local.reset();
 }
 
 void PullDriver::on_read_done(ReadCookie cookie, const Result<ReadProof>& result) {
@@ -136,25 +143,21 @@ void PullDriver::note_end(const Posted& posted, const Error* error, ReadVia via)
   if (error == nullptr) {
     pulled_bytes_ += posted.size_bytes;
     if (posted.size_bytes > 0) received_bytes_.add(via, posted.node.node, posted.size_bytes);
-    suspects_.remove(posted.node);
+    peers_.heard_from(posted.node);
   } else if (error->code == ErrorCode::kDisconnected) {
-    suspects_.add(posted.node, now_ns_);
+    peers_.suspect(posted.node, now_ns_);
   }
-}
-
-void PullDriver::ask_about(SourceNode node) {
-  const auto asked = directory_.find_node(node.node, node.node, now_ns_ + kNodeAnswerNs);
-  if (!asked) log::debug("node_question", {{"node", node.node}, {"", asked.error()}});
 }
 
 void PullDriver::on_admission(const CreateOutcome& outcome, uint64_t now_ns) {
   const auto pull = static_cast<PullKey>(outcome.ticket.tag);
-  const auto asked = extract(asked_, pull);
-  OBJ_CHECK(asked.has_value());
   is_unsettled_ = true;
-  if (!outcome.result) return manager_.on_refused(pull, outcome.result.error(), now_ns);
+  if (!outcome.result) {
+    copies_.erase(pull);
+    return manager_.on_refused(pull, outcome.result.error(), now_ns);
+  }
   reserved_bytes_ += extent_bytes(*outcome.result);
-  reserved_.emplace(pull, Reserved{outcome.result->id, *asked, *outcome.result});
+  copies_.at(pull).placement = *outcome.result;
   manager_.on_granted(pull, outcome.result->offset, now_ns);
 }
 
@@ -165,7 +168,7 @@ void PullDriver::settle(uint64_t now_ns) {
   do {
     is_unsettled_ = false;
     tell_completions();
-    for (const SourceNode node : suspects_.due(now_ns)) ask_about(node);
+    peers_.step(now_ns);
     stop_trusting(now_ns);
     tell_budget();
     manager_.advance(now_ns, actions_);
@@ -180,7 +183,7 @@ uint64_t PullDriver::next_step_ns() {
   if (is_unsettled_ || !completions_.empty()) return 0;
   // A view that goes makes room, as does a prefetched object that was read, and nobody tells.
   const bool looks_at_views = views_matter() && (viewed_bytes_ > 0 || store_.unread_bytes() > 0);
-  return std::min({manager_.next_deadline_ns(), suspects_.next_ns(),
+  return std::min({manager_.next_deadline_ns(), peers_.next_deadline_ns(),
                    trusted_.empty() ? kForeverNs : trusted_.front().until_ns,
                    looks_at_views ? next_look_ns() : kForeverNs});
 }
@@ -210,7 +213,7 @@ void PullDriver::carry_out(const PullAction& action) {
 
 // What pulls may hold: the arena less what others hold.
 void PullDriver::tell_budget() {
-  if (watched_.empty()) return;
+  if (objects_.empty()) return;
   if (views_matter() && now_ns_ >= next_look_ns()) look_at_views();
   const Ledger& ledger = store_.ledger();
   const uint64_t others_bytes = ledger.unsealed.bytes - reserved_bytes_ +
@@ -229,7 +232,7 @@ std::optional<Placement> PullDriver::find_here(const ObjectId& id) const {
 // They decide which bundle may start, and which has to make way. While all run, and all find
 // memory, there is nothing to decide.
 bool PullDriver::views_matter() const {
-  return !watched_.empty() && (!manager_.are_all_bundles_active() || admission_.waiting() > 0);
+  return !objects_.empty() && (!manager_.are_all_bundles_active() || admission_.waiting() > 0);
 }
 
 // What clients view shows only when all their pin cells are read: now and then.
@@ -257,12 +260,14 @@ void PullDriver::look_at_views() {
 // ---- directory ----------------------------------------------------------------------------------
 
 void PullDriver::handle(const pull_action::Subscribe& action) {
-  Watched& watched = watched_[action.id];
-  watched.timeline = PullTimeline(now_ns_);
+  Object& object = objects_[action.id];
+  object.is_watched = true;
+  object.last_holder = {};
+  object.timeline = PullTimeline(now_ns_);
   if (const auto placement = find_here(action.id)) {
-    tell_local(watched, *placement);
+    tell_local(object, *placement);
   } else {
-    restore_(action.id);  // whatever the directory knows of it
+    restores_.restore_here(action.id);  // whatever the directory knows of it
   }
   const auto* const located = directory_.known(action.id);
   if (located == nullptr) return directory_.subscribe(action.id);
@@ -273,23 +278,25 @@ void PullDriver::handle(const pull_action::Subscribe& action) {
 void PullDriver::stop_trusting(uint64_t now_ns) {
   for (; !trusted_.empty() && trusted_.front().until_ns <= now_ns; trusted_.pop_front()) {
     const ObjectId& id = trusted_.front().id;
-    if (watched_.contains(id)) directory_.subscribe(id);
+    if (find_watched(id) != nullptr) directory_.subscribe(id);
   }
 }
 
 void PullDriver::handle(const pull_action::Unsubscribe& action) {
-  forget_local(watched_[action.id]);
-  watched_.erase(action.id);
+  Object& object = objects_[action.id];
+  forget_local(object);
+  object.is_watched = false;
+  if (!object.pinned) objects_.erase(action.id);
   directory_.unsubscribe(action.id);
 }
 
 void PullDriver::handle(const pull_action::ReportStale& action) {
   directory_.invalidate(action.id, action.source.node);
-  if (watched_.contains(action.id)) directory_.subscribe(action.id);
+  if (find_watched(action.id) != nullptr) directory_.subscribe(action.id);
 }
 
 void PullDriver::handle(const pull_action::AskRestore& action) {
-  ask_restore_(action.id, action.node);
+  restores_.ask(action.id, action.node);
 }
 
 // ---- memory -------------------------------------------------------------------------------------
@@ -299,17 +306,19 @@ void PullDriver::handle(const pull_action::Pin& action) {
   if (!placement) return manager_.on_local_gone(action.id, now_ns_);
   pins_.add(placement->ref);
   if (action.is_ahead) listeners_.prefetches.on_prefetched(placement->ref);
-  const bool is_new = pinned_.emplace(action.id, placement->ref).second;
-  OBJ_CHECK(is_new);
+  Object& object = objects_[action.id];
+  OBJ_CHECK(!object.pinned);
+  object.pinned = placement->ref;
 }
 
 void PullDriver::handle(const pull_action::Unpin& action) { unpin(action.id); }
 
 // No effect if it was gone before it could be pinned, or since.
 void PullDriver::unpin(const ObjectId& id) {
-  const auto pinned = extract(pinned_, id);
-  if (!pinned) return;
-  pins_.remove(*pinned);
+  const auto found = objects_.find(id);
+  if (found == objects_.end() || !found->second.pinned) return;
+  pins_.remove(*std::exchange(found.value().pinned, std::nullopt));
+  if (!found->second.is_watched) objects_.erase(id);
   admission_.wake();
 }
 
@@ -320,7 +329,7 @@ void PullDriver::handle(const pull_action::Reserve& action) {
                         .creator = kPullSession,
                         .role = CopyRole::kSecondary,
                         .origin = action.shape.origin};
-  asked_.emplace(action.pull, action.shape);
+  copies_.emplace(action.pull, Copy{action.id, action.shape});
   const auto outcome = admission_.submit(spec, {this, action.pull}, now_ns_, kForeverNs);
   if (outcome) {
     on_admission(*outcome, now_ns_);
@@ -330,50 +339,48 @@ void PullDriver::handle(const pull_action::Reserve& action) {
 }
 
 void PullDriver::handle(const pull_action::Seal& action) {
-  const auto reserved = extract(reserved_, action.pull);
-  OBJ_CHECK(reserved.has_value());
-  const Reserved& copy = *reserved;
-  reserved_bytes_ -= extent_bytes(copy.placement);
-  if (!store_.look(copy.placement.ref)) {
+  const Copy copy = extract(copies_, action.pull).value();
+  const Placement& placement = copy.placement.value();
+  reserved_bytes_ -= extent_bytes(placement);
+  if (!store_.look(placement.ref)) {
     // Deleted while it was pulled.
-    give_up(copy);
+    give_up(placement);
     return manager_.on_seal_failed(action.id, now_ns_);
   }
-  const auto sealed = store_.seal(copy.placement.ref, kPullSession);
+  const auto sealed = store_.seal(placement.ref, kPullSession);
   OBJ_CHECK(sealed.has_value());
   if (action.is_ahead) listeners_.prefetches.on_prefetched(sealed->ref);
-  // Whoever wanted it has gone meanwhile, and with him the word on what is sealed here.
-  if (const auto watched = watched_.find(action.id); watched == watched_.end()) {
+  // If the last request was cancelled, on_sealed() did not notify the manager.
+  if (const Object* const object = find_watched(action.id); object == nullptr) {
     manager_.on_local(action.id, extent_bytes(*sealed), LocalHold::kPulls, now_ns_);
   } else if (!action.is_ahead) {
-    watched->second.timeline.record(copy.first_read_ns.value_or(now_ns_), now_ns_, latency_);
+    object->timeline.record(copy.first_read_ns.value_or(now_ns_), now_ns_, latency_);
   }
   listeners_.pulls.on_pulled(*sealed);
   has_pulled_ = true;
 }
 
 void PullDriver::handle(const pull_action::Release& action) {
-  if (admission_.cancel({this, action.pull})) {
-    asked_.erase(action.pull);
+  const auto copy = extract(copies_, action.pull);
+  if (!copy) return;  // refused in this very turn
+  if (!copy->placement) {
+    admission_.cancel({this, action.pull});
     return;
   }
-  const auto reserved = extract(reserved_, action.pull);
-  if (!reserved) return;  // refused in this very turn
-  const Reserved& copy = *reserved;
-  const ObjectRef ref = copy.placement.ref;
-  reserved_bytes_ -= extent_bytes(copy.placement);
+  const ObjectRef ref = copy->placement->ref;
+  reserved_bytes_ -= extent_bytes(*copy->placement);
   // One that was deleted was withdrawn then. By now another copy may have its id.
-  if (copy.is_shown && store_.look(ref)) directory_.withdraw(copy.id, ref.slot, ref.generation);
-  give_up(copy);
+  if (copy->is_shown && store_.look(ref)) directory_.withdraw(copy->id, ref.slot, ref.generation);
+  give_up(*copy->placement);
 }
 
 // While it is on its way to other nodes its memory is not ours to give back.
-void PullDriver::give_up(const Reserved& reserved) {
-  const ObjectRef ref = reserved.placement.ref;
+void PullDriver::give_up(const Placement& copy) {
+  const ObjectRef ref = copy.ref;
   if (pins_.holds(ref)) {
-    lingering_.emplace(make_pin(ref.slot, ref.generation), reserved);
+    lingering_.emplace(make_pin(ref.slot, ref.generation), copy);
   } else {
-    give_back(reserved);
+    give_back(copy);
   }
 }
 
@@ -383,25 +390,25 @@ void PullDriver::on_unheld(ObjectRef ref) {
   admission_.wake();
 }
 
-void PullDriver::give_back(const Reserved& reserved) {
-  const auto aborted = store_.abort(reserved.placement.ref, kPullSession);
+void PullDriver::give_back(const Placement& copy) {
+  const auto aborted = store_.abort(copy.ref, kPullSession);
   // It may have been deleted meanwhile, which gives the memory back just the same.
-  if (!aborted) log::debug("pull_abort", {{"id", to_hex(reserved.id)}, {"", aborted.error()}});
+  if (!aborted) log::debug("pull_abort", {{"id", to_hex(copy.id)}, {"", aborted.error()}});
   admission_.wake();
 }
 
 void PullDriver::handle(const pull_action::ShowReady& action) {
-  Reserved& copy = reserved_.at(action.pull);
-  const auto shown = store_.show_ready(copy.placement.ref, kPullSession, action.ready_bytes);
+  Copy& copy = copies_.at(action.pull);
+  const auto shown = store_.show_ready(copy.placement->ref, kPullSession, action.ready_bytes);
   if (!shown || std::exchange(copy.is_shown, true)) return;
   directory_.report(copy.id, {copy.shape.data_bytes, copy.shape.metadata_bytes, copy.shape.origin},
-                    obj::copy_of(copy.placement, directory::CopyState::kPartial));
+                    obj::copy_of(*copy.placement, directory::CopyState::kPartial));
 }
 
 // ---- reads --------------------------------------------------------------------------------------
 
 void PullDriver::handle(const pull_action::PostRead& action) {
-  Reserved& copy = reserved_.at(action.ticket.pull);
+  Copy& copy = copies_.at(action.ticket.pull);
   if (!copy.first_read_ns) copy.first_read_ns = now_ns_;
   const ObjectShape& shape = copy.shape;
   const bool is_part = action.size_bytes < transfer_bytes(shape.data_bytes, shape.metadata_bytes);
@@ -421,96 +428,13 @@ void PullDriver::handle(const pull_action::PostCheck& action) {
 void PullDriver::post(SourceNode node, const ReadPost& post) {
   const auto* const read = std::get_if<ReadOrder>(&post);
   posted_.emplace(obj::cookie_of(post), Posted{node, read != nullptr ? read->size_bytes : 0});
-  switch (nodes_.known(node)) {
-    case NodeBook::Known::kKnown: return send(post);
-    case NodeBook::Known::kAsked: return nodes_.wait(node, post);
-    case NodeBook::Known::kUnknown: break;
-  }
-  nodes_.asked(node);
-  nodes_.wait(node, post);
-  const auto asked = directory_.find_node(node.node, node.node, now_ns_ + kNodeAnswerNs);
-  if (!asked) fail(nodes_.forget(node), asked.error());
-}
-
-void PullDriver::send(const ReadPost& post) {
-  if (const auto* const read = std::get_if<ReadOrder>(&post)) {
-    reads_->post_read(*read);
-  } else {
-    reads_->post_check(std::get<CheckOrder>(post));
-  }
-}
-
-void PullDriver::fail(const std::vector<ReadPost>& posts, const Error& why) {
-  for (const ReadPost& post : posts) {
-    const ReadCookie cookie = obj::cookie_of(post);
-    if (std::holds_alternative<ReadOrder>(post)) {
-      on_read_done(cookie, std::unexpected(why));
-    } else {
-      on_check_done(cookie, std::unexpected(why));
-    }
-  }
-}
-
-void PullDriver::on_node(directory::RequestTag tag, const Result<directory::NodeAnswer>& answer,
-                         uint64_t now_ns) {
-  using directory::NodeStatus;
-  const auto number = static_cast<uint32_t>(tag);
-  // A directory that was started again does not know yet who lives.
-  const bool is_known = answer && answer->status != NodeStatus::kUnknown;
-  const auto is_over = [&](SourceNode node) {
-    return is_known && (answer->status == NodeStatus::kDead ||
-                        answer->info.node.incarnation != node.incarnation);
-  };
-  for (const SourceNode node : suspects_.lives_of(number)) {
-    if (!is_over(node)) continue;
-    suspects_.remove(node);
-    forget_dead(node, now_ns);
-  }
-  for (const SourceNode node : nodes_.asked_of(number)) {
-    if (is_over(node)) {
-      forget_dead(node, now_ns);
-    } else if (is_known) {
-      reads_->connect(node, answer->info.address);
-      for (const ReadPost& post : nodes_.found(node)) send(post);
-    } else {
-      // That says nothing of the node, which may live: the pull goes on trying.
-      const char* const why = answer ? "the directory does not know the node yet"
-                                     : "the directory does not tell the node's address";
-      fail(nodes_.forget(node), {ErrorCode::kTimeout, 0, why});
-    }
-  }
-  is_unsettled_ = true;
-}
-
-// That life of the node is over, as far as the directory knows.
-void PullDriver::forget_dead(SourceNode node, uint64_t now_ns) {
-  fail(nodes_.forget(node), Error{ErrorCode::kDisconnected, 0, "the node is dead"});
-  reads_->forget(node);
-  manager_.on_node_down(node, now_ns);
-}
-
-// One that a read is asking the directory about is connected to when the answer comes.
-void PullDriver::connect(SourceNode node, const std::string& address) {
-  if (nodes_.known(node) != NodeBook::Known::kUnknown) return;
-  reads_->connect(node, address);
-  nodes_.found(node);
-}
-
-void PullDriver::disconnect(SourceNode node) {
-  if (nodes_.known(node) != NodeBook::Known::kKnown) return;
-  nodes_.forget(node);
-  reads_->forget(node);
+  peers_.post(node, post);
 }
 
 void PullDriver::handle(const pull_action::HurryPart& action) {
   const ReadCookie cookie = cookie_of(action.ticket);
   const auto posted = posted_.find(cookie);
-  if (posted == posted_.end()) return;
-  if (auto waiting = nodes_.take(posted->second.node, cookie)) {
-    fail({*waiting}, Error{ErrorCode::kCancelled, 0, "hurried before it was posted"});
-  } else {
-    reads_->hurry(cookie);
-  }
+  if (posted != posted_.end()) peers_.cancel(posted->second.node, cookie);
 }
 
 // ---- ends ---------------------------------------------------------------------------------------

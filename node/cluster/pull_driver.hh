@@ -9,10 +9,8 @@
 #include <cstddef>
 #include <cstdint>
 #include <deque>
-#include <functional>
 #include <optional>
 #include <span>
-#include <string>
 #include <unordered_map>
 #include <variant>
 #include <vector>
@@ -21,41 +19,24 @@
 #include "directory/client/directory_client.hh"
 #include "fabric/pull/pull_manager.hh"
 #include "fabric/read_transport.hh"
-#include "node/base/daemon_pins.hh"
-#include "node/base/cluster_client.hh"
-#include "node/cluster/locations.hh"
-#include "fabric/node_book.hh"
+#include "node/cluster/cluster_parts.hh"
+#include "node/cluster/peer_table.hh"
+#include "node/cluster/remote_restores.hh"
 #include "node/cluster/pull_metrics.hh"
-#include "node/cluster/suspects.hh"
-#include "store/admission.hh"
-#include "store/object_store.hh"
 #include "base/flat_map.hh"
 
 namespace obj {
 
-// The parts of a node that pulls are made with.
-struct PullParts {
-  ObjectStore& store;
-  Admission& admission;
-  DaemonPins& pins;
-  std::span<std::byte> arena;
-  directory::DirectoryClient& directory;
-  // Brings back what is in storage here. False: it is not.
-  std::function<bool(const ObjectId&)> restore;
-  // Whether this node can read that record on shared storage.
-  Reaches reaches;
-  // Asks that node, which may be this one, to bring back what is in storage.
-  std::function<void(const ObjectId&, SourceNode)> ask_restore;
-};
-
-class PullDriver : public ReadCompletions, private AdmissionListener {
+class PullDriver : public ReadCompletions, private AdmissionListener, private StoreListener {
  public:
-  // The listeners are called from settle().
-  PullDriver(const PullParts& parts, const PullOptions& options, SourceNode self, uint64_t seed,
-             const ClusterListeners& listeners);
+  // The listeners in `parts` are called from settle().
+  PullDriver(const ClusterParts& parts, directory::DirectoryClient& directory,
+             DirectoryQueries& queries, RemoteRestores& restores, WarmUp warm_up,
+             const PullOptions& options, uint64_t seed);
+  ~PullDriver() override { store_.remove_listener(*this); }
 
   // The transport that tells this its completions. Before the first settle().
-  void attach(ReadTransport& reads) { reads_ = &reads; }
+  void attach(ReadTransport& reads) { peers_.attach(reads); }
 
   PullManager& manager() { return manager_; }
 
@@ -65,20 +46,11 @@ class PullDriver : public ReadCompletions, private AdmissionListener {
 
   // ---- what happened ---------------------------------------------------------------------------
   void on_locations(const ObjectId& id, const directory::Located& located, uint64_t now_ns);
-  void on_node(directory::RequestTag tag, const Result<directory::NodeAnswer>& node,
-               uint64_t now_ns);
-  void on_sealed(const Placement& placement, uint64_t now_ns);
-  void on_gone(const Placement& placement, uint64_t now_ns);
   void on_read_done(ReadCookie cookie, const Result<ReadProof>& result) override;
   void on_read_arrived(ReadCookie cookie, ReadProof proof, ReadVia via) override;
   void on_check_done(ReadCookie cookie, const Result<SlotSighting>& result) override;
   // Nobody reads this copy of ours any more.
   void on_unheld(ObjectRef ref);
-
-  // Makes the connection that a later read of the node will need; and lets go of it, also of one
-  // that a read made. What is in flight completes, and a later read connects anew.
-  void connect(SourceNode node, const std::string& address);
-  void disconnect(SourceNode node);
 
   // Decides and acts until there is nothing left to do.
   void settle(uint64_t now_ns);
@@ -101,17 +73,19 @@ class PullDriver : public ReadCompletions, private AdmissionListener {
   static constexpr uint64_t kViewsEveryNs = 10'000'000;
   static constexpr uint64_t kViewNs = 2000;
   uint64_t next_look_ns() const { return viewed_at_ns_ + kViewsEveryNs + local_.size() * kViewNs; }
-  static constexpr uint64_t kNodeAnswerNs = 2'000'000'000;
   // How long locations that are known already are trusted alone: most small objects are here by
   // then, and the directory need not be asked.
   static constexpr uint64_t kTrustNs = 1'000'000;
 
-  // An object that the manager watches.
-  struct Watched {
+  // An object that the manager watches or pins. It unpins after it has stopped watching.
+  struct Object {
+    bool is_watched = false;
+    std::optional<ObjectRef> pinned;
     SourceNode last_holder;         // who held a copy when the directory last named one
     std::optional<uint32_t> local;  // its place in local_, if it is sealed here
     PullTimeline timeline;
   };
+  // Kept in a dense array, because look_at_views() scans all of them.
   struct Local {
     ObjectId id;
     ObjectRef ref;
@@ -119,10 +93,11 @@ class PullDriver : public ReadCompletions, private AdmissionListener {
     LocalHold hold = LocalHold::kPulls;  // as the manager was told
   };
 
-  struct Reserved {
+  // The copy that one pull fills.
+  struct Copy {
     ObjectId id;
     ObjectShape shape;
-    Placement placement;
+    std::optional<Placement> placement{};  // nothing while it waits in the admission queue
     bool is_shown = false;
     std::optional<uint64_t> first_read_ns{};
   };
@@ -138,9 +113,11 @@ class PullDriver : public ReadCompletions, private AdmissionListener {
   };
 
   void on_admission(const CreateOutcome& outcome, uint64_t now_ns) override;
+  void on_sealed(const Placement& placement) override;
+  void on_gone(const Placement& placement, Departure why) override;
+  Object* find_watched(const ObjectId& id);
   void tell_completions();
   void note_end(const Posted& posted, const Error* error, ReadVia via);
-  void ask_about(SourceNode node);
   void carry_out(const PullAction& action);
   void handle(const pull_action::Subscribe& action);
   void handle(const pull_action::Unsubscribe& action);
@@ -160,14 +137,11 @@ class PullDriver : public ReadCompletions, private AdmissionListener {
   void handle(const pull_action::BundleParted& action);
 
   void post(SourceNode node, const ReadPost& post);
-  void send(const ReadPost& post);
-  void fail(const std::vector<ReadPost>& posts, const Error& why);
-  void forget_dead(SourceNode node, uint64_t now_ns);
   void unpin(const ObjectId& id);
-  void give_up(const Reserved& reserved);
-  void give_back(const Reserved& reserved);
-  void tell_local(Watched& watched, const Placement& placement);
-  void forget_local(Watched& watched);
+  void give_up(const Placement& copy);
+  void give_back(const Placement& copy);
+  void tell_local(Object& object, const Placement& placement);
+  void forget_local(Object& object);
   void stop_trusting(uint64_t now_ns);
   std::optional<Placement> find_here(const ObjectId& id) const;
   void tell_budget();
@@ -179,17 +153,12 @@ class PullDriver : public ReadCompletions, private AdmissionListener {
   DaemonPins& pins_;
   std::span<std::byte> arena_;
   directory::DirectoryClient& directory_;
-  const std::function<bool(const ObjectId&)> restore_;
-  const Reaches reaches_;
-  const std::function<void(const ObjectId&, SourceNode)> ask_restore_;
-  ReadTransport* reads_ = nullptr;
-  const SourceNode self_;
+  RemoteRestores& restores_;
   const ClusterListeners listeners_;
 
   PullManager manager_;
-  NodeBook nodes_;
-  Suspects suspects_;
-  FlatMap<ObjectId, Watched, SeededIdHash> watched_;
+  PeerTable peers_;
+  FlatMap<ObjectId, Object, SeededIdHash> objects_;
   std::vector<Local> local_;
   // Of the watched, those to which we are not subscribed yet. May name some that are not watched
   // any more.
@@ -203,12 +172,10 @@ class PullDriver : public ReadCompletions, private AdmissionListener {
   bool has_pulled_ = false;  // by the actions that are being carried out
   bool is_stopped_ = false;
 
-  FlatMap<PullKey, Reserved> reserved_;
-  FlatMap<PullKey, ObjectShape> asked_;  // of creates that wait in the admission queue
+  FlatMap<PullKey, Copy> copies_;
   uint64_t reserved_bytes_ = 0;
   // Given up, but on their way to other nodes still.
-  std::unordered_map<uint64_t, Reserved> lingering_;  // by pin word
-  FlatMap<ObjectId, ObjectRef, SeededIdHash> pinned_;
+  std::unordered_map<uint64_t, Placement> lingering_;  // by pin word
   FlatMap<ReadCookie, Posted> posted_;
   uint64_t pulled_bytes_ = 0;
   ReceivedBytes received_bytes_;

@@ -11,7 +11,7 @@
 namespace obj {
 namespace {
 
-bool is_damaged(const Error& error) {
+bool is_damage(const Error& error) {
   return error.code == ErrorCode::kInvalid || error.code == ErrorCode::kNotFound;
 }
 
@@ -105,6 +105,7 @@ void Storage::remove(const ObjectId& id) {
 void Storage::forget(const ObjectId& id) {
   const SpilledObject object = *spilled_.find(id);
   if (watcher_ != nullptr) watcher_->on_forgotten(object);
+  damaged_.erase(id);
   spilled_.erase(id);
   tier_.remove(object.place);
 }
@@ -160,6 +161,7 @@ void Storage::on_store_lost(uint16_t store) {
   uint64_t lost = 0;
   for (const SpilledObject& object : gone) {
     if (watcher_ != nullptr) watcher_->on_forgotten(object);
+    damaged_.erase(object.copy.id);
     spilled_.erase(object.copy.id);
     if (!object.in_memory) lost++;
     if (object.in_memory) store_.set_safety(object.ref, Safety::kOnlyCopy);
@@ -212,8 +214,8 @@ void Storage::tell_failure(const ObjectId& id, const SpillPlace& place, const Er
     return listener_.on_restore_failed(id, error, "the fallback file could not be written");
   }
   const bool is_foreign = spilled_.find(id) == nullptr;
-  if (is_foreign && watcher_ != nullptr && watcher_->on_unreadable(id)) return;
-  if (!is_foreign && is_damaged(error) && watcher_ != nullptr) watcher_->on_damaged(id);
+  if (is_foreign && recovery_ != nullptr && recovery_->on_unreadable(id)) return;
+  if (!is_foreign && is_damage(error)) damaged_.insert(id);
   const char* const what = error.code == ErrorCode::kInvalid    ? "is damaged"
                            : error.code == ErrorCode::kNotFound ? "is gone"
                                                                 : "cannot be read";
@@ -230,8 +232,8 @@ void Storage::tell_failure(const ObjectId& id, const SpillPlace& place, const Er
 // their copies first, since here seems to be a primary. What is only out of reach stays: a server
 // that does not answer has its records still.
 bool Storage::ask_elsewhere(const ObjectId& id, const Error& error, const std::string& why) {
-  const bool is_lost = is_damaged(error) || error.system_errno == EIO;
-  if (!is_lost || watcher_ == nullptr) return false;
+  const bool is_lost = is_damage(error) || error.system_errno == EIO;
+  if (!is_lost || recovery_ == nullptr) return false;
   const auto end = [this, id, error, why](bool is_elsewhere) {
     if (unreadable_.erase(id) == 0) return;  // deleted, or told already
     if (is_elsewhere) {
@@ -241,8 +243,8 @@ bool Storage::ask_elsewhere(const ObjectId& id, const Error& error, const std::s
     }
   };
   // Another record may be as bad as this one, which the disk may be able to read some day.
-  const bool only_in_memory = !is_damaged(error);
-  if (!watcher_->find_elsewhere(id, only_in_memory, end)) return false;
+  const bool only_in_memory = !is_damage(error);
+  if (!recovery_->find_elsewhere(id, only_in_memory, end)) return false;
   unreadable_.insert(id);
   return true;
 }

@@ -9,6 +9,7 @@
 #include <cstdint>
 #include <functional>
 #include <optional>
+#include <set>
 #include <span>
 #include <string>
 #include <unordered_set>
@@ -71,6 +72,7 @@ class Storage : public ColdStorage, public SpillCompletions, private StoreListen
 
   // ColdStorage.
   const SpilledObject* find(const ObjectId& id) const override { return spilled_.find(id); }
+  bool is_damaged(const ObjectId& id) const override { return damaged_.contains(id); }
   void restore(const ObjectId& id, uint64_t deadline_ns, uint64_t now_ns) override;
   void restore_shared(const SpillCopy& copy, const SharedPlace& place, uint64_t deadline_ns,
                       uint64_t now_ns) override;
@@ -86,7 +88,8 @@ class Storage : public ColdStorage, public SpillCompletions, private StoreListen
   void spill(const ObjectId& id, const DoneCallback& done) override { spiller_.request(id, done); }
   std::string why_hopeless(uint64_t now_ns) const override;
   std::string why_no_room() const override { return spiller_.why_no_room(); }
-  void set_watcher(ColdStorageWatcher* watcher) override { watcher_ = watcher; }
+  void set_record_listener(RecordListener* listener) override { watcher_ = listener; }
+  void set_recovery(RecordRecovery* recovery) override { recovery_ = recovery; }
   std::vector<ObjectId> list_cold() const override;
   std::vector<ObjectId> list_shared() const override;
 
@@ -116,7 +119,7 @@ class Storage : public ColdStorage, public SpillCompletions, private StoreListen
 
  private:
   // StoreListener.
-  void on_sealed(const Placement&) override {}
+  void on_sealed(const Placement& placement) override { damaged_.erase(placement.id); }
   void on_gone(const Placement& placement, Departure why) override;
 
   void forget(const ObjectId& id);
@@ -128,7 +131,8 @@ class Storage : public ColdStorage, public SpillCompletions, private StoreListen
   Admission& admission_;
   SpillTier& tier_;
   RestoreListener& listener_;
-  ColdStorageWatcher* watcher_ = nullptr;
+  RecordListener* watcher_ = nullptr;
+  RecordRecovery* recovery_ = nullptr;
   const uint64_t grace_ns_;
   ObjectId front_id_{};                   // the create that waits
   uint64_t front_since_ns_ = kForeverNs;  // kForeverNs: none does
@@ -136,6 +140,7 @@ class Storage : public ColdStorage, public SpillCompletions, private StoreListen
   SpilledObjects spilled_;
   // Whose records could not be read, while it is found out who else has them.
   std::unordered_set<ObjectId, SeededIdHash> unreadable_{16, SeededIdHash::random()};
+  std::set<ObjectId> damaged_;
   std::string logged_failure_;  // of a restore, the last one
   Spiller spiller_;
   Restorer restorer_;

@@ -41,7 +41,9 @@ class FakeColdStorage : public ColdStorage {
   void spill(const ObjectId&, const DoneCallback&) override {}
   std::string why_hopeless(uint64_t) const override { return {}; }
   std::string why_no_room() const override { return {}; }
-  void set_watcher(ColdStorageWatcher*) override {}
+  bool is_damaged(const ObjectId&) const override { return false; }
+  void set_record_listener(RecordListener*) override {}
+  void set_recovery(RecordRecovery*) override {}
   std::vector<ObjectId> list_cold() const override { return {}; }
   std::vector<ObjectId> list_shared() const override { return {}; }
 

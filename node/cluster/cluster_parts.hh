@@ -1,0 +1,35 @@
+// SPDX-License-Identifier: Apache-2.0
+// node/cluster/cluster_parts.hh -- the parts of a node that the cluster's classes work on.
+#pragma once
+
+#include <cstddef>
+#include <span>
+
+#include "fabric/source_node.hh"
+#include "node/base/cluster_client.hh"
+#include "node/base/cold_storage.hh"
+#include "node/base/daemon_pins.hh"
+#include "node/base/read_leases.hh"
+#include "store/admission.hh"
+#include "store/object_store.hh"
+
+namespace obj {
+
+// All must outlive the classes that are built from them.
+struct ClusterParts {
+  SourceNode self;
+  ObjectStore& store;
+  Admission& admission;
+  DaemonPins& pins;
+  ReadLeases& leases;  // that other nodes are given
+  std::span<std::byte> arena;
+  ClusterListeners listeners;
+  ColdStorage* storage;  // null: there is none
+
+  // This node's record of the object in storage, or null.
+  const SpilledObject* find_record(const ObjectId& id) const {
+    return storage != nullptr ? storage->find(id) : nullptr;
+  }
+};
+
+}  // namespace obj

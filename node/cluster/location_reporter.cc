@@ -1,0 +1,168 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "node/cluster/location_reporter.hh"
+
+#include "node/cluster/locations.hh"
+
+namespace obj {
+namespace {
+
+// A resync lists the table's slots, then storage. From this value on, its cursor is in storage.
+constexpr uint64_t kStorageCursor = uint64_t{1} << 32;
+
+directory::ObjectShape shape_of_record(const SpillCopy& copy) {
+  return {copy.data_bytes, copy.metadata_bytes, copy.origin};
+}
+
+}  // namespace
+
+LocationReporter::LocationReporter(const ClusterParts& parts, directory::DirectoryClient& directory,
+                                   const uint64_t& now_ns)
+    : parts_(parts), directory_(directory), now_ns_(now_ns), orphans_(directory) {
+  parts_.store.add_listener(*this);
+  if (parts_.storage != nullptr) parts_.storage->set_record_listener(this);
+}
+
+LocationReporter::~LocationReporter() {
+  parts_.store.remove_listener(*this);
+  if (parts_.storage != nullptr) parts_.storage->set_record_listener(nullptr);
+}
+
+// ---- changes ------------------------------------------------------------------------------------
+
+// Other nodes cannot read the fallback file, so a copy there is reported as spilled.
+directory::Copy LocationReporter::sealed_copy(const Placement& placement) const {
+  if (placement.offset < parts_.arena.size())
+    return copy_of(placement, directory::CopyState::kSealed);
+  return directory::spilled_copy(shape_of(placement, parts_.self).origin);
+}
+
+// A record that other nodes can reach is a location of its own, which outlives this node.
+std::optional<directory::CopyReport> LocationReporter::shared_record(
+    const SpilledObject& object) const {
+  const auto place = parts_.storage->shared_place(object);
+  if (!place) return std::nullopt;
+  return directory::stored(object.copy.id, shape_of_record(object.copy), copy_of(*place),
+                           parts_.self.node);
+}
+
+void LocationReporter::report_sealed(const Placement& placement) {
+  directory_.report(placement.id, shape_of(placement, parts_.self), sealed_copy(placement));
+}
+
+void LocationReporter::report_spilled(const SpillCopy& copy) {
+  directory_.report(copy.id, shape_of_record(copy), directory::spilled_copy(copy.origin));
+}
+
+void LocationReporter::on_gone(const Placement& placement, Departure why) {
+  if (why == Departure::kMoved) return;
+  const SpilledObject* const record = parts_.find_record(placement.id);
+  if (record != nullptr && !record->in_memory && record->ref == placement.ref) {
+    return report_spilled(record->copy);
+  }
+  const directory::Copy copy = sealed_copy(placement);
+  directory_.withdraw(placement.id, copy.slot, copy.generation);
+}
+
+void LocationReporter::on_recorded(const SpilledObject& object) {
+  if (!object.in_memory) report_spilled(object.copy);
+  if (const auto report = shared_record(object)) {
+    directory_.report_stored(report->id, report->shape, report->copy, parts_.self.node);
+  }
+}
+
+void LocationReporter::on_forgotten(const SpilledObject& object) {
+  const SpillCopy& copy = object.copy;
+  if (!object.in_memory) directory_.withdraw(copy.id, directory::kSpilledSlot, copy.origin);
+  if (parts_.storage->shared_place(object)) directory_.withdraw_stored(copy.id, parts_.self.node);
+}
+
+// ---- full resync --------------------------------------------------------------------------------
+
+size_t LocationReporter::next_of_inventory(uint64_t& cursor,
+                                           std::span<directory::CopyReport> chunk) {
+  if (cursor == 0) list_storage();
+  if (cursor >= kStorageCursor) return next_in_storage(cursor, chunk);
+  sealed_.resize(chunk.size());
+  auto slot = static_cast<uint32_t>(cursor);
+  const size_t count = parts_.store.list_sealed(slot, sealed_);
+  cursor = count > 0 ? slot : kStorageCursor;
+  for (size_t i = 0; i < count; i++) {
+    const Placement& placement = sealed_[i];
+    chunk[i] =
+        directory::held(placement.id, shape_of(placement, parts_.self), sealed_copy(placement));
+  }
+  return count > 0 ? count : next_in_storage(cursor, chunk);
+}
+
+void LocationReporter::list_storage() {
+  stored_.clear();
+  orphans_.forget_found();
+  if (parts_.storage == nullptr) return;
+  parts_.storage->look_for_left();
+  for (const ObjectId& id : parts_.storage->list_cold()) stored_.push_back({id, false});
+  for (const ObjectId& id : parts_.storage->list_shared()) stored_.push_back({id, true});
+}
+
+// Skips objects that were restored or deleted since list_storage(). Those changes were reported.
+size_t LocationReporter::next_in_storage(uint64_t& cursor, std::span<directory::CopyReport> chunk) {
+  size_t count = 0;
+  while (cursor - kStorageCursor < stored_.size() && count < chunk.size()) {
+    const StoredEntry& entry = stored_[cursor++ - kStorageCursor];
+    const SpilledObject* const object = parts_.find_record(entry.id);
+    if (object == nullptr) continue;
+    if (entry.is_shared_record) {
+      if (const auto report = shared_record(*object)) chunk[count++] = *report;
+    } else if (!object->in_memory) {
+      chunk[count++] = directory::held(entry.id, shape_of_record(object->copy),
+                                       directory::spilled_copy(object->copy.origin));
+    }
+  }
+  return count;
+}
+
+// ---- orders -------------------------------------------------------------------------------------
+
+// The order names the copy as it was reported. It may have been spilled or restored since.
+void LocationReporter::on_delete_order(const directory::FreeOrder& order) {
+  if (order.writer != directory::kNoNode) return delete_shared_record(order);
+  const bool by_origin = order.slot == directory::kSpilledSlot;
+  const ObjectRef ref{order.slot, order.generation};
+  const auto object = parts_.store.look_up(order.id);
+  const bool is_in_memory =
+      object && (by_origin ? shape_of(object->placement, parts_.self).origin == order.generation
+                           : object->placement.ref == ref);
+  const SpilledObject* const record = parts_.find_record(order.id);
+  const bool is_in_storage =
+      record != nullptr &&
+      (by_origin ? record->copy.origin == order.generation : record->ref == ref);
+  if (is_in_memory || is_in_storage) delete_here(order.id, is_in_memory || record->in_memory);
+}
+
+// Deleting this node's record also deletes its copy of that put in memory. The order for a dead
+// node's record goes to the node that asked for the delete.
+void LocationReporter::delete_shared_record(const directory::FreeOrder& order) {
+  if (parts_.storage == nullptr) return;
+  if (order.writer != parts_.self.node) {
+    const directory::Copy copy{
+        .offset = order.offset, .generation = order.generation, .slot = order.slot};
+    return parts_.storage->remove_left(
+        {{.id = order.id, .origin = order.origin}, place_of(copy, order.writer)});
+  }
+  const SpilledObject* const record = parts_.find_record(order.id);
+  if (record != nullptr && record->copy.origin == order.origin)
+    delete_here(order.id, record->in_memory);
+}
+
+void LocationReporter::delete_here(const ObjectId& id, bool is_in_memory) const {
+  using enum DeleteListener::Scope;
+  parts_.listeners.deletes.delete_here(id, is_in_memory ? kMemoryAndStorage : kStorageOnly);
+}
+
+// If the copy is gone by now, its withdrawal is the answer.
+void LocationReporter::on_promote_order(const directory::PromoteOrder& order) {
+  if (const auto placement = parts_.store.promote({order.slot, order.generation})) {
+    report_sealed(*placement);
+  }
+}
+
+}  // namespace obj

@@ -1,0 +1,71 @@
+// SPDX-License-Identifier: Apache-2.0
+// node/cluster/location_reporter.hh -- tells the directory what this node holds, and carries out
+// the directory's orders about those copies.
+#pragma once
+
+#include <cstddef>
+#include <cstdint>
+#include <optional>
+#include <span>
+#include <vector>
+
+#include "directory/client/directory_client.hh"
+#include "node/cluster/cluster_parts.hh"
+#include "node/cluster/left_records.hh"
+
+namespace obj {
+
+// REQUIRES: Storage listens to the store before this does, so that on_gone() finds its record up to
+//           date.
+// Lifetime: the constructor's arguments must outlive it. `now_ns` is the time of the current step.
+// Threads:  the reactor thread.
+class LocationReporter : private StoreListener, private RecordListener {
+ public:
+  LocationReporter(const ClusterParts& parts, directory::DirectoryClient& directory,
+                   const uint64_t& now_ns);
+  ~LocationReporter() override;
+
+  void step() { orphans_.step(now_ns_); }
+  uint64_t next_deadline_ns() const { return orphans_.next_step_ns(); }
+
+  // These three are described in DirectoryClientOwner.
+  size_t next_of_inventory(uint64_t& cursor, std::span<directory::CopyReport> chunk);
+  void on_delete_order(const directory::FreeOrder& order);
+  void on_promote_order(const directory::PromoteOrder& order);
+
+ private:
+  struct StoredEntry {
+    ObjectId id;
+    bool is_shared_record;  // otherwise a copy that is only in storage
+  };
+
+  // StoreListener.
+  void on_sealed(const Placement& placement) override { report_sealed(placement); }
+  void on_gone(const Placement& placement, Departure why) override;
+
+  // RecordListener.
+  void on_recorded(const SpilledObject& object) override;
+  void on_forgotten(const SpilledObject& object) override;
+  void on_left_removed(const LeftRecord& record) override { orphans_.on_removed(record, now_ns_); }
+  void on_left_found(const std::vector<LeftRecord>& records) override {
+    orphans_.on_found(records);
+  }
+
+  directory::Copy sealed_copy(const Placement& placement) const;
+  std::optional<directory::CopyReport> shared_record(const SpilledObject& object) const;
+  void report_sealed(const Placement& placement);
+  void report_spilled(const SpillCopy& copy);
+  void list_storage();
+  size_t next_in_storage(uint64_t& cursor, std::span<directory::CopyReport> chunk);
+  void delete_shared_record(const directory::FreeOrder& order);
+  void delete_here(const ObjectId& id, bool is_in_memory) const;
+
+  const ClusterParts parts_;
+  directory::DirectoryClient& directory_;
+  const uint64_t& now_ns_;
+  LeftRecords orphans_;
+  std::vector<StoredEntry> stored_;  // of the resync that is running
+  std::vector<Placement> sealed_;    // scratch
+};
+
+}  // namespace obj
