@@ -77,24 +77,28 @@ std::string why_no_session(const Error& error) {
          "(LimitNOFILE=)";
 }
 
-// The others are for storage, other nodes and those who have not said hello.
-std::expected<void, std::string> check_open_files_limit(uint32_t sessions_max) {
-  constexpr rlim_t kOthers = 128;
+// How many sessions fit under the limit of open files. The daemon keeps the rest for peers, spill
+// segments, and connections that have not said hello.
+std::expected<uint64_t, std::string> sessions_that_fit(const NodeConfig& config) {
+  constexpr rlim_t kReservedMin = 128;
   const std::string mend = "raise the limit of open files (LimitNOFILE=)";
   rlimit files{};
-  if (::getrlimit(RLIMIT_NOFILE, &files) != 0) return {};
+  if (::getrlimit(RLIMIT_NOFILE, &files) != 0) return UINT64_MAX;
+  const bool opens_more = config.spill.is_wanted() || !config.cluster.is_alone();
+  const rlim_t reserved = std::max(kReservedMin, opens_more ? files.rlim_cur / 4 : 0);
   const rlim_t fitting =
-      (files.rlim_cur - std::min(files.rlim_cur, kOthers)) / Session::kDescriptors;
+      (files.rlim_cur - std::min(files.rlim_cur, reserved)) / Session::kDescriptors;
   if (fitting == 0) {
     return std::unexpected(std::to_string(files.rlim_cur) +
                            " open files leave none for clients: " + mend);
   }
-  if (fitting >= sessions_max) return {};
-  log::warn("open_files_limit_low", {{"limit", files.rlim_cur},
-                                     {"sessions", fitting},
-                                     {"sessions_max", sessions_max},
-                                     {"mend", mend}});
-  return {};
+  if (fitting < config.sessions_max) {
+    log::warn("open_files_limit_low", {{"limit", files.rlim_cur},
+                                       {"sessions", fitting},
+                                       {"sessions_max", config.sessions_max},
+                                       {"mend", mend}});
+  }
+  return fitting;
 }
 
 // Of the folders for storage one that can be used will do.
@@ -123,9 +127,9 @@ std::expected<std::unique_ptr<Node>, std::string> Node::start(const NodeConfig& 
   const auto node_id = node_id_for(config, machine_id());
   if (!node_id) return std::unexpected(node_id.error());
   // What is cheap to find wrong, before minutes go into filling the memory.
-  auto checked = check_open_files_limit(config.sessions_max);
-  if (checked) checked = check_folders(config);
-  if (!checked) return std::unexpected(checked.error());
+  const auto fitting = sessions_that_fit(config);
+  if (!fitting) return std::unexpected(fitting.error());
+  if (auto checked = check_folders(config); !checked) return std::unexpected(checked.error());
   // The socket first: it is what tells that another daemon is here, before we take its memory.
   auto socket = ListeningSocket::listen(config.socket_path, config.socket_mode,
                                         socket_folder(config.socket_path));
@@ -160,6 +164,7 @@ std::expected<std::unique_ptr<Node>, std::string> Node::start(const NodeConfig& 
   with_id.cluster.node_id = *node_id;
   std::unique_ptr<Node> node(new Node(with_id, incarnation, std::move(*reactor), std::move(*socket),
                                       std::move(*arena), std::move(*table)));
+  node->sessions_that_fit_ = *fitting;
   log::info("table_ready", {{"objects_max", config.objects_max}, {"pages", node->table_pages_}});
   const auto watching = node->stop_bell_.start();
   if (!watching) return std::unexpected(sentence("eventfd", watching.error()));
@@ -359,6 +364,12 @@ std::vector<int> Node::on_hello(const Hello& hello, const Peer& peer, Welcome& w
   if (sessions_.size() >= config_.sessions_max) {
     refuse(welcome, WelcomeStatus::kLimit,
            "all " + std::to_string(config_.sessions_max) + " sessions are taken (sessions_max)");
+    return {};
+  }
+  if (sessions_.size() >= sessions_that_fit_) {
+    refuse(welcome, WelcomeStatus::kLimit,
+           "objd's limit of open files allows " + std::to_string(sessions_that_fit_) +
+               " sessions, and all are taken: raise it (LimitNOFILE=) and restart objd");
     return {};
   }
   if (!pins) {

@@ -86,6 +86,7 @@ class Node : private HelloHandler, private LineEvents {
   NodeConfig config_;
   uint64_t incarnation_;
   uint64_t started_ns_;
+  uint64_t sessions_that_fit_ = 0;  // under the limit of open files
   Reactor reactor_;
   Arena arena_;
   ObjectTable table_;

@@ -514,6 +514,8 @@ bool ObjectStore::end_move(ObjectRef from, ObjectRef copy) {
 bool ObjectStore::has_withdrawn() const { return !parts_->inventory.withdrawn().empty(); }
 const Ledger& ObjectStore::ledger() const { return parts_->inventory.ledger(); }
 Ledger ObjectStore::recount() const { return parts_->inventory.recount(); }
+uint32_t ObjectStore::slot_count() const { return parts_->inventory.table().slot_count(); }
+
 bool ObjectStore::is_table_full() const { return !parts_->inventory.has_slot(); }
 
 uint64_t ObjectStore::largest_free_bytes() const {

@@ -249,6 +249,7 @@ class ObjectStore {
   Ledger recount() const;
 
   const StoreCounters& counters() const;
+  uint32_t slot_count() const;
   // No more objects now, however small.
   bool is_table_full() const;
   // The largest single extent that is free now.

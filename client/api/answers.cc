@@ -29,7 +29,8 @@ Status status_of(Outcome outcome) {
   check_failed(__FILE__, __LINE__, "an outcome that Operation let pass");
 }
 
-Status report_not_found(const Order& order, const char* id) {
+Status report_not_found(const Order& order, const char* id, const char* detail) {
+  if (detail != nullptr) return fail(OBJ_ENOTFOUND, "object %s was not found: %s", id, detail);
   if (order.kind == Order::Kind::kSeal || order.kind == Order::Kind::kAbort) {
     return fail(OBJ_ENOTFOUND, "the object under construction was deleted meanwhile");
   }
@@ -91,7 +92,7 @@ Status report(const Operation& operation) {
     case OBJ_EDISCONNECTED:
       return fail(status,
                   "objd went away before it answered: close this client and open a new one");
-    case OBJ_ENOTFOUND: return report_not_found(order, id);
+    case OBJ_ENOTFOUND: return report_not_found(order, id, detail);
     case OBJ_ETIMEOUT:
       return fail(status, "object %s did not come within the time given: %s", id,
                   detail != nullptr ? detail : "it is known here, but not sealed yet");

@@ -88,6 +88,10 @@ Lists
 *sessions_max* = _COUNT_
 	How many clients can be connected at once. Default: 1024.
 
+	Each client takes five of objd's open files. objd keeps 128 for itself; with storage or in a cluster it
+	keeps a quarter of its limit if that is more. It refuses clients that would not fit beside these, and
+	warns at start if fewer than *sessions_max* fit.
+
 *client_requests_max* = _COUNT_
 	How many operations in flight one client may ask for when it connects: a power of two from 16 to
 	65536. Default: 65536.
@@ -257,8 +261,8 @@ Lists
 	another program write their keys to this file and renew them there.
 
 *object_spilling_threshold* = _SHARE_
-	How much of the arena may hold what is nowhere else before objects are spilled, coldest first. Default:
-	0.8.
+	How much of the arena may hold what is nowhere else before objects are spilled, coldest first. The same
+	share applies to the *objects_max* slots of the object table. Default: 0.8.
 
 *object_spilling_low_watermark* = _SHARE_
 	How far spilling then goes on. Not above *object_spilling_threshold*. Default: 0.7, or that threshold

@@ -143,7 +143,7 @@ void GetService::start(std::span<const Waiter> call, PullClass pull_class) {
 // For pin and restore, which apply only to an object that this node has.
 void GetService::start_local(const Waiter& waiter) {
   if (const auto found = context_.store.find_sealed(waiter.id)) return grant(waiter, *found);
-  if (!context_.is_cold(waiter.id)) return context_.answer(request_of(waiter), Outcome::kNotFound);
+  if (!context_.is_cold(waiter.id)) return not_found(waiter);
   std::vector<Waiter> call{waiter};
   if (needs_restore(call) && refuse_too_large(call, arena_bytes_of(call))) return;
   wait_for_restore(waiter);
@@ -162,6 +162,7 @@ bool GetService::on_sealed(const Placement& placement) {
 // A plain get goes on waiting, for another put of the id. A pin or a restore meant the deleted
 // object, and a call that has a turn keeps other calls waiting, so these fail.
 void GetService::on_deleted(const ObjectId& id, bool was_cold) {
+  evictions_.forget(id);
   due_.clear();
   if (was_cold) waiters_.take_sealed(id, due_);
   const auto gets = std::ranges::stable_partition(
@@ -392,6 +393,10 @@ void GetService::fail(std::span<Waiter> waiters, Outcome outcome, const std::str
   }
 }
 
+void GetService::not_found(const Waiter& waiter) {
+  context_.answer(request_of(waiter), Outcome::kNotFound, evictions_.explain(waiter.id));
+}
+
 void GetService::expire(const Waiter& waiter) {
   // The object is in memory if the waiter was held back for its call's turn.
   if (const auto found = context_.store.find_sealed(waiter.id)) return grant(waiter, *found);
@@ -402,8 +407,8 @@ void GetService::expire(const Waiter& waiter) {
 }
 
 void GetService::expire_local(const Waiter& waiter) {
-  const bool is_unsealed = context_.store.look_up(waiter.id).has_value();
-  context_.answer(request_of(waiter), is_unsealed ? Outcome::kTimeout : Outcome::kNotFound);
+  if (!context_.store.look_up(waiter.id)) return not_found(waiter);
+  context_.answer(request_of(waiter), Outcome::kTimeout);  // it is not sealed yet
 }
 
 // While nothing can be spilled, only the reserve and the fallback file are certain to have room.
@@ -427,7 +432,7 @@ void GetService::expire_remote(const Waiter& waiter) {
     context_.answer(request_of(waiter), Outcome::kTimeout, why);
   };
   switch (context_.cluster->availability(waiter.id)) {
-    case Availability::kNowhere: return expire_local(waiter);
+    case Availability::kNowhere: return not_found(waiter);
     case Availability::kInMemory:
       return time_out("another node holds it, and it did not arrive in time" + holders_if_short());
     case Availability::kSpilled:

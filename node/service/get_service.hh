@@ -10,6 +10,7 @@
 
 #include "base/flat_map.hh"
 #include "node/service/call_turns.hh"
+#include "node/service/eviction_log.hh"
 #include "node/service/operation.hh"
 #include "node/service/prefetcher.hh"
 #include "node/service/service_context.hh"
@@ -28,7 +29,7 @@ namespace obj {
 class GetService : public PullListener, public RestoreListener {
  public:
   GetService(ServiceContext& context, Prefetcher& prefetcher)
-      : context_(context), prefetcher_(prefetcher) {}
+      : context_(context), prefetcher_(prefetcher), evictions_(context) {}
 
   void get(RequestId request, const op::Get& get);
   void wait(RequestId request, const op::Wait& wait);
@@ -95,6 +96,7 @@ class GetService : public PullListener, public RestoreListener {
 
   void grant(const Waiter& waiter, const Placement& placement);
   void fail(std::span<Waiter> waiters, session::Outcome outcome, const std::string& why);
+  void not_found(const Waiter& waiter);
   void expire(const Waiter& waiter);
   void expire_local(const Waiter& waiter);
   void expire_cold(const Waiter& waiter, const SpillCopy& copy);
@@ -103,6 +105,7 @@ class GetService : public PullListener, public RestoreListener {
 
   ServiceContext& context_;
   Prefetcher& prefetcher_;
+  EvictionLog evictions_;
   Waiters waiters_;
   FlatMap<BundleId, Bundle> bundles_;
   std::vector<Waiter> call_;  // the gets of the call that is arriving

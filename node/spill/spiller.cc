@@ -42,6 +42,7 @@ void Spiller::step(const CreateSpec* waiting, uint64_t now_ns) {
   if (may_write(now_ns)) {
     if (waiting != nullptr) relieve_create(*waiting, now_ns);
     relieve_watermark(now_ns);
+    relieve_table(now_ns);
   } else if (failing_since_ns_ != kForeverNs) {
     next_step_ns_ = retry_at_ns_;
   }
@@ -59,6 +60,16 @@ uint64_t Spiller::unsafe_bytes() const {
   const uint64_t clean_bytes =
       ledger.secondary.bytes + ledger.spilled.bytes + ledger.being_spilled.bytes - delayed_bytes;
   return ledger.capacity_bytes - ledger.free_bytes - clean_bytes;
+}
+
+// The same, counted in slots of the object table. Objects in the reserve are clean.
+uint64_t Spiller::unsafe_slots() const {
+  const Ledger& ledger = store_.ledger();
+  const uint64_t delayed = std::min(delayed_.objects, ledger.being_spilled.objects);
+  const uint64_t clean =
+      ledger.secondary.objects + ledger.spilled.objects + ledger.being_spilled.objects - delayed;
+  return ledger.unsealed.objects + ledger.sealed.objects + ledger.withdrawn.objects +
+         ledger.fallback.objects - clean;
 }
 
 // One stretch at a time: what is on its way may be enough.
@@ -101,6 +112,22 @@ void Spiller::relieve_watermark(uint64_t now_ns) {
   chosen_.clear();
   store_.choose_unsafe(0, std::min(excess_bytes, options_.in_flight_bytes_max - bytes_in_flight_),
                        options_.batch_objects_max, chosen_);
+  begin(chosen_, false);
+  note_look(now_ns, look_at_ns_);
+}
+
+// Tiny objects fill the table long before the arena. Without this, each put into a full table would
+// wait for a write and a sync of its own.
+void Spiller::relieve_table(uint64_t now_ns) {
+  const uint64_t low_slots = share(store_.slot_count(), options_.low);
+  const uint64_t unsafe = unsafe_slots();
+  if (unsafe > share(store_.slot_count(), options_.high)) is_table_above_ = true;
+  if (unsafe <= low_slots) is_table_above_ = false;
+  if (!is_table_above_ || bytes_in_flight_ >= options_.in_flight_bytes_max) return;
+  if (!may_look(now_ns, look_at_ns_)) return;
+  chosen_.clear();
+  store_.choose_unsafe(0, options_.in_flight_bytes_max - bytes_in_flight_,
+                       std::min<uint64_t>(unsafe - low_slots, options_.batch_objects_max), chosen_);
   begin(chosen_, false);
   note_look(now_ns, look_at_ns_);
 }

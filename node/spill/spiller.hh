@@ -28,7 +28,7 @@
 namespace obj {
 
 struct SpillerOptions {
-  double high = 0.8;                   // of the arena not clean: then spilling begins
+  double high = 0.8;                   // of the arena or table not clean: spilling begins
   double low = 0.7;                    // and goes on until no more than this is
   uint64_t batch_bytes_min = 1 << 20;  // less is not worth a write that nobody waits for
   size_t batch_objects_max = 2000;     // of one round
@@ -121,10 +121,12 @@ class Spiller {
   };
 
   uint64_t unsafe_bytes() const;
+  uint64_t unsafe_slots() const;
   template <class Visit>
   void for_each_unsafe(Visit visit) const;
   void relieve_create(const CreateSpec& waiting, uint64_t now_ns);
   void relieve_watermark(uint64_t now_ns);
+  void relieve_table(uint64_t now_ns);
   bool may_write(uint64_t now_ns) const;
   bool may_look(uint64_t now_ns, uint64_t look_at_ns);
   void note_look(uint64_t now_ns, uint64_t& look_at_ns);
@@ -157,7 +159,8 @@ class Spiller {
   size_t for_creates_in_flight_ = 0;
   Holding delayed_;  // in none of these
 
-  bool is_above_ = false;  // between the watermarks, on the way down
+  bool is_above_ = false;        // between the watermarks, on the way down
+  bool is_table_above_ = false;  // the same for the slots of the object table
   uint64_t next_step_ns_ = kForeverNs;
   // When choosing is worth a try again, for a create and for the watermark: while readers hold what
   // one needs, the other may find something.

@@ -24,6 +24,7 @@ gtest_programs += {
     'delete',
     'directory',
     'disk_faults',
+    'exhaustion',
     'fallback',
     'fork',
     'full_arena',

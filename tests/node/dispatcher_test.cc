@@ -8,7 +8,9 @@
 
 #include <gtest/gtest.h>
 
+#include <algorithm>
 #include <cstring>
+#include <ctime>
 #include <deque>
 #include <map>
 #include <memory>
@@ -18,6 +20,7 @@
 #include "directory/limits.hh"
 #include "store/object_table.hh"
 #include "store/shared/pin_cell.hh"
+#include "tests/base/colliding_ids.hh"
 #include "tests/node/fake_cluster_client.hh"
 #include "tests/node/fake_storage.hh"
 
@@ -489,6 +492,57 @@ TEST_F(DispatcherTest, brings_on_what_is_cancelled_to_be_asked_for_again) {
   EXPECT_EQ(cluster.cancelled, std::vector<BundleId>{1});
 }
 
+// Each object fills the arena, so each put evicts the object before it.
+class EvictedTest : public DispatcherTest {
+ protected:
+  static ObjectId numbered(uint64_t number) {
+    ObjectId id;
+    std::memcpy(id.bytes.data(), &number, sizeof number);
+    return id;
+  }
+  void put_next(CopyRole role = CopyRole::kPrimary) {
+    const ObjectRef ref = store_.create({numbered(++last_), kArenaBytes, 0, 9, role}).value().ref;
+    ASSERT_TRUE(store_.seal(ref, 9).has_value());
+  }
+  std::string why_missing(uint64_t number) {
+    ask(1, 1, op::Get{numbered(number), 0, 0});
+    const auto missing = answer(1, 1);
+    EXPECT_EQ(missing.completion.outcome, Outcome::kNotFound);
+    return missing.detail;
+  }
+
+  uint64_t last_ = 0;
+};
+
+TEST_F(EvictedTest, a_get_says_when_the_object_was_evicted_until_it_is_deleted) {
+  pass(0);
+  put_next();
+  put_next();
+  pass(3000 * kMs);
+  EXPECT_TRUE(why_missing(1).starts_with("this node evicted it 3 s ago"));
+  EXPECT_EQ(why_missing(7), "");
+  ask(1, 2, op::Delete{numbered(1)});
+  EXPECT_EQ(outcome(1, 2), Outcome::kOk);
+  EXPECT_EQ(why_missing(1), "");
+}
+
+TEST_F(EvictedTest, the_eviction_of_a_secondary_copy_is_no_loss) {
+  put_next(CopyRole::kSecondary);
+  put_next();
+  EXPECT_EQ(why_missing(1), "");
+}
+
+TEST_F(EvictedTest, only_the_last_evictions_are_remembered) {
+  constexpr uint64_t kKept = EvictionLog::kEntriesMax;
+  // The third round rebuilds the index.
+  for (const uint64_t puts : {kKept + 2, uint64_t{5}, kKept}) {
+    for (uint64_t i = 0; i < puts; i++) put_next();
+    EXPECT_NE(why_missing(last_ - 1), "");
+    EXPECT_NE(why_missing(last_ - kKept), "");
+    EXPECT_EQ(why_missing(last_ - kKept - 1), "");
+  }
+}
+
 // Which requests wait in which bundle. A get's tag is also its object's number.
 class BundleTest : public DispatcherTest {
  protected:
@@ -564,6 +618,22 @@ TEST_F(BundleTest, a_reused_tag_has_nothing_to_do_with_its_former_bundle) {
   multi_get(1, {10});
   EXPECT_EQ(fail(1), Tags{11});
   EXPECT_EQ(fail(2), Tags{10});
+}
+
+// Compares CPU time, which load does not change.
+TEST_F(BundleTest, ids_that_were_made_to_collide_split_as_fast_as_others) {
+  constexpr uint32_t kCount = 10'000;
+  const auto cpu_time_of = [&](const std::vector<ObjectId>& ids, BundleId part) {
+    multi_get(1, {static_cast<uint8_t>(part)});
+    const std::clock_t start = std::clock();
+    pulls().on_bundle_split(cluster_.bundles.size(), part, ids);
+    const std::clock_t took = std::clock() - start;
+    EXPECT_EQ(cluster_.cancelled.back(), part);
+    return took;
+  };
+  std::vector<ObjectId> usual(kCount);
+  std::ranges::generate(usual, random_object_id);
+  EXPECT_LT(cpu_time_of(colliding_ids(kCount), 8), 10 * cpu_time_of(usual, 9));
 }
 
 TEST_F(BundleTest, requests_again_what_is_missing_when_it_is_done) {

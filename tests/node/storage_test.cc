@@ -246,6 +246,23 @@ TEST(Storage, a_create_that_waits_has_a_stretch_spilled_for_it) {
   test.check();
 }
 
+TEST(Storage, a_table_that_fills_is_spilled_ahead_and_in_batches) {
+  FakeTierDisk disk;
+  SpillingStore test(disk, 1024 * kKiB, {}, 100);
+  int batches = 0;
+  for (uint64_t number = 1; number <= 500; number++) {
+    ASSERT_FALSE(test.put(number, 64)) << "put " << number << " found no free slot";
+    test.step();
+    const size_t written = test.tier.complete();
+    if (written == 0) continue;
+    batches++;
+    EXPECT_GT(number, 80u);
+    EXPECT_GE(written, 10u);
+  }
+  EXPECT_GT(batches, 30);
+  test.check();
+}
+
 TEST(Storage, ten_restores_of_one_object_are_one_read) {
   FakeTierDisk disk;
   SpillingStore test(disk);
