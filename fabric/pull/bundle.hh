@@ -116,4 +116,12 @@ struct WantedObject {
   }
 };
 
+// Whether only prefetches want the object.
+inline bool is_ahead(const WantedObject& object) {
+  for (const Want* want = object.wants; want != nullptr; want = want->next) {
+    if (want->bundle->pull_class != PullClass::kPrefetch) return false;
+  }
+  return object.wants != nullptr;
+}
+
 }  // namespace obj

@@ -145,7 +145,7 @@ class Pull {
  private:
   enum class Memory : uint8_t { kNotAsked, kAsked, kGranted };
 
-  // Sources (pull_sources.cc).
+  // Sources.
   bool merge_source(const Source& source);
   void retire_unlisted(std::span<const Source> sources);
   void add_source(const Source& source);

@@ -1,5 +1,4 @@
 // SPDX-License-Identifier: Apache-2.0
-// fabric/pull/pull_manager.cc -- the half of PullManager that is about bundles and objects.
 #include "fabric/pull/pull_manager.hh"
 
 #include <algorithm>
@@ -44,14 +43,8 @@ PullManager::PullManager(const PullOptions& options, uint64_t seed)
       choice_seed_(jitter_.next()),
       objects_(seed),
       activation_(options_, budget_),
-      scheduler_(options_),
-      starts_(options.starts_at_once) {}
-
-PullManager::~PullManager() {
-  running_.for_each([this](RunningPull& running) {
-    for (auto& flow : running.flows) scheduler_.withdraw(*flow);
-  });
-}
+      starts_(options.starts_at_once),
+      runner_(options_, *this, actions_) {}
 
 // ---- bundles ------------------------------------------------------------------------------------
 
@@ -236,13 +229,6 @@ bool PullManager::is_wanted(const ObjectId& id) const {
   return object != nullptr && object->wants != nullptr;
 }
 
-bool PullManager::is_ahead(const WantedObject& object) {
-  for (const Want* want = object.wants; want != nullptr; want = want->next) {
-    if (want->bundle->pull_class != PullClass::kPrefetch) return false;
-  }
-  return object.wants != nullptr;
-}
-
 std::vector<Bundle*> PullManager::bundles_of(const WantedObject& object) {
   std::vector<Bundle*> bundles;
   for (const Want* want = object.wants; want != nullptr; want = want->next) {
@@ -371,7 +357,7 @@ void PullManager::on_located(const ObjectId& id, ObjectRecord record, uint64_t n
   if (is_bereft(*object)) doom(*object, now_ns);
   mark(*object);
   if (object->pull != kNoPull) {
-    tell_sources(running(object->pull), now_ns);
+    runner_.on_record_changed(object->pull, now_ns);
   } else if (!object->local && !object->sealing && object->record.shape) {
     set_extent(*object, object->record.shape->extent_bytes);
   }
@@ -407,6 +393,15 @@ void PullManager::on_local_gone(const ObjectId& id, uint64_t now_ns) {
   update_located(*object, now_ns);
   // Still to be had elsewhere: then a bundle that waits for another object withholds it now.
   for (Bundle* bundle : bundles_of(*object)) review(*bundle, now_ns);
+}
+
+void PullManager::on_seal_failed(const ObjectId& id, uint64_t now_ns) {
+  WantedObject* const object = objects_.find(id);
+  // Another put of that id may have been sealed here meanwhile, and answered everybody.
+  if (object == nullptr || !object->sealing) return;
+  object->sealing = false;
+  mark(*object);
+  update_located(*object, now_ns);
 }
 
 void PullManager::on_budget(uint64_t limit_bytes, uint64_t capacity_bytes) {
@@ -497,11 +492,7 @@ void PullManager::forget_node(WantedObject& object, SourceNode node, uint64_t no
   const bool was_deleted =
       object.held_until_ns != kForeverNs && now_ns - object.held_until_ns > kDeathIsToldNs;
   if (object.last_holder == node && !holds_all && !was_deleted) object.holder_died = true;
-  if (object.pull != kNoPull) {
-    RunningPull& pull = running(object.pull);
-    pull.pull.on_node_down(node, now_ns, pull_actions_);
-    after_event(pull, now_ns);
-  }
+  if (object.pull != kNoPull) runner_.on_node_down(object.pull, node, now_ns);
   if (is_bereft(object)) doom(object, now_ns);
   mark(object);
   update_located(object, now_ns);
@@ -580,16 +571,21 @@ void PullManager::settle_pull(WantedObject& object, uint64_t now_ns) {
   const bool needs_pull =
       !object.local && object.active_class() && record.shape && !record.being_made;
   if (object.pull != kNoPull) {
-    RunningPull& pull = running(object.pull);
+    const Pull& pull = runner_.pull(object.pull);
     // What another node left half done stands in the way of this node's own restore.
     const bool is_in_the_way =
-        record.restores_here && record.sources.empty() && pull.pull.wants_memory();
-    const bool is_right = needs_pull && !is_in_the_way && pull.pull.shape() == *record.shape;
-    if (!is_right) pull.pull.cancel(pull_actions_);
-    after_event(pull, now_ns);
+        record.restores_here && record.sources.empty() && pull.wants_memory();
+    const bool is_right = needs_pull && !is_in_the_way && pull.shape() == *record.shape;
+    is_right ? runner_.refresh(object.pull, now_ns) : runner_.cancel(object.pull, now_ns);
   } else if (needs_pull && !object.sealing && (!record.sources.empty() || record.spilled_at)) {
-    if (starts_.admit(object.id, *object.active_class(), now_ns)) start_pull(object, now_ns);
+    if (!starts_.admit(object.id, *object.active_class(), now_ns)) return;
+    const bool is_waited_for = object.active_class() != PullClass::kPrefetch;
+    runner_.start(object, is_waited_for ? options_ : prefetch_options_, jitter_.next(), now_ns);
   }
+}
+
+void PullManager::on_pull_failed(const WantedObject& object, const PullFailure& failure) {
+  note_failure(object, failure, true);
 }
 
 void PullManager::advance(uint64_t now_ns, std::vector<PullAction>& out) {
@@ -597,10 +593,7 @@ void PullManager::advance(uint64_t now_ns, std::vector<PullAction>& out) {
   complete_bundles(out);
   run_dooms(now_ns);
   part_bundles(now_ns);
-  while (RunningPull* due = running_.next_due(now_ns)) {
-    due->pull.tick(now_ns, pull_actions_);
-    after_event(*due, now_ns);
-  }
+  runner_.run_timers(now_ns);
   std::vector<Bundle*> changed;
   do {
     tell_failures(now_ns);
@@ -613,7 +606,7 @@ void PullManager::advance(uint64_t now_ns, std::vector<PullAction>& out) {
     changed.clear();
     if (unsettled_.empty()) start_waiting(now_ns);  // last: a new get passes a large bundle
   } while (!unsettled_.empty() || !failures_.empty());
-  pump(now_ns);
+  runner_.post_reads(now_ns);
   tell_parted(out);
   if (out.empty()) return out.swap(actions_);
   std::ranges::move(actions_, std::back_inserter(out));
@@ -623,8 +616,52 @@ void PullManager::advance(uint64_t now_ns, std::vector<PullAction>& out) {
 uint64_t PullManager::next_deadline_ns() {
   const uint64_t doom_ns = dooms_.empty() ? kForeverNs : dooms_.front().at_ns;
   const uint64_t parting_ns = partings_.empty() ? kForeverNs : partings_.begin()->first;
-  return std::min({doom_ns, parting_ns, activation_.next_deadline_ns(), running_.next_deadline_ns(),
-                   scheduler_.next_deadline_ns(), starts_.next_deadline_ns()});
+  return std::min({doom_ns, parting_ns, activation_.next_deadline_ns(), runner_.next_deadline_ns(),
+                   starts_.next_deadline_ns()});
+}
+
+// ---- invariants ---------------------------------------------------------------------------------
+
+void PullManager::check_bundle(const Bundle& bundle) {
+  uint32_t missing = 0;
+  uint32_t unlocated = 0;
+  uint64_t extent_bytes = 0;
+  for (const Want& want : bundle.wants) {
+    OBJ_CHECK(want.bundle == &bundle);
+    missing += want.object->local ? 0 : 1;
+    unlocated += want.object->located ? 0 : 1;
+    extent_bytes += want.object->extent_bytes;
+  }
+  OBJ_CHECK(bundle.missing == missing);
+  OBJ_CHECK(bundle.unlocated == unlocated);
+  OBJ_CHECK(bundle.extent_bytes == extent_bytes);
+  OBJ_CHECK((bundle.unlocated > 0) == (bundle.state == Bundle::State::kLocating));
+}
+
+void PullManager::check_object(const WantedObject& object) const {
+  PerClass<uint32_t> active;
+  for (const Want* want = object.wants; want != nullptr; want = want->next) {
+    OBJ_CHECK(want->object == &object);
+    if (want->bundle->state == Bundle::State::kActive) active[want->bundle->pull_class]++;
+  }
+  OBJ_CHECK(active.values == object.active_bundles.values);
+  OBJ_CHECK(object.charged_class == object.active_class());
+  const bool counts = object.charged_class || object.pull != kNoPull || object.sealing;
+  OBJ_CHECK(object.charged_bytes == (counts ? object.weight_bytes() : 0));
+  OBJ_CHECK(object.pull == kNoPull || runner_.has(object.pull));
+  OBJ_CHECK(object.wants != nullptr || object.pull != kNoPull || object.sealing);
+}
+
+void PullManager::check_invariants() {
+  OBJ_CHECK(unsettled_.empty());
+  for (const auto& [id, bundle] : bundles_) check_bundle(*bundle);
+  uint64_t held_bytes = 0;
+  objects_.for_each([&](const WantedObject& object) {
+    check_object(object);
+    held_bytes += object.charged_bytes;
+  });
+  OBJ_CHECK(held_bytes == budget_.held_bytes());
+  runner_.check_invariants();
 }
 
 }  // namespace obj

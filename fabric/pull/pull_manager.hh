@@ -32,30 +32,18 @@
 #include "fabric/pull/pull_action.hh"
 #include "fabric/pull/pull_budget.hh"
 #include "fabric/pull/pull_options.hh"
-#include "fabric/pull/read_scheduler.hh"
-#include "fabric/pull/running_pulls.hh"
+#include "fabric/pull/pull_runner.hh"
 #include "fabric/pull/start_queue.hh"
 #include "fabric/pull/wanted_objects.hh"
 
 namespace obj {
 
-// One transfer, for people.
-struct TransferDescription {
-  ObjectId id;
-  PullClass pull_class;
-  uint64_t transfer_bytes;
-  uint64_t verified_bytes;
-  std::vector<std::pair<SourceNode, uint64_t>> sources;  // with their rate in bytes/s; 0: unknown
-  const char* waits_for;  // "memory", "source", "restore", "bytes", "drain"
-};
-
-class PullManager {
+class PullManager final : private PullListener {
  public:
   static constexpr size_t kObjectsMax = 1u << 20;
 
   // `seed`: for jitter and the choice among many sources; different on each node.
   PullManager(const PullOptions& options, uint64_t seed);
-  ~PullManager();
 
   // ---- requests --------------------------------------------------------------------------------
   // All of `ids`, duplicates allowed, pinned here together for an instant; BundleDone or
@@ -89,18 +77,30 @@ class PullManager {
   }
 
   // Bytes per second of all pulls to this node, or of one class; 0: no limit.
-  void set_pull_bandwidth(uint64_t bytes_per_s, uint64_t now_ns);
-  void set_pull_bandwidth(PullClass pull_class, uint64_t bytes_per_s, uint64_t now_ns);
+  void set_pull_bandwidth(uint64_t bytes_per_s, uint64_t now_ns) {
+    runner_.scheduler().set_bandwidth(bytes_per_s, now_ns);
+  }
+  void set_pull_bandwidth(PullClass pull_class, uint64_t bytes_per_s, uint64_t now_ns) {
+    runner_.scheduler().set_bandwidth(pull_class, bytes_per_s, now_ns);
+  }
 
   // ---- answers to actions ----------------------------------------------------------------------
   // REQUIRES: not answered before. Ignored if the pull has ended: its Release follows.
-  void on_granted(PullKey pull, uint64_t destination_offset, uint64_t now_ns);
-  void on_refused(PullKey pull, const Error& error, uint64_t now_ns);
+  void on_granted(PullKey pull, uint64_t destination_offset, uint64_t now_ns) {
+    runner_.on_granted(pull, destination_offset, now_ns);
+  }
+  void on_refused(PullKey pull, const Error& error, uint64_t now_ns) {
+    runner_.on_refused(pull, error, now_ns);
+  }
   // It was deleted while it was pulled. Who wants it waits for another put, or for a pull anew.
   void on_seal_failed(const ObjectId& id, uint64_t now_ns);
   // REQUIRES: `ticket` was posted and not completed.
-  void on_read_done(ReadTicket ticket, const Result<ReadProof>& result, uint64_t now_ns);
-  void on_check_done(ReadTicket ticket, const Result<SlotSighting>& result, uint64_t now_ns);
+  void on_read_done(ReadTicket ticket, const Result<ReadProof>& result, uint64_t now_ns) {
+    runner_.on_read_done(ticket, result, now_ns);
+  }
+  void on_check_done(ReadTicket ticket, const Result<SlotSighting>& result, uint64_t now_ns) {
+    runner_.on_check_done(ticket, result, now_ns);
+  }
 
   // ---- decisions -------------------------------------------------------------------------------
   // Appends what must be done now. Call it after events, and at next_deadline_ns().
@@ -110,12 +110,12 @@ class PullManager {
   // ---- looking at it ---------------------------------------------------------------------------
   const PullBudget& budget() const { return budget_; }
   const Activation& activation() const { return activation_; }
-  uint64_t in_flight_bytes() const { return scheduler_.in_flight_bytes(); }
+  uint64_t in_flight_bytes() const { return runner_.in_flight_bytes(); }
   size_t wanted_objects() const { return objects_.size(); }
   bool is_wanted(const ObjectId& id) const;
   bool are_all_bundles_active() const { return bundles_.size() == activation_.active_bundles(); }
-  size_t running_pulls() const { return running_.size(); }
-  std::vector<TransferDescription> transfers(uint64_t now_ns);
+  size_t running_pulls() const { return runner_.size(); }
+  std::vector<TransferDescription> transfers(uint64_t now_ns) { return runner_.transfers(now_ns); }
   // Aborts the process if any account differs from the same counted anew. For tests; slow.
   void check_invariants();
 
@@ -149,7 +149,6 @@ class PullManager {
   void tell_failures(uint64_t now_ns);
   void fail(Bundle& bundle, std::vector<PullFailure> failures, uint64_t now_ns);
   void refuse_too_large(const std::vector<Bundle*>& bundles);
-  static bool is_ahead(const WantedObject& object);
   static std::vector<Bundle*> bundles_of(const WantedObject& object);
 
   // What is known of objects.
@@ -172,20 +171,9 @@ class PullManager {
   void settle_pin(WantedObject& object);
   void settle_pull(WantedObject& object, uint64_t now_ns);
 
-  // Pulls (pull_manager_pulls.cc).
-  void start_pull(WantedObject& object, uint64_t now_ns);
-  void tell_sources(RunningPull& running, uint64_t now_ns);
-  void after_event(RunningPull& running, uint64_t now_ns);
-  void carry_out(RunningPull& running, const Pull::Action& action);
-  void fit_flows(RunningPull& running, uint64_t now_ns);
-  void pump(uint64_t now_ns);
-  bool is_worth_it(RunningPull& running, uint32_t source, uint32_t size_bytes, uint64_t now_ns);
-  void post_read(RunningPull& running, ReadScheduler::Flow& flow, uint64_t now_ns);
-  RunningPull& running(PullKey key) const;
-  RunningPull* waiting(PullKey key) const;
+  void on_pull_ended(WantedObject& object) override { mark(object); }
+  void on_pull_failed(const WantedObject& object, const PullFailure& failure) override;
 
-  // Looking at it (pull_manager_view.cc).
-  TransferDescription describe(const RunningPull& running, uint64_t now_ns) const;
   static void check_bundle(const Bundle& bundle);
   void check_object(const WantedObject& object) const;
 
@@ -199,9 +187,7 @@ class PullManager {
   WantedObjects objects_;
   PullBudget budget_;
   Activation activation_;
-  ReadScheduler scheduler_;
   StartQueue starts_;
-  RunningPulls running_;
 
   std::vector<BundleId> whole_;  // nothing of them was missing at some time since advance()
   std::vector<WantedObject*> unsettled_;
@@ -210,7 +196,7 @@ class PullManager {
   std::vector<PullAction> actions_;  // decided, not yet handed out
   std::vector<pull_action::BundleParted> parted_;
   std::map<BundleId, std::vector<PullFailure>> failures_;  // of their objects, since advance()
-  Pull::Actions pull_actions_;                             // scratch
+  PullRunner runner_;
 };
 
 }  // namespace obj

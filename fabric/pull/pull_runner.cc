@@ -1,10 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
-// fabric/pull/pull_manager_pulls.cc -- the half of PullManager that runs pulls and posts reads.
+#include "fabric/pull/pull_runner.hh"
+
 #include <algorithm>
 #include <variant>
 
 #include "base/check.hh"
-#include "fabric/pull/pull_manager.hh"
 
 namespace obj {
 
@@ -15,31 +15,41 @@ struct Overloaded : Handlers... {
   using Handlers::operator()...;
 };
 
-}  // namespace
-
-void PullManager::set_pull_bandwidth(uint64_t bytes_per_s, uint64_t now_ns) {
-  scheduler_.set_bandwidth(bytes_per_s, now_ns);
+const char* what_it_waits_for(const Pull& pull) {
+  switch (pull.state()) {
+    case Pull::State::kWaiting: return pull.has_live_source() ? "memory" : "source";
+    case Pull::State::kReading: return pull.has_live_source() ? "bytes" : "source";
+    case Pull::State::kDraining: return "drain";
+    case Pull::State::kSealed:
+    case Pull::State::kFailed:
+    case Pull::State::kCancelled: break;
+  }
+  return "check";
 }
 
-void PullManager::set_pull_bandwidth(PullClass pull_class, uint64_t bytes_per_s, uint64_t now_ns) {
-  scheduler_.set_bandwidth(pull_class, bytes_per_s, now_ns);
+}  // namespace
+
+PullRunner::~PullRunner() {
+  running_.for_each([this](RunningPull& running) {
+    for (auto& flow : running.flows) scheduler_.withdraw(*flow);
+  });
 }
 
 // ---- answers ------------------------------------------------------------------------------------
 
-RunningPull& PullManager::running(PullKey key) const {
+RunningPull& PullRunner::running(PullKey key) const {
   RunningPull* const found = running_.find(key);
   OBJ_CHECK(found != nullptr);
   return *found;
 }
 
 // Null if the pull has ended meanwhile: its Release is on its way to the driver.
-RunningPull* PullManager::waiting(PullKey key) const {
+RunningPull* PullRunner::waiting(PullKey key) const {
   RunningPull* const found = running_.find(key);
   return found != nullptr && found->pull.state() == Pull::State::kWaiting ? found : nullptr;
 }
 
-void PullManager::on_granted(PullKey key, uint64_t destination_offset, uint64_t now_ns) {
+void PullRunner::on_granted(PullKey key, uint64_t destination_offset, uint64_t now_ns) {
   RunningPull* const granted = waiting(key);
   if (granted == nullptr) return;
   granted->destination_offset = destination_offset;
@@ -47,24 +57,14 @@ void PullManager::on_granted(PullKey key, uint64_t destination_offset, uint64_t 
   after_event(*granted, now_ns);
 }
 
-void PullManager::on_refused(PullKey key, const Error& error, uint64_t now_ns) {
+void PullRunner::on_refused(PullKey key, const Error& error, uint64_t now_ns) {
   RunningPull* const refused = waiting(key);
   if (refused == nullptr) return;
   refused->pull.on_refused(error, now_ns, pull_actions_);
   after_event(*refused, now_ns);
 }
 
-void PullManager::on_seal_failed(const ObjectId& id, uint64_t now_ns) {
-  WantedObject* const object = objects_.find(id);
-  // Another put of that id may have been sealed here meanwhile, and answered everybody.
-  if (object == nullptr || !object->sealing) return;
-  object->sealing = false;
-  mark(*object);
-  update_located(*object, now_ns);
-}
-
-void PullManager::on_read_done(ReadTicket ticket, const Result<ReadProof>& result,
-                               uint64_t now_ns) {
+void PullRunner::on_read_done(ReadTicket ticket, const Result<ReadProof>& result, uint64_t now_ns) {
   RunningPull& reader = running(ticket.pull);
   ReadScheduler::Flow& flow = *reader.flows[reader.pull.source_of(ticket.part)];
   const uint32_t size_bytes = reader.pull.size_bytes_of(ticket.part);
@@ -73,8 +73,8 @@ void PullManager::on_read_done(ReadTicket ticket, const Result<ReadProof>& resul
   after_event(reader, now_ns);
 }
 
-void PullManager::on_check_done(ReadTicket ticket, const Result<SlotSighting>& result,
-                                uint64_t now_ns) {
+void PullRunner::on_check_done(ReadTicket ticket, const Result<SlotSighting>& result,
+                               uint64_t now_ns) {
   RunningPull& reader = running(ticket.pull);
   reader.pull.on_check_done(ticket.part, result, now_ns, pull_actions_);
   after_event(reader, now_ns);
@@ -82,15 +82,37 @@ void PullManager::on_check_done(ReadTicket ticket, const Result<SlotSighting>& r
 
 // ---- pulls --------------------------------------------------------------------------------------
 
-void PullManager::start_pull(WantedObject& object, uint64_t now_ns) {
-  const bool is_waited_for = object.active_class() != PullClass::kPrefetch;
-  RunningPull& started =
-      running_.add(object, is_waited_for ? options_ : prefetch_options_, jitter_.next());
-  object.pull = started.key;
-  tell_sources(started, now_ns);
+void PullRunner::start(WantedObject& object, const PullOptions& options, uint64_t seed,
+                       uint64_t now_ns) {
+  object.pull = running_.add(object, options, seed).key;
+  on_record_changed(object.pull, now_ns);
 }
 
-void PullManager::tell_sources(RunningPull& told, uint64_t now_ns) {
+void PullRunner::on_node_down(PullKey key, SourceNode node, uint64_t now_ns) {
+  RunningPull& told = running(key);
+  told.pull.on_node_down(node, now_ns, pull_actions_);
+  after_event(told, now_ns);
+}
+
+void PullRunner::cancel(PullKey key, uint64_t now_ns) {
+  RunningPull& cancelled = running(key);
+  cancelled.pull.cancel(pull_actions_);
+  after_event(cancelled, now_ns);
+}
+
+void PullRunner::run_timers(uint64_t now_ns) {
+  while (RunningPull* due = running_.next_due(now_ns)) {
+    due->pull.tick(now_ns, pull_actions_);
+    after_event(*due, now_ns);
+  }
+}
+
+uint64_t PullRunner::next_deadline_ns() {
+  return std::min(running_.next_deadline_ns(), scheduler_.next_deadline_ns());
+}
+
+void PullRunner::on_record_changed(PullKey key, uint64_t now_ns) {
+  RunningPull& told = running(key);
   const ObjectRecord& record = told.object->record;
   if (record.shape == told.pull.shape()) {
     told.pull.on_sources(record.sources, record.spilled_at, now_ns, pull_actions_);
@@ -104,12 +126,12 @@ void PullManager::tell_sources(RunningPull& told, uint64_t now_ns) {
 
 // Carries out what the pull decided and brings flows, timers and the tables in step with it.
 // `changed` may be gone afterwards.
-void PullManager::after_event(RunningPull& changed, uint64_t now_ns) {
+void PullRunner::after_event(RunningPull& changed, uint64_t now_ns) {
   for (const Pull::Action& action : pull_actions_) carry_out(changed, action);
   pull_actions_.clear();
   if (changed.pull.ended() && changed.object != nullptr) {
     changed.object->pull = kNoPull;
-    mark(*changed.object);
+    listener_.on_pull_ended(*changed.object);
     changed.object = nullptr;
   }
   if (changed.pull.idle()) {
@@ -121,7 +143,7 @@ void PullManager::after_event(RunningPull& changed, uint64_t now_ns) {
   running_.arm(changed);
 }
 
-void PullManager::carry_out(RunningPull& from, const Pull::Action& action) {
+void PullRunner::carry_out(RunningPull& from, const Pull::Action& action) {
   using namespace pull_action;
   const ObjectId& id = from.pull.id();
   const auto sources = from.pull.sources();
@@ -144,7 +166,9 @@ void PullManager::carry_out(RunningPull& from, const Pull::Action& action) {
           [&](const Pull::ShowReady& show) {
             actions_.push_back(ShowReady{from.key, id, show.ready_bytes});
           },
-          [&](const Pull::TellFailure& told) { note_failure(*from.object, told.failure, true); },
+          [&](const Pull::TellFailure& told) {
+            listener_.on_pull_failed(*from.object, told.failure);
+          },
           [&](const Pull::Seal&) {
             from.object->sealing = true;
             actions_.push_back(Seal{from.key, id, is_ahead(*from.object)});
@@ -155,7 +179,7 @@ void PullManager::carry_out(RunningPull& from, const Pull::Action& action) {
 }
 
 // One flow for each source; in line if there is something to read from it.
-void PullManager::fit_flows(RunningPull& fitted, uint64_t now_ns) {
+void PullRunner::fit_flows(RunningPull& fitted, uint64_t now_ns) {
   const auto sources = fitted.pull.sources();
   const std::optional<PullClass> pull_class =
       fitted.object == nullptr ? std::nullopt : fitted.object->active_class();
@@ -176,7 +200,7 @@ void PullManager::fit_flows(RunningPull& fitted, uint64_t now_ns) {
 
 // ---- reads --------------------------------------------------------------------------------------
 
-void PullManager::pump(uint64_t now_ns) {
+void PullRunner::post_reads(uint64_t now_ns) {
   while (ReadScheduler::Flow* flow = scheduler_.next(now_ns)) {
     RunningPull& reader = running(flow->pull);
     const uint32_t size_bytes = reader.pull.next_read_bytes(flow->source, now_ns);
@@ -194,8 +218,8 @@ void PullManager::pump(uint64_t now_ns) {
 // one chunk: the pull would end up waiting for it. A source of unknown speed is given a try. The
 // other one must be in line itself: else each could leave the reads to one that had left them to
 // it.
-bool PullManager::is_worth_it(RunningPull& reader, uint32_t source, uint32_t size_bytes,
-                              uint64_t now_ns) {
+bool PullRunner::is_worth_it(RunningPull& reader, uint32_t source, uint32_t size_bytes,
+                             uint64_t now_ns) {
   const auto sources = reader.pull.sources();
   if (sources.size() == 1) return true;
   const uint64_t finish_ns = scheduler_.finish_ns(*reader.flows[source], size_bytes, now_ns);
@@ -212,7 +236,7 @@ bool PullManager::is_worth_it(RunningPull& reader, uint32_t source, uint32_t siz
   return true;
 }
 
-void PullManager::post_read(RunningPull& reader, ReadScheduler::Flow& flow, uint64_t now_ns) {
+void PullRunner::post_read(RunningPull& reader, ReadScheduler::Flow& flow, uint64_t now_ns) {
   const Pull::Read read = reader.pull.take_read(flow.source, now_ns);
   scheduler_.on_posted(flow, read.size_bytes, now_ns);
   running_.arm(reader);
@@ -224,6 +248,41 @@ void PullManager::post_read(RunningPull& reader, ReadScheduler::Flow& flow, uint
                             .object_offset = read.offset,
                             .destination_offset = reader.destination_offset + read.offset,
                             .size_bytes = read.size_bytes});
+}
+
+// ---- status -------------------------------------------------------------------------------------
+
+TransferDescription PullRunner::describe(const RunningPull& shown, uint64_t now_ns) const {
+  const Pull& pull = shown.pull;
+  const std::optional<PullClass> pull_class =
+      shown.object == nullptr ? std::nullopt : shown.object->active_class();
+  TransferDescription description{.id = pull.id(),
+                                  .pull_class = pull_class.value_or(PullClass::kPrefetch),
+                                  .transfer_bytes = pull.shape().transfer_bytes,
+                                  .verified_bytes = pull.verified_bytes(),
+                                  .sources = {},
+                                  .waits_for = what_it_waits_for(pull)};
+  for (size_t index = 0; index < shown.flows.size(); index++) {
+    const PullSource& source = pull.sources()[index];
+    if (source.state != PullSource::State::kLive) continue;
+    description.sources.emplace_back(source.source.node,
+                                     scheduler_.rate(*shown.flows[index], now_ns));
+  }
+  return description;
+}
+
+std::vector<TransferDescription> PullRunner::transfers(uint64_t now_ns) {
+  std::vector<TransferDescription> descriptions;
+  running_.for_each(
+      [&](const RunningPull& shown) { descriptions.push_back(describe(shown, now_ns)); });
+  return descriptions;
+}
+
+void PullRunner::check_invariants() {
+  uint64_t in_flight_bytes = 0;
+  running_.for_each(
+      [&](const RunningPull& pull) { in_flight_bytes += pull.pull.in_flight_bytes(); });
+  OBJ_CHECK(in_flight_bytes == scheduler_.in_flight_bytes());
 }
 
 }  // namespace obj
