@@ -5,8 +5,7 @@
 // All calls only queue; step() sends. What is asked ends: with an answer, or at its deadline. What
 // was reported is told again, in full, to a directory that was started again. Where there are
 // several directories all are told, and one is asked: the first of the list that is there. See
-// docs/internals/directory.md. What is sent and when is in directory_client.cc, what comes back in
-// directory_client_answers.cc.
+// docs/internals/directory.md.
 #pragma once
 
 #include <cstdint>

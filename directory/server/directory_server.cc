@@ -25,6 +25,7 @@ DirectoryServer::DirectoryServer(MessageTransport& transport, const DirectoryOpt
       epoch_(epoch),
       stepped_ns_(now_ns),
       state_(options, seed, now_ns, *this),
+      deletes_(state_, *this, options.lease_ms, now_ns),
       answers_(wire::kLookupIdsMax) {}
 
 uint32_t DirectoryServer::step(uint64_t now_ns) {
@@ -32,8 +33,7 @@ uint32_t DirectoryServer::step(uint64_t now_ns) {
   state_.advance(now_ns);
   uint32_t work = go_on();
   work += state_.step(kSlice);
-  call_roll(now_ns);
-  answer_open_deletes(now_ns);
+  deletes_.step(now_ns);
   for (const PeerId id : with_news_) {
     Peer* peer = find(id);
     if (peer == nullptr) continue;
@@ -47,8 +47,8 @@ uint32_t DirectoryServer::step(uint64_t now_ns) {
 
 uint64_t DirectoryServer::next_step_ns() const {
   if (busy_ || !unfinished_.empty() || !with_news_.empty()) return stepped_ns_;
-  return std::min({stepped_ns_ + uint64_t{options_.lease_ms} * 1'000'000 / 4,
-                   roll_call_.next_step_ns(), open_deletes_.next_step_ns()});
+  return std::min(
+      {stepped_ns_ + uint64_t{options_.lease_ms} * 1'000'000 / 4, deletes_.next_deadline_ns()});
 }
 
 void DirectoryServer::on_peer_up(PeerId peer, bool) { peers_[peer].id = peer; }
@@ -62,7 +62,7 @@ void DirectoryServer::on_message(PeerId id, std::span<const std::byte> message) 
 
 void DirectoryServer::on_peer_down(PeerId id, const Error&) {
   state_.peer_gone(id);
-  roll_call_.gone(id);
+  deletes_.on_peer_down(id);
   peers_.erase(id);
 }
 
@@ -81,8 +81,38 @@ void DirectoryServer::on_promote(PeerId holder, const PromoteOrder& order) {
 }
 
 void DirectoryServer::on_expelled(PeerId id, const char* why) {
-  Peer* peer = find(id);
-  if (peer != nullptr) drop(*peer, {ErrorCode::kStale, 0, why});
+  disconnect(id, {ErrorCode::kStale, 0, why});
+}
+
+bool DirectoryServer::is_connected(PeerId id) const {
+  const auto found = peers_.find(id);
+  return found != peers_.end() && !found->second.hung_up;
+}
+
+bool DirectoryServer::is_node(PeerId id) const {
+  const auto found = peers_.find(id);
+  return found != peers_.end() && found->second.is_node();
+}
+
+bool DirectoryServer::has_node_other_than(PeerId id) const {
+  return std::ranges::any_of(
+      peers_, [&](const auto& each) { return each.first != id && each.second.is_node(); });
+}
+
+std::vector<PeerId> DirectoryServer::nodes() const {
+  std::vector<PeerId> ids;
+  for (const auto& [id, peer] : peers_) {
+    if (peer.is_node()) ids.push_back(id);
+  }
+  return ids;
+}
+
+void DirectoryServer::send_to(PeerId id, std::span<const std::byte> message) {
+  if (Peer* const peer = find(id)) reply(*peer, message);
+}
+
+void DirectoryServer::disconnect(PeerId id, const Error& why) {
+  if (Peer* const peer = find(id)) drop(*peer, why);
 }
 
 // Nothing for peers that we have hung up on.
@@ -236,6 +266,16 @@ bool DirectoryServer::take(Peer& peer, const wire::Subscribe& message) {
 bool DirectoryServer::take(Peer& peer, const wire::Unsubscribe& message) {
   state_.unsubscribe(peer.id, copy_ids(message.ids));
   confirm_subscriptions(peer, message.cookie);
+  return true;
+}
+
+bool DirectoryServer::take(Peer& peer, const wire::Free& message) {
+  deletes_.on_request(peer.id, message.cookie, copy_ids(message.ids));
+  return true;
+}
+
+bool DirectoryServer::take(Peer& peer, const wire::Present& message) {
+  deletes_.on_barrier_ack(peer.id, message.number);
   return true;
 }
 

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // directory/server/directory_server.hh -- the directory on a message transport: decodes, asks,
-// encodes. Deletes are in directory_server_deletes.cc.
+// encodes. DeleteCoordinator runs the deletes.
 //
 // It decides nothing about objects (directory_state.hh); its own business is peers: what they may
 // send, how much work one of them gets at a time, and what happens to those that do not read.
@@ -16,8 +16,7 @@
 #include "base/log.hh"
 #include "directory/server/directory_listener.hh"
 #include "directory/server/directory_state.hh"
-#include "directory/server/open_deletes.hh"
-#include "directory/server/roll_call.hh"
+#include "directory/server/delete_coordinator.hh"
 #include "directory/wire/message_writer.hh"
 #include "directory/wire/messages.hh"
 #include "fabric/message_transport.hh"
@@ -28,7 +27,7 @@ namespace obj::directory {
 // Threads:  the reactor thread.
 // Limits:   one message of news and kInboxBytesMax of unhandled messages per peer; beyond that, or
 //           when the transport's own queue is full, the peer is hung up on and a line is logged.
-class DirectoryServer : public MessageHandler, private DirectoryListener {
+class DirectoryServer : public MessageHandler, private DirectoryListener, private PeerConnections {
  public:
   // `seed`: random and secret. `epoch`: another one each time that a directory starts.
   DirectoryServer(MessageTransport& transport, const DirectoryOptions& options, uint64_t seed,
@@ -62,12 +61,21 @@ class DirectoryServer : public MessageHandler, private DirectoryListener {
     size_t inbox_bytes = 0;
     size_t reports_done = 0;  // of the first message in the inbox
     ReportOutcome outcome;    // of those
+
+    bool is_node() const { return node != kNoNode && !hung_up; }
   };
 
   void on_change(PeerId subscriber, const LocationChange& change) override;
   void on_free(PeerId holder, const FreeOrder& order) override;
   void on_promote(PeerId holder, const PromoteOrder& order) override;
   void on_expelled(PeerId peer, const char* why) override;
+
+  bool is_connected(PeerId id) const override;
+  bool is_node(PeerId id) const override;
+  bool has_node_other_than(PeerId id) const override;
+  std::vector<PeerId> nodes() const override;
+  void send_to(PeerId id, std::span<const std::byte> message) override;
+  void disconnect(PeerId id, const Error& why) override;
 
   Peer* find(PeerId id);
   void drop(Peer& peer, const Error& why, log::Level level = log::Level::kWarn);
@@ -92,19 +100,6 @@ class DirectoryServer : public MessageHandler, private DirectoryListener {
   template <class Other>
   bool take(Peer& peer, const Other& message);  // not for a directory
 
-  void put_off_missed(std::vector<uint32_t>& holders) const;
-  bool may_miss_some(const Peer& asker, std::span<const ObjectId> ids,
-                     const std::vector<uint32_t>& holders) const;
-  bool has_other_nodes(const Peer& peer) const;
-  void call_roll(uint64_t now_ns);
-  std::vector<PeerId> whom_to_call() const;
-  void free_missed(Delete& one);
-  void end_free(Peer& asker, uint64_t cookie, std::span<const ObjectId> ids,
-                const std::vector<uint32_t>& holders);
-  void answer_open_deletes(uint64_t now_ns);
-  void answer_free(Peer& peer, uint64_t cookie, const std::vector<uint32_t>& holders);
-  void drop_impatient(Peer& peer);
-
   void acknowledge(Peer& peer, uint64_t sequence, const ReportOutcome& outcome);
   void confirm_subscriptions(Peer& peer, uint64_t cookie);
   void reply(Peer& peer, std::span<const std::byte> message);
@@ -125,8 +120,7 @@ class DirectoryServer : public MessageHandler, private DirectoryListener {
   std::unordered_map<PeerId, Peer> peers_;
   std::deque<PeerId> unfinished_;  // peers with something in their inbox
   std::vector<PeerId> with_news_;
-  RollCall roll_call_;
-  OpenDeletes open_deletes_;
+  DeleteCoordinator deletes_;
   std::set<std::pair<NodeId, ErrorCode>> refused_;  // that a warning was given of
 
   // Scratch, so that messages cost no allocation.
@@ -134,7 +128,6 @@ class DirectoryServer : public MessageHandler, private DirectoryListener {
   std::vector<ObjectId> ids_;
   std::vector<CopyReport> reports_;
   std::vector<Answer> answers_;
-  std::vector<uint32_t> holders_;
 };
 
 }  // namespace obj::directory

@@ -2,8 +2,7 @@
 // directory/server/holdings.hh -- what is known of all objects, and who is told when it changes.
 //
 // The rules: "What is known of an object" in docs/internals/directory.md. Which node may report
-// when is decided above, in DirectoryState. The facts are in holdings.cc, who hears of them in
-// holdings_news.cc.
+// when is decided above, in DirectoryState.
 #pragma once
 
 #include <algorithm>
