@@ -155,6 +155,12 @@ are missing than _requests_max_, they take turns: what exists is found wherever 
 and one that had no turn before the time was up is *OBJ_ETIMEOUT*, not *OBJ_ENOTFOUND*. *obj_wait*()
 waits until at least _wanted_ of the objects are here, and pins nothing.
 
+*obj_wait*() takes a list of any length. If more ids are missing than _requests_max_ less 4, objd watches up
+to 2048 of them at a time, for 25 ms each, while the calling thread scans the object table for all of them. A
+put on this node is then noticed after about 25 ms. An object in storage or on another node is noticed when its
+turn comes, within about 1.5 s for 100,000 ids. objd is asked about each id at least once, so a call with a very long list
+can outlast a short timeout.
+
 In a cluster, objects that are on other nodes are brought here by *obj_get*(), unless its timeout is 0, and
 by *obj_wait*(). When the time is over, OBJ_ENOTFOUND means that no node had the object, OBJ_ETIMEOUT that
 it was on its way, or that nobody could tell. OBJ_EUNAVAILABLE comes before, if every node that has it

@@ -4,6 +4,8 @@
 #include <gtest/gtest.h>
 #include <obj/obj.h>
 
+#include <algorithm>
+#include <atomic>
 #include <barrier>
 #include <cstring>
 #include <optional>
@@ -347,10 +349,99 @@ TEST_F(WaitingTest, wait_refuses_what_it_cannot_do) {
   std::vector<uint8_t> ready(13);
   size_t ready_count = 0;
   EXPECT_EQ(obj_wait(client_.get(), all.data(), 13, 14, 0, ready.data(), &ready_count), OBJ_EINVAL);
-  EXPECT_EQ(obj_wait(client_.get(), all.data(), 13, 1, 0, ready.data(), &ready_count), OBJ_ELIMIT);
+  EXPECT_EQ(obj_wait(client_.get(), all.data(), 13, 1, 0, ready.data(), &ready_count),
+            OBJ_ETIMEOUT);
   EXPECT_EQ(obj_wait(client_.get(), all.data(), 13, 0, 0, ready.data(), &ready_count), OBJ_OK);
   EXPECT_EQ(ready_count, 0u);
   EXPECT_EQ(obj_wait(client_.get(), nullptr, 0, 0, 0, nullptr, &ready_count), OBJ_OK);
+}
+
+TEST_F(WaitingTest, long_wait_finds_a_put_outside_the_window) {
+  const auto all = ids(100'000);  // the window needs minutes to go round
+  std::thread putter([&] {
+    while (daemon_.seen(RequestOp::kWait) == 0) std::this_thread::yield();
+    for (const size_t i : {0UL, 50'000UL, 99'999UL}) add(all[i]);
+  });
+  std::vector<uint8_t> ready(all.size(), 9);
+  size_t ready_count = 0;
+  EXPECT_EQ(obj_wait(client_.get(), all.data(), all.size(), 3, 30'000, ready.data(), &ready_count),
+            OBJ_OK);
+  putter.join();
+  EXPECT_EQ(ready_count, 3u);
+  EXPECT_EQ(ready[0] + ready[50'000] + ready[99'999], 3);
+  EXPECT_EQ(std::ranges::count(ready, 0), 99'997);
+  EXPECT_LT(daemon_.seen(RequestOp::kWait), 3000u) << "it was found only at the deadline";
+  await_all_tags();
+}
+
+TEST_F(WaitingTest, long_wait_asks_the_daemon_about_each_id_even_without_time) {
+  const auto all = ids(100);
+  for (uint32_t slot = 0; slot < 3; slot++) {
+    add(all[slot * 40]);
+    daemon_.table().unlink(slot);  // only the daemon knows of it, as of a spilled object
+  }
+  std::vector<uint8_t> ready(all.size());
+  size_t ready_count = 0;
+  EXPECT_EQ(obj_wait(client_.get(), all.data(), all.size(), 4, 0, ready.data(), &ready_count),
+            OBJ_ETIMEOUT);
+  EXPECT_EQ(ready_count, 3u);
+  EXPECT_EQ(ready[0] + ready[40] + ready[80], 3);
+  EXPECT_EQ(daemon_.seen(RequestOp::kWait), all.size());
+}
+
+// The daemon answers each wait at once: "on its way" for one id, "unavailable" for another.
+TEST(Waiting, long_wait_stays_with_an_object_on_its_way_and_drops_one_that_failed) {
+  FakeDaemon daemon(kSizes);
+  std::vector<obj_id> all;
+  for (int i = 0; i < 600; i++) all.push_back(id_named(std::to_string(i)));
+  std::atomic<int> asks = 0, asks_since_slow = 0, slow_asks = 0, lost_asks = 0;
+  daemon.answer = [&](const session::Request& request) -> std::optional<session::Completion> {
+    if (request.op != RequestOp::kWait) return std::nullopt;
+    const auto is = [&](size_t i) { return std::memcmp(request.id, &all[i], sizeof all[i]) == 0; };
+    session::Completion completion{};
+    completion.tag = request.tag;
+    completion.outcome = session::Outcome::kNotFound;
+    asks++;
+    if (is(1)) {
+      lost_asks++;
+      completion.outcome = session::Outcome::kUnavailable;
+    } else if (is(0)) {
+      if (slow_asks++ > 0) {
+        EXPECT_LE(asks_since_slow, int{kWaitsMax});
+      }
+      asks_since_slow = 0;
+      completion.outcome = asks < 2000 ? session::Outcome::kTimeout : session::Outcome::kOk;
+    }
+    asks_since_slow++;
+    return completion;
+  };
+  const ClientHandle client = open_client(daemon.path());
+  std::vector<uint8_t> ready(all.size());
+  size_t ready_count = 0;
+  EXPECT_EQ(obj_wait(client.get(), all.data(), all.size(), 1, 60'000, ready.data(), &ready_count),
+            OBJ_OK);
+  EXPECT_EQ(ready[0], 1);
+  EXPECT_EQ(lost_asks, 1);
+}
+
+TEST_F(WaitingTest, long_wait_leaves_tags_to_other_threads) {
+  const auto all = ids(100);
+  std::thread waiter([&] {
+    std::vector<uint8_t> ready(all.size());
+    size_t ready_count = 0;
+    EXPECT_EQ(
+        obj_wait(client_.get(), all.data(), all.size(), 1, OBJ_FOREVER, ready.data(), &ready_count),
+        OBJ_OK);
+  });
+  while (daemon_.seen(RequestOp::kWait) == 0) std::this_thread::yield();
+  const auto others = ids(kWaitsMax / 2, "other ");
+  std::vector<uint8_t> ready(others.size());
+  size_t ready_count = 0;
+  EXPECT_EQ(
+      obj_wait(client_.get(), others.data(), others.size(), 1, 100, ready.data(), &ready_count),
+      OBJ_ETIMEOUT);
+  add(all.back());
+  waiter.join();
 }
 
 // Two threads that each want most of the tags must not end up with half of them each.

@@ -111,7 +111,7 @@ TEST(Limits, of_all_pins_together_refuse_whom_they_would_slow_others_for) {
   EXPECT_TRUE(wait_until([&] { return open_status(node, with(0, 0)) == OBJ_OK; }));
 }
 
-TEST(Limits, of_a_wait_name_requests_max) {
+TEST(Limits, do_not_bound_the_length_of_a_wait) {
   const InProcessNode node;
   const Client client = node.open(with(0, 16));
   std::vector<obj_id> ids;
@@ -119,9 +119,8 @@ TEST(Limits, of_a_wait_name_requests_max) {
   std::vector<uint8_t> ready(ids.size());
   size_t ready_count = 0;
   EXPECT_THAT(obj_wait(client.get(), ids.data(), ids.size(), 1, 0, ready.data(), &ready_count),
-              Gives(OBJ_ELIMIT));
-  // Four are kept for puts.
-  EXPECT_THAT(obj_wait(client.get(), ids.data(), 12, 1, 10, ready.data(), &ready_count),
+              Gives(OBJ_ETIMEOUT));
+  EXPECT_THAT(obj_wait(client.get(), ids.data(), ids.size(), 1, 100, ready.data(), &ready_count),
               Gives(OBJ_ETIMEOUT));
 }
 

@@ -264,7 +264,8 @@ int obj_contains(struct obj_client *client, const struct obj_id *id, int *presen
  *
  * Both are also written if fewer than `wanted` came: that is OBJ_ETIMEOUT, or what obj_get() would
  * return for the first that cannot be had. A duplicate id counts once for each time it is named.
- * OBJ_ELIMIT if more of them are missing than requests_max less 4, which are kept for puts.
+ * The list may have any length. If more are missing than requests_max less 4, objd watches a part
+ * of them at a time, and an object is noticed later: see libobj(3).
  */
 int obj_wait(struct obj_client *client, const struct obj_id *ids, size_t count, size_t wanted,
 	     int32_t timeout_ms, uint8_t *ready, size_t *ready_count);

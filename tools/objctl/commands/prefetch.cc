@@ -15,7 +15,7 @@ constexpr int32_t kWantedMs = 600'000;
 
 Outcome<int> run(const PrefetchOptions& options, const GlobalOptions& global) {
   OBJCTL_TRY(const Session session,
-             Session::open(global, Session::Access::kRead, options.objects.size()));
+             Session::open(global, Session::Access::kRead, Session::kDaemonDefault));
   std::vector<obj_id> ids;
   for (const ObjectName& object : options.objects) ids.push_back(object.id);
   const int status =

@@ -25,7 +25,8 @@ std::string found(const WaitOptions& options, const std::vector<uint8_t>& ready,
 
 Outcome<int> run(const WaitOptions& options, const GlobalOptions& global) {
   const size_t count = options.objects.size();
-  OBJCTL_TRY(const Session session, Session::open(global, Session::Access::kRead, count));
+  OBJCTL_TRY(const Session session,
+             Session::open(global, Session::Access::kRead, Session::kDaemonDefault));
   std::vector<obj_id> ids;
   for (const ObjectName& object : options.objects) ids.push_back(object.id);
   std::vector<uint8_t> ready(count);

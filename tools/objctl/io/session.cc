@@ -45,7 +45,9 @@ Outcome<Session> Session::open(const GlobalOptions& options, Access access, size
   how.flags = access == Access::kRead ? OBJ_READ_ONLY : 0;
   how.pins_max = kPinsMax;
   const size_t operations = std::clamp(operations_max, kOperationsMin, kOperationsMax);
-  how.requests_max = static_cast<uint32_t>(std::bit_ceil(operations));
+  if (operations_max != kDaemonDefault) {
+    how.requests_max = static_cast<uint32_t>(std::bit_ceil(operations));
+  }
   how.timeout_ms = hello_timeout_ms(options);
   how.name = "objctl";
   obj_client* client = nullptr;

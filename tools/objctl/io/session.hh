@@ -25,7 +25,10 @@ class Session {
  public:
   enum class Access { kRead, kWrite };
 
-  // `operations_max`: how many a single call starts at once, as obj_wait() does.
+  // For calls that take a list of any length: objd refuses a session above client_requests_max.
+  static constexpr size_t kDaemonDefault = 0;
+
+  // `operations_max`: how many operations the command has in flight at once.
   // OBJ_EDISCONNECTED if no objd listens.
   static Outcome<Session> open(const GlobalOptions& options, Access access,
                                size_t operations_max = 1);
