@@ -46,6 +46,7 @@ cpp.has_header('tsl/robin_map.h', required: true)
 mimalloc = get_option('b_sanitize') == 'none' ? cpp.find_library('mimalloc') : []
 
 project_root = include_directories('.')
+is_wheel = get_option('wheel')
 
 subdir('base')
 subdir('store')
@@ -56,6 +57,10 @@ subdir('directory')
 subdir('client')
 subdir('node')
 subdir('tools')
+subdir('python')
+if is_wheel
+  subdir_done()
+endif
 subdir('docs/man')
 subdir('tests')
 subdir('bench')

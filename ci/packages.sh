@@ -23,6 +23,7 @@ build_packages=(
   liburing-dev        # direct I/O of what is spilled to disk
   libxxhash-dev       # hashes of ids, checksums of spilled objects
   nlohmann-json3-dev  # JSON of status and tools
+  cython3 python3-dev # the Python package
   scdoc               # manual pages
   bash-completion     # says where completions are installed
 )
@@ -34,6 +35,7 @@ test_packages=(
   fio                 # the yardstick of what is spilled
   e2fsprogs           # mkfs.ext4, for a disk that is frozen
   python3             # the driver of ci/test and the checks
+  python3-pytest python3-numpy python3-pandas python3-mpi4py  # tests of the Python package
   ccache              # what one clone has compiled serves the next
   git                 # which files are the project's
   systemd procps      # systemd-analyze, which checks the units; kill, which they call

@@ -24,7 +24,7 @@ configure() {
   fi
 }
 
-configure_release() { configure build-release --buildtype=release -Dwerror=true; }
+configure_release() { configure build-release --buildtype=release -Dwerror=true -Dpython=enabled; }
 
 # Each source by itself, not optimised.
 configure_nounity() { configure build-nounity -Dunity=off -Ddebug=false -Doptimization=0 -Dwerror=true; }

@@ -53,8 +53,14 @@ libobj = shared_library('obj',
   soversion: '0',
   link_args: '-Wl,--version-script=' + meson.current_source_dir() / 'libobj.map',
   link_depends: obj_map,
-  install: true)
+  install: not is_wheel)
 obj_dep = declare_dependency(link_with: libobj, include_directories: obj_headers)
+
+if is_wheel
+  # pip decides how far a wheel's programs are from its libraries, so the programs contain libobj.
+  obj_dep = obj_static_dep
+  subdir_done()
+endif
 
 # The loader finds a library in /usr/local only once its cache has it. Where others than root install to,
 # it would not look anyway.

@@ -6,6 +6,9 @@ tool_options = get_option('b_sanitize') == 'none' ? [] : ['optimization=0']
 subdir('objctl')
 subdir('daemon')
 subdir('objd')
+if is_wheel
+  subdir_done()
+endif
 subdir('objdir')
 subdir('objbench')
 subdir('completion')

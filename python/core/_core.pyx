@@ -1,0 +1,37 @@
+# SPDX-License-Identifier: Apache-2.0
+# python/core/_core.pyx -- the compiled part of the package objd; python/objd/_core.pyi types it.
+# cython: language_level=3, auto_pickle=False
+"""The calls into libobj, and the objects that own its memory.
+
+Reference counts decide every lifetime. A Pin, a Reservation and each running call refer to their
+Session, and obj_close() runs when the last reference goes. The GIL guards all fields.
+"""
+cimport cython
+from cpython.buffer cimport PyBuffer_FillInfo, PyBuffer_IsContiguous
+from cpython.bytes cimport PyBytes_FromStringAndSize
+from cpython.exc cimport PyErr_CheckSignals, PyErr_Clear
+from cpython.mem cimport PyMem_Free
+from cpython.ref cimport Py_INCREF, PyObject
+from libc.math cimport ceil, isnan
+from libc.stdint cimport INT32_MAX, int32_t, int64_t, uint8_t, uint64_t, uintptr_t
+from libc.string cimport memcmp, memcpy, memset, strlen
+
+from libobj cimport *
+
+from objd import _errors
+
+cdef extern from "Python.h":
+    const char* PyUnicode_AsUTF8AndSize(object, Py_ssize_t*)
+    object PyMemoryView_FromObject(object)
+    Py_buffer* PyMemoryView_GET_BUFFER(object)
+    void* PyMem_Calloc(size_t, size_t)
+    Py_ssize_t Py_REFCNT(PyObject*)
+
+version = obj_version().decode()
+
+include "arguments.pxi"
+include "session.pxi"
+include "pin.pxi"
+include "memory.pxi"
+include "reservation.pxi"
+include "client.pxi"

@@ -1,0 +1,269 @@
+# SPDX-License-Identifier: Apache-2.0
+# python/core/client.pxi -- the calls of a store; objd.Store derives from this class.
+
+cdef enum:
+    # A get without a timeout searches this long, and then waits this long for an object that exists.
+    SEARCH_MS = 100
+    ARRIVAL_MS = 60000
+    # How long objd may stay silent after a deadline; the blocking calls of libobj allow the same.
+    SILENCE_MS = 10000
+
+SEARCH_SECONDS = SEARCH_MS / 1000.0
+ARRIVAL_SECONDS = ARRIVAL_MS / 1000.0
+
+
+@cython.no_gc
+cdef class Client:
+    cdef Session current  # None before the first call, after a fork and after close
+    cdef bytes path
+    cdef bint read_only
+    cdef readonly bint closed
+
+    def __init__(self, bytes path, bint read_only):
+        self.path = path
+        self.read_only = read_only
+
+    def get_buffer(self, key, timeout=...):
+        """Returns the bytes of an object as a read-only memoryview. Never copies or unpickles.
+
+        The object stays pinned while anything refers to its memory. `timeout` is as for get().
+        """
+        cdef obj_id value
+        cdef int32_t timeout_ms = SEARCH_MS if timeout is Ellipsis else to_ms(timeout)
+        to_id(key, &value)
+        cdef Session session = self.session()
+        cdef Request request = Request.__new__(Request)
+        cdef int status = self.run_get(session, request, &value, timeout_ms)
+        if status == OBJ_ELIMIT:
+            session = self.replace_session(session)
+            status = self.run_get(session, request, &value, timeout_ms)
+        if status == OBJ_ETIMEOUT and timeout is Ellipsis:
+            status = self.run_get(session, request, &value, ARRIVAL_MS)
+        if status != OBJ_OK:
+            message = last_error()
+            raise _errors.from_status(status, message, key,
+                                      timeout is not Ellipsis and timeout_ms != 0)
+        return PyMemoryView_FromObject(adopt_view(session, &value, &request.view))
+
+    def _connect(self):
+        self.session()
+
+    def _check_open(self):
+        if self.closed:
+            raise _errors.ClosedError("the store is closed")
+
+    def _disconnect(self):
+        self.current = None
+
+    def _close(self):
+        self.closed = True
+        self.current = None
+
+    def _put(self, key, parts, bytes metadata not None, timeout):
+        """Stores the concatenation of `parts`."""
+        cdef list views = [contiguous(part) for part in parts]
+        if len(views) == 1:
+            self.put_one(key, views[0], metadata, to_ms(timeout))
+        else:
+            self.put_several(key, views, metadata, to_ms(timeout))
+
+    def _create(self, key, uint64_t size, timeout):
+        cdef Reservation reservation = self.reserve(key, size, b"", to_ms(timeout))
+        cdef Memory memory = Memory.__new__(Memory)
+        memory.map(<char*>reservation.buffer.data, size)
+        reservation.memory = memory
+        return reservation
+
+    def _delete(self, key):
+        cdef obj_id value
+        to_id(key, &value)
+        cdef Session session = self.session()
+        cdef Request request = Request.__new__(Request)
+        cdef int status = obj_delete_async(session.client, &value, &request.handle)
+        if status == OBJ_OK:
+            status = self.finish(session, request, 0)
+        if status != OBJ_OK:
+            raise failure(status, key)
+
+    def _contains(self, key):
+        cdef obj_id value
+        cdef int status, present = 0
+        to_id(key, &value)
+        cdef Session session = self.session()
+        with nogil:
+            status = obj_contains(session.client, &value, &present)
+        if status != OBJ_OK:
+            raise failure(status, key)
+        return present != 0
+
+    def _prefetch(self, tuple keys not None, timeout):
+        cdef int32_t timeout_ms = to_ms(timeout)
+        cdef bytearray array = to_ids(keys)
+        cdef const obj_id* ids = <obj_id*><char*>array
+        cdef size_t count = len(keys)
+        cdef int status
+        cdef Session session = self.session()
+        with nogil:
+            status = obj_prefetch(session.client, ids, count, timeout_ms)
+        # A node without a cluster reports objects that do not exist yet. They need no prefetch.
+        if status != OBJ_OK and status != OBJ_ENOTFOUND:
+            raise failure(status, None)
+
+    def _wait(self, tuple keys not None, size_t wanted, timeout):
+        """Returns a flag for each key: whether its object is here. Does not run signal handlers."""
+        cdef int32_t timeout_ms = to_ms(timeout)
+        cdef bytearray array = to_ids(keys)
+        cdef const obj_id* ids = <obj_id*><char*>array
+        cdef size_t ready_count, count = len(keys)
+        cdef bytearray flags = bytearray(count)
+        cdef uint8_t* ready = <uint8_t*><char*>flags
+        cdef int status
+        cdef Session session = self.session()
+        with nogil:
+            status = obj_wait(session.client, ids, count, wanted, timeout_ms, ready, &ready_count)
+        if status != OBJ_OK and status != OBJ_ETIMEOUT:
+            raise failure(status, None)
+        return flags
+
+    def _get_many(self, tuple keys not None, timeout):
+        """Returns a Pin or a status for each key, and the message of the failures.
+
+        The status OBJ_OK means that the session had no pin left: ask again. Does not run signal
+        handlers.
+        """
+        cdef int32_t timeout_ms = to_ms(timeout)
+        cdef bytearray array = to_ids(keys)
+        cdef const obj_id* ids = <obj_id*><char*>array
+        cdef size_t index, count = len(keys)
+        cdef int status
+        cdef list results = []
+        cdef Session session = self.session()
+        cdef obj_view* views = <obj_view*>PyMem_Calloc(count, sizeof(obj_view) + sizeof(int))
+        if views == NULL:
+            raise MemoryError()
+        cdef int* statuses = <int*>(views + count)
+        try:
+            with nogil:
+                status = obj_get_many(session.client, ids, count, timeout_ms, views, statuses)
+            message = "" if status == OBJ_OK else last_error()
+            for index in range(count):
+                if views[index].data != NULL:
+                    results.append(adopt_view(session, &ids[index], &views[index]))
+                else:
+                    results.append(statuses[index] or status)
+        finally:
+            obj_release_many(session.client, views, count)
+            PyMem_Free(views)
+        if status != OBJ_OK and session.pin_count > 0 and OBJ_ELIMIT in results:
+            self.replace_session(session)
+            results = [OBJ_OK if result == OBJ_ELIMIT else result for result in results]
+        return results, message
+
+    cdef Session session(self):
+        if self.current is None:
+            return self.replace_session(None)
+        return self.current
+
+    cdef Session replace_session(self, Session full):
+        """Continues with a new session. The full one ends with its last pin."""
+        cdef Session session = self.current
+        if session is not None and session is not full:
+            return session  # another thread was first
+        self._check_open()
+        session = Session(self.path, self.read_only)
+        self._check_open()
+        self.current = session
+        return session
+
+    cdef int run_get(self, Session session, Request request, const obj_id* value,
+                     int32_t timeout_ms) except 1:
+        cdef int done = 0
+        cdef int status = obj_get_async(session.client, value, timeout_ms, &request.view,
+                                        &request.handle)
+        if status != OBJ_OK:
+            return status
+        if request.view.data != NULL:
+            # A hit keeps the GIL: taking it back from a busy thread would cost milliseconds.
+            obj_test(session.client, &request.handle, &done, &status)
+        return status if done else self.finish(session, request, timeout_ms)
+
+    cdef int put_one(self, key, view, bytes metadata, int32_t timeout_ms) except -1:
+        cdef obj_id value
+        to_id(key, &value)
+        cdef Session session = self.session()
+        cdef Request request = Request.__new__(Request)
+        cdef Py_buffer* data = PyMemoryView_GET_BUFFER(view)
+        request.borrowed = (view, metadata)
+        cdef int status = obj_put_async(session.client, &value, data.buf, data.len,
+                                        <const char*>metadata, len(metadata), timeout_ms,
+                                        &request.handle)
+        if status == OBJ_OK:
+            status = self.finish(session, request, timeout_ms)
+        if status != OBJ_OK:
+            raise failure(status, key)
+        return 0
+
+    cdef int put_several(self, key, list views, bytes metadata, int32_t timeout_ms) except -1:
+        cdef Py_buffer* part
+        cdef uint64_t size = sum([view.nbytes for view in views])
+        cdef Reservation reservation = self.reserve(key, size, metadata, timeout_ms)
+        cdef char* target = <char*>reservation.buffer.data
+        with nogil:
+            populate(target, size)
+        for view in views:
+            part = PyMemoryView_GET_BUFFER(view)
+            if part.len < LARGE_BYTES:
+                memcpy(target, part.buf, part.len)
+            else:
+                with nogil:
+                    memcpy(target, part.buf, part.len)
+            target += part.len
+        reservation.seal()
+        return 0
+
+    cdef Reservation reserve(self, key, uint64_t size, bytes metadata, int32_t timeout_ms):
+        cdef obj_id value
+        to_id(key, &value)
+        cdef Session session = self.session()
+        cdef Request request = Request.__new__(Request)
+        cdef Reservation reservation = Reservation.__new__(Reservation)
+        cdef int status = obj_create_async(session.client, &value, size, len(metadata), timeout_ms,
+                                           &request.buffer, &request.handle)
+        if status == OBJ_OK:
+            status = self.finish(session, request, timeout_ms)
+        if status != OBJ_OK:
+            raise failure(status, key)
+        reservation.session = session
+        reservation.buffer = request.buffer
+        reservation.key = key
+        memcpy(reservation.buffer.metadata, <const char*>metadata, len(metadata))
+        return reservation
+
+    cdef int finish(self, Session session, Request request, int32_t timeout_ms) except 1:
+        """Waits for a request without the GIL and returns its status."""
+        cdef int waited, status = OBJ_OK
+        # Counted in slices and not by the clock, so that the copy of a large put is not silence.
+        cdef int64_t waited_ms = 0
+        try:
+            if session.abandoned:
+                session.collect_abandoned(0)
+            while True:
+                with nogil:
+                    waited = obj_wait_all(session.client, &request.handle, 1, SLICE_MS, &status)
+                if request.handle == NULL:
+                    break
+                if waited != OBJ_ETIMEOUT:
+                    raise failure(waited, None)
+                PyErr_CheckSignals()
+                self._check_open()
+                waited_ms += SLICE_MS
+                if timeout_ms != OBJ_FOREVER and waited_ms - timeout_ms > SILENCE_MS:
+                    raise _errors.TimedOutError("objd does not answer (stopped or overloaded?); "
+                                                "the operation may still happen")
+        except BaseException:
+            if request.handle != NULL:
+                session.abandon(request)
+            raise
+        if status != OBJ_OK and self.closed:
+            self._check_open()  # close() of a private store stops the daemon under its waiters
+        return status

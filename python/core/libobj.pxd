@@ -1,0 +1,62 @@
+# SPDX-License-Identifier: Apache-2.0
+# python/core/libobj.pxd -- the part of obj.h that the extension uses.
+from libc.stdint cimport int32_t, uint8_t, uint32_t, uint64_t
+
+cdef extern from "obj/obj.h" nogil:
+    enum:
+        OBJ_ID_BYTES
+        OBJ_FOREVER
+        OBJ_READ_ONLY
+        OBJ_OK
+        OBJ_ENOTFOUND
+        OBJ_ETIMEOUT
+        OBJ_ELIMIT
+
+    struct obj_client
+    struct obj_request
+
+    struct obj_id:
+        uint8_t bytes[16]
+
+    struct obj_view:
+        const void* data
+        const void* metadata
+        uint64_t data_bytes
+        uint64_t metadata_bytes
+
+    struct obj_buffer:
+        void* data
+        void* metadata
+        uint64_t data_bytes
+        uint64_t metadata_bytes
+
+    struct obj_open_options:
+        uint32_t flags
+
+    const obj_open_options default_open_options "(struct obj_open_options)OBJ_OPEN_OPTIONS_INIT"
+
+    const char* obj_last_error()
+    const char* obj_version()
+    void obj_id_random(obj_id*)
+    void obj_id_from_name(const char*, obj_id*)
+
+    int obj_open(const char*, const obj_open_options*, obj_client**)
+    void obj_close(obj_client*)
+    int obj_seal(obj_client*, obj_buffer*)
+    int obj_abort(obj_client*, obj_buffer*)
+    int obj_get_many(obj_client*, const obj_id*, size_t, int32_t, obj_view*, int*)
+    int obj_release(obj_client*, obj_view*)
+    int obj_release_many(obj_client*, obj_view*, size_t)
+    int obj_contains(obj_client*, const obj_id*, int*)
+    int obj_wait(obj_client*, const obj_id*, size_t, size_t, int32_t, uint8_t*, size_t*)
+    int obj_prefetch(obj_client*, const obj_id*, size_t, int32_t)
+
+    int obj_put_async(obj_client*, const obj_id*, const void*, uint64_t, const void*, uint64_t,
+                      int32_t, obj_request**)
+    int obj_create_async(obj_client*, const obj_id*, uint64_t, uint64_t, int32_t, obj_buffer*,
+                         obj_request**)
+    int obj_get_async(obj_client*, const obj_id*, int32_t, obj_view*, obj_request**)
+    int obj_delete_async(obj_client*, const obj_id*, obj_request**)
+    int obj_test(obj_client*, obj_request**, int*, int*)
+    int obj_wait_all(obj_client*, obj_request**, size_t, int32_t, int*)
+    int obj_cancel(obj_client*, obj_request*)

@@ -1,0 +1,7 @@
+# SPDX-License-Identifier: Apache-2.0
+python_core_source = custom_target('python_core',
+  input: '_core.pyx',
+  output: '_core.c',
+  depend_files: ['arguments.pxi', 'client.pxi', 'libobj.pxd', 'memory.pxi', 'pin.pxi',
+                 'reservation.pxi', 'session.pxi'],
+  command: [cython, '--module-name', 'objd._core', '@INPUT@', '-o', '@OUTPUT@'])

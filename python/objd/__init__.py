@@ -1,0 +1,28 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Shares immutable objects between processes and machines through objd, without copies.
+
+    import objd
+    with objd.start(memory="1G") as store:     # or objd.connect(), for a running daemon
+        store.put("weights", array)
+        same = store.get("weights")            # read-only, no copy
+"""
+from objd import _core
+from objd._core import Id
+from objd._draft import Draft
+from objd._errors import (
+    ClosedError, DamagedError, DisconnectedError, Error, ExistsError, LimitError, NotFoundError,
+    NotFoundInTimeError, ReadOnlyError, RefusedError, StartError, StoreFullError, SystemCallError,
+    TimedOutError, TooLargeError, UnavailableError)
+from objd._store import Key, Store, connect, start
+
+__version__: str = _core.version
+
+__all__ = [
+    "ClosedError", "DamagedError", "DisconnectedError", "Draft", "Error", "ExistsError", "Id",
+    "Key", "LimitError", "NotFoundError", "NotFoundInTimeError", "ReadOnlyError", "RefusedError",
+    "StartError", "Store", "StoreFullError", "SystemCallError", "TimedOutError", "TooLargeError",
+    "UnavailableError", "connect", "start"]
+
+# Tracebacks and pickles then show the public names.
+for _exported in (Draft, Store, Error, *Error.__subclasses__(), NotFoundInTimeError, TooLargeError):
+    _exported.__module__ = __name__

@@ -1,0 +1,141 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Waits for many objects at once, in a way that Ctrl-C and close() can interrupt.
+
+obj_get_many() and obj_wait() cannot be cancelled, and separate gets are no substitute: objd
+admits the objects of one obj_get_many() together, so that callers short of memory do not deadlock.
+These calls therefore run in a helper thread, in attempts of limited length. After an interruption
+the helper finishes its attempt and drops the result.
+"""
+import functools
+import math
+import threading
+import time
+from collections.abc import Callable
+from types import EllipsisType
+from typing import TypeVar
+
+from objd import _errors
+from objd._core import ARRIVAL_SECONDS, SEARCH_SECONDS, Client, Id, Pin
+
+_Key = TypeVar("_Key", bound=str | Id)
+_Result = TypeVar("_Result")
+
+_CLOSE_CHECK_SECONDS = 0.1
+_ATTEMPT_SECONDS = 1.0
+_GET_BATCH = 8192  # half of a session's pins
+_WAIT_BATCH = 1024  # a quarter of a session's requests
+
+
+class _Deadline:
+    def __init__(self, timeout: float | None) -> None:
+        if timeout is not None and math.isnan(timeout):
+            raise ValueError("timeout is NaN: pass seconds, or None for no limit")
+        self._end = math.inf if timeout is None else time.monotonic() + timeout
+
+    def left(self) -> float:
+        return max(self._end - time.monotonic(), 0.0)
+
+
+def _attempt(client: Client, call: Callable[[float], _Result], seconds: float) -> _Result:
+    if seconds == 0:
+        return call(0)
+    results: list[_Result] = []
+    errors: list[Exception] = []
+    done = threading.Event()
+
+    def run(results: list[_Result]) -> None:
+        try:
+            results.append(call(seconds))
+        except Exception as error:
+            errors.append(error)
+        done.set()
+
+    threading.Thread(target=run, args=(results,), name="objd wait", daemon=True).start()
+    try:
+        while not done.wait(_CLOSE_CHECK_SECONDS):
+            client._check_open()
+        client._check_open()
+        if errors:
+            raise errors.pop()
+        return results.pop()
+    finally:
+        del results  # a traceback that is kept must not keep pins
+
+
+def pin_all(client: Client, keys: tuple[str | Id, ...],
+            timeout: float | None | EllipsisType) -> list[Pin]:
+    """Returns a pin for each key, or raises for the first that fails and keeps none."""
+    client._check_open()
+    deadline = _Deadline(ARRIVAL_SECONDS if isinstance(timeout, EllipsisType) else timeout)
+    slots: list[Pin | int] = [_errors.OK] * len(keys)
+    try:
+        for start in range(0, len(keys), _GET_BATCH):
+            batch = range(start, min(start + _GET_BATCH, len(keys)))
+            _pin_batch(client, keys, slots, batch, deadline, timeout is ...)
+        return [slot for slot in slots if isinstance(slot, Pin)]
+    finally:
+        slots.clear()  # a traceback that is kept must not keep pins
+
+
+def _pin_batch(client: Client, keys: tuple[str | Id, ...], slots: list[Pin | int], batch: range,
+               deadline: _Deadline, must_exist: bool) -> None:
+    seconds = 0.0  # the first attempt takes what is in memory, and needs no thread
+    while True:
+        message = _fill(client, keys, slots, batch, seconds)
+        failed = {index: status for index in batch if isinstance(status := slots[index], int)}
+        if not failed:
+            return
+        for index, status in failed.items():
+            is_missing = status == _errors.NOT_FOUND and must_exist and seconds > 0
+            if is_missing or status not in (_errors.OK, _errors.NOT_FOUND, _errors.TIMEOUT):
+                raise _errors.from_status(status, message, keys[index])
+        if _errors.OK in failed.values():  # the session had no pins left, and was replaced
+            seconds = min(seconds, deadline.left())
+            continue
+        left = deadline.left()
+        if left == 0:
+            index, status = next(iter(failed.items()))
+            raise _errors.from_status(status, message, keys[index], waited=seconds > 0)
+        if seconds > 0 and _errors.NOT_FOUND in failed.values():
+            seconds = min(_ATTEMPT_SECONDS, left)
+            continue
+        # objd must see the whole batch to admit it together.
+        slots[batch.start:batch.stop] = [_errors.OK] * len(batch)
+        if seconds > 0:  # all exist, so a long attempt ends when they arrive
+            seconds = min(max(ARRIVAL_SECONDS, 2 * seconds), left)
+        else:
+            seconds = min(SEARCH_SECONDS if must_exist else _ATTEMPT_SECONDS, left)
+
+
+def _fill(client: Client, keys: tuple[str | Id, ...], slots: list[Pin | int], batch: range,
+          seconds: float) -> str:
+    """Asks once for the slots that have no pin. Returns the message of the failures."""
+    empty = [index for index in batch if isinstance(slots[index], int)]
+    call = functools.partial(client._get_many, tuple(keys[index] for index in empty))
+    results, message = _attempt(client, call, seconds)
+    for index, result in zip(empty, results):
+        slots[index] = result
+    return message
+
+
+def wait(client: Client, keys: tuple[_Key, ...], count: int,
+         timeout: float | None) -> tuple[list[_Key], list[_Key]]:
+    """Returns the keys whose objects are here and the others, once `count` are or time is up."""
+    deadline = _Deadline(timeout)
+    flags = client._wait(keys, 0, 0)
+    seconds = _ATTEMPT_SECONDS
+    while flags.count(1) < count:
+        missing = [index for index, flag in enumerate(flags) if not flag]
+        for start in range(0, len(missing), _WAIT_BATCH):
+            batch = missing[start:start + _WAIT_BATCH]
+            wanted = max(min(count - flags.count(1), len(batch)), 0)
+            call = functools.partial(client._wait, tuple(keys[index] for index in batch), wanted)
+            for index, flag in zip(batch, _attempt(client, call, min(seconds, deadline.left()))):
+                flags[index] = flag
+        if deadline.left() == 0:
+            break
+        # A slow transfer needs a long attempt, but other batches must not wait behind one.
+        if len(missing) <= _WAIT_BATCH or count == len(keys):
+            seconds *= 2
+    return ([key for key, flag in zip(keys, flags) if flag],
+            [key for key, flag in zip(keys, flags) if not flag])

@@ -1,0 +1,181 @@
+# SPDX-License-Identifier: Apache-2.0
+"""The store, and the two ways to get one."""
+import operator
+import os
+import weakref
+from collections.abc import Iterable
+from types import EllipsisType
+from typing import Any, TypeVar, cast
+
+from objd import _batches, _encoding, _fork
+from objd._core import Client, Id, Pin
+from objd._daemon import PrivateDaemon
+from objd._draft import Draft
+from objd._errors import TooLargeError
+
+Key = str | Id
+_Key = TypeVar("_Key", bound=Key)
+_Store = TypeVar("_Store", bound="Store")
+
+
+class Store(Client):
+    """A connection to the objd of this machine; connect() and start() return one.
+
+    A key is a name or an Id. Timeouts are in seconds, and None means no limit. Threads may share a
+    store. A forked child and an unpickled copy connect again when they are first used.
+    """
+
+    def __init__(self, socket: str | None = None, read_only: bool = False) -> None:
+        super().__init__(None if socket is None else os.fsencode(socket), read_only)
+        self._socket = socket
+        self._read_only = read_only
+        self._daemon: PrivateDaemon | None = None
+        self._drafts: set[weakref.ref[Draft]] = set()
+        _fork.register(self)
+
+    @property
+    def socket(self) -> str | None:
+        """The path of the daemon's socket; None if libobj's default path is used."""
+        return self._socket
+
+    def put(self, key: Key, value: object, *, timeout: float | None = 10.0) -> None:
+        """Stores a copy of `value`, waiting up to `timeout` for room.
+
+        bytes, bytearray, str and memoryview are stored as they are. Anything else is pickled with
+        protocol 5, with its arrays out of band. Raises ExistsError if the key is taken, and
+        MemoryError if there is no room.
+        """
+        parts, metadata = _encoding.encode(Id.from_name(key), value)
+        self._put(key, parts, metadata, timeout)
+
+    def create(self, key: Key, size: int, *, timeout: float | None = 10.0) -> Draft:
+        """Reserves an object of `size` bytes, to be filled in place. Raises as put() does."""
+        size = operator.index(size)
+        if size < 0:
+            raise ValueError(f"the size is negative: {size}")
+        if size >= 1 << 63:
+            raise TooLargeError(f"{size} bytes can never fit", key)
+        draft = Draft(self._create(key, size, timeout))
+        self._drafts.add(weakref.ref(draft, self._drafts.discard))
+        self._check_open()  # another thread may have closed the store meanwhile
+        return draft
+
+    def get(self, key: Key, timeout: float | None | EllipsisType = ...) -> Any:
+        """Returns the value that was put. Its arrays are read-only and are not copied.
+
+        This unpickles, so whoever can write to the store can run code in this process. If you do
+        not trust all writers, use get_buffer(). An object from C, objctl or create() is returned as
+        a memoryview.
+
+        With a timeout, get() waits that long for the object to be put and to arrive; 0 finds only
+        what is in this node's memory. Without one, it raises KeyError if no node has the object
+        within 0.1 s, and otherwise waits up to 60 s for it.
+        """
+        return _encoding.decode(cast(Pin, self.get_buffer(key, timeout).obj))
+
+    def get_many(self, keys: Iterable[Key],
+                 timeout: float | None | EllipsisType = ...) -> list[Any]:
+        """Returns the value of each key, under one timeout, or raises. Unpickles as get() does."""
+        return [_encoding.decode(pin) for pin in _batches.pin_all(self, _several(keys), timeout)]
+
+    def get_buffers(self, keys: Iterable[Key],
+                    timeout: float | None | EllipsisType = ...) -> list[memoryview]:
+        """Like get_many(), but returns what get_buffer() does. Never unpickles."""
+        return [pin.view() for pin in _batches.pin_all(self, _several(keys), timeout)]
+
+    def wait(self, keys: Iterable[_Key], count: int | None = None,
+             timeout: float | None = None) -> tuple[list[_Key], list[_Key]]:
+        """Waits until `count` of the objects (default: all) are on this node, or time is up.
+
+        Returns the keys that are ready and those that are not. A timeout raises nothing, and
+        nothing is pinned.
+        """
+        keys = _several(keys)
+        count = len(keys) if count is None else operator.index(count)
+        if not 0 <= count <= len(keys):
+            raise ValueError(f"count is {count}, but there are {len(keys)} keys")
+        return _batches.wait(self, keys, count, timeout)
+
+    def prefetch(self, keys: Iterable[Key], timeout: float | None = 60.0) -> None:
+        """Starts to bring objects from other nodes and storage, in order, and returns at once.
+
+        The objects need not exist yet. The daemon drops the request after `timeout`.
+        """
+        self._prefetch(_several(keys), timeout)
+
+    def delete(self, key: Key) -> None:
+        """Deletes the object on all nodes, if it exists. Values that were read stay valid."""
+        self._delete(key)
+
+    def __contains__(self, key: Key) -> bool:
+        """Returns whether this node has the object, in memory or in storage."""
+        return self._contains(key)
+
+    def close(self) -> None:
+        """Aborts drafts, interrupts waiting threads, and stops a daemon that start() started.
+
+        Values that were read stay valid.
+        """
+        self._close()
+        for reference in self._drafts.copy():
+            if (draft := reference()) is not None:
+                draft._discard()
+        if self._daemon is not None:
+            self._daemon.stop()
+
+    def __enter__(self: _Store) -> _Store:
+        self._check_open()
+        return self
+
+    def __exit__(self, *_: object) -> None:
+        self.close()
+
+    def __reduce__(self) -> tuple[Any, ...]:
+        self._check_open()
+        return Store, (self._socket, self._read_only)
+
+    def __repr__(self) -> str:
+        return f"<objd.Store at {self._socket or 'the default socket'}{', closed' * self.closed}>"
+
+    def _after_fork(self) -> None:
+        self._disconnect()
+
+
+def _several(keys: Iterable[_Key]) -> tuple[_Key, ...]:
+    if isinstance(keys, str):
+        raise TypeError(f"keys is one name; pass a list such as [{keys!r}]")
+    return tuple(keys)
+
+
+def connect(socket: str | os.PathLike[str] | None = None, *, read_only: bool = False) -> Store:
+    """Connects to a running daemon. Raises ConnectionError if there is none.
+
+    The default socket is $OBJD_SOCKET, which objrun sets; else this user's; else the machine's.
+    """
+    if socket is None:
+        socket = os.environ.get("OBJD_SOCKET") or None
+    # An absolute path stays right for children and copies, whatever their working directory.
+    path = None if socket is None else os.path.abspath(os.fsdecode(socket))
+    if path is not None and "\0" in path:
+        raise ValueError(f"{path!r} cannot be a path: it contains a NUL character")
+    store = Store(path, read_only)
+    store._connect()
+    return store
+
+
+def start(memory: str | int = "10%", **settings: object) -> Store:
+    """Starts a private daemon and connects to it. Raises StartError if it does not start.
+
+    `memory` is a number of bytes, a size such as "1G", or a share of the machine's memory. Other
+    keywords are settings of objd.conf(5), such as spill_directory="/scratch/spill". The daemon ends
+    when the store is closed or dropped, or when this process ends in any way.
+    """
+    given = {name: value for name, value in settings.items() if value is not None}
+    daemon = PrivateDaemon({"object_store_memory": memory, **given})
+    try:
+        store = connect(daemon.socket)
+    except BaseException:
+        daemon.stop()
+        raise
+    store._daemon = daemon
+    return store

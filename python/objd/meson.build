@@ -1,0 +1,37 @@
+# SPDX-License-Identifier: Apache-2.0
+prefix = get_option('prefix')
+package_dir = package_python.get_install_dir(pure: false, subdir: 'objd')
+# Meson applies Debian's layout for /usr to every prefix, but Python searches it only below /usr.
+if not is_wheel and prefix != '/usr' and package_dir == prefix / 'lib/python3/dist-packages/objd'
+  packages = prefix == '/usr/local' ? 'dist-packages' : 'site-packages'
+  package_dir = prefix / 'lib' / 'python' + package_python.language_version() / packages / 'objd'
+endif
+
+library_path = ''
+if prefix != '/usr'
+  library_path = ':'.join('$ORIGIN/../../../..' / get_option('libdir'), prefix / get_option('libdir'))
+endif
+
+python_package = [package_python.extension_module('_core', python_core_source,
+  include_directories: obj_headers,
+  link_with: libobj,
+  dependencies: [python_dep, meson.get_compiler('c').find_library('m')],
+  # Generated code does not meet this project's warnings.
+  c_args: '-w',
+  override_options: ['unity=off'],
+  # meson-python packs the file of the build folder, with this path.
+  build_rpath: is_wheel ? '$ORIGIN' : '',
+  install_rpath: library_path,
+  install_dir: package_dir,
+  install: true)]
+
+foreach name : ['__init__.py', '_batches.py', '_core.pyi', '_daemon.py', '_draft.py', '_encoding.py',
+                '_errors.py', '_fork.py', '_store.py', 'py.typed']
+  python_package += import('fs').copyfile(name, install: true, install_dir: package_dir)
+endforeach
+
+if is_wheel
+  # A wheel has no symbolic links, so the library goes in under its soname.
+  custom_target(input: libobj, output: 'libobj.so.0', command: ['cp', '@INPUT@', '@OUTPUT@'],
+    install: true, install_dir: package_dir)
+endif

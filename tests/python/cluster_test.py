@@ -1,0 +1,53 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Objects of another node and of storage."""
+import contextlib
+import socket
+
+import numpy as np
+import pytest
+
+import support
+from support import DEADLINE, MIB, wait_until
+
+
+@pytest.fixture(scope="module")
+def nodes():
+    with socket.create_server(("127.0.0.1", 0)) as probe:
+        directory = f"127.0.0.1:{probe.getsockname()[1]}"
+    options = {"listen": "127.0.0.1:0", "transport": "ucx", "net_devices": "lo"}
+    with contextlib.ExitStack() as stack:
+        first = stack.enter_context(support.start(directory_listen=directory, **options))
+        second = stack.enter_context(support.start(directory=directory, **options))
+        first.put("joined", 1)
+        second.get("joined", DEADLINE)
+        yield first, second
+
+
+def test_values_of_another_node(nodes):
+    first, second = nodes
+    first.put("a", {"x": np.arange(MIB // 8)})
+    first.put("b", "text")
+    assert "a" not in second
+    a, b = second.get_many(["a", "b"], DEADLINE)
+    assert np.array_equal(a["x"], np.arange(MIB // 8)) and b == "text"
+
+
+def test_prefetch_and_wait_bring_objects(nodes):
+    first, second = nodes
+    second.prefetch(["prefetched"])
+    first.put("prefetched", 1)
+    first.put("awaited", 2)
+    wait_until(lambda: "prefetched" in second)
+    assert second.wait(["awaited"], timeout=DEADLINE) == (["awaited"], [])
+    assert second.get("awaited", 0) == 2
+
+
+def test_spilled_objects_come_back_without_a_timeout(tmp_path):
+    with support.start("16M", spill_directory=[tmp_path], local_fs_capacity_threshold=1) as store:
+        keys = [str(number) for number in range(24)]
+        for key in keys:
+            store.put(key, np.full(MIB, int(key), "u1"), timeout=DEADLINE)
+        store.prefetch(["not put yet"])
+        assert store.wait(keys[:2], timeout=0) == (keys[:2], [])
+        assert store.get("0")[-1] == 0
+        assert [array[-1] for array in store.get_many(keys[1:5])] == [1, 2, 3, 4]

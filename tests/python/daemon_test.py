@@ -1,0 +1,89 @@
+# SPDX-License-Identifier: Apache-2.0
+"""start() leaves no daemon and no folder behind, and connect() finds a running daemon."""
+import os
+import signal
+import tempfile
+
+import pytest
+
+import objd
+import support
+from support import DEADLINE, Background, is_running, status, wait_until
+
+
+@pytest.mark.parametrize("end", ["close", "drop", "close while stopped"])
+def test_the_daemon_ends_with_its_store(end):
+    store = support.start()
+    pid, folder = status(store)["pid"], os.path.dirname(store.socket)
+    assert is_running(pid) and os.stat(folder).st_mode & 0o77 == 0
+    if end == "close while stopped":
+        os.kill(pid, signal.SIGSTOP)
+    if end == "drop":
+        del store
+    else:
+        store.close()
+        store.close()
+    assert not is_running(pid) and not os.path.exists(folder)
+
+
+@pytest.mark.parametrize("ending", ["sys.exit()", "os.kill(os.getpid(), 9)"])
+def test_the_daemon_ends_with_its_process_although_a_child_lives(ending):
+    source = """
+        import os, sys, objd
+        store = objd.start("8M", objects_max=1024)
+        if os.fork() == 0:
+            sys.exit()  # must not stop the daemon
+        os.wait()
+        print(store.socket)
+        input()
+        if os.fork() == 0:
+            sys.stdin.read()
+        else:
+            exec(sys.argv[1])
+    """
+    with support.script(source, ending) as process:
+        store = objd.connect(process.stdout.readline().strip())
+        pid = status(store)["pid"]
+        print(file=process.stdin, flush=True)
+        process.wait(DEADLINE)
+        wait_until(lambda: not is_running(pid))
+        wait_until(lambda: not os.path.exists(os.path.dirname(store.socket)))
+
+
+def test_the_daemon_outlives_the_thread_that_started_it():
+    with Background(support.start).result() as store:
+        assert store.wait(["nothing"], timeout=0.2) == ([], ["nothing"])
+        store.put("a", 1)
+
+
+@pytest.mark.parametrize("settings, reason", [
+    ({"memory": "lots"}, "lots"), ({"no_such_setting": 1}, "no-such-setting")])
+def test_a_failed_start_names_the_cause(tmp_path_factory, monkeypatch, settings, reason):
+    folder = tmp_path_factory.mktemp("t")
+    monkeypatch.setattr(tempfile, "tempdir", str(folder))
+    with pytest.raises(objd.StartError, match=reason):
+        objd.start(**settings)
+    assert not list(folder.iterdir())
+
+
+def test_a_missing_program_is_named(monkeypatch, tmp_path):
+    monkeypatch.setenv("PATH", str(tmp_path))
+    with pytest.raises(objd.StartError, match="no program objd"):
+        objd.start()
+
+
+def test_a_temporary_folder_too_long_for_a_socket(monkeypatch, tmp_path):
+    (tmp_path / ("x" * 100)).mkdir()
+    monkeypatch.setattr(tempfile, "tempdir", str(tmp_path / ("x" * 100)))
+    with support.start() as store:
+        store.put("a", 1)
+
+
+def test_connect_follows_the_environment(store, monkeypatch, tmp_path):
+    store.put("a", 1)
+    monkeypatch.setenv("OBJD_SOCKET", store.socket)
+    with objd.connect() as found:
+        assert found.get("a") == 1
+    assert store.get("a") == 1
+    with pytest.raises(ConnectionError, match="nothing.sock"):
+        objd.connect(tmp_path / "nothing.sock")

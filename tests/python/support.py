@@ -1,0 +1,129 @@
+# SPDX-License-Identifier: Apache-2.0
+"""What the tests of the Python package share: objctl as an independent witness, and deadlines."""
+import contextlib
+import json
+import os
+import signal
+import subprocess
+import sys
+import textwrap
+import threading
+import time
+import traceback
+
+import objd
+
+DEADLINE = 30
+MIB = 1 << 20
+
+
+def start(memory="32M", **settings):
+    return objd.start(memory, objects_max=65536, huge_pages="off", **settings)
+
+
+def objctl(store, *arguments, **options):
+    return subprocess.run(["objctl", "--socket", store.socket, *arguments], check=True,
+                          stdout=subprocess.PIPE, timeout=DEADLINE, **options).stdout
+
+
+def views(store, name):
+    """The number of pins that the daemon sees on the object."""
+    return json.loads(objctl(store, "stat", "--json", f"name:{name}"))["views"]
+
+
+def status(store):
+    return json.loads(objctl(store, "status", "--json"))
+
+
+def wait_until(condition):
+    deadline = time.monotonic() + DEADLINE
+    while not condition():
+        assert time.monotonic() < deadline, "the condition did not come true"
+        time.sleep(0.01)
+
+
+def is_running(pid):
+    try:
+        with open(f"/proc/{pid}/stat") as stat:
+            return stat.read().rpartition(")")[2].split()[0] != "Z"
+    except (FileNotFoundError, ProcessLookupError):
+        return False
+
+
+def churn(store):
+    """Overwrites all memory that is not pinned."""
+    for _ in range(48):
+        store.put(objd.Id.random(), b"\xff" * MIB)
+
+
+@contextlib.contextmanager
+def script(source, *arguments):
+    """Runs a Python program with pipes for its input and output."""
+    command = [sys.executable, "-u", "-c", textwrap.dedent(source), *arguments]
+    with subprocess.Popen(command, stdin=subprocess.PIPE, stdout=subprocess.PIPE,
+                          text=True) as process:
+        try:
+            yield process
+        finally:
+            process.kill()
+
+
+class Background(threading.Thread):
+    """Runs a call in a thread; result() returns what it returned or raised."""
+
+    def __init__(self, call):
+        super().__init__(daemon=True)
+        self.call = call
+        self.start()
+
+    def run(self):
+        try:
+            self.outcome = self.call()
+        except Exception as error:
+            self.outcome = error
+
+    def wait_until_blocked(self):
+        wait_until(lambda: is_blocked(self.native_id))
+
+    def result(self):
+        self.join(DEADLINE)
+        assert not self.is_alive()
+        return self.outcome
+
+
+def is_blocked(task):
+    with open(f"/proc/{task}/stat") as stat:
+        return stat.read().rpartition(")")[2].split()[0] == "S"
+
+
+class Child:
+    """A forked child that runs a generator, one step for each step() of the parent."""
+
+    def __init__(self, steps):
+        orders, self.orders = os.pipe()
+        self.answers, answers = os.pipe()
+        self.pid = os.fork()
+        if self.pid == 0:
+            try:
+                generator = steps()
+                while os.read(orders, 1):
+                    next(generator, None)
+                    os.write(answers, b"+")
+            except BaseException:
+                traceback.print_exc()
+            os._exit(0)
+        os.close(orders)
+        os.close(answers)
+
+    def step(self):
+        os.write(self.orders, b"+")
+        assert os.read(self.answers, 1) == b"+", "the child failed"
+
+    def __enter__(self):
+        return self
+
+    def __exit__(self, *_):
+        os.kill(self.pid, signal.SIGKILL)
+        os.waitpid(self.pid, 0)
+        os.close(self.orders)
+        os.close(self.answers)
