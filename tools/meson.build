@@ -11,6 +11,7 @@ if is_wheel
 endif
 subdir('objdir')
 subdir('objbench')
+subdir('objrun')
 subdir('completion')
 subdir('monitoring')
 subdir('service')
