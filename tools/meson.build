@@ -6,12 +6,12 @@ tool_options = get_option('b_sanitize') == 'none' ? [] : ['optimization=0']
 subdir('objctl')
 subdir('daemon')
 subdir('objd')
+subdir('objrun')
 if is_wheel
   subdir_done()
 endif
 subdir('objdir')
 subdir('objbench')
-subdir('objrun')
 subdir('completion')
 subdir('monitoring')
 subdir('service')

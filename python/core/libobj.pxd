@@ -23,6 +23,7 @@ cdef extern from "obj/obj.h" nogil:
         const void* metadata
         uint64_t data_bytes
         uint64_t metadata_bytes
+        uint64_t private_[2]
 
     struct obj_buffer:
         void* data

@@ -42,6 +42,18 @@ cdef class Pin:
     def id(self):
         return wrap_id(&self.value)
 
+    @property
+    def socket(self):
+        return None if self.session is None else self.session.path
+
+    @property
+    def placement(self):
+        """Equal for two pins of one daemon only if they pin the same memory.
+
+        It is libobj's pin word, which holds the object's slot and generation.
+        """
+        return self.held.private_[0]
+
     def metadata(self, uint64_t size_max):
         """Returns a copy of the first bytes of the metadata."""
         return PyBytes_FromStringAndSize(<const char*>self.held.metadata,

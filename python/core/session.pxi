@@ -34,6 +34,7 @@ cdef class Request:
 @cython.no_gc
 cdef class Session:
     cdef obj_client* client
+    cdef bytes path
     cdef Py_ssize_t pin_count
     cdef list abandoned  # requests that were cancelled, and that objd has not answered yet
 
@@ -41,6 +42,7 @@ cdef class Session:
         cdef obj_open_options options = default_open_options
         cdef const char* socket = NULL
         cdef int status
+        self.path = path
         self.abandoned = []
         if path is not None:
             socket = path

@@ -1,20 +1,21 @@
 # SPDX-License-Identifier: Apache-2.0
 """Keeps stores and views valid across os.fork().
 
-A child inherits views but not their pins, which belong to the parent's session, and it cannot pin
-a deleted object again. So the parent holds each pin on the child's behalf. The child reports over a
-socket how many pins it inherited, then the index of each one that it drops; a thread of the parent
-reads these reports. The socket's end, at exit or exec, releases the rest. If the parent ends first,
-the child's copy of the session's socket keeps the session and its pins alive.
+A child inherits views but not their pins, which belong to the parent's session. So the child pins
+the objects again, and the parent holds each pin until the child no longer needs it. For an object
+that cannot be pinned again, such as a deleted one, that is when the child drops the view.
+
+The child reports over a socket how many pins it inherited, then the index of each one that it no
+longer needs. A thread of the parent reads the reports. The socket's end releases the rest.
 """
 import os
 import socket
 import struct
 import threading
 import weakref
-from typing import Protocol
+from typing import Protocol, cast
 
-from objd import _core
+from objd import _core, _errors
 
 _NUMBER = struct.Struct("=I")
 
@@ -41,10 +42,10 @@ class _Reporter:
         self._connection = connection
         self._pid = os.getpid()
 
-    def send(self, number: int) -> None:
+    def send(self, *numbers: int) -> None:
         try:
             if os.getpid() == self._pid:
-                self._connection.sendall(_NUMBER.pack(number), socket.MSG_NOSIGNAL)
+                self._connection.sendall(b"".join(map(_NUMBER.pack, numbers)), socket.MSG_NOSIGNAL)
         except OSError:
             pass  # the parent has ended
 
@@ -64,7 +65,6 @@ class _Inherited:
 
 
 def _hold_for_child(connection: socket.socket, pins: dict[int, _core.Pin]) -> None:
-    # This frame also keeps the pins through the interpreter's exit, which never unwinds it.
     inherited = None
     unread = b""
     while received := connection.recv(65536):
@@ -82,6 +82,34 @@ def _hold_for_child(connection: socket.socket, pins: dict[int, _core.Pin]) -> No
     pins.clear()
     del _held_for_children[connection]
     connection.close()
+
+
+def _pin_again(pins: list[_core.Pin], reporter: _Reporter) -> None:
+    clients: dict[bytes | None, _core.Client] = {}
+    own: dict[tuple[bytes | None, int], _core.Pin | None] = {}
+    needless = []
+    reporter.send(len(pins))
+    for index, pin in enumerate(pins):
+        if pin.socket not in clients:
+            clients[pin.socket] = _core.Client(pin.socket, True)
+        place = pin.socket, pin.placement
+        if place not in own:
+            own[place] = _same_pin(clients[pin.socket], pin)
+        pin.attach(own[place] or _Inherited(reporter, index))
+        if own[place]:
+            needless.append(index)
+    reporter.send(*needless)
+
+
+def _same_pin(client: _core.Client, inherited: _core.Pin) -> _core.Pin | None:
+    try:
+        pin = cast(_core.Pin, client.get_buffer(inherited.id, 0).obj)
+    except _errors.NotFoundError:
+        return None
+    except _errors.Error:
+        client._close()  # so that the other pins of a daemon that is silent or gone fail at once
+        return None
+    return pin if pin.placement == inherited.placement else None
 
 
 def _before() -> None:
@@ -113,10 +141,7 @@ def _after_in_child() -> None:
         owner._after_fork()
     pins = _core.take_recorded_pins()
     if pins:
-        reporter = _Reporter(_sockets.pop())
-        reporter.send(len(pins))
-        for index, pin in enumerate(pins):
-            pin.attach(_Inherited(reporter, index))
+        _pin_again(pins, _Reporter(_sockets.pop()))
     while _sockets:
         _sockets.pop().close()
     while _held_for_children:  # the parent's other children

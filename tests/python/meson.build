@@ -5,13 +5,14 @@ endif
 
 python_test_env = environment({'PYTHONPATH': meson.project_build_root() / 'python',
                                'PYTHONDONTWRITEBYTECODE': '1', 'PYTEST_DISABLE_PLUGIN_AUTOLOAD': '1'})
-foreach program : ['objd', 'objctl']
+foreach program : ['objd', 'objctl', 'objrun']
   python_test_env.prepend('PATH', meson.project_build_root() / 'tools' / program)
 endforeach
 
-foreach name : ['values', 'pins', 'drafts', 'waiting', 'processes', 'daemon', 'cluster']
+foreach name : ['values', 'pins', 'drafts', 'waiting', 'processes', 'daemon', 'cluster', 'manual']
   test('python/' + name, package_python,
     args: ['-m', 'pytest', '-q', '-p', 'no:cacheprovider', '-W', 'error::pytest.PytestWarning',
            files(name + '_test.py')],
-    env: python_test_env, depends: [python_package, objd, objctl], suite: 'python', timeout: 240)
+    env: python_test_env, depends: [python_package, objd, objctl, objrun],
+    suite: 'python', timeout: 240)
 endforeach

@@ -27,37 +27,56 @@ def test_a_child_uses_and_closes_the_store_without_harm(store):
 
 
 def test_an_inherited_view_is_pinned_until_the_child_drops_it(store):
-    for name in "abc":
+    for name in "ab":
         store.put(name, PATTERN)
-    held = {name: store.get_buffer(name) for name in "abc"}
+    held = {name: store.get_buffer(name) for name in "ab"}
 
     def child():
-        assert held["c"] == PATTERN
+        assert held["a"] == PATTERN
         del held["a"]
         yield
 
     with Child(child) as forked:
         held.clear()
-        store.delete("c")
         churn(store)
-        assert views(store, "a") == views(store, "b") == 1
         forked.step()
-        wait_until(lambda: views(store, "a") == 0)
-        assert views(store, "b") == 1
+        wait_until(lambda: (views(store, "a"), views(store, "b")) == (0, 1))
     wait_until(lambda: views(store, "b") == 0)
 
 
+def deleted_view(store, name):
+    """A view of 10 MiB, of an object whose name another object has taken."""
+    store.put(name, PATTERN * 10)
+    view = store.get_buffer(name)
+    store.delete(name)
+    store.put(name, b"another")
+    return view
+
+
+def test_the_parent_holds_deleted_objects_for_the_child(store):
+    held = [deleted_view(store, name) for name in "ab"]
+
+    def child():
+        yield
+        assert held.pop() == PATTERN * 10
+        yield
+
+    with Child(child) as forked:
+        forked.step()
+        held.clear()
+        churn(store)
+        forked.step()
+        store.put("needs the room of one", bytes(16 * MIB), timeout=DEADLINE)
+    store.put("needs the room of both", bytes(26 * MIB), timeout=DEADLINE)
+
+
 def test_a_later_child_does_not_hold_the_pins_of_an_earlier_one(store):
-    store.put("a", PATTERN)
-    held = [store.get_buffer("a")]
-    with Child(lambda: iter([held.clear()])) as first:
-        first.step()
-    with Child(lambda: iter([])) as first:
-        first.step()
+    held = [deleted_view(store, "a")]
+    with Child(lambda: iter([])):
         held.clear()
         second = Child(lambda: iter([]))
     with second:
-        wait_until(lambda: views(store, "a") == 0)
+        store.put("needs the room", bytes(26 * MIB), timeout=DEADLINE)
 
 
 @pytest.mark.parametrize("ending", ["store.close(); sys.exit()", "os.kill(os.getpid(), 9)"])
@@ -70,10 +89,12 @@ def test_a_grandchild_keeps_its_view_after_its_ancestors_end(store, ending):
         if os.fork() or os.fork():
             del view
             exec(sys.argv[2])
+        print("forked")
         input()
         print(view == bytes(range(256)) * 4096)
     """
     with support.script(source, store.socket, ending) as process:
+        assert process.stdout.readline() == "forked\n"
         process.wait(DEADLINE)
         churn(store)
         print(file=process.stdin, flush=True)

@@ -1,0 +1,42 @@
+#!/usr/bin/env python3
+# SPDX-License-Identifier: Apache-2.0
+"""Measures a get and its release from Python, for local objects of 1 KiB. Needs a release build.
+
+    PATH=build/tools/objd:$PATH PYTHONPATH=build/python /usr/bin/python3 bench/python/get_buffer.py
+"""
+import statistics
+import time
+from collections.abc import Callable, Sequence
+
+import numpy as np
+
+import objd
+
+OBJECTS = 10_000
+ROUNDS = 31
+
+
+def report(label: str, call: Callable[[objd.Key], object], keys: Sequence[objd.Key]) -> None:
+    rounds = []
+    for _ in range(ROUNDS):
+        started = time.perf_counter_ns()
+        for key in keys:
+            call(key)
+        rounds.append((time.perf_counter_ns() - started) / len(keys))
+    print(f"{label:28} median {statistics.median(rounds):6.0f} ns   best {min(rounds):6.0f} ns")
+
+
+def main() -> None:
+    names = [f"object/{number}" for number in range(OBJECTS)]
+    with objd.start(memory="64M") as store:
+        for name in names:
+            store.put(name, np.zeros(1024, "u1"))
+        report("baseline: dict.get", dict.fromkeys(names).get, names)
+        report("get_buffer by name", store.get_buffer, names)
+        report("get_buffer by id", store.get_buffer, [objd.Id.from_name(name) for name in names])
+        report("get of an array by name", store.get, names)
+    print("aim: get_buffer in at most 1000 ns")
+
+
+if __name__ == "__main__":
+    main()

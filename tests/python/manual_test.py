@@ -1,0 +1,40 @@
+# SPDX-License-Identifier: Apache-2.0
+"""The code of the guide and the examples runs, and the reference names the whole API."""
+import os
+import pathlib
+import re
+import subprocess
+import sys
+
+import objd
+
+SOURCE = pathlib.Path(__file__).resolve().parents[2]
+GUIDE = (SOURCE / "docs/guide/python.md").read_text()
+
+
+def test_the_code_of_the_guide_runs():
+    blocks = re.findall(r"^```python\n(.*?)^```$", GUIDE, re.DOTALL | re.MULTILINE)
+    assert blocks
+    subprocess.run([sys.executable, "-W", "error::ResourceWarning", "-c", "\n".join(blocks)],
+                   check=True, timeout=120)
+
+
+def test_the_mpi_command_of_the_guide_runs(tmp_path):
+    command = re.search(r"^mpirun .*", GUIDE, re.MULTILINE)[0]
+    command = command.replace("objrun python3", f"objrun --memory 32M {sys.executable}")
+    environment = {name: value for name, value in os.environ.items()
+                   if not name.startswith(("OBJD_", "OBJRUN_", "OMPI_", "PMI", "SLURM"))}
+    environment.update(
+        OMPI_ALLOW_RUN_AS_ROOT="1", OMPI_ALLOW_RUN_AS_ROOT_CONFIRM="1",
+        OMPI_MCA_rmaps_base_oversubscribe="1", OMPI_MCA_mpi_yield_when_idle="1",
+        OMPI_MCA_oob_tcp_if_include="lo", OMPI_MCA_pml="ob1", OMPI_MCA_btl="self,vader",
+        OMPI_MCA_osc="pt2pt", HOME=str(tmp_path))
+    output = subprocess.check_output(command.split(), cwd=SOURCE, env=environment, timeout=120)
+    assert output == b"4 ranks summed 500000 rows: 249999500000\n"
+
+
+def test_the_reference_names_the_whole_api():
+    reference = (SOURCE / "docs/reference/python.md").read_text()
+    members = [name for kind in (objd.Store, objd.Draft, objd.Id) for name in dir(kind)]
+    names = {name for name in objd.__all__ + members if not name.startswith("_")}
+    assert [name for name in names if not re.search(rf"[`.]{name}\b", reference)] == []
