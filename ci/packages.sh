@@ -24,6 +24,7 @@ build_packages=(
   libxxhash-dev       # hashes of ids, checksums of spilled objects
   nlohmann-json3-dev  # JSON of status and tools
   cython3 python3-dev # the Python package
+  python3-numpy       # its example in ci/demo
   scdoc               # manual pages
   bash-completion     # says where completions are installed
 )
@@ -35,7 +36,7 @@ test_packages=(
   fio                 # the yardstick of what is spilled
   e2fsprogs           # mkfs.ext4, for a disk that is frozen
   python3             # the driver of ci/test and the checks
-  python3-pytest python3-numpy python3-pandas python3-mpi4py  # tests of the Python package
+  python3-pytest python3-pandas python3-mpi4py  # tests of the Python package
   ccache              # what one clone has compiled serves the next
   git                 # which files are the project's
   systemd procps      # systemd-analyze, which checks the units; kill, which they call
@@ -59,3 +60,5 @@ guest_packages=(
 # Only for long tiers: to build the User-Mode Linux kernel; Clang's sanitizers and libFuzzer.
 uml_packages=(linux-source-6.1 make bc flex bison xz-utils patch)
 sanitizer_packages=(libclang-rt-19-dev)
+# To build the Python wheel with pip, and to install it.
+wheel_packages=(python3-mesonpy python3-pip python3-venv patchelf git)

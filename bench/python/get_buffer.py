@@ -31,7 +31,7 @@ def main() -> None:
     with objd.start(memory="64M") as store:
         for name in names:
             store.put(name, np.zeros(1024, "u1"))
-        report("baseline: dict.get", dict.fromkeys(names).get, names)
+        report("baseline: hash()", hash, names)
         report("get_buffer by name", store.get_buffer, names)
         report("get_buffer by id", store.get_buffer, [objd.Id.from_name(name) for name in names])
         report("get of an array by name", store.get, names)

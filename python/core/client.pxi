@@ -2,7 +2,7 @@
 # python/core/client.pxi -- the calls of a store; objd.Store derives from this class.
 
 cdef enum:
-    # A get without a timeout searches this long, and then waits this long for an object that exists.
+    # A get without a timeout searches this long, then waits this long for an object that exists.
     SEARCH_MS = 100
     ARRIVAL_MS = 60000
     # How long objd may stay silent after a deadline; the blocking calls of libobj allow the same.

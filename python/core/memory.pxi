@@ -84,8 +84,8 @@ cdef class Memory:
     cdef bint detach(self):
         """Replaces shared pages with zeros. Returns False if the kernel refuses."""
         if self.is_shared:
-            self.is_shared = (
-                map_private(self.mapping, self.mapping_size, MAP_FIXED | MAP_NORESERVE) == MAP_FAILED)
+            self.is_shared = MAP_FAILED == map_private(self.mapping, self.mapping_size,
+                                                       MAP_FIXED | MAP_NORESERVE)
         return not self.is_shared
 
     cdef int detach_with_copy(self) except -1:

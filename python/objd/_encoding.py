@@ -26,6 +26,8 @@ _ALIGNMENT = 64
 # A pickle up to this size goes into the metadata, so that the data of an array is only its
 # elements. A larger one follows the buffers, because the size of metadata is limited.
 _INLINE_PICKLE_MAX = 4096
+# NumPy's array types whose pickles hold nothing but shape, dtype and elements.
+_ARRAYS = ("ndarray", "matrix", "memmap", "recarray")
 
 
 def encode(object_id: Id, value: object) -> tuple[list[Part], bytes]:
@@ -104,17 +106,20 @@ def _pickle(value: object) -> tuple[memoryview, list[memoryview]]:
     buffers: list[pickle.PickleBuffer] = []
     pickler = pickle.Pickler(stream, protocol=5, buffer_callback=buffers.append)
     # A program that has not imported NumPy has no arrays.
-    ndarray = getattr(sys.modules.get("numpy"), "ndarray", None)
-    if ndarray is not None:
-        pickler.dispatch_table = {ndarray: _reduce_array, **copyreg.dispatch_table}
+    numpy = sys.modules.get("numpy")
+    reducers = {getattr(numpy, name): _reduce_array for name in _ARRAYS if hasattr(numpy, name)}
+    pickler.dispatch_table = {**reducers, **copyreg.dispatch_table}
     pickler.dump(value)
     return memoryview(stream.getvalue()), [buffer.raw() for buffer in buffers]
 
 
 def _reduce_array(array: Any) -> Any:
-    """Puts every plain array out of band. NumPy itself copies strided ones and dates in band."""
+    """Puts an array out of band. NumPy itself copies subclasses, strides and dates in band."""
+    ndarray = sys.modules["numpy"].ndarray
+    if type(array) is not ndarray:
+        return ndarray.view, (array.view(ndarray), type(array))
     if array.dtype.hasobject or array.dtype.itemsize == 0:
         return array.__reduce_ex__(5)
     order = "F" if array.flags.f_contiguous and not array.flags.c_contiguous else "C"
     elements = pickle.PickleBuffer(array.ravel(order).view("u1"))
-    return type(array), (array.shape, array.dtype, elements, 0, None, order)
+    return ndarray, (array.shape, array.dtype, elements, 0, None, order)

@@ -34,8 +34,8 @@ class Explosive:
 
 
 @pytest.mark.parametrize("value", [
-    b"", b"abc", bytes(range(256)) * 4096, bytearray(b"abc"), "", "gr\u00fc\u00df\0\ud800", None, 1.5,
-    Tagged(b"x"), {"a": [1, (2, b"3")]}, list(range(5000)), collections.OrderedDict(a=1),
+    b"", b"abc", bytes(range(256)) * 4096, bytearray(b"abc"), "", "gr\u00fc\u00df\0\ud800", None,
+    1.5, Tagged(b"x"), {"a": [1, (2, b"3")]}, list(range(5000)), collections.OrderedDict(a=1),
     objd.Id.random()], ids=lambda value: type(value).__name__)
 def test_values_keep_their_type(store, value):
     got, _ = round_trip(store, value)
@@ -48,10 +48,12 @@ GRID = np.arange(24.0).reshape(4, 6)
 @pytest.mark.parametrize("array", [
     GRID, GRID.T, GRID[::2, ::-3], GRID[0, ::2], np.broadcast_to(GRID, (3, 4, 6)), np.array(7),
     np.empty((0, 3)), GRID.astype(">i2"), np.array(["ab", "c"]), np.arange(3).astype("M8[s]"),
-    np.ones(3, [("a", "u1"), ("b", "f8")]), np.arange(MIB)], ids=range(12))
+    np.ones(3, [("a", "u1"), ("b", "f8")]), np.arange(MIB), GRID.view(np.memmap),
+    np.rec.fromarrays(GRID)], ids=range(14))
 def test_arrays_are_read_only_and_in_the_arena(store, array):
     got, raw = round_trip(store, array)
     assert got.dtype == array.dtype and got.shape == array.shape and np.array_equal(got, array)
+    assert type(got) is type(array)
     assert got.flags.f_contiguous == array.flags.f_contiguous or not array.flags.forc
     assert raw.tobytes() == got.tobytes("A")
     assert got.size == 0 or np.shares_memory(got, raw)

@@ -11,7 +11,8 @@ from support import MIB, Background, status, views
 
 CALLS = ["store.get('late', None)", "store.get_many(['late'], None)", "store.wait(['late'])"]
 # With the arena pinned full.
-PUTS = ["store.put('b', bytes(20 << 20), timeout=None)", "store.create('b', 20 << 20, timeout=None)"]
+PUTS = ["store.put('b', bytes(20 << 20), timeout=None)",
+        "store.create('b', 20 << 20, timeout=None)"]
 
 
 def fill(store):
@@ -48,7 +49,7 @@ def test_timeouts(store):
 
 def test_a_get_without_timeout_waits_for_an_object_that_exists(store):
     draft = store.create("slow", 0)
-    waiters = [blocked(call, store) for call in ("store.get('slow')", "store.get_many(['slow'])[0]")]
+    waiters = [blocked("store.get('slow')", store), blocked("store.get_many(['slow'])[0]", store)]
     with pytest.raises(TimeoutError):
         store.get("slow", 0.5)  # by now their search of 0.1 s is over
     draft.seal()
