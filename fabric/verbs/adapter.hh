@@ -4,6 +4,7 @@
 // IbvAdapter is the real one. Tests have one that copies memory and fails when it is told to.
 #pragma once
 
+#include <atomic>
 #include <cstddef>
 #include <cstdint>
 #include <memory>
@@ -42,14 +43,23 @@ struct ReadWork {
   bool is_signalled = false;
 };
 
-// The end of a queue pair that reads. Grants its partner nothing.
+// Becomes true when a destroyed queue writes no more. Set with release, on any thread.
+using QueueReleased = std::shared_ptr<const std::atomic<bool>>;
+
+// The end of a queue pair that reads. Grants its partner nothing. A card takes milliseconds to
+// make, connect or destroy a queue pair, so all three happen in the background.
 //
-// Memory: what was posted is being written until its completion was polled, or until this is
-// destroyed: the destructor returns when the device writes no more.
+// Memory: the device may write the destination of a work until its completion was polled, or until
+// released() is true, which is some time after this object was destroyed.
 class ReadingQueue {
  public:
   virtual ~ReadingQueue() = default;
 
+  // Whether the queue pair could be made, told once; empty while that is under way.
+  // kLimit: the device has no more queue pairs.
+  virtual std::optional<Result<void>> created() = 0;
+  virtual QueueReleased released() const = 0;
+  // REQUIRES, as does all below: created() has told success.
   virtual QueueAddress address() const = 0;
   // Once. Begins it, and waits for nobody.
   virtual Result<void> connect(const QueueAddress& partner) = 0;
@@ -65,6 +75,7 @@ class ReadingQueue {
 class ServingQueue {
  public:
   virtual ~ServingQueue() = default;
+  // REQUIRES: connected() has told success.
   virtual QueueAddress address() const = 0;
   // Whether the partner may read, told once; nothing while it is being connected.
   // REQUIRES: this has told nothing yet.
@@ -73,10 +84,12 @@ class ServingQueue {
 
 struct AdapterFacts {
   std::string name;            // "rxe0:1"
-  std::vector<GidEntry> gids;  // best first, one of each kind; not empty
+  std::vector<GidEntry> gids;  // best first; not empty
   uint64_t bits_per_s = 0;
   uint32_t works_max = 0;       // of one queue
   uint32_t read_bytes_max = 0;  // of one work
+  std::string obstacle{};       // why the port cannot be used now; empty: it can
+  std::string settings{};       // partition, service level and traffic class, for people
 };
 
 class AdapterEvents {
@@ -85,6 +98,8 @@ class AdapterEvents {
 
   // From the adapter's progress(). An error ends the queue: nothing posted to it later is done.
   virtual void on_work_done(uint64_t tag, const Result<void>& result) = 0;
+  // The port went down or came up, or its addresses changed: see facts().
+  virtual void on_port_changed() = 0;
   // The device is gone, or broken for good. All its queues must be destroyed, now or soon; then
   // close().
   virtual void on_lost(const Error& why) = 0;
@@ -117,10 +132,10 @@ class Adapter {
   virtual uint32_t progress(uint32_t events_max) = 0;
   [[nodiscard]] virtual bool arm() = 0;
   // Once: from now on its events wake the reactor, which outlives it. So does a queue that was
-  // connected, or could not be.
+  // made, connected or released.
   virtual Result<void> wake(Reactor& reactor) = 0;
-  // After on_lost(): wakes nobody any more, and makes no more queues. Only facts() may be called
-  // then, and close().
+  // After on_lost(): ignores the device's events, and makes no more queues. Only facts() may be
+  // called then, and close().
   virtual void leave() = 0;
   // After leave(), when all queues are destroyed, from any thread: gives the device back, so that
   // it can be removed. That may take as long as registering the memory did.

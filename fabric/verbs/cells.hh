@@ -22,6 +22,9 @@ class Cells {
   static Result<Cells> create(uint32_t count);
 
   std::span<std::byte> memory() const { return mapping_.bytes(); }
+  // Where the reads of rail tests go. Nobody looks at these bytes, so tests may share them.
+  static constexpr uint32_t kSinkBytes = 256 << 10;
+  std::byte* sink() const { return memory().last(kSinkBytes).data(); }
   std::optional<uint32_t> take();
   void give_back(uint32_t cell) { free_.push_back(cell); }
   std::byte* address(uint32_t cell) const { return memory().data() + size_t{cell} * kSlotBytes; }

@@ -3,6 +3,7 @@
 #pragma once
 
 #include <cstdint>
+#include <optional>
 #include <string>
 #include <vector>
 
@@ -20,12 +21,18 @@ struct PortInfo {
   uint32_t message_bytes_max = 0;
   uint64_t bits_per_s = 0;  // as reported; soft-RoCE reports 2.5 Gbit/s whatever is below it
   std::vector<GidEntry> gids;
+  bool awaits_subnet_manager = false;      // the link is up, so its speed is known
+  std::vector<uint16_t> pkeys{};           // InfiniBand only: the partition table
+  std::optional<uint8_t> traffic_class{};  // RoCE only: what the site set for the whole port
 };
+
+// Only the first has the reliable queue pairs that objd connects by itself.
+enum class DeviceFamily : uint8_t { kInfinibandOrRoce, kIwarp, kEfa, kOther };
 
 struct DeviceInfo {
   std::string name;
-  bool has_queue_pairs = true;  // RoCE or InfiniBand; iWARP needs another way to connect
-  std::string problem;          // why it could not be looked at; the rest is empty then
+  DeviceFamily family = DeviceFamily::kInfinibandOrRoce;
+  std::string problem;  // why it could not be looked at; the rest is empty then
 
   uint64_t region_bytes_max = 0;
   uint32_t regions_max = 0;

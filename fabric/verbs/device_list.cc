@@ -1,16 +1,23 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "fabric/verbs/device_list.hh"
 
+#include <endian.h>
+
 #include <algorithm>
+#include <cstdlib>
 #include <cstring>
+#include <fstream>
 #include <memory>
 
+#include "base/parse.hh"
+#include "fabric/verbs/own_addresses.hh"
 #include "fabric/verbs/status.hh"
 
 namespace obj::verbs {
 namespace {
 
-constexpr size_t kGidsMax = 1024;  // of all ports of a device; tables have up to 256 a port
+constexpr size_t kGidsMax = 256 * 256;  // of all ports of a device
+constexpr uint32_t kAmazonVendor = 0x1d0f;
 
 struct ListDeleter {
   void operator()(ibv_device** list) const { ::ibv_free_device_list(list); }
@@ -30,25 +37,62 @@ GidTable table_of(uint32_t gid_type) {
   }
 }
 
+// The call fails if the entries do not fit.
 std::vector<ibv_gid_entry> query_gids(ibv_context& context) {
-  std::vector<ibv_gid_entry> entries(kGidsMax);
-  const ssize_t count = ::ibv_query_gid_table(&context, entries.data(), entries.size(), 0);
-  entries.resize(count > 0 ? static_cast<size_t>(count) : 0);
-  return entries;
+  for (size_t room = 1024; room <= kGidsMax; room *= 4) {
+    std::vector<ibv_gid_entry> entries(room);
+    const ssize_t count = ::ibv_query_gid_table(&context, entries.data(), entries.size(), 0);
+    if (count < 0) continue;
+    entries.resize(static_cast<size_t>(count));
+    return entries;
+  }
+  return {};
 }
 
-std::vector<GidEntry> gids_of(std::span<const ibv_gid_entry> entries, uint8_t port) {
+std::vector<GidEntry> gids_of(std::span<const ibv_gid_entry> entries, uint8_t port,
+                              const OwnAddresses& own) {
   std::vector<GidEntry> gids;
   for (const ibv_gid_entry& entry : entries) {
-    if (entry.port_num != port) continue;
+    // An address handle has eight bits for the index.
+    if (entry.port_num != port || entry.gid_index > UINT8_MAX) continue;
     GidEntry gid{.gid = {}, .kind = {}, .index = entry.gid_index};
     std::memcpy(gid.gid.data(), entry.gid.raw, sizeof entry.gid.raw);
     const auto kind = kind_of(gid.gid, table_of(entry.gid_type));
     if (!kind) continue;
     gid.kind = *kind;
+    gid.is_foreign = *kind != GidKind::kInfiniband && !own.contains({entry.ndev_ifindex, gid.gid});
     gids.push_back(gid);
   }
   return gids;
+}
+
+std::vector<uint16_t> pkeys_of(ibv_context& context, uint8_t port, uint16_t count) {
+  std::vector<uint16_t> pkeys(count);
+  for (uint16_t i = 0; i < count; i++) {
+    __be16 pkey = 0;
+    if (::ibv_query_pkey(&context, port, i, &pkey) == 0) pkeys[i] = be16toh(pkey);
+  }
+  return pkeys;
+}
+
+// The first line of FOLDER/PORT/NAME in the device's sysfs folder; empty if there is no such file.
+std::string port_file(const ibv_context& context, const char* folder, uint8_t port,
+                      const char* name) {
+  std::ifstream file(std::string(context.device->ibdev_path) + "/" + folder + "/" +
+                     std::to_string(port) + "/" + name);
+  std::string line;
+  std::getline(file, line);
+  return line;
+}
+
+// NVIDIA's driver says "Global tclass=106".
+std::optional<uint8_t> traffic_class_of(const ibv_context& context, uint8_t port) {
+  const std::string line = port_file(context, "tc", port, "traffic_class");
+  constexpr std::string_view kLabel = "Global tclass=";
+  if (!line.starts_with(kLabel)) return std::nullopt;
+  const auto number = parse_count(std::string_view(line).substr(kLabel.size()));
+  if (!number || *number > UINT8_MAX) return std::nullopt;
+  return static_cast<uint8_t>(*number);
 }
 
 uint64_t bits_per_s_of(const ibv_port_attr& attributes) {
@@ -79,7 +123,8 @@ uint64_t bits_per_s_of(const ibv_port_attr& attributes) {
   return lanes * lane_mbit * 1'000'000;
 }
 
-PortInfo port_of(ibv_context& context, uint8_t number, std::span<const ibv_gid_entry> gids) {
+PortInfo port_of(ibv_context& context, uint8_t number, std::span<const ibv_gid_entry> gids,
+                 const OwnAddresses& own) {
   PortInfo port;
   port.number = number;
   ibv_port_attr attributes{};
@@ -93,15 +138,30 @@ PortInfo port_of(ibv_context& context, uint8_t number, std::span<const ibv_gid_e
   port.lid = attributes.lid;
   port.mtu_bytes = 128u << attributes.active_mtu;
   port.message_bytes_max = attributes.max_msg_sz;
-  port.bits_per_s = bits_per_s_of(attributes);
-  port.gids = gids_of(gids, number);
+  // "800 Gb/sec (4X XDR)". The speed code in the attributes ends at NDR.
+  const uint64_t gbit =
+      std::strtoul(port_file(context, "ports", number, "rate").c_str(), nullptr, 10);
+  port.bits_per_s = std::max(bits_per_s_of(attributes), gbit * 1'000'000'000);
+  port.gids = gids_of(gids, number, own);
+  port.awaits_subnet_manager =
+      attributes.state == IBV_PORT_INIT || attributes.state == IBV_PORT_ARMED;
+  if (port.is_ethernet) {
+    port.traffic_class = traffic_class_of(context, number);
+  } else if (port.is_active) {
+    port.pkeys = pkeys_of(context, number, attributes.pkey_tbl_len);
+  }
   return port;
 }
 
-DeviceInfo device_of(ibv_device& device) {
+DeviceFamily family_of(const ibv_device& device, uint32_t vendor) {
+  if (device.transport_type == IBV_TRANSPORT_IB) return DeviceFamily::kInfinibandOrRoce;
+  if (device.transport_type == IBV_TRANSPORT_IWARP) return DeviceFamily::kIwarp;
+  return vendor == kAmazonVendor ? DeviceFamily::kEfa : DeviceFamily::kOther;
+}
+
+DeviceInfo device_of(ibv_device& device, const OwnAddresses& own) {
   DeviceInfo info;
   info.name = ::ibv_get_device_name(&device);
-  info.has_queue_pairs = device.transport_type == IBV_TRANSPORT_IB;
   const ContextHandle context(::ibv_open_device(&device));
   ibv_device_attr attributes{};
   if (context == nullptr || ::ibv_query_device(context.get(), &attributes) != 0) {
@@ -109,6 +169,7 @@ DeviceInfo device_of(ibv_device& device) {
                    " (is /dev/infiniband/uverbs* readable and writable?)";
     return info;
   }
+  info.family = family_of(device, attributes.vendor_id);
   const auto positive = [](int value) { return static_cast<uint32_t>(std::max(value, 0)); };
   info.region_bytes_max = attributes.max_mr_size;
   info.regions_max = positive(attributes.max_mr);
@@ -118,8 +179,9 @@ DeviceInfo device_of(ibv_device& device) {
   info.reads_out_max = positive(attributes.max_qp_init_rd_atom);
   info.reads_in_max = positive(attributes.max_qp_rd_atom);
   const auto gids = query_gids(*context);
-  for (uint8_t number = 1; number <= attributes.phys_port_cnt; number++) {
-    info.ports.push_back(port_of(*context, number, gids));
+  // A device in switchdev mode can have 255 ports, so the counter must be wider than a port number.
+  for (unsigned number = 1; number <= attributes.phys_port_cnt; number++) {
+    info.ports.push_back(port_of(*context, static_cast<uint8_t>(number), gids, own));
   }
   return info;
 }
@@ -130,12 +192,13 @@ std::vector<DeviceInfo> list_devices() {
   int count = 0;
   const DeviceListHandle list = get_list(count);
   std::vector<DeviceInfo> devices;
-  for (int i = 0; i < count; i++) devices.push_back(device_of(*list.get()[i]));
+  const OwnAddresses own = count > 0 ? own_addresses() : OwnAddresses();
+  for (int i = 0; i < count; i++) devices.push_back(device_of(*list.get()[i], own));
   return devices;
 }
 
 PortInfo describe_port(ibv_context& context, uint8_t number) {
-  return port_of(context, number, query_gids(context));
+  return port_of(context, number, query_gids(context), own_addresses());
 }
 
 Result<ContextHandle> open_device(const std::string& name) {

@@ -36,11 +36,11 @@ struct LaneRecord {
   uint8_t kind;
   uint16_t lid;
   uint8_t reads_max;
-  uint8_t reserved;
+  uint8_t choice;  // of an offer
   uint32_t queue_number;
   uint32_t packet_number;
   uint32_t mtu_bytes;
-  uint32_t reserved1;
+  uint32_t rail_id;  // of an offer
   uint8_t gid[16];
 };
 static_assert(sizeof(LaneRecord) == 40 && offsetof(LaneRecord, gid) == 24);
@@ -119,10 +119,10 @@ LaneRecord record_of(const QueueAddress& address, uint8_t index) {
 bool is_mtu(uint32_t bytes) { return std::has_single_bit(bytes) && bytes >= 256 && bytes <= 4096; }
 
 bool load(const LaneRecord& record, QueueAddress& address) {
-  const bool is_valid =
-      record.kind >= kGidKindFirst && record.kind <= kGidKindLast && record.reserved == 0 &&
-      record.reserved1 == 0 && record.queue_number <= kNumberMax24 &&
-      record.packet_number <= kNumberMax24 && is_mtu(record.mtu_bytes) && record.reads_max > 0;
+  const bool is_valid = record.kind >= kGidKindFirst && record.kind <= kGidKindLast &&
+                        record.queue_number <= kNumberMax24 &&
+                        record.packet_number <= kNumberMax24 && is_mtu(record.mtu_bytes) &&
+                        record.reads_max > 0;
   if (!is_valid) return false;
   address.kind = static_cast<GidKind>(record.kind);
   address.lid = record.lid;
@@ -178,6 +178,8 @@ std::optional<Offer> take_offer(const HeaderRecord& header, Cursor& cursor) {
     LaneRecord record;
     if (!cursor.take(record) || record.verdict != 0 || record.memory != 0) return {};
     lane.index = record.index;
+    lane.rail_id = record.rail_id;
+    lane.choice = record.choice;
     if (!indexes.add(record.index) || !load(record, lane.reader)) return {};
   }
   return offer;
@@ -190,7 +192,8 @@ bool take_answered(Cursor& cursor, uint8_t memories, AnsweredLane& lane) {
   lane.verdict = static_cast<LaneVerdict>(record.verdict);
   if (lane.verdict == LaneVerdict::kConnected) {
     lane.memory = record.memory;
-    return record.memory < memories && load(record, lane.owner);
+    return record.memory < memories && record.choice == 0 && record.rail_id == 0 &&
+           load(record, lane.owner);
   }
   LaneRecord empty{};
   empty.index = record.index;
@@ -272,7 +275,12 @@ std::vector<std::byte> encode(const Offer& offer) {
   std::vector<std::byte> out;
   append(out, HeaderRecord{kExchangeVersion, MessageType::kOffer,
                            static_cast<uint8_t>(offer.lanes.size()), 0, 0, 0, offer.number, 0});
-  for (const OfferedLane& lane : offer.lanes) append(out, record_of(lane.reader, lane.index));
+  for (const OfferedLane& lane : offer.lanes) {
+    LaneRecord record = record_of(lane.reader, lane.index);
+    record.rail_id = lane.rail_id;
+    record.choice = lane.choice;
+    append(out, record);
+  }
   return out;
 }
 

@@ -21,15 +21,17 @@
 
 namespace obj::verbs {
 
-inline constexpr uint16_t kExchangeVersion = 2;
-inline constexpr uint8_t kLanesMax = 8;     // queue pairs from one reader to one owner
-inline constexpr uint8_t kMemoriesMax = 4;  // ports of one node
+inline constexpr uint16_t kExchangeVersion = 3;
+inline constexpr uint8_t kLanesMax = 16;     // queue pairs from one reader to one owner
+inline constexpr uint8_t kMemoriesMax = 16;  // ports of one node
 inline constexpr size_t kReasonBytesMax = 512;
 
 // One lane of the reader's that is to be connected; it replaces an earlier one of that index.
 struct OfferedLane {
   uint8_t index = 0;
   QueueAddress reader;
+  uint32_t rail_id = 0;  // of the reader's port
+  uint8_t choice = 0;    // 0 asks for the owner's best port, 1 for the next, and so on
 
   friend bool operator==(const OfferedLane&, const OfferedLane&) = default;
 };

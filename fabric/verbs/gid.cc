@@ -4,7 +4,11 @@
 #include <arpa/inet.h>
 
 #include <algorithm>
+#include <bit>
 #include <cstring>
+#include <tuple>
+
+#include "base/parse.hh"
 
 namespace obj::verbs {
 namespace {
@@ -61,30 +65,45 @@ std::optional<Gid> gid_of_address(const std::string& address) {
   return {};
 }
 
-std::vector<GidEntry> ranked(std::span<const GidEntry> gids, const std::optional<Gid>& preferred) {
-  std::vector<GidEntry> result(gids.begin(), gids.end());
-  const auto is_before = [&](const GidEntry& left, const GidEntry& right) {
-    if (left.kind != right.kind) return left.kind < right.kind;
-    const bool left_preferred = preferred && left.gid == *preferred;
-    const bool right_preferred = preferred && right.gid == *preferred;
-    if (left_preferred != right_preferred) return left_preferred;
-    return left.index < right.index;
-  };
-  std::ranges::sort(result, is_before);
-  const auto rest = std::ranges::unique(result, {}, &GidEntry::kind);
-  result.erase(rest.begin(), rest.end());
-  return result;
+uint32_t common_bits(const Gid& left, const Gid& right) {
+  uint32_t bits = 0;
+  for (size_t i = 0; i < left.size() && bits == 8 * i; i++) {
+    bits += static_cast<uint32_t>(std::countl_zero(static_cast<uint8_t>(left[i] ^ right[i])));
+  }
+  return bits;
 }
 
-std::vector<GidEntry> renewed(std::span<const GidEntry> known, std::span<const GidEntry> now) {
-  std::vector<GidEntry> result(known.begin(), known.end());
-  for (GidEntry& entry : result) {
-    const auto is_same = [&](const GidEntry& other) {
-      return other.kind == entry.kind && other.gid == entry.gid;
-    };
-    auto found = std::ranges::find_if(now, is_same);
-    if (found == now.end()) found = std::ranges::find(now, entry.kind, &GidEntry::kind);
-    if (found != now.end()) entry = *found;
+bool GidPrefix::contains(const Gid& other) const { return common_bits(gid, other) >= bits; }
+
+std::optional<GidPrefix> parse_prefix(const std::string& text) {
+  const size_t slash = text.find('/');
+  const std::string address(trimmed(std::string_view(text).substr(0, slash)));
+  const auto gid = gid_of_address(address);
+  if (!gid) return std::nullopt;
+  if (slash == std::string::npos) return GidPrefix{*gid, 128};
+  const uint32_t implied = address.find(':') == std::string::npos ? 96 : 0;
+  const auto bits = parse_count(std::string_view(text).substr(slash + 1));
+  if (!bits || *bits > 128 - implied) return std::nullopt;
+  return GidPrefix{*gid, implied + static_cast<uint32_t>(*bits)};
+}
+
+std::vector<GidEntry> ranked(std::span<const GidEntry> gids, const std::optional<Gid>& preferred,
+                             const std::optional<GidPrefix>& within) {
+  std::vector<GidEntry> all(gids.begin(), gids.end());
+  std::erase_if(all, [&](const GidEntry& entry) {
+    return within && entry.kind != GidKind::kInfiniband && !within->contains(entry.gid);
+  });
+  // A container that shares the host's device has no address on it, and uses the host's.
+  if (!std::ranges::all_of(all, &GidEntry::is_foreign)) {
+    std::erase_if(all, [](const GidEntry& entry) { return entry.is_foreign; });
+  }
+  std::ranges::sort(all, {}, [&](const GidEntry& entry) {
+    return std::tuple(entry.kind, entry.gid != preferred, entry.index);
+  });
+  std::vector<GidEntry> result;
+  for (const GidEntry& entry : all) {
+    const auto taken = std::ranges::count(result, entry.kind, &GidEntry::kind);
+    if (taken < (is_routed(entry.kind) ? 3 : 1)) result.push_back(entry);
   }
   return result;
 }

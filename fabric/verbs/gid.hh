@@ -30,13 +30,17 @@ inline constexpr uint8_t kGidKindFirst = static_cast<uint8_t>(GidKind::kInfiniba
 inline constexpr uint8_t kGidKindLast = static_cast<uint8_t>(GidKind::kRoceV1);
 
 const char* to_string(GidKind kind);
+inline bool is_routed(GidKind kind) {
+  return kind == GidKind::kRoceV2Ipv4 || kind == GidKind::kRoceV2Ipv6;
+}
 
 using Gid = std::array<uint8_t, 16>;  // network byte order
 
 struct GidEntry {
   Gid gid{};
   GidKind kind = GidKind::kRoceV1;
-  uint32_t index = 0;  // in the port's table, on this node
+  uint32_t index = 0;       // in the port's table, on this node
+  bool is_foreign = false;  // the address of an interface in another network namespace
 
   friend bool operator==(const GidEntry&, const GidEntry&) = default;
 };
@@ -56,12 +60,23 @@ std::string to_text(const Gid& gid);
 // address in digits.
 std::optional<Gid> gid_of_address(const std::string& address);
 
-// One of each kind, best kind first; among those of one kind `preferred` if it is there, else the
-// one that comes first in the port's table.
-std::vector<GidEntry> ranked(std::span<const GidEntry> gids, const std::optional<Gid>& preferred);
+// The GIDs of one subnet.
+struct GidPrefix {
+  Gid gid{};
+  uint32_t bits = 0;  // of 128, also for IPv4
 
-// Those that are `known`, as the port's table has them `now`: each by its bytes, else the first of
-// its kind; as it was if there is none.
-std::vector<GidEntry> renewed(std::span<const GidEntry> known, std::span<const GidEntry> now);
+  bool contains(const Gid& other) const;
+};
+// "10.1.0.0/16", "2001:db8::/32", or one address. Empty if the text is none of these.
+std::optional<GidPrefix> parse_prefix(const std::string& text);
+
+// How many leading bits the two have in common.
+uint32_t common_bits(const Gid& left, const Gid& right);
+
+// The GIDs to try, best first: by kind, then `preferred`, then by index. Leaves out RoCE addresses
+// outside of `within`, and foreign addresses if the port has any of our own. Keeps three addresses
+// of a routed kind and one of each other kind, since each that leads nowhere costs a timeout.
+std::vector<GidEntry> ranked(std::span<const GidEntry> gids, const std::optional<Gid>& preferred,
+                             const std::optional<GidPrefix>& within = std::nullopt);
 
 }  // namespace obj::verbs

@@ -28,6 +28,5 @@ using DomainHandle = std::unique_ptr<ibv_pd, Deleter<ibv_dealloc_pd>>;
 using RegionHandle = std::unique_ptr<ibv_mr, Deleter<ibv_dereg_mr>>;
 using ChannelHandle = std::unique_ptr<ibv_comp_channel, Deleter<ibv_destroy_comp_channel>>;
 using CompletionQueueHandle = std::unique_ptr<ibv_cq, Deleter<ibv_destroy_cq>>;
-using QueuePairHandle = std::unique_ptr<ibv_qp, Deleter<ibv_destroy_qp>>;
 
 }  // namespace obj::verbs

@@ -10,6 +10,7 @@
 #include <cerrno>
 #include <chrono>
 #include <cstring>
+#include <tuple>
 #include <utility>
 #include <vector>
 
@@ -22,9 +23,7 @@
 namespace obj::verbs {
 namespace {
 
-constexpr int kCompletionsLeast = 1024;
-constexpr uint8_t kHopsMax = 64;
-constexpr uint8_t kReceiverNotReadyTimer = 12;  // 0.64 ms; we send nothing that it is for
+constexpr Error kDeviceLost{ErrorCode::kDisconnected, ENODEV, "verbs: device"};
 
 uint32_t random_packet_number() {
   uint32_t number = 0;
@@ -40,35 +39,15 @@ Result<void> make_nonblocking(int fd) {
   return {};
 }
 
-ibv_mtu mtu_code(uint32_t bytes) {
-  switch (bytes) {
-    case 256: return IBV_MTU_256;
-    case 512: return IBV_MTU_512;
-    case 1024: return IBV_MTU_1024;
-    case 2048: return IBV_MTU_2048;
-    default: return IBV_MTU_4096;
-  }
+bool changes_port(ibv_event_type type) {
+  return type == IBV_EVENT_PORT_ACTIVE || type == IBV_EVENT_PORT_ERR ||
+         type == IBV_EVENT_GID_CHANGE || type == IBV_EVENT_LID_CHANGE ||
+         type == IBV_EVENT_PKEY_CHANGE;
 }
 
-Result<void> modify(ibv_qp& pair, ibv_qp_attr& attributes, int mask, const char* where) {
-  if (const int error = ::ibv_modify_qp(&pair, &attributes, mask); error != 0) {
-    return std::unexpected(verbs_error(error, where));
-  }
-  return {};
-}
-
-bool is_fatal(ibv_event_type type) { return type == IBV_EVENT_DEVICE_FATAL; }
-bool changes_addresses(ibv_event_type type) {
-  return type == IBV_EVENT_GID_CHANGE || type == IBV_EVENT_LID_CHANGE ||
-         type == IBV_EVENT_PORT_ACTIVE;
-}
-
-std::optional<Result<void>> take_connected(PairConnector::Outcome& outcome, QueuePairHandle& pair) {
+std::optional<Result<void>> take_outcome(QueuePairs::Outcome& outcome) {
   if (outcome.wait_for(std::chrono::seconds(0)) != std::future_status::ready) return std::nullopt;
-  Result<QueuePairHandle> connected = outcome.get();
-  if (!connected) return std::unexpected(connected.error());
-  pair = std::move(*connected);
-  return Result<void>();
+  return outcome.get();
 }
 
 }  // namespace
@@ -77,32 +56,17 @@ std::optional<Result<void>> take_connected(PairConnector::Outcome& outcome, Queu
 
 class IbvAdapter::Reading final : public ReadingQueue {
  public:
-  Reading(IbvAdapter& adapter, const GidEntry& gid, QueuePairHandle pair)
-      : adapter_(adapter),
-        gid_(gid),
-        pair_(std::move(pair)),
-        address_(adapter.address_of(*pair_, gid, adapter.reads_out_max_)) {}
-  ~Reading() override {
-    // When ibv_destroy_qp() returns the device does not write for this queue pair any more.
-    pair_.reset();
-    adapter_.return_completions();
-  }
+  Reading(IbvAdapter& adapter, std::shared_ptr<QueuePairs::Pair> pair)
+      : adapter_(adapter), pair_(std::move(pair)), outcome_(adapter.pairs_->make_reading(pair_)) {}
 
-  QueueAddress address() const override { return address_; }
-
+  std::optional<Result<void>> created() override { return take_outcome(outcome_); }
+  QueueReleased released() const override { return pair_->is_released; }
+  QueueAddress address() const override { return pair_->address; }
   Result<void> connect(const QueueAddress& partner) override {
-    const auto call = [&adapter = adapter_, gid = gid_, own = address_, partner](ibv_qp* pair) {
-      const PairTerms terms = agree(own, partner);
-      PairTerms inward = terms;
-      inward.reads_max = 1;  // nobody reads from this end; devices want one at least
-      const auto receiving = adapter.receive_from(*pair, gid, partner, inward);
-      if (!receiving) return receiving;
-      return adapter.start_reading(*pair, own.packet_number, terms.reads_max);
-    };
-    OBJ_TRY(outcome_, adapter_.connector_.connect(std::move(pair_), call));
+    outcome_ = adapter_.pairs_->connect_reading(pair_, partner);
     return {};
   }
-  std::optional<Result<void>> connected() override { return take_connected(outcome_, pair_); }
+  std::optional<Result<void>> connected() override { return take_outcome(outcome_); }
 
   Result<void> post(std::span<const ReadWork> works) override {
     requests_.assign(works.size(), ibv_send_wr{});
@@ -123,7 +87,7 @@ class IbvAdapter::Reading final : public ReadingQueue {
       request.wr.rdma.rkey = work.key;
     }
     ibv_send_wr* failed = nullptr;
-    if (const int error = ::ibv_post_send(pair_.get(), requests_.data(), &failed); error != 0) {
+    if (const int error = ::ibv_post_send(pair_->handle, requests_.data(), &failed); error != 0) {
       return std::unexpected(verbs_error(error, "ibv_post_send"));
     }
     return {};
@@ -131,134 +95,56 @@ class IbvAdapter::Reading final : public ReadingQueue {
 
  private:
   IbvAdapter& adapter_;
-  GidEntry gid_;
-  QueuePairHandle pair_;  // unless it is being connected
-  PairConnector::Outcome outcome_{};
-  QueueAddress address_;
+  std::shared_ptr<QueuePairs::Pair> pair_;
+  QueuePairs::Outcome outcome_;
   std::vector<ibv_send_wr> requests_;  // scratch
   std::vector<ibv_sge> pieces_;        // scratch
 };
 
 class IbvAdapter::Serving final : public ServingQueue {
  public:
-  Serving(PairConnector::Outcome outcome, const QueueAddress& address)
-      : outcome_(std::move(outcome)), address_(address) {}
-  QueueAddress address() const override { return address_; }
-  std::optional<Result<void>> connected() override { return take_connected(outcome_, pair_); }
+  Serving(QueuePairs& pairs, std::shared_ptr<QueuePairs::Pair> pair, const QueueAddress& partner)
+      : pair_(std::move(pair)), outcome_(pairs.make_serving(pair_, partner)) {}
+  QueueAddress address() const override { return pair_->address; }
+  std::optional<Result<void>> connected() override { return take_outcome(outcome_); }
 
  private:
-  PairConnector::Outcome outcome_;
-  QueuePairHandle pair_{};  // once it is connected
-  QueueAddress address_;
+  std::shared_ptr<QueuePairs::Pair> pair_;
+  QueuePairs::Outcome outcome_;
 };
 
 Result<std::unique_ptr<ReadingQueue>> IbvAdapter::make_reading(const GidEntry& gid) {
-  const auto reserved = reserve_completions();
-  if (!reserved) return std::unexpected(reserved.error());
-  auto pair = make_queue_pair(facts_.works_max);
-  const auto ready = pair ? initialize(**pair, 0) : Result<void>();
-  if (!pair || !ready) {
-    return_completions();
-    return std::unexpected(!pair ? pair.error() : ready.error());
-  }
-  return std::unique_ptr<ReadingQueue>(new Reading(*this, gid, std::move(*pair)));
+  if (is_lost_) return std::unexpected(kDeviceLost);
+  OBJ_TRY(CompletionQueues::Queue* const completions, completions_->reserve(facts_.works_max));
+  return std::unique_ptr<ReadingQueue>(
+      new Reading(*this, new_pair(gid, reads_out_max_, *completions, facts_.works_max)));
 }
 
 Result<std::unique_ptr<ServingQueue>> IbvAdapter::make_serving(const GidEntry& gid,
                                                                const QueueAddress& partner) {
-  OBJ_TRY(QueuePairHandle pair, make_queue_pair(1));
-  const auto ready = initialize(*pair, IBV_ACCESS_REMOTE_READ);
-  if (!ready) return std::unexpected(ready.error());
-  // Without send side: it answers READs and can do nothing else.
-  QueueAddress address = address_of(*pair, gid, reads_in_max_);
-  const PairTerms terms = agree(address, partner);
-  address.reads_max = terms.reads_max;
-  const auto call = [this, gid, partner, terms](ibv_qp* own) {
-    return receive_from(*own, gid, partner, terms);
-  };
-  OBJ_TRY(auto outcome, connector_.connect(std::move(pair), call));
-  return std::unique_ptr<ServingQueue>(new Serving(std::move(outcome), address));
+  if (is_lost_) return std::unexpected(kDeviceLost);
+  return std::unique_ptr<ServingQueue>(
+      new Serving(*pairs_, new_pair(gid, reads_in_max_, completions_->any(), 0), partner));
 }
 
-Result<QueuePairHandle> IbvAdapter::make_queue_pair(uint32_t works_max) {
-  if (is_lost_) return std::unexpected(Error{ErrorCode::kDisconnected, ENODEV, "verbs: device"});
-  ibv_qp_init_attr attributes{};
-  attributes.send_cq = attributes.recv_cq = completions_.get();
-  attributes.qp_type = IBV_QPT_RC;
-  attributes.cap = {.max_send_wr = works_max,
-                    .max_recv_wr = 1,
-                    .max_send_sge = 1,
-                    .max_recv_sge = 1,
-                    .max_inline_data = 0};
-  QueuePairHandle pair(::ibv_create_qp(domain_.get(), &attributes));
-  if (pair == nullptr) {
-    // ENOMEM is how devices say that they have no more of them.
-    const ErrorCode code = errno == ENOMEM ? ErrorCode::kLimit : ErrorCode::kSystem;
-    return std::unexpected(Error{code, errno, "ibv_create_qp"});
-  }
-  return pair;
-}
-
-Result<void> IbvAdapter::initialize(ibv_qp& pair, int access) const {
-  ibv_qp_attr attributes{};
-  attributes.qp_state = IBV_QPS_INIT;
-  attributes.pkey_index = 0;
-  attributes.port_num = port_;
-  attributes.qp_access_flags = static_cast<unsigned>(access);
-  return modify(pair, attributes,
-                IBV_QP_STATE | IBV_QP_PKEY_INDEX | IBV_QP_PORT | IBV_QP_ACCESS_FLAGS,
-                "ibv_modify_qp(INIT)");
-}
-
-Result<void> IbvAdapter::receive_from(ibv_qp& pair, const GidEntry& gid,
-                                      const QueueAddress& partner, const PairTerms& terms) const {
-  ibv_qp_attr attributes{};
-  attributes.qp_state = IBV_QPS_RTR;
-  attributes.path_mtu = mtu_code(terms.mtu_bytes);
-  attributes.dest_qp_num = partner.queue_number;
-  attributes.rq_psn = partner.packet_number;
-  attributes.max_dest_rd_atomic = terms.reads_max;
-  attributes.min_rnr_timer = kReceiverNotReadyTimer;
-  ibv_ah_attr& path = attributes.ah_attr;
-  path.port_num = port_;
-  path.dlid = partner.lid;
-  // With a global route header, also where an InfiniBand partner could be found by its LID alone:
-  // some fabrics ask for it (IBV_QPF_GRH_REQUIRED), and it is one hundredth of a packet.
-  path.is_global = 1;
-  std::memcpy(path.grh.dgid.raw, partner.gid.data(), partner.gid.size());
-  path.grh.sgid_index = static_cast<uint8_t>(gid.index);
-  path.grh.hop_limit = kHopsMax;
-  path.grh.traffic_class = options_.traffic_class;
-  return modify(pair, attributes,
-                IBV_QP_STATE | IBV_QP_AV | IBV_QP_PATH_MTU | IBV_QP_DEST_QPN | IBV_QP_RQ_PSN |
-                    IBV_QP_MAX_DEST_RD_ATOMIC | IBV_QP_MIN_RNR_TIMER,
-                "ibv_modify_qp(RTR)");
-}
-
-Result<void> IbvAdapter::start_reading(ibv_qp& pair, uint32_t packet_number,
-                                       uint8_t reads_max) const {
-  ibv_qp_attr attributes{};
-  attributes.qp_state = IBV_QPS_RTS;
-  attributes.timeout = options_.timeout_exponent;
-  attributes.retry_cnt = options_.retries;
-  attributes.rnr_retry = options_.retries;
-  attributes.sq_psn = packet_number;
-  attributes.max_rd_atomic = reads_max;
-  return modify(pair, attributes,
-                IBV_QP_STATE | IBV_QP_TIMEOUT | IBV_QP_RETRY_CNT | IBV_QP_RNR_RETRY |
-                    IBV_QP_SQ_PSN | IBV_QP_MAX_QP_RD_ATOMIC,
-                "ibv_modify_qp(RTS)");
-}
-
-QueueAddress IbvAdapter::address_of(const ibv_qp& pair, const GidEntry& gid,
-                                    uint8_t reads_max) const {
-  return {.gid = gid.gid,
-          .kind = gid.kind,
-          .lid = lid_,
-          .queue_number = pair.qp_num,
-          .packet_number = random_packet_number(),
-          .mtu_bytes = mtu_bytes_,
-          .reads_max = reads_max};
+std::shared_ptr<QueuePairs::Pair> IbvAdapter::new_pair(const GidEntry& gid, uint8_t reads_max,
+                                                       CompletionQueues::Queue& completions,
+                                                       uint32_t works_max) {
+  return pairs_->adopt({.path = {.port = chosen_.port,
+                                 .gid_index = static_cast<uint8_t>(gid.index),
+                                 .pkey_index = pkey_index_,
+                                 .service_level = options_.service_level,
+                                 .traffic_class = traffic_class_,
+                                 .timeout_exponent = options_.timeout_exponent,
+                                 .retries = options_.retries},
+                        .address = {.gid = gid.gid,
+                                    .kind = gid.kind,
+                                    .lid = lid_,
+                                    .packet_number = random_packet_number(),
+                                    .mtu_bytes = mtu_bytes_,
+                                    .reads_max = reads_max},
+                        .completions = &completions,
+                        .works_max = works_max});
 }
 
 std::optional<uint32_t> IbvAdapter::local_key(const std::byte* address) const {
@@ -269,68 +155,25 @@ std::optional<uint32_t> IbvAdapter::local_key(const std::byte* address) const {
 
 // ---- completions --------------------------------------------------------------------------------
 
-Result<void> IbvAdapter::reserve_completions() {
-  if (is_lost_) return std::unexpected(Error{ErrorCode::kDisconnected, ENODEV, "verbs: device"});
-  const uint32_t needed = reserved_ + retired_ + facts_.works_max;
-  if (needed > static_cast<uint32_t>(completions_->cqe)) {
-    const uint32_t wanted = std::min(std::max(needed, 2 * reserved_), completions_max_);
-    if (wanted < needed) {
-      return std::unexpected(
-          Error{ErrorCode::kLimit, 0, "verbs: the device's completion queues are too short"});
-    }
-    if (const int error = ::ibv_resize_cq(completions_.get(), static_cast<int>(wanted))) {
-      return std::unexpected(verbs_error(error, "ibv_resize_cq"));
-    }
-  }
-  reserved_ += facts_.works_max;
-  return {};
-}
-
-void IbvAdapter::return_completions() {
-  reserved_ -= facts_.works_max;
-  retired_ += facts_.works_max;
-}
-
 uint32_t IbvAdapter::progress(uint32_t events_max) {
-  std::array<ibv_wc, 64> done;
-  const int room = static_cast<int>(std::min<size_t>(events_max, done.size()));
-  const int count = ::ibv_poll_cq(completions_.get(), room, done.data());
-  if (count < 0) {
-    if (!std::exchange(is_lost_, true)) {
-      events_.on_lost(verbs_error(EIO, "ibv_poll_cq"));
-    }
-    return 0;
+  // Only closing the port makes sure that such a queue pair writes no more.
+  if (pairs_->has_undestroyed()) {
+    lose({ErrorCode::kDisconnected, 0, "verbs: the device failed to destroy a queue pair"});
+    return 1;
   }
-  if (count == 0) retired_ = 0;
-  for (int i = 0; i < count; i++) {
-    const ibv_wc& one = done[static_cast<size_t>(i)];
-    events_.on_work_done(one.wr_id, completion_result(one.status));
-  }
-  return static_cast<uint32_t>(count);
+  const Result<uint32_t> count = completions_->poll(events_max, events_);
+  if (!count) lose(count.error());
+  return count.value_or(1);
 }
 
-// A request stands until it has caused a notice (ibv_req_notify_cq(3)), and that keeps the channel
-// readable until it is taken.
-bool IbvAdapter::arm() {
-  if (!is_armed_) is_armed_ = ::ibv_req_notify_cq(completions_.get(), 0) == 0;
-  return is_armed_;
-}
-
-void IbvAdapter::take_notices() {
-  is_armed_ = false;
-  if (channel_ == nullptr) return;
-  ibv_cq* queue = nullptr;
-  void* context = nullptr;
-  unsigned count = 0;
-  while (::ibv_get_cq_event(channel_.get(), &queue, &context) == 0) count++;
-  if (count > 0) ::ibv_ack_cq_events(completions_.get(), count);
-}
+bool IbvAdapter::arm() { return completions_->arm(); }
 
 // ---- the device's own events --------------------------------------------------------------------
 
 Result<void> IbvAdapter::wake(Reactor& reactor) {
-  const std::array<std::pair<int, FdHandler*>, 3> bells{
-      {{channel_->fd, &doorbell_}, {context_->async_fd, this}, {connector_.fd(), &connector_}}};
+  const std::array<std::pair<int, FdHandler*>, 3> bells{{{completions_->fd(), completions_.get()},
+                                                         {context_->async_fd, this},
+                                                         {pairs_->fd(), &*pairs_}}};
   for (size_t i = 0; i < bells.size(); i++) {
     const auto watched = reactor.watch(bells[i].first, *bells[i].second);
     if (watched) continue;
@@ -339,6 +182,12 @@ Result<void> IbvAdapter::wake(Reactor& reactor) {
   }
   reactor_ = &reactor;
   return {};
+}
+
+bool IbvAdapter::is_removed() const {
+  ibv_port_attr attributes{};
+  const int error = ::ibv_query_port(context_.get(), chosen_.port, &attributes);
+  return error == EIO || error == ENODEV;
 }
 
 bool IbvAdapter::is_present() const {
@@ -355,22 +204,48 @@ void IbvAdapter::on_ready() {
 }
 
 void IbvAdapter::on_event(const ibv_async_event& event) {
-  // The first packet at a queue pair that only answers says that it is connected: no news.
-  const bool is_usual = event.event_type == IBV_EVENT_COMM_EST;
+  const bool is_of_port = changes_port(event.event_type);
+  if (is_of_port && event.element.port_num != chosen_.port) return;
+  // Routine: the first packet at a serving queue pair, and each pod that comes or goes on the host.
+  const bool is_usual =
+      event.event_type == IBV_EVENT_COMM_EST || event.event_type == IBV_EVENT_GID_CHANGE;
   log::write(is_usual ? log::Level::kDebug : log::Level::kWarn, "rdma_event",
              {{"device", facts_.name}, {"what", ::ibv_event_type_str(event.event_type)}});
-  if (changes_addresses(event.event_type)) look_at_port();
-  if (!is_fatal(event.event_type) || std::exchange(is_lost_, true)) return;
-  events_.on_lost({ErrorCode::kDisconnected, ENODEV, "verbs: the device was removed"});
+  if (is_of_port) {
+    const auto seen = [this] {
+      return std::tuple(facts_.obstacle, facts_.gids, lid_, pkey_index_);
+    };
+    const auto before = seen();
+    look_at_port();
+    if (seen() != before) events_.on_port_changed();
+  } else if (event.event_type == IBV_EVENT_CQ_ERR) {
+    lose({ErrorCode::kDisconnected, 0, "verbs: a completion queue is in error"});
+  } else if (event.event_type == IBV_EVENT_DEVICE_FATAL) {
+    lose({ErrorCode::kDisconnected, ENODEV, "verbs: the device was removed"});
+  }
+}
+
+void IbvAdapter::lose(const Error& why) {
+  if (!std::exchange(is_lost_, true)) events_.on_lost(why);
 }
 
 // An address that was taken away and given again has another index, and the old one leads nowhere.
 void IbvAdapter::look_at_port() {
-  const PortInfo port = describe_port(*context_, port_);
-  if (!port.is_active) return;
+  const PortInfo port = describe_port(*context_, chosen_.port);
+  const PortWishes& wishes = chosen_.wishes;
+  facts_.obstacle = obstacle(port, wishes);
+  if (!facts_.obstacle.empty()) return;
   lid_ = port.lid;
   mtu_bytes_ = port.mtu_bytes;
-  facts_.gids = renewed(facts_.gids, port.gids);
+  facts_.gids = ranked(port.gids, wishes.address, wishes.within);
+  facts_.bits_per_s = port.bits_per_s;
+  facts_.read_bytes_max = std::min(port.message_bytes_max, uint32_t{1} << 30);
+  traffic_class_ = options_.traffic_class.value_or(port.traffic_class.value_or(0));
+  const auto index = pkey_index(port.pkeys, wishes.pkey);
+  pkey_index_ = index.value_or(0);
+  facts_.settings = (index ? "partition " + pkey_text(port.pkeys[*index])
+                           : "traffic class " + std::to_string(traffic_class_)) +
+                    ", service level " + std::to_string(options_.service_level);
 }
 
 // ---- start and end ------------------------------------------------------------------------------
@@ -378,46 +253,36 @@ void IbvAdapter::look_at_port() {
 std::expected<std::unique_ptr<IbvAdapter>, std::string> IbvAdapter::open(
     const ChosenPort& chosen, const AdapterMemory& memory, const AdapterOptions& options,
     AdapterEvents& events) {
-  std::unique_ptr<IbvAdapter> adapter(new IbvAdapter(options, events));
-  if (const auto started = adapter->start(chosen, memory); !started) {
-    std::string sentence = "RDMA port " + chosen.device + ":" + std::to_string(chosen.port) + ": " +
-                           log::Field("", started.error()).value;
-    if (started.error().code == ErrorCode::kOutOfMemory) {
-      const uint64_t bytes = memory.arena.size() + memory.table.size() + memory.scratch.size();
-      const auto shortage = locked_memory_shortage(LockedMemory::read(), bytes, 1);
-      if (shortage) sentence += "; " + *shortage;
-    }
-    return std::unexpected(sentence);
+  std::unique_ptr<IbvAdapter> adapter(new IbvAdapter(chosen, options, events));
+  const auto started = adapter->start(memory);
+  if (started) return adapter;
+  const std::string port = "RDMA port " + chosen.name() + ": ";
+  if (!adapter->facts_.obstacle.empty()) return std::unexpected(port + adapter->facts_.obstacle);
+  std::string sentence = port + log::Field("", started.error()).value;
+  if (started.error().code == ErrorCode::kOutOfMemory) {
+    sentence += "; the usual cause is the limit of locked memory; raise it: ";
+    sentence += kLockedMemoryAdvice;
   }
-  return adapter;
+  return std::unexpected(sentence);
 }
 
-Result<void> IbvAdapter::start(const ChosenPort& chosen, const AdapterMemory& memory) {
-  OBJ_CHECK(!chosen.gids.empty());
-  OBJ_TRY(context_, open_device(chosen.device));
+Result<void> IbvAdapter::start(const AdapterMemory& memory) {
+  OBJ_TRY(context_, open_device(chosen_.device));
   ibv_device_attr device{};
   if (const int error = ::ibv_query_device(context_.get(), &device)) {
     return std::unexpected(verbs_error(error, "ibv_query_device"));
   }
-  ibv_port_attr port{};
-  if (const int error = ::ibv_query_port(context_.get(), chosen.port, &port)) {
-    return std::unexpected(verbs_error(error, "ibv_query_port"));
-  }
-  port_ = chosen.port;
-  lid_ = port.lid;
-  mtu_bytes_ = 128u << port.active_mtu;
+  facts_.name = chosen_.name();
+  look_at_port();
+  if (!facts_.obstacle.empty()) return std::unexpected(kDeviceLost);
   const auto reads = [&](int limit) {
     return static_cast<uint8_t>(std::clamp<int>(limit, 1, options_.reads_max));
   };
   reads_out_max_ = reads(device.max_qp_init_rd_atom);
   reads_in_max_ = reads(device.max_qp_rd_atom);
-  completions_max_ = static_cast<uint32_t>(std::max(device.max_cqe, 0));
-  facts_ = {.name = chosen.device + ":" + std::to_string(chosen.port),
-            .gids = chosen.gids,
-            .bits_per_s = 0,
-            .works_max = static_cast<uint32_t>(
-                std::clamp<int>(device.max_qp_wr, 1, static_cast<int>(options_.works_max))),
-            .read_bytes_max = std::min(port.max_msg_sz, uint32_t{1} << 30)};
+  const auto completions_max = static_cast<uint32_t>(std::max(device.max_cqe, 1));
+  facts_.works_max = std::min(
+      {static_cast<uint32_t>(std::max(device.max_qp_wr, 1)), options_.works_max, completions_max});
 
   domain_.reset(::ibv_alloc_pd(context_.get()));
   if (domain_ == nullptr) return std::unexpected(verbs_error(errno, "ibv_alloc_pd"));
@@ -425,18 +290,19 @@ Result<void> IbvAdapter::start(const ChosenPort& chosen, const AdapterMemory& me
       register_all(memory, std::min<uint64_t>(device.max_mr_size, options_.piece_bytes_max));
   if (!registered) return registered;
 
-  channel_.reset(::ibv_create_comp_channel(context_.get()));
-  if (channel_ == nullptr) return std::unexpected(verbs_error(errno, "ibv_create_comp_channel"));
-  const int depth = std::min(device.max_cqe, kCompletionsLeast);
-  completions_.reset(::ibv_create_cq(context_.get(), depth, nullptr, channel_.get(), 0));
-  if (completions_ == nullptr) return std::unexpected(verbs_error(errno, "ibv_create_cq"));
-  const auto quiet = make_nonblocking(channel_->fd);
+  OBJ_TRY(completions_, CompletionQueues::create(*context_, completions_max));
+  if (pairs_.emplace(*domain_).fd() < 0) {
+    return std::unexpected(Error{ErrorCode::kSystem, errno, "eventfd"});
+  }
+  const auto quiet = make_nonblocking(completions_->fd());
   return quiet ? make_nonblocking(context_->async_fd) : quiet;
 }
 
 Result<void> IbvAdapter::register_all(const AdapterMemory& memory, uint64_t piece_bytes_max) {
-  constexpr int kArena = IBV_ACCESS_LOCAL_WRITE | IBV_ACCESS_REMOTE_READ;
-  OBJ_TRY(arena_, Registration::create(*domain_, memory.arena, kArena, piece_bytes_max));
+  // The table and the checks keep strict ordering: see "The check" in docs/internals/verbs.md.
+  const int access = IBV_ACCESS_LOCAL_WRITE | IBV_ACCESS_REMOTE_READ |
+                     (options_.has_relaxed_ordering ? IBV_ACCESS_RELAXED_ORDERING : 0);
+  OBJ_TRY(arena_, Registration::create(*domain_, memory.arena, access, piece_bytes_max));
   // Nobody writes by this registration; libibverbs takes addresses of no other kind.
   const std::span<std::byte> table(const_cast<std::byte*>(memory.table.data()),
                                    memory.table.size());
@@ -447,20 +313,34 @@ Result<void> IbvAdapter::register_all(const AdapterMemory& memory, uint64_t piec
   return {};
 }
 
+// The doorbell of the queue pairs stays watched: it tells when they are released.
 void IbvAdapter::leave() {
   is_lost_ = true;
-  if (reactor_ == nullptr) return;
-  reactor_->unwatch(connector_.fd(), connector_);
+  if (std::exchange(has_left_, true) || reactor_ == nullptr) return;
   reactor_->unwatch(context_->async_fd, *this);
-  reactor_->unwatch(channel_->fd, doorbell_);
-  reactor_ = nullptr;
+  reactor_->unwatch(completions_->fd(), *completions_);
 }
 
 void IbvAdapter::close() {
-  connector_.close();
-  take_notices();
+  if (context_ == nullptr) return;
+  if (pairs_) pairs_->wait();
+  if (pairs_ && pairs_->has_undestroyed()) {
+    // Without a registration the device cannot write, whatever its queue pairs still want to do.
+    const bool is_arena_safe = arena_->deregister();
+    const bool is_scratch_safe = scratch_->deregister();
+    if ((is_arena_safe && is_scratch_safe) || is_removed()) {
+      pairs_->release_undestroyed();
+    } else {
+      log::error("verbs_memory_held",
+                 {{"port", facts_.name},
+                  {"why",
+                   "the device neither destroys a queue pair nor gives up our memory, so "
+                   "the destinations of its reads stay in use; restart objd"}});
+    }
+    completions_->abandon();
+    std::ignore = domain_.release();
+  }
   completions_.reset();
-  channel_.reset();
   scratch_.reset();
   table_.reset();
   arena_.reset();
@@ -471,6 +351,7 @@ void IbvAdapter::close() {
 IbvAdapter::~IbvAdapter() {
   leave();
   close();
+  if (reactor_ != nullptr) reactor_->unwatch(pairs_->fd(), *pairs_);
 }
 
 }  // namespace obj::verbs

@@ -15,10 +15,10 @@
 #include "base/event_source.hh"
 #include "base/reactor.hh"
 #include "fabric/verbs/adapter.hh"
+#include "fabric/verbs/completion_queues.hh"
 #include "fabric/verbs/handles.hh"
-#include "fabric/verbs/pair_connector.hh"
-#include "fabric/verbs/pair_terms.hh"
 #include "fabric/verbs/port_choice.hh"
+#include "fabric/verbs/queue_pairs.hh"
 #include "fabric/verbs/registration.hh"
 
 namespace obj::verbs {
@@ -32,7 +32,10 @@ struct AdapterOptions {
   // Seven would mean for ever on soft-RoCE. A dead peer is noticed sooner, by heartbeats.
   uint8_t timeout_exponent = 16;
   uint8_t retries = 6;
-  uint8_t traffic_class = 0;              // of RoCEv2: DSCP << 2 | ECN
+  // Of RoCEv2: DSCP << 2 | ECN. Empty: the one that is set for the port, else 0.
+  std::optional<uint8_t> traffic_class{};
+  uint8_t service_level = 0;              // on RoCE, the Ethernet priority
+  bool has_relaxed_ordering = true;       // for the arena
   uint64_t piece_bytes_max = UINT64_MAX;  // smaller in tests; else max_mr_size decides
 };
 
@@ -70,71 +73,52 @@ class IbvAdapter final : public Adapter, FdHandler {
  private:
   class Reading;
   class Serving;
-  // Of the completion channel: being awake is all that is asked for. Its events are taken, since
-  // the reactor stays awake for what is ready.
-  class Doorbell final : public FdHandler {
-   public:
-    explicit Doorbell(IbvAdapter& adapter) : adapter_(adapter) {}
-    void on_ready() override { adapter_.take_notices(); }
 
-   private:
-    IbvAdapter& adapter_;
-  };
-
-  IbvAdapter(const AdapterOptions& options, AdapterEvents& events)
-      : options_(options), events_(events) {}
-  void take_notices();
-  Result<void> start(const ChosenPort& chosen, const AdapterMemory& memory);
+  IbvAdapter(ChosenPort chosen, const AdapterOptions& options, AdapterEvents& events)
+      : chosen_(std::move(chosen)), options_(options), events_(events) {}
+  Result<void> start(const AdapterMemory& memory);
   Result<void> register_all(const AdapterMemory& memory, uint64_t piece_bytes_max);
 
   // The device has an event: of the port, of a queue, or its own end.
   void on_ready() override;
   void on_event(const ibv_async_event& event);
   void look_at_port();
+  void lose(const Error& why);
+  // The kernel has taken the device from this process, with all its queue pairs.
+  bool is_removed() const;
 
-  Result<QueuePairHandle> make_queue_pair(uint32_t works_max);
-  Result<void> initialize(ibv_qp& pair, int access) const;
-  // Asks the network where the partner is: not in the reactor's thread.
-  Result<void> receive_from(ibv_qp& pair, const GidEntry& gid, const QueueAddress& partner,
-                            const PairTerms& terms) const;
-  Result<void> start_reading(ibv_qp& pair, uint32_t packet_number, uint8_t reads_max) const;
-  QueueAddress address_of(const ibv_qp& pair, const GidEntry& gid, uint8_t reads_max) const;
+  std::shared_ptr<QueuePairs::Pair> new_pair(const GidEntry& gid, uint8_t reads_max,
+                                             CompletionQueues::Queue& completions,
+                                             uint32_t works_max);
   // Nothing: the address is not in memory that is registered.
   std::optional<uint32_t> local_key(const std::byte* address) const;
-  // Room in the completion queue for every work of one more queue.
-  Result<void> reserve_completions();
-  void return_completions();
 
   // As the port was last seen.
   AdapterFacts facts_;
   uint16_t lid_ = 0;
   uint32_t mtu_bytes_ = 0;
+  uint16_t pkey_index_ = 0;
+  uint8_t traffic_class_ = 0;
 
   // Fixed after start().
+  ChosenPort chosen_;
   AdapterOptions options_;
   AdapterEvents& events_;
   NodeMemory memory_;
-  uint8_t port_ = 0;
   uint8_t reads_out_max_ = 1;
   uint8_t reads_in_max_ = 1;
-  uint32_t completions_max_ = 0;
-  Reactor* reactor_ = nullptr;  // once it watches both descriptors
-  Doorbell doorbell_{*this};
-  bool is_armed_ = false;  // a notice was asked for, and is not taken yet
+  Reactor* reactor_ = nullptr;  // once it watches the descriptors
 
   ContextHandle context_;
   DomainHandle domain_;
   std::optional<Registration> arena_;
   std::optional<Registration> table_;
   std::optional<Registration> scratch_;
-  ChannelHandle channel_;
-  CompletionQueueHandle completions_;
+  std::unique_ptr<CompletionQueues> completions_;
+  std::optional<QueuePairs> pairs_;
 
-  PairConnector connector_;
-
-  uint32_t reserved_ = 0;  // completions that living queues may cause
-  uint32_t retired_ = 0;   // and dead ones may have left in the queue
   bool is_lost_ = false;
+  bool has_left_ = false;
 };
 
 }  // namespace obj::verbs

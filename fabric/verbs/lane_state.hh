@@ -1,17 +1,17 @@
 // SPDX-License-Identifier: Apache-2.0
 // fabric/verbs/lane_state.hh -- how far one queue pair to an owner has come. Pure.
 //
-//            offer sent          owner connected         probe brought the right bytes
-//     Idle -------------> Offered ---------> Probing --------------------------> Up
-//      ^ |                   | refused, late    | error, late                     |
-//      | '-------------------+------------------+                                 | error
-//      |  a GID is left to try: at once         | none is left                    v
-//      '----------------------------------------'------------------> Broken <-----'
-//      '------------------------- its time has come ---------------- '
+//           queue pair made   offer sent    owner connected    probe brought the right bytes
+//     Idle ----> Creating --------> Offered ---------> Probing -------------------> Up
+//      ^            | error, late      | refused, late    | error, late             | error
+//      |            |                  '------------------+                         |
+//      |<-----------|--- a GID is left to try ------------+ none is left            v
+//      |            '-------------------------------------'------------------> Broken
+//      '------------------------------ its time has come ---------------------------'
 //
 // A port may have several GIDs, and which of them lead to the owner only a probe tells: each is
-// tried, best first, before the lane is called broken. The one that worked is kept for as long as
-// the connection for messages lasts.
+// tried, best first, before the lane is called broken. The next round asks for another port of the
+// owner. What worked is kept for as long as the connection for messages lasts.
 #pragma once
 
 #include <algorithm>
@@ -25,14 +25,14 @@
 namespace obj::verbs {
 
 struct LaneTimes {
-  uint64_t connect_ns = 2'000'000'000;  // from the offer to the probe's bytes
+  uint64_t connect_ns = 2'000'000'000;  // to make a queue pair; from the offer to the probe's bytes
   uint64_t retry_least_ns = 50'000'000;
   uint64_t retry_most_ns = 10'000'000'000;
 };
 
 class LaneState {
  public:
-  enum class State : uint8_t { kIdle, kOffered, kProbing, kUp, kBroken };
+  enum class State : uint8_t { kIdle, kCreating, kOffered, kProbing, kUp, kBroken };
 
   // REQUIRES: candidates > 0: the GIDs that its port has.
   LaneState(uint32_t candidates, const LaneTimes& times)
@@ -44,6 +44,9 @@ class LaneState {
 
   State state() const { return state_; }
   uint32_t candidate() const { return candidate_; }
+  // Which of the owner's ports to ask for. Every other round asks for the best again: it may have
+  // been down for a moment only.
+  uint8_t choice() const { return static_cast<uint8_t>(rounds_ % 2 == 0 ? 0 : (rounds_ + 1) / 2); }
   bool is_up() const { return state_ == State::kUp; }
   // It may come up soon: whoever waits for it should wait on.
   bool is_undecided() const { return !is_up() && state_ != State::kBroken; }
@@ -51,8 +54,14 @@ class LaneState {
 
   // ---- events ----------------------------------------------------------------------------------
   // REQUIRES: wants_offer().
-  void on_offered(uint64_t now_ns) {
+  void on_creating(uint64_t now_ns) {
     OBJ_CHECK(state_ == State::kIdle);
+    state_ = State::kCreating;
+    deadline_ns_ = now_ns + times_.connect_ns;
+  }
+  // REQUIRES: kCreating.
+  void on_offered(uint64_t now_ns) {
+    OBJ_CHECK(state_ == State::kCreating);
     state_ = State::kOffered;
     deadline_ns_ = now_ns + times_.connect_ns;
   }
@@ -73,12 +82,13 @@ class LaneState {
   // REQUIRES: not kBroken.
   void on_failed(uint64_t now_ns, Jitter& jitter) {
     OBJ_CHECK(state_ != State::kBroken);
-    if (state_ != State::kUp && state_ != State::kIdle) {
+    if (state_ == State::kOffered || state_ == State::kProbing) {
       candidate_ = (candidate_ + 1) % candidates_;
       if (++tried_ < candidates_) {
         state_ = State::kIdle;
         return;
       }
+      rounds_++;
     }
     tried_ = 0;
     state_ = State::kBroken;
@@ -89,7 +99,15 @@ class LaneState {
     state_ = State::kIdle;
     candidate_ = 0;  // the best may have been away, and a worse one have worked
     tried_ = 0;
+    rounds_ = 0;
     deadline_ns_ = kForeverNs;
+  }
+  // The port has other GIDs now. A lane that is up stays so.
+  void on_port_changed(uint32_t candidates) {
+    OBJ_CHECK(candidates > 0);
+    candidates_ = candidates;
+    candidate_ = 0;
+    if (!is_up()) start_over();
   }
   // Somebody wants it: do not stay broken for longer than until then.
   void hasten(uint64_t at_ns) {
@@ -112,7 +130,8 @@ class LaneState {
   Backoff backoff_;
   State state_ = State::kIdle;
   uint32_t candidate_ = 0;
-  uint32_t tried_ = 0;  // candidates, since it was last up or broken
+  uint32_t tried_ = 0;   // candidates, since it was last up or broken
+  uint32_t rounds_ = 0;  // in which all candidates failed
   uint64_t deadline_ns_ = kForeverNs;
 };
 

@@ -34,6 +34,9 @@ struct Lane {
   std::unique_ptr<ReadingQueue> queue{};
   std::optional<ReadWindow> window{};
   uint32_t serial = 0;
+  bool is_created = false;                     // the queue pair exists
+  std::string over{};                          // port and GID of the last attempt, for people
+  QueueAddress owner{};                        // as told in the answer
   uint32_t offer_number = 0;                   // of the offer that is to be answered
   std::shared_ptr<const NodeMemory> memory{};  // the owner's, as told in the answer
   TableShape table{};                          // where the slots are in it
@@ -54,6 +57,9 @@ struct Link {
   uint64_t deadline_ns = 0;  // down: the next attempt; dialling: the end of this one
   Backoff backoff;
   bool is_forgotten = false;
+  bool is_for_test = false;  // only a rail test wants it
+  bool is_idle = false;      // closed for lack of use; the next read dials again
+  uint64_t used_ns = 0;      // when it came up, or a read was last posted
 
   uint32_t offer_number = 0;  // of the last one
   std::vector<std::unique_ptr<Lane>> lanes{};

@@ -15,8 +15,18 @@ struct LockedMemory {
   uint64_t pinned_bytes = 0;          // already
   bool is_unlimited = false;          // CAP_IPC_LOCK: the limit does not count
 
-  static LockedMemory read();
+  // Of the process with this folder in /proc. The limit is the caller's own.
+  static LockedMemory read(const std::string& process = "/proc/self");
 };
+
+// Raises the soft limit of this process to its hard limit.
+void raise_locked_memory_limit();
+
+// How to raise the limit, for each way to start a daemon.
+inline constexpr const char* kLockedMemoryAdvice =
+    "LimitMEMLOCK=infinity in the [Service] section of the systemd unit; in a shell `ulimit -l "
+    "unlimited`; in a container `docker run --ulimit memlock=-1`; or give objd CAP_IPC_LOCK, which "
+    "has no effect in a rootless container";
 
 // Each device pins its own registration, and the kernel counts each. Nothing: there is room. Else a
 // sentence with the need, the limit, and the lines that mend it for each way to start a daemon.

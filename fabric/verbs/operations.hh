@@ -3,6 +3,7 @@
 #pragma once
 
 #include <cstdint>
+#include <optional>
 #include <vector>
 
 #include "base/check.hh"
@@ -15,14 +16,16 @@ struct Lane;
 struct Link;
 
 struct Operation {
-  enum class Kind : uint8_t { kRead, kCheck, kProbe };
+  enum class Kind : uint8_t { kRead, kCheck, kProbe, kTest };
 
   Kind kind = Kind::kRead;
-  ReadOrder order;        // of a check: without size and destination; of a probe: unused
-  Link* link = nullptr;   // whom it is asked of
-  Lane* lane = nullptr;   // null: it waits for a lane
-  uint32_t cell = 0;      // where a check's or probe's line goes, once it has a lane
-  uint64_t hurry_ns = 0;  // it must end by then; 0: no hurry
+  ReadOrder order;               // of a check: without size and destination; of a probe: unused
+  Link* link = nullptr;          // whom it is asked of
+  Lane* lane = nullptr;          // null: it waits for a lane
+  uint32_t cell = 0;             // where a check's or probe's line goes, once it has a lane
+  uint64_t hurry_ns = 0;         // it must end by then; 0: no hurry
+  bool is_ending = false;        // its lane has let go of it, and its completion is on the way
+  std::optional<Error> error{};  // if it is the one that broke its lane
 };
 
 // Limits: none of its own; what is posted is bounded by the poster.

@@ -11,7 +11,7 @@
 namespace obj::verbs {
 
 inline constexpr uint64_t kPieceAlignBytes = uint64_t{2} << 20;
-inline constexpr uint32_t kPiecesMax = 1024;  // of one memory; the keys of all fit one message
+inline constexpr uint32_t kPiecesMax = 480;  // of one memory; the keys of all fit one message
 
 // How large the pieces of `size_bytes` are: no larger than the device takes, and so many that
 // `threads` can register them side by side, but not below `least_bytes`, since every boundary cuts

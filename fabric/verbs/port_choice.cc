@@ -2,13 +2,19 @@
 #include "fabric/verbs/port_choice.hh"
 
 #include <algorithm>
+#include <cstdio>
 #include <string_view>
+#include <tuple>
 #include <utility>
 
 #include "base/parse.hh"
 
 namespace obj::verbs {
 namespace {
+
+constexpr uint16_t kFullMember = 0x8000;
+constexpr uint16_t kPartitionBits = 0x7fff;
+constexpr size_t kListedMax = 24;  // ports in an error message
 
 struct Candidate {
   const DeviceInfo* device;
@@ -33,32 +39,96 @@ bool has_address(const Candidate& candidate, const PortWishes& wishes) {
          std::ranges::count(candidate.port->gids, *wishes.address, &GidEntry::gid) > 0;
 }
 
+bool is_usable(const Candidate& candidate, const PortWishes& wishes) {
+  return obstacle(*candidate.device, *candidate.port, wishes).empty();
+}
+
+bool has_routed_gid(const Candidate& candidate, const PortWishes& wishes) {
+  return std::ranges::any_of(
+      ranked(candidate.port->gids, std::nullopt, wishes.within),
+      [](const GidEntry& gid) { return is_routed(gid.kind) && !gid.is_foreign; });
+}
+
+// A RoCE port without an IP address of ours is usable, but may well reach nobody.
+bool is_ready(const Candidate& candidate, const PortWishes& wishes) {
+  return is_usable(candidate, wishes) &&
+         (!candidate.port->is_ethernet || has_routed_gid(candidate, wishes));
+}
+
+// A port without a link reports a speed that means nothing.
+uint64_t link_speed(const Candidate& candidate) {
+  const PortInfo& port = *candidate.port;
+  return port.is_active || port.awaits_subnet_manager ? port.bits_per_s : 0;
+}
+
+// The ports of supported devices, best first.
+std::vector<Candidate> ranked_ports(std::span<const DeviceInfo> devices, const PortWishes& wishes) {
+  std::vector<Candidate> all = candidates_of(devices);
+  std::erase_if(all, [](const Candidate& candidate) {
+    return candidate.device->family != DeviceFamily::kInfinibandOrRoce;
+  });
+  std::ranges::stable_sort(all, std::greater(), [&](const Candidate& candidate) {
+    const bool is_ethernet = candidate.port->is_ethernet;
+    // Each of these two settings says which kind of network is meant.
+    const bool is_meant = is_ethernet ? wishes.within && is_usable(candidate, wishes)
+                                      : wishes.pkey && is_usable(candidate, wishes);
+    return std::tuple(is_meant, link_speed(candidate), is_ready(candidate, wishes), !is_ethernet,
+                      has_address(candidate, wishes));
+  });
+  return all;
+}
+
 ChosenPort chosen(const Candidate& candidate, const PortWishes& wishes) {
   const char* const why = !wishes.devices.empty() ? "named by rdma_device"
                           : has_address(candidate, wishes)
-                              ? "has the address of listen"
-                              : "the fastest; none has listen's address";
-  return {candidate.device->name, candidate.port->number,
-          ranked(candidate.port->gids, wishes.address), why};
+                              ? "the fastest; has the address of listen"
+                              : "the fastest";
+  return {.device = candidate.device->name,
+          .port = candidate.port->number,
+          .why = why,
+          .obstacle = obstacle(*candidate.device, *candidate.port, wishes),
+          .bits_per_s = link_speed(candidate),
+          .wishes = wishes};
 }
 
 // What was looked at, for an error.
-std::string all_of(std::span<const DeviceInfo> devices) {
+std::string all_of(std::span<const DeviceInfo> devices, const PortWishes& wishes) {
   if (devices.empty()) return "this machine has no RDMA device";
   std::string text = "candidates: ";
-  std::string_view separator;
+  size_t count = 0;
   const auto add = [&](const std::string& name, const std::string& what) {
-    text.append(separator).append(name).append(" (").append(what).append(")");
-    separator = ", ";
+    if (count < kListedMax) text += (count > 0 ? ", " : "") + name + " (" + what + ")";
+    count++;
   };
   for (const DeviceInfo& device : devices) {
     if (!device.problem.empty()) add(device.name, device.problem);
   }
   for (const Candidate& candidate : candidates_of(devices)) {
-    const std::string wrong = obstacle(*candidate.device, *candidate.port);
+    const std::string wrong = obstacle(*candidate.device, *candidate.port, wishes);
     add(name_of(candidate), wrong.empty() ? "usable" : wrong);
   }
+  if (count > kListedMax) text += " and " + std::to_string(count - kListedMax) + " more";
   return text;
+}
+
+std::vector<ChosenPort> default_ports(std::span<const Candidate> ports, const PortWishes& wishes) {
+  std::vector<ChosenPort> result{chosen(ports.front(), wishes)};
+  if (is_ready(ports.front(), wishes)) return result;
+  const auto slower = ports.subspan(1);
+  auto spare = std::ranges::find_if(slower, [&](auto& each) { return is_ready(each, wishes); });
+  if (spare == slower.end() && !is_usable(ports.front(), wishes)) {
+    spare = std::ranges::find_if(slower, [&](auto& each) { return is_usable(each, wishes); });
+  }
+  if (spare == slower.end()) return result;
+  // An equally fast port needs no spare: it serves as well.
+  if (link_speed(*spare) >= link_speed(ports.front())) return {chosen(*spare, wishes)};
+  result.push_back(chosen(*spare, wishes));
+  result.back().is_spare = true;
+  return result;
+}
+
+std::string gbit_text(uint64_t bits_per_s) {
+  return std::to_string(bits_per_s / 1'000'000'000) + " Gbit/s";
 }
 
 }  // namespace
@@ -69,67 +139,116 @@ bool has_gid(std::span<const DeviceInfo> devices, const std::optional<Gid>& gid)
   });
 }
 
-std::string obstacle(const DeviceInfo& device, const PortInfo& port) {
-  if (!device.problem.empty()) return device.problem;
-  if (!device.has_queue_pairs) return "iWARP, which objd does not use";
-  if (!port.is_active) return "port is not active: " + port.state;
+std::optional<uint16_t> pkey_index(std::span<const uint16_t> pkeys,
+                                   std::optional<uint16_t> wanted) {
+  std::optional<uint16_t> limited;
+  for (size_t i = 0; i < pkeys.size(); i++) {
+    const int partition = pkeys[i] & kPartitionBits;
+    if (partition == 0 || (wanted && partition != (*wanted & kPartitionBits))) continue;
+    if ((pkeys[i] & kFullMember) != 0) return static_cast<uint16_t>(i);
+    if (!limited) limited = static_cast<uint16_t>(i);
+  }
+  return limited;
+}
+
+std::string pkey_text(uint16_t pkey) {
+  char text[8];
+  std::snprintf(text, sizeof text, "0x%04x", unsigned{pkey});
+  return text;
+}
+
+std::string obstacle(const PortInfo& port, const PortWishes& wishes) {
+  if (!port.is_active) {
+    return "port is not active: " + port.state +
+           (port.awaits_subnet_manager ? "; is a subnet manager running?" : "");
+  }
   if (port.gids.empty()) return "no GID: its interface has no address";
+  if (ranked(port.gids, std::nullopt, wishes.within).empty()) {
+    return "none of its addresses is within rdma_address";
+  }
+  if (!port.is_ethernet && wishes.pkey && !pkey_index(port.pkeys, wishes.pkey)) {
+    return "it is no member of partition " + pkey_text(*wishes.pkey) + ", which rdma_pkey names";
+  }
   return {};
+}
+
+std::string obstacle(const DeviceInfo& device, const PortInfo& port, const PortWishes& wishes) {
+  if (!device.problem.empty()) return device.problem;
+  switch (device.family) {
+    case DeviceFamily::kInfinibandOrRoce: break;
+    case DeviceFamily::kIwarp: return "iWARP, which objd does not use";
+    case DeviceFamily::kEfa:
+      return "AWS EFA, which has no reliable connected queue pairs; objd does not support it";
+    case DeviceFamily::kOther: return "neither InfiniBand nor RoCE, so objd does not use it";
+  }
+  return obstacle(port, wishes);
 }
 
 std::expected<std::vector<ChosenPort>, std::string> choose_ports(
     std::span<const DeviceInfo> devices, const PortWishes& wishes) {
-  std::vector<Candidate> usable = candidates_of(devices);
-  std::erase_if(usable, [](const Candidate& candidate) {
-    return !obstacle(*candidate.device, *candidate.port).empty();
-  });
-  // What nodes reach each other by is the better guess than speed alone.
-  std::ranges::stable_sort(usable, [&](const Candidate& left, const Candidate& right) {
-    const bool left_address = has_address(left, wishes);
-    const bool right_address = has_address(right, wishes);
-    if (left_address != right_address) return left_address;
-    return left.port->bits_per_s > right.port->bits_per_s;
-  });
-
-  std::vector<ChosenPort> result;
+  const std::vector<Candidate> ports = ranked_ports(devices, wishes);
   if (wishes.devices.empty()) {
-    if (usable.empty()) return std::unexpected("no usable RDMA port; " + all_of(devices));
-    result.push_back(chosen(usable.front(), wishes));
-    return result;
+    if (ports.empty()) return std::unexpected("no usable RDMA port; " + all_of(devices, wishes));
+    return default_ports(ports, wishes);
   }
-  const std::vector<std::string> names = split_list(wishes.devices);
-  for (const std::string& name : names) {
+  std::vector<ChosenPort> result;
+  for (const std::string& name : split_list(wishes.devices)) {
     bool is_there = false;
-    for (const Candidate& candidate : usable) {
+    for (const Candidate& candidate : ports) {
       const bool is_meant =
           name == "all" || name == candidate.device->name || name == name_of(candidate);
       if (!is_meant) continue;
       is_there = true;
-      const bool is_new = std::ranges::none_of(result, [&](const ChosenPort& port) {
-        return port.device == candidate.device->name && port.port == candidate.port->number;
-      });
-      if (is_new) result.push_back(chosen(candidate, wishes));
+      if (std::ranges::count(result, name_of(candidate), &ChosenPort::name) == 0) {
+        result.push_back(chosen(candidate, wishes));
+      }
     }
     if (!is_there) {
       return std::unexpected("rdma_device = " + name + ": no usable port of that name; " +
-                             all_of(devices));
+                             all_of(devices, wishes));
     }
   }
-  if (result.size() > kPortsMax) {
-    return std::unexpected("rdma_device = " + wishes.devices + ": names " +
-                           std::to_string(result.size()) + " ports; at most " +
-                           std::to_string(kPortsMax) + " can be used");
+  // Usable ports first. Those that must be waited for take the places that are left.
+  const auto waiting =
+      std::ranges::stable_partition(result, [](auto& port) { return port.obstacle.empty(); });
+  if (const size_t usable = result.size() - waiting.size(); usable > kPortsMax) {
+    return std::unexpected("rdma_device = " + wishes.devices + ": names " + std::to_string(usable) +
+                           " ports; at most " + std::to_string(kPortsMax) + " can be used");
   }
+  if (result.size() > kPortsMax) result.resize(kPortsMax);
   return result;
 }
 
 std::expected<ChosenPort, std::string> choose_again(std::span<const DeviceInfo> devices,
-                                                    const ChosenPort& port,
-                                                    const PortWishes& wishes) {
-  const std::string name = port.device + ":" + std::to_string(port.port);
-  auto found = choose_ports(devices, {.devices = name, .address = wishes.address});
-  if (!found) return std::unexpected(found.error());
-  return std::move(found->front());
+                                                    const ChosenPort& port) {
+  const PortWishes& wishes = port.wishes;
+  const bool is_replaceable = wishes.devices.empty() && !port.is_spare;
+  std::optional<ChosenPort> other;
+  std::string why = "the device is gone";
+  for (const Candidate& candidate : ranked_ports(devices, wishes)) {
+    ChosenPort now = chosen(candidate, wishes);
+    if (now.name() == port.name()) {
+      if (now.obstacle.empty()) return now;
+      why = now.obstacle;
+    } else if (is_replaceable && !other && now.obstacle.empty() &&
+               now.bits_per_s >= port.bits_per_s) {
+      other = std::move(now);
+    }
+  }
+  if (other) return *other;
+  return std::unexpected(why + " (" + port.name() + ")");
+}
+
+std::optional<std::string> faster_port_unused(std::span<const DeviceInfo> devices,
+                                              std::span<const ChosenPort> chosen) {
+  const ChosenPort& best = *std::ranges::max_element(chosen, {}, &ChosenPort::bits_per_s);
+  for (const Candidate& candidate : ranked_ports(devices, {})) {
+    if (!is_ready(candidate, {}) || link_speed(candidate) <= best.bits_per_s) continue;
+    return name_of(candidate) + " has " + gbit_text(link_speed(candidate)) +
+           " and is not used, while " + best.name() + " has " + gbit_text(best.bits_per_s) +
+           "; to use it, set rdma_device = " + name_of(candidate);
+  }
+  return std::nullopt;
 }
 
 }  // namespace obj::verbs

@@ -22,37 +22,59 @@ struct PortName {
 struct PortWishes {
   // "mlx5_0", "mlx5_0:1", several with commas, "all"; empty: one port, chosen here.
   std::string devices;
-  // The port that has this address, which other nodes reach this one at, is chosen first.
+  // The address of `listen`. Among equal ports the one that has it is chosen.
   std::optional<Gid> address;
   // The port that the kernel says it is on: for addresses that are no GID, as those of IPoIB.
   std::optional<PortName> has_address{};
+  // rdma_address: the subnet of the RoCE addresses that may be used.
+  std::optional<GidPrefix> within{};
+  // rdma_pkey: the InfiniBand partition. The membership bit is ignored.
+  std::optional<uint16_t> pkey{};
 };
 
 struct ChosenPort {
   std::string device;
   uint8_t port = 0;
-  std::vector<GidEntry> gids;  // best first, one of each kind; not empty
-  std::string why{};           // it was chosen, for people
+  std::string why{};       // it was chosen, for people
+  std::string obstacle{};  // why it cannot be used yet; empty: it can
+  // Stands in for a faster port that is not ready, and carries reads only where that one cannot.
+  bool is_spare = false;
+  uint64_t bits_per_s = 0;  // 0: it has no link
+  PortWishes wishes{};      // that it was chosen by
+
+  std::string name() const { return device + ":" + std::to_string(port); }
 };
 
-inline constexpr size_t kPortsMax = 4;
+inline constexpr size_t kPortsMax = 16;
 
-// Empty devices: of the usable ports the one with the wished address, else the fastest, else the
-// first. On failure: a sentence that names each candidate with what is wrong with it. No device at
-// all is a failure too.
+// The ports to use, including those that may become usable later: ports that are down, or lack an
+// address or the partition. Without named devices: the fastest port, InfiniBand before RoCE and
+// then the one with the address; and a spare if that port is not ready but a slower one is.
+// On failure: a sentence that names each candidate with what is wrong with it. No device at all is
+// a failure too.
 std::expected<std::vector<ChosenPort>, std::string> choose_ports(
     std::span<const DeviceInfo> devices, const PortWishes& wishes);
 
-// The same port as it is now: a device that was away may have come back with other GIDs. `wishes`:
-// those that it was chosen by, since their address says which of its GIDs is first.
+// The port to open for `port` now; an error while there is none. That is the same port, except that
+// any port that is at least as fast may replace one that nobody named.
 std::expected<ChosenPort, std::string> choose_again(std::span<const DeviceInfo> devices,
-                                                    const ChosenPort& port,
-                                                    const PortWishes& wishes);
+                                                    const ChosenPort& port);
+
+// A warning if a usable port is faster than all that were chosen.
+std::optional<std::string> faster_port_unused(std::span<const DeviceInfo> devices,
+                                              std::span<const ChosenPort> chosen);
+
+// The index of the partition `wanted` in a port's table, or else of the first partition. Full
+// membership comes first, since two limited members cannot reach each other.
+std::optional<uint16_t> pkey_index(std::span<const uint16_t> pkeys, std::optional<uint16_t> wanted);
+std::string pkey_text(uint16_t pkey);  // "0x8001"
 
 // One of their ports has this GID.
 bool has_gid(std::span<const DeviceInfo> devices, const std::optional<Gid>& gid);
 
 // What keeps this port from being used; empty: nothing does.
-std::string obstacle(const DeviceInfo& device, const PortInfo& port);
+std::string obstacle(const DeviceInfo& device, const PortInfo& port, const PortWishes& wishes = {});
+// The same for a port of a device that objd supports.
+std::string obstacle(const PortInfo& port, const PortWishes& wishes);
 
 }  // namespace obj::verbs

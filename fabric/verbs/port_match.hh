@@ -5,8 +5,10 @@
 #include <cstdint>
 #include <optional>
 #include <span>
+#include <string_view>
 
 #include "fabric/verbs/adapter.hh"
+#include "fabric/verbs/exchange_wire.hh"
 
 namespace obj::verbs {
 
@@ -15,10 +17,18 @@ struct MatchedPort {
   GidEntry gid;
 };
 
-// A port with a GID of the reader's kind: of those the one whose GID has the longest beginning in
-// common with the reader's, which is the same subnet where there is one; among equals `lane` takes
-// turns. `facts`: null for a port that is lost. Nothing: no port has that kind.
-std::optional<MatchedPort> match_port(std::span<const AdapterFacts* const> ports,
-                                      const QueueAddress& reader, uint8_t lane);
+// Stands for the name of a port, such as "mlx5_3:1", on the wire.
+uint32_t rail_id(std::string_view name);
+
+struct OwnerPort {
+  const AdapterFacts* facts = nullptr;  // null: never opened
+  bool is_usable = false;
+};
+
+// Ranks the owner's GIDs of the reader's kind: those in the reader's subnet first, then the port
+// with the name of the reader's, as rail-optimized fabrics need it, then the nearest address. Equal
+// ones take turns by lane. Returns the one at the rank `lane.choice`, or the next usable one after
+// it, so that a port that is down shifts no other. Empty if no usable port has that kind.
+std::optional<MatchedPort> match_port(std::span<const OwnerPort> ports, const OfferedLane& lane);
 
 }  // namespace obj::verbs

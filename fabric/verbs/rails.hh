@@ -4,6 +4,7 @@
 
 #include <cstdint>
 #include <memory>
+#include <string>
 #include <vector>
 
 #include "fabric/pull/rate_meter.hh"
@@ -13,12 +14,19 @@ namespace obj::verbs {
 
 // One port. A lost one keeps its place, so that numbers stay what they are.
 struct Rail {
-  std::unique_ptr<Adapter> adapter;
-  bool is_lost = false;
+  std::string name{};
+  std::string why_closed{};            // empty while the adapter is open
+  bool is_spare = false;               // carries reads only to owners that no other rail reaches
+  std::unique_ptr<Adapter> adapter{};  // null until the port was first opened
   // Of all lanes on it.
   uint64_t bytes = 0;  // posted or waiting to be
   uint64_t operations = 0;
   RateMeter meter{};
+
+  bool is_open() const { return why_closed.empty(); }
+  // Why it carries no reads now; empty: it can.
+  const std::string& obstacle() const { return is_open() ? adapter->facts().obstacle : why_closed; }
+  bool is_usable() const { return obstacle().empty(); }
 
   void on_post(uint64_t size_bytes, uint64_t now_ns) {
     meter.on_post(operations == 0, now_ns);
@@ -32,6 +40,6 @@ struct Rail {
   }
 };
 
-using Rails = std::vector<Rail>;  // fixed after construction; at most kMemoriesMax
+using Rails = std::vector<Rail>;  // fixed after construction; at most kMemoriesMax, spares last
 
 }  // namespace obj::verbs

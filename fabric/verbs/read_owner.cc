@@ -63,12 +63,14 @@ size_t ReadOwner::begin_answer(PeerId peer) {
   Answer answer{.number = offer.number, .table = table_.shape(), .lanes = {}, .memories = {}};
   std::vector<std::optional<uint8_t>> memory_of_rail(rails_.size());
   for (size_t i = 0; i < rails_.size(); i++) {
-    if (rails_[i].is_lost) continue;
+    if (!rails_[i].is_usable()) continue;
     memory_of_rail[i] = static_cast<uint8_t>(answer.memories.size());
     answer.memories.push_back(rails_[i].adapter->memory());
   }
   if (answer.memories.empty()) {
-    send(peer, encode(Refusal{offer.number, false, "the owner's RDMA device is gone"}));
+    const Rail& rail = rails_.front();
+    const std::string why = "its RDMA port " + rail.name + " is down or the device is gone: ";
+    send(peer, encode(Refusal{offer.number, false, why + rail.obstacle()}));
     end_offer(peer);
     return 0;
   }
@@ -104,6 +106,8 @@ bool ReadOwner::decide(Reader& reader, AnsweredLane& lane) {
   if (connected && !*connected) {
     serving.queue.reset();
     lane.verdict = verdict_of(connected->error());
+  } else if (connected) {
+    lane.owner = serving.queue->address();
   }
   return connected.has_value();
 }
@@ -122,9 +126,11 @@ AnsweredLane ReadOwner::connect(Reader& reader, const OfferedLane& lane,
                                 std::span<const std::optional<uint8_t>> memory_of_rail) {
   Serving& serving = reader.lanes[lane.index];
   serving.queue.reset();  // of the reader's earlier queue pair, which is no more
-  std::vector<const AdapterFacts*> ports;
-  for (const Rail& rail : rails_) ports.push_back(rail.is_lost ? nullptr : &rail.adapter->facts());
-  const auto matched = match_port(ports, lane.reader, lane.index);
+  std::vector<OwnerPort> ports;
+  for (const Rail& rail : rails_) {
+    ports.push_back({rail.adapter == nullptr ? nullptr : &rail.adapter->facts(), rail.is_usable()});
+  }
+  const auto matched = match_port(ports, lane);
   AnsweredLane answer{.index = lane.index, .verdict = LaneVerdict::kNoSuchKind, .owner = {}};
   if (!matched) return answer;
   auto queue = rails_[matched->port].adapter->make_serving(matched->gid, lane.reader);
@@ -135,7 +141,6 @@ AnsweredLane ReadOwner::connect(Reader& reader, const OfferedLane& lane,
   serving = {matched->port, std::move(*queue)};
   answer.verdict = LaneVerdict::kConnected;  // unless decide() finds that it is not
   answer.memory = *memory_of_rail[matched->port];
-  answer.owner = serving.queue->address();
   return answer;
 }
 

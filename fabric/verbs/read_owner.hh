@@ -26,7 +26,7 @@ struct OwnerLimits {
   // Offers of one reader: each costs us system calls. A reader's own backoff stays far below.
   uint32_t offers_burst = 64;
   uint32_t offers_per_s = 32;
-  // Of all readers: each is system calls, and a cluster that starts wants hundreds at once.
+  // Of all readers: each is a job for a thread, and a cluster that starts wants hundreds at once.
   uint32_t lanes_a_turn = 64;
   // Until the first one: connections are limited, and who says nothing would keep others out.
   uint64_t silence_ns = 30'000'000'000;
@@ -58,7 +58,7 @@ class ReadOwner {
   bool has_work() const { return !due_.empty(); }
   // Now and then: hangs up on who never offered anything.
   void step(uint64_t now_ns);
-  // The adapter of this rail is lost: lets go of its queues.
+  // This rail is lost or down: lets go of its queues.
   void on_rail_lost(uint8_t rail);
 
   size_t readers() const { return readers_.size(); }

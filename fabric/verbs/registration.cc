@@ -20,6 +20,19 @@ uint32_t threads_for(uint64_t size_bytes) {
   return static_cast<uint32_t>(std::min<uint64_t>({useful, cpus, kThreadsMax}));
 }
 
+// ibv_reg_mr_iova2() drops optional flags on kernels that lack them; some drivers refuse them.
+ibv_mr* register_piece(ibv_pd& domain, std::span<std::byte> memory, int access) {
+  const auto attempt = [&](int flags) {
+    return ::ibv_reg_mr_iova2(&domain, memory.data(), memory.size(),
+                              reinterpret_cast<uintptr_t>(memory.data()),
+                              static_cast<unsigned>(flags));
+  };
+  ibv_mr* const region = attempt(access);
+  const int required = access & ~IBV_ACCESS_RELAXED_ORDERING;
+  if (region != nullptr || required == access || errno == ENOMEM) return region;
+  return attempt(required);
+}
+
 }  // namespace
 
 Result<Registration> Registration::create(ibv_pd& domain, std::span<std::byte> memory, int access,
@@ -41,8 +54,7 @@ Result<Registration> Registration::create(ibv_pd& domain, std::span<std::byte> m
          (i = next_piece.fetch_add(1, std::memory_order_relaxed)) < result.pieces_.size();) {
       const uint64_t from = i * piece_bytes;
       const uint64_t bytes = std::min(piece_bytes, memory.size() - from);
-      // A function of its own behind the macro of that name, which Clang warns of.
-      ibv_mr* const region = (::ibv_reg_mr)(&domain, memory.data() + from, bytes, access);
+      ibv_mr* const region = register_piece(domain, memory.subspan(from, bytes), access);
       if (region == nullptr) return failure.store(errno, std::memory_order_relaxed);
       result.pieces_[i].reset(region);
     }
@@ -59,6 +71,13 @@ Result<Registration> Registration::create(ibv_pd& domain, std::span<std::byte> m
     return std::unexpected(verbs_error(error, "ibv_reg_mr"));
   }
   return result;
+}
+
+bool Registration::deregister() {
+  bool is_all = true;
+  for (RegionHandle& piece : pieces_) is_all &= ::ibv_dereg_mr(piece.release()) == 0;
+  pieces_.clear();
+  return is_all;
 }
 
 MemoryLayout Registration::layout() const {

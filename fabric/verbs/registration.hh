@@ -25,6 +25,9 @@ class Registration {
   static Result<Registration> create(ibv_pd& domain, std::span<std::byte> memory, int access,
                                      uint64_t piece_bytes_max);
 
+  // True: the device cannot reach the memory any more. Only destruction may follow.
+  [[nodiscard]] bool deregister();
+
   // As others read it.
   MemoryLayout layout() const;
   bool holds(const std::byte* address) const {

@@ -44,6 +44,9 @@ class Reopening {
     next_ns_ = now_ns + backoff_.next(jitter_);
   }
 
+  // For a port that could not be opened at the start.
+  void on_not_ready() { next_ns_ = 0; }
+
   // Of a lost port, now and then: begins an attempt that is due. Returns what came of a successful
   // one.
   std::unique_ptr<Adapter> step(uint64_t now_ns, const std::function<OpenedAdapter()>& open) {
@@ -55,11 +58,19 @@ class Reopening {
     OpenedAdapter opened = attempt_.get();
     if (opened) {
       regained_ns_ = now_ns;
+      last_error_.clear();
       return std::move(*opened);
+    }
+    // Each new cause once: it may be one that an administrator has to remove.
+    if (std::exchange(last_error_, opened.error()) != opened.error()) {
+      log::warn("verbs_port_not_ready", {{"why", last_error_}});
     }
     put_off(now_ns, {"why", opened.error()});
     return nullptr;
   }
+
+  // Why the last attempt failed; empty if none has since the port was lost.
+  const std::string& last_error() const { return last_error_; }
 
  private:
   bool has_closed() const {
@@ -84,6 +95,7 @@ class Reopening {
   Backoff backoff_{kLeastNs, kMostNs};
   uint64_t regained_ns_ = 0;
   uint64_t next_ns_ = kForeverNs;
+  std::string last_error_;
   std::future<void> closing_;
   std::future<OpenedAdapter> attempt_;
 };

@@ -20,17 +20,21 @@ using verbs::AdapterEvents;
 verbs::PortWishes wishes_of(const VerbsReadsOptions& options,
                             std::span<const verbs::DeviceInfo> devices) {
   const std::string host = options.address.substr(0, options.address.rfind(':'));
-  verbs::PortWishes wishes{.devices = options.devices, .address = verbs::gid_of_address(host)};
+  verbs::PortWishes wishes{.devices = options.devices,
+                           .address = verbs::gid_of_address(host),
+                           .within = options.within,
+                           .pkey = options.pkey};
   // Only if no GID says it: librdmacm keeps the device open for as long as the process lives, and
   // soft-RoCE could not be removed.
   if (!verbs::has_gid(devices, wishes.address)) wishes.has_address = verbs::port_of_address(host);
   return wishes;
 }
 
-// Said beforehand, since the kernel's own answer to too little of it is only ENOMEM.
+// The numbers behind an ENOMEM of the kernel.
 std::optional<std::string> shortage(const verbs::SharedTable& table,
                                     const VerbsReadsOptions& options, size_t ports) {
-  const uint64_t scratch_bytes = uint64_t{options.checks_max} * verbs::kSlotBytes;
+  const uint64_t scratch_bytes = uint64_t{options.checks_max} * verbs::kSlotBytes +
+                                 verbs::Cells::kSinkBytes + verbs::CompletionQueues::kBytesMax;
   const uint64_t bytes = table.arena().size() + table.table().size() + scratch_bytes;
   return verbs::locked_memory_shortage(verbs::LockedMemory::read(), bytes, ports);
 }
@@ -52,36 +56,56 @@ std::expected<std::unique_ptr<VerbsReads>, std::string> VerbsReads::create(
   const verbs::PortWishes wishes = wishes_of(options, devices);
   const auto ports = verbs::choose_ports(devices, wishes);
   if (!ports) return std::unexpected(ports.error());
-  if (const auto why = shortage(table, options, ports->size())) return std::unexpected(*why);
-  const auto open = [&table, ports = *ports, wishes, adapter = options.adapter](
+  if (const auto warning = verbs::faster_port_unused(devices, *ports)) {
+    log::warn("verbs_faster_port", {{"why", *warning}});
+  }
+  verbs::Rails rails;
+  for (const verbs::ChosenPort& port : *ports) {
+    rails.push_back({.name = port.name(), .why_closed = port.obstacle, .is_spare = port.is_spare});
+  }
+  verbs::raise_locked_memory_limit();
+  const auto usable = static_cast<size_t>(std::ranges::count_if(rails, &verbs::Rail::is_open));
+  const std::optional<std::string> too_little = shortage(table, options, usable);
+  const auto open = [&table, ports = *ports, adapter = options.adapter](
                         uint8_t rail, std::span<std::byte> scratch,
                         AdapterEvents& events) -> verbs::OpenedAdapter {
-    const auto port = verbs::choose_again(verbs::list_devices(), ports[rail], wishes);
+    const auto port = verbs::choose_again(verbs::list_devices(), ports[rail]);
     if (!port) return std::unexpected(port.error());
     return verbs::IbvAdapter::open(*port, {table.arena(), table.table(), scratch}, adapter, events);
   };
-  auto reads = create_over(options, static_cast<uint8_t>(ports->size()), open, messages,
-                           std::move(identity), table, completions);
+  auto reads = create_over(options, std::move(rails), open, messages, std::move(identity), table,
+                           completions);
+  if (!reads && too_little && reads.error().contains(verbs::kLockedMemoryAdvice)) {
+    return std::unexpected(*too_little);
+  }
   if (reads) (*reads)->why_ports_ = ports->front().why;
   return reads;
 }
 
 std::expected<std::unique_ptr<VerbsReads>, std::string> VerbsReads::create_over(
-    const VerbsReadsOptions& options, uint8_t rails, OpenRail open, MessageTransport& messages,
+    const VerbsReadsOptions& options, verbs::Rails rails, OpenRail open, MessageTransport& messages,
     verbs::IdentityOf identity, const verbs::SharedTable& table, ReadCompletions& completions) {
   auto cells = verbs::Cells::create(options.checks_max);
   if (!cells) return std::unexpected("memory for checks: " + log::Field("", cells.error()).value);
   std::unique_ptr<VerbsReads> reads(
       new VerbsReads(messages, std::move(*cells), std::move(open), options.seed));
-  for (uint8_t i = 0; i < rails; i++) {
+  reads->rails_ = std::move(rails);
+  for (uint8_t i = 0; i < reads->rails_.size(); i++) {
+    verbs::Rail& rail = reads->rails_[i];
+    if (!rail.is_open()) {
+      reads->reopenings_[i].on_not_ready();
+      continue;
+    }
     auto adapter = reads->open_(i, reads->cells_.memory(), *reads->events_[i]);
     if (!adapter) return std::unexpected(adapter.error());
-    reads->rails_.push_back({.adapter = std::move(*adapter)});
+    rail.adapter = std::move(*adapter);
+    rail.name = rail.adapter->facts().name;
   }
   reads->owner_ = std::make_unique<verbs::ReadOwner>(messages, reads->rails_, table, options.owner);
   const verbs::ReaderParts parts{messages, reads->rails_, table, reads->cells_, completions};
   reads->reader_ =
       std::make_unique<verbs::Reader>(parts, std::move(identity), options.reader, options.seed);
+  reads->tester_ = std::make_unique<verbs::RailTester>(*reads->reader_, reads->rails_);
   return reads;
 }
 
@@ -89,7 +113,7 @@ VerbsReads::~VerbsReads() = default;
 
 Result<void> VerbsReads::add_to(Reactor& reactor) {
   for (const verbs::Rail& rail : rails_) {
-    const auto woken = rail.adapter->wake(reactor);
+    const auto woken = rail.is_open() ? rail.adapter->wake(reactor) : Result<void>();
     if (!woken) return woken;
   }
   reactor_ = &reactor;
@@ -99,14 +123,14 @@ Result<void> VerbsReads::add_to(Reactor& reactor) {
 uint32_t VerbsReads::progress(uint32_t events_max) {
   uint32_t handled = 0;
   for (const verbs::Rail& rail : rails_) {
-    if (!rail.is_lost) handled += rail.adapter->progress(events_max);
+    if (rail.is_open()) handled += rail.adapter->progress(events_max);
   }
   return handled + reader_->work() + owner_->work();
 }
 
 bool VerbsReads::arm() {
   bool may_sleep = !reader_->has_work() && !owner_->has_work();
-  for (const verbs::Rail& rail : rails_) may_sleep &= rail.is_lost || rail.adapter->arm();
+  for (const verbs::Rail& rail : rails_) may_sleep &= !rail.is_open() || rail.adapter->arm();
   return may_sleep;
 }
 
@@ -114,17 +138,21 @@ void VerbsReads::step(uint64_t now_ns) {
   now_ns_ = now_ns;
   if (now_ns >= look_at_ns_) look_for_rails();
   reader_->step(now_ns);
+  tester_->step(now_ns);
 }
 
-uint64_t VerbsReads::next_step_ns() const { return std::min(reader_->next_step_ns(), look_at_ns_); }
+uint64_t VerbsReads::next_step_ns() const {
+  return std::min({reader_->next_step_ns(), tester_->next_step_ns(), look_at_ns_});
+}
 
 void VerbsReads::look_for_rails() {
   look_at_ns_ = now_ns_ + kLookNs;
   owner_->step(now_ns_);
   for (uint8_t i = 0; i < rails_.size(); i++) {
-    if (rails_[i].is_lost) {
+    if (!rails_[i].is_open()) {
       const auto open = [this, i] { return open_(i, cells_.memory(), *events_[i]); };
       if (auto adapter = reopenings_[i].step(now_ns_, open)) regain_rail(i, std::move(adapter));
+      if (!reopenings_[i].last_error().empty()) rails_[i].why_closed = reopenings_[i].last_error();
     } else if (!rails_[i].adapter->is_present()) {
       lose_rail(i, {ErrorCode::kDisconnected, ENODEV, "verbs: the device was removed"});
     }
@@ -135,27 +163,29 @@ std::string VerbsReads::ports_text() const {
   std::string text;
   for (const verbs::Rail& rail : rails_) {
     if (!text.empty()) text += ", ";
+    if (!rail.is_usable()) {
+      text += rail.name + " [" + rail.obstacle() + "]";
+      continue;
+    }
     const verbs::AdapterFacts& facts = rail.adapter->facts();
     const verbs::GidEntry& gid = facts.gids.front();
-    text += facts.name + " " + verbs::to_string(gid.kind) + " " + verbs::to_text(gid.gid);
-    if (rail.is_lost) text += " (gone)";
+    text += rail.name + " " + verbs::to_string(gid.kind) + " " + verbs::to_text(gid.gid) + " [" +
+            (rail.is_spare ? "spare, " : "") + facts.settings + "]";
   }
   return why_ports_.empty() ? text : text + " (" + why_ports_ + ")";
 }
 
-bool VerbsReads::has_port() const {
-  return std::ranges::any_of(rails_, [](const verbs::Rail& rail) { return !rail.is_lost; });
-}
+bool VerbsReads::has_port() const { return std::ranges::any_of(rails_, &verbs::Rail::is_usable); }
 
 // ---- messages -----------------------------------------------------------------------------------
 
 void VerbsReads::on_peer_up(PeerId peer, bool is_ours) {
-  is_ours ? reader_->on_peer_up(peer) : owner_->on_peer_up(peer, now_ns_);
+  is_ours ? reader_->links().on_peer_up(peer) : owner_->on_peer_up(peer, now_ns_);
 }
 
 void VerbsReads::on_peer_down(PeerId peer, const Error& why) {
   owner_->on_peer_down(peer);
-  reader_->on_peer_down(peer, why);
+  reader_->links().on_peer_down(peer, why);
 }
 
 void VerbsReads::on_message(PeerId peer, std::span<const std::byte> message) {
@@ -166,7 +196,7 @@ void VerbsReads::on_message(PeerId peer, std::span<const std::byte> message) {
 }
 
 void VerbsReads::on_exchange(PeerId peer, const verbs::ExchangeMessage& message) {
-  const bool is_ours = reader_->knows(peer);
+  const bool is_ours = reader_->links().knows(peer);
   if (const auto* const offer = std::get_if<verbs::Offer>(&message)) {
     return is_ours ? on_garbage(peer) : owner_->on_offer(peer, *offer, now_ns_);
   }
@@ -175,9 +205,9 @@ void VerbsReads::on_exchange(PeerId peer, const verbs::ExchangeMessage& message)
   }
   if (!is_ours) return on_garbage(peer);
   if (const auto* const answer = std::get_if<verbs::Answer>(&message)) {
-    return reader_->on_answer(peer, *answer);
+    return reader_->links().on_answer(peer, *answer);
   }
-  reader_->on_refusal(peer, std::get<verbs::Refusal>(message));
+  reader_->links().on_refusal(peer, std::get<verbs::Refusal>(message));
 }
 
 void VerbsReads::on_reading(const verbs::Reading& reading) {
@@ -187,8 +217,8 @@ void VerbsReads::on_reading(const verbs::Reading& reading) {
 
 // Politely to a reader; an owner of another version has refused us already.
 void VerbsReads::on_other_version(PeerId peer) {
-  if (reader_->knows(peer)) {
-    return reader_->on_garbage(
+  if (reader_->links().knows(peer)) {
+    return reader_->links().on_garbage(
         peer, {ErrorCode::kVersion, 0, "verbs: the owner speaks another version of the exchange"});
   }
   const auto said = messages_.send(
@@ -198,35 +228,39 @@ void VerbsReads::on_other_version(PeerId peer) {
 
 void VerbsReads::on_garbage(PeerId peer) {
   log::warn("verbs_garbage", {{"peer", peer}});
-  if (reader_->knows(peer)) {
-    return reader_->on_garbage(
+  if (reader_->links().knows(peer)) {
+    return reader_->links().on_garbage(
         peer, {ErrorCode::kInvalid, 0, "verbs: the owner sent what is no message of ours"});
   }
   messages_.hang_up(peer);
 }
 
-void VerbsReads::lose_rail(uint8_t rail, const Error& why) {
-  rails_[rail].is_lost = true;
-  log::warn("verbs_port_lost", {{"port", rails_[rail].adapter->facts().name}, {"error", why}});
+// A port that is down keeps its registrations, so it carries reads again as soon as it is up.
+void VerbsReads::on_port_changed(uint8_t rail) {
+  if (rails_[rail].is_usable()) return reader_->links().on_rail_back(rail);
   owner_->on_rail_lost(rail);
-  reader_->on_rail_lost(rail, why);
+  reader_->links().on_rail_lost(rail, {ErrorCode::kDisconnected, 0, "verbs: the port went down"});
+}
+
+void VerbsReads::lose_rail(uint8_t rail, const Error& why) {
+  rails_[rail].why_closed = log::Field("", why).value;
+  log::warn("verbs_port_lost", {{"port", rails_[rail].name}, {"error", why}});
+  owner_->on_rail_lost(rail);
+  reader_->links().on_rail_lost(rail, why);
   Adapter& adapter = *rails_[rail].adapter;
   adapter.leave();
   reopenings_[rail].on_lost(now_ns_, [&adapter] { adapter.close(); });
 }
 
-void VerbsReads::regain_rail(uint8_t rail, std::unique_ptr<Adapter> adapter) {
-  const auto woken = reactor_ == nullptr ? Result<void>() : adapter->wake(*reactor_);
-  if (!woken) {
-    log::warn("verbs_port_lost", {{"port", adapter->facts().name}, {"error", woken.error()}});
-    adapter->leave();
-    rails_[rail].adapter = std::move(adapter);
-    return reopenings_[rail].on_lost(now_ns_, [&lost = *rails_[rail].adapter] { lost.close(); });
-  }
-  rails_[rail].adapter = std::move(adapter);
-  rails_[rail].is_lost = false;
-  log::info("verbs_port_back", {{"port", rails_[rail].adapter->facts().name}});
-  reader_->on_rail_back(rail);
+void VerbsReads::regain_rail(uint8_t index, std::unique_ptr<Adapter> adapter) {
+  verbs::Rail& rail = rails_[index];
+  rail.adapter = std::move(adapter);
+  rail.name = rail.adapter->facts().name;
+  const auto woken = reactor_ == nullptr ? Result<void>() : rail.adapter->wake(*reactor_);
+  if (!woken) return lose_rail(index, woken.error());
+  rail.why_closed.clear();
+  log::info("verbs_port_back", {{"port", rail.name}});
+  reader_->links().on_rail_back(index);
 }
 
 }  // namespace obj

@@ -18,6 +18,7 @@
 #include "fabric/read_transport.hh"
 #include "fabric/verbs/cells.hh"
 #include "fabric/verbs/ibv_adapter.hh"
+#include "fabric/verbs/rail_tester.hh"
 #include "fabric/verbs/rails.hh"
 #include "fabric/verbs/read_owner.hh"
 #include "fabric/verbs/reader.hh"
@@ -29,6 +30,8 @@ namespace obj {
 struct VerbsReadsOptions {
   std::string devices;  // as PortWishes::devices
   std::string address;  // "HOST:PORT" that other nodes reach this one at: whose port is preferred
+  std::optional<verbs::GidPrefix> within{};  // as PortWishes::within
+  std::optional<uint16_t> pkey{};            // as PortWishes::pkey
   verbs::AdapterOptions adapter{};
   verbs::ReaderOptions reader{};
   verbs::OwnerLimits owner{};
@@ -50,14 +53,16 @@ class VerbsReads final : public EventSource, public MessageHandler {
                                                       verbs::AdapterEvents& events)>;
 
   // Looks for devices and registers the memory of `table`. `messages` calls this: the transport of
-  // one service, kept for it alone. On failure: a sentence with cause and mend.
+  // one service, kept for it alone. Ports that are not usable yet are opened when they are, so
+  // has_port() may be false. On failure: a sentence with cause and mend.
   static std::expected<std::unique_ptr<VerbsReads>, std::string> create(
       const VerbsReadsOptions& options, MessageTransport& messages, verbs::IdentityOf identity,
       const verbs::SharedTable& table, ReadCompletions& completions);
-  // With as many adapters of the caller's making.
+  // With adapters of the caller's making. A rail whose `why_closed` is set is opened later.
   static std::expected<std::unique_ptr<VerbsReads>, std::string> create_over(
-      const VerbsReadsOptions& options, uint8_t rails, OpenRail open, MessageTransport& messages,
-      verbs::IdentityOf identity, const verbs::SharedTable& table, ReadCompletions& completions);
+      const VerbsReadsOptions& options, verbs::Rails rails, OpenRail open,
+      MessageTransport& messages, verbs::IdentityOf identity, const verbs::SharedTable& table,
+      ReadCompletions& completions);
   ~VerbsReads() override;
 
   // Is told what others say that they read here. Without it nobody is.
@@ -68,9 +73,14 @@ class VerbsReads final : public EventSource, public MessageHandler {
   ReadTransport& transport() { return *reader_; }
   const verbs::Reader& reader() const { return *reader_; }
   const verbs::ReadOwner& owner() const { return *owner_; }
-  // The ports in use: "rxe0:1 RoCEv2 IPv4 10.99.0.1 (has the address of listen)".
+  // The ports, each with its address and settings, or with why it is not usable.
   std::string ports_text() const;
-  bool has_port() const;  // at least one of them is not lost
+  bool has_port() const;  // at least one of them is usable
+  // Connects to the node if need be, and reads from it over each rail. Calls `done` once, from a
+  // later step(), within 5 s plus 3 s for each rail.
+  void test_rails(const SourceNode& node, const std::string& address, RailTestsDone done) {
+    tester_->start(node, address, std::move(done));
+  }
 
   // Sends what was posted, as the next progress() would. Reads that cannot be sent complete.
   void flush() { reader_->work(); }
@@ -94,6 +104,7 @@ class VerbsReads final : public EventSource, public MessageHandler {
     void on_work_done(uint64_t tag, const Result<void>& result) override {
       reads_.reader_->on_work_done(tag, result);
     }
+    void on_port_changed() override { reads_.on_port_changed(rail_); }
     void on_lost(const Error& why) override { reads_.lose_rail(rail_, why); }
 
    private:
@@ -106,8 +117,9 @@ class VerbsReads final : public EventSource, public MessageHandler {
   void on_reading(const verbs::Reading& reading);
   void on_other_version(PeerId peer);
   void on_garbage(PeerId peer);
+  void on_port_changed(uint8_t rail);
   void lose_rail(uint8_t rail, const Error& why);
-  void regain_rail(uint8_t rail, std::unique_ptr<verbs::Adapter> adapter);
+  void regain_rail(uint8_t index, std::unique_ptr<verbs::Adapter> adapter);
   void look_for_rails();
 
   // How often it is looked whether the devices are there still, or again.
@@ -125,6 +137,7 @@ class VerbsReads final : public EventSource, public MessageHandler {
   verbs::Rails rails_;
   std::unique_ptr<verbs::ReadOwner> owner_;  // these two have queues of the rails' adapters
   std::unique_ptr<verbs::Reader> reader_;
+  std::unique_ptr<verbs::RailTester> tester_;
   std::vector<verbs::Reopening> reopenings_;  // one a rail; last, for it waits for its threads
 };
 

@@ -3,6 +3,7 @@
 #pragma once
 
 #include <cstdint>
+#include <optional>
 #include <string>
 #include <vector>
 
@@ -10,6 +11,7 @@
 #include "client/session/layout.hh"
 #include "fabric/pull/pull_class.hh"
 #include "fabric/pull/pull_options.hh"
+#include "fabric/verbs/gid.hh"
 #include "spill/segment_format.hh"
 #include "store/arena.hh"
 
@@ -43,8 +45,15 @@ struct ClusterConfig {
   std::string net_devices;     // UCX_NET_DEVICES; empty: chosen by the fabric
   std::string ucx_transports;  // UCX_TLS; empty: TCP
   Transport transport = Transport::kAuto;
-  std::string rdma_device;         // ports for verbs, e.g. "mlx5_0:1"; empty: one, chosen
-  uint8_t rdma_traffic_class = 0;  // of RoCEv2 packets
+  std::string rdma_device;  // ports for verbs, e.g. "mlx5_0:1"; empty: one, chosen
+  std::optional<verbs::GidPrefix> rdma_address;  // the RoCE addresses to use; empty: any
+  std::optional<uint16_t> rdma_pkey;             // empty: the first with full membership
+  std::optional<uint8_t> rdma_traffic_class;     // of RoCEv2 packets; empty: the port's
+  uint32_t rdma_service_level = 0;
+  bool rdma_relaxed_ordering = true;
+  uint32_t rdma_lanes = 2;
+  uint32_t rdma_timeout = 16;  // 4.096 us times two to this power
+  uint32_t rdma_retries = 6;
   PullOptions pull;
   PullBandwidth pull_bandwidth;
   bool same_host = true;           // daemons on one host read from each other's memory

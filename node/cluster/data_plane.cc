@@ -22,7 +22,15 @@ VerbsReadsOptions verbs_options(const ClusterConfig& config, const std::string& 
   VerbsReadsOptions options;
   options.devices = config.rdma_device;
   options.address = address;
+  options.within = config.rdma_address;
+  options.pkey = config.rdma_pkey;
   options.adapter.traffic_class = config.rdma_traffic_class;
+  options.adapter.service_level = static_cast<uint8_t>(config.rdma_service_level);
+  options.adapter.has_relaxed_ordering = config.rdma_relaxed_ordering;
+  options.adapter.timeout_exponent = static_cast<uint8_t>(config.rdma_timeout);
+  options.adapter.retries = static_cast<uint8_t>(config.rdma_retries);
+  options.reader.lanes = config.rdma_lanes;
+  options.reader.hurry_ns = verbs::hurry_ns_for(options.adapter.timeout_exponent);
   options.seed = seed;
   return options;
 }
@@ -48,6 +56,11 @@ class DataPlane::Impl {
         verbs_options(config, fabric.listen_address(), seed), fabric.transport(Service::kVerbs),
         [&fabric](PeerId peer) { return fabric.identity(peer); }, memory_, completions);
     if (!verbs) return std::unexpected(verbs.error());
+    if (!(*verbs)->has_port()) {
+      const std::string why = "no usable RDMA port yet: " + (*verbs)->ports_text();
+      if (!may_fall_back) return std::unexpected(why);
+      note_downgrade(why);
+    }
     verbs_ = std::move(*verbs);
     verbs_->attach(parts.source);
     const verbs::Reader& reader = verbs_->reader();
@@ -56,6 +69,12 @@ class DataPlane::Impl {
         [&reader](SourceNode node) { return reader.trouble(node); }, ucx_.transport());
     fabric.attach(Service::kVerbs, *verbs_);
     return {};
+  }
+
+  void note_downgrade(const std::string& why) {
+    log::warn("transport_downgrade", {{"to", "ucx"}, {"why", why}});
+    at_start_ = {
+        .is_everywhere = true, .count = 1, .last = verbs::Downgrade{0, why, monotonic_ns()}};
   }
 
   // Other nodes are told why this one cannot be read over verbs.
@@ -96,12 +115,10 @@ std::expected<std::unique_ptr<DataPlane>, std::string> DataPlane::create(
     const bool has_devices = !config.rdma_device.empty() || !verbs::list_devices().empty();
     const auto level = without_verbs(config.transport, has_devices, why);
     if (!level) return std::unexpected(level.error());
-    const bool is_downgrade = *level == log::Level::kWarn;
-    log::write(*level, is_downgrade ? "transport_downgrade" : "transport",
-               {{"to", "ucx"}, {"why", why}});
-    if (is_downgrade) {
-      impl->at_start_ = {
-          .is_everywhere = true, .count = 1, .last = verbs::Downgrade{0, why, monotonic_ns()}};
+    if (*level == log::Level::kWarn) {
+      impl->note_downgrade(why);
+    } else {
+      log::write(*level, "transport", {{"to", "ucx"}, {"why", why}});
     }
     impl->refuse_verbs(parts.fabric, why);
   }
@@ -147,7 +164,7 @@ std::string DataPlane::text() const {
   }
   if (!impl_->verbs_->has_port()) {
     const std::string gone = impl_->verbs_->ports_text();
-    return impl_->transport_ == Transport::kAuto ? "ucx (auto: verbs had " + gone + ")"
+    return impl_->transport_ == Transport::kAuto ? "ucx (auto: verbs waits for " + gone + ")"
                                                  : "none: verbs had " + gone;
   }
   std::string text = "verbs over " + impl_->verbs_->ports_text();
@@ -171,7 +188,14 @@ verbs::Downgrades DataPlane::downgrades() const {
   if (impl_->verbs_ == nullptr) return impl_->at_start_;
   verbs::Downgrades now = impl_->fallback_.downgrades();
   now.is_everywhere = impl_->transport_ == Transport::kAuto && !impl_->verbs_->has_port();
+  now.count += impl_->at_start_.count;
+  if (!now.last) now.last = impl_->at_start_.last;
   return now;
+}
+
+void DataPlane::test_rails(const SourceNode& node, const std::string& address, RailTestsDone done) {
+  if (impl_->verbs_ == nullptr) return done({});
+  impl_->verbs_->test_rails(node, address, std::move(done));
 }
 
 }  // namespace obj

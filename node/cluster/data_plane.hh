@@ -16,6 +16,7 @@
 #include "fabric/read_transport.hh"
 #include "fabric/ucx/ucx_fabric.hh"
 #include "fabric/verbs/downgrades.hh"
+#include "fabric/verbs/rail_test.hh"
 #include "node/base/config.hh"
 #include "store/object_table.hh"
 
@@ -64,6 +65,8 @@ class DataPlane {
   std::vector<ReadPath> paths() const;
   // From verbs to UCX, with Transport::kAuto.
   verbs::Downgrades downgrades() const;
+  // As VerbsReads::test_rails(). A node without verbs calls `done` at once, with no result.
+  void test_rails(const SourceNode& node, const std::string& address, RailTestsDone done);
 
  private:
   class Impl;

@@ -11,8 +11,9 @@
 int main(int argc, char** argv) {
   if (!obj::select_test_cases(argc, argv)) return 2;
   const auto ports = obj::verbs::choose_ports(obj::verbs::list_devices(), {});
-  if (!ports) {
-    std::printf("skipped: %s\n", ports.error().c_str());
+  const std::string why = ports ? ports->front().obstacle : ports.error();
+  if (!why.empty()) {
+    std::printf("skipped: %s\n", why.c_str());
     return 77;
   }
   return RUN_ALL_TESTS();

@@ -114,7 +114,7 @@ struct VerbsPeer {
       return open_port({table.arena(), table.table(), scratch}, options, events);
     };
     auto made = VerbsReads::create_over(
-        options.verbs, 1, open, fabric->transport(Service::kVerbs),
+        options.verbs, verbs::Rails(1), open, fabric->transport(Service::kVerbs),
         [this](PeerId peer) { return fabric->identity(peer); }, table, completions);
     if (!made) ADD_FAILURE() << made.error();
     reads = std::move(*made);

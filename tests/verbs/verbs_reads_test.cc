@@ -74,6 +74,7 @@ TEST(VerbsReads, brings_exactly_the_bytes_asked_for) {
 TEST(VerbsReads, a_completion_that_comes_while_awake_is_one_event) {
   struct : verbs::AdapterEvents {
     void on_work_done(uint64_t, const Result<void>& result) override { done += result.has_value(); }
+    void on_port_changed() override {}
     void on_lost(const Error&) override {}
     int done = 0;
   } events;
@@ -84,18 +85,19 @@ TEST(VerbsReads, a_completion_that_comes_while_awake_is_one_event) {
   ASSERT_TRUE(adapter.has_value()) << adapter.error();
   ASSERT_TRUE((*adapter)->wake(reactor));
   const verbs::GidEntry gid = (*adapter)->facts().gids.front();
-  // Each queue that is connected is an event too.
-  const auto is_connected = [&](auto& queue) {
+  // Each queue that is made or connected is an event too.
+  const auto succeeds = [&](const auto& outcome) {
     while (reactor.run_once(1000) == 0) {
     }
-    const auto connected = queue->connected();
-    return connected && *connected;
+    const auto told = outcome();
+    return told && *told;
   };
   auto reading = (*adapter)->make_reading(gid).value();
+  ASSERT_TRUE(succeeds([&] { return reading->created(); }));
   const auto serving = (*adapter)->make_serving(gid, reading->address()).value();
-  ASSERT_TRUE(is_connected(serving));
+  ASSERT_TRUE(succeeds([&] { return serving->connected(); }));
   ASSERT_TRUE(reading->connect(serving->address()));
-  ASSERT_TRUE(is_connected(reading));
+  ASSERT_TRUE(succeeds([&] { return reading->connected(); }));
 
   ASSERT_TRUE((*adapter)->arm());
   const verbs::MemoryLayout& remote = (*adapter)->memory().table;

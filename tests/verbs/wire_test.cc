@@ -31,6 +31,7 @@ TEST(Wire, whose_far_end_is_silent_does_not_hold_the_reactor_thread_up) {
   const Mapping scratch = test_memory(4096);
   struct : verbs::AdapterEvents {
     void on_work_done(uint64_t, const Result<void>&) override {}
+    void on_port_changed() override {}
     void on_lost(const Error&) override {}
   } events;
   const auto port = verbs::choose_ports(verbs::list_devices(), {.devices = "rxa", .address = {}});

@@ -20,6 +20,7 @@
 #include "tools/daemon/secret_file.hh"
 #include "tools/daemon/setting.hh"
 #include "tools/daemon/ucx_settings.hh"
+#include "tools/objd/rdma_values.hh"
 
 namespace obj {
 namespace {
@@ -236,14 +237,27 @@ std::vector<Setting> cluster_settings_of(ClusterConfig& cluster) {
       {"rdma_device",
        "ports for verbs: mlx5_0, mlx5_0:1, several with commas, all; empty: one, chosen by objd",
        "", [&](const std::string& value) { return apply_names(value, cluster.rdma_device); }},
-      {"rdma_traffic_class", "traffic class of RoCEv2 packets (DSCP << 2), as the network wants it",
-       "0",
+      {"rdma_address", "subnet of the RoCE addresses to use, as 10.1.0.0/16; empty: any", "",
+       [&](const std::string& value) { return apply_rdma_address(value, cluster.rdma_address); }},
+      {"rdma_pkey", "InfiniBand partition key, as 0x8001; auto: the first with full membership",
+       "auto", [&](const std::string& value) { return apply_pkey(value, cluster.rdma_pkey); }},
+      {"rdma_service_level", "InfiniBand service level; on RoCE, the Ethernet priority", "0",
        [&](const std::string& value) {
-         uint32_t number = 0;
-         if (Problem problem = apply_number(value, 0, 255, number)) return problem;
-         cluster.rdma_traffic_class = static_cast<uint8_t>(number);
-         return Problem();
+         return apply_number(value, 0, 15, cluster.rdma_service_level);
        }},
+      {"rdma_traffic_class",
+       "traffic class of RoCEv2 packets (DSCP << 2); auto: the port's, else 0", "auto",
+       [&](const std::string& value) {
+         return apply_traffic_class(value, cluster.rdma_traffic_class);
+       }},
+      {"rdma_relaxed_ordering", "let the card reorder its PCIe accesses to the arena", "true",
+       [&](const std::string& value) { return apply_bool(value, cluster.rdma_relaxed_ordering); }},
+      {"rdma_lanes", "queue pairs to each node that is read from; at least one for each port", "2",
+       [&](const std::string& value) { return apply_number(value, 1, 16, cluster.rdma_lanes); }},
+      {"rdma_timeout", "a queue pair resends after 4.096 us times 2 to this power", "16",
+       [&](const std::string& value) { return apply_number(value, 8, 22, cluster.rdma_timeout); }},
+      {"rdma_retries", "how often a queue pair resends before it fails", "6",
+       [&](const std::string& value) { return apply_number(value, 0, 7, cluster.rdma_retries); }},
       {"object_chunk_size", "how much of an object one read brings", "1M",
        [&](const std::string& value) { return apply_chunk_size(value, cluster.pull); }},
       {"max_bytes_in_flight", "bytes that reads of other nodes may have under way", "256M",

@@ -17,7 +17,7 @@ inline QueueAddress sample_address(uint32_t number) {
 }
 
 inline Offer sample_offer() {
-  return {.number = 3, .lanes = {{0, sample_address(17)}, {5, sample_address(18)}}};
+  return {.number = 3, .lanes = {{0, sample_address(17)}, {5, sample_address(18), 0xdeadbeef, 7}}};
 }
 
 inline Answer sample_answer() {

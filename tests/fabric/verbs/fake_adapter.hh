@@ -4,7 +4,8 @@
 //
 // Fault model: a work completes late, in order, and writes its bytes any time before that; it
 // fails, and everything after it with it; a queue cannot be made, connected or posted to, or is
-// connected late; a device is lost; a peer goes down at any moment, with what was sent to it.
+// connected late; a destroyed one is released late, and writes until then; a device is lost; a peer
+// goes down at any moment, with what was sent to it.
 #pragma once
 
 #include <gtest/gtest.h>
@@ -30,6 +31,7 @@ struct FakeWire {
   double fail_works = 0;  // probabilities
   double fail_calls = 0;
   double delay_connects = 0;  // to the next look at it
+  double delay_releases = 0;  // to the next carry_out()
   std::set<Gid> silent;       // nobody answers for these yet, so queues to them are not connected
   uint32_t last_queue_number = 0;
   std::set<uint32_t> serving;  // queue numbers of living ones
@@ -81,6 +83,12 @@ class FakeAdapter final : public Adapter {
   }
   // Some of what was posted is done.
   void carry_out() {
+    std::erase_if(destroyed_, [this](const Destroyed& queue) {
+      for (const ReadWork& work : queue.posted) std::memset(work.local, 0xdd, work.size_bytes);
+      if (wire_.happens(wire_.delay_releases)) return false;
+      queue.is_released->store(true);
+      return true;
+    });
     const std::vector<Reading*> all(readings_.begin(), readings_.end());
     for (Reading* reading : all) {
       if (readings_.contains(reading)) reading->progress();
@@ -115,7 +123,16 @@ class FakeAdapter final : public Adapter {
         : adapter_(adapter), address_(address) {
       adapter_.readings_.insert(this);
     }
-    ~Reading() override { adapter_.readings_.erase(this); }
+    ~Reading() override {
+      adapter_.readings_.erase(this);
+      if (adapter_.wire_.happens(adapter_.wire_.delay_releases)) {
+        adapter_.destroyed_.push_back({posted_, is_released_});
+      } else {
+        is_released_->store(true);
+      }
+    }
+    std::optional<Result<void>> created() override { return adapter_.wire_.connected_to({}); }
+    QueueReleased released() const override { return is_released_; }
     QueueAddress address() const override { return address_; }
     Result<void> connect(const QueueAddress& partner) override {
       if (adapter_.wire_.happens(adapter_.wire_.fail_calls)) return std::unexpected(failure());
@@ -160,6 +177,11 @@ class FakeAdapter final : public Adapter {
     bool is_connected_ = false;
     std::deque<ReadWork> posted_;
     bool is_broken_ = false;
+    std::shared_ptr<std::atomic<bool>> is_released_ = std::make_shared<std::atomic<bool>>(false);
+  };
+  struct Destroyed {
+    std::deque<ReadWork> posted;
+    std::shared_ptr<std::atomic<bool>> is_released;
   };
 
   static Error failure() { return {ErrorCode::kDisconnected, 0, "fake"}; }
@@ -186,6 +208,7 @@ class FakeAdapter final : public Adapter {
   AdapterFacts facts_;
   NodeMemory memory_;
   std::set<Reading*> readings_;
+  std::vector<Destroyed> destroyed_;
 };
 
 // Messages between the nodes of one test, delivered when the test says so.

@@ -53,23 +53,23 @@ std::vector<uint32_t> indexes(const std::vector<GidEntry>& entries) {
 }
 
 TEST(Gid, is_ranked_ipv4_before_ipv6_before_link_local_before_version_1) {
-  EXPECT_EQ(indexes(ranked(table(), std::nullopt)), (std::vector<uint32_t>{3, 5, 1, 0}));
+  EXPECT_EQ(indexes(ranked(table(), std::nullopt)), (std::vector<uint32_t>{3, 7, 5, 1, 0}));
 }
 
-TEST(Gid, that_is_preferred_stands_for_its_kind) {
-  EXPECT_EQ(indexes(ranked(table(), kOtherIpv4)), (std::vector<uint32_t>{7, 5, 1, 6}));
+TEST(Gid, that_is_preferred_is_the_first_of_its_kind) {
+  EXPECT_EQ(indexes(ranked(table(), kOtherIpv4)), (std::vector<uint32_t>{7, 3, 5, 1, 6}));
 }
 
-// An address that was taken away and given again, another that was changed, and one that is gone.
-TEST(Gid, is_followed_to_its_new_place_in_the_table) {
-  const std::vector<GidEntry> known{{kIpv4, GidKind::kRoceV2Ipv4, 3},
-                                    {kGlobal, GidKind::kRoceV2Ipv6, 5},
-                                    {kIpv4, GidKind::kRoceV1, 2}};
-  const Gid other = gid({0x20, 1, 0xd, 0xb8}, {2});
-  const std::vector<GidEntry> now{{kOtherIpv4, GidKind::kRoceV2Ipv4, 1},
-                                  {other, GidKind::kRoceV2Ipv6, 4},
-                                  {kIpv4, GidKind::kRoceV2Ipv4, 9}};
-  EXPECT_EQ(renewed(known, now), (std::vector<GidEntry>{now[2], now[1], known[2]}));
+TEST(Gid, outside_of_the_configured_subnet_is_left_out) {
+  EXPECT_EQ(indexes(ranked(table(), kIpv4, parse_prefix("192.168.0.0/21"))),
+            (std::vector<uint32_t>{7, 6}));
+  EXPECT_EQ(indexes(ranked(table(), kIpv4, parse_prefix("2001:db8::/32"))),
+            (std::vector<uint32_t>{5, 4}));
+  EXPECT_TRUE(ranked(table(), kIpv4, parse_prefix("192.168.0.0/22")).empty());
+  EXPECT_TRUE(ranked(table(), kIpv4, parse_prefix("192.168.7.2")).empty());
+  for (const char* bad : {"", "storage", "10.0.0.0/33", "10.0.0.0/", "::/129", "10.0/16"}) {
+    EXPECT_FALSE(parse_prefix(bad).has_value()) << bad;
+  }
 }
 
 }  // namespace

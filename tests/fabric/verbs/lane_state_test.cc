@@ -14,6 +14,10 @@ struct TestLane : LaneState {
       : LaneState(
             candidates,
             {.connect_ns = 100 * kMs, .retry_least_ns = 50 * kMs, .retry_most_ns = 400 * kMs}) {}
+  void on_offered(uint64_t now_ns) {
+    on_creating(now_ns);
+    LaneState::on_offered(now_ns);
+  }
   void come_up(uint64_t now_ns) {
     on_offered(now_ns);
     on_connected();
@@ -56,6 +60,16 @@ TEST(LaneState, keeps_the_gid_that_worked) {
   EXPECT_EQ(lane.candidate(), 1u);
   lane.start_over();
   EXPECT_EQ(lane.candidate(), 0u) << "the best one is tried again";
+}
+
+TEST(LaneState, asks_for_the_owners_other_ports_in_turn_with_the_best) {
+  TestLane lane(1);
+  for (const int choice : {0, 1, 0, 2, 0, 3}) {
+    EXPECT_EQ(lane.choice(), choice);
+    lane.on_offered(0);
+    lane.fail(0);
+    lane.tick(lane.next_ns());
+  }
 }
 
 TEST(LaneState, is_overdue_when_no_probe_comes) {

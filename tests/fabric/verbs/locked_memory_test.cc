@@ -3,6 +3,11 @@
 
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
+#include <sys/resource.h>
+
+#include <fstream>
+
+#include "tests/temp_dir.hh"
 
 namespace obj::verbs::locked_memory_test {
 namespace {
@@ -33,6 +38,24 @@ TEST(LockedMemory, that_lacks_is_told_in_numbers_with_what_mends_it) {
                            "ulimit -l unlimited", "memlock=-1"}) {
     EXPECT_THAT(*text, HasSubstr(part));
   }
+}
+
+TEST(LockedMemory, is_limited_for_the_root_of_a_user_namespace) {
+  const TempDir process;
+  std::ofstream(process.file("status")) << "CapEff:\t000001ffffffffff\n";
+  std::ofstream(process.file("uid_map")) << "         0          0 4294967295\n";
+  EXPECT_TRUE(LockedMemory::read(process.path()).is_unlimited);
+  std::ofstream(process.file("uid_map")) << "         0       1000          1\n";
+  EXPECT_FALSE(LockedMemory::read(process.path()).is_unlimited);
+}
+
+TEST(LockedMemory, has_its_soft_limit_raised_to_the_hard_one) {
+  rlimit limit{};
+  ASSERT_EQ(::getrlimit(RLIMIT_MEMLOCK, &limit), 0);
+  limit.rlim_cur = 1;
+  ASSERT_EQ(::setrlimit(RLIMIT_MEMLOCK, &limit), 0);
+  raise_locked_memory_limit();
+  EXPECT_EQ(LockedMemory::read().limit_bytes, limit.rlim_max);
 }
 
 TEST(LockedMemory, is_read_of_this_process) {

@@ -3,21 +3,24 @@
 gtest_programs += {
   'folder': 'fabric/verbs',
   'tests': [
+    'cards',
     'exchange_wire',
     'fallback_reads',
     'gid',
     'lane_state',
     'locked_memory',
-    'pair_connector',
     'pair_terms',
     'port_choice',
     'read_window',
     'reopening',
+    'thread_pool',
     'verbs_reads',
   ],
+  'sources': files('fake_libibverbs.cc'),
   'dependencies': [verbs_dep, store_dep],
   'options': {'suite': 'unit'},
   'options_of': {
-    'pair_connector': with_threads,
+    'cards': with_threads + {'timeout': 300},
+    'thread_pool': with_threads,
   },
 }

@@ -39,18 +39,39 @@ std::vector<std::string> names(const std::vector<ChosenPort>& ports) {
   return result;
 }
 
-TEST(PortChoice, takes_one_port_that_with_the_address_of_the_node) {
+TEST(PortChoice, takes_the_fastest_port_and_among_equals_that_with_the_address) {
+  const DeviceInfo devices[] = {device("slow", {active(1, "10.0.0.1", 25)}),
+                                device("fast", {active(1, "10.1.0.1", 400)}),
+                                device("storage", {active(1, "10.2.0.1", 400)})};
+  const auto chosen = [&](const char* address) {
+    return names(*choose_ports(devices, {.devices = "", .address = gid_of_address(address)}));
+  };
+  EXPECT_EQ(chosen("10.2.0.1"), std::vector<std::string>{"storage:1"});
+  EXPECT_EQ(chosen("10.0.0.1"), std::vector<std::string>{"fast:1"});
+}
+
+TEST(PortChoice, warns_of_a_faster_port_that_is_not_named) {
+  const DeviceInfo devices[] = {device("slow", {active(1, "10.0.0.1", 25)}),
+                                device("fast", {active(1, "10.1.0.1", 400)})};
+  EXPECT_THAT(faster_port_unused(devices, *choose_ports(devices, {"slow", {}})).value_or(""),
+              HasSubstr("fast:1 has 400 Gbit/s"));
+  EXPECT_EQ(faster_port_unused(devices, *choose_ports(devices, {"all", {}})), std::nullopt);
+}
+
+TEST(PortChoice, takes_the_port_in_the_configured_subnet_although_it_is_slower) {
   const DeviceInfo devices[] = {device("fast", {active(1, "10.1.0.1", 400)}),
                                 device("storage", {active(1, "10.2.0.1", 100)})};
-  EXPECT_EQ(names(*choose_ports(devices, {.devices = "", .address = gid_of_address("10.2.0.1")})),
-            std::vector<std::string>{"storage:1"});
-  EXPECT_EQ(names(*choose_ports(devices, {})), std::vector<std::string>{"fast:1"});
+  const PortWishes wishes{.devices = "", .address = {}, .within = parse_prefix("10.2.0.0/16")};
+  EXPECT_EQ(names(*choose_ports(devices, wishes)), std::vector<std::string>{"storage:1"});
 }
 
 TEST(PortChoice, takes_the_port_that_the_kernel_has_the_address_on) {
   DeviceInfo mlx = device("mlx5_0", {active(1, "0.0.0.1"), active(2, "0.0.0.2")});
-  for (PortInfo& port : mlx.ports) port.gids.front().kind = GidKind::kInfiniband;
-  const DeviceInfo devices[] = {device("fast", {active(1, "10.9.0.1", 400)}), mlx};
+  for (PortInfo& port : mlx.ports) {
+    port.gids.front().kind = GidKind::kInfiniband;
+    port.is_ethernet = false;
+  }
+  const DeviceInfo devices[] = {device("fast", {active(1, "10.9.0.1")}), mlx};
   const auto chosen = choose_ports(
       devices,
       {.devices = "", .address = gid_of_address("10.2.0.1"), .has_address = PortName{"mlx5_0", 2}});
@@ -72,28 +93,16 @@ TEST(PortChoice, takes_the_ports_that_are_named) {
   EXPECT_EQ(chosen("all"), (std::vector<std::string>{"a:1", "a:2", "b:1"}));
 }
 
-// An interface and a VLAN on it have one table of GIDs.
-TEST(PortChoice, opens_a_port_with_the_address_that_it_was_chosen_for) {
-  PortInfo port = active(1, "192.168.0.7");
-  port.gids.push_back(ipv4("10.0.100.7", 5));
-  const DeviceInfo devices[] = {device("other", {active(1, "10.9.0.1", 400)}),
-                                device("mlx5_0", {port})};
-  for (const char* address : {"10.0.100.7", "192.168.0.7"}) {
-    const PortWishes wishes{.devices = "", .address = gid_of_address(address)};
-    const auto first = choose_ports(devices, wishes);
-    const auto again = choose_again(devices, first->front(), wishes);
-    EXPECT_EQ(names({*again}), std::vector<std::string>{"mlx5_0:1"});
-    EXPECT_EQ(to_text(again->gids.front().gid), address);
-  }
-}
-
-TEST(PortChoice, takes_the_gids_that_a_port_has_come_back_with) {
+TEST(PortChoice, replaces_a_port_that_is_gone_only_if_nobody_named_it_and_by_no_slower_one) {
   const DeviceInfo before[] = {device("mlx5_0", {active(1, "10.1.0.7")})};
-  const auto first = choose_ports(before, {});
-  const DeviceInfo after[] = {device("mlx5_0", {active(1, "10.2.0.7")})};
-  EXPECT_EQ(to_text(choose_again(after, first->front(), {})->gids.front().gid), "10.2.0.7");
-  const DeviceInfo without[] = {device("mlx5_1", {active(1, "10.1.0.7")})};
-  EXPECT_THAT(choose_again(without, first->front(), {}).error(), HasSubstr("mlx5_0:1"));
+  const DeviceInfo equal[] = {device("mlx5_1", {active(1, "10.1.0.7")})};
+  const DeviceInfo slower[] = {device("mlx5_1", {active(1, "10.1.0.7", 25)})};
+  const ChosenPort automatic = choose_ports(before, {})->front();
+  const ChosenPort named = choose_ports(before, {"mlx5_0", {}})->front();
+  EXPECT_EQ(choose_again(before, named)->name(), "mlx5_0:1");
+  EXPECT_EQ(choose_again(equal, automatic)->name(), "mlx5_1:1");
+  EXPECT_THAT(choose_again(slower, automatic).error(), HasSubstr("mlx5_0:1"));
+  EXPECT_THAT(choose_again(equal, named).error(), HasSubstr("mlx5_0:1"));
 }
 
 TEST(PortChoice, names_every_candidate_with_what_is_wrong) {
@@ -103,12 +112,12 @@ TEST(PortChoice, names_every_candidate_with_what_is_wrong) {
   PortInfo nameless = active(2, "10.1.0.2");
   nameless.gids.clear();
   DeviceInfo iwarp = device("siw0", {active(1, "10.3.0.1")});
-  iwarp.has_queue_pairs = false;
+  iwarp.family = DeviceFamily::kIwarp;
   DeviceInfo locked;
   locked.name = "mlx5_3";
   locked.problem = "cannot be opened: Permission denied";
   const DeviceInfo devices[] = {device("mlx5_0", {down, nameless}), iwarp, locked};
-  const auto none = choose_ports(devices, {});
+  const auto none = choose_ports(devices, {"siw0", {}});
   ASSERT_FALSE(none.has_value());
   for (const char* part : {"mlx5_0:1 (port is not active: PORT_DOWN)", "mlx5_0:2 (no GID",
                            "siw0:1 (iWARP", "mlx5_3 (cannot be opened: Permission denied)"}) {
@@ -121,45 +130,47 @@ TEST(PortChoice, names_every_candidate_with_what_is_wrong) {
 
 TEST(PortChoice, refuses_more_ports_than_can_be_used) {
   std::vector<DeviceInfo> devices;
-  for (const char* name : {"a", "b", "c", "d", "e"}) {
-    devices.push_back(device(name, {active(1, "10.1.0.1")}));
+  for (size_t i = 0; i <= kPortsMax; i++) {
+    devices.push_back(device(std::to_string(i).c_str(), {active(1, "10.1.0.1")}));
   }
-  EXPECT_FALSE(choose_ports(devices, {.devices = "all", .address = {}}).has_value());
-  EXPECT_EQ(choose_ports(devices, {.devices = "a,b,c,d", .address = {}})->size(), kPortsMax);
+  EXPECT_THAT(choose_ports(devices, {"all", {}}).error(), HasSubstr("at most 16"));
+  devices.front().ports.front().is_active = false;
+  const auto chosen = choose_ports(devices, {"all", {}});
+  EXPECT_EQ(std::ranges::count(*chosen, "", &ChosenPort::obstacle), kPortsMax);
+  EXPECT_EQ(chosen->size(), kPortsMax);
 }
 
 // ---- the owner's side ---------------------------------------------------------------------------
 
-QueueAddress reader(const char* address) {
-  QueueAddress result;
-  result.kind = GidKind::kRoceV2Ipv4;
-  result.gid = *gid_of_address(address);
-  return result;
+OfferedLane reader(const char* address, uint8_t index = 0, const char* rail = "") {
+  return {.index = index,
+          .reader = {.gid = *gid_of_address(address), .kind = GidKind::kRoceV2Ipv4},
+          .rail_id = rail_id(rail)};
 }
 
 AdapterFacts facts(const char* address) { return {.name = address, .gids = {ipv4(address)}}; }
 
-TEST(PortMatch, answers_with_the_port_of_the_readers_subnet) {
+TEST(PortMatch, answers_with_the_port_of_the_readers_subnet_whatever_its_name) {
   const AdapterFacts first = facts("10.1.0.7"), second = facts("10.2.0.7");
-  const AdapterFacts* const ports[] = {&first, &second};
-  EXPECT_EQ(match_port(ports, reader("10.1.0.1"), 0)->port, 0);
-  EXPECT_EQ(match_port(ports, reader("10.1.0.1"), 1)->port, 0);
-  EXPECT_EQ(match_port(ports, reader("10.2.0.1"), 0)->port, 1);
+  const OwnerPort ports[] = {{&first, true}, {&second, true}};
+  EXPECT_EQ(match_port(ports, reader("10.1.0.1", 0))->port, 0);
+  EXPECT_EQ(match_port(ports, reader("10.1.0.1", 1, "10.2.0.7"))->port, 0);
+  EXPECT_EQ(match_port(ports, reader("10.2.0.1", 0))->port, 1);
 }
 
-TEST(PortMatch, takes_turns_among_ports_of_one_subnet) {
+TEST(PortMatch, pairs_ports_of_one_subnet_by_name_or_else_takes_turns) {
   const AdapterFacts first = facts("10.1.0.7"), second = facts("10.1.0.9");
-  const AdapterFacts* const ports[] = {&first, &second};
-  EXPECT_EQ(match_port(ports, reader("10.1.0.8"), 0)->port, 0);
-  EXPECT_EQ(match_port(ports, reader("10.1.0.8"), 1)->port, 1);
+  const OwnerPort ports[] = {{&first, true}, {&second, true}};
+  EXPECT_EQ(match_port(ports, reader("10.1.0.8", 0))->port, 0);
+  EXPECT_EQ(match_port(ports, reader("10.1.0.8", 1))->port, 1);
+  EXPECT_EQ(match_port(ports, reader("10.1.0.8", 0, "10.1.0.9"))->port, 1);
 }
 
 TEST(PortMatch, has_none_of_another_kind_and_leaves_lost_ports_out) {
   const AdapterFacts only = facts("10.1.0.7");
-  const AdapterFacts* const ports[] = {nullptr, &only};
-  EXPECT_EQ(match_port(ports, reader("10.1.0.8"), 0)->port, 1);
-  QueueAddress infiniband;
-  EXPECT_FALSE(match_port(ports, infiniband, 0).has_value());
+  const OwnerPort ports[] = {{}, {&only, false}, {&only, true}};
+  EXPECT_EQ(match_port(ports, reader("10.1.0.8"))->port, 2);
+  EXPECT_FALSE(match_port(ports, OfferedLane{}).has_value());
 }
 
 }  // namespace

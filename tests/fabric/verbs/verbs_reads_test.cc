@@ -35,7 +35,8 @@ class OnceCompletions : public ReadCompletions {
 };
 
 struct FakeNode {
-  FakeNode(FakeWire& wire, SourceNode self) : table(self), messages(self) {
+  FakeNode(FakeWire& wire, SourceNode self, const ReaderOptions& options = {})
+      : table(self), messages(self) {
     const auto open = [this, &wire](uint8_t, std::span<std::byte>,
                                     AdapterEvents& events) -> OpenedAdapter {
       if (!has_device) return std::unexpected("test");
@@ -44,7 +45,7 @@ struct FakeNode {
       return fake;
     };
     auto made = VerbsReads::create_over(
-        {.devices = {}, .address = {}}, 1, open, messages,
+        {.devices = {}, .address = {}, .reader = options}, Rails(1), open, messages,
         [this](PeerId peer) { return messages.identity(peer); }, table, completions);
     reads = std::move(*made);
     reads->attach(leases);
@@ -283,13 +284,66 @@ TEST_F(VerbsReadsOnFakes, a_hurried_read_ends_in_bounded_time) {
   reader.read(1, 0, reader.landing().first(1000));
   reader.reads->progress(64);  // posted: the device has it
   reader.transport().hurry(1);
-  for (int i = 0; i < 300 && reader.completions.done() == 0; i++) {
+  for (int i = 0; i < 700 && reader.completions.done() == 0; i++) {
     now_ns += kMs;
     reader.reads->step(now_ns);  // and the device says nothing
     reader.reads->progress(64);
   }
   ASSERT_EQ(reader.completions.done(), 1u);
   EXPECT_EQ(reader.completions.reads.at(1).error().code, ErrorCode::kCancelled);
+}
+
+TEST_F(VerbsReadsOnFakes, a_cancelled_read_survives_two_timeouts_of_its_queue_pair) {
+  ASSERT_TRUE(run_until([&] { return reader.path() == PathState::kUp; }));
+  reader.read(1, 0, reader.landing().first(1000));
+  reader.reads->progress(64);
+  reader.transport().hurry(1);
+  reader.reads->step(now_ns += 2 * (uint64_t{4096} << AdapterOptions{}.timeout_exponent));
+  ASSERT_TRUE(run_until([&] { return reader.completions.done() == 1; }));
+  EXPECT_TRUE(reader.completions.reads.at(1).has_value());
+}
+
+TEST_F(VerbsReadsOnFakes, a_read_of_a_dropped_queue_ends_only_when_the_device_has_let_go) {
+  ASSERT_TRUE(run_until([&] { return reader.path() == PathState::kUp; }));
+  reader.read(1, 0, reader.landing().first(1000));
+  reader.reads->progress(64);
+  wire.delay_releases = 1;
+  reader.messages.cut(reader.messages.peers().front());
+  turn();
+  ASSERT_TRUE(run_until([&] { return reader.path() == PathState::kUp; }));
+  const uint32_t queues = wire.last_queue_number;
+  reader.transport().hurry(1);
+  EXPECT_FALSE(run_until([&] { return reader.completions.done() == 1; }, 2000));
+  EXPECT_EQ(wire.last_queue_number, queues) << "the cancel broke the lane's next queue pair";
+  wire.delay_releases = 0;
+  ASSERT_TRUE(run_until([&] { return reader.completions.done() == 1; }, 2));
+  EXPECT_EQ(reader.completions.reads.at(1).error().code, ErrorCode::kDisconnected);
+}
+
+TEST_F(VerbsReadsOnFakes, idle_links_beyond_the_limit_are_closed_and_opened_again_by_a_read) {
+  constexpr SourceNode kOther{3, 30};
+  FakeNode other{wire, kOther};
+  FakeNode thrifty{wire, {4, 40}, {.idle_links_max = 1, .idle_ns = 1000 * kMs}};
+  thrifty.messages.know("owner:1", owner.messages);
+  thrifty.messages.know("other:1", other.messages);
+  thrifty.transport().connect(kOwner, "owner:1");
+  const auto run = [&](int turns) {
+    for (int i = 0; i < turns; i++) {
+      turn();
+      other.turn(now_ns);
+      thrifty.turn(now_ns);
+    }
+  };
+  run(100);
+  thrifty.transport().connect(kOther, "other:1");
+  run(800);
+  EXPECT_EQ(owner.reads->owner().readers(), 2u);
+  run(5000);
+  EXPECT_EQ(owner.reads->owner().readers(), 1u);
+  EXPECT_EQ(other.reads->owner().readers(), 1u) << "the last used link stays";
+  thrifty.read(1, 0, thrifty.landing().first(100));
+  run(100);
+  EXPECT_TRUE(thrifty.completions.reads.at(1).has_value());
 }
 
 TEST_F(VerbsReadsOnFakes, a_node_that_is_forgotten_is_hung_up_on_and_its_reads_fail) {
@@ -568,7 +622,7 @@ TEST_F(VerbsReadsOnFakes, random_faults_lose_no_read_and_bring_no_wrong_byte) {
     const bool has_faults = turns % 4000 < 3000;
     wire.fail_works = has_faults ? 0.01 : 0;
     wire.fail_calls = has_faults ? 0.02 : 0;
-    wire.delay_connects = has_faults ? 0.5 : 0;
+    wire.delay_connects = wire.delay_releases = has_faults ? 0.5 : 0;
     if (has_faults && wire.happens(0.002) && !reader.messages.peers().empty()) {
       reader.messages.cut(reader.messages.peers().front());
     }
@@ -600,7 +654,7 @@ TEST_F(VerbsReadsOnFakes, random_faults_lose_no_read_and_bring_no_wrong_byte) {
     reader.completions.reads.clear();
     reader.completions.checks.clear();
   }
-  wire.fail_works = wire.fail_calls = wire.delay_connects = 0;
+  wire.fail_works = wire.fail_calls = wire.delay_connects = wire.delay_releases = 0;
   ASSERT_TRUE(run_until([&] { return reader.completions.done() == where.size(); }));
   ASSERT_TRUE(run_until([&] { return reader.path() == PathState::kUp; }));
   EXPECT_GT(posted, 2000u);

@@ -3,6 +3,8 @@
 
 #include <fmt/format.h>
 
+#include <utility>
+
 #include "fabric/verbs/device_list.hh"
 #include "fabric/verbs/port_choice.hh"
 
@@ -14,8 +16,17 @@ using obj::verbs::GidEntry;
 using obj::verbs::PortInfo;
 
 std::string link_of(const PortInfo& port) {
-  return fmt::format("{}, {:g} Gbit/s, MTU {}", port.is_ethernet ? "RoCE" : "InfiniBand",
-                     static_cast<double>(port.bits_per_s) / 1e9, port.mtu_bytes);
+  std::string text =
+      fmt::format("{}, {:g} Gbit/s, MTU {}", port.is_ethernet ? "RoCE" : "InfiniBand",
+                  static_cast<double>(port.bits_per_s) / 1e9, port.mtu_bytes);
+  if (port.traffic_class) text += fmt::format(", traffic class {}", *port.traffic_class);
+  const char* label = ", partitions";
+  for (const uint16_t pkey : port.pkeys) {
+    if ((pkey & 0x7fff) == 0) continue;
+    text += fmt::format("{} {}{}", std::exchange(label, ""), obj::verbs::pkey_text(pkey),
+                        (pkey & 0x8000) == 0 ? " (limited member)" : "");
+  }
+  return text;
 }
 
 RdmaPort port_of(const DeviceInfo& device, const PortInfo& port) {

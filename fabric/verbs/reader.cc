@@ -1,4 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
+#include "fabric/verbs/reader.hh"
+
 #include <algorithm>
 #include <array>
 #include <utility>
@@ -7,7 +9,6 @@
 #include "base/log.hh"
 #include "fabric/verbs/lane_choice.hh"
 #include "fabric/verbs/pieces.hh"
-#include "fabric/verbs/reader.hh"
 
 namespace obj::verbs {
 namespace {
@@ -26,6 +27,32 @@ uint64_t bytes_of(const Operation& operation) {
 
 }  // namespace
 
+Reader::Reader(const ReaderParts& parts, IdentityOf identity, const ReaderOptions& options,
+               uint64_t seed)
+    : parts_(parts),
+      hurry_ns_(options.hurry_ns),
+      links_(parts.messages, parts.rails, parts.table, std::move(identity), options, seed, *this) {}
+
+void Reader::step(uint64_t now_ns) {
+  now_ns_ = now_ns;
+  if (!hurried_.empty() && now_ns >= hurried_.front().until_ns) check_hurried();
+  links_.step(now_ns);
+}
+
+uint64_t Reader::next_step_ns() const {
+  return std::min(links_.next_step_ns(), hurried_.empty() ? kForeverNs : hurried_.front().until_ns);
+}
+
+std::optional<PathState> Reader::path_state(SourceNode node) const {
+  const Link* const link = links_.find(node);
+  return link == nullptr ? std::nullopt : std::optional(link->path_state());
+}
+
+std::string Reader::trouble(SourceNode node) const {
+  const Link* const link = links_.find(node);
+  return link == nullptr ? "" : link->trouble;
+}
+
 // ---- posting ------------------------------------------------------------------------------------
 
 void Reader::post_read(const ReadOrder& order) {
@@ -43,23 +70,66 @@ void Reader::post_check(const CheckOrder& order) {
 void Reader::post(const RemoteCopy& copy, const Operation& operation) {
   const OperationIndex index = operations_.add(operation);
   OBJ_CHECK(places_.emplace(operation.order.cookie, index).second);
-  Link* const link = wanted_link(copy.node);
+  Link* const link = links_.find(copy.node);
   if (link == nullptr) return end_early(index, kUnknownNode);
   operations_.at(index).link = link;
   link->operations++;
+  link->used_ns = now_ns_;
   if (operation.kind == Operation::Kind::kRead) link->leases.on_read(operation.order, now_ns_);
   if (link->has_lane_up()) return assign(*link, index);
   link->waiting.push_back(index);
-  hasten(*link);
+  links_.hasten(*link);
+}
+
+void Reader::on_link_up(Link& link) {
+  for (const OperationIndex index : std::exchange(link.waiting, {})) assign(link, index);
+}
+
+void Reader::on_link_failed(Link& link, const Error& why) {
+  for (const OperationIndex index : std::exchange(link.waiting, {})) end_early(index, why);
+}
+
+void Reader::on_lane_connected(Lane& lane) {
+  const auto cell = parts_.cells.take();
+  if (!cell) {
+    return links_.break_lane(lane, {ErrorCode::kLimit, 0, "verbs: no memory is left for a probe"});
+  }
+  Operation operation{.kind = Operation::Kind::kProbe, .order = {}};
+  operation.lane = &lane;
+  operation.cell = *cell;
+  const MemoryLayout& remote = lane.memory->table;
+  add_work(lane, {.remote_address = remote.address,
+                  .key = remote.key_at(0),
+                  .size_bytes = kSlotBytes,
+                  .local = parts_.cells.address(*cell),
+                  .ends = operations_.add(operation)});
+}
+
+void Reader::post_test(Lane& lane, uint32_t bytes_max, TestDone done) {
+  const MemoryLayout& remote = lane.memory->arena;
+  Operation operation{.kind = Operation::Kind::kTest, .order = {}, .link = &lane.link};
+  operation.order.size_bytes = static_cast<uint32_t>(
+      std::min<uint64_t>({bytes_max, Cells::kSinkBytes, remote.size_bytes, remote.piece_bytes,
+                          parts_.rails[lane.rail].adapter->facts().read_bytes_max}));
+  const OperationIndex index = operations_.add(operation);
+  lane.link.operations++;
+  tests_[index] = std::move(done);
+  add_work(lane, {.remote_address = remote.address,
+                  .key = remote.key_at(0),
+                  .size_bytes = operation.order.size_bytes,
+                  .local = parts_.cells.sink(),
+                  .ends = index});
 }
 
 // REQUIRES: a lane is up.
 void Reader::assign(Link& link, OperationIndex index) {
   std::array<LaneLoad, kLanesMax> loads;
+  bool has_regular = false;  // a lane that is up and no spare; spares come last
   for (size_t i = 0; i < link.lanes.size(); i++) {
     const Lane& lane = *link.lanes[i];
     const Rail& rail = parts_.rails[lane.rail];
-    loads[i] = {.is_up = lane.state.is_up(),
+    has_regular |= lane.state.is_up() && !rail.is_spare;
+    loads[i] = {.is_up = lane.state.is_up() && !(rail.is_spare && has_regular),
                 .lane_bytes = lane.window ? lane.window->bytes() : 0,
                 .rail_bytes = rail.bytes,
                 .rail_bytes_per_s = rail.meter.bytes_per_s(now_ns_)};
@@ -141,12 +211,12 @@ void Reader::mark_dirty(Lane& lane) {
 }
 
 uint32_t Reader::work() {
-  const uint32_t connected = probe_connected();
+  const uint32_t connected = links_.work();
   const std::vector<uint32_t> dirty = std::exchange(dirty_, {});
   for (const uint32_t serial : dirty) {
-    const auto found = lanes_by_serial_.find(serial);
-    if (found != lanes_by_serial_.end()) flush(*found->second);
+    if (Lane* const lane = links_.lane_of(serial)) flush(*lane);
   }
+  end_released();
   const std::vector<Early> early = std::exchange(early_, {});
   for (const auto& [operation, why] : early) complete(operation, std::unexpected(why));
   return connected + static_cast<uint32_t>(dirty.size() + early.size());
@@ -158,7 +228,7 @@ void Reader::flush(Lane& lane) {
   lane.window->take_batch(batch_);
   if (batch_.empty()) return;
   const auto posted = lane.queue->post(batch_);
-  if (!posted) return break_lane(lane, posted.error());
+  if (!posted) return links_.break_lane(lane, posted.error());
   tell_leases(lane.link);
 }
 
@@ -174,15 +244,16 @@ void Reader::tell_leases(Link& link) {
 // ---- completing ---------------------------------------------------------------------------------
 
 void Reader::on_work_done(uint64_t tag, const Result<void>& result) {
-  // Of a queue pair that is destroyed: what it wrote was accounted for then.
-  const auto found = lanes_by_serial_.find(static_cast<uint32_t>(tag >> 32));
-  if (found == lanes_by_serial_.end()) return;
-  Lane& lane = *found->second;
+  // Of a queue pair that was dropped: its operations end when it is released.
+  Lane* const found = links_.lane_of(static_cast<uint32_t>(tag >> 32));
+  if (found == nullptr) return;
+  Lane& lane = *found;
   if (!result) {
     // The first error is of the work that caused it. What was posted with it, before and after, is
     // given back as broken off: it may have arrived, but nobody said so.
     const auto culprit = lane.window->operation_of(tag);
-    return break_lane(lane, result.error(), culprit, result.error());
+    if (culprit) operations_.at(*culprit).error = result.error();
+    return links_.break_lane(lane, result.error());
   }
   std::vector<OperationIndex> ended = std::exchange(ended_, {});
   ended.clear();
@@ -195,14 +266,18 @@ void Reader::on_work_done(uint64_t tag, const Result<void>& result) {
 void Reader::complete(OperationIndex index, const Result<void>& result) {
   const Operation operation = operations_.remove(index);
   if (operation.kind == Operation::Kind::kProbe) {
-    const std::span<const std::byte> cell = parts_.cells.line(operation.cell);
-    std::array<std::byte, kSlotBytes> line;
-    std::ranges::copy(cell, line.begin());
-    parts_.cells.give_back(operation.cell);
-    return on_probed(*operation.lane, result, line);
+    // A probe fails only with its queue pair, and then its lane may be gone.
+    if (result) links_.on_probed(*operation.lane, parts_.cells.line(operation.cell));
+    return parts_.cells.give_back(operation.cell);
+  }
+  if (operation.link != nullptr && --operation.link->operations == 0) {
+    if (operation.link->is_forgotten) links_.touch();
+  }
+  if (operation.kind == Operation::Kind::kTest) {
+    const TestDone done = std::move(tests_.extract(index).mapped());
+    return result ? done(operation.order.size_bytes) : done(std::unexpected(result.error()));
   }
   places_.erase(operation.order.cookie);
-  if (operation.link != nullptr) operation.link->operations--;
   if (operation.lane != nullptr) {
     const bool is_good = result.has_value();
     parts_.rails[operation.lane->rail].on_complete(bytes_of(operation), is_good, now_ns_);
@@ -224,30 +299,28 @@ void Reader::complete(OperationIndex index, const Result<void>& result) {
   parts_.completions.on_check_done(cookie, seen);
 }
 
-void Reader::drop_queue(Lane& lane, const Error& why, std::optional<OperationIndex> culprit,
-                        const Error& culprit_error) {
-  if (lane.queue == nullptr) return;
-  lanes_by_serial_.erase(lane.serial);
-  lane.queue.reset();  // from here on the device writes to none of its destinations
-  lane.is_dirty = false;
-  lane.memory.reset();
-  std::vector<OperationIndex> ended;
-  lane.window->take_all(ended);
-  lane.window.reset();
-  for (const OperationIndex index : ended) {
-    const Operation& operation = operations_.at(index);
-    if (operation.kind == Operation::Kind::kProbe) {
-      parts_.cells.give_back(operation.cell);
-      operations_.remove(index);
-    } else {
-      end_early(index, index == culprit
-                           ? culprit_error
-                           : Error{ErrorCode::kDisconnected, why.system_errno, why.where});
-    }
-  }
+void Reader::end_early(OperationIndex index, const Error& why) {
+  operations_.at(index).is_ending = true;
+  early_.push_back({index, why});
 }
 
-void Reader::break_lane(Lane& lane, const Error& why) { break_lane(lane, why, std::nullopt, why); }
+void Reader::on_queue_dropped(Lane& lane, QueueReleased released, const Error& why) {
+  Dropped dropped{std::move(released), {}, {ErrorCode::kDisconnected, why.system_errno, why.where}};
+  lane.window->take_all(dropped.operations);
+  for (const OperationIndex index : dropped.operations) operations_.at(index).is_ending = true;
+  if (!dropped.operations.empty()) dropped_.push_back(std::move(dropped));
+}
+
+void Reader::end_released() {
+  std::erase_if(dropped_, [this](const Dropped& dropped) {
+    // Acquire; pairs with QueuePairs::destroy().
+    if (!dropped.released->load(std::memory_order_acquire)) return false;
+    for (const OperationIndex index : dropped.operations) {
+      end_early(index, operations_.at(index).error.value_or(dropped.why));
+    }
+    return true;
+  });
+}
 
 // ---- hurry --------------------------------------------------------------------------------------
 
@@ -256,8 +329,8 @@ void Reader::hurry(ReadCookie cookie) {
   if (found == places_.end()) return;
   const OperationIndex index = found->second;
   Operation& operation = operations_.at(index);
-  if (operation.link == nullptr || operation.hurry_ns != 0) return;  // its end is listed already
-  operation.hurry_ns = now_ns_ + options_.hurry_ns;
+  if (operation.is_ending || operation.hurry_ns != 0) return;
+  operation.hurry_ns = now_ns_ + hurry_ns_;
   if (operation.lane == nullptr) {
     if (std::erase(operation.link->waiting, index) > 0) end_early(index, kHurried);
     return;
@@ -267,24 +340,20 @@ void Reader::hurry(ReadCookie cookie) {
   // Most reads end by themselves in a moment, and breaking the lane off would cost the others.
   if (lane.window->withdraw(index)) return end_early(index, kHurried);
   hurried_.push_back({cookie, operation.hurry_ns});
-  touch();
 }
 
 void Reader::check_hurried() {
-  // Completed meanwhile; the cookie may be in use again for another read.
   std::erase_if(hurried_, [&](const Hurried& one) {
+    if (now_ns_ < one.until_ns) return false;
     const auto found = places_.find(one.cookie);
-    return found == places_.end() || operations_.at(found->second).hurry_ns != one.until_ns;
+    if (found == places_.end()) return true;
+    Operation& operation = operations_.at(found->second);
+    // The cookie may be in use again for another read.
+    if (operation.hurry_ns != one.until_ns || operation.is_ending) return true;
+    operation.error = kHurried;
+    links_.break_lane(*operation.lane, kHurryBroke);
+    return true;
   });
-  for (const Hurried& one : std::vector(hurried_)) {
-    if (now_ns_ < one.until_ns) continue;
-    const OperationIndex index = places_.at(one.cookie);
-    Lane* const lane = operations_.at(index).lane;
-    if (lane != nullptr && lane->queue != nullptr) {
-      break_lane(*lane, kHurryBroke, index, kHurried);
-    }
-  }
-  std::erase_if(hurried_, [&](const Hurried& one) { return now_ns_ >= one.until_ns; });
 }
 
 }  // namespace obj::verbs

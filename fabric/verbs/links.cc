@@ -1,10 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
+#include "fabric/verbs/links.hh"
+
 #include <algorithm>
 #include <utility>
 
 #include "base/check.hh"
 #include "base/log.hh"
-#include "fabric/verbs/reader.hh"
+#include "fabric/verbs/port_match.hh"
 
 namespace obj::verbs {
 namespace {
@@ -22,65 +24,101 @@ constexpr Error kForgotten{ErrorCode::kCancelled, 0, "verbs: nobody reads from t
 constexpr Error kGone{ErrorCode::kDisconnected, 0, "verbs: the node is gone"};
 constexpr Error kOtherKind{ErrorCode::kInvalid, 0,
                            "verbs: the owner answered what was not offered"};
-constexpr Error kNoPort{ErrorCode::kDisconnected, 0, "verbs: this node's port is lost"};
+constexpr Error kNoPort{ErrorCode::kDisconnected, 0, "verbs: this node has no usable RDMA port"};
+constexpr Error kIdle{ErrorCode::kCancelled, 0, "verbs: the link was idle"};
+constexpr Error kSlowDevice{ErrorCode::kTimeout, 0, "verbs: the device made no queue pair in time"};
 constexpr Error kRefused{ErrorCode::kDisconnected, 0, "verbs: the owner refuses"};
 
 std::string text_of(const Error& error) { return log::Field("", error).value; }
 
-}  // namespace
-
-Reader::Reader(const ReaderParts& parts, IdentityOf identity, const ReaderOptions& options,
-               uint64_t seed)
-    : parts_(parts), identity_(std::move(identity)), options_(options), jitter_(seed) {
-  const size_t rails = parts_.rails.size();
-  OBJ_CHECK(rails > 0 && rails <= kMemoriesMax && options_.lanes > 0);
-  options_.lanes = std::clamp<uint32_t>(options_.lanes, static_cast<uint32_t>(rails), kLanesMax);
+PathReport report_of(const Link& link) {
+  PathReport report{.node = link.node, .text = link.trouble};
+  report.lanes = static_cast<uint32_t>(link.lanes.size());
+  std::vector<std::string> names;
+  for (const auto& lane : link.lanes) {
+    if (!lane->state.is_up()) continue;
+    report.lanes_up++;
+    if (std::ranges::count(names, lane->over) == 0) names.push_back(lane->over);
+  }
+  report.state = link.path_state();
+  if (report.lanes_up == 0) return report;
+  report.text =
+      std::to_string(report.lanes_up) + " of " + std::to_string(report.lanes) + " lanes over ";
+  for (size_t i = 0; i < names.size(); i++) report.text += (i > 0 ? ", " : "") + names[i];
+  return report;
 }
 
-Reader::~Reader() = default;
+uint32_t gid_count(const Rail& rail) {
+  return rail.adapter == nullptr ? 1 : static_cast<uint32_t>(rail.adapter->facts().gids.size());
+}
+
+}  // namespace
+
+Links::Links(MessageTransport& messages, const Rails& rails, const SharedTable& table,
+             IdentityOf identity, const ReaderOptions& options, uint64_t seed,
+             LinkListener& listener)
+    : messages_(messages),
+      rails_(rails),
+      table_(table),
+      identity_(std::move(identity)),
+      options_(options),
+      listener_(listener),
+      jitter_(seed) {
+  const auto spares = static_cast<size_t>(std::ranges::count(rails, true, &Rail::is_spare));
+  OBJ_CHECK(spares < rails.size() && rails.size() <= kMemoriesMax && options.lanes > 0);
+  const size_t regular = rails.size() - spares;
+  const size_t lanes = std::clamp<size_t>(options.lanes, regular, kLanesMax - spares);
+  for (size_t i = 0; i < lanes + spares; i++) {
+    rail_of_lane_.push_back(static_cast<uint8_t>(i < lanes ? i % regular : regular + i - lanes));
+  }
+}
 
 // ---- who is read from ---------------------------------------------------------------------------
 
-void Reader::connect(SourceNode node, const std::string& address) {
+void Links::connect(SourceNode node, const std::string& address) {
   const auto [found, is_new] =
       links_.try_emplace(node, node, Backoff(options_.redial_least_ns, options_.redial_most_ns));
   Link& link = found->second;
-  link.is_forgotten = false;
+  link.is_forgotten = link.is_for_test = false;
   if (is_new) {
-    for (uint8_t i = 0; i < options_.lanes; i++) {
-      const auto rail = static_cast<uint8_t>(i % parts_.rails.size());
-      const auto gids = parts_.rails[rail].adapter->facts().gids.size();
+    for (const uint8_t rail : rail_of_lane_) {
+      const auto index = static_cast<uint8_t>(link.lanes.size());
       link.lanes.push_back(
-          std::make_unique<Lane>(link, i, rail, static_cast<uint32_t>(gids), options_.lane));
+          std::make_unique<Lane>(link, index, rail, gid_count(rails_[rail]), options_.lane));
     }
   }
   link.address = address;
   touch();
 }
 
-void Reader::forget(SourceNode node) {
+void Links::forget(SourceNode node) {
   const auto found = links_.find(node);
   if (found == links_.end()) return;
   Link& link = found->second;
   link.is_forgotten = true;
   // Nobody dials it any more, so these would wait for ever.
-  if (link.state != Link::State::kUp) {
-    for (const OperationIndex index : std::exchange(link.waiting, {})) end_early(index, kGone);
-  }
+  if (link.state != Link::State::kUp) listener_.on_link_failed(link, kGone);
   touch();
 }
 
-Link* Reader::wanted_link(SourceNode node) {
+Link* Links::find(SourceNode node) {
   const auto found = links_.find(node);
   return found == links_.end() || found->second.is_forgotten ? nullptr : &found->second;
 }
 
-Link* Reader::link_of(PeerId peer) {
+const Link* Links::find(SourceNode node) const { return const_cast<Links*>(this)->find(node); }
+
+Lane* Links::lane_of(uint32_t serial) {
+  const auto found = lanes_by_serial_.find(serial);
+  return found == lanes_by_serial_.end() ? nullptr : found->second;
+}
+
+Link* Links::link_of(PeerId peer) {
   const auto found = links_by_peer_.find(peer);
   return found == links_by_peer_.end() ? nullptr : found->second;
 }
 
-void Reader::drop_forgotten() {
+void Links::drop_forgotten() {
   for (auto it = links_.begin(); it != links_.end();) {
     Link& link = it->second;
     if (!link.is_forgotten || link.operations > 0) {
@@ -88,15 +126,35 @@ void Reader::drop_forgotten() {
       continue;
     }
     if (link.state != Link::State::kDown) hang_up(link, kForgotten);
-    for (const auto& lane : link.lanes) drop_queue(*lane, kForgotten, {}, kForgotten);
+    for (const auto& lane : link.lanes) drop_queue(*lane, kForgotten);
     it = links_.erase(it);
+  }
+}
+
+void Links::close_idle() {
+  idle_check_ns_ = now_ns_ + options_.idle_ns / 4;
+  std::vector<Link*> open;
+  for (auto& [node, link] : links_) {
+    if (link.has_lane_up()) open.push_back(&link);
+  }
+  std::ranges::sort(open, std::greater(), &Link::used_ns);
+  for (size_t i = options_.idle_links_max; i < open.size(); i++) {
+    Link& link = *open[i];
+    if (link.operations > 0 || now_ns_ - link.used_ns < options_.idle_ns) continue;
+    hang_up(link, kIdle, "");
+    link.is_idle = true;
+    link.deadline_ns = kForeverNs;
   }
 }
 
 // ---- messages -----------------------------------------------------------------------------------
 
-void Reader::dial(Link& link) {
-  const auto peer = parts_.messages.dial(link.address);
+void Links::dial(Link& link) {
+  if (std::ranges::none_of(rails_, &Rail::is_usable)) {
+    const Rail& rail = rails_.front();
+    return go_down(link, kNoPort, "this node's port " + rail.name + ": " + rail.obstacle());
+  }
+  const auto peer = messages_.dial(link.address);
   if (!peer) return go_down(link, peer.error());
   link.state = Link::State::kDialling;
   link.deadline_ns = now_ns_ + options_.dial_ns;
@@ -104,7 +162,7 @@ void Reader::dial(Link& link) {
   links_by_peer_[*peer] = &link;
 }
 
-void Reader::on_peer_up(PeerId peer) {
+void Links::on_peer_up(PeerId peer) {
   Link* const link = link_of(peer);
   if (link == nullptr) return;
   const std::optional<SourceNode> found = identity_(peer);
@@ -117,11 +175,12 @@ void Reader::on_peer_up(PeerId peer) {
   }
   link->state = Link::State::kUp;
   link->deadline_ns = kForeverNs;
+  link->used_ns = now_ns_;
   for (const auto& lane : link->lanes) lane->state.start_over();
   settle(*link);
 }
 
-void Reader::on_peer_down(PeerId peer, const Error& why) {
+void Links::on_peer_down(PeerId peer, const Error& why) {
   Link* const link = link_of(peer);
   if (link == nullptr) return;
   links_by_peer_.erase(peer);
@@ -129,35 +188,35 @@ void Reader::on_peer_down(PeerId peer, const Error& why) {
 }
 
 // on_peer_down() of it will not find the link any more: the cause is ours.
-void Reader::hang_up(Link& link, const Error& why) { hang_up(link, why, text_of(why)); }
+void Links::hang_up(Link& link, const Error& why) { hang_up(link, why, text_of(why)); }
 
-void Reader::hang_up(Link& link, const Error& why, const std::string& trouble) {
+void Links::hang_up(Link& link, const Error& why, const std::string& trouble) {
   links_by_peer_.erase(link.peer);
-  parts_.messages.hang_up(link.peer);
+  messages_.hang_up(link.peer);
   go_down(link, why, trouble);
 }
 
-void Reader::go_down(Link& link, const Error& why) { go_down(link, why, text_of(why)); }
+void Links::go_down(Link& link, const Error& why) { go_down(link, why, text_of(why)); }
 
 // A peer that is dead or frozen is noticed here, by the heartbeats of its messages: a queue pair
 // notices nothing while nothing is posted.
-void Reader::go_down(Link& link, const Error& why, const std::string& trouble) {
+void Links::go_down(Link& link, const Error& why, const std::string& trouble) {
   link.state = Link::State::kDown;
   link.deadline_ns = now_ns_ + link.backoff.next(jitter_);
   link.trouble = trouble;
   for (const auto& lane : link.lanes) {
-    drop_queue(*lane, why, {}, why);
+    drop_queue(*lane, why);
     lane->state.start_over();
     lane->tried.clear();
   }
   settle(link);
 }
 
-void Reader::on_garbage(PeerId peer, const Error& what) {
+void Links::on_garbage(PeerId peer, const Error& what) {
   if (Link* const link = link_of(peer)) hang_up(*link, what);
 }
 
-void Reader::on_refusal(PeerId peer, const Refusal& refusal) {
+void Links::on_refusal(PeerId peer, const Refusal& refusal) {
   Link* const link = link_of(peer);
   if (link == nullptr) return;
   hang_up(*link, kRefused, "the owner refuses: " + refusal.reason);
@@ -165,53 +224,55 @@ void Reader::on_refusal(PeerId peer, const Refusal& refusal) {
 
 // ---- lanes --------------------------------------------------------------------------------------
 
-std::string Reader::name_of(const Lane& lane) const {
-  const AdapterFacts& facts = parts_.rails[lane.rail].adapter->facts();
-  const GidEntry& gid = facts.gids[lane.state.candidate()];
-  return facts.name + " " + to_string(gid.kind) + " " + to_text(gid.gid);
-}
-
-void Reader::offer_lanes(Link& link) {
-  Offer offer{.number = link.offer_number + 1, .lanes = {}};
-  for (const auto& lane : link.lanes) {
-    if (!lane->state.wants_offer()) continue;
-    OfferedLane offered{.index = lane->index, .reader = {}};
-    if (!prepare_offer(*lane, offered)) continue;
-    lane->offer_number = offer.number;
-    offer.lanes.push_back(offered);
-  }
-  if (offer.lanes.empty()) return;
-  link.offer_number = offer.number;
-  const auto sent = parts_.messages.send(link.peer, encode(offer));
-  if (!sent) hang_up(link, sent.error());
-}
-
-bool Reader::prepare_offer(Lane& lane, OfferedLane& offered) {
-  const Rail& rail = parts_.rails[lane.rail];
-  const AdapterFacts& facts = rail.adapter->facts();
-  // The adapter of a lost port would still make one, until it is closed.
-  Result<std::unique_ptr<ReadingQueue>> queue = std::unexpected(kNoPort);
-  if (!rail.is_lost) queue = rail.adapter->make_reading(facts.gids[lane.state.candidate()]);
-  if (!queue) {
-    lane.tried = name_of(lane) + ": " + text_of(queue.error());
+void Links::create_queue(Lane& lane) {
+  const Rail& rail = rails_[lane.rail];
+  const auto fail = [&](const std::string& why) {
+    lane.tried = why;
     lane.state.on_failed(now_ns_, jitter_);
-    return false;
-  }
+  };
+  if (!rail.is_usable()) return fail(rail.name + ": " + rail.obstacle());
+  const AdapterFacts& facts = rail.adapter->facts();
+  const GidEntry& gid = facts.gids[lane.state.candidate()];
+  lane.over = facts.name + " " + to_string(gid.kind) + " " + to_text(gid.gid);
+  auto queue = rail.adapter->make_reading(gid);
+  if (!queue) return fail(lane.over + ": " + text_of(queue.error()));
   lane.queue = std::move(*queue);
   lane.serial = ++last_serial_;
   WindowLimits limits = options_.window;
   limits.works_max = std::min(limits.works_max, facts.works_max);
   lane.window.emplace(limits, lane.serial);
   lanes_by_serial_[lane.serial] = &lane;
-  lane.state.on_offered(now_ns_);
-  offered.reader = lane.queue->address();
-  return true;
+  pending_.push_back(lane.serial);
+  lane.state.on_creating(now_ns_);
 }
 
-void Reader::on_answer(PeerId peer, const Answer& answer) {
+// In one message, once all are made: an owner takes a reader's offers one after the other.
+void Links::offer_lanes(Link& link) {
+  const auto is_creating = [](const auto& lane) {
+    return lane->state.state() == LaneState::State::kCreating;
+  };
+  const auto is_late = [&](const auto& lane) { return is_creating(lane) && !lane->is_created; };
+  if (std::ranges::any_of(link.lanes, is_late)) return;
+  Offer offer{.number = link.offer_number + 1, .lanes = {}};
+  for (const auto& lane : link.lanes) {
+    if (!is_creating(lane)) continue;
+    lane->state.on_offered(now_ns_);
+    lane->offer_number = offer.number;
+    offer.lanes.push_back({.index = lane->index,
+                           .reader = lane->queue->address(),
+                           .rail_id = rail_id(rails_[lane->rail].name),
+                           .choice = lane->state.choice()});
+  }
+  if (offer.lanes.empty()) return;
+  link.offer_number = offer.number;
+  const auto sent = messages_.send(link.peer, encode(offer));
+  if (!sent) hang_up(link, sent.error());
+}
+
+void Links::on_answer(PeerId peer, const Answer& answer) {
   Link* const link = link_of(peer);
   if (link == nullptr) return;
-  if (answer.table.version != parts_.table.shape().version) return hang_up(*link, kOtherLayout);
+  if (answer.table.version != table_.shape().version) return hang_up(*link, kOtherLayout);
   for (const AnsweredLane& answered : answer.lanes) {
     if (answered.index >= link->lanes.size()) return hang_up(*link, kOtherKind);
   }
@@ -225,7 +286,7 @@ void Reader::on_answer(PeerId peer, const Answer& answer) {
   settle(*link);
 }
 
-void Reader::connect_lane(Lane& lane, const AnsweredLane& answered, const Answer& answer) {
+void Links::connect_lane(Lane& lane, const AnsweredLane& answered, const Answer& answer) {
   switch (answered.verdict) {
     case LaneVerdict::kConnected: break;
     case LaneVerdict::kNoSuchKind:
@@ -241,68 +302,76 @@ void Reader::connect_lane(Lane& lane, const AnsweredLane& answered, const Answer
   if (answered.owner.kind != lane.queue->address().kind) return break_lane(lane, kOtherKind);
   const auto connected = lane.queue->connect(answered.owner);
   if (!connected) return break_lane(lane, connected.error());
-  connecting_.push_back(lane.serial);
+  pending_.push_back(lane.serial);
+  lane.owner = answered.owner;
   lane.memory = std::make_shared<const NodeMemory>(answer.memories[answered.memory]);
   lane.table = answer.table;
   lane.state.on_connected();
 }
 
-uint32_t Reader::probe_connected() {
-  return static_cast<uint32_t>(std::erase_if(connecting_, [this](uint32_t serial) {
-    const auto found = lanes_by_serial_.find(serial);
-    if (found == lanes_by_serial_.end()) return true;
-    Lane& lane = *found->second;
-    const std::optional<Result<void>> connected = lane.queue->connected();
-    if (!connected) return false;
-    *connected ? probe(lane) : break_lane(lane, connected->error());
-    return true;
-  }));
+uint32_t Links::work() {
+  uint32_t done = 0;
+  for (const uint32_t serial : std::exchange(pending_, {})) {
+    Lane* const lane = lane_of(serial);
+    if (lane == nullptr) continue;
+    if (take_outcome(*lane)) {
+      done++;
+    } else {
+      pending_.push_back(serial);
+    }
+  }
+  return done;
+}
+
+bool Links::take_outcome(Lane& lane) {
+  const auto outcome = lane.is_created ? lane.queue->connected() : lane.queue->created();
+  if (!outcome) return false;
+  if (!*outcome) {
+    break_lane(lane, outcome->error());
+  } else if (std::exchange(lane.is_created, true)) {
+    listener_.on_lane_connected(lane);
+  } else {
+    offer_lanes(lane.link);
+  }
+  return true;
 }
 
 // The start of the owner's table names the process that it belongs to.
-void Reader::probe(Lane& lane) {
-  const auto cell = parts_.cells.take();
-  if (!cell) {
-    return break_lane(lane, {ErrorCode::kLimit, 0, "verbs: no memory is left for a probe"});
-  }
-  Operation operation{.kind = Operation::Kind::kProbe, .order = {}};
-  operation.lane = &lane;
-  operation.cell = *cell;
-  const MemoryLayout& remote = lane.memory->table;
-  add_work(lane, {.remote_address = remote.address,
-                  .key = remote.key_at(0),
-                  .size_bytes = kSlotBytes,
-                  .local = parts_.cells.address(*cell),
-                  .ends = operations_.add(operation)});
-}
-
-void Reader::on_probed(Lane& lane, const Result<void>& result, Line line) {
+void Links::on_probed(Lane& lane, Line line) {
   Link& link = lane.link;
-  if (!result) return break_lane(lane, result.error());
-  if (!parts_.table.is_start_of(line, link.node)) return break_lane(lane, kWrongMemory);
+  if (!table_.is_start_of(line, link.node)) return break_lane(lane, kWrongMemory);
   lane.state.on_probed();
   lane.tried.clear();
   link.backoff.reset();
   settle(link);
 }
 
-void Reader::break_lane(Lane& lane, const Error& why, std::optional<OperationIndex> culprit,
-                        const Error& culprit_error) {
-  const bool was_up = lane.state.is_up();
-  if (was_up) {
-    log::warn("verbs_lane_broken", {{"node", lane.link.node.node},
-                                    {"lane", lane.index},
-                                    {"over", name_of(lane)},
-                                    {"error", why}});
+void Links::drop_queue(Lane& lane, const Error& why) {
+  if (lane.queue == nullptr) return;
+  lanes_by_serial_.erase(lane.serial);
+  QueueReleased released = lane.queue->released();
+  lane.queue.reset();
+  lane.is_created = lane.is_dirty = false;
+  lane.memory.reset();
+  listener_.on_queue_dropped(lane, std::move(released), why);
+  lane.window.reset();
+}
+
+void Links::break_lane(Lane& lane, const Error& why) {
+  if (lane.state.is_up()) {
+    log::warn(
+        "verbs_lane_broken",
+        {{"node", lane.link.node.node}, {"lane", lane.index}, {"over", lane.over}, {"error", why}});
   }
-  if (!lane.tried.empty()) lane.tried += "; ";
-  lane.tried += name_of(lane) + ": " + text_of(why);
-  drop_queue(lane, why, culprit, culprit_error);
+  // A lane that never comes up is tried for ever; each cause is told once.
+  const std::string attempt = lane.over + ": " + text_of(why);
+  if (!lane.tried.contains(attempt)) lane.tried += (lane.tried.empty() ? "" : "; ") + attempt;
+  drop_queue(lane, why);
   if (lane.state.state() != LaneState::State::kBroken) lane.state.on_failed(now_ns_, jitter_);
   touch();
 }
 
-void Reader::on_rail_lost(uint8_t rail, const Error& why) {
+void Links::on_rail_lost(uint8_t rail, const Error& why) {
   for (auto& [node, link] : links_) {
     for (const auto& lane : link.lanes) {
       if (lane->rail == rail && lane->queue != nullptr) break_lane(*lane, why);
@@ -311,39 +380,45 @@ void Reader::on_rail_lost(uint8_t rail, const Error& why) {
   }
 }
 
-void Reader::on_rail_back(uint8_t rail) {
-  const auto gids = static_cast<uint32_t>(parts_.rails[rail].adapter->facts().gids.size());
+void Links::on_rail_back(uint8_t rail) {
   for (auto& [node, link] : links_) {
     for (const auto& lane : link.lanes) {
       if (lane->rail != rail) continue;
-      OBJ_CHECK(lane->queue == nullptr);
-      lane->state = LaneState(gids, options_.lane);
+      if (!lane->state.is_up()) drop_queue(*lane, kNoPort);
+      lane->tried.clear();
+      lane->state.on_port_changed(gid_count(rails_[rail]));
     }
+    if (link.state == Link::State::kDown && !link.is_idle) link.deadline_ns = now_ns_;
     settle(link);
   }
 }
 
 // ---- what follows -------------------------------------------------------------------------------
 
-void Reader::settle(Link& link) {
+void Links::settle(Link& link) {
   touch();
-  if (link.state == Link::State::kUp) offer_lanes(link);
+  if (link.state == Link::State::kUp) {
+    for (const auto& lane : link.lanes) {
+      if (lane->state.wants_offer()) create_queue(*lane);
+    }
+    offer_lanes(link);
+  }
   if (link.has_lane_up()) {
     tell_up(link);
-    for (const OperationIndex index : std::exchange(link.waiting, {})) assign(link, index);
+    listener_.on_link_up(link);
   } else if (!link.is_undecided()) {
-    fail_waiting(link);
+    tell_failed(link);
   }
 }
 
-void Reader::tell_up(Link& link) {
+void Links::tell_up(Link& link) {
   link.trouble.clear();
   if (std::exchange(link.is_told_up, true)) return;
   link.is_told_down = false;
   log::info("verbs_path_up", {{"node", link.node.node}, {"over", report_of(link).text}});
 }
 
-void Reader::fail_waiting(Link& link) {
+void Links::tell_failed(Link& link) {
   if (link.state == Link::State::kUp) {
     link.trouble.clear();
     for (const auto& lane : link.lanes) {
@@ -355,12 +430,13 @@ void Reader::fail_waiting(Link& link) {
     link.is_told_up = false;
     log::warn("verbs_path_down", {{"node", link.node.node}, {"why", link.trouble}});
   }
-  const Error told{ErrorCode::kDisconnected, 0, "verbs: no path to the node; see its transport"};
-  for (const OperationIndex index : std::exchange(link.waiting, {})) end_early(index, told);
+  listener_.on_link_failed(
+      link, {ErrorCode::kDisconnected, 0, "verbs: no path to the node; see its transport"});
 }
 
-void Reader::hasten(Link& link) {
+void Links::hasten(Link& link) {
   const uint64_t at_ns = now_ns_ + options_.redial_wanted_ns;
+  if (std::exchange(link.is_idle, false)) link.deadline_ns = now_ns_;
   if (link.state == Link::State::kDown && !link.trouble.empty()) {
     link.deadline_ns = std::min(link.deadline_ns, at_ns);
   }
@@ -368,22 +444,16 @@ void Reader::hasten(Link& link) {
   touch();
 }
 
-uint32_t Reader::connecting() const {
+uint32_t Links::connecting() const {
   return static_cast<uint32_t>(std::ranges::count_if(links_, [](const auto& entry) {
     const Link& link = entry.second;
     return link.state != Link::State::kDown && !link.has_lane_up() && link.is_undecided();
   }));
 }
 
-void Reader::tick_lanes(Link& link) {
-  for (const auto& lane : link.lanes) {
-    if (lane->state.tick(now_ns_)) break_lane(*lane, kLaneTimeout);
-  }
-}
-
 // Nodes that are switched off are tried for ever. They get no more than half of the places, so that
 // there is always one for a node that was not tried yet or that somebody waits for.
-void Reader::dial_due() {
+void Links::dial_due() {
   std::vector<Link*> due;
   for (auto& [node, link] : links_) {
     const bool is_due = link.state == Link::State::kDown && now_ns_ >= link.deadline_ns;
@@ -402,14 +472,19 @@ void Reader::dial_due() {
   }
 }
 
-void Reader::step(uint64_t now_ns) {
+void Links::step(uint64_t now_ns) {
   now_ns_ = now_ns;
   if (now_ns < next_pass_ns_) return;
-  check_hurried();
+  const bool has_many = links_.size() > options_.idle_links_max;
+  if (has_many && now_ns >= idle_check_ns_) close_idle();
   for (auto& [node, link] : links_) {
     switch (link.state) {
       case Link::State::kUp:
-        tick_lanes(link);
+        for (const auto& lane : link.lanes) {
+          if (lane->state.tick(now_ns)) {
+            break_lane(*lane, lane->is_created ? kLaneTimeout : kSlowDevice);
+          }
+        }
         settle(link);
         break;
       case Link::State::kDialling:
@@ -421,8 +496,7 @@ void Reader::step(uint64_t now_ns) {
   dial_due();
   drop_forgotten();
 
-  next_pass_ns_ = kForeverNs;
-  for (const Hurried& one : hurried_) next_pass_ns_ = std::min(next_pass_ns_, one.until_ns);
+  next_pass_ns_ = has_many ? idle_check_ns_ : kForeverNs;
   for (const auto& [node, link] : links_) {
     // Those that found no room come when something else has come to an end, which touches.
     const bool waits_for_room = link.state == Link::State::kDown && link.deadline_ns <= now_ns;
@@ -434,43 +508,10 @@ void Reader::step(uint64_t now_ns) {
   }
 }
 
-uint64_t Reader::next_step_ns() const { return next_pass_ns_; }
-
-// ---- for people ---------------------------------------------------------------------------------
-
-std::optional<PathState> Reader::path_state(SourceNode node) const {
-  const auto found = links_.find(node);
-  if (found == links_.end() || found->second.is_forgotten) return std::nullopt;
-  return found->second.path_state();
-}
-
-std::string Reader::trouble(SourceNode node) const {
-  const auto found = links_.find(node);
-  return found == links_.end() ? "" : found->second.trouble;
-}
-
-PathReport Reader::report_of(const Link& link) const {
-  PathReport report{.node = link.node, .text = link.trouble};
-  report.lanes = static_cast<uint32_t>(link.lanes.size());
-  std::vector<std::string> names;
-  for (const auto& lane : link.lanes) {
-    if (!lane->state.is_up()) continue;
-    report.lanes_up++;
-    const std::string name = name_of(*lane);
-    if (std::ranges::count(names, name) == 0) names.push_back(name);
-  }
-  report.state = link.path_state();
-  if (report.lanes_up == 0) return report;
-  report.text =
-      std::to_string(report.lanes_up) + " of " + std::to_string(report.lanes) + " lanes over ";
-  for (size_t i = 0; i < names.size(); i++) report.text += (i > 0 ? ", " : "") + names[i];
-  return report;
-}
-
-std::vector<PathReport> Reader::paths() const {
+std::vector<PathReport> Links::paths() const {
   std::vector<PathReport> all;
   for (const auto& [node, link] : links_) {
-    if (!link.is_forgotten) all.push_back(report_of(link));
+    if (!link.is_forgotten && !link.is_idle) all.push_back(report_of(link));
   }
   return all;
 }

@@ -1,0 +1,143 @@
+// SPDX-License-Identifier: Apache-2.0
+// fabric/verbs/links.hh -- a reader's connections to owners: dials them and brings their lanes up.
+#pragma once
+
+#include <algorithm>
+#include <cstdint>
+#include <functional>
+#include <map>
+#include <optional>
+#include <string>
+#include <unordered_map>
+#include <vector>
+
+#include "base/jitter.hh"
+#include "fabric/verbs/exchange_wire.hh"
+#include "fabric/verbs/link.hh"
+#include "fabric/verbs/path_state.hh"
+#include "fabric/verbs/rails.hh"
+#include "fabric/verbs/shared_table.hh"
+
+namespace obj::verbs {
+
+// How long a cancelled read may take before its lane is broken off: above two timeouts of its queue
+// pair, so that one lost packet does not cost a lane.
+constexpr uint64_t hurry_ns_for(uint8_t timeout_exponent) {
+  return std::max<uint64_t>((uint64_t{4096} << timeout_exponent) * 9 / 4, 200'000'000);
+}
+
+struct ReaderOptions {
+  uint32_t lanes = 2;  // to each owner, but at least one on each rail; at most kLanesMax
+  WindowLimits window{};
+  LaneTimes lane{};
+  uint32_t connecting_max = 16;  // owners at a time; 240 at once took others 96 s
+  uint64_t dial_ns = 3'000'000'000;
+  uint64_t redial_least_ns = 50'000'000;
+  uint64_t redial_most_ns = 10'000'000'000;
+  uint64_t redial_wanted_ns = 250'000'000;  // when somebody posts meanwhile
+  uint64_t hurry_ns = hurry_ns_for(16);
+  // Each link holds queue pairs on both cards. All but the last used are closed when they are idle.
+  uint32_t idle_links_max = 256;
+  uint64_t idle_ns = 300'000'000'000;
+};
+
+// Who a peer proved to be. Nothing: it is not up.
+using IdentityOf = std::function<std::optional<SourceNode>(PeerId)>;
+
+// What becomes of the reads on links and lanes is the listener's business.
+class LinkListener {
+ public:
+  virtual ~LinkListener() = default;
+
+  // The lane can carry a probe. Links::on_probed() must follow, unless the lane breaks first.
+  virtual void on_lane_connected(Lane& lane) = 0;
+  // The lane's queue pair is being destroyed; its window is still there.
+  virtual void on_queue_dropped(Lane& lane, QueueReleased released, const Error& why) = 0;
+  // A lane is up, or none will be soon. Called again while that lasts.
+  virtual void on_link_up(Link& link) = 0;
+  virtual void on_link_failed(Link& link, const Error& why) = 0;
+};
+
+// Threads:  the reactor thread.
+// Lifetime: all that the constructor gets by reference outlives it.
+class Links {
+ public:
+  Links(MessageTransport& messages, const Rails& rails, const SharedTable& table,
+        IdentityOf identity, const ReaderOptions& options, uint64_t seed, LinkListener& listener);
+
+  void connect(SourceNode node, const std::string& address);
+  void forget(SourceNode node);
+  // Null: connect() was not called for it, or forget() since.
+  Link* find(SourceNode node);
+  const Link* find(SourceNode node) const;
+  // Null: that queue pair was dropped.
+  Lane* lane_of(uint32_t serial);
+  // A read waits for this link, so its next attempt comes soon.
+  void hasten(Link& link);
+  void on_probed(Lane& lane, Line line);
+  void break_lane(Lane& lane, const Error& why);
+  // Something may be due: the next step() looks at all links.
+  void touch() { next_pass_ns_ = 0; }
+
+  // Events of connections that we dialled.
+  void on_peer_up(PeerId peer);
+  void on_answer(PeerId peer, const Answer& answer);
+  void on_refusal(PeerId peer, const Refusal& refusal);
+  void on_garbage(PeerId peer, const Error& what);
+  void on_peer_down(PeerId peer, const Error& why);
+  bool knows(PeerId peer) const { return links_by_peer_.contains(peer); }
+  // The rail is no longer usable.
+  void on_rail_lost(uint8_t rail, const Error& why);
+  // The rail is usable again, or has other addresses.
+  void on_rail_back(uint8_t rail);
+
+  // Goes on with the lanes whose queue pairs were made or connected. Returns how many.
+  uint32_t work();
+  void step(uint64_t now_ns);
+  uint64_t next_step_ns() const { return next_pass_ns_; }
+
+  std::vector<PathReport> paths() const;
+
+ private:
+  Link* link_of(PeerId peer);
+  void dial_due();
+  void dial(Link& link);
+  // `trouble`: for people, where there is more to say than `why` does.
+  void go_down(Link& link, const Error& why);
+  void go_down(Link& link, const Error& why, const std::string& trouble);
+  void hang_up(Link& link, const Error& why);
+  void hang_up(Link& link, const Error& why, const std::string& trouble);
+  void create_queue(Lane& lane);
+  void offer_lanes(Link& link);
+  void connect_lane(Lane& lane, const AnsweredLane& answered, const Answer& answer);
+  // False: its queue pair is still being made or connected.
+  bool take_outcome(Lane& lane);
+  void drop_queue(Lane& lane, const Error& why);
+  // What follows from the states as they are.
+  void settle(Link& link);
+  void tell_up(Link& link);
+  void tell_failed(Link& link);
+  void drop_forgotten();
+  void close_idle();
+  uint32_t connecting() const;
+
+  MessageTransport& messages_;
+  const Rails& rails_;
+  const SharedTable& table_;
+  IdentityOf identity_;
+  ReaderOptions options_;
+  LinkListener& listener_;
+  Jitter jitter_;
+  std::vector<uint8_t> rail_of_lane_;  // the same for every link
+  uint64_t now_ns_ = 0;                // of the last step
+  uint64_t next_pass_ns_ = 0;
+  uint64_t idle_check_ns_ = 0;
+
+  std::map<SourceNode, Link> links_;
+  std::unordered_map<PeerId, Link*> links_by_peer_;
+  std::unordered_map<uint32_t, Lane*> lanes_by_serial_;  // that have a queue
+  uint32_t last_serial_ = 0;
+  std::vector<uint32_t> pending_;  // serials of queue pairs that are being made or connected
+};
+
+}  // namespace obj::verbs

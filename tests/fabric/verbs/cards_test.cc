@@ -1,0 +1,531 @@
+// SPDX-License-Identifier: Apache-2.0
+// Nodes with the real adapter on fake cards, which behave as providers, kernels and sites are
+// documented to. No real card has been tried.
+#include <gmock/gmock.h>
+#include <gtest/gtest.h>
+#include <net/if.h>
+
+#include <thread>
+
+#include "fabric/verbs/device_list.hh"
+#include "fabric/verbs/verbs_reads.hh"
+#include "tests/fabric/verbs/fake_adapter.hh"
+#include "tests/fabric/verbs/fake_libibverbs.hh"
+#include "tests/fabric/verbs/test_table.hh"
+
+namespace obj::verbs::cards_test {
+
+using fake_ibv::Card;
+using fake_ibv::GidSlot;
+using fake_ibv::Host;
+using fake_ibv::locked;
+using fake_ibv::Port;
+using testing::HasSubstr;
+
+constexpr uint64_t kSecondNs = 1'000'000'000;
+constexpr uint32_t kReadBytes = 50'000;
+
+// ---- profiles -----------------------------------------------------------------------------------
+
+// 200 Gbit/s. All have the default subnet prefix, also on separate fabrics.
+Port infiniband_port(int fabric = 0) {
+  static uint16_t last_lid = 0;
+  Gid gid{0xfe, 0x80};
+  gid[14] = static_cast<uint8_t>(++last_lid >> 8);
+  gid[15] = static_cast<uint8_t>(last_lid);
+  return {.lid = last_lid, .fabric = fabric, .gids = {{gid}}};
+}
+
+GidSlot roce_gid(const char* address, uint32_t ifindex, int vlan = 0) {
+  return {*gid_of_address(address), IBV_GID_TYPE_ROCE_V2, ifindex, vlan};
+}
+
+// The only address that every test machine is sure to have.
+GidSlot own_gid(int vlan = 0) { return roce_gid("127.0.0.1", ::if_nametoindex("lo"), vlan); }
+
+// 10 Gbit/s.
+Port roce_port(std::vector<GidSlot> gids) {
+  return {.is_ethernet = true, .speed = 1, .fabric = -1, .gids = std::move(gids)};
+}
+
+// A management card, and eight InfiniBand rails that are not connected to each other.
+void add_gpu_server(Host& host) {
+  host.add({"mlx5_bond_0", {roce_port({own_gid()})}});
+  for (int i = 0; i < 8; i++) host.add({"mlx5_" + std::to_string(i), {infiniband_port(i)}});
+}
+
+// ---- nodes --------------------------------------------------------------------------------------
+
+struct Node final : ReadCompletions {
+  explicit Node(uint32_t number) : self{number, number}, table(self), messages(self) {
+    options.address = "127.0.0.1:7000";
+    // Threads do the connecting, in real time, while a test may skip ahead.
+    options.reader.lane.connect_ns = options.reader.dial_ns = 1'000'000 * kSecondNs;
+    options.owner.silence_ns = 1'000'000 * kSecondNs;
+  }
+  std::string try_start() {
+    fake_ibv::select(&host);
+    auto made = VerbsReads::create(
+        options, messages, [this](PeerId peer) { return messages.identity(peer); }, table, *this);
+    if (!made) return made.error();
+    reads = std::move(*made);
+    messages.attach(*reads);
+    EXPECT_TRUE(reads->add_to(reactor));
+    return "";
+  }
+  void on_read_done(ReadCookie cookie, const Result<ReadProof>& result) override {
+    EXPECT_TRUE(results.emplace(cookie, result.has_value()).second);
+  }
+  void on_check_done(ReadCookie, const Result<SlotSighting>&) override {}
+  std::span<std::byte> destination() const { return table.arena().last(kReadBytes); }
+
+  SourceNode self;
+  Host host;
+  VerbsReadsOptions options;
+  TestTable table;
+  FakeMessages messages;
+  std::map<ReadCookie, bool> results;
+  Reactor reactor = Reactor::create().value();
+  std::unique_ptr<VerbsReads> reads;
+};
+
+class Cards : public testing::Test {
+ protected:
+  // The nodes' threads may be listing the cards of the selected host.
+  ~Cards() override {
+    for (Node& node : nodes) node.reads.reset();
+    fake_ibv::select(nullptr);
+  }
+
+  Node& add_node() { return nodes.emplace_back(static_cast<uint32_t>(nodes.size() + 1)); }
+  void both(const std::function<void(Node&)>& prepare) {
+    prepare(owner);
+    prepare(reader);
+  }
+  void add_infiniband() {
+    both([](Node& node) { node.host.add({"mlx5_0", {infiniband_port()}}); });
+  }
+  void connect(Node& other) {
+    const std::string address = std::to_string(other.self.node);
+    reader.messages.know(address, other.messages);
+    reader.reads->transport().connect(other.self, address);
+  }
+  // Afterwards the reader's host is the selected one.
+  void start() {
+    ASSERT_EQ(owner.try_start(), "");
+    ASSERT_EQ(reader.try_start(), "");
+    connect(owner);
+  }
+
+  // Each turn takes `turn_ns` of the nodes' time.
+  bool run_until(const std::function<bool()>& done, uint64_t turn_ns = kSecondNs / 10) {
+    for (const uint64_t end_ns = monotonic_ns() + 20 * kSecondNs; monotonic_ns() < end_ns;) {
+      if (done()) return true;
+      now_ns += turn_ns;
+      for (Node& node : nodes) {
+        if (node.reads == nullptr) continue;
+        node.messages.deliver();
+        node.reactor.run_once(0);
+        node.reads->step(now_ns);
+      }
+      std::this_thread::yield();
+    }
+    return false;
+  }
+  PathReport path() const { return reader.reads->reader().paths().front(); }
+  bool has_lanes_up(uint32_t count) {
+    return run_until([&] { return path().lanes_up == count; });
+  }
+  ReadCookie post(const Node& from) {
+    reader.reads->transport().post_read({.cookie = ++last_cookie,
+                                         .copy = {.node = from.self, .id = {}},
+                                         .size_bytes = kReadBytes,
+                                         .destination = reader.destination().data()});
+    return last_cookie;
+  }
+  bool ends(ReadCookie cookie, uint64_t turn_ns = kSecondNs / 10) {
+    return run_until([&] { return reader.results.contains(cookie); }, turn_ns);
+  }
+  bool can_read(const Node& from) {
+    std::ranges::fill(reader.destination(), std::byte{0});
+    const ReadCookie cookie = post(from);
+    return ends(cookie) && reader.results.at(cookie) &&
+           std::ranges::equal(reader.destination(), from.table.arena().first(kReadBytes));
+  }
+  // The reader's card has the read, and has not carried it out.
+  ReadCookie post_held() {
+    locked([&] { reader.host[0].holds_reads = true; });
+    const ReadCookie cookie = post(owner);
+    reader.reads->flush();
+    return cookie;
+  }
+  static void set_state(Card& card, ibv_port_state state) {
+    locked([&] { card.ports[0].state = state; });
+    fake_ibv::raise_event(card,
+                          state == IBV_PORT_ACTIVE ? IBV_EVENT_PORT_ACTIVE : IBV_EVENT_PORT_ERR);
+  }
+  static Card now(const Card& card) {
+    Card copy;
+    locked([&] { copy = card; });
+    return copy;
+  }
+  std::vector<RailTest> test_rails() {
+    std::optional<std::vector<RailTest>> tests;
+    reader.reads->test_rails(owner.self, "1", [&](auto results) { tests = std::move(results); });
+    EXPECT_TRUE(run_until([&] { return tests.has_value(); }, kSecondNs / 100));
+    return tests.value_or(std::vector<RailTest>());
+  }
+
+  std::deque<Node> nodes;
+  Node& owner = add_node();
+  Node& reader = add_node();
+  uint64_t now_ns = 0;
+  ReadCookie last_cookie = 0;
+};
+
+// ---- completion queues --------------------------------------------------------------------------
+
+TEST_F(Cards, that_cannot_resize_a_completion_queue_read_from_many_owners) {
+  reader.host.add({"bnxt_re0", {infiniband_port()}}).completions_max = 1024;
+  ASSERT_EQ(reader.try_start(), "");
+  for (int i = 0; i < 12; i++) {
+    Node& other = add_node();
+    other.host.add({"bnxt_re0", {infiniband_port()}});
+    ASSERT_EQ(other.try_start(), "");
+    connect(other);
+    EXPECT_TRUE(can_read(other)) << i;
+  }
+  EXPECT_EQ(now(reader.host[0]).completion_queues, 3u);  // 24 lanes of 128 entries
+}
+
+TEST_F(Cards, reuse_the_completion_entries_of_destroyed_queue_pairs) {
+  add_infiniband();
+  reader.host[0].completions_max = 512;
+  start();
+  for (int i = 0; i < 10; i++) {
+    ASSERT_TRUE(has_lanes_up(2));
+    reader.messages.cut(reader.messages.peers().front());
+    ASSERT_TRUE(run_until([&] { return now(reader.host[0]).queue_pairs == 0; }, 0));
+  }
+  EXPECT_EQ(now(reader.host[0]).completion_queues, 1u);
+}
+
+TEST_F(Cards, are_opened_anew_after_an_error_of_a_completion_queue) {
+  add_infiniband();
+  start();
+  ASSERT_TRUE(has_lanes_up(2));
+  fake_ibv::raise_event(reader.host[0], IBV_EVENT_CQ_ERR);
+  ASSERT_TRUE(run_until([&] { return now(reader.host[0]).opens == 2; }));
+  ASSERT_TRUE(has_lanes_up(2));
+  EXPECT_TRUE(can_read(owner));
+}
+
+// ---- which port ---------------------------------------------------------------------------------
+
+TEST_F(Cards, of_infiniband_are_used_and_not_the_management_card_with_the_listen_address) {
+  both([](Node& node) { add_gpu_server(node.host); });
+  start();
+  ASSERT_TRUE(can_read(owner));
+  EXPECT_EQ(now(reader.host[0]).opens, 0u);
+  EXPECT_GE(now(reader.host[1]).bytes_read, kReadBytes);
+}
+
+TEST_F(Cards, faster_than_the_speed_codes_are_told_by_sysfs) {
+  for (const char* name : {"ndr", "xdr"})
+    reader.host.add({name, {infiniband_port()}}).ports[0].speed = 128;
+  reader.host.write_sysfs(reader.host[1], "ports/1/rate", "800 Gb/sec (4X XDR)");
+  ASSERT_EQ(reader.try_start(), "");
+  EXPECT_THAT(reader.reads->ports_text(), testing::StartsWith("xdr:1"));
+}
+
+TEST_F(Cards, with_255_ports_are_listed_with_all_their_addresses) {
+  reader.host.add({"mlx5_0", std::vector(255, roce_port(std::vector(8, own_gid())))});
+  fake_ibv::select(&reader.host);
+  const std::vector<DeviceInfo> devices = list_devices();
+  ASSERT_EQ(devices.at(0).ports.size(), 255u);
+  EXPECT_EQ(devices[0].ports.back().gids.size(), 8u);
+  EXPECT_EQ(reader.try_start(), "");
+}
+
+TEST_F(Cards, of_aws_efa_are_called_by_their_name) {
+  reader.host.add({"rdmap16s27", {infiniband_port()}, IBV_TRANSPORT_UNSPECIFIED, 0x1d0f});
+  EXPECT_THAT(reader.try_start(), HasSubstr("AWS EFA"));
+}
+
+// ---- ports that come and go ---------------------------------------------------------------------
+
+TEST_F(Cards, that_wait_for_the_subnet_manager_are_used_when_it_has_come) {
+  add_infiniband();
+  reader.host[0].ports[0].state = IBV_PORT_INIT;
+  start();
+  EXPECT_THAT(reader.reads->ports_text(), HasSubstr("subnet manager"));
+  EXPECT_FALSE(can_read(owner));
+  set_state(reader.host[0], IBV_PORT_ACTIVE);
+  ASSERT_TRUE(has_lanes_up(2));
+  EXPECT_TRUE(can_read(owner));
+}
+
+TEST_F(Cards, for_management_carry_reads_only_until_the_fast_one_is_ready) {
+  both([](Node& node) {
+    node.host.add({"mlx5_bond_0", {roce_port({own_gid()})}});
+    node.host.add({"mlx5_0", {infiniband_port()}});
+  });
+  reader.host[1].ports[0].state = IBV_PORT_INIT;
+  owner.options.devices = "all";
+  start();
+  ASSERT_TRUE(can_read(owner));
+  set_state(reader.host[1], IBV_PORT_ACTIVE);
+  ASSERT_TRUE(has_lanes_up(3));
+  const uint64_t before = now(reader.host[0]).bytes_read;
+  for (int i = 0; i < 20; i++) post(owner);
+  ASSERT_TRUE(run_until([&] { return reader.results.size() == 21; }));
+  EXPECT_EQ(now(reader.host[0]).bytes_read, before);
+}
+
+TEST_F(Cards, with_one_bad_cable_use_the_other_rails_and_that_one_later) {
+  both([](Node& node) {
+    add_gpu_server(node.host);
+    node.options.devices = "mlx5_0,mlx5_1,mlx5_2,mlx5_3";
+  });
+  reader.host[2].ports[0].state = IBV_PORT_DOWN;
+  start();
+  ASSERT_TRUE(has_lanes_up(3));
+  set_state(reader.host[2], IBV_PORT_ACTIVE);
+  EXPECT_TRUE(has_lanes_up(4));
+}
+
+TEST_F(Cards, take_up_an_address_that_comes_late) {
+  reader.host.add({"mlx5_0", {roce_port({roce_gid("fe80::1", 77)})}});
+  owner.host.add({"mlx5_0", {roce_port({own_gid()})}});
+  start();
+  EXPECT_FALSE(can_read(owner));
+  locked([&] { reader.host[0].ports[0].gids.push_back(own_gid()); });
+  fake_ibv::raise_event(reader.host[0], IBV_EVENT_GID_CHANGE);
+  ASSERT_TRUE(has_lanes_up(2));
+  EXPECT_THAT(path().text, HasSubstr("RoCEv2 IPv4 127.0.0.1"));
+}
+
+TEST_F(Cards, end_the_reads_of_a_pulled_cable_at_once_and_keep_their_registrations) {
+  add_infiniband();
+  start();
+  ASSERT_TRUE(has_lanes_up(2));
+  const ReadCookie cookie = post_held();
+  set_state(reader.host[0], IBV_PORT_DOWN);
+  ASSERT_TRUE(ends(cookie, 0)) << "it waits for a timeout";
+  EXPECT_FALSE(reader.results.at(cookie));
+  fake_ibv::carry_out(reader.host[0]);
+  set_state(reader.host[0], IBV_PORT_ACTIVE);
+  ASSERT_TRUE(has_lanes_up(2));
+  EXPECT_TRUE(can_read(owner));
+  EXPECT_EQ(now(reader.host[0]).opens, 1u);
+}
+
+// ---- rails --------------------------------------------------------------------------------------
+
+TEST_F(Cards, on_separate_rails_are_paired_by_name_also_when_one_is_down) {
+  both([](Node& node) { add_gpu_server(node.host); });
+  reader.options.devices = "all";
+  owner.options.devices = "mlx5_7,mlx5_6,mlx5_5,mlx5_4,mlx5_3,mlx5_2,mlx5_1,mlx5_0,mlx5_bond_0";
+  start();
+  // No time passes, so no lane is offered twice.
+  ASSERT_TRUE(run_until([&] { return path().lanes_up == 9; }, 0)) << path().text;
+  set_state(owner.host[7], IBV_PORT_DOWN);
+  reader.messages.cut(reader.messages.peers().front());
+  ASSERT_TRUE(run_until([&] { return path().lanes_up == 0; }, 0));
+  now_ns += kSecondNs;
+  ASSERT_TRUE(run_until([&] { return path().lanes_up == 8; }, 0)) << path().text;
+  set_state(owner.host[7], IBV_PORT_ACTIVE);
+  EXPECT_TRUE(has_lanes_up(9));
+}
+
+TEST_F(Cards, whose_names_are_crossed_find_the_owners_other_port) {
+  for (int i = 0; i < 3; i++) {
+    reader.host.add({"mlx5_" + std::to_string(i), {infiniband_port(i)}});
+    owner.host.add({"mlx5_" + std::to_string(i), {infiniband_port((i + 1) % 3)}});
+  }
+  both([](Node& node) { node.options.devices = "all"; });
+  start();
+  EXPECT_TRUE(has_lanes_up(3)) << path().text;
+}
+
+TEST_F(Cards, sixteen_of_them_all_carry_reads) {
+  both([](Node& node) {
+    for (int i = 0; i < 16; i++) node.host.add({"mlx5_" + std::to_string(i), {infiniband_port(i)}});
+    node.options.devices = "all";
+  });
+  start();
+  ASSERT_TRUE(has_lanes_up(16));
+  for (int i = 0; i < 16; i++) post(owner);
+  ASSERT_TRUE(run_until([&] { return reader.results.size() == 16; }));
+  for (const Card& card : reader.host.cards) EXPECT_GE(now(card).bytes_read, kReadBytes);
+}
+
+TEST_F(Cards, are_tested_rail_by_rail_with_the_settings_to_look_at) {
+  for (int i = 0; i < 3; i++) reader.host.add({"mlx5_" + std::to_string(i), {infiniband_port(i)}});
+  reader.host[2].ports[0].state = IBV_PORT_DOWN;
+  reader.options.devices = "all";
+  owner.host.add({"mlx5_0", {infiniband_port(0)}});
+  start();
+  ASSERT_TRUE(run_until([&] { return path().lanes_up == 1; }));
+  const std::vector<RailTest> tests = test_rails();
+  ASSERT_EQ(tests.size(), 3u);
+  EXPECT_TRUE(tests[0].is_up);
+  EXPECT_EQ(tests[0].peer_port, to_text(owner.host[0].ports[0].gids[0].gid));
+  EXPECT_GT(tests[0].latency_ns, 0u);
+  EXPECT_GT(tests[0].bytes_per_s, 0u);
+  EXPECT_THAT(tests[1].failure,
+              testing::AllOf(HasSubstr("does not answer"), HasSubstr("rdma_pkey")));
+  EXPECT_THAT(tests[2].failure, HasSubstr("not active"));
+}
+
+TEST_F(Cards, that_answer_no_read_fail_their_test_in_bounded_time) {
+  add_infiniband();
+  start();
+  ASSERT_TRUE(has_lanes_up(2));
+  locked([&] { reader.host[0].holds_reads = true; });
+  EXPECT_FALSE(test_rails().at(0).is_up);
+  fake_ibv::carry_out(reader.host[0]);  // completions of a test that is over
+  EXPECT_TRUE(can_read(owner));
+}
+
+// ---- settings -----------------------------------------------------------------------------------
+
+TEST_F(Cards, use_the_first_partition_with_full_membership) {
+  add_infiniband();
+  both([](Node& node) { node.host[0].ports[0].pkeys = {0x7fff, 0x8001, 0}; });
+  start();
+  EXPECT_TRUE(can_read(owner));
+  EXPECT_THAT(reader.reads->ports_text(), HasSubstr("partition 0x8001"));
+}
+
+TEST_F(Cards, use_the_configured_partition_at_any_index_once_they_are_members) {
+  add_infiniband();
+  owner.host[0].ports[0].pkeys = {0x8003, 0x8002};
+  both([](Node& node) { node.options.pkey = 2; });
+  start();
+  EXPECT_THAT(reader.reads->ports_text(), HasSubstr("no member of partition 0x0002"));
+  locked([&] { reader.host[0].ports[0].pkeys = {0xffff, 0, 0x0002}; });
+  ASSERT_TRUE(has_lanes_up(2));
+  EXPECT_TRUE(can_read(owner));
+}
+
+TEST_F(Cards, get_service_level_timeouts_and_the_traffic_class_of_the_port_or_the_setting) {
+  both([](Node& node) {
+    const Card& card = node.host.add({"mlx5_0", {roce_port({own_gid()})}});
+    node.host.write_sysfs(card, "tc/1/traffic_class", "Global tclass=106");
+  });
+  reader.options.adapter = {.timeout_exponent = 20, .retries = 3, .service_level = 5};
+  reader.options.reader.lanes = 4;
+  owner.options.adapter.traffic_class = 0;
+  start();
+  ASSERT_TRUE(has_lanes_up(4));
+  const Card card = now(reader.host[0]);
+  EXPECT_EQ(card.last_rtr.ah_attr.sl, 5);
+  EXPECT_EQ(card.last_rtr.ah_attr.grh.traffic_class, 106);
+  EXPECT_EQ(card.last_rts.timeout, 20);
+  EXPECT_EQ(card.last_rts.retry_cnt, 3);
+  EXPECT_EQ(now(owner.host[0]).last_rtr.ah_attr.grh.traffic_class, 0);
+}
+
+// The host's address, then other pods'; one of them has our interface's index in its own namespace.
+TEST_F(Cards, in_a_pod_use_the_pods_own_address) {
+  both([](Node& node) {
+    node.options.address = "192.0.2.1:7000";  // on the pod's other interface
+    const int elsewhere = static_cast<int>(node.self.node);
+    node.host.add({"mlx5_0",
+                   {roce_port({roce_gid("10.0.0.1", 900, elsewhere),
+                               roce_gid("10.0.0.2", own_gid().ifindex, elsewhere),
+                               roce_gid("10.0.0.3", 902, elsewhere), own_gid(9)})}});
+  });
+  start();
+  ASSERT_TRUE(can_read(owner));
+  EXPECT_THAT(path().text, HasSubstr("127.0.0.1"));
+}
+
+TEST_F(Cards, try_the_address_of_a_second_vlan_or_take_the_one_in_the_configured_subnet) {
+  reader.host.add(
+      {"mlx5_0", {roce_port({roce_gid("10.0.0.1", 900, 1), roce_gid("10.7.0.1", 901, 7)})}});
+  owner.host.add(
+      {"mlx5_0", {roce_port({roce_gid("10.0.0.2", 900, 1), roce_gid("10.7.0.2", 901, 7)})}});
+  owner.options.within = parse_prefix("10.7.0.0/16");
+  start();
+  ASSERT_TRUE(can_read(owner));
+  EXPECT_THAT(path().text, HasSubstr("10.7.0.1"));
+}
+
+TEST_F(Cards, order_only_the_arena_loosely_and_only_if_they_may_and_can) {
+  const auto relaxed = [](const Card& card) {
+    std::vector<bool> all;
+    for (const unsigned flags : card.region_flags) {
+      all.push_back((flags & IBV_ACCESS_RELAXED_ORDERING) != 0);
+    }
+    return all;
+  };
+  Node& old = add_node();
+  old.host.add({"mlx4_0", {infiniband_port()}}).refuses_relaxed_ordering = true;
+  ASSERT_EQ(old.try_start(), "");
+  add_infiniband();
+  owner.options.adapter.has_relaxed_ordering = false;
+  start();
+  EXPECT_EQ(relaxed(now(reader.host[0])), (std::vector{true, false, false}));
+  EXPECT_EQ(relaxed(now(owner.host[0])), (std::vector{false, false, false}));
+}
+
+TEST_F(Cards, that_have_no_memory_to_register_get_the_advice_on_locked_memory) {
+  reader.host.add({"mlx5_0", {infiniband_port()}}).register_error = ENOMEM;
+  EXPECT_THAT(reader.try_start(), HasSubstr("LimitMEMLOCK=infinity"));
+}
+
+// ---- making and destroying queue pairs ----------------------------------------------------------
+
+TEST_F(Cards, get_no_command_for_a_queue_pair_from_the_reactor_and_stop_one_before_its_end) {
+  add_infiniband();
+  start();
+  ASSERT_TRUE(has_lanes_up(2));
+  reader.reads->transport().forget(owner.self);
+  both([&](Node& node) {
+    ASSERT_TRUE(run_until([&] { return now(node.host[0]).queue_pairs == 0; }));
+    EXPECT_EQ(now(node.host[0]).calls_on_main_thread, 0u);
+    EXPECT_EQ(now(node.host[0]).destroyed_while_sending, 0u);
+  });
+}
+
+class FailingDestroy : public Cards {
+ protected:
+  // A read that the card still has when its lane is broken off.
+  ReadCookie abandon_read(const std::function<void(Card&)>& fault) {
+    add_infiniband();
+    start();
+    EXPECT_TRUE(has_lanes_up(2));
+    const ReadCookie cookie = post_held();
+    locked([&] { fault(reader.host[0]); });
+    reader.reads->transport().hurry(cookie);
+    return cookie;
+  }
+};
+
+TEST_F(FailingDestroy, gives_the_memory_back_once_the_card_cannot_write_to_it) {
+  const ReadCookie cookie = abandon_read([](Card& card) { card.destroy_error = EAGAIN; });
+  ASSERT_TRUE(ends(cookie));
+  std::ranges::fill(reader.destination(), std::byte{0x55});
+  locked([&] { reader.host[0].destroy_error = 0; });
+  fake_ibv::carry_out(reader.host[0]);
+  EXPECT_EQ(std::ranges::count(reader.destination(), std::byte{0x55}), kReadBytes);
+  ASSERT_TRUE(run_until([&] { return now(reader.host[0]).opens == 2; }));
+  ASSERT_TRUE(has_lanes_up(2));
+  EXPECT_TRUE(can_read(owner));
+}
+
+TEST_F(FailingDestroy, keeps_the_memory_while_the_card_keeps_its_registration) {
+  const ReadCookie cookie =
+      abandon_read([](Card& card) { card.destroy_error = card.deregister_error = EAGAIN; });
+  ASSERT_TRUE(run_until([&] { return now(reader.host[0]).opens == 2; }));
+  reader.reads->flush();
+  EXPECT_FALSE(reader.results.contains(cookie));
+}
+
+TEST_F(FailingDestroy, of_a_removed_card_gives_the_memory_back) {
+  EXPECT_TRUE(ends(abandon_read([](Card& card) { card.is_removed = true; })));
+}
+
+}  // namespace obj::verbs::cards_test
