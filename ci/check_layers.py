@@ -65,6 +65,8 @@ MAY_INCLUDE = {
     "tools/objbench/load": [*OBJBENCH, "tools/objbench/baselines"],
     "tools/objbench/figures": [*OBJBENCH, "tools/objbench/baselines", "directory", "fabric",
                                "spill/checksum.hh"],
+    # Sizes the arena by the cgroup limits that objd itself reads.
+    "tools/objrun": ["base", "store/system_memory.hh", "tools/standard_descriptors.hh"],
     "examples": [],
     "bench": ["base", "store", "fabric", "directory", "spill", "node", "client"],
     "tests": ["base", "store", "fabric", "directory", "spill", "node", "client", "tools"],
@@ -85,6 +87,7 @@ ONLY_IN = {
     r"tsl/": ["base/flat_map.hh"],
     r"spdlog/": ["base/log.hh", "base/log.cc"],
     r"nlohmann/": ["node", "tools", "tests"],
+    r"httplib\.h": ["tools/objctl/exporter"],
     r"CLI/": ["tools"],
     r"systemd/": ["tools/objd", "tools/objdir"],
     r"benchmark/": ["bench"],
