@@ -162,13 +162,39 @@ Lists
 	rest is connected to when something is read. At most 256; 0: none, all wait for that. Default: 64.
 
 *rdma_device* = _PORTS_
-	The RDMA ports for verbs: _mlx5_0_, _mlx5_0:1_, several with commas (at most four), or *all*. All
-	memory is registered with each. Empty: one port, that with the address of *listen* or else the
-	fastest. Default: empty.
+	The RDMA ports for verbs: _mlx5_0_, _mlx5_0:1_, up to 16 with commas, or *all*. objd registers its
+	memory with each, and pairs ports of the same name on two nodes. It uses a port that is down at the
+	start as soon as it is up. Empty: the fastest port; among equals InfiniBand, then the port with the
+	address of *listen*. Default: empty.
+
+*rdma_address* = _SUBNET_
+	objd uses only RoCE addresses in this subnet, such as _10.1.0.0/16_, and prefers a port that has one.
+	It has no effect on InfiniBand ports. Empty: any address. Default: empty.
+
+*rdma_pkey* = _KEY_
+	The InfiniBand partition, by its key in hexadecimal, such as _0x8001_. The membership bit is ignored.
+	*auto* takes the first key of the port with full membership. Default: auto.
+
+*rdma_service_level* = _NUMBER_
+	The InfiniBand service level, 0 to 15. On RoCE it is the Ethernet priority, 0 to 7. Default: 0.
 
 *rdma_traffic_class* = _NUMBER_
 	The traffic class of RoCEv2 packets, 0 to 255: the DSCP times four. On a network with priority flow
-	control it must name the lossless class. Default: 0.
+	control it must name the lossless class. *auto* takes the class that is set for the port in
+	sysfs, or else 0. Default: auto.
+
+*rdma_relaxed_ordering* = _BOOLEAN_
+	Lets the card reorder its PCIe accesses to the arena, which is faster on many hosts. Default: true.
+
+*rdma_lanes* = _COUNT_
+	How many queue pairs this node opens to each node that it reads from, 1 to 16. Each port gets at least
+	one. Default: 2.
+
+*rdma_timeout* = _EXPONENT_
+	A queue pair resends after 4.096 us times two to this power, 8 to 22. Default: 16, which is 0.27 s.
+
+*rdma_retries* = _COUNT_
+	How often a queue pair resends before it fails, 0 to 7. Soft-RoCE takes 7 as "for ever". Default: 6.
 
 *object_chunk_size* = _SIZE_
 	How much of an object one read brings; the unit of retrying and of spreading an object over several

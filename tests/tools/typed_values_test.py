@@ -26,6 +26,7 @@ class TypedValues(unittest.TestCase):
         shared = "log_level = Warning\nOBJECTS-MAX = 1,000\nnet_devices = eth0 , eth1,\n"
         of_objd = ("object_store_memory = 12.5 %\nhuge_pages = 2 MiB\nhuge_pages_reserve = False\n"
                    "object_spilling_threshold = 80 %\npull_bandwidth = 1.5 GB/s\nsame_host = no\n"
+                   "rdma_pkey = 0X8001\nrdma_address = 10.1.0.0 / 16\nrdma_traffic_class = Auto\n"
                    "listen = 127.0.0.1:1\ndirectory = 127.0.0.1:2 , 127.0.0.1:3,\n")
         for program, text in ((OBJDIR, shared), (OBJD, shared + of_objd)):
             done = check_config(program, text)
@@ -37,6 +38,9 @@ class TypedValues(unittest.TestCase):
                             ("object_store_memory = 8", "without a unit means bytes"),
                             ("object_spilling_threshold = 0,8", "decimal point"),
                             ("pull_bandwidth = 10Gb", "may mean bits"),
+                            ("rdma_pkey = 1", "not its index"),
+                            ("rdma_address = eth0", "10.1.0.0/16"),
+                            ("rdma_traffic_class = 256", "or auto"),
                             ("heartbeat_ms = 2s", "without decimals or a unit"),
                             ("net_devices = eth0 eth1", "separated by commas"),
                             ("spill_directory = /no/a /no/b", "by commas"),

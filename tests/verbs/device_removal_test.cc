@@ -71,6 +71,23 @@ TEST_F(DeviceRemoval, in_the_middle_of_a_pull_is_survived_over_ucx_until_it_is_b
   EXPECT_TRUE(wait_until(is_read_over_verbs)) << nodes_of(cluster[1].client);
 }
 
+TEST_F(DeviceRemoval, a_port_that_is_down_at_the_start_is_used_when_it_comes_up) {
+  ASSERT_EQ(shell("ip link set rdma0 down").exit_code, 0);
+  TestCluster cluster(2, {"--transport", "auto"});
+  const std::string before = transport_of(cluster[1]);
+  ASSERT_EQ(shell("ip link set rdma0 up").exit_code, 0);
+  EXPECT_THAT(before, testing::HasSubstr("port is not active"));
+  const auto is_read_over_verbs = [&] {
+    const auto nodes = nodes_of(cluster[1].client).at("nodes");
+    return std::ranges::any_of(nodes,
+                               [](const auto& node) { return node.at("transport") == "verbs"; });
+  };
+  ASSERT_THAT(put(cluster[0].client, id_of("a"), pattern(100'000, 1)), Gives(OBJ_OK));
+  obj_view view{};
+  ASSERT_THAT(get(cluster[1].client, id_of("a"), view, kPatienceMs), Gives(OBJ_OK));
+  EXPECT_TRUE(wait_until(is_read_over_verbs, 60'000)) << nodes_of(cluster[1].client);
+}
+
 TEST_F(DeviceRemoval, ends_the_get_with_an_error_where_ucx_may_not_be_used) {
   TestCluster cluster(2, {"--transport", "verbs", "--pull-bandwidth", "3M"});
   obj_view view{};
