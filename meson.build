@@ -41,6 +41,7 @@ libcrypto = dependency('libcrypto')
 ucx = dependency('ucx')
 ibverbs = dependency('libibverbs')
 rdmacm = dependency('librdmacm')
+numa = dependency('numa')
 cpp.has_header('tsl/robin_map.h', required: true)
 # The daemons' malloc. Sanitizers bring their own.
 mimalloc = get_option('b_sanitize') == 'none' ? cpp.find_library('mimalloc') : []

@@ -81,6 +81,7 @@ ONLY_IN = {
     r"openssl/": ["fabric/ucx", "spill/s3"],
     r"curl/": ["spill/s3"],
     r"pugixml": ["spill/s3"],
+    r"numa(if)?\.h": ["store/numa_policy.hh", "node/cluster/numa_host.cc", "tests"],
     r"liburing": ["spill/io"],
     r"(lz4|zstd)\.h": ["spill"],
     r"boost/intrusive/": ["store"],

@@ -19,6 +19,7 @@ build_packages=(
   libucx-dev          # messages and reads between nodes
   libibverbs-dev      # reads as one-sided RDMA
   librdmacm-dev       # which RDMA port has an address
+  libnuma-dev         # the arena and the reactor beside the RDMA ports
   liblz4-dev libzstd-dev  # compression of what is spilled
   liburing-dev        # direct I/O of what is spilled to disk
   libxxhash-dev       # hashes of ids, checksums of spilled objects

@@ -137,12 +137,13 @@ std::expected<Arena, ArenaRefusal> Arena::create(const ArenaOptions& options) {
       return refused(wanted);
     }
     if (!why_not) {
-      auto arena = create_of(kind, wanted, files);
+      auto arena = create_of(kind, wanted, options);
       if (arena) {
         arena->reserve_bytes_ = reserve;
         // Left to us, transparent pages are no second choice that anybody must hear of.
-        const bool is_content =
-            options.huge_pages == HugePages::kAuto && kind == PageKind::kTransparent;
+        const bool has_transparent = arena->pages_text_ == text_of(PageKind::kTransparent);
+        const bool is_content = has_transparent && (options.huge_pages == HugePages::kAuto ||
+                                                    options.huge_pages == HugePages::kTransparent);
         if (!is_content) arena->notes_.insert(arena->notes_.begin(), notes.begin(), notes.end());
         return std::move(*arena);
       }
@@ -153,24 +154,41 @@ std::expected<Arena, ArenaRefusal> Arena::create(const ArenaOptions& options) {
   }
 }
 
-Result<Arena> Arena::create_of(PageKind kind, uint64_t size_bytes, const SystemFiles& files) {
+Result<Arena> Arena::create_of(PageKind kind, uint64_t size_bytes, const ArenaOptions& options) {
   const uint64_t started_ns = monotonic_ns();
   Arena arena;
   arena.page_size_ = page_size_of(kind);
   arena.pages_text_ = text_of(kind);
-  const uint64_t whole_pages = rounded_up(size_bytes, page_bytes(arena.page_size_));
-  OBJ_TRY(SharedMemory memory, SharedMemory::create("objd-arena", whole_pages, kind));
+  const bool is_hugetlb = arena.page_size_ != PageSize::kSystem;
+  const bool collapse = options.is_for_rdma && !is_hugetlb && options.huge_pages != HugePages::kOff;
+  const uint64_t whole_pages =
+      rounded_up(size_bytes, collapse ? kSizeUnit : page_bytes(arena.page_size_));
+  const PageRequest request{options.numa_nodes, collapse};
+  OBJ_TRY(SharedMemory memory, SharedMemory::create("objd-arena", whole_pages, kind, request));
+  arena.mbind_errno_ = memory.mbind_errno;
   OBJ_TRY(arena.read_only_file_, reopen_read_only(memory.file));
   arena.read_write_file_ = std::move(memory.file);
   arena.mapping_ = std::move(memory.mapping);
   arena.populate_seconds_ = static_cast<double>(monotonic_ns() - started_ns) / 1e9;
-  if (kind == PageKind::kTransparent) arena.note_small_pages(files);
+  if (!is_hugetlb) arena.note_small_pages(kind, options);
   return arena;
 }
 
 // The kernel takes transparent pages where memory is not fragmented, and says nothing where it is.
-void Arena::note_small_pages(const SystemFiles& files) {
-  const uint64_t huge_bytes = transparent_bytes(files, bytes());
+void Arena::note_small_pages(PageKind kind, const ArenaOptions& options) {
+  const uint64_t huge_bytes = transparent_bytes(SystemFiles(options.system_root), bytes());
+  small_page_bytes_ = bytes().size() - huge_bytes;
+  if (options.is_for_rdma) {
+    if (huge_bytes > small_page_bytes_) pages_text_ = text_of(PageKind::kTransparent);
+    if (small_page_bytes_ == 0) return;
+    const std::string pool =
+        "sysctl -w vm.nr_hugepages=" + std::to_string(bytes().size() / kSizeUnit + 1);
+    notes_.push_back("pages=4K reason=small_pages_slow_down_rdma small_bytes=" +
+                     std::to_string(small_page_bytes_) + " of=" + std::to_string(bytes().size()) +
+                     " mend=huge_pages = auto, and " + pool);
+    return;
+  }
+  if (kind != PageKind::kTransparent) return;
   const uint64_t whole = bytes().size() / kSizeUnit * kSizeUnit;
   if (huge_bytes >= whole / 10 * 9) return;
   notes_.push_back(

@@ -5,6 +5,7 @@
 #include <cstddef>
 #include <cstdint>
 #include <expected>
+#include <set>
 #include <span>
 #include <string>
 #include <vector>
@@ -29,6 +30,10 @@ struct ArenaOptions {
   // to a file can also punch holes into it, and a hole in a file of such pages is a SIGBUS for
   // whoever touches it while the pool is empty. Other memory is simply filled again.
   bool is_open_to_all = false;
+  // An RDMA card will register it. The card uses one page size for a whole region, so the arena
+  // tries harder to get huge pages, and notes any small one.
+  bool is_for_rdma = false;
+  std::set<int> numa_nodes{};  // one: preferred; several: interleaved
   std::string system_root{};  // before /proc and /sys; tests put made-up files there
 };
 
@@ -56,6 +61,10 @@ class Arena {
   PageSize page_size() const { return page_size_; }
   // "hugetlb-2M", "hugetlb-1G", "transparent" or "4K".
   const std::string& pages_text() const { return pages_text_; }
+  // How much of it lies on the system's small pages.
+  uint64_t small_page_bytes() const { return small_page_bytes_; }
+  // Why the NUMA nodes were not applied; 0: they were.
+  int mbind_errno() const { return mbind_errno_; }
   double populate_seconds() const { return populate_seconds_; }
   // What was asked for and could not be had, each with the line that mends it.
   const std::vector<std::string>& notes() const { return notes_; }
@@ -65,8 +74,8 @@ class Arena {
 
  private:
   Arena() : read_write_file_(-1), read_only_file_(-1) {}
-  static Result<Arena> create_of(PageKind kind, uint64_t size_bytes, const SystemFiles& files);
-  void note_small_pages(const SystemFiles& files);
+  static Result<Arena> create_of(PageKind kind, uint64_t size_bytes, const ArenaOptions& options);
+  void note_small_pages(PageKind kind, const ArenaOptions& options);
 
   UniqueFd read_write_file_;
   UniqueFd read_only_file_;
@@ -74,6 +83,8 @@ class Arena {
   uint64_t reserve_bytes_ = 0;
   PageSize page_size_ = PageSize::kSystem;
   std::string pages_text_;
+  uint64_t small_page_bytes_ = 0;
+  int mbind_errno_ = 0;
   double populate_seconds_ = 0;
   std::vector<std::string> notes_;
 };

@@ -32,5 +32,5 @@ store_lib = static_library('store',
   'shared_memory.cc',
   'system_files.cc',
   'system_memory.cc',
-  dependencies: [base_dep, boost])
-store_dep = declare_dependency(link_with: store_lib, dependencies: [base_dep, table_view_dep])
+  dependencies: [base_dep, boost, numa])
+store_dep = declare_dependency(link_with: store_lib, dependencies: [base_dep, table_view_dep, numa])

@@ -2,6 +2,7 @@
 #include "store/populate.hh"
 
 #include <sys/mman.h>
+#include <unistd.h>
 
 #include <algorithm>
 #include <atomic>
@@ -38,15 +39,36 @@ int populate_slice(std::byte* start, size_t size_bytes) {
   return 0;
 }
 
+// Collapsing needs one small page to be present, and puts the huge page on that page's NUMA node.
+// The kernel interleaves small pages by their index, so huge page i starts from a small page whose
+// index is i modulo the number of nodes.
+void collapse(std::span<std::byte> memory, size_t start, size_t size_bytes, size_t nodes) {
+  constexpr int kMadviseCollapse = 25;  // MADV_COLLAPSE, which glibc 2.36 lacks
+  constexpr size_t kHugeBytes = size_t{2} << 20;
+  constexpr int kTries = 3;  // EAGAIN: the kernel still holds the small page
+  const auto page_bytes = static_cast<size_t>(::getpagesize());
+  for (size_t at = start; at + kHugeBytes <= start + size_bytes; at += kHugeBytes) {
+    const size_t first = (at / kHugeBytes + nodes - at / page_bytes % nodes) % nodes;
+    if (populate_slice(memory.data() + at + first * page_bytes % kHugeBytes, page_bytes) != 0)
+      return;
+    for (int tries = 0; tries < kTries; tries++) {
+      if (::madvise(memory.data() + at, kHugeBytes, kMadviseCollapse) == 0) break;
+      if (errno != EAGAIN) break;
+    }
+  }
+}
+
 class Work {
  public:
-  explicit Work(std::span<std::byte> memory) : memory_(memory) {}
+  Work(std::span<std::byte> memory, const PopulateOptions& options)
+      : memory_(memory), options_(options) {}
 
   void run() {
     while (first_errno_.load() == 0) {
       const size_t start = next_.fetch_add(kSliceBytes);
       if (start >= memory_.size()) return;
       const size_t size_bytes = std::min(kSliceBytes, memory_.size() - start);
+      if (options_.collapse) collapse(memory_, start, size_bytes, options_.interleaved_nodes);
       const int failed = populate_slice(memory_.data() + start, size_bytes);
       if (failed != 0) first_errno_.store(failed);
     }
@@ -56,14 +78,15 @@ class Work {
 
  private:
   std::span<std::byte> memory_;
+  PopulateOptions options_;
   std::atomic<size_t> next_ = 0;
   std::atomic<int> first_errno_ = 0;
 };
 
 }  // namespace
 
-Result<void> populate(std::span<std::byte> memory) {
-  Work work(memory);
+Result<void> populate(std::span<std::byte> memory, const PopulateOptions& options) {
+  Work work(memory, options);
   {
     const size_t slices = (memory.size() + kSliceBytes - 1) / kSliceBytes;
     const size_t threads = std::min<size_t>(slices, std::thread::hardware_concurrency());

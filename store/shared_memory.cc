@@ -5,11 +5,13 @@
 #include <sys/mman.h>
 #include <sys/vfs.h>
 
+#include <algorithm>
 #include <cstdio>
 #include <string>
 #include <utility>
 
 #include "base/check.hh"
+#include "store/numa_policy.hh"
 #include "store/populate.hh"
 
 namespace obj {
@@ -24,16 +26,20 @@ PageSize page_size_of(PageKind kind) {
   check_failed(__FILE__, __LINE__, "page kind");
 }
 
-Result<SharedMemory> SharedMemory::create(const char* name, uint64_t size_bytes, PageKind kind) {
+Result<SharedMemory> SharedMemory::create(const char* name, uint64_t size_bytes, PageKind kind,
+                                          const PageRequest& request) {
   const PageSize page_size = page_size_of(kind);
   OBJ_TRY(UniqueFd file, create_memory_file(name, size_bytes, page_size));
   OBJ_TRY(Mapping mapping,
           Mapping::map(file.get(), size_bytes, Mapping::Access::kReadWrite, page_bytes(page_size)));
   // Before the first touch: pages that are there already stay small.
   if (kind == PageKind::kTransparent) ::madvise(mapping.bytes().data(), size_bytes, MADV_HUGEPAGE);
-  const auto populated = populate(mapping.bytes());
+  const int mbind_errno = prefer_numa_nodes(mapping.bytes(), request.numa_nodes);
+  const auto populated = populate(
+      mapping.bytes(), {.collapse = request.collapse,
+                        .interleaved_nodes = std::max<size_t>(request.numa_nodes.size(), 1)});
   if (!populated) return std::unexpected(populated.error());
-  return SharedMemory{std::move(file), std::move(mapping)};
+  return SharedMemory{std::move(file), std::move(mapping), mbind_errno};
 }
 
 uint64_t transparent_bytes(const SystemFiles& files, std::span<const std::byte> memory) {

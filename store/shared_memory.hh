@@ -4,6 +4,7 @@
 
 #include <cstddef>
 #include <cstdint>
+#include <set>
 #include <span>
 #include <string>
 
@@ -20,14 +21,21 @@ enum class PageKind : uint8_t { kSystem, kTransparent, kHuge2M, kHuge1G };
 // What such memory must be a multiple of: of kTransparent too that is the system's page.
 PageSize page_size_of(PageKind kind);
 
+struct PageRequest {
+  std::set<int> numa_nodes{};  // see prefer_numa_nodes()
+  bool collapse = false;       // see PopulateOptions
+};
+
 struct SharedMemory {
   UniqueFd file;
   Mapping mapping;  // read-write
+  int mbind_errno = 0;  // why the NUMA nodes were not applied
 
   // `size_bytes` of zeros, all present. kTransparent asks for huge pages but takes what it gets:
   // see transparent_bytes(). kOutOfMemory or kSystem; then nothing is left behind.
   // REQUIRES: size_bytes is a multiple of page_bytes(page_size_of(kind)), and not 0.
-  static Result<SharedMemory> create(const char* name, uint64_t size_bytes, PageKind kind);
+  static Result<SharedMemory> create(const char* name, uint64_t size_bytes, PageKind kind,
+                                     const PageRequest& request = {});
 };
 
 // How much of this shared mapping of ours is mapped with 2 MiB pages.

@@ -5,6 +5,7 @@
 
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
+#include <numaif.h>
 #include <sys/mman.h>
 
 #include <algorithm>
@@ -54,6 +55,49 @@ TEST(Arena, gives_readers_a_descriptor_that_cannot_write) {
   writer->bytes()[100] = std::byte{5};
   EXPECT_EQ(reader->bytes()[100], std::byte{5});
   EXPECT_EQ(arena->bytes()[100], std::byte{5});
+}
+
+// Whether this kernel collapses shared memory at all: Linux 6.1, unless shmem_enabled is "deny".
+bool kernel_collapses() {
+  const auto memory = SharedMemory::create("trial", 2 * kMiB, PageKind::kSystem);
+  return ::madvise(memory->mapping.bytes().data(), 2 * kMiB, 25 /* MADV_COLLAPSE */) == 0;
+}
+
+TEST(Arena, for_rdma_has_no_small_page_where_the_kernel_collapses_and_else_says_so) {
+  // The reserve would end within a huge page.
+  const auto arena = Arena::create({.size_bytes = 8 * kMiB,
+                                    .has_reserve = true,
+                                    .huge_pages = HugePages::kTransparent,
+                                    .is_for_rdma = true});
+  ASSERT_TRUE(arena.has_value());
+  EXPECT_EQ(arena->bytes().size(), 10 * kMiB);
+  if (kernel_collapses()) {
+    EXPECT_EQ(transparent_bytes(SystemFiles(), arena->bytes()), 10 * kMiB);
+    EXPECT_EQ(arena->pages_text(), "transparent");
+  }
+  EXPECT_EQ(arena->notes().empty(), arena->small_page_bytes() == 0);
+}
+
+TEST(Arena, for_rdma_keeps_small_pages_if_told_to_and_notes_them) {
+  const auto arena =
+      Arena::create({.size_bytes = 4 * kMiB, .huge_pages = HugePages::kOff, .is_for_rdma = true});
+  ASSERT_TRUE(arena.has_value());
+  EXPECT_EQ(arena->small_page_bytes(), 4 * kMiB);
+  EXPECT_THAT(arena->notes(), ElementsAre(HasSubstr("small_bytes=4194304")));
+}
+
+TEST(Arena, takes_the_numa_policy_and_is_made_even_if_the_kernel_refuses_it) {
+  constexpr int kAbsent = 900;
+  const auto policy_with = [](const std::set<int>& nodes) {
+    const auto arena = Arena::create({.size_bytes = 2 * kMiB, .numa_nodes = nodes}).value();
+    int policy = -1;
+    ::get_mempolicy(&policy, nullptr, 0, arena.bytes().data(), MPOL_F_ADDR);
+    return arena.mbind_errno() == 0 ? policy : -1;
+  };
+  EXPECT_EQ(policy_with({kAbsent}), -1);
+  if (policy_with({}) == -1) return;  // a container forbids memory policies
+  EXPECT_EQ(policy_with({0}), MPOL_PREFERRED);
+  EXPECT_EQ(policy_with({0, 1}), MPOL_INTERLEAVE);  // the kernel drops a node that it lacks
 }
 
 TEST(Arena, has_its_reserve_beside_what_was_asked_for) {
