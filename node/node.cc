@@ -20,6 +20,8 @@
 #include "base/size_text.hh"
 #include "node/status/cluster_report.hh"
 #include "node/node_id.hh"
+#include "node/cluster/numa_host.hh"
+#include "node/status/peer_report.hh"
 #include "node/status/stored_page.hh"
 #include "node/status/status_report.hh"
 #include "spill/disk/local_spill.hh"
@@ -133,11 +135,17 @@ std::expected<std::unique_ptr<Node>, std::string> Node::start(const NodeConfig& 
   auto reactor = Reactor::create(uint64_t{config.poll_us} * 1000);
   if (!reactor) return std::unexpected(sentence("reactor", reactor.error()));
 
+  const std::vector<std::string> rdma_devices = DataPlane::rdma_devices(config.cluster);
+  auto numa = plan_numa(config.numa_node, numa_nodes_of(rdma_devices, SystemFiles()),
+                        read_numa_host(), config.object_store_memory_bytes);
+  if (!numa) return std::unexpected(numa.error());
   auto arena = Arena::create({.size_bytes = config.object_store_memory_bytes,
                               .has_reserve = config.spill.is_wanted(),
                               .huge_pages = config.huge_pages,
                               .reserve_huge_pages = config.huge_pages_reserve,
-                              .is_open_to_all = (config.socket_mode & S_IWOTH) != 0});
+                              .is_open_to_all = (config.socket_mode & S_IWOTH) != 0,
+                              .is_for_rdma = !rdma_devices.empty(),
+                              .numa_nodes = numa->memory_nodes});
   if (!arena) return std::unexpected(arena.error().sentence);
   for (const std::string& note : arena->notes()) log::warn("arena_note", {{"note", note}});
   log::info("arena_ready", {{"size", size_text(arena->bytes().size())},
@@ -177,6 +185,9 @@ std::expected<std::unique_ptr<Node>, std::string> Node::start(const NodeConfig& 
   if (!added) return std::unexpected(sentence("reactor", added.error()));
   const auto listening = node->acceptor_.start();
   if (!listening) return std::unexpected(sentence("socket", listening.error()));
+  // Last, so that filling and registering the memory could use all CPUs.
+  node->numa_ = std::move(*numa);
+  finish_numa_placement(node->numa_, node->arena_.mbind_errno());
   return node;
 }
 
@@ -436,7 +447,7 @@ void Node::on_line_status(SessionId session, const session::StatusQuery& query) 
     case StatusTopic::kStatusAudit: {
       const StatusSources sources{config_,         arena_,    table_pages_,    core_.store(),
                                   table_.header(), sessions_, core_.service(), cluster_.get(),
-                                  storage_.get(),  auditor_,  started_ns_};
+                                  storage_.get(),  auditor_,  started_ns_,     numa_};
       return answer(status_report(sources, query.topic == StatusTopic::kStatusAudit, now_ns));
     }
     case StatusTopic::kTransfers: return answer(transfers_report(cluster_.get(), now_ns));
@@ -448,6 +459,11 @@ void Node::on_line_status(SessionId session, const session::StatusQuery& query) 
     case StatusTopic::kStored:
       return answer(stored_page(storage_ ? &storage_->storage().spilled() : nullptr, query));
   }
+}
+
+void Node::on_line_peer_test(SessionId session, const std::string& address) {
+  report_peer(cluster_.get(), address,
+              [this, session](const std::string& text) { answer_status(session, text); });
 }
 
 // It may have gone while the directory was asked.

@@ -80,6 +80,7 @@ class Node : private HelloHandler, private LineEvents {
   void on_line_end(SessionId session, const std::string& reason, bool is_breach) override;
   void on_line_bell(SessionId session) override;
   void on_line_status(SessionId session, const session::StatusQuery& query) override;
+  void on_line_peer_test(SessionId session, const std::string& address) override;
   void answer_status(SessionId session, const std::string& text);
 
   // In the order of construction: what comes later uses what comes first.
@@ -90,6 +91,7 @@ class Node : private HelloHandler, private LineEvents {
   Arena arena_;
   ObjectTable table_;
   std::string table_pages_;
+  NumaPlan numa_;
   SessionSet sessions_;
   NodeCore core_;
   Auditor auditor_;

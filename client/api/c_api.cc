@@ -290,3 +290,18 @@ int obj_record_url(obj_client* client, const obj_id* id, char* text, size_t capa
   return ask_status(client, query_about(*id, obj::session::StatusTopic::kRecordUrl), text, capacity,
                     needed_bytes);
 }
+
+int obj_test_peer(obj_client* client, const char* address, char* text, size_t capacity,
+                  size_t* needed_bytes) {
+  if (any_null(client, address, needed_bytes) || lacks_bytes(text, capacity))
+    return null_argument("obj_test_peer");
+  obj::session::PeerQuery query{obj::session::kPeerMagic, {}};
+  const size_t length = ::strnlen(address, sizeof query.address);
+  if (length == sizeof query.address) {
+    return fail(OBJ_EINVAL, "obj_test_peer: the address is too long for a numeric HOST:PORT");
+  }
+  std::memcpy(query.address, address, length);
+  return with(client, [&](Client& session) {
+    return ended_by(session, session.status_channel().query(query, text, capacity, *needed_bytes));
+  });
+}

@@ -60,7 +60,16 @@ obj_info info_of(const session::StoredEntry& entry) {
 
 Status StatusChannel::query(const StatusQuery& query, char* text, size_t capacity,
                             size_t& needed_bytes) {
-  const auto document = ask(query);
+  return copy_text(ask(query), text, capacity, needed_bytes);
+}
+
+Status StatusChannel::query(const session::PeerQuery& query, char* text, size_t capacity,
+                            size_t& needed_bytes) {
+  return copy_text(ask(query, session::kPeerTestNsMax), text, capacity, needed_bytes);
+}
+
+Status StatusChannel::copy_text(const OrStatus<Document>& document, char* text, size_t capacity,
+                                size_t& needed_bytes) {
   if (!document) return document.error();
   if (capacity > 0) {
     const size_t copied = std::min<size_t>(document->text_bytes, capacity - 1);
@@ -96,8 +105,9 @@ OrStatus<size_t> StatusChannel::list_stored(uint64_t& cursor, std::span<obj_info
   return count;
 }
 
-OrStatus<StatusChannel::Document> StatusChannel::ask(const StatusQuery& query) {
-  const uint64_t deadline_ns = monotonic_ns() + patience_ns_;
+template <class Query>
+OrStatus<StatusChannel::Document> StatusChannel::ask(const Query& query, uint64_t duration_ns) {
+  const uint64_t deadline_ns = monotonic_ns() + patience_ns_ + duration_ns;
   // One query at a time.
   if (!mutex_.try_lock_until(deadline_ns)) return silent();
   const std::lock_guard lock(mutex_, std::adopt_lock);

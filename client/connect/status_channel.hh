@@ -27,6 +27,10 @@ class StatusChannel {
   [[nodiscard]] Status query(const session::StatusQuery& query, char* text, size_t capacity,
                              size_t& needed_bytes);
 
+  // The same for a peer test, which adds its own duration to the patience.
+  [[nodiscard]] Status query(const session::PeerQuery& query, char* text, size_t capacity,
+                             size_t& needed_bytes);
+
   // A part of what is in the daemon's storage, from `cursor` on, which it moves. How many.
   [[nodiscard]] OrStatus<size_t> list_stored(uint64_t& cursor, std::span<obj_info> infos);
 
@@ -39,7 +43,10 @@ class StatusChannel {
     session::StatusReply head;
     std::vector<UniqueFd> files;
   };
-  OrStatus<Document> ask(const session::StatusQuery& query);
+  template <class Query>
+  OrStatus<Document> ask(const Query& query, uint64_t duration_ns = 0);
+  static Status copy_text(const OrStatus<Document>& document, char* text, size_t capacity,
+                          size_t& needed_bytes);
   OrStatus<Reply> receive(uint64_t deadline_ns);
   static OrStatus<Document> document_of(Reply reply);
 

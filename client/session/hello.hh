@@ -3,7 +3,7 @@
 //
 //   client -> daemon   Hello                                        once, first
 //   daemon -> client   Welcome, with descriptors if accepted        once; refused: closed after it
-//   client -> daemon   StatusQuery                                  any time later, one at a time
+//   client -> daemon   StatusQuery or PeerQuery                     any time later, one at a time
 //   daemon -> client   StatusReply, with 1 descriptor: a memfd that holds JSON text
 //
 // The socket stays open for the life of the session: its end is how each side learns of the other's
@@ -17,6 +17,7 @@ namespace obj::session {
 
 inline constexpr uint32_t kHelloMagic = 0x484a424f;   // "OBJH"
 inline constexpr uint32_t kStatusMagic = 0x534a424f;  // "OBJS"
+inline constexpr uint32_t kPeerMagic = 0x504a424f;    // "OBJP"
 inline constexpr uint16_t kProtocolVersion = 2;       // both sides must have the same
 inline constexpr uint16_t kHelloReadOnly = 1;         // Hello::flags
 inline constexpr uint32_t kNameBytes = 32;
@@ -78,6 +79,15 @@ struct StatusQuery {
   uint8_t id[16];     // 8: kWhere, kRecordUrl; kStored: a StoredFrom; else zero
 };
 static_assert(sizeof(StatusQuery) == 24);
+
+// Asks objd to test its path to another node.
+struct PeerQuery {
+  uint32_t magic;    // 0: kPeerMagic
+  char address[76];  // 4: numeric HOST:PORT; NUL-terminated or full
+};
+static_assert(sizeof(PeerQuery) == 80);
+// objd answers a PeerQuery within this time, even with 16 rails (node/cluster/peer_tests.hh).
+inline constexpr uint64_t kPeerTestNsMax = 70'000'000'000;
 
 struct StatusReply {
   uint32_t magic;       // 0

@@ -226,6 +226,8 @@ int obj_locate(struct obj_client *client, const struct obj_id *id,
                char *text, size_t capacity, size_t *needed_bytes);
 int obj_record_url(struct obj_client *client, const struct obj_id *id,
                    char *text, size_t capacity, size_t *needed_bytes);
+int obj_test_peer(struct obj_client *client, const char *address,
+                  char *text, size_t capacity, size_t *needed_bytes);
 ```
 
 *obj_list*() walks over the objects in memory, some at a time, without a message to objd; start with a
@@ -248,6 +250,30 @@ described in *objctl*(1), on a _topic_:
 *obj_locate*() tells in the same way which nodes have an object. What the directory would have to say and
 did not is an "error" in the text. *obj_record_url*() is where an object lies in this node's storage, as a URL,
 or empty text.
+
+*obj_test_peer*() has objd test its path to the node that listens on _address_, a numeric HOST:PORT. *objctl doctor
+--peer* explains the result. Each call runs a new test, which takes about a second on a good path, and at most 21 s plus 3 s
+for each rail. Other calls of this section wait for it on the same client. The JSON text has "error" if the test could not
+start, and otherwise these fields, which are null where the test did not get that far:
+
+*address*, *node*, *incarnation*
+	The address, and the node that answered there.
+
+*failure*: kind, errno, text
+	The step over TCP that failed, or null. kind is "no_tcp", "not_objd", "silent", "no_data_port", "handshake",
+	"messages" or "read".
+
+*latency_ns*, *bytes_per_s*
+	The median round trip of a message, and the rate of reads of 1 MiB over TCP.
+
+*stream_port*, *stream_up*
+	The peer's port for large reads, and whether it could be reached.
+
+*rails*: port, peer_port, up, failure, latency_ns, bytes_per_s
+	One entry for each RDMA rail. The list is empty if this node does not use verbs.
+
+*same_host*
+	Whether objd reads this node's objects straight from its memory.
 
 # NON-BLOCKING CALLS
 

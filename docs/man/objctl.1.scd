@@ -165,7 +165,7 @@ They may stand before or after the command.
 	Rates are measured for a second, or for _SECONDS_; with 0 there are none, and the answer comes at once.
 
 *doctor* [*--memory* _SIZE_] [*--listen* _HOST:PORT_] [*--directory* _HOST:PORT_[,...]]
-	Examine this machine and its objd: memory, huge pages, locked memory, /dev/shm, io_uring, storage, RDMA devices
+	Examine this machine and its objd: memory, huge pages, NUMA, locked memory, /dev/shm, io_uring, storage, RDMA devices
 	(ports, GIDs in the order in which objd tries them, limits, nodes that did not answer the probe),
 	UCX's transports, whether objd and its directory can be reached, whether it has a secret. Each finding is *ok*, *warning* or
 	*PROBLEM*, says what follows from it, and has the line that mends it. The exit status is 1 if there is
@@ -174,6 +174,16 @@ They may stand before or after the command.
 	Where no objd runs yet, *--memory* is the size of its arena (30% of memory if nothing is said),
 	*--listen* the address that must be free for it, and *--directory* the one that must answer. Without
 	*--directory* the port after that of *--listen* must be free, too. Where one runs, they are refused.
+
+*doctor* *--peer* _NODE_
+	Have the running objd test its path to another node: the connection, round trips of messages, a short read over
+	TCP, and each RDMA rail. The findings show transport, port, rate and latency, the path that gets take, and whether
+	the node has joined this cluster. A step that fails is a *PROBLEM* that names the setting to change, and the exit
+	status is 1. Each step has a timeout of a few seconds. The test stores and evicts nothing on either node.
+
+	_NODE_ is an id from *objctl nodes*, or _HOST:PORT_ as in that node's *listen*, or a host. A host means the other
+	node that the directory lists there, or else the port of this node's *listen*. The node need not have joined.
+	Do not name an older objd whose log has no *ucx_settings* line: UCX aborts an objd that connects to one.
 
 *completion* *bash*
 	Print the completion script for bash; *eval "$(objctl completion bash)"* turns it on where the
@@ -208,7 +218,8 @@ Text is for people and may change. With *--json* each line of standard output is
 :  the report; one line an object or a frame
 |  doctor
 :  check, verdict ("ok", "warning", "problem"), says, mend (null if nothing needs mending); one
-   line a finding
+   line a finding. With *--peer*, the checks messages, read and rail also have transport, port,
+   latency_ns and bytes_per_s (null if not measured)
 |  spill-status
 :  the storage part of the status report; unless *--delay* is 0, each of directories also has
    write_bytes_per_s and read_bytes_per_s
@@ -226,10 +237,11 @@ others may be added.
 *version*, *pid*, *uptime_s*, *incarnation*, *socket*
 	The daemon: its incarnation is another one after each start, written as 16 hex digits.
 
-*arena*: capacity_bytes, free_bytes, largest_free_bytes, pages, populate_s
+*arena*: capacity_bytes, free_bytes, largest_free_bytes, pages, small_page_bytes, numa, numa_warning, populate_s
 	The memory for objects, less the reserve (see *ledger*). The largest object that could be created now without evicting has
 	largest_free_bytes. pages: "hugetlb-1G", "hugetlb-2M", "transparent" or "4K"; populate_s: how long
-	it took to fill in the memory at start.
+	it took to fill in the memory at start. small_page_bytes is the part that is not on huge pages. numa describes
+	the NUMA placement, and numa_warning what of it could not be done, or is null.
 
 *table*: objects, objects_max, bytes_per_object, pages
 	The object table, and the shared memory that it takes for each object that it can hold. pages: as

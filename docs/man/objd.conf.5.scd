@@ -71,9 +71,19 @@ Lists
 	a client that may write can damage memory of such pages so that objd and others end. What was asked for and could not be had is logged as a
 	warning, with what would mend it. Default: auto.
 
+	With verbs, and unless this is *off*, objd also collapses small pages into huge ones (Linux 6.1), and warns
+	of any small page that remains.
+
 *huge_pages_reserve* = true | false
 	Whether objd may enlarge the kernel's pool of huge pages itself (vm.nr_overcommit_hugepages); this
 	needs root. Default: false.
+
+*numa_node* = auto | off | _NUMBER_
+	The NUMA node that the arena prefers, and on whose CPUs the reactor thread runs, within the inherited
+	affinity. *auto* takes the node of the RDMA ports that verbs uses. If they are on several nodes, it interleaves
+	the arena over those and leaves the thread alone. Without verbs, or with an inherited memory policy, it
+	changes nothing. objd warns and goes on if the node is too small or the kernel refuses; it does not start if
+	the host lacks the node. Default: auto.
 
 *objects_max* = _COUNT_
 	How many objects the table holds, at most 10000000. The table takes up to 128 bytes of memory for

@@ -71,6 +71,13 @@ class SameHostReads final : public ReadPlane, public EventSource, public Message
   void hurry(ReadCookie cookie) override;
   bool reaches(SourceNode node) const override { return memory_of(node) != nullptr; }
 
+  // It is still open whether this node will be reached.
+  bool is_connecting(SourceNode node) const {
+    const auto found = neighbours_.find(node);
+    return found != neighbours_.end() && (found->second.state_ == Neighbour::State::kAsking ||
+                                          found->second.state_ == Neighbour::State::kClaiming);
+  }
+
   // EventSource. Its sockets are watched one by one.
   int fd() const override { return -1; }
   uint32_t progress(uint32_t events_max) override;

@@ -67,6 +67,11 @@ class BulkStreams final : public FdHandler {
   // `host`: where this owner was dialled.
   void dial(PeerId owner, const SocketAddress& host, const StreamOffer& offer);
 
+  // Large reads of this owner come over its stream.
+  bool is_welcomed(PeerId owner) const {
+    const auto found = owners_.find(owner);
+    return found != owners_.end() && found->second.state == Owner::State::kAttached;
+  }
   size_t owners() const { return owners_.size(); }  // attached, or about to be
 
   // ---- both ------------------------------------------------------------------------------------

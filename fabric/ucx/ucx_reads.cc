@@ -14,7 +14,8 @@ UcxReads::UcxReads(UcxFabric& fabric, ReadSource& source, ReadCompletions& compl
     : fabric_(fabric),
       streams_(make_streams(options.has_streams && fabric.is_tcp_alone())),
       asker_(fabric, completions, options.asker, options.seed),
-      answerer_(fabric, source, streams_.get(), options.answerer) {
+      source_(source),
+      answerer_(fabric, source_, streams_.get(), options.answerer) {
   fabric.attach(Service::kReads, *this);
   fabric.attach_bulk(*this);
 }
@@ -38,21 +39,40 @@ Result<void> UcxReads::add_to(Reactor& reactor) {
   return reactor.watch(streams_->fd(), *streams_);
 }
 
+void UcxReads::probe(const ucx::SocketAddress& address, ProbeDone done) {
+  probes_.push_back({ucx::ReadProbe(fabric_, streams_.get(), address), std::move(done)});
+}
+
+ucx::ReadProbe* UcxReads::probe_of(PeerId peer) {
+  for (RunningProbe& each : probes_) {
+    if (each.probe.owns(peer)) return &each.probe;
+  }
+  return nullptr;
+}
+
 void UcxReads::step(uint64_t now_ns) {
   asker_.step(now_ns);
   answerer_.step(now_ns);
   if (streams_ != nullptr) streams_->step(now_ns);
+  if (probes_.empty() || now_ns < next_probe_step_ns_) return;
+  next_probe_step_ns_ = now_ns + ucx::ReadProbe::kStepNs;
+  for (auto& [probe, done] : probes_) {
+    probe.step(now_ns);
+    if (probe.is_done() && done) std::exchange(done, nullptr)(probe.result());
+  }
+  probes_.remove_if([](const RunningProbe& each) { return each.probe.is_released(); });
 }
 
 uint64_t UcxReads::next_step_ns() const {
   return std::min({asker_.next_step_ns(), answerer_.next_step_ns(),
+                   probes_.empty() ? kForeverNs : next_probe_step_ns_,
                    streams_ != nullptr ? streams_->next_step_ns() : kForeverNs});
 }
 
 uint32_t UcxReads::progress(uint32_t) {
   const uint32_t answered = answerer_.work();  // first, so that it leaves in this turn
-  const uint32_t moved =
-      streams_ != nullptr ? streams_->progress(asker_.awaits_bulk()) : uint32_t{0};
+  const bool awaits_bulk = asker_.awaits_bulk() || !probes_.empty();
+  const uint32_t moved = streams_ != nullptr ? streams_->progress(awaits_bulk) : uint32_t{0};
   return answered + moved + asker_.work();
 }
 
@@ -62,6 +82,7 @@ bool UcxReads::arm() {
 }
 
 void UcxReads::on_peer_up(PeerId peer, bool is_ours) {
+  if (ucx::ReadProbe* const probe = probe_of(peer)) return probe->on_peer_up();
   if (is_ours) return asker_.on_peer_up(peer);
   answerer_.on_peer_up(peer);
   const auto offer = streams_ != nullptr ? streams_->offer(peer) : std::nullopt;
@@ -74,6 +95,7 @@ void UcxReads::on_peer_up(PeerId peer, bool is_ours) {
 
 // Each side ignores peers that are the other's.
 void UcxReads::on_message(PeerId peer, std::span<const std::byte> message) {
+  if (ucx::ReadProbe* const probe = probe_of(peer)) return probe->on_message(message);
   answerer_.on_orders(peer, message);
   const auto offer = ucx::decode_stream_offer(message);
   if (!offer) return asker_.on_answers(peer, message);
@@ -82,8 +104,22 @@ void UcxReads::on_message(PeerId peer, std::span<const std::byte> message) {
   }
 }
 
+std::span<std::byte> UcxReads::on_bulk_offered(PeerId peer, uint32_t number, size_t size_bytes) {
+  ucx::ReadProbe* const probe = probe_of(peer);
+  return probe != nullptr ? probe->on_bulk_offered(number, size_bytes)
+                          : asker_.on_bulk_offered(peer, number, size_bytes);
+}
+
+void UcxReads::on_bulk_received(PeerId peer, uint32_t number, bool is_filled) {
+  ucx::ReadProbe* const probe = probe_of(peer);
+  if (probe != nullptr) return probe->on_bulk_received(number, is_filled);
+  asker_.on_bulk_received(peer, number, is_filled);
+}
+
 void UcxReads::on_peer_down(PeerId peer, const Error& why) {
-  if (why.code == ErrorCode::kInvalid || why.code == ErrorCode::kLimit) {
+  if (ucx::ReadProbe* const probe = probe_of(peer)) {
+    probe->on_peer_down(why);
+  } else if (why.code == ErrorCode::kInvalid || why.code == ErrorCode::kLimit) {
     log::warn("reads_peer_down", {{"peer", peer}, {"error", why}});
   }
   answerer_.on_peer_down(peer);

@@ -3,6 +3,8 @@
 #pragma once
 
 #include <cstdint>
+#include <functional>
+#include <list>
 #include <memory>
 
 #include "base/event_source.hh"
@@ -11,8 +13,10 @@
 #include "fabric/read_transport.hh"
 #include "fabric/tcp/bulk.hh"
 #include "fabric/tcp/bulk_streams.hh"
+#include "fabric/ucx/probe_source.hh"
 #include "fabric/ucx/read_answerer.hh"
 #include "fabric/ucx/read_asker.hh"
+#include "fabric/ucx/read_probe.hh"
 #include "fabric/ucx/ucx_fabric.hh"
 
 namespace obj {
@@ -43,6 +47,10 @@ class UcxReads final : public EventSource, MessageHandler, ucx::BulkHandler, ucx
   ReadTransport& transport() { return asker_; }
   Result<void> add_to(Reactor& reactor);
 
+  // Tests the path to the node at this address. Calls `done` once, from a later step().
+  using ProbeDone = std::function<void(const ucx::ProbeResult&)>;
+  void probe(const ucx::SocketAddress& address, ProbeDone done);
+
   // Sends what was posted, as the next progress() would. Reads that cannot be sent complete.
   void flush() {
     if (asker_.has_fresh_posts()) asker_.work();
@@ -60,16 +68,17 @@ class UcxReads final : public EventSource, MessageHandler, ucx::BulkHandler, ucx
   ucx::BulkStreams* streams() { return streams_.get(); }
 
  private:
-  // MessageHandler and ucx::BulkHandler: what we dialled is the asker's.
+  struct RunningProbe {
+    ucx::ReadProbe probe;
+    ProbeDone done;  // empty once it was called
+  };
+
+  // MessageHandler and ucx::BulkHandler: what we dialled is a probe's or the asker's.
   void on_peer_up(PeerId peer, bool is_ours) override;
   void on_message(PeerId peer, std::span<const std::byte> message) override;
   void on_peer_down(PeerId peer, const Error& why) override;
-  std::span<std::byte> on_bulk_offered(PeerId peer, uint32_t number, size_t size_bytes) override {
-    return asker_.on_bulk_offered(peer, number, size_bytes);
-  }
-  void on_bulk_received(PeerId peer, uint32_t number, bool is_filled) override {
-    asker_.on_bulk_received(peer, number, is_filled);
-  }
+  std::span<std::byte> on_bulk_offered(PeerId peer, uint32_t number, size_t size_bytes) override;
+  void on_bulk_received(PeerId peer, uint32_t number, bool is_filled) override;
   void on_bulk_sent(PeerId peer, uint64_t token) override { answerer_.on_bulk_sent(peer, token); }
 
   void on_stream_lost(PeerId peer, const Error& why) override { fabric_.break_off(peer, why); }
@@ -78,11 +87,15 @@ class UcxReads final : public EventSource, MessageHandler, ucx::BulkHandler, ucx
   }
 
   std::unique_ptr<ucx::BulkStreams> make_streams(bool is_wanted);
+  ucx::ReadProbe* probe_of(PeerId peer);
 
   UcxFabric& fabric_;
   const std::unique_ptr<ucx::BulkStreams> streams_;
   ucx::ReadAsker asker_;
+  ucx::ProbeSource source_;
   ucx::ReadAnswerer answerer_;
+  std::list<RunningProbe> probes_;
+  uint64_t next_probe_step_ns_ = 0;
 };
 
 }  // namespace obj

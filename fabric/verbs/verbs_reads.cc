@@ -49,6 +49,17 @@ VerbsReads::VerbsReads(MessageTransport& messages, verbs::Cells cells, OpenRail 
   }
 }
 
+std::vector<std::string> VerbsReads::chosen_devices(const VerbsReadsOptions& options) {
+  const std::vector<verbs::DeviceInfo> devices = verbs::list_devices();
+  const auto ports = verbs::choose_ports(devices, wishes_of(options, devices));
+  std::vector<std::string> names;
+  if (!ports) return names;
+  for (const verbs::ChosenPort& port : *ports) {
+    if (!port.is_spare) names.push_back(port.device);
+  }
+  return names;
+}
+
 std::expected<std::unique_ptr<VerbsReads>, std::string> VerbsReads::create(
     const VerbsReadsOptions& options, MessageTransport& messages, verbs::IdentityOf identity,
     const verbs::SharedTable& table, ReadCompletions& completions) {

@@ -58,6 +58,8 @@ class VerbsReads final : public EventSource, public MessageHandler {
   static std::expected<std::unique_ptr<VerbsReads>, std::string> create(
       const VerbsReadsOptions& options, MessageTransport& messages, verbs::IdentityOf identity,
       const verbs::SharedTable& table, ReadCompletions& completions);
+  // The devices of the ports that create() would choose now, without spares.
+  static std::vector<std::string> chosen_devices(const VerbsReadsOptions& options);
   // With adapters of the caller's making. A rail whose `why_closed` is set is opened later.
   static std::expected<std::unique_ptr<VerbsReads>, std::string> create_over(
       const VerbsReadsOptions& options, verbs::Rails rails, OpenRail open,

@@ -12,6 +12,7 @@
 #include "fabric/pull/pull_class.hh"
 #include "fabric/pull/pull_options.hh"
 #include "fabric/verbs/gid.hh"
+#include "node/base/numa_plan.hh"
 #include "spill/segment_format.hh"
 #include "store/arena.hh"
 
@@ -104,6 +105,7 @@ struct NodeConfig {
   uint64_t object_store_memory_bytes = 0;  // a multiple of 2 MiB; 0: 30% of usable memory
   HugePages huge_pages = HugePages::kAuto;
   bool huge_pages_reserve = false;
+  int32_t numa_node = kNumaAuto;  // or kNumaOff, or the number of a node
   uint32_t objects_max = 1u << 20;
   uint32_t poll_us = kPollUsDefault;
   uint32_t sessions_max = 1024;

@@ -15,6 +15,7 @@
 #include "fabric/ucx/ucx_fabric.hh"
 #include "node/directory_host.hh"
 #include "fabric/listen_address.hh"
+#include "node/cluster/peer_tests.hh"
 #include "node/cluster/read_routes.hh"
 #include "fabric/shm/same_host_reads.hh"
 
@@ -84,6 +85,7 @@ class Cluster::Impl {
     between_hosts_ = std::move(between_hosts);
     routes_.emplace(std::vector<ReadPlane*>{&same_host_}, between_hosts_->transport());
     objects_.attach(*routes_);
+    peer_tests_.emplace(self_, *between_hosts_, same_host_, *routes_);
   }
 
   void set_pull_bandwidth(const PullBandwidth& bandwidth) {
@@ -100,6 +102,7 @@ class Cluster::Impl {
   std::unique_ptr<DataPlane> between_hosts_;  // set by start()
   SameHostReads same_host_;
   std::optional<ReadRoutes> routes_;   // the two, the best first
+  std::optional<PeerTests> peer_tests_;
   std::unique_ptr<UcxFabric> fabric_;  // ends before what it calls
   const SourceNode self_;
   const std::string directory_address_;
@@ -181,18 +184,20 @@ Cluster::Cluster(std::unique_ptr<Impl> impl) : impl_(std::move(impl)) {}
 Cluster::~Cluster() = default;
 
 RemoteObjects& Cluster::objects() { return impl_->objects_; }
+PeerTests& Cluster::peer_tests() { return *impl_->peer_tests_; }
 
 void Cluster::step(uint64_t now_ns) {
   impl_->fabric_->step(now_ns);
   impl_->between_hosts_->step(now_ns);
   impl_->same_host_.step(now_ns);
+  impl_->peer_tests_->step(now_ns);
 }
 
 void Cluster::flush() { impl_->between_hosts_->flush(); }
 
 uint64_t Cluster::next_deadline_ns() {
   return std::min({impl_->fabric_->next_step_ns(), impl_->between_hosts_->next_step_ns(),
-                   impl_->same_host_.next_step_ns()});
+                   impl_->same_host_.next_step_ns(), impl_->peer_tests_->next_step_ns()});
 }
 
 SourceNode Cluster::self() const { return impl_->self_; }

@@ -21,6 +21,8 @@
 
 namespace obj {
 
+class PeerTests;
+
 // What the transports need besides ClusterParts.
 struct NetworkParts {
   const ObjectTable& table;
@@ -42,6 +44,7 @@ class Cluster : public IoDriver {
   ~Cluster() override;
 
   RemoteObjects& objects();
+  PeerTests& peer_tests();
 
   // IoDriver.
   void step(uint64_t now_ns) override;

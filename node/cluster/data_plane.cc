@@ -125,6 +125,13 @@ std::expected<std::unique_ptr<DataPlane>, std::string> DataPlane::create(
   return std::unique_ptr<DataPlane>(new DataPlane(std::move(impl)));
 }
 
+std::vector<std::string> DataPlane::rdma_devices(const ClusterConfig& config) {
+  if (config.is_alone() || config.transport == Transport::kUcx) return {};
+  const auto listen = ucx::parse_socket_address(config.listen);
+  if (!listen) return {};  // the fabric will report it
+  return VerbsReads::chosen_devices(verbs_options(config, ucx::to_string(listen->storage), 0));
+}
+
 DataPlane::DataPlane(std::unique_ptr<Impl> impl) : impl_(std::move(impl)) {}
 DataPlane::~DataPlane() = default;
 
@@ -141,6 +148,8 @@ ReadTransport& DataPlane::transport() {
   if (impl_->transport_ == Transport::kAuto) return impl_->fallback_;
   return impl_->verbs_->transport();
 }
+
+UcxReads& DataPlane::ucx_reads() { return impl_->ucx_; }
 
 void DataPlane::flush() {
   if (impl_->verbs_ != nullptr) impl_->verbs_->flush();

@@ -22,6 +22,8 @@
 
 namespace obj {
 
+class UcxReads;
+
 // The parts that it works on.
 struct DataPlaneParts {
   UcxFabric& fabric;
@@ -51,9 +53,13 @@ class DataPlane {
                                                                        uint64_t seed);
   ~DataPlane();
 
+  // The RDMA devices that create() would read over, for placing the arena before it exists.
+  static std::vector<std::string> rdma_devices(const ClusterConfig& config);
+
   // After the fabric.
   Result<void> add_to(Reactor& reactor);
   ReadTransport& transport();
+  UcxReads& ucx_reads();
   // Sends what was posted. Reads that cannot be sent complete.
   void flush();
   void step(uint64_t now_ns);

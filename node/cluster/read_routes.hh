@@ -3,6 +3,7 @@
 // its source.
 #pragma once
 
+#include <set>
 #include <string>
 #include <utility>
 #include <vector>
@@ -25,11 +26,15 @@ class ReadRoutes final : public ReadTransport {
   void connect(SourceNode node, const std::string& address) override {
     for (ReadPlane* const plane : planes_) plane->connect(node, address);
     rest_.connect(node, address);
+    connected_.insert(node);
   }
   void forget(SourceNode node) override {
     for (ReadPlane* const plane : planes_) plane->forget(node);
     rest_.forget(node);
+    connected_.erase(node);
   }
+  // Between connect() and forget().
+  bool is_connected(SourceNode node) const { return connected_.contains(node); }
   void post_read(const ReadOrder& order) override { way_to(order.copy.node).post_read(order); }
   void post_check(const CheckOrder& order) override { way_to(order.copy.node).post_check(order); }
   // Whoever does not know the cookie ignores it.
@@ -48,6 +53,7 @@ class ReadRoutes final : public ReadTransport {
 
   const std::vector<ReadPlane*> planes_;
   ReadTransport& rest_;
+  std::set<SourceNode> connected_;
 };
 
 }  // namespace obj

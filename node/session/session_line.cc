@@ -4,6 +4,7 @@
 #include <sys/socket.h>
 
 #include <cerrno>
+#include <cstring>
 #include <span>
 
 #include "base/memory_file.hh"
@@ -49,10 +50,16 @@ void SessionLine::unwatch_all() {
 }
 
 void SessionLine::on_socket() {
-  StatusQuery query;
-  const ssize_t size = ::recv(socket_.get(), &query, sizeof query, MSG_DONTWAIT | MSG_TRUNC);
+  session::PeerQuery packet{};  // the longer of the two queries
+  const ssize_t size = ::recv(socket_.get(), &packet, sizeof packet, MSG_DONTWAIT | MSG_TRUNC);
   if (size < 0 && (errno == EAGAIN || errno == EINTR)) return;
   if (size <= 0) return end("closed", false);
+  if (size == sizeof packet && packet.magic == session::kPeerMagic) {
+    const size_t length = ::strnlen(packet.address, sizeof packet.address);
+    return events_.on_line_peer_test(session_, std::string(packet.address, length));
+  }
+  StatusQuery query;
+  std::memcpy(&query, &packet, sizeof query);
   if (size != sizeof query || query.magic != session::kStatusMagic ||
       static_cast<uint32_t>(query.topic) > session::kStatusTopicMax) {
     return end("bad packet on the socket", true);

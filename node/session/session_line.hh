@@ -25,6 +25,8 @@ class LineEvents {
   virtual void on_line_bell(SessionId session) = 0;
   // The client asks for the node's state; SessionLine::answer_status() must follow, now or later.
   virtual void on_line_status(SessionId session, const session::StatusQuery& query) = 0;
+  // The client asks for a test of the path to `address`, and is answered in the same way.
+  virtual void on_line_peer_test(SessionId session, const std::string& address) = 0;
 };
 
 // Watches the three descriptors of one session.

@@ -41,6 +41,9 @@ Json arena_json(const StatusSources& sources) {
           {"free_bytes", sources.store.ledger().free_bytes},
           {"largest_free_bytes", sources.store.largest_free_bytes()},
           {"pages", sources.arena.pages_text()},
+          {"small_page_bytes", sources.arena.small_page_bytes()},
+          {"numa", sources.numa.text},
+          {"numa_warning", sources.numa.warning.empty() ? Json() : Json(sources.numa.warning)},
           {"populate_s", sources.arena.populate_seconds()}};
 }
 

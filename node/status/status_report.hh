@@ -29,6 +29,7 @@ struct StatusSources {
   StorageHost* storage;  // null: there is none
   Auditor& auditor;
   uint64_t started_ns;
+  const NumaPlan& numa;
 };
 
 // `audit`: with the ledger recounted, not always just now (Auditor).

@@ -56,6 +56,7 @@ std::map<std::string, std::function<int()>> calls_on(obj_client* client, obj_vie
       {"list", [=] { return obj_list(client, &cursor, &info, 1, &size); }},
       {"list_stored", [=] { return obj_list_stored(client, &cursor, &info, 1, &size); }},
       {"locate", [=] { return obj_locate(client, &id, nullptr, 0, &size); }},
+      {"test_peer", [=] { return obj_test_peer(client, "127.0.0.1:1", nullptr, 0, &size); }},
       {"record_url", [=] { return obj_record_url(client, &id, nullptr, 0, &size); }},
       {"status", [=] { return obj_status(client, 0, nullptr, 0, &size); }},
       {"put_async",

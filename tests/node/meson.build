@@ -13,6 +13,7 @@ gtest_programs += {
     'local_service',
     'neighbour_memory',
     'node_id',
+    'numa_plan',
     'operation',
     'prefetch_queue',
     'push_wire',

@@ -27,6 +27,10 @@ foreach name, limit_s : {'interrupted_put': 60, 'ipv6': 60, 'metrics': 60, 'node
 endforeach
 test('tools/site_network', python, args: [files('site_network_test.py'), objd, objdir, objctl],
   suite: 'tools', timeout: 180)
+test('tools/doctor_peer', python, args: [files('doctor_peer_test.py'), objd, objctl, 'Loopback'],
+  suite: 'tools', timeout: 180)
+test('tools/doctor_firewall', python, args: [files('doctor_peer_test.py'), objd, objctl, 'Firewall'],
+  suite: 'tools', timeout: 180)
 test('tools/get_metrics', python, args: [files('get_metrics_test.py'), objd, objctl], suite: 'tools', timeout: 180)
 if httplib.found()
   foreach name : ['exporter', 'prometheus']

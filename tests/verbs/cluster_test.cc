@@ -53,6 +53,31 @@ TEST(VerbsCluster, reads_over_verbs_by_itself_where_a_port_is_there) {
   EXPECT_GE(traffic.at("verbs").at("received_bytes"), 3'000'000) << traffic;
 }
 
+ProgramEnd doctor_peer(const ClusterNode& node, const ClusterNode& peer) {
+  const char* const objctl = std::getenv("OBJCTL");
+  OBJ_CHECK(objctl != nullptr);
+  const std::string address = peer.cluster().at("address");
+  return run_program({objctl, "--socket", node.objd->socket(), "doctor", "--peer", address});
+}
+
+TEST(VerbsCluster, doctor_measures_the_rail_to_an_empty_peer) {
+  TestCluster cluster(2);
+  const ProgramEnd end = doctor_peer(cluster[1], cluster[0]);
+  EXPECT_EQ(end.exit_code, 0) << end.output;
+  EXPECT_TRUE(end.output.contains("gets use verbs")) << end.output;
+  EXPECT_FALSE(end.output.contains("rate 0 B/s")) << end.output;
+  pull(cluster, "a");
+  EXPECT_EQ(transport_to(cluster[1], cluster[0]), "verbs");
+}
+
+TEST(VerbsCluster, doctor_fails_for_a_peer_without_verbs_and_names_the_setting) {
+  TestCluster cluster(1, {"--transport", "auto"});
+  TestCluster other(1, {"--transport", "ucx"});
+  const ProgramEnd end = doctor_peer(cluster[0], other[0]);
+  EXPECT_EQ(end.exit_code, 1) << end.output;
+  EXPECT_TRUE(end.output.contains("transport = ucx is set")) << end.output;
+}
+
 TEST(VerbsCluster, connects_before_anything_is_read) {
   TestCluster cluster(2, {"--warm-connections", "64"});
   EXPECT_TRUE(wait_until([&] { return transport_to(cluster[0], cluster[1]) == "verbs"; }, 30'000));

@@ -3,8 +3,8 @@
 #
 #   ci/rxe/run meson test -C build-dev --no-rebuild verbs/verbs_reads
 verbs_deps = [cluster_deps, file_filter_dep, verbs_dep, ucx_dep, store_dep]
-verbs_env = objd_env + {'UCX_LOG_LEVEL': 'fatal'}
-verbs_options = {'suite': 'rxe', 'env': verbs_env, 'depends': objd, 'timeout': 300}
+verbs_env = objd_env + {'OBJCTL': objctl.full_path(), 'UCX_LOG_LEVEL': 'fatal'}
+verbs_options = {'suite': 'rxe', 'env': verbs_env, 'depends': [objd, objctl], 'timeout': 300}
 over_verbs = {'env': verbs_env + {'OBJ_TEST_TRANSPORT': 'verbs'}}
 
 verbs_test = executable('verbs_test',

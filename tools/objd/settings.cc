@@ -72,6 +72,18 @@ Problem apply_mode(const std::string& typed, NodeConfig& node) {
   return {};
 }
 
+// A number goes first, since 0 and 1 also spell false and true.
+Problem apply_numa_node(const std::string& text, int32_t& target) {
+  static const std::map<std::string, int32_t> kWords{{"auto", kNumaAuto}, {"off", kNumaOff}};
+  const auto number = parse_count(text);
+  if (number && *number <= INT16_MAX) {
+    target = static_cast<int32_t>(*number);
+  } else if (apply_choice(text, kWords, target)) {
+    return "must be auto, off or the number of one NUMA node";
+  }
+  return {};
+}
+
 Problem apply_size(const std::string& text, uint64_t least, uint64_t most, uint64_t& target) {
   const auto size = parse_size(text);
   if (!size) return size.error();
@@ -422,6 +434,9 @@ std::vector<Setting> settings_of(ObjdCommand& command) {
        [&](const std::string& value) { return apply_choice(value, kHugePages, node.huge_pages); }},
       {"huge_pages_reserve", "raise vm.nr_overcommit_hugepages if the pool is too small", "false",
        [&](const std::string& value) { return apply_bool(value, node.huge_pages_reserve); }},
+      {"numa_node",
+       "NUMA node of the arena and the reactor: auto (the RDMA ports'), off or a number", "auto",
+       [&](const std::string& value) { return apply_numa_node(value, node.numa_node); }},
       {"objects_max", "objects that the table holds, up to 10000000", "1048576",
        [&](const std::string& value) {
          return apply_number(value, 16, 10'000'000, node.objects_max);

@@ -412,6 +412,18 @@ int obj_locate(struct obj_client *client, const struct obj_id *id, char *text, s
 int obj_record_url(struct obj_client *client, const struct obj_id *id, char *text, size_t capacity,
 		   size_t *needed_bytes);
 
+/*
+ * obj_test_peer() -- have objd test its path to another node: messages, a short read over TCP, and
+ * each RDMA rail. The result is JSON text like obj_status()'s; libobj(3) lists the fields.
+ *
+ *   address  the other node's `listen`, as numeric HOST:PORT; the node need not have joined
+ *
+ * Returns 0 also when a step of the test fails. Each call runs a new test, so pass a buffer of
+ * 64 KiB at once. A good path takes about a second, a broken one up to 21 s and 3 s a rail.
+ */
+int obj_test_peer(struct obj_client *client, const char *address, char *text, size_t capacity,
+		  size_t *needed_bytes);
+
 /* ---- non-blocking calls, in MPI's shape ------------------------------------------------------ */
 
 /*

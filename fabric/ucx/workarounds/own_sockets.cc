@@ -1,11 +1,14 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "fabric/ucx/workarounds/own_sockets.hh"
 
+#include <linux/tcp.h>
 #include <sys/resource.h>
 
 #include <fstream>
 #include <optional>
 #include <string>
+
+#include "fabric/ucx/socket_address.hh"
 
 namespace obj::ucx {
 namespace {
@@ -56,6 +59,21 @@ std::vector<in_port_t> listening_ports() {
     if (const auto port = bound_port(fd)) ports.push_back(*port);
   }
   return ports;
+}
+
+bool has_heard_from(const sockaddr_storage& peer) {
+  const int end = descriptors_end();
+  for (int fd = 0; fd < end; fd++) {
+    sockaddr_storage other{};
+    socklen_t size = sizeof(other);
+    if (::getpeername(fd, reinterpret_cast<sockaddr*>(&other), &size) != 0) continue;
+    if (port_of(other) != port_of(peer) || to_string(other) != to_string(peer)) continue;
+    tcp_info info{};
+    size = sizeof(info);
+    const bool is_tcp = ::getsockopt(fd, IPPROTO_TCP, TCP_INFO, &info, &size) == 0;
+    if (is_tcp && info.tcpi_data_segs_in > 0) return true;
+  }
+  return false;
 }
 
 }  // namespace obj::ucx

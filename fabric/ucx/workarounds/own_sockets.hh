@@ -28,4 +28,7 @@ int descriptors_end();
 // Where this process listens for TCP connections, in network order.
 std::vector<in_port_t> listening_ports();
 
+// One of this process's TCP connections to that address has received data.
+bool has_heard_from(const sockaddr_storage& peer);
+
 }  // namespace obj::ucx

@@ -279,6 +279,23 @@ TEST(Examination, warns_of_a_port_that_strangers_can_harm) {
   expect(check_listen(facts), Verdict::kWarning, "10.0.0.7:7461", "CAP_NET_ADMIN");
 }
 
+TEST(Examination, warns_of_any_small_page_only_with_verbs) {
+  MachineFacts facts = healthy();
+  facts.arena_pages = "transparent";
+  facts.small_page_bytes = 2 << 20;
+  expect(check_huge_pages(facts), Verdict::kOk, "transparent", "");
+  facts.transport_in_use = "verbs over mlx5_0:1";
+  expect(check_huge_pages(facts), Verdict::kWarning, "2 MiB", "hugepages");
+}
+
+TEST(Examination, shows_the_numa_placement_and_what_failed_of_it) {
+  MachineFacts facts = healthy();
+  facts.numa = "the arena prefers NUMA node 1";
+  expect(check_numa(facts).at(0), Verdict::kOk, "node 1", "");
+  facts.numa_warning = "mbind failed";
+  expect(check_numa(facts).at(0), Verdict::kWarning, "mbind failed", "numa_node");
+}
+
 TEST(Examination, warns_of_a_missing_secret_off_loopback_only) {
   MachineFacts facts = healthy();
   facts.secret_file = "";

@@ -289,6 +289,10 @@ int obj_record_url(obj_client*, const obj_id* id, char* text, size_t capacity,
   return give(found == store().record_url.end() ? "" : found->second, text, capacity, needed_bytes);
 }
 
+int obj_test_peer(obj_client*, const char*, char* text, size_t capacity, size_t* needed_bytes) {
+  return give(R"({"error":"the fake has no peers"})", text, capacity, needed_bytes);
+}
+
 int obj_prefetch(obj_client*, const obj_id* ids, size_t count, int32_t timeout_ms) {
   if (const int status = planned("obj_prefetch")) return status;
   for (size_t i = 0; i < count; i++) store().prefetched.insert(key(ids[i]));

@@ -19,6 +19,7 @@ gtest_programs += {
     'metrics_page',
     'object_name',
     'output_file',
+    'peer_checks',
     'printable',
     'progress',
     'screen',

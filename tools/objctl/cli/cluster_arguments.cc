@@ -137,8 +137,14 @@ class Doctor : public Plain<DoctorOptions> {
         ->delimiter(',')
         ->transform(is_address())
         ->type_name("HOST:PORT");
+    app->add_option("--peer", options_.peer,
+                    "Test objd's path to another node instead: its id, host or HOST:PORT")
+        ->check(is_not_empty())
+        ->excludes("--memory", "--listen", "--directory")
+        ->type_name("NODE");
     add_examples(*app,
                  "  objctl doctor\n"
+                 "  objctl doctor --peer 10.0.0.8:7461\n"
                  "  objctl doctor --memory 64G --listen 10.0.0.7:7461 --directory 10.0.0.1:7462\n");
     return app;
   }

@@ -4,19 +4,20 @@
 #include "tools/objctl/io/descriptor.hh"
 #include "tools/objctl/doctor/examination.hh"
 #include "tools/objctl/doctor/gathering.hh"
+#include "tools/objctl/doctor/peer_address.hh"
+#include "tools/objctl/doctor/peer_checks.hh"
 #include "tools/objctl/doctor/socket_access.hh"
 #include "tools/objctl/io/status_report.hh"
 
 namespace objctl {
 namespace {
 
-Outcome<Json> ask(const GlobalOptions& global, MachineFacts& facts) {
+// `nodes` stays null if the directory does not list them.
+Outcome<Json> ask(const GlobalOptions& global, Json& nodes) {
   OBJCTL_TRY(const Session session, Session::open(global, Session::Access::kRead));
   OBJCTL_TRY(Json status, status_report(session, 0));
   // One that is alone, or whose directory does not answer, has none to tell of.
-  if (const auto nodes = cluster_report(session, OBJ_STATUS_NODES, "doctor")) {
-    gather_ways(*nodes, facts);
-  }
+  if (auto listed = cluster_report(session, OBJ_STATUS_NODES, "doctor")) nodes = std::move(*listed);
   return status;
 }
 
@@ -37,24 +38,48 @@ std::unexpected<Failure> cannot_plan() {
                                  "be started, and one runs here: stop it, or leave them out"});
 }
 
+Outcome<std::vector<Finding>> examine_peer(const std::string& peer, const GlobalOptions& global,
+                                           const Json& status, const Json& nodes,
+                                           const MachineFacts& facts) {
+  if (!facts.daemon_absent.empty()) return std::vector{check_daemon(facts)};
+  if (facts.is_alone) return std::vector{alone_finding()};
+  std::vector<Finding> findings;
+  if (const auto address = peer_address(peer, facts.listen.address, nodes, numeric_host)) {
+    OBJCTL_TRY(const Session session, Session::open(global, Session::Access::kRead));
+    OBJCTL_TRY(const Json report, peer_report(session, *address));
+    findings = check_peer(report, status, nodes);
+  } else {
+    findings.push_back(address.error());
+  }
+  findings.push_back(check_directory(facts));
+  return findings;
+}
+
 }  // namespace
 
 // That no objd answers is a finding like others, not a failure of the examination.
 Outcome<int> run(const DoctorOptions& options, const GlobalOptions& global) {
   MachineFacts facts;
   facts.socket = global.socket;
-  const Outcome<Json> status = ask(global, facts);
+  Json nodes;
+  const Outcome<Json> status = ask(global, nodes);
   if (status.has_value() && is_plan(options)) return cannot_plan();
   if (status.has_value()) {
     gather_daemon(*status, facts);
+    gather_ways(nodes, facts);
   } else {
     facts.daemon_absent = status.error().cause;
     facts.is_daemon_there = status.error().status != OBJ_EDISCONNECTED;
     if (facts.is_daemon_there) facts.refusal = socket_refusal(global.socket);
   }
-  gather_machine(status.has_value() ? process_of(*status) : std::nullopt, facts);
-  gather_plan(options, facts);
-  const std::vector<Finding> findings = examine(facts);
+  std::vector<Finding> findings;
+  if (options.peer.empty()) {
+    gather_machine(status.has_value() ? process_of(*status) : std::nullopt, facts);
+    gather_plan(options, facts);
+    findings = examine(facts);
+  } else {
+    OBJCTL_TRY(findings, examine_peer(options.peer, global, status.value_or(Json()), nodes, facts));
+  }
   OBJCTL_DO(print(global.json ? examination_json(findings) : examination_page(findings)));
   return has_problem(findings) ? kExitFailed : kExitOk;
 }

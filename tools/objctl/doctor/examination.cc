@@ -73,6 +73,7 @@ std::vector<Finding> examine(const MachineFacts& facts) {
   std::vector<Finding> findings = {check_daemon(facts),        check_memory(facts),
                                    check_huge_pages(facts),    check_locked_memory(facts),
                                    check_shared_memory(facts), check_io_uring(facts)};
+  std::ranges::move(check_numa(facts), std::back_inserter(findings));
   std::ranges::move(check_storage(facts), std::back_inserter(findings));
   std::ranges::move(check_rdma(facts), std::back_inserter(findings));
   for (const auto check : {check_transports, check_listen, check_directory}) {
@@ -100,10 +101,17 @@ std::string examination_page(const std::vector<Finding>& findings) {
 std::string examination_json(const std::vector<Finding>& findings) {
   std::string lines;
   for (const Finding& finding : findings) {
-    lines += json_line({{"check", finding.check},
-                        {"verdict", word_of(finding.verdict)},
-                        {"says", finding.says},
-                        {"mend", finding.mend.empty() ? Json() : Json(finding.mend)}});
+    Json line{{"check", finding.check},
+              {"verdict", word_of(finding.verdict)},
+              {"says", finding.says},
+              {"mend", finding.mend.empty() ? Json() : Json(finding.mend)}};
+    if (const auto& path = finding.path) {
+      line["transport"] = path->transport;
+      line["port"] = path->port;
+      line["latency_ns"] = path->latency_ns ? Json(*path->latency_ns) : Json();
+      line["bytes_per_s"] = path->bytes_per_s ? Json(*path->bytes_per_s) : Json();
+    }
+    lines += json_line(line);
   }
   return lines;
 }

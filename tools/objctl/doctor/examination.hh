@@ -4,6 +4,7 @@
 #pragma once
 
 #include <cstdint>
+#include <optional>
 #include <string>
 #include <vector>
 
@@ -13,11 +14,20 @@ namespace objctl {
 
 enum class Verdict : uint8_t { kOk, kWarning, kProblem };
 
+// A path to another node, and what was measured on it.
+struct PathFigures {
+  std::string transport;
+  std::string port;
+  std::optional<uint64_t> latency_ns{};
+  std::optional<uint64_t> bytes_per_s{};
+};
+
 struct Finding {
   const char* check;  // a word
   Verdict verdict;
   std::string says;  // what is so, and what follows from it
   std::string mend;  // a line to type or to write; empty if nothing needs it
+  std::optional<PathFigures> path{};
 };
 
 // In the order in which a node comes up: one finding for each check, of storage one for each
@@ -30,7 +40,8 @@ bool has_problem(const std::vector<Finding>& findings);
 const char* verdict_text(Verdict verdict);
 
 // The findings as a page for people, and as JSON, one object a line: check, verdict ("ok",
-// "warning", "problem"), says, mend (null where there is nothing to mend).
+// "warning", "problem"), says, mend (null where there is nothing to mend); of a path also
+// transport, port, latency_ns, bytes_per_s.
 std::string examination_page(const std::vector<Finding>& findings);
 std::string examination_json(const std::vector<Finding>& findings);
 
@@ -38,6 +49,7 @@ std::string examination_json(const std::vector<Finding>& findings);
 Finding check_daemon(const MachineFacts& facts);
 Finding check_memory(const MachineFacts& facts);
 Finding check_huge_pages(const MachineFacts& facts);
+std::vector<Finding> check_numa(const MachineFacts& facts);  // empty unless an objd reports it
 Finding check_locked_memory(const MachineFacts& facts);
 Finding check_shared_memory(const MachineFacts& facts);
 Finding check_io_uring(const MachineFacts& facts);

@@ -73,6 +73,9 @@ struct MachineFacts {
   std::optional<SocketRefusal> refusal;
   std::string arena_pages;   // what the running one's arena is made of; empty: unknown
   uint64_t arena_bytes = 0;  // of the running one, or of the one that is planned
+  uint64_t small_page_bytes = 0;  // of the running one's arena
+  std::string numa;               // its NUMA placement; empty: unknown
+  std::string numa_warning;       // what of that could not be done
 
   // Memory.
   uint64_t memory_bytes = 0;  // the machine's, or what its cgroup leaves objd

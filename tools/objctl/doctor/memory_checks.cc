@@ -33,6 +33,13 @@ std::string reserve_line(const MachineFacts& facts) {
 }
 
 Finding huge_pages_of_running(const MachineFacts& facts) {
+  if (facts.small_page_bytes > 0 && facts.transport_in_use.starts_with("verbs")) {
+    return {"huge_pages", Verdict::kWarning,
+            fmt::format("{} of the arena is on 4 KiB pages: one small page makes the RDMA card map "
+                        "its whole region in small pages",
+                        human_size(facts.small_page_bytes)),
+            reserve_line(facts)};
+  }
   if (facts.arena_pages != "4K") {
     return {"huge_pages", Verdict::kOk, "the arena is on huge pages: " + facts.arena_pages, ""};
   }
@@ -97,6 +104,13 @@ Finding check_memory(const MachineFacts& facts) {
 Finding check_huge_pages(const MachineFacts& facts) {
   const bool is_known = runs(facts) && !facts.arena_pages.empty();
   return is_known ? huge_pages_of_running(facts) : huge_pages_of_planned(facts);
+}
+
+std::vector<Finding> check_numa(const MachineFacts& facts) {
+  if (facts.numa.empty()) return {};
+  if (facts.numa_warning.empty()) return {{"numa", Verdict::kOk, facts.numa, ""}};
+  return {{"numa", Verdict::kWarning, facts.numa + "; but " + facts.numa_warning,
+           "numa_node = off   # in objd.conf; or give objd that node's CPUs and enough memory"}};
 }
 
 Finding check_locked_memory(const MachineFacts& facts) {

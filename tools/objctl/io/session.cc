@@ -73,4 +73,10 @@ Outcome<std::string> Session::record_url(const obj_id& id, const std::string& wh
   });
 }
 
+Outcome<std::string> Session::test_peer(const std::string& address, const std::string& what) const {
+  return whole_text(what, [&](char* text, size_t capacity, size_t* needed_bytes) {
+    return obj_test_peer(get(), address.c_str(), text, capacity, needed_bytes);
+  });
+}
+
 }  // namespace objctl

@@ -38,6 +38,8 @@ class Session {
   Outcome<std::string> locate(const obj_id& id, const std::string& what) const;
   // Of its record in this node's storage; empty: there is none.
   Outcome<std::string> record_url(const obj_id& id, const std::string& what) const;
+  // The JSON text of obj_test_peer().
+  Outcome<std::string> test_peer(const std::string& address, const std::string& what) const;
 
  private:
   struct Close {

@@ -40,4 +40,10 @@ Outcome<Json> location_report(const Session& session, const ObjectName& object) 
   return parsed_answer(text, what);
 }
 
+Outcome<Json> peer_report(const Session& session, const std::string& address) {
+  const std::string what = "doctor --peer " + address;
+  OBJCTL_TRY(const std::string text, session.test_peer(address, what));
+  return parsed_answer(text, what);
+}
+
 }  // namespace objctl

@@ -21,4 +21,7 @@ Outcome<Json> cluster_report(const Session& session, uint32_t topic, const std::
 // Where the copies of an object are. Errors as cluster_report().
 Outcome<Json> location_report(const Session& session, const ObjectName& object);
 
+// The result of objd's test of its path to this numeric HOST:PORT.
+Outcome<Json> peer_report(const Session& session, const std::string& address);
+
 }  // namespace objctl

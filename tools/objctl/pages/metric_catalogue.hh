@@ -21,11 +21,12 @@ constexpr std::array<FieldMetric, 1> kDaemonMetrics = {{
     {"uptime_s", "objd_uptime_seconds", "Since objd started."},
 }};
 
-constexpr std::array<FieldMetric, 4> kArenaMetrics = {{
+constexpr std::array<FieldMetric, 5> kArenaMetrics = {{
     {"capacity_bytes", "objd_arena_capacity_bytes", "Memory for objects, less the reserve."},
     {"free_bytes", "objd_arena_free_bytes", "Memory that no object uses."},
     {"largest_free_bytes", "objd_arena_largest_free_bytes",
      "Size of the largest object that could be created now without evicting."},
+    {"small_page_bytes", "objd_arena_small_page_bytes", "Memory that is not on huge pages."},
     {"populate_s", "objd_arena_populate_seconds", "How long filling in the memory took at start."},
 }};
 

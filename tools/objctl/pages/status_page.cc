@@ -71,6 +71,9 @@ std::string arena_lines(const Json& status, size_t bar_cells) {
   if (pages.is_string()) text += ", pages " + as_text(pages);
   const auto populate = as_number(field(arena, "populate_s"));
   if (populate) text += ", filled in " + age_text(*populate);
+  for (const char* const key : {"numa", "numa_warning"}) {
+    if (field(arena, key).is_string()) text += "\n          NUMA: " + as_text(field(arena, key));
+  }
   return text + "\n";
 }
 

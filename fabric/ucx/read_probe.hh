@@ -1,0 +1,114 @@
+// SPDX-License-Identifier: Apache-2.0
+// fabric/ucx/read_probe.hh -- tests the TCP path to one node, on a connection of its own.
+//
+//   Tcp --> Quiet --> Handshake --> Messages --> Stream --> Read --> Done
+//
+// Each stage has a deadline. A failure leads to Done, except in Stream: reads then go through UCX.
+#pragma once
+
+#include <cstddef>
+#include <cstdint>
+#include <optional>
+#include <span>
+#include <string>
+#include <vector>
+
+#include "base/error.hh"
+#include "base/unique_fd.hh"
+#include "fabric/source_node.hh"
+#include "fabric/tcp/bulk_streams.hh"
+#include "fabric/ucx/probe_source.hh"
+#include "fabric/ucx/read_wire.hh"
+#include "fabric/ucx/socket_address.hh"
+#include "fabric/ucx/ucx_fabric.hh"
+
+namespace obj::ucx {
+
+enum class ProbeFailure : uint8_t {
+  kNone,
+  kNoTcp,       // the address takes no TCP connection
+  kNotObjd,     // the server speaks first, which objd never does
+  kSilent,      // the kernel accepts the connection, but no process answers
+  kNoDataPort,  // the process answers, but UCX's data connection does not come up
+  kHandshake,   // one side refused the other
+  kMessages,    // the connection came up, but round trips failed
+  kRead,        // round trips work, but large reads failed
+};
+
+struct ProbeResult {
+  ProbeFailure failure = ProbeFailure::kNone;
+  std::optional<Error> error;      // set with every failure
+  std::optional<SourceNode> peer;  // set once the handshake has passed
+  uint64_t latency_ns = 0;         // median round trip; 0: not measured
+  uint16_t stream_port = 0;        // 0: large reads are not meant to use a stream
+  bool is_stream_up = false;
+  uint64_t bytes_per_s = 0;  // 0: not measured
+};
+
+// The probe speaks the protocol of real reads, over the same ports. It ends within 16 s.
+//
+// Threads:  the fabric's.
+// Lifetime: `fabric` and `streams` outlive it. Destroy it once is_released(), or after the fabric.
+class ReadProbe {
+ public:
+  // `streams`: null if this node has none.
+  ReadProbe(UcxFabric& fabric, BulkStreams* streams, const SocketAddress& address);
+
+  bool is_done() const { return stage_ == Stage::kDone; }
+  const ProbeResult& result() const { return result_; }
+  // It is done, its connection is closed, and no transport has one of its buffers.
+  bool is_released() const { return is_done() && !is_connected_ && receiving_ == 0; }
+  bool owns(PeerId peer) const { return peer_ == peer; }
+
+  // Call it every kStepNs.
+  static constexpr uint64_t kStepNs = 2'000'000;
+  void step(uint64_t now_ns);
+
+  // Events of the connection that it owns.
+  void on_peer_up();
+  void on_message(std::span<const std::byte> message);
+  void on_peer_down(const Error& why);
+  std::span<std::byte> on_bulk_offered(uint32_t number, size_t size_bytes);
+  void on_bulk_received(uint32_t number, bool is_filled);
+
+ private:
+  enum class Stage : uint8_t { kTcp, kQuiet, kHandshake, kMessages, kStream, kRead, kDone };
+  // The number of a read is the index of its buffer.
+  struct Buffer {
+    std::vector<std::byte> bytes = std::vector<std::byte>(kProbeBytes);
+    bool is_requested = false;
+  };
+
+  void enter(Stage stage, uint64_t timeout_ns);
+  void finish();
+  void fail(ProbeFailure failure, const Error& why);
+  void fail_stage(const Error& why);
+
+  void check_tcp(bool is_late);
+  void check_quiet(bool is_late);
+  void on_round_trip();
+  void start_reads();
+  void request_read(uint32_t number);
+  void send_order(OrderKind kind, uint32_t number);
+
+  UcxFabric& fabric_;
+  BulkStreams* streams_;
+  SocketAddress address_;
+
+  Stage stage_ = Stage::kTcp;
+  uint64_t entered_ns_ = 0;
+  uint64_t deadline_ns_ = 0;
+  ProbeResult result_;
+
+  UniqueFd socket_;  // Tcp and Quiet
+  PeerId peer_ = 0;
+  bool is_connected_ = false;  // from the dial to on_peer_down()
+  uint64_t sent_ns_ = 0;       // of the round trip that is under way
+  std::vector<uint64_t> round_trips_ns_;
+  std::vector<Buffer> buffers_;
+  uint32_t receiving_ = 0;  // buffers that a transport writes to
+  uint64_t reads_requested_ = 0;
+  uint64_t reads_done_ = 0;
+};
+
+}  // namespace obj::ucx
