@@ -22,8 +22,8 @@ struct TestAdmission : TestStore {
 
   std::optional<CreateOutcome> submit(uint32_t tag, uint64_t bytes, uint64_t now_ns,
                                       uint64_t deadline_ns, SessionId session = 1) {
-    return admission.submit({numbered_id(tag), bytes, 0, session}, {nullptr, tag}, now_ns,
-                            deadline_ns);
+    const CreateTicket ticket{nullptr, uint64_t{session - 1} << 32 | tag};
+    return admission.submit({numbered_id(tag), bytes, 0, session}, ticket, now_ns, deadline_ns);
   }
   // The tags answered, in order; negative if refused.
   std::vector<int> retry(uint64_t now_ns) {
