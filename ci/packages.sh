@@ -19,10 +19,13 @@ build_packages=(
   libucx-dev          # messages and reads between nodes
   libibverbs-dev      # reads as one-sided RDMA
   librdmacm-dev       # which RDMA port has an address
+  libnuma-dev         # the arena and the reactor beside the RDMA ports
   liblz4-dev libzstd-dev  # compression of what is spilled
   liburing-dev        # direct I/O of what is spilled to disk
   libxxhash-dev       # hashes of ids, checksums of spilled objects
   nlohmann-json3-dev  # JSON of status and tools
+  cython3 python3-dev # the Python package
+  python3-numpy       # its example in ci/demo
   scdoc               # manual pages
   bash-completion     # says where completions are installed
 )
@@ -34,6 +37,7 @@ test_packages=(
   fio                 # the yardstick of what is spilled
   e2fsprogs           # mkfs.ext4, for a disk that is frozen
   python3             # the driver of ci/test and the checks
+  python3-pytest python3-pandas python3-mpi4py  # tests of the Python package
   ccache              # what one clone has compiled serves the next
   git                 # which files are the project's
   systemd procps      # systemd-analyze, which checks the units; kill, which they call
@@ -57,3 +61,5 @@ guest_packages=(
 # Only for long tiers: to build the User-Mode Linux kernel; Clang's sanitizers and libFuzzer.
 uml_packages=(linux-source-6.1 make bc flex bison xz-utils patch)
 sanitizer_packages=(libclang-rt-19-dev)
+# To build the Python wheel with pip, and to install it.
+wheel_packages=(python3-mesonpy python3-pip python3-venv patchelf git)
