@@ -16,10 +16,13 @@
 #include "fabric/read_transport.hh"
 #include "fabric/ucx/ucx_fabric.hh"
 #include "fabric/verbs/downgrades.hh"
+#include "fabric/verbs/rail_test.hh"
 #include "node/base/config.hh"
 #include "store/object_table.hh"
 
 namespace obj {
+
+class UcxReads;
 
 // The parts that it works on.
 struct DataPlaneParts {
@@ -50,9 +53,13 @@ class DataPlane {
                                                                        uint64_t seed);
   ~DataPlane();
 
+  // The RDMA devices that create() would read over, for placing the arena before it exists.
+  static std::vector<std::string> rdma_devices(const ClusterConfig& config);
+
   // After the fabric.
   Result<void> add_to(Reactor& reactor);
   ReadTransport& transport();
+  UcxReads& ucx_reads();
   // Sends what was posted. Reads that cannot be sent complete.
   void flush();
   void step(uint64_t now_ns);
@@ -64,6 +71,8 @@ class DataPlane {
   std::vector<ReadPath> paths() const;
   // From verbs to UCX, with Transport::kAuto.
   verbs::Downgrades downgrades() const;
+  // As VerbsReads::test_rails(). A node without verbs calls `done` at once, with no result.
+  void test_rails(const SourceNode& node, const std::string& address, RailTestsDone done);
 
  private:
   class Impl;
