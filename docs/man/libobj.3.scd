@@ -251,8 +251,8 @@ described in *objctl*(1), on a _topic_:
 did not is an "error" in the text. *obj_record_url*() is where an object lies in this node's storage, as a URL,
 or empty text.
 
-*obj_test_peer*() has objd test its path to the node that listens on _address_, a numeric HOST:PORT. *objctl doctor
---peer* explains the result. Each call runs a new test, which takes about a second on a good path, and at most 21 s plus 3 s
+*obj_test_peer*() has objd test its path to the node that listens on _address_, a numeric HOST:PORT.
+*objctl doctor --peer* explains the result. Each call runs a new test, which takes about a second on a good path, and at most 21 s plus 3 s
 for each rail. Other calls of this section wait for it on the same client. The JSON text has "error" if the test could not
 start, and otherwise these fields, which are null where the test did not get that far:
 
