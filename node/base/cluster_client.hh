@@ -30,7 +30,7 @@ class ClusterClient {
   virtual ~ClusterClient() = default;
 
   // Pulls all of `ids` (duplicates allowed) into this node's memory. Unless cancel() comes first,
-  // PullListener hears once that the bundle is done or has failed, never from inside this call.
+  // BundleListener hears once that the bundle is done or has failed, never from inside this call.
   // kLimit: too many objects are requested. kDisconnected: the node is shutting down.
   virtual Result<BundleId> request(PullClass pull_class, std::span<const ObjectId> ids,
                                    uint64_t now_ns) = 0;
@@ -45,9 +45,9 @@ class ClusterClient {
                             DoneCallback done) = 0;
 };
 
-class PullListener {
+class BundleListener {
  public:
-  virtual ~PullListener() = default;
+  virtual ~BundleListener() = default;
 
   // A pulled copy was sealed on this node.
   virtual void on_pulled(const Placement& placement) = 0;
@@ -86,7 +86,7 @@ class DeleteListener {
 };
 
 struct ClusterListeners {
-  PullListener& pulls;
+  BundleListener& pulls;
   PrefetchListener& prefetches;
   DeleteListener& deletes;
 };

@@ -25,7 +25,7 @@ namespace obj {
 // call needs from other nodes form one bundle, which runs while any of its requests waits.
 //
 // Threads: the reactor thread.
-class GetService : public PullListener, public RestoreListener {
+class GetService : public BundleListener, public RestoreListener {
  public:
   GetService(ServiceContext& context, Prefetcher& prefetcher)
       : context_(context), prefetcher_(prefetcher) {}
@@ -47,7 +47,7 @@ class GetService : public PullListener, public RestoreListener {
   // `was_cold`: the object was only in storage.
   void on_deleted(const ObjectId& id, bool was_cold);
 
-  // PullListener.
+  // BundleListener.
   void on_pulled(const Placement& placement) override { on_sealed(placement); }
   void on_pulled_batch() override { context_.answers.flush(); }
   void on_bundle_done(BundleId bundle, uint64_t now_ns) override;

@@ -101,7 +101,7 @@ class DispatcherTest : public ::testing::Test {
   Outcome outcome(SessionId session, uint32_t tag) {
     return answer(session, tag).completion.outcome;
   }
-  PullListener& pulls() { return service_.cluster_listeners().pulls; }
+  BundleListener& pulls() { return service_.cluster_listeners().pulls; }
   bool silent() const { return sessions_.answers.empty(); }
 
   static ObjectId id_of(uint8_t n) {
