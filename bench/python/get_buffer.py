@@ -17,12 +17,12 @@ ROUNDS = 31
 
 
 def report(label: str, call: Callable[[objd.Key], object], keys: Sequence[objd.Key]) -> None:
-    rounds = []
+    rounds = []  # of CPU time: a hit never waits, and other programs then disturb less
     for _ in range(ROUNDS):
-        started = time.perf_counter_ns()
+        started = time.thread_time_ns()
         for key in keys:
             call(key)
-        rounds.append((time.perf_counter_ns() - started) / len(keys))
+        rounds.append((time.thread_time_ns() - started) / len(keys))
     print(f"{label:28} median {statistics.median(rounds):6.0f} ns   best {min(rounds):6.0f} ns")
 
 
