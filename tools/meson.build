@@ -1,6 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 # Where a user without root installs to, the loader knows nothing of libobj.
-beside_library = '$ORIGIN' / '..' / get_option('libdir')
+beside_library = is_wheel ? '' : '$ORIGIN' / '..' / get_option('libdir')
 # Under a sanitizer, optimising CLI11 and JSON code takes far longer than the tests gain from it.
 tool_options = get_option('b_sanitize') == 'none' ? [] : ['optimization=0']
 subdir('objctl')

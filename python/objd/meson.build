@@ -23,11 +23,13 @@ python_package = [package_python.extension_module('_core', python_core_source,
   build_rpath: is_wheel ? '$ORIGIN' : '',
   install_rpath: library_path,
   install_dir: package_dir,
+  install_tag: 'python-runtime',
   install: true)]
 
 foreach name : ['__init__.py', '_batches.py', '_core.pyi', '_daemon.py', '_draft.py', '_encoding.py',
                 '_errors.py', '_fork.py', '_store.py', 'py.typed']
-  python_package += import('fs').copyfile(name, install: true, install_dir: package_dir)
+  python_package += import('fs').copyfile(name, install: true, install_dir: package_dir,
+    install_tag: 'python-runtime')
 endforeach
 
 if is_wheel
