@@ -71,17 +71,6 @@ TEST(Gathering, reads_the_word_that_is_chosen) {
   for (const char* text : {"", "[", "]", "][", "never"}) EXPECT_EQ(chosen_word(text), "") << text;
 }
 
-TEST(Gathering, reads_numbers_behind_their_keys) {
-  const char* const text =
-      "MemTotal:       24000 kB\nNotMemFree: 7\nMemFree:\t12 kB\nCapEff:\t4000\n";
-  EXPECT_EQ(number_after(text, "MemTotal:"), 24000u);
-  EXPECT_EQ(number_after(text, "MemFree:"), 12u);
-  EXPECT_EQ(number_after(text, "CapEff:", 16), 0x4000u);
-  EXPECT_EQ(number_after(text, "Swap:"), std::nullopt);
-  EXPECT_EQ(number_after("MemTotal:", "MemTotal:"), std::nullopt);
-  EXPECT_EQ(number_after("MemTotal: many", "MemTotal:"), std::nullopt);
-}
-
 TEST(Gathering, tells_whether_something_listens) {
   const Listener listener;
   const PortFact there = attempt_connect(listener.address(), 1000);

@@ -28,7 +28,6 @@ namespace {
 namespace fs = std::filesystem;
 
 constexpr int kConnectMs = 2000;
-constexpr uint32_t kCapIpcLock = 14;  // CAP_IPC_LOCK, a bit of CapEff in /proc/PID/status
 constexpr uint64_t kDefaultArenaPercent = 30;
 
 std::string content_of(const fs::path& path) {
@@ -63,14 +62,14 @@ void gather_memory(std::optional<pid_t> daemon, MachineFacts& facts) {
 
 void gather_locking(std::optional<pid_t> daemon, MachineFacts& facts) {
   const std::string process = daemon ? std::to_string(*daemon) : "self";
-  const std::string status = content_of(fs::path("/proc") / process / "status");
-  const uint64_t capabilities = number_after(status, "CapEff:", 16).value_or(0);
-  facts.may_lock_all = (capabilities >> kCapIpcLock & 1) != 0;
+  facts.may_lock_all = may_lock_all("/proc/" + process);
   rlimit limit = {};
   // Another user's objd does not show its limits; ours are then the best guess.
   if (::prlimit(daemon.value_or(0), RLIMIT_MEMLOCK, nullptr, &limit) != 0) {
     ::getrlimit(RLIMIT_MEMLOCK, &limit);
   }
+  // With RDMA, objd raises its soft limit at the start.
+  if (!daemon && !facts.rdma_ports.empty()) limit.rlim_cur = limit.rlim_max;
   if (limit.rlim_cur != RLIM_INFINITY) facts.memlock_bytes = limit.rlim_cur;
 }
 
@@ -137,23 +136,10 @@ std::string chosen_word(std::string_view text) {
   return std::string(text.substr(open + 1, close - open - 1));
 }
 
-std::optional<uint64_t> number_after(std::string_view text, std::string_view key, int base) {
-  size_t at = text.starts_with(key) ? 0 : text.find(std::string("\n").append(key));
-  if (at == std::string_view::npos) return std::nullopt;
-  if (at != 0) at++;
-  at = text.find_first_not_of(" \t", at + key.size());
-  if (at == std::string_view::npos) return std::nullopt;
-  uint64_t number = 0;
-  const auto [rest, error] =
-      std::from_chars(text.data() + at, text.data() + text.size(), number, base);
-  if (error != std::errc{}) return std::nullopt;
-  return number;
-}
-
 void gather_machine(std::optional<pid_t> daemon, MachineFacts& facts) {
   gather_memory(daemon, facts);
-  gather_locking(daemon, facts);
   facts.rdma_ports = rdma_ports();
+  gather_locking(daemon, facts);
   gather_io_uring(facts);
   if (const auto text = ucx_info_text()) facts.ucx_transports = transports_in(*text);
 }

@@ -34,7 +34,5 @@ void gather_plan(const DoctorOptions& options, MachineFacts& facts);
 std::vector<std::string> transports_in(std::string_view ucx_info_text);
 // The word in brackets: "never" of "always within_size [never]". Empty if there is none.
 std::string chosen_word(std::string_view text);
-// The number behind `key` at the start of a line, as in /proc/meminfo: "KEY:  123 kB".
-std::optional<uint64_t> number_after(std::string_view text, std::string_view key, int base = 10);
 
 }  // namespace objctl

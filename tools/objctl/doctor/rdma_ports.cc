@@ -6,6 +6,7 @@
 #include <utility>
 
 #include "fabric/verbs/device_list.hh"
+#include "fabric/verbs/locked_memory.hh"
 #include "fabric/verbs/port_choice.hh"
 
 namespace objctl {
@@ -44,6 +45,10 @@ RdmaPort port_of(const DeviceInfo& device, const PortInfo& port) {
 }
 
 }  // namespace
+
+bool may_lock_all(const std::string& process) {
+  return obj::verbs::LockedMemory::read(process).is_unlimited;
+}
 
 std::vector<RdmaPort> rdma_ports() {
   std::vector<RdmaPort> ports;
