@@ -2,10 +2,8 @@
 #include "spill/s3/aws_file.hh"
 
 #include <fcntl.h>
-#include <unistd.h>
 
 #include <algorithm>
-#include <array>
 #include <cerrno>
 
 #include "base/parse.hh"
@@ -51,19 +49,7 @@ std::string_view setting_value(std::string_view name, std::string_view rest) {
 Result<std::string> read_aws_file(const std::string& path) {
   const UniqueFd file(::open(path.c_str(), O_RDONLY | O_CLOEXEC));
   if (file.get() < 0) return std::unexpected(Error{ErrorCode::kSystem, errno, "open"});
-  std::string text;
-  std::array<char, 16384> piece{};
-  while (text.size() <= kAwsFileBytesMax) {
-    const ssize_t size = ::read(file.get(), piece.data(), piece.size());
-    if (size == 0) return text;
-    if (size > 0) {
-      text.append(piece.data(), static_cast<size_t>(size));
-    } else if (errno != EINTR) {
-      return std::unexpected(Error{ErrorCode::kSystem, errno, "read"});
-    }
-  }
-  return std::unexpected(
-      Error{ErrorCode::kTooLarge, 0, "the file is larger than 1 MiB; check the path"});
+  return read_small_file(file.get());
 }
 
 Result<AwsFile> parse_aws_file(std::string_view text) {

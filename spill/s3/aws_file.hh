@@ -9,12 +9,11 @@
 #include <string_view>
 
 #include "base/result.hh"
+#include "base/small_file.hh"
 
 namespace obj::s3 {
 
-inline constexpr size_t kAwsFileBytesMax = size_t{1} << 20;
-
-// Reads little more than kAwsFileBytesMax, so that /dev/zero is refused at once.
+// Reads little more than kSmallFileBytesMax, so that /dev/zero is refused at once.
 // kTooLarge, or kSystem with the errno.
 Result<std::string> read_aws_file(const std::string& path);
 

@@ -22,11 +22,11 @@ constexpr std::pair<std::string_view, std::string_view> kQuotes[] = {
     {"\"", "\""}, {"'", "'"}, {"\u201c", "\u201d"}, {"\u2018", "\u2019"}};
 
 std::expected<std::string, std::string> read_text(std::istream& file) {
-  std::string text(kConfigBytesMax + 1, '\0');
+  std::string text(kSmallFileBytesMax + 1, '\0');
   file.read(text.data(), static_cast<std::streamsize>(text.size()));
   if (file.bad()) return std::unexpected("cannot be read");  // a folder, for one
   text.resize(static_cast<size_t>(file.gcount()));
-  if (text.size() > kConfigBytesMax) {
+  if (text.size() > kSmallFileBytesMax) {
     return std::unexpected("is larger than 1 MiB; give the path of a configuration file");
   }
   if (text.contains('\0')) {

@@ -9,9 +9,9 @@
 #include <string_view>
 #include <vector>
 
-namespace obj {
+#include "base/small_file.hh"
 
-inline constexpr size_t kConfigBytesMax = 1 << 20;
+namespace obj {
 
 struct ConfigLine {
   size_t number = 0;  // in the file; the first is 1
@@ -23,7 +23,8 @@ struct ConfigLine {
 // KEY = VALUE lines with any line ending, without those that are empty or begin with # or ;. The
 // value is all that stands behind the first =, lists and brackets included, up to a comment: a # or
 // ; behind a blank. One in quotes may hold these, and blanks at its ends. Reads at most one byte
-// more than kConfigBytesMax. On failure: a sentence, with the number of the line if there is one.
+// more than kSmallFileBytesMax. On failure: a sentence, with the number of the line if there is
+// one.
 std::expected<std::vector<ConfigLine>, std::string> read_config_lines(std::istream& file);
 
 // "objects_max" for "OBJECTS_MAX", "objects-max" and "--objects-max".

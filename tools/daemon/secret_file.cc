@@ -9,8 +9,8 @@
 #include <cerrno>
 #include <cstring>
 
+#include "base/small_file.hh"
 #include "base/unique_fd.hh"
-#include "tools/daemon/config_file.hh"
 
 namespace obj {
 namespace {
@@ -48,21 +48,13 @@ std::expected<std::string, std::string> read_secret_file(const std::string& path
   if (file.get() < 0 && errno == ENOENT) return not_made_yet("does not exist", path);
   if (file.get() < 0 || ::fstat(file.get(), &about) != 0) return cannot_be_read(path);
   if ((about.st_mode & S_IROTH) != 0) return not_ours_alone("can be read by everybody", path);
-  // A pipe delivers its content in pieces.
-  std::string secret(kConfigBytesMax + 1, '\0');
-  size_t filled = 0;
-  for (ssize_t size = 1; size > 0 && filled < secret.size(); filled += static_cast<size_t>(size)) {
-    size = ::read(file.get(), secret.data() + filled, secret.size() - filled);
-    if (size < 0) return cannot_be_read(path);
-  }
-  if (filled > kConfigBytesMax) {
-    return std::unexpected("is larger than 1 MiB; a secret has at most 4096 bytes");
-  }
-  secret.resize(filled);
+  Result<std::string> content = read_small_file(file.get());
+  if (!content && content.error().code == ErrorCode::kSystem) return cannot_be_read(path);
+  if (!content) return std::unexpected("is larger than 1 MiB; a secret has at most 4096 bytes");
+  std::string secret = std::move(*content);
   while (secret.ends_with('\n') || secret.ends_with('\r')) secret.pop_back();
   if (secret.empty()) return not_made_yet("is empty", path);
   if (secret.size() > kSecretBytesMax) return std::unexpected("is longer than 4096 bytes");
-  secret.shrink_to_fit();
   return secret;
 }
 

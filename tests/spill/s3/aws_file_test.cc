@@ -41,9 +41,9 @@ TEST(AwsFileSyntax, refuses_utf16) { EXPECT_FALSE(parse_aws_file("\xFF\xFE[").ha
 
 TEST(AwsFileSize, is_at_most_one_mebibyte) {
   const TempDir folder;
-  std::ofstream(folder.file("full")) << std::string(kAwsFileBytesMax, '#');
-  std::ofstream(folder.file("over")) << std::string(kAwsFileBytesMax + 1, '#');
-  EXPECT_EQ(read_aws_file(folder.file("full")).value().size(), kAwsFileBytesMax);
+  std::ofstream(folder.file("full")) << std::string(kSmallFileBytesMax, '#');
+  std::ofstream(folder.file("over")) << std::string(kSmallFileBytesMax + 1, '#');
+  EXPECT_EQ(read_aws_file(folder.file("full")).value().size(), kSmallFileBytesMax);
   for (const std::string& path : {folder.file("over"), std::string("/dev/zero")}) {
     const auto text = read_aws_file(path);
     ASSERT_FALSE(text.has_value()) << path;

@@ -80,7 +80,7 @@ TEST(ConfigFile, takes_keys_in_any_case_and_with_dashes) {
 
 TEST(ConfigFile, refuses_utf16_and_more_than_one_mebibyte) {
   EXPECT_TRUE(refusal_of(std::string("a\0=\0b\0", 6)).contains("UTF-16"));
-  EXPECT_EQ(refusal_of(std::string(kConfigBytesMax, '#')), "none");
+  EXPECT_EQ(refusal_of(std::string(kSmallFileBytesMax, '#')), "none");
   std::ifstream endless("/dev/zero");
   EXPECT_TRUE(read_config_lines(endless).error().contains("1 MiB"));
 }
