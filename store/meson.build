@@ -20,7 +20,6 @@ store_lib = static_library('store',
   'file_room.cc',
   'huge_page_pool.cc',
   'inventory.cc',
-  'inventory_audit.cc',
   'known_pins.cc',
   'object_entry.cc',
   'object_store.cc',
@@ -32,5 +31,5 @@ store_lib = static_library('store',
   'shared_memory.cc',
   'system_files.cc',
   'system_memory.cc',
-  dependencies: [base_dep, boost])
-store_dep = declare_dependency(link_with: store_lib, dependencies: [base_dep, table_view_dep])
+  dependencies: [base_dep, boost, numa])
+store_dep = declare_dependency(link_with: store_lib, dependencies: [base_dep, table_view_dep, numa])
