@@ -13,28 +13,27 @@ cc _FILE_.c $(pkg-config --cflags --libs obj)
 
 # DESCRIPTION
 
-*libobj* puts immutable objects into the store that *objd*(8) keeps on this node, and gets them out
-again: a process that gets an object reads its bytes where they lie, without a copy, and if the object
-is there also without a message to objd.
+*libobj* puts immutable objects into the store that *objd*(8) runs on this node, and gets them. A process reads
+an object in place, without a copy. If the object is local, a get also sends no message to objd.
 
-An object has an id of 16 bytes, data, and metadata, which is the user's own bytes beside the data. It
-is visible only whole: from the moment it is sealed until it is deleted or evicted.
+An object has a 16-byte id, data, and metadata, which is a second range of the user's bytes. It is visible only
+when it is complete: from its seal until it is deleted or evicted.
 
-The header says everything that a call promises. This page is an overview.
+This page is an overview. The header has the full contract of each call.
 
 # CONVENTIONS
 
 *Errors*
 	Calls that can fail return 0, or a negative *enum obj_error*. Out-parameters are written only on 0,
-	unless the function says otherwise. *obj_last_error*() has the sentence that names the cause.
+	unless the function says otherwise. *obj_last_error*() returns a message with the cause.
 
 *Handles*
 	Each open, get, create and async call has exactly one matching close, release, seal or abort, test
 	or wait.
 
 *Ownership*
-	Arguments are borrowed for the call; those of async calls until the request is complete. Nothing that
-	the library returns is to be freed.
+	Arguments are borrowed for the call; those of async calls until the request is complete. The caller
+	never frees memory that the library returns.
 
 *Threads*
 	Every function may be called from any thread at any time, except that *obj_close*() must be the last
@@ -45,8 +44,8 @@ The header says everything that a call promises. This page is an overview.
 	The library starts no threads, installs no signal handlers and calls no callbacks.
 
 *fork(2)*
-	In the child, calls on a client that the parent opened return OBJ_EFORKED and change nothing of the
-	parent's. The child may close the handle and open its own.
+	In the child, calls on a client that the parent opened return OBJ_EFORKED and do not affect the
+	parent. The child may close the handle and open its own.
 
 *Units*
 	Sizes are bytes in uint64_t. Times are milliseconds in int32_t: OBJ_FOREVER means no limit, 0 means
@@ -64,9 +63,9 @@ const char *obj_last_error(void);
 const char *obj_version(void);
 ```
 
-*obj_status_name*() is the name of a status, such as "OBJ_ENOTFOUND". *obj_last_error*() is a sentence
-for the last call of this thread that failed, valid until its next call into the library.
-*obj_version*() is the library's version.
+*obj_status_name*() returns the name of a status, such as "OBJ_ENOTFOUND". *obj_last_error*() returns the error
+message of this thread's last failed call; it is valid until the thread's next call into the library.
+*obj_version*() returns the library's version.
 
 # IDS
 
@@ -79,8 +78,8 @@ int obj_id_from_hex(const char *text, struct obj_id *id);
 ```
 
 Any 16 bytes are a valid id. *obj_id_random*() draws 128 random bits. *obj_id_from_name*() gives equal
-ids for equal names in every process and language; it is not cryptographic, so strangers must not choose
-names that must not collide.
+ids for equal names in every process and language; it is not cryptographic, so a user who chooses
+names can make two of them collide.
 
 # OPENING AND CLOSING
 
@@ -91,19 +90,19 @@ int obj_open(const char *socket_path,
 void obj_close(struct obj_client *client);
 ```
 
-*obj_open*() connects to the objd of this node; see ENVIRONMENT for where. With the flag OBJ_READ_ONLY
-the process cannot write the store's memory. That protects it from other users, whatever they do, and
-from accidents of a process of objd's own user, but not from its malice. *pins_max* limits the views that it may hold at once,
-*requests_max* the operations in flight, *spin_us* is how long a call spins before it sleeps, *name* is
-what *objctl*(1) shows.
+*obj_open*() connects to this node's objd; ENVIRONMENT describes how it finds the socket. The option *pins_max*
+limits the views that the client may hold at once, and *requests_max* its operations in flight. *spin_us* is how long
+a call polls before it sleeps, and *name* is the name that *objctl*(1) shows.
 
-With the flag OBJ_PREFAULT all of the store's memory is mapped into the process at once. Without it the
-first use of each of its pages costs a page fault, so that the first large puts and reads of a process are
-slower than later ones.
+With the flag OBJ_READ_ONLY the process cannot write the store's memory. This fully protects the store from a
+process of another user. For a process of objd's own user, it prevents only accidents.
 
-Unless it is read-only, a client has the store's memory mapped twice, for reading and for writing. A limit on
-address space (*ulimit -v*) must leave room for both, and tools that add up resident pages count twice what the process
-both wrote and read.
+With the flag OBJ_PREFAULT, *obj_open*() maps all pages of the store's memory at once. Without it, the first use of
+each page causes a page fault, so a process's first large puts and reads are slower than later ones.
+
+A client that is not read-only maps the store's memory twice, for reading and for writing. A limit on address space
+(*ulimit -v*) must allow for both mappings. Tools that add up resident pages count memory twice if the process both
+wrote and read it.
 
 *obj_close*() releases all views, aborts unsealed objects and cancels requests. The bytes of views are
 unmapped.
@@ -122,12 +121,17 @@ int obj_seal(struct obj_client *client, struct obj_buffer *buffer);
 int obj_abort(struct obj_client *client, struct obj_buffer *buffer);
 ```
 
-*obj_put*() stores a copy and seals it in one call. *obj_create*() reserves an object whose bytes the
-caller fills in place; *obj_seal*() makes it visible, after which nothing may be written there, *obj_abort*() gives it up. When there is no room,
-both wait for at most _timeout_ms_, and then fail with OBJ_ENOMEM and a message that names who holds the
-memory. An object of that id that exists on this node is OBJ_EEXISTS. Other nodes are not asked: if two put
-one id, each reads its own object, all others that of one of the two, and a delete may miss one that was just put. A seal or abort that finds _requests_max_
-operations in flight is OBJ_ELIMIT and leaves the buffer as it was, to be tried again.
+*obj_put*() copies the bytes into a new object and seals it. *obj_create*() reserves an object that the caller fills
+in place. *obj_seal*() then makes it visible, after which the caller must not write to it; *obj_abort*() discards it.
+
+If there is no room, *obj_put*() and *obj_create*() wait for at most _timeout_ms_. They then fail with OBJ_ENOMEM and a
+message that names who holds the memory.
+
+They return OBJ_EEXISTS if the id exists on this node. objd does not ask other nodes. If two nodes put the same id,
+each reads its own object, all other nodes read one of the two, and a delete may miss one that was just put.
+
+If _requests_max_ operations are already in flight, a seal or abort returns OBJ_ELIMIT and leaves the buffer
+unchanged, so the caller can try again.
 
 # GETTING
 
@@ -147,18 +151,21 @@ int obj_wait(struct obj_client *client, const struct obj_id *ids,
              uint8_t *ready, size_t *ready_count);
 ```
 
-*obj_get*() pins an object and views its bytes, which neither change nor move until *obj_release*().
-They can only be read: a program that writes to them ends with SIGSEGV, and a system call that would fails with EFAULT.
-Hold views briefly: what is viewed is not evicted. *obj_get_many*() asks for several together, under one
-timeout; what could be got is pinned and must be released even if it returns an error. If more of them
-are missing than _requests_max_, they take turns: what exists is found wherever it stands among the ids,
-and one that had no turn before the time was up is *OBJ_ETIMEOUT*, not *OBJ_ENOTFOUND*. *obj_wait*()
-waits until at least _wanted_ of the objects are here, and pins nothing.
+*obj_get*() pins an object and returns a view of its bytes, which neither change nor move until *obj_release*().
+A view is read-only: a write to it raises SIGSEGV, and a system call that would write to it fails with EFAULT. Release
+views soon, because a viewed object cannot be evicted.
 
-In a cluster, objects that are on other nodes are brought here by *obj_get*(), unless its timeout is 0, and
-by *obj_wait*(). When the time is over, OBJ_ENOTFOUND means that no node had the object, OBJ_ETIMEOUT that
-it was on its way, or that nobody could tell. OBJ_EUNAVAILABLE comes before, if every node that has it
-died or failed.
+*obj_get_many*() gets several objects under one timeout. Even if it returns an error, the caller must release the views
+that it did get. If more than _requests_max_ objects are missing, the library asks for them in rotation, so it finds
+existing objects at any position in the list. An id that it could not ask for in time gets *OBJ_ETIMEOUT*, not
+*OBJ_ENOTFOUND*.
+
+*obj_wait*() waits until at least _wanted_ of the objects are on this node, and pins nothing.
+
+In a cluster, *obj_wait*() fetches objects from other nodes, and so does *obj_get*() unless its timeout is 0. At the
+deadline, OBJ_ENOTFOUND means that no node had the object. OBJ_ETIMEOUT means that the object was still in transit, or
+that the directory could not answer. If every node that has the object dies or fails, the call returns OBJ_EUNAVAILABLE
+before the deadline.
 
 # OTHER NODES
 
@@ -169,14 +176,16 @@ int obj_push(struct obj_client *client, const struct obj_id *id,
              uint32_t node);
 ```
 
-*obj_prefetch*() has objects of other nodes, and of this node's storage, in memory before they are read, after
-whatever somebody waits for, and does not wait for them. They are wanted for _timeout_ms_, and need not exist yet.
-They come in the order of the ids. What does not fit comes when others of them were read, so a training run may name
-all ids of an epoch, in its order, in one call, and the next epoch before this one has ended. What nobody reads any
-of for 2 minutes makes way for others, as it does whenever a put or a get needs the room. Four million ids may wait in
-a node, of all its clients together.
-*obj_push*() has another node do that: 0 means that the node was asked,
-OBJ_EUNAVAILABLE that it is unknown or does not answer. Numbers of nodes are those of *objctl nodes*.
+*obj_prefetch*() fetches objects from other nodes or from this node's storage in the background, at a lower priority
+than gets and waits. The request lasts _timeout_ms_, and the objects need not exist yet.
+
+Objects arrive in the order of the ids. Those that do not fit arrive as earlier ones are read. A training run can
+therefore name all ids of an epoch in one call, and the next epoch before the current one has ended. If no object of a
+prefetch is read for 2 minutes, its objects can be evicted for other prefetches. A put or get that needs memory can evict
+them at any time. Up to four million ids may wait on one node, over all clients.
+
+*obj_push*() makes another node prefetch an object. It returns 0 when that node has been asked, and OBJ_EUNAVAILABLE if the
+node is unknown or does not answer. *objctl nodes* lists the node numbers.
 
 # STORAGE
 
@@ -186,11 +195,10 @@ int obj_restore(struct obj_client *client, const struct obj_id *id,
                 int32_t timeout_ms);
 ```
 
-Where objd has a spill_directory, objects leave memory for it as room is wanted, and *obj_get*() waits until
-they are back. *obj_spill*() writes one now: 0 means that it is durable, and survives a crash of objd.
-*obj_restore*() has one back in memory before somebody gets it. Where there are many, start them together
-with *obj_spill_async*() and *obj_restore_async*(). *obj_contains*(), *obj_stat*() and
-*obj_wait*() count an object in storage as being here.
+If objd has a spill_directory, it moves objects there when it needs memory, and *obj_get*() waits until they are restored.
+*obj_spill*() writes an object at once; when it returns 0, the object is durable and survives a crash of objd.
+*obj_restore*() reads an object back into memory ahead of a get. For many objects, use *obj_spill_async*() and
+*obj_restore_async*(). *obj_contains*(), *obj_stat*() and *obj_wait*() treat an object in this node's storage as present.
 
 # DELETING AND PINNING
 
@@ -202,16 +210,16 @@ int obj_unpin(struct obj_client *client, const struct obj_id *id,
               const char *owner);
 ```
 
-After *obj_delete*() nobody gets the object, and its id can be created again; views that are held stay
-valid, and the memory comes back when the last is released. Deleting what does not exist is a success.
-In a cluster all of this holds on every node, when the call returns; OBJ_EUNAVAILABLE means that the directory could not be told,
-and the object is gone on this node only.
-*obj_pin*() keeps an object from eviction on behalf of a named owner, beyond the life of the client,
-until *obj_unpin*() by the same name, or *obj_delete*(). One that is in this node's storage is brought back
-for it, which may take 10 s; one that only other nodes have is OBJ_ENOTFOUND: get it, and pin it while you
-view it.
+After *obj_delete*(), no get finds the object, and its id can be created again. Existing views stay valid, and the memory is
+freed when the last one is released. Deleting an object that does not exist succeeds. In a cluster, this holds on every node
+when the call returns. OBJ_EUNAVAILABLE means that the directory could not be reached, and the object is deleted only on this
+node.
 
-# LOOKING AROUND
+*obj_pin*() protects an object from eviction on behalf of a named owner. The pin outlives the client and lasts until
+*obj_unpin*() with the same name, or *obj_delete*(). An object in this node's storage is restored first, which may take 10 s.
+For an object that only other nodes have, the call returns OBJ_ENOTFOUND; get the object, and pin it while you hold the view.
+
+# INSPECTING
 
 ```
 int obj_stat(struct obj_client *client, const struct obj_id *id,
@@ -228,26 +236,25 @@ int obj_record_url(struct obj_client *client, const struct obj_id *id,
                    char *text, size_t capacity, size_t *needed_bytes);
 ```
 
-*obj_list*() walks over the objects in memory, some at a time, without a message to objd; start with a
-cursor of 0 and stop when it is 0 again. *obj_list_stored*() does the same for those that are only in this
-node's storage, and asks objd for them. *obj_status*() is the daemon's state as JSON text, whose fields are
-described in *objctl*(1), on a _topic_:
+*obj_list*() lists the objects in memory in batches, without a message to objd. Start with a cursor of 0, and stop when it is 0
+again. *obj_list_stored*() asks objd for the objects that are only in this node's storage, in the same way.
+
+*obj_status*() returns the daemon's state as JSON text; *objctl*(1) describes the fields. _topic_ is one of:
 
 *0*
 	Arena, ledger, sessions, counters, configuration, and this node's part in the cluster.
 
 *OBJ_STATUS_AUDIT*
-	The same, with the ledger of the memory counted anew; slow.
+	The same, with the ledger recomputed from the objects. This is slow.
 
 *OBJ_STATUS_TRANSFERS*
-	The objects that are on their way here: progress, sources, what they wait for.
+	The objects that this node is fetching: progress, sources, and what they wait for.
 
 *OBJ_STATUS_NODES*
 	The nodes of the cluster, as the directory knows them.
 
-*obj_locate*() tells in the same way which nodes have an object. What the directory would have to say and
-did not is an "error" in the text. *obj_record_url*() is where an object lies in this node's storage, as a URL,
-or empty text.
+*obj_locate*() returns, also as JSON, the nodes that have an object. If the directory does not answer, the text has an "error".
+*obj_record_url*() returns the URL of an object's record in this node's storage, or an empty string.
 
 # NON-BLOCKING CALLS
 
@@ -283,7 +290,7 @@ int obj_cancel(struct obj_client *client, struct obj_request *request);
 An async call starts an operation and returns a request. Its arguments, out-parameters included, stay
 borrowed until the request is complete. Requests progress only inside calls into the library on the same
 client, from any thread. *obj_test*(), *obj_wait_all*() or *obj_wait_any*() reports a request complete, frees it, and sets
-it to NULL. *obj_cancel*() asks for an early end; the request still completes and must be collected.
+it to NULL. *obj_cancel*() asks objd to end a request early; the request still completes and must be collected.
 
 # STATUSES
 
@@ -291,19 +298,19 @@ it to NULL. *obj_cancel*() asks for an early end; the request still completes an
 	Success; its value is 0.
 
 *OBJ_ENOTFOUND*
-	No sealed object has that id, and the time given ran out.
+	No sealed object has that id, and the timeout has expired.
 
 *OBJ_ETIMEOUT*
-	The time given ran out while the object was on its way.
+	The timeout expired while the object was being created, fetched or restored.
 
 *OBJ_ENOMEM*
-	No room in time; the message names who holds the memory.
+	No memory became free before the timeout; the message names who holds the memory.
 
 *OBJ_EDISCONNECTED*
-	objd is gone, or was not there. Only release and close are useful now.
+	objd has ended or was not running. Only release and close are still useful.
 
 *OBJ_EINVAL*
-	An argument breaks the contract written at the function.
+	An argument violates the function's contract.
 
 *OBJ_ESYSTEM*
 	A system call failed; see the message.
@@ -324,13 +331,13 @@ it to NULL. *obj_cancel*() asks for an early end; the request still completes an
 	objd refused the session: version, limits or permission.
 
 *OBJ_ETOOLARGE*
-	The object can never fit into this node's arena, or those of one *obj_get_many*() cannot together.
+	The object can never fit into this node's arena, or the objects of one *obj_get_many*() do not fit together.
 
 *OBJ_ECANCELLED*
 	Ended by *obj_cancel*().
 
 *OBJ_ENOTOWNER*
-	Not the creator, or no pin by that owner.
+	The client did not create the object, or that owner has no pin on it.
 
 *OBJ_EUNAVAILABLE*
 	Other nodes or storage are needed and cannot be reached, or failed; the message names node and cause.
@@ -341,11 +348,12 @@ it to NULL. *obj_cancel*() asks for an early end; the request still completes an
 # ENVIRONMENT
 
 *OBJD_SOCKET*
-	Where objd listens, if *obj_open*() is given no path. Without it that is the socket of an objd that this
-	user runs: $XDG_RUNTIME_DIR/objd/objd.sock, or /tmp/objd-_UID_/objd.sock where XDG_RUNTIME_DIR is not set;
-	and if there is none, or for root, that of the machine: /run/objd/objd.sock. An objd that is found there,
-	and not named, must be root's or the user's own, or belong to whom root gave the folder /run/objd.
-	Otherwise the open fails with OBJ_EREFUSED: whoever listens could read and forge objects.
+	The socket of objd, if *obj_open*() is given no path. By default the library uses the user's own objd:
+	$XDG_RUNTIME_DIR/objd/objd.sock, or /tmp/objd-_UID_/objd.sock if XDG_RUNTIME_DIR is not set. If there is
+	none, and for root, it uses the machine's: /run/objd/objd.sock.
+
+	An objd that is found by this search must run as root, as the user, or as the owner of /run/objd.
+	Otherwise the open fails with OBJ_EREFUSED, because a foreign listener could read and forge objects.
 
 # EXAMPLES
 
@@ -364,7 +372,7 @@ int main(void)
 		goto failed;
 	obj_id_from_name("greeting", &id);
 	status = obj_put(client, &id, "hello", 5, NULL, 0, 1000);
-	/* An object never changes. From the second run on, this one is here already. */
+	/* Objects are immutable. From the second run on, this one already exists. */
 	if (status != OBJ_OK && status != OBJ_EEXISTS)
 		goto failed;
 	if (obj_get(client, &id, 1000, &view) != OBJ_OK)

@@ -11,158 +11,153 @@ objctl - operate the object store of this node and look at its cluster
 
 # DESCRIPTION
 
-*objctl* puts files into the object store that *objd*(8) keeps on this node, gets them out again, and
-shows what is there and who holds the memory. It uses nothing but the public library *libobj*(3).
+*objctl* stores files in the object store that *objd*(8) runs on this node, retrieves them, and shows the store's
+content and the holders of its memory. It uses only the public library *libobj*(3).
 
-Objects are immutable. Each has an id of 16 bytes, data, and optionally metadata. Wherever an _ID_ is
-asked for, both of these are understood:
+Objects are immutable. Each has a 16-byte id, data, and optionally metadata. An _ID_ has one of two forms:
 
 - 32 hex digits of either case
-- *name:*_NAME_, for the id that follows from a name. Equal names give equal ids on all nodes and in
-  all languages (XXH3-128 of the name's bytes). The store keeps ids only: names cannot be listed.
+- *name:*_NAME_, for the id that is derived from a name. Equal names give equal ids on all nodes and in
+  all languages (XXH3-128 of the name's bytes). The store keeps only ids, so names cannot be listed.
 
 # GLOBAL OPTIONS
 
-They may stand before or after the command.
+These options may come before or after the command.
 
 *--socket* _PATH_
-	Where objd listens. Otherwise see ENVIRONMENT.
+	The socket of objd. For the default, see ENVIRONMENT.
 
 *--json*
-	Results and errors as JSON, one object a line. See OUTPUT.
+	Print results and errors as JSON, one object a line. See OUTPUT.
 
 *--timeout* _MS_
-	How long to wait, in milliseconds; 0 does not wait, -1 waits for ever. What is waited for depends on the
-	command: *put* waits for room (10000 if nothing is said), *get* for the object to be there (as long as
-	some node has it, or this one makes it; 0 asks this node alone), *wait* and *restore* for the objects (for ever);
-	*prefetch* wants its objects for so long (600000). It also bounds the first contact with objd, which
-	takes at most 5 s in any case.
+	How long to wait, in milliseconds; 0 does not wait, and -1 waits indefinitely. *put* waits for memory
+	(default 10000). *get* waits for the object (by default as long as some node has it or this node is
+	creating it; 0 asks only this node). *wait* and *restore* wait for their objects (by default
+	indefinitely). For *prefetch* it is the lifetime of the request (default 600000). It also limits the
+	time to connect to objd, which is at most 5 s.
 
 *--version*
 	Print the versions of objctl and of libobj, and exit.
 
 *-h*, *--help*
-	Print help, with examples, and exit; after a command, that command's.
+	Print help with examples, and exit. After a command, print the help for that command.
 
 # COMMANDS
 
 *put* _FILE_ [*--id* _ID_ | *--name* _NAME_] [*--metadata* _TEXT_|@_FILE_] [*--no-progress*]
-	Store the content of _FILE_ as an object and print its id, which is random if none is given. A
-	regular file is read straight into the store's memory. Everything else (*-* for standard input,
-	pipes, devices) is collected in memory first, since the size of an object is fixed before its first
-	byte is stored. Nobody sees the object before it is whole; if anything fails, no trace is left.
+	Store the content of _FILE_ as an object and print its id, which is random by default. objctl reads a
+	regular file directly into the store's memory. It buffers other input (*-* for standard input, pipes,
+	devices) first, because an object's size must be known in advance. The object becomes visible only when
+	it is complete, and a failed put leaves nothing behind.
 
-	A file that becomes shorter meanwhile is a failure; of one that grows, as much is stored as there
-	was at the beginning. An object that exists is not replaced; other nodes are not asked whether they have
-	one of that id, and two that put one id each read their own.
+	The put fails if the file shrinks meanwhile. If the file grows, objctl stores its original length. An
+	existing object is not replaced. objd does not ask other nodes whether they have the id; if two nodes
+	put the same id, each reads its own object.
 
 *get* _ID_ [_FILE_] [*--metadata*] [*--sync*] [*--no-progress*]++
 *get* *--name* _NAME_ [_FILE_] [*--metadata*] [*--sync*] [*--no-progress*]
-	Write an object's data to _FILE_, straight from the store's memory. The file appears, or replaces
-	its predecessor, at once and only when it is whole; its predecessor's permissions are kept and a
-	symbolic link is followed. *-*, or no _FILE_, is standard output, which takes no binary data if it
-	is a terminal, unless *-* insists.
+	Write an object's data to _FILE_, directly from the store's memory. The file appears, or replaces an
+	existing one, atomically when it is complete. objctl keeps an existing file's permissions and follows a
+	symbolic link. With *-* or without _FILE_, it writes to standard output. It writes binary data to a
+	terminal only with an explicit *-*.
 
-	Without *--timeout* it waits for an object that is being made, is in storage, or is on another node,
-	and fails at once for one that nobody has.
+	Without *--timeout*, objctl waits for an object that is being created, is in storage, or is on another
+	node, and fails at once if no node has it.
 
-	*--metadata* writes the metadata instead of the data. *--sync* returns when file and name are on
-	disk.
+	*--metadata* writes the metadata instead of the data. *--sync* returns only when the file and its name
+	are on disk.
 
 *ls* [_PREFIX_] [*-l*|*--long*] [*-b*|*--bytes*] [*-q*|*--quiet*] [*--state* _STATE_,...] [*--min-size* _SIZE_] [*--sort* _KEY_] [*-r*|*--reverse*] [*--limit* _COUNT_]
-	List the objects on this node, in memory and in its storage. _PREFIX_ is the beginning of the ids to list, in hex digits.
+	List the objects in this node's memory and storage. _PREFIX_ selects ids that begin with these hex
+	digits. Objects that appear or disappear meanwhile may or may not be listed.
 
-	*--long* shows all that is known, also views and pins, which takes a message to objd for each
-	object. *--bytes* shows exact sizes, *--quiet* nothing but ids.
+	*--long* shows all fields, including views and pins, which takes one request to objd for each object.
+	*--bytes* shows exact sizes, and *--quiet* only ids.
 
-	_STATE_ is *creating* (not sealed yet), *sealed*, *evicting* (leaving memory this very moment), or
-	*spilled* (sealed, in storage and not in memory).
-	_SIZE_ is a number of bytes, or one with K, M, G, T or P, which are powers of 1024: 64M, 1.5GiB.
-	_KEY_ is *id* (the default), *size*, *state*, or *none*, which is quickest because the list can end
-	at the limit. Objects that come or go meanwhile may or may not be listed.
+	_STATE_ is *creating* (not yet sealed), *sealed*, *evicting* (leaving memory), or *spilled* (only in
+	storage). _SIZE_ is a number of bytes, optionally with K, M, G, T or P, which are powers of 1024: 64M,
+	1.5GiB. _KEY_ is *id* (the default), *size*, *state*, or *none*, which is fastest because listing can
+	stop at the limit.
 
 *stat* _ID_...
-	Show what is known about objects: state, sizes, how many views and owner pins they have, and where their
-	records lie in this node's storage, as URLs.
+	Show each object's state, sizes, number of views and owner pins, and the URL of its record in this
+	node's storage.
 
 *rm* _ID_...
-	Delete objects. From now on nobody gets them; their memory comes back when the last view of them
-	is released. Deleting what is not there is no failure.
+	Delete objects. Further gets do not find them, and their memory is freed when the last view is released.
+	Deleting an object that does not exist succeeds.
 
 *pin* _ID_... *--owner* _NAME_
-	Keep objects in memory on behalf of an owner, a name of 1 to 31 bytes, until *unpin* or *rm*. The
-	pin outlives objctl. A second pin by the same owner changes nothing. What is in this node's storage
-	is brought back first, for which each object has 10 s.
+	Keep objects in memory until *unpin* or *rm*, on behalf of an owner, which is a name of 1 to 31 bytes.
+	The pin outlives objctl. A second pin by the same owner has no effect. An object in this node's storage
+	is restored first, with a timeout of 10 s.
 
 *unpin* _ID_... *--owner* _NAME_
-	End the pins of an owner.
+	Remove an owner's pins.
 
 *contains* _ID_...
-	Tell of each object whether it is here, sealed. The exit status is 1 if one is not.
+	Print whether each object is sealed on this node. The exit status is 1 if one is not.
 
 *wait* _ID_... [*--count* _COUNT_]
-	Wait until all objects, or _COUNT_ of them, are here, and print the ids of those that are; they are
-	printed also when time runs out.
+	Wait until all objects, or _COUNT_ of them, are on this node, and print the ids of those that are. The
+	ids are also printed after a timeout.
 
 *status* [*--audit*]
-	Show the daemon's state on one page: the arena and the ledger of its memory, the object table, who
-	holds memory that cannot be evicted, sessions, counters, options. *--audit* has objd count the
-	ledger anew from the objects; the exit status is 1 if that disagrees. It takes time in proportion
-	to the number of objects.
+	Show the daemon's state: the arena and its ledger, the object table, the holders of memory that cannot
+	be evicted, sessions, counters and settings. *--audit* makes objd recompute the ledger from the objects,
+	which takes time in proportion to their number. The exit status is 1 if the result differs.
 
-	In the bar of the arena *#* is sealed memory, *P* the part of it that owners pinned, *u* memory of
-	objects being created, *w* of deleted ones that are still read, and *.* is free.
+	In the arena's bar, *#* is sealed memory, *P* is its owner-pinned part, *u* is objects being created,
+	*w* is deleted objects that are still viewed, and *.* is free.
 
 *top* [*-n*|*--frames* _COUNT_] [*-d*|*--delay* _SECONDS_]
-	Show state and rates, refreshed in place every 2 s, or every _SECONDS_, until *q* or Ctrl-C. Where
-	standard output is no terminal, or objctl runs in the background, the frames are printed one after
-	the other.
+	Show state and rates, refreshed every 2 s or every _SECONDS_, until *q* or Ctrl-C. If standard output is
+	not a terminal, or objctl runs in the background, it prints the frames one after another.
 
 *metrics* [*-o*|*--output* _FILE_ | *--listen* _HOST:PORT_]
 	Print the daemon's state as metrics for Prometheus, replace _FILE_ by them at once, or serve them over HTTP. See METRICS.
 
 *nodes*
-	Show the nodes of the cluster as the directory knows them: number, status, address, how much of the
-	arena is used, load. This node is marked.
+	Show the cluster's nodes as the directory knows them: number, status, address, arena usage and load.
+	This node is marked.
 
 *where* _ID_...
-	Show which nodes have objects: each copy with its node, role and state. Of a *primary* copy there is
-	one, which its node keeps; *secondary* copies were brought by gets and are evicted first. A *partial*
-	copy is still being brought, and already gives what it has to others. Of a record in this node's storage
-	the URL is shown. So is that of one on storage that nodes share, as this node reaches it, with the node
-	that wrote it, which may be dead. The exit status is 1 if no node has one of the objects.
+	Show each copy of the objects with its node, role and state. The *primary* copy is the one that its node
+	keeps. *secondary* copies were fetched by gets and are evicted first. A *partial* copy is still being
+	fetched, and already serves other nodes. The exit status is 1 if one of the objects is on no node.
+
+	For a record in this node's storage, objctl shows the URL. For a record on shared storage, it shows the
+	URL by which this node reaches it, and the node that wrote it, which may be dead.
 
 *transfers* [*-w*|*--watch*] [*-n*|*--frames* _COUNT_] [*-d*|*--delay* _SECONDS_]
-	Show the objects that are on their way to this node: class, progress, rate, the nodes that they come
-	from, and what those wait for that do not move. *--watch* refreshes it in place every second, or every
-	_SECONDS_, until *q* or Ctrl-C.
+	Show the objects that this node is fetching: class, progress, rate, sources, and what stalled transfers
+	are waiting for. *--watch* refreshes the list every second or every _SECONDS_, until *q* or Ctrl-C.
 
-	The class is *get*, *wait* or *prefetch*: what somebody waits for goes first.
+	The classes are *get*, *wait* and *prefetch*, in descending priority.
 
 *prefetch* _ID_...
-	Have objects of other nodes, and of this node's storage, in memory before they are read, after
-	whatever somebody waits for. Does not wait for them, and promises nothing: what was brought may be
-	evicted before it is got.
+	Fetch objects from other nodes or from this node's storage in the background, at a lower priority than
+	gets and waits. objctl does not wait for them, and they may be evicted again before they are read.
 
 *push* _ID_... *--node* _NODE_
-	Have another node bring objects to itself, as if *prefetch* had been called there. _NODE_ is its
-	number in *nodes*.
+	Make another node prefetch objects. _NODE_ is its number in *nodes*.
 
 *spill* _ID_...|*--all* [*--no-progress*]
-	Write objects, or all that are in memory, to this node's storage now, many at once; objd does so by
-	itself as memory runs short. Returns when they are safe: they survive a crash of objd, and may leave
-	memory whenever room is wanted. What cannot be written is told, and the rest is.
+	Write objects, or all objects in memory, to this node's storage now; objd also does this by itself when
+	memory runs short. The command returns when the objects are durable: they then survive a crash of objd
+	and can be evicted. If some objects cannot be written, objctl reports them and writes the rest.
 
 *restore* _ID_... [*--no-progress*]
-	Bring objects back from this node's storage into memory, many at once. Waits for each, for ever if no
-	*--timeout* is given; they may leave again.
+	Read objects from this node's storage into memory, in parallel. objctl waits for them, by default
+	indefinitely. They may be evicted again afterwards.
 
 *spill-status* [*-d*|*--delay* _SECONDS_]
-	Show this node's storage: how many objects are in it, what is being written and read back, and for each
-	directory how fast it is written and read, what is queued for it, its live and dead bytes, its room,
-	what went through it since the start, its errors, and whether other nodes share it.
+	Show this node's storage: the number of objects, and the writes and reads in progress. For each spill
+	directory, show its rates, queue, live and dead bytes, free space, totals since start and errors, and
+	whether it is shared.
 
-	Rates are measured for a second, or for _SECONDS_; with 0 there are none, and the answer comes at once.
+	Rates are measured for one second, or for _SECONDS_. With 0, the command omits them and returns at once.
 
 *doctor* [*--memory* _SIZE_] [*--listen* _HOST:PORT_] [*--directory* _HOST:PORT_[,...]]
 	Examine this machine and its objd: memory, huge pages, locked memory, /dev/shm, io_uring, storage, RDMA devices
@@ -176,22 +171,22 @@ They may stand before or after the command.
 	*--directory* the port after that of *--listen* must be free, too. Where one runs, they are refused.
 
 *completion* *bash*
-	Print the completion script for bash; *eval "$(objctl completion bash)"* turns it on where the
-	installed one is not picked up.
+	Print the completion script for bash. If the installed script is not loaded, *eval "$(objctl completion
+	bash)"* enables it.
 
-Long runs of *put*, *get*, *spill* and *restore* show a bar with rate and time left if standard error is a
-terminal; *--no-progress* keeps it away.
+Long runs of *put*, *get*, *spill* and *restore* show a progress bar if standard error is a terminal.
+*--no-progress* hides it.
 
 # OUTPUT
 
-Text is for people and may change. With *--json* each line of standard output is one JSON object:
+The text output is for people and may change. With *--json* each line of standard output is one JSON object:
 
 [[ *command*
 :< *fields*
 |  put
 :  id, data_bytes, metadata_bytes, seconds
 |  get
-:  id, file, bytes, seconds; nothing where the object itself goes to standard output
+:  id, file, bytes, seconds; nothing if the object itself goes to standard output
 |  ls, stat
 :  id, state, data_bytes, metadata_bytes, generation; with *stat* and *ls --long* also views,
    owner_pins, creator_pid (0 unless creating); with *stat* also url (absent: not in storage);
@@ -203,11 +198,11 @@ Text is for people and may change. With *--json* each line of standard output is
 |  status, top
 :  the status report; one line a frame
 |  metrics
-:  as without it: text for Prometheus
+:  Prometheus text, as without *--json*
 |  nodes, where, transfers
 :  the report; one line an object or a frame
 |  doctor
-:  check, verdict ("ok", "warning", "problem"), says, mend (null if nothing needs mending); one
+:  check, verdict ("ok", "warning", "problem"), says, mend (the fix, or null); one
    line a finding
 |  spill-status
 :  the storage part of the status report; unless *--delay* is 0, each of directories also has
@@ -216,55 +211,55 @@ Text is for people and may change. With *--json* each line of standard output is
 :  nothing
 
 An error is one line on standard error, "objctl: _what_: _cause_", or with *--json* an object with the
-fields error (that sentence) and status (the name of a status of *libobj*(3), such as OBJ_ENOTFOUND).
+fields error (that message) and status (the name of a status of *libobj*(3), such as OBJ_ENOTFOUND).
 
 # STATUS REPORT
 
-The fields of *status --json*. Sizes are in bytes. Any of them may be absent in another version, and
-others may be added.
+The fields of *status --json*. Sizes are in bytes. Other versions may lack fields or
+add new ones.
 
 *version*, *pid*, *uptime_s*, *incarnation*, *socket*
-	The daemon: its incarnation is another one after each start, written as 16 hex digits.
+	The daemon. The incarnation has 16 hex digits and changes at each start.
 
 *arena*: capacity_bytes, free_bytes, largest_free_bytes, pages, populate_s
-	The memory for objects, less the reserve (see *ledger*). The largest object that could be created now without evicting has
-	largest_free_bytes. pages: "hugetlb-1G", "hugetlb-2M", "transparent" or "4K"; populate_s: how long
-	it took to fill in the memory at start.
+	The memory for objects, without the reserve (see *ledger*). largest_free_bytes is the largest object
+	that could be created without eviction. pages is "hugetlb-1G", "hugetlb-2M", "transparent" or "4K".
+	populate_s is the time that populating the memory took at start.
 
 *table*: objects, objects_max, bytes_per_object, pages
-	The object table, and the shared memory that it takes for each object that it can hold. pages: as
-	those of the arena.
+	The object table. bytes_per_object is the shared memory that each entry takes, and pages has the same
+	values as for the arena.
 
 *ledger*: unsealed, sealed, owner_pinned, secondary, being_spilled, spilled, withdrawn, each with objects and bytes
-	What the arena's memory is used for; with the free memory it adds up to the capacity. owner_pinned
-	is a part of sealed, and so is secondary: copies from other nodes, which are evicted first.
-	being_spilled and spilled are parts of sealed, too: on the way to storage, and safe there, so that
-	they can leave memory. withdrawn: deleted, but still read by somebody. Beside these and in none of
-	them, reserve: objects in the part of the arena that is kept for what comes back from storage, whose
-	size is reserve_capacity_bytes; and fallback: objects in the fallback file, whose size is
-	fallback_capacity_bytes; 0: there is none.
+	The use of the arena's memory. unsealed, sealed, withdrawn (deleted but still viewed) and the free
+	memory add up to the capacity. Four accounts are parts of sealed: owner_pinned; secondary (copies from
+	other nodes, which are evicted first); being_spilled; and spilled (durable in storage, so they can be
+	evicted).
+
+	Two accounts are separate. reserve is the objects in the part of the arena that only restores use, whose
+	size is reserve_capacity_bytes. fallback is the objects in the fallback file, whose size is
+	fallback_capacity_bytes, or 0 if there is none.
 
 *audit*: agrees, age_s, recount
-	With *--audit* only: the ledger counted anew, and whether it was the same. Recounts take at most a
-	hundredth of objd's time; who asks sooner gets the last one, which is age_s old.
+	Only with *--audit*: the recomputed ledger, and whether it matches. objd spends at most a hundredth of
+	its time on recounts. An earlier request gets the last result, which is age_s old.
 
 *blockers*: why, session, pid, name, owner, objects, bytes
-	Who holds memory that cannot be evicted, largest first. why: "viewed", "unsealed" and "withdrawn"
-	by a session (with pid and name of its process), "owner_pinned" by an owner; "pulled" and
-	"remote" by the daemon itself: being pulled here, and sent to or wanted by other nodes; "spilling",
-	"restoring" and "unspilled" by it too: on the way to storage, on the way back, and what is in memory
-	only and storage has not taken yet.
+	The holders of memory that cannot be evicted, largest first. For a session, with the pid and name of its
+	process, why is "viewed", "unsealed" or "withdrawn". For an owner it is "owner_pinned". For the daemon
+	itself it is "pulled" (being fetched), "remote" (being sent to, or needed by, other nodes), "spilling",
+	"restoring", or "unspilled" (only in memory, and not yet accepted by storage).
 
 *waiting*: creates, gets
-	Operations that wait: for memory, and for objects.
+	The number of operations that wait for memory, and for objects.
 
 *counters*: puts, creates, seals, aborts, slow_gets, waits, deletes, evicted_objects, evicted_bytes, pin_scans, sessions_opened, sessions_ended, protocol_errors, out_of_memory, prefetches, pushes, remote_failures, spills, restores, restore_failures
-	Since the start. slow_gets: those that came as a message; the others are not counted. pin_scans: how
-	often objd looked at what all clients view, to evict what nobody does. sessions_ended: for whatever
-	reason, protocol_errors: because they broke the protocol. out_of_memory: creates that got no memory in
-	time. prefetches, pushes: what clients of this node asked for. remote_failures: gets and waits that ended
-	because no other node could give the object. spills: those asked for by name; restores: gets and restores
-	of what was in storage only.
+	Totals since start. slow_gets counts gets that needed a request to objd; local hits are not counted.
+	pin_scans counts scans of all clients' views before evictions. sessions_ended counts all ended sessions,
+	and protocol_errors those that violated the protocol. out_of_memory counts creates that got no memory in
+	time. prefetches and pushes count requests of this node's clients. remote_failures counts gets and waits
+	that failed because no other node could supply the object. spills counts explicit spill requests, and
+	restores counts gets and restores of objects that were only in storage.
 
 *get_latency*: bounds_s, lookup, queue, transfer, restore
 	Histograms of the time that objects from other nodes and from storage took to arrive. Each phase has
@@ -279,15 +274,19 @@ others may be added.
 	prefetch asked for are not counted.
 
 *cluster*: node, address, address_guarded, transport, downgrades, directory, directory_embedded, directory_connected, directory_trouble, directories, reports_refused, pulls, wanted_objects, in_flight_bytes, reads_in_flight, pulled_bytes, traffic, same_host
-	Absent if this node is alone. node: its number; address: where other nodes reach it, and
-	address_guarded whether strangers there can do no harm; transport: what it reads the others over, with the RDMA ports in use or why there are none; directory: the
-	address that other nodes must name as theirs, and directory_embedded whether this objd runs it.
-	directory_trouble: why it is not connected, if that is known, or null. directories: address, connected,
-	asked (by this node) and trouble of each.
-	reports_refused: reports that the directory did not take. pulls: objects that are being brought here,
-	of wanted_objects; in_flight_bytes and reads_in_flight: what was asked of other nodes and has not
-	come yet; pulled_bytes: what came since the start. same_host: neighbours, the daemons on this machine
-	whose memory this one reads, readers, those that read its own, and the read_bytes.
+	Absent on a standalone node. node is this node's number, and address is where other nodes reach it.
+	address_guarded says whether a packet filter protects that port from stray connections. transport is
+	what this node reads over, with the RDMA ports in use or the reason why there are none.
+
+	directory is the address that other nodes must use as their directory, and directory_embedded says
+	whether this objd runs it. directory_trouble is the reason why it is not connected, or null. Each of
+	directories has address, connected, asked (this node queries it) and trouble. reports_refused counts
+	reports that the directory rejected.
+
+	pulls is the number of objects being fetched, out of wanted_objects. in_flight_bytes and reads_in_flight
+	describe the outstanding reads, and pulled_bytes is the total since start. same_host has neighbours
+	(daemons on this machine whose memory this one reads), readers (those that read its memory) and
+	read_bytes.
 
 *cluster.traffic*: shm, ucx, verbs
 	Object bytes by transport: shm between daemons on one host, ucx over TCP or whatever else UCX uses,
@@ -298,59 +297,70 @@ others may be added.
 	node sent that way is the sum of its entries in the other nodes' received_from_bytes.
 
 *cluster.downgrades*: everywhere, nodes, count, diverted, asked_again, last
-	What is read over UCX although this node has RDMA devices and *transport* = auto, which costs speed
-	and processor time. Now: everywhere: no node is read over verbs; else nodes: how many were last read
-	over UCX. Since the start: count: how often a node, or all of them, changed to UCX; diverted: reads
-	and checks that went over UCX at once, asked_again: those that did after they had broken over verbs;
-	neither counts while everywhere is true from the start on. last: the last change, with node (null: all
-	of them), why and age_s; null if there was none. Each change is also a warning in objd's log,
-	_transport_downgrade_; the way back is _transport_restored_.
+	Reads that use UCX although this node has an RDMA device and *transport* = auto. They are slower and
+	cost more CPU time. everywhere is true if no node is read over verbs; otherwise nodes is the number of
+	nodes that were last read over UCX.
+
+	Since start, count is the number of times that one node or all nodes changed to UCX. diverted counts
+	reads and checks that used UCX at once, and asked_again those that were repeated after they failed over
+	verbs. Neither counts if everywhere has been true from the start.
+
+	last is the latest change, with node (null for all nodes), why and age_s; it is null if there was none.
+	objd also logs each change as the warning _transport_downgrade_, and each recovery as
+	_transport_restored_.
 
 *storage*: driver, objects, bytes, only_in_storage, spilling, spilling_bytes, restoring, spilled_objects, spilled_bytes, failed_spills, restored_objects, restored_bytes, damaged_records, failed_restores, trouble, directories
-	Absent if there is no spill_directory. driver: "io_uring" or "threads", and "libcurl" for a bucket. objects: those that have a
-	record, bytes their records, only_in_storage those that are not in memory as well. spilling,
-	restoring: under way. spilled_..., restored_..., failed_..., damaged_records: since the start.
-	failed_spills counts tries, not objects: what could not be written is tried again. trouble:
-	why nothing can be written now, or empty. Each of directories: path, shared (other nodes reach it), working, failure, segments,
-	live_records, live_bytes, dead_bytes, room_bytes, queued_bytes, records_written, bytes_written,
-	records_restored, bytes_restored, write_errors, read_errors, damaged_records.
+	Absent without spill_directory. driver is "io_uring" or "threads", and "libcurl" for a bucket. objects
+	is the number of objects with a record, bytes is the size of those records, and only_in_storage is the
+	number that are not also in memory. spilling and restoring are in progress. spilled_..., restored_...,
+	failed_... and damaged_records are totals since start. failed_spills counts attempts, not objects,
+	because objd retries failed writes. trouble is the reason why nothing can be written now, or empty.
+
+	Each of directories has path, shared (other nodes reach it), working, failure, segments, live_records,
+	live_bytes, dead_bytes, room_bytes, queued_bytes, records_written, bytes_written, records_restored,
+	bytes_restored, write_errors, read_errors and damaged_records.
 
 *sessions*: session, pid, uid, name, read_only, views, in_flight, waiting, unsealed_objects, unsealed_bytes, age_s
-	Who is connected, and since when. The name is what the client says of itself. unsealed_...: what it
-	has created and not sealed.
+	The connected clients. Each client chooses its own name. unsealed_objects and unsealed_bytes describe
+	the objects that it has created and not yet sealed.
 
 *config*: for each key of *objd.conf*(5), value and origin
-	origin: "default", "flag", or the file that the value is from.
+	origin is "default", "flag", or the file that set the value.
 
 # CLUSTER REPORTS
 
-The fields of *nodes*, *where* and *transfers* with *--json*. Where the directory would have to answer and
-does not, the command fails.
+The fields of *nodes*, *where* and *transfers* with *--json*. The command fails if it needs the directory and
+the directory does not answer.
 
 *nodes*: self, nodes
-	self: the number of this node. Each of nodes: node, incarnation (as in the status report),
-	status ("alive", "dead" or "unknown"), address, arena_bytes, used_bytes, load (the node's own
-	measure; larger is busier), transport and transport_text: what this node reads that one over
-	("verbs", "ucx", "connecting" or "none") and by which ports, or why not over verbs; null if it did not
-	read from it yet, or has no choice.
+	self is this node's number. Each of nodes has node, incarnation (as in the status report), status
+	("alive", "dead" or "unknown"), address, arena_bytes, used_bytes and load (the node's own measure;
+	larger is busier).
+
+	transport is what this node uses to read from that one: "verbs", "ucx", "connecting" or "none".
+	transport_text names the ports, or the reason why verbs is not used. Both are null if this node has not
+	read from that one yet, or has no choice of transport.
 
 *where*: id, data_bytes, metadata_bytes, copies_known, copies
-	copies_known: how many there are; copies: those that the directory named. Each: node, incarnation,
-	role ("primary" or "secondary"), state ("sealed", "partial" or "spilled": in its storage), slot,
-	generation, offset (in that node's arena), and url, if it has a record in this node's storage. One more
-	kind stands for a record on storage that nodes share, which outlives its node: role "record", state
-	"shared", node (who wrote it) and url (null: this node does not reach it), and nothing else. An object
-	that no node has: copies_known is 0, and the sizes are absent.
+	copies_known is the number of copies, and copies lists those that the directory named. Each has node,
+	incarnation, role ("primary" or "secondary"), state ("sealed", "partial" or "spilled"), slot, generation
+	and offset (in that node's arena). It also has url if there is a record in this node's storage.
+
+	A record on shared storage, which outlives its node, has only role "record", state "shared", node (its
+	writer) and url (null if this node does not reach it). If no node has the object, copies_known is 0 and
+	the sizes are absent.
 
 *transfers*: transfers, wanted_objects, in_flight_bytes
-	Each of transfers: id, class, bytes (in all), done_bytes (checked and in place), waits_for (empty: it
-	moves), sources, each with node and bytes_per_s (as observed; 0: not yet).
+	Each of transfers has id, class, bytes (the total), done_bytes (received and verified), waits_for (empty
+	while it makes progress) and sources. Each source has node and bytes_per_s (the observed rate; 0 if not
+	yet known).
 
 # METRICS
 
-*metrics* prints the numbers of the status report in Prometheus's text format, each with a line that says
-what it is. The names are the fields' paths: *objd_arena_free_bytes*, *objd_puts_total*, *objd_cluster_pulls*. Those
-of each spill directory have the label directory, and so have those of the cluster's directories. *objd_ledger_bytes* and *objd_ledger_objects* have the label account,
+*metrics* prints the numbers of the status report in Prometheus's text format, each with a help line. The names
+follow the fields' paths: *objd_arena_free_bytes*, *objd_puts_total*, *objd_cluster_pulls*. The metrics of spill
+directories and of the cluster's directories have the label directory. *objd_ledger_bytes* and *objd_ledger_objects*
+have the label account, and
 *objd_blockers_bytes* and *objd_blockers_objects* the label why. *objd_cluster_nodes* counts the nodes by status, as the
 directory knows them.
 
@@ -380,25 +390,25 @@ share/objd below the prefix.
 # ENVIRONMENT
 
 *OBJD_SOCKET*
-	Where objd listens, if *--socket* is not given. Without it objctl takes the user's own objd if there is
-	one, and the machine's otherwise; see *libobj*(3).
+	The socket of objd, unless *--socket* is given. By default objctl uses the user's own objd if there is
+	one, and otherwise the machine's; see *libobj*(3).
 
 # EXIT STATUS
 
 *0*
-	Done.
+	Success.
 
 *1*
-	The operation failed, or the answer is no (*contains*, *where*, *doctor*, *status --audit*). If several objects were
-	named, what could be done was done.
+	The operation failed, or the answer is no (*contains*, *where*, *doctor*, *status --audit*). If several
+	objects were named, objctl still processed the others.
 
 *2*
 	The arguments are wrong; nothing was done.
 
 *3*
-	No objd listens, or it went away.
+	No objd is listening, or the connection was lost.
 
-A *put* or *get* that a signal ends tidies up and then dies of that signal.
+If a signal interrupts *put* or *get*, objctl cleans up and then terminates by that signal.
 
 # EXAMPLES
 
@@ -409,7 +419,7 @@ $ objctl put model.bin --name model-7
 $ objctl get name:model-7 copy.bin
 ```
 
-Store what a program writes, with a note:
+Store a program's output, with metadata:
 
 ```
 $ tar c data | objctl put - --metadata '{"kind":"tar"}'
@@ -421,20 +431,20 @@ Delete all objects of 1 GiB and more:
 $ objctl ls --quiet --min-size 1G | xargs -r objctl rm
 ```
 
-Which processes hold memory?
+List the processes that hold memory:
 
 ```
 $ objctl status --json | jq '.blockers[] | [.pid, .name, .bytes]'
 ```
 
-Bring tomorrow's data here, and watch it come:
+Prefetch two objects and watch the transfers:
 
 ```
 $ objctl prefetch name:shard-1 name:shard-2
 $ objctl transfers --watch
 ```
 
-Is this machine ready for a node of 64 GiB?
+Check whether this machine is ready for a node of 64 GiB:
 
 ```
 $ objctl doctor --memory 64G --listen 10.0.0.7:7461 --directory 10.0.0.1:7462

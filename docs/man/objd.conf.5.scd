@@ -11,17 +11,17 @@ objd.conf - configuration of the object store daemon
 
 # DESCRIPTION
 
-*objd*(8) reads this file at start, or another one with *--config*. The file is UTF-8 text of at most 1 MiB,
+*objd*(8) reads this file at start, or the one that *--config* names. The file is UTF-8 text of at most 1 MiB,
 with any line ending. Each line is _key_ = _value_. A key may have upper-case letters, and dashes for
-underscores. There are no sections, and a key stands on one line only: lists have commas. An unknown key or a
-wrong value keeps objd from starting, with a message that names the line and the cause.
+underscores. There are no sections, and each key may appear only once; lists use commas. An unknown key or an
+invalid value stops objd from starting, with a message that names the line and the cause.
 
 A line that begins with *#* or *;* is a comment, and so is the rest of a line from a *#* or *;* that follows a
-blank. A value may stand in quotes, and must if it holds such a character. The exception is a path such as
+blank. A value may be quoted, and must be if it contains such a character. The exception is a path such as
 _/a ;b_, where text follows the *;* directly: objd takes all of it as the path, and prints a warning.
 
-Every key is an option of objd too, with dashes for underscores, and the option goes before the file.
-*objd --print-config* shows what is in force and where it comes from.
+Every key is also an option of objd, with dashes for underscores. An option overrides the file.
+*objd --print-config* shows the effective value and the source of each setting.
 
 # VALUES
 
@@ -48,86 +48,92 @@ Lists
 # KEYS
 
 *socket* = _PATH_
-	The Unix socket on which clients connect; its folder is created if it is missing. Default:
-	$OBJD_SOCKET; else /run/objd/objd.sock for root; else $XDG_RUNTIME_DIR/objd/objd.sock; else
-	/tmp/objd-_UID_/objd.sock. Clients look in the same places, and those who run no objd of their own in
-	/run/objd. In the last two the folder is for its user alone, and objd does not start if it is another's or
-	others may write to it: choose another path for an objd that several users share.
+	The Unix socket on which clients connect. objd creates its folder if necessary. Default: $OBJD_SOCKET;
+	else /run/objd/objd.sock for root; else $XDG_RUNTIME_DIR/objd/objd.sock; else /tmp/objd-_UID_/objd.sock.
+	Clients search the same places, and use /run/objd if their user runs no objd.
+
+	In the last two places the folder must be private: objd refuses to start if another user owns it or may
+	write to it. Choose another path for an objd that several users share.
 
 *socket_mode* = _MODE_
-	The mode of the socket file, octal: who may write to it may connect. Its group is that of objd. Default:
-	0660.
+	The octal mode of the socket file. Users who may write to it may connect. Its group is that of objd.
+	Default: 0660.
 
 *object_store_memory* = _SIZE_ | _N_%
-	How much memory objects have, as a size or as a share of this machine's memory (of the control
-	group's, where that is less). It is rounded to pages and allocated at start; objd refuses to start
-	if it cannot be had. With storage a sixteenth more is taken, at most 256 MiB, for what comes back
-	from there when nothing else can leave memory. Default: 30%.
+	The size of the arena, in bytes or as a share of the machine's memory (or of the control group's limit,
+	if that is less). objd rounds it to whole pages and allocates it at start, and refuses to start if the
+	memory is not available. With storage, objd takes a sixteenth more, at most 256 MiB, as a reserve for
+	restores. Default: 30%.
 
 *huge_pages* = auto | off | transparent | 2M | 1G
-	What pages the arena is made of. Large ones make access by processes, disks and network cards
-	faster. *2M* and *1G* come from the kernel's pool (vm.nr_hugepages), *transparent* needs no pool.
-	*auto* takes the best that can be had, and no pages of the pool where *socket_mode* lets everybody in:
-	a client that may write can damage memory of such pages so that objd and others end. What was asked for and could not be had is logged as a
-	warning, with what would mend it. Default: auto.
+	The arena's page size. Huge pages speed up access by processes, disks and network cards. *2M* and *1G*
+	come from the kernel's pool (vm.nr_hugepages); *transparent* needs no pool. *auto* takes the best
+	available kind. It avoids the pool if *socket_mode* admits all users, because a writing client can
+	damage such pages in a way that kills objd and other clients. If the requested pages are not available,
+	objd logs a warning with the fix. Default: auto.
 
 *huge_pages_reserve* = true | false
 	Whether objd may enlarge the kernel's pool of huge pages itself (vm.nr_overcommit_hugepages); this
 	needs root. Default: false.
 
 *objects_max* = _COUNT_
-	How many objects the table holds, at most 10000000. The table takes up to 128 bytes of memory for
-	each, whether there is an object or not. Default: 1048576.
+	The capacity of the object table, at most 10000000. Each entry takes up to 128 bytes of memory, used or
+	not. Default: 1048576.
 
 *poll_us* = _MICROSECONDS_
-	How long objd goes on looking for requests after the last one before it sleeps. While it looks, a
-	request is answered in a few microseconds; from sleep it takes a wake-up by the kernel. 0 sleeps at
-	once. objd looks less while requests are further apart than this, and hardly at all while a program
-	that computes shares its CPU. It holds for an embedded directory, too. Default: 200.
+	How long objd polls for further requests before it sleeps; 0 sleeps at once. A polling objd answers in a
+	few microseconds, whereas a sleeping one must first be woken. objd polls less when requests are further
+	apart than this, and hardly at all while a compute-bound program shares its CPU. The setting also
+	applies to an embedded directory. Default: 200.
 
 *sessions_max* = _COUNT_
-	How many clients can be connected at once. Default: 1024.
+	The maximum number of connected clients. Default: 1024.
 
 *client_requests_max* = _COUNT_
-	How many operations in flight one client may ask for when it connects: a power of two from 16 to
-	65536. Default: 65536.
+	The largest limit on operations in flight that a client may request when it connects: a power of two
+	from 16 to 65536. Default: 65536.
 
 *client_pins_max* = _COUNT_
-	How many views at once one client may ask for when it connects, up to 1048576. Each time that memory is
-	needed objd looks at what all clients view, so all of them together get no more than _sessions_max_
-	times 16384, or one client this much. Default: 65536.
+	The largest limit on simultaneous views that a client may request when it connects, up to 1048576. objd
+	scans the views of all clients whenever it needs memory. It therefore also limits their sum, to
+	_sessions_max_ times 16384 or to this value, whichever is more. Default: 65536.
 
 *listen* = _HOST_:_PORT_
-	Where other nodes reach this one. Empty: the node is alone and opens no port. Port 0 takes any free one,
-	which *objctl status* shows. 0.0.0.0 and [::] are refused, since others are told this address. A name
-	other than localhost that leads to a loopback address is refused: Debian gives a machine's own name
-	127.0.1.1 in /etc/hosts, where nobody else can connect. All nodes and the directory have IPv4 addresses,
-	or all have global IPv6 ones. A name that has both kinds means the IPv4 one. Only nodes belong on this
-	port and the next: keep others off it. Between nodes let all ports pass: data comes over ports that the system chooses. Default: empty.
+	The address at which other nodes reach this one. Port 0 takes a free port, which *objctl status* shows.
+	Default: empty. The node is then standalone and opens no port.
+
+	objd refuses 0.0.0.0 and [::], because it announces this address to other nodes. It also refuses a name
+	other than localhost that resolves to a loopback address; Debian maps a machine's own name to 127.0.1.1
+	in /etc/hosts. All nodes and directories must use IPv4, or all must use global IPv6 addresses. A name
+	with both kinds means the IPv4 address.
+
+	Allow only nodes to reach this port and the next. Between nodes, allow all ports, because data travels
+	over ports that the system chooses.
 
 *directory* = _HOST_:_PORT_[,_HOST_:_PORT_...]
-	Where the directory is that all nodes of the cluster name. Several, up to seven and in the same order on all
-	nodes: each knows everything, and the cluster goes on as long as one is left. Empty: this objd runs
-	the only one, in a thread of its own. Default: empty.
+	The address of the cluster's directory. Up to seven may be listed, in the same order on all nodes. Each
+	of them knows all objects, and the cluster works as long as one is running. Default: empty. This objd
+	then runs the only directory, in a separate thread.
 
 *directory_listen* = _HOST_:_PORT_
-	Where the directory that this objd runs listens: one of *directory*, if that is given. Default: none of
-	them; or, without *directory*, the host of *listen* and the port after its own.
+	The address of the directory that this objd runs. If *directory* is set, this must be one of its
+	entries, and by default objd runs no directory. Otherwise the default is the host of *listen* with the
+	next port.
 
 *embedded_directory* = _BOOL_
-	Says that this objd runs a directory, which it does anyway where *directory* is empty or
-	*directory_listen* is not. The option *--embedded-directory* needs no value. Default: false.
+	Makes this objd run a directory. It does so anyway if *directory* is empty or *directory_listen* is set.
+	The option *--embedded-directory* needs no value. Default: false.
 
 *secret_file* = _PATH_
-	A file whose content all nodes of the cluster share. Who does not know it is refused; bytes on the wire
-	are not encrypted, so *listen* belongs on a network that strangers cannot reach. Empty: no secret;
-	objd then warns at the start and in *objctl doctor*, unless *listen* is a loopback address. Default: empty.
+	A file whose content is the cluster's shared secret. objd refuses peers that do not know it. Traffic is
+	not encrypted, so *listen* must be on a trusted network. Default: empty, no secret. objd then warns at
+	start and in *objctl doctor*, unless *listen* is a loopback address.
 
 *node_id* = _NUMBER_
-	The number of this node, unlike all others of the cluster and of storage that nodes share: one that a
-	living node has is refused by the directory. 0: drawn from
-	the address, or for a node alone from /etc/machine-id and *socket*. Where that file is empty, as in
-	containers, a node alone has to be given a number to use shared folders and buckets. Default: 0.
+	The number of this node. It must be unique in the cluster and on shared storage, and the directory
+	refuses a number that a live node has. With 0, objd derives it from the address, or on a standalone node
+	from /etc/machine-id and *socket*. If that file is empty, as in containers, a standalone node needs an
+	explicit number to use shared folders and buckets. Default: 0.
 
 *net_devices* = _NAMES_
 	The devices that UCX may use, with commas. objd adds the interface of *listen*. The list must have those through
@@ -144,83 +150,80 @@ Lists
 	other. Default: empty, TCP alone.
 
 *transport* = auto | verbs | ucx
-	What reads of other nodes go over. *verbs*: one-sided RDMA, and an error where that cannot be had;
-	objd does not start without a usable port. *ucx*: TCP and what else UCX has. *auto*: verbs to the nodes
-	where both have it and a probe read came through, UCX to the rest, which is logged and shown by
-	*objctl nodes*. Default: auto.
+	The transport for reads from other nodes. *verbs* uses only one-sided RDMA: a read fails where that does
+	not work, and objd refuses to start without a usable port. *ucx* uses TCP and any further
+	*ucx_transports*. *auto* uses verbs for each node that has it and answers a probe read, and UCX for the
+	others. objd logs the choice, and *objctl nodes* shows it. Default: auto.
 
 *same_host* = auto | off
-	Whether, with transport = auto, daemons on one host read objects from each other's memory, with no
-	help of the owner, instead of over the network. They hand each other read-only descriptors of their
-	memory once both have shown that they know the cluster's secret and run as the same user. off:
-	everything goes over the network, and nobody gets this memory. Default: auto.
+	Whether, with transport = auto, daemons on one host read objects directly from each other's memory. They
+	exchange read-only descriptors of their memory if they know the cluster's secret and run as the same
+	user. With off, this node uses only the network and does not share its memory. Default: auto.
 
 *warm_connections* = _COUNT_
-	How many other nodes this one connects to before anything is read from them, so that the first read
-	does not wait for that: a few a second from its start on, and those that join later within seconds, or
-	a minute in a cluster of a thousand. In a cluster with more nodes they are chosen at random, and the
-	rest is connected to when something is read. At most 256; 0: none, all wait for that. Default: 64.
+	The number of nodes to which this one connects in advance, so that a first read need not wait for a
+	connection. objd connects to a few nodes a second from its start on. It finds new nodes within seconds,
+	or within a minute in a cluster of a thousand. In a larger cluster it chooses the nodes at random and
+	connects to the others on demand. At most 256; 0 disables it. Default: 64.
 
 *rdma_device* = _PORTS_
-	The RDMA ports for verbs: _mlx5_0_, _mlx5_0:1_, several with commas (at most four), or *all*. All
-	memory is registered with each. Empty: one port, that with the address of *listen* or else the
-	fastest. Default: empty.
+	The RDMA ports for verbs: _mlx5_0_, _mlx5_0:1_, a list of at most four, or *all*. objd registers all its
+	memory with each port. Default: empty. objd then uses the port that has the address of *listen*, or else
+	the fastest one.
 
 *rdma_traffic_class* = _NUMBER_
 	The traffic class of RoCEv2 packets, 0 to 255: the DSCP times four. On a network with priority flow
 	control it must name the lossless class. Default: 0.
 
 *object_chunk_size* = _SIZE_
-	How much of an object one read brings; the unit of retrying and of spreading an object over several
-	sources. 4K to 1G. Default: 1M.
+	The size of one read, from 4K to 1G. It is also the unit of retries and of striping an object over
+	several sources. Default: 1M.
 
 *max_bytes_in_flight* = _SIZE_
-	How many bytes reads of other nodes may have under way at once. Default: 256M.
+	The maximum total size of this node's outstanding reads. Default: 256M.
 
 *pull_timeout_ms* = _MILLISECONDS_
-	A source that delivers nothing for so long is left for another one. Default: 10000.
+	A pull switches to another source if one delivers nothing for this long. Default: 10000.
 
 *pull_bandwidth* = _SIZE_
-	Bytes per second that all pulls to this node take together; 0: no limit. Default: 0.
+	The limit in bytes per second for all pulls to this node together; 0 means no limit. Default: 0.
 
 *pull_bandwidth_get*, *pull_bandwidth_wait*, *pull_bandwidth_prefetch* = _SIZE_
-	The same for the pulls of one class: those that gets wait for, those that *obj_wait*() waits for, and
-	prefetches together with what other nodes push. A pull that several want has the most urgent
-	class. Default: 0.
+	The same limit for one class of pulls: those for gets, those for *obj_wait*(), and those for prefetches
+	and pushes. A pull that serves several requests has the most urgent of their classes. Default: 0.
 
 *heartbeat_ms* = _MILLISECONDS_
-	How long this node leaves another without a sign of life; after four times as long others take it for
-	dead. A node with thousands of connections takes longer: once more for each 1000. Nodes
-	may have different values. Default: 200.
+	The interval of this node's heartbeats. Peers consider it dead after four intervals of silence. The
+	interval grows by this value for each 1000 connections. Nodes may have different values. Default: 200.
 
 *spill_directory* = _PATH_[?shared=_BOOL_][,_PATH_...]
-	Folders, which must exist, for objects that leave memory. They are written there before they do, are
-	read back when somebody wants them, and are found again when objd is started with the same folders.
-	Each belongs to one objd. All get data; one that fails is left out and reported. Empty: there is no
-	storage, and objects that were not used lately are evicted for good as memory runs short. With
-	storage, a sixteenth of the arena, 256 MiB at most, is kept for objects that come back when nothing
-	can leave memory. While the folders are full, and memory holds only what they cannot take, an object
-	that is larger than this can be got only with *fallback_directory*, or once something is deleted.
-	Default: empty.
+	Existing folders for objects that leave memory. objd writes an object there before it evicts it, restores
+	it on demand, and finds it again after a restart with the same folders. Each folder belongs to one objd.
+	All folders receive data; objd skips and reports one that fails. Default: empty. There is then no
+	storage, and objd discards the least recently used objects when memory runs short.
 
-	With *?shared=true* after its path a folder is one that all nodes share, on NFS or a parallel file
-	system: each writes files of its own there, and any restores what another one wrote, also when that
-	one is dead. The path may differ from node to node; the user whom objd runs as must not. Give such nodes
-	a fixed *node_id* or address, by which they find their own files again.
+	With storage, objd reserves an additional sixteenth of the arena, at most 256 MiB, for restores. While
+	the folders are full and memory holds only unspilled objects, an object larger than this reserve can
+	be restored only with *fallback_directory*, or after other objects are deleted.
 
-	An entry can be a bucket, *s3://*_BUCKET_/_PREFIX_, with parameters behind a *?*, joined by *&*:
+	*?shared=true* after a path marks a folder that all nodes share, on NFS or a parallel file system. Each
+	node writes its own files there and can restore the objects of any other, even a dead one. The path may
+	differ between nodes, but objd must run as the same user on all. Give such nodes a fixed *node_id* or
+	address, so that they find their own files after a restart.
+
+	An entry can also be a bucket, *s3://*_BUCKET_/_PREFIX_. Parameters follow a *?* and are joined by *&*:
 	*region=*_REGION_, *endpoint=http*[*s*]*://*_HOST_[:_PORT_][/_PATH_] for servers other than AWS (an IPv6
 	address goes in brackets), *addressing=path* or *virtual*, and *profile=*_NAME_.
-	Folders are used first, wherever the bucket stands in the list;
-	it takes what they cannot: full, failing, or not there. Nodes can share a bucket and prefix, if their
-	*node_id* differ; it must be the same again after a restart for objects to be found. A bucket that
-	cannot be reached at the start is looked for again, up to every 30 s, if there is other storage: what
-	this node has in it is there again from then on.
 
-	The keys for a bucket need its permissions *s3:ListBucket* and *s3:ListBucketMultipartUploads*, and for
-	what is in it *s3:GetObject*, *s3:PutObject*, *s3:DeleteObject* and *s3:AbortMultipartUpload*. Without
-	*s3:ListBucketMultipartUploads* objd works, and large uploads that it was killed in stay until a rule of
-	the bucket expires them.
+	objd uses the folders first, whatever the order of the list, and the bucket when they are full, failing
+	or missing. Nodes with different values of *node_id* can share a bucket and prefix. A node needs the same
+	*node_id* after a restart to find its objects. If a bucket is unreachable at start and there is other
+	storage, objd retries at intervals of up to 30 s, and offers the bucket's objects once it answers.
+
+	The credentials need the permissions *s3:ListBucket* and *s3:ListBucketMultipartUploads* on the bucket, and
+	*s3:GetObject*, *s3:PutObject*, *s3:DeleteObject* and *s3:AbortMultipartUpload* on its content. objd also
+	works without *s3:ListBucketMultipartUploads*, but uploads that a crash interrupted then stay until a
+	lifecycle rule expires them.
 
 	Without *region=*, objd takes the first of AWS_REGION, AWS_DEFAULT_REGION, the profile's *region* in the
 	AWS config file (AWS_CONFIG_FILE, or ~/.aws/config) and us-east-1. It changes the region if the server
@@ -257,63 +260,67 @@ Lists
 	another program write their keys to this file and renew them there.
 
 *object_spilling_threshold* = _SHARE_
-	How much of the arena may hold what is nowhere else before objects are spilled, coldest first. Default:
-	0.8.
+	objd starts to spill, coldest objects first, when objects that exist only in memory exceed this share of
+	the arena. Default: 0.8.
 
 *object_spilling_low_watermark* = _SHARE_
-	How far spilling then goes on. Not above *object_spilling_threshold*. Default: 0.7, or that threshold
-	if it is less.
+	The share at which that spilling stops. It must not exceed *object_spilling_threshold*. Default: 0.7, or
+	the threshold if that is less.
 
 *min_spilling_size* = _SIZE_
-	Less than this is not spilled for the thresholds' sake, so that writes are worth their while. Who waits
-	for memory does not wait for this. Default: 1M.
+	The smallest amount that objd spills because of the threshold, to keep writes efficient. It does not
+	apply when a request waits for memory. Default: 1M.
 
 *max_fused_object_count* = _COUNT_
-	How many small objects are written together at most. Default: 2000.
+	The maximum number of small objects in one write. Default: 2000.
 
 *local_fs_capacity_threshold* = _SHARE_
-	A file system that is fuller than this gets no more objects, whoever filled it. Default: 0.95.
+	objd writes no more objects to a file system that is fuller than this, counting all its files. Default:
+	0.95.
 
 *spill_compression* = none | lz4 | zstd
-	Objects below 1 MiB are written compressed if that makes them smaller by an eighth. Costs processor
-	time of objd; worth it where the disk is slow or small. What was written is read whatever this says.
-	Default: none.
+	objd compresses objects below 1 MiB if that saves an eighth of their size. This costs CPU time, and
+	helps if the disk is slow or small. Existing records stay readable when the setting changes. Default:
+	none.
 
 *spill_copies* = 1 | 2
-	With 2 and several folders, each object is written to two of them, and read from the other one if the
-	first is damaged or gone. Default: 1.
+	With 2 and several folders, objd writes each object to two of them, and reads the second copy if the
+	first is damaged or missing. Default: 1.
 
 *oom_grace_period_s* = _SECONDS_
-	How long a put that needs room waits for storage that is full or fails, before it fails with a
-	sentence that says so; with *fallback_directory*, how long it waits for memory before it is placed
-	there. Default: 2.
+	How long a put that needs memory waits for full or failing storage before it fails with an error that
+	names the cause. With *fallback_directory*, how long a put waits for memory before it is placed in the
+	fallback file. Default: 2.
 
 *fallback_directory* = _PATH_
-	A folder, which must exist, for a file that takes objects when memory has no room for them for so long:
-	all of it is viewed or pinned, and spilling cannot help. They move into memory as soon as it has room.
-	Until then, each client that gets one reads it into its own memory, and so does objd to spill it.
-	With *spill_directory*, objects that are too large for what memory keeps for them come back there,
-	too, while the folders are full; the file should be twice as large as the largest of them.
-	The file has no name and ends with objd. Needs a file system that can set room aside, such as ext4,
-	XFS, Btrfs or tmpfs. Empty: such puts fail. Default: empty.
+	An existing folder for the fallback file. The file takes new objects when all memory is viewed or pinned
+	and spilling cannot help. They move into memory as soon as it has room. Until then, each client that
+	gets such an object reads it into private memory, and so does objd to spill it. Default: empty; such
+	puts fail.
+
+	With *spill_directory*, the file also takes restores that exceed the arena's reserve while the folders
+	are full. Make it twice as large as the largest such object.
+
+	The file has no name and disappears when objd ends. Its file system must support preallocation, as ext4,
+	XFS, Btrfs and tmpfs do.
 
 *fallback_capacity* = _SIZE_
-	The size of that file, which is taken from the disk at the start. 0: that of the arena. Default: 0.
+	The size of the fallback file, which objd allocates at start. 0 means the size of the arena. Default: 0.
 
 *drain_to_disk* = true | false
-	Whether objd, when it is asked to end, first spills all that only memory holds, so that a planned
-	restart loses nothing. Default: false.
+	Whether a clean shutdown first spills all objects that exist only in memory, so that a planned restart
+	loses nothing. Default: false.
 
 *log_level* = debug | info | warn | error
-	The least level that is logged. Default: info.
+	The lowest level that is logged. Default: info.
 
 *log_file* = _PATH_
-	Where log lines are appended. After it was renamed, SIGHUP has objd make a new one. Default: none, which
-	is standard error.
+	The file to which objd appends its log. SIGHUP reopens it, for log rotation. Default: none; objd logs to
+	standard error.
 
 # EXAMPLES
 
-A machine that trains, with half of its memory for objects:
+A training machine, with half of its memory for objects:
 
 ```
 object_store_memory = 50%
@@ -321,8 +328,8 @@ huge_pages = 2M
 huge_pages_reserve = true
 ```
 
-One of three nodes that run a directory each; the others have the same list, and their own address in
-*listen* and *directory_listen*. Further nodes have the list alone:
+One of three nodes that each run a directory. The other two have the same list, and their own addresses in
+*listen* and *directory_listen*. Further nodes omit *directory_listen*:
 
 ```
 listen = 10.0.0.1:7461
@@ -341,7 +348,7 @@ spill_directory = /nvme0,/nvme1
 rdma_device = mlx5_0,mlx5_1
 ```
 
-Over IPv6, on storage that all nodes share, and with a bucket for what that has no room for:
+A node with IPv6, shared storage, and a bucket for the overflow:
 
 ```
 listen = [fd00::7]:7461
