@@ -6,6 +6,7 @@ Each check is a function of a file's name and text that yields (line number, com
 Usage: check_text.py [root]
 """
 import bisect
+import functools
 import pathlib
 import re
 import subprocess
@@ -18,6 +19,9 @@ UNCHECKED_FOLDER = "tests/fuzz/corpus/"  # bytes for fuzzers, some of which happ
 UNOWNED_TODO = re.compile(r"\b(?:TODO|FIXME|XXX)\b(?!\(#\d+\))")
 DOCUMENT = re.compile(r"(?<![\w/.-])docs/[\w./-]*\w")
 CHAPTER = re.compile(r'"([^"]+)"\s+in\s+(docs/[\w./-]+\.md)')
+LINK = re.compile(r"\]\((?!\w+:)([^)#\s]*)(?:#([^)\s]+))?\)")
+RELATIVE_PATH = re.compile(r"(?<![\w/.~$:-])([\w-]+)/([\w./*-]*[\w*/])?")
+SOURCE_NAME = re.compile(r"`(\w+\.(?:cc|hh))`")
 MACHINE_PATH = re.compile(r"(?<![\w.])/(?:work|home/\w+|root)/\w")
 PLAIN_ASSERT = re.compile(r"(?<!\w)assert\(")
 VAGUE_NAMES = {"util", "utils", "common", "helper", "helpers", "misc"}
@@ -95,10 +99,58 @@ def missing_chapter(name, text, root):
             yield bisect.bisect(starts, match.start()), f"{match[2]} has no chapter {match[1]}"
 
 
+def without_code_blocks(text):
+    """Markdown `text` with its fenced blocks emptied; line numbers stay."""
+    return re.sub(r"^```.*?^```", lambda block: "\n" * block[0].count("\n"), text,
+                  flags=re.DOTALL | re.MULTILINE)
+
+
+def anchors(document):
+    """The names by which links refer to the headings of a Markdown file."""
+    headings = re.findall(r"^#+ (.*)", without_code_blocks(document.read_text()), re.MULTILINE)
+    return {re.sub(r"[^\w -]", "", heading.lower()).replace(" ", "-") for heading in headings}
+
+
+def broken_link(name, text, root):
+    if not name.endswith(".md"):
+        return
+    for number, line in enumerate(without_code_blocks(text).splitlines(), 1):
+        for path, anchor in LINK.findall(line):
+            target = (root / name).parent / path if path else root / name
+            if not target.exists():
+                yield number, f"broken link: {path}"
+            elif anchor and target.suffix == ".md" and anchor not in anchors(target):
+                yield number, f"broken link: {path or name} has no heading #{anchor}"
+
+
+def missing_path(name, text, root):
+    """A path in a document that begins with one of the project's folders names a file or a test.
+
+    A word in capitals is a placeholder. A C++ file may also be named without its folder.
+    """
+    if not name.endswith((".md", ".scd")):
+        return
+    files = project_files(root)
+    folders = {file.split("/")[0] for file in files if "/" in file}
+    basenames = {file.rpartition("/")[2] for file in files}
+    for number, line in enumerate(text.splitlines(), 1):
+        if name.endswith(".scd"):
+            line = re.sub(r"[*\\]|\b_|_\b", "", line)  # scdoc's markup
+        for match in RELATIVE_PATH.finditer(LINK.sub("]", line)):
+            pattern = re.sub(r"\**[A-Z]{2,}\**|\*+", "*", match[0])
+            candidates = [pattern, f"tests/{pattern}_test.*"]
+            if match[1] in folders and not any(any(root.glob(each)) for each in candidates):
+                yield number, f"there is no {match[0]}"
+        for source in SOURCE_NAME.findall(line):
+            if source not in basenames:
+                yield number, f"there is no {source}"
+
+
 CHECKS = [licence, header, unowned_todo, machine_path, plain_assert, vague_name, missing_document,
-          missing_chapter]
+          missing_chapter, broken_link, missing_path]
 
 
+@functools.cache
 def project_files(root):
     # Whoever owns the clone: CI machines check out as one user and test as another.
     command = ["git", "-c", "safe.directory=*", "-C", root, "ls-files", "-z", "--cached", "--others",

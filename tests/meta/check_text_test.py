@@ -66,6 +66,33 @@ class CheckText(PlantedTree):
         self.plant("base/a.cc", LICENCE + '\n// See "Releases" in\n// docs/notes/pins.md.\n')
         self.expect_found("base/a.cc:3: docs/notes/pins.md has no chapter Releases")
 
+    def test_finds_a_link_to_a_missing_file(self):
+        self.plant("guide/a.md", "[web](https://example.org/a)\n```\nf[0](x)\n```\n[b](../b.md)\n")
+        self.expect_found("guide/a.md:5: broken link: ../b.md")
+        self.plant("b.md", "# B\n")
+        self.expect_clean()
+
+    def test_finds_a_link_to_a_missing_heading(self):
+        self.plant("a.md", "# A\n[here](#a), [there](b.md#the-drivers-multi-get)\n")
+        self.plant("b.md", "## The driver's `multi-get`\n")
+        self.expect_clean()
+        self.plant("b.md", "```\n# The driver's multi-get\n```\n")
+        self.expect_found("a.md:2: broken link: b.md has no heading #the-drivers-multi-get")
+
+    def test_finds_a_missing_path_in_a_document(self):
+        self.plant("base/a.cc", LICENCE)
+        self.plant("tests/base/ring_test.cc", LICENCE)
+        self.plant("a.md", "`base/`, base/a.cc. `base/a.*`, `base/NAME.cc`, `a.cc`, the test `base/ring`,\n"
+                           "build/base/a.o, /usr/base/b, GB/s\n")
+        self.plant("a.1.scd", LICENCE + "*base/a.cc* and _base/a.cc_\n")
+        self.expect_clean()
+        for path in ["base/b.cc", "base/old/", "base/b.*", "base/queue", "b.cc"]:
+            with self.subTest(path):
+                self.plant("a.md", f"See `{path}`.\n")
+                self.expect_found(f"a.md:1: there is no {path}")
+        self.plant("a.1.scd", LICENCE + "See _base/b.cc_.\n")
+        self.expect_found("a.1.scd:2: there is no base/b.cc")
+
     def test_finds_a_path_of_somebodys_machine(self):
         self.plant("docs/a.md", "Run it in /home/alice/objd.\n")
         self.expect_found("docs/a.md:1: a path of somebody's machine: /home/alice/o")
