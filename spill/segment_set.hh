@@ -32,6 +32,7 @@ class SegmentSet {
   static uint64_t bytes_a_record(RecordLayout layout, uint64_t record_bytes);
 
   Segment& add(Segment segment);
+  void erase(uint64_t number) { segments_.erase(number); }
   Segment* find(uint64_t number);
   const Segment* find(uint64_t number) const;
 

@@ -33,7 +33,7 @@ struct SpillDirectoryStatus {
   SpillLedger ledger;
   uint64_t room_bytes = 0;
   uint64_t queued_bytes = 0;   // being written, or not durable yet
-  uint64_t punched_bytes = 0;  // in the ledger as being written: lent to the file system
+  uint64_t punched_bytes = 0;  // holes in segments; not part of the ledger
   SpillCounts counts;
 };
 

@@ -81,6 +81,9 @@ bool Cleaner::begin_sweep() {
   removals_seen_ = directory_.counts().records_removed;
   // Other nodes know the places of records in a shared one.
   if (!directory_.is_working() || directory_.mark() != 0) return false;
+  std::erase_if(swept_, [this](const auto& each) {
+    return directory_.segments().find(each.first) == nullptr;
+  });
   uint64_t most_bytes = 0;
   for (const auto& [number, segment] : directory_.segments()) {
     const uint64_t dead_bytes = segment.ledger().dead_bytes;
@@ -114,8 +117,9 @@ bool Cleaner::is_worth_sweeping(const Segment& segment) const {
 // One run further. False: that is all for this turn.
 bool Cleaner::continue_sweep() {
   const uint64_t offset = sweep_->offset;
-  const Segment& segment = *directory_.segments().find(sweep_->segment);
-  if (!directory_.is_working() || offset >= segment.shape().segment_bytes) {
+  // Null if it ran empty and was unlinked.
+  const Segment* const segment = directory_.segments().find(sweep_->segment);
+  if (!directory_.is_working() || segment == nullptr || offset >= segment->shape().segment_bytes) {
     end_sweep();
     return false;
   }
@@ -178,6 +182,8 @@ bool Cleaner::begin_move(std::vector<IndexEntry> records, std::span<std::byte> s
   move_->group.extent = *extent;
   const IndexEntry& last = move_->records.back();
   const uint64_t end = round_up(last.offset() + last.size_bytes(), kSpillBlock);
+  // Keeps the file open, even if all its records are removed during the read.
+  directory_.pin(move_->segment, last.offset(), last.size_bytes());
   post(kRead, {move_->segment, {begin, end - begin}});
   return false;
 }
@@ -205,7 +211,11 @@ void Cleaner::post(uint64_t tag, const SpillExtent& extent) {
 }
 
 void Cleaner::on_work_done(uint64_t tag, const Result<void>& result) {
-  if (tag == kRead) return result ? write_anew() : give_up();
+  if (tag == kRead) {
+    const IndexEntry& last = move_->records.back();
+    directory_.unpin(move_->segment, last.offset(), last.size_bytes());
+    return result ? write_anew() : give_up();
+  }
   directory_.staging().give_back(move_->staged);
   CommitGroup group = std::move(move_->group);
   result ? directory_.written(std::move(group)) : directory_.abandon(group, result.error());

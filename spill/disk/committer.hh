@@ -2,6 +2,7 @@
 // spill/disk/committer.hh -- makes the writes and removals of one spill directory durable.
 #pragma once
 
+#include <algorithm>
 #include <cstdint>
 #include <functional>
 #include <optional>
@@ -86,6 +87,12 @@ class Committer : public DiskTask {
   uint32_t flushes_in_a_row() const { return flushes_in_a_row_; }
   // The next commit writes the segment's header and syncs its name.
   void add_segment(SegmentNumber segment) { headers_.push_back(segment); }
+  // REQUIRES: !is_committing().
+  bool has_pending_header(SegmentNumber segment) const {
+    return std::ranges::count(headers_, segment) > 0;
+  }
+  // The durable sequence is written again, as if no index page stated it.
+  void renew_checkpoint() { sequence_on_disk_ = 0; }
 
   void step(uint64_t now_ns);
   uint64_t next_deadline_ns() const;

@@ -15,13 +15,14 @@ constexpr uint64_t kFullPauseNs = 1'000'000'000;
 
 }  // namespace
 
-uint64_t SegmentAllocator::available_bytes() const {
+uint64_t SegmentAllocator::available_bytes(uint64_t hole_bytes) const {
   if (now_ns_ < paused_until_ns_) return 0;
   const auto room = files_.io.room(files_.directory);
   if (!room) return 0;
   const auto excess = [](uint64_t bytes, uint64_t over) { return bytes - std::min(bytes, over); };
-  return std::min(excess(room->available_bytes, files_.guard_bytes(*room)),
-                  excess(files_.options.capacity_bytes, files_.segments.ledger().size_bytes));
+  return std::min(
+      excess(room->available_bytes, files_.guard_bytes(*room)),
+      excess(files_.options.capacity_bytes, files_.segments.ledger().size_bytes - hole_bytes));
 }
 
 std::optional<SegmentShape> SegmentAllocator::plan(RecordLayout layout, uint64_t bytes,

@@ -23,8 +23,9 @@ class SegmentAllocator : public DiskTask {
                    uint32_t next_number)
       : files_(files), health_(health), committer_(committer), next_number_(next_number) {}
 
-  // How much the directory may still grow.
-  uint64_t available_bytes() const;
+  // How much the directory may still grow. Refilling `hole_bytes` takes space of the file system,
+  // but no capacity.
+  uint64_t available_bytes(uint64_t hole_bytes = 0) const;
   // The shape of a new segment that holds `bytes` of records, or nothing if there is no space for
   // one. `record_bytes`: the average size of the waiting records.
   std::optional<SegmentShape> plan(RecordLayout layout, uint64_t bytes,

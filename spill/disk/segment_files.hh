@@ -35,7 +35,7 @@ struct SegmentFiles {
   DiskFile directory = 0;
   std::optional<DiskFile> lock{};
   SegmentSet segments{};                     // this owner's
-  std::map<SegmentNumber, DiskFile> open{};  // also segments of other owners
+  std::map<SegmentNumber, DiskFile> open{};  // of those segments
 
   bool is_own(SegmentNumber segment) const { return owner_of(segment) == options.owner; }
   // The bytes of the file system that must stay free.

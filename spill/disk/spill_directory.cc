@@ -28,8 +28,9 @@ SpillDirectory::SpillDirectory(SegmentFiles files, Staging& staging, RecoveredDi
       committer_(files_, staging, health_, counts_, std::move(recovered.backlog),
                  std::bind_front(&SpillDirectory::on_commit, this)),
       allocator_(files_, health_, committer_, recovered.next_number),
-      reclaimer_(files_, health_),
-      quarantine_(files_.segments) {}
+      reclaimer_(files_, health_, committer_),
+      quarantine_(files_.segments),
+      foreign_(files_.io) {}
 
 SpillDirectory::~SpillDirectory() { OBJ_CHECK(is_at_rest()); }
 
@@ -50,12 +51,15 @@ std::optional<SpillExtent> SpillDirectory::reserve(RecordLayout layout, uint64_t
 SpillDirectory::Hope SpillDirectory::want_room(RecordLayout layout, uint64_t bytes,
                                                uint64_t record_bytes) {
   if (!is_working()) return Hope::kNever;
-  if (allocator_.has_io_in_flight()) return Hope::kSoon;
+  if (allocator_.has_io_in_flight() || reclaimer_.is_refilling()) return Hope::kSoon;
   // If one flush did not free enough, a steady stream of removals may never do so.
   if (committer_.flush_removals() && committer_.flushes_in_a_row() <= 1) return Hope::kSoon;
+  if (reclaimer_.refill_for_write(bytes)) return Hope::kSoon;
   const auto shape = allocator_.plan(layout, bytes, record_bytes);
   if (!shape) {
-    if (is_being_cleaned_) return Hope::kSoon;
+    if (is_being_cleaned_ || reclaimer_.has_io_in_flight()) return Hope::kSoon;
+    // Smaller holes may be adjacent, and large enough together.
+    if (reclaimer_.refill_for_write(0)) return Hope::kSoon;
     allocator_.report_full();
     return Hope::kNever;
   }
@@ -88,14 +92,16 @@ Result<std::optional<DiskFile>> SpillDirectory::file_for_read(SegmentNumber segm
   if (is_own(segment) || !files_.options.is_shared) {
     return std::unexpected(Error{ErrorCode::kNotFound, 0, "no such segment"});
   }
-  return std::nullopt;
+  return foreign_.find(segment);
 }
 
 void SpillDirectory::pin(SegmentNumber segment, uint64_t offset, uint64_t size_bytes) {
+  if (!is_own(segment)) return foreign_.pin(segment);
   files_.segments.find(segment)->pin(offset, size_bytes);
 }
 
 void SpillDirectory::unpin(SegmentNumber segment, uint64_t offset, uint64_t size_bytes) {
+  if (!is_own(segment)) return foreign_.unpin(segment);
   files_.segments.find(segment)->unpin(offset, size_bytes);
 }
 
@@ -121,13 +127,14 @@ bool SpillDirectory::step(uint64_t now_ns) {
   allocator_.step(now_ns);
   reclaimer_.step(now_ns);
   quarantine_.step(now_ns);
+  foreign_.step(now_ns);
   committer_.step(now_ns);
   return is_answering;
 }
 
 uint64_t SpillDirectory::due_ns() const {
-  return std::min(
-      {health_.next_deadline_ns(), committer_.next_deadline_ns(), reclaimer_.next_deadline_ns()});
+  return std::min({health_.next_deadline_ns(), committer_.next_deadline_ns(),
+                   reclaimer_.next_deadline_ns(), foreign_.next_deadline_ns()});
 }
 
 bool SpillDirectory::is_at_rest() const {
@@ -136,23 +143,27 @@ bool SpillDirectory::is_at_rest() const {
 }
 
 bool SpillDirectory::is_idle() const {
-  return is_at_rest() && (failure() || !committer_.has_work());
+  return is_at_rest() && (failure() || (!committer_.has_work() && !reclaimer_.has_work()));
 }
 
 void SpillDirectory::hurry() {
   health_.stop();
   committer_.stop();
+  reclaimer_.stop();
 }
 
 void SpillDirectory::close_files() {
   OBJ_CHECK(is_at_rest());
+  foreign_.close_all();
   files_.close();
 }
 
 // ---- status
 
 uint64_t SpillDirectory::room_bytes() const {
-  return is_working() ? files_.segments.usable_bytes() + allocator_.available_bytes() : 0;
+  return is_working()
+             ? files_.segments.usable_bytes() + allocator_.available_bytes(reclaimer_.hole_bytes())
+             : 0;
 }
 
 SpillDirectoryStatus SpillDirectory::status() const {
@@ -168,6 +179,8 @@ SpillDirectoryStatus SpillDirectory::status() const {
   status.room_bytes = room_bytes();
   status.queued_bytes = bytes_in_flight();
   status.punched_bytes = reclaimer_.hole_bytes();
+  status.ledger.size_bytes -= status.punched_bytes;
+  status.ledger.writing_bytes -= status.punched_bytes;
   status.counts = counts_;
   return status;
 }

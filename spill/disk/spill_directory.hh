@@ -11,6 +11,7 @@
 #include "spill/disk/committer.hh"
 #include "spill/disk/directory_recovery.hh"
 #include "spill/disk/disk_health.hh"
+#include "spill/disk/foreign_segments.hh"
 #include "spill/disk/segment_allocator.hh"
 #include "spill/disk/segment_files.hh"
 #include "spill/disk/segment_quarantine.hh"
@@ -27,6 +28,7 @@ namespace obj {
 //   SegmentAllocator   adds segments
 //   SpaceReclaimer     returns free space to the file system
 //   SegmentQuarantine  avoids segments with bad blocks
+//   ForeignSegments    keeps other nodes' segments open while they are read
 //   DiskHealth         suspends the directory after failures
 class SpillDirectory {
  public:
@@ -55,8 +57,8 @@ class SpillDirectory {
   // Nothing was written. REQUIRES: the extent's slots were returned.
   void release(const SpillExtent& extent) { committer_.cancel_write(extent); }
   enum class Hope : uint8_t { kSoon, kNever };
-  // Makes space, by committing removals or by growing. `record_bytes`: the average size of the
-  // waiting records.
+  // Makes space, by committing removals, refilling holes or growing. `record_bytes`: the average
+  // size of the waiting records.
   Hope want_room(RecordLayout layout, uint64_t bytes, uint64_t record_bytes);
   // See Committer::flush_removals().
   bool hurry_removals() { return committer_.flush_removals(); }
@@ -76,10 +78,11 @@ class SpillDirectory {
   // kNotFound: there is no such segment.
   Result<std::optional<DiskFile>> file_for_read(SegmentNumber segment) const;
   DiskFile directory() const { return files_.directory; }
-  void opened(SegmentNumber segment, DiskFile file) { files_.open.emplace(segment, file); }
+  void opened(SegmentNumber segment, DiskFile file) { foreign_.add(segment, file); }
   DiskFile file_of(SegmentNumber segment) const { return files_.open.at(segment); }
   bool is_own(SegmentNumber segment) const { return files_.is_own(segment); }
-  // Keeps the bytes in place during a read. REQUIRES: find() found a record there.
+  // Keeps the file open during a read, and in an own segment the bytes in place.
+  // REQUIRES: find() found a record there, or file_for_read() a foreign file.
   void pin(SegmentNumber segment, uint64_t offset, uint64_t size_bytes);
   void unpin(SegmentNumber segment, uint64_t offset, uint64_t size_bytes);
   void on_restored(const Result<void>& result, uint64_t size_bytes);
@@ -129,6 +132,7 @@ class SpillDirectory {
   SegmentAllocator allocator_;
   SpaceReclaimer reclaimer_;
   SegmentQuarantine quarantine_;
+  ForeignSegments foreign_;
 };
 
 }  // namespace obj

@@ -203,7 +203,7 @@ Result<std::optional<DiskFile>> SpillReader::admit(const RestoreOrder& order) co
 void SpillReader::take(Lane& lane, Waiting::iterator at, Read& read) {
   const SpillPlace& place = at->second.order.place;
   SpillDirectory& directory = *directories_[place.store];
-  if (directory.is_own(place.segment)) directory.pin(place.segment, place.offset, place.size);
+  directory.pin(place.segment, place.offset, place.size);
   lane.next = at->first;
   read.jobs.push_back(at->second);
   lane.waiting.erase(at);
@@ -319,7 +319,7 @@ void SpillReader::end(uint64_t index) {
   for (const Job& job : read->jobs) {
     const SpillPlace& place = job.order.place;
     SpillDirectory& directory = *directories_[place.store];
-    if (directory.is_own(place.segment)) directory.unpin(place.segment, place.offset, place.size);
+    directory.unpin(place.segment, place.offset, place.size);
   }
   if (read->is_in_place) {
     ended_.push_back({read->jobs[0], finish_in_place(*read)});

@@ -100,6 +100,9 @@ class DiskIo : public EventSource {
   virtual Result<DiskRoom> room(DiskFile directory) = 0;
   // REQUIRES: nothing in flight for it.
   virtual void close_file(DiskFile file) = 0;
+  // The same for a segment, without blocking: a close may wait for a server, or free the blocks of
+  // an unlinked file.
+  virtual void close_in_background(DiskFile file) = 0;
 
   // For starts: as an order, but waits for it. Returns bytes done.
   virtual Result<uint64_t> run_now(const DiskOrder& order) = 0;

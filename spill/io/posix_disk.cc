@@ -14,6 +14,8 @@
 #include <array>
 #include <atomic>
 #include <cerrno>
+#include <cstring>
+#include <thread>
 #include <memory>
 #include <utility>
 
@@ -244,6 +246,12 @@ void PosixDisk::close_file(DiskFile file) {
   directories_.erase(file);
   files_[file] = UniqueFd(-1);
   unused_.push_back(file);
+}
+
+void PosixDisk::close_in_background(DiskFile file) {
+  UniqueFd fd = std::move(files_[file]);
+  close_file(file);  // first, so that the thread drops the last reference
+  std::thread([](UniqueFd) {}, std::move(fd)).detach();
 }
 
 Result<uint64_t> PosixDisk::run_now(const DiskOrder& order) {

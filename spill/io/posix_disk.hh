@@ -29,6 +29,7 @@ class PosixDisk : public DiskIo {
   Result<void> remove_file(DiskFile directory, const std::string& name) override;
   Result<DiskRoom> room(DiskFile directory) override;
   void close_file(DiskFile file) override;
+  void close_in_background(DiskFile file) override;
   Result<uint64_t> run_now(const DiskOrder& order) override;
 
  protected:

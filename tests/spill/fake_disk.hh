@@ -232,6 +232,10 @@ class FakeDisk : public DiskIo {
     if (!open_[file].lock.empty()) open_[file].directory->locks.erase(open_[file].lock);
     open_[file] = {};
   }
+  void close_in_background(DiskFile file) override {
+    OBJ_CHECK(std::ranges::count(posted_, file, &DiskOrder::file) == 0);
+    close_file(file);
+  }
   Result<uint64_t> run_now(const DiskOrder& order) override {
     OBJ_CHECK(may_block);
     events_++;

@@ -18,6 +18,7 @@ gtest_programs += {
     'segment_room',
     'segment_set',
     'shared_directory',
+    'space_reclaimer',
     'spill_directory',
     'tier_chain',
     'uring_disk',
