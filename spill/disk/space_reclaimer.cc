@@ -57,7 +57,7 @@ void SpaceReclaimer::step(uint64_t now_ns) {
   if (wanted > 0) {
     const uint64_t unlinked = unlink_segments(wanted);
     const bool may_punch = can_punch_ && !is_stopped_ && in_flight_.size() < kPassUnlinksMax;
-    if (may_punch) punch_holes(bytes_above(wanted, unlinked));
+    if (may_punch) punch_holes(bytes_above(wanted, unlinked), room->available_bytes >= guard_bytes);
     if (!in_flight_.empty()) due_ns_ = 0;  // there may be more
   } else if (!is_stopped_) {
     // The margin to the guard keeps the next pass from punching the same extents again.
@@ -114,11 +114,12 @@ uint64_t SpaceReclaimer::unlink_segments(uint64_t wanted_bytes) {
   return freed;
 }
 
-void SpaceReclaimer::punch_holes(uint64_t wanted_bytes) {
+void SpaceReclaimer::punch_holes(uint64_t wanted_bytes, bool keeps_spare) {
   const uint64_t goal = std::min(wanted_bytes, kPassPunchBytesMax);
   for (uint64_t punched = 0; punched < goal && in_flight_.size() < kPassCallsMax;) {
-    const auto extent =
-        files_.segments.reserve(RecordLayout::kInPlace, kHoleBytesMin, kHoleBytesMax, 0);
+    const uint64_t rest = keeps_spare ? round_up(goal - punched, kHoleBytesMin) : kHoleBytesMax;
+    const auto extent = files_.segments.reserve(RecordLayout::kInPlace, kHoleBytesMin,
+                                                std::min(rest, kHoleBytesMax), 0);
     if (!extent) return;
     post({.kind = DiskOrder::Kind::kPunch, .extent = *extent});
     punched += extent->run.size_bytes;

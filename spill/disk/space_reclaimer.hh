@@ -57,7 +57,7 @@ class SpaceReclaimer : public DiskTask {
   bool is_empty(const Segment& segment) const;
   uint64_t spare_bytes(const Segment& segment) const;
   uint64_t unlink_segments(uint64_t wanted_bytes);
-  void punch_holes(uint64_t wanted_bytes);
+  void punch_holes(uint64_t wanted_bytes, bool keeps_spare);
   bool refill(uint64_t least_bytes, uint64_t total_bytes_max);
   void post(Call call);
 
