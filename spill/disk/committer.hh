@@ -23,6 +23,10 @@ class CommitListener;
 struct CommitRecord {
   SpillCookie cookie = 0;
   IndexEntry entry{};
+  // What SpillWriter needs to write the record again.
+  std::span<const std::byte> payload{};
+  uint16_t avoided_store = 0;
+  uint8_t failures = 0;
 };
 // Records that are written together.
 struct CommitGroup {

@@ -12,11 +12,17 @@ namespace {
 constexpr uint64_t kSuspendNsMin = 1'000'000'000;
 constexpr uint64_t kSuspendNsMax = 60 * kSuspendNsMin;
 constexpr uint64_t kPathCheckIntervalNs = 5'000'000'000;
+constexpr uint32_t kErrorsInARowMax = 8;
+constexpr uint64_t kRetryReportIntervalNs = 60'000'000'000;
 constexpr Error kSilent{ErrorCode::kTimeout, 0, "spill: the disk or server does not answer"};
 
 }  // namespace
 
 void DiskHealth::on_failure(const Error& error) {
+  if (!failure_ && is_of_medium(error) && ++errors_in_a_row_ < kErrorsInARowMax) {
+    tolerated_errors_++;
+    return;
+  }
   if (!failure_) {
     log::error("spill_directory_failed",
                {{"directory", files_.options.path},
@@ -31,6 +37,8 @@ void DiskHealth::on_failure(const Error& error) {
 }
 
 void DiskHealth::on_commit_succeeded() {
+  errors_in_a_row_ = 0;
+  report_retries();
   if (!failure_ || is_gone_) return;
   failure_.reset();
   backoff_ns_ = 0;
@@ -49,6 +57,18 @@ bool DiskHealth::step(uint64_t now_ns) {
     files_.work.post(files_.path_check(), *this, 0);
   }
   return !falls_silent;
+}
+
+// Only after a success, so that a dead disk is logged once.
+void DiskHealth::report_retries() {
+  const uint64_t retries = tolerated_errors_ + files_.work.repeated_writes();
+  if (retries == reported_retries_ || now_ns_ < next_report_ns_) return;
+  log::warn("spill_disk_errors",
+            {{"directory", files_.options.path},
+             {"errors", retries - reported_retries_},
+             {"then", "objd repeats the failed writes; check the disk (dmesg, smartctl)"}});
+  reported_retries_ = retries;
+  next_report_ns_ = now_ns_ + kRetryReportIntervalNs;
 }
 
 uint64_t DiskHealth::next_deadline_ns() const {

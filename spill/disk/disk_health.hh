@@ -12,8 +12,9 @@
 
 namespace obj {
 
-// A failure suspends the directory for a backoff that grows from 1 s to 1 min. A server that does
-// not answer suspends it until the first answer. A removed directory is gone for good.
+// A failure suspends the directory for a backoff that grows from 1 s to 1 min. Medium errors (EIO)
+// do so only if eight occur with no successful commit between them. A server that does not answer
+// suspends it until the first answer. A removed directory is gone for good.
 //
 // Lifetime: `files` must outlive it.
 class DiskHealth : public DiskTask {
@@ -49,6 +50,7 @@ class DiskHealth : public DiskTask {
 
  private:
   uint64_t next_path_check_ns() const;
+  void report_retries();
 
   const SegmentFiles& files_;
   const OnSuspended on_suspended_;
@@ -58,6 +60,10 @@ class DiskHealth : public DiskTask {
   uint64_t backoff_ns_ = 0;
   uint64_t retry_ns_ = 0;
   uint64_t path_check_ns_ = 0;
+  uint32_t errors_in_a_row_ = 0;
+  uint64_t tolerated_errors_ = 0;
+  uint64_t reported_retries_ = 0;
+  uint64_t next_report_ns_ = 0;
   bool is_gone_ = false;
   bool is_checking_path_ = false;
   bool is_stopped_ = false;

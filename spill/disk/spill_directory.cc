@@ -182,6 +182,7 @@ SpillDirectoryStatus SpillDirectory::status() const {
   status.ledger.size_bytes -= status.punched_bytes;
   status.ledger.writing_bytes -= status.punched_bytes;
   status.counts = counts_;
+  status.counts.write_errors += files_.work.repeated_writes();
   return status;
 }
 

@@ -19,6 +19,8 @@ namespace {
 constexpr uint32_t kWriteDepth = 40;
 // Summing a piece takes about 65 us; others of the thread have a turn after so many.
 constexpr uint32_t kPiecesATurn = 8;
+// Bounds the retries of a record that keeps failing while others succeed.
+constexpr uint8_t kRecordRetriesMax = 8;
 // A run of free blocks shorter than this is left to those who need no more.
 constexpr uint64_t kCompressedLeast = 256;
 constexpr uint64_t kPackedLeast = uint64_t{128} << 10;
@@ -63,7 +65,7 @@ void SpillWriter::enqueue(const Item& item) {
 }
 
 size_t SpillWriter::waiting() const {
-  size_t sum = 0;
+  size_t sum = retries_.size();
   for (const auto& [avoided, queue] : queues_) sum += queue.small.size() + queue.large.size();
   return sum;
 }
@@ -72,6 +74,7 @@ bool SpillWriter::step() {
   for (const Failure& each : std::exchange(failed_, {})) {
     complete(each.cookie, each.copy, std::unexpected(each.error));
   }
+  for (const Item& item : std::exchange(retries_, {})) enqueue(item);
   bool has_more = post_pieces();
   // In turns, so that none starves the others.
   for (bool goes_on = true; goes_on && !has_more;) {
@@ -87,7 +90,7 @@ bool SpillWriter::step() {
       if (directory != nullptr) directory->work().submit_if_worth_it();
     }
   }
-  return has_more || !failed_.empty();
+  return has_more || !failed_.empty() || !retries_.empty();
 }
 
 void SpillWriter::cancel_waiting() {
@@ -230,6 +233,9 @@ CommitRecord SpillWriter::record_of(const Item& item, const RecordShape& shape, 
   CommitRecord record;
   record.entry.copy = item.copy;
   record.cookie = order.cookie;
+  record.payload = order.payload;
+  record.avoided_store = item.avoid;
+  record.failures = item.failures;
   record.entry.layout = shape.layout;
   record.entry.sequence = to.open_sequence();
   record.entry.id = order.copy.id;
@@ -488,12 +494,24 @@ void SpillWriter::end(uint64_t index) {
   to.abandon(group->commit, *group->error);
 }
 
+// After a medium error that has not suspended the directory. The first of two copies is not
+// retried: it could land beside the second, which then stands in for it.
+bool SpillWriter::may_retry(uint16_t store, const CommitRecord& record, const Error& error) const {
+  return is_of_medium(error) && directories_[store]->is_working() &&
+         record.failures < kRecordRetriesMax && (options_.copies < 2 || record.entry.copy > 0);
+}
+
 void SpillWriter::on_committed(uint16_t store, const CommitGroup& group,
                                const Result<void>& result) {
   groups_in_flight_--;
   for (const CommitRecord& each : group.records) {
     const auto copy = static_cast<uint8_t>(each.entry.copy);
-    if (!result) {
+    if (!result && may_retry(store, each, result.error())) {
+      retries_.push_back({.order = {each.cookie, each.entry.what(), each.payload},
+                          .copy = copy,
+                          .avoid = each.avoided_store,
+                          .failures = static_cast<uint8_t>(each.failures + 1)});
+    } else if (!result) {
       failed_.push_back({each.cookie, copy, result.error()});
     } else {
       complete(

@@ -59,6 +59,7 @@ class SpillWriter : public DiskTask, public CommitListener {
     WriteOrder order;
     uint8_t copy = 0;            // 1: the second one
     uint16_t avoid = kAnyStore;  // where the first one is
+    uint8_t failures = 0;
   };
   struct Queue {
     std::deque<Item> small;  // and what may be, compressed
@@ -112,6 +113,7 @@ class SpillWriter : public DiskTask, public CommitListener {
   std::optional<Error> hopeless(const Item& item, const Need& need, uint64_t record_bytes);
   uint64_t pack(Queue& queue, Group& group, uint32_t records);
   std::optional<uint64_t> pack_one(Group& group, const Item& item, uint64_t used);
+  bool may_retry(uint16_t store, const CommitRecord& record, const Error& error) const;
   void want_copy(const Item& item, uint16_t store);
   void complete(SpillCookie cookie, uint8_t copy, const Result<SpillPlace>& place);
   bool is_worth_compressing(std::span<const std::byte> payload) const;
@@ -141,6 +143,7 @@ class SpillWriter : public DiskTask, public CommitListener {
   uint32_t groups_in_flight_ = 0;  // being written, or not durable yet
   size_t next_store_ = 0;          // who is asked first among equals
   std::vector<Failure> failed_;
+  std::vector<Item> retries_;                    // queued again at the next step
   std::unordered_map<SpillCookie, Pair> pairs_;  // of orders that are to have two copies
   // Copies that are durable while the other is not: their place in pairs_, by its value.
   std::unordered_map<SpillPlace, std::optional<SpillPlace>*, SpillPlaceHash> halves_;

@@ -12,6 +12,8 @@ namespace obj {
 namespace {
 
 constexpr uint32_t kTriesMax = 16;
+// If one write in ten fails, one in a million fails six times. A record of 1 GiB is 1024 writes.
+constexpr uint32_t kWriteRepeatsMax = 5;
 
 bool is_worth_another_try(const Error& error) {
   return error.system_errno == EAGAIN || error.system_errno == EINTR;
@@ -33,6 +35,7 @@ void DiskWork::post(DiskOrder order, DiskTask& task, uint64_t tag) {
   slot.tag = tag;
   slot.task = &task;
   slot.tries_without_progress = 0;
+  slot.repeats = 0;
   count(order.kind, 1);
   post_rest(index);
 }
@@ -53,6 +56,11 @@ void DiskWork::on_disk_done(uint64_t cookie, const Result<uint64_t>& bytes) {
   answers_++;
   if (!bytes) {
     if (is_worth_another_try(bytes.error()) && slot.tries_without_progress++ < kTriesMax) {
+      return post_rest(index);
+    }
+    const bool is_write = slot.order.kind == DiskOrder::Kind::kWrite;
+    if (is_write && is_of_medium(bytes.error()) && slot.repeats++ < kWriteRepeatsMax) {
+      repeated_writes_++;
       return post_rest(index);
     }
     return end(index, std::unexpected(bytes.error()));

@@ -23,7 +23,8 @@ class DiskWork : public DiskCompletions, public AnswerSource {
   // REQUIRES: `io` outlives this, or has nothing in flight any more.
   explicit DiskWork(DiskIo& io) : io_(io) {}
 
-  // Completes once, later. kInvalid: a read came to the end of the file.
+  // Completes once, later. kInvalid: a read came to the end of the file. A write that the medium
+  // fails is repeated a few times.
   // REQUIRES: `task` lives until then.
   void post(DiskOrder order, DiskTask& task, uint64_t tag);
   void submit();
@@ -37,6 +38,8 @@ class DiskWork : public DiskCompletions, public AnswerSource {
   // How often the disk told of something that had been in flight.
   uint64_t answers() const override { return answers_; }
 
+  uint64_t repeated_writes() const { return repeated_writes_; }
+
   void on_disk_done(uint64_t cookie, const Result<uint64_t>& bytes) override;
 
  private:
@@ -46,6 +49,7 @@ class DiskWork : public DiskCompletions, public AnswerSource {
     DiskTask* task = nullptr;
     uint32_t generation = 0;
     uint32_t tries_without_progress = 0;
+    uint32_t repeats = 0;
   };
 
   uint32_t free_slot();
@@ -60,6 +64,7 @@ class DiskWork : public DiskCompletions, public AnswerSource {
   uint32_t writes_in_flight_ = 0;
   uint32_t in_flight_ = 0;
   uint64_t answers_ = 0;
+  uint64_t repeated_writes_ = 0;
   uint32_t posted_ = 0;  // since the last submit()
 };
 

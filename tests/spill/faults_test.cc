@@ -3,9 +3,11 @@
 // fails, is short, full, read-only, removed, flips bits, loses files.
 #include <gtest/gtest.h>
 
+#include <random>
 #include <set>
 
 #include "spill/disk/local_spill.hh"
+#include "tests/seed.hh"
 #include "tests/spill/fake_disk.hh"
 #include "tests/spill/fake_tier.hh"
 #include "tests/spill/tier_probe.hh"
@@ -92,6 +94,49 @@ TEST(SpillFaults, each_failing_call_costs_what_was_being_written_and_nothing_is_
     FakeTier next(storage);
     EXPECT_TRUE(next->findings().records.empty()) << "call " << k;
   }
+}
+
+// Writes 200 records, ten at a time, while one call in ten of that kind fails.
+void expect_no_error_from_a_flaky(DiskOrder::Kind kind, uint64_t large_bytes, uint32_t copies) {
+  FakeStorage storage;
+  LocalSpillOptions options =
+      copies == 1 ? FakeTier::options({"/a"}) : FakeTier::options({"/a", "/b"});
+  options.writer.copies = copies;
+  FakeTier tier(storage, options);
+  std::mt19937_64 random(test_seed());
+  tier.disk().fault = [&](const DiskOrder& order, const std::string&) {
+    return FakeDisk::Fate{order.kind == kind && random() % 10 == 0 ? EIO : 0, {}};
+  };
+  const auto bytes_of = [&](uint64_t number) {
+    return number == 0 ? large_bytes : number % 2 == 0 ? 100'000 : 1000;
+  };
+  for (uint64_t first = 0; first < 200; first += 10) {
+    std::vector<WriteOrder> orders;
+    for (uint64_t i = first; i < first + 10; i++)
+      orders.push_back(tier.probe().write_order(i, bytes_of(i)));
+    tier->write(orders);
+    tier.run();
+    for (const WriteOrder& each : orders)
+      ASSERT_TRUE(tier.probe().written(each.cookie)->has_value());
+  }
+  EXPECT_GT(tier->status().directories[0].counts.write_errors, 0U);
+  tier.end_life();
+  FakeTier next(storage, options);
+  EXPECT_EQ(next->findings().records.size(), 200U);
+  for (const FoundRecord& each : next->findings().records) {
+    const uint64_t number = number_of(each.copy.id);
+    EXPECT_TRUE(next.restore(number, bytes_of(number), each.place).has_value());
+  }
+}
+
+TEST(SpillFaults, a_disk_that_fails_one_write_in_ten_spills_everything) {
+  expect_no_error_from_a_flaky(DiskOrder::Kind::kWrite, 40 * kMiB, 1);
+  expect_no_error_from_a_flaky(DiskOrder::Kind::kWrite, kMiB, 2);
+}
+
+// That is how a failed write shows behind the page cache.
+TEST(SpillFaults, a_disk_that_fails_one_sync_in_ten_spills_everything) {
+  expect_no_error_from_a_flaky(DiskOrder::Kind::kSync, kMiB, 1);
 }
 
 TEST(SpillFaults, an_error_of_one_read_does_not_cost_its_neighbours) {
@@ -882,7 +927,7 @@ TEST(SpillFaults, syncs_that_fail_leave_no_record_behind) {
 }
 
 // It was for what the disk had of them, too, and the kernel tells of a loss only once.
-TEST(SpillFaults, a_sync_that_fails_fails_the_writes_under_way) {
+TEST(SpillFaults, a_sync_that_fails_has_the_writes_under_way_repeated) {
   FakeStorage storage;
   FakeTier tier(storage);
   tier.disk().is_held = [](const DiskOrder& order) {
@@ -904,8 +949,14 @@ TEST(SpillFaults, a_sync_that_fails_fails_the_writes_under_way) {
   tier.disk().fault = nullptr;
   tier.let_pass(3'000'000'000);  // the directory is tried again
   tier.disk().is_held = nullptr;
+  int slow_writes = 0;
+  tier.disk().fault = [&](const DiskOrder& order, const std::string&) -> FakeDisk::Fate {
+    slow_writes += is_write(order) && order.size_bytes > 200'000 ? 1 : 0;
+    return {};
+  };
   tier.run();
-  EXPECT_FALSE(tier.probe().written(slow.cookie)->has_value());
+  EXPECT_EQ(slow_writes, 2);
+  EXPECT_TRUE(tier.probe().written(slow.cookie)->has_value());
   EXPECT_TRUE(tier.write(3, 4096).has_value());
 }
 
