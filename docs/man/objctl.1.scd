@@ -313,7 +313,8 @@ others may be added.
 	failed_spills counts tries, not objects: what could not be written is tried again. trouble:
 	why nothing can be written now, or empty. Each of directories: path, shared (other nodes reach it), working, failure, segments,
 	live_records, live_bytes, dead_bytes, room_bytes, queued_bytes, records_written, bytes_written,
-	records_restored, bytes_restored, write_errors, read_errors, damaged_records.
+	records_restored, bytes_restored, write_errors, read_errors, damaged_records. write_errors includes
+	writes that succeeded when objd repeated them.
 
 *sessions*: session, pid, uid, name, read_only, views, in_flight, waiting, unsealed_objects, unsealed_bytes, age_s
 	Who is connected, and since when. The name is what the client says of itself. unsealed_...: what it

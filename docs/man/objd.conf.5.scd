@@ -300,6 +300,9 @@ Lists
 *local_fs_capacity_threshold* = _SHARE_
 	A file system that is fuller than this gets no more objects, whoever filled it. Default: 0.95.
 
+	A few seconds after objects are deleted, objd returns their disk space to the file system, except for 256 MiB in
+	each spill directory. Above this threshold it returns those too.
+
 *spill_compression* = none | lz4 | zstd
 	Objects below 1 MiB are written compressed if that makes them smaller by an eighth. Costs processor
 	time of objd; worth it where the disk is slow or small. What was written is read whatever this says.
