@@ -275,7 +275,7 @@ start, and otherwise these fields, which are null where the test did not get tha
 *stream_port*, *stream_up*
 	The peer's port for large reads, and whether it could be reached.
 
-*rails*: port, peer_port, up, failure, latency_ns, bytes_per_s
+*rails*: port, peer_port, up, optional, failure, latency_ns, bytes_per_s
 	One entry for each RDMA rail. The list is empty if this node does not use verbs.
 
 *same_host*

@@ -16,7 +16,7 @@
 namespace obj::verbs {
 namespace {
 
-constexpr size_t kGidsMax = 256 * 256;  // of all ports of a device
+constexpr int kGidsMax = 256;  // of a port: an address handle has eight bits for the index
 constexpr uint32_t kAmazonVendor = 0x1d0f;
 
 struct ListDeleter {
@@ -37,24 +37,13 @@ GidTable table_of(uint32_t gid_type) {
   }
 }
 
-// The call fails if the entries do not fit.
-std::vector<ibv_gid_entry> query_gids(ibv_context& context) {
-  for (size_t room = 1024; room <= kGidsMax; room *= 4) {
-    std::vector<ibv_gid_entry> entries(room);
-    const ssize_t count = ::ibv_query_gid_table(&context, entries.data(), entries.size(), 0);
-    if (count < 0) continue;
-    entries.resize(static_cast<size_t>(count));
-    return entries;
-  }
-  return {};
-}
-
-std::vector<GidEntry> gids_of(std::span<const ibv_gid_entry> entries, uint8_t port,
+// One by one: ibv_query_gid_table() fails for a device with more than about 2,000 entries.
+std::vector<GidEntry> gids_of(ibv_context& context, uint8_t port, int count,
                               const OwnAddresses& own) {
   std::vector<GidEntry> gids;
-  for (const ibv_gid_entry& entry : entries) {
-    // An address handle has eight bits for the index.
-    if (entry.port_num != port || entry.gid_index > UINT8_MAX) continue;
+  for (int index = 0; index < std::min(count, kGidsMax); index++) {
+    ibv_gid_entry entry{};
+    if (::ibv_query_gid_ex(&context, port, static_cast<uint32_t>(index), &entry, 0) != 0) continue;
     GidEntry gid{.gid = {}, .kind = {}, .index = entry.gid_index};
     std::memcpy(gid.gid.data(), entry.gid.raw, sizeof entry.gid.raw);
     const auto kind = kind_of(gid.gid, table_of(entry.gid_type));
@@ -123,8 +112,7 @@ uint64_t bits_per_s_of(const ibv_port_attr& attributes) {
   return lanes * lane_mbit * 1'000'000;
 }
 
-PortInfo port_of(ibv_context& context, uint8_t number, std::span<const ibv_gid_entry> gids,
-                 const OwnAddresses& own) {
+PortInfo port_of(ibv_context& context, uint8_t number, const OwnAddresses& own) {
   PortInfo port;
   port.number = number;
   ibv_port_attr attributes{};
@@ -142,7 +130,7 @@ PortInfo port_of(ibv_context& context, uint8_t number, std::span<const ibv_gid_e
   const uint64_t gbit =
       std::strtoul(port_file(context, "ports", number, "rate").c_str(), nullptr, 10);
   port.bits_per_s = std::max(bits_per_s_of(attributes), gbit * 1'000'000'000);
-  port.gids = gids_of(gids, number, own);
+  port.gids = gids_of(context, number, attributes.gid_tbl_len, own);
   port.awaits_subnet_manager =
       attributes.state == IBV_PORT_INIT || attributes.state == IBV_PORT_ARMED;
   if (port.is_ethernet) {
@@ -178,10 +166,9 @@ DeviceInfo device_of(ibv_device& device, const OwnAddresses& own) {
   info.works_max = positive(attributes.max_qp_wr);
   info.reads_out_max = positive(attributes.max_qp_init_rd_atom);
   info.reads_in_max = positive(attributes.max_qp_rd_atom);
-  const auto gids = query_gids(*context);
   // A device in switchdev mode can have 255 ports, so the counter must be wider than a port number.
   for (unsigned number = 1; number <= attributes.phys_port_cnt; number++) {
-    info.ports.push_back(port_of(*context, static_cast<uint8_t>(number), gids, own));
+    info.ports.push_back(port_of(*context, static_cast<uint8_t>(number), own));
   }
   return info;
 }
@@ -198,7 +185,7 @@ std::vector<DeviceInfo> list_devices() {
 }
 
 PortInfo describe_port(ibv_context& context, uint8_t number) {
-  return port_of(context, number, query_gids(context), own_addresses());
+  return port_of(context, number, own_addresses());
 }
 
 Result<ContextHandle> open_device(const std::string& name) {

@@ -48,8 +48,9 @@ class LaneState {
   // been down for a moment only.
   uint8_t choice() const { return static_cast<uint8_t>(rounds_ % 2 == 0 ? 0 : (rounds_ + 1) / 2); }
   bool is_up() const { return state_ == State::kUp; }
-  // It may come up soon: whoever waits for it should wait on.
-  bool is_undecided() const { return !is_up() && state_ != State::kBroken; }
+  // It may come up soon: whoever waits for it should wait on. Not so for a lane that was broken:
+  // its retries must not keep reads from another transport.
+  bool is_undecided() const { return !is_up() && !was_broken_; }
   bool wants_offer() const { return state_ == State::kIdle; }
 
   // ---- events ----------------------------------------------------------------------------------
@@ -74,6 +75,7 @@ class LaneState {
   void on_probed() {
     OBJ_CHECK(state_ == State::kProbing);
     state_ = State::kUp;
+    was_broken_ = false;
     tried_ = 0;
     deadline_ns_ = kForeverNs;
   }
@@ -92,6 +94,7 @@ class LaneState {
     }
     tried_ = 0;
     state_ = State::kBroken;
+    was_broken_ = true;
     deadline_ns_ = now_ns + backoff_.next(jitter);
   }
   // A new connection for messages: whatever was agreed on over the old one is void.
@@ -100,6 +103,7 @@ class LaneState {
     candidate_ = 0;  // the best may have been away, and a worse one have worked
     tried_ = 0;
     rounds_ = 0;
+    was_broken_ = false;
     deadline_ns_ = kForeverNs;
   }
   // The port has other GIDs now. A lane that is up stays so.
@@ -108,6 +112,11 @@ class LaneState {
     candidates_ = candidates;
     candidate_ = 0;
     if (!is_up()) start_over();
+  }
+  // Gives a broken lane a new attempt at once, which is worth waiting for.
+  void retry() {
+    was_broken_ = false;
+    if (state_ == State::kBroken) state_ = State::kIdle;
   }
   // Somebody wants it: do not stay broken for longer than until then.
   void hasten(uint64_t at_ns) {
@@ -130,8 +139,9 @@ class LaneState {
   Backoff backoff_;
   State state_ = State::kIdle;
   uint32_t candidate_ = 0;
-  uint32_t tried_ = 0;   // candidates, since it was last up or broken
-  uint32_t rounds_ = 0;  // in which all candidates failed
+  uint32_t tried_ = 0;       // candidates, since it was last up or broken
+  uint32_t rounds_ = 0;      // in which all candidates failed
+  bool was_broken_ = false;  // since it was last up
   uint64_t deadline_ns_ = kForeverNs;
 };
 

@@ -65,11 +65,15 @@ Links::Links(MessageTransport& messages, const Rails& rails, const SharedTable& 
       listener_(listener),
       jitter_(seed) {
   const auto spares = static_cast<size_t>(std::ranges::count(rails, true, &Rail::is_spare));
-  OBJ_CHECK(spares < rails.size() && rails.size() <= kMemoriesMax && options.lanes > 0);
+  OBJ_CHECK(spares <= 1 && spares < rails.size() && rails.size() <= kMemoriesMax &&
+            options.lanes > 0);
   const size_t regular = rails.size() - spares;
-  const size_t lanes = std::clamp<size_t>(options.lanes, regular, kLanesMax - spares);
-  for (size_t i = 0; i < lanes + spares; i++) {
-    rail_of_lane_.push_back(static_cast<uint8_t>(i < lanes ? i % regular : regular + i - lanes));
+  // A spare needs one lane, unless it carries all reads for now.
+  const size_t spare_lanes =
+      spares * (rails.front().is_open() ? 1 : std::min<size_t>(options.lanes, kLanesMax / 2));
+  const size_t lanes = std::clamp<size_t>(options.lanes, regular, kLanesMax - spare_lanes);
+  for (size_t i = 0; i < lanes + spare_lanes; i++) {
+    rail_of_lane_.push_back(static_cast<uint8_t>(i < lanes ? i % regular : regular));
   }
 }
 
@@ -441,6 +445,13 @@ void Links::hasten(Link& link) {
     link.deadline_ns = std::min(link.deadline_ns, at_ns);
   }
   for (const auto& lane : link.lanes) lane->state.hasten(at_ns);
+  touch();
+}
+
+void Links::retry(Link& link) {
+  link.is_idle = false;
+  for (const auto& lane : link.lanes) lane->state.retry();
+  if (link.state == Link::State::kDown) dial(link);
   touch();
 }
 

@@ -74,6 +74,8 @@ class Links {
   Lane* lane_of(uint32_t serial);
   // A read waits for this link, so its next attempt comes soon.
   void hasten(Link& link);
+  // Tries at once whatever of the link is not up, so that it is undecided until that has ended.
+  void retry(Link& link);
   void on_probed(Lane& lane, Line line);
   void break_lane(Lane& lane, const Error& why);
   // Something may be due: the next step() looks at all links.

@@ -87,6 +87,7 @@ ChosenPort chosen(const Candidate& candidate, const PortWishes& wishes) {
           .port = candidate.port->number,
           .why = why,
           .obstacle = obstacle(*candidate.device, *candidate.port, wishes),
+          .has_link = link_speed(candidate) > 0,
           .bits_per_s = link_speed(candidate),
           .wishes = wishes};
 }
@@ -111,19 +112,42 @@ std::string all_of(std::span<const DeviceInfo> devices, const PortWishes& wishes
   return text;
 }
 
+// Null: there is none. `ports` are ranked.
+const Candidate* spare_for_best(std::span<const Candidate> ports, const PortWishes& wishes) {
+  const auto first_other = [&](const auto& is_good) -> const Candidate* {
+    const auto found = std::find_if(ports.begin() + 1, ports.end(), is_good);
+    return found == ports.end() ? nullptr : &*found;
+  };
+  const Candidate* spare =
+      first_other([&](auto& each) { return has_address(each, wishes) && is_ready(each, wishes); });
+  if (spare != nullptr || is_ready(ports.front(), wishes)) return spare;
+  spare = first_other([&](auto& each) { return is_ready(each, wishes); });
+  if (spare != nullptr || is_usable(ports.front(), wishes)) return spare;
+  return first_other([&](auto& each) { return is_usable(each, wishes); });
+}
+
 std::vector<ChosenPort> default_ports(std::span<const Candidate> ports, const PortWishes& wishes) {
-  std::vector<ChosenPort> result{chosen(ports.front(), wishes)};
-  if (is_ready(ports.front(), wishes)) return result;
-  const auto slower = ports.subspan(1);
-  auto spare = std::ranges::find_if(slower, [&](auto& each) { return is_ready(each, wishes); });
-  if (spare == slower.end() && !is_usable(ports.front(), wishes)) {
-    spare = std::ranges::find_if(slower, [&](auto& each) { return is_usable(each, wishes); });
+  const Candidate* best = &ports.front();
+  const Candidate* spare = spare_for_best(ports, wishes);
+  // At boot, InfiniBand may get its link later than the management card.
+  const auto infiniband =
+      std::ranges::find(ports, false, [](auto& each) { return each.port->is_ethernet; });
+  const bool awaits_infiniband = infiniband != ports.end() && link_speed(*infiniband) == 0 &&
+                                 !wishes.within && is_ready(*best, wishes) &&
+                                 has_address(*best, wishes);
+  if (awaits_infiniband) spare = std::exchange(best, &*infiniband);
+  std::vector<ChosenPort> result{chosen(*best, wishes)};
+  if (spare == nullptr) {
+    // The setting says which port is meant, whatever its speed will be.
+    if (!is_usable(*best, wishes) && (wishes.within || wishes.pkey)) result[0].bits_per_s = 0;
+    return result;
   }
-  if (spare == slower.end()) return result;
-  // An equally fast port needs no spare: it serves as well.
-  if (link_speed(*spare) >= link_speed(ports.front())) return {chosen(*spare, wishes)};
   result.push_back(chosen(*spare, wishes));
-  result.back().is_spare = true;
+  if (awaits_infiniband) result[0].bits_per_s = result[1].bits_per_s + 1;
+  // An equally fast port serves as well as one that is not usable.
+  if (!is_usable(*best, wishes) && result[1].bits_per_s >= result[0].bits_per_s) return {result[1]};
+  result[1].is_spare = true;
+  result[0].spare = result[1].name();
   return result;
 }
 
@@ -231,7 +255,7 @@ std::expected<ChosenPort, std::string> choose_again(std::span<const DeviceInfo> 
       if (now.obstacle.empty()) return now;
       why = now.obstacle;
     } else if (is_replaceable && !other && now.obstacle.empty() &&
-               now.bits_per_s >= port.bits_per_s) {
+               now.bits_per_s >= port.bits_per_s && now.name() != port.spare) {
       other = std::move(now);
     }
   }

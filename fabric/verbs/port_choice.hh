@@ -37,9 +37,11 @@ struct ChosenPort {
   uint8_t port = 0;
   std::string why{};       // it was chosen, for people
   std::string obstacle{};  // why it cannot be used yet; empty: it can
-  // Stands in for a faster port that is not ready, and carries reads only where that one cannot.
+  // Stands in for a faster port, and carries reads only where that one cannot.
   bool is_spare = false;
-  uint64_t bits_per_s = 0;  // 0: it has no link
+  std::string spare{};  // the name of its spare, if it has one
+  bool has_link = false;
+  uint64_t bits_per_s = 0;  // its own; without a link, the least that a replacement must have
   PortWishes wishes{};      // that it was chosen by
 
   std::string name() const { return device + ":" + std::to_string(port); }
@@ -49,9 +51,9 @@ inline constexpr size_t kPortsMax = 16;
 
 // The ports to use, including those that may become usable later: ports that are down, or lack an
 // address or the partition. Without named devices: the fastest port, InfiniBand before RoCE and
-// then the one with the address; and a spare if that port is not ready but a slower one is.
-// On failure: a sentence that names each candidate with what is wrong with it. No device at all is
-// a failure too.
+// then the one with the address; and a spare: the port with the address, which all nodes are likely
+// to reach, or else a port that is ready while the fastest is not. On failure: a sentence that
+// names each candidate with what is wrong with it. No device at all is a failure too.
 std::expected<std::vector<ChosenPort>, std::string> choose_ports(
     std::span<const DeviceInfo> devices, const PortWishes& wishes);
 

@@ -30,7 +30,7 @@ void RailTester::start(SourceNode node, const std::string& address, RailTestsDon
     links.connect(node, address);
     links.find(node)->is_for_test = true;
   }
-  links.hasten(*links.find(node));
+  links.retry(*links.find(node));
   runs_.push_back({.node = node, .done = std::move(done)});
 }
 
@@ -79,7 +79,9 @@ bool RailTester::advance_rail(Run& run, Link* link, uint64_t now_ns) {
   const bool is_pending = run.batch != nullptr && run.batch->pending > 0;
   if (lane != nullptr && is_pending && now_ns < run.deadline_ns) return false;
   if (lane == nullptr || is_pending || (run.batch != nullptr && run.batch->has_failed)) {
-    result = {.port = rails_[rail].name, .failure = why_down(link, rail)};
+    result = {.port = rails_[rail].name,
+              .is_optional = rails_[rail].is_spare || !rails_[rail].is_usable(),
+              .failure = why_down(link, rail)};
     return true;
   }
   if (run.batch != nullptr) {

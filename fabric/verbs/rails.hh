@@ -40,6 +40,7 @@ struct Rail {
   }
 };
 
-using Rails = std::vector<Rail>;  // fixed after construction; at most kMemoriesMax, spares last
+using Rails = std::vector<Rail>;  // fixed after construction; at most kMemoriesMax, of which the
+                                  // last may be a spare
 
 }  // namespace obj::verbs

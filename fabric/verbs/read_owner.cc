@@ -155,9 +155,14 @@ void ReadOwner::step(uint64_t now_ns) {
 
 void ReadOwner::on_rail_lost(uint8_t rail) {
   for (auto& [peer, reader] : readers_) {
+    bool is_affected = false;
     for (Serving& serving : reader.lanes) {
-      if (serving.rail == rail) serving.queue.reset();
+      if (serving.rail != rail || serving.queue == nullptr) continue;
+      serving.queue.reset();
+      is_affected = true;
     }
+    // Otherwise the reader would find out by a read that waits for all its retries.
+    if (is_affected) messages_.hang_up(peer);
   }
 }
 

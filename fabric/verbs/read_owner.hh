@@ -58,7 +58,7 @@ class ReadOwner {
   bool has_work() const { return !due_.empty(); }
   // Now and then: hangs up on who never offered anything.
   void step(uint64_t now_ns);
-  // This rail is lost or down: lets go of its queues.
+  // This rail is lost or down: lets go of its queues, and makes their readers connect anew.
   void on_rail_lost(uint8_t rail);
 
   size_t readers() const { return readers_.size(); }

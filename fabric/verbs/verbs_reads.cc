@@ -51,11 +51,16 @@ VerbsReads::VerbsReads(MessageTransport& messages, verbs::Cells cells, OpenRail 
 
 std::vector<std::string> VerbsReads::chosen_devices(const VerbsReadsOptions& options) {
   const std::vector<verbs::DeviceInfo> devices = verbs::list_devices();
-  const auto ports = verbs::choose_ports(devices, wishes_of(options, devices));
+  auto ports = verbs::choose_ports(devices, wishes_of(options, devices));
+  if (!ports) return {};
+  // Those that are likely to carry the reads.
+  const auto rank = [](const verbs::ChosenPort& port) {
+    return std::pair(port.has_link, !port.is_spare);
+  };
+  const auto best = rank(std::ranges::max(*ports, {}, rank));
   std::vector<std::string> names;
-  if (!ports) return names;
   for (const verbs::ChosenPort& port : *ports) {
-    if (!port.is_spare) names.push_back(port.device);
+    if (rank(port) == best) names.push_back(port.device);
   }
   return names;
 }
@@ -101,17 +106,22 @@ std::expected<std::unique_ptr<VerbsReads>, std::string> VerbsReads::create_over(
   std::unique_ptr<VerbsReads> reads(
       new VerbsReads(messages, std::move(*cells), std::move(open), options.seed));
   reads->rails_ = std::move(rails);
+  std::string failure;
   for (uint8_t i = 0; i < reads->rails_.size(); i++) {
     verbs::Rail& rail = reads->rails_[i];
-    if (!rail.is_open()) {
-      reads->reopenings_[i].on_not_ready();
-      continue;
+    if (rail.is_open()) {
+      auto adapter = reads->open_(i, reads->cells_.memory(), *reads->events_[i]);
+      if (adapter) {
+        rail.adapter = std::move(*adapter);
+        rail.name = rail.adapter->facts().name;
+        continue;
+      }
+      rail.why_closed = adapter.error();
+      if (failure.empty()) failure = adapter.error();
     }
-    auto adapter = reads->open_(i, reads->cells_.memory(), *reads->events_[i]);
-    if (!adapter) return std::unexpected(adapter.error());
-    rail.adapter = std::move(*adapter);
-    rail.name = rail.adapter->facts().name;
+    reads->reopenings_[i].on_not_ready();
   }
+  if (!failure.empty() && !reads->has_port()) return std::unexpected(failure);
   reads->owner_ = std::make_unique<verbs::ReadOwner>(messages, reads->rails_, table, options.owner);
   const verbs::ReaderParts parts{messages, reads->rails_, table, reads->cells_, completions};
   reads->reader_ =

@@ -39,6 +39,7 @@ PeerJson rail_json(const RailTest& rail) {
   return {{"port", rail.port},
           {"peer_port", rail.peer_port},
           {"up", rail.is_up},
+          {"optional", rail.is_optional},
           {"failure", rail.failure.empty() ? PeerJson() : PeerJson(rail.failure)},
           {"latency_ns", null_if_zero(rail.latency_ns)},
           {"bytes_per_s", null_if_zero(rail.bytes_per_s)}};

@@ -172,6 +172,9 @@ class Cards : public testing::Test {
   std::vector<RailTest> test_rails() {
     std::optional<std::vector<RailTest>> tests;
     reader.reads->test_rails(owner.self, "1", [&](auto results) { tests = std::move(results); });
+    // The lanes need real time; the test itself only counts turns.
+    Links& links = static_cast<Reader&>(reader.reads->transport()).links();
+    EXPECT_TRUE(run_until([&] { return !links.find(owner.self)->is_undecided(); }, 0));
     EXPECT_TRUE(run_until([&] { return tests.has_value(); }, kSecondNs / 100));
     return tests.value_or(std::vector<RailTest>());
   }
@@ -225,9 +228,18 @@ TEST_F(Cards, are_opened_anew_after_an_error_of_a_completion_queue) {
 TEST_F(Cards, of_infiniband_are_used_and_not_the_management_card_with_the_listen_address) {
   both([](Node& node) { add_gpu_server(node.host); });
   start();
+  ASSERT_TRUE(has_lanes_up(3));
   ASSERT_TRUE(can_read(owner));
-  EXPECT_EQ(now(reader.host[0]).opens, 0u);
+  EXPECT_LT(now(reader.host[0]).bytes_read, kReadBytes);
   EXPECT_GE(now(reader.host[1]).bytes_read, kReadBytes);
+  EXPECT_EQ(VerbsReads::chosen_devices(reader.options), std::vector<std::string>{"mlx5_0"});
+}
+
+TEST_F(Cards, with_the_listen_address_still_reach_nodes_that_have_no_other) {
+  add_gpu_server(reader.host);
+  owner.host.add({"mlx5_0", {roce_port({own_gid()})}});
+  start();
+  EXPECT_TRUE(can_read(owner));
 }
 
 TEST_F(Cards, faster_than_the_speed_codes_are_told_by_sysfs) {
@@ -270,12 +282,13 @@ TEST_F(Cards, for_management_carry_reads_only_until_the_fast_one_is_ready) {
     node.host.add({"mlx5_bond_0", {roce_port({own_gid()})}});
     node.host.add({"mlx5_0", {infiniband_port()}});
   });
-  reader.host[1].ports[0].state = IBV_PORT_INIT;
-  owner.options.devices = "all";
+  // Neither has a link yet, and only the second will get one.
+  reader.host[1].ports[0].state = IBV_PORT_DOWN;
+  reader.host.add({"mlx5_1", {infiniband_port()}}).ports[0].state = IBV_PORT_DOWN;
   start();
   ASSERT_TRUE(can_read(owner));
-  set_state(reader.host[1], IBV_PORT_ACTIVE);
-  ASSERT_TRUE(has_lanes_up(3));
+  set_state(reader.host[2], IBV_PORT_ACTIVE);
+  ASSERT_TRUE(has_lanes_up(4));
   const uint64_t before = now(reader.host[0]).bytes_read;
   for (int i = 0; i < 20; i++) post(owner);
   ASSERT_TRUE(run_until([&] { return reader.results.size() == 21; }));
@@ -292,6 +305,25 @@ TEST_F(Cards, with_one_bad_cable_use_the_other_rails_and_that_one_later) {
   ASSERT_TRUE(has_lanes_up(3));
   set_state(reader.host[2], IBV_PORT_ACTIVE);
   EXPECT_TRUE(has_lanes_up(4));
+}
+
+TEST_F(Cards, that_refuse_a_registration_at_the_start_cost_no_other_rail) {
+  add_infiniband();
+  reader.host.add({"mlx5_1", {infiniband_port()}}).register_error = EAGAIN;
+  reader.options.devices = "all";
+  start();
+  EXPECT_TRUE(can_read(owner));
+  locked([&] { reader.host[1].register_error = 0; });
+  EXPECT_TRUE(has_lanes_up(2));
+}
+
+TEST_F(Cards, take_the_slower_port_that_gets_the_configured_address_late) {
+  reader.host.add({"fast", {roce_port({roce_gid("10.1.0.1", 900)})}}).ports[0].speed = 128;
+  reader.host.add({"storage", {roce_port({})}});
+  reader.options.within = parse_prefix("10.2.0.0/16");
+  ASSERT_EQ(reader.try_start(), "");
+  locked([&] { reader.host[1].ports[0].gids = {roce_gid("10.2.0.1", 901)}; });
+  EXPECT_TRUE(run_until([&] { return reader.reads->has_port(); }));
 }
 
 TEST_F(Cards, take_up_an_address_that_comes_late) {
@@ -330,8 +362,7 @@ TEST_F(Cards, on_separate_rails_are_paired_by_name_also_when_one_is_down) {
   // No time passes, so no lane is offered twice.
   ASSERT_TRUE(run_until([&] { return path().lanes_up == 9; }, 0)) << path().text;
   set_state(owner.host[7], IBV_PORT_DOWN);
-  reader.messages.cut(reader.messages.peers().front());
-  ASSERT_TRUE(run_until([&] { return path().lanes_up == 0; }, 0));
+  ASSERT_TRUE(run_until([&] { return path().lanes_up == 0; }, 0)) << "the reader was not told";
   now_ns += kSecondNs;
   ASSERT_TRUE(run_until([&] { return path().lanes_up == 8; }, 0)) << path().text;
   set_state(owner.host[7], IBV_PORT_ACTIVE);
@@ -376,6 +407,15 @@ TEST_F(Cards, are_tested_rail_by_rail_with_the_settings_to_look_at) {
   EXPECT_THAT(tests[1].failure,
               testing::AllOf(HasSubstr("does not answer"), HasSubstr("rdma_pkey")));
   EXPECT_THAT(tests[2].failure, HasSubstr("not active"));
+}
+
+TEST_F(Cards, pass_their_test_right_after_a_repair) {
+  add_infiniband();
+  reader.host[0].ports[0].fabric = 7;
+  start();
+  ASSERT_TRUE(run_until([&] { return path().state == PathState::kDown; }, 0));
+  locked([&] { reader.host[0].ports[0].fabric = 0; });
+  EXPECT_TRUE(test_rails().at(0).is_up);
 }
 
 TEST_F(Cards, that_answer_no_read_fail_their_test_in_bounded_time) {

@@ -300,26 +300,21 @@ int(ibv_query_port)(ibv_context* context, uint8_t number, _compat_ibv_port_attr*
   attributes.lid = port.lid;
   attributes.active_mtu = IBV_MTU_4096;
   attributes.max_msg_sz = 1 << 30;
+  attributes.gid_tbl_len = 16;
   attributes.active_width = 2;
   attributes.active_speed = port.speed;
   attributes.pkey_tbl_len = static_cast<uint16_t>(port.pkeys.size());
   return 0;
 }
 
-ssize_t _ibv_query_gid_table(ibv_context* context, ibv_gid_entry* entries, size_t room, uint32_t,
-                             size_t) {
+int _ibv_query_gid_ex(ibv_context* context, uint32_t port, uint32_t index, ibv_gid_entry* entry,
+                      uint32_t, size_t) {
   const Lock lock(library.mutex);
-  const std::vector<Port>& ports = card_of(context).ports;
-  size_t count = 0;
-  for (uint32_t port = 0; port < ports.size(); port++) {
-    for (uint32_t index = 0; index < ports[port].gids.size(); index++) {
-      if (count == room) return -EINVAL;
-      const GidSlot& slot = ports[port].gids[index];
-      entries[count] = {{}, index, port + 1, slot.type, slot.ifindex};
-      std::ranges::copy(slot.gid, entries[count++].gid.raw);
-    }
-  }
-  return static_cast<ssize_t>(count);
+  const std::vector<GidSlot>& gids = card_of(context).ports.at(port - 1).gids;
+  if (index >= gids.size()) return ENODATA;
+  *entry = {{}, index, port, gids[index].type, gids[index].ifindex};
+  std::ranges::copy(gids[index].gid, entry->gid.raw);
+  return 0;
 }
 
 int ibv_query_pkey(ibv_context* context, uint8_t port, int index, __be16* pkey) {

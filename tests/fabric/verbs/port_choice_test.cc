@@ -47,7 +47,7 @@ TEST(PortChoice, takes_the_fastest_port_and_among_equals_that_with_the_address) 
     return names(*choose_ports(devices, {.devices = "", .address = gid_of_address(address)}));
   };
   EXPECT_EQ(chosen("10.2.0.1"), std::vector<std::string>{"storage:1"});
-  EXPECT_EQ(chosen("10.0.0.1"), std::vector<std::string>{"fast:1"});
+  EXPECT_EQ(chosen("10.0.0.1"), (std::vector<std::string>{"fast:1", "slow:1"}));
 }
 
 TEST(PortChoice, warns_of_a_faster_port_that_is_not_named) {

@@ -391,6 +391,28 @@ TEST_F(VerbsReadsOnFakes, nodes_that_are_switched_off_keep_no_other_from_connect
   EXPECT_TRUE(is_up_within(kBack, 60'000));
 }
 
+// Their lanes are tried for ever, and each attempt takes its full time.
+TEST_F(VerbsReadsOnFakes, lanes_that_keep_failing_hold_up_no_read_and_no_other_node) {
+  constexpr SourceNode kMute{3, 30};
+  FakeNode few{wire, {4, 40}, {.connecting_max = 1}};
+  RawPeer mute(kMute);
+  few.messages.know("mute:1", mute.messages);
+  few.messages.know("owner:1", owner.messages);
+  few.transport().connect(kMute, "mute:1");
+  const auto run = [&](int turns) {
+    for (int i = 0; i < turns; i++) {
+      turn();
+      few.turn(now_ns);
+    }
+  };
+  run(4200);  // both GIDs have failed, and the second round has begun
+  few.transport().post_check({1, {.node = kMute, .id = {}}});
+  few.transport().connect(kOwner, "owner:1");
+  run(100);
+  EXPECT_EQ(few.completions.done(), 1u);
+  EXPECT_EQ(few.path(), PathState::kUp);
+}
+
 TEST_F(VerbsReadsOnFakes, garbage_costs_the_connection_and_offers_are_limited) {
   FakeNode stranger(wire, {3, 30});
   const auto peer = reader.messages.dial("owner:1");

@@ -89,6 +89,14 @@ TEST_F(PeerChecks, shows_each_rail_and_fails_for_one_that_is_down) {
   EXPECT_THAT(findings("transport").at(0).says, HasSubstr("1 of 2 rails"));
 }
 
+TEST_F(PeerChecks, only_warns_of_a_spare_or_uncabled_rail_beside_one_that_works) {
+  add_rail("mlx5_1:1", false);
+  report_["rails"][0]["optional"] = true;
+  EXPECT_EQ(findings("rail").at(0).verdict, Verdict::kProblem);
+  add_rail("mlx5_0:1", true);
+  EXPECT_EQ(findings("rail").at(0).verdict, Verdict::kWarning);
+}
+
 TEST_F(PeerChecks, says_what_becomes_of_gets_when_no_rail_works) {
   add_rail("mlx5_0:1", false);
   EXPECT_THAT(findings("transport").at(0).says, HasSubstr("fall back"));

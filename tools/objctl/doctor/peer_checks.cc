@@ -138,14 +138,22 @@ Finding check_tcp_read(const Json& report) {
           kOpenDataPorts, path};
 }
 
-Finding check_rail(const Json& rail) {
+auto rails_up(const Json& report) {
+  const Json& rails = field(report, "rails");
+  return std::count_if(rails.begin(), rails.end(),
+                       [](const Json& rail) { return field(rail, "up") == true; });
+}
+
+Finding check_rail(const Json& rail, const Json& report) {
   const PathFigures path{"verbs", as_text(field(rail, "port")), as_count(field(rail, "latency_ns")),
                          as_count(field(rail, "bytes_per_s"))};
   const std::string peer_port = as_text(field(rail, "peer_port"));
   const std::string over =
       "verbs over " + path.port + (peer_port.empty() ? "" : " to ") + peer_port;
   if (!as_flag(field(rail, "up")).value_or(false)) {
-    return {"rail", Verdict::kProblem, over + ": " + as_text(field(rail, "failure")),
+    const bool is_harmless = field(rail, "optional") == true && rails_up(report) > 0;
+    return {"rail", is_harmless ? Verdict::kWarning : Verdict::kProblem,
+            over + ": " + as_text(field(rail, "failure")),
             "objctl doctor   # on both nodes; compare their `transport` and rdma_* settings", path};
   }
   return {"rail", Verdict::kOk,
@@ -160,8 +168,7 @@ Finding check_peer_transport(const Json& report, const Json& status) {
     return {"transport", Verdict::kOk, "gets copy from the peer's shared memory on this host", ""};
   }
   const Json& rails = field(report, "rails");
-  const auto up = std::count_if(rails.begin(), rails.end(),
-                                [](const Json& rail) { return field(rail, "up") == true; });
+  const auto up = rails_up(report);
   if (up > 0) {
     return {"transport", Verdict::kOk,
             fmt::format("gets use verbs, over {} of {} rails", up, rails.size()), ""};
@@ -203,7 +210,7 @@ std::vector<Finding> check_peer(const Json& report, const Json& status, const Js
   findings.push_back(check_tcp_read(report));
   // objd tests no other path to a node with its own id.
   if (field(report, "node") == field(status, "cluster", "node")) return findings;
-  for (const Json& rail : field(report, "rails")) findings.push_back(check_rail(rail));
+  for (const Json& rail : field(report, "rails")) findings.push_back(check_rail(rail, report));
   findings.push_back(check_peer_transport(report, status));
   if (!nodes.is_null()) findings.push_back(check_membership(report, status, nodes));
   return findings;
