@@ -30,8 +30,8 @@ Options end at _PROGRAM_. Give all ranks the same ones: on each host, the first 
 
 *--memory* _SIZE_ | _N_%
 	The arena on each host, as a size or as a share of the job's memory limit there. That limit is the least
-	of the host's memory, the control group's limit, what Slurm has granted, and half of the limit on the
-	address space. Default: 30%, and at most half of the free memory. A job without a limit gets at most
+	of the host's memory, the control group's limit, what Slurm has granted, *ulimit -m*, and half of
+	*ulimit -v*. Default: 30%, and at most half of the free memory. A job without a limit gets at most
 	1 GiB for each of its ranks on the host. objd allocates the whole arena when it starts.
 
 *--spill* _FOLDER_

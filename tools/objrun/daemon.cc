@@ -47,6 +47,7 @@ std::string last_errors(const std::string& log) {
   std::istringstream stream(log);
   for (std::string line; std::getline(stream, line);) {
     const bool is_routine = line.contains(" event=") && !line.contains(" error event=");
+    if (line.starts_with("Run with --help")) continue;  // objd's, not objrun's
     if (is_routine || line.contains("event=start_failed reason=") || line.empty()) continue;
     lines.push_back(line);
     if (lines.size() > kLogLinesShown) lines.pop_front();
@@ -122,7 +123,9 @@ std::optional<std::string> Daemon::reap() {
   const std::string how = WIFSIGNALED(status)
                               ? "was killed by signal " + std::to_string(WTERMSIG(status))
                               : "ended with status " + std::to_string(WEXITSTATUS(status));
-  return "objd " + how + last_errors(read_file(log_path_));
+  const bool is_misconfigured = WIFEXITED(status) && WEXITSTATUS(status) == 2;
+  return "objd " + (is_misconfigured ? "refuses a setting; objd.conf(5) lists them" : how) +
+         last_errors(read_file(log_path_));
 }
 
 void Daemon::stop(uint64_t deadline_ns) {

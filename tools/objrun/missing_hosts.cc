@@ -5,8 +5,6 @@
 #include <unistd.h>
 
 #include <algorithm>
-#include <cstdlib>
-#include <set>
 
 #include "base/clock.hh"
 #include "tools/objrun/channel.hh"
@@ -17,11 +15,16 @@ namespace {
 constexpr int32_t kPmixWaitMs = 8000;
 constexpr size_t kHostsShown = 32;
 
-// pmix_proc_t, as the PMIx standard fixes it. The library is loaded only for this error, so objrun
-// builds and runs without it.
+// pmix_proc_t and a pmix_value_t with a string, as the PMIx standard fixes them. The library is
+// loaded only for this error, so objrun builds and runs without it.
 struct PmixProcess {
   char job[256];
   uint32_t rank;
+};
+struct PmixValue {
+  static constexpr uint16_t kString = 3;
+  uint16_t type;
+  const char* string;
 };
 
 template <class Function>
@@ -29,49 +32,47 @@ Function* pmix_function(void* library, const char* name) {
   return reinterpret_cast<Function*>(::dlsym(library, name));
 }
 
-// Sends one message for each host: its name, then its ranks.
-void send_pmix_hosts(Channel& parent) {
+// The job's hosts, without those of `arrived_ranks`. The launcher may know a host by another name
+// than the host itself does, so both kinds of name come from it.
+std::vector<std::string> absent_by_pmix(const std::vector<std::string>& arrived_ranks) {
   void* const library = ::dlopen("libpmix.so.2", RTLD_NOW | RTLD_GLOBAL);
-  if (library == nullptr) return;
+  if (library == nullptr) return {};
   const auto init = pmix_function<int(PmixProcess*, void*, size_t)>(library, "PMIx_Init");
   const auto finalize = pmix_function<int(void*, size_t)>(library, "PMIx_Finalize");
   const auto nodes = pmix_function<int(const char*, char**)>(library, "PMIx_Resolve_nodes");
-  const auto peers = pmix_function<int(const char*, const char*, PmixProcess**, size_t*)>(
-      library, "PMIx_Resolve_peers");
-  PmixProcess self{};
-  if (!init || !finalize || !nodes || !peers || init(&self, nullptr, 0) != 0) return;
+  const auto get = pmix_function<int(const PmixProcess*, const char*, void*, size_t, PmixValue**)>(
+      library, "PMIx_Get");
+  PmixProcess process{};
+  if (!init || !finalize || !nodes || !get || init(&process, nullptr, 0) != 0) return {};
+  std::vector<std::string> absent;
   char* names = nullptr;
-  if (nodes(self.job, &names) == 0 && names != nullptr) {
-    for (const std::string& name : obj::split_list(names)) {
-      Message host{name};
-      PmixProcess* processes = nullptr;
-      size_t count = 0;
-      if (peers(name.c_str(), self.job, &processes, &count) != 0) count = 0;
-      for (size_t i = 0; i < count; i++) host.fields.push_back(std::to_string(processes[i].rank));
-      parent.send(host);
+  if (nodes(process.job, &names) == 0 && names != nullptr) absent = obj::split_list(names);
+  for (const std::string& rank : arrived_ranks) {
+    process.rank = static_cast<uint32_t>(obj::parse_count(rank).value_or(0));
+    PmixValue* host = nullptr;
+    if (get(&process, "pmix.hname", nullptr, 0, &host) != 0 || host->type != PmixValue::kString) {
+      absent.clear();
+      break;
     }
+    std::erase(absent, host->string);
   }
   finalize(nullptr, 0);
+  return absent;
 }
 
 // In a child, since the library may hang or crash on a server of another version.
-std::vector<ExpectedHost> ask_pmix() {
+std::vector<std::string> ask_pmix(const std::vector<std::string>& arrived_ranks) {
   int pair[2];
   if (::socketpair(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0, pair) != 0) return {};
   Channel child{obj::UniqueFd(pair[0])};
   const pid_t wrapper = ::getpid();
   if (Channel parent{obj::UniqueFd(pair[1])}; ::fork() == 0) {
     die_with(wrapper);
-    send_pmix_hosts(parent);
+    parent.send({"absent", absent_by_pmix(arrived_ranks)});
     ::_exit(0);
   }
-  std::vector<ExpectedHost> hosts;
-  const uint64_t deadline_ns = obj::deadline_after_ms(obj::monotonic_ns(), kPmixWaitMs);
-  while (const auto host = child.receive(deadline_ns)) {
-    hosts.push_back({host->verb});
-    for (size_t i = 0; i < host->fields.size(); i++) hosts.back().ranks.push_back(host->number(i));
-  }
-  return hosts;
+  const auto answer = child.receive(obj::deadline_after_ms(obj::monotonic_ns(), kPmixWaitMs));
+  return answer ? answer->fields : std::vector<std::string>{};
 }
 
 std::string host_names(const std::vector<std::string>& names) {
@@ -85,30 +86,21 @@ std::string host_names(const std::vector<std::string>& names) {
 
 }  // namespace
 
-std::vector<ExpectedHost> expected_hosts(const Launch& launch) {
-  std::vector<ExpectedHost> hosts;
-  for (const auto& name : launch.options.hosts.empty() ? launch.job.hosts : launch.options.hosts) {
-    hosts.push_back({name});
+std::vector<std::string> absent_hosts(const Launch& launch, const Message& missing) {
+  auto hosts = launch.options.hosts.empty() ? launch.job.hosts : launch.options.hosts;
+  if (hosts.empty() && launch.job.launcher == LauncherKind::kOpenMpi) {
+    return ask_pmix(obj::split_list(missing.field(2)));
   }
-  return hosts.empty() && launch.job.launcher == LauncherKind::kOpenMpi ? ask_pmix() : hosts;
+  const std::vector<std::string> arrived = obj::split_list(missing.field(1));
+  std::erase_if(hosts, [&](const std::string& host) {
+    return std::ranges::count(arrived, short_host_name(host)) > 0;
+  });
+  return hosts;
 }
 
-std::string describe_missing(const Message& missing, const std::vector<ExpectedHost>& expected,
+std::string describe_missing(const Message& missing, const std::vector<std::string>& absent,
                              uint32_t timeout_s) {
   const std::vector<std::string> arrived = obj::split_list(missing.field(1));
-  const std::vector<std::string> ranks = obj::split_list(missing.field(2));
-  const std::set<std::string> arrived_ranks(ranks.begin(), ranks.end());
-  const auto has_arrived = [&](uint32_t rank) {
-    return arrived_ranks.contains(std::to_string(rank));
-  };
-  std::vector<std::string> absent;
-  for (const ExpectedHost& host : expected) {
-    // A launcher may know a host by another name than the host itself, so ranks count first.
-    const bool is_here = host.ranks.empty()
-                             ? std::ranges::count(arrived, short_host_name(host.name)) > 0
-                             : std::ranges::any_of(host.ranks, has_arrived);
-    if (!is_here) absent.push_back(host.name);
-  }
   std::string text = absent.empty() ? "the hosts of " + missing.field(0) + " of the job's ranks"
                                     : host_names(absent);
   text += " did not arrive within " + std::to_string(timeout_s) + " s; only " +

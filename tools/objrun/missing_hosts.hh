@@ -11,17 +11,13 @@
 
 namespace objrun {
 
-struct ExpectedHost {
-  std::string name;
-  std::vector<uint32_t> ranks = {};  // empty if they are unknown
-};
+// The hosts that --hosts, Slurm's variables or Open MPI's PMIx server list, and that the
+// coordinator's message `missing` does not. Empty if there is no list. A rank can talk to that
+// server only once, so the program must not be started after this call.
+std::vector<std::string> absent_hosts(const Launch& launch, const Message& missing);
 
-// The job's hosts according to --hosts, Slurm's variables or Open MPI's PMIx server. A rank can
-// talk to that server only once, so the program must not be started after this call.
-std::vector<ExpectedHost> expected_hosts(const Launch& launch);
-
-// `missing`: the coordinator's message, followed by a failed attempt to reach a host, if any. Pure.
-std::string describe_missing(const Message& missing, const std::vector<ExpectedHost>& expected,
+// `missing` may have a further field: this host's failed attempt to reach another. Pure.
+std::string describe_missing(const Message& missing, const std::vector<std::string>& absent,
                              uint32_t timeout_s);
 
 }  // namespace objrun

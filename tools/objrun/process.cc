@@ -126,6 +126,7 @@ void die_with(pid_t parent) {
 
 void execute(const std::vector<std::string>& command) {
   std::vector<char*> arguments;
+  arguments.reserve(command.size() + 1);
   for (const std::string& word : command) arguments.push_back(const_cast<char*>(word.c_str()));
   arguments.push_back(nullptr);
   ::execvp(command.front().c_str(), arguments.data());

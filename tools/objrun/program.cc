@@ -106,6 +106,7 @@ void Program::send(int signal) const {
 }
 
 bool Program::was_sent_to_group(int signal) {
+  if (witness_.get() < 0) return false;
   bool has_it = false;
   pollfd answer{witness_.get(), POLLIN, 0};
   if (::send(answer.fd, &signal, sizeof signal, MSG_NOSIGNAL) < 0 ||

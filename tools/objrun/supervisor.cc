@@ -38,6 +38,10 @@ MemoryFacts gather_memory_facts() {
   if (const uint64_t granted = granted_memory_bytes(current_environment()); granted != 0) {
     facts.limit_bytes = std::min(facts.limit_bytes, granted);
   }
+  // Linux does not enforce this limit, but it is the only place where srun states a step's memory.
+  if (rlimit limit{}; ::getrlimit(RLIMIT_RSS, &limit) == 0) {
+    facts.limit_bytes = std::min<uint64_t>(facts.limit_bytes, limit.rlim_cur);
+  }
   // Some schedulers limit the address space instead, and each process maps the arena twice.
   if (rlimit limit{}; ::getrlimit(RLIMIT_AS, &limit) == 0) {
     facts.limit_bytes = std::min<uint64_t>(facts.limit_bytes, limit.rlim_cur / 2);

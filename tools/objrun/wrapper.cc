@@ -76,7 +76,7 @@ Outcome<std::string> ask_for_store(const Launch& launch, Channel& supervisor,
     if (answer->verb != "fail" && answer->verb != "missing") continue;
     // Printed while the connection is open: the host's other ranks exit when it closes.
     if (answer->verb == "missing") {
-      complain(describe_missing(*answer, expected_hosts(launch), launch.options.timeout_s));
+      complain(describe_missing(*answer, absent_hosts(launch, *answer), launch.options.timeout_s));
     } else if (!answer->fields.empty()) {
       complain(answer->field(0));
     }
