@@ -27,6 +27,9 @@ build_packages=(
   bash-completion     # says where completions are installed
 )
 
+# For examples/mpi, the tests of objrun, and the MPI job of ci/demo.
+mpi_packages=(openmpi-bin libopenmpi-dev)
+
 # To build and run the tests and benchmarks as well.
 test_packages=(
   libgtest-dev libgmock-dev libbenchmark-dev
@@ -37,7 +40,7 @@ test_packages=(
   ccache              # what one clone has compiled serves the next
   git                 # which files are the project's
   systemd procps      # systemd-analyze, which checks the units; kill, which they call
-  openmpi-bin libopenmpi-dev  # the launcher of objrun's tests; the examples in examples/mpi
+  "${mpi_packages[@]}"
   prometheus          # scrapes objctl metrics; promtool checks the alert rules
   ucx-utils           # ucx_perftest, the yardstick of the fabric's figures
   iproute2 util-linux # ip, unshare and setpriv, for tests that need other networks, users or file systems
@@ -57,3 +60,6 @@ guest_packages=(
 # Only for long tiers: to build the User-Mode Linux kernel; Clang's sanitizers and libFuzzer.
 uml_packages=(linux-source-6.1 make bc flex bison xz-utils patch)
 sanitizer_packages=(libclang-rt-19-dev)
+
+# Only for the tier slurm: the other launchers that objrun works under.
+slurm_packages=(slurmctld slurmd slurm-client munge mpich)

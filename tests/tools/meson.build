@@ -2,6 +2,7 @@
 subdir('daemon')
 subdir('objbench')
 subdir('objctl')
+subdir('objrun')
 
 python = find_program('python3')
 man_pages = meson.project_source_root() / 'docs' / 'man'

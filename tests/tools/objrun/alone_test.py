@@ -1,0 +1,187 @@
+# SPDX-License-Identifier: Apache-2.0
+"""objrun without a launcher: the program behaves as if it had been started directly."""
+import json
+import os
+import pathlib
+import pty
+import select
+import signal
+import subprocess
+import sys
+
+import jobs
+from jobs import SMALL, wait_until
+
+# Counts real-time signals, which the kernel queues and never merges.
+COUNTER = """import signal, pathlib
+wanted = {signal.SIGRTMIN, signal.SIGRTMIN + 1}
+signal.pthread_sigmask(signal.SIG_BLOCK, wanted)
+pathlib.Path("ready").touch()
+count = 0
+while signal.sigwait(wanted) == signal.SIGRTMIN:
+    count += 1
+print("count", count)
+"""
+
+
+class Alone(jobs.JobTest):
+    def status(self, options):
+        return json.loads(self.run_job(f"objrun {options} objctl status --json"))
+
+    def waiting_job(self, options=""):
+        job = self.start(f"objrun {SMALL} {options} {self.script('touch ready; await go')}")
+        self.await_files("ready")
+        return job
+
+    def test_input_output_and_status_pass_through(self):
+        script = self.script('put a "$(cat)"; get a; echo "$1"; exit 7')
+        job = self.start(f"objrun {SMALL} {script} --memory", stdin=subprocess.PIPE)
+        self.assertEqual(self.finish(job, 7, "typed"), "typed\n--memory\n")
+        self.expect_clean_now()
+
+    def test_descriptors_and_signal_state_are_inherited_unchanged(self):
+        (self.folder / "show").write_text(
+            "ls /proc/$$/fd; exec grep -E 'Sig(Blk|Ign)' /proc/self/status")
+        setup = "env --ignore-signal=HUP --ignore-signal=CHLD --block-signal=USR1"
+        for command in ("bash show <&- 7< show", "grep -E 'Sig(Blk|Ign)' /proc/self/status"):
+            self.assertEqual(self.run_job(f"{setup} objrun {SMALL} {command}"),
+                             self.run_job(f"{setup} {command}"))
+
+    def test_death_by_a_signal_is_passed_on(self):
+        for name in ("SEGV", "KILL"):
+            self.run_job(f"objrun {SMALL} sh -c 'ulimit -c 0; kill -{name} $$'",
+                         -signal.Signals["SIG" + name])
+        self.expect_clean_now()
+
+    def test_each_signal_arrives_once(self):
+        (self.folder / "counter.py").write_text(COUNTER)
+        job = self.start(f"objrun {SMALL} {sys.executable} counter.py")
+        self.await_files("ready")
+        wait_until(lambda: self.pids("signal-witness"))
+        os.killpg(job.pid, signal.SIGRTMIN)
+        os.kill(job.pid, signal.SIGRTMIN)
+        os.kill(job.pid, signal.SIGRTMIN + 1)
+        self.assertEqual(self.finish(job), "count 2\n")
+
+    def test_a_terminal_reads_stops_and_interrupts(self):
+        pid, terminal = pty.fork()
+        if pid == 0:
+            os.chdir(self.folder)
+            os.execvpe("bash", ["bash", "--norc", "--noediting", "-i"], self.env)
+        self.addCleanup(os.waitpid, pid, 0)
+        self.addCleanup(os.close, terminal)
+
+        def type_and_expect(typed, expected):
+            os.write(terminal, typed.encode())
+            shown = b""
+            while expected.encode() not in shown:
+                self.assertTrue(select.select([terminal], [], [], jobs.DEADLINE_S)[0], shown)
+                shown += os.read(terminal, 4096)
+
+        type_and_expect(f"objrun {SMALL} sed s/in/out/\nin1\n", "out1")
+        type_and_expect("\x1a", "Stopped")
+        type_and_expect("fg; echo status $?\nin2\n", "out2")
+        os.write(terminal, b"\x03")
+        self.await_clean()
+        type_and_expect("echo status $?\n", "status 130")
+
+    def test_killing_objrun_ends_the_program_and_the_daemon(self):
+        self.waiting_job("--spill spill").kill()
+        wait_until(lambda: not self.pids())
+        self.assertEqual(self.leftovers(), [])
+
+    def test_the_program_outlives_a_killed_supervisor_or_daemon(self):
+        for victim, message in (("objrun-host", "supervisor has ended"),
+                                ("objd", "objd was killed by signal 9")):
+            job = self.waiting_job("--spill spill")
+            self.kill(victim)
+            self.assertIn(message, job.stdout.readline())
+            wait_until(lambda: not self.pids("objd"))
+            self.touch("go")
+            self.finish(job)
+            self.expect_clean_now()
+            for name in ("ready", "go"):
+                (self.folder / name).unlink()
+
+    def test_the_next_job_removes_what_a_killed_one_left(self):
+        self.waiting_job("--spill spill")
+        self.kill(None, signal.SIGSTOP)
+        self.kill(None)
+        self.await_no_processes()
+        self.assertTrue(self.leftovers())
+        self.run_job(f"objrun {SMALL} --spill spill true")
+        self.expect_clean_now()
+
+    def test_a_long_tmpdir_does_not_break_the_socket(self):
+        self.env["TMPDIR"] = str(self.folder / ("long" * 30))
+        self.assertEqual(self.run_job(f"objrun {SMALL} {self.script('put a b; get a')}"), "b\n")
+
+    def test_the_arena_respects_the_jobs_limit(self):
+        limited = self.run_job("sh -c 'ulimit -m 204800; objrun objctl status --json'")
+        self.assertEqual(json.loads(limited)["arena"]["capacity_bytes"], 60 << 20)
+        self.env["SLURM_MEM_PER_NODE"] = "100"
+        self.assertEqual(self.status("")["arena"]["capacity_bytes"], 30 << 20)
+        self.assertIn("does not fit into the 100 MiB", self.run_job("objrun --memory 1G true", 125))
+
+    def test_errors_name_their_cause(self):
+        self.touch("plain")
+        for command, status, message in (
+                (f"{SMALL} ./none", 127, "cannot run './none'"),
+                (f"{SMALL} ./plain", 126, "Permission denied"),
+                (f"{SMALL} --set huge_pages=x true", 125, "huge_pages = 'x'"),
+                (f"{SMALL} --set pol_us=1 true", 125, "--poll-us"),
+                (f"{SMALL} --spill plain/x true", 125, "cannot create plain/x"),
+                ("--job a --interface none0 true", 125, "none0 matches none of"),
+                ("--join a --timeout 1 true", 125, "no job named 'a'")):
+            self.assertIn(message, self.run_job(f"objrun {command}", status))
+        self.await_clean()
+
+    def test_objd_is_found_on_path_if_not_beside_objrun(self):
+        self.run_job(f"cp {jobs.BUILD}/tools/objrun/objrun .")
+        self.env.update(LD_LIBRARY_PATH=f"{jobs.BUILD}/client", PATH=str(self.folder))
+        self.assertIn("there is no objd", self.run_job(f"./objrun {SMALL} /bin/true", 125))
+        self.env["PATH"] = f"{jobs.BUILD}/tools/objd"
+        self.run_job(f"./objrun {SMALL} /bin/true")
+
+    def test_attach_uses_a_running_daemon(self):
+        self.env["OBJD_SOCKET"] = str(self.folder / "socket")
+        self.assertIn(self.env["OBJD_SOCKET"], self.run_job("objrun --attach true", 125))
+        daemon = self.start(
+            f"{jobs.BUILD}/tools/objd/objd --config /dev/null --object-store-memory 16M")
+        next(line for line in daemon.stdout if "event=ready" in line)
+        self.run_job(f"objrun --attach {self.script('put a kept')}")
+        self.assertEqual(self.run_job(f"objrun --attach {self.script('get a')}"), "kept\n")
+
+    def test_a_guest_keeps_the_store_after_the_job(self):
+        guest = self.start(f"objrun --join a {self.script('touch joined; await later; get a')}")
+        self.run_job(
+            f"objrun {SMALL} --job a --interface lo {self.script('put a kept; await joined')}")
+        self.touch("later")
+        self.assertEqual(self.finish(guest), "kept\n")
+        self.expect_clean_now()
+
+    def test_a_name_in_use_is_refused(self):
+        self.waiting_job("--job a --interface lo")
+        self.assertIn("already runs",
+                      self.run_job(f"objrun {SMALL} --job a --interface lo true", 125))
+
+    def test_the_secret_is_fresh_and_private(self):
+        secrets = set()
+        for name in ("a", "b"):
+            self.waiting_job(f"--job {name} --interface lo --set log_level=debug")
+            (self.folder / "ready").unlink()
+        for path in self.folder.glob("objrun-*/secret"):
+            secrets.add(path.read_bytes())
+        self.assertEqual([len(secret) for secret in secrets], [64, 64])
+        shown = [pathlib.Path(f"/proc/{pid}/{name}") for pid in self.pids("objd", "objrun",
+                                                                          "objrun-host")
+                 for name in ("cmdline", "environ")]
+        for path in [*shown, *self.folder.glob("objrun-*/objd.log")]:
+            self.assertFalse(any(secret in path.read_bytes() for secret in secrets), path)
+        for path in self.leftovers():
+            self.assertEqual(
+                (path.parent.stat().st_mode | path.stat().st_mode * path.match("secret")) & 0o77, 0)
+
+
+if __name__ == "__main__":
+    jobs.main()

@@ -1,0 +1,83 @@
+// SPDX-License-Identifier: Apache-2.0
+// The coordinator of a job with two hosts of two ranks each, driven by messages.
+#include "tools/objrun/coordinator.hh"
+
+#include <gtest/gtest.h>
+
+namespace objrun::coordinator_test {
+
+using Deliveries = std::vector<Delivery>;
+
+class CoordinatorTest : public testing::Test {
+ protected:
+  Deliveries tell(PeerId peer, const Message& message) {
+    EXPECT_TRUE(coordinator_.on_message(peer, message));
+    return coordinator_.take_deliveries();
+  }
+  void arrive() {
+    tell(1, {"hello", {"token", "a", "0", "2"}});
+    tell(2, {"hello", {"token", "b", "3", "2"}});
+  }
+  void form() {
+    arrive();
+    tell(1, {"ready", {"a:1"}});
+    tell(2, {"ready"});
+  }
+
+  Coordinator coordinator_{{4, "token", 100, 200}};
+};
+
+TEST_F(CoordinatorTest, starts_the_directory_first_and_the_ranks_last) {
+  arrive();
+  EXPECT_EQ(tell(1, {"ready", {"a:1"}}), (Deliveries{{2, {"start", {"2", "a:1"}}}}));
+  EXPECT_EQ(tell(2, {"ready"}), (Deliveries{{1, {"go"}}, {2, {"go"}}}));
+}
+
+TEST_F(CoordinatorTest, stops_only_when_all_hosts_are_idle_at_once) {
+  form();
+  EXPECT_EQ(tell(1, {"idle"}), (Deliveries{{1, {"wait"}}}));
+  EXPECT_EQ(tell(1, {"busy"}), (Deliveries{{1, {"go"}}}));
+  EXPECT_EQ(tell(2, {"idle"}), (Deliveries{{2, {"wait"}}}));
+  EXPECT_EQ(tell(1, {"idle"}), (Deliveries{{1, {"stop"}}, {2, {"stop"}}}));
+}
+
+TEST_F(CoordinatorTest, takes_a_lost_host_for_ended) {
+  form();
+  tell(1, {"idle"});
+  coordinator_.on_closed(2);
+  EXPECT_EQ(coordinator_.take_deliveries(), (Deliveries{{1, {"stop"}}}));
+}
+
+TEST_F(CoordinatorTest, reports_who_arrived_at_the_deadline) {
+  tell(1, {"hello", {"token", "a", "1", "2"}});
+  coordinator_.on_time(99);
+  EXPECT_EQ(coordinator_.take_deliveries(), Deliveries{});
+  coordinator_.on_time(100);
+  EXPECT_EQ(coordinator_.take_deliveries(), (Deliveries{{1, {"missing", {"2", "a", "1"}}}}));
+}
+
+TEST_F(CoordinatorTest, gives_daemons_longer_and_names_the_slow_one) {
+  arrive();
+  tell(1, {"ready", {"a:1"}});
+  coordinator_.on_time(199);
+  EXPECT_EQ(coordinator_.phase(), Coordinator::Phase::kForming);
+  coordinator_.on_time(200);
+  EXPECT_TRUE(coordinator_.take_deliveries().at(0).message.field(0).contains("in time on b;"));
+}
+
+TEST_F(CoordinatorTest, ignores_a_wrong_token) {
+  EXPECT_FALSE(coordinator_.on_message(1, {"hello", {"other", "a", "0", "2"}}));
+  EXPECT_FALSE(coordinator_.on_message(1, {"fail"}));
+  coordinator_.on_closed(1);
+  EXPECT_EQ(coordinator_.phase(), Coordinator::Phase::kForming);
+}
+
+TEST_F(CoordinatorTest, survives_a_guest_that_fails) {
+  form();
+  tell(3, {"hello", {"token", "c", "0", "0"}});
+  EXPECT_EQ(tell(3, {"fail", {"no memory"}}), Deliveries{});
+  coordinator_.on_closed(3);
+  EXPECT_EQ(coordinator_.phase(), Coordinator::Phase::kRunning);
+}
+
+}  // namespace objrun::coordinator_test

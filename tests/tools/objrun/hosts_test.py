@@ -1,0 +1,97 @@
+# SPDX-License-Identifier: Apache-2.0
+"""objrun and the examples under Open MPI's mpirun, on hosts that are namespaces of this test."""
+import os
+import signal
+
+import jobs
+from jobs import EXAMPLES, SMALL, wait_until
+
+
+class OpenMpi(jobs.SeveralHosts, jobs.JobTest):
+    launch = "mpirun --host host1:2,host2:2 -n 4"
+    lingers = False
+    hosts_option = ""
+
+    def setUp(self):
+        super().setUp()
+        self.env.update(OMPI_MCA_plm_rsh_agent="/run/bin/on", OMPI_MCA_plm_rsh_no_tree_spawn="1",
+                        OMPI_MCA_oob_tcp_if_include="10.1.0.0/16", OMPI_MCA_btl="self,tcp",
+                        OMPI_MCA_btl_tcp_if_include="10.1.0.0/16", OMPI_MCA_rtc="^hwloc")
+
+    def test_the_broadcast_reaches_three_hosts(self):
+        output = self.run_job(
+            f"mpirun --host host1:2,host2,host3 -n 4 objrun {SMALL} {EXAMPLES}/broadcast 8")
+        self.assertIn("4 of 4 ranks", output)
+        self.expect_clean_now()
+
+    def test_the_shuffle_is_twice_as_large_as_all_memory(self):
+        output = self.run_job(f"{self.launch} objrun {SMALL} --spill spill {EXAMPLES}/shuffle 4")
+        self.assertIn("64 of 64 blocks", output)
+        self.expect_clean_now()
+
+    def test_the_analysis_joins_from_a_host_outside_the_job(self):
+        analysis = self.start(f"on host3 objrun {SMALL} --join heat {EXAMPLES}/analysis")
+        simulation = self.start(f"{self.launch} objrun {SMALL} --job heat {EXAMPLES}/simulation")
+        self.assertIn("20 of 20 steps of 4 ranks", self.finish(analysis))
+        self.assertIn("confirmed 20 of 20", self.finish(simulation))
+        self.await_clean()
+
+    def test_hosts_that_share_no_folder_name_each_other(self):
+        script = self.script(f'exec objrun {SMALL} --timeout 2 --rendezvous "$(hostname)" true')
+        output = self.run_job(f"{self.launch} {script}", 125)
+        self.assertRegex(
+            output, r"host host(\d) did not arrive within 2 s; only host host(?!\1)")
+        self.assertIn("--rendezvous", output)
+        self.await_clean()
+
+    def test_a_network_that_leads_nowhere_is_named(self):
+        # The host that comes second knows why. It waits less, so that it is the one to report.
+        script = self.script(f"""timeout=60
+            if [ $rank -ge 2 ]; then await listens; timeout=1; fi
+            exec objrun {SMALL} --timeout $timeout --interface 172.17.0.0/16 true""")
+        job = self.start(f"{self.launch} {script}")
+        wait_until(lambda: self.pids("objd"))
+        self.touch("listens")
+        self.assertRegex(self.finish(job, 125),
+                         r"cannot reach host host1 at 172.17.0.1 .*--interface")
+        self.await_clean()
+
+    def test_a_daemon_that_cannot_start_fails_all_hosts(self):
+        script = self.script(f"""mkdir -p host1
+            exec objrun {SMALL} --set "spill_directory=$PWD/$(hostname)" touch ran""")
+        self.assertRegex(self.run_job(f"{self.launch} {script}", 125),
+                         r"host host2: objd ended.*\n.*spill directory")
+        self.assertFalse((self.folder / "ran").exists())
+        self.await_clean()
+
+    def test_a_stale_entry_is_passed_over(self):
+        def rank(number):
+            return self.start(f"on host{number + 1} env OMPI_COMM_WORLD_RANK={number} "
+                              "OMPI_COMM_WORLD_SIZE=2 OMPI_COMM_WORLD_LOCAL_SIZE=1 "
+                              f"PMIX_NAMESPACE=same objrun {SMALL} {script}")
+
+        script = self.script("put r$rank x; get r0; get r1")
+        rank(0)
+        wait_until(lambda: self.pids("objd"))
+        for number in (signal.SIGSTOP, signal.SIGKILL):
+            self.kill(None, number)
+        self.await_no_processes()
+        self.assertTrue(list(self.folder.glob(".cache/objrun-*/*")))
+        for job in (rank(1), rank(0)):
+            self.assertEqual(self.finish(job), "x\nx\n")
+        self.expect_clean_now()
+
+    def test_the_job_ends_after_either_hosts_supervisor_is_killed(self):
+        for victim in (0, 1):
+            script = self.script(f"touch ready{victim}$rank; await go{victim}")
+            job = self.start(f"{self.launch} objrun {SMALL} {script}")
+            self.await_files(*(f"ready{victim}{rank}" for rank in range(4)))
+            os.kill(sorted(self.pids("objrun-host"))[victim], signal.SIGKILL)
+            wait_until(lambda: len(self.pids("objd")) == 1)
+            self.touch(f"go{victim}")
+            self.finish(job)
+            self.await_clean()
+
+
+if __name__ == "__main__":
+    jobs.main(needs=["mpirun"], needs_hosts=True)

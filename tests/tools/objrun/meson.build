@@ -1,0 +1,16 @@
+# SPDX-License-Identifier: Apache-2.0
+gtest_programs += {
+  'folder': 'tools/objrun',
+  'tests': ['coordinator', 'daemon_plan', 'host_state', 'job', 'network', 'options', 'rendezvous'],
+  'dependencies': declare_dependency(link_with: objrun_lib, dependencies: objrun_deps),
+  'options': {'suite': 'unit'},
+}
+
+# MPI is not sanitized, and the guide's programs could not link a libobj that is.
+if not is_sanitized
+  foreach name : ['alone', 'mpirun', 'hosts', 'guide']
+    test('tools/objrun/' + name, find_program('python3'),
+      args: ['-B', files(name + '_test.py'), meson.project_build_root()],
+      depends: [objrun, objd, objctl, mpi_examples], suite: 'tools', timeout: 400)
+  endforeach
+endif
