@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-# ci/demo_steps.sh -- the output of ci/demo and its two parts that use RDMA. Sourced by ci/demo.
+# ci/demo_steps.sh -- the output of ci/demo, and its parts that use RDMA or MPI. Sourced by ci/demo.
 # The caller is in the project's root, has the programs in PATH, and sets $scratch to a temporary directory.
 # shellcheck shell=bash disable=SC2154
 # shellcheck source=ci/private_objd.sh
@@ -77,6 +77,21 @@ several_nodes() {
   note "Deleted on one node, it is gone on all:"
   show objctl --socket node2/objd.sock rm name:part.bin
   show objctl --socket node3/objd.sock where name:part.bin || true
+}
+
+# mpi_job BUILD ARGUMENT...: runs objrun with these arguments as four ranks. The programs of examples/mpi
+# are in its working directory.
+mpi_job() {
+  local build=$1 name
+  shift
+  for name in broadcast shuffle; do
+    [ -e "$scratch/$name" ] || mpicc -O2 "examples/mpi/$name.c" -o "$scratch/$name" -Iclient/include \
+      -L"$build/client" -Wl,-rpath,"$build/client" -lobj
+  done
+  # Any user, any number of cores, and no network.
+  OMPI_ALLOW_RUN_AS_ROOT=1 OMPI_ALLOW_RUN_AS_ROOT_CONFIRM=1 OMPI_MCA_rmaps_base_oversubscribe=1 \
+    OMPI_MCA_oob_tcp_if_include=lo OMPI_MCA_pml=ob1 OMPI_MCA_btl=self,vader \
+    OMPI_MCA_btl_vader_single_copy_mechanism=none show mpirun -n 4 objrun "$@" < /dev/null
 }
 
 # stop_guest: switches off the guest of rdma_in_guest, if one runs.
