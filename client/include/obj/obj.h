@@ -264,7 +264,8 @@ int obj_contains(struct obj_client *client, const struct obj_id *id, int *presen
  *
  * Both are also written if fewer than `wanted` came: that is OBJ_ETIMEOUT, or what obj_get() would
  * return for the first that cannot be had. A duplicate id counts once for each time it is named.
- * OBJ_ELIMIT if more of them are missing than requests_max less 4, which are kept for puts.
+ * The list may have any length. If more are missing than requests_max less 4, objd watches a part
+ * of them at a time, and an object is noticed later: see libobj(3).
  */
 int obj_wait(struct obj_client *client, const struct obj_id *ids, size_t count, size_t wanted,
 	     int32_t timeout_ms, uint8_t *ready, size_t *ready_count);
@@ -411,6 +412,18 @@ int obj_locate(struct obj_client *client, const struct obj_id *id, char *text, s
  */
 int obj_record_url(struct obj_client *client, const struct obj_id *id, char *text, size_t capacity,
 		   size_t *needed_bytes);
+
+/*
+ * obj_test_peer() -- have objd test its path to another node: messages, a short read over TCP, and
+ * each RDMA rail. The result is JSON text like obj_status()'s; libobj(3) lists the fields.
+ *
+ *   address  the other node's `listen`, as numeric HOST:PORT; the node need not have joined
+ *
+ * Returns 0 also when a step of the test fails. Each call runs a new test, so pass a buffer of
+ * 64 KiB at once. A good path takes about a second, a broken one up to 21 s and 3 s a rail.
+ */
+int obj_test_peer(struct obj_client *client, const char *address, char *text, size_t capacity,
+		  size_t *needed_bytes);
 
 /* ---- non-blocking calls, in MPI's shape ------------------------------------------------------ */
 

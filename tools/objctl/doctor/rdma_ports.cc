@@ -3,7 +3,10 @@
 
 #include <fmt/format.h>
 
+#include <utility>
+
 #include "fabric/verbs/device_list.hh"
+#include "fabric/verbs/locked_memory.hh"
 #include "fabric/verbs/port_choice.hh"
 
 namespace objctl {
@@ -14,8 +17,17 @@ using obj::verbs::GidEntry;
 using obj::verbs::PortInfo;
 
 std::string link_of(const PortInfo& port) {
-  return fmt::format("{}, {:g} Gbit/s, MTU {}", port.is_ethernet ? "RoCE" : "InfiniBand",
-                     static_cast<double>(port.bits_per_s) / 1e9, port.mtu_bytes);
+  std::string text =
+      fmt::format("{}, {:g} Gbit/s, MTU {}", port.is_ethernet ? "RoCE" : "InfiniBand",
+                  static_cast<double>(port.bits_per_s) / 1e9, port.mtu_bytes);
+  if (port.traffic_class) text += fmt::format(", traffic class {}", *port.traffic_class);
+  const char* label = ", partitions";
+  for (const uint16_t pkey : port.pkeys) {
+    if ((pkey & 0x7fff) == 0) continue;
+    text += fmt::format("{} {}{}", std::exchange(label, ""), obj::verbs::pkey_text(pkey),
+                        (pkey & 0x8000) == 0 ? " (limited member)" : "");
+  }
+  return text;
 }
 
 RdmaPort port_of(const DeviceInfo& device, const PortInfo& port) {
@@ -33,6 +45,10 @@ RdmaPort port_of(const DeviceInfo& device, const PortInfo& port) {
 }
 
 }  // namespace
+
+bool may_lock_all(const std::string& process) {
+  return obj::verbs::LockedMemory::read(process).is_unlimited;
+}
 
 std::vector<RdmaPort> rdma_ports() {
   std::vector<RdmaPort> ports;

@@ -45,7 +45,9 @@ Outcome<Session> Session::open(const GlobalOptions& options, Access access, size
   how.flags = access == Access::kRead ? OBJ_READ_ONLY : 0;
   how.pins_max = kPinsMax;
   const size_t operations = std::clamp(operations_max, kOperationsMin, kOperationsMax);
-  how.requests_max = static_cast<uint32_t>(std::bit_ceil(operations));
+  if (operations_max != kDaemonDefault) {
+    how.requests_max = static_cast<uint32_t>(std::bit_ceil(operations));
+  }
   how.timeout_ms = hello_timeout_ms(options);
   how.name = "objctl";
   obj_client* client = nullptr;
@@ -70,6 +72,12 @@ Outcome<std::string> Session::locate(const obj_id& id, const std::string& what) 
 Outcome<std::string> Session::record_url(const obj_id& id, const std::string& what) const {
   return whole_text(what, [&](char* text, size_t capacity, size_t* needed_bytes) {
     return obj_record_url(get(), &id, text, capacity, needed_bytes);
+  });
+}
+
+Outcome<std::string> Session::test_peer(const std::string& address, const std::string& what) const {
+  return whole_text(what, [&](char* text, size_t capacity, size_t* needed_bytes) {
+    return obj_test_peer(get(), address.c_str(), text, capacity, needed_bytes);
   });
 }
 

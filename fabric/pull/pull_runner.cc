@@ -1,0 +1,288 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "fabric/pull/pull_runner.hh"
+
+#include <algorithm>
+#include <variant>
+
+#include "base/check.hh"
+
+namespace obj {
+
+namespace {
+
+template <class... Handlers>
+struct Overloaded : Handlers... {
+  using Handlers::operator()...;
+};
+
+const char* what_it_waits_for(const Pull& pull) {
+  switch (pull.state()) {
+    case Pull::State::kWaiting: return pull.has_live_source() ? "memory" : "source";
+    case Pull::State::kReading: return pull.has_live_source() ? "bytes" : "source";
+    case Pull::State::kDraining: return "drain";
+    case Pull::State::kSealed:
+    case Pull::State::kFailed:
+    case Pull::State::kCancelled: break;
+  }
+  return "check";
+}
+
+}  // namespace
+
+PullRunner::~PullRunner() {
+  running_.for_each([this](RunningPull& running) {
+    for (auto& flow : running.flows) scheduler_.withdraw(*flow);
+  });
+}
+
+// ---- answers ------------------------------------------------------------------------------------
+
+RunningPull& PullRunner::running(PullKey key) const {
+  RunningPull* const found = running_.find(key);
+  OBJ_CHECK(found != nullptr);
+  return *found;
+}
+
+// Null if the pull has ended meanwhile: its Release is on its way to the driver.
+RunningPull* PullRunner::waiting(PullKey key) const {
+  RunningPull* const found = running_.find(key);
+  return found != nullptr && found->pull.state() == Pull::State::kWaiting ? found : nullptr;
+}
+
+void PullRunner::on_granted(PullKey key, uint64_t destination_offset, uint64_t now_ns) {
+  RunningPull* const granted = waiting(key);
+  if (granted == nullptr) return;
+  granted->destination_offset = destination_offset;
+  granted->pull.on_granted(now_ns, pull_actions_);
+  after_event(*granted, now_ns);
+}
+
+void PullRunner::on_refused(PullKey key, const Error& error, uint64_t now_ns) {
+  RunningPull* const refused = waiting(key);
+  if (refused == nullptr) return;
+  refused->pull.on_refused(error, now_ns, pull_actions_);
+  after_event(*refused, now_ns);
+}
+
+void PullRunner::on_read_done(ReadTicket ticket, const Result<ReadProof>& result, uint64_t now_ns) {
+  RunningPull& reader = running(ticket.pull);
+  ReadScheduler::Flow& flow = *reader.flows[reader.pull.source_of(ticket.part)];
+  const uint32_t size_bytes = reader.pull.size_bytes_of(ticket.part);
+  scheduler_.on_completed(flow, size_bytes, result.has_value(), now_ns);
+  reader.pull.on_read_done(ticket.part, result, now_ns, pull_actions_);
+  after_event(reader, now_ns);
+}
+
+void PullRunner::on_check_done(ReadTicket ticket, const Result<SlotSighting>& result,
+                               uint64_t now_ns) {
+  RunningPull& reader = running(ticket.pull);
+  reader.pull.on_check_done(ticket.part, result, now_ns, pull_actions_);
+  after_event(reader, now_ns);
+}
+
+// ---- pulls --------------------------------------------------------------------------------------
+
+void PullRunner::start(WantedObject& object, const PullOptions& options, uint64_t seed,
+                       uint64_t now_ns) {
+  object.pull = running_.add(object, options, seed).key;
+  on_record_changed(object.pull, now_ns);
+}
+
+void PullRunner::on_node_down(PullKey key, SourceNode node, uint64_t now_ns) {
+  RunningPull& told = running(key);
+  told.pull.on_node_down(node, now_ns, pull_actions_);
+  after_event(told, now_ns);
+}
+
+void PullRunner::cancel(PullKey key, uint64_t now_ns) {
+  RunningPull& cancelled = running(key);
+  cancelled.pull.cancel(pull_actions_);
+  after_event(cancelled, now_ns);
+}
+
+void PullRunner::run_timers(uint64_t now_ns) {
+  while (RunningPull* due = running_.next_due(now_ns)) {
+    due->pull.tick(now_ns, pull_actions_);
+    after_event(*due, now_ns);
+  }
+}
+
+uint64_t PullRunner::next_deadline_ns() {
+  return std::min(running_.next_deadline_ns(), scheduler_.next_deadline_ns());
+}
+
+void PullRunner::on_record_changed(PullKey key, uint64_t now_ns) {
+  RunningPull& told = running(key);
+  const ObjectRecord& record = told.object->record;
+  if (record.shape == told.pull.shape()) {
+    told.pull.on_sources(record.sources, record.spilled_at, now_ns, pull_actions_);
+  } else {
+    // Deleted, or put again with other bytes. At once: its last read may be over, and what is
+    // sealed after the delete was answered would be served.
+    told.pull.cancel(pull_actions_);
+  }
+  after_event(told, now_ns);
+}
+
+// Carries out what the pull decided and brings flows, timers and the tables in step with it.
+// `changed` may be gone afterwards.
+void PullRunner::after_event(RunningPull& changed, uint64_t now_ns) {
+  for (const Pull::Action& action : pull_actions_) carry_out(changed, action);
+  pull_actions_.clear();
+  if (changed.pull.ended() && changed.object != nullptr) {
+    changed.object->pull = kNoPull;
+    listener_.on_pull_ended(*changed.object);
+    changed.object = nullptr;
+  }
+  if (changed.pull.idle()) {
+    for (auto& flow : changed.flows) scheduler_.detach(*flow);
+    running_.remove(changed);
+    return;
+  }
+  fit_flows(changed, now_ns);
+  running_.arm(changed);
+}
+
+void PullRunner::carry_out(RunningPull& from, const Pull::Action& action) {
+  using namespace pull_action;
+  const ObjectId& id = from.pull.id();
+  const auto sources = from.pull.sources();
+  std::visit(
+      Overloaded{
+          [&](const Pull::Reserve&) {
+            actions_.push_back(Reserve{from.key, id, from.pull.shape()});
+          },
+          [&](const Pull::CheckSource& check) {
+            actions_.push_back(PostCheck{
+                {from.key, Pull::kCheckPart + check.source}, id, sources[check.source].source});
+          },
+          [&](const Pull::HurryPart& hurry) {
+            actions_.push_back(HurryPart{{from.key, hurry.part}, hurry.node});
+          },
+          [&](const Pull::AskRestore& ask) { actions_.push_back(AskRestore{id, ask.node}); },
+          [&](const Pull::ReportStale& stale) {
+            actions_.push_back(ReportStale{id, stale.source});
+          },
+          [&](const Pull::ShowReady& show) {
+            actions_.push_back(ShowReady{from.key, id, show.ready_bytes});
+          },
+          [&](const Pull::TellFailure& told) {
+            listener_.on_pull_failed(*from.object, told.failure);
+          },
+          [&](const Pull::Seal&) {
+            from.object->sealing = true;
+            actions_.push_back(Seal{from.key, id, is_ahead(*from.object)});
+          },
+          [&](const Pull::Release&) { actions_.push_back(Release{from.key, id}); },
+      },
+      action);
+}
+
+// One flow for each source; in line if there is something to read from it.
+void PullRunner::fit_flows(RunningPull& fitted, uint64_t now_ns) {
+  const auto sources = fitted.pull.sources();
+  const std::optional<PullClass> pull_class =
+      fitted.object == nullptr ? std::nullopt : fitted.object->active_class();
+  for (uint32_t index = 0; index < sources.size(); index++) {
+    const SourceNode node = sources[index].source.node;
+    if (index == fitted.flows.size()) {
+      fitted.flows.push_back(std::make_unique<ReadScheduler::Flow>(fitted.key, index));
+    }
+    ReadScheduler::Flow& flow = *fitted.flows[index];
+    // An entry of the pull that became free can be another node's now.
+    if (flow.attached() && scheduler_.node_of(flow) != node) scheduler_.detach(flow);
+    if (!flow.attached()) scheduler_.attach(flow, node);
+    if (pull_class && fitted.pull.next_read_bytes(index, now_ns) > 0) {
+      scheduler_.offer(flow, *pull_class);
+    }
+  }
+}
+
+// ---- reads --------------------------------------------------------------------------------------
+
+void PullRunner::post_reads(uint64_t now_ns) {
+  while (ReadScheduler::Flow* flow = scheduler_.next(now_ns)) {
+    RunningPull& reader = running(flow->pull);
+    const uint32_t size_bytes = reader.pull.next_read_bytes(flow->source, now_ns);
+    if (size_bytes == 0 || !is_worth_it(reader, flow->source, size_bytes, now_ns)) {
+      scheduler_.withdraw(*flow);
+    } else if (scheduler_.fits(size_bytes)) {
+      post_read(reader, *flow, now_ns);
+    } else {
+      return;
+    }
+  }
+}
+
+// Not if another source would have delivered everything that is missing before this one delivers
+// one chunk: the pull would end up waiting for it. A source of unknown speed is given a try. The
+// other one must be in line itself: else each could leave the reads to one that had left them to
+// it.
+bool PullRunner::is_worth_it(RunningPull& reader, uint32_t source, uint32_t size_bytes,
+                             uint64_t now_ns) {
+  const auto sources = reader.pull.sources();
+  if (sources.size() == 1) return true;
+  const uint64_t finish_ns = scheduler_.finish_ns(*reader.flows[source], size_bytes, now_ns);
+  if (finish_ns == kForeverNs) return true;
+  for (uint32_t other = 0; other < sources.size(); other++) {
+    const bool can_do_all = other != source && reader.flows[other]->in_ring() &&
+                            reader.pull.next_read_bytes(other, now_ns) > 0 &&
+                            sources[other].source.ready_bytes == reader.pull.shape().transfer_bytes;
+    if (!can_do_all) continue;
+    const uint64_t all_ns =
+        scheduler_.finish_ns(*reader.flows[other], reader.pull.missing_bytes(), now_ns);
+    if (all_ns < finish_ns) return false;
+  }
+  return true;
+}
+
+void PullRunner::post_read(RunningPull& reader, ReadScheduler::Flow& flow, uint64_t now_ns) {
+  const Pull::Read read = reader.pull.take_read(flow.source, now_ns);
+  scheduler_.on_posted(flow, read.size_bytes, now_ns);
+  running_.arm(reader);
+  actions_.push_back(
+      pull_action::PostRead{.ticket = {reader.key, read.part},
+                            .id = reader.pull.id(),
+                            .source = reader.pull.sources()[flow.source].source,
+                            .pull_class = flow.pull_class(),
+                            .object_offset = read.offset,
+                            .destination_offset = reader.destination_offset + read.offset,
+                            .size_bytes = read.size_bytes});
+}
+
+// ---- status -------------------------------------------------------------------------------------
+
+TransferDescription PullRunner::describe(const RunningPull& shown, uint64_t now_ns) const {
+  const Pull& pull = shown.pull;
+  const std::optional<PullClass> pull_class =
+      shown.object == nullptr ? std::nullopt : shown.object->active_class();
+  TransferDescription description{.id = pull.id(),
+                                  .pull_class = pull_class.value_or(PullClass::kPrefetch),
+                                  .transfer_bytes = pull.shape().transfer_bytes,
+                                  .verified_bytes = pull.verified_bytes(),
+                                  .sources = {},
+                                  .waits_for = what_it_waits_for(pull)};
+  for (size_t index = 0; index < shown.flows.size(); index++) {
+    const PullSource& source = pull.sources()[index];
+    if (source.state != PullSource::State::kLive) continue;
+    description.sources.emplace_back(source.source.node,
+                                     scheduler_.rate(*shown.flows[index], now_ns));
+  }
+  return description;
+}
+
+std::vector<TransferDescription> PullRunner::transfers(uint64_t now_ns) {
+  std::vector<TransferDescription> descriptions;
+  running_.for_each(
+      [&](const RunningPull& shown) { descriptions.push_back(describe(shown, now_ns)); });
+  return descriptions;
+}
+
+void PullRunner::check_invariants() {
+  uint64_t in_flight_bytes = 0;
+  running_.for_each(
+      [&](const RunningPull& pull) { in_flight_bytes += pull.pull.in_flight_bytes(); });
+  OBJ_CHECK(in_flight_bytes == scheduler_.in_flight_bytes());
+}
+
+}  // namespace obj

@@ -1,0 +1,764 @@
+// SPDX-License-Identifier: Apache-2.0
+// tests/node/dispatcher_test.cc -- what clients are answered, with a fake clock and fake
+// sessions.
+//
+// The store, the table and the admission queue are real, over a small arena; the test is the client
+// and the clock.
+#include "node/service/dispatcher.hh"
+
+#include <gtest/gtest.h>
+
+#include <cstring>
+#include <deque>
+#include <map>
+#include <memory>
+#include <utility>
+#include <vector>
+
+#include "directory/limits.hh"
+#include "store/object_table.hh"
+#include "store/shared/pin_cell.hh"
+#include "tests/node/fake_cluster_client.hh"
+#include "tests/node/fake_storage.hh"
+
+namespace obj::dispatcher_test {
+namespace {
+
+using session::Completion;
+using session::Outcome;
+
+constexpr uint64_t kArenaBytes = 64 * 1024;
+constexpr uint64_t kMs = 1'000'000;
+
+// Keeps what is answered; its pins are what tests put there or the service sets.
+class FakeSessions : public Readers, public Answers {
+ public:
+  void collect_pins(std::vector<HeldPin>& out) override {
+    for (const auto& [cell, pin] : pins) out.push_back(pin);
+  }
+  void collect_touches(std::vector<uint32_t>& out) override {
+    out.insert(out.end(), touches.begin(), touches.end());
+    touches.clear();
+  }
+  void want_releases(bool wanted) override { releases_wanted = wanted; }
+
+  void complete(SessionId session, const Completion& completion,
+                const std::string& detail) override {
+    answers.push_back({session, completion, detail});
+  }
+  void set_pin(SessionId session, uint32_t pin_cell, ObjectRef ref) override {
+    pins[{session, pin_cell}] = {make_pin(ref.slot, ref.generation), session};
+  }
+  std::string describe(SessionId session) const override {
+    return "pid " + std::to_string(100 + session);
+  }
+  int32_t pid(SessionId session) const override {
+    return session == 0 ? 0 : 100 + static_cast<int32_t>(session);
+  }
+
+  struct Answer {
+    SessionId session;
+    Completion completion;
+    std::string detail;
+  };
+  std::deque<Answer> answers;
+  std::map<std::pair<SessionId, uint32_t>, HeldPin> pins;
+  std::vector<uint32_t> touches;  // slots that clients read without a word
+  bool releases_wanted = false;
+};
+
+class DispatcherTest : public ::testing::Test {
+ protected:
+  explicit DispatcherTest(uint32_t slot_count = 64, uint64_t arena_bytes = kArenaBytes)
+      : table_(ObjectTable::create(
+                   {.slot_count = slot_count, .incarnation = 1, .arena_bytes = arena_bytes})
+                   .value()),
+        arena_(arena_bytes),
+        staging_(session::kStagingBlockBytes),
+        store_(table_, arena_bytes, sessions_),
+        admission_(store_),
+        service_(store_, admission_, sessions_, sessions_, arena_) {}
+
+  void ask(SessionId session, uint32_t tag, const Operation& operation, bool read_only = false) {
+    service_.handle({session, read_only, staging_}, tag, operation, now_ns_);
+    service_.advance(now_ns_);
+  }
+  void pass(uint64_t ns) {
+    now_ns_ += ns;
+    service_.advance(now_ns_);
+  }
+
+  // The oldest answer, which must be for this session and tag.
+  FakeSessions::Answer answer(SessionId session, uint32_t tag) {
+    EXPECT_FALSE(sessions_.answers.empty()) << "no answer for tag " << tag;
+    if (sessions_.answers.empty()) return {};
+    const auto first = sessions_.answers.front();
+    sessions_.answers.pop_front();
+    EXPECT_EQ(first.session, session);
+    EXPECT_EQ(first.completion.tag, tag);
+    return first;
+  }
+  Outcome outcome(SessionId session, uint32_t tag) {
+    return answer(session, tag).completion.outcome;
+  }
+  BundleListener& pulls() { return service_.cluster_listeners().pulls; }
+  bool silent() const { return sessions_.answers.empty(); }
+
+  static ObjectId id_of(uint8_t n) {
+    ObjectId id;
+    id.bytes[0] = n;
+    return id;
+  }
+  void put(uint8_t id, uint64_t data_bytes) {
+    const auto created = store_.create({id_of(id), data_bytes, 0, 9});
+    ASSERT_TRUE(created.has_value());
+    ASSERT_TRUE(store_.seal(created->ref, 9).has_value());
+  }
+  // Views object `id` in session 8, cell `id`.
+  void view(uint8_t id) {
+    ask(8, id, op::Get{id_of(id), 0, id});
+    ASSERT_EQ(outcome(8, id), Outcome::kOk);
+  }
+
+  FakeSessions sessions_;
+  ObjectTable table_;
+  std::vector<std::byte> arena_;
+  std::vector<std::byte> staging_;
+  ObjectStore store_;
+  Admission admission_;
+  Dispatcher service_;
+  uint64_t now_ns_ = 1'000 * kMs;
+};
+
+TEST_F(DispatcherTest, puts_inline_bytes_where_it_says) {
+  std::memcpy(staging_.data(), "hello", 5);
+  std::memcpy(staging_.data() + 8, "meta", 4);
+  ask(1, 3, op::PutInline{id_of(1), 5, 4, 0});
+  const auto sealed = answer(1, 3).completion;
+  ASSERT_EQ(sealed.outcome, Outcome::kOk);
+  EXPECT_EQ(std::memcmp(arena_.data() + sealed.offset, "hello", 5), 0);
+  EXPECT_EQ(std::memcmp(arena_.data() + sealed.offset + 8, "meta", 4), 0);
+  EXPECT_TRUE(store_.find_sealed(id_of(1)).has_value());
+}
+
+TEST_F(DispatcherTest, answers_a_get_that_waits_when_the_object_is_sealed_and_pins_it_first) {
+  ask(2, 7, op::Get{id_of(1), -1, 5});
+  EXPECT_TRUE(silent());
+  ask(1, 1, op::Create{id_of(1), 100, 0, 0});
+  const auto created = answer(1, 1).completion;
+  EXPECT_TRUE(silent());  // not sealed: the get goes on waiting
+  ask(1, 2, op::Seal{{created.slot, created.generation}});
+  const auto got = answer(2, 7).completion;
+  EXPECT_EQ(got.outcome, Outcome::kOk);
+  EXPECT_EQ(got.offset, created.offset);
+  EXPECT_EQ((sessions_.pins[{2, 5}].word), make_pin(created.slot, created.generation));
+  EXPECT_EQ(outcome(1, 2), Outcome::kOk);
+}
+
+TEST_F(DispatcherTest, tells_absent_from_late_when_a_get_runs_out_of_time) {
+  ask(1, 1, op::Create{id_of(1), 100, 0, 0});
+  EXPECT_EQ(outcome(1, 1), Outcome::kOk);
+  ask(2, 1, op::Get{id_of(1), 5, 0});
+  ask(2, 2, op::Get{id_of(2), 5, 1});
+  pass(5 * kMs - 1);
+  EXPECT_TRUE(silent());
+  EXPECT_EQ(service_.next_deadline_ns(), now_ns_ + 1);
+  pass(1);
+  EXPECT_EQ(outcome(2, 1), Outcome::kTimeout);
+  EXPECT_EQ(outcome(2, 2), Outcome::kNotFound);
+}
+
+TEST_F(DispatcherTest, answers_a_timeout_of_zero_at_once) {
+  ask(1, 1, op::Get{id_of(1), 0, 0});
+  EXPECT_EQ(outcome(1, 1), Outcome::kNotFound);
+  ask(1, 2, op::Wait{id_of(1), 0});
+  EXPECT_EQ(outcome(1, 2), Outcome::kNotFound);
+}
+
+TEST_F(DispatcherTest, grants_a_waiting_create_when_a_view_is_released) {
+  put(1, kArenaBytes - 4096);
+  view(1);
+  ask(1, 1, op::Create{id_of(2), kArenaBytes - 8192, 0, 1000});
+  EXPECT_TRUE(silent());
+  EXPECT_TRUE(sessions_.releases_wanted);
+  sessions_.pins.clear();
+  service_.on_bell();
+  pass(0);
+  EXPECT_EQ(outcome(1, 1), Outcome::kOk);
+  EXPECT_FALSE(sessions_.releases_wanted);
+}
+
+TEST_F(DispatcherTest, notices_a_release_without_a_bell_within_10_ms) {
+  put(1, kArenaBytes - 4096);
+  view(1);
+  ask(1, 1, op::Create{id_of(2), kArenaBytes - 8192, 0, -1});
+  sessions_.pins.clear();
+  EXPECT_LE(service_.next_deadline_ns(), now_ns_ + 10 * kMs);
+  pass(10 * kMs);
+  EXPECT_EQ(outcome(1, 1), Outcome::kOk);
+}
+
+TEST_F(DispatcherTest, names_who_holds_the_memory_when_a_create_runs_out_of_time) {
+  put(1, kArenaBytes - 4096);
+  view(1);
+  ask(1, 1, op::Create{id_of(2), kArenaBytes - 8192, 0, 20});
+  pass(20 * kMs);
+  const auto failed = answer(1, 1);
+  EXPECT_EQ(failed.completion.outcome, Outcome::kOutOfMemory);
+  EXPECT_NE(failed.detail.find("60 KiB in 1 viewed by pid 108"), std::string::npos)
+      << failed.detail;
+  EXPECT_FALSE(sessions_.releases_wanted);
+  EXPECT_EQ(service_.next_deadline_ns(), kForeverNs);
+}
+
+TEST_F(DispatcherTest, keeps_creates_in_order_and_sends_small_puts_behind_them) {
+  put(1, kArenaBytes - 4096);
+  view(1);
+  ask(1, 1, op::Create{id_of(2), kArenaBytes - 8192, 0, -1});
+  ask(1, 2, op::Create{id_of(3), 64, 0, -1});  // would fit
+  EXPECT_TRUE(silent());
+  ask(1, 3, op::PutInline{id_of(4), 10, 0, 0});
+  EXPECT_EQ(outcome(1, 3), Outcome::kNoRoom);
+  sessions_.pins.clear();
+  service_.on_bell();
+  pass(0);
+  EXPECT_EQ(outcome(1, 1), Outcome::kOk);
+  EXPECT_EQ(outcome(1, 2), Outcome::kOk);
+}
+
+TEST_F(DispatcherTest, ends_what_a_session_waited_for_when_it_goes) {
+  put(1, kArenaBytes - 4096);
+  view(1);
+  ask(1, 1, op::Create{id_of(2), kArenaBytes - 8192, 0, -1});
+  ask(1, 2, op::Get{id_of(5), -1, 0});
+  service_.end_session(1);
+  EXPECT_EQ(service_.waiting_creates(), 0u);
+  EXPECT_EQ(service_.waiting_gets(), 0u);
+  sessions_.pins.clear();
+  service_.on_bell();
+  pass(100 * kMs);
+  EXPECT_TRUE(silent());
+}
+
+TEST_F(DispatcherTest, cancels_waiting_operations_and_ignores_cancels_of_others) {
+  ask(1, 2, op::Get{id_of(5), -1, 0});
+  ask(1, 0, op::Cancel{2});
+  EXPECT_EQ(outcome(1, 2), Outcome::kCancelled);
+  ask(1, 0, op::Cancel{2});
+  EXPECT_TRUE(silent());
+}
+
+TEST_F(DispatcherTest, refuses_writes_of_read_only_sessions) {
+  put(1, 10);
+  uint32_t tag = 0;
+  for (const Operation& operation :
+       {Operation(op::Create{id_of(2), 1, 0, 0}), Operation(op::PutInline{id_of(2), 1, 0, 0}),
+        Operation(op::Delete{id_of(1)}), Operation(op::Pin{id_of(1), "me"}),
+        Operation(op::Unpin{id_of(1), "me"})}) {
+    ask(1, tag, operation, true);
+    EXPECT_EQ(outcome(1, tag), Outcome::kReadOnly) << tag;
+    tag++;
+  }
+  ask(1, tag, op::Get{id_of(1), 0, 0}, true);
+  EXPECT_EQ(outcome(1, tag), Outcome::kOk);
+}
+
+TEST_F(DispatcherTest, refuses_to_seal_or_abort_what_another_creates) {
+  ask(1, 1, op::Create{id_of(1), 10, 0, 0});
+  const auto created = answer(1, 1).completion;
+  const ObjectRef ref{created.slot, created.generation};
+  ask(2, 1, op::Seal{ref});
+  EXPECT_EQ(outcome(2, 1), Outcome::kNotOwner);
+  ask(2, 2, op::Abort{ref});
+  EXPECT_EQ(outcome(2, 2), Outcome::kNotOwner);
+  ask(1, 2, op::Seal{{63, 12345}});
+  EXPECT_EQ(outcome(1, 2), Outcome::kNotFound);
+  ask(1, 3, op::Seal{{UINT32_MAX, 1}});
+  EXPECT_EQ(outcome(1, 3), Outcome::kNotFound);
+  ask(1, 4, op::Abort{ref});
+  EXPECT_EQ(outcome(1, 4), Outcome::kOk);
+  ask(1, 5, op::Abort{ref});
+  EXPECT_EQ(outcome(1, 5), Outcome::kNotFound);
+}
+
+TEST_F(DispatcherTest, refuses_duplicates_and_what_can_never_fit) {
+  put(1, 10);
+  ask(1, 1, op::Create{id_of(1), 10, 0, -1});
+  EXPECT_EQ(outcome(1, 1), Outcome::kExists);
+  ask(1, 2, op::Create{id_of(2), kArenaBytes + 1, 0, -1});
+  const auto too_large = answer(1, 2);
+  EXPECT_EQ(too_large.completion.outcome, Outcome::kTooLarge);
+  EXPECT_NE(too_large.detail.find("object_store_memory"), std::string::npos) << too_large.detail;
+  ask(1, 3, op::Create{id_of(2), UINT64_MAX - 3, UINT32_MAX, -1});
+  EXPECT_EQ(outcome(1, 3), Outcome::kTooLarge);
+}
+
+TEST_F(DispatcherTest, describes_an_object_with_its_pins) {
+  put(1, 10);
+  view(1);
+  ask(1, 1, op::Pin{id_of(1), "job-7"});
+  EXPECT_EQ(outcome(1, 1), Outcome::kOk);
+  ask(1, 2, op::Stat{id_of(1)});
+  const auto stat = answer(1, 2).completion;
+  EXPECT_EQ(stat.views, 1u);
+  EXPECT_EQ(stat.owner_pins, 1u);
+  EXPECT_EQ(stat.data_bytes, 10u);
+  EXPECT_EQ(stat.creator_pid, 0);
+  ask(1, 3, op::Unpin{id_of(1), "another"});
+  EXPECT_EQ(outcome(1, 3), Outcome::kNotOwner);
+  ask(1, 4, op::Stat{id_of(9)});
+  EXPECT_EQ(outcome(1, 4), Outcome::kNotFound);
+}
+
+TEST_F(DispatcherTest, pins_what_is_in_storage_in_the_turn_in_which_it_arrives) {
+  FakeColdStorage storage;
+  service_.set_storage(storage);
+  storage.add(id_of(1), 100);
+  ask(1, 1, op::Unpin{id_of(1), "job-7"});
+  EXPECT_EQ(outcome(1, 1), Outcome::kNotOwner);
+  ask(1, 2, op::Pin{id_of(1), "job-7", 1000});
+  EXPECT_TRUE(silent());
+  EXPECT_EQ(storage.restored.at(id_of(1)), now_ns_ + 1000 * kMs);
+
+  const auto created = store_.create({id_of(1), 100, 0, kSpillSession});
+  ASSERT_TRUE(created.has_value());
+  storage.objects[id_of(1)].in_memory = true;
+  service_.restore_listener().on_restored(store_.seal(created->ref, kSpillSession).value());
+  EXPECT_EQ(outcome(1, 2), Outcome::kOk);
+  EXPECT_EQ(store_.ledger().owner_pinned.objects, 1u);
+  ask(1, 3, op::Unpin{id_of(1), "job-7"});
+  EXPECT_EQ(outcome(1, 3), Outcome::kOk);
+}
+
+TEST_F(DispatcherTest, a_get_that_waits_has_what_turns_up_in_storage) {
+  FakeColdStorage storage;
+  service_.set_storage(storage);
+  ask(1, 1, op::Get{id_of(1), 1000, 0});
+  EXPECT_TRUE(storage.restored.empty());
+  storage.add(id_of(1), 100);
+  service_.restore_listener().on_record_found(id_of(1));
+  EXPECT_TRUE(storage.restored.contains(id_of(1)));
+}
+
+TEST_F(DispatcherTest, pins_nothing_that_storage_does_not_bring_in_time) {
+  FakeColdStorage storage;
+  service_.set_storage(storage);
+  storage.add(id_of(1), 100);
+  ask(1, 1, op::Pin{id_of(1), "late", 20});
+  ask(1, 2, op::Pin{id_of(1), "cancelled", -1});
+  ask(2, 3, op::Pin{id_of(1), "gone", -1});
+  pass(20 * kMs);
+  EXPECT_EQ(outcome(1, 1), Outcome::kTimeout);
+  ask(1, 9, op::Cancel{2});
+  EXPECT_EQ(outcome(1, 2), Outcome::kCancelled);
+  service_.end_session(2);
+
+  const auto created = store_.create({id_of(1), 100, 0, kSpillSession});
+  ASSERT_TRUE(created.has_value());
+  service_.restore_listener().on_restored(store_.seal(created->ref, kSpillSession).value());
+  EXPECT_TRUE(silent());
+  EXPECT_EQ(store_.ledger().owner_pinned.objects, 0u);
+}
+
+TEST_F(DispatcherTest, gives_a_deleted_objects_memory_back_when_its_last_view_goes) {
+  put(1, 4096);
+  view(1);
+  ask(1, 1, op::Delete{id_of(1)});
+  EXPECT_EQ(outcome(1, 1), Outcome::kOk);
+  EXPECT_EQ(store_.ledger().withdrawn.objects, 1u);
+  EXPECT_FALSE(sessions_.releases_wanted);  // it would slow down the releases of all clients
+  ask(1, 2, op::Get{id_of(1), 0, 9});
+  EXPECT_EQ(outcome(1, 2), Outcome::kNotFound);
+  put(1, 100);  // the id is free at once
+  pass(10 * kMs);
+  EXPECT_EQ(store_.ledger().withdrawn.objects, 1u);
+  sessions_.pins.clear();
+  EXPECT_LE(service_.next_deadline_ns(), now_ns_ + 10 * kMs);
+  pass(10 * kMs);
+  EXPECT_EQ(store_.ledger().withdrawn.objects, 0u);
+  EXPECT_EQ(store_.ledger().sealed.objects, 1u);
+  EXPECT_EQ(service_.next_deadline_ns(), kForeverNs);
+}
+
+TEST_F(DispatcherTest, gives_a_deleted_objects_memory_to_a_create_that_cannot_wait) {
+  put(1, kArenaBytes - 4096);
+  put(2, 64);
+  view(1);
+  ask(1, 1, op::Delete{id_of(1)});
+  EXPECT_EQ(outcome(1, 1), Outcome::kOk);
+  sessions_.pins.clear();
+  ask(1, 2, op::Create{id_of(3), kArenaBytes - 8192, 0, 0});
+  EXPECT_EQ(outcome(1, 2), Outcome::kOk);
+  EXPECT_TRUE(store_.find_sealed(id_of(2)));  // nothing was evicted for it
+}
+
+// Each look reads every pin cell of every client: a client that asks for many must not hold up the
+// others.
+TEST_F(DispatcherTest, looks_at_the_pins_once_for_all_deletes_and_once_for_all_stats_of_a_turn) {
+  for (uint8_t id = 1; id <= 40; id++) put(id, 64);
+  const uint64_t scans = store_.counters().pin_scans;
+  for (uint8_t id = 1; id <= 20; id++) {
+    service_.handle({1, false, staging_}, id, op::Delete{id_of(id)}, now_ns_);
+    service_.handle({2, false, staging_}, id, op::Stat{id_of(static_cast<uint8_t>(id + 20))},
+                    now_ns_);
+  }
+  pass(0);
+  EXPECT_LE(store_.counters().pin_scans, scans + 2);
+  EXPECT_EQ(sessions_.answers.size(), 40u);
+  for (const auto& answer : sessions_.answers) {
+    EXPECT_EQ(answer.completion.outcome, Outcome::kOk);
+  }
+  EXPECT_EQ(store_.ledger().sealed.objects, 20u);
+  EXPECT_EQ(store_.ledger().withdrawn.objects, 0u);
+}
+
+TEST_F(DispatcherTest, counts_a_view_that_is_older_than_the_stat_whoever_asked_before) {
+  put(1, 10);
+  service_.handle({1, false, staging_}, 1, op::Stat{id_of(1)}, now_ns_);
+  sessions_.set_pin(2, 0, store_.find_sealed(id_of(1))->ref);  // on the hit path
+  service_.handle({2, false, staging_}, 1, op::Stat{id_of(1)}, now_ns_);
+  pass(0);
+  ASSERT_EQ(sessions_.answers.size(), 2u);
+  EXPECT_EQ(sessions_.answers.back().session, 2u);
+  EXPECT_EQ(sessions_.answers.back().completion.views, 1u);
+}
+
+TEST_F(DispatcherTest, gives_a_create_the_memory_that_was_deleted_in_the_same_turn) {
+  put(1, kArenaBytes / 2);
+  put(2, kArenaBytes / 2);
+  service_.handle({1, false, staging_}, 1, op::Delete{id_of(2)}, now_ns_);
+  service_.handle({1, false, staging_}, 2, op::Create{id_of(3), kArenaBytes / 2, 0, 0}, now_ns_);
+  pass(0);
+  EXPECT_EQ(outcome(1, 1), Outcome::kOk);
+  EXPECT_EQ(outcome(1, 2), Outcome::kOk);
+  EXPECT_TRUE(store_.find_sealed(id_of(1)).has_value()) << "evicted in vain";
+}
+
+TEST_F(DispatcherTest, keeps_prefetches_of_two_clients_apart) {
+  FakeClusterClient cluster;
+  service_.set_cluster(cluster);
+  // One client's requests end amid a call.
+  service_.handle({1, false, staging_}, 1, op::Prefetch{id_of(1), 20, true}, now_ns_);
+  service_.handle({2, false, staging_}, 1, op::Prefetch{id_of(2), -1, false}, now_ns_);
+  service_.advance(now_ns_);
+  EXPECT_EQ(cluster.bundles, (std::vector<std::vector<ObjectId>>{{id_of(1)}, {id_of(2)}}));
+  pass(20 * kMs);
+  EXPECT_EQ(cluster.cancelled, std::vector<BundleId>{1});
+}
+
+TEST_F(DispatcherTest, brings_on_what_a_get_had_no_time_for) {
+  FakeClusterClient cluster;
+  service_.set_cluster(cluster);
+  cluster.where = Availability::kInMemory;
+  service_.handle({1, false, staging_}, 1, op::Get{id_of(1), 20, 0, false}, now_ns_);
+  pass(20 * kMs);
+  EXPECT_EQ(outcome(1, 1), Outcome::kTimeout);
+  EXPECT_TRUE(cluster.cancelled.empty());
+  // Who asks again in time has what was brought meanwhile.
+  service_.handle({1, false, staging_}, 2, op::Get{id_of(1), 20, 0, false}, now_ns_);
+  pass(1000 * kMs);
+  EXPECT_EQ(cluster.cancelled, std::vector<BundleId>{1});
+  pass(1000 * kMs);
+  EXPECT_EQ(cluster.cancelled, (std::vector<BundleId>{1, 2}));
+}
+
+TEST_F(DispatcherTest, brings_on_what_a_wait_left_over_and_nothing_that_was_cancelled) {
+  FakeClusterClient cluster;
+  service_.set_cluster(cluster);
+  cluster.where = Availability::kInMemory;
+  service_.handle({1, false, staging_}, 1, op::Wait{id_of(1), 300}, now_ns_);
+  service_.handle({1, false, staging_}, 2, op::Get{id_of(2), 300, 0, false}, now_ns_);
+  service_.handle({1, false, staging_}, 3, op::Cancel{1}, now_ns_);
+  service_.handle({1, false, staging_}, 4, op::Cancel{2}, now_ns_);
+  pass(0);
+  EXPECT_EQ(cluster.cancelled, std::vector<BundleId>{2});
+  pass(300 * kMs);
+  EXPECT_EQ(cluster.cancelled, (std::vector<BundleId>{2, 1}));
+}
+
+// As obj_get_many() does, when others among very many objects have to have their turn.
+TEST_F(DispatcherTest, brings_on_what_is_cancelled_to_be_asked_for_again) {
+  FakeClusterClient cluster;
+  service_.set_cluster(cluster);
+  cluster.where = Availability::kInMemory;
+  service_.handle({1, false, staging_}, 1, op::Get{id_of(1), 5000, 0, false}, now_ns_);
+  service_.handle({1, false, staging_}, 2, op::Cancel{1, true}, now_ns_);
+  pass(900 * kMs);
+  EXPECT_TRUE(cluster.cancelled.empty());
+  pass(200 * kMs);
+  EXPECT_EQ(cluster.cancelled, std::vector<BundleId>{1});
+}
+
+// Which requests wait in which bundle. A get's tag is also its object's number.
+class BundleTest : public DispatcherTest {
+ protected:
+  using Bundles = std::vector<BundleId>;
+  using Tags = std::vector<uint32_t>;
+
+  BundleTest() { service_.set_cluster(cluster_); }
+
+  void multi_get(SessionId session, const std::vector<uint8_t>& ids) {
+    for (const uint8_t id : ids) {
+      service_.handle({session, false, staging_}, id, op::Get{id_of(id), -1, id, id != ids.back()},
+                      now_ns_);
+    }
+  }
+  void cancel(SessionId session, uint8_t tag) {
+    ask(session, 0, op::Cancel{tag});
+    EXPECT_EQ(outcome(session, tag), Outcome::kCancelled);
+  }
+  // Fails the bundle, and returns the requests that this answers.
+  Tags fail(BundleId bundle) {
+    pulls().on_bundle_failed(
+        bundle, std::vector<PullFailure>{{.error = {ErrorCode::kDisconnected}}}, now_ns_);
+    Tags tags;
+    for (const auto& each : std::exchange(sessions_.answers, {})) {
+      EXPECT_EQ(each.completion.outcome, Outcome::kUnavailable);
+      tags.push_back(each.completion.tag);
+    }
+    return tags;
+  }
+
+  FakeClusterClient cluster_;
+};
+
+TEST_F(BundleTest, is_cancelled_when_its_last_request_leaves) {
+  multi_get(1, {10, 11});
+  ASSERT_EQ(cluster_.bundles.size(), 1u);
+  cancel(1, 10);
+  EXPECT_EQ(cluster_.cancelled, Bundles{});
+  cancel(1, 11);
+  EXPECT_EQ(cluster_.cancelled, Bundles{1});
+}
+
+TEST_F(BundleTest, a_session_that_ends_cancels_only_its_own) {
+  multi_get(1, {10, 11});
+  multi_get(2, {10});
+  multi_get(1, {12});
+  service_.end_session(1);
+  EXPECT_EQ(cluster_.cancelled, (Bundles{1, 3}));
+  EXPECT_EQ(fail(2), Tags{10});
+}
+
+TEST_F(BundleTest, requests_follow_their_objects_into_a_split) {
+  multi_get(1, {10, 11, 12});
+  pulls().on_bundle_split(1, 8, std::vector{id_of(10), id_of(12)});
+  EXPECT_EQ(fail(8), (Tags{10, 12}));
+  cancel(1, 11);
+  EXPECT_EQ(cluster_.cancelled, Bundles{1});
+}
+
+TEST_F(BundleTest, the_side_of_a_split_that_no_request_waits_for_is_cancelled) {
+  multi_get(1, {10, 11});
+  cancel(1, 10);
+  pulls().on_bundle_split(1, 8, std::vector{id_of(10)});
+  pulls().on_bundle_split(1, 9, std::vector{id_of(11)});
+  pulls().on_bundle_split(1, 10, std::vector{id_of(11)});
+  EXPECT_EQ(cluster_.cancelled, (Bundles{8, 1, 10}));
+  EXPECT_EQ(fail(9), Tags{11});
+}
+
+TEST_F(BundleTest, a_reused_tag_has_nothing_to_do_with_its_former_bundle) {
+  multi_get(1, {10, 11});
+  cancel(1, 10);
+  multi_get(1, {10});
+  EXPECT_EQ(fail(1), Tags{11});
+  EXPECT_EQ(fail(2), Tags{10});
+}
+
+TEST_F(BundleTest, requests_again_what_is_missing_when_it_is_done) {
+  multi_get(1, {10, 11});
+  put(10, 100);
+  pulls().on_bundle_done(1, now_ns_);
+  EXPECT_EQ(outcome(1, 10), Outcome::kOk);
+  EXPECT_EQ(cluster_.bundles.back(), std::vector{id_of(11)});
+  EXPECT_EQ(fail(2), Tags{11});
+}
+
+// What clients name ahead of time: ids by the ten thousand.
+class PrefetchTest : public DispatcherTest {
+ protected:
+  static constexpr size_t kWantedMax = directory::kSubscriptionsMax / 2;
+
+  static ObjectId numbered(uint32_t number) {
+    ObjectId id;
+    std::memcpy(id.bytes.data(), &number, sizeof number);
+    return id;
+  }
+  void prefetch(SessionId session, uint32_t first, uint32_t count) {
+    for (uint32_t i = 0; i < count; i++) {
+      const op::Prefetch one{numbered(first + i), -1, i + 1 < count};
+      service_.handle({session, false, staging_}, i, one, now_ns_);
+      EXPECT_EQ(outcome(session, i), Outcome::kOk);
+    }
+    service_.advance(now_ns_);
+  }
+  size_t wanted() const {
+    size_t ids = 0;
+    for (const auto& bundle : cluster_.bundles) ids += bundle.size();
+    return ids;
+  }
+
+  FakeClusterClient cluster_;
+};
+
+TEST_F(PrefetchTest, wants_a_long_epoch_little_by_little_and_in_its_order) {
+  service_.set_cluster(cluster_);
+  prefetch(1, 0, 3 * kWantedMax);
+  EXPECT_EQ(wanted(), kWantedMax);
+  for (BundleId bundle = 1; bundle <= cluster_.bundles.size(); bundle++) {
+    pulls().on_bundle_done(bundle, now_ns_);
+    service_.advance(now_ns_);
+  }
+  ASSERT_EQ(wanted(), 3 * kWantedMax);
+  uint32_t next = 0;
+  for (const auto& bundle : cluster_.bundles) {
+    for (const ObjectId& id : bundle) ASSERT_EQ(id, numbered(next++));
+  }
+  EXPECT_TRUE(cluster_.cancelled.empty());
+}
+
+TEST_F(PrefetchTest, clients_have_turns) {
+  service_.set_cluster(cluster_);
+  prefetch(1, 0, 2 * kWantedMax);
+  prefetch(2, 1'000'000, 10);
+  const size_t before = cluster_.bundles.size();
+  pulls().on_bundle_done(1, now_ns_);
+  service_.advance(now_ns_);
+  ASSERT_GT(cluster_.bundles.size(), before);
+  EXPECT_EQ(cluster_.bundles[before].front(), numbered(1'000'000));
+}
+
+// They take all that the directory lets this node ask for.
+TEST_F(PrefetchTest, objects_that_never_come_make_way_for_others_in_the_end) {
+  service_.set_cluster(cluster_);
+  prefetch(1, 0, kWantedMax);
+  prefetch(1, 1'000'000, 10);
+  pass(ReadAhead::kPatienceNs - 1);
+  EXPECT_EQ(wanted(), kWantedMax);
+  EXPECT_LE(service_.next_deadline_ns(), now_ns_ + 10 * kMs);
+  pass(1);
+  EXPECT_EQ(cluster_.cancelled, std::vector<BundleId>{1});
+  EXPECT_EQ(cluster_.bundles.back().front(), numbered(1'000'000));
+}
+
+// A training run was killed; another one pauses.
+TEST_F(PrefetchTest, what_is_left_of_a_client_that_ended_goes_when_nobody_reads_what_came) {
+  service_.set_cluster(cluster_);
+  prefetch(1, 0, kWantedMax + 100);
+  prefetch(2, 1'000'000, 50);
+  service_.end_session(1);
+  const auto created = store_.create({.id = numbered(0),
+                                      .data_bytes = 4096,
+                                      .metadata_bytes = 0,
+                                      .creator = kPullSession,
+                                      .role = CopyRole::kSecondary});
+  ASSERT_TRUE(created.has_value());
+  service_.cluster_listeners().prefetches.on_prefetched(
+      store_.seal(created->ref, kPullSession).value().ref);
+  pass(ReadAhead::kPatienceNs);
+  EXPECT_EQ(store_.unread_bytes(), 0u);
+  EXPECT_EQ(wanted(), kWantedMax + 50);
+  EXPECT_EQ(cluster_.bundles.back().front(), numbered(1'000'000));
+}
+
+TEST_F(PrefetchTest, what_storage_has_comes_as_fast_as_others_are_read) {
+  constexpr uint32_t kObjects = 64;
+  constexpr uint64_t kBytes = 4096;
+  FakeColdStorage storage;
+  service_.set_storage(storage);
+  for (uint32_t i = 0; i < kObjects; i++) storage.add(numbered(i), kBytes);
+  prefetch(1, 0, kObjects);
+  std::vector<uint32_t> read;
+  for (uint32_t next = 0; next < kObjects; next++) {
+    // Storage brings all that it was asked for.
+    for (uint32_t i = 0; i < kObjects; i++) {
+      SpilledObject& object = storage.objects[numbered(i)];
+      if (!storage.restored.contains(numbered(i)) || object.in_memory) continue;
+      const auto created = store_.create({.id = numbered(i),
+                                          .data_bytes = kBytes,
+                                          .metadata_bytes = 0,
+                                          .creator = kSpillSession,
+                                          .safety = Safety::kSpilled});
+      ASSERT_TRUE(created.has_value());
+      object.in_memory = true;
+      service_.restore_listener().on_restored(store_.seal(created->ref, kSpillSession).value());
+      pass(0);
+    }
+    EXPECT_LE(storage.restored.size(), next + kArenaBytes / kBytes * 3 / 4);
+    EXPECT_GT(storage.restored.size(), next) << "its reader waits";
+    const auto sight = store_.look_up(numbered(next));
+    ASSERT_TRUE(sight.has_value()) << next << " was pushed out unread";
+    sessions_.touches = {sight->placement.ref.slot};
+    pass(10 * kMs);
+  }
+  EXPECT_EQ(store_.unread_bytes(), 0u);
+}
+
+TEST_F(PrefetchTest, what_a_get_waits_for_in_storage_has_had_its_reader) {
+  FakeColdStorage storage;
+  service_.set_storage(storage);
+  storage.add(numbered(1), 4096);
+  prefetch(1, 1, 1);
+  ask(1, 7, op::Get{numbered(1), -1, 0});
+  const auto created = store_.create({.id = numbered(1),
+                                      .data_bytes = 4096,
+                                      .metadata_bytes = 0,
+                                      .creator = kSpillSession,
+                                      .safety = Safety::kSpilled});
+  service_.restore_listener().on_restored(store_.seal(created->ref, kSpillSession).value());
+  EXPECT_EQ(outcome(1, 7), Outcome::kOk);
+  EXPECT_EQ(store_.unread_bytes(), 0u);
+}
+
+// Full of small objects, more than one turn evicts.
+class CrowdedServiceTest : public DispatcherTest {
+ protected:
+  static constexpr uint32_t kObjects = 4 * Admission::kEvictionsMax;
+  CrowdedServiceTest() : DispatcherTest(2 * kObjects, uint64_t{kObjects} * 64) {
+    for (uint32_t number = 1; number <= kObjects; number++) {
+      ObjectId id;
+      std::memcpy(id.bytes.data() + 8, &number, sizeof number);
+      const ObjectRef ref = store_.create({id, 64, 0, 9}).value().ref;
+      store_.seal(ref, 9).value();
+    }
+  }
+};
+
+TEST_F(CrowdedServiceTest, serves_others_while_it_makes_room_for_a_huge_object) {
+  ask(1, 1, op::Create{id_of(1), uint64_t{kObjects} * 64, 0, 0});
+  EXPECT_TRUE(silent());
+  EXPECT_LE(service_.next_deadline_ns(), now_ns_);  // not to sleep now
+  ask(2, 7, op::Stat{id_of(2)});
+  EXPECT_EQ(outcome(2, 7), Outcome::kNotFound);
+  EXPECT_TRUE(silent());
+  pass(0);
+  EXPECT_EQ(outcome(1, 1), Outcome::kOk);
+  EXPECT_GT(service_.next_deadline_ns(), now_ns_);
+}
+
+TEST_F(CrowdedServiceTest, evicts_no_more_in_a_turn_for_many_creates_than_for_one) {
+  constexpr uint8_t kCreates = 8;
+  for (uint8_t tag = 1; tag <= kCreates; tag++) {
+    const uint64_t bytes = uint64_t{kObjects} * 64 / kCreates;
+    service_.handle({1, false, staging_}, tag, op::Create{id_of(tag), bytes, 0, -1}, now_ns_);
+  }
+  EXPECT_LE(store_.counters().evicted.objects, Admission::kEvictionsMax);
+  for (int turns = 0; turns < 10; turns++) pass(kMs);
+  for (uint8_t tag = 1; tag <= kCreates; tag++) EXPECT_EQ(outcome(1, tag), Outcome::kOk) << tag;
+}
+
+TEST_F(CrowdedServiceTest, forgets_the_huge_object_of_a_session_that_ends) {
+  ask(1, 1, op::Create{id_of(1), uint64_t{kObjects} * 64, 0, -1});
+  EXPECT_TRUE(silent());
+  service_.end_session(1);
+  pass(0);
+  EXPECT_TRUE(silent());
+  EXPECT_GT(service_.next_deadline_ns(), now_ns_);
+  const uint64_t evicted = store_.counters().evicted.objects;
+  pass(kMs);
+  EXPECT_EQ(store_.counters().evicted.objects, evicted);
+}
+
+}  // namespace
+}  // namespace obj::dispatcher_test
