@@ -178,9 +178,11 @@ class Alone(jobs.JobTest):
                  for name in ("cmdline", "environ")]
         for path in [*shown, *self.folder.glob("objrun-*/objd.log")]:
             self.assertFalse(any(secret in path.read_bytes() for secret in secrets), path)
-        for path in self.leftovers():
-            self.assertEqual(
-                (path.parent.stat().st_mode | path.stat().st_mode * path.match("secret")) & 0o77, 0)
+        private = [path for path in self.leftovers() if path.match("secret") or path.match("job-*")]
+        self.assertEqual(len(private), 4)
+        for path in private:
+            self.assertEqual(path.stat().st_mode & 0o777, 0o600, path)
+            self.assertEqual(path.parent.stat().st_mode & 0o777, 0o700, path)
 
 
 if __name__ == "__main__":

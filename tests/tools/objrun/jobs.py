@@ -107,7 +107,8 @@ class JobTest(unittest.TestCase):
     """Each test has a folder that is its jobs' home, TMPDIR and working directory."""
 
     def setUp(self):
-        self.folder = pathlib.Path(self.enterContext(tempfile.TemporaryDirectory()))
+        folder = tempfile.TemporaryDirectory(ignore_cleanup_errors=True)
+        self.folder = pathlib.Path(self.enterContext(folder))
         self.scripts = 0
         self.env = {name: value for name, value in os.environ.items()
                     if not name.startswith(("OBJD_", "OBJRUN_", "OMPI_", "PMI", "SLURM"))}
@@ -181,7 +182,10 @@ class JobTest(unittest.TestCase):
 
     def leftovers(self):
         """Sockets' folders, spill folders and rendezvous entries."""
-        return [*self.folder.glob("**/objrun-*-*"), *self.folder.glob("**/objrun-*/*")]
+        # Unlike glob(), os.walk() tolerates the folders that a launcher removes meanwhile.
+        paths = [pathlib.Path(parent, name) for parent, folders, files in os.walk(self.folder)
+                 for name in folders + files]
+        return [path for path in paths if path.match("objrun-*-*") or path.match("objrun-*/*")]
 
     def expect_clean_now(self):
         self.assertEqual(self.pids("objd"), [])
