@@ -41,11 +41,13 @@ libcrypto = dependency('libcrypto')
 ucx = dependency('ucx')
 ibverbs = dependency('libibverbs')
 rdmacm = dependency('librdmacm')
+numa = dependency('numa')
 cpp.has_header('tsl/robin_map.h', required: true)
 # The daemons' malloc. Sanitizers bring their own.
 mimalloc = get_option('b_sanitize') == 'none' ? cpp.find_library('mimalloc') : []
 
 project_root = include_directories('.')
+is_wheel = get_option('wheel')
 
 subdir('base')
 subdir('store')
@@ -56,7 +58,11 @@ subdir('directory')
 subdir('client')
 subdir('node')
 subdir('tools')
+subdir('python')
+if is_wheel
+  subdir_done()
+endif
 subdir('docs/man')
+subdir('examples')
 subdir('tests')
 subdir('bench')
-subdir('examples')

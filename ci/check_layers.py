@@ -65,6 +65,8 @@ MAY_INCLUDE = {
     "tools/objbench/load": [*OBJBENCH, "tools/objbench/baselines"],
     "tools/objbench/figures": [*OBJBENCH, "tools/objbench/baselines", "directory", "fabric",
                                "spill/checksum.hh"],
+    # Sizes the arena by the cgroup limits that objd itself reads.
+    "tools/objrun": ["base", "store/system_memory.hh", "tools/standard_descriptors.hh"],
     "examples": [],
     "bench": ["base", "store", "fabric", "directory", "spill", "node", "client"],
     "tests": ["base", "store", "fabric", "directory", "spill", "node", "client", "tools"],
@@ -79,6 +81,7 @@ ONLY_IN = {
     r"openssl/": ["fabric/ucx", "spill/s3"],
     r"curl/": ["spill/s3"],
     r"pugixml": ["spill/s3"],
+    r"numa(if)?\.h": ["store/numa_policy.hh", "node/cluster/numa_host.cc", "tests"],
     r"liburing": ["spill/io"],
     r"(lz4|zstd)\.h": ["spill"],
     r"boost/intrusive/": ["store"],

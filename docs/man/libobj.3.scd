@@ -162,6 +162,12 @@ existing objects at any position in the list. An id that it could not ask for in
 
 *obj_wait*() waits until at least _wanted_ of the objects are on this node, and pins nothing.
 
+*obj_wait*() takes a list of any length. If more ids are missing than _requests_max_ less 4, objd watches up
+to 2048 of them at a time, for 25 ms each, while the calling thread scans the object table for all of them. A
+put on this node is then noticed after about 25 ms. An object in storage or on another node is noticed when its
+turn comes, within about 1.5 s for 100,000 ids. objd is asked about each id at least once, so a call with a very long list
+can outlast a short timeout.
+
 In a cluster, *obj_wait*() fetches objects from other nodes, and so does *obj_get*() unless its timeout is 0. At the
 deadline, OBJ_ENOTFOUND means that no node had the object. OBJ_ETIMEOUT means that the object was still in transit, or
 that the directory could not answer. If every node that has the object dies or fails, the call returns OBJ_EUNAVAILABLE
@@ -234,6 +240,8 @@ int obj_locate(struct obj_client *client, const struct obj_id *id,
                char *text, size_t capacity, size_t *needed_bytes);
 int obj_record_url(struct obj_client *client, const struct obj_id *id,
                    char *text, size_t capacity, size_t *needed_bytes);
+int obj_test_peer(struct obj_client *client, const char *address,
+                  char *text, size_t capacity, size_t *needed_bytes);
 ```
 
 *obj_list*() lists the objects in memory in batches, without a message to objd. Start with a cursor of 0, and stop when it is 0
@@ -255,6 +263,30 @@ again. *obj_list_stored*() asks objd for the objects that are only in this node'
 
 *obj_locate*() returns, also as JSON, the nodes that have an object. If the directory does not answer, the text has an "error".
 *obj_record_url*() returns the URL of an object's record in this node's storage, or an empty string.
+
+*obj_test_peer*() has objd test its path to the node that listens on _address_, a numeric HOST:PORT.
+*objctl doctor --peer* explains the result. Each call runs a new test, which takes about a second on a good path, and at most 21 s plus 3 s
+for each rail. Other calls of this section wait for it on the same client. The JSON text has "error" if the test could not
+start, and otherwise these fields, which are null where the test did not get that far:
+
+*address*, *node*, *incarnation*
+	The address, and the node that answered there.
+
+*failure*: kind, errno, text
+	The step over TCP that failed, or null. kind is "no_tcp", "not_objd", "silent", "no_data_port", "handshake",
+	"messages" or "read".
+
+*latency_ns*, *bytes_per_s*
+	The median round trip of a message, and the rate of reads of 1 MiB over TCP.
+
+*stream_port*, *stream_up*
+	The peer's port for large reads, and whether it could be reached.
+
+*rails*: port, peer_port, up, optional, failure, latency_ns, bytes_per_s
+	One entry for each RDMA rail. The list is empty if this node does not use verbs.
+
+*same_host*
+	Whether objd reads this node's objects straight from its memory.
 
 # NON-BLOCKING CALLS
 

@@ -116,7 +116,8 @@ These options may come before or after the command.
 	not a terminal, or objctl runs in the background, it prints the frames one after another.
 
 *metrics* [*-o*|*--output* _FILE_ | *--listen* _HOST:PORT_]
-	Print the daemon's state as metrics for Prometheus, replace _FILE_ by them at once, or serve them over HTTP. See METRICS.
+	Print the daemon's state as Prometheus metrics, write them atomically to _FILE_, or serve them over HTTP. See
+	METRICS.
 
 *nodes*
 	Show the cluster's nodes as the directory knows them: number, status, address, arena usage and load.
@@ -160,19 +161,28 @@ These options may come before or after the command.
 	Rates are measured for one second, or for _SECONDS_. With 0, the command omits them and returns at once.
 
 *doctor* [*--memory* _SIZE_] [*--listen* _HOST:PORT_] [*--directory* _HOST:PORT_[,...]]
-	Examine this machine and its objd: memory, huge pages, locked memory, /dev/shm, io_uring, storage, RDMA devices
-	(ports, GIDs in the order in which objd tries them, limits, nodes that did not answer the probe),
-	UCX's transports, whether objd and its directory can be reached, whether it has a secret. Each finding is *ok*, *warning* or
-	*PROBLEM*, says what follows from it, and has the line that mends it. The exit status is 1 if there is
-	a problem.
+	Check this machine and its objd: memory, huge pages, NUMA, locked memory, /dev/shm, io_uring, storage, RDMA
+	devices (ports, GIDs in the order in which objd tries them, limits, nodes that did not answer the probe), UCX's
+	transports, the connections to objd and its directory, and the secret. Each finding is *ok*, *warning* or
+	*PROBLEM*, and states the consequence and the fix. The exit status is 1 if there is a problem.
 
-	Where no objd runs yet, *--memory* is the size of its arena (30% of memory if nothing is said),
-	*--listen* the address that must be free for it, and *--directory* the one that must answer. Without
-	*--directory* the port after that of *--listen* must be free, too. Where one runs, they are refused.
+	If no objd runs yet, the options describe the planned one: *--memory* is its arena size (default: 30% of
+	memory), *--listen* is an address that must be free, and *--directory* is one that must answer. Without
+	*--directory*, the port after that of *--listen* must also be free. If an objd runs, these options are refused.
+
+*doctor* *--peer* _NODE_
+	Have the running objd test its path to another node: the connection, round trips of messages, a short read over
+	TCP, and each RDMA rail. The findings show transport, port, rate and latency, the path that gets take, and whether
+	the node has joined this cluster. A step that fails is a *PROBLEM* that names the setting to change, and the exit
+	status is 1. Each step has a timeout of a few seconds. The test stores and evicts nothing on either node.
+
+	_NODE_ is an id from *objctl nodes*, or _HOST:PORT_ as in that node's *listen*, or a host. A host means the other
+	node that the directory lists there, or else the port of this node's *listen*. The node need not have joined.
+	Do not name an older objd whose log has no *ucx_settings* line: UCX aborts an objd that connects to one.
 
 *completion* *bash*
-	Print the completion script for bash. If the installed script is not loaded, *eval "$(objctl completion
-	bash)"* enables it.
+	Print the completion script for bash. If the installed script is not loaded,
+	*eval "$(objctl completion bash)"* enables it.
 
 Long runs of *put*, *get*, *spill* and *restore* show a progress bar if standard error is a terminal.
 *--no-progress* hides it.
@@ -203,7 +213,8 @@ The text output is for people and may change. With *--json* each line of standar
 :  the report; one line an object or a frame
 |  doctor
 :  check, verdict ("ok", "warning", "problem"), says, mend (the fix, or null); one
-   line a finding
+   line a finding. With *--peer*, the checks messages, read and rail also have transport, port,
+   latency_ns and bytes_per_s (null if not measured)
 |  spill-status
 :  the storage part of the status report; unless *--delay* is 0, each of directories also has
    write_bytes_per_s and read_bytes_per_s
@@ -221,10 +232,12 @@ add new ones.
 *version*, *pid*, *uptime_s*, *incarnation*, *socket*
 	The daemon. The incarnation has 16 hex digits and changes at each start.
 
-*arena*: capacity_bytes, free_bytes, largest_free_bytes, pages, populate_s
+*arena*: capacity_bytes, free_bytes, largest_free_bytes, pages, small_page_bytes, numa, numa_warning, populate_s
 	The memory for objects, without the reserve (see *ledger*). largest_free_bytes is the largest object
 	that could be created without eviction. pages is "hugetlb-1G", "hugetlb-2M", "transparent" or "4K".
-	populate_s is the time that populating the memory took at start.
+	populate_s is the time that populating the memory took at start. small_page_bytes is the part that
+	is not on huge pages. numa describes the NUMA placement, and numa_warning is the reason why it could not be
+	applied in full, or null.
 
 *table*: objects, objects_max, bytes_per_object, pages
 	The object table. bytes_per_object is the shared memory that each entry takes, and pages has the same
@@ -318,7 +331,8 @@ add new ones.
 
 	Each of directories has path, shared (other nodes reach it), working, failure, segments, live_records,
 	live_bytes, dead_bytes, room_bytes, queued_bytes, records_written, bytes_written, records_restored,
-	bytes_restored, write_errors, read_errors and damaged_records.
+	bytes_restored, write_errors, read_errors and damaged_records. write_errors includes writes that
+	succeeded when objd repeated them.
 
 *sessions*: session, pid, uid, name, read_only, views, in_flight, waiting, unsealed_objects, unsealed_bytes, age_s
 	The connected clients. Each client chooses its own name. unsealed_objects and unsealed_bytes describe
@@ -369,8 +383,8 @@ directory knows them.
 exists for ucx only. The sum of *objd_cluster_received_from_bytes_total* over all nodes, by holder, is what each
 node sent over any transport.
 
-If objd does not answer, *objd_up* is 0 and nothing else is there; the exit status tells it too. Where
-node_exporter runs, its textfile collector can read them, with a line in a file of /etc/cron.d:
+If objd does not answer, the only metric is *objd_up* with the value 0, and the exit status shows the failure. The
+textfile collector of node_exporter can read the metrics from a file that a line in /etc/cron.d updates:
 
 ```
 * * * * * root /usr/local/bin/objctl metrics --output /var/lib/prometheus/node-exporter/objd.prom

@@ -2,6 +2,7 @@
 subdir('daemon')
 subdir('objbench')
 subdir('objctl')
+subdir('objrun')
 
 python = find_program('python3')
 man_pages = meson.project_source_root() / 'docs' / 'man'
@@ -27,6 +28,10 @@ foreach name, limit_s : {'interrupted_put': 60, 'ipv6': 60, 'metrics': 60, 'node
 endforeach
 test('tools/site_network', python, args: [files('site_network_test.py'), objd, objdir, objctl],
   suite: 'tools', timeout: 180)
+test('tools/doctor_peer', python, args: [files('doctor_peer_test.py'), objd, objctl, 'Loopback'],
+  suite: 'tools', timeout: 180)
+test('tools/doctor_firewall', python, args: [files('doctor_peer_test.py'), objd, objctl, 'Firewall'],
+  suite: 'tools', timeout: 180)
 test('tools/get_metrics', python, args: [files('get_metrics_test.py'), objd, objctl], suite: 'tools', timeout: 180)
 if httplib.found()
   foreach name : ['exporter', 'prometheus']
@@ -49,6 +54,7 @@ test('tools/units', files('units_test.sh'),
 foreach program, pages : {'objctl': [objctl, ['objctl.1']],
                           'objd': [objd, ['objd.8', 'objd.conf.5']],
                           'objdir': [objdir, ['objdir.8']],
+                          'objrun': [objrun, ['objrun.1']],
                           'objbench': [objbench, ['objbench.1']]}
   page_files = []
   foreach page : pages[1]
