@@ -123,10 +123,12 @@ class Loopback(Case):
         print("a secret", file=secret, flush=True)
         self.expect_problem(node, self.node("--secret-file", secret.name).address, "connect",
                             "another secret", "secret_file")
-        self.expect_problem(node, self.node("--node-id", "7").address, "connect", "same id", "node_id")
+        twin = self.node("--node-id", "7")
+        self.expect_problem(node, twin.address, "connect", "same id", "node_id")
         self.expect_problem(node, node.directory, "connect", "is a directory", "listen")
         self.expect_problem(node, 8, "peer", "no node 8", "objctl nodes")
-        self.expect_problem(Node(self, listen=None), node.address, "listen", "no listen", "listen =")
+        alone = Node(self, listen=None)
+        self.expect_problem(alone, node.address, "listen", "no listen", "listen =")
         self.assertEqual(self.doctor(node, 7, 0)["connect"]["verdict"], "warning")
 
     def test_tells_a_closed_port_from_another_server(self):
@@ -156,7 +158,8 @@ class Loopback(Case):
         first.process.kill()
         wait_until(lambda: not second.status()["cluster"]["directory_connected"])
         found = self.doctor(second, third.address, 1)
-        self.assertEqual((found["read"]["verdict"], found["directory"]["verdict"]), ("ok", "problem"))
+        self.assertEqual(found["read"]["verdict"], "ok")
+        self.assertEqual(found["directory"]["verdict"], "problem")
 
 
 class Firewall(Case):
@@ -189,18 +192,20 @@ class Firewall(Case):
     def test_the_stream_port_is_filtered(self):
         stream = self.doctor(self.first, self.second.address, 0)["read"]["port"]
         self.drop(stream.split(":")[1])
-        self.expect_problem(self.first, self.second.address, "read", f"{stream} is blocked", "allow TCP")
+        self.expect_problem(self.first, self.second.address, "read", f"{stream} is blocked",
+                            "allow TCP")
 
 
 # The rules must go before the table of local addresses.
-NAMESPACE = """ip link set lo up && ip rule add priority 2 lookup local && ip rule delete priority 0 &&
-exec "$@" """
+NAMESPACE = """ip link set lo up && ip rule add priority 2 lookup local &&
+ip rule delete priority 0 && exec "$@" """
 
 if __name__ == "__main__":
     if CASES == "Firewall" and "OBJ_TEST_IS_UNSHARED" not in os.environ:
-        if subprocess.run(["unshare", "--net", "true"], check=False, capture_output=True).returncode != 0:
+        UNSHARE = ["unshare", "--net"]
+        if subprocess.run([*UNSHARE, "true"], check=False, capture_output=True).returncode != 0:
             print("needs CAP_SYS_ADMIN, to make a network namespace")
             sys.exit(SKIPPED)
-        os.execvpe("unshare", ["unshare", "--net", "sh", "-c", NAMESPACE, "sh", sys.executable, *sys.argv],
+        os.execvpe("unshare", [*UNSHARE, "sh", "-c", NAMESPACE, "sh", sys.executable, *sys.argv],
                    {**os.environ, "OBJ_TEST_IS_UNSHARED": "1"})
     unittest.main(argv=[sys.argv[0], CASES], buffer=True)
