@@ -75,8 +75,8 @@ MAY_INCLUDE = {
 FOLDERS = {key.split("/")[0] for key in MAY_INCLUDE}
 # A foreign API stays behind one folder, so that replacing or faking it touches one folder.
 ONLY_IN = {
-    r"infiniband/": ["fabric/verbs"],
-    r"rdma/": ["fabric/verbs"],
+    r"infiniband/": ["fabric/verbs", "tests/fabric/verbs"],
+    r"rdma/": ["fabric/verbs", "tests/fabric/verbs"],
     r"uc[pst]/": ["fabric/ucx"],
     r"openssl/": ["fabric/ucx", "spill/s3"],
     r"curl/": ["spill/s3"],
