@@ -4,6 +4,7 @@
 #include <unistd.h>
 
 #include <algorithm>
+#include <cerrno>
 #include <charconv>
 #include <cmath>
 #include <cstdlib>
@@ -120,6 +121,9 @@ Problem apply_listen(const std::string& text, ClusterConfig& cluster) {
 
 Problem apply_secret_file(const std::string& path, ClusterConfig& cluster) {
   if (path.empty()) return {};
+  // A user's private objd reads the machine's configuration, which names a secret that only the
+  // service may read. A node without a port does not need it.
+  if (cluster.listen.empty() && ::access(path.c_str(), R_OK) != 0 && errno == EACCES) return {};
   auto secret = read_secret_file(path);
   if (!secret) return secret.error();
   cluster.secret = std::move(*secret);
