@@ -15,6 +15,7 @@ gtest_programs += {
     'node_id',
     'operation',
     'prefetch_queue',
+    'pull_metrics',
     'push_wire',
     'read_ahead',
     'read_leases',

@@ -84,7 +84,8 @@ class Exporter(unittest.TestCase):
         exporter, port = start_exporter(self, NO_DAEMON)
         get = b"GET /metrics HTTP/1.1\r\n"
         for request in (b"", b"\r\n\r\n", bytes(range(256)) * 4, get, get + b"\r\n",
-                        b"GET /%zz%00 HTTP/9\r\n\r\n", b"GET /" + b"a" * 9000 + b" HTTP/1.1\r\n\r\n",
+                        b"GET /%zz%00 HTTP/9\r\n\r\n",
+                        b"GET /" + b"a" * 9000 + b" HTTP/1.1\r\n\r\n",
                         get + b"Range: bytes=" + b"9" * 7000 + b"-\r\n\r\n",
                         get + b"Range: bytes=" + b"1-2," * 1900 + b"1-2\r\n\r\n",
                         b"POST / HTTP/1.1\r\nContent-Length: 99999999999\r\n\r\n"):

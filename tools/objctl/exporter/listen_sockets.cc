@@ -39,7 +39,7 @@ std::expected<obj::UniqueFd, int> open_listener(addrinfo& entry) {
 }
 
 std::string listen_error(int system_errno) {
-  const std::string cause = std::strerror(system_errno);
+  std::string cause = std::strerror(system_errno);
   switch (system_errno) {
     case EADDRINUSE: return cause + "; stop the program that has the port, or choose another port";
     case EADDRNOTAVAIL: return cause + "; name an address of this machine, or 0.0.0.0 for all";
