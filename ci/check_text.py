@@ -12,7 +12,8 @@ import subprocess
 import sys
 
 SOURCE = {".c", ".cc", ".h", ".hh", ".py", ".sh", ".build", ".scd", ""}
-UNCHECKED = {"LICENSE", ".gitignore", "ci/check_text.py", "tests/meta/check_text_test.py"}
+UNCHECKED = {"LICENSE", ".gitignore", "ci/check_text.py", "tests/meta/check_text_test.py",
+             "debian/changelog", "debian/copyright", "debian/source/format"}  # these allow no comments
 UNCHECKED_FOLDER = "tests/fuzz/corpus/"  # bytes for fuzzers, some of which happen to be text
 
 UNOWNED_TODO = re.compile(r"\b(?:TODO|FIXME|XXX)\b(?!\(#\d+\))")

@@ -60,5 +60,7 @@ guest_packages=(
 # Only for long tiers: to build the User-Mode Linux kernel; Clang's sanitizers and libFuzzer.
 uml_packages=(linux-source-6.1 make bc flex bison xz-utils patch)
 sanitizer_packages=(libclang-rt-19-dev)
+# To build the Debian packages, check them, and install them in a chroot.
+debs_packages=(build-essential debhelper dh-python lintian debootstrap)
 # To build the Python wheel with pip, and to install it.
 wheel_packages=(python3-mesonpy python3-pip python3-venv patchelf git)

@@ -78,6 +78,13 @@ class Monitoring(unittest.TestCase):
                          set(re.findall(r"alertname: (\w+)",
                                         (HERE / "alerts_test.yml").read_text())))
 
+    def test_promtool_accepts_the_configuration_in_the_guide(self):
+        guide = (HERE.parent.parent / "docs" / "guide" / "admin.md").read_text()
+        folder = new_folder(self)
+        (folder / "prometheus.yml").write_text(re.search(r"```yaml\n(.*?)```", guide, re.DOTALL)[1])
+        (folder / RULES.name).write_text(RULES.read_text())
+        subprocess.run(["promtool", "check", "config", folder / "prometheus.yml"], check=True)
+
     def test_dashboard_and_alerts_work_on_two_nodes(self):
         reader = Node(self, OBJD, OBJCTL)
         holder = Node(self, OBJD, OBJCTL, first=reader)
