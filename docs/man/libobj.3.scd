@@ -155,6 +155,12 @@ are missing than _requests_max_, they take turns: what exists is found wherever 
 and one that had no turn before the time was up is *OBJ_ETIMEOUT*, not *OBJ_ENOTFOUND*. *obj_wait*()
 waits until at least _wanted_ of the objects are here, and pins nothing.
 
+*obj_wait*() takes a list of any length. If more ids are missing than _requests_max_ less 4, objd watches up
+to 2048 of them at a time, for 25 ms each, while the calling thread scans the object table for all of them. A
+put on this node is then noticed after about 25 ms. An object in storage or on another node is noticed when its
+turn comes, within about 1.5 s for 100,000 ids. objd is asked about each id at least once, so a call with a very long list
+can outlast a short timeout.
+
 In a cluster, objects that are on other nodes are brought here by *obj_get*(), unless its timeout is 0, and
 by *obj_wait*(). When the time is over, OBJ_ENOTFOUND means that no node had the object, OBJ_ETIMEOUT that
 it was on its way, or that nobody could tell. OBJ_EUNAVAILABLE comes before, if every node that has it
@@ -226,6 +232,8 @@ int obj_locate(struct obj_client *client, const struct obj_id *id,
                char *text, size_t capacity, size_t *needed_bytes);
 int obj_record_url(struct obj_client *client, const struct obj_id *id,
                    char *text, size_t capacity, size_t *needed_bytes);
+int obj_test_peer(struct obj_client *client, const char *address,
+                  char *text, size_t capacity, size_t *needed_bytes);
 ```
 
 *obj_list*() walks over the objects in memory, some at a time, without a message to objd; start with a
@@ -248,6 +256,30 @@ described in *objctl*(1), on a _topic_:
 *obj_locate*() tells in the same way which nodes have an object. What the directory would have to say and
 did not is an "error" in the text. *obj_record_url*() is where an object lies in this node's storage, as a URL,
 or empty text.
+
+*obj_test_peer*() has objd test its path to the node that listens on _address_, a numeric HOST:PORT.
+*objctl doctor --peer* explains the result. Each call runs a new test, which takes about a second on a good path, and at most 21 s plus 3 s
+for each rail. Other calls of this section wait for it on the same client. The JSON text has "error" if the test could not
+start, and otherwise these fields, which are null where the test did not get that far:
+
+*address*, *node*, *incarnation*
+	The address, and the node that answered there.
+
+*failure*: kind, errno, text
+	The step over TCP that failed, or null. kind is "no_tcp", "not_objd", "silent", "no_data_port", "handshake",
+	"messages" or "read".
+
+*latency_ns*, *bytes_per_s*
+	The median round trip of a message, and the rate of reads of 1 MiB over TCP.
+
+*stream_port*, *stream_up*
+	The peer's port for large reads, and whether it could be reached.
+
+*rails*: port, peer_port, up, failure, latency_ns, bytes_per_s
+	One entry for each RDMA rail. The list is empty if this node does not use verbs.
+
+*same_host*
+	Whether objd reads this node's objects straight from its memory.
 
 # NON-BLOCKING CALLS
 

@@ -9,7 +9,7 @@
 
 #include "base/clock.hh"
 #include "node/session/acceptor.hh"
-#include "node/service/local_service.hh"
+#include "node/service/dispatcher.hh"
 #include "node/session/request_pump.hh"
 #include "node/session/session_line.hh"
 #include "node/session/session_set.hh"
@@ -97,6 +97,9 @@ class BlindNode : private HelloHandler, private LineEvents {
   void on_line_status(SessionId session, const session::StatusQuery&) override {
     lines_.at(session)->answer_status("{}");
   }
+  void on_line_peer_test(SessionId session, const std::string&) override {
+    lines_.at(session)->answer_status("{}");
+  }
 
   Reactor reactor_;
   Arena arena_;
@@ -105,7 +108,7 @@ class BlindNode : private HelloHandler, private LineEvents {
   BlindReaders readers_;
   ObjectStore store_;
   Admission admission_;
-  LocalService service_;
+  Dispatcher service_;
   RequestPump pump_;
   Acceptor acceptor_;
   std::unordered_map<SessionId, std::unique_ptr<Session>> welcoming_;
