@@ -16,6 +16,7 @@ gtest_programs += {
     'numa_plan',
     'operation',
     'prefetch_queue',
+    'pull_metrics',
     'push_wire',
     'read_ahead',
     'read_leases',
