@@ -103,6 +103,14 @@ class Alone(jobs.JobTest):
             for name in ("ready", "go"):
                 (self.folder / name).unlink()
 
+    def test_the_store_ignores_signals_that_slurm_sends_to_a_whole_step(self):
+        job = self.start(f"objrun {SMALL} {self.script('put a b; touch ready; await go; get a')}")
+        self.await_files("ready")
+        for name in ("objd", "objrun-host"):
+            self.kill(name, signal.SIGUSR1)
+        self.touch("go")
+        self.assertEqual(self.finish(job), "b\n")
+
     def test_the_next_job_removes_what_a_killed_one_left(self):
         self.waiting_job("--spill spill")
         self.kill(None, signal.SIGSTOP)

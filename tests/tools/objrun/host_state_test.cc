@@ -76,6 +76,12 @@ TEST_F(HostStateTest, asks_before_a_guest_runs_on_an_idle_host) {
   EXPECT_EQ(tell(0, {"go"}), "3:run ");
 }
 
+TEST_F(HostStateTest, defers_a_rank_that_has_run_before) {
+  start_both();
+  tell(1, {"end"});
+  EXPECT_EQ(tell(3, {"rank", {"job", "0"}}), "3:later ");
+}
+
 TEST_F(HostStateTest, lets_a_nested_objrun_in_and_out) {
   start_both();
   EXPECT_EQ(tell(3, {"rank", {"job", "0"}}), "3:run ");
