@@ -434,12 +434,14 @@ TEST_F(WaitingTest, long_wait_leaves_tags_to_other_threads) {
         OBJ_OK);
   });
   while (daemon_.seen(RequestOp::kWait) == 0) std::this_thread::yield();
-  const auto others = ids(kWaitsMax / 2, "other ");
-  std::vector<uint8_t> ready(others.size());
-  size_t ready_count = 0;
-  EXPECT_EQ(
-      obj_wait(client_.get(), others.data(), others.size(), 1, 100, ready.data(), &ready_count),
-      OBJ_ETIMEOUT);
+  const auto others = ids(kSizes.requests_max - kWaitsMax / 2, "other ");
+  std::vector<obj_view> views(others.size());
+  std::vector<obj_request*> requests(others.size());
+  for (size_t i = 0; i < others.size(); i++) {
+    EXPECT_EQ(obj_get_async(client_.get(), &others[i], 100, &views[i], &requests[i]), OBJ_OK);
+  }
+  EXPECT_EQ(obj_wait_all(client_.get(), requests.data(), requests.size(), OBJ_FOREVER, nullptr),
+            OBJ_ENOTFOUND);
   add(all.back());
   waiter.join();
 }
