@@ -63,6 +63,6 @@ if is_wheel
   subdir_done()
 endif
 subdir('docs/man')
+subdir('examples')
 subdir('tests')
 subdir('bench')
-subdir('examples')
