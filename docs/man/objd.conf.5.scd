@@ -97,7 +97,7 @@ Lists
 	applies to an embedded directory. Default: 200.
 
 *sessions_max* = _COUNT_
-	How many clients can be connected at once. Default: 1024.
+	The maximum number of connected clients. Default: 1024.
 
 	Each client takes five of objd's open files. objd keeps 128 for itself; with storage or in a cluster it
 	keeps a quarter of its limit if that is more. It refuses clients that would not fit beside these, and
@@ -300,8 +300,8 @@ Lists
 	another program write their keys to this file and renew them there.
 
 *object_spilling_threshold* = _SHARE_
-	How much of the arena may hold what is nowhere else before objects are spilled, coldest first. The same
-	share applies to the *objects_max* slots of the object table. Default: 0.8.
+	objd starts to spill, coldest objects first, when objects that exist only in memory exceed this share of
+	the arena. The same share applies to the *objects_max* slots of the object table. Default: 0.8.
 
 *object_spilling_low_watermark* = _SHARE_
 	The share at which that spilling stops. It must not exceed *object_spilling_threshold*. Default: 0.7, or
