@@ -18,7 +18,7 @@ objrun - run a program with an object store that belongs to its job
 *objrun* starts one *objd*(8) on each host of a job, joins the daemons into a cluster, sets OBJD_SOCKET and
 runs _PROGRAM_. It needs no root and reads no configuration file. It works under Open MPI's mpirun, MPICH's
 mpiexec, Slurm's srun, and by itself. Each launch is a job with a store of its own; under Slurm that is
-each step.
+each step. A command typed in the shell of *srun --pty* is a job of one rank.
 
 No program starts before the daemons of all hosts are ready. The daemons run until the job's last rank on any
 host has ended. Then they stop, and their objects are gone. If a rank's script calls objrun twice, the second
@@ -57,8 +57,8 @@ Options end at _PROGRAM_. Give all ranks the same ones: on each host, the first 
 	one at $OBJD_SOCKET, else at /run/objd/objd.sock, else the user's own. Jobs that attach share its objects.
 
 *--rendezvous* _FOLDER_
-	A folder that all hosts share, in which they find each other. NFS will do. A job without a name on one
-	host does not use it. Default: $OBJRUN_RENDEZVOUS, else ~/.cache.
+	A folder that all hosts share, in which they find each other. NFS will do. Default: $OBJRUN_RENDEZVOUS,
+	else ~/.cache. A job on one host needs it only for programs that join from other hosts.
 
 *--interface* _NAME_ | _SUBNET_
 	The network that the daemons use, such as _ib0_ or _10.1.0.0/16_. By default the first host to arrive
@@ -101,7 +101,8 @@ No daemon outlives its job:
   is lost, the others cannot find each other's objects, and each stops with its own last rank.
 
 A host waits for its ranks that have not called objrun yet. Under Open MPI it waits as long as the launcher
-runs; otherwise for the timeout after its last rank has ended.
+runs; otherwise for the timeout after its last rank has ended. A rank's second objrun waits for them no longer
+than that timeout, and then fails.
 
 # SECURITY
 

@@ -61,6 +61,11 @@ Outcome<std::vector<std::string>> daemon_arguments(const DaemonPlan& plan) {
   settings.emplace("socket_mode", "0600");
   const uint64_t objects = plan.memory.limit_bytes / kLimitBytesPerObject;
   if (objects < kDefaultObjectsMax) settings.emplace("objects_max", std::to_string(objects));
+  for (const std::string& folder : plan.spill_folders) {
+    if (folder.find_first_of(",?") == folder.npos) continue;
+    return std::unexpected("objd cannot spill to " + folder +
+                           "; give --spill a folder without ',' or '?' in its full path");
+  }
   if (!plan.spill_folders.empty()) {
     std::string& list = settings["spill_directory"];
     list = obj::join_list(plan.spill_folders) + (list.empty() ? "" : "," + list);

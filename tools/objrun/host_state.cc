@@ -30,6 +30,7 @@ void HostState::on_rank(PeerId wrapper, const std::string& job_id, uint32_t rank
     wrappers_[wrapper] = {};
   } else if (started_ranks_.contains(rank)) {
     // The second objrun of a script gets a new store on all ranks, however fast this rank was.
+    wrappers_[wrapper] = {.rank = rank, .stage = Stage::kDeferred};
     deliveries_.push_back({wrapper, {"later"}});
   } else {
     wrappers_[wrapper] = {.rank = rank};
@@ -87,6 +88,8 @@ void HostState::settle(uint64_t now_ns) {
     may_run_ = false;
     are_others_busy_ = false;
     deliveries_.push_back({kCoordinator, {"idle"}});
+  } else if (!is_idle_ && now_ns - last_active_ns_ >= terms_.next_call_wait_ns) {
+    refuse_deferred_wrappers();
   }
   if (is_idle_ && !has_coordinator_) {
     ending_ = Message{"stop"};
@@ -121,8 +124,25 @@ void HostState::release_leaving_wrappers() {
   });
 }
 
+// They keep the launcher alive, so waiting for its end would be a deadlock. They get no new store,
+// because a rank that is only slow would join that one with its first call.
+void HostState::refuse_deferred_wrappers() {
+  std::erase_if(wrappers_, [&](const auto& entry) {
+    if (entry.second.stage != Stage::kDeferred) return false;
+    deliveries_.push_back(
+        {entry.first,
+         {"fail",
+          {"host " + terms_.host + ": this rank calls objrun again, but only " +
+           std::to_string(started_ranks_.size()) + " of " + std::to_string(terms_.local_ranks) +
+           " ranks here made the previous call; call it on all ranks, or give "
+           "that call a longer --timeout"}}});
+    may_ranks_come_ = false;
+    return true;
+  });
+}
+
 bool HostState::expects_ranks(uint64_t now_ns) const {
-  return started_ranks_.size() < terms_.local_ranks && !has_launcher_ended_ &&
+  return started_ranks_.size() < terms_.local_ranks && may_ranks_come_ &&
          now_ns - last_active_ns_ < terms_.late_rank_wait_ns;
 }
 

@@ -28,6 +28,7 @@ class HostState {
     // How long a host without running ranks waits for those that have not come. They may be
     // started without objrun, and never come.
     uint64_t late_rank_wait_ns;
+    uint64_t next_call_wait_ns;  // the same, once a rank's next objrun waits for this store's end
   };
 
   explicit HostState(Terms terms) : terms_(std::move(terms)) {}
@@ -36,7 +37,7 @@ class HostState {
   void on_wrapper_closed(PeerId wrapper);
   void on_coordinator_message(const Message& message);
   void on_coordinator_closed();
-  void on_launcher_ended() { has_launcher_ended_ = true; }
+  void on_launcher_ended() { may_ranks_come_ = false; }
   // Ends a job that has not started. Later the text is only shown: the ranks decide what to do.
   void on_trouble(const std::string& text);
   void settle(uint64_t now_ns);
@@ -48,7 +49,7 @@ class HostState {
   std::vector<PeerId> waiting_wrappers() const;
 
  private:
-  enum class Stage { kWaiting, kRunning, kLeaving, kLingering };
+  enum class Stage { kWaiting, kRunning, kLeaving, kLingering, kDeferred };
   struct Wrapper {
     std::optional<uint32_t> rank;  // empty: a guest
     Stage stage = Stage::kWaiting;
@@ -59,6 +60,7 @@ class HostState {
   void on_rank(PeerId wrapper, const std::string& job_id, uint32_t rank);
   void start_waiting_wrappers();
   void release_leaving_wrappers();
+  void refuse_deferred_wrappers();
   bool expects_ranks(uint64_t now_ns) const;
 
   Terms terms_;
@@ -71,7 +73,7 @@ class HostState {
   bool may_run_ = false;          // the coordinator knows that this host is busy
   bool are_others_busy_ = false;  // its answer to the last "idle"
   bool has_coordinator_ = true;
-  bool has_launcher_ended_ = false;
+  bool may_ranks_come_ = true;
   std::optional<Message> ending_;
   std::vector<Delivery> deliveries_;
 };

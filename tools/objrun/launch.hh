@@ -22,9 +22,6 @@ struct Launch {
   LauncherProcess launcher;
 
   bool is_guest() const { return options.mode == Options::Mode::kJoin; }
-
-  // A job on one host needs no network and no shared folder, unless others may join it.
-  bool is_networked() const { return job.local_ranks < job.ranks || !options.name.empty(); }
 };
 
 }  // namespace objrun

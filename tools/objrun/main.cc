@@ -8,6 +8,7 @@
 #include <cstdlib>
 
 #include "base/default_socket.hh"
+#include "base/unique_fd.hh"
 #include "tools/objrun/launch.hh"
 #include "tools/objrun/wrapper.hh"
 #include "tools/standard_descriptors.hh"
@@ -23,8 +24,19 @@ void reserve_standard_descriptors() {
   }
 }
 
+// The shell of "srun -n 4 --pty bash" is task 0 of 4, but no other task runs what is typed there.
+// A task itself has no terminal or, with --pty, leads the terminal's session.
+Environment job_environment() {
+  Environment environment = current_environment();
+  if (launcher_kind(environment) == LauncherKind::kSlurm && ::getpgrp() != ::getsid(0) &&
+      obj::UniqueFd(::open("/dev/tty", O_RDONLY | O_CLOEXEC)).get() >= 0) {
+    for (const char* name : {"SLURM_STEP_ID", "PMI_RANK", "PMIX_RANK"}) environment.erase(name);
+  }
+  return environment;
+}
+
 Outcome<Launch> describe_launch(const Options& options) {
-  const Environment environment = current_environment();
+  const Environment environment = job_environment();
   const auto launcher = LauncherProcess::find(launcher_mark(environment));
   char host[256] = "";
   ::gethostname(host, sizeof host - 1);
@@ -61,7 +73,7 @@ std::string run_attached(const Options& options) {
   obj_close(client);
   ::setenv("OBJD_SOCKET", socket.c_str(), 1);
   // The machine's daemon works under any launcher, also one that objrun does not know.
-  if (const auto job = identify_job(current_environment(), host, {})) export_rank(*job);
+  if (const auto job = identify_job(job_environment(), host, {})) export_rank(*job);
   execute(options.command);
 }
 

@@ -29,7 +29,10 @@ Outcome<std::string> random_secret() {
 Outcome<bool> Membership::establish(uint64_t ready_deadline_ns) {
   const Options& options = launch_.options;
   const uint64_t deadline_ns = obj::monotonic_ns() + options.timeout_ns();
-  if (!launch_.is_networked()) return lead(deadline_ns, ready_deadline_ns);
+  // A job on one host needs the network and the folder only for guests from other hosts.
+  const bool is_alone = !launch_.is_guest() && launch_.job.local_ranks == launch_.job.ranks &&
+                        (options.name.empty() || !Rendezvous::is_available(options.rendezvous));
+  if (is_alone) return lead(deadline_ns, ready_deadline_ns);
   OBJ_TRY(rendezvous_, Rendezvous::open(options.rendezvous));
   OBJ_TRY(address_, choose_address(host_addresses(options.interface.empty()), options.interface));
   if (!launch_.is_guest()) return elect(deadline_ns, ready_deadline_ns);
@@ -144,7 +147,7 @@ void Membership::serve(uint64_t now_ns) {
 
 void Membership::update_entries(uint64_t now_ns) {
   const Coordinator::Phase phase = coordinator_->phase();
-  if (phase == Coordinator::Phase::kForming) return;
+  if (phase == Coordinator::Phase::kForming || !rendezvous_) return;
   if (phase == Coordinator::Phase::kOver || launch_.options.name.empty()) return withdraw();
   const std::string for_guests = Rendezvous::entry_for_guests(launch_.options.name);
   if (!invites_guests_) {

@@ -18,9 +18,12 @@ namespace {
 constexpr std::chrono::hours kEntryLifetime{25};
 constexpr const char* kFolderHint = "; name a folder that all hosts share with --rendezvous";
 
+std::string chosen_base(const std::string& option) {
+  const char* const variable = std::getenv("OBJRUN_RENDEZVOUS");
+  return option.empty() && variable != nullptr ? variable : option;
+}
+
 std::string default_base() {
-  const char* const chosen = std::getenv("OBJRUN_RENDEZVOUS");
-  if (chosen != nullptr && *chosen != '\0') return chosen;
   // Not $XDG_CACHE_HOME, which clusters often point at a local disk.
   const char* const home = std::getenv("HOME");
   return home != nullptr && *home != '\0' ? std::string(home) + "/.cache" : "";
@@ -29,11 +32,16 @@ std::string default_base() {
 }  // namespace
 
 Outcome<Rendezvous> Rendezvous::open(const std::string& base) {
-  const std::string parent = base.empty() ? default_base() : base;
+  std::string parent = chosen_base(base);
+  if (parent.empty()) parent = default_base();
   if (parent.empty()) return std::unexpected(std::string("HOME is not set") + kFolderHint);
   const std::string path = parent + "/objrun-" + std::to_string(::geteuid());
-  std::error_code ignored;
-  std::filesystem::create_directories(parent, ignored);
+  std::error_code error;
+  std::filesystem::create_directories(parent, error);
+  if (error) {
+    return std::unexpected(system_failure("cannot create " + parent, error.value()).error() +
+                           kFolderHint);
+  }
   struct stat about{};
   if ((::mkdir(path.c_str(), 0700) != 0 && errno != EEXIST) || ::lstat(path.c_str(), &about) != 0) {
     return std::unexpected(system_failure("cannot create " + path).error() + kFolderHint);
@@ -44,6 +52,12 @@ Outcome<Rendezvous> Rendezvous::open(const std::string& base) {
                            "700; change or remove it, or use --rendezvous");
   }
   return Rendezvous(path);
+}
+
+bool Rendezvous::is_available(const std::string& base) {
+  if (!chosen_base(base).empty()) return true;
+  const auto folder = open(base);
+  return folder && ::access(folder->path().c_str(), W_OK) == 0;
 }
 
 Outcome<bool> Rendezvous::claim(const std::string& entry, const Invitation& invitation) const {

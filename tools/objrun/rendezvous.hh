@@ -25,6 +25,9 @@ class Rendezvous {
   // $OBJRUN_RENDEZVOUS, or else ~/.cache.
   static Outcome<Rendezvous> open(const std::string& base);
 
+  // False if the user has named no folder, and ~/.cache is not usable.
+  static bool is_available(const std::string& base);
+
   // The entry that tells guests where the job `name` is.
   static std::string entry_for_guests(const std::string& name) { return "job-" + name; }
 

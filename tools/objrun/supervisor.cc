@@ -52,8 +52,12 @@ MemoryFacts gather_memory_facts() {
 HostState::Terms host_terms(const Launch& launch, const std::string& socket) {
   // Wrappers that linger keep their launcher alive, so its end cannot be waited for.
   const bool awaits_launcher = launch.launcher.pid() != 0 && !launch.job.ranks_must_linger();
-  return {launch.job.id, launch.job.host, socket, launch.is_guest() ? 0 : launch.job.local_ranks,
-          awaits_launcher ? obj::kForeverNs : launch.options.timeout_ns()};
+  return {launch.job.id,
+          launch.job.host,
+          socket,
+          launch.is_guest() ? 0 : launch.job.local_ranks,
+          awaits_launcher ? obj::kForeverNs : launch.options.timeout_ns(),
+          launch.options.timeout_ns()};
 }
 
 obj::UniqueFd take_over_signals() {

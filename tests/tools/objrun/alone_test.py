@@ -85,6 +85,14 @@ class Alone(jobs.JobTest):
         self.await_clean()
         type_and_expect("echo status $?\n", "status 130")
 
+    def test_a_command_typed_in_the_shell_of_a_slurm_step_is_a_job_of_its_own(self):
+        self.env.update(SLURM_STEP_ID="0", SLURM_PROCID="0", SLURM_STEP_NUM_TASKS="4",
+                        SLURM_NODEID="0", SLURM_STEP_NODELIST="n1", SLURM_STEP_TASKS_PER_NODE="4",
+                        PMIX_RANK="0")
+        command = f"objrun {SMALL} --timeout 2 {self.script('echo ranks=$OBJRUN_RANKS; exit 1')}"
+        self.assertIn("ranks=1", self.run_in_terminal(f"bash --norc -ic '{command}; true'"))
+        self.assertIn("ranks=4", self.run_in_terminal(f"{command}; true"))
+
     def test_killing_objrun_ends_the_program_and_the_daemon(self):
         self.waiting_job("--spill spill").kill()
         wait_until(lambda: not self.pids())
@@ -139,10 +147,17 @@ class Alone(jobs.JobTest):
                 (f"{SMALL} --set huge_pages=x true", 125, "huge_pages = 'x'"),
                 (f"{SMALL} --set pol_us=1 true", 125, "--poll-us"),
                 (f"{SMALL} --spill plain/x true", 125, "cannot create plain/x"),
+                ("--job a --rendezvous plain/x true", 125, "cannot create plain/x: Not a dir"),
                 ("--job a --interface none0 true", 125, "none0 matches none of"),
                 ("--join a --timeout 1 true", 125, "no job named 'a'")):
             self.assertIn(message, self.run_job(f"objrun {command}", status))
         self.await_clean()
+
+    def test_a_spill_folder_below_a_comma_is_refused(self):
+        (self.folder / "a=1,b=2").mkdir()
+        self.assertIn("without ',' or '?' in its full path",
+                      self.run_job(f"env -C a=1,b=2 objrun {SMALL} --spill spill true", 125))
+        self.expect_clean_now()
 
     def test_objd_is_found_on_path_if_not_beside_objrun(self):
         self.run_job(f"cp {jobs.BUILD}/tools/objrun/objrun .")
@@ -166,6 +181,13 @@ class Alone(jobs.JobTest):
             f"objrun {SMALL} --job a --interface lo {self.script('put a kept; await joined')}")
         self.touch("later")
         self.assertEqual(self.finish(guest), "kept\n")
+        self.expect_clean_now()
+
+    def test_a_named_job_on_one_host_needs_no_home(self):
+        self.touch("plain")
+        script = self.script(f"put a kept; objrun --join a {self.script('get a')}")
+        for home in ("-u HOME", "HOME=plain"):
+            self.assertEqual(self.run_job(f"env {home} objrun {SMALL} --job a {script}"), "kept\n")
         self.expect_clean_now()
 
     def test_a_name_in_use_is_refused(self):

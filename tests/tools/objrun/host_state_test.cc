@@ -34,7 +34,7 @@ class HostStateTest : public testing::Test {
     EXPECT_EQ(tell(2, {"rank", {"job", "1"}}), "2:run ");
   }
 
-  HostState state_{{"job", "a", "/socket", 2, 100}};
+  HostState state_{{"job", "a", "/socket", 2, 100, 50}};
 };
 
 TEST_F(HostStateTest, waits_for_a_late_rank_but_not_forever) {
@@ -80,6 +80,15 @@ TEST_F(HostStateTest, defers_a_rank_that_has_run_before) {
   start_both();
   tell(1, {"end"});
   EXPECT_EQ(tell(3, {"rank", {"job", "0"}}), "3:later ");
+}
+
+TEST_F(HostStateTest, refuses_a_deferred_rank_if_another_never_comes) {
+  start_first();
+  tell(1, {"end"});
+  tell(3, {"rank", {"job", "0"}});
+  EXPECT_EQ(settle(49), "");
+  EXPECT_EQ(settle(50), "3:fail ");
+  EXPECT_EQ(settle(50), "0:idle ");
 }
 
 TEST_F(HostStateTest, lets_a_nested_objrun_in_and_out) {

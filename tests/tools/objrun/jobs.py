@@ -6,6 +6,7 @@ Each test program takes the build folder as its first argument, and then unittes
 import os
 import pathlib
 import re
+import shlex
 import shutil
 import signal
 import subprocess
@@ -153,6 +154,12 @@ class JobTest(unittest.TestCase):
 
     def run_job(self, command, status=0):
         return self.finish(self.start(command), status)
+
+    def run_in_terminal(self, command):
+        # Its input stays open, since script(1) would type Ctrl-D at the end of it.
+        job = self.start(f"script -qec {shlex.quote(command)} /dev/null", stdin=subprocess.PIPE)
+        wait_until(lambda: job.poll() is not None, command)
+        return self.finish(job)
 
     def await_files(self, *names):
         wait_until(lambda: all((self.folder / name).exists() for name in names), names)

@@ -36,6 +36,12 @@ class OneHost(jobs.JobTest):
         self.run_job(f"mpirun -n 1 objrun {SMALL} true : -n 1 true")
         self.await_clean()
 
+    def test_a_second_objrun_fails_if_a_rank_never_made_the_first(self):
+        script = self.script(f"objrun {SMALL} --timeout 2 true; objrun {SMALL} true")
+        self.assertIn("only 1 of 2 ranks here made the previous call",
+                      self.run_job(f"mpirun -n 1 {script} : -n 1 true", 125))
+        self.await_clean()
+
     def test_two_jobs_do_not_meet(self):
         script = self.script('put r$rank "$1"; touch "$1$rank"; await a0; await b0; get r0; get r1')
         started = {name: self.start(f"mpirun --mca orte_tmpdir_base {self.folder}/{name} -n 2 "

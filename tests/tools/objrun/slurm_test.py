@@ -131,6 +131,13 @@ class Slurm(jobs.SeveralHosts, jobs.JobTest):
             status = json.loads(self.run_job(f"srun -Q -n1 {option} objrun objctl status --json"))
             self.assertEqual(status["arena"]["capacity_bytes"], 60 << 20, option)
 
+    def test_a_command_typed_in_an_interactive_step_is_a_job_of_its_own(self):
+        command = f"objrun {SMALL} {self.script('echo ranks=$OBJRUN_RANKS')}"
+        self.assertIn("ranks=4", self.run_in_terminal(f"{self.launch} --pty {command}"))
+        shell = self.script(f"if [ -t 0 ]; then exec bash --norc -ic '{command}; exit'; fi")
+        self.assertIn("ranks=1", self.run_in_terminal(f"{self.launch} --pty {shell}"))
+        self.await_clean()
+
     def test_mpirun_inside_an_allocation(self):
         output = self.run_job(
             f"salloc -N2 -n4 --ntasks-per-node=2 mpirun objrun {SMALL} {EXAMPLES}/broadcast 8")
