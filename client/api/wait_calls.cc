@@ -155,7 +155,7 @@ class ObjectWait {
                                     tags_by_ns(client_, deadline_ns_), operations);
     }
     if (operations.empty()) {
-      set_cause(started.error());
+      set_cause(started ? OBJ_ELIMIT : started.error());
       return false;
     }
     const bool is_answered = progress_.wait(waiter, give_up_ns(client_, deadline_ns_));
