@@ -34,7 +34,7 @@ struct ArenaOptions {
   // tries harder to get huge pages, and notes any small one.
   bool is_for_rdma = false;
   std::set<int> numa_nodes{};  // one: preferred; several: interleaved
-  std::string system_root{};  // before /proc and /sys; tests put made-up files there
+  std::string system_root{};   // before /proc and /sys; tests put made-up files there
 };
 
 // Why there is no arena: `sentence` names cause and mend, for people.

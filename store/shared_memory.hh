@@ -28,7 +28,7 @@ struct PageRequest {
 
 struct SharedMemory {
   UniqueFd file;
-  Mapping mapping;  // read-write
+  Mapping mapping;      // read-write
   int mbind_errno = 0;  // why the NUMA nodes were not applied
 
   // `size_bytes` of zeros, all present. kTransparent asks for huge pages but takes what it gets:

@@ -101,7 +101,7 @@ class Cluster::Impl {
   RemoteObjects objects_;
   std::unique_ptr<DataPlane> between_hosts_;  // set by start()
   SameHostReads same_host_;
-  std::optional<ReadRoutes> routes_;   // the two, the best first
+  std::optional<ReadRoutes> routes_;  // the two, the best first
   std::optional<PeerTests> peer_tests_;
   std::unique_ptr<UcxFabric> fabric_;  // ends before what it calls
   const SourceNode self_;
