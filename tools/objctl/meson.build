@@ -84,7 +84,9 @@ objctl_lib = static_library('objctl',
   'term/time_text.cc',
   include_directories: project_root,
   cpp_args: ['-DOBJCTL_VERSION="@0@"'.format(meson.project_version()),
-             '-DOBJCTL_EXPORTER_DIR="@0@"'.format(exporter_from_bindir)],
+             '-DOBJCTL_EXPORTER_DIR="@0@"'.format(exporter_from_bindir),
+             # GCC 12 sees an overflow in fmt 9's parser of fill characters, depending on what it inlines.
+             cpp.get_id() == 'gcc' ? ['-Wno-stringop-overflow'] : []],
   override_options: tool_options,
   dependencies: [obj_dep.partial_dependency(compile_args: true, includes: true), base_dep, listen_address_dep,
                  store_dep, verbs_dep, cli11, json, fmt])

@@ -123,7 +123,7 @@ struct DoctorOptions {
   std::optional<uint64_t> memory_bytes;  // of the arena
   std::string listen;                    // HOST:PORT for other nodes
   std::vector<std::string> directories;  // HOST:PORT each
-  std::string peer;                      // not empty: test the path to this node instead
+  std::string peer{};                    // not empty: test the path to this node instead
 };
 
 struct CompletionOptions {
