@@ -97,15 +97,15 @@ Outcome<int> run(const RestoreOptions& options, const GlobalOptions& global) {
 }
 
 Outcome<int> run(const SpillStatusOptions& options, const GlobalOptions& global) {
-  using Clock = std::chrono::steady_clock;
   OBJCTL_TRY(const Session session, Session::open(global, Session::Access::kRead));
   OBJCTL_TRY(Json storage, storage_report(session, "spill-status"));
   if (options.interval_s > 0) {
-    const auto start = Clock::now();
+    const auto start = std::chrono::steady_clock::now();
     std::this_thread::sleep_for(std::chrono::duration<double>(options.interval_s));
     const Json before = std::move(storage);
     OBJCTL_TRY(storage, storage_report(session, "spill-status"));
-    add_rates(storage, before, std::chrono::duration<double>(Clock::now() - start).count());
+    add_rates(storage, before,
+              std::chrono::duration<double>(std::chrono::steady_clock::now() - start).count());
   }
   OBJCTL_DO(print(global.json ? json_line(storage) : storage_page(storage)));
   return kExitOk;
