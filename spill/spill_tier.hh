@@ -104,6 +104,9 @@ class SpillCompletions {
   // That write is with a server that does not answer: on_written() follows when it does, which may
   // be never. Told once or more often.
   virtual void on_delayed(SpillCookie) {}
+  // False if the object of that write was deleted meanwhile. A failed write of it is not repeated:
+  // the new record could outrank that of a later put of the same id.
+  virtual bool is_wanted(SpillCookie) const { return true; }
   // The destination is the poster's again. Ok: its bytes are those that were written (checksum).
   // kNotFound: no such record; kInvalid: it is there and damaged, and so are its other copies, if
   // any; kTimeout: see is_answering(); kSystem. The destination then has no meaning.

@@ -58,6 +58,9 @@ class TierChain : public DrivenTier {
       chain_.on_written(index_, cookie, place);
     }
     void on_delayed(SpillCookie cookie) override { chain_.completions_->on_delayed(cookie); }
+    bool is_wanted(SpillCookie cookie) const override {
+      return chain_.completions_->is_wanted(cookie);
+    }
     void on_restored(SpillCookie cookie, const Result<void>& result) override {
       chain_.completions_->on_restored(cookie, result);
     }

@@ -77,6 +77,7 @@ class Spiller {
   void on_written(SpillCookie cookie, const Result<SpillPlace>& place, uint64_t now_ns);
   // That write may never end. It is not counted on any more: others are chosen in its place.
   void on_delayed(SpillCookie cookie);
+  bool is_wanted(SpillCookie cookie) const { return !writes_[cookie].is_removed; }
   // A sealed object is being removed: it is out of the index, and its memory not given up yet.
   void on_removed(ObjectRef ref);
   // A record was found of the id of this sealed object, which has none. True: it is of the same

@@ -96,6 +96,7 @@ class Storage : public ColdStorage, public SpillCompletions, private StoreListen
   // SpillCompletions.
   void on_written(SpillCookie cookie, const Result<SpillPlace>& place) override;
   void on_delayed(SpillCookie cookie) override { spiller_.on_delayed(cookie); }
+  bool is_wanted(SpillCookie cookie) const override { return spiller_.is_wanted(cookie); }
   void on_restored(SpillCookie cookie, const Result<void>& result) override;
   void on_moved(const ObjectId& id, const SpillPlace& from, const SpillPlace& to) override;
   void on_store_lost(uint16_t store) override;

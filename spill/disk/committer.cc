@@ -271,6 +271,8 @@ void Committer::end_commit() {
     isolate_bad_blocks(commit);
     // Also after ENOSPC: removals cannot free space then, and would be retried for ever.
     health_.on_failure(*commit.error);
+    // The sync also covered these, and the kernel reports its error only once.
+    fail_waiting(kSyncFailed);
   } else {
     succeed(commit);
   }

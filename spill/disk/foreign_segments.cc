@@ -9,6 +9,7 @@ namespace obj {
 namespace {
 
 constexpr uint64_t kSweepIntervalNs = 3'000'000'000;
+constexpr uint32_t kSweepClosesMax = 32;  // each takes a thread
 
 }  // namespace
 
@@ -26,9 +27,10 @@ void ForeignSegments::unpin(SegmentNumber segment) {
 void ForeignSegments::step(uint64_t now_ns) {
   if (now_ns < next_deadline_ns()) return;
   next_sweep_ns_ = now_ns + kSweepIntervalNs;
+  uint32_t closes = 0;
   for (auto at = open_.begin(); at != open_.end();) {
     Entry& entry = at->second;
-    if (std::exchange(entry.was_used, false) || entry.readers > 0) {
+    if (std::exchange(entry.was_used, false) || entry.readers > 0 || closes++ >= kSweepClosesMax) {
       ++at;
     } else {
       io_.close_in_background(entry.file);

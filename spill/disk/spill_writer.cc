@@ -498,7 +498,8 @@ void SpillWriter::end(uint64_t index) {
 // retried: it could land beside the second, which then stands in for it.
 bool SpillWriter::may_retry(uint16_t store, const CommitRecord& record, const Error& error) const {
   return is_of_medium(error) && directories_[store]->is_working() &&
-         record.failures < kRecordRetriesMax && (options_.copies < 2 || record.entry.copy > 0);
+         completions_->is_wanted(record.cookie) && record.failures < kRecordRetriesMax &&
+         (options_.copies < 2 || record.entry.copy > 0);
 }
 
 void SpillWriter::on_committed(uint16_t store, const CommitGroup& group,

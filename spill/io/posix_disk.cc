@@ -15,6 +15,7 @@
 #include <atomic>
 #include <cerrno>
 #include <cstring>
+#include <system_error>
 #include <thread>
 #include <memory>
 #include <utility>
@@ -251,7 +252,11 @@ void PosixDisk::close_file(DiskFile file) {
 void PosixDisk::close_in_background(DiskFile file) {
   UniqueFd fd = std::move(files_[file]);
   close_file(file);  // first, so that the thread drops the last reference
-  std::thread([](UniqueFd) {}, std::move(fd)).detach();
+  try {
+    std::thread([](UniqueFd) {}, std::move(fd)).detach();
+  } catch (const std::system_error&) {
+    // No thread is to be had, and unwinding has closed the file here.
+  }
 }
 
 Result<uint64_t> PosixDisk::run_now(const DiskOrder& order) {

@@ -927,6 +927,60 @@ TEST(SpillFaults, syncs_that_fail_leave_no_record_behind) {
 }
 
 // It was for what the disk had of them, too, and the kernel tells of a loss only once.
+// The kernel reports a failed write-back once, so the next sync says nothing of those bytes.
+TEST(SpillFaults, a_sync_that_fails_has_the_writes_that_wait_for_the_next_one_repeated) {
+  FakeStorage storage;
+  FakeTier tier(storage);
+  ASSERT_TRUE(tier.write(1, 4096).has_value());
+  bool is_syncing = false;
+  int writes = 0;
+  int syncs = 0;
+  tier.disk().is_held = [&](const DiskOrder& order) {
+    is_syncing |= is_sync(order);
+    return is_sync(order);
+  };
+  tier.disk().fault = [&](const DiskOrder& order, const std::string&) -> FakeDisk::Fate {
+    writes += is_write(order) && order.size_bytes > 200'000 ? 1 : 0;
+    return is_sync(order) && syncs++ == 0 ? FakeDisk::Fate{EIO, {}} : FakeDisk::Fate{};
+  };
+  const auto turn = [&] {
+    for (int i = 0; i < 100; i++) {
+      tier.step();
+      tier.disk().progress(1);
+    }
+  };
+  const WriteOrder first = tier.probe().write_order(2, 4096);
+  tier->write({&first, 1});
+  turn();
+  ASSERT_TRUE(is_syncing);
+  const WriteOrder second = tier.probe().write_order(3, 300'000);
+  tier->write({&second, 1});
+  turn();
+  ASSERT_EQ(writes, 1);
+  tier.disk().is_held = nullptr;
+  tier.run();
+  EXPECT_EQ(writes, 2);
+  EXPECT_TRUE(tier.probe().written(second.cookie)->has_value());
+}
+
+TEST(SpillFaults, a_failed_write_of_a_deleted_object_is_not_repeated) {
+  FakeStorage storage;
+  FakeTier tier(storage);
+  ASSERT_TRUE(tier.write(2, 4096).has_value());
+  int writes = 0;
+  int syncs = 0;
+  tier.disk().fault = [&](const DiskOrder& order, const std::string&) -> FakeDisk::Fate {
+    writes += is_write(order) && order.size_bytes > 200'000 ? 1 : 0;
+    return is_sync(order) && syncs++ == 0 ? FakeDisk::Fate{EIO, {}} : FakeDisk::Fate{};
+  };
+  const WriteOrder order = tier.probe().write_order(1, 300'000);
+  tier->write({&order, 1});
+  tier.probe().deleted.insert(order.cookie);
+  tier.run();
+  EXPECT_EQ(writes, 1);
+  EXPECT_FALSE(tier.probe().written(order.cookie)->has_value());
+}
+
 TEST(SpillFaults, a_sync_that_fails_has_the_writes_under_way_repeated) {
   FakeStorage storage;
   FakeTier tier(storage);

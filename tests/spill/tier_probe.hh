@@ -67,6 +67,8 @@ class TierProbe : public SpillCompletions {
     delayed.insert(cookie);
   }
   std::set<SpillCookie> delayed;
+  bool is_wanted(SpillCookie cookie) const override { return !deleted.contains(cookie); }
+  std::set<SpillCookie> deleted;
 
   void on_restored(SpillCookie cookie, const Result<void>& result) override {
     ASSERT_EQ(under_way_.count(cookie), 1U) << "completed twice, or never asked for";
