@@ -143,7 +143,11 @@ void GetService::start(std::span<const Waiter> call, PullClass pull_class) {
 // For pin and restore, which apply only to an object that this node has.
 void GetService::start_local(const Waiter& waiter) {
   if (const auto found = context_.store.find_sealed(waiter.id)) return grant(waiter, *found);
-  if (!context_.is_cold(waiter.id)) return not_found(waiter);
+  if (!context_.is_cold(waiter.id)) {
+    // Another node may still have an object that this one evicted.
+    if (context_.cluster != nullptr) return context_.answer(request_of(waiter), Outcome::kNotFound);
+    return not_found(waiter);
+  }
   std::vector<Waiter> call{waiter};
   if (needs_restore(call) && refuse_too_large(call, arena_bytes_of(call))) return;
   wait_for_restore(waiter);
