@@ -1,8 +1,9 @@
 # SPDX-License-Identifier: Apache-2.0
 """Runs clang-tidy on C and C++ files, in parallel, and skips the files that passed before.
 
-The flags come from a build folder without unity that is configured and never compiled. A header is
-checked as a file of its own, with the flags of a source that includes it.
+The flags come from a build folder without unity that is configured and never compiled. A header has
+passed if a source that includes it has. Any other header is checked as a file of its own, with the
+flags of a source that includes it.
 
 The cache key of a file covers the version of clang-tidy, the .clang-tidy files, the flags, this
 script and the contents of everything the file includes. It does not cover the clone's location.
@@ -198,6 +199,13 @@ def check(root: pathlib.Path, names: list[str], project: list[str],
         tidy = Tidy(root, commands, exempt, pathlib.Path(scratch))
         pool = concurrent.futures.ThreadPoolExecutor(len(os.sched_getaffinity(0)))
         try:
-            yield from zip(commands, pool.map(tidy.check, commands))
+            sources = [name for name in commands if name.endswith(SOURCES)]
+            results = dict(zip(sources, pool.map(tidy.check, sources)))
+            yield from results.items()
+            clean = {tidy.project_name(path) for name in sources if not results[name]
+                     for path in tidy.dependencies.get(name, [])} - exempt
+            headers = [name for name in commands if name not in results]
+            yield from zip(headers, pool.map(
+                lambda name: "" if name in clean else tidy.check(name), headers))
         finally:
             pool.shutdown(cancel_futures=True)

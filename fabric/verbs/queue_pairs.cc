@@ -153,11 +153,13 @@ void QueuePairs::run(const std::weak_ptr<Pair>& pair, const Step& make, const St
     promise->set_value(result);
     ring();
   };
+  // NOLINTNEXTLINE(clang-analyzer-cplusplus.NewDeleteLeaks): it loses track inside std::function
   const auto started = (make ? commands_ : connects_).run([=, this] {
     const std::shared_ptr<Pair> own = pair.lock();
     if (own == nullptr) return;
     const Result<void> result = make ? make(*own) : connect(*own);
-    result&& make&& connect ? run(pair, nullptr, connect, promise) : finish(result);
+    if (result && make && connect) return run(pair, nullptr, connect, promise);
+    finish(result);
   });
   if (!started) finish(started);
 }

@@ -496,6 +496,7 @@ TEST_F(Cards, try_the_address_of_a_second_vlan_or_take_the_one_in_the_configured
 TEST_F(Cards, order_only_the_arena_loosely_and_only_if_they_may_and_can) {
   const auto relaxed = [](const Card& card) {
     std::vector<bool> all;
+    all.reserve(card.region_flags.size());
     for (const unsigned flags : card.region_flags) {
       all.push_back((flags & IBV_ACCESS_RELAXED_ORDERING) != 0);
     }
