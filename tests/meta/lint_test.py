@@ -182,7 +182,7 @@ class Linters(unittest.TestCase):
         clone.write({"tests/bad_test.cc": ""})
         entries = {path: path.stat().st_mtime_ns
                    for path in (clone.root.parent / "cache/objd-tidy").iterdir()}
-        self.assertEqual(len(entries), 2)
+        self.assertEqual(len(entries), 1, "the header passed with its source")
         done, _ = clone.lint(clone.root / "base/good.cc", clone.root / "base/good.hh")
         self.assertEqual(done.returncode, 0, done.stdout + done.stderr)
         # clang-tidy did not run: every pass writes an entry.
