@@ -391,10 +391,10 @@ TEST_F(WaitingTest, long_wait_asks_the_daemon_about_each_id_even_without_time) {
 
 // The daemon answers each wait at once: "on its way" for one id, "unavailable" for another.
 TEST(Waiting, long_wait_stays_with_an_object_on_its_way_and_drops_one_that_failed) {
-  FakeDaemon daemon(kSizes);
   std::vector<obj_id> all;
   for (int i = 0; i < 600; i++) all.push_back(id_named(std::to_string(i)));
   std::atomic<int> asks = 0, asks_since_slow = 0, slow_asks = 0, lost_asks = 0;
+  FakeDaemon daemon(kSizes);  // last, since its thread uses the others
   daemon.answer = [&](const session::Request& request) -> std::optional<session::Completion> {
     if (request.op != RequestOp::kWait) return std::nullopt;
     const auto is = [&](size_t i) { return std::memcmp(request.id, &all[i], sizeof all[i]) == 0; };
