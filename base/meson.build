@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 base_lib = static_library('base',
   'adaptive_spin.cc',
+  'attributes.cc',
   'default_socket.cc',
   'error.cc',
   'futex.cc',

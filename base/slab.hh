@@ -24,10 +24,21 @@ namespace obj {
 // records, walking page tables would cost as much as fetching the record.
 template <class T, uint32_t kChunkRecords>
 class Slab {
-  static_assert(std::is_trivially_copyable_v<T> && sizeof(T) >= sizeof(uint32_t));
-  static_assert(std::has_single_bit(kChunkRecords));
+  static_assert(sizeof(T) >= sizeof(uint32_t) && std::has_single_bit(kChunkRecords));
+  // Such a record is constructed with its first use and reset when it is released. Its first four
+  // bytes must be plain data.
+  static constexpr bool kOwnsMemory = !std::is_trivially_copyable_v<T>;
 
  public:
+  Slab() = default;
+  Slab(const Slab&) = delete;
+  Slab& operator=(const Slab&) = delete;
+  ~Slab() {
+    if constexpr (kOwnsMemory) {
+      for (uint32_t number = 1; number < end_; number++) std::destroy_at(&(*this)[number]);
+    }
+  }
+
   // A number whose record holds arbitrary bytes.
   uint32_t allocate() {
     if (free_ != 0) {
@@ -37,12 +48,14 @@ class Slab {
       return number;
     }
     if (end_ / kChunkRecords == chunks_.size()) chunks_.push_back(new_chunk());
+    if constexpr (kOwnsMemory) std::construct_at(&(*this)[end_]);
     used_++;
     return end_++;
   }
 
   // The record's first four bytes are overwritten. REQUIRES: allocated.
   void release(uint32_t number) {
+    if constexpr (kOwnsMemory) (*this)[number] = T{};
     std::memcpy(static_cast<void*>(&(*this)[number]), &free_, sizeof(free_));
     free_ = number;
     used_--;
@@ -52,7 +65,11 @@ class Slab {
   const T& operator[](uint32_t number) const {
     return chunks_[number / kChunkRecords][number % kChunkRecords];
   }
-  void prefetch(uint32_t number) const { __builtin_prefetch(&(*this)[number]); }
+  void prefetch(uint32_t number) const {
+    const char* const record = reinterpret_cast<const char*>(&(*this)[number]);
+    __builtin_prefetch(record);
+    if constexpr (64 % sizeof(T) != 0) __builtin_prefetch(record + sizeof(T) - 1);
+  }
 
   // Every number ever given out is below it.
   uint32_t end() const { return end_; }

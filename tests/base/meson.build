@@ -3,6 +3,7 @@ gtest_programs += {
   'folder': 'base',
   'tests': [
     'adaptive_spin',
+    'attributes',
     'backoff',
     'check',
     'clock',
@@ -21,6 +22,7 @@ gtest_programs += {
     'spsc_ring',
     'streaming_copy',
     'unique_fd',
+    'version_clock',
   ],
   'dependencies': log_dep,
   'options': {'suite': 'unit'},

@@ -1,0 +1,113 @@
+// SPDX-License-Identifier: Apache-2.0
+// base/attributes.hh -- the options of a put. Every copy of the object carries them.
+#pragma once
+
+#include <atomic>
+#include <cstddef>
+#include <cstdint>
+#include <optional>
+#include <span>
+#include <string>
+#include <string_view>
+#include <utility>
+
+#include "base/byte_codec.hh"
+
+namespace obj {
+
+// When objd may drop an object that nobody has deleted.
+enum class Retention : uint8_t {
+  kDefault,  // from a node without storage, never from storage
+  kKeep,     // never
+  kCache,    // from memory, and from storage when that is full
+};
+
+inline constexpr size_t kNameBytesMax = 1024;
+inline constexpr uint32_t kReplicasMax = 16;
+// A hundred years, so that version + TTL cannot overflow.
+inline constexpr uint64_t kTtlMsMax = uint64_t{100} * 365 * 24 * 3600 * 1000;
+
+using ScopeId = uint64_t;
+inline constexpr ScopeId kNoScope = 0;
+// Never kNoScope.
+ScopeId scope_id_of(std::string_view name);
+
+struct Attributes {
+  Retention retention = Retention::kDefault;
+  bool is_exclusive = false;
+  uint8_t replicas = 1;  // 1..kReplicasMax; more than 1 only with kKeep
+  ScopeId scope = kNoScope;
+  uint64_t ttl_ms = 0;  // the object expires this long after its version; 0: never
+  std::string name{};   // empty: none
+
+  bool is_valid() const;
+  friend bool operator==(const Attributes&, const Attributes&) = default;
+};
+
+// Shared, immutable attributes in one pointer, half the size of a shared_ptr: the directory has one
+// for each object. A plain put has none and allocates nothing; `->` then shows the defaults.
+class AttributesRef {
+ public:
+  AttributesRef() = default;
+  // Empty if `attributes` are the defaults.
+  explicit AttributesRef(Attributes attributes);
+  AttributesRef(const AttributesRef& other) : shared_(other.shared_) {
+    if (shared_ != nullptr) shared_->references.fetch_add(1, std::memory_order_relaxed);
+  }
+  AttributesRef(AttributesRef&& other) noexcept : shared_(std::exchange(other.shared_, nullptr)) {}
+  AttributesRef& operator=(AttributesRef other) noexcept {
+    std::swap(shared_, other.shared_);
+    return *this;
+  }
+  ~AttributesRef() {
+    if (shared_ != nullptr) release();
+  }
+
+  explicit operator bool() const { return shared_ != nullptr; }
+  const Attributes& operator*() const { return shared_ != nullptr ? shared_->value : defaults(); }
+  const Attributes* operator->() const { return &**this; }
+  bool is_kept() const {
+    return shared_ != nullptr && shared_->value.retention == Retention::kKeep;
+  }
+  bool is_cache() const {
+    return shared_ != nullptr && shared_->value.retention == Retention::kCache;
+  }
+
+  friend bool operator==(const AttributesRef& left, const AttributesRef& right) {
+    return left.shared_ == right.shared_ || *left == *right;
+  }
+
+ private:
+  struct Shared {
+    const Attributes value;
+    std::atomic<uint32_t> references{1};
+  };
+
+  static const Attributes& defaults();
+  void release() noexcept;
+
+  Shared* shared_ = nullptr;
+};
+
+// The encoding, which sessions, the directory and storage share. It is part of the stored formats.
+//
+//   0 retention u8   1 exclusive u8   2 replicas u8   3 reserved u8
+//   4 scope u64     12 TTL in ms u64  20 the name, to the end
+//
+// Empty attributes take no bytes, and every value has exactly one encoding.
+inline constexpr size_t kAttributesFixedBytes = 20;
+inline constexpr size_t kAttributesBytesMax = kAttributesFixedBytes + kNameBytesMax;
+
+inline size_t encoded_bytes(const AttributesRef& attributes) {
+  return attributes ? kAttributesFixedBytes + attributes->name.size() : 0;
+}
+// Appends encoded_bytes() bytes. REQUIRES: is_valid().
+void encode_attributes(const AttributesRef& attributes, ByteWriter& out);
+// Nothing: no valid attributes have these bytes.
+std::optional<AttributesRef> decode_attributes(std::span<const std::byte> bytes);
+
+// The same behind their length as u16, for use among other fields.
+void write_attributes(const AttributesRef& attributes, ByteWriter& out);
+AttributesRef read_attributes(ByteReader& in);
+
+}  // namespace obj
