@@ -6,8 +6,10 @@
 #include <string>
 #include <vector>
 
+#include "base/attributes.hh"
 #include "base/copy_role.hh"
 #include "base/object_id.hh"
+#include "base/version_clock.hh"
 #include "fabric/source_node.hh"
 
 namespace obj::directory {
@@ -33,6 +35,8 @@ struct ObjectShape {
   // Names the put (origin_of()). Who pulls an object reports the origin of the location it read
   // from, so copies with different contents are never taken for one another.
   uint32_t origin = 0;
+  Version version = 0;  // orders the put among the puts and deletes of its id
+  AttributesRef attributes{};
 
   friend bool operator==(const ObjectShape&, const ObjectShape&) = default;
 };

@@ -5,6 +5,7 @@
 #include <array>
 #include <cstdint>
 #include <span>
+#include <vector>
 
 #include "directory/location.hh"
 
@@ -24,6 +25,16 @@ struct Answer {
   std::array<Location, kCopiesShownMax> copies;
 
   std::span<const Location> shown() const { return std::span(copies).first(copies_shown); }
+};
+
+// What is known of an object. Copies of one put only; this node's own among them, if it reported
+// one.
+struct Located {
+  ObjectShape shape;
+  uint32_t copies_known = 0;  // may be more than are listed here
+  std::vector<Location> copies;
+
+  friend bool operator==(const Located&, const Located&) = default;
 };
 
 // kNothing is the snapshot of an id that has no copies.

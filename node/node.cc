@@ -35,9 +35,8 @@ using session::Hello;
 using session::Welcome;
 using session::WelcomeStatus;
 
-// A later start has a larger one, on which the directory insists. From the wall clock, since
-// nothing else survives a restart.
-uint64_t new_incarnation() {
+// Also the node's incarnation: a later start has a larger one, on which the directory insists.
+uint64_t wall_clock_ns() {
   const auto since_epoch = std::chrono::system_clock::now().time_since_epoch();
   return static_cast<uint64_t>(
       std::chrono::duration_cast<std::chrono::nanoseconds>(since_epoch).count());
@@ -160,7 +159,7 @@ std::expected<std::unique_ptr<Node>, std::string> Node::start(const NodeConfig& 
     return std::unexpected(sentence("arena", sealed.error()));
   }
 
-  const uint64_t incarnation = new_incarnation();
+  const uint64_t incarnation = wall_clock_ns();
   auto table = ObjectTable::create({.slot_count = config.objects_max,
                                     .incarnation = incarnation,
                                     .arena_bytes = arena->bytes().size(),
@@ -253,7 +252,8 @@ Node::Node(const NodeConfig& config, uint64_t incarnation, Reactor reactor, List
              .arena = arena_.bytes(),
              .reserve_bytes = arena_.reserve_bytes(),
              .clients = sessions_,
-             .answers = sessions_}),
+             .answers = sessions_,
+             .clock = {wall_clock_ns(), monotonic_ns()}}),
       pump_(table_.header(), sessions_, core_.service(),
             [this](SessionId session) { lines_.erase(session); }),
       acceptor_(std::move(socket), reactor_, *this),

@@ -11,10 +11,13 @@ NodeCore::NodeCore(const Parts& parts)
     : self_(parts.self),
       arena_(parts.arena),
       answers_(parts.answers),
+      journal_(parts.journal),
       readers_(parts.clients, pull_pins_, spill_pins_, leases_),
       store_(parts.table, arena_.size(), readers_, parts.reserve_bytes),
       admission_(store_),
-      service_(store_, admission_, readers_, answers_, arena_) {}
+      service_(store_, admission_, readers_, answers_, arena_) {
+  store_.clock() = parts.clock;
+}
 
 void NodeCore::attach(FallbackFile& file, uint64_t grace_ns) {
   fallback_ = &file;
@@ -52,7 +55,8 @@ ClusterParts NodeCore::cluster_parts() {
           .leases = leases_,
           .arena = arena_,
           .listeners = service_.cluster_listeners(),
-          .storage = storage_};
+          .storage = storage_,
+          .journal = journal_};
 }
 
 void NodeCore::attach(RemoteObjects& cluster, IoDriver& network) {
@@ -62,8 +66,9 @@ void NodeCore::attach(RemoteObjects& cluster, IoDriver& network) {
 }
 
 void NodeCore::step(uint64_t now_ns) {
+  step_journal(now_ns);
   step_storage(now_ns);
-  step_cluster(now_ns);
+  step_network(now_ns);
   service_.advance(now_ns);
   // The service may have admitted a restore, or left a create waiting for a spill.
   step_storage(now_ns);
@@ -81,6 +86,16 @@ void NodeCore::step_storage(uint64_t now_ns) {
 }
 
 void NodeCore::step_cluster(uint64_t now_ns) {
+  step_journal(now_ns);
+  step_network(now_ns);
+}
+
+void NodeCore::step_journal(uint64_t now_ns) {
+  store_.clock().advance(now_ns);
+  if (journal_ != nullptr) journal_->step(now_ns);
+}
+
+void NodeCore::step_network(uint64_t now_ns) {
   if (cluster_ == nullptr) return;
   network_->step(now_ns);
   cluster_->step(now_ns);
@@ -88,6 +103,7 @@ void NodeCore::step_cluster(uint64_t now_ns) {
 
 uint64_t NodeCore::next_deadline_ns() {
   uint64_t next_ns = service_.next_deadline_ns();
+  if (journal_ != nullptr) next_ns = std::min(next_ns, journal_->next_deadline_ns());
   if (cluster_ != nullptr) {
     next_ns = std::min({next_ns, network_->next_deadline_ns(), cluster_->next_step_ns()});
   }

@@ -14,6 +14,7 @@
 #include "node/base/all_readers.hh"
 #include "node/base/daemon_pins.hh"
 #include "node/base/io_driver.hh"
+#include "node/base/journal.hh"
 #include "node/base/read_leases.hh"
 #include "node/cluster/remote_objects.hh"
 #include "node/service/dispatcher.hh"
@@ -41,6 +42,8 @@ class NodeCore {
     uint64_t reserve_bytes;  // of the arena, kept for restores
     Readers& clients;
     Answers& answers;
+    VersionClock clock{};        // as it starts
+    Journal* journal = nullptr;  // null: nothing is stored
   };
   explicit NodeCore(const Parts& parts);
 
@@ -62,12 +65,15 @@ class NodeCore {
   Dispatcher& service() { return service_; }
 
  private:
+  void step_journal(uint64_t now_ns);
   void step_storage(uint64_t now_ns);
+  void step_network(uint64_t now_ns);
   uint32_t origin_of(const Placement& placement) const;
 
   const SourceNode self_;
   const std::span<std::byte> arena_;
   Answers& answers_;
+  Journal* const journal_;
   DaemonPins pull_pins_;
   DaemonPins spill_pins_{kSpillSession};
   ReadLeases leases_;

@@ -14,8 +14,10 @@
 #include <string_view>
 #include <vector>
 
+#include "base/attributes.hh"
 #include "base/object_id.hh"
 #include "base/result.hh"
+#include "base/version_clock.hh"
 
 namespace obj {
 
@@ -54,6 +56,8 @@ struct SpillCopy {
   uint32_t origin = 0;  // the put that made the bytes (store/object_ref.hh)
   uint64_t data_bytes = 0;
   uint32_t metadata_bytes = 0;
+  Version version = 0;
+  AttributesRef attributes{};
 
   friend bool operator==(const SpillCopy&, const SpillCopy&) = default;
 };

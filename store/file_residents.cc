@@ -126,7 +126,9 @@ Result<Placement> FileResidents::begin_move(ObjectRef from, uint32_t origin) {
                         .metadata_bytes = placement.metadata_bytes,
                         .creator = kSpillSession,
                         .role = placement.role,
-                        .origin = origin};
+                        .origin = origin,
+                        .version = placement.version,
+                        .attributes = placement.attributes};
   return inventory_.placement(inventory_.add_copy(spec, size_bytes).slot);
 }
 

@@ -57,6 +57,8 @@ bool Inventory::is_pin_of(uint64_t word, uint32_t slot) const {
 Placement Inventory::placement(uint32_t slot) const {
   Placement placement = table_.placement(slot);
   placement.role = entries_[slot].role;
+  placement.version = puts_[slot].version;
+  placement.attributes = puts_[slot].attributes;
   return placement;
 }
 
@@ -148,6 +150,9 @@ ObjectRef Inventory::enlist(const CreateSpec& spec, uint32_t slot) {
   entry.creator = spec.creator;
   entry.role = spec.role;
   entry.safety = spec.safety;
+  if (slot >= puts_.size()) puts_.resize(slot + 1);
+  puts_[slot] = {spec.version, spec.attributes};
+  clock_.observe(spec.version);
   enter(entry, Place::kUnsealed);
   return ref;
 }
@@ -174,6 +179,7 @@ void Inventory::seal(uint32_t slot) {
   OBJ_CHECK(entry.place == Place::kUnsealed);
   OBJ_CHECK(entry.is_indexed);
   leave(entry);
+  if (entry.creator <= kClientSessionMax) puts_[slot].version = clock_.stamp();
   entry.creator = 0;
   enter(entry, entry.sealed_place());
   table_.seal(slot);
@@ -296,6 +302,7 @@ void Inventory::discard(std::span<const uint32_t> slots) {
     }
     table_.release(slot);
     leave(entry);
+    puts_[slot].attributes = {};
     if (entry.is_in_file) {
       give_back_room(entry);
     } else if (entry.is_in_reserve) {

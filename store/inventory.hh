@@ -4,6 +4,7 @@
 #pragma once
 
 #include <cstdint>
+#include <deque>
 #include <optional>
 #include <span>
 #include <vector>
@@ -63,6 +64,7 @@ class Inventory {
   // REQUIRES: the object is in the fallback file.
   FileRange file_range(uint32_t slot) const { return range_of(entries_[slot]); }
   const Ledger& ledger() const { return ledger_; }
+  VersionClock& clock() { return clock_; }
   void add_listener(StoreListener& listener) { listeners_.push_back(&listener); }
   void remove_listener(StoreListener& listener) { std::erase(listeners_, &listener); }
 
@@ -85,6 +87,7 @@ class Inventory {
   uint32_t slot_of(const ObjectEntry& entry) const { return entries_.slot_of(entry); }
   // REQUIRES: the slot is not Free.
   Placement placement(uint32_t slot) const;
+  const AttributesRef& attributes(uint32_t slot) const { return puts_[slot].attributes; }
 
   // Whether `ref`, which anyone may have made up, names an object that is here in whatever state.
   bool holds(ObjectRef ref) const;
@@ -160,6 +163,12 @@ class Inventory {
   void check_invariants() const;
 
  private:
+  // What does not fit into the cache line of an ObjectEntry.
+  struct Put {
+    Version version = 0;
+    AttributesRef attributes;
+  };
+
   void prefetch(uint32_t slot) const;
   // Where the fallback file begins, for offsets.
   uint64_t arena_bytes() const { return extents_.capacity_bytes() + reserve_.capacity_bytes(); }
@@ -175,7 +184,9 @@ class Inventory {
   void check_lists() const;
 
   ObjectTable& table_;
-  EntryArray entries_;  // before all that links them
+  EntryArray entries_;    // before all that links them
+  std::deque<Put> puts_;  // by slot; it grows without copying
+  VersionClock clock_;
   ExtentAllocator extents_;
   ExtentAllocator reserve_;
   const uint32_t reserve_slots_;

@@ -5,8 +5,10 @@
 #include <cstddef>
 #include <cstdint>
 
+#include "base/attributes.hh"
 #include "base/copy_role.hh"
 #include "base/object_id.hh"
+#include "base/version_clock.hh"
 
 namespace obj {
 
@@ -49,6 +51,8 @@ struct Placement {
   ObjectId id;
   CopyRole role = CopyRole::kPrimary;
   uint32_t origin = 0;  // the put that it is a copy of, as its creator named it; 0: none named
+  Version version = 0;  // of that put; 0 until a client's object is sealed
+  AttributesRef attributes{};
 };
 
 }  // namespace obj

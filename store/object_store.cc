@@ -491,6 +491,7 @@ Result<void> ObjectStore::admissible(const CreateSpec& spec) const {
 
 // ---- the parts' own affairs ---------------------------------------------------------------------
 
+VersionClock& ObjectStore::clock() { return parts_->inventory.clock(); }
 bool ObjectStore::is_clearing() const { return parts_->is_clearing; }
 void ObjectStore::add_listener(StoreListener& listener) {
   parts_->inventory.add_listener(listener);

@@ -20,8 +20,10 @@
 #include <string_view>
 #include <vector>
 
+#include "base/attributes.hh"
 #include "base/object_id.hh"
 #include "base/result.hh"
+#include "base/version_clock.hh"
 #include "store/file_room.hh"
 #include "store/ledger.hh"
 #include "store/object_ref.hh"
@@ -46,6 +48,8 @@ struct CreateSpec {
   CopyRole role = CopyRole::kPrimary;
   uint32_t origin = 0;                // the put that this will be a copy of; 0: a put of its own
   Safety safety = Safety::kOnlyCopy;  // kSpilled: it comes from its spill record
+  Version version = 0;  // of that put; a client's object gets its own when it is sealed
+  AttributesRef attributes{};
 };
 
 // How far create() looks for a stretch of the arena that can be cleared for a large object.
@@ -89,6 +93,9 @@ class ObjectStore {
   ObjectStore(ObjectTable& table, uint64_t arena_bytes, Readers& readers,
               uint64_t reserve_bytes = 0);
   ~ObjectStore();
+
+  // Stamps clients' objects when they are sealed, and observes the versions of all others.
+  VersionClock& clock();
 
   // Reserves memory and a slot, evicting the least recently used unpinned objects where needed;
   // primary copies only where giving up secondary ones would not make room, and never if

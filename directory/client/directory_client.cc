@@ -57,6 +57,7 @@ void DirectoryClient::step(uint64_t now_ns) {
 }
 
 uint64_t DirectoryClient::next_step_ns() {
+  if (!news_.empty()) return 0;
   uint64_t next = UINT64_MAX;
   for (const auto& replica : replicas_) {
     next = std::min(next, replica->next_step_ns(may_take_stock(*replica)));
@@ -125,6 +126,7 @@ void DirectoryClient::pick_replica() {
   }
   asked_ = best;
   subscriptions_.tell_all_again();
+  tell_listeners(&TopicListener::on_directory_queried, *asked_);
   if (replicas_.size() > 1) log::info("directory_asked", {{"address", asked_->link().address()}});
 }
 
@@ -151,6 +153,54 @@ std::vector<ReplicaStatus> DirectoryClient::replicas() const {
     statuses.push_back({link.address(), link.ready(), replica.get() == asked_, link.trouble()});
   }
   return statuses;
+}
+
+// ---- topics -------------------------------------------------------------------------------------
+
+size_t DirectoryClient::index_of(const Replica& replica) const {
+  const auto found = std::ranges::find(replicas_, &replica, &std::unique_ptr<Replica>::get);
+  return static_cast<size_t>(found - replicas_.begin());
+}
+
+std::optional<size_t> DirectoryClient::queried() const {
+  return connected() ? std::optional(index_of(*asked_)) : std::nullopt;
+}
+
+bool DirectoryClient::send(size_t directory, Topic topic, std::span<const std::byte> message) {
+  DirectoryLink& link = replicas_.at(directory)->link();
+  if (link.ready()) link.send(wire::encode_topic(writer_, {topic, message}));
+  return link.ready();
+}
+
+void DirectoryClient::send_to_all(Topic topic, std::span<const std::byte> message) {
+  for (size_t directory = 0; directory < replicas_.size(); directory++) {
+    send(directory, topic, message);
+  }
+}
+
+bool DirectoryClient::send_to_queried(Topic topic, std::span<const std::byte> message) {
+  return connected() && send(index_of(*asked_), topic, message);
+}
+
+void DirectoryClient::tell_listeners(void (TopicListener::*tell)(size_t), const Replica& replica) {
+  for (TopicListener* const listener : listeners_) {
+    if (listener == nullptr) continue;
+    news_.push_back([listener, tell, index = index_of(replica)](DirectoryClientOwner&) {
+      (listener->*tell)(index);
+    });
+  }
+}
+
+bool DirectoryClient::take(Replica& from, const wire::TopicMessage& message) {
+  TopicListener* const listener = listeners_.at(static_cast<size_t>(message.topic));
+  if (listener == nullptr) return true;  // a tool that has no use for this topic
+  news_.push_back(
+      [this, listener, &from,
+       body = std::vector(message.body.begin(), message.body.end())](DirectoryClientOwner&) {
+        if (listener->on_topic_message(index_of(from), body) || !from.link().ready()) return;
+        from.link().fail({ErrorCode::kInvalid, 0, "directory: a malformed message of a topic"});
+      });
+  return true;
 }
 
 // ---- what is said -------------------------------------------------------------------------------
@@ -385,6 +435,8 @@ void DirectoryClient::on_message(PeerId peer, std::span<const std::byte> bytes) 
   if (from == nullptr) return;
   from->link().on_heard(now_ns_);
   const auto message = wire::decode(bytes);
+  if (message && options_.link.clock != nullptr)
+    options_.link.clock->observe(wire::clock_of(bytes));
   if (!message) {
     from->link().fail(message.error());
   } else if (!std::visit([&](const auto& decoded) { return take(*from, decoded); }, *message)) {
@@ -398,7 +450,11 @@ void DirectoryClient::on_message(PeerId peer, std::span<const std::byte> bytes) 
 bool DirectoryClient::take(Replica& from, const wire::Registered& message) {
   const auto ousted = std::ranges::find_if(
       replicas_, [&](const auto& replica) { return replica->is_ousted_by(from, message.epoch); });
-  if (ousted == replicas_.end()) return from.take(message);
+  if (ousted == replicas_.end()) {
+    if (!from.take(message)) return false;
+    tell_listeners(&TopicListener::on_directory_connected, from);
+    return true;
+  }
   from.link().give_way_to((*ousted)->link().address());
   return true;
 }

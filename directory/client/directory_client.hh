@@ -8,6 +8,7 @@
 // docs/internals/directory.md.
 #pragma once
 
+#include <array>
 #include <cstdint>
 #include <functional>
 #include <memory>
@@ -25,6 +26,7 @@
 #include "directory/client/pending_answers.hh"
 #include "directory/client/replica.hh"
 #include "directory/client/subscription_set.hh"
+#include "directory/client/topic_listener.hh"
 #include "directory/wire/message_writer.hh"
 #include "directory/wire/messages.hh"
 #include "fabric/message_transport.hh"
@@ -100,6 +102,20 @@ class DirectoryClient : public MessageHandler {
   void subscribe(const ObjectId& id) { subscriptions_.add(id); }
   void unsubscribe(const ObjectId& id);
 
+  // ---- topics: see TopicListener ---------------------------------------------------------------
+  // REQUIRES: before the first step(); `listener` lives until the last.
+  void listen(Topic topic, TopicListener& listener) {
+    listeners_.at(static_cast<size_t>(topic)) = &listener;
+  }
+  // Sends at once, so the message may overtake queued reports. False: that directory is not
+  // connected. REQUIRES: at most kTopicMessageBytesMax.
+  bool send(size_t directory, Topic topic, std::span<const std::byte> message);
+  void send_to_all(Topic topic, std::span<const std::byte> message);
+  bool send_to_queried(Topic topic, std::span<const std::byte> message);
+  // The directory that this node queries. Nothing: none is connected.
+  std::optional<size_t> queried() const;
+  size_t directory_count() const { return replicas_.size(); }
+
   // Each directory that is connected knows all that was reported (but for what it refused).
   bool caught_up() const;
   // None of them has an inventory under way, or much else to be told: there may be more.
@@ -136,6 +152,8 @@ class DirectoryClient : public MessageHandler {
   bool answer_due() const;
 
   Replica* find(PeerId peer);
+  size_t index_of(const Replica& replica) const;
+  void tell_listeners(void (TopicListener::*tell)(size_t), const Replica& replica);
   bool may_take_stock(const Replica& replica) const;
   void pick_replica();
   Replica* best_replica() const;
@@ -156,6 +174,7 @@ class DirectoryClient : public MessageHandler {
   bool take(Replica& from, const wire::Reported& message);
   bool take(Replica& from, const wire::FreeOrders& message);
   bool take(Replica& from, const wire::PromoteOrders& message);
+  bool take(Replica& from, const wire::TopicMessage& message);
   // All else answers a question.
   template <class Answer>
   bool take(Replica& from, const Answer& answer) {
@@ -187,7 +206,7 @@ class DirectoryClient : public MessageHandler {
   uint64_t reports_refused_ = 0;
 
   // Questions.
-  wire::MessageWriter writer_;
+  wire::MessageWriter writer_{options_.link.clock};
   uint64_t last_cookie_ = 0;
   ObjectQuestions lookups_;
   ObjectQuestions frees_;
@@ -201,6 +220,7 @@ class DirectoryClient : public MessageHandler {
   bool subscription_in_flight_ = false;
   uint64_t leaving_due_ns_ = UINT64_MAX;  // when what we unsubscribed from must be told
 
+  std::array<TopicListener*, kTopics> listeners_{};
   std::vector<News> news_;
   std::vector<RequestTag> tags_;  // scratch
 };

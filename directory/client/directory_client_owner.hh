@@ -13,16 +13,6 @@
 
 namespace obj::directory {
 
-// What is known of an object. Copies of one put only; this node's own among them, if it reported
-// one.
-struct Located {
-  ObjectShape shape;
-  uint32_t copies_known = 0;  // may be more than are listed here
-  std::vector<Location> copies;
-
-  friend bool operator==(const Located&, const Located&) = default;
-};
-
 // The caller's name for one request; it may be any number, also one that is in use.
 using RequestTag = uint64_t;
 

@@ -30,6 +30,8 @@ struct LinkOptions {
   uint32_t reply_timeout_ms = 3000;    // while an answer is due and nothing at all is heard
   uint32_t redial_least_ms = 50;
   uint32_t redial_most_ms = 2000;
+  // The node's. Each message carries its time, and it observes the directories'. Null: none.
+  VersionClock* clock = nullptr;
 };
 
 // Lifetime: `transport` must outlive it.  Threads: the reactor thread.
@@ -116,7 +118,7 @@ class DirectoryLink {
   uint64_t next_beat_ns_ = 0;
   Jitter jitter_;
   Backoff redial_;
-  wire::MessageWriter writer_;
+  wire::MessageWriter writer_{options_.clock};
 };
 
 }  // namespace obj::directory

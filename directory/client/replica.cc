@@ -24,6 +24,7 @@ Replica::Replica(MessageTransport& transport, ListCopies list_copies, const std:
       settling_ns_(kSettlingNs + seed % (kSettlingNs / 5)),
       now_ns_(now_ns),
       link_(transport, address, options.link, options.node, seed, now_ns),
+      writer_(options.link.clock),
       reports_(seed) {}
 
 bool Replica::is_newcomer_beside(const Replica& other) const {
@@ -105,17 +106,37 @@ void Replica::send_reports(bool may_take_stock) {
 
 // Copies that we hold now, and what changed since we listed the others.
 void Replica::send_inventory() {
+  if (reports_.taken() < listed_until_) {
+    reports_.take(wire::kReportsMax);
+    return send_batch();
+  }
   std::vector<CopyReport>& batch = reports_.batch();
   batch.resize(kInventoryChunk);
   const size_t listed = list_copies_(inventory_cursor_, batch);
   OBJ_CHECK(listed <= kInventoryChunk);
   batch.resize(listed);
   if (listed > 0) {
-    reports_.take(wire::kReportsMax - listed);
+    queue_overflow();
+    reports_.take(wire::kReportsMax - batch.size());
     return send_batch();
   }
   inventory_ = Inventory::kEnding;
   send_report(wire::encode_bare(writer_, wire::Type::kInventoryEnd, sequence_ + 1));
+}
+
+// Long names can make a chunk larger than a message. The rest joins the queue, and the inventory
+// goes on when the queue has sent it.
+void Replica::queue_overflow() {
+  std::vector<CopyReport>& batch = reports_.batch();
+  size_t bytes = sizeof(wire::Header);
+  const auto overflow = std::ranges::find_if(batch, [&](const CopyReport& report) {
+    bytes += wire::wire_bytes(report);
+    return bytes > wire::kMessageBytesMax;
+  });
+  if (overflow == batch.end()) return;
+  for (const CopyReport& report : std::span(overflow, batch.end())) reports_.put(report);
+  batch.erase(overflow, batch.end());
+  listed_until_ = reports_.put_so_far();
 }
 
 void Replica::send_batch() {

@@ -99,6 +99,7 @@ class Replica {
 
   bool is_due(bool may_take_stock) const;
   void send_inventory();
+  void queue_overflow();
   void send_batch();
   void send_report(std::span<const std::byte> message);
   void answer_roll_call();
@@ -120,6 +121,7 @@ class Replica {
   ReportQueue reports_;
   Inventory inventory_ = Inventory::kOwed;
   uint64_t inventory_cursor_ = 0;
+  uint64_t listed_until_ = 0;             // see queue_overflow()
   uint64_t sequence_ = 0;                 // of the last report
   bool report_in_flight_ = false;         // `sequence_` is not acknowledged yet
   uint64_t reports_due_ns_ = UINT64_MAX;  // when those that wait must go

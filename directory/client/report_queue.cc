@@ -1,6 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "directory/client/report_queue.hh"
 
+#include "directory/wire/messages.hh"
+
 namespace obj::directory {
 
 void ReportQueue::put(const CopyReport& report) {
@@ -13,7 +15,11 @@ void ReportQueue::put(const CopyReport& report) {
 }
 
 void ReportQueue::take(size_t count_max) {
+  size_t bytes = sizeof(wire::Header);
+  for (const CopyReport& report : in_flight_) bytes += wire::wire_bytes(report);
   for (; count_max > 0 && !waiting_.empty(); count_max--) {
+    bytes += wire::wire_bytes(waiting_.front());
+    if (bytes > wire::kMessageBytesMax) return;
     in_flight_.push_back(waiting_.front());
     ordinals_of(waiting_.front()).erase(waiting_.front().id);
     waiting_.pop_front();

@@ -32,7 +32,7 @@ class ReportQueue {
   uint64_t put_so_far() const { return first_ordinal_ + waiting_.size(); }
 
   // Moves up to `count_max` of those that have waited longest to the batch in flight, after what is
-  // in it. REQUIRES: the batch in flight is not yet sent.
+  // in it and as far as a message has room. REQUIRES: the batch in flight is not yet sent.
   void take(size_t count_max);
   // Adds to the batch what is no answer to a change: an inventory's records.
   std::vector<CopyReport>& batch() { return in_flight_; }

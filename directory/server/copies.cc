@@ -18,7 +18,9 @@ Copies::Position Copies::add(ObjectRecord& record, const CopyEntry& entry,
     record.set_shape(shape);
     return {true, 0};
   }
-  more_[number] = {0, 0, shape, entry};
+  // Copies of one put share its attributes.
+  const ObjectShape first = record.shape();
+  more_[number] = {0, 0, shape == first ? first : shape, entry};
   uint32_t* link = &record.more;
   while (*link != 0) link = &more_[*link].next;
   *link = number;

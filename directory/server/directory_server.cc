@@ -18,6 +18,15 @@ bool is_echo(const LocationChange& change, NodeId subscriber) {
 
 }  // namespace
 
+template <class Service, class... Arguments>
+Service& DirectoryServer::add_service(Topic topic, Arguments&&... arguments) {
+  auto service = std::make_unique<Service>(state_, static_cast<NodeChannel&>(*this),
+                                           std::forward<Arguments>(arguments)...);
+  Service& added = *service;
+  services_.at(static_cast<size_t>(topic)) = std::move(service);
+  return added;
+}
+
 DirectoryServer::DirectoryServer(MessageTransport& transport, const DirectoryOptions& options,
                                  uint64_t seed, uint64_t epoch, uint64_t now_ns)
     : transport_(transport),
@@ -26,7 +35,9 @@ DirectoryServer::DirectoryServer(MessageTransport& transport, const DirectoryOpt
       stepped_ns_(now_ns),
       state_(options, seed, now_ns, *this),
       deletes_(state_, *this, options.lease_ms, now_ns),
-      answers_(wire::kLookupIdsMax) {}
+      answers_(wire::kLookupIdsMax) {
+  state_.clock() = VersionClock(epoch, now_ns);
+}
 
 uint32_t DirectoryServer::step(uint64_t now_ns) {
   stepped_ns_ = now_ns;
@@ -34,6 +45,9 @@ uint32_t DirectoryServer::step(uint64_t now_ns) {
   uint32_t work = go_on();
   work += state_.step(kSlice);
   deletes_.step(now_ns);
+  for (const auto& service : services_) {
+    if (service) service->step(now_ns);
+  }
   for (const PeerId id : with_news_) {
     Peer* peer = find(id);
     if (peer == nullptr) continue;
@@ -47,11 +61,19 @@ uint32_t DirectoryServer::step(uint64_t now_ns) {
 
 uint64_t DirectoryServer::next_step_ns() const {
   if (busy_ || !unfinished_.empty() || !with_news_.empty()) return stepped_ns_;
-  return std::min(
+  uint64_t next_ns = std::min(
       {stepped_ns_ + uint64_t{options_.lease_ms} * 1'000'000 / 4, deletes_.next_deadline_ns()});
+  for (const auto& service : services_) {
+    if (service) next_ns = std::min(next_ns, service->next_deadline_ns());
+  }
+  return next_ns;
 }
 
-void DirectoryServer::on_peer_up(PeerId peer, bool) { peers_[peer].id = peer; }
+void DirectoryServer::on_peer_up(PeerId peer, bool) {
+  Peer& added = peers_[peer];
+  added.id = peer;
+  added.news = wire::MessageWriter(&state_.clock());
+}
 
 void DirectoryServer::on_message(PeerId id, std::span<const std::byte> message) {
   Peer* peer = find(id);
@@ -115,6 +137,11 @@ void DirectoryServer::disconnect(PeerId id, const Error& why) {
   if (Peer* const peer = find(id)) drop(*peer, why);
 }
 
+void DirectoryServer::send(NodeId node, Topic topic, std::span<const std::byte> message) {
+  const std::optional<PeerId> id = state_.peer_of(node);
+  if (id) send_to(*id, wire::encode_topic(topic_writer_, {topic, message}));
+}
+
 // Nothing for peers that we have hung up on.
 DirectoryServer::Peer* DirectoryServer::find(PeerId id) {
   const auto found = peers_.find(id);
@@ -164,6 +191,7 @@ bool DirectoryServer::handle(Peer& peer, std::span<const std::byte> bytes) {
     drop(peer, message.error());
     return true;
   }
+  state_.clock().observe(wire::clock_of(bytes));
   return std::visit([&](const auto& decoded) { return take(peer, decoded); }, *message);
 }
 
@@ -194,6 +222,10 @@ bool DirectoryServer::take(Peer& peer, const wire::Register& message) {
   if (!registration) {
     const Error& why = registration.error();
     drop(peer, why, level_of_refusal(message.info.node.node, why.code));
+    return true;
+  }
+  for (const auto& service : services_) {
+    if (service) service->on_connected(message.info.node);
   }
   return true;
 }
@@ -249,7 +281,17 @@ bool DirectoryServer::take(Peer& peer, const wire::Lookup& message) {
   const auto ids = copy_ids(message.ids);
   state_.lookup(ids, answers_);
   writer_.begin(wire::Type::kLocated, message.cookie);
-  for (size_t i = 0; i < ids.size(); i++) writer_.add(answers_[i]);
+  for (size_t i = 0; i < ids.size(); i++) {
+    // Long names may not all fit. The node asks again for the rest.
+    const size_t needed_bytes = wire::wire_bytes(answers_[i]) +
+                                answers_[i].copies_shown * sizeof(wire::CopyRecord) +
+                                (ids.size() - i - 1) * sizeof(wire::AnswerRecord);
+    if (!writer_.fits(needed_bytes)) {
+      answers_[i] = {};
+      answers_[i].status = LookupStatus::kRetry;
+    }
+    writer_.add(answers_[i]);
+  }
   reply(peer, writer_.finish());
   return true;
 }
@@ -297,6 +339,14 @@ bool DirectoryServer::take(Peer& peer, const wire::NodeList& message) {
   return true;
 }
 
+bool DirectoryServer::take(Peer& peer, const wire::TopicMessage& message) {
+  const auto& service = services_.at(static_cast<size_t>(message.topic));
+  if (!peer.is_node() || !service || !service->on_message(peer.node, message.body)) {
+    drop(peer, {ErrorCode::kInvalid, 0, "a malformed message of a topic"});
+  }
+  return true;
+}
+
 template <class Other>
 bool DirectoryServer::take(Peer& peer, const Other&) {
   drop(peer, {ErrorCode::kInvalid, 0, "a directory's message, sent to one"});
@@ -330,7 +380,7 @@ template <class News>
 void DirectoryServer::add_news(PeerId id, wire::Type type, const News& news) {
   Peer* peer = find(id);
   if (peer == nullptr) return;
-  if (peer->news.type() != type || !peer->news.fits(sizeof(typename wire::RecordOf<News>::Type))) {
+  if (peer->news.type() != type || !peer->news.fits(wire::wire_bytes(news))) {
     flush(*peer);
     if (peer->hung_up) return;
     peer->news.begin(type);

@@ -6,8 +6,10 @@
 // send, how much work one of them gets at a time, and what happens to those that do not read.
 #pragma once
 
+#include <array>
 #include <cstdint>
 #include <deque>
+#include <memory>
 #include <set>
 #include <unordered_map>
 #include <utility>
@@ -15,6 +17,7 @@
 
 #include "base/log.hh"
 #include "directory/server/directory_listener.hh"
+#include "directory/server/directory_service.hh"
 #include "directory/server/directory_state.hh"
 #include "directory/server/delete_coordinator.hh"
 #include "directory/wire/message_writer.hh"
@@ -27,7 +30,10 @@ namespace obj::directory {
 // Threads:  the reactor thread.
 // Limits:   one message of news and kInboxBytesMax of unhandled messages per peer; beyond that, or
 //           when the transport's own queue is full, the peer is hung up on and a line is logged.
-class DirectoryServer : public MessageHandler, private DirectoryListener, private PeerConnections {
+class DirectoryServer : public MessageHandler,
+                        private DirectoryListener,
+                        private PeerConnections,
+                        private NodeChannel {
  public:
   // `seed`: random and secret. `epoch`: another one each time that a directory starts.
   DirectoryServer(MessageTransport& transport, const DirectoryOptions& options, uint64_t seed,
@@ -40,6 +46,7 @@ class DirectoryServer : public MessageHandler, private DirectoryListener, privat
   uint64_t next_step_ns() const;
 
   const DirectoryState& state() const { return state_; }
+  VersionClock& clock() { return state_.clock(); }
 
   void on_peer_up(PeerId peer, bool is_ours) override;
   void on_message(PeerId peer, std::span<const std::byte> message) override;
@@ -77,6 +84,10 @@ class DirectoryServer : public MessageHandler, private DirectoryListener, privat
   void send_to(PeerId id, std::span<const std::byte> message) override;
   void disconnect(PeerId id, const Error& why) override;
 
+  void send(NodeId node, Topic topic, std::span<const std::byte> message) override;
+  template <class Service, class... Arguments>
+  Service& add_service(Topic topic, Arguments&&... arguments);
+
   Peer* find(PeerId id);
   void drop(Peer& peer, const Error& why, log::Level level = log::Level::kWarn);
   log::Level level_of_refusal(NodeId node, ErrorCode why);
@@ -97,6 +108,7 @@ class DirectoryServer : public MessageHandler, private DirectoryListener, privat
   bool take(Peer& peer, const wire::Present& message);
   bool take(Peer& peer, const wire::NodeQuery& message);
   bool take(Peer& peer, const wire::NodeList& message);
+  bool take(Peer& peer, const wire::TopicMessage& message);
   template <class Other>
   bool take(Peer& peer, const Other& message);  // not for a directory
 
@@ -121,10 +133,13 @@ class DirectoryServer : public MessageHandler, private DirectoryListener, privat
   std::deque<PeerId> unfinished_;  // peers with something in their inbox
   std::vector<PeerId> with_news_;
   DeleteCoordinator deletes_;
-  std::set<std::pair<NodeId, ErrorCode>> refused_;  // that a warning was given of
+  std::array<std::unique_ptr<DirectoryService>, kTopics> services_;  // by topic; may be null
+  std::set<std::pair<NodeId, ErrorCode>> refused_;                   // that a warning was given of
 
   // Scratch, so that messages cost no allocation.
-  wire::MessageWriter writer_;
+  wire::MessageWriter writer_{&state_.clock()};
+  // A service may send while writer_ is in use.
+  wire::MessageWriter topic_writer_{&state_.clock()};
   std::vector<ObjectId> ids_;
   std::vector<CopyReport> reports_;
   std::vector<Answer> answers_;

@@ -27,6 +27,7 @@ DirectoryState::DirectoryState(const DirectoryOptions& options, uint64_t seed, u
       grace_until_ns_(now_ns + to_ns(options.rebuild_grace_ms)),
       listener_(listener),
       now_ns_(now_ns),
+      settled_ns_(now_ns + to_ns(options.loss_timeout_ms)),
       nodes_(options.nodes_max),
       holdings_(seed, options.objects_max, options.subscriptions_per_peer_max, nodes_, listener) {
   note_rebuilt();
@@ -35,10 +36,12 @@ DirectoryState::DirectoryState(const DirectoryOptions& options, uint64_t seed, u
 void DirectoryState::advance(uint64_t now_ns) {
   const uint64_t gap_ns = now_ns - now_ns_;
   now_ns_ = now_ns;
+  clock_.advance(now_ns);
   // Their heartbeats wait in our own queues, and who would have come in that time could not.
   if (gap_ns >= to_ns(options_.lease_ms) / 2) {
     nodes_.extend_leases(gap_ns);
     if (now_ns - gap_ns < grace_until_ns_) grace_until_ns_ += gap_ns;
+    if (now_ns - gap_ns < settled_ns_) settled_ns_ += gap_ns;
   }
   expired_.clear();
   nodes_.collect_expired(now_ns, expired_);
@@ -78,6 +81,7 @@ Result<Registration> DirectoryState::register_node(PeerId peer, const NodeInfo& 
   // Maybe of many, which could not reach us before.
   if (is_first) {
     grace_until_ns_ = std::max(grace_until_ns_, now_ns_ + to_ns(options_.rebuild_grace_ms));
+    settled_ns_ = now_ns_ + to_ns(options_.loss_timeout_ms);
   }
   if (node->stage == NodeStage::kDead) start_life(*node, info);
   // An order may have been lost with the old connection; an inventory brings it up again.
@@ -194,6 +198,20 @@ void DirectoryState::peer_gone(PeerId peer) {
   if (node == nullptr) return;
   nodes_.disconnect(*node);
   set_tenure_peer(*node);
+}
+
+bool DirectoryState::is_lost(NodeId id) const {
+  if (!is_settled()) return false;
+  const NodeEntry* const node = nodes_.find(id);
+  if (node == nullptr) return true;
+  return node->stage == NodeStage::kDead &&
+         now_ns_ + to_ns(options_.lease_ms) >=
+             node->lease_until_ns + to_ns(options_.loss_timeout_ms);
+}
+
+std::optional<PeerId> DirectoryState::peer_of(NodeId id) const {
+  const NodeEntry* const node = nodes_.find(id);
+  return node != nullptr ? node->peer : std::nullopt;
 }
 
 DirectoryCounts DirectoryState::counts() const {

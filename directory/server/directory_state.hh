@@ -25,6 +25,8 @@ struct DirectoryOptions {
   uint32_t rebuild_grace_ms = 3000;
   // A node whose inventory makes no progress for so long is as good as dead.
   uint32_t inventory_stall_ms = 10'000;
+  // Busy nodes miss their lease. Only one that is silent for this long counts as lost.
+  uint32_t loss_timeout_ms = 10'000;
   uint32_t nodes_max = 16'384;
   uint32_t objects_max = ObjectMap::kRecordsMax;
   uint32_t subscriptions_per_peer_max = kSubscriptionsMax;
@@ -101,6 +103,12 @@ class DirectoryState {
   void for_each_subscriber(const ObjectId& id, Tell&& tell) const {
     holdings_.for_each_subscriber(id, tell);
   }
+  // For services; see Holdings. describe() may notify observers.
+  Located describe(const ObjectId& id) { return holdings_.describe(id); }
+  uint32_t list(uint32_t cursor, uint32_t count_max, std::vector<ObjectId>& ids) const {
+    return holdings_.list(cursor, count_max, ids);
+  }
+  void add_observer(ObjectObserver& observer) { holdings_.add_observer(observer); }
   NodeAnswer node(NodeId id) const;
   // The node with the next larger id; nothing: there is none.
   std::optional<NodeAnswer> next_node(NodeId after) const;
@@ -110,6 +118,16 @@ class DirectoryState {
 
   // An id that is not known may exist all the same.
   bool rebuilding() const { return now_ns_ < grace_until_ns_ || nodes_.incomplete() > 0; }
+  // Every node that is not lost has had the time to report. Decisions that cannot be undone wait
+  // for this.
+  bool is_settled() const { return !rebuilding() && now_ns_ >= settled_ns_ && nodes_.alive() > 0; }
+  // The directory is settled, and has not heard from the node for loss_timeout_ms, or ever.
+  bool is_lost(NodeId id) const;
+  // Nothing: the node is not connected.
+  std::optional<PeerId> peer_of(NodeId id) const;
+  const DirectoryOptions& options() const { return options_; }
+  uint64_t now_ns() const { return now_ns_; }
+  VersionClock& clock() { return clock_; }
   DirectoryCounts counts() const;
 
  private:
@@ -131,6 +149,8 @@ class DirectoryState {
   DirectoryListener& listener_;
 
   uint64_t now_ns_;
+  uint64_t settled_ns_;
+  VersionClock clock_;
   NodeRegistry nodes_;
   Holdings holdings_;
   std::vector<NodeEntry*> expired_;  // scratch of advance()

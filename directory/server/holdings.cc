@@ -224,7 +224,7 @@ void Holdings::order_promotion(const ObjectRecord& record, const CopyEntry& entr
   if (peer) listener_.on_promote(*peer, {record.id, entry.generation(), entry.slot});
 }
 
-void Holdings::erase_copy(ObjectRecord& record, Copies::Position position) {
+void Holdings::erase_copy(ObjectRecord& record, Copies::Position position, ChangeCause cause) {
   const bool was_shown = copies_.is_shown(record, position);
   const CopyEntry entry = copies_.entry(record, position);
   const ObjectShape shape = copies_.shape(record, position);
@@ -232,7 +232,7 @@ void Holdings::erase_copy(ObjectRecord& record, Copies::Position position) {
   copies_.erase(record, position);
   tenures_.discount(entry);
   if (!was_shown) return;
-  tell_all(record, ChangeKind::kRemoved, shape, gone);
+  tell_all(record, ChangeKind::kRemoved, shape, gone, cause);
   // The last copy of that put: another put of this id comes forward.
   if (record.origin == shape.origin) return;
   copies_.for_each_shown(record, [&](const CopyEntry& shown) {
@@ -246,7 +246,7 @@ void Holdings::erase_dead_copy(ObjectRecord& record, Copies::Position position) 
   if (!entry.is_shared()) {
     dead_.add(record.id, copies_.shape(record, position).origin, entry.freeing());
   }
-  erase_copy(record, position);
+  erase_copy(record, position, ChangeCause::kRetired);
 }
 
 // Takes out the copies of retired tenures. Those that are not shown go first: they must not come
@@ -292,7 +292,7 @@ uint32_t Holdings::free(const ObjectId& id, std::optional<PeerId> asker) {
   if (number == 0) return 0;
   ObjectRecord& record = objects_[number];
   copies_.for_each_shown(record, [&](const CopyEntry& entry) {
-    tell_all(record, ChangeKind::kRemoved, record.shape(), location(entry));
+    tell_all(record, ChangeKind::kRemoved, record.shape(), location(entry), ChangeCause::kDelete);
   });
   uint32_t holders = 0;
   copies_.for_each(record, [&](CopyEntry& entry, const ObjectShape& shape) {
@@ -331,6 +331,28 @@ void Holdings::lookup(std::span<const ObjectId> ids, LookupStatus missing,
   }
 }
 
+Located Holdings::describe(const ObjectId& id) {
+  Located located;
+  const uint32_t number = objects_.find(id, objects_.hash_of(id));
+  if (number == 0) return located;
+  ObjectRecord& record = objects_[number];
+  settle(record);
+  copies_.for_each_shown(
+      record, [&](const CopyEntry& entry) { located.copies.push_back(location(entry)); });
+  located.copies_known = static_cast<uint32_t>(located.copies.size());
+  if (!located.copies.empty()) located.shape = record.shape();
+  erase_if_unused(number);
+  return located;
+}
+
+uint32_t Holdings::list(uint32_t cursor, uint32_t count_max, std::vector<ObjectId>& ids) const {
+  uint32_t number = std::max(cursor, 1U);
+  for (; number < objects_.end() && count_max > 0; number++, count_max--) {
+    if (objects_[number].has_copies()) ids.push_back(objects_[number].id);
+  }
+  return number < objects_.end() ? number : 0;
+}
+
 void Holdings::answer(uint32_t number, LookupStatus missing, Answer& answer) {
   answer.status = missing;
   answer.shape = {};
@@ -363,9 +385,12 @@ void Holdings::show_copies(ObjectRecord& record, Answer& answer) {
 // ---- notifications ------------------------------------------------------------------------------
 
 void Holdings::tell_all(const ObjectRecord& record, ChangeKind kind, const ObjectShape& shape,
-                        const Location& location) {
-  if (record.watches == 0) return;
+                        const Location& location, ChangeCause cause) {
+  if (record.watches == 0 && !shape.attributes) return;
   const LocationChange change{.id = record.id, .kind = kind, .shape = shape, .location = location};
+  if (shape.attributes) {
+    for (ObjectObserver* const observer : observers_) observer->on_copy_changed(change, cause);
+  }
   subscriptions_.for_each(record, [&](PeerId peer) {
     listener_.on_change(peer, change);
     work_++;

@@ -10,6 +10,7 @@
 #include <cstdint>
 #include <optional>
 #include <span>
+#include <vector>
 
 #include "base/result.hh"
 #include "directory/server/copies.hh"
@@ -20,6 +21,7 @@
 #include "directory/location_answer.hh"
 #include "directory/server/node_registry.hh"
 #include "directory/server/object_map.hh"
+#include "directory/server/object_observer.hh"
 #include "directory/server/subscriptions.hh"
 #include "directory/server/tenures.hh"
 #include "directory/server/writers.hh"
@@ -82,6 +84,13 @@ class Holdings {
   // answers[i] for ids[i]. `missing`: the status of ids that are not here.
   // REQUIRES: answers.size() >= ids.size().
   void lookup(std::span<const ObjectId> ids, LookupStatus missing, std::span<Answer> answers);
+
+  // All copies that a lookup could show; none if the id is unknown.
+  Located describe(const ObjectId& id);
+  // Appends the ids of up to `count_max` table entries from `cursor` on, which is 0 at first.
+  // Returns the next cursor, or 0 at the end. An id that stays all the while is listed once.
+  uint32_t list(uint32_t cursor, uint32_t count_max, std::vector<ObjectId>& ids) const;
+  void add_observer(ObjectObserver& observer) { observers_.push_back(&observer); }
 
   // Snapshots now, or, while it is being rebuilt, what is known and the snapshot later.
   // kLimit: too many subscriptions; the ids before that one are subscribed.
@@ -150,7 +159,8 @@ class Holdings {
 
   Copies::Position own_copy(const ObjectRecord& record, const Holder& holder) const;
   void replace(CopyEntry& entry, const CopyEntry& by);
-  void erase_copy(ObjectRecord& record, Copies::Position position);
+  void erase_copy(ObjectRecord& record, Copies::Position position,
+                  ChangeCause cause = ChangeCause::kReport);
   void erase_dead_copy(ObjectRecord& record, Copies::Position position);
   void settle(ObjectRecord& record);
   void erase_if_unused(uint32_t number);
@@ -169,7 +179,7 @@ class Holdings {
     return {tenures_.node(entry.tenure), entry.copy()};
   }
   void tell_all(const ObjectRecord& record, ChangeKind kind, const ObjectShape& shape,
-                const Location& location);
+                const Location& location, ChangeCause cause = ChangeCause::kReport);
 
   bool is_heir_busy() const {
     return tenures_.is_live(heir_) && tenures_.peer(heir_) &&
@@ -187,6 +197,7 @@ class Holdings {
   ObjectMap objects_;
   Copies copies_;
   Subscriptions subscriptions_;
+  std::vector<ObjectObserver*> observers_;
   FreedPuts freed_;
   DeadCopies dead_;
 

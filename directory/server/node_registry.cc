@@ -80,8 +80,7 @@ void NodeRegistry::collect_expired(uint64_t now_ns, std::vector<NodeEntry*>& exp
 
 void NodeRegistry::extend_leases(uint64_t by_ns) {
   for (auto& [id, node] : nodes_) {
-    if (!is_alive(node.stage)) continue;
-    node.lease_until_ns += by_ns;
+    node.lease_until_ns += by_ns;  // of a dead node too: that time does not count towards its loss
     node.inventory_until_ns += by_ns;
   }
 }

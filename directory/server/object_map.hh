@@ -49,7 +49,7 @@ class ObjectMap {
   uint64_t bytes() const { return records_.bytes() + index_.bytes(); }
 
  private:
-  static constexpr uint32_t kRecordsPerChunk = 65536;  // 4 MiB
+  static constexpr uint32_t kRecordsPerChunk = 131072;  // 10 MiB, in whole huge pages
 
   uint64_t seed_;
   IdIndex index_;

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// directory/server/object_record.hh -- how one object is kept: a cache line, and more for further
+// directory/server/object_record.hh -- how one object is kept: 80 bytes, and more for further
 // copies.
 //
 // Tens of millions of these are the directory's memory, hence the packing.
@@ -7,7 +7,6 @@
 
 #include <cstddef>
 #include <cstdint>
-#include <type_traits>
 
 #include "directory/location.hh"
 
@@ -59,7 +58,7 @@ struct CopyEntry {
 static_assert(sizeof(CopyEntry) == 24);
 
 // See Copies (directory/server/copies.hh) for the order of copies and which of them are shown.
-struct alignas(64) ObjectRecord {
+struct ObjectRecord {
   ObjectId id;
   uint64_t data_bytes;
   uint32_t metadata_bytes;
@@ -67,18 +66,22 @@ struct alignas(64) ObjectRecord {
   CopyEntry first;
   uint32_t more;     // number of a MoreCopy; 0: none
   uint32_t watches;  // number of a Watch; 0: nobody subscribed
+  Version version;
+  AttributesRef attributes;
 
-  ObjectShape shape() const { return {data_bytes, metadata_bytes, origin}; }
+  ObjectShape shape() const { return {data_bytes, metadata_bytes, origin, version, attributes}; }
   void set_shape(const ObjectShape& shape) {
     data_bytes = shape.data_bytes;
     metadata_bytes = shape.metadata_bytes;
     origin = shape.origin;
+    version = shape.version;
+    attributes = shape.attributes;
   }
   bool has_copies() const { return first.tenure != kNoTenure; }
   // Only then it is worth its memory. A released record is not.
   bool in_use() const { return has_copies() || watches != 0; }
 };
-static_assert(sizeof(ObjectRecord) == 64 && std::is_trivially_copyable_v<ObjectRecord>);
+static_assert(sizeof(ObjectRecord) == 80);
 
 struct MoreCopy {
   uint32_t next;  // number of a MoreCopy; 0: the last
@@ -86,6 +89,6 @@ struct MoreCopy {
   ObjectShape shape;  // of this copy: another put's, or one that is being freed
   CopyEntry entry;
 };
-static_assert(sizeof(MoreCopy) == 48);
+static_assert(sizeof(MoreCopy) == 64);
 
 }  // namespace obj::directory

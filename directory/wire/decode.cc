@@ -40,16 +40,35 @@ bool take_texts(Bytes& rest, size_t address_bytes, size_t arena_info_bytes, Node
   return (address.empty() || is_address(address)) && arena_info_bytes <= kArenaInfoBytesMax;
 }
 
+bool take_attributes(Bytes& rest, size_t attribute_bytes, AttributesRef& attributes) {
+  if (rest.size() < attribute_bytes) return false;
+  auto decoded = decode_attributes(rest.first(attribute_bytes));
+  rest = rest.subspan(attribute_bytes);
+  if (decoded) attributes = std::move(*decoded);
+  return decoded.has_value();
+}
+
 template <class Value>
 Result<Records<Value>> records(Bytes body, uint32_t count, uint32_t count_max) {
   using Record = typename Records<Value>::Record;
   if (count > count_max) return invalid("too many records");
-  if (body.size() != size_t{count} * sizeof(Record)) return invalid("length of records");
+  const size_t fixed_bytes = size_t{count} * sizeof(Record);
+  if (body.size() < fixed_bytes) return invalid("length of records");
+  Bytes rest = body.subspan(fixed_bytes);
+  std::vector<AttributesRef> attributes;
   Value value;
-  for (size_t at = 0; at < body.size(); at += sizeof(Record)) {
-    if (!from_wire(load<Record>(body.data() + at), value)) return invalid("record");
+  for (size_t i = 0; i < count; i++) {
+    const auto record = load<Record>(body.data() + i * sizeof(Record));
+    if (!from_wire(record, value)) return invalid("record");
+    if constexpr (HasShape<Value>) {
+      if (record.attribute_bytes == 0) continue;
+      attributes.resize(i + 1);
+      if (!take_attributes(rest, record.attribute_bytes, attributes[i]))
+        return invalid("attributes");
+    }
   }
-  return Records<Value>(body);
+  if (!rest.empty()) return invalid("length of records");
+  return Records<Value>(body.first(fixed_bytes), std::move(attributes));
 }
 
 template <class List, class Value>
@@ -111,6 +130,12 @@ Result<Message> decode_reported(const Header& header, Bytes body) {
   return Reported{header.sequence, fixed.refused, ids};
 }
 
+Result<Message> decode_topic(const Header& header, Bytes body) {
+  if (header.sequence >= kTopics || header.count != 0) return invalid("topic");
+  if (body.size() > kTopicMessageBytesMax) return invalid("length");
+  return TopicMessage{static_cast<Topic>(header.sequence), body};
+}
+
 // A message that is nothing but its number.
 template <class M>
 Result<Message> decode_bare(const Header& header, Bytes body) {
@@ -120,14 +145,14 @@ Result<Message> decode_bare(const Header& header, Bytes body) {
 
 template <class M, class Value>
 Result<Message> decode_numbered(const Header& header, Bytes body, uint32_t count_max) {
-  OBJ_TRY(const auto values, records<Value>(body, header.count, count_max));
-  return M{header.sequence, values};
+  OBJ_TRY(auto values, records<Value>(body, header.count, count_max));
+  return M{header.sequence, std::move(values)};
 }
 
 template <class M, class Value>
 Result<Message> decode_unnumbered(const Header& header, Bytes body) {
-  OBJ_TRY(const auto values, records<Value>(body, header.count, kMessageBytesMax));
-  return M{values};
+  OBJ_TRY(auto values, records<Value>(body, header.count, kMessageBytesMax));
+  return M{std::move(values)};
 }
 
 template <class M, class List, class Value>
@@ -158,6 +183,7 @@ Result<Message> decode_body(const Header& header, Bytes body) {
     case Type::kFreed: return decode_numbered<Freed, uint32_t>(header, body, kIdsMax);
     case Type::kFreeOrders: return decode_unnumbered<FreeOrders, FreeOrder>(header, body);
     case Type::kPresent: return decode_bare<Present>(header, body);
+    case Type::kTopic: return decode_topic(header, body);
     case Type::kRollCall: return decode_bare<RollCall>(header, body);
     case Type::kPromoteOrders: return decode_unnumbered<PromoteOrders, PromoteOrder>(header, body);
     case Type::kNodes: return decode_list<Nodes, NodeAnswers, NodeAnswer>(header, body, kNodesMax);
@@ -187,6 +213,7 @@ bool Answers::next(Answer& answer) {
     CopyRecord copy;
     if (!take(rest_, copy) || !from_wire(copy, answer.copies[i])) return false;
   }
+  if (!take_attributes(rest_, record.attribute_bytes, answer.shape.attributes)) return false;
   left_--;
   return true;
 }
@@ -212,13 +239,15 @@ bool NodeAnswers::next(NodeAnswer& answer) {
 }
 
 Result<Message> decode(std::span<const std::byte> bytes) {
-  if (bytes.size() < sizeof(Header)) return invalid("shorter than a header");
+  if (bytes.size() < offsetof(Header, clock)) return invalid("shorter than a header");
   if (bytes.size() > kMessageBytesMax) return invalid("longer than any message");
-  const auto header = load<Header>(bytes.data());
-  if (header.magic != kMagic) return invalid("not a directory message");
-  if (header.version != kVersion) {
+  // Other versions have other headers, which begin alike.
+  if (load<uint32_t>(bytes.data()) != kMagic) return invalid("not a directory message");
+  if (load<uint16_t>(bytes.data() + offsetof(Header, version)) != kVersion) {
     return std::unexpected(Error{ErrorCode::kVersion, 0, "version of a directory message"});
   }
+  if (bytes.size() < sizeof(Header)) return invalid("shorter than a header");
+  const auto header = load<Header>(bytes.data());
   if (header.message_bytes != bytes.size()) return invalid("length");
   if (header.sequence != 0 && !is_numbered(static_cast<Type>(header.type))) {
     return invalid("sequence");

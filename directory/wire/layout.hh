@@ -18,7 +18,7 @@ namespace obj::directory::wire {
 static_assert(std::endian::native == std::endian::little);
 
 inline constexpr uint32_t kMagic = 0x52444a4f;  // "OJDR" as bytes
-inline constexpr uint16_t kVersion = 3;
+inline constexpr uint16_t kVersion = 4;
 
 enum class Type : uint16_t {
   kRegister = 1,
@@ -33,6 +33,7 @@ enum class Type : uint16_t {
   kNodeQuery = 10,
   kNodeList = 11,
   kPresent = 12,
+  kTopic = 13,  // in both directions
 
   kRegistered = 129,
   kReported = 131,
@@ -53,8 +54,9 @@ struct Header {
   uint32_t message_bytes;  // header included
   uint32_t count;
   uint64_t sequence;
+  uint64_t clock;  // the sender's version clock
 };
-static_assert(sizeof(Header) == 24 && offsetof(Header, sequence) == 16);
+static_assert(sizeof(Header) == 32 && offsetof(Header, sequence) == 16);
 
 struct RegisterBody {
   uint64_t incarnation;
@@ -80,9 +82,11 @@ struct ReportRecord {
   uint32_t metadata_bytes;
   uint32_t origin;
   uint32_t slot;
-  uint32_t kind;
+  uint16_t kind;
+  uint16_t attribute_bytes;
+  uint64_t version;
 };
-static_assert(sizeof(ReportRecord) == 56 && offsetof(ReportRecord, generation_and_flags) == 32 &&
+static_assert(sizeof(ReportRecord) == 64 && offsetof(ReportRecord, generation_and_flags) == 32 &&
               offsetof(ReportRecord, slot) == 48);
 
 struct NodeListBody {
@@ -120,10 +124,12 @@ struct AnswerRecord {
   uint32_t metadata_bytes;
   uint32_t origin;
   uint32_t copies_known;
-  uint16_t status;
-  uint16_t copies_shown;
+  uint8_t status;
+  uint8_t copies_shown;
+  uint16_t attribute_bytes;
+  uint64_t version;
 };
-static_assert(sizeof(AnswerRecord) == 24 && offsetof(AnswerRecord, status) == 20);
+static_assert(sizeof(AnswerRecord) == 32 && offsetof(AnswerRecord, status) == 20);
 
 struct ChangeRecord {
   ObjectId id;
@@ -133,9 +139,11 @@ struct ChangeRecord {
   CopyRecord copy;
   uint16_t kind;
   uint16_t marks;
-  uint32_t reserved;
+  uint16_t attribute_bytes;
+  uint16_t reserved;
+  uint64_t version;
 };
-static_assert(sizeof(ChangeRecord) == 72 && offsetof(ChangeRecord, copy) == 32 &&
+static_assert(sizeof(ChangeRecord) == 80 && offsetof(ChangeRecord, copy) == 32 &&
               offsetof(ChangeRecord, kind) == 64);
 
 struct FreeRecord {
@@ -171,11 +179,11 @@ static_assert(sizeof(NodeRecord) == 40 && offsetof(NodeRecord, address_bytes) ==
               offsetof(NodeRecord, status) == 36);
 
 // ReportRecord::kind.
-inline constexpr uint32_t kKindHeld = 1;
-inline constexpr uint32_t kKindRemoved = 2;
-inline constexpr uint32_t kKindStored =
+inline constexpr uint16_t kKindHeld = 1;
+inline constexpr uint16_t kKindRemoved = 2;
+inline constexpr uint16_t kKindStored =
     3;  // generation_and_flags: writer in bits 32..63, size below
-inline constexpr uint32_t kKindUnstored = 4;
+inline constexpr uint16_t kKindUnstored = 4;
 
 // generation_and_flags: generation in bits 16..63.
 inline constexpr uint64_t kFlagSealed = 1;

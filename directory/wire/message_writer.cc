@@ -18,9 +18,17 @@ void check_texts(const NodeInfo& info) {
 
 }  // namespace
 
+void MessageWriter::add_attributes() {
+  bytes_.insert(bytes_.end(), attributes_.bytes().begin(), attributes_.bytes().end());
+  attributes_.clear();
+}
+
 void MessageWriter::add(const Answer& answer) {
   add_body(to_wire(answer));
   for (const Location& location : answer.shown()) add_body(to_wire(location));
+  OBJ_CHECK(fits(encoded_bytes(answer.shape.attributes)));
+  encode_attributes(answer.shape.attributes, attributes_);
+  add_attributes();
   header_.count++;
 }
 
@@ -70,6 +78,13 @@ std::span<const std::byte> encode_registered(MessageWriter& writer, const Regist
 std::span<const std::byte> encode_node_list(MessageWriter& writer, uint64_t cookie, NodeId after) {
   writer.begin(Type::kNodeList, cookie);
   writer.add_body(NodeListBody{after, 0});
+  return writer.finish();
+}
+
+std::span<const std::byte> encode_topic(MessageWriter& writer, const TopicMessage& message) {
+  OBJ_CHECK(message.body.size() <= kTopicMessageBytesMax);
+  writer.begin(Type::kTopic, static_cast<uint64_t>(message.topic));
+  writer.add_bytes(message.body);
   return writer.finish();
 }
 
@@ -125,6 +140,7 @@ struct Encoder {
   Bytes operator()(const Changes& m) { return records(Type::kChanges, 0, m.changes); }
   Bytes operator()(const Freed& m) { return records(Type::kFreed, m.cookie, m.holders); }
   Bytes operator()(const FreeOrders& m) { return records(Type::kFreeOrders, 0, m.orders); }
+  Bytes operator()(const TopicMessage& m) { return encode_topic(writer, m); }
   Bytes operator()(const Present& m) { return encode_bare(writer, Type::kPresent, m.number); }
   Bytes operator()(const RollCall& m) { return encode_bare(writer, Type::kRollCall, m.number); }
   Bytes operator()(const PromoteOrders& m) { return records(Type::kPromoteOrders, 0, m.orders); }

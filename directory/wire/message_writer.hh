@@ -16,8 +16,12 @@ namespace obj::directory::wire {
 // Its memory is reused from message to message.
 class MessageWriter {
  public:
+  // Each message carries the time of `clock`, or 0 without one.
+  explicit MessageWriter(const VersionClock* clock = nullptr) : clock_(clock) {}
+
   void begin(Type type, uint64_t sequence = 0) {
-    header_ = {kMagic, kVersion, static_cast<uint16_t>(type), 0, 0, sequence};
+    header_ = {kMagic, kVersion, static_cast<uint16_t>(type), 0, 0, sequence, 0};
+    attributes_.clear();
     bytes_.resize(sizeof(Header));
   }
 
@@ -30,7 +34,9 @@ class MessageWriter {
   Type type() const { return static_cast<Type>(header_.type); }
   // No records yet, or not begun.
   bool empty() const { return header_.count == 0; }
-  bool fits(size_t bytes) const { return kMessageBytesMax - bytes_.size() >= bytes; }
+  bool fits(size_t bytes) const {
+    return kMessageBytesMax - bytes_.size() - attributes_.size() >= bytes;
+  }
 
   // A fixed part, before any record. REQUIRES of all that add: it fits.
   template <class Body>
@@ -40,10 +46,12 @@ class MessageWriter {
   }
   template <class Value>
   void add(const Value& value) {
+    OBJ_CHECK(fits(wire_bytes(value)));
     add_body(to_wire(value));
+    if constexpr (HasShape<Value>) encode_attributes(value.shape.attributes, attributes_);
     header_.count++;
   }
-  // An answer with its copies.
+  // An answer with its copies and attributes.
   void add(const Answer& answer);
   void add(const NodeAnswer& answer);
   void add_bytes(std::span<const std::byte> bytes) {
@@ -53,6 +61,8 @@ class MessageWriter {
 
   // The message; valid until begin() or clear().
   std::span<const std::byte> finish() {
+    add_attributes();
+    header_.clock = clock_ != nullptr ? clock_->now() : 0;
     header_.message_bytes = static_cast<uint32_t>(bytes_.size());
     std::memcpy(bytes_.data(), &header_, sizeof(header_));
     return bytes_;
@@ -61,11 +71,16 @@ class MessageWriter {
   void clear() {
     header_ = {};
     bytes_.clear();
+    attributes_.clear();
   }
 
  private:
+  void add_attributes();
+
+  const VersionClock* clock_;
   Header header_{};
   std::vector<std::byte> bytes_;
+  ByteWriter attributes_;  // not yet in bytes_
 };
 
 // ---- messages without records -------------------------------------------------------------------
@@ -75,6 +90,7 @@ std::span<const std::byte> encode_register(MessageWriter& writer, const NodeInfo
 std::span<const std::byte> encode_heartbeat(MessageWriter& writer, const NodeLoad& load);
 std::span<const std::byte> encode_registered(MessageWriter& writer, const Registered& answer);
 std::span<const std::byte> encode_node_list(MessageWriter& writer, uint64_t cookie, NodeId after);
+std::span<const std::byte> encode_topic(MessageWriter& writer, const TopicMessage& message);
 // Any type that is nothing but its number.
 std::span<const std::byte> encode_bare(MessageWriter& writer, Type type, uint64_t sequence);
 

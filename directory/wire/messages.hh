@@ -9,18 +9,21 @@
 #include <cstdint>
 #include <cstring>
 #include <span>
+#include <utility>
 #include <variant>
+#include <vector>
 
 #include "base/result.hh"
 #include "directory/location.hh"
 #include "directory/location_answer.hh"
+#include "directory/topic.hh"
 #include "directory/wire/layout.hh"
 #include "directory/wire/records.hh"
 
 namespace obj::directory::wire {
 
 inline constexpr size_t kMessageBytesMax = 64 * 1024;
-inline constexpr uint32_t kReportsMax = 1024;
+inline constexpr uint32_t kReportsMax = 1000;  // fewer if they have attributes
 inline constexpr uint32_t kLookupIdsMax = 128;
 inline constexpr uint32_t kIdsMax = 1024;  // subscribe, unsubscribe, free
 inline constexpr uint32_t kNodesMax = 64;
@@ -29,7 +32,7 @@ static_assert(sizeof(Header) + kReportsMax * sizeof(ReportRecord) <= kMessageByt
 static_assert(sizeof(Header) + kLookupIdsMax *
                                    (sizeof(AnswerRecord) + kCopiesShownMax * sizeof(CopyRecord)) <=
                   kMessageBytesMax,
-              "an answer to the largest lookup must fit");
+              "an answer to the largest lookup must fit, but for attributes");
 static_assert(sizeof(Header) +
                   kNodesMax * (sizeof(NodeRecord) + kAddressBytesMax + kArenaInfoBytesMax) <=
               kMessageBytesMax);
@@ -41,7 +44,7 @@ Record load(const std::byte* bytes) {
   return record;
 }
 
-// Records of one size.
+// Records of one size. Their attributes follow the last record, in the same order.
 template <class Value>
 class Records {
  public:
@@ -49,17 +52,22 @@ class Records {
 
   Records() = default;
   // REQUIRES: whole records, each valid.
-  explicit Records(std::span<const std::byte> bytes) : bytes_(bytes) {}
+  explicit Records(std::span<const std::byte> bytes, std::vector<AttributesRef> attributes = {})
+      : bytes_(bytes), attributes_(std::move(attributes)) {}
 
   size_t size() const { return bytes_.size() / sizeof(Record); }
   Value operator[](size_t index) const {
     Value value;
     static_cast<void>(from_wire(load<Record>(bytes_.data() + index * sizeof(Record)), value));
+    if constexpr (HasShape<Value>) {
+      if (index < attributes_.size()) value.shape.attributes = attributes_[index];
+    }
     return value;
   }
 
  private:
   std::span<const std::byte> bytes_;
+  std::vector<AttributesRef> attributes_;  // by record, up to the last that has any
 };
 
 // Records of different sizes, to be read in order.
@@ -191,12 +199,24 @@ struct Nodes {
   NodeAnswers answers;
 };
 
+// ---- both directions ----------------------------------------------------------------------------
+
+struct TopicMessage {
+  Topic topic;
+  std::span<const std::byte> body;
+};
+
 using Message =
     std::variant<Register, Heartbeat, Report, InventoryBegin, InventoryEnd, Lookup, Subscribe,
                  Unsubscribe, Free, NodeQuery, NodeList, Registered, Reported, Located, Subscribed,
-                 Changes, Freed, FreeOrders, Nodes, PromoteOrders, Present, RollCall>;
+                 Changes, Freed, FreeOrders, Nodes, PromoteOrders, Present, RollCall, TopicMessage>;
 
 // kVersion: another version's message. kInvalid: no message of ours; Error::where says why.
 Result<Message> decode(std::span<const std::byte> bytes);
+
+// The sender's clock. REQUIRES: decode() accepts the bytes.
+inline Version clock_of(std::span<const std::byte> bytes) {
+  return load<Header>(bytes.data()).clock;
+}
 
 }  // namespace obj::directory::wire

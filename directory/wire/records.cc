@@ -6,6 +6,10 @@
 namespace obj::directory::wire {
 namespace {
 
+uint16_t attribute_bytes(const ObjectShape& shape) {
+  return static_cast<uint16_t>(encoded_bytes(shape.attributes));
+}
+
 uint64_t pack(const Copy& copy) {
   OBJ_CHECK(copy.generation <= kCopyGenerationMax);
   return copy.generation << 16 | (copy.state == CopyState::kSealed ? kFlagSealed : 0) |
@@ -48,7 +52,9 @@ ReportRecord stored_to_wire(const CopyReport& report) {
           .metadata_bytes = report.shape.metadata_bytes,
           .origin = report.shape.origin,
           .slot = report.copy.slot,
-          .kind = is_held ? kKindStored : kKindUnstored};
+          .kind = is_held ? kKindStored : kKindUnstored,
+          .attribute_bytes = attribute_bytes(report.shape),
+          .version = report.shape.version};
 }
 
 // REQUIRES: id, shape, offset and slot are filled in.
@@ -77,14 +83,18 @@ ReportRecord to_wire(const CopyReport& report) {
           .metadata_bytes = report.shape.metadata_bytes,
           .origin = report.shape.origin,
           .slot = report.copy.slot,
-          .kind = report.kind == ReportKind::kHeld ? kKindHeld : kKindRemoved};
+          .kind = report.kind == ReportKind::kHeld ? kKindHeld : kKindRemoved,
+          .attribute_bytes = attribute_bytes(report.shape),
+          .version = report.shape.version};
 }
 
 bool from_wire(const ReportRecord& record, CopyReport& report) {
   report.id = record.id;
-  report.shape = {record.data_bytes, record.metadata_bytes, record.origin};
+  report.shape = {record.data_bytes, record.metadata_bytes, record.origin, record.version};
   report.copy.offset = record.offset;
   report.copy.slot = record.slot;
+  const bool is_held = record.kind == kKindHeld || record.kind == kKindStored;
+  if (!is_held && record.attribute_bytes != 0) return false;
   if (record.kind == kKindStored || record.kind == kKindUnstored) {
     return stored_from_wire(record, report);
   }
@@ -117,12 +127,14 @@ AnswerRecord to_wire(const Answer& answer) {
           .metadata_bytes = answer.shape.metadata_bytes,
           .origin = answer.shape.origin,
           .copies_known = answer.copies_known,
-          .status = static_cast<uint16_t>(answer.status),
-          .copies_shown = static_cast<uint16_t>(answer.copies_shown)};
+          .status = static_cast<uint8_t>(answer.status),
+          .copies_shown = static_cast<uint8_t>(answer.copies_shown),
+          .attribute_bytes = attribute_bytes(answer.shape),
+          .version = answer.shape.version};
 }
 
 bool from_wire(const AnswerRecord& record, Answer& answer) {
-  answer.shape = {record.data_bytes, record.metadata_bytes, record.origin};
+  answer.shape = {record.data_bytes, record.metadata_bytes, record.origin, record.version};
   answer.copies_known = record.copies_known;
   answer.copies_shown = record.copies_shown;
   answer.status = static_cast<LookupStatus>(record.status);
@@ -134,7 +146,8 @@ bool from_wire(const AnswerRecord& record, Answer& answer) {
     return shows_all_it_may && record.copies_shown > 0 && record.copies_shown <= kCopiesShownMax;
   }
   return (answer.status == LookupStatus::kUnknown || answer.status == LookupStatus::kRetry) &&
-         record.copies_known == 0 && record.copies_shown == 0 && answer.shape == ObjectShape{};
+         record.copies_known == 0 && record.copies_shown == 0 && answer.shape == ObjectShape{} &&
+         record.attribute_bytes == 0;
 }
 
 ChangeRecord to_wire(const LocationChange& change) {
@@ -146,7 +159,9 @@ ChangeRecord to_wire(const LocationChange& change) {
           .kind = static_cast<uint16_t>(change.kind),
           .marks = static_cast<uint16_t>((change.first ? kMarkFirst : 0) |
                                          (change.last ? kMarkLast : 0)),
-          .reserved = 0};
+          .attribute_bytes = attribute_bytes(change.shape),
+          .reserved = 0,
+          .version = change.shape.version};
 }
 
 bool from_wire(const ChangeRecord& record, LocationChange& change) {
@@ -155,7 +170,7 @@ bool from_wire(const ChangeRecord& record, LocationChange& change) {
   change.kind = static_cast<ChangeKind>(record.kind);
   change.first = (record.marks & kMarkFirst) != 0;
   change.last = (record.marks & kMarkLast) != 0;
-  change.shape = {record.data_bytes, record.metadata_bytes, record.origin};
+  change.shape = {record.data_bytes, record.metadata_bytes, record.origin, record.version};
   const bool has_node = from_wire(record.copy, change.location);
   if (record.reserved != 0 || (record.marks & ~(kMarkFirst | kMarkLast)) != 0) return false;
   switch (change.kind) {
@@ -166,7 +181,7 @@ bool from_wire(const ChangeRecord& record, LocationChange& change) {
       return change ==
                  LocationChange{
                      .id = change.id, .first = true, .last = true, .shape = {}, .location = {}} &&
-             (record.copy.generation_and_flags & kFlagsMask) == 0;
+             (record.copy.generation_and_flags & kFlagsMask) == 0 && record.attribute_bytes == 0;
   }
   return false;
 }

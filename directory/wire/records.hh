@@ -10,6 +10,7 @@
 
 namespace obj::directory::wire {
 
+// A record gives only the length of its attributes, which MessageWriter and Records place.
 // Every valid record has exactly one value and every value exactly one record.
 // REQUIRES of all to_wire(): generations <= kCopyGenerationMax.
 ReportRecord to_wire(const CopyReport& report);
@@ -35,6 +36,17 @@ inline uint32_t to_wire(uint32_t number) { return number; }
 [[nodiscard]] inline bool from_wire(uint32_t record, uint32_t& number) {
   number = record;
   return true;
+}
+
+template <class Value>
+concept HasShape = requires(Value value) { value.shape.attributes; };
+
+// What a value takes of a message.
+template <class Value>
+size_t wire_bytes(const Value& value) {
+  const size_t fixed_bytes = sizeof(decltype(to_wire(value)));
+  if constexpr (HasShape<Value>) return fixed_bytes + encoded_bytes(value.shape.attributes);
+  return fixed_bytes;
 }
 
 // The record in which a value travels.

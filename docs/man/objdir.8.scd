@@ -64,6 +64,10 @@ the file, and the file overrides the default.
 *--inventory-stall-ms* _MS_
 	A node that makes no progress for this long while it lists its copies is declared dead. Default 10000.
 
+*--node-loss-timeout-s* _SECONDS_
+	A node that is silent for this long is lost: its replicas are restored elsewhere, its members leave their scopes,
+	and kept objects that only it held are reported as lost. objdir also waits this long after its start. Default 10.
+
 *--nodes-max* _N_
 	The maximum number of live nodes, up to 880.
 

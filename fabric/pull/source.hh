@@ -10,7 +10,9 @@
 #include <optional>
 #include <vector>
 
+#include "base/attributes.hh"
 #include "base/object_id.hh"
+#include "base/version_clock.hh"
 #include "fabric/source_node.hh"
 
 namespace obj {
@@ -25,6 +27,8 @@ struct ObjectShape {
   uint32_t origin = 0;
   uint64_t transfer_bytes = 0;  // data, padding and metadata, as they lie in the extent
   uint64_t extent_bytes = 0;    // what a copy takes of an arena; >= transfer_bytes
+  Version version = 0;          // these two are handed on to the copy
+  AttributesRef attributes{};
 
   friend bool operator==(const ObjectShape&, const ObjectShape&) = default;
 };

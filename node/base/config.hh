@@ -41,6 +41,8 @@ struct ClusterConfig {
   // HOST:PORT of the one that this node runs, one of `directories` if there are any; empty: none of
   // them, or else host of `listen`, its port + 1.
   std::string directory_listen;
+  // Of the directory that this node runs.
+  uint32_t loss_timeout_ms = 10'000;
   std::string secret;          // that all nodes share; empty: whoever reaches the port is let in
   uint32_t node_id = 0;        // 0: drawn from the address
   std::string net_devices;     // UCX_NET_DEVICES; empty: chosen by the fabric

@@ -119,6 +119,7 @@ std::expected<std::unique_ptr<Cluster>, std::string> Cluster::start(const Cluste
     DirectoryHostOptions host;
     host.fabric = fabric_options(config);
     host.fabric.listen = directory_listen(config);
+    host.directory.loss_timeout_ms = config.loss_timeout_ms;
     host.poll_us = network.poll_us;
     auto started = DirectoryThread::start(host);
     if (!started) return std::unexpected(started.error());

@@ -9,6 +9,7 @@
 #include "node/base/cluster_client.hh"
 #include "node/base/cold_storage.hh"
 #include "node/base/daemon_pins.hh"
+#include "node/base/journal.hh"
 #include "node/base/read_leases.hh"
 #include "store/admission.hh"
 #include "store/object_store.hh"
@@ -25,6 +26,7 @@ struct ClusterParts {
   std::span<std::byte> arena;
   ClusterListeners listeners;
   ColdStorage* storage;  // null: there is none
+  Journal* journal;      // null: there is none
 
   // This node's record of the object in storage, or null.
   const SpilledObject* find_record(const ObjectId& id) const {

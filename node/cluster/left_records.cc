@@ -30,8 +30,7 @@ void LeftRecords::step(uint64_t now_ns) {
   for (size_t said = 0; said < kAtOnce && directory_.may_report_much(); said++) {
     if (!found_.empty()) {
       const auto& [copy, place] = found_.back();
-      directory_.report_stored(copy.id, {copy.data_bytes, copy.metadata_bytes, copy.origin},
-                               copy_of(place), place.writer());
+      directory_.report_stored(copy.id, shape_of(copy), copy_of(place), place.writer());
       found_.pop_back();
     } else if (!removed_.empty() && removed_.front().again_ns <= now_ns) {
       directory_.withdraw_stored(removed_.front().id, removed_.front().writer);

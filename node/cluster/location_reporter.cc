@@ -9,10 +9,6 @@ namespace {
 // A resync lists the table's slots, then storage. From this value on, its cursor is in storage.
 constexpr uint64_t kStorageCursor = uint64_t{1} << 32;
 
-directory::ObjectShape shape_of_record(const SpillCopy& copy) {
-  return {copy.data_bytes, copy.metadata_bytes, copy.origin};
-}
-
 }  // namespace
 
 LocationReporter::LocationReporter(const ClusterParts& parts, directory::DirectoryClient& directory,
@@ -41,7 +37,7 @@ std::optional<directory::CopyReport> LocationReporter::shared_record(
     const SpilledObject& object) const {
   const auto place = parts_.storage->shared_place(object);
   if (!place) return std::nullopt;
-  return directory::stored(object.copy.id, shape_of_record(object.copy), copy_of(*place),
+  return directory::stored(object.copy.id, shape_of(object.copy), copy_of(*place),
                            parts_.self.node);
 }
 
@@ -50,7 +46,7 @@ void LocationReporter::report_sealed(const Placement& placement) {
 }
 
 void LocationReporter::report_spilled(const SpillCopy& copy) {
-  directory_.report(copy.id, shape_of_record(copy), directory::spilled_copy(copy.origin));
+  directory_.report(copy.id, shape_of(copy), directory::spilled_copy(copy.origin));
 }
 
 void LocationReporter::on_gone(const Placement& placement, Departure why) {
@@ -113,7 +109,7 @@ size_t LocationReporter::next_in_storage(uint64_t& cursor, std::span<directory::
     if (entry.is_shared_record) {
       if (const auto report = shared_record(*object)) chunk[count++] = *report;
     } else if (!object->in_memory) {
-      chunk[count++] = directory::held(entry.id, shape_of_record(object->copy),
+      chunk[count++] = directory::held(entry.id, shape_of(object->copy),
                                        directory::spilled_copy(object->copy.origin));
     }
   }

@@ -11,6 +11,8 @@ ObjectShape shape_of(const directory::ObjectShape& shape) {
   result.data_bytes = shape.data_bytes;
   result.metadata_bytes = shape.metadata_bytes;
   result.origin = shape.origin;
+  result.version = shape.version;
+  result.attributes = shape.attributes;
   result.transfer_bytes = transfer_bytes(shape.data_bytes, shape.metadata_bytes);
   result.extent_bytes = ExtentAllocator::extent_bytes(result.transfer_bytes);
   return result;
@@ -59,7 +61,12 @@ directory::ObjectShape shape_of(const Placement& placement, SourceNode self) {
                               ? placement.origin
                               : directory::origin_of({self.node, self.incarnation},
                                                      placement.ref.slot, placement.ref.generation);
-  return {placement.data_bytes, placement.metadata_bytes, origin};
+  return {placement.data_bytes, placement.metadata_bytes, origin, placement.version,
+          placement.attributes};
+}
+
+directory::ObjectShape shape_of(const SpillCopy& copy) {
+  return {copy.data_bytes, copy.metadata_bytes, copy.origin, copy.version, copy.attributes};
 }
 
 directory::Copy copy_of(const Placement& placement, directory::CopyState state) {

@@ -28,6 +28,7 @@ ObjectShape shape_of(const directory::ObjectShape& shape);
 
 // A copy of this node as it is reported. A put of this node has no origin yet: it gets one.
 directory::ObjectShape shape_of(const Placement& placement, SourceNode self);
+directory::ObjectShape shape_of(const SpillCopy& copy);
 directory::Copy copy_of(const Placement& placement, directory::CopyState state);
 
 }  // namespace obj

@@ -328,7 +328,9 @@ void PullDriver::handle(const pull_action::Reserve& action) {
                         .metadata_bytes = action.shape.metadata_bytes,
                         .creator = kPullSession,
                         .role = CopyRole::kSecondary,
-                        .origin = action.shape.origin};
+                        .origin = action.shape.origin,
+                        .version = action.shape.version,
+                        .attributes = action.shape.attributes};
   copies_.emplace(action.pull, Copy{action.id, action.shape});
   const auto outcome = admission_.submit(spec, {this, action.pull}, now_ns_, kForeverNs);
   if (outcome) {
@@ -401,7 +403,9 @@ void PullDriver::handle(const pull_action::ShowReady& action) {
   Copy& copy = copies_.at(action.pull);
   const auto shown = store_.show_ready(copy.placement->ref, kPullSession, action.ready_bytes);
   if (!shown || std::exchange(copy.is_shown, true)) return;
-  directory_.report(copy.id, {copy.shape.data_bytes, copy.shape.metadata_bytes, copy.shape.origin},
+  directory_.report(copy.id,
+                    {copy.shape.data_bytes, copy.shape.metadata_bytes, copy.shape.origin,
+                     copy.shape.version, copy.shape.attributes},
                     obj::copy_of(*copy.placement, directory::CopyState::kPartial));
 }
 

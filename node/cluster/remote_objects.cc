@@ -10,12 +10,23 @@ namespace obj {
 
 using directory::CopyState;
 
+namespace {
+
+directory::DirectoryClientOptions with_clock(directory::DirectoryClientOptions options,
+                                             VersionClock& clock) {
+  options.link.clock = &clock;
+  return options;
+}
+
+}  // namespace
+
 RemoteObjects::RemoteObjects(const ClusterParts& parts, MessageTransport& to_directory,
                              MessageTransport& to_nodes, const RemoteOptions& options,
                              uint64_t now_ns)
     : parts_(parts),
       now_ns_(now_ns),
-      directory_(to_directory, *this, options.directory, options.seed, now_ns),
+      directory_(to_directory, *this, with_clock(options.directory, parts.store.clock()),
+                 options.seed, now_ns),
       queries_(directory_),
       pushes_(to_nodes,
               {.on_asked =

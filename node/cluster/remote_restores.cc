@@ -66,7 +66,8 @@ void RemoteRestores::restore_shared(const ObjectId& id) {
   if (located == nullptr || parts_.storage == nullptr) return;
   const directory::ObjectShape& shape = located->shape;
   if (shape.data_bytes > kDataBytesMax) return;
-  const SpillCopy copy{id, shape.origin, shape.data_bytes, shape.metadata_bytes};
+  const SpillCopy copy{
+      id, shape.origin, shape.data_bytes, shape.metadata_bytes, shape.version, shape.attributes};
   for (const directory::Location& location : located->copies) {
     if (location.copy.state != CopyState::kShared) continue;
     const SharedPlace place = place_of(location.copy, location.node.node);

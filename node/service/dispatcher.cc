@@ -40,6 +40,7 @@ Dispatcher::Dispatcher(ObjectStore& store, Admission& admission, Readers& reader
 void Dispatcher::handle(const Caller& caller, uint32_t tag, const Operation& operation,
                         uint64_t now_ns) {
   context_.now_ns = now_ns;
+  context_.store.clock().advance(now_ns);
   const RequestId request{caller.session, tag};
   if (caller.read_only && needs_write_access(operation)) {
     return context_.answer(request, Outcome::kReadOnly);

@@ -108,7 +108,9 @@ void Restorer::ask_for_memory(Number number, uint64_t now_ns) {
                         .creator = kSpillSession,
                         .role = restore.is_foreign ? CopyRole::kSecondary : CopyRole::kPrimary,
                         .origin = restore.copy.origin,
-                        .safety = restore.is_foreign ? Safety::kOnlyCopy : Safety::kSpilled};
+                        .safety = restore.is_foreign ? Safety::kOnlyCopy : Safety::kSpilled,
+                        .version = restore.copy.version,
+                        .attributes = restore.copy.attributes};
   // Its deadline is kept here, since it moves when somebody else comes to want it too.
   const auto outcome = admission_.submit(spec, {this, number}, now_ns, kForeverNs);
   if (outcome) {

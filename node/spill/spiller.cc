@@ -181,7 +181,9 @@ SpillCopy Spiller::copy_of(const Placement& placement) const {
   return {.id = placement.id,
           .origin = events_.origin_of(placement),
           .data_bytes = placement.data_bytes,
-          .metadata_bytes = placement.metadata_bytes};
+          .metadata_bytes = placement.metadata_bytes,
+          .version = placement.version,
+          .attributes = placement.attributes};
 }
 
 Spiller::Write* Spiller::find_write(ObjectRef ref) {

@@ -25,7 +25,7 @@ inline ObjectId id_of(uint64_t number) {
   return id;
 }
 
-inline constexpr ObjectShape kShape{.data_bytes = 4096, .metadata_bytes = 16, .origin = 77};
+inline const ObjectShape kShape{.data_bytes = 4096, .metadata_bytes = 16, .origin = 77};
 
 inline Copy copy_of(uint32_t slot, uint64_t generation, CopyState state = CopyState::kSealed,
                     CopyRole role = CopyRole::kPrimary) {

@@ -36,14 +36,22 @@ inline Location sample_location(uint32_t node) {
            .role = node % 3 == 0 ? CopyRole::kPrimary : CopyRole::kSecondary}};
 }
 
+inline AttributesRef sample_attributes(uint32_t number) {
+  if (number % 2 == 1) return {};
+  return AttributesRef(
+      {.retention = Retention::kKeep, .scope = number, .name = std::string(number % 5, 'n')});
+}
+
 inline CopyReport sample_report(uint32_t number) {
   if (number % 3 == 0) return removed(numbered_id(number), number, number * 5);
   if (number % 7 == 0) return unstored(numbered_id(number), number);
   if (number % 5 == 3) {
-    return stored(numbered_id(number), {number * 100, number, number * 31},
+    return stored(numbered_id(number),
+                  {number * 100, number, number * 31, number + 8, sample_attributes(number)},
                   sample_location(number).copy, UINT32_MAX - number);
   }
-  return held(numbered_id(number), {number * 100, number, number * 31},
+  return held(numbered_id(number),
+              {number * 100, number, number * 31, number + 8, sample_attributes(number)},
               sample_location(number).copy);
 }
 
@@ -51,7 +59,7 @@ inline Answer sample_answer(uint32_t copies) {
   Answer answer;
   if (copies == 0) return answer;
   answer.status = LookupStatus::kFound;
-  answer.shape = {copies * 1000, copies, copies * 17};
+  answer.shape = {copies * 1000, copies, copies * 17, copies + 5, sample_attributes(copies)};
   answer.copies_known = copies;
   answer.copies_shown = std::min(copies, kCopiesShownMax);
   for (uint32_t i = 0; i < answer.copies_shown; i++) answer.copies[i] = sample_location(i + 1);
@@ -78,7 +86,7 @@ inline std::vector<LocationChange> sample_changes() {
            .location = sample_location(5)},
           {.id = numbered_id(2),
            .kind = ChangeKind::kChanged,
-           .shape = {1, 2, 3},
+           .shape = {1, 2, 3, 4, sample_attributes(2)},
            .location = sample_location(6)},
           {.id = numbered_id(3),
            .kind = ChangeKind::kRemoved,
@@ -107,6 +115,7 @@ inline std::vector<Bytes> sample_messages() {
   keep(encode_records<uint32_t>(writer, Type::kNodeQuery, 21, numbers));
   keep(encode_node_list(writer, 22, 5));
   keep(encode_bare(writer, Type::kPresent, 23));
+  keep(encode_topic(writer, {Topic::kClaims, {}}));
   keep(encode_bare(writer, Type::kRollCall, 23));
 
   keep(encode_registered(writer, {.epoch = 1ull << 63,
@@ -146,7 +155,10 @@ inline bool decode_any(std::span<const std::byte> bytes) {
   const auto message = decode(exact);
   if (!message) return false;
   MessageWriter writer;
-  OBJ_CHECK(std::ranges::equal(encode(writer, *message), bytes));
+  Bytes again = copy(encode(writer, *message));
+  const Version clock = clock_of(bytes);
+  std::memcpy(again.data() + offsetof(Header, clock), &clock, sizeof clock);
+  OBJ_CHECK(again == exact);
   return true;
 }
 

@@ -95,25 +95,29 @@ TEST(Wire, bytes_lie_where_the_document_says) {
   const Bytes bytes = sample(Type::kReport);
   const auto at = [&](size_t offset) { return std::to_integer<unsigned>(bytes[offset]); };
   EXPECT_EQ(std::string(reinterpret_cast<const char*>(bytes.data()), 4), "OJDR");
-  EXPECT_EQ(at(4), 3u);  // version
+  EXPECT_EQ(at(4), 4u);  // version
   EXPECT_EQ(at(6), 3u);  // report
-  EXPECT_EQ(at(8) + 256 * at(9), 24u + 64 * 56);
-  EXPECT_EQ(at(12), 64u);         // count
-  EXPECT_EQ(at(16), 17u);         // sequence
-  EXPECT_EQ(at(24), 1u);          // id
-  EXPECT_EQ(at(24 + 16), 100u);   // data bytes
-  EXPECT_EQ(at(24 + 24), 64u);    // offset
-  EXPECT_EQ(at(24 + 32), 0u);     // flags: partial, secondary
-  EXPECT_EQ(at(24 + 34), 0xfeu);  // generation: 2^48 - 2
-  EXPECT_EQ(at(24 + 40), 1u);     // metadata bytes
-  EXPECT_EQ(at(24 + 44), 31u);    // origin
-  EXPECT_EQ(at(24 + 48), 8u);     // slot
-  EXPECT_EQ(at(24 + 52), 1u);     // held
+  EXPECT_EQ(at(8) + 256 * at(9), bytes.size());
+  EXPECT_EQ(at(12), 64u);               // count
+  EXPECT_EQ(at(16), 17u);               // sequence
+  EXPECT_EQ(at(32), 1u);                // id
+  EXPECT_EQ(at(32 + 16), 100u);         // data bytes
+  EXPECT_EQ(at(32 + 24), 64u);          // offset
+  EXPECT_EQ(at(32 + 32), 0u);           // flags: partial, secondary
+  EXPECT_EQ(at(32 + 34), 0xfeu);        // generation: 2^48 - 2
+  EXPECT_EQ(at(32 + 40), 1u);           // metadata bytes
+  EXPECT_EQ(at(32 + 44), 31u);          // origin
+  EXPECT_EQ(at(32 + 48), 8u);           // slot
+  EXPECT_EQ(at(32 + 52), 1u);           // held
+  EXPECT_EQ(at(32 + 56), 9u);           // version
+  EXPECT_EQ(at(32 + 64 + 54), 22u);     // the second one's attribute bytes
+  EXPECT_EQ(at(32 + 64 * 64), 1u);      // its attributes, behind the records: keep
+  EXPECT_EQ(at(32 + 64 * 64 + 4), 2u);  // scope
 }
 
 TEST(Wire, records_on_shared_storage_lie_where_the_document_says) {
   const Bytes bytes = sample(Type::kReport);
-  const size_t eighth = sizeof(Header) + 7 * 56;
+  const size_t eighth = sizeof(Header) + 7 * 64;
   const auto number = [&](size_t offset) { return load<uint32_t>(bytes.data() + eighth + offset); };
   EXPECT_EQ(number(16), 800U);             // data bytes
   EXPECT_EQ(number(24), 24U);              // offset
@@ -121,7 +125,7 @@ TEST(Wire, records_on_shared_storage_lie_where_the_document_says) {
   EXPECT_EQ(number(32), UINT32_MAX - 8U);  // size
   EXPECT_EQ(number(36), UINT32_MAX - 8U);  // writer
   EXPECT_EQ(number(48), 56U);              // store
-  EXPECT_EQ(number(52), 3U);               // stored
+  EXPECT_EQ(number(52) & 0xffff, 3U);      // stored
 }
 
 TEST(Wire, refuses_every_message_that_is_cut_short) {
@@ -142,6 +146,7 @@ TEST(Wire, refuses_trailing_bytes) {
   for (Bytes bytes : sample_messages()) {
     bytes.push_back(std::byte{0});
     EXPECT_FALSE(decode_any(bytes));
+    if (load<Header>(bytes.data()).type == static_cast<uint16_t>(Type::kTopic)) continue;
     put(bytes, 8, static_cast<uint32_t>(bytes.size()));
     EXPECT_FALSE(decode_any(bytes)) << "type " << load<Header>(bytes.data()).type;
   }
@@ -182,7 +187,7 @@ TEST(Wire, tells_another_version_from_garbage) {
 TEST(Wire, refuses_unknown_types) {
   for (uint32_t type = 0; type <= UINT16_MAX; type++) {
     const bool known =
-        (type >= 1 && type <= 12) || type == 129 || type == 131 || (type >= 134 && type <= 141);
+        (type >= 1 && type <= 13) || type == 129 || type == 131 || (type >= 134 && type <= 141);
     Bytes bytes = sample(Type::kInventoryBegin);
     put(bytes, 6, static_cast<uint16_t>(type));
     if (known) continue;
@@ -208,33 +213,35 @@ TEST(Wire, refuses_impossible_values) {
       {Type::kReport, record + 52, 5},
       {Type::kReport, record + 54, 1},
       {Type::kReport, record + 32, 4},           // unknown flag
-      {Type::kReport, record + 2 * 56 + 16, 1},  // sizes in a removal
-      {Type::kReport, record + 2 * 56 + 32, 1},  // flags in a removal
+      {Type::kReport, record + 2 * 64 + 16, 1},  // sizes in a removal
+      {Type::kReport, record + 2 * 64 + 32, 1},  // flags in a removal
       {Type::kRegistered, record + 20, 5},
       {Type::kRegistered, record + 22, 2},
       {Type::kReported, record + 4, 1},
       {Type::kLocated, record + 20, 0},  // status
       {Type::kLocated, record + 20, 4},
-      {Type::kLocated, record + 20, 0x0101},
-      {Type::kLocated, record + 20, 2},       // unknown, but with copies
-      {Type::kLocated, record + 22, 9},       // more copies than are shown
-      {Type::kLocated, record + 22, 0},       // found without copies
-      {Type::kLocated, record + 24 + 24, 0},  // a copy of nobody
+      {Type::kLocated, record + 20, 0x0104},
+      {Type::kLocated, record + 20, 0x0102},  // unknown, but with copies
+      {Type::kLocated, record + 20, 0x0901},  // more copies than are shown
+      {Type::kLocated, record + 20, 0x0001},  // found without copies
+      {Type::kLocated, record + 32 + 24, 0},  // a copy of nobody
       {Type::kChanges, record + 64, 0},
       {Type::kChanges, record + 64, 5},
       {Type::kChanges, record + 64, 0x0101},
       {Type::kChanges, record + 66, 4},
       {Type::kChanges, record + 68, 1},
-      {Type::kChanges, record + 2 * 72 + 66, 1},  // a change is no part of a snapshot
-      {Type::kChanges, record + 4 * 72 + 66, 1},  // "nothing" with more to follow
+      {Type::kChanges, record + 70, 1},
+      {Type::kTopic, 16, kTopics},
+      {Type::kChanges, record + 2 * 80 + 66, 1},  // a change is no part of a snapshot
+      {Type::kChanges, record + 4 * 80 + 66, 1},  // "nothing" with more to follow
       {Type::kFreeOrders, record + 22, 1},        // generation of more than 48 bits
       {Type::kFreeOrders, record + 28, 1},        // a place without a writer
       {Type::kFreeOrders, record + 44, 1},
       {Type::kFreeOrders, record + 2 * 48 + 32, 0},  // a writer without a store
       {Type::kPromoteOrders, record + 22, 1},        // generation of more than 48 bits
       {Type::kPromoteOrders, record + 28, 1},
-      {Type::kReport, record + 6 * 56 + 24, 1},  // a place in a withdrawal
-      {Type::kReport, record + 7 * 56 + 48, 0},  // a record in no store
+      {Type::kReport, record + 6 * 64 + 24, 1},  // a place in a withdrawal
+      {Type::kReport, record + 7 * 64 + 48, 0},  // a record in no store
       {Type::kNodes, record + 36, 0},
       {Type::kNodes, record + 36, 4},
       {Type::kNodes, record + 36, 0x0101},

@@ -27,7 +27,13 @@ gtest_programs += {
 gtest_programs += {
   'folder': 'sim',
   'name': 'sim_whole',
-  'tests': ['shared_storage', 'whole_cluster', 'whole_cluster_random', 'whole_storage'],
+  'tests': [
+    'shared_storage',
+    'whole_attributes',
+    'whole_cluster',
+    'whole_cluster_random',
+    'whole_storage',
+  ],
   'dependencies': [sim_size_dep, node_dep],
   'optimised': true,
   'options': {'suite': 'sim', 'timeout': 300},

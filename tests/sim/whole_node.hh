@@ -18,6 +18,7 @@
 #include "store/object_table.hh"
 #include "store/shared/pin_cell.hh"
 #include "tests/directory/fake_network.hh"
+#include "tests/node/fake_journal.hh"
 #include "tests/node/fake_tier.hh"
 #include "tests/sim/fake_reads.hh"
 
@@ -67,7 +68,12 @@ struct WholeNodeOptions {
   // Its storage, which outlives it; null: it has none.
   FakeTierDisk* disk = nullptr;
   StorageOptions storage{};
+  FakeJournalDisk* journal_disk = nullptr;  // null: its journal does not outlive it
+  int64_t clock_skew_ns = 0;                // of its wall clock
 };
+
+// The wall clock when the simulator's monotonic clock shows 0.
+inline constexpr uint64_t kWallClockStartNs = 1'700'000'000'000'000'000;
 
 inline std::string address_of(uint32_t node) { return "node:" + std::to_string(node); }
 
@@ -85,12 +91,16 @@ class WholeNode {
         to_directory_(network, address_of(self.node) + "/directory"),
         to_nodes_(network, address_of(self.node)),
         reads_(fabric, self),
+        journal(options.journal_disk),
         core_({.self = self,
                .table = table_,
                .arena = arena_,
                .reserve_bytes = options.reserve_bytes,
                .clients = clients,
-               .answers = clients}),
+               .answers = clients,
+               .clock = {kWallClockStartNs + now_ns + static_cast<uint64_t>(options.clock_skew_ns),
+                         now_ns},
+               .journal = &journal}),
         tier(options.disk != nullptr ? std::make_unique<FakeTier>(*options.disk, self.node)
                                      : nullptr),
         storage(start_storage(options.storage)),
@@ -135,9 +145,12 @@ class WholeNode {
     return found == clients.answers.end() ? nullptr : &found->second;
   }
   // False: no room, or it exists.
-  bool put(const ObjectId& id, std::span<const std::byte> data) {
-    const auto created =
-        store.create({.id = id, .data_bytes = data.size(), .metadata_bytes = 0, .creator = 1});
+  bool put(const ObjectId& id, std::span<const std::byte> data, const Attributes& attributes = {}) {
+    const auto created = store.create({.id = id,
+                                       .data_bytes = data.size(),
+                                       .metadata_bytes = 0,
+                                       .creator = 1,
+                                       .attributes = AttributesRef(attributes)});
     if (!created) return false;
     std::ranges::copy(data, arena_.begin() + static_cast<ptrdiff_t>(created->offset));
     const auto sealed = store.seal(created->ref, 1);
@@ -203,6 +216,7 @@ class WholeNode {
 
  public:
   FakeClients clients;
+  FakeJournal journal;
 
  private:
   NodeCore core_;

@@ -24,6 +24,13 @@ Problem apply_power_of_two(const std::string& text, uint32_t least, uint32_t mos
   return {};
 }
 
+Problem apply_loss_timeout(const std::string& text, uint32_t& target_ms) {
+  uint32_t seconds = 0;
+  if (const Problem problem = apply_number(text, 1, 7 * 24 * 3600, seconds)) return problem;
+  target_ms = seconds * 1000;
+  return {};
+}
+
 Problem apply_bool(const std::string& text, bool& target) {
   const auto value = parse_bool(text);
   if (!value) return value.error();

@@ -32,6 +32,8 @@ Problem apply_number(const std::string& text, uint32_t least, uint32_t most, uin
 Problem apply_power_of_two(const std::string& text, uint32_t least, uint32_t most,
                            uint32_t& target);
 
+// node_loss_timeout_s.
+Problem apply_loss_timeout(const std::string& text, uint32_t& target_ms);
 Problem apply_bool(const std::string& text, bool& target);
 // A list of device or transport names. `target` gets them with commas and without blanks.
 Problem apply_names(const std::string& text, std::string& target);

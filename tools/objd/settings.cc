@@ -224,6 +224,11 @@ std::vector<Setting> cluster_settings_of(ClusterConfig& cluster) {
       {"directory_listen",
        "HOST:PORT of the directory that this objd runs; empty: the port after that of `listen`", "",
        [&](const std::string& value) { return apply_directory_listen(value, cluster); }},
+      {"node_loss_timeout_s",
+       "for the directory that this objd runs: a node that is silent for so long is lost", "10",
+       [&](const std::string& value) {
+         return apply_loss_timeout(value, cluster.loss_timeout_ms);
+       }},
       {"embedded_directory", "run the directory in this objd, as it does if `directory` is empty",
        "false", [&](const std::string& value) { return apply_embedded(value, cluster); }, "default",
        true},

@@ -45,8 +45,12 @@ std::vector<Setting> settings_of(ObjdirCommand& command) {
              "3000", 0, 3'600'000, directory.rebuild_grace_ms),
       number("inventory_stall_ms", "a node whose inventory stands still for so long is dead",
              "10000", 100, 3'600'000, directory.inventory_stall_ms),
+      {"node_loss_timeout_s", "a node that is silent for so long is lost, with its objects", "10",
+       [&](const std::string& value) {
+         return apply_loss_timeout(value, directory.loss_timeout_ms);
+       }},
       number("nodes_max", "nodes alive at once", "880", 1, 880, directory.nodes_max),
-      number("objects_max", "objects known at once; each takes 75 to 85 bytes of memory",
+      number("objects_max", "objects known at once; each takes 90 to 100 bytes of memory",
              "1073741824", 1, directory::ObjectMap::kRecordsMax, directory.objects_max),
       number("subscriptions_per_peer_max", "objects that one node may subscribe to", "131072", 1,
              1u << 24, directory.subscriptions_per_peer_max),

@@ -1,0 +1,25 @@
+// SPDX-License-Identifier: Apache-2.0
+// directory/topic.hh -- names the services that exchange their own messages over the connection
+// between a node and a directory.
+#pragma once
+
+#include <cstddef>
+#include <cstdint>
+
+namespace obj::directory {
+
+// The numbers are part of the wire format.
+enum class Topic : uint8_t {
+  kDeletes = 0,
+  kNames = 1,
+  kScopes = 2,
+  kReplicas = 3,
+  kClaims = 4,
+  kLosses = 5,
+};
+inline constexpr size_t kTopics = 6;
+
+// Of one message of a topic.
+inline constexpr size_t kTopicMessageBytesMax = size_t{63} * 1024;
+
+}  // namespace obj::directory
