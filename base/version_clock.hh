@@ -40,6 +40,8 @@ class VersionClock {
   // At least every version stamped or observed so far, and less than every later stamp.
   Version now() const { return std::max(running_, greatest_); }
   Version stamp() { return greatest_ = now() + 1; }
+  // The monotonic time of the last advance().
+  uint64_t now_ns() const { return now_ns_; }
 
  private:
   uint64_t now_ns_ = 0;

@@ -235,6 +235,7 @@ void Inventory::promote(uint32_t slot) {
   entry.role = CopyRole::kPrimary;
   entry.safety = Safety::kOnlyCopy;
   enter(entry, place);
+  for (StoreListener* const listener : listeners_) listener->on_role_changed(placement(slot));
 }
 
 void Inventory::expect_reader(uint32_t slot) {

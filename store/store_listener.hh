@@ -23,6 +23,8 @@ class StoreListener {
 
   // It was sealed just now.
   virtual void on_sealed(const Placement& placement) = 0;
+  // A sealed copy became a primary, or a secondary copy.
+  virtual void on_role_changed(const Placement& /*placement*/) {}
   // A sealed object, or an unsealed one of which something was shown ready, has left the index:
   // evicted, removed, aborted, or its creator ended. Exactly once for each, before its generation
   // moves on. Removed: a pin added here still keeps its memory (docs/internals/spill.md).

@@ -21,7 +21,7 @@
 
 namespace obj {
 
-// Who keeps other nodes informed.
+// Hears of the records that come and go.
 class RecordListener {
  public:
   virtual ~RecordListener() = default;
@@ -30,8 +30,8 @@ class RecordListener {
   virtual void on_recorded(const SpilledObject& object) = 0;
   // The record of an object, which was in memory too or not, is about to go.
   virtual void on_forgotten(const SpilledObject& object) = 0;
-  virtual void on_left_removed(const LeftRecord& record) = 0;
-  virtual void on_left_found(const std::vector<LeftRecord>& records) = 0;
+  virtual void on_left_removed(const LeftRecord& /*record*/) {}
+  virtual void on_left_found(const std::vector<LeftRecord>& /*records*/) {}
 };
 
 // Finds a replacement on other nodes for a record that cannot be read.
@@ -93,8 +93,10 @@ class ColdStorage {
   // The same for what waited last, however short it did.
   virtual std::string why_no_room() const = 0;
 
+  // The listener must live until it is removed, or the storage is gone.
+  virtual void add_record_listener(RecordListener& listener) = 0;
+  virtual void remove_record_listener(RecordListener& listener) = 0;
   // Until another is set; null: nobody.
-  virtual void set_record_listener(RecordListener* listener) = 0;
   virtual void set_recovery(RecordRecovery* recovery) = 0;
 
   // The ids of all that is in storage only.

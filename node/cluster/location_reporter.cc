@@ -15,12 +15,12 @@ LocationReporter::LocationReporter(const ClusterParts& parts, directory::Directo
                                    const uint64_t& now_ns)
     : parts_(parts), directory_(directory), now_ns_(now_ns), orphans_(directory) {
   parts_.store.add_listener(*this);
-  if (parts_.storage != nullptr) parts_.storage->set_record_listener(this);
+  if (parts_.storage != nullptr) parts_.storage->add_record_listener(*this);
 }
 
 LocationReporter::~LocationReporter() {
   parts_.store.remove_listener(*this);
-  if (parts_.storage != nullptr) parts_.storage->set_record_listener(nullptr);
+  if (parts_.storage != nullptr) parts_.storage->remove_record_listener(*this);
 }
 
 // ---- changes ------------------------------------------------------------------------------------

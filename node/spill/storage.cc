@@ -28,7 +28,7 @@ Storage::Storage(const StorageParts& parts, SpillTier& tier, const StorageOption
                {.origin_of = parts.origin_of,
                 .on_safe =
                     [this](const SpilledObject& object) {
-                      if (watcher_ != nullptr) watcher_->on_recorded(object);
+                      for (RecordListener* const watcher : watchers_) watcher->on_recorded(object);
                     }}),
       restorer_(
           parts.store, parts.admission, parts.arena, parts.fallback, tier, spilled_,
@@ -104,7 +104,7 @@ void Storage::remove(const ObjectId& id) {
 
 void Storage::forget(const ObjectId& id) {
   const SpilledObject object = *spilled_.find(id);
-  if (watcher_ != nullptr) watcher_->on_forgotten(object);
+  for (RecordListener* const watcher : watchers_) watcher->on_forgotten(object);
   damaged_.erase(id);
   spilled_.erase(id);
   tier_.remove(object.place);
@@ -160,7 +160,7 @@ void Storage::on_store_lost(uint16_t store) {
   });
   uint64_t lost = 0;
   for (const SpilledObject& object : gone) {
-    if (watcher_ != nullptr) watcher_->on_forgotten(object);
+    for (RecordListener* const watcher : watchers_) watcher->on_forgotten(object);
     damaged_.erase(object.copy.id);
     spilled_.erase(object.copy.id);
     if (!object.in_memory) lost++;
@@ -188,7 +188,8 @@ void Storage::on_found(const FoundRecord& record) {
   }
   found(record);
   if (!is_new) return;
-  if (watcher_ != nullptr) watcher_->on_recorded(*spilled_.find(record.copy.id));
+  for (RecordListener* const watcher : watchers_)
+    watcher->on_recorded(*spilled_.find(record.copy.id));
   listener_.on_record_found(record.copy.id);
 }
 

@@ -13,6 +13,7 @@
 #include <span>
 #include <string>
 #include <unordered_set>
+#include <vector>
 
 #include "base/seeded_id_hash.hh"
 #include "node/base/cold_storage.hh"
@@ -88,7 +89,10 @@ class Storage : public ColdStorage, public SpillCompletions, private StoreListen
   void spill(const ObjectId& id, const DoneCallback& done) override { spiller_.request(id, done); }
   std::string why_hopeless(uint64_t now_ns) const override;
   std::string why_no_room() const override { return spiller_.why_no_room(); }
-  void set_record_listener(RecordListener* listener) override { watcher_ = listener; }
+  void add_record_listener(RecordListener& listener) override { watchers_.push_back(&listener); }
+  void remove_record_listener(RecordListener& listener) override {
+    std::erase(watchers_, &listener);
+  }
   void set_recovery(RecordRecovery* recovery) override { recovery_ = recovery; }
   std::vector<ObjectId> list_cold() const override;
   std::vector<ObjectId> list_shared() const override;
@@ -102,10 +106,10 @@ class Storage : public ColdStorage, public SpillCompletions, private StoreListen
   void on_store_lost(uint16_t store) override;
   void on_found(const FoundRecord& record) override;
   void on_left_removed(const LeftRecord& record) override {
-    if (watcher_ != nullptr) watcher_->on_left_removed(record);
+    for (RecordListener* const watcher : watchers_) watcher->on_left_removed(record);
   }
   void on_left_found(const std::vector<LeftRecord>& records) override {
-    if (watcher_ != nullptr) watcher_->on_left_found(records);
+    for (RecordListener* const watcher : watchers_) watcher->on_left_found(records);
   }
 
   // The bytes of an object in memory are lost. True: there is a record of it, which is all there is
@@ -132,7 +136,7 @@ class Storage : public ColdStorage, public SpillCompletions, private StoreListen
   Admission& admission_;
   SpillTier& tier_;
   RestoreListener& listener_;
-  RecordListener* watcher_ = nullptr;
+  std::vector<RecordListener*> watchers_;
   RecordRecovery* recovery_ = nullptr;
   const uint64_t grace_ns_;
   ObjectId front_id_{};                   // the create that waits

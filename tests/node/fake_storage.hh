@@ -42,7 +42,8 @@ class FakeColdStorage : public ColdStorage {
   std::string why_hopeless(uint64_t) const override { return {}; }
   std::string why_no_room() const override { return {}; }
   bool is_damaged(const ObjectId&) const override { return false; }
-  void set_record_listener(RecordListener*) override {}
+  void add_record_listener(RecordListener&) override {}
+  void remove_record_listener(RecordListener&) override {}
   void set_recovery(RecordRecovery*) override {}
   std::vector<ObjectId> list_cold() const override { return {}; }
   std::vector<ObjectId> list_shared() const override { return {}; }
