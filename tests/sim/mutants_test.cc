@@ -3,7 +3,8 @@
 //
 // Runs the seeds of the normal run with each mutant of the sources (tests/sim/mutants/meson.build),
 // and passes only if every one breaks an invariant, and the one that it should. SIM_MUTANTS lists
-// them, one a line: name|program|invariant.
+// them, one a line: name|program|invariant|cases. A mutant with cases is a gtest program of whole
+// nodes, and one of those cases must fail.
 #include <gtest/gtest.h>
 #include <sys/wait.h>
 
@@ -20,7 +21,7 @@ namespace obj::sim {
 namespace {
 
 struct Mutant {
-  std::string name, program, invariant;
+  std::string name, program, invariant, cases;
 };
 
 std::vector<Mutant> mutants() {
@@ -33,6 +34,7 @@ std::vector<Mutant> mutants() {
     std::getline(fields, mutant.name, '|');
     std::getline(fields, mutant.program, '|');
     std::getline(fields, mutant.invariant, '|');
+    std::getline(fields, mutant.cases, '|');
     found.push_back(mutant);
   }
   return found;
@@ -44,8 +46,11 @@ struct Ended {
 };
 
 Ended run(const Mutant& mutant) {
-  const std::string command =
-      "'" + mutant.program + "' 1 " + std::to_string(kNormalRunSeeds) + " 2>&1";
+  const std::string arguments =
+      mutant.cases.empty()
+          ? "1 " + std::to_string(kNormalRunSeeds)
+          : "--gtest_brief=1 --gtest_fail_fast '--gtest_filter=" + mutant.cases + "'";
+  const std::string command = "'" + mutant.program + "' " + arguments + " 2>&1";
   FILE* const pipe = ::popen(command.c_str(), "r");
   std::string output;
   char buffer[512];
@@ -61,8 +66,9 @@ TEST(SimMutants, every_mutant_is_caught_by_the_invariant_that_it_breaks) {
     const Ended ended = run(mutant);
     std::printf("%s: %s", mutant.name.c_str(), ended.output.c_str());
     EXPECT_EQ(ended.exit_code, 1) << mutant.name << " was not caught";
-    EXPECT_NE(ended.output.find(": " + mutant.invariant), std::string::npos)
-        << mutant.name << " should break \"" << mutant.invariant << "\"";
+    const std::string expected = mutant.cases.empty() ? ": " + mutant.invariant : "[  FAILED  ]";
+    EXPECT_NE(ended.output.find(expected), std::string::npos)
+        << mutant.name << " should print \"" << expected << "\"";
   }
 }
 
