@@ -46,6 +46,8 @@ void add_owners(const OwnerPins& owner_pins, std::vector<Blocker>& blockers) {
   for (const auto& [owner, held] : owner_pins.holdings()) {
     blockers.push_back({Why::kOwnerPinned, 0, owner, held});
   }
+  if (owner_pins.held().objects > 0)
+    blockers.push_back({Why::kRemote, kDaemonSession, "", owner_pins.held()});
 }
 
 void add_unspilled(const Inventory& inventory, std::vector<Blocker>& blockers) {

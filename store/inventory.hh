@@ -96,6 +96,7 @@ class Inventory {
 
   // Whether the table has a free slot, one that is not kept for the reserve.
   bool has_slot() const;
+  uint32_t reserve_slots() const { return reserve_slots_; }
   // The same, and the arena an extent of this size.
   bool has_room(uint64_t size_bytes);
   // Takes in a new object. REQUIRES: has_room(size_bytes); as ObjectTable::add().

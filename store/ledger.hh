@@ -49,7 +49,7 @@ struct Blocker {
     kOwnerPinned,  // a named owner keeps it
     kWithdrawn,    // removed, but a client still reads it
     kPulled,       // being pulled here
-    kRemote,       // held by the daemon: sent to or wanted by other nodes
+    kRemote,       // held by the daemon, for gets that wait or for other nodes
     kSpilling,     // being written to storage
     kRestoring,    // being read back from storage
     kUnspilled,    // the only copies, which storage does not take

@@ -251,12 +251,13 @@ std::vector<std::optional<ObjectDescription>> ObjectStore::describe(std::span<co
       all.emplace_back();
       continue;
     }
-    all.push_back(
-        ObjectDescription{.placement = seen->placement,
-                          .sealed = seen->sealed,
-                          .owner_pins = parts_->owner_pins.count(seen->placement.ref.slot),
-                          .views = 0,
-                          .creator = seen->creator});
+    all.push_back(ObjectDescription{
+        .placement = seen->placement,
+        .sealed = seen->sealed,
+        .owner_pins = parts_->owner_pins.count(seen->placement.ref.slot) -
+                      (parts_->owner_pins.is_held(seen->placement.ref.slot) ? 1 : 0),
+        .views = 0,
+        .creator = seen->creator});
     if (seen->sealed) sealed.push_back(seen->placement.ref);
   }
   const std::vector<uint32_t> views = parts_->pins.count(sealed);
@@ -284,7 +285,7 @@ Sight ObjectStore::sight(uint32_t slot) const {
           .sealed = entry.place != Place::kUnsealed,
           .ready_bytes = parts_->inventory.table().ready_bytes(slot),
           .creator = entry.creator,
-          .owner_pinned = entry.place == Place::kOwnerPinned};
+          .owner_pinned = entry.place == Place::kOwnerPinned && !parts_->owner_pins.is_held(slot)};
 }
 
 std::vector<Placement> ObjectStore::viewed() {
@@ -439,6 +440,31 @@ Result<void> ObjectStore::unpin(const ObjectId& id, std::string_view owner) {
   return removed;
 }
 
+bool ObjectStore::hold(const ObjectId& id) {
+  const auto slot = sealed_slot(id);
+  if (!slot) return false;
+  const ObjectEntry& entry = parts_->inventory.entry(*slot);
+  parts_->owner_pins.hold(*slot, entry.is_apart() ? 0 : entry.size_bytes);
+  if (entry.place == Place::kEvictable) parts_->inventory.keep_for_owner(*slot);
+  return true;
+}
+
+void ObjectStore::release_hold(const ObjectId& id) {
+  const auto slot = sealed_slot(id);
+  if (!slot) return;
+  parts_->owner_pins.release_hold(*slot);
+  const bool is_kept = parts_->inventory.entry(*slot).place == Place::kOwnerPinned;
+  if (is_kept && parts_->owner_pins.count(*slot) == 0) parts_->inventory.release_from_owner(*slot);
+}
+
+const Holding& ObjectStore::held() const { return parts_->owner_pins.held(); }
+
+Holding ObjectStore::unsealed_by(SessionId creator) const {
+  const auto& creators = parts_->inventory.unsealed().creators();
+  const auto found = creators.find(creator);
+  return found == creators.end() ? Holding{} : found->second.held;
+}
+
 uint32_t ObjectStore::end_session(SessionId session) {
   uint32_t aborted = 0;
   while (const ObjectEntry* entry = parts_->inventory.unsealed().first_of(session)) {
@@ -516,6 +542,10 @@ bool ObjectStore::has_withdrawn() const { return !parts_->inventory.withdrawn().
 const Ledger& ObjectStore::ledger() const { return parts_->inventory.ledger(); }
 Ledger ObjectStore::recount() const { return parts_->inventory.recount(); }
 uint32_t ObjectStore::slot_count() const { return parts_->inventory.table().slot_count(); }
+
+uint32_t ObjectStore::arena_slot_count() const {
+  return slot_count() - parts_->inventory.reserve_slots();
+}
 
 bool ObjectStore::is_table_full() const { return !parts_->inventory.has_slot(); }
 

@@ -80,7 +80,7 @@ struct Sight {
   bool sealed;
   uint64_t ready_bytes;  // of its transfer bytes (store/shared/slot.hh); all of them once sealed
   SessionId creator;     // of an unsealed object; 0 once sealed
-  bool owner_pinned;
+  bool owner_pinned;     // by a named owner, and without a hold
 };
 
 // Lifetime: `table` and `readers` must outlive the store.
@@ -173,6 +173,16 @@ class ObjectStore {
   // kNotFound, kNotOwner if `owner` has no pin on it.
   Result<void> unpin(const ObjectId& id, std::string_view owner);
 
+  // Keeps a sealed object in memory as an owner's pin does, for a get that waits for other objects.
+  // Holds add up, and a delete ends them. False: it is absent or unsealed.
+  bool hold(const ObjectId& id);
+  // Has no effect on an object without a hold.
+  void release_hold(const ObjectId& id);
+  // The held objects in the arena. The ledger counts them as owner-pinned.
+  const Holding& held() const;
+  // The unsealed objects of one creator.
+  Holding unsealed_by(SessionId creator) const;
+
   // The object `ref`, sealed or not, if it is in the index. Costs no look at anybody's pins.
   std::optional<Sight> look(ObjectRef ref) const;
   // The same by id.
@@ -257,6 +267,8 @@ class ObjectStore {
 
   const StoreCounters& counters() const;
   uint32_t slot_count() const;
+  // Those that are not kept for the reserve.
+  uint32_t arena_slot_count() const;
   // No more objects now, however small.
   bool is_table_full() const;
   // The largest single extent that is free now.

@@ -20,7 +20,7 @@ std::string blocker_text(const Blocker& blocker, const Answers& answers) {
     case Blocker::Why::kSpilling: return "being written to storage";
     case Blocker::Why::kRestoring: return "being read back from storage";
     case Blocker::Why::kUnspilled: return "that are only copies and not in storage yet";
-    case Blocker::Why::kRemote: return "held by the daemon: sent to or wanted by other nodes";
+    case Blocker::Why::kRemote: return "held by the daemon, for gets that wait or for other nodes";
   }
   return {};
 }

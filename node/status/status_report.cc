@@ -22,10 +22,13 @@ Json json_of(const Holding& holding) {
   return {{"objects", holding.objects}, {"bytes", holding.bytes}};
 }
 
-Json json_of(const Ledger& ledger) {
+// `held`: what the daemon keeps for gets that wait. No owner has pinned that.
+Json json_of(const Ledger& ledger, const Holding& held) {
+  const Holding pinned{ledger.owner_pinned.objects - held.objects,
+                       ledger.owner_pinned.bytes - held.bytes};
   return {{"unsealed", json_of(ledger.unsealed)},
           {"sealed", json_of(ledger.sealed)},
-          {"owner_pinned", json_of(ledger.owner_pinned)},
+          {"owner_pinned", json_of(pinned)},
           {"secondary", json_of(ledger.secondary)},
           {"being_spilled", json_of(ledger.being_spilled)},
           {"spilled", json_of(ledger.spilled)},
@@ -205,7 +208,7 @@ std::string status_report(const StatusSources& sources, bool audit, uint64_t now
       {"socket", sources.config.socket_path},
       {"arena", arena_json(sources)},
       {"table", table_json(sources)},
-      {"ledger", json_of(sources.store.ledger())},
+      {"ledger", json_of(sources.store.ledger(), sources.store.held())},
       {"blockers", blockers_json(sources, blockers)},
       {"waiting",
        {{"creates", sources.service.waiting_creates()}, {"gets", sources.service.waiting_gets()}}},
