@@ -713,7 +713,7 @@ TEST(DirectoryClient, broken_directory_costs_the_connection_and_nothing_else) {
   std::erase_if(nonsense, [](const wire::Bytes& bytes) {
     const auto type = static_cast<Type>(wire::load<wire::Header>(bytes.data()).type);
     return type == Type::kChanges || type == Type::kFreeOrders || type == Type::kPromoteOrders ||
-           type == Type::kRollCall;  // may come at any time
+           type == Type::kRollCall || type == Type::kTopic;  // may come at any time
   });
   nonsense.push_back(wire::Bytes(10));
   nonsense.push_back(wire::Bytes(100'000));
