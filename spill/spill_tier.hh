@@ -152,6 +152,11 @@ class SpillTier {
   // The record is not wanted any more; its room is reused once it is no longer found after a crash
   // either. A restore of it that is in flight completes first. Not there: no effect.
   virtual void remove(const SpillPlace& place) = 0;
+  // Makes all removals so far durable without further delay, and those of failed writes too.
+  virtual void sync_removals() {}
+  // Whether the removals before the last sync_removals() are durable. It stays false for as long as
+  // their store fails.
+  virtual bool are_removals_synced() const { return true; }
 
   // The same for a record of a node that is dead, in its name. on_left_removed() follows, unless
   // that node is back, the store is not reached here, or cannot do it: then it is for that node to

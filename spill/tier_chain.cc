@@ -191,6 +191,15 @@ void TierChain::remove(const SpillPlace& place) {
   if (entry != nullptr) entry->link.tier->remove(inside(place, entry->first_store));
 }
 
+void TierChain::sync_removals() {
+  for (const Entry& entry : entries_) entry.link.tier->sync_removals();
+}
+
+bool TierChain::are_removals_synced() const {
+  return std::ranges::all_of(
+      entries_, [](const Entry& each) { return each.link.tier->are_removals_synced(); });
+}
+
 void TierChain::remove_left(const LeftRecord& record) {
   for (const Entry& entry : entries_) {
     if (entry.link.tier->place(record.place)) return entry.link.tier->remove_left(record);

@@ -40,6 +40,8 @@ class TierChain : public DrivenTier {
   void restore(std::span<const RestoreOrder> orders) override;
   bool is_answering(const SpillPlace& place) const override;
   void remove(const SpillPlace& place) override;
+  void sync_removals() override;
+  bool are_removals_synced() const override;
   bool pair(const SpillPlace& known, const SpillPlace& found) override;
   void remove_left(const LeftRecord& record) override;
   void look_for_left() override;

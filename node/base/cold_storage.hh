@@ -77,6 +77,11 @@ class ColdStorage {
 
   // The object is deleted: so is its record, and what of it is on its way. Absent: no effect.
   virtual void remove(const ObjectId& id) = 0;
+  // Calls `done` when no record of an object that was deleted so far can return after a crash; at
+  // the next step if there is none. Callers share one sync. kTimeout: a disk or bucket has not
+  // confirmed a removal for some seconds. Spill directories and buckets that are not open do not
+  // count.
+  virtual void sync_removals(const DoneCallback& done) = 0;
 
   // The object is deleted whose record a dead node left on storage that this one reaches.
   // RecordListener::on_left_removed() follows once it is gone for good, if that can be.

@@ -273,6 +273,7 @@ void Spiller::on_written(SpillCookie cookie, const Result<SpillPlace>& place, ui
   look_again();
   if (write.is_removed) {
     counters_.removed_while_written++;
+    removed_writes_.erase(write.number);
     pins_.remove(write.ref);
     if (place) tier_.remove(*place);
     return admission_.wake();  // its memory waited for this
@@ -352,6 +353,7 @@ void Spiller::on_removed(ObjectRef ref) {
   Write* const write = find_write(ref);
   if (write == nullptr) return;
   write->is_removed = true;
+  removed_writes_.insert(write->number);
   pins_.add(ref);
   answer_all(std::exchange(write->callbacks, {}),
              std::unexpected(Error{ErrorCode::kCancelled, 0, "deleted"}));

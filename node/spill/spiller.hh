@@ -12,6 +12,7 @@
 #include <cstddef>
 #include <cstdint>
 #include <functional>
+#include <set>
 #include <span>
 #include <string>
 #include <vector>
@@ -80,6 +81,12 @@ class Spiller {
   bool is_wanted(SpillCookie cookie) const { return !writes_[cookie].is_removed; }
   // A sealed object is being removed: it is out of the index, and its memory not given up yet.
   void on_removed(ObjectRef ref);
+  // Writes are numbered from 1 as they begin.
+  uint64_t last_write() const { return last_number_; }
+  // Whether a write up to that number is still in flight although its object was deleted.
+  bool is_writing_removed(uint64_t last_write) const {
+    return !removed_writes_.empty() && *removed_writes_.begin() <= last_write;
+  }
   // A record was found of the id of this sealed object, which has none. True: it is of the same
   // put, which is safe now. False: it is not wanted; the object is newer, another node's, or being
   // written.
@@ -155,6 +162,7 @@ class Spiller {
   std::vector<Write> writes_;
   std::vector<uint32_t> free_writes_;
   std::vector<uint32_t> write_of_slot_;  // of the store; out of date where no write names the slot
+  std::set<uint64_t> removed_writes_;    // the numbers of those with is_removed
   uint64_t last_number_ = 0;
   uint64_t bytes_in_flight_ = 0;
   size_t for_creates_in_flight_ = 0;

@@ -35,7 +35,8 @@ Storage::Storage(const StorageParts& parts, SpillTier& tier, const StorageOption
           options.restorer,
           {.on_restored = [this](const Placement& placement) { listener_.on_restored(placement); },
            .on_failed = [this](const ObjectId& id, const SpillPlace& place,
-                               const Error& error) { tell_failure(id, place, error); }}) {
+                               const Error& error) { tell_failure(id, place, error); }}),
+      removal_sync_(spiller_, tier, options.removal_timeout_ns) {
   store_.keep_only_copies(spilled_);
   store_.add_listener(*this);
 }
@@ -68,11 +69,13 @@ void Storage::step(uint64_t now_ns) {
   }
   // A create for which memory is being cleared needs no help.
   spiller_.step(admission_.needs_turn() ? nullptr : front, now_ns);
+  removal_sync_.step(now_ns);
 }
 
 // When the grace is over is for those to see who wait: they ask why_hopeless() every 10 ms.
 uint64_t Storage::next_step_ns() const {
-  return std::min(spiller_.next_step_ns(), restorer_.next_step_ns());
+  return std::min(
+      {spiller_.next_step_ns(), restorer_.next_step_ns(), removal_sync_.next_step_ns()});
 }
 
 void Storage::restore(const ObjectId& id, uint64_t deadline_ns, uint64_t now_ns) {

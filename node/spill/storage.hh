@@ -18,6 +18,7 @@
 #include "base/seeded_id_hash.hh"
 #include "node/base/cold_storage.hh"
 #include "node/base/daemon_pins.hh"
+#include "node/spill/removal_sync.hh"
 #include "node/spill/restorer.hh"
 #include "node/base/spilled_objects.hh"
 #include "node/spill/spiller.hh"
@@ -34,6 +35,8 @@ struct StorageOptions {
   // How long a create waits for storage that fails, before it fails too. Longer than
   // spiller.retry_ns, so that storage that works again is found to.
   uint64_t grace_ns = 2'000'000'000;
+  // How long sync_removals() waits for storage.
+  uint64_t removal_timeout_ns = 5'000'000'000;
 };
 
 // All must outlive it. `pins` are those that Readers shows as kSpillSession's.
@@ -84,6 +87,7 @@ class Storage : public ColdStorage, public SpillCompletions, private StoreListen
     return tier_.shared_place(object.place);
   }
   void remove(const ObjectId& id) override;
+  void sync_removals(const DoneCallback& done) override { removal_sync_.request(done); }
   void remove_left(const LeftRecord& record) override { tier_.remove_left(record); }
   void look_for_left() override { tier_.look_for_left(); }
   void spill(const ObjectId& id, const DoneCallback& done) override { spiller_.request(id, done); }
@@ -149,6 +153,7 @@ class Storage : public ColdStorage, public SpillCompletions, private StoreListen
   std::string logged_failure_;  // of a restore, the last one
   Spiller spiller_;
   Restorer restorer_;
+  RemovalSync removal_sync_;
 };
 
 }  // namespace obj

@@ -107,6 +107,12 @@ void Cleaner::stop() {
   if (sweep_) end_sweep();
 }
 
+void Cleaner::sync_removals() {
+  if (!move_) return;
+  move_->is_awaited = !std::ranges::all_of(
+      move_->records, [this](const IndexEntry& each) { return is_there(*move_, each); });
+}
+
 bool Cleaner::is_worth_sweeping(const Segment& segment) const {
   const SpillLedger ledger = segment.ledger();
   if (ledger.dead_bytes < std::max(kDeadLeast, ledger.live_bytes / 4)) return false;
@@ -272,7 +278,11 @@ bool Cleaner::is_there(const Move& move, const IndexEntry& was) const {
 
 void Cleaner::on_committed(uint16_t, const CommitGroup& group, const Result<void>& result) {
   const Move move = *std::exchange(move_, std::nullopt);
-  if (!result) return;
+  if (result) finish_move(move, group);
+  if (move.is_awaited) directory_.sync_removals();
+}
+
+void Cleaner::finish_move(const Move& move, const CommitGroup& group) {
   for (const CommitRecord& each : group.records) {
     const IndexEntry& was = move.records[each.cookie];
     const SpillPlace from{store_, move.segment, was.offset(), was.size_bytes()};

@@ -39,6 +39,10 @@ class Cleaner : public DiskTask, public CommitListener {
   bool is_idle() const { return !move_; }
   // Ends what is under way, and begins nothing more.
   void stop();
+  // A record that was removed during its move can still get a new index entry. The removal of that
+  // entry is then synced too.
+  void sync_removals();
+  bool are_removals_synced() const { return !move_ || !move_->is_awaited; }
 
   void on_work_done(uint64_t tag, const Result<void>& result) override;
   void on_committed(uint16_t store, const CommitGroup& group, const Result<void>& result) override;
@@ -53,7 +57,8 @@ class Cleaner : public DiskTask, public CommitListener {
     uint64_t begin = 0;               // of what is staged, in the segment
     std::vector<IndexEntry> records;  // as they were when it began, ascending
     std::span<std::byte> staged;
-    CommitGroup group;  // their new places; cookies are indexes of `records`
+    CommitGroup group;        // their new places; cookies are indexes of `records`
+    bool is_awaited = false;  // by sync_removals()
   };
 
   bool begin_sweep();
@@ -66,6 +71,7 @@ class Cleaner : public DiskTask, public CommitListener {
   void post(uint64_t tag, const SpillExtent& extent);
   void write_anew();
   void give_up();
+  void finish_move(const Move& move, const CommitGroup& group);
   uint64_t pack();
   bool is_there(const Move& move, const IndexEntry& was) const;
 

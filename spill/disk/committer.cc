@@ -86,6 +86,7 @@ bool Committer::remove(SegmentNumber number, uint64_t offset) {
   const IndexEntry entry = segment->retract(offset);
   if (removals_.empty()) removals_since_ns_ = now_ns_;
   removals_.push_back({number, entry.offset(), entry.size_bytes(), 0});
+  last_removal_++;
   counts_.records_removed++;
   return true;
 }
@@ -108,6 +109,7 @@ void Committer::step(uint64_t now_ns) {
 
 bool Committer::is_due() const {
   if (!health_.is_working()) return false;
+  if (!are_removals_synced()) return true;
   if (!waiting_.empty() && (groups_writing_ == 0 || waiting_bytes_ >= kCommitBytes ||
                             now_ns_ - waiting_since_ns_ >= kCommitNs)) {
     return true;
@@ -133,6 +135,7 @@ uint64_t Committer::next_deadline_ns() const {
   if (!waiting_.empty()) due_ns = std::min(due_ns, waiting_since_ns_ + kCommitNs);
   if (!removals_.empty()) due_ns = std::min(due_ns, removals_since_ns_ + kRemovalNs);
   if (needs_checkpoint()) due_ns = committed_ns_ + kCheckpointNs;
+  if (!are_removals_synced()) due_ns = 0;
   return health_.failure() ? std::max(due_ns, health_.retry_ns()) : due_ns;
 }
 
@@ -143,6 +146,7 @@ void Committer::begin_commit() {
   commit_.phase = Phase::kIndex;
   commit_.groups = std::exchange(waiting_, {});
   commit_.removals = std::exchange(removals_, {});
+  commit_.last_removal = last_removal_;
   commit_.headers = std::exchange(headers_, {});
   commit_.durable_sequence = sequences_.durable();
   waiting_bytes_ = 0;
@@ -284,6 +288,7 @@ void Committer::end_commit() {
 void Committer::succeed(const Commit& commit) {
   writes_pages_singly_ = false;
   sequence_on_disk_ = commit.durable_sequence;
+  durable_removal_ = commit.last_removal;
   committed_ns_ = now_ns_;
   for (const PendingRemoval& each : commit.removals) {
     files_.segments.find(each.segment)->settle(each.offset, each.size_bytes);
@@ -319,6 +324,7 @@ void Committer::roll_back(const Commit& commit) {
       files_.segments.find(group.extent.segment)->retract(entry.offset());
       removals_.push_back(
           {group.extent.segment, entry.offset(), entry.size_bytes(), entry.sequence});
+      last_removal_++;
     }
   }
 }

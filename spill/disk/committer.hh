@@ -87,6 +87,9 @@ class Committer : public DiskTask {
   // Makes the next commit due, to free the blocks of removed records. Returns false if there are
   // none.
   bool flush_removals();
+  // Commits are due at once until all removals so far are durable.
+  void sync_removals() { awaited_removal_ = last_removal_; }
+  bool are_removals_synced() const { return durable_removal_ >= awaited_removal_; }
   // How many commits in a row began because of flush_removals().
   uint32_t flushes_in_a_row() const { return flushes_in_a_row_; }
   // The next commit writes the segment's header and syncs its name.
@@ -132,6 +135,7 @@ class Committer : public DiskTask {
     size_t next_page = 0;
     size_t next_header = 0;
     uint64_t durable_sequence = 0;  // as written into its pages
+    uint64_t last_removal = 0;
     uint32_t in_flight = 0;
     std::vector<IndexWrite> writes;       // by tag
     std::vector<uint64_t> failed_writes;  // tags of those that ended with a medium error
@@ -170,6 +174,11 @@ class Committer : public DiskTask {
   uint64_t removals_since_ns_ = 0;
   std::vector<SegmentNumber> headers_;
   bool is_flush_wanted_ = false;
+
+  // Removals are numbered from 1.
+  uint64_t last_removal_ = 0;
+  uint64_t awaited_removal_ = 0;
+  uint64_t durable_removal_ = 0;
 
   Commit commit_;
   SequenceLine sequences_;

@@ -300,6 +300,21 @@ void LocalSpill::remove(const SpillPlace& place) {
   directories_[place.store]->remove(place.segment, place.offset);
 }
 
+void LocalSpill::sync_removals() {
+  for (size_t store = 0; store < directories_.size(); store++) {
+    if (directories_[store] == nullptr) continue;
+    directories_[store]->sync_removals();
+    cleaners_[store]->sync_removals();
+  }
+}
+
+bool LocalSpill::are_removals_synced() const {
+  const auto is_synced = [](const auto& each) {
+    return each == nullptr || each->are_removals_synced();
+  };
+  return std::ranges::all_of(directories_, is_synced) && std::ranges::all_of(cleaners_, is_synced);
+}
+
 void LocalSpill::remove_left(const LeftRecord& record) {
   const auto here = place(record.place);
   if (here) orphans_.remove(directories_[here->store]->options(), record);

@@ -71,6 +71,8 @@ class LocalSpill : public DrivenTier {
   bool is_answering(const SpillPlace& place) const override;
   bool pair(const SpillPlace& known, const SpillPlace& found) override;
   void remove(const SpillPlace& place) override;
+  void sync_removals() override;
+  bool are_removals_synced() const override;
   void remove_left(const LeftRecord& record) override;
   void look_for_left() override;
   std::string url(const SpillPlace& place) const override;

@@ -71,6 +71,9 @@ class SpillDirectory {
   void abandon(const CommitGroup& group, const Error& error);
   // Returns false if there is no such record.
   bool remove(SegmentNumber segment, uint64_t offset) { return committer_.remove(segment, offset); }
+  // See SpillTier::sync_removals().
+  void sync_removals() { committer_.sync_removals(); }
+  bool are_removals_synced() const { return committer_.are_removals_synced(); }
 
   // ---- reads
   const IndexEntry* find(SegmentNumber segment, uint64_t offset);

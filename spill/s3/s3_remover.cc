@@ -43,6 +43,20 @@ void S3Remover::mark_gone(SegmentNumber pack, std::string marks) {
   if (!std::exchange(chore.wants_mark, true)) schedule(pack, chore, now_ns_ + kGatherNs);
 }
 
+void S3Remover::sync() {
+  for (auto& [number, chore] : chores_) {
+    const bool has_unsent = chore.goes || chore.wants_mark;
+    if (has_unsent || chore.under_way == Step::kMark) awaited_[number] = !has_unsent;
+    if (chore.wants_mark) schedule(number, chore, 0);
+  }
+}
+
+void S3Remover::confirm(SegmentNumber number, Step step) {
+  const auto at = awaited_.find(number);
+  if (at == awaited_.end()) return;
+  if (step == Step::kKey || (step == Step::kMark && at->second)) awaited_.erase(at);
+}
+
 // The key before its marks: without them, what is gone would be found again.
 S3Remover::Step S3Remover::next(const Chore& chore) {
   if (!chore.upload_id.empty()) return Step::kAbort;
@@ -83,6 +97,7 @@ void S3Remover::post(SegmentNumber number, Chore& chore, Step step) {
   if (step == Step::kMark) {
     request.method = "PUT";
     request.text = chore.marks;
+    if (awaited_.contains(number)) awaited_[number] = true;
     chore.wants_mark = false;
   }
   in_flight_++;
@@ -107,6 +122,7 @@ void S3Remover::on_s3_done(uint64_t tag, const Result<HttpAnswer>& answer) {
     return schedule(tag, chore, now_ns_ + kAgainNs);  // behind the others
   }
   is_failing_ = false;
+  confirm(tag, step);
   if (step == Step::kAbort) chore.upload_id.clear();
   if (step == Step::kKey) {
     chore.goes = false;
@@ -114,7 +130,8 @@ void S3Remover::on_s3_done(uint64_t tag, const Result<HttpAnswer>& answer) {
   }
   if (step == Step::kMarks) chore.has_marks = false;
   if (next(chore) == Step::kDone) return void(chores_.erase(at));
-  schedule(tag, chore, next(chore) == Step::kMark ? now_ns_ + kGatherNs : 0);
+  const bool may_gather = next(chore) == Step::kMark && !awaited_.contains(tag);
+  schedule(tag, chore, may_gather ? now_ns_ + kGatherNs : 0);
 }
 
 uint64_t S3Remover::due_ns() const {

@@ -35,6 +35,10 @@ class S3Remover : public S3Listener {
   void expect_late(SegmentNumber number) { may_come_late_.insert(number); }
   // Only the last mark of a pack counts; several within a moment are one request.
   void mark_gone(SegmentNumber pack, std::string marks);
+  // Sends the waiting marks at once. is_synced() is true again when the server has confirmed all
+  // keys and marks so far.
+  void sync();
+  bool is_synced() const { return awaited_.empty(); }
 
   void step(uint64_t now_ns);
   uint64_t due_ns() const;
@@ -69,11 +73,14 @@ class S3Remover : public S3Listener {
   static Step next(const Chore& chore);
   void schedule(SegmentNumber number, Chore& chore, uint64_t due_ns);
   void post(SegmentNumber number, Chore& chore, Step step);
+  void confirm(SegmentNumber number, Step step);
 
   S3Client& client_;
   std::function<bool(SegmentNumber)> is_read_;
   std::map<SegmentNumber, Chore> chores_;
   std::set<std::pair<uint64_t, SegmentNumber>> schedule_;  // those not under way, by their time
+  // The chores that sync() waits for. True: the marks that are under way suffice.
+  std::map<SegmentNumber, bool> awaited_;
   std::unordered_set<SegmentNumber> may_come_late_;
   std::deque<Again> again_;  // those of them that were removed once
   uint32_t in_flight_ = 0;

@@ -68,6 +68,8 @@ class S3Spill : public DrivenTier {
   bool is_answering(const SpillPlace&) const override { return !server_.is_silent(); }
   // Of this node's own records only.
   void remove(const SpillPlace& place) override;
+  void sync_removals() override { remover_.sync(); }
+  bool are_removals_synced() const override { return remover_.is_synced(); }
   // s3://BUCKET/PREFIX/KEY?offset=N&size=M. Of other nodes' records only the part of KEY that is
   // its number.
   std::string url(const SpillPlace& place) const override;

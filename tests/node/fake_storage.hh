@@ -29,6 +29,7 @@ class FakeColdStorage : public ColdStorage {
     restored[id] = deadline_ns;
   }
   void remove(const ObjectId& id) override { objects.erase(id); }
+  void sync_removals(const DoneCallback& done) override { syncs.push_back(done); }
 
   // Nothing of these happens here.
   void restore_shared(const SpillCopy&, const SharedPlace&, uint64_t, uint64_t) override {}
@@ -50,6 +51,7 @@ class FakeColdStorage : public ColdStorage {
 
   std::map<ObjectId, SpilledObject> objects;
   std::map<ObjectId, uint64_t> restored;  // and until when it is wanted
+  std::vector<DoneCallback> syncs;        // for the test to call
 };
 
 }  // namespace obj

@@ -33,6 +33,9 @@ struct FakeTierDisk {
     uint32_t writer = 0;
   };
   std::map<uint64_t, Record> records;  // by offset
+  // Removed ones that return with the next FakeTier of their writer: see has_lazy_removals.
+  std::map<uint64_t, Record> unsynced;
+  bool has_lazy_removals = false;  // a removal is durable only after sync_removals() and complete()
   uint64_t next_offset = 0;
   uint64_t capacity_bytes = UINT64_MAX;
   uint32_t mark = 0;  // not 0: other nodes reach it, and call it this
@@ -57,7 +60,11 @@ class FakeTier : public SpillTier {
  public:
   // `writer`: who this node is to those that share the disk with it.
   explicit FakeTier(FakeTierDisk& disk, uint32_t writer = 0)
-      : disk_(disk), writer_(disk.mark != 0 ? writer : 0) {}
+      : disk_(disk), writer_(disk.mark != 0 ? writer : 0) {
+    std::erase_if(disk_.unsynced, [this](const auto& each) {
+      return each.second.writer == writer_ && disk_.records.insert(each).second;
+    });
+  }
   std::vector<FoundRecord> found() const { return disk_.found(writer_); }
 
   void attach(SpillCompletions& completions) { completions_ = &completions; }
@@ -80,6 +87,9 @@ class FakeTier : public SpillTier {
   }
   void remove(const SpillPlace& place) override {
     if (place.segment >> 32 != writer_) return;
+    if (disk_.has_lazy_removals && disk_.records.contains(place.offset)) {
+      disk_.unsynced.emplace(place.offset, disk_.records.at(place.offset));
+    }
     // A restore in flight completes first.
     if (reading_.contains(place.offset)) {
       removed_later_.insert(place.offset);
@@ -87,6 +97,14 @@ class FakeTier : public SpillTier {
       disk_.records.erase(place.offset);
     }
   }
+  void sync_removals() override {
+    removal_syncs++;
+    awaited_.insert(removed_later_.begin(), removed_later_.end());
+    for (const auto& [offset, record] : disk_.unsynced) {
+      if (record.writer == writer_) awaited_.insert(offset);
+    }
+  }
+  bool are_removals_synced() const override { return awaited_.empty(); }
   void remove_left(const LeftRecord& record) override { left_.push_back(record); }
   // It cannot tell who is dead, and tells of all: the directory believes it of dead ones only.
   void look_for_left() override { is_looking_ = disk_.mark != 0; }
@@ -141,12 +159,15 @@ class FakeTier : public SpillTier {
       pending_.erase(pending_.begin() + static_cast<ptrdiff_t>(at));
       std::visit([this](const auto& each) { finish(each); }, order);
     }
+    if (!refuses_removals) finish_removals();
     return done;
   }
 
   std::optional<Error> write_error;
   std::optional<Error> restore_error;
   std::mt19937_64* random = nullptr;
+  bool refuses_removals = false;
+  int removal_syncs = 0;
   int writes = 0;
   int write_batches = 0;
   int reads = 0;
@@ -160,6 +181,13 @@ class FakeTier : public SpillTier {
       found.push_back({record.copy, *shared_place(place)});
     }
     return found;
+  }
+  void finish_removals() {
+    std::erase_if(awaited_, [this](uint64_t offset) {
+      if (removed_later_.contains(offset)) return false;
+      disk_.unsynced.erase(offset);
+      return true;
+    });
   }
   void finish(const WriteOrder& order) {
     being_written_.erase({order.copy.id, order.copy.origin});
@@ -204,6 +232,7 @@ class FakeTier : public SpillTier {
   std::set<std::pair<ObjectId, uint32_t>> being_written_;
   std::map<uint64_t, int> reading_;
   std::set<uint64_t> removed_later_;
+  std::set<uint64_t> awaited_;  // by sync_removals()
 };
 
 }  // namespace obj

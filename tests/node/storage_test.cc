@@ -961,5 +961,58 @@ TEST(Storage, random_operations_keep_every_byte_and_every_book) {
   }
 }
 
+TEST(StorageRemovalSync, ends_with_the_next_step_when_nothing_was_removed) {
+  FakeTierDisk disk;
+  SpillingStore node(disk);
+  node.storage.sync_removals(node.news.answer(1));
+  EXPECT_TRUE(node.news.answers.empty());
+  EXPECT_EQ(node.storage.next_step_ns(), 0U);
+  node.step();
+  EXPECT_EQ(node.news.answers.at(1), std::nullopt);
+}
+
+TEST(StorageRemovalSync, waits_for_the_write_of_a_deleted_object_and_serves_many_callers) {
+  FakeTierDisk disk;
+  disk.has_lazy_removals = true;
+  SpillingStore node(disk);
+  ASSERT_FALSE(node.put(1, kKiB));
+  node.storage.spill(numbered_id(1), node.news.answer(0));
+  node.step();
+  node.remove(1);
+  for (uint64_t tag = 1; tag <= 10; tag++) node.storage.sync_removals(node.news.answer(tag));
+  node.step();
+  node.tier.complete();
+  node.step();
+  EXPECT_FALSE(node.news.answers.contains(1));
+  node.tier.complete();
+  node.step();
+  for (uint64_t tag = 1; tag <= 10; tag++) EXPECT_EQ(node.news.answers.at(tag), std::nullopt);
+  EXPECT_EQ(node.tier.removal_syncs, 1);
+  EXPECT_TRUE(FakeTier(disk).found().empty());
+}
+
+TEST(StorageRemovalSync, fails_in_time_and_then_at_once_until_storage_answers) {
+  FakeTierDisk disk;
+  disk.has_lazy_removals = true;
+  SpillingStore node(disk);
+  node.leave_first_in_storage();
+  node.tier.refuses_removals = true;
+  node.remove(1);
+  node.storage.sync_removals(node.news.answer(2));
+  node.settle();
+  EXPECT_FALSE(node.news.answers.contains(2));
+  node.step(StorageOptions{}.removal_timeout_ns);
+  EXPECT_EQ(node.news.answers.at(2), ErrorCode::kTimeout);
+  node.storage.sync_removals(node.news.answer(3));
+  node.step();
+  EXPECT_EQ(node.news.answers.at(3), ErrorCode::kTimeout);
+
+  node.tier.refuses_removals = false;
+  node.tier.complete();
+  node.storage.sync_removals(node.news.answer(4));
+  node.step();
+  EXPECT_EQ(node.news.answers.at(4), std::nullopt);
+}
+
 }  // namespace
 }  // namespace obj::storage_test

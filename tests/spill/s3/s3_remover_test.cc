@@ -31,9 +31,10 @@ class Removals : public testing::Test {
 
   bool refuses_ = false;
   uint32_t page_status_ = 0;  // 0: no gateway answers
-  ScriptedServer server_{[this](const HttpRequest&) {
+  ScriptedServer server_{[this](const HttpRequest& request) {
     if (page_status_ != 0) return ScriptedServer::answer(page_status_, "<html>Gateway</html>");
-    return refuses_ ? ScriptedServer::refusal(403, "ExpiredToken") : ScriptedServer::answer(204);
+    return refuses_ ? ScriptedServer::refusal(403, "ExpiredToken")
+                    : ScriptedServer::success(request);
   }};
   S3Client client_{*parse_store("s3://bucket"), {"key", "secret", ""}, {}, server_, {}};
   S3Remover remover_{client_, [](SegmentNumber) { return false; }};
@@ -72,6 +73,45 @@ TEST_F(Removals, are_given_up_at_the_end_when_they_are_refused) {
   let_pass(kSecondNs);
   EXPECT_TRUE(remover_.is_idle());
   EXPECT_EQ(server_.asked("DELETE"), 10);
+}
+
+TEST_F(Removals, send_their_marks_at_once_for_a_sync) {
+  remover_.sync();
+  EXPECT_TRUE(remover_.is_synced());
+  let_pass(kSecondNs);
+  remover_.mark_gone(1, "a");
+  remover_.remove_key({KeyKind::kAlone, 2, {}});
+  remover_.sync();
+  EXPECT_FALSE(remover_.is_synced());
+  let_pass(30'000'000);
+  EXPECT_TRUE(remover_.is_synced());
+  EXPECT_EQ(server_.asked("PUT"), 1);
+  EXPECT_EQ(server_.asked("DELETE"), 1);
+}
+
+TEST_F(Removals, are_not_synced_by_older_marks_that_were_under_way) {
+  remover_.mark_gone(1, "a");
+  remover_.step(now_ns_);
+  client_.step(now_ns_);
+  ASSERT_EQ(server_.waiting(), 1U);
+  remover_.mark_gone(1, "ab");
+  remover_.sync();
+  server_.progress(64);
+  EXPECT_FALSE(remover_.is_synced());
+  let_pass(30'000'000);
+  EXPECT_TRUE(remover_.is_synced());
+  EXPECT_EQ(server_.asked("PUT"), 2);
+}
+
+TEST_F(Removals, are_not_synced_while_the_server_refuses) {
+  refuses_ = true;
+  remover_.mark_gone(1, "a");
+  remover_.sync();
+  let_pass(15 * kSecondNs);
+  EXPECT_FALSE(remover_.is_synced());
+  refuses_ = false;
+  let_pass(15 * kSecondNs);
+  EXPECT_TRUE(remover_.is_synced());
 }
 
 }  // namespace
