@@ -39,6 +39,7 @@ MAY_INCLUDE = {
     "node/service": [*NODE, "directory/*", "fabric/pull", "spill/*"],
     "node/session": [*NODE, "node/service"],
     "node/cluster": [*NODE, "directory", "fabric", "node/directory_host.hh", "spill/*"],
+    "node/journal": [*NODE, "spill/*"],
     "node/spill": [*NODE, "directory/*", "spill"],
     "node/status": [*NODE, "directory", "fabric", "spill", "node/cluster", "node/service",
                     "node/session", "node/spill"],

@@ -9,6 +9,7 @@
 #include <bit>
 #include <cerrno>
 #include <chrono>
+#include <cstdlib>
 #include <cstring>
 #include <optional>
 #include <span>
@@ -175,6 +176,8 @@ std::expected<std::unique_ptr<Node>, std::string> Node::start(const NodeConfig& 
   log::info("table_ready", {{"objects_max", config.objects_max}, {"pages", node->table_pages_}});
   const auto watching = node->stop_bell_.start();
   if (!watching) return std::unexpected(sentence("eventfd", watching.error()));
+  const auto journaling = node->journal_.start();
+  if (!journaling) return std::unexpected(sentence("eventfd", journaling.error()));
   if (config.fallback.is_wanted()) {
     if (auto started = node->start_fallback(); !started) return std::unexpected(started.error());
   }
@@ -247,13 +250,15 @@ Node::Node(const NodeConfig& config, uint64_t incarnation, Reactor reactor, List
       table_(std::move(table)),
       table_pages_(pages_text(SystemFiles(), table_.file(), table_.segment())),
       sessions_(table_.header()),
+      journal_(journal_path(config, std::getenv("STATE_DIRECTORY")), reactor_),
       core_({.self = {config.cluster.is_alone() ? 0 : config.cluster.node_id, incarnation},
              .table = table_,
              .arena = arena_.bytes(),
              .reserve_bytes = arena_.reserve_bytes(),
              .clients = sessions_,
              .answers = sessions_,
-             .clock = {wall_clock_ns(), monotonic_ns()}}),
+             .clock = {wall_clock_ns(), monotonic_ns()},
+             .journal = &journal_}),
       pump_(table_.header(), sessions_, core_.service(),
             [this](SessionId session) { lines_.erase(session); }),
       acceptor_(std::move(socket), reactor_, *this),

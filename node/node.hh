@@ -16,6 +16,7 @@
 #include "node/status/auditor.hh"
 #include "node/cluster/cluster.hh"
 #include "node/base/config.hh"
+#include "node/journal/durable_journal.hh"
 #include "node/node_core.hh"
 #include "node/session/request_pump.hh"
 #include "node/session/session_line.hh"
@@ -94,6 +95,7 @@ class Node : private HelloHandler, private LineEvents {
   std::string table_pages_;
   NumaPlan numa_;
   SessionSet sessions_;
+  DurableJournal journal_;
   NodeCore core_;
   Auditor auditor_;
   RequestPump pump_;

@@ -52,7 +52,7 @@ Every key of *objd.conf*(5) is an option too, with dashes for underscores: *--so
 *--pull-bandwidth-prefetch*, *--heartbeat-ms*, *--spill-directory*, *--s3-credentials-file*, *--object-spilling-threshold*,
 *--object-spilling-low-watermark*, *--min-spilling-size*, *--max-fused-object-count*,
 *--local-fs-capacity-threshold*, *--spill-compression*, *--spill-copies*, *--oom-grace-period-s*,
-*--drain-to-disk*, *--fallback-directory*, *--fallback-capacity*, *--log-level*, *--log-file*.
+*--drain-to-disk*, *--fallback-directory*, *--fallback-capacity*, *--state-directory*, *--log-level*, *--log-file*.
 An option overrides the file, and the file overrides the default.
 
 # SOCKET
@@ -160,6 +160,9 @@ logged once.
 
 /var/lib/objd
 	The service's own folder, suitable for *spill_directory*.
+
+objd.journal
+	The state that outlives a restart, see *state_directory* in *objd.conf*(5).
 
 # EXAMPLES
 

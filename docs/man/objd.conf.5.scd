@@ -359,6 +359,17 @@ Lists
 	Whether a clean shutdown first spills all objects that exist only in memory, so that a planned restart
 	loses nothing. Default: false.
 
+*state_directory* = _PATH_
+	An existing folder for the journal, _objd.journal_. This small file holds the state that must outlive a
+	restart, such as the deletes that an absent node has missed. objd creates it when there is something to
+	store. Each objd needs its own folder. If the journal cannot be written, objd logs *journal_failed*, keeps
+	running and tries again every second.
+
+	By default the journal is in the first local folder of *spill_directory*, or else in the first shared one,
+	named after *node_id*. Without either, the systemd service keeps it in /var/lib/objd, and any other objd
+	beside its socket, with _.journal_ appended to the socket's name. If you change these settings, move the
+	file while objd is stopped.
+
 *log_level* = debug | info | warn | error
 	The lowest level that is logged. Default: info.
 

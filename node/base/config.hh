@@ -116,6 +116,7 @@ struct NodeConfig {
   ClusterConfig cluster;
   SpillConfig spill;
   FallbackConfig fallback;
+  std::string state_directory;  // for the journal; empty: see journal_path()
 
   std::vector<ShownSetting> shown;  // for people; not read by the node
 };

@@ -10,6 +10,7 @@ fuzzers = {
   'canary': base_dep,
   'directory_wire': declare_dependency(dependencies: [directory_dep, dependency('gtest')]),
   'extents': store_dep,
+  'journal': node_dep,
   'push': node_dep,
   'requests': declare_dependency(dependencies: [node_dep, dependency('gtest')]),
   'rings': base_dep,

@@ -10,6 +10,7 @@ gtest_programs += {
     'file_arrivals',
     'file_copies',
     'hung_storage',
+    'journal',
     'listen_address',
     'neighbour_memory',
     'node_id',
@@ -39,6 +40,7 @@ gtest_programs += {
   'dependencies': node_dep,
   'options': {'suite': 'unit', 'timeout': 120},
   'options_of': {
+    'journal': with_threads,
     'session': with_threads,
   },
 }

@@ -467,6 +467,13 @@ std::vector<Setting> settings_of(ObjdCommand& command) {
   std::ranges::move(cluster_settings_of(node.cluster), std::back_inserter(all));
   std::ranges::move(spill_settings_of(node.spill), std::back_inserter(all));
   std::ranges::move(fallback_settings_of(node.fallback), std::back_inserter(all));
+  all.push_back({"state_directory",
+                 "a directory for the journal; empty: a spill directory, or beside the socket", "",
+                 [&](const std::string& value) -> Problem {
+                   if (!value.empty() && !value.starts_with('/')) return "must be an absolute path";
+                   node.state_directory = value;
+                   return {};
+                 }});
   all.push_back(log_level_setting(command.log_level));
   all.push_back(log_file_setting(command.log_file));
   return all;

@@ -1,0 +1,74 @@
+// SPDX-License-Identifier: Apache-2.0
+// node/journal/durable_journal.hh -- the Journal of a daemon: a file that a thread writes.
+#pragma once
+
+#include <array>
+#include <cstdint>
+#include <deque>
+#include <memory>
+#include <span>
+#include <string>
+#include <thread>
+#include <vector>
+
+#include "base/reactor.hh"
+#include "node/base/config.hh"
+#include "node/base/journal.hh"
+#include "node/journal/journal_format.hh"
+
+namespace obj {
+
+// Where a node keeps its journal. `service_folder`: systemd's $STATE_DIRECTORY, or null.
+// REQUIRES: the node's id is set.
+std::string journal_path(const NodeConfig& config, const char* service_folder);
+
+// Group commit: step() hands the changes to the thread, which writes all that have gathered with
+// one sync. The thread starts with the first change. It repeats a failed write every second.
+//
+// Lifetime: the reactor must outlive it.
+// Threads:  the reactor thread.
+class DurableJournal : public Journal, private FdHandler {
+ public:
+  // sync() fails when the disk has not answered for this long.
+  static constexpr uint64_t kTimeoutNs = 5'000'000'000;
+
+  // Reads the file; blocks. A file that cannot be used is logged, and fails sync().
+  DurableJournal(const std::string& path, Reactor& reactor);
+  // Waits up to 3 s for the last changes to be written.
+  ~DurableJournal() override;
+
+  // Lets the thread wake the reactor.
+  Result<void> start();
+
+  std::vector<JournalEntry> load(JournalTable table) override;
+  void put(JournalTable table, const ObjectId& key, std::span<const std::byte> value) override;
+  void erase(JournalTable table, const ObjectId& key) override;
+  void sync(DoneCallback done) override;
+  void step(uint64_t now_ns) override;
+  uint64_t next_deadline_ns() const override;
+
+ private:
+  struct Writer;
+  struct Waiter {
+    uint64_t batch = 0;
+    uint64_t deadline_ns = 0;  // 0: no step() has seen it
+    DoneCallback done;
+  };
+
+  void on_ready() override {}  // step() follows
+  void hand_over();
+  void answer_waiters(uint64_t now_ns);
+
+  const std::string path_;
+  Reactor& reactor_;
+  const std::shared_ptr<Writer> writer_;  // outlives this if the disk hangs
+  std::thread thread_;
+  bool is_watched_ = false;
+
+  std::array<std::vector<JournalEntry>, kJournalTables> at_start_;
+  std::vector<JournalChange> changes_;  // for the next batch
+  uint64_t last_batch_ = 0;             // batches are numbered from 1
+  std::deque<Waiter> waiters_;
+};
+
+}  // namespace obj

@@ -1,0 +1,163 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "node/journal/journal_file.hh"
+
+#include <fcntl.h>
+#include <sys/file.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include <cerrno>
+#include <cstdio>
+#include <span>
+#include <system_error>
+
+#include "base/log.hh"
+
+namespace obj {
+namespace {
+
+// The file is rewritten when it has grown by its size after the last rewrite, and by this much.
+constexpr uint64_t kJournalSlackBytes = uint64_t{256} << 10;
+constexpr off_t kJournalBytesMax = off_t{1} << 32;
+constexpr Error kJournalInUse{ErrorCode::kExists, 0, "another objd uses it"};
+
+std::unexpected<Error> journal_call_failed(const char* call) {
+  return std::unexpected(Error{ErrorCode::kSystem, errno, call});
+}
+
+Result<void> write_and_sync(int file, std::span<const std::byte> bytes, uint64_t offset) {
+  while (!bytes.empty()) {
+    const ssize_t done = ::pwrite(file, bytes.data(), bytes.size(), static_cast<off_t>(offset));
+    if (done < 0 && errno == EINTR) continue;
+    if (done <= 0) return journal_call_failed("write");
+    bytes = bytes.subspan(static_cast<size_t>(done));
+    offset += static_cast<uint64_t>(done);
+  }
+  if (::fdatasync(file) != 0) return journal_call_failed("sync");
+  return {};
+}
+
+Result<std::vector<std::byte>> read_journal_bytes(int file, size_t size_bytes) {
+  std::vector<std::byte> bytes(size_bytes);
+  for (size_t at = 0; at < bytes.size();) {
+    const ssize_t done = ::read(file, bytes.data() + at, bytes.size() - at);
+    if (done < 0 && errno != EINTR) return journal_call_failed("read");
+    if (done == 0) bytes.resize(at);
+    if (done > 0) at += static_cast<size_t>(done);
+  }
+  return bytes;
+}
+
+// A file system without locks is used without one.
+bool is_locked_by_another(int file) {
+  return ::flock(file, LOCK_EX | LOCK_NB) != 0 && errno == EWOULDBLOCK;
+}
+
+}  // namespace
+
+Result<void> JournalFile::load() {
+  auto opened = open(0);
+  if (!opened && opened.error().system_errno == ENOENT) return {};
+  return opened;
+}
+
+Result<void> JournalFile::write(std::vector<JournalChange> changes) {
+  // Somebody removed it, or mounted a disk over its folder.
+  if (file_.get() >= 0 && !is_at_path(file_.get())) file_ = UniqueFd(-1);
+  Result<void> result = file_.get() >= 0 ? Result<void>{} : open(O_CREAT);
+  const std::vector<std::byte> frame = encode_journal_frame(changes, file_bytes_);
+  for (JournalChange& change : changes) apply_change(std::move(change), state_);
+  if (result) result = file_bytes_ + frame.size() < rewrite_at_bytes_ ? append(frame) : rewrite();
+  if (!result) rewrite_at_bytes_ = 0;
+  return result;
+}
+
+Result<void> JournalFile::open(int create_flag) {
+  constexpr int kFlags = O_RDWR | O_NOFOLLOW | O_NONBLOCK | O_CLOEXEC;
+  UniqueFd file(::open(path_.c_str(), kFlags | create_flag, 0600));
+  if (file.get() < 0) return journal_call_failed("open");
+  if (is_locked_by_another(file.get()) || !is_at_path(file.get())) {
+    return std::unexpected(kJournalInUse);
+  }
+  if (auto taken = take_contents(file.get()); !taken) return taken;
+  file_ = std::move(file);
+  rewrite_at_bytes_ = 0;
+  return {};
+}
+
+// A file that turns up late adds its entries to those in memory.
+Result<void> JournalFile::take_contents(int file) {
+  struct stat about{};
+  struct stat parent{};
+  if (::fstat(file, &about) != 0 || ::stat(folder().c_str(), &parent) != 0) {
+    return journal_call_failed("stat");
+  }
+  // In a folder such as /tmp, another user could plant tombstones.
+  if ((parent.st_mode & S_ISVTX) != 0 && about.st_uid != ::geteuid()) {
+    return std::unexpected(Error{ErrorCode::kInvalid, 0, "it belongs to another user"});
+  }
+  if (!S_ISREG(about.st_mode) || about.st_size > kJournalBytesMax) {
+    return std::unexpected(Error{ErrorCode::kInvalid, 0, "it is not a journal of objd"});
+  }
+  OBJ_TRY(const auto bytes, read_journal_bytes(file, static_cast<size_t>(about.st_size)));
+  OBJ_TRY(JournalContents contents, decode_journal(bytes));
+  if (contents.damaged_bytes > 0) {
+    log::error("journal_damaged", {{"file", path_},
+                                   {"bytes", contents.damaged_bytes},
+                                   {"then", "objd uses the rest; check the disk"}});
+  }
+  if (contents.torn_bytes > 0) {
+    log::info("journal_tail_dropped", {{"file", path_}, {"bytes", contents.torn_bytes}});
+  }
+  state_.merge(contents.state);
+  return {};
+}
+
+Result<void> JournalFile::append(const std::vector<std::byte>& frame) {
+  return write_and_sync(file_.get(), frame, std::exchange(file_bytes_, file_bytes_ + frame.size()));
+}
+
+Result<void> JournalFile::rewrite() {
+  const std::string draft = path_ + ".new";
+  ::unlink(draft.c_str());
+  UniqueFd file(::open(draft.c_str(), O_RDWR | O_CREAT | O_EXCL | O_CLOEXEC, 0600));
+  if (file.get() < 0) return journal_call_failed("open");
+  if (is_locked_by_another(file.get())) return std::unexpected(kJournalInUse);
+  const std::vector<std::byte> bytes = encode_journal(state_);
+  Result<void> result = write_and_sync(file.get(), bytes, 0);
+  if (result && ::rename(draft.c_str(), path_.c_str()) != 0) result = journal_call_failed("rename");
+  if (!result) {
+    ::unlink(draft.c_str());
+    return result;
+  }
+  file_ = std::move(file);
+  file_bytes_ = bytes.size();
+  rewrite_at_bytes_ = 2 * file_bytes_ + kJournalSlackBytes;
+  const UniqueFd parent(::open(folder().c_str(), O_RDONLY | O_DIRECTORY | O_CLOEXEC));
+  if (parent.get() < 0 || (::fsync(parent.get()) != 0 && errno != EINVAL)) {
+    return journal_call_failed("sync of its folder");
+  }
+  return {};
+}
+
+bool JournalFile::is_at_path(int file) const {
+  struct stat opened{};
+  struct stat named{};
+  return ::fstat(file, &opened) == 0 && ::stat(path_.c_str(), &named) == 0 &&
+         opened.st_dev == named.st_dev && opened.st_ino == named.st_ino;
+}
+
+std::string JournalFile::folder() const {
+  const size_t slash = path_.rfind('/');
+  return slash == std::string::npos ? "." : path_.substr(0, slash + 1);
+}
+
+std::string JournalFile::describe(const Error& error) const {
+  const std::string begin = "the journal " + path_ + " cannot be used: " + error.where;
+  if (error.code == ErrorCode::kExists) return begin + "; give each objd its own state_directory";
+  if (error.code == ErrorCode::kInvalid) return begin + "; move it away, or set state_directory";
+  return begin + ": " + std::generic_category().message(error.system_errno) +
+         "; set state_directory to a folder in which objd can write";
+}
+
+}  // namespace obj

@@ -1,0 +1,49 @@
+// SPDX-License-Identifier: Apache-2.0
+// node/journal/journal_file.hh -- reads, appends to and rewrites the journal's file. Blocks.
+#pragma once
+
+#include <cstdint>
+#include <string>
+#include <utility>
+#include <vector>
+
+#include "base/result.hh"
+#include "base/unique_fd.hh"
+#include "node/journal/journal_format.hh"
+
+namespace obj {
+
+// Keeps the whole state in memory, so the write after a failure can rewrite the file with all
+// changes. It holds an flock on the file, and never replaces a file that it could not read.
+//
+// Threads: one at a time.
+class JournalFile {
+ public:
+  explicit JournalFile(std::string path) : path_(std::move(path)) {}
+
+  // Reads the file if there is one. After an error, write() tries again.
+  Result<void> load();
+  const JournalState& state() const { return state_; }
+
+  // Makes these changes and all earlier ones durable. Creates the file.
+  Result<void> write(std::vector<JournalChange> changes);
+
+  // Names the file, the cause and the fix.
+  std::string describe(const Error& error) const;
+
+ private:
+  Result<void> open(int create_flag);
+  Result<void> take_contents(int file);
+  Result<void> append(const std::vector<std::byte>& frame);
+  Result<void> rewrite();
+  bool is_at_path(int file) const;
+  std::string folder() const;
+
+  const std::string path_;
+  JournalState state_;
+  UniqueFd file_{-1};
+  uint64_t file_bytes_ = 0;
+  uint64_t rewrite_at_bytes_ = 0;  // 0: the file lacks changes, or may end in a torn frame
+};
+
+}  // namespace obj
