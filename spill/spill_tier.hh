@@ -12,6 +12,7 @@
 #include <span>
 #include <string>
 #include <string_view>
+#include <tuple>
 #include <vector>
 
 #include "base/attributes.hh"
@@ -62,6 +63,13 @@ struct SpillCopy {
   friend bool operator==(const SpillCopy&, const SpillCopy&) = default;
 };
 
+// Whether both have the same bytes. Record headers, and all of format 1, lack version and
+// attributes.
+inline bool is_same_put(const SpillCopy& one, const SpillCopy& other) {
+  return one.id == other.id && one.origin == other.origin && one.data_bytes == other.data_bytes &&
+         one.metadata_bytes == other.metadata_bytes;
+}
+
 // Whether so many bytes can have the data and the metadata of `copy`, whose sizes may be anything.
 constexpr bool could_hold(uint64_t payload_bytes, const SpillCopy& copy) {
   return copy.data_bytes <= payload_bytes && copy.metadata_bytes <= payload_bytes - copy.data_bytes;
@@ -86,6 +94,12 @@ struct FoundRecord {
   SpillPlace place;
   uint64_t sequence = 0;  // when it was written, in nanoseconds since 1970: the greater is newer
 };
+
+// Of two records of one id, the one that counts: the later put, or else the later write.
+inline bool is_newer(const FoundRecord& one, const FoundRecord& other) {
+  return std::tie(one.copy.version, one.copy.origin, one.sequence) >
+         std::tie(other.copy.version, other.copy.origin, other.sequence);
+}
 
 // What a node that is dead wrote to storage that others reach as well.
 struct LeftRecord {

@@ -324,7 +324,8 @@ void Spiller::note_safe(const SpilledObject& object) {
 }
 
 bool Spiller::adopt(const Placement& placement, const FoundRecord& record) {
-  const bool is_same = placement.role == CopyRole::kPrimary && copy_of(placement) == record.copy;
+  const bool is_same =
+      placement.role == CopyRole::kPrimary && is_same_put(copy_of(placement), record.copy);
   if (!is_same || find_write(placement.ref) != nullptr) return false;
   note_safe({record.copy, record.place, placement.ref, true});
   return true;

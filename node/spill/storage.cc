@@ -46,9 +46,10 @@ Storage::~Storage() { store_.remove_listener(*this); }
 void Storage::found(const FoundRecord& record) {
   const SpilledObject* const known = spilled_.find(record.copy.id);
   if (known == nullptr) return spilled_.add({record.copy, record.place, {}, false});
+  const bool is_same = is_same_put(known->copy, record.copy);
   // The same bytes twice: they were being moved, or are to be there twice.
-  if (known->copy == record.copy && tier_.pair(known->place, record.place)) return;
-  if (known->copy != record.copy) {
+  if (is_same && tier_.pair(known->place, record.place)) return;
+  if (!is_same) {
     log::warn("two_records_of_one_id",
               {{"id", to_hex(record.copy.id)}, {"kept", tier_.url(known->place)}});
   }

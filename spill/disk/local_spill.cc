@@ -189,7 +189,7 @@ void LocalSpill::match_copies() {
     auto [second, end] = seconds.equal_range(each.copy.id);
     while (second != end) {
       const FoundRecord& found = second->second;
-      if (found.copy != each.copy) {
+      if (!is_same_put(found.copy, each.copy)) {
         ++second;
         continue;
       }
@@ -212,7 +212,7 @@ void LocalSpill::drop_unread(std::vector<FoundRecord>& records) {
   for (const FoundRecord& each : records) {
     auto [unread, end] = newer.equal_range(each.copy.id);
     for (; unread != end; ++unread) {
-      if (unread->second.copy == each.copy) dropped.insert(unread->second.place);
+      if (is_same_put(unread->second.copy, each.copy)) dropped.insert(unread->second.place);
     }
     if (findings_.unread.contains(each.place)) newer.emplace(each.copy.id, each);
   }

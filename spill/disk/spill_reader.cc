@@ -191,8 +191,8 @@ Result<std::optional<DiskFile>> SpillReader::admit(const RestoreOrder& order) co
   if (directory.is_silent()) return std::unexpected(*directory.failure());
   if (directory.is_own(place.segment)) {
     const IndexEntry* const entry = directory.find(place.segment, place.offset);
-    if (entry == nullptr || entry->what() != order.copy || entry->size_bytes() != place.size ||
-        entry->payload_bytes != order.destination.size()) {
+    if (entry == nullptr || !is_same_put(entry->what(), order.copy) ||
+        entry->size_bytes() != place.size || entry->payload_bytes != order.destination.size()) {
       return std::unexpected(Error{ErrorCode::kNotFound, 0, "restore: no such record"});
     }
   }

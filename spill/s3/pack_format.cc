@@ -80,7 +80,7 @@ RecordHeader record_header(const SpillCopy& copy, uint64_t payload_bytes, Segmen
 Result<void> check_record(const RecordHeader& header, const SpillCopy& copy, uint64_t payload_bytes,
                           SegmentNumber number, uint64_t offset, uint64_t payload_checksum) {
   if (!is_sound(header, number, offset)) return damaged("S3: the header of a record is damaged");
-  if (header.what() != copy || header.stored_bytes != payload_bytes) {
+  if (!is_same_put(header.what(), copy) || header.stored_bytes != payload_bytes) {
     return std::unexpected(Error{ErrorCode::kNotFound, 0, "S3: the record is another object's"});
   }
   if (header.payload_checksum != payload_checksum) return damaged("S3: checksum differs");
