@@ -73,6 +73,14 @@ Status report_not_owner(const Order& order, const char* id) {
   return fail(OBJ_ENOTOWNER, "only the client that created an object may seal or abort it");
 }
 
+// Whether the daemon's message alone says why a put failed: its scope, or another node.
+bool is_explained_by_detail(const Order& order, Status status) {
+  return order.has_options &&
+         (status == OBJ_ENOTFOUND || status == OBJ_ETIMEOUT || status == OBJ_EEXISTS ||
+          status == OBJ_ELIMIT || status == OBJ_ENOTOWNER ||
+          (order.kind == Order::Kind::kSeal && status == OBJ_ENOMEM));
+}
+
 }  // namespace
 
 Status status_of(const Operation& operation) {
@@ -88,6 +96,9 @@ Status report(const Operation& operation) {
   const HexText hex = hex_text(order.id);
   const char* const id = hex.data();
   const char* const detail = operation.detail.get();
+  if (detail != nullptr && is_explained_by_detail(order, status)) {
+    return fail(status, "object %s: %s", id, detail);
+  }
   switch (status) {
     case OBJ_EDISCONNECTED:
       return fail(status,

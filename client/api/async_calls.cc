@@ -18,7 +18,7 @@ OrStatus<obj_request*> start(Client& client, const OrStatus<Order>& order) {
   if (!order) return std::unexpected(order.error());
   const auto admitted = client.progress().admit(*order, 0);
   if (!admitted) return std::unexpected(admitted.error());
-  stage(*order, admitted->staging);
+  stage(*order, *admitted);
   client.progress().post(*admitted->operation, nullptr, Progress::Send::kNow);
   return admitted->operation;
 }
@@ -69,7 +69,7 @@ OrStatus<obj_request*> start_seal(Client& client, obj_buffer& buffer) {
   }
   const auto admitted = client.progress().admit(*order, 0);
   if (!admitted) return std::unexpected(admitted.error());
-  close_buffer(client, buffer);
+  use_up_buffer(client, *order, buffer);
   client.progress().post(*admitted->operation, nullptr, Progress::Send::kNow);
   return admitted->operation;
 }

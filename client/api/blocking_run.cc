@@ -19,7 +19,7 @@ OrStatus<Finished> await_end(Client& client, const Order& order, const Progress:
                              uint64_t gives_up_ns) {
   Progress& progress = client.progress();
   Operation& operation = *admitted.operation;
-  stage(order, admitted.staging);
+  stage(order, admitted);
   Waiter waiter;
   progress.post(operation, &waiter, Progress::Send::kNow);
   if (!progress.wait(waiter, gives_up_ns) && progress.abandon(operation)) {
@@ -44,7 +44,12 @@ uint64_t give_up_ns(Client& client, uint64_t deadline_ns) {
   return std::max(deadline_ns, monotonic_ns()) + client.progress().grace_ns();
 }
 
-void stage(const Order& order, std::span<std::byte> staging) {
+void stage(const Order& order, const Progress::Admitted& admitted) {
+  if (order.options != nullptr) {
+    std::memcpy(admitted.options, order.options,
+                size_t{order.attributes_bytes} + order.scope_bytes);
+  }
+  const std::span<std::byte> staging = admitted.staging;
   if (staging.empty()) return;
   if (order.data_bytes != 0) std::memcpy(staging.data(), order.data, order.data_bytes);
   if (order.metadata_bytes == 0) return;

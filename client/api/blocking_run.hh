@@ -39,7 +39,7 @@ uint64_t give_up_ns(Client& client, uint64_t deadline_ns);
 // little time is given also to a caller who has none.
 uint64_t tags_by_ns(Client& client, uint64_t deadline_ns);
 
-// Lays a put's bytes where Progress::admit() said.
-void stage(const Order& order, std::span<std::byte> staging);
+// Lays a put's bytes and options where Progress::admit() said.
+void stage(const Order& order, const Progress::Admitted& admitted);
 
 }  // namespace obj::client

@@ -72,6 +72,28 @@ int obj_create(obj_client* client, const obj_id* id, uint64_t data_bytes, uint64
   });
 }
 
+int obj_put_with(obj_client* client, const obj_id* id, const void* data, uint64_t data_bytes,
+                 const void* metadata, uint64_t metadata_bytes, int32_t timeout_ms,
+                 const obj_put_options* options) {
+  if (client == nullptr || lacks_bytes(data, data_bytes) || lacks_bytes(metadata, metadata_bytes)) {
+    return null_argument("obj_put_with");
+  }
+  return with_options(client, {{}, data_bytes, metadata_bytes, data, metadata}, id, options,
+                      [&](Client& session, const NewObject& object) {
+                        return obj::client::put(session, object, timeout_ms);
+                      });
+}
+
+int obj_create_with(obj_client* client, const obj_id* id, uint64_t data_bytes,
+                    uint64_t metadata_bytes, int32_t timeout_ms, const obj_put_options* options,
+                    obj_buffer* buffer) {
+  if (any_null(client, buffer)) return null_argument("obj_create_with");
+  return with_options(client, {{}, data_bytes, metadata_bytes, nullptr, nullptr}, id, options,
+                      [&](Client& session, const NewObject& object) {
+                        return obj::client::create(session, object, timeout_ms, *buffer);
+                      });
+}
+
 static int end_buffer(obj_client* client, Order::Kind kind, obj_buffer* buffer) {
   const int status = with(
       client, [&](Client& session) { return obj::client::end_buffer(session, kind, *buffer); });

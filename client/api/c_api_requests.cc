@@ -10,9 +10,11 @@ using obj::client::Client;
 using obj::client::id_of;
 using obj::client::lacks_bytes;
 using obj::client::new_object;
+using obj::client::NewObject;
 using obj::client::null_argument;
 using obj::client::start;
 using obj::client::with_dead_or_alive;
+using obj::client::with_options;
 
 int obj_put_async(obj_client* client, const obj_id* id, const void* data, uint64_t data_bytes,
                   const void* metadata, uint64_t metadata_bytes, int32_t timeout_ms,
@@ -35,6 +37,35 @@ int obj_create_async(obj_client* client, const obj_id* id, uint64_t data_bytes,
     const auto object = new_object(id, nullptr, data_bytes, nullptr, metadata_bytes);
     return obj::client::start_create(session, object, timeout_ms, *buffer);
   });
+}
+
+int obj_put_with_async(obj_client* client, const obj_id* id, const void* data, uint64_t data_bytes,
+                       const void* metadata, uint64_t metadata_bytes, int32_t timeout_ms,
+                       const obj_put_options* options, obj_request** request) {
+  if (any_null(client, request) || lacks_bytes(data, data_bytes) ||
+      lacks_bytes(metadata, metadata_bytes)) {
+    return null_argument("obj_put_with_async");
+  }
+  const auto begin = [&](Client&, const NewObject& object) {
+    return start(client, request, [&](Client& session) {
+      return obj::client::start_put(session, object, timeout_ms);
+    });
+  };
+  return with_options(client, {{}, data_bytes, metadata_bytes, data, metadata}, id, options, begin);
+}
+
+int obj_create_with_async(obj_client* client, const obj_id* id, uint64_t data_bytes,
+                          uint64_t metadata_bytes, int32_t timeout_ms,
+                          const obj_put_options* options, obj_buffer* buffer,
+                          obj_request** request) {
+  if (any_null(client, buffer, request)) return null_argument("obj_create_with_async");
+  const auto begin = [&](Client&, const NewObject& object) {
+    return start(client, request, [&](Client& session) {
+      return obj::client::start_create(session, object, timeout_ms, *buffer);
+    });
+  };
+  return with_options(client, {{}, data_bytes, metadata_bytes, nullptr, nullptr}, id, options,
+                      begin);
 }
 
 int obj_seal_async(obj_client* client, obj_buffer* buffer, obj_request** request) {

@@ -65,6 +65,19 @@ inline NewObject new_object(const obj_id* id, const void* data, uint64_t data_by
   return {id_of(*id), data_bytes, metadata_bytes, data, metadata};
 }
 
+// Completes `object` with its id and options, and returns what `call` makes of it.
+template <class Call>
+int with_options(obj_client* client, NewObject object, const obj_id* id,
+                 const obj_put_options* options, Call&& call) {
+  return with(client, [&](Client& session) -> int {
+    const auto encoded = encode_options(options, id);
+    if (!encoded) return encoded.error();
+    object.id = encoded->id;
+    object.options = &*encoded;
+    return call(session, object);
+  });
+}
+
 inline bool lacks_bytes(const void* bytes, uint64_t size_bytes) {
   return bytes == nullptr && size_bytes != 0;
 }

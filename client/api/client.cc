@@ -82,8 +82,9 @@ Client::Client(ForkEpoch epoch, SessionLink link, const OpenRequest& request)
   ::madvise(link_.arena.bytes().data(), arena_bytes(), MADV_POPULATE_READ);
   use_each_page(link_.arena.bytes(), link_.page_bytes);
   writer_.prefault();
-  // Rings and pin cells too; a kernel without this call has them fault one by one.
-  ::madvise(link_.segment.bytes().data(), link_.segment.bytes().size(), MADV_POPULATE_WRITE);
+  // Rings and pin cells too; a kernel without this call has them fault one by one. The options
+  // blocks are left out: they are large, and most clients use only the first few.
+  ::madvise(link_.segment.bytes().data(), link_.layout.options_offset, MADV_POPULATE_WRITE);
 }
 
 Status Client::why_unusable() const {

@@ -7,6 +7,7 @@
 
 #include <obj/obj.h>
 
+#include "client/api/seal_terms.hh"
 #include "client/local/arena_writer.hh"
 #include "client/rpc/exchange.hh"
 #include "client/local/extent_bounds.hh"
@@ -48,6 +49,7 @@ class Client {
   PinPool& pins() { return pins_; }
   Progress& progress() { return progress_; }
   StatusChannel& status_channel() { return status_channel_; }
+  SealTerms& seal_terms() { return seal_terms_; }
   const TableView& table() const { return link_.table; }
   uint64_t arena_bytes() const { return link_.arena.bytes().size(); }
   // Where buffers lie; empty if the client is read-only.
@@ -76,6 +78,7 @@ class Client {
   Exchange exchange_;
   Progress progress_;
   StatusChannel status_channel_;
+  SealTerms seal_terms_;
 };
 
 }  // namespace obj::client

@@ -35,6 +35,12 @@ OrStatus<Order> order_of(Order::Kind kind, const Client& client, const NewObject
   order.metadata_bytes = static_cast<uint32_t>(object.metadata_bytes);
   order.data = object.data;
   order.metadata = object.metadata;
+  if (object.options == nullptr || object.options->block.size() == 0) return order;
+  order.options = object.options->block.bytes().data();
+  order.attributes_bytes = object.options->attributes_bytes;
+  order.scope_bytes = static_cast<uint16_t>(object.options->block.size() - order.attributes_bytes);
+  order.has_options = true;
+  order.timeout_ms = timeout_ms;
   return order;
 }
 
@@ -49,7 +55,7 @@ OrStatus<Order> create_order(const Client& client, const NewObject& object, int3
 }
 
 // A buffer's private words: the generation, and {serial of the client, slot + 1}.
-OrStatus<Order> buffer_order(const Client& client, Order::Kind kind, const obj_buffer& buffer) {
+OrStatus<Order> buffer_order(Client& client, Order::Kind kind, const obj_buffer& buffer) {
   const auto slot_plus_1 = static_cast<uint32_t>(buffer.private_[1]);
   if (buffer.private_[1] >> 32 != client.serial() || slot_plus_1 == 0) {
     return std::unexpected(
@@ -58,7 +64,19 @@ OrStatus<Order> buffer_order(const Client& client, Order::Kind kind, const obj_b
   Order order{kind};
   order.slot = slot_plus_1 - 1;
   order.generation = buffer.private_[0];
+  if (const auto terms = client.seal_terms().find(order.slot)) {
+    order.id = terms->id;
+    order.has_options = true;
+    if (kind == Order::Kind::kSeal) {
+      order.deadline_ns = deadline_after_ms(monotonic_ns(), terms->timeout_ms);
+    }
+  }
   return order;
+}
+
+void use_up_buffer(Client& client, const Order& order, obj_buffer& buffer) {
+  if (order.has_options) client.seal_terms().erase(order.slot);
+  close_buffer(client, buffer);
 }
 
 Status fill_buffer(Client& client, const Operation& operation, obj_buffer& buffer) {
@@ -77,6 +95,8 @@ Status fill_buffer(Client& client, const Operation& operation, obj_buffer& buffe
   buffer.metadata_bytes = order.metadata_bytes;
   buffer.private_[0] = operation.answer().generation;
   buffer.private_[1] = uint64_t{client.serial()} << 32 | (uint64_t{operation.answer().slot} + 1);
+  if (order.has_options)
+    client.seal_terms().add(operation.answer().slot, {order.id, order.timeout_ms});
   return OBJ_OK;
 }
 
@@ -108,7 +128,7 @@ Status end_buffer(Client& client, Order::Kind kind, obj_buffer& buffer) {
   const uint64_t gives_up_ns = give_up_ns(client, order->deadline_ns);
   const auto admitted = client.progress().admit(*order, gives_up_ns);
   if (!admitted) return admitted.error();
-  close_buffer(client, buffer);
+  use_up_buffer(client, *order, buffer);
   const auto finished = run_admitted(client, *order, *admitted, gives_up_ns);
   return finished ? OBJ_OK : finished.error();
 }

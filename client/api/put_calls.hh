@@ -8,6 +8,7 @@
 
 #include "base/object_id.hh"
 #include "client/api/client.hh"
+#include "client/api/put_options.hh"
 #include "client/last_error.hh"
 #include "client/rpc/operation.hh"
 
@@ -18,15 +19,18 @@ struct NewObject {
   ObjectId id;
   uint64_t data_bytes;
   uint64_t metadata_bytes;
-  const void* data;      // null for obj_create()
-  const void* metadata;  // null for obj_create()
+  const void* data;                         // null for obj_create()
+  const void* metadata;                     // null for obj_create()
+  const EncodedOptions* options = nullptr;  // null: a plain put
 };
 
 // The order for it. OBJ_EREADONLY, OBJ_ETOOLARGE, OBJ_EINVAL.
 OrStatus<Order> put_order(const Client& client, const NewObject& object, int32_t timeout_ms);
 OrStatus<Order> create_order(const Client& client, const NewObject& object, int32_t timeout_ms);
 // kSeal or kAbort of the buffer's object. OBJ_EINVAL: the client does not hold it.
-OrStatus<Order> buffer_order(const Client& client, Order::Kind kind, const obj_buffer& buffer);
+OrStatus<Order> buffer_order(Client& client, Order::Kind kind, const obj_buffer& buffer);
+// Empties the buffer, once its order has been admitted.
+void use_up_buffer(Client& client, const Order& order, obj_buffer& buffer);
 
 [[nodiscard]] Status put(Client& client, const NewObject& object, int32_t timeout_ms);
 [[nodiscard]] Status create(Client& client, const NewObject& object, int32_t timeout_ms,

@@ -10,6 +10,7 @@
 
 #include "base/adaptive_spin.hh"
 #include "base/default_socket.hh"
+#include "client/options_struct.hh"
 #include "client/session/layout.hh"
 
 namespace obj::client {
@@ -22,25 +23,6 @@ constexpr int32_t kOpenTimeoutMs = 5000;
 // The struct as it was first published; fields are only ever added behind.
 constexpr size_t kFirstStructBytes = 32;
 static_assert(sizeof(obj_open_options) >= kFirstStructBytes);
-
-OrStatus<obj_open_options> known_part(const obj_open_options& given) {
-  obj_open_options known = OBJ_OPEN_OPTIONS_INIT;
-  if (given.struct_bytes < kFirstStructBytes) {
-    return std::unexpected(fail(OBJ_EINVAL,
-                                "obj_open: struct_bytes is %u: start from OBJ_OPEN_OPTIONS_INIT",
-                                given.struct_bytes));
-  }
-  const auto* const bytes = reinterpret_cast<const unsigned char*>(&given);
-  for (size_t i = sizeof known; i < given.struct_bytes; i++) {
-    if (bytes[i] == 0) continue;
-    return std::unexpected(fail(OBJ_EINVAL,
-                                "obj_open: options for a newer libobj than this one (%s): install "
-                                "the libobj that the program was built with",
-                                obj_version()));
-  }
-  std::memcpy(&known, &given, std::min<size_t>(given.struct_bytes, sizeof known));
-  return known;
-}
 
 uint64_t spin_ns_of(int32_t spin_us) {
   if (spin_us < 0) spin_us = ::sysconf(_SC_NPROCESSORS_ONLN) > 1 ? kSpinUsDefault : 0;
@@ -72,7 +54,8 @@ OrStatus<void> check(const obj_open_options& options) {
 OrStatus<OpenRequest> make_open_request(const char* socket_path, const obj_open_options* options) {
   obj_open_options known = OBJ_OPEN_OPTIONS_INIT;
   if (options != nullptr) {
-    const auto part = known_part(*options);
+    const auto part =
+        known_part(*options, known, kFirstStructBytes, "obj_open", "OBJ_OPEN_OPTIONS_INIT");
     if (!part) return std::unexpected(part.error());
     known = *part;
   }

@@ -38,6 +38,7 @@ Exchange::Exchange(std::span<std::byte> segment, const Layout& layout, const Ext
       header_(reinterpret_cast<session::SegmentHeader*>(segment.data())),
       staging_(segment.subspan(layout.staging_offset,
                                uint64_t{layout.staging_blocks} * session::kStagingBlockBytes)),
+      options_(segment.data() + layout.options_offset),
       details_(
           part<const session::DetailSlot>(segment, layout.details_offset, session::kDetailSlots)),
       requests_(header_->requests,

@@ -42,6 +42,10 @@ class Exchange {
   void admit(Operation& operation, bool wants_staging);
   // A staging block's bytes, for an admitted operation that has one.
   std::span<std::byte> staging(const Operation& operation);
+  // The options block of an admitted operation.
+  std::byte* options(const Operation& operation) {
+    return options_ + uint64_t{operation.tag()} * session::kOptionsBlockBytes;
+  }
 
   // Writes the first request of an admitted operation, not yet visible. REQUIRES: Posted.
   Result<void> push_first(const Operation& operation, uint64_t now_ns);
@@ -99,6 +103,7 @@ class Exchange {
   // Into the segment.
   session::SegmentHeader* header_;
   std::span<std::byte> staging_;
+  std::byte* options_;
   std::span<const session::DetailSlot> details_;
   RingProducer<session::Request> requests_;
   RingConsumer<session::Completion> completions_;

@@ -54,7 +54,8 @@ uint64_t sooner_end(const Order& order, uint64_t now_ns) {
   return std::min(order.deadline_ns, now_ns + order.turn_ns);
 }
 
-bool can_be_kept_waiting(RequestOp op) {
+bool can_be_kept_waiting(RequestOp op, const Order& order) {
+  if (op == RequestOp::kPutInline || op == RequestOp::kSeal) return order.has_options;
   return op == RequestOp::kCreate || op == RequestOp::kGet || op == RequestOp::kWait ||
          op == RequestOp::kRestore || op == RequestOp::kPin;
 }
@@ -103,12 +104,15 @@ Request Operation::request(uint64_t now_ns) const {
       request.create.metadata_bytes = order_.metadata_bytes;
       request.create.timeout_ms = remaining_ms(order_.deadline_ns, now_ns);
       request.create.staging_block = posted_ == RequestOp::kPutInline ? staging_block_ : 0;
+      request.create.attributes_bytes = order_.attributes_bytes;
+      request.create.scope_bytes = order_.scope_bytes;
       break;
     case RequestOp::kSeal:
     case RequestOp::kAbort: {
       const bool is_own = order_.kind == Order::Kind::kPut || order_.kind == Order::Kind::kCreate;
       request.object.slot = is_own ? answer_.slot : order_.slot;
       request.object.generation = is_own ? answer_.generation : order_.generation;
+      request.object.timeout_ms = order_.has_options ? remaining_ms(order_.deadline_ns, now_ns) : 0;
       break;
     }
     case RequestOp::kGet:
@@ -144,8 +148,10 @@ Operation::Next Operation::on_completion(const Completion& completion, const Ext
       return post(RequestOp::kCreate);
     case RequestOp::kCreate: return is_ok ? on_granted(completion, bounds) : finish(completion);
     case RequestOp::kSeal:
-      // A put that was deleted while it was under way did happen, and then was deleted.
-      if (order_.kind == Order::Kind::kPut && completion.outcome == Outcome::kNotFound) {
+      // A put that was deleted while it was under way did happen, and then was deleted. With a
+      // message, something else was not found.
+      if (order_.kind == Order::Kind::kPut && completion.outcome == Outcome::kNotFound &&
+          completion.detail == 0) {
         return finish(Outcome::kOk);
       }
       return finish(completion);
@@ -214,7 +220,7 @@ bool Operation::cancel() {
   OBJ_CHECK(state_ != State::kIdle);
   if (is_cancelled_ || state_ == State::kDone) return false;
   is_cancelled_ = true;
-  return state_ == State::kPosted && can_be_kept_waiting(posted_);
+  return state_ == State::kPosted && can_be_kept_waiting(posted_, order_);
 }
 
 bool Operation::abandon() {

@@ -48,13 +48,19 @@ struct Order {
 
   Kind kind;
   ObjectId id{};
-  // Until when it is wanted: kPut, kCreate, kGet, kWait, kPrefetch, kPin, kRestore.
+  // Until when it is wanted: kPut, kCreate, kSeal, kGet, kWait, kPrefetch, kPin, kRestore.
   uint64_t deadline_ns = 0;
   uint64_t data_bytes = 0;  // kPut, kCreate
   uint32_t metadata_bytes = 0;
   const void* data = nullptr;  // kPut: the user's, borrowed until the operation is done
   const void* metadata = nullptr;
-  uint32_t slot = 0;  // kSeal, kAbort
+  // kPut, kCreate: the content of the options block, which is borrowed only until stage().
+  const std::byte* options = nullptr;
+  uint16_t attributes_bytes = 0;
+  uint16_t scope_bytes = 0;
+  bool has_options = false;  // kPut, kCreate, kSeal: the daemon may answer late
+  int32_t timeout_ms = 0;    // kCreate: for its seal
+  uint32_t slot = 0;         // kSeal, kAbort
   uint64_t generation = 0;
   uint64_t turn_ns = kForeverNs;  // kGet: ends so long after it was asked, if deadline_ns is later
   uint32_t pin_cell = 0;          // kGet: held by the operation

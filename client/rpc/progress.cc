@@ -68,7 +68,8 @@ OrStatus<Progress::Admitted> Progress::admit(const Order& order, uint64_t deadli
       order.kind == Order::Kind::kPut && size_bytes && *size_bytes <= session::kStagingBlockBytes;
   exchange_.admit(operation, wants_staging);
   const bool is_staged = operation.staging_block() != Operation::kNone;
-  return Admitted{made, is_staged ? exchange_.staging(operation) : std::span<std::byte>{}};
+  return Admitted{made, is_staged ? exchange_.staging(operation) : std::span<std::byte>{},
+                  exchange_.options(operation)};
 }
 
 OrStatus<void> Progress::admit_all(std::span<const Order> orders, std::span<Operation*> operations,

@@ -45,6 +45,7 @@ class Progress {
   struct Admitted {
     obj_request* operation;
     std::span<std::byte> staging;  // where to lay a put's bytes before post(); empty: nowhere
+    std::byte* options;            // the same for its options
   };
 
   // So many operations can wait for objects at once: the other tags are for those who put them.

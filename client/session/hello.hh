@@ -18,7 +18,7 @@ namespace obj::session {
 inline constexpr uint32_t kHelloMagic = 0x484a424f;   // "OBJH"
 inline constexpr uint32_t kStatusMagic = 0x534a424f;  // "OBJS"
 inline constexpr uint32_t kPeerMagic = 0x504a424f;    // "OBJP"
-inline constexpr uint16_t kProtocolVersion = 2;       // both sides must have the same
+inline constexpr uint16_t kProtocolVersion = 3;       // both sides must have the same
 inline constexpr uint16_t kHelloReadOnly = 1;         // Hello::flags
 inline constexpr uint32_t kNameBytes = 32;
 

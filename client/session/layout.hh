@@ -22,6 +22,9 @@ inline constexpr uint32_t kRequestsMax = 65536;
 inline constexpr uint32_t kRequestsMin = 16;
 inline constexpr uint32_t kStagingBlocksMax = 256;
 inline constexpr uint32_t kStagingBlockBytes = 4096;
+// Each tag has a block for the options of a put: its encoded Attributes, then its scope's name.
+inline constexpr uint32_t kOptionsBlockBytes = 1408;
+inline constexpr uint32_t kScopeBytesMax = 255;
 inline constexpr uint32_t kTouchLanes = 16;
 inline constexpr uint32_t kTouchesPerLane = 256;
 inline constexpr uint32_t kDetailSlots = 16;
@@ -52,14 +55,17 @@ inline constexpr uint16_t kMore = 1;
 // Client to daemon, 64 bytes. Fields that an operation does not use are zero.
 struct Request {
   struct Create {
-    uint64_t data_bytes;      // 24
-    uint32_t metadata_bytes;  // 32
-    int32_t timeout_ms;       // 36: < 0: for ever
-    uint32_t staging_block;   // 40: kPutInline: data, then metadata at metadata_offset()
+    uint64_t data_bytes;        // 24
+    uint32_t metadata_bytes;    // 32
+    int32_t timeout_ms;         // 36: < 0: for ever
+    uint32_t staging_block;     // 40: kPutInline: data, then metadata at metadata_offset()
+    uint16_t attributes_bytes;  // 44: in the options block of the tag; 0: a plain put
+    uint16_t scope_bytes;       // 46: behind them
   };
   struct Object {
     uint64_t generation;  // 24
     uint32_t slot;        // 32
+    int32_t timeout_ms;   // 36: kSeal: for other nodes, if the options need them
   };
   struct Get {
     int32_t timeout_ms;  // 24
@@ -174,7 +180,7 @@ struct Layout {
   uint32_t request_slots;   // 2 * requests_max: each operation may also be cancelled once
   uint32_t staging_blocks;  // min(requests_max, kStagingBlocksMax)
   uint64_t requests_offset, completions_offset, staging_offset, touches_offset, details_offset,
-      pins_offset, segment_bytes;
+      pins_offset, options_offset, segment_bytes;
 
   // REQUIRES: both in range.
   static constexpr Layout of(uint32_t requests_max, uint32_t pins_max) {
@@ -195,6 +201,7 @@ struct Layout {
     layout.touches_offset = take(kTouchLanes * sizeof(TouchLane));
     layout.details_offset = take(kDetailSlots * sizeof(DetailSlot));
     layout.pins_offset = take(uint64_t{pins_max} * sizeof(PinCell));
+    layout.options_offset = take(uint64_t{requests_max} * kOptionsBlockBytes);
     layout.segment_bytes = end;
     return layout;
   }

@@ -52,8 +52,8 @@ This page is an overview. The header has the full contract of each call.
 	do not wait.
 
 *Options*
-	NULL means defaults. Otherwise start from OBJ_OPEN_OPTIONS_INIT, so that older binaries keep
-	working.
+	NULL means defaults. Otherwise start from OBJ_OPEN_OPTIONS_INIT or OBJ_PUT_OPTIONS_INIT, so that
+	older binaries keep working.
 
 # MESSAGES
 
@@ -132,6 +132,43 @@ each reads its own object, all other nodes read one of the two, and a delete may
 
 If _requests_max_ operations are already in flight, a seal or abort returns OBJ_ELIMIT and leaves the buffer
 unchanged, so the caller can try again.
+
+# PUT OPTIONS
+
+```
+int obj_put_with(struct obj_client *client, const struct obj_id *id,
+                 const void *data, uint64_t data_bytes,
+                 const void *metadata, uint64_t metadata_bytes,
+                 int32_t timeout_ms, const struct obj_put_options *options);
+int obj_create_with(struct obj_client *client, const struct obj_id *id,
+                    uint64_t data_bytes, uint64_t metadata_bytes,
+                    int32_t timeout_ms, const struct obj_put_options *options,
+                    struct obj_buffer *buffer);
+```
+
+These calls work like *obj_put*() and *obj_create*(), and copy the options before they return. _timeout_ms_ also covers
+the wait for other nodes; *obj_seal*() of the buffer may wait as long again. The fields of *struct obj_put_options* are:
+
+*flags*
+	With OBJ_PUT_KEEP, the object is never dropped to make room, though it may be spilled or moved. With
+	OBJ_PUT_CACHE, it is dropped before other objects, and also from storage when that is full. Of several puts of one
+	id with OBJ_PUT_EXCLUSIVE in the cluster, one succeeds.
+
+*replicas*
+	The put returns when this many nodes keep the object, up to OBJ_REPLICAS_MAX. More than 1 implies OBJ_PUT_KEEP.
+
+*ttl_ms*
+	The object is freed this long after its seal. 0 means never.
+
+*name*
+	Up to 1024 bytes that are stored with the object. _id_ must be NULL or *obj_id_from_name*() of the name.
+
+*scope*
+	The name of the scope that owns the object, up to 255 bytes. The object is freed when the scope ends.
+	NULL means $OBJD_SCOPE, and an empty name means none.
+
+A scope or a TTL does not imply OBJ_PUT_KEEP. The calls return OBJ_EINVAL for an unknown flag, a value above its limit,
+an empty name, and OBJ_PUT_CACHE together with OBJ_PUT_KEEP or with more than one replica.
 
 # GETTING
 
@@ -299,6 +336,18 @@ int obj_create_async(struct obj_client *client, const struct obj_id *id,
                      uint64_t data_bytes, uint64_t metadata_bytes,
                      int32_t timeout_ms, struct obj_buffer *buffer,
                      struct obj_request **request);
+int obj_put_with_async(struct obj_client *client, const struct obj_id *id,
+                       const void *data, uint64_t data_bytes,
+                       const void *metadata, uint64_t metadata_bytes,
+                       int32_t timeout_ms,
+                       const struct obj_put_options *options,
+                       struct obj_request **request);
+int obj_create_with_async(struct obj_client *client, const struct obj_id *id,
+                          uint64_t data_bytes, uint64_t metadata_bytes,
+                          int32_t timeout_ms,
+                          const struct obj_put_options *options,
+                          struct obj_buffer *buffer,
+                          struct obj_request **request);
 int obj_seal_async(struct obj_client *client, struct obj_buffer *buffer,
                    struct obj_request **request);
 int obj_get_async(struct obj_client *client, const struct obj_id *id,

@@ -31,8 +31,9 @@ These options may come before or after the command.
 	Print results and errors as JSON, one object a line. See OUTPUT.
 
 *--timeout* _MS_
-	How long to wait, in milliseconds; 0 does not wait, and -1 waits indefinitely. *put* waits for memory
-	(default 10000). *get* waits for the object (by default as long as some node has it or this node is
+	How long to wait, in milliseconds; 0 does not wait, and -1 waits indefinitely. *put* waits for memory,
+	and then as long again for other nodes (default 10000; with *--replicas*, 30000 plus 100 for each MB that is
+	copied). *get* waits for the object (by default as long as some node has it or this node is
 	creating it; 0 asks only this node). *wait* and *restore* wait for their objects (by default
 	indefinitely). For *prefetch* it is the lifetime of the request (default 600000). It also limits the
 	time to connect to objd, which is at most 5 s.
@@ -45,15 +46,27 @@ These options may come before or after the command.
 
 # COMMANDS
 
-*put* _FILE_ [*--id* _ID_ | *--name* _NAME_] [*--metadata* _TEXT_|@_FILE_] [*--no-progress*]
+*put* _FILE_ [*--id* _ID_ | *--name* _NAME_] [*--metadata* _TEXT_|@_FILE_] [*--keep*|*--cache*] [*--scope* _NAME_] [*--ttl* _SECONDS_] [*--exclusive*] [*--replicas* _N_] [*--no-progress*]
 	Store the content of _FILE_ as an object and print its id, which is random by default. objctl reads a
 	regular file directly into the store's memory. It buffers other input (*-* for standard input, pipes,
 	devices) first, because an object's size must be known in advance. The object becomes visible only when
 	it is complete, and a failed put leaves nothing behind.
 
 	The put fails if the file shrinks meanwhile. If the file grows, objctl stores its original length. An
-	existing object is not replaced. objd does not ask other nodes whether they have the id; if two nodes
-	put the same id, each reads its own object.
+	existing object is not replaced. Without *--exclusive*, objd does not ask other nodes whether they have
+	the id; if two nodes put the same id, each reads its own object.
+
+	A name of up to 1024 bytes is stored with the object. *--name* refuses a longer one; with *--id* *name:*_NAME_
+	the object is then stored without its name.
+
+	By default, a node without storage drops the least recently used objects when it needs room. With *--keep*,
+	the object is never dropped, though it may be spilled or moved. When there is no room anywhere, a put waits and
+	then fails with a message that names who holds the memory. With *--cache*, the object is dropped before others,
+	and also from storage when that is full.
+
+	*--scope* frees the object when that scope ends, and *--ttl* frees it after _SECONDS_, which may have a
+	fraction. Neither implies *--keep*. Of several *--exclusive* puts of one id in the cluster, one succeeds.
+	With *--replicas*, the put returns when _N_ nodes keep the object; more than 1 implies *--keep*.
 
 *get* _ID_ [_FILE_] [*--metadata*] [*--sync*] [*--no-progress*]++
 *get* *--name* _NAME_ [_FILE_] [*--metadata*] [*--sync*] [*--no-progress*]

@@ -5,7 +5,6 @@
 #include <cstring>
 #include <string>
 
-#include "base/check.hh"
 #include "base/size_text.hh"
 #include "store/shared/slot.hh"
 
@@ -16,7 +15,8 @@ using session::Outcome;
 void CreateService::create(RequestId request, const op::Create& create) {
   context_.counters.creates++;
   const uint64_t now_ns = context_.now_ns;
-  const CreateSpec spec{create.id, create.data_bytes, create.metadata_bytes, request.session};
+  CreateSpec spec{create.id, create.data_bytes, create.metadata_bytes, request.session};
+  spec.attributes = create.attributes;
   const auto outcome = context_.admission.submit(spec, ticket_of(request), now_ns,
                                                  deadline_after_ms(now_ns, create.timeout_ms));
   if (outcome) on_admission(*outcome, now_ns);
@@ -49,8 +49,9 @@ void CreateService::on_admission(const CreateOutcome& outcome, uint64_t now_ns) 
 void CreateService::put(RequestId request, const op::PutInline& put,
                         std::span<const std::byte> staging) {
   if (context_.admission.waiting() > 0) return context_.answer(request, Outcome::kNoRoom);
-  const auto created = context_.store.create(
-      {put.id, put.data_bytes, put.metadata_bytes, request.session}, UINT32_MAX, Search::kQuick);
+  CreateSpec spec{put.id, put.data_bytes, put.metadata_bytes, request.session};
+  spec.attributes = put.attributes;
+  const auto created = context_.store.create(spec, UINT32_MAX, Search::kQuick);
   if (!created) {
     const bool no_room = created.error().code == ErrorCode::kOutOfMemory;
     return context_.answer(request, no_room ? Outcome::kNoRoom : outcome_of(created.error()));
@@ -58,21 +59,22 @@ void CreateService::put(RequestId request, const op::PutInline& put,
   const uint64_t block_start = uint64_t{put.staging_block} * session::kStagingBlockBytes;
   std::memcpy(arena_.data() + created->offset, staging.data() + block_start,
               metadata_offset(put.data_bytes) + put.metadata_bytes);
-  const auto sealed = context_.store.seal(created->ref, request.session);
-  OBJ_CHECK(sealed.has_value());
   context_.counters.puts++;
-  gets_.on_sealed(*sealed);
-  context_.answer(request, *sealed);
+  commit({request, created->ref, deadline_after_ms(context_.now_ns, put.timeout_ms)});
 }
 
 void CreateService::seal(RequestId request, const op::Seal& seal) {
   context_.counters.seals++;
   // The object becomes evictable or, if it was deleted meanwhile, its memory comes back.
   context_.admission.wake();
-  const auto sealed = context_.store.seal(seal.ref, request.session);
-  if (!sealed) return context_.answer(request, outcome_of(sealed.error()));
+  commit({request, seal.ref, deadline_after_ms(context_.now_ns, seal.timeout_ms)});
+}
+
+void CreateService::commit(const FilledPut& put) {
+  const auto sealed = context_.store.seal(put.ref, put.request.session);
+  if (!sealed) return context_.answer(put.request, outcome_of(sealed.error()));
   gets_.on_sealed(*sealed);
-  context_.answer(request, *sealed);
+  context_.answer(put.request, *sealed);
 }
 
 void CreateService::abort(RequestId request, const op::Abort& abort) {

@@ -14,6 +14,13 @@
 
 namespace obj {
 
+// A put whose bytes are in place, and whose request is not answered yet.
+struct FilledPut {
+  RequestId request;
+  ObjectRef ref;         // unsealed; that of a seal comes from the client, and is not checked yet
+  uint64_t deadline_ns;  // for other nodes; libobj waits 10 s longer
+};
+
 // The one class that reacts to memory pressure. It retries the admission queue, sends tickets to
 // the fallback file, and fails them when storage cannot make room. It hands each outcome to the
 // ticket's listener: this class for a client, PullDriver for a pull, Restorer for a restore.
@@ -44,6 +51,9 @@ class CreateService : private AdmissionListener {
   // rings, because a client can misbehave. See docs/internals/pin_protocol.md.
   static constexpr uint64_t kRescanNs = 10'000'000;
 
+  // Ends every put and seal: seals the object and answers. The client of an object with attributes
+  // also accepts a later answer, or a failure with a message, and may cancel meanwhile.
+  void commit(const FilledPut& put);
   void on_admission(const CreateOutcome& outcome, uint64_t now_ns) override;
   CreateTicket ticket_of(RequestId request);
   void deliver_outcomes();

@@ -2,7 +2,9 @@
 #include "node/service/operation.hh"
 
 #include <algorithm>
+#include <array>
 #include <cstring>
+#include <utility>
 
 #include "store/shared/slot.hh"
 
@@ -27,7 +29,31 @@ ObjectRef ref_of(const Request& request) {
   return {request.object.slot, request.object.generation};
 }
 
-Result<Operation> decode_put_inline(const Request& request, const Layout& layout) {
+// Adds the request's options to `put`, which is a Create or a PutInline.
+template <class Put>
+Result<Operation> add_options(Put put, const Request& request, std::span<const std::byte> blocks) {
+  const size_t attributes_bytes = request.create.attributes_bytes;
+  const size_t size_bytes = attributes_bytes + request.create.scope_bytes;
+  if (size_bytes == 0) return put;
+  const size_t start = size_t{request.tag} * session::kOptionsBlockBytes;
+  if (size_bytes > session::kOptionsBlockBytes || start >= blocks.size()) return invalid("options");
+  std::array<char, session::kOptionsBlockBytes> copy;
+  std::memcpy(copy.data(), blocks.data() + start, size_bytes);
+  auto attributes = decode_attributes(std::as_bytes(std::span(copy).first(attributes_bytes)));
+  if (!attributes) return invalid("attributes");
+  put.attributes = std::move(*attributes);
+  const std::string& name = put.attributes->name;
+  if (!name.empty() && object_id_from_name(name) != put.id) return invalid("name");
+  put.scope_name.assign(copy.data() + attributes_bytes, request.create.scope_bytes);
+  if (put.scope_name.size() > session::kScopeBytesMax || put.scope_name.contains('\0') ||
+      put.attributes->scope != (put.scope_name.empty() ? kNoScope : scope_id_of(put.scope_name))) {
+    return invalid("scope");
+  }
+  return put;
+}
+
+Result<Operation> decode_put_inline(const Request& request, const Layout& layout,
+                                    std::span<const std::byte> options) {
   const auto& put = request.create;
   if (put.staging_block >= layout.staging_blocks) return invalid("staging_block");
   if (put.data_bytes > session::kStagingBlockBytes) return invalid("data_bytes");
@@ -35,8 +61,9 @@ Result<Operation> decode_put_inline(const Request& request, const Layout& layout
   if (put.metadata_bytes > session::kStagingBlockBytes - metadata_start) {
     return invalid("metadata_bytes");
   }
-  return op::PutInline{id_of(request), static_cast<uint32_t>(put.data_bytes), put.metadata_bytes,
-                       put.staging_block};
+  return add_options(op::PutInline{id_of(request), static_cast<uint32_t>(put.data_bytes),
+                                   put.metadata_bytes, put.staging_block, put.timeout_ms},
+                     request, options);
 }
 
 // Empty if it is not 1..kOwnerBytesMax bytes and a NUL.
@@ -49,7 +76,8 @@ std::string owner_of(const Request& request) {
 
 }  // namespace
 
-Result<Operation> decode(const Request& request, const Layout& layout) {
+Result<Operation> decode(const Request& request, const Layout& layout,
+                         std::span<const std::byte> options) {
   const bool may_have_more = request.op == RequestOp::kGet || request.op == RequestOp::kPrefetch;
   const bool more = may_have_more && request.flags == session::kMore;
   if (request.flags != 0 && !more) return invalid("flags");
@@ -58,10 +86,11 @@ Result<Operation> decode(const Request& request, const Layout& layout) {
   // Not a switch over known enumerators alone: the value comes from the client.
   switch (request.op) {
     case RequestOp::kCreate:
-      return op::Create{id, request.create.data_bytes, request.create.metadata_bytes,
-                        request.create.timeout_ms};
-    case RequestOp::kPutInline: return decode_put_inline(request, layout);
-    case RequestOp::kSeal: return op::Seal{ref_of(request)};
+      return add_options(op::Create{id, request.create.data_bytes, request.create.metadata_bytes,
+                                    request.create.timeout_ms},
+                         request, options);
+    case RequestOp::kPutInline: return decode_put_inline(request, layout, options);
+    case RequestOp::kSeal: return op::Seal{ref_of(request), request.object.timeout_ms};
     case RequestOp::kAbort: return op::Abort{ref_of(request)};
     case RequestOp::kGet:
       if (request.get.pin_cell >= layout.pins_max) return invalid("pin_cell");

@@ -2,10 +2,13 @@
 // node/service/operation.hh -- a client's request, checked: what the daemon acts on.
 #pragma once
 
+#include <cstddef>
 #include <cstdint>
+#include <span>
 #include <string>
 #include <variant>
 
+#include "base/attributes.hh"
 #include "base/object_id.hh"
 #include "base/result.hh"
 #include "client/session/layout.hh"
@@ -20,15 +23,21 @@ struct Create {
   uint64_t data_bytes;
   uint32_t metadata_bytes;
   int32_t timeout_ms;
+  AttributesRef attributes{};  // empty: a plain put
+  std::string scope_name{};    // of attributes->scope
 };
 struct PutInline {
   ObjectId id;
   uint32_t data_bytes;  // with the metadata at most one staging block
   uint32_t metadata_bytes;
   uint32_t staging_block;
+  int32_t timeout_ms = 0;  // for other nodes; it never waits for room
+  AttributesRef attributes{};
+  std::string scope_name{};
 };
 struct Seal {
   ObjectRef ref;
+  int32_t timeout_ms = 0;  // for other nodes
 };
 struct Abort {
   ObjectRef ref;
@@ -87,6 +96,8 @@ using Operation = std::variant<op::Create, op::PutInline, op::Seal, op::Abort, o
 
 // Checks a request against the session's layout. `request` is a private copy: the client can change
 // the original at any time. kInvalid, `where` naming the field, is a breach of the protocol.
-Result<Operation> decode(const session::Request& request, const session::Layout& layout);
+// `options`: the session's options blocks, which the client can also change.
+Result<Operation> decode(const session::Request& request, const session::Layout& layout,
+                         std::span<const std::byte> options = {});
 
 }  // namespace obj

@@ -52,7 +52,7 @@ uint32_t RequestPump::serve(Session& session, uint32_t events_max, uint64_t now_
       sessions_.end(id, request.error().where, true);
       return taken;
     }
-    const auto operation = decode(*request, session.layout());
+    const auto operation = decode(*request, session.layout(), session.options());
     if (!operation) {
       sessions_.end(id, std::string("bad request: ") + operation.error().where, true);
       return taken;

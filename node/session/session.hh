@@ -53,6 +53,9 @@ class Session {
   // The end that the client hears.
   const UniqueFd& bell_to_client() const { return bell_to_client_; }
   std::span<const std::byte> staging() const;
+  std::span<const std::byte> options() const {
+    return segment_.bytes().subspan(layout_.options_offset);
+  }
 
   // Requests that wait in the ring. kInvalid: an impossible position.
   Result<uint32_t> requests_available() const { return requests_.available(); }

@@ -175,6 +175,32 @@ TEST(Operation, cancel_is_sent_once_and_only_for_what_the_daemon_may_keep) {
   }
 }
 
+TEST(Operation, a_put_with_options_can_be_cancelled_while_its_answer_is_late) {
+  Order order = put_of(100);
+  order.has_options = true;
+  Operation small;
+  start(small, order, 2);
+  EXPECT_TRUE(small.cancel());
+
+  Operation large;
+  start(large, order);
+  large.on_completion(answer(Outcome::kOk), kBounds);
+  large.copied();
+  EXPECT_EQ(large.request(4 * kMs).object.timeout_ms, 6);
+  EXPECT_TRUE(large.cancel());
+}
+
+TEST(Operation, a_put_whose_seal_fails_with_a_message_fails) {
+  Operation operation;
+  start(operation, put_of(100'000));
+  operation.on_completion(answer(Outcome::kOk), kBounds);
+  operation.copied();
+  Completion failure = answer(Outcome::kNotFound);
+  failure.detail = 1;
+  operation.on_completion(failure, kBounds);
+  EXPECT_FALSE(operation.succeeded());
+}
+
 TEST(Operation, a_cancelled_put_without_room_is_not_created) {
   Operation operation;
   start(operation, put_of(100), 2);

@@ -170,10 +170,12 @@ Request plausible_request(std::mt19937_64& random) {
       request.create = {pick({0, 1, 100, 4096, kMiB, 15 * kMiB, 16 * kMiB, UINT64_MAX}),
                         static_cast<uint32_t>(pick({0, 1, 8, 4096, UINT32_MAX})),
                         static_cast<int32_t>(pick({0, 1, UINT32_MAX})),
-                        static_cast<uint32_t>(random() % 16)};
+                        static_cast<uint32_t>(random() % 16),
+                        0,
+                        0};
       break;
     case kSeal:
-    case kAbort: request.object = {random() % 64, static_cast<uint32_t>(random() % 64)}; break;
+    case kAbort: request.object = {random() % 64, static_cast<uint32_t>(random() % 64), 0}; break;
     case kGet:
     case kWait:
     case kPrefetch:

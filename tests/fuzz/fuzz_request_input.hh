@@ -2,8 +2,11 @@
 // tests/fuzz/fuzz_request_input.hh -- requests from a fuzzer's bytes: arbitrary or nearly right.
 #pragma once
 
+#include <algorithm>
 #include <cstring>
+#include <span>
 
+#include "base/attributes.hh"
 #include "client/session/layout.hh"
 #include "tests/fuzz/fuzz_input.hh"
 
@@ -49,6 +52,26 @@ inline session::Request take_request_from(FuzzInput& input, uint64_t arena_bytes
     case kStat: break;
   }
   return request;
+}
+
+// Gives some puts options: valid ones, of which a byte may be changed.
+inline void take_options_from(FuzzInput& input, session::Request& request,
+                              std::span<std::byte> blocks) {
+  using enum session::RequestOp;
+  const size_t start = size_t{request.tag} * session::kOptionsBlockBytes;
+  const bool is_put = request.op == kCreate || request.op == kPutInline;
+  if (!is_put || start >= blocks.size() || input.below(2) == 0) return;
+  Attributes attributes{.retention = static_cast<Retention>(input.below(3))};
+  attributes.name.assign(input.pick({0, 1, kNameBytesMax}), 'n');
+  if (!attributes.name.empty()) {
+    std::ranges::copy(object_id_from_name(attributes.name).bytes, request.id);
+  }
+  ByteWriter block;
+  encode_attributes(AttributesRef(attributes), block);
+  std::ranges::copy(block.bytes(), blocks.subspan(start).begin());
+  request.create.attributes_bytes = static_cast<uint16_t>(block.size());
+  if (input.below(4) == 0) blocks[start + input.below(24)] = input.take<std::byte>();
+  if (input.below(8) == 0) request.create.scope_bytes = input.take<uint16_t>();
 }
 
 }  // namespace obj

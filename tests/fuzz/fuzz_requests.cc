@@ -114,6 +114,7 @@ class Play {
                                  {.slot_count = kSlots, .arena_bytes = kArenaBytes}, 1)),
         arena_(kArenaBytes),
         staging_(kLayout.staging_blocks * session::kStagingBlockBytes),
+        options_(kLayout.requests_max * session::kOptionsBlockBytes),
         store_(table_, kArenaBytes, sessions_),
         admission_(store_),
         service_(store_, admission_, sessions_, sessions_, arena_) {
@@ -203,9 +204,10 @@ class Play {
 
   // As Session and RequestPump do it: a breach ends the session.
   void request(SessionId id, FakeSession& session, bool is_read_only) {
-    const session::Request request = take_request_from(input_, kArenaBytes);
+    session::Request request = take_request_from(input_, kArenaBytes);
+    take_options_from(input_, request, options_);
     const bool opens = request.op != session::RequestOp::kCancel;
-    const auto operation = decode(request, kLayout);
+    const auto operation = decode(request, kLayout, options_);
     if (!operation || (opens && session.is_open[request.tag])) return;
     if (opens) session.is_open[request.tag] = true;
     service_.handle({id, is_read_only, staging_}, request.tag, *operation, now_ns_);
@@ -244,6 +246,7 @@ class Play {
   ObjectTable table_;
   std::vector<std::byte> arena_;
   std::vector<std::byte> staging_;
+  std::vector<std::byte> options_;
   ObjectStore store_;
   Admission admission_;
   Dispatcher service_;

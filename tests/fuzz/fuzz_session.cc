@@ -66,7 +66,7 @@ class Play {
     const auto request = session_.take_request();
     if (!request) return end();
     session_.publish_requests_taken();
-    const auto operation = decode(*request, kLayout);
+    const auto operation = decode(*request, kLayout, session_.options());
     if (!operation) return end();
     if (request->op == session::RequestOp::kCancel) return;
     OBJ_CHECK(request->tag < kLayout.requests_max);

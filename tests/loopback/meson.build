@@ -31,6 +31,7 @@ gtest_programs += {
     'limits',
     'objects',
     'owner_pins',
+    'put_options',
     'read_only',
     's3',
     'status',

@@ -6,8 +6,10 @@
 
 #include <gtest/gtest.h>
 
+#include <algorithm>
 #include <cstring>
 #include <random>
+#include <vector>
 
 namespace obj {
 namespace {
@@ -52,6 +54,41 @@ TEST(Decode, reads_every_field_of_a_create) {
   EXPECT_EQ(create.data_bytes, UINT64_MAX);
   EXPECT_EQ(create.metadata_bytes, 7u);
   EXPECT_EQ(create.timeout_ms, -1);
+}
+
+// Decodes a put of the id of `name`, whose options block holds `attributes` and `scope`.
+Result<Operation> decode_with(RequestOp kind, const std::string& name, const Attributes& attributes,
+                              const std::string& scope) {
+  ByteWriter block;
+  encode_attributes(AttributesRef(attributes), block);
+  Request request = request_of(kind);
+  std::memcpy(request.id, object_id_from_name(name).bytes.data(), sizeof request.id);
+  request.create.attributes_bytes = static_cast<uint16_t>(block.size());
+  request.create.scope_bytes = static_cast<uint16_t>(scope.size());
+  block.raw(std::as_bytes(std::span(scope)));
+  std::vector<std::byte> blocks(size_t{kLayout.requests_max} * session::kOptionsBlockBytes);
+  std::ranges::copy(block.bytes(), blocks.data() + request.tag * session::kOptionsBlockBytes);
+  return decode(request, kLayout, blocks);
+}
+
+TEST(Decode, reads_the_options_of_a_put_from_the_block_of_its_tag) {
+  const Attributes given{.retention = Retention::kKeep, .scope = scope_id_of("job"), .name = "x"};
+  const auto create = std::get<op::Create>(*decode_with(RequestOp::kCreate, "x", given, "job"));
+  EXPECT_EQ(*create.attributes, given);
+  EXPECT_EQ(create.scope_name, "job");
+  const auto put = std::get<op::PutInline>(*decode_with(RequestOp::kPutInline, "x", given, "job"));
+  EXPECT_EQ(*put.attributes, given);
+}
+
+TEST(Decode, refuses_a_name_or_scope_that_does_not_match_its_hash) {
+  const Attributes given{.scope = scope_id_of("job"), .name = "x"};
+  EXPECT_STREQ(decode_with(RequestOp::kCreate, "y", given, "job").error().where, "name");
+  EXPECT_STREQ(decode_with(RequestOp::kCreate, "x", given, "other").error().where, "scope");
+  EXPECT_STREQ(decode_with(RequestOp::kCreate, "x", given, "").error().where, "scope");
+  EXPECT_STREQ(decode_with(RequestOp::kCreate, "x", {}, "job").error().where, "scope");
+  Request too_long = request_of(RequestOp::kCreate);
+  too_long.create.attributes_bytes = UINT16_MAX;
+  EXPECT_EQ(breach(too_long), "options");
 }
 
 TEST(Decode, accepts_an_inline_put_up_to_its_block_and_no_further) {

@@ -48,6 +48,9 @@ extern "C" {
 
 #define OBJ_ID_BYTES 16
 #define OBJ_OWNER_BYTES_MAX 31          /* longest owner name, without its NUL */
+#define OBJ_NAME_BYTES_MAX 1024         /* longest name that is stored, without its NUL */
+#define OBJ_SCOPE_BYTES_MAX 255         /* longest name of a scope, without its NUL */
+#define OBJ_REPLICAS_MAX 16
 #define OBJ_METADATA_BYTES_MAX 0x7fffffffu
 #define OBJ_FOREVER (-1)
 
@@ -212,6 +215,39 @@ int obj_seal(struct obj_client *client, struct obj_buffer *buffer);
 
 /* Give the memory back unsealed. What becomes of the buffer is as with obj_seal(). */
 int obj_abort(struct obj_client *client, struct obj_buffer *buffer);
+
+#define OBJ_PUT_KEEP 1u      /* never dropped to make room; it may be spilled or moved */
+#define OBJ_PUT_CACHE 2u     /* dropped before other objects, and from storage when that is full */
+#define OBJ_PUT_EXCLUSIVE 4u /* of several such puts of one id in the cluster, one succeeds */
+
+struct obj_put_options {
+	uint32_t struct_bytes;  /* set by OBJ_PUT_OPTIONS_INIT */
+	uint32_t flags;         /* OBJ_PUT_..., or 0 */
+	uint32_t replicas;      /* nodes that hold it when the put returns; 0: 1. More implies KEEP */
+	uint32_t reserved;      /* 0 */
+	uint64_t ttl_ms;        /* it is freed so long after its seal, at most 100 years; 0: never */
+	const char *name;       /* stored with it; the id is obj_id_from_name() of it. NULL: none */
+	const char *scope;      /* the scope that owns it; "": none; NULL: $OBJD_SCOPE, if that is set */
+};
+#define OBJ_PUT_OPTIONS_INIT { sizeof(struct obj_put_options), 0, 0, 0, 0, NULL, NULL }
+
+/*
+ * obj_put_with(), obj_create_with() -- obj_put() and obj_create() with options.
+ *
+ *   id          may be NULL if the options have a name
+ *   timeout_ms  also covers the wait for other nodes. obj_seal() of the buffer may wait as long
+ *               again, and fails as the put would.
+ *   options     copied by the call, also by an asynchronous one
+ *
+ * OBJ_EINVAL for an unknown flag, OBJ_PUT_CACHE with OBJ_PUT_KEEP or with more than one replica, a
+ * value above its limit, an empty name, and a name whose id is not `id`.
+ */
+int obj_put_with(struct obj_client *client, const struct obj_id *id, const void *data,
+		 uint64_t data_bytes, const void *metadata, uint64_t metadata_bytes,
+		 int32_t timeout_ms, const struct obj_put_options *options);
+int obj_create_with(struct obj_client *client, const struct obj_id *id, uint64_t data_bytes,
+		    uint64_t metadata_bytes, int32_t timeout_ms,
+		    const struct obj_put_options *options, struct obj_buffer *buffer);
 
 /* ---- get ----------------------------------------------------------------------------------- */
 
@@ -443,6 +479,14 @@ int obj_put_async(struct obj_client *client, const struct obj_id *id, const void
 int obj_create_async(struct obj_client *client, const struct obj_id *id, uint64_t data_bytes,
 		     uint64_t metadata_bytes, int32_t timeout_ms, struct obj_buffer *buffer,
 		     struct obj_request **request);
+int obj_put_with_async(struct obj_client *client, const struct obj_id *id, const void *data,
+		       uint64_t data_bytes, const void *metadata, uint64_t metadata_bytes,
+		       int32_t timeout_ms, const struct obj_put_options *options,
+		       struct obj_request **request);
+int obj_create_with_async(struct obj_client *client, const struct obj_id *id, uint64_t data_bytes,
+			  uint64_t metadata_bytes, int32_t timeout_ms,
+			  const struct obj_put_options *options, struct obj_buffer *buffer,
+			  struct obj_request **request);
 int obj_seal_async(struct obj_client *client, struct obj_buffer *buffer,
 		   struct obj_request **request);
 int obj_get_async(struct obj_client *client, const struct obj_id *id, int32_t timeout_ms,

@@ -150,14 +150,14 @@ Request request_of(RequestOp op, uint32_t tag, const ObjectId& id) {
 Request create_request(uint32_t tag, const ObjectId& id, uint64_t data_bytes,
                        uint32_t metadata_bytes, int32_t timeout_ms) {
   Request request = request_of(RequestOp::kCreate, tag, id);
-  request.create = {data_bytes, metadata_bytes, timeout_ms, 0};
+  request.create = {data_bytes, metadata_bytes, timeout_ms, 0, 0, 0};
   return request;
 }
 
 Request put_request(uint32_t tag, const ObjectId& id, uint64_t data_bytes, uint32_t metadata_bytes,
                     uint32_t staging_block) {
   Request request = request_of(RequestOp::kPutInline, tag, id);
-  request.create = {data_bytes, metadata_bytes, 0, staging_block};
+  request.create = {data_bytes, metadata_bytes, 0, staging_block, 0, 0};
   return request;
 }
 
@@ -169,7 +169,7 @@ Request get_request(uint32_t tag, const ObjectId& id, uint32_t pin_cell, int32_t
 
 Request object_request(RequestOp op, uint32_t tag, uint32_t slot, uint64_t generation) {
   Request request = request_of(op, tag);
-  request.object = {generation, slot};
+  request.object = {generation, slot, 0};
   return request;
 }
 

@@ -82,6 +82,32 @@ TEST_F(Commands, put_stores_a_file_and_prints_its_id) {
   EXPECT_EQ(object(id_of("x")).state, uint32_t{OBJ_STATE_SEALED});
 }
 
+TEST_F(Commands, put_passes_its_options_on) {
+  write_file(path("in"), "bytes");
+  ASSERT_EQ(run({"put", path("in"), "--name", "007", "--keep", "--exclusive", "--scope", "job",
+                 "--ttl", "1.5", "--replicas", "010"})
+                .exit_code,
+            0);
+  const auto stored = fake_libobj::object(fake_libobj::id_of("007"));
+  EXPECT_EQ(stored.flags, OBJ_PUT_KEEP | OBJ_PUT_EXCLUSIVE);
+  EXPECT_EQ(stored.name, "007");
+  EXPECT_EQ(stored.scope, "job");
+  EXPECT_EQ(stored.ttl_ms, 1500u);
+  EXPECT_EQ(stored.replicas, 10u);
+  EXPECT_GE(stored.timeout_ms, 30'000);
+}
+
+TEST_F(Commands, put_stores_the_name_in_an_id_if_it_fits) {
+  write_file(path("in"), "bytes");
+  for (const size_t length : {size_t{1024}, size_t{1025}}) {
+    const std::string name(length, 'n');
+    ASSERT_EQ(run({"put", path("in"), "--cache", "--id", "name:" + name}).exit_code, 0);
+    const auto stored = fake_libobj::object(fake_libobj::id_of(name.c_str()));
+    EXPECT_EQ(stored.flags, OBJ_PUT_CACHE);
+    EXPECT_EQ(stored.name, length == 1024 ? name : "");
+  }
+}
+
 TEST_F(Commands, put_without_an_id_makes_one) {
   write_file(path("in"), "bytes");
   const Ran first = run({"put", path("in")});

@@ -174,17 +174,28 @@ static int create(const obj_id* id, uint64_t data_bytes, uint64_t metadata_bytes
   return OBJ_OK;
 }
 
-int obj_create_async(obj_client*, const obj_id* id, uint64_t data_bytes, uint64_t metadata_bytes,
-                     int32_t, obj_buffer* buffer, obj_request** request) {
-  return begin(create(id, data_bytes, metadata_bytes, buffer), request);
+int obj_create_with_async(obj_client*, const obj_id* id, uint64_t data_bytes,
+                          uint64_t metadata_bytes, int32_t timeout_ms,
+                          const obj_put_options* options, obj_buffer* buffer,
+                          obj_request** request) {
+  const int status = create(id, data_bytes, metadata_bytes, buffer);
+  if (status != OBJ_OK) return begin(status, request);
+  Object& object = store().objects[key(*id)];
+  object.flags = options->flags;
+  object.replicas = options->replicas;
+  object.ttl_ms = options->ttl_ms;
+  object.name = options->name != nullptr ? options->name : "";
+  object.scope = options->scope != nullptr ? options->scope : "";
+  object.timeout_ms = timeout_ms;
+  return begin(status, request);
 }
 
-int obj_seal(obj_client*, obj_buffer* buffer) {
-  if (const int status = planned("obj_seal")) return status;
+int obj_seal_async(obj_client*, obj_buffer* buffer, obj_request** request) {
+  if (const int status = planned("obj_seal")) return begin(status, request);
   for (auto& [id, object] : store().objects) {
     if (object.data.data() == buffer->data) object.state = OBJ_STATE_SEALED;
   }
-  return OBJ_OK;
+  return begin(OBJ_OK, request);
 }
 
 int obj_get(obj_client*, const obj_id* id, int32_t, obj_view* view) {

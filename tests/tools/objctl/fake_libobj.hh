@@ -21,6 +21,13 @@ struct Object {
   std::string metadata;
   uint32_t state = OBJ_STATE_SEALED;
   std::set<std::string> owners;
+  // Of its put.
+  uint32_t flags = 0;
+  uint32_t replicas = 0;
+  uint64_t ttl_ms = 0;
+  std::string name{};
+  std::string scope{};
+  int32_t timeout_ms = 0;
 };
 
 // All that the fake knows. Tests look and change at will; reset() before each.

@@ -70,6 +70,29 @@ CLI::Validator is_node() {
       "is no number of a node, such as `objctl nodes` shows");
 }
 
+CLI::Validator is_duration() {
+  return check_that(
+      [](const std::string& text) {
+        constexpr double kSecondsMax = 100 * 365 * 86400.0;
+        const double seconds = whole_number<double>(text).value_or(0);
+        return seconds > 0 && seconds <= kSecondsMax;
+      },
+      "is no number of seconds above 0 and up to 100 years, such as 3600 or 0.5");
+}
+
+CLI::Validator is_replica_count() {
+  return CLI::Validator(
+      [](std::string& text) {
+        const uint64_t count = obj::parse_count(text).value_or(0);
+        if (count == 0 || count > OBJ_REPLICAS_MAX) {
+          return "`" + text + "` is no count from 1 to " + std::to_string(OBJ_REPLICAS_MAX);
+        }
+        text = std::to_string(count);
+        return std::string();
+      },
+      "");
+}
+
 CLI::Validator is_address() {
   return CLI::Validator(
       [](std::string& text) {

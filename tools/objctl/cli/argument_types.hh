@@ -29,6 +29,10 @@ CLI::Validator is_owner();
 CLI::Validator is_count();
 // The number of a node, which is not 0 and fits in 32 bits.
 CLI::Validator is_node();
+// Seconds above 0, with or without a fraction, up to 100 years.
+CLI::Validator is_duration();
+// 1..OBJ_REPLICAS_MAX. For transform(): it removes leading zeros, which CLI11 takes for octal.
+CLI::Validator is_replica_count();
 // HOST:PORT or [V6]:PORT. With transform() it also removes the blanks around an item of a list.
 CLI::Validator is_address();
 // Text that is not empty.

@@ -1,5 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // tools/objctl/cli/copy_arguments.cc -- the arguments of put and get.
+#include <cmath>
+
 #include "tools/objctl/cli/argument_types.hh"
 #include "tools/objctl/cli/subcommand.hh"
 
@@ -23,9 +25,10 @@ class Put : public Subcommand {
         ->excludes(id);
     app->add_option("--metadata", options_.metadata, "Text to keep beside the data, or @FILE")
         ->type_name("TEXT|@FILE");
+    declare_lifetime(*app);
     add_no_progress(*app, options_.no_progress);
     add_examples(*app,
-                 "  objctl put model.bin --name model-7\n"
+                 "  objctl put model.bin --name model-7 --keep\n"
                  "  tar c data | objctl put - --metadata '{\"kind\":\"tar\"}'\n");
     return app;
   }
@@ -34,11 +37,39 @@ class Put : public Subcommand {
     PutOptions options = options_;
     if (!object_.spelling.empty()) options.object = object_;
     if (!name_.empty()) options.object = object_named(name_);
+    if (name_.size() > OBJ_NAME_BYTES_MAX) {
+      return std::unexpected("--name has " + std::to_string(name_.size()) +
+                             " bytes, and at most 1024 are stored: shorten it, or use --id "
+                             "name:NAME to store the object without its name");
+    }
+    const std::string_view name = options.object ? name_in(*options.object) : "";
+    if (name.size() <= OBJ_NAME_BYTES_MAX) options.name = name;
+    if (options.cache && options.replicas > 1) {
+      return std::unexpected("--cache excludes --replicas above 1, which implies --keep");
+    }
+    options.ttl_ms = static_cast<uint64_t>(std::ceil(ttl_s_ * 1000));
     return options;
   }
 
  private:
+  void declare_lifetime(CLI::App& app) {
+    CLI::Option* const keep = app.add_flag("--keep", options_.keep, "Never drop it to make room");
+    app.add_flag("--cache", options_.cache, "Drop it first, and from storage too when that is full")
+        ->excludes(keep);
+    app.add_option("--scope", options_.scope, "Free it when this scope ends")
+        ->check(is_not_empty())
+        ->type_name("NAME");
+    app.add_option("--ttl", ttl_s_, "Free it after this time")
+        ->check(is_duration())
+        ->type_name("SECONDS");
+    app.add_flag("--exclusive", options_.exclusive, "Fail if any node has an object of this id");
+    app.add_option("--replicas", options_.replicas, "Return when so many nodes keep it")
+        ->transform(is_replica_count())
+        ->type_name("N");
+  }
+
   PutOptions options_;
+  double ttl_s_ = 0;
   ObjectName object_;
   std::string name_;
 };

@@ -24,6 +24,13 @@ struct PutOptions {
   std::optional<ObjectName> object;  // nothing: a random id
   std::string metadata;              // text, or @FILE
   bool no_progress = false;
+  std::string name{};   // to store with the object; empty: none
+  std::string scope{};  // empty: $OBJD_SCOPE, if that is set
+  bool keep = false;
+  bool cache = false;
+  bool exclusive = false;
+  uint32_t replicas = 1;
+  uint64_t ttl_ms = 0;  // 0: none
 };
 
 struct GetOptions {

@@ -4,6 +4,7 @@
 #include <fcntl.h>
 #include <unistd.h>
 
+#include <algorithm>
 #include <cerrno>
 #include <chrono>
 #include <csignal>
@@ -24,6 +25,9 @@ using Clock = std::chrono::steady_clock;
 
 constexpr int32_t kTimeoutMs = 10000;  // for room
 constexpr int32_t kTickMs = 100;       // how often signals are looked for
+// Replicas get this long, and the time that their bytes take at 10 MB/s.
+constexpr uint64_t kReplicasTimeoutMs = 30000;
+constexpr uint64_t kSlowBytesPerMs = 10000;
 
 Progress::Shown shown(const PutOptions& options) {
   return options.no_progress ? Progress::Shown::kNever : Progress::Shown::kAuto;
@@ -54,34 +58,50 @@ uint64_t size_bytes_max(const Session& session) {
   return static_cast<uint64_t>(pages) * static_cast<uint64_t>(page_bytes) / 2;
 }
 
-// obj_create(), which a signal ends: room may never come. After a failure the session may still
-// hold `object` and `buffer`.
-Outcome<void> create(const Session& session, const ObjectName& object, uint64_t data_bytes,
-                     uint64_t metadata_bytes, int32_t timeout_ms, obj_buffer& buffer) {
+int32_t default_timeout_ms(const PutOptions& options, uint64_t size_bytes) {
+  if (options.replicas <= 1) return kTimeoutMs;
+  const uint64_t copy_ms = size_bytes / kSlowBytesPerMs * (options.replicas - 1);
+  return static_cast<int32_t>(std::min<uint64_t>(kReplicasTimeoutMs + copy_ms, INT32_MAX));
+}
+
+// It borrows the text of `options`.
+obj_put_options library_options(const PutOptions& options) {
+  obj_put_options how = OBJ_PUT_OPTIONS_INIT;
+  how.flags = (options.keep ? OBJ_PUT_KEEP : 0) | (options.cache ? OBJ_PUT_CACHE : 0) |
+              (options.exclusive ? OBJ_PUT_EXCLUSIVE : 0);
+  how.replicas = options.replicas;
+  how.ttl_ms = options.ttl_ms;
+  if (!options.name.empty()) how.name = options.name.c_str();
+  if (!options.scope.empty()) how.scope = options.scope.c_str();
+  return how;
+}
+
+// Runs the request that `begin` starts. A signal ends the wait: room may never come, and other
+// nodes may never answer. After a failure the session may still hold the request's arguments.
+template <class Begin>
+Outcome<void> await(const Session& session, const ObjectName& object, int32_t timeout_ms,
+                    Begin begin) {
   const std::string what = "put " + object.spelling;
   const auto patience = patience_for(timeout_ms);
   const auto start = Clock::now();
   obj_request* request = nullptr;
-  int status = obj_create_async(session.get(), &object.id, data_bytes, metadata_bytes, timeout_ms,
-                                &buffer, &request);
+  int status = begin(&request);
   while (request != nullptr) {
+    status = obj_wait_all(session.get(), &request, 1, kTickMs, nullptr);
+    if (request == nullptr) break;
     if (Interruption::noted()) return interrupted(what);
     if (patience && Clock::now() - start > *patience) return unanswered(what);
-    status = obj_wait_all(session.get(), &request, 1, kTickMs, nullptr);
   }
   if (status != OBJ_OK) return library_failure(status, what);
   return {};
 }
 
 // Until it is sealed nobody sees the object; after any failure the session's end aborts it.
-Outcome<void> fill(const Session& session, const ObjectName& object, Input& input,
-                   const std::string& metadata, const PutOptions& options, obj_buffer& buffer) {
+Outcome<void> fill(Input& input, const std::string& metadata, const PutOptions& options,
+                   obj_buffer& buffer) {
   if (!metadata.empty()) std::memcpy(buffer.metadata, metadata.data(), metadata.size());
   Progress progress(input.label(), input.size_bytes(), shown(options));
-  OBJCTL_DO(input.copy_to({static_cast<std::byte*>(buffer.data), input.size_bytes()}, progress));
-  const int status = obj_seal(session.get(), &buffer);
-  if (status != OBJ_OK) return library_failure(status, "put " + object.spelling);
-  return {};
+  return input.copy_to({static_cast<std::byte*>(buffer.data), input.size_bytes()}, progress);
 }
 
 ObjectName random_name() {
@@ -104,9 +124,19 @@ Outcome<int> run(const PutOptions& options, const GlobalOptions& global) {
   if (!input.has_size()) OBJCTL_DO(input.measure(size_bytes_max(session), shown(options)));
 
   const auto start = Clock::now();
-  OBJCTL_DO(create(session, object, input.size_bytes(), metadata.size(),
-                   global.timeout_ms.value_or(kTimeoutMs), buffer));
-  OBJCTL_DO(fill(session, object, input, metadata, options, buffer));
+  const int32_t timeout_ms =
+      global.timeout_ms.value_or(default_timeout_ms(options, input.size_bytes()));
+  const auto create = [&](obj_request** request) {
+    const obj_put_options how = library_options(options);
+    return obj_create_with_async(session.get(), &object.id, input.size_bytes(), metadata.size(),
+                                 timeout_ms, &how, &buffer, request);
+  };
+  const auto seal = [&](obj_request** request) {
+    return obj_seal_async(session.get(), &buffer, request);
+  };
+  OBJCTL_DO(await(session, object, timeout_ms, create));
+  OBJCTL_DO(fill(input, metadata, options, buffer));
+  OBJCTL_DO(await(session, object, timeout_ms, seal));
   const std::chrono::duration<double> took = Clock::now() - start;
   const std::string id = id_text(object.id);
   std::signal(SIGPIPE, SIG_IGN);  // who reads the id may be gone: print() fails then

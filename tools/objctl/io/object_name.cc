@@ -26,6 +26,11 @@ ObjectName object_named(std::string_view name) {
   return named;
 }
 
+std::string_view name_in(const ObjectName& object) {
+  const std::string_view text = object.spelling;
+  return text.starts_with(kNamePrefix) ? text.substr(kNamePrefix.size()) : std::string_view();
+}
+
 std::string id_text(const obj_id& id) {
   char text[2 * OBJ_ID_BYTES + 1];
   obj_id_to_hex(&id, text);

@@ -21,6 +21,9 @@ std::optional<ObjectName> object_name_from(std::string_view text);
 // The object called `name` by obj_id_from_name().  REQUIRES: not empty.
 ObjectName object_named(std::string_view name);
 
+// The NAME of name:NAME; empty if the object was written as hex digits.
+std::string_view name_in(const ObjectName& object);
+
 // 32 lower-case hex digits.
 std::string id_text(const obj_id& id);
 

@@ -1,0 +1,24 @@
+// SPDX-License-Identifier: Apache-2.0
+// client/api/put_options.hh -- checks a struct obj_put_options, and encodes it for the daemon.
+#pragma once
+
+#include <obj/obj.h>
+
+#include <cstdint>
+
+#include "base/byte_codec.hh"
+#include "base/object_id.hh"
+#include "client/last_error.hh"
+
+namespace obj::client {
+
+struct EncodedOptions {
+  ObjectId id;
+  ByteWriter block{};  // what goes into the options block; empty for a plain put
+  uint16_t attributes_bytes = 0;
+};
+
+// Both may be null; without `given_id` the id is that of the name. OBJ_EINVAL.
+OrStatus<EncodedOptions> encode_options(const obj_put_options* options, const obj_id* given_id);
+
+}  // namespace obj::client
