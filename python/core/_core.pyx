@@ -11,6 +11,7 @@ from cpython.buffer cimport PyBuffer_FillInfo, PyBuffer_IsContiguous
 from cpython.bytes cimport PyBytes_FromStringAndSize
 from cpython.exc cimport PyErr_CheckSignals, PyErr_Clear
 from cpython.mem cimport PyMem_Free
+from cpython.number cimport PyNumber_Index
 from cpython.ref cimport Py_INCREF, PyObject
 from libc.math cimport ceil, isnan
 from libc.stdint cimport INT32_MAX, int32_t, int64_t, uint8_t, uint64_t, uintptr_t
@@ -30,6 +31,7 @@ cdef extern from "Python.h":
 version = obj_version().decode()
 
 include "arguments.pxi"
+include "put_options.pxi"
 include "session.pxi"
 include "pin.pxi"
 include "memory.pxi"

@@ -59,16 +59,16 @@ cdef class Client:
         self.closed = True
         self.current = None
 
-    def _put(self, key, parts, bytes metadata not None, timeout):
+    def _put(self, key, parts, bytes metadata not None, timeout, PutOptions options not None):
         """Stores the concatenation of `parts`."""
         cdef list views = [contiguous(part) for part in parts]
         if len(views) == 1:
-            self.put_one(key, views[0], metadata, to_ms(timeout))
+            self.put_one(key, views[0], metadata, to_ms(timeout), options)
         else:
-            self.put_several(key, views, metadata, to_ms(timeout))
+            self.put_several(key, views, metadata, to_ms(timeout), options)
 
-    def _create(self, key, uint64_t size, timeout):
-        cdef Reservation reservation = self.reserve(key, size, b"", to_ms(timeout))
+    def _create(self, key, uint64_t size, timeout, PutOptions options not None):
+        cdef Reservation reservation = self.reserve(key, size, b"", to_ms(timeout), options)
         cdef Memory memory = Memory.__new__(Memory)
         memory.map(<char*>reservation.buffer.data, size)
         reservation.memory = memory
@@ -187,26 +187,28 @@ cdef class Client:
             obj_test(session.client, &request.handle, &done, &status)
         return status if done else self.finish(session, request, timeout_ms)
 
-    cdef int put_one(self, key, view, bytes metadata, int32_t timeout_ms) except -1:
+    cdef int put_one(self, key, view, bytes metadata, int32_t timeout_ms,
+                     PutOptions options) except -1:
         cdef obj_id value
         to_id(key, &value)
         cdef Session session = self.session()
         cdef Request request = Request.__new__(Request)
         cdef Py_buffer* data = PyMemoryView_GET_BUFFER(view)
         request.borrowed = (view, metadata)
-        cdef int status = obj_put_async(session.client, &value, data.buf, data.len,
-                                        <const char*>metadata, len(metadata), timeout_ms,
-                                        &request.handle)
+        cdef int status = obj_put_with_async(session.client, &value, data.buf, data.len,
+                                             <const char*>metadata, len(metadata), timeout_ms,
+                                             &options.value, &request.handle)
         if status == OBJ_OK:
             status = self.finish(session, request, timeout_ms)
         if status != OBJ_OK:
             raise failure(status, key)
         return 0
 
-    cdef int put_several(self, key, list views, bytes metadata, int32_t timeout_ms) except -1:
+    cdef int put_several(self, key, list views, bytes metadata, int32_t timeout_ms,
+                         PutOptions options) except -1:
         cdef Py_buffer* part
         cdef uint64_t size = sum([view.nbytes for view in views])
-        cdef Reservation reservation = self.reserve(key, size, metadata, timeout_ms)
+        cdef Reservation reservation = self.reserve(key, size, metadata, timeout_ms, options)
         cdef char* target = <char*>reservation.buffer.data
         with nogil:
             populate(target, size)
@@ -221,14 +223,16 @@ cdef class Client:
         reservation.seal()
         return 0
 
-    cdef Reservation reserve(self, key, uint64_t size, bytes metadata, int32_t timeout_ms):
+    cdef Reservation reserve(self, key, uint64_t size, bytes metadata, int32_t timeout_ms,
+                             PutOptions options):
         cdef obj_id value
         to_id(key, &value)
         cdef Session session = self.session()
         cdef Request request = Request.__new__(Request)
         cdef Reservation reservation = Reservation.__new__(Reservation)
-        cdef int status = obj_create_async(session.client, &value, size, len(metadata), timeout_ms,
-                                           &request.buffer, &request.handle)
+        cdef int status = obj_create_with_async(session.client, &value, size, len(metadata),
+                                                timeout_ms, &options.value, &request.buffer,
+                                                &request.handle)
         if status == OBJ_OK:
             status = self.finish(session, request, timeout_ms)
         if status != OBJ_OK:
@@ -236,6 +240,9 @@ cdef class Client:
         reservation.session = session
         reservation.buffer = request.buffer
         reservation.key = key
+        if options.needs_other_nodes():
+            reservation.waiter = self
+            reservation.timeout_ms = timeout_ms
         memcpy(reservation.buffer.metadata, <const char*>metadata, len(metadata))
         return reservation
 

@@ -7,6 +7,11 @@ cdef extern from "obj/obj.h" nogil:
         OBJ_ID_BYTES
         OBJ_FOREVER
         OBJ_READ_ONLY
+        OBJ_NAME_BYTES_MAX
+        OBJ_REPLICAS_MAX
+        OBJ_PUT_KEEP
+        OBJ_PUT_CACHE
+        OBJ_PUT_EXCLUSIVE
         OBJ_OK
         OBJ_ENOTFOUND
         OBJ_ETIMEOUT
@@ -36,6 +41,15 @@ cdef extern from "obj/obj.h" nogil:
 
     const obj_open_options default_open_options "(struct obj_open_options)OBJ_OPEN_OPTIONS_INIT"
 
+    struct obj_put_options:
+        uint32_t flags
+        uint32_t replicas
+        uint64_t ttl_ms
+        const char* name
+        const char* scope
+
+    const obj_put_options default_put_options "(struct obj_put_options)OBJ_PUT_OPTIONS_INIT"
+
     const char* obj_last_error()
     const char* obj_version()
     void obj_id_random(obj_id*)
@@ -52,10 +66,11 @@ cdef extern from "obj/obj.h" nogil:
     int obj_wait(obj_client*, const obj_id*, size_t, size_t, int32_t, uint8_t*, size_t*)
     int obj_prefetch(obj_client*, const obj_id*, size_t, int32_t)
 
-    int obj_put_async(obj_client*, const obj_id*, const void*, uint64_t, const void*, uint64_t,
-                      int32_t, obj_request**)
-    int obj_create_async(obj_client*, const obj_id*, uint64_t, uint64_t, int32_t, obj_buffer*,
-                         obj_request**)
+    int obj_put_with_async(obj_client*, const obj_id*, const void*, uint64_t, const void*, uint64_t,
+                           int32_t, const obj_put_options*, obj_request**)
+    int obj_create_with_async(obj_client*, const obj_id*, uint64_t, uint64_t, int32_t,
+                              const obj_put_options*, obj_buffer*, obj_request**)
+    int obj_seal_async(obj_client*, obj_buffer*, obj_request**)
     int obj_get_async(obj_client*, const obj_id*, int32_t, obj_view*, obj_request**)
     int obj_delete_async(obj_client*, const obj_id*, obj_request**)
     int obj_test(obj_client*, obj_request**, int*, int*)

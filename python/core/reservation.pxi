@@ -12,6 +12,8 @@ cdef class Reservation:
     cdef obj_buffer buffer
     cdef Memory memory  # None if Python code has no access to the bytes
     cdef object key
+    cdef Client waiter  # None unless the seal waits for other nodes
+    cdef int32_t timeout_ms
 
     def __dealloc__(self):
         self.give_back()
@@ -30,8 +32,7 @@ cdef class Reservation:
         except BaseException:
             self.session = session
             raise
-        with nogil:
-            status = obj_seal(session.client, &self.buffer)
+        status = self.run_seal(session)
         if status == OBJ_OK:
             return
         error = failure(status, self.key)
@@ -48,6 +49,21 @@ cdef class Reservation:
         if self.memory is not None:
             self.memory.detach()
         self.session = None
+
+    cdef int run_seal(self, Session session) except 1:
+        """Seals in a way that Ctrl-C can interrupt, if the seal may take long."""
+        cdef int status
+        cdef Request request
+        if self.waiter is None:
+            with nogil:
+                status = obj_seal(session.client, &self.buffer)
+            return status
+        request = Request.__new__(Request)
+        with nogil:
+            status = obj_seal_async(session.client, &self.buffer, &request.handle)
+        if status != OBJ_OK:
+            return status
+        return self.waiter.finish(session, request, self.timeout_ms)
 
     cdef int check_open(self) except -1:
         if self.session is None:

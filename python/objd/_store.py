@@ -8,7 +8,7 @@ from types import EllipsisType
 from typing import Any, TypeVar, cast
 
 from objd import _batches, _encoding, _fork
-from objd._core import Client, Id, Pin
+from objd._core import Client, Id, Pin, PutOptions
 from objd._daemon import PrivateDaemon
 from objd._draft import Draft
 from objd._errors import TooLargeError
@@ -38,24 +38,35 @@ class Store(Client):
         """The path of the daemon's socket; None if libobj's default path is used."""
         return self._socket
 
-    def put(self, key: Key, value: object, *, timeout: float | None = 10.0) -> None:
-        """Stores a copy of `value`, waiting up to `timeout` for room.
+    def put(self, key: Key, value: object, *, timeout: float | None = 10.0,
+            keep: bool | None = None, cache: bool = False, scope: str | None = None,
+            ttl: float | None = None, exclusive: bool = False, replicas: int = 1) -> None:
+        """Stores a copy of `value`, waiting up to `timeout` for room and for other nodes.
 
         bytes, bytearray, str and memoryview are stored as they are. Anything else is pickled with
         protocol 5, with its arrays out of band. Raises ExistsError if the key is taken, and
         MemoryError if there is no room.
-        """
-        parts, metadata = _encoding.encode(Id.from_name(key), value)
-        self._put(key, parts, metadata, timeout)
 
-    def create(self, key: Key, size: int, *, timeout: float | None = 10.0) -> Draft:
-        """Reserves an object of `size` bytes, to be filled in place. Raises as put() does."""
+        The object is kept until it is deleted, its `scope` ends or `ttl` seconds have passed. With
+        keep=False, a full node without storage may drop it; with cache=True, any full node may. Of
+        several `exclusive` puts of a key in the cluster, one succeeds. The call returns when
+        `replicas` nodes hold the object.
+        """
+        options = PutOptions(key, keep, cache, scope, ttl, exclusive, replicas)
+        parts, metadata = _encoding.encode(Id.from_name(key), value)
+        self._put(key, parts, metadata, timeout, options)
+
+    def create(self, key: Key, size: int, *, timeout: float | None = 10.0,
+               keep: bool | None = None, cache: bool = False, scope: str | None = None,
+               ttl: float | None = None, exclusive: bool = False, replicas: int = 1) -> Draft:
+        """Reserves an object of `size` bytes, to be filled in place. The rest is as for put()."""
+        options = PutOptions(key, keep, cache, scope, ttl, exclusive, replicas)
         size = operator.index(size)
         if size < 0:
             raise ValueError(f"the size is negative: {size}")
         if size >= 1 << 63:
             raise TooLargeError(f"{size} bytes can never fit", key)
-        draft = Draft(self._create(key, size, timeout))
+        draft = Draft(self._create(key, size, timeout, options))
         self._drafts.add(weakref.ref(draft, self._drafts.discard))
         self._check_open()  # another thread may have closed the store meanwhile
         return draft

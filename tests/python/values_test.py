@@ -11,6 +11,8 @@ import objd
 import support
 from support import MIB, objctl
 
+NO_OPTIONS = objd._core.PutOptions(objd.Id.random(), False, False, None, None, False, 1)
+
 
 @pytest.fixture(scope="module")
 def store():
@@ -114,14 +116,14 @@ def test_a_foreign_object_that_looks_like_ours_is_a_memoryview(store):
     store.put("original", Explosive())
     original = store.get_buffer("original")
     objctl(store, "put", "--name", "same data", "-", input=bytes(original))
-    store._put("same data and metadata", [original], original.obj.metadata(1000), 1)
+    store._put("same data and metadata", [original], original.obj.metadata(1000), 1, NO_OPTIONS)
     for got in store.get_many(["same data", "same data and metadata"]):
         assert type(got) is memoryview and got == original
 
 
 def test_an_unknown_format_is_named(store):
     header = b"\x93objdpy\0" + bytes(objd.Id.from_name("newer")) + b"\x63" + bytes(7)
-    store._put("newer", [b"x"], header, 1)
+    store._put("newer", [b"x"], header, 1, NO_OPTIONS)
     with pytest.raises(pickle.UnpicklingError, match="upgrade"):
         store.get("newer")
 

@@ -1,0 +1,60 @@
+# SPDX-License-Identifier: Apache-2.0
+# python/core/put_options.pxi -- turns the keywords of put() and create() into obj_put_options.
+
+TTL_SECONDS_MAX = 100 * 365 * 86400
+
+
+cdef bytes to_c_text(text, str what):
+    if not isinstance(text, str):
+        raise TypeError(f"{what} is a str, not {type(text).__name__}")
+    if "\0" in text:
+        raise ValueError(f"{text!r} cannot be {what}: it contains a NUL character")
+    return str.encode(text, "utf-8", "surrogateescape")
+
+
+@cython.final
+@cython.no_gc
+cdef class PutOptions:
+    cdef obj_put_options value  # borrows the two texts
+    cdef bytes name
+    cdef bytes scope
+
+    def __cinit__(self, key, keep, bint cache, scope, ttl, bint exclusive, replicas):
+        self.value = default_put_options
+        self.set_retention(not cache if keep is None else keep, cache, replicas)
+        if exclusive:
+            self.value.flags |= OBJ_PUT_EXCLUSIVE
+        if ttl is not None:
+            if not 0 < ttl <= TTL_SECONDS_MAX:
+                raise ValueError(f"ttl is {ttl}: pass seconds above 0 and up to 100 years, or None")
+            self.value.ttl_ms = <uint64_t>ceil(ttl * 1000)
+        if scope is not None:
+            self.scope = to_c_text(scope, "the name of a scope")
+            self.value.scope = self.scope
+        if isinstance(key, str):
+            self.set_name(key)
+
+    cdef int set_retention(self, bint keep, bint cache, replicas) except -1:
+        replicas = PyNumber_Index(replicas)
+        if not 1 <= replicas <= OBJ_REPLICAS_MAX:
+            raise ValueError(f"replicas is {replicas}, not from 1 to {OBJ_REPLICAS_MAX}")
+        if replicas > 1 and not keep:
+            raise ValueError("replicas are kept, which excludes keep=False and cache=True")
+        self.value.replicas = replicas
+        if keep:
+            self.value.flags |= OBJ_PUT_KEEP
+        if cache:
+            self.value.flags |= OBJ_PUT_CACHE
+        return 0
+
+    cdef int set_name(self, key) except -1:
+        self.name = to_c_text(key, "a name")
+        if len(self.name) > OBJ_NAME_BYTES_MAX:
+            raise ValueError(f"the name has {len(self.name)} bytes, and at most "
+                             f"{OBJ_NAME_BYTES_MAX} are stored: shorten it, or pass "
+                             "objd.Id.from_name(name) to store the object without its name")
+        self.value.name = self.name
+        return 0
+
+    cdef bint needs_other_nodes(self):
+        return self.value.replicas > 1 or (self.value.flags & OBJ_PUT_EXCLUSIVE) != 0
