@@ -325,10 +325,11 @@ void Node::drain_storage(const std::function<bool()>& may_drain) {
 }
 
 // What is on its way to storage comes there: the tier ends its writes before it closes.
-Holding Node::held_by_memory_alone() const {
+Node::Unstored Node::held_by_memory_alone() const {
   constexpr size_t kChunk = 256;
   std::vector<Placement> chunk(kChunk);
   Holding held;
+  uint64_t kept = 0;
   uint32_t cursor = 0;
   while (const size_t found = core_.store().list_sealed(cursor, chunk)) {
     for (const Placement& each : std::span(chunk).first(found)) {
@@ -336,14 +337,22 @@ Holding Node::held_by_memory_alone() const {
       if (is_stored || each.role == CopyRole::kSecondary) continue;
       held.objects++;
       held.bytes += extent_bytes(each);
+      const auto sight = core_.store().look(each.ref);
+      if (sight && sight->is_kept && !sight->is_being_spilled) kept++;
     }
   }
   const Holding& being_spilled = core_.store().ledger().being_spilled;
-  return {held.objects - being_spilled.objects, held.bytes - being_spilled.bytes};
+  return {{held.objects - being_spilled.objects, held.bytes - being_spilled.bytes}, kept};
 }
 
 void Node::tell_losses() const {
-  const Holding lost = held_by_memory_alone();
+  const auto [lost, kept] = held_by_memory_alone();
+  if (kept > 0) {
+    log::error("kept_objects_lost",
+               {{"objects", kept},
+                {"note", "this node's copies of these kept objects end with this process"},
+                {"mend", "before a stop, run `objctl drain`, or set drain_to_disk = true"}});
+  }
   if (lost.objects == 0) return;
   log::warn("objects_left_in_memory",
             {{"objects", lost.objects},

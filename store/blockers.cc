@@ -57,11 +57,17 @@ void add_unspilled(const Inventory& inventory, std::vector<Blocker>& blockers) {
   if (held.objects > 0) blockers.push_back({Why::kUnspilled, 0, "", held});
 }
 
+void add_kept(const Inventory& inventory, std::vector<Blocker>& blockers) {
+  for (const auto& [scope, held] : inventory.kept_by_scope()) {
+    blockers.push_back({Why::kKept, 0, "", held, scope});
+  }
+}
+
 bool is_before(const Blocker& left, const Blocker& right) {
   // By what follows the bytes only so that the order is the same each time.
   const auto key = [](const Blocker& blocker) {
     return std::tuple(~blocker.held.bytes, blocker.why, blocker.session,
-                      std::string_view(blocker.owner));
+                      std::string_view(blocker.owner), blocker.scope);
   };
   return key(left) < key(right);
 }
@@ -75,6 +81,7 @@ std::vector<Blocker> find_blockers(const Inventory& inventory, const OwnerPins& 
   add_readers(inventory, pins, blockers);
   add_owners(owner_pins, blockers);
   add_unspilled(inventory, blockers);
+  add_kept(inventory, blockers);
   std::ranges::sort(blockers, is_before);
   if (blockers.size() > entries_max) blockers.resize(entries_max);
   return blockers;

@@ -106,7 +106,7 @@ bool Clearing::anywhere(uint64_t size_bytes, Victims& victims) {
 uint64_t Clearing::staying() const {
   const Ledger& ledger = inventory_.ledger();
   uint64_t count = ledger.unsealed.objects + ledger.owner_pinned.objects +
-                   ledger.withdrawn.objects + pins_.slots().size();
+                   ledger.kept_in_place.objects + ledger.withdrawn.objects + pins_.slots().size();
   if (spared_ != nullptr) count += spared_->slots().size();
   if (!spares_only_copies()) return count;
   const Recency& recency = inventory_.recency();
@@ -135,6 +135,7 @@ void Clearing::collect_gaps(uint64_t size_bytes) {
     for (const auto& [session, creator] : inventory_.unsealed().creators())
       add_all(creator.entries);
     add_all(inventory_.owner_pinned());
+    add_all(inventory_.kept());
     add_all(inventory_.withdrawn());
     for (const uint32_t slot : pins_.slots()) add(inventory_.entry(slot));
     if (spared_ != nullptr) {

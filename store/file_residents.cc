@@ -74,7 +74,7 @@ void FileResidents::choose_unsafe(uint64_t size_bytes, size_t count_max,
 std::vector<Placement> FileResidents::list_movable(size_t count_max) {
   // What storage has just goes, unless an owner keeps it here.
   list_unheld([this](const ObjectEntry& entry) {
-    return entry.worth() == Worth::kOnlyCopy ||
+    return entry.is_only_copy() ||
            (entry.safety == Safety::kSpilled && owner_pins_.count(inventory_.slot_of(entry)) == 0);
   });
   slots_.resize(std::min(slots_.size(), count_max));
@@ -87,7 +87,7 @@ std::vector<Placement> FileResidents::list_movable(size_t count_max) {
 bool FileResidents::is_movable(ObjectRef ref) const {
   if (!inventory_.holds(ref)) return false;
   const ObjectEntry& entry = inventory_.entry(ref.slot);
-  return entry.place == Place::kInFile && entry.worth() == Worth::kOnlyCopy;
+  return entry.place == Place::kInFile && entry.is_only_copy();
 }
 
 // The arena loses no only copy for an object that is safe where it is, whatever it does for others.

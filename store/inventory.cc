@@ -2,6 +2,7 @@
 #include "store/inventory.hh"
 
 #include <algorithm>
+#include <utility>
 
 #include "base/check.hh"
 #include "store/shared/pin_cell.hh"
@@ -24,6 +25,14 @@ void take_from(Holding& holding, uint64_t bytes) {
   OBJ_CHECK(holding.bytes >= bytes);
   holding.objects--;
   holding.bytes -= bytes;
+}
+
+// Of arena and table: give_up_cache() walks a list, so it takes at least this part at once.
+constexpr uint32_t kCacheGivenUpShare = 16;
+
+bool is_unspilled_cache(const ObjectEntry& entry) {
+  return entry.retention == Retention::kCache && entry.place == Place::kEvictable &&
+         entry.worth() == Worth::kOnlyCopy;
 }
 
 }  // namespace
@@ -62,14 +71,34 @@ Placement Inventory::placement(uint32_t slot) const {
   return placement;
 }
 
+Safety Inventory::safety_of_only_copy(const ObjectEntry& entry) const {
+  if (has_storage_ || entry.role == CopyRole::kSecondary) return Safety::kOnlyCopy;
+  if (entry.retention == Retention::kKeep) return Safety::kKept;
+  return entry.retention == Retention::kCache ? Safety::kExpendable : Safety::kOnlyCopy;
+}
+
+void Inventory::enter_kept(ObjectEntry& entry) {
+  kept_.push_back(entry);
+  add_to(kept_by_scope_[attributes(slot_of(entry))->scope], entry.size_bytes);
+}
+
+void Inventory::leave_kept(ObjectEntry& entry) {
+  kept_.erase(kept_.iterator_to(entry));
+  const auto held = kept_by_scope_.find(attributes(slot_of(entry))->scope);
+  take_from(held->second, entry.size_bytes);
+  if (held->second.objects == 0) kept_by_scope_.erase(held);
+}
+
 void Inventory::enter(ObjectEntry& entry, Place place) {
   entry.place = place;
+  if (is_unspilled_cache(entry)) unspilled_cache_++;
   const auto add = [&](Holding& account) { add_to(account, entry.size_bytes); };
   for_each_account(ledger_, entry, add);
   switch (place) {
     case Place::kUnsealed: unsealed_.add(entry); return;
     case Place::kEvictable: recency_.add_warmest(entry); return;
     case Place::kOwnerPinned: owner_pinned_.push_back(entry); return;
+    case Place::kKept: enter_kept(entry); return;
     case Place::kWithdrawn: withdrawn_.push_back(entry); return;
     case Place::kInFile: in_file_.push_back(entry); return;
     case Place::kInReserve: in_reserve_.push_back(entry); return;
@@ -77,6 +106,7 @@ void Inventory::enter(ObjectEntry& entry, Place place) {
 }
 
 void Inventory::leave(ObjectEntry& entry) {
+  if (is_unspilled_cache(entry)) unspilled_cache_--;
   const auto take = [&](Holding& account) { take_from(account, entry.size_bytes); };
   for_each_account(ledger_, entry, take);
   switch (entry.place) {
@@ -86,6 +116,7 @@ void Inventory::leave(ObjectEntry& entry) {
       if (Recency::contains(entry)) recency_.remove(entry);
       return;
     case Place::kOwnerPinned: owner_pinned_.erase(owner_pinned_.iterator_to(entry)); return;
+    case Place::kKept: leave_kept(entry); return;
     case Place::kWithdrawn: withdrawn_.erase(withdrawn_.iterator_to(entry)); return;
     case Place::kInFile: in_file_.erase(in_file_.iterator_to(entry)); return;
     case Place::kInReserve: in_reserve_.erase(in_reserve_.iterator_to(entry)); return;
@@ -149,7 +180,8 @@ ObjectRef Inventory::enlist(const CreateSpec& spec, uint32_t slot) {
   OBJ_CHECK(ref.slot == slot);
   entry.creator = spec.creator;
   entry.role = spec.role;
-  entry.safety = spec.safety;
+  entry.retention = spec.attributes->retention;
+  entry.safety = spec.safety == Safety::kOnlyCopy ? safety_of_only_copy(entry) : spec.safety;
   if (slot >= puts_.size()) puts_.resize(slot + 1);
   puts_[slot] = {spec.version, spec.attributes};
   clock_.observe(spec.version);
@@ -169,6 +201,8 @@ void Inventory::take_place_of(uint32_t from, uint32_t slot) {
   OBJ_CHECK(!entry.is_indexed);
   OBJ_CHECK(table_.state(from) == SlotState::kEvicting);
   leave_index(from, entries_[from], Departure::kMoved);
+  entry.retention = entries_[from].retention;
+  entry.safety = safety_of_only_copy(entry);
   table_.link(slot);
   entry.is_indexed = true;
   seal(slot);
@@ -187,7 +221,7 @@ void Inventory::seal(uint32_t slot) {
 }
 
 void Inventory::keep_for_owner(uint32_t slot) {
-  OBJ_CHECK(entries_[slot].place == Place::kEvictable);
+  OBJ_CHECK(entries_[slot].awaits_owner());
   leave(entries_[slot]);
   enter(entries_[slot], Place::kOwnerPinned);
 }
@@ -195,7 +229,7 @@ void Inventory::keep_for_owner(uint32_t slot) {
 void Inventory::release_from_owner(uint32_t slot) {
   OBJ_CHECK(entries_[slot].place == Place::kOwnerPinned);
   leave(entries_[slot]);
-  enter(entries_[slot], Place::kEvictable);
+  enter(entries_[slot], entries_[slot].sealed_place());
 }
 
 void Inventory::unlink(uint32_t slot) {
@@ -227,15 +261,40 @@ void Inventory::set_safety(uint32_t slot, Safety safety) {
 }
 
 void Inventory::promote(uint32_t slot) {
+  OBJ_CHECK(entries_[slot].role == CopyRole::kSecondary);
+  set_role(slot, CopyRole::kPrimary, entries_[slot].retention);
+}
+
+void Inventory::set_role(uint32_t slot, CopyRole role, Retention retention) {
   ObjectEntry& entry = entries_[slot];
-  OBJ_CHECK(entry.is_indexed && entry.role == CopyRole::kSecondary);
   const Place place = entry.place;
-  OBJ_CHECK(place != Place::kUnsealed && place != Place::kWithdrawn);
+  OBJ_CHECK(entry.is_indexed && place != Place::kUnsealed && place != Place::kWithdrawn);
+  const bool has_record = entry.role == CopyRole::kPrimary && !entry.is_only_copy();
+  OBJ_CHECK(!has_record || role == CopyRole::kPrimary);
   leave(entry);
-  entry.role = CopyRole::kPrimary;
-  entry.safety = Safety::kOnlyCopy;
-  enter(entry, place);
+  const bool is_new_role = entry.role != role;
+  entry.role = role;
+  entry.retention = retention;
+  if (!has_record) entry.safety = safety_of_only_copy(entry);
+  enter(entry, place == Place::kOwnerPinned ? place : entry.sealed_place());
+  if (!is_new_role) return;
   for (StoreListener* const listener : listeners_) listener->on_role_changed(placement(slot));
+}
+
+bool Inventory::give_up_cache(uint64_t size_bytes) {
+  const uint64_t bytes_max = std::max(size_bytes, ledger_.capacity_bytes / kCacheGivenUpShare);
+  const uint64_t objects_min = std::max(table_.slot_count() / kCacheGivenUpShare, 1u);
+  Holding given;
+  ObjectEntry* next = recency_.coldest(Worth::kOnlyCopy);
+  while (next != nullptr && unspilled_cache_ > 0 && given.bytes < bytes_max &&
+         (given.bytes < size_bytes || given.objects < objects_min)) {
+    ObjectEntry& entry = *next;
+    next = recency_.next_warmer(entry);
+    if (entry.retention != Retention::kCache) continue;
+    set_safety(slot_of(entry), Safety::kExpendable);
+    add_to(given, entry.size_bytes);
+  }
+  return given.objects > 0;
 }
 
 void Inventory::expect_reader(uint32_t slot) {
@@ -274,7 +333,7 @@ void Inventory::withdraw(uint32_t slot) {
 
 void Inventory::begin_eviction(ObjectEntry& entry) {
   OBJ_CHECK(entry.place == entry.sealed_place());
-  if (!entry.is_apart()) recency_.remove(entry);
+  if (entry.place == Place::kEvictable) recency_.remove(entry);
   table_.begin_eviction(slot_of(entry));
 }
 
@@ -282,7 +341,7 @@ void Inventory::give_back(uint32_t slot) {
   OBJ_CHECK(entries_[slot].is_indexed);
   table_.cancel_eviction(slot);
   if (entries_[slot].is_unread) forget_reader(entries_[slot]);
-  if (!entries_[slot].is_apart()) recency_.add_warmest(entries_[slot]);
+  if (entries_[slot].place == Place::kEvictable) recency_.add_warmest(entries_[slot]);
 }
 
 // Not of the arena's, which merges what comes back together.
@@ -374,6 +433,7 @@ void Inventory::check_entry(uint32_t slot) const {
     case Place::kUnsealed: OBJ_CHECK(state == SlotState::kCreating); return;
     case Place::kEvictable:
     case Place::kOwnerPinned:
+    case Place::kKept:
     case Place::kInFile:
     case Place::kInReserve:
       OBJ_CHECK(entry.place == entry.sealed_place() || entry.place == Place::kOwnerPinned);
@@ -406,7 +466,8 @@ void Inventory::check_lists() const {
     evictable_bytes += worth_bytes;
   }
   OBJ_CHECK(unread_bytes == unread_bytes_);
-  OBJ_CHECK(evictable_bytes + ledger_.owner_pinned.bytes == ledger_.sealed.bytes);
+  OBJ_CHECK(evictable_bytes + ledger_.owner_pinned.bytes + ledger_.kept_in_place.bytes ==
+            ledger_.sealed.bytes);
   size_t withdrawn = 0;
   for (const ObjectEntry& entry : withdrawn_) {
     OBJ_CHECK(entry.place == Place::kWithdrawn);
@@ -415,6 +476,13 @@ void Inventory::check_lists() const {
   OBJ_CHECK(withdrawn == ledger_.withdrawn.objects);
   OBJ_CHECK(owner_pinned_.size() == ledger_.owner_pinned.objects);
   for (const ObjectEntry& entry : owner_pinned_) OBJ_CHECK(entry.place == Place::kOwnerPinned);
+  OBJ_CHECK(kept_.size() == ledger_.kept_in_place.objects);
+  uint64_t kept_bytes = 0;
+  for (const auto& [scope, held] : kept_by_scope_) kept_bytes += held.bytes;
+  OBJ_CHECK(kept_bytes == ledger_.kept_in_place.bytes);
+  OBJ_CHECK(std::cmp_equal(
+      unspilled_cache_,
+      std::ranges::count_if(recency_.entries(Worth::kOnlyCopy), is_unspilled_cache)));
   Holding unsealed;
   for (const auto& [session, creator] : unsealed_.creators()) {
     OBJ_CHECK(creator.entries.size() == creator.held.objects);

@@ -5,6 +5,7 @@
 
 #include <cstdint>
 #include <deque>
+#include <map>
 #include <optional>
 #include <span>
 #include <vector>
@@ -30,6 +31,8 @@ void for_each_account(Ledger& ledger, const ObjectEntry& entry, Change change) {
   if (entry.place == Place::kWithdrawn) return change(ledger.withdrawn);
   change(ledger.sealed);
   if (entry.place == Place::kOwnerPinned) change(ledger.owner_pinned);
+  if (entry.is_kept()) change(ledger.kept);
+  if (entry.place == Place::kKept) change(ledger.kept_in_place);
   if (entry.role == CopyRole::kSecondary) return change(ledger.secondary);
   if (entry.safety == Safety::kBeingSpilled) change(ledger.being_spilled);
   if (entry.safety == Safety::kSpilled) change(ledger.spilled);
@@ -56,6 +59,9 @@ class Inventory {
   Unsealed& unsealed() { return unsealed_; }
   const PlaceList& withdrawn() const { return withdrawn_; }
   const PlaceList& owner_pinned() const { return owner_pinned_; }
+  const PlaceList& kept() const { return kept_; }
+  // The same objects, summed up.
+  const std::map<ScopeId, Holding>& kept_by_scope() const { return kept_by_scope_; }
   // The sealed objects in the fallback file, the oldest first.
   PlaceList& in_file() { return in_file_; }
   // Those in the reserve, the oldest first.
@@ -73,13 +79,23 @@ class Inventory {
   void keep_only_copies(bool keep) { keeps_only_copies_ = keep; }
   // Whether this one may leave memory, did nobody hold it. REQUIRES: it is evictable.
   bool may_go(const ObjectEntry& entry) const {
+    if (entry.safety == Safety::kKept) return false;
     return !keeps_only_copies_ || entry.worth() == Worth::kClean;
   }
+  // From now on kept and cache objects are ordinary only copies, which storage takes.
+  // REQUIRES: there are none yet.
+  void expect_storage() { has_storage_ = true; }
+  // Makes the coldest cache objects that wait for storage expendable: at least `size_bytes` of
+  // them, if there are so many. False: there are none.
+  bool give_up_cache(uint64_t size_bytes);
   // Sealed and in the index: what is known of its bytes elsewhere. It becomes the warmest; or, if
   // it was spilled because it was in the way, the coldest, so that it is found to be gone first.
   void set_safety(uint32_t slot, Safety safety);
   // The same of a secondary copy, which is a primary from now on: nobody else has one.
   void promote(uint32_t slot);
+  // Sealed and in the index. An only copy takes the safety that suits its new role and retention;
+  // another primary must stay one.
+  void set_role(uint32_t slot, CopyRole role, Retention retention);
 
   // REQUIRES: the slot is not Free.
   ObjectEntry& entry(uint32_t slot) { return entries_[slot]; }
@@ -133,7 +149,7 @@ class Inventory {
   void show_ready(uint32_t slot, uint64_t ready_bytes) { table_.show_ready(slot, ready_bytes); }
   // Unsealed and in the index -> evictable, the warmest; or kInFile or kInReserve, the youngest.
   void seal(uint32_t slot);
-  void keep_for_owner(uint32_t slot);      // evictable -> owner pinned
+  void keep_for_owner(uint32_t slot);      // evictable or kept -> owner pinned
   void release_from_owner(uint32_t slot);  // and back, as the warmest
 
   // Takes it out of the index; nobody finds it any more.
@@ -179,6 +195,9 @@ class Inventory {
     return {entry.offset - arena_bytes(), entry.size_bytes};
   }
   void give_back_room(const ObjectEntry& entry);
+  Safety safety_of_only_copy(const ObjectEntry& entry) const;
+  void enter_kept(ObjectEntry& entry);
+  void leave_kept(ObjectEntry& entry);
   void enter(ObjectEntry& entry, Place place);
   void leave(ObjectEntry& entry);
   void check_entry(uint32_t slot) const;
@@ -195,12 +214,16 @@ class Inventory {
   Recency recency_;
   Unsealed unsealed_;
   PlaceList owner_pinned_;
+  PlaceList kept_;
+  std::map<ScopeId, Holding> kept_by_scope_;
   PlaceList withdrawn_;
   PlaceList in_file_;
   PlaceList in_reserve_;
   Ledger ledger_;
   std::vector<StoreListener*> listeners_;
   bool keeps_only_copies_ = false;
+  bool has_storage_ = false;
+  uint64_t unspilled_cache_ = 0;  // objects that give_up_cache() could take
   uint64_t unread_bytes_ = 0;
   std::vector<Extent*> freed_;  // scratch of discard()
 };

@@ -24,6 +24,8 @@ struct Ledger {
   Holding unsealed;       // being created
   Holding sealed;         // in the index, readable; includes owner_pinned
   Holding owner_pinned;   // the part of `sealed` that named owners keep
+  Holding kept;           // the part of `sealed` that is never dropped; storage may take it
+  Holding kept_in_place;  // the part of `kept` that has no storage to go to, less owner_pinned
   Holding secondary;      // the part of `sealed` that was pulled from other nodes
   Holding being_spilled;  // the part of `sealed` that is on its way to storage
   Holding spilled;        // the part of `sealed` that is safe in a spill record too
@@ -53,11 +55,13 @@ struct Blocker {
     kSpilling,     // being written to storage
     kRestoring,    // being read back from storage
     kUnspilled,    // the only copies, which storage does not take
+    kKept,         // kept objects on a node without storage
   };
   Why why;
   SessionId session = 0;  // whose it is; 0 if an owner's
   std::string owner;      // kOwnerPinned
   Holding held;
+  ScopeId scope = kNoScope;  // kKept
 
   friend bool operator==(const Blocker&, const Blocker&) = default;
 };

@@ -20,6 +20,7 @@ enum class Place : uint8_t {
   kWithdrawn,    // the withdrawn list of Inventory: not in the index, but a reader may look at it
   kInFile,       // the list of sealed objects in the fallback file, in the index
   kInReserve,    // the list of sealed objects in the reserve, in the index
+  kKept,         // the kept list of Inventory: in the arena, with Safety::kKept and no owner pin
 };
 
 // It is the extent that it has in the arena, so that an address leads to its object. One in the
@@ -27,7 +28,8 @@ enum class Place : uint8_t {
 // reserve are in the reserve, too.
 struct ObjectEntry : Extent {
   Place place = Place::kUnsealed;
-  CopyRole role = CopyRole::kPrimary;  // a secondary may become a primary
+  CopyRole role : 2 = CopyRole::kPrimary;         // a secondary may become a primary
+  Retention retention : 2 = Retention::kDefault;  // that of its put, unless keep() raised it
   // In one byte, so that the whole fits a cache line.
   Safety safety : 3 = Safety::kOnlyCopy;
   bool is_in_the_way : 1 = false;  // to be spilled so that a large object fits
@@ -40,12 +42,21 @@ struct ObjectEntry : Extent {
   uint64_t used_at = 0;  // how warm it is: see Recency
 
   Worth worth() const { return worth_of(role, safety); }
+  bool is_kept() const { return role == CopyRole::kPrimary && retention == Retention::kKeep; }
+  // Its bytes are nowhere else, and not on their way to storage.
+  bool is_only_copy() const {
+    return role == CopyRole::kPrimary && safety != Safety::kBeingSpilled &&
+           safety != Safety::kSpilled;
+  }
+  // The first owner pin moves it to kOwnerPinned.
+  bool awaits_owner() const { return place == Place::kEvictable || place == Place::kKept; }
   // Whether the part of the arena that is everybody's has nothing of it.
   bool is_apart() const { return is_in_file || is_in_reserve; }
   // Its place once it is sealed.
   Place sealed_place() const {
     if (is_in_file) return Place::kInFile;
-    return is_in_reserve ? Place::kInReserve : Place::kEvictable;
+    if (is_in_reserve) return Place::kInReserve;
+    return safety == Safety::kKept ? Place::kKept : Place::kEvictable;
   }
 };
 static_assert(sizeof(ObjectEntry) == 64);  // a cache line

@@ -30,16 +30,24 @@ inline constexpr SessionId kSpillSession = UINT32_MAX - 2;
 inline constexpr SessionId kClientSessionMax = UINT32_MAX - 3;
 
 // Whether the bytes of a primary are anywhere but in memory. Secondary copies have no use for it.
-enum class Safety : uint8_t { kOnlyCopy, kBeingSpilled, kSpilled };
+enum class Safety : uint8_t {
+  kOnlyCopy,
+  kBeingSpilled,
+  kSpilled,
+  // Only copies that storage will not take. The store chooses these two itself.
+  kKept,        // it must stay
+  kExpendable,  // a cache object: it may go
+};
 
 // What losing an object from memory costs, and so in which order objects leave it: nothing, since
-// another node or a spill record has it (kClean); or the object (kOnlyCopy), which is why it is
-// being spilled first where there is storage (kBeingSpilled).
+// another node or a spill record has it, or it is expendable (kClean); or the object (kOnlyCopy),
+// which is why it is being spilled first where there is storage (kBeingSpilled).
 enum class Worth : uint8_t { kClean, kOnlyCopy, kBeingSpilled };
 inline constexpr size_t kWorths = 3;
 constexpr Worth worth_of(CopyRole role, Safety safety) {
   if (role == CopyRole::kSecondary || safety == Safety::kSpilled) return Worth::kClean;
-  return safety == Safety::kOnlyCopy ? Worth::kOnlyCopy : Worth::kBeingSpilled;
+  if (safety == Safety::kExpendable) return Worth::kClean;
+  return safety == Safety::kBeingSpilled ? Worth::kBeingSpilled : Worth::kOnlyCopy;
 }
 
 // Where an object lies in the arena.

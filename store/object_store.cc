@@ -54,6 +54,7 @@ struct ObjectStore::Parts {
   ReserveResidents reserve;
   uint64_t kept_in_file_bytes = 0;  // at its end, for kSpillSession
   bool is_clearing = false;
+  bool is_storage_failing = false;
   bool has_unscanned = false;  // something was withdrawn since the last reap()
   StoreCounters counters;
   std::vector<uint32_t> withdrawn;     // scratch of reap()
@@ -88,7 +89,11 @@ Result<Placement> ObjectStore::create(const CreateSpec& spec, uint32_t evictions
   // What is deleted goes before what is not; nobody says when its last reader let go.
   if (!parts_->inventory.has_room(size_bytes)) reap();
   if (!parts_->inventory.has_room(size_bytes)) {
-    const Eviction::Room room = parts_->eviction.make_room(size_bytes, evictions_max, search);
+    Eviction::Room room = parts_->eviction.make_room(size_bytes, evictions_max, search);
+    while (room == Eviction::Room::kNone && parts_->is_storage_failing &&
+           parts_->inventory.give_up_cache(size_bytes)) {
+      room = parts_->eviction.make_room(size_bytes, evictions_max, search);
+    }
     parts_->is_clearing = room == Eviction::Room::kUnfinished;
     if (room != Eviction::Room::kThere) return failure(ErrorCode::kOutOfMemory, "create");
   }
@@ -285,7 +290,9 @@ Sight ObjectStore::sight(uint32_t slot) const {
           .sealed = entry.place != Place::kUnsealed,
           .ready_bytes = parts_->inventory.table().ready_bytes(slot),
           .creator = entry.creator,
-          .owner_pinned = entry.place == Place::kOwnerPinned && !parts_->owner_pins.is_held(slot)};
+          .owner_pinned = entry.place == Place::kOwnerPinned && !parts_->owner_pins.is_held(slot),
+          .is_kept = entry.is_kept(),
+          .is_being_spilled = entry.safety == Safety::kBeingSpilled};
 }
 
 std::vector<Placement> ObjectStore::viewed() {
@@ -305,7 +312,10 @@ std::vector<Placement> ObjectStore::viewed() {
 void ObjectStore::keep_only_copies(const TakenIds& taken) {
   parts_->taken = &taken;
   parts_->inventory.keep_only_copies(true);
+  parts_->inventory.expect_storage();
 }
+
+void ObjectStore::set_storage_failing(bool is_failing) { parts_->is_storage_failing = is_failing; }
 
 void ObjectStore::choose_unsafe(uint64_t size_bytes, uint64_t bytes_max, size_t count_max,
                                 std::vector<Placement>& out) {
@@ -361,6 +371,19 @@ std::optional<Placement> ObjectStore::promote(ObjectRef ref) {
     return std::nullopt;
   parts_->inventory.promote(ref.slot);
   return parts_->inventory.placement(ref.slot);
+}
+
+std::optional<Placement> ObjectStore::keep(ObjectRef ref) {
+  if (!is_there(ref)) return std::nullopt;
+  parts_->inventory.set_role(ref.slot, CopyRole::kPrimary, Retention::kKeep);
+  return parts_->inventory.placement(ref.slot);
+}
+
+std::optional<Placement> ObjectStore::demote(ObjectRef ref) {
+  Inventory& inventory = parts_->inventory;
+  if (!is_there(ref) || !inventory.entry(ref.slot).is_only_copy()) return std::nullopt;
+  inventory.set_role(ref.slot, CopyRole::kSecondary, inventory.attributes(ref.slot)->retention);
+  return inventory.placement(ref.slot);
 }
 
 size_t ObjectStore::list_sealed(uint32_t& slot_cursor, std::span<Placement> out) const {
@@ -424,7 +447,7 @@ Result<void> ObjectStore::pin(const ObjectId& id, std::string_view owner) {
   if (!slot) return failure(ErrorCode::kNotFound, "pin");
   const auto added =
       parts_->owner_pins.add(*slot, parts_->inventory.entry(*slot).size_bytes, owner);
-  const bool is_first = added && parts_->inventory.entry(*slot).place == Place::kEvictable;
+  const bool is_first = added && parts_->inventory.entry(*slot).awaits_owner();
   if (is_first) parts_->inventory.keep_for_owner(*slot);
   return added;
 }
@@ -445,7 +468,7 @@ bool ObjectStore::hold(const ObjectId& id) {
   if (!slot) return false;
   const ObjectEntry& entry = parts_->inventory.entry(*slot);
   parts_->owner_pins.hold(*slot, entry.is_apart() ? 0 : entry.size_bytes);
-  if (entry.place == Place::kEvictable) parts_->inventory.keep_for_owner(*slot);
+  if (entry.awaits_owner()) parts_->inventory.keep_for_owner(*slot);
   return true;
 }
 

@@ -81,6 +81,8 @@ struct Sight {
   uint64_t ready_bytes;  // of its transfer bytes (store/shared/slot.hh); all of them once sealed
   SessionId creator;     // of an unsealed object; 0 once sealed
   bool owner_pinned;     // by a named owner, and without a hold
+  bool is_kept = false;  // a primary that is never dropped
+  bool is_being_spilled = false;
 };
 
 // Lifetime: `table` and `readers` must outlive the store.
@@ -99,7 +101,8 @@ class ObjectStore {
 
   // Reserves memory and a slot, evicting the least recently used unpinned objects where needed;
   // primary copies only where giving up secondary ones would not make room, and never if
-  // keep_only_copies() was said and they are safe nowhere else.
+  // keep_only_copies() was said and they are safe nowhere else. A kept primary is never dropped,
+  // and a cache object goes with the secondary copies unless storage can take it.
   //
   // kExists (also while another creates it, or if it is a taken id and this is not kSpillSession,
   // who brings such objects back), kTooLarge (more than the arena holds),
@@ -203,6 +206,8 @@ class ObjectStore {
   // From now on a primary leaves memory only when it is safe elsewhere, or removed. `taken` must
   // outlive the store.
   void keep_only_copies(const TakenIds& taken);
+  // While storage is full or fails, a create that finds no room drops cache objects.
+  void set_storage_failing(bool is_failing);
 
   // Primaries that are only copies, and that no reader holds: those that should be made safe so
   // that an object of `size_bytes` fits, or else (0) the coldest. At least one if there is one, and
@@ -253,6 +258,12 @@ class ObjectStore {
   // Makes a sealed secondary copy a primary, and tells where it is. Nothing: it is gone, removed,
   // or a primary already.
   std::optional<Placement> promote(ObjectRef ref);
+  // Makes any sealed copy a primary that is never dropped, whatever its attributes say. Nothing: it
+  // is gone or removed.
+  std::optional<Placement> keep(ObjectRef ref);
+  // Makes a sealed primary a secondary copy, which undoes keep(). Nothing: it is gone, removed or
+  // secondary already, or storage has it or is writing it.
+  std::optional<Placement> demote(ObjectRef ref);
 
   // Takes back withdrawn objects that nobody reads any more; returns how many. Call it when a
   // client rang after a release, when a session ended, and now and then while has_withdrawn().

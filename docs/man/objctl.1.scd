@@ -256,9 +256,10 @@ add new ones.
 	The object table. bytes_per_object is the shared memory that each entry takes, and pages has the same
 	values as for the arena.
 
-*ledger*: unsealed, sealed, owner_pinned, secondary, being_spilled, spilled, withdrawn, each with objects and bytes
+*ledger*: unsealed, sealed, owner_pinned, kept, secondary, being_spilled, spilled, withdrawn, each with objects and bytes
 	The use of the arena's memory. unsealed, sealed, withdrawn (deleted but still viewed) and the free
-	memory add up to the capacity. Four accounts are parts of sealed: owner_pinned; secondary (copies from
+	memory add up to the capacity. Five accounts are parts of sealed: owner_pinned; kept (never dropped, though
+	storage may take them); secondary (copies from
 	other nodes, which are evicted first); being_spilled; and spilled (durable in storage, so they can be
 	evicted).
 
@@ -270,11 +271,12 @@ add new ones.
 	Only with *--audit*: the recomputed ledger, and whether it matches. objd spends at most a hundredth of
 	its time on recounts. An earlier request gets the last result, which is age_s old.
 
-*blockers*: why, session, pid, name, owner, objects, bytes
+*blockers*: why, session, pid, name, owner, scope, objects, bytes
 	The holders of memory that cannot be evicted, largest first. For a session, with the pid and name of its
 	process, why is "viewed", "unsealed" or "withdrawn". For an owner it is "owner_pinned". For the daemon
 	itself it is "pulled" (being fetched), "remote" (being sent to, or needed by, other nodes), "spilling",
-	"restoring", or "unspilled" (only in memory, and not yet accepted by storage).
+	"restoring", or "unspilled" (only in memory, and not yet accepted by storage). On a node without
+	storage it is "kept" for kept objects, with one entry for each scope.
 
 *waiting*: creates, gets
 	The number of operations that wait for memory, and for objects.

@@ -54,6 +54,7 @@ class Dispatcher {
   uint64_t next_deadline_ns() const;
 
   const ServiceCounters& counters() const { return context_.counters; }
+  std::string scope_text(ScopeId scope) const { return context_.scope_text(scope); }
   size_t waiting_creates() const { return context_.admission.waiting(); }
   size_t waiting_gets() const { return gets_.waiters().size(); }
   size_t waiting_gets(SessionId session) const { return gets_.waiters().size(session); }

@@ -10,7 +10,8 @@ namespace obj {
 namespace {
 
 constexpr const char* kEvictionHint =
-    "to keep objects, pin them, raise object_store_memory or objects_max, or set spill_directory";
+    "to keep objects, put them with --keep or pin them, raise object_store_memory or objects_max, "
+    "or set spill_directory";
 
 }  // namespace
 
@@ -18,13 +19,13 @@ EvictionLog::EvictionLog(const ServiceContext& context) : context_(context) {
   context_.store.add_listener(*this);
 }
 
-// With storage, a primary is evicted only after it was spilled.
+// With storage, a primary is evicted only after it was spilled, unless it is a cache object.
 void EvictionLog::on_gone(const Placement& placement, Departure why) {
   if (why != Departure::kEvicted || placement.role != CopyRole::kPrimary) return;
   if (context_.storage != nullptr) return;
   if (ring_.size() < kEntriesMax) ring_.emplace_back();
   ring_[count_++ % kEntriesMax] = {placement.id, context_.now_ns};
-  if (context_.now_ns < log_at_ns_) return;
+  if (context_.now_ns < log_at_ns_ || placement.attributes.is_cache()) return;
   log_at_ns_ = context_.now_ns + kLogEveryNs;
   log::info("evicted_without_storage",
             {{"id", to_hex(placement.id)}, {"total", count_}, {"hint", kEvictionHint}});

@@ -1,6 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "node/service/service_context.hh"
 
+#include <array>
+#include <cinttypes>
+#include <cstdio>
+
 #include "base/check.hh"
 #include "base/size_text.hh"
 
@@ -9,13 +13,17 @@ namespace {
 
 using session::Outcome;
 
-std::string blocker_text(const Blocker& blocker, const Answers& answers) {
+std::string blocker_text(const Blocker& blocker, const ServiceContext& context) {
+  const Answers& answers = context.answers;
   switch (blocker.why) {
     case Blocker::Why::kUnsealed: return "unsealed by " + answers.describe(blocker.session);
     case Blocker::Why::kViewed: return "viewed by " + answers.describe(blocker.session);
     case Blocker::Why::kWithdrawn:
       return "deleted but still viewed by " + answers.describe(blocker.session);
     case Blocker::Why::kOwnerPinned: return "pinned by owner " + blocker.owner;
+    case Blocker::Why::kKept:
+      if (blocker.scope == kNoScope) return "kept objects (`objctl ls --long` lists them)";
+      return "kept objects of scope " + context.scope_text(blocker.scope);
     case Blocker::Why::kPulled: return "being pulled here";
     case Blocker::Why::kSpilling: return "being written to storage";
     case Blocker::Why::kRestoring: return "being read back from storage";
@@ -85,6 +93,14 @@ const SpillCopy* ServiceContext::find_cold(const ObjectId& id) const {
   return object != nullptr && !object->in_memory ? &object->copy : nullptr;
 }
 
+std::string ServiceContext::scope_text(ScopeId scope) const {
+  std::string name = name_of_scope ? name_of_scope(scope) : "";
+  if (!name.empty()) return name;
+  std::array<char, 20> number{};
+  std::snprintf(number.data(), number.size(), "id:%016" PRIx64, scope);
+  return number.data();
+}
+
 const std::string& ServiceContext::memory_holders() {
   constexpr uint32_t kNamedMax = 6;
   std::string& text = cached_holders;
@@ -98,7 +114,7 @@ const std::string& ServiceContext::memory_holders() {
   }
   for (const Blocker& blocker : store.blockers(kNamedMax)) {
     text += "; " + size_text(blocker.held.bytes) + " in " + std::to_string(blocker.held.objects) +
-            " " + blocker_text(blocker, answers);
+            " " + blocker_text(blocker, *this);
   }
   if (admission.waiting_creates() > 0) {
     text += "; " + std::to_string(admission.waiting_creates()) + " other creates wait";

@@ -3,6 +3,7 @@
 #pragma once
 
 #include <cstdint>
+#include <functional>
 #include <string>
 
 #include "node/base/cluster_client.hh"
@@ -54,6 +55,9 @@ struct ServiceContext {
   const SpillCopy* find_cold(const ObjectId& id) const;
   bool is_cold(const ObjectId& id) const { return find_cold(id) != nullptr; }
 
+  // The name of a scope, or "id:" and its id in hex if this node does not know the name.
+  std::string scope_text(ScopeId scope) const;
+
   // A message that names who holds the memory. Making it reads all pins, and many requests can time
   // out at once, so it is cached for the iteration.
   const std::string& memory_holders();
@@ -66,6 +70,7 @@ struct ServiceContext {
   uint64_t now_ns = 0;               // of the request or event being handled
   ServiceCounters counters{};
   std::string cached_holders{};
+  std::function<std::string(ScopeId)> name_of_scope{};  // its result is empty for an unknown scope
 };
 
 }  // namespace obj

@@ -59,6 +59,7 @@ void Storage::found(const FoundRecord& record) {
 void Storage::step(uint64_t now_ns) {
   now_ns_ = now_ns;
   admission_.set_can_spill(!spiller_.is_failing());
+  store_.set_storage_failing(spiller_.is_failing());
   store_.keep_room_in_file(spilled_.largest_bytes());
   restorer_.step(now_ns);
   const CreateSpec* const front = admission_.front();

@@ -29,6 +29,7 @@ Json json_of(const Ledger& ledger, const Holding& held) {
   return {{"unsealed", json_of(ledger.unsealed)},
           {"sealed", json_of(ledger.sealed)},
           {"owner_pinned", json_of(pinned)},
+          {"kept", json_of(ledger.kept)},
           {"secondary", json_of(ledger.secondary)},
           {"being_spilled", json_of(ledger.being_spilled)},
           {"spilled", json_of(ledger.spilled)},
@@ -87,6 +88,7 @@ const char* why_text(Blocker::Why why) {
     case Blocker::Why::kSpilling: return "spilling";
     case Blocker::Why::kRestoring: return "restoring";
     case Blocker::Why::kUnspilled: return "unspilled";
+    case Blocker::Why::kKept: return "kept";
   }
   return "unknown";
 }
@@ -98,6 +100,8 @@ Json blockers_json(const StatusSources& sources, std::span<const Blocker> blocke
     Json entry{{"why", why_text(blocker.why)}};
     if (blocker.why == Blocker::Why::kOwnerPinned) {
       entry["owner"] = blocker.owner;
+    } else if (blocker.why == Blocker::Why::kKept) {
+      if (blocker.scope != kNoScope) entry["scope"] = sources.service.scope_text(blocker.scope);
     } else if (blocker.session <= kClientSessionMax) {
       entry["session"] = blocker.session;
       if (const Session* const session = sources.sessions.find(blocker.session)) {

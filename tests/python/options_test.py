@@ -3,6 +3,7 @@
 import pytest
 
 import objd
+import support
 
 
 @pytest.mark.parametrize("options, error, cause", [
@@ -42,3 +43,16 @@ def test_an_exclusive_draft_is_sealed_once(store):
     with pytest.raises(FileExistsError):
         store.put("x", b"other", exclusive=True)
     assert store.get("x") == b"abc"
+
+
+def test_put_keeps_by_default_and_cache_objects_make_room():
+    value = bytes(3 << 20)
+    with support.start("8M") as store:
+        store.put("kept", value)
+        store.put("dropped", value, keep=False)
+        store.put("cached", value, cache=True)
+        with store.create("draft", len(value)):
+            pass
+        assert [key in store for key in ("kept", "dropped", "cached")] == [True, False, False]
+        with pytest.raises(MemoryError, match="2 kept objects"):
+            store.put("more", value, timeout=0.05)

@@ -15,6 +15,7 @@ gtest_programs += {
     'object_store_random',
     'object_table',
     'only_copies',
+    'retention',
     'owner_pins',
     'populate',
     'store_listener',

@@ -32,6 +32,12 @@ struct Known {
   bool is_removed = false;
   std::set<std::string> owners;
   std::multiset<SessionId> viewers;
+  bool was_made_kept = false;
+
+  bool is_kept() const {
+    return is_sealed && !is_removed && role == CopyRole::kPrimary &&
+           (was_made_kept || placement.attributes.is_kept());
+  }
 };
 
 class RandomWalk {
@@ -39,7 +45,7 @@ class RandomWalk {
   explicit RandomWalk(uint64_t seed) : random_(seed), test_(kSlots, kArena) {}
 
   void step() {
-    switch (random_() % 16) {
+    switch (random_() % 17) {
       case 0:
       case 1:
       case 2:
@@ -55,6 +61,7 @@ class RandomWalk {
       case 12: return unpin();
       case 13: return end_session();
       case 14: return random_() % 2 == 0 ? touch() : lease();
+      case 15: return change_role();
       default: return reap();
     }
   }
@@ -79,6 +86,14 @@ class RandomWalk {
       if (known.is_sealed && !known.is_removed && known.role == CopyRole::kSecondary) {
         expected.secondary.objects++;
         expected.secondary.bytes += bytes;
+      }
+      if (known.is_kept()) {
+        expected.kept.objects++;
+        expected.kept.bytes += bytes;
+      }
+      if (known.is_kept() && known.owners.empty()) {
+        expected.kept_in_place.objects++;
+        expected.kept_in_place.bytes += bytes;
       }
       expected.free_bytes -= bytes;
       check_object(known);
@@ -113,7 +128,7 @@ class RandomWalk {
     return {known.placement.offset, ExtentAllocator::extent_bytes(bytes)};
   }
   static bool may_go(const Known& known) {
-    return known.is_sealed && known.owners.empty() && known.viewers.empty();
+    return known.is_sealed && !known.is_kept() && known.owners.empty() && known.viewers.empty();
   }
 
   // False for what was evicted in the call under way.
@@ -146,10 +161,11 @@ class RandomWalk {
 
   void create() {
     const uint64_t number = random_() % kNumbers;
-    const CreateSpec spec{numbered_id(number), random_bytes(),
-                          static_cast<uint32_t>(random_() % 300),
-                          static_cast<SessionId>(1 + random_() % kSessions),
-                          random_() % 2 == 0 ? CopyRole::kPrimary : CopyRole::kSecondary};
+    CreateSpec spec{numbered_id(number), random_bytes(), static_cast<uint32_t>(random_() % 300),
+                    static_cast<SessionId>(1 + random_() % kSessions),
+                    random_() % 2 == 0 ? CopyRole::kPrimary : CopyRole::kSecondary};
+    spec.attributes =
+        AttributesRef({.retention = static_cast<Retention>(random_() % 3), .scope = random_() % 2});
     const bool exists = find(number) != nullptr;
     const uint64_t wanted = metadata_offset(spec.data_bytes) + spec.metadata_bytes;
     scribble();
@@ -274,6 +290,25 @@ class RandomWalk {
     const bool is_owner = known != nullptr && known->owners.contains(owner);
     ASSERT_EQ(test_.store.unpin(numbered_id(number), owner).has_value(), is_owner);
     if (is_owner) known->owners.erase(owner);
+  }
+
+  void change_role() {
+    Known* known = any_live();
+    if (known == nullptr || !known->is_sealed) return;
+    const ObjectRef ref = known->placement.ref;
+    const bool was_primary = known->role == CopyRole::kPrimary;
+    known->role = CopyRole::kPrimary;
+    switch (random_() % 4) {
+      case 0:
+        ASSERT_TRUE(test_.store.keep(ref).has_value());
+        known->was_made_kept = true;
+        return;
+      case 1: ASSERT_EQ(test_.store.promote(ref).has_value(), !was_primary); return;
+      default:
+        ASSERT_EQ(test_.store.demote(ref).has_value(), was_primary);
+        known->role = CopyRole::kSecondary;
+        known->was_made_kept = false;
+    }
   }
 
   void end_session() {

@@ -32,6 +32,7 @@ test('tools/doctor_peer', python, args: [files('doctor_peer_test.py'), objd, obj
   suite: 'tools', timeout: 180)
 test('tools/doctor_firewall', python, args: [files('doctor_peer_test.py'), objd, objctl, 'Firewall'],
   suite: 'tools', timeout: 180)
+test('tools/put_options', python, args: [files('put_options_test.py'), objd, objctl], suite: 'tools', timeout: 180)
 test('tools/get_metrics', python, args: [files('get_metrics_test.py'), objd, objctl], suite: 'tools', timeout: 180)
 if httplib.found()
   foreach name : ['exporter', 'prometheus']

@@ -49,10 +49,13 @@ constexpr std::array<FieldMetric, 2> kLedgerMetrics = {{
 }};
 
 // Parts of the account "sealed". They overlap, so they are no labels of one metric.
-constexpr std::array<std::pair<const char*, std::array<FieldMetric, 2>>, 4> kSealedPartMetrics = {{
+constexpr std::array<std::pair<const char*, std::array<FieldMetric, 2>>, 5> kSealedPartMetrics = {{
     {"owner_pinned",
      {{{"bytes", "objd_ledger_owner_pinned_bytes", "Sealed memory that owners pinned."},
        {"objects", "objd_ledger_owner_pinned_objects", "Sealed objects that owners pinned."}}}},
+    {"kept",
+     {{{"bytes", "objd_ledger_kept_bytes", "Sealed memory of objects that are never dropped."},
+       {"objects", "objd_ledger_kept_objects", "Sealed objects that are never dropped."}}}},
     {"secondary",
      {{{"bytes", "objd_ledger_secondary_bytes", "Sealed memory of copies from other nodes."},
        {"objects", "objd_ledger_secondary_objects", "Sealed copies from other nodes."}}}},

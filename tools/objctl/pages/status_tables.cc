@@ -67,9 +67,10 @@ std::string size_cell(const Json& value) {
 }
 
 std::string ledger_lines(const Json& status) {
-  static constexpr std::array<std::pair<const char*, const char*>, 5> kAccounts = {{
+  static constexpr std::array<std::pair<const char*, const char*>, 6> kAccounts = {{
       {"sealed", "# sealed"},
       {"owner_pinned", "P   of these pinned by owners"},
+      {"kept", "    of these kept"},
       {"secondary", "    of these copies from other nodes"},
       {"unsealed", "u being created"},
       {"withdrawn", "w deleted, still read"},
@@ -112,9 +113,12 @@ std::string blocker_lines(const Json& status) {
   for (const Json& blocker : blockers) {
     const Json& owner = field(blocker, "owner");
     const bool by_owner = owner.is_string() && !owner.get_ref<const std::string&>().empty();
+    const Json& scope = field(blocker, "scope");
+    const std::string name =
+        scope.is_string() ? "scope " + as_text(scope) : as_text(field(blocker, "name"));
     columns.add({as_text(field(blocker, "why")), as_text(field(blocker, "pid")),
-                 by_owner ? "owner " + as_text(owner) : as_text(field(blocker, "name")),
-                 count_cell(field(blocker, "objects")), size_cell(field(blocker, "bytes"))});
+                 by_owner ? "owner " + as_text(owner) : name, count_cell(field(blocker, "objects")),
+                 size_cell(field(blocker, "bytes"))});
   }
   return "WHO HOLDS MEMORY that cannot be evicted\n" + columns.text();
 }
