@@ -69,7 +69,7 @@ double seconds_between(uint64_t from_ns, uint64_t to_ns) {
 
 Json audit_json(const StatusSources& sources, uint64_t now_ns) {
   const Auditor::Finding& finding = sources.auditor.audit(sources.store);
-  Json counted = json_of(finding.recount);
+  Json counted = json_of(finding.recount, sources.store.held());
   counted["capacity_bytes"] = finding.recount.capacity_bytes;
   counted["free_bytes"] = finding.recount.free_bytes;
   return {{"agrees", finding.agrees},
