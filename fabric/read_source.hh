@@ -10,6 +10,7 @@
 #include "base/object_id.hh"
 #include "base/result.hh"
 #include "fabric/pull/source.hh"
+#include "fabric/record_source.hh"
 
 namespace obj {
 
@@ -35,6 +36,9 @@ class ReadSource {
 
   // The same look without a hold.
   virtual Result<SlotSighting> look(const ObjectId& id, uint32_t slot, uint64_t generation) = 0;
+
+  // Serves the copies that are outside the arena. Null: there are none.
+  virtual RecordSource* records() { return nullptr; }
 
   // The transport has taken this many bytes of a held copy to send them. For the metrics.
   virtual void on_sent(uint64_t /*size_bytes*/) {}

@@ -26,7 +26,9 @@ struct RemoteCopy {
   ObjectId id;
   uint32_t slot = 0;
   uint64_t generation = 0;
-  uint64_t offset = 0;  // of the extent, in the holder's arena
+  uint64_t offset = 0;  // of the extent, in the holder's arena; of a record: the pass
+
+  bool is_record() const { return slot == kRecordSlot; }
 };
 
 struct ReadOrder {
@@ -53,7 +55,8 @@ class ReadCompletions {
   virtual ~ReadCompletions() = default;
 
   // The destination is the poster's again. kStale: the owner says that this copy is not there (any
-  // more), or not as long. kDisconnected: no connection, or it broke. kCancelled: hurried.
+  // more), or not as long. kDisconnected: no connection, or it broke. kCancelled: hurried. Of a
+  // record also the errors of RecordSource.
   virtual void on_read_done(ReadCookie cookie, const Result<ReadProof>& result) = 0;
   virtual void on_check_done(ReadCookie cookie, const Result<SlotSighting>& result) = 0;
 

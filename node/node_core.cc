@@ -56,7 +56,8 @@ ClusterParts NodeCore::cluster_parts() {
           .arena = arena_,
           .listeners = service_.cluster_listeners(),
           .storage = storage_,
-          .journal = journal_};
+          .journal = journal_,
+          .fallback = fallback_};
 }
 
 void NodeCore::attach(RemoteObjects& cluster, IoDriver& network) {

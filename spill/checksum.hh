@@ -21,6 +21,7 @@ class PieceSums {
   // REQUIRES: pieces are numbered 0 to piece_count - 1; each is set once before total().
   explicit PieceSums(size_t piece_count) : sums_(piece_count) {}
   void set(size_t piece, uint64_t sum) { sums_[piece] = sum; }
+  const std::vector<uint64_t>& sums() const { return sums_; }
   uint64_t total() const { return spill_checksum(std::as_bytes(std::span(sums_))); }
 
  private:

@@ -88,6 +88,31 @@ struct RestoreOrder {
   std::span<std::byte> destination;  // in the arena, aligned as above, payload size exactly
 };
 
+// The checksums that a read of a part of a payload yields. A record's checksum covers the sums of
+// all its pieces, so a part is known to be right only when all have been read (RecordVerifier).
+struct RangeSums {
+  uint64_t piece_count = 0;  // of the record
+  uint64_t first_piece = 0;
+  std::vector<uint64_t> sums;  // of the pieces that were read, from first_piece on
+  // From the record's header. A read from offset 0 always has it.
+  std::optional<uint64_t> record_checksum;
+};
+
+// A read of `destination.size()` bytes of a payload. The range begins at a multiple of kPieceBytes,
+// and ends at one or with the payload. The destination is aligned as for a restore.
+struct RangeOrder : RestoreOrder {
+  uint64_t payload_bytes = 0;
+  uint64_t offset = 0;
+  bool prefers_second = false;  // read the record's second copy, if it has one
+  // Filled in by a successful read, unless is_whole(). It belongs to the tier, like the
+  // destination.
+  RangeSums* sums = nullptr;
+
+  static RangeOrder whole(const RestoreOrder& order) { return {order, order.destination.size()}; }
+  bool is_whole() const { return destination.size() == payload_bytes; }
+  bool is_last() const { return offset + destination.size() == payload_bytes; }
+};
+
 // A record that was durable before this process started.
 struct FoundRecord {
   SpillCopy copy;
@@ -154,6 +179,9 @@ class SpillTier {
   // share a sync of the disk.
   virtual void write(std::span<const WriteOrder> orders) = 0;
   virtual void restore(std::span<const RestoreOrder> orders) = 0;
+  // Completes with on_restored(), so cookies must differ from those of restores. A range that is
+  // the whole payload is verified like a restore; any other is not, and yields its sums.
+  virtual void read_ranges(std::span<const RangeOrder> orders) = 0;
 
   // False: the server that has the record has not answered for a while. A restore would only wait
   // for that, with its memory; one that was not begun yet ends with kTimeout.

@@ -160,9 +160,11 @@ const TierChain::Entry* TierChain::entry_of(const SpillPlace& place) const {
   return at == entries_.end() ? nullptr : &*at;
 }
 
-void TierChain::restore(std::span<const RestoreOrder> orders) {
-  std::vector<std::vector<RestoreOrder>> shares(entries_.size());
-  for (RestoreOrder order : orders) {
+template <class Order>
+void TierChain::route(std::span<const Order> orders,
+                      void (SpillTier::*read)(std::span<const Order>)) {
+  std::vector<std::vector<Order>> shares(entries_.size());
+  for (Order order : orders) {
     // A place of no store at all: any tier says that it is not there.
     const Entry* const found = entry_of(order.place);
     const Entry& entry = found == nullptr ? entries_[0] : *found;
@@ -170,8 +172,16 @@ void TierChain::restore(std::span<const RestoreOrder> orders) {
     shares[static_cast<size_t>(&entry - entries_.data())].push_back(order);
   }
   for (size_t index = 0; index < shares.size(); index++) {
-    if (!shares[index].empty()) entries_[index].link.tier->restore(shares[index]);
+    if (!shares[index].empty()) std::invoke(read, *entries_[index].link.tier, shares[index]);
   }
+}
+
+void TierChain::restore(std::span<const RestoreOrder> orders) {
+  route(orders, &SpillTier::restore);
+}
+
+void TierChain::read_ranges(std::span<const RangeOrder> orders) {
+  route(orders, &SpillTier::read_ranges);
 }
 
 bool TierChain::is_answering(const SpillPlace& place) const {

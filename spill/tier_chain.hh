@@ -38,6 +38,7 @@ class TierChain : public DrivenTier {
 
   void write(std::span<const WriteOrder> orders) override;
   void restore(std::span<const RestoreOrder> orders) override;
+  void read_ranges(std::span<const RangeOrder> orders) override;
   bool is_answering(const SpillPlace& place) const override;
   void remove(const SpillPlace& place) override;
   void sync_removals() override;
@@ -95,6 +96,8 @@ class TierChain : public DrivenTier {
   void on_found(size_t index, const FoundRecord& record);
   void on_moved(size_t index, const ObjectId& id, const SpillPlace& from, const SpillPlace& to);
   const Entry* entry_of(const SpillPlace& place) const;
+  template <class Order>
+  void route(std::span<const Order> orders, void (SpillTier::*read)(std::span<const Order>));
 
   std::vector<Entry> entries_;
   SpillCompletions* completions_ = nullptr;

@@ -42,6 +42,7 @@ class PromptTier : public SpillTier {
     }
   }
   void restore(std::span<const RestoreOrder>) override {}
+  void read_ranges(std::span<const RangeOrder>) override {}
   void remove(const SpillPlace&) override {}
   std::string url(const SpillPlace&) const override { return {}; }
   Result<SpillPlace> place(std::string_view) const override { return SpillPlace{}; }

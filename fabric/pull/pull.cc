@@ -2,6 +2,7 @@
 #include "fabric/pull/pull.hh"
 
 #include <algorithm>
+#include <utility>
 
 #include "base/check.hh"
 
@@ -20,9 +21,10 @@ std::optional<Error> contradiction(const SlotSighting& seen, const Source& sourc
   if (seen.generation != source.generation) {
     return Error{ErrorCode::kStale, 0, "the source reused the memory"};
   }
-  const bool as_promised =
-      seen.id == id && seen.offset == source.offset && seen.data_bytes == shape.data_bytes &&
-      seen.metadata_bytes == shape.metadata_bytes && seen.ready_bytes >= source.ready_bytes;
+  const bool is_in_place = seen.offset == source.offset && seen.ready_bytes >= source.ready_bytes;
+  const bool as_promised = seen.id == id && seen.data_bytes == shape.data_bytes &&
+                           seen.metadata_bytes == shape.metadata_bytes &&
+                           (is_in_place || source.is_record());
   if (!as_promised) return Error{ErrorCode::kInvalid, 0, "the location is a lie"};
   return std::nullopt;
 }
@@ -77,7 +79,8 @@ uint32_t Pull::next_read_bytes(uint32_t source, uint64_t now_ns) {
   const PullSource& from = sources_[source];
   const bool may_read = state_ == State::kReading && from.state == PullSource::State::kLive &&
                         !from.parts_hurried && now_ns >= from.retry_at_ns;
-  if (!may_read) return 0;
+  if (!may_read || !may_use(from, now_ns)) return 0;
+  if (needs_pass(from) && (from.pass == 0 || from.check_in_flight())) return 0;
   const std::optional<uint32_t> chunk = chunks_.first_missing();
   if (!chunk || chunks_.end(*chunk) > from.source.ready_bytes) return 0;
   return chunks_.size_bytes(*chunk);
@@ -102,7 +105,7 @@ void Pull::on_read_done(uint32_t part, const Result<ReadProof>& result, uint64_t
   // What a source sent before it was found wrong or dead can no longer be verified.
   const bool can_be_verified =
       source.state == PullSource::State::kLive || source.state == PullSource::State::kWithdrawn;
-  const bool is_proven = result && *result == ReadProof::kSameGeneration;
+  const bool is_proven = result && *result == ReadProof::kSameGeneration && !needs_pass(source);
   if (running() && is_proven) {
     ChunkMap::List proven;
     chunks_.complete(part, proven);
@@ -147,6 +150,7 @@ bool Pull::wants_check(const PullSource& source) {
   const bool may_ask = can_answer && !source.check_in_flight() && !source.parts_hurried &&
                        seen_ns_ >= source.retry_at_ns;
   if (!may_ask) return false;
+  if (needs_pass(source)) return wants_record_check(source);
   if (source.unverified.count > 0) {
     return source.reads_in_flight == 0 || source.unverified.count >= options_.check_every_chunks;
   }
@@ -155,7 +159,7 @@ bool Pull::wants_check(const PullSource& source) {
 
 // A look that verifies nothing: is the object there at all, or how far has a partial copy come?
 bool Pull::wants_probe(const PullSource& source) {
-  if (source.state != PullSource::State::kLive) return false;
+  if (source.state != PullSource::State::kLive || !may_use(source, seen_ns_)) return false;
   if (chunks_.count() == 0) return !presence_checked_ && parts_in_flight_ == 0;
   const std::optional<uint32_t> chunk = chunks_.first_missing();
   return chunk && chunks_.end(*chunk) > source.source.ready_bytes && source.parts_in_flight == 0 &&
@@ -191,6 +195,8 @@ void Pull::on_check_done(uint32_t part, const Result<SlotSighting>& result, uint
     if (wrong) {
       distrust(source, *wrong, out);
       note_trouble(now_ns);
+    } else if (needs_pass(source)) {
+      record_checked_at(source, *result, now_ns, out);
     } else {
       check_passed_at(source, result->ready_bytes, now_ns, out);
     }
@@ -202,7 +208,7 @@ void Pull::check_failed_at(PullSource& source, const Error& error, uint64_t now_
   chunks_.move(source.under_check, source.unverified);
   note_failure(source, error, now_ns, out);
   source.checks_failed++;
-  if (source.checks_failed < kChecksFailedMax) return;
+  if (source.checks_failed < kChecksFailedMax || source.source.is_record()) return;
   source.checks_failed = 0;
   chunks_.lose(source.unverified);
 }
@@ -222,6 +228,56 @@ void Pull::check_passed_at(PullSource& source, uint64_t ready_bytes, uint64_t no
   } else {
     source.probe_at_ns = now_ns + source.probe.next(jitter_);
     note_trouble(now_ns);
+  }
+}
+
+// ---- records ------------------------------------------------------------------------------------
+
+bool Pull::needs_pass(const PullSource& source) const {
+  return source.source.is_record() && shape_.transfer_bytes > kVerifiedRecordBytes;
+}
+
+// A record is read only while no whole copy in memory works, and one record at a time, because each
+// holder must read all of its record to verify any of it.
+bool Pull::may_use(const PullSource& source, uint64_t now_ns) const {
+  if (!source.source.is_record()) return true;
+  const auto merit = [](const PullSource& entry) {
+    return std::pair(!entry.unreachable, entry.unverified.count + entry.parts_in_flight);
+  };
+  const PullSource* best = nullptr;
+  for (const PullSource& entry : sources_) {
+    const bool works = entry.state == PullSource::State::kLive && !entry.parts_hurried &&
+                       now_ns >= entry.retry_at_ns;
+    if (!works) continue;
+    if (entry.source.is_record()) {
+      if (best == nullptr || merit(entry) > merit(*best)) best = &entry;
+    } else if (!entry.unreachable && entry.source.ready_bytes == shape_.transfer_bytes) {
+      return false;
+    }
+  }
+  return best == &source;
+}
+
+bool Pull::wants_record_check(const PullSource& source) const {
+  if (source.parts_in_flight > 0) return false;
+  if (source.pass == 0) return chunks_.missing() > 0 && may_use(source, seen_ns_);
+  return source.unverified.count > 0 && chunks_.missing() == 0 && chunks_.in_flight() == 0;
+}
+
+void Pull::record_checked_at(PullSource& source, const SlotSighting& seen, uint64_t now_ns,
+                             Actions& out) {
+  if (seen.offset == 0) {
+    distrust(source, {ErrorCode::kStale, 0, "the holder names no pass"}, out);
+  } else if (std::exchange(source.pass, seen.offset) != seen.offset) {
+    // The first check, or the holder no longer vouches for what it sent.
+    chunks_.lose(source.under_check);
+    source.unreachable = false;
+  } else if (seen.ready_bytes < shape_.transfer_bytes) {
+    // The holder is reading the pieces that came from other sources.
+    chunks_.move(source.under_check, source.unverified);
+    note_progress(source);
+  } else {
+    check_passed_at(source, seen.ready_bytes, now_ns, out);
   }
 }
 
@@ -293,7 +349,11 @@ void Pull::lose_hope(uint64_t now_ns, Actions& out) {
     hope_until_ns_ = now_ns + ns(options_.give_up_ms);
   }
   forsaken_ = forsaken;
-  if (now_ns >= hope_until_ns_) fail(last_cause_, out);
+  const bool are_all_damaged =
+      forsaken && last_cause_.is_damaged && std::ranges::none_of(sources_, [](const auto& entry) {
+        return entry.state == PullSource::State::kLive;
+      });
+  if (are_all_damaged || now_ns >= hope_until_ns_) fail(last_cause_, out);
 }
 
 // The only way to Sealed, so no path can forget the check.
@@ -457,7 +517,9 @@ void Pull::note_failure(PullSource& source, const Error& error, uint64_t now_ns,
                                  error.code == ErrorCode::kNotFound ||
                                  error.code == ErrorCode::kInvalid;
   if (is_about_the_copy) {
-    if (source.state != PullSource::State::kWrong) distrust(source, error, out);
+    if (source.state == PullSource::State::kWrong) return;
+    distrust(source, error, out);
+    last_cause_.is_damaged = source.source.is_record() && error.code == ErrorCode::kInvalid;
     return;
   }
   last_cause_ = {.error = error, .object = id_, .node = source.source.node};

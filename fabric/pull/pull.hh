@@ -15,7 +15,9 @@
 // A chunk is verified when, after its data arrived, a look at the source's slot (a separate, later
 // read) shows the same generation, or when the data plane proved as much with the read itself. Then
 // the bytes are from before any reuse of the source's memory. If the generation moved on, all
-// unverified chunks of that source are missing again. See docs/internals/pull_manager.md.
+// unverified chunks of that source are missing again. A record in a holder's storage is a source
+// too, the last choice; a large one is verified by one check after the last read. See
+// docs/internals/pull_manager.md.
 #pragma once
 
 #include <cstdint>
@@ -60,7 +62,7 @@ class Pull {
     uint32_t part;
     SourceNode node;
   };
-  // Ask this node to bring the object back to its memory.
+  // Have this node, the pull's own, read the object from shared storage.
   struct AskRestore {
     SourceNode node;
   };
@@ -154,6 +156,13 @@ class Pull {
   void note_failure(PullSource& source, const Error& error, uint64_t now_ns, Actions& out);
   void check_stalled(uint32_t source, uint64_t now_ns, Actions& out);
   void hurry_parts(uint32_t source, Actions& out);
+
+  // Records.
+  bool needs_pass(const PullSource& source) const;
+  bool may_use(const PullSource& source, uint64_t now_ns) const;
+  bool wants_record_check(const PullSource& source) const;
+  void record_checked_at(PullSource& source, const SlotSighting& seen, uint64_t now_ns,
+                         Actions& out);
 
   // Parts.
   void part_posted(PullSource& source, uint64_t now_ns);

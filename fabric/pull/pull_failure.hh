@@ -18,6 +18,7 @@ struct PullFailure {
   std::optional<SourceNode> node{};  // the source it failed at, if it was one
   uint64_t need_bytes = 0;           // kTooLarge: what was asked for ...
   uint64_t capacity_bytes = 0;       // ... and what there is
+  bool is_damaged = false;           // `node` has a record of it, which is damaged
 };
 
 // "stale, at read from node 4 (incarnation 7)". For people, who know the object.

@@ -154,7 +154,7 @@ void PullRunner::carry_out(RunningPull& from, const Pull::Action& action) {
           },
           [&](const Pull::CheckSource& check) {
             actions_.push_back(PostCheck{
-                {from.key, Pull::kCheckPart + check.source}, id, sources[check.source].source});
+                {from.key, Pull::kCheckPart + check.source}, id, sources[check.source].address()});
           },
           [&](const Pull::HurryPart& hurry) {
             actions_.push_back(HurryPart{{from.key, hurry.part}, hurry.node});
@@ -243,7 +243,7 @@ void PullRunner::post_read(RunningPull& reader, ReadScheduler::Flow& flow, uint6
   actions_.push_back(
       pull_action::PostRead{.ticket = {reader.key, read.part},
                             .id = reader.pull.id(),
-                            .source = reader.pull.sources()[flow.source].source,
+                            .source = reader.pull.sources()[flow.source].address(),
                             .pull_class = flow.pull_class(),
                             .object_offset = read.offset,
                             .destination_offset = reader.destination_offset + read.offset,

@@ -35,7 +35,15 @@ struct PullSource {
     return parts_in_flight == 0 && unverified.count == 0 && under_check.count == 0;
   }
 
+  // The copy as reads and checks name it.
+  Source address() const {
+    Source named = source;
+    if (source.is_record()) named.offset = pass;
+    return named;
+  }
+
   Source source;
+  uint64_t pass = 0;  // of a large record, once a check has named it
   State state = State::kLive;
   bool unreachable = false;      // its last read failed because the connection did
   bool parts_hurried = false;    // it stalled; completions are still due

@@ -33,6 +33,13 @@ struct ObjectShape {
   friend bool operator==(const ObjectShape&, const ObjectShape&) = default;
 };
 
+// The slot of a copy that is outside its holder's arena: in storage or in the fallback file. The
+// generation of such a *record* is the origin of its put. Only the holder's process can serve it.
+inline constexpr uint32_t kRecordSlot = UINT32_MAX;
+// The holder verifies a record up to this size before it sends any of it. A larger one is read
+// under a *pass*, which the first check names and a last check confirms (docs/internals/spill.md).
+inline constexpr uint64_t kVerifiedRecordBytes = uint64_t{1} << 20;
+
 // One holder's copy. The same node, slot and generation always mean the same bytes.
 struct Source {
   SourceNode node;
@@ -41,6 +48,7 @@ struct Source {
   uint64_t offset = 0;       // of the extent, in the holder's arena
   uint64_t ready_bytes = 0;  // valid from the start: transfer_bytes once the copy is whole
 
+  bool is_record() const { return slot == kRecordSlot; }
   bool same_copy(const Source& other) const {
     return node == other.node && slot == other.slot && generation == other.generation &&
            offset == other.offset;
@@ -52,7 +60,7 @@ struct Source {
 struct ObjectRecord {
   std::optional<ObjectShape> shape{};  // nothing: nobody ever reported the object
   bool being_made = false;  // its copies are lost, and whoever makes it works on it again
-  std::optional<SourceNode> spilled_at{};  // a node that can bring it back to its memory
+  std::optional<SourceNode> spilled_at{};  // this node, if it restores the object itself
   // That node is this one: it reads the object from storage into memory of its own, not a pull's.
   bool restores_here = false;
   std::vector<Source> sources{};  // copies of this shape, also partial ones
@@ -60,7 +68,8 @@ struct ObjectRecord {
   friend bool operator==(const ObjectRecord&, const ObjectRecord&) = default;
 };
 
-// A holder's slot as it was after the data completions were polled.
+// A holder's slot as it was after the data completions were polled. For a record, `offset` is the
+// current pass, and `ready_bytes` is transfer_bytes once all that was sent under it is verified.
 struct SlotSighting {
   ObjectId id;
   uint64_t generation = 0;

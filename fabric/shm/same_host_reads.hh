@@ -27,7 +27,7 @@
 #include "base/unique_fd.hh"
 #include "fabric/lease_notices.hh"
 #include "fabric/message_transport.hh"
-#include "fabric/read_plane.hh"
+#include "fabric/read_transport.hh"
 #include "fabric/node_book.hh"
 #include "fabric/shm/memory_server.hh"
 #include "fabric/shm/neighbour_memory.hh"
@@ -47,7 +47,7 @@ struct SameHostOptions {
 // Threads:  the reactor thread.
 // Lifetime: all parts outlive it, but `messages`, which its destructor does not use.
 // Reactor:  add it, and call step().
-class SameHostReads final : public ReadPlane, public EventSource, public MessageHandler {
+class SameHostReads final : public ReadTransport, public EventSource, public MessageHandler {
  public:
   struct Parts {
     MessageTransport& messages;  // of Service::kSameHost, which calls us
@@ -63,13 +63,16 @@ class SameHostReads final : public ReadPlane, public EventSource, public Message
   // Lets neighbours in. When it fails they, and we, do without.
   Result<void> start();
 
-  // ReadPlane.
+  // ReadTransport.
   void connect(SourceNode node, const std::string& address) override;
   void forget(SourceNode node) override;
   void post_read(const ReadOrder& order) override;
   void post_check(const CheckOrder& order) override { jobs_.push_back({.post = order}); }
   void hurry(ReadCookie cookie) override;
-  bool reaches(SourceNode node) const override { return memory_of(node) != nullptr; }
+
+  // Reads of this node can be posted now. It becomes true some time after connect(), or never, and
+  // false again when the node is lost. Other posts complete with kDisconnected.
+  bool reaches(SourceNode node) const { return memory_of(node) != nullptr; }
 
   // It is still open whether this node will be reached.
   bool is_connecting(SourceNode node) const {

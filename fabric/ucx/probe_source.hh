@@ -41,6 +41,7 @@ class ProbeSource final : public ReadSource {
     if (!is_probe(slot, generation)) objects_.let_go(slot, generation);
   }
   void lease(uint32_t slot, uint64_t generation) override { objects_.lease(slot, generation); }
+  RecordSource* records() override { return objects_.records(); }
   void on_sent(uint64_t size_bytes) override { objects_.on_sent(size_bytes); }
   Result<SlotSighting> look(const ObjectId& id, uint32_t slot, uint64_t generation) override {
     if (!is_probe(slot, generation)) return objects_.look(id, slot, generation);

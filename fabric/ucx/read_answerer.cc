@@ -16,7 +16,20 @@ constexpr uint64_t kPassedBytes = 512 << 10;
 // From here on a copy costs more than a receipt whose round trip is hidden: docs/internals/ucx.md.
 constexpr uint64_t kLentBytes = 256 << 10;
 
+AnswerKind answer_of(const Error& record_error) {
+  if (record_error.code == ErrorCode::kStale) return AnswerKind::kStale;
+  return record_error.code == ErrorCode::kInvalid ? AnswerKind::kDamaged : AnswerKind::kUnreadable;
+}
+
 }  // namespace
+
+void ReadAnswerer::on_peer_down(PeerId peer) {
+  const auto found = readers_.find(peer);
+  if (found == readers_.end()) return;
+  Reader& reader = found->second;
+  while (!reader.records.empty()) end_record(reader, reader.records.begin()->first);
+  readers_.erase(found);
+}
 
 void ReadAnswerer::on_orders(PeerId peer, std::span<const std::byte> message) {
   const auto found = readers_.find(peer);
@@ -27,15 +40,14 @@ void ReadAnswerer::on_orders(PeerId peer, std::span<const std::byte> message) {
     return fabric_.break_off(
         peer, {ErrorCode::kInvalid, 0, "reads: the peer sent what is no order of reads"});
   }
-  if (orders->size() >
-      limits_.orders_max - std::min<size_t>(reader.orders.size(), limits_.orders_max)) {
+  if (orders->size() + reader.orders.size() + reader.records.size() > limits_.orders_max) {
     return fabric_.break_off(
         peer, {ErrorCode::kLimit, 0, "reads: the peer asks for more than it may at once"});
   }
   for (const OrderRecord& order : *orders) {
     if (order.kind == OrderKind::kHurry) {
       answer_hurry(peer, reader, order);
-    } else if (!reader.orders.push(order)) {
+    } else if (reader.records.contains(order.number) || !reader.orders.push(order)) {
       fabric_.break_off(peer,
                         {ErrorCode::kInvalid, 0, "reads: the peer gave two orders one number"});
       break;
@@ -45,8 +57,9 @@ void ReadAnswerer::on_orders(PeerId peer, std::span<const std::byte> message) {
 }
 
 bool ReadAnswerer::may_begin(PeerId peer, const Reader& reader) const {
-  return !reader.orders.empty() && reader.bulk_count < limits_.bulk_max &&
-         reader.bulk_bytes < limits_.bulk_bytes_max && fabric_.has_room(peer);
+  return (!reader.orders.empty() || !reader.replied.empty()) &&
+         reader.bulk_count < limits_.bulk_max && reader.bulk_bytes < limits_.bulk_bytes_max &&
+         fabric_.has_room(peer);
 }
 
 bool ReadAnswerer::has_work() const {
@@ -64,7 +77,7 @@ void ReadAnswerer::step(uint64_t now_ns) {
   if (now_ns < next_look_ns_) return;
   next_look_ns_ = now_ns + uint64_t{limits_.stall_ms} * 1'000'000;
   for (auto& [peer, reader] : readers_) {
-    if (std::exchange(reader.takes_nothing, reader.bulk_count > 0)) {
+    if (std::exchange(reader.takes_nothing, reader.bulk_count > 0 || !reader.replied.empty())) {
       fabric_.break_off(
           peer, {ErrorCode::kTimeout, 0, "reads: the peer does not take the data it asked for"});
     }
@@ -74,7 +87,11 @@ void ReadAnswerer::step(uint64_t now_ns) {
 uint32_t ReadAnswerer::serve(PeerId peer, Reader& reader) {
   uint32_t answered = 0;
   while (answered < kOrdersPerTurn && may_begin(peer, reader)) {
-    answer(peer, reader, reader.orders.pop());
+    if (reader.replied.empty()) {
+      answer(peer, reader, reader.orders.pop());
+    } else {
+      answer_record(peer, reader);
+    }
     answered++;
   }
   flush(peer);
@@ -82,6 +99,8 @@ uint32_t ReadAnswerer::serve(PeerId peer, Reader& reader) {
 }
 
 void ReadAnswerer::answer(PeerId peer, Reader& reader, const OrderRecord& order) {
+  const bool is_record = order.slot == kRecordSlot && order.generation <= UINT32_MAX;
+  if (is_record && source_.records() != nullptr) return ask_record(peer, reader, order);
   if (order.kind == OrderKind::kRead) return answer_read(peer, reader, order);
   answer_check(peer, order);
 }
@@ -112,8 +131,59 @@ void ReadAnswerer::answer_read(PeerId peer, Reader& reader, const OrderRecord& o
   source_.let_go(order.slot, order.generation);
 }
 
+void ReadAnswerer::ask_record(PeerId peer, Reader& reader, const OrderRecord& order) {
+  const uint32_t number = order.number;
+  const RecordSource::Ticket ticket =
+      source_.records()->request({peer, order.id, order.generation, order.extent_offset,
+                                  order.object_offset, order.size_bytes},
+                                 [&reader, number](const Result<RecordReply>& reply) {
+                                   reader.records.at(number).reply = reply;
+                                   reader.replied.push_back(number);
+                                 });
+  reader.records.emplace(number, RecordOrder{order, ticket});
+  record_orders_++;
+}
+
+void ReadAnswerer::answer_record(PeerId peer, Reader& reader) {
+  const uint32_t number = reader.replied.front();
+  reader.replied.pop_front();
+  if (reader.bulk_count == 0) reader.takes_nothing = false;
+  const auto found = reader.records.find(number);
+  if (found == reader.records.end() || !found->second.reply) return;
+  const Result<RecordReply>& reply = *found->second.reply;
+  const std::span<const std::byte> data = reply ? reply->bytes : std::span<const std::byte>{};
+  source_.on_sent(data.size());
+  if (data.size() > kInlineReadBytesMax) {
+    send_bulk(peer, reader, found->second.order, data, found->second.ticket);
+    reader.records.erase(found);
+    record_orders_--;
+    return;
+  }
+  flush_unless_room(peer, std::max(data.size(), sizeof(SightingRecord)));
+  if (!reply) {
+    answers_.add_answer(number, answer_of(reply.error()));
+  } else if (data.empty()) {
+    answers_.add_sighting(number, reply->sighting);
+  } else {
+    answers_.add_answer(number, AnswerKind::kData, data);
+  }
+  end_record(reader, number);
+}
+
+void ReadAnswerer::end_record(Reader& reader, uint32_t number) {
+  source_.records()->release(reader.records.extract(number).mapped().ticket);
+  record_orders_--;
+}
+
+void ReadAnswerer::let_go(const Sending& sent) {
+  if (sent.ticket) return source_.records()->release(*sent.ticket);
+  source_.let_go(sent.slot, sent.generation);
+}
+
 void ReadAnswerer::send_bulk(PeerId peer, Reader& reader, const OrderRecord& order,
-                             std::span<const std::byte> data) {
+                             std::span<const std::byte> data,
+                             std::optional<RecordSource::Ticket> ticket) {
+  const Sending sending{peer, order.slot, order.generation, order.size_bytes, ticket};
   const uint64_t token = ++last_token_;
   const bool is_large = data.size() >= kLargeBytes;
   const bool passes = !is_large && reader.large_bytes > kPassedBytes;
@@ -121,9 +191,9 @@ void ReadAnswerer::send_bulk(PeerId peer, Reader& reader, const OrderRecord& ord
     const bool has_company = order.object_offset > 0 || reader.bulk_count > 0;
     streams_->send(peer, order.number, data, token, has_company && data.size() >= kLentBytes);
   } else if (!fabric_.send_bulk(peer, order.number, data, token)) {
-    return source_.let_go(order.slot, order.generation);  // the peer is about to be down
+    return let_go(sending);  // the peer is about to be down
   }
-  sending_[token] = {peer, order.slot, order.generation, order.size_bytes};
+  sending_[token] = sending;
   if (is_large) reader.large_bytes += order.size_bytes;
   reader.bulk_count++;
   reader.bulk_bytes += order.size_bytes;
@@ -134,7 +204,7 @@ void ReadAnswerer::on_bulk_sent(PeerId peer, uint64_t token) {
   OBJ_CHECK(found != sending_.end());
   const Sending sent = found->second;
   sending_.erase(found);
-  source_.let_go(sent.slot, sent.generation);
+  let_go(sent);
   const auto reader = readers_.find(peer);
   if (reader == readers_.end()) return;
   reader->second.takes_nothing = false;
@@ -153,7 +223,11 @@ void ReadAnswerer::answer_check(PeerId peer, const OrderRecord& order) {
 }
 
 void ReadAnswerer::answer_hurry(PeerId peer, Reader& reader, const OrderRecord& order) {
-  if (!reader.orders.remove(order.number)) return;  // answered, or on its way
+  if (reader.records.contains(order.number)) {
+    end_record(reader, order.number);
+  } else if (!reader.orders.remove(order.number)) {
+    return;  // answered, or on its way
+  }
   flush_unless_room(peer, 0);
   answers_.add_answer(order.number, AnswerKind::kCancelled);
 }

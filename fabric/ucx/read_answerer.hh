@@ -3,7 +3,9 @@
 #pragma once
 
 #include <cstdint>
+#include <deque>
 #include <map>
+#include <optional>
 #include <span>
 #include <unordered_map>
 
@@ -38,7 +40,7 @@ class ReadAnswerer {
 
   void on_peer_up(PeerId peer) { readers_.try_emplace(peer); }
   // What UCX still sends is let go of later, one by one.
-  void on_peer_down(PeerId peer) { readers_.erase(peer); }
+  void on_peer_down(PeerId peer);
   void on_orders(PeerId peer, std::span<const std::byte> message);
   void on_bulk_sent(PeerId peer, uint64_t token);
 
@@ -49,13 +51,23 @@ class ReadAnswerer {
 
   // Drops readers that take nothing.
   void step(uint64_t now_ns);
-  uint64_t next_step_ns() const { return sending_.empty() ? kForeverNs : next_look_ns_; }
+  uint64_t next_step_ns() const {
+    return sending_.empty() && record_orders_ == 0 ? kForeverNs : next_look_ns_;
+  }
 
   uint64_t holds() const { return sending_.size(); }
 
  private:
+  // An order for a record, from its request until its answer is begun.
+  struct RecordOrder {
+    OrderRecord order;
+    RecordSource::Ticket ticket = 0;
+    std::optional<Result<RecordReply>> reply{};
+  };
   struct Reader {
     OrderQueue orders;
+    std::map<uint32_t, RecordOrder> records;  // by number
+    std::deque<uint32_t> replied;             // of those; some may have been cancelled
     uint32_t bulk_count = 0;
     uint64_t bulk_bytes = 0;
     uint64_t large_bytes = 0;    // of them
@@ -66,6 +78,7 @@ class ReadAnswerer {
     uint32_t slot;
     uint64_t generation;
     uint32_t size_bytes;
+    std::optional<RecordSource::Ticket> ticket;  // of a record
   };
   static constexpr uint32_t kOrdersPerTurn = 256;
 
@@ -75,8 +88,13 @@ class ReadAnswerer {
   void answer_read(PeerId peer, Reader& reader, const OrderRecord& order);
   void answer_check(PeerId peer, const OrderRecord& order);
   void answer_hurry(PeerId peer, Reader& reader, const OrderRecord& order);
+  void ask_record(PeerId peer, Reader& reader, const OrderRecord& order);
+  void answer_record(PeerId peer, Reader& reader);
+  void end_record(Reader& reader, uint32_t number);
   void send_bulk(PeerId peer, Reader& reader, const OrderRecord& order,
-                 std::span<const std::byte> data);
+                 std::span<const std::byte> data,
+                 std::optional<RecordSource::Ticket> ticket = std::nullopt);
+  void let_go(const Sending& sent);
   // Makes room in the message that is being written.
   void flush_unless_room(PeerId peer, size_t content_bytes);
   void flush(PeerId peer);
@@ -88,6 +106,7 @@ class ReadAnswerer {
   std::map<PeerId, Reader> readers_;
   std::unordered_map<uint64_t, Sending> sending_;  // by token
   uint64_t last_token_ = 0;
+  size_t record_orders_ = 0;  // of all readers
   uint64_t next_look_ns_ = 0;
   ReadMessageWriter answers_{ReadMessageType::kAnswers};
 };

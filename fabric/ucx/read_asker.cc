@@ -6,6 +6,7 @@
 
 #include "base/check.hh"
 #include "base/clock.hh"
+#include "fabric/record_source.hh"
 
 namespace obj::ucx {
 namespace {
@@ -24,6 +25,9 @@ constexpr Error kStaleCopy{ErrorCode::kStale, 0,
                            "reads: the owner has no such copy, or it is not "
                            "as long as asked for"};
 constexpr Error kRefusedOrder{ErrorCode::kInvalid, 0, "reads: the owner refuses the order"};
+constexpr Error kDamagedRecord{ErrorCode::kInvalid, 0, "its record in storage is damaged"};
+constexpr Error kUnreadableRecord{ErrorCode::kTimeout, 0,
+                                  "the holder's storage does not answer or cannot read it"};
 constexpr Error kWrongAnswer{ErrorCode::kInvalid, 0, "reads: the peer answered what was not asked"};
 constexpr Error kNoHurry{ErrorCode::kTimeout, 0,
                          "reads: the owner neither answers nor cancels a read; connection broken "
@@ -57,8 +61,16 @@ void ReadAsker::forget(SourceNode node) {
 
 void ReadAsker::post_read(const ReadOrder& order) {
   OBJ_CHECK(order.size_bytes > 0 && order.destination != nullptr);
+  uint32_t size_bytes = order.size_bytes;
+  if (order.copy.is_record() && size_bytes > kRecordReadBytesMax) {
+    size_bytes = kRecordReadBytesMax;
+    ReadOrder& rest = rests_[order.cookie].emplace(order);
+    rest.object_offset += size_bytes;
+    rest.destination += size_bytes;
+    rest.size_bytes -= size_bytes;
+  }
   post(order.copy,
-       {.cookie = order.cookie, .destination = order.destination, .size_bytes = order.size_bytes},
+       {.cookie = order.cookie, .destination = order.destination, .size_bytes = size_bytes},
        order.object_offset);
 }
 
@@ -89,6 +101,7 @@ void ReadAsker::post(const RemoteCopy& copy, const PendingRead& read, uint64_t o
 }
 
 void ReadAsker::hurry(ReadCookie cookie) {
+  if (const auto rest = rests_.find(cookie); rest != rests_.end()) rest->second.reset();
   const auto found = places_.find(cookie);
   if (found == places_.end()) return;
   const auto [link, number] = found->second;
@@ -254,15 +267,29 @@ void ReadAsker::complete(Link& link, uint32_t number, const Answer& answer) {
   switch (answer.kind) {
     case AnswerKind::kData:
       std::memcpy(read.destination, answer.content.data(), read.size_bytes);
-      return completions_.on_read_arrived(read.cookie, ReadProof::kSameGeneration, ReadVia::kUcx);
+      return arrive(read.cookie);
     case AnswerKind::kSighting: return completions_.on_check_done(read.cookie, answer.sighting);
     case AnswerKind::kStale: return fail(read, kStaleCopy);
     case AnswerKind::kRefused: return fail(read, kRefusedOrder);
     case AnswerKind::kCancelled: return fail(read, kHurried);
+    case AnswerKind::kDamaged: return fail(read, kDamagedRecord);
+    case AnswerKind::kUnreadable: return fail(read, kUnreadableRecord);
+  }
+}
+
+void ReadAsker::arrive(ReadCookie cookie) {
+  const auto rest = rests_.extract(cookie);
+  if (rest.empty()) {
+    completions_.on_read_arrived(cookie, ReadProof::kSameGeneration, ReadVia::kUcx);
+  } else if (rest.mapped()) {
+    post_read(*rest.mapped());
+  } else {
+    completions_.on_read_done(cookie, std::unexpected(kHurried));
   }
 }
 
 void ReadAsker::fail(const PendingRead& read, const Error& why) {
+  rests_.erase(read.cookie);
   if (read.is_check()) {
     completions_.on_check_done(read.cookie, std::unexpected(why));
   } else {
@@ -295,7 +322,7 @@ void ReadAsker::on_bulk_received(PeerId peer, uint32_t number, bool is_filled) {
     places_.erase(read.cookie);
   }
   if (!is_filled) return fail(read, kHalfArrived);
-  completions_.on_read_arrived(read.cookie, ReadProof::kSameGeneration, ReadVia::kUcx);
+  arrive(read.cookie);
 }
 
 // ---- time --------------------------------------------------------------------------------------

@@ -10,6 +10,7 @@
 #include <algorithm>
 #include <cstdint>
 #include <map>
+#include <optional>
 #include <string>
 #include <unordered_map>
 #include <vector>
@@ -106,6 +107,7 @@ class ReadAsker final : public ReadTransport {
   Link* link_of(PeerId peer);
   bool accept(Link& link, const Answer& answer);
   void complete(Link& link, uint32_t number, const Answer& answer);
+  void arrive(ReadCookie cookie);
   void fail(const PendingRead& read, const Error& why);
   uint32_t flush(Link& link);
   bool may_flush(const Link& link) const;
@@ -123,6 +125,8 @@ class ReadAsker final : public ReadTransport {
   FlatMap<ReadCookie, Place> places_;  // of what is in some link's pending
   // Their connection is down, but UCX still has their destination.
   std::map<std::pair<PeerId, uint32_t>, PendingRead> orphans_;
+  // What is left of reads of records that exceed kRecordReadBytesMax. A cancel empties it.
+  std::unordered_map<ReadCookie, std::optional<ReadOrder>> rests_;
   bool has_fresh_posts_ = false;
   std::vector<Early> early_;
   ReadMessageWriter orders_{ReadMessageType::kOrders};

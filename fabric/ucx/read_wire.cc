@@ -67,6 +67,8 @@ bool take_content(Cursor cursor_of_content, Answer& answer) {
     }
     case AnswerKind::kStale:
     case AnswerKind::kRefused:
+    case AnswerKind::kDamaged:
+    case AnswerKind::kUnreadable:
     case AnswerKind::kCancelled: return answer.content.empty();
   }
   return false;

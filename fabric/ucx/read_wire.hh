@@ -40,7 +40,15 @@ static_assert(sizeof(OrderRecord) == 56 && offsetof(OrderRecord, id) == 8 &&
               offsetof(OrderRecord, object_offset) == 48 &&
               std::is_trivially_copyable_v<OrderRecord>);
 
-enum class AnswerKind : uint8_t { kData = 1, kSighting, kStale, kRefused, kCancelled };
+enum class AnswerKind : uint8_t {
+  kData = 1,
+  kSighting,
+  kStale,
+  kRefused,
+  kCancelled,
+  kDamaged,
+  kUnreadable
+};
 
 struct AnswerRecord {
   uint32_t number;

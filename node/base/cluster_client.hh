@@ -61,8 +61,6 @@ class BundleListener {
   // `ids` leave `bundle` and form the new bundle `part`: either only they are available yet, or
   // they have failed.
   virtual void on_bundle_split(BundleId bundle, BundleId part, std::span<const ObjectId> ids) = 0;
-  // No node has the object in memory, and every record of it in storage is damaged.
-  virtual void on_remote_damaged(const ObjectId& id, const std::string& why) = 0;
 };
 
 class PrefetchListener {

@@ -6,9 +6,11 @@
 // docs/internals/spill.md.
 #pragma once
 
+#include <cstddef>
 #include <cstdint>
 #include <functional>
 #include <optional>
+#include <span>
 #include <string>
 #include <vector>
 
@@ -42,8 +44,20 @@ class RecordRecovery {
   // told once whether anybody has, never from inside. False: nobody can be asked.
   virtual bool find_elsewhere(const ObjectId& id, bool only_in_memory,
                               std::function<void(bool)> done) = 0;
-  // What restore_shared() should bring cannot be read here. True: somebody else was asked for it.
+  // What restore_shared() should bring cannot be read here. True: it is pulled from its writer.
   virtual bool on_unreadable(const ObjectId& id) = 0;
+};
+
+// A read of a part of this node's record into the caller's memory, under the rules of RangeOrder.
+struct RangeRead {
+  SpillCopy copy;
+  uint64_t offset = 0;
+  std::span<std::byte> destination;
+  bool prefers_second = false;
+  RangeSums* sums = nullptr;
+  // Called once, later; until then `destination` and `sums` belong to storage. kStale: there is no
+  // record of that put any more. kInvalid: it is damaged or missing. Others: it cannot be read now.
+  std::function<void(const Result<void>&)> done;
 };
 
 // Threads: the reactor thread.
@@ -54,8 +68,13 @@ class ColdStorage {
   // The record of this id, whether the object is in memory too or not. Null: there is none. Valid
   // until the next call of anything here.
   virtual const SpilledObject* find(const ObjectId& id) const = 0;
-  // Whether that record was damaged, or its bytes were gone, when it was last read.
-  virtual bool is_damaged(const ObjectId& id) const = 0;
+
+  // Takes no memory of the arena.
+  virtual void read_range(RangeRead read) = 0;
+  // False: a read of the record would only wait for its server.
+  virtual bool is_answering(const SpilledObject& object) const = 0;
+  // The ranges of this record do not add up to its checksum.
+  virtual void on_damage_found(const SpillCopy& copy) = 0;
 
   // Brings the object back into memory, if there is room before the deadline.
   // RestoreListener::on_restored() or on_restore_failed() follows, never from inside this call,

@@ -16,7 +16,7 @@
 #include "node/directory_host.hh"
 #include "fabric/listen_address.hh"
 #include "node/cluster/peer_tests.hh"
-#include "node/cluster/read_routes.hh"
+#include "fabric/read_router.hh"
 #include "fabric/shm/same_host_reads.hh"
 
 namespace obj {
@@ -73,19 +73,21 @@ class Cluster::Impl {
                     .memory = memory,
                     .reactor = reactor},
                    {.is_on = same_host, .seed = options.seed}),
+        router_(objects_.read_completions()),
         fabric_(std::move(fabric)),
         self_(options.directory.node.node),
         directory_address_(join_list(options.directory.addresses)) {
     fabric_->attach(Service::kDirectory, objects_.directory_handler());
     fabric_->attach(Service::kNode, objects_.node_handler());
     fabric_->attach(Service::kSameHost, same_host_);
+    router_.add({.transport = &same_host_,
+                 .reaches = [this](SourceNode node) { return same_host_.reaches(node); }});
   }
 
   void set_reads(std::unique_ptr<DataPlane> between_hosts) {
     between_hosts_ = std::move(between_hosts);
-    routes_.emplace(std::vector<ReadPlane*>{&same_host_}, between_hosts_->transport());
-    objects_.attach(*routes_);
-    peer_tests_.emplace(self_, *between_hosts_, same_host_, *routes_);
+    objects_.attach(router_);
+    peer_tests_.emplace(self_, *between_hosts_, same_host_, router_);
   }
 
   void set_pull_bandwidth(const PullBandwidth& bandwidth) {
@@ -101,7 +103,7 @@ class Cluster::Impl {
   RemoteObjects objects_;
   std::unique_ptr<DataPlane> between_hosts_;  // set by start()
   SameHostReads same_host_;
-  std::optional<ReadRoutes> routes_;  // the two, the best first
+  ReadRouter router_;  // over those two
   std::optional<PeerTests> peer_tests_;
   std::unique_ptr<UcxFabric> fabric_;  // ends before what it calls
   const SourceNode self_;
@@ -153,6 +155,7 @@ std::expected<std::unique_ptr<Cluster>, std::string> Cluster::start(const Cluste
                                          {.fabric = *impl->fabric_,
                                           .source = impl->objects_.read_source(),
                                           .completions = impl->objects_.read_completions(),
+                                          .router = impl->router_,
                                           .arena = parts.arena,
                                           .table = network.table},
                                          options.seed);
@@ -189,6 +192,7 @@ PeerTests& Cluster::peer_tests() { return *impl_->peer_tests_; }
 
 void Cluster::step(uint64_t now_ns) {
   impl_->fabric_->step(now_ns);
+  impl_->router_.step(now_ns);
   impl_->between_hosts_->step(now_ns);
   impl_->same_host_.step(now_ns);
   impl_->peer_tests_->step(now_ns);

@@ -12,6 +12,7 @@
 #include "node/base/journal.hh"
 #include "node/base/read_leases.hh"
 #include "store/admission.hh"
+#include "store/fallback_file.hh"
 #include "store/object_store.hh"
 
 namespace obj {
@@ -25,8 +26,9 @@ struct ClusterParts {
   ReadLeases& leases;  // that other nodes are given
   std::span<std::byte> arena;
   ClusterListeners listeners;
-  ColdStorage* storage;  // null: there is none
-  Journal* journal;      // null: there is none
+  ColdStorage* storage;                    // null: there is none
+  Journal* journal;                        // null: there is none
+  const FallbackFile* fallback = nullptr;  // the same
 
   // This node's record of the object in storage, or null.
   const SpilledObject* find_record(const ObjectId& id) const {

@@ -8,7 +8,6 @@
 #include "base/log.hh"
 #include "fabric/ucx/ucx_reads.hh"
 #include "fabric/verbs/device_list.hh"
-#include "fabric/verbs/fallback_reads.hh"
 #include "fabric/verbs/verbs_reads.hh"
 #include "fabric/verbs/verbs_refusal.hh"
 #include "node/cluster/readable_memory.hh"
@@ -42,7 +41,7 @@ class DataPlane::Impl {
   Impl(const ClusterConfig& config, const DataPlaneParts& parts, uint64_t seed)
       : transport_(config.transport),
         memory_(parts.arena, parts.table),
-        fallback_(parts.completions),
+        router_(parts.router),
         ucx_(parts.fabric, parts.source, parts.completions,
              {.asker = {}, .answerer = {}, .seed = seed}) {}
 
@@ -51,7 +50,7 @@ class DataPlane::Impl {
     const bool may_fall_back = transport_ == Transport::kAuto;
     UcxFabric& fabric = parts.fabric;
     ReadCompletions& completions =
-        may_fall_back ? static_cast<ReadCompletions&>(fallback_) : parts.completions;
+        may_fall_back ? static_cast<ReadCompletions&>(router_) : parts.completions;
     auto verbs = VerbsReads::create(
         verbs_options(config, fabric.listen_address(), seed), fabric.transport(Service::kVerbs),
         [&fabric](PeerId peer) { return fabric.identity(peer); }, memory_, completions);
@@ -63,12 +62,25 @@ class DataPlane::Impl {
     }
     verbs_ = std::move(*verbs);
     verbs_->attach(parts.source);
-    const verbs::Reader& reader = verbs_->reader();
-    fallback_.attach(
-        verbs_->transport(), [&reader](SourceNode node) { return reader.path_state(node); },
-        [&reader](SourceNode node) { return reader.trouble(node); }, ucx_.transport());
     fabric.attach(Service::kVerbs, *verbs_);
     return {};
+  }
+
+  // Records go over UCX whatever the transport, because only the holder's process can read them.
+  void add_routes() {
+    if (verbs_ != nullptr) {
+      ReadRoute route{.transport = &verbs_->transport()};
+      if (transport_ == Transport::kAuto) {
+        const verbs::Reader& reader = verbs_->reader();
+        route.reaches = [&reader](SourceNode node) {
+          return reader.path_state(node) != verbs::PathState::kDown;
+        };
+        route.trouble = [&reader](SourceNode node) { return reader.trouble(node); };
+      }
+      router_.add(std::move(route));
+    }
+    router_.add(
+        {.transport = &ucx_.transport(), .is_lazy = verbs_ != nullptr, .carries_records = true});
   }
 
   void note_downgrade(const std::string& why) {
@@ -96,7 +108,7 @@ class DataPlane::Impl {
 
   const Transport transport_;
   ReadableMemory memory_;
-  verbs::FallbackReads fallback_;
+  ReadRouter& router_;
   UcxReads ucx_;
   std::unique_ptr<VerbsReads> verbs_;      // null: not used
   std::unique_ptr<VerbsRefusal> refusal_;  // then
@@ -122,6 +134,7 @@ std::expected<std::unique_ptr<DataPlane>, std::string> DataPlane::create(
     }
     impl->refuse_verbs(parts.fabric, why);
   }
+  impl->add_routes();
   return std::unique_ptr<DataPlane>(new DataPlane(std::move(impl)));
 }
 
@@ -143,12 +156,6 @@ Result<void> DataPlane::add_to(Reactor& reactor) {
   return impl_->ucx_.add_to(reactor);
 }
 
-ReadTransport& DataPlane::transport() {
-  if (impl_->verbs_ == nullptr) return impl_->ucx_.transport();
-  if (impl_->transport_ == Transport::kAuto) return impl_->fallback_;
-  return impl_->verbs_->transport();
-}
-
 UcxReads& DataPlane::ucx_reads() { return impl_->ucx_; }
 
 void DataPlane::flush() {
@@ -158,7 +165,6 @@ void DataPlane::flush() {
 
 void DataPlane::step(uint64_t now_ns) {
   impl_->ucx_.step(now_ns);
-  impl_->fallback_.step(now_ns);
   if (impl_->verbs_ != nullptr) impl_->verbs_->step(now_ns);
 }
 
@@ -195,7 +201,7 @@ std::vector<ReadPath> DataPlane::paths() const {
 
 verbs::Downgrades DataPlane::downgrades() const {
   if (impl_->verbs_ == nullptr) return impl_->at_start_;
-  verbs::Downgrades now = impl_->fallback_.downgrades();
+  verbs::Downgrades now = impl_->router_.downgrades();
   now.is_everywhere = impl_->transport_ == Transport::kAuto && !impl_->verbs_->has_port();
   now.count += impl_->at_start_.count;
   if (!now.last) now.last = impl_->at_start_.last;

@@ -12,6 +12,7 @@
 
 #include "base/reactor.hh"
 #include "base/result.hh"
+#include "fabric/read_router.hh"
 #include "fabric/read_source.hh"
 #include "fabric/read_transport.hh"
 #include "fabric/ucx/ucx_fabric.hh"
@@ -29,6 +30,7 @@ struct DataPlaneParts {
   UcxFabric& fabric;
   ReadSource& source;
   ReadCompletions& completions;
+  ReadRouter& router;  // gets the routes of this class
   std::span<std::byte> arena;
   const ObjectTable& table;
 };
@@ -58,7 +60,6 @@ class DataPlane {
 
   // After the fabric.
   Result<void> add_to(Reactor& reactor);
-  ReadTransport& transport();
   UcxReads& ucx_reads();
   // Sends what was posted. Reads that cannot be sent complete.
   void flush();

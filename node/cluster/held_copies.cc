@@ -9,7 +9,7 @@ Result<SlotSighting> HeldCopies::look(const ObjectId& id, uint32_t slot, uint64_
     return std::unexpected(Error{ErrorCode::kStale, 0, "look at a copy"});
   }
   const Placement& placement = sight->placement;
-  // In the fallback file, of which no other node is told.
+  // In the fallback file, which other nodes read as a record.
   if (placement.offset >= arena_.size()) {
     return std::unexpected(Error{ErrorCode::kStale, 0, "look at a copy"});
   }

@@ -19,11 +19,12 @@ namespace obj {
 class HeldCopies : public ReadSource {
  public:
   // `on_unheld`: nobody holds this copy any more.
-  HeldCopies(ObjectStore& store, DaemonPins& pins, ReadLeases& leases,
+  HeldCopies(ObjectStore& store, DaemonPins& pins, ReadLeases& leases, RecordSource& records,
              std::span<const std::byte> arena, std::function<void(ObjectRef)> on_unheld)
       : store_(store),
         pins_(pins),
         leases_(leases),
+        records_(records),
         arena_(arena),
         on_unheld_(std::move(on_unheld)) {}
 
@@ -31,6 +32,7 @@ class HeldCopies : public ReadSource {
   void let_go(uint32_t slot, uint64_t generation) override;
   void lease(uint32_t slot, uint64_t generation) override { leases_.add({slot, generation}); }
   Result<SlotSighting> look(const ObjectId& id, uint32_t slot, uint64_t generation) override;
+  RecordSource* records() override { return &records_; }
   void on_sent(uint64_t size_bytes) override { sent_bytes_ += size_bytes; }
 
   // Over UCX. Reads through shared memory or verbs do not involve this process.
@@ -43,6 +45,7 @@ class HeldCopies : public ReadSource {
   ObjectStore& store_;
   DaemonPins& pins_;
   ReadLeases& leases_;
+  RecordSource& records_;
   std::span<const std::byte> arena_;
   std::function<void(ObjectRef)> on_unheld_;
   uint64_t sent_bytes_ = 0;

@@ -41,18 +41,17 @@ ObjectRecord record_of(const directory::Located& located, SourceNode self, const
       record.restores_here |= reaches(place_of(copy, location.node.node));
       continue;
     }
-    if (copy.state == directory::CopyState::kSpilled) {
-      record.spilled_at = location.node;
-      continue;
-    }
-    const bool is_whole = copy.state == directory::CopyState::kSealed;
+    const bool is_whole = copy.state != directory::CopyState::kPartial;
     record.sources.push_back({.node = location.node,
                               .slot = copy.slot,
                               .generation = copy.generation,
                               .offset = copy.offset,
                               .ready_bytes = is_whole ? record.shape->transfer_bytes : 0});
   }
-  if (record.restores_here) record.spilled_at = self;
+  if (record.restores_here) {
+    record.spilled_at = self;
+    std::erase_if(record.sources, [](const Source& source) { return source.is_record(); });
+  }
   return record;
 }
 

@@ -14,7 +14,8 @@
 namespace obj {
 
 // Without the copies of `self`. A shape that no arena could hold is none. What lies on shared
-// storage this node restores itself, if it reaches that; before it asks another one to.
+// storage this node restores itself, if it reaches that; and then other nodes' records are no
+// sources.
 using Reaches = std::function<bool(const SharedPlace&)>;
 ObjectRecord record_of(const directory::Located& located, SourceNode self, const Reaches& reaches);
 

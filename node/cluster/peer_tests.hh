@@ -11,11 +11,11 @@
 #include <vector>
 
 #include "base/result.hh"
+#include "fabric/read_router.hh"
 #include "fabric/shm/same_host_reads.hh"
 #include "fabric/ucx/read_probe.hh"
 #include "fabric/verbs/rail_test.hh"
 #include "node/cluster/data_plane.hh"
-#include "node/cluster/read_routes.hh"
 
 namespace obj {
 
@@ -37,7 +37,7 @@ class PeerTests {
   static constexpr size_t kRunningMax = 16;
 
   PeerTests(SourceNode self, DataPlane& data_plane, SameHostReads& same_host,
-            const ReadRoutes& routes)
+            const ReadRouter& routes)
       : self_(self), data_plane_(data_plane), same_host_(same_host), routes_(routes) {}
 
   // Calls `done` once, from a later step(). kInvalid: `address` is no numeric HOST:PORT. kLimit.
@@ -63,7 +63,7 @@ class PeerTests {
   SourceNode self_;
   DataPlane& data_plane_;
   SameHostReads& same_host_;
-  const ReadRoutes& routes_;
+  const ReadRouter& routes_;
   std::vector<std::shared_ptr<Test>> running_;
   uint64_t next_step_ns_ = 0;
 };

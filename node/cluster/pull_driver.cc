@@ -70,17 +70,15 @@ void PullDriver::on_locations(const ObjectId& id, const directory::Located& loca
                               uint64_t now_ns) {
   Object* const object = find_watched(id);
   if (object == nullptr) return;
-  ObjectRecord record = restores_.sources_of(located);
+  ObjectRecord record = restores_.sources_of(id, located);
   if (!record.sources.empty() || record.spilled_at) {
-    object->timeline.on_located(!record.sources.empty(), now_ns);
+    object->timeline.on_located(!std::ranges::all_of(record.sources, &Source::is_record), now_ns);
   }
   SourceNode& last_holder = object->last_holder;
   if (!record.sources.empty()) {
     last_holder = record.sources.front().node;
   } else if (record.restores_here) {
     last_holder = {};  // nobody else is needed
-  } else if (record.spilled_at) {
-    last_holder = *record.spilled_at;
   } else if (const SourceNode holder = std::exchange(last_holder, {}); holder.node != 0) {
     peers_.suspect(holder, now_ns);  // withdrawn, or its holder died: that is a difference
   }
@@ -296,7 +294,7 @@ void PullDriver::handle(const pull_action::ReportStale& action) {
 }
 
 void PullDriver::handle(const pull_action::AskRestore& action) {
-  restores_.ask(action.id, action.node);
+  restores_.restore_shared(action.id);
 }
 
 // ---- memory -------------------------------------------------------------------------------------

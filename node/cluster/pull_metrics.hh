@@ -2,9 +2,11 @@
 // node/cluster/pull_metrics.hh -- where pulls spend their time and where their bytes come from.
 #pragma once
 
+#include <algorithm>
 #include <array>
 #include <cstddef>
 #include <cstdint>
+#include <utility>
 
 #include "base/flat_map.hh"
 #include "fabric/read_transport.hh"
@@ -14,8 +16,8 @@ namespace obj {
 
 struct PullLatency {
   DurationHistogram lookup;    // from the request until the directory names a copy
-  DurationHistogram restore;   // from then until a holder has read that copy back from storage
-  DurationHistogram queue;     // from then until the first read is posted
+  DurationHistogram restore;   // the transfer, if it began from a holder's storage
+  DurationHistogram queue;     // from the lookup until the first read is posted
   DurationHistogram transfer;  // from then until the local copy is sealed
 };
 
@@ -23,30 +25,28 @@ struct PullLatency {
 class PullTimeline {
  public:
   explicit PullTimeline(uint64_t requested_ns = 0)
-      : requested_ns_(requested_ns), located_ns_(requested_ns), readable_ns_(requested_ns) {}
+      : requested_ns_(requested_ns), located_ns_(requested_ns) {}
 
   // The directory named a copy, in a holder's memory or in storage only.
   void on_located(bool is_in_memory, uint64_t now_ns) {
-    if (is_readable_) return;
-    if (!was_in_storage_) located_ns_ = now_ns;
-    readable_ns_ = now_ns;
-    (is_in_memory ? is_readable_ : was_in_storage_) = true;
+    if (!std::exchange(is_located_, true)) located_ns_ = now_ns;
+    if (is_in_memory) in_memory_ns_ = std::min(in_memory_ns_, now_ns);
   }
 
   // The phases add up to the time from the request to `sealed_ns`.
   void record(uint64_t first_read_ns, uint64_t sealed_ns, PullLatency& latency) const {
     latency.lookup.add(requested_ns_, located_ns_);
-    if (was_in_storage_) latency.restore.add(located_ns_, readable_ns_);
-    latency.queue.add(readable_ns_, first_read_ns);
-    latency.transfer.add(first_read_ns, sealed_ns);
+    latency.queue.add(located_ns_, first_read_ns);
+    const bool is_from_storage = is_located_ && first_read_ns < in_memory_ns_;
+    if (is_from_storage) latency.restore.add(first_read_ns, sealed_ns);
+    latency.transfer.add(is_from_storage ? sealed_ns : first_read_ns, sealed_ns);
   }
 
  private:
   uint64_t requested_ns_;
   uint64_t located_ns_;
-  uint64_t readable_ns_;
-  bool was_in_storage_ = false;
-  bool is_readable_ = false;
+  uint64_t in_memory_ns_ = UINT64_MAX;
+  bool is_located_ = false;
 };
 
 // The bytes of successful reads, by transport and holder. A holder does not see one-sided reads

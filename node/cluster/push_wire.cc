@@ -44,7 +44,7 @@ std::optional<Message> decode(std::span<const std::byte> bytes) {
   std::memcpy(&layout, bytes.data(), sizeof layout);
   if (layout.magic != kMagic || layout.version != kVersion) return std::nullopt;
   if (layout.type < static_cast<uint16_t>(Message::Type::kPush) ||
-      layout.type > static_cast<uint16_t>(Message::Type::kRestore)) {
+      layout.type > static_cast<uint16_t>(Message::Type::kPushed)) {
     return std::nullopt;
   }
   const bool is_pushed = layout.type == static_cast<uint16_t>(Message::Type::kPushed);

@@ -1,15 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
 // node/cluster/push_wire.hh -- what one node asks of another, as bytes: to prefetch an object
-// (obj_push()), or to bring one back from its storage.
+// (obj_push()).
 //
 // Little-endian, fixed. 40 bytes each way:
 //
-//   0  magic u32 "OJNP"   4  version u16 (1)   6  type u16: 1 push, 2 pushed, 3 restore
+//   0  magic u32 "OJNP"   4  version u16 (1)   6  type u16: 1 push, 2 pushed
 //   8  cookie u64: the asker's, echoed        16  id of the object
 //  32  status u16 of a pushed: 0 will be prefetched, 1 refused; else 0    34  reserved, zero
-//
-// A restore is answered only if it cannot be, for the record is damaged, and the cookie is not 0:
-// by a pushed that is refused. Otherwise the directory tells when the object is in memory.
 #pragma once
 
 #include <array>
@@ -25,7 +22,7 @@ namespace obj::push_wire {
 inline constexpr size_t kMessageBytes = 40;
 
 struct Message {
-  enum class Type : uint16_t { kPush = 1, kPushed = 2, kRestore = 3 };
+  enum class Type : uint16_t { kPush = 1, kPushed = 2 };
   Type type = Type::kPush;
   uint64_t cookie = 0;
   ObjectId id;

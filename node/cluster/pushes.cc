@@ -32,29 +32,6 @@ Result<void> Pushes::push(const ObjectId& id, const std::string& address, const 
   return {};
 }
 
-// If it is lost, the pull that wants the object asks again.
-void Pushes::ask_restore(const ObjectId& id, SourceNode node, const std::string& address) {
-  const auto peer = peer_at(address);
-  if (!peer) return;
-  const uint64_t cookie = ++last_cookie_;
-  const auto sent =
-      transport_.send(*peer, push_wire::encode({Message::Type::kRestore, cookie, id, false}));
-  if (!sent) {
-    log::debug("restore_not_asked", {{"address", address}, {"error", sent.error()}});
-    return;
-  }
-  if (restores_.size() >= kInFlightMax) restores_.erase(restores_.begin());
-  restores_.emplace(cookie, Restore{id, node, *peer});
-}
-
-// Told in step(), since it ends what waits for the object.
-void Pushes::on_restore_refused(uint64_t cookie, PeerId peer) {
-  const auto restore = restores_.find(cookie);
-  if (restore == restores_.end() || restore->second.peer != peer) return;
-  refused_restores_.push_back(restore->second);
-  restores_.erase(restore);
-}
-
 std::optional<PeerId> Pushes::peer_at(const std::string& address) {
   const auto known = peers_.find(address);
   if (known != peers_.end()) return known->second;
@@ -82,13 +59,10 @@ void Pushes::step(uint64_t now_ns) {
     const Ended ended = std::move(ended_.front());
     ended.done(ended.result, ended.why);
   }
-  for (const Restore& restore : std::exchange(refused_restores_, {})) {
-    events_.on_restore_refused(restore.id, restore.node);
-  }
 }
 
 uint64_t Pushes::next_step_ns() const {
-  if (!ended_.empty() || !refused_restores_.empty()) return 0;
+  if (!ended_.empty()) return 0;
   uint64_t next_ns = kForeverNs;
   for (const auto& [cookie, pending] : pending_) next_ns = std::min(next_ns, pending.deadline_ns);
   return next_ns;
@@ -106,14 +80,8 @@ void Pushes::on_message(PeerId peer, std::span<const std::byte> bytes) {
     // If it does not arrive the asker's deadline tells it.
     if (!transport_.send(peer, push_wire::encode(reply))) transport_.hang_up(peer);
   };
-  if (message->type == Message::Type::kPush) return answer(!events_.on_asked(message->id));
-  if (message->type == Message::Type::kRestore) {
-    const bool is_damaged = !events_.on_restore_asked(message->id);
-    if (is_damaged && message->cookie != 0) answer(true);
-    return;
-  }
+  if (message->type == Message::Type::kPush) return answer(!on_asked_(message->id));
   // Only the node that was asked may answer.
-  if (message->refused) on_restore_refused(message->cookie, peer);
   const auto pending = pending_.find(message->cookie);
   if (pending == pending_.end() || pending->second.peer != peer) return;
   if (message->refused) {
@@ -126,7 +94,6 @@ void Pushes::on_message(PeerId peer, std::span<const std::byte> bytes) {
 
 void Pushes::on_peer_down(PeerId peer, const Error& why) {
   std::erase_if(peers_, [peer](const auto& known) { return known.second == peer; });
-  std::erase_if(restores_, [peer](const auto& asked) { return asked.second.peer == peer; });
   std::vector<uint64_t> lost;
   for (const auto& [cookie, pending] : pending_) {
     if (pending.peer == peer) lost.push_back(cookie);

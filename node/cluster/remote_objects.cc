@@ -28,20 +28,19 @@ RemoteObjects::RemoteObjects(const ClusterParts& parts, MessageTransport& to_dir
       directory_(to_directory, *this, with_clock(options.directory, parts.store.clock()),
                  options.seed, now_ns),
       queries_(directory_),
-      pushes_(to_nodes,
-              {.on_asked =
-                   [this](const ObjectId& id) {
-                     return parts_.listeners.prefetches.on_push(id, now_ns_);
-                   },
-               .on_restore_asked = [this](const ObjectId& id) { return restores_.on_asked(id); },
-               .on_restore_refused = [this](const ObjectId& id,
-                                            SourceNode node) { restores_.on_refused(id, node); }}),
-      restores_(parts, directory_, queries_, pushes_, now_ns_),
+      pushes_(
+          to_nodes,
+          [this](const ObjectId& id) { return parts_.listeners.prefetches.on_push(id, now_ns_); }),
+      restores_(parts, directory_, queries_, now_ns_,
+                [this](const ObjectId& id, const directory::Located& located) {
+                  driver_.on_locations(id, located, now_ns_);
+                }),
       reporter_(parts, directory_, now_ns_),
       driver_(parts, directory_, queries_, restores_,
               WarmUp(options.warm_connections, parts.self, options.seed, now_ns), options.pull,
               options.seed),
-      held_(parts.store, parts.pins, parts.leases, parts.arena,
+      records_(parts),
+      held_(parts.store, parts.pins, parts.leases, records_, parts.arena,
             [this](ObjectRef ref) { driver_.on_unheld(ref); }) {}
 
 void RemoteObjects::step(uint64_t now_ns) {
@@ -53,6 +52,7 @@ void RemoteObjects::step(uint64_t now_ns) {
   reporter_.step();
   directory_.step(now_ns);
   pushes_.step(now_ns);
+  records_.step(now_ns);
   driver_.settle(now_ns);
   // What was decided may be news for the directory: it goes now.
   if (directory_.next_step_ns() == 0) directory_.step(now_ns);
@@ -60,7 +60,7 @@ void RemoteObjects::step(uint64_t now_ns) {
 
 uint64_t RemoteObjects::next_step_ns() {
   return std::min({directory_.next_step_ns(), reporter_.next_deadline_ns(), pushes_.next_step_ns(),
-                   driver_.next_step_ns()});
+                   records_.next_deadline_ns(), driver_.next_step_ns()});
 }
 
 Availability RemoteObjects::availability(const ObjectId& id) {

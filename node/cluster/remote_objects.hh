@@ -21,6 +21,7 @@
 #include "node/cluster/location_reporter.hh"
 #include "node/cluster/pull_driver.hh"
 #include "node/cluster/pushes.hh"
+#include "node/cluster/record_server.hh"
 #include "node/cluster/remote_restores.hh"
 
 namespace obj {
@@ -71,6 +72,7 @@ class RemoteObjects : public ClusterClient, private directory::DirectoryClientOw
   size_t reads_in_flight() const { return driver_.reads_in_flight(); }
   uint64_t pulled_bytes() const { return driver_.pulled_bytes(); }
   const ReceivedBytes& received_bytes() const { return driver_.received_bytes(); }
+  uint64_t window_bytes() const { return records_.window().used_bytes(); }
   uint64_t sent_bytes() const { return held_.sent_bytes(); }
   const PullLatency& pull_latency() const { return driver_.latency(); }
   // The URL of the record behind this location. Empty: there is none that this node can reach.
@@ -118,6 +120,7 @@ class RemoteObjects : public ClusterClient, private directory::DirectoryClientOw
   RemoteRestores restores_;
   LocationReporter reporter_;
   PullDriver driver_;
+  RecordServer records_;
   HeldCopies held_;
 };
 

@@ -354,8 +354,8 @@ void GetService::on_bundle_failed(BundleId bundle, std::span<const PullFailure> 
     const PullFailure& why = found == by_id.end() ? failures.front() : *found->second;
     const bool is_too_large = why.error.code == ErrorCode::kTooLarge;
     context_.counters.remote_failures++;
-    context_.answer(request_of(waiter), is_too_large ? Outcome::kTooLarge : Outcome::kUnavailable,
-                    to_text(why));
+    const Outcome outcome = why.is_damaged ? Outcome::kDamaged : Outcome::kUnavailable;
+    context_.answer(request_of(waiter), is_too_large ? Outcome::kTooLarge : outcome, to_text(why));
   }
 }
 
@@ -371,12 +371,6 @@ void GetService::on_bundle_split(BundleId bundle, BundleId part, std::span<const
   const size_t moved_ids = std::min(ids.size(), whole.ids);
   join_bundle(bundle, whole.pull_class, whole.ids - moved_ids, {waiters.begin(), moved.begin()});
   join_bundle(part, whole.pull_class, moved_ids, moved);
-}
-
-void GetService::on_remote_damaged(const ObjectId& id, const std::string& why) {
-  due_.clear();
-  waiters_.take_sealed(id, due_);
-  fail(due_, Outcome::kDamaged, why);
 }
 
 // ---- answers ------------------------------------------------------------------------------------
@@ -440,9 +434,8 @@ void GetService::expire_remote(const Waiter& waiter) {
     case Availability::kInMemory:
       return time_out("another node holds it, and it did not arrive in time" + holders_if_short());
     case Availability::kSpilled:
-      return time_out(
-          "it is in no node's memory, and the one that has it in storage did not bring it back in "
-          "time: its memory may be full of what cannot leave it");
+      return time_out("it is in no node's memory, and did not arrive from storage in time" +
+                      holders_if_short());
     case Availability::kUnknown: return time_out("the directory did not say in time where it is");
   }
 }

@@ -209,8 +209,7 @@ void Restorer::finish(Number number, const Result<void>& result) {
   admission_.wake();
   if (!sealed) return;
   finished_.push_back(restore.requested_ns);
-  counters_.read.objects++;
-  counters_.read.bytes += restore.bytes;
+  count_read(restore.copy);
   if (!restore.is_foreign) spilled_.came_to_memory(restore.copy.id, sealed->ref);
   events_.on_restored(*sealed);
 }
@@ -243,11 +242,20 @@ void Restorer::fail(Number number, const Error& error) {
   if (was_reading) {
     const auto aborted = store_.abort(restore.ref, kSpillSession);
     OBJ_CHECK(aborted.has_value());  // removed ones do not come here
-    const bool is_damaged = error.code == ErrorCode::kInvalid || error.code == ErrorCode::kNotFound;
-    (is_damaged ? counters_.damaged : counters_.failed_reads)++;
+    count_failure(error);
     admission_.wake();
   }
   events_.on_failed(restore.copy.id, restore.place, error);
+}
+
+void Restorer::count_read(const SpillCopy& copy) {
+  counters_.read.objects++;
+  counters_.read.bytes += extent_bytes(copy.data_bytes, copy.metadata_bytes);
+}
+
+void Restorer::count_failure(const Error& error) {
+  const bool is_damaged = error.code == ErrorCode::kInvalid || error.code == ErrorCode::kNotFound;
+  (is_damaged ? counters_.damaged : counters_.failed_reads)++;
 }
 
 Restorer::Restore Restorer::end(Number number) {

@@ -89,6 +89,9 @@ class Restorer : private AdmissionListener {
   void on_removed(const ObjectId& id);
 
   size_t reads_in_flight() const;
+  // Reads of records count also if they were no restores.
+  void count_read(const SpillCopy& copy);
+  void count_failure(const Error& error);
   size_t wanted() const { return by_id_.size(); }
   const RestoreCounters& counters() const { return counters_; }
 

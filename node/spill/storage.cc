@@ -36,6 +36,10 @@ Storage::Storage(const StorageParts& parts, SpillTier& tier, const StorageOption
           {.on_restored = [this](const Placement& placement) { listener_.on_restored(placement); },
            .on_failed = [this](const ObjectId& id, const SpillPlace& place,
                                const Error& error) { tell_failure(id, place, error); }}),
+      ranges_(tier, spilled_,
+              [this](const SpillCopy& copy, const Result<void>& result) {
+                result ? restorer_.count_read(copy) : on_range_failed(copy, result.error());
+              }),
       removal_sync_(spiller_, tier, options.removal_timeout_ns) {
   store_.keep_only_copies(spilled_);
   store_.add_listener(*this);
@@ -62,6 +66,7 @@ void Storage::step(uint64_t now_ns) {
   store_.set_storage_failing(spiller_.is_failing());
   store_.keep_room_in_file(spilled_.largest_bytes());
   restorer_.step(now_ns);
+  ranges_.step();
   const CreateSpec* const front = admission_.front();
   if (front == nullptr) {
     front_since_ns_ = kForeverNs;
@@ -76,6 +81,7 @@ void Storage::step(uint64_t now_ns) {
 
 // When the grace is over is for those to see who wait: they ask why_hopeless() every 10 ms.
 uint64_t Storage::next_step_ns() const {
+  if (ranges_.has_work()) return 0;
   return std::min(
       {spiller_.next_step_ns(), restorer_.next_step_ns(), removal_sync_.next_step_ns()});
 }
@@ -110,7 +116,6 @@ void Storage::remove(const ObjectId& id) {
 void Storage::forget(const ObjectId& id) {
   const SpilledObject object = *spilled_.find(id);
   for (RecordListener* const watcher : watchers_) watcher->on_forgotten(object);
-  damaged_.erase(id);
   spilled_.erase(id);
   tier_.remove(object.place);
 }
@@ -148,7 +153,21 @@ void Storage::on_written(SpillCookie cookie, const Result<SpillPlace>& place) {
 }
 
 void Storage::on_restored(SpillCookie cookie, const Result<void>& result) {
+  if (RangeReader::owns(cookie)) return ranges_.on_read(cookie, result);
   restorer_.on_restored(cookie, result);
+}
+
+void Storage::on_damage_found(const SpillCopy& copy) {
+  on_range_failed(copy, {ErrorCode::kInvalid, 0, "spilled bytes: checksum differs"});
+}
+
+// A record that is lost is dealt with as after a restore. Other errors concern only the reader.
+void Storage::on_range_failed(const SpillCopy& copy, const Error& error) {
+  const SpilledObject* const object = spilled_.find(copy.id);
+  if (object == nullptr || !is_same_put(object->copy, copy) || unreadable_.contains(copy.id))
+    return;
+  restorer_.count_failure(error);
+  if (is_damage(error) || error.system_errno == EIO) tell_failure(copy.id, object->place, error);
 }
 
 void Storage::on_moved(const ObjectId& id, const SpillPlace& from, const SpillPlace& to) {
@@ -166,7 +185,6 @@ void Storage::on_store_lost(uint16_t store) {
   uint64_t lost = 0;
   for (const SpilledObject& object : gone) {
     for (RecordListener* const watcher : watchers_) watcher->on_forgotten(object);
-    damaged_.erase(object.copy.id);
     spilled_.erase(object.copy.id);
     if (!object.in_memory) lost++;
     if (object.in_memory) store_.set_safety(object.ref, Safety::kOnlyCopy);
@@ -221,7 +239,6 @@ void Storage::tell_failure(const ObjectId& id, const SpillPlace& place, const Er
   }
   const bool is_foreign = spilled_.find(id) == nullptr;
   if (is_foreign && recovery_ != nullptr && recovery_->on_unreadable(id)) return;
-  if (!is_foreign && is_damage(error)) damaged_.insert(id);
   const char* const what = error.code == ErrorCode::kInvalid    ? "is damaged"
                            : error.code == ErrorCode::kNotFound ? "is gone"
                                                                 : "cannot be read";

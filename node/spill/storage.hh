@@ -9,15 +9,16 @@
 #include <cstdint>
 #include <functional>
 #include <optional>
-#include <set>
 #include <span>
 #include <string>
 #include <unordered_set>
 #include <vector>
+#include <utility>
 
 #include "base/seeded_id_hash.hh"
 #include "node/base/cold_storage.hh"
 #include "node/base/daemon_pins.hh"
+#include "node/spill/range_reader.hh"
 #include "node/spill/removal_sync.hh"
 #include "node/spill/restorer.hh"
 #include "node/base/spilled_objects.hh"
@@ -76,7 +77,11 @@ class Storage : public ColdStorage, public SpillCompletions, private StoreListen
 
   // ColdStorage.
   const SpilledObject* find(const ObjectId& id) const override { return spilled_.find(id); }
-  bool is_damaged(const ObjectId& id) const override { return damaged_.contains(id); }
+  void read_range(RangeRead read) override { ranges_.read(std::move(read)); }
+  bool is_answering(const SpilledObject& object) const override {
+    return tier_.is_answering(object.place);
+  }
+  void on_damage_found(const SpillCopy& copy) override;
   void restore(const ObjectId& id, uint64_t deadline_ns, uint64_t now_ns) override;
   void restore_shared(const SpillCopy& copy, const SharedPlace& place, uint64_t deadline_ns,
                       uint64_t now_ns) override;
@@ -124,14 +129,17 @@ class Storage : public ColdStorage, public SpillCompletions, private StoreListen
   const SpilledObjects& spilled() const { return spilled_; }
   const Spiller& spiller() const { return spiller_; }
   const Restorer& restorer() const { return restorer_; }
-  size_t in_flight() const { return spiller_.writes_in_flight() + restorer_.reads_in_flight(); }
+  size_t in_flight() const {
+    return spiller_.writes_in_flight() + restorer_.reads_in_flight() + ranges_.in_flight();
+  }
 
  private:
   // StoreListener.
-  void on_sealed(const Placement& placement) override { damaged_.erase(placement.id); }
+  void on_sealed(const Placement&) override {}
   void on_gone(const Placement& placement, Departure why) override;
 
   void forget(const ObjectId& id);
+  void on_range_failed(const SpillCopy& copy, const Error& error);
   void tell_failure(const ObjectId& id, const SpillPlace& place, const Error& error);
   bool ask_elsewhere(const ObjectId& id, const Error& error, const std::string& why);
   void leave_to_others(const ObjectId& id);
@@ -149,10 +157,10 @@ class Storage : public ColdStorage, public SpillCompletions, private StoreListen
   SpilledObjects spilled_;
   // Whose records could not be read, while it is found out who else has them.
   std::unordered_set<ObjectId, SeededIdHash> unreadable_{16, SeededIdHash::random()};
-  std::set<ObjectId> damaged_;
   std::string logged_failure_;  // of a restore, the last one
   Spiller spiller_;
   Restorer restorer_;
+  RangeReader ranges_;
   RemovalSync removal_sync_;
 };
 

@@ -68,6 +68,7 @@ class LocalSpill : public DrivenTier {
 
   void write(std::span<const WriteOrder> orders) override { writer_.write(orders); }
   void restore(std::span<const RestoreOrder> orders) override { reader_.restore(orders); }
+  void read_ranges(std::span<const RangeOrder> orders) override { reader_.read_ranges(orders); }
   bool is_answering(const SpillPlace& place) const override;
   bool pair(const SpillPlace& known, const SpillPlace& found) override;
   void remove(const SpillPlace& place) override;

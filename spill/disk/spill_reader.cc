@@ -8,6 +8,7 @@
 
 #include "base/check.hh"
 #include "spill/prefetch.hh"
+#include "spill/record_verifier.hh"
 
 namespace obj {
 namespace {
@@ -27,9 +28,9 @@ constexpr uint64_t tag_of(uint64_t index, uint64_t piece) { return piece << 32 |
 
 Error no_such_segment() { return {ErrorCode::kNotFound, ENOENT, "no such segment"}; }
 
-ExpectedRecord expected_of(const RestoreOrder& order) {
+ExpectedRecord expected_of(const RangeOrder& order) {
   return {order.place.segment, order.place.offset, order.place.size, order.copy,
-          order.destination.size()};
+          order.payload_bytes};
 }
 
 uint64_t first_block(const SpillPlace& place) { return place.offset / kSpillBlock * kSpillBlock; }
@@ -38,14 +39,14 @@ uint64_t end_block(const SpillPlace& place) {
 }
 
 // Whether a record of this payload can have that place at all: a place may come from another node.
-bool is_possible(const RestoreOrder& order) {
+bool is_possible(const RangeOrder& order) {
   const SpillPlace& place = order.place;
   constexpr uint64_t kEndMax = kRecordAlign * UINT32_MAX;
   if (place.offset % kRecordAlign != 0 || place.size % kRecordAlign != 0) return false;
   if (place.offset > kEndMax || place.size > kEndMax - place.offset) return false;
-  const RecordShape shape = shape_of(order.destination.size(), place.size);
+  const RecordShape shape = shape_of(order.payload_bytes, place.size);
   if (shape.layout == RecordLayout::kInPlace) return place.offset % kSpillBlock == 0;
-  return place.size >= sizeof(RecordHeader) && place.size <= kFusedBytesMax;
+  return order.is_whole() && place.size >= sizeof(RecordHeader) && place.size <= kFusedBytesMax;
 }
 
 }  // namespace
@@ -53,11 +54,23 @@ bool is_possible(const RestoreOrder& order) {
 SpillReader::~SpillReader() { OBJ_CHECK(reads_.size() == free_.size()); }
 
 void SpillReader::restore(std::span<const RestoreOrder> orders) {
-  for (const RestoreOrder& order : orders) {
-    const bool is_small = order.destination.size() < kInPlaceMin;
-    OBJ_CHECK(is_small || reinterpret_cast<uintptr_t>(order.destination.data()) % kSpillBlock == 0);
-    wait({order});
+  for (const RestoreOrder& order : orders) add_job(RangeOrder::whole(order));
+}
+
+void SpillReader::read_ranges(std::span<const RangeOrder> orders) {
+  for (const RangeOrder& order : orders) add_job(order);
+}
+
+void SpillReader::add_job(const RangeOrder& order) {
+  const bool is_small = order.is_whole() && order.payload_bytes < kInPlaceMin;
+  OBJ_CHECK(is_small || reinterpret_cast<uintptr_t>(order.destination.data()) % kSpillBlock == 0);
+  OBJ_CHECK(is_aligned(order));
+  Job job{order};
+  if (const auto second = order.prefers_second ? twins_.find(order.place) : std::nullopt) {
+    job.order.place = *second;
+    job.is_second = true;
   }
+  wait(job);
 }
 
 void SpillReader::wait(const Job& job) {
@@ -133,7 +146,7 @@ void SpillReader::cancel_waiting() {
 bool SpillReader::post_next(Lane& lane) {
   auto at = lane.waiting.lower_bound(lane.next);
   if (at == lane.waiting.end()) at = lane.waiting.begin();
-  const RestoreOrder& order = at->second.order;
+  const RangeOrder& order = at->second.order;
   const auto file = admit(order);
   if (!file || !*file) {
     const Job job = at->second;
@@ -141,7 +154,7 @@ bool SpillReader::post_next(Lane& lane) {
     file ? open_for(job) : ended_.push_back({job, std::unexpected(file.error())});
     return true;
   }
-  const RecordShape shape = shape_of(order.destination.size(), order.place.size);
+  const RecordShape shape = shape_of(order.payload_bytes, order.place.size);
   return shape.layout == RecordLayout::kPacked ? start_packed(lane, at, **file)
                                                : start_in_place(lane, at, **file);
 }
@@ -177,7 +190,7 @@ void SpillReader::on_opened(uint64_t tag, const Result<void>& result) {
 }
 
 // Nothing: the file must be opened first. kNotFound, kTimeout.
-Result<std::optional<DiskFile>> SpillReader::admit(const RestoreOrder& order) const {
+Result<std::optional<DiskFile>> SpillReader::admit(const RangeOrder& order) const {
   const SpillPlace& place = order.place;
   if (place.store >= directories_.size() || directories_[place.store] == nullptr ||
       !is_possible(order)) {
@@ -192,7 +205,7 @@ Result<std::optional<DiskFile>> SpillReader::admit(const RestoreOrder& order) co
   if (directory.is_own(place.segment)) {
     const IndexEntry* const entry = directory.find(place.segment, place.offset);
     if (entry == nullptr || !is_same_put(entry->what(), order.copy) ||
-        entry->size_bytes() != place.size || entry->payload_bytes != order.destination.size()) {
+        entry->size_bytes() != place.size || entry->payload_bytes != order.payload_bytes) {
       return std::unexpected(Error{ErrorCode::kNotFound, 0, "restore: no such record"});
     }
   }
@@ -215,10 +228,10 @@ bool SpillReader::start_packed(Lane& lane, Waiting::iterator first, DiskFile fil
   uint64_t end = end_block(place);
   std::vector<Waiting::iterator> run{first};
   for (auto at = std::next(first); at != lane.waiting.end() && !first->second.is_alone; ++at) {
-    const RestoreOrder& order = at->second.order;
+    const RangeOrder& order = at->second.order;
     if (order.place.segment != place.segment) break;
     if (at->second.is_alone || !admit(order)) break;
-    const RecordShape shape = shape_of(order.destination.size(), order.place.size);
+    const RecordShape shape = shape_of(order.payload_bytes, order.place.size);
     if (shape.layout != RecordLayout::kPacked) break;
     if (first_block(order.place) > end + kGapMax) break;
     if (end_block(order.place) - begin > kRunBytesMax) break;
@@ -240,8 +253,8 @@ bool SpillReader::start_packed(Lane& lane, Waiting::iterator first, DiskFile fil
 }
 
 bool SpillReader::start_in_place(Lane& lane, Waiting::iterator at, DiskFile file) {
-  const RestoreOrder& order = at->second.order;
-  const RecordShape shape = shape_of(order.destination.size(), order.place.size);
+  const RangeOrder& order = at->second.order;
+  const RecordShape shape = shape_of(order.payload_bytes, order.place.size);
   const auto staged = directories_[order.place.store]->staging().take(shape.head_bytes);
   if (staged.empty()) return false;
   auto read = std::make_unique<Read>();
@@ -251,7 +264,9 @@ bool SpillReader::start_in_place(Lane& lane, Waiting::iterator at, DiskFile file
   read->staged = staged;
   read->is_in_place = true;
   read->shape = shape;
-  read->sums = PieceSums((shape.body_bytes + kPieceBytes - 1) / kPieceBytes + 1);
+  read->body =
+      order.destination.first(order.destination.size() - (order.is_last() ? shape.tail_bytes : 0));
+  read->sums = PieceSums(pieces_in(read->body.size()) + (order.is_last() ? 1 : 0));
   take(lane, at, *read);
   const uint64_t index = add(std::move(read));
   post_read(tag_of(index, kNoPiece), *reads_[index], reads_[index]->begin, staged);
@@ -263,14 +278,14 @@ bool SpillReader::start_in_place(Lane& lane, Waiting::iterator at, DiskFile file
 void SpillReader::post_pieces(Lane& lane) {
   const uint64_t index = *lane.unposted;
   Read& read = *reads_[index];
-  const uint64_t body_bytes = read.shape.body_bytes;
-  const auto body = read.jobs[0].order.destination.first(body_bytes);
+  const uint64_t body_bytes = read.body.size();
+  const uint64_t begin = read.begin + read.shape.head_bytes + read.jobs[0].order.offset;
   if (is_silent(read.store) && !read.error) read.error = directories_[read.store]->failure();
   while (!read.error && read.next_piece * kPieceBytes < body_bytes) {
     if (!may_post(read.store)) return;
     const uint64_t at = read.next_piece * kPieceBytes;
-    post_read(tag_of(index, read.next_piece++), read, read.begin + read.shape.head_bytes + at,
-              body.subspan(at, std::min(kPieceBytes, body_bytes - at)));
+    post_read(tag_of(index, read.next_piece++), read, begin + at,
+              read.body.subspan(at, std::min(kPieceBytes, body_bytes - at)));
   }
   lane.unposted.reset();
   read.is_posted = true;
@@ -307,8 +322,8 @@ void SpillReader::on_work_done(uint64_t tag, const Result<void>& result) {
   if (!result && !read.error) read.error = result.error();
   if (piece != kNoPiece && !read.error) {
     const uint64_t at = piece * kPieceBytes;
-    const uint64_t bytes = std::min(kPieceBytes, read.shape.body_bytes - at);
-    read.sums.set(piece, spill_checksum(read.jobs[0].order.destination.subspan(at, bytes)));
+    const uint64_t bytes = std::min(kPieceBytes, read.body.size() - at);
+    read.sums.set(piece, spill_checksum(read.body.subspan(at, bytes)));
   }
   if (read.pending == 0 && read.is_posted) end(index);
 }
@@ -345,7 +360,7 @@ void SpillReader::end_packed(Read& read) {
   }
 }
 
-Result<void> SpillReader::unpack(const Read& read, const RestoreOrder& order) {
+Result<void> SpillReader::unpack(const Read& read, const RangeOrder& order) {
   const auto bytes = read.staged.subspan(order.place.offset - read.begin, order.place.size);
   prefetch(order.destination);
   OBJ_TRY(const PackedRecord record, check_packed(bytes, expected_of(order)));
@@ -354,19 +369,29 @@ Result<void> SpillReader::unpack(const Read& read, const RestoreOrder& order) {
 
 Result<void> SpillReader::finish_in_place(Read& read) const {
   if (read.error) return std::unexpected(*read.error);
-  const RestoreOrder& order = read.jobs[0].order;
+  const RangeOrder& order = read.jobs[0].order;
   OBJ_TRY(const RecordHeader header, check_header(read.staged, expected_of(order)));
   const auto tail = read.staged.subspan(sizeof header, read.shape.tail_bytes);
-  read.sums.set(read.next_piece, spill_checksum(tail));
-  if (read.sums.total() != header.payload_checksum) return std::unexpected(damaged_payload());
-  std::memcpy(order.destination.data() + read.shape.body_bytes, tail.data(), tail.size());
+  if (order.is_last()) {
+    read.sums.set(read.next_piece, spill_checksum(tail));
+    std::memcpy(order.destination.data() + read.body.size(), tail.data(), tail.size());
+  }
+  if (!order.is_whole()) {
+    *order.sums = {.piece_count = pieces_in(read.shape.body_bytes) + 1,
+                   .first_piece = order.offset / kPieceBytes,
+                   .sums = read.sums.sums(),
+                   .record_checksum = header.payload_checksum};
+  } else if (read.sums.total() != header.payload_checksum) {
+    return std::unexpected(damaged_payload());
+  }
   return {};
 }
 
 void SpillReader::tell(const Job& job, const Result<void>& result) {
-  const RestoreOrder& order = job.order;
+  const RangeOrder& order = job.order;
   const uint16_t store = order.place.store;
-  if (store < directories_.size() && directories_[store] != nullptr) {
+  const bool counts = !result || order.is_last();  // a record counts once
+  if (counts && store < directories_.size() && directories_[store] != nullptr) {
     directories_[store]->on_restored(result, order.place.size);
   }
   const auto second = result || job.is_second ? std::nullopt : twins_.find(order.place);

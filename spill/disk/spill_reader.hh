@@ -33,6 +33,7 @@ class SpillReader : public DiskTask {
 
   void set_completions(SpillCompletions& completions) { completions_ = &completions; }
   void restore(std::span<const RestoreOrder> orders);
+  void read_ranges(std::span<const RangeOrder> orders);
   // What waits for a record goes where that is now.
   void follow(const SpillPlace& from, const SpillPlace& to);
   // Posts what there is room for. True if there is more to do at once.
@@ -50,7 +51,7 @@ class SpillReader : public DiskTask {
  private:
   using Position = std::pair<SegmentNumber, uint64_t>;
   struct Job {
-    RestoreOrder order;
+    RangeOrder order;
     bool is_alone = false;   // a read of several failed: this time each by itself
     bool is_second = false;  // the first copy failed
   };
@@ -74,7 +75,8 @@ class SpillReader : public DiskTask {
     // In place:
     bool is_in_place = false;
     RecordShape shape;
-    uint64_t next_piece = 0;
+    std::span<std::byte> body;  // the part of the destination that the body fills
+    uint64_t next_piece = 0;    // of that
     PieceSums sums{0};
   };
   // A segment of another node that nobody has read from yet, and who waits for it.
@@ -93,7 +95,7 @@ class SpillReader : public DiskTask {
   bool is_silent(uint16_t store) const;
   bool may_post(uint16_t store) const;
   bool post_next(Lane& lane);
-  Result<std::optional<DiskFile>> admit(const RestoreOrder& order) const;
+  Result<std::optional<DiskFile>> admit(const RangeOrder& order) const;
   void open_for(const Job& job);
   void on_opened(uint64_t tag, const Result<void>& result);
   bool start_packed(Lane& lane, Waiting::iterator first, DiskFile file);
@@ -104,8 +106,9 @@ class SpillReader : public DiskTask {
   uint64_t add(std::unique_ptr<Read> read);
   void end(uint64_t index);
   void end_packed(Read& read);
-  Result<void> unpack(const Read& read, const RestoreOrder& order);
+  Result<void> unpack(const Read& read, const RangeOrder& order);
   Result<void> finish_in_place(Read& read) const;
+  void add_job(const RangeOrder& order);
   void tell(const Job& job, const Result<void>& result);
   void wait(const Job& job);
 

@@ -6,6 +6,7 @@
 
 #include "base/check.hh"
 #include "base/log.hh"
+#include "spill/record_verifier.hh"
 #include "spill/s3/key_name.hh"
 
 namespace obj::s3 {
@@ -16,11 +17,11 @@ constexpr uint64_t kRunBytesMax = uint64_t{2} << 20;
 // Of a record that is alone: whole pieces, so that each is summed when it comes.
 constexpr uint64_t kRangeBytes = 8 * kPieceBytes;
 
-bool is_alone(const RestoreOrder& order) { return order.destination.size() >= kAloneMin; }
+bool is_alone(const RangeOrder& order) { return order.payload_bytes >= kAloneMin; }
 
 // A place may come from another node.
-bool is_possible(const RestoreOrder& order) {
-  return order.place.size == packed_bytes(order.destination.size()) &&
+bool is_possible(const RangeOrder& order) {
+  return order.place.size == packed_bytes(order.payload_bytes) &&
          (!is_alone(order) || order.place.offset == 0);
 }
 
@@ -33,13 +34,20 @@ std::span<std::byte> bytes_of(RecordHeader& header) {
 S3Reader::~S3Reader() { OBJ_CHECK(reads_.empty()); }
 
 void S3Reader::restore(std::span<const RestoreOrder> orders) {
-  for (const RestoreOrder& order : orders) {
-    if (is_possible(order)) {
-      waiting_.emplace(Position{order.place.segment, order.place.offset, order.cookie}, order);
-    } else {
-      ended_.push_back({order.cookie,
-                        std::unexpected(Error{ErrorCode::kNotFound, 0, "restore: no such place"})});
-    }
+  for (const RestoreOrder& order : orders) add(RangeOrder::whole(order));
+}
+
+void S3Reader::read_ranges(std::span<const RangeOrder> orders) {
+  for (const RangeOrder& order : orders) add(order);
+}
+
+void S3Reader::add(const RangeOrder& order) {
+  OBJ_CHECK(is_aligned(order));
+  if (is_possible(order)) {
+    waiting_.emplace(Position{order.place.segment, order.place.offset, order.cookie}, order);
+  } else {
+    ended_.push_back(
+        {order.cookie, std::unexpected(Error{ErrorCode::kNotFound, 0, "restore: no such place"})});
   }
 }
 
@@ -69,7 +77,7 @@ std::unique_ptr<S3Reader::Read> S3Reader::take_run() {
   const SpillPlace first = waiting_.begin()->second.place;
   uint64_t end = first.offset;
   while (!waiting_.empty()) {
-    const RestoreOrder& order = waiting_.begin()->second;
+    const RangeOrder& order = waiting_.begin()->second;
     const SpillPlace& place = order.place;
     const bool follows = place.segment == first.segment && place.offset == end;
     if (!follows || (end > first.offset && end + place.size - first.offset > kRunBytesMax)) break;
@@ -89,16 +97,16 @@ void S3Reader::post_alone(uint64_t index, Read& read) {
   Record& record = *read.records[0];
   const auto destination = record.order.destination;
   const KeyName name{KeyKind::kAlone, record.order.place.segment, record.order.copy};
-  read.sums = PieceSums((destination.size() + kPieceBytes - 1) / kPieceBytes);
+  read.sums = PieceSums(pieces_in(destination.size()));
   for (uint64_t at = 0; at < destination.size(); at += kRangeBytes) {
     const auto part = destination.subspan(at, std::min(kRangeBytes, destination.size() - at));
     S3Request request{.method = "GET", .key = to_text(name)};
-    if (at == 0) {
+    if (record.order.offset + at == 0) {
       request.into = {bytes_of(record.header), part};
       request.range = ByteRange{0, sizeof(RecordHeader) + part.size()};
     } else {
       request.into = {part};
-      request.range = ByteRange{sizeof(RecordHeader) + at, part.size()};
+      request.range = ByteRange{sizeof(RecordHeader) + record.order.offset + at, part.size()};
     }
     read.pending++;
     client_.post(std::move(request), *this, at / kRangeBytes << 32 | index);
@@ -150,8 +158,9 @@ void S3Reader::end(std::unique_ptr<Read> read) {
     const Result<void> result =
         read->error ? Result<void>(std::unexpected(*read->error)) : check(*read, *record);
     if (result) {
-      counts_.records_restored++;
-      counts_.bytes_restored += record->order.place.size;
+      const uint64_t records = record->order.is_last() ? 1 : 0;  // a record counts once
+      counts_.records_restored += records;
+      counts_.bytes_restored += records * record->order.place.size;
     } else if (result.error().code == ErrorCode::kInvalid) {
       counts_.damaged_records++;
     } else {
@@ -162,10 +171,20 @@ void S3Reader::end(std::unique_ptr<Read> read) {
 }
 
 Result<void> S3Reader::check(Read& read, const Record& record) const {
-  const RestoreOrder& order = record.order;
-  const uint64_t sum = is_alone(order) ? read.sums.total() : single_piece_total(order.destination);
-  return check_record(record.header, order.copy, order.destination.size(), order.place.segment,
-                      order.place.offset, sum);
+  const RangeOrder& order = record.order;
+  const auto check_against = [&](uint64_t sum) {
+    return check_record(record.header, order.copy, order.payload_bytes, order.place.segment,
+                        order.place.offset, sum);
+  };
+  if (order.is_whole()) {
+    return check_against(is_alone(order) ? read.sums.total()
+                                         : single_piece_total(order.destination));
+  }
+  *order.sums = {pieces_in(order.payload_bytes), order.offset / kPieceBytes, read.sums.sums(), {}};
+  // Only the first range has the header. For the others, the key's name identifies the record.
+  if (order.offset > 0) return {};
+  order.sums->record_checksum = record.header.payload_checksum;
+  return check_against(record.header.payload_checksum);
 }
 
 }  // namespace obj::s3

@@ -28,6 +28,7 @@ class S3Reader : public S3Listener {
 
   void set_completions(SpillCompletions& completions) { completions_ = &completions; }
   void restore(std::span<const RestoreOrder> orders);
+  void read_ranges(std::span<const RangeOrder> orders);
   // True if there is more to do at once.
   bool step();
   void cancel_waiting();
@@ -41,7 +42,7 @@ class S3Reader : public S3Listener {
 
  private:
   struct Record {
-    RestoreOrder order;
+    RangeOrder order;
     RecordHeader header{};
     std::array<std::byte, kRecordAlign> padding{};  // behind it, if another one follows
   };
@@ -58,6 +59,7 @@ class S3Reader : public S3Listener {
   };
   using Position = std::tuple<SegmentNumber, uint64_t, SpillCookie>;
 
+  void add(const RangeOrder& order);
   std::unique_ptr<Read> take_run();
   void post(uint64_t index, Read& read);
   void post_alone(uint64_t index, Read& read);
@@ -67,7 +69,7 @@ class S3Reader : public S3Listener {
 
   S3Client& client_;
   SpillCompletions* completions_ = nullptr;
-  std::map<Position, RestoreOrder> waiting_;
+  std::map<Position, RangeOrder> waiting_;
   std::unordered_map<uint64_t, std::unique_ptr<Read>> reads_;
   std::unordered_map<SegmentNumber, uint32_t> reading_;  // how many reads
   std::vector<Ended> ended_;                             // told at the next step

@@ -48,6 +48,31 @@ TEST(SpilledElsewhere, a_primary_makes_room_for_a_pull) {
   expect_content(reader.client, 1, 9 * kMiB);
 }
 
+// Each reader takes another way: shared memory for what is in the arena, chunks that are split for
+// the window, and chunks that travel inside answers.
+TEST(SpilledElsewhere, a_node_whose_arena_is_all_viewed_serves_its_records) {
+  TempDir directory;
+  TestCluster cluster(1, {"--same-host", "auto"});
+  ClusterNode& owner =
+      cluster.add({"--spill-directory", directory.path(), "--spill-compression", "lz4"});
+  const std::vector<size_t> sizes = {100, 300'000, 3 * kMiB + 5, 13 * kMiB};
+  uint64_t number = 0;
+  for (; number < 3 * sizes.size(); number++) {
+    const std::string content = pattern(sizes[number % sizes.size()], number);
+    ASSERT_THAT(put(owner.client, numbered(number), content, {}, kPatienceMs), Gives(OBJ_OK));
+  }
+  obj_view view{};
+  ASSERT_THAT(put(owner.client, numbered(100), pattern(16 * kMiB, 100), {}, kPatienceMs),
+              Gives(OBJ_OK));
+  ASSERT_THAT(get(owner.client, numbered(100), view), Gives(OBJ_OK));
+  number = 0;
+  for (const char* const chunk : {"1M", "9M", "8K"}) {
+    const ClusterNode& reader = cluster.add({"--object-chunk-size", chunk});
+    for (const size_t size : sizes) expect_content(reader.client, number++, size);
+  }
+  EXPECT_THAT(obj_release(owner.client.get(), &view), Gives(OBJ_OK));
+}
+
 TEST(SpilledElsewhere, its_url_is_told_where_it_means_something) {
   TempDir directory;
   TestCluster cluster(1);
@@ -177,8 +202,7 @@ TEST_F(SharedStorage, what_is_deleted_while_its_writer_is_dead_stays_deleted) {
   EXPECT_THAT(get(writer.client, id, view, 200), testing::Not(Gives(OBJ_OK)));
 }
 
-// Nobody reads from the file itself: the owner brings the object into memory first.
-TEST(InTheFallbackFile, an_object_comes_to_another_node_when_its_own_has_memory_again) {
+TEST(InTheFallbackFile, an_object_comes_to_another_node_while_its_own_has_no_memory) {
   TempDir directory;
   TestCluster cluster(1);
   ClusterNode& owner =
@@ -188,20 +212,10 @@ TEST(InTheFallbackFile, an_object_comes_to_another_node_when_its_own_has_memory_
     ASSERT_THAT(put(owner.client, numbered(number), pattern(kMiB, number)), Gives(OBJ_OK));
     ASSERT_THAT(get(owner.client, numbered(number), views[number]), Gives(OBJ_OK));
   }
-  ASSERT_THAT(put(owner.client, numbered(100), pattern(kMiB, 100), {}, kPatienceMs), Gives(OBJ_OK));
-  obj_view view{};
+  ASSERT_THAT(put(owner.client, numbered(100), pattern(3 * kMiB, 100), {}, kPatienceMs),
+              Gives(OBJ_OK));
   const obj_id id = numbered(100);
-  obj_request* request = nullptr;
-  ASSERT_THAT(obj_get_async(cluster[0].client.get(), &id, kPatienceMs, &view, &request),
-              Gives(OBJ_OK));
-  EXPECT_EQ(obj_wait_all(cluster[0].client.get(), &request, 1, 300, nullptr), OBJ_ETIMEOUT);
-  const obj_id going = numbered(3);
-  ASSERT_THAT(obj_release(owner.client.get(), &views[3]), Gives(OBJ_OK));
-  ASSERT_THAT(obj_delete(owner.client.get(), &going), Gives(OBJ_OK));
-  ASSERT_THAT(obj_wait_all(cluster[0].client.get(), &request, 1, kPatienceMs, nullptr),
-              Gives(OBJ_OK));
-  EXPECT_TRUE(data_of(view) == pattern(kMiB, 100));
-  EXPECT_THAT(obj_release(cluster[0].client.get(), &view), Gives(OBJ_OK));
+  expect_content(cluster[0].client, 100, 3 * kMiB);
   ASSERT_THAT(obj_delete(owner.client.get(), &id), Gives(OBJ_OK));
   EXPECT_TRUE(wait_until([&] { return !contains(cluster[0].client, id); }));
 }

@@ -42,9 +42,11 @@ class FakeColdStorage : public ColdStorage {
   void spill(const ObjectId&, const DoneCallback&) override {}
   std::string why_hopeless(uint64_t) const override { return {}; }
   std::string why_no_room() const override { return {}; }
-  bool is_damaged(const ObjectId&) const override { return false; }
   void add_record_listener(RecordListener&) override {}
   void remove_record_listener(RecordListener&) override {}
+  void read_range(RangeRead) override {}
+  bool is_answering(const SpilledObject&) const override { return true; }
+  void on_damage_found(const SpillCopy&) override {}
   void set_recovery(RecordRecovery*) override {}
   std::vector<ObjectId> list_cold() const override { return {}; }
   std::vector<ObjectId> list_shared() const override { return {}; }

@@ -20,6 +20,7 @@
 #include <variant>
 #include <vector>
 
+#include "spill/record_verifier.hh"
 #include "spill/spill_tier.hh"
 
 namespace obj {
@@ -31,6 +32,7 @@ struct FakeTierDisk {
     std::vector<std::byte> payload;
     bool is_damaged = false;
     uint32_t writer = 0;
+    bool has_second_copy = false;  // which is intact, and which only read_ranges() knows
   };
   std::map<uint64_t, Record> records;  // by offset
   // Removed ones that return with the next FakeTier of their writer: see has_lazy_removals.
@@ -80,6 +82,15 @@ class FakeTier : public SpillTier {
   }
   void restore(std::span<const RestoreOrder> orders) override {
     for (const RestoreOrder& order : orders) {
+      reads++;
+      reading_[order.place.offset]++;
+      pending_.push_back(RangeOrder::whole(order));
+    }
+  }
+  void read_ranges(std::span<const RangeOrder> orders) override {
+    range_batches++;
+    for (const RangeOrder& order : orders) {
+      EXPECT_TRUE(is_aligned(order));
       reads++;
       reading_[order.place.offset]++;
       pending_.push_back(order);
@@ -171,6 +182,7 @@ class FakeTier : public SpillTier {
   int writes = 0;
   int write_batches = 0;
   int reads = 0;
+  int range_batches = 0;
 
  private:
   std::vector<LeftRecord> others_records() const {
@@ -202,7 +214,7 @@ class FakeTier : public SpillTier {
     completions_->on_written(order.cookie,
                              SpillPlace{0, uint64_t{writer_} << 32, offset, order.payload.size()});
   }
-  void finish(const RestoreOrder& order) {
+  void finish(const RangeOrder& order) {
     if (--reading_[order.place.offset] == 0) reading_.erase(order.place.offset);
     const Result<void> result = read(order);
     if (!reading_.contains(order.place.offset) && removed_later_.erase(order.place.offset) > 0) {
@@ -210,23 +222,41 @@ class FakeTier : public SpillTier {
     }
     completions_->on_restored(order.cookie, result);
   }
-  Result<void> read(const RestoreOrder& order) {
+  Result<void> read(const RangeOrder& order) {
     std::memset(order.destination.data(), 0xee, order.destination.size());
     if (restore_error) return std::unexpected(*restore_error);
     const auto found = disk_.records.find(order.place.offset);
     if (found == disk_.records.end())
       return std::unexpected(Error{ErrorCode::kNotFound, 0, "fake"});
     EXPECT_EQ(found->second.copy, order.copy);
-    EXPECT_EQ(found->second.payload.size(), order.destination.size());
-    if (found->second.is_damaged) return std::unexpected(Error{ErrorCode::kInvalid, 0, "fake"});
-    std::ranges::copy(found->second.payload, order.destination.begin());
+    EXPECT_EQ(found->second.payload.size(), order.payload_bytes);
+    const bool is_damaged =
+        found->second.is_damaged && !(order.prefers_second && found->second.has_second_copy);
+    if (is_damaged && order.is_whole())
+      return std::unexpected(Error{ErrorCode::kInvalid, 0, "fake"});
+    const std::span<const std::byte> payload = found->second.payload;
+    std::ranges::copy(payload.subspan(order.offset, order.destination.size()),
+                      order.destination.begin());
+    if (order.is_whole()) return {};
+    if (is_damaged && order.offset == 0) order.destination[7] ^= std::byte{1};
+    *order.sums = {pieces_in(payload.size()), order.offset / kPieceBytes,
+                   sums_of(order.destination).sums(), std::nullopt};
+    if (order.offset == 0) order.sums->record_checksum = sums_of(payload).total();
     return {};
+  }
+  static PieceSums sums_of(std::span<const std::byte> bytes) {
+    PieceSums sums(pieces_in(bytes.size()));
+    for (uint64_t at = 0; at < bytes.size(); at += kPieceBytes) {
+      const auto piece = bytes.subspan(at, std::min<uint64_t>(kPieceBytes, bytes.size() - at));
+      sums.set(at / kPieceBytes, spill_checksum(piece));
+    }
+    return sums;
   }
 
   FakeTierDisk& disk_;
   const uint32_t writer_;
   SpillCompletions* completions_ = nullptr;
-  std::vector<std::variant<WriteOrder, RestoreOrder>> pending_;
+  std::vector<std::variant<WriteOrder, RangeOrder>> pending_;
   std::vector<LeftRecord> left_;
   bool is_looking_ = false;
   std::set<std::pair<ObjectId, uint32_t>> being_written_;

@@ -21,7 +21,7 @@ gtest_programs += {
     'push_wire',
     'read_ahead',
     'read_leases',
-    'read_routes',
+    'read_router',
     'refusals',
     'request_pump',
     'request_table',

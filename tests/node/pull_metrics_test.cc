@@ -31,9 +31,20 @@ TEST(PullTimeline, repeated_locations_do_not_move_the_end_of_a_phase) {
   PullLatency latency;
   timeline.record(16 * kSecondNs, 20 * kSecondNs, latency);
   EXPECT_DOUBLE_EQ(latency.lookup.sum_s(), 1);
-  EXPECT_DOUBLE_EQ(latency.restore.sum_s(), 2);
-  EXPECT_DOUBLE_EQ(latency.queue.sum_s(), 3);
+  EXPECT_DOUBLE_EQ(latency.queue.sum_s(), 5);
   EXPECT_DOUBLE_EQ(latency.transfer.sum_s(), 4);
+  EXPECT_EQ(latency.restore.count(), 0U);
+}
+
+TEST(PullTimeline, a_transfer_out_of_storage_counts_as_a_restore) {
+  PullTimeline timeline(10 * kSecondNs);
+  timeline.on_located(false, 11 * kSecondNs);
+  timeline.on_located(true, 17 * kSecondNs);
+  PullLatency latency;
+  timeline.record(16 * kSecondNs, 20 * kSecondNs, latency);
+  EXPECT_DOUBLE_EQ(latency.queue.sum_s(), 5);
+  EXPECT_DOUBLE_EQ(latency.restore.sum_s(), 4);
+  EXPECT_DOUBLE_EQ(latency.transfer.sum_s(), 0);
 }
 
 TEST(ReceivedBytes, holders_beyond_the_limit_share_one_entry) {

@@ -5,13 +5,15 @@
 // holds the copy and sends. Without, the bytes are taken from the owner's arena in pieces, at
 // different steps, whatever is there, as by a network card; only a check tells what they were. A
 // frozen owner of the first kind answers nothing; one that died breaks the connection.
-// Leases arrive at once, or never.
+// Leases arrive at once, or never. Records are always served by their owner's process.
 #pragma once
 
 #include <algorithm>
 #include <cstring>
 #include <deque>
 #include <map>
+#include <memory>
+#include <optional>
 #include <random>
 #include <span>
 #include <string>
@@ -50,7 +52,10 @@ class FakeReads : public ReadTransport {
   FakeReads(FakeFabric& fabric, SourceNode self) : fabric_(fabric), self_(self) {
     fabric_.nodes_[self_] = this;
   }
-  ~FakeReads() override { fabric_.nodes_.erase(self_); }
+  ~FakeReads() override {
+    fabric_.nodes_.erase(self_);
+    for (const Flight& flight : in_flight_) release_record(flight);
+  }
 
   void attach(ReadCompletions& completions, ReadSource& source, std::span<const std::byte> arena) {
     completions_ = &completions;
@@ -81,7 +86,11 @@ class FakeReads : public ReadTransport {
     std::vector<Flight> going = std::move(in_flight_);
     in_flight_.clear();
     for (Flight& flight : going) {
-      if (!advance(flight)) in_flight_.push_back(flight);
+      if (advance(flight)) {
+        release_record(flight);
+      } else {
+        in_flight_.push_back(flight);
+      }
     }
   }
   size_t in_flight() const { return in_flight_.size(); }
@@ -95,6 +104,8 @@ class FakeReads : public ReadTransport {
     uint32_t steps_left;
     uint32_t copied_bytes;
     bool hurried;
+    RecordSource::Ticket ticket = 0;
+    std::shared_ptr<std::optional<Result<RecordReply>>> reply{};  // null: no record was asked for
 
     ReadCookie cookie() const { return is_check ? check.cookie : read.cookie; }
     const RemoteCopy& copy() const { return is_check ? check.copy : read.copy; }
@@ -109,6 +120,7 @@ class FakeReads : public ReadTransport {
       return complete(flight, ErrorCode::kDisconnected);
     }
     if (flight.hurried) return complete(flight, ErrorCode::kCancelled);
+    if (flight.copy().is_record()) return !owner->frozen_ && advance_record(flight, *owner);
     if (owner->frozen_ && fabric_.proves) return false;
     if (!fabric_.proves && !flight.is_check) copy_some(flight, *owner);
     if (--flight.steps_left > 0) return false;
@@ -116,6 +128,36 @@ class FakeReads : public ReadTransport {
       return complete(flight, ErrorCode::kDisconnected);
     }
     return flight.is_check ? finish_check(flight, *owner) : finish_read(flight, *owner);
+  }
+
+  bool advance_record(Flight& flight, FakeReads& owner) {
+    const ReadOrder& read = flight.read;
+    if (flight.reply == nullptr) {
+      const RemoteCopy& copy = flight.copy();
+      flight.reply = std::make_shared<std::optional<Result<RecordReply>>>();
+      flight.ticket = owner.source_->records()->request(
+          {self_.node, copy.id, copy.generation, copy.offset, read.object_offset, read.size_bytes},
+          [reply = flight.reply](const Result<RecordReply>& given) { *reply = given; });
+    }
+    if (!*flight.reply || --flight.steps_left > 0) return false;
+    if (fabric_.random() % 1000 < fabric_.failures_per_1000) {
+      return complete(flight, ErrorCode::kDisconnected);
+    }
+    const Result<RecordReply>& reply = **flight.reply;
+    if (!reply) return complete(flight, reply.error().code);
+    if (flight.is_check) {
+      completions_->on_check_done(flight.cookie(), reply->sighting);
+    } else {
+      std::memcpy(read.destination, reply->bytes.data(), read.size_bytes);
+      completions_->on_read_done(read.cookie, ReadProof::kSameGeneration);
+    }
+    return true;
+  }
+
+  void release_record(const Flight& flight) const {
+    FakeReads* const owner = fabric_.at(flight.copy().node);
+    if (flight.reply != nullptr && owner != nullptr)
+      owner->source_->records()->release(flight.ticket);
   }
 
   // A piece of what is in the owner's arena at this moment.

@@ -33,6 +33,7 @@ gtest_programs += {
     'whole_cluster',
     'whole_cluster_random',
     'whole_storage',
+    'whole_window',
   ],
   'dependencies': [sim_size_dep, node_dep],
   'optimised': true,

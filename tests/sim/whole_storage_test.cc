@@ -585,7 +585,7 @@ TEST_F(SpilledElsewhere, an_object_that_another_node_spilled_is_pulled) {
   EXPECT_EQ(node().tier->reads, 1);
 }
 
-TEST_F(SpilledElsewhere, what_finds_no_room_on_a_full_node_is_a_timeout_that_says_why) {
+TEST_F(SpilledElsewhere, what_finds_no_room_on_a_full_node_still_reaches_another) {
   start(64 * kKiB, 4 * kKiB);
   start_reader();
   put(1, 8 * kKiB);  // more than the reserve
@@ -595,9 +595,7 @@ TEST_F(SpilledElsewhere, what_finds_no_room_on_a_full_node_is_a_timeout_that_say
   const auto& here = get(1, 0, 3000);
   EXPECT_EQ(here.completion.outcome, Outcome::kTimeout);
   EXPECT_NE(here.detail.find("or set fallback_directory"), std::string::npos) << here.detail;
-  const auto& elsewhere = read(1, 0, 3000);
-  EXPECT_EQ(elsewhere.completion.outcome, Outcome::kTimeout);
-  EXPECT_NE(elsewhere.detail.find("in storage"), std::string::npos) << elsewhere.detail;
+  expect_read(1, 8 * kKiB);
   for (uint32_t i = 0; i < 100; i++) {
     await(node().ask(op::Delete{whole_id(100 + i)}));
     await(node().ask(op::Delete{whole_id(10'000 + i)}));  // what push_out() put

@@ -13,6 +13,7 @@ gtest_programs += {
     'orphaned_records',
     'posix_disk',
     'random',
+    'ranges',
     'removal_sync',
     'room_watch',
     'segment_format',

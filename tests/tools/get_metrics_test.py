@@ -68,16 +68,15 @@ class GetMetrics(unittest.TestCase):
         self.reader.get("a")
         self.assert_took_at_least("transfer", 0.2)
 
-    def test_a_restore_counts_on_the_holder_and_on_the_reader_that_waited(self):
+    def test_a_read_of_another_nodes_storage_counts_as_a_restore_on_the_reader(self):
         self.start()
         self.holder.put("a", 10 * MIB)
         self.holder.put("evicts a", 10 * MIB)
         wait_until(lambda: b'"sealed"' not in self.reader.run("where", "--json", "name:a"))
         self.assertEqual(self.reader.get("a"), 10 * MIB)
         self.assertEqual(counts(self.reader), [1, 1, 1, 1])
-        self.assertEqual(counts(self.holder), [0, 0, 0, 1])
-        for node in (self.reader, self.holder):
-            self.assertGreater(node.status()["get_latency"]["restore"]["sum_s"], 0)
+        self.assertEqual(counts(self.holder), [0, 0, 0, 0])
+        self.assertGreater(self.reader.status()["get_latency"]["restore"]["sum_s"], 0)
 
     def test_prefetches_and_local_hits_are_not_counted(self):
         self.start()

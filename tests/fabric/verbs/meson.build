@@ -5,7 +5,6 @@ gtest_programs += {
   'tests': [
     'cards',
     'exchange_wire',
-    'fallback_reads',
     'gid',
     'lane_state',
     'locked_memory',

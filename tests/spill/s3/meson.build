@@ -12,6 +12,7 @@ gtest_programs += {
     'real_server',
     's3_client',
     's3_inventory',
+    's3_ranges',
     's3_remover',
     's3_request',
     's3_spill',

@@ -1,13 +1,18 @@
 // SPDX-License-Identifier: Apache-2.0
-#include "fabric/verbs/fallback_reads.hh"
+// Which transport a read takes. The transports note what they are asked for.
+#include "fabric/read_router.hh"
 
 #include <gtest/gtest.h>
 
-#include <algorithm>
+#include <string>
 #include <vector>
 
-namespace obj::verbs {
+#include "fabric/verbs/path_state.hh"
+
+namespace obj::read_router_test {
 namespace {
+
+using verbs::PathState;
 
 constexpr SourceNode kNode{7, 1};
 
@@ -38,12 +43,14 @@ class Poster : public ReadCompletions {
 
 using Cookies = std::vector<ReadCookie>;
 
-class FallbackReadsTest : public testing::Test {
+class ReadRouterTest : public testing::Test {
  protected:
-  FallbackReadsTest() {
-    reads.attach(
-        verbs, [this](SourceNode) { return std::optional(path); },
-        [this](SourceNode) { return trouble; }, ucx);
+  ReadRouterTest() {
+    reads.add({.transport = &shm, .reaches = [this](SourceNode) { return is_near; }});
+    reads.add({.transport = &verbs,
+               .reaches = [this](SourceNode) { return path != PathState::kDown; },
+               .trouble = [this](SourceNode) { return trouble; }});
+    reads.add({.transport = &ucx, .is_lazy = true, .carries_records = true});
     reads.connect(kNode, "node:1");
   }
   void read(ReadCookie cookie) { reads.post_read({.cookie = cookie, .copy = {kNode, {}}}); }
@@ -52,14 +59,41 @@ class FallbackReadsTest : public testing::Test {
     reads.on_read_done(cookie, std::unexpected(Error{code}));
   }
 
-  Recorder verbs, ucx;
+  Recorder shm, verbs, ucx;
+  bool is_near = false;
   Poster poster;
   PathState path = PathState::kUp;
   std::string trouble;
-  FallbackReads reads{poster};
+  ReadRouter reads{poster};
 };
 
-TEST_F(FallbackReadsTest, uses_verbs_while_it_is_up_or_may_come_up) {
+TEST_F(ReadRouterTest, takes_the_first_route_that_reaches_the_node_at_that_moment) {
+  read(1);
+  is_near = true;
+  read(2);
+  check(3);
+  is_near = false;
+  read(4);
+  reads.hurry(2);
+  EXPECT_EQ(shm.posted, (Cookies{2, 3}));
+  EXPECT_EQ(shm.hurried, Cookies{2});
+  EXPECT_EQ(verbs.posted, (Cookies{1, 4}));
+  EXPECT_EQ(reads.downgrades().count, 0u);
+}
+
+TEST_F(ReadRouterTest, records_take_the_route_that_carries_them_which_is_no_downgrade) {
+  is_near = true;
+  reads.post_read({.cookie = 1, .copy = {kNode, {}, kRecordSlot}});
+  is_near = false;
+  reads.post_check({.cookie = 2, .copy = {kNode, {}, kRecordSlot}});
+  EXPECT_EQ(ucx.posted, (Cookies{1, 2}));
+  EXPECT_EQ(ucx.connects, 1);
+  EXPECT_EQ(reads.downgrades().count, 0u);
+  reads.forget(kNode);
+  EXPECT_EQ(ucx.forgets, 1);
+}
+
+TEST_F(ReadRouterTest, uses_verbs_while_it_is_up_or_may_come_up) {
   read(1);
   path = PathState::kConnecting;
   check(2);
@@ -70,7 +104,7 @@ TEST_F(FallbackReadsTest, uses_verbs_while_it_is_up_or_may_come_up) {
   EXPECT_EQ(poster.good, (Cookies{1, 2}));
 }
 
-TEST_F(FallbackReadsTest, uses_the_other_while_verbs_is_down) {
+TEST_F(ReadRouterTest, uses_the_other_while_verbs_is_down) {
   path = PathState::kDown;
   read(1);
   check(2);
@@ -84,7 +118,7 @@ TEST_F(FallbackReadsTest, uses_the_other_while_verbs_is_down) {
   EXPECT_EQ(verbs.posted, Cookies{3});
 }
 
-TEST_F(FallbackReadsTest, asks_again_what_broke_with_its_path) {
+TEST_F(ReadRouterTest, asks_again_what_broke_with_its_path) {
   read(1);
   fail(1, ErrorCode::kDisconnected);
   EXPECT_EQ(ucx.posted, Cookies{1});
@@ -92,7 +126,7 @@ TEST_F(FallbackReadsTest, asks_again_what_broke_with_its_path) {
   EXPECT_EQ(reads.downgrades().asked_again, 1u);
 }
 
-TEST_F(FallbackReadsTest, counts_what_was_downgraded_and_keeps_the_last_reason) {
+TEST_F(ReadRouterTest, counts_what_was_downgraded_and_keeps_the_last_reason) {
   EXPECT_FALSE(reads.downgrades().last.has_value());
   path = PathState::kDown;
   trouble = "the owner refuses";
@@ -100,7 +134,7 @@ TEST_F(FallbackReadsTest, counts_what_was_downgraded_and_keeps_the_last_reason) 
   read(1);
   reads.step(6);
   read(2);
-  Downgrades now = reads.downgrades();
+  verbs::Downgrades now = reads.downgrades();
   EXPECT_EQ(now.nodes, 1u);
   EXPECT_EQ(now.count, 1u) << "one change, however many reads";
   EXPECT_EQ(now.diverted, 2u);
@@ -118,14 +152,14 @@ TEST_F(FallbackReadsTest, counts_what_was_downgraded_and_keeps_the_last_reason) 
   EXPECT_TRUE(now.last.has_value());
 }
 
-TEST_F(FallbackReadsTest, one_lane_that_broke_is_the_reason_where_the_path_has_no_trouble) {
+TEST_F(ReadRouterTest, one_lane_that_broke_is_the_reason_where_the_path_has_no_trouble) {
   read(1);
   reads.on_read_done(1, std::unexpected(Error{ErrorCode::kDisconnected, 0, "a lane broke"}));
   ASSERT_TRUE(reads.downgrades().last.has_value());
   EXPECT_NE(reads.downgrades().last->why.find("a lane broke"), std::string::npos);
 }
 
-TEST_F(FallbackReadsTest, tells_what_is_not_the_paths_fault_or_was_hurried) {
+TEST_F(ReadRouterTest, tells_what_is_not_the_paths_fault_or_was_hurried) {
   read(1);
   read(2);
   fail(1, ErrorCode::kInvalid);
@@ -136,7 +170,7 @@ TEST_F(FallbackReadsTest, tells_what_is_not_the_paths_fault_or_was_hurried) {
   EXPECT_TRUE(ucx.posted.empty());
 }
 
-TEST_F(FallbackReadsTest, a_forgotten_node_is_asked_no_more) {
+TEST_F(ReadRouterTest, a_forgotten_node_is_asked_no_more) {
   read(1);
   reads.forget(kNode);
   fail(1, ErrorCode::kDisconnected);
@@ -146,4 +180,4 @@ TEST_F(FallbackReadsTest, a_forgotten_node_is_asked_no_more) {
 }
 
 }  // namespace
-}  // namespace obj::verbs
+}  // namespace obj::read_router_test

@@ -1,0 +1,51 @@
+// SPDX-License-Identifier: Apache-2.0
+// fabric/record_source.hh -- seam: serves other nodes' reads of copies that are outside the arena
+// (Source::is_record()). Unlike ReadSource it answers later, because the bytes come from storage.
+#pragma once
+
+#include <cstddef>
+#include <cstdint>
+#include <functional>
+#include <span>
+
+#include "base/object_id.hh"
+#include "base/result.hh"
+#include "fabric/pull/source.hh"
+
+namespace obj {
+
+// Larger reads are refused, so a transport splits them.
+inline constexpr uint32_t kRecordReadBytesMax = 4 << 20;
+
+// All fields but `reader` are a peer's input.
+struct RecordRequest {
+  uint32_t reader = 0;  // readers get equal shares of the window
+  ObjectId id;
+  uint64_t origin = 0;
+  uint64_t pass = 0;  // as the last check named it; 0: none yet
+  uint64_t offset = 0;
+  uint32_t size_bytes = 0;  // 0: a check
+};
+
+struct RecordReply {
+  std::span<const std::byte> bytes{};  // of a read; valid until release()
+  SlotSighting sighting{};             // of a check
+};
+
+// Threads: the reactor thread.
+class RecordSource {
+ public:
+  using Ticket = uint64_t;
+  // kStale: there is no such copy or range. kInvalid: the record is damaged. kTimeout: storage does
+  // not answer or cannot read now. It must not call the RecordSource.
+  using Done = std::function<void(const Result<RecordReply>&)>;
+
+  virtual ~RecordSource() = default;
+
+  // `done` is called once, later, unless release() comes first.
+  virtual Ticket request(const RecordRequest& request, Done done) = 0;
+  // Cancels the request, or gives its bytes back. Each ticket is released exactly once.
+  virtual void release(Ticket ticket) = 0;
+};
+
+}  // namespace obj

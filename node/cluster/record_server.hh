@@ -1,0 +1,85 @@
+// SPDX-License-Identifier: Apache-2.0
+// node/cluster/record_server.hh -- serves other nodes' reads of objects that are in this node's
+// storage or fallback file, without any memory of the arena. See docs/internals/spill.md.
+#pragma once
+
+#include <cstdint>
+#include <deque>
+#include <optional>
+#include <set>
+#include <tuple>
+#include <unordered_map>
+
+#include "fabric/record_source.hh"
+#include "node/cluster/cluster_parts.hh"
+#include "node/cluster/record_passes.hh"
+#include "node/cluster/record_window.hh"
+
+namespace obj {
+
+// Each reader's requests begin in order. The reader that holds the least of the window goes next,
+// and none begins a request while it holds kShareBytes. No I/O and no clock of its own.
+//
+// Lifetime: the parts must outlive it.  Threads: the reactor thread.
+class RecordServer : public RecordSource {
+ public:
+  static constexpr uint64_t kShareBytes = RecordWindow::kBytes / 4;
+
+  explicit RecordServer(const ClusterParts& parts) : parts_(parts), window_(parts) {}
+
+  Ticket request(const RecordRequest& request, Done done) override;
+  void release(Ticket ticket) override;
+
+  void step(uint64_t now_ns);
+  uint64_t next_deadline_ns() const;
+  const RecordWindow& window() const { return window_; }
+
+ private:
+  using Range = RecordWindow::Range;
+  static constexpr uint64_t kReadAheadBytes = uint64_t{8} << 20;
+
+  struct Object {
+    SpillCopy copy;
+    uint64_t payload_bytes = 0;
+    bool is_in_memory = false;  // or in the fallback file
+    bool has_record = false;
+
+    bool needs_pass() const { return payload_bytes > kVerifiedRecordBytes; }
+  };
+  struct Request {
+    RecordRequest what;
+    Done done;
+    Object object{};  // as it was when the request began
+    RecordWindow::BufferPtr buffer{};
+    uint64_t charged_bytes = 0;
+  };
+  using Position = std::tuple<uint64_t, uint64_t, uint32_t>;  // held bytes, arrival, reader
+  struct Reader {
+    std::deque<Ticket> queue;  // some may have been released
+    uint64_t held_bytes = 0;
+    std::optional<Position> position;  // in `line_`
+  };
+
+  void reposition(uint32_t number);
+  void begin_waiting();
+  bool begin(Ticket ticket, Request& request);
+  std::optional<Object> find(const RecordRequest& request) const;
+  Result<Range> range_of_read(const Request& request);
+  std::optional<Range> range_of_check(const Request& request);
+  void read_ahead(const Request& request, Range range);
+  void finish(Request& request);
+  void reply_to_check(Request& request);
+  void give_back(Request& request);
+
+  const ClusterParts parts_;
+  RecordWindow window_;
+  RecordPasses passes_;
+  std::unordered_map<Ticket, Request> requests_;
+  std::unordered_map<uint32_t, Reader> readers_;  // that wait or hold something
+  std::set<Position> line_;                       // the readers that may begin a request
+  uint64_t last_number_ = 0;                      // of tickets and arrivals
+  uint64_t now_ns_ = 0;                           // of the last step()
+  bool has_news_ = false;
+};
+
+}  // namespace obj

@@ -1,0 +1,301 @@
+// SPDX-License-Identifier: Apache-2.0
+// Goal: a node serves objects in its storage to other nodes without any memory of its arena, byte-
+// exact, whatever happens to the record or to other readers meanwhile. Method: whole nodes in one
+// thread, on a fake network, fake disks and a fake clock.
+#include <gtest/gtest.h>
+
+#include <cerrno>
+#include <cstring>
+#include <map>
+#include <random>
+#include <vector>
+
+#include "store/shared/slot.hh"
+#include "tests/seed.hh"
+#include "tests/sim/whole_cluster.hh"
+
+namespace obj::sim::whole_window_test {
+namespace {
+
+using session::Outcome;
+
+constexpr uint64_t kKiB = 1024;
+constexpr uint64_t kMiB = kKiB * kKiB;
+constexpr uint32_t kHolder = 1;
+constexpr uint32_t kReader = 2;
+
+// Cheap to make also when it is large: a block that repeats, with each block's number in front.
+std::vector<std::byte> content(uint32_t id, uint64_t bytes) {
+  constexpr uint64_t kBlockBytes = 4099;
+  const std::vector<std::byte> block = whole_content(id, kBlockBytes);
+  std::vector<std::byte> all(bytes);
+  for (uint64_t at = 0; at < bytes; at += kBlockBytes) {
+    std::memcpy(&all[at], block.data(), std::min(kBlockBytes, bytes - at));
+    std::memcpy(&all[at], &at, std::min<uint64_t>(sizeof at, bytes - at));
+  }
+  return all;
+}
+
+class Window : public ::testing::Test {
+ protected:
+  struct Asked {
+    uint32_t node;
+    uint32_t id;
+    uint32_t tag;
+  };
+
+  Window() { cluster.step_ns = 1'000'000; }
+
+  // A record that the node finds when it starts.
+  FakeTierDisk::Record& store(uint32_t id, uint64_t bytes, uint32_t node = kHolder) {
+    sizes[id] = bytes;
+    FakeTierDisk& disk = disks[node];
+    std::vector<std::byte> payload = content(id, bytes);
+    payload.resize(transfer_bytes(bytes, 0));
+    return disk.records[disk.next_offset++] = {
+               {.id = whole_id(id), .origin = id, .data_bytes = bytes}, std::move(payload)};
+  }
+  WholeNode& start(uint32_t number, uint64_t arena_bytes, uint32_t chunk_bytes = kMiB) {
+    WholeNodeOptions options;
+    options.arena_bytes = arena_bytes;
+    options.slots = 1024;
+    options.pull.object_chunk_size = chunk_bytes;
+    if (disks.contains(number)) options.disk = &disks[number];
+    WholeNode& started = cluster.start_node(number, options);
+    EXPECT_TRUE(cluster.settle());
+    return started;
+  }
+  void put(uint32_t node, uint32_t id, uint64_t bytes) {
+    sizes[id] = bytes;
+    ASSERT_TRUE(cluster.node(node).put(whole_id(id), content(id, bytes)));
+    ASSERT_TRUE(cluster.settle());
+  }
+  WholeNode& holder() { return cluster.node(kHolder); }
+  WholeNode& reader() { return cluster.node(kReader); }
+
+  Asked ask(uint32_t node, uint32_t id, int32_t timeout_ms = -1, bool has_more = false) {
+    return {node, id, cluster.node(node).ask(op::Get{whole_id(id), timeout_ms, id, has_more})};
+  }
+  FakeClients::Answer await(const Asked& asked, uint64_t limit_ms = 5000) {
+    WholeNode& node = cluster.node(asked.node);
+    if (cluster.run_until([&] { return node.answer(asked.tag) != nullptr; }, limit_ms)) {
+      return *node.answer(asked.tag);
+    }
+    FakeClients::Answer none{{}, "no answer"};
+    none.completion.outcome = Outcome::kCancelled;
+    return none;
+  }
+  void expect_got(const Asked& asked, uint64_t limit_ms = 5000) {
+    const FakeClients::Answer answer = await(asked, limit_ms);
+    ASSERT_EQ(answer.completion.outcome, Outcome::kOk) << asked.id << " " << answer.detail;
+    const auto bytes = cluster.node(asked.node).bytes(answer);
+    ASSERT_EQ(bytes.size(), sizes.at(asked.id));
+    EXPECT_TRUE(bytes.empty() || std::memcmp(bytes.data(), content(asked.id, bytes.size()).data(),
+                                             bytes.size()) == 0)
+        << asked.id;
+    cluster.node(asked.node).release(asked.id);
+  }
+  void run_until_pulled(uint32_t node, uint64_t bytes) {
+    ASSERT_TRUE(
+        cluster.run_until([&] { return cluster.node(node).objects.pulled_bytes() >= bytes; }));
+  }
+  void expect_empty_window() {
+    EXPECT_TRUE(cluster.run_until([&] { return holder().objects.window_bytes() == 0; }, 10'000));
+  }
+
+  std::map<uint32_t, FakeTierDisk> disks;
+  std::map<uint32_t, uint64_t> sizes;
+  WholeCluster cluster{test_seed()};
+};
+
+TEST_F(Window, two_nodes_get_each_others_object_of_over_half_an_arena) {
+  for (const bool proves : {true, false}) {
+    cluster.fabric.proves = proves;
+    const uint32_t first = proves ? 1 : 3;
+    for (const uint32_t number : {first, first + 1}) {
+      disks[number] = {};
+      start(number, 5 * kMiB);
+      put(number, number, 3 * kMiB);
+    }
+    const Asked one = ask(first, first + 1);
+    const Asked other = ask(first + 1, first);
+    expect_got(one);
+    expect_got(other);
+  }
+}
+
+TEST_F(Window, objects_of_any_size_pass_in_chunks_of_any_size_and_each_byte_is_read_once) {
+  const std::vector<uint64_t> all = {0, 1, 70 * kKiB, kMiB, kMiB + 1, 4 * kMiB, 5 * kMiB + 77};
+  for (uint32_t id = 1; id <= all.size(); id++) store(id, all[id - 1]);
+  for (const uint64_t chunk_bytes : {64 * kKiB, kMiB, 1500 * kKiB, 4 * kMiB}) {
+    start(kHolder, 64 * kKiB);
+    start(kReader, 6 * kMiB, static_cast<uint32_t>(chunk_bytes));
+    for (uint32_t id = 1; id <= all.size(); id++) expect_got(ask(kReader, id));
+    if (chunk_bytes <= kMiB) {
+      EXPECT_EQ(holder().tier->reads, 0 + 1 + 1 + 1 + 2 + 4 + 6);
+    }
+    cluster.kill_node(kReader);
+  }
+}
+
+TEST_F(Window, stays_bounded_for_objects_far_larger_than_it_and_serves_all_readers_alike) {
+  constexpr uint32_t kReaders = 6;
+  constexpr uint64_t kBytes = 40 * kMiB;
+  for (uint32_t id = 0; id < kReaders; id++) store(kReader + id, kBytes);
+  start(kHolder, 64 * kKiB).disk_completions_max = 2;
+  std::vector<Asked> gets;
+  for (uint32_t id = kReader; id < kReader + kReaders; id++) start(id, kBytes + kMiB);
+  for (uint32_t id = kReader; id < kReader + kReaders; id++) gets.push_back(ask(id, id));
+  cluster.after_step = [&] { ASSERT_LE(holder().objects.window_bytes(), RecordWindow::kBytes); };
+  expect_got(gets[0]);
+  for (const Asked& get : gets) {
+    EXPECT_GT(cluster.node(get.node).objects.pulled_bytes(), kBytes / 2) << get.node;
+  }
+  for (const Asked& get : std::span(gets).subspan(1)) expect_got(get);
+  expect_empty_window();
+}
+
+TEST_F(Window, many_small_objects_are_read_in_few_batches) {
+  constexpr uint32_t kObjects = 500;
+  for (uint32_t id = 1; id <= kObjects; id++) store(id, 200);
+  start(kHolder, 64 * kKiB);
+  start(kReader, kMiB);
+  std::vector<Asked> gets;
+  for (uint32_t id = 1; id <= kObjects; id++) gets.push_back(ask(kReader, id, -1, id < kObjects));
+  for (const Asked& get : gets) expect_got(get);
+  EXPECT_EQ(holder().tier->reads, kObjects);
+  EXPECT_LT(holder().tier->range_batches, kObjects / 20);
+}
+
+TEST_F(Window, a_frozen_reader_holds_only_its_share_and_a_dead_one_nothing) {
+  store(1, 64 * kMiB);
+  store(2, 8 * kMiB);
+  start(kHolder, 64 * kKiB);
+  start(kReader, 65 * kMiB);
+  start(3, 9 * kMiB);
+  cluster.fabric.steps_max = 2;
+  ask(kReader, 1);
+  run_until_pulled(kReader, 28 * kMiB);
+  holder().disk_completions_max = 0;
+  cluster.run_ms(10);
+  reader().freeze(true);
+  holder().disk_completions_max = SIZE_MAX;
+  expect_got(ask(3, 2), 200);
+  cluster.run_ms(7000);
+  EXPECT_GT(holder().objects.window_bytes(), 0U);
+  EXPECT_LE(holder().objects.window_bytes(), RecordServer::kShareBytes);
+  cluster.kill_node(kReader);
+  expect_empty_window();
+}
+
+TEST_F(Window, a_pull_goes_on_from_the_record_when_its_source_leaves_memory) {
+  constexpr uint64_t kBytes = 12 * kMiB;
+  disks[kHolder] = {};
+  start(kHolder, kBytes + kMiB);
+  start(kReader, kBytes + kMiB);
+  put(kHolder, 1, kBytes);
+  holder().ask(op::Spill{whole_id(1)});
+  cluster.run_ms(10);
+  const Asked get = ask(kReader, 1);
+  run_until_pulled(kReader, 2 * kMiB);
+  ASSERT_TRUE(holder().put(whole_id(2), content(2, kBytes)));
+  expect_got(get);
+  EXPECT_GT(holder().tier->reads, 0);
+  EXPECT_EQ(reader().objects.pulled_bytes(), kBytes);
+}
+
+TEST_F(Window, the_record_may_be_moved_or_restored_meanwhile) {
+  store(1, 12 * kMiB);
+  store(2, 12 * kMiB);
+  start(kHolder, 13 * kMiB).disk_completions_max = 1;
+  start(kReader, 13 * kMiB);
+  const Asked moved = ask(kReader, 1);
+  for (uint64_t pulled = kMiB; pulled < 6 * kMiB; pulled += 2 * kMiB) {
+    run_until_pulled(kReader, pulled);
+    holder().tier->move_records(true);
+  }
+  expect_got(moved);
+  const Asked restored = ask(kReader, 2);
+  run_until_pulled(kReader, 13 * kMiB);
+  holder().disk_completions_max = SIZE_MAX;
+  expect_got(ask(kHolder, 2));
+  expect_got(restored);
+  EXPECT_EQ(holder().storage->restorer().counters().damaged, 0U);
+}
+
+TEST_F(Window, a_get_brings_the_next_put_when_the_record_is_deleted_meanwhile) {
+  store(1, 12 * kMiB);
+  start(kHolder, 64 * kKiB).disk_completions_max = 1;
+  start(kReader, 13 * kMiB);
+  const Asked get = ask(kReader, 1);
+  run_until_pulled(kReader, 2 * kMiB);
+  holder().ask(op::Delete{whole_id(1)});
+  cluster.run_ms(100);
+  EXPECT_EQ(reader().answer(get.tag), nullptr);
+  EXPECT_TRUE(disks[kHolder].records.empty());
+  put(kHolder, 1, kKiB);
+  expect_got(get);
+  expect_empty_window();
+}
+
+TEST_F(Window, no_byte_of_a_damaged_record_is_sealed_or_offered) {
+  store(1, 6 * kMiB).is_damaged = true;
+  start(kHolder, 64 * kKiB);
+  start(kReader, 7 * kMiB);
+  cluster.after_step = [&] {
+    const auto copy = reader().store.look_up(whole_id(1));
+    ASSERT_TRUE(!copy || copy->ready_bytes == 0);
+  };
+  for (int attempt = 0; attempt < 2; attempt++) {
+    const FakeClients::Answer answer = await(ask(kReader, 1), 1000);
+    EXPECT_EQ(answer.completion.outcome, Outcome::kDamaged);
+    EXPECT_NE(answer.detail.find("node 1"), std::string::npos) << answer.detail;
+  }
+  EXPECT_EQ(holder().storage->restorer().counters().damaged, 1U);
+}
+
+TEST_F(Window, a_damaged_record_is_replaced_by_its_second_copy_or_another_nodes) {
+  FakeTierDisk::Record& mirrored = store(1, 3 * kMiB);
+  mirrored.is_damaged = mirrored.has_second_copy = true;
+  for (const uint32_t id : {2U, 3U}) {
+    store(id, 3 * kMiB).is_damaged = id == 2;
+    store(id, 3 * kMiB, 3).is_damaged = id == 3;
+  }
+  start(kHolder, 64 * kKiB);
+  start(3, 64 * kKiB);
+  start(kReader, 4 * kMiB);
+  for (uint32_t id = 1; id <= 3; id++) expect_got(ask(kReader, id));
+}
+
+TEST_F(Window, storage_that_is_slow_or_fails_for_a_while_delays_the_get) {
+  store(1, 3 * kMiB);
+  store(2, kKiB);
+  start(kHolder, 64 * kKiB).disk_completions_max = 0;
+  start(kReader, 4 * kMiB);
+  const Asked slow = ask(kReader, 1);
+  for (int round = 0; round < 4; round++) {
+    cluster.run_ms(2500);
+    holder().tier->complete(1);
+  }
+  holder().disk_completions_max = SIZE_MAX;
+  expect_got(slow, 10'000);
+
+  holder().tier->restore_error = Error{ErrorCode::kSystem, EIO, "fake"};
+  const Asked failing = ask(kReader, 2);
+  cluster.run_ms(500);
+  holder().tier->restore_error.reset();
+  expect_got(failing);
+}
+
+TEST_F(Window, storage_that_never_answers_ends_the_get_with_the_holders_name) {
+  cluster.step_ns = 10'000'000;
+  store(1, 3 * kMiB);
+  start(kHolder, 64 * kKiB).disk_completions_max = 0;
+  start(kReader, 4 * kMiB);
+  const FakeClients::Answer answer = await(ask(kReader, 1), 60'000);
+  EXPECT_EQ(answer.completion.outcome, Outcome::kUnavailable);
+  EXPECT_NE(answer.detail.find("node 1"), std::string::npos) << answer.detail;
+}
+
+}  // namespace
+}  // namespace obj::sim::whole_window_test
