@@ -3,7 +3,7 @@
 
 #include <algorithm>
 #include <cstring>
-#include <iterator>
+#include <ranges>
 
 #include "base/check.hh"
 
@@ -46,7 +46,7 @@ Segment::Segment(uint64_t number, const SegmentShape& shape)
       room_(shape.records_begin(), shape.segment_bytes),
       pages_(shape.page_count()),
       first_in_block_((shape.segment_bytes - shape.records_begin()) / kSpillBlock, kNone),
-      next_in_block_(shape.slot_count(), kNone),
+      next_(shape.slot_count(), kNone),
       free_slots_(shape.slot_count()),
       is_page_left_(shape.page_count()),
       is_page_dirty_(shape.page_count()) {
@@ -56,7 +56,7 @@ Segment::Segment(uint64_t number, const SegmentShape& shape)
 SegmentHeader Segment::header() const {
   SegmentHeader header{};
   std::ranges::copy(SegmentHeader::kMagic, header.magic);
-  header.version = SegmentHeader::kVersion;
+  header.version = shape_.format;
   header.number = number_;
   header.segment_bytes = shape_.segment_bytes;
   header.index_bytes = shape_.index_bytes;
@@ -65,30 +65,42 @@ SegmentHeader Segment::header() const {
 }
 
 std::optional<SegmentRoom::Run> Segment::reserve(uint64_t least_bytes, uint64_t most_bytes,
-                                                 uint32_t records) {
-  if (free_slots_ < records) return std::nullopt;
+                                                 uint32_t slots) {
+  if (free_slots_ < slots) return std::nullopt;
   const auto run = room_.take(least_bytes, most_bytes);
   if (!run) return std::nullopt;
-  free_slots_ -= records;
+  free_slots_ -= slots;
   writing_bytes_ += run->size_bytes;
   return run;
 }
 
-void Segment::finish(const SegmentRoom::Run& run, uint32_t records_unpublished) {
+void Segment::finish(const SegmentRoom::Run& run, uint32_t unused_slots) {
   OBJ_CHECK(writing_bytes_ >= run.size_bytes);
   writing_bytes_ -= run.size_bytes;
-  free_slots_ += records_unpublished;
+  free_slots_ += unused_slots;
   room_.drop(run.offset, run.size_bytes);
 }
 
-void Segment::publish(const IndexEntry& entry) {
-  const uint32_t slot = free_slot();
-  IndexEntry& here = entry_at(slot);
-  here = entry;
-  seal(here, number_, slot);
-  room_.hold(entry.offset(), entry.size_bytes());
-  link(slot, entry);
-  touch_page(slot / IndexPage::kEntries);
+void Segment::publish(const IndexEntry& entry, const AttributesRef& attributes) {
+  const uint32_t slot = fill_slot(entry);
+  std::vector<uint32_t> attribute_slots;
+  if (attributes) {
+    for (const IndexEntry& part : split_attributes(attributes, entry.sequence)) {
+      attribute_slots.push_back(fill_slot(part));
+    }
+  }
+  restore_record(slot, attribute_slots);
+}
+
+AttributesRef Segment::attributes_of(const IndexEntry& entry) const {
+  if (!entry.has_attributes()) return {};
+  std::vector<IndexEntry> parts;
+  for (uint32_t at = first_attribute_of(slot_of(entry.offset())); at != kNone; at = next_[at]) {
+    parts.push_back(entry_at(at));
+  }
+  const auto attributes = join_attributes(parts);
+  OBJ_CHECK(attributes.has_value());
+  return *attributes;
 }
 
 const IndexEntry* Segment::find(uint64_t offset) const {
@@ -100,7 +112,7 @@ std::vector<IndexEntry> Segment::records_in(uint64_t begin, uint64_t end) const 
   std::vector<IndexEntry> records;
   for (uint64_t block = block_of(begin); block < block_of(end); block++) {
     const auto first = static_cast<ptrdiff_t>(records.size());
-    for (uint32_t slot = first_in_block_[block]; slot != kNone; slot = next_in_block_[slot]) {
+    for (uint32_t slot = first_in_block_[block]; slot != kNone; slot = next_[slot]) {
       records.push_back(entry_at(slot));
     }
     std::ranges::sort(records.begin() + first, records.end(), {}, &IndexEntry::offset_units);
@@ -112,32 +124,38 @@ IndexEntry Segment::retract(uint64_t offset) {
   const uint32_t slot = slot_of(offset);
   OBJ_CHECK(slot != kNone);
   uint32_t* at = &first_in_block_[block_of(offset)];
-  while (*at != slot) at = &next_in_block_[*at];
-  *at = next_in_block_[slot];
+  while (*at != slot) at = &next_[*at];
+  *at = next_[slot];
 
-  IndexEntry& here = entry_at(slot);
-  const IndexEntry was = here;
-  here = IndexEntry{};
-  static_assert(RecordLayout{} == RecordLayout{0}, "an empty entry is all zero");
-  if (!is_left(slot)) {
-    returned_slots_.push_back(slot);
-    free_slots_++;
-  }
+  for (uint32_t part = first_attribute_of(slot); part != kNone; part = next_[part])
+    clear_slot(part);
+  if (!first_attribute_.empty()) first_attribute_[slot] = kNone;
+  const IndexEntry was = clear_slot(slot);
   live_bytes_ -= was.size_bytes();
   removed_bytes_ += was.size_bytes();
   records_--;
-  touch_page(slot / IndexPage::kEntries);
   return was;
 }
 
-void Segment::restore_entry(uint32_t slot, const IndexEntry& entry) {
+void Segment::restore_slot(uint32_t slot, const IndexEntry& entry) {
   OBJ_CHECK(slot >= next_slot_ && slot < shape_.slot_count());
   while (next_slot_ < slot) returned_slots_.push_back(next_slot_++);
   next_slot_ = slot + 1;
   free_slots_--;
   entry_at(slot) = entry;
+  next_[slot] = kUnlinked;
+}
+
+void Segment::restore_record(uint32_t slot, std::span<const uint32_t> attribute_slots) {
+  const IndexEntry& entry = entry_at(slot);
   room_.hold(entry.offset(), entry.size_bytes());
-  link(slot, entry);
+  next_[slot] = std::exchange(first_in_block_[block_of(entry.offset())], slot);
+  live_bytes_ += entry.size_bytes();
+  records_++;
+  if (!attribute_slots.empty()) first_attribute_.resize(shape_.slot_count(), kNone);
+  for (const uint32_t part : attribute_slots | std::views::reverse) {
+    next_[part] = std::exchange(first_attribute_[slot], part);
+  }
 }
 
 void Segment::touch_page(uint32_t page) {
@@ -148,29 +166,39 @@ void Segment::touch_page(uint32_t page) {
 
 bool Segment::leave_page(uint32_t page) {
   if (is_page_left_[page]) return true;
-  std::vector<IndexEntry> entries;
-  if (pages_[page] != nullptr)
-    std::ranges::copy(pages_[page]->entries, std::back_inserter(entries));
-  std::erase_if(entries, [](const IndexEntry& each) { return each.size_units == 0; });
-  const auto free_there = static_cast<uint32_t>(IndexPage::kEntries - entries.size());
+  const auto is_empty = [](const IndexEntry& each) { return each.layout == RecordLayout{}; };
+  const auto free_there =
+      pages_[page] == nullptr
+          ? IndexPage::kEntries
+          : static_cast<uint32_t>(std::ranges::count_if(pages_[page]->entries, is_empty));
   if (free_slots_ < free_there) return false;
   free_slots_ -= free_there;
   is_page_left_[page] = true;
   if (is_page_dirty_[page]) std::erase(dirty_pages_, page);
   is_page_dirty_[page] = false;
   std::erase_if(returned_slots_, [this](uint32_t slot) { return is_left(slot); });
-  entries.resize(std::min<size_t>(entries.size(), free_slots_));
-  for (const IndexEntry& each : entries) move_entry(each);
+  if (free_there == IndexPage::kEntries) return true;
+  // A record's entries on other pages stay where they are: a crash could tear their move.
+  for (uint32_t& first : first_in_block_) {
+    for (uint32_t* record = &first; *record != kNone; record = &next_[*record]) {
+      move_if_left(*record);
+      if (first_attribute_.empty()) continue;
+      for (uint32_t* part = &first_attribute_[*record]; *part != kNone; part = &next_[*part]) {
+        move_if_left(*part);
+      }
+    }
+  }
   return true;
 }
 
-// To another slot, which there is.
-void Segment::move_entry(const IndexEntry& entry) {
-  retract(entry.offset());
-  removed_bytes_ -= entry.size_bytes();
+// `link` names a slot, and afterwards the slot to which its entry went.
+void Segment::move_if_left(uint32_t& link) {
+  if (!is_left(link) || free_slots_ == 0) return;
+  const uint32_t from = link;
   free_slots_--;
-  publish(entry);
-  settle(entry.offset(), entry.size_bytes());
+  link = fill_slot(clear_slot(from));
+  next_[link] = next_[from];
+  if (!first_attribute_.empty()) std::swap(first_attribute_[link], first_attribute_[from]);
 }
 
 std::vector<uint32_t> Segment::take_dirty_pages() {
@@ -188,7 +216,8 @@ void Segment::fill_page(uint32_t page, uint64_t durable_sequence, std::span<std:
     std::memset(out.data(), 0, sizeof(IndexPage));
   }
   IndexPageHead head{};
-  std::ranges::copy(IndexPageHead::kMagic, head.magic);
+  std::ranges::copy(shape_.format == 1 ? IndexPageHead::kMagic1 : IndexPageHead::kMagic,
+                    head.magic);
   head.segment = number_;
   head.page = page;
   head.durable_sequence = durable_sequence;
@@ -238,16 +267,28 @@ const IndexEntry& Segment::entry_at(uint32_t slot) const {
 uint32_t Segment::slot_of(uint64_t offset) const {
   if (offset < shape_.records_begin() || offset >= shape_.segment_bytes) return kNone;
   uint32_t slot = first_in_block_[block_of(offset)];
-  while (slot != kNone && entry_at(slot).offset() != offset) slot = next_in_block_[slot];
+  while (slot != kNone && entry_at(slot).offset() != offset) slot = next_[slot];
   return slot;
 }
 
-void Segment::link(uint32_t slot, const IndexEntry& entry) {
-  uint32_t& first = first_in_block_[block_of(entry.offset())];
-  next_in_block_[slot] = first;
-  first = slot;
-  live_bytes_ += entry.size_bytes();
-  records_++;
+// REQUIRES: a slot is reserved for it.
+uint32_t Segment::fill_slot(const IndexEntry& entry) {
+  const uint32_t slot = free_slot();
+  IndexEntry& here = entry_at(slot);
+  here = entry;
+  seal(here, number_, slot);
+  touch_page(slot / IndexPage::kEntries);
+  return slot;
+}
+
+IndexEntry Segment::clear_slot(uint32_t slot) {
+  static_assert(RecordLayout{} == RecordLayout{0}, "an empty entry is all zero");
+  if (!is_left(slot)) {
+    returned_slots_.push_back(slot);
+    free_slots_++;
+  }
+  touch_page(slot / IndexPage::kEntries);
+  return std::exchange(entry_at(slot), IndexEntry{});
 }
 
 uint32_t Segment::free_slot() {

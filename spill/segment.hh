@@ -7,6 +7,7 @@
 #include <memory>
 #include <optional>
 #include <span>
+#include <utility>
 #include <vector>
 
 #include "spill/segment_format.hh"
@@ -17,6 +18,7 @@ namespace obj {
 struct SegmentShape {
   uint64_t segment_bytes = 0;
   uint64_t index_bytes = 0;
+  uint32_t format = SegmentHeader::kVersion;
 
   uint64_t records_begin() const { return kSpillBlock + index_bytes; }
   uint32_t page_count() const { return static_cast<uint32_t>(index_bytes / kSpillBlock); }
@@ -57,21 +59,25 @@ class Segment {
   uint64_t number() const { return number_; }
   const SegmentShape& shape() const { return shape_; }
   SegmentHeader header() const;
+  // Makes it a segment of format 2. True: it was not, and its header must be written.
+  bool upgrade() { return std::exchange(shape_.format, SegmentHeader::kVersion) == 1; }
 
-  // Room of `least_bytes` to `most_bytes` and index slots for `records`, or nothing.
+  // Room of `least_bytes` to `most_bytes` and index slots (see slots_for()), or nothing.
   std::optional<SegmentRoom::Run> reserve(uint64_t least_bytes, uint64_t most_bytes,
-                                          uint32_t records);
-  // Of a reservation: so many records fewer are published.
-  void return_slots(uint32_t records) { free_slots_ += records; }
+                                          uint32_t slots);
+  // Of a reservation: so many slots are not used.
+  void return_slots(uint32_t slots) { free_slots_ += slots; }
   // The reservation ends: its records were published and are durable, or nothing of it was.
-  // `records_unpublished` slots are given back.
-  void finish(const SegmentRoom::Run& run, uint32_t records_unpublished);
+  // `unused_slots` are given back.
+  void finish(const SegmentRoom::Run& run, uint32_t unused_slots);
 
   // The record's entry is in the index from the next write of its page on. The checksum is set
-  // here. REQUIRES: within a reservation, which has a slot left for it.
-  void publish(const IndexEntry& entry);
+  // here. REQUIRES: within a reservation, which has the slots left for it.
+  void publish(const IndexEntry& entry, const AttributesRef& attributes);
   // The record that begins at `offset`, or null.
   const IndexEntry* find(uint64_t offset) const;
+  // REQUIRES: the record is here.
+  AttributesRef attributes_of(const IndexEntry& entry) const;
   // Those that begin in [begin, end), ascending. REQUIRES: whole blocks of the records' part.
   std::vector<IndexEntry> records_in(uint64_t begin, uint64_t end) const;
   // Out of the index from the next write of its page on. Its blocks stay taken until settle().
@@ -79,8 +85,11 @@ class Segment {
   IndexEntry retract(uint64_t offset);
   void settle(uint64_t offset, uint64_t size_bytes) { room_.drop(offset, size_bytes); }
 
-  // As it was found on disk. REQUIRES: the slot is free; checked as segment_recovery.hh does.
-  void restore_entry(uint32_t slot, const IndexEntry& entry);
+  // Takes the slot for what was found there on disk. Unless restore_record() names it, it is only
+  // written back unchanged. REQUIRES: ascending slots.
+  void restore_slot(uint32_t slot, const IndexEntry& entry);
+  // REQUIRES: restored slots, checked as segment_recovery.hh does.
+  void restore_record(uint32_t slot, std::span<const uint32_t> attribute_slots);
   // The page is to be written, whatever it says.
   void touch_page(uint32_t page);
   // The page stays on disk as it is from now on. Its entries go to others as far as those have
@@ -113,13 +122,18 @@ class Segment {
 
  private:
   static constexpr uint32_t kNone = UINT32_MAX;
+  static constexpr uint32_t kUnlinked = kNone - 1;  // in next_: restored, but part of no record
 
   IndexEntry& entry_at(uint32_t slot);
   const IndexEntry& entry_at(uint32_t slot) const;
   uint32_t slot_of(uint64_t offset) const;
-  void link(uint32_t slot, const IndexEntry& entry);
+  uint32_t first_attribute_of(uint32_t slot) const {
+    return first_attribute_.empty() ? kNone : first_attribute_[slot];
+  }
   uint32_t free_slot();
-  void move_entry(const IndexEntry& entry);
+  uint32_t fill_slot(const IndexEntry& entry);
+  IndexEntry clear_slot(uint32_t slot);
+  void move_if_left(uint32_t& link);
   bool is_left(uint32_t slot) const { return is_page_left_[slot / IndexPage::kEntries]; }
   uint64_t record_bytes() const { return shape_.segment_bytes - shape_.records_begin(); }
   uint64_t block_of(uint64_t offset) const {
@@ -131,8 +145,10 @@ class Segment {
   SegmentRoom room_;
   std::vector<std::unique_ptr<IndexPage>> pages_;  // null: all zero
   std::vector<uint32_t> first_in_block_;  // of each block: a slot whose record begins there
-  std::vector<uint32_t> next_in_block_;   // of each slot
-  std::vector<uint32_t> returned_slots_;  // free ones below next_slot_
+  // Of each slot: the next record of its block, or the next part of its attributes.
+  std::vector<uint32_t> next_;
+  std::vector<uint32_t> first_attribute_;  // of each slot; empty until a record has attributes
+  std::vector<uint32_t> returned_slots_;   // free ones below next_slot_
   uint32_t next_slot_ = 0;
   uint32_t free_slots_ = 0;         // not reserved either
   std::vector<bool> is_page_left_;  // as leave_page() says
@@ -146,10 +162,12 @@ class Segment {
 
 template <class Visit>
 void Segment::for_each(Visit visit) const {
-  for (const auto& page : pages_) {
-    if (page == nullptr) continue;
-    for (const IndexEntry& entry : page->entries) {
-      if (entry.size_units > 0) visit(entry);
+  for (size_t page = 0; page < pages_.size(); page++) {
+    if (pages_[page] == nullptr) continue;
+    for (size_t i = 0; i < IndexPage::kEntries; i++) {
+      const IndexEntry& entry = pages_[page]->entries[i];
+      const bool is_record = !is_attribute_entry(entry) && entry.size_units > 0;
+      if (is_record && next_[page * IndexPage::kEntries + i] != kUnlinked) visit(entry);
     }
   }
 }

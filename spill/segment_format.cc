@@ -3,6 +3,7 @@
 
 #include <algorithm>
 
+#include "base/check.hh"
 #include "spill/checksum.hh"
 
 namespace obj {
@@ -26,6 +27,49 @@ bool is_known(RecordLayout layout) {
 
 }  // namespace
 
+void IndexEntry::describe(const SpillCopy& object, uint64_t payload_size) {
+  const uint64_t padding = payload_size - object.data_bytes - object.metadata_bytes;
+  OBJ_CHECK(padding <= kPaddingMax);
+  flags = static_cast<uint8_t>(kFormat2 | padding);
+  if (object.attributes) flags |= kHasAttributes;
+  id = object.id;
+  origin = object.origin;
+  metadata_bytes = object.metadata_bytes;
+  data_bytes = object.data_bytes;
+  version_or_payload_bytes = object.version;
+}
+
+std::vector<IndexEntry> split_attributes(const AttributesRef& attributes, uint64_t sequence) {
+  ByteWriter encoded;
+  encode_attributes(attributes, encoded);
+  std::vector<IndexEntry> parts;
+  for (auto rest = encoded.bytes(); !rest.empty();) {
+    AttributeEntry part{};
+    part.part = static_cast<uint8_t>(parts.size());
+    part.kind = AttributeEntry::kKind;
+    part.total_bytes = static_cast<uint16_t>(encoded.size());
+    part.sequence = sequence;
+    const size_t size = std::min(rest.size(), AttributeEntry::kBytes);
+    std::memcpy(part.bytes, rest.data(), size);
+    rest = rest.subspan(size);
+    parts.push_back(std::bit_cast<IndexEntry>(part));
+  }
+  return parts;
+}
+
+std::optional<AttributesRef> join_attributes(std::span<const IndexEntry> parts) {
+  if (parts.empty()) return std::nullopt;
+  const size_t total_bytes = std::bit_cast<AttributeEntry>(parts.front()).total_bytes;
+  if (parts.size() != AttributeEntry::parts_for(total_bytes)) return std::nullopt;
+  ByteWriter encoded;
+  for (size_t i = 0; i < parts.size(); i++) {
+    const auto part = std::bit_cast<AttributeEntry>(parts[i]);
+    if (part.part != i || part.total_bytes != total_bytes) return std::nullopt;
+    encoded.raw(part.bytes);
+  }
+  return decode_attributes(encoded.bytes().first(total_bytes));
+}
+
 void seal(SegmentHeader& header) { header.checksum = sum_before_checksum(header); }
 void seal(IndexPageHead& head) { head.checksum = sum_before_checksum(head); }
 void seal(RecordHeader& header) { header.checksum = sum_before_checksum(header); }
@@ -34,18 +78,22 @@ void seal(IndexEntry& entry, uint64_t segment, uint32_t slot) {
 }
 
 bool is_sound(const SegmentHeader& header, uint64_t number) {
-  return std::ranges::equal(header.magic, SegmentHeader::kMagic) &&
-         header.version == SegmentHeader::kVersion &&
+  return std::ranges::equal(header.magic, SegmentHeader::kMagic) && header.version >= 1 &&
+         header.version <= SegmentHeader::kVersion &&
          header.checksum == sum_before_checksum(header) && header.number == number;
 }
 
 bool is_sound(const IndexPageHead& head, uint64_t segment, uint32_t page) {
-  return std::ranges::equal(head.magic, IndexPageHead::kMagic) && head.segment == segment &&
-         head.page == page && head.checksum == sum_before_checksum(head);
+  const bool has_magic = std::ranges::equal(head.magic, IndexPageHead::kMagic) ||
+                         std::ranges::equal(head.magic, IndexPageHead::kMagic1);
+  return has_magic && head.segment == segment && head.page == page &&
+         head.checksum == sum_before_checksum(head);
 }
 
 bool is_sound(const IndexEntry& entry, uint64_t segment, uint32_t slot) {
-  return is_known(entry.codec) && is_known(entry.layout) && entry.copy <= 1 &&
+  const bool is_record = is_known(entry.codec) && is_known(entry.layout) && entry.copy <= 1 &&
+                         (entry.is_format_1() || (entry.flags & IndexEntry::kFormat2) != 0);
+  return (is_record || is_attribute_entry(entry)) &&
          entry.checksum == entry_sum(entry, segment, slot);
 }
 

@@ -6,8 +6,11 @@
 #include <cstddef>
 #include <cstdint>
 #include <cstring>
+#include <optional>
 #include <span>
 #include <type_traits>
+#include <utility>
+#include <vector>
 
 #include "base/object_id.hh"
 #include "base/result.hh"
@@ -36,7 +39,7 @@ enum class RecordLayout : uint8_t { kPacked = 1, kInPlace = 2 };
 
 struct SegmentHeader {
   static constexpr char kMagic[8] = {'O', 'B', 'J', 'S', 'P', 'I', 'L', '1'};
-  static constexpr uint32_t kVersion = 1;
+  static constexpr uint32_t kVersion = 2;  // 1 is read too
 
   char magic[8];
   uint32_t version;
@@ -50,30 +53,83 @@ struct SegmentHeader {
 static_assert(sizeof(SegmentHeader) == 64 && offsetof(SegmentHeader, checksum) == 56);
 static_assert(std::is_trivially_copyable_v<SegmentHeader>);
 
+// An entry tells its own format, so a segment can have entries of both.
 struct IndexEntry {
+  // Of `flags`, which are all zero in format 1.
+  static constexpr uint8_t kFormat2 = 0x80;
+  static constexpr uint8_t kHasAttributes = 0x40;
+  static constexpr uint8_t kPaddingMax = 0x3f;  // the mask of the bytes between data and metadata
+
   uint32_t checksum;
   SpillCodec codec;
   RecordLayout layout;
-  uint16_t copy;
+  uint8_t copy;
+  uint8_t flags;
   uint64_t sequence;
   ObjectId id;
   uint32_t origin;
   uint32_t metadata_bytes;
   uint64_t data_bytes;
-  uint64_t payload_bytes;
+  uint64_t version_or_payload_bytes;  // the latter in format 1
   uint32_t offset_units;
   uint32_t size_units;
 
   constexpr uint64_t offset() const { return offset_units * kRecordAlign; }
   uint64_t size_bytes() const { return size_units * kRecordAlign; }
-  SpillCopy what() const { return {id, origin, data_bytes, metadata_bytes}; }
+  bool is_format_1() const { return flags == 0; }
+  bool has_attributes() const { return (flags & kHasAttributes) != 0; }
+  uint64_t payload_bytes() const {
+    return is_format_1() ? version_or_payload_bytes
+                         : data_bytes + metadata_bytes + (flags & kPaddingMax);
+  }
+  // In format 1 the time of the write stands in for the version.
+  SpillCopy what(AttributesRef attributes = {}) const {
+    const Version version = is_format_1() ? sequence : version_or_payload_bytes;
+    return {id, origin, data_bytes, metadata_bytes, version, std::move(attributes)};
+  }
+  // Sets all that the entry says about the object, in format 2.
+  // REQUIRES: the payload has data, metadata and at most kPaddingMax other bytes.
+  void describe(const SpillCopy& object, uint64_t payload_size);
 };
 static_assert(sizeof(IndexEntry) == 64 && offsetof(IndexEntry, id) == 16);
-static_assert(offsetof(IndexEntry, payload_bytes) == 48 && offsetof(IndexEntry, size_units) == 60);
+static_assert(offsetof(IndexEntry, flags) == 7 && offsetof(IndexEntry, size_units) == 60);
 static_assert(std::is_trivially_copyable_v<IndexEntry>);
 
+// A part of a record's encoded attributes, in any slot of the same index. It is sealed and kept as
+// an IndexEntry, from which `kind` tells it apart.
+struct AttributeEntry {
+  static constexpr uint8_t kKind = 3;
+  static constexpr size_t kBytes = 48;
+
+  uint32_t checksum;
+  uint8_t part;  // from 0
+  uint8_t kind;
+  uint16_t total_bytes;  // of all parts
+  uint64_t sequence;     // of the record
+  std::byte bytes[kBytes];
+
+  static constexpr uint32_t parts_for(size_t total_size) {
+    return static_cast<uint32_t>((total_size + kBytes - 1) / kBytes);
+  }
+};
+static_assert(sizeof(AttributeEntry) == sizeof(IndexEntry));
+static_assert(offsetof(AttributeEntry, kind) == offsetof(IndexEntry, layout));
+
+inline bool is_attribute_entry(const IndexEntry& entry) {
+  return static_cast<uint8_t>(entry.layout) == AttributeEntry::kKind;
+}
+// The index slots that a record takes.
+inline uint32_t slots_for(const AttributesRef& attributes) {
+  return 1 + AttributeEntry::parts_for(encoded_bytes(attributes));
+}
+// Without their checksums.
+std::vector<IndexEntry> split_attributes(const AttributesRef& attributes, uint64_t sequence);
+// Nothing: these are not all parts of valid attributes, in their order.
+std::optional<AttributesRef> join_attributes(std::span<const IndexEntry> parts);
+
 struct IndexPageHead {
-  static constexpr char kMagic[8] = {'O', 'B', 'J', 'I', 'N', 'D', 'X', '1'};
+  static constexpr char kMagic[8] = {'O', 'B', 'J', 'I', 'N', 'D', 'X', '2'};
+  static constexpr char kMagic1[8] = {'O', 'B', 'J', 'I', 'N', 'D', 'X', '1'};  // of format 1
 
   char magic[8];
   uint64_t segment;

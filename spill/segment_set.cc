@@ -27,11 +27,12 @@ uint64_t wall_clock_ns() {
 
 }  // namespace
 
-uint64_t SegmentSet::bytes_a_record(RecordLayout layout, uint64_t record_bytes) {
-  if (layout == RecordLayout::kInPlace) return kSparseBytesARecord;
+uint64_t SegmentSet::bytes_a_record(RecordLayout layout, uint64_t slot_bytes) {
+  if (layout == RecordLayout::kInPlace && slot_bytes >= kSparseBytesARecord)
+    return kSparseBytesARecord;
   static_assert(SegmentShape::kBytesARecord.front() == kDensestBytesARecord);
   static_assert(SegmentShape::kBytesARecord.back() == kSparseBytesARecord);
-  return std::clamp(std::bit_floor(record_bytes), kDensestBytesARecord, kDenseBytesARecord);
+  return std::clamp(std::bit_floor(slot_bytes), kDensestBytesARecord, kDenseBytesARecord);
 }
 
 Segment& SegmentSet::add(Segment segment) {
@@ -53,27 +54,27 @@ const Segment* SegmentSet::find(uint64_t number) const {
 }
 
 std::optional<SpillExtent> SegmentSet::reserve(RecordLayout layout, uint64_t least_bytes,
-                                               uint64_t most_bytes, uint32_t records) {
+                                               uint64_t most_bytes, uint32_t slots) {
   const size_t kind = layout == RecordLayout::kPacked ? 0 : 1;
   Place& place = places_[kind][static_cast<size_t>(std::bit_width(least_bytes))];
   if (place.uses_left > 0) {
     place.uses_left--;
-    if (auto extent = reserve_from(place, layout, least_bytes, most_bytes, records)) return extent;
+    if (auto extent = reserve_from(place, layout, least_bytes, most_bytes, slots)) return extent;
   }
   place = {.uses_left = kReservesASearch};
-  auto extent = reserve_from(place, layout, least_bytes, most_bytes, records);
+  auto extent = reserve_from(place, layout, least_bytes, most_bytes, slots);
   if (!extent) place = {};
   return extent;
 }
 
 std::optional<SpillExtent> SegmentSet::reserve_from(Place& place, RecordLayout layout,
                                                     uint64_t least_bytes, uint64_t most_bytes,
-                                                    uint32_t records) {
+                                                    uint32_t slots) {
   while (true) {
     for (auto at = segments_.lower_bound(place.number); at != segments_.end(); ++at) {
       Segment& segment = at->second;
       if ((meant_for(segment) == layout) != place.is_meant) continue;
-      const auto run = segment.reserve(least_bytes, most_bytes, records);
+      const auto run = segment.reserve(least_bytes, most_bytes, slots);
       if (!run) continue;
       place.number = segment.number();
       return SpillExtent{segment.number(), *run};

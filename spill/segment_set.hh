@@ -28,8 +28,9 @@ class SegmentSet {
   static constexpr uint64_t kSparseBytesARecord = kInPlaceMin;
   static constexpr uint32_t kReservesASearch = 64;
   // For how many bytes of records a new segment's index is to have an entry, so that neither runs
-  // out before the other. A power of two, at most the size of the records that want it.
-  static uint64_t bytes_a_record(RecordLayout layout, uint64_t record_bytes);
+  // out before the other. A power of two, at most `slot_bytes`: the size of the records that want
+  // it, divided by their slots.
+  static uint64_t bytes_a_record(RecordLayout layout, uint64_t slot_bytes);
 
   Segment& add(Segment segment);
   void erase(uint64_t number) { segments_.erase(number); }
@@ -40,7 +41,7 @@ class SegmentSet {
   // became free below the last one taken may be passed over for kReservesASearch calls.
   // REQUIRES: as SegmentRoom::take().
   std::optional<SpillExtent> reserve(RecordLayout layout, uint64_t least_bytes, uint64_t most_bytes,
-                                     uint32_t records);
+                                     uint32_t slots);
 
   SpillLedger ledger() const;
   // Of the free bytes, those for which the indexes have entries.
@@ -62,7 +63,7 @@ class SegmentSet {
   };
 
   std::optional<SpillExtent> reserve_from(Place& place, RecordLayout layout, uint64_t least_bytes,
-                                          uint64_t most_bytes, uint32_t records);
+                                          uint64_t most_bytes, uint32_t slots);
 
   std::map<uint64_t, Segment> segments_;
   // By layout and bit_width() of the least size.
@@ -72,8 +73,7 @@ class SegmentSet {
 // Numbers records, and knows below which number nothing is unsettled: what index pages promise.
 //
 // A number is the time when it was given out, in nanoseconds since 1970, or one more than the last
-// if that is greater. So of two records of one id the later one is known, though each directory
-// numbers its own, and though one of them may have been away for a while.
+// if that is greater. A record of format 1 has it as its version.
 class SequenceLine {
  public:
   // REQUIRES: `next` is greater than all that were given out before.

@@ -45,8 +45,7 @@ std::vector<FoundRecord> TierChain::take_found() {
       all.push_back({each.copy, outside(each.place, entry.first_store), each.sequence});
     }
   }
-  // Stable: in each tier the newest come first already, also where its clock tells no difference.
-  std::ranges::stable_sort(all, std::greater(), &FoundRecord::sequence);
+  std::ranges::sort(all, is_newer);
   return all;
 }
 

@@ -48,6 +48,7 @@ Storage::Storage(const StorageParts& parts, SpillTier& tier, const StorageOption
 Storage::~Storage() { store_.remove_listener(*this); }
 
 void Storage::found(const FoundRecord& record) {
+  store_.clock().observe(record.copy.version);
   const SpilledObject* const known = spilled_.find(record.copy.id);
   if (known == nullptr) return spilled_.add({record.copy, record.place, {}, false});
   const bool is_same = is_same_put(known->copy, record.copy);
@@ -199,9 +200,18 @@ void Storage::on_store_lost(uint16_t store) {
                                       {"still_in_memory", gone.size() - lost}});
 }
 
+// Whether the known record of that id is of an earlier put, which nobody is using.
+bool Storage::is_superseded_by(const FoundRecord& record) const {
+  const SpilledObject* const known = spilled_.find(record.copy.id);
+  return known != nullptr && !known->in_memory && !restorer_.is_wanted(record.copy.id) &&
+         !is_same_put(known->copy, record.copy) && is_newer(record, {known->copy, known->place});
+}
+
 // What memory has counts. A record that nobody knows must not stay: the tier would move it and tell
 // of that, and the next start would find it, though the object was deleted by then.
 void Storage::on_found(const FoundRecord& record) {
+  store_.clock().observe(record.copy.version);
+  if (is_superseded_by(record)) forget(record.copy.id);
   const bool is_new = spilled_.find(record.copy.id) == nullptr;
   const auto sight = is_new ? store_.look_up(record.copy.id) : std::nullopt;
   if (sight) {

@@ -138,6 +138,7 @@ class Storage : public ColdStorage, public SpillCompletions, private StoreListen
   void on_sealed(const Placement&) override {}
   void on_gone(const Placement& placement, Departure why) override;
 
+  bool is_superseded_by(const FoundRecord& record) const;
   void forget(const ObjectId& id);
   void on_range_failed(const SpillCopy& copy, const Error& error);
   void tell_failure(const ObjectId& id, const SpillPlace& place, const Error& error);

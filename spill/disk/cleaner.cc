@@ -175,15 +175,16 @@ bool Cleaner::begin_move(std::vector<IndexEntry> records, std::span<std::byte> s
     sweep_->offset = records[count].offset() / kSpillBlock * kSpillBlock;
     records.resize(count);
   }
+  const uint32_t slots = slots_of(records);
   if (touched_bytes(records) <= extent->run.size_bytes) {
     // The next record may begin in the same block.
     sweep_->offset = std::max(sweep_->offset, begin + kSpillBlock);
-    directory_.return_slots(*extent, static_cast<uint32_t>(count));
+    directory_.return_slots(*extent, slots);
     directory_.release(*extent);
     directory_.staging().give_back(staged);
     return true;
   }
-  move_ = Move{sweep_->segment, begin, std::move(records), staged, {}};
+  move_ = Move{sweep_->segment, begin, std::move(records), staged, slots, {}};
   move_->group.listener = this;
   move_->group.extent = *extent;
   const IndexEntry& last = move_->records.back();
@@ -200,11 +201,18 @@ std::optional<SpillExtent> Cleaner::reserve(std::span<const IndexEntry> records)
   const uint64_t least = packed_size(records.first(1));
   uint64_t bytes = packed_size(records);
   for (;;) {
-    const auto count = static_cast<uint32_t>(count_fitting(records, bytes));
-    const auto extent = directory_.reserve(RecordLayout::kPacked, bytes, bytes, count);
+    const uint32_t slots = slots_of(records.first(count_fitting(records, bytes)));
+    const auto extent = directory_.reserve(RecordLayout::kPacked, bytes, bytes, slots);
     if (extent || bytes == least) return extent;
     bytes = std::max(least, round_up(bytes / 2, kSpillBlock));
   }
+}
+
+uint32_t Cleaner::slots_of(std::span<const IndexEntry> records) const {
+  const Segment& segment = *directory_.segments().find(sweep_->segment);
+  uint32_t slots = 0;
+  for (const IndexEntry& each : records) slots += slots_for(segment.attributes_of(each));
+  return slots;
 }
 
 void Cleaner::post(uint64_t tag, const SpillExtent& extent) {
@@ -231,15 +239,14 @@ void Cleaner::write_anew() {
   const uint64_t bytes = pack();
   CommitGroup& group = move_->group;
   if (group.records.empty()) return give_up();
-  const size_t left_out = move_->records.size() - group.records.size();
-  directory_.return_slots(group.extent, static_cast<uint32_t>(left_out));
+  directory_.return_slots(group.extent, move_->slots - group.slots());
   post(kWrite, {group.extent.segment, {group.extent.run.offset, round_up(bytes, kSpillBlock)}});
 }
 
 void Cleaner::give_up() {
   const Move move = *std::exchange(move_, std::nullopt);
   directory_.staging().give_back(move.staged);
-  directory_.return_slots(move.group.extent, static_cast<uint32_t>(move.records.size()));
+  directory_.return_slots(move.group.extent, move.slots);
   directory_.release(move.group.extent);
 }
 
@@ -254,6 +261,9 @@ uint64_t Cleaner::pack() {
     const auto record = check_packed(bytes, expected(move_->segment, was));
     if (!record || !is_there(*move_, was)) continue;
     CommitRecord anew{.cookie = i, .entry = was};
+    anew.attributes = directory_.segments().find(move_->segment)->attributes_of(was);
+    // A record of format 1 keeps the version that its old sequence gave it.
+    anew.entry.describe(was.what(anew.attributes), was.payload_bytes());
     anew.entry.sequence = directory_.open_sequence();
     const uint64_t offset = move_->group.extent.run.offset + used;
     anew.entry.offset_units = static_cast<uint32_t>(offset / kRecordAlign);

@@ -57,6 +57,7 @@ class Cleaner : public DiskTask, public CommitListener {
     uint64_t begin = 0;               // of what is staged, in the segment
     std::vector<IndexEntry> records;  // as they were when it began, ascending
     std::span<std::byte> staged;
+    uint32_t slots = 0;       // reserved for them
     CommitGroup group;        // their new places; cookies are indexes of `records`
     bool is_awaited = false;  // by sync_removals()
   };
@@ -68,6 +69,7 @@ class Cleaner : public DiskTask, public CommitListener {
   std::vector<IndexEntry> next_run();
   bool begin_move(std::vector<IndexEntry> records, std::span<std::byte> staged);
   std::optional<SpillExtent> reserve(std::span<const IndexEntry> records);
+  uint32_t slots_of(std::span<const IndexEntry> records) const;
   void post(uint64_t tag, const SpillExtent& extent);
   void write_anew();
   void give_up();

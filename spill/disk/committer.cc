@@ -75,7 +75,7 @@ void Committer::fail_waiting(const Error& error) {
 void Committer::fail_group(const CommitGroup& group, const Error& error) {
   bytes_in_flight_ -= group.extent.run.size_bytes;
   Segment* const segment = files_.segments.find(group.extent.segment);
-  segment->finish(group.extent.run, static_cast<uint32_t>(group.records.size()));
+  segment->finish(group.extent.run, group.slots());
   for (const CommitRecord& each : group.records) sequences_.close(each.entry.sequence);
   group.listener->on_committed(files_.store, group, std::unexpected(error));
 }
@@ -156,7 +156,8 @@ void Committer::begin_commit() {
   SegmentSet& segments = files_.segments;
   for (const CommitGroup& group : commit_.groups) {
     Segment* const segment = segments.find(group.extent.segment);
-    for (const CommitRecord& each : group.records) segment->publish(each.entry);
+    if (segment->upgrade()) commit_.headers.push_back(segment->number());
+    for (const CommitRecord& each : group.records) segment->publish(each.entry, each.attributes);
     segment->finish(group.extent.run, 0);
   }
   const bool is_checkpoint = commit_.groups.empty() && commit_.removals.empty();

@@ -23,6 +23,7 @@ class CommitListener;
 struct CommitRecord {
   SpillCookie cookie = 0;
   IndexEntry entry{};
+  AttributesRef attributes{};
   // What SpillWriter needs to write the record again.
   std::span<const std::byte> payload{};
   uint16_t avoided_store = 0;
@@ -33,6 +34,12 @@ struct CommitGroup {
   CommitListener* listener = nullptr;  // is called once, and must live until then
   SpillExtent extent;
   std::vector<CommitRecord> records;
+
+  uint32_t slots() const {
+    uint32_t sum = 0;
+    for (const CommitRecord& each : records) sum += slots_for(each.attributes);
+    return sum;
+  }
 };
 
 class CommitListener {

@@ -151,7 +151,7 @@ class DirectoryRecovery {
     IndexReading reading(number, shape, file_bytes);
     OBJ_TRY(const auto unread,
             read_index(file, shape.page_count(), std::bind_front(&IndexReading::read, &reading)));
-    RecoveredSegment found = reading.finish();
+    RecoveredSegment found = reading.finish(!unread.empty());
     if (!unread.empty()) leave_unread(name, found.segment, unread);
     // A later start may read it, and a longer index than the rebuilt one.
     if (!header) found.segment.close_room();
@@ -160,10 +160,11 @@ class DirectoryRecovery {
       order.size_bytes = shape.segment_bytes;
       (void)io_.run_now(order);  // else the writes will say so
     }
+    const bool is_outdated = !told || told->format != found.segment.shape().format;
     take(name, std::move(found));
     files_.open.emplace(number, file);
     // The header is written anew with the next commit.
-    if (!told && header) recovered_.backlog.headers.push_back(number);
+    if (is_outdated && header) recovered_.backlog.headers.push_back(number);
     return {};
   }
 
@@ -370,11 +371,15 @@ class DirectoryRecovery {
 
   void report() {
     uint64_t records = 0;
-    for (auto& [number, segment] : files_.segments) {
-      segment.for_each([&, segment_number = number](const IndexEntry& entry) {
+    AttributesRef shared;  // neighbours often have equal ones
+    for (const auto& numbered : files_.segments) {
+      const Segment& segment = numbered.second;
+      segment.for_each([&](const IndexEntry& entry) {
         records++;
+        if (AttributesRef own = segment.attributes_of(entry); own != shared)
+          shared = std::move(own);
         auto& found = entry.copy == 0 ? findings_.records : findings_.second_copies;
-        found.push_back({entry.what(), place_of(segment_number, entry), entry.sequence});
+        found.push_back({entry.what(shared), place_of(segment.number(), entry), entry.sequence});
       });
     }
     log::info("spill_directory_open", {{"directory", files_.options.path},

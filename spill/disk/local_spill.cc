@@ -51,10 +51,7 @@ std::string sentence_for(const std::string& path, const Error& error) {
          std::strerror(error.system_errno) + mend_for(path, error.system_errno);
 }
 
-// Each directory numbers its own records, but by one clock.
-void put_newest_first(std::vector<FoundRecord>& records) {
-  std::ranges::sort(records, std::greater(), &FoundRecord::sequence);
-}
+void put_newest_first(std::vector<FoundRecord>& records) { std::ranges::sort(records, is_newer); }
 
 }  // namespace
 

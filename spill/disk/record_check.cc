@@ -8,7 +8,7 @@
 namespace obj {
 
 ExpectedRecord expected(uint64_t segment, const IndexEntry& entry) {
-  return {segment, entry.offset(), entry.size_bytes(), entry.what(), entry.payload_bytes};
+  return {segment, entry.offset(), entry.size_bytes(), entry.what(), entry.payload_bytes()};
 }
 
 Result<RecordHeader> check_header(std::span<const std::byte> bytes, const ExpectedRecord& record) {

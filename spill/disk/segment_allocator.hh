@@ -27,7 +27,7 @@ class SegmentAllocator : public DiskTask {
   // but no capacity.
   uint64_t available_bytes(uint64_t hole_bytes = 0) const;
   // The shape of a new segment that holds `bytes` of records, or nothing if there is no space for
-  // one. `record_bytes`: the average size of the waiting records.
+  // one. `record_bytes`: the average size of the waiting records, for each of their index slots.
   std::optional<SegmentShape> plan(RecordLayout layout, uint64_t bytes,
                                    uint64_t record_bytes) const;
   // REQUIRES: !has_io_in_flight(), shape.is_sound().

@@ -2,7 +2,9 @@
 #include "spill/disk/segment_recovery.hh"
 
 #include <algorithm>
+#include <bit>
 #include <cstring>
+#include <tuple>
 #include <ranges>
 #include <utility>
 
@@ -16,13 +18,15 @@ bool is_possible(const IndexEntry& entry, const SegmentShape& shape) {
   if (entry.offset() < shape.records_begin() || entry.size_bytes() == 0) return false;
   if (entry.offset() >= shape.segment_bytes) return false;
   if (entry.size_bytes() > shape.segment_bytes - entry.offset()) return false;
-  if (entry.payload_bytes > shape.segment_bytes) {
+  if (entry.payload_bytes() > shape.segment_bytes) {
     // Compressed payloads are never larger than a run, and others lie in the segment.
     return false;
   }
-  if (!could_hold(entry.payload_bytes, entry.what())) return false;
-  const RecordShape raw = raw_shape(entry.payload_bytes);
-  if (entry.layout != shape_of(entry.payload_bytes, entry.size_bytes()).layout) return false;
+  if (!could_hold(entry.payload_bytes(), entry.what())) return false;
+  const uint64_t padding = entry.payload_bytes() - entry.data_bytes - entry.metadata_bytes;
+  if (padding > IndexEntry::kPaddingMax) return false;
+  const RecordShape raw = raw_shape(entry.payload_bytes());
+  if (entry.layout != shape_of(entry.payload_bytes(), entry.size_bytes()).layout) return false;
   if (entry.layout == RecordLayout::kInPlace && entry.offset() % kSpillBlock != 0) return false;
   const bool is_raw = entry.size_bytes() == raw.size_bytes();
   if (is_raw != (entry.codec == SpillCodec::kNone)) return false;
@@ -61,11 +65,67 @@ void IndexReading::read(uint32_t first, std::span<const std::byte> pages) {
   }
 }
 
-RecoveredSegment IndexReading::finish() {
+RecoveredSegment IndexReading::finish(bool has_unread_pages) {
   drop_overlaps();
-  std::ranges::sort(candidates_, {}, &Candidate::slot);
-  for (const Candidate& each : candidates_) found_.segment.restore_entry(each.slot, each.entry);
+  drop_repeated_parts();
+  for (Candidate& each : candidates_) each.is_used = take_attributes(each.entry);
+  std::vector<const Candidate*> slots;
+  for (const auto* const list : {&candidates_, &parts_}) {
+    for (const Candidate& each : *list) {
+      // The rest of an incomplete record may be in a page that a later start can read. Otherwise a
+      // crash tore its write or its removal.
+      if (each.is_used || has_unread_pages) {
+        slots.push_back(&each);
+      } else {
+        found_.segment.touch_page(each.slot / IndexPage::kEntries);
+      }
+    }
+  }
+  std::ranges::sort(slots, {}, &Candidate::slot);
+  for (const Candidate* const each : slots) found_.segment.restore_slot(each->slot, each->entry);
+  for (const Candidate& each : candidates_) {
+    if (!each.is_used) continue;
+    std::vector<uint32_t> attribute_slots;
+    for (const Candidate& part : parts_of(each.entry)) attribute_slots.push_back(part.slot);
+    found_.segment.restore_record(each.slot, attribute_slots);
+  }
   return std::move(found_);
+}
+
+// Sorts them. A part has two entries if it left a page that could not be written.
+void IndexReading::drop_repeated_parts() {
+  const auto name_of = [](const Candidate& each) {
+    return std::pair(each.entry.sequence, std::bit_cast<AttributeEntry>(each.entry).part);
+  };
+  std::ranges::sort(parts_, {},
+                    [&](const Candidate& each) { return std::tuple(name_of(each), each.slot); });
+  std::vector<Candidate> kept;
+  for (const Candidate& each : parts_) {
+    if (!kept.empty() && name_of(kept.back()) == name_of(each)) {
+      found_.segment.touch_page(kept.back().slot / IndexPage::kEntries);
+      kept.pop_back();
+    }
+    kept.push_back(each);
+  }
+  parts_ = std::move(kept);
+}
+
+std::span<IndexReading::Candidate> IndexReading::parts_of(const IndexEntry& record) {
+  if (!record.has_attributes()) return {};
+  const auto sequence_of = [](const Candidate& each) { return each.entry.sequence; };
+  const auto parts = std::ranges::equal_range(parts_, record.sequence, {}, sequence_of);
+  return {parts.begin(), parts.end()};
+}
+
+// False: the record lacks a part of its attributes.
+bool IndexReading::take_attributes(const IndexEntry& record) {
+  if (!record.has_attributes()) return true;
+  const std::span<Candidate> parts = parts_of(record);
+  std::vector<IndexEntry> entries;
+  for (const Candidate& each : parts) entries.push_back(each.entry);
+  if (!join_attributes(entries) || parts.front().is_used) return false;
+  for (Candidate& each : parts) each.is_used = true;
+  return true;
 }
 
 void IndexReading::read_page(uint32_t number, std::span<const std::byte> bytes) {
@@ -84,11 +144,14 @@ void IndexReading::read_page(uint32_t number, std::span<const std::byte> bytes) 
 }
 
 void IndexReading::read_entry(uint32_t slot, const IndexEntry& entry) {
-  if (!is_sound(entry, found_.segment.number(), slot) || !is_possible(entry, shape_)) {
+  const bool is_part = is_attribute_entry(entry);
+  if (!is_sound(entry, found_.segment.number(), slot) || !(is_part || is_possible(entry, shape_))) {
     found_.damaged_entries++;
     return found_.segment.touch_page(slot / IndexPage::kEntries);
   }
   found_.last_sequence = std::max(found_.last_sequence, entry.sequence);
+  if (is_part || !entry.is_format_1()) found_.segment.upgrade();
+  if (is_part) return parts_.push_back({slot, entry});
   if (entry.offset() + entry.size_bytes() > file_bytes_) return lose(slot);
   candidates_.push_back({slot, entry});
 }
@@ -138,7 +201,7 @@ Result<SegmentShape> read_segment_header(uint64_t number, std::span<const std::b
   if (!is_sound(header, number)) {
     return std::unexpected(Error{ErrorCode::kInvalid, 0, "segment header: damaged"});
   }
-  const SegmentShape shape{header.segment_bytes, header.index_bytes};
+  const SegmentShape shape{header.segment_bytes, header.index_bytes, header.version};
   if (!shape.is_sound()) {
     return std::unexpected(Error{ErrorCode::kInvalid, 0, "segment header: impossible sizes"});
   }
@@ -160,7 +223,8 @@ bool is_index_page(uint64_t number, uint32_t page, std::span<const std::byte> by
 Result<SegmentShape> rebuild_shape(uint64_t file_bytes, std::span<const std::byte> header,
                                    uint32_t written_pages) {
   if (is_whole(header)) {
-    return std::unexpected(Error{ErrorCode::kInvalid, 0, "segment header: of another segment"});
+    return std::unexpected(
+        Error{ErrorCode::kInvalid, 0, "segment header: of another segment, or of a newer objd"});
   }
   for (const uint64_t bytes_a_record : SegmentShape::kBytesARecord | std::views::reverse) {
     const SegmentShape shape = SegmentShape::with(file_bytes, bytes_a_record);

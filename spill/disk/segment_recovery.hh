@@ -41,24 +41,29 @@ class IndexReading {
   // REQUIRES: each once, in any order.
   void read(uint32_t first, std::span<const std::byte> pages);
   // After which it is of no more use.
-  RecoveredSegment finish();
+  RecoveredSegment finish(bool has_unread_pages);
 
  private:
   struct Candidate {
     uint32_t slot = 0;
     IndexEntry entry;
+    bool is_used = false;
   };
 
   void read_page(uint32_t number, std::span<const std::byte> bytes);
   void read_entry(uint32_t slot, const IndexEntry& entry);
   void lose(uint32_t slot);
   void drop_overlaps();
+  void drop_repeated_parts();
+  std::span<Candidate> parts_of(const IndexEntry& record);
+  bool take_attributes(const IndexEntry& record);
   static uint64_t end_of(const Candidate& each);
 
   RecoveredSegment found_;
   SegmentShape shape_;
   uint64_t file_bytes_;
   std::vector<Candidate> candidates_;
+  std::vector<Candidate> parts_;  // of attributes
 };
 
 }  // namespace obj

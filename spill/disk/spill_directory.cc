@@ -37,12 +37,12 @@ SpillDirectory::~SpillDirectory() { OBJ_CHECK(is_at_rest()); }
 // ---- writes
 
 std::optional<SpillExtent> SpillDirectory::reserve(RecordLayout layout, uint64_t least_bytes,
-                                                   uint64_t most_bytes, uint32_t records) {
+                                                   uint64_t most_bytes, uint32_t slots) {
   if (!is_working()) return std::nullopt;
-  auto extent = files_.segments.reserve(layout, least_bytes, most_bytes, records);
+  auto extent = files_.segments.reserve(layout, least_bytes, most_bytes, slots);
   if (!extent && !quarantine_.is_empty() && allocator_.available_bytes() < least_bytes) {
     quarantine_.lift();
-    extent = files_.segments.reserve(layout, least_bytes, most_bytes, records);
+    extent = files_.segments.reserve(layout, least_bytes, most_bytes, slots);
   }
   if (extent) committer_.begin_write(*extent);
   return extent;

@@ -49,16 +49,16 @@ class SpillDirectory {
   // ---- writes
   // Space for a group, to be ended by release(), written() or abandon(). Nothing: see want_room().
   std::optional<SpillExtent> reserve(RecordLayout layout, uint64_t least_bytes, uint64_t most_bytes,
-                                     uint32_t records);
-  // So many of the records that the extent was reserved for did not fit.
-  void return_slots(const SpillExtent& extent, uint32_t records) {
-    files_.segments.find(extent.segment)->return_slots(records);
+                                     uint32_t slots);
+  // So many of the index slots that were reserved with the extent are not used.
+  void return_slots(const SpillExtent& extent, uint32_t slots) {
+    files_.segments.find(extent.segment)->return_slots(slots);
   }
   // Nothing was written. REQUIRES: the extent's slots were returned.
   void release(const SpillExtent& extent) { committer_.cancel_write(extent); }
   enum class Hope : uint8_t { kSoon, kNever };
   // Makes space, by committing removals, refilling holes or growing. `record_bytes`: the average
-  // size of the waiting records.
+  // size of the waiting records, for each of their index slots.
   Hope want_room(RecordLayout layout, uint64_t bytes, uint64_t record_bytes);
   // See Committer::flush_removals().
   bool hurry_removals() { return committer_.flush_removals(); }

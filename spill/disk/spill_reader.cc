@@ -205,7 +205,7 @@ Result<std::optional<DiskFile>> SpillReader::admit(const RangeOrder& order) cons
   if (directory.is_own(place.segment)) {
     const IndexEntry* const entry = directory.find(place.segment, place.offset);
     if (entry == nullptr || !is_same_put(entry->what(), order.copy) ||
-        entry->size_bytes() != place.size || entry->payload_bytes != order.payload_bytes) {
+        entry->size_bytes() != place.size || entry->payload_bytes() != order.payload_bytes) {
       return std::unexpected(Error{ErrorCode::kNotFound, 0, "restore: no such record"});
     }
   }

@@ -31,13 +31,13 @@ RecordHeader header_of(const IndexEntry& entry, uint64_t segment, uint64_t store
   header.version = RecordHeader::kVersion;
   header.codec = entry.codec;
   header.layout = entry.layout;
-  header.copy = static_cast<uint8_t>(entry.copy);
+  header.copy = entry.copy;
   header.sequence = entry.sequence;
   header.id = entry.id;
   header.origin = entry.origin;
   header.metadata_bytes = entry.metadata_bytes;
   header.data_bytes = entry.data_bytes;
-  header.payload_bytes = entry.payload_bytes;
+  header.payload_bytes = entry.payload_bytes();
   header.stored_bytes = stored_bytes;
   header.segment = segment;
   header.offset = entry.offset();
@@ -114,26 +114,29 @@ bool SpillWriter::start_packed(Queue& queue) {
   if (queue.small.empty()) return false;
   uint64_t total = 0;
   uint32_t records = 0;
+  uint32_t slots = 0;
   const Item front = queue.small.front();
   for (const Item& each : queue.small) {
     const uint64_t bytes = packed_bytes(each.order.payload.size());
     if (records == options_.fused_objects_max || total + bytes > kFusedBytesMax) break;
     total += bytes;
     records++;
+    slots += slots_for(each.order.copy.attributes);
   }
   const uint64_t first = round_up(packed_bytes(front.order.payload.size()), kSpillBlock);
   const uint64_t most = round_up(total, kSpillBlock);
-  Need need{.staged_bytes = most, .most_bytes = most, .records = records};
+  Need need{.staged_bytes = most, .most_bytes = most, .slots = slots};
   // The first one fits, however little it is compressed: so each run that is taken is used.
   need.least_bytes = std::min(most, std::max(kPackedLeast, first));
   auto choice = choose(front, need);
   if (!choice) {
     need.least_bytes = need.most_bytes = first;
-    need.records = 1;
+    need.slots = slots_for(front.order.copy.attributes);
+    records = 1;
     choice = choose(front, need);
   }
   if (!choice) {
-    const auto why = hopeless(front, need, total / records);
+    const auto why = hopeless(front, need, total / slots);
     if (!why) return false;
     failed_.push_back({front.order.cookie, front.copy, *why});
     queue.small.pop_front();
@@ -144,11 +147,10 @@ bool SpillWriter::start_packed(Queue& queue) {
   group->commit.listener = this;
   group->commit.extent = choice->extent;
   group->staged = choice->staged;
-  const uint64_t used = pack(queue, *group, need.records);
-  const auto packed = static_cast<uint32_t>(group->commit.records.size());
+  const uint64_t used = pack(queue, *group, records);
   SpillDirectory& to = *directories_[choice->store];
-  to.return_slots(choice->extent, need.records - packed);
-  if (packed == 0) {
+  to.return_slots(choice->extent, need.slots - group->commit.slots());
+  if (group->commit.records.empty()) {
     to.staging().give_back(choice->staged);
     groups_in_flight_--;
     to.release(choice->extent);
@@ -238,11 +240,8 @@ CommitRecord SpillWriter::record_of(const Item& item, const RecordShape& shape, 
   record.failures = item.failures;
   record.entry.layout = shape.layout;
   record.entry.sequence = to.open_sequence();
-  record.entry.id = order.copy.id;
-  record.entry.origin = order.copy.origin;
-  record.entry.metadata_bytes = order.copy.metadata_bytes;
-  record.entry.data_bytes = order.copy.data_bytes;
-  record.entry.payload_bytes = order.payload.size();
+  record.entry.describe(order.copy, order.payload.size());
+  record.attributes = order.copy.attributes;
   record.entry.offset_units = static_cast<uint32_t>(offset / kRecordAlign);
   record.entry.size_units = static_cast<uint32_t>(shape.size_bytes() / kRecordAlign);
   return record;
@@ -258,10 +257,11 @@ bool SpillWriter::start_in_place(Queue& queue) {
   const Need need{.layout = RecordLayout::kInPlace,
                   .staged_bytes = shape.head_bytes,
                   .least_bytes = shape.size_bytes(),
-                  .most_bytes = shape.size_bytes()};
+                  .most_bytes = shape.size_bytes(),
+                  .slots = slots_for(order.copy.attributes)};
   const auto choice = choose(item, need);
   if (!choice) {
-    const auto why = hopeless(item, need, shape.size_bytes());
+    const auto why = hopeless(item, need, shape.size_bytes() / need.slots);
     if (!why) return false;
     failed_.push_back({order.cookie, item.copy, *why});
     queue.large.pop_front();
@@ -424,7 +424,7 @@ std::optional<SpillWriter::Choice> SpillWriter::choose(const Item& item, const N
   for (const uint16_t store : order) {
     SpillDirectory& directory = *directories_[store];
     const auto extent =
-        directory.reserve(need.layout, need.least_bytes, need.most_bytes, need.records);
+        directory.reserve(need.layout, need.least_bytes, need.most_bytes, need.slots);
     if (!extent) continue;
     next_store_ = size_t{store} + 1;
     groups_in_flight_++;
@@ -506,9 +506,9 @@ void SpillWriter::on_committed(uint16_t store, const CommitGroup& group,
                                const Result<void>& result) {
   groups_in_flight_--;
   for (const CommitRecord& each : group.records) {
-    const auto copy = static_cast<uint8_t>(each.entry.copy);
+    const uint8_t copy = each.entry.copy;
     if (!result && may_retry(store, each, result.error())) {
-      retries_.push_back({.order = {each.cookie, each.entry.what(), each.payload},
+      retries_.push_back({.order = {each.cookie, each.entry.what(each.attributes), each.payload},
                           .copy = copy,
                           .avoid = each.avoided_store,
                           .failures = static_cast<uint8_t>(each.failures + 1)});

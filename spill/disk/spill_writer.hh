@@ -95,7 +95,7 @@ class SpillWriter : public DiskTask, public CommitListener {
     uint64_t staged_bytes = 0;  // of memory
     uint64_t least_bytes = 0;   // of a segment
     uint64_t most_bytes = 0;
-    uint32_t records = 1;
+    uint32_t slots = 1;  // of its index
   };
   struct Choice {
     uint16_t store = 0;

@@ -9,9 +9,45 @@ namespace obj::s3 {
 namespace {
 
 constexpr std::string_view kAloneEnd = ".obj";
+constexpr std::string_view kLargeEnd = ".obj2";
 constexpr std::string_view kPackEnd = ".pack";
 constexpr std::string_view kGoneEnd = ".gone";
 constexpr size_t kIdLetters = 32;
+// Their name then has 255 letters, the most that servers on a file system accept.
+constexpr size_t kNamedAttributesBytesMax = 110;
+constexpr std::string_view kBase64Url =
+    "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789-_";
+
+std::string attributes_text(const AttributesRef& attributes) {
+  ByteWriter encoded;
+  encode_attributes(attributes, encoded);
+  std::string text;
+  uint32_t bits = 0;
+  uint32_t count = 0;
+  for (const std::byte byte : encoded.bytes()) {
+    bits = bits << 8 | std::to_integer<uint32_t>(byte);
+    for (count += 8; count >= 6; count -= 6) text += kBase64Url[bits >> (count - 6) & 63];
+  }
+  if (count > 0) text += kBase64Url[bits << (6 - count) & 63];
+  return text;
+}
+
+// Up to the first letter that is no digit of base 64.
+bool take_attributes(std::string_view text, AttributesRef& attributes) {
+  ByteWriter encoded;
+  uint32_t bits = 0;
+  uint32_t count = 0;
+  for (const char letter : text.substr(0, text.find_first_not_of(kBase64Url))) {
+    bits = bits << 6 | static_cast<uint32_t>(kBase64Url.find(letter));
+    count += 6;
+    if (count < 8) continue;
+    count -= 8;
+    encoded.u8(static_cast<uint8_t>(bits >> count));
+  }
+  const auto decoded = decode_attributes(encoded.bytes());
+  if (decoded) attributes = *decoded;
+  return decoded && encoded.size() <= kNamedAttributesBytesMax;
+}
 
 std::string hex(uint64_t value, int letters) {
   std::array<char, 24> text;
@@ -32,7 +68,7 @@ bool take(std::string_view& text, size_t letters, Number& value) {
   return true;
 }
 
-bool take_copy(std::string_view text, SpillCopy& copy) {
+bool take_copy(std::string_view& text, SpillCopy& copy) {
   if (text.size() < kIdLetters) return false;
   for (auto& byte : copy.id.bytes) {
     uint8_t value = 0;
@@ -54,13 +90,23 @@ std::string number_text(SegmentNumber number) {
   return owner_prefix(owner_of(number)) + hex(static_cast<uint32_t>(number), 8);
 }
 
+KeyName name_for_large(SegmentNumber number, const SpillCopy& copy) {
+  if (encoded_bytes(copy.attributes) > kNamedAttributesBytesMax)
+    return {KeyKind::kPack, number, {}};
+  return {KeyKind::kLarge, number, copy};
+}
+
 std::string to_text(const KeyName& name) {
   std::string text = number_text(name.number);
   if (name.kind == KeyKind::kPack) return text.append(kPackEnd);
   if (name.kind == KeyKind::kGone) return text.append(kGoneEnd);
   const SpillCopy& copy = name.copy;
-  return text + '-' + to_hex(copy.id) + '-' + hex(copy.origin, 8) + '-' + hex(copy.data_bytes, 16) +
-         '-' + hex(copy.metadata_bytes, 8) + std::string(kAloneEnd);
+  text += '-' + to_hex(copy.id) + '-' + hex(copy.origin, 8) + '-' + hex(copy.data_bytes, 16) + '-' +
+          hex(copy.metadata_bytes, 8);
+  if (name.kind == KeyKind::kAlone) return text.append(kAloneEnd);
+  text += '-' + hex(copy.version, 16);
+  if (copy.attributes) text += '-' + attributes_text(copy.attributes);
+  return text.append(kLargeEnd);
 }
 
 std::optional<KeyName> parse_key_name(std::string_view text) {
@@ -76,6 +122,11 @@ std::optional<KeyName> parse_key_name(std::string_view text) {
     name.kind = KeyKind::kGone;
   } else if (!take_copy(rest, name.copy)) {
     return std::nullopt;
+  } else if (rest != kAloneEnd) {
+    name.kind = KeyKind::kLarge;
+    if (!take(rest, 16, name.copy.version) || !take_attributes(rest, name.copy.attributes)) {
+      return std::nullopt;
+    }
   }
   // Whatever was read leniently above is not ours.
   return to_text(name) == text ? std::optional(name) : std::nullopt;

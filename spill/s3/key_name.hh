@@ -13,18 +13,22 @@
 namespace obj::s3 {
 
 enum class KeyKind : uint8_t {
-  kAlone,  // one record, which the name describes
-  kPack,   // many, with an index
+  kAlone,  // format 1: one record, which the name describes
+  kLarge,  // a pack of one large record, which the name describes with version and attributes
+  kPack,   // records with an index
   kGone,   // which records of the pack of that number were removed
 };
 
 struct KeyName {
   KeyKind kind = KeyKind::kAlone;
   SegmentNumber number = 0;
-  SpillCopy copy;  // kAlone
+  SpillCopy copy;  // kAlone, kLarge
 
   friend bool operator==(const KeyName&, const KeyName&) = default;
 };
+
+// Of a new key for one large record: kLarge, or kPack if the attributes make that name too long.
+KeyName name_for_large(SegmentNumber number, const SpillCopy& copy);
 
 std::string to_text(const KeyName& name);
 // Only what to_text() makes.

@@ -18,10 +18,11 @@ uint64_t sum_of(const PackHead& head) {
   return spill_checksum(std::as_bytes(std::span(&head, 1)).first(offsetof(PackHead, checksum)));
 }
 
-PackHead make_head(const char (&magic)[8], uint32_t records, SegmentNumber number) {
+PackHead make_head(const char (&magic)[8], uint32_t version, uint32_t records,
+                   SegmentNumber number) {
   PackHead head{};
   std::ranges::copy(magic, head.magic);
-  head.version = PackHead::kVersion;
+  head.version = version;
   head.records = records;
   head.number = number;
   return head;
@@ -32,10 +33,11 @@ Result<PackHead> read_head(std::span<const std::byte> bytes, const char (&magic)
   PackHead head;
   if (bytes.size() < sizeof head) return damaged("S3: a key is cut off");
   std::memcpy(&head, bytes.data(), sizeof head);
-  const bool is_sound = std::ranges::equal(head.magic, magic) &&
-                        head.version == PackHead::kVersion && head.number == number &&
-                        head.records > 0 && head.records <= kPackRecordsMax &&
-                        head.checksum == sum_of(head);
+  const bool is_whole = std::ranges::equal(head.magic, magic) && head.checksum == sum_of(head);
+  if (is_whole && head.version > PackHead::kVersion) return damaged("S3: a key of a newer objd");
+  const bool is_sound = is_whole && head.version > 0 && head.number == number && head.records > 0 &&
+                        head.records <= kPackRecordsMax &&
+                        head.attributes_bytes <= head.records * (2 + kAttributesBytesMax);
   if (!is_sound) return damaged("S3: the head of a key is damaged");
   return head;
 }
@@ -45,15 +47,24 @@ IndexEntry entry_of(const PackedPayload& each, SegmentNumber number, uint32_t sl
   IndexEntry entry{};
   entry.codec = SpillCodec::kNone;
   entry.layout = RecordLayout::kPacked;
-  entry.id = each.copy.id;
-  entry.origin = each.copy.origin;
-  entry.metadata_bytes = each.copy.metadata_bytes;
-  entry.data_bytes = each.copy.data_bytes;
-  entry.payload_bytes = each.payload.size();
+  entry.describe(each.copy, each.payload.size());
   entry.offset_units = static_cast<uint32_t>(offset / kRecordAlign);
   entry.size_units = static_cast<uint32_t>(packed_bytes(each.payload.size()) / kRecordAlign);
   seal(entry, number, slot);
   return entry;
+}
+
+// A large record is the only one of its key, which ends without padding.
+bool is_inside(const IndexEntry& entry, const PackHead& head, uint64_t pack_bytes) {
+  const uint64_t payload_bytes = entry.payload_bytes();
+  const bool is_large = payload_bytes >= kAloneMin;
+  if (is_large && (head.version == 1 || head.records > 1)) return false;
+  if (payload_bytes > pack_bytes || entry.offset() > pack_bytes) return false;
+  const uint64_t used = is_large ? sizeof(RecordHeader) + payload_bytes : entry.size_bytes();
+  return entry.offset() >= index_end(head.records) + head.attributes_bytes &&
+         used <= pack_bytes - entry.offset() &&
+         entry.size_units == static_cast<uint32_t>(packed_bytes(payload_bytes) / kRecordAlign) &&
+         could_hold(payload_bytes, entry.what());
 }
 
 }  // namespace
@@ -87,57 +98,86 @@ Result<void> check_record(const RecordHeader& header, const SpillCopy& copy, uin
   return {};
 }
 
-std::vector<std::byte> encode_pack(SegmentNumber number, std::span<const PackedPayload> payloads,
-                                   std::vector<SpillPlace>& places) {
+std::vector<std::byte> encode_pack_front(SegmentNumber number,
+                                         std::span<const PackedPayload> payloads,
+                                         std::vector<SpillPlace>& places) {
   OBJ_CHECK(!payloads.empty() && payloads.size() <= kPackRecordsMax);
   const auto records = static_cast<uint32_t>(payloads.size());
-  uint64_t bytes = index_end(records);
-  for (const PackedPayload& each : payloads) bytes += packed_bytes(each.payload.size());
-  std::vector<std::byte> pack(bytes);
+  ByteWriter attributes;
+  for (const PackedPayload& each : payloads) {
+    if (each.copy.attributes) write_attributes(each.copy.attributes, attributes);
+  }
+  std::vector<std::byte> front(round_up(index_end(records) + attributes.size(), kRecordAlign));
+  std::ranges::copy(attributes.bytes(), front.data() + index_end(records));
 
-  PackHead head = make_head(PackHead::kMagic, records, number);
+  PackHead head = make_head(PackHead::kMagic, PackHead::kVersion, records, number);
+  head.body_checksum = spill_checksum(attributes.bytes());
+  head.attributes_bytes = attributes.size();
   head.checksum = sum_of(head);
-  std::memcpy(pack.data(), &head, sizeof head);
-  uint64_t offset = index_end(records);
+  std::memcpy(front.data(), &head, sizeof head);
+  uint64_t offset = front.size();
+  places.clear();
   for (uint32_t slot = 0; slot < records; slot++) {
+    const IndexEntry entry = entry_of(payloads[slot], number, slot, offset);
+    std::memcpy(front.data() + index_end(slot), &entry, sizeof entry);
+    places.push_back({0, number, offset, packed_bytes(payloads[slot].payload.size())});
+    offset += places.back().size;
+  }
+  return front;
+}
+
+uint64_t single_record_offset(const AttributesRef& attributes) {
+  return round_up(index_end(1) + (attributes ? 2 + encoded_bytes(attributes) : 0), kRecordAlign);
+}
+
+std::vector<std::byte> encode_pack(SegmentNumber number, std::span<const PackedPayload> payloads,
+                                   std::vector<SpillPlace>& places) {
+  std::vector<std::byte> pack = encode_pack_front(number, payloads, places);
+  pack.resize(places.back().offset + places.back().size);
+  for (size_t slot = 0; slot < payloads.size(); slot++) {
     const PackedPayload& each = payloads[slot];
-    const IndexEntry entry = entry_of(each, number, slot, offset);
-    std::memcpy(pack.data() + index_end(slot), &entry, sizeof entry);
+    const uint64_t offset = places[slot].offset;
     const RecordHeader header = record_header(each.copy, each.payload.size(), number, offset,
                                               single_piece_total(each.payload));
     std::memcpy(pack.data() + offset, &header, sizeof header);
     if (!each.payload.empty()) {
       std::memcpy(pack.data() + offset + sizeof header, each.payload.data(), each.payload.size());
     }
-    places.push_back({0, number, offset, entry.size_bytes()});
-    offset += entry.size_bytes();
   }
   return pack;
 }
 
-Result<uint32_t> decode_pack_count(std::span<const std::byte> front, SegmentNumber number) {
+Result<uint64_t> decode_pack_front_bytes(std::span<const std::byte> front, SegmentNumber number) {
   OBJ_TRY(const PackHead head, read_head(front, PackHead::kMagic, number));
-  return head.records;
+  return index_end(head.records) + head.attributes_bytes;
 }
 
-Result<std::vector<IndexEntry>> decode_pack_index(std::span<const std::byte> front,
-                                                  SegmentNumber number, uint64_t pack_bytes) {
-  OBJ_TRY(const uint32_t records, decode_pack_count(front, number));
-  if (front.size() < index_end(records)) return damaged("S3: the index of a pack is cut off");
-  std::vector<IndexEntry> entries(records);
-  for (uint32_t slot = 0; slot < records; slot++) {
-    IndexEntry& entry = entries[slot];
+Result<std::vector<FoundRecord>> decode_pack_index(std::span<const std::byte> front,
+                                                   SegmentNumber number, uint64_t pack_bytes,
+                                                   Version written) {
+  OBJ_TRY(const PackHead head, read_head(front, PackHead::kMagic, number));
+  if (front.size() < index_end(head.records) + head.attributes_bytes) {
+    return damaged("S3: the index of a pack is cut off");
+  }
+  const auto body = front.subspan(index_end(head.records), head.attributes_bytes);
+  ByteReader attributes(body);
+  if (head.version > 1 && spill_checksum(body) != head.body_checksum) attributes.fail();
+  std::vector<FoundRecord> records;
+  for (uint32_t slot = 0; slot < head.records; slot++) {
+    IndexEntry entry;
     std::memcpy(&entry, front.data() + index_end(slot), sizeof entry);
-    const bool is_inside = entry.offset() >= index_end(records) && entry.offset() <= pack_bytes &&
-                           entry.size_bytes() <= pack_bytes - entry.offset() &&
-                           entry.payload_bytes < kAloneMin &&
-                           entry.size_bytes() == packed_bytes(entry.payload_bytes) &&
-                           could_hold(entry.payload_bytes, entry.what());
-    if (!is_sound(entry, number, slot) || !is_inside) {
+    if (!is_sound(entry, number, slot) || is_attribute_entry(entry) ||
+        !is_inside(entry, head, pack_bytes)) {
       return damaged("S3: the index of a pack is damaged");
     }
+    entry.sequence = written + slot;
+    records.push_back(
+        {entry.what(entry.has_attributes() ? read_attributes(attributes) : AttributesRef{}),
+         {0, number, entry.offset(), packed_bytes(entry.payload_bytes())},
+         entry.sequence});
   }
-  return entries;
+  if (!attributes.is_complete()) return damaged("S3: the attributes in a pack are damaged");
+  return records;
 }
 
 std::string encode_gone(SegmentNumber number, const std::vector<bool>& is_gone) {
@@ -145,8 +185,9 @@ std::string encode_gone(SegmentNumber number, const std::vector<bool>& is_gone) 
   for (size_t slot = 0; slot < is_gone.size(); slot++) {
     if (is_gone[slot]) marks[slot / 8] = static_cast<char>(marks[slot / 8] | 1 << slot % 8);
   }
-  PackHead head = make_head(PackHead::kGoneMagic, static_cast<uint32_t>(is_gone.size()), number);
-  head.marks_checksum = spill_checksum(std::as_bytes(std::span(marks)));
+  PackHead head = make_head(PackHead::kGoneMagic, PackHead::kGoneVersion,
+                            static_cast<uint32_t>(is_gone.size()), number);
+  head.body_checksum = spill_checksum(std::as_bytes(std::span(marks)));
   head.checksum = sum_of(head);
   return std::string(reinterpret_cast<const char*>(&head), sizeof head) + marks;
 }
@@ -154,7 +195,7 @@ std::string encode_gone(SegmentNumber number, const std::vector<bool>& is_gone) 
 Result<std::vector<bool>> decode_gone(std::span<const std::byte> bytes, SegmentNumber number) {
   OBJ_TRY(const PackHead head, read_head(bytes, PackHead::kGoneMagic, number));
   const auto marks = bytes.subspan(sizeof head);
-  if (marks.size() != (head.records + 7) / 8 || spill_checksum(marks) != head.marks_checksum) {
+  if (marks.size() != (head.records + 7) / 8 || spill_checksum(marks) != head.body_checksum) {
     return damaged("S3: the marks of what is gone are damaged");
   }
   std::vector<bool> is_gone(head.records);

@@ -23,14 +23,16 @@ inline constexpr uint32_t kPackRecordsMax = 4096;
 struct PackHead {
   static constexpr char kMagic[8] = {'O', 'B', 'J', 'P', 'A', 'C', 'K', '1'};
   static constexpr char kGoneMagic[8] = {'O', 'B', 'J', 'G', 'O', 'N', 'E', '1'};
-  static constexpr uint32_t kVersion = 1;
+  static constexpr uint32_t kVersion = 2;  // of packs; 1 is read too
+  static constexpr uint32_t kGoneVersion = 1;
 
   char magic[8];
   uint32_t version;
   uint32_t records;
   uint64_t number;
-  uint64_t marks_checksum;  // of what follows the head of what is gone; a pack: 0
-  uint64_t reserved[3];
+  uint64_t body_checksum;     // of the marks, or of a pack's attributes
+  uint64_t attributes_bytes;  // behind a pack's index
+  uint64_t reserved[2];
   uint64_t checksum;
 };
 static_assert(sizeof(PackHead) == 64 && offsetof(PackHead, checksum) == 56);
@@ -47,7 +49,13 @@ struct PackedPayload {
   SpillCopy copy;
   std::span<const std::byte> payload;
 };
-// Head, index and records. `places`: of each record, in their order.
+// What precedes the first record: head, index and attributes. `places`: of each record.
+std::vector<std::byte> encode_pack_front(SegmentNumber number,
+                                         std::span<const PackedPayload> payloads,
+                                         std::vector<SpillPlace>& places);
+// Its size in a key with one record.
+uint64_t single_record_offset(const AttributesRef& attributes);
+// The front and the records. `places`: of each record, in their order.
 // REQUIRES: 1 to kPackRecordsMax payloads, each below kAloneMin.
 std::vector<std::byte> encode_pack(SegmentNumber number, std::span<const PackedPayload> payloads,
                                    std::vector<SpillPlace>& places);
@@ -58,11 +66,14 @@ inline constexpr uint64_t kPackFrontBytes = 8192;
 constexpr uint64_t index_end(uint32_t records) {
   return sizeof(PackHead) + uint64_t{records} * sizeof(IndexEntry);
 }
-// kInvalid: no sound head.
-Result<uint32_t> decode_pack_count(std::span<const std::byte> front, SegmentNumber number);
-// kInvalid: `front` is shorter than the index, an entry is damaged, or lies outside of the pack.
-Result<std::vector<IndexEntry>> decode_pack_index(std::span<const std::byte> front,
-                                                  SegmentNumber number, uint64_t pack_bytes);
+// The size of head, index and attributes. kInvalid: no sound head.
+Result<uint64_t> decode_pack_front_bytes(std::span<const std::byte> front, SegmentNumber number);
+// The records in the order of the index. Their sequences count up from `written`, and are their
+// versions in a pack of format 1.
+// kInvalid: `front` is too short, an entry is damaged, or lies outside of the pack.
+Result<std::vector<FoundRecord>> decode_pack_index(std::span<const std::byte> front,
+                                                   SegmentNumber number, uint64_t pack_bytes,
+                                                   Version written);
 
 // Which records of a pack are gone.
 std::string encode_gone(SegmentNumber number, const std::vector<bool>& is_gone);

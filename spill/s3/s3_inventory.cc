@@ -2,9 +2,6 @@
 #include "spill/s3/s3_inventory.hh"
 
 #include <algorithm>
-#include <ctime>
-#include <functional>
-#include <ranges>
 #include <utility>
 
 #include "base/log.hh"
@@ -24,15 +21,15 @@ constexpr Error kEmptyKey{ErrorCode::kInvalid, 0, "it is empty"};
 static_assert(sizeof(PackHead) + kPackRecordsMax / 8 <= kPackFrontBytes, "marks take one request");
 constexpr Error kTooSmall{ErrorCode::kInvalid, 0, "it is smaller than the object that it names"};
 
-// When the key was written, in nanoseconds by this machine's clock: directories number records by
-// it, and the server's may be minutes away. Servers tell whole seconds, of which the end counts: a
-// directory that fails is passed over for a second at least, so the bucket has the newer put.
-uint64_t written_ns(const ListedKey& key, const HttpAnswer& answer) {
-  constexpr int64_t kNsPerS = 1'000'000'000;
-  if (key.modified_s == 0) return 0;
-  const int64_t behind_s = answer.date_s == 0 ? 0 : std::time(nullptr) - answer.date_s;
-  const int64_t end_s = key.modified_s + behind_s + 1;
-  return static_cast<uint64_t>(std::clamp<int64_t>(end_s, 0, INT64_MAX / kNsPerS) * kNsPerS);
+// The version of a key's first record, if the key is of format 1. It depends only on the listing,
+// so every node and every start computes the same. Servers tell whole seconds, of which the end
+// counts: a directory that fails is passed over for a second at least, so the bucket has the newer
+// put. Within a second, the key's number and the record's slot give the order.
+Version written_ns(const ListedKey& key, SegmentNumber number) {
+  constexpr uint64_t kNsPerS = 1'000'000'000;
+  constexpr auto kLastS = static_cast<int64_t>(VersionClock::kObservedMax / kNsPerS) - 2;
+  const auto end_s = static_cast<uint64_t>(std::clamp<int64_t>(key.modified_s, 0, kLastS)) + 1;
+  return end_s * kNsPerS + uint64_t{static_cast<uint32_t>(number) % 100'000} * kPackRecordsMax;
 }
 
 // Rather than not reached, or not asked any more.
@@ -46,16 +43,8 @@ bool is_refused(const Result<HttpAnswer>& answer) {
 
 void S3Inventory::begin() { ask_for_keys(""); }
 
-// Each key has a greater number than those before it, and each record a greater offset: that is
-// exact, and the times follow it.
 std::vector<FoundRecord> S3Inventory::take_found() {
-  std::ranges::sort(found_, std::greater(), [](const FoundRecord& each) {
-    return std::pair(each.place.segment, each.place.offset);
-  });
-  uint64_t newest = 0;
-  for (FoundRecord& each : found_ | std::views::reverse) {
-    newest = each.sequence = std::max(newest, each.sequence);
-  }
+  std::ranges::sort(found_, is_newer);
   return std::exchange(found_, {});
 }
 
@@ -122,7 +111,7 @@ Result<void> S3Inventory::take_keys(const HttpAnswer& answer) {
   for (const ListedKey& each : listing.keys) {
     const auto name = parse_key_name(relative(each.key));
     if (name && owner_of(name->number) == owner_) {
-      note(*name, each.size_bytes, written_ns(each, answer));
+      note(*name, each.size_bytes, written_ns(each, name->number));
     } else {
       log::warn("s3_foreign_key", {{"key", each.key}, {"note", "left as it is"}});
     }
@@ -141,12 +130,17 @@ void S3Inventory::note(const KeyName& name, uint64_t size_bytes, uint64_t writte
   if (size_bytes == 0) return skip(name, kEmptyKey);  // no range of it can be requested
   if (name.kind == KeyKind::kPack) packs_[name.number] = {size_bytes, written_ns, {}};
   if (name.kind == KeyKind::kGone) marks_[name.number] = size_bytes;
-  if (name.kind != KeyKind::kAlone) return;
+  if (name.kind == KeyKind::kPack || name.kind == KeyKind::kGone) return;
   if (keys_.contains(name.number)) return skip(name, kNumberTaken);
-  if (!could_hold(size_bytes, name.copy)) return skip(name, kTooSmall);
-  const uint64_t record_bytes = round_up(size_bytes, kRecordAlign);
-  keys_.add_alone(name.number, name.copy, record_bytes);
-  found_.push_back({name.copy, {0, name.number, 0, record_bytes}, written_ns});
+  const bool is_format_1 = name.kind == KeyKind::kAlone;
+  const uint64_t offset = is_format_1 ? 0 : single_record_offset(name.copy.attributes);
+  if (size_bytes <= offset || !could_hold(size_bytes - offset, name.copy))
+    return skip(name, kTooSmall);
+  FoundRecord record{
+      name.copy, {0, name.number, offset, round_up(size_bytes - offset, kRecordAlign)}, written_ns};
+  if (is_format_1) record.copy.version = written_ns;
+  keys_.add_alone(name, record.place);
+  found_.push_back(std::move(record));
 }
 
 void S3Inventory::skip(const KeyName& name, const Error& error) {
@@ -224,14 +218,14 @@ Result<void> S3Inventory::take_marks(SegmentNumber number, const HttpAnswer& ans
 Result<void> S3Inventory::take_front(SegmentNumber number, const HttpAnswer& answer) {
   const auto front = std::as_bytes(std::span(answer.text));
   const Pack& pack = packs_[number];
-  const auto count = decode_pack_count(front, number);
-  if (count && index_end(*count) > front.size() && front.size() < pack.size_bytes &&
+  const auto front_bytes = decode_pack_front_bytes(front, number);
+  if (front_bytes && *front_bytes > front.size() && front.size() < pack.size_bytes &&
       front.size() <= kPackFrontBytes) {
-    fetch({KeyKind::kPack, number, {}}, index_end(*count));
+    fetch({KeyKind::kPack, number, {}}, *front_bytes);
     return {};
   }
   const KeyName name{KeyKind::kPack, number, {}};
-  const auto entries = decode_pack_index(front, number, pack.size_bytes);
+  const auto entries = decode_pack_index(front, number, pack.size_bytes, pack.written_ns);
   if (!entries) {
     skip(name, entries.error());
   } else if (keys_.contains(number)) {
@@ -243,15 +237,13 @@ Result<void> S3Inventory::take_front(SegmentNumber number, const HttpAnswer& ans
 }
 
 void S3Inventory::add_pack(SegmentNumber number, const Pack& pack,
-                           std::span<const IndexEntry> entries) {
+                           std::span<const FoundRecord> entries) {
   std::vector<SpillPlace> places;
-  for (const IndexEntry& each : entries) {
-    places.push_back({0, number, each.offset(), each.size_bytes()});
-  }
+  for (const FoundRecord& each : entries) places.push_back(each.place);
   keys_.add_pack(number, places);
   for (size_t slot = 0; slot < entries.size(); slot++) {
     if (slot >= pack.is_gone.size() || !pack.is_gone[slot]) {
-      found_.push_back({entries[slot].what(), places[slot], pack.written_ns});
+      found_.push_back(entries[slot]);
     } else if (keys_.remove(number, places[slot].offset) == StoredKeys::After::kDeleteKey) {
       remover_.remove_key({KeyKind::kPack, number, {}});
     }

@@ -61,7 +61,7 @@ class S3Inventory : public S3Listener {
   void fetch(const KeyName& name, uint64_t bytes_max);
   Result<void> take_marks(SegmentNumber number, const HttpAnswer& answer);
   Result<void> take_front(SegmentNumber number, const HttpAnswer& answer);
-  void add_pack(SegmentNumber number, const Pack& pack, std::span<const IndexEntry> entries);
+  void add_pack(SegmentNumber number, const Pack& pack, std::span<const FoundRecord> entries);
   std::string relative(const std::string& key) const;
   void end(const Error& error);
 

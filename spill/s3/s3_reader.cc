@@ -21,8 +21,7 @@ bool is_alone(const RangeOrder& order) { return order.payload_bytes >= kAloneMin
 
 // A place may come from another node.
 bool is_possible(const RangeOrder& order) {
-  return order.place.size == packed_bytes(order.payload_bytes) &&
-         (!is_alone(order) || order.place.offset == 0);
+  return order.place.size == packed_bytes(order.payload_bytes);
 }
 
 std::span<std::byte> bytes_of(RecordHeader& header) {
@@ -96,17 +95,22 @@ void S3Reader::post(uint64_t index, Read& read) {
 void S3Reader::post_alone(uint64_t index, Read& read) {
   Record& record = *read.records[0];
   const auto destination = record.order.destination;
-  const KeyName name{KeyKind::kAlone, record.order.place.segment, record.order.copy};
+  const SpillPlace& place = record.order.place;
+  // Only in format 1 does the record begin the key.
+  const KeyName name = place.offset == 0
+                           ? KeyName{KeyKind::kAlone, place.segment, record.order.copy}
+                           : name_for_large(place.segment, record.order.copy);
   read.sums = PieceSums(pieces_in(destination.size()));
   for (uint64_t at = 0; at < destination.size(); at += kRangeBytes) {
     const auto part = destination.subspan(at, std::min(kRangeBytes, destination.size() - at));
     S3Request request{.method = "GET", .key = to_text(name)};
     if (record.order.offset + at == 0) {
       request.into = {bytes_of(record.header), part};
-      request.range = ByteRange{0, sizeof(RecordHeader) + part.size()};
+      request.range = ByteRange{place.offset, sizeof(RecordHeader) + part.size()};
     } else {
       request.into = {part};
-      request.range = ByteRange{sizeof(RecordHeader) + record.order.offset + at, part.size()};
+      request.range =
+          ByteRange{place.offset + sizeof(RecordHeader) + record.order.offset + at, part.size()};
     }
     read.pending++;
     client_.post(std::move(request), *this, at / kRangeBytes << 32 | index);

@@ -126,11 +126,12 @@ S3Spill::S3Spill(const S3SpillOptions& options, AwsSettings settings,
 S3Spill::~S3Spill() = default;
 
 // A PUT or DELETE of the life before may still be on its way, or its key not be listed yet: that
-// number is not used again. 65,536 is more than a daemon has in flight, and leaves 32,768 starts.
-// But the greatest keys of that life may be deleted, and not listed any more. So numbers also
+// number is not used again. 65,536 is more than a daemon has in flight. An objd that knows only
+// format 1 skips that many, and does not see large keys of format 2, so this one skips twice as
+// many. But the greatest keys of that life may be deleted, and not listed any more. So numbers also
 // follow a clock that runs faster than daemons write, and begins anew after 24 days.
 uint32_t first_number(uint32_t greatest, int64_t date_s) {
-  constexpr uint32_t kNumbersLeftOut = 65'536;
+  constexpr uint32_t kNumbersLeftOut = 2 * 65'536;
   constexpr uint64_t kNumbersPerSecond = 1000;
   const uint64_t by_date = static_cast<uint64_t>(date_s) * kNumbersPerSecond % (uint64_t{1} << 31);
   return std::max(greatest + 1 + kNumbersLeftOut, static_cast<uint32_t>(by_date));

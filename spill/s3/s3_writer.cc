@@ -101,7 +101,7 @@ void S3Writer::start_pack() {
   uint64_t bytes = 0;
   while (!small_.empty() && payloads.size() < kPackRecordsMax) {
     const WriteOrder& order = small_.front();
-    bytes += packed_bytes(order.payload.size());
+    bytes += packed_bytes(order.payload.size()) + encoded_bytes(order.copy.attributes);
     if (bytes > options_.pack_bytes_max && !payloads.empty()) break;
     payloads.push_back({order.copy, order.payload});
     upload->orders.push_back(order);
@@ -120,9 +120,10 @@ void S3Writer::start_alone() {
   large_.pop_front();
   const SegmentNumber number = take_number();
   auto upload = std::make_unique<Upload>();
-  upload->name = {KeyKind::kAlone, number, order.copy};
+  upload->name = name_for_large(number, order.copy);
   upload->orders = {order};
-  upload->places = {{0, number, 0, packed_bytes(order.payload.size())}};
+  const PackedPayload record{order.copy, order.payload};
+  upload->front = encode_pack_front(number, {&record, 1}, upload->places);
   upload->payload = order.payload;
   upload->sums = PieceSums((order.payload.size() + kPieceBytes - 1) / kPieceBytes);
   uploads_.emplace(number, std::move(upload));
@@ -139,16 +140,17 @@ bool S3Writer::sum_some(Upload& upload) {
     upload.sums.set(upload.summed_pieces++, spill_checksum(piece));
   }
   if (upload.summed_pieces * kPieceBytes < payload.size()) return false;
-  const RecordHeader header =
-      record_header(upload.name.copy, payload.size(), upload.name.number, 0, upload.sums.total());
-  upload.front.resize(sizeof header);
-  std::memcpy(upload.front.data(), &header, sizeof header);
+  const uint64_t offset = upload.places[0].offset;
+  const RecordHeader header = record_header(upload.orders[0].copy, payload.size(),
+                                            upload.name.number, offset, upload.sums.total());
+  upload.front.resize(offset + sizeof header);
+  std::memcpy(upload.front.data() + offset, &header, sizeof header);
   return true;
 }
 
 void S3Writer::send(SegmentNumber number, Upload& upload) {
   S3Request request{.method = "PUT", .key = to_text(upload.name)};
-  if (upload.size_bytes() > options_.part_bytes && upload.name.kind == KeyKind::kAlone) {
+  if (upload.size_bytes() > options_.part_bytes && upload.is_large()) {
     request.method = "POST";
     request.query["uploads"] = "";
   } else {
@@ -229,15 +231,14 @@ void S3Writer::on_s3_done(uint64_t tag, const Result<HttpAnswer>& answer) {
 
   const std::unique_ptr<Upload> ended = std::move(uploads_.at(number));
   uploads_.erase(number);
-  if (ended->name.kind == KeyKind::kPack) packs_in_flight_--;
+  if (!ended->is_large()) packs_in_flight_--;
   for (const WriteOrder& order : ended->orders) queued_bytes_ -= order.payload.size();
   ended->error ? fail(*ended) : succeed(*ended);
 }
 
 // Posts what comes next, if anything does.
 void S3Writer::go_on(SegmentNumber number, Upload& upload, const HttpAnswer& answer) {
-  const bool has_parts =
-      upload.name.kind == KeyKind::kAlone && upload.size_bytes() > options_.part_bytes;
+  const bool has_parts = upload.is_large() && upload.size_bytes() > options_.part_bytes;
   if (!has_parts || upload.is_completing) return;
   if (!upload.etags.empty()) return complete_parts(number, upload);
   // The client has checked the document.
@@ -250,7 +251,7 @@ void S3Writer::succeed(const Upload& upload) {
   if (upload.name.kind == KeyKind::kPack) {
     keys_.add_pack(number, upload.places);
   } else {
-    keys_.add_alone(number, upload.name.copy, upload.places[0].size);
+    keys_.add_alone(upload.name, upload.places[0]);
   }
   failure_.reset();
   backoff_ns_ = 0;

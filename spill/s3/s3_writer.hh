@@ -68,7 +68,7 @@ class S3Writer : public S3Listener {
     KeyName name;
     std::vector<WriteOrder> orders;
     std::vector<SpillPlace> places;
-    std::vector<std::byte> front;  // a pack, or the header of a record
+    std::vector<std::byte> front;  // a pack, or all that precedes a large payload
     std::span<const std::byte> payload;
     uint64_t summed_pieces = 0;
     PieceSums sums{0};
@@ -81,6 +81,7 @@ class S3Writer : public S3Listener {
     bool is_in_doubt = false;      // it may come whatever the server said last
     std::optional<Error> error;
 
+    bool is_large() const { return !payload.empty(); }
     uint64_t size_bytes() const { return front.size() + payload.size(); }
   };
   struct Failure {

@@ -7,19 +7,15 @@
 
 namespace obj::s3 {
 
-void StoredKeys::add_alone(SegmentNumber number, const SpillCopy& copy, uint64_t size_bytes) {
-  Key key{.copy = copy,
-          .places = {{0, number, 0, size_bytes}},
-          .is_gone = {false},
-          .live_bytes = size_bytes,
-          .live_records = 1};
-  OBJ_CHECK(keys_.emplace(number, std::move(key)).second);
-  ledger_.records++;
-  ledger_.live_bytes += size_bytes;
+void StoredKeys::add_alone(const KeyName& name, const SpillPlace& place) {
+  add_pack(name.number, {&place, 1});
+  Key& key = keys_.at(name.number);
+  key.kind = name.kind;
+  key.copy = name.copy;
 }
 
 void StoredKeys::add_pack(SegmentNumber number, std::span<const SpillPlace> places) {
-  Key key{.is_pack = true,
+  Key key{.kind = KeyKind::kPack,
           .copy = {},
           .places = {places.begin(), places.end()},
           .is_gone = std::vector<bool>(places.size())};
@@ -54,7 +50,7 @@ StoredKeys::After StoredKeys::remove(SegmentNumber number, uint64_t offset) {
 
 KeyName StoredKeys::name_of(SegmentNumber number) const {
   const Key& key = keys_.at(number);
-  return {key.is_pack ? KeyKind::kPack : KeyKind::kAlone, number, key.copy};
+  return {key.kind, number, key.copy};
 }
 
 }  // namespace obj::s3

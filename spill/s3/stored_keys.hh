@@ -22,7 +22,7 @@ class StoredKeys {
     kMarkGone,   // others are left in its pack
   };
 
-  void add_alone(SegmentNumber number, const SpillCopy& copy, uint64_t size_bytes);
+  void add_alone(const KeyName& name, const SpillPlace& place);
   // places: in the order of the pack's index.
   void add_pack(SegmentNumber number, std::span<const SpillPlace> places);
 
@@ -39,7 +39,7 @@ class StoredKeys {
 
  private:
   struct Key {
-    bool is_pack = false;
+    KeyKind kind = KeyKind::kPack;
     SpillCopy copy;  // of a record that is alone
     std::vector<SpillPlace> places;
     std::vector<bool> is_gone;

@@ -32,6 +32,13 @@ void read_document(std::string_view xml) {
 
 void read_name(std::string_view text) {
   (void)s3::parse_aws_file(text);
+  const auto described = decode_attributes(std::as_bytes(std::span(text)));
+  if (described) {
+    SpillCopy copy;
+    copy.attributes = *described;
+    const s3::KeyName large = s3::name_for_large(kNumber, copy);
+    OBJ_CHECK(s3::parse_key_name(s3::to_text(large)) == large);
+  }
   const auto name = s3::parse_key_name(text);
   if (name) OBJ_CHECK(s3::to_text(*name) == text);
 }
@@ -50,10 +57,10 @@ void read_pack(std::span<const std::byte> input) {
     seal(entry, kNumber, slot);
     std::memcpy(pack.data() + s3::index_end(slot), &entry, sizeof entry);
   }
-  const auto entries = s3::decode_pack_index(pack, kNumber, kPackBytes);
+  const auto entries = s3::decode_pack_index(pack, kNumber, kPackBytes, 1);
   if (!entries) return;
-  for (const IndexEntry& each : *entries) {
-    OBJ_CHECK(each.offset() + each.size_bytes() <= kPackBytes);
+  for (const FoundRecord& each : *entries) {
+    OBJ_CHECK(each.place.offset + each.place.size <= kPackBytes);
   }
 }
 
@@ -67,7 +74,7 @@ extern "C" int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size_bytes) {
     case 0: read_document(text); break;
     case 1: read_name(text); break;
     case 2: read_pack(bytes); break;
-    case 3: (void)s3::decode_pack_index(bytes, kNumber, size_bytes); break;
+    case 3: (void)s3::decode_pack_index(bytes, kNumber, size_bytes, 1); break;
     default: (void)s3::decode_gone(bytes, kNumber); break;
   }
   return 0;

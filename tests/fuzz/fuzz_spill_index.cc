@@ -41,12 +41,13 @@ extern "C" int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size_bytes) {
   const auto index = index_of(input, sealed % 4);
   IndexReading reading(kNumber, kShape, file_blocks * kSpillBlock);
   reading.read(0, index);
-  RecoveredSegment found = reading.finish();
+  RecoveredSegment found = reading.finish(false);
   found.segment.check_invariants();
   // What was believed can be used: removed, and its room is all there again.
   std::vector<IndexEntry> entries;
   found.segment.for_each([&](const IndexEntry& entry) { entries.push_back(entry); });
   for (const IndexEntry& entry : entries) {
+    OBJ_CHECK(static_cast<bool>(found.segment.attributes_of(entry)) == entry.has_attributes());
     found.segment.retract(entry.offset());
     found.segment.settle(entry.offset(), entry.size_bytes());
   }

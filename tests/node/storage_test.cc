@@ -1014,5 +1014,22 @@ TEST(StorageRemovalSync, fails_in_time_and_then_at_once_until_storage_answers) {
   EXPECT_EQ(node.news.answers.at(4), std::nullopt);
 }
 
+TEST(StorageVersions, of_found_records_advance_the_clock_and_the_later_put_wins) {
+  FakeTierDisk disk;
+  const auto add = [&](uint32_t origin, Version version) {
+    const SpillCopy copy{numbered_id(1), origin, kKiB, 0, version};
+    disk.records[disk.next_offset] = {copy, std::vector<std::byte>(kKiB)};
+    return FoundRecord{copy, {0, 0, disk.next_offset++, kKiB}};
+  };
+  add(1, 5000);
+  SpillingStore node(disk);
+  EXPECT_GT(node.store.clock().stamp(), 5000U);
+  node.storage.on_found(add(2, 9000));
+  node.storage.on_found(add(3, 7000));
+  EXPECT_GT(node.store.clock().stamp(), 9000U);
+  EXPECT_EQ(node.storage.find(numbered_id(1))->copy.version, 9000U);
+  EXPECT_EQ(disk.records.size(), 1U);
+}
+
 }  // namespace
 }  // namespace obj::storage_test

@@ -1,4 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
+format_1_env = {'FORMAT_1_ARCHIVE': meson.current_source_dir() / 'format_1/written.tar.xz'}
+
 gtest_programs += {
   'folder': 'spill',
   'tests': [
@@ -8,6 +10,7 @@ gtest_programs += {
     'copies',
     'crash',
     'faults',
+    'formats',
     'hung_directory',
     'local_spill',
     'orphaned_records',
@@ -29,6 +32,7 @@ gtest_programs += {
   'optimised': true,
   'options': {'suite': 'unit', 'timeout': 240},
   'options_of': {
+    'formats': {'env': format_1_env},
     'local_spill': with_threads,
     'orphaned_records': with_threads,
     'room_watch': with_threads,

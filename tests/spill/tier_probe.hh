@@ -23,13 +23,26 @@
 
 namespace obj {
 
-// The object of a number: its id, and bytes that no other has.
+inline AttributesRef attributes_for(uint64_t number) {
+  if (number % 4 == 0) return {};
+  Attributes attributes{.retention = Retention::kKeep, .replicas = 2, .scope = number};
+  attributes.ttl_ms = number * 3;
+  if (number % 4 == 2) attributes.name.assign(kNameBytesMax, static_cast<char>('a' + number % 26));
+  if (number % 4 == 3)
+    attributes.name = "checkpoints/of-a-long-running-job/" + std::to_string(number);
+  return AttributesRef(attributes);
+}
+
+// The object of a number: its id, and bytes that no other has. Most with an odd size have
+// attributes.
 inline SpillCopy copy_of(uint64_t number, uint64_t payload_bytes) {
   SpillCopy copy;
   std::memcpy(copy.id.bytes.data(), &number, sizeof number);
   copy.origin = static_cast<uint32_t>(number * 7 + 1);
   copy.metadata_bytes = static_cast<uint32_t>(std::min<uint64_t>(payload_bytes, number % 5));
   copy.data_bytes = payload_bytes - copy.metadata_bytes;
+  copy.version = 1'000'000 + number;
+  if (payload_bytes % 2 == 1) copy.attributes = attributes_for(number);
   return copy;
 }
 

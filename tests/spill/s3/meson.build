@@ -11,6 +11,7 @@ gtest_programs += {
     'pack_format',
     'real_server',
     's3_client',
+    's3_formats',
     's3_inventory',
     's3_ranges',
     's3_remover',
@@ -27,5 +28,6 @@ gtest_programs += {
   'options_of': {
     'real_server': {'suite': 'loopback', 'env': s3_server_env, 'timeout': 300},
     's3_client': with_threads,
+    's3_formats': {'env': format_1_env},
   },
 }

@@ -15,7 +15,8 @@ constexpr SegmentNumber kNumber = uint64_t{42} << 32 | 7;
 
 TEST(KeyName, leads_back_to_what_it_was_made_of) {
   for (const KeyName& name :
-       {KeyName{KeyKind::kAlone, kNumber, copy_of(4711, 5 << 20)},
+       {KeyName{KeyKind::kAlone, kNumber, {copy_of(4711, 0).id, 9, 5 << 20, 3}},
+        KeyName{KeyKind::kLarge, kNumber, copy_of(4711, 5 << 20)},
         KeyName{KeyKind::kPack, kNumber, {}}, KeyName{KeyKind::kGone, UINT64_MAX, {}}}) {
     EXPECT_EQ(parse_key_name(to_text(name)), name) << to_text(name);
   }
@@ -40,10 +41,10 @@ struct Sample {
 Sample make_sample() {
   Sample sample;
   std::vector<PackedPayload> packed;
-  for (uint64_t number = 0; number < 3; number++) sample.payloads.emplace_back(number * 50);
+  for (uint64_t number = 0; number < 3; number++) sample.payloads.emplace_back(number * 51);
   for (uint64_t number = 0; number < 3; number++) {
     fill_payload(number, sample.payloads[number]);
-    packed.push_back({copy_of(number, number * 50), sample.payloads[number]});
+    packed.push_back({copy_of(number, number * 51), sample.payloads[number]});
   }
   sample.pack = encode_pack(kNumber, packed, sample.places);
   return sample;
@@ -51,28 +52,28 @@ Sample make_sample() {
 
 TEST(Pack, has_an_index_of_its_records) {
   const Sample sample = make_sample();
-  const auto entries = decode_pack_index(sample.pack, kNumber, sample.pack.size());
+  const auto entries = decode_pack_index(sample.pack, kNumber, sample.pack.size(), 0);
   ASSERT_TRUE(entries.has_value());
   ASSERT_EQ(entries->size(), 3U);
   for (uint64_t number = 0; number < 3; number++) {
-    const IndexEntry& entry = (*entries)[number];
-    EXPECT_EQ(entry.what(), copy_of(number, number * 50));
-    EXPECT_EQ(entry.offset(), sample.places[number].offset);
-    EXPECT_EQ(entry.size_bytes(), sample.places[number].size);
+    EXPECT_EQ((*entries)[number].copy, copy_of(number, number * 51));
+    EXPECT_EQ((*entries)[number].place, sample.places[number]);
   }
 }
 
 TEST(Pack, with_any_flipped_bit_in_head_or_index_is_damaged) {
   Sample sample = make_sample();
-  for (size_t bit = 0; bit < index_end(3) * 8; bit++) {
+  const uint64_t front_bytes = decode_pack_front_bytes(sample.pack, kNumber).value();
+  ASSERT_GT(front_bytes, index_end(3));
+  for (size_t bit = 0; bit < front_bytes * 8; bit++) {
     sample.pack[bit / 8] ^= std::byte(1 << bit % 8);
-    EXPECT_FALSE(decode_pack_index(sample.pack, kNumber, sample.pack.size()).has_value()) << bit;
+    EXPECT_FALSE(decode_pack_index(sample.pack, kNumber, sample.pack.size(), 0).has_value()) << bit;
     sample.pack[bit / 8] ^= std::byte(1 << bit % 8);
   }
-  EXPECT_FALSE(decode_pack_index(sample.pack, kNumber + 1, sample.pack.size()).has_value());
-  EXPECT_FALSE(decode_pack_index(sample.pack, kNumber, sample.pack.size() - 1).has_value());
-  const auto cut = std::span(sample.pack).first(index_end(3) - 1);
-  EXPECT_FALSE(decode_pack_index(cut, kNumber, sample.pack.size()).has_value());
+  EXPECT_FALSE(decode_pack_index(sample.pack, kNumber + 1, sample.pack.size(), 0).has_value());
+  EXPECT_FALSE(decode_pack_index(sample.pack, kNumber, sample.pack.size() - 1, 0).has_value());
+  const auto cut = std::span(sample.pack).first(front_bytes - 1);
+  EXPECT_FALSE(decode_pack_index(cut, kNumber, sample.pack.size(), 0).has_value());
 }
 
 TEST(Gone, marks_come_back_and_damage_is_noticed) {
@@ -90,7 +91,7 @@ TEST(StoredKeys, say_what_follows_from_a_removal) {
   const Sample sample = make_sample();
   StoredKeys keys;
   keys.add_pack(kNumber, sample.places);
-  keys.add_alone(kNumber + 1, copy_of(1, 1 << 20), 1000);
+  keys.add_alone({KeyKind::kAlone, kNumber + 1, copy_of(1, 1 << 20)}, {0, kNumber + 1, 0, 1000});
   EXPECT_EQ(keys.ledger().records, 4U);
   EXPECT_EQ(keys.remove(kNumber, sample.places[1].offset), After::kMarkGone);
   EXPECT_EQ(keys.gone_of(kNumber), std::vector<bool>({false, true, false}));

@@ -5,7 +5,6 @@
 #include <gtest/gtest.h>
 
 #include <algorithm>
-#include <ctime>
 #include <deque>
 #include <map>
 #include <optional>
@@ -29,10 +28,10 @@ class FakeBucket : public HttpTransport {
  public:
   void add_alone(uint32_t number, const SpillCopy& copy) {
     const uint64_t payload_bytes = copy.data_bytes + copy.metadata_bytes;
-    add_alone(number, copy, sizeof(RecordHeader) + payload_bytes);
+    add_alone(number, copy, single_record_offset({}) + sizeof(RecordHeader) + payload_bytes);
   }
   void add_alone(uint32_t number, const SpillCopy& copy, uint64_t key_bytes) {
-    sizes_[to_text({KeyKind::kAlone, number_of_key(number), copy})] = key_bytes;
+    sizes_[to_text({KeyKind::kLarge, number_of_key(number), copy})] = key_bytes;
   }
   void add_pack(uint32_t number, const SpillCopy& copy) {
     const std::vector<std::byte> payload(copy.data_bytes + copy.metadata_bytes);
@@ -42,12 +41,6 @@ class FakeBucket : public HttpTransport {
     const std::string key = to_text({KeyKind::kPack, number_of_key(number), {}});
     packs_[key].assign(reinterpret_cast<const char*>(bytes.data()), bytes.size());
     sizes_[key] = bytes.size();
-  }
-
-  // Of all keys, by the server's clock.
-  void set_time(const std::string& modified, int64_t date_s) {
-    modified_ = modified;
-    date_s_ = date_s;
   }
 
   void refuse_uploads(uint32_t status) { uploads_status_ = status; }
@@ -62,7 +55,6 @@ class FakeBucket : public HttpTransport {
   void start(const HttpRequest& request, uint64_t cookie) override {
     HttpAnswer answer;
     answer.status = request.url.contains("uploads") ? uploads_status_ : 200;
-    answer.date_s = date_s_;
     answer.text = text_for(request.url);
     answer.etag = "e";
     if (answer.status != 200) answer.text = "<Error><Code>Refused</Code></Error>";
@@ -95,16 +87,14 @@ class FakeBucket : public HttpTransport {
   std::string listing() const {
     std::string text = "<ListBucketResult><IsTruncated>false</IsTruncated>";
     for (const auto& [key, size] : sizes_) {
-      text += "<Contents><Key>" + key + "</Key><Size>" + std::to_string(size) +
-              "</Size><LastModified>" + modified_ + "</LastModified></Contents>";
+      text +=
+          "<Contents><Key>" + key + "</Key><Size>" + std::to_string(size) + "</Size></Contents>";
     }
     return text + "</ListBucketResult>";
   }
 
   uint32_t uploads_status_ = 200;
   std::optional<std::pair<std::string, uint32_t>> intercepted_;
-  std::string modified_;
-  int64_t date_s_ = 0;
   std::map<std::string, uint64_t> sizes_;
   std::map<std::string, std::string> packs_;
   std::deque<std::pair<uint64_t, HttpAnswer>> answers_;
@@ -147,23 +137,6 @@ TEST(S3Inventory, finds_the_newest_record_of_an_id_first) {
   };
   EXPECT_EQ(first_of(1), copy_of(1, 2 * kMiB));
   EXPECT_EQ(first_of(2), copy_of(2, 1000));
-}
-
-// So that they compare with records in directories, whatever the server's clock says.
-TEST(S3Inventory, tells_when_records_were_written_by_the_clock_of_this_machine) {
-  constexpr int64_t kHourS = 3600;
-  FakeBucket bucket;
-  bucket.add_pack(1, copy_of(1, 1000));
-  bucket.add_alone(2, copy_of(2, 2 * kMiB));
-  bucket.set_time("2001-09-09T01:46:40.000Z", 1'000'000'000 + kHourS);
-  const int64_t now_s = std::time(nullptr);
-  const Stock stock = take_stock(bucket);
-  ASSERT_EQ(stock.found.size(), 2U);
-  for (const FoundRecord& each : stock.found) {
-    const auto written_s = static_cast<int64_t>(each.sequence / 1'000'000'000);
-    EXPECT_GE(written_s, now_s - kHourS);
-    EXPECT_LE(written_s, std::time(nullptr) - kHourS + 1);
-  }
 }
 
 TEST(S3Inventory, finds_the_same_records_after_a_page_of_a_gateway) {

@@ -61,8 +61,8 @@ class ForgetfulBucket : public HttpTransport {
 
   static std::string listed(const std::string& url) {
     if (!url.contains(owner_prefix(7))) return "";
-    const KeyName name{KeyKind::kAlone, uint64_t{7} << 32 | 1, copy_of(3, 5000)};
-    return "<Contents><Key>" + to_text(name) + "</Key><Size>5000</Size></Contents>";
+    const KeyName name{KeyKind::kLarge, uint64_t{7} << 32 | 1, copy_of(3, 5000)};
+    return "<Contents><Key>" + to_text(name) + "</Key><Size>5224</Size></Contents>";
   }
 
   const bool& refuses_puts_;

@@ -97,7 +97,7 @@ TEST_F(Writes, that_may_have_come_after_all_are_removed) {
 }
 
 TEST_F(Writes, are_not_durable_after_a_200_without_the_result) {
-  for (const char* const call : {".pack", "uploads=", "partNumber=2", ".obj?uploadId="}) {
+  for (const char* const call : {".pack", "uploads=", "partNumber=2", ".obj2?uploadId="}) {
     answers_ = [&](const HttpRequest& request) {
       const bool is_hit = request.method != "DELETE" && request.url.contains(call);
       return is_hit ? ScriptedServer::answer(200, " \n") : ScriptedServer::success(request);
@@ -148,7 +148,7 @@ TEST_F(Writes, that_were_completed_unheard_are_good_if_their_key_is_there) {
         std::ranges::copy(front, request.into[0].begin());
         auto found = ScriptedServer::answer(206);
         found->into_bytes = front.size();
-        found->content_range = "bytes 0-95/31457376";
+        found->content_range = "bytes 0-223/31457504";
         return found;
       }
       return ScriptedServer::success(request);
