@@ -36,14 +36,15 @@ MAY_INCLUDE = {
     "client/rpc": [*CLIENT, "client/local"],
     "node": [*NODE, "directory", "fabric", "spill"],
     "node/base": [*NODE, "directory/*", "fabric", "spill/*"],
-    "node/service": [*NODE, "directory/*", "fabric/pull", "spill/*"],
+    "node/scope": [*NODE, "directory", "spill/*"],
+    "node/service": [*NODE, "directory/*", "fabric/pull", "node/scope", "spill/*"],
     "node/session": [*NODE, "node/service"],
     "node/cluster": [*NODE, "directory", "fabric", "node/directory_host.hh", "spill/*",
                      "spill/io/aligned_buffer.hh"],
     "node/journal": [*NODE, "spill/*"],
     "node/spill": [*NODE, "directory/*", "spill"],
     "node/status": [*NODE, "directory", "fabric", "spill", "node/cluster", "node/service",
-                    "node/session", "node/spill"],
+                    "node/scope", "node/session", "node/spill"],
     # Operators' tools use the public C API, like everyone else.
     "tools": [],
     # All programs read sizes, lists and choices with the same parsers.

@@ -23,6 +23,7 @@
 #include "node/node_id.hh"
 #include "node/cluster/numa_host.hh"
 #include "node/status/peer_report.hh"
+#include "node/status/scope_report.hh"
 #include "node/status/stored_page.hh"
 #include "node/status/status_report.hh"
 #include "spill/disk/local_spill.hh"
@@ -258,7 +259,8 @@ Node::Node(const NodeConfig& config, uint64_t incarnation, Reactor reactor, List
              .clients = sessions_,
              .answers = sessions_,
              .clock = {wall_clock_ns(), monotonic_ns()},
-             .journal = &journal_}),
+             .journal = &journal_,
+             .scope_grace_ms = uint64_t{config.scope_grace_period_s} * 1000}),
       pump_(table_.header(), sessions_, core_.service(),
             [this](SessionId session) { lines_.erase(session); }),
       acceptor_(std::move(socket), reactor_, *this),
@@ -470,13 +472,15 @@ void Node::on_line_status(SessionId session, const session::StatusQuery& query) 
   switch (query.topic) {
     case StatusTopic::kStatus:
     case StatusTopic::kStatusAudit: {
-      const StatusSources sources{config_,         arena_,    table_pages_,    core_.store(),
-                                  table_.header(), sessions_, core_.service(), cluster_.get(),
-                                  storage_.get(),  auditor_,  started_ns_,     numa_};
+      const StatusSources sources{config_,          arena_,    table_pages_,    core_.store(),
+                                  table_.header(),  sessions_, core_.service(), cluster_.get(),
+                                  storage_.get(),   auditor_,  started_ns_,     numa_,
+                                  core_.lifetimes()};
       return answer(status_report(sources, query.topic == StatusTopic::kStatusAudit, now_ns));
     }
     case StatusTopic::kTransfers: return answer(transfers_report(cluster_.get(), now_ns));
     case StatusTopic::kNodes: return report_nodes(cluster_.get(), now_ns, answer);
+    case StatusTopic::kScopes: return report_scopes(core_.lifetimes(), now_ns, answer);
     case StatusTopic::kWhere:
       return report_locations(cluster_.get(), object_of(query), now_ns, answer);
     case StatusTopic::kRecordUrl:

@@ -17,6 +17,8 @@ NodeCore::NodeCore(const Parts& parts)
       admission_(store_),
       service_(store_, admission_, readers_, answers_, arena_) {
   store_.clock() = parts.clock;
+  lifetimes_.emplace(store_, service_.cluster_listeners().deletes, journal_);
+  service_.set_lifetimes(*lifetimes_, parts.scope_grace_ms);
 }
 
 void NodeCore::attach(FallbackFile& file, uint64_t grace_ns) {
@@ -45,6 +47,7 @@ void NodeCore::attach(Storage& storage, IoDriver& disks) {
   storage_ = &storage;
   disks_ = &disks;
   service_.set_storage(storage);
+  lifetimes_->attach(storage, storage.spilled());
 }
 
 ClusterParts NodeCore::cluster_parts() {
@@ -64,12 +67,14 @@ void NodeCore::attach(RemoteObjects& cluster, IoDriver& network) {
   cluster_ = &cluster;
   network_ = &network;
   service_.set_cluster(cluster);
+  lifetimes_->attach(cluster.directory());
 }
 
 void NodeCore::step(uint64_t now_ns) {
   step_journal(now_ns);
   step_storage(now_ns);
   step_network(now_ns);
+  lifetimes_->step(now_ns);
   service_.advance(now_ns);
   // The service may have admitted a restore, or left a create waiting for a spill.
   step_storage(now_ns);
@@ -89,6 +94,7 @@ void NodeCore::step_storage(uint64_t now_ns) {
 void NodeCore::step_cluster(uint64_t now_ns) {
   step_journal(now_ns);
   step_network(now_ns);
+  lifetimes_->step(now_ns);
 }
 
 void NodeCore::step_journal(uint64_t now_ns) {
@@ -103,7 +109,7 @@ void NodeCore::step_network(uint64_t now_ns) {
 }
 
 uint64_t NodeCore::next_deadline_ns() {
-  uint64_t next_ns = service_.next_deadline_ns();
+  uint64_t next_ns = std::min(service_.next_deadline_ns(), lifetimes_->next_deadline_ns());
   if (journal_ != nullptr) next_ns = std::min(next_ns, journal_->next_deadline_ns());
   if (cluster_ != nullptr) {
     next_ns = std::min({next_ns, network_->next_deadline_ns(), cluster_->next_step_ns()});

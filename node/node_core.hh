@@ -17,6 +17,7 @@
 #include "node/base/journal.hh"
 #include "node/base/read_leases.hh"
 #include "node/cluster/remote_objects.hh"
+#include "node/scope/lifetimes.hh"
 #include "node/service/dispatcher.hh"
 #include "node/spill/fallback_mover.hh"
 #include "node/spill/storage.hh"
@@ -42,8 +43,9 @@ class NodeCore {
     uint64_t reserve_bytes;  // of the arena, kept for restores
     Readers& clients;
     Answers& answers;
-    VersionClock clock{};        // as it starts
-    Journal* journal = nullptr;  // null: nothing is stored
+    VersionClock clock{};              // as it starts
+    Journal* journal = nullptr;        // null: nothing is stored
+    uint64_t scope_grace_ms = 30'000;  // of a scope that names none
   };
   explicit NodeCore(const Parts& parts);
 
@@ -63,6 +65,7 @@ class NodeCore {
   ObjectStore& store() { return store_; }
   const ObjectStore& store() const { return store_; }
   Dispatcher& service() { return service_; }
+  Lifetimes& lifetimes() { return *lifetimes_; }
 
  private:
   void step_journal(uint64_t now_ns);
@@ -81,6 +84,7 @@ class NodeCore {
   ObjectStore store_;
   Admission admission_;
   Dispatcher service_;
+  std::optional<Lifetimes> lifetimes_;  // made once the version clock is set
 
   // Null or empty unless attached.
   const FallbackFile* fallback_ = nullptr;

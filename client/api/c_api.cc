@@ -285,7 +285,9 @@ int obj_status(obj_client* client, uint32_t topic, char* text, size_t capacity,
                size_t* needed_bytes) {
   if (any_null(client, needed_bytes) || lacks_bytes(text, capacity))
     return null_argument("obj_status");
-  if (topic > OBJ_STATUS_NODES) return fail(OBJ_EINVAL, "obj_status: there is no topic %u", topic);
+  if (topic > OBJ_STATUS_NODES && topic != OBJ_STATUS_SCOPES) {
+    return fail(OBJ_EINVAL, "obj_status: there is no topic %u", topic);
+  }
   const obj::session::StatusQuery query{
       obj::session::kStatusMagic, obj::session::StatusTopic{topic}, {}};
   return ask_status(client, query, text, capacity, needed_bytes);

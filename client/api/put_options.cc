@@ -11,6 +11,7 @@
 #include <utility>
 
 #include "base/attributes.hh"
+#include "base/scope_name.hh"
 #include "client/options_struct.hh"
 #include "client/session/layout.hh"
 
@@ -72,6 +73,9 @@ OrStatus<ObjectId> id_of_put(const char* name, const obj_id* given) {
 OrStatus<std::string_view> scope_of_put(const char* given) {
   const char* const chosen = given != nullptr ? given : std::getenv("OBJD_SCOPE");
   const std::string_view scope = chosen != nullptr ? chosen : "";
+  if (parse_scope_id(scope)) {
+    return std::unexpected(fail(OBJ_EINVAL, "a put needs the name of its scope, not its id"));
+  }
   if (scope.size() <= session::kScopeBytesMax) return scope;
   return std::unexpected(fail(OBJ_EINVAL, "%s has %zu bytes, more than the limit of %u",
                               given != nullptr ? "put options: the scope's name" : "$OBJD_SCOPE",

@@ -34,6 +34,9 @@ RequestOp first_request_of(Order::Kind kind, bool is_staged) {
     case Order::Kind::kPush: return RequestOp::kPush;
     case Order::Kind::kSpill: return RequestOp::kSpill;
     case Order::Kind::kRestore: return RequestOp::kRestore;
+    case Order::Kind::kOpenScope: return RequestOp::kOpenScope;
+    case Order::Kind::kCloseScope: return RequestOp::kCloseScope;
+    case Order::Kind::kEndScope: return RequestOp::kEndScope;
   }
   check_failed(__FILE__, __LINE__, "order kind");
 }
@@ -124,6 +127,9 @@ Request Operation::request(uint64_t now_ns) const {
       request.get.pin_cell = order_.pin_cell;
       break;
     case RequestOp::kPush: request.push.node = order_.node; break;
+    case RequestOp::kOpenScope:
+    case RequestOp::kCloseScope:
+    case RequestOp::kEndScope: request.scope = order_.scope; break;
     case RequestOp::kPin:
     case RequestOp::kUnpin:
       std::memcpy(request.pin.owner, order_.owner, sizeof request.pin.owner);
@@ -174,6 +180,9 @@ Operation::Next Operation::on_completion(const Completion& completion, const Ext
     case RequestOp::kPrefetch:
     case RequestOp::kPush:
     case RequestOp::kSpill:
+    case RequestOp::kOpenScope:
+    case RequestOp::kCloseScope:
+    case RequestOp::kEndScope:
     case RequestOp::kRestore: return finish(completion);
     case RequestOp::kCancel: break;
   }

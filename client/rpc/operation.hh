@@ -44,6 +44,9 @@ struct Order {
     kPush,
     kSpill,
     kRestore,
+    kOpenScope,
+    kCloseScope,
+    kEndScope,
   };
 
   Kind kind;
@@ -67,6 +70,7 @@ struct Order {
   bool more = false;              // kGet, kPrefetch: the call goes on after it
   uint32_t node = 0;              // kPush: the target
   char owner[session::kOwnerBytesMax + 1] = {};  // kPin, kUnpin
+  session::Request::Scope scope{};               // of the three scope orders
   void* out = nullptr;  // kGet: obj_view, kCreate: obj_buffer; of an asynchronous call
 };
 

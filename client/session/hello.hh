@@ -70,8 +70,11 @@ enum class StatusTopic : uint32_t {
   kWhere = 4,        // the copies of the object `id`
   kStored = 5,       // objects in storage only: client/session/stored_page.hh, not JSON
   kRecordUrl = 6,    // where the object `id` lies in this node's storage: a URL, not JSON
+  kScopes = 13,      // of the cluster
 };
-inline constexpr uint32_t kStatusTopicMax = 6;
+constexpr bool is_known(StatusTopic topic) {
+  return topic <= StatusTopic::kRecordUrl || topic == StatusTopic::kScopes;
+}
 
 struct StatusQuery {
   uint32_t magic;     // 0: kStatusMagic

@@ -42,11 +42,14 @@ enum class RequestOp : uint16_t {
   kPin = 8,     // by owner name; answered when the object is in memory, as kRestore
   kUnpin = 9,
   kStat = 10,
-  kCancel = 11,    // has no completion of its own; the operation named by `target_tag` gets one
-  kPrefetch = 12,  // answered at once; the object comes, if it is anywhere, until the timeout
-  kPush = 13,      // another node is to prefetch it; answered when that node was asked
-  kSpill = 14,     // answered when the object is durable in this node's storage
-  kRestore = 15,   // like kWait, but the object must be in memory, and not only in storage
+  kCancel = 11,     // has no completion of its own; the operation named by `target_tag` gets one
+  kPrefetch = 12,   // answered at once; the object comes, if it is anywhere, until the timeout
+  kPush = 13,       // another node is to prefetch it; answered when that node was asked
+  kSpill = 14,      // answered when the object is durable in this node's storage
+  kRestore = 15,    // like kWait, but the object must be in memory, and not only in storage
+  kOpenScope = 24,  // the name is in the tag's options block; answered when the client is a member
+  kCloseScope = 25,
+  kEndScope = 26,  // answered when all connected nodes have freed its objects
 };
 
 // Request.flags, kGet and kPrefetch only: the session's next request belongs to the same call.
@@ -78,6 +81,13 @@ struct Request {
   struct Push {
     uint32_t node;  // 24: not 0
   };
+  struct Scope {
+    uint64_t id;          // 24: kCloseScope, kEndScope
+    int64_t grace_ms;     // 32: kOpenScope: these three are -1 for no change
+    int64_t quota_bytes;  // 40
+    int32_t lasting;      // 48
+    uint32_t name_bytes;  // 52
+  };
   struct Cancel {
     uint32_t target_tag;       // 24
     uint32_t is_wanted_again;  // 28: not 0: a get, for which the client comes back within a second
@@ -93,6 +103,7 @@ struct Request {
     Get get;        // kGet, kWait, kPrefetch, kRestore
     Push push;      // kPush
     Cancel cancel;
+    Scope scope;
     Pin pin;  // kPin, kUnpin
     uint8_t bytes[40];
   };

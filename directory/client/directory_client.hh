@@ -115,6 +115,7 @@ class DirectoryClient : public MessageHandler {
   // The directory that this node queries. Nothing: none is connected.
   std::optional<size_t> queried() const;
   size_t directory_count() const { return replicas_.size(); }
+  bool is_connected(size_t directory) const { return replicas_.at(directory)->link().ready(); }
 
   // Each directory that is connected knows all that was reported (but for what it refused).
   bool caught_up() const;

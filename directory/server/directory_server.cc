@@ -4,6 +4,7 @@
 #include <algorithm>
 
 #include "base/log.hh"
+#include "directory/server/scope_service.hh"
 
 namespace obj::directory {
 namespace {
@@ -37,6 +38,7 @@ DirectoryServer::DirectoryServer(MessageTransport& transport, const DirectoryOpt
       deletes_(state_, *this, options.lease_ms, now_ns),
       answers_(wire::kLookupIdsMax) {
   state_.clock() = VersionClock(epoch, now_ns);
+  add_service<ScopeService>(Topic::kScopes);
 }
 
 uint32_t DirectoryServer::step(uint64_t now_ns) {

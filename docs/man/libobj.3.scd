@@ -262,6 +262,39 @@ node.
 *obj_unpin*() with the same name, or *obj_delete*(). An object in this node's storage is restored first, which may take 10 s.
 For an object that only other nodes have, the call returns OBJ_ENOTFOUND; get the object, and pin it while you hold the view.
 
+# SCOPES
+
+```
+int obj_scope_open(struct obj_client *client, const char *name,
+                   const struct obj_scope_options *options);
+int obj_scope_close(struct obj_client *client, const char *name);
+int obj_scope_end(struct obj_client *client, const char *name);
+```
+
+A scope owns the objects that are put with its name. They are freed on every node and in storage when the scope is ended, or
+when its last member has been gone for its grace period. Existing views stay valid. A name has 1 to 255 bytes.
+
+*obj_scope_open*() makes the client a member, and starts the scope if there is none. A put into a scope does the same. The client
+stays a member until *obj_scope_close*(), *obj_close*() or the end of its process, however often it has opened the scope. The first
+open of a scope on a node asks the directory, and returns OBJ_EUNAVAILABLE if that does not answer for 8 s. A read-only client
+cannot be a member.
+
+_options_ start from *OBJ_SCOPE_OPTIONS_INIT*, and change the scope for all its members. A field of -1 changes nothing.
+
+*lasting*
+	1: the scope stays until *obj_scope_end*(). Default: 0.
+
+*grace_ms*
+	The grace period, at most 365 days. Default: *scope_grace_period_s* of *objd.conf*(5).
+
+*quota_bytes*
+	A limit on each node for the data and metadata of the scope's primary copies and unsealed objects, in memory or storage.
+	A put over it waits, and then returns OBJ_ENOMEM. One that is larger than the quota returns OBJ_ETOOLARGE. Default: 0, no limit.
+
+*obj_scope_end*() frees the objects, and returns when all connected nodes have done so. The caller need not be a member, and ending
+a scope that does not exist succeeds. The members' unsealed objects are deleted, and their puts into the scope return
+OBJ_ENOTOWNER until they open or close it. The next open starts the scope afresh, with default settings.
+
 # INSPECTING
 
 ```
@@ -297,6 +330,9 @@ again. *obj_list_stored*() asks objd for the objects that are only in this node'
 
 *OBJ_STATUS_NODES*
 	The nodes of the cluster, as the directory knows them.
+
+*OBJ_STATUS_SCOPES*
+	The scopes of the cluster, with their members, objects and bytes.
 
 *obj_locate*() returns, also as JSON, the nodes that have an object. If the directory does not answer, the text has an "error".
 *obj_record_url*() returns the URL of an object's record in this node's storage, or an empty string.
@@ -418,7 +454,8 @@ it to NULL. *obj_cancel*() asks objd to end a request early; the request still c
 	Ended by *obj_cancel*().
 
 *OBJ_ENOTOWNER*
-	The client did not create the object, or that owner has no pin on it.
+	The client did not create the object, that owner has no pin on it, or the put's scope has ended while
+	the client was a member.
 
 *OBJ_EUNAVAILABLE*
 	Other nodes or storage are needed and cannot be reached, or failed; the message names node and cause.

@@ -173,6 +173,27 @@ These options may come before or after the command.
 
 	Rates are measured for one second, or for _SECONDS_. With 0, the command omits them and returns at once.
 
+*scopes*
+	Show the scopes of the whole cluster: state, members, objects, bytes, quota and grace period. A scope owns
+	the objects that were put with its name. They are freed on all nodes when it ends.
+
+	The state is *open* while it has members, *idle* during its grace period, or *lasting*. *ended* means that
+	objects arrived after its end and will be freed. *unknown* means that no node has its record: its objects
+	are kept, and it is shown by its id.
+
+*scope* *create*|*set* _NAME_ [*--lasting*|*--no-lasting*] [*--grace* _SECONDS_] [*--quota* _SIZE_]
+	Start a scope if there is none, and change the given settings. The two words mean the same. A scope ends
+	when its last member has been gone for *--grace* (default: *scope_grace_period_s* of *objd.conf*(5)). This
+	command is a member only while it runs. A *--lasting* scope stays until it is ended by hand.
+
+	*--quota* limits the scope's primary copies and unsealed objects on each node, in memory or storage. 0
+	removes the limit. A put over the quota waits for room in its scope, and then fails.
+
+*scope* *end* _NAME_
+	End a scope and free its objects. The command returns when all connected nodes have done so; the others
+	follow when they return. Puts of its members fail until they open it again. _NAME_ may also be an id that
+	*scopes* shows.
+
 *doctor* [*--memory* _SIZE_] [*--listen* _HOST:PORT_] [*--directory* _HOST:PORT_[,...]]
 	Check this machine and its objd: memory, huge pages, NUMA, locked memory, /dev/shm, io_uring, storage, RDMA
 	devices (ports, GIDs in the order in which objd tries them, limits, nodes that did not answer the probe), UCX's
@@ -231,7 +252,9 @@ The text output is for people and may change. With *--json* each line of standar
 |  spill-status
 :  the storage part of the status report; unless *--delay* is 0, each of directories also has
    write_bytes_per_s and read_bytes_per_s
-|  rm, pin, unpin, prefetch, push, spill, restore
+|  scopes
+:  the report
+|  rm, pin, unpin, prefetch, push, spill, restore, scope
 :  nothing
 
 An error is one line on standard error, "objctl: _what_: _cause_", or with *--json* an object with the
@@ -288,6 +311,11 @@ add new ones.
 	time. prefetches and pushes count requests of this node's clients. remote_failures counts gets and waits
 	that failed because no other node could supply the object. spills counts explicit spill requests, and
 	restores counts gets and restores of objects that were only in storage.
+
+*scopes*: live, records, members, objects, bytes, freed_objects, freed_bytes, expired_objects, expired_bytes
+	live counts the cluster's scopes, and records also those that have ended recently. members, objects
+	(primary copies) and bytes are this node's part of them. freed_... and expired_... count the copies that
+	this node has freed since its start, because their scope ended or their TTL passed.
 
 *get_latency*: bounds_s, lookup, queue, transfer, restore
 	Histograms of the time that objects from other nodes and from storage took to arrive. Each phase has
@@ -358,7 +386,7 @@ add new ones.
 
 # CLUSTER REPORTS
 
-The fields of *nodes*, *where* and *transfers* with *--json*. The command fails if it needs the directory and
+The fields of *nodes*, *where*, *scopes* and *transfers* with *--json*. The command fails if it needs the directory and
 the directory does not answer.
 
 *nodes*: self, nodes
@@ -378,6 +406,11 @@ the directory does not answer.
 	A record on shared storage, which outlives its node, has only role "record", state "shared", node (its
 	writer) and url (null if this node does not reach it). If no node has the object, copies_known is 0 and
 	the sizes are absent.
+
+*scopes*: scopes
+	Each of scopes has name, id, state, members, objects (primary copies, so each replica counts), bytes (their
+	data and metadata), copies (readers' copies too), lasting, grace_s (null if the scope is unknown) and
+	quota_bytes (null: none).
 
 *transfers*: transfers, wanted_objects, in_flight_bytes
 	Each of transfers has id, class, bytes (the total), done_bytes (received and verified), waits_for (empty

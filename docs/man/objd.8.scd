@@ -41,7 +41,8 @@ clients are not affected. Without *spill_directory*, all objects are lost when o
 
 Every key of *objd.conf*(5) is an option too, with dashes for underscores: *--socket*, *--socket-mode*,
 *--object-store-memory*, *--huge-pages*, *--huge-pages-reserve*, *--numa-node*, *--objects-max*, *--poll-us*,
-*--sessions-max*, *--client-requests-max*, *--client-pins-max*, *--listen*, *--directory*,
+*--sessions-max*, *--client-requests-max*, *--client-pins-max*, *--scope-grace-period-s*,
+*--listen*, *--directory*,
 *--embedded-directory*, *--directory-listen*, *--node-loss-timeout-s*,
 *--secret-file*, *--node-id*, *--net-devices*, *--same-host*,
 *--ucx-transports*, *--warm-connections*, *--transport*,

@@ -112,6 +112,10 @@ Lists
 	scans the views of all clients whenever it needs memory. It therefore also limits their sum, to
 	_sessions_max_ times 16384 or to this value, whichever is more. Default: 65536.
 
+*scope_grace_period_s* = _SECONDS_
+	How long a scope's objects stay after its last member has gone, up to a year. It applies to the scopes
+	that are started on this node without a grace period of their own. Default: 30.
+
 *listen* = _HOST_:_PORT_
 	The address at which other nodes reach this one. Port 0 takes a free port, which *objctl status* shows.
 	Default: empty. The node is then standalone and opens no port.

@@ -113,6 +113,7 @@ struct NodeConfig {
   uint32_t sessions_max = 1024;
   uint32_t client_requests_max = session::kRequestsMax;  // a power of two
   uint32_t client_pins_max = 4 * session::kPinsDefault;
+  uint32_t scope_grace_period_s = 30;
   ClusterConfig cluster;
   SpillConfig spill;
   FallbackConfig fallback;

@@ -24,7 +24,19 @@ bool is_one_of(const Operation& operation) {
 }
 
 bool needs_write_access(const Operation& operation) {
-  return is_one_of<op::Create, op::PutInline, op::Delete, op::Pin, op::Unpin, op::Spill>(operation);
+  return is_one_of<op::Create, op::PutInline, op::Delete, op::Pin, op::Unpin, op::Spill,
+                   op::OpenScope, op::CloseScope, op::EndScope>(operation);
+}
+
+template <class Put>
+bool has_scope(const Put* put) {
+  return put != nullptr && put->attributes && put->attributes->scope != kNoScope;
+}
+
+bool names_scope(const Operation& operation) {
+  return is_one_of<op::OpenScope, op::CloseScope, op::EndScope>(operation) ||
+         has_scope(std::get_if<op::Create>(&operation)) ||
+         has_scope(std::get_if<op::PutInline>(&operation));
 }
 
 }  // namespace
@@ -45,11 +57,25 @@ void Dispatcher::handle(const Caller& caller, uint32_t tag, const Operation& ope
   if (caller.read_only && needs_write_access(operation)) {
     return context_.answer(request, Outcome::kReadOnly);
   }
+  if (!scoped_ && names_scope(operation)) {
+    return context_.answer(request, Outcome::kUnavailable, "this node has no scopes");
+  }
   const ByOperation route{
-      [&](const op::Create& args) { creates_.create(request, args); },
-      [&](const op::PutInline& args) { creates_.put(request, args, caller.staging); },
-      [&](const op::Seal& args) { creates_.seal(request, args); },
-      [&](const op::Abort& args) { creates_.abort(request, args); },
+      [&](const op::Create& args) {
+        has_scope(&args) ? scoped_->create(request, args) : creates_.create(request, args);
+      },
+      [&](const op::PutInline& args) {
+        if (has_scope(&args)) return scoped_->put(request, args, caller.staging);
+        creates_.put(request, args, caller.staging);
+      },
+      [&](const op::Seal& args) {
+        if (scoped_) scoped_->on_filled(request.session, args.ref);
+        creates_.seal(request, args);
+      },
+      [&](const op::Abort& args) {
+        if (scoped_) scoped_->on_filled(request.session, args.ref);
+        creates_.abort(request, args);
+      },
       [&](const op::Get& args) { gets_.get(request, args); },
       [&](const op::Wait& args) { gets_.wait(request, args); },
       [&](const op::Pin& args) { gets_.pin(request, args); },
@@ -61,6 +87,9 @@ void Dispatcher::handle(const Caller& caller, uint32_t tag, const Operation& ope
       [&](const op::Unpin& args) { unpin(request, args); },
       [&](const op::Push& args) { push(request, args); },
       [&](const op::Spill& args) { spill(request, args); },
+      [&](const op::OpenScope& args) { scoped_->members().open(request, args); },
+      [&](const op::CloseScope& args) { scoped_->members().close(request, args.scope); },
+      [&](const op::EndScope& args) { scoped_->members().end(request, args.scope); },
   };
   std::visit(route, operation);
 }
@@ -70,6 +99,7 @@ void Dispatcher::end_session(SessionId session) {
   prefetcher_.end_session(session);
   gets_.end_session(session);
   creates_.end_session(session);
+  if (scoped_) scoped_->end_session(session);
 }
 
 void Dispatcher::advance(uint64_t now_ns) {
@@ -79,18 +109,21 @@ void Dispatcher::advance(uint64_t now_ns) {
   answer_stats();
   gets_.advance();
   prefetcher_.advance();
+  if (scoped_) scoped_->advance();
   creates_.advance();
   context_.cached_holders.clear();
 }
 
 uint64_t Dispatcher::next_deadline_ns() const {
   return std::min({gets_.waiters().next_deadline_ns(), prefetcher_.next_deadline_ns(),
-                   creates_.next_deadline_ns()});
+                   creates_.next_deadline_ns(),
+                   scoped_ ? scoped_->next_deadline_ns() : kForeverNs});
 }
 
 void Dispatcher::cancel(SessionId session, const op::Cancel& cancel) {
   const RequestId target{session, cancel.target_tag};
-  if (gets_.cancel(target, cancel.is_wanted_again) || creates_.cancel(target)) {
+  if (gets_.cancel(target, cancel.is_wanted_again) || creates_.cancel(target) ||
+      (scoped_ && scoped_->cancel(target))) {
     context_.answer(target, Outcome::kCancelled);
   }
 }

@@ -13,6 +13,7 @@
 #include "node/service/object_deleter.hh"
 #include "node/service/operation.hh"
 #include "node/service/prefetcher.hh"
+#include "node/service/scoped_puts.hh"
 #include "node/service/service_context.hh"
 
 namespace obj {
@@ -37,6 +38,11 @@ class Dispatcher {
   void set_cluster(ClusterClient& cluster) { context_.cluster = &cluster; }
   void set_storage(ColdStorage& storage) { context_.storage = &storage; }
   void set_fallback_grace(uint64_t grace_ns) { creates_.set_fallback_grace(grace_ns); }
+  // Without it, every request that names a scope fails.
+  void set_lifetimes(Lifetimes& lifetimes, uint64_t default_grace_ms) {
+    scoped_.emplace(context_, creates_, lifetimes, default_grace_ms);
+    context_.name_of_scope = [&lifetimes](ScopeId id) { return lifetimes.table().name_of(id); };
+  }
   ClusterListeners cluster_listeners() { return {gets_, prefetcher_, deleter_}; }
   RestoreListener& restore_listener() { return gets_; }
 
@@ -78,6 +84,7 @@ class Dispatcher {
   GetService gets_;
   CreateService creates_;
   ObjectDeleter deleter_;
+  std::optional<ScopedPuts> scoped_;
   // Answered after all requests of the iteration, so that one scan of the pins serves them all and
   // counts every view that was taken before its stat was sent.
   std::vector<PendingStat> stats_;

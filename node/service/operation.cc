@@ -6,6 +6,7 @@
 #include <cstring>
 #include <utility>
 
+#include "base/scope_name.hh"
 #include "store/shared/slot.hh"
 
 namespace obj {
@@ -66,6 +67,19 @@ Result<Operation> decode_put_inline(const Request& request, const Layout& layout
                      request, options);
 }
 
+Result<Operation> decode_open_scope(const Request& request, std::span<const std::byte> blocks) {
+  const Request::Scope& scope = request.scope;
+  const size_t start = size_t{request.tag} * session::kOptionsBlockBytes;
+  if (scope.name_bytes > kScopeNameBytesMax || start >= blocks.size()) return invalid("name_bytes");
+  op::OpenScope open{{reinterpret_cast<const char*>(blocks.data() + start), scope.name_bytes}};
+  if (!is_scope_name(open.name) || open.name.contains('\0')) return invalid("scope");
+  if (scope.grace_ms > static_cast<int64_t>(kScopeGraceMsMax)) return invalid("grace_ms");
+  if (scope.grace_ms >= 0) open.grace_ms = static_cast<uint64_t>(scope.grace_ms);
+  if (scope.lasting >= 0) open.is_lasting = scope.lasting > 0;
+  if (scope.quota_bytes >= 0) open.quota_bytes = static_cast<uint64_t>(scope.quota_bytes);
+  return open;
+}
+
 // Empty if it is not 1..kOwnerBytesMax bytes and a NUL.
 std::string owner_of(const Request& request) {
   const auto& owner = request.pin.owner;
@@ -116,6 +130,11 @@ Result<Operation> decode(const Request& request, const Layout& layout,
       return op::Push{id, request.push.node};
     case RequestOp::kSpill: return op::Spill{id};
     case RequestOp::kRestore: return op::Restore{id, request.get.timeout_ms};
+    case RequestOp::kOpenScope: return decode_open_scope(request, options);
+    case RequestOp::kCloseScope: return op::CloseScope{request.scope.id};
+    case RequestOp::kEndScope:
+      if (request.scope.id == kNoScope) return invalid("scope");
+      return op::EndScope{request.scope.id};
   }
   return invalid("op");
 }

@@ -4,6 +4,7 @@
 
 #include <cstddef>
 #include <cstdint>
+#include <optional>
 #include <span>
 #include <string>
 #include <variant>
@@ -87,12 +88,26 @@ struct Restore {
   ObjectId id;
   int32_t timeout_ms;
 };
+struct OpenScope {
+  std::string name;
+  // Nothing: no change.
+  std::optional<uint64_t> grace_ms{};
+  std::optional<bool> is_lasting{};
+  std::optional<uint64_t> quota_bytes{};
+};
+struct CloseScope {
+  ScopeId scope;
+};
+struct EndScope {
+  ScopeId scope;
+};
 
 }  // namespace op
 
-using Operation = std::variant<op::Create, op::PutInline, op::Seal, op::Abort, op::Get, op::Wait,
-                               op::Delete, op::Pin, op::Unpin, op::Stat, op::Cancel, op::Prefetch,
-                               op::Push, op::Spill, op::Restore>;
+using Operation =
+    std::variant<op::Create, op::PutInline, op::Seal, op::Abort, op::Get, op::Wait, op::Delete,
+                 op::Pin, op::Unpin, op::Stat, op::Cancel, op::Prefetch, op::Push, op::Spill,
+                 op::Restore, op::OpenScope, op::CloseScope, op::EndScope>;
 
 // Checks a request against the session's layout. `request` is a private copy: the client can change
 // the original at any time. kInvalid, `where` naming the field, is a breach of the protocol.

@@ -68,6 +68,7 @@ session::Completion completion_of(uint32_t tag, const Placement& placement) {
 }
 
 void ServiceContext::answer(RequestId request, Outcome outcome, const std::string& detail) const {
+  if (observer != nullptr) observer->on_answer(request, nullptr);
   session::Completion completion{};
   completion.tag = request.tag;
   completion.outcome = outcome;
@@ -79,6 +80,7 @@ void ServiceContext::answer(RequestId request, const Result<void>& store_result)
 }
 
 void ServiceContext::answer(RequestId request, const Placement& placement) const {
+  if (observer != nullptr) observer->on_answer(request, &placement);
   answers.complete(request.session, completion_of(request.tag, placement), {});
 }
 

@@ -19,6 +19,13 @@ struct RequestId {
   uint32_t tag;
 };
 
+// Hears of answers before they are sent. `placement`: null unless the answer tells one.
+class AnswerObserver {
+ public:
+  virtual ~AnswerObserver() = default;
+  virtual void on_answer(RequestId request, const Placement* placement) = 0;
+};
+
 struct ServiceCounters {
   uint64_t puts = 0;  // inline
   uint64_t creates = 0;
@@ -70,7 +77,8 @@ struct ServiceContext {
   uint64_t now_ns = 0;               // of the request or event being handled
   ServiceCounters counters{};
   std::string cached_holders{};
-  std::function<std::string(ScopeId)> name_of_scope{};  // its result is empty for an unknown scope
+  std::function<std::string(ScopeId)> name_of_scope{};  // empty on a node without scopes
+  AnswerObserver* observer = nullptr;  // null unless a create in a scope is unanswered
 };
 
 }  // namespace obj

@@ -61,7 +61,7 @@ void SessionLine::on_socket() {
   StatusQuery query;
   std::memcpy(&query, &packet, sizeof query);
   if (size != sizeof query || query.magic != session::kStatusMagic ||
-      static_cast<uint32_t>(query.topic) > session::kStatusTopicMax) {
+      !session::is_known(query.topic)) {
     return end("bad packet on the socket", true);
   }
   events_.on_line_status(session_, query);

@@ -10,6 +10,7 @@
 #include <vector>
 
 #include "node/status/cluster_report.hh"
+#include "node/status/scope_report.hh"
 #include "node/status/storage_report.hh"
 #include "store/shared/slot.hh"
 
@@ -217,6 +218,7 @@ std::string status_report(const StatusSources& sources, bool audit, uint64_t now
       {"waiting",
        {{"creates", sources.service.waiting_creates()}, {"gets", sources.service.waiting_gets()}}},
       {"counters", counters_json(sources)},
+      {"scopes", Json::parse(scope_summary(sources.lifetimes))},
       {"get_latency", get_latency_json(sources)},
       {"sessions", sessions_json(sources, blockers, now_ns)},
       {"config", config_json(sources.config)}};

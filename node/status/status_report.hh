@@ -30,6 +30,7 @@ struct StatusSources {
   Auditor& auditor;
   uint64_t started_ns;
   const NumaPlan& numa;
+  const Lifetimes& lifetimes;
 };
 
 // `audit`: with the ledger recounted, not always just now (Auditor).

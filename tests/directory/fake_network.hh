@@ -5,7 +5,8 @@
 // connections overtake. A connection may be cut between any two messages, and then what was under
 // way is lost, perhaps on one side only; each side hears so at a time of its own. An endpoint may
 // be frozen: nothing reaches it, and nothing tells the others. It may vanish, as when it is killed.
-// A queue that is full refuses (kLimit).
+// A queue that is full refuses (kLimit). A partition cuts all connections from one address to
+// another.
 #pragma once
 
 #include <cstdint>
@@ -14,7 +15,9 @@
 #include <memory>
 #include <optional>
 #include <random>
+#include <set>
 #include <string>
+#include <utility>
 #include <vector>
 
 #include "base/check.hh"
@@ -33,6 +36,7 @@ class FakeEndpoint : public MessageTransport {
   // REQUIRES: before the network's next step; it outlives the endpoint.
   void set_handler(MessageHandler& handler) { handler_ = &handler; }
   MessageHandler& handler() { return *handler_; }
+  const std::string& address() const { return address_; }
   bool frozen = false;
 
   Result<PeerId> dial(const std::string& address) override;
@@ -58,12 +62,21 @@ class FakeNetwork {
   // As DNS does: where names lead that are not, or not any more, those of their endpoints.
   std::map<std::string, std::string> moved_names;
 
+  void set_partition(const std::string& from, const std::string& to, bool is_cut) {
+    if (is_cut) {
+      partitions_.emplace(from, to);
+    } else {
+      partitions_.erase({from, to});
+    }
+  }
+
   void step() {
     // Handlers may dial meanwhile: those connections take part from the next step on.
     const size_t count = connections_.size();
     for (size_t i = 0; i < count; i++) {
       Connection& connection = *connections_[i];
       if (random_() % 1000 < cuts_per_1000) cut(connection);
+      if (partitions_.contains(connection.route)) cut(connection);
       const size_t first = random_() % 2;
       progress(connection, first);
       progress(connection, 1 - first);
@@ -88,6 +101,7 @@ class FakeNetwork {
   struct Connection {
     Side sides[2];  // who dialled, and whom
     bool cut = false;
+    std::pair<std::string, std::string> route;
   };
 
   void attach(const std::string& address, FakeEndpoint* endpoint) {
@@ -107,6 +121,7 @@ class FakeNetwork {
   PeerId connect(FakeEndpoint* from, const std::string& address) {
     auto connection = std::make_unique<Connection>();
     connection->sides[0].owner = from;
+    connection->route = {from->address(), address};
     connection->sides[0].id = next_peer_++;
     const auto moved = moved_names.find(address);
     const auto target = endpoints_.find(moved == moved_names.end() ? address : moved->second);
@@ -164,6 +179,7 @@ class FakeNetwork {
 
   std::mt19937_64 random_;
   std::map<std::string, FakeEndpoint*> endpoints_;
+  std::set<std::pair<std::string, std::string>> partitions_;
   std::vector<std::unique_ptr<Connection>> connections_;
   PeerId next_peer_ = 1;
 };

@@ -15,6 +15,7 @@ gtest_programs += {
     'pending_answers',
     'promotion',
     'report_queue',
+    'scope_record',
     'shared_storage',
     'subscription_set',
     'subscriptions',

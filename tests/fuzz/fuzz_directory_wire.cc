@@ -6,6 +6,7 @@
 #include <cstdint>
 
 #include "base/log.hh"
+#include "directory/scope_message.hh"
 #include "tests/directory/wire_samples.hh"
 #include "tests/fuzz/fuzz_directory_peers.hh"
 
@@ -17,6 +18,7 @@ extern "C" int LLVMFuzzerInitialize(int*, char***) {
 extern "C" int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size_bytes) {
   const auto bytes = std::as_bytes(std::span(data, size_bytes));
   obj::directory::wire::decode_any(bytes);
+  obj::directory::decode_scope_message(bytes);
   obj::directory::feed_server(bytes);
   obj::directory::feed_client(bytes);
   return 0;

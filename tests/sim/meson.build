@@ -32,6 +32,7 @@ gtest_programs += {
     'whole_attributes',
     'whole_cluster',
     'whole_cluster_random',
+    'whole_scopes',
     'whole_storage',
     'whole_window',
   ],

@@ -70,6 +70,7 @@ struct WholeNodeOptions {
   StorageOptions storage{};
   FakeJournalDisk* journal_disk = nullptr;  // null: its journal does not outlive it
   int64_t clock_skew_ns = 0;                // of its wall clock
+  uint64_t scope_grace_ms = 30'000;
 };
 
 // The wall clock when the simulator's monotonic clock shows 0.
@@ -100,7 +101,8 @@ class WholeNode {
                .answers = clients,
                .clock = {kWallClockStartNs + now_ns + static_cast<uint64_t>(options.clock_skew_ns),
                          now_ns},
-               .journal = &journal}),
+               .journal = &journal,
+               .scope_grace_ms = options.scope_grace_ms}),
         tier(options.disk != nullptr ? std::make_unique<FakeTier>(*options.disk, self.node)
                                      : nullptr),
         storage(start_storage(options.storage)),
@@ -132,16 +134,16 @@ class WholeNode {
     core_.step(now_ns);
   }
 
-  // ---- a client of session 1 -------------------------------------------------------------------
-  // Ends with answer(tag).
-  uint32_t ask(const Operation& operation) {
+  // ---- a client, by default of session 1
+  // ---------------------------------------------------------------- Ends with answer(tag).
+  uint32_t ask(const Operation& operation, SessionId session = 1) {
     const uint32_t tag = next_tag_++;
-    service.handle({1, false, staging_}, tag, operation, now_ns_);
+    service.handle({session, false, staging_}, tag, operation, now_ns_);
     return tag;
   }
   // Null: not yet.
-  const FakeClients::Answer* answer(uint32_t tag) const {
-    const auto found = clients.answers.find({1, tag});
+  const FakeClients::Answer* answer(uint32_t tag, SessionId session = 1) const {
+    const auto found = clients.answers.find({session, tag});
     return found == clients.answers.end() ? nullptr : &found->second;
   }
   // False: no room, or it exists.
@@ -224,6 +226,7 @@ class WholeNode {
  public:
   ObjectStore& store = core_.store();
   Dispatcher& service = core_.service();
+  Lifetimes& lifetimes = core_.lifetimes();
   std::unique_ptr<FakeTier> tier;
   std::unique_ptr<Storage> storage;  // ends after `objects`, which watches it
   RemoteObjects objects;

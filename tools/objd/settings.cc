@@ -15,6 +15,7 @@
 
 #include "base/default_socket.hh"
 #include "base/parse.hh"
+#include "base/scope_name.hh"
 #include "base/size_text.hh"
 #include "node/spill_entries.hh"
 #include "tools/daemon/log_settings.hh"
@@ -462,6 +463,10 @@ std::vector<Setting> settings_of(ObjdCommand& command) {
       {"client_pins_max", "views at once that one client may ask for", "65536",
        [&](const std::string& value) {
          return apply_number(value, 1, session::kPinsMax, node.client_pins_max);
+       }},
+      {"scope_grace_period_s", "how long a scope outlives its last member, unless it says so", "30",
+       [&](const std::string& value) {
+         return apply_number(value, 0, kScopeGraceMsMax / 1000, node.scope_grace_period_s);
        }},
   };
   std::ranges::move(cluster_settings_of(node.cluster), std::back_inserter(all));

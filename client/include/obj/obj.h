@@ -70,7 +70,7 @@ enum obj_error {
 	OBJ_EREFUSED = -11,     /* objd refused the session: version, limits or permission */
 	OBJ_ETOOLARGE = -12,    /* can never fit in this node's arena */
 	OBJ_ECANCELLED = -13,   /* ended by obj_cancel() */
-	OBJ_ENOTOWNER = -14,    /* not the creator, or no pin by that owner */
+	OBJ_ENOTOWNER = -14,    /* not the creator, no pin by that owner, or the scope has ended */
 	OBJ_EUNAVAILABLE = -15, /* other nodes or storage are needed and cannot be reached, or failed */
 	OBJ_EDAMAGED = -16,     /* it was spilled to storage, and its record there is damaged or gone */
 };
@@ -378,6 +378,43 @@ int obj_pin(struct obj_client *client, const struct obj_id *id, const char *owne
 /* OBJ_ENOTFOUND if the object is not here, OBJ_ENOTOWNER if `owner` has no pin on it. */
 int obj_unpin(struct obj_client *client, const struct obj_id *id, const char *owner);
 
+/* ---- scopes -------------------------------------------------------------------------------- */
+
+/* A field of -1 leaves that setting of the scope as it is. */
+struct obj_scope_options {
+	uint32_t struct_bytes;  /* set by OBJ_SCOPE_OPTIONS_INIT */
+	int32_t lasting;        /* 1: it stays until obj_scope_end(); 0: until its members are gone */
+	int64_t grace_ms;       /* how long it outlives its last member; at most 365 days */
+	int64_t quota_bytes;    /* for its primary and unsealed objects on each node; 0: no limit */
+};
+#define OBJ_SCOPE_OPTIONS_INIT { sizeof(struct obj_scope_options), -1, -1, -1 }
+
+/*
+ * obj_scope_open() -- make this client a member of a scope, and start the scope if there is none.
+ *
+ * The scope's objects are freed on all nodes when its last member has been gone for the grace
+ * period. A put into the scope opens it too. Opening it twice makes one membership.
+ *
+ *   name  1..OBJ_SCOPE_BYTES_MAX bytes
+ *
+ * OBJ_EUNAVAILABLE if the directory does not answer, OBJ_ELIMIT, OBJ_EREADONLY, OBJ_EINVAL.
+ */
+int obj_scope_open(struct obj_client *client, const char *name,
+		   const struct obj_scope_options *options);
+
+/* Ends the membership, as obj_close() and the process's end do. Succeeds also for a non-member. */
+int obj_scope_close(struct obj_client *client, const char *name);
+
+/*
+ * obj_scope_end() -- free the objects of a scope now, on all nodes, whoever is a member.
+ *
+ *   name  of the scope, or its "id" in OBJ_STATUS_SCOPES. One that does not exist is no error.
+ *
+ * Members' puts into it return OBJ_ENOTOWNER until they open it again, which starts it afresh.
+ * Errors as obj_scope_open(); after OBJ_EUNAVAILABLE the scope may still end.
+ */
+int obj_scope_end(struct obj_client *client, const char *name);
+
 /* ---- looking around ------------------------------------------------------------------------ */
 
 enum obj_state {
@@ -425,6 +462,7 @@ int obj_list_stored(struct obj_client *client, uint64_t *cursor, struct obj_info
 #define OBJ_STATUS_AUDIT 1u     /* the same, with a recount of the ledger; slow */
 #define OBJ_STATUS_TRANSFERS 2u /* the pulls that run: source, rate, progress, what they wait for */
 #define OBJ_STATUS_NODES 3u     /* the nodes of the cluster, as the directory knows them */
+#define OBJ_STATUS_SCOPES 13u   /* the scopes of the cluster: members, objects and bytes */
 
 /*
  * obj_status() -- the daemon's state as JSON text: arena, ledger, sessions, configuration.

@@ -204,6 +204,9 @@ std::optional<Completion> FakeDaemon::own_answer(const Request& request) {
     case RequestOp::kPrefetch:
     case RequestOp::kSpill:
     case RequestOp::kRestore:
+    case RequestOp::kOpenScope:
+    case RequestOp::kCloseScope:
+    case RequestOp::kEndScope:
     case RequestOp::kPush: return completion_of(request, Outcome::kOk);
     case RequestOp::kCancel: break;
   }

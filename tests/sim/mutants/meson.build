@@ -52,6 +52,14 @@ mutants = {
 #   name: [source, text that stands there once, what replaces it, NAME of tests/sim/NAME_test.cc,
 #          the gtest filter of the cases of which one must fail]
 whole_mutants = {
+  'slow_member_counts_as_gone': ['directory/server/scope_coordinator.cc',
+    'if (!cluster_.is_lost(node.first)) return false;',
+    'if (cluster_.is_reachable(node.first)) return false;',
+    'whole_scopes', 'WholeScopesRandom.*'],
+  'scope_end_misses_storage': ['node/scope/lifetime_index.cc',
+    'update(entry, entry->second.role, true);',
+    'update(entry, entry->second.role, false);',
+    'whole_scopes', 'WholeScopesRandom.*'],
   'delete_keeps_the_record': ['node/spill/storage.cc',
     'if (spilled_.find(id) != nullptr) forget(id);',
     '',

@@ -311,6 +311,12 @@ int obj_prefetch(obj_client*, const obj_id* ids, size_t count, int32_t timeout_m
   return OBJ_OK;
 }
 
+int obj_scope_open(obj_client*, const char*, const obj_scope_options*) {
+  return planned("obj_scope_open");
+}
+
+int obj_scope_end(obj_client*, const char*) { return planned("obj_scope_end"); }
+
 int obj_push(obj_client*, const obj_id* id, uint32_t node) {
   if (const int status = planned("obj_push")) return status;
   store().pushed[key(*id)] = node;

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // tools/objctl/cli/cluster_arguments.cc -- the arguments of nodes, where, transfers, prefetch,
-// push, spill, restore, spill-status and doctor.
+// push, spill, restore, spill-status, scopes, scope and doctor.
+#include "base/scope_name.hh"
 #include "tools/argument_values.hh"
 #include "tools/objctl/cli/argument_types.hh"
 #include "tools/objctl/cli/subcommand.hh"
@@ -120,6 +121,59 @@ class SpillStatus : public Plain<SpillStatusOptions> {
   }
 };
 
+class Scopes : public Plain<ScopesOptions> {
+ public:
+  CLI::App* declare(CLI::App& root) override {
+    CLI::App* const app =
+        root.add_subcommand("scopes", "Show the cluster's scopes: members, objects and bytes");
+    add_examples(*app, "  objctl scopes --json | jq '.scopes[] | select(.members == 0)'\n");
+    return app;
+  }
+};
+
+class Scope : public Plain<ScopeOptions> {
+ public:
+  CLI::App* declare(CLI::App& root) override {
+    CLI::App* const app = root.add_subcommand(
+        "scope", "Create or change a scope, or end it and free its objects on all nodes");
+    app->add_option("ACTION", options_.action, "create, set (the same) or end")
+        ->required()
+        ->transform(obj::choice_argument({"create", "set", "end"}))
+        ->type_name("");
+    app->add_option("NAME", options_.name, "As `objctl scopes` shows it")
+        ->required()
+        ->type_name("");
+    auto* const lasting =
+        app->add_flag("--lasting", options_.is_lasting, "It stays until it is ended by hand");
+    app->add_flag("--no-lasting", options_.is_not_lasting, "It ends after its last member")
+        ->excludes(lasting);
+    app->add_option("--grace", options_.grace_s, "How long it outlives its last member")
+        ->type_name("SECONDS");
+    app->add_option("--quota", options_.quota_bytes, "What it may hold on each node; 0: no limit")
+        ->transform(obj::size_argument())
+        ->type_name("SIZE");
+    add_examples(*app,
+                 "  objctl scope create models --lasting --quota 64G\n"
+                 "  objctl scope end models\n");
+    return app;
+  }
+
+  Converted command() const override {
+    const bool is_end = options_.action == "end";
+    if (!obj::is_scope_name(options_.name) && !(is_end && obj::parse_scope_id(options_.name))) {
+      return std::unexpected("NAME must have 1 to 255 bytes; only `end` takes an id");
+    }
+    const double grace_ms = options_.grace_s.value_or(0) * 1000;
+    if (!(grace_ms >= 0 && grace_ms <= static_cast<double>(obj::kScopeGraceMsMax))) {
+      return std::unexpected("--grace must be from 0 seconds to 365 days");
+    }
+    const bool has_settings =
+        options_.is_lasting || options_.is_not_lasting || options_.grace_s || options_.quota_bytes;
+    if (is_end && has_settings) return std::unexpected("`scope end` takes no settings");
+    return options_;
+  }
+};
+
 class Doctor : public Plain<DoctorOptions> {
  public:
   CLI::App* declare(CLI::App& root) override {
@@ -162,6 +216,8 @@ std::vector<std::unique_ptr<Subcommand>> cluster_subcommands() {
   all.push_back(std::make_unique<Spill>());
   all.push_back(std::make_unique<Restore>());
   all.push_back(std::make_unique<SpillStatus>());
+  all.push_back(std::make_unique<Scopes>());
+  all.push_back(std::make_unique<Scope>());
   all.push_back(std::make_unique<Doctor>());
   return all;
 }

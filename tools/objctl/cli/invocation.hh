@@ -125,6 +125,17 @@ struct SpillStatusOptions {
   double interval_s = 1;  // over which rates are measured; 0: none are
 };
 
+struct ScopesOptions {};
+
+struct ScopeOptions {
+  std::string action;  // "create", "set" or "end"
+  std::string name;
+  bool is_lasting = false;
+  bool is_not_lasting = false;
+  std::optional<double> grace_s;
+  std::optional<uint64_t> quota_bytes;
+};
+
 // What doctor judges for, where no objd runs.
 struct DoctorOptions {
   std::optional<uint64_t> memory_bytes;  // of the arena
@@ -137,11 +148,12 @@ struct CompletionOptions {
   std::string shell;  // "bash"
 };
 
-using Command = std::variant<PutOptions, GetOptions, LsOptions, StatOptions, RmOptions, PinOptions,
-                             UnpinOptions, ContainsOptions, WaitOptions, StatusOptions, TopOptions,
-                             MetricsOptions, NodesOptions, WhereOptions, TransfersOptions,
-                             PrefetchOptions, PushOptions, SpillOptions, RestoreOptions,
-                             SpillStatusOptions, DoctorOptions, CompletionOptions>;
+using Command =
+    std::variant<PutOptions, GetOptions, LsOptions, StatOptions, RmOptions, PinOptions,
+                 UnpinOptions, ContainsOptions, WaitOptions, StatusOptions, TopOptions,
+                 MetricsOptions, NodesOptions, WhereOptions, TransfersOptions, PrefetchOptions,
+                 PushOptions, SpillOptions, RestoreOptions, SpillStatusOptions, ScopesOptions,
+                 ScopeOptions, DoctorOptions, CompletionOptions>;
 
 struct Invocation {
   GlobalOptions global;

@@ -30,6 +30,8 @@ Outcome<int> run(const PushOptions& options, const GlobalOptions& global);
 Outcome<int> run(const SpillOptions& options, const GlobalOptions& global);
 Outcome<int> run(const RestoreOptions& options, const GlobalOptions& global);
 Outcome<int> run(const SpillStatusOptions& options, const GlobalOptions& global);
+Outcome<int> run(const ScopesOptions& options, const GlobalOptions& global);
+Outcome<int> run(const ScopeOptions& options, const GlobalOptions& global);
 Outcome<int> run(const DoctorOptions& options, const GlobalOptions& global);
 Outcome<int> run(const CompletionOptions& options, const GlobalOptions& global);
 

@@ -101,6 +101,18 @@ constexpr std::array<FieldMetric, 20> kCounterMetrics = {{
     {"restore_failures", "objd_restore_failures_total", "Those of them that failed."},
 }};
 
+constexpr std::array<FieldMetric, 9> kScopeMetrics = {{
+    {"live", "objd_scopes_live", "Scopes of the cluster that have not ended."},
+    {"records", "objd_scopes_records", "Records of live and recently ended scopes."},
+    {"members", "objd_scopes_members", "Memberships of this node's clients."},
+    {"objects", "objd_scopes_objects", "Primary copies on this node that belong to a scope."},
+    {"bytes", "objd_scopes_bytes", "Their data and metadata."},
+    {"freed_objects", "objd_scopes_freed_objects_total", "Copies freed because their scope ended."},
+    {"freed_bytes", "objd_scopes_freed_bytes_total", "Their data and metadata."},
+    {"expired_objects", "objd_scopes_expired_objects_total", "Copies freed by their TTL."},
+    {"expired_bytes", "objd_scopes_expired_bytes_total", "Their data and metadata."},
+}};
+
 // A histogram with the label phase.
 constexpr FieldMetric kGetLatencyMetric = {
     "get_latency", "objd_get_latency_seconds",

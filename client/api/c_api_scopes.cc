@@ -1,0 +1,113 @@
+// SPDX-License-Identifier: Apache-2.0
+// client/api/c_api_scopes.cc -- the functions of obj.h that open, close and end scopes.
+
+#include <cstring>
+#include <span>
+#include <string_view>
+
+#include "base/scope_name.hh"
+#include "client/api/answers.hh"
+#include "client/api/blocking_run.hh"
+#include "client/api/c_boundary.hh"
+#include "client/options_struct.hh"
+
+namespace obj::client {
+namespace {
+
+// The size with which struct obj_scope_options was first published.
+constexpr size_t kScopeOptionsBytesFirst = 24;
+
+OrStatus<std::string_view> checked_scope_name(const char* call, const char* name) {
+  const std::string_view text(name, ::strnlen(name, kScopeNameBytesMax + 1));
+  if (is_scope_name(text)) return text;
+  return std::unexpected(fail(OBJ_EINVAL,
+                              "%s: a scope's name has 1 to %d bytes, and is not \"id:\" with 16 "
+                              "hex digits",
+                              call, OBJ_SCOPE_BYTES_MAX));
+}
+
+OrStatus<session::Request::Scope> scope_settings(const obj_scope_options* given) {
+  obj_scope_options options = OBJ_SCOPE_OPTIONS_INIT;
+  if (given != nullptr) {
+    OBJ_TRY(options, known_part(*given, options, kScopeOptionsBytesFirst, "obj_scope_open",
+                                "OBJ_SCOPE_OPTIONS_INIT"));
+  }
+  if (options.lasting < -1 || options.lasting > 1 || options.quota_bytes < -1 ||
+      options.grace_ms < -1 || options.grace_ms > static_cast<int64_t>(kScopeGraceMsMax)) {
+    return std::unexpected(fail(OBJ_EINVAL,
+                                "obj_scope_open: lasting must be 0 or 1, the grace period 0 to 365 "
+                                "days, and the quota not negative; -1 leaves a setting as it is"));
+  }
+  return session::Request::Scope{.id = kNoScope,
+                                 .grace_ms = options.grace_ms,
+                                 .quota_bytes = options.quota_bytes,
+                                 .lasting = options.lasting,
+                                 .name_bytes = 0};
+}
+
+Status run_scope_order(Client& client, const Order& order) {
+  if (client.is_read_only()) {
+    return fail(OBJ_EREADONLY, "this client is read-only: open one without OBJ_READ_ONLY");
+  }
+  const auto finished = run_to_end(client, order);
+  if (!finished) {
+    if (finished.error() != OBJ_ETIMEOUT) return finished.error();
+    return fail(OBJ_ETIMEOUT,
+                "objd does not answer (stopped or overloaded?); the change of the scope may still "
+                "happen");
+  }
+  const Operation& operation = **finished;
+  const Status status = status_of(operation);
+  if (status == OBJ_OK || operation.detail == nullptr) return report(operation);
+  return fail(status, "%s", operation.detail.get());
+}
+
+Status open_scope(Client& client, const char* name, const obj_scope_options* options) {
+  const auto text = checked_scope_name("obj_scope_open", name);
+  if (!text) return text.error();
+  const auto settings = scope_settings(options);
+  if (!settings) return settings.error();
+  Order order{Order::Kind::kOpenScope};
+  order.scope = *settings;
+  order.options = std::as_bytes(std::span(*text)).data();
+  order.scope_bytes = static_cast<uint16_t>(text->size());
+  order.scope.name_bytes = order.scope_bytes;
+  return run_scope_order(client, order);
+}
+
+Status close_or_end_scope(Client& client, Order::Kind kind, const char* call, const char* name) {
+  Order order{kind};
+  if (const auto id = parse_scope_id(name)) {
+    order.scope.id = *id;
+  } else {
+    const auto text = checked_scope_name(call, name);
+    if (!text) return text.error();
+    order.scope.id = scope_id_of(*text);
+  }
+  return run_scope_order(client, order);
+}
+
+}  // namespace
+}  // namespace obj::client
+
+int obj_scope_open(obj_client* client, const char* name, const obj_scope_options* options) {
+  using namespace obj::client;
+  if (any_null(client, name)) return null_argument("obj_scope_open");
+  return with(client, [&](Client& session) { return open_scope(session, name, options); });
+}
+
+int obj_scope_close(obj_client* client, const char* name) {
+  using namespace obj::client;
+  if (any_null(client, name)) return null_argument("obj_scope_close");
+  return with(client, [&](Client& session) {
+    return close_or_end_scope(session, Order::Kind::kCloseScope, "obj_scope_close", name);
+  });
+}
+
+int obj_scope_end(obj_client* client, const char* name) {
+  using namespace obj::client;
+  if (any_null(client, name)) return null_argument("obj_scope_end");
+  return with(client, [&](Client& session) {
+    return close_or_end_scope(session, Order::Kind::kEndScope, "obj_scope_end", name);
+  });
+}

@@ -1,0 +1,94 @@
+// SPDX-License-Identifier: Apache-2.0
+// node/scope/lifetime_index.hh -- this node's copies that have a scope or a TTL, in memory or in
+// storage, and which of them must be freed. Pure.
+#pragma once
+
+#include <cstdint>
+#include <map>
+#include <optional>
+#include <set>
+#include <utility>
+#include <vector>
+
+#include "base/age_clock.hh"
+#include "base/clock.hh"
+#include "node/base/cold_storage.hh"
+#include "node/scope/scope_table.hh"
+#include "node/scope/scope_uses.hh"
+#include "store/store_listener.hh"
+
+namespace obj {
+
+// It listens to the store and to storage, and keeps the counts of copies in ScopeUses.
+//
+// Lifetime: the constructor's arguments must outlive it.
+// Threads:  the reactor thread.
+// Limits:   about 110 bytes for each copy, and 80 more with a TTL. Trees grow without a stall.
+class LifetimeIndex : public StoreListener, public RecordListener {
+ public:
+  struct Due {
+    ObjectId id;
+    Version version;
+    uint64_t bytes;
+    bool has_expired;  // otherwise its scope has ended
+  };
+
+  LifetimeIndex(const VersionClock& clock, ScopeUses& uses, const ScopeTable& table);
+
+  // Call it whenever the version clock has advanced.
+  void advance(uint64_t now_ns);
+  // The scope's copies of this version and older ones become due. A copy that arrives later is due
+  // if the scope's record says so.
+  void free_up_to(ScopeId scope, Version version);
+  // Forgets the next copy that is due, and the caller deletes it. Nothing: none is due.
+  std::optional<Due> take_due();
+
+  // Copies of ended scopes may be left.
+  bool is_freeing() const { return !cutoffs_.empty(); }
+  uint64_t next_deadline_ns() const;
+  size_t size() const { return copies_.size(); }
+
+  void on_sealed(const Placement& placement) override;
+  void on_role_changed(const Placement& placement) override { on_sealed(placement); }
+  void on_gone(const Placement& placement, Departure why) override;
+
+  void on_recorded(const SpilledObject& object) override;
+  void on_forgotten(const SpilledObject& object) override;
+
+ private:
+  struct Key {
+    ScopeId scope;
+    Version version;
+    ObjectId id;
+
+    friend auto operator<=>(const Key&, const Key&) = default;
+  };
+  struct Copy {
+    bool is_primary() const { return is_in_storage || role == CopyRole::kPrimary; }
+
+    uint64_t bytes = 0;
+    uint64_t expires_ns = kForeverNs;
+    std::optional<CopyRole> role{};  // nothing: it is not in memory
+    bool is_in_storage = false;
+  };
+  using Copies = std::map<Key, Copy>;
+
+  template <class Object>
+  Copies::iterator find_or_add(const Object& object);
+  template <class Object>
+  Copies::iterator find(const Object& object);
+  void update(Copies::iterator entry, std::optional<CopyRole> role, bool is_in_storage);
+  Due take(Copies::iterator entry, bool has_expired);
+
+  const VersionClock& clock_;
+  ScopeUses& uses_;
+  const ScopeTable& table_;
+
+  AgeClock ages_;
+  uint64_t now_ns_ = 0;
+  Copies copies_;
+  std::set<std::pair<uint64_t, Key>> by_expiry_;
+  std::map<ScopeId, Version> cutoffs_;  // of the scopes that are being freed
+};
+
+}  // namespace obj

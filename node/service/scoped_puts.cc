@@ -1,0 +1,243 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "node/service/scoped_puts.hh"
+
+#include <algorithm>
+#include <vector>
+
+#include "base/size_text.hh"
+
+namespace obj {
+namespace {
+
+// Saturates, because a client may ask for any size.
+uint64_t quota_bytes_of(uint64_t data_bytes, uint32_t metadata_bytes) {
+  return std::min(data_bytes, UINT64_MAX - metadata_bytes) + metadata_bytes;
+}
+
+int32_t timeout_ms_until(uint64_t deadline_ns, uint64_t now_ns) {
+  if (deadline_ns == kForeverNs) return -1;
+  return static_cast<int32_t>((deadline_ns - std::min(deadline_ns, now_ns) + 999'999) / 1'000'000);
+}
+
+}  // namespace
+
+using session::Outcome;
+
+ScopedPuts::ScopedPuts(ServiceContext& context, CreateService& creates, Lifetimes& lifetimes,
+                       uint64_t default_grace_ms)
+    : context_(context),
+      creates_(creates),
+      lifetimes_(lifetimes),
+      members_(context, lifetimes, default_grace_ms,
+               [this](SessionId session, ScopeId scope) { on_ended(session, scope); }) {}
+
+// ---- requests -----------------------------------------------------------------------------------
+
+void ScopedPuts::create(RequestId request, const op::Create& create) {
+  const ScopeId scope = create.attributes->scope;
+  const Waiting waiting{request, create, deadline_after_ms(context_.now_ns, create.timeout_ms)};
+  switch (members_.join_at_once(request.session, scope)) {
+    case ScopeMembers::Membership::kMember: return enqueue(waiting);
+    case ScopeMembers::Membership::kEnded: return refuse_ended(request, scope);
+    case ScopeMembers::Membership::kNone:
+      return members_.join(request, create.scope_name, [this, waiting] { enqueue(waiting); });
+  }
+}
+
+// An inline put cannot wait. On kNoRoom the client sends a create instead.
+void ScopedPuts::put(RequestId request, const op::PutInline& put,
+                     std::span<const std::byte> staging) {
+  const ScopeId scope = put.attributes->scope;
+  const bool may_pass =
+      members_.join_at_once(request.session, scope) == ScopeMembers::Membership::kMember &&
+      !queues_.contains(scope) && fits(scope, quota_bytes_of(put.data_bytes, put.metadata_bytes));
+  if (!may_pass) return context_.answer(request, Outcome::kNoRoom);
+  creates_.put(request, put, staging);
+}
+
+bool ScopedPuts::cancel(RequestId request) {
+  for (auto& [scope, queue] : queues_) {
+    const size_t removed = queue.waiting.remove_if([&](const Waiting& waiting) {
+      return waiting.request.session == request.session && waiting.request.tag == request.tag;
+    });
+    if (removed > 0) return true;
+  }
+  return members_.cancel(request);
+}
+
+void ScopedPuts::end_session(SessionId session) {
+  for (auto& [scope, queue] : queues_) {
+    queue.waiting.remove_if(
+        [&](const Waiting& waiting) { return waiting.request.session == session; });
+  }
+  for (Reservations* const all : {&admitting_, &unsealed_}) {
+    auto entry = all->lower_bound({session, 0});
+    while (entry != all->end() && entry->first.first == session) entry = release(*all, entry);
+  }
+  members_.end_session(session);
+}
+
+void ScopedPuts::refuse_ended(RequestId request, ScopeId scope) const {
+  context_.answer(request, Outcome::kNotOwner,
+                  members_.describe(scope) +
+                      " has ended while this client was a member, and its objects are freed; open "
+                      "it again to start afresh");
+}
+
+// ---- the quota ----------------------------------------------------------------------------------
+
+uint64_t ScopedPuts::quota_of(ScopeId scope) const {
+  const ScopeTable::Record* const record = lifetimes_.table().find(scope);
+  return record != nullptr ? record->quota() : 0;
+}
+
+uint64_t ScopedPuts::used_bytes(ScopeId scope) const {
+  const auto reserved = reserved_bytes_.find(scope);
+  return lifetimes_.uses().of(scope).bytes +
+         (reserved != reserved_bytes_.end() ? reserved->second : 0);
+}
+
+bool ScopedPuts::fits(ScopeId scope, uint64_t bytes) const {
+  const uint64_t quota = quota_of(scope);
+  return quota == 0 || (bytes <= quota && used_bytes(scope) <= quota - bytes);
+}
+
+void ScopedPuts::enqueue(const Waiting& waiting) {
+  const ScopeId scope = waiting.create.attributes->scope;
+  if (pass_or_refuse(waiting, !queues_.contains(scope))) return;
+  Queue& queue = queues_[scope];
+  queue.waiting.push_back(waiting);
+  queue.deadline_ns = std::min(queue.deadline_ns, waiting.deadline_ns);
+}
+
+// False: the create must wait.
+bool ScopedPuts::pass_or_refuse(const Waiting& waiting, bool is_first) {
+  op::Create create = waiting.create;
+  const ScopeId scope = create.attributes->scope;
+  const uint64_t bytes = quota_bytes_of(create.data_bytes, create.metadata_bytes);
+  const uint64_t quota = quota_of(scope);
+  const auto quota_text = [&] {
+    return members_.describe(scope) + " has a quota of " + size_text(quota) + " on each node";
+  };
+  if (quota != 0 && bytes > quota) {
+    context_.answer(waiting.request, Outcome::kTooLarge, quota_text());
+    return true;
+  }
+  if (is_first && fits(scope, bytes)) {
+    admitting_[{waiting.request.session, waiting.request.tag}] = {scope, bytes, create.id};
+    reserved_bytes_[scope] += bytes;
+    lifetimes_.uses().change(scope, [](auto& use) { use.holds++; });
+    context_.observer = this;
+    create.timeout_ms = timeout_ms_until(waiting.deadline_ns, context_.now_ns);
+    creates_.create(waiting.request, create);
+    return true;
+  }
+  if (context_.store.look_up(create.id) || context_.is_cold(create.id)) {
+    context_.answer(waiting.request, Outcome::kExists);
+    return true;
+  }
+  if (context_.now_ns < waiting.deadline_ns) return false;
+  context_.counters.out_of_memory++;
+  context_.answer(waiting.request, Outcome::kOutOfMemory,
+                  quota_text() + ", and uses " + size_text(used_bytes(scope)) + " here" +
+                      (is_first ? "" : "; earlier puts wait for it"));
+  return true;
+}
+
+void ScopedPuts::advance() {
+  members_.advance();
+  for (auto entry = queues_.begin(); entry != queues_.end();) {
+    advance(entry->second);
+    entry = entry->second.waiting.empty() ? queues_.erase(entry) : std::next(entry);
+  }
+}
+
+void ScopedPuts::advance(Queue& queue) {
+  std::list<Waiting>& all = queue.waiting;
+  const bool is_any_late = context_.now_ns >= queue.deadline_ns;
+  if (is_any_late) queue.deadline_ns = kForeverNs;
+  for (auto waiting = all.begin(); waiting != all.end();) {
+    if (pass_or_refuse(*waiting, waiting == all.begin())) {
+      waiting = all.erase(waiting);
+      continue;
+    }
+    if (!is_any_late) return;
+    queue.deadline_ns = std::min(queue.deadline_ns, (waiting++)->deadline_ns);
+  }
+}
+
+uint64_t ScopedPuts::next_deadline_ns() const {
+  uint64_t next_ns = members_.next_deadline_ns();
+  for (const auto& [scope, queue] : queues_) {
+    // Room may have come back after advance(), through an eviction.
+    const op::Create* const first = queue.waiting.empty() ? nullptr : &queue.waiting.front().create;
+    if (first == nullptr || fits(scope, quota_bytes_of(first->data_bytes, first->metadata_bytes))) {
+      return 0;
+    }
+    next_ns = std::min(next_ns, queue.deadline_ns);
+  }
+  return next_ns;
+}
+
+// ---- creates in progress ------------------------------------------------------------------------
+
+void ScopedPuts::on_answer(RequestId request, const Placement* placement) {
+  const auto entry = admitting_.find({request.session, request.tag});
+  if (entry == admitting_.end()) return;
+  if (placement == nullptr) {
+    release(admitting_, entry);
+  } else {
+    entry->second.generation = placement->ref.generation;
+    unsealed_[{request.session, placement->ref.slot}] = entry->second;
+    admitting_.erase(entry);
+  }
+  if (admitting_.empty()) context_.observer = nullptr;
+}
+
+void ScopedPuts::release_unsealed(SessionId session, ObjectRef ref) {
+  const auto entry = unsealed_.find({session, ref.slot});
+  if (entry != unsealed_.end() && entry->second.generation == ref.generation) {
+    release(unsealed_, entry);
+  }
+}
+
+ScopedPuts::Reservations::iterator ScopedPuts::release(Reservations& all,
+                                                       Reservations::iterator entry) {
+  const Reservation& reservation = entry->second;
+  if ((reserved_bytes_[reservation.scope] -= reservation.bytes) == 0) {
+    reserved_bytes_.erase(reservation.scope);
+  }
+  lifetimes_.uses().change(reservation.scope, [](auto& use) { use.holds--; });
+  return all.erase(entry);
+}
+
+// The member's creates fail, and its unsealed objects are deleted.
+void ScopedPuts::on_ended(SessionId session, ScopeId scope) {
+  std::vector<RequestId> refused;
+  if (const auto queue = queues_.find(scope); queue != queues_.end()) {
+    queue->second.waiting.remove_if([&](const Waiting& waiting) {
+      if (waiting.request.session == session) refused.push_back(waiting.request);
+      return waiting.request.session == session;
+    });
+  }
+  for (const auto& [key, reservation] : admitting_) {
+    const RequestId request{key.first, key.second};
+    if (request.session == session && reservation.scope == scope && creates_.cancel(request)) {
+      refused.push_back(request);
+    }
+  }
+  for (const RequestId request : refused) refuse_ended(request, scope);
+  auto entry = unsealed_.lower_bound({session, 0});
+  while (entry != unsealed_.end() && entry->first.first == session) {
+    if (entry->second.scope != scope) {
+      ++entry;
+      continue;
+    }
+    if (context_.store.look({entry->first.second, entry->second.generation})) {
+      context_.store.withdraw(entry->second.id);
+    }
+    entry = release(unsealed_, entry);
+  }
+}
+
+}  // namespace obj

@@ -1,0 +1,87 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "node/status/scope_report.hh"
+
+#include <algorithm>
+#include <map>
+#include <nlohmann/json.hpp>
+#include <vector>
+
+#include "base/scope_name.hh"
+
+namespace obj {
+namespace {
+
+using ScopeJson = nlohmann::ordered_json;
+
+const char* scope_state(const ScopeTable::Record* record, const ScopeUses::Use& use) {
+  if (record == nullptr) return "unknown";
+  if (record->is_lasting()) return "lasting";
+  if (use.is_held()) return "open";
+  return record->is_live() ? "idle" : "ended";
+}
+
+ScopeJson scope_json(const ScopeTable& table, const ScopeUses::Use& use) {
+  const ScopeTable::Record* const record = table.find(use.id);
+  ScopeJson json{{"name", table.name_of(use.id)},
+                 {"id", scope_id_text(use.id)},
+                 {"state", scope_state(record, use)},
+                 {"members", use.members},
+                 {"objects", use.objects},
+                 {"bytes", use.bytes},
+                 {"copies", use.copies},
+                 {"lasting", record != nullptr && record->is_lasting()},
+                 {"grace_s", nullptr},
+                 {"quota_bytes", nullptr}};
+  if (record == nullptr) return json;
+  json["grace_s"] = static_cast<double>(record->grace_period_ms()) / 1e3;
+  if (record->quota() != 0) json["quota_bytes"] = record->quota();
+  return json;
+}
+
+ScopeJson scopes_json(const ScopeTable& table, const std::vector<ScopeUses::Use>& totals) {
+  std::map<std::string, ScopeUses::Use> by_name;
+  for (const auto& [id, record] : table.records()) {
+    if (record.is_live()) by_name[table.name_of(id)] = {.id = id};
+  }
+  for (const ScopeUses::Use& use : totals) by_name[table.name_of(use.id)] = use;
+  ScopeJson list = ScopeJson::array();
+  for (const auto& [name, use] : by_name) list.push_back(scope_json(table, use));
+  return {{"scopes", list}};
+}
+
+}  // namespace
+
+void report_scopes(Lifetimes& lifetimes, uint64_t now_ns,
+                   const std::function<void(const std::string& text)>& done) {
+  lifetimes.list(now_ns, [&lifetimes, done](const std::vector<ScopeUses::Use>* totals) {
+    const ScopeJson report = totals != nullptr
+                                 ? scopes_json(lifetimes.table(), *totals)
+                                 : ScopeJson{{"error", "the directory did not answer"}};
+    // Names may hold any bytes.
+    done(report.dump(-1, ' ', false, ScopeJson::error_handler_t::replace));
+  });
+}
+
+std::string scope_summary(const Lifetimes& lifetimes) {
+  const auto& records = lifetimes.table().records();
+  const auto is_live = [](const auto& entry) { return entry.second.is_live(); };
+  ScopeUses::Use here;
+  for (const auto& [id, use] : lifetimes.uses().all()) {
+    here.members += use.members;
+    here.objects += use.objects;
+    here.bytes += use.bytes;
+  }
+  const LifetimeCounters& counters = lifetimes.counters();
+  return ScopeJson{{"live", std::ranges::count_if(records, is_live)},
+                   {"records", records.size()},
+                   {"members", here.members},
+                   {"objects", here.objects},
+                   {"bytes", here.bytes},
+                   {"freed_objects", counters.freed.objects},
+                   {"freed_bytes", counters.freed.bytes},
+                   {"expired_objects", counters.expired.objects},
+                   {"expired_bytes", counters.expired.bytes}}
+      .dump();
+}
+
+}  // namespace obj

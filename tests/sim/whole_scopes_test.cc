@@ -1,0 +1,656 @@
+// SPDX-License-Identifier: Apache-2.0
+// tests/sim/whole_scopes_test.cc -- scopes, quotas and TTLs on whole nodes: nothing is freed while
+// its scope lives, and no byte is left after the last scope has ended.
+//
+// The first tests show one rule each. The random run has kills, pauses, partitions, clock skew, and
+// restarts of nodes and directories.
+#include <gtest/gtest.h>
+
+#include <algorithm>
+#include <map>
+#include <optional>
+#include <random>
+#include <set>
+#include <string>
+#include <vector>
+
+#include "base/scope_name.hh"
+#include "tests/seed.hh"
+#include "tests/sim/whole_cluster.hh"
+
+namespace obj::sim::whole_scopes_test {
+namespace {
+
+using session::Outcome;
+
+constexpr uint64_t kGraceMs = 2'000;
+constexpr uint64_t kLossMs = 10'000;  // the directory's default
+// A directory settles, calls a node lost, and the grace period passes.
+constexpr uint64_t kEverythingMs = 2 * kLossMs + kGraceMs + 6'000;
+constexpr int64_t kHourNs = 3'600'000'000'000;
+constexpr size_t kBytes = 1'000;
+
+struct Client {
+  uint32_t node;
+  SessionId session = 1;
+};
+
+struct Put {
+  std::string scope{};
+  size_t bytes = kBytes;
+  uint64_t ttl_ms = 0;
+  int32_t timeout_ms = 0;
+};
+
+// A cluster whose nodes keep their disks and journals across restarts.
+class World {
+ public:
+  explicit World(uint32_t nodes = 3, size_t directories = 1, uint64_t seed = 1)
+      : cluster(seed, directories) {
+    cluster.step_ns = 10'000'000;
+    for (uint32_t number = 1; number <= nodes; number++) start(number);
+    EXPECT_TRUE(cluster.settle());
+  }
+
+  WholeNode& start(uint32_t number, int64_t skew_ns = 0) {
+    WholeNodeOptions options;
+    options.disk = shared_disk != nullptr ? shared_disk : &disks[number];
+    options.journal_disk = &journals[number];
+    options.clock_skew_ns = skew_ns;
+    options.scope_grace_ms = kGraceMs;
+    return cluster.start_node(number, options);
+  }
+  WholeNode& node(uint32_t number) { return cluster.node(number); }
+  void partition(uint32_t number, size_t directory, bool is_cut = true) {
+    cluster.network.set_partition(address_of(number) + "/directory",
+                                  "directory:" + std::to_string(directory + 1), is_cut);
+  }
+
+  uint32_t ask(Client client, const Operation& operation) {
+    return node(client.node).ask(operation, client.session);
+  }
+  const FakeClients::Answer* answer(Client client, uint32_t tag) {
+    return node(client.node).answer(tag, client.session);
+  }
+  FakeClients::Answer await(Client client, uint32_t tag) {
+    const bool is_answered = cluster.run_until([&] { return answer(client, tag) != nullptr; });
+    EXPECT_TRUE(is_answered);
+    if (is_answered) return *answer(client, tag);
+    FakeClients::Answer silence{};
+    silence.completion.outcome = Outcome::kTimeout;
+    return silence;
+  }
+  Outcome call(Client client, const Operation& operation) {
+    return await(client, ask(client, operation)).completion.outcome;
+  }
+
+  static op::Create creation(uint32_t id, const Put& put) {
+    const Attributes attributes{.scope = put.scope.empty() ? kNoScope : scope_id_of(put.scope),
+                                .ttl_ms = put.ttl_ms};
+    return {whole_id(id), put.bytes, 0, put.timeout_ms, AttributesRef(attributes), put.scope};
+  }
+  Outcome seal(Client client, const FakeClients::Answer& created) {
+    if (created.completion.outcome != Outcome::kOk) return created.completion.outcome;
+    return call(client, op::Seal{{created.completion.slot, created.completion.generation}});
+  }
+  Outcome put(Client client, uint32_t id, const Put& put) {
+    return seal(client, await(client, ask(client, creation(id, put))));
+  }
+  Outcome end(Client client, const std::string& name) {
+    return call(client, op::EndScope{scope_id_of(name)});
+  }
+  void spill(uint32_t number, uint32_t id) {
+    EXPECT_EQ(call({number}, op::Spill{whole_id(id)}), Outcome::kOk);
+  }
+  void fetch(uint32_t number, uint32_t id) {
+    EXPECT_EQ(call({number}, op::Get{whole_id(id), 5'000, 0}), Outcome::kOk);
+    node(number).release(0);
+  }
+  void leave(Client client) { node(client.node).service.end_session(client.session); }
+
+  bool holds(uint32_t number, uint32_t id) { return node(number).holds(whole_id(id)); }
+  bool is_empty(uint32_t number) {
+    const Ledger& ledger = node(number).store.ledger();
+    return ledger.free_bytes == ledger.capacity_bytes && disks[number].records.empty();
+  }
+  std::vector<ScopeUses::Use> list(uint32_t number) {
+    std::optional<std::vector<ScopeUses::Use>> listed;
+    node(number).lifetimes.list(cluster.now_ns(), [&](const auto* totals) {
+      listed = totals != nullptr ? *totals : std::vector<ScopeUses::Use>{};
+    });
+    EXPECT_TRUE(cluster.run_until([&] { return listed.has_value(); }));
+    return listed.value_or(std::vector<ScopeUses::Use>{});
+  }
+
+  FakeTierDisk* shared_disk = nullptr;
+  std::map<uint32_t, FakeTierDisk> disks;
+  std::map<uint32_t, FakeJournalDisk> journals;
+  WholeCluster cluster;
+};
+
+// ---- members and the grace period ---------------------------------------------------------------
+
+TEST(WholeScopes, a_member_on_any_node_keeps_the_objects_and_the_last_one_frees_them) {
+  World world;
+  ASSERT_EQ(world.put({1}, 1, {"job"}), Outcome::kOk);
+  ASSERT_EQ(world.put({1}, 2, {}), Outcome::kOk);
+  ASSERT_EQ(world.call({2}, op::OpenScope{"job"}), Outcome::kOk);
+  world.spill(1, 1);
+  world.fetch(3, 1);
+  world.leave({1});
+  world.cluster.run_ms(kEverythingMs);
+  const auto listed = world.list(3);
+  ASSERT_EQ(listed.size(), 1U);
+  EXPECT_EQ(std::tuple(listed[0].members, listed[0].copies, listed[0].objects, listed[0].bytes),
+            std::tuple(1U, 2U, 1U, kBytes));
+
+  ASSERT_EQ(world.call({2}, op::CloseScope{scope_id_of("job")}), Outcome::kOk);
+  world.cluster.run_ms(kGraceMs - 100);
+  EXPECT_TRUE(world.holds(1, 1) && world.holds(3, 1));
+  world.cluster.run_ms(600);
+  EXPECT_FALSE(world.holds(1, 1));
+  EXPECT_TRUE(world.disks[1].records.empty() && world.is_empty(3) && world.holds(1, 2));
+  EXPECT_EQ(world.node(1).lifetimes.counters().freed.bytes, kBytes);
+}
+
+TEST(WholeScopes, a_slow_node_keeps_its_members_and_a_lost_one_does_not) {
+  World world;
+  ASSERT_EQ(world.call({2}, op::OpenScope{.name = "job", .grace_ms = 0}), Outcome::kOk);
+  ASSERT_EQ(world.put({1}, 1, {"job"}), Outcome::kOk);
+  world.leave({1});
+  world.cluster.run_ms(kLossMs + 1'000);
+  world.node(2).freeze(true);
+  world.cluster.run_ms(kLossMs - 2'000);
+  world.node(2).freeze(false);
+  world.cluster.run_ms(kLossMs);
+  EXPECT_TRUE(world.holds(1, 1));
+
+  world.node(2).freeze(true);
+  world.cluster.run_ms(kLossMs + 1'500);
+  EXPECT_TRUE(world.is_empty(1));
+  world.node(2).freeze(false);
+  world.cluster.run_ms(3'000);
+  EXPECT_EQ(world.put({2}, 2, {"job"}), Outcome::kNotOwner);
+}
+
+TEST(WholeScopes, a_restarted_directory_waits_for_the_members) {
+  World world;
+  ASSERT_EQ(world.call({2}, op::OpenScope{.name = "job", .grace_ms = 0}), Outcome::kOk);
+  ASSERT_EQ(world.put({1}, 1, {"job"}), Outcome::kOk);
+  world.leave({1});
+  world.cluster.kill_directory();
+  world.cluster.run_ms(kEverythingMs);
+  world.partition(2, 0);
+  world.cluster.start_directory();
+  world.cluster.run_ms(kLossMs - 3'000);
+  world.partition(2, 0, false);
+  world.cluster.run_ms(kEverythingMs);
+  EXPECT_TRUE(world.holds(1, 1));
+}
+
+TEST(WholeScopes, a_directory_that_cannot_see_the_member_frees_nothing) {
+  World world(3, 2);
+  ASSERT_EQ(world.call({2}, op::OpenScope{.name = "job", .grace_ms = 0}), Outcome::kOk);
+  ASSERT_EQ(world.put({1}, 1, {"job"}), Outcome::kOk);
+  world.leave({1});
+  world.partition(2, 0);  // the member sees only the second directory,
+  world.partition(1, 1);  // the object's node only the first, and node 3 both
+  world.cluster.run_ms(2 * kEverythingMs);
+  EXPECT_TRUE(world.holds(1, 1));
+  world.leave({2});
+  world.cluster.run_ms(3'000);
+  EXPECT_TRUE(world.is_empty(1));
+}
+
+TEST(WholeScopes, a_restarted_node_gets_a_whole_grace_period) {
+  World world;
+  ASSERT_EQ(world.call({1}, op::OpenScope{.name = "job", .grace_ms = 20'000}), Outcome::kOk);
+  ASSERT_EQ(world.put({1}, 1, {"job"}), Outcome::kOk);
+  world.spill(1, 1);
+  world.cluster.run_ms(kLossMs + 1'000);
+  world.leave({1});
+  world.cluster.run_ms(18'000);
+  world.start(1);
+  world.cluster.run_ms(19'000);
+  EXPECT_TRUE(world.holds(1, 1));
+  world.cluster.run_ms(6'000);
+  EXPECT_TRUE(world.is_empty(1));
+}
+
+TEST(WholeScopes, an_open_that_races_with_the_end_of_the_grace_period_loses_nothing) {
+  std::set<bool> old_object_stayed;
+  for (uint64_t wait_ms = 150; wait_ms < 450; wait_ms += 20) {
+    World world(2, 2, wait_ms);
+    ASSERT_EQ(world.call({1}, op::OpenScope{.name = "job", .grace_ms = 200}), Outcome::kOk);
+    ASSERT_EQ(world.put({1}, 1, {"job"}), Outcome::kOk);
+    world.cluster.step_ns = 100'000'000;
+    world.cluster.run_ms(kLossMs + 1'000);
+    world.cluster.step_ns = 10'000'000;
+    world.leave({1});
+    world.cluster.run_ms(wait_ms);
+    ASSERT_EQ(world.put({1, 2}, 2, {"job"}), Outcome::kOk);
+    const bool has_old_object = world.holds(1, 1);
+    world.cluster.run_ms(3'000);
+    EXPECT_TRUE(world.holds(1, 2)) << wait_ms;
+    EXPECT_EQ(world.holds(1, 1), has_old_object) << wait_ms;
+    old_object_stayed.insert(has_old_object);
+  }
+  EXPECT_EQ(old_object_stayed.size(), 2U) << "the waits must lie on both sides of the end";
+}
+
+TEST(WholeScopes, an_open_fails_without_a_directory_and_members_go_on) {
+  World world(1);
+  ASSERT_EQ(world.put({1}, 1, {"job"}), Outcome::kOk);
+  world.cluster.kill_directory();
+  EXPECT_EQ(world.put({1, 2}, 2, {"job"}), Outcome::kOk);
+  EXPECT_EQ(world.put({1}, 3, {"other"}), Outcome::kUnavailable);
+  EXPECT_TRUE(world.node(1).lifetimes.uses().of(scope_id_of("other")).is_empty());
+}
+
+// ---- ends by hand, lasting scopes and records ---------------------------------------------------
+
+TEST(WholeScopes, an_end_by_hand_fails_the_members_puts_and_an_open_starts_afresh) {
+  World world;
+  world.start(3, -kHourNs);
+  ASSERT_EQ(world.call({1}, op::OpenScope{.name = "job", .quota_bytes = 2 * kBytes}), Outcome::kOk);
+  ASSERT_EQ(world.put({1}, 1, {"job"}), Outcome::kOk);
+  world.fetch(2, 1);
+  const auto unsealed = world.await({1}, world.ask({1}, World::creation(2, {"job"})));
+  const uint32_t waiting = world.ask({1}, World::creation(3, {.scope = "job", .timeout_ms = -1}));
+  ASSERT_EQ(world.end({3}, "job"), Outcome::kOk);
+  EXPECT_FALSE(world.holds(1, 1) || world.holds(2, 1));
+  EXPECT_EQ(world.await({1}, waiting).completion.outcome, Outcome::kNotOwner);
+  EXPECT_EQ(world.seal({1}, unsealed), Outcome::kNotFound);
+  EXPECT_EQ(world.put({1}, 4, {"job"}), Outcome::kNotOwner);
+
+  ASSERT_EQ(world.call({1}, op::OpenScope{"job"}), Outcome::kOk);
+  EXPECT_EQ(world.put({1}, 4, {"job", 3 * kBytes}), Outcome::kOk);
+  world.cluster.run_ms(kEverythingMs);
+  EXPECT_TRUE(world.holds(1, 4));
+}
+
+TEST(WholeScopes, an_open_that_an_end_by_hand_overtakes_starts_the_scope_afresh) {
+  std::set<Outcome> outcomes;
+  for (uint64_t seed = 0; seed < 24; seed++) {
+    World world(2, 1, seed);
+    ASSERT_EQ(world.call({2}, op::OpenScope{"job"}), Outcome::kOk);
+    const uint32_t open = world.ask({1}, op::OpenScope{"job"});
+    world.cluster.run_ms(seed % 6 * 10);
+    ASSERT_EQ(world.end({2}, "job"), Outcome::kOk);
+    ASSERT_EQ(world.await({1}, open).completion.outcome, Outcome::kOk);
+    const Outcome outcome = world.put({1}, 1, {"job"});
+    world.cluster.run_ms(200);
+    const bool is_live = world.node(2).lifetimes.table().find(scope_id_of("job"))->is_live();
+    EXPECT_EQ(outcome, is_live ? Outcome::kOk : Outcome::kNotOwner) << seed;
+    EXPECT_EQ(world.holds(1, 1), is_live) << seed;
+    outcomes.insert(outcome);
+  }
+  EXPECT_EQ(outcomes.size(), 2U) << "the open must come before the end, and after it";
+}
+
+TEST(WholeScopes, a_record_that_a_crash_brought_back_is_freed_again) {
+  World world(1);
+  ASSERT_EQ(world.put({1}, 1, {"job"}), Outcome::kOk);
+  world.spill(1, 1);
+  const FakeTierDisk before = world.disks[1];
+  ASSERT_EQ(world.end({1}, "job"), Outcome::kOk);
+  world.cluster.kill_node(1);
+  world.disks[1] = before;
+  world.start(1);
+  world.cluster.run_ms(1'500);
+  EXPECT_TRUE(world.is_empty(1));
+}
+
+TEST(WholeScopes, what_a_member_put_before_it_heard_of_the_end_is_freed_too) {
+  World world;
+  ASSERT_EQ(world.call({1}, op::OpenScope{.name = "job", .is_lasting = true}), Outcome::kOk);
+  ASSERT_EQ(world.call({2}, op::OpenScope{"job"}), Outcome::kOk);
+  world.partition(1, 0);
+  world.partition(2, 0);
+  ASSERT_EQ(world.end({3}, "job"), Outcome::kOk);
+  world.cluster.run_ms(100);
+  ASSERT_EQ(world.put({1}, 1, {"job"}), Outcome::kOk);
+  ASSERT_EQ(world.put({2}, 2, {"job"}), Outcome::kOk);
+  world.leave({2});
+  world.partition(1, 0, false);
+  world.partition(2, 0, false);
+  world.cluster.run_ms(1'500);
+  EXPECT_TRUE(world.is_empty(1));
+  world.cluster.run_ms(kEverythingMs);
+  EXPECT_TRUE(world.is_empty(2));
+}
+
+TEST(WholeScopes, a_lasting_scope_survives_everything_and_its_end_reaches_a_node_that_was_down) {
+  World world;
+  ASSERT_EQ(world.call({1}, op::OpenScope{.name = "models", .is_lasting = true}), Outcome::kOk);
+  ASSERT_EQ(world.put({2}, 1, {"models"}), Outcome::kOk);
+  world.spill(2, 1);
+  const auto restart = [&](std::initializer_list<uint32_t> numbers) {
+    world.cluster.kill_directory();
+    world.cluster.start_directory();
+    for (const uint32_t number : numbers) world.start(number);
+    world.cluster.run_ms(kEverythingMs);
+  };
+  restart({1, 2, 3});
+  EXPECT_TRUE(world.holds(2, 1));
+
+  world.cluster.kill_node(2);
+  ASSERT_EQ(world.end({3}, "models"), Outcome::kOk);
+  restart({1, 3});
+  world.start(2);
+  world.cluster.run_ms(1'500);
+  EXPECT_TRUE(world.is_empty(2));
+}
+
+TEST(WholeScopes, a_node_with_an_old_record_cannot_end_a_scope_that_was_made_lasting) {
+  World world(2);
+  ASSERT_EQ(world.put({1}, 1, {"job"}), Outcome::kOk);
+  world.spill(1, 1);
+  world.cluster.kill_node(2);
+  ASSERT_EQ(world.call({1}, op::OpenScope{.name = "job", .is_lasting = true}), Outcome::kOk);
+  world.cluster.kill_node(1);
+  world.cluster.kill_directory();
+  world.cluster.start_directory();
+  const ScopeTable& table = world.start(2).lifetimes.table();
+  world.cluster.run_ms(kEverythingMs);
+  ASSERT_FALSE(table.find(scope_id_of("job"))->is_live());
+  world.start(1);
+  world.cluster.run_ms(kEverythingMs);
+  EXPECT_TRUE(world.holds(1, 1));
+  EXPECT_TRUE(table.find(scope_id_of("job"))->is_lasting());
+}
+
+TEST(WholeScopes, records_expire_and_a_node_that_returns_later_still_frees_its_objects) {
+  World world(2);
+  ASSERT_EQ(world.put({2}, 1, {"job"}), Outcome::kOk);
+  world.spill(2, 1);
+  world.cluster.kill_node(2);
+  world.cluster.step_ns = 100'000'000;
+  world.cluster.run_ms(750'000);
+  EXPECT_TRUE(world.node(1).lifetimes.table().records().empty());
+  EXPECT_TRUE(world.journals[1].at(static_cast<size_t>(JournalTable::kScopes)).empty());
+  world.cluster.step_ns = 10'000'000;
+  world.start(2);
+  world.cluster.run_ms(kEverythingMs);
+  EXPECT_TRUE(world.is_empty(2));
+}
+
+TEST(WholeScopes, objects_of_an_unknown_scope_stay_until_it_is_ended_by_its_id) {
+  World world(1);
+  ASSERT_EQ(world.put({1}, 1, {"job"}), Outcome::kOk);
+  world.spill(1, 1);
+  world.cluster.kill_node(1);
+  world.cluster.kill_directory();
+  world.journals.clear();
+  world.cluster.start_directory();
+  world.start(1);
+  world.cluster.run_ms(kEverythingMs);
+  const auto listed = world.list(1);
+  ASSERT_EQ(listed.size(), 1U);
+  const std::string name = world.node(1).lifetimes.table().name_of(listed[0].id);
+  ASSERT_TRUE(parse_scope_id(name));
+  ASSERT_EQ(world.call({1}, op::EndScope{*parse_scope_id(name)}), Outcome::kOk);
+  EXPECT_TRUE(world.is_empty(1));
+}
+
+TEST(WholeScopes, many_objects_are_freed_in_several_steps) {
+  constexpr uint32_t kObjects = 3'000;
+  World world(0);
+  WholeNode& node = world.cluster.start_node(1, {.arena_bytes = 1 << 20, .slots = 4096});
+  for (uint32_t id = 0; id < kObjects; id++) {
+    ASSERT_TRUE(node.put(whole_id(id), {}, {.scope = scope_id_of("job")}));
+  }
+  uint64_t before = kObjects;
+  world.cluster.after_step = [&] {
+    const uint64_t left = node.store.ledger().sealed.objects;
+    EXPECT_LE(std::exchange(before, left) - left, kObjects / 2);
+  };
+  ASSERT_EQ(world.end({1}, "job"), Outcome::kOk);
+  EXPECT_EQ(node.store.ledger().sealed.objects, 0U);
+}
+
+// ---- quotas -------------------------------------------------------------------------------------
+
+TEST(WholeScopes, a_quota_counts_primaries_and_creates_of_one_node) {
+  World world;
+  ASSERT_EQ(world.call({3}, op::OpenScope{.name = "job", .quota_bytes = 3 * kBytes}), Outcome::kOk);
+  ASSERT_EQ(world.put({2}, 9, {"job", 3 * kBytes}), Outcome::kOk);
+  world.fetch(1, 9);
+  EXPECT_EQ(world.put({1}, 1, {.scope = "job", .bytes = 3 * kBytes + 1, .timeout_ms = -1}),
+            Outcome::kTooLarge);
+  ASSERT_EQ(world.put({1}, 1, {"job"}), Outcome::kOk);
+  world.spill(1, 1);
+  EXPECT_EQ(world.put({1}, 1, {"job"}), Outcome::kExists);
+  ASSERT_EQ(world.await({1, 2}, world.ask({1, 2}, World::creation(2, {"job", 2 * kBytes})))
+                .completion.outcome,
+            Outcome::kOk);
+  const auto refused = world.await({1}, world.ask({1}, World::creation(3, {"job", 1, 0, 100})));
+  EXPECT_EQ(refused.completion.outcome, Outcome::kOutOfMemory);
+  EXPECT_NE(refused.detail.find("scope job has a quota"), std::string::npos) << refused.detail;
+
+  const uint32_t cancelled = world.ask({1}, World::creation(3, {"job", 3 * kBytes, 0, -1}));
+  const uint32_t waiting = world.ask({1}, World::creation(4, {"job", 2 * kBytes, 0, -1}));
+  EXPECT_EQ(world.put({1}, 5, {"other"}), Outcome::kOk);
+  world.leave({1, 2});
+  world.cluster.run_ms(100);
+  EXPECT_EQ(world.answer({1}, waiting), nullptr) << "it overtook an earlier create";
+  world.ask({1}, op::Cancel{cancelled});
+  EXPECT_EQ(world.await({1}, cancelled).completion.outcome, Outcome::kCancelled);
+  EXPECT_EQ(world.seal({1}, world.await({1}, waiting)), Outcome::kOk);
+  EXPECT_EQ(world.node(1).lifetimes.uses().of(scope_id_of("job")).holds, 0U);
+}
+
+// ---- TTLs ---------------------------------------------------------------------------------------
+
+TEST(WholeScopes, a_ttl_frees_every_copy_on_time_and_leaves_a_view) {
+  World world;
+  ASSERT_EQ(world.put({1}, 1, {.ttl_ms = 10'000}), Outcome::kOk);
+  world.spill(1, 1);
+  world.cluster.run_ms(3'000);
+  ASSERT_EQ(world.call({2}, op::Get{whole_id(1), 1'000, 0}), Outcome::kOk);
+  world.start(1);
+  world.cluster.run_ms(6'000);
+  EXPECT_TRUE(world.holds(1, 1) && world.holds(2, 1));
+  world.cluster.run_ms(1'100);
+  EXPECT_TRUE(world.is_empty(1));
+  EXPECT_FALSE(world.holds(2, 1));
+  EXPECT_EQ(world.node(2).store.ledger().withdrawn.objects, 1U);
+  EXPECT_EQ(world.node(2).lifetimes.counters().expired.objects, 1U);
+}
+
+TEST(WholeScopes, a_node_with_a_fast_clock_shortens_no_ttl_on_the_others) {
+  World world(2);
+  ASSERT_EQ(world.put({1}, 1, {.ttl_ms = 10'000}), Outcome::kOk);
+  const Version before = world.node(2).store.clock().now();
+  world.start(3, kHourNs);
+  world.cluster.run_ms(2'000);
+  world.fetch(2, 1);
+  ASSERT_GT(world.node(2).store.clock().now(), before + kHourNs);
+  world.cluster.run_ms(7'000);
+  EXPECT_TRUE(world.holds(1, 1) && world.holds(2, 1));
+  world.cluster.run_ms(2'000);
+  EXPECT_TRUE(world.is_empty(1) && world.is_empty(2));
+}
+
+// ---- everything at once -------------------------------------------------------------------------
+
+// Each scope has one anchor: a member whose node is never away for the loss timeout. While the
+// anchor is there, no primary of the scope may leave a node that was not killed, and none that was
+// spilled may leave its disk.
+class RandomRun {
+ public:
+  static constexpr uint32_t kNodes = 4;
+  static constexpr uint32_t kAnchorNodes = 2;
+
+  explicit RandomRun(uint64_t seed)
+      : random_(seed), directories_(1 + seed % 2), world_(kNodes, directories_, seed) {
+    world_.cluster.step_ns = 20'000'000;
+  }
+
+  void turn() {
+    act(1 + below(kNodes), "job" + std::to_string(below(3)));
+    world_.cluster.run_ms(below(4) == 0 ? below(3'000) : below(100));
+    check();
+  }
+
+  void expect_that_nothing_is_left() {
+    for (uint32_t number = 1; number <= kNodes; number++) {
+      if (!world_.cluster.has(number)) world_.start(number);
+    }
+    world_.cluster.run_ms(kEverythingMs);
+    check();
+    for (uint32_t number = 1; number <= kNodes; number++) {
+      for (SessionId session = 1; session <= last_session_; session++) {
+        world_.leave({number, session});
+      }
+    }
+    world_.cluster.run_ms(kEverythingMs);
+    for (uint32_t number = 1; number <= kNodes; number++) {
+      EXPECT_TRUE(world_.is_empty(number)) << "bytes are left on node " << number;
+      EXPECT_TRUE(world_.node(number).lifetimes.uses().all().empty());
+      EXPECT_EQ(world_.node(number).lifetimes.index().size(), 0U);
+    }
+  }
+
+  size_t checked = 0;
+
+ private:
+  struct Object {
+    uint32_t id;
+    uint32_t node;
+    bool is_spilled;
+  };
+  struct Scope {
+    Client anchor;
+    std::vector<Object> objects;
+  };
+
+  uint32_t below(size_t limit) { return static_cast<uint32_t>(random_() % limit); }
+
+  void act(uint32_t number, const std::string& name) {
+    if (!world_.cluster.has(number)) {
+      if (below(3) == 0) world_.start(number, (int64_t{below(3)} - 1) * kHourNs);
+      return;
+    }
+    switch (below(16)) {
+      case 0: return leave(name);
+      case 1: return end(number, name);
+      case 2: return kill(number);
+      case 3: return interrupt(number);
+      case 4: return restart_directory();
+      case 5: return fetch(number);
+      default: return scopes_.contains(name) ? put(number, name) : open(name);
+    }
+  }
+
+  void open(const std::string& name) {
+    const Client anchor{1 + below(kAnchorNodes), ++last_session_};
+    const op::OpenScope open{.name = name, .grace_ms = below(2) * kGraceMs};
+    if (world_.call(anchor, open) == Outcome::kOk) scopes_[name] = {anchor, {}};
+  }
+  void leave(const std::string& name) {
+    if (auto scope = scopes_.extract(name)) world_.leave(scope.mapped().anchor);
+  }
+  // Repeated until it is confirmed, since an end that has failed may take effect at any time.
+  void end(uint32_t number, const std::string& name) {
+    scopes_.erase(name);
+    for (int attempt = 0; world_.end({number}, name) != Outcome::kOk; attempt++) {
+      ASSERT_LT(attempt, 5);
+    }
+    world_.cluster.run_ms(3'000);
+  }
+  void put(uint32_t number, const std::string& name) {
+    const Client client{number, ++last_session_};
+    const uint32_t id = ++last_id_;
+    if (world_.put(client, id, {name, 200}) != Outcome::kOk) return;
+    const bool is_spilled = below(2) == 0;
+    if (is_spilled) world_.spill(number, id);
+    scopes_.at(name).objects.push_back({id, number, is_spilled});
+    // A member that stays would be ended rightly if its node were lost, but the anchor prevents it.
+    if (below(2) == 0) world_.leave(client);
+  }
+  void fetch(uint32_t number) {
+    world_.ask({number}, op::Wait{whole_id(last_id_ - below(4)), 500});
+  }
+  void kill(uint32_t number) {
+    if (number <= kAnchorNodes) return;
+    world_.cluster.kill_node(number);
+    for (auto& [name, scope] : scopes_) {
+      std::erase_if(scope.objects,
+                    [&](const Object& each) { return each.node == number && !each.is_spilled; });
+    }
+  }
+  // A pause or a partition. With two directories, an anchor may lose one of them for any time.
+  void interrupt(uint32_t number) {
+    if (!await_connections()) return;
+    const bool is_pause = below(2) == 0;
+    const bool may_be_long = number > kAnchorNodes || (!is_pause && directories_ > 1);
+    const uint32_t directory = below(directories_);
+    const auto set = [&](bool is_away) {
+      is_pause ? world_.node(number).freeze(is_away) : world_.partition(number, directory, is_away);
+    };
+    set(true);
+    world_.cluster.run_ms(below(may_be_long ? 2 * kLossMs : kLossMs / 2));
+    set(false);
+  }
+  void restart_directory() {
+    const uint32_t index = below(directories_);
+    world_.cluster.kill_directory(index);
+    world_.cluster.run_ms(below(3'000));
+    world_.cluster.start_directory(index);
+  }
+  // So that two absences of an anchor do not add up.
+  bool await_connections() {
+    return world_.cluster.run_until([&] {
+      for (uint32_t number = 1; number <= kAnchorNodes; number++) {
+        for (size_t index = 0; index < directories_; index++) {
+          if (!world_.node(number).objects.directory().is_connected(index)) return false;
+        }
+      }
+      return true;
+    }) && (world_.cluster.run_ms(2'500), true);
+  }
+
+  void check() {
+    for (const auto& [name, scope] : scopes_) {
+      for (const Object& object : scope.objects) {
+        const auto is_its_record = [&](const auto& entry) {
+          return entry.second.copy.id == whole_id(object.id);
+        };
+        const bool is_there =
+            object.is_spilled
+                ? std::ranges::any_of(world_.disks[object.node].records, is_its_record)
+                : world_.holds(object.node, object.id);
+        ASSERT_TRUE(is_there) << "object " << object.id << " was freed while " << name << " lives";
+        checked++;
+      }
+    }
+  }
+
+  std::mt19937_64 random_;
+  const size_t directories_;
+  World world_;
+  std::map<std::string, Scope> scopes_;  // those that have an anchor
+  SessionId last_session_ = 1;
+  uint32_t last_id_ = 4;
+};
+
+TEST(WholeScopesRandom, nothing_is_freed_while_its_scope_lives_and_nothing_is_left_afterwards) {
+#if defined(SIM_SANITIZED)
+  constexpr uint64_t kRuns = 2;
+#else
+  constexpr uint64_t kRuns = 12;
+#endif
+  const uint64_t first_seed = test_seed();
+  for (uint64_t seed = first_seed; seed < first_seed + kRuns; seed++) {
+    SCOPED_TRACE("seed " + std::to_string(seed));
+    RandomRun run(seed);
+    for (int turn = 0; turn < 100 && !HasFailure(); turn++) run.turn();
+    if (HasFailure()) return;
+    run.expect_that_nothing_is_left();
+    EXPECT_GT(run.checked, 0U);
+  }
+}
+
+}  // namespace
+}  // namespace obj::sim::whole_scopes_test
