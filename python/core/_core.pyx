@@ -15,6 +15,7 @@ from cpython.number cimport PyNumber_Index
 from cpython.ref cimport Py_INCREF, PyObject
 from libc.math cimport ceil, isnan
 from libc.stdint cimport INT32_MAX, int32_t, int64_t, uint8_t, uint64_t, uintptr_t
+from libc.stdlib cimport getenv
 from libc.string cimport memcmp, memcpy, memset, strlen
 
 from libobj cimport *
@@ -33,6 +34,7 @@ version = obj_version().decode()
 include "arguments.pxi"
 include "put_options.pxi"
 include "session.pxi"
+include "scopes.pxi"
 include "pin.pxi"
 include "memory.pxi"
 include "reservation.pxi"

@@ -18,10 +18,12 @@ cdef class Client:
     cdef bytes path
     cdef bint read_only
     cdef readonly bint closed
+    cdef set scopes  # the names of those that the current session has opened or put into
 
     def __init__(self, bytes path, bint read_only):
         self.path = path
         self.read_only = read_only
+        self.scopes = set()
 
     def get_buffer(self, key, timeout=...):
         """Returns the bytes of an object as a read-only memoryview. Never copies or unpickles.
@@ -54,14 +56,43 @@ cdef class Client:
 
     def _disconnect(self):
         self.current = None
+        self.scopes = set()
 
     def _close(self):
+        cdef Session session = self.current
         self.closed = True
         self.current = None
+        if session is not None and session.pin_count > 0:  # it outlives the store
+            for name in list(self.scopes):
+                close_scope(session, name)
+
+    def _open_scope(self, name, int32_t lasting, int64_t grace_ms, int64_t quota_bytes):
+        cdef bytes text = to_c_text(name, "the name of a scope")
+        cdef obj_scope_options options = default_scope_options
+        options.lasting = lasting
+        options.grace_ms = grace_ms
+        options.quota_bytes = quota_bytes
+        cdef int status = open_scope(self.session(), text, &options)
+        if status != OBJ_OK:
+            raise failure(status, None)
+        self.scopes.add(text)
+
+    def _close_scope(self, name):
+        """Does not fail: a session that has ended is no member either."""
+        cdef bytes text = to_c_text(name, "the name of a scope")
+        self.scopes.discard(text)
+        if self.current is not None:
+            close_scope(self.current, text)
+
+    def _end_scope(self, name):
+        cdef int status = end_scope(self.session(), to_c_text(name, "the name of a scope"))
+        if status != OBJ_OK:
+            raise failure(status, None)
 
     def _put(self, key, parts, bytes metadata not None, timeout, PutOptions options not None):
         """Stores the concatenation of `parts`."""
         cdef list views = [contiguous(part) for part in parts]
+        self.note_scope(options)
         if len(views) == 1:
             self.put_one(key, views[0], metadata, to_ms(timeout), options)
         else:
@@ -69,6 +100,7 @@ cdef class Client:
 
     def _create(self, key, uint64_t size, timeout, PutOptions options not None):
         cdef Reservation reservation = self.reserve(key, size, b"", to_ms(timeout), options)
+        self.note_scope(options)
         cdef Memory memory = Memory.__new__(Memory)
         memory.map(<char*>reservation.buffer.data, size)
         reservation.memory = memory
@@ -84,6 +116,25 @@ cdef class Client:
             status = self.finish(session, request, 0)
         if status != OBJ_OK:
             raise failure(status, key)
+
+    def _delete_many(self, tuple keys not None):
+        """Deletes in parallel. After an error the client must be dropped."""
+        cdef obj_id value
+        cdef Session session = self.session()
+        cdef Request request
+        cdef list requests = []
+        cdef int status
+        for key in keys:
+            to_id(key, &value)
+            request = Request.__new__(Request)
+            status = obj_delete_async(session.client, &value, &request.handle)
+            if status != OBJ_OK:
+                raise failure(status, key)
+            requests.append(request)
+        for request in requests:
+            status = self.finish(session, request, 0)
+            if status != OBJ_OK:
+                raise failure(status, None)
 
     def _contains(self, key):
         cdef obj_id value
@@ -173,7 +224,20 @@ cdef class Client:
         session = Session(self.path, self.read_only)
         self._check_open()
         self.current = session
+        if full is not None:
+            for name in list(self.scopes):
+                if open_scope(session, name, NULL) == OBJ_OK:
+                    close_scope(full, name)
         return session
+
+    cdef int note_scope(self, PutOptions options) except -1:
+        """A put makes the session a member of its scope."""
+        cdef const char* name = options.value.scope
+        if name == NULL:
+            name = getenv("OBJD_SCOPE")
+        if name != NULL and name[0] != 0 and not self.read_only:
+            self.scopes.add(<bytes>name)
+        return 0
 
     cdef int run_get(self, Session session, Request request, const obj_id* value,
                      int32_t timeout_ms) except 1:

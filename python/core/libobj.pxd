@@ -1,6 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 # python/core/libobj.pxd -- the part of obj.h that the extension uses.
-from libc.stdint cimport int32_t, uint8_t, uint32_t, uint64_t
+from libc.stdint cimport int32_t, int64_t, uint8_t, uint32_t, uint64_t
 
 cdef extern from "obj/obj.h" nogil:
     enum:
@@ -50,6 +50,13 @@ cdef extern from "obj/obj.h" nogil:
 
     const obj_put_options default_put_options "(struct obj_put_options)OBJ_PUT_OPTIONS_INIT"
 
+    struct obj_scope_options:
+        int32_t lasting
+        int64_t grace_ms
+        int64_t quota_bytes
+
+    const obj_scope_options default_scope_options "(struct obj_scope_options)OBJ_SCOPE_OPTIONS_INIT"
+
     const char* obj_last_error()
     const char* obj_version()
     void obj_id_random(obj_id*)
@@ -65,6 +72,9 @@ cdef extern from "obj/obj.h" nogil:
     int obj_contains(obj_client*, const obj_id*, int*)
     int obj_wait(obj_client*, const obj_id*, size_t, size_t, int32_t, uint8_t*, size_t*)
     int obj_prefetch(obj_client*, const obj_id*, size_t, int32_t)
+    int obj_scope_open(obj_client*, const char*, const obj_scope_options*)
+    int obj_scope_close(obj_client*, const char*)
+    int obj_scope_end(obj_client*, const char*)
 
     int obj_put_with_async(obj_client*, const obj_id*, const void*, uint64_t, const void*, uint64_t,
                            int32_t, const obj_put_options*, obj_request**)

@@ -11,8 +11,10 @@ from objd._core import Id
 from objd._draft import Draft
 from objd._errors import (
     ClosedError, DamagedError, DisconnectedError, Error, ExistsError, LimitError, NotFoundError,
-    NotFoundInTimeError, ReadOnlyError, RefusedError, StartError, StoreFullError, SystemCallError,
-    TimedOutError, TooLargeError, UnavailableError)
+    NotFoundInTimeError, ReadOnlyError, RefusedError, ScopeEndedError, StartError, StoreFullError,
+    SystemCallError, TimedOutError, TooLargeError, UnavailableError)
+from objd._ref import Ref
+from objd._scope import Scope
 from objd._store import Key, Store, connect, start
 
 __version__: str = _core.version
@@ -21,8 +23,9 @@ __all__ = [
     "ClosedError", "DamagedError", "DisconnectedError", "Draft", "Error", "ExistsError", "Id",
     "Key", "LimitError", "NotFoundError", "NotFoundInTimeError", "ReadOnlyError", "RefusedError",
     "StartError", "Store", "StoreFullError", "SystemCallError", "TimedOutError", "TooLargeError",
-    "UnavailableError", "connect", "start"]
+    "UnavailableError", "Ref", "Scope", "ScopeEndedError", "connect", "start"]
 
 # Tracebacks and pickles then show the public names.
-for _exported in (Draft, Store, Error, *Error.__subclasses__(), NotFoundInTimeError, TooLargeError):
+for _exported in (Draft, Ref, Scope, Store, Error, *Error.__subclasses__(), NotFoundInTimeError,
+                  TooLargeError):
     _exported.__module__ = __name__

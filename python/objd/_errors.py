@@ -74,6 +74,10 @@ class DamagedError(Error, OSError):
     """The object was spilled, and its record in storage is damaged or gone."""
 
 
+class ScopeEndedError(Error, RuntimeError):
+    """The scope was ended while the store was a member. Open it again to start afresh."""
+
+
 class SystemCallError(Error, OSError):
     """A system call failed."""
 
@@ -94,6 +98,7 @@ _BY_STATUS: dict[int, type[Error]] = {
     -10: LimitError,
     -11: RefusedError,
     -12: TooLargeError,
+    -14: ScopeEndedError,
     -15: UnavailableError,
     -16: DamagedError,
 }

@@ -12,6 +12,8 @@ from objd._core import Client, Id, Pin, PutOptions
 from objd._daemon import PrivateDaemon
 from objd._draft import Draft
 from objd._errors import TooLargeError
+from objd._ref import Ref
+from objd._scope import Scope
 
 Key = str | Id
 _Key = TypeVar("_Key", bound=Key)
@@ -31,6 +33,7 @@ class Store(Client):
         self._read_only = read_only
         self._daemon: PrivateDaemon | None = None
         self._drafts: set[weakref.ref[Draft]] = set()
+        self._open_scopes: dict[str, set[int]] = {}  # the id() of each open Scope, by name
         _fork.register(self)
 
     @property
@@ -70,6 +73,24 @@ class Store(Client):
         self._drafts.add(weakref.ref(draft, self._drafts.discard))
         self._check_open()  # another thread may have closed the store meanwhile
         return draft
+
+    def put_ref(self, value: object, **options: Any) -> Ref:
+        """Like put() under a random id. The object is freed when this process drops the result."""
+        self._check_open()
+        reference = Ref(self, Id.random())
+        if not self._read_only:
+            reference._take_ownership()  # first, since an interrupted put may still take effect
+        self.put(reference.id, value, **options)
+        return reference
+
+    def scope(self, name: str, *, grace: float | None = None, lasting: bool | None = None,
+              quota: int | None = None) -> Scope:
+        """Joins the scope `name`, and starts it if there is none. None leaves a setting as it is.
+
+        Its objects are freed when its last member has been gone for `grace` seconds, or, if it is
+        `lasting`, only when it is ended. `quota` limits its bytes on each node; 0 is no limit.
+        """
+        return Scope(self, name, grace, lasting, quota)
 
     def get(self, key: Key, timeout: float | None | EllipsisType = ...) -> Any:
         """Returns the value that was put. Its arrays are read-only and are not copied.

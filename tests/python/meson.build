@@ -9,7 +9,7 @@ foreach program : ['objd', 'objctl', 'objrun']
   python_test_env.prepend('PATH', meson.project_build_root() / 'tools' / program)
 endforeach
 
-foreach name : ['values', 'pins', 'drafts', 'waiting', 'processes', 'daemon', 'cluster', 'manual',
+foreach name : ['values', 'pins', 'drafts', 'waiting', 'processes', 'daemon', 'cluster', 'scopes', 'manual',
                 'options']
   test('python/' + name, package_python,
     args: ['-m', 'pytest', '-q', '-p', 'no:cacheprovider', '-W', 'error::pytest.PytestWarning',
