@@ -54,7 +54,8 @@ Options end at _PROGRAM_. Give all ranks the same ones: on each host, the first 
 
 *--attach*
 	Start nothing, check that the machine's daemon answers, and run _PROGRAM_ with it. That daemon is the
-	one at $OBJD_SOCKET, else at /run/objd/objd.sock, else the user's own. Jobs that attach share its objects.
+	one at $OBJD_SOCKET, else at /run/objd/objd.sock, else the user's own. Jobs that attach share its objects;
+	see THE JOB'S SCOPE for how long those stay.
 
 *--rendezvous* _FOLDER_
 	A folder that all hosts share, in which they find each other. NFS will do. Default: $OBJRUN_RENDEZVOUS,
@@ -78,6 +79,20 @@ Options end at _PROGRAM_. Give all ranks the same ones: on each host, the first 
 
 *-h*, *--help*
 	Print help, and exit.
+
+# THE JOB'S SCOPE
+
+objrun gives each job a scope, and names it in OBJD_SCOPE. The scope owns what the job puts with *objctl*, from
+Python, or with *obj_put_with*(), unless the put names another scope or the empty one. It does not own the objects
+of *obj_put*() and *obj_create*(). With an empty OBJD_SCOPE in its environment, objrun sets no scope.
+
+With *--attach* the scope is "job-" and a digest of the launch, or the one that OBJD_SCOPE names already. For each
+rank a helper named objrun-scope is a member until the rank ends in any way. When the last one has been gone for
+the daemon's *scope_grace_period_s*, the objects are freed. Under a launcher that objrun does not know, it holds
+only a scope that OBJD_SCOPE names.
+
+A job with its own store has the lasting scope "job", which goes with that store. In a *spill_directory* that
+outlasts the job, its objects stay until *objctl scope end job*.
 
 # PROCESSES AND SIGNALS
 
@@ -127,6 +142,9 @@ That of _PROGRAM_, or:
 
 *OBJD_SOCKET*
 	Set for the program: the socket of this host's daemon.
+
+*OBJD_SCOPE*
+	Set for the program: the job's scope.
 
 *OBJRUN_RANK*, *OBJRUN_RANKS*
 	Set for the program: its rank and the number of ranks, under any launcher.

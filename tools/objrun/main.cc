@@ -9,6 +9,7 @@
 
 #include "base/default_socket.hh"
 #include "base/unique_fd.hh"
+#include "tools/objrun/job_scope.hh"
 #include "tools/objrun/launch.hh"
 #include "tools/objrun/wrapper.hh"
 #include "tools/standard_descriptors.hh"
@@ -55,6 +56,19 @@ void export_rank(const Job& job) {
   ::setenv("OBJRUN_RANKS", std::to_string(job.ranks).c_str(), 1);
 }
 
+// Ranks that cannot tell their job would each get a scope, and lose each other's objects.
+void export_attached_scope(const Options& options, const char* socket) {
+  if (is_scope_declined()) return;
+  const char* const given = std::getenv("OBJD_SCOPE");
+  const auto launch = describe_launch(options);
+  if (given == nullptr && !launch) return;
+  const std::string name = given != nullptr ? given : "job-" + launch->job.id.substr(0, 16);
+  if (const auto held = hold_scope_until_exit(socket, name); !held) {
+    return complain("the job runs without holding the scope " + name + ": " + held.error());
+  }
+  ::setenv("OBJD_SCOPE", name.c_str(), 1);
+}
+
 // Returns only on failure.
 std::string run_attached(const Options& options) {
   std::string socket = obj::kMachineSocketPath;
@@ -74,6 +88,7 @@ std::string run_attached(const Options& options) {
   ::setenv("OBJD_SOCKET", socket.c_str(), 1);
   // The machine's daemon works under any launcher, also one that objrun does not know.
   if (const auto job = identify_job(job_environment(), host, {})) export_rank(*job);
+  export_attached_scope(options, is_own ? nullptr : socket.c_str());
   execute(options.command);
 }
 

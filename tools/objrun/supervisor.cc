@@ -15,6 +15,7 @@
 #include "tools/objrun/daemon.hh"
 #include "tools/objrun/daemon_plan.hh"
 #include "tools/objrun/host_state.hh"
+#include "tools/objrun/job_scope.hh"
 #include "tools/objrun/membership.hh"
 #include "tools/objrun/scratch_folder.hh"
 
@@ -200,6 +201,7 @@ class Supervisor {
       }
     }
     OBJ_TRY(const auto arguments, daemon_arguments(plan));
+    is_first_host_ = plan.directory.empty();
     return daemon_.start(arguments, path_of("objd.log"));
   }
 
@@ -213,6 +215,10 @@ class Supervisor {
     if (!status) return;
     if (status->trouble.empty()) {
       is_daemon_ready_ = true;
+      if (is_first_host_) {
+        const auto created = create_own_store_scope(path_of("objd.sock"));
+        if (!created) return state_.on_trouble(created.error());
+      }
       membership_.coordinator().send({"ready", {status->directory}});
     } else if (directory_deadline_ns_ == 0) {
       directory_deadline_ns_ = now_ns + launch_.options.timeout_ns();
@@ -246,6 +252,7 @@ class Supervisor {
   Daemon daemon_;
   uint64_t start_deadline_ns_ = 0;
   uint64_t directory_deadline_ns_ = 0;
+  bool is_first_host_ = false;
   bool is_daemon_ready_ = false;
   bool is_terminated_ = false;
 };

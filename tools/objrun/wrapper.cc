@@ -8,6 +8,7 @@
 
 #include "base/clock.hh"
 #include "tools/objrun/channel.hh"
+#include "tools/objrun/job_scope.hh"
 #include "tools/objrun/missing_hosts.hh"
 #include "tools/objrun/program.hh"
 #include "tools/objrun/rendezvous.hh"
@@ -165,6 +166,7 @@ std::string run_wrapped(const Launch& launch) {
   if (!admission) return admission.error();
   Channel& supervisor = admission->supervisor;
   ::setenv("OBJD_SOCKET", admission->socket.c_str(), 1);
+  if (!is_scope_declined()) ::setenv("OBJD_SCOPE", kOwnStoreScope, 1);
   Program program;
   if (const auto started = program.start(launch.options.command, supervisor.fd()); !started) {
     return started.error();

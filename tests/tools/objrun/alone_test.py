@@ -175,6 +175,32 @@ class Alone(jobs.JobTest):
         self.run_job(f"objrun --attach {self.script('put a kept')}")
         self.assertEqual(self.run_job(f"objrun --attach {self.script('get a')}"), "kept\n")
 
+    def test_an_attached_job_holds_a_scope_until_it_is_killed(self):
+        self.env["OBJD_SOCKET"] = str(self.folder / "socket")
+        daemon = self.start(f"{jobs.BUILD}/tools/objd/objd --config /dev/null "
+                            "--object-store-memory 16M --scope-grace-period-s 0")
+        next(line for line in daemon.stdout if "event=ready" in line)
+
+        def scopes():
+            return json.loads(self.run_job("objctl scopes --json"))["scopes"]
+
+        self.run_job(f"env OBJD_SCOPE= objrun --attach {self.script('put result kept')}")
+        job = self.start(f"objrun --attach {self.script('put a b; touch ready; await never')}")
+        self.await_files("ready")
+        self.run_job(f"objrun --attach {self.script('put other b')}")
+        wait_until(lambda: [(each["members"], each["objects"]) for each in scopes()] == [(1, 1)])
+        self.run_job("objctl contains name:a")
+        job.kill()
+        wait_until(lambda: not scopes() and not self.pids("objrun-scope"))
+        self.run_job("objctl contains name:a", 1)
+        self.run_job("objctl contains name:result")
+
+    def test_the_scope_of_a_job_with_its_own_store_needs_no_member(self):
+        script = self.script("put a b; objctl scopes --json")
+        listed = json.loads(self.run_job(f"objrun {SMALL} --set scope_grace_period_s=0 {script}"))
+        self.assertEqual([(each["name"], each["state"], each["objects"])
+                          for each in listed["scopes"]], [("job", "lasting", 1)])
+
     def test_a_guest_keeps_the_store_after_the_job(self):
         guest = self.start(f"objrun --join a {self.script('touch joined; await later; get a')}")
         self.run_job(
