@@ -365,12 +365,13 @@ add new ones.
 	objd also logs each change as the warning _transport_downgrade_, and each recovery as
 	_transport_restored_.
 
-*storage*: driver, objects, bytes, only_in_storage, spilling, spilling_bytes, restoring, spilled_objects, spilled_bytes, failed_spills, restored_objects, restored_bytes, damaged_records, failed_restores, trouble, directories
+*storage*: driver, objects, bytes, only_in_storage, spilling, spilling_bytes, restoring, spilled_objects, spilled_bytes, failed_spills, restored_objects, restored_bytes, damaged_records, failed_restores, evicted_objects, evicted_bytes, trouble, directories
 	Absent without spill_directory. driver is "io_uring" or "threads", and "libcurl" for a bucket. objects
 	is the number of objects with a record, bytes is the size of those records, and only_in_storage is the
 	number that are not also in memory. spilling and restoring are in progress. spilled_..., restored_...,
 	failed_... and damaged_records are totals since start. failed_spills counts attempts, not objects,
 	because objd retries failed writes. trouble is the reason why nothing can be written now, or empty.
+	evicted_... count the records of cache objects that objd has removed because storage was full.
 
 	Each of directories has path, shared (other nodes reach it), working, failure, segments, live_records,
 	live_bytes, dead_bytes, room_bytes, queued_bytes, records_written, bytes_written, records_restored,

@@ -370,7 +370,8 @@ Lists
 	running and tries again every second.
 
 	By default the journal is in the first local folder of *spill_directory*, or else in the first shared one,
-	named after *node_id*. Without either, the systemd service keeps it in /var/lib/objd, and any other objd
+	named after *node_id*. At start, objd passes over folders that are missing, and prefers the one with the
+	newest journal. Without such folders, the systemd service keeps it in /var/lib/objd, and any other objd
 	beside its socket, with _.journal_ appended to the socket's name. If you change these settings, move the
 	file while objd is stopped.
 

@@ -142,6 +142,8 @@ class RestoreListener {
   // Its record could not be read and is gone, since another node has the object: who waits for it
   // must get it from there.
   virtual void on_record_dropped(const ObjectId& id) = 0;
+  // The same for a cache object whose record was evicted. It may be nowhere else.
+  virtual void on_record_evicted(const ObjectId& id) { on_record_dropped(id); }
   // Its record turned up late, in storage that was away: who waits for the object can have it now.
   virtual void on_record_found(const ObjectId& id) = 0;
 };

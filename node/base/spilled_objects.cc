@@ -5,6 +5,11 @@
 #include "store/shared/slot.hh"
 
 namespace obj {
+namespace {
+
+bool is_evictable(const SpilledObject& object) { return object.copy.attributes.is_cache(); }
+
+}  // namespace
 
 SpilledObjects::SpilledObjects() : seed_(hash(random_object_id(), 0)) {}
 
@@ -30,6 +35,7 @@ void SpilledObjects::add(const SpilledObject& object) {
   const uint32_t number = records_.allocate();
   records_[number] = {object, true};
   index_.insert(hash_of_id, number);
+  link_cache(number, object.in_memory);  // a start adds the newest records first
   totals_.objects++;
   totals_.bytes += object.place.size;
   if (!object.in_memory) totals_.only_objects++;
@@ -46,24 +52,58 @@ void SpilledObjects::erase(const ObjectId& id) {
   totals_.bytes -= gone.object.place.size;
   if (!gone.object.in_memory) totals_.only_objects--;
   if (totals_.objects == 0) largest_bytes_ = 0;
+  unlink_cache(number);
   gone.is_used = false;
   index_.erase(hash_of_id, number);
   records_.release(number);
 }
 
 void SpilledObjects::came_to_memory(const ObjectId& id, ObjectRef ref) {
-  SpilledObject& object = at(id);
-  OBJ_CHECK(!object.in_memory);
-  object.in_memory = true;
-  object.ref = ref;
+  set_in_memory(id, true).ref = ref;
   totals_.only_objects--;
 }
 
 void SpilledObjects::left_memory(const ObjectId& id) {
-  SpilledObject& object = at(id);
-  OBJ_CHECK(object.in_memory);
-  object.in_memory = false;
+  set_in_memory(id, false);
   totals_.only_objects++;
+}
+
+void SpilledObjects::touch(const ObjectId& id) {
+  const uint32_t number = number_of(hash(id, seed_), id);
+  if (number == 0) return;
+  unlink_cache(number);
+  link_cache(number, true);
+}
+
+SpilledObject& SpilledObjects::set_in_memory(const ObjectId& id, bool in_memory) {
+  const uint32_t number = number_of(hash(id, seed_), id);
+  OBJ_CHECK(number != 0);
+  SpilledObject& object = records_[number].object;
+  OBJ_CHECK(object.in_memory != in_memory);
+  unlink_cache(number);
+  object.in_memory = in_memory;
+  link_cache(number, true);
+  return object;
+}
+
+void SpilledObjects::link_cache(uint32_t number, bool is_newest) {
+  Record& record = records_[number];
+  if (!is_evictable(record.object)) return;
+  CacheList& list = cache_[record.object.in_memory ? 1 : 0];
+  record.older = is_newest ? list.newest : 0;
+  record.newer = is_newest ? 0 : list.oldest;
+  (record.older != 0 ? records_[record.older].newer : list.oldest) = number;
+  (record.newer != 0 ? records_[record.newer].older : list.newest) = number;
+  list.bytes += record.object.place.size;
+}
+
+void SpilledObjects::unlink_cache(uint32_t number) {
+  const Record& record = records_[number];
+  if (!is_evictable(record.object)) return;
+  CacheList& list = cache_[record.object.in_memory ? 1 : 0];
+  (record.older != 0 ? records_[record.older].newer : list.oldest) = record.newer;
+  (record.newer != 0 ? records_[record.newer].older : list.newest) = record.older;
+  list.bytes -= record.object.place.size;
 }
 
 SpilledTotals SpilledObjects::recount() const {

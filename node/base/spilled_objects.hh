@@ -3,6 +3,7 @@
 #pragma once
 
 #include <algorithm>
+#include <array>
 #include <cstddef>
 #include <cstdint>
 
@@ -48,6 +49,21 @@ class SpilledObjects : public TakenIds {
   void came_to_memory(const ObjectId& id, ObjectRef ref);
   void left_memory(const ObjectId& id);
 
+  // The cache object that left memory longest ago; with `in_memory`, the one that has been there
+  // with a record the longest. Objects for which `is_spared` holds are passed over. Null: none.
+  template <class Predicate>
+  const SpilledObject* coldest_cache(bool in_memory, Predicate is_spared) const {
+    for (uint32_t number = cache_of(in_memory).oldest; number != 0;
+         number = records_[number].newer) {
+      if (!is_spared(records_[number].object)) return &records_[number].object;
+    }
+    return nullptr;
+  }
+  // Its record is being read: it counts as the warmest. Absent: no effect.
+  void touch(const ObjectId& id);
+  // Of the records of cache objects.
+  uint64_t cache_bytes(bool in_memory) const { return cache_of(in_memory).bytes; }
+
   // Its record was moved. REQUIRES: there is one.
   void moved(const ObjectId& id, const SpillPlace& place) { at(id).place = place; }
 
@@ -83,7 +99,19 @@ class SpilledObjects : public TakenIds {
   struct Record {
     SpilledObject object;
     bool is_used;
+    uint32_t older = 0;  // in its CacheList
+    uint32_t newer = 0;
   };
+  struct CacheList {
+    uint32_t oldest = 0;
+    uint32_t newest = 0;
+    uint64_t bytes = 0;
+  };
+
+  const CacheList& cache_of(bool in_memory) const { return cache_[in_memory ? 1 : 0]; }
+  void link_cache(uint32_t number, bool is_newest);
+  void unlink_cache(uint32_t number);
+  SpilledObject& set_in_memory(const ObjectId& id, bool in_memory);
 
   uint32_t number_of(uint64_t hash_of_id, const ObjectId& id) const;
   SpilledObject& at(const ObjectId& id);
@@ -93,6 +121,7 @@ class SpilledObjects : public TakenIds {
   IdIndex index_;
   SpilledTotals totals_;
   uint64_t largest_bytes_ = 0;
+  std::array<CacheList, 2> cache_;  // the cold ones, and those in memory
 };
 
 }  // namespace obj

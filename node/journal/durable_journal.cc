@@ -6,9 +6,12 @@
 #include <algorithm>
 #include <chrono>
 #include <condition_variable>
+#include <filesystem>
 #include <iterator>
 #include <mutex>
 #include <optional>
+#include <system_error>
+#include <tuple>
 #include <utility>
 
 #include "base/check.hh"
@@ -89,16 +92,22 @@ DurableJournal::Writer::Outcome DurableJournal::Writer::write(uint64_t batch,
 std::string journal_path(const NodeConfig& config, const char* service_folder) {
   const std::string name = "/objd.journal";
   if (!config.state_directory.empty()) return config.state_directory + name;
-  const SpillPath* shared = nullptr;
+  const std::string lock = lock_name(config.cluster.node_id);
+  const std::string shared_name = '/' + lock.substr(0, lock.find('.')) + ".journal";
+  // A spill directory may have been away, and another one have got a newer journal meanwhile.
+  std::string best;
+  std::tuple<std::filesystem::file_time_type, bool, bool> best_rank;
   for (const SpillPath& each : config.spill.directories) {
     if (each.is_bucket()) continue;
-    if (!each.is_shared) return each.path + name;
-    if (shared == nullptr) shared = &each;
+    const std::string path = each.path + (each.is_shared ? shared_name : name);
+    std::error_code ignored;  // the time of a missing file is the least
+    const std::tuple rank{std::filesystem::last_write_time(path, ignored),
+                          std::filesystem::is_directory(each.path, ignored), !each.is_shared};
+    if (!best.empty() && rank <= best_rank) continue;
+    best = path;
+    best_rank = rank;
   }
-  if (shared != nullptr) {
-    const std::string lock = lock_name(config.cluster.node_id);
-    return shared->path + '/' + lock.substr(0, lock.find('.')) + ".journal";
-  }
+  if (!best.empty()) return best;
   // systemd removes the socket's folder when the service stops.
   if (service_folder != nullptr && config.socket_path == kMachineSocketPath) {
     const std::string folders = service_folder;

@@ -18,7 +18,7 @@
 
 namespace obj {
 
-// Where a node keeps its journal. `service_folder`: systemd's $STATE_DIRECTORY, or null.
+// Where a node keeps its journal. Blocks. `service_folder`: systemd's $STATE_DIRECTORY, or null.
 // REQUIRES: the node's id is set.
 std::string journal_path(const NodeConfig& config, const char* service_folder);
 

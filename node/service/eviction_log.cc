@@ -12,6 +12,8 @@ namespace {
 constexpr const char* kEvictionHint =
     "to keep objects, put them with --keep or pin them, raise object_store_memory or objects_max, "
     "or set spill_directory";
+constexpr const char* kCacheEvictionHint =
+    "it was put with --cache, and storage was full or failing";
 
 }  // namespace
 
@@ -22,13 +24,20 @@ EvictionLog::EvictionLog(const ServiceContext& context) : context_(context) {
 // With storage, a primary is evicted only after it was spilled, unless it is a cache object.
 void EvictionLog::on_gone(const Placement& placement, Departure why) {
   if (why != Departure::kEvicted || placement.role != CopyRole::kPrimary) return;
-  if (context_.storage != nullptr) return;
-  if (ring_.size() < kEntriesMax) ring_.emplace_back();
-  ring_[count_++ % kEntriesMax] = {placement.id, context_.now_ns};
+  const ColdStorage* const storage = context_.storage;
+  if (storage != nullptr &&
+      (!placement.attributes.is_cache() || storage->find(placement.id) != nullptr))
+    return;
+  add(placement.id);
   if (context_.now_ns < log_at_ns_ || placement.attributes.is_cache()) return;
   log_at_ns_ = context_.now_ns + kLogEveryNs;
   log::info("evicted_without_storage",
             {{"id", to_hex(placement.id)}, {"total", count_}, {"hint", kEvictionHint}});
+}
+
+void EvictionLog::add(const ObjectId& id) {
+  if (ring_.size() < kEntriesMax) ring_.emplace_back();
+  ring_[count_++ % kEntriesMax] = {id, context_.now_ns};
 }
 
 std::string EvictionLog::explain(const ObjectId& id) {
@@ -36,7 +45,8 @@ std::string EvictionLog::explain(const ObjectId& id) {
   if (entry == nullptr || entry->at_ns == kForeverNs) return {};
   const uint64_t age_s =
       (context_.now_ns - std::min(entry->at_ns, context_.now_ns)) / 1'000'000'000;
-  return "this node evicted it " + std::to_string(age_s) + " s ago to make room; " + kEvictionHint;
+  return "this node evicted it " + std::to_string(age_s) + " s ago to make room; " +
+         (context_.storage != nullptr ? kCacheEvictionHint : kEvictionHint);
 }
 
 void EvictionLog::forget(const ObjectId& id) {

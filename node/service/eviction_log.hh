@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
-// node/service/eviction_log.hh -- the objects that a node without storage evicted last, so that a
-// get can tell a lost object from one that was never put.
+// node/service/eviction_log.hh -- the objects that this node evicted last without a record, so that
+// a get can tell a lost object from one that was never put.
 #pragma once
 
 #include <cstddef>
@@ -25,6 +25,8 @@ class EvictionLog : private StoreListener {
   explicit EvictionLog(const ServiceContext& context);
   ~EvictionLog() override { context_.store.remove_listener(*this); }
 
+  // For evictions from storage. The store reports those from memory.
+  void add(const ObjectId& id);
   // The message for a request that did not find the object. Empty if no eviction is known.
   std::string explain(const ObjectId& id);
   // The object was deleted, so its absence needs no explanation.

@@ -60,6 +60,10 @@ class GetService : public BundleListener, public RestoreListener {
   void on_restored(const Placement& placement) override;
   void on_restore_failed(const ObjectId& id, const Error& error, const std::string& why) override;
   void on_record_dropped(const ObjectId& id) override;
+  void on_record_evicted(const ObjectId& id) override {
+    evictions_.add(id);
+    on_record_dropped(id);
+  }
   void on_record_found(const ObjectId& id) override;
 
  private:

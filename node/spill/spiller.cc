@@ -204,11 +204,47 @@ void Spiller::copy_from_file(uint64_t now_ns) {
     on_written(cookie, std::unexpected(payload.error()), now_ns);
   }
   if (copies_.is_busy()) next_step_ns_ = now_ns;
+  repeat_writes(now_ns);
   post();
 }
 
 void Spiller::post() {
+  for (const WriteOrder& order : orders_) writes_[order.cookie].payload = order.payload;
   if (!orders_.empty()) tier_.write(std::exchange(orders_, {}));
+}
+
+// False: no room is being made, so the write has failed.
+bool Spiller::wait_for_room(SpillCookie cookie, uint64_t now_ns) {
+  const Write& write = writes_[cookie];
+  if (write.is_removed || write.payload.data() == nullptr) return false;
+  if (unclaimed_room_bytes_ <= write.bytes) {
+    const uint64_t freed_bytes = events_.on_full(write.copy, write.bytes - unclaimed_room_bytes_);
+    if (freed_bytes == 0 && waiting_for_room_.empty()) return false;
+    if (freed_bytes > 0) tier_.sync_removals();
+    unclaimed_room_bytes_ += freed_bytes;
+  }
+  unclaimed_room_bytes_ -= std::min(unclaimed_room_bytes_, write.bytes);
+  if (waiting_for_room_.empty()) repeat_at_ns_ = now_ns + options_.retry_ns;
+  waiting_for_room_.push_back(cookie);
+  next_step_ns_ = 0;
+  return true;
+}
+
+void Spiller::repeat_writes(uint64_t now_ns) {
+  if (waiting_for_room_.empty()) return;
+  if (now_ns < repeat_at_ns_ && !tier_.are_removals_synced()) {
+    next_step_ns_ = std::min(next_step_ns_, now_ns + kLookEveryNs);
+    return;
+  }
+  unclaimed_room_bytes_ = 0;
+  for (const SpillCookie cookie : std::exchange(waiting_for_room_, {})) {
+    const Write& write = writes_[cookie];
+    if (write.is_removed) {
+      on_written(cookie, std::unexpected(Error{ErrorCode::kCancelled, 0, "deleted"}), now_ns);
+    } else {
+      orders_.push_back({cookie, write.copy, write.payload});
+    }
+  }
 }
 
 void Spiller::request(const ObjectId& id, const DoneCallback& done) {
@@ -261,6 +297,7 @@ size_t Spiller::count_unsafe() const {
 void Spiller::on_written(SpillCookie cookie, const Result<SpillPlace>& place, uint64_t now_ns) {
   // The tier promises one completion for each order.
   OBJ_CHECK(cookie < writes_.size() && writes_[cookie].number != 0);
+  if (!place && place.error().code == ErrorCode::kLimit && wait_for_room(cookie, now_ns)) return;
   const Write write = std::exchange(writes_[cookie], {});
   free_writes_.push_back(static_cast<uint32_t>(cookie));
   copies_.end(cookie);

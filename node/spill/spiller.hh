@@ -52,6 +52,8 @@ class Spiller {
     // The put that the bytes at this place stem from, as the directory knows it.
     std::function<uint32_t(const Placement&)> origin_of;
     std::function<void(const SpilledObject&)> on_safe;  // durable now, and in memory still
+    // Storage lacks so many bytes for this object. Returns the bytes of the records it removed.
+    std::function<uint64_t(const SpillCopy&, uint64_t bytes)> on_full;
   };
 
   // `fallback`: the fallback file, or null.
@@ -72,7 +74,8 @@ class Spiller {
   size_t request_all();
   // What would be lost, were memory and the fallback file lost. O(slots).
   size_t count_unsafe() const;
-  // Part of step(): what is to be written of the fallback file comes nearer to it.
+  // Part of step(): what is to be written of the fallback file comes nearer to it, and
+  // writes for which storage has made room are repeated.
   void copy_from_file(uint64_t now_ns);
 
   void on_written(SpillCookie cookie, const Result<SpillPlace>& place, uint64_t now_ns);
@@ -118,6 +121,7 @@ class Spiller {
     ObjectRef ref;
     uint64_t number = 0;  // of all that ever began; 0: it ended, and the next may have its place
     uint64_t bytes = 0;
+    std::span<const std::byte> payload{};  // once it is posted
     std::vector<DoneCallback> callbacks;
     bool is_removed = false;
     bool is_for_create = false;
@@ -143,6 +147,8 @@ class Spiller {
   Write& begin(const Placement& placement, bool is_for_create);
   void begin(std::span<const Placement> placements, bool is_for_create);
   void post();
+  bool wait_for_room(SpillCookie cookie, uint64_t now_ns);
+  void repeat_writes(uint64_t now_ns);
   void count_out(const Write& write);
   void look_again();
   SpillCopy copy_of(const Placement& placement) const;
@@ -181,6 +187,11 @@ class Spiller {
   uint64_t retry_at_ns_ = 0;
   std::string last_error_;
   SpillCounters counters_;
+
+  // Writes that found storage full, until the removal of evicted records has made room.
+  std::vector<SpillCookie> waiting_for_room_;
+  uint64_t unclaimed_room_bytes_ = 0;
+  uint64_t repeat_at_ns_ = 0;  // at the latest
 
   FileCopies copies_;
   std::vector<WriteOrder> orders_;  // posted at the end of step()

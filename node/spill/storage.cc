@@ -3,6 +3,7 @@
 
 #include <algorithm>
 #include <cerrno>
+#include <functional>
 #include <utility>
 
 #include "base/check.hh"
@@ -29,7 +30,8 @@ Storage::Storage(const StorageParts& parts, SpillTier& tier, const StorageOption
                 .on_safe =
                     [this](const SpilledObject& object) {
                       for (RecordListener* const watcher : watchers_) watcher->on_recorded(object);
-                    }}),
+                    },
+                .on_full = std::bind_front(&Storage::evict_cache, this)}),
       restorer_(
           parts.store, parts.admission, parts.arena, parts.fallback, tier, spilled_,
           options.restorer,
@@ -119,6 +121,45 @@ void Storage::forget(const ObjectId& id) {
   for (RecordListener* const watcher : watchers_) watcher->on_forgotten(object);
   spilled_.erase(id);
   tier_.remove(object.place);
+}
+
+// Each round costs a sync, so it frees a share of the cache at least. The record of an object in
+// memory does not yield to another cache object, since the two would evict each other for ever.
+uint64_t Storage::evict_cache(const SpillCopy& waiting, uint64_t bytes) {
+  constexpr uint64_t kShare = 32;
+  constexpr uint64_t kShareBytesMax = uint64_t{64} << 20;
+  const bool may_take_resident = !waiting.attributes.is_cache();
+  const uint64_t cache_bytes =
+      spilled_.cache_bytes(false) + (may_take_resident ? spilled_.cache_bytes(true) : 0);
+  if (cache_bytes == 0 || (cache_bytes < bytes && tier_.room_bytes() < bytes - cache_bytes))
+    return 0;
+  const uint64_t goal = std::max(bytes, std::min(cache_bytes / kShare, kShareBytesMax));
+  const auto is_wanted = [this](const SpilledObject& each) {
+    return restorer_.is_wanted(each.copy.id);
+  };
+  uint64_t freed = 0;
+  while (freed < goal) {
+    const SpilledObject* record = spilled_.coldest_cache(false, is_wanted);
+    if (record == nullptr && may_take_resident) record = spilled_.coldest_cache(true, is_wanted);
+    if (record == nullptr) break;
+    freed += record->place.size;
+    evict_record(*record);
+  }
+  return freed;
+}
+
+void Storage::evict_record(const SpilledObject& record) {
+  const ObjectId id = record.copy.id;
+  const auto resident = record.in_memory ? std::optional(record.ref) : std::nullopt;
+  evicted_.objects++;
+  evicted_.bytes += record.place.size;
+  unreadable_.erase(id);
+  forget(id);
+  if (resident) {
+    store_.set_safety(*resident, Safety::kOnlyCopy);
+  } else {
+    listener_.on_record_evicted(id);
+  }
 }
 
 bool Storage::outlives(const Placement& placement) {

@@ -77,7 +77,10 @@ class Storage : public ColdStorage, public SpillCompletions, private StoreListen
 
   // ColdStorage.
   const SpilledObject* find(const ObjectId& id) const override { return spilled_.find(id); }
-  void read_range(RangeRead read) override { ranges_.read(std::move(read)); }
+  void read_range(RangeRead read) override {
+    spilled_.touch(read.copy.id);
+    ranges_.read(std::move(read));
+  }
   bool is_answering(const SpilledObject& object) const override {
     return tier_.is_answering(object.place);
   }
@@ -129,6 +132,8 @@ class Storage : public ColdStorage, public SpillCompletions, private StoreListen
   const SpilledObjects& spilled() const { return spilled_; }
   const Spiller& spiller() const { return spiller_; }
   const Restorer& restorer() const { return restorer_; }
+  // The records of cache objects that made room for others.
+  const Holding& evicted() const { return evicted_; }
   size_t in_flight() const {
     return spiller_.writes_in_flight() + restorer_.reads_in_flight() + ranges_.in_flight();
   }
@@ -140,6 +145,8 @@ class Storage : public ColdStorage, public SpillCompletions, private StoreListen
 
   bool is_superseded_by(const FoundRecord& record) const;
   void forget(const ObjectId& id);
+  uint64_t evict_cache(const SpillCopy& waiting, uint64_t bytes);
+  void evict_record(const SpilledObject& record);
   void on_range_failed(const SpillCopy& copy, const Error& error);
   void tell_failure(const ObjectId& id, const SpillPlace& place, const Error& error);
   bool ask_elsewhere(const ObjectId& id, const Error& error, const std::string& why);
@@ -159,6 +166,7 @@ class Storage : public ColdStorage, public SpillCompletions, private StoreListen
   // Whose records could not be read, while it is found out who else has them.
   std::unordered_set<ObjectId, SeededIdHash> unreadable_{16, SeededIdHash::random()};
   std::string logged_failure_;  // of a restore, the last one
+  Holding evicted_;
   Spiller spiller_;
   Restorer restorer_;
   RangeReader ranges_;

@@ -54,6 +54,8 @@ std::string storage_report(StorageHost& host) {
                     {"restored_bytes", restores.read.bytes},
                     {"damaged_records", restores.damaged},
                     {"failed_restores", restores.failed_reads},
+                    {"evicted_objects", storage.evicted().objects},
+                    {"evicted_bytes", storage.evicted().bytes},
                     {"trouble", storage.spiller().why_stuck()},
                     {"directories", directories}};
   // Paths may hold any bytes.

@@ -4,6 +4,7 @@
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
+#include <chrono>
 #include <filesystem>
 #include <fstream>
 #include <iterator>
@@ -214,6 +215,22 @@ TEST(JournalPath, prefers_the_setting_then_storage_then_the_socket) {
   EXPECT_EQ(journal_path(config, nullptr), "/disk/objd.journal");
   config.state_directory = "/state";
   EXPECT_EQ(journal_path(config, nullptr), "/state/objd.journal");
+}
+
+TEST(JournalPath, avoids_a_missing_spill_directory_and_then_stays_with_the_newer_file) {
+  const TempDir root;
+  NodeConfig config;
+  config.spill.directories = {{root.file("a"), false}, {root.file("b"), false}};
+  std::filesystem::create_directory(root.file("b"));
+  EXPECT_EQ(journal_path(config, nullptr), root.file("b/objd.journal"));
+  std::filesystem::create_directory(root.file("a"));
+  EXPECT_EQ(journal_path(config, nullptr), root.file("a/objd.journal"));
+
+  for (const char* const name : {"a/objd.journal", "b/objd.journal"})
+    std::ofstream{root.file(name)} << "";
+  const auto time = std::filesystem::last_write_time(root.file("b/objd.journal"));
+  std::filesystem::last_write_time(root.file("a/objd.journal"), time - std::chrono::hours(1));
+  EXPECT_EQ(journal_path(config, nullptr), root.file("b/objd.journal"));
 }
 
 }  // namespace

@@ -112,8 +112,11 @@ struct SpillingStore {
                       arena.begin() + static_cast<ptrdiff_t>(placement.offset));
   }
   // The code of why not.
-  std::optional<ErrorCode> put(uint64_t number, uint64_t bytes, uint64_t version = 0) {
-    const auto made = store.create({numbered_id(number), bytes, 0, 1});
+  std::optional<ErrorCode> put(uint64_t number, uint64_t bytes, uint64_t version = 0,
+                               Retention retention = Retention::kDefault) {
+    CreateSpec spec{numbered_id(number), bytes, 0, 1};
+    spec.attributes = AttributesRef({.retention = retention});
+    const auto made = store.create(spec);
     if (!made) return made.error().code;
     fill(*made, number, version);
     EXPECT_TRUE(store.seal(made->ref, 1).has_value());
@@ -1029,6 +1032,86 @@ TEST(StorageVersions, of_found_records_advance_the_clock_and_the_later_put_wins)
   EXPECT_GT(node.store.clock().stamp(), 9000U);
   EXPECT_EQ(node.storage.find(numbered_id(1))->copy.version, 9000U);
   EXPECT_EQ(disk.records.size(), 1U);
+}
+
+// A disk for six objects, and memory for two.
+class CacheOnDisk : public testing::Test {
+ protected:
+  static constexpr uint64_t kBytes = 8 * kKiB;
+
+  CacheOnDisk() { disk_.capacity_bytes = 6 * kBytes; }
+
+  // The error of its spill.
+  std::optional<ErrorCode> store(uint64_t number, Retention retention, uint64_t bytes = kBytes) {
+    EXPECT_FALSE(node_.put(number, bytes, 0, retention));
+    node_.storage.spill(numbered_id(number), node_.news.answer(number));
+    node_.settle();
+    node_.check();
+    return node_.news.answers.at(number);
+  }
+  std::set<uint64_t> stored() const {
+    std::set<uint64_t> numbers;
+    for (uint64_t number = 0; number < 100; number++) {
+      if (node_.storage.find(numbered_id(number)) != nullptr) numbers.insert(number);
+    }
+    EXPECT_EQ(numbers.size(), disk_.records.size());
+    return numbers;
+  }
+
+  FakeTierDisk disk_;
+  SpillingStore node_{disk_, 2 * kBytes};
+};
+
+TEST_F(CacheOnDisk, yields_least_recently_used_first_and_other_objects_never) {
+  ASSERT_FALSE(store(1, Retention::kDefault));
+  ASSERT_FALSE(store(2, Retention::kKeep));
+  for (uint64_t number = 3; number <= 6; number++) ASSERT_FALSE(store(number, Retention::kCache));
+  node_.restore(3);
+  node_.settle();
+
+  ASSERT_FALSE(store(7, Retention::kCache));
+  EXPECT_EQ(stored(), (std::set<uint64_t>{1, 2, 3, 5, 6, 7}));
+  EXPECT_EQ(node_.news.left_to_others, std::set{numbered_id(4)});
+  for (uint64_t number = 8; number <= 11; number++) ASSERT_FALSE(store(number, Retention::kKeep));
+  EXPECT_EQ(stored(), (std::set<uint64_t>{1, 2, 8, 9, 10, 11}));
+  EXPECT_EQ(node_.storage.evicted().objects, 5U);
+  EXPECT_EQ(node_.storage.spiller().counters().failed_writes, 0U);
+
+  EXPECT_EQ(store(12, Retention::kKeep), ErrorCode::kLimit);
+  EXPECT_EQ(stored().size(), 6U);
+}
+
+TEST_F(CacheOnDisk, stays_when_the_waiting_object_could_not_fit_anyway) {
+  ASSERT_FALSE(store(1, Retention::kCache));
+  for (uint64_t number = 2; number <= 6; number++) ASSERT_FALSE(store(number, Retention::kKeep));
+  EXPECT_EQ(store(7, Retention::kKeep, 2 * kBytes), ErrorCode::kLimit);
+  EXPECT_TRUE(stored().contains(1));
+}
+
+TEST_F(CacheOnDisk, loses_only_its_record_while_it_is_in_memory) {
+  disk_.capacity_bytes = kBytes;
+  ASSERT_FALSE(store(1, Retention::kCache));
+  ASSERT_FALSE(store(2, Retention::kKeep));
+  EXPECT_EQ(stored(), std::set<uint64_t>{2});
+  EXPECT_TRUE(node_.has_content(1));
+  EXPECT_TRUE(node_.news.left_to_others.empty());
+}
+
+TEST_F(CacheOnDisk, makes_room_for_a_write_that_is_deleted_while_it_waits) {
+  disk_.has_lazy_removals = true;
+  for (uint64_t number = 1; number <= 6; number++) ASSERT_FALSE(store(number, Retention::kCache));
+  node_.tier.refuses_removals = true;
+  ASSERT_FALSE(node_.put(7, kBytes));
+  node_.storage.spill(numbered_id(7), node_.news.answer(7));
+  node_.step();
+  node_.tier.complete();
+  node_.step();
+  EXPECT_EQ(node_.tier.pending(), 0U);
+  node_.remove(7);
+  node_.step(kSecond);
+  EXPECT_EQ(node_.storage.in_flight(), 0U);
+  EXPECT_EQ(stored(), (std::set<uint64_t>{2, 3, 4, 5, 6}));
+  node_.check();
 }
 
 }  // namespace

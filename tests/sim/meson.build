@@ -30,6 +30,7 @@ gtest_programs += {
   'tests': [
     'shared_storage',
     'whole_attributes',
+    'whole_cache',
     'whole_cluster',
     'whole_cluster_random',
     'whole_scopes',

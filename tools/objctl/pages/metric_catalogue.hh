@@ -168,7 +168,7 @@ constexpr std::array<FieldMetric, 3> kSameHostMetrics = {{
      "What was read from the memory of daemons on this machine."},
 }};
 
-constexpr std::array<FieldMetric, 13> kStorageMetrics = {{
+constexpr std::array<FieldMetric, 15> kStorageMetrics = {{
     {"objects", "objd_storage_objects", "Objects that have a record in storage."},
     {"bytes", "objd_storage_bytes", "Size of their records."},
     {"only_in_storage", "objd_storage_only_in_storage", "Those that are not in memory as well."},
@@ -184,6 +184,9 @@ constexpr std::array<FieldMetric, 13> kStorageMetrics = {{
     {"restored_bytes", "objd_storage_restored_bytes_total", "Size of the objects read back."},
     {"damaged_records", "objd_storage_damaged_records_total", "Records found damaged or gone."},
     {"failed_restores", "objd_storage_failed_restores_total", "Reads of objects that failed."},
+    {"evicted_objects", "objd_storage_evicted_objects_total",
+     "Records of cache objects that were removed to make room in storage."},
+    {"evicted_bytes", "objd_storage_evicted_bytes_total", "Size of those records."},
 }};
 
 // Each has a sample for every spill directory.

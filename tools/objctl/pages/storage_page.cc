@@ -53,6 +53,11 @@ std::string storage_page(const Json& storage) {
       count_cell(field(storage, "spilled_objects")), size_cell(field(storage, "spilled_bytes")),
       count_cell(field(storage, "restored_objects")), size_cell(field(storage, "restored_bytes")),
       count_cell(field(storage, "damaged_records")));
+  if (as_count(field(storage, "evicted_objects")).value_or(0) > 0) {
+    page += fmt::format("          {} cache objects evicted from storage ({})\n",
+                        count_cell(field(storage, "evicted_objects")),
+                        size_cell(field(storage, "evicted_bytes")));
+  }
   Columns columns({{"DIRECTORY", Side::kLeft},
                    {"WRITING", Side::kRight},
                    {"READING", Side::kRight},
