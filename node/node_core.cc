@@ -16,6 +16,7 @@ NodeCore::NodeCore(const Parts& parts)
       store_(parts.table, arena_.size(), readers_, parts.reserve_bytes),
       admission_(store_),
       service_(store_, admission_, readers_, answers_, arena_) {
+  store_.set_origin_of([this](const Placement& placement) { return origin_of(placement); });
   store_.clock() = parts.clock;
   lifetimes_.emplace(store_, service_.cluster_listeners().deletes, journal_);
   service_.set_lifetimes(*lifetimes_, parts.scope_grace_ms);

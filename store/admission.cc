@@ -38,7 +38,7 @@ std::optional<CreateOutcome> Admission::submit(const CreateSpec& spec, CreateTic
     if (is_tried) needs_turn_ = is_clearing;
     if (!is_clearing) last_failure_ = {now_ns, bytes_of(spec), spec.creator, store_.ledger()};
   }
-  const bool may_wait = deadline_ns > now_ns || (is_tried && needs_turn_);
+  const bool may_wait = deadline_ns > now_ns || needs_turn_;
   if (!may_wait) return CreateOutcome{ticket, std::unexpected(kNoRoom)};
   append(spec, ticket, now_ns, deadline_ns);
   return std::nullopt;
@@ -53,7 +53,7 @@ bool Admission::has_just_failed(const CreateSpec& spec, uint64_t now_ns) const {
 
 // Many creates may come in one turn: the time of others is theirs together.
 uint32_t Admission::evictions_left(uint64_t now_ns) {
-  const uint64_t evicted = store_.counters().evicted.objects;
+  const uint64_t evicted = store_.counters().work;
   if (now_ns != turn_ns_) evicted_before_ = evicted;
   turn_ns_ = now_ns;
   return kEvictionsMax -
@@ -76,7 +76,7 @@ void Admission::retry(uint64_t now_ns, std::vector<CreateOutcome>& outcomes) {
   is_restore_stuck_ = false;
   uint64_t left = kEvictionsMax;
   while (waiting() > 0) {
-    const uint64_t evicted_before = store_.counters().evicted.objects;
+    const uint64_t evicted_before = store_.counters().work;
     const auto next = front_queue().begin();
     Result<Placement> result = create_first(next->spec, static_cast<uint32_t>(left), now_ns);
     needs_turn_ = store_.is_clearing();
@@ -90,7 +90,7 @@ void Admission::retry(uint64_t now_ns, std::vector<CreateOutcome>& outcomes) {
     }
     outcomes.push_back({next->ticket, std::move(result)});
     erase(next);
-    left -= std::min(left, store_.counters().evicted.objects - evicted_before);
+    left -= std::min(left, store_.counters().work - evicted_before);
   }
   fail_late(now_ns, outcomes);
 }
@@ -171,11 +171,12 @@ void Admission::look_at_first_restore(uint64_t now_ns) {
   is_restore_stuck_ = !fits_now && (!can_spill_ || is_restore_hopeless_);
 }
 
-// All but a create at the front whose room is being made: it has waited for nobody but us.
+// While room is being made, the front has waited for nobody but us, and so has a create that came
+// without time to wait.
 void Admission::fail_late(uint64_t now_ns, std::vector<CreateOutcome>& outcomes) {
   for (auto next = by_deadline_.begin(); next != by_deadline_.end() && next->first <= now_ns;) {
     const Queue::iterator late = (next++)->second;
-    if (needs_turn_ && is_front(late)) continue;
+    if (needs_turn_ && (is_front(late) || late->by_deadline->first <= late->since_ns)) continue;
     outcomes.push_back({late->ticket, std::unexpected(kNoRoom)});
     erase(late);
   }

@@ -103,16 +103,6 @@ bool Clearing::anywhere(uint64_t size_bytes, Victims& victims) {
   return true;
 }
 
-uint64_t Clearing::staying() const {
-  const Ledger& ledger = inventory_.ledger();
-  uint64_t count = ledger.unsealed.objects + ledger.owner_pinned.objects +
-                   ledger.kept_in_place.objects + ledger.withdrawn.objects + pins_.slots().size();
-  if (spared_ != nullptr) count += spared_->slots().size();
-  if (!spares_only_copies()) return count;
-  const Recency& recency = inventory_.recency();
-  return count + recency.size(Worth::kOnlyCopy) + recency.size(Worth::kBeingSpilled);
-}
-
 void Clearing::collect_gaps(uint64_t size_bytes) {
   staying_.clear();
   const auto add = [this](Extent& extent) {
@@ -123,25 +113,11 @@ void Clearing::collect_gaps(uint64_t size_bytes) {
       if (!entry.is_apart()) add(inventory_.entry(inventory_.slot_of(entry)));
     }
   };
-  if (spares_only_copies()) {
-    // Most stay, and lie together here: lists would lead all over memory.
-    const ObjectTable& table = inventory_.table();
-    for (uint32_t slot = 0; slot < table.first_unused(); slot++) {
-      if (table.state(slot) == SlotState::kFree) continue;
-      ObjectEntry& entry = inventory_.entry(slot);
-      if (!entry.is_apart() && must_stay(entry)) add(entry);
-    }
-  } else {
-    for (const auto& [session, creator] : inventory_.unsealed().creators())
-      add_all(creator.entries);
-    add_all(inventory_.owner_pinned());
-    add_all(inventory_.kept());
-    add_all(inventory_.withdrawn());
-    for (const uint32_t slot : pins_.slots()) add(inventory_.entry(slot));
-    if (spared_ != nullptr) {
-      for (const uint32_t slot : spared_->slots()) add(inventory_.entry(slot));
-    }
-  }
+  for (const auto& [session, creator] : inventory_.unsealed().creators()) add_all(creator.entries);
+  add_all(inventory_.owner_pinned());
+  add_all(inventory_.kept());
+  add_all(inventory_.withdrawn());
+  for (const uint32_t slot : pins_.slots()) add(inventory_.entry(slot));
   std::ranges::sort(staying_, {}, &Staying::start);
 
   gaps_.clear();

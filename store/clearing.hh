@@ -12,13 +12,10 @@
 namespace obj {
 
 // Evicting the least recently used objects one after the other makes holes all over the arena, and
-// a large object fits in none of them until nearly everything is gone. So a victim is a stretch of
-// the arena: it starts at a cold object and grows, always towards the colder neighbour, until the
-// new object fits. For objects of equal size that is plain LRU; where objects lie in the order of
-// their use, it takes the same victims as LRU; elsewhere it gives up some warm objects to spare
-// many more.
-//
-// What is clean goes before all else: a search among it takes stretches of nothing else.
+// a large object fits in none of them until others are moved. Objects that are clean, or will be
+// after a spill, are therefore chosen as a range of the arena: it starts at a cold object and grows
+// towards the colder neighbour until the new object fits. For objects of equal size, or in the
+// order of their use, that is plain LRU.
 //
 // Only chooses; nothing is changed but that pinned objects at the cold end become warm.
 //
@@ -47,9 +44,8 @@ class Clearing {
 
   // The same, but false only if nothing fits anywhere, whatever is evicted of whichever worth.
   // Costs O(n log n) in the number of objects that must stay.
+  // REQUIRES: the KnownPins are of Going::kAll, and nothing is spared.
   bool anywhere(uint64_t size_bytes, Victims& victims);
-  // How many that are, at most.
-  uint64_t staying() const;
 
  private:
   // How many cold objects may be hemmed in, and how many neighbours be looked at in vain, before
@@ -77,17 +73,11 @@ class Clearing {
     return pins_.contains(entry) || (spared_ != nullptr && spared_->contains(entry)) ||
            (spares_unread_ && entry.is_unread);
   }
-  bool must_stay(const ObjectEntry& entry) const {
-    return entry.place != Place::kEvictable || is_held(entry) || !pins_.may_go(entry);
-  }
+  bool must_stay(const ObjectEntry& entry) const { return !pins_.may_go(entry) || is_held(entry); }
   ObjectEntry* next_seed();
   bool grow(ObjectEntry& seed, uint64_t size_bytes, Victims& victims);
   static void spare_outside(uint64_t start, uint64_t size_bytes, Victims& victims);
   uint64_t cost_of(Extent* neighbour) const;
-  // Whether all that storage does not have must stay.
-  bool spares_only_copies() const {
-    return pins_.purpose() == Purpose::kEviction && inventory_.keeps_only_copies();
-  }
   void collect_gaps(uint64_t size_bytes);
   const Gap* gap_around(uint64_t offset) const;
   ObjectEntry* seed_in_gaps();

@@ -2,6 +2,7 @@
 #include "store/eviction.hh"
 
 #include <algorithm>
+#include <utility>
 
 #include "base/check.hh"
 
@@ -11,14 +12,15 @@ Eviction::Eviction(Inventory& inventory, PinScan& pins, Readers& readers)
     : inventory_(inventory),
       pins_(pins),
       readers_(readers),
-      known_pins_(inventory),
-      leased_(inventory),
+      known_pins_(inventory, Going::kClean),
+      leased_(inventory, Going::kClean),
+      all_pins_(inventory, Going::kAll),
+      all_leased_(inventory, Going::kAll),
       clearing_(inventory, known_pins_),
       ahead_bytes_max_(inventory.extents().capacity_bytes() / kAheadShare),
       ahead_objects_max_(std::max(inventory.table().slot_count() / kAheadShare, 1u)) {}
 
-Eviction::Room Eviction::make_room(uint64_t size_bytes, uint32_t objects_max, Search search) {
-  search_ = search;
+Room Eviction::clear_range(uint64_t size_bytes, WorkBudget& budget) {
   drain_touches();
   known_pins_.forget();
   are_pins_known_ = false;
@@ -26,13 +28,12 @@ Eviction::Room Eviction::make_room(uint64_t size_bytes, uint32_t objects_max, Se
   if (planned_for_bytes_ != size_bytes) forget_plan();
   planned_for_bytes_ = size_bytes;
   uint32_t vain_rounds = 0;
-  uint32_t evicted = 0;
   while (!inventory_.has_room(size_bytes) && vain_rounds < kVainRoundsMax && may_fit(size_bytes)) {
-    if (evicted >= objects_max) return Room::kUnfinished;
-    victims_max_ = objects_max - evicted;
+    if (budget.left() == 0) return Room::kUnfinished;
+    victims_max_ = budget.left();
     if (!take_planned() && !choose_victims(size_bytes)) break;
     if (!evict_victims()) forget_plan();  // a reader was faster, and is in the way now
-    evicted += static_cast<uint32_t>(victims_.size());
+    budget.spend(victims_.size());
     if (!victims_.empty()) continue;
     vain_rounds++;
     if (!are_pins_known_) learn_pins();  // so that what is held costs one round, not one each
@@ -40,6 +41,56 @@ Eviction::Room Eviction::make_room(uint64_t size_bytes, uint32_t objects_max, Se
   forget_plan();
   was_stuck_ = !inventory_.has_room(size_bytes);
   return was_stuck_ ? Room::kNone : Room::kThere;
+}
+
+uint64_t Eviction::evict_coldest(Worth worth, const Coldest& wanted, WorkBudget& budget) {
+  if (inventory_.recency().size(worth) == 0) return 0;
+  drain_touches();
+  all_pins_.forget();
+  all_leased_.learn_leases(pins_);
+  for (uint32_t round = 0; round < kVainRoundsMax; round++) {
+    victims_.clear();
+    victim_bytes_ = 0;
+    for (const Spared spared : {Spared::kUnreadAndLeased, Spared::kLeased, Spared::kNothing}) {
+      if (victims_.empty()) take_coldest(worth, wanted, spared, budget);
+    }
+    if (victims_.empty()) return 0;
+    const uint64_t padding_before = inventory_.extents().footprint().padding_bytes();
+    evict_victims();
+    budget.spend(victims_.size());
+    if (!victims_.empty()) {
+      return victim_bytes_ + padding_before - inventory_.extents().footprint().padding_bytes();
+    }
+    all_pins_.learn(pins_);
+  }
+  return 0;
+}
+
+void Eviction::take_coldest(Worth worth, const Coldest& wanted, Spared spared, WorkBudget& budget) {
+  const auto must_stay = [&](const ObjectEntry& entry) {
+    return entry.offset < wanted.start || entry.offset >= wanted.end || all_pins_.contains(entry) ||
+           (spared != Spared::kNothing && all_leased_.contains(entry)) ||
+           (spared == Spared::kUnreadAndLeased && entry.is_unread);
+  };
+  Recency& recency = inventory_.recency();
+  const Holding ahead = ahead_max();
+  uint64_t bytes = 0;
+  for (ObjectEntry* next = recency.coldest(worth); next != nullptr;) {
+    ObjectEntry& entry = *std::exchange(next, recency.next_warmer(*next));
+    if (must_stay(entry)) continue;
+    bytes += Footprint::padded(entry.size_bytes);
+    const bool is_needed = bytes - Footprint::padded(entry.size_bytes) < wanted.bytes;
+    const bool is_ahead = bytes <= ahead.bytes && victims_.size() < ahead.objects;
+    const bool is_taken = (is_needed || is_ahead) && victims_.size() < budget.left();
+    if (entry.size_bytes < wanted.object_bytes_min || !(victims_.empty() || is_taken)) return;
+    take_in_hand(entry);
+  }
+}
+
+Holding Eviction::ahead_max() const {
+  const size_t steps = std::min(1 + pins_.pins_seen() / kPinsAStep, kStepsMax);
+  return {std::min<uint64_t>(steps * kAheadObjects, ahead_objects_max_),
+          std::min(steps * kAheadBytes, ahead_bytes_max_)};
 }
 
 // Clients claim these: a slot may be out of range, or name what has just been reused. Whatever
@@ -59,14 +110,8 @@ void Eviction::drain_touches() {
 // Whether it would fit if all were gone that is not known to be held, and it all lay together.
 bool Eviction::may_fit(uint64_t size_bytes) const {
   const Recency& recency = inventory_.recency();
-  uint64_t going_bytes = recency.bytes(Worth::kClean);
-  size_t going = recency.size(Worth::kClean);
-  if (!inventory_.keeps_only_copies()) {
-    going_bytes += recency.bytes(Worth::kOnlyCopy) + recency.bytes(Worth::kBeingSpilled);
-    going += recency.size(Worth::kOnlyCopy) + recency.size(Worth::kBeingSpilled);
-  }
-  const uint64_t evictable_bytes = going_bytes - known_pins_.bytes();
-  const bool is_evictable = going > known_pins_.slots().size();
+  const uint64_t evictable_bytes = recency.bytes(Worth::kClean) - known_pins_.bytes();
+  const bool is_evictable = recency.size(Worth::kClean) > known_pins_.slots().size();
   return is_evictable && size_bytes <= inventory_.extents().free_bytes() + evictable_bytes;
 }
 
@@ -84,13 +129,7 @@ bool Eviction::choose_victims(uint64_t size_bytes) {
   leased_.learn_leases(pins_);
   if (!was_stuck_ && choose_from_cold_end(stretch_bytes)) return true;
   learn_pins();
-  if (!may_fit(size_bytes)) return false;
-  if (choose_from_cold_end(stretch_bytes)) return true;
-  if (search_ == Search::kQuick && clearing_.staying() > kFewStaying) return false;
-  stretch_.clear();
-  if (!sparing_leases([&] { return clearing_.anywhere(stretch_bytes, stretch_); })) return false;
-  take_in_hand(stretch_);
-  return true;
+  return may_fit(size_bytes) && choose_from_cold_end(stretch_bytes);
 }
 
 // Whether `choose` succeeds without what readers elsewhere are in the middle of; else, with it.
@@ -104,41 +143,32 @@ bool Eviction::sparing_leases(Choose choose) {
 }
 
 bool Eviction::choose_from_cold_end(uint64_t stretch_bytes) {
-  choose_cold_victims(Worth::kClean, stretch_bytes);
-  const bool may_lose = !inventory_.keeps_only_copies();
-  if (victims_.empty() && may_lose) choose_cold_victims(Worth::kOnlyCopy, stretch_bytes);
-  return !victims_.empty();
-}
-
-void Eviction::choose_cold_victims(Worth worth, uint64_t stretch_bytes) {
   const auto choose = [&] {
-    take_coldest(worth, stretch_bytes);
+    take_cold_ranges(stretch_bytes);
     return !victims_.empty();
   };
-  const uint64_t unread_bytes = worth == Worth::kClean ? inventory_.unread_bytes() : 0;
-  const bool has_others = inventory_.recency().bytes(worth) > unread_bytes;
+  const uint64_t unread_bytes = inventory_.unread_bytes();
+  const bool has_others = inventory_.recency().bytes(Worth::kClean) > unread_bytes;
   if (unread_bytes > 0 && has_others) {
     clearing_.spare_unread(true);
     const bool is_chosen = sparing_leases(choose);
     clearing_.spare_unread(false);
-    if (is_chosen) return;
+    if (is_chosen) return true;
   }
-  sparing_leases(choose);
+  return sparing_leases(choose);
 }
 
-void Eviction::take_coldest(Worth worth, uint64_t stretch_bytes) {
-  clearing_.restart(worth);
-  const size_t steps = std::min(1 + pins_.pins_seen() / kPinsAStep, kStepsMax);
-  const uint64_t bytes_max = std::min(steps * kAheadBytes, ahead_bytes_max_);
-  const auto objects_max =
-      std::min<size_t>({steps * kAheadObjects, ahead_objects_max_, victims_max_});
-  while (victim_bytes_ < bytes_max && victims_.size() < objects_max) {
+void Eviction::take_cold_ranges(uint64_t stretch_bytes) {
+  clearing_.restart(Worth::kClean);
+  const Holding ahead = ahead_max();
+  const auto objects_max = std::min<uint64_t>(ahead.objects, victims_max_);
+  while (victim_bytes_ < ahead.bytes && victims_.size() < objects_max) {
     stretch_.clear();
     if (!clearing_.near_coldest(stretch_bytes, stretch_)) return;
     if (stretch_.size() > 1 && !are_pins_known_) {
       // If one of several is held, the others would go in vain: choose again, with care.
       learn_pins();
-      clearing_.restart(worth);
+      clearing_.restart(Worth::kClean);
     } else {
       take_in_hand(stretch_);
     }
@@ -172,7 +202,7 @@ bool Eviction::take_planned() {
     const ObjectRef ref = planned_[next_planned_++];
     if (!inventory_.holds(ref)) continue;  // gone by itself
     ObjectEntry& entry = inventory_.entry(ref.slot);
-    if (entry.place == Place::kEvictable && inventory_.may_go(entry)) {
+    if (known_pins_.may_go(entry)) {
       take_in_hand(entry);
     } else {
       forget_plan();  // it must stay now, so the stretch is not to be had

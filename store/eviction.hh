@@ -10,6 +10,7 @@
 #include "store/known_pins.hh"
 #include "store/pin_scan.hh"
 #include "store/readers.hh"
+#include "store/work_budget.hh"
 
 namespace obj {
 
@@ -20,28 +21,34 @@ namespace obj {
 // an only copy is not lost so that a reader need not begin again.
 //
 // A call ends: each round frees objects, or finds that readers came to hold all that were chosen,
-// which it takes so often and no more. It costs O(objects freed + pins), plus O(n log n) in the
-// number of objects that must stay where only some stretches of the arena can be cleared.
+// which it takes so often and no more. It costs O(objects freed + pins).
 //
 // Lifetime: all must outlive it.  Threads: the reactor thread.
 class Eviction {
  public:
-  // Objects that must stay for which Search::kQuick looks everywhere: 0.5 ms.
-  static constexpr uint64_t kFewStaying = 4096;
+  struct Coldest {
+    uint64_t bytes = 0;  // with their padding
+    // Only objects in this range of the arena.
+    uint64_t start = 0;
+    uint64_t end = UINT64_MAX;
+    uint64_t object_bytes_min = 0;  // a smaller object ends the batch
+  };
 
   Eviction(Inventory& inventory, PinScan& pins, Readers& readers);
 
-  // Evicts until the table has a free slot and the arena an extent of this size, or until
-  // `objects_max` are gone, give or take a few.
+  // Evicts clean objects until the table has a free slot and the arena a hole of this size.
   //
-  // kNone: it cannot be done now, however much were evicted; then little or nothing was evicted in
-  // vain. kUnfinished: the next call with this size goes on with the same stretch, unless somebody
-  // came to hold a part of it; then another is chosen. Known hole: the stretch itself is chosen in
-  // one go, which looks at each object in it once.
-  enum class Room : uint8_t { kThere, kUnfinished, kNone };
-  Room make_room(uint64_t size_bytes, uint32_t objects_max, Search search);
+  // kNone: no range around the coldest clean objects can be cleared; then little or nothing was
+  // evicted in vain. kUnfinished: the next call with this size goes on with the same range, unless
+  // somebody came to hold a part of it; then another is chosen. Known hole: the range itself is
+  // chosen in one go, which looks at each object in it once.
+  Room clear_range(uint64_t size_bytes, WorkBudget& budget);
 
-  // Learns what readers have used meanwhile. make_room() does so first.
+  // Evicts one batch of the coldest objects of this worth, and returns their bytes with padding.
+  // 0: no such object can go.
+  uint64_t evict_coldest(Worth worth, const Coldest& wanted, WorkBudget& budget);
+
+  // Learns what readers have used meanwhile. The functions above do so first.
   void drain_touches();
 
   const Holding& evicted() const { return evicted_; }
@@ -58,12 +65,16 @@ class Eviction {
   static constexpr size_t kTouchesMax = 65536;  // of one call; older ones count for nothing
   static constexpr uint32_t kVainRoundsMax = 16;
 
+  // What a batch of evict_coldest() leaves alone, in the order in which that is tried.
+  enum class Spared : uint8_t { kUnreadAndLeased, kLeased, kNothing };
+
   void learn_pins();
   bool may_fit(uint64_t size_bytes) const;
   bool choose_victims(uint64_t size_bytes);
   bool choose_from_cold_end(uint64_t stretch_bytes);
-  void choose_cold_victims(Worth worth, uint64_t stretch_bytes);
-  void take_coldest(Worth worth, uint64_t stretch_bytes);
+  void take_cold_ranges(uint64_t stretch_bytes);
+  void take_coldest(Worth worth, const Coldest& wanted, Spared spared, WorkBudget& budget);
+  Holding ahead_max() const;
   template <class Choose>
   bool sparing_leases(Choose choose);
   void take_in_hand(const Clearing::Victims& stretch);
@@ -76,7 +87,9 @@ class Eviction {
   PinScan& pins_;
   Readers& readers_;
   KnownPins known_pins_;
-  KnownPins leased_;  // as of the last choose_victims()
+  KnownPins leased_;      // as of the last choose_victims()
+  KnownPins all_pins_;    // of evict_coldest()
+  KnownPins all_leased_;  // the same
   Clearing clearing_;
   const uint64_t ahead_bytes_max_;
   const uint32_t ahead_objects_max_;
@@ -87,9 +100,8 @@ class Eviction {
   bool was_stuck_ = false;
   bool are_pins_known_ = false;  // all of them were learnt in this call
 
-  Search search_ = Search::kThorough;  // of the call
-  uint32_t victims_max_ = 0;           // of the round
-  std::vector<uint32_t> victims_;      // slots, Evicting
+  uint32_t victims_max_ = 0;       // of the round
+  std::vector<uint32_t> victims_;  // slots, Evicting
   uint64_t victim_bytes_ = 0;
 
   // The rest of a stretch that was too long for one call, from next_planned_ on. Anything may have

@@ -77,11 +77,41 @@ bool ExtentAllocator::allocate(uint64_t size_bytes, Extent& extent) {
   return true;
 }
 
+bool ExtentAllocator::move_to_other_hole(Extent& extent) {
+  for (Extent* const neighbour : {before(extent), after(extent)}) {
+    if (neighbour != nullptr && neighbour->is_free) set_aside(static_cast<FreeExtent&>(*neighbour));
+  }
+  FreeExtent* const hole = best_fit(extent.size_bytes);
+  classify_merged();
+  if (hole != nullptr) move_into(*hole, extent);
+  return hole != nullptr;
+}
+
+bool ExtentAllocator::can_slide_down(Extent& extent) {
+  const Extent* const below = before(extent);
+  return below != nullptr && below->is_free &&
+         aligned(below->offset, extent.size_bytes) < extent.offset;
+}
+
+bool ExtentAllocator::slide_down(Extent& extent) {
+  if (!can_slide_down(extent)) return false;
+  move_into(static_cast<FreeExtent&>(*before(extent)), extent);
+  return true;
+}
+
+// REQUIRES: `hole` is not the neighbour above, which free() would discard.
+void ExtentAllocator::move_into(FreeExtent& hole, Extent& extent) {
+  free(extent);
+  extent.offset = aligned(hole.offset, extent.size_bytes);
+  cut(hole, extent);
+}
+
 // Takes `taken` out of `from`, which holds it.
 void ExtentAllocator::cut(FreeExtent& from, Extent& taken) {
   OBJ_CHECK(taken.offset >= from.offset);
   OBJ_CHECK(taken.end() <= from.end());
   free_bytes_ -= taken.size_bytes;
+  footprint_.add(taken.size_bytes);
   const auto place = by_address_.iterator_to(from);
   const uint64_t bytes_before = taken.offset - from.offset;
   const uint64_t bytes_after = from.end() - taken.end();
@@ -131,6 +161,7 @@ void ExtentAllocator::merge(Extent& extent) {
   OBJ_CHECK(extent.address_hook.is_linked());  // else it was freed before
   OBJ_CHECK(!extent.is_free);
   free_bytes_ += extent.size_bytes;
+  footprint_.remove(extent.size_bytes);
   Extent* const next = after(extent);
   Extent* const previous = before(extent);
   const auto gap = by_address_.erase(by_address_.iterator_to(extent));
@@ -239,6 +270,11 @@ uint64_t ExtentAllocator::largest_free_bytes() const {
   return slivers_.empty() ? 0 : slivers_.rbegin()->size_bytes;
 }
 
+Extent* ExtentAllocator::largest_hole() {
+  ClassTree& tree = paged_.empty() ? slivers_ : paged_;
+  return tree.empty() ? nullptr : &tree.rbegin()->extents.front();
+}
+
 Extent* ExtentAllocator::before(Extent& extent) {
   const auto place = by_address_.iterator_to(extent);
   return place == by_address_.begin() ? nullptr : &*std::prev(place);
@@ -254,6 +290,7 @@ void ExtentAllocator::check_invariants() const {
   uint64_t free_bytes = 0;
   size_t free_extents = 0;
   bool was_free = false;
+  Footprint footprint;
   for (const Extent& extent : by_address_) {
     OBJ_CHECK(extent.offset == end);
     OBJ_CHECK(extent.size_bytes > 0);
@@ -263,6 +300,9 @@ void ExtentAllocator::check_invariants() const {
       check_class(static_cast<const FreeExtent&>(extent));
       free_bytes += extent.size_bytes;
       free_extents++;
+    } else {
+      OBJ_CHECK(aligned(extent.offset, extent.size_bytes) == extent.offset);
+      footprint.add(extent.size_bytes);
     }
     was_free = extent.is_free;
     end = extent.end();
@@ -270,6 +310,7 @@ void ExtentAllocator::check_invariants() const {
   OBJ_CHECK(end - start_ == capacity_bytes_);
   OBJ_CHECK(free_bytes == free_bytes_);
   OBJ_CHECK(free_extents == free_extents_);
+  OBJ_CHECK(footprint == footprint_);
   OBJ_CHECK(merged_.empty());
   size_t classified = 0;
   for (const ClassTree* tree : {&paged_, &slivers_}) {

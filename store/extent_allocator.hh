@@ -7,6 +7,7 @@
 #include <span>
 #include <vector>
 
+#include "store/footprint.hh"
 #include "store/intrusive.hh"
 #include "store/node_pool.hh"
 
@@ -38,7 +39,7 @@ struct Extent {
 class ExtentAllocator {
  public:
   static constexpr uint64_t kAlign = 64;
-  static constexpr uint64_t kPageAlign = 4096;
+  static constexpr uint64_t kPageAlign = Footprint::kPageBytes;
   static constexpr uint64_t kCapacityMax = uint64_t{1} << 62;
 
   // REQUIRES: capacity_bytes <= kCapacityMax; `start` is a multiple of kPageAlign. What is beyond a
@@ -64,10 +65,24 @@ class ExtentAllocator {
   // Many at once: runs of neighbours are merged before any is looked up by length. Any order.
   void free(std::span<Extent* const> extents);
 
+  // These give a used extent another offset. False: there is none, and nothing has changed.
+  // The best-fitting hole that is not its neighbour.
+  bool move_to_other_hole(Extent& extent);
+  // The start of the hole below it.
+  bool slide_down(Extent& extent);
+  bool can_slide_down(Extent& extent);
+
   uint64_t capacity_bytes() const { return capacity_bytes_; }
   uint64_t free_bytes() const { return free_bytes_; }
   // The largest request that would succeed now.
   uint64_t largest_free_bytes() const;
+  // Null if nothing is free.
+  Extent* largest_hole();
+  // The most that a request of this size could get if all used extents were packed tightly.
+  uint64_t usable_bytes(uint64_t size_bytes) const {
+    return footprint_.room_in(start_, start_ + capacity_bytes_, extent_bytes(size_bytes));
+  }
+  const Footprint& footprint() const { return footprint_; }
   size_t free_extents() const { return free_extents_; }
 
   // The neighbours by address, used or free; null at the ends. REQUIRES: `extent` is used or free.
@@ -116,6 +131,7 @@ class ExtentAllocator {
   }
   static uint64_t class_bytes(const FreeExtent& extent);
   FreeExtent* best_fit(uint64_t extent_bytes);
+  void move_into(FreeExtent& hole, Extent& extent);
   void cut(FreeExtent& from, Extent& taken);
   FreeExtent& insert_free(AddressList::iterator before, uint64_t offset, uint64_t size_bytes);
   void merge(Extent& extent);
@@ -138,6 +154,7 @@ class ExtentAllocator {
   uint64_t capacity_bytes_;
   uint64_t free_bytes_ = 0;
   size_t free_extents_ = 0;
+  Footprint footprint_;  // of the used extents
 };
 
 }  // namespace obj

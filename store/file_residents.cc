@@ -90,15 +90,6 @@ bool FileResidents::is_movable(ObjectRef ref) const {
   return entry.place == Place::kInFile && entry.is_only_copy();
 }
 
-// The arena loses no only copy for an object that is safe where it is, whatever it does for others.
-Eviction::Room FileResidents::clear_arena(uint64_t size_bytes) {
-  const bool keeps = inventory_.keeps_only_copies();
-  inventory_.keep_only_copies(true);
-  const Eviction::Room room = eviction_.make_room(size_bytes, kEvictionsMax, Search::kQuick);
-  inventory_.keep_only_copies(keeps);
-  return room;
-}
-
 Result<Placement> FileResidents::begin_move(ObjectRef from, uint32_t origin) {
   const Error stale{ErrorCode::kStale, 0, "move"};
   const bool is_safe = inventory_.holds(from) &&
@@ -111,10 +102,13 @@ Result<Placement> FileResidents::begin_move(ObjectRef from, uint32_t origin) {
     return std::unexpected(Error{ErrorCode::kLimit, 0, "index chain"});
   }
   if (!inventory_.has_room(size_bytes)) {
-    const Eviction::Room room = clear_arena(size_bytes);
-    const ErrorCode why =
-        room == Eviction::Room::kUnfinished ? ErrorCode::kTimeout : ErrorCode::kOutOfMemory;
-    if (room != Eviction::Room::kThere) return std::unexpected(Error{why, 0, "move"});
+    // The arena drops no only copy for an object that is safe where it is.
+    WorkBudget budget(kEvictionsMax);
+    const Room room = arena_.make_room(
+        {.extent_bytes = ExtentAllocator::extent_bytes(size_bytes), .search = Search::kQuick},
+        budget);
+    const ErrorCode why = room == Room::kUnfinished ? ErrorCode::kTimeout : ErrorCode::kOutOfMemory;
+    if (room != Room::kThere) return std::unexpected(Error{why, 0, "move"});
   }
   if (is_safe) {
     slots_.assign(1, from.slot);

@@ -6,10 +6,10 @@
 #include <cstdint>
 #include <vector>
 
-#include "store/eviction.hh"
 #include "store/inventory.hh"
 #include "store/owner_pins.hh"
 #include "store/pin_scan.hh"
+#include "store/room_maker.hh"
 
 namespace obj {
 
@@ -18,8 +18,8 @@ namespace obj {
 // Lifetime: all must outlive it.  Threads: the reactor thread.
 class FileResidents {
  public:
-  FileResidents(Inventory& inventory, PinScan& pins, OwnerPins& owner_pins, Eviction& eviction)
-      : inventory_(inventory), pins_(pins), owner_pins_(owner_pins), eviction_(eviction) {}
+  FileResidents(Inventory& inventory, PinScan& pins, OwnerPins& owner_pins, RoomMaker& arena)
+      : inventory_(inventory), pins_(pins), owner_pins_(owner_pins), arena_(arena) {}
 
   // Evicts what may go and nobody holds until so much is dirty before `end`, an offset in the file;
   // nothing while anything is dirty.
@@ -44,12 +44,11 @@ class FileResidents {
   void keep_between(uint64_t size_bytes, uint64_t end);
   void evict_listed();
   bool is_movable(ObjectRef ref) const;
-  Eviction::Room clear_arena(uint64_t size_bytes);
 
   Inventory& inventory_;
   PinScan& pins_;
   OwnerPins& owner_pins_;
-  Eviction& eviction_;
+  RoomMaker& arena_;
   Holding evicted_;
   std::vector<uint32_t> slots_;  // scratch: the answer of list_unheld()
   std::vector<uint32_t> held_;   // scratch

@@ -6,6 +6,7 @@
 
 #include "base/check.hh"
 #include "store/shared/pin_cell.hh"
+#include "store/work_budget.hh"
 
 namespace obj {
 namespace {
@@ -66,6 +67,7 @@ bool Inventory::is_pin_of(uint64_t word, uint32_t slot) const {
 Placement Inventory::placement(uint32_t slot) const {
   Placement placement = table_.placement(slot);
   placement.role = entries_[slot].role;
+  placement.is_moving = table_.moving_slot() == slot;
   placement.version = puts_[slot].version;
   placement.attributes = puts_[slot].attributes;
   return placement;
@@ -128,12 +130,16 @@ bool Inventory::has_slot() const {
   return table_.free_slots() > reserve_slots_ - used;
 }
 
-bool Inventory::has_room(uint64_t size_bytes) { return has_slot() && extents_.fits(size_bytes); }
+bool Inventory::has_room(uint64_t size_bytes) {
+  return !table_.moving_slot() && has_slot() && extents_.fits(size_bytes);
+}
 
 ObjectRef Inventory::add(const CreateSpec& spec, uint64_t size_bytes) {
   const uint32_t slot = table_.next_free_slot();
   ObjectEntry& entry = entries_.create(slot);
+  OBJ_CHECK(!table_.moving_slot());
   OBJ_CHECK(extents_.allocate(size_bytes, entry));
+  allocated_bytes_ += std::max(entry.size_bytes, WorkBudget::kUnitBytes);
   ledger_.free_bytes = extents_.free_bytes();
   return enlist(spec, slot);
 }
@@ -344,6 +350,17 @@ void Inventory::give_back(uint32_t slot) {
   if (entries_[slot].place == Place::kEvictable) recency_.add_warmest(entries_[slot]);
 }
 
+std::optional<ObjectRef> Inventory::moving() const {
+  const auto slot = table_.moving_slot();
+  return slot ? std::optional(ObjectRef{*slot, table_.generation(*slot)}) : std::nullopt;
+}
+
+void Inventory::announce_move(const Placement& from) {
+  if (listeners_.empty() || !entries_[from.ref.slot].is_indexed) return;
+  const Placement to = placement(from.ref.slot);
+  for (StoreListener* const listener : listeners_) listener->on_relocated(from, to);
+}
+
 // Not of the arena's, which merges what comes back together.
 void Inventory::give_back_room(const ObjectEntry& entry) { file_room_.give_back(range_of(entry)); }
 
@@ -428,7 +445,8 @@ void Inventory::check_entry(uint32_t slot) const {
   OBJ_CHECK(entry.is_apart() == (entry.offset >= extents_.capacity_bytes()));
   OBJ_CHECK(entry.is_in_file == (entry.offset >= arena_bytes()));
   OBJ_CHECK(table_.ready_bytes(slot) <= used_bytes);
-  OBJ_CHECK(table_.ready_bytes(slot) == used_bytes || state == SlotState::kCreating);
+  OBJ_CHECK(table_.ready_bytes(slot) == used_bytes || state == SlotState::kCreating ||
+            table_.moving_slot() == slot);
   switch (entry.place) {
     case Place::kUnsealed: OBJ_CHECK(state == SlotState::kCreating); return;
     case Place::kEvictable:

@@ -167,6 +167,21 @@ class Inventory {
   // A reader looks at it: evictable again, the warmest.
   void give_back(uint32_t slot);
 
+  // Sealed <-> Evicting in the table only; the object stays in its list.
+  void forbid_pins(uint32_t slot) { table_.begin_eviction(slot); }
+  void allow_pins(uint32_t slot) { table_.cancel_eviction(slot); }
+  // Shows the entry's new offset in the slot. REQUIRES: as ObjectTable::begin_move().
+  void begin_move(uint32_t slot, uint32_t origin) {
+    table_.begin_move(slot, entries_[slot].offset, origin);
+  }
+  void end_move() { table_.end_move(); }
+  // Tells the listeners where the object of `from` is now.
+  void announce_move(const Placement& from);
+  // The object between begin_move() and end_move(). Meanwhile has_room() is false.
+  std::optional<ObjectRef> moving() const;
+  // What add() has allocated since the start. An object counts as at least one unit of work.
+  uint64_t allocated_bytes() const { return allocated_bytes_; }
+
   // The end of an object in any place: its slot, entry and memory are free.
   // REQUIRES: no reader may look at it any more.
   void discard(uint32_t slot) { discard(std::span<const uint32_t>(&slot, 1)); }
@@ -225,6 +240,7 @@ class Inventory {
   bool has_storage_ = false;
   uint64_t unspilled_cache_ = 0;  // objects that give_up_cache() could take
   uint64_t unread_bytes_ = 0;
+  uint64_t allocated_bytes_ = 0;
   std::vector<Extent*> freed_;  // scratch of discard()
 };
 

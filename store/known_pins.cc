@@ -21,8 +21,7 @@ void KnownPins::learn_leases(PinScan& pins) {
 
 void KnownPins::add(uint32_t slot) {
   const ObjectEntry& entry = inventory_.entry(slot);
-  if (is_known_[slot] || entry.place != Place::kEvictable || !Recency::contains(entry)) return;
-  if (!may_go(entry)) return;
+  if (is_known_[slot] || !may_go(entry) || !Recency::contains(entry)) return;
   is_known_[slot] = true;
   slots_.push_back(slot);
   bytes_ += entry.size_bytes;

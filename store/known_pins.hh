@@ -10,20 +10,22 @@
 
 namespace obj {
 
-// What victims are chosen for: to leave memory now, or to be made safe first.
-enum class Purpose : uint8_t { kEviction, kSpilling };
+// Which objects a search may take, unless somebody holds them: clean ones, or only copies too.
+enum class Going : uint8_t { kClean, kAll };
+
+inline bool is_going(const ObjectEntry& entry, Going going) {
+  return entry.place == Place::kEvictable &&
+         (going == Going::kAll || entry.worth() == Worth::kClean);
+}
 
 // A hint, good for one call of the eviction: pins come and go without telling us.
 class KnownPins {
  public:
-  explicit KnownPins(const Inventory& inventory, Purpose purpose = Purpose::kEviction)
-      : inventory_(inventory), purpose_(purpose), is_known_(inventory.table().slot_count()) {}
+  KnownPins(const Inventory& inventory, Going going)
+      : inventory_(inventory), going_(going), is_known_(inventory.table().slot_count()) {}
 
-  Purpose purpose() const { return purpose_; }
-  // Whether it may be chosen, did nobody hold it. REQUIRES: it is evictable.
-  bool may_go(const ObjectEntry& entry) const {
-    return purpose_ == Purpose::kSpilling || inventory_.may_go(entry);
-  }
+  // Whether it may be chosen, did nobody hold it.
+  bool may_go(const ObjectEntry& entry) const { return is_going(entry, going_); }
 
   void forget();
   // Forgets, and asks anew.
@@ -40,7 +42,7 @@ class KnownPins {
 
  private:
   const Inventory& inventory_;
-  const Purpose purpose_;
+  const Going going_;
   std::vector<bool> is_known_;  // by slot
   std::vector<uint32_t> slots_;
   uint64_t bytes_ = 0;

@@ -43,6 +43,12 @@ struct Ledger {
   friend bool operator==(const Ledger&, const Ledger&) = default;
 };
 
+// A new object fails although `unheld_bytes` suffice if it is larger than the largest gap.
+struct Fragmentation {
+  uint64_t unheld_bytes = 0;       // free or evictable
+  uint64_t largest_gap_bytes = 0;  // between objects that cannot move
+};
+
 // One holder of memory that cannot be evicted.
 struct Blocker {
   enum class Why : uint8_t {

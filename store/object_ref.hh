@@ -58,8 +58,9 @@ struct Placement {
   uint32_t metadata_bytes;
   ObjectId id;
   CopyRole role = CopyRole::kPrimary;
-  uint32_t origin = 0;  // the put that it is a copy of, as its creator named it; 0: none named
-  Version version = 0;  // of that put; 0 until a client's object is sealed
+  uint32_t origin = 0;     // the put that it is a copy of, as its creator named it; 0: none named
+  bool is_moving = false;  // it is sealed, but not all of its bytes have arrived at `offset` yet
+  Version version = 0;     // of that put; 0 until a client's object is sealed
   AttributesRef attributes{};
 };
 

@@ -2,11 +2,12 @@
 #include "store/object_store.hh"
 
 #include <algorithm>
+#include <utility>
 
 #include "base/check.hh"
+#include "store/arena_mover.hh"
 #include "store/blockers.hh"
 #include "store/clearing.hh"
-#include "store/eviction.hh"
 #include "store/file_residents.hh"
 #include "store/inventory.hh"
 #include "store/known_pins.hh"
@@ -14,6 +15,7 @@
 #include "store/owner_pins.hh"
 #include "store/pin_scan.hh"
 #include "store/reserve_residents.hh"
+#include "store/room_maker.hh"
 
 namespace obj {
 namespace {
@@ -37,16 +39,18 @@ struct ObjectStore::Parts {
   Parts(ObjectTable& table, uint64_t arena_bytes, Readers& readers, uint64_t reserve_bytes)
       : inventory(table, arena_bytes, reserve_bytes),
         pins(inventory, readers),
-        eviction(inventory, pins, readers),
-        unspillable(inventory, Purpose::kSpilling),
+        mover(inventory),
+        room(inventory, pins, readers, mover),
+        unspillable(inventory, Going::kAll),
         spill_choice(inventory, unspillable),
-        residents(inventory, pins, owner_pins, eviction),
+        residents(inventory, pins, owner_pins, room),
         reserve(inventory, pins, owner_pins) {}
 
   Inventory inventory;
   OwnerPins owner_pins;
   PinScan pins;
-  Eviction eviction;
+  ArenaMover mover;
+  RoomMaker room;
   const TakenIds* taken = nullptr;  // null: none
   KnownPins unspillable;            // of choose_unsafe()
   Clearing spill_choice;
@@ -55,6 +59,7 @@ struct ObjectStore::Parts {
   uint64_t kept_in_file_bytes = 0;  // at its end, for kSpillSession
   bool is_clearing = false;
   bool is_storage_failing = false;
+  bool expects_spills = false;
   bool has_unscanned = false;  // something was withdrawn since the last reap()
   StoreCounters counters;
   std::vector<uint32_t> withdrawn;     // scratch of reap()
@@ -82,20 +87,26 @@ Result<uint64_t> ObjectStore::admissible_bytes(const CreateSpec& spec) const {
   return size_bytes;
 }
 
-Result<Placement> ObjectStore::create(const CreateSpec& spec, uint32_t evictions_max,
-                                      Search search) {
+Result<Placement> ObjectStore::create(const CreateSpec& spec, uint32_t work_max, Search search) {
   parts_->is_clearing = false;
   OBJ_TRY(const uint64_t size_bytes, admissible_bytes(spec));
   // What is deleted goes before what is not; nobody says when its last reader let go.
   if (!parts_->inventory.has_room(size_bytes)) reap();
   if (!parts_->inventory.has_room(size_bytes)) {
-    Eviction::Room room = parts_->eviction.make_room(size_bytes, evictions_max, search);
-    while (room == Eviction::Room::kNone && parts_->is_storage_failing &&
+    const RoomMaker::Request request{
+        .extent_bytes = ExtentAllocator::extent_bytes(size_bytes),
+        .may_drop = !parts_->inventory.keeps_only_copies() && !spec.spares_only_copies,
+        .may_spill = parts_->expects_spills && !spec.is_urgent,
+        .search = search};
+    WorkBudget budget(work_max);
+    Room room = parts_->room.make_room(request, budget);
+    while (room == Room::kNone && parts_->is_storage_failing &&
            parts_->inventory.give_up_cache(size_bytes)) {
-      room = parts_->eviction.make_room(size_bytes, evictions_max, search);
+      room = parts_->room.make_room(request, budget);
     }
-    parts_->is_clearing = room == Eviction::Room::kUnfinished;
-    if (room != Eviction::Room::kThere) return failure(ErrorCode::kOutOfMemory, "create");
+    parts_->counters.work += budget.spent();
+    parts_->is_clearing = room == Room::kUnfinished;
+    if (room != Room::kThere) return failure(ErrorCode::kOutOfMemory, "create");
   }
   const ObjectRef ref = parts_->inventory.add(spec, size_bytes);
   return parts_->inventory.placement(ref.slot);
@@ -105,14 +116,10 @@ bool ObjectStore::could_fit(const CreateSpec& spec) {
   reap_withdrawn();
   const uint64_t size_bytes = transfer_bytes(spec.data_bytes, spec.metadata_bytes);
   if (parts_->inventory.extents().fits(size_bytes)) return true;  // only a slot is missing
-  parts_->unspillable.learn(parts_->pins);
-  Clearing::Victims stretch;
-  return parts_->spill_choice.anywhere(size_bytes, stretch);
+  return parts_->room.could_fit(ExtentAllocator::extent_bytes(size_bytes));
 }
 
-bool ObjectStore::is_search_slow() const {
-  return parts_->spill_choice.staying() > Eviction::kFewStaying;
-}
+bool ObjectStore::is_search_slow() const { return parts_->room.is_search_slow(); }
 
 bool ObjectStore::could_fit_in_reserve(uint64_t size_bytes) const {
   return ExtentAllocator::extent_bytes(size_bytes) <= ledger().reserve_capacity_bytes;
@@ -241,7 +248,7 @@ bool ObjectStore::forget_reader(ObjectRef ref) {
   return true;
 }
 
-void ObjectStore::learn_uses() { parts_->eviction.drain_touches(); }
+void ObjectStore::learn_uses() { parts_->room.drain_touches(); }
 
 std::optional<ObjectDescription> ObjectStore::describe(const ObjectId& id) {
   return describe(std::span(&id, 1)).front();
@@ -337,7 +344,11 @@ void ObjectStore::choose_unsafe(uint64_t size_bytes, uint64_t bytes_max, size_t 
     parts_->spill_choice.restart(Worth::kOnlyCopy);
     const bool found = parts_->spill_choice.near_coldest(size_bytes, stretch) ||
                        parts_->spill_choice.anywhere(size_bytes, stretch);
-    if (!found) return parts_->residents.choose_unsafe(size_bytes, count_max, out);
+    if (!found && !parts_->room.could_fit(ExtentAllocator::extent_bytes(size_bytes))) {
+      return parts_->residents.choose_unsafe(size_bytes, count_max, out);
+    }
+    // Pinned objects cut every range short, but they can move once the coldest have left.
+    if (!found) return choose_unsafe(0, std::min(size_bytes, bytes_max), count_max, out);
     for (ObjectEntry* const entry : stretch) {
       if (entry->worth() != Worth::kOnlyCopy) continue;
       if (!take(*entry)) return;
@@ -362,6 +373,7 @@ bool ObjectStore::is_there(ObjectRef ref) const {
 bool ObjectStore::set_safety(ObjectRef ref, Safety safety) {
   if (!is_there(ref)) return false;
   OBJ_CHECK(parts_->inventory.entry(ref.slot).role == CopyRole::kPrimary);
+  if (safety == Safety::kBeingSpilled && moving() == ref) advance_move();  // storage reads it next
   parts_->inventory.set_safety(ref.slot, safety);
   return true;
 }
@@ -414,6 +426,7 @@ void ObjectStore::reap_withdrawn() {
 }
 
 void ObjectStore::remove_all() {
+  advance_move();
   const ObjectTable& table = parts_->inventory.table();
   for (uint32_t slot = 0; slot < table.first_unused(); slot++) {
     if (table.state(slot) != SlotState::kSealed) continue;
@@ -512,7 +525,9 @@ uint32_t ObjectStore::reap() {
 }
 
 const StoreCounters& ObjectStore::counters() const {
-  parts_->counters = {parts_->eviction.evicted(), parts_->pins.scans()};
+  parts_->counters.evicted = parts_->room.evicted();
+  parts_->counters.moved = parts_->mover.moved();
+  parts_->counters.pin_scans = parts_->pins.scans();
   for (const Holding& evicted : {parts_->residents.evicted(), parts_->reserve.evicted()}) {
     parts_->counters.evicted.objects += evicted.objects;
     parts_->counters.evicted.bytes += evicted.bytes;
@@ -541,6 +556,17 @@ Result<void> ObjectStore::admissible(const CreateSpec& spec) const {
 // ---- the parts' own affairs ---------------------------------------------------------------------
 
 VersionClock& ObjectStore::clock() { return parts_->inventory.clock(); }
+void ObjectStore::set_arena(std::span<std::byte> arena) { parts_->mover.set_arena(arena); }
+void ObjectStore::set_origin_of(std::function<uint32_t(const Placement&)> origin_of) {
+  parts_->mover.set_origin_of(std::move(origin_of));
+}
+std::optional<ObjectRef> ObjectStore::moving() const { return parts_->inventory.moving(); }
+void ObjectStore::advance_move(uint32_t work_max) {
+  WorkBudget budget(work_max);
+  parts_->mover.advance(budget);
+}
+void ObjectStore::expect_spills(bool are_expected) { parts_->expects_spills = are_expected; }
+Fragmentation ObjectStore::fragmentation() { return parts_->room.fragmentation(); }
 bool ObjectStore::is_clearing() const { return parts_->is_clearing; }
 void ObjectStore::add_listener(StoreListener& listener) {
   parts_->inventory.add_listener(listener);

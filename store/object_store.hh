@@ -37,6 +37,8 @@ class ObjectTable;
 // Counted since the start.
 struct StoreCounters {
   Holding evicted;
+  Holding moved;           // within the arena
+  uint64_t work = 0;       // what create() spent on making room: see store/work_budget.hh
   uint64_t pin_scans = 0;  // batches for which all pin cells were read
 };
 
@@ -48,14 +50,16 @@ struct CreateSpec {
   CopyRole role = CopyRole::kPrimary;
   uint32_t origin = 0;                // the put that this will be a copy of; 0: a put of its own
   Safety safety = Safety::kOnlyCopy;  // kSpilled: it comes from its spill record
+  bool spares_only_copies = false;    // fail rather than drop an only copy
+  bool is_urgent = false;             // it cannot wait for a spill, so move objects at any cost
   Version version = 0;  // of that put; a client's object gets its own when it is sealed
   AttributesRef attributes{};
 };
 
-// How far create() looks for a stretch of the arena that can be cleared for a large object.
+// Whether create() repeats a slow search for room that has failed before.
 enum class Search : uint8_t {
-  kQuick,     // around the coldest objects; everywhere only if few objects must stay
-  kThorough,  // everywhere, which takes 0.1 s where a million must stay
+  kQuick,     // only if the arena has more to offer than it had then
+  kThorough,  // always, which takes 0.1 s among a million objects
 };
 
 // Ids that are taken though nothing in memory has them.
@@ -99,10 +103,14 @@ class ObjectStore {
   // Stamps clients' objects when they are sealed, and observes the versions of all others.
   VersionClock& clock();
 
-  // Reserves memory and a slot, evicting the least recently used unpinned objects where needed;
-  // primary copies only where giving up secondary ones would not make room, and never if
-  // keep_only_copies() was said and they are safe nowhere else. A kept primary is never dropped,
-  // and a cache object goes with the secondary copies unless storage can take it.
+  // The bytes that moves copy. Without them, only offsets change. It must outlive the store.
+  void set_arena(std::span<std::byte> arena);
+  // Computes the origin of a put, which its object keeps when a move changes its generation.
+  void set_origin_of(std::function<uint32_t(const Placement&)> origin_of);
+
+  // Reserves memory and a slot. Where needed, it evicts clean objects, moves objects that nobody
+  // views, and at last drops the coldest only copies, unless keep_only_copies() was called. A
+  // kept primary is never dropped, and a cache object counts as clean unless storage can take it.
   //
   // kExists (also while another creates it, or if it is a taken id and this is not kSpillSession,
   // who brings such objects back), kTooLarge (more than the arena holds),
@@ -110,12 +118,21 @@ class ObjectStore {
   // kLimit: the index chain of this id is full, which only ids built to collide bring about.
   // The object's extent is metadata_offset(data_bytes) + metadata_bytes long, at least 64 bytes,
   // 64-byte aligned, 4 KiB aligned from 4 KiB up.
-  // Evicts at most about `evictions_max` objects in one call. If that was not enough it fails with
-  // kOutOfMemory, and is_clearing() says that the same call again will go on.
-  Result<Placement> create(const CreateSpec& spec, uint32_t evictions_max = UINT32_MAX,
+  // Spends about `work_max` units (store/work_budget.hh) in one call. If that was not enough it
+  // fails with kOutOfMemory, and is_clearing() says that the same call again will go on.
+  Result<Placement> create(const CreateSpec& spec, uint32_t work_max = UINT32_MAX,
                            Search search = Search::kThorough);
-  // Whether the last create() stopped at its evictions_max.
+  // Whether the last create() stopped at its work_max.
   bool is_clearing() const;
+
+  // The object that create() has left in the middle of a move. It is sealed and can be pinned at
+  // its new place, but its bytes may be read only up to Sight::ready_bytes. No create() succeeds
+  // until the move has ended.
+  std::optional<ObjectRef> moving() const;
+  // Continues that move, also when no create() waits for it any more.
+  void advance_move(uint32_t work_max = UINT32_MAX);
+  // Whether storage works and will make room soon, so that costly moves are better avoided.
+  void expect_spills(bool are_expected);
 
   // Whether create() could succeed in an empty arena: Ok, or its kExists, kTooLarge, kLimit.
   Result<void> admissible(const CreateSpec& spec) const;
@@ -284,6 +301,9 @@ class ObjectStore {
   bool is_table_full() const;
   // The largest single extent that is free now.
   uint64_t largest_free_bytes() const;
+
+  // Reads all pins, so it is for error messages.
+  Fragmentation fragmentation();
 
   // Tells `use` of each piece of the arena that no object has.
   using UseFree = std::function<void(uint64_t offset, uint64_t size_bytes)>;

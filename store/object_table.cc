@@ -187,7 +187,8 @@ void ObjectTable::link(uint32_t slot) {
 
 void ObjectTable::move(uint32_t slot, SlotState from, SlotState to, std::memory_order order) {
   const ControlWord before = control(slot);
-  OBJ_CHECK(control_state(before) == from);
+  OBJ_CHECK(state(slot) == from);
+  if (to == SlotState::kSealed && moving_slot_ == slot) to = SlotState::kMoving;
   slots_[slot].control.store(make_control(to, control_generation(before)), order);
 }
 
@@ -197,7 +198,7 @@ uint64_t ObjectTable::transfer_bytes(uint32_t slot) const {
 }
 
 void ObjectTable::show_ready(uint32_t slot, uint64_t ready_bytes) {
-  OBJ_CHECK(state(slot) == SlotState::kCreating);
+  OBJ_CHECK(state(slot) == SlotState::kCreating || moving_slot_ == slot);
   OBJ_CHECK(ready_bytes >= this->ready_bytes(slot));
   OBJ_CHECK(ready_bytes <= transfer_bytes(slot));
   // Release; whoever sees it, sees those bytes, as far as they reached this thread.
@@ -221,6 +222,26 @@ void ObjectTable::cancel_eviction(uint32_t slot) {
   move(slot, SlotState::kEvicting, SlotState::kSealed, std::memory_order_release);
 }
 
+void ObjectTable::begin_move(uint32_t slot, uint64_t offset, uint32_t origin) {
+  OBJ_CHECK(!moving_slot_ && state(slot) == SlotState::kEvicting);
+  OBJ_CHECK(generation(slot) < kGenerationMax);
+  moving_slot_ = slot;
+  // Control before fields, as in add(); and before the old bytes change, as in release().
+  slots_[slot].control.store(make_control(SlotState::kMoving, generation(slot) + 1),
+                             std::memory_order_release);
+  slots_[slot].ready_bytes.store(0, std::memory_order_release);
+  slots_[slot].offset.store(offset, std::memory_order_release);
+  slots_[slot].origin.store(origin, std::memory_order_release);
+  store_barrier();
+}
+
+// An object that was deleted meanwhile stays Evicting.
+void ObjectTable::end_move() {
+  const uint32_t slot = std::exchange(moving_slot_, std::nullopt).value();
+  OBJ_CHECK(ready_bytes(slot) == transfer_bytes(slot));
+  move(slot, state(slot), state(slot), std::memory_order_release);
+}
+
 void ObjectTable::unlink(uint32_t slot) {
   std::atomic<uint32_t>* link = &heads_[bucket_of(slot)];
   while (true) {
@@ -240,6 +261,7 @@ void ObjectTable::release(uint32_t slot) {
   const SlotState state = control_state(before);
   OBJ_CHECK(state == SlotState::kCreating || state == SlotState::kEvicting);
   OBJ_CHECK(control_generation(before) < kGenerationMax);
+  OBJ_CHECK(moving_slot_ != slot);
   // Release; whoever sees what the memory is given to next, sees that this object is gone.
   slots_[slot].control.store(make_control(SlotState::kFree, control_generation(before) + 1),
                              std::memory_order_release);
@@ -275,6 +297,7 @@ void ObjectTable::check_invariants() const {
   }
   size_t free_count = 0;
   for (uint32_t slot = 0; slot < first_unused_; slot++) {
+    OBJ_CHECK(control_state(control(slot)) != SlotState::kMoving || moving_slot_ == slot);
     free_count += state(slot) == SlotState::kFree;
     OBJ_CHECK(is_indexed[slot] == (slots_[slot].is_unlinked.load(kOwn) == 0));
   }

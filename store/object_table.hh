@@ -45,6 +45,7 @@ struct NewObject {
 //   add()            Free -> Creating, in the index
 //   seal()           Creating -> Sealed
 //   begin_eviction() Sealed -> Evicting        cancel_eviction() Evicting -> Sealed
+//   begin_move()     Evicting -> Moving, in the next generation        end_move() Moving -> Sealed
 //   unlink()         leaves the index, in any state; the slot stays occupied
 //   release()        Creating or Evicting, and not in the index -> Free
 //
@@ -97,7 +98,7 @@ class ObjectTable {
   // REQUIRES: free_slots() > 0; has_room_for(object.id); find(object.id) is empty.
   ObjectRef add(const NewObject& object);
   // How much of a Creating object may be read by those who know how to read a part of one.
-  // REQUIRES: Creating; not less than before; <= transfer_bytes().
+  // REQUIRES: Creating or moving; not less than before; <= transfer_bytes().
   void show_ready(uint32_t slot, uint64_t ready_bytes);
   // REQUIRES: the state that the diagram shows; so for the next four.
   void seal(uint32_t slot);
@@ -110,8 +111,19 @@ class ObjectTable {
   // The generation moves on: call it before the object's memory is given to anything else.
   void release(uint32_t slot);
 
+  // The object is at `offset` from now on, with no byte ready; show_ready() follows the copy. The
+  // generation moves on: call it before the old bytes are overwritten. REQUIRES: Evicting; no other
+  // slot is moving.
+  void begin_move(uint32_t slot, uint64_t offset, uint32_t origin);
+  void end_move();
+  std::optional<uint32_t> moving_slot() const { return moving_slot_; }
+
+  // Only readers see kMoving. For the daemon, such a slot is Sealed and can become Evicting.
   // REQUIRES: slot < slot_count().
-  SlotState state(uint32_t slot) const { return control_state(control(slot)); }
+  SlotState state(uint32_t slot) const {
+    const SlotState shown = control_state(control(slot));
+    return shown == SlotState::kMoving ? SlotState::kSealed : shown;
+  }
   uint64_t generation(uint32_t slot) const { return control_generation(control(slot)); }
   // REQUIRES: the slot is not Free.
   Placement placement(uint32_t slot) const;
@@ -157,6 +169,7 @@ class ObjectTable {
   // that were never used are not listed, so that a start needs no pass over them.
   std::vector<uint32_t> free_;
   uint32_t first_unused_ = 0;
+  std::optional<uint32_t> moving_slot_;
 
   Lifeline::Hold lifeline_;
 };

@@ -9,6 +9,10 @@ namespace obj {
 void PinScan::collect() {
   pins_.clear();
   readers_.collect_pins(pins_);
+  // A move needs its memory until it has ended, whoever deletes the object.
+  if (const auto moving = inventory_.moving()) {
+    pins_.push_back({make_pin(moving->slot, moving->generation), kDaemonSession});
+  }
   scans_++;
 }
 

@@ -16,7 +16,7 @@ enum class Departure : uint8_t {
   kMoved,    // it is here still, in another slot, which is told as sealed next
 };
 
-// Threads: called on the reactor thread, inside calls of the store. It must not call the store.
+// Threads: called on the reactor thread, inside calls of the store. It must not change the store.
 class StoreListener {
  public:
   virtual ~StoreListener() = default;
@@ -29,6 +29,9 @@ class StoreListener {
   // evicted, removed, aborted, or its creator ended. Exactly once for each, before its generation
   // moves on. Removed: a pin added here still keeps its memory (docs/internals/spill.md).
   virtual void on_gone(const Placement& placement, Departure why) = 0;
+  // A sealed object has another offset and generation. If `to.is_moving`, a second call follows
+  // when its bytes have arrived, unless it is removed first.
+  virtual void on_relocated(const Placement& /*from*/, const Placement& /*to*/) {}
 };
 
 }  // namespace obj

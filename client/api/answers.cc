@@ -42,12 +42,14 @@ Status report_not_found(const Order& order, const char* id, const char* detail) 
               order.kind == Order::Kind::kPin ? ": get it, and pin it while you view it" : "");
 }
 
-Status report_no_memory(const Order& order, const char* id, const char* detail) {
-  return fail(OBJ_ENOMEM,
-              "no room in time for object %s of %" PRIu64
-              " bytes: %s; release views, delete objects, or give objd more room",
-              id, extent_bytes(order.data_bytes, order.metadata_bytes).value_or(UINT64_MAX),
-              detail != nullptr ? detail : "the arena is full of objects in use");
+Status report_no_memory(const Operation& operation, const char* id, const char* detail) {
+  const Order& order = operation.order();
+  const uint64_t bytes = extent_bytes(order.data_bytes, order.metadata_bytes).value_or(UINT64_MAX);
+  const bool is_split = bytes > operation.answer().offset && bytes <= operation.answer().data_bytes;
+  return fail(OBJ_ENOMEM, "no room in time for object %s of %" PRIu64 " bytes: %s; %s", id, bytes,
+              detail != nullptr ? detail : "the arena is full of objects in use",
+              is_split ? "release those views or seal those objects, so that objd can move them"
+                       : "release views, delete objects, or give objd more room");
 }
 
 Status report_too_large(const Order& order, const char* id, const char* detail) {
@@ -113,7 +115,7 @@ Status report(const Operation& operation) {
     case OBJ_EDAMAGED:
       return fail(status, "object %s is lost: %s", id,
                   detail != nullptr ? detail : "its record in storage is damaged");
-    case OBJ_ENOMEM: return report_no_memory(order, id, detail);
+    case OBJ_ENOMEM: return report_no_memory(operation, id, detail);
     case OBJ_EEXISTS:
       return fail(status,
                   "object %s exists, sealed or being created: objects are written once; delete it "

@@ -16,14 +16,14 @@ std::optional<obj_info> look_at(const Slot& slot) {
   for (int read = 0; read < kReadsMax; read++) {
     const ControlWord control = slot.control.load(std::memory_order_acquire);
     const SlotState state = control_state(control);
-    if (state == SlotState::kFree || state > SlotState::kEvicting) return std::nullopt;
+    if (state == SlotState::kFree || state > SlotState::kMoving) return std::nullopt;
     // Deleted, and its memory still in use: the id may be another object's by now.
     if (slot.is_unlinked.load(std::memory_order_acquire) != 0) return std::nullopt;
     const IdWords id{slot.id_words[0].load(std::memory_order_acquire),
                      slot.id_words[1].load(std::memory_order_acquire)};
     obj_info info{};
     info.id = std::bit_cast<obj_id>(id);
-    info.state = static_cast<uint32_t>(state);
+    info.state = static_cast<uint32_t>(state == SlotState::kMoving ? SlotState::kSealed : state);
     info.data_bytes = slot.data_bytes.load(std::memory_order_acquire);
     info.metadata_bytes = slot.metadata_bytes.load(std::memory_order_acquire);
     info.generation = control_generation(control);

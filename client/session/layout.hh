@@ -136,8 +136,8 @@ struct Completion {
   Outcome outcome;          // 4
   uint16_t state;           // 6: kStat: SlotState, or kStateSpilled
   uint64_t generation;      // 8
-  uint64_t offset;          // 16: of the data in the arena
-  uint64_t data_bytes;      // 24
+  uint64_t offset;          // 16: of the data in the arena; kOutOfMemory: the largest gap
+  uint64_t data_bytes;      // 24: kOutOfMemory: the free and evictable bytes
   uint32_t metadata_bytes;  // 32
   uint32_t slot;            // 36
   uint32_t detail;          // 40: 0, or the number of a text in the detail slots

@@ -304,7 +304,7 @@ add new ones.
 *waiting*: creates, gets
 	The number of operations that wait for memory, and for objects.
 
-*counters*: puts, creates, seals, aborts, slow_gets, waits, deletes, evicted_objects, evicted_bytes, pin_scans, sessions_opened, sessions_ended, protocol_errors, out_of_memory, prefetches, pushes, remote_failures, spills, restores, restore_failures
+*counters*: puts, creates, seals, aborts, slow_gets, waits, deletes, evicted_objects, evicted_bytes, moved_objects, moved_bytes, pin_scans, sessions_opened, sessions_ended, protocol_errors, out_of_memory, prefetches, pushes, remote_failures, spills, restores, restore_failures
 	Totals since start. slow_gets counts gets that needed a request to objd; local hits are not counted.
 	pin_scans counts scans of all clients' views before evictions. sessions_ended counts all ended sessions,
 	and protocol_errors those that violated the protocol. out_of_memory counts creates that got no memory in

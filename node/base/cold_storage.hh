@@ -23,6 +23,9 @@
 
 namespace obj {
 
+// For so long a create waits for a spill before costly moves make its room.
+inline constexpr uint64_t kSpillPatienceNs = 100'000'000;
+
 // Hears of the records that come and go.
 class RecordListener {
  public:

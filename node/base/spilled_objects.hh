@@ -48,6 +48,7 @@ class SpilledObjects : public TakenIds {
   // A copy came to memory, or went. REQUIRES: there is a record.
   void came_to_memory(const ObjectId& id, ObjectRef ref);
   void left_memory(const ObjectId& id);
+  void moved_in_memory(const ObjectId& id, ObjectRef ref) { at(id).ref = ref; }
 
   // The cache object that left memory longest ago; with `in_memory`, the one that has been there
   // with a record the longest. Objects for which `is_spared` holds are passed over. Null: none.

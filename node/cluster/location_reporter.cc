@@ -25,8 +25,10 @@ LocationReporter::~LocationReporter() {
 
 // ---- changes ------------------------------------------------------------------------------------
 
-// Other nodes cannot read the fallback file, so a copy there is reported as spilled.
+// Other nodes cannot read the fallback file, so a copy there is reported as spilled. They read an
+// object that is being moved like one that is being pulled.
 directory::Copy LocationReporter::sealed_copy(const Placement& placement) const {
+  if (placement.is_moving) return copy_of(placement, directory::CopyState::kPartial);
   if (placement.offset < parts_.arena.size())
     return copy_of(placement, directory::CopyState::kSealed);
   return directory::spilled_copy(shape_of(placement, parts_.self).origin);

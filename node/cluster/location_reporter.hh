@@ -42,6 +42,7 @@ class LocationReporter : private StoreListener, private RecordListener {
   // StoreListener.
   void on_sealed(const Placement& placement) override { report_sealed(placement); }
   void on_gone(const Placement& placement, Departure why) override;
+  void on_relocated(const Placement&, const Placement& to) override { report_sealed(to); }
 
   // RecordListener.
   void on_recorded(const SpilledObject& object) override;

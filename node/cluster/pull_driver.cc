@@ -102,6 +102,11 @@ void PullDriver::on_gone(const Placement& placement, Departure why) {
   if (manager_.is_wanted(placement.id)) restores_.restore_here(placement.id);
 }
 
+void PullDriver::on_relocated(const Placement& from, const Placement& to) {
+  const Object* const object = find_watched(from.id);
+  if (object != nullptr && object->local) local_[*object->local].ref = to.ref;
+}
+
 PullDriver::Object* PullDriver::find_watched(const ObjectId& id) {
   const auto found = objects_.find(id);
   return found != objects_.end() && found->second.is_watched ? &found.value() : nullptr;

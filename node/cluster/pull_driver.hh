@@ -115,6 +115,7 @@ class PullDriver : public ReadCompletions, private AdmissionListener, private St
   void on_admission(const CreateOutcome& outcome, uint64_t now_ns) override;
   void on_sealed(const Placement& placement) override;
   void on_gone(const Placement& placement, Departure why) override;
+  void on_relocated(const Placement& from, const Placement& to) override;
   Object* find_watched(const ObjectId& id);
   void tell_completions();
   void note_end(const Posted& posted, const Error* error, ReadVia via);

@@ -17,6 +17,7 @@ void CreateService::create(RequestId request, const op::Create& create) {
   const uint64_t now_ns = context_.now_ns;
   CreateSpec spec{create.id, create.data_bytes, create.metadata_bytes, request.session};
   spec.attributes = create.attributes;
+  spec.is_urgent = deadline_after_ms(now_ns, create.timeout_ms) - now_ns < 2 * kSpillPatienceNs;
   const auto outcome = context_.admission.submit(spec, ticket_of(request), now_ns,
                                                  deadline_after_ms(now_ns, create.timeout_ms));
   if (outcome) on_admission(*outcome, now_ns);
@@ -48,10 +49,12 @@ void CreateService::on_admission(const CreateOutcome& outcome, uint64_t now_ns) 
 // client's staging block. On kNoRoom the client sends a create instead.
 void CreateService::put(RequestId request, const op::PutInline& put,
                         std::span<const std::byte> staging) {
-  if (context_.admission.waiting() > 0) return context_.answer(request, Outcome::kNoRoom);
+  if (context_.admission.waiting() > 0 || context_.store.is_clearing()) {
+    return context_.answer(request, Outcome::kNoRoom);
+  }
   CreateSpec spec{put.id, put.data_bytes, put.metadata_bytes, request.session};
   spec.attributes = put.attributes;
-  const auto created = context_.store.create(spec, UINT32_MAX, Search::kQuick);
+  const auto created = context_.store.create(spec, Admission::kEvictionsMax, Search::kQuick);
   if (!created) {
     const bool no_room = created.error().code == ErrorCode::kOutOfMemory;
     return context_.answer(request, no_room ? Outcome::kNoRoom : outcome_of(created.error()));
@@ -99,6 +102,11 @@ void CreateService::advance() {
   Admission& admission = context_.admission;
   const uint64_t now_ns = context_.now_ns;
   update_release_doorbell();
+  // A waiting ticket continues the move itself.
+  if (context_.store.moving() && !admission.needs_turn()) {
+    context_.store.advance_move(Admission::kEvictionsMax);
+    admission.wake();
+  }
   const bool is_woken = admission.take_wake();
   const bool is_scan_due = rescan_at_ns_ != kForeverNs && (is_woken || now_ns >= rescan_at_ns_);
   if (is_scan_due || admission.next_deadline_ns() <= now_ns || admission.needs_turn()) {
@@ -112,7 +120,8 @@ void CreateService::advance() {
 }
 
 uint64_t CreateService::next_deadline_ns() const {
-  if (context_.admission.needs_turn()) return context_.now_ns;  // there is more to evict
+  // There is more to evict or to move.
+  if (context_.admission.needs_turn() || context_.store.moving()) return context_.now_ns;
   return std::min(context_.admission.next_deadline_ns(), rescan_at_ns_);
 }
 

@@ -43,11 +43,14 @@ bool names_scope(const Operation& operation) {
 
 Dispatcher::Dispatcher(ObjectStore& store, Admission& admission, Readers& readers, Answers& answers,
                        std::span<std::byte> arena)
-    : context_{store, admission, answers},
+    : answers_(answers, store),
+      context_{store, admission, answers_},
       prefetcher_(context_),
       gets_(context_, prefetcher_),
       creates_(context_, gets_, readers, arena),
-      deleter_(context_, gets_) {}
+      deleter_(context_, gets_) {
+  store.set_arena(arena);
+}
 
 void Dispatcher::handle(const Caller& caller, uint32_t tag, const Operation& operation,
                         uint64_t now_ns) {
@@ -111,10 +114,12 @@ void Dispatcher::advance(uint64_t now_ns) {
   prefetcher_.advance();
   if (scoped_) scoped_->advance();
   creates_.advance();
+  answers_.release();
   context_.cached_holders.clear();
 }
 
 uint64_t Dispatcher::next_deadline_ns() const {
+  if (!answers_.is_empty()) return context_.now_ns;
   return std::min({gets_.waiters().next_deadline_ns(), prefetcher_.next_deadline_ns(),
                    creates_.next_deadline_ns(),
                    scoped_ ? scoped_->next_deadline_ns() : kForeverNs});

@@ -10,6 +10,7 @@
 
 #include "node/service/create_service.hh"
 #include "node/service/get_service.hh"
+#include "node/service/held_answers.hh"
 #include "node/service/object_deleter.hh"
 #include "node/service/operation.hh"
 #include "node/service/prefetcher.hh"
@@ -78,6 +79,7 @@ class Dispatcher {
   void answer_stats();
   void answer_stat(const PendingStat& stat, const std::optional<ObjectDescription>& description);
 
+  HeldAnswers answers_;
   ServiceContext context_;
   // Each service calls only those above it.
   Prefetcher prefetcher_;

@@ -34,6 +34,11 @@ bool ReadAhead::look(uint64_t now_ns) {
   return is_over;
 }
 
+// look() takes the entry with the old generation for a copy that is gone.
+void ReadAhead::on_relocated(const Placement& from, const Placement& to) {
+  if (from.ref != to.ref && store_.is_unread(to.ref)) copies_.push_back({to.ref, added_bytes_});
+}
+
 // Half an arena of what came after it was read: whoever wanted it had it before it was brought, or
 // does not want it any more.
 bool ReadAhead::is_passed_by(const Copy& copy) const {

@@ -11,13 +11,14 @@
 namespace obj {
 
 // Threads: the reactor thread.  Lifetime: `store` must outlive it.
-class ReadAhead {
+class ReadAhead : private StoreListener {
  public:
   // For so long nobody has read any of it: a program has ended, or skips what it asked for. Long,
   // since a training run may take a minute to warm up.
   static constexpr uint64_t kPatienceNs = 120'000'000'000;
 
-  explicit ReadAhead(ObjectStore& store) : store_(store) {}
+  explicit ReadAhead(ObjectStore& store) : store_(store) { store_.add_listener(*this); }
+  ~ReadAhead() override { store_.remove_listener(*this); }
 
   // A copy that is here has a reader who has yet to come. Told already: no effect.
   void add(ObjectRef copy, uint64_t now_ns);
@@ -38,6 +39,9 @@ class ReadAhead {
     uint64_t added_bytes;  // of all that were added before it, and its own
   };
 
+  void on_sealed(const Placement&) override {}
+  void on_gone(const Placement&, Departure) override {}
+  void on_relocated(const Placement& from, const Placement& to) override;
   bool is_passed_by(const Copy& copy) const;
 
   ObjectStore& store_;

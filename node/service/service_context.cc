@@ -72,6 +72,11 @@ void ServiceContext::answer(RequestId request, Outcome outcome, const std::strin
   session::Completion completion{};
   completion.tag = request.tag;
   completion.outcome = outcome;
+  // The two sizes tell the client whether more memory would have helped.
+  if (outcome == Outcome::kOutOfMemory && !cached_holders.empty()) {
+    completion.offset = cached_fragmentation.largest_gap_bytes;
+    completion.data_bytes = cached_fragmentation.unheld_bytes;
+  }
   answers.complete(request.session, completion, detail);
 }
 
@@ -109,6 +114,11 @@ const std::string& ServiceContext::memory_holders() {
   if (!text.empty()) return text;
   const Ledger& ledger = store.ledger();
   text = size_text(ledger.free_bytes) + " of " + size_text(ledger.capacity_bytes) + " free";
+  cached_fragmentation = store.fragmentation();
+  if (cached_fragmentation.largest_gap_bytes < cached_fragmentation.unheld_bytes) {
+    text += "; objects in use split the arena, and the largest gap between them has " +
+            size_text(cached_fragmentation.largest_gap_bytes);
+  }
   if (store.is_table_full()) text += "; the table is full of objects (raise objects_max)";
   if (ledger.fallback_capacity_bytes > 0) {
     text += "; " + size_text(ledger.fallback.bytes) + " of " +

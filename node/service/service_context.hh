@@ -77,6 +77,7 @@ struct ServiceContext {
   uint64_t now_ns = 0;               // of the request or event being handled
   ServiceCounters counters{};
   std::string cached_holders{};
+  Fragmentation cached_fragmentation{};                 // made with cached_holders
   std::function<std::string(ScopeId)> name_of_scope{};  // empty on a node without scopes
   AnswerObserver* observer = nullptr;  // null unless a create in a scope is unanswered
 };

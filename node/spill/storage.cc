@@ -77,6 +77,8 @@ void Storage::step(uint64_t now_ns) {
     front_id_ = front->id;
     front_since_ns_ = now_ns;
   }
+  const bool is_patient = front == nullptr || now_ns - front_since_ns_ < kSpillPatienceNs;
+  store_.expect_spills(is_patient && !spiller_.is_failing());
   // A create for which memory is being cleared needs no help.
   spiller_.step(admission_.needs_turn() ? nullptr : front, now_ns);
   removal_sync_.step(now_ns);
@@ -278,6 +280,11 @@ void Storage::on_gone(const Placement& placement, Departure why) {
   } else {
     spilled_.left_memory(placement.id);
   }
+}
+
+void Storage::on_relocated(const Placement& from, const Placement& to) {
+  const SpilledObject* const object = spilled_.find(from.id);
+  if (object != nullptr && object->ref == from.ref) spilled_.moved_in_memory(from.id, to.ref);
 }
 
 void Storage::tell_failure(const ObjectId& id, const SpillPlace& place, const Error& error) {

@@ -142,6 +142,7 @@ class Storage : public ColdStorage, public SpillCompletions, private StoreListen
   // StoreListener.
   void on_sealed(const Placement&) override {}
   void on_gone(const Placement& placement, Departure why) override;
+  void on_relocated(const Placement& from, const Placement& to) override;
 
   bool is_superseded_by(const FoundRecord& record) const;
   void forget(const ObjectId& id);

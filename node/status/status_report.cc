@@ -129,6 +129,8 @@ Json counters_json(const StatusSources& sources) {
           {"deletes", service.deletes},
           {"evicted_objects", store.evicted.objects},
           {"evicted_bytes", store.evicted.bytes},
+          {"moved_objects", store.moved.objects},
+          {"moved_bytes", store.moved.bytes},
           {"pin_scans", store.pin_scans},
           {"sessions_opened", sources.sessions.opened()},
           {"sessions_ended", sources.sessions.ended()},

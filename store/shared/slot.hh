@@ -14,7 +14,14 @@ namespace obj {
 
 // Free -> Creating -> Sealed <-> Evicting -> Free, and Creating -> Free on abort.
 // Only a Sealed object may be read. Evicting goes back to Sealed when the pin scan finds a pin.
-enum class SlotState : uint8_t { kFree = 0, kCreating = 1, kSealed = 2, kEvicting = 3 };
+// Moving is a sealed object whose bytes are on their way to `offset`: see `ready_bytes`.
+enum class SlotState : uint8_t {
+  kFree = 0,
+  kCreating = 1,
+  kSealed = 2,
+  kEvicting = 3,
+  kMoving = 4,
+};
 
 // Bits 0..7 state, 8..15 zero, 16..63 generation. The generation moves on each time the slot, and
 // so the memory it names, is given to anything else; 48 bits do not wrap in a machine's life.

@@ -89,6 +89,8 @@ struct SpillingStore {
                  .origin_of = [this](const Placement& placement) { return origin(placement); },
                  .fallback = file},
                 tier, with) {
+    store.set_arena(arena);
+    store.set_origin_of([this](const Placement& placement) { return origin(placement); });
     if (fallback != nullptr) store.set_fallback(fallback->size_bytes());
     tier.attach(storage);
     for (const FoundRecord& record : disk.found()) storage.found(record);

@@ -77,7 +77,7 @@ TEST(Admission, creates_without_time_search_a_full_arena_once_a_turn) {
   };
   const int scans = scans_of(100, 10);
   EXPECT_GT(scans, 0);
-  EXPECT_LE(scans, 3);
+  EXPECT_LE(scans, 4);
   EXPECT_GT(scans_of(200, 20), 0) << "they may have let go meanwhile";
   // What comes back in the same turn is found.
   test.store.remove(numbered_id(1));
@@ -315,10 +315,10 @@ TEST(Admission, a_create_without_time_has_as_many_turns_as_it_needs) {
   CrowdedAdmission test;
   EXPECT_FALSE(test.submit(1, CrowdedAdmission::kCount, 0).has_value());
   EXPECT_FALSE(test.submit(2, 1, 10).has_value());
-  EXPECT_TRUE(test.submit(3, 1, 0).has_value());  // not at the front
+  EXPECT_FALSE(test.submit(3, 1, 0).has_value());  // it waits while room is being made
   EXPECT_EQ(test.turn(1), Tags{});
   EXPECT_EQ(test.turn(20), (Tags{-2}));
-  EXPECT_EQ(test.turn(20), (Tags{1}));
+  EXPECT_EQ(test.turn(20), (Tags{1, -3}));
 }
 
 TEST(Admission, a_create_whose_room_was_taken_meanwhile_fails_at_its_deadline) {

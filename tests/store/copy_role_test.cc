@@ -123,12 +123,11 @@ TEST(CopyRole, a_secondary_between_primaries_does_not_cost_its_neighbours) {
   EXPECT_EQ(test.missing(), (Numbers{4, 5}));
 }
 
-TEST(CopyRole, cold_primaries_go_where_no_stretch_of_secondaries_is_large_enough) {
-  // Of the pairs that would do, the one of the coldest primary; a free secondary beside it helps.
+TEST(CopyRole, primaries_move_where_no_stretch_of_secondaries_is_large_enough) {
   MixedStore test({kPrimary, kPrimary, kSecondary, kPrimary, kPrimary, kSecondary, kPrimary});
   for (const uint64_t number : {0u, 1u, 6u, 4u}) test.store.find_sealed(numbered_id(number));
   test.put(100, 2 * kKiB);
-  EXPECT_EQ(test.missing(), (Numbers{2, 3}));
+  EXPECT_EQ(test.missing(), (Numbers{2, 5}));
 }
 
 TEST(CopyRole, secondaries_go_first_after_a_create_that_failed) {

@@ -20,9 +20,9 @@ constexpr uint64_t kKiB = 1024;
 // A store full of `count` objects of 1 KiB, numbered from 0 in the order of their addresses and
 // uses.
 struct FullStore : TestStore {
-  explicit FullStore(uint32_t count, uint32_t slot_count = 0)
-      : TestStore(slot_count != 0 ? slot_count : 2 * count, count * kKiB) {
-    for (uint64_t number = 0; number < count; number++) refs.push_back(put(number, kKiB));
+  explicit FullStore(uint32_t count, CopyRole role = CopyRole::kPrimary)
+      : TestStore(2 * count, count * kKiB) {
+    for (uint64_t number = 0; number < count; number++) refs.push_back(put(number, kKiB, role));
   }
   std::vector<uint64_t> missing() {
     std::vector<uint64_t> numbers;
@@ -155,7 +155,7 @@ int create_in_parts(FullStore& test, uint64_t number, uint64_t size_bytes, uint3
 
 TEST(Eviction, clears_a_long_stretch_in_parts) {
   for (const bool is_shuffled : {false, true}) {
-    FullStore test(2000);
+    FullStore test(2000, CopyRole::kSecondary);
     if (is_shuffled) test.shuffle_uses(1);
     const int calls = create_in_parts(test, 5000, 1000 * kKiB, 64);
     EXPECT_EQ(calls, (1000 + 63) / 64);
@@ -164,7 +164,7 @@ TEST(Eviction, clears_a_long_stretch_in_parts) {
 }
 
 TEST(Eviction, goes_on_with_a_stretch_of_which_some_left_by_themselves) {
-  FullStore test(2000);
+  FullStore test(2000, CopyRole::kSecondary);
   const int calls = create_in_parts(test, 5000, 1000 * kKiB, 64, [&](int part) {
     test.store.remove(numbered_id(static_cast<uint64_t>(999 - part)));
     test.store.remove(numbered_id(static_cast<uint64_t>(1999 - part)));
@@ -178,7 +178,7 @@ TEST(Eviction, goes_on_with_a_stretch_of_which_some_left_by_themselves) {
 
 TEST(Eviction, takes_another_stretch_when_a_part_of_the_first_must_stay) {
   for (const bool by_owner : {false, true}) {
-    FullStore test(2000);
+    FullStore test(2000, CopyRole::kSecondary);
     ObjectRef kept{};
     const int calls = create_in_parts(test, 5000, 900 * kKiB, 64, [&](int part) {
       if (part != 3) return;
@@ -341,7 +341,7 @@ TEST(Eviction, makes_room_for_an_object_as_large_as_the_arena) {
 
 TEST(Eviction, grows_towards_the_colder_neighbour) {
   for (const uint64_t next_coldest : {3u, 5u}) {
-    FullStore test(8);
+    FullStore test(8, CopyRole::kSecondary);
     test.store.find_sealed(numbered_id(4));
     test.store.find_sealed(numbered_id(next_coldest));
     for (uint64_t number = 0; number < 8; number++) {
@@ -354,7 +354,7 @@ TEST(Eviction, grows_towards_the_colder_neighbour) {
 }
 
 TEST(Eviction, spares_what_lies_beside_an_aligned_place) {
-  FullStore test(16);
+  FullStore test(16, CopyRole::kSecondary);
   test.put(100, 4 * kKiB);  // grows from object 0, which begins a page
   EXPECT_EQ(test.missing(), (Numbers{0, 1, 2, 3}));
   for (uint64_t number = 4; number < 16; number++) test.store.find_sealed(numbered_id(number));
@@ -392,16 +392,13 @@ TEST(Eviction, finds_the_one_stretch_that_can_be_cleared) {
   EXPECT_EQ(test.create(10'000, 16 * kKiB).error().code, ErrorCode::kOutOfMemory);
   EXPECT_TRUE(test.missing().empty());  // nothing was evicted in vain
   ASSERT_TRUE(test.create(10'001, 12 * kKiB).has_value());
-  for (const uint64_t number : test.missing()) {
-    EXPECT_GT(number, 2040u);
-    EXPECT_LT(number, 2056u);
-  }
+  EXPECT_LE(test.missing().size(), 4096u / 128);  // one batch of the coldest
   EXPECT_TRUE(test.is_consistent());
 }
 
-TEST(Eviction, evicts_nothing_for_what_cannot_fit_beside_an_owners_object) {
+TEST(Eviction, evicts_nothing_for_what_cannot_fit_beside_a_view) {
   FullStore test(1024);
-  test.store.pin(numbered_id(512), "job").value();
+  test.readers.pin(1, test.refs[512]);
   EXPECT_EQ(test.create(10'000, 700 * kKiB).error().code, ErrorCode::kOutOfMemory);
   EXPECT_TRUE(test.missing().empty());
   EXPECT_TRUE(test.create(10'001, 500 * kKiB).has_value());
@@ -483,9 +480,7 @@ TEST(Eviction, works_further_ahead_while_many_pins_make_scans_dear) {
 // More than 4096 stay, so that the room for a large one is looked for with care, and seldom.
 TEST(Eviction, a_small_create_finds_room_after_a_large_one_found_none) {
   FullStore test(10'000);
-  for (uint64_t number = 1; number < 10'000; number += 2) {
-    ASSERT_TRUE(test.store.pin(numbered_id(number), "owner"));
-  }
+  for (uint64_t number = 1; number < 10'000; number += 2) test.readers.pin(1, test.refs[number]);
   const auto create = [&](uint64_t number, uint64_t bytes) {
     return test.store.create({numbered_id(number), bytes, 0, 1}, UINT32_MAX, Search::kQuick);
   };

@@ -4,6 +4,7 @@ gtest_programs += {
   'tests': [
     'admission',
     'arena',
+    'compaction',
     'copy_role',
     'eviction',
     'extent_allocator',

@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-// Goal: whatever happens in whatever order, objects that are held stay, the books agree with a
-// recount after each step, and a create fails for lack of memory only if there is none. Method:
-// random operations beside a model that knows who holds what, with nonsense in pin cells and
-// touches.
+// Goal: whatever happens in whatever order, objects that are held stay, moved ones keep their
+// bytes, the books agree with a recount after each step, and a create fails for lack of memory only
+// if there is none. Method: random operations beside a model that knows who holds what, with
+// nonsense in pin cells and touches.
 #include <gtest/gtest.h>
 
 #include <algorithm>
@@ -14,6 +14,7 @@
 
 #include "store/extent_allocator.hh"
 #include "tests/seed.hh"
+#include "tests/store/test_arena.hh"
 #include "tests/store/test_store.hh"
 
 namespace obj::object_store_random_test {
@@ -40,9 +41,12 @@ struct Known {
   }
 };
 
-class RandomWalk {
+class RandomWalk : private StoreListener {
  public:
-  explicit RandomWalk(uint64_t seed) : random_(seed), test_(kSlots, kArena) {}
+  explicit RandomWalk(uint64_t seed)
+      : random_(seed), test_(kSlots, kArena), arena_(test_.store, kArena) {
+    test_.store.add_listener(*this);
+  }
 
   void step() {
     switch (random_() % 17) {
@@ -105,7 +109,18 @@ class RandomWalk {
  private:
   using Objects = std::vector<Known>;
 
+  void on_sealed(const Placement&) override {}
+  void on_gone(const Placement&, Departure) override {}
+  void on_relocated(const Placement& from, const Placement& to) override {
+    const auto known =
+        std::ranges::find(objects_, from.ref, [](const Known& each) { return each.placement.ref; });
+    ASSERT_NE(known, objects_.end());
+    ASSERT_TRUE(known->is_sealed && known->viewers.empty());
+    known->placement = to;
+  }
+
   void check_object(const Known& known) {
+    ASSERT_TRUE(arena_.is_intact(known.placement));
     const ObjectRef ref = known.placement.ref;
     ASSERT_EQ(test_.table.generation(ref.slot), ref.generation);
     const SlotState expected = !known.is_sealed   ? SlotState::kCreating
@@ -129,6 +144,15 @@ class RandomWalk {
   }
   static bool may_go(const Known& known) {
     return known.is_sealed && !known.is_kept() && known.owners.empty() && known.viewers.empty();
+  }
+
+  static bool is_clean(const Known& known) {
+    return may_go(known) && (known.role == CopyRole::kSecondary || known.is_removed);
+  }
+  size_t count_only_copies() {
+    return static_cast<size_t>(std::ranges::count_if(objects_, [this](const Known& known) {
+      return known.role == CopyRole::kPrimary && !known.is_removed && is_here(known);
+    }));
   }
 
   // False for what was evicted in the call under way.
@@ -176,12 +200,18 @@ class RandomWalk {
     };
     const bool is_bounded = random_() % 4 == 0;
     const auto evictions_max = is_bounded ? static_cast<uint32_t>(random_() % 4) : UINT32_MAX;
+    const bool fits_without_loss = late_pins == 0 && fits_by_sliding(wanted, is_clean);
+    const size_t only_copies = count_only_copies();
     const auto created = test_.store.create(spec, evictions_max);
     test_.readers.on_scan = nullptr;
+    if (fits_without_loss) {
+      ASSERT_EQ(count_only_copies(), only_copies) << wanted;
+    }
     forget_evicted();
     if (created) {
       ASSERT_FALSE(exists);
       ASSERT_EQ(created->data_bytes, spec.data_bytes);
+      arena_.fill(*created);
       objects_.push_back({*created, spec.creator, spec.role, false, false, {}, {}});
     } else if (created.error().code == ErrorCode::kExists) {
       ASSERT_TRUE(exists);
@@ -193,7 +223,7 @@ class RandomWalk {
         ASSERT_TRUE(is_bounded);
         return;
       }
-      ASSERT_FALSE(could_fit(wanted)) << wanted;
+      ASSERT_FALSE(fits_by_sliding(wanted, may_go)) << wanted;
     }
   }
 
@@ -207,18 +237,30 @@ class RandomWalk {
     }
   }
 
-  bool could_fit(uint64_t wanted) {
-    std::map<uint64_t, uint64_t> staying;
+  // Whether it fits once the objects that `goes` names are gone and the others have slid down.
+  // Objects under a lease may have to rest.
+  bool fits_by_sliding(uint64_t wanted, bool (*goes)(const Known&)) {
+    std::map<uint64_t, const Known*> staying;
     for (const Known& known : objects_) {
-      if (!may_go(known)) staying.insert(extent_of(known));
+      if (!goes(known) || has_moved_under_lease(known)) staying[known.placement.offset] = &known;
     }
     if (staying.size() == kSlots) return false;
     uint64_t start = 0;
-    for (const auto& [offset, bytes] : staying) {
-      if (ExtentAllocator::fits_between(start, offset, wanted)) return true;
-      start = offset + bytes;
+    for (const auto& [offset, known] : staying) {
+      const uint64_t bytes = extent_of(*known).second;
+      const bool moves =
+          known->is_sealed && known->viewers.empty() && !has_moved_under_lease(*known);
+      if (!moves && ExtentAllocator::fits_between(start, offset, wanted)) return true;
+      start = (moves ? ExtentAllocator::aligned(start, bytes) : offset) + bytes;
     }
     return ExtentAllocator::fits_between(start, kArena, wanted);
+  }
+
+  bool has_moved_under_lease(const Known& known) {
+    return std::ranges::any_of(test_.readers.leases, [&](uint64_t word) {
+      return pin_slot(word) == known.placement.ref.slot &&
+             (word >> 32) < known.placement.ref.generation;
+    });
   }
 
   void seal() {
@@ -370,6 +412,7 @@ class RandomWalk {
 
   std::mt19937_64 random_;
   TestStore test_;
+  TestArena arena_;
   Objects objects_;
 };
 

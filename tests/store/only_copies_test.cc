@@ -163,7 +163,7 @@ TEST(OnlyCopies, what_is_chosen_for_a_create_makes_room_for_it) {
     if (fits) continue;
     for (const Placement& chosen : test.choose(wanted_bytes)) {
       test.store.set_safety(chosen.ref, Safety::kSpilled);
-      std::erase_if(unsafe, [&](const auto& each) { return each.second == chosen.ref; });
+      std::erase_if(unsafe, [&](const auto& each) { return numbered_id(each.first) == chosen.id; });
     }
     EXPECT_TRUE(test.create(1'000'000, wanted_bytes).has_value());
     for (const auto& [each, ref] : unsafe) EXPECT_TRUE(test.has(each));
@@ -178,21 +178,33 @@ uint64_t thread_cpu_ns() {
 }
 
 // Full of small objects that have been used in any order, so that no large one fits near the
-// coldest. Every tenth may go.
+// coldest. Every twentieth may go, which is too few to make moves cheaper than spills.
 class CrowdedStore : public KeepingStore {
  public:
-  static constexpr uint32_t kObjects = 200'000;
+  static constexpr uint32_t kObjects = 100'000;
   static constexpr uint64_t kLargeBytes = 1024 * kKiB;
 
   CrowdedStore() : KeepingStore(kObjects + 1000, uint64_t{kObjects} * kKiB) {
     for (uint32_t number = 0; number < kObjects; number++) {
       const ObjectRef ref = put(number, kKiB);
-      if (number % 10 == 0) store.set_safety(ref, Safety::kSpilled);
+      if (number % 20 == 0) store.set_safety(ref, Safety::kSpilled);
     }
     std::vector<uint32_t> numbers(kObjects);
     std::iota(numbers.begin(), numbers.end(), 0u);
     std::ranges::shuffle(numbers, std::mt19937_64(test_seed()));
     for (const uint32_t number : numbers) store.find_sealed(numbered_id(number));
+    store.expect_spills(true);
+  }
+  // Views leave gaps that are long enough for a large object. Each has an object that fits into
+  // no other gap, which only a walk over all objects shows.
+  void split_by_views() {
+    store.expect_spills(false);
+    for (uint32_t number = 1; number < kObjects; number += 1100) {
+      readers.pin(1, store.look_up(numbered_id(number))->placement.ref);
+      if (number + 200 > kObjects) break;
+      for (uint32_t next = 1; next <= 132; next++) store.remove(numbered_id(number + next));
+      put(500'000 + number, 128 * kKiB);
+    }
   }
   // What a large create that waits has storage write.
   void spill_for_large() {
@@ -206,6 +218,7 @@ class CrowdedStore : public KeepingStore {
 TEST(OnlyCopies, large_creates_that_find_no_room_leave_time_for_others) {
   constexpr uint64_t kMs = 1'000'000;
   CrowdedStore test;
+  test.split_by_views();
   Admission admission(test.store);
   admission.set_can_spill(false);  // so that those behind the first are tried too
   for (uint32_t tag = 0; tag < 17; tag++) {
@@ -234,6 +247,7 @@ TEST(OnlyCopies, what_was_spilled_for_a_create_is_found_without_a_long_search) {
 
 TEST(OnlyCopies, objects_of_the_file_that_find_no_room_leave_time_for_others) {
   CrowdedStore test;
+  test.split_by_views();
   test.store.set_fallback(64 * test.kLargeBytes);
   const CreateSpec large{numbered_id(1'000'000), test.kLargeBytes, 0, 1};
   const ObjectRef in_file = test.store.create_in_file(large).value().ref;

@@ -32,6 +32,10 @@ class Watcher : public StoreListener {
     EXPECT_TRUE(is_new || shown == placement.ref);
     present[placement.ref.slot] = placement;
   }
+  void on_relocated(const Placement& from, const Placement& to) override {
+    EXPECT_EQ(present.at(from.ref.slot).ref, from.ref);
+    present.at(from.ref.slot) = to;
+  }
   void on_gone(const Placement& placement, Departure) override {
     EXPECT_EQ(table_.generation(placement.ref.slot), placement.ref.generation);
     EXPECT_NE(table_.state(placement.ref.slot), SlotState::kFree);

@@ -7,6 +7,7 @@ gtest_programs += {
     'pin_stress',
   ],
   'sources': files('busy_client.cc', 'pin_stress/blind_node.cc', 'pin_stress/reader.cc',
+    'pin_stress/shifter.cc',
     'pin_stress/writer.cc'),
   'dependencies': loopback_deps,
   'optimised': true,

@@ -371,7 +371,8 @@ int obj_delete(struct obj_client *client, const struct obj_id *id);
  * Ends with obj_unpin() by the same owner name, obj_delete(), or objd. An object that is in this
  * node's storage is brought back first, and pinned as it arrives: that may take 10 s, and fails
  * as obj_restore() does. OBJ_ENOTFOUND if it is not on this node: get it, and pin it while you view
- * it. OBJ_ELIMIT if 64 owners have pinned it, or 65,536 owners something.
+ * it. OBJ_ELIMIT if 64 owners have pinned it, or 65,536 owners something. While nobody views a
+ * pinned object, objd may move it: only a view keeps an address valid.
  */
 int obj_pin(struct obj_client *client, const struct obj_id *id, const char *owner);
 
@@ -430,7 +431,7 @@ struct obj_info {
 	uint32_t owner_pins;     /* owners by name; 0 in obj_list() */
 	uint64_t data_bytes;
 	uint64_t metadata_bytes;
-	uint64_t generation;     /* of the slot: a new object at the same place has another */
+	uint64_t generation;     /* of the slot; changes for a new object, and when objd moves it */
 	uint32_t views;          /* held by clients, all processes; 0 in obj_list() */
 	int32_t creator_pid;     /* while CREATING; else, and in obj_list(), 0 */
 };

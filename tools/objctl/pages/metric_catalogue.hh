@@ -85,6 +85,8 @@ constexpr std::array<FieldMetric, 20> kCounterMetrics = {{
     {"deletes", "objd_deletes_total", "Deletes."},
     {"evicted_objects", "objd_evicted_objects_total", "Objects evicted."},
     {"evicted_bytes", "objd_evicted_bytes_total", "Memory of the objects evicted."},
+    {"moved_objects", "objd_moved_objects_total", "Objects moved within the arena to join holes."},
+    {"moved_bytes", "objd_moved_bytes_total", "Memory of the objects moved."},
     {"pin_scans", "objd_pin_scans_total", "Batches of victims for which all pins were read."},
     {"sessions_opened", "objd_sessions_opened_total", "Clients that connected."},
     {"sessions_ended", "objd_sessions_ended_total", "Clients that left, or died."},

@@ -1,0 +1,116 @@
+// SPDX-License-Identifier: Apache-2.0
+// store/room_maker.hh -- makes room for one new object, by the cheapest means that suffices.
+#pragma once
+
+#include <cstdint>
+#include <optional>
+
+#include "store/arena_mover.hh"
+#include "store/compaction.hh"
+#include "store/eviction.hh"
+#include "store/gaps.hh"
+#include "store/inventory.hh"
+#include "store/leased_moves.hh"
+#include "store/work_budget.hh"
+
+namespace obj {
+
+// It evicts clean objects, then moves objects, and drops only copies last: as many bytes as are
+// lacking, the coldest first. See "Making room" in docs/internals/memory.md.
+//
+// Lifetime: all must outlive it.  Threads: the reactor thread.
+class RoomMaker {
+ public:
+  struct Request {
+    uint64_t extent_bytes;
+    bool may_drop = false;   // only copies
+    bool may_spill = false;  // storage will make room soon, and the caller can wait for that
+    Search search = Search::kThorough;
+  };
+  // A search among more objects than this takes over half a millisecond.
+  static constexpr uint64_t kQuickSteps = 4096;
+
+  RoomMaker(Inventory& inventory, PinScan& pins, Readers& readers, ArenaMover& mover);
+
+  // Works until the table has a free slot and the arena a hole of this size, or the budget is
+  // spent. After kUnfinished, the next call with the same size continues.
+  Room make_room(const Request& request, WorkBudget& budget);
+
+  // Whether there would be room if all only copies that nobody holds were spilled.
+  bool could_fit(uint64_t extent_bytes);
+  // Whether the last search was not a quick one.
+  bool is_search_slow() const { return is_search_slow_; }
+  // How views and unsealed objects split the arena.
+  Fragmentation fragmentation();
+
+  void drain_touches() { eviction_.drain_touches(); }
+  Holding evicted() const;
+
+ private:
+  // Compaction copies about capacity / usable bytes for each byte that it gains. Where that ratio
+  // is higher than this, waiting for a spill is cheaper.
+  static constexpr uint64_t kSpillRatio = 16;
+  // A full node without storage may copy this many bytes for each byte that it stores. Beyond that
+  // it drops capacity / kSpillRatio at once, so that holes become easier to find.
+  static constexpr uint64_t kMoveRatio = 8;
+  static constexpr uint64_t kMoveAllowanceMin = uint64_t{256} << 20;
+  static constexpr uint32_t kRetriesMax = 3;
+
+  // A round runs these in order, until the object fits.
+  enum class Step : uint8_t {
+    kEvict,
+    kNearLargestHole,  // a pass from near the largest hole to the end of its gap
+    kChosenGap,        // a pass over the gap that Gaps chooses
+    kWholeArena,       // a pass that joins the holes of each gap
+    kChosenGapAgain,
+  };
+  struct Attempt {
+    Request request;
+    uint64_t allocated_bytes;  // Inventory's total at the start
+    uint64_t free_bytes;       // at the end of the last call
+    uint64_t held_clean_bytes;
+    Step step = Step::kEvict;
+    Eviction::Coldest extra{};      // to evict beyond the lacking bytes
+    uint64_t last_extra_bytes = 0;  // of the last round
+    uint32_t retries = 0;
+    bool is_disturbed = false;  // a view or a delete has outdated this round's plan
+    bool has_dropped = false;
+  };
+  // What the last search that was slow and failed had to work with.
+  struct Failure {
+    uint64_t extent_bytes;
+    uint64_t usable_bytes;
+    size_t fixed_objects;
+  };
+
+  Room find_room(const Request& request, WorkBudget& budget);
+  Room evict_without_search(const Request& request, WorkBudget& budget);
+  bool begin_attempt(const Request& request);
+  bool can_resume(const Request& request) const;
+  Room run_attempt(WorkBudget& budget);
+  bool evict(WorkBudget& budget);
+  uint64_t lacking_bytes() const;
+  bool start_near_largest_hole();
+  bool start_chosen_gap(Step step);
+  bool start_next_pass();
+  bool start_next_round(uint64_t room_bytes);
+  uint64_t unheld_bytes(Going going) const;
+  void add_move_debt(uint64_t units);
+  uint64_t move_allowance() const;
+
+  Inventory& inventory_;
+  ArenaMover& mover_;
+  Eviction eviction_;
+  LeasedMoves leases_;
+  Gaps gaps_;
+  Compaction compaction_;
+
+  std::optional<Attempt> attempt_;
+  std::optional<Failure> failure_;
+  bool was_stuck_ = false;  // the last call found no room
+  bool is_search_slow_ = false;
+  uint64_t move_debt_bytes_ = 0;  // work beyond kMoveRatio
+  uint64_t credited_bytes_ = 0;   // Inventory::allocated_bytes() when the debt was last reduced
+};
+
+}  // namespace obj
