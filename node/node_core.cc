@@ -69,6 +69,7 @@ void NodeCore::attach(RemoteObjects& cluster, IoDriver& network) {
   network_ = &network;
   service_.set_cluster(cluster);
   lifetimes_->attach(cluster.directory());
+  service_.set_replicator(cluster.replication());
 }
 
 void NodeCore::step(uint64_t now_ns) {

@@ -299,7 +299,8 @@ Sight ObjectStore::sight(uint32_t slot) const {
           .creator = entry.creator,
           .owner_pinned = entry.place == Place::kOwnerPinned && !parts_->owner_pins.is_held(slot),
           .is_kept = entry.is_kept(),
-          .is_being_spilled = entry.safety == Safety::kBeingSpilled};
+          .is_being_spilled = entry.safety == Safety::kBeingSpilled,
+          .is_held = entry.place == Place::kOwnerPinned && parts_->owner_pins.is_held(slot)};
 }
 
 std::vector<Placement> ObjectStore::viewed() {

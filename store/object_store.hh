@@ -87,6 +87,7 @@ struct Sight {
   bool owner_pinned;     // by a named owner, and without a hold
   bool is_kept = false;  // a primary that is never dropped
   bool is_being_spilled = false;
+  bool is_held = false;  // see hold()
 };
 
 // Lifetime: `table` and `readers` must outlive the store.

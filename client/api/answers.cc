@@ -98,6 +98,9 @@ Status report(const Operation& operation) {
   const HexText hex = hex_text(order.id);
   const char* const id = hex.data();
   const char* const detail = operation.detail.get();
+  if (order.kind == Order::Kind::kDrain && status != OBJ_EDISCONNECTED && status != OBJ_EREADONLY) {
+    return fail(status, "%s", detail != nullptr ? detail : "the drain has not completed");
+  }
   if (detail != nullptr && is_explained_by_detail(order, status)) {
     return fail(status, "object %s: %s", id, detail);
   }
@@ -134,6 +137,9 @@ Status report(const Operation& operation) {
 }
 
 Status report_silence(const Order& order) {
+  if (order.kind == Order::Kind::kDrain) {
+    return fail(OBJ_EUNAVAILABLE, "objd does not answer (stopped or overloaded?)");
+  }
   const bool has_id = order.kind != Order::Kind::kSeal && order.kind != Order::Kind::kAbort;
   return fail(
       OBJ_ETIMEOUT,

@@ -203,6 +203,27 @@ int obj_push(obj_client* client, const obj_id* id, uint32_t node) {
               [&](Client& session) { return obj::client::push(session, id_of(*id), node); });
 }
 
+int obj_drain_start(obj_client* client) {
+  if (client == nullptr) return null_argument("obj_drain_start");
+  return with(client, [&](Client& session) {
+    return obj::client::drain(session, obj::session::DrainAction::kStart, 0);
+  });
+}
+
+int obj_drain_wait(obj_client* client, int32_t timeout_ms) {
+  if (client == nullptr) return null_argument("obj_drain_wait");
+  return with(client, [&](Client& session) {
+    return obj::client::drain(session, obj::session::DrainAction::kWait, timeout_ms);
+  });
+}
+
+int obj_drain_cancel(obj_client* client) {
+  if (client == nullptr) return null_argument("obj_drain_cancel");
+  return with(client, [&](Client& session) {
+    return obj::client::drain(session, obj::session::DrainAction::kCancel, 0);
+  });
+}
+
 int obj_spill(obj_client* client, const obj_id* id) {
   if (any_null(client, id)) return null_argument("obj_spill");
   return with(client, [&](Client& session) { return obj::client::spill(session, id_of(*id)); });

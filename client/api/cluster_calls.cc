@@ -71,4 +71,12 @@ Status push(Client& client, const ObjectId& id, uint32_t node) {
   return finished ? OBJ_OK : finished.error();
 }
 
+Status drain(Client& client, session::DrainAction action, int32_t timeout_ms) {
+  Order order{Order::Kind::kDrain};
+  order.drain = action;
+  order.deadline_ns = deadline_after_ms(monotonic_ns(), timeout_ms);
+  const auto finished = run(client, order);
+  return finished ? OBJ_OK : finished.error();
+}
+
 }  // namespace obj::client

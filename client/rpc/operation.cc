@@ -37,6 +37,7 @@ RequestOp first_request_of(Order::Kind kind, bool is_staged) {
     case Order::Kind::kOpenScope: return RequestOp::kOpenScope;
     case Order::Kind::kCloseScope: return RequestOp::kCloseScope;
     case Order::Kind::kEndScope: return RequestOp::kEndScope;
+    case Order::Kind::kDrain: return RequestOp::kDrain;
   }
   check_failed(__FILE__, __LINE__, "order kind");
 }
@@ -130,6 +131,9 @@ Request Operation::request(uint64_t now_ns) const {
     case RequestOp::kOpenScope:
     case RequestOp::kCloseScope:
     case RequestOp::kEndScope: request.scope = order_.scope; break;
+    case RequestOp::kDrain:
+      request.drain = {order_.drain, remaining_ms(order_.deadline_ns, now_ns)};
+      break;
     case RequestOp::kPin:
     case RequestOp::kUnpin:
       std::memcpy(request.pin.owner, order_.owner, sizeof request.pin.owner);
@@ -179,6 +183,7 @@ Operation::Next Operation::on_completion(const Completion& completion, const Ext
     case RequestOp::kUnpin:
     case RequestOp::kPrefetch:
     case RequestOp::kPush:
+    case RequestOp::kDrain:
     case RequestOp::kSpill:
     case RequestOp::kOpenScope:
     case RequestOp::kCloseScope:

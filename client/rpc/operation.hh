@@ -47,6 +47,7 @@ struct Order {
     kOpenScope,
     kCloseScope,
     kEndScope,
+    kDrain,
   };
 
   Kind kind;
@@ -69,6 +70,7 @@ struct Order {
   uint32_t pin_cell = 0;          // kGet: held by the operation
   bool more = false;              // kGet, kPrefetch: the call goes on after it
   uint32_t node = 0;              // kPush: the target
+  session::DrainAction drain{};   // kDrain
   char owner[session::kOwnerBytesMax + 1] = {};  // kPin, kUnpin
   session::Request::Scope scope{};               // of the three scope orders
   void* out = nullptr;  // kGet: obj_view, kCreate: obj_buffer; of an asynchronous call

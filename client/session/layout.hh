@@ -50,6 +50,13 @@ enum class RequestOp : uint16_t {
   kOpenScope = 24,  // the name is in the tag's options block; answered when the client is a member
   kCloseScope = 25,
   kEndScope = 26,  // answered when all connected nodes have freed its objects
+  kDrain = 30,
+};
+
+enum class DrainAction : uint32_t {
+  kStart = 0,   // answered at once
+  kWait = 1,    // answered when the drain has ended, or at the timeout
+  kCancel = 2,  // answered at once
 };
 
 // Request.flags, kGet and kPrefetch only: the session's next request belongs to the same call.
@@ -88,6 +95,10 @@ struct Request {
     int32_t lasting;      // 48
     uint32_t name_bytes;  // 52
   };
+  struct Drain {
+    DrainAction action;  // 24
+    int32_t timeout_ms;  // 28: kWait
+  };
   struct Cancel {
     uint32_t target_tag;       // 24
     uint32_t is_wanted_again;  // 28: not 0: a get, for which the client comes back within a second
@@ -104,6 +115,7 @@ struct Request {
     Push push;      // kPush
     Cancel cancel;
     Scope scope;
+    Drain drain;
     Pin pin;  // kPin, kUnpin
     uint8_t bytes[40];
   };

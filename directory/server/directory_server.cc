@@ -4,6 +4,7 @@
 #include <algorithm>
 
 #include "base/log.hh"
+#include "directory/server/replication_service.hh"
 #include "directory/server/scope_service.hh"
 
 namespace obj::directory {
@@ -39,6 +40,7 @@ DirectoryServer::DirectoryServer(MessageTransport& transport, const DirectoryOpt
       answers_(wire::kLookupIdsMax) {
   state_.clock() = VersionClock(epoch, now_ns);
   add_service<ScopeService>(Topic::kScopes);
+  add_service<ReplicationService>(Topic::kReplicas, seed);
 }
 
 uint32_t DirectoryServer::step(uint64_t now_ns) {
@@ -87,7 +89,12 @@ void DirectoryServer::on_message(PeerId id, std::span<const std::byte> message) 
 void DirectoryServer::on_peer_down(PeerId id, const Error&) {
   state_.peer_gone(id);
   deletes_.on_peer_down(id);
-  peers_.erase(id);
+  const auto peer = peers_.extract(id);
+  const NodeId node = peer.empty() ? kNoNode : peer.mapped().node;
+  if (node == kNoNode || state_.peer_of(node)) return;
+  for (const auto& service : services_) {
+    if (service) service->on_disconnected(node);
+  }
 }
 
 void DirectoryServer::on_change(PeerId subscriber, const LocationChange& change) {

@@ -33,6 +33,8 @@ class DirectoryService {
   virtual bool on_message(NodeId from, std::span<const std::byte> message) = 0;
   // The node has registered on a new connection. Messages of an earlier one may have been lost.
   virtual void on_connected(const NodeRef& /*node*/) {}
+  // The node's connection has ended, and it has no newer one.
+  virtual void on_disconnected(NodeId /*node*/) {}
 
   virtual void step(uint64_t /*now_ns*/) {}
   // step() also runs at least four times in a lease.

@@ -217,6 +217,9 @@ int obj_prefetch(struct obj_client *client, const struct obj_id *ids,
                  size_t count, int32_t timeout_ms);
 int obj_push(struct obj_client *client, const struct obj_id *id,
              uint32_t node);
+int obj_drain_start(struct obj_client *client);
+int obj_drain_wait(struct obj_client *client, int32_t timeout_ms);
+int obj_drain_cancel(struct obj_client *client);
 ```
 
 *obj_prefetch*() fetches objects from other nodes or from this node's storage in the background, at a lower priority
@@ -229,6 +232,12 @@ them at any time. Up to four million ids may wait on one node, over all clients.
 
 *obj_push*() makes another node prefetch an object. It returns 0 when that node has been asked, and OBJ_EUNAVAILABLE if the
 node is unknown or does not answer. *objctl nodes* lists the node numbers.
+
+*obj_drain_start*() makes this node refuse puts with OBJ_EUNAVAILABLE and hand its objects to other nodes, as *objctl drain*
+does. It returns at once, with OBJ_EUNAVAILABLE if the node is not in a cluster. The drain does not end with the client.
+*obj_drain_wait*() returns 0 when the node can be stopped without loss, and OBJ_ETIMEOUT while the drain continues. After
+OBJ_ENOMEM (the other nodes lack room), OBJ_EUNAVAILABLE or OBJ_ECANCELLED, nothing is lost and the node takes puts again.
+*obj_drain_cancel*() ends a drain, also a complete one, and returns 0 if there is none.
 
 # STORAGE
 

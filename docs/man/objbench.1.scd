@@ -257,6 +257,18 @@ objects that the reader's node does not have. A baseline from *ucx_perftest* run
 	Get of 64 KiB while a prefetch of 1 GiB runs: us, p50. Baseline: the same on an idle link. Target:
 	ratio at most 3.
 
+*replicated_put_64m*
+	Put of 64 MiB with two replicas, over TCP: ms, p50. Baseline: a plain put and then a get on the other
+	node. Target: ratio at most 1.3.
+
+*repair_1g*
+	Time from the first byte to the last replica, when a node with 16 objects of 64 MiB is lost: s. Baseline:
+	a raw TCP stream of 1 GiB. Target: ratio at most 2.
+
+*node_bytes_plain*, *node_bytes_named*, *directory_bytes_plain*, *directory_bytes_named*
+	Memory for each of 250,000 empty objects in their node, without the arena, and in the directory: bytes.
+	The named objects are kept, and have a TTL and a name of 32 bytes. Targets: at most 200, 500, 128 and 400.
+
 For the following figures, objbench connects to a private directory over TCP, as a node does.
 
 *directory_updates*, *directory_lookups*

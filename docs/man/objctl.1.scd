@@ -157,6 +157,18 @@ These options may come before or after the command.
 *push* _ID_... *--node* _NODE_
 	Make another node prefetch objects. _NODE_ is its number in *nodes*.
 
+*drain* [*--cancel*] [*--no-progress*]
+	Hand all objects of this node to other nodes, spilled ones included, and return when the node can be
+	stopped without loss. From the start of the command the node refuses puts and takes no replicas; gets
+	still work. The drain waits for objects that clients have not sealed yet. The other nodes keep the
+	copies and drop none of their own objects for them. Cache objects may still be dropped.
+
+	If the other nodes lack room, the command fails, nothing is lost, and the node takes puts again.
+	*--cancel*, Ctrl-C and the end of *--timeout* also end the drain. So does a restart of objd.
+
+	The command warns if too few nodes remain for all replicas of an object, and if this node runs the
+	cluster's only directory.
+
 *spill* _ID_...|*--all* [*--no-progress*]
 	Write objects, or all objects in memory, to this node's storage now; objd also does this by itself when
 	memory runs short. The command returns when the objects are durable: they then survive a crash of objd
@@ -254,6 +266,8 @@ The text output is for people and may change. With *--json* each line of standar
    write_bytes_per_s and read_bytes_per_s
 |  scopes
 :  the report
+|  drain
+:  the drain part of the status report, and only_directory
 |  rm, pin, unpin, prefetch, push, spill, restore, scope
 :  nothing
 
@@ -329,7 +343,7 @@ add new ones.
 	An object counts once, however many clients waited for it. Local hits, failed gets and pulls that only a
 	prefetch asked for are not counted.
 
-*cluster*: node, address, address_guarded, transport, downgrades, directory, directory_embedded, directory_connected, directory_trouble, directories, reports_refused, pulls, wanted_objects, in_flight_bytes, reads_in_flight, pulled_bytes, traffic, same_host
+*cluster*: node, address, address_guarded, transport, downgrades, directory, directory_embedded, directory_connected, directory_trouble, directories, reports_refused, failure_domain, draining, drain, replicas, pulls, wanted_objects, in_flight_bytes, reads_in_flight, pulled_bytes, traffic, same_host
 	Absent on a standalone node. node is this node's number, and address is where other nodes reach it.
 	address_guarded says whether a packet filter protects that port from stray connections. transport is
 	what this node reads over, with the RDMA ports in use or the reason why there are none.
@@ -338,6 +352,15 @@ add new ones.
 	whether this objd runs it. directory_trouble is the reason why it is not connected, or null. Each of
 	directories has address, connected, asked (this node queries it) and trouble. reports_refused counts
 	reports that the directory rejected.
+
+	failure_domain is null if it is not set. drain is null unless draining is true. It has complete, objects
+	and bytes, of which done_objects and done_bytes are safe on other nodes, short_objects (with fewer replicas
+	than their puts asked for), skipped_objects (damaged, or hidden by another put of their id), and note
+	(what it waits for, or null).
+
+	replicas has under_replicated_objects and the repairs in progress, both for the whole cluster. It also has
+	this node's totals of copies: taken_for_puts, taken_for_repairs, taken_for_drains, refused, and released
+	as surplus.
 
 	pulls is the number of objects being fetched, out of wanted_objects. in_flight_bytes and reads_in_flight
 	describe the outstanding reads, and pulled_bytes is the total since start. same_host has neighbours

@@ -45,7 +45,7 @@ Every key of *objd.conf*(5) is an option too, with dashes for underscores: *--so
 *--listen*, *--directory*,
 *--embedded-directory*, *--directory-listen*, *--node-loss-timeout-s*,
 *--secret-file*, *--node-id*, *--net-devices*, *--same-host*,
-*--ucx-transports*, *--warm-connections*, *--transport*,
+*--ucx-transports*, *--warm-connections*, *--failure-domain*, *--transport*,
 *--rdma-device*, *--rdma-address*, *--rdma-pkey*, *--rdma-service-level*, *--rdma-traffic-class*,
 *--rdma-relaxed-ordering*, *--rdma-lanes*, *--rdma-timeout*, *--rdma-retries*,
 *--object-chunk-size*, *--max-bytes-in-flight*,

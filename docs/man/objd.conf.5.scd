@@ -189,6 +189,11 @@ Lists
 	or within a minute in a cluster of a thousand. In a larger cluster it chooses the nodes at random and
 	connects to the others on demand. At most 256; 0 disables it. Default: 64.
 
+*failure_domain* = _NAME_
+	The rack, zone or host that this node shares with others that may fail together with it. The replicas
+	of an object go to different domains as far as there are any with room. At most 63 bytes. Default:
+	empty, which makes this node a domain of its own.
+
 *rdma_device* = _PORTS_
 	The RDMA ports for verbs: _mlx5_0_, _mlx5_0:1_, up to 16 with commas, or *all*. objd registers its
 	memory with each, and pairs ports of the same name on two nodes. It uses a port that is down at the
@@ -238,8 +243,8 @@ Lists
 	The limit in bytes per second for all pulls to this node together; 0 means no limit. Default: 0.
 
 *pull_bandwidth_get*, *pull_bandwidth_wait*, *pull_bandwidth_prefetch* = _SIZE_
-	The same limit for one class of pulls: those for gets, those for *obj_wait*(), and those for prefetches
-	and pushes. A pull that serves several requests has the most urgent of their classes. Default: 0.
+	The same limit for one class of pulls: those for gets, those for *obj_wait*() and replicated puts, and
+	those for prefetches, pushes, repairs and drains. A pull that serves several requests has the most urgent of their classes. Default: 0.
 
 *heartbeat_ms* = _MILLISECONDS_
 	The interval of this node's heartbeats. Peers consider it dead after four intervals of silence. The

@@ -125,7 +125,7 @@ bool Activation::may_start(const Bundle& bundle) const {
 
 // A prefetch that did would have that pulled again, and bring nothing sooner.
 bool Activation::would_push_out_unread(const Bundle& bundle) const {
-  if (bundle.pull_class != PullClass::kPrefetch || budget_.unread_bytes() == 0) return false;
+  if (!bundle.awaits_reader() || budget_.unread_bytes() == 0) return false;
   const uint64_t need = budget_.need(bundle);
   const uint64_t taken = budget_.active_bytes() + promised_bytes_ + budget_.unread_bytes();
   const uint64_t room = std::min(budget_.limit_bytes(), budget_.copies_room_bytes());

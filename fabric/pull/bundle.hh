@@ -60,6 +60,7 @@ struct Bundle {
 
   BundleId id = 0;
   PullClass pull_class = PullClass::kGet;
+  bool is_replica = false;  // see PullManager::request_replica()
   State state = State::kLocating;
   std::vector<Want> wants;    // one for each distinct object
   uint32_t missing = 0;       // of them, not in this node's memory
@@ -74,6 +75,8 @@ struct Bundle {
   // PullBudget's: a queue is looked through whenever others take memory or give it back, and a
   // bundle may have a million objects. Nothing: not summed yet, or one of them has changed since.
   mutable std::optional<BundleNeeds> needs;
+
+  bool awaits_reader() const { return pull_class == PullClass::kPrefetch && !is_replica; }
 };
 
 // An object that some bundle wants, or whose pull has not ended yet.
@@ -119,7 +122,7 @@ struct WantedObject {
 // Whether only prefetches want the object.
 inline bool is_ahead(const WantedObject& object) {
   for (const Want* want = object.wants; want != nullptr; want = want->next) {
-    if (want->bundle->pull_class != PullClass::kPrefetch) return false;
+    if (!want->bundle->awaits_reader()) return false;
   }
   return object.wants != nullptr;
 }

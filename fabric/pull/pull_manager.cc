@@ -50,6 +50,15 @@ PullManager::PullManager(const PullOptions& options, uint64_t seed)
 
 Result<BundleId> PullManager::request(PullClass pull_class, std::span<const ObjectId> ids,
                                       uint64_t now_ns) {
+  return open_bundle(pull_class, ids, false, now_ns);
+}
+
+Result<BundleId> PullManager::request_replica(const ObjectId& id, uint64_t now_ns) {
+  return open_bundle(PullClass::kPrefetch, {&id, 1}, true, now_ns);
+}
+
+Result<BundleId> PullManager::open_bundle(PullClass pull_class, std::span<const ObjectId> ids,
+                                          bool is_replica, uint64_t now_ns) {
   // The less urgent, the more it leaves to others: a get is not refused for a prefetch's sake.
   const size_t objects_max = kObjectsMax / 4 * (4 - index_of(pull_class));
   if (ids.size() > objects_max - std::min(objects_.size(), objects_max)) {
@@ -58,7 +67,8 @@ Result<BundleId> PullManager::request(PullClass pull_class, std::span<const Obje
   std::vector<WantedObject*> fresh;
   Bundle& bundle = add_bundle(pull_class, ids, fresh);
   const BundleId id = bundle.id;
-  bundle.place.turn = id;
+  bundle.is_replica = is_replica;
+  bundle.place.turn = is_replica ? 0 : id;
   for (WantedObject* object : fresh) {
     actions_.push_back(pull_action::Subscribe{object->id});
   }
@@ -204,7 +214,7 @@ void PullManager::fulfil_prefetches(WantedObject& object) {
     Want& here = *std::exchange(want, want->next);
     Bundle& bundle = *here.bundle;
     const bool is_waiting = bundle.state != Bundle::State::kActive;
-    if (bundle.pull_class != PullClass::kPrefetch || !is_waiting) continue;
+    if (!bundle.awaits_reader() || !is_waiting) continue;
     leave(here);
     note_whole(bundle);
   }
@@ -242,8 +252,7 @@ std::vector<Bundle*> PullManager::bundles_of(const WantedObject& object) {
 // What a prefetch wants may be here and leave again before its reader comes, so it has its turn all
 // the same: from then on it is kept for him.
 bool PullManager::is_done(const Bundle& bundle) {
-  const bool has_turn =
-      bundle.pull_class != PullClass::kPrefetch || bundle.state == Bundle::State::kActive;
+  const bool has_turn = !bundle.awaits_reader() || bundle.state == Bundle::State::kActive;
   return bundle.missing == 0 && (has_turn || bundle.wants.empty());
 }
 

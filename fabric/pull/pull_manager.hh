@@ -50,6 +50,9 @@ class PullManager final : private PullListener {
   // BundleFailed follows; before, BundleParted may, and then it is so for each part: what cannot be
   // had fails alone. kLimit: more than kObjectsMax objects would be wanted.
   Result<BundleId> request(PullClass pull_class, std::span<const ObjectId> ids, uint64_t now_ns);
+  // The same with the priority and bandwidth of a prefetch. No reader is expected, so unread
+  // objects do not hold it back, and it queues before prefetches, which they may.
+  Result<BundleId> request_replica(const ObjectId& id, uint64_t now_ns);
   // No BundleDone or BundleFailed will come any more. One that ended already: no effect.
   void cancel(BundleId bundle);
   void cancel_all();
@@ -126,6 +129,8 @@ class PullManager final : private PullListener {
   };
 
   // Bundles.
+  Result<BundleId> open_bundle(PullClass pull_class, std::span<const ObjectId> ids, bool is_replica,
+                               uint64_t now_ns);
   Bundle& add_bundle(PullClass pull_class, std::span<const ObjectId> ids,
                      std::vector<WantedObject*>& fresh);
   void review(Bundle& bundle, uint64_t now_ns);

@@ -105,6 +105,11 @@ class ColdStorage {
   // count.
   virtual void sync_removals(const DoneCallback& done) = 0;
 
+  // Other nodes keep the object, so its record goes, and waiting gets pull it from them.
+  virtual void drop_record(const ObjectId& id) = 0;
+  // What storage can still take; 0 while it fails.
+  virtual uint64_t room_bytes() const = 0;
+
   // The object is deleted whose record a dead node left on storage that this one reaches.
   // RecordListener::on_left_removed() follows once it is gone for good, if that can be.
   virtual void remove_left(const LeftRecord& record) = 0;

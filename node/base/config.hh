@@ -9,6 +9,7 @@
 
 #include "base/adaptive_spin.hh"
 #include "client/session/layout.hh"
+#include "directory/replication_messages.hh"
 #include "fabric/pull/pull_class.hh"
 #include "fabric/pull/pull_options.hh"
 #include "fabric/verbs/gid.hh"
@@ -58,6 +59,8 @@ struct ClusterConfig {
   uint32_t rdma_timeout = 16;  // 4.096 us times two to this power
   uint32_t rdma_retries = 6;
   PullOptions pull;
+  static constexpr size_t kDomainBytesMax = replication::kDomainBytesMax;
+  std::string failure_domain;  // empty: the node is a domain of its own
   PullBandwidth pull_bandwidth;
   bool same_host = true;           // daemons on one host read from each other's memory
   uint32_t warm_connections = 64;  // nodes that are connected to before a read needs it

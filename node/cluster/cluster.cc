@@ -140,6 +140,7 @@ std::expected<std::unique_ptr<Cluster>, std::string> Cluster::start(const Cluste
   RemoteOptions options;
   options.pull = config.pull;
   options.warm_connections = config.warm_connections;
+  options.failure_domain = config.failure_domain;
   options.seed = random_number();
   options.directory.addresses = config.directories;
   if (config.directories.empty()) options.directory.addresses = {directory_thread->address()};

@@ -28,6 +28,9 @@ class LocationReporter : private StoreListener, private RecordListener {
   void step() { orphans_.step(now_ns_); }
   uint64_t next_deadline_ns() const { return orphans_.next_step_ns(); }
 
+  // Also for a copy whose role has changed.
+  void report_sealed(const Placement& placement);
+
   // These three are described in DirectoryClientOwner.
   size_t next_of_inventory(uint64_t& cursor, std::span<directory::CopyReport> chunk);
   void on_delete_order(const directory::FreeOrder& order);
@@ -54,7 +57,6 @@ class LocationReporter : private StoreListener, private RecordListener {
 
   directory::Copy sealed_copy(const Placement& placement) const;
   std::optional<directory::CopyReport> shared_record(const SpilledObject& object) const;
-  void report_sealed(const Placement& placement);
   void report_spilled(const SpillCopy& copy);
   void list_storage();
   size_t next_in_storage(uint64_t& cursor, std::span<directory::CopyReport> chunk);

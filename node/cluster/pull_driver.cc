@@ -59,6 +59,14 @@ Result<BundleId> PullDriver::request(PullClass pull_class, std::span<const Objec
   return manager_.request(pull_class, ids, now_ns);
 }
 
+Result<BundleId> PullDriver::request_replica(const ObjectId& id, uint64_t now_ns) {
+  if (is_stopped_) {
+    return std::unexpected(Error{ErrorCode::kDisconnected, 0, "this node is ending"});
+  }
+  is_unsettled_ = true;
+  return manager_.request_replica(id, now_ns);
+}
+
 void PullDriver::cancel(BundleId bundle) {
   is_unsettled_ = true;
   manager_.cancel(bundle);
@@ -332,6 +340,7 @@ void PullDriver::handle(const pull_action::Reserve& action) {
                         .creator = kPullSession,
                         .role = CopyRole::kSecondary,
                         .origin = action.shape.origin,
+                        .spares_only_copies = replicas_->spares_only_copies(action.id),
                         .version = action.shape.version,
                         .attributes = action.shape.attributes};
   copies_.emplace(action.pull, Copy{action.id, action.shape});
@@ -358,7 +367,7 @@ void PullDriver::handle(const pull_action::Seal& action) {
   // If the last request was cancelled, on_sealed() did not notify the manager.
   if (const Object* const object = find_watched(action.id); object == nullptr) {
     manager_.on_local(action.id, extent_bytes(*sealed), LocalHold::kPulls, now_ns_);
-  } else if (!action.is_ahead) {
+  } else if (!action.is_ahead && !replicas_->is_pulling(action.id)) {
     object->timeline.record(copy.first_read_ns.value_or(now_ns_), now_ns_, latency_);
   }
   listeners_.pulls.on_pulled(*sealed);
@@ -447,12 +456,14 @@ void PullDriver::handle(const pull_action::HurryPart& action) {
 // ---- ends ---------------------------------------------------------------------------------------
 
 void PullDriver::handle(const pull_action::BundleDone& action) {
+  if (replicas_->on_bundle_ended(action.bundle, nullptr)) return;
   listeners_.pulls.on_bundle_done(action.bundle, now_ns_);
 }
 
 void PullDriver::handle(const pull_action::BundleFailed& action) {
   log::warn("pull_failed",
             {{"why", to_text(action.failures.front())}, {"others", action.failures.size() - 1}});
+  if (replicas_->on_bundle_ended(action.bundle, &action.failures.front())) return;
   listeners_.pulls.on_bundle_failed(action.bundle, action.failures, now_ns_);
 }
 

@@ -27,6 +27,18 @@
 
 namespace obj {
 
+// Requests the bundles that bring replicas, one object each. BundleListener does not hear of their
+// end.
+class ReplicaPulls {
+ public:
+  virtual ~ReplicaPulls() = default;
+
+  // `failure` is null if the object is in memory. False: the bundle is not one of these.
+  virtual bool on_bundle_ended(BundleId bundle, const PullFailure* failure) = 0;
+  virtual bool is_pulling(const ObjectId& id) const = 0;
+  virtual bool spares_only_copies(const ObjectId& id) const = 0;
+};
+
 class PullDriver : public ReadCompletions, private AdmissionListener, private StoreListener {
  public:
   // The listeners in `parts` are called from settle().
@@ -38,10 +50,14 @@ class PullDriver : public ReadCompletions, private AdmissionListener, private St
   // The transport that tells this its completions. Before the first settle().
   void attach(ReadTransport& reads) { peers_.attach(reads); }
 
+  // Before the first settle().
+  void set_replica_pulls(ReplicaPulls& replicas) { replicas_ = &replicas; }
+
   PullManager& manager() { return manager_; }
 
   // ---- what is wanted: PullManager::request() and cancel() -------------------------------------
   Result<BundleId> request(PullClass pull_class, std::span<const ObjectId> ids, uint64_t now_ns);
+  Result<BundleId> request_replica(const ObjectId& id, uint64_t now_ns);
   void cancel(BundleId bundle);
 
   // ---- what happened ---------------------------------------------------------------------------
@@ -156,6 +172,7 @@ class PullDriver : public ReadCompletions, private AdmissionListener, private St
   directory::DirectoryClient& directory_;
   RemoteRestores& restores_;
   const ClusterListeners listeners_;
+  ReplicaPulls* replicas_ = nullptr;
 
   PullManager manager_;
   PeerTable peers_;

@@ -41,7 +41,10 @@ RemoteObjects::RemoteObjects(const ClusterParts& parts, MessageTransport& to_dir
               options.seed),
       records_(parts),
       held_(parts.store, parts.pins, parts.leases, records_, parts.arena,
-            [this](ObjectRef ref) { driver_.on_unheld(ref); }) {}
+            [this](ObjectRef ref) { driver_.on_unheld(ref); }),
+      replication_({parts, *this, directory_, queries_, driver_,
+                    [this](const Placement& copy) { reporter_.report_sealed(copy); }, now_ns_},
+                   options.failure_domain, options.seed) {}
 
 void RemoteObjects::step(uint64_t now_ns) {
   now_ns_ = now_ns;
@@ -53,14 +56,17 @@ void RemoteObjects::step(uint64_t now_ns) {
   directory_.step(now_ns);
   pushes_.step(now_ns);
   records_.step(now_ns);
+  replication_.step();
   driver_.settle(now_ns);
   // What was decided may be news for the directory: it goes now.
   if (directory_.next_step_ns() == 0) directory_.step(now_ns);
+  replication_.flush();
 }
 
 uint64_t RemoteObjects::next_step_ns() {
   return std::min({directory_.next_step_ns(), reporter_.next_deadline_ns(), pushes_.next_step_ns(),
-                   records_.next_deadline_ns(), driver_.next_step_ns()});
+                   records_.next_deadline_ns(), driver_.next_step_ns(),
+                   replication_.next_step_ns()});
 }
 
 Availability RemoteObjects::availability(const ObjectId& id) {

@@ -23,6 +23,7 @@
 #include "node/cluster/pushes.hh"
 #include "node/cluster/record_server.hh"
 #include "node/cluster/remote_restores.hh"
+#include "node/cluster/replication.hh"
 
 namespace obj {
 
@@ -31,6 +32,7 @@ struct RemoteOptions {
   directory::DirectoryClientOptions directory;
   uint32_t warm_connections = 0;  // see WarmUp
   uint64_t seed = 0;              // random and secret
+  std::string failure_domain;
 };
 
 // Threads: the reactor thread.
@@ -68,6 +70,8 @@ class RemoteObjects : public ClusterClient, private directory::DirectoryClientOw
 
   // ---- for operators ---------------------------------------------------------------------------
   PullManager& pulls() { return driver_.manager(); }
+  PullDriver& driver() { return driver_; }
+  Replication& replication() { return replication_; }
   directory::DirectoryClient& directory() { return directory_; }
   size_t reads_in_flight() const { return driver_.reads_in_flight(); }
   uint64_t pulled_bytes() const { return driver_.pulled_bytes(); }
@@ -122,6 +126,7 @@ class RemoteObjects : public ClusterClient, private directory::DirectoryClientOw
   PullDriver driver_;
   RecordServer records_;
   HeldCopies held_;
+  Replication replication_;
 };
 
 }  // namespace obj

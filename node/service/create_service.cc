@@ -14,6 +14,7 @@ using session::Outcome;
 
 void CreateService::create(RequestId request, const op::Create& create) {
   context_.counters.creates++;
+  if (refuse(request, create.attributes)) return;
   const uint64_t now_ns = context_.now_ns;
   CreateSpec spec{create.id, create.data_bytes, create.metadata_bytes, request.session};
   spec.attributes = create.attributes;
@@ -23,6 +24,20 @@ void CreateService::create(RequestId request, const op::Create& create) {
   if (outcome) on_admission(*outcome, now_ns);
 }
 
+bool CreateService::refuse(RequestId request, const AttributesRef& attributes) {
+  if (context_.is_draining()) {
+    context_.answer(request, Outcome::kUnavailable,
+                    "this node is draining and takes no puts: use another node, or end the drain "
+                    "with `objctl drain --cancel`");
+    return true;
+  }
+  if (context_.replicator != nullptr || !attributes || attributes->replicas == 1) return false;
+  context_.answer(
+      request, Outcome::kUnavailable,
+      std::to_string(attributes->replicas) + " replicas need as many nodes, but " + kNoClusterText);
+  return true;
+}
+
 CreateTicket CreateService::ticket_of(RequestId request) {
   return {this, uint64_t{request.session} << 32 | request.tag};
 }
@@ -30,6 +45,11 @@ CreateTicket CreateService::ticket_of(RequestId request) {
 void CreateService::on_admission(const CreateOutcome& outcome, uint64_t now_ns) {
   const uint64_t key = outcome.ticket.tag;
   const RequestId request{static_cast<SessionId>(key >> 32), static_cast<uint32_t>(key)};
+  // A drain may have begun while the create waited.
+  if (outcome.result && refuse(request, {})) {
+    (void)context_.store.abort(outcome.result->ref, request.session);
+    return context_.admission.wake();
+  }
   if (outcome.result) return context_.answer(request, *outcome.result);
   const Error& error = outcome.result.error();
   std::string detail;
@@ -49,6 +69,7 @@ void CreateService::on_admission(const CreateOutcome& outcome, uint64_t now_ns) 
 // client's staging block. On kNoRoom the client sends a create instead.
 void CreateService::put(RequestId request, const op::PutInline& put,
                         std::span<const std::byte> staging) {
+  if (refuse(request, put.attributes)) return;
   if (context_.admission.waiting() > 0 || context_.store.is_clearing()) {
     return context_.answer(request, Outcome::kNoRoom);
   }
@@ -77,7 +98,17 @@ void CreateService::commit(const FilledPut& put) {
   const auto sealed = context_.store.seal(put.ref, put.request.session);
   if (!sealed) return context_.answer(put.request, outcome_of(sealed.error()));
   gets_.on_sealed(*sealed);
+  if (sealed->attributes && sealed->attributes->replicas > 1) return await_replicas(put, *sealed);
   context_.answer(put.request, *sealed);
+}
+
+void CreateService::await_replicas(const FilledPut& put, const Placement& sealed) {
+  const auto done = [this, request = put.request, sealed](Outcome outcome, const std::string& why) {
+    if (outcome == Outcome::kOk) return context_.answer(request, sealed);
+    context_.answer(request, outcome, why);
+  };
+  context_.replicator->replicate(sealed, ticket_of(put.request).tag, put.deadline_ns,
+                                 context_.now_ns, done);
 }
 
 void CreateService::abort(RequestId request, const op::Abort& abort) {
@@ -87,6 +118,7 @@ void CreateService::abort(RequestId request, const op::Abort& abort) {
 }
 
 bool CreateService::cancel(RequestId request) {
+  if (context_.replicator != nullptr) context_.replicator->cancel_put(ticket_of(request).tag);
   if (!context_.admission.cancel(ticket_of(request))) return false;
   context_.admission.wake();  // the creates behind it may fit
   return true;

@@ -39,7 +39,8 @@ class CreateService : private AdmissionListener {
   void put(RequestId request, const op::PutInline& put, std::span<const std::byte> staging);
   void seal(RequestId request, const op::Seal& seal);
   void abort(RequestId request, const op::Abort& abort);
-  // Does not answer. False: `request` is not a waiting create.
+  // Does not answer. False: `request` is not a waiting create. A put that waits for its replicas
+  // answers by itself, once they are deleted.
   bool cancel(RequestId request);
   void end_session(SessionId session);
 
@@ -54,6 +55,9 @@ class CreateService : private AdmissionListener {
   // Ends every put and seal: seals the object and answers. The client of an object with attributes
   // also accepts a later answer, or a failure with a message, and may cancel meanwhile.
   void commit(const FilledPut& put);
+  // True: this node cannot take such a put, and the request is answered.
+  bool refuse(RequestId request, const AttributesRef& attributes);
+  void await_replicas(const FilledPut& put, const Placement& sealed);
   void on_admission(const CreateOutcome& outcome, uint64_t now_ns) override;
   CreateTicket ticket_of(RequestId request);
   void deliver_outcomes();

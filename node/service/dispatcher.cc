@@ -24,7 +24,7 @@ bool is_one_of(const Operation& operation) {
 }
 
 bool needs_write_access(const Operation& operation) {
-  return is_one_of<op::Create, op::PutInline, op::Delete, op::Pin, op::Unpin, op::Spill,
+  return is_one_of<op::Create, op::PutInline, op::Delete, op::Pin, op::Unpin, op::Spill, op::Drain,
                    op::OpenScope, op::CloseScope, op::EndScope>(operation);
 }
 
@@ -89,6 +89,7 @@ void Dispatcher::handle(const Caller& caller, uint32_t tag, const Operation& ope
       [&](const op::Cancel& args) { cancel(request.session, args); },
       [&](const op::Unpin& args) { unpin(request, args); },
       [&](const op::Push& args) { push(request, args); },
+      [&](const op::Drain& args) { drain_.handle(request, args); },
       [&](const op::Spill& args) { spill(request, args); },
       [&](const op::OpenScope& args) { scoped_->members().open(request, args); },
       [&](const op::CloseScope& args) { scoped_->members().close(request, args.scope); },
@@ -103,6 +104,7 @@ void Dispatcher::end_session(SessionId session) {
   gets_.end_session(session);
   creates_.end_session(session);
   if (scoped_) scoped_->end_session(session);
+  drain_.end_session(session);
 }
 
 void Dispatcher::advance(uint64_t now_ns) {
@@ -114,6 +116,7 @@ void Dispatcher::advance(uint64_t now_ns) {
   prefetcher_.advance();
   if (scoped_) scoped_->advance();
   creates_.advance();
+  drain_.advance();
   answers_.release();
   context_.cached_holders.clear();
 }
@@ -121,7 +124,7 @@ void Dispatcher::advance(uint64_t now_ns) {
 uint64_t Dispatcher::next_deadline_ns() const {
   if (!answers_.is_empty()) return context_.now_ns;
   return std::min({gets_.waiters().next_deadline_ns(), prefetcher_.next_deadline_ns(),
-                   creates_.next_deadline_ns(),
+                   creates_.next_deadline_ns(), drain_.next_deadline_ns(),
                    scoped_ ? scoped_->next_deadline_ns() : kForeverNs});
 }
 

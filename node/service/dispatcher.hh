@@ -9,6 +9,7 @@
 #include <vector>
 
 #include "node/service/create_service.hh"
+#include "node/service/drain_service.hh"
 #include "node/service/get_service.hh"
 #include "node/service/held_answers.hh"
 #include "node/service/object_deleter.hh"
@@ -37,6 +38,7 @@ class Dispatcher {
 
   // The optional parts of a node. Set them before the first request.
   void set_cluster(ClusterClient& cluster) { context_.cluster = &cluster; }
+  void set_replicator(Replicator& replicator) { context_.replicator = &replicator; }
   void set_storage(ColdStorage& storage) { context_.storage = &storage; }
   void set_fallback_grace(uint64_t grace_ns) { creates_.set_fallback_grace(grace_ns); }
   // Without it, every request that names a scope fails.
@@ -87,6 +89,7 @@ class Dispatcher {
   CreateService creates_;
   ObjectDeleter deleter_;
   std::optional<ScopedPuts> scoped_;
+  DrainService drain_{context_};
   // Answered after all requests of the iteration, so that one scan of the pins serves them all and
   // counts every view that was taken before its stat was sent.
   std::vector<PendingStat> stats_;

@@ -128,6 +128,9 @@ Result<Operation> decode(const Request& request, const Layout& layout,
     case RequestOp::kPush:
       if (request.push.node == 0) return invalid("node");
       return op::Push{id, request.push.node};
+    case RequestOp::kDrain:
+      if (request.drain.action > session::DrainAction::kCancel) return invalid("action");
+      return op::Drain{request.drain.action, request.drain.timeout_ms};
     case RequestOp::kSpill: return op::Spill{id};
     case RequestOp::kRestore: return op::Restore{id, request.get.timeout_ms};
     case RequestOp::kOpenScope: return decode_open_scope(request, options);

@@ -81,6 +81,10 @@ struct Push {
   ObjectId id;
   uint32_t node;
 };
+struct Drain {
+  session::DrainAction action;
+  int32_t timeout_ms;
+};
 struct Spill {
   ObjectId id;
 };
@@ -106,8 +110,8 @@ struct EndScope {
 
 using Operation =
     std::variant<op::Create, op::PutInline, op::Seal, op::Abort, op::Get, op::Wait, op::Delete,
-                 op::Pin, op::Unpin, op::Stat, op::Cancel, op::Prefetch, op::Push, op::Spill,
-                 op::Restore, op::OpenScope, op::CloseScope, op::EndScope>;
+                 op::Pin, op::Unpin, op::Stat, op::Cancel, op::Prefetch, op::Push, op::Drain,
+                 op::Spill, op::Restore, op::OpenScope, op::CloseScope, op::EndScope>;
 
 // Checks a request against the session's layout. `request` is a private copy: the client can change
 // the original at any time. kInvalid, `where` naming the field, is a breach of the protocol.

@@ -8,6 +8,7 @@
 
 #include "node/base/cluster_client.hh"
 #include "node/base/cold_storage.hh"
+#include "node/base/replicator.hh"
 #include "node/service/answers.hh"
 #include "store/admission.hh"
 #include "store/object_store.hh"
@@ -65,6 +66,10 @@ struct ServiceContext {
   // The name of a scope, or "id:" and its id in hex if this node does not know the name.
   std::string scope_text(ScopeId scope) const;
 
+  bool is_draining() const {
+    return replicator != nullptr && replicator->drain_status().stage != DrainStatus::Stage::kOff;
+  }
+
   // A message that names who holds the memory. Making it reads all pins, and many requests can time
   // out at once, so it is cached for the iteration.
   const std::string& memory_holders();
@@ -74,6 +79,7 @@ struct ServiceContext {
   Answers& answers;
   ClusterClient* cluster = nullptr;  // null: the node is alone
   ColdStorage* storage = nullptr;    // null: nothing is spilled
+  Replicator* replicator = nullptr;  // null: the node is alone
   uint64_t now_ns = 0;               // of the request or event being handled
   ServiceCounters counters{};
   std::string cached_holders{};

@@ -333,8 +333,12 @@ bool Storage::ask_elsewhere(const ObjectId& id, const Error& error, const std::s
 void Storage::leave_to_others(const ObjectId& id) {
   const auto sight = store_.look_up(id);
   if (sight && sight->sealed) return;  // it could be read after all
-  remove(id);
   log::warn("record_given_up", {{"id", to_hex(id)}, {"note", "another node has the object"}});
+  drop_record(id);
+}
+
+void Storage::drop_record(const ObjectId& id) {
+  remove(id);
   listener_.on_record_dropped(id);
 }
 

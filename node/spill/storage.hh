@@ -96,6 +96,8 @@ class Storage : public ColdStorage, public SpillCompletions, private StoreListen
   }
   void remove(const ObjectId& id) override;
   void sync_removals(const DoneCallback& done) override { removal_sync_.request(done); }
+  void drop_record(const ObjectId& id) override;
+  uint64_t room_bytes() const override { return spiller_.is_failing() ? 0 : tier_.room_bytes(); }
   void remove_left(const LeftRecord& record) override { tier_.remove_left(record); }
   void look_for_left() override { tier_.look_for_left(); }
   void spill(const ObjectId& id, const DoneCallback& done) override { spiller_.request(id, done); }

@@ -60,14 +60,46 @@ Json json_of(const std::vector<directory::ReplicaStatus>& directories) {
   return list;
 }
 
+Json domain_json(const std::string& domain) { return domain.empty() ? Json() : Json(domain); }
+
+Json json_of(const DrainStatus& drain) {
+  using enum DrainStatus::Stage;
+  if (drain.stage == kOff) return {};
+  return {{"complete", drain.stage == kDrained},
+          {"objects", drain.total.objects},
+          {"bytes", drain.total.bytes},
+          {"done_objects", drain.done.objects},
+          {"done_bytes", drain.done.bytes},
+          {"short_objects", drain.short_objects},
+          {"skipped_objects", drain.skipped_objects},
+          {"note", drain.why.empty() ? Json() : Json(drain.why)}};
+}
+
+Json replicas_json(const Replication& replication) {
+  const ReplicaCounters& counters = replication.counters();
+  return {{"under_replicated_objects", replication.summary().under_replicated},
+          {"repairs", replication.summary().repairs},
+          {"taken_for_puts", counters.for_puts},
+          {"taken_for_repairs", counters.for_repairs},
+          {"taken_for_drains", counters.for_drains},
+          {"refused", counters.refused},
+          {"released", counters.released}};
+}
+
 // What reads of that node go over; nothing if there were none, or no choice.
-Json json_of(const directory::NodeAnswer& node, const std::vector<ReadPath>& paths) {
+Json json_of(const directory::NodeAnswer& node, const std::vector<ReadPath>& paths,
+             const Replication::Members& members) {
+  const auto member =
+      std::ranges::find(members, node.info.node.node, &replication::MemberInfo::node);
+  const bool is_member = member != members.end();
   const auto path = std::ranges::find(paths, node.info.node, &ReadPath::node);
   const bool is_known = path != paths.end();
   return {{"node", node.info.node.node},
           {"incarnation", incarnation_text(node.info.node.incarnation)},
           {"status", status_text(node.status)},
           {"address", node.info.address},
+          {"failure_domain", is_member ? domain_json(member->domain) : Json()},
+          {"draining", is_member && member->is_draining},
           {"arena_bytes", node.info.arena_bytes},
           {"used_bytes", node.load.used_bytes},
           {"load", node.load.load},
@@ -167,10 +199,13 @@ void report_nodes(Cluster* cluster, uint64_t now_ns, const ReportReader& done) {
   const auto answer = [cluster, self,
                        done](const Result<std::vector<directory::NodeAnswer>>& nodes) {
     if (!nodes) return done(failure(nodes.error()));
-    const std::vector<ReadPath> paths = cluster->read_paths();
-    Json list = Json::array();
-    for (const directory::NodeAnswer& node : *nodes) list.push_back(json_of(node, paths));
-    done(text_of({{"self", self}, {"nodes", list}}));
+    cluster->objects().replication().list_members(
+        [cluster, self, done, all = *nodes](const Replication::Members& members) {
+          const std::vector<ReadPath> paths = cluster->read_paths();
+          Json list = Json::array();
+          for (const auto& node : all) list.push_back(json_of(node, paths, members));
+          done(text_of({{"self", self}, {"nodes", list}}));
+        });
   };
   const auto asked = cluster->objects().list_nodes(now_ns, answer);
   if (!asked) done(failure(asked.error()));
@@ -201,6 +236,7 @@ void report_locations(Cluster* cluster, const ObjectId& id, uint64_t now_ns,
 std::string cluster_summary(Cluster& cluster, uint64_t now_ns) {
   RemoteObjects& objects = cluster.objects();
   const SameHostCounts same_host = cluster.same_host();
+  const Replication& replication = objects.replication();
   return text_of({{"node", cluster.self().node},
                   {"address", cluster.address()},
                   {"address_guarded", cluster.is_guarded()},
@@ -212,6 +248,10 @@ std::string cluster_summary(Cluster& cluster, uint64_t now_ns) {
                   {"directory_trouble", text_or_null(objects.directory().trouble())},
                   {"directories", json_of(objects.directory().replicas())},
                   {"reports_refused", objects.directory().reports_refused()},
+                  {"failure_domain", domain_json(replication.failure_domain())},
+                  {"draining", replication.drain_status().stage != DrainStatus::Stage::kOff},
+                  {"drain", json_of(replication.drain_status())},
+                  {"replicas", replicas_json(replication)},
                   {"pulls", objects.pulls().running_pulls()},
                   {"wanted_objects", objects.pulls().wanted_objects()},
                   {"in_flight_bytes", objects.pulls().in_flight_bytes()},

@@ -147,6 +147,39 @@ cdef class Client:
             raise failure(status, key)
         return present != 0
 
+    def _start_drain(self):
+        cdef int status
+        cdef Session session = self.session()
+        with nogil:
+            status = obj_drain_start(session.client)
+        if status != OBJ_OK:
+            raise failure(status, None)
+
+    def _await_drain(self, timeout):
+        """Waits in slices, so that Ctrl-C and close() interrupt it."""
+        cdef int64_t left_ms = to_ms(timeout)
+        cdef bint is_endless = left_ms == OBJ_FOREVER
+        cdef int status
+        cdef Session session = self.session()
+        while True:
+            with nogil:
+                status = obj_drain_wait(session.client, SLICE_MS)
+            left_ms -= SLICE_MS
+            if status != OBJ_ETIMEOUT or (left_ms <= 0 and not is_endless):
+                break
+            PyErr_CheckSignals()
+            self._check_open()
+        if status != OBJ_OK:
+            raise failure(status, None)
+
+    def _cancel_drain(self):
+        cdef int status
+        cdef Session session = self.session()
+        with nogil:
+            status = obj_drain_cancel(session.client)
+        if status != OBJ_OK:
+            raise failure(status, None)
+
     def _prefetch(self, tuple keys not None, timeout):
         cdef int32_t timeout_ms = to_ms(timeout)
         cdef bytearray array = to_ids(keys)

@@ -75,6 +75,9 @@ cdef extern from "obj/obj.h" nogil:
     int obj_scope_open(obj_client*, const char*, const obj_scope_options*)
     int obj_scope_close(obj_client*, const char*)
     int obj_scope_end(obj_client*, const char*)
+    int obj_drain_start(obj_client*)
+    int obj_drain_wait(obj_client*, int32_t)
+    int obj_drain_cancel(obj_client*)
 
     int obj_put_with_async(obj_client*, const obj_id*, const void*, uint64_t, const void*, uint64_t,
                            int32_t, const obj_put_options*, obj_request**)

@@ -139,6 +139,24 @@ class Store(Client):
         """Deletes the object on all nodes, if it exists. Values that were read stay valid."""
         self._delete(key)
 
+    def drain(self, timeout: float | None = None) -> None:
+        """Hands this node's objects to other nodes, and returns when it can be stopped.
+
+        The node refuses puts from now on. Raises MemoryError if the other nodes lack room. An
+        error, the timeout and Ctrl-C end the drain without loss, and the node takes puts again.
+        """
+        self._start_drain()
+        try:
+            self._await_drain(timeout)
+        except BaseException:
+            if not self.closed:
+                self._cancel_drain()
+            raise
+
+    def cancel_drain(self) -> None:
+        """Ends a drain, also a complete one, so that the node takes puts again."""
+        self._cancel_drain()
+
     def __contains__(self, key: Key) -> bool:
         """Returns whether this node has the object, in memory or in storage."""
         return self._contains(key)

@@ -10,13 +10,16 @@ gtest_programs += {
   'tests': [
     'faults',
     'remote_get',
+    'replicas',
     's3',
     'same_host',
     'storage',
   ],
+  'sources': files('../loopback/support/objdir_process.cc'),
   'dependencies': cluster_deps,
   'options': {'suite': 'cluster', 'env': objd_env, 'depends': objd, 'timeout': 300},
   'options_of': {
+    'replicas': {'env': objd_env + {'OBJDIR': objdir.full_path()}, 'depends': [objd, objdir]},
     's3': {'env': objd_env + s3_server_env},
   },
 }

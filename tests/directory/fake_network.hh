@@ -38,6 +38,7 @@ class FakeEndpoint : public MessageTransport {
   MessageHandler& handler() { return *handler_; }
   const std::string& address() const { return address_; }
   bool frozen = false;
+  bool is_cut_off = false;  // it runs, but none of its connections lasts
 
   Result<PeerId> dial(const std::string& address) override;
   Result<void> send(PeerId peer, std::span<const std::byte> message) override;
@@ -77,6 +78,9 @@ class FakeNetwork {
       Connection& connection = *connections_[i];
       if (random_() % 1000 < cuts_per_1000) cut(connection);
       if (partitions_.contains(connection.route)) cut(connection);
+      for (const Side& side : connection.sides) {
+        if (side.owner != nullptr && side.owner->is_cut_off) cut(connection);
+      }
       const size_t first = random_() % 2;
       progress(connection, first);
       progress(connection, 1 - first);

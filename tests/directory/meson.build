@@ -14,6 +14,7 @@ gtest_programs += {
     'node_life',
     'pending_answers',
     'promotion',
+    'reconciler',
     'report_queue',
     'scope_record',
     'shared_storage',

@@ -7,6 +7,7 @@
 
 #include "base/log.hh"
 #include "directory/scope_message.hh"
+#include "directory/wire/replication_codec.hh"
 #include "tests/directory/wire_samples.hh"
 #include "tests/fuzz/fuzz_directory_peers.hh"
 
@@ -19,6 +20,8 @@ extern "C" int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size_bytes) {
   const auto bytes = std::as_bytes(std::span(data, size_bytes));
   obj::directory::wire::decode_any(bytes);
   obj::directory::decode_scope_message(bytes);
+  obj::replication::decode_to_directory(bytes);
+  obj::replication::decode_to_node(bytes);
   obj::directory::feed_server(bytes);
   obj::directory::feed_client(bytes);
   return 0;

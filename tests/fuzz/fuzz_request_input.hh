@@ -47,6 +47,7 @@ inline session::Request take_request_from(FuzzInput& input, uint64_t arena_bytes
     case kUnpin: request.pin.owner[0] = static_cast<char>(input.below(4)); break;
     case kCancel: request.cancel.target_tag = input.below(18); break;
     case kPush: request.push.node = input.below(3); break;
+    case kDrain:
     case kDelete:
     case kSpill:
     case kStat: break;

@@ -37,6 +37,8 @@ class FakeColdStorage : public ColdStorage {
   std::string url(const SharedPlace&) const override { return {}; }
   std::string url(const ObjectId&) const override { return {}; }
   std::optional<SharedPlace> shared_place(const SpilledObject&) const override { return {}; }
+  void drop_record(const ObjectId& id) override { remove(id); }
+  uint64_t room_bytes() const override { return 0; }
   void remove_left(const LeftRecord&) override {}
   void look_for_left() override {}
   void spill(const ObjectId&, const DoneCallback&) override {}

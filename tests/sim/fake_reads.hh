@@ -63,6 +63,7 @@ class FakeReads : public ReadTransport {
     arena_ = arena;
   }
   void set_frozen(bool frozen) { frozen_ = frozen; }
+  void set_cut_off(bool is_cut_off) { is_cut_off_ = is_cut_off; }
 
   void connect(SourceNode node, const std::string&) override { connected_[node] = true; }
   void forget(SourceNode node) override { connected_.erase(node); }
@@ -116,7 +117,8 @@ class FakeReads : public ReadTransport {
   // True: it completed.
   bool advance(Flight& flight) {
     FakeReads* const owner = fabric_.at(flight.copy().node);
-    if (owner == nullptr || !connected_.contains(flight.copy().node)) {
+    if (owner == nullptr || is_cut_off_ || owner->is_cut_off_ ||
+        !connected_.contains(flight.copy().node)) {
       return complete(flight, ErrorCode::kDisconnected);
     }
     if (flight.hurried) return complete(flight, ErrorCode::kCancelled);
@@ -214,6 +216,7 @@ class FakeReads : public ReadTransport {
   std::map<SourceNode, bool> connected_;
   std::vector<Flight> in_flight_;
   bool frozen_ = false;
+  bool is_cut_off_ = false;
 };
 
 }  // namespace obj::sim

@@ -71,6 +71,7 @@ struct WholeNodeOptions {
   FakeJournalDisk* journal_disk = nullptr;  // null: its journal does not outlive it
   int64_t clock_skew_ns = 0;                // of its wall clock
   uint64_t scope_grace_ms = 30'000;
+  std::string failure_domain{};
 };
 
 // The wall clock when the simulator's monotonic clock shows 0.
@@ -117,10 +118,17 @@ class WholeNode {
   }
 
   SourceNode self() const { return self_; }
+  ClusterParts cluster_parts() { return core_.cluster_parts(); }
   void freeze(bool frozen) {
     frozen_ = frozen;
     to_directory_.frozen = to_nodes_.frozen = frozen;
     reads_.set_frozen(frozen);
+  }
+
+  // A partition: the node runs, but reaches nobody.
+  void cut_off(bool is_cut_off) {
+    to_directory_.is_cut_off = to_nodes_.is_cut_off = is_cut_off;
+    reads_.set_cut_off(is_cut_off);
   }
 
   bool is_frozen() const { return frozen_; }
@@ -197,6 +205,7 @@ class WholeNode {
     RemoteOptions result;
     result.pull = options.pull;
     result.warm_connections = options.warm_connections;
+    result.failure_domain = options.failure_domain;
     result.seed = seed;
     result.directory.addresses = options.directories;
     result.directory.node = {.node = self,

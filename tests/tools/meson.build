@@ -23,7 +23,7 @@ if not is_sanitized
     suite: 'stress', timeout: 600, is_parallel: false)
 endif
 
-foreach name, limit_s : {'interrupted_put': 60, 'ipv6': 60, 'metrics': 60, 'nodes': 180, 'reload': 180, 'storage': 180}
+foreach name, limit_s : {'drain': 120, 'interrupted_put': 60, 'ipv6': 60, 'metrics': 60, 'nodes': 180, 'reload': 180, 'storage': 180}
   test('tools/' + name, files(name + '_test.sh'), args: [objd, objctl], suite: 'tools', timeout: limit_s)
 endforeach
 test('tools/site_network', python, args: [files('site_network_test.py'), objd, objdir, objctl],

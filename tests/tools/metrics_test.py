@@ -21,7 +21,7 @@ TYPE = re.compile(rf"# TYPE ({NAME}) (counter|gauge|histogram)")
 SAMPLE = re.compile(rf"({NAME})(?:\{{({LABEL}(?:,{LABEL})*)\}})? (\S+)")
 
 # Parts of the report that are summed up, or are no metrics.
-ELSEWHERE = {"pid", "blockers", "sessions", "config", "cluster.node", "cluster.downgrades.last",
+ELSEWHERE = {"pid", "blockers", "sessions", "config", "cluster.node", "cluster.downgrades.last", "cluster.drain",
              "get_latency", "cluster.traffic"}
 OTHER_NAMES = {"cluster.downgrades.count": "cluster_downgrades"}
 ACCOUNTS = {"unsealed", "sealed", "withdrawn", "reserve", "fallback"}

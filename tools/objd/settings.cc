@@ -63,6 +63,16 @@ Problem apply_memory(const std::string& text, NodeConfig& node) {
   return {};
 }
 
+Problem apply_domain(const std::string& typed, std::string& domain) {
+  const std::string_view text = trimmed(typed);
+  const auto is_control = [](char each) { return static_cast<unsigned char>(each) < ' '; };
+  if (text.size() > ClusterConfig::kDomainBytesMax || std::ranges::any_of(text, is_control)) {
+    return "must be a name of at most 63 bytes, without control characters";
+  }
+  domain = text;
+  return {};
+}
+
 Problem apply_mode(const std::string& typed, NodeConfig& node) {
   const std::string_view text = trimmed(typed);
   uint32_t mode = 0;
@@ -247,6 +257,8 @@ std::vector<Setting> cluster_settings_of(ClusterConfig& cluster) {
          static const std::map<std::string, bool> kSameHost{{"auto", true}, {"off", false}};
          return apply_choice(value, kSameHost, cluster.same_host);
        }},
+      {"failure_domain", "rack or zone; replicas go to different ones; empty: this node alone", "",
+       [&](const std::string& value) { return apply_domain(value, cluster.failure_domain); }},
       {"warm_connections", "nodes that are connected to before anything is read from them; 0: none",
        "64",
        [&](const std::string& value) {

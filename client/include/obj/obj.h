@@ -328,6 +328,24 @@ int obj_prefetch(struct obj_client *client, const struct obj_id *ids, size_t cou
  */
 int obj_push(struct obj_client *client, const struct obj_id *id, uint32_t node);
 
+/*
+ * obj_drain_start() -- refuse puts on this node, and hand all its objects to other nodes.
+ *
+ * Returns at once, and the drain outlives the client. OBJ_EUNAVAILABLE: the node is alone.
+ */
+int obj_drain_start(struct obj_client *client);
+
+/*
+ * obj_drain_wait() -- wait until this node can be stopped without loss.
+ *
+ * OBJ_ETIMEOUT: the drain goes on. After OBJ_ENOMEM (the other nodes lack room), OBJ_EUNAVAILABLE
+ * and OBJ_ECANCELLED, nothing is lost and the node takes puts again.
+ */
+int obj_drain_wait(struct obj_client *client, int32_t timeout_ms);
+
+/* End a drain, also a complete one: the node takes puts again. 0 if there is none. */
+int obj_drain_cancel(struct obj_client *client);
+
 /* ---- storage -------------------------------------------------------------------------------- */
 
 /*

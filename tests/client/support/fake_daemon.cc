@@ -207,6 +207,7 @@ std::optional<Completion> FakeDaemon::own_answer(const Request& request) {
     case RequestOp::kOpenScope:
     case RequestOp::kCloseScope:
     case RequestOp::kEndScope:
+    case RequestOp::kDrain:
     case RequestOp::kPush: return completion_of(request, Outcome::kOk);
     case RequestOp::kCancel: break;
   }

@@ -323,6 +323,10 @@ int obj_push(obj_client*, const obj_id* id, uint32_t node) {
   return OBJ_OK;
 }
 
+int obj_drain_start(obj_client*) { return planned("obj_drain_start"); }
+int obj_drain_wait(obj_client*, int32_t) { return planned("obj_drain_wait"); }
+int obj_drain_cancel(obj_client*) { return planned("obj_drain_cancel"); }
+
 int obj_spill_async(obj_client*, const obj_id* id, obj_request** request) {
   const int status = planned("obj_spill");
   if (status == OBJ_OK) store().spilled.insert(key(*id));

@@ -4,6 +4,7 @@
 #include <algorithm>
 
 #include "tools/objbench/figures/directory_figures.hh"
+#include "tools/objbench/figures/lifetime_figures.hh"
 #include "tools/objbench/figures/local_figures.hh"
 #include "tools/objbench/figures/remote_figures.hh"
 #include "tools/objbench/figures/spill_figures.hh"
@@ -75,6 +76,19 @@ constexpr Figure kFigures[] = {
      at_least(0.9), measure_pull_fairness, ""},
     {"get_64k_beside_prefetch", "remote get of 64 KiB beside a prefetch of 1 GiB", "us", kLower,
      "the same on an idle link", ratio_at_most(3), measure_get_64k_beside_prefetch, ""},
+
+    {"replicated_put_64m", "put of 64 MiB with two replicas", "ms", kLower, "a put plus a pull",
+     ratio_at_most(1.3), measure_replicated_put_64m, ""},
+    {"repair_1g", "restoring the replicas of 1 GiB", "s", kLower, kRawTcp, ratio_at_most(2),
+     measure_repair_1g, ""},
+    {"node_bytes_plain", "a node's memory for each plain object", "bytes", kLower, "", at_most(200),
+     measure_node_bytes_plain, ""},
+    {"node_bytes_named", "the same with options and a name", "bytes", kLower, "", at_most(500),
+     measure_node_bytes_named, ""},
+    {"directory_bytes_plain", "the directory's memory for each plain object", "bytes", kLower, "",
+     at_most(128), measure_directory_bytes_plain, ""},
+    {"directory_bytes_named", "the same with options and a name", "bytes", kLower, "", at_most(400),
+     measure_directory_bytes_named, ""},
 
     {"directory_updates", "location updates, one core, TCP, batched", "/s", kHigher, "",
      at_least(1'000'000), measure_directory_updates, ""},

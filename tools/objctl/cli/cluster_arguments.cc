@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // tools/objctl/cli/cluster_arguments.cc -- the arguments of nodes, where, transfers, prefetch,
-// push, spill, restore, spill-status, scopes, scope and doctor.
+// push, drain, spill, restore, spill-status, scopes, scope and doctor.
 #include "base/scope_name.hh"
 #include "tools/argument_values.hh"
 #include "tools/objctl/cli/argument_types.hh"
@@ -71,6 +71,18 @@ class Push : public Plain<PushOptions> {
         ->check(is_node())
         ->type_name("NODE");
     add_examples(*app, "  objctl push name:model-7 --node 3\n");
+    return app;
+  }
+};
+
+class Drain : public Plain<DrainOptions> {
+ public:
+  CLI::App* declare(CLI::App& root) override {
+    CLI::App* const app = root.add_subcommand(
+        "drain", "Hand this node's objects to other nodes; returns when it can be stopped");
+    app->add_flag("--cancel", options_.cancel, "End the drain, so that the node takes puts again");
+    add_no_progress(*app, options_.no_progress);
+    add_examples(*app, "  objctl drain && systemctl stop objd\n  objctl drain --cancel\n");
     return app;
   }
 };
@@ -213,6 +225,7 @@ std::vector<std::unique_ptr<Subcommand>> cluster_subcommands() {
   all.push_back(std::make_unique<Transfers>());
   all.push_back(std::make_unique<Prefetch>());
   all.push_back(std::make_unique<Push>());
+  all.push_back(std::make_unique<Drain>());
   all.push_back(std::make_unique<Spill>());
   all.push_back(std::make_unique<Restore>());
   all.push_back(std::make_unique<SpillStatus>());

@@ -110,6 +110,11 @@ struct PushOptions {
   uint32_t node = 0;
 };
 
+struct DrainOptions {
+  bool cancel = false;
+  bool no_progress = false;
+};
+
 struct SpillOptions {
   std::vector<ObjectName> objects;
   bool all = false;  // instead of `objects`
@@ -152,8 +157,8 @@ using Command =
     std::variant<PutOptions, GetOptions, LsOptions, StatOptions, RmOptions, PinOptions,
                  UnpinOptions, ContainsOptions, WaitOptions, StatusOptions, TopOptions,
                  MetricsOptions, NodesOptions, WhereOptions, TransfersOptions, PrefetchOptions,
-                 PushOptions, SpillOptions, RestoreOptions, SpillStatusOptions, ScopesOptions,
-                 ScopeOptions, DoctorOptions, CompletionOptions>;
+                 PushOptions, DrainOptions, SpillOptions, RestoreOptions, SpillStatusOptions,
+                 ScopesOptions, ScopeOptions, DoctorOptions, CompletionOptions>;
 
 struct Invocation {
   GlobalOptions global;

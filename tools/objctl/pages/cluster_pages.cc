@@ -132,6 +132,43 @@ std::string downgrade_line(const Json& downgrades) {
                      last_downgrade_text(field(downgrades, "last")));
 }
 
+// Empty while there is nothing to say.
+std::string replica_lines(const Json& cluster) {
+  std::string text;
+  const Json& domain = field(cluster, "failure_domain");
+  if (domain.is_string()) text += "          failure domain " + as_text(domain) + "\n";
+  const Json& replicas = field(cluster, "replicas");
+  const uint64_t short_objects = as_count(field(replicas, "under_replicated_objects")).value_or(0);
+  if (short_objects > 0) {
+    text += fmt::format("          {} UNDER-REPLICATED in the cluster, {} being repaired\n",
+                        counted(short_objects, "object", "objects"),
+                        count_cell(field(replicas, "repairs")));
+  }
+  const Json& drain = field(cluster, "drain");
+  if (!drain.is_object()) return text;
+  if (as_flag(field(drain, "complete")).value_or(false)) {
+    return text + "          DRAINED: other nodes keep all its objects, and it takes no puts\n";
+  }
+  const Json& note = field(drain, "note");
+  return text + fmt::format("          DRAINING: {} of {} objects are on other nodes{}\n",
+                            count_cell(field(drain, "done_objects")),
+                            count_cell(field(drain, "objects")),
+                            note.is_string() ? "; " + as_text(note) : "");
+}
+
+std::string node_status(const Json& node) {
+  const std::string status = as_text(field(node, "status"));
+  return status == "alive" && as_flag(field(node, "draining")).value_or(false) ? "draining"
+                                                                               : status;
+}
+
+// The last column of a node's line.
+std::string node_note(const Json& node, std::string note) {
+  const Json& domain = field(node, "failure_domain");
+  if (!domain.is_string()) return note;
+  return "domain " + as_text(domain) + (note.empty() ? "" : ", " + note);
+}
+
 // What this node reads from that one over, if it did and has the choice.
 std::string read_over(const Json& node) {
   const Json& transport = field(node, "transport");
@@ -163,12 +200,12 @@ std::string cluster_lines(const Json& status) {
       "CLUSTER   node {} at {}, transport {}\n"
       "{}"
       "          {}\n"
-      "          {} pulls of {} objects that are wanted, {} in {} reads under way\n",
+      "          {} pulls of {} objects that are wanted, {} in {} reads under way\n{}",
       as_text(field(cluster, "node")), as_text(field(cluster, "address")),
       as_text(field(cluster, "transport")), downgrade_line(field(cluster, "downgrades")),
       directory_text(cluster), count_cell(field(cluster, "pulls")),
       count_cell(field(cluster, "wanted_objects")), size_cell(field(cluster, "in_flight_bytes")),
-      count_cell(field(cluster, "reads_in_flight")));
+      count_cell(field(cluster, "reads_in_flight")), replica_lines(cluster));
 }
 
 std::string nodes_page(const Json& report) {
@@ -186,11 +223,12 @@ std::string nodes_page(const Json& report) {
   const auto self = as_count(field(report, "self"));
   for (const Json* node : nodes) {
     const bool is_self = self && as_count(field(*node, "node")) == self;
-    columns.add({as_text(field(*node, "node")), as_text(field(*node, "status")),
+    columns.add({as_text(field(*node, "node")), node_status(*node),
                  as_text(field(*node, "address")), size_cell(field(*node, "used_bytes")),
                  size_cell(field(*node, "arena_bytes")),
                  share_text(field(*node, "used_bytes"), field(*node, "arena_bytes")),
-                 as_text(field(*node, "load")), is_self ? "this node" : read_over(*node)});
+                 as_text(field(*node, "load")),
+                 node_note(*node, is_self ? "this node" : read_over(*node))});
   }
   if (columns.empty()) return "the directory knows no node\n";
   std::string page = columns.text();

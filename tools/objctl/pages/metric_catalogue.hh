@@ -134,7 +134,22 @@ constexpr FieldMetric kReceivedFromMetric = {"received_from_bytes",
                                              "objd_cluster_received_from_bytes_total",
                                              "Object bytes received from each other node."};
 
-constexpr std::array<FieldMetric, 9> kClusterMetrics = {{
+constexpr std::array<FieldMetric, 7> kReplicaMetrics = {{
+    {"under_replicated_objects", "objd_cluster_replicas_under_replicated_objects",
+     "Objects of the whole cluster with fewer copies than their puts asked for."},
+    {"repairs", "objd_cluster_replicas_repairs", "Those of them that are being repaired."},
+    {"taken_for_puts", "objd_cluster_replicas_taken_for_puts_total",
+     "Copies that this node took for replicated puts."},
+    {"taken_for_repairs", "objd_cluster_replicas_taken_for_repairs_total",
+     "Copies that it took to replace lost ones."},
+    {"taken_for_drains", "objd_cluster_replicas_taken_for_drains_total",
+     "Copies that it took from draining nodes."},
+    {"refused", "objd_cluster_replicas_refused_total", "Copies that it could not take."},
+    {"released", "objd_cluster_replicas_released_total", "Surplus copies that it gave up."},
+}};
+
+constexpr std::array<FieldMetric, 10> kClusterMetrics = {{
+    {"draining", "objd_cluster_draining", "1 if this node is draining or drained, else 0."},
     {"address_guarded", "objd_cluster_address_guarded",
      "1 if strangers can do no harm at the address of objd, else 0."},
     {"directory_embedded", "objd_cluster_directory_embedded",

@@ -132,6 +132,7 @@ void add_cluster(Exposition& page, const Json& cluster) {
       {"asked", "objd_cluster_directories_asked", "1 if it is the one that this node asks."},
   }};
   add_directories(page, field(cluster, "directories"), "address", kStates);
+  add_fields(page, field(cluster, "replicas"), kReplicaMetrics);
   add_fields(page, field(cluster, "downgrades"), kDowngradeMetrics);
   add_fields(page, field(cluster, "same_host"), kSameHostMetrics);
   add_traffic(page, field(cluster, "traffic"));

@@ -1,0 +1,69 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "directory/server/replica_placement.hh"
+
+#include <tuple>
+
+namespace obj::replication {
+namespace {
+
+// Sizes come from other nodes. Capped at 1 EiB, their sums cannot overflow.
+int64_t capped(uint64_t bytes) { return static_cast<int64_t>(std::min(bytes, uint64_t{1} << 60)); }
+
+bool has_room(const NodeState& state, uint64_t bytes, uint64_t promised_bytes, bool may_drop) {
+  const int64_t room = capped(state.free_bytes) + capped(state.storage_bytes) +
+                       (may_drop ? capped(state.droppable_bytes) : 0) - capped(promised_bytes);
+  return bytes <= state.capacity_bytes && capped(bytes) <= room;
+}
+
+bool is_candidate(NodeId node, const Member& member, const Wish& wish) {
+  return member.takes_copies() && !has(wish.chosen, node) && !has(wish.excluded, node);
+}
+
+bool is_new_domain(const Members& members, const Member& member, const Wish& wish) {
+  return member.state.domain.empty() || std::ranges::none_of(wish.chosen, [&](NodeId node) {
+           const auto other = members.find(node);
+           return other != members.end() && other->second.state.domain == member.state.domain;
+         });
+}
+
+// Differs from put to put, so that surplus copies do not all leave one node.
+int64_t rank_of(NodeId node, uint32_t origin) {
+  return static_cast<uint32_t>((node ^ origin) * 0x9e3779b1U);
+}
+
+}  // namespace
+
+std::optional<Target> choose_target(const Members& members, const Wish& wish) {
+  const PutView& put = wish.put;
+  std::optional<Target> best;
+  std::tuple<bool, bool, bool, bool, int64_t> best_merit;
+  for (const auto& [node, member] : members) {
+    if (!is_candidate(node, member, wish)) continue;
+    const bool is_there = put.is_at(node);
+    const uint64_t promised = member.promised_bytes;
+    if (!is_there && !has_room(member.state, put.bytes, promised, wish.may_drop)) continue;
+    const bool is_primary = has(put.primaries, node);
+    const bool fits = is_there || has_room(member.state, put.bytes, promised, false);
+    const std::tuple merit(is_primary, is_new_domain(members, member, wish), fits, is_there,
+                           is_primary ? rank_of(node, put.origin)
+                                      : capped(member.state.free_bytes) - capped(promised));
+    if (best && merit <= best_merit) continue;
+    best = Target{node, !fits};
+    best_merit = merit;
+  }
+  return best;
+}
+
+bool may_find_room(const Members& members, const Wish& wish) {
+  return std::ranges::any_of(members, [&](const auto& each) {
+    return is_candidate(each.first, each.second, wish) &&
+           has_room(each.second.state, wish.put.bytes, 0, wish.may_drop);
+  });
+}
+
+size_t count_takers(const Members& members) {
+  return static_cast<size_t>(
+      std::ranges::count_if(members, [](const auto& each) { return each.second.takes_copies(); }));
+}
+
+}  // namespace obj::replication

@@ -1,0 +1,35 @@
+// SPDX-License-Identifier: Apache-2.0
+// node/cluster/reconciler_link.hh -- seam: how a node's replication classes reach the reconciler.
+#pragma once
+
+#include <cstdint>
+#include <optional>
+
+#include "directory/replication_messages.hh"
+#include "node/cluster/cluster_parts.hh"
+#include "node/cluster/locations.hh"
+
+namespace obj {
+
+class ReconcilerLink {
+ public:
+  // How often open requests and orders are checked for deadlines and deletes.
+  static constexpr uint64_t kCheckEveryNs = 100'000'000;
+
+  virtual ~ReconcilerLink() = default;
+
+  // The message is lost if the connection is down or ends first.
+  virtual void send(const replication::ToDirectory& message) = 0;
+  virtual bool is_connected() const = 0;
+};
+
+// The origin of the put that this node has sealed in memory, or in storage.
+inline std::optional<uint32_t> held_origin(const ClusterParts& parts, const ObjectId& id) {
+  if (const auto sight = parts.store.look_up(id); sight && sight->sealed) {
+    return shape_of(sight->placement, parts.self).origin;
+  }
+  const SpilledObject* const record = parts.find_record(id);
+  return record != nullptr ? std::optional(record->copy.origin) : std::nullopt;
+}
+
+}  // namespace obj

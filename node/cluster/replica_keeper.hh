@@ -1,0 +1,88 @@
+// SPDX-License-Identifier: Apache-2.0
+// node/cluster/replica_keeper.hh -- carries out the reconciler's orders: pulls a copy and keeps it,
+// or releases a surplus one.
+#pragma once
+
+#include <cstdint>
+#include <deque>
+#include <functional>
+#include <map>
+#include <unordered_map>
+#include <utility>
+
+#include "base/clock.hh"
+#include "base/seeded_id_hash.hh"
+#include "node/cluster/pull_driver.hh"
+#include "node/cluster/reconciler_link.hh"
+
+namespace obj {
+
+// Counted since the start.
+struct ReplicaCounters {
+  uint64_t for_puts = 0;  // these three: copies that this node took
+  uint64_t for_repairs = 0;
+  uint64_t for_drains = 0;
+  uint64_t refused = 0;  // orders that failed or lacked room
+  uint64_t released = 0;
+};
+
+// Lifetime: the constructor's arguments must outlive it. `now_ns` is the time of the current step.
+// Threads:  the reactor thread.
+class ReplicaKeeper : public ReplicaPulls {
+ public:
+  // Tells the directory of a copy whose role has changed.
+  using Report = std::function<void(const Placement&)>;
+
+  ReplicaKeeper(const ClusterParts& parts, PullDriver& driver, ReconcilerLink& link, Report report,
+                const uint64_t& now_ns, uint64_t seed);
+
+  void on_order(const replication::Order& order);
+  // A draining node ends its pulls and refuses to keep anything.
+  void set_draining(bool is_draining);
+  // Ends all orders without a reply.
+  void forget_orders();
+
+  void step();
+  uint64_t next_step_ns() const { return pulls_.empty() ? kForeverNs : check_at_ns_; }
+
+  const ReplicaCounters& counters() const { return counters_; }
+
+  // ReplicaPulls.
+  bool on_bundle_ended(BundleId bundle, const PullFailure* failure) override;
+  bool is_pulling(const ObjectId& id) const override { return pulls_.contains(id); }
+  bool spares_only_copies(const ObjectId& id) const override;
+
+ private:
+  struct Fetch {
+    replication::Order order;
+    BundleId bundle;
+    uint64_t granted_ns;  // when it last had memory, or began
+    uint64_t busy_ns;     // when it last had memory or a reason to lack it
+  };
+
+  void keep(const replication::Order& order);
+  replication::Reply keep_here(const replication::Order& order, bool is_fetched);
+  replication::Reply release(const replication::Order& order);
+  replication::Reply demote(ObjectRef ref);
+  bool has_stalled(Fetch& fetch, bool has_pulled) const;
+  void stop_pull(const ObjectId& id);
+  void reply(const replication::Order& order, replication::Reply reply);
+  void count_copy(replication::Action action);
+
+  const ClusterParts parts_;
+  PullDriver& driver_;
+  ReconcilerLink& link_;
+  const Report report_;
+  const uint64_t& now_ns_;
+  bool is_draining_ = false;
+  std::map<ObjectId, Fetch> pulls_;
+  std::unordered_map<BundleId, ObjectId> bundles_;
+  uint64_t check_at_ns_ = 0;
+  uint64_t pulled_bytes_ = 0;  // at the last check
+  // Copies that were confirmed in the last kPromiseNs: how often, and when each promise ends.
+  std::unordered_map<ObjectId, uint32_t, SeededIdHash> promises_;
+  std::deque<std::pair<uint64_t, ObjectId>> promise_ends_;
+  ReplicaCounters counters_;
+};
+
+}  // namespace obj

@@ -1,0 +1,158 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "node/cluster/replication.hh"
+
+#include <algorithm>
+#include <variant>
+
+#include "directory/wire/replication_codec.hh"
+
+namespace obj {
+
+Replication::Replication(const Parts& parts, std::string failure_domain, uint64_t seed)
+    : parts_(parts.node),
+      directory_(parts.directory),
+      now_ns_(parts.now_ns),
+      failure_domain_(std::move(failure_domain)),
+      keeper_(parts.node, parts.pulls, *this, parts.report, parts.now_ns, seed),
+      puts_(parts.node, parts.cluster, parts.queries, *this, parts.now_ns),
+      drainer_(parts.node, *this, parts.now_ns, seed) {
+  directory_.listen(directory::Topic::kReplicas, *this);
+  parts.pulls.set_replica_pulls(keeper_);
+}
+
+bool Replication::on_topic_message(size_t directory, std::span<const std::byte> message) {
+  const auto batch = replication::decode_to_node(message);
+  if (batch && directory == directory_.queried()) {
+    inbox_.insert(inbox_.end(), batch->begin(), batch->end());
+  }
+  return batch.has_value();
+}
+
+void Replication::on_directory_queried(size_t /*directory*/) {
+  inbox_.clear();
+  is_new_session_ = true;
+}
+
+void Replication::step() {
+  if (std::exchange(is_new_session_, false)) start_session();
+  if (!listings_.empty() && !is_connected()) end_listings();
+  keeper_.step();
+  for (const replication::ToNode& message : std::exchange(inbox_, {})) {
+    std::visit([this](const auto& each) { take(each); }, message);
+  }
+  puts_.step();
+  drainer_.step();
+  follow_drain();
+}
+
+uint64_t Replication::next_step_ns() const {
+  if (is_new_session_ || must_tell_ || !inbox_.empty() || !outbox_.empty()) return 0;
+  return std::min({keeper_.next_step_ns(), puts_.next_step_ns(), drainer_.next_step_ns()});
+}
+
+// A directory forgets a node's requests and orders with its connection.
+void Replication::start_session() {
+  keeper_.forget_orders();
+  end_listings();
+  outbox_.clear();
+  must_tell_ = true;
+  puts_.on_reconnected();
+  drainer_.start_over();
+}
+
+void Replication::take(const replication::Answer& answer) {
+  if (answer.purpose == replication::Purpose::kPut) {
+    puts_.on_answer(answer);
+  } else {
+    drainer_.on_answer(answer);
+  }
+}
+
+// ---- drain --------------------------------------------------------------------------------------
+
+void Replication::start_drain(uint64_t now_ns) {
+  drainer_.start(now_ns);
+  follow_drain();
+}
+
+void Replication::cancel_drain() {
+  drainer_.cancel();
+  follow_drain();
+}
+
+void Replication::follow_drain() {
+  const bool is_draining = drainer_.status().stage != DrainStatus::Stage::kOff;
+  if (std::exchange(is_draining_, is_draining) == is_draining) return;
+  keeper_.set_draining(is_draining);
+  must_tell_ = true;
+}
+
+// ---- members ------------------------------------------------------------------------------------
+
+void Replication::list_members(std::function<void(const Members&)> done) {
+  listings_.push_back(std::move(done));
+  send(replication::ListMembers{});
+}
+
+void Replication::take(const replication::MemberInfo& member) {
+  if (listings_.empty()) return;
+  if (member.node != directory::kNoNode) return members_.push_back(member);
+  const auto done = std::move(listings_.front());
+  listings_.pop_front();
+  done(std::exchange(members_, {}));
+}
+
+void Replication::end_listings() {
+  members_.clear();
+  for (const auto& done : std::exchange(listings_, {})) done({});
+}
+
+// ---- what is sent -------------------------------------------------------------------------------
+
+replication::NodeState Replication::state() const {
+  const Ledger& ledger = parts_.store.ledger();
+  const bool has_storage = parts_.storage != nullptr;
+  const uint64_t fixed_bytes =
+      ledger.secondary.bytes + ledger.owner_pinned.bytes + ledger.kept_in_place.bytes;
+  const uint64_t droppable_bytes = ledger.sealed.bytes - std::min(ledger.sealed.bytes, fixed_bytes);
+  return {.domain = failure_domain_,
+          .is_draining = is_draining_,
+          .capacity_bytes = ledger.capacity_bytes,
+          .free_bytes = parts_.store.room_for_copies(),
+          .droppable_bytes = has_storage ? 0 : droppable_bytes,
+          .storage_bytes = has_storage ? parts_.storage->room_bytes() : 0,
+          .stamp_ns = told_.stamp_ns};
+}
+
+// A large change of free memory is news at once. Others wait, and need no timer, because heartbeats
+// wake the node.
+bool Replication::is_state_due() {
+  constexpr uint64_t kCompareEveryNs = 200'000'000;
+  constexpr uint64_t kLargeShare = 16;
+  if (now_ns_ >= compare_at_ns_) {
+    compare_at_ns_ = now_ns_ + kCompareEveryNs;
+    return state() != told_;
+  }
+  const uint64_t free_bytes = parts_.store.room_for_copies();
+  const auto [less, more] = std::minmax(free_bytes, told_.free_bytes);
+  return more - less > told_.capacity_bytes / kLargeShare;
+}
+
+void Replication::flush() {
+  if (is_new_session_) return;
+  if (!std::exchange(must_tell_, false) && outbox_.empty() && !is_state_due()) return;
+  told_ = state();
+  told_.stamp_ns = now_ns_;
+  auto next = outbox_.begin();
+  do {
+    ByteWriter batch;
+    replication::encode(replication::ToDirectory(told_), batch);
+    for (; next != outbox_.end() && batch.size() < replication::kBatchBytes; ++next) {
+      replication::encode(*next, batch);
+    }
+    directory_.send_to_queried(directory::Topic::kReplicas, batch.bytes());
+  } while (next != outbox_.end());
+  outbox_.clear();
+}
+
+}  // namespace obj

@@ -1,0 +1,100 @@
+// SPDX-License-Identifier: Apache-2.0
+// node/cluster/replication.hh -- a node's side of the replication topic. It routes the reconciler's
+// messages to the keeper, the replicated puts and the drainer, and reports the node's room.
+#pragma once
+
+#include <cstddef>
+#include <cstdint>
+#include <deque>
+#include <functional>
+#include <span>
+#include <string>
+#include <utility>
+#include <vector>
+
+#include "directory/client/directory_client.hh"
+#include "node/base/replicator.hh"
+#include "node/cluster/drainer.hh"
+#include "node/cluster/replica_keeper.hh"
+#include "node/cluster/replicated_puts.hh"
+
+namespace obj {
+
+// Lifetime: everything in `Parts` must outlive it.  Threads: the reactor thread.
+class Replication : public Replicator, private directory::TopicListener, private ReconcilerLink {
+ public:
+  struct Parts {
+    const ClusterParts& node;
+    ClusterClient& cluster;
+    directory::DirectoryClient& directory;
+    DirectoryQueries& queries;
+    PullDriver& pulls;
+    ReplicaKeeper::Report report;
+    const uint64_t& now_ns;  // the time of the current step
+  };
+  using Members = std::vector<replication::MemberInfo>;
+
+  Replication(const Parts& parts, std::string failure_domain, uint64_t seed);
+
+  // Call step() before the pull manager decides, and flush() after the reports have left.
+  void step();
+  void flush();
+  uint64_t next_step_ns() const;
+
+  // Replicator.
+  void replicate(const Placement& object, uint64_t key, uint64_t deadline_ns, uint64_t now_ns,
+                 PutDone done) override {
+    puts_.add(object, key, deadline_ns, now_ns, std::move(done));
+  }
+  void cancel_put(uint64_t key) override { puts_.cancel(key); }
+  void start_drain(uint64_t now_ns) override;
+  void cancel_drain() override;
+  const DrainStatus& drain_status() const override { return drainer_.status(); }
+
+  // ---- for operators ---------------------------------------------------------------------------
+  const std::string& failure_domain() const { return failure_domain_; }
+  const replication::Summary& summary() const { return summary_; }
+  const ReplicaCounters& counters() const { return keeper_.counters(); }
+  // Calls `done` from a later step, with no members if the connection ends first.
+  void list_members(std::function<void(const Members&)> done);
+
+ private:
+  bool on_topic_message(size_t directory, std::span<const std::byte> message) override;
+  void on_directory_queried(size_t directory) override;
+  void send(const replication::ToDirectory& message) override { outbox_.push_back(message); }
+  bool is_connected() const override { return directory_.connected(); }
+
+  void take(const replication::Order& order) { keeper_.on_order(order); }
+  void take(const replication::Answer& answer);
+  void take(const replication::HeirLost&) { drainer_.start_over(); }
+  void take(const replication::Summary& summary) { summary_ = summary; }
+  void take(const replication::MemberInfo& member);
+
+  void start_session();
+  void end_listings();
+  void follow_drain();
+  replication::NodeState state() const;
+  bool is_state_due();
+
+  const ClusterParts parts_;
+  directory::DirectoryClient& directory_;
+  const uint64_t& now_ns_;
+  const std::string failure_domain_;
+  ReplicaKeeper keeper_;
+  ReplicatedPuts puts_;
+  Drainer drainer_;
+  bool is_draining_ = false;
+
+  // Messages wait for step(), because a release order must be judged by the current time.
+  std::vector<replication::ToNode> inbox_;
+  std::vector<replication::ToDirectory> outbox_;
+  bool is_new_session_ = false;
+  bool must_tell_ = false;
+  replication::NodeState told_;
+  uint64_t compare_at_ns_ = 0;
+  replication::Summary summary_;
+  std::deque<std::function<void(const Members&)>> listings_;
+  Members members_;  // of the first listing, so far
+};
+
+}  // namespace obj

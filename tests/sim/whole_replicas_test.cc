@@ -1,0 +1,587 @@
+// SPDX-License-Identifier: Apache-2.0
+// tests/sim/whole_replicas_test.cc -- replicated puts, repair and drain on whole nodes.
+//
+// The random test shows that no kept object is lost while fewer than N of its holders fail at once,
+// and that each ends with exactly N copies.
+#include <gtest/gtest.h>
+
+#include <algorithm>
+#include <map>
+#include <random>
+#include <set>
+#include <string>
+#include <vector>
+
+#include "tests/seed.hh"
+#include "tests/sim/whole_cluster.hh"
+
+namespace obj::sim::whole_replicas_test {
+namespace {
+
+using Nodes = std::set<uint32_t>;
+using session::DrainAction;
+using session::Outcome;
+
+constexpr uint32_t kLossMs = 3000;
+constexpr uint32_t kNodesMax = 5;
+constexpr size_t kBytes = 8192;  // an arena has room for eight
+
+// A cluster, and what a client does with it.
+class Site {
+ public:
+  explicit Site(uint64_t seed = 1, size_t directories = 1) : cluster(seed, directories) {
+    cluster.step_ns = 2'000'000;
+    for (size_t index = 0; index < directories; index++) restart_directory(index, 0);
+  }
+
+  void restart_directory(size_t index = 0, uint32_t grace_ms = 3000) {
+    cluster.kill_directory(index);
+    cluster.start_directory(index, {.rebuild_grace_ms = grace_ms, .loss_timeout_ms = kLossMs});
+  }
+  void start(uint32_t count, const WholeNodeOptions& options = {}) {
+    for (uint32_t number = 1; number <= count; number++) cluster.start_node(number, options);
+    EXPECT_TRUE(cluster.settle());
+  }
+  WholeNode& node(uint32_t number) { return cluster.node(number); }
+
+  // The tag of the seal, or of the create if that fails.
+  uint32_t begin_put(uint32_t number, uint32_t id, const Attributes& attributes,
+                     size_t bytes = kBytes, uint32_t version = 0) {
+    WholeNode& at = node(number);
+    const uint32_t tag = at.ask(op::Create{.id = whole_id(id),
+                                           .data_bytes = bytes,
+                                           .metadata_bytes = 0,
+                                           .timeout_ms = 500,
+                                           .attributes = AttributesRef(attributes)});
+    const session::Completion created = await(number, tag).completion;
+    if (created.outcome != Outcome::kOk) return tag;
+    at.fill(created.offset, whole_content(id, bytes, version));
+    return at.ask(op::Seal{{created.slot, created.generation}, 20'000});
+  }
+  static Attributes kept(uint32_t replicas) {
+    return {.retention = Retention::kKeep, .replicas = static_cast<uint8_t>(replicas)};
+  }
+  Outcome put(uint32_t number, uint32_t id, const Attributes& attributes = {}) {
+    return outcome(number, begin_put(number, id, attributes));
+  }
+  uint32_t begin_drain(uint32_t number) {
+    node(number).ask(op::Drain{DrainAction::kStart, 0});
+    return node(number).ask(op::Drain{DrainAction::kWait, -1});
+  }
+  Outcome drain(uint32_t number) { return outcome(number, begin_drain(number)); }
+  bool reads(uint32_t number, uint32_t id, size_t bytes = kBytes, uint32_t version = 0) {
+    const auto answer = await(number, node(number).ask(op::Get{whole_id(id), 10'000, 0, false}));
+    EXPECT_EQ(answer.completion.outcome, Outcome::kOk) << id << ": " << answer.detail;
+    const bool is_right =
+        answer.completion.outcome == Outcome::kOk &&
+        std::ranges::equal(node(number).bytes(answer), whole_content(id, bytes, version));
+    node(number).release(0);
+    return is_right;
+  }
+
+  FakeClients::Answer await(uint32_t number, uint32_t tag) {
+    if (cluster.run_until([&] { return node(number).answer(tag) != nullptr; })) {
+      return *node(number).answer(tag);
+    }
+    ADD_FAILURE() << "a request never ended";
+    FakeClients::Answer none{};
+    none.completion.outcome = Outcome::kTimeout;
+    return none;
+  }
+  Outcome outcome(uint32_t number, uint32_t tag) { return await(number, tag).completion.outcome; }
+
+  // The nodes with a primary copy, in memory or in storage.
+  Nodes holders(uint32_t id) {
+    Nodes nodes;
+    for (uint32_t number = 1; number <= kNodesMax; number++) {
+      if (!cluster.has(number)) continue;
+      const auto sight = node(number).store.look_up(whole_id(id));
+      const bool is_primary = sight && sight->sealed && sight->placement.role == CopyRole::kPrimary;
+      const auto& storage = node(number).storage;
+      if (is_primary || (storage && storage->find(whole_id(id)) != nullptr)) nodes.insert(number);
+    }
+    return nodes;
+  }
+  bool is_nowhere(uint32_t id) {
+    for (uint32_t number = 1; number <= kNodesMax; number++) {
+      if (cluster.has(number) && node(number).holds(whole_id(id))) return false;
+    }
+    return true;
+  }
+  bool settles_at(uint32_t id, size_t count) {
+    return cluster.run_until([&] { return holders(id).size() == count; }, 20'000);
+  }
+
+  std::map<uint32_t, FakeTierDisk> disks;
+  WholeCluster cluster;
+};
+
+class Replicas : public testing::Test, public Site {
+ protected:
+  uint32_t other_holder(uint32_t id) { return *holders(id).rbegin(); }
+};
+
+TEST_F(Replicas, a_put_returns_when_its_copies_are_kept_and_waits_for_no_timer) {
+  start(3);
+  cluster.step_ns = 1000;
+  const uint64_t began_ns = cluster.now_ns();
+  ASSERT_EQ(put(1, 1, kept(3)), Outcome::kOk);
+  EXPECT_LT(cluster.now_ns() - began_ns, 500'000u);
+  EXPECT_EQ(holders(1), (Nodes{1, 2, 3}));
+  for (uint32_t id = 100; id < 130; id++) ASSERT_EQ(put(2, id), Outcome::kOk);
+  EXPECT_EQ(holders(1), (Nodes{1, 2, 3}));
+}
+
+TEST_F(Replicas, copies_go_to_another_failure_domain) {
+  for (uint32_t number = 1; number <= 3; number++) {
+    cluster.start_node(number, {.arena_bytes = number == 3 ? 32 * 1024u : 64 * 1024u,
+                                .failure_domain = number == 3 ? "b" : "a"});
+  }
+  ASSERT_TRUE(cluster.settle());
+  ASSERT_EQ(put(1, 1, kept(2)), Outcome::kOk);
+  EXPECT_EQ(holders(1), (Nodes{1, 3}));
+}
+
+TEST_F(Replicas, a_failed_put_leaves_nothing_behind) {
+  start(3);
+  const auto too_many = await(1, begin_put(1, 1, kept(4)));
+  EXPECT_EQ(too_many.completion.outcome, Outcome::kUnavailable);
+  EXPECT_TRUE(too_many.detail.contains("only 3 nodes")) << too_many.detail;
+  for (uint32_t id = 100; id < 108; id++) ASSERT_EQ(put(3, id, kept(1)), Outcome::kOk);
+  EXPECT_EQ(put(1, 2, kept(3)), Outcome::kOutOfMemory);
+  const uint32_t tag = begin_put(1, 3, kept(3));
+  cluster.run_ms(200);
+  node(1).ask(op::Cancel{tag});
+  EXPECT_EQ(outcome(1, tag), Outcome::kCancelled);
+  EXPECT_TRUE(is_nowhere(1) && is_nowhere(2) && is_nowhere(3));
+}
+
+TEST_F(Replicas, a_failed_put_spares_an_earlier_put_of_its_id) {
+  start(3);
+  ASSERT_EQ(put(2, 1), Outcome::kOk);
+  cluster.run_ms(100);
+  EXPECT_EQ(outcome(1, begin_put(1, 1, kept(2), kBytes, 1)), Outcome::kExists);
+  EXPECT_TRUE(reads(1, 1));
+}
+
+TEST_F(Replicas, a_put_replaces_plain_objects_and_a_frozen_target) {
+  start(3);
+  for (uint32_t id = 100; id < 108; id++) ASSERT_EQ(put(3, id), Outcome::kOk);
+  cluster.run_ms(500);
+  node(2).freeze(true);
+  ASSERT_EQ(put(1, 1, kept(2)), Outcome::kOk);
+  EXPECT_EQ(holders(1), (Nodes{1, 3}));
+}
+
+TEST_F(Replicas, a_put_outlasts_a_restart_of_the_directory) {
+  start(2);
+  const uint32_t tag = begin_put(1, 1, kept(2));
+  restart_directory();
+  EXPECT_EQ(outcome(1, tag), Outcome::kOk);
+}
+
+TEST_F(Replicas, a_slow_holder_causes_no_repair_and_a_returning_one_no_surplus) {
+  start(3);
+  ASSERT_EQ(put(1, 1, kept(2)), Outcome::kOk);
+  cluster.run_ms(kLossMs);
+  const uint32_t slow = other_holder(1);
+  node(slow).freeze(true);
+  cluster.run_ms(kLossMs - 500);
+  EXPECT_EQ(holders(1).size(), 2u);
+  EXPECT_EQ(node(1).objects.replication().summary().under_replicated, 1u);
+  ASSERT_TRUE(settles_at(1, 3));
+  node(slow).freeze(false);
+  EXPECT_TRUE(settles_at(1, 2));
+  cluster.run_ms(1000);
+  EXPECT_EQ(holders(1).size(), 2u);
+  EXPECT_EQ(node(1).objects.replication().summary().under_replicated, 0u);
+}
+
+TEST_F(Replicas, a_holder_that_restarts_empty_gets_its_copy_again) {
+  start(2);
+  ASSERT_EQ(put(1, 1, kept(2)), Outcome::kOk);
+  cluster.start_node(1);
+  EXPECT_TRUE(settles_at(1, 2));
+}
+
+TEST_F(Replicas, an_unread_prefetch_does_not_hold_back_a_repair) {
+  start(2);
+  ASSERT_EQ(put(1, 1, kept(2)), Outcome::kOk);
+  cluster.start_node(3, {.arena_bytes = 4 * kBytes});
+  for (uint32_t id = 100; id < 106; id++) {
+    ASSERT_EQ(put(1, id), Outcome::kOk);
+    node(3).ask(op::Prefetch{whole_id(id), -1, id < 105});
+  }
+  cluster.kill_node(2);
+  cluster.run_ms(500);
+  ASSERT_GT(node(3).objects.pulls().wanted_objects(), 0u);
+  EXPECT_TRUE(settles_at(1, 2));
+}
+
+TEST_F(Replicas, a_damaged_record_is_replaced) {
+  cluster.start_node(1);
+  cluster.start_node(2, {.disk = &disks[2]});
+  ASSERT_EQ(put(1, 1, kept(2)), Outcome::kOk);
+  for (uint32_t id = 100; id < 116; id++) ASSERT_EQ(put(2, id), Outcome::kOk);
+  ASSERT_FALSE(node(2).store.look_up(whole_id(1)));
+  for (auto& [offset, record] : disks[2].records) record.is_damaged = record.copy.id == whole_id(1);
+  EXPECT_TRUE(reads(2, 1));
+  ASSERT_EQ(holders(1), Nodes{1});
+  EXPECT_TRUE(settles_at(1, 2));
+}
+
+TEST(ReplicaRepair, a_delete_or_a_new_put_at_any_moment_leaves_no_old_copy) {
+  for (uint32_t steps = 0; steps < 24; steps += 3) {
+    Site site(steps);
+    site.start(3, {.pull = {.object_chunk_size = 1024}});
+    ASSERT_EQ(site.put(1, 1, Site::kept(2)), Outcome::kOk);
+    const uint32_t victim = *site.holders(1).rbegin();
+    const uint32_t spare = 5 - victim;
+    site.cluster.kill_node(victim);
+    ASSERT_TRUE(
+        site.cluster.run_until([&] { return site.node(spare).objects.pulls().wanted_objects(); }));
+    for (uint32_t step = 0; step < steps; step++) site.cluster.step();
+    ASSERT_EQ(site.outcome(1, site.node(1).ask(op::Delete{whole_id(1)})), Outcome::kOk);
+    if (steps % 2 == 0) {
+      site.cluster.run_ms(500);
+      EXPECT_TRUE(site.is_nowhere(1)) << steps;
+    } else {
+      ASSERT_EQ(site.outcome(1, site.begin_put(1, 1, Site::kept(2), kBytes, 1)), Outcome::kOk);
+      EXPECT_TRUE(site.reads(spare, 1, kBytes, 1)) << steps;
+    }
+    EXPECT_EQ(site.node(spare).store.ledger().unsealed.objects, 0u);
+  }
+}
+
+TEST_F(Replicas, a_node_refuses_a_release_that_is_stale_or_breaks_its_promise) {
+  struct Link : ReconcilerLink {
+    void send(const replication::ToDirectory&) override {}
+    bool is_connected() const override { return true; }
+  } link;
+  start(1);
+  ASSERT_EQ(put(1, 1, kept(1)), Outcome::kOk);
+  const ClusterParts parts = node(1).cluster_parts();
+  uint64_t now_ns = 10 * replication::kPromiseNs;
+  ReplicaKeeper keeper(parts, node(1).objects.driver(), link, [](const Placement&) {}, now_ns, 1);
+  const uint32_t origin = held_origin(parts, whole_id(1)).value();
+  const auto survives = [&](replication::Action action, uint64_t stamp_ns) {
+    keeper.step();
+    keeper.on_order({whole_id(1), origin, 1, action, false, stamp_ns});
+    return !is_nowhere(1);
+  };
+  EXPECT_TRUE(survives(replication::Action::kRelease, now_ns - replication::kPromiseNs / 2));
+  EXPECT_TRUE(survives(replication::Action::kConfirm, 0));
+  now_ns += replication::kPromiseNs - 1;
+  EXPECT_TRUE(survives(replication::Action::kRelease, now_ns));
+  now_ns++;
+  EXPECT_FALSE(survives(replication::Action::kRelease, now_ns));
+}
+
+// ---- drain --------------------------------------------------------------------------------------
+
+using Drain = Replicas;
+
+TEST_F(Drain, hands_over_memory_and_storage_of_every_retention) {
+  cluster.start_node(1, {.disk = &disks[1]});
+  cluster.start_node(2, {.disk = &disks[2]});
+  for (uint32_t id = 0; id < 30; id++) {
+    ASSERT_EQ(put(1, id, {.retention = static_cast<Retention>(id % 3)}), Outcome::kOk);
+  }
+  ASSERT_EQ(drain(1), Outcome::kOk);
+  EXPECT_EQ(put(1, 99), Outcome::kUnavailable);
+  cluster.kill_node(1);
+  for (uint32_t id = 0; id < 30; id++) EXPECT_TRUE(reads(2, id));
+}
+
+TEST_F(Drain, skips_and_counts_a_damaged_record) {
+  cluster.start_node(1, {.disk = &disks[1]});
+  cluster.start_node(2, {.disk = &disks[2]});
+  for (uint32_t id = 0; id < 12; id++) ASSERT_EQ(put(1, id), Outcome::kOk);
+  ASSERT_FALSE(node(1).store.look_up(whole_id(0)));
+  for (auto& [offset, record] : disks[1].records) record.is_damaged = record.copy.id == whole_id(0);
+  ASSERT_EQ(drain(1), Outcome::kOk);
+  EXPECT_EQ(node(1).objects.replication().drain_status().skipped_objects, 1u);
+  for (uint32_t id = 1; id < 12; id++) EXPECT_TRUE(holders(id).contains(2)) << id;
+}
+
+TEST_F(Drain, a_secondary_copy_elsewhere_becomes_a_kept_one) {
+  start(2);
+  ASSERT_EQ(put(1, 1), Outcome::kOk);
+  ASSERT_TRUE(reads(2, 1));
+  ASSERT_EQ(drain(1), Outcome::kOk);
+  cluster.kill_node(1);
+  for (uint32_t id = 100; id < 130; id++) ASSERT_EQ(put(2, id), Outcome::kOk);
+  EXPECT_TRUE(reads(2, 1));
+}
+
+TEST_F(Drain, fails_without_loss_when_the_others_lack_room) {
+  start(2);
+  for (uint32_t id = 0; id < 12; id++) ASSERT_EQ(put(1 + id % 2, id), Outcome::kOk);
+  const auto answer = await(1, begin_drain(1));
+  EXPECT_EQ(answer.completion.outcome, Outcome::kOutOfMemory);
+  EXPECT_TRUE(answer.detail.contains("no room")) << answer.detail;
+  for (uint32_t id = 0; id < 12; id++) EXPECT_TRUE(holders(id).contains(1 + id % 2)) << id;
+  EXPECT_EQ(put(1, 99), Outcome::kOk);
+}
+
+// The heir's free memory is a secondary copy that a client views.
+TEST_F(Drain, never_drops_the_only_copies_of_the_heir) {
+  start(2);
+  cluster.start_node(3, {.arena_bytes = kBytes});
+  ASSERT_EQ(put(3, 100), Outcome::kOk);
+  ASSERT_EQ(outcome(2, node(2).ask(op::Get{whole_id(100), 1000, 1, false})), Outcome::kOk);
+  for (uint32_t id = 0; id < 7; id++) ASSERT_EQ(put(2, id), Outcome::kOk);
+  ASSERT_EQ(put(1, 101), Outcome::kOk);
+  EXPECT_EQ(drain(1), Outcome::kOutOfMemory);
+  for (uint32_t id = 0; id < 7; id++) EXPECT_EQ(holders(id), Nodes{2}) << id;
+}
+
+TEST_F(Drain, waits_for_an_unsealed_object_and_for_a_lost_heir_to_be_replaced) {
+  start(3);
+  ASSERT_EQ(put(1, 1), Outcome::kOk);
+  const auto created = await(1, node(1).ask(op::Create{whole_id(2), 0, 0, 0})).completion;
+  const uint32_t tag = begin_drain(1);
+  cluster.run_ms(1000);
+  ASSERT_EQ(node(1).answer(tag), nullptr);
+  cluster.kill_node(other_holder(1));
+  cluster.run_ms(100);
+  node(1).ask(op::Seal{{created.slot, created.generation}});
+  ASSERT_EQ(outcome(1, tag), Outcome::kOk);
+  cluster.kill_node(1);
+  EXPECT_EQ(holders(1).size(), 1u);
+  EXPECT_EQ(holders(2).size(), 1u);
+}
+
+TEST_F(Drain, two_nodes_do_not_rely_on_each_other) {
+  start(2);
+  ASSERT_EQ(put(1, 1, kept(2)), Outcome::kOk);
+  cluster.start_node(3);
+  ASSERT_EQ(put(2, 2), Outcome::kOk);
+  const uint32_t first = begin_drain(1);
+  const uint32_t second = begin_drain(2);
+  ASSERT_EQ(outcome(1, first), Outcome::kOk);
+  ASSERT_EQ(outcome(2, second), Outcome::kOk);
+  EXPECT_EQ(node(1).objects.replication().drain_status().short_objects, 1u);
+  EXPECT_EQ(drain(3), Outcome::kUnavailable);
+  cluster.kill_node(1);
+  cluster.kill_node(2);
+  EXPECT_TRUE(reads(3, 1) && reads(3, 2));
+}
+
+TEST_F(Drain, after_a_cancel_the_node_takes_puts_and_the_surplus_goes) {
+  start(3);
+  ASSERT_EQ(put(1, 1, kept(2)), Outcome::kOk);
+  ASSERT_EQ(drain(1), Outcome::kOk);
+  cluster.run_ms(2 * kLossMs);
+  EXPECT_EQ(holders(1), (Nodes{1, 2, 3}));
+  const uint32_t tag = begin_drain(1);
+  node(1).ask(op::Drain{DrainAction::kCancel, 0});
+  EXPECT_EQ(outcome(1, tag), Outcome::kCancelled);
+  EXPECT_EQ(put(1, 2, kept(3)), Outcome::kOk);
+  EXPECT_TRUE(settles_at(1, 2));
+}
+
+// ---- everything at once -------------------------------------------------------------------------
+
+class RandomRun : public Site {
+ public:
+  explicit RandomRun(uint64_t seed)
+      : Site(seed, 1 + seed / 2 % 2),
+        random_(seed),
+        directories_(1 + seed / 2 % 2),
+        replicas_(2 + seed % 2),
+        has_disks_(seed % 3 == 0) {
+    cluster.step_ns = 4'000'000;
+    cluster.fabric.proves = seed / 4 % 2 == 0;
+    cluster.fabric.failures_per_1000 = 10;
+    for (uint32_t number = 1; number <= kNodesMax; number++) start_empty(number);
+    EXPECT_TRUE(cluster.settle());
+  }
+
+  void turn() {
+    const uint32_t number = 1 + below(kNodesMax);
+    if (!node(number).is_frozen()) act(number);
+    for (uint32_t slices = below(12); slices > 0; slices--) run_slice();
+  }
+
+  void expect_exact_counts() {
+    cluster.fabric.failures_per_1000 = 0;
+    for (const auto& [number, tag] : std::exchange(drains_, {})) {
+      node(number).ask(op::Drain{DrainAction::kCancel, 0});
+    }
+    const auto is_exact = [&](const auto& each) { return holders(each.first).size() == replicas_; };
+    const auto is_over = [&] {
+      return troubled_.empty() && puts_.empty() && std::ranges::all_of(stored_, is_exact);
+    };
+    for (int slices = 0; slices < 1500 && !is_over(); slices++) run_slice();
+    EXPECT_TRUE(puts_.empty());
+    for (const auto& [id, copies] : stored_) {
+      EXPECT_EQ(holders(id).size(), replicas_) << "object " << id;
+      EXPECT_TRUE(reads(1 + id % kNodesMax, id, size_of(id)));
+    }
+    for (const uint32_t id : deleted_) EXPECT_TRUE(is_nowhere(id)) << "object " << id;
+  }
+
+  size_t objects() const { return stored_.size(); }
+  uint32_t kills() const { return kills_; }
+
+ private:
+  struct Request {
+    uint32_t node;
+    uint32_t tag;
+  };
+  static constexpr size_t kObjectsMax = 12;
+  static size_t size_of(uint32_t id) { return size_t{id} * 977 % 4000; }
+
+  uint32_t below(size_t limit) { return static_cast<uint32_t>(random_() % limit); }
+  uint64_t after_ms(uint32_t ms) const { return cluster.now_ns() + uint64_t{ms} * 1'000'000; }
+
+  void act(uint32_t number) {
+    const uint32_t kind = below(40);
+    if (kind < 6) return put_kept(number);
+    if (kind < 14) {
+      node(number).put(whole_id(1'000'000 + next_id_++), whole_content(0, has_disks_ ? 900 : 9000));
+    } else if (kind < 22) {
+      node(number).ask(op::Wait{whole_id(below(next_id_)), 500});
+    } else if (kind < 24) {
+      trouble(number, kind == 22);
+    } else if (kind < 32) {
+      kill_some(number);
+    } else if (kind == 32 && below(2) == 0) {
+      restart_directory(below(directories_));
+    } else if (kind == 33 && !stored_.empty()) {
+      const uint32_t id = stored_.begin()->first;
+      stored_.erase(id);
+      deletes_[id] = {number, node(number).ask(op::Delete{whole_id(id)})};
+    } else if (kind == 34 && drains_.empty()) {
+      drains_[number] = begin_drain(number);
+    }
+  }
+
+  void put_kept(uint32_t number) {
+    if (stored_.size() + puts_.size() >= kObjectsMax) return;
+    const uint32_t id = next_id_++;
+    puts_[id] = {number, begin_put(number, id, kept(replicas_), size_of(id))};
+  }
+
+  // For less than a lease, or for longer than the loss timeout.
+  void trouble(uint32_t number, bool is_pause) {
+    if (is_pause) {
+      node(number).freeze(true);
+    } else {
+      node(number).cut_off(true);
+    }
+    troubled_[number] = after_ms(below(2 * kLossMs));
+  }
+
+  // N - 1 nodes lose everything at once, provided that the last failure has been repaired.
+  void kill_some(uint32_t first) {
+    const auto is_whole = [&](const auto& each) { return holders(each.first).size() >= replicas_; };
+    if (cluster.now_ns() < calm_ns_ || !std::ranges::all_of(stored_, is_whole)) return;
+    for (uint32_t count = 0; count < replicas_ - 1; count++) {
+      start_empty(1 + (first + count) % kNodesMax);
+    }
+  }
+
+  void start_empty(uint32_t number) {
+    if (cluster.has(number)) kills_++;
+    cluster.kill_node(number);
+    const auto is_its = [&](const auto& each) { return each.second.node == number; };
+    std::erase_if(puts_, is_its);
+    std::erase_if(deletes_, is_its);
+    drains_.erase(number);
+    troubled_.erase(number);
+    disks[number] = {};
+    WholeNodeOptions options;
+    options.pull.object_chunk_size = 1500;
+    options.pull.pull_timeout_ms = 500;
+    options.disk = has_disks_ ? &disks[number] : nullptr;
+    options.failure_domain = std::to_string(number % 3);
+    cluster.start_node(number, options);
+    // A release that this node's promise allowed may still arrive.
+    calm_ns_ = cluster.now_ns() + replication::kPromiseNs;
+  }
+
+  // Shorter than a repair takes to begin, so that no missing copy goes unnoticed.
+  void run_slice() {
+    cluster.run_ms(40);
+    std::erase_if(troubled_, [&](const auto& each) {
+      if (each.second > cluster.now_ns()) return false;
+      node(each.first).freeze(false);
+      node(each.first).cut_off(false);
+      return true;
+    });
+    take_answers(puts_, [&](uint32_t id) { stored_[id] = replicas_; });
+    take_answers(deletes_, [&](uint32_t id) { deleted_.push_back(id); });
+    check_counts();
+    replace_drained();
+  }
+
+  template <class OnSuccess>
+  void take_answers(std::map<uint32_t, Request>& requests, OnSuccess on_success) {
+    std::erase_if(requests, [&](const auto& each) {
+      const auto* const answer = node(each.second.node).answer(each.second.tag);
+      if (answer != nullptr && answer->completion.outcome == Outcome::kOk) on_success(each.first);
+      return answer != nullptr;
+    });
+  }
+
+  // Only a kill takes an object below N copies.
+  void check_counts() {
+    for (auto& [id, copies] : stored_) {
+      const size_t now = holders(id).size();
+      const size_t least = cluster.now_ns() < calm_ns_ ? 1 : std::min<size_t>(copies, replicas_);
+      ASSERT_GE(now, least) << "object " << id << " at " << cluster.now_ns();
+      copies = now;
+    }
+  }
+
+  void replace_drained() {
+    if (drains_.empty() || cluster.now_ns() < calm_ns_) return;
+    const auto [number, tag] = *drains_.begin();
+    const auto* const answer = node(number).answer(tag);
+    if (answer == nullptr || !troubled_.empty()) return;
+    drains_.clear();
+    if (answer->completion.outcome != Outcome::kOk) return;
+    // Other nodes may have been killed since the answer.
+    if (outcome(number, begin_drain(number)) == Outcome::kOk) start_empty(number);
+  }
+
+  std::mt19937_64 random_;
+  const size_t directories_;
+  const uint32_t replicas_;
+  const bool has_disks_;
+  uint32_t next_id_ = 1;
+  uint32_t kills_ = 0;
+  uint64_t calm_ns_ = 0;
+  std::map<uint32_t, Request> puts_;       // by id
+  std::map<uint32_t, Request> deletes_;    // by id
+  std::map<uint32_t, uint32_t> drains_;    // tags by node
+  std::map<uint32_t, uint64_t> troubled_;  // by node: until when
+  std::map<uint32_t, size_t> stored_;      // by id: its copies at the last check
+  std::vector<uint32_t> deleted_;
+};
+
+TEST(ReplicasRandom, no_object_is_lost_and_each_ends_with_its_number_of_copies) {
+#if defined(SIM_SANITIZED)
+  constexpr uint64_t kRuns = 2;
+#else
+  constexpr uint64_t kRuns = 12;
+#endif
+  const uint64_t first_seed = test_seed();
+  size_t objects = 0;
+  uint32_t kills = 0;
+  for (uint64_t seed = first_seed; seed < first_seed + kRuns && !HasFailure(); seed++) {
+    SCOPED_TRACE("seed " + std::to_string(seed));
+    RandomRun run(seed);
+    for (int turn = 0; turn < 250 && !HasFailure(); turn++) run.turn();
+    run.expect_exact_counts();
+    objects += run.objects();
+    kills += run.kills();
+  }
+  EXPECT_GE(objects, kRuns);
+  EXPECT_GE(kills, kRuns);
+}
+
+}  // namespace
+}  // namespace obj::sim::whole_replicas_test

@@ -1,0 +1,207 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "tools/objbench/figures/lifetime_figures.hh"
+
+#include <fmt/format.h>
+#include <signal.h>
+#include <unistd.h>
+
+#include <fstream>
+#include <span>
+#include <string>
+#include <vector>
+
+#include "base/clock.hh"
+#include "tools/objbench/baselines/raw_tcp_stream.hh"
+#include "tools/objbench/harness/percentiles.hh"
+#include "tools/objbench/harness/private_cluster.hh"
+#include "tools/objbench/harness/remote_stage.hh"
+
+namespace objbench {
+namespace {
+
+constexpr uint64_t kReplicaBytes = uint64_t{64} << 20;
+constexpr uint32_t kReplicaRounds = 15;
+constexpr uint32_t kRepairedObjects = 16;
+constexpr uint32_t kCountedObjects = 250'000;
+constexpr int32_t kReplicaMs = 60'000;
+
+double seconds_since(uint64_t start_ns) {
+  return static_cast<double>(obj::monotonic_ns() - start_ns) / 1e9;
+}
+
+Outcome<void> put_with(const Client& client, const obj_id& id, std::span<const std::byte> data,
+                       const obj_put_options& options) {
+  return succeeded(
+      obj_put_with(client.get(), &id, data.data(), data.size(), nullptr, 0, kReplicaMs, &options),
+      "obj_put_with");
+}
+
+Outcome<void> put_twice(const Client& client, const obj_id& id, std::span<const std::byte> data) {
+  obj_put_options options = OBJ_PUT_OPTIONS_INIT;
+  options.replicas = 2;
+  return put_with(client, id, data, options);
+}
+
+// ---- replicated put -----------------------------------------------------------------------------
+
+Outcome<double> time_put_and_pull(const RemoteStage& stage, std::span<const std::byte> data) {
+  const obj_id id = random_ids(1).front();
+  obj_view view;
+  const uint64_t start_ns = obj::monotonic_ns();
+  OBJBENCH_DO(put(stage.source, id, data));
+  OBJBENCH_DO(succeeded(obj_get(stage.reader.get(), &id, kReplicaMs, &view), "obj_get"));
+  const double seconds = seconds_since(start_ns);
+  OBJBENCH_DO(succeeded(obj_release(stage.reader.get(), &view), "obj_release"));
+  OBJBENCH_DO(remove(stage.source, id));
+  return seconds;
+}
+
+Outcome<double> time_replicated_put(const RemoteStage& stage, std::span<const std::byte> data) {
+  const obj_id id = random_ids(1).front();
+  const uint64_t start_ns = obj::monotonic_ns();
+  OBJBENCH_DO(put_twice(stage.source, id, data));
+  const double seconds = seconds_since(start_ns);
+  obj_info info = {};
+  OBJBENCH_DO(succeeded(obj_stat(stage.reader.get(), &id, &info), "obj_stat of the replica"));
+  OBJBENCH_DO(remove(stage.source, id));
+  return seconds;
+}
+
+Outcome<Measurement> compare_puts(const RemoteStage& stage) {
+  const std::vector<std::byte> data(kReplicaBytes, std::byte{0x5a});
+  std::vector<double> replicated_ms;
+  std::vector<double> pulled_ms;
+  for (uint32_t round = 0; round < kReplicaRounds; round++) {
+    OBJBENCH_TRY(const double pulled, time_put_and_pull(stage, data));
+    OBJBENCH_TRY(const double replicated, time_replicated_put(stage, data));
+    pulled_ms.push_back(pulled * 1e3);
+    replicated_ms.push_back(replicated * 1e3);
+  }
+  return Measurement{median(replicated_ms), median(pulled_ms), kReplicaRounds,
+                     fmt::format("from {:.1f} to {:.1f}", percentile(replicated_ms, 0),
+                                 percentile(replicated_ms, 1))};
+}
+
+// ---- repair -------------------------------------------------------------------------------------
+
+Outcome<void> wait_for_count(const Client& client, const char* path, uint64_t least) {
+  const nlohmann::json::json_pointer field(path);
+  const uint64_t deadline_ns = obj::deadline_after_ms(obj::monotonic_ns(), kReplicaMs);
+  while (obj::monotonic_ns() < deadline_ns) {
+    OBJBENCH_TRY(const nlohmann::json status, client.status());
+    if (status.value(field, uint64_t{0}) >= least) return {};
+    ::usleep(5000);
+  }
+  return std::unexpected(fmt::format("{} did not reach {} in time", path, least));
+}
+
+// The third node is drained during the puts, so the second gets all replicas, and then dies.
+Outcome<Measurement> time_repair(const PrivateCluster& cluster) {
+  OBJBENCH_TRY(const Client source, Client::open(cluster.sockets()[0]));
+  OBJBENCH_TRY(const Client spare, Client::open(cluster.sockets()[2]));
+  OBJBENCH_DO(succeeded(obj_drain_start(spare.get()), "obj_drain_start"));
+  const std::vector<std::byte> data(kReplicaBytes, std::byte{0x5a});
+  for (const obj_id& id : random_ids(kRepairedObjects)) OBJBENCH_DO(put_twice(source, id, data));
+  OBJBENCH_DO(succeeded(obj_drain_cancel(spare.get()), "obj_drain_cancel"));
+  const uint64_t killed_ns = obj::monotonic_ns();
+  if (::kill(cluster.pids()[1], SIGKILL) != 0) return system_failure("kill");
+  OBJBENCH_DO(wait_for_count(spare, "/cluster/pulled_bytes", 1));
+  const uint64_t start_ns = obj::monotonic_ns();
+  OBJBENCH_DO(wait_for_count(spare, "/cluster/replicas/taken_for_repairs", kRepairedObjects));
+  return Measurement{seconds_since(start_ns),
+                     {},
+                     kRepairedObjects,
+                     fmt::format("complete {:.2f} s after the kill, with node_loss_timeout_s = 2",
+                                 seconds_since(killed_ns))};
+}
+
+// ---- memory -------------------------------------------------------------------------------------
+
+// The arena and the object table are shared memory, and so are not counted.
+Outcome<double> anonymous_bytes(pid_t pid) {
+  const std::string path = fmt::format("/proc/{}/status", pid);
+  std::ifstream status(path);
+  double kib = 0;
+  for (std::string word; status >> word;) {
+    if (word == "RssAnon:" && status >> kib) return kib * 1024;
+  }
+  return std::unexpected(path + " does not tell RssAnon");
+}
+
+Outcome<void> put_empty_objects(const Client& client, bool has_options) {
+  obj_id id = {};
+  for (uint32_t number = 0; number < kCountedObjects; number++) {
+    const std::string name = fmt::format("checkpoints/run-7/shard-{:08}", number);
+    obj_id_from_name(name.c_str(), &id);
+    obj_put_options options = OBJ_PUT_OPTIONS_INIT;
+    options.scope = "";
+    if (has_options) {
+      options.flags = OBJ_PUT_KEEP;
+      options.ttl_ms = 3'600'000;
+      options.name = name.c_str();
+    }
+    OBJBENCH_DO(put_with(client, id, {}, options));
+  }
+  return wait_for_copies(client, id, 1);
+}
+
+// The first node runs the directory and holds nothing. The second holds the objects.
+Outcome<Measurement> bytes_per_object(const Surroundings& surroundings, bool of_directory,
+                                      bool has_options) {
+  OBJBENCH_TRY(const PrivateCluster cluster,
+               PrivateCluster::start({.binary = surroundings.objd,
+                                      .directory = surroundings.directory,
+                                      .memory_bytes = kReplicaBytes,
+                                      .objects_max = kCountedObjects + 1}));
+  OBJBENCH_TRY(const Client client, Client::open(cluster.sockets()[1]));
+  const pid_t pid = cluster.pids()[of_directory ? 0 : 1];
+  OBJBENCH_TRY(const double before, anonymous_bytes(pid));
+  OBJBENCH_DO(put_empty_objects(client, has_options));
+  OBJBENCH_TRY(const double after, anonymous_bytes(pid));
+  const double growth = (after - before) / kCountedObjects;
+  if (of_directory) return Measurement{growth, {}, kCountedObjects, ""};
+  OBJBENCH_TRY(const nlohmann::json status, client.status());
+  const double table = status.value("/table/bytes_per_object"_json_pointer, 0.0);
+  return Measurement{growth + table,
+                     {},
+                     kCountedObjects,
+                     fmt::format("{:.0f} of them in the shared object table", table)};
+}
+
+}  // namespace
+
+Outcome<Measurement> measure_replicated_put_64m(const Surroundings& surroundings) {
+  return on_remote_stage(surroundings, {.memory_bytes = 4 * kReplicaBytes}, compare_puts);
+}
+
+Outcome<Measurement> measure_repair_1g(const Surroundings& surroundings) {
+  constexpr uint64_t kBytes = kRepairedObjects * kReplicaBytes;
+  OBJBENCH_TRY(const double raw, raw_tcp_stream_bytes_per_second(kBytes, 3));
+  OBJBENCH_TRY(const PrivateCluster cluster,
+               PrivateCluster::start({.binary = surroundings.objd,
+                                      .directory = surroundings.directory,
+                                      .nodes = 3,
+                                      .memory_bytes = kBytes + kReplicaBytes,
+                                      .arguments = {"--node-loss-timeout-s", "2"}}));
+  OBJBENCH_TRY(Measurement figure, time_repair(cluster));
+  figure.yardstick = static_cast<double>(kBytes) / raw;
+  return figure;
+}
+
+Outcome<Measurement> measure_node_bytes_plain(const Surroundings& surroundings) {
+  return bytes_per_object(surroundings, false, false);
+}
+
+Outcome<Measurement> measure_node_bytes_named(const Surroundings& surroundings) {
+  return bytes_per_object(surroundings, false, true);
+}
+
+Outcome<Measurement> measure_directory_bytes_plain(const Surroundings& surroundings) {
+  return bytes_per_object(surroundings, true, false);
+}
+
+Outcome<Measurement> measure_directory_bytes_named(const Surroundings& surroundings) {
+  return bytes_per_object(surroundings, true, true);
+}
+
+}  // namespace objbench

@@ -1,0 +1,17 @@
+// SPDX-License-Identifier: Apache-2.0
+// tools/objbench/figures/lifetime_figures.hh -- what replicas and put options cost. What each
+// figure is: figure_registry.cc.
+#pragma once
+
+#include "tools/objbench/harness/figure.hh"
+
+namespace objbench {
+
+Outcome<Measurement> measure_replicated_put_64m(const Surroundings& surroundings);
+Outcome<Measurement> measure_repair_1g(const Surroundings& surroundings);
+Outcome<Measurement> measure_node_bytes_plain(const Surroundings& surroundings);
+Outcome<Measurement> measure_node_bytes_named(const Surroundings& surroundings);
+Outcome<Measurement> measure_directory_bytes_plain(const Surroundings& surroundings);
+Outcome<Measurement> measure_directory_bytes_named(const Surroundings& surroundings);
+
+}  // namespace objbench

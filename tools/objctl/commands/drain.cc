@@ -1,0 +1,148 @@
+// SPDX-License-Identifier: Apache-2.0
+// tools/objctl/commands/drain.cc -- `objctl drain`: hands this node's objects to other nodes.
+#include <fmt/format.h>
+
+#include <chrono>
+#include <optional>
+#include <string>
+#include <utility>
+
+#include "tools/objctl/commands/commands.hh"
+#include "tools/objctl/io/descriptor.hh"
+#include "tools/objctl/io/interruption.hh"
+#include "tools/objctl/io/session.hh"
+#include "tools/objctl/io/status_report.hh"
+#include "tools/objctl/term/progress.hh"
+#include "tools/objctl/term/size_text.hh"
+
+namespace objctl {
+namespace {
+
+constexpr const char* kDrain = "drain";
+
+uint64_t drain_count(const Json& drain, const char* key) {
+  return as_count(field(drain, key)).value_or(0);
+}
+
+// The progress bar, and objd's note on what the drain waits for.
+class DrainDisplay {
+ public:
+  explicit DrainDisplay(Progress::Shown shown) : shown_(shown) {}
+
+  void show(const Json& drain) {
+    const uint64_t total_bytes = drain_count(drain, "bytes");
+    const uint64_t done_bytes = drain_count(drain, "done_bytes");
+    if (!bar_ || total_bytes != total_bytes_ || done_bytes < done_bytes_) {
+      bar_.emplace(kDrain, total_bytes, shown_);
+      total_bytes_ = total_bytes;
+      done_bytes_ = 0;
+    }
+    const Json& note = field(drain, "note");
+    if (note.is_string() && !std::exchange(has_noted_, true)) {
+      bar_->step_aside();
+      complain("objctl: drain: " + as_text(note) + "\n");
+    }
+    bar_->advance(done_bytes - std::exchange(done_bytes_, done_bytes));
+  }
+
+ private:
+  const Progress::Shown shown_;
+  std::optional<Progress> bar_;
+  uint64_t total_bytes_ = 0;
+  uint64_t done_bytes_ = 0;
+  bool has_noted_ = false;
+};
+
+Outcome<void> cancel_drain(const Session& session) {
+  if (const int status = obj_drain_cancel(session.get())) return library_failure(status, kDrain);
+  return {};
+}
+
+// A signal or the timeout cancels the drain.
+Outcome<void> await_drain(const Session& session, const DrainOptions& options,
+                          const GlobalOptions& global) {
+  constexpr int32_t kSliceMs = 200;
+  const auto start = std::chrono::steady_clock::now();
+  const std::chrono::milliseconds timeout(global.timeout_ms.value_or(OBJ_FOREVER));
+  DrainDisplay display(options.no_progress ? Progress::Shown::kNever : Progress::Shown::kAuto);
+  while (const int status = obj_drain_wait(session.get(), kSliceMs)) {
+    if (status != OBJ_ETIMEOUT) return library_failure(status, kDrain);
+    if (timeout.count() >= 0 && std::chrono::steady_clock::now() - start >= timeout) {
+      Failure late = library_failure(status, kDrain).error();
+      late.cause += "; the time is up, so it was cancelled";
+      OBJCTL_DO(cancel_drain(session));
+      return std::unexpected(late);
+    }
+    if (Interruption::noted()) {
+      OBJCTL_DO(cancel_drain(session));
+      return interrupted(kDrain);
+    }
+    OBJCTL_TRY(const Json report, status_report(session, 0));
+    display.show(field(report, "cluster", "drain"));
+  }
+  return {};
+}
+
+bool runs_only_directory(const Json& cluster) {
+  return as_flag(field(cluster, "directory_embedded")).value_or(false) &&
+         field(cluster, "directories").size() == 1;
+}
+
+void warn_after_drain(const Json& cluster) {
+  const Json& drain = field(cluster, "drain");
+  if (const uint64_t count = drain_count(drain, "short_objects")) {
+    complain(
+        fmt::format("objctl: drain: too few nodes remain for all replicas of {} of the "
+                    "objects; they get the missing ones when a node joins\n",
+                    grouped(count)));
+  }
+  if (const uint64_t count = drain_count(drain, "skipped_objects")) {
+    complain(
+        fmt::format("objctl: drain: skipped {} of the objects, whose records are damaged or "
+                    "whose ids another node put first\n",
+                    grouped(count)));
+  }
+  if (runs_only_directory(cluster)) {
+    complain(
+        fmt::format("objctl: drain: this node runs the cluster's only directory. While it is "
+                    "stopped, the other nodes keep their objects but cannot find each "
+                    "other's: start objdir at {} in its place\n",
+                    as_text(field(cluster, "directory"))));
+  }
+}
+
+Outcome<int> report_drained(const Session& session, const GlobalOptions& global) {
+  OBJCTL_TRY(const Json report, status_report(session, 0));
+  const Json& cluster = field(report, "cluster");
+  Json drain = field(cluster, "drain");
+  if (!as_flag(field(drain, "complete")).value_or(false)) {
+    return std::unexpected(Failure{OBJ_ECANCELLED, kDrain, "the drain was cancelled"});
+  }
+  if (global.json) {
+    drain["only_directory"] = runs_only_directory(cluster);
+    OBJCTL_DO(print(json_line(drain)));
+    return kExitOk;
+  }
+  const uint64_t objects = drain_count(drain, "objects");
+  OBJCTL_DO(print(fmt::format("drained {} {} of {}: this node can be stopped without loss\n",
+                              grouped(objects), objects == 1 ? "object" : "objects",
+                              human_size(drain_count(drain, "bytes")))));
+  warn_after_drain(cluster);
+  return kExitOk;
+}
+
+}  // namespace
+
+Outcome<int> run(const DrainOptions& options, const GlobalOptions& global) {
+  OBJCTL_TRY(const Session session, Session::open(global, Session::Access::kWrite));
+  if (options.cancel) {
+    OBJCTL_DO(cancel_drain(session));
+    return kExitOk;
+  }
+  const Interruption interruption;
+  if (const int status = obj_drain_start(session.get())) return library_failure(status, kDrain);
+  OBJCTL_DO(await_drain(session, options, global));
+  return report_drained(session, global);
+}
+
+}  // namespace objctl
