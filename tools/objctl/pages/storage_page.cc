@@ -19,6 +19,11 @@ std::string summary(const Json& storage) {
       count_cell(field(storage, "objects")), size_cell(field(storage, "bytes")),
       count_cell(field(storage, "only_in_storage")), count_cell(field(storage, "spilling")),
       size_cell(field(storage, "spilling_bytes")), count_cell(field(storage, "restoring")));
+  if (as_count(field(storage, "evicted_objects")).value_or(0) > 0) {
+    text += fmt::format("          {} cache objects evicted from storage ({})\n",
+                        count_cell(field(storage, "evicted_objects")),
+                        size_cell(field(storage, "evicted_bytes")));
+  }
   const Json& trouble = field(storage, "trouble");
   if (trouble.is_string() && !trouble.get_ref<const std::string&>().empty()) {
     text += "          TROUBLE: " + as_text(trouble) + "\n";
@@ -53,11 +58,6 @@ std::string storage_page(const Json& storage) {
       count_cell(field(storage, "spilled_objects")), size_cell(field(storage, "spilled_bytes")),
       count_cell(field(storage, "restored_objects")), size_cell(field(storage, "restored_bytes")),
       count_cell(field(storage, "damaged_records")));
-  if (as_count(field(storage, "evicted_objects")).value_or(0) > 0) {
-    page += fmt::format("          {} cache objects evicted from storage ({})\n",
-                        count_cell(field(storage, "evicted_objects")),
-                        size_cell(field(storage, "evicted_bytes")));
-  }
   Columns columns({{"DIRECTORY", Side::kLeft},
                    {"WRITING", Side::kRight},
                    {"READING", Side::kRight},
