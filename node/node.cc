@@ -22,6 +22,7 @@
 #include "node/status/cluster_report.hh"
 #include "node/node_id.hh"
 #include "node/cluster/numa_host.hh"
+#include "node/status/listing_report.hh"
 #include "node/status/peer_report.hh"
 #include "node/status/scope_report.hh"
 #include "node/status/stored_page.hh"
@@ -493,6 +494,17 @@ void Node::on_line_status(SessionId session, const session::StatusQuery& query) 
 void Node::on_line_peer_test(SessionId session, const std::string& address) {
   report_peer(cluster_.get(), address,
               [this, session](const std::string& text) { answer_status(session, text); });
+}
+
+void Node::on_line_list(SessionId session, const ListQuery& query) {
+  const ListingSources sources{core_.store(), core_.service(),
+                               storage_ ? &storage_->storage().spilled() : nullptr,
+                               cluster_ ? &cluster_->objects() : nullptr};
+  report_listing(sources, query, monotonic_ns(), [this, session](const ListPage& page) {
+    ByteWriter out;
+    write_page(page, out);
+    answer_status(session, {reinterpret_cast<const char*>(out.bytes().data()), out.size()});
+  });
 }
 
 // It may have gone while the directory was asked.

@@ -86,6 +86,7 @@ class Node : private HelloHandler, private LineEvents {
   void on_line_bell(SessionId session) override;
   void on_line_status(SessionId session, const session::StatusQuery& query) override;
   void on_line_peer_test(SessionId session, const std::string& address) override;
+  void on_line_list(SessionId session, const ListQuery& query) override;
   void answer_status(SessionId session, const std::string& text);
 
   // In the order of construction: what comes later uses what comes first.

@@ -291,6 +291,13 @@ std::optional<Sight> ObjectStore::look_up(const ObjectId& id) const {
   return slot ? std::optional(sight(*slot)) : std::nullopt;
 }
 
+std::optional<Sight> ObjectStore::look_at_slot(uint32_t slot) const {
+  if (slot >= slots_used()) return std::nullopt;
+  return look({slot, parts_->inventory.table().generation(slot)});
+}
+
+uint32_t ObjectStore::slots_used() const { return parts_->inventory.table().first_unused(); }
+
 Sight ObjectStore::sight(uint32_t slot) const {
   const ObjectEntry& entry = parts_->inventory.entry(slot);
   return {.placement = parts_->inventory.placement(slot),

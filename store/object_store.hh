@@ -208,6 +208,9 @@ class ObjectStore {
   std::optional<Sight> look(ObjectRef ref) const;
   // The same by id.
   std::optional<Sight> look_up(const ObjectId& id) const;
+  // The same by slot. No object is in a slot from slots_used() on.
+  std::optional<Sight> look_at_slot(uint32_t slot) const;
+  uint32_t slots_used() const;
 
   // For a walk over all sealed objects: those in the slots from `slot_cursor` on, as many as `out`
   // holds; moves the cursor behind them. 0: the walk is over. Begin with a cursor of 0. Every

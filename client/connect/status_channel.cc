@@ -105,8 +105,31 @@ OrStatus<size_t> StatusChannel::list_stored(uint64_t& cursor, std::span<obj_info
   return count;
 }
 
+OrStatus<ListPage> StatusChannel::list(const ListQuery& query) {
+  ByteWriter packet;
+  packet.u32(session::kListMagic);
+  write_query(query, packet);
+  const auto document = ask_packet(packet.bytes(), 0);
+  if (!document) return std::unexpected(document.error());
+  std::vector<char> bytes(document->text_bytes);
+  const auto read = read_text(document->file, bytes.data(), bytes.size());
+  if (!read) return std::unexpected(read.error());
+  ByteReader in(std::as_bytes(std::span(bytes)));
+  ListPage page = read_page(in);
+  if (!in.is_complete() || page.objects.size() > query.count_max) {
+    return std::unexpected(fail(OBJ_ESYSTEM, "objd's list of objects is malformed"));
+  }
+  if (!page.error.empty()) return std::unexpected(fail(OBJ_EUNAVAILABLE, "%s", page.error.c_str()));
+  return page;
+}
+
 template <class Query>
 OrStatus<StatusChannel::Document> StatusChannel::ask(const Query& query, uint64_t duration_ns) {
+  return ask_packet(std::as_bytes(std::span(&query, 1)), duration_ns);
+}
+
+OrStatus<StatusChannel::Document> StatusChannel::ask_packet(std::span<const std::byte> packet,
+                                                            uint64_t duration_ns) {
   const uint64_t deadline_ns = monotonic_ns() + patience_ns_ + duration_ns;
   // One query at a time.
   if (!mutex_.try_lock_until(deadline_ns)) return silent();
@@ -115,7 +138,8 @@ OrStatus<StatusChannel::Document> StatusChannel::ask(const Query& query, uint64_
   while (is_reply_owed_) {
     if (const auto stale = receive(deadline_ns); !stale) return std::unexpected(stale.error());
   }
-  if (::send(socket_, &query, sizeof query, MSG_NOSIGNAL | MSG_DONTWAIT) != sizeof query) {
+  if (::send(socket_, packet.data(), packet.size(), MSG_NOSIGNAL | MSG_DONTWAIT) !=
+      std::ssize(packet)) {
     return errno == EAGAIN ? silent() : gone();
   }
   is_reply_owed_ = true;

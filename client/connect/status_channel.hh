@@ -9,6 +9,7 @@
 
 #include <obj/obj.h>
 
+#include "base/listing.hh"
 #include "base/unique_fd.hh"
 #include "client/last_error.hh"
 #include "client/session/hello.hh"
@@ -34,6 +35,9 @@ class StatusChannel {
   // A part of what is in the daemon's storage, from `cursor` on, which it moves. How many.
   [[nodiscard]] OrStatus<size_t> list_stored(uint64_t& cursor, std::span<obj_info> infos);
 
+  // One page of objects. OBJ_EUNAVAILABLE if objd has an error instead.
+  [[nodiscard]] OrStatus<ListPage> list(const ListQuery& query);
+
  private:
   struct Document {
     UniqueFd file;
@@ -45,6 +49,7 @@ class StatusChannel {
   };
   template <class Query>
   OrStatus<Document> ask(const Query& query, uint64_t duration_ns = 0);
+  OrStatus<Document> ask_packet(std::span<const std::byte> packet, uint64_t duration_ns);
   static Status copy_text(const OrStatus<Document>& document, char* text, size_t capacity,
                           size_t& needed_bytes);
   OrStatus<Reply> receive(uint64_t deadline_ns);

@@ -3,7 +3,7 @@
 //
 //   client -> daemon   Hello                                        once, first
 //   daemon -> client   Welcome, with descriptors if accepted        once; refused: closed after it
-//   client -> daemon   StatusQuery or PeerQuery                     any time later, one at a time
+//   client -> daemon   StatusQuery, PeerQuery or ListQuery          any time later, one at a time
 //   daemon -> client   StatusReply, with 1 descriptor: a memfd that holds JSON text
 //
 // The socket stays open for the life of the session: its end is how each side learns of the other's
@@ -18,8 +18,10 @@ namespace obj::session {
 inline constexpr uint32_t kHelloMagic = 0x484a424f;   // "OBJH"
 inline constexpr uint32_t kStatusMagic = 0x534a424f;  // "OBJS"
 inline constexpr uint32_t kPeerMagic = 0x504a424f;    // "OBJP"
-inline constexpr uint16_t kProtocolVersion = 3;       // both sides must have the same
-inline constexpr uint16_t kHelloReadOnly = 1;         // Hello::flags
+// Begins a packet that goes on with a ListQuery (base/listing.hh). The reply holds a ListPage.
+inline constexpr uint32_t kListMagic = 0x4c4a424f;  // "OBJL"
+inline constexpr uint16_t kProtocolVersion = 3;     // both sides must have the same
+inline constexpr uint16_t kHelloReadOnly = 1;       // Hello::flags
 inline constexpr uint32_t kNameBytes = 32;
 
 struct Hello {

@@ -4,6 +4,7 @@
 #include <algorithm>
 
 #include "base/log.hh"
+#include "directory/server/name_service.hh"
 #include "directory/server/replication_service.hh"
 #include "directory/server/scope_service.hh"
 
@@ -39,6 +40,7 @@ DirectoryServer::DirectoryServer(MessageTransport& transport, const DirectoryOpt
       deletes_(state_, *this, options.lease_ms, now_ns),
       answers_(wire::kLookupIdsMax) {
   state_.clock() = VersionClock(epoch, now_ns);
+  add_service<NameService>(Topic::kNames, epoch);
   add_service<ScopeService>(Topic::kScopes);
   add_service<ReplicationService>(Topic::kReplicas, seed);
 }

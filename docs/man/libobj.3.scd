@@ -370,6 +370,37 @@ start, and otherwise these fields, which are null where the test did not get tha
 *same_host*
 	Whether objd reads this node's objects straight from its memory.
 
+# NAMES
+
+```
+int obj_describe(struct obj_client *client, const struct obj_id *id,
+                 uint32_t flags, struct obj_entry *entry);
+int obj_list_entries(struct obj_client *client, const char *prefix,
+                     uint32_t flags, struct obj_cursor *cursor,
+                     struct obj_entry *entries, size_t capacity,
+                     size_t *count);
+int obj_delete_prefix(struct obj_client *client, const char *prefix,
+                      uint32_t flags, struct obj_cursor *cursor,
+                      uint64_t *deleted);
+```
+
+A *struct obj_entry* has an object's *struct obj_info*, its name, and the options of its put, with the TTL that is left.
+A name may have any bytes but NUL, so escape it before you show it. The first two calls ask this node. With the flag
+OBJ_CLUSTER they ask the directory, unless the node is alone.
+
+*obj_describe*() returns one object. *obj_list_entries*() returns a page of the objects whose name begins with _prefix_;
+if that is NULL, it also lists unnamed objects. Start with a cursor of all zeros, and call again until its field _done_
+is set. Any page may be empty.
+
+The directory lists named objects by ascending name, and then the unnamed ones; the cursor's field _ordered_ is then set.
+A node lists in no order, and may repeat an object that it spills meanwhile. To skip all names up to one, copy that name
+into the cursor's field _after_ before the first call. A listing waits up to 8 s for a directory that is rebuilding or
+does not answer, and then fails with OBJ_EUNAVAILABLE.
+
+*obj_delete_prefix*() deletes the objects of the whole cluster whose name begins with _prefix_, and counts them in
+_deleted_. With a cursor, each call deletes one page. An empty prefix needs the flag OBJ_ALL_NAMES. The call is not
+atomic, so an object that is put meanwhile may stay.
+
 # NON-BLOCKING CALLS
 
 ```

@@ -18,7 +18,7 @@ Objects are immutable. Each has a 16-byte id, data, and optionally metadata. An 
 
 - 32 hex digits of either case
 - *name:*_NAME_, for the id that is derived from a name. Equal names give equal ids on all nodes and in
-  all languages (XXH3-128 of the name's bytes). The store keeps only ids, so names cannot be listed.
+  all languages (XXH3-128 of the name's bytes). *put* stores the name with the object.
 
 # GLOBAL OPTIONS
 
@@ -81,25 +81,40 @@ These options may come before or after the command.
 	*--metadata* writes the metadata instead of the data. *--sync* returns only when the file and its name
 	are on disk.
 
-*ls* [_PREFIX_] [*-l*|*--long*] [*-b*|*--bytes*] [*-q*|*--quiet*] [*--state* _STATE_,...] [*--min-size* _SIZE_] [*--sort* _KEY_] [*-r*|*--reverse*] [*--limit* _COUNT_]
-	List the objects in this node's memory and storage. _PREFIX_ selects ids that begin with these hex
-	digits. Objects that appear or disappear meanwhile may or may not be listed.
+*ls* [_PREFIX_] [*--cluster*] [*--prefix* _TEXT_] [*--after* _NAME_] [*-l*|*--long*] [*-b*|*--bytes*] [*-q*|*--quiet*] [*--state* _STATE_,...] [*--min-size* _SIZE_] [*--sort* _KEY_] [*-r*|*--reverse*] [*--limit* _COUNT_]
+	List the objects in this node's memory and storage, with their names and the options of their puts; ttl
+	is the time that is left. _PREFIX_ selects ids that begin with these hex digits, and *--prefix* selects
+	names that begin with _TEXT_. Objects that appear or disappear meanwhile may or may not be listed.
+
+	*--cluster* lists the objects of all nodes, each once, with the number of nodes that have it. Named objects
+	come first; unnamed ones follow, unless *--prefix* or *--after* is given. objctl fetches and prints them page
+	by page. It waits up to 8 s for a directory that is rebuilding, and then fails rather than print a part of
+	the list. A node that is alone lists its own objects.
+
+	*--after* leaves out the names up to _NAME_. To read a long list in parts, combine it with *--limit*, and
+	pass the last name of one part to the next.
 
 	*--long* shows all fields, including views and pins, which takes one request to objd for each object.
 	*--bytes* shows exact sizes, and *--quiet* only ids.
 
 	_STATE_ is *creating* (not yet sealed), *sealed*, *evicting* (leaving memory), or *spilled* (only in
 	storage). _SIZE_ is a number of bytes, optionally with K, M, G, T or P, which are powers of 1024: 64M,
-	1.5GiB. _KEY_ is *id* (the default), *size*, *state*, or *none*, which is fastest because listing can
-	stop at the limit.
+	1.5GiB. _KEY_ is *id*, *name*, *size*, *state*, or *none*, which is fastest because listing can
+	stop at the limit. The default is *name* with *--cluster*, *--prefix* or *--after*, and otherwise *id*.
+	Names are compared byte by byte.
 
 *stat* _ID_...
-	Show each object's state, sizes, number of views and owner pins, and the URL of its record in this
+	Show each object's name, state, sizes, options, number of views and owner pins, and the URL of its record in this
 	node's storage.
 
-*rm* _ID_...
+*rm* _ID_...++
+*rm* *--prefix* _TEXT_ [*--force*]
 	Delete objects. Further gets do not find them, and their memory is freed when the last view is released.
 	Deleting an object that does not exist succeeds.
+
+	*--prefix* deletes the objects of the whole cluster whose name begins with _TEXT_, page by page, and prints
+	how many it deleted. An object that is put meanwhile may stay. An empty _TEXT_ matches every named object,
+	and needs *--force*.
 
 *pin* _ID_... *--owner* _NAME_
 	Keep objects in memory until *unpin* or *rm*, on behalf of an owner, which is a name of 1 to 31 bytes.
@@ -137,7 +152,7 @@ These options may come before or after the command.
 	This node is marked.
 
 *where* _ID_...
-	Show each copy of the objects with its node, role and state. The *primary* copy is the one that its node
+	Show the name and options of the objects, and each copy with its node, role and state. The *primary* copy is the one that its node
 	keeps. *secondary* copies were fetched by gets and are evicted first. A *partial* copy is still being
 	fetched, and already serves other nodes. The exit status is 1 if one of the objects is on no node.
 
@@ -246,7 +261,7 @@ The text output is for people and may change. With *--json* each line of standar
 |  ls, stat
 :  id, state, data_bytes, metadata_bytes, generation; with *stat* and *ls --long* also views,
    owner_pins, creator_pid (0 unless creating); with *stat* also url (absent: not in storage);
-   one line an object
+   with *ls --cluster* copies instead of generation; one line an object
 |  contains
 :  id, present; one line an object
 |  wait
@@ -269,7 +284,14 @@ The text output is for people and may change. With *--json* each line of standar
 |  drain
 :  the drain part of the status report, and only_directory
 |  rm, pin, unpin, prefetch, push, spill, restore, scope
-:  nothing
+:  nothing; *rm --prefix* prints deleted
+
+*ls*, *stat* and *where* add these fields for an object that has them: name, retention ("keep" or "cache"), exclusive,
+replicas, ttl_s (what is left) and scope. A name is always a string. If it is not UTF-8, the string has U+FFFD for the
+invalid bytes, and name_hex has all its bytes; scope_hex works alike.
+
+In text output, a name with blanks is in single quotes. One with quotes, backslashes, control characters or invalid
+UTF-8 is written as $'...' with escapes, which bash reads back.
 
 An error is one line on standard error, "objctl: _what_: _cause_", or with *--json* an object with the
 fields error (that message) and status (the name of a status of *libobj*(3), such as OBJ_ENOTFOUND).

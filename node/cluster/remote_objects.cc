@@ -54,6 +54,7 @@ void RemoteObjects::step(uint64_t now_ns) {
                        .load = static_cast<uint32_t>(driver_.reads_in_flight())});
   reporter_.step();
   directory_.step(now_ns);
+  listing_.step(now_ns);
   pushes_.step(now_ns);
   records_.step(now_ns);
   replication_.step();
@@ -65,7 +66,7 @@ void RemoteObjects::step(uint64_t now_ns) {
 
 uint64_t RemoteObjects::next_step_ns() {
   return std::min({directory_.next_step_ns(), reporter_.next_deadline_ns(), pushes_.next_step_ns(),
-                   records_.next_deadline_ns(), driver_.next_step_ns(),
+                   records_.next_deadline_ns(), driver_.next_step_ns(), listing_.next_step_ns(),
                    replication_.next_step_ns()});
 }
 

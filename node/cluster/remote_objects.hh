@@ -15,6 +15,7 @@
 #include "directory/client/directory_client.hh"
 #include "fabric/message_transport.hh"
 #include "fabric/pull/pull_options.hh"
+#include "node/cluster/cluster_listing.hh"
 #include "node/cluster/cluster_parts.hh"
 #include "node/cluster/directory_queries.hh"
 #include "node/cluster/held_copies.hh"
@@ -73,6 +74,7 @@ class RemoteObjects : public ClusterClient, private directory::DirectoryClientOw
   PullDriver& driver() { return driver_; }
   Replication& replication() { return replication_; }
   directory::DirectoryClient& directory() { return directory_; }
+  ClusterListing& listing() { return listing_; }
   size_t reads_in_flight() const { return driver_.reads_in_flight(); }
   uint64_t pulled_bytes() const { return driver_.pulled_bytes(); }
   const ReceivedBytes& received_bytes() const { return driver_.received_bytes(); }
@@ -120,6 +122,7 @@ class RemoteObjects : public ClusterClient, private directory::DirectoryClientOw
   uint64_t now_ns_;  // of the last step()
   directory::DirectoryClient directory_;
   DirectoryQueries queries_;
+  ClusterListing listing_{directory_};
   Pushes pushes_;
   RemoteRestores restores_;
   LocationReporter reporter_;

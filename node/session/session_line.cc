@@ -3,9 +3,11 @@
 
 #include <sys/socket.h>
 
+#include <array>
 #include <cerrno>
 #include <cstring>
 #include <span>
+#include <utility>
 
 #include "base/memory_file.hh"
 #include "base/packet.hh"
@@ -50,10 +52,15 @@ void SessionLine::unwatch_all() {
 }
 
 void SessionLine::on_socket() {
-  session::PeerQuery packet{};  // the longer of the two queries
-  const ssize_t size = ::recv(socket_.get(), &packet, sizeof packet, MSG_DONTWAIT | MSG_TRUNC);
+  std::array<std::byte, sizeof session::kListMagic + kListQueryBytesMax> bytes{};  // the longest
+  const ssize_t size = ::recv(socket_.get(), bytes.data(), bytes.size(), MSG_DONTWAIT | MSG_TRUNC);
   if (size < 0 && (errno == EAGAIN || errno == EINTR)) return;
   if (size <= 0) return end("closed", false);
+  session::PeerQuery packet;
+  std::memcpy(&packet, bytes.data(), sizeof packet);
+  if (packet.magic == session::kListMagic && std::cmp_less_equal(size, bytes.size())) {
+    return on_list_query(std::span(bytes).first(static_cast<size_t>(size)));
+  }
   if (size == sizeof packet && packet.magic == session::kPeerMagic) {
     const size_t length = ::strnlen(packet.address, sizeof packet.address);
     return events_.on_line_peer_test(session_, std::string(packet.address, length));
@@ -65,6 +72,14 @@ void SessionLine::on_socket() {
     return end("bad packet on the socket", true);
   }
   events_.on_line_status(session_, query);
+}
+
+void SessionLine::on_list_query(std::span<const std::byte> bytes) {
+  ByteReader in(bytes);
+  in.u32();  // the magic
+  const ListQuery query = read_query(in);
+  if (!in.is_complete()) return end("bad list query on the socket", true);
+  events_.on_line_list(session_, query);
 }
 
 void SessionLine::on_process_end() { end("process ended", false); }

@@ -3,10 +3,13 @@
 // bell.
 #pragma once
 
+#include <cstddef>
 #include <functional>
+#include <span>
 #include <string>
 
 #include "base/event_source.hh"
+#include "base/listing.hh"
 #include "base/reactor.hh"
 #include "base/unique_fd.hh"
 #include "client/session/hello.hh"
@@ -27,6 +30,8 @@ class LineEvents {
   virtual void on_line_status(SessionId session, const session::StatusQuery& query) = 0;
   // The client asks for a test of the path to `address`, and is answered in the same way.
   virtual void on_line_peer_test(SessionId session, const std::string& address) = 0;
+  // The client asks for a page of objects, and is answered in the same way.
+  virtual void on_line_list(SessionId session, const ListQuery& query) = 0;
 };
 
 // Watches the three descriptors of one session.
@@ -63,6 +68,7 @@ class SessionLine {
   };
 
   void on_socket();
+  void on_list_query(std::span<const std::byte> bytes);
   void on_process_end();
   void on_bell();
   void end(const std::string& reason, bool is_breach);

@@ -14,7 +14,7 @@ from cpython.mem cimport PyMem_Free
 from cpython.number cimport PyNumber_Index
 from cpython.ref cimport Py_INCREF, PyObject
 from libc.math cimport ceil, isnan
-from libc.stdint cimport INT32_MAX, int32_t, int64_t, uint8_t, uint64_t, uintptr_t
+from libc.stdint cimport INT32_MAX, int32_t, int64_t, uint8_t, uint32_t, uint64_t, uintptr_t
 from libc.stdlib cimport getenv
 from libc.string cimport memcmp, memcpy, memset, strlen
 
@@ -39,3 +39,4 @@ include "pin.pxi"
 include "memory.pxi"
 include "reservation.pxi"
 include "client.pxi"
+include "listing.pxi"

@@ -12,6 +12,8 @@ cdef extern from "obj/obj.h" nogil:
         OBJ_PUT_KEEP
         OBJ_PUT_CACHE
         OBJ_PUT_EXCLUSIVE
+        OBJ_CLUSTER
+        OBJ_ALL_NAMES
         OBJ_OK
         OBJ_ENOTFOUND
         OBJ_ETIMEOUT
@@ -35,6 +37,25 @@ cdef extern from "obj/obj.h" nogil:
         void* metadata
         uint64_t data_bytes
         uint64_t metadata_bytes
+
+    struct obj_info:
+        obj_id id
+        uint32_t state
+        uint64_t data_bytes
+
+    struct obj_entry:
+        obj_info info
+        uint32_t flags
+        uint32_t replicas
+        uint32_t copies
+        uint64_t ttl_ms
+        char scope[256]
+        char name[1025]
+
+    struct obj_cursor:
+        uint32_t done
+        uint32_t ordered
+        char after[1025]
 
     struct obj_open_options:
         uint32_t flags
@@ -71,6 +92,10 @@ cdef extern from "obj/obj.h" nogil:
     int obj_release_many(obj_client*, obj_view*, size_t)
     int obj_contains(obj_client*, const obj_id*, int*)
     int obj_wait(obj_client*, const obj_id*, size_t, size_t, int32_t, uint8_t*, size_t*)
+    int obj_describe(obj_client*, const obj_id*, uint32_t, obj_entry*)
+    int obj_list_entries(obj_client*, const char*, uint32_t, obj_cursor*, obj_entry*, size_t,
+                         size_t*)
+    int obj_delete_prefix(obj_client*, const char*, uint32_t, obj_cursor*, uint64_t*)
     int obj_prefetch(obj_client*, const obj_id*, size_t, int32_t)
     int obj_scope_open(obj_client*, const char*, const obj_scope_options*)
     int obj_scope_close(obj_client*, const char*)

@@ -13,6 +13,7 @@ from objd._errors import (
     ClosedError, DamagedError, DisconnectedError, Error, ExistsError, LimitError, NotFoundError,
     NotFoundInTimeError, ReadOnlyError, RefusedError, ScopeEndedError, StartError, StoreFullError,
     SystemCallError, TimedOutError, TooLargeError, UnavailableError)
+from objd._listing import Entry
 from objd._ref import Ref
 from objd._scope import Scope
 from objd._store import Key, Store, connect, start
@@ -23,9 +24,9 @@ __all__ = [
     "ClosedError", "DamagedError", "DisconnectedError", "Draft", "Error", "ExistsError", "Id",
     "Key", "LimitError", "NotFoundError", "NotFoundInTimeError", "ReadOnlyError", "RefusedError",
     "StartError", "Store", "StoreFullError", "SystemCallError", "TimedOutError", "TooLargeError",
-    "UnavailableError", "Ref", "Scope", "ScopeEndedError", "connect", "start"]
+    "UnavailableError", "Entry", "Ref", "Scope", "ScopeEndedError", "connect", "start"]
 
 # Tracebacks and pickles then show the public names.
-for _exported in (Draft, Ref, Scope, Store, Error, *Error.__subclasses__(), NotFoundInTimeError,
-                  TooLargeError):
+for _exported in (Draft, Entry, Ref, Scope, Store, Error, *Error.__subclasses__(),
+                  NotFoundInTimeError, TooLargeError):
     _exported.__module__ = __name__

@@ -7,11 +7,12 @@ from collections.abc import Iterable
 from types import EllipsisType
 from typing import Any, TypeVar, cast
 
-from objd import _batches, _encoding, _fork
-from objd._core import Client, Id, Pin, PutOptions
+from objd import _batches, _encoding, _fork, _listing
+from objd._core import Client, Id, Pin, PutOptions, describe
 from objd._daemon import PrivateDaemon
 from objd._draft import Draft
 from objd._errors import TooLargeError
+from objd._listing import Entry
 from objd._ref import Ref
 from objd._scope import Scope
 
@@ -139,6 +140,17 @@ class Store(Client):
         """Deletes the object on all nodes, if it exists. Values that were read stay valid."""
         self._delete(key)
 
+    def delete_prefix(self, prefix: str, *, force: bool = False) -> int:
+        """Deletes the objects of all nodes whose name begins with `prefix`, and counts them.
+
+        An empty prefix matches every named object, and needs force=True.
+        """
+        return _listing.delete_prefix(self, prefix, force)
+
+    def describe(self, key: Key, *, cluster: bool = False) -> Entry:
+        """Returns an object of this node, or of any node. Raises KeyError if there is none."""
+        return Entry(*describe(self, key, cluster))
+
     def drain(self, timeout: float | None = None) -> None:
         """Hands this node's objects to other nodes, and returns when it can be stopped.
 
@@ -189,6 +201,16 @@ class Store(Client):
 
     def _after_fork(self) -> None:
         self._disconnect()
+
+    # This is last, because it hides the built-in type from the annotations that follow it.
+    def list(self, prefix: str | None = None, *, cluster: bool = False, after: str | None = None,
+             limit: int | None = None) -> list[Entry]:
+        """Returns the objects of this node, or of all nodes, sorted by name.
+
+        Only names that begin with `prefix` and sort after `after` are listed. Without both, the
+        unnamed objects follow the named ones.
+        """
+        return _listing.list_entries(self, prefix, cluster, after, limit)
 
 
 def _several(keys: Iterable[_Key]) -> tuple[_Key, ...]:

@@ -65,7 +65,7 @@ void send_packet(FuzzInput& input, const UniqueFd& socket) {
     [[maybe_unused]] const ssize_t sent =
         ::send(socket.get(), bytes, size_bytes, MSG_NOSIGNAL | MSG_DONTWAIT);
   };
-  switch (input.below(4)) {
+  switch (input.below(5)) {
     case 0: {
       auto hello = input.take<session::Hello>();
       hello.magic = session::kHelloMagic;
@@ -77,6 +77,16 @@ void send_packet(FuzzInput& input, const UniqueFd& socket) {
       const session::StatusQuery query{
           session::kStatusMagic, session::StatusTopic{input.below(8)}, {}};
       return send(&query, sizeof query);
+    }
+    case 4: {
+      ByteWriter packet;
+      packet.u32(session::kListMagic);
+      write_query({.is_cluster = input.below(2) == 0,
+                   .from = {.part = static_cast<ListPart>(input.below(4)),
+                            .position = input.take<uint32_t>()},
+                   .count_max = input.take<uint32_t>()},
+                  packet);
+      return send(packet.bytes().data(), packet.size());
     }
     default: {
       const auto bytes = input.take_bytes(input.below(128));

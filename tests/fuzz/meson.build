@@ -11,6 +11,7 @@ fuzzers = {
   'directory_wire': declare_dependency(dependencies: [directory_dep, dependency('gtest')]),
   'extents': store_dep,
   'journal': node_dep,
+  'listing': base_dep,
   'push': node_dep,
   'requests': declare_dependency(dependencies: [node_dep, dependency('gtest')]),
   'rings': base_dep,

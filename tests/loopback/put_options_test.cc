@@ -81,6 +81,46 @@ TEST_F(PutOptions, asynchronous_puts_copy_their_options) {
   EXPECT_TRUE(is_at_rest(client_, requests.size()));
 }
 
+TEST_F(PutOptions, an_object_is_described_with_its_options_from_its_create_on) {
+  const std::string name = "draft";
+  obj_put_options options = named(name, OBJ_PUT_CACHE);
+  options.ttl_ms = 3'600'000;
+  const obj_id id = id_of(name);
+  obj_entry entry{};
+  EXPECT_THAT(obj_describe(client_.get(), &id, 0, &entry), Gives(OBJ_ENOTFOUND));
+  obj_buffer buffer{};
+  ASSERT_THAT(obj_create_with(client_.get(), &id, 10, 0, 0, &options, &buffer), Gives(OBJ_OK));
+  ASSERT_THAT(obj_describe(client_.get(), &id, 0, &entry), Gives(OBJ_OK));
+  EXPECT_EQ(entry.info.state, OBJ_STATE_CREATING);
+  EXPECT_EQ(entry.ttl_ms, options.ttl_ms);
+  ASSERT_THAT(obj_seal(client_.get(), &buffer), Gives(OBJ_OK));
+  ASSERT_THAT(obj_describe(client_.get(), &id, OBJ_CLUSTER, &entry), Gives(OBJ_OK));
+  EXPECT_EQ(entry.name, name);
+  EXPECT_EQ(entry.flags, OBJ_PUT_CACHE);
+  EXPECT_EQ(entry.info.data_bytes, 10u);
+  EXPECT_LE(entry.ttl_ms, options.ttl_ms);
+  EXPECT_GT(entry.ttl_ms, options.ttl_ms - 600'000);
+}
+
+// More than a page, and more than the client has tags.
+TEST_F(PutOptions, a_delete_by_prefix_spares_other_and_unnamed_objects) {
+  for (int i = 0; i < 600; i++) {
+    const std::string name = (i % 2 == 0 ? "a/" : "b/") + std::to_string(i);
+    ASSERT_THAT(put_with(nullptr, "bytes", named(name)), Gives(OBJ_OK));
+  }
+  ASSERT_THAT(put(client_, id_of("a/unnamed"), "bytes"), Gives(OBJ_OK));
+  obj_open_options few_tags = OBJ_OPEN_OPTIONS_INIT;
+  few_tags.requests_max = 16;
+  const Client client = node_.open(few_tags);
+  uint64_t deleted = 0;
+  EXPECT_THAT(obj_delete_prefix(client.get(), "", 0, nullptr, &deleted), Gives(OBJ_EINVAL));
+  EXPECT_THAT(obj_delete_prefix(client.get(), "a/", 0, nullptr, &deleted), Gives(OBJ_OK));
+  EXPECT_EQ(deleted, 300u);
+  EXPECT_TRUE(reads("b/599", "bytes"));
+  EXPECT_THAT(obj_delete_prefix(client.get(), "", OBJ_ALL_NAMES, nullptr, &deleted), Gives(OBJ_OK));
+  EXPECT_TRUE(is_at_rest(client_, 1));
+}
+
 TEST_F(PutOptions, bad_options_are_refused_with_their_cause) {
   const std::string name = "x";
   const std::string too_long(OBJ_NAME_BYTES_MAX + 1, 'n');

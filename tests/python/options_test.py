@@ -56,3 +56,38 @@ def test_put_keeps_by_default_and_cache_objects_make_room():
         assert [key in store for key in ("kept", "dropped", "cached")] == [True, False, False]
         with pytest.raises(MemoryError, match="2 kept objects"):
             store.put("more", value, timeout=0.05)
+
+
+@pytest.mark.parametrize("cluster", [False, True])
+def test_objects_are_listed_by_name_with_their_options(store, cluster):
+    names = [f"part/{number:03}" for number in range(300)] + ["part/\udcff"]
+    for name in reversed(names):
+        store.put(name, b"abc")
+    store.put("007", b"abcde", cache=True, ttl=3600)
+    unnamed = objd.Id.random()
+    store.put(unnamed, b"")
+    assert [entry.name for entry in store.list(cluster=cluster)] == ["007", *names, None]
+    assert [entry.name for entry in store.list("part/", cluster=cluster)] == names
+    assert [entry.name for entry in store.list(after="part/298", limit=1)] == ["part/299"]
+
+    entry = store.describe("007", cluster=cluster)
+    assert (entry.name, entry.size, entry.keep, entry.cache) == ("007", 5, False, True)
+    assert 3000 < entry.ttl <= 3600
+    assert store.describe(unnamed) == objd.Entry(unnamed, None, 0, "sealed", 1, True, False, None,
+                                                 None, False, 1)
+    with pytest.raises(KeyError):
+        store.describe("missing", cluster=cluster)
+
+
+def test_delete_prefix_counts_and_needs_force_for_everything(store):
+    for name in ("a/1", "a/2", "b"):
+        store.put(name, 1)
+    with pytest.raises(ValueError, match="force=True"):
+        store.delete_prefix("")
+    with pytest.raises(TypeError):
+        store.delete_prefix(None, force=True)
+    with pytest.raises(PermissionError), objd.connect(store.socket, read_only=True) as reader:
+        reader.delete_prefix("a/")
+    assert store.delete_prefix("a/") == 2
+    assert store.delete_prefix("", force=True) == 1
+    assert store.list() == []

@@ -34,6 +34,7 @@ gtest_programs += {
     'whole_cluster',
     'whole_cluster_random',
     'whole_moves',
+    'whole_names',
     'whole_replicas',
     'whole_scopes',
     'whole_storage',

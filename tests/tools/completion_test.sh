@@ -125,7 +125,7 @@ expect 'some-file'
 complete_line 'objctl ls --state se'
 expect 'sealed'
 complete_line 'objctl ls --sort=' objctl ls --sort =
-expect 'id none size state'
+expect 'id name none size state'
 complete_line 'objctl wait 00aa --count '
 expect ''
 complete_line 'objctl put some-file --metadata '

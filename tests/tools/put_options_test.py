@@ -9,7 +9,7 @@ import subprocess
 import sys
 import unittest
 
-from loopback_nodes import new_folder, spawn, wait_until
+from loopback_nodes import Node, new_folder, spawn, wait_until
 
 OBJD, OBJCTL = sys.argv[1:3]
 MIB = 1 << 20
@@ -57,6 +57,66 @@ class Retention(unittest.TestCase):
         self.assertIn(b"16 kept objects", error)
         blocker, = json.loads(ctl(node, "status", "--json").stdout)["blockers"]
         self.assertEqual((blocker["why"], blocker["objects"]), ("kept", 16))
+
+
+ODD_NAMES = [b"007", b"1e5", b"true", b"null", b"0123456789abcdef" * 2, b"-", b"--json", b"name:x",
+             b" two words ", b"a\nb\r\t", b"\x1b[2J\x7f", b"it's \"q\" \\n", b"{}%s%n", b"[a,b]",
+             b"\xff\xfe", b"\xed\xa0\x80", "\u009b\u0085\u2028\u202e".encode(),
+             "gr\u00fc\u00df \u6570".encode(), b"n" * 1024]
+
+
+def rows(node, *arguments):
+    result = ctl(node, "--json", *arguments)
+    assert result.returncode == 0, result.stderr
+    return [json.loads(line) for line in result.stdout.decode().splitlines()]
+
+
+def names(node, *arguments):
+    return [bytes.fromhex(row["name_hex"]) if "name_hex" in row else row.get("name", "").encode()
+            for row in rows(node, *arguments)]
+
+
+class Names(unittest.TestCase):
+    def test_odd_names_stay_text(self):
+        node = Alone(self, "--object-store-memory", "16M", "--objects-max", "1024")
+        for name in ODD_NAMES:
+            self.assertEqual(ctl(node, "put", "-", "--name", name).returncode, 0, name)
+        self.assertEqual(names(node, "ls", "--cluster"), sorted(ODD_NAMES))
+        self.assertEqual(names(node, "stat", *[b"name:" + name for name in ODD_NAMES]), ODD_NAMES)
+        for name in ODD_NAMES:
+            self.assertEqual(names(node, "ls", "--prefix", name)[0], name)
+
+        lines = ctl(node, "ls", "--sort", "name").stdout.decode().splitlines()
+        for line in lines + ctl(node, "ls", "--json").stdout.decode().splitlines():
+            self.assertTrue(line.isprintable(), line)
+        words = [line[lines[0].index("NAME"):] for line in lines[1:]]
+        read_back = subprocess.check_output(["bash", "-fc", r"printf '%s\0' " + " ".join(words)])
+        self.assertEqual(read_back.split(b"\0")[:-1], sorted(ODD_NAMES))
+
+    def test_names_are_listed_and_deleted_across_the_cluster(self):
+        one = Node(self, OBJD, OBJCTL)
+        two = Node(self, OBJD, OBJCTL, first=one)
+        one.run("put", "-", "--name", "run/1", "--keep", "--ttl", "3600", data=b"one")
+        two.put("run/2", 5)
+        two.put("other", 5)
+        two.run("put", "-", data=b"unnamed")
+        two.get("run/1")
+        self.assertEqual(names(one, "ls", "--cluster"), [b"other", b"run/1", b"run/2", b""])
+        self.assertEqual(names(one, "ls", "--cluster", "--after", "other", "--limit", "1"),
+                         [b"run/1"])
+        self.assertEqual(names(two, "ls", "--prefix", "run/"), [b"run/1", b"run/2"])
+        for command in (["where", "name:run/1"], ["ls", "--cluster", "--prefix", "run/1"]):
+            row, = rows(two, *command)
+            self.assertEqual((row["name"], row["retention"]), ("run/1", "keep"))
+            self.assertTrue(3000 < row["ttl_s"] <= 3600)
+            self.assertIn(b" run/1\n", two.run(*command))
+        self.assertEqual(row["copies"], 2)
+
+        self.assertEqual(ctl(one, "rm", "--prefix", "").returncode, 2)
+        self.assertEqual(one.run("rm", "--prefix", "run/"), b"deleted 2 objects\n")
+        self.assertEqual(names(two, "ls", "--sort", "name"), [b"other", b""])
+        self.assertEqual(rows(one, "rm", "--prefix", "", "--force"), [{"deleted": 1}])
+        self.assertEqual(names(one, "ls", "--cluster"), [b""])
 
 
 if __name__ == "__main__":

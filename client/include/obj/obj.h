@@ -478,6 +478,70 @@ int obj_list(struct obj_client *client, uint64_t *cursor, struct obj_info *infos
 int obj_list_stored(struct obj_client *client, uint64_t *cursor, struct obj_info *infos,
 		    size_t capacity, size_t *count);
 
+/* An object with the options of its put. */
+struct obj_entry {
+	struct obj_info info;   /* as in obj_list(); in the cluster, SEALED means in some node's memory */
+	uint32_t flags;         /* OBJ_PUT_... */
+	uint32_t replicas;      /* that were asked for; at least 1 */
+	uint32_t copies;        /* nodes that have it; 1 without OBJ_CLUSTER */
+	uint32_t reserved;
+	uint64_t ttl_ms;        /* what is left of it, at least 1; 0: it has none */
+	char scope[OBJ_SCOPE_BYTES_MAX + 1]; /* empty: none */
+	char name[OBJ_NAME_BYTES_MAX + 1];   /* empty: none. Any bytes: escape it before you show it */
+};
+
+/* How far a listing has come. Start from all zeros. */
+struct obj_cursor {
+	uint32_t done;          /* out: 1 after the last page */
+	uint32_t ordered;       /* out: 1 if named objects come first, by ascending bytes of the name */
+	uint64_t private_[2];
+	char after[OBJ_NAME_BYTES_MAX + 1]; /* may be set at the start: only greater names are listed */
+};
+
+/* Ask the directory, and not only this node. A node that is alone answers for itself. */
+#define OBJ_CLUSTER 1u
+/* obj_delete_prefix(): the prefix may be empty. */
+#define OBJ_ALL_NAMES 2u
+
+/*
+ * obj_describe() -- the name and options of an object.
+ *
+ *   flags  OBJ_CLUSTER, or 0
+ *
+ * OBJ_ENOTFOUND; OBJ_EUNAVAILABLE if the directory does not answer.
+ */
+int obj_describe(struct obj_client *client, const struct obj_id *id, uint32_t flags,
+		 struct obj_entry *entry);
+
+/*
+ * obj_list_entries() -- one page of the objects in memory and storage, with names and options.
+ *
+ *   prefix   only objects whose name begins with it; NULL: all, the unnamed ones too
+ *   flags    OBJ_CLUSTER, or 0
+ *   cursor   in/out; call again with the same prefix and flags until cursor->done
+ *   entries  out: up to `capacity` entries, which is at least 1;  count: out, may be 0 in any page
+ *
+ * An object that exists all the while is listed; twice only if this node spills it meanwhile. Others
+ * may or may not be. OBJ_EUNAVAILABLE if the directory does not answer or is still rebuilding after
+ * 8 s, or was replaced among the unnamed objects; only then must the listing start again.
+ */
+int obj_list_entries(struct obj_client *client, const char *prefix, uint32_t flags,
+		     struct obj_cursor *cursor, struct obj_entry *entries, size_t capacity,
+		     size_t *count);
+
+/*
+ * obj_delete_prefix() -- obj_delete() of each object in the cluster whose name begins with `prefix`.
+ *
+ *   flags    OBJ_ALL_NAMES, or 0; without it an empty prefix is OBJ_EINVAL
+ *   cursor   NULL: all of them. Else in/out: one page for each call, until cursor->done
+ *   deleted  out, also after a failure: how many objects this call deleted
+ *
+ * It is not atomic: an object that is put meanwhile may stay. Errors as obj_list_entries() and
+ * obj_delete().
+ */
+int obj_delete_prefix(struct obj_client *client, const char *prefix, uint32_t flags,
+		      struct obj_cursor *cursor, uint64_t *deleted);
+
 #define OBJ_STATUS_AUDIT 1u     /* the same, with a recount of the ledger; slow */
 #define OBJ_STATUS_TRANSFERS 2u /* the pulls that run: source, rate, progress, what they wait for */
 #define OBJ_STATUS_NODES 3u     /* the nodes of the cluster, as the directory knows them */

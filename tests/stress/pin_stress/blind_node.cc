@@ -97,6 +97,9 @@ class BlindNode : private HelloHandler, private LineEvents {
   void on_line_status(SessionId session, const session::StatusQuery&) override {
     lines_.at(session)->answer_status("{}");
   }
+  void on_line_list(SessionId session, const ListQuery&) override {
+    lines_.at(session)->answer_status("");
+  }
   void on_line_peer_test(SessionId session, const std::string&) override {
     lines_.at(session)->answer_status("{}");
   }

@@ -276,8 +276,9 @@ TEST_F(Commands, ls_lists_all_objects_sorted) {
   put("y", "1");
   const Ran ran = run({"ls", "--sort", "size"});
   EXPECT_EQ(ran.exit_code, 0);
-  EXPECT_EQ(ran.out, listing_header({}) + id_text(id_of("y")) + "          1B  sealed\n" +
-                         id_text(id_of("x")) + "          5B  sealed\n");
+  EXPECT_EQ(ran.out, listing_header({}) + id_text(id_of("y")) +
+                         "          1B  sealed    -        y\n" + id_text(id_of("x")) +
+                         "          5B  sealed    -        x\n");
 }
 
 TEST_F(Commands, ls_filters_and_limits) {
@@ -309,6 +310,7 @@ TEST_F(Commands, ls_lists_once_what_leaves_memory_meanwhile) {
   obj_info spilled{};
   spilled.id = id_of("y");
   spilled.state = OBJ_STATE_SPILLED;
+  spilled.data_bytes = 7;
   store().stored = {spilled};
   EXPECT_EQ(run({"ls", "--quiet", "--sort", "size"}).out,
             id_text(id_of("x")) + "\n" + id_text(id_of("y")) + "\n");
@@ -340,6 +342,7 @@ TEST_F(Commands, stat_shows_each_object_and_goes_on_after_one_that_is_missing) {
   EXPECT_EQ(ran.error, "objctl: stat name:missing: no object has that id\n");
   EXPECT_EQ(ran.out, "id          " + id_text(id_of("x")) +
                          "\n"
+                         "name        x\n"
                          "state       sealed\n"
                          "data        5 B (5 bytes)\n"
                          "metadata    0 B (0 bytes)\n"
@@ -365,6 +368,15 @@ TEST_F(Commands, rm_deletes_and_goes_on_after_a_failure) {
   EXPECT_EQ(ran.exit_code, 1);
   EXPECT_EQ(ran.error, "objctl: rm name:x: planned failure of obj_delete\n");
   EXPECT_EQ(store().objects.size(), 1u);
+}
+
+TEST_F(Commands, rm_by_prefix_says_how_many_it_deleted_also_after_a_failure) {
+  for (const char* name : {"a/1", "a/2", "a/3", "b"}) put(name, "1");
+  store().fail_next["obj_delete_prefix"] = OBJ_EUNAVAILABLE;
+  const Ran ran = run({"rm", "--prefix", "a/"});
+  EXPECT_EQ(ran.exit_code, 1);
+  EXPECT_EQ(ran.out, "deleted 1 object\n");
+  EXPECT_EQ(run({"rm", "--prefix", "a/", "--json"}).out, "{\"deleted\":2}\n");
 }
 
 TEST_F(Commands, rm_stops_when_objd_goes) {

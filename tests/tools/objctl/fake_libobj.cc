@@ -271,13 +271,45 @@ int obj_list(obj_client*, uint64_t* cursor, obj_info* infos, size_t capacity, si
   return OBJ_OK;
 }
 
-int obj_list_stored(obj_client*, uint64_t* cursor, obj_info* infos, size_t capacity,
-                    size_t* count) {
-  if (const int status = planned("obj_list_stored")) return status;
-  *count = std::min(capacity, store().stored.size());
-  std::copy_n(store().stored.begin(), *count, infos);
-  *cursor = 0;
+static obj_entry entry_of(const std::string& id, const Object& object) {
+  obj_entry entry = {};
+  entry.info = describe(id, object);
+  entry.flags = object.flags;
+  object.name.copy(entry.name, OBJ_NAME_BYTES_MAX);
+  return entry;
+}
+
+int obj_describe(obj_client*, const obj_id* id, uint32_t, obj_entry* entry) {
+  const auto found = store().objects.find(key(*id));
+  if (found == store().objects.end()) return fail(OBJ_ENOTFOUND, "no object has that id");
+  *entry = entry_of(found->first, found->second);
   return OBJ_OK;
+}
+
+// One object a call, too; those in storage last.
+int obj_list_entries(obj_client*, const char*, uint32_t, obj_cursor* cursor, obj_entry* entries,
+                     size_t, size_t* count) {
+  if (const int status = planned("obj_list")) return status;
+  std::vector<obj_entry> all;
+  for (const auto& [id, object] : store().objects) all.push_back(entry_of(id, object));
+  for (const obj_info& info : store().stored) all.emplace_back().info = info;
+  uint64_t& next = cursor->private_[0];
+  *count = 0;
+  if (next < all.size()) entries[(*count)++] = all[next++];
+  cursor->done = next >= all.size() ? 1 : 0;
+  return OBJ_OK;
+}
+
+// One object a call. A planned failure comes after the first.
+int obj_delete_prefix(obj_client*, const char* prefix, uint32_t, obj_cursor* cursor,
+                      uint64_t* deleted) {
+  auto& objects = store().objects;
+  const auto found = std::ranges::find_if(
+      objects, [&](const auto& entry) { return entry.second.name.starts_with(prefix); });
+  cursor->done = found == objects.end() ? 1 : 0;
+  *deleted = 1 - cursor->done;
+  if (found != objects.end()) objects.erase(found);
+  return planned("obj_delete_prefix");
 }
 
 int obj_status(obj_client*, uint32_t topic, char* text, size_t capacity, size_t* needed_bytes) {

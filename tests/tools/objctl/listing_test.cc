@@ -10,8 +10,8 @@
 namespace objctl {
 namespace {
 
-obj_info info_of(uint8_t id, uint64_t data_bytes, uint32_t state = OBJ_STATE_SEALED) {
-  obj_info info = {};
+Listed info_of(uint8_t id, uint64_t data_bytes, uint32_t state = OBJ_STATE_SEALED) {
+  Listed info = {};
   std::memset(info.id.bytes, id, OBJ_ID_BYTES);
   info.data_bytes = data_bytes;
   info.metadata_bytes = 7;
@@ -20,15 +20,15 @@ obj_info info_of(uint8_t id, uint64_t data_bytes, uint32_t state = OBJ_STATE_SEA
   return info;
 }
 
-std::string ids(const std::vector<obj_info>& infos) {
+std::string ids(const std::vector<Listed>& infos) {
   std::string text;
-  for (const obj_info& info : infos) text += static_cast<char>('0' + info.id.bytes[0]);
+  for (const Listed& info : infos) text += static_cast<char>('0' + info.id.bytes[0]);
   return text;
 }
 
 std::string sorted(ListingOrder order) {
-  std::vector<obj_info> infos = {info_of(3, 10), info_of(1, 30, OBJ_STATE_CREATING), info_of(4, 20),
-                                 info_of(2, 10)};
+  std::vector<Listed> infos = {info_of(3, 10), info_of(1, 30, OBJ_STATE_CREATING), info_of(4, 20),
+                               info_of(2, 10)};
   sort_listing(infos, order);
   return ids(infos);
 }
@@ -68,13 +68,13 @@ TEST(StateText, reads_back) {
 
 // Each column begins or ends at the same place in the header and in every row.
 TEST(ListingRow, stands_under_its_header) {
-  const obj_info info = info_of(0xab, 1536);
+  const Listed info = info_of(0xab, 1536);
   EXPECT_EQ(listing_header({}) + listing_row(info, {}),
-            "ID                                      SIZE  STATE\n"
+            "ID                                      SIZE  STATE     OPTIONS  NAME\n"
             "abababababababababababababababab      1.5KiB  sealed\n");
   const ListingColumns exact{false, true, false};
   EXPECT_EQ(listing_header(exact) + listing_row(info, exact),
-            "ID                                               BYTES  STATE\n"
+            "ID                                               BYTES  STATE     OPTIONS  NAME\n"
             "abababababababababababababababab                  1536  sealed\n");
   const ListingColumns ids_only{true, true, true};
   EXPECT_EQ(listing_header(ids_only) + listing_row(info, ids_only),
@@ -82,7 +82,7 @@ TEST(ListingRow, stands_under_its_header) {
 }
 
 TEST(ListingRow, tells_everything_when_long) {
-  obj_info info = info_of(0xab, 1536, OBJ_STATE_CREATING);
+  Listed info = info_of(0xab, 1536, OBJ_STATE_CREATING);
   info.views = 2;
   info.owner_pins = 1;
   info.creator_pid = 4711;
@@ -90,13 +90,27 @@ TEST(ListingRow, tells_everything_when_long) {
   EXPECT_EQ(
       listing_header(all) + listing_row(info, all),
       "ID                                      SIZE                 BYTES    METADATA  STATE"
-      "     VIEWS  PINS   CREATOR  GENERATION\n"
+      "     VIEWS  PINS   CREATOR  GENERATION  OPTIONS  NAME\n"
       "abababababababababababababababab      1.5KiB                  1536           7  creating"
       "      2     1      4711  3\n");
 }
 
+TEST(ListingRow, ends_with_options_and_name) {
+  Listed info = info_of(0xab, 1536);
+  info.put = {OBJ_PUT_KEEP | OBJ_PUT_EXCLUSIVE, 2, 59'001, "my job", "model-7"};
+  info.copies = 3;
+  EXPECT_EQ(listing_row(info, {.is_cluster = true}).substr(46),
+            "sealed         3  keep,exclusive,replicas=2,ttl=60s,scope='my job'  model-7\n");
+  EXPECT_TRUE(
+      json_line(listing_fields(info, {.is_cluster = true}))
+          .ends_with(
+              R"("copies":3,"name":"model-7","retention":"keep","exclusive":true,"replicas":2,)"
+              R"("ttl_s":59.001,"scope":"my job"})"
+              "\n"));
+}
+
 TEST(ListingJson, is_one_object_on_one_line) {
-  const std::string line = listing_json(info_of(0xab, UINT64_MAX), false);
+  const std::string line = json_line(listing_fields(info_of(0xab, UINT64_MAX), {}));
   EXPECT_EQ(line.find('\n'), line.size() - 1);
   const Json json = Json::parse(line);
   EXPECT_EQ(json["id"], "abababababababababababababababab");
@@ -108,11 +122,11 @@ TEST(ListingJson, is_one_object_on_one_line) {
 }
 
 TEST(ListingJson, tells_what_only_stat_knows_when_long) {
-  obj_info info = info_of(1, 2);
+  Listed info = info_of(1, 2);
   info.views = 5;
   info.owner_pins = 6;
   info.creator_pid = 7;
-  const Json json = Json::parse(listing_json(info, true));
+  const Json json = listing_fields(info, {.is_long = true});
   EXPECT_EQ(json["views"], 5);
   EXPECT_EQ(json["owner_pins"], 6);
   EXPECT_EQ(json["creator_pid"], 7);

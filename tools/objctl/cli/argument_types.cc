@@ -49,7 +49,7 @@ CLI::Validator is_hex() {
       [](const std::string& text) {
         return !text.empty() && text.size() <= 2 * OBJ_ID_BYTES && is_all_hex(text);
       },
-      "is not the beginning of an id: 1 to 32 hex digits");
+      "is not the beginning of an id: 1 to 32 hex digits (for names, use --prefix)");
 }
 
 CLI::Validator is_owner() {
@@ -68,6 +68,11 @@ CLI::Validator is_node() {
   return check_that(
       [](const std::string& text) { return whole_number<uint32_t>(text).value_or(0) != 0; },
       "is no number of a node, such as `objctl nodes` shows");
+}
+
+CLI::Validator fits_name() {
+  return check_that([](const std::string& text) { return text.size() <= OBJ_NAME_BYTES_MAX; },
+                    "is longer than a name can be: 1024 bytes");
 }
 
 CLI::Validator is_duration() {

@@ -29,6 +29,8 @@ CLI::Validator is_owner();
 CLI::Validator is_count();
 // The number of a node, which is not 0 and fits in 32 bits.
 CLI::Validator is_node();
+// At most OBJ_NAME_BYTES_MAX bytes.
+CLI::Validator fits_name();
 // Seconds above 0, with or without a fraction, up to 100 years.
 CLI::Validator is_duration();
 // 1..OBJ_REPLICAS_MAX. For transform(): it removes leading zeros, which CLI11 takes for octal.

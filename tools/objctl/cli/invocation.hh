@@ -46,6 +46,8 @@ struct LsOptions {
   ListingOrder order;
   ListingColumns columns;
   std::optional<uint64_t> limit;
+  std::optional<std::string> name_prefix{};
+  std::string after{};  // only greater names
 };
 
 struct StatOptions {
@@ -54,6 +56,7 @@ struct StatOptions {
 
 struct RmOptions {
   std::vector<ObjectName> objects;
+  std::optional<std::string> name_prefix{};  // instead of `objects`
 };
 
 struct PinOptions {

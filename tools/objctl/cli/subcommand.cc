@@ -22,10 +22,34 @@ class Rm : public Plain<RmOptions> {
   CLI::App* declare(CLI::App& root) override {
     CLI::App* const app =
         root.add_subcommand("rm", "Delete objects; one that is not there is no error");
-    add_objects(*app, options_.objects);
-    add_examples(*app, "  objctl rm name:model-6 name:model-7\n");
+    CLI::Option* const objects = add_objects(*app, options_.objects)->required(false);
+    prefix_given_ = app->add_option("--prefix", prefix_,
+                                    "All objects of the cluster whose name begins with this text")
+                        ->check(fits_name())
+                        ->excludes(objects)
+                        ->type_name("TEXT");
+    app->add_flag("--force", force_, "Allow an empty prefix, which deletes every named object")
+        ->needs(prefix_given_);
+    add_examples(*app, "  objctl rm name:model-6 name:model-7\n  objctl rm --prefix run-7/\n");
     return app;
   }
+
+  Converted command() const override {
+    if (prefix_given_->count() == 0) {
+      if (options_.objects.empty()) return std::unexpected("an ID or --prefix is required");
+      return options_;
+    }
+    if (prefix_.empty() && !force_) {
+      return std::unexpected(
+          "an empty --prefix deletes every named object: add --force if you mean that");
+    }
+    return RmOptions{{}, prefix_};
+  }
+
+ private:
+  CLI::Option* prefix_given_ = nullptr;
+  std::string prefix_;
+  bool force_ = false;
 };
 
 // pin and unpin.

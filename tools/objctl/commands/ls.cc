@@ -1,65 +1,118 @@
 // SPDX-License-Identifier: Apache-2.0
-// tools/objctl/commands/ls.cc -- `objctl ls`: the objects on this node.
+// tools/objctl/commands/ls.cc -- `objctl ls`: the objects on this node, or in the cluster.
+#include <algorithm>
+#include <span>
+#include <utility>
+
 #include "tools/objctl/commands/commands.hh"
 #include "tools/objctl/io/descriptor.hh"
-#include "tools/objctl/io/inventory.hh"
 #include "tools/objctl/io/session.hh"
+#include "tools/objctl/term/printable.hh"
 
 namespace objctl {
 namespace {
 
 constexpr size_t kWriteBytes = size_t{1} << 18;
+constexpr size_t kPageEntries = 1024;
+// One long scope must not widen every row.
+constexpr size_t kOptionsWidthMax = 48;
 
-// In memory and in storage, each once though objects go to and fro meanwhile: what came back before
-// storage was asked is in memory the second time. Without an order it ends at the limit.
-Outcome<std::vector<obj_info>> collect(const Session& session, const LsOptions& options) {
-  const bool may_stop = options.order.key == ListingOrder::Key::kNone;
-  const uint64_t enough = may_stop ? options.limit.value_or(UINT64_MAX) : UINT64_MAX;
-  std::vector<obj_info> found;
-  OBJCTL_DO(collect(obj_list, session, options.filter, enough, "ls", found));
-  if (found.size() >= enough) return found;
-  const size_t in_memory = found.size();
-  OBJCTL_DO(collect(obj_list_stored, session, options.filter, UINT64_MAX, "ls", found));
-  if (found.size() == in_memory) return found;
-  OBJCTL_DO(collect(obj_list, session, options.filter, UINT64_MAX, "ls", found));
-  drop_repeated(found);
-  return found;
-}
+// Prints a listing in one or several parts, up to its limit.
+class Lister {
+ public:
+  Lister(const Session& session, const LsOptions& options, bool as_json)
+      : session_(session),
+        options_(options),
+        as_json_(as_json),
+        columns_(options.columns),
+        left_(options.limit.value_or(UINT64_MAX)) {}
 
-// Fills in what obj_list() does not know. False if the object is gone by now.
-Outcome<bool> complete(const Session& session, obj_info& info) {
-  const obj_id id = info.id;
-  const int status = obj_stat(session.get(), &id, &info);
-  if (status == OBJ_ENOTFOUND) return false;
-  if (status != OBJ_OK) return library_failure(status, "ls");
-  return true;
-}
-
-Outcome<void> show(const Session& session, std::vector<obj_info>& infos, const LsOptions& options,
-                   bool as_json) {
-  std::string text = as_json ? "" : listing_header(options.columns);
-  for (obj_info& info : infos) {
-    if (options.columns.is_long) {
-      OBJCTL_TRY(const bool is_here, complete(session, info));
-      if (!is_here) continue;
-    }
-    text +=
-        as_json ? listing_json(info, options.columns.is_long) : listing_row(info, options.columns);
-    if (text.size() < kWriteBytes) continue;
-    OBJCTL_DO(print(text));
-    text.clear();
+  Outcome<void> run() {
+    obj_cursor cursor = {};
+    options_.after.copy(cursor.after, OBJ_NAME_BYTES_MAX);
+    const ListingOrder order = options_.order;
+    const bool is_any_order = order.key == ListingOrder::Key::kNone;
+    const bool is_by_name = order.key == ListingOrder::Key::kName && !order.is_reversed;
+    do {
+      OBJCTL_DO(fetch(cursor));
+      if (cursor.ordered != 0 && (is_any_order || is_by_name)) {
+        if (!found_.empty()) OBJCTL_DO(show());
+      } else if (is_any_order && found_.size() >= left_) {
+        drop_repeated(found_);
+        if (found_.size() >= left_) break;
+      }
+    } while (cursor.done == 0 && left_ > 0);
+    drop_repeated(found_);
+    sort_listing(found_, order);
+    return show();
   }
-  return print(text);
-}
+
+ private:
+  Outcome<void> fetch(obj_cursor& cursor) {
+    size_t count = 0;
+    const int status = obj_list_entries(
+        session_.get(), options_.name_prefix ? options_.name_prefix->c_str() : nullptr,
+        columns_.is_cluster ? OBJ_CLUSTER : 0, &cursor, page_.data(), page_.size(), &count);
+    if (status != OBJ_OK) return library_failure(status, "ls");
+    for (const obj_entry& entry : std::span(page_).first(count)) {
+      if (!options_.filter.admits(entry.info)) continue;
+      found_.push_back({entry.info, details_of(entry), entry.copies});
+    }
+    return {};
+  }
+
+  // Fills in what a listing does not know. False if the object is gone by now.
+  Outcome<bool> complete(obj_info& info) const {
+    if (!columns_.is_long || columns_.is_cluster) return true;
+    const obj_id id = info.id;
+    const int status = obj_stat(session_.get(), &id, &info);
+    if (status == OBJ_ENOTFOUND) return false;
+    if (status != OBJ_OK) return library_failure(status, "ls");
+    return true;
+  }
+
+  // The first part decides the widths.
+  std::string header() {
+    if (std::exchange(has_header_, true) || as_json_) return "";
+    for (const Listed& info : found_) {
+      const size_t width = std::min(display_columns(options_text(info.put)), kOptionsWidthMax);
+      columns_.options_width = std::max(columns_.options_width, width);
+    }
+    return listing_header(columns_);
+  }
+
+  // Prints what was found, and forgets it.
+  Outcome<void> show() {
+    if (found_.size() > left_) found_.resize(left_);
+    left_ -= found_.size();
+    std::string text = header();
+    for (Listed& info : found_) {
+      OBJCTL_TRY(const bool is_here, complete(info));
+      if (!is_here) continue;
+      text += as_json_ ? json_line(listing_fields(info, columns_)) : listing_row(info, columns_);
+      if (text.size() < kWriteBytes) continue;
+      OBJCTL_DO(print(text));
+      text.clear();
+    }
+    found_.clear();
+    return print(text);
+  }
+
+  const Session& session_;
+  const LsOptions& options_;
+  const bool as_json_;
+  ListingColumns columns_;
+  uint64_t left_;  // of the limit
+  bool has_header_ = false;
+  std::vector<obj_entry> page_ = std::vector<obj_entry>(kPageEntries);
+  std::vector<Listed> found_;  // not printed yet
+};
 
 }  // namespace
 
 Outcome<int> run(const LsOptions& options, const GlobalOptions& global) {
   OBJCTL_TRY(const Session session, Session::open(global, Session::Access::kRead));
-  OBJCTL_TRY(std::vector<obj_info> infos, collect(session, options));
-  sort_listing(infos, options.order);
-  if (options.limit && infos.size() > *options.limit) infos.resize(*options.limit);
-  OBJCTL_DO(show(session, infos, options, global.json));
+  OBJCTL_DO(Lister(session, options, global.json).run());
   return kExitOk;
 }
 

@@ -2,12 +2,12 @@
 // tools/objctl/commands/spill.cc -- `objctl spill`, `restore` and `spill-status`: objects in
 // storage.
 #include <chrono>
+#include <span>
 #include <thread>
 #include <utility>
 
 #include "tools/objctl/commands/commands.hh"
 #include "tools/objctl/io/descriptor.hh"
-#include "tools/objctl/io/inventory.hh"
 #include "tools/objctl/io/request_window.hh"
 #include "tools/objctl/io/session.hh"
 #include "tools/objctl/io/status_report.hh"
@@ -47,14 +47,19 @@ Outcome<std::vector<SizedObject>> all_in_memory(const Session& session) {
   const std::string what = "spill --all";
   // Said once, not for each object.
   OBJCTL_DO(storage_report(session, what));
-  ListingFilter sealed;
-  sealed.states = {OBJ_STATE_SEALED};
-  std::vector<obj_info> infos;
-  OBJCTL_DO(collect(obj_list, session, sealed, UINT64_MAX, what, infos));
+  constexpr size_t kBatch = 4096;
+  std::vector<obj_info> batch(kBatch);
   std::vector<SizedObject> objects;
-  for (const obj_info& info : infos) {
-    objects.push_back({{id_text(info.id), info.id}, info.data_bytes + info.metadata_bytes});
-  }
+  uint64_t cursor = 0;
+  do {
+    size_t count = 0;
+    const int status = obj_list(session.get(), &cursor, batch.data(), batch.size(), &count);
+    if (status != OBJ_OK) return library_failure(status, what);
+    for (const obj_info& info : std::span(batch).first(count)) {
+      if (info.state != OBJ_STATE_SEALED) continue;
+      objects.push_back({{id_text(info.id), info.id}, info.data_bytes + info.metadata_bytes});
+    }
+  } while (cursor != 0);
   return objects;
 }
 

@@ -15,12 +15,15 @@ std::string exact_size(uint64_t size_bytes) {
 }
 
 // `url`: of its record in storage; empty: there is none.
-std::string page_of(const obj_info& info, const std::string& url) {
+std::string page_of(const Listed& info, const std::string& url) {
   Columns page({{"", Columns::Side::kLeft}, {"", Columns::Side::kLeft}});
   page.add({"id", id_text(info.id)});
+  if (!info.put.name.empty()) page.add({"name", quoted_name(info.put.name)});
   page.add({"state", state_text(info.state)});
   page.add({"data", exact_size(info.data_bytes)});
   page.add({"metadata", exact_size(info.metadata_bytes)});
+  const std::string options = options_text(info.put);
+  if (!options.empty()) page.add({"options", options});
   page.add({"views", std::to_string(info.views)});
   page.add({"owner pins", std::to_string(info.owner_pins)});
   if (info.creator_pid != 0) page.add({"creator", "pid " + std::to_string(info.creator_pid)});
@@ -30,13 +33,16 @@ std::string page_of(const obj_info& info, const std::string& url) {
 }
 
 Outcome<std::string> describe(const Session& session, const ObjectName& object, bool as_json) {
-  obj_info info = {};
+  Listed info = {};
+  obj_entry entry;
   const std::string what = "stat " + object.spelling;
-  const int status = obj_stat(session.get(), &object.id, &info);
+  int status = obj_stat(session.get(), &object.id, &info);
+  if (status == OBJ_OK) status = obj_describe(session.get(), &object.id, 0, &entry);
   if (status != OBJ_OK) return library_failure(status, what);
+  info.put = details_of(entry);
   OBJCTL_TRY(const std::string url, session.record_url(object.id, what));
   if (!as_json) return page_of(info, url);
-  Json fields = listing_fields(info, true);
+  Json fields = listing_fields(info, {.is_long = true});
   if (!url.empty()) fields["url"] = url;
   return json_line(fields);
 }

@@ -6,8 +6,34 @@
 #include "tools/objctl/commands/commands.hh"
 #include "tools/objctl/io/descriptor.hh"
 #include "tools/objctl/io/status_report.hh"
+#include "tools/objctl/term/printable.hh"
 
 namespace objctl {
+namespace {
+
+// Empty if the object has gone since it was located.
+PutDetails details_in_cluster(const Session& session, const obj_id& id) {
+  obj_entry entry;
+  return obj_describe(session.get(), &id, OBJ_CLUSTER, &entry) == OBJ_OK ? details_of(entry)
+                                                                         : PutDetails{};
+}
+
+std::string where_text(const ObjectName& object, Json report, const PutDetails& details,
+                       bool as_json) {
+  if (as_json) {
+    add_fields(details, report);
+    return json_line(report);
+  }
+  std::string page = where_page(object, report);
+  const std::string options = options_text(details);
+  const size_t second_line = page.find('\n') + 1;
+  if (!options.empty()) page.insert(second_line, "  options  " + options + "\n");
+  if (!details.name.empty())
+    page.insert(second_line, "  name     " + quoted_name(details.name) + "\n");
+  return page;
+}
+
+}  // namespace
 
 Outcome<int> run(const WhereOptions& options, const GlobalOptions& global) {
   OBJCTL_TRY(const Session session, Session::open(global, Session::Access::kRead));
@@ -19,7 +45,9 @@ Outcome<int> run(const WhereOptions& options, const GlobalOptions& global) {
       if (found.error().status == OBJ_EDISCONNECTED) break;
       continue;
     }
-    OBJCTL_DO(print(global.json ? json_line(*found) : where_page(object, *found)));
+    const PutDetails details =
+        is_somewhere(*found) ? details_in_cluster(session, object.id) : PutDetails{};
+    OBJCTL_DO(print(where_text(object, *found, details, global.json)));
     if (!is_somewhere(*found)) worst = std::max<int>(worst, kExitFailed);
   }
   return worst;

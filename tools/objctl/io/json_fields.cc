@@ -39,7 +39,7 @@ std::string as_text(const Json& value) {
 
 std::string json_line(const Json& value) {
   constexpr int kOneLine = -1;
-  return value.dump(kOneLine, ' ', false, Json::error_handler_t::replace) + "\n";
+  return printable_json(value.dump(kOneLine, ' ', false, Json::error_handler_t::replace)) + "\n";
 }
 
 }  // namespace objctl

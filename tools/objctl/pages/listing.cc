@@ -7,25 +7,41 @@
 #include <cstring>
 
 #include "tools/objctl/io/object_name.hh"
+#include "tools/objctl/term/printable.hh"
 #include "tools/objctl/term/size_text.hh"
 
 namespace objctl {
 namespace {
 
 // 2^64 - 1 has 20 digits.
-constexpr const char* kShortRow = "{:<32}  {:>10}  {}\n";
-constexpr const char* kExactRow = "{:<32}  {:>20}  {}\n";
-constexpr const char* kLongRow = "{:<32}  {:>10}  {:>20}  {:>10}  {:<8}  {:>5}  {:>4}  {:>8}  {}\n";
+constexpr const char* kShortRow = "{:<32}  {:>10}  {:<8}";
+constexpr const char* kExactRow = "{:<32}  {:>20}  {:<8}";
+constexpr const char* kLongRow = "{:<32}  {:>10}  {:>20}  {:>10}  {:<8}";
+constexpr const char* kNodeCells = "  {:>5}  {:>4}  {:>8}  {:<10}";
+constexpr const char* kCopiesCell = "  {:>6}";
+
+// The name is last, since it may be long. A row of a plain put ends before the options.
+std::string end_row(std::string row, const std::string& options, const std::string& name,
+                    ListingColumns columns) {
+  const size_t width = std::max({columns.options_width, display_columns(options), size_t{7}});
+  const std::string cell = options.empty() && !name.empty() ? "-" : options;
+  row += "  " + cell + std::string(width - display_columns(cell), ' ') + "  " + name;
+  row.erase(row.find_last_not_of(' ') + 1);
+  return row + "\n";
+}
 
 int compare_ids(const obj_info& a, const obj_info& b) {
   return std::memcmp(a.id.bytes, b.id.bytes, OBJ_ID_BYTES);
 }
 
-bool comes_first(const obj_info& a, const obj_info& b, ListingOrder::Key key) {
+bool comes_first(const Listed& a, const Listed& b, ListingOrder::Key key) {
   if (key == ListingOrder::Key::kSize && a.data_bytes != b.data_bytes) {
     return a.data_bytes < b.data_bytes;
   }
   if (key == ListingOrder::Key::kState && a.state != b.state) return a.state < b.state;
+  if (key == ListingOrder::Key::kName && a.put.name != b.put.name) {
+    return b.put.name.empty() || (!a.put.name.empty() && a.put.name < b.put.name);
+  }
   return compare_ids(a, b) < 0;
 }
 
@@ -55,14 +71,14 @@ std::optional<uint32_t> state_from(std::string_view text) {
   return std::nullopt;
 }
 
-void sort_listing(std::vector<obj_info>& infos, ListingOrder order) {
+void sort_listing(std::vector<Listed>& infos, ListingOrder order) {
   if (order.key == ListingOrder::Key::kNone) return;
-  std::ranges::sort(infos, [order](const obj_info& a, const obj_info& b) {
+  std::ranges::sort(infos, [order](const Listed& a, const Listed& b) {
     return order.is_reversed ? comes_first(b, a, order.key) : comes_first(a, b, order.key);
   });
 }
 
-void drop_repeated(std::vector<obj_info>& infos) {
+void drop_repeated(std::vector<Listed>& infos) {
   std::ranges::reverse(infos);
   std::ranges::stable_sort(
       infos, [](const obj_info& a, const obj_info& b) { return compare_ids(a, b) < 0; });
@@ -73,44 +89,52 @@ void drop_repeated(std::vector<obj_info>& infos) {
 
 std::string listing_header(ListingColumns columns) {
   if (columns.ids_only) return "";
-  if (columns.is_long) {
-    return fmt::format(kLongRow, "ID", "SIZE", "BYTES", "METADATA", "STATE", "VIEWS", "PINS",
-                       "CREATOR", "GENERATION");
+  std::string row = columns.exact_sizes ? fmt::format(kExactRow, "ID", "BYTES", "STATE")
+                                        : fmt::format(kShortRow, "ID", "SIZE", "STATE");
+  if (columns.is_long) row = fmt::format(kLongRow, "ID", "SIZE", "BYTES", "METADATA", "STATE");
+  if (columns.is_cluster) {
+    row += fmt::format(kCopiesCell, "COPIES");
+  } else if (columns.is_long) {
+    row += fmt::format(kNodeCells, "VIEWS", "PINS", "CREATOR", "GENERATION");
   }
-  return columns.exact_sizes ? fmt::format(kExactRow, "ID", "BYTES", "STATE")
-                             : fmt::format(kShortRow, "ID", "SIZE", "STATE");
+  return end_row(row, "OPTIONS", "NAME", columns);
 }
 
-std::string listing_row(const obj_info& info, ListingColumns columns) {
+std::string listing_row(const Listed& info, ListingColumns columns) {
   const std::string id = id_text(info.id);
   if (columns.ids_only) return id + "\n";
   const std::string size = human_size(info.data_bytes, "");
   const std::string state = state_text(info.state);
-  if (columns.is_long) {
+  std::string row = columns.exact_sizes ? fmt::format(kExactRow, id, info.data_bytes, state)
+                                        : fmt::format(kShortRow, id, size, state);
+  if (columns.is_long)
+    row = fmt::format(kLongRow, id, size, info.data_bytes, info.metadata_bytes, state);
+  if (columns.is_cluster) {
+    row += fmt::format(kCopiesCell, info.copies);
+  } else if (columns.is_long) {
     const std::string creator = info.creator_pid == 0 ? "-" : std::to_string(info.creator_pid);
-    return fmt::format(kLongRow, id, size, info.data_bytes, info.metadata_bytes, state, info.views,
-                       info.owner_pins, creator, info.generation);
+    row += fmt::format(kNodeCells, info.views, info.owner_pins, creator, info.generation);
   }
-  return columns.exact_sizes ? fmt::format(kExactRow, id, info.data_bytes, state)
-                             : fmt::format(kShortRow, id, size, state);
+  return end_row(row, options_text(info.put), quoted_name(info.put.name), columns);
 }
 
-Json listing_fields(const obj_info& info, bool is_long) {
+Json listing_fields(const Listed& info, ListingColumns columns) {
   Json fields = {{"id", id_text(info.id)},
                  {"state", state_text(info.state)},
                  {"data_bytes", info.data_bytes},
-                 {"metadata_bytes", info.metadata_bytes},
-                 {"generation", info.generation}};
-  if (is_long) {
+                 {"metadata_bytes", info.metadata_bytes}};
+  if (columns.is_cluster) {
+    fields["copies"] = info.copies;
+  } else {
+    fields["generation"] = info.generation;
+  }
+  if (columns.is_long && !columns.is_cluster) {
     fields["views"] = info.views;
     fields["owner_pins"] = info.owner_pins;
     fields["creator_pid"] = info.creator_pid;
   }
+  add_fields(info.put, fields);
   return fields;
-}
-
-std::string listing_json(const obj_info& info, bool is_long) {
-  return json_line(listing_fields(info, is_long));
 }
 
 }  // namespace objctl

@@ -11,8 +11,14 @@
 #include <vector>
 
 #include "tools/objctl/io/json_fields.hh"
+#include "tools/objctl/pages/put_details.hh"
 
 namespace objctl {
+
+struct Listed : obj_info {
+  PutDetails put{};
+  uint32_t copies = 1;
+};
 
 struct ListingFilter {
   std::string id_prefix;         // lower-case hex digits
@@ -23,7 +29,7 @@ struct ListingFilter {
 };
 
 struct ListingOrder {
-  enum class Key { kId, kSize, kState, kNone };
+  enum class Key { kId, kSize, kState, kName, kNone };
   Key key = Key::kId;
   bool is_reversed = false;
 };
@@ -32,24 +38,24 @@ struct ListingColumns {
   bool is_long = false;  // all that obj_stat() knows
   bool exact_sizes = false;
   bool ids_only = false;
+  bool is_cluster = false;  // with the number of copies, and without what only a node knows
+  size_t options_width = 0;
 };
 
 // "creating", "sealed", "evicting"; the number for states that this version does not know.
 std::string state_text(uint32_t state);
 std::optional<uint32_t> state_from(std::string_view text);
 
-// Ties are in the order of ids, so that equal stores list equally.
-void sort_listing(std::vector<obj_info>& infos, ListingOrder order);
+// Ties are in the order of ids, so that equal stores list equally. Unnamed objects follow named
+// ones.
+void sort_listing(std::vector<Listed>& infos, ListingOrder order);
 
 // Leaves each id once, in the order of ids: as it was seen last.
-void drop_repeated(std::vector<obj_info>& infos);
+void drop_repeated(std::vector<Listed>& infos);
 
 // Columns of fixed width: a listing of millions is written in parts.
 std::string listing_header(ListingColumns columns);
-std::string listing_row(const obj_info& info, ListingColumns columns);
-// `is_long`: with what only obj_stat() knows.
-Json listing_fields(const obj_info& info, bool is_long);
-// The same as one line.
-std::string listing_json(const obj_info& info, bool is_long);
+std::string listing_row(const Listed& info, ListingColumns columns);
+Json listing_fields(const Listed& info, ListingColumns columns);
 
 }  // namespace objctl

@@ -13,6 +13,16 @@ namespace objctl {
 // from clients, who may choose them to deceive an operator.
 std::string printable(std::string_view text);
 
+// A name as one word, from which all its bytes can be told: as it is, in quotes if it has blanks,
+// or as bash's $'...' if it has quotes, backslashes, or bytes that printable() replaces.
+std::string quoted_name(std::string_view name);
+
+// JSON of the same meaning, with \u escapes for the code points that printable() replaces.
+// REQUIRES: `json` is UTF-8, on one line.
+std::string printable_json(std::string_view json);
+
+bool is_utf8(std::string_view text);
+
 // Columns that printable text takes, one a code point.
 size_t display_columns(std::string_view text);
 

@@ -1,0 +1,98 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "base/listing.hh"
+
+#include <algorithm>
+#include <utility>
+
+namespace obj {
+namespace {
+
+// With the largest batch and the page's head, this stays below the 63 KiB of a topic's message.
+constexpr size_t kFullPageBytes = size_t{48} * 1024;
+constexpr uint32_t kPageBatchMax = 64;
+constexpr size_t kListedFixedBytes = 53;
+
+void write_cursor(const ListCursor& cursor, ByteWriter& out) {
+  out.choice(cursor.part).u32(cursor.position).u64(cursor.epoch).text(cursor.after);
+}
+
+ListCursor read_cursor(ByteReader& in) {
+  return {.part = in.choice(ListPart::kEnd),
+          .position = in.u32(),
+          .epoch = in.u64(),
+          .after = in.text(kNameBytesMax)};
+}
+
+void write_listed(const ListedObject& object, ByteWriter& out) {
+  out.id(object.id).choice(object.state).u64(object.data_bytes).u32(object.metadata_bytes);
+  out.u32(object.copies).u64(object.generation).u64(object.version);
+  write_attributes(object.attributes, out);
+  out.text(object.scope_name);
+}
+
+ListedObject read_listed(ByteReader& in) {
+  return {.id = in.id(),
+          .state = in.choice(ListedState::kSpilled),
+          .data_bytes = in.u64(),
+          .metadata_bytes = in.u32(),
+          .copies = in.u32(),
+          .generation = in.u64(),
+          .version = in.u64(),
+          .attributes = read_attributes(in),
+          .scope_name = in.text()};
+}
+
+}  // namespace
+
+bool ListQuery::admits(const std::string& name) const {
+  if (name.empty()) return !prefix;
+  return name > from.after && (!prefix || name.starts_with(*prefix));
+}
+
+uint32_t PageBuilder::room() const {
+  if (bytes_ >= kFullPageBytes || page.objects.size() >= count_max_) return 0;
+  return std::min(count_max_ - static_cast<uint32_t>(page.objects.size()), kPageBatchMax);
+}
+
+void PageBuilder::add(ListedObject object) {
+  bytes_ += kListedFixedBytes + encoded_bytes(object.attributes);
+  page.objects.push_back(std::move(object));
+}
+
+void write_query(const ListQuery& query, ByteWriter& out) {
+  out.flag(query.is_cluster).flag(query.id.has_value());
+  if (query.id) out.id(*query.id);
+  out.flag(query.prefix.has_value());
+  if (query.prefix) out.text(*query.prefix);
+  write_cursor(query.from, out);
+  out.u32(query.count_max);
+}
+
+ListQuery read_query(ByteReader& in) {
+  ListQuery query;
+  query.is_cluster = in.flag();
+  if (in.flag()) query.id = in.id();
+  if (in.flag()) query.prefix = in.text(kNameBytesMax);
+  query.from = read_cursor(in);
+  query.count_max = in.u32();
+  if (query.count_max == 0) in.fail();
+  return query;
+}
+
+void write_page(const ListPage& page, ByteWriter& out) {
+  out.text(page.error);
+  write_cursor(page.next, out);
+  out.flag(page.is_ordered).u64(page.now).u32(static_cast<uint32_t>(page.objects.size()));
+  for (const ListedObject& object : page.objects) write_listed(object, out);
+}
+
+ListPage read_page(ByteReader& in) {
+  ListPage page{
+      .error = in.text(), .next = read_cursor(in), .is_ordered = in.flag(), .now = in.u64()};
+  for (uint32_t left = in.u32(); left > 0 && !in.has_failed(); left--) {
+    page.objects.push_back(read_listed(in));
+  }
+  return page;
+}
+
+}  // namespace obj

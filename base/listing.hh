@@ -1,0 +1,97 @@
+// SPDX-License-Identifier: Apache-2.0
+// base/listing.hh -- the query for one page of a list of objects, and the page.
+//
+// A client asks its node, and the node asks its directory, in the same encoding.
+#pragma once
+
+#include <cstddef>
+#include <cstdint>
+#include <optional>
+#include <string>
+#include <vector>
+
+#include "base/attributes.hh"
+#include "base/byte_codec.hh"
+#include "base/object_id.hh"
+#include "base/version_clock.hh"
+
+namespace obj {
+
+// A list has two parts. A node lists its memory and then its storage; a directory lists the named
+// objects and then the others.
+enum class ListPart : uint8_t { kFirst, kSecond, kEnd };
+
+struct ListCursor {
+  ListPart part = ListPart::kFirst;
+  uint32_t position = 0;  // in the table that this part walks
+  uint64_t epoch = 0;     // of the directory whose table that is
+  std::string after{};    // names up to this one are left out
+
+  friend bool operator==(const ListCursor&, const ListCursor&) = default;
+};
+
+struct ListQuery {
+  bool is_cluster = false;
+  std::optional<ObjectId> id{};         // only this object; the rest is then ignored
+  std::optional<std::string> prefix{};  // only objects whose name begins with it
+  ListCursor from{};
+  uint32_t count_max = 1;  // not 0
+
+  // Whether the list has an object of this name, which is empty for an unnamed one.
+  bool admits(const std::string& name) const;
+  friend bool operator==(const ListQuery&, const ListQuery&) = default;
+};
+
+enum class ListedState : uint8_t { kCreating, kSealed, kSpilled };
+
+struct ListedObject {
+  ObjectId id;
+  ListedState state = ListedState::kSealed;
+  uint64_t data_bytes = 0;
+  uint32_t metadata_bytes = 0;
+  uint32_t copies = 1;      // nodes that have all of it
+  uint64_t generation = 0;  // of its slot; 0 in storage, and in a directory's list
+  Version version = 0;
+  AttributesRef attributes{};
+  std::string scope_name{};  // the node adds it
+
+  friend bool operator==(const ListedObject&, const ListedObject&) = default;
+};
+
+struct ListPage {
+  std::string error{};  // not empty: there is no page, and this is why
+  ListCursor next{};
+  bool is_ordered = false;  // named objects come first, by ascending name
+  Version now = 0;          // the node adds it
+  std::vector<ListedObject> objects{};
+
+  friend bool operator==(const ListPage&, const ListPage&) = default;
+};
+
+// Fills a page up to its count, and so that it fits into one message of the directory.
+class PageBuilder {
+ public:
+  explicit PageBuilder(const ListQuery& query) : count_max_(query.count_max) {
+    page.next = query.from;
+  }
+
+  // How many more objects may be added, at most. They must be unnamed if it is more than one.
+  uint32_t room() const;
+  void add(ListedObject object);
+
+  ListPage page;
+
+ private:
+  uint32_t count_max_;
+  size_t bytes_ = 0;
+};
+
+inline constexpr size_t kListQueryBytesMax = 64 + 2 * kNameBytesMax;
+
+// The readers take untrusted bytes, and report a fault through `in`.
+void write_query(const ListQuery& query, ByteWriter& out);
+ListQuery read_query(ByteReader& in);
+void write_page(const ListPage& page, ByteWriter& out);
+ListPage read_page(ByteReader& in);
+
+}  // namespace obj

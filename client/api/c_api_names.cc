@@ -1,0 +1,161 @@
+// SPDX-License-Identifier: Apache-2.0
+// client/api/c_api_names.cc -- the functions of obj.h that list and delete objects by name.
+
+#include <algorithm>
+#include <bit>
+#include <cstring>
+#include <string>
+#include <vector>
+
+#include "base/listing.hh"
+#include "client/api/c_boundary.hh"
+#include "client/api/cluster_calls.hh"
+
+namespace obj::client {
+namespace {
+
+// Deletes that are in flight at once.
+constexpr uint32_t kDeletePageObjects = 256;
+
+template <size_t Size>
+void copy_terminated(const std::string& text, char (&to)[Size]) {
+  to[text.copy(to, Size - 1)] = '\0';
+}
+
+uint32_t public_state(ListedState state) {
+  if (state == ListedState::kCreating) return OBJ_STATE_CREATING;
+  return state == ListedState::kSealed ? OBJ_STATE_SEALED : OBJ_STATE_SPILLED;
+}
+
+// The TTL of an unsealed object has not begun.
+uint64_t ttl_left_ms(const ListedObject& object, Version now) {
+  const uint64_t ttl_ms = object.attributes->ttl_ms;
+  if (ttl_ms == 0 || object.version == 0) return ttl_ms;
+  const uint64_t age_ms = (now - std::min(object.version, now)) / 1'000'000;
+  return ttl_ms - std::min(age_ms, ttl_ms - 1);
+}
+
+void fill_entry(const ListedObject& object, Version now, obj_entry& entry) {
+  const AttributesRef& attributes = object.attributes;
+  entry.info = {};
+  entry.info.id = std::bit_cast<obj_id>(object.id);
+  entry.info.state = public_state(object.state);
+  entry.info.data_bytes = object.data_bytes;
+  entry.info.metadata_bytes = object.metadata_bytes;
+  entry.info.generation = object.generation;
+  entry.flags = (attributes.is_kept() ? OBJ_PUT_KEEP : 0) |
+                (attributes.is_cache() ? OBJ_PUT_CACHE : 0) |
+                (attributes->is_exclusive ? OBJ_PUT_EXCLUSIVE : 0);
+  entry.replicas = attributes->replicas;
+  entry.copies = object.copies;
+  entry.reserved = 0;
+  entry.ttl_ms = ttl_left_ms(object, now);
+  copy_terminated(object.scope_name, entry.scope);
+  copy_terminated(attributes->name, entry.name);
+}
+
+// A cursor's private words: {part, position}, and the epoch.
+OrStatus<ListQuery> query_at(const obj_cursor& cursor, const char* prefix, size_t capacity) {
+  const uint64_t part = cursor.private_[0] >> 32;
+  const size_t after_bytes = ::strnlen(cursor.after, sizeof cursor.after);
+  if (part > static_cast<uint64_t>(ListPart::kEnd) || after_bytes == sizeof cursor.after) {
+    return std::unexpected(fail(OBJ_EINVAL, "the cursor is damaged: start from all zeros"));
+  }
+  ListQuery query{.from = {.part = static_cast<ListPart>(part),
+                           .position = static_cast<uint32_t>(cursor.private_[0]),
+                           .epoch = cursor.private_[1],
+                           .after = {cursor.after, after_bytes}},
+                  .count_max = static_cast<uint32_t>(std::min<size_t>(capacity, UINT32_MAX))};
+  if (prefix != nullptr) query.prefix = prefix;
+  if (query.prefix && query.prefix->size() > kNameBytesMax) {
+    return std::unexpected(fail(OBJ_EINVAL, "the prefix has %zu bytes, and no name more than %zu",
+                                query.prefix->size(), kNameBytesMax));
+  }
+  return query;
+}
+
+void move_cursor(obj_cursor& cursor, const ListPage& page) {
+  cursor.done = page.next.part == ListPart::kEnd ? 1 : 0;
+  cursor.ordered = page.is_ordered ? 1 : 0;
+  cursor.private_[0] = uint64_t{static_cast<uint8_t>(page.next.part)} << 32 | page.next.position;
+  cursor.private_[1] = page.next.epoch;
+  copy_terminated(page.next.after, cursor.after);
+}
+
+OrStatus<ListPage> fetch_page(Client& client, OrStatus<ListQuery> query, uint32_t flags) {
+  if (!query) return std::unexpected(query.error());
+  if ((flags & ~OBJ_CLUSTER) != 0) {
+    return std::unexpected(fail(OBJ_EINVAL, "unknown flags 0x%x", flags & ~OBJ_CLUSTER));
+  }
+  query->is_cluster = (flags & OBJ_CLUSTER) != 0;
+  auto page = client.status_channel().list(*query);
+  if (!page && page.error() == OBJ_EDISCONNECTED) client.progress().end();
+  return page;
+}
+
+// After a failure the cursor is where it was, so that the call can be repeated.
+Status delete_page(Client& client, const char* prefix, obj_cursor& cursor, uint64_t& deleted) {
+  const auto page = fetch_page(client, query_at(cursor, prefix, kDeletePageObjects), OBJ_CLUSTER);
+  if (!page) return page.error();
+  std::vector<ObjectId> ids;
+  for (const ListedObject& object : page->objects) ids.push_back(object.id);
+  const Status status = remove_all(client, ids, deleted);
+  if (status == OBJ_OK) move_cursor(cursor, *page);
+  return status;
+}
+
+}  // namespace
+}  // namespace obj::client
+
+int obj_describe(obj_client* client, const obj_id* id, uint32_t flags, obj_entry* entry) {
+  using namespace obj::client;
+  if (any_null(client, id, entry)) return null_argument("obj_describe");
+  return with(client, [&](Client& session) -> int {
+    const auto page = fetch_page(session, obj::ListQuery{.id = id_of(*id)}, flags);
+    if (!page) return page.error();
+    if (page->objects.empty()) {
+      return fail(OBJ_ENOTFOUND, "object %s is %s", obj::hex_text(id_of(*id)).data(),
+                  flags == OBJ_CLUSTER ? "on no node" : "not on this node");
+    }
+    fill_entry(page->objects.front(), page->now, *entry);
+    return OBJ_OK;
+  });
+}
+
+int obj_list_entries(obj_client* client, const char* prefix, uint32_t flags, obj_cursor* cursor,
+                     obj_entry* entries, size_t capacity, size_t* count) {
+  using namespace obj::client;
+  if (any_null(client, cursor, entries, count)) return null_argument("obj_list_entries");
+  if (capacity == 0) return fail(OBJ_EINVAL, "obj_list_entries: the capacity is 0");
+  return with(client, [&](Client& session) -> int {
+    const auto page = fetch_page(session, query_at(*cursor, prefix, capacity), flags);
+    if (!page) return page.error();
+    *count = page->objects.size();
+    for (size_t i = 0; i < *count; i++) fill_entry(page->objects[i], page->now, entries[i]);
+    move_cursor(*cursor, *page);
+    return OBJ_OK;
+  });
+}
+
+int obj_delete_prefix(obj_client* client, const char* prefix, uint32_t flags, obj_cursor* cursor,
+                      uint64_t* deleted) {
+  using namespace obj::client;
+  if (any_null(client, prefix, deleted)) return null_argument("obj_delete_prefix");
+  *deleted = 0;
+  if ((flags & ~OBJ_ALL_NAMES) != 0) {
+    return fail(OBJ_EINVAL, "obj_delete_prefix: unknown flags 0x%x", flags & ~OBJ_ALL_NAMES);
+  }
+  if (*prefix == '\0' && flags == 0) {
+    return fail(OBJ_EINVAL, "an empty prefix deletes every named object: it needs OBJ_ALL_NAMES");
+  }
+  return with(client, [&](Client& session) -> int {
+    if (session.is_read_only()) {
+      return fail(OBJ_EREADONLY, "this client is read-only: open one without OBJ_READ_ONLY");
+    }
+    if (cursor != nullptr) return delete_page(session, prefix, *cursor, *deleted);
+    obj_cursor own = {};
+    Status status = OBJ_OK;
+    while (status == OBJ_OK && own.done == 0) status = delete_page(session, prefix, own, *deleted);
+    return status;
+  });
+}

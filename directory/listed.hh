@@ -1,0 +1,38 @@
+// SPDX-License-Identifier: Apache-2.0
+// directory/listed.hh -- an object as a list of the cluster shows it, and the messages of
+// Topic::kNames.
+//
+//   node -> directory   tag u64, a ListQuery
+//   directory -> node   tag u64, is_rebuilding u8, a ListPage (empty while it rebuilds)
+#pragma once
+
+#include <algorithm>
+#include <cstdint>
+#include <set>
+
+#include "base/listing.hh"
+#include "directory/location_answer.hh"
+
+namespace obj::directory {
+
+// REQUIRES: `located` has copies.
+inline ListedObject listed_object(const ObjectId& id, const Located& located) {
+  std::set<NodeId> holders;
+  bool is_in_memory = false;
+  for (const Location& location : located.copies) {
+    if (location.copy.state != CopyState::kPartial) holders.insert(location.node.node);
+    if (location.copy.state == CopyState::kSealed) is_in_memory = true;
+  }
+  const ListedState away = holders.empty() ? ListedState::kCreating : ListedState::kSpilled;
+  const auto shown = static_cast<uint32_t>(located.copies.size());
+  const uint32_t unshown = std::max(located.copies_known, shown) - shown;
+  return {.id = id,
+          .state = is_in_memory ? ListedState::kSealed : away,
+          .data_bytes = located.shape.data_bytes,
+          .metadata_bytes = located.shape.metadata_bytes,
+          .copies = static_cast<uint32_t>(holders.size()) + unshown,
+          .version = located.shape.version,
+          .attributes = located.shape.attributes};
+}
+
+}  // namespace obj::directory

@@ -1,0 +1,65 @@
+// SPDX-License-Identifier: Apache-2.0
+// node/cluster/cluster_listing.hh -- asks the directory for pages of the cluster's objects.
+#pragma once
+
+#include <cstddef>
+#include <cstdint>
+#include <functional>
+#include <map>
+#include <span>
+
+#include "base/listing.hh"
+#include "directory/client/directory_client.hh"
+#include "directory/client/topic_listener.hh"
+
+namespace obj {
+
+// A query is repeated while the directory rebuilds or cannot be reached, until its deadline.
+//
+// Threads: the reactor thread.  Lifetime: `directory` must outlive it.
+class ClusterListing : private directory::TopicListener {
+ public:
+  using Done = std::function<void(ListPage)>;
+
+  // libobj waits 10 s for its page.
+  static constexpr uint64_t kTimeoutNs = 8'000'000'000;
+
+  explicit ClusterListing(directory::DirectoryClient& directory);
+
+  // `done` is called once, now or later; a failure is a page with an error.
+  void list(const ListQuery& query, uint64_t now_ns, Done done);
+
+  void step(uint64_t now_ns);
+  uint64_t next_step_ns() const;
+
+ private:
+  static constexpr size_t kPendingMax = 1024;
+  // Nodes collect their reports for a moment. A new listing waits this long, so that it has the
+  // puts that returned before it began.
+  static constexpr uint64_t kReportsNs = 20'000'000;
+  // It waits up to this long for the directory to confirm this node's own reports.
+  static constexpr uint64_t kOwnReportsNs = 250'000'000;
+  static constexpr uint64_t kRetryNs = 100'000'000;
+
+  struct Pending {
+    ListQuery query;
+    Done done;
+    uint64_t deadline_ns;
+    uint64_t send_at_ns;        // kForeverNs: it was sent
+    uint64_t patient_until_ns;  // for this node's reports
+    bool saw_rebuilding = false;
+  };
+
+  bool on_topic_message(size_t directory, std::span<const std::byte> message) override;
+  void on_directory_connected(size_t /*directory*/) override { send_all_again(); }
+  void on_directory_queried(size_t /*directory*/) override { send_all_again(); }
+  void send_all_again();
+  void send(uint64_t tag, Pending& pending);
+
+  directory::DirectoryClient& directory_;
+  uint64_t now_ns_ = 0;
+  uint64_t last_tag_ = 0;
+  std::map<uint64_t, Pending> pending_;  // by tag, and so by deadline
+};
+
+}  // namespace obj

@@ -1,0 +1,118 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "node/status/listing_report.hh"
+
+#include <optional>
+#include <utility>
+
+#include "base/log.hh"
+#include "directory/listed.hh"
+
+namespace obj {
+namespace {
+
+// For one page, so that the daemon is not away from its other clients for long.
+constexpr uint32_t kListingVisitsMax = 8192;
+
+ListedObject listed_from(const Sight& sight) {
+  const Placement& placement = sight.placement;
+  return {.id = placement.id,
+          .state = sight.sealed ? ListedState::kSealed : ListedState::kCreating,
+          .data_bytes = placement.data_bytes,
+          .metadata_bytes = placement.metadata_bytes,
+          .generation = placement.ref.generation,
+          .version = placement.version,
+          .attributes = placement.attributes};
+}
+
+const SpilledObject* find_record(const ListingSources& sources, const ObjectId& id) {
+  return sources.spilled != nullptr ? sources.spilled->find(id) : nullptr;
+}
+
+// An object that is being restored counts as spilled.
+std::optional<ListedObject> find_listed(const ListingSources& sources, const ObjectId& id) {
+  const auto sight = sources.store.look_up(id);
+  const SpilledObject* const record = find_record(sources, id);
+  if (sight && (sight->sealed || record == nullptr)) return listed_from(*sight);
+  if (record == nullptr) return std::nullopt;
+  return ListedObject{.id = id,
+                      .state = ListedState::kSpilled,
+                      .data_bytes = record->copy.data_bytes,
+                      .metadata_bytes = record->copy.metadata_bytes,
+                      .version = record->copy.version,
+                      .attributes = record->copy.attributes};
+}
+
+// An object with a record is left to list_records(): the record stays in its place, while a
+// restore could put the object into a slot that was passed already.
+void list_slots(const ListingSources& sources, const ListQuery& query, PageBuilder& builder) {
+  ListCursor& next = builder.page.next;
+  for (uint32_t visits = 0; next.position < sources.store.slots_used(); visits++) {
+    if (builder.room() == 0 || visits == kListingVisitsMax) return;
+    const auto sight = sources.store.look_at_slot(next.position++);
+    if (!sight || !query.admits(sight->placement.attributes->name)) continue;
+    if (find_record(sources, sight->placement.id) == nullptr) builder.add(listed_from(*sight));
+  }
+  next.part = ListPart::kSecond;
+  next.position = 0;
+}
+
+void list_records(const ListingSources& sources, const ListQuery& query, PageBuilder& builder) {
+  ListCursor& next = builder.page.next;
+  uint32_t visits = 0;
+  const auto visit = [&](const SpilledObject& record) {
+    if (builder.room() == 0 || visits++ == kListingVisitsMax) return false;
+    if (query.admits(record.copy.attributes->name))
+      builder.add(*find_listed(sources, record.copy.id));
+    return true;
+  };
+  const uint64_t position =
+      sources.spilled != nullptr ? sources.spilled->walk(next.position, visit) : 0;
+  next.position = static_cast<uint32_t>(position);
+  if (position == 0) next.part = ListPart::kEnd;
+}
+
+ListPage page_of_one(std::optional<ListedObject> object) {
+  ListPage page{.next = {.part = ListPart::kEnd}};
+  if (object) page.objects.push_back(std::move(*object));
+  return page;
+}
+
+ListPage page_of_node(const ListingSources& sources, const ListQuery& query) {
+  if (query.id) return page_of_one(find_listed(sources, *query.id));
+  PageBuilder builder(query);
+  if (builder.page.next.part == ListPart::kFirst) list_slots(sources, query, builder);
+  if (builder.page.next.part == ListPart::kSecond) list_records(sources, query, builder);
+  return std::move(builder.page);
+}
+
+void look_up_in_cluster(RemoteObjects& cluster, const ObjectId& id, uint64_t now_ns,
+                        const ClusterListing::Done& done) {
+  const auto answer = [id, done](const Result<directory::Located>& located) {
+    if (located && !located->copies.empty()) return done(page_of_one(listed_object(id, *located)));
+    if (located || located.error().code == ErrorCode::kNotFound) return done(page_of_one({}));
+    done({.error = "the directory did not answer: " + log::Field("", located.error()).value});
+  };
+  const auto asked = cluster.locate(id, now_ns, answer);
+  if (!asked) answer(std::unexpected(asked.error()));
+}
+
+}  // namespace
+
+void report_listing(const ListingSources& sources, const ListQuery& query, uint64_t now_ns,
+                    const ClusterListing::Done& done) {
+  const auto complete = [sources, done](ListPage page) {
+    page.now = sources.store.clock().now();
+    for (ListedObject& object : page.objects) {
+      const ScopeId scope = object.attributes->scope;
+      object.scope_name = scope == kNoScope ? "" : sources.service.scope_text(scope);
+    }
+    done(std::move(page));
+  };
+  sources.store.clock().advance(now_ns);
+  if (!query.is_cluster || sources.cluster == nullptr)
+    return complete(page_of_node(sources, query));
+  if (query.id) return look_up_in_cluster(*sources.cluster, *query.id, now_ns, complete);
+  sources.cluster->listing().list(query, now_ns, complete);
+}
+
+}  // namespace obj

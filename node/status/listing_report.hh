@@ -1,0 +1,28 @@
+// SPDX-License-Identifier: Apache-2.0
+// node/status/listing_report.hh -- answers a client's ListQuery, from this node or the directory.
+#pragma once
+
+#include <cstdint>
+
+#include "base/listing.hh"
+#include "node/base/spilled_objects.hh"
+#include "node/cluster/remote_objects.hh"
+#include "node/service/dispatcher.hh"
+#include "store/object_store.hh"
+
+namespace obj {
+
+// All must live until the page is delivered, or `cluster` is destroyed.
+struct ListingSources {
+  ObjectStore& store;
+  const Dispatcher& service;
+  const SpilledObjects* spilled;  // null: the node has no storage
+  RemoteObjects* cluster;         // null: the node is alone, and is the whole cluster
+};
+
+// `done` is called once, now or later. A node lists every object that it has all the while; one
+// that is spilled meanwhile may be listed twice.
+void report_listing(const ListingSources& sources, const ListQuery& query, uint64_t now_ns,
+                    const ClusterListing::Done& done);
+
+}  // namespace obj

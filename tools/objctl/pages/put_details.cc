@@ -1,0 +1,54 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "tools/objctl/pages/put_details.hh"
+
+#include <fmt/format.h>
+
+#include <vector>
+
+#include "tools/objctl/term/printable.hh"
+
+namespace objctl {
+namespace {
+
+// Null: the default.
+const char* retention_text(uint32_t flags) {
+  if ((flags & OBJ_PUT_KEEP) != 0) return "keep";
+  return (flags & OBJ_PUT_CACHE) != 0 ? "cache" : nullptr;
+}
+
+// JSON cannot hold bytes that are not UTF-8, so such a text is also given in hex.
+void add_text_field(const std::string& key, const std::string& text, Json& fields) {
+  if (text.empty()) return;
+  fields[key] = text;
+  if (is_utf8(text)) return;
+  std::string hex;
+  for (const char byte : text) hex += fmt::format("{:02x}", static_cast<uint8_t>(byte));
+  fields[key + "_hex"] = hex;
+}
+
+}  // namespace
+
+PutDetails details_of(const obj_entry& entry) {
+  return {entry.flags, entry.replicas, entry.ttl_ms, entry.scope, entry.name};
+}
+
+std::string options_text(const PutDetails& details) {
+  std::vector<std::string> words;
+  if (const char* const retention = retention_text(details.flags)) words.emplace_back(retention);
+  if ((details.flags & OBJ_PUT_EXCLUSIVE) != 0) words.emplace_back("exclusive");
+  if (details.replicas > 1) words.push_back("replicas=" + std::to_string(details.replicas));
+  if (details.ttl_ms > 0) words.push_back(fmt::format("ttl={}s", (details.ttl_ms + 999) / 1000));
+  if (!details.scope.empty()) words.push_back("scope=" + quoted_name(details.scope));
+  return fmt::format("{}", fmt::join(words, ","));
+}
+
+void add_fields(const PutDetails& details, Json& fields) {
+  add_text_field("name", details.name, fields);
+  if (const char* const retention = retention_text(details.flags)) fields["retention"] = retention;
+  if ((details.flags & OBJ_PUT_EXCLUSIVE) != 0) fields["exclusive"] = true;
+  if (details.replicas > 1) fields["replicas"] = details.replicas;
+  if (details.ttl_ms > 0) fields["ttl_s"] = static_cast<double>(details.ttl_ms) / 1000;
+  add_text_field("scope", details.scope, fields);
+}
+
+}  // namespace objctl
