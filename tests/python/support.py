@@ -51,9 +51,9 @@ def is_running(pid):
 
 
 def churn(store):
-    """Overwrites all memory that is not pinned."""
+    """Overwrites all memory that is neither pinned nor kept."""
     for _ in range(48):
-        store.put(objd.Id.random(), b"\xff" * MIB)
+        store.put(objd.Id.random(), b"\xff" * MIB, keep=False)
 
 
 @contextlib.contextmanager

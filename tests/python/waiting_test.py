@@ -16,7 +16,7 @@ PUTS = ["store.put('b', bytes(20 << 20), timeout=None)",
 
 
 def fill(store):
-    store.put("filler", bytes(20 * MIB))
+    store.put("filler", bytes(20 * MIB), keep=False)
     return store.get_buffer("filler")
 
 
