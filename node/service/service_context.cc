@@ -1,11 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "node/service/service_context.hh"
 
-#include <array>
-#include <cinttypes>
-#include <cstdio>
-
 #include "base/check.hh"
+#include "base/scope_name.hh"
 #include "base/size_text.hh"
 
 namespace obj {
@@ -22,7 +19,7 @@ std::string blocker_text(const Blocker& blocker, const ServiceContext& context) 
       return "deleted but still viewed by " + answers.describe(blocker.session);
     case Blocker::Why::kOwnerPinned: return "pinned by owner " + blocker.owner;
     case Blocker::Why::kKept:
-      if (blocker.scope == kNoScope) return "kept objects (`objctl ls --long` lists them)";
+      if (blocker.scope == kNoScope) return "kept objects (`objctl ls` lists them)";
       return "kept objects of scope " + context.scope_text(blocker.scope);
     case Blocker::Why::kPulled: return "being pulled here";
     case Blocker::Why::kSpilling: return "being written to storage";
@@ -101,11 +98,7 @@ const SpillCopy* ServiceContext::find_cold(const ObjectId& id) const {
 }
 
 std::string ServiceContext::scope_text(ScopeId scope) const {
-  std::string name = name_of_scope ? name_of_scope(scope) : "";
-  if (!name.empty()) return name;
-  std::array<char, 20> number{};
-  std::snprintf(number.data(), number.size(), "id:%016" PRIx64, scope);
-  return number.data();
+  return name_of_scope ? name_of_scope(scope) : scope_id_text(scope);
 }
 
 const std::string& ServiceContext::memory_holders() {

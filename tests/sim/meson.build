@@ -33,6 +33,7 @@ gtest_programs += {
     'whole_cache',
     'whole_cluster',
     'whole_cluster_random',
+    'whole_kept',
     'whole_moves',
     'whole_names',
     'whole_replicas',
