@@ -74,7 +74,7 @@ constexpr std::array<FieldMetric, 2> kWaitingMetrics = {{
     {"gets", "objd_waiting_gets", "Gets that wait for objects."},
 }};
 
-constexpr std::array<FieldMetric, 20> kCounterMetrics = {{
+constexpr std::array<FieldMetric, 22> kCounterMetrics = {{
     {"puts", "objd_puts_total", "Small objects put in one message."},
     {"creates", "objd_creates_total", "Objects created to be filled in place."},
     {"seals", "objd_seals_total", "Created objects that were sealed."},
