@@ -17,6 +17,14 @@ namespace obj {
 // Larger reads are refused, so a transport splits them.
 inline constexpr uint32_t kRecordReadBytesMax = 4 << 20;
 
+// A check of a record with one of these as its pass is a *claim*: it tells the holder that the
+// reader waits for the object, or has stopped. The reply's ready_bytes is 0 if that holder needs no
+// claims.
+enum class ClaimKind : uint64_t { kEnd = UINT64_MAX - 2, kByHigherNode, kByLowerNode };
+inline constexpr bool is_claim(uint64_t pass) {
+  return pass >= static_cast<uint64_t>(ClaimKind::kEnd);
+}
+
 // All fields but `reader` are a peer's input.
 struct RecordRequest {
   uint32_t reader = 0;  // readers get equal shares of the window

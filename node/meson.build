@@ -9,6 +9,8 @@ directory_host_dep = declare_dependency(link_with: directory_host_lib,
 node_parts = [base_dep, log_dep, store_dep, pull_dep, directory_dep, spill_dep, spill_s3_dep, ucx_dep,
               verbs_dep, shm_dep, read_router_dep, directory_host_dep]
 node_lib = static_library('node',
+  'cluster/claim_sender.cc',
+  'cluster/claimed_copies.cc',
   'cluster/cluster.cc',
   'cluster/cluster_listing.cc',
   'cluster/data_plane.cc',

@@ -39,6 +39,10 @@ std::optional<CreateOutcome> Admission::submit(const CreateSpec& spec, CreateTic
     if (!is_clearing) last_failure_ = {now_ns, bytes_of(spec), spec.creator, store_.ledger()};
   }
   const bool may_wait = deadline_ns > now_ns || needs_turn_;
+  if (!may_wait && is_tried && last_resort_ && last_resort_()) {
+    last_failure_ = {};
+    return submit(spec, ticket, now_ns, deadline_ns);
+  }
   if (!may_wait) return CreateOutcome{ticket, std::unexpected(kNoRoom)};
   append(spec, ticket, now_ns, deadline_ns);
   return std::nullopt;

@@ -6,6 +6,7 @@
 #pragma once
 
 #include <cstdint>
+#include <functional>
 #include <list>
 #include <map>
 #include <optional>
@@ -79,6 +80,8 @@ class Admission {
   // Whether only copies can leave memory by being spilled. While they cannot, no room is made for a
   // restore by that, and creates need not wait for it.
   void set_can_spill(bool can_spill) { can_spill_ = can_spill; }
+  // Called before a create that cannot wait is refused. True: it has freed memory, so try again.
+  void set_last_resort(std::function<bool()> last_resort) { last_resort_ = std::move(last_resort); }
 
   // Asks the driver for a retry(): memory may be free or evictable now, or the queue has a new
   // front.
@@ -177,6 +180,7 @@ class Admission {
     Ledger ledger{};
   };
   Failure last_failure_;
+  std::function<bool()> last_resort_;
 };
 
 }  // namespace obj

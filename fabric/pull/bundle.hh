@@ -94,6 +94,11 @@ struct WantedObject {
   PullKey pull = kNoPull;
   PerClass<uint32_t> active_bundles;
 
+  // Its pull is parked. It counts as not located until that pull ends.
+  bool is_stalled = false;
+  uint32_t slow_stalls = 0;                // of pulls that had received something, and lost it
+  uint64_t stalled_since_ns = kForeverNs;  // no pull has received anything since
+
   // What it weighs and what it counts for in the budget, as PullBudget::update() left it.
   uint64_t weighed_bytes = 0;
   uint64_t charged_bytes = 0;
@@ -108,7 +113,7 @@ struct WantedObject {
 
   // What it takes of the budget while an active bundle wants it, or its pull holds memory.
   uint64_t weight_bytes() const {
-    return local && hold == LocalHold::kOthersToo ? 0 : extent_bytes;
+    return is_stalled || (local && hold == LocalHold::kOthersToo) ? 0 : extent_bytes;
   }
   // The most urgent class of the active bundles that want it; nothing if there is none.
   std::optional<PullClass> active_class() const {

@@ -49,6 +49,7 @@ void Pull::on_granted(uint64_t now_ns, Actions& out) {
   OBJ_CHECK(memory_ == Memory::kAsked);
   memory_ = Memory::kGranted;
   state_ = State::kReading;
+  granted_at_ns_ = now_ns;
   move_on(now_ns, out);
 }
 
@@ -67,10 +68,60 @@ void Pull::on_refused(const Error& error, uint64_t now_ns, Actions& out) {
 
 void Pull::ask_for_memory(uint64_t now_ns, Actions& out) {
   const bool due = state_ == State::kWaiting && memory_ == Memory::kNotAsked &&
-                   now_ns >= memory_at_ns_ && has_live_source();
+                   now_ns >= memory_at_ns_ && has_live_source() && !is_parked_;
   if (!due) return;
   memory_ = Memory::kAsked;
   out.push_back(Reserve{});
+}
+
+// A pull whose grace period runs is about to fail anyway.
+bool Pull::is_stalled(uint64_t since_ns, bool is_blocked) const {
+  if (state_ != State::kReading || is_parked_ || forsaken_ || progress_at_ns_ > since_ns) {
+    return false;
+  }
+  const bool is_in_trouble = hope_until_ns_ != kForeverNs && granted_at_ns_ <= since_ns;
+  return is_blocked || is_in_trouble || std::ranges::any_of(sources_, [&](const auto& entry) {
+           return entry.parts_in_flight > 0 && entry.quiet_since_ns <= since_ns;
+         });
+}
+
+void Pull::park(uint64_t now_ns, Actions& out) {
+  is_parked_ = true;
+  note_trouble(now_ns);
+  if (!last_cause_.node && !sources_.empty()) {
+    last_cause_ = {.error = {ErrorCode::kTimeout, 0, "no progress"},
+                   .object = id_,
+                   .node = sources_.front().source.node};
+  }
+  hurry_all(out);
+  move_on(now_ns, out);
+}
+
+void Pull::hurry_all(Actions& out) {
+  for (uint32_t index = 0; index < sources_.size(); index++) {
+    PullSource& source = sources_[index];
+    if (source.parts_in_flight == 0 || std::exchange(source.parts_hurried, true)) continue;
+    hurry_parts(index, out);
+  }
+}
+
+void Pull::release_if_parked(Actions& out) {
+  if (!is_parked_ || state_ != State::kReading || chunks_.in_flight() > 0) return;
+  state_ = State::kWaiting;
+  memory_ = Memory::kNotAsked;
+  chunks_ = ChunkMap(shape_.transfer_bytes, options_.object_chunk_size);
+  for (PullSource& source : sources_) {
+    source.unverified = source.under_check = {};
+    source.pass = 0;
+  }
+  out.push_back(Release{});
+}
+
+// A partial copy must have grown. The holder of a record answers only if its storage does.
+void Pull::probed_at(PullSource& source, uint64_t ready_bytes, uint64_t now_ns, Actions& out) {
+  const bool is_whole = source.source.ready_bytes == shape_.transfer_bytes;
+  if (is_whole || ready_bytes > source.source.ready_bytes) return stop(State::kCancelled, out);
+  source.probe_at_ns = now_ns + source.probe.next(jitter_);
 }
 
 // ---- reads --------------------------------------------------------------------------------------
@@ -78,7 +129,7 @@ void Pull::ask_for_memory(uint64_t now_ns, Actions& out) {
 uint32_t Pull::next_read_bytes(uint32_t source, uint64_t now_ns) {
   const PullSource& from = sources_[source];
   const bool may_read = state_ == State::kReading && from.state == PullSource::State::kLive &&
-                        !from.parts_hurried && now_ns >= from.retry_at_ns;
+                        !from.parts_hurried && now_ns >= from.retry_at_ns && !is_parked_;
   if (!may_read || !may_use(from, now_ns)) return 0;
   if (needs_pass(from) && (from.pass == 0 || from.check_in_flight())) return 0;
   const std::optional<uint32_t> chunk = chunks_.first_missing();
@@ -110,11 +161,11 @@ void Pull::on_read_done(uint32_t part, const Result<ReadProof>& result, uint64_t
     ChunkMap::List proven;
     chunks_.complete(part, proven);
     chunks_.verify(proven);
-    note_progress(source);
+    note_progress(source, now_ns);
     show_ready(out);
   } else if (running() && result && can_be_verified) {
     chunks_.complete(part, source.unverified);
-    note_progress(source);
+    note_progress(source, now_ns);
   } else {
     chunks_.lose(part);
     if (running() && !result && !was_hurried) note_failure(source, result.error(), now_ns, out);
@@ -150,6 +201,7 @@ bool Pull::wants_check(const PullSource& source) {
   const bool may_ask = can_answer && !source.check_in_flight() && !source.parts_hurried &&
                        seen_ns_ >= source.retry_at_ns;
   if (!may_ask) return false;
+  if (is_parked_) return source.state == PullSource::State::kLive && seen_ns_ >= source.probe_at_ns;
   if (needs_pass(source)) return wants_record_check(source);
   if (source.unverified.count > 0) {
     return source.reads_in_flight == 0 || source.unverified.count >= options_.check_every_chunks;
@@ -167,7 +219,7 @@ bool Pull::wants_probe(const PullSource& source) {
 }
 
 void Pull::post_checks(uint64_t now_ns, Actions& out) {
-  if (state_ != State::kReading) return;
+  if (state_ != (is_parked_ ? State::kWaiting : State::kReading)) return;
   for (uint32_t index = 0; index < sources_.size(); index++) {
     PullSource& source = sources_[index];
     if (!wants_check(source)) continue;
@@ -195,6 +247,8 @@ void Pull::on_check_done(uint32_t part, const Result<SlotSighting>& result, uint
     if (wrong) {
       distrust(source, *wrong, out);
       note_trouble(now_ns);
+    } else if (state_ == State::kWaiting) {
+      probed_at(source, result->ready_bytes, now_ns, out);
     } else if (needs_pass(source)) {
       record_checked_at(source, *result, now_ns, out);
     } else {
@@ -222,7 +276,7 @@ void Pull::check_passed_at(PullSource& source, uint64_t ready_bytes, uint64_t no
   source.checks_failed = 0;
   presence_checked_ = true;
   if (verified || grew) {
-    note_progress(source);
+    note_progress(source, now_ns);
     source.probe.reset();
     show_ready(out);
   } else {
@@ -275,7 +329,7 @@ void Pull::record_checked_at(PullSource& source, const SlotSighting& seen, uint6
   } else if (seen.ready_bytes < shape_.transfer_bytes) {
     // The holder is reading the pieces that came from other sources.
     chunks_.move(source.under_check, source.unverified);
-    note_progress(source);
+    note_progress(source, now_ns);
   } else {
     check_passed_at(source, seen.ready_bytes, now_ns, out);
   }
@@ -296,8 +350,9 @@ void Pull::move_on(uint64_t now_ns, Actions& out) {
   if (!running()) return;
   ask_for_memory(now_ns, out);
   ask_to_restore(now_ns, out);
-  post_checks(now_ns, out);
   finish(out);
+  release_if_parked(out);
+  post_checks(now_ns, out);
 }
 
 void Pull::ask_to_restore(uint64_t now_ns, Actions& out) {
@@ -313,7 +368,8 @@ void Pull::ask_to_restore(uint64_t now_ns, Actions& out) {
   }
 }
 
-void Pull::note_progress(PullSource& source) {
+void Pull::note_progress(PullSource& source, uint64_t now_ns) {
+  progress_at_ns_ = now_ns;
   source.retry.reset();
   source.unreachable = false;
   hope_until_ns_ = kForeverNs;

@@ -8,6 +8,9 @@
 //      v                  v            last posted read completed
 //   Cancelled|Failed   Draining ----------------------------> Cancelled | Failed
 //
+// A parked pull goes from Reading back to Waiting, without its memory, and only checks its sources.
+// It ends as Cancelled when one could deliver, and the manager starts a new pull.
+//
 // Draining exists because a posted read owns its destination until its completion is reported,
 // whatever cancels or deadlines say: given back early, the memory would by then hold another
 // object.
@@ -114,6 +117,12 @@ class Pull {
                      Actions& out);
   // Nobody wants it any more. No effect on a pull that has ended or is draining.
   void cancel(Actions& out);
+  // Gives its memory and its chunks up, once its reads have completed. REQUIRES: is_stalled().
+  void park(uint64_t now_ns, Actions& out);
+  // Cancels the posted reads and checks.
+  void hurry_all(Actions& out);
+  // Fails with the last cause. REQUIRES: Waiting or Reading.
+  void give_up(Actions& out) { fail(last_cause_, out); }
   // Time passed. Needed at next_deadline_ns(), harmless at any time.
   void tick(uint64_t now_ns, Actions& out);
 
@@ -137,6 +146,10 @@ class Pull {
   // Asked for or granted; until Release.
   bool wants_memory() const { return memory_ != Memory::kNotAsked; }
   bool has_live_source() const;
+  // It has memory, and no byte has come since `since_ns` although it asked. `is_blocked`: its reads
+  // wait behind those of other pulls, which get nothing either.
+  bool is_stalled(uint64_t since_ns, bool is_blocked) const;
+  bool has_received() const { return progress_at_ns_ != 0; }
   // Who could deliver all of it, now or once it has room.
   bool has_whole_source() const;
   uint64_t in_flight_bytes() const { return chunks_.in_flight_bytes(); }
@@ -177,9 +190,11 @@ class Pull {
   bool running() const { return state_ <= State::kReading; }
   void move_on(uint64_t now_ns, Actions& out);
   void ask_for_memory(uint64_t now_ns, Actions& out);
+  void release_if_parked(Actions& out);
+  void probed_at(PullSource& source, uint64_t ready_bytes, uint64_t now_ns, Actions& out);
   void post_checks(uint64_t now_ns, Actions& out);
   void ask_to_restore(uint64_t now_ns, Actions& out);
-  void note_progress(PullSource& source);
+  void note_progress(PullSource& source, uint64_t now_ns);
   void note_trouble(uint64_t now_ns);
   bool starves();
   void lose_hope(uint64_t now_ns, Actions& out);
@@ -197,7 +212,10 @@ class Pull {
   State end_ = State::kCancelled;  // valid while Draining: how it will end
   Memory memory_ = Memory::kNotAsked;
   bool presence_checked_ = false;  // some look at a source agreed with its location
-  uint32_t parts_in_flight_ = 0;   // reads and checks
+  bool is_parked_ = false;
+  uint64_t granted_at_ns_ = 0;
+  uint64_t progress_at_ns_ = 0;   // 0: none yet
+  uint32_t parts_in_flight_ = 0;  // reads and checks
   uint64_t shown_bytes_ = 0;
   ChunkMap chunks_;
   std::vector<PullSource> sources_;  // entries keep their index

@@ -239,6 +239,11 @@ bool PullManager::is_wanted(const ObjectId& id) const {
   return object != nullptr && object->wants != nullptr;
 }
 
+bool PullManager::is_awaited(const ObjectId& id) const {
+  const WantedObject* const object = objects_.find(id);
+  return object != nullptr && object->wants != nullptr && !object->local && !is_ahead(*object);
+}
+
 std::vector<Bundle*> PullManager::bundles_of(const WantedObject& object) {
   std::vector<Bundle*> bundles;
   for (const Want* want = object.wants; want != nullptr; want = want->next) {
@@ -439,7 +444,7 @@ void PullManager::update_located(WantedObject& object, uint64_t now_ns) {
       record.shape && !record.being_made && (!record.sources.empty() || record.spilled_at);
   // During the grace period after its last holder's death its bundles keep their place.
   const bool is_doomed = object.located && object.doomed_at_ns != kForeverNs;
-  const bool located = object.local || is_to_be_had || is_doomed;
+  const bool located = object.local || (is_to_be_had && !object.is_stalled) || is_doomed;
   if (located == object.located) return;
   object.located = located;
   for (Bundle* bundle : bundles_of(object)) {
@@ -554,6 +559,10 @@ void PullManager::start_waiting(uint64_t now_ns) {
 
 void PullManager::settle(WantedObject& object, uint64_t now_ns) {
   object.unsettled = false;
+  if (object.is_stalled && object.pull == kNoPull) {
+    object.is_stalled = false;
+    update_located(object, now_ns);
+  }
   settle_pin(object);
   settle_pull(object, now_ns);
   budget_.update(object);
@@ -577,8 +586,8 @@ void PullManager::settle_pull(WantedObject& object, uint64_t now_ns) {
   const bool holds_memory = object.pull != kNoPull || object.sealing || object.local;
   if (!holds_memory && record.shape) set_extent(object, record.shape->extent_bytes);
   // Only now: the bundle may have turned out too large.
-  const bool needs_pull =
-      !object.local && object.active_class() && record.shape && !record.being_made;
+  const bool may_pull = object.active_class() || (object.is_stalled && object.wants != nullptr);
+  const bool needs_pull = !object.local && may_pull && record.shape && !record.being_made;
   if (object.pull != kNoPull) {
     const Pull& pull = runner_.pull(object.pull);
     // What another node left half done stands in the way of this node's own restore.
@@ -594,7 +603,16 @@ void PullManager::settle_pull(WantedObject& object, uint64_t now_ns) {
 }
 
 void PullManager::on_pull_failed(const WantedObject& object, const PullFailure& failure) {
-  note_failure(object, failure, true);
+  note_failure(object, failure, !object.is_stalled);
+}
+
+void PullManager::park_stalled(bool is_memory_wanted, uint64_t now_ns) {
+  const bool is_wanted_here = activation_.queued_bundles() > 0;
+  for (WantedObject* const object :
+       runner_.park_stalled(is_memory_wanted || is_wanted_here, now_ns)) {
+    mark(*object);
+    update_located(*object, now_ns);
+  }
 }
 
 void PullManager::advance(uint64_t now_ns, std::vector<PullAction>& out) {

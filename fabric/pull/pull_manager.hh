@@ -106,6 +106,10 @@ class PullManager final : private PullListener {
   }
 
   // ---- decisions -------------------------------------------------------------------------------
+  // Takes the memory of pulls whose sources have delivered nothing for stall_ms: always if they
+  // have no byte to lose, and else if `is_memory_wanted`. Their objects count as not located until
+  // a source answers. Looks at every pull, so call it a few times a second.
+  void park_stalled(bool is_memory_wanted, uint64_t now_ns);
   // Appends what must be done now. Call it after events, and at next_deadline_ns().
   void advance(uint64_t now_ns, std::vector<PullAction>& out);
   uint64_t next_deadline_ns();
@@ -116,6 +120,8 @@ class PullManager final : private PullListener {
   uint64_t in_flight_bytes() const { return runner_.in_flight_bytes(); }
   size_t wanted_objects() const { return objects_.size(); }
   bool is_wanted(const ObjectId& id) const;
+  // A get or wait needs it, and it is not here.
+  bool is_awaited(const ObjectId& id) const;
   bool are_all_bundles_active() const { return bundles_.size() == activation_.active_bundles(); }
   size_t running_pulls() const { return runner_.size(); }
   std::vector<TransferDescription> transfers(uint64_t now_ns) { return runner_.transfers(now_ns); }

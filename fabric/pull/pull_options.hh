@@ -19,6 +19,7 @@ struct PullOptions {
   // All sources dead, unreachable or wrong for so long: it fails. Below the 2 s that a reader may
   // have to wait after a death was noticed.
   uint32_t no_source_grace_ms = 1'500;
+  uint32_t stall_ms = 1'000;    // no byte for so long: it gives its memory to whoever waits for it
   uint32_t probe_least_ms = 1;  // how often a partial copy is asked how far it has come
   uint32_t probe_most_ms = 100;
   uint32_t sources_max = 16;        // of one object that are used at once

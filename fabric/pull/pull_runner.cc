@@ -107,6 +107,51 @@ void PullRunner::run_timers(uint64_t now_ns) {
   }
 }
 
+// Parking loses the chunks, so a slow source gets twice the time after each loss.
+bool PullRunner::is_stalled(const RunningPull& running, uint64_t now_ns) const {
+  const uint32_t losses = running.object == nullptr ? 0 : running.object->slow_stalls;
+  const uint64_t patience_ns = uint64_t{options_.stall_ms} * 1'000'000 << std::min(losses, 16U);
+  if (now_ns < patience_ns) return false;
+  const uint64_t since_ns = now_ns - patience_ns;
+  const auto is_silent = [&](const auto& flow) {
+    return ReadScheduler::is_silent(*flow, since_ns);
+  };
+  if (running.pull.state() == Pull::State::kDraining) {
+    return std::ranges::any_of(running.flows, is_silent);
+  }
+  return running.pull.is_stalled(since_ns, std::ranges::all_of(running.flows, is_silent));
+}
+
+std::vector<WantedObject*> PullRunner::park_stalled(bool is_memory_wanted, uint64_t now_ns) {
+  std::vector<RunningPull*> stalled;
+  running_.for_each([&](RunningPull& running) {
+    const bool is_cheap =
+        running.pull.state() == Pull::State::kReading && !running.pull.has_received();
+    if ((is_memory_wanted || is_cheap) && is_stalled(running, now_ns)) stalled.push_back(&running);
+  });
+  std::vector<WantedObject*> parked;
+  for (RunningPull* const running : stalled) {
+    Pull& pull = running->pull;
+    if (pull.state() == Pull::State::kDraining) {
+      pull.hurry_all(pull_actions_);
+    } else {
+      WantedObject& object = *running->object;
+      object.is_stalled = true;
+      object.slow_stalls += pull.has_received() ? 1U : 0U;
+      object.stalled_since_ns =
+          pull.has_received() ? now_ns : std::min(object.stalled_since_ns, now_ns);
+      parked.push_back(&object);
+      pull.park(now_ns, pull_actions_);
+      // A source that answers checks and fails reads would otherwise be tried for ever.
+      const bool is_hopeless =
+          now_ns - object.stalled_since_ns >= uint64_t{options_.give_up_ms} * 1'000'000;
+      if (is_hopeless && pull.state() <= Pull::State::kReading) pull.give_up(pull_actions_);
+    }
+    after_event(*running, now_ns);
+  }
+  return parked;
+}
+
 uint64_t PullRunner::next_deadline_ns() {
   return std::min(running_.next_deadline_ns(), scheduler_.next_deadline_ns());
 }

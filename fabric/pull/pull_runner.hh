@@ -37,7 +37,8 @@ class PullListener {
 };
 
 // Feeds events to each Pull, turns its decisions into PullActions, and gives the ReadScheduler one
-// flow for each source of each pull. Of a WantedObject it writes only `pull` and `sealing`.
+// flow for each source of each pull. Of a WantedObject it writes only `pull`, `sealing` and the
+// stalls.
 //
 // Lifetime: the constructor's arguments must outlive it; an object must outlive its pull.
 // Threads:  the reactor thread.
@@ -45,7 +46,7 @@ class PullRunner {
  public:
   // Actions are appended to `actions`.
   PullRunner(const PullOptions& options, PullListener& listener, std::vector<PullAction>& actions)
-      : listener_(listener), actions_(actions), scheduler_(options) {}
+      : options_(options), listener_(listener), actions_(actions), scheduler_(options) {}
   ~PullRunner();
 
   // Sets `object.pull`. REQUIRES: the object's shape is known; `options` outlives the pull.
@@ -64,6 +65,8 @@ class PullRunner {
   void on_read_done(ReadTicket ticket, const Result<ReadProof>& result, uint64_t now_ns);
   void on_check_done(ReadTicket ticket, const Result<SlotSighting>& result, uint64_t now_ns);
 
+  // See PullManager::park_stalled(). Returns the objects of the pulls that it parked.
+  std::vector<WantedObject*> park_stalled(bool is_memory_wanted, uint64_t now_ns);
   void run_timers(uint64_t now_ns);
   // Posts as many reads as the windows and the bandwidth limits allow.
   void post_reads(uint64_t now_ns);
@@ -83,9 +86,11 @@ class PullRunner {
   void carry_out(RunningPull& from, const Pull::Action& action);
   void fit_flows(RunningPull& fitted, uint64_t now_ns);
   bool is_worth_it(RunningPull& reader, uint32_t source, uint32_t size_bytes, uint64_t now_ns);
+  bool is_stalled(const RunningPull& running, uint64_t now_ns) const;
   void post_read(RunningPull& reader, ReadScheduler::Flow& flow, uint64_t now_ns);
   TransferDescription describe(const RunningPull& shown, uint64_t now_ns) const;
 
+  const PullOptions& options_;
   PullListener& listener_;
   std::vector<PullAction>& actions_;
   ReadScheduler scheduler_;

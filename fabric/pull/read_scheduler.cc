@@ -178,6 +178,7 @@ void ReadScheduler::on_posted(Flow& flow, uint32_t size_bytes, uint64_t now_ns) 
   queue.bucket.take(size_bytes, now_ns);
   bucket_.take(size_bytes, now_ns);
   peer.rate.on_post(peer.in_flight_bytes == 0, now_ns);
+  if (peer.in_flight_bytes == 0) peer.quiet_since_ns = now_ns;
   peer.in_flight_bytes += size_bytes;
   queue.in_flight_bytes += size_bytes;
   line.in_flight_bytes += size_bytes;
@@ -194,6 +195,7 @@ void ReadScheduler::on_completed(Flow& flow, uint32_t size_bytes, bool ok, uint6
   peer.lines[flow.class_].in_flight_bytes -= size_bytes;
   in_flight_bytes_ -= size_bytes;
   peer.in_flight_bytes -= size_bytes;
+  peer.quiet_since_ns = now_ns;
   peer.rate.on_complete(ok ? size_bytes : 0, peer.in_flight_bytes == 0, now_ns);
   fit_window(peer, ok ? size_bytes : 0, now_ns);
   if (!has_room(peer)) return;

@@ -90,6 +90,10 @@ class ReadScheduler {
   // When the source would have delivered what is in flight there and `more_bytes`; kForeverNs if
   // its speed is not known.
   uint64_t finish_ns(const Flow& flow, uint64_t more_bytes, uint64_t now_ns) const;
+  // Reads are in flight at the flow's source, and none has completed since that time.
+  static bool is_silent(const Flow& flow, uint64_t since_ns) {
+    return flow.peer_->in_flight_bytes > 0 && flow.peer_->quiet_since_ns <= since_ns;
+  }
   uint64_t rate(const Flow& flow, uint64_t now_ns) const;
 
   uint64_t in_flight_bytes() const { return in_flight_bytes_; }
@@ -108,6 +112,7 @@ class ReadScheduler {
     uint32_t flows = 0;  // attached
     uint64_t in_flight_bytes = 0;
     uint64_t window_bytes = 0;  // what may be in flight; at least least_window_bytes()
+    uint64_t quiet_since_ns = 0;
     RateMeter rate;
     PerClass<Line> lines;
   };

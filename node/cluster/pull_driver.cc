@@ -44,6 +44,8 @@ PullDriver::PullDriver(const ClusterParts& parts, directory::DirectoryClient& di
             is_unsettled_ = true;
           },
           std::move(warm_up)),
+      claims_(parts.self, peers_, [this](const ObjectId& id) { return manager_.is_awaited(id); }),
+      has_storage_(parts.storage != nullptr),
       objects_(16, SeededIdHash{seed}) {
   store_.add_listener(*this);
   const uint64_t capacity_bytes = store_.ledger().capacity_bytes;
@@ -90,11 +92,13 @@ void PullDriver::on_locations(const ObjectId& id, const directory::Located& loca
   } else if (const SourceNode holder = std::exchange(last_holder, {}); holder.node != 0) {
     peers_.suspect(holder, now_ns);  // withdrawn, or its holder died: that is a difference
   }
+  claims_.on_located(id, record, now_ns);
   manager_.on_located(id, std::move(record), now_ns);
   is_unsettled_ = true;
 }
 
 void PullDriver::on_sealed(const Placement& placement) {
+  claims_.end(placement.id);
   if (Object* const object = find_watched(placement.id)) tell_local(*object, placement);
 }
 
@@ -147,6 +151,7 @@ void PullDriver::on_read_arrived(ReadCookie cookie, ReadProof proof, ReadVia via
 }
 
 void PullDriver::on_check_done(ReadCookie cookie, const Result<SlotSighting>& result) {
+  if (ClaimSender::owns(cookie)) return claims_.on_reply(cookie, result);
   completions_.push_back({cookie, result});
 }
 
@@ -181,6 +186,8 @@ void PullDriver::settle(uint64_t now_ns) {
     tell_completions();
     peers_.step(now_ns);
     stop_trusting(now_ns);
+    claims_.step(now_ns);
+    park_stalled();
     tell_budget();
     manager_.advance(now_ns, actions_);
     for (const PullAction& action : actions_) carry_out(action);
@@ -195,8 +202,16 @@ uint64_t PullDriver::next_step_ns() {
   // A view that goes makes room, as does a prefetched object that was read, and nobody tells.
   const bool looks_at_views = views_matter() && (viewed_bytes_ > 0 || store_.unread_bytes() > 0);
   return std::min({manager_.next_deadline_ns(), peers_.next_deadline_ns(),
+                   claims_.next_deadline_ns(),
+                   manager_.running_pulls() > 0 ? stalls_due_ns_ : kForeverNs,
                    trusted_.empty() ? kForeverNs : trusted_.front().until_ns,
                    looks_at_views ? next_look_ns() : kForeverNs});
+}
+
+void PullDriver::park_stalled() {
+  if (now_ns_ < stalls_due_ns_ || manager_.running_pulls() == 0) return;
+  stalls_due_ns_ = now_ns_ + kStallsEveryNs;
+  manager_.park_stalled(admission_.waiting() > 0, now_ns_);
 }
 
 void PullDriver::tell_completions() {
@@ -299,6 +314,7 @@ void PullDriver::handle(const pull_action::Unsubscribe& action) {
   object.is_watched = false;
   if (!object.pinned) objects_.erase(action.id);
   directory_.unsubscribe(action.id);
+  claims_.end(action.id);
 }
 
 void PullDriver::handle(const pull_action::ReportStale& action) {
@@ -333,18 +349,29 @@ void PullDriver::unpin(const ObjectId& id) {
   admission_.wake();
 }
 
+// A pull that would drop only copies claims its object first. Of two nodes that want each other's
+// objects at the same moment, at least one then knows of the other's claim before it evicts.
 void PullDriver::handle(const pull_action::Reserve& action) {
-  const CreateSpec spec{.id = action.id,
-                        .data_bytes = action.shape.data_bytes,
-                        .metadata_bytes = action.shape.metadata_bytes,
+  copies_.emplace(action.pull, Copy{action.id, action.shape});
+  const bool would_drop = !has_storage_ && store_.room_for_copies() < action.shape.extent_bytes;
+  const auto go_on = [this, pull = action.pull] {
+    if (copies_.contains(pull)) submit(pull);
+  };
+  if (!would_drop || !claims_.claim_first(action.id, go_on, now_ns_)) submit(action.pull);
+}
+
+void PullDriver::submit(PullKey pull) {
+  const Copy& copy = copies_.at(pull);
+  const CreateSpec spec{.id = copy.id,
+                        .data_bytes = copy.shape.data_bytes,
+                        .metadata_bytes = copy.shape.metadata_bytes,
                         .creator = kPullSession,
                         .role = CopyRole::kSecondary,
-                        .origin = action.shape.origin,
-                        .spares_only_copies = replicas_->spares_only_copies(action.id),
-                        .version = action.shape.version,
-                        .attributes = action.shape.attributes};
-  copies_.emplace(action.pull, Copy{action.id, action.shape});
-  const auto outcome = admission_.submit(spec, {this, action.pull}, now_ns_, kForeverNs);
+                        .origin = copy.shape.origin,
+                        .spares_only_copies = replicas_->spares_only_copies(copy.id),
+                        .version = copy.shape.version,
+                        .attributes = copy.shape.attributes};
+  const auto outcome = admission_.submit(spec, {this, pull}, now_ns_, kForeverNs);
   if (outcome) {
     on_admission(*outcome, now_ns_);
   } else {

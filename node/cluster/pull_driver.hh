@@ -19,6 +19,7 @@
 #include "directory/client/directory_client.hh"
 #include "fabric/pull/pull_manager.hh"
 #include "fabric/read_transport.hh"
+#include "node/cluster/claim_sender.hh"
 #include "node/cluster/cluster_parts.hh"
 #include "node/cluster/peer_table.hh"
 #include "node/cluster/remote_restores.hh"
@@ -92,6 +93,7 @@ class PullDriver : public ReadCompletions, private AdmissionListener, private St
   // How long locations that are known already are trusted alone: most small objects are here by
   // then, and the directory need not be asked.
   static constexpr uint64_t kTrustNs = 1'000'000;
+  static constexpr uint64_t kStallsEveryNs = 250'000'000;
 
   // An object that the manager watches or pins. It unpins after it has stopped watching.
   struct Object {
@@ -155,6 +157,8 @@ class PullDriver : public ReadCompletions, private AdmissionListener, private St
 
   void post(SourceNode node, const ReadPost& post);
   void unpin(const ObjectId& id);
+  void submit(PullKey pull);
+  void park_stalled();
   void give_up(const Placement& copy);
   void give_back(const Placement& copy);
   void tell_local(Object& object, const Placement& placement);
@@ -176,6 +180,9 @@ class PullDriver : public ReadCompletions, private AdmissionListener, private St
 
   PullManager manager_;
   PeerTable peers_;
+  ClaimSender claims_;
+  const bool has_storage_;
+  uint64_t stalls_due_ns_ = 0;
   FlatMap<ObjectId, Object, SeededIdHash> objects_;
   std::vector<Local> local_;
   // Of the watched, those to which we are not subscribed yet. May name some that are not watched

@@ -101,6 +101,12 @@ bool RecordServer::begin(Ticket ticket, Request& request) {
     request.done(std::unexpected(for_reader(error)));
     return true;
   };
+  if (request.what.size_bytes == 0 && is_claim(request.what.pass)) {
+    const bool needs_claims = claims_.on_claim(request.what, now_ns_);
+    request.done(
+        RecordReply{.sighting = {.id = request.what.id, .ready_bytes = needs_claims ? 1U : 0U}});
+    return true;
+  }
   const std::optional<Object> object = find(request.what);
   if (!object) return fail(kNoSuchRecord);
   request.object = *object;
@@ -142,8 +148,8 @@ std::optional<RecordServer::Object> RecordServer::find(const RecordRequest& requ
   const SpilledObject* const record = parts_.find_record(request.id);
   object.has_record = record != nullptr && record->copy.origin == request.origin;
   const auto sight = parts_.store.look_up(request.id);
-  object.is_in_memory =
-      sight && sight->sealed && shape_of(sight->placement, parts_.self).origin == request.origin;
+  object.is_in_memory = sight && sight->sealed && !sight->placement.is_moving &&
+                        shape_of(sight->placement, parts_.self).origin == request.origin;
   if (object.has_record) {
     object.copy = record->copy;
   } else if (object.is_in_memory) {

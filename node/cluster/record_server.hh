@@ -11,6 +11,7 @@
 #include <unordered_map>
 
 #include "fabric/record_source.hh"
+#include "node/cluster/claimed_copies.hh"
 #include "node/cluster/cluster_parts.hh"
 #include "node/cluster/record_passes.hh"
 #include "node/cluster/record_window.hh"
@@ -20,12 +21,13 @@ namespace obj {
 // Each reader's requests begin in order. The reader that holds the least of the window goes next,
 // and none begins a request while it holds kShareBytes. No I/O and no clock of its own.
 //
-// Lifetime: the parts must outlive it.  Threads: the reactor thread.
+// Lifetime: the constructor's arguments must outlive it.  Threads: the reactor thread.
 class RecordServer : public RecordSource {
  public:
   static constexpr uint64_t kShareBytes = RecordWindow::kBytes / 4;
 
-  explicit RecordServer(const ClusterParts& parts) : parts_(parts), window_(parts) {}
+  RecordServer(const ClusterParts& parts, ClaimedCopies& claims)
+      : parts_(parts), claims_(claims), window_(parts) {}
 
   Ticket request(const RecordRequest& request, Done done) override;
   void release(Ticket ticket) override;
@@ -72,6 +74,7 @@ class RecordServer : public RecordSource {
   void give_back(Request& request);
 
   const ClusterParts parts_;
+  ClaimedCopies& claims_;
   RecordWindow window_;
   RecordPasses passes_;
   std::unordered_map<Ticket, Request> requests_;

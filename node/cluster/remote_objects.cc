@@ -39,7 +39,8 @@ RemoteObjects::RemoteObjects(const ClusterParts& parts, MessageTransport& to_dir
       driver_(parts, directory_, queries_, restores_,
               WarmUp(options.warm_connections, parts.self, options.seed, now_ns), options.pull,
               options.seed),
-      records_(parts),
+      claims_(parts),
+      records_(parts, claims_),
       held_(parts.store, parts.pins, parts.leases, records_, parts.arena,
             [this](ObjectRef ref) { driver_.on_unheld(ref); }),
       replication_({parts, *this, directory_, queries_, driver_,
@@ -59,6 +60,7 @@ void RemoteObjects::step(uint64_t now_ns) {
   records_.step(now_ns);
   replication_.step();
   driver_.settle(now_ns);
+  claims_.step(now_ns);
   // What was decided may be news for the directory: it goes now.
   if (directory_.next_step_ns() == 0) directory_.step(now_ns);
   replication_.flush();
@@ -66,8 +68,8 @@ void RemoteObjects::step(uint64_t now_ns) {
 
 uint64_t RemoteObjects::next_step_ns() {
   return std::min({directory_.next_step_ns(), reporter_.next_deadline_ns(), pushes_.next_step_ns(),
-                   records_.next_deadline_ns(), driver_.next_step_ns(), listing_.next_step_ns(),
-                   replication_.next_step_ns()});
+                   records_.next_deadline_ns(), claims_.next_deadline_ns(), driver_.next_step_ns(),
+                   listing_.next_step_ns(), replication_.next_step_ns()});
 }
 
 Availability RemoteObjects::availability(const ObjectId& id) {

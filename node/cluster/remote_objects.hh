@@ -127,6 +127,7 @@ class RemoteObjects : public ClusterClient, private directory::DirectoryClientOw
   RemoteRestores restores_;
   LocationReporter reporter_;
   PullDriver driver_;
+  ClaimedCopies claims_;
   RecordServer records_;
   HeldCopies held_;
   Replication replication_;

@@ -32,7 +32,8 @@ class FakeFabric {
 
   std::mt19937_64 random;
   bool proves = true;
-  bool tells_leases = true;        // where it proves nothing
+  bool tells_leases = true;  // where it proves nothing
+  bool carries_claims = true;
   uint32_t steps_max = 4;          // of one read
   uint32_t failures_per_1000 = 0;  // reads that fail although the owner lives
 
@@ -136,6 +137,8 @@ class FakeReads : public ReadTransport {
     const ReadOrder& read = flight.read;
     if (flight.reply == nullptr) {
       const RemoteCopy& copy = flight.copy();
+      if (is_claim(copy.offset) && !fabric_.carries_claims)
+        return complete(flight, ErrorCode::kTimeout);
       flight.reply = std::make_shared<std::optional<Result<RecordReply>>>();
       flight.ticket = owner.source_->records()->request(
           {self_.node, copy.id, copy.generation, copy.offset, read.object_offset, read.size_bytes},

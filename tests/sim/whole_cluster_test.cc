@@ -887,6 +887,7 @@ TEST_F(WholeClusterTest, an_owner_under_pressure_spares_what_is_read_if_it_is_to
   WholeNodeOptions options;
   options.pull.object_chunk_size = 500;
   options.pull.max_bytes_in_flight = 1'000;
+  cluster_.fabric.carries_claims = false;
   start(2, options);
   // The first read of all waits until the owner's address is known, and its lease with it.
   put(1, 1, 100);

@@ -130,6 +130,8 @@ class WholeNode {
     to_directory_.is_cut_off = to_nodes_.is_cut_off = is_cut_off;
     reads_.set_cut_off(is_cut_off);
   }
+  // It answers no reads, but the directory still hears from it.
+  void freeze_reads(bool frozen) { reads_.set_frozen(frozen); }
 
   bool is_frozen() const { return frozen_; }
   // Reads of that life of a node need not wait for a connection.

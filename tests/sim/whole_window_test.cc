@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 // Goal: a node serves objects in its storage to other nodes without any memory of its arena, byte-
-// exact, whatever happens to the record or to other readers meanwhile. Method: whole nodes in one
-// thread, on a fake network, fake disks and a fake clock.
+// exact, whatever happens to the record or to other readers meanwhile. A source that cannot deliver
+// costs the reader no memory, and a node without storage keeps what others wait for. Method: whole
+// nodes in one thread, on a fake network, fake disks and a fake clock.
 #include <gtest/gtest.h>
 
 #include <cerrno>
@@ -98,6 +99,15 @@ class Window : public ::testing::Test {
   void run_until_pulled(uint32_t node, uint64_t bytes) {
     ASSERT_TRUE(
         cluster.run_until([&] { return cluster.node(node).objects.pulled_bytes() >= bytes; }));
+  }
+  // The outcome of a create, which is sealed if it succeeds.
+  Outcome create(uint32_t node, uint32_t id, uint64_t bytes, int32_t timeout_ms) {
+    const uint32_t tag = cluster.node(node).ask(op::Create{whole_id(id), bytes, 0, timeout_ms});
+    const session::Completion created = await({node, id, tag}).completion;
+    if (created.outcome == Outcome::kOk) {
+      await({node, id, cluster.node(node).ask(op::Seal{{created.slot, created.generation}})});
+    }
+    return created.outcome;
   }
   void expect_empty_window() {
     EXPECT_TRUE(cluster.run_until([&] { return holder().objects.window_bytes() == 0; }, 10'000));
@@ -295,6 +305,207 @@ TEST_F(Window, storage_that_never_answers_ends_the_get_with_the_holders_name) {
   const FakeClients::Answer answer = await(ask(kReader, 1), 60'000);
   EXPECT_EQ(answer.completion.outcome, Outcome::kUnavailable);
   EXPECT_NE(answer.detail.find("node 1"), std::string::npos) << answer.detail;
+}
+
+TEST_F(Window, answers_any_request_once_and_only_with_the_objects_bytes) {
+  const std::vector<std::byte> payload = store(1, 2 * kMiB + 100).payload;
+  start(kHolder, 64 * kKiB);
+  RecordSource& records = *holder().objects.read_source().records();
+  std::mt19937_64 random(test_seed());
+  const auto any_of = [&](std::initializer_list<uint64_t> values) {
+    return values.begin()[random() % values.size()];
+  };
+  std::map<int, RecordSource::Ticket> open;
+  int served = 0;
+  for (int number = 0; number < 2000; number++) {
+    const RecordRequest request{
+        .reader = static_cast<uint32_t>(random() % 5),
+        .id = whole_id(static_cast<uint32_t>(any_of({1, 1, 1, 2}))),
+        .origin = any_of({1, 1, 1, 0, (uint64_t{1} << 32) + 1}),
+        .pass = any_of({0, 1, 2, UINT64_MAX}),
+        .offset = any_of({0, kMiB - 1, payload.size() - 1, payload.size(), UINT64_MAX}),
+        .size_bytes = static_cast<uint32_t>(any_of({0, 1, 2, kMiB, UINT32_MAX}))};
+    open[number] = records.request(request, [&, request, number](const Result<RecordReply>& reply) {
+      ASSERT_TRUE(open.contains(number));
+      if (!reply || request.size_bytes == 0) return;
+      served++;
+      ASSERT_EQ(reply->bytes.size(), request.size_bytes);
+      ASSERT_LE(request.offset, payload.size() - request.size_bytes);
+      ASSERT_EQ(std::memcmp(reply->bytes.data(), &payload[request.offset], request.size_bytes), 0);
+    });
+    if (random() % 4 == 0) cluster.step();
+    if (open.size() < 20) continue;
+    const auto ended = std::next(open.begin(), static_cast<ptrdiff_t>(random() % open.size()));
+    records.release(open.extract(ended).mapped());
+  }
+  for (const auto& [number, ticket] : open) records.release(ticket);
+  EXPECT_GT(served, 50);
+  expect_empty_window();
+}
+
+// ---- sources that cannot deliver ----------------------------------------------------------------
+
+using StalledSource = Window;
+
+TEST_F(StalledSource, whose_storage_hangs_holds_no_memory_and_is_read_when_it_answers) {
+  store(1, 3 * kMiB);
+  store(2, 900 * kKiB);
+  start(kHolder, 64 * kKiB).disk_completions_max = 0;
+  start(kReader, 4 * kMiB);
+  const std::vector<Asked> gets = {ask(kReader, 1), ask(kReader, 2)};
+  cluster.run_ms(1500);
+  EXPECT_EQ(reader().store.ledger().unsealed.objects, 0U);
+  EXPECT_EQ(create(kReader, 3, 4 * kMiB, 0), Outcome::kOk);
+  cluster.run_ms(3000);
+  EXPECT_TRUE(reader().holds(whole_id(3)));
+  holder().disk_completions_max = SIZE_MAX;
+  for (const Asked& get : gets) expect_got(get, 6000);
+}
+
+TEST_F(StalledSource, that_freezes_keeps_no_get_or_create_waiting) {
+  start(kHolder, 64 * kKiB);
+  start(3, 64 * kKiB);
+  start(kReader, 64 * kKiB, 1000);
+  put(kHolder, 1, 40 * kKiB);
+  put(3, 2, 40 * kKiB);
+  const Asked stalled = ask(kReader, 1);
+  run_until_pulled(kReader, 3000);
+  holder().freeze_reads(true);
+  cluster.run_ms(3000);
+  EXPECT_EQ(reader().store.ledger().unsealed.objects, 1U) << "nobody needs its memory";
+  expect_got(ask(kReader, 2), 500);
+  EXPECT_EQ(create(kReader, 3, 60 * kKiB, 100), Outcome::kOk);
+  EXPECT_EQ(reader().answer(stalled.tag), nullptr);
+  holder().freeze_reads(false);
+  expect_got(stalled);
+}
+
+TEST_F(StalledSource, gives_up_the_memory_of_a_whole_multi_get_at_once) {
+  constexpr uint32_t kObjects = 20;
+  start(kHolder, 128 * kKiB);
+  start(kReader, 64 * kKiB, 1000);
+  for (uint32_t id = 1; id <= kObjects; id++) put(kHolder, id, 3000);
+  holder().freeze_reads(true);
+  std::vector<Asked> gets;
+  for (uint32_t id = 1; id <= kObjects; id++) gets.push_back(ask(kReader, id, -1, id < kObjects));
+  cluster.run_ms(50);
+  EXPECT_EQ(create(kReader, 100, 60 * kKiB, 2000), Outcome::kOk);
+  holder().freeze_reads(false);
+  for (const Asked& get : gets) expect_got(get);
+}
+
+TEST_F(StalledSource, that_is_a_partial_copy_keeps_no_create_waiting) {
+  start(kHolder, 64 * kKiB);
+  start(3, 64 * kKiB, 1000);
+  start(kReader, 64 * kKiB, 1000);
+  put(kHolder, 1, 40 * kKiB);
+  const Asked first = ask(3, 1);
+  run_until_pulled(3, 8000);
+  holder().freeze_reads(true);
+  const Asked second = ask(kReader, 1);
+  run_until_pulled(kReader, 1000);
+  EXPECT_EQ(create(kReader, 2, 60 * kKiB, 3000), Outcome::kOk);
+  holder().freeze_reads(false);
+  expect_got(first);
+  expect_got(second);
+}
+
+TEST_F(StalledSource, that_is_only_slow_delivers_although_memory_is_always_wanted) {
+  start(kHolder, 64 * kKiB);
+  start(kReader, 64 * kKiB, 8000);
+  put(kHolder, 1, 40 * kKiB);
+  cluster.step_ns = 10'000'000;
+  const Asked slow = ask(kReader, 1);
+  for (uint32_t round = 0; round < 40 && reader().answer(slow.tag) == nullptr; round++) {
+    const uint64_t pulled = reader().objects.pulled_bytes();
+    holder().freeze_reads(false);
+    run_until_pulled(kReader, pulled + 1);
+    holder().freeze_reads(true);
+    reader().ask(op::Create{whole_id(2), 100 * kKiB / 2, 0, 2500});
+    cluster.run_ms(2500);
+    reader().ask(op::Delete{whole_id(2)});
+    reader().store.end_session(1);
+    reader().service.on_bell();
+  }
+  expect_got(slow, 1);
+}
+
+// ---- claims -------------------------------------------------------------------------------------
+
+// The holder has no storage. The reader asks for object 1, but has no room for it yet.
+class Claims : public Window, public ::testing::WithParamInterface<bool> {
+ protected:
+  Claims() {
+    cluster.fabric.proves = GetParam();
+    start(kHolder, 64 * kKiB);
+    start(kReader, 64 * kKiB);
+  }
+  Asked ask_without_room(uint64_t bytes) {
+    put(kHolder, 1, bytes);
+    put(kReader, 50, 60 * kKiB);
+    EXPECT_EQ(await(ask(kReader, 50)).completion.outcome, Outcome::kOk);
+    const Asked get = ask(kReader, 1);
+    cluster.run_ms(50);
+    return get;
+  }
+};
+INSTANTIATE_TEST_SUITE_P(OneOrTwoSided, Claims, ::testing::Bool());
+
+TEST_P(Claims, other_objects_are_evicted_for_as_long_as_the_reader_waits) {
+  const Asked get = ask_without_room(8 * kKiB);
+  for (uint32_t id = 100; id < 140; id++) {
+    ASSERT_EQ(create(kHolder, id, 8 * kKiB, 0), Outcome::kOk);
+    cluster.run_ms(100);
+  }
+  reader().release(50);
+  expect_got(get);
+}
+
+TEST_P(Claims, a_create_waits_until_the_reader_has_the_object_and_no_longer) {
+  const Asked get = ask_without_room(40 * kKiB);
+  const Asked created{kHolder, 2, holder().ask(op::Create{whole_id(2), 40 * kKiB, 0, 10'000})};
+  cluster.run_ms(500);
+  EXPECT_EQ(holder().answer(created.tag), nullptr);
+  reader().release(50);
+  expect_got(get);
+  EXPECT_EQ(await(created, 50).completion.outcome, Outcome::kOk);
+}
+
+TEST_P(Claims, a_create_waits_a_bounded_time_and_never_fails_for_a_claim) {
+  for (const int32_t timeout_ms : {0, 5, 300, 60'000}) {
+    put(kHolder, 1, 40 * kKiB);
+    if (timeout_ms == 0) {
+      holder().store.remove(whole_id(1));
+      ask_without_room(40 * kKiB);
+    }
+    cluster.run_ms(50);
+    const uint64_t began_ns = cluster.now_ns();
+    EXPECT_EQ(create(kHolder, 2, 40 * kKiB, timeout_ms), Outcome::kOk) << timeout_ms;
+    const uint64_t waited_ms = (cluster.now_ns() - began_ns) / 1'000'000;
+    EXPECT_NEAR(static_cast<double>(waited_ms), std::min(timeout_ms, 1000), 30) << timeout_ms;
+    cluster.run_ms(50);
+  }
+}
+
+TEST_P(Claims, end_with_their_reader) {
+  ask_without_room(40 * kKiB);
+  cluster.kill_node(kReader);
+  cluster.run_ms(2000);
+  EXPECT_TRUE(holder().put(whole_id(2), content(2, 40 * kKiB)));
+}
+
+TEST_P(Claims, of_two_nodes_that_need_each_others_room_one_gets_its_object) {
+  for (uint32_t round = 0; round < 10; round++) {
+    const uint32_t id = 10 + 2 * round;
+    put(kHolder, id, 40 * kKiB);
+    put(kReader, id + 1, 40 * kKiB);
+    const std::vector<Asked> gets = {ask(kHolder, id + 1, 3000), ask(kReader, id, 3000)};
+    int got = 0;
+    for (const Asked& get : gets) got += await(get).completion.outcome == Outcome::kOk ? 1 : 0;
+    for (const Asked& get : gets) cluster.node(get.node).release(get.id);
+    EXPECT_EQ(got, 1) << round;
+    cluster.run_ms(2000);
+  }
 }
 
 }  // namespace

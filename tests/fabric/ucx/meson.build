@@ -21,6 +21,7 @@ gtest_programs += {
     'peer_death',
     'port_guard',
     'read_wire',
+    'record_reads',
     'settings_plan',
     'silent_diallers',
     'ucx_fabric',

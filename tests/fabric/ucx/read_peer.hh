@@ -36,6 +36,7 @@ class TestSource : public ReadSource {
     return Held{std::span(arena).subspan(slot * 4096ull), sighting(slot)};
   }
   void lease(uint32_t, uint64_t) override {}
+  RecordSource* records() override { return record_source; }
   void let_go(uint32_t slot, uint64_t generation) override {
     EXPECT_EQ(generation, kGeneration);
     EXPECT_GT(held[slot], 0);
@@ -62,6 +63,7 @@ class TestSource : public ReadSource {
 
   std::vector<std::byte> arena;
   std::map<uint32_t, int> held;
+  RecordSource* record_source = nullptr;
 
  private:
   static std::unexpected<Error> stale() {

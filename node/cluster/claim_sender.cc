@@ -1,0 +1,118 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "node/cluster/claim_sender.hh"
+
+#include <algorithm>
+
+namespace obj {
+namespace {
+
+// Null unless exactly one node has all of the object, and has it in memory.
+const Source* only_copy_of(const ObjectRecord& record) {
+  const Source* only = nullptr;
+  for (const Source& source : record.sources) {
+    if (source.ready_bytes < record.shape->transfer_bytes) continue;
+    if (only != nullptr || source.is_record()) return nullptr;
+    only = &source;
+  }
+  return only;
+}
+
+}  // namespace
+
+void ClaimSender::on_located(const ObjectId& id, const ObjectRecord& record, uint64_t now_ns) {
+  const Source* const only = record.restores_here ? nullptr : only_copy_of(record);
+  if (const auto known = entries_.find(id); known != entries_.end()) {
+    const Entry& entry = known->second;
+    if (only != nullptr && entry.holder == only->node && entry.origin == record.shape->origin)
+      return;
+    end(id);
+  }
+  if (only == nullptr || with_storage_.contains(only->node) || entries_.size() >= kClaimsMax)
+    return;
+  entries_.emplace(id, Entry{only->node, record.shape->origin, now_ns + kDelayNs});
+  delays_.push_back({now_ns + kDelayNs, id});
+}
+
+void ClaimSender::end(const ObjectId& id) {
+  const auto ended = entries_.extract(id);
+  if (ended.empty()) return;
+  const Entry& entry = ended.mapped();
+  if (entry.is_sent && !with_storage_.contains(entry.holder)) send(id, entry, ClaimKind::kEnd);
+  if (!entries_.empty()) return;
+  delays_.clear();
+  renewals_.clear();
+}
+
+bool ClaimSender::claim_first(const ObjectId& id, std::function<void()> then, uint64_t now_ns) {
+  const auto found = entries_.find(id);
+  if (found == entries_.end() || found->second.is_confirmed) return false;
+  claim(id, found->second, now_ns);
+  waiters_.push_back({{now_ns + kReplyNs, id}, std::move(then)});
+  return true;
+}
+
+void ClaimSender::on_reply(ReadCookie cookie, const Result<SlotSighting>& reply) {
+  const Posted posted = posted_.extract(cookie).mapped();
+  if (reply && reply->ready_bytes == 0) {
+    if (with_storage_.size() >= kClaimsMax * 16) with_storage_.clear();
+    with_storage_.insert(posted.holder);
+  }
+  const auto found = entries_.find(posted.id);
+  if (found == entries_.end() || found->second.holder != posted.holder) return;
+  found->second.is_in_flight = false;
+  found->second.is_confirmed = true;  // after an error too: there is nothing more to wait for
+  has_replies_ = !waiters_.empty();
+}
+
+void ClaimSender::step(uint64_t now_ns) {
+  run_timers(delays_, now_ns);
+  run_timers(renewals_, now_ns);
+  has_replies_ = false;
+  for (Waiter& waiter : std::exchange(waiters_, {})) {
+    const auto found = entries_.find(waiter.until.id);
+    if (found == entries_.end() || found->second.is_confirmed || now_ns >= waiter.until.at_ns) {
+      waiter.then();
+    } else {
+      waiters_.push_back(std::move(waiter));
+    }
+  }
+}
+
+uint64_t ClaimSender::next_deadline_ns() const {
+  if (has_replies_) return 0;
+  return std::min({delays_.empty() ? kForeverNs : delays_.front().at_ns,
+                   renewals_.empty() ? kForeverNs : renewals_.front().at_ns,
+                   waiters_.empty() ? kForeverNs : waiters_.front().until.at_ns});
+}
+
+void ClaimSender::run_timers(std::deque<Timer>& timers, uint64_t now_ns) {
+  while (!timers.empty() && timers.front().at_ns <= now_ns) {
+    const Timer timer = timers.front();
+    timers.pop_front();
+    const auto found = entries_.find(timer.id);
+    if (found == entries_.end() || found->second.due_ns != timer.at_ns) continue;
+    if (is_awaited_(timer.id) && !with_storage_.contains(found->second.holder)) {
+      claim(timer.id, found->second, now_ns);
+    } else {
+      end(timer.id);
+    }
+  }
+}
+
+void ClaimSender::claim(const ObjectId& id, Entry& entry, uint64_t now_ns) {
+  entry.due_ns = now_ns + kRenewNs;
+  renewals_.push_back({entry.due_ns, id});
+  entry.is_sent = true;
+  if (std::exchange(entry.is_in_flight, true)) return;
+  send(id, entry,
+       self_.node < entry.holder.node ? ClaimKind::kByLowerNode : ClaimKind::kByHigherNode);
+}
+
+void ClaimSender::send(const ObjectId& id, const Entry& entry, ClaimKind claim) {
+  const ReadCookie cookie = uint64_t{kNoPull} << 32 | ++last_number_;
+  posted_.emplace(cookie, Posted{id, entry.holder});
+  const RemoteCopy copy{entry.holder, id, kRecordSlot, entry.origin, static_cast<uint64_t>(claim)};
+  peers_.post(entry.holder, CheckOrder{cookie, copy});
+}
+
+}  // namespace obj

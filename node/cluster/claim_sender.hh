@@ -1,0 +1,93 @@
+// SPDX-License-Identifier: Apache-2.0
+// node/cluster/claim_sender.hh -- tells the holder of an only copy that this node waits for it. See
+// "Claims" in docs/internals/several_nodes.md.
+#pragma once
+
+#include <cstddef>
+#include <cstdint>
+#include <deque>
+#include <functional>
+#include <map>
+#include <unordered_map>
+#include <unordered_set>
+#include <utility>
+#include <vector>
+
+#include "base/clock.hh"
+#include "fabric/pull/pull_action.hh"
+#include "fabric/record_source.hh"
+#include "node/cluster/peer_table.hh"
+
+namespace obj {
+
+// Most objects arrive within kDelayNs of their location, and cost no claim. A holder with storage
+// says so in its first reply, and gets no further claims.
+//
+// Lifetime: `peers` must outlive it.  Threads: the reactor thread.
+// Limits:   kClaimsMax objects at once; others are not claimed.
+class ClaimSender {
+ public:
+  static constexpr uint64_t kDelayNs = 2'000'000;
+  static constexpr uint64_t kRenewNs = 500'000'000;
+  static constexpr uint64_t kReplyNs = 250'000'000;
+  static constexpr size_t kClaimsMax = 1024;
+
+  // `is_awaited`: whether a client waits for the object.
+  ClaimSender(SourceNode self, PeerTable& peers, std::function<bool(const ObjectId&)> is_awaited)
+      : self_(self), peers_(peers), is_awaited_(std::move(is_awaited)) {}
+
+  void on_located(const ObjectId& id, const ObjectRecord& record, uint64_t now_ns);
+  // The object has arrived, or nobody wants it.
+  void end(const ObjectId& id);
+  // Claims the object now. `then` is called from step() when the holder has replied, or after
+  // kReplyNs. False: there is nothing to wait for, and `then` is dropped.
+  bool claim_first(const ObjectId& id, std::function<void()> then, uint64_t now_ns);
+
+  // Whether a completion is for this class.
+  static bool owns(ReadCookie cookie) { return cookie >> 32 == kNoPull; }
+  void on_reply(ReadCookie cookie, const Result<SlotSighting>& reply);
+
+  void step(uint64_t now_ns);
+  uint64_t next_deadline_ns() const;
+
+ private:
+  struct Entry {
+    SourceNode holder;
+    uint32_t origin = 0;
+    uint64_t due_ns = 0;
+    bool is_sent = false;
+    bool is_confirmed = false;
+    bool is_in_flight = false;
+  };
+  struct Timer {
+    uint64_t at_ns;
+    ObjectId id;
+  };
+  struct Waiter {
+    Timer until;
+    std::function<void()> then;
+  };
+  struct Posted {
+    ObjectId id;
+    SourceNode holder;
+  };
+
+  void run_timers(std::deque<Timer>& timers, uint64_t now_ns);
+  void claim(const ObjectId& id, Entry& entry, uint64_t now_ns);
+  void send(const ObjectId& id, const Entry& entry, ClaimKind claim);
+
+  const SourceNode self_;
+  PeerTable& peers_;
+  const std::function<bool(const ObjectId&)> is_awaited_;
+  std::map<ObjectId, Entry> entries_;
+  // Each in the order of its times. A timer counts only if its entry is due then.
+  std::deque<Timer> delays_;
+  std::deque<Timer> renewals_;
+  std::vector<Waiter> waiters_;
+  bool has_replies_ = false;
+  std::unordered_map<ReadCookie, Posted> posted_;
+  uint32_t last_number_ = 0;
+  std::unordered_set<SourceNode, SourceNodeHash> with_storage_;
+};
+
+}  // namespace obj
