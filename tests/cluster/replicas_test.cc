@@ -52,11 +52,7 @@ class ReadingNode {
     });
   }
 
-  // Kills the node under the readers of the others.
-  void kill() {
-    reader_ = {};
-    node.objd->kill();
-  }
+  void stop_reading() { reader_ = {}; }
 
   ClusterNode node;
   std::atomic<uint32_t> reads = 0;
@@ -98,7 +94,8 @@ TEST(Replicas, no_get_fails_while_all_nodes_are_killed_or_drained_in_turn) {
       ASSERT_THAT(obj_drain_start(leaving.node.client.get()), Gives(OBJ_OK));
       ASSERT_THAT(obj_drain_wait(leaving.node.client.get(), kGetMs), Gives(OBJ_OK));
     }
-    leaving.kill();
+    leaving.stop_reading();
+    leaving.node.objd->kill();
     nodes.pop_front();
     for (uint32_t number = 0; number < kObjects; number++) {
       ASSERT_TRUE(wait_until([&] {
@@ -111,6 +108,7 @@ TEST(Replicas, no_get_fails_while_all_nodes_are_killed_or_drained_in_turn) {
   for (ReadingNode& each : nodes) {
     const uint32_t before = each.reads;
     EXPECT_TRUE(wait_until([&] { return each.reads >= before + kObjects; }));
+    each.stop_reading();
   }
 }
 
