@@ -88,6 +88,7 @@ void Admission::retry(uint64_t now_ns, std::vector<CreateOutcome>& outcomes) {
       const bool was_restore = !is_turn_of_creates();
       if (was_restore && !needs_turn_ && use_reserve(outcomes)) continue;
       if (was_restore && !needs_turn_) look_at_first_restore(now_ns);
+      if (was_restore && is_restore_stuck_ && advance_smallest_load()) continue;
       if (was_restore && is_turn_of_creates()) continue;
       if (!was_restore && !needs_turn_) pass_first(now_ns, outcomes);
       break;
@@ -99,6 +100,17 @@ void Admission::retry(uint64_t now_ns, std::vector<CreateOutcome>& outcomes) {
   fail_late(now_ns, outcomes);
 }
 
+// The first load may wait for the views of a client that needs a later one first.
+bool Admission::advance_smallest_load() {
+  const auto smallest = std::ranges::min_element(
+      restores_, {}, [](const Waiting& load) { return bytes_of(load.spec); });
+  if (smallest == restores_.begin()) return false;
+  restores_.splice(restores_.begin(), restores_, smallest);
+  is_restore_stuck_ = false;
+  look_at_restore_ns_ = 0;
+  return true;
+}
+
 // True: the first restore is served, and maybe others. What is larger than the reserve does not
 // hold up the others, whose room there would be of no use to it.
 bool Admission::use_reserve(std::vector<CreateOutcome>& outcomes) {
@@ -106,6 +118,7 @@ bool Admission::use_reserve(std::vector<CreateOutcome>& outcomes) {
   bool is_first_served = false;
   for (auto next = restores_.begin(); next != restores_.end();) {
     const Queue::iterator waiting = next++;
+    if (waiting->spec.creator != kSpillSession) continue;
     Result<Placement> result = store_.create_in_reserve(waiting->spec);
     if (lacks_memory(result)) break;
     if (!result && result.error().code == ErrorCode::kTooLarge) continue;
@@ -125,11 +138,14 @@ bool Admission::is_next(const CreateSpec& spec, uint64_t now_ns) {
 }
 
 bool Admission::may_pass_first(uint64_t now_ns) const {
-  constexpr uint64_t kSecondNs = 1'000'000'000;
-  constexpr uint64_t kSecondsMax = 64;
   const bool is_held_up = is_create_stuck_ && !needs_turn_;
   if (!is_held_up || creates_.empty() || !is_turn_of_creates()) return false;
-  const uint64_t waited_ns = now_ns - creates_.front().since_ns;
+  return is_time_to_pass(now_ns - creates_.front().since_ns);
+}
+
+bool Admission::is_time_to_pass(uint64_t waited_ns) {
+  constexpr uint64_t kSecondNs = 1'000'000'000;
+  constexpr uint64_t kSecondsMax = 64;
   const uint64_t period_ns =
       std::min(std::bit_floor(waited_ns / kSecondNs + 1), kSecondsMax) * kSecondNs;
   // The first period of each length begins where those before it end.
@@ -195,7 +211,9 @@ void Admission::restore_to_file(uint64_t since_ns, std::vector<CreateOutcome>& o
     const bool is_hopeless = !can_spill_ && is_restore_stuck_ && waiting == restores_.begin();
     if (waiting->since_ns > since_ns && !is_hopeless) continue;
     const CreateSpec& spec = waiting->spec;
-    if (spec.role != CopyRole::kPrimary || store_.could_fit_in_reserve(bytes_of(spec))) continue;
+    if (spec.creator != kSpillSession || spec.role != CopyRole::kPrimary ||
+        store_.could_fit_in_reserve(bytes_of(spec)))
+      continue;
     Result<Placement> result = store_.create_in_file(spec);
     if (lacks_memory(result)) return;
     if (!result && result.error().code == ErrorCode::kTooLarge) continue;
@@ -204,13 +222,11 @@ void Admission::restore_to_file(uint64_t since_ns, std::vector<CreateOutcome>& o
   }
 }
 
-// What is pulled from other nodes must lie in the arena, and what is larger than the file too: they
-// do not hold up the others.
+// What is larger than the file must lie in the arena, and does not hold up the others.
 void Admission::use_fallback(uint64_t since_ns, std::vector<CreateOutcome>& outcomes) {
   restore_to_file(since_ns, outcomes);
   for (auto next = creates_.begin(); next != creates_.end() && next->since_ns <= since_ns;) {
     const Queue::iterator waiting = next++;
-    if (waiting->spec.creator > kClientSessionMax) continue;
     if (needs_turn_ && is_front(waiting)) return;  // its room is being made
     Result<Placement> result = store_.create_in_file(waiting->spec);
     if (lacks_memory(result)) return;

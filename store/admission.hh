@@ -15,6 +15,7 @@
 #include <vector>
 
 #include "base/clock.hh"
+#include "store/memory_budget.hh"
 #include "store/object_store.hh"
 
 namespace obj {
@@ -46,12 +47,11 @@ class AdmissionListener {
 // creating anything for as long as they hold it. So while it does, the others pass it, but for the
 // first tenth of each second of its wait, then of each two, four, up to 64: what they hold comes
 // back in that time, and is the first one's if that was what it lacked. More exceptions: one that
-// fails for another reason than memory (exists, too large) is answered at once; and what is brought
-// back from storage (kSpillSession) goes before creates, which may wait for what its readers hold.
-// It takes nothing from them for long: it is clean, so it can leave again as soon as nobody reads
-// it. What finds no room at once is placed in the reserve, in order, but for what is too large for
-// that. And while no room can be made for the first that waits even so, since others hold what is
-// in its way, creates pass it.
+// fails for another reason than memory (exists, too large) is answered at once; and loads (pulls
+// and restores) go before creates, which may wait for what their readers hold. A load takes nothing
+// from them for long: it is clean, so it can leave again as soon as nobody reads it. A restore that
+// finds no room at once is placed in the reserve, in order, but for what is too large for that.
+// While no room can be made for the first load, smaller loads pass it, and then creates.
 //
 // One turn evicts a bounded number of objects, so that others are served meanwhile: a create that
 // needs the memory of a million small objects waits at the front while they go, a part at each
@@ -60,7 +60,10 @@ class AdmissionListener {
 // Lifetime: the store must outlive it.  Threads: the reactor thread.
 class Admission {
  public:
-  explicit Admission(ObjectStore& store) : store_(store) {}
+  explicit Admission(ObjectStore& store) : store_(store), budget_(store) {}
+
+  // Calls are admitted against it (node/service/call_admission.hh) before their loads come here.
+  MemoryBudget& budget() { return budget_; }
 
   // The outcome if it is known at once, else nothing: it waits until `deadline_ns` (kForeverNs: no
   // limit). A deadline that is not after now_ns never waits: kOutOfMemory.
@@ -85,14 +88,18 @@ class Admission {
 
   // Asks the driver for a retry(): memory may be free or evictable now, or the queue has a new
   // front.
-  void wake() { is_woken_ = true; }
+  void wake() {
+    is_woken_ = true;
+    wakes_++;
+  }
+  uint64_t wakes() const { return wakes_; }
   // Whether wake() was called since the last call of this.
   bool take_wake() { return std::exchange(is_woken_, false); }
 
   // Whether retry() has more to do at once, though no memory came back.
   bool needs_turn() const { return needs_turn_; }
 
-  // Fails the creates that wait, restores excepted: kOutOfMemory.
+  // Fails the creates that wait, loads excepted: kOutOfMemory.
   void fail_creates(std::vector<CreateOutcome>& outcomes);
 
   // Forgets a waiting create; false if there is none. No outcome will come.
@@ -104,6 +111,15 @@ class Admission {
   size_t waiting_creates() const { return creates_.size(); }
   // What memory is needed for next; null if nothing waits.
   const CreateSpec* front() const;
+  // Null if no create waits.
+  const CreateSpec* first_create() const {
+    return creates_.empty() ? nullptr : &creates_.front().spec;
+  }
+  // Whether the last retry() found that neither evicting nor spilling makes room for it.
+  bool is_load_stuck() const { return is_restore_stuck_ && !restores_.empty(); }
+  bool is_create_stuck() const { return is_create_stuck_ && !creates_.empty(); }
+  // Whether others may pass a request that has waited this long for memory that clients hold.
+  static bool is_time_to_pass(uint64_t waited_ns);
   // The earliest deadline among those that wait, or kForeverNs.
   uint64_t next_deadline_ns() const;
 
@@ -131,7 +147,7 @@ class Admission {
   };
 
   Queue& queue_of(const CreateSpec& spec) {
-    return spec.creator == kSpillSession ? restores_ : creates_;
+    return spec.creator > kClientSessionMax ? restores_ : creates_;
   }
   bool is_turn_of_creates() const {
     return restores_.empty() || (is_restore_stuck_ && !creates_.empty());
@@ -145,6 +161,7 @@ class Admission {
   void look_at_first_create(uint64_t now_ns);
   void pass_first(uint64_t now_ns, std::vector<CreateOutcome>& outcomes);
   void look_at_first_restore(uint64_t now_ns);
+  bool advance_smallest_load();
   bool use_reserve(std::vector<CreateOutcome>& outcomes);
   void restore_to_file(uint64_t since_ns, std::vector<CreateOutcome>& outcomes);
   bool is_front(Queue::iterator waiting);
@@ -153,6 +170,7 @@ class Admission {
   void fail_late(uint64_t now_ns, std::vector<CreateOutcome>& outcomes);
 
   ObjectStore& store_;
+  MemoryBudget budget_;
   // Both in order of arrival.
   Queue restores_;
   Queue creates_;
@@ -161,7 +179,8 @@ class Admission {
   ByDeadline by_deadline_;
   bool needs_turn_ = false;
   bool is_woken_ = false;
-  // When last looked at: no room can be made for the first restore, whatever is spilled.
+  uint64_t wakes_ = 0;
+  // When last looked at: no room can be made for the first load, whatever is spilled.
   bool is_restore_stuck_ = false;
   bool is_restore_hopeless_ = false;  // as a search said that may have been slow
   uint64_t look_at_restore_ns_ = 0;   // when to search again

@@ -71,9 +71,20 @@ ObjectStore::ObjectStore(ObjectTable& table, uint64_t arena_bytes, Readers& read
     : parts_(std::make_unique<Parts>(table, arena_bytes, readers, reserve_bytes)) {}
 ObjectStore::~ObjectStore() = default;
 
+// The copy may be of an object that has been deleted: a node that only pulls is not a holder, so
+// the delete did not wait for it. The memory comes back when the pull or restore ends.
+bool ObjectStore::displace_copy(uint32_t slot, const CreateSpec& spec) {
+  const ObjectEntry& entry = parts_->inventory.entry(slot);
+  const bool is_loading = entry.place == Place::kUnsealed && entry.role == CopyRole::kSecondary;
+  if (!is_loading || spec.creator > kClientSessionMax) return false;
+  parts_->inventory.unlink(slot);
+  return true;
+}
+
 // How long the object is, unless it could not be created even in an empty arena.
-Result<uint64_t> ObjectStore::admissible_bytes(const CreateSpec& spec) const {
-  if (parts_->inventory.table().find(spec.id)) return failure(ErrorCode::kExists, "create");
+Result<uint64_t> ObjectStore::admissible_bytes(const CreateSpec& spec) {
+  const auto slot = parts_->inventory.table().find(spec.id);
+  if (slot && !displace_copy(*slot, spec)) return failure(ErrorCode::kExists, "create");
   const bool is_taken =
       parts_->taken != nullptr && spec.creator != kSpillSession && parts_->taken->is_taken(spec.id);
   if (is_taken) return failure(ErrorCode::kExists, "create");
@@ -305,6 +316,7 @@ Sight ObjectStore::sight(uint32_t slot) const {
           .ready_bytes = parts_->inventory.table().ready_bytes(slot),
           .creator = entry.creator,
           .owner_pinned = entry.place == Place::kOwnerPinned && !parts_->owner_pins.is_held(slot),
+          .is_kept_in_place = entry.place == Place::kKept,
           .is_kept = entry.is_kept(),
           .is_being_spilled = entry.safety == Safety::kBeingSpilled,
           .is_held = entry.place == Place::kOwnerPinned && parts_->owner_pins.is_held(slot)};
@@ -555,7 +567,7 @@ void ObjectStore::check_invariants() const {
   }
 }
 
-Result<void> ObjectStore::admissible(const CreateSpec& spec) const {
+Result<void> ObjectStore::admissible(const CreateSpec& spec) {
   const auto size_bytes = admissible_bytes(spec);
   if (!size_bytes) return std::unexpected(size_bytes.error());
   return {};

@@ -82,10 +82,11 @@ struct ObjectDescription {
 struct Sight {
   Placement placement;
   bool sealed;
-  uint64_t ready_bytes;  // of its transfer bytes (store/shared/slot.hh); all of them once sealed
-  SessionId creator;     // of an unsealed object; 0 once sealed
-  bool owner_pinned;     // by a named owner, and without a hold
-  bool is_kept = false;  // a primary that is never dropped
+  uint64_t ready_bytes;   // of its transfer bytes (store/shared/slot.hh); all of them once sealed
+  SessionId creator;      // of an unsealed object; 0 once sealed
+  bool owner_pinned;      // by a named owner, and without a hold
+  bool is_kept_in_place;  // kept on a node without storage, and neither pinned nor held
+  bool is_kept = false;   // a primary that is never dropped
   bool is_being_spilled = false;
   bool is_held = false;  // see hold()
 };
@@ -113,6 +114,7 @@ class ObjectStore {
   // views, and at last drops the coldest only copies, unless keep_only_copies() was called. A
   // kept primary is never dropped, and a cache object counts as clean unless storage can take it.
   //
+  // A client's create removes an unsealed secondary copy of its id from the index.
   // kExists (also while another creates it, or if it is a taken id and this is not kSpillSession,
   // who brings such objects back), kTooLarge (more than the arena holds),
   // kOutOfMemory: no room now; blockers() says who holds it. Nothing is left behind on failure.
@@ -136,7 +138,7 @@ class ObjectStore {
   void expect_spills(bool are_expected);
 
   // Whether create() could succeed in an empty arena: Ok, or its kExists, kTooLarge, kLimit.
-  Result<void> admissible(const CreateSpec& spec) const;
+  Result<void> admissible(const CreateSpec& spec);
 
   // Whether create() would find room, were all gone that nobody holds: the only copies too, once
   // they are safe elsewhere.
@@ -326,7 +328,8 @@ class ObjectStore {
   struct Parts;
 
   // How long the object is, unless it could not be created even in an empty arena.
-  Result<uint64_t> admissible_bytes(const CreateSpec& spec) const;
+  Result<uint64_t> admissible_bytes(const CreateSpec& spec);
+  bool displace_copy(uint32_t slot, const CreateSpec& spec);
   // Whether `ref` is unsealed and of `session`.
   Result<void> check_creator(ObjectRef ref, SessionId session) const;
   std::optional<uint32_t> sealed_slot(const ObjectId& id) const;

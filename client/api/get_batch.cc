@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "client/api/get_batch.hh"
 
-#include <algorithm>
+#include <atomic>
 #include <cstring>
 
 #include "base/clock.hh"
@@ -12,9 +12,17 @@
 namespace obj::client {
 namespace {
 
-// In which an object of another node arrives, if it is not large or that node not busy.
-constexpr uint64_t kFirstTurnNs = 100'000'000;
-constexpr uint64_t kShortestTurnNs = 1'000'000;  // what objd is told is whole milliseconds
+// Not 0, and different for all long calls that are open at one time.
+uint32_t next_call_number() {
+  static std::atomic<uint32_t> last{0};
+  return last.fetch_add(2, std::memory_order_relaxed) + 1;
+}
+
+Order call_order(Order::Kind kind, uint32_t call) {
+  Order order{kind};
+  order.call = call;
+  return order;
+}
 
 }  // namespace
 
@@ -27,140 +35,105 @@ Status GetBatch::add(size_t index, const ObjectId& id) {
 }
 
 void GetBatch::run(std::span<obj_view> views, std::span<int> statuses) {
-  // Until it is known better. Who gives no time asks this node only; who gave some asks all, even
-  // if it is up already.
-  const Status unasked = began_ns_ < deadline_ns_ ? OBJ_ETIMEOUT : OBJ_ENOTFOUND;
-  for (const size_t index : indices_) statuses[index] = unasked;
-  uint64_t longest_ns = kFirstTurnNs;
-  // Longer each time, since a pull that nobody comes back for within a second begins anew.
-  while (ask_once(longest_ns, views, statuses)) longest_ns *= 2;
-  for (const Order& order : orders_) client_.reader().put_back(order.pin_cell);
-}
-
-// True: to be continued, since some have had no more than a turn.
-bool GetBatch::ask_once(uint64_t longest_ns, std::span<obj_view> views, std::span<int> statuses) {
-  const uint64_t fair_ns = fair_turn_ns(longest_ns);
-  // What is somewhere comes, and gives its tag back: only what is missing has to.
-  const bool needs_turns = missing_ > client_.progress().waits_max();
-  const bool are_asked = needs_turns ? ask(fair_ns, kForeverNs, views, statuses)
-                                     : ask(kForeverNs, fair_ns, views, statuses);
-  if (are_asked && !needs_turns) return false;
-  return failure_ == OBJ_OK && !orders_.empty() && monotonic_ns() < deadline_ns_;
-}
-
-// So that each has a turn before the time is up. kForeverNs: there is a tag for each.
-uint64_t GetBatch::fair_turn_ns(uint64_t longest_ns) const {
-  const size_t at_once = client_.progress().waits_max();
-  if (orders_.size() <= at_once) return kForeverNs;
-  if (deadline_ns_ == kForeverNs) return longest_ns;
-  const uint64_t turns = (orders_.size() + at_once - 1) / at_once;
-  const uint64_t now_ns = monotonic_ns();
-  const uint64_t left_ns = deadline_ns_ > now_ns ? deadline_ns_ - now_ns : 0;
-  return std::clamp(left_ns / turns, kShortestTurnNs, longest_ns);
-}
-
-// Asks for all that are wanted, and returns when these have ended. False: not all could be asked
-// for, since none came for `patience_ns`.
-bool GetBatch::ask(uint64_t turn_ns, uint64_t patience_ns, std::span<obj_view> views,
-                   std::span<int> statuses) {
+  if (orders_.empty()) return;
+  if (is_poll_) {
+    failure_ = ask_in_order(orders_);
+  } else if (!ask_together()) {
+    ask_as_long_call();
+  }
   for (size_t i = 0; i < orders_.size(); i++) {
-    orders_[i].more = i + 1 < orders_.size();  // the daemon brings them as one bundle
-    orders_[i].turn_ns = turn_ns;
+    const size_t index = indices_[i];
+    statuses[index] = i < asked_.size() ? finish(*asked_[i], views[index]) : failure_;
+    if (i >= asked_.size()) client_.reader().put_back(orders_[i].pin_cell);
   }
-  const uint64_t gives_up_ns = give_up_ns(client_, deadline_ns_);
-  asked_.clear();
-  Waiter waiter;
-  const bool are_asked = start(waiter, patience_ns);
-  if (!are_asked) {
-    for (obj_request* const each : asked_) (void)client_.progress().cancel(*each, true);
-  }
-  client_.progress().wait(waiter, gives_up_ns);
-  collect(views, statuses);
-  return are_asked;
 }
 
-bool GetBatch::start(Waiter& waiter, uint64_t patience_ns) {
-  in_time_ = 0;
-  uint64_t now_ns = monotonic_ns();
-  if (now_ns < deadline_ns_) {
-    // Those that there are tags for. From then on each that comes makes room for another.
-    failure_ = start_until(waiter, now_ns);
-    now_ns = monotonic_ns();
-    if (now_ns < deadline_ns_) in_time_ = asked_.size();
-    if (failure_ != OBJ_ELIMIT) return true;
-  }
-  while (now_ns < deadline_ns_) {
-    const size_t before = asked_.size();
-    const uint64_t left_ns = deadline_ns_ - now_ns;
-    failure_ = start_until(waiter, now_ns + std::min(left_ns, patience_ns));
-    now_ns = monotonic_ns();
-    if (now_ns < deadline_ns_) in_time_ = asked_.size();
-    if (failure_ != OBJ_ELIMIT) return true;
-    if (asked_.size() == before && now_ns < deadline_ns_) {
-      failure_ = OBJ_OK;
-      return false;
-    }
-  }
-  failure_ = start_until(waiter, give_up_ns(client_, deadline_ns_));
+// False: there are not enough tags.
+bool GetBatch::ask_together() {
+  if (orders_.size() > session::kMoreRequestsMax) return false;
+  for (size_t i = 0; i < orders_.size(); i++) orders_[i].more = i + 1 < orders_.size();
+  if (!client_.progress().start_together(orders_, waiter_, asked_)) return false;
+  note_time();
+  client_.progress().wait(waiter_, give_up_ns(client_, deadline_ns_));
   return true;
 }
 
-// OBJ_ELIMIT: there was no tag for the next one.
-Status GetBatch::start_until(Waiter& waiter, uint64_t until_ns) {
-  const auto rest = std::span(orders_).subspan(asked_.size());
-  const auto started = client_.progress().start_all(rest, waiter, until_ns, asked_);
+void GetBatch::ask_as_long_call() {
+  const uint32_t call = next_call_number();
+  failure_ = send_ids(call);
+  if (failure_ == OBJ_OK) {
+    Order wait = call_order(Order::Kind::kCallWait, call);
+    wait.deadline_ns = deadline_ns_;
+    note_time();
+    const auto finished = client::run(client_, wait);
+    failure_ = finished ? OBJ_OK : finished.error();
+  }
+  if (failure_ == OBJ_OK) {
+    for (size_t i = 0; i < orders_.size(); i++) {
+      Order& order = orders_[i];
+      order.deadline_ns = 0;
+      order.more = false;
+      order.call = call;
+      order.member = static_cast<uint32_t>(i);
+    }
+    failure_ = ask_in_order(orders_);
+  }
+  // Nothing depends on the answer, so a daemon that is silent costs no further wait.
+  Progress& progress = client_.progress();
+  const auto end = progress.admit(call_order(Order::Kind::kCallEnd, call), tags_by_ns(client_, 0));
+  if (!end) return;
+  progress.post(*end->operation, nullptr, Progress::Send::kNow);
+  if (!progress.abandon(*end->operation)) progress.recycle(*end->operation);
+}
+
+// A part at a time, since each operation takes memory.
+Status GetBatch::send_ids(uint32_t call) {
+  std::vector<Order> adds;
+  Status status = OBJ_OK;
+  for (size_t i = 0; i < orders_.size() && status == OBJ_OK; i++) {
+    adds.push_back(call_order(Order::Kind::kCallAdd, call));
+    adds.back().id = orders_[i].id;
+    if (adds.size() < session::kRequestsDefault && i + 1 < orders_.size()) continue;
+    status = ask_in_order(adds);
+    for (Operation* const operation : asked_) {
+      const bool is_silent = client_.progress().abandon(*operation);
+      if (status == OBJ_OK) status = is_silent ? OBJ_ETIMEOUT : status_of(*operation);
+      if (!is_silent) client_.progress().recycle(*operation);
+    }
+    asked_.clear();
+    adds.clear();
+  }
+  return status;
+}
+
+// For requests that objd answers at once. Each answer frees a tag for the next request.
+Status GetBatch::ask_in_order(std::span<const Order> orders) {
+  Progress& progress = client_.progress();
+  const uint64_t from_ns = deadline_ns_ == kForeverNs ? kForeverNs : 0;
+  const uint64_t gives_up_ns = give_up_ns(client_, from_ns);
+  const auto started = progress.start_all(orders, waiter_, gives_up_ns, asked_);
+  progress.wait(waiter_, started ? give_up_ns(client_, from_ns) : gives_up_ns);
   return started ? OBJ_OK : started.error();
 }
 
-// Takes out what has come, or never will.
-void GetBatch::collect(std::span<obj_view> views, std::span<int> statuses) {
-  if (!is_cause_final_) cause_.front() = '\0';  // it may not hold any more
-  missing_ = 0;
-  size_t left = 0;
-  for (size_t i = 0; i < orders_.size(); i++) {
-    const size_t index = indices_[i];
-    if (i >= asked_.size()) {
-      missing_++;
-      if (failure_ != OBJ_OK) statuses[index] = failure_;
-    } else if (finish(*asked_[i], i < in_time_, views[index], statuses[index])) {
-      continue;
-    }
-    indices_[left] = index;
-    orders_[left++] = orders_[i];
-  }
-  indices_.erase(indices_.begin() + static_cast<ptrdiff_t>(left), indices_.end());
-  orders_.erase(orders_.begin() + static_cast<ptrdiff_t>(left), orders_.end());
-}
+void GetBatch::note_time() { is_late_ = monotonic_ns() >= deadline_ns_; }
 
-// False: it may come if it is asked for again; its pin cell is kept for that.
-bool GetBatch::finish(Operation& operation, bool was_in_time, obj_view& view, int& status) {
+Status GetBatch::finish(Operation& operation, obj_view& view) {
   Progress& progress = client_.progress();
-  if (progress.abandon(operation)) {
-    status = OBJ_ETIMEOUT;
-    return true;
+  if (progress.abandon(operation)) return OBJ_ETIMEOUT;
+  const Finished finished(&operation, Recycler{&progress});
+  const Status status = status_of(operation);
+  if (status == OBJ_OK) return fill_view(client_, operation, view);
+  client_.reader().put_back(operation.order().pin_cell);
+  const bool is_final = status != OBJ_ENOTFOUND && status != OBJ_ETIMEOUT;
+  const bool has_cause = cause_.front() != '\0' && (is_cause_final_ || !is_final);
+  if (operation.detail != nullptr && !has_cause) {
+    is_cause_final_ = is_final;
+    (void)report(operation);
+    std::strncpy(cause_.data(), last_error(), cause_.size() - 1);
   }
-  const Status end = status_of(operation);
-  const bool may_come = end == OBJ_ENOTFOUND || end == OBJ_ETIMEOUT || end == OBJ_ECANCELLED;
-  // Who asks too late, or gives up, learns nothing of other nodes: what was known before stands.
-  const bool is_answer = end != OBJ_ECANCELLED && (end != OBJ_ENOTFOUND || was_in_time);
-  if (is_answer) status = end;
-  if (may_come && end != OBJ_ETIMEOUT) missing_++;
-  if (end == OBJ_OK) {
-    status = fill_view(client_, operation, view);
-  } else {
-    note_cause(operation, !may_come);
-    if (!may_come) client_.reader().put_back(operation.order().pin_cell);
-  }
-  progress.recycle(operation);
-  return !may_come;
-}
-
-void GetBatch::note_cause(const Operation& operation, bool is_final) {
-  const bool is_known = cause_.front() != '\0' && (is_cause_final_ || !is_final);
-  if (operation.detail == nullptr || is_known) return;
-  is_cause_final_ = is_final;
-  (void)report(operation);
-  std::strncpy(cause_.data(), last_error(), cause_.size() - 1);
+  // "Not found" promises that no node has the object.
+  return status == OBJ_ENOTFOUND && is_late_ ? OBJ_ETIMEOUT : status;
 }
 
 }  // namespace obj::client

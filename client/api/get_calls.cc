@@ -14,17 +14,6 @@
 namespace obj::client {
 namespace {
 
-// Whether the memory that these views hold may be what others wait for. 1024 sessions, as many as
-// objd has by default, may each keep this part of the arena and leave half of it. It is worth it
-// for many small objects: to ask for one costs 0.2 us, to view it here 0.03 us (AMD EPYC,
-// 2026-12-18).
-bool are_in_the_way(const Client& client, std::span<const obj_view> views) {
-  constexpr uint64_t kKeptPart = 2048;
-  uint64_t bytes = 0;
-  for (const obj_view& view : views) bytes += view.data_bytes + view.metadata_bytes;
-  return bytes > client.arena_bytes() / kKeptPart;
-}
-
 // Releases all views. Which they were.
 std::vector<size_t> let_go(Client& client, std::span<obj_view> views) {
   std::vector<size_t> indices;
@@ -114,8 +103,8 @@ Status get_many(Client& client, std::span<const obj_id> ids, int32_t timeout_ms,
       case LocalReader::Attempt::kAskDaemon: misses.push_back(i); break;
     }
   }
-  if (!misses.empty() && timeout_ms != 0 && are_in_the_way(client, views)) {
-    // They come again in this call's turn: "Multi-get admission" in docs/internals/spill.md.
+  if (!misses.empty() && timeout_ms != 0) {
+    // A call waits without views: see "Admission" in docs/internals/memory.md.
     const std::vector<size_t> hits = let_go(client, views);
     misses.insert(misses.begin(), hits.begin(), hits.end());
   }

@@ -87,12 +87,11 @@ Result<void> Exchange::push_next(const Operation& operation, uint64_t now_ns) {
   return push(operation.request(now_ns));
 }
 
-Result<void> Exchange::push_cancel(const Operation& operation, bool is_wanted_again) {
+Result<void> Exchange::push_cancel(const Operation& operation) {
   Request request{};
   request.op = RequestOp::kCancel;
   request.tag = operation.tag();
   request.cancel.target_tag = operation.tag();
-  request.cancel.is_wanted_again = is_wanted_again ? 1 : 0;
   return push(request);
 }
 

@@ -51,7 +51,7 @@ class Exchange {
   Result<void> push_first(const Operation& operation, uint64_t now_ns);
   // The same for a request that follows under the same tag, or that cancels it.
   Result<void> push_next(const Operation& operation, uint64_t now_ns);
-  Result<void> push_cancel(const Operation& operation, bool is_wanted_again);
+  Result<void> push_cancel(const Operation& operation);
   // Makes pushed requests visible, and wakes the daemon if it sleeps.
   void publish();
 

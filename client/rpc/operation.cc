@@ -38,6 +38,9 @@ RequestOp first_request_of(Order::Kind kind, bool is_staged) {
     case Order::Kind::kCloseScope: return RequestOp::kCloseScope;
     case Order::Kind::kEndScope: return RequestOp::kEndScope;
     case Order::Kind::kDrain: return RequestOp::kDrain;
+    case Order::Kind::kCallAdd: return RequestOp::kCallAdd;
+    case Order::Kind::kCallWait: return RequestOp::kCallWait;
+    case Order::Kind::kCallEnd: return RequestOp::kCallEnd;
   }
   check_failed(__FILE__, __LINE__, "order kind");
 }
@@ -52,7 +55,7 @@ int32_t remaining_ms(uint64_t deadline_ns, uint64_t now_ns) {
   return static_cast<int32_t>(std::min<uint64_t>(whole_ms, INT32_MAX));
 }
 
-// Of a get that is asked for now: of the call or of its turn.
+// Of a wait that is asked for now: of the call or of its turn.
 uint64_t sooner_end(const Order& order, uint64_t now_ns) {
   if (order.turn_ns == kForeverNs) return order.deadline_ns;
   return std::min(order.deadline_ns, now_ns + order.turn_ns);
@@ -61,7 +64,7 @@ uint64_t sooner_end(const Order& order, uint64_t now_ns) {
 bool can_be_kept_waiting(RequestOp op, const Order& order) {
   if (op == RequestOp::kPutInline || op == RequestOp::kSeal) return order.has_options;
   return op == RequestOp::kCreate || op == RequestOp::kGet || op == RequestOp::kWait ||
-         op == RequestOp::kRestore || op == RequestOp::kPin;
+         op == RequestOp::kRestore || op == RequestOp::kCallWait || op == RequestOp::kPin;
 }
 
 bool is_known(Outcome outcome) { return outcome <= Outcome::kDamaged; }
@@ -123,9 +126,14 @@ Request Operation::request(uint64_t now_ns) const {
     case RequestOp::kWait:
     case RequestOp::kPrefetch:
     case RequestOp::kRestore:
+    case RequestOp::kCallAdd:
+    case RequestOp::kCallWait:
+    case RequestOp::kCallEnd:
       request.flags = order_.more ? session::kMore : 0;
       request.get.timeout_ms = remaining_ms(sooner_end(order_, now_ns), now_ns);
       request.get.pin_cell = order_.pin_cell;
+      request.get.call = order_.call;
+      request.get.member = order_.member;
       break;
     case RequestOp::kPush: request.push.node = order_.node; break;
     case RequestOp::kOpenScope:
@@ -188,6 +196,9 @@ Operation::Next Operation::on_completion(const Completion& completion, const Ext
     case RequestOp::kOpenScope:
     case RequestOp::kCloseScope:
     case RequestOp::kEndScope:
+    case RequestOp::kCallAdd:
+    case RequestOp::kCallWait:
+    case RequestOp::kCallEnd:
     case RequestOp::kRestore: return finish(completion);
     case RequestOp::kCancel: break;
   }

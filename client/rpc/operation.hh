@@ -48,6 +48,9 @@ struct Order {
     kCloseScope,
     kEndScope,
     kDrain,
+    kCallAdd,
+    kCallWait,
+    kCallEnd,
   };
 
   Kind kind;
@@ -66,9 +69,11 @@ struct Order {
   int32_t timeout_ms = 0;    // kCreate: for its seal
   uint32_t slot = 0;         // kSeal, kAbort
   uint64_t generation = 0;
-  uint64_t turn_ns = kForeverNs;  // kGet: ends so long after it was asked, if deadline_ns is later
+  uint64_t turn_ns = kForeverNs;  // kWait: ends so long after it was asked, if deadline_ns is later
   uint32_t pin_cell = 0;          // kGet: held by the operation
   bool more = false;              // kGet, kPrefetch: the call goes on after it
+  uint32_t call = 0;              // kCall..., and kGet of a long multi-get: its number
+  uint32_t member = 0;            // kGet: the object's place in that call
   uint32_t node = 0;              // kPush: the target
   session::DrainAction drain{};   // kDrain
   char owner[session::kOwnerBytesMax + 1] = {};  // kPin, kUnpin

@@ -31,7 +31,8 @@ std::unexpected<Status> no_memory() {
 
 // Who waits for an object must not keep others of this client from putting it.
 uint32_t tags_left_by(const Order& order) {
-  const bool is_for_object = order.kind == Order::Kind::kGet || order.kind == Order::Kind::kWait;
+  const bool is_for_object = order.kind == Order::Kind::kGet || order.kind == Order::Kind::kWait ||
+                             order.kind == Order::Kind::kCallWait;
   return is_for_object && order.deadline_ns > monotonic_ns() ? kTagsForPuts : 0;
 }
 
@@ -102,6 +103,16 @@ OrStatus<void> Progress::start_all(std::span<const Order> orders, Waiter& waiter
     orders = orders.subspan(started.size() - before);
   }
   return {};
+}
+
+bool Progress::start_together(std::span<const Order> orders, Waiter& waiter,
+                              std::vector<obj_request*>& started) {
+  started.reserve(started.size() + orders.size());
+  const std::lock_guard lock(mutex_);
+  const uint32_t count = static_cast<uint32_t>(orders.size()) + tags_left_by(orders.front());
+  if (look_for_tags(count) != Tags::kThere) return false;
+  start_some(orders, waiter, started);
+  return true;
 }
 
 // As many as there are tags and memory for.
@@ -426,10 +437,10 @@ std::vector<bool> Progress::are_done(std::span<obj_request* const> operations) {
   return are_done;
 }
 
-bool Progress::cancel(obj_request& operation, bool is_wanted_again) {
+bool Progress::cancel(obj_request& operation) {
   const std::lock_guard lock(mutex_);
   if (!slab_.is_held(operation)) return false;
-  if (give_up(operation, operation.cancel(), is_wanted_again) && !is_dead_) exchange_.publish();
+  if (give_up(operation, operation.cancel()) && !is_dead_) exchange_.publish();
   return true;
 }
 
@@ -451,13 +462,13 @@ bool Progress::abandon(Operation& operation) {
 }
 
 // Tells the daemon that it is unwanted. False: there is nothing to tell.
-bool Progress::give_up(Operation& operation, bool must_cancel, bool is_wanted_again) {
+bool Progress::give_up(Operation& operation, bool must_cancel) {
   if (is_dead_) return false;
   if (operation.state() == Operation::State::kGranted) {
     operation.copied();  // becomes an Abort
     check(exchange_.push_next(operation, monotonic_ns()));
   } else if (must_cancel) {
-    check(exchange_.push_cancel(operation, is_wanted_again));
+    check(exchange_.push_cancel(operation));
   } else {
     return false;
   }

@@ -65,6 +65,9 @@ class Progress {
   // others it waits as admit() does. After a failure the rest was not started.
   OrStatus<void> start_all(std::span<const Order> orders, Waiter& waiter, uint64_t deadline_ns,
                            std::vector<obj_request*>& started);
+  // The same if there are tags for all of them now. Otherwise it starts none, and returns false.
+  bool start_together(std::span<const Order> orders, Waiter& waiter,
+                      std::vector<obj_request*>& started);
   // A new operation that is Done already and succeeded.
   OrStatus<obj_request*> admit_done(const Order& order);
 
@@ -90,8 +93,7 @@ class Progress {
   // Which of them are Done at one moment; null entries are.
   std::vector<bool> are_done(std::span<obj_request* const> operations);
   // Asks it to end early. False: it is stale.
-  // `is_wanted_again`: a get, which will be asked for anew: what was on its way comes on.
-  [[nodiscard]] bool cancel(obj_request& operation, bool is_wanted_again = false);
+  [[nodiscard]] bool cancel(obj_request& operation);
 
   // Gives an operation back. REQUIRES: Done, and its result was used.
   void recycle(Operation& operation);
@@ -128,7 +130,7 @@ class Progress {
   void expect_owner(const Operation& operation);
   bool carry_idle_grant(Lock& lock);
   void carry(Lock& lock, Operation& operation);
-  bool give_up(Operation& operation, bool must_cancel, bool is_wanted_again = false);
+  bool give_up(Operation& operation, bool must_cancel);
   void look_for_death();
   void check(const Result<void>& result);
   void hear_out_and_die();

@@ -42,11 +42,15 @@ enum class RequestOp : uint16_t {
   kPin = 8,     // by owner name; answered when the object is in memory, as kRestore
   kUnpin = 9,
   kStat = 10,
-  kCancel = 11,     // has no completion of its own; the operation named by `target_tag` gets one
-  kPrefetch = 12,   // answered at once; the object comes, if it is anywhere, until the timeout
-  kPush = 13,       // another node is to prefetch it; answered when that node was asked
-  kSpill = 14,      // answered when the object is durable in this node's storage
-  kRestore = 15,    // like kWait, but the object must be in memory, and not only in storage
+  kCancel = 11,    // has no completion of its own; the operation named by `target_tag` gets one
+  kPrefetch = 12,  // answered at once; the object comes, if it is anywhere, until the timeout
+  kPush = 13,      // another node is to prefetch it; answered when that node was asked
+  kSpill = 14,     // answered when the object is durable in this node's storage
+  kRestore = 15,   // like kWait, but the object must be in memory, and not only in storage
+  // A long multi-get: see "Multi-gets" in docs/internals/session_protocol.md.
+  kCallAdd = 16,    // adds an id to the call; answered at once
+  kCallWait = 17,   // answered when its objects are in memory or have failed, or at the deadline
+  kCallEnd = 18,    // the client has taken its views; answered at once
   kOpenScope = 24,  // the name is in the tag's options block; answered when the client is a member
   kCloseScope = 25,
   kEndScope = 26,  // answered when all connected nodes have freed its objects
@@ -61,6 +65,8 @@ enum class DrainAction : uint32_t {
 
 // Request.flags, kGet and kPrefetch only: the session's next request belongs to the same call.
 inline constexpr uint16_t kMore = 1;
+// The daemon takes so many such requests as one call.
+inline constexpr uint32_t kMoreRequestsMax = kRequestsDefault;
 
 // Client to daemon, 64 bytes. Fields that an operation does not use are zero.
 struct Request {
@@ -80,6 +86,8 @@ struct Request {
   struct Get {
     int32_t timeout_ms;  // 24
     uint32_t pin_cell;   // 28: kGet: a cell that the client holds and that is 0
+    uint32_t call;       // 32: kCall...: the client's number for it, not 0; kGet: 0, or that call
+    uint32_t member;     // 36: kGet of a call: the object's place among those that were added
   };
   struct Pin {
     char owner[kOwnerBytesMax + 1];  // 24: NUL-terminated, 1..31 bytes
@@ -100,8 +108,7 @@ struct Request {
     int32_t timeout_ms;  // 28: kWait
   };
   struct Cancel {
-    uint32_t target_tag;       // 24
-    uint32_t is_wanted_again;  // 28: not 0: a get, for which the client comes back within a second
+    uint32_t target_tag;  // 24
   };
 
   RequestOp op;     // 0
@@ -111,7 +118,7 @@ struct Request {
   union {           // 24
     Create create;  // kCreate, kPutInline
     Object object;  // kSeal, kAbort
-    Get get;        // kGet, kWait, kPrefetch, kRestore
+    Get get;        // kGet, kWait, kPrefetch, kRestore, kCall...
     Push push;      // kPush
     Cancel cancel;
     Scope scope;

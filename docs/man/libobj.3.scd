@@ -193,9 +193,9 @@ A view is read-only: a write to it raises SIGSEGV, and a system call that would 
 views soon, because a viewed object cannot be evicted.
 
 *obj_get_many*() gets several objects under one timeout. Even if it returns an error, the caller must release the views
-that it did get. If more than _requests_max_ objects are missing, the library asks for them in rotation, so it finds
-existing objects at any position in the list. An id that it could not ask for in time gets *OBJ_ETIMEOUT*, not
-*OBJ_ENOTFOUND*.
+that it did get. The list may have any length up to _pins_max_. The call holds no view while it waits, and objd loads
+its objects when all of them fit. Calls that each fit into the arena therefore all finish, provided that clients release
+their views. If a call does not fit beside what is viewed or pinned, its timeout names the holders.
 
 *obj_wait*() waits until at least _wanted_ of the objects are on this node, and pins nothing.
 

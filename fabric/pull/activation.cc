@@ -28,6 +28,12 @@ void Activation::enqueue(Bundle& bundle, uint64_t now_ns) {
   dirty_ = true;
 }
 
+void Activation::activate(Bundle& bundle) {
+  active_[bundle.pull_class].emplace(bundle.id, &bundle);
+  bundle.state = Bundle::State::kActive;
+  count(bundle, true);
+}
+
 void Activation::suspend(Bundle& bundle) {
   if (bundle.state == Bundle::State::kLocating) return;
   if (bundle.state == Bundle::State::kActive) {
@@ -48,9 +54,7 @@ void Activation::give_up(const Bundle& bundle, WantedObject& object) {
 
 void Activation::start(Bundle& bundle, std::vector<Bundle*>& changed) {
   queued_[bundle.pull_class].erase(bundle.place);
-  active_[bundle.pull_class].emplace(bundle.id, &bundle);
-  bundle.state = Bundle::State::kActive;
-  count(bundle, true);
+  activate(bundle);
   changed.push_back(&bundle);
 }
 
@@ -117,7 +121,8 @@ bool Activation::fill(PullClass pull_class, uint64_t now_ns, std::vector<Bundle*
 bool Activation::may_start(const Bundle& bundle) const {
   const uint64_t need = budget_.need(bundle);
   const uint64_t held_then = budget_.held_bytes() - budget_.draining_of(bundle) + need;
-  const bool runs_alone = active_bundles() == 0 && promised_bytes_ == 0 && !has_room_coming(bundle);
+  const bool runs_alone = !budget_.is_strict() && active_bundles() == 0 && promised_bytes_ == 0 &&
+                          !has_room_coming(bundle);
   // What adds nothing need not wait for what drains.
   const bool adds_nothing = need == 0 && has_room_coming(bundle);
   return adds_nothing || runs_alone || held_then + promised_bytes_ <= budget_.limit_bytes();
@@ -169,8 +174,11 @@ Bundle* Activation::newest_active() const {
 // looked for one that frees something would find the most urgent, and stop it for a prefetch's
 // sake.
 void Activation::shrink(uint64_t now_ns, std::vector<Bundle*>& changed) {
-  while (budget_.active_bytes() > budget_.limit_bytes() && active_bundles() > 1) {
-    stop(*newest_active(), now_ns, changed);
+  const size_t kept = budget_.is_strict() ? 0 : 1;
+  while (budget_.active_bytes() > budget_.limit_bytes() && active_bundles() > kept) {
+    Bundle& newest = *newest_active();
+    if (newest.is_controlled) return;
+    stop(newest, now_ns, changed);
   }
 }
 

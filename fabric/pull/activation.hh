@@ -7,7 +7,7 @@
 // whose room is only being drained keeps that room. A bundle stops others of less urgent classes,
 // the newest prefetch first, if that makes room for it. A prefetch that was stopped rests a moment,
 // longer each time: to start it costs work for each of its objects, and what it had read in part is
-// read anew. At least one bundle runs if any can.
+// read anew. At least one bundle runs if any can, unless the limit is strict.
 #pragma once
 
 #include <cstdint>
@@ -29,6 +29,8 @@ class Activation {
 
   // All its objects are located. REQUIRES: Locating.
   void enqueue(Bundle& bundle, uint64_t now_ns);
+  // Starts a controlled bundle, whatever the limit. REQUIRES: Locating.
+  void activate(Bundle& bundle);
   // Out of the queue, or stopped. Already Locating: no effect.
   void suspend(Bundle& bundle);
   // The bundle wants this object of it no more. Not Active: no effect.

@@ -62,6 +62,9 @@ struct Bundle {
   PullClass pull_class = PullClass::kGet;
   bool is_replica = false;  // see PullManager::request_replica()
   State state = State::kLocating;
+  // The driver starts and stops it: it is Active or Locating, whatever is located, and never
+  // Queued.
+  bool is_controlled = false;
   std::vector<Want> wants;    // one for each distinct object
   uint32_t missing = 0;       // of them, not in this node's memory
   uint32_t unlocated = 0;     // of them, neither here nor to be had anywhere

@@ -3,6 +3,7 @@
 #pragma once
 
 #include <cstdint>
+#include <utility>
 
 #include "fabric/pull/bundle.hh"
 
@@ -16,6 +17,10 @@ class PullBudget {
   // limit_bytes: what pulls may hold in all just now: the arena less everything that others hold,
   // pinned by pulls as well or not. capacity_bytes: the most that can ever be had; 0: not known.
   void set(uint64_t limit_bytes, uint64_t capacity_bytes);
+
+  // Whether the limit also holds for a bundle that would run alone.
+  void set_strict(bool is_strict) { changed_ |= std::exchange(is_strict_, is_strict) != is_strict; }
+  bool is_strict() const { return is_strict_; }
 
   // What prefetches brought and nobody has read yet. Others hold none of it, so it is not taken off
   // the limit; but prefetches leave room for it, within the `room_bytes` that copies have.
@@ -56,6 +61,7 @@ class PullBudget {
   uint64_t copies_room_bytes_ = UINT64_MAX;
   PerClass<uint64_t> active_bytes_;  // by the object's most urgent active class
   uint64_t draining_bytes_ = 0;
+  bool is_strict_ = false;
   bool changed_ = false;
 };
 

@@ -50,15 +50,29 @@ PullManager::PullManager(const PullOptions& options, uint64_t seed)
 
 Result<BundleId> PullManager::request(PullClass pull_class, std::span<const ObjectId> ids,
                                       uint64_t now_ns) {
-  return open_bundle(pull_class, ids, false, now_ns);
+  return open_bundle(pull_class, ids, Purpose::kPlain, now_ns);
 }
 
 Result<BundleId> PullManager::request_replica(const ObjectId& id, uint64_t now_ns) {
-  return open_bundle(PullClass::kPrefetch, {&id, 1}, true, now_ns);
+  return open_bundle(PullClass::kPrefetch, {&id, 1}, Purpose::kReplica, now_ns);
+}
+
+Result<BundleId> PullManager::request_controlled(std::span<const ObjectId> ids, uint64_t now_ns) {
+  return open_bundle(PullClass::kGet, ids, Purpose::kControlled, now_ns);
+}
+
+void PullManager::set_pulling(BundleId id, bool is_pulling) {
+  const auto found = bundles_.find(id);
+  if (found == bundles_.end()) return;
+  Bundle& bundle = *found->second;
+  OBJ_CHECK(bundle.is_controlled);
+  if (is_pulling == (bundle.state == Bundle::State::kActive)) return;
+  is_pulling ? activation_.activate(bundle) : activation_.suspend(bundle);
+  mark_all(bundle);
 }
 
 Result<BundleId> PullManager::open_bundle(PullClass pull_class, std::span<const ObjectId> ids,
-                                          bool is_replica, uint64_t now_ns) {
+                                          Purpose purpose, uint64_t now_ns) {
   // The less urgent, the more it leaves to others: a get is not refused for a prefetch's sake.
   const size_t objects_max = kObjectsMax / 4 * (4 - index_of(pull_class));
   if (ids.size() > objects_max - std::min(objects_.size(), objects_max)) {
@@ -67,8 +81,14 @@ Result<BundleId> PullManager::open_bundle(PullClass pull_class, std::span<const 
   std::vector<WantedObject*> fresh;
   Bundle& bundle = add_bundle(pull_class, ids, fresh);
   const BundleId id = bundle.id;
-  bundle.is_replica = is_replica;
-  bundle.place.turn = is_replica ? 0 : id;
+  bundle.is_replica = purpose == Purpose::kReplica;
+  bundle.is_controlled = purpose == Purpose::kControlled;
+  bundle.place.turn = bundle.is_replica ? 0 : id;
+  if (bundle.is_controlled && bundle.unlocated < bundle.wants.size()) {
+    for (const Want& want : bundle.wants) {
+      if (want.object->located) sizes_.push_back({want.object->id, want.object->extent_bytes});
+    }
+  }
   for (WantedObject* object : fresh) {
     actions_.push_back(pull_action::Subscribe{object->id});
   }
@@ -94,7 +114,7 @@ Bundle& PullManager::add_bundle(PullClass pull_class, std::span<const ObjectId> 
 // What follows from its counters. May end the bundle.
 void PullManager::review(Bundle& bundle, uint64_t now_ns) {
   note_whole(bundle);
-  if (bundle.state != Bundle::State::kLocating) return;
+  if (bundle.is_controlled || bundle.state != Bundle::State::kLocating) return;
   if (bundle.unlocated > 0) return plan_parting(bundle, now_ns);
   forget_parting(bundle);
   if (can_be_cut(bundle)) return cut(bundle, now_ns);
@@ -207,14 +227,16 @@ void PullManager::let_go(WantedObject& object) {
   object.doomed_at_ns = kForeverNs;
 }
 
-// A get overtook them and brought it: brought again after that was read, it would lie there for
-// nobody. REQUIRES: somebody else wants it.
-void PullManager::fulfil_prefetches(WantedObject& object) {
+// The object has arrived, and leaves the controlled bundles. If a get brought it, it also leaves
+// prefetches that have not begun: brought again after it was read, it would lie there for nobody.
+void PullManager::fulfil_wants(WantedObject& object) {
+  const bool is_overtaken = !is_ahead(object);
   for (Want* want = object.wants; want != nullptr;) {
     Want& here = *std::exchange(want, want->next);
     Bundle& bundle = *here.bundle;
-    const bool is_waiting = bundle.state != Bundle::State::kActive;
-    if (!bundle.awaits_reader() || !is_waiting) continue;
+    const bool is_waiting_prefetch =
+        bundle.awaits_reader() && bundle.state != Bundle::State::kActive;
+    if (!bundle.is_controlled && !(is_overtaken && is_waiting_prefetch)) continue;
     leave(here);
     note_whole(bundle);
   }
@@ -325,7 +347,8 @@ void PullManager::fail(Bundle& bundle, std::vector<PullFailure> failures, uint64
 void PullManager::refuse_too_large(const std::vector<Bundle*>& bundles) {
   const uint64_t capacity_bytes = budget_.capacity_bytes();
   for (Bundle* bundle : bundles) {
-    if (capacity_bytes == 0 || bundle->extent_bytes <= capacity_bytes) continue;
+    if (capacity_bytes == 0 || bundle->extent_bytes <= capacity_bytes || bundle->is_controlled)
+      continue;
     if (bundle->state == Bundle::State::kLocating && can_be_cut(*bundle)) continue;  // it will be
     const auto largest = std::max_element(bundle->wants.begin(), bundle->wants.end(),
                                           [](const Want& a, const Want& b) {
@@ -394,7 +417,7 @@ void PullManager::on_local(const ObjectId& id, uint64_t extent_bytes, LocalHold 
   }
   if (object->pull == kNoPull) set_extent(*object, extent_bytes);
   update_located(*object, now_ns);
-  if (!is_ahead(*object)) fulfil_prefetches(*object);
+  fulfil_wants(*object);
 }
 
 void PullManager::on_local_gone(const ObjectId& id, uint64_t now_ns) {
@@ -435,7 +458,15 @@ void PullManager::set_extent(WantedObject& object, uint64_t extent_bytes) {
   }
   object.extent_bytes = extent_bytes;
   budget_.update(object);
+  if (object.located) note_size(object);
   refuse_too_large(bundles_of(object));
+}
+
+void PullManager::note_size(const WantedObject& object) {
+  if (object.local) return;
+  const Want* want = object.wants;
+  while (want != nullptr && !want->bundle->is_controlled) want = want->next;
+  if (want != nullptr) sizes_.push_back({object.id, object.located ? object.extent_bytes : 0});
 }
 
 void PullManager::update_located(WantedObject& object, uint64_t now_ns) {
@@ -447,12 +478,13 @@ void PullManager::update_located(WantedObject& object, uint64_t now_ns) {
   const bool located = object.local || (is_to_be_had && !object.is_stalled) || is_doomed;
   if (located == object.located) return;
   object.located = located;
+  note_size(object);
   for (Bundle* bundle : bundles_of(object)) {
     if (located) {
       bundle->unlocated--;
     } else {
       bundle->unlocated++;
-      if (bundle->state != Bundle::State::kLocating) {
+      if (bundle->state != Bundle::State::kLocating && !bundle->is_controlled) {
         activation_.suspend(*bundle);
         mark_all(*bundle);
       }
@@ -662,7 +694,8 @@ void PullManager::check_bundle(const Bundle& bundle) {
   OBJ_CHECK(bundle.missing == missing);
   OBJ_CHECK(bundle.unlocated == unlocated);
   OBJ_CHECK(bundle.extent_bytes == extent_bytes);
-  OBJ_CHECK((bundle.unlocated > 0) == (bundle.state == Bundle::State::kLocating));
+  OBJ_CHECK(bundle.is_controlled ||
+            (bundle.unlocated > 0) == (bundle.state == Bundle::State::kLocating));
 }
 
 void PullManager::check_object(const WantedObject& object) const {

@@ -53,6 +53,20 @@ class PullManager final : private PullListener {
   // The same with the priority and bandwidth of a prefetch. No reader is expected, so unread
   // objects do not hold it back, and it queues before prefetches, which they may.
   Result<BundleId> request_replica(const ObjectId& id, uint64_t now_ns);
+  // A bundle of the class kGet whose memory the caller accounts for. It pulls only between
+  // set_pulling(true) and set_pulling(false), and is not parted for missing locations. An object
+  // leaves it on arrival, without a pin.
+  Result<BundleId> request_controlled(std::span<const ObjectId> ids, uint64_t now_ns);
+  // One that ended already: no effect.
+  void set_pulling(BundleId bundle, bool is_pulling);
+  // Sizes of the objects of controlled bundles, in the order in which they became known.
+  struct Size {
+    ObjectId id;
+    uint64_t extent_bytes;  // 0: it has no holder any more
+  };
+  // REQUIRES: `out` is empty.
+  void take_sizes(std::vector<Size>& out) { out.swap(sizes_); }
+  bool has_sizes() const { return !sizes_.empty(); }
   // No BundleDone or BundleFailed will come any more. One that ended already: no effect.
   void cancel(BundleId bundle);
   void cancel_all();
@@ -73,6 +87,8 @@ class PullManager final : private PullListener {
   // that bundles want it leaves out just those of which on_local() said LocalHold::kOthersToo.
   // capacity_bytes: the arena, or whatever a bundle can be at most.
   void on_budget(uint64_t limit_bytes, uint64_t capacity_bytes);
+  // While gets run that the manager does not know, no other bundle may exceed the limit.
+  void set_strict_limit(bool is_strict) { budget_.set_strict(is_strict); }
   // What prefetches brought (Seal::is_ahead) and nobody has read yet: others that would push it out
   // wait. room_bytes: what copies may take, these and those of pulls, before only copies must go.
   void on_unread(uint64_t unread_bytes, uint64_t room_bytes) {
@@ -122,7 +138,6 @@ class PullManager final : private PullListener {
   bool is_wanted(const ObjectId& id) const;
   // A get or wait needs it, and it is not here.
   bool is_awaited(const ObjectId& id) const;
-  bool are_all_bundles_active() const { return bundles_.size() == activation_.active_bundles(); }
   size_t running_pulls() const { return runner_.size(); }
   std::vector<TransferDescription> transfers(uint64_t now_ns) { return runner_.transfers(now_ns); }
   // Aborts the process if any account differs from the same counted anew. For tests; slow.
@@ -135,7 +150,8 @@ class PullManager final : private PullListener {
   };
 
   // Bundles.
-  Result<BundleId> open_bundle(PullClass pull_class, std::span<const ObjectId> ids, bool is_replica,
+  enum class Purpose : uint8_t { kPlain, kReplica, kControlled };
+  Result<BundleId> open_bundle(PullClass pull_class, std::span<const ObjectId> ids, Purpose purpose,
                                uint64_t now_ns);
   Bundle& add_bundle(PullClass pull_class, std::span<const ObjectId> ids,
                      std::vector<WantedObject*>& fresh);
@@ -149,7 +165,7 @@ class PullManager final : private PullListener {
   void cut(Bundle& bundle, uint64_t now_ns);
   Bundle& move_to_part(Bundle& bundle, std::vector<ObjectId> ids);
   void end_bundle(Bundle& bundle);
-  void fulfil_prefetches(WantedObject& object);
+  void fulfil_wants(WantedObject& object);
   void leave(Want& want);
   void let_go(WantedObject& object);
   static bool is_done(const Bundle& bundle);
@@ -166,6 +182,7 @@ class PullManager final : private PullListener {
   bool is_plausible(const ObjectShape& shape) const;
   ObjectRecord usable_part(const ObjectId& id, ObjectRecord record) const;
   void set_extent(WantedObject& object, uint64_t extent_bytes);
+  void note_size(const WantedObject& object);
   void update_located(WantedObject& object, uint64_t now_ns);
   static void note_holders(WantedObject& object, uint64_t now_ns);
   static bool is_bereft(const WantedObject& object);
@@ -206,6 +223,7 @@ class PullManager final : private PullListener {
   std::deque<Doom> dooms_;           // by time, since the grace period is the same for all
   std::vector<PullAction> actions_;  // decided, not yet handed out
   std::vector<pull_action::BundleParted> parted_;
+  std::vector<Size> sizes_;
   std::map<BundleId, std::vector<PullFailure>> failures_;  // of their objects, since advance()
   PullRunner runner_;
 };

@@ -31,10 +31,12 @@ class ClusterClient {
 
   // Pulls all of `ids` (duplicates allowed) into this node's memory. Unless cancel() comes first,
   // BundleListener hears once that the bundle is done or has failed, never from inside this call.
+  // A bundle of the class kGet only locates its objects, until set_pulling() starts it.
   // kLimit: too many objects are requested. kDisconnected: the node is shutting down.
   virtual Result<BundleId> request(PullClass pull_class, std::span<const ObjectId> ids,
                                    uint64_t now_ns) = 0;
-  // Has no effect on a bundle that has ended.
+  // These two have no effect on a bundle that has ended.
+  virtual void set_pulling(BundleId bundle, bool is_pulling) = 0;
   virtual void cancel(BundleId bundle) = 0;
   virtual Availability availability(const ObjectId& id) = 0;
 
@@ -49,11 +51,14 @@ class BundleListener {
  public:
   virtual ~BundleListener() = default;
 
+  // An object of a kGet bundle can be had, and takes so much of the arena. 0: not any more.
+  virtual void on_located(const ObjectId& id, uint64_t arena_bytes) = 0;
+  virtual void on_located_batch(uint64_t now_ns) = 0;
   // A pulled copy was sealed on this node.
   virtual void on_pulled(const Placement& placement) = 0;
   // The batch of on_pulled() calls is over. Clients need not wait for the bookkeeping that follows.
   virtual void on_pulled_batch() = 0;
-  // All its objects are in memory, and stay there at least until this call returns.
+  // All its objects have arrived.
   virtual void on_bundle_done(BundleId bundle, uint64_t now_ns) = 0;
   // None of its objects can be pulled. `failures` has one entry for each, or one for all.
   virtual void on_bundle_failed(BundleId bundle, std::span<const PullFailure> failures,

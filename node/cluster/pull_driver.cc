@@ -58,6 +58,7 @@ Result<BundleId> PullDriver::request(PullClass pull_class, std::span<const Objec
     return std::unexpected(Error{ErrorCode::kDisconnected, 0, "this node is ending"});
   }
   is_unsettled_ = true;
+  if (pull_class == PullClass::kGet) return manager_.request_controlled(ids, now_ns);
   return manager_.request(pull_class, ids, now_ns);
 }
 
@@ -67,6 +68,11 @@ Result<BundleId> PullDriver::request_replica(const ObjectId& id, uint64_t now_ns
   }
   is_unsettled_ = true;
   return manager_.request_replica(id, now_ns);
+}
+
+void PullDriver::set_pulling(BundleId bundle, bool is_pulling) {
+  is_unsettled_ = true;
+  manager_.set_pulling(bundle, is_pulling);
 }
 
 void PullDriver::cancel(BundleId bundle) {
@@ -99,13 +105,12 @@ void PullDriver::on_locations(const ObjectId& id, const directory::Located& loca
 
 void PullDriver::on_sealed(const Placement& placement) {
   claims_.end(placement.id);
-  if (Object* const object = find_watched(placement.id)) tell_local(*object, placement);
+  if (find_watched(placement.id) != nullptr) tell_local(placement);
 }
 
 void PullDriver::on_gone(const Placement& placement, Departure why) {
   Object* const object = find_watched(placement.id);
   if (object == nullptr || why == Departure::kMoved) return;
-  forget_local(*object);
   object->timeline = PullTimeline(now_ns_);
   unpin(placement.id);
   manager_.on_local_gone(placement.id, now_ns_);
@@ -114,32 +119,14 @@ void PullDriver::on_gone(const Placement& placement, Departure why) {
   if (manager_.is_wanted(placement.id)) restores_.restore_here(placement.id);
 }
 
-void PullDriver::on_relocated(const Placement& from, const Placement& to) {
-  const Object* const object = find_watched(from.id);
-  if (object != nullptr && object->local) local_[*object->local].ref = to.ref;
-}
-
 PullDriver::Object* PullDriver::find_watched(const ObjectId& id) {
   const auto found = objects_.find(id);
   return found != objects_.end() && found->second.is_watched ? &found.value() : nullptr;
 }
 
-// It is sealed here; who else holds it is found out when views are looked at.
-void PullDriver::tell_local(Object& object, const Placement& placement) {
-  forget_local(object);
-  object.local = static_cast<uint32_t>(local_.size());
-  local_.push_back({placement.id, placement.ref, extent_bytes(placement)});
+void PullDriver::tell_local(const Placement& placement) {
   manager_.on_local(placement.id, extent_bytes(placement), LocalHold::kPulls, now_ns_);
   is_unsettled_ = true;
-}
-
-// The last one moves into its place.
-void PullDriver::forget_local(Object& object) {
-  if (!object.local) return;
-  local_[*object.local] = local_.back();
-  objects_.at(local_.back().id).local = object.local;
-  local_.pop_back();
-  object.local.reset();
 }
 
 void PullDriver::on_read_done(ReadCookie cookie, const Result<ReadProof>& result) {
@@ -188,30 +175,37 @@ void PullDriver::settle(uint64_t now_ns) {
     stop_trusting(now_ns);
     claims_.step(now_ns);
     park_stalled();
+    tell_sizes();
     tell_budget();
     manager_.advance(now_ns, actions_);
     for (const PullAction& action : actions_) carry_out(action);
     if (std::exchange(has_pulled_, false)) listeners_.pulls.on_pulled_batch();
-    is_unsettled_ = is_unsettled_ || !actions_.empty() || !completions_.empty();
+    is_unsettled_ =
+        is_unsettled_ || !actions_.empty() || !completions_.empty() || manager_.has_sizes();
     actions_.clear();
   } while (is_unsettled_);
 }
 
 uint64_t PullDriver::next_step_ns() {
   if (is_unsettled_ || !completions_.empty()) return 0;
+  MemoryBudget& budget = admission_.budget();
+  const bool lacks_room = views_matter();
+  if (lacks_room && budget.spare_bytes() != spare_bytes_) return 0;
   // A view that goes makes room, as does a prefetched object that was read, and nobody tells.
-  const bool looks_at_views = views_matter() && (viewed_bytes_ > 0 || store_.unread_bytes() > 0);
+  const bool looks_at_views =
+      lacks_room && (budget.viewed().slots > 0 || store_.unread_bytes() > 0);
   return std::min({manager_.next_deadline_ns(), peers_.next_deadline_ns(),
                    claims_.next_deadline_ns(),
                    manager_.running_pulls() > 0 ? stalls_due_ns_ : kForeverNs,
                    trusted_.empty() ? kForeverNs : trusted_.front().until_ns,
-                   looks_at_views ? next_look_ns() : kForeverNs});
+                   looks_at_views ? budget.counted_at_ns() + kViewsEveryNs : kForeverNs});
 }
 
 void PullDriver::park_stalled() {
   if (now_ns_ < stalls_due_ns_ || manager_.running_pulls() == 0) return;
   stalls_due_ns_ = now_ns_ + kStallsEveryNs;
-  manager_.park_stalled(admission_.waiting() > 0, now_ns_);
+  manager_.park_stalled(admission_.waiting() > 0 || admission_.budget().has_waiting_calls(),
+                        now_ns_);
 }
 
 void PullDriver::tell_completions() {
@@ -237,15 +231,26 @@ void PullDriver::carry_out(const PullAction& action) {
   std::visit([this](const auto& each) { handle(each); }, action);
 }
 
-// What pulls may hold: the arena less what others hold.
+// The listener admits gets, and so may start their bundles.
+void PullDriver::tell_sizes() {
+  if (!manager_.has_sizes()) return;
+  manager_.take_sizes(sizes_);
+  for (const auto& [id, bytes] : sizes_) listeners_.pulls.on_located(id, bytes);
+  sizes_.clear();
+  listeners_.pulls.on_located_batch(now_ns_);
+}
+
+// Waits and prefetches get what admitted calls leave. The manager counts the pulls of those calls
+// against its limit too, so they are added to it.
 void PullDriver::tell_budget() {
-  if (objects_.empty()) return;
-  if (views_matter() && now_ns_ >= next_look_ns()) look_at_views();
-  const Ledger& ledger = store_.ledger();
-  const uint64_t others_bytes = ledger.unsealed.bytes - reserved_bytes_ +
-                                ledger.owner_pinned.bytes + ledger.withdrawn.bytes + viewed_bytes_;
-  const uint64_t capacity_bytes = ledger.capacity_bytes;
-  manager_.on_budget(capacity_bytes - std::min(others_bytes, capacity_bytes), capacity_bytes);
+  if (manager_.wanted_objects() == 0) return;
+  MemoryBudget& budget = admission_.budget();
+  if (views_matter() && now_ns_ >= budget.counted_at_ns() + kViewsEveryNs)
+    budget.count_views(now_ns_);
+  spare_bytes_ = budget.spare_bytes();
+  manager_.on_budget(spare_bytes_ + manager_.budget().active_bytes(PullClass::kGet),
+                     budget.capacity().bytes);
+  manager_.set_strict_limit(budget.admitted_bytes() > 0);
   manager_.on_unread(store_.unread_bytes(), store_.room_for_copies() + reserved_bytes_);
 }
 
@@ -258,29 +263,8 @@ std::optional<Placement> PullDriver::find_here(const ObjectId& id) const {
 // They decide which bundle may start, and which has to make way. While all run, and all find
 // memory, there is nothing to decide.
 bool PullDriver::views_matter() const {
-  return !objects_.empty() && (!manager_.are_all_bundles_active() || admission_.waiting() > 0);
-}
-
-// What clients view shows only when all their pin cells are read: now and then.
-void PullDriver::look_at_views() {
-  viewed_at_ns_ = now_ns_;
-  viewed_bytes_ = 0;
-  std::vector<uint32_t> viewed;  // slots, ascending
-  for (const Placement& placement : store_.viewed()) {
-    viewed_bytes_ += extent_bytes(placement);
-    viewed.push_back(placement.ref.slot);
-  }
-  const auto is_owner_pinned = [this](ObjectRef ref) {
-    const auto sight = store_.look(ref);
-    return sight && sight->owner_pinned;
-  };
-  for (Local& local : local_) {
-    const ObjectRef ref = local.ref;
-    const bool others_too = std::ranges::binary_search(viewed, ref.slot) || is_owner_pinned(ref);
-    const LocalHold hold = others_too ? LocalHold::kOthersToo : LocalHold::kPulls;
-    if (std::exchange(local.hold, hold) == hold) continue;
-    manager_.on_local(local.id, local.extent_bytes, hold, now_ns_);
-  }
+  if (manager_.wanted_objects() == 0) return false;
+  return manager_.activation().queued_bundles() > 0 || admission_.waiting() > 0;
 }
 
 // ---- directory ----------------------------------------------------------------------------------
@@ -291,7 +275,7 @@ void PullDriver::handle(const pull_action::Subscribe& action) {
   object.last_holder = {};
   object.timeline = PullTimeline(now_ns_);
   if (const auto placement = find_here(action.id)) {
-    tell_local(object, *placement);
+    tell_local(*placement);
   } else {
     restores_.restore_here(action.id);  // whatever the directory knows of it
   }
@@ -310,7 +294,6 @@ void PullDriver::stop_trusting(uint64_t now_ns) {
 
 void PullDriver::handle(const pull_action::Unsubscribe& action) {
   Object& object = objects_[action.id];
-  forget_local(object);
   object.is_watched = false;
   if (!object.pinned) objects_.erase(action.id);
   directory_.unsubscribe(action.id);

@@ -59,6 +59,7 @@ class PullDriver : public ReadCompletions, private AdmissionListener, private St
   // ---- what is wanted: PullManager::request() and cancel() -------------------------------------
   Result<BundleId> request(PullClass pull_class, std::span<const ObjectId> ids, uint64_t now_ns);
   Result<BundleId> request_replica(const ObjectId& id, uint64_t now_ns);
+  void set_pulling(BundleId bundle, bool is_pulling);
   void cancel(BundleId bundle);
 
   // ---- what happened ---------------------------------------------------------------------------
@@ -85,11 +86,8 @@ class PullDriver : public ReadCompletions, private AdmissionListener, private St
   void stop(uint64_t now_ns);
 
  private:
-  // How often the clients' pins are read while they matter: the more of what is wanted is here, the
-  // rarer, so that it takes a tenth of the time at most.
+  // How often the clients' pins are read while a wait or prefetch lacks room.
   static constexpr uint64_t kViewsEveryNs = 10'000'000;
-  static constexpr uint64_t kViewNs = 2000;
-  uint64_t next_look_ns() const { return viewed_at_ns_ + kViewsEveryNs + local_.size() * kViewNs; }
   // How long locations that are known already are trusted alone: most small objects are here by
   // then, and the directory need not be asked.
   static constexpr uint64_t kTrustNs = 1'000'000;
@@ -99,16 +97,8 @@ class PullDriver : public ReadCompletions, private AdmissionListener, private St
   struct Object {
     bool is_watched = false;
     std::optional<ObjectRef> pinned;
-    SourceNode last_holder;         // who held a copy when the directory last named one
-    std::optional<uint32_t> local;  // its place in local_, if it is sealed here
+    SourceNode last_holder;  // who held a copy when the directory last named one
     PullTimeline timeline;
-  };
-  // Kept in a dense array, because look_at_views() scans all of them.
-  struct Local {
-    ObjectId id;
-    ObjectRef ref;
-    uint64_t extent_bytes;
-    LocalHold hold = LocalHold::kPulls;  // as the manager was told
   };
 
   // The copy that one pull fills.
@@ -133,7 +123,6 @@ class PullDriver : public ReadCompletions, private AdmissionListener, private St
   void on_admission(const CreateOutcome& outcome, uint64_t now_ns) override;
   void on_sealed(const Placement& placement) override;
   void on_gone(const Placement& placement, Departure why) override;
-  void on_relocated(const Placement& from, const Placement& to) override;
   Object* find_watched(const ObjectId& id);
   void tell_completions();
   void note_end(const Posted& posted, const Error* error, ReadVia via);
@@ -161,13 +150,12 @@ class PullDriver : public ReadCompletions, private AdmissionListener, private St
   void park_stalled();
   void give_up(const Placement& copy);
   void give_back(const Placement& copy);
-  void tell_local(Object& object, const Placement& placement);
-  void forget_local(Object& object);
+  void tell_local(const Placement& placement);
+  void tell_sizes();
   void stop_trusting(uint64_t now_ns);
   std::optional<Placement> find_here(const ObjectId& id) const;
   void tell_budget();
   bool views_matter() const;
-  void look_at_views();
 
   ObjectStore& store_;
   Admission& admission_;
@@ -184,7 +172,6 @@ class PullDriver : public ReadCompletions, private AdmissionListener, private St
   const bool has_storage_;
   uint64_t stalls_due_ns_ = 0;
   FlatMap<ObjectId, Object, SeededIdHash> objects_;
-  std::vector<Local> local_;
   // Of the watched, those to which we are not subscribed yet. May name some that are not watched
   // any more.
   struct Trusted {
@@ -205,10 +192,10 @@ class PullDriver : public ReadCompletions, private AdmissionListener, private St
   uint64_t pulled_bytes_ = 0;
   ReceivedBytes received_bytes_;
   PullLatency latency_;
-  std::vector<Completion> completions_;  // told to the manager at the next settle()
-  uint64_t viewed_bytes_ = 0;
-  uint64_t viewed_at_ns_ = 0;
-  std::vector<PullAction> actions_;  // scratch
+  std::vector<Completion> completions_;   // told to the manager at the next settle()
+  uint64_t spare_bytes_ = 0;              // as the manager was told
+  std::vector<PullManager::Size> sizes_;  // scratch
+  std::vector<PullAction> actions_;       // scratch
 };
 
 }  // namespace obj

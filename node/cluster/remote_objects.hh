@@ -64,6 +64,9 @@ class RemoteObjects : public ClusterClient, private directory::DirectoryClientOw
                            uint64_t now_ns) override {
     return driver_.request(pull_class, ids, now_ns);
   }
+  void set_pulling(BundleId bundle, bool is_pulling) override {
+    driver_.set_pulling(bundle, is_pulling);
+  }
   void cancel(BundleId bundle) override { driver_.cancel(bundle); }
   Availability availability(const ObjectId& id) override;
   Result<void> remove(const ObjectId& id, uint64_t now_ns, DoneCallback done) override;

@@ -184,10 +184,10 @@ void CreateService::handle_no_room() {
   deliver_outcomes();
 }
 
-// Clients ring after a release only while a ticket waits, because ringing makes a release 30 times
-// slower. Deleted objects that are still viewed are reaped by the timer alone.
+// Clients ring after a release only while a ticket or a call waits, because ringing makes a release
+// 30 times slower. Deleted objects that are still viewed are reaped by the timer alone.
 void CreateService::update_release_doorbell() {
-  const bool wanted = context_.admission.waiting() > 0;
+  const bool wanted = context_.admission.waiting() > 0 || gets_.admission().waiting() > 0;
   const bool began = wanted && !releases_wanted_;
   if (wanted != releases_wanted_) readers_.want_releases(wanted);
   releases_wanted_ = wanted;

@@ -80,6 +80,9 @@ void Dispatcher::handle(const Caller& caller, uint32_t tag, const Operation& ope
         creates_.abort(request, args);
       },
       [&](const op::Get& args) { gets_.get(request, args); },
+      [&](const op::CallAdd& args) { gets_.add_to_call(request, args); },
+      [&](const op::CallWait& args) { gets_.wait_for_call(request, args); },
+      [&](const op::CallEnd& args) { gets_.end_call(request, args); },
       [&](const op::Wait& args) { gets_.wait(request, args); },
       [&](const op::Pin& args) { gets_.pin(request, args); },
       [&](const op::Restore& args) { gets_.restore(request, args); },
@@ -123,15 +126,14 @@ void Dispatcher::advance(uint64_t now_ns) {
 
 uint64_t Dispatcher::next_deadline_ns() const {
   if (!answers_.is_empty()) return context_.now_ns;
-  return std::min({gets_.waiters().next_deadline_ns(), prefetcher_.next_deadline_ns(),
+  return std::min({gets_.next_deadline_ns(), prefetcher_.next_deadline_ns(),
                    creates_.next_deadline_ns(), drain_.next_deadline_ns(),
                    scoped_ ? scoped_->next_deadline_ns() : kForeverNs});
 }
 
 void Dispatcher::cancel(SessionId session, const op::Cancel& cancel) {
   const RequestId target{session, cancel.target_tag};
-  if (gets_.cancel(target, cancel.is_wanted_again) || creates_.cancel(target) ||
-      (scoped_ && scoped_->cancel(target))) {
+  if (gets_.cancel(target) || creates_.cancel(target) || (scoped_ && scoped_->cancel(target))) {
     context_.answer(target, Outcome::kCancelled);
   }
 }

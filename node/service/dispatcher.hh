@@ -65,8 +65,9 @@ class Dispatcher {
   const ServiceCounters& counters() const { return context_.counters; }
   std::string scope_text(ScopeId scope) const { return context_.scope_text(scope); }
   size_t waiting_creates() const { return context_.admission.waiting(); }
-  size_t waiting_gets() const { return gets_.waiters().size(); }
-  size_t waiting_gets(SessionId session) const { return gets_.waiters().size(session); }
+  const CallAdmission& call_admission() const { return gets_.admission(); }
+  size_t waiting_gets() const { return gets_.calls().requests(); }
+  size_t waiting_gets(SessionId session) const { return gets_.calls().requests(session); }
 
  private:
   struct PendingStat {

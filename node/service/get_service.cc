@@ -2,26 +2,21 @@
 #include "node/service/get_service.hh"
 
 #include <algorithm>
-#include <bit>
-#include <map>
-#include <unordered_set>
 #include <utility>
-
-#include "base/size_text.hh"
-#include "store/object_extent.hh"
-#include "store/shared/slot.hh"
 
 namespace obj {
 namespace {
 
 using session::Outcome;
 
-RequestId request_of(const Waiter& waiter) { return {waiter.session, waiter.tag}; }
+bool is_absent(const CallMember& member) {
+  return member.state != CallMember::State::kInMemory && member.state != CallMember::State::kFailed;
+}
 
-std::vector<ObjectId> ids_of_waiters(std::span<const Waiter> waiters) {
-  std::vector<ObjectId> ids(waiters.size());
-  std::ranges::transform(waiters, ids.begin(), &Waiter::id);
-  return ids;
+// Unlike find_sealed(), this does not count as a second use of the object.
+std::optional<Placement> peek_sealed(const ObjectStore& store, const ObjectId& id) {
+  const auto object = store.look_up(id);
+  return object && object->sealed ? std::optional(object->placement) : std::nullopt;
 }
 
 Outcome outcome_of_restore(const Error& error) {
@@ -37,193 +32,326 @@ Outcome outcome_of_restore(const Error& error) {
 
 // ---- requests -----------------------------------------------------------------------------------
 
-Waiter GetService::waiter_of(RequestId request, const ObjectId& id, int32_t timeout_ms) const {
-  return {request.session, request.tag, id, deadline_after_ms(context_.now_ns, timeout_ms), {}};
-}
-
 void GetService::get(RequestId request, const op::Get& get) {
   context_.counters.slow_gets++;
-  if (!call_.empty() && call_.front().session != request.session) start_call();
-  call_.emplace_back(waiter_of(request, get.id, get.timeout_ms)).pin_cell = get.pin_cell;
-  if (!get.more) start_call();
+  if (get.call != 0) return take_view(request, get);
+  if (get.timeout_ms == 0) return poll(request, get.id, get.pin_cell);
+  if (arriving_ != nullptr && arriving_->session != request.session) start_arriving();
+  if (arriving_ == nullptr) arriving_ = &calls_.add(request.session, Call::Kind::kGet);
+  arriving_->deadline_ns = deadline_after_ms(context_.now_ns, get.timeout_ms);
+  arriving_->members.push_back({.id = get.id, .tag = request.tag, .pin_cell = get.pin_cell});
+  if (!get.more) start_arriving();
+}
+
+// A poll asks only this node. It starts a restore for the next get.
+void GetService::poll(RequestId request, const ObjectId& id, uint32_t pin_cell) {
+  if (const auto found = context_.store.find_sealed(id)) {
+    context_.answers.set_pin(request.session, pin_cell, found->ref);
+    return context_.answer(request, *found);
+  }
+  if (context_.is_cold(id)) {
+    context_.counters.restores++;
+    context_.storage->restore(id, context_.now_ns + kKeepAfterPollNs, context_.now_ns);
+  }
+  const Miss miss = misses_.here(id);
+  context_.answer(request, miss.outcome, miss.why);
 }
 
 void GetService::wait(RequestId request, const op::Wait& wait) {
   context_.counters.waits++;
-  const Waiter waiter = waiter_of(request, wait.id, wait.timeout_ms);
-  start({&waiter, 1}, PullClass::kWait);
+  if (const auto found = context_.store.find_sealed(wait.id)) {
+    return context_.answer(request, *found);
+  }
+  if (context_.is_cold(wait.id)) return context_.answer(request, Outcome::kOk);
+  if (wait.timeout_ms != 0) {
+    return start(add_single(request, Call::Kind::kWait, wait.id, wait.timeout_ms));
+  }
+  const Miss miss = misses_.here(wait.id);
+  context_.answer(request, miss.outcome, miss.why);
 }
 
 void GetService::pin(RequestId request, const op::Pin& pin) {
-  Waiter waiter = waiter_of(request, pin.id, pin.timeout_ms);
-  waiter.owner = pin.owner;
-  start_local(waiter);
+  start_local(request, pin.id, pin.timeout_ms, pin.owner);
 }
 
 void GetService::restore(RequestId request, const op::Restore& restore) {
-  start_local(waiter_of(request, restore.id, restore.timeout_ms));
+  start_local(request, restore.id, restore.timeout_ms, {});
 }
 
-bool GetService::cancel(RequestId request, bool is_wanted_again) {
-  start_call();  // the request may belong to a call whose last get has not arrived
-  auto waiter = waiters_.cancel(request.session, request.tag);
-  if (!waiter) return false;
-  uint64_t keep_ns = is_wanted_again ? kKeepAfterPollNs : 0;
-  if (!waiter->pin_cell && waiter->owner.empty()) keep_ns = kKeepAfterWaitNs;
-  leave_bundle(*waiter, std::min(waiter->deadline_ns, context_.now_ns + keep_ns));
+// Pin and restore apply only to an object that this node has.
+void GetService::start_local(RequestId request, const ObjectId& id, int32_t timeout_ms,
+                             const std::string& owner) {
+  if (const auto found = context_.store.find_sealed(id)) {
+    if (owner.empty()) return context_.answer(request, *found);
+    return context_.answer(request, context_.store.pin(id, owner));
+  }
+  if (!context_.is_cold(id)) {
+    // Another node may still have an object that this one evicted.
+    const std::string why = context_.cluster == nullptr ? misses_.here(id).why : "";
+    return context_.answer(request, Outcome::kNotFound, why);
+  }
+  if (timeout_ms == 0) return poll(request, id, 0);
+  const Call::Kind kind = owner.empty() ? Call::Kind::kRestore : Call::Kind::kPin;
+  Call& call = add_single(request, kind, id, timeout_ms);
+  call.owner = owner;
+  start(call);
+}
+
+Call& GetService::add_single(RequestId request, Call::Kind kind, const ObjectId& id,
+                             int32_t timeout_ms) {
+  Call& call = calls_.add(request.session, kind);
+  call.deadline_ns = deadline_after_ms(context_.now_ns, timeout_ms);
+  call.members.push_back({.id = id, .tag = request.tag});
+  return call;
+}
+
+bool GetService::cancel(RequestId request) {
+  start_arriving();
+  CallMember* const member = calls_.find(request.session, request.tag);
+  if (member == nullptr) return false;
+  Call& call = *member->call;
+  calls_.forget_request(*member);
+  if (call.kind == Call::Kind::kLongGet) {
+    for (CallMember& each : call.members) loader_.fail(each, Outcome::kCancelled, {});
+  } else if (call.requests > 0) {
+    loader_.fail(*member, Outcome::kCancelled, {});
+  } else {
+    const uint64_t keep_ns = call.kind == Call::Kind::kWait ? kKeepAfterWaitNs : 0;
+    discard(call, std::min(call.deadline_ns, context_.now_ns + keep_ns));
+  }
+  settle();
   return true;
 }
 
 void GetService::end_session(SessionId session) {
-  if (!call_.empty() && call_.front().session == session) call_.clear();
-  for (Waiter& waiter : waiters_.cancel_session(session)) leave_bundle(waiter);
+  if (arriving_ != nullptr && arriving_->session == session) {
+    discard(*std::exchange(arriving_, nullptr));
+  }
+  auto next = long_gets_.lower_bound({session, 0});
+  while (next != long_gets_.end() && next->first.first == session) next = discard(next);
+  long_ids_.erase(session);
+  for (Call* const call : calls_.take_session(session)) discard(*call);
+}
+
+// ---- long gets ----------------------------------------------------------------------------------
+
+void GetService::add_to_call(RequestId request, const op::CallAdd& add) {
+  size_t& ids = long_ids_[request.session];
+  if (ids >= add.ids_max) {
+    return context_.answer(request, Outcome::kLimit, "multi-gets name more objects than pins_max");
+  }
+  Call*& call = long_gets_[{request.session, add.call}];
+  if (call == nullptr) call = &calls_.add(request.session, Call::Kind::kLongGet);
+  if (call->is_started || call->queue == Call::Queue::kReady) {
+    return context_.answer(request, Outcome::kExists);
+  }
+  call->members.push_back({.id = add.id});
+  ids++;
+  context_.answer(request, Outcome::kOk);
+}
+
+void GetService::wait_for_call(RequestId request, const op::CallWait& wait) {
+  const auto found = long_gets_.find({request.session, wait.call});
+  if (found == long_gets_.end()) return context_.answer(request, Outcome::kNotFound);
+  Call& call = *found->second;
+  if (call.is_started || call.queue == Call::Queue::kReady) {
+    return context_.answer(request, Outcome::kExists);
+  }
+  call.deadline_ns = deadline_after_ms(context_.now_ns, wait.timeout_ms);
+  call.members.front().tag = request.tag;
+  start(call);
+}
+
+void GetService::take_view(RequestId request, const op::Get& get) {
+  const auto found = long_gets_.find({request.session, get.call});
+  const bool is_ready = found != long_gets_.end() && found->second->queue == Call::Queue::kReady;
+  if (!is_ready || get.member >= found->second->members.size()) {
+    return context_.answer(request, Outcome::kNotFound);
+  }
+  CallMember& member = found->second->members[get.member];
+  member.pin_cell = get.pin_cell;
+  answer(request, member, peek_sealed(context_.store, member.id));
+}
+
+void GetService::end_call(RequestId request, const op::CallEnd& end) {
+  const auto found = long_gets_.find({request.session, end.call});
+  if (found != long_gets_.end()) {
+    const uint32_t waiting_tag = found->second->members.front().tag;
+    discard(found);
+    if (waiting_tag != CallMember::kNoTag) {
+      context_.answer({request.session, waiting_tag}, Outcome::kCancelled);
+    }
+  }
+  context_.answer(request, Outcome::kOk);
+}
+
+GetService::LongGets::iterator GetService::discard(LongGets::iterator long_get) {
+  Call& call = *long_get->second;
+  long_ids_[call.session] -= call.members.size();
+  if (call.queue == Call::Queue::kReady) admission_.on_delivered(call.size(), context_.now_ns);
+  discard(call);
+  return long_gets_.erase(long_get);
+}
+
+// ---- the life of a call -------------------------------------------------------------------------
+
+void GetService::start_arriving() {
+  if (arriving_ != nullptr) start(*std::exchange(arriving_, nullptr));
+}
+
+void GetService::start(Call& call) {
+  calls_.start(call);
+  loader_.add(call);
+  settle();
 }
 
 void GetService::advance() {
-  due_.clear();
-  waiters_.take_expired(context_.now_ns, due_);
-  for (Waiter& waiter : due_) {
-    expire(waiter);
-    leave_bundle(waiter, context_.now_ns + kKeepAfterPollNs);
-  }
-  start_call();  // with the gets that have arrived, if its client stopped halfway
-  start_admitted_calls();
+  start_arriving();  // with the gets that have come, if its client stopped halfway
+  settle();
+  while (Call* const call = calls_.first_expired(context_.now_ns)) expire(*call);
+  admit();
 }
 
-// ---- calls --------------------------------------------------------------------------------------
+uint64_t GetService::next_deadline_ns() const {
+  if (loader_.has_changed()) return context_.now_ns;
+  return std::max(context_.now_ns,
+                  std::min(calls_.next_deadline_ns(), admission_.next_deadline_ns()));
+}
 
-// A multi-get of local objects that needs restores waits for its turn: see CallTurns. A call that
-// also waits for a put or a pull takes no turn, because it could keep that turn for ever.
-void GetService::start_call() {
-  if (call_.empty()) return;
-  std::vector<Waiter> call = std::exchange(call_, {});
-  if (needs_restore(call)) {
-    const auto is_local = [this](const Waiter& waiter) {
-      return context_.is_cold(waiter.id) || context_.store.find_sealed(waiter.id);
-    };
-    const uint64_t bytes = arena_bytes_of(call);
-    if (!refuse_too_large(call, bytes) && call.size() > 1 && std::ranges::all_of(call, is_local)) {
-      turns_.add(call, bytes, waiters_);
-      return start_admitted_calls();
+void GetService::admit() {
+  do {
+    settle();
+    replanned_.clear();
+    admission_.plan(context_.now_ns, replanned_);
+    for (Call* const call : replanned_) loader_.follow_admission(*call);
+  } while (!replanned_.empty());
+}
+
+void GetService::settle() {
+  while (Call* const call = loader_.take_changed()) settle(*call);
+}
+
+void GetService::settle(Call& call) {
+  if (!call.is_started) return;
+  const bool is_wait = call.kind == Call::Kind::kWait;
+  const uint32_t absent = call.missing + call.remote + (is_wait ? 0 : call.stored);
+  if (absent == 0) {
+    if (find_all(call)) finish(call, 0);
+    return;
+  }
+  const bool is_resized = std::exchange(call.is_resized, false) && !is_wait;
+  if (const auto miss = is_resized ? misses_.too_large(call) : std::nullopt) {
+    context_.counters.remote_failures += call.remote;
+    for (CallMember& member : call.members) {
+      if (is_absent(member)) loader_.fail(member, miss->outcome, miss->why);
     }
+    return;
   }
-  start(call, PullClass::kGet);
+  if (is_resized) admission_.update(call, context_.now_ns);
+  loader_.request_missing(call);
 }
 
-void GetService::start_admitted_calls() {
-  if (turns_.waiting() == 0) return;
-  const uint64_t capacity_bytes = context_.store.ledger().capacity_bytes;
-  for (auto call = turns_.take_next(capacity_bytes, waiters_); !call.empty();
-       call = turns_.take_next(capacity_bytes, waiters_)) {
-    for (Waiter& waiter : call) {
-      // The turn does not wait for an object that has left this node meanwhile.
-      if (!context_.store.find_sealed(waiter.id) && !context_.is_cold(waiter.id)) waiter.turn = 0;
-    }
-    start(call, PullClass::kGet);
+// False: an object has left memory while nothing held it, and the call goes on.
+bool GetService::find_all(Call& call) {
+  found_.clear();
+  bool are_all_there = true;
+  for (CallMember& member : call.members) {
+    found_.push_back(peek_sealed(context_.store, member.id));
+    if (found_.back() || member.state != CallMember::State::kInMemory) continue;
+    loader_.look_again(member);
+    are_all_there = false;
   }
+  return are_all_there;
 }
 
-void GetService::start(std::span<const Waiter> call, PullClass pull_class) {
-  std::vector<Waiter> absent;
-  for (const Waiter& waiter : call) {
-    if (const auto placement = context_.store.find_sealed(waiter.id)) {
-      grant(waiter, *placement);
-    } else if (!context_.is_cold(waiter.id)) {
-      const bool is_poll = waiter.deadline_ns <= context_.now_ns;  // asks only this node
-      is_poll ? expire_local(waiter) : absent.push_back(waiter);
-    } else if (pull_class == PullClass::kWait) {
-      context_.answer(request_of(waiter), Outcome::kOk);  // being on this node is enough
-    } else {
-      wait_for_restore(waiter);
-    }
+void GetService::expire(Call& call) {
+  const bool lacks_room = !call.is_loading && call.kind != Call::Kind::kWait &&
+                          (call.queue == Call::Queue::kWaiting || call.missing > 0);
+  // Before the bundles end: only they keep the directory's answers at hand.
+  found_.clear();
+  for (CallMember& member : call.members) {
+    found_.push_back(peek_sealed(context_.store, member.id));
+    if (found_.back() || member.state == CallMember::State::kFailed) continue;
+    const Miss miss = misses_.at_deadline(member.id, lacks_room);
+    loader_.fail(member, miss.outcome, miss.why);
   }
-  wait_for_pull(absent, pull_class);
+  finish(call, context_.now_ns + kKeepAfterPollNs);
 }
 
-// For pin and restore, which apply only to an object that this node has.
-void GetService::start_local(const Waiter& waiter) {
-  if (const auto found = context_.store.find_sealed(waiter.id)) return grant(waiter, *found);
-  if (!context_.is_cold(waiter.id)) {
-    // Another node may still have an object that this one evicted.
-    if (context_.cluster != nullptr) return context_.answer(request_of(waiter), Outcome::kNotFound);
-    return not_found(waiter);
+// REQUIRES: found_ has the call's objects.
+void GetService::finish(Call& call, uint64_t keep_until_ns) {
+  if (call.kind == Call::Kind::kLongGet) {
+    const uint32_t tag = call.members.front().tag;
+    loader_.hold_all(call);
+    loader_.end_bundles(call, keep_until_ns);
+    calls_.stop(call);
+    admission_.set_ready(call);
+    if (tag != CallMember::kNoTag) context_.answer({call.session, tag}, Outcome::kOk);
+    return;
   }
-  std::vector<Waiter> call{waiter};
-  if (needs_restore(call) && refuse_too_large(call, arena_bytes_of(call))) return;
-  wait_for_restore(waiter);
+  for (size_t i = 0; i < call.members.size(); i++) {
+    const CallMember& member = call.members[i];
+    if (member.tag != CallMember::kNoTag) answer({call.session, member.tag}, member, found_[i]);
+  }
+  if (call.kind == Call::Kind::kGet) admission_.on_delivered(call.size(), context_.now_ns);
+  discard(call, keep_until_ns);
 }
+
+void GetService::answer(RequestId request, const CallMember& member,
+                        const std::optional<Placement>& found) {
+  const Call& call = *member.call;
+  if (!found) {
+    // For a wait, being in this node's storage is enough.
+    const bool is_stored = member.state == CallMember::State::kStored;
+    static const std::string kNoReason;
+    return context_.answer(request, is_stored ? Outcome::kOk : member.outcome,
+                           member.reason == 0 ? kNoReason : call.reasons[member.reason - 1]);
+  }
+  if (call.kind == Call::Kind::kPin) {
+    return context_.answer(request, context_.store.pin(member.id, call.owner));
+  }
+  if (call.kind == Call::Kind::kGet || call.kind == Call::Kind::kLongGet) {
+    context_.answers.set_pin(request.session, member.pin_cell, found->ref);
+  }
+  context_.answer(request, *found);
+}
+
+void GetService::discard(Call& call, uint64_t keep_until_ns) {
+  loader_.end_bundles(call, keep_until_ns);
+  loader_.release_holds(call);
+  loader_.forget(call);
+  admission_.remove(call);
+  calls_.stop(call);
+  calls_.erase(call);
+}
+
+// ---- events -------------------------------------------------------------------------------------
 
 bool GetService::on_sealed(const Placement& placement) {
-  due_.clear();
-  waiters_.take_sealed(placement.id, due_);
-  for (Waiter& waiter : due_) {
-    grant(waiter, placement);
-    leave_bundle(waiter);
-  }
-  return !due_.empty();
-}
-
-// A plain get goes on waiting, for another put of the id. A pin or a restore meant the deleted
-// object, and a call that has a turn keeps other calls waiting, so these fail.
-void GetService::on_deleted(const ObjectId& id, bool was_cold) {
-  evictions_.forget(id);
-  due_.clear();
-  if (was_cold) waiters_.take_sealed(id, due_);
-  const auto gets = std::ranges::stable_partition(
-      due_, [](const Waiter& waiter) { return !waiter.pin_cell.has_value() || waiter.turn != 0; });
-  std::vector<Waiter> still_waiting(gets.begin(), gets.end());
-  due_.erase(gets.begin(), gets.end());
-  waiters_.take_held_back(id, due_);
-  fail(due_, Outcome::kNotFound, {});
-  pull_instead(still_waiting);
-}
-
-// ---- objects in this node's storage -------------------------------------------------------------
-
-bool GetService::needs_restore(std::span<const Waiter> call) const {
-  const auto is_cold = [this](const Waiter& waiter) { return context_.is_cold(waiter.id); };
-  return call.front().deadline_ns > context_.now_ns && std::ranges::any_of(call, is_cold);
-}
-
-// Leaves out objects of other nodes and objects in the fallback file.
-uint64_t GetService::arena_bytes_of(std::span<const Waiter> call) {
-  std::vector<ObjectId> ids = ids_of_waiters(call);
-  std::ranges::sort(ids, {}, [](const ObjectId& id) { return std::bit_cast<__uint128_t>(id); });
-  ids.erase(std::ranges::unique(ids).begin(), ids.end());
-  uint64_t bytes = 0;
-  for (const ObjectId& id : ids) {
-    if (const auto found = context_.store.find_sealed(id)) {
-      if (found->offset < context_.store.ledger().capacity_bytes) bytes += extent_bytes(*found);
-    } else if (const SpillCopy* const copy = context_.find_cold(id)) {
-      bytes += extent_bytes(copy->data_bytes, copy->metadata_bytes);
-    }
-  }
-  return bytes;
-}
-
-// A client views all objects of a call at once. If they cannot fit together, this fails the gets of
-// the cold ones, removes them from `call`, and returns true.
-bool GetService::refuse_too_large(std::vector<Waiter>& call, uint64_t bytes) {
-  const uint64_t capacity_bytes = context_.store.ledger().capacity_bytes;
-  if (bytes <= capacity_bytes) return false;
-  const std::string why = "the objects of this call take " + size_text(bytes) +
-                          ", and the arena has " + size_text(capacity_bytes) +
-                          " (object_store_memory): ask for fewer at once";
-  std::erase_if(call, [&](const Waiter& waiter) {
-    if (!context_.is_cold(waiter.id)) return false;
-    context_.answer(request_of(waiter), Outcome::kTooLarge, why);
-    return true;
+  bool is_wanted = false;
+  calls_.for_each_member(placement.id, [&](CallMember& member) {
+    if (member.state == CallMember::State::kFailed) return;
+    is_wanted = true;
+    if (member.call->is_loading) admission_.on_progress();
+    loader_.on_sealed(member, placement);
   });
-  return true;
+  if (is_wanted) settle();
+  return is_wanted;
 }
 
-void GetService::wait_for_restore(const Waiter& waiter) {
-  const uint64_t now_ns = context_.now_ns;
-  const bool is_poll = waiter.deadline_ns <= now_ns;
-  context_.counters.restores++;
-  context_.storage->restore(waiter.id, is_poll ? now_ns + kKeepAfterPollNs : waiter.deadline_ns,
-                            now_ns);
-  is_poll ? expire(waiter) : waiters_.add(waiter);
+// A pin or a restore meant the deleted object, and so did a multi-get whose objects were all on
+// this node. Other gets go on waiting, for another put of the id.
+void GetService::on_deleted(const ObjectId& id) {
+  misses_.on_deleted(id);
+  calls_.for_each_member(id, [&](CallMember& member) {
+    const bool was_here =
+        member.state == CallMember::State::kInMemory || member.state == CallMember::State::kStored;
+    if (!was_here || peek_sealed(context_.store, id)) return;
+    const Call& call = *member.call;
+    const bool is_single_get = call.kind == Call::Kind::kGet && call.members.size() == 1;
+    if (is_single_get || call.missing + call.remote > 0) return loader_.look_again(member);
+    loader_.fail(member, Outcome::kNotFound, "it was deleted while the call waited");
+  });
 }
 
 void GetService::on_restored(const Placement& placement) {
@@ -233,215 +361,56 @@ void GetService::on_restored(const Placement& placement) {
 
 void GetService::on_restore_failed(const ObjectId& id, const Error& error, const std::string& why) {
   prefetcher_.on_restore_ended(id);
-  // The restore ran until the latest deadline of its waiters, so advance() expires them.
+  // The restore ran until the latest deadline of its calls, so advance() ends them.
   if (error.code == ErrorCode::kOutOfMemory) return;
-  due_.clear();
-  waiters_.take_held_back(id, due_);
-  waiters_.take_sealed(id, due_);
-  fail(due_, outcome_of_restore(error), why);
+  calls_.for_each_member(id, [&](CallMember& member) {
+    if (!is_absent(member)) return;
+    context_.counters.restore_failures++;
+    loader_.fail(member, outcome_of_restore(error), why);
+  });
+  settle();
 }
 
-// Waiters that are held back find the object gone when their call gets its turn.
 void GetService::on_record_dropped(const ObjectId& id) {
-  due_.clear();
-  waiters_.take_sealed(id, due_);
-  pull_instead(due_);
+  calls_.for_each_member(id, [this](CallMember& member) {
+    if (member.state == CallMember::State::kStored) loader_.look_again(member);
+  });
 }
 
 void GetService::on_record_found(const ObjectId& id) {
-  due_.clear();
-  waiters_.take_sealed(id, due_);
-  for (Waiter& waiter : due_) {
-    leave_bundle(waiter);
-    wait_for_restore(waiter);
-  }
+  calls_.for_each_member(id, [this](CallMember& member) {
+    if (is_absent(member)) loader_.look_again(member);
+  });
 }
 
-// ---- objects of other nodes ---------------------------------------------------------------------
-
-// Without a cluster, or while the node shuts down, the waiters wait for a local put.
-void GetService::wait_for_pull(std::span<const Waiter> waiters, PullClass pull_class) {
-  if (context_.cluster != nullptr && !waiters.empty()) {
-    const auto bundle =
-        context_.cluster->request(pull_class, ids_of_waiters(waiters), context_.now_ns);
-    if (bundle) return join_bundle(*bundle, pull_class, waiters.size(), waiters);
-    if (bundle.error().code == ErrorCode::kLimit) {
-      context_.counters.remote_failures += waiters.size();
-      for (const Waiter& waiter : waiters) {
-        context_.answer(request_of(waiter), Outcome::kLimit,
-                        "too many objects of other nodes are wanted at once");
-      }
-      return;
-    }
-  }
-  for (const Waiter& waiter : waiters) waiters_.add(waiter);
+void GetService::on_located(const ObjectId& id, uint64_t arena_bytes) {
+  calls_.for_each_member(id, [&](CallMember& member) { loader_.on_located(member, arena_bytes); });
 }
 
-// Makes one bundle of each run of waiters that share a session.
-void GetService::pull_instead(std::span<Waiter> waiters) {
-  size_t first = 0;
-  for (size_t i = 0; i < waiters.size(); i++) {
-    leave_bundle(waiters[i]);
-    waiters[i].turn = 0;  // a turn waits only for objects that are certain to come
-    if (i + 1 < waiters.size() && waiters[i + 1].session == waiters[i].session) continue;
-    wait_for_pull(waiters.subspan(first, i + 1 - first), PullClass::kGet);
-    first = i + 1;
-  }
+void GetService::on_located_batch(uint64_t now_ns) {
+  context_.now_ns = now_ns;
+  admit();
 }
 
-void GetService::join_bundle(BundleId bundle, PullClass pull_class, size_t ids,
-                             std::span<const Waiter> waiters) {
-  if (waiters.empty()) return context_.cluster->cancel(bundle);
-  Bundle& joined = bundles_[bundle] = {pull_class, ids, waiters.size()};
-  joined.members.reserve(waiters.size());
-  for (Waiter waiter : waiters) {
-    waiter.bundle = bundle;
-    waiters_.add(waiter);
-    joined.members.push_back(request_of(waiter));
-  }
-}
-
-// The last waiter to leave cancels the bundle, unless its client may ask again before
-// `keep_until_ns` and the object is on its way.
-void GetService::leave_bundle(Waiter& waiter, uint64_t keep_until_ns) {
-  if (waiter.bundle == 0) return;
-  const BundleId bundle = std::exchange(waiter.bundle, 0);
-  if (--bundles_.at(bundle).waiting > 0) return;
-  const size_t ids = extract(bundles_, bundle)->ids;
-  if (keep_until_ns > context_.now_ns) {
-    const Availability where = context_.cluster->availability(waiter.id);
-    const bool is_coming = where == Availability::kInMemory || where == Availability::kSpilled;
-    if (is_coming && prefetcher_.adopt(bundle, ids, keep_until_ns)) return;
-  }
-  context_.cluster->cancel(bundle);
-}
-
-// Moves the bundle's record to `ended`, and removes and returns the requests that still wait.
-std::vector<Waiter> GetService::take_waiters(BundleId bundle, Bundle& ended) {
-  ended = extract(bundles_, bundle).value_or(Bundle{});
-  std::vector<Waiter> taken;
-  for (const RequestId& member : ended.members) {
-    const Waiter* const waiter = waiters_.find(member.session, member.tag);
-    if (waiter == nullptr || waiter->bundle != bundle) continue;
-    taken.emplace_back(*waiters_.cancel(member.session, member.tag)).bundle = 0;
-  }
-  return taken;
-}
-
-// on_pulled() has answered for the objects that were pulled. Any others were here already.
 void GetService::on_bundle_done(BundleId bundle, uint64_t now_ns) {
   context_.now_ns = now_ns;
   if (prefetcher_.on_bundle_ended(bundle)) return;
-  Bundle ended;
-  std::vector<Waiter> waiters = take_waiters(bundle, ended);
-  std::erase_if(waiters, [this](const Waiter& waiter) {
-    const auto placement = context_.store.find_sealed(waiter.id);
-    if (placement) grant(waiter, *placement);
-    return placement.has_value();
-  });
-  wait_for_pull(waiters, ended.pull_class);
+  loader_.on_bundle_done(bundle);
+  settle();
 }
 
 void GetService::on_bundle_failed(BundleId bundle, std::span<const PullFailure> failures,
                                   uint64_t now_ns) {
   context_.now_ns = now_ns;
   if (prefetcher_.on_bundle_ended(bundle)) return;
-  std::map<ObjectId, const PullFailure*> by_id;
-  for (const PullFailure& each : failures) by_id.emplace(each.object, &each);
-  Bundle ended;
-  for (const Waiter& waiter : take_waiters(bundle, ended)) {
-    const auto found = by_id.find(waiter.id);
-    const PullFailure& why = found == by_id.end() ? failures.front() : *found->second;
-    const bool is_too_large = why.error.code == ErrorCode::kTooLarge;
-    context_.counters.remote_failures++;
-    const Outcome outcome = why.is_damaged ? Outcome::kDamaged : Outcome::kUnavailable;
-    context_.answer(request_of(waiter), is_too_large ? Outcome::kTooLarge : outcome, to_text(why));
-  }
+  loader_.on_bundle_failed(bundle, failures);
+  settle();
 }
 
 void GetService::on_bundle_split(BundleId bundle, BundleId part, std::span<const ObjectId> ids) {
-  if (prefetcher_.on_bundle_split(bundle, part, ids.size())) return;
-  if (!bundles_.contains(bundle)) return context_.cluster->cancel(part);
-  const std::unordered_set<ObjectId, SeededIdHash> leaving(ids.begin(), ids.end(), ids.size(),
-                                                           SeededIdHash::random());
-  Bundle whole;
-  std::vector<Waiter> waiters = take_waiters(bundle, whole);
-  const auto moved = std::ranges::stable_partition(
-      waiters, [&](const Waiter& waiter) { return !leaving.contains(waiter.id); });
-  const size_t moved_ids = std::min(ids.size(), whole.ids);
-  join_bundle(bundle, whole.pull_class, whole.ids - moved_ids, {waiters.begin(), moved.begin()});
-  join_bundle(part, whole.pull_class, moved_ids, moved);
-}
-
-// ---- answers ------------------------------------------------------------------------------------
-
-void GetService::grant(const Waiter& waiter, const Placement& placement) {
-  if (!waiter.owner.empty()) {
-    return context_.answer(request_of(waiter), context_.store.pin(placement.id, waiter.owner));
+  if (!prefetcher_.on_bundle_split(bundle, part, ids.size())) {
+    loader_.on_bundle_split(bundle, part, ids);
   }
-  if (waiter.pin_cell) context_.answers.set_pin(waiter.session, *waiter.pin_cell, placement.ref);
-  context_.answer(request_of(waiter), placement);
-}
-
-void GetService::fail(std::span<Waiter> waiters, Outcome outcome, const std::string& why) {
-  for (Waiter& waiter : waiters) {
-    context_.counters.restore_failures++;
-    context_.answer(request_of(waiter), outcome, why);
-    leave_bundle(waiter);
-  }
-}
-
-void GetService::not_found(const Waiter& waiter) {
-  context_.answer(request_of(waiter), Outcome::kNotFound, evictions_.explain(waiter.id));
-}
-
-void GetService::expire(const Waiter& waiter) {
-  // The object is in memory if the waiter was held back for its call's turn.
-  if (const auto found = context_.store.find_sealed(waiter.id)) return grant(waiter, *found);
-  if (const SpillCopy* const copy = context_.find_cold(waiter.id))
-    return expire_cold(waiter, *copy);
-  if (context_.cluster == nullptr || context_.store.look_up(waiter.id)) return expire_local(waiter);
-  expire_remote(waiter);
-}
-
-void GetService::expire_local(const Waiter& waiter) {
-  if (!context_.store.look_up(waiter.id)) return not_found(waiter);
-  context_.answer(request_of(waiter), Outcome::kTimeout);  // it is not sealed yet
-}
-
-// While nothing can be spilled, only the reserve and the fallback file are certain to have room.
-void GetService::expire_cold(const Waiter& waiter, const SpillCopy& copy) {
-  std::string why = "it is in storage, and was not back in memory in time";
-  const std::string storage_error = context_.storage->why_no_room();
-  const uint64_t bytes = transfer_bytes(copy.data_bytes, copy.metadata_bytes);
-  if (!storage_error.empty() && !context_.store.could_fit_in_reserve(bytes)) {
-    const Ledger& ledger = context_.store.ledger();
-    why += "; " + storage_error + ", and it is larger than the " +
-           size_text(ledger.reserve_capacity_bytes) +
-           " that memory keeps for such times: make room in spill_directory, or " +
-           (ledger.fallback_capacity_bytes == 0 ? "set fallback_directory"
-                                                : "set a larger fallback_capacity");
-  }
-  context_.answer(request_of(waiter), Outcome::kTimeout, why + holders_if_short());
-}
-
-void GetService::expire_remote(const Waiter& waiter) {
-  const auto time_out = [&](const std::string& why) {
-    context_.answer(request_of(waiter), Outcome::kTimeout, why);
-  };
-  switch (context_.cluster->availability(waiter.id)) {
-    case Availability::kNowhere: return not_found(waiter);
-    case Availability::kInMemory:
-      return time_out("another node holds it, and it did not arrive in time" + holders_if_short());
-    case Availability::kSpilled:
-      return time_out("it is in no node's memory, and did not arrive from storage in time" +
-                      holders_if_short());
-    case Availability::kUnknown: return time_out("the directory did not say in time where it is");
-  }
-}
-
-std::string GetService::holders_if_short() {
-  return context_.admission.waiting() > 0 ? "; " + context_.memory_holders() : "";
 }
 
 }  // namespace obj

@@ -14,10 +14,9 @@ class ObjectDeleter : public DeleteListener {
 
   // The id is free when this returns. The memory comes back when the last view is released.
   void delete_here(const ObjectId& id, Scope scope) override {
-    const bool was_cold = context_.is_cold(id);
     if (scope == Scope::kMemoryAndStorage) context_.store.withdraw(id);
     if (context_.storage != nullptr) context_.storage->remove(id);
-    gets_.on_deleted(id, was_cold);
+    gets_.on_deleted(id);
     context_.admission.wake();
   }
 

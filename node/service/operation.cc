@@ -109,7 +109,11 @@ Result<Operation> decode(const Request& request, const Layout& layout,
     case RequestOp::kAbort: return op::Abort{ref_of(request)};
     case RequestOp::kGet:
       if (request.get.pin_cell >= layout.pins_max) return invalid("pin_cell");
-      return op::Get{id, request.get.timeout_ms, request.get.pin_cell, more};
+      return op::Get{id,   request.get.timeout_ms, request.get.pin_cell,
+                     more, request.get.call,       request.get.member};
+    case RequestOp::kCallAdd: return op::CallAdd{request.get.call, id, layout.pins_max};
+    case RequestOp::kCallWait: return op::CallWait{request.get.call, request.get.timeout_ms};
+    case RequestOp::kCallEnd: return op::CallEnd{request.get.call};
     case RequestOp::kWait: return op::Wait{id, request.get.timeout_ms};
     case RequestOp::kDelete: return op::Delete{id};
     case RequestOp::kPin:
@@ -124,7 +128,7 @@ Result<Operation> decode(const Request& request, const Layout& layout,
     case RequestOp::kStat: return op::Stat{id};
     case RequestOp::kCancel:
       if (request.cancel.target_tag >= layout.requests_max) return invalid("target_tag");
-      return op::Cancel{request.cancel.target_tag, request.cancel.is_wanted_again != 0};
+      return op::Cancel{request.cancel.target_tag};
     case RequestOp::kPrefetch: return op::Prefetch{id, request.get.timeout_ms, more};
     case RequestOp::kPush:
       if (request.push.node == 0) return invalid("node");

@@ -48,6 +48,20 @@ struct Get {
   int32_t timeout_ms;
   uint32_t pin_cell;
   bool more = false;  // the next request is of the same multi-get
+  uint32_t call = 0;  // not 0: takes the view of this long get's `member`
+  uint32_t member = 0;
+};
+struct CallAdd {
+  uint32_t call;
+  ObjectId id;
+  uint32_t ids_max;  // in all long gets of the session
+};
+struct CallWait {
+  uint32_t call;
+  int32_t timeout_ms;
+};
+struct CallEnd {
+  uint32_t call;
 };
 struct Wait {
   ObjectId id;
@@ -70,7 +84,6 @@ struct Stat {
 };
 struct Cancel {
   uint32_t target_tag;
-  bool is_wanted_again = false;
 };
 struct Prefetch {
   ObjectId id;
@@ -111,7 +124,8 @@ struct EndScope {
 using Operation =
     std::variant<op::Create, op::PutInline, op::Seal, op::Abort, op::Get, op::Wait, op::Delete,
                  op::Pin, op::Unpin, op::Stat, op::Cancel, op::Prefetch, op::Push, op::Drain,
-                 op::Spill, op::Restore, op::OpenScope, op::CloseScope, op::EndScope>;
+                 op::Spill, op::Restore, op::CallAdd, op::CallWait, op::CallEnd, op::OpenScope,
+                 op::CloseScope, op::EndScope>;
 
 // Checks a request against the session's layout. `request` is a private copy: the client can change
 // the original at any time. kInvalid, `where` naming the field, is a breach of the protocol.

@@ -44,8 +44,9 @@ uint32_t RequestPump::serve(Session& session, uint32_t events_max, uint64_t now_
   if (*available == 0 || sessions_.find(id) == nullptr) return 0;  // ended by another's request
   const Caller caller{id, session.peer().read_only, session.staging()};
   uint32_t taken = 0;
-  bool is_amid_call = false;
-  while (taken < std::min(*available, is_amid_call ? kCallMax : events_max)) {
+  uint32_t call_begins_at = 0;
+  while (taken <
+         std::min(*available, call_begins_at < taken ? call_begins_at + kCallMax : events_max)) {
     taken++;
     const auto request = session.take_request();
     if (!request) {
@@ -59,7 +60,7 @@ uint32_t RequestPump::serve(Session& session, uint32_t events_max, uint64_t now_
     }
     service_.handle(caller, request->tag, *operation, now_ns);
     if (sessions_.find(id) == nullptr) return taken;  // ended on the way
-    is_amid_call = request->flags == session::kMore;
+    if (request->flags != session::kMore) call_begins_at = taken;
   }
   session.publish_requests_taken();
   return taken;

@@ -20,7 +20,7 @@ class RequestPump : public EventSource {
  public:
   // Requests of one call that are taken in a turn, whatever the turn's limit: as many as a client
   // has in flight by default.
-  static constexpr uint32_t kCallMax = session::kRequestsDefault;
+  static constexpr uint32_t kCallMax = session::kMoreRequestsMax;
 
   // `on_gone` is told each session that is about to be removed: who watches its bell must let go.
   RequestPump(ControlHeader& control, SessionSet& sessions, Dispatcher& service,

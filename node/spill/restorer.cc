@@ -220,8 +220,7 @@ void Restorer::queue_again(Number number) {
   restore.stage = Stage::kQueued;
   source_of(restore).queue.push_back(number);
   if (restore.deadline_ns != kForeverNs) by_deadline_.emplace(restore.deadline_ns, number);
-  const auto aborted = store_.abort(restore.ref, kSpillSession);
-  OBJ_CHECK(aborted.has_value());  // removed ones do not come here
+  (void)store_.abort(restore.ref, kSpillSession);  // a put may have taken its id
   admission_.wake();
 }
 
@@ -240,8 +239,7 @@ void Restorer::fail(Number number, const Error& error) {
   const bool was_reading = restores_.at(number).stage == Stage::kReading;
   const Restore restore = end(number);
   if (was_reading) {
-    const auto aborted = store_.abort(restore.ref, kSpillSession);
-    OBJ_CHECK(aborted.has_value());  // removed ones do not come here
+    (void)store_.abort(restore.ref, kSpillSession);  // a put may have taken its id
     count_failure(error);
     admission_.wake();
   }

@@ -25,8 +25,9 @@ Json json_of(const Holding& holding) {
 
 // `held`: what the daemon keeps for gets that wait. No owner has pinned that.
 Json json_of(const Ledger& ledger, const Holding& held) {
-  const Holding pinned{ledger.owner_pinned.objects - held.objects,
-                       ledger.owner_pinned.bytes - held.bytes};
+  const Holding pinned{
+      ledger.owner_pinned.objects - std::min(held.objects, ledger.owner_pinned.objects),
+      ledger.owner_pinned.bytes - std::min(held.bytes, ledger.owner_pinned.bytes)};
   return {{"unsealed", json_of(ledger.unsealed)},
           {"sealed", json_of(ledger.sealed)},
           {"owner_pinned", json_of(pinned)},

@@ -96,12 +96,11 @@ def _pin_batch(client: Client, keys: tuple[str | Id, ...], slots: list[Pin | int
         if left == 0:
             index, status = next(iter(failed.items()))
             raise _errors.from_status(status, message, keys[index], waited=seconds > 0)
+        # objd must see the whole batch to admit it together, and a call that waits holds no pins.
+        slots[batch.start:batch.stop] = [_errors.OK] * len(batch)
         if seconds > 0 and _errors.NOT_FOUND in failed.values():
             seconds = min(_ATTEMPT_SECONDS, left)
-            continue
-        # objd must see the whole batch to admit it together.
-        slots[batch.start:batch.stop] = [_errors.OK] * len(batch)
-        if seconds > 0:  # all exist, so a long attempt ends when they arrive
+        elif seconds > 0:  # all exist, so a long attempt ends when they arrive
             seconds = min(max(ARRIVAL_SECONDS, 2 * seconds), left)
         else:
             seconds = min(SEARCH_SECONDS if must_exist else _ATTEMPT_SECONDS, left)

@@ -164,7 +164,7 @@ TEST_F(ExchangeTest, has_room_for_a_cancel_of_everything) {
   for (int i = 0; i < 16; i++) post(wait);
   for (Operation& operation : operations_) {
     ASSERT_TRUE(operation.cancel());
-    EXPECT_TRUE(exchange_.push_cancel(operation, false).has_value());
+    EXPECT_TRUE(exchange_.push_cancel(operation).has_value());
   }
   exchange_.publish();
   EXPECT_EQ(daemon_.requests.available().value(), 32u);
@@ -177,7 +177,7 @@ TEST_F(ExchangeTest, admits_nobody_while_the_ring_is_full_of_cancels) {
   for (int i = 0; i < 16; i++) take_request();
   for (Operation& operation : operations_) {
     static_cast<void>(operation.cancel());
-    static_cast<void>(exchange_.push_cancel(operation, false));
+    static_cast<void>(exchange_.push_cancel(operation));
   }
   exchange_.publish();
   // All end by themselves, before the daemon looks at the cancels.

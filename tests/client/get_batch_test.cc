@@ -9,10 +9,7 @@
 #include <obj/obj.h>
 
 #include <chrono>
-#include <cstring>
-#include <mutex>
 #include <optional>
-#include <set>
 #include <span>
 #include <string>
 #include <thread>
@@ -42,14 +39,8 @@ class GetBatchTest : public testing::Test {
 
   // Only polls are answered here: nothing is on this node.
   std::optional<Completion> answer(const Request& request) {
-    if (request.op != RequestOp::kGet) return std::nullopt;
-    ObjectId id;
-    std::memcpy(id.bytes.data(), request.id, sizeof request.id);
-    const std::lock_guard lock(mutex_);
-    if (request.get.timeout_ms != 0) {
-      waited_for_.insert(id);
-      return std::nullopt;
-    }
+    if (request.op != RequestOp::kGet || request.get.call != 0) return std::nullopt;
+    if (request.get.timeout_ms != 0) return std::nullopt;
     Completion completion{};
     completion.tag = request.tag;
     completion.outcome = Outcome::kNotFound;
@@ -82,8 +73,6 @@ class GetBatchTest : public testing::Test {
     EXPECT_EQ(obj_release_many(client_.get(), views.data(), views.size()), OBJ_OK);
   }
 
-  std::mutex mutex_;
-  std::set<ObjectId> waited_for_;  // guarded by mutex_
   FakeDaemon daemon_{kSizes};
   ClientHandle client_;
   std::vector<obj_id> ids_;
@@ -93,33 +82,23 @@ class GetBatchTest : public testing::Test {
 
 TEST_F(GetBatchTest, finds_what_stands_behind_more_missing_ids_than_requests_max) {
   add_elsewhere(id_named("49"));
-  // Its turn comes after 0.7 s; on a busy machine each turn takes longer.
-  EXPECT_EQ(get_many(50, 3000), OBJ_ENOTFOUND);
+  EXPECT_EQ(get_many(50, 1000), OBJ_ENOTFOUND);
   EXPECT_EQ(statuses_[49], OBJ_OK);
   EXPECT_THAT(std::span(statuses_).first(49), Each(OBJ_ENOTFOUND));
   expect_nothing_held();
 }
 
-TEST_F(GetBatchTest, gets_what_comes_late_whoever_has_the_tags_then) {
+TEST_F(GetBatchTest, waits_as_one_call_with_one_request_and_no_view) {
   std::thread putter([&] {
-    while (daemon_.seen(RequestOp::kGet) < 60) std::this_thread::yield();
+    while (daemon_.seen(RequestOp::kCallWait) == 0) std::this_thread::yield();
+    EXPECT_EQ(daemon_.seen(RequestOp::kCallAdd), 50u);
+    EXPECT_EQ(daemon_.seen(RequestOp::kGet), 0u);
     for (int i = 0; i < 50; i++) add_elsewhere(id_named(std::to_string(i)));
   });
   EXPECT_EQ(get_many(50, OBJ_FOREVER), OBJ_OK) << obj_last_error();
   putter.join();
   expect_nothing_held();
-}
-
-// With so little time not all have a turn.
-TEST_F(GetBatchTest, says_not_found_only_of_what_was_asked_for) {
-  EXPECT_NE(get_many(400, 3), OBJ_OK);
-  for (size_t i = 0; i < ids_.size(); i++) {
-    const std::lock_guard lock(mutex_);
-    const bool was_asked = waited_for_.contains(object_id(ids_[i]));
-    EXPECT_TRUE(statuses_[i] == OBJ_ETIMEOUT || (was_asked && statuses_[i] == OBJ_ENOTFOUND))
-        << i << ": " << obj_status_name(statuses_[i]);
-  }
-  expect_nothing_held();
+  EXPECT_GE(daemon_.seen(RequestOp::kCallEnd), 1u);
 }
 
 // A busy machine may let the caller go on only when its time is up.

@@ -143,7 +143,7 @@ TEST_F(WaitingTest, get_many_beyond_pins_max_gets_what_it_can) {
 }
 
 // Others may need that memory to get theirs: the daemon says whose turn it is.
-TEST_F(WaitingTest, get_many_views_nothing_large_before_the_daemon_lets_it) {
+TEST_F(WaitingTest, get_many_views_nothing_before_the_daemon_lets_it) {
   const auto all = ids(3);
   daemon_.add_object(object_id(all[0]), std::string(1 << 20, 'x'), "");  // a quarter of the arena
   add(all[1]);
@@ -164,7 +164,7 @@ TEST_F(WaitingTest, get_many_views_nothing_large_before_the_daemon_lets_it) {
   get(0, 0);
   EXPECT_EQ(daemon_.seen(RequestOp::kGet), 4u) << "who does not wait keeps nobody from anything";
   get(1, 1);
-  EXPECT_EQ(daemon_.seen(RequestOp::kGet), 5u) << "small objects are in nobody's way";
+  EXPECT_EQ(daemon_.seen(RequestOp::kGet), 6u) << "even a small view splits the arena";
 }
 
 TEST_F(WaitingTest, get_many_of_nothing_is_a_success) {
@@ -198,7 +198,8 @@ TEST_F(WaitingTest, what_a_get_many_of_requests_max_waits_for_can_be_put_by_the_
               OBJ_OK);
     EXPECT_EQ(obj_release_many(client_.get(), views.data(), views.size()), OBJ_OK);
   });
-  put_all_when_all_tags_for_waits_are_taken(all, RequestOp::kGet);
+  while (daemon_.seen(RequestOp::kCallWait) == 0) std::this_thread::yield();
+  for (const obj_id& id : all) ASSERT_EQ(put(client_, id, "bytes"), OBJ_OK);
   getter.join();
 }
 

@@ -17,7 +17,7 @@ inline session::Request take_request_from(FuzzInput& input, uint64_t arena_bytes
   using enum session::RequestOp;
   if (input.below(8) == 0) return input.take<session::Request>();
   session::Request request{};
-  request.op = static_cast<session::RequestOp>(input.below(17));
+  request.op = static_cast<session::RequestOp>(input.below(20));
   request.tag = input.below(18);
   request.id[0] = static_cast<uint8_t>(input.below(6));
   switch (request.op) {
@@ -39,9 +39,14 @@ inline session::Request take_request_from(FuzzInput& input, uint64_t arena_bytes
     case kWait:
     case kPrefetch:
     case kRestore:
+    case kCallAdd:
+    case kCallWait:
+    case kCallEnd:
       request.flags = static_cast<uint16_t>(input.below(2));
       request.get.timeout_ms = static_cast<int32_t>(input.pick({0, 1, 20, UINT32_MAX}));
       request.get.pin_cell = input.below(18);
+      request.get.call = request.id[0] / 2 % 2;
+      request.get.member = request.tag % 3;
       break;
     case kPin:
     case kUnpin: request.pin.owner[0] = static_cast<char>(input.below(4)); break;

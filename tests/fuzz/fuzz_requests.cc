@@ -85,6 +85,7 @@ class FakeClusterClient : public ClusterClient {
     wanted.emplace(++last_bundle_, ids.front());
     return last_bundle_;
   }
+  void set_pulling(BundleId bundle, bool) override { OBJ_CHECK(wanted.contains(bundle)); }
   void cancel(BundleId bundle) override { OBJ_CHECK(wanted.erase(bundle) == 1); }
   Availability availability(const ObjectId& id) override {
     return static_cast<Availability>(id.bytes[0] % 4);
@@ -183,6 +184,11 @@ class Play {
   void end_bundle() {
     if (cluster_.wanted.empty()) return;
     const auto [bundle, id] = *cluster_.wanted.begin();
+    if (input_.below(2) == 0 && !input_.is_empty()) {
+      BundleListener& pulls = service_.cluster_listeners().pulls;
+      pulls.on_located(id, input_.pick({0, 64, kArenaBytes / 2, 2 * kArenaBytes}));
+      return pulls.on_located_batch(now_ns_);
+    }
     cluster_.wanted.erase(bundle);
     if (input_.below(2) == 0)
       return service_.cluster_listeners().pulls.on_bundle_done(bundle, now_ns_);

@@ -29,6 +29,7 @@ gtest_programs += {
     'fork',
     'full_arena',
     'limits',
+    'multi_get',
     'objects',
     'owner_pins',
     'put_options',

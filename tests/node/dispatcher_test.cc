@@ -340,6 +340,7 @@ TEST_F(DispatcherTest, a_get_that_waits_has_what_turns_up_in_storage) {
   EXPECT_TRUE(storage.restored.empty());
   storage.add(id_of(1), 100);
   service_.restore_listener().on_record_found(id_of(1));
+  pass(0);
   EXPECT_TRUE(storage.restored.contains(id_of(1)));
 }
 
@@ -479,19 +480,6 @@ TEST_F(DispatcherTest, brings_on_what_a_wait_left_over_and_nothing_that_was_canc
   EXPECT_EQ(cluster.cancelled, (std::vector<BundleId>{2, 1}));
 }
 
-// As obj_get_many() does, when others among very many objects have to have their turn.
-TEST_F(DispatcherTest, brings_on_what_is_cancelled_to_be_asked_for_again) {
-  FakeClusterClient cluster;
-  service_.set_cluster(cluster);
-  cluster.where = Availability::kInMemory;
-  service_.handle({1, false, staging_}, 1, op::Get{id_of(1), 5000, 0, false}, now_ns_);
-  service_.handle({1, false, staging_}, 2, op::Cancel{1, true}, now_ns_);
-  pass(900 * kMs);
-  EXPECT_TRUE(cluster.cancelled.empty());
-  pass(200 * kMs);
-  EXPECT_EQ(cluster.cancelled, std::vector<BundleId>{1});
-}
-
 // Each object fills the arena, so each put evicts the object before it.
 class EvictedTest : public DispatcherTest {
  protected:
@@ -597,19 +585,10 @@ TEST_F(BundleTest, a_session_that_ends_cancels_only_its_own) {
 TEST_F(BundleTest, requests_follow_their_objects_into_a_split) {
   multi_get(1, {10, 11, 12});
   pulls().on_bundle_split(1, 8, std::vector{id_of(10), id_of(12)});
-  EXPECT_EQ(fail(8), (Tags{10, 12}));
-  cancel(1, 11);
-  EXPECT_EQ(cluster_.cancelled, Bundles{1});
-}
-
-TEST_F(BundleTest, the_side_of_a_split_that_no_request_waits_for_is_cancelled) {
-  multi_get(1, {10, 11});
-  cancel(1, 10);
-  pulls().on_bundle_split(1, 8, std::vector{id_of(10)});
+  EXPECT_EQ(fail(8), Tags{}) << "a call is answered as a whole";
+  EXPECT_EQ(fail(1), (Tags{10, 11, 12}));
   pulls().on_bundle_split(1, 9, std::vector{id_of(11)});
-  pulls().on_bundle_split(1, 10, std::vector{id_of(11)});
-  EXPECT_EQ(cluster_.cancelled, (Bundles{8, 1, 10}));
-  EXPECT_EQ(fail(9), Tags{11});
+  EXPECT_EQ(cluster_.cancelled, Bundles{9});
 }
 
 TEST_F(BundleTest, a_reused_tag_has_nothing_to_do_with_its_former_bundle) {
@@ -628,7 +607,6 @@ TEST_F(BundleTest, ids_that_were_made_to_collide_split_as_fast_as_others) {
     const std::clock_t start = std::clock();
     pulls().on_bundle_split(cluster_.bundles.size(), part, ids);
     const std::clock_t took = std::clock() - start;
-    EXPECT_EQ(cluster_.cancelled.back(), part);
     return took;
   };
   std::vector<ObjectId> usual(kCount);
@@ -640,9 +618,54 @@ TEST_F(BundleTest, requests_again_what_is_missing_when_it_is_done) {
   multi_get(1, {10, 11});
   put(10, 100);
   pulls().on_bundle_done(1, now_ns_);
-  EXPECT_EQ(outcome(1, 10), Outcome::kOk);
+  EXPECT_TRUE(silent());
   EXPECT_EQ(cluster_.bundles.back(), std::vector{id_of(11)});
-  EXPECT_EQ(fail(2), Tags{11});
+}
+
+TEST_F(BundleTest, pulls_once_all_sizes_are_known_and_fit_beside_admitted_calls) {
+  const auto locate = [this](uint8_t id) {
+    pulls().on_located(id_of(id), kArenaBytes / 2);
+    pulls().on_located_batch(now_ns_);
+  };
+  multi_get(1, {10, 11});
+  multi_get(2, {12});
+  multi_get(3, {11});
+  locate(10);
+  EXPECT_FALSE(cluster_.pulling[1]);
+  locate(11);
+  locate(12);
+  pass(kMs);
+  EXPECT_TRUE(cluster_.pulling[1]);
+  EXPECT_FALSE(cluster_.pulling[2]);
+  EXPECT_TRUE(cluster_.pulling[3]) << "a shared object counts once";
+  service_.end_session(1);
+  pass(kMs);
+  EXPECT_TRUE(cluster_.pulling[2]);
+}
+
+TEST_F(DispatcherTest, a_long_get_holds_its_objects_until_it_ends) {
+  put(1, kArenaBytes);
+  for (const uint8_t id : {uint8_t{1}, uint8_t{2}}) {
+    ask(1, 1, op::CallAdd{7, id_of(id), 2});
+    EXPECT_EQ(outcome(1, 1), Outcome::kOk);
+  }
+  ask(1, 1, op::CallAdd{9, id_of(3), 2});
+  EXPECT_EQ(outcome(1, 1), Outcome::kLimit);
+  ask(1, 1, op::CallWait{7, 20});
+  ask(1, 2, op::Get{id_of(1), 0, 0, false, 7, 0});
+  EXPECT_EQ(outcome(1, 2), Outcome::kNotFound) << "it has not ended";
+  pass(20 * kMs);
+  EXPECT_EQ(outcome(1, 1), Outcome::kOk);
+  ask(1, 1, op::Get{id_of(2), 0, 0, false, 7, 1});
+  EXPECT_EQ(outcome(1, 1), Outcome::kNotFound);
+  ask(1, 1, op::Get{id_of(2), 0, 0, false, 7, 2});
+  EXPECT_EQ(outcome(1, 1), Outcome::kNotFound) << "there is no such member";
+  ask(2, 1, op::Create{id_of(3), 64, 0, -1});
+  EXPECT_TRUE(silent());
+  service_.end_session(1);
+  pass(0);
+  EXPECT_EQ(outcome(2, 1), Outcome::kOk);
+  EXPECT_EQ(store_.held(), Holding{});
 }
 
 // What clients name ahead of time: ids by the ten thousand.

@@ -2,6 +2,7 @@
 // tests/node/fake_cluster_client.hh -- a cluster that has nothing, and records what is requested.
 #pragma once
 
+#include <map>
 #include <span>
 #include <string>
 #include <vector>
@@ -16,6 +17,7 @@ class FakeClusterClient : public ClusterClient {
     bundles.emplace_back(ids.begin(), ids.end());
     return BundleId{bundles.size()};
   }
+  void set_pulling(BundleId bundle, bool is_pulling) override { pulling[bundle] = is_pulling; }
   void cancel(BundleId bundle) override { cancelled.push_back(bundle); }
   Availability availability(const ObjectId&) override { return where; }
   Result<void> remove(const ObjectId&, uint64_t, DoneCallback) override { return {}; }
@@ -24,6 +26,7 @@ class FakeClusterClient : public ClusterClient {
   Availability where = Availability::kNowhere;
   std::vector<std::vector<ObjectId>> bundles;  // the first has number 1
   std::vector<BundleId> cancelled;
+  std::map<BundleId, bool> pulling;
 };
 
 }  // namespace obj

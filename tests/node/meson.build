@@ -3,7 +3,6 @@ gtest_programs += {
   'folder': 'node',
   'tests': [
     'auditor',
-    'call_turns',
     'directory_host',
     'dispatcher',
     'fallback_mover',
@@ -32,7 +31,6 @@ gtest_programs += {
     'storage',
     'storage_host',
     'storage_reopened',
-    'waiters',
     'warm_up',
     'without_verbs',
   ],

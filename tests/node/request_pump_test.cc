@@ -34,7 +34,8 @@ class RequestPumpTest : public ::testing::Test {
       request.op = RequestOp::kGet;
       request.flags = i + 1 < count ? session::kMore : 0;
       request.tag = i;
-      request.get = {.timeout_ms = -1, .pin_cell = i};
+      request.get.timeout_ms = -1;
+      request.get.pin_cell = i;
       at<Request>(kLayout.requests_offset)[i] = request;
     }
     header.requests.tail.store(count);

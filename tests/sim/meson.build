@@ -29,6 +29,7 @@ gtest_programs += {
   'name': 'sim_whole',
   'tests': [
     'shared_storage',
+    'whole_admission',
     'whole_attributes',
     'whole_cache',
     'whole_cluster',

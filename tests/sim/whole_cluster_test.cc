@@ -248,17 +248,14 @@ TEST_F(WholeClusterTest, what_exists_nowhere_does_not_withhold_the_others_of_its
   start(2);
   put(1, 1, 500);
   put(1, 3, 500);
-  const uint32_t first = get(2, 1, kPatienceMs, true);
-  const uint32_t missing = get(2, 2, kPatienceMs, true);
-  const uint32_t last = get(2, 3, kPatienceMs, false);
-  cluster_.run_ms(50);
-  ASSERT_NE(cluster_.node(2).answer(first), nullptr);
-  ASSERT_NE(cluster_.node(2).answer(last), nullptr);
+  const uint32_t first = get(2, 1, 50, true);
+  const uint32_t missing = get(2, 2, 50, true);
+  const uint32_t last = get(2, 3, 50, false);
+  ASSERT_EQ(outcome(2, first), Outcome::kOk);
+  ASSERT_EQ(outcome(2, last), Outcome::kOk);
   EXPECT_TRUE(is_content(2, first, 1));
   EXPECT_TRUE(is_content(2, last, 3));
-  EXPECT_EQ(cluster_.node(2).answer(missing), nullptr);
-  put(1, 2, 500);
-  EXPECT_EQ(outcome(2, missing), Outcome::kOk);
+  EXPECT_EQ(outcome(2, missing), Outcome::kNotFound);
 }
 
 TEST_F(WholeClusterTest, what_exists_nowhere_does_not_withhold_what_is_prefetched_with_it) {
@@ -500,9 +497,10 @@ TEST_F(WholeClusterTest, what_is_wanted_and_not_there_costs_no_time) {
   EXPECT_LT(std::clock() - begin, CLOCKS_PER_SEC / 2);
 }
 
-TEST_F(WholeClusterTest, what_clients_view_is_looked_at_only_while_a_bundle_waits) {
-  start(2, {.pull = {.object_chunk_size = 1000}});
+TEST_F(WholeClusterTest, what_clients_view_is_looked_at_only_while_a_call_lacks_room) {
+  start(3, {.pull = {.object_chunk_size = 1000}});
   put(1, 7, 40'000);
+  put(3, 9, 40'000);
   WholeNode& reader = cluster_.node(2);
   reader.objects.pulls().set_pull_bandwidth(1000, 0);
   const uint32_t slow = get(2, 7);
@@ -514,6 +512,8 @@ TEST_F(WholeClusterTest, what_clients_view_is_looked_at_only_while_a_bundle_wait
   ASSERT_TRUE(cluster_.run_until([&] { return reader.objects.pulls().running_pulls() == 1; }));
   EXPECT_EQ(looks_in_a_while(), 0u);
   get(2, 8);  // nobody has it
+  EXPECT_EQ(looks_in_a_while(), 0u);
+  get(2, 9);
   EXPECT_GT(looks_in_a_while(), 0u);
   EXPECT_EQ(reader.answer(slow), nullptr);
 }
@@ -716,11 +716,10 @@ TEST_F(WholeClusterTest, what_a_bundle_has_pinned_can_be_deleted_and_put_again) 
   put(1, 7, 20'000);
   put(3, 8, 500);
   cluster_.node(3).freeze(true);
-  const uint32_t cell = next_cell_;
   const uint32_t first = get(2, 7, kPatienceMs, true);
   const uint32_t second = get(2, 8);
-  ASSERT_EQ(outcome(2, first), Outcome::kOk);
-  cluster_.node(2).release(cell);
+  ASSERT_TRUE(cluster_.run_until([&] { return cluster_.node(2).store.held().objects == 1; }));
+  ASSERT_TRUE(cluster_.settle());
   EXPECT_EQ(outcome(1, cluster_.node(1).ask(op::Delete{whole_id(7)})), Outcome::kOk);
   ASSERT_TRUE(cluster_.run_until([&] { return !holds(2, 7); }));
   cluster_.node(2).store.reap();
@@ -730,6 +729,7 @@ TEST_F(WholeClusterTest, what_a_bundle_has_pinned_can_be_deleted_and_put_again) 
   ASSERT_TRUE(cluster_.run_until([&] { return holds(2, 7); }));
   cluster_.node(3).freeze(false);
   EXPECT_EQ(outcome(2, second), Outcome::kOk);
+  EXPECT_TRUE(is_content(2, first, 7, 1));
 }
 
 TEST_F(WholeClusterTest, a_get_cancelled_as_its_last_read_completes_leaves_nothing_behind) {

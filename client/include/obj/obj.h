@@ -275,7 +275,8 @@ int obj_get(struct obj_client *client, const struct obj_id *id, int32_t timeout_
  *   statuses  out: count entries, each as obj_get() would return
  *
  * 0 if all were got; else the first non-zero status, all written: release what was got. They are
- * here at once: what does not fit together is OBJ_ETOOLARGE. Duplicate ids have a view each.
+ * here at once: what does not fit together is OBJ_ETOOLARGE. Duplicate ids have a view each. The
+ * call holds no view while it waits, so calls that each fit into the arena never block each other.
  */
 int obj_get_many(struct obj_client *client, const struct obj_id *ids, size_t count,
 		 int32_t timeout_ms, struct obj_view *views, int *statuses);

@@ -148,17 +148,28 @@ void FakeDaemon::complete(const Completion& completion) {
 void FakeDaemon::expire_waiting() {
   const uint64_t now_ns = monotonic_ns();
   for (auto it = waiting_.begin(); it != waiting_.end();) {
-    if (it->deadline_ns > now_ns) {
+    const bool is_call = it->request.op == RequestOp::kCallWait;
+    if (it->deadline_ns > now_ns && !(is_call && has_all(it->request.get.call))) {
       ++it;
       continue;
     }
     const Request request = it->request;
     it = waiting_.erase(it);
+    if (is_call) {
+      complete(completion_of(request, Outcome::kOk));
+      continue;
+    }
     const bool is_known = objects_.contains(id_of(request));
     const bool is_create = request.op == RequestOp::kCreate;
     complete(is_create ? out_of_memory(request)
                        : completion_of(request, is_known ? Outcome::kTimeout : Outcome::kNotFound));
   }
+}
+
+bool FakeDaemon::has_all(uint32_t call) {
+  return std::ranges::all_of(calls_[call], [this](const ObjectId& id) {
+    return objects_.contains(id) && objects_.at(id).sealed;
+  });
 }
 
 void FakeDaemon::wake_waiting(const ObjectId& id) {
@@ -201,6 +212,15 @@ std::optional<Completion> FakeDaemon::own_answer(const Request& request) {
     case RequestOp::kPin:
     case RequestOp::kUnpin: return pin_or_unpin(request);
     case RequestOp::kStat: return stat(request);
+    case RequestOp::kCallAdd:
+      calls_[request.get.call].push_back(id_of(request));
+      return completion_of(request, Outcome::kOk);
+    case RequestOp::kCallWait:
+      waiting_.push_back({request, deadline_after_ms(monotonic_ns(), request.get.timeout_ms)});
+      return std::nullopt;
+    case RequestOp::kCallEnd:
+      calls_.erase(request.get.call);
+      return completion_of(request, Outcome::kOk);
     case RequestOp::kPrefetch:
     case RequestOp::kSpill:
     case RequestOp::kRestore:

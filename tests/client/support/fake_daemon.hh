@@ -88,6 +88,7 @@ class FakeDaemon {
   session::Completion pin_or_unpin(const session::Request& request);
   session::Completion stat(const session::Request& request);
   session::Completion out_of_memory(const session::Request& request);
+  bool has_all(uint32_t call);
   void cancel(uint32_t tag);
   void remove(const ObjectId& id);
   session::Completion found(const session::Request& request, const Object& object);
@@ -106,12 +107,13 @@ class FakeDaemon {
   UniqueFd session_{-1};
   std::map<ObjectId, Object> objects_;
   std::list<Waiting> waiting_;
+  std::map<uint32_t, std::vector<ObjectId>> calls_;  // the ids of long multi-gets
   uint32_t next_slot_ = 0;
   uint64_t next_offset_ = 0;
   uint32_t details_written_ = 0;
   uint32_t in_flight_ = 0;
 
-  std::array<std::atomic<uint32_t>, 16> seen_{};
+  std::array<std::atomic<uint32_t>, 64> seen_{};
   std::atomic<uint32_t> most_in_flight_{0};
   std::atomic<uint32_t> rings_{0};
   std::thread thread_;

@@ -1,0 +1,95 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "node/service/call_table.hh"
+
+#include <iterator>
+#include <utility>
+
+namespace obj {
+
+Call& CallTable::add(SessionId session, Call::Kind kind) {
+  Call& call = calls_.emplace_back();
+  call.place = std::prev(calls_.end());
+  call.session = session;
+  call.kind = kind;
+  return call;
+}
+
+void CallTable::start(Call& call) {
+  call.is_started = true;
+  for (CallMember& member : call.members) {
+    member.call = &call;
+    link(member);
+    if (member.tag == CallMember::kNoTag) continue;
+    requests_.add(call.session, member.tag, &member);
+    call.requests++;
+  }
+  request_count_ += call.requests;
+  if (call.deadline_ns == kForeverNs) return;
+  call.by_deadline = by_deadline_.emplace_hint(by_deadline_.end(), call.deadline_ns, &call);
+}
+
+void CallTable::stop(Call& call) {
+  if (!std::exchange(call.is_started, false)) return;
+  for (CallMember& member : call.members) {
+    unlink(member);
+    forget_request(member);
+  }
+  if (call.deadline_ns != kForeverNs) by_deadline_.erase(call.by_deadline);
+}
+
+void CallTable::link(CallMember& member) {
+  CallMember*& first = by_id_[member.id];
+  if (first == nullptr) {
+    first = member.next = member.previous = &member;
+    return;
+  }
+  CallMember* const last = std::exchange(first->previous, &member);
+  last->next = &member;
+  member.next = first;
+  member.previous = last;
+  member.is_duplicate = last->call == member.call;
+}
+
+void CallTable::unlink(const CallMember& member) {
+  if (member.next == &member) {
+    by_id_.erase(member.id);
+    return;
+  }
+  member.next->previous = member.previous;
+  member.previous->next = member.next;
+  CallMember*& first = by_id_.at(member.id);
+  if (first == &member) first = member.next;
+}
+
+CallMember* CallTable::find(SessionId session, uint32_t tag) {
+  CallMember* const* const member = requests_.find(session, tag);
+  return member == nullptr ? nullptr : *member;
+}
+
+void CallTable::forget_request(CallMember& member) {
+  if (member.tag == CallMember::kNoTag) return;
+  requests_.erase(member.call->session, std::exchange(member.tag, CallMember::kNoTag));
+  member.call->requests--;
+  request_count_--;
+}
+
+std::vector<Call*> CallTable::take_session(SessionId session) {
+  std::vector<Call*> calls;
+  for (CallMember* const member : requests_.take_session(session)) {
+    member->tag = CallMember::kNoTag;
+    request_count_--;
+    if (--member->call->requests == 0) calls.push_back(member->call);
+  }
+  return calls;
+}
+
+Call* CallTable::first_expired(uint64_t now_ns) const {
+  const bool is_due = !by_deadline_.empty() && by_deadline_.begin()->first <= now_ns;
+  return is_due ? by_deadline_.begin()->second : nullptr;
+}
+
+uint64_t CallTable::next_deadline_ns() const {
+  return by_deadline_.empty() ? kForeverNs : by_deadline_.begin()->first;
+}
+
+}  // namespace obj

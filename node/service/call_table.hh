@@ -1,0 +1,68 @@
+// SPDX-License-Identifier: Apache-2.0
+// node/service/call_table.hh -- owns the calls, and finds them by id, request and deadline. Pure.
+#pragma once
+
+#include <cstddef>
+#include <cstdint>
+#include <list>
+#include <map>
+#include <vector>
+
+#include "base/flat_map.hh"
+#include "base/seeded_id_hash.hh"
+#include "node/service/call.hh"
+#include "node/service/request_table.hh"
+
+namespace obj {
+
+// Threads: the reactor thread.
+class CallTable {
+ public:
+  // The caller adds the members, and then starts the call.
+  Call& add(SessionId session, Call::Kind kind);
+  // Enters its members, requests and deadline. REQUIRES: its members do not move afterwards.
+  void start(Call& call);
+  // Undoes start(), if it was started.
+  void stop(Call& call);
+  // REQUIRES: it is stopped.
+  void erase(Call& call) { calls_.erase(call.place); }
+
+  // Null: the request does not wait.
+  CallMember* find(SessionId session, uint32_t tag);
+  // The member's request has been answered.
+  void forget_request(CallMember& member);
+  // The calls in which requests of the session wait. The session is ending.
+  std::vector<Call*> take_session(SessionId session);
+
+  // Visits the members with this id, oldest first. `visit` must not start or stop calls.
+  template <class Visit>
+  void for_each_member(const ObjectId& id, Visit visit) {
+    if (by_id_.empty()) return;  // the usual case, on the path of every put
+    const auto found = by_id_.find(id);
+    if (found == by_id_.end()) return;
+    CallMember* member = found->second;
+    do {
+      visit(*member);
+      member = member->next;
+    } while (member != found->second);
+  }
+
+  // The call with the earliest deadline, if that is not after `now_ns`.
+  Call* first_expired(uint64_t now_ns) const;
+  uint64_t next_deadline_ns() const;
+
+  size_t requests() const { return request_count_; }
+  size_t requests(SessionId session) const { return requests_.size(session); }
+
+ private:
+  void link(CallMember& member);
+  void unlink(const CallMember& member);
+
+  std::list<Call> calls_;
+  RequestTable<CallMember*> requests_;
+  FlatMap<ObjectId, CallMember*, SeededIdHash> by_id_{16, SeededIdHash::random()};  // the oldest
+  std::multimap<uint64_t, Call*> by_deadline_;
+  size_t request_count_ = 0;
+};
+
+}  // namespace obj
