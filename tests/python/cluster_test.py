@@ -6,6 +6,7 @@ import socket
 import numpy as np
 import pytest
 
+import objd
 import support
 from support import DEADLINE, MIB, wait_until
 
@@ -51,3 +52,29 @@ def test_spilled_objects_come_back_without_a_timeout(tmp_path):
         assert store.wait(keys[:2], timeout=0) == (keys[:2], [])
         assert store.get("0")[-1] == 0
         assert [array[-1] for array in store.get_many(keys[1:5])] == [1, 2, 3, 4]
+
+
+def test_replicas_and_drain(nodes):
+    first, second = nodes
+    second.put("twice", 1, replicas=2)
+    assert "twice" in first
+    with pytest.raises(objd.UnavailableError, match="only 2 nodes"):
+        second.put("often", 2, replicas=3)
+    second.put("once", 3)
+    with second.create("unsealed", 1):
+        with pytest.raises(TimeoutError, match="seal or abort 1 object"):
+            second.drain(timeout=0.5)
+    second.drain()
+    assert "once" in first and "unsealed" in first
+    with pytest.raises(objd.UnavailableError, match="draining"):
+        second.put("late", 4)
+    second.cancel_drain()
+    second.put("late", 4)
+
+
+def test_a_node_alone_has_no_replicas_and_no_drain(store):
+    with pytest.raises(objd.UnavailableError, match="alone"):
+        store.put("twice", 1, replicas=2)
+    with pytest.raises(objd.UnavailableError, match="alone"):
+        store.drain()
+    store.put("twice", 1)

@@ -253,6 +253,20 @@ TEST(ReplicaRepair, a_delete_or_a_new_put_at_any_moment_leaves_no_old_copy) {
   }
 }
 
+TEST_F(Replicas, an_object_that_expires_during_its_repair_leaves_no_copy) {
+  start(2);
+  Attributes attributes = kept(2);
+  attributes.ttl_ms = 2 * kLossMs;
+  ASSERT_EQ(put(1, 1, attributes), Outcome::kOk);
+  cluster.start_node(2, {.pull = {.object_chunk_size = 64}, .clock_skew_ns = -1'000'000'000});
+  node(2).objects.pulls().set_pull_bandwidth(PullClass::kPrefetch, 100, cluster.now_ns());
+  ASSERT_TRUE(cluster.run_until([&] { return node(2).store.ledger().unsealed.objects == 1; }));
+  cluster.run_ms(3 * kLossMs);
+  EXPECT_TRUE(is_nowhere(1));
+  EXPECT_EQ(node(2).store.ledger().unsealed.objects, 0u);
+  EXPECT_EQ(node(1).objects.replication().summary(), replication::Summary{});
+}
+
 TEST_F(Replicas, a_node_refuses_a_release_that_is_stale_or_breaks_its_promise) {
   struct Link : ReconcilerLink {
     void send(const replication::ToDirectory&) override {}
