@@ -26,12 +26,10 @@ void NodeCore::attach(FallbackFile& file, uint64_t grace_ns) {
   fallback_ = &file;
   store_.set_fallback(file.size_bytes());
   service_.set_fallback_grace(grace_ns);
-  const auto origin = [this](const Placement& placement) { return origin_of(placement); };
   const auto is_stored = [this](const Placement& placement) {
     return storage_ != nullptr && storage_->outlives(placement);
   };
-  fallback_mover_.emplace(file, store_, admission_, spill_pins_, arena_,
-                          FallbackMover::Questions{origin, is_stored});
+  fallback_mover_.emplace(file, store_, admission_, spill_pins_, arena_, is_stored);
 }
 
 StorageParts NodeCore::storage_parts() {

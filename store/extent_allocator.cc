@@ -99,6 +99,12 @@ bool ExtentAllocator::slide_down(Extent& extent) {
   return true;
 }
 
+void ExtentAllocator::hand_over(Extent& from, Extent& to) {
+  to.offset = from.offset;
+  to.size_bytes = from.size_bytes;
+  by_address_.insert(by_address_.erase(by_address_.iterator_to(from)), to);
+}
+
 // REQUIRES: `hole` is not the neighbour above, which free() would discard.
 void ExtentAllocator::move_into(FreeExtent& hole, Extent& extent) {
   free(extent);

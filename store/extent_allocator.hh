@@ -71,6 +71,8 @@ class ExtentAllocator {
   // The start of the hole below it.
   bool slide_down(Extent& extent);
   bool can_slide_down(Extent& extent);
+  // `to` takes the place of the used extent `from`. REQUIRES: `to` is not in use.
+  void hand_over(Extent& from, Extent& to);
 
   uint64_t capacity_bytes() const { return capacity_bytes_; }
   uint64_t free_bytes() const { return free_bytes_; }

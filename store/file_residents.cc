@@ -90,7 +90,7 @@ bool FileResidents::is_movable(ObjectRef ref) const {
   return entry.place == Place::kInFile && entry.is_only_copy();
 }
 
-Result<Placement> FileResidents::begin_move(ObjectRef from, uint32_t origin) {
+Result<Placement> FileResidents::begin_move(ObjectRef from) {
   const Error stale{ErrorCode::kStale, 0, "move"};
   const bool is_safe = inventory_.holds(from) &&
                        inventory_.entry(from.slot).place == Place::kInFile &&
@@ -118,15 +118,11 @@ Result<Placement> FileResidents::begin_move(ObjectRef from, uint32_t origin) {
   const CreateSpec spec{.id = placement.id,
                         .data_bytes = placement.data_bytes,
                         .metadata_bytes = placement.metadata_bytes,
-                        .creator = kSpillSession,
-                        .role = placement.role,
-                        .origin = origin,
-                        .version = placement.version,
-                        .attributes = placement.attributes};
+                        .creator = kSpillSession};
   return inventory_.placement(inventory_.add_copy(spec, size_bytes).slot);
 }
 
-bool FileResidents::end_move(ObjectRef from, ObjectRef copy) {
+bool FileResidents::end_move(ObjectRef from, ObjectRef copy, const ArenaMover& mover) {
   if (!is_movable(from)) {
     inventory_.discard(copy.slot);
     return false;
@@ -138,10 +134,12 @@ bool FileResidents::end_move(ObjectRef from, ObjectRef copy) {
     inventory_.discard(copy.slot);
     return false;
   }
-  inventory_.take_place_of(from.slot, copy.slot);
-  owner_pins_.move(from.slot, old.size_bytes, copy.slot, inventory_.entry(copy.slot).size_bytes);
-  if (owner_pins_.count(copy.slot) > 0) inventory_.keep_for_owner(copy.slot);
-  inventory_.discard(from.slot);
+  const Placement in_file = inventory_.placement(from.slot);
+  const uint64_t file_bytes = old.size_bytes;
+  inventory_.move_to_arena(from.slot, copy.slot, mover.origin_of(in_file));
+  owner_pins_.resize(from.slot, file_bytes, old.size_bytes);
+  if (owner_pins_.count(from.slot) > 0) inventory_.keep_for_owner(from.slot);
+  inventory_.announce_move(in_file);
   return true;
 }
 

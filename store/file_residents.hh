@@ -29,8 +29,8 @@ class FileResidents {
   // kStale too where storage has the object: then it has left the file, and can be restored.
   void choose_unsafe(uint64_t size_bytes, size_t count_max, std::vector<Placement>& out);
   std::vector<Placement> list_movable(size_t count_max);
-  Result<Placement> begin_move(ObjectRef from, uint32_t origin);
-  bool end_move(ObjectRef from, ObjectRef copy);
+  Result<Placement> begin_move(ObjectRef from);
+  bool end_move(ObjectRef from, ObjectRef copy, const ArenaMover& mover);
 
   const Holding& evicted() const { return evicted_; }
 

@@ -201,17 +201,19 @@ ObjectRef Inventory::add_copy(const CreateSpec& spec, uint64_t size_bytes) {
   return ref;
 }
 
-void Inventory::take_place_of(uint32_t from, uint32_t slot) {
+void Inventory::move_to_arena(uint32_t slot, uint32_t copy_slot, uint32_t origin) {
   ObjectEntry& entry = entries_[slot];
-  OBJ_CHECK(entry.place == Place::kUnsealed);
-  OBJ_CHECK(!entry.is_indexed);
-  OBJ_CHECK(table_.state(from) == SlotState::kEvicting);
-  leave_index(from, entries_[from], Departure::kMoved);
-  entry.retention = entries_[from].retention;
-  entry.safety = safety_of_only_copy(entry);
-  table_.link(slot);
-  entry.is_indexed = true;
-  seal(slot);
+  OBJ_CHECK(entry.place == Place::kInFile && !entries_[copy_slot].is_indexed);
+  const FileRange range = range_of(entry);
+  leave(entry);
+  entry.is_in_file = false;
+  extents_.hand_over(entries_[copy_slot], entry);
+  discard(copy_slot);
+  enter(entry, entry.sealed_place());
+  begin_move(slot, origin);
+  show_ready(slot, table_.transfer_bytes(slot));
+  end_move();
+  file_room_.give_back(range);
 }
 
 void Inventory::seal(uint32_t slot) {
@@ -384,7 +386,7 @@ void Inventory::discard(std::span<const uint32_t> slots) {
       give_back_room(entry);
     } else if (entry.is_in_reserve) {
       reserve_.free(entry);
-    } else {
+    } else if (entry.address_hook.is_linked()) {  // else move_to_arena() has taken its extent
       freed_.push_back(&entry);
     }
   }

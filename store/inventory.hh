@@ -131,9 +131,9 @@ class Inventory {
   // Room in the arena for a copy of a sealed object, which nobody finds. REQUIRES: has_room();
   // the chain of its id has room.
   ObjectRef add_copy(const CreateSpec& spec, uint64_t size_bytes);
-  // What add_copy() made -> evictable, in the place of `from`, which leaves the index.
-  // REQUIRES: no reader holds `from` or can pin it (begin_eviction()); it is of the same object.
-  void take_place_of(uint32_t from, uint32_t slot);
+  // An object of the file takes the extent that add_copy() made, which is filled. The copy is gone.
+  // REQUIRES: as ObjectTable::begin_move(); no reader holds the object.
+  void move_to_arena(uint32_t slot, uint32_t copy_slot, uint32_t origin);
 
   // A reader is expected. Until he comes it counts in unread_bytes(), as long as it is evictable.
   // REQUIRES: it is evictable, and safe elsewhere.

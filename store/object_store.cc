@@ -171,8 +171,8 @@ void ObjectStore::keep_room_in_file(uint64_t size_bytes) {
                                    : std::min(FileRoom::range_bytes(size_bytes), half_bytes);
 }
 
-Result<Placement> ObjectStore::begin_move(ObjectRef from, uint32_t origin) {
-  const auto room = parts_->residents.begin_move(from, origin);
+Result<Placement> ObjectStore::begin_move(ObjectRef from) {
+  const auto room = parts_->residents.begin_move(from);
   parts_->is_clearing = !room && room.error().code == ErrorCode::kTimeout;
   if (parts_->is_clearing) return failure(ErrorCode::kOutOfMemory, "move");
   return room;
@@ -605,7 +605,7 @@ std::vector<Placement> ObjectStore::list_movable(size_t count_max) {
   return parts_->residents.list_movable(count_max);
 }
 bool ObjectStore::end_move(ObjectRef from, ObjectRef copy) {
-  return parts_->residents.end_move(from, copy);
+  return parts_->residents.end_move(from, copy, parts_->mover);
 }
 bool ObjectStore::has_withdrawn() const { return !parts_->inventory.withdrawn().empty(); }
 const Ledger& ObjectStore::ledger() const { return parts_->inventory.ledger(); }

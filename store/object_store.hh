@@ -264,11 +264,11 @@ class ObjectStore {
 
   // Objects in the file that could move into the arena now, had it room: the oldest `count_max`.
   std::vector<Placement> list_movable(size_t count_max);
-  // Room in the arena for a copy of `from`, which kSpillSession fills; `origin` names the put.
+  // Room in the arena for a copy of `from`, which kSpillSession fills.
   // Loses nothing. kOutOfMemory: see is_clearing(). kStale: gone, or evicted as storage has it.
-  Result<Placement> begin_move(ObjectRef from, uint32_t origin);
-  // `copy` is filled: it is the object now, and `from` is gone. False: somebody reads, spilled or
-  // removed `from` meanwhile, and the copy is gone.
+  Result<Placement> begin_move(ObjectRef from);
+  // `copy` is filled: the object moves there, as within the arena. False: somebody reads, spilled
+  // or removed `from` meanwhile. Either way `copy` is gone. REQUIRES: nothing is moving().
   bool end_move(ObjectRef from, ObjectRef copy);
 
   // What is known of the bytes of a sealed primary. Gone or removed: false, and no effect.

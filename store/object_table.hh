@@ -106,8 +106,6 @@ class ObjectTable {
   void begin_eviction(uint32_t slot);
   void cancel_eviction(uint32_t slot);
   void unlink(uint32_t slot);
-  // Puts what unlink() took out of the index back. REQUIRES: Creating; as add() of its id.
-  void link(uint32_t slot);
   // The generation moves on: call it before the object's memory is given to anything else.
   void release(uint32_t slot);
 
@@ -153,6 +151,7 @@ class ObjectTable {
   }
   uint64_t bucket_of(uint32_t slot) const { return bucket_of(id_words(slot).id()); }
   void move(uint32_t slot, SlotState from, SlotState to, std::memory_order order);
+  void link(uint32_t slot);
   uint32_t take_slot();
 
   UniqueFd file_;

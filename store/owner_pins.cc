@@ -69,16 +69,14 @@ void OwnerPins::remove_all(uint32_t slot, uint64_t bytes) {
   by_slot_.erase(here);
 }
 
-void OwnerPins::move(uint32_t from, uint64_t from_bytes, uint32_t to, uint64_t to_bytes) {
-  for (uint32_t holds = remove_holds(from); holds > 0; holds--) hold(to, to_bytes);
-  auto here = by_slot_.extract(from);
-  if (here.empty()) return;
-  for (const Owner owner : here.mapped()) {
+void OwnerPins::resize(uint32_t slot, uint64_t from_bytes, uint64_t to_bytes) {
+  for (uint32_t holds = remove_holds(slot); holds > 0; holds--) hold(slot, to_bytes);
+  const auto here = by_slot_.find(slot);
+  if (here == by_slot_.end()) return;
+  for (const Owner owner : here->second) {
     owner->second.bytes -= from_bytes;
     owner->second.bytes += to_bytes;
   }
-  here.key() = to;
-  by_slot_.insert(std::move(here));
 }
 
 void OwnerPins::take_off(Owner owner, uint64_t bytes) {

@@ -41,8 +41,8 @@ class OwnerPins {
   // Takes all pins and holds off an object.
   void remove_all(uint32_t slot, uint64_t bytes);
 
-  // The object lies in another slot from now on, and is as long as that. REQUIRES: `to` has none.
-  void move(uint32_t from, uint64_t from_bytes, uint32_t to, uint64_t to_bytes);
+  // The object has moved from the fallback file to the arena, where its extent has another size.
+  void resize(uint32_t slot, uint64_t from_bytes, uint64_t to_bytes);
 
   // How many owners keep it. Its holds count as one more owner.
   uint32_t count(uint32_t slot) const;

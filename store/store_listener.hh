@@ -13,7 +13,6 @@ enum class Departure : uint8_t {
   kEvicted,  // its memory was wanted
   kRemoved,  // it is not wanted
   kAborted,  // it was never sealed
-  kMoved,    // it is here still, in another slot, which is told as sealed next
 };
 
 // Threads: called on the reactor thread, inside calls of the store. It must not change the store.

@@ -51,8 +51,7 @@ void LocationReporter::report_spilled(const SpillCopy& copy) {
   directory_.report(copy.id, shape_of(copy), directory::spilled_copy(copy.origin));
 }
 
-void LocationReporter::on_gone(const Placement& placement, Departure why) {
-  if (why == Departure::kMoved) return;
+void LocationReporter::on_gone(const Placement& placement, Departure) {
   const SpilledObject* const record = parts_.find_record(placement.id);
   if (record != nullptr && !record->in_memory && record->ref == placement.ref) {
     return report_spilled(record->copy);

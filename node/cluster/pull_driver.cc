@@ -108,9 +108,9 @@ void PullDriver::on_sealed(const Placement& placement) {
   if (find_watched(placement.id) != nullptr) tell_local(placement);
 }
 
-void PullDriver::on_gone(const Placement& placement, Departure why) {
+void PullDriver::on_gone(const Placement& placement, Departure) {
   Object* const object = find_watched(placement.id);
-  if (object == nullptr || why == Departure::kMoved) return;
+  if (object == nullptr) return;
   object->timeline = PullTimeline(now_ns_);
   unpin(placement.id);
   manager_.on_local_gone(placement.id, now_ns_);

@@ -81,8 +81,8 @@ void LifetimeIndex::on_sealed(const Placement& placement) {
   update(entry, placement.role, entry->second.is_in_storage);
 }
 
-void LifetimeIndex::on_gone(const Placement& placement, Departure why) {
-  if (!has_lifetime(placement.attributes) || why == Departure::kMoved) return;
+void LifetimeIndex::on_gone(const Placement& placement, Departure) {
+  if (!has_lifetime(placement.attributes)) return;
   const auto entry = find(placement);
   if (entry != copies_.end()) update(entry, std::nullopt, entry->second.is_in_storage);
 }

@@ -12,13 +12,13 @@
 namespace obj {
 
 FallbackMover::FallbackMover(FallbackFile& file, ObjectStore& store, const Admission& admission,
-                             DaemonPins& pins, std::span<std::byte> arena, Questions questions)
+                             DaemonPins& pins, std::span<std::byte> arena, IsStored is_stored)
     : file_(file),
       store_(store),
       admission_(admission),
       pins_(pins),
       arena_(arena),
-      questions_(std::move(questions)) {}
+      is_stored_(std::move(is_stored)) {}
 
 void FallbackMover::step(uint64_t now_ns) {
   next_step_ns_ = std::max(retry_at_ns_, now_ns);
@@ -26,6 +26,7 @@ void FallbackMover::step(uint64_t now_ns) {
   const bool is_used = store_.ledger().fallback.objects > 0;
   if (is_used && file_.whole_bytes() < file_.size_bytes()) return mend(now_ns);
   const bool has_cleaned = clean(now_ns);
+  if (store_.moving()) return;  // one move at a time
   if (move_) return go_on(now_ns);
   if (has_cleaned) return;
   const bool is_empty = store_.ledger().fallback.objects == 0;
@@ -44,7 +45,7 @@ void FallbackMover::mend(uint64_t now_ns) {
   while (const size_t found = store_.list_sealed(cursor, chunk)) {
     for (const Placement& each : std::span(chunk).first(found)) {
       if (each.offset + transfer_bytes(each.data_bytes, each.metadata_bytes) <= end) continue;
-      if (questions_.is_stored(each)) {
+      if (is_stored_(each)) {
         store_.remove(each.id);
       } else {
         remove_lost(store_, each.ref);
@@ -76,7 +77,7 @@ bool FallbackMover::begin_move(uint64_t now_ns) {
   if (now_ns >= unreadable_until_ns_) unreadable_.clear();
   for (const Placement& from : store_.list_movable(kTriedMax + unreadable_.size())) {
     if (is_unreadable(from.ref)) continue;
-    const auto copy = store_.begin_move(from.ref, questions_.origin_of(from));
+    const auto copy = store_.begin_move(from.ref);
     if (copy) {
       // Its room stays as it is until the copy is whole, whoever removes it.
       pins_.add(from.ref);

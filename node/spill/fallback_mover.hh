@@ -30,14 +30,10 @@ struct FallbackCounters {
 // Threads:  the reactor thread.
 class FallbackMover {
  public:
-  struct Questions {
-    // The put that the bytes at this place stem from, as the directory knows it.
-    std::function<uint32_t(const Placement&)> origin_of;
-    // Whether storage has the object, whose bytes here are lost: Storage::outlives().
-    std::function<bool(const Placement&)> is_stored;
-  };
+  // Whether storage has the object, whose bytes here are lost: Storage::outlives().
+  using IsStored = std::function<bool(const Placement&)>;
   FallbackMover(FallbackFile& file, ObjectStore& store, const Admission& admission,
-                DaemonPins& pins, std::span<std::byte> arena, Questions questions);
+                DaemonPins& pins, std::span<std::byte> arena, IsStored is_stored);
 
   void step(uint64_t now_ns);
   uint64_t next_step_ns() const { return next_step_ns_; }
@@ -75,7 +71,7 @@ class FallbackMover {
   const Admission& admission_;
   DaemonPins& pins_;
   const std::span<std::byte> arena_;
-  const Questions questions_;
+  const IsStored is_stored_;
 
   std::optional<Move> move_;
   std::unordered_map<uint32_t, uint64_t> unreadable_;  // generations by slot

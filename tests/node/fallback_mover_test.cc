@@ -63,10 +63,8 @@ class FallbackMoverTest : public ::testing::Test {
   TestStore memory{64, kArenaBytes};
   Admission admission{memory.store};
   DaemonPins pins{kSpillSession};
-  FallbackMover mover{
-      file,          memory.store,
-      admission,     pins,
-      arena.bytes(), {[](const Placement&) { return 1; }, [](const Placement&) { return false; }}};
+  FallbackMover mover{file, memory.store,  admission,
+                      pins, arena.bytes(), [](const Placement&) { return false; }};
   uint64_t now_ns = kSecond;
 };
 

@@ -42,7 +42,7 @@ struct FallbackStore : TestStore {
     return store.find_sealed(numbered_id(number)).value().offset;
   }
   bool move(ObjectRef from) {
-    const auto copy = store.begin_move(from, 77);
+    const auto copy = store.begin_move(from);
     return copy && store.end_move(from, copy->ref);
   }
   Holding in_file() const { return store.ledger().fallback; }
@@ -142,15 +142,17 @@ TEST(Fallback, nothing_leaves_the_file_for_what_cannot_fit_beside_an_owners_obje
 TEST(Fallback, a_moved_object_is_found_at_every_moment_and_has_a_new_generation) {
   FallbackStore test;
   const ObjectRef from = test.put_in_file(1, kKiB);
+  test.store.set_origin_of([](const Placement&) { return 77; });
   ASSERT_TRUE(test.store.pin(numbered_id(1), "owner"));
-  const auto copy = test.store.begin_move(from, 77);
+  const auto copy = test.store.begin_move(from);
   ASSERT_TRUE(copy);
   EXPECT_LT(copy->offset, kArena);
   EXPECT_EQ(test.store.find_sealed(numbered_id(1))->ref, from);
   EXPECT_TRUE(test.is_consistent());
   ASSERT_TRUE(test.store.end_move(from, copy->ref));
   const auto now = test.store.find_sealed(numbered_id(1));
-  EXPECT_EQ(now->ref, copy->ref);
+  EXPECT_EQ(now->ref, (ObjectRef{from.slot, from.generation + 1}));
+  EXPECT_EQ(now->offset, copy->offset);
   EXPECT_EQ(now->origin, 77u);
   EXPECT_FALSE(test.store.look(from));
   EXPECT_EQ(test.in_file(), Holding{});
@@ -163,7 +165,7 @@ TEST(Fallback, a_moved_object_is_found_at_every_moment_and_has_a_new_generation)
 TEST(Fallback, an_object_stays_in_the_file_while_somebody_reads_it) {
   FallbackStore test;
   const ObjectRef from = test.put_in_file(1, kKiB);
-  const auto copy = test.store.begin_move(from, 0);
+  const auto copy = test.store.begin_move(from);
   test.readers.pin(5, from);
   EXPECT_FALSE(test.store.end_move(from, copy->ref));
   EXPECT_EQ(test.store.find_sealed(numbered_id(1))->ref, from);
@@ -177,7 +179,7 @@ TEST(Fallback, an_object_stays_in_the_file_while_somebody_reads_it) {
 TEST(Fallback, a_copy_of_what_was_removed_meanwhile_is_dropped) {
   FallbackStore test;
   const ObjectRef from = test.put_in_file(1, kKiB);
-  const auto copy = test.store.begin_move(from, 0);
+  const auto copy = test.store.begin_move(from);
   test.store.remove(numbered_id(1));
   const ObjectRef other = test.put(1, kKiB);  // the id is free at once
   EXPECT_FALSE(test.store.end_move(from, copy->ref));
@@ -373,7 +375,7 @@ TEST(Fallback, the_ledger_equals_a_recount_after_any_mix) {
       case 8: {
         const auto movable = test.store.list_movable(3);
         if (movable.empty()) break;
-        const auto copy = test.store.begin_move(movable.back().ref, 0);
+        const auto copy = test.store.begin_move(movable.back().ref);
         if (!copy) break;
         if (random() % 3 == 0) test.store.remove(movable.back().id);
         (void)test.store.end_move(movable.back().ref, copy->ref);

@@ -253,7 +253,7 @@ TEST(OnlyCopies, objects_of_the_file_that_find_no_room_leave_time_for_others) {
   const ObjectRef in_file = test.store.create_in_file(large).value().ref;
   test.store.seal(in_file, 1).value();
   const uint64_t start_ns = thread_cpu_ns();
-  for (int i = 0; i < 1000; i++) EXPECT_FALSE(test.store.begin_move(in_file, 0));
+  for (int i = 0; i < 1000; i++) EXPECT_FALSE(test.store.begin_move(in_file));
   EXPECT_LT(thread_cpu_ns() - start_ns, 1'000'000'000u);
 }
 

@@ -87,7 +87,7 @@ TEST(Retention, a_plain_object_that_was_made_kept_stays_so_when_it_leaves_the_fa
   ASSERT_TRUE(test.store.keep(in_file));
   EXPECT_FALSE(test.store.create_in_file(Store::spec(2, kDefault)));
   ASSERT_EQ(test.store.list_movable(10).size(), 1u);
-  ASSERT_TRUE(test.store.end_move(in_file, test.store.begin_move(in_file, 5).value().ref));
+  ASSERT_TRUE(test.store.end_move(in_file, test.store.begin_move(in_file).value().ref));
   EXPECT_FALSE(test.has_room());
   EXPECT_TRUE(test.is_consistent());
 }
