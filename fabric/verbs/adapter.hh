@@ -83,9 +83,8 @@ class ServingQueue {
 };
 
 struct AdapterFacts {
-  std::string name;            // "rxe0:1"
-  std::vector<GidEntry> gids;  // best first; not empty
-  uint64_t bits_per_s = 0;
+  std::string name;             // "rxe0:1"
+  std::vector<GidEntry> gids;   // best first; not empty
   uint32_t works_max = 0;       // of one queue
   uint32_t read_bytes_max = 0;  // of one work
   std::string obstacle{};       // why the port cannot be used now; empty: it can

@@ -238,7 +238,6 @@ void IbvAdapter::look_at_port() {
   lid_ = port.lid;
   mtu_bytes_ = port.mtu_bytes;
   facts_.gids = ranked(port.gids, wishes.address, wishes.within);
-  facts_.bits_per_s = port.bits_per_s;
   facts_.read_bytes_max = std::min(port.message_bytes_max, uint32_t{1} << 30);
   traffic_class_ = options_.traffic_class.value_or(port.traffic_class.value_or(0));
   const auto index = pkey_index(port.pkeys, wishes.pkey);
@@ -260,6 +259,7 @@ std::expected<std::unique_ptr<IbvAdapter>, std::string> IbvAdapter::open(
   if (!adapter->facts_.obstacle.empty()) return std::unexpected(port + adapter->facts_.obstacle);
   std::string sentence = port + log::Field("", started.error()).value;
   if (started.error().code == ErrorCode::kOutOfMemory) {
+    if (!memory.shortage.empty()) return std::unexpected(memory.shortage);
     sentence += "; the usual cause is the limit of locked memory; raise it: ";
     sentence += kLockedMemoryAdvice;
   }

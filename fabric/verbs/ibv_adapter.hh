@@ -44,6 +44,7 @@ struct AdapterMemory {
   std::span<std::byte> arena;        // others may read it, our reads write it
   std::span<const std::byte> table;  // others may read it
   std::span<std::byte> scratch;      // our reads write it
+  std::string shortage{};            // the error to give if the kernel refuses to lock so much
 };
 
 // Wakes the reactor by its completion channel, and hears of the device's own events.

@@ -8,12 +8,11 @@
 #include <utility>
 
 #include "base/parse.hh"
+#include "fabric/verbs/pkey.hh"
 
 namespace obj::verbs {
 namespace {
 
-constexpr uint16_t kFullMember = 0x8000;
-constexpr uint16_t kPartitionBits = 0x7fff;
 constexpr size_t kListedMax = 24;  // ports in an error message
 
 struct Candidate {
@@ -167,9 +166,9 @@ std::optional<uint16_t> pkey_index(std::span<const uint16_t> pkeys,
                                    std::optional<uint16_t> wanted) {
   std::optional<uint16_t> limited;
   for (size_t i = 0; i < pkeys.size(); i++) {
-    const int partition = pkeys[i] & kPartitionBits;
-    if (partition == 0 || (wanted && partition != (*wanted & kPartitionBits))) continue;
-    if ((pkeys[i] & kFullMember) != 0) return static_cast<uint16_t>(i);
+    const int partition = partition_of(pkeys[i]);
+    if (partition == 0 || (wanted && partition != partition_of(*wanted))) continue;
+    if (is_full_member(pkeys[i])) return static_cast<uint16_t>(i);
     if (!limited) limited = static_cast<uint16_t>(i);
   }
   return limited;

@@ -81,19 +81,17 @@ std::expected<std::unique_ptr<VerbsReads>, std::string> VerbsReads::create(
   }
   verbs::raise_locked_memory_limit();
   const auto usable = static_cast<size_t>(std::ranges::count_if(rails, &verbs::Rail::is_open));
-  const std::optional<std::string> too_little = shortage(table, options, usable);
-  const auto open = [&table, ports = *ports, adapter = options.adapter](
+  const std::string too_little = shortage(table, options, usable).value_or("");
+  const auto open = [&table, too_little, ports = *ports, adapter = options.adapter](
                         uint8_t rail, std::span<std::byte> scratch,
                         AdapterEvents& events) -> verbs::OpenedAdapter {
     const auto port = verbs::choose_again(verbs::list_devices(), ports[rail]);
     if (!port) return std::unexpected(port.error());
-    return verbs::IbvAdapter::open(*port, {table.arena(), table.table(), scratch}, adapter, events);
+    return verbs::IbvAdapter::open(*port, {table.arena(), table.table(), scratch, too_little},
+                                   adapter, events);
   };
   auto reads = create_over(options, std::move(rails), open, messages, std::move(identity), table,
                            completions);
-  if (!reads && too_little && reads.error().contains(verbs::kLockedMemoryAdvice)) {
-    return std::unexpected(*too_little);
-  }
   if (reads) (*reads)->why_ports_ = ports->front().why;
   return reads;
 }

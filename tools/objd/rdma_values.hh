@@ -8,6 +8,7 @@
 #include <string>
 
 #include "base/parse.hh"
+#include "fabric/verbs/pkey.hh"
 #include "node/base/config.hh"
 #include "tools/daemon/setting.hh"
 
@@ -29,7 +30,7 @@ inline Problem apply_pkey(const std::string& text, std::optional<uint16_t>& targ
   uint16_t pkey = 0;
   if (value.starts_with("0x")) {
     const auto [stop, error] = std::from_chars(value.data() + 2, end, pkey, 16);
-    if (error == std::errc{} && stop == end && (pkey & 0x7fff) != 0) target = pkey;
+    if (error == std::errc{} && stop == end && verbs::partition_of(pkey) != 0) target = pkey;
   }
   if (target) return {};
   return "must be auto, or the key itself (not its index) in hexadecimal with 0x, such as 0x8001";

@@ -53,7 +53,6 @@ class FakeAdapter final : public Adapter {
     facts_ = {.name = "fake0:1",
               .gids = {{*gid_of_address("10.0.0.1"), GidKind::kRoceV2Ipv4, 1},
                        {Gid{0xfe, 0x80, 1}, GidKind::kRoceV2LinkLocal, 0}},
-              .bits_per_s = 0,
               .works_max = 8,
               .read_bytes_max = 3000};
     memory_ = {layout_of(table.arena()), layout_of(table.table())};

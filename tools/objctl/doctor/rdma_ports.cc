@@ -7,6 +7,7 @@
 
 #include "fabric/verbs/device_list.hh"
 #include "fabric/verbs/locked_memory.hh"
+#include "fabric/verbs/pkey.hh"
 #include "fabric/verbs/port_choice.hh"
 
 namespace objctl {
@@ -23,9 +24,9 @@ std::string link_of(const PortInfo& port) {
   if (port.traffic_class) text += fmt::format(", traffic class {}", *port.traffic_class);
   const char* label = ", partitions";
   for (const uint16_t pkey : port.pkeys) {
-    if ((pkey & 0x7fff) == 0) continue;
+    if (obj::verbs::partition_of(pkey) == 0) continue;
     text += fmt::format("{} {}{}", std::exchange(label, ""), obj::verbs::pkey_text(pkey),
-                        (pkey & 0x8000) == 0 ? " (limited member)" : "");
+                        obj::verbs::is_full_member(pkey) ? "" : " (limited member)");
   }
   return text;
 }
