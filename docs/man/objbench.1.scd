@@ -9,6 +9,7 @@ objbench - measure the object store on this machine
 
 *objbench* *local* [_OPTION_...]++
 *objbench* *remote* [_OPTION_...]++
+*objbench* *shuffle* [_OPTION_...]++
 *objbench* *spill* [_OPTION_...]++
 *objbench* *figures* [_NAME_...] [*--json*] [*--repeat* _N_] [*--list*] [*--objd* _PATH_] [*--rdma-device* _DEVICE_]++
 *objbench* *--help*|*--version*
@@ -19,13 +20,15 @@ objbench - measure the object store on this machine
 
 *objbench remote* does the same for gets between nodes.
 
+*objbench shuffle* runs an all-to-all between the clients of a cluster, checks every byte, and reports the rate.
+
 *objbench spill* writes objects of several sizes to storage, reads them back, and reports rates and CPU time.
 
 *objbench figures* measures named figures, each beside a baseline of the same run, and says whether each
 reaches its target. Ratios carry over to other machines better than absolute numbers do.
 
 All commands describe the machine, start private daemons in a temporary folder, and clean up afterwards. They
-refuse to report from a debug or sanitizer build.
+refuse to report from a debug or sanitizer build; *shuffle* runs there, and reports no times.
 
 *--help* after a command shows that command's options.
 
@@ -127,6 +130,47 @@ once. Only the gets are timed. After each round, one object of each reader is co
 	max_ns; with *--chunk* also object_chunk_size; with *--transport* also transport; with *--compare* also
 	comparison. For each test, comparison has program, test, size_bytes and in_flight, and those of
 	bytes_per_second, operations_per_second and p50_us that the program printed.
+
+# SHUFFLE
+
+For each ratio, objbench starts a private cluster whose nodes have spill directories. Every client process first
+acts as a mapper, and puts an equal share of the data for each reducer. The partitions have mixed sizes, from one
+byte to a quarter of an arena. When all are put, every client acts as a reducer. It gets its partitions with
+*obj_get_many*, up to three fifths of an arena in one call, compares every byte, and releases them. Nothing is
+deleted.
+
+Each ratio prints one line: the bytes and objects checked, the seconds of both phases, and the bytes divided by their
+sum. The times include filling and comparing. A failed call, a wrong byte or a hang ends objbench with status 1 and a
+message that names the client.
+
+*--nodes* _COUNT_
+	Number of nodes, on the loopback interface. Default: 3.
+
+*--clients* _COUNT_
+	Client processes on each node; at most 256 on all nodes together. Default: 2.
+
+*--memory* _SIZE_
+	Arena size of each node, a multiple of 2M. Default: 64M.
+
+*--ratio* _NUMBER_[,_NUMBER_...]
+	The data as a multiple of the memory of all nodes. The option may be repeated. Default: 0.5,2,10.
+
+*--timeout* _SECONDS_
+	The timeout of each put and multi-get. If no call returns for that long, the shuffle counts as hung.
+	Default: 120.
+
+*--transports* _LIST_
+	As for *remote*. Default: tcp.
+
+*--directory* _PATH_
+	A folder for the spill directories, with room for all the data. Default: *TMPDIR*, else /tmp.
+
+*--objd* _PATH_
+	The daemon to start. Default: the one beside objbench.
+
+*--json*
+	Print one JSON object a line for each ratio: ratio, nodes, clients, memory_bytes, objects, checked_bytes,
+	map_seconds, reduce_seconds and bytes_per_second. The last three are null in a debug or sanitizer build.
 
 # SPILL
 
@@ -358,6 +402,7 @@ $ objbench figures local_put_64m --repeat 5 --json
 $ objbench local --op put --size 64K --in-flight 16 --seconds 10
 $ objbench local --op mixed --zipf --socket /run/objd/objd.sock
 $ objbench remote --spawn 3 --sources 2 --size 64M --compare
+$ objbench shuffle --nodes 4 --memory 256M --ratio 0.5,2
 $ objbench spill --directory /mnt/nvme --size 4K,1M --compare
 ```
 

@@ -14,6 +14,7 @@
 #include "tools/objbench/figures/first_put.hh"
 #include "tools/objbench/load/local_command.hh"
 #include "tools/objbench/load/remote_command.hh"
+#include "tools/objbench/load/shuffle_command.hh"
 #include "tools/objbench/load/spill_command.hh"
 #include "tools/objbench/harness/supervisor.hh"
 #include "tools/standard_descriptors.hh"
@@ -32,12 +33,14 @@ constexpr const char* kExamples =
     "  objbench remote --spawn 3 --sources 2 --size 64M --compare\n"
     "  objbench remote --transport verbs --size 4K --in-flight 1 --compare\n"
     "  objbench remote --socket /run/a.sock --socket /run/b.sock --size 4K --in-flight 64\n"
+    "  objbench shuffle --nodes 4 --memory 256M --ratio 0.5,2\n"
     "  objbench spill --directory /mnt/nvme --size 4K,1M --compare\n";
 
 struct Arguments {
   FiguresOptions figures;
   LocalOptions local;
   RemoteOptions remote;
+  ShuffleOptions shuffle;
   SpillOptions spill;
   std::string op = "get";
   bool is_random = false;
@@ -173,6 +176,36 @@ void add_remote(CLI::App& app, RemoteOptions& options) {
   command->add_flag("--json", options.as_json, "the report as one JSON object");
 }
 
+void add_shuffle(CLI::App& app, ShuffleOptions& options) {
+  CLI::App* const command = app.add_subcommand(
+      "shuffle", "Run an all-to-all between the clients of a private cluster, and check each byte");
+  ShuffleSpec& spec = options.spec;
+  command->add_option("--nodes", spec.nodes, "nodes of the cluster")
+      ->check(CLI::Range(1, 64))
+      ->capture_default_str();
+  command->add_option("--clients", spec.clients, "processes on each node; each maps and reduces")
+      ->check(CLI::Range(1, 64))
+      ->capture_default_str();
+  command->add_option("--memory", spec.memory_bytes, "arena of each node (default: 64M)")
+      ->transform(obj::size_argument());
+  command
+      ->add_option(
+          "--ratio", options.ratios,
+          "data as a multiple of the memory of all nodes; a run for each (default: 0.5,2,10)")
+      ->expected(1)
+      ->take_all()
+      ->delimiter(',');
+  command->add_option("--timeout", spec.timeout_s, "seconds after which a call counts as hung")
+      ->check(CLI::Range(1, 86400))
+      ->capture_default_str();
+  command->add_option("--transports", options.transports, "UCX_TLS of the nodes: tcp or tcp,shm")
+      ->capture_default_str();
+  command->add_option("--directory", options.directory,
+                      "a folder on the disk to spill to (default: $TMPDIR or /tmp)");
+  command->add_option("--objd", options.objd, "the daemon to start (default: beside objbench)");
+  command->add_flag("--json", options.as_json, "one JSON object a ratio; the machine on stderr");
+}
+
 void add_spill(CLI::App& app, SpillOptions& options) {
   CLI::App* const command = app.add_subcommand(
       "spill", "Write objects to storage and read them back, in order and at random");
@@ -244,6 +277,7 @@ struct End {
 int run_command(const CLI::App& command, const Arguments& arguments, Supervisor& supervisor) {
   if (command.get_name() == "figures") return run_figures(arguments.figures, supervisor);
   if (command.get_name() == "remote") return run_remote(arguments.remote, supervisor);
+  if (command.get_name() == "shuffle") return run_shuffle(arguments.shuffle, supervisor);
   if (command.get_name() == "spill") return run_spill(arguments.spill, supervisor);
   return run_local(arguments.local, supervisor);
 }
@@ -263,6 +297,7 @@ int run(int argc, char** argv) {
   add_figures(app, arguments.figures);
   const CLI::App* const local = add_local(app, arguments);
   add_remote(app, arguments.remote);
+  add_shuffle(app, arguments.shuffle);
   add_spill(app, arguments.spill);
   const CLI::App* const first_put = add_first_put(app, arguments);
   try {  // CLI11 reports by throwing; that ends here

@@ -5,7 +5,9 @@
 A build whose numbers would mean nothing must refuse; then only that is tested.
 Usage: command_test.py OBJBENCH BUILD_MAY_REPORT(true|false)
 """
+import contextlib
 import json
+import mmap
 import os
 import pathlib
 import signal
@@ -88,12 +90,62 @@ class Arguments(unittest.TestCase):
                  ["local", "--size", "1Q"], ["local", "--size", "-1"],
                  ["local", "--socket", "a", "--memory", "1G"], ["remote", "--spawn", "1"],
                  ["remote", "--socket", "a", "--spawn", "2"], ["remote", "--readers", "0"],
-                 ["spill", "--size", "4K,x"], ["spill", "--copies", "3"], ["spill", "--compression", "zip"], ["what"], [])
+                 ["spill", "--size", "4K,x"], ["spill", "--copies", "3"], ["spill", "--compression", "zip"],
+                 ["shuffle", "--ratio", "0"], ["shuffle", "--ratio", "1,nan"], ["shuffle", "--memory", "3M"],
+                 ["shuffle", "--nodes", "64", "--clients", "5"], ["what"], [])
         with Scratch() as scratch:
             for arguments in wrong:
                 done = scratch.run(*arguments)
                 self.assertEqual((done.returncode, done.out), (2, ""), arguments)
                 self.assertNotEqual(done.err, "", arguments)
+
+
+class Shuffle(unittest.TestCase):
+    SMALL = ("shuffle", "--nodes", "2", "--memory", "8M")
+
+    def test_finishes_at_each_ratio_and_leaves_nothing(self):
+        with Scratch() as scratch:
+            done = scratch.run(*self.SMALL, "--timeout", "60", "--json")
+            self.assertEqual(done.returncode, 0, done.err)
+            self.assertEqual((scratch.left(), scratch.daemon()), ([], None))
+        reports = [json.loads(line) for line in done.out.splitlines()]
+        self.assertEqual([each["checked_bytes"] >> 20 for each in reports], [8, 32, 160])
+        for report in reports:
+            self.assertEqual(bool(report["bytes_per_second"]), MAY_REPORT)
+
+    def test_a_wrong_byte_is_a_failure(self):
+        def map_arena():
+            with contextlib.suppress(OSError, ValueError):
+                for link in pathlib.Path(f"/proc/{scratch.daemon()}/fd").iterdir():
+                    if "objd-arena" in os.readlink(link):
+                        with open(link, "r+b") as file:
+                            return mmap.mmap(file.fileno(), 0)
+
+        # With one node, a partition is checked where the mapper wrote it.
+        with Scratch() as scratch:
+            running = scratch.start("shuffle", "--nodes", "1", "--memory", "64M", "--ratio", ",".join(["0.5"] * 50))
+            while running.poll() is None:
+                if any(scratch.path.glob("*/node1/objd.sock")) and (arena := map_arena()):
+                    with arena:
+                        for _ in range(50):
+                            arena[::1 << 20] = b"?" * len(arena[::1 << 20])
+                            time.sleep(0.002)
+            error = running.communicate()[1]
+            self.assertEqual((running.returncode, scratch.left()), (1, []))
+        self.assertRegex(error, r"reducer \d on node 1: wrong byte at offset \d+ of partition")
+
+    def test_a_hang_is_a_failure(self):
+        with Scratch() as scratch:
+            running = scratch.start("shuffle", "--nodes", "1", "--memory", "8M", "--ratio", "100", "--timeout", "1")
+            wait_until(lambda: any(each.is_file() and each.stat().st_size > 1 << 20
+                                   for each in scratch.path.glob("*/storage/**/*")))
+            daemon = scratch.daemon()
+            os.kill(daemon, signal.SIGSTOP)
+            time.sleep(5)
+            os.kill(daemon, signal.SIGCONT)
+            error = running.communicate(timeout=DEADLINE_S)[1]
+            self.assertEqual((running.returncode, scratch.left()), (1, []))
+        self.assertRegex(error, r"ratio 100: mapper \d on node 1( hangs|: .*obj_)")
 
 
 @unittest.skipIf(MAY_REPORT, "an optimized build")

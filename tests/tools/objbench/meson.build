@@ -12,6 +12,7 @@ gtest_programs += {
     'perftest_output',
     'rdma_device',
     'retried',
+    'shuffle_plan',
     'supervisor',
   ],
   'dependencies': objbench_parts_dep,

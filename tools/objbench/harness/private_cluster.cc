@@ -37,6 +37,12 @@ PrivateDaemon::Options node_options(const PrivateCluster::Options& options, size
     // Not --ucx-transports: --objd may name a build without that flag.
     node.environment.emplace_back("UCX_CM_USE_ALL_DEVICES=y");
   }
+  if (!options.storage.empty()) {
+    const std::string folder = fmt::format("{}/node{}", options.storage, index + 1);
+    std::error_code ignored;  // objd reports a folder that it cannot use
+    std::filesystem::create_directory(folder, ignored);
+    node.arguments.insert(node.arguments.end(), {"--spill-directory", folder});
+  }
   const bool has_directory = directory_address.empty();
   node.arguments.emplace_back(has_directory ? "--directory-listen" : "--directory");
   node.arguments.push_back(has_directory ? any_port : directory_address);

@@ -27,6 +27,7 @@ class PrivateCluster {
     std::string address = "127.0.0.1";        // that all listen on, at ports of their own
     std::vector<std::string> arguments = {};  // further flags, of each node
     bool are_apart = false;                   // each at the CpuPlace of its index
+    std::string storage = {};  // each node gets a spill directory in it; empty: no storage
   };
 
   // Returns once the directory knows all nodes.
