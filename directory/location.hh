@@ -10,6 +10,7 @@
 #include "base/copy_role.hh"
 #include "base/object_id.hh"
 #include "base/version_clock.hh"
+#include "directory/tombstone.hh"
 #include "fabric/source_node.hh"
 
 namespace obj::directory {
@@ -106,15 +107,21 @@ inline CopyReport unstored(const ObjectId& id, NodeId writer) {
   return {id, ReportKind::kRemoved, {}, {}, writer};
 }
 
-// The directory asks the holder to delete this generation of its copy and no other; or, if there is
-// a writer, the record of that put which lies at this place on shared storage.
+// A node asks the directory to delete an object.
+struct FreeRequest {
+  Tombstone tombstone;
+  bool is_final = false;  // the directory has raised its version already
+
+  friend bool operator==(const FreeRequest&, const FreeRequest&) = default;
+};
+
+// The directory asks a node to delete whatever the tombstone covers there; or, if there is a
+// writer, the record that this dead node left on shared storage.
 struct FreeOrder {
-  ObjectId id;
-  uint64_t generation = 0;
-  uint32_t slot = 0;
+  Tombstone tombstone;
   NodeId writer = kNoNode;
-  uint32_t origin = 0;  // these two: of a record on shared storage; else 0
-  uint64_t offset = 0;
+  uint32_t origin = 0;  // these two: of that record; else zero
+  Copy record{};
 
   friend bool operator==(const FreeOrder&, const FreeOrder&) = default;
 };

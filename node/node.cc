@@ -232,14 +232,25 @@ std::expected<void, std::string> Node::start_cluster() {
   return {};
 }
 
-// What storage had when this node was started may have been deleted while it was away, and replaced
-// by other nodes. The directory orders its end when it is told of it; no client may get it before.
+// Clients are spared the first moments, in which this node's clock may be behind the cluster's and
+// its records are withheld.
 void Node::hear_of_deletes() {
-  if (!storage_ || storage_->storage().spilled().totals().objects == 0) return;
-  turn_cluster_until([this] { return cluster_->objects().directory().caught_up(); });
-  if (cluster_->objects().directory().caught_up()) return;
-  log::warn("directory_silent",
-            {{"note", "clients may get from storage what was deleted while this node was away"}});
+  constexpr uint64_t kGreetingNs = 1'000'000'000;
+  directory::DirectoryClient& directory = cluster_->objects().directory();
+  const ReturnReview& review = cluster_->objects().deletes().review();
+  const bool has_records =
+      review.is_starting() || (storage_ && storage_->storage().spilled().totals().objects > 0);
+  const uint64_t greeted_ns = monotonic_ns() + kGreetingNs;
+  turn_cluster_until([&] {
+    if (has_records) return directory.caught_up() && !review.is_starting();
+    return directory.connected() || directory.trouble() || monotonic_ns() >= greeted_ns;
+  });
+  if (!review.is_waiting()) return;
+  log::warn(
+      "directory_silent",
+      {{"withheld_objects", review.withheld()},
+       {"note", "this node serves its records when it has heard of the deletes that it missed"},
+       {"mend", "start the directory and the other nodes, or set unconfirmed_objects = serve"}});
 }
 
 Node::Node(const NodeConfig& config, uint64_t incarnation, Reactor reactor, ListeningSocket socket,
@@ -288,7 +299,9 @@ void Node::give_back_memory() {
 void Node::reconfigure(const NodeConfig& config) {
   config_.cluster.pull_bandwidth = config.cluster.pull_bandwidth;
   config_.shown = config.shown;
-  if (cluster_) cluster_->set_pull_bandwidth(config.cluster.pull_bandwidth);
+  if (!cluster_) return;
+  cluster_->set_pull_bandwidth(config.cluster.pull_bandwidth);
+  cluster_->objects().deletes().review().set_policy(config.cluster.unconfirmed);
 }
 
 void Node::run(const std::function<bool()>& may_drain) {
@@ -300,8 +313,14 @@ void Node::run(const std::function<bool()>& may_drain) {
   }
   end_connections();
   if (cluster_) drain_cluster();
-  if (storage_ && config_.spill.drain_to_disk) return drain_storage(may_drain);
-  tell_losses();
+  if (storage_ && config_.spill.drain_to_disk) {
+    drain_storage(may_drain);
+  } else {
+    tell_losses();
+  }
+  if (!cluster_) return;
+  cluster_->objects().deletes().say_goodbye();
+  turn_cluster(0);
 }
 
 // What follows may take minutes, and clients must not wait for it. Their sessions stay, and with

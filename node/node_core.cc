@@ -12,6 +12,7 @@ NodeCore::NodeCore(const Parts& parts)
       arena_(parts.arena),
       answers_(parts.answers),
       journal_(parts.journal),
+      machine_clock_(parts.clock),
       readers_(parts.clients, pull_pins_, spill_pins_, leases_),
       store_(parts.table, arena_.size(), readers_, parts.reserve_bytes),
       admission_(store_),
@@ -20,6 +21,8 @@ NodeCore::NodeCore(const Parts& parts)
   store_.clock() = parts.clock;
   lifetimes_.emplace(store_, service_.cluster_listeners().deletes, journal_);
   service_.set_lifetimes(*lifetimes_, parts.scope_grace_ms);
+  if (journal_ != nullptr) service_.tombstones().attach(*journal_, store_.clock());
+  if (self_.node == 0) service_.tombstones().release_all();  // no other node needs them
 }
 
 void NodeCore::attach(FallbackFile& file, uint64_t grace_ns) {
@@ -59,6 +62,8 @@ ClusterParts NodeCore::cluster_parts() {
           .listeners = service_.cluster_listeners(),
           .storage = storage_,
           .journal = journal_,
+          .tombstones = service_.tombstones(),
+          .machine_clock = machine_clock_,
           .fallback = fallback_};
 }
 
@@ -95,6 +100,7 @@ void NodeCore::step_cluster(uint64_t now_ns) {
   step_journal(now_ns);
   step_network(now_ns);
   lifetimes_->step(now_ns);
+  service_.tombstones().step(now_ns);
 }
 
 void NodeCore::step_journal(uint64_t now_ns) {

@@ -77,6 +77,7 @@ class NodeCore {
   const std::span<std::byte> arena_;
   Answers& answers_;
   Journal* const journal_;
+  const VersionClock machine_clock_;
   DaemonPins pull_pins_;
   DaemonPins spill_pins_{kSpillSession};
   ReadLeases leases_;

@@ -199,6 +199,8 @@ class SpillTier {
   // Whether the removals before the last sync_removals() are durable. It stays false for as long as
   // their store fails.
   virtual bool are_removals_synced() const { return true; }
+  // False: a store is not open, and on_found() may yet tell of its records.
+  virtual bool are_all_open() const { return true; }
 
   // The same for a record of a node that is dead, in its name. on_left_removed() follows, unless
   // that node is back, the store is not reached here, or cannot do it: then it is for that node to

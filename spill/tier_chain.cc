@@ -209,6 +209,11 @@ bool TierChain::are_removals_synced() const {
       entries_, [](const Entry& each) { return each.link.tier->are_removals_synced(); });
 }
 
+bool TierChain::are_all_open() const {
+  return std::ranges::all_of(entries_,
+                             [](const Entry& each) { return each.link.tier->are_all_open(); });
+}
+
 void TierChain::remove_left(const LeftRecord& record) {
   for (const Entry& entry : entries_) {
     if (entry.link.tier->place(record.place)) return entry.link.tier->remove_left(record);

@@ -43,6 +43,7 @@ class TierChain : public DrivenTier {
   void remove(const SpillPlace& place) override;
   void sync_removals() override;
   bool are_removals_synced() const override;
+  bool are_all_open() const override;
   bool pair(const SpillPlace& known, const SpillPlace& found) override;
   void remove_left(const LeftRecord& record) override;
   void look_for_left() override;

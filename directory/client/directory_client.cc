@@ -30,7 +30,7 @@ DirectoryClient::DirectoryClient(MessageTransport& transport, DirectoryClientOwn
       node_queries_(options.questions_max, {}),
       node_lists_(options.questions_max, {}),
       cache_(options.cache_entries_max, seed),
-      held_back_(seed),
+      open_frees_(0, SeededIdHash{seed}),
       subscriptions_(seed) {
   OBJ_CHECK(!options.addresses.empty());
   const size_t pending_max = options.pending_reports_max / options.addresses.size();
@@ -38,7 +38,7 @@ DirectoryClient::DirectoryClient(MessageTransport& transport, DirectoryClientOwn
     replicas_.push_back(std::make_unique<Replica>(
         transport,
         [this](uint64_t& cursor, std::span<CopyReport> chunk) {
-          return next_of_inventory(cursor, chunk);
+          return owner_.next_of_inventory(cursor, chunk);
         },
         address, ReplicaOptions{options.link, options.node, pending_max}, seed + replicas_.size(),
         now_ns));
@@ -64,7 +64,7 @@ uint64_t DirectoryClient::next_step_ns() {
   }
   if (connected() && !subscription_in_flight_) {
     if (subscriptions_due()) return 0;
-    if (!must_report_first()) next = std::min(next, leaving_due_ns_);
+    next = std::min(next, leaving_due_ns_);
   }
   const auto consider = [&](auto& questions) {
     const bool can_send = connected() && questions.batches_in_flight() < kQuestionBatchesMax;
@@ -89,6 +89,7 @@ Replica* DirectoryClient::find(PeerId peer) {
 
 // One that is slow must not hold up those before it, which are asked.
 bool DirectoryClient::may_take_stock(const Replica& replica) const {
+  if (is_inventory_held_) return false;
   bool is_before = true;
   return std::ranges::none_of(replicas_, [&](const auto& other) {
     if (other.get() == &replica) {
@@ -182,6 +183,14 @@ bool DirectoryClient::send_to_queried(Topic topic, std::span<const std::byte> me
   return connected() && send(index_of(*asked_), topic, message);
 }
 
+void DirectoryClient::acknowledge(size_t directory, const BarrierAck& ack) {
+  if (ack.number == 0 || ack.has_more || is_inventory_held_) {
+    send(directory, Topic::kDeletes, encode(ack).bytes());
+  } else {
+    replicas_.at(directory)->acknowledge_after_reports(encode(ack).bytes());
+  }
+}
+
 void DirectoryClient::tell_listeners(void (TopicListener::*tell)(size_t), const Replica& replica) {
   for (TopicListener* const listener : listeners_) {
     if (listener == nullptr) continue;
@@ -193,6 +202,13 @@ void DirectoryClient::tell_listeners(void (TopicListener::*tell)(size_t), const 
 
 bool DirectoryClient::take(Replica& from, const wire::TopicMessage& message) {
   TopicListener* const listener = listeners_.at(static_cast<size_t>(message.topic));
+  if (listener == nullptr && message.topic == Topic::kDeletes) {
+    const auto barrier = decode_barrier(message.body);
+    if (barrier && barrier->number != 0) {
+      acknowledge(index_of(from), {.number = barrier->number, .is_applied = true});
+    }
+    return barrier.has_value();
+  }
   if (listener == nullptr) return true;  // a tool that has no use for this topic
   news_.push_back(
       [this, listener, &from,
@@ -232,48 +248,33 @@ void DirectoryClient::unsubscribe(const ObjectId& id) {
 
 void DirectoryClient::put_report(const CopyReport& report, bool is_urgent) {
   OBJ_CHECK(report.copy.generation <= kCopyGenerationMax);
-  if (is_held_back(report)) return held_back_.put(report);
-  if (!held_back_.empty()) held_back_.forget(report);
-  is_urgent |= frees_.waits_for(report.id);
+  if (!open_frees_.empty()) spare_if_later(report);
   for (const auto& replica : replicas_) replica->put(report, is_urgent);
 }
 
-// What this node put under an id that it is deleting is new. Of what it pulled, and of a dead
-// node's record, the delete must hear: they may be of the old object.
-bool DirectoryClient::is_held_back(const CopyReport& report) const {
-  const bool is_own = report.writer == kNoNode || report.writer == options_.node.node.node;
-  return report.kind == ReportKind::kHeld && is_own && report.copy.role == CopyRole::kPrimary &&
-         frees_.waits_for(report.id);
+// A client may put an id again without waiting for its delete, whose version may still rise.
+void DirectoryClient::spare_if_later(const CopyReport& report) {
+  const auto open = open_frees_.find(report.id);
+  if (open == open_frees_.end() || report.writer != kNoNode) return;
+  if (report.copy.role == CopyRole::kPrimary && report.shape.version > open->second.called) {
+    open.value().request.tombstone.spared = report.shape.version;
+  }
 }
 
 void DirectoryClient::hurry_reports() {
   for (const auto& replica : replicas_) replica->hurry();
 }
 
-void DirectoryClient::tell_held_back() {
-  const auto is_deleted = [&](const ObjectId& id) { return frees_.waits_for(id); };
-  for (const CopyReport& report : held_back_.take(is_deleted)) put_report(report, true);
-}
-
-size_t DirectoryClient::next_of_inventory(uint64_t& cursor, std::span<CopyReport> chunk) {
-  for (;;) {
-    const auto listed = chunk.first(owner_.next_of_inventory(cursor, chunk));
-    const auto untold = std::ranges::partition(
-        listed, [&](const CopyReport& report) { return !is_held_back(report); });
-    for (const CopyReport& report : untold) held_back_.put(report);
-    if (listed.empty() || untold.size() < listed.size()) return listed.size() - untold.size();
-  }
-}
-
 Result<void> DirectoryClient::lookup(const ObjectId& id, RequestTag tag, uint64_t deadline_ns) {
   return lookups_.add(id, tag, deadline_ns);
 }
 
-Result<void> DirectoryClient::free(const ObjectId& id, RequestTag tag, uint64_t deadline_ns) {
-  hurry_reports();  // the answer waits until we have said that our own copy is gone
+Result<void> DirectoryClient::free(const ObjectId& id, Version version, RequestTag tag,
+                                   uint64_t deadline_ns) {
   cache_.forget(id);
   const bool is_first = !frees_.waits_for(id);
   const auto added = frees_.add(id, tag, deadline_ns);
+  if (added) open_frees_[id] = {.request = {.tombstone = {id, version}}, .called = version};
   // Who waits here for the next put would else have this one again, from a node that has not heard
   // of its end.
   if (added && is_first && has_copies(id)) tell_locations(id, {});
@@ -281,7 +282,7 @@ Result<void> DirectoryClient::free(const ObjectId& id, RequestTag tag, uint64_t 
 }
 
 void DirectoryClient::end_free(const ObjectId& id) {
-  held_back_.release(id);
+  open_frees_.erase(id);
   if (has_copies(id)) tell_locations(id, subscriptions_.located(id));
 }
 
@@ -339,18 +340,12 @@ bool DirectoryClient::answer_due() const {
 }
 
 bool DirectoryClient::subscriptions_due() const {
-  if (must_report_first()) return false;
   return subscriptions_.has_urgent() || (subscriptions_.has_untold() && now_ns_ >= leaving_due_ns_);
-}
-
-// A delete asks only those who subscribe for what they have not reported yet.
-bool DirectoryClient::must_report_first() const {
-  return subscriptions_.is_leaving_next() && asked_->has_waiting_reports();
 }
 
 void DirectoryClient::flush() {
   // Ahead of the reports: one may withdraw our own copy of what is deleted, and a directory that
-  // knows no holder asks all nodes.
+  // rebuilds delays the delete of an id that it does not know.
   send_frees();
   for (const auto& replica : replicas_) {
     if (replica->link().ready()) replica->send_reports(may_take_stock(*replica));
@@ -378,7 +373,15 @@ void DirectoryClient::send_each(Questions& questions, size_t count_max, Encode&&
 
 void DirectoryClient::send_frees() {
   send_each(frees_, wire::kIdsMax, [&](const std::vector<ObjectId>& ids) {
-    return wire::encode_records<ObjectId>(writer_, wire::Type::kFree, last_cookie_, ids);
+    writer_.begin(wire::Type::kFree, last_cookie_);
+    for (const ObjectId& id : ids) {
+      OpenFree& open = open_frees_.at(id);
+      open.is_sent = true;
+      FreeRequest request = open.request;
+      if (request.tombstone.spared > request.tombstone.version) request.tombstone.spared = 0;
+      writer_.add(request);
+    }
+    return writer_.finish();
   });
 }
 
@@ -406,7 +409,6 @@ void DirectoryClient::expire() {
   };
   collect(lookups_, &DirectoryClientOwner::on_located);
   collect(frees_, &DirectoryClientOwner::on_freed);
-  tell_held_back();
   collect(node_queries_, &DirectoryClientOwner::on_node);
   collect(node_lists_, &DirectoryClientOwner::on_nodes);
 }
@@ -522,20 +524,31 @@ bool DirectoryClient::take(const wire::Changes& message) {
 bool DirectoryClient::take(const wire::Freed& message) {
   const auto ids = frees_.answered(message.cookie);
   if (!ids) return false;
-  const bool fits = ids->size() == message.holders.size();
+  bool is_valid = ids->size() == message.results.size();
   for (size_t i = 0; i < ids->size(); i++) {
-    const ObjectId& id = (*ids)[i];
-    if (!fits) {
-      frees_.ask_later(id, now_ns_);
-    } else if (message.holders[i] == wire::kAskAgain) {
-      frees_.ask_later(id, now_ns_ + ask_again_after_ns(frees_.attempts(id)));
-    } else {
-      cache_.forget(id);
-      finish(frees_, id, &DirectoryClientOwner::on_freed, Result<uint32_t>(message.holders[i]));
-    }
+    is_valid = is_valid && take_result((*ids)[i], message.results[i]);
+    if (!is_valid) frees_.ask_later((*ids)[i], now_ns_);
   }
-  tell_held_back();
-  return fits;
+  return is_valid;
+}
+
+// False: the result cannot be, and nothing was done.
+bool DirectoryClient::take_result(const ObjectId& id, Version result) {
+  if (result == 0 || result == wire::kNotStored) {
+    Result<void> outcome;
+    if (result != 0) {
+      outcome = std::unexpected(Error{ErrorCode::kSystem, 0, "the journals of the other nodes"});
+    }
+    cache_.forget(id);
+    finish(frees_, id, &DirectoryClientOwner::on_freed, outcome);
+    return true;
+  }
+  if (result > VersionClock::kObservedMax) return false;
+  OpenFree& open = open_frees_.at(id);
+  open.request.tombstone.version = std::max(open.request.tombstone.version, result);
+  open.request.is_final = open.is_sent;  // a later free() needs its own check
+  frees_.ask_later(id, now_ns_);
+  return true;
 }
 
 bool DirectoryClient::take(Replica&, const wire::FreeOrders& message) {
@@ -543,7 +556,7 @@ bool DirectoryClient::take(Replica&, const wire::FreeOrders& message) {
     const FreeOrder order = message.orders[i];
     news_.push_back([order](DirectoryClientOwner& owner) { owner.on_free_order(order); });
   }
-  // Somebody waits until we have said that it is gone.
+  // Other directories show these copies until they hear of their end.
   news_.push_back([this](DirectoryClientOwner&) { hurry_reports(); });
   return true;
 }

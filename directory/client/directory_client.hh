@@ -17,11 +17,12 @@
 #include <string>
 #include <vector>
 
+#include "base/flat_map.hh"
 #include "base/result.hh"
 #include "base/seeded_id_hash.hh"
+#include "directory/barrier.hh"
 #include "directory/client/directory_client_owner.hh"
 #include "directory/client/directory_link.hh"
-#include "directory/client/held_back_reports.hh"
 #include "directory/client/location_cache.hh"
 #include "directory/client/pending_answers.hh"
 #include "directory/client/replica.hh"
@@ -80,12 +81,18 @@ class DirectoryClient : public MessageHandler {
   void report_stored(const ObjectId& id, const ObjectShape& shape, const Copy& record,
                      NodeId writer);
   void withdraw_stored(const ObjectId& id, NodeId writer);
+  // While it is held, no inventory begins, and the directories go on rebuilding.
+  void hold_inventory(bool is_held) { is_inventory_held_ = is_held; }
+  void report_all_again() {
+    for (const auto& replica : replicas_) replica->list_again();
+  }
   void set_load(const NodeLoad& load) { load_ = load; }
 
   // ---- questions --------------------------------------------------------------------------------
   // Each is answered once under its tag, never from inside the call. kLimit.
   Result<void> lookup(const ObjectId& id, RequestTag tag, uint64_t deadline_ns);
-  Result<void> free(const ObjectId& id, RequestTag tag, uint64_t deadline_ns);
+  // `version`: stamped for this call. What this node reports with a later one is spared.
+  Result<void> free(const ObjectId& id, Version version, RequestTag tag, uint64_t deadline_ns);
   Result<void> find_node(NodeId node, RequestTag tag, uint64_t deadline_ns);
   // Up to wire::kNodesMax nodes with larger ids than `after`; none: there are no more.
   Result<void> list_nodes(NodeId after, RequestTag tag, uint64_t deadline_ns);
@@ -95,6 +102,8 @@ class DirectoryClient : public MessageHandler {
   const Located* known(const ObjectId& id);
   // We subscribe to it, and the directory has said over this connection that nobody holds it.
   bool is_nowhere(const ObjectId& id) const { return subscriptions_.is_nowhere(id); }
+  bool is_deleting(const ObjectId& id) const { return frees_.waits_for(id); }
+  void forget_cached_locations() { cache_.clear(); }
   // The copy of `node` was not there.
   void invalidate(const ObjectId& id, const NodeRef& node) { cache_.invalidate(id, node); }
 
@@ -112,10 +121,13 @@ class DirectoryClient : public MessageHandler {
   bool send(size_t directory, Topic topic, std::span<const std::byte> message);
   void send_to_all(Topic topic, std::span<const std::byte> message);
   bool send_to_queried(Topic topic, std::span<const std::byte> message);
+  // Sends the ack behind the reports so far, unless it has more to say. A client without a listener
+  // for Topic::kDeletes acknowledges barriers itself.
+  void acknowledge(size_t directory, const BarrierAck& ack);
   // The directory that this node queries. Nothing: none is connected.
   std::optional<size_t> queried() const;
-  size_t directory_count() const { return replicas_.size(); }
   bool is_connected(size_t directory) const { return replicas_.at(directory)->link().ready(); }
+  size_t directory_count() const { return replicas_.size(); }
 
   // Each directory that is connected knows all that was reported (but for what it refused).
   bool caught_up() const;
@@ -142,14 +154,12 @@ class DirectoryClient : public MessageHandler {
 
   void put_report(const CopyReport& report, bool is_urgent);
   void hurry_reports();
-  bool is_held_back(const CopyReport& report) const;
-  void tell_held_back();
+  void spare_if_later(const CopyReport& report);
+  bool take_result(const ObjectId& id, Version result);
   void end_free(const ObjectId& id);
   bool has_copies(const ObjectId& id) const;
   void tell_locations(const ObjectId& id, const Located& located);
-  size_t next_of_inventory(uint64_t& cursor, std::span<CopyReport> chunk);
   bool subscriptions_due() const;
-  bool must_report_first() const;
   bool answer_due() const;
 
   Replica* find(PeerId peer);
@@ -171,7 +181,6 @@ class DirectoryClient : public MessageHandler {
 
   // Each returns false if the message cannot be: a broken directory.
   bool take(Replica& from, const wire::Registered& message);
-  bool take(Replica& from, const wire::RollCall& message) { return from.take(message); }
   bool take(Replica& from, const wire::Reported& message);
   bool take(Replica& from, const wire::FreeOrders& message);
   bool take(Replica& from, const wire::PromoteOrders& message);
@@ -205,6 +214,7 @@ class DirectoryClient : public MessageHandler {
   std::vector<std::unique_ptr<Replica>> replicas_;  // fixed after construction
   Replica* asked_ = nullptr;                        // one of them; null: none is there
   uint64_t reports_refused_ = 0;
+  bool is_inventory_held_ = false;
 
   // Questions.
   wire::MessageWriter writer_{options_.link.clock};
@@ -215,7 +225,13 @@ class DirectoryClient : public MessageHandler {
   NodeQuestions node_lists_;  // by the id after which the page begins
   LocationCache cache_;
 
-  HeldBackReports held_back_;
+  // Of each id in frees_.
+  struct OpenFree {
+    FreeRequest request;
+    Version called = 0;    // the version of the last free()
+    bool is_sent = false;  // since then
+  };
+  FlatMap<ObjectId, OpenFree, SeededIdHash> open_frees_;
 
   SubscriptionSet subscriptions_;
   bool subscription_in_flight_ = false;

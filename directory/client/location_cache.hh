@@ -30,6 +30,9 @@ class LocationCache {
   // This node's copy is not there, or not what it was said to be.
   void invalidate(const ObjectId& id, const NodeRef& node);
   void forget(const ObjectId& id);
+  void clear() {
+    while (!entries_.empty()) forget(ObjectId(entries_.front().id));
+  }
 
   size_t size() const { return entries_.size(); }
 

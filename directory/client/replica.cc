@@ -34,7 +34,7 @@ bool Replica::is_newcomer_beside(const Replica& other) const {
 
 bool Replica::take_lost() {
   if (!link_.take_lost()) return false;
-  called_.reset();
+  ack_.reset();
   // The batch of reports stays until the directory has said how far it came. An inventory that was
   // under way starts anew.
   if (inventory_ != Inventory::kNone) inventory_ = Inventory::kOwed;
@@ -101,7 +101,7 @@ void Replica::send_reports(bool may_take_stock) {
     }
     if (reports_.waiting() == 0) reports_due_ns_ = UINT64_MAX;
   }
-  answer_roll_call();
+  send_ack();
 }
 
 // Copies that we hold now, and what changed since we listed the others.
@@ -152,11 +152,11 @@ void Replica::send_report(std::span<const std::byte> message) {
 }
 
 // Behind the reports that it asks for. An inventory is all of them.
-void Replica::answer_roll_call() {
+void Replica::send_ack() {
   const bool are_reported = inventory_ == Inventory::kNone || inventory_ == Inventory::kEnding;
-  if (!called_ || !link_.ready() || !are_reported || reports_.taken() < called_->reports) return;
-  link_.send(wire::encode_bare(writer_, wire::Type::kPresent, called_->number));
-  called_.reset();
+  if (!ack_ || !link_.ready() || !are_reported || reports_.taken() < ack_->reports) return;
+  link_.send(wire::encode_topic(writer_, {Topic::kDeletes, ack_->bytes}));
+  ack_.reset();
 }
 
 bool Replica::take(const wire::Registered& message) {
@@ -192,11 +192,11 @@ bool Replica::take(const wire::Reported& message) {
   return true;
 }
 
-// Somebody deletes what we may hold and have not reported: see RollCall.
-bool Replica::take(const wire::RollCall& message) {
-  called_ = {message.number, reports_.put_so_far()};
+void Replica::acknowledge_after_reports(std::span<const std::byte> ack) {
+  if (!link_.ready()) return;
+  ack_ = {{ack.begin(), ack.end()}, reports_.put_so_far()};
   hurry();
-  return true;
+  send_ack();
 }
 
 }  // namespace obj::directory

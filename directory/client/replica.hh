@@ -14,6 +14,7 @@
 #include <optional>
 #include <span>
 #include <string>
+#include <vector>
 
 #include "directory/client/directory_link.hh"
 #include "directory/client/report_queue.hh"
@@ -58,18 +59,16 @@ class Replica {
   uint64_t next_step_ns(bool may_take_stock) const;
 
   void put(const CopyReport& report, bool is_urgent);
+  // Starts an inventory, unless one is about to.
+  void list_again() {
+    if (inventory_ != Inventory::kBegun) inventory_ = Inventory::kOwed;
+  }
   // What waits for company goes now.
   void hurry() {
     if (reports_.waiting() > 0) reports_due_ns_ = now_ns_;
   }
   // It knows all that was reported (but for what it refused).
   bool is_up_to_date() const;
-  // Something is still to be sent, and fits into the next batch. An inventory that is owed will say
-  // it all.
-  bool has_waiting_reports() const {
-    return inventory_ != Inventory::kOwed && reports_.waiting() > 0 &&
-           reports_.waiting() < wire::kReportsMax;
-  }
   // Whoever has very much to report should wait now.
   bool is_behind() const {
     return inventory_ != Inventory::kNone || reports_.waiting() >= wire::kReportsMax;
@@ -79,13 +78,15 @@ class Replica {
     return inventory_ == Inventory::kBegun || inventory_ == Inventory::kListing;
   }
   bool owes_stock() const { return link_.ready() && inventory_ == Inventory::kOwed; }
-  // Sends what is due, and the answer to a roll call behind it. REQUIRES: link().ready().
+  // Sends what is due, and a barrier's ack behind it. REQUIRES: link().ready().
   void send_reports(bool may_take_stock);
+  // Sends the encoded BarrierAck when all reports so far have been sent. It replaces one that
+  // waits, and is lost with the connection.
+  void acknowledge_after_reports(std::span<const std::byte> ack);
 
   // Each returns false if the message cannot be: a broken directory.
   bool take(const wire::Registered& message);
   bool take(const wire::Reported& message);
-  bool take(const wire::RollCall& message);
 
   // How long what nobody waits for is gathered. Sent one by one such messages would cost a node
   // that pulls small objects more than the pulls.
@@ -102,7 +103,7 @@ class Replica {
   void queue_overflow();
   void send_batch();
   void send_report(std::span<const std::byte> message);
-  void answer_roll_call();
+  void send_ack();
 
   // Fixed after construction.
   const ListCopies list_copies_;
@@ -125,11 +126,11 @@ class Replica {
   uint64_t sequence_ = 0;                 // of the last report
   bool report_in_flight_ = false;         // `sequence_` is not acknowledged yet
   uint64_t reports_due_ns_ = UINT64_MAX;  // when those that wait must go
-  struct Called {
-    uint64_t number;
-    uint64_t reports;  // that must have gone before the answer
+  struct WaitingAck {
+    std::vector<std::byte> bytes;
+    uint64_t reports;  // that must have gone before it
   };
-  std::optional<Called> called_;
+  std::optional<WaitingAck> ack_;
 };
 
 }  // namespace obj::directory

@@ -1,6 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "directory/server/copies.hh"
 
+#include <utility>
+
 namespace obj::directory {
 
 Copies::Position Copies::add(ObjectRecord& record, const CopyEntry& entry,
@@ -38,6 +40,14 @@ void Copies::erase(ObjectRecord& record, Position position) {
   record.first = more_[next].entry;
   record.set_shape(more_[next].shape);
   unlink(record, next);
+}
+
+void Copies::replace_freed_first(ObjectRecord& record) {
+  if (record.more == 0) return;
+  MoreCopy& next = more_[successor(record)];
+  if (next.entry.freeing()) return;
+  std::swap(record.first, next.entry);
+  record.set_shape(std::exchange(next.shape, record.shape()));
 }
 
 // Who takes the first copy's place. REQUIRES: there is more than one copy.

@@ -77,6 +77,8 @@ class Copies {
   // As the last one; or as the first, if there is none or nothing is shown.
   Position add(ObjectRecord& record, const CopyEntry& entry, const ObjectShape& shape);
   void erase(ObjectRecord& record, Position position);
+  // The first copy has been marked as being freed: another put, if there is one, comes forward.
+  void replace_freed_first(ObjectRecord& record);
 
   uint64_t bytes() const { return more_.bytes(); }
 

@@ -1,77 +1,77 @@
 // SPDX-License-Identifier: Apache-2.0
-// directory/server/delete_coordinator.hh -- runs a cluster delete from its request to its reply.
+// directory/server/delete_coordinator.hh -- runs a cluster delete from its request to its reply,
+// and decides when returning nodes have heard of all deletes. See docs/internals/deletes.md.
 #pragma once
 
 #include <cstddef>
 #include <cstdint>
+#include <functional>
 #include <span>
+#include <utility>
 #include <vector>
 
+#include "directory/server/barrier_rounds.hh"
+#include "directory/server/directory_service.hh"
 #include "directory/server/directory_state.hh"
-#include "directory/server/open_deletes.hh"
-#include "directory/server/roll_call.hh"
-#include "directory/wire/message_writer.hh"
 
 namespace obj::directory {
 
-// The server's connections, as DeleteCoordinator needs them. send_to() and disconnect() ignore a
-// peer that is not connected.
-class PeerConnections {
- public:
-  virtual ~PeerConnections() = default;
-  virtual bool is_connected(PeerId peer) const = 0;
-  // The peer is connected and has registered as a node.
-  virtual bool is_node(PeerId peer) const = 0;
-  virtual bool has_node_other_than(PeerId peer) const = 0;
-  virtual std::vector<PeerId> nodes() const = 0;
-  virtual void send_to(PeerId peer, std::span<const std::byte> message) = 0;
-  virtual void disconnect(PeerId peer, const Error& why) = 0;
-};
-
-// A delete has up to three phases before its reply:
-//
-//   1. The known holders are ordered to delete their copies.
-//   2. If a copy may be unreported, a flush barrier (RollCall) makes nodes send their reports, and
-//      the ids that had no holder are deleted again.
-//   3. The reply waits until the holders have confirmed (OpenDeletes).
-//
-// Lifetime: `state` and `peers` must outlive it.
+// Lifetime: `state` and `channel` must outlive it.
 // Threads:  the reactor thread.
-class DeleteCoordinator {
+class DeleteCoordinator : public DirectoryService {
  public:
-  // `lease_ms`: how long a barrier waits for a node.
-  DeleteCoordinator(DirectoryState& state, PeerConnections& peers, uint32_t lease_ms,
-                    uint64_t now_ns)
-      : state_(state), peers_(peers), lease_ns_(uint64_t{lease_ms} * 1'000'000), now_ns_(now_ns) {}
+  // One result for each id, as in wire::Freed.
+  using Reply = std::function<void(NodeId asker, uint64_t cookie, std::span<const Version>)>;
 
-  // A client with too many unanswered deletes is disconnected.
-  void on_request(PeerId client, uint64_t cookie, std::span<const ObjectId> ids);
-  void on_barrier_ack(PeerId node, uint64_t number) { barrier_.answered(node, number); }
-  void on_peer_down(PeerId peer) { barrier_.gone(peer); }
+  DeleteCoordinator(DirectoryState& state, NodeChannel& channel, Reply reply)
+      : state_(state), channel_(channel), reply_(std::move(reply)), rounds_(state, channel) {}
 
-  void step(uint64_t now_ns);
-  uint64_t next_deadline_ns() const;
+  // False: the node has more requests waiting than a client sends before it has answers.
+  [[nodiscard]] bool on_request(NodeId asker, uint64_t cookie, std::vector<FreeRequest> frees);
+  // The node is sent this order.
+  void on_order(NodeId node, const FreeOrder& order);
+
+  // DirectoryService.
+  bool on_message(NodeId from, std::span<const std::byte> message) override;
+  void on_connected(const NodeRef& node) override;
+  void step(uint64_t now_ns) override;
+  uint64_t next_deadline_ns() const override { return rounds_.next_deadline_ns(); }
 
  private:
-  void defer_unknown(std::vector<uint32_t>& holders) const;
-  bool needs_barrier(PeerId client, std::span<const ObjectId> ids) const;
-  void begin_barrier();
-  std::vector<PeerId> barrier_nodes() const;
-  void retry_unknown(Delete& request);
-  void await_holders(PeerId client, uint64_t cookie, std::span<const ObjectId> ids,
-                     const std::vector<uint32_t>& holders);
-  void reply(PeerId client, uint64_t cookie, const std::vector<uint32_t>& holders);
+  static constexpr ptrdiff_t kRequestsOfOneNodeMax = 64;
+  static constexpr uint64_t kMaintainEveryNs = 50'000'000;
+  // Well below a node's reply timeout.
+  static constexpr uint64_t kKeepAliveEveryNs = 500'000'000;
+  // An asker's clock that is no further behind counts as exact.
+  static constexpr uint64_t kClockToleranceNs = 1'000'000;
+
+  struct Request {
+    NodeId asker;
+    uint64_t cookie;
+    std::vector<FreeRequest> frees;
+    bool are_all_known = true;  // each id had a copy
+    bool is_in_round = false;
+    uint64_t arrived_ns = 0;
+    Version arrived = 0;  // by the directory's clock; 0 until the next step
+  };
+
+  void end_round();
+  bool may_answer(const Request& request) const;
+  void answer(const Request& request, BarrierRounds::Outcome outcome);
+  Version missed_version(const Request& request, const Tombstone& tombstone, bool is_stored);
+  void maintain(uint64_t now_ns);
+  void check_complete();
+  bool has_heard_keepers() const;
+  void stop_waiting_for_lost();
 
   DirectoryState& state_;
-  PeerConnections& peers_;
-  const uint64_t lease_ns_;
-  uint64_t now_ns_;
-  RollCall barrier_;
-  OpenDeletes unconfirmed_;
-
-  // Scratch, so that a delete costs no allocation.
-  wire::MessageWriter writer_;
-  std::vector<uint32_t> holders_;  // how many nodes hold each id
+  NodeChannel& channel_;
+  const Reply reply_;
+  BarrierRounds rounds_;
+  std::vector<Request> requests_;
+  bool is_complete_ = false;
+  uint64_t maintain_ns_ = 0;
+  uint64_t keep_alive_ns_ = 0;
 };
 
 }  // namespace obj::directory

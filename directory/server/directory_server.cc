@@ -2,6 +2,7 @@
 #include "directory/server/directory_server.hh"
 
 #include <algorithm>
+#include <functional>
 
 #include "base/log.hh"
 #include "directory/server/name_service.hh"
@@ -37,12 +38,13 @@ DirectoryServer::DirectoryServer(MessageTransport& transport, const DirectoryOpt
       epoch_(epoch),
       stepped_ns_(now_ns),
       state_(options, seed, now_ns, *this),
-      deletes_(state_, *this, options.lease_ms, now_ns),
       answers_(wire::kLookupIdsMax) {
   state_.clock() = VersionClock(epoch, now_ns);
   add_service<NameService>(Topic::kNames, epoch);
   add_service<ScopeService>(Topic::kScopes);
   add_service<ReplicationService>(Topic::kReplicas, seed);
+  deletes_ = &add_service<DeleteCoordinator>(Topic::kDeletes,
+                                             std::bind_front(&DirectoryServer::answer_free, this));
 }
 
 uint32_t DirectoryServer::step(uint64_t now_ns) {
@@ -50,7 +52,6 @@ uint32_t DirectoryServer::step(uint64_t now_ns) {
   state_.advance(now_ns);
   uint32_t work = go_on();
   work += state_.step(kSlice);
-  deletes_.step(now_ns);
   for (const auto& service : services_) {
     if (service) service->step(now_ns);
   }
@@ -67,8 +68,7 @@ uint32_t DirectoryServer::step(uint64_t now_ns) {
 
 uint64_t DirectoryServer::next_step_ns() const {
   if (busy_ || !unfinished_.empty() || !with_news_.empty()) return stepped_ns_;
-  uint64_t next_ns = std::min(
-      {stepped_ns_ + uint64_t{options_.lease_ms} * 1'000'000 / 4, deletes_.next_deadline_ns()});
+  uint64_t next_ns = stepped_ns_ + uint64_t{options_.lease_ms} * 1'000'000 / 4;
   for (const auto& service : services_) {
     if (service) next_ns = std::min(next_ns, service->next_deadline_ns());
   }
@@ -90,7 +90,6 @@ void DirectoryServer::on_message(PeerId id, std::span<const std::byte> message) 
 
 void DirectoryServer::on_peer_down(PeerId id, const Error&) {
   state_.peer_gone(id);
-  deletes_.on_peer_down(id);
   const auto peer = peers_.extract(id);
   const NodeId node = peer.empty() ? kNoNode : peer.mapped().node;
   if (node == kNoNode || state_.peer_of(node)) return;
@@ -107,6 +106,7 @@ void DirectoryServer::on_change(PeerId subscriber, const LocationChange& change)
 
 void DirectoryServer::on_free(PeerId holder, const FreeOrder& order) {
   add_news(holder, wire::Type::kFreeOrders, order);
+  if (const Peer* const peer = find(holder)) deletes_->on_order(peer->node, order);
 }
 
 void DirectoryServer::on_promote(PeerId holder, const PromoteOrder& order) {
@@ -114,38 +114,16 @@ void DirectoryServer::on_promote(PeerId holder, const PromoteOrder& order) {
 }
 
 void DirectoryServer::on_expelled(PeerId id, const char* why) {
-  disconnect(id, {ErrorCode::kStale, 0, why});
-}
-
-bool DirectoryServer::is_connected(PeerId id) const {
-  const auto found = peers_.find(id);
-  return found != peers_.end() && !found->second.hung_up;
-}
-
-bool DirectoryServer::is_node(PeerId id) const {
-  const auto found = peers_.find(id);
-  return found != peers_.end() && found->second.is_node();
-}
-
-bool DirectoryServer::has_node_other_than(PeerId id) const {
-  return std::ranges::any_of(
-      peers_, [&](const auto& each) { return each.first != id && each.second.is_node(); });
-}
-
-std::vector<PeerId> DirectoryServer::nodes() const {
-  std::vector<PeerId> ids;
-  for (const auto& [id, peer] : peers_) {
-    if (peer.is_node()) ids.push_back(id);
-  }
-  return ids;
+  if (Peer* const peer = find(id)) drop(*peer, {ErrorCode::kStale, 0, why});
 }
 
 void DirectoryServer::send_to(PeerId id, std::span<const std::byte> message) {
   if (Peer* const peer = find(id)) reply(*peer, message);
 }
 
-void DirectoryServer::disconnect(PeerId id, const Error& why) {
-  if (Peer* const peer = find(id)) drop(*peer, why);
+void DirectoryServer::answer_free(NodeId asker, uint64_t cookie, std::span<const Version> results) {
+  const std::optional<PeerId> id = state_.peer_of(asker);
+  if (id) send_to(*id, wire::encode_records(writer_, wire::Type::kFreed, cookie, results));
 }
 
 void DirectoryServer::send(NodeId node, Topic topic, std::span<const std::byte> message) {
@@ -323,12 +301,13 @@ bool DirectoryServer::take(Peer& peer, const wire::Unsubscribe& message) {
 }
 
 bool DirectoryServer::take(Peer& peer, const wire::Free& message) {
-  deletes_.on_request(peer.id, message.cookie, copy_ids(message.ids));
-  return true;
-}
-
-bool DirectoryServer::take(Peer& peer, const wire::Present& message) {
-  deletes_.on_barrier_ack(peer.id, message.number);
+  std::vector<FreeRequest> frees(message.frees.size());
+  for (size_t i = 0; i < frees.size(); i++) frees[i] = message.frees[i];
+  if (!peer.is_node()) {
+    drop(peer, {ErrorCode::kStale, 0, "not registered on this connection"});
+  } else if (!deletes_->on_request(peer.node, message.cookie, std::move(frees))) {
+    drop(peer, {ErrorCode::kLimit, 0, "deletes without waiting for their answers"});
+  }
   return true;
 }
 

@@ -30,10 +30,7 @@ namespace obj::directory {
 // Threads:  the reactor thread.
 // Limits:   one message of news and kInboxBytesMax of unhandled messages per peer; beyond that, or
 //           when the transport's own queue is full, the peer is hung up on and a line is logged.
-class DirectoryServer : public MessageHandler,
-                        private DirectoryListener,
-                        private PeerConnections,
-                        private NodeChannel {
+class DirectoryServer : public MessageHandler, private DirectoryListener, private NodeChannel {
  public:
   // `seed`: random and secret. `epoch`: another one each time that a directory starts.
   DirectoryServer(MessageTransport& transport, const DirectoryOptions& options, uint64_t seed,
@@ -46,6 +43,7 @@ class DirectoryServer : public MessageHandler,
   uint64_t next_step_ns() const;
 
   const DirectoryState& state() const { return state_; }
+  DirectoryState& state() { return state_; }
   VersionClock& clock() { return state_.clock(); }
 
   void on_peer_up(PeerId peer, bool is_ours) override;
@@ -77,12 +75,8 @@ class DirectoryServer : public MessageHandler,
   void on_promote(PeerId holder, const PromoteOrder& order) override;
   void on_expelled(PeerId peer, const char* why) override;
 
-  bool is_connected(PeerId id) const override;
-  bool is_node(PeerId id) const override;
-  bool has_node_other_than(PeerId id) const override;
-  std::vector<PeerId> nodes() const override;
-  void send_to(PeerId id, std::span<const std::byte> message) override;
-  void disconnect(PeerId id, const Error& why) override;
+  void send_to(PeerId id, std::span<const std::byte> message);
+  void answer_free(NodeId asker, uint64_t cookie, std::span<const Version> results);
 
   void send(NodeId node, Topic topic, std::span<const std::byte> message) override;
   template <class Service, class... Arguments>
@@ -105,7 +99,6 @@ class DirectoryServer : public MessageHandler,
   bool take(Peer& peer, const wire::Subscribe& message);
   bool take(Peer& peer, const wire::Unsubscribe& message);
   bool take(Peer& peer, const wire::Free& message);
-  bool take(Peer& peer, const wire::Present& message);
   bool take(Peer& peer, const wire::NodeQuery& message);
   bool take(Peer& peer, const wire::NodeList& message);
   bool take(Peer& peer, const wire::TopicMessage& message);
@@ -132,7 +125,7 @@ class DirectoryServer : public MessageHandler,
   std::unordered_map<PeerId, Peer> peers_;
   std::deque<PeerId> unfinished_;  // peers with something in their inbox
   std::vector<PeerId> with_news_;
-  DeleteCoordinator deletes_;
+  DeleteCoordinator* deletes_ = nullptr;                             // one of services_
   std::array<std::unique_ptr<DirectoryService>, kTopics> services_;  // by topic; may be null
   std::set<std::pair<NodeId, ErrorCode>> refused_;                   // that a warning was given of
 

@@ -173,9 +173,19 @@ void DirectoryState::unsubscribe(PeerId peer, std::span<const ObjectId> ids) {
   holdings_.unsubscribe(peer, ids);
 }
 
-void DirectoryState::free(std::span<const ObjectId> ids, std::vector<uint32_t>& holders,
-                          std::optional<PeerId> asker) {
-  for (const ObjectId& id : ids) holders.push_back(holdings_.free(id, asker));
+uint32_t DirectoryState::delete_up_to(const Tombstone& tombstone, std::optional<PeerId> asker) {
+  clock_.observe(tombstone.version);
+  const bool has_risen = tombstones().add(tombstone, now_ns_);
+  const uint32_t covered = holdings_.free(tombstone, asker);
+  if (has_risen) {
+    for (const auto& observer : delete_observers_) observer(tombstone);
+  }
+  return covered;
+}
+
+bool DirectoryState::is_alive(NodeId id) const {
+  const NodeEntry* const node = nodes_.find(id);
+  return node != nullptr && node->stage != NodeStage::kDead;
 }
 
 NodeAnswer DirectoryState::node(NodeId id) const {

@@ -6,7 +6,10 @@
 #pragma once
 
 #include <cstdint>
+#include <functional>
+#include <optional>
 #include <span>
+#include <utility>
 #include <vector>
 
 #include "base/result.hh"
@@ -27,6 +30,9 @@ struct DirectoryOptions {
   uint32_t inventory_stall_ms = 10'000;
   // Busy nodes miss their lease. Only one that is silent for this long counts as lost.
   uint32_t loss_timeout_ms = 10'000;
+  // For how long, and how many, tombstones are kept for members that are absent.
+  uint32_t tombstone_retention_s = 7 * 24 * 3600;
+  uint32_t tombstones_max = 1'000'000;
   uint32_t nodes_max = 16'384;
   uint32_t objects_max = ObjectMap::kRecordsMax;
   uint32_t subscriptions_per_peer_max = kSubscriptionsMax;
@@ -92,17 +98,22 @@ class DirectoryState {
   // What is known comes as events before this returns. kLimit.
   Result<void> subscribe(PeerId peer, std::span<const ObjectId> ids);
   void unsubscribe(PeerId peer, std::span<const ObjectId> ids);
-  // Appends, for each id, the number of its holders; they are ordered to delete it. What a dead
-  // node wrote to shared storage is for `asker` to delete; nobody: for its writer, should it
-  // return.
-  void free(std::span<const ObjectId> ids, std::vector<uint32_t>& holders,
-            std::optional<PeerId> asker = std::nullopt);
-  // A node that is connected still has what was freed of `id`.
-  bool is_being_freed(const ObjectId& id) const { return holdings_.is_being_freed(id); }
-  template <class Tell>
-  void for_each_subscriber(const ObjectId& id, Tell&& tell) const {
-    holdings_.for_each_subscriber(id, tell);
+  // Deletes what the tombstone covers, on all nodes and for good; DeleteCoordinator does the rest.
+  // See Holdings::free() for `asker` and the result.
+  uint32_t delete_up_to(const Tombstone& tombstone, std::optional<PeerId> asker = std::nullopt);
+  // Hears of each tombstone that is new or has risen. It must not use the table.
+  void add_delete_observer(std::function<void(const Tombstone&)> observer) {
+    delete_observers_.push_back(std::move(observer));
   }
+  Tombstones& tombstones() { return holdings_.tombstones(); }
+  Members& members() { return holdings_.members(); }
+  template <class Visit>
+  void for_each_put(const ObjectId& id, Visit&& visit) {
+    holdings_.for_each_put(id, visit);
+  }
+  // Its lease has not expired.
+  bool is_alive(NodeId id) const;
+  uint32_t nodes_alive() const { return nodes_.alive(); }
   // For services; see Holdings. describe() may notify observers.
   Located describe(const ObjectId& id) { return holdings_.describe(id); }
   uint32_t list(uint32_t cursor, uint32_t count_max, std::vector<ObjectId>& ids) const {
@@ -117,7 +128,9 @@ class DirectoryState {
   void peer_gone(PeerId peer);
 
   // An id that is not known may exist all the same.
-  bool rebuilding() const { return now_ns_ < grace_until_ns_ || nodes_.incomplete() > 0; }
+  bool rebuilding() const { return is_in_grace() || nodes_.incomplete() > 0; }
+  // Live nodes may still be finding their way back.
+  bool is_in_grace() const { return now_ns_ < grace_until_ns_; }
   // Every node that is not lost has had the time to report. Decisions that cannot be undone wait
   // for this.
   bool is_settled() const { return !rebuilding() && now_ns_ >= settled_ns_ && nodes_.alive() > 0; }
@@ -153,6 +166,7 @@ class DirectoryState {
   VersionClock clock_;
   NodeRegistry nodes_;
   Holdings holdings_;
+  std::vector<std::function<void(const Tombstone&)>> delete_observers_;
   std::vector<NodeEntry*> expired_;  // scratch of advance()
 };
 

@@ -38,8 +38,8 @@ Holdings::Holdings(uint64_t seed, uint32_t objects_max, uint32_t subscriptions_p
       objects_max_(objects_max),
       objects_(seed),
       subscriptions_(subscriptions_per_peer_max),
-      freed_(seed),
-      dead_(seed) {
+      tombstones_(seed),
+      members_(seed) {
   OBJ_CHECK(objects_max <= ObjectMap::kRecordsMax);
 }
 
@@ -98,11 +98,10 @@ Holdings::Outcome Holdings::hold_in(const Holder& holder, const CopyReport& repo
     return Outcome::kTaken;
   }
   // What was freed stays so, also if its holder moved it before the order could reach it.
-  if (own.found && copies_.entry(record, own).freeing()) {
-    freed_.add(report.id, copies_.shape(record, own).origin);
-  }
+  const bool was_freed = own.found && copies_.entry(record, own).freeing() &&
+                         copies_.shape(record, own) == report.shape;
   if (own.found) erase_copy(record, own);
-  return hold_new(holder, report, record);
+  return hold_new(holder, report, record, was_freed);
 }
 
 // The report is about the generation that we know.
@@ -126,7 +125,7 @@ Holdings::Outcome Holdings::hold_same(const Holder& holder, const CopyReport& re
 
   // Only an inventory says that an order got lost; other reports may have crossed it.
   if (entry.freeing()) {
-    if (in_new_inventory) order_free(record, entry, report.shape.origin, std::nullopt);
+    if (in_new_inventory) order_free(record, entry, report.shape, std::nullopt);
     return Outcome::kTaken;
   }
   if (entry.promoting() && in_new_inventory) order_promotion(record, entry);
@@ -138,7 +137,7 @@ Holdings::Outcome Holdings::hold_same(const Holder& holder, const CopyReport& re
 }
 
 Holdings::Outcome Holdings::hold_new(const Holder& holder, const CopyReport& report,
-                                     ObjectRecord& record) {
+                                     ObjectRecord& record, bool was_freed) {
   bool contradicts = false;
   copies_.for_each(record, [&](const CopyEntry& entry, const ObjectShape& shape) {
     contradicts |= !entry.freeing() && shape.origin == report.shape.origin && shape != report.shape;
@@ -146,13 +145,18 @@ Holdings::Outcome Holdings::hold_new(const Holder& holder, const CopyReport& rep
   if (contradicts) return Outcome::kRefused;
 
   CopyEntry entry = CopyEntry::of(report.copy, holder.tenure);
-  const bool was_freed = freed_.contains(report.id, report.shape.origin) ||
-                         dead_.is_freed(report.id, report.shape.origin);
+  const Tombstones::Entry* const known = tombstones_.find(report.id);
+  was_freed = was_freed || (known != nullptr && known->tombstone.covers(report.shape.version));
+  // Its tombstone may have expired, unless another node shows the same put.
+  const bool is_confirmed = Copies::shows_any(record) && record.origin == report.shape.origin;
+  if (!was_freed && !is_confirmed && members_.is_suspect(holder.node, report.shape.version)) {
+    return Outcome::kTaken;
+  }
   if (was_freed) entry.generation_and_flags |= CopyEntry::kFreeing;
   const Copies::Position position = copies_.add(record, entry, report.shape);
   tenures_.count(entry);
   if (was_freed) {
-    order_free(record, entry, report.shape.origin, std::nullopt);
+    order_free(record, entry, report.shape, std::nullopt);
     return Outcome::kTaken;
   }
   if (!copies_.is_shown(record, position)) return Outcome::kConflict;
@@ -240,12 +244,9 @@ void Holdings::erase_copy(ObjectRecord& record, Copies::Position position, Chang
   });
 }
 
-// Its node may still have it, and return. Records on shared storage are not gone with their writer.
+// Its node may still have it, and return.
 void Holdings::erase_dead_copy(ObjectRecord& record, Copies::Position position) {
-  const CopyEntry& entry = copies_.entry(record, position);
-  if (!entry.is_shared()) {
-    dead_.add(record.id, copies_.shape(record, position).origin, entry.freeing());
-  }
+  members_.note_held(record.id);
   erase_copy(record, position, ChangeCause::kRetired);
 }
 
@@ -272,51 +273,58 @@ void Holdings::erase_if_unused(uint32_t number) {
   if (!objects_[number].in_use()) objects_.erase(number);
 }
 
-void Holdings::order_free(const ObjectRecord& record, const CopyEntry& entry, uint32_t origin,
-                          std::optional<PeerId> asker) {
-  FreeOrder order{.id = record.id, .generation = entry.generation(), .slot = entry.slot};
+// A copy that is being freed may outlive its tombstone.
+void Holdings::order_free(const ObjectRecord& record, const CopyEntry& entry,
+                          const ObjectShape& shape, std::optional<PeerId> asker) {
+  FreeOrder order{.tombstone = {record.id, shape.version}};
+  const Tombstones::Entry* const known = tombstones_.find(record.id);
+  if (known != nullptr && known->tombstone.covers(shape.version))
+    order.tombstone = known->tombstone;
+  const NodeId holder = tenures_.node(entry.tenure).node;
   std::optional<PeerId> peer = tenures_.peer(entry.tenure);
-  if (entry.is_shared()) {
-    order.writer = tenures_.node(entry.tenure).node;
-    order.origin = origin;
-    order.offset = entry.offset;
-    peer = is_alive(order.writer) ? nodes_.find(order.writer)->peer : asker;
+  if (entry.is_shared() && is_alive(holder)) {
+    peer = nodes_.find(holder)->peer;
+  } else if (entry.is_shared()) {
+    order.writer = holder;
+    order.origin = shape.origin;
+    order.record = {.offset = entry.offset, .generation = entry.generation(), .slot = entry.slot};
+    peer = asker ? asker : nodes_.any_peer();
+    members_.note_held(record.id);
   }
   if (peer) listener_.on_free(*peer, order);
 }
 
-uint32_t Holdings::free(const ObjectId& id, std::optional<PeerId> asker) {
-  const uint32_t number = objects_.find(id, objects_.hash_of(id));
-  if (number != 0) settle(objects_[number]);
-  dead_.free(id);
+uint32_t Holdings::free(const Tombstone& tombstone, std::optional<PeerId> asker) {
+  const uint32_t number = objects_.find(tombstone.id, objects_.hash_of(tombstone.id));
   if (number == 0) return 0;
   ObjectRecord& record = objects_[number];
-  copies_.for_each_shown(record, [&](const CopyEntry& entry) {
-    tell_all(record, ChangeKind::kRemoved, record.shape(), location(entry), ChangeCause::kDelete);
-  });
-  uint32_t holders = 0;
+  settle(record);
+  const bool hides_shown = Copies::shows_any(record) && tombstone.covers(record.version);
+  if (hides_shown) {
+    copies_.for_each_shown(record, [&](const CopyEntry& entry) {
+      tell_all(record, ChangeKind::kRemoved, record.shape(), location(entry), ChangeCause::kDelete);
+    });
+  }
+  uint32_t covered = 0;
   copies_.for_each(record, [&](CopyEntry& entry, const ObjectShape& shape) {
+    if (!tombstone.covers(shape.version)) return;
+    covered++;
     if (entry.freeing()) return;
-    freed_.add(id, shape.origin);
-    // Many nodes may have copies that they have not listed yet, for longer than that remembers.
-    if (rebuilding_) dead_.add(id, shape.origin, true);
     mark(entry, CopyEntry::kFreeing);
-    order_free(record, entry, shape.origin, asker);
-    // A living writer has a copy of its own as well.
-    if (!entry.is_shared() || !is_alive(tenures_.node(entry.tenure).node)) holders++;
+    order_free(record, entry, shape, asker);
   });
+  // A subscriber may be pulling the object.
+  subscriptions_.for_each(record, [&](PeerId peer) {
+    if (peer != asker) listener_.on_free(peer, {.tombstone = tombstone});
+  });
+  if (hides_shown) {
+    copies_.replace_freed_first(record);
+    copies_.for_each_shown(record, [&](const CopyEntry& entry) {
+      tell_all(record, ChangeKind::kAdded, record.shape(), location(entry));
+    });
+  }
   erase_if_unused(number);
-  return holders;
-}
-
-bool Holdings::is_being_freed(const ObjectId& id) const {
-  const uint32_t number = objects_.find(id, objects_.hash_of(id));
-  if (number == 0) return false;
-  const auto is_awaited = [&](const CopyEntry& entry) {
-    return entry.freeing() && !entry.is_shared() && tenures_.is_live(entry.tenure) &&
-           tenures_.peer(entry.tenure).has_value();
-  };
-  return copies_.find(objects_[number], is_awaited).found;
+  return covered;
 }
 
 void Holdings::lookup(std::span<const ObjectId> ids, LookupStatus missing,
@@ -421,6 +429,11 @@ Result<void> Holdings::subscribe_one(PeerId peer, const ObjectId& id) {
   if (!added) {
     erase_if_unused(number);
     return std::unexpected(added.error());
+  }
+  // It may be pulling from a location that it had cached.
+  const Tombstones::Entry* const known = tombstones_.find(id);
+  if (known != nullptr && known->sequence > tombstones_.finished_sequence()) {
+    listener_.on_free(peer, {.tombstone = known->tombstone});
   }
   // Who asks again is answered again: the first answer may be what it lost.
   give_snapshot(added->watch, !rebuilding_);

@@ -14,16 +14,16 @@
 
 #include "base/result.hh"
 #include "directory/server/copies.hh"
-#include "directory/server/dead_copies.hh"
 #include "directory/server/directory_listener.hh"
-#include "directory/server/freed_puts.hh"
 #include "directory/location.hh"
 #include "directory/location_answer.hh"
+#include "directory/server/members.hh"
 #include "directory/server/node_registry.hh"
 #include "directory/server/object_map.hh"
 #include "directory/server/object_observer.hh"
 #include "directory/server/subscriptions.hh"
 #include "directory/server/tenures.hh"
+#include "directory/server/tombstones.hh"
 #include "directory/server/writers.hh"
 
 namespace obj::directory {
@@ -96,20 +96,23 @@ class Holdings {
   // kLimit: too many subscriptions; the ids before that one are subscribed.
   Result<void> subscribe(PeerId peer, std::span<const ObjectId> ids);
   void unsubscribe(PeerId peer, std::span<const ObjectId> ids);
-  template <class Tell>
-  void for_each_subscriber(const ObjectId& id, Tell&& tell) const {
-    const uint32_t number = objects_.find(id, objects_.hash_of(id));
-    if (number != 0) subscriptions_.for_each(objects_[number], tell);
-  }
   void drop_peer(PeerId peer) { subscriptions_.drop_peer(peer); }
 
-  // Hides all copies of `id` and orders their holders to delete them. How many holders. What a dead
-  // node wrote to shared storage is for `asker` to delete; what else it had, for itself if it
-  // returns.
-  uint32_t free(const ObjectId& id, std::optional<PeerId> asker);
-  // A node that is connected has yet to delete its copy. Nobody finds records on shared storage
-  // once they are hidden, so they do not count.
-  bool is_being_freed(const ObjectId& id) const;
+  Tombstones& tombstones() { return tombstones_; }
+  Members& members() { return members_; }
+  // Hides the copies that the tombstone covers, and orders their holders and the id's subscribers
+  // to delete them. A dead node's record on shared storage is for `asker` to delete. Returns the
+  // number of copies that the tombstone covers.
+  uint32_t free(const Tombstone& tombstone, std::optional<PeerId> asker);
+  // Calls visit(holder, version) for each copy that is not being freed, whether shown or not.
+  template <class Visit>
+  void for_each_put(const ObjectId& id, Visit&& visit) {
+    const uint32_t number = objects_.find(id, objects_.hash_of(id));
+    if (number == 0) return;
+    copies_.for_each(objects_[number], [&](const CopyEntry& entry, const ObjectShape& shape) {
+      if (!entry.freeing()) visit(tenures_.node(entry.tenure).node, shape.version);
+    });
+  }
 
   // Whether there may be copies that nobody has told of yet; true at first. When that is over, the
   // snapshots and promotions that were put off are due, and done by sweep().
@@ -147,7 +150,8 @@ class Holdings {
   Outcome hold_in(const Holder& holder, const CopyReport& report, ObjectRecord& record);
   Outcome hold_same(const Holder& holder, const CopyReport& report, ObjectRecord& record,
                     Copies::Position own);
-  Outcome hold_new(const Holder& holder, const CopyReport& report, ObjectRecord& record);
+  Outcome hold_new(const Holder& holder, const CopyReport& report, ObjectRecord& record,
+                   bool was_freed);
   void remove(const Holder& holder, const CopyReport& report, uint64_t hash);
 
   // In whose name a report counts. Nothing: it does not.
@@ -167,7 +171,7 @@ class Holdings {
   void mark(CopyEntry& entry, uint64_t flag);
   void promote_one(ObjectRecord& record);
   void order_promotion(const ObjectRecord& record, const CopyEntry& entry);
-  void order_free(const ObjectRecord& record, const CopyEntry& entry, uint32_t origin,
+  void order_free(const ObjectRecord& record, const CopyEntry& entry, const ObjectShape& shape,
                   std::optional<PeerId> asker);
 
   void answer(uint32_t number, LookupStatus missing, Answer& answer);
@@ -198,8 +202,8 @@ class Holdings {
   Copies copies_;
   Subscriptions subscriptions_;
   std::vector<ObjectObserver*> observers_;
-  FreedPuts freed_;
-  DeadCopies dead_;
+  Tombstones tombstones_;
+  Members members_;
 
   bool rebuilding_ = true;
   bool lacks_primaries_ = false;   // puts without one were seen meanwhile

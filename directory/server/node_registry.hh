@@ -55,6 +55,11 @@ class NodeRegistry {
   // The first one with a larger id.
   const NodeEntry* next(NodeId after) const;
 
+  // The connection of some node.
+  std::optional<PeerId> any_peer() const {
+    return by_peer_.empty() ? std::nullopt : std::optional(by_peer_.begin()->first);
+  }
+
   // REQUIRES: the peer has no node, and the node no peer.
   void connect(NodeEntry& node, PeerId peer);
   void disconnect(NodeEntry& node);

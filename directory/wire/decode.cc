@@ -171,7 +171,7 @@ Result<Message> decode_body(const Header& header, Bytes body) {
     case Type::kLookup: return decode_numbered<Lookup, ObjectId>(header, body, kLookupIdsMax);
     case Type::kSubscribe: return decode_numbered<Subscribe, ObjectId>(header, body, kIdsMax);
     case Type::kUnsubscribe: return decode_numbered<Unsubscribe, ObjectId>(header, body, kIdsMax);
-    case Type::kFree: return decode_numbered<Free, ObjectId>(header, body, kIdsMax);
+    case Type::kFree: return decode_numbered<Free, FreeRequest>(header, body, kIdsMax);
     case Type::kNodeQuery: return decode_numbered<NodeQuery, NodeId>(header, body, kNodesMax);
     case Type::kNodeList: return decode_node_list(header, body);
     case Type::kRegistered: return decode_registered(header, body);
@@ -180,11 +180,9 @@ Result<Message> decode_body(const Header& header, Bytes body) {
     case Type::kSubscribed:
       return decode_numbered<Subscribed, LocationChange>(header, body, kMessageBytesMax);
     case Type::kChanges: return decode_unnumbered<Changes, LocationChange>(header, body);
-    case Type::kFreed: return decode_numbered<Freed, uint32_t>(header, body, kIdsMax);
+    case Type::kFreed: return decode_numbered<Freed, Version>(header, body, kIdsMax);
     case Type::kFreeOrders: return decode_unnumbered<FreeOrders, FreeOrder>(header, body);
-    case Type::kPresent: return decode_bare<Present>(header, body);
     case Type::kTopic: return decode_topic(header, body);
-    case Type::kRollCall: return decode_bare<RollCall>(header, body);
     case Type::kPromoteOrders: return decode_unnumbered<PromoteOrders, PromoteOrder>(header, body);
     case Type::kNodes: return decode_list<Nodes, NodeAnswers, NodeAnswer>(header, body, kNodesMax);
   }

@@ -32,7 +32,6 @@ enum class Type : uint16_t {
   kFree = 9,
   kNodeQuery = 10,
   kNodeList = 11,
-  kPresent = 12,
   kTopic = 13,  // in both directions
 
   kRegistered = 129,
@@ -44,7 +43,6 @@ enum class Type : uint16_t {
   kFreeOrders = 138,
   kNodes = 139,
   kPromoteOrders = 140,
-  kRollCall = 141,
 };
 
 struct Header {
@@ -146,16 +144,25 @@ struct ChangeRecord {
 static_assert(sizeof(ChangeRecord) == 80 && offsetof(ChangeRecord, copy) == 32 &&
               offsetof(ChangeRecord, kind) == 64);
 
+struct FreeRequestRecord {
+  ObjectId id;
+  uint64_t version;
+  uint64_t spared;
+  uint64_t is_final;
+};
+static_assert(sizeof(FreeRequestRecord) == 40);
+
 struct FreeRecord {
   ObjectId id;
-  uint64_t generation;
+  uint64_t version;
+  uint64_t spared;
   uint64_t offset;
-  uint32_t slot;
+  uint32_t size;
+  uint32_t store;
   uint32_t writer;
   uint32_t origin;
-  uint32_t reserved;
 };
-static_assert(sizeof(FreeRecord) == 48 && offsetof(FreeRecord, slot) == 32);
+static_assert(sizeof(FreeRecord) == 56 && offsetof(FreeRecord, size) == 40);
 
 struct PromoteRecord {
   ObjectId id;

@@ -125,7 +125,7 @@ struct Encoder {
   Bytes operator()(const Lookup& m) { return records(Type::kLookup, m.cookie, m.ids); }
   Bytes operator()(const Subscribe& m) { return records(Type::kSubscribe, m.cookie, m.ids); }
   Bytes operator()(const Unsubscribe& m) { return records(Type::kUnsubscribe, m.cookie, m.ids); }
-  Bytes operator()(const Free& m) { return records(Type::kFree, m.cookie, m.ids); }
+  Bytes operator()(const Free& m) { return records(Type::kFree, m.cookie, m.frees); }
   Bytes operator()(const NodeQuery& m) { return records(Type::kNodeQuery, m.cookie, m.nodes); }
   Bytes operator()(const NodeList& m) { return encode_node_list(writer, m.cookie, m.after); }
   Bytes operator()(const Registered& m) { return encode_registered(writer, m); }
@@ -138,11 +138,9 @@ struct Encoder {
   Bytes operator()(const Located& m) { return list(Type::kLocated, m.cookie, m.answers, Answer{}); }
   Bytes operator()(const Subscribed& m) { return records(Type::kSubscribed, m.cookie, m.changes); }
   Bytes operator()(const Changes& m) { return records(Type::kChanges, 0, m.changes); }
-  Bytes operator()(const Freed& m) { return records(Type::kFreed, m.cookie, m.holders); }
+  Bytes operator()(const Freed& m) { return records(Type::kFreed, m.cookie, m.results); }
   Bytes operator()(const FreeOrders& m) { return records(Type::kFreeOrders, 0, m.orders); }
   Bytes operator()(const TopicMessage& m) { return encode_topic(writer, m); }
-  Bytes operator()(const Present& m) { return encode_bare(writer, Type::kPresent, m.number); }
-  Bytes operator()(const RollCall& m) { return encode_bare(writer, Type::kRollCall, m.number); }
   Bytes operator()(const PromoteOrders& m) { return records(Type::kPromoteOrders, 0, m.orders); }
   Bytes operator()(const Nodes& m) { return list(Type::kNodes, m.cookie, m.answers, NodeAnswer{}); }
 };

@@ -129,7 +129,7 @@ struct Unsubscribe {
 };
 struct Free {
   uint64_t cookie;
-  Records<ObjectId> ids;
+  Records<FreeRequest> frees;
 };
 struct NodeQuery {
   uint64_t cookie;
@@ -139,11 +139,6 @@ struct NodeQuery {
 struct NodeList {
   uint64_t cookie;
   NodeId after;
-};
-
-// The answer to a roll call: what was to be reported when it came has been.
-struct Present {
-  uint64_t number;
 };
 
 // ---- directory to node --------------------------------------------------------------------------
@@ -178,21 +173,19 @@ struct Subscribed {
 struct Changes {
   Records<LocationChange> changes;
 };
-// In place of the number of holders: nobody known holds the object, but not everybody has been
-// heard.
-inline constexpr uint32_t kAskAgain = UINT32_MAX;
+// The delete is executed, but an absent node lacks its tombstone and no journal has taken it.
+inline constexpr Version kNotStored = UINT64_MAX;
 struct Freed {
   uint64_t cookie;
-  Records<uint32_t> holders;
+  // For each id 0, kNotStored, or the version of an earlier put that the tombstone has missed. The
+  // node then repeats the request with that version.
+  Records<Version> results;
 };
 struct FreeOrders {
   Records<FreeOrder> orders;
 };
 struct PromoteOrders {
   Records<PromoteOrder> orders;
-};
-struct RollCall {
-  uint64_t number;
 };
 struct Nodes {
   uint64_t cookie;
@@ -209,7 +202,7 @@ struct TopicMessage {
 using Message =
     std::variant<Register, Heartbeat, Report, InventoryBegin, InventoryEnd, Lookup, Subscribe,
                  Unsubscribe, Free, NodeQuery, NodeList, Registered, Reported, Located, Subscribed,
-                 Changes, Freed, FreeOrders, Nodes, PromoteOrders, Present, RollCall, TopicMessage>;
+                 Changes, Freed, FreeOrders, Nodes, PromoteOrders, TopicMessage>;
 
 // kVersion: another version's message. kInvalid: no message of ours; Error::where says why.
 Result<Message> decode(std::span<const std::byte> bytes);

@@ -186,27 +186,36 @@ bool from_wire(const ChangeRecord& record, LocationChange& change) {
   return false;
 }
 
+FreeRequestRecord to_wire(const FreeRequest& request) {
+  const auto& [id, version, spared] = request.tombstone;
+  return {id, version, spared, request.is_final ? 1U : 0U};
+}
+
+bool from_wire(const FreeRequestRecord& record, FreeRequest& request) {
+  request = {{record.id, record.version, record.spared}, record.is_final == 1};
+  return record.is_final <= 1 && record.version <= VersionClock::kObservedMax &&
+         record.spared <= record.version;
+}
+
 FreeRecord to_wire(const FreeOrder& order) {
-  OBJ_CHECK(order.generation <= kCopyGenerationMax);
-  return {.id = order.id,
-          .generation = order.generation,
-          .offset = order.offset,
-          .slot = order.slot,
+  OBJ_CHECK(order.record.generation <= UINT32_MAX);
+  return {.id = order.tombstone.id,
+          .version = order.tombstone.version,
+          .spared = order.tombstone.spared,
+          .offset = order.record.offset,
+          .size = static_cast<uint32_t>(order.record.generation),
+          .store = order.record.slot,
           .writer = order.writer,
-          .origin = order.origin,
-          .reserved = 0};
+          .origin = order.origin};
 }
 
 bool from_wire(const FreeRecord& record, FreeOrder& order) {
-  order = {.id = record.id,
-           .generation = record.generation,
-           .slot = record.slot,
+  order = {.tombstone = {record.id, record.version, record.spared},
            .writer = record.writer,
            .origin = record.origin,
-           .offset = record.offset};
-  if (record.generation > kCopyGenerationMax || record.reserved != 0) return false;
-  if (record.writer == kNoNode) return record.offset == 0 && record.origin == 0;
-  return is_record({.generation = record.generation, .slot = record.slot});
+           .record = {.offset = record.offset, .generation = record.size, .slot = record.store}};
+  if (record.writer == kNoNode) return order == FreeOrder{.tombstone = order.tombstone};
+  return is_record(order.record);
 }
 
 PromoteRecord to_wire(const PromoteOrder& order) {

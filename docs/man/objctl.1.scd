@@ -365,14 +365,16 @@ add new ones.
 	An object counts once, however many clients waited for it. Local hits, failed gets and pulls that only a
 	prefetch asked for are not counted.
 
-*cluster*: node, address, address_guarded, transport, downgrades, directory, directory_embedded, directory_connected, directory_trouble, directories, reports_refused, failure_domain, draining, drain, replicas, pulls, wanted_objects, in_flight_bytes, reads_in_flight, pulled_bytes, traffic, same_host
+*cluster*: node, address, address_guarded, transport, downgrades, directory, directory_embedded, directory_connected, directory_trouble, directories, reports_refused, tombstones, unconfirmed_dropped, failure_domain, draining, drain, replicas, pulls, wanted_objects, in_flight_bytes, reads_in_flight, pulled_bytes, traffic, same_host
 	Absent on a standalone node. node is this node's number, and address is where other nodes reach it.
 	address_guarded says whether a packet filter protects that port from stray connections. transport is
 	what this node reads over, with the RDMA ports in use or the reason why there are none.
 
 	directory is the address that other nodes must use as their directory, and directory_embedded says
 	whether this objd runs it. directory_trouble is the reason why it is not connected, or null. Each of
-	directories has address, connected, asked (this node queries it) and trouble. reports_refused counts
+	directories has address, connected, asked (this node queries it) and trouble. tombstones is the
+	number of deletes in this node's journal. unconfirmed_dropped counts the objects that it has dropped
+	because deletes expired while it was away. reports_refused counts
 	reports that the directory rejected.
 
 	failure_domain is null if it is not set. drain is null unless draining is true. It has complete, objects
@@ -410,13 +412,15 @@ add new ones.
 	objd also logs each change as the warning _transport_downgrade_, and each recovery as
 	_transport_restored_.
 
-*storage*: driver, objects, bytes, only_in_storage, spilling, spilling_bytes, restoring, spilled_objects, spilled_bytes, failed_spills, restored_objects, restored_bytes, damaged_records, failed_restores, evicted_objects, evicted_bytes, trouble, directories
+*storage*: driver, objects, bytes, only_in_storage, spilling, spilling_bytes, restoring, spilled_objects, spilled_bytes, failed_spills, restored_objects, restored_bytes, damaged_records, failed_restores, evicted_objects, evicted_bytes, withheld_objects, trouble, directories
 	Absent without spill_directory. driver is "io_uring" or "threads", and "libcurl" for a bucket. objects
 	is the number of objects with a record, bytes is the size of those records, and only_in_storage is the
 	number that are not also in memory. spilling and restoring are in progress. spilled_..., restored_...,
 	failed_... and damaged_records are totals since start. failed_spills counts attempts, not objects,
 	because objd retries failed writes. trouble is the reason why nothing can be written now, or empty.
 	evicted_... count the records of cache objects that objd has removed because storage was full.
+	withheld_objects may have been deleted while this node was away; see _unconfirmed_objects_ in
+	*objd.conf*(5).
 
 	Each of directories has path, shared (other nodes reach it), working, failure, segments, live_records,
 	live_bytes, dead_bytes, room_bytes, queued_bytes, records_written, bytes_written, records_restored,

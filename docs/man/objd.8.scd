@@ -44,6 +44,7 @@ Every key of *objd.conf*(5) is an option too, with dashes for underscores: *--so
 *--sessions-max*, *--client-requests-max*, *--client-pins-max*, *--scope-grace-period-s*,
 *--listen*, *--directory*,
 *--embedded-directory*, *--directory-listen*, *--node-loss-timeout-s*,
+*--tombstone-retention-s*, *--unconfirmed-objects*,
 *--secret-file*, *--node-id*, *--net-devices*, *--same-host*,
 *--ucx-transports*, *--warm-connections*, *--failure-domain*, *--transport*,
 *--rdma-device*, *--rdma-address*, *--rdma-pkey*, *--rdma-service-level*, *--rdma-traffic-class*,
@@ -99,8 +100,8 @@ A cluster's directory has its own unit, objdir.service; see *objdir*(8).
 
 *SIGHUP*
 	Reopen *log_file*. To rotate the log, rename the file and then send the signal. objd also reads the
-	configuration file again and applies *log_level* and all *pull_bandwidth* keys. It logs a change of any other
-	key as setting_needs_restart. If the file has an error, no setting changes.
+	configuration file again and applies *log_level*, *unconfirmed_objects* and all *pull_bandwidth* keys. It logs
+	a change of any other key as setting_needs_restart. If the file has an error, no setting changes.
 
 # EXIT STATUS
 

@@ -142,6 +142,18 @@ Lists
 	Makes this objd run a directory. It does so anyway if *directory* is empty or *directory_listen* is set.
 	The option *--embedded-directory* needs no value. Default: false.
 
+*tombstone_retention_s* = _SECONDS_
+	For the directory that this objd runs: how long it keeps a delete that an absent node has missed. It keeps
+	at most a million. Only the time for which it runs counts. Default: 604800, which is 7 days.
+
+*unconfirmed_objects* = withhold | serve | drop
+	What this node does with objects that may have been deleted while it was away. After a restart, a node of
+	a cluster withholds its stored objects until it has heard of the deletes that it missed. If some of those
+	have expired, it goes on withholding the objects that no other node has, and logs
+	*unconfirmed_objects_withheld*. *serve* accepts them, deleted or not, and does not wait for a directory.
+	*drop* removes the objects that are withheld because deletes have expired. A reload applies a change; set
+	the key back afterwards. Default: withhold.
+
 *node_loss_timeout_s* = _SECONDS_
 	For the directory that this objd runs: a node that is silent for this long is lost. Its replicas are
 	restored elsewhere, its members leave their scopes, and kept objects that only it held are reported as

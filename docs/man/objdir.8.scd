@@ -68,6 +68,13 @@ the file, and the file overrides the default.
 	A node that is silent for this long is lost: its replicas are restored elsewhere, its members leave their scopes,
 	and kept objects that only it held are reported as lost. objdir also waits this long after its start. Default 10.
 
+*--tombstone-retention-s* _SECONDS_
+	How long objdir keeps a delete that an absent node has missed. A node that returns later withholds the objects that
+	no other node has; see *unconfirmed_objects* in *objd.conf*(5). Default 604800, which is 7 days.
+
+*--tombstones-max* _N_
+	The maximum number of such deletes. Those of objects that no absent node was known to hold go first. Default 1000000.
+
 *--nodes-max* _N_
 	The maximum number of live nodes, up to 880.
 

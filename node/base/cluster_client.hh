@@ -9,6 +9,7 @@
 
 #include "base/object_id.hh"
 #include "base/result.hh"
+#include "directory/tombstone.hh"
 #include "fabric/pull/bundle_id.hh"
 #include "fabric/pull/pull_class.hh"
 #include "fabric/pull/pull_failure.hh"
@@ -41,7 +42,8 @@ class ClusterClient {
   virtual Availability availability(const ObjectId& id) = 0;
 
   // Has every other holder delete the object. On kLimit, `done` is not called.
-  virtual Result<void> remove(const ObjectId& id, uint64_t now_ns, DoneCallback done) = 0;
+  virtual Result<void> remove(const directory::Tombstone& tombstone, uint64_t now_ns,
+                              DoneCallback done) = 0;
   // Asks `node` to prefetch the object. On kLimit, `done` is not called.
   virtual Result<void> push(const ObjectId& id, uint32_t node, uint64_t now_ns,
                             DoneCallback done) = 0;
@@ -80,12 +82,14 @@ class PrefetchListener {
 
 class DeleteListener {
  public:
-  enum class Scope : uint8_t { kMemoryAndStorage, kStorageOnly };
+  enum class Scope : uint8_t { kMemoryAndStorage, kStorageOnly, kMemoryOnly };
 
   virtual ~DeleteListener() = default;
 
   // Deletes this node's copy of the object.
   virtual void delete_here(const ObjectId& id, Scope scope) = 0;
+  // Deletes what the tombstone covers here: in memory, in storage, or on its way.
+  virtual void delete_up_to(const directory::Tombstone& tombstone) = 0;
 };
 
 struct ClusterListeners {

@@ -63,6 +63,9 @@ struct RangeRead {
   std::function<void(const Result<void>&)> done;
 };
 
+// What becomes of a record that turns up after the start.
+enum class Screening : uint8_t { kServe, kWithhold, kRemove };
+
 // Threads: the reactor thread.
 class ColdStorage {
  public:
@@ -104,6 +107,19 @@ class ColdStorage {
   // confirmed a removal for some seconds. Spill directories and buckets that are not open do not
   // count.
   virtual void sync_removals(const DoneCallback& done) = 0;
+  // False: a spill directory or bucket is away, and its records are unknown.
+  virtual bool are_all_open() const = 0;
+
+  // Withheld records stay in storage, but no other call here sees them.
+  virtual const SpilledObjects& withheld() const = 0;
+  // REQUIRES: there is a record. A copy in memory must be removed at once.
+  virtual void withhold(const ObjectId& id) = 0;
+  // REQUIRES: before the first step.
+  virtual void withhold_all() = 0;
+  // Treats it as a record that has turned up. These two have no effect if it is not withheld.
+  virtual void release_withheld(const ObjectId& id) = 0;
+  virtual void remove_withheld(const ObjectId& id) = 0;
+  virtual void set_screen(std::function<Screening(const SpillCopy&)> screen) = 0;
 
   // Other nodes keep the object, so its record goes, and waiting gets pull it from them.
   virtual void drop_record(const ObjectId& id) = 0;

@@ -14,6 +14,7 @@
 #include "fabric/pull/pull_options.hh"
 #include "fabric/verbs/gid.hh"
 #include "node/base/numa_plan.hh"
+#include "node/base/unconfirmed_policy.hh"
 #include "spill/segment_format.hh"
 #include "store/arena.hh"
 
@@ -44,6 +45,8 @@ struct ClusterConfig {
   std::string directory_listen;
   // Of the directory that this node runs.
   uint32_t loss_timeout_ms = 10'000;
+  uint32_t tombstone_retention_s = 7 * 24 * 3600;
+  UnconfirmedPolicy unconfirmed = UnconfirmedPolicy::kWithhold;
   std::string secret;          // that all nodes share; empty: whoever reaches the port is let in
   uint32_t node_id = 0;        // 0: drawn from the address
   std::string net_devices;     // UCX_NET_DEVICES; empty: chosen by the fabric

@@ -20,8 +20,9 @@ enum class JournalTable : uint8_t {
   kScopes = 2,
   kLosses = 3,
   kNode = 4,  // this node's own state
+  kClock = 5,
 };
-inline constexpr size_t kJournalTables = 5;
+inline constexpr size_t kJournalTables = 6;
 
 struct JournalEntry {
   ObjectId key;

@@ -122,6 +122,7 @@ std::expected<std::unique_ptr<Cluster>, std::string> Cluster::start(const Cluste
     host.fabric = fabric_options(config);
     host.fabric.listen = directory_listen(config);
     host.directory.loss_timeout_ms = config.loss_timeout_ms;
+    host.directory.tombstone_retention_s = config.tombstone_retention_s;
     host.poll_us = network.poll_us;
     auto started = DirectoryThread::start(host);
     if (!started) return std::unexpected(started.error());
@@ -142,6 +143,8 @@ std::expected<std::unique_ptr<Cluster>, std::string> Cluster::start(const Cluste
   options.warm_connections = config.warm_connections;
   options.failure_domain = config.failure_domain;
   options.seed = random_number();
+  options.deletes = {.runs_only_directory = directory_thread && config.directories.size() <= 1,
+                     .unconfirmed = config.unconfirmed};
   options.directory.addresses = config.directories;
   if (config.directories.empty()) options.directory.addresses = {directory_thread->address()};
   options.directory.node = {.node = self,

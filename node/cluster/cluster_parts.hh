@@ -10,6 +10,7 @@
 #include "node/base/cold_storage.hh"
 #include "node/base/daemon_pins.hh"
 #include "node/base/journal.hh"
+#include "node/base/local_tombstones.hh"
 #include "node/base/read_leases.hh"
 #include "store/admission.hh"
 #include "store/fallback_file.hh"
@@ -26,8 +27,10 @@ struct ClusterParts {
   ReadLeases& leases;  // that other nodes are given
   std::span<std::byte> arena;
   ClusterListeners listeners;
-  ColdStorage* storage;                    // null: there is none
-  Journal* journal;                        // null: there is none
+  ColdStorage* storage;  // null: there is none
+  Journal* journal;      // null: there is none
+  LocalTombstones& tombstones;
+  const VersionClock& machine_clock;       // as the node started, before it observed anything
   const FallbackFile* fallback = nullptr;  // the same
 
   // This node's record of the object in storage, or null.

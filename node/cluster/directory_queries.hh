@@ -30,9 +30,10 @@ class DirectoryQueries {
   Result<void> locate(const ObjectId& id, uint64_t deadline_ns, Callback<directory::Located> done) {
     return keep(directory_.lookup(id, ++last_tag_, deadline_ns), lookups_, std::move(done));
   }
-  // The answer is the number of holders that deleted their copy.
-  Result<void> remove(const ObjectId& id, uint64_t deadline_ns, Callback<uint32_t> done) {
-    return keep(directory_.free(id, ++last_tag_, deadline_ns), deletes_, std::move(done));
+  Result<void> remove(const directory::Tombstone& tombstone, uint64_t deadline_ns,
+                      Callback<void> done) {
+    return keep(directory_.free(tombstone.id, tombstone.version, ++last_tag_, deadline_ns),
+                deletes_, std::move(done));
   }
   Result<void> find_node(uint32_t node, uint64_t deadline_ns,
                          Callback<directory::NodeAnswer> done) {
@@ -47,7 +48,7 @@ class DirectoryQueries {
   void on_answer(directory::RequestTag tag, const Result<directory::Located>& answer) {
     extract(lookups_, tag).value()(answer);
   }
-  void on_answer(directory::RequestTag tag, const Result<uint32_t>& answer) {
+  void on_answer(directory::RequestTag tag, const Result<void>& answer) {
     extract(deletes_, tag).value()(answer);
   }
   void on_answer(directory::RequestTag tag, const Result<directory::NodeAnswer>& answer) {
@@ -87,7 +88,7 @@ class DirectoryQueries {
   directory::DirectoryClient& directory_;
   directory::RequestTag last_tag_ = 0;
   Pending<directory::Located> lookups_;
-  Pending<uint32_t> deletes_;
+  Pending<void> deletes_;
   Pending<directory::NodeAnswer> nodes_;
   Pending<Nodes> pages_;
 };

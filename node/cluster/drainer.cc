@@ -182,6 +182,10 @@ void Drainer::finish_if_empty() {
                   (unsealed == 1 ? " object" : " objects") + " (`objctl status` names them)";
     return;
   }
+  if (parts_.storage != nullptr && parts_.storage->withheld().totals().objects > 0) {
+    status_.why = "it waits for objects that this node withholds: see unconfirmed_objects";
+    return;
+  }
   list_objects(false);
   fill_window();
   if (!open_.empty()) return;

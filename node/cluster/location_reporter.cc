@@ -11,9 +11,8 @@ constexpr uint64_t kStorageCursor = uint64_t{1} << 32;
 
 }  // namespace
 
-LocationReporter::LocationReporter(const ClusterParts& parts, directory::DirectoryClient& directory,
-                                   const uint64_t& now_ns)
-    : parts_(parts), directory_(directory), now_ns_(now_ns), orphans_(directory) {
+LocationReporter::LocationReporter(const ClusterParts& parts, directory::DirectoryClient& directory)
+    : parts_(parts), directory_(directory), orphans_(directory) {
   parts_.store.add_listener(*this);
   if (parts_.storage != nullptr) parts_.storage->add_record_listener(*this);
 }
@@ -119,40 +118,12 @@ size_t LocationReporter::next_in_storage(uint64_t& cursor, std::span<directory::
 
 // ---- orders -------------------------------------------------------------------------------------
 
-// The order names the copy as it was reported. It may have been spilled or restored since.
+// The order for a dead node's record goes to the node that asked for the delete.
 void LocationReporter::on_delete_order(const directory::FreeOrder& order) {
-  if (order.writer != directory::kNoNode) return delete_shared_record(order);
-  const bool by_origin = order.slot == directory::kSpilledSlot;
-  const ObjectRef ref{order.slot, order.generation};
-  const auto object = parts_.store.look_up(order.id);
-  const bool is_in_memory =
-      object && (by_origin ? shape_of(object->placement, parts_.self).origin == order.generation
-                           : object->placement.ref == ref);
-  const SpilledObject* const record = parts_.find_record(order.id);
-  const bool is_in_storage =
-      record != nullptr &&
-      (by_origin ? record->copy.origin == order.generation : record->ref == ref);
-  if (is_in_memory || is_in_storage) delete_here(order.id, is_in_memory || record->in_memory);
-}
-
-// Deleting this node's record also deletes its copy of that put in memory. The order for a dead
-// node's record goes to the node that asked for the delete.
-void LocationReporter::delete_shared_record(const directory::FreeOrder& order) {
-  if (parts_.storage == nullptr) return;
-  if (order.writer != parts_.self.node) {
-    const directory::Copy copy{
-        .offset = order.offset, .generation = order.generation, .slot = order.slot};
-    return parts_.storage->remove_left(
-        {{.id = order.id, .origin = order.origin}, place_of(copy, order.writer)});
-  }
-  const SpilledObject* const record = parts_.find_record(order.id);
-  if (record != nullptr && record->copy.origin == order.origin)
-    delete_here(order.id, record->in_memory);
-}
-
-void LocationReporter::delete_here(const ObjectId& id, bool is_in_memory) const {
-  using enum DeleteListener::Scope;
-  parts_.listeners.deletes.delete_here(id, is_in_memory ? kMemoryAndStorage : kStorageOnly);
+  parts_.listeners.deletes.delete_up_to(order.tombstone);
+  if (order.writer == directory::kNoNode || parts_.storage == nullptr) return;
+  parts_.storage->remove_left(
+      {{.id = order.tombstone.id, .origin = order.origin}, place_of(order.record, order.writer)});
 }
 
 // If the copy is gone by now, its withdrawal is the answer.

@@ -17,15 +17,14 @@ namespace obj {
 
 // REQUIRES: Storage listens to the store before this does, so that on_gone() finds its record up to
 //           date.
-// Lifetime: the constructor's arguments must outlive it. `now_ns` is the time of the current step.
+// Lifetime: the constructor's arguments must outlive it.
 // Threads:  the reactor thread.
 class LocationReporter : private StoreListener, private RecordListener {
  public:
-  LocationReporter(const ClusterParts& parts, directory::DirectoryClient& directory,
-                   const uint64_t& now_ns);
+  LocationReporter(const ClusterParts& parts, directory::DirectoryClient& directory);
   ~LocationReporter() override;
 
-  void step() { orphans_.step(now_ns_); }
+  void step() { orphans_.step(); }
   uint64_t next_deadline_ns() const { return orphans_.next_step_ns(); }
 
   // Also for a copy whose role has changed.
@@ -50,7 +49,9 @@ class LocationReporter : private StoreListener, private RecordListener {
   // RecordListener.
   void on_recorded(const SpilledObject& object) override;
   void on_forgotten(const SpilledObject& object) override;
-  void on_left_removed(const LeftRecord& record) override { orphans_.on_removed(record, now_ns_); }
+  void on_left_removed(const LeftRecord& record) override {
+    directory_.withdraw_stored(record.copy.id, record.place.writer());
+  }
   void on_left_found(const std::vector<LeftRecord>& records) override {
     orphans_.on_found(records);
   }
@@ -60,12 +61,9 @@ class LocationReporter : private StoreListener, private RecordListener {
   void report_spilled(const SpillCopy& copy);
   void list_storage();
   size_t next_in_storage(uint64_t& cursor, std::span<directory::CopyReport> chunk);
-  void delete_shared_record(const directory::FreeOrder& order);
-  void delete_here(const ObjectId& id, bool is_in_memory) const;
 
   const ClusterParts parts_;
   directory::DirectoryClient& directory_;
-  const uint64_t& now_ns_;
   LeftRecords orphans_;
   std::vector<StoredEntry> stored_;  // of the resync that is running
   std::vector<Placement> sealed_;    // scratch

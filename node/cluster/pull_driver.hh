@@ -84,6 +84,12 @@ class PullDriver : public ReadCompletions, private AdmissionListener, private St
   size_t reads_in_flight() const { return posted_.size(); }
   // Nothing is wanted any more, and nobody is told; posted reads complete as soon as they can.
   void stop(uint64_t now_ns);
+  // Subscribes at once to the objects that are pulled from cached locations. False: there are none.
+  bool subscribe_trusted() {
+    const bool has_any = !trusted_.empty();
+    stop_trusting(kForeverNs);
+    return has_any;
+  }
 
  private:
   // How often the clients' pins are read while a wait or prefetch lacks room.

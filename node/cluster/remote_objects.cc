@@ -28,6 +28,8 @@ RemoteObjects::RemoteObjects(const ClusterParts& parts, MessageTransport& to_dir
       directory_(to_directory, *this, with_clock(options.directory, parts.store.clock()),
                  options.seed, now_ns),
       queries_(directory_),
+      deletes_(parts, directory_, queries_, options.deletes,
+               [this] { return driver_.subscribe_trusted(); }),
       pushes_(
           to_nodes,
           [this](const ObjectId& id) { return parts_.listeners.prefetches.on_push(id, now_ns_); }),
@@ -35,7 +37,7 @@ RemoteObjects::RemoteObjects(const ClusterParts& parts, MessageTransport& to_dir
                 [this](const ObjectId& id, const directory::Located& located) {
                   driver_.on_locations(id, located, now_ns_);
                 }),
-      reporter_(parts, directory_, now_ns_),
+      reporter_(parts, directory_),
       driver_(parts, directory_, queries_, restores_,
               WarmUp(options.warm_connections, parts.self, options.seed, now_ns), options.pull,
               options.seed),
@@ -53,6 +55,7 @@ void RemoteObjects::step(uint64_t now_ns) {
   const Ledger& ledger = parts_.store.ledger();
   directory_.set_load({.used_bytes = ledger.capacity_bytes - ledger.free_bytes,
                        .load = static_cast<uint32_t>(driver_.reads_in_flight())});
+  deletes_.step(now_ns);
   reporter_.step();
   directory_.step(now_ns);
   listing_.step(now_ns);
@@ -69,7 +72,8 @@ void RemoteObjects::step(uint64_t now_ns) {
 uint64_t RemoteObjects::next_step_ns() {
   return std::min({directory_.next_step_ns(), reporter_.next_deadline_ns(), pushes_.next_step_ns(),
                    records_.next_deadline_ns(), claims_.next_deadline_ns(), driver_.next_step_ns(),
-                   listing_.next_step_ns(), replication_.next_step_ns()});
+                   listing_.next_step_ns(), replication_.next_step_ns(),
+                   deletes_.next_deadline_ns()});
 }
 
 Availability RemoteObjects::availability(const ObjectId& id) {
@@ -82,14 +86,19 @@ Availability RemoteObjects::availability(const ObjectId& id) {
   return is_spilled ? Availability::kSpilled : Availability::kInMemory;
 }
 
-Result<void> RemoteObjects::remove(const ObjectId& id, uint64_t now_ns, DoneCallback done) {
-  auto on_deleted = [done = std::move(done)](const Result<uint32_t>& holders) {
-    if (holders) return done({}, "");
-    done(std::unexpected(holders.error()), "deleted here, but the directory could not be told (" +
-                                               log::Field("", holders.error()).value +
-                                               "): other nodes may keep copies");
+Result<void> RemoteObjects::remove(const directory::Tombstone& tombstone, uint64_t now_ns,
+                                   DoneCallback done) {
+  auto on_deleted = [done = std::move(done)](const Result<void>& result) {
+    if (result) return done({}, "");
+    if (result.error().code == ErrorCode::kSystem) {
+      return done(result,
+                  "deleted, but a node is absent and no other could record the delete for it: "
+                  "look for journal_failed in their logs, and check state_directory");
+    }
+    done(result, "deleted here, but the directory could not be told (" +
+                     log::Field("", result.error()).value + "): other nodes may keep copies");
   };
-  return queries_.remove(id, now_ns + DirectoryQueries::kTimeoutNs, std::move(on_deleted));
+  return queries_.remove(tombstone, now_ns + DirectoryQueries::kTimeoutNs, std::move(on_deleted));
 }
 
 Result<void> RemoteObjects::push(const ObjectId& id, uint32_t node, uint64_t now_ns,
@@ -132,6 +141,7 @@ void RemoteObjects::on_locations(const ObjectId& id, const directory::Located& l
 }
 
 void RemoteObjects::on_conflict(const ObjectId& id) {
+  if (directory_.is_deleting(id)) return;  // the other put is about to go
   log::warn("two_puts_of_one_id",
             {{"id", to_hex(id)},
              {"note",

@@ -17,6 +17,7 @@
 #include "fabric/pull/pull_options.hh"
 #include "node/cluster/cluster_listing.hh"
 #include "node/cluster/cluster_parts.hh"
+#include "node/cluster/delete_agent.hh"
 #include "node/cluster/directory_queries.hh"
 #include "node/cluster/held_copies.hh"
 #include "node/cluster/location_reporter.hh"
@@ -31,6 +32,7 @@ namespace obj {
 struct RemoteOptions {
   PullOptions pull;
   directory::DirectoryClientOptions directory;
+  DeleteOptions deletes;
   uint32_t warm_connections = 0;  // see WarmUp
   uint64_t seed = 0;              // random and secret
   std::string failure_domain;
@@ -69,10 +71,12 @@ class RemoteObjects : public ClusterClient, private directory::DirectoryClientOw
   }
   void cancel(BundleId bundle) override { driver_.cancel(bundle); }
   Availability availability(const ObjectId& id) override;
-  Result<void> remove(const ObjectId& id, uint64_t now_ns, DoneCallback done) override;
+  Result<void> remove(const directory::Tombstone& tombstone, uint64_t now_ns,
+                      DoneCallback done) override;
   Result<void> push(const ObjectId& id, uint32_t node, uint64_t now_ns, DoneCallback done) override;
 
   // ---- for operators ---------------------------------------------------------------------------
+  DeleteAgent& deletes() { return deletes_; }
   PullManager& pulls() { return driver_.manager(); }
   PullDriver& driver() { return driver_; }
   Replication& replication() { return replication_; }
@@ -109,8 +113,8 @@ class RemoteObjects : public ClusterClient, private directory::DirectoryClientOw
   void on_located(directory::RequestTag tag, const Result<directory::Located>& located) override {
     queries_.on_answer(tag, located);
   }
-  void on_freed(directory::RequestTag tag, const Result<uint32_t>& holders) override {
-    queries_.on_answer(tag, holders);
+  void on_freed(directory::RequestTag tag, const Result<void>& result) override {
+    queries_.on_answer(tag, result);
   }
   void on_node(directory::RequestTag tag, const Result<directory::NodeAnswer>& node) override {
     queries_.on_answer(tag, node);
@@ -126,6 +130,7 @@ class RemoteObjects : public ClusterClient, private directory::DirectoryClientOw
   directory::DirectoryClient directory_;
   DirectoryQueries queries_;
   ClusterListing listing_{directory_};
+  DeleteAgent deletes_;  // before all that look at the records, which it may withhold
   Pushes pushes_;
   RemoteRestores restores_;
   LocationReporter reporter_;

@@ -115,6 +115,7 @@ void Dispatcher::advance(uint64_t now_ns) {
   // These two read all pin cells, so they run once for all deletes and stats of the iteration.
   context_.store.reap_withdrawn();
   answer_stats();
+  deleter_.tombstones().step(now_ns);
   gets_.advance();
   prefetcher_.advance();
   if (scoped_) scoped_->advance();
@@ -128,6 +129,7 @@ uint64_t Dispatcher::next_deadline_ns() const {
   if (!answers_.is_empty()) return context_.now_ns;
   return std::min({gets_.next_deadline_ns(), prefetcher_.next_deadline_ns(),
                    creates_.next_deadline_ns(), drain_.next_deadline_ns(),
+                   deleter_.tombstones().next_deadline_ns(),
                    scoped_ ? scoped_->next_deadline_ns() : kForeverNs});
 }
 

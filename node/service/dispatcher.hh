@@ -39,7 +39,10 @@ class Dispatcher {
   // The optional parts of a node. Set them before the first request.
   void set_cluster(ClusterClient& cluster) { context_.cluster = &cluster; }
   void set_replicator(Replicator& replicator) { context_.replicator = &replicator; }
-  void set_storage(ColdStorage& storage) { context_.storage = &storage; }
+  void set_storage(ColdStorage& storage) {
+    context_.storage = &storage;
+    deleter_.tombstones().attach(storage);
+  }
   void set_fallback_grace(uint64_t grace_ns) { creates_.set_fallback_grace(grace_ns); }
   // Without it, every request that names a scope fails.
   void set_lifetimes(Lifetimes& lifetimes, uint64_t default_grace_ms) {
@@ -47,6 +50,7 @@ class Dispatcher {
     context_.name_of_scope = [&lifetimes](ScopeId id) { return lifetimes.table().name_of(id); };
   }
   ClusterListeners cluster_listeners() { return {gets_, prefetcher_, deleter_}; }
+  LocalTombstones& tombstones() { return deleter_.tombstones(); }
   RestoreListener& restore_listener() { return gets_; }
 
   // Carries out one checked request. Every operation but Cancel gets exactly one completion, now or

@@ -2,6 +2,7 @@
 // node/service/object_deleter.hh -- deletes objects, for clients and on the directory's orders.
 #pragma once
 
+#include "node/base/local_tombstones.hh"
 #include "node/service/get_service.hh"
 #include "node/service/service_context.hh"
 
@@ -13,26 +14,23 @@ class ObjectDeleter : public DeleteListener {
   ObjectDeleter(ServiceContext& context, GetService& gets) : context_(context), gets_(gets) {}
 
   // The id is free when this returns. The memory comes back when the last view is released.
-  void delete_here(const ObjectId& id, Scope scope) override {
-    if (scope == Scope::kMemoryAndStorage) context_.store.withdraw(id);
-    if (context_.storage != nullptr) context_.storage->remove(id);
-    gets_.on_deleted(id);
-    context_.admission.wake();
-  }
+  void delete_here(const ObjectId& id, Scope scope) override;
+  void delete_up_to(const directory::Tombstone& tombstone) override;
 
-  // Answers when the other holders have deleted their copies too.
-  void delete_everywhere(RequestId request, const ObjectId& id) {
-    context_.counters.deletes++;
-    delete_here(id, Scope::kMemoryAndStorage);
-    if (context_.cluster == nullptr) return context_.answer(request, session::Outcome::kOk);
-    if (!context_.cluster->remove(id, context_.now_ns, context_.answer_when_done(request))) {
-      context_.answer(request, session::Outcome::kLimit);
-    }
-  }
+  // Answers when the delete is final: see docs/internals/deletes.md.
+  void delete_everywhere(RequestId request, const ObjectId& id);
+
+  LocalTombstones& tombstones() { return tombstones_; }
+  const LocalTombstones& tombstones() const { return tombstones_; }
 
  private:
+  void answer_alone(RequestId request, const directory::Tombstone& tombstone, bool was_in_memory);
+  void answer_when_stored(RequestId request, const directory::Tombstone& tombstone,
+                          bool was_in_memory);
+
   ServiceContext& context_;
   GetService& gets_;
+  LocalTombstones tombstones_;
 };
 
 }  // namespace obj

@@ -49,10 +49,12 @@ Storage::Storage(const StorageParts& parts, SpillTier& tier, const StorageOption
 
 Storage::~Storage() { store_.remove_listener(*this); }
 
-void Storage::found(const FoundRecord& record) {
+void Storage::found(const FoundRecord& record) { add_found(record, spilled_); }
+
+void Storage::add_found(const FoundRecord& record, SpilledObjects& to) {
   store_.clock().observe(record.copy.version);
-  const SpilledObject* const known = spilled_.find(record.copy.id);
-  if (known == nullptr) return spilled_.add({record.copy, record.place, {}, false});
+  const SpilledObject* const known = to.find(record.copy.id);
+  if (known == nullptr) return to.add({record.copy, record.place, {}, false});
   const bool is_same = is_same_put(known->copy, record.copy);
   // The same bytes twice: they were being moved, or are to be there twice.
   if (is_same && tier_.pair(known->place, record.place)) return;
@@ -164,6 +166,36 @@ void Storage::evict_record(const SpilledObject& record) {
   }
 }
 
+void Storage::withhold(const ObjectId& id) {
+  const SpilledObject object = *spilled_.find(id);
+  restorer_.on_removed(id);
+  unreadable_.erase(id);
+  for (RecordListener* const watcher : watchers_) watcher->on_forgotten(object);
+  spilled_.erase(id);
+  remove_withheld(id);  // an older put
+  withheld_.add({object.copy, object.place, {}, false});
+}
+
+void Storage::withhold_all() {
+  for (const ObjectId& id : list_cold()) withhold(id);
+}
+
+void Storage::release_withheld(const ObjectId& id) {
+  const SpilledObject* const object = withheld_.find(id);
+  if (object == nullptr) return;
+  const FoundRecord record{object->copy, object->place};
+  withheld_.erase(id);
+  serve_found(record);
+}
+
+void Storage::remove_withheld(const ObjectId& id) {
+  const SpilledObject* const object = withheld_.find(id);
+  if (object == nullptr) return;
+  const SpillPlace place = object->place;
+  withheld_.erase(id);
+  tier_.remove(place);
+}
+
 bool Storage::outlives(const Placement& placement) {
   const SpilledObject* const object = spilled_.find(placement.id);
   if (object == nullptr || !object->in_memory || object->ref != placement.ref) return false;
@@ -215,6 +247,8 @@ void Storage::on_range_failed(const SpillCopy& copy, const Error& error) {
 }
 
 void Storage::on_moved(const ObjectId& id, const SpillPlace& from, const SpillPlace& to) {
+  const SpilledObject* const withheld = withheld_.find(id);
+  if (withheld != nullptr && withheld->place == from) return withheld_.moved(id, to);
   const SpilledObject* const object = spilled_.find(id);
   OBJ_CHECK(object != nullptr && object->place == from);  // or it would have been removed
   spilled_.moved(id, to);
@@ -222,6 +256,11 @@ void Storage::on_moved(const ObjectId& id, const SpillPlace& from, const SpillPl
 
 // What memory has is written anew, elsewhere or there when that works again. The rest is lost.
 void Storage::on_store_lost(uint16_t store) {
+  std::vector<ObjectId> unseen;
+  withheld_.for_each([&](const SpilledObject& object) {
+    if (object.place.store == store) unseen.push_back(object.copy.id);
+  });
+  for (const ObjectId& id : unseen) withheld_.erase(id);
   std::vector<SpilledObject> gone;
   spilled_.for_each([&](const SpilledObject& object) {
     if (object.place.store == store) gone.push_back(object);
@@ -250,10 +289,21 @@ bool Storage::is_superseded_by(const FoundRecord& record) const {
          !is_same_put(known->copy, record.copy) && is_newer(record, {known->copy, known->place});
 }
 
-// What memory has counts. A record that nobody knows must not stay: the tier would move it and tell
-// of that, and the next start would find it, though the object was deleted by then.
 void Storage::on_found(const FoundRecord& record) {
   store_.clock().observe(record.copy.version);
+  const Screening verdict = screen_ ? screen_(record.copy) : Screening::kServe;
+  if (verdict == Screening::kRemove) return tier_.remove(record.place);
+  const ObjectId& id = record.copy.id;
+  const SpilledObject* const withheld = withheld_.find(id);
+  if (withheld != nullptr && withheld->copy.version < record.copy.version) remove_withheld(id);
+  if (verdict == Screening::kServe && withheld_.find(id) == nullptr) return serve_found(record);
+  if (is_superseded_by(record)) forget(id);
+  spilled_.find(id) == nullptr ? add_found(record, withheld_) : found(record);
+}
+
+// What memory has counts. A record that nobody knows must not stay: the tier would move it and tell
+// of that, and the next start would find it, though the object was deleted by then.
+void Storage::serve_found(const FoundRecord& record) {
   if (is_superseded_by(record)) forget(record.copy.id);
   const bool is_new = spilled_.find(record.copy.id) == nullptr;
   const auto sight = is_new ? store_.look_up(record.copy.id) : std::nullopt;

@@ -12,6 +12,7 @@
 #include <span>
 #include <string>
 #include <unordered_set>
+#include <utility>
 #include <vector>
 #include <utility>
 
@@ -98,6 +99,15 @@ class Storage : public ColdStorage, public SpillCompletions, private StoreListen
   void sync_removals(const DoneCallback& done) override { removal_sync_.request(done); }
   void drop_record(const ObjectId& id) override;
   uint64_t room_bytes() const override { return spiller_.is_failing() ? 0 : tier_.room_bytes(); }
+  bool are_all_open() const override { return tier_.are_all_open(); }
+  const SpilledObjects& withheld() const override { return withheld_; }
+  void withhold(const ObjectId& id) override;
+  void withhold_all() override;
+  void release_withheld(const ObjectId& id) override;
+  void remove_withheld(const ObjectId& id) override;
+  void set_screen(std::function<Screening(const SpillCopy&)> screen) override {
+    screen_ = std::move(screen);
+  }
   void remove_left(const LeftRecord& record) override { tier_.remove_left(record); }
   void look_for_left() override { tier_.look_for_left(); }
   void spill(const ObjectId& id, const DoneCallback& done) override { spiller_.request(id, done); }
@@ -147,6 +157,8 @@ class Storage : public ColdStorage, public SpillCompletions, private StoreListen
   void on_relocated(const Placement& from, const Placement& to) override;
 
   bool is_superseded_by(const FoundRecord& record) const;
+  void add_found(const FoundRecord& record, SpilledObjects& to);
+  void serve_found(const FoundRecord& record);
   void forget(const ObjectId& id);
   uint64_t evict_cache(const SpillCopy& waiting, uint64_t bytes);
   void evict_record(const SpilledObject& record);
@@ -166,6 +178,8 @@ class Storage : public ColdStorage, public SpillCompletions, private StoreListen
   uint64_t front_since_ns_ = kForeverNs;  // kForeverNs: none does
   uint64_t now_ns_ = 0;                   // of the last step()
   SpilledObjects spilled_;
+  SpilledObjects withheld_;
+  std::function<Screening(const SpillCopy&)> screen_;  // may be empty
   // Whose records could not be read, while it is found out who else has them.
   std::unordered_set<ObjectId, SeededIdHash> unreadable_{16, SeededIdHash::random()};
   std::string logged_failure_;  // of a restore, the last one

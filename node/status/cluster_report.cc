@@ -252,6 +252,8 @@ std::string cluster_summary(Cluster& cluster, uint64_t now_ns) {
                   {"draining", replication.drain_status().stage != DrainStatus::Stage::kOff},
                   {"drain", json_of(replication.drain_status())},
                   {"replicas", replicas_json(replication)},
+                  {"tombstones", objects.deletes().tombstones()},
+                  {"unconfirmed_dropped", objects.deletes().review().dropped()},
                   {"pulls", objects.pulls().running_pulls()},
                   {"wanted_objects", objects.pulls().wanted_objects()},
                   {"in_flight_bytes", objects.pulls().in_flight_bytes()},

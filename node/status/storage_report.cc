@@ -56,6 +56,7 @@ std::string storage_report(StorageHost& host) {
                     {"failed_restores", restores.failed_reads},
                     {"evicted_objects", storage.evicted().objects},
                     {"evicted_bytes", storage.evicted().bytes},
+                    {"withheld_objects", storage.withheld().totals().objects},
                     {"trouble", storage.spiller().why_stuck()},
                     {"directories", directories}};
   // Paths may hold any bytes.

@@ -163,6 +163,12 @@ void LocalSpill::reopen(uint16_t store) {
   for (const FoundRecord& each : take_found()) completions_->on_found(each);
 }
 
+bool LocalSpill::are_all_open() const {
+  return std::ranges::all_of(directories_, [](const auto& directory) {
+    return directory != nullptr && !directory->is_gone();
+  });
+}
+
 bool LocalSpill::pair(const SpillPlace& known, const SpillPlace& found) {
   const bool is_wanted = options_.writer.copies > 1 && known.store != found.store &&
                          !twins_.has(known) && !twins_.has(found);

@@ -74,6 +74,7 @@ class LocalSpill : public DrivenTier {
   void remove(const SpillPlace& place) override;
   void sync_removals() override;
   bool are_removals_synced() const override;
+  bool are_all_open() const override;
   void remove_left(const LeftRecord& record) override;
   void look_for_left() override;
   std::string url(const SpillPlace& place) const override;

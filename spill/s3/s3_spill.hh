@@ -71,6 +71,7 @@ class S3Spill : public DrivenTier {
   void remove(const SpillPlace& place) override;
   void sync_removals() override { remover_.sync(); }
   bool are_removals_synced() const override { return remover_.is_synced(); }
+  bool are_all_open() const override { return is_open_; }
   // s3://BUCKET/PREFIX/KEY?offset=N&size=M. Of other nodes' records only the part of KEY that is
   // its number.
   std::string url(const SpillPlace& place) const override;

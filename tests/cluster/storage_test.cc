@@ -202,6 +202,36 @@ TEST_F(SharedStorage, what_is_deleted_while_its_writer_is_dead_stays_deleted) {
   EXPECT_THAT(get(writer.client, id, view, 200), testing::Not(Gives(OBJ_OK)));
 }
 
+// The node that deletes has no storage, and runs the directory.
+TEST(SpilledElsewhere, a_delete_outlives_a_kill_of_the_holder_and_then_of_the_directory) {
+  const TempDir directory;
+  TestCluster cluster(1, {"--node-id", "1"});
+  const auto start_holder = [&](const std::string& address) {
+    return ClusterNode({"--listen", "127.0.0.1:0", "--net-devices", "lo", "--node-id", "2",
+                        "--directory", address, "--spill-directory", directory.path()});
+  };
+  ClusterNode& head = cluster[0];
+  {
+    const ClusterNode holder = start_holder(cluster.directory());
+    for (uint64_t number = 1; number <= 2; number++) {
+      const obj_id id = numbered(number);
+      ASSERT_THAT(put(holder.client, id, pattern(100, number)), Gives(OBJ_OK));
+      ASSERT_THAT(obj_spill(holder.client.get(), &id), Gives(OBJ_OK));
+    }
+    expect_content(head.client, 1, 100);
+    holder.objd->kill();
+  }
+  const obj_id id = numbered(1);
+  ASSERT_THAT(obj_delete(head.client.get(), &id), Gives(OBJ_OK));
+  head.objd->kill();
+  head.objd->restart();
+  head.client = head.objd->open();
+  const ClusterNode holder = start_holder(head.directory_address());
+  expect_content(holder.client, 2, 100);
+  EXPECT_FALSE(contains(holder.client, id));
+  EXPECT_EQ(status_of(holder.client).at("storage").at("withheld_objects"), 0);
+}
+
 TEST(InTheFallbackFile, an_object_comes_to_another_node_while_its_own_has_no_memory) {
   TempDir directory;
   TestCluster cluster(1);

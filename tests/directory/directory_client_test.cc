@@ -350,7 +350,7 @@ TEST(DirectoryClient, retry_is_asked_again_until_answered_or_too_late) {
 TEST(DirectoryClient, questions_without_a_directory_end_at_their_deadline) {
   Session session;
   ASSERT_TRUE(session.client.lookup(id_of(5), 1, 100 * kMs));
-  ASSERT_TRUE(session.client.free(id_of(5), 2, 100 * kMs));
+  ASSERT_TRUE(session.client.free(id_of(5), kDeleted, 2, 100 * kMs));
   ASSERT_TRUE(session.client.find_node(4, 3, 100 * kMs));
   ASSERT_TRUE(session.client.list_nodes(0, 4, 100 * kMs));
   session.step_ms(99);
@@ -369,20 +369,20 @@ TEST(DirectoryClient, questions_in_flight_are_asked_again_on_the_next_connection
   Session session;
   session.settle();
   ASSERT_TRUE(session.client.lookup(id_of(5), 1, kForeverNs));
-  ASSERT_TRUE(session.client.free(id_of(6), 2, kForeverNs));
+  ASSERT_TRUE(session.client.free(id_of(6), kDeleted, 2, kForeverNs));
   session.step_ms(1);
   EXPECT_EQ(session.transport.take_sent().size(), 2u);
   session.lose();
   session.connect(false, 2);
   const auto sent = session.transport.take_sent();
   ASSERT_EQ(sent.size(), 2u);
-  const std::vector<uint32_t> holders{4};
-  session.say(wire::encode_records<uint32_t>(session.writer, Type::kFreed,
-                                             sent[0].as<wire::Free>().cookie, holders));
+  const std::vector<Version> results{0};
+  session.say(wire::encode_records<Version>(session.writer, Type::kFreed,
+                                            sent[0].as<wire::Free>().cookie, results));
   session.answer(sent[1].as<wire::Lookup>().cookie, {found({1})});
   EXPECT_EQ(session.owner.located.size(), 1u);
   ASSERT_EQ(session.owner.freed.size(), 1u);
-  EXPECT_EQ(session.owner.freed[0].second.value(), 4u);
+  EXPECT_TRUE(session.owner.freed[0].second);
 }
 
 TEST(DirectoryClient, cached_location_is_known_until_it_is_invalidated) {
@@ -454,7 +454,7 @@ TEST(DirectoryClient, an_end_of_a_subscription_that_need_not_be_told_is_never_du
 TEST(DirectoryClient, free_orders_reach_the_owner) {
   Session session;
   session.settle();
-  const std::vector<FreeOrder> orders{{id_of(1), 20, 3}, {id_of(2), 21, 4}};
+  const std::vector<FreeOrder> orders{{{id_of(1), 20, 3}}, {{id_of(2), 21}}};
   session.say(wire::encode_records<FreeOrder>(session.writer, Type::kFreeOrders, 0, orders));
   EXPECT_EQ(session.owner.orders, orders);
 }
@@ -530,17 +530,17 @@ TEST(DirectoryClient, idle_connection_is_not_given_up) {
   EXPECT_TRUE(session.transport.hung_up.empty());
 }
 
-// Else the directory would know no holder any more, and ask every node for one.
+// Else a directory that rebuilds would know no holder, and delay the delete.
 TEST(DirectoryClient, a_delete_goes_ahead_of_the_withdrawal_of_its_object) {
   Session session;
   session.settle();
   report(session.client, sealed(1));
   report(session.client, gone(2));
-  ASSERT_TRUE(session.client.free(id_of(2), 1, kForeverNs));
+  ASSERT_TRUE(session.client.free(id_of(2), kDeleted, 1, kForeverNs));
   session.client.step(session.now_ns);
   const auto sent = session.transport.take_sent();
   ASSERT_EQ(sent.size(), 2u);
-  EXPECT_EQ(sent[0].as<wire::Free>().ids[0], id_of(2));
+  EXPECT_EQ(sent[0].as<wire::Free>().frees[0].tombstone.id, id_of(2));
   EXPECT_EQ(sent[1].as<wire::Report>().reports.size(), 2u);
 }
 
@@ -549,145 +549,59 @@ TEST(DirectoryClient, a_delete_does_not_share_the_answer_to_an_earlier_one) {
   Session session;
   session.settle();
   const auto expect_answer_to = [&](RequestTag tag) {
-    const std::vector<uint32_t> holders{0};
+    const std::vector<Version> results{0};
     const uint64_t cookie = session.only(Type::kFree).as<wire::Free>().cookie;
-    session.say(wire::encode_records<uint32_t>(session.writer, Type::kFreed, cookie, holders));
+    session.say(wire::encode_records<Version>(session.writer, Type::kFreed, cookie, results));
     ASSERT_EQ(session.owner.freed.size(), tag);
     EXPECT_EQ(session.owner.freed.back().first, tag);
   };
-  ASSERT_TRUE(session.client.free(id_of(5), 1, kForeverNs));
+  ASSERT_TRUE(session.client.free(id_of(5), kDeleted, 1, kForeverNs));
   session.step_ms(1);
-  ASSERT_TRUE(session.client.free(id_of(5), 2, kForeverNs));
+  ASSERT_TRUE(session.client.free(id_of(5), kDeleted, 2, kForeverNs));
   session.step_ms(1);
   expect_answer_to(1);
   expect_answer_to(2);
 }
 
-// The directory has just started, and does not know yet who holds the object.
-TEST(DirectoryClient, a_delete_is_asked_again_while_somebody_waits_for_it) {
+TEST(DirectoryClient, a_delete_that_missed_a_put_is_repeated_and_spares_the_nodes_later_put) {
   Session session;
   session.settle();
-  const auto answer = [&](uint32_t holders) {
-    const uint64_t cookie = session.only(Type::kFree).as<wire::Free>().cookie;
-    const std::vector<uint32_t> answers{holders};
-    session.say(wire::encode_records<uint32_t>(session.writer, Type::kFreed, cookie, answers));
+  ASSERT_TRUE(session.client.free(id_of(5), kDeleted, 1, kForeverNs));
+  session.step_ms(1);
+  const auto answer = [&](const FreeRequest& expected, Version result) {
+    const SentMessage sent = session.only(Type::kFree);
+    EXPECT_EQ(sent.as<wire::Free>().frees[0], expected);
+    session.say(wire::encode_records<Version>(session.writer, Type::kFreed,
+                                              sent.as<wire::Free>().cookie, {&result, 1}));
   };
-  ASSERT_TRUE(session.client.free(id_of(5), 1, kForeverNs));
+  report(session.client, sealed(5, 2, 20, kLaterShape));
+  const SentMessage first = session.only(Type::kFree);
   session.step_ms(1);
-  answer(wire::kAskAgain);
-  session.step_ms(100);
-  answer(2);
-  ASSERT_EQ(session.owner.freed.size(), 1u);
-  EXPECT_EQ(session.owner.freed[0].second.value(), 2u);
-
-  ASSERT_TRUE(session.client.free(id_of(6), 2, session.now_ns + 50 * kMs));
-  session.step_ms(1);
-  answer(wire::kAskAgain);
-  session.step_ms(100);
-  ASSERT_EQ(session.owner.freed.size(), 2u);
-  EXPECT_EQ(session.owner.freed[1].second.error().code, ErrorCode::kTimeout);
-  session.step_ms(400);
-  for (const auto& sent : session.transport.take_sent()) {
-    EXPECT_NE(sent.type(), Type::kFree) << "would delete what was put since";
-  }
-}
-
-// The directory would take it along otherwise.
-TEST(DirectoryClient, what_is_put_after_a_delete_is_told_when_that_has_ended) {
-  Session session;
-  session.settle();
-  ASSERT_TRUE(session.client.free(id_of(5), 1, kForeverNs));
-  session.step_ms(1);
-  const uint64_t cookie = session.only(Type::kFree).as<wire::Free>().cookie;
-  report(session.client, sealed(5, 2, 20));
-  report(session.client, sealed(6, 3, 30));
-  session.step_ms(1);
-  EXPECT_EQ(session.reports(3), std::vector{sealed(6, 3, 30)});
-  session.acknowledge(3);
-  session.say(wire::encode_records<uint32_t>(session.writer, Type::kFreed, cookie,
-                                             std::vector<uint32_t>{1}));
-  session.step_ms(1);
-  EXPECT_EQ(session.reports(4), std::vector{sealed(5, 2, 20)});
-}
-
-// Its answer would have ended it; none comes any more.
-TEST(DirectoryClient, what_is_put_after_a_delete_is_told_when_that_was_given_up) {
-  Session session;
-  session.settle();
-  ASSERT_TRUE(session.client.free(id_of(5), 1, session.now_ns + 50 * kMs));
-  session.step_ms(1);
-  session.only(Type::kFree);
-  report(session.client, sealed(5, 2, 20));
-  session.step_ms(100);
-  EXPECT_TRUE(session.transport.take_sent().empty());
-  session.lose();
-  session.connect(false, 2);
-  session.step_ms(1);
-  EXPECT_EQ(session.reports(3), std::vector{sealed(5, 2, 20)});
-}
-
-// It may be of what is deleted: the directory can tell.
-TEST(DirectoryClient, what_is_pulled_after_a_delete_is_told_at_once) {
-  Session session;
-  session.settle();
-  ASSERT_TRUE(session.client.free(id_of(5), 1, kForeverNs));
-  session.client.step(session.now_ns);
-  session.only(Type::kFree);
-  report(session.client, pulled(5, 2, 20));
-  session.client.step(session.now_ns);
-  EXPECT_EQ(session.reports(3), std::vector{pulled(5, 2, 20)});
-}
-
-// The delete is for that record, too.
-TEST(DirectoryClient, what_a_dead_node_left_is_told_while_it_is_deleted) {
-  Session session;
-  session.settle();
-  ASSERT_TRUE(session.client.free(id_of(5), 1, kForeverNs));
-  session.step_ms(1);
-  session.only(Type::kFree);
-  const Copy record = shared_copy(1, 2, 3, 4);
-  session.client.report_stored(id_of(5), kShape, record, 9);
-  session.step_ms(1);
-  EXPECT_EQ(session.reports(3), std::vector{stored(id_of(5), kShape, record, 9)});
-}
-
-// A delete asks those who subscribe for what they have not reported yet.
-TEST(DirectoryClient, unsubscribes_from_what_it_pulled_when_it_has_reported_that) {
-  Session session;
-  session.settle();
-  session.client.subscribe(id_of(5));
-  session.client.step(session.now_ns);
-  const uint64_t cookie = session.only(Type::kSubscribe).as<wire::Subscribe>().cookie;
-  session.say(wire::encode_bare(session.writer, Type::kSubscribed, cookie));
-  report(session.client, sealed(1));
-  session.client.step(session.now_ns);
-  EXPECT_EQ(session.reports(3), std::vector{sealed(1)});
-  report(session.client, pulled(5));
-  session.client.unsubscribe(id_of(5));
-  session.step_ms(10);
-  EXPECT_TRUE(session.transport.take_sent().empty()) << "a batch is in flight";
-  session.acknowledge(3);
-  const auto sent = session.transport.take_sent();
-  ASSERT_EQ(sent.size(), 2u);
-  EXPECT_EQ(sent[0].type(), Type::kReport);
-  EXPECT_EQ(sent[1].type(), Type::kUnsubscribe);
+  EXPECT_EQ(session.reports(3), std::vector{sealed(5, 2, 20, kLaterShape)});
+  session.transport.sent.push_back(first);
+  answer({{id_of(5), kDeleted}}, 30);
+  EXPECT_TRUE(session.owner.freed.empty());
+  answer({{id_of(5), 30, kLaterShape.version}, true}, wire::kNotStored);
+  ASSERT_EQ(session.owner.freed.size(), 1U);
+  EXPECT_EQ(session.owner.freed[0].second.error().code, ErrorCode::kSystem);
 }
 
 // So that a delete finds what was put before it.
-TEST(DirectoryClient, answers_a_roll_call_behind_what_it_had_to_report) {
+TEST(DirectoryClient, acknowledges_a_barrier_behind_what_it_had_to_report) {
   Session session;
   session.settle();
   report(session.client, sealed(1));
   session.client.step(session.now_ns);
   EXPECT_EQ(session.reports(3), std::vector{sealed(1)});
   report(session.client, pulled(2));  // waits for an answer to the first
-  session.say(wire::encode_bare(session.writer, Type::kRollCall, 7));
+  session.say(
+      wire::encode_topic(session.writer, {Topic::kDeletes, encode(Barrier{.number = 7}).bytes()}));
   EXPECT_TRUE(session.transport.take_sent().empty());
   session.acknowledge(3);
   const auto sent = session.transport.take_sent();
   ASSERT_EQ(sent.size(), 2u);
   EXPECT_EQ(sent[0].as<wire::Report>().reports[0], pulled(2));
-  EXPECT_EQ(sent[1].as<wire::Present>().number, 7u);
+  EXPECT_EQ(decode_barrier_ack(sent[1].as<wire::TopicMessage>().body)->number, 7u);
 }
 
 TEST(DirectoryClient, knows_why_the_directory_refuses_it) {
@@ -713,7 +627,7 @@ TEST(DirectoryClient, broken_directory_costs_the_connection_and_nothing_else) {
   std::erase_if(nonsense, [](const wire::Bytes& bytes) {
     const auto type = static_cast<Type>(wire::load<wire::Header>(bytes.data()).type);
     return type == Type::kChanges || type == Type::kFreeOrders || type == Type::kPromoteOrders ||
-           type == Type::kRollCall || type == Type::kTopic;  // may come at any time
+           type == Type::kTopic;  // may come at any time
   });
   nonsense.push_back(wire::Bytes(10));
   nonsense.push_back(wire::Bytes(100'000));

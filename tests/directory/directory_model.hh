@@ -37,7 +37,7 @@ class DirectoryModel {
       erase(object, own);
     }
     // On its way when its put was freed.
-    const bool freeing = freed_.contains({report.id, report.shape.origin});
+    const bool freeing = report.shape.version <= deleted_[report.id];
     object.copies.push_back({node, report.shape, report.copy, freeing});
     choose(object);
   }
@@ -50,9 +50,6 @@ class DirectoryModel {
 
   void kill(NodeId node) {
     for (auto& [id, object] : objects_) {
-      for (const Entry& entry : object.copies) {
-        if (entry.node.node == node) dead_.insert({id, entry.shape.origin});
-      }
       // Those that are not shown first: a dead copy does not come forward.
       std::erase_if(object.copies, [&](const Entry& entry) { return entry.node.node == node; });
       choose(object);
@@ -60,15 +57,11 @@ class DirectoryModel {
   }
 
   // The nodes that must be ordered to delete it.
-  std::set<NodeId> free(const ObjectId& id) {
+  std::set<NodeId> free(const ObjectId& id, Version version) {
     std::set<NodeId> holders;
-    // Its node may bring it back.
-    for (const auto& put : dead_) {
-      if (put.first == id) freed_.insert(put);
-    }
+    deleted_[id] = version;
     for (Entry& entry : objects_[id].copies) {
       if (!entry.freeing) holders.insert(entry.node.node);
-      freed_.insert({id, entry.shape.origin});
       entry.freeing = true;
     }
     return holders;
@@ -115,9 +108,7 @@ class DirectoryModel {
   }
 
   std::map<ObjectId, Object> objects_;
-  using Puts = std::set<std::pair<ObjectId, uint32_t>>;
-  Puts freed_;
-  Puts dead_;  // of which dead nodes had copies
+  std::map<ObjectId, Version> deleted_;
 };
 
 // What a subscriber knows from snapshots and changes. Each change must be one.

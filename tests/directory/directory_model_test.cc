@@ -20,6 +20,7 @@ namespace {
 constexpr uint32_t kNodes = 5;
 constexpr uint32_t kIds = 6;
 constexpr uint32_t kSubscribers = 3;
+constexpr PeerId kFirstSubscriber = 1'000'000;
 
 class RandomWalk {
  public:
@@ -168,6 +169,7 @@ class RandomWalk {
     ObjectShape shape;
     shape.origin = origin_of(node.ref, slot, generation);
     shape.data_bytes = shape.origin % 1000;
+    shape.version = ++version_;
     if (!shown.empty() && below(4) != 0) shape = shown.begin()->second.shape;
     node.held[id] =
         held(id, shape,
@@ -177,16 +179,14 @@ class RandomWalk {
 
   void free() {
     const ObjectId id = any_id();
-    const auto expected = model_.free(id);
-    std::vector<uint32_t> counts;
-    const ObjectId ids[] = {id};
+    const auto expected = model_.free(id, ++version_);
     take_events();
-    directory_.state.free(ids, counts);
-    EXPECT_EQ(counts.at(0), expected.size());
+    directory_.state.delete_up_to({id, version_});
     std::set<NodeId> told;
     for (const auto& [peer, order] : directory_.take_orders()) {
+      if (peer >= kFirstSubscriber) continue;
       Node& node = node_of(peer);
-      EXPECT_EQ(order.id, id);
+      EXPECT_EQ(order.tombstone.id, id);
       EXPECT_TRUE(told.insert(node.ref.node).second);
       node.orders.push_back(order);
     }
@@ -195,9 +195,10 @@ class RandomWalk {
 
   void obey(Node& node) {
     for (const FreeOrder& order : std::exchange(node.orders, {})) {
-      const auto known = node.held.find(order.id);
-      if (known == node.held.end() || known->second.copy.generation != order.generation) continue;
-      send(node, removed(order.id, order.slot, order.generation));
+      const auto known = node.held.find(order.tombstone.id);
+      if (known == node.held.end() || !order.tombstone.covers(known->second.shape.version))
+        continue;
+      send(node, removed(known->first, known->second.copy.slot, known->second.copy.generation));
       node.held.erase(known);
     }
   }
@@ -234,7 +235,7 @@ class RandomWalk {
       replicas->second[change.id].apply(change);
     }
     for (const auto& [peer, order] : directory_.take_orders()) {
-      node_of(peer).orders.push_back(order);
+      if (peer < kFirstSubscriber) node_of(peer).orders.push_back(order);
     }
   }
 
@@ -268,7 +269,8 @@ class RandomWalk {
   PeerId next_peer_ = 1;
   std::map<PeerId, std::map<ObjectId, ModelReplica>> replicas_;
   PeerId subscriber_ = 0;
-  PeerId subscriber_base_ = 1'000'000;
+  PeerId subscriber_base_ = kFirstSubscriber;
+  Version version_ = 0;
 };
 
 TEST(DirectoryModel, equals_the_state_after_any_commands) {

@@ -58,7 +58,9 @@ class FakeNode : public DirectoryClientOwner {
   }
   void put(uint64_t id, CopyState state = CopyState::kSealed) {
     const uint32_t origin = origin_of(ref, static_cast<uint32_t>(id), generations_ + 1);
-    hold(id, {.data_bytes = origin % 4096, .metadata_bytes = 0, .origin = origin}, state);
+    hold(id,
+         {.data_bytes = origin % 4096, .metadata_bytes = 0, .origin = origin, .version = stamp()},
+         state);
   }
   void seal(uint64_t id) {
     CopyReport report = held.at(id_of(id));
@@ -79,7 +81,7 @@ class FakeNode : public DirectoryClientOwner {
   }
   void free(uint64_t id, uint64_t deadline_ns) {
     open[++last_tag_] = id_of(id);
-    EXPECT_TRUE(client.free(id_of(id), last_tag_, deadline_ns));
+    EXPECT_TRUE(client.free(id_of(id), stamp(), last_tag_, deadline_ns));
   }
   void subscribe(uint64_t id) {
     subscribed.insert(id_of(id));
@@ -117,15 +119,15 @@ class FakeNode : public DirectoryClientOwner {
     }
     told[id] = located;
   }
-  void on_freed(RequestTag tag, const Result<uint32_t>&) override {
+  void on_freed(RequestTag tag, const Result<void>&) override {
     EXPECT_EQ(open.erase(tag), 1u) << "answered twice";
   }
   void on_node(RequestTag, const Result<NodeAnswer>&) override {}
   void on_nodes(RequestTag, const Result<std::vector<NodeAnswer>>&) override {}
   void on_free_order(const FreeOrder& order) override {
-    const auto own = held.find(order.id);
-    if (own == held.end() || own->second.copy.generation != order.generation) return;
-    drop(order.id);
+    const auto own = held.find(order.tombstone.id);
+    if (own != held.end() && order.tombstone.covers(own->second.shape.version))
+      drop(order.tombstone.id);
   }
   void on_promote_order(const PromoteOrder& order) override {
     const auto own = held.find(order.id);
@@ -146,6 +148,11 @@ class FakeNode : public DirectoryClientOwner {
   DirectoryClient client;
 
  private:
+  // All nodes share one clock, which is far ahead of the directories'.
+  static Version stamp() {
+    static Version last = uint64_t{1} << 60;
+    return ++last;
+  }
   static CopyReport held_report(uint64_t id, const ObjectShape& shape, const Copy& copy) {
     return directory::held(id_of(id), shape, copy);
   }

@@ -11,9 +11,7 @@ using Holders = std::vector<NodeId>;
 using Orders = std::vector<Ordered>;
 using Tolds = std::vector<Told>;
 
-Ordered order(PeerId peer, uint64_t id, uint32_t slot, uint64_t generation) {
-  return {peer, {id_of(id), generation, slot}};
-}
+Ordered order(PeerId peer, uint64_t id) { return {peer, {{id_of(id), kDeleted}}}; }
 
 // Behaviour 42.
 TEST(Free, goes_to_the_holders_and_only_to_those) {
@@ -23,7 +21,7 @@ TEST(Free, goes_to_the_holders_and_only_to_those) {
   directory.join(3, {partial(5, 4, 40)});
   directory.join(4);
   EXPECT_EQ(directory.free(5), 2u);
-  EXPECT_EQ(directory.take_orders(), (Orders{order(1, 5, 3, 30), order(3, 5, 4, 40)}));
+  EXPECT_EQ(directory.take_orders(), (Orders{order(1, 5), order(3, 5)}));
 }
 
 TEST(Free, hides_the_object_at_once_and_ends_it_when_the_holders_say_so) {
@@ -46,7 +44,7 @@ TEST(Free, of_what_nobody_holds_is_a_success_without_holders) {
   EXPECT_EQ(directory.free(6), 0u);
   directory.free(5);
   directory.take_orders();
-  EXPECT_EQ(directory.free(5), 0u);
+  directory.free(5);
   EXPECT_TRUE(directory.take_orders().empty());
 }
 
@@ -55,7 +53,7 @@ TEST(Free, reaches_copies_of_every_put_of_the_id) {
   directory.join(1, {sealed(5)});
   directory.join(2, {sealed(5, 2, 20, {.data_bytes = 1, .metadata_bytes = 0, .origin = 1})});
   EXPECT_EQ(directory.free(5), 2u);
-  EXPECT_EQ(directory.take_orders(), (Orders{order(1, 5, 1, 1), order(2, 5, 2, 20)}));
+  EXPECT_EQ(directory.take_orders(), (Orders{order(1, 5), order(2, 5)}));
   EXPECT_EQ(directory.holders(5), Holders{});
   directory.report(1, {gone(5)});
   EXPECT_EQ(directory.holders(5), Holders{});
@@ -70,42 +68,24 @@ TEST(Free, reaches_a_copy_that_is_reported_later) {
   directory.report(1, {gone(5)});
   directory.take_orders();
   directory.report(2, {sealed(5, 4, 40)});
-  EXPECT_EQ(directory.take_orders(), (Orders{order(2, 5, 4, 40)}));
+  EXPECT_EQ(directory.take_orders(), (Orders{order(2, 5)}));
   EXPECT_EQ(directory.holders(5), Holders{});
   directory.report(2, {gone(5)});
   EXPECT_EQ(directory.state.counts().objects, 0u);
 }
 
-TEST(Free, goes_on_until_each_holder_that_can_be_reached_has_let_go) {
-  TestDirectory directory;
-  for (const PeerId peer : {1u, 2u, 3u}) directory.join(peer, {sealed(5, peer)});
-  directory.free(5);
-  const auto goes_on = [&] { return directory.state.is_being_freed(id_of(5)); };
-  EXPECT_TRUE(goes_on());
-  directory.report(1, {gone(5)});
-  EXPECT_TRUE(goes_on());
-  directory.state.peer_gone(2);
-  EXPECT_TRUE(goes_on());
-  // A new object of that id is no reason to wait.
-  directory.report(3, {sealed(5, 7, 70, {.data_bytes = 1, .metadata_bytes = 0, .origin = 1})});
-  EXPECT_FALSE(goes_on());
-  EXPECT_EQ(directory.holders(5), Holders{3});
-  EXPECT_FALSE(directory.state.is_being_freed(id_of(6)));
-}
-
 TEST(Free, id_can_be_put_again_while_old_copies_are_still_there) {
   TestDirectory directory;
-  const ObjectShape again{.data_bytes = 9, .metadata_bytes = 0, .origin = 99};
   directory.join(1, {sealed(5)});
   directory.join(2, {sealed(5)});
   directory.join(3);
   directory.free(5);
-  EXPECT_TRUE(directory.report(3, {sealed(5, 1, 1, again)}).conflicts.empty());
+  EXPECT_TRUE(directory.report(3, {sealed(5, 1, 1, kLaterShape)}).conflicts.empty());
   EXPECT_EQ(directory.holders(5), Holders{3});
-  EXPECT_EQ(directory.lookup(5).shape, again);
+  EXPECT_EQ(directory.lookup(5).shape, kLaterShape);
   // One of the old holders deletes, another replaces its copy.
   directory.report(1, {gone(5)});
-  directory.report(2, {sealed(5, 2, 2, again)});
+  directory.report(2, {sealed(5, 2, 2, kLaterShape)});
   EXPECT_EQ(directory.holders(5), (Holders{2, 3}));
   directory.report(3, {gone(5)});
   EXPECT_EQ(directory.holders(5), Holders{2});
@@ -130,7 +110,7 @@ TEST(Free, order_that_may_be_lost_is_given_again_by_the_inventory) {
   EXPECT_TRUE(directory.enroll(2, 1).inventory_needed);
   directory.begin_inventory(2);
   directory.report(2, {sealed(5), sealed(6, 2)});
-  EXPECT_EQ(directory.take_orders(), Orders{order(2, 5, 1, 1)});
+  EXPECT_EQ(directory.take_orders(), Orders{order(2, 5)});
   EXPECT_EQ(directory.lookup(5).copies_known, 0u);
   directory.end_inventory(2);
   EXPECT_EQ(directory.holders(6), Holders{1});
@@ -145,18 +125,37 @@ TEST(Free, reaches_a_copy_that_was_moved_before_the_order_came) {
   directory.join(2);
   directory.state.peer_gone(1);
   EXPECT_EQ(directory.free(5), 1u);
-  // So many deletes that this one is no longer among those remembered.
-  for (uint64_t id = 1000; id < 1000 + 70'000; id++) {
-    directory.report(2, {sealed(id)});
-    directory.free(id);
-    directory.report(2, {gone(id)});
-  }
+  directory.state.tombstones().drop_oldest([](const auto&) { return true; });
   directory.take_orders();
   directory.enroll(3, 1);
   directory.begin_inventory(3);
   directory.report(3, {sealed(5, 7, 9)});
-  EXPECT_EQ(directory.take_orders(), Orders{order(3, 5, 7, 9)});
+  EXPECT_EQ(directory.take_orders(), (Orders{{3, {{id_of(5), kShape.version}}}}));
   EXPECT_EQ(directory.lookup(5).copies_known, 0u);
+}
+
+TEST(Free, spares_a_later_put_which_then_comes_forward) {
+  TestDirectory directory;
+  directory.join(1, {sealed(5)});
+  directory.join(2, {sealed(5, 2, 20, kLaterShape)});
+  directory.subscribe(9, 5);
+  directory.take_told();
+  EXPECT_EQ(directory.free(5), 1U);
+  EXPECT_EQ(directory.take_orders(), (Orders{order(1, 5), order(9, 5)})) << "9 may be pulling it";
+  EXPECT_EQ(directory.take_told(),
+            (Tolds{lost(9, 1, sealed(5)), added(9, 2, sealed(5, 2, 20, kLaterShape))}));
+  EXPECT_EQ(directory.holders(5), Holders{2});
+}
+
+TEST(Free, hides_a_suspect_copy_unless_another_node_has_the_same_put) {
+  TestDirectory directory;
+  directory.state.members().merge({.node = 1, .suspect_to = kDeleted});
+  directory.join(2, {sealed(6)});
+  directory.join(1, {sealed(5), sealed(6), sealed(7, 2, 20, kLaterShape)});
+  EXPECT_EQ(directory.holders(5), Holders{});
+  EXPECT_EQ(directory.holders(6), (Holders{1, 2}));
+  EXPECT_EQ(directory.holders(7), Holders{1});
+  EXPECT_TRUE(directory.take_orders().empty()) << "it is withheld, not destroyed";
 }
 
 TEST(Free, dead_holder_is_not_waited_for) {
@@ -187,7 +186,7 @@ TEST(Free, reaches_what_a_dead_node_finds_on_its_disk_when_it_returns) {
     EXPECT_EQ(directory.free(5), 0u);
     EXPECT_TRUE(directory.take_orders().empty()) << "there is nobody to tell";
     directory.join(1, {spilled(5), spilled(6)}, 2);
-    EXPECT_EQ(directory.take_orders(), Orders{order(1, 5, kSpilledSlot, kShape.origin)});
+    EXPECT_EQ(directory.take_orders(), Orders{order(1, 5)});
     EXPECT_EQ(directory.holders(5), Holders{});
     EXPECT_EQ(directory.holders(6), Holders{1}) << "nobody deleted that one";
   }
@@ -199,7 +198,7 @@ TEST(Free, reaches_the_record_of_what_a_dead_node_had_in_memory) {
   lose_node(directory, sealed(5));
   directory.free(5);
   directory.join(1, {spilled(5)}, 2);
-  EXPECT_EQ(directory.take_orders(), Orders{order(1, 5, kSpilledSlot, kShape.origin)});
+  EXPECT_EQ(directory.take_orders(), Orders{order(1, 5)});
 }
 
 TEST(Free, reaches_the_memory_of_a_node_that_was_only_cut_off) {
@@ -207,11 +206,11 @@ TEST(Free, reaches_the_memory_of_a_node_that_was_only_cut_off) {
   lose_node(directory, pulled(5, 3, 30));
   directory.free(5);
   directory.join(1, {pulled(5, 3, 30)});
-  EXPECT_EQ(directory.take_orders(), Orders{order(1, 5, 3, 30)});
+  EXPECT_EQ(directory.take_orders(), Orders{order(1, 5)});
   EXPECT_EQ(directory.holders(5), Holders{});
 }
 
-// Before it was known to be dead. Then so much is deleted that the free itself is forgotten.
+// Before it was known to be dead.
 TEST(Free, reaches_a_node_that_died_with_the_order_and_returns_late) {
   TestDirectory directory;
   directory.join(1, {sealed(5)});
@@ -219,43 +218,20 @@ TEST(Free, reaches_a_node_that_died_with_the_order_and_returns_late) {
   EXPECT_EQ(directory.free(5), 1u);
   directory.wait_ms(1100, {2});
   directory.settle();
-  for (uint64_t id = 100; id < 100 + FreedPuts::kRememberedMax; id++) {
-    directory.report(2, {sealed(id)});
-    directory.free(id);
-    directory.report(2, {gone(id)});
-  }
   directory.take_orders();
   directory.join(1, {spilled(5)}, 2);
-  EXPECT_EQ(directory.take_orders(), Orders{order(1, 5, kSpilledSlot, kShape.origin)});
-}
-
-TEST(Free, reaches_a_copy_that_is_listed_after_very_many_others_were_freed) {
-  TestDirectory directory;
-  directory.join(1, {sealed(5)});
-  directory.enroll(2, 2);
-  directory.begin_inventory(2);
-  EXPECT_EQ(directory.free(5), 1u);
-  for (uint64_t id = 100; id < 100 + FreedPuts::kRememberedMax; id++) {
-    directory.report(1, {sealed(id)});
-    directory.free(id);
-    directory.report(1, {gone(id)});
-  }
-  directory.take_orders();
-  directory.report(2, {pulled(5)});
-  EXPECT_EQ(directory.take_orders(), Orders{order(2, 5, 1, 1)});
-  EXPECT_TRUE(directory.holders(5).empty());
+  EXPECT_EQ(directory.take_orders(), Orders{order(1, 5)});
 }
 
 TEST(Free, spares_what_is_put_anew_while_a_holder_is_dead) {
-  const ObjectShape again{.data_bytes = 9, .metadata_bytes = 0, .origin = 99};
   TestDirectory directory;
   lose_node(directory, spilled(5));
   directory.free(5);
-  directory.report(2, {sealed(5, 1, 1, again)});
+  directory.report(2, {sealed(5, 1, 1, kLaterShape)});
   directory.join(1, {spilled(5)}, 2);
-  EXPECT_EQ(directory.take_orders(), Orders{order(1, 5, kSpilledSlot, kShape.origin)});
+  EXPECT_EQ(directory.take_orders(), Orders{order(1, 5)});
   EXPECT_EQ(directory.holders(5), Holders{2});
-  EXPECT_EQ(directory.lookup(5).shape, again);
+  EXPECT_EQ(directory.lookup(5).shape, kLaterShape);
 }
 
 }  // namespace

@@ -26,7 +26,7 @@ class RecordingOwner : public DirectoryClientOwner {
   void on_locations(const ObjectId& id, const Located& known) override {
     locations.emplace_back(id, known);
   }
-  void on_freed(RequestTag tag, const Result<uint32_t>& result) override {
+  void on_freed(RequestTag tag, const Result<void>& result) override {
     freed.emplace_back(tag, result);
   }
   void on_node(RequestTag tag, const Result<NodeAnswer>& result) override {
@@ -43,7 +43,7 @@ class RecordingOwner : public DirectoryClientOwner {
   size_t chunk_max = SIZE_MAX;
   std::vector<std::pair<RequestTag, Result<Located>>> located;
   std::vector<std::pair<ObjectId, Located>> locations;
-  std::vector<std::pair<RequestTag, Result<uint32_t>>> freed;
+  std::vector<std::pair<RequestTag, Result<void>>> freed;
   std::vector<std::pair<RequestTag, Result<NodeAnswer>>> nodes;
   std::vector<std::pair<RequestTag, Result<std::vector<NodeAnswer>>>> pages;
   std::vector<FreeOrder> orders;

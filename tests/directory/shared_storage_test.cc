@@ -107,15 +107,13 @@ TEST(SharedStorage, free_is_for_the_writer_to_carry_out) {
   TestDirectory directory;
   directory.join(1, {spilled(5), record(5, 1)});
   directory.join(2);
-  EXPECT_EQ(directory.free(5, 2), 1u);
+  EXPECT_EQ(directory.free(5, 2), 2u);
   const auto orders = directory.take_orders();
   ASSERT_EQ(orders.size(), 2u);
   EXPECT_EQ(orders[0].peer, 1u);
   EXPECT_EQ(orders[0].order.writer, kNoNode);
   EXPECT_EQ(orders[1].peer, 1u);
-  const Copy place = record(5, 1).copy;
-  EXPECT_EQ(orders[1].order,
-            (FreeOrder{id_of(5), place.generation, place.slot, 1, kShape.origin, place.offset}));
+  EXPECT_EQ(orders[1].order, (FreeOrder{{id_of(5), kDeleted}}));
   EXPECT_EQ(directory.lookup(5).status, LookupStatus::kUnknown);
   directory.report(1, {gone(5), withdrawn(5, 1)});
   EXPECT_EQ(directory.state.counts().objects, 0u);
@@ -131,6 +129,8 @@ TEST(SharedStorage, free_of_a_dead_nodes_record_is_for_who_asks) {
   ASSERT_EQ(orders.size(), 1u);
   EXPECT_EQ(orders[0].peer, 2u);
   EXPECT_EQ(orders[0].order.writer, 1u);
+  EXPECT_EQ(orders[0].order.origin, kShape.origin);
+  EXPECT_EQ(orders[0].order.record.offset, record(5, 1).copy.offset);
   EXPECT_EQ(directory.lookup(5).status, LookupStatus::kUnknown);
   directory.report(2, {withdrawn(5, 1)});
   EXPECT_EQ(directory.state.counts().objects, 0u);
@@ -148,7 +148,7 @@ TEST(SharedStorage, freed_record_does_not_return_with_its_writer) {
   directory.report(1, {record(5, 1)});
   const auto orders = directory.take_orders();
   ASSERT_EQ(orders.size(), 1u);
-  EXPECT_EQ(orders[0].order.origin, kShape.origin);
+  EXPECT_EQ(orders[0].order, (FreeOrder{{id_of(5), kDeleted}}));
   EXPECT_EQ(directory.lookup(5).copies_known, 0u);
   directory.end_inventory(1);
   EXPECT_EQ(directory.lookup(5).status, LookupStatus::kUnknown);
@@ -157,7 +157,7 @@ TEST(SharedStorage, freed_record_does_not_return_with_its_writer) {
 // The new record may lie where the old one was, and be as large.
 TEST(SharedStorage, id_that_was_put_again_is_another_object_also_in_the_same_room) {
   TestDirectory directory;
-  const ObjectShape again{.data_bytes = 4096, .metadata_bytes = 16, .origin = 78};
+  const ObjectShape again{.data_bytes = 4096, .metadata_bytes = 16, .origin = 78, .version = 20};
   directory.join(1, {record(5, 1)});
   directory.free(5);
   directory.report(1, {record(5, 1, 4, again)});

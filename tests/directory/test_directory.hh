@@ -26,6 +26,9 @@ inline ObjectId id_of(uint64_t number) {
 }
 
 inline const ObjectShape kShape{.data_bytes = 4096, .metadata_bytes = 16, .origin = 77};
+// The version of a delete, and a put that follows it.
+inline constexpr Version kDeleted = 10;
+inline const ObjectShape kLaterShape{.data_bytes = 9, .origin = 99, .version = 20};
 
 inline Copy copy_of(uint32_t slot, uint64_t generation, CopyState state = CopyState::kSealed,
                     CopyRole role = CopyRole::kPrimary) {
@@ -143,10 +146,7 @@ class TestDirectory : public DirectoryListener {
     state.unsubscribe(peer, ids);
   }
   uint32_t free(uint64_t id, std::optional<PeerId> asker = std::nullopt) {
-    std::vector<uint32_t> counts;
-    const ObjectId ids[] = {id_of(id)};
-    state.free(ids, counts, asker);
-    return counts.at(0);
+    return state.delete_up_to({id_of(id), kDeleted}, asker);
   }
 
   // All that was put off.

@@ -30,7 +30,16 @@ inline void feed_server(std::span<const std::byte> bytes) {
   server.on_peer_up(2, false);
   server.on_message(
       2, wire::copy(wire::encode_records<ObjectId>(writer, wire::Type::kSubscribe, 1, ids)));
+  // A round is under way, so that a barrier's ack can be valid.
+  server.on_message(
+      1, wire::copy(wire::encode_records<FreeRequest>(
+             writer, wire::Type::kFree, 1, std::vector<FreeRequest>{{{id_of(2), kDeleted}}})));
+  server.step(1);
   for (const PeerId peer : {1u, 2u, 1u}) server.on_message(peer, bytes);
+  if (bytes.size() <= kTopicMessageBytesMax) {
+    server.on_message(1, wire::copy(wire::encode_topic(writer, {Topic::kDeletes, bytes})));
+    static_cast<void>(decode_barrier(bytes));
+  }
   server.on_peer_down(2, {ErrorCode::kDisconnected, 0, "fuzzer"});
   while (server.step(2'000'000'000) > 0) {
   }
@@ -48,7 +57,7 @@ inline void feed_client(std::span<const std::byte> bytes) {
     options.node = TestDirectory::info(3);
     DirectoryClient client(transport, owner, options, 1, 0);
     static_cast<void>(client.lookup(id_of(1), 1, kForeverNs));
-    static_cast<void>(client.free(id_of(2), 2, kForeverNs));
+    static_cast<void>(client.free(id_of(2), kDeleted, 2, kForeverNs));
     static_cast<void>(client.list_nodes(0, 3, kForeverNs));
     client.subscribe(id_of(1));
     client.step(1);

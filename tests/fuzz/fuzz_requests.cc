@@ -90,12 +90,12 @@ class FakeClusterClient : public ClusterClient {
   Availability availability(const ObjectId& id) override {
     return static_cast<Availability>(id.bytes[0] % 4);
   }
-  Result<void> remove(const ObjectId&, uint64_t, DoneCallback done) override {
+  Result<void> remove(const directory::Tombstone&, uint64_t, DoneCallback done) override {
     pending.push_back(std::move(done));
     return {};
   }
   Result<void> push(const ObjectId& id, uint32_t, uint64_t now_ns, DoneCallback done) override {
-    return remove(id, now_ns, std::move(done));
+    return remove({id}, now_ns, std::move(done));
   }
 
   static constexpr size_t kWantedMax = 8;

@@ -122,10 +122,10 @@ TEST_F(Directory, is_told_asked_subscribed_to_and_frees) {
   EXPECT_EQ(found->copies[0].node, (NodeRef{1, 1}));
   EXPECT_TRUE(turn_until([&] { return copies_told(7) == 1; }));
 
-  ASSERT_TRUE(two.client.free(id_of(7), 5, monotonic_ns() + kPatienceMs * kMs));
+  ASSERT_TRUE(two.client.free(id_of(7), kDeleted, 5, monotonic_ns() + kPatienceMs * kMs));
   ASSERT_TRUE(turn_until([&] { return !two.owner.freed.empty() && !one.owner.orders.empty(); }));
-  EXPECT_EQ(two.owner.freed[0].second.value_or(0), 1u);
-  EXPECT_EQ(one.owner.orders[0].id, id_of(7));
+  EXPECT_TRUE(two.owner.freed[0].second);
+  EXPECT_EQ(one.owner.orders[0].tombstone.id, id_of(7));
   EXPECT_TRUE(two.owner.orders.empty()) << "it holds nothing";
   one.drop(7);
   EXPECT_TRUE(turn_until([&] { return copies_told(7) == 0; }));

@@ -7,6 +7,7 @@
 #include <fcntl.h>
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
+#include <sys/stat.h>
 #include <signal.h>
 #include <unistd.h>
 
@@ -232,6 +233,46 @@ TEST_F(OnDisk, a_kill_at_any_time_loses_nothing_that_was_acknowledged) {
     client_ = objd_.open();
     for (const uint64_t each : acknowledged) expect_content(client_, each, 300'000);
   }
+}
+
+TEST_F(OnDisk, a_kill_right_after_a_delete_does_not_bring_the_object_back) {
+  for (uint64_t number = 0; number < 3; number++) {
+    const obj_id id = numbered(number);
+    ASSERT_THAT(put(client_, id, pattern(1000, number)), Gives(OBJ_OK));
+    ASSERT_THAT(obj_spill(client_.get(), &id), Gives(OBJ_OK));
+    ASSERT_THAT(obj_delete(client_.get(), &id), Gives(OBJ_OK));
+    objd_.kill();
+    objd_.restart();
+    client_ = objd_.open();
+    EXPECT_FALSE(contains(client_, id));
+  }
+}
+
+TEST(OnTwoDisks, what_is_deleted_while_its_directory_is_away_does_not_return_with_it) {
+  const TempDir first;
+  const TempDir parent;
+  const std::string second = parent.path() + "/disk";
+  const std::string away = parent.path() + "/away";
+  ASSERT_EQ(::mkdir(second.c_str(), 0700), 0);
+  const auto spill_two = [&] {
+    ObjdProcess objd({"--spill-directory", second});
+    const Client client = objd.open();
+    for (const obj_id& id : {numbered(1), numbered(2)}) {
+      ASSERT_THAT(put(client, id, "bytes"), Gives(OBJ_OK));
+      ASSERT_THAT(obj_spill(client.get(), &id), Gives(OBJ_OK));
+    }
+  };
+  spill_two();
+  ASSERT_EQ(::rename(second.c_str(), away.c_str()), 0);
+  ObjdProcess objd({"--spill-directory", first.path() + "," + second});
+  const obj_id id = numbered(1);
+  ASSERT_THAT(obj_delete(objd.open().get(), &id), Gives(OBJ_OK));
+  objd.kill();
+  ASSERT_EQ(::rename(away.c_str(), second.c_str()), 0);
+  objd.restart();
+  const Client client = objd.open();
+  EXPECT_FALSE(contains(client, id));
+  EXPECT_TRUE(contains(client, numbered(2)));
 }
 
 TEST_F(OnDisk, spill_restore_stat_and_delete) {

@@ -20,7 +20,7 @@ class FakeClusterClient : public ClusterClient {
   void set_pulling(BundleId bundle, bool is_pulling) override { pulling[bundle] = is_pulling; }
   void cancel(BundleId bundle) override { cancelled.push_back(bundle); }
   Availability availability(const ObjectId&) override { return where; }
-  Result<void> remove(const ObjectId&, uint64_t, DoneCallback) override { return {}; }
+  Result<void> remove(const directory::Tombstone&, uint64_t, DoneCallback) override { return {}; }
   Result<void> push(const ObjectId&, uint32_t, uint64_t, DoneCallback) override { return {}; }
 
   Availability where = Availability::kNowhere;

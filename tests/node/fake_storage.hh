@@ -41,6 +41,13 @@ class FakeColdStorage : public ColdStorage {
   uint64_t room_bytes() const override { return 0; }
   void remove_left(const LeftRecord&) override {}
   void look_for_left() override {}
+  bool are_all_open() const override { return true; }
+  const SpilledObjects& withheld() const override { return none_; }
+  void withhold(const ObjectId&) override {}
+  void withhold_all() override {}
+  void release_withheld(const ObjectId&) override {}
+  void remove_withheld(const ObjectId&) override {}
+  void set_screen(std::function<Screening(const SpillCopy&)>) override {}
   void spill(const ObjectId&, const DoneCallback&) override {}
   std::string why_hopeless(uint64_t) const override { return {}; }
   std::string why_no_room() const override { return {}; }
@@ -56,6 +63,9 @@ class FakeColdStorage : public ColdStorage {
   std::map<ObjectId, SpilledObject> objects;
   std::map<ObjectId, uint64_t> restored;  // and until when it is wanted
   std::vector<DoneCallback> syncs;        // for the test to call
+
+ private:
+  SpilledObjects none_;
 };
 
 }  // namespace obj

@@ -38,6 +38,7 @@ struct FakeTierDisk {
   // Removed ones that return with the next FakeTier of their writer: see has_lazy_removals.
   std::map<uint64_t, Record> unsynced;
   bool has_lazy_removals = false;  // a removal is durable only after sync_removals() and complete()
+  bool is_away = false;            // a FakeTier finds no record until come_back()
   uint64_t next_offset = 0;
   uint64_t capacity_bytes = UINT64_MAX;
   uint32_t mark = 0;  // not 0: other nodes reach it, and call it this
@@ -67,7 +68,14 @@ class FakeTier : public SpillTier {
       return each.second.writer == writer_ && disk_.records.insert(each).second;
     });
   }
-  std::vector<FoundRecord> found() const { return disk_.found(writer_); }
+  std::vector<FoundRecord> found() const {
+    return disk_.is_away ? std::vector<FoundRecord>() : disk_.found(writer_);
+  }
+  void come_back() {
+    disk_.is_away = false;
+    for (const FoundRecord& record : found()) completions_->on_found(record);
+  }
+  bool are_all_open() const override { return !disk_.is_away; }
 
   void attach(SpillCompletions& completions) { completions_ = &completions; }
 

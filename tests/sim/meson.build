@@ -39,6 +39,7 @@ gtest_programs += {
     'whole_names',
     'whole_replicas',
     'whole_scopes',
+    'whole_deletes',
     'whole_storage',
     'whole_window',
   ],

@@ -720,7 +720,7 @@ TEST_F(WholeClusterTest, what_a_bundle_has_pinned_can_be_deleted_and_put_again) 
   const uint32_t second = get(2, 8);
   ASSERT_TRUE(cluster_.run_until([&] { return cluster_.node(2).store.held().objects == 1; }));
   ASSERT_TRUE(cluster_.settle());
-  EXPECT_EQ(outcome(1, cluster_.node(1).ask(op::Delete{whole_id(7)})), Outcome::kOk);
+  const uint32_t deleted = cluster_.node(1).ask(op::Delete{whole_id(7)});  // waits for node 3
   ASSERT_TRUE(cluster_.run_until([&] { return !holds(2, 7); }));
   cluster_.node(2).store.reap();
   EXPECT_EQ(cluster_.node(2).store.ledger().withdrawn.objects, 0u);
@@ -728,6 +728,7 @@ TEST_F(WholeClusterTest, what_a_bundle_has_pinned_can_be_deleted_and_put_again) 
   ASSERT_TRUE(cluster_.node(1).put(whole_id(7), whole_content(7, 20'000, 1)));
   ASSERT_TRUE(cluster_.run_until([&] { return holds(2, 7); }));
   cluster_.node(3).freeze(false);
+  EXPECT_EQ(outcome(1, deleted), Outcome::kOk);
   EXPECT_EQ(outcome(2, second), Outcome::kOk);
   EXPECT_TRUE(is_content(2, first, 7, 1));
 }

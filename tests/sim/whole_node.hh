@@ -69,7 +69,8 @@ struct WholeNodeOptions {
   FakeTierDisk* disk = nullptr;
   StorageOptions storage{};
   FakeJournalDisk* journal_disk = nullptr;  // null: its journal does not outlive it
-  int64_t clock_skew_ns = 0;                // of its wall clock
+  DeleteOptions deletes{};
+  int64_t clock_skew_ns = 0;  // of its wall clock
   uint64_t scope_grace_ms = 30'000;
   std::string failure_domain{};
 };
@@ -209,6 +210,7 @@ class WholeNode {
     result.warm_connections = options.warm_connections;
     result.failure_domain = options.failure_domain;
     result.seed = seed;
+    result.deletes = options.deletes;
     result.directory.addresses = options.directories;
     result.directory.node = {.node = self,
                              .address = address_of(self.node),

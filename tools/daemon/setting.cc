@@ -24,6 +24,11 @@ Problem apply_power_of_two(const std::string& text, uint32_t least, uint32_t mos
   return {};
 }
 
+Problem apply_retention(const std::string& text, uint32_t& target_s) {
+  constexpr uint32_t kTenYearsS = 3650 * 24 * 3600;
+  return apply_number(text, 1, kTenYearsS, target_s);
+}
+
 Problem apply_loss_timeout(const std::string& text, uint32_t& target_ms) {
   uint32_t seconds = 0;
   if (const Problem problem = apply_number(text, 1, 7 * 24 * 3600, seconds)) return problem;

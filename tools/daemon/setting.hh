@@ -34,6 +34,8 @@ Problem apply_power_of_two(const std::string& text, uint32_t least, uint32_t mos
 
 // node_loss_timeout_s.
 Problem apply_loss_timeout(const std::string& text, uint32_t& target_ms);
+// tombstone_retention_s.
+Problem apply_retention(const std::string& text, uint32_t& target_s);
 Problem apply_bool(const std::string& text, bool& target);
 // A list of device or transport names. `target` gets them with commas and without blanks.
 Problem apply_names(const std::string& text, std::string& target);

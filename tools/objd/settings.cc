@@ -240,6 +240,20 @@ std::vector<Setting> cluster_settings_of(ClusterConfig& cluster) {
        [&](const std::string& value) {
          return apply_loss_timeout(value, cluster.loss_timeout_ms);
        }},
+      {"tombstone_retention_s",
+       "for the directory that this objd runs: how long it keeps deletes for absent nodes",
+       "604800",
+       [&](const std::string& value) {
+         return apply_retention(value, cluster.tombstone_retention_s);
+       }},
+      {"unconfirmed_objects",
+       "withhold, serve or drop objects that may have been deleted while this node was away",
+       "withhold",
+       [&](const std::string& value) {
+         using enum UnconfirmedPolicy;
+         return apply_choice(value, {{"withhold", kWithhold}, {"serve", kServe}, {"drop", kDrop}},
+                             cluster.unconfirmed);
+       }},
       {"embedded_directory", "run the directory in this objd, as it does if `directory` is empty",
        "false", [&](const std::string& value) { return apply_embedded(value, cluster); }, "default",
        true},
@@ -499,7 +513,7 @@ std::vector<Setting> settings_of(ObjdCommand& command) {
 }  // namespace
 
 bool changes_live(const std::string& key) {
-  return key == "log_level" || key.starts_with("pull_bandwidth");
+  return key == "log_level" || key == "unconfirmed_objects" || key.starts_with("pull_bandwidth");
 }
 
 ObjdCommand read_command_line(int argc, char** argv) {

@@ -49,6 +49,12 @@ std::vector<Setting> settings_of(ObjdirCommand& command) {
        [&](const std::string& value) {
          return apply_loss_timeout(value, directory.loss_timeout_ms);
        }},
+      {"tombstone_retention_s", "how long deletes are kept for absent nodes", "604800",
+       [&](const std::string& value) {
+         return apply_retention(value, directory.tombstone_retention_s);
+       }},
+      number("tombstones_max", "deletes kept for absent nodes; each takes about 150 bytes",
+             "1000000", 1, 100'000'000, directory.tombstones_max),
       number("nodes_max", "nodes alive at once", "880", 1, 880, directory.nodes_max),
       number("objects_max", "objects known at once; each takes 90 to 100 bytes of memory",
              "1073741824", 1, directory::ObjectMap::kRecordsMax, directory.objects_max),

@@ -185,7 +185,7 @@ void obj_close(struct obj_client *client);
  * memory where the arena is full. On failure nothing is left behind.
  *
  * Other nodes are not asked whether they have an object of that id. If two put it, each reads its
- * own, others one of them, and obj_delete() may miss one that was just put. Use ids of your own.
+ * own, and others one of them. Use ids of your own.
  *
  *   data, metadata  may be NULL if their size is 0
  *
@@ -372,13 +372,15 @@ int obj_restore(struct obj_client *client, const struct obj_id *id, int32_t time
 /*
  * obj_delete() -- free an object.
  *
- * From now on nobody gets it, on any node of the cluster, and its id can be created again. If the
- * directory cannot be told: OBJ_EUNAVAILABLE, and the object is gone on this node only. Views that
- * are held stay valid; the memory comes back when the last one is released. An object under
- * construction goes when its creator seals or aborts it. Deleting an object that does not exist is
- * a success. Pins by owner name do not protect from obj_delete(). What was in storage may be back
- * if objd is killed within 0.1 s, and then stands in the way of a later object of that id that was
- * not in storage yet.
+ * When it returns 0 the delete is final, also if objd is killed or nodes restart: nobody gets the
+ * object, on any node of the cluster, and its id can be created again. Only the clients of a node
+ * that is frozen or cut off can still read that node's copy, until it reconnects. It waits for the
+ * other nodes, and for the disk if the object was in storage. OBJ_EUNAVAILABLE: the object is gone
+ * on this node, but the directory could not be told, or the delete could not be made durable.
+ *
+ * Views that are held stay valid; the memory comes back when the last one is released. An object
+ * under construction goes when its creator seals or aborts it. Deleting an object that does not
+ * exist is a success. Pins by owner name do not protect from obj_delete().
  */
 int obj_delete(struct obj_client *client, const struct obj_id *id);
 

@@ -52,6 +52,14 @@ mutants = {
 #   name: [source, text that stands there once, what replaces it, NAME of tests/sim/NAME_test.cc,
 #          the gtest filter of the cases of which one must fail]
 whole_mutants = {
+  'returning_node_serves_at_once': ['node/cluster/return_review.cc',
+    'if (!has_heard) parts_.storage->withhold_all();',
+    '',
+    'whole_deletes', 'RandomDeletes.*'],
+  'tombstone_ignores_the_spared_put': ['directory/client/directory_client.cc',
+    'if (!open_frees_.empty()) spare_if_later(report);',
+    '',
+    'whole_deletes', '*.keep_the_put_that_follows_without_waiting_also_on_a_slow_clock'],
   'slow_member_counts_as_gone': ['directory/server/scope_coordinator.cc',
     'if (!cluster_.is_lost(node.first)) return false;',
     'if (cluster_.is_reachable(node.first)) return false;',

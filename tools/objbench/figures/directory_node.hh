@@ -44,7 +44,7 @@ class DirectoryNode : private obj::directory::DirectoryClientOwner {
     located ? found_++ : missed_++;
   }
   void on_locations(const obj::ObjectId&, const obj::directory::Located&) override {}
-  void on_freed(obj::directory::RequestTag, const obj::Result<uint32_t>&) override {}
+  void on_freed(obj::directory::RequestTag, const obj::Result<void>&) override {}
   void on_node(obj::directory::RequestTag,
                const obj::Result<obj::directory::NodeAnswer>&) override {}
   void on_nodes(obj::directory::RequestTag,

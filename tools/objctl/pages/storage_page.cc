@@ -24,6 +24,12 @@ std::string summary(const Json& storage) {
                         count_cell(field(storage, "evicted_objects")),
                         size_cell(field(storage, "evicted_bytes")));
   }
+  if (const uint64_t withheld = as_count(field(storage, "withheld_objects")).value_or(0)) {
+    text += fmt::format(
+        "          WITHHELD: {} objects may have been deleted while this node was away;\n"
+        "          see unconfirmed_objects in objd.conf(5)\n",
+        withheld);
+  }
   const Json& trouble = field(storage, "trouble");
   if (trouble.is_string() && !trouble.get_ref<const std::string&>().empty()) {
     text += "          TROUBLE: " + as_text(trouble) + "\n";

@@ -1,0 +1,173 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "node/base/local_tombstones.hh"
+
+#include <algorithm>
+#include <utility>
+
+#include "base/clock.hh"
+#include "directory/barrier.hh"
+
+namespace obj {
+
+void LocalTombstones::attach(Journal& journal, VersionClock& clock) {
+  journal_ = &journal;
+  for (const JournalEntry& entry : journal.load(JournalTable::kTombstones)) {
+    ByteReader in(entry.value);
+    const directory::Tombstone tombstone = directory::decode_tombstone(in);
+    if (!in.is_complete()) continue;
+    kept_[tombstone.id] = {tombstone};
+    clock.observe(tombstone.version);
+  }
+}
+
+void LocalTombstones::attach(ColdStorage& storage) {
+  storage_ = &storage;
+  storage.add_record_listener(*this);
+  storage.set_screen([this](const SpillCopy& copy) {
+    return covers(copy) ? Screening::kRemove : Screening::kServe;
+  });
+  for (const auto& [id, kept] : kept_) {
+    const SpilledObject* const record = storage.find(id);
+    if (record != nullptr && covers(record->copy)) storage.remove(id);
+  }
+}
+
+// ---- the set ------------------------------------------------------------------------------------
+
+bool LocalTombstones::keep(const directory::Tombstone& tombstone) {
+  const auto [place, is_new] = kept_.try_emplace(tombstone.id, Kept{tombstone});
+  Kept& kept = place->second;
+  kept.is_released = false;
+  if (!is_new && !kept.tombstone.merge(tombstone)) return false;
+  if (journal_ == nullptr) return true;
+  ByteWriter value;
+  directory::encode(kept.tombstone, value);
+  journal_->put(JournalTable::kTombstones, tombstone.id, value.bytes());
+  last_write_++;
+  return true;
+}
+
+void LocalTombstones::release(const directory::Tombstone& tombstone) {
+  const auto found = kept_.find(tombstone.id);
+  if (found == kept_.end() || found->second.tombstone.version > tombstone.version) return;
+  if (!std::exchange(found->second.is_released, true)) released_.push_back(tombstone.id);
+}
+
+void LocalTombstones::release_all() {
+  for (const auto& [id, kept] : kept_) release(kept.tombstone);
+}
+
+void LocalTombstones::forget(const std::vector<ObjectId>& ids) {
+  for (const ObjectId& id : ids) {
+    const auto found = kept_.find(id);
+    if (found == kept_.end() || !found->second.is_released) continue;
+    if (may_return(id)) {
+      released_.push_back(id);
+      continue;
+    }
+    kept_.erase(found);
+    if (journal_ != nullptr) journal_->erase(JournalTable::kTombstones, id);
+  }
+}
+
+const directory::Tombstone* LocalTombstones::find(const ObjectId& id) const {
+  const auto found = kept_.find(id);
+  return found == kept_.end() ? nullptr : &found->second.tombstone;
+}
+
+bool LocalTombstones::covers(const SpillCopy& copy) const {
+  const directory::Tombstone* const tombstone = find(copy.id);
+  return tombstone != nullptr && tombstone->covers(copy.version);
+}
+
+std::deque<ObjectId> LocalTombstones::ids() const {
+  std::deque<ObjectId> all;
+  for (const auto& [id, kept] : kept_) all.push_back(id);
+  return all;
+}
+
+// ---- durability ---------------------------------------------------------------------------------
+
+void LocalTombstones::note_removal(const ObjectId& id) {
+  last_removals_[bucket_of(id)] = ++last_removal_;
+}
+
+bool LocalTombstones::is_storage_behind() const {
+  return is_storage_late_ || !are_all_stores_open();
+}
+
+bool LocalTombstones::may_return(const ObjectId& id) const {
+  return is_removal_pending(id) || !are_all_stores_open();
+}
+
+void LocalTombstones::confirm(std::function<void(Confirmation)> done) {
+  waiters_.push_back({std::move(done), last_removal_, last_write_});
+  if (last_write_ > synced_write_) sync_journal();
+}
+
+void LocalTombstones::sync_journal() {
+  answered_write_ = synced_write_;
+  journal_->sync([this, write = last_write_](const Result<void>& result, const std::string&) {
+    answered_write_ = std::max(answered_write_, write);
+    if (result) synced_write_ = std::max(synced_write_, write);
+  });
+}
+
+bool LocalTombstones::wants_storage_sync() const {
+  if (is_syncing_storage_) return false;
+  const bool is_awaited = !waiters_.empty() && waiters_.back().removal > synced_removal_;
+  return is_awaited || is_storage_late_ || (!released_.empty() && are_all_stores_open());
+}
+
+void LocalTombstones::sync_storage() {
+  // Records that a store has brought back since were removed before this sync.
+  std::vector<ObjectId> released;
+  if (are_all_stores_open()) released.swap(released_);
+  if (storage_ == nullptr) return forget(released);
+  is_syncing_storage_ = true;
+  storage_->sync_removals([this, removal = last_removal_, released = std::move(released)](
+                              const Result<void>& result, const std::string&) {
+    is_syncing_storage_ = false;
+    is_storage_late_ = !result;
+    if (!result) {
+      storage_retry_ns_ = now_ns_ + kStoragePatienceNs;
+      released_.insert(released_.end(), released.begin(), released.end());
+      return;
+    }
+    synced_removal_ = removal;
+    forget(released);
+  });
+}
+
+uint64_t LocalTombstones::due_ns(const Waiter& waiter) const {
+  if (waiter.since_ns == 0) return 0;
+  if (waiter.removal > synced_removal_ && !is_storage_late_) {
+    return waiter.since_ns + kStoragePatienceNs;
+  }
+  return waiter.write > answered_write_ ? waiter.since_ns + kJournalPatienceNs : 0;
+}
+
+void LocalTombstones::step(uint64_t now_ns) {
+  now_ns_ = now_ns;
+  for (auto last = waiters_.rbegin(); last != waiters_.rend() && last->since_ns == 0; ++last) {
+    last->since_ns = std::max<uint64_t>(now_ns, 1);
+  }
+  if (now_ns >= storage_retry_ns_ && wants_storage_sync()) sync_storage();
+  while (!waiters_.empty() && waiters_.front().since_ns != 0 &&
+         due_ns(waiters_.front()) <= now_ns) {
+    const bool is_synced = waiters_.front().removal <= synced_removal_;
+    if (!is_synced && !std::exchange(is_storage_late_, true)) continue;
+    const Waiter waiter = std::move(waiters_.front());
+    waiters_.pop_front();
+    waiter.done({.are_removed = is_synced && are_all_stores_open(),
+                 .are_stored = journal_ != nullptr && waiter.write <= synced_write_});
+  }
+}
+
+uint64_t LocalTombstones::next_deadline_ns() const {
+  const uint64_t sync_ns = wants_storage_sync() ? storage_retry_ns_ : kForeverNs;
+  if (waiters_.empty()) return sync_ns;
+  return waiters_.back().since_ns == 0 ? 0 : std::min(sync_ns, due_ns(waiters_.front()));
+}
+
+}  // namespace obj

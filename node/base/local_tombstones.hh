@@ -1,0 +1,113 @@
+// SPDX-License-Identifier: Apache-2.0
+// node/base/local_tombstones.hh -- the tombstones in this node's journal, and whether the node's
+// deletes are durable. See docs/internals/deletes.md.
+#pragma once
+
+#include <array>
+#include <cstddef>
+#include <cstdint>
+#include <deque>
+#include <functional>
+#include <map>
+#include <vector>
+
+#include "directory/tombstone.hh"
+#include "node/base/cold_storage.hh"
+#include "node/base/journal.hh"
+
+namespace obj {
+
+// The node keeps a tombstone for absent members, or because its own storage cannot confirm the
+// removal. It forgets a released tombstone only when all its storage is open and has confirmed.
+//
+// Lifetime: the journal and the storage must live until the last call, and call nobody afterwards.
+// Threads:  the reactor thread.
+class LocalTombstones : private RecordListener {
+ public:
+  struct Confirmation {
+    bool are_removed;  // no record of an object that was deleted so far can return
+    bool are_stored;   // the tombstones are durable in the journal
+  };
+
+  // Loads the journal's tombstones, and has `clock` observe them.
+  void attach(Journal& journal, VersionClock& clock);
+  // Removes the records that they cover, also those that are found later.
+  void attach(ColdStorage& storage);
+
+  // False: it was covered already.
+  bool keep(const directory::Tombstone& tombstone);
+  void release(const directory::Tombstone& tombstone);
+  void release_all();
+  // Null: none.
+  const directory::Tombstone* find(const ObjectId& id) const;
+  bool covers(const SpillCopy& copy) const;
+  std::deque<ObjectId> ids() const;
+  size_t size() const { return kept_.size(); }
+  // So many wait for storage that further ones must not.
+  bool is_full() const { return released_.size() >= kReleasedMax; }
+
+  // Storage is removing a record, or a write, of this id.
+  void note_removal(const ObjectId& id);
+  bool is_removal_pending(const ObjectId& id) const {
+    return last_removals_[bucket_of(id)] > synced_removal_;
+  }
+  // A spill directory or bucket is not open, or has not confirmed a removal in time.
+  bool is_storage_behind() const;
+  // A record of this id could return after a crash.
+  bool may_return(const ObjectId& id) const;
+  // Calls `done` from a later step(), as soon as both answers are known or overdue.
+  void confirm(std::function<void(Confirmation)> done);
+
+  void step(uint64_t now_ns);
+  uint64_t next_deadline_ns() const;
+
+ private:
+  static constexpr size_t kReleasedMax = 1'000'000;
+  static constexpr uint64_t kStoragePatienceNs = 1'000'000'000;
+  static constexpr uint64_t kJournalPatienceNs = 3'000'000'000;
+
+  struct Kept {
+    directory::Tombstone tombstone;
+    bool is_released = false;
+  };
+  struct Waiter {
+    std::function<void(Confirmation)> done;
+    uint64_t removal;
+    uint64_t write;
+    uint64_t since_ns = 0;  // 0 until the next step
+  };
+
+  // RecordListener.
+  void on_recorded(const SpilledObject& /*object*/) override {}
+  void on_forgotten(const SpilledObject& object) override { note_removal(object.copy.id); }
+  void on_left_removed(const LeftRecord& /*record*/) override {}
+  void on_left_found(const std::vector<LeftRecord>& /*records*/) override {}
+
+  size_t bucket_of(const ObjectId& id) const { return hash(id, 0) % last_removals_.size(); }
+  bool are_all_stores_open() const { return storage_ == nullptr || storage_->are_all_open(); }
+  uint64_t due_ns(const Waiter& waiter) const;
+  bool wants_storage_sync() const;
+  void sync_storage();
+  void sync_journal();
+  void forget(const std::vector<ObjectId>& ids);
+
+  Journal* journal_ = nullptr;
+  ColdStorage* storage_ = nullptr;
+  uint64_t now_ns_ = 0;
+  std::map<ObjectId, Kept> kept_;
+  std::vector<ObjectId> released_;
+  std::deque<Waiter> waiters_;
+
+  // Removals and journal writes are numbered.
+  uint64_t last_removal_ = 0;
+  uint64_t synced_removal_ = 0;
+  std::array<uint64_t, 1024> last_removals_{};  // by a hash of the id
+  bool is_syncing_storage_ = false;
+  bool is_storage_late_ = false;
+  uint64_t storage_retry_ns_ = 0;
+  uint64_t last_write_ = 0;
+  uint64_t synced_write_ = 0;
+  uint64_t answered_write_ = 0;  // the journal has answered up to this one, perhaps with an error
+};
+
+}  // namespace obj

@@ -1,0 +1,83 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "node/service/object_deleter.hh"
+
+namespace obj {
+
+void ObjectDeleter::delete_here(const ObjectId& id, Scope scope) {
+  if (scope != Scope::kStorageOnly) {
+    const auto sight = context_.storage != nullptr ? context_.store.look_up(id) : std::nullopt;
+    if (sight && sight->is_being_spilled) tombstones_.note_removal(id);
+    context_.store.withdraw(id);
+  }
+  if (scope != Scope::kMemoryOnly && context_.storage != nullptr) context_.storage->remove(id);
+  gets_.on_deleted(id);
+  context_.admission.wake();
+}
+
+void ObjectDeleter::delete_up_to(const directory::Tombstone& tombstone) {
+  const ObjectId& id = tombstone.id;
+  ColdStorage* const storage = context_.storage;
+  const SpilledObject* const withheld = storage != nullptr ? storage->withheld().find(id) : nullptr;
+  if (withheld != nullptr && tombstone.covers(withheld->copy.version)) {
+    storage->remove_withheld(id);
+    tombstones_.note_removal(id);
+  }
+  // A client's object has no version before it is sealed, and will get a later one.
+  const auto sight = context_.store.look_up(id);
+  const bool is_in_memory = sight && (sight->sealed || sight->placement.version != 0) &&
+                            tombstone.covers(sight->placement.version);
+  const SpilledObject* const record = storage != nullptr ? storage->find(id) : nullptr;
+  const bool is_in_storage = record != nullptr && tombstone.covers(record->copy.version);
+  if (is_in_memory) {
+    delete_here(id,
+                record == nullptr || is_in_storage ? Scope::kMemoryAndStorage : Scope::kMemoryOnly);
+  } else if (is_in_storage) {
+    delete_here(id, Scope::kStorageOnly);
+  }
+}
+
+void ObjectDeleter::delete_everywhere(RequestId request, const ObjectId& id) {
+  context_.counters.deletes++;
+  const directory::Tombstone tombstone{id, context_.store.clock().stamp()};
+  const bool has_storage = context_.storage != nullptr;
+  const bool was_in_memory = has_storage && context_.store.look_up(id).has_value();
+  delete_here(id, Scope::kMemoryAndStorage);
+  if (has_storage) delete_up_to(tombstone);
+  if (context_.cluster == nullptr) return answer_alone(request, tombstone, was_in_memory);
+  if (!context_.cluster->remove(tombstone, context_.now_ns, context_.answer_when_done(request))) {
+    context_.answer(request, session::Outcome::kLimit);
+  }
+}
+
+void ObjectDeleter::answer_alone(RequestId request, const directory::Tombstone& tombstone,
+                                 bool was_in_memory) {
+  if (context_.storage == nullptr || !tombstones_.may_return(tombstone.id)) {
+    return context_.answer(request, session::Outcome::kOk);
+  }
+  if (tombstones_.is_storage_behind()) return answer_when_stored(request, tombstone, was_in_memory);
+  tombstones_.confirm([this, request, tombstone](LocalTombstones::Confirmation confirmed) {
+    if (confirmed.are_removed) return context_.answer(request, session::Outcome::kOk);
+    answer_when_stored(request, tombstone, false);
+  });
+}
+
+// An object that memory had, and storage has not, must stay deletable while the disk is broken.
+void ObjectDeleter::answer_when_stored(RequestId request, const directory::Tombstone& tombstone,
+                                       bool was_in_memory) {
+  const bool needs_journal = !was_in_memory || tombstones_.is_removal_pending(tombstone.id);
+  const auto answer = [this, request, needs_journal](bool is_stored) {
+    if (is_stored || !needs_journal) return context_.answer(request, session::Outcome::kOk);
+    context_.answer(request, session::Outcome::kUnavailable,
+                    "deleted, but it may return after a restart: storage has not confirmed the "
+                    "removal, and the journal cannot record it; repair spill_directory, or move "
+                    "state_directory to a working disk");
+  };
+  if (tombstones_.is_full()) return answer(false);
+  tombstones_.keep(tombstone);
+  tombstones_.release(tombstone);  // no other node needs it
+  tombstones_.confirm([answer](LocalTombstones::Confirmation confirmed) {
+    answer(confirmed.are_stored || confirmed.are_removed);
+  });
+}
+
+}  // namespace obj

@@ -1,0 +1,465 @@
+// SPDX-License-Identifier: Apache-2.0
+// A delete that has returned is final, and hides no newer put. Whole nodes run in one thread, on
+// disks that forget unsynced removals and journal writes when their node is killed.
+#include <gtest/gtest.h>
+
+#include <algorithm>
+#include <array>
+#include <cstring>
+#include <optional>
+#include <random>
+#include <string>
+#include <vector>
+
+#include "base/log.hh"
+#include "tests/seed.hh"
+#include "tests/sim/whole_cluster.hh"
+
+namespace obj::sim::whole_deletes_test {
+namespace {
+
+using session::Outcome;
+
+constexpr int64_t kHourNs = 3600'000'000'000;
+constexpr uint32_t kNodes = 4;
+
+// Each put has a serial number, which is its content.
+class Site {
+ public:
+  explicit Site(uint64_t seed = 1, size_t directories = 1) : cluster(seed, directories) {
+    log::open(log::Level::kError, "/dev/null");
+    cluster.step_ns = 2'000'000;
+    for (uint32_t number = 1; number <= kNodes; number++) {
+      disks[number].has_lazy_removals = true;
+      options[number].disk = &disks[number];
+      options[number].journal_disk = &journals[number];
+    }
+  }
+
+  WholeNode& node(uint32_t number) { return cluster.node(number); }
+  WholeNode& start(uint32_t number) { return cluster.start_node(number, options[number]); }
+  void start_and_settle(std::initializer_list<uint32_t> numbers) {
+    for (const uint32_t number : numbers) start(number);
+    ASSERT_TRUE(cluster.settle());
+    cluster.run_ms(100);
+  }
+  void restart_directory(size_t index = 0) {
+    cluster.kill_directory(index);
+    cluster.start_directory(index, directory_options);
+  }
+
+  FakeClients::Answer await(uint32_t at, uint32_t tag) {
+    EXPECT_TRUE(cluster.run_until([&] { return node(at).answer(tag) != nullptr; }));
+    return node(at).answer(tag) != nullptr ? *node(at).answer(tag) : FakeClients::Answer{};
+  }
+  Outcome ask(uint32_t at, const Operation& operation) {
+    return await(at, node(at).ask(operation)).completion.outcome;
+  }
+  bool put(uint32_t at, uint32_t id, uint32_t serial) {
+    return node(at).put(whole_id(id), std::as_bytes(std::span(&serial, 1)));
+  }
+  void put_and_spill(uint32_t at, uint32_t id, uint32_t serial) {
+    ASSERT_TRUE(put(at, id, serial));
+    ASSERT_EQ(ask(at, op::Spill{whole_id(id)}), Outcome::kOk);
+  }
+  bool erase(uint32_t at, uint32_t id) { return ask(at, op::Delete{whole_id(id)}) == Outcome::kOk; }
+  // 0: the get failed, and `why` says why.
+  uint32_t read(uint32_t at, uint32_t id, int32_t timeout_ms = 300) {
+    const auto answer = await(at, node(at).ask(op::Get{whole_id(id), timeout_ms, 0}));
+    why = answer.detail;
+    if (answer.completion.outcome != Outcome::kOk) return 0;
+    uint32_t serial = 0;
+    std::memcpy(&serial, node(at).bytes(answer).data(), sizeof serial);
+    node(at).release(0);
+    return serial;
+  }
+  ReturnReview& review(uint32_t at) { return node(at).objects.deletes().review(); }
+
+  std::array<FakeTierDisk, kNodes + 1> disks;
+  std::array<FakeJournalDisk, kNodes + 1> journals;
+  std::array<WholeNodeOptions, kNodes + 1> options;
+  directory::DirectoryOptions directory_options;
+  std::string why;
+  WholeCluster cluster;
+};
+
+class Deletes : public ::testing::Test, public Site {
+ protected:
+  // Node 2 has objects 1 and 2 on its disk and is dead. Node 1 has deleted object 1.
+  void delete_while_the_holder_is_dead() {
+    start_and_settle({1, 2});
+    put_and_spill(2, 1, 11);
+    put_and_spill(2, 2, 22);
+    cluster.kill_node(2);
+    ASSERT_TRUE(erase(1, 1));
+  }
+  void expire_after_a_second() {
+    directory_options = {
+        .rebuild_grace_ms = 0, .loss_timeout_ms = 1000, .tombstone_retention_s = 1};
+    restart_directory();
+  }
+};
+
+TEST_F(Deletes, survive_a_kill_of_all_at_the_moment_of_the_answer) {
+  start_and_settle({1, 2});
+  put_and_spill(2, 1, 11);
+  ASSERT_TRUE(erase(1, 1));
+  EXPECT_TRUE(journals[1][0].empty() && journals[2][0].empty()) << "nobody is absent";
+  restart_directory();
+  start_and_settle({1, 2});
+  EXPECT_EQ(read(2, 1), 0U);
+}
+
+TEST_F(Deletes, a_holder_that_returns_first_serves_nothing_until_it_has_heard) {
+  options[1].disk = nullptr;
+  delete_while_the_holder_is_dead();
+  cluster.kill_node(1);
+  cluster.kill_directory();
+  start(2);
+  EXPECT_EQ(read(2, 1), 0U);
+  EXPECT_NE(why.find("unconfirmed_objects"), std::string::npos) << why;
+  restart_directory();
+  EXPECT_EQ(read(2, 1, 20'000), 0U) << "the only keeper is still away";
+  EXPECT_EQ(ask(2, op::Stat{whole_id(1)}), Outcome::kNotFound);
+  ASSERT_TRUE(put(2, 3, 33));
+  start(1);
+  EXPECT_EQ(read(2, 2, 5000), 22U);
+  EXPECT_EQ(read(1, 3), 33U);
+  EXPECT_EQ(read(2, 1), 0U);
+  cluster.run_ms(5000);
+  EXPECT_EQ(disks[2].records.size(), 1U);
+  EXPECT_TRUE(journals[1][0].empty() && journals[2][0].empty()) << "all members have applied it";
+}
+
+TEST_F(Deletes, the_operator_can_have_records_served_without_a_directory) {
+  delete_while_the_holder_is_dead();
+  cluster.kill_directory();
+  start(2);
+  EXPECT_EQ(read(2, 2), 0U);
+  review(2).set_policy(UnconfirmedPolicy::kServe);
+  EXPECT_EQ(read(2, 2), 22U);
+}
+
+TEST_F(Deletes, a_majority_of_the_keepers_is_enough_after_the_loss_timeout) {
+  start_and_settle({1, 2, 3});
+  put_and_spill(2, 2, 22);
+  cluster.kill_node(3);
+  restart_directory();
+  start(1);
+  start(2);
+  EXPECT_EQ(read(2, 2, 8000), 0U);
+  EXPECT_EQ(read(2, 2, 8000), 22U);
+}
+
+TEST_F(Deletes, cover_the_put_of_a_dead_node_whose_clock_was_fast) {
+  options[2].clock_skew_ns = kHourNs;
+  start_and_settle({1, 2});
+  cluster.run_ms(2000);
+  put_and_spill(2, 1, 11);
+  cluster.kill_node(2);
+  cluster.run_ms(1500);
+  restart_directory();
+  start_and_settle({1});
+  ASSERT_TRUE(erase(1, 1));
+  put_and_spill(1, 1, 12);
+  start_and_settle({2});
+  EXPECT_EQ(read(2, 1), 12U);
+}
+
+// Node 1 has not yet heard of node 2's clock, so the old put has the greater version.
+TEST_F(Deletes, keep_the_put_that_follows_without_waiting_also_on_a_slow_clock) {
+  start_and_settle({1, 2});
+  node(2).store.clock().observe(node(2).store.clock().now() + kHourNs);
+  ASSERT_TRUE(put(2, 1, 11));
+  const uint32_t tag = node(1).ask(op::Delete{whole_id(1)});
+  ASSERT_TRUE(put(1, 1, 12));
+  ASSERT_EQ(await(1, tag).completion.outcome, Outcome::kOk);
+  EXPECT_EQ(read(2, 1), 12U);
+  EXPECT_EQ(read(1, 1), 12U);
+}
+
+TEST_F(Deletes, are_recorded_in_the_journal_while_storage_refuses_removals) {
+  start_and_settle({1, 2});
+  put_and_spill(2, 1, 11);
+  node(2).tier->refuses_removals = true;
+  ASSERT_TRUE(erase(1, 1));
+  cluster.run_ms(5000);
+  EXPECT_EQ(node(1).objects.deletes().tombstones(), 0U);
+  EXPECT_EQ(node(2).objects.deletes().tombstones(), 1U);
+  start_and_settle({2});
+  EXPECT_EQ(read(2, 1), 0U);
+  cluster.run_ms(3000);
+  EXPECT_EQ(node(2).objects.deletes().tombstones(), 0U);
+}
+
+TEST_F(Deletes, reach_a_spill_directory_that_was_away) {
+  start_and_settle({1, 2});
+  put_and_spill(2, 1, 11);
+  put_and_spill(2, 2, 22);
+  disks[2].is_away = true;
+  start_and_settle({2});
+  ASSERT_TRUE(erase(1, 1));
+  cluster.run_ms(5000);
+  node(2).tier->come_back();
+  EXPECT_EQ(read(2, 1), 0U);
+  EXPECT_EQ(read(1, 2), 22U);
+}
+
+TEST_F(Deletes, fail_if_no_journal_can_record_them_for_an_absent_node) {
+  delete_while_the_holder_is_dead();
+  node(1).journal.is_failing = true;
+  const auto answer = await(1, node(1).ask(op::Delete{whole_id(2)}));
+  EXPECT_EQ(answer.completion.outcome, Outcome::kUnavailable);
+  EXPECT_NE(answer.detail.find("state_directory"), std::string::npos) << answer.detail;
+  node(1).journal.is_failing = false;
+  EXPECT_TRUE(erase(1, 2));
+}
+
+TEST_F(Deletes, wait_for_no_lease_and_store_nothing_for_a_node_that_has_left) {
+  options[2].disk = nullptr;
+  start_and_settle({1, 2});
+  node(2).objects.deletes().say_goodbye();
+  cluster.run_ms(20);
+  cluster.kill_node(2);
+  const uint64_t began_ns = cluster.now_ns();
+  ASSERT_TRUE(erase(1, 1));
+  EXPECT_LT(cluster.now_ns() - began_ns, 200'000'000U);
+  EXPECT_EQ(node(1).objects.deletes().tombstones(), 0U);
+}
+
+TEST_F(Deletes, after_expiry_a_returning_node_serves_only_what_another_node_confirms) {
+  expire_after_a_second();
+  start_and_settle({1, 2});
+  for (const uint32_t id : {1U, 2U, 3U}) put_and_spill(2, id, 11 * id);
+  ASSERT_EQ(read(1, 3), 33U);
+  cluster.kill_node(2);
+  ASSERT_TRUE(erase(1, 1));
+  ASSERT_TRUE(cluster.run_until([&] { return node(1).objects.deletes().tombstones() == 0; }));
+  cluster.run_ms(10);
+  restart_directory();
+  start_and_settle({1, 2});  // node 1 loses its copy of 3
+  EXPECT_EQ(review(2).withheld(), 3U);
+  EXPECT_EQ(read(2, 1) + read(1, 1) + read(2, 2), 0U);
+  ASSERT_TRUE(put(2, 4, 44));
+  EXPECT_EQ(read(1, 4), 44U);
+  review(2).set_policy(UnconfirmedPolicy::kServe);
+  EXPECT_EQ(read(1, 2), 22U);
+  start_and_settle({2});
+  EXPECT_EQ(read(2, 3), 33U) << "the operator has accepted it for good";
+}
+
+TEST_F(Deletes, after_expiry_a_node_that_was_cut_off_sets_its_unconfirmed_objects_aside) {
+  expire_after_a_second();
+  start_and_settle({1, 2});
+  for (const uint32_t id : {1U, 2U, 3U}) ASSERT_TRUE(put(2, id, 11 * id));
+  ASSERT_EQ(read(1, 3), 33U);
+  cluster.network.set_partition(address_of(2) + "/directory", "directory:1", true);
+  ASSERT_TRUE(erase(1, 1));
+  cluster.run_ms(4000);
+  cluster.network.set_partition(address_of(2) + "/directory", "directory:1", false);
+  ASSERT_TRUE(cluster.run_until([&] { return review(2).withheld() == 2; }, 10'000));
+  EXPECT_EQ(read(2, 1) + read(1, 1) + read(2, 2), 0U);
+  EXPECT_TRUE(node(2).holds(whole_id(3)));
+  review(2).set_policy(UnconfirmedPolicy::kDrop);
+  cluster.run_ms(100);
+  EXPECT_EQ(review(2).dropped(), 2U);
+  EXPECT_TRUE(disks[2].records.empty());
+}
+
+TEST_F(Deletes, a_cluster_that_was_off_for_a_month_loses_nothing) {
+  delete_while_the_holder_is_dead();
+  cluster.kill_node(1);
+  options[1].clock_skew_ns = options[2].clock_skew_ns = 30 * 24 * kHourNs;
+  restart_directory();
+  start(1);
+  cluster.run_ms(15'000);
+  start_and_settle({2});
+  EXPECT_EQ(read(1, 2), 22U);
+  EXPECT_EQ(read(2, 1), 0U);
+}
+
+// ---- random runs --------------------------------------------------------------------------------
+
+// Up to two of four nodes are dead, frozen or cut off at a time. Clients use the others. An id has
+// at most one put that no delete has followed.
+class RandomRun : private Site {
+ public:
+  RandomRun(uint64_t seed, size_t directories)
+      : Site(seed, directories), random_(seed), directories_(directories) {
+    disks[0].mark = 4711;  // shared
+    disks[0].has_lazy_removals = true;
+    for (uint32_t number = 1; number <= kNodes; number++) {
+      const std::array<FakeTierDisk*, 4> kinds{nullptr, disks.data(), &disks[number],
+                                               &disks[number]};
+      options[number].disk = kinds[below(4)];
+      options[number].clock_skew_ns = any_skew();
+    }
+    start_and_settle({1, 2, 3, 4});
+  }
+
+  void run(int actions) {
+    for (int i = 0; i < actions && !::testing::Test::HasFailure(); i++) {
+      SCOPED_TRACE("action " + std::to_string(i));
+      const uint32_t at = 1 + below(kNodes);
+      below(4) == 0 ? disturb(at) : use(at, below(kIds));
+      cluster.run_ms(below(8) == 0 ? 1200 : 20 + below(60));
+      check_puts_are_held();
+    }
+    if (!::testing::Test::HasFailure()) heal_and_check();
+  }
+
+  int deletes = 0;
+  int reads = 0;
+
+ private:
+  static constexpr uint32_t kIds = 5;
+  enum class Health : uint8_t { kWell, kRestarted, kThawed, kDead, kFrozen, kCutOff };
+  struct Object {
+    uint32_t deleted_up_to = 0;  // serials of puts before the last delete that returned
+    bool is_free = true;         // that delete was the last call
+    uint32_t live = 0;           // the serial of the put that must exist
+    uint32_t holder = 0;
+    bool is_spilled = false;
+  };
+
+  uint32_t below(uint32_t limit) { return static_cast<uint32_t>(random_() % limit); }
+  int64_t any_skew() { return (static_cast<int64_t>(below(3)) - 1) * kHourNs; }
+  static bool is_out(Health health) { return health >= Health::kDead; }
+
+  void disturb(uint32_t at) {
+    if (is_out(health_[at])) return heal(at);
+    if (below(4) == 0) return restart_directory(below(static_cast<uint32_t>(directories_)));
+    if (std::ranges::count_if(health_, is_out) == 2) return;
+    health_[at] =
+        std::array{Health::kDead, Health::kDead, Health::kFrozen, Health::kCutOff}[below(4)];
+    if (health_[at] == Health::kDead) kill(at);
+    if (health_[at] == Health::kFrozen) node(at).freeze(true);
+    if (health_[at] == Health::kCutOff) cut_off(at, true);
+  }
+  // From the directories only, so other nodes could still read its copies.
+  void cut_off(uint32_t at, bool is_cut) {
+    for (size_t index = 1; index <= directories_; index++) {
+      cluster.network.set_partition(address_of(at) + "/directory",
+                                    "directory:" + std::to_string(index), is_cut);
+    }
+  }
+  void kill(uint32_t at) {
+    health_[at] = Health::kDead;
+    cluster.kill_node(at);
+    for (Object& object : objects_) {
+      if (object.holder == at && !object.is_spilled) object.live = 0;
+    }
+  }
+  void heal(uint32_t at) {
+    if (health_[at] == Health::kDead) {
+      if (below(3) == 0) options[at].clock_skew_ns = any_skew();
+      start(at);
+      health_[at] = Health::kRestarted;
+      for (uint32_t id = 0; id < kIds; id++) check_read(at, id, 10);
+    } else {
+      node(at).freeze(false);
+      cut_off(at, false);
+      health_[at] = Health::kThawed;
+    }
+  }
+
+  // A node that was frozen or cut off serves its old copies until it has caught up.
+  void use(uint32_t at, uint32_t id) {
+    if (is_out(health_[at])) return;
+    if (health_[at] != Health::kWell) {
+      cluster.run_ms(20);
+      if (!node(at).objects.directory().caught_up()) return;
+      cluster.run_ms(100);
+      health_[at] = Health::kWell;
+    }
+    if (below(3) == 0) return check_read(at, id, 100);
+    objects_[id].is_free ? put_anew(at, id) : delete_and_go_on(at, id);
+  }
+  void put_anew(uint32_t at, uint32_t id) {
+    if (!node(at).objects.directory().connected()) return;
+    ASSERT_TRUE(put(at, id, ++serial_)) << "node " << at << " still has the deleted object " << id;
+    Object& object = objects_[id];
+    object = {object.deleted_up_to, false, serial_, at, false};
+    if (options[at].disk == nullptr || below(4) == 0) return;
+    object.is_spilled = ask(at, op::Spill{whole_id(id)}) == Outcome::kOk;
+  }
+  void delete_and_go_on(uint32_t at, uint32_t id) {
+    Object& object = objects_[id];
+    const uint32_t serial = serial_;
+    const uint32_t tag = node(at).ask(op::Delete{whole_id(id)});
+    object.live = 0;
+    if (below(4) == 0) put_anew(at, id);
+    if (await(at, tag).completion.outcome != Outcome::kOk) {
+      object.live = 0;  // the old put may hide it
+      return;
+    }
+    deletes++;
+    object.deleted_up_to = serial;
+    object.is_free = serial == serial_;
+    const uint32_t other = 1 + below(kNodes);
+    if (health_[other] != Health::kWell) return;
+    if (below(4) == 0 && std::ranges::count_if(health_, is_out) < 2) return kill(other);
+    if (!node(other).objects.directory().connected()) return;
+    object.is_free&& below(2) == 0 ? put_anew(other, id) : check_read(other, id, 10);
+  }
+
+  void check_read(uint32_t at, uint32_t id, int32_t timeout_ms) {
+    const uint32_t serial = read(at, id, timeout_ms);
+    if (serial == 0) return;
+    reads++;
+    EXPECT_GT(serial, objects_[id].deleted_up_to) << "node " << at << " read deleted object " << id;
+  }
+  void check_puts_are_held() {
+    for (uint32_t id = 0; id < kIds; id++) {
+      const Object& object = objects_[id];
+      if (object.live == 0 || health_[object.holder] == Health::kDead) continue;
+      WholeNode& holder = node(object.holder);
+      const bool is_withheld =
+          holder.storage && holder.storage->withheld().find(whole_id(id)) != nullptr;
+      EXPECT_TRUE(holder.holds(whole_id(id)) || is_withheld) << "a newer put is gone: " << id;
+    }
+  }
+  void heal_and_check() {
+    for (uint32_t at = 1; at <= kNodes; at++) {
+      if (is_out(health_[at])) heal(at);
+    }
+    cluster.run_ms(8000);
+    for (uint32_t at = 1; at <= kNodes; at++) {
+      EXPECT_EQ(node(at).objects.deletes().tombstones(), 0U) << "node " << at;
+      for (uint32_t id = 0; id < kIds; id++) {
+        check_read(at, id, 50);
+        if (objects_[id].live != 0) {
+          EXPECT_EQ(read(at, id, 5000), objects_[id].live) << at << " " << id << " " << why;
+        }
+      }
+    }
+  }
+
+  std::mt19937_64 random_;
+  size_t directories_;
+  std::array<Health, kNodes + 1> health_{};
+  std::array<Object, kIds> objects_{};
+  uint32_t serial_ = 0;
+};
+
+void run_seeds(size_t directories) {
+  constexpr int kRuns = 8;
+  std::mt19937_64 seeds(test_seed());
+  int deletes = 0;
+  int reads = 0;
+  for (int i = 0; i < kRuns && !::testing::Test::HasFailure(); i++) {
+    SCOPED_TRACE("run " + std::to_string(i));
+    RandomRun run(seeds(), directories);
+    run.run(150);
+    deletes += run.deletes;
+    reads += run.reads;
+  }
+  EXPECT_GT(deletes, 10 * kRuns);
+  EXPECT_GT(reads, 5 * kRuns);
+}
+
+TEST(RandomDeletes, are_final_and_hide_no_newer_put_with_one_directory) { run_seeds(1); }
+TEST(RandomDeletes, are_final_and_hide_no_newer_put_with_two_directories) { run_seeds(2); }
+
+}  // namespace
+}  // namespace obj::sim::whole_deletes_test
