@@ -2,7 +2,9 @@
 #include "tools/objctl/cli/command_line.hh"
 
 #include <algorithm>
+#include <array>
 #include <sstream>
+#include <string_view>
 
 #include "tools/objctl/cli/argument_types.hh"
 #include "tools/objctl/io/failure.hh"
@@ -71,6 +73,21 @@ Reply reply_to(const CLI::ParseError& stop, const CLI::App& app, bool as_json) {
   return {kExitOk, out.str(), ""};
 }
 
+// CLI11 takes the next argument for the value of `--scope=`. With an unset variable,
+// `--scope=$JOB --keep` would then lose its --keep.
+std::vector<std::string> with_empty_values(const std::vector<std::string>& arguments) {
+  constexpr std::array<std::string_view, 6> kTextOptions = {
+      "--after=", "--metadata=", "--name=", "--owner=", "--prefix=", "--scope="};
+  std::vector<std::string> split;
+  for (const std::string& argument : arguments) {
+    split.push_back(argument);
+    if (std::ranges::find(kTextOptions, argument) == kTextOptions.end()) continue;
+    split.back().pop_back();
+    split.emplace_back();
+  }
+  return split;
+}
+
 }  // namespace
 
 std::expected<Invocation, Reply> parse_command_line(const std::vector<std::string>& arguments) {
@@ -84,7 +101,8 @@ std::expected<Invocation, Reply> parse_command_line(const std::vector<std::strin
   for (const auto& subcommand : subcommands) apps.push_back(subcommand->declare(app));
   app.footer(kFooter);  // after the commands, which would inherit it
 
-  std::vector<std::string> reversed(arguments.rbegin(), arguments.rend());  // as CLI11 wants them
+  std::vector<std::string> reversed = with_empty_values(arguments);
+  std::ranges::reverse(reversed);  // as CLI11 wants them
   try {
     app.parse(std::move(reversed));
   } catch (const CLI::ParseError& stop) {
