@@ -119,9 +119,16 @@ TEST_F(WholeNames, a_page_does_not_have_to_pass_over_names_that_are_gone) {
 TEST_F(WholeNames, a_name_stays_while_any_node_has_a_copy) {
   put(2, "shared");
   put(2, "alone");
-  const uint32_t get = cluster_.node(3).ask(op::Get{object_id_from_name("shared"), 10'000, 0});
-  ASSERT_TRUE(cluster_.run_until([&] { return cluster_.node(3).answer(get) != nullptr; }));
-  EXPECT_EQ(page({.is_cluster = true, .prefix = "s"}).objects.at(0).copies, 2u);
+  for (const uint32_t reader : {1u, 3u}) {
+    const uint32_t get =
+        cluster_.node(reader).ask(op::Get{object_id_from_name("shared"), 10'000, 0});
+    ASSERT_TRUE(cluster_.run_until([&] { return cluster_.node(reader).answer(get) != nullptr; }));
+  }
+  ASSERT_TRUE(cluster_.settle());
+  cluster_.node(1).store.remove(object_id_from_name("shared"));
+  const ListPage shared = page({.is_cluster = true, .prefix = "s"});
+  ASSERT_EQ(shared.objects.size(), 1u);
+  EXPECT_EQ(shared.objects[0].copies, 2u);
   cluster_.kill_node(2);
   cluster_.run_ms(3000);
   EXPECT_EQ(list({.is_cluster = true}), Names{"shared"});
