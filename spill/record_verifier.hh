@@ -37,7 +37,7 @@ class RecordVerifier {
     }
     if (range.record_checksum) set(checksum_, *range.record_checksum);
     uint64_t piece = range.first_piece;
-    for (const uint64_t sum : range.sums) known_ += set(sums_[piece++], sum) ? 1 : 0;
+    for (const uint64_t sum : range.sums) known_ += set(sums_[piece++], sum) ? 1U : 0U;
     if (known_ == sums_.size() && checksum_ && !is_intact_) {
       is_intact_ = total() == *checksum_;
       is_contradicted_ |= !is_intact_;
