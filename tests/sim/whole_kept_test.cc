@@ -117,5 +117,30 @@ TEST(WholeKept, a_put_fails_before_a_kept_object_is_dropped) {
   EXPECT_GT(refused, 0u);
 }
 
+TEST(WholeKept, a_get_that_does_not_fit_beside_kept_objects_names_them) {
+  WholeCluster cluster;
+  cluster.step_ns = 1'000'000;
+  WholeNode& holder = cluster.start_node(1);
+  WholeNode& reader = cluster.start_node(2);
+  ASSERT_TRUE(holder.put(whole_id(0), whole_content(0, 2 * kObjectBytes)));
+  for (uint32_t id = 1; id <= 15; id++) {
+    ASSERT_TRUE(
+        reader.put(whole_id(id), whole_content(id, kObjectBytes), {.retention = Retention::kKeep}));
+  }
+  ASSERT_TRUE(cluster.settle());
+  const uint32_t refused = reader.ask(op::Get{whole_id(0), 500, 0});
+  ASSERT_TRUE(cluster.run_until([&] { return reader.answer(refused) != nullptr; }));
+  EXPECT_NE(reader.answer(refused)->completion.outcome, Outcome::kOk);
+  EXPECT_TRUE(reader.answer(refused)->detail.contains("15 kept objects"))
+      << reader.answer(refused)->detail;
+
+  const uint32_t waiting = reader.ask(op::Get{whole_id(0), 20'000, 0});
+  cluster.run_ms(500);
+  reader.ask(op::Delete{whole_id(3)});
+  ASSERT_TRUE(cluster.run_until([&] { return reader.answer(waiting) != nullptr; }));
+  EXPECT_EQ(reader.answer(waiting)->completion.outcome, Outcome::kOk)
+      << reader.answer(waiting)->detail;
+}
+
 }  // namespace
 }  // namespace obj::sim::whole_kept_test
