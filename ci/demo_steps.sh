@@ -79,6 +79,21 @@ several_nodes() {
   show objctl --socket node3/objd.sock where name:part.bin || true
 }
 
+# outlive_a_node: kills the third node of several_nodes, after it has put an object with two replicas.
+outlive_a_node() {
+  note "Node 3 puts a file with two replicas. The put returns when a second node keeps it."
+  show objctl --socket node3/objd.sock put --no-progress --name model --replicas 2 objd.bin
+  show objctl --socket node3/objd.sock where name:model
+  note "Node 3 is killed without a warning, and the object outlives it:"
+  note "\$ kill -9 ${node_pids[2]}"
+  kill -KILL "${node_pids[2]}"
+  wait "${node_pids[2]}" 2> /dev/null || true
+  unset 'node_pids[2]'
+  show objctl --socket node1/objd.sock get --no-progress --timeout 30000 name:model model.bin
+  show sha256sum objd.bin model.bin
+  cmp "$scratch/objd.bin" "$scratch/model.bin"
+}
+
 # mpi_job BUILD ARGUMENT...: runs objrun with these arguments as four ranks. The programs of examples/mpi
 # are in its working directory.
 mpi_job() {

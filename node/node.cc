@@ -274,13 +274,17 @@ Node::Node(const NodeConfig& config, uint64_t incarnation, Reactor reactor, List
              .journal = &journal_,
              .scope_grace_ms = uint64_t{config.scope_grace_period_s} * 1000}),
       pump_(table_.header(), sessions_, core_.service(),
-            [this](SessionId session) { lines_.erase(session); }),
+            [this](SessionId session) {
+              lines_.erase(session);
+              if (loss_sockets_) loss_sockets_->end_session(session);
+            }),
       acceptor_(std::move(socket), reactor_, *this),
       stop_bell_(reactor_) {}
 
 Node::~Node() {
   // They know the objects, and would hear of each that goes.
   lines_.clear();
+  loss_sockets_.reset();
   welcoming_.clear();
   cluster_.reset();
   storage_.reset();
@@ -310,6 +314,7 @@ void Node::run(const std::function<bool()>& may_drain) {
         reactor_.run_before(std::min(core_.next_deadline_ns(), acceptor_.next_deadline_ns()));
     acceptor_.advance(now_ns);
     core_.step(now_ns);
+    if (loss_sockets_) loss_sockets_->reap();
   }
   end_connections();
   if (cluster_) drain_cluster();
@@ -329,6 +334,7 @@ void Node::end_connections() {
   table_.retire();
   acceptor_.close();
   lines_.clear();
+  loss_sockets_.reset();
 }
 
 void Node::drain_storage(const std::function<bool()>& may_drain) {
@@ -413,7 +419,7 @@ std::vector<int> Node::on_hello(const Hello& hello, const Peer& peer, Welcome& w
            "all " + std::to_string(config_.sessions_max) + " sessions are taken (sessions_max)");
     return {};
   }
-  if (sessions_.size() >= sessions_that_fit_) {
+  if (!has_descriptors_left()) {
     refuse(welcome, WelcomeStatus::kLimit,
            "objd's limit of open files allows " + std::to_string(sessions_that_fit_) +
                " sessions, and all are taken: raise it (LimitNOFILE=) and restart objd");
@@ -501,6 +507,7 @@ void Node::on_line_status(SessionId session, const session::StatusQuery& query) 
     case StatusTopic::kTransfers: return answer(transfers_report(cluster_.get(), now_ns));
     case StatusTopic::kNodes: return report_nodes(cluster_.get(), now_ns, answer);
     case StatusTopic::kScopes: return report_scopes(core_.lifetimes(), now_ns, answer);
+    case StatusTopic::kLosses: return subscribe_to_losses(session, query);
     case StatusTopic::kWhere:
       return report_locations(cluster_.get(), object_of(query), now_ns, answer);
     case StatusTopic::kRecordUrl:
@@ -508,6 +515,23 @@ void Node::on_line_status(SessionId session, const session::StatusQuery& query) 
     case StatusTopic::kStored:
       return answer(stored_page(storage_ ? &storage_->storage().spilled() : nullptr, query));
   }
+}
+
+// A subscription to losses counts as a session.
+bool Node::has_descriptors_left() const {
+  return sessions_.size() + (loss_sockets_ ? loss_sockets_->size() : 0) < sessions_that_fit_;
+}
+
+void Node::subscribe_to_losses(SessionId session, const session::StatusQuery& query) {
+  SessionLine& line = *lines_.at(session);
+  if (!has_descriptors_left()) {
+    return line.answer_with(std::unexpected(Error{ErrorCode::kLimit, EMFILE, "loss events"}));
+  }
+  if (!loss_sockets_)
+    loss_sockets_.emplace(reactor_, cluster_ ? &cluster_->objects().losses() : nullptr);
+  ScopeId scope = kNoScope;
+  std::memcpy(&scope, query.id, sizeof scope);
+  line.answer_with(loss_sockets_->open(session, scope));
 }
 
 void Node::on_line_peer_test(SessionId session, const std::string& address) {

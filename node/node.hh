@@ -17,6 +17,7 @@
 #include "node/cluster/cluster.hh"
 #include "node/base/config.hh"
 #include "node/journal/durable_journal.hh"
+#include "node/loss_sockets.hh"
 #include "node/node_core.hh"
 #include "node/session/request_pump.hh"
 #include "node/session/session_line.hh"
@@ -87,6 +88,8 @@ class Node : private HelloHandler, private LineEvents {
   void on_line_status(SessionId session, const session::StatusQuery& query) override;
   void on_line_peer_test(SessionId session, const std::string& address) override;
   void on_line_list(SessionId session, const ListQuery& query) override;
+  bool has_descriptors_left() const;
+  void subscribe_to_losses(SessionId session, const session::StatusQuery& query);
   void answer_status(SessionId session, const std::string& text);
 
   // In the order of construction: what comes later uses what comes first.
@@ -109,6 +112,7 @@ class Node : private HelloHandler, private LineEvents {
   std::optional<FallbackFile> fallback_;  // nothing: there is none
   std::unique_ptr<StorageHost> storage_;  // null: there is none
   std::unique_ptr<Cluster> cluster_;
+  std::optional<LossSockets> loss_sockets_;  // from the first subscription on
 
   std::unordered_map<SessionId, std::unique_ptr<Session>> welcoming_;
   std::unordered_map<SessionId, std::unique_ptr<SessionLine>> lines_;

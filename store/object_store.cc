@@ -199,6 +199,12 @@ Result<Placement> ObjectStore::seal(ObjectRef ref, SessionId session) {
   return parts_->inventory.placement(ref.slot);
 }
 
+bool ObjectStore::is_exclusive(ObjectRef ref, SessionId session) const {
+  if (!check_creator(ref, session) || !parts_->inventory.entry(ref.slot).is_indexed) return false;
+  const AttributesRef& attributes = parts_->inventory.attributes(ref.slot);
+  return attributes && attributes->is_exclusive;
+}
+
 Result<void> ObjectStore::show_ready(ObjectRef ref, SessionId session, uint64_t ready_bytes) {
   const auto allowed = check_creator(ref, session);
   if (!allowed) return allowed;

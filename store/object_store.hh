@@ -155,6 +155,9 @@ class ObjectStore {
   // not so many; else errors as seal(), but nothing is given back.
   Result<void> show_ready(ObjectRef ref, SessionId session, uint64_t ready_bytes);
 
+  // Whether seal() would succeed, and the object is an exclusive put.
+  bool is_exclusive(ObjectRef ref, SessionId session) const;
+
   // Gives a Creating object's memory back. Errors as seal().
   Result<void> abort(ObjectRef ref, SessionId session);
 

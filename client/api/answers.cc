@@ -25,6 +25,7 @@ Status status_of(Outcome outcome) {
     case Outcome::kLimit: return OBJ_ELIMIT;
     case Outcome::kUnavailable: return OBJ_EUNAVAILABLE;
     case Outcome::kDamaged: return OBJ_EDAMAGED;
+    case Outcome::kLost: return OBJ_ELOST;
   }
   check_failed(__FILE__, __LINE__, "an outcome that Operation let pass");
 }
@@ -119,6 +120,9 @@ Status report(const Operation& operation) {
       return fail(status, "object %s is lost: %s", id,
                   detail != nullptr ? detail : "its record in storage is damaged");
     case OBJ_ENOMEM: return report_no_memory(operation, id, detail);
+    case OBJ_ELOST:
+      return fail(status, "object %s is lost: %s", id,
+                  detail != nullptr ? detail : "its last copy is gone");
     case OBJ_EEXISTS:
       return fail(status,
                   "object %s exists, sealed or being created: objects are written once; delete it "

@@ -68,6 +68,12 @@ Status StatusChannel::query(const session::PeerQuery& query, char* text, size_t 
   return copy_text(ask(query, session::kPeerTestNsMax), text, capacity, needed_bytes);
 }
 
+OrStatus<UniqueFd> StatusChannel::subscribe(const StatusQuery& query) {
+  auto document = ask(query);
+  if (!document) return std::unexpected(document.error());
+  return std::move(document->file);
+}
+
 Status StatusChannel::copy_text(const OrStatus<Document>& document, char* text, size_t capacity,
                                 size_t& needed_bytes) {
   if (!document) return document.error();
@@ -161,6 +167,10 @@ OrStatus<StatusChannel::Reply> StatusChannel::receive(uint64_t deadline_ns) {
 }
 
 OrStatus<StatusChannel::Document> StatusChannel::document_of(Reply reply) {
+  if (reply.head.error == EMFILE) {
+    return std::unexpected(
+        fail(OBJ_ELIMIT, "objd has no descriptor left: raise its limit of open files"));
+  }
   if (reply.head.error != 0) {
     return std::unexpected(fail(OBJ_ESYSTEM, "objd could not make its status text: %s",
                                 std::strerror(static_cast<int>(reply.head.error))));

@@ -32,6 +32,9 @@ class StatusChannel {
   [[nodiscard]] Status query(const session::PeerQuery& query, char* text, size_t capacity,
                              size_t& needed_bytes);
 
+  // The client's end of a subscription's socket. OBJ_ELIMIT if objd has no descriptor left.
+  [[nodiscard]] OrStatus<UniqueFd> subscribe(const session::StatusQuery& query);
+
   // A part of what is in the daemon's storage, from `cursor` on, which it moves. How many.
   [[nodiscard]] OrStatus<size_t> list_stored(uint64_t& cursor, std::span<obj_info> infos);
 

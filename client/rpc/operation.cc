@@ -67,7 +67,7 @@ bool can_be_kept_waiting(RequestOp op, const Order& order) {
          op == RequestOp::kRestore || op == RequestOp::kCallWait || op == RequestOp::kPin;
 }
 
-bool is_known(Outcome outcome) { return outcome <= Outcome::kDamaged; }
+bool is_known(Outcome outcome) { return outcome <= Outcome::kLost; }
 
 bool is_state(uint16_t value) {
   return value >= static_cast<uint16_t>(SlotState::kCreating) && value <= session::kStateSpilled;

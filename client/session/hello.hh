@@ -73,9 +73,11 @@ enum class StatusTopic : uint32_t {
   kStored = 5,       // objects in storage only: client/session/stored_page.hh, not JSON
   kRecordUrl = 6,    // where the object `id` lies in this node's storage: a URL, not JSON
   kScopes = 13,      // of the cluster
+  kLosses = 19,      // a socket for LossPackets, not JSON; `id` begins with the ScopeId
 };
 constexpr bool is_known(StatusTopic topic) {
-  return topic <= StatusTopic::kRecordUrl || topic == StatusTopic::kScopes;
+  return topic <= StatusTopic::kRecordUrl || topic == StatusTopic::kScopes ||
+         topic == StatusTopic::kLosses;
 }
 
 struct StatusQuery {
@@ -93,6 +95,13 @@ struct PeerQuery {
 static_assert(sizeof(PeerQuery) == 80);
 // objd answers a PeerQuery within this time, even with 16 rails (node/cluster/peer_tests.hh).
 inline constexpr uint64_t kPeerTestNsMax = 70'000'000'000;
+
+// An event on the socket of StatusTopic::kLosses. The packet ends with the name.
+struct LossPacket {
+  uint8_t id[16];   // 0
+  uint32_t node;    // 16
+  char name[1024];  // 20: without a NUL
+};
 
 struct StatusReply {
   uint32_t magic;       // 0

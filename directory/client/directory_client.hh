@@ -110,6 +110,7 @@ class DirectoryClient : public MessageHandler {
   // Repeats have no effect. on_locations() says what is known, and then each change.
   void subscribe(const ObjectId& id) { subscriptions_.add(id); }
   void unsubscribe(const ObjectId& id);
+  bool is_subscribed(const ObjectId& id) const { return subscriptions_.contains(id); }
 
   // ---- topics: see TopicListener ---------------------------------------------------------------
   // REQUIRES: before the first step(); `listener` lives until the last.

@@ -5,6 +5,8 @@
 #include <functional>
 
 #include "base/log.hh"
+#include "directory/server/claim_service.hh"
+#include "directory/server/loss_service.hh"
 #include "directory/server/name_service.hh"
 #include "directory/server/replication_service.hh"
 #include "directory/server/scope_service.hh"
@@ -41,7 +43,11 @@ DirectoryServer::DirectoryServer(MessageTransport& transport, const DirectoryOpt
       answers_(wire::kLookupIdsMax) {
   state_.clock() = VersionClock(epoch, now_ns);
   add_service<NameService>(Topic::kNames, epoch);
-  add_service<ScopeService>(Topic::kScopes);
+  const auto& scopes = add_service<ScopeService>(Topic::kScopes);
+  auto& losses = add_service<LossService>(Topic::kLosses, [&scopes](ScopeId scope, Version put) {
+    return scopes.has_freed(scope, put);
+  });
+  add_service<ClaimService>(Topic::kClaims, losses.missing());
   add_service<ReplicationService>(Topic::kReplicas, seed);
   deletes_ = &add_service<DeleteCoordinator>(Topic::kDeletes,
                                              std::bind_front(&DirectoryServer::answer_free, this));
@@ -286,7 +292,11 @@ bool DirectoryServer::take(Peer& peer, const wire::Lookup& message) {
 }
 
 bool DirectoryServer::take(Peer& peer, const wire::Subscribe& message) {
-  const auto done = state_.subscribe(peer.id, copy_ids(message.ids));
+  const auto ids = copy_ids(message.ids);
+  for (const auto& service : services_) {
+    if (service) service->on_subscribed(peer.node, ids);
+  }
+  const auto done = state_.subscribe(peer.id, ids);
   if (done)
     confirm_subscriptions(peer, message.cookie);
   else

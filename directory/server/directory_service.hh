@@ -35,6 +35,8 @@ class DirectoryService {
   virtual void on_connected(const NodeRef& /*node*/) {}
   // The node's connection has ended, and it has no newer one.
   virtual void on_disconnected(NodeId /*node*/) {}
+  // The node subscribes to the locations of these objects, and hears of them after this call.
+  virtual void on_subscribed(NodeId /*node*/, std::span<const ObjectId> /*ids*/) {}
 
   virtual void step(uint64_t /*now_ns*/) {}
   // step() also runs at least four times in a lease.

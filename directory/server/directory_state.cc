@@ -219,6 +219,15 @@ bool DirectoryState::is_lost(NodeId id) const {
              node->lease_until_ns + to_ns(options_.loss_timeout_ms);
 }
 
+std::vector<NodeId> DirectoryState::subscribers_of(const ObjectId& id) {
+  std::vector<NodeId> subscribers;
+  holdings_.for_each_subscriber(id, [&](PeerId peer) {
+    if (const NodeEntry* const node = nodes_.find_by_peer(peer))
+      subscribers.push_back(node->info.node.node);
+  });
+  return subscribers;
+}
+
 std::optional<PeerId> DirectoryState::peer_of(NodeId id) const {
   const NodeEntry* const node = nodes_.find(id);
   return node != nullptr ? node->peer : std::nullopt;

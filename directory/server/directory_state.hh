@@ -120,6 +120,11 @@ class DirectoryState {
     return holdings_.list(cursor, count_max, ids);
   }
   void add_observer(ObjectObserver& observer) { holdings_.add_observer(observer); }
+  void observe_plain_objects(ObjectObserver* observer) {
+    holdings_.observe_plain_objects(observer);
+  }
+  // The nodes that subscribe to the id's locations.
+  std::vector<NodeId> subscribers_of(const ObjectId& id);
   NodeAnswer node(NodeId id) const;
   // The node with the next larger id; nothing: there is none.
   std::optional<NodeAnswer> next_node(NodeId after) const;

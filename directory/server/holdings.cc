@@ -394,10 +394,12 @@ void Holdings::show_copies(ObjectRecord& record, Answer& answer) {
 
 void Holdings::tell_all(const ObjectRecord& record, ChangeKind kind, const ObjectShape& shape,
                         const Location& location, ChangeCause cause) {
-  if (record.watches == 0 && !shape.attributes) return;
+  if (record.watches == 0 && !shape.attributes && plain_observer_ == nullptr) return;
   const LocationChange change{.id = record.id, .kind = kind, .shape = shape, .location = location};
   if (shape.attributes) {
     for (ObjectObserver* const observer : observers_) observer->on_copy_changed(change, cause);
+  } else if (plain_observer_ != nullptr) {
+    plain_observer_->on_copy_changed(change, cause);
   }
   subscriptions_.for_each(record, [&](PeerId peer) {
     listener_.on_change(peer, change);

@@ -91,6 +91,13 @@ class Holdings {
   // Returns the next cursor, or 0 at the end. An id that stays all the while is listed once.
   uint32_t list(uint32_t cursor, uint32_t count_max, std::vector<ObjectId>& ids) const;
   void add_observer(ObjectObserver& observer) { observers_.push_back(&observer); }
+  // It also hears of objects without attributes. Null: nobody does.
+  void observe_plain_objects(ObjectObserver* observer) { plain_observer_ = observer; }
+  template <class Tell>
+  void for_each_subscriber(const ObjectId& id, Tell&& tell) const {
+    const uint32_t number = objects_.find(id, objects_.hash_of(id));
+    if (number != 0) subscriptions_.for_each(objects_[number], tell);
+  }
 
   // Snapshots now, or, while it is being rebuilt, what is known and the snapshot later.
   // kLimit: too many subscriptions; the ids before that one are subscribed.
@@ -202,6 +209,7 @@ class Holdings {
   Copies copies_;
   Subscriptions subscriptions_;
   std::vector<ObjectObserver*> observers_;
+  ObjectObserver* plain_observer_ = nullptr;
   Tombstones tombstones_;
   Members members_;
 

@@ -27,6 +27,12 @@ class ScopeService : public DirectoryService, private ScopeNodes {
   void step(uint64_t now_ns) final { coordinator_.step(now_ns); }
   uint64_t next_deadline_ns() const final { return coordinator_.next_deadline_ns(); }
 
+  // Whether an end of the scope has freed its puts of that version.
+  bool has_freed(ScopeId scope, Version put) const {
+    const ScopeRecord* const record = coordinator_.find(scope);
+    return record != nullptr && put <= record->end.version;
+  }
+
  private:
   void send_to(NodeId node, const ScopeMessage& message) final {
     encode_scope_message(message, [&](std::span<const std::byte> bytes) {

@@ -306,6 +306,26 @@ _options_ start from *OBJ_SCOPE_OPTIONS_INIT*, and change the scope for all its 
 a scope that does not exist succeeds. The members' unsealed objects are deleted, and their puts into the scope return
 OBJ_ENOTOWNER until they open or close it. The next open starts the scope afresh, with default settings.
 
+# LOST OBJECTS
+
+```
+int obj_subscribe_losses(struct obj_client *client, const char *scope,
+                         int *fd);
+int obj_read_loss(int fd, struct obj_loss *loss);
+```
+
+A kept object is lost when no node has had a copy for *node_loss_timeout_s*. Gets of it then fail with OBJ_ELOST, until
+it is put again or deleted, or its holder returns.
+
+*obj_subscribe_losses*() subscribes to the losses of a scope. An empty name stands for the objects without a scope, and
+NULL for *OBJD_SCOPE*. While any process of the cluster subscribes, gets of the scope's lost objects wait for a new put
+instead of failing. The descriptor is readable while an event waits. The subscription ends when the caller closes the
+descriptor or the client.
+
+*obj_read_loss*() returns the next event without waiting: the object's id, its name, and its last node. It returns
+OBJ_ENOTFOUND if no event waits, and OBJ_EDISCONNECTED if the subscription has ended. The events begin with what is lost
+already, and one may come twice.
+
 # INSPECTING
 
 ```
@@ -504,6 +524,9 @@ it to NULL. *obj_cancel*() asks objd to end a request early; the request still c
 
 *OBJ_EDAMAGED*
 	The object was spilled, its record in storage is damaged or gone, and no other node has it; the message has its URL.
+
+*OBJ_ELOST*
+	The last copy of a kept object is gone. The message names its node.
 
 # ENVIRONMENT
 

@@ -4,6 +4,7 @@
 #pragma once
 
 #include <cstdint>
+#include <functional>
 #include <span>
 #include <string>
 
@@ -26,6 +27,9 @@ enum class Availability : uint8_t {
   kSpilled,  // only in storage
 };
 
+// Hears whether an exclusive put may be sealed. Returns the version that it sealed, or 0.
+using ClaimCallback = std::function<Version(const Result<void>&, const std::string& why)>;
+
 class ClusterClient {
  public:
   virtual ~ClusterClient() = default;
@@ -40,6 +44,14 @@ class ClusterClient {
   virtual void set_pulling(BundleId bundle, bool is_pulling) = 0;
   virtual void cancel(BundleId bundle) = 0;
   virtual Availability availability(const ObjectId& id) = 0;
+
+  // A sentence if the last copy of the kept object is missing or lost; otherwise empty.
+  virtual std::string explain_loss(const ObjectId& id) const = 0;
+
+  // Asks for the right to seal an exclusive put. `done` is called once, never from inside this
+  // call. kExists: another node has the id. kTimeout: undecided by the deadline, or after 5 s.
+  virtual void claim(const ObjectId& id, uint64_t deadline_ns, uint64_t now_ns,
+                     ClaimCallback done) = 0;
 
   // Has every other holder delete the object. On kLimit, `done` is not called.
   virtual Result<void> remove(const directory::Tombstone& tombstone, uint64_t now_ns,
@@ -68,6 +80,8 @@ class BundleListener {
   // `ids` leave `bundle` and form the new bundle `part`: either only they are available yet, or
   // they have failed.
   virtual void on_bundle_split(BundleId bundle, BundleId part, std::span<const ObjectId> ids) = 0;
+  // The last copy of a kept object is gone, and nobody is going to put it again.
+  virtual void on_lost(const ObjectId& id, const std::string& why) = 0;
 };
 
 class PrefetchListener {

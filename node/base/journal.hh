@@ -18,7 +18,6 @@ enum class JournalTable : uint8_t {
   kTombstones = 0,
   kMembers = 1,
   kScopes = 2,
-  kLosses = 3,
   kNode = 4,  // this node's own state
   kClock = 5,
 };

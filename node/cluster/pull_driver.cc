@@ -20,6 +20,10 @@ ReadTicket ticket_of(ReadCookie cookie) {
   return {static_cast<PullKey>(cookie >> 32), static_cast<uint32_t>(cookie)};
 }
 
+bool is_whole(const directory::Location& location) {
+  return location.copy.state != directory::CopyState::kPartial;
+}
+
 RemoteCopy copy_of(const ObjectId& id, const Source& source) {
   return {source.node, id, source.slot, source.generation, source.offset};
 }
@@ -27,14 +31,15 @@ RemoteCopy copy_of(const ObjectId& id, const Source& source) {
 }  // namespace
 
 PullDriver::PullDriver(const ClusterParts& parts, directory::DirectoryClient& directory,
-                       DirectoryQueries& queries, RemoteRestores& restores, WarmUp warm_up,
-                       const PullOptions& options, uint64_t seed)
+                       DirectoryQueries& queries, RemoteRestores& restores, LossWatch& losses,
+                       WarmUp warm_up, const PullOptions& options, uint64_t seed)
     : store_(parts.store),
       admission_(parts.admission),
       pins_(parts.pins),
       arena_(parts.arena),
       directory_(directory),
       restores_(restores),
+      losses_(losses),
       listeners_(parts.listeners),
       manager_(options, seed),
       peers_(
@@ -87,6 +92,8 @@ void PullDriver::on_locations(const ObjectId& id, const directory::Located& loca
   Object* const object = find_watched(id);
   if (object == nullptr) return;
   ObjectRecord record = restores_.sources_of(id, located);
+  record.being_made = losses_.is_expected(id) && !record.spilled_at &&
+                      std::ranges::none_of(located.copies, is_whole);
   if (!record.sources.empty() || record.spilled_at) {
     object->timeline.on_located(!std::ranges::all_of(record.sources, &Source::is_record), now_ns);
   }
@@ -297,6 +304,7 @@ void PullDriver::handle(const pull_action::Unsubscribe& action) {
   object.is_watched = false;
   if (!object.pinned) objects_.erase(action.id);
   directory_.unsubscribe(action.id);
+  losses_.forget(action.id);
   claims_.end(action.id);
 }
 

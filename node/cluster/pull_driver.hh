@@ -21,6 +21,7 @@
 #include "fabric/read_transport.hh"
 #include "node/cluster/claim_sender.hh"
 #include "node/cluster/cluster_parts.hh"
+#include "node/cluster/loss_watch.hh"
 #include "node/cluster/peer_table.hh"
 #include "node/cluster/remote_restores.hh"
 #include "node/cluster/pull_metrics.hh"
@@ -44,7 +45,7 @@ class PullDriver : public ReadCompletions, private AdmissionListener, private St
  public:
   // The listeners in `parts` are called from settle().
   PullDriver(const ClusterParts& parts, directory::DirectoryClient& directory,
-             DirectoryQueries& queries, RemoteRestores& restores, WarmUp warm_up,
+             DirectoryQueries& queries, RemoteRestores& restores, LossWatch& losses, WarmUp warm_up,
              const PullOptions& options, uint64_t seed);
   ~PullDriver() override { store_.remove_listener(*this); }
 
@@ -169,6 +170,7 @@ class PullDriver : public ReadCompletions, private AdmissionListener, private St
   std::span<std::byte> arena_;
   directory::DirectoryClient& directory_;
   RemoteRestores& restores_;
+  LossWatch& losses_;
   const ClusterListeners listeners_;
   ReplicaPulls* replicas_ = nullptr;
 

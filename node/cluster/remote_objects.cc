@@ -38,7 +38,7 @@ RemoteObjects::RemoteObjects(const ClusterParts& parts, MessageTransport& to_dir
                   driver_.on_locations(id, located, now_ns_);
                 }),
       reporter_(parts, directory_),
-      driver_(parts, directory_, queries_, restores_,
+      driver_(parts, directory_, queries_, restores_, losses_,
               WarmUp(options.warm_connections, parts.self, options.seed, now_ns), options.pull,
               options.seed),
       claims_(parts),
@@ -49,6 +49,17 @@ RemoteObjects::RemoteObjects(const ClusterParts& parts, MessageTransport& to_dir
                     [this](const Placement& copy) { reporter_.report_sealed(copy); }, now_ns_},
                    options.failure_domain, options.seed) {}
 
+LossWatch::Events RemoteObjects::loss_events() {
+  return {.on_changed =
+              [this](const ObjectId& id) {
+                const auto* const located = directory_.known(id);
+                driver_.on_locations(id, located != nullptr ? *located : directory::Located{},
+                                     now_ns_);
+              },
+          .on_lost = [this](const ObjectId& id,
+                            const std::string& why) { parts_.listeners.pulls.on_lost(id, why); }};
+}
+
 void RemoteObjects::step(uint64_t now_ns) {
   now_ns_ = now_ns;
   parts_.leases.step(now_ns);
@@ -58,6 +69,8 @@ void RemoteObjects::step(uint64_t now_ns) {
   deletes_.step(now_ns);
   reporter_.step();
   directory_.step(now_ns);
+  exclusive_puts_.step(now_ns);
+  losses_.step(now_ns);
   listing_.step(now_ns);
   pushes_.step(now_ns);
   records_.step(now_ns);
@@ -72,7 +85,8 @@ void RemoteObjects::step(uint64_t now_ns) {
 uint64_t RemoteObjects::next_step_ns() {
   return std::min({directory_.next_step_ns(), reporter_.next_deadline_ns(), pushes_.next_step_ns(),
                    records_.next_deadline_ns(), claims_.next_deadline_ns(), driver_.next_step_ns(),
-                   listing_.next_step_ns(), replication_.next_step_ns(),
+                   listing_.next_step_ns(), exclusive_puts_.next_deadline_ns(),
+                   losses_.next_deadline_ns(), replication_.next_step_ns(),
                    deletes_.next_deadline_ns()});
 }
 

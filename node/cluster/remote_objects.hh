@@ -19,8 +19,10 @@
 #include "node/cluster/cluster_parts.hh"
 #include "node/cluster/delete_agent.hh"
 #include "node/cluster/directory_queries.hh"
+#include "node/cluster/exclusive_puts.hh"
 #include "node/cluster/held_copies.hh"
 #include "node/cluster/location_reporter.hh"
+#include "node/cluster/loss_watch.hh"
 #include "node/cluster/pull_driver.hh"
 #include "node/cluster/pushes.hh"
 #include "node/cluster/record_server.hh"
@@ -64,6 +66,7 @@ class RemoteObjects : public ClusterClient, private directory::DirectoryClientOw
   // ClusterClient.
   Result<BundleId> request(PullClass pull_class, std::span<const ObjectId> ids,
                            uint64_t now_ns) override {
+    losses_.on_requested(ids, now_ns);
     return driver_.request(pull_class, ids, now_ns);
   }
   void set_pulling(BundleId bundle, bool is_pulling) override {
@@ -71,12 +74,18 @@ class RemoteObjects : public ClusterClient, private directory::DirectoryClientOw
   }
   void cancel(BundleId bundle) override { driver_.cancel(bundle); }
   Availability availability(const ObjectId& id) override;
+  std::string explain_loss(const ObjectId& id) const override { return losses_.explain(id); }
+  void claim(const ObjectId& id, uint64_t deadline_ns, uint64_t now_ns,
+             ClaimCallback done) override {
+    exclusive_puts_.claim(id, deadline_ns, now_ns, std::move(done));
+  }
   Result<void> remove(const directory::Tombstone& tombstone, uint64_t now_ns,
                       DoneCallback done) override;
   Result<void> push(const ObjectId& id, uint32_t node, uint64_t now_ns, DoneCallback done) override;
 
   // ---- for operators ---------------------------------------------------------------------------
   DeleteAgent& deletes() { return deletes_; }
+  LossWatch& losses() { return losses_; }
   PullManager& pulls() { return driver_.manager(); }
   PullDriver& driver() { return driver_; }
   Replication& replication() { return replication_; }
@@ -125,6 +134,8 @@ class RemoteObjects : public ClusterClient, private directory::DirectoryClientOw
   void on_locations(const ObjectId& id, const directory::Located& located) override;
   void on_conflict(const ObjectId& id) override;
 
+  LossWatch::Events loss_events();
+
   const ClusterParts parts_;
   uint64_t now_ns_;  // of the last step()
   directory::DirectoryClient directory_;
@@ -134,6 +145,8 @@ class RemoteObjects : public ClusterClient, private directory::DirectoryClientOw
   Pushes pushes_;
   RemoteRestores restores_;
   LocationReporter reporter_;
+  ExclusivePuts exclusive_puts_{directory_};
+  LossWatch losses_{directory_, loss_events()};
   PullDriver driver_;
   ClaimedCopies claims_;
   RecordServer records_;

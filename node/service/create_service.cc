@@ -95,11 +95,42 @@ void CreateService::seal(RequestId request, const op::Seal& seal) {
 }
 
 void CreateService::commit(const FilledPut& put) {
+  const bool needs_claim =
+      context_.cluster != nullptr && context_.store.is_exclusive(put.ref, put.request.session);
+  if (!needs_claim) {
+    publish(put);
+    return;
+  }
+  const uint64_t number = ++last_claim_;
+  claiming_[ticket_of(put.request).tag] = {number, put.ref};
+  context_.cluster->claim(
+      context_.store.look(put.ref)->placement.id, put.deadline_ns, context_.now_ns,
+      [this, put, number](const Result<void>& claim, const std::string& why) -> Version {
+        const auto found = claiming_.find(ticket_of(put.request).tag);
+        if (found == claiming_.end() || found->second.number != number) return 0;
+        claiming_.erase(found);
+        context_.admission.wake();
+        if (claim) return publish(put);
+        (void)context_.store.abort(put.ref, put.request.session);
+        const bool exists = claim.error().code == ErrorCode::kExists;
+        context_.answer(put.request, exists ? Outcome::kExists : Outcome::kUnavailable, why);
+        return 0;
+      });
+}
+
+Version CreateService::publish(const FilledPut& put) {
   const auto sealed = context_.store.seal(put.ref, put.request.session);
-  if (!sealed) return context_.answer(put.request, outcome_of(sealed.error()));
+  if (!sealed) {
+    context_.answer(put.request, outcome_of(sealed.error()));
+    return 0;
+  }
   gets_.on_sealed(*sealed);
-  if (sealed->attributes && sealed->attributes->replicas > 1) return await_replicas(put, *sealed);
-  context_.answer(put.request, *sealed);
+  if (sealed->attributes && sealed->attributes->replicas > 1) {
+    await_replicas(put, *sealed);
+  } else {
+    context_.answer(put.request, *sealed);
+  }
+  return sealed->version;
 }
 
 void CreateService::await_replicas(const FilledPut& put, const Placement& sealed) {
@@ -119,12 +150,17 @@ void CreateService::abort(RequestId request, const op::Abort& abort) {
 
 bool CreateService::cancel(RequestId request) {
   if (context_.replicator != nullptr) context_.replicator->cancel_put(ticket_of(request).tag);
-  if (!context_.admission.cancel(ticket_of(request))) return false;
+  if (const auto claim = claiming_.extract(ticket_of(request).tag)) {
+    (void)context_.store.abort(claim.mapped().ref, request.session);
+  } else if (!context_.admission.cancel(ticket_of(request))) {
+    return false;
+  }
   context_.admission.wake();  // the creates behind it may fit
   return true;
 }
 
 void CreateService::end_session(SessionId session) {
+  std::erase_if(claiming_, [&](const auto& each) { return each.first >> 32 == session; });
   context_.admission.cancel_session(session);
   context_.store.end_session(session);
   context_.admission.wake();

@@ -4,6 +4,7 @@
 
 #include <cstddef>
 #include <cstdint>
+#include <map>
 #include <span>
 #include <vector>
 
@@ -55,6 +56,8 @@ class CreateService : private AdmissionListener {
   // Ends every put and seal: seals the object and answers. The client of an object with attributes
   // also accepts a later answer, or a failure with a message, and may cancel meanwhile.
   void commit(const FilledPut& put);
+  // Returns the object's version, or 0 if the seal failed.
+  Version publish(const FilledPut& put);
   // True: this node cannot take such a put, and the request is answered.
   bool refuse(RequestId request, const AttributesRef& attributes);
   void await_replicas(const FilledPut& put, const Placement& sealed);
@@ -68,6 +71,14 @@ class CreateService : private AdmissionListener {
   GetService& gets_;
   Readers& readers_;
   const std::span<std::byte> arena_;
+
+  // Exclusive puts that wait for the directory, by their ticket's tag.
+  struct Claim {
+    uint64_t number;
+    ObjectRef ref;
+  };
+  std::map<uint64_t, Claim> claiming_;
+  uint64_t last_claim_ = 0;
 
   bool releases_wanted_ = false;             // what clients were told last
   uint64_t rescan_at_ns_ = kForeverNs;       // kForeverNs: nothing waits for a release

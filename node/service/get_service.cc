@@ -359,6 +359,16 @@ void GetService::on_restored(const Placement& placement) {
   if (!on_sealed(placement) && is_prefetch) prefetcher_.on_prefetched(placement.ref);
 }
 
+void GetService::on_lost(const ObjectId& id, const std::string& why) {
+  if (context_.store.look_up(id)) return;  // a client of this node is putting it again
+  calls_.for_each_member(id, [&](CallMember& member) {
+    if (member.state != CallMember::State::kMissing) return;
+    context_.counters.remote_failures++;
+    loader_.fail(member, Outcome::kLost, why);
+  });
+  settle();
+}
+
 void GetService::on_restore_failed(const ObjectId& id, const Error& error, const std::string& why) {
   prefetcher_.on_restore_ended(id);
   // The restore ran until the latest deadline of its calls, so advance() ends them.

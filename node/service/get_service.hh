@@ -66,6 +66,7 @@ class GetService : public BundleListener, public RestoreListener {
   void on_bundle_failed(BundleId bundle, std::span<const PullFailure> failures,
                         uint64_t now_ns) override;
   void on_bundle_split(BundleId bundle, BundleId part, std::span<const ObjectId> ids) override;
+  void on_lost(const ObjectId& id, const std::string& why) override;
 
   // RestoreListener.
   void on_restored(const Placement& placement) override;

@@ -2,6 +2,7 @@
 #include "node/service/miss_reasons.hh"
 
 #include <algorithm>
+#include <utility>
 
 #include "base/size_text.hh"
 #include "node/service/room_tally.hh"
@@ -48,6 +49,9 @@ Miss MissReasons::stored(const SpillCopy& copy, bool lacks_room) {
 }
 
 Miss MissReasons::remote(const ObjectId& id, bool lacks_room) {
+  if (std::string why = context_.cluster->explain_loss(id); !why.empty()) {
+    return {Outcome::kTimeout, std::move(why)};
+  }
   switch (context_.cluster->availability(id)) {
     case Availability::kNowhere: return here(id);
     case Availability::kInMemory:

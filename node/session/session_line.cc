@@ -87,8 +87,11 @@ void SessionLine::on_process_end() { end("process ended", false); }
 void SessionLine::on_bell() { events_.on_line_bell(session_); }
 
 void SessionLine::answer_status(const std::string& text) {
-  StatusReply reply{session::kStatusMagic, 0, text.size()};
-  const auto file = text_file("objd-status", text);
+  answer_with(text_file("objd-status", text), text.size());
+}
+
+void SessionLine::answer_with(const Result<UniqueFd>& file, uint64_t text_bytes) {
+  StatusReply reply{session::kStatusMagic, 0, text_bytes};
   if (!file) reply = {session::kStatusMagic, static_cast<uint32_t>(file.error().system_errno), 0};
   const int fd = file ? file->get() : -1;
   const std::span<const int> fds(&fd, file ? 1 : 0);

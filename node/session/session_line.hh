@@ -52,6 +52,8 @@ class SessionLine {
 
   // The JSON text for the query that was asked last. May end the session.
   void answer_status(const std::string& text);
+  // The same for a query that is answered with a descriptor.
+  void answer_with(const Result<UniqueFd>& file, uint64_t text_bytes = 0);
 
  private:
   // One descriptor's turn, bound to a member function.

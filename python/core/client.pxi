@@ -180,6 +180,20 @@ cdef class Client:
         if status != OBJ_OK:
             raise failure(status, None)
 
+    def _subscribe_losses(self, scope):
+        """Returns a descriptor, and the session that must outlive it."""
+        cdef bytes name = None if scope is None else to_c_text(scope, "the name of a scope")
+        cdef const char* text = NULL
+        cdef int status, descriptor = -1
+        cdef Session session = self.session()
+        if name is not None:
+            text = name
+        with nogil:
+            status = obj_subscribe_losses(session.client, text, &descriptor)
+        if status != OBJ_OK:
+            raise failure(status, None)
+        return descriptor, session
+
     def _prefetch(self, tuple keys not None, timeout):
         cdef int32_t timeout_ms = to_ms(timeout)
         cdef bytearray array = to_ids(keys)

@@ -56,6 +56,10 @@ cdef extern from "obj/obj.h" nogil:
         uint32_t done
         uint32_t ordered
         char after[1025]
+    struct obj_loss:
+        obj_id id
+        uint32_t node
+        char* name
 
     struct obj_open_options:
         uint32_t flags
@@ -96,6 +100,8 @@ cdef extern from "obj/obj.h" nogil:
     int obj_list_entries(obj_client*, const char*, uint32_t, obj_cursor*, obj_entry*, size_t,
                          size_t*)
     int obj_delete_prefix(obj_client*, const char*, uint32_t, obj_cursor*, uint64_t*)
+    int obj_subscribe_losses(obj_client*, const char*, int*)
+    int obj_read_loss(int, obj_loss*)
     int obj_prefetch(obj_client*, const obj_id*, size_t, int32_t)
     int obj_scope_open(obj_client*, const char*, const obj_scope_options*)
     int obj_scope_close(obj_client*, const char*)

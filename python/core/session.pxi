@@ -17,6 +17,18 @@ cdef object failure(int status, key):
     return _errors.from_status(status, message, key)
 
 
+def read_loss(int descriptor):
+    """Returns the key and the node of the next loss event, or None."""
+    cdef obj_loss loss
+    cdef int status = obj_read_loss(descriptor, &loss)
+    if status == OBJ_ENOTFOUND:
+        return None
+    if status != OBJ_OK:
+        raise failure(status, None)
+    name = loss.name.decode("utf-8", "surrogateescape")
+    return name or Id(PyBytes_FromStringAndSize(<const char*>loss.id.bytes, OBJ_ID_BYTES)), loss.node
+
+
 @cython.final
 @cython.internal
 @cython.no_gc

@@ -10,10 +10,11 @@ from objd import _core
 from objd._core import Id
 from objd._draft import Draft
 from objd._errors import (
-    ClosedError, DamagedError, DisconnectedError, Error, ExistsError, LimitError, NotFoundError,
-    NotFoundInTimeError, ReadOnlyError, RefusedError, ScopeEndedError, StartError, StoreFullError,
-    SystemCallError, TimedOutError, TooLargeError, UnavailableError)
+    ClosedError, DamagedError, DisconnectedError, Error, ExistsError, LimitError, LostError,
+    NotFoundError, NotFoundInTimeError, ReadOnlyError, RefusedError, ScopeEndedError, StartError,
+    StoreFullError, SystemCallError, TimedOutError, TooLargeError, UnavailableError)
 from objd._listing import Entry
+from objd._losses import Loss, Losses
 from objd._ref import Ref
 from objd._scope import Scope
 from objd._store import Key, Store, connect, start
@@ -24,7 +25,8 @@ __all__ = [
     "ClosedError", "DamagedError", "DisconnectedError", "Draft", "Error", "ExistsError", "Id",
     "Key", "LimitError", "NotFoundError", "NotFoundInTimeError", "ReadOnlyError", "RefusedError",
     "StartError", "Store", "StoreFullError", "SystemCallError", "TimedOutError", "TooLargeError",
-    "UnavailableError", "Entry", "Ref", "Scope", "ScopeEndedError", "connect", "start"]
+    "UnavailableError", "Entry", "Ref", "Scope", "ScopeEndedError",
+    "Loss", "Losses", "LostError", "connect", "start"]
 
 # Tracebacks and pickles then show the public names.
 for _exported in (Draft, Entry, Ref, Scope, Store, Error, *Error.__subclasses__(),

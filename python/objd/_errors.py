@@ -78,6 +78,10 @@ class ScopeEndedError(Error, RuntimeError):
     """The scope was ended while the store was a member. Open it again to start afresh."""
 
 
+class LostError(Error, OSError):
+    """The last copy of a kept object is gone. The message names its node."""
+
+
 class SystemCallError(Error, OSError):
     """A system call failed."""
 
@@ -101,6 +105,7 @@ _BY_STATUS: dict[int, type[Error]] = {
     -14: ScopeEndedError,
     -15: UnavailableError,
     -16: DamagedError,
+    -17: LostError,
 }
 
 

@@ -3,16 +3,17 @@
 import operator
 import os
 import weakref
-from collections.abc import Iterable
+from collections.abc import Callable, Iterable
 from types import EllipsisType
 from typing import Any, TypeVar, cast
 
-from objd import _batches, _encoding, _fork, _listing
+from objd import _batches, _encoding, _fork, _listing, _rebuild
 from objd._core import Client, Id, Pin, PutOptions, describe
 from objd._daemon import PrivateDaemon
 from objd._draft import Draft
 from objd._errors import TooLargeError
 from objd._listing import Entry
+from objd._losses import Losses
 from objd._ref import Ref
 from objd._scope import Scope
 
@@ -36,6 +37,7 @@ class Store(Client):
         self._drafts: set[weakref.ref[Draft]] = set()
         self._open_scopes: dict[str, set[int]] = {}  # the id() of each open Scope, by name
         _fork.register(self)
+        _rebuild.register(self)
 
     @property
     def socket(self) -> str | None:
@@ -44,7 +46,8 @@ class Store(Client):
 
     def put(self, key: Key, value: object, *, timeout: float | None = 10.0,
             keep: bool | None = None, cache: bool = False, scope: str | None = None,
-            ttl: float | None = None, exclusive: bool = False, replicas: int = 1) -> None:
+            ttl: float | None = None, exclusive: bool = False, replicas: int = 1,
+            rebuild: Callable[[], object] | None = None) -> None:
         """Stores a copy of `value`, waiting up to `timeout` for room and for other nodes.
 
         bytes, bytearray, str and memoryview are stored as they are. Anything else is pickled with
@@ -55,10 +58,23 @@ class Store(Client):
         keep=False, a full node without storage may drop it; with cache=True, any full node may. Of
         several `exclusive` puts of a key in the cluster, one succeeds. The call returns when
         `replicas` nodes hold the object.
+
+        If the last copy is lost, a thread of this process calls `rebuild()` and puts the result,
+        and gets wait for that. The process needs an open store of a running daemon for it.
         """
         options = PutOptions(key, keep, cache, scope, ttl, exclusive, replicas)
+        if rebuild is not None and not callable(rebuild):
+            raise TypeError(f"rebuild is a function, not {type(rebuild).__name__}")
+        if rebuild is not None and (cache or keep is False):
+            raise ValueError("only a kept object is rebuilt: drop keep=False and cache=True")
         parts, metadata = _encoding.encode(Id.from_name(key), value)
         self._put(key, parts, metadata, timeout, options)
+        if rebuild is None:
+            _rebuild.forget(key)
+        else:
+            scope = os.environ.get("OBJD_SCOPE", "") if scope is None else scope
+            others = {"ttl": ttl, "exclusive": exclusive, "replicas": replicas}
+            _rebuild.remember(_rebuild.Recipe(key, rebuild, scope, others))
 
     def create(self, key: Key, size: int, *, timeout: float | None = 10.0,
                keep: bool | None = None, cache: bool = False, scope: str | None = None,
@@ -138,6 +154,7 @@ class Store(Client):
 
     def delete(self, key: Key) -> None:
         """Deletes the object on all nodes, if it exists. Values that were read stay valid."""
+        _rebuild.forget(key)
         self._delete(key)
 
     def delete_prefix(self, prefix: str, *, force: bool = False) -> int:
@@ -150,6 +167,10 @@ class Store(Client):
     def describe(self, key: Key, *, cluster: bool = False) -> Entry:
         """Returns an object of this node, or of any node. Raises KeyError if there is none."""
         return Entry(*describe(self, key, cluster))
+
+    def losses(self, scope: str | None = None) -> Losses:
+        """Subscribes to the losses of a scope's kept objects; "" stands for those without one."""
+        return Losses(*self._subscribe_losses(scope))
 
     def drain(self, timeout: float | None = None) -> None:
         """Hands this node's objects to other nodes, and returns when it can be stopped.

@@ -47,7 +47,8 @@ TEST(Answers, are_told_without_memory) {
                                         {Outcome::kTimeout, OBJ_ETIMEOUT},
                                         {Outcome::kUnavailable, OBJ_EUNAVAILABLE},
                                         {Outcome::kTooLarge, OBJ_ETOOLARGE},
-                                        {Outcome::kDamaged, OBJ_EDAMAGED}}) {
+                                        {Outcome::kDamaged, OBJ_EDAMAGED},
+                                        {Outcome::kLost, OBJ_ELOST}}) {
     Operation operation;
     operation.reset(Order{Order::Kind::kGet});
     operation.start(0, Operation::kNone);

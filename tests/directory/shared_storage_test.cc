@@ -168,7 +168,7 @@ TEST(SharedStorage, id_that_was_put_again_is_another_object_also_in_the_same_roo
 TEST(SharedStorage, object_with_one_copy_takes_no_more_memory_for_it) {
   TestDirectory directory;
   directory.join(1);
-  constexpr uint64_t kObjects = 200'000;
+  constexpr uint64_t kObjects = 250'000;  // nearly fills two chunks of the table
   std::vector<CopyReport> reports;
   for (uint64_t id = 0; id < kObjects; id++) reports.push_back(record(id, 1));
   directory.report(1, reports);

@@ -37,6 +37,14 @@ inline void feed_server(std::span<const std::byte> bytes) {
   server.step(1);
   for (const PeerId peer : {1u, 2u, 1u}) server.on_message(peer, bytes);
   if (bytes.size() <= kTopicMessageBytesMax) {
+    // A node for each topic, because a malformed message costs the connection.
+    for (uint32_t topic = 0; topic < kTopics; topic++) {
+      const PeerId peer = 10 + topic;
+      server.on_peer_up(peer, false);
+      server.on_message(peer, wire::copy(wire::encode_register(writer, TestDirectory::info(peer))));
+      server.on_message(peer,
+                        wire::copy(wire::encode_topic(writer, {static_cast<Topic>(topic), bytes})));
+    }
     server.on_message(1, wire::copy(wire::encode_topic(writer, {Topic::kDeletes, bytes})));
     static_cast<void>(decode_barrier(bytes));
   }

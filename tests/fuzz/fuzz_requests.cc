@@ -87,6 +87,8 @@ class FakeClusterClient : public ClusterClient {
   }
   void set_pulling(BundleId bundle, bool) override { OBJ_CHECK(wanted.contains(bundle)); }
   void cancel(BundleId bundle) override { OBJ_CHECK(wanted.erase(bundle) == 1); }
+  std::string explain_loss(const ObjectId&) const override { return ""; }
+  void claim(const ObjectId&, uint64_t, uint64_t, ClaimCallback) override {}
   Availability availability(const ObjectId& id) override {
     return static_cast<Availability>(id.bytes[0] % 4);
   }

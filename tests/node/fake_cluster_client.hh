@@ -19,6 +19,8 @@ class FakeClusterClient : public ClusterClient {
   }
   void set_pulling(BundleId bundle, bool is_pulling) override { pulling[bundle] = is_pulling; }
   void cancel(BundleId bundle) override { cancelled.push_back(bundle); }
+  std::string explain_loss(const ObjectId&) const override { return ""; }
+  void claim(const ObjectId&, uint64_t, uint64_t, ClaimCallback) override {}
   Availability availability(const ObjectId&) override { return where; }
   Result<void> remove(const directory::Tombstone&, uint64_t, DoneCallback) override { return {}; }
   Result<void> push(const ObjectId&, uint32_t, uint64_t, DoneCallback) override { return {}; }

@@ -40,6 +40,7 @@ gtest_programs += {
     'whole_replicas',
     'whole_scopes',
     'whole_deletes',
+    'whole_losses',
     'whole_storage',
     'whole_window',
   ],

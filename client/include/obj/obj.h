@@ -73,6 +73,7 @@ enum obj_error {
 	OBJ_ENOTOWNER = -14,    /* not the creator, no pin by that owner, or the scope has ended */
 	OBJ_EUNAVAILABLE = -15, /* other nodes or storage are needed and cannot be reached, or failed */
 	OBJ_EDAMAGED = -16,     /* it was spilled to storage, and its record there is damaged or gone */
+	OBJ_ELOST = -17,        /* the last copy of a kept object is gone; the message names its node */
 };
 
 struct obj_client;
@@ -436,6 +437,29 @@ int obj_scope_close(struct obj_client *client, const char *name);
  * Errors as obj_scope_open(); after OBJ_EUNAVAILABLE the scope may still end.
  */
 int obj_scope_end(struct obj_client *client, const char *name);
+
+/* ---- lost objects -------------------------------------------------------------------------- */
+
+struct obj_loss {
+	struct obj_id id;
+	uint32_t node;                     /* its last holder, as `objctl nodes` lists it */
+	char name[OBJ_NAME_BYTES_MAX + 1]; /* empty if it has none */
+};
+
+/*
+ * obj_subscribe_losses() -- hear of each kept object of a scope whose last copy is gone.
+ *
+ *   scope  its name; "": the objects without a scope; NULL: $OBJD_SCOPE, if that is set
+ *   fd     out: readable for poll() while an event waits; close() it to unsubscribe
+ *
+ * While any process of the cluster subscribes, gets of such an object wait for a new put of its id
+ * instead of failing with OBJ_ELOST. The events begin with what is lost already, and one may come
+ * twice. The subscription ends with the client. OBJ_ELIMIT: objd has no descriptor left for it.
+ */
+int obj_subscribe_losses(struct obj_client *client, const char *scope, int *fd);
+
+/* The next event, without waiting. OBJ_ENOTFOUND: none waits. OBJ_EDISCONNECTED: none will come. */
+int obj_read_loss(int fd, struct obj_loss *loss);
 
 /* ---- looking around ------------------------------------------------------------------------ */
 

@@ -52,6 +52,10 @@ mutants = {
 #   name: [source, text that stands there once, what replaces it, NAME of tests/sim/NAME_test.cc,
 #          the gtest filter of the cases of which one must fail]
 whole_mutants = {
+  'two_claims_are_granted': ['directory/server/claim_service.cc',
+    'claim.node != kNoNode && claim.node != claimant',
+    'false',
+    'whole_losses', 'WholeExclusive.one_put_wins*'],
   'returning_node_serves_at_once': ['node/cluster/return_review.cc',
     'if (!has_heard) parts_.storage->withhold_all();',
     '',

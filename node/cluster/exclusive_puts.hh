@@ -1,0 +1,64 @@
+// SPDX-License-Identifier: Apache-2.0
+// node/cluster/exclusive_puts.hh -- asks the directory whether an exclusive put may be sealed.
+#pragma once
+
+#include <cstddef>
+#include <cstdint>
+#include <map>
+#include <set>
+#include <span>
+#include <utility>
+
+#include "directory/client/directory_client.hh"
+#include "directory/wire/claim_message.hh"
+#include "node/base/cluster_client.hh"
+
+namespace obj {
+
+// The directory's side is directory/server/claim_service.hh.
+//
+// Lifetime: `directory` must outlive it.  Threads: the reactor thread.
+class ExclusivePuts : private directory::TopicListener {
+ public:
+  explicit ExclusivePuts(directory::DirectoryClient& directory) : directory_(directory) {
+    directory_.listen(directory::Topic::kClaims, *this);
+  }
+
+  // See ClusterClient::claim().
+  void claim(const ObjectId& id, uint64_t deadline_ns, uint64_t now_ns, ClaimCallback done);
+
+  void step(uint64_t now_ns);
+  uint64_t next_deadline_ns() const {
+    return timers_.empty() ? kForeverNs : timers_.begin()->first;
+  }
+
+ private:
+  static constexpr uint64_t kRetryFirstNs = 1'000'000;
+  static constexpr uint64_t kRetryLastNs = 200'000'000;
+  // The directory honours a grant for at least a second. An older one is asked for again.
+  static constexpr uint64_t kGrantNs = 500'000'000;
+
+  struct Pending {
+    ObjectId id;
+    uint64_t deadline_ns = 0;
+    ClaimCallback done;
+    uint64_t due_ns = 0;    // in timers_
+    uint64_t asked_ns = 0;  // the last time
+    uint64_t pause_ns = kRetryFirstNs;
+    directory::wire::ClaimMessage answer{};  // the last one; kClaim: none
+  };
+
+  bool on_topic_message(size_t directory, std::span<const std::byte> message) override;
+  void set_timer(uint64_t cookie, uint64_t due_ns);
+  void decide(uint64_t cookie);
+  void ask(uint64_t cookie);
+  void finish(uint64_t cookie, const Result<void>& result, const std::string& why);
+
+  directory::DirectoryClient& directory_;
+  uint64_t now_ns_ = 0;
+  uint64_t last_cookie_ = 0;
+  std::map<uint64_t, Pending> pending_;             // by the cookie of its last request
+  std::set<std::pair<uint64_t, uint64_t>> timers_;  // {due, cookie}
+};
+
+}  // namespace obj

@@ -1,0 +1,88 @@
+// SPDX-License-Identifier: Apache-2.0
+// node/cluster/loss_watch.hh -- what the directory says of lost objects: the state of those that
+// this node waits for, and the events that its clients subscribe to.
+#pragma once
+
+#include <cstddef>
+#include <cstdint>
+#include <deque>
+#include <functional>
+#include <map>
+#include <span>
+#include <string>
+#include <unordered_map>
+
+#include "base/seeded_id_hash.hh"
+#include "directory/client/directory_client.hh"
+#include "directory/wire/loss_message.hh"
+
+namespace obj {
+
+// The directory's side is directory/server/loss_service.hh.
+//
+// Lifetime: `directory` must outlive it.  Threads: the reactor thread.
+class LossWatch : private directory::TopicListener {
+ public:
+  struct Events {
+    // is_expected() may have changed.
+    std::function<void(const ObjectId&)> on_changed;
+    // Requests that wait for the object must fail.
+    std::function<void(const ObjectId&, const std::string& why)> on_lost;
+  };
+  // False: it has no room now, and gets the same event again later. It must not call LossWatch.
+  using Subscriber = std::function<bool(const directory::Loss&)>;
+
+  LossWatch(directory::DirectoryClient& directory, Events events);
+
+  // Begins with the objects that are lost already. After a reconnect it begins again.
+  uint32_t subscribe(ScopeId scope, Subscriber subscriber);
+  void unsubscribe(uint32_t number);
+
+  // The node has a new request for the objects; it has no more use for this one's locations.
+  void on_requested(std::span<const ObjectId> ids, uint64_t now_ns);
+  void forget(const ObjectId& id);
+  // Nobody holds the object, but its holder may return or a subscriber may put it again.
+  bool is_expected(const ObjectId& id) const { return !states_.empty() && states_.contains(id); }
+  // A sentence for a request that waited in vain. Empty if the object is not missing.
+  std::string explain(const ObjectId& id) const;
+  bool is_lost(const ObjectId& id) const;
+
+  void step(uint64_t now_ns);
+  uint64_t next_deadline_ns() const;
+
+ private:
+  // A get fails only after this time, because the report of a new put may be on its way.
+  static constexpr uint64_t kConfirmNs = 50'000'000;
+  static constexpr uint64_t kRedeliverNs = 10'000'000;
+
+  struct State {
+    directory::LossState state;
+    directory::NodeId node;
+  };
+  struct Subscription {
+    ScopeId scope = kNoScope;
+    Subscriber subscriber;
+    std::deque<directory::Loss> undelivered{};
+  };
+  struct Failing {
+    ObjectId id;
+    uint64_t due_ns;
+  };
+
+  bool on_topic_message(size_t directory, std::span<const std::byte> message) override;
+  void on_directory_queried(size_t directory) override;
+  void on_state(const directory::Loss& loss, directory::LossState state);
+  void send(directory::wire::LossMessage::Kind kind, uint32_t number, ScopeId scope = kNoScope);
+  void deliver();
+
+  directory::DirectoryClient& directory_;
+  const Events events_;
+  uint64_t now_ns_ = 0;
+  std::unordered_map<ObjectId, State, SeededIdHash> states_{16, SeededIdHash::random()};
+  std::deque<Failing> failing_;
+  std::map<uint32_t, Subscription> subscriptions_;
+  uint32_t last_number_ = 0;
+  uint64_t deliver_ns_ = kForeverNs;
+};
+
+}  // namespace obj

@@ -1,0 +1,176 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Puts lost objects again, with the functions that put(rebuild=...) was given in this process.
+
+One thread subscribes to losses at every daemon that the process has an open store for. It has
+connections of its own, so it outlives any one daemon, and reconnects to one that restarts.
+"""
+import contextlib
+import dataclasses
+import logging
+import os
+import select
+import threading
+import time
+import weakref
+from collections.abc import Callable
+from typing import TYPE_CHECKING, Any
+
+from objd._core import Id
+from objd._errors import Error, ExistsError, UnavailableError
+from objd._losses import Losses
+
+if TYPE_CHECKING:
+    from objd._store import Store
+
+_RECONNECT_SECONDS = 0.5
+# A function may wait for other lost objects, so several must run at once.
+_THREADS_MAX = 64
+# Each daemon reports the same loss.
+_REPEAT_SECONDS = 1.0
+_PUT_SECONDS = 60.0
+
+_log = logging.getLogger("objd")
+
+
+@dataclasses.dataclass
+class Recipe:
+    key: str | Id
+    function: Callable[..., object]
+    scope: str
+    options: dict[str, Any]  # the other keywords of put()
+    quiet_until: float = 0.0  # infinite while the function runs
+
+
+class _Rebuilder:
+    def __init__(self) -> None:
+        self.lock = threading.RLock()
+        self.stores: "weakref.WeakSet[Store]" = weakref.WeakSet()
+        self._recipes: dict[Id, Recipe] = {}
+        self._thread: threading.Thread | None = None
+        self._threads_left = threading.Semaphore(_THREADS_MAX)
+        self._scopes: set[str] = set()
+        # Only the thread changes these two. The keys are socket paths, with a scope for the second.
+        self._connections: "dict[str | None, Store]" = {}
+        self._subscriptions: dict[tuple[str | None, str], Losses] = {}
+
+    def add(self, recipe: Recipe) -> None:
+        with self.lock:
+            key = Id.from_name(recipe.key)
+            if key in self._recipes:  # events about the last put may still come
+                recipe.quiet_until = time.monotonic() + _REPEAT_SECONDS
+            self._recipes[key] = recipe
+            self._scopes.add(recipe.scope)
+            if self._thread is None:
+                self._thread = threading.Thread(target=self._run, name="objd-losses", daemon=True)
+                self._thread.start()
+
+    def remove(self, key: str | Id) -> None:
+        if self._recipes:
+            self._recipes.pop(Id.from_name(key), None)
+
+    def _run(self) -> None:
+        while self._update_subscriptions():
+            by_descriptor = {each.fileno(): place for place, each in self._subscriptions.items()}
+            poll = select.poll()
+            for descriptor in by_descriptor:
+                poll.register(descriptor, select.POLLIN)
+            for descriptor, _ in poll.poll(_RECONNECT_SECONDS * 1000):
+                self._read_events(by_descriptor[descriptor])
+
+    def _update_subscriptions(self) -> bool:
+        """Returns False when the thread has nothing left to do."""
+        with self.lock:
+            stores = {store.socket: type(store) for store in self.stores
+                      if not store.closed and store not in self._connections.values()}
+            if not stores or not self._recipes:
+                self._recipes.clear()
+                self._scopes.clear()
+                stores = {}
+            for path in self._connections.keys() - stores.keys():
+                self._disconnect(path)
+            if not stores:
+                self._thread = None
+                return False
+            scopes = self._scopes.copy()
+        for path, kind in stores.items():
+            try:
+                if path not in self._connections:
+                    self._connections[path] = kind(path)
+                for scope in scopes:
+                    if (path, scope) not in self._subscriptions:
+                        self._subscriptions[path, scope] = self._connections[path].losses(scope)
+            except Error:
+                self._disconnect(path)
+        return True
+
+    def _disconnect(self, path: str | None) -> None:
+        for place in [place for place in self._subscriptions if place[0] == path]:
+            self._subscriptions.pop(place).close()
+        if (connection := self._connections.pop(path, None)) is not None:
+            connection.close()
+
+    def _read_events(self, place: tuple[str | None, str]) -> None:
+        try:
+            while place in self._subscriptions and (loss := self._subscriptions[place].read()):
+                recipe = self._recipes.get(Id.from_name(loss.key))
+                if recipe is not None and time.monotonic() >= recipe.quiet_until:
+                    recipe.quiet_until = float("inf")
+                    self._threads_left.acquire()
+                    threading.Thread(target=self._rebuild, args=(recipe, place[0]),
+                                     name="objd-rebuild", daemon=True).start()
+        except Error:
+            self._disconnect(place[0])
+
+    def _rebuild(self, recipe: Recipe, path: str | None) -> None:
+        try:
+            value = recipe.function()
+            if self._recipes.get(Id.from_name(recipe.key)) is recipe:
+                self._put(recipe, value, path)
+        except Exception:
+            _log.exception("the lost object %r could not be rebuilt", recipe.key)
+        finally:
+            recipe.quiet_until = time.monotonic() + _REPEAT_SECONDS
+            self._threads_left.release()
+
+    def _put(self, recipe: Recipe, value: object, path: str | None) -> None:
+        connections = self._connections.copy()
+        store = connections.get(path) or next(iter(connections.values()), None)
+        if store is None:
+            raise UnavailableError("no daemon of this process is running", recipe.key)
+        options = {**recipe.options, "scope": recipe.scope, "timeout": _PUT_SECONDS}
+        options["rebuild"] = recipe.function
+        # A store of its own, so that the process does not stay a member of the scope.
+        with type(store)(store.socket) as writer, contextlib.suppress(ExistsError):
+            try:
+                writer.put(recipe.key, value, **options)
+            except UnavailableError as error:
+                if options["replicas"] == 1:
+                    raise
+                _log.warning("the lost object is rebuilt with one copy: %s", error)
+                writer.put(recipe.key, value, **{**options, "replicas": 1})
+
+
+_rebuilder = _Rebuilder()
+
+
+def _start_afresh() -> None:
+    """A forked child rebuilds nothing of its parent's."""
+    global _rebuilder
+    stores, _rebuilder = _rebuilder.stores, _Rebuilder()
+    _rebuilder.stores = stores
+
+
+os.register_at_fork(after_in_child=_start_afresh)
+
+
+def register(store: "Store") -> None:
+    with _rebuilder.lock:
+        _rebuilder.stores.add(store)
+
+
+def remember(recipe: Recipe) -> None:
+    _rebuilder.add(recipe)
+
+
+def forget(key: str | Id) -> None:
+    _rebuilder.remove(key)

@@ -1,0 +1,97 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Exclusive puts, lost objects, loss events and rebuilds, with real daemons."""
+import asyncio
+import contextlib
+import os
+import pathlib
+import select
+import signal
+import socket
+import subprocess
+import sys
+
+import pytest
+
+import objd
+import support
+from support import DEADLINE, wait_until
+
+SOURCE = pathlib.Path(__file__).resolve().parents[2]
+OPTIONS = {"listen": "127.0.0.1:0", "transport": "ucx", "net_devices": "lo"}
+
+
+@pytest.fixture(scope="module")
+def cluster():
+    with socket.create_server(("127.0.0.1", 0)) as probe:
+        directory = f"127.0.0.1:{probe.getsockname()[1]}"
+    with support.start(directory_listen=directory, node_loss_timeout_s=2, **OPTIONS) as head:
+        yield head, lambda **more: support.start(directory=directory, **OPTIONS, **more)
+
+
+def kill_when_known(head, doomed, prefix, count):
+    wait_until(lambda: len(list(head.list(prefix=prefix, cluster=True))) == count)
+    os.kill(support.status(doomed)["pid"], signal.SIGKILL)
+
+
+def test_one_of_two_exclusive_puts_wins_and_both_nodes_read_it(cluster):
+    head, start = cluster
+    with start() as other:
+        for number in range(10):
+            key, size = f"race/{number}", 100 if number % 2 else 100_000
+            puts = [support.Background(
+                lambda store=store, byte=byte: store.put(key, byte * size, exclusive=True))
+                for store, byte in ((head, b"a"), (other, b"b"))]
+            outcomes = [put.result() for put in puts]
+            assert sorted(type(each).__name__ for each in outcomes) == ["ExistsError", "NoneType"]
+            expected = (b"a", b"b")[outcomes.index(None)] * size
+            assert head.get(key, DEADLINE) == other.get(key, DEADLINE) == expected
+
+
+def test_a_lost_object_fails_gets_unless_its_scope_has_a_subscriber(cluster):
+    head, start = cluster
+    unnamed = objd.Id.random()
+    with start(node_id=77) as doomed, head.losses("watched") as losses:
+        doomed.put(unnamed, 0, scope="watched")
+        doomed.put("loss/alone", 1)
+        doomed.put("loss/007\n", 2, scope="watched")
+        assert losses.read() is None
+        kill_when_known(head, doomed, "loss/", 2)
+        waiting = support.Background(lambda: head.get("loss/007\n", DEADLINE))
+
+        with pytest.raises(objd.LostError, match="node 77"):
+            head.get("loss/alone", DEADLINE)
+        assert select.select([losses], [], [], DEADLINE)[0]
+
+        async def two_events():
+            return {await anext(losses), await anext(losses)}
+        events = asyncio.run(asyncio.wait_for(two_events(), DEADLINE))
+        assert events == {objd.Loss("loss/007\n", 77), objd.Loss(unnamed, 77)}
+        with pytest.raises(objd.TimedOutError, match="subscriber"):
+            head.get(unnamed, 0.3)
+        head.put("loss/007\n", 3, scope="watched")
+        assert waiting.result() == 3
+    with pytest.raises(objd.LostError):
+        head.get(unnamed, DEADLINE)
+
+
+def test_a_subscription_ends_with_its_daemon():
+    with contextlib.ExitStack() as stack:
+        store = stack.enter_context(support.start())
+        losses = stack.enter_context(store.losses())
+        store.close()
+        with pytest.raises(objd.DisconnectedError):
+            losses.read(DEADLINE)
+
+
+def test_rebuild_needs_a_kept_object_and_a_function(store):
+    with pytest.raises(ValueError, match="kept"):
+        store.put("a", 1, cache=True, rebuild=int)
+    with pytest.raises(TypeError, match="function"):
+        store.put("a", 1, rebuild=1)
+    assert "a" not in store
+
+
+def test_the_example_loses_a_node_and_finishes():
+    output = subprocess.check_output([sys.executable, SOURCE / "examples/python/lost_node.py"],
+                                     timeout=120)
+    assert output.endswith(b"parts [2, 5, 8] were computed twice\n")
