@@ -21,8 +21,9 @@ inline constexpr NodeId kNoNode = 0;
 using NodeRef = SourceNode;
 
 // A partial copy is being filled: how far is in the holder's own slot (ready_bytes), not here. A
-// spilled one is in the holder's storage and not in its memory: it can bring it back. A shared one
-// is a record on storage that several nodes reach: any of them can, also when its writer is dead.
+// spilled one is in the holder's storage and not in its memory: it serves it from there. A shared
+// one is a record on storage that several nodes reach: any of them can, also when its writer is
+// dead.
 enum class CopyState : uint8_t { kPartial = 0, kSealed = 1, kSpilled = 2, kShared = 3 };
 
 inline constexpr uint64_t kCopyGenerationMax = (uint64_t{1} << 48) - 1;

@@ -22,7 +22,6 @@ void ReserveResidents::make_room(uint64_t size_bytes) {
 // So that what is held costs one look at the pins, not one for each batch.
 void ReserveResidents::learn_staying() {
   staying_.clear();
-  pins_.for_each_lease([this](uint32_t slot) { staying_.push_back(slot); });
   pins_.for_each([this](SessionId, uint32_t slot) { staying_.push_back(slot); });
   std::ranges::sort(staying_);
 }

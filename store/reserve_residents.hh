@@ -24,9 +24,7 @@ class ReserveResidents {
       : inventory_(inventory), pins_(pins), owner_pins_(owner_pins) {}
 
   // Evicts what may go and nobody holds, the oldest first, until an extent of this size fits. If
-  // that needs more than kEvictionsMax, the next call goes on. What readers elsewhere are in the
-  // middle of stays until their leases are over: were two of them to wait for objects that have no
-  // room here together, each would lose its own to the other's for ever.
+  // that needs more than kEvictionsMax, the next call goes on.
   void make_room(uint64_t size_bytes);
 
   const Holding& evicted() const { return evicted_; }
@@ -45,7 +43,7 @@ class ReserveResidents {
   PinScan& pins_;
   const OwnerPins& owner_pins_;
   Holding evicted_;
-  std::vector<uint32_t> staying_;  // ascending: known to be held or leased, in this make_room()
+  std::vector<uint32_t> staying_;  // ascending: known to be held, in this make_room()
   std::vector<uint32_t> slots_;    // Evicting, between take_oldest() and evict_taken()
   std::vector<uint32_t> held_;     // scratch
 };

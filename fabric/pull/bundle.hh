@@ -99,8 +99,8 @@ struct WantedObject {
 
   // Its pull is parked. It counts as not located until that pull ends.
   bool is_stalled = false;
-  uint32_t slow_stalls = 0;                // of pulls that had received something, and lost it
-  uint64_t stalled_since_ns = kForeverNs;  // no pull has received anything since
+  uint32_t slow_stalls = 0;                // of pulls that lost chunks or reads by it
+  uint64_t refused_since_ns = kForeverNs;  // each pull since has stalled with nothing to lose
 
   // What it weighs and what it counts for in the budget, as PullBudget::update() left it.
   uint64_t weighed_bytes = 0;

@@ -149,7 +149,12 @@ class Pull {
   // It has memory, and no byte has come since `since_ns` although it asked. `is_blocked`: its reads
   // wait behind those of other pulls, which get nothing either.
   bool is_stalled(uint64_t since_ns, bool is_blocked) const;
-  bool has_received() const { return progress_at_ns_ != 0; }
+  // It has memory, but its sources have only failed: no byte has come, and none is on its way.
+  bool has_nothing_to_lose() const {
+    return state_ == State::kReading && progress_at_ns_ == 0 && chunks_.in_flight() == 0 &&
+           hope_until_ns_ != kForeverNs;
+  }
+  bool is_parked() const { return is_parked_; }
   // Who could deliver all of it, now or once it has room.
   bool has_whole_source() const;
   uint64_t in_flight_bytes() const { return chunks_.in_flight_bytes(); }

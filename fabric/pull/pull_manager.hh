@@ -123,7 +123,7 @@ class PullManager final : private PullListener {
 
   // ---- decisions -------------------------------------------------------------------------------
   // Takes the memory of pulls whose sources have delivered nothing for stall_ms: always if they
-  // have no byte to lose, and else if `is_memory_wanted`. Their objects count as not located until
+  // have nothing to lose, and else if `is_memory_wanted`. Their objects count as not located until
   // a source answers. Looks at every pull, so call it a few times a second.
   void park_stalled(bool is_memory_wanted, uint64_t now_ns);
   // Appends what must be done now. Call it after events, and at next_deadline_ns().

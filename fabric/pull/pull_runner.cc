@@ -17,7 +17,8 @@ struct Overloaded : Handlers... {
 
 const char* what_it_waits_for(const Pull& pull) {
   switch (pull.state()) {
-    case Pull::State::kWaiting: return pull.has_live_source() ? "memory" : "source";
+    case Pull::State::kWaiting:
+      return pull.has_live_source() && !pull.is_parked() ? "memory" : "source";
     case Pull::State::kReading: return pull.has_live_source() ? "bytes" : "source";
     case Pull::State::kDraining: return "drain";
     case Pull::State::kSealed:
@@ -107,7 +108,7 @@ void PullRunner::run_timers(uint64_t now_ns) {
   }
 }
 
-// Parking loses the chunks, so a slow source gets twice the time after each loss.
+// Parking loses chunks and reads, so a slow source gets twice the time after each loss.
 bool PullRunner::is_stalled(const RunningPull& running, uint64_t now_ns) const {
   const uint32_t losses = running.object == nullptr ? 0 : running.object->slow_stalls;
   const uint64_t patience_ns = uint64_t{options_.stall_ms} * 1'000'000 << std::min(losses, 16U);
@@ -125,31 +126,32 @@ bool PullRunner::is_stalled(const RunningPull& running, uint64_t now_ns) const {
 std::vector<WantedObject*> PullRunner::park_stalled(bool is_memory_wanted, uint64_t now_ns) {
   std::vector<RunningPull*> stalled;
   running_.for_each([&](RunningPull& running) {
-    const bool is_cheap =
-        running.pull.state() == Pull::State::kReading && !running.pull.has_received();
-    if ((is_memory_wanted || is_cheap) && is_stalled(running, now_ns)) stalled.push_back(&running);
+    const bool may_park = is_memory_wanted || running.pull.has_nothing_to_lose();
+    if (may_park && is_stalled(running, now_ns)) stalled.push_back(&running);
   });
   std::vector<WantedObject*> parked;
   for (RunningPull* const running : stalled) {
-    Pull& pull = running->pull;
-    if (pull.state() == Pull::State::kDraining) {
-      pull.hurry_all(pull_actions_);
+    if (running->pull.state() == Pull::State::kDraining) {
+      running->pull.hurry_all(pull_actions_);
     } else {
-      WantedObject& object = *running->object;
-      object.is_stalled = true;
-      object.slow_stalls += pull.has_received() ? 1U : 0U;
-      object.stalled_since_ns =
-          pull.has_received() ? now_ns : std::min(object.stalled_since_ns, now_ns);
-      parked.push_back(&object);
-      pull.park(now_ns, pull_actions_);
-      // A source that answers checks and fails reads would otherwise be tried for ever.
-      const bool is_hopeless =
-          now_ns - object.stalled_since_ns >= uint64_t{options_.give_up_ms} * 1'000'000;
-      if (is_hopeless && pull.state() <= Pull::State::kReading) pull.give_up(pull_actions_);
+      parked.push_back(running->object);
+      park(running->pull, *running->object, now_ns);
     }
     after_event(*running, now_ns);
   }
   return parked;
+}
+
+void PullRunner::park(Pull& pull, WantedObject& object, uint64_t now_ns) {
+  const bool is_refused = pull.has_nothing_to_lose();
+  object.is_stalled = true;
+  object.slow_stalls += is_refused ? 0U : 1U;
+  object.refused_since_ns = is_refused ? std::min(object.refused_since_ns, now_ns) : kForeverNs;
+  pull.park(now_ns, pull_actions_);
+  // A source that answers checks and fails reads would otherwise be tried for ever.
+  const bool is_hopeless =
+      is_refused && now_ns - object.refused_since_ns >= uint64_t{options_.give_up_ms} * 1'000'000;
+  if (is_hopeless && pull.state() == Pull::State::kWaiting) pull.give_up(pull_actions_);
 }
 
 uint64_t PullRunner::next_deadline_ns() {

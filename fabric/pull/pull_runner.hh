@@ -87,6 +87,7 @@ class PullRunner {
   void fit_flows(RunningPull& fitted, uint64_t now_ns);
   bool is_worth_it(RunningPull& reader, uint32_t source, uint32_t size_bytes, uint64_t now_ns);
   bool is_stalled(const RunningPull& running, uint64_t now_ns) const;
+  void park(Pull& pull, WantedObject& object, uint64_t now_ns);
   void post_read(RunningPull& reader, ReadScheduler::Flow& flow, uint64_t now_ns);
   TransferDescription describe(const RunningPull& shown, uint64_t now_ns) const;
 

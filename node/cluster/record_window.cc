@@ -124,7 +124,7 @@ std::vector<RecordWindow::BufferPtr> RecordWindow::step(uint64_t now_ns) {
   std::vector<BufferPtr> ended;
   for (const Finished& finished : std::exchange(*finished_, {})) finish(finished, ended);
   for (auto& [number, store] : stores_) {
-    if (!store.reading.empty() && now_ns >= store.quiet_since_ns + kLateNs) give_up(store, ended);
+    if (!store.reading.empty() && now_ns >= store.late_at_ns()) give_up(store, ended);
   }
   for (const std::list<Buffer*>* const idle : {&spent_, &fresh_}) {
     while (!idle->empty() && now_ns >= idle->front()->idle_since_ns_ + kIdleNs)
@@ -144,6 +144,7 @@ void RecordWindow::finish(const Finished& finished, std::vector<BufferPtr>& ende
     if (!finished.result) return drop(*buffer);
   } else {
     // It was late. Its reader asks again, so slow storage still makes progress.
+    store.slow_until_ns = now_ns_ + kSlowNs;
     const bool is_of_use = finished.result && !buffers_.contains(buffer->range);
     if (!is_of_use || !make_room(buffer->weight_bytes())) return;
     buffer->was_used_ = false;
@@ -169,7 +170,7 @@ uint64_t RecordWindow::next_deadline_ns() const {
   if (!finished_->empty()) return 0;
   uint64_t next_ns = kForeverNs;
   for (const auto& [number, store] : stores_) {
-    if (!store.reading.empty()) next_ns = std::min(next_ns, store.quiet_since_ns + kLateNs);
+    if (!store.reading.empty()) next_ns = std::min(next_ns, store.late_at_ns());
   }
   for (const std::list<Buffer*>* const idle : {&spent_, &fresh_}) {
     if (!idle->empty()) next_ns = std::min(next_ns, idle->front()->idle_since_ns_ + kIdleNs);

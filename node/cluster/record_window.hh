@@ -88,10 +88,19 @@ class RecordWindow {
   static constexpr uint64_t kJudgedNs = 11'000'000'000;  // longer than AnswerWatch takes
   static constexpr uint64_t kIdleNs = 6'000'000'000;     // longer than a reader's longest backoff
 
+  // A store that has completed a late read is slow, and has this much time for the next minute.
+  static constexpr uint64_t kSlowLateNs = 8'000'000'000;
+  static constexpr uint64_t kSlowNs = 60'000'000'000;
+
   struct Store {
+    uint64_t late_at_ns() const {
+      return quiet_since_ns + (quiet_since_ns < slow_until_ns ? kSlowLateNs : kLateNs);
+    }
+
     std::unordered_set<BufferPtr> reading;
     uint64_t quiet_since_ns = 0;
     uint64_t refuses_until_ns = 0;
+    uint64_t slow_until_ns = 0;
   };
   struct Finished {
     BufferPtr buffer;

@@ -380,6 +380,18 @@ TEST_F(StalledSource, that_freezes_keeps_no_get_or_create_waiting) {
   expect_got(stalled);
 }
 
+TEST_F(StalledSource, keeps_its_first_reads_while_nobody_needs_the_memory) {
+  start(kHolder, 64 * kKiB);
+  start(kReader, 64 * kKiB);
+  put(kHolder, 1, 40 * kKiB);
+  holder().freeze_reads(true);
+  const Asked get = ask(kReader, 1);
+  cluster.run_ms(3000);
+  EXPECT_EQ(reader().store.ledger().unsealed.objects, 1U);
+  holder().freeze_reads(false);
+  expect_got(get, 10);
+}
+
 TEST_F(StalledSource, gives_up_the_memory_of_a_whole_multi_get_at_once) {
   constexpr uint32_t kObjects = 20;
   start(kHolder, 128 * kKiB);
