@@ -48,7 +48,7 @@ struct ScopeDue {
 };
 
 struct ScopeMessage {
-  // From a node that this directory has not answered since the node started.
+  // From a node that has just started. The scopes of its uses get a whole grace period.
   bool is_from_new_node = false;
   std::vector<ScopeRecord> records{};
   std::vector<ScopeUse> uses{};

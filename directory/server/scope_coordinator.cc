@@ -60,6 +60,12 @@ void ScopeCoordinator::on_message(NodeId from, const ScopeMessage& message) {
   if (!scopes_.empty()) review_by(now_ns_ + kReviewDelayNs);
 }
 
+void ScopeCoordinator::set_orphans(const std::map<ScopeId, ScopeUse>& uses) {
+  if (std::exchange(has_orphans_, !uses.empty())) forget_uses(kNoNode);
+  for (const auto& [id, use] : uses) take(kNoNode, use, false);
+  if (has_orphans_) review_by(now_ns_ + kReviewDelayNs);
+}
+
 void ScopeCoordinator::take(const ScopeRecord& record) {
   clock_.observe(std::max(record.opened, record.end.version));
   if (find(record.id) == nullptr && record.has_expired(clock_.now())) return;

@@ -44,6 +44,8 @@ class ScopeCoordinator {
   // The node will report all its records and uses again.
   void on_connected(NodeId node);
   void on_message(NodeId from, const ScopeMessage& message);
+  // What lost nodes have left on shared storage. It replaces the last such call.
+  void set_orphans(const std::map<ScopeId, ScopeUse>& uses);
 
   // Decides, and sends what has accumulated.
   void step(uint64_t now_ns);
@@ -115,6 +117,7 @@ class ScopeCoordinator {
   bool has_mail_ = false;
   bool has_requests_ = false;
   bool was_settled_ = false;
+  bool has_orphans_ = false;
   uint64_t now_ns_ = 0;  // of the last step()
   uint64_t review_at_ns_ = kForeverNs;
 };

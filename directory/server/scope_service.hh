@@ -1,13 +1,15 @@
 // SPDX-License-Identifier: Apache-2.0
-// directory/server/scope_service.hh -- connects the ScopeCoordinator to the directory.
+// directory/server/scope_service.hh -- the directory's part in scopes and TTLs.
 #pragma once
 
+#include <algorithm>
 #include <cstddef>
 #include <cstdint>
 #include <span>
 
 #include "directory/server/directory_service.hh"
 #include "directory/server/directory_state.hh"
+#include "directory/server/orphaned_lifetimes.hh"
 #include "directory/server/scope_coordinator.hh"
 
 namespace obj::directory {
@@ -16,7 +18,10 @@ namespace obj::directory {
 class ScopeService : public DirectoryService, private ScopeNodes {
  public:
   ScopeService(DirectoryState& state, NodeChannel& channel)
-      : state_(state), channel_(channel), coordinator_(*this, state.clock()) {}
+      : state_(state),
+        channel_(channel),
+        coordinator_(*this, state.clock()),
+        orphans_(state, coordinator_) {}
 
   bool on_message(NodeId from, std::span<const std::byte> bytes) final {
     const auto message = decode_scope_message(bytes);
@@ -24,8 +29,13 @@ class ScopeService : public DirectoryService, private ScopeNodes {
     return message.has_value();
   }
   void on_connected(const NodeRef& node) final { coordinator_.on_connected(node.node); }
-  void step(uint64_t now_ns) final { coordinator_.step(now_ns); }
-  uint64_t next_deadline_ns() const final { return coordinator_.next_deadline_ns(); }
+  void step(uint64_t now_ns) final {
+    orphans_.step(now_ns);
+    coordinator_.step(now_ns);
+  }
+  uint64_t next_deadline_ns() const final {
+    return std::min(coordinator_.next_deadline_ns(), orphans_.next_deadline_ns());
+  }
 
   // Whether an end of the scope has freed its puts of that version.
   bool has_freed(ScopeId scope, Version put) const {
@@ -48,6 +58,7 @@ class ScopeService : public DirectoryService, private ScopeNodes {
   DirectoryState& state_;
   NodeChannel& channel_;
   ScopeCoordinator coordinator_;
+  OrphanedLifetimes orphans_;
 };
 
 }  // namespace obj::directory

@@ -23,6 +23,7 @@ Lifetimes::Lifetimes(ObjectStore& store, DeleteListener& deleter, Journal* journ
 Lifetimes::~Lifetimes() { store_.remove_listener(index_); }
 
 void Lifetimes::attach(ColdStorage& storage, const SpilledObjects& found) {
+  storage_ = &storage;
   storage.add_record_listener(index_);
   found.for_each([this](const SpilledObject& object) { index_.on_recorded(object); });
 }
@@ -35,7 +36,10 @@ void Lifetimes::step(uint64_t now_ns) {
     if (!due) break;
     free(*due);
   }
-  table_.step(now_ns, index_.is_freeing());
+  const bool has_hidden_records =
+      storage_ != nullptr &&
+      (!storage_->are_all_open() || storage_->withheld().totals().objects > 0);
+  table_.step(now_ns, {index_.is_freeing(), has_hidden_records});
   if (alone_) alone_->step(now_ns);
   if (!lists_.empty()) answer_lists(now_ns);
 }
@@ -47,10 +51,7 @@ uint64_t Lifetimes::next_deadline_ns() const {
 }
 
 void Lifetimes::free(const LifetimeIndex::Due& due) {
-  using enum DeleteListener::Scope;
-  const auto object = store_.look_up(due.id);
-  const bool is_in_memory = object && object->placement.version == due.version;
-  deleter_.delete_here(due.id, is_in_memory ? kMemoryAndStorage : kStorageOnly);
+  deleter_.delete_up_to({.id = due.id, .version = due.version});
   Holding& counter = due.has_expired ? counters_.expired : counters_.freed;
   counter.objects++;
   counter.bytes += due.bytes;

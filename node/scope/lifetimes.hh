@@ -74,6 +74,7 @@ class Lifetimes {
   ObjectStore& store_;
   DeleteListener& deleter_;
   Journal* const journal_;
+  const ColdStorage* storage_ = nullptr;
 
   ScopeUses uses_;
   ScopeTable table_;

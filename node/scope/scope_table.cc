@@ -72,6 +72,8 @@ void ScopeTable::store(const Record& record) {
 
 void ScopeTable::expire() {
   expire_at_ns_ = now_ns_ + kExpireEveryNs;
+  // Objects that turn up after their record has expired would stay.
+  if (state_.has_hidden_records && records_.size() < kRecordsMax / 2) return;
   std::erase_if(records_, [this](const auto& entry) {
     const auto& [id, record] = entry;
     if (!record.has_expired(clock_.now()) || !uses_.of(id).is_empty()) return false;
@@ -108,7 +110,8 @@ void ScopeTable::on_connected(size_t directory) {
   link.barrier = 0;
   for (const auto& [id, record] : records_) link.mail.records.push_back(record);
   for (const auto& [id, use] : uses_.all()) link.mail.uses.push_back(use);
-  send(directory, false);
+  if (link.new_until_ns == 0) link.new_until_ns = clock_.now_ns() + kNewNs;
+  send(directory);
 }
 
 void ScopeTable::on_queried(size_t directory) {
@@ -133,13 +136,13 @@ void ScopeTable::on_message(size_t directory, const directory::ScopeMessage& mes
   }
   link.answered.sync = std::max(link.answered.sync, message.tickets.sync);
   link.answered.flush = std::max(link.answered.flush, message.tickets.flush);
-  link.was_answered |= message.tickets.sync != 0;
   link.barrier = std::max(link.barrier, message.barrier);
   has_mail_ |= link.barrier != 0;
 }
 
-void ScopeTable::step(uint64_t now_ns, bool is_freeing) {
+void ScopeTable::step(uint64_t now_ns, const NodeState& state) {
   now_ns_ = now_ns;
+  state_ = state;
   for (size_t directory = 0; links_.size() > 1 && directory < links_.size(); directory++) {
     Link& link = links_[directory];
     if (link.seen_ns == kForeverNs || directories_->is_connected(directory)) link.seen_ns = now_ns;
@@ -153,7 +156,7 @@ void ScopeTable::step(uint64_t now_ns, bool is_freeing) {
     Link& link = links_[directory];
     link.mail.uses.insert(link.mail.uses.end(), changes.begin(), changes.end());
     if (directories_->is_connected(directory)) {
-      send(directory, is_freeing);
+      send(directory);
     } else {
       link.mail = {};
     }
@@ -166,18 +169,16 @@ uint64_t ScopeTable::next_deadline_ns() const {
                   records_.empty() ? kForeverNs : expire_at_ns_);
 }
 
-void ScopeTable::send(size_t directory, bool is_freeing) {
+void ScopeTable::send(size_t directory) {
   Link& link = links_[directory];
   directory::ScopeMessage mail = std::exchange(link.mail, {});
   const auto ask = [](Ticket wanted, Ticket& sent) { return wanted > sent ? sent = wanted : 0; };
-  // The first report asks for an answer, which ends is_from_new_node.
-  if (!link.was_answered && !mail.uses.empty()) sync();
   mail.tickets.sync = ask(wanted_.sync, link.sent.sync);
   mail.tickets.flush = ask(wanted_.flush, link.sent.flush);
   if (directory == directories_->queried() && wanted_.list > listed_) {
     mail.tickets.list = ask(wanted_.list, link.sent.list);
   }
-  if (link.barrier != 0 && is_freeing) {
+  if (link.barrier != 0 && state_.is_freeing) {
     has_mail_ = true;
   } else if (link.barrier != 0) {
     mail.barrier = std::exchange(link.barrier, 0);
@@ -186,19 +187,20 @@ void ScopeTable::send(size_t directory, bool is_freeing) {
     }
   }
   if (mail == directory::ScopeMessage{}) return;
-  mail.is_from_new_node = !link.was_answered;
+  mail.is_from_new_node = clock_.now_ns() < link.new_until_ns;
   directories_->send(directory, mail);
 }
 
 // Another directory may see members that the asking one cannot. One whose connection has just
-// broken, or is not made yet, gets the time to say so.
+// broken, or is not made yet, gets the time to say so. A restarted node must find its objects
+// first.
 bool ScopeTable::is_vetoed(ScopeId id) const {
   if (uses_.of(id).is_held()) return true;
   for (size_t directory = 0; directory < links_.size(); directory++) {
     const Link& link = links_[directory];
     const bool objects = directories_->is_connected(directory) ? !link.due.contains(id)
                                                                : now_ns_ < link.seen_ns + kRedialNs;
-    if (objects) return true;
+    if (objects || (state_.has_hidden_records && now_ns_ < link.new_until_ns)) return true;
   }
   return false;
 }

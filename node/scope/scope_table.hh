@@ -3,6 +3,7 @@
 // and exchanges them with every directory. Pure.
 #pragma once
 
+#include <algorithm>
 #include <cstddef>
 #include <cstdint>
 #include <functional>
@@ -70,6 +71,10 @@ class ScopeTable {
   bool is_synced(Ticket ticket) const { return is_done(&directory::ScopeTickets::sync, ticket); }
   bool is_flushed(Ticket ticket) const { return is_done(&directory::ScopeTickets::flush, ticket); }
   bool is_listed(Ticket ticket) const { return listed_ >= ticket; }
+  // A directory has answered a sync since this node started.
+  bool was_synced() const {
+    return std::ranges::any_of(links_, [](const Link& link) { return link.answered.sync != 0; });
+  }
   // Of the whole cluster, from the last list.
   const std::vector<ScopeUses::Use>& totals() const { return totals_; }
 
@@ -78,8 +83,12 @@ class ScopeTable {
   void on_queried(size_t directory);
   void on_message(size_t directory, const directory::ScopeMessage& message);
 
-  // Sends what is due. `is_freeing`: objects of ended scopes are left, so barriers must wait.
-  void step(uint64_t now_ns, bool is_freeing);
+  struct NodeState {
+    bool is_freeing = false;          // objects of ended scopes are left, so barriers must wait
+    bool has_hidden_records = false;  // storage is away or withholds some, so the uses are too low
+  };
+  // Sends what is due.
+  void step(uint64_t now_ns, const NodeState& state);
   uint64_t next_deadline_ns() const;
 
  private:
@@ -88,6 +97,8 @@ class ScopeTable {
   static constexpr uint64_t kExpireEveryNs = 60'000'000'000;
   // Longer than a node takes to dial all its directories again.
   static constexpr uint64_t kRedialNs = 3'000'000'000;
+  // So long after its first connection a node counts as new, and may still release stored records.
+  static constexpr uint64_t kNewNs = 10'000'000'000;
 
   struct Link {
     directory::ScopeMessage mail;
@@ -96,7 +107,7 @@ class ScopeTable {
     std::set<ScopeId> due;
     std::vector<ScopeUses::Use> totals;  // of a list that is arriving
     uint64_t barrier = 0;                // to acknowledge; 0: none
-    bool was_answered = false;           // since this node started
+    uint64_t new_until_ns = 0;           // see kNewNs; 0: it was never connected
     uint64_t seen_ns = kForeverNs;       // when it was last connected; kForeverNs: no step yet
   };
 
@@ -105,7 +116,7 @@ class ScopeTable {
   void take(const Record& record, std::optional<size_t> from);
   void store(const Record& record);
   void expire();
-  void send(size_t directory, bool is_freeing);
+  void send(size_t directory);
   bool is_vetoed(ScopeId id) const;
 
   VersionClock& clock_;
@@ -121,6 +132,7 @@ class ScopeTable {
   Ticket listed_ = 0;
   std::vector<ScopeUses::Use> totals_;
   bool has_mail_ = false;
+  NodeState state_;
   uint64_t now_ns_ = 0;
   uint64_t report_at_ns_ = 0;
   uint64_t expire_at_ns_ = 0;

@@ -41,8 +41,14 @@ void ScopeMembers::end(RequestId request, ScopeId scope) {
 ScopeMembers::Membership ScopeMembers::join_at_once(SessionId session, ScopeId scope) {
   if (ended_.contains({session, scope})) return Membership::kEnded;
   const auto found = members_.find(scope);
-  if (found == members_.end()) return Membership::kNone;
-  if (!found->second.contains(session)) add(session, scope, found->second.rbegin()->second);
+  if (found != members_.end()) {
+    if (!found->second.contains(session)) add(session, scope, found->second.rbegin()->second);
+    return Membership::kMember;
+  }
+  // A record from the journal may have ended while this node was down.
+  const ScopeTable::Record* const record = table_.find(scope);
+  if (record == nullptr || !record->is_lasting() || !table_.was_synced()) return Membership::kNone;
+  add(session, scope, record->lasting.version);
   return Membership::kMember;
 }
 

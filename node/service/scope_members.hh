@@ -44,7 +44,8 @@ class ScopeMembers {
   void close(RequestId request, ScopeId scope);
   void end(RequestId request, ScopeId scope);
 
-  // Makes the session a member if that needs no directory, because the node has another member.
+  // Makes the session a member if that needs no directory: the node has another member, or the
+  // scope is lasting.
   Membership join_at_once(SessionId session, ScopeId scope);
   // Opens the scope for a put. Calls `then` on success, and answers the request on failure.
   void join(RequestId request, const std::string& name, std::function<void()> then);

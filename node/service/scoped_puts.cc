@@ -204,9 +204,9 @@ void ScopedPuts::release_unsealed(SessionId session, ObjectRef ref) {
 ScopedPuts::Reservations::iterator ScopedPuts::release(Reservations& all,
                                                        Reservations::iterator entry) {
   const Reservation& reservation = entry->second;
-  if ((reserved_bytes_[reservation.scope] -= reservation.bytes) == 0) {
-    reserved_bytes_.erase(reservation.scope);
-  }
+  uint64_t& reserved_bytes = reserved_bytes_[reservation.scope];
+  reserved_bytes -= reservation.bytes;
+  if (reserved_bytes == 0) reserved_bytes_.erase(reservation.scope);
   lifetimes_.uses().change(reservation.scope, [](auto& use) { use.holds--; });
   return all.erase(entry);
 }

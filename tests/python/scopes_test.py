@@ -117,6 +117,22 @@ def test_a_ttl_frees_the_object_and_leaves_its_views(store):
     assert b"objd_scopes_expired_objects_total 1\n" in objctl(store, "metrics")
 
 
+def test_scopes_and_ttls_survive_a_kill_of_the_daemon(tmp_path):
+    with support.start(spill_directory=tmp_path) as store:
+        store.scope("kept", lasting=True, grace=0, quota=MIB).put("lasting", b"x")
+        store.scope("job", grace=0.2).put("orphan", b"x")
+        store.put("expiring", b"x", ttl=2)
+        objctl(store, "spill", "--all")
+        os.kill(support.status(store)["pid"], signal.SIGKILL)
+    with support.start(spill_directory=tmp_path) as store:
+        wait_until(lambda: "orphan" not in store and "expiring" not in store)
+        assert store.get("lasting") == b"x"
+        assert {name: (each["state"], each["objects"], each["quota_bytes"])
+                for name, each in scopes(store).items()} == {"kept": ("lasting", 1, MIB)}
+        store.scope("kept").end()
+        assert support.status(store)["storage"]["objects"] == 0
+
+
 def test_a_member_on_another_node_counts_until_that_node_is_lost():
     with socket.create_server(("127.0.0.1", 0)) as probe:
         directory = f"127.0.0.1:{probe.getsockname()[1]}"

@@ -238,11 +238,14 @@ TEST(WholeScopes, an_open_that_races_with_the_end_of_the_grace_period_loses_noth
   EXPECT_EQ(old_object_stayed.size(), 2U) << "the waits must lie on both sides of the end";
 }
 
-TEST(WholeScopes, an_open_fails_without_a_directory_and_members_go_on) {
+TEST(WholeScopes, only_a_nodes_first_member_of_a_scope_that_may_end_needs_the_directory) {
   World world(1);
   ASSERT_EQ(world.put({1}, 1, {"job"}), Outcome::kOk);
+  ASSERT_EQ(world.call({1, 3}, op::OpenScope{.name = "models", .is_lasting = true}), Outcome::kOk);
+  world.leave({1, 3});
   world.cluster.kill_directory();
   EXPECT_EQ(world.put({1, 2}, 2, {"job"}), Outcome::kOk);
+  EXPECT_EQ(world.put({1, 2}, 4, {"models"}), Outcome::kOk);
   EXPECT_EQ(world.put({1}, 3, {"other"}), Outcome::kUnavailable);
   EXPECT_TRUE(world.node(1).lifetimes.uses().of(scope_id_of("other")).is_empty());
 }
@@ -391,6 +394,31 @@ TEST(WholeScopes, objects_of_an_unknown_scope_stay_until_it_is_ended_by_its_id) 
   ASSERT_TRUE(parse_scope_id(name));
   ASSERT_EQ(world.call({1}, op::EndScope{*parse_scope_id(name)}), Outcome::kOk);
   EXPECT_TRUE(world.is_empty(1));
+}
+
+TEST(WholeScopes, the_shared_records_of_a_lost_node_go_with_their_scope_or_ttl) {
+  FakeTierDisk shared;
+  shared.mark = 7;
+  World world(0);
+  world.shared_disk = &shared;
+  world.start(1);
+  world.start(2);
+  ASSERT_EQ(world.call({2}, op::OpenScope{"job"}), Outcome::kOk);
+  ASSERT_EQ(world.put({1}, 1, {"job"}), Outcome::kOk);
+  ASSERT_EQ(world.put({1}, 2, {.ttl_ms = kEverythingMs + 5'000}), Outcome::kOk);
+  ASSERT_EQ(world.put({1}, 3, {}), Outcome::kOk);
+  for (const uint32_t id : {1U, 2U, 3U}) world.spill(1, id);
+  world.cluster.run_ms(100);
+  world.cluster.kill_node(1);
+  world.cluster.run_ms(kEverythingMs);
+  EXPECT_EQ(shared.records.size(), 3U);
+  EXPECT_EQ(world.list(2).at(0).objects, 1U);
+  world.cluster.run_ms(8'000);
+  EXPECT_EQ(shared.records.size(), 2U);
+  world.leave({2});
+  world.cluster.run_ms(kGraceMs + 3'000);
+  ASSERT_EQ(shared.records.size(), 1U);
+  EXPECT_EQ(shared.records.begin()->second.copy.id, whole_id(3));
 }
 
 TEST(WholeScopes, many_objects_are_freed_in_several_steps) {

@@ -1,0 +1,67 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "directory/server/orphaned_lifetimes.hh"
+
+#include <algorithm>
+#include <limits>
+
+namespace obj::directory {
+
+OrphanedLifetimes::OrphanedLifetimes(DirectoryState& state, ScopeCoordinator& scopes)
+    : state_(state), scopes_(scopes) {
+  state_.add_observer(*this);
+}
+
+void OrphanedLifetimes::on_copy_changed(const LocationChange& change, ChangeCause /*cause*/) {
+  if (change.location.copy.state != CopyState::kShared) return;
+  const ObjectShape& shape = change.shape;
+  const Key key{change.location.node.node, change.id};
+  const Attributes& attributes = *shape.attributes;
+  if (change.kind == ChangeKind::kRemoved) {
+    records_.erase(key);
+  } else if (attributes.scope != kNoScope || attributes.ttl_ms != 0) {
+    records_[key] = {shape.version, attributes.scope, attributes.ttl_ms,
+                     shape.data_bytes + shape.metadata_bytes};
+  }
+}
+
+void OrphanedLifetimes::step(uint64_t now_ns) {
+  ages_.read(state_.clock().now(), state_.clock().now_ns());
+  if (now_ns < walk_at_ns_) return;
+  for (uint32_t work = 0; work < kWorkMax; work++) {
+    const auto entry = records_.upper_bound(cursor_);
+    if (entry == records_.end()) {
+      scopes_.set_orphans(std::exchange(uses_, {}));
+      cursor_ = {};
+      walk_at_ns_ = now_ns + kWalkEveryNs;
+      return;
+    }
+    cursor_ = entry->first;
+    const Record record = entry->second;
+    if (!state_.is_lost(cursor_.first)) {
+      cursor_.second.bytes.fill(std::numeric_limits<uint8_t>::max());
+    } else if (is_due(record)) {
+      records_.erase(entry);
+      state_.delete_up_to({.id = cursor_.second, .version = record.version});
+      work += 15;
+    } else if (record.scope != kNoScope) {
+      count(record);
+    }
+  }
+}
+
+bool OrphanedLifetimes::is_due(const Record& record) const {
+  if (record.ttl_ms != 0 && ages_.age_ns(record.version) >= record.ttl_ms * 1'000'000) return true;
+  const ScopeRecord* const scope = record.scope != kNoScope ? scopes_.find(record.scope) : nullptr;
+  return scope != nullptr && record.version <= scope->end.version;
+}
+
+void OrphanedLifetimes::count(const Record& record) {
+  ScopeUse& use = uses_[record.scope];
+  use.id = record.scope;
+  use.copies++;
+  use.objects++;
+  use.bytes += record.bytes;
+  use.newest = std::max(use.newest, record.version);
+}
+
+}  // namespace obj::directory
