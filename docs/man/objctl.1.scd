@@ -175,7 +175,8 @@ These options may come before or after the command.
 *drain* [*--cancel*] [*--no-progress*]
 	Hand all objects of this node to other nodes, spilled ones included, and return when the node can be
 	stopped without loss. From the start of the command the node refuses puts and takes no replicas; gets
-	still work. The drain waits for objects that clients have not sealed yet. The other nodes keep the
+	still work. The drain waits for objects that clients have not sealed yet, and for a spill directory or
+	bucket that is away, and says so. The other nodes keep the
 	copies and drop none of their own objects for them. Cache objects may still be dropped.
 
 	If the other nodes lack room, the command fails, nothing is lost, and the node takes puts again.

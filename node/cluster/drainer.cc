@@ -189,6 +189,12 @@ void Drainer::finish_if_empty() {
   list_objects(false);
   fill_window();
   if (!open_.empty()) return;
+  if (parts_.storage != nullptr && !parts_.storage->are_all_open()) {
+    status_.why =
+        "it has handed over all that it can read, and waits for storage that is away (see `objctl "
+        "spill-status`)";
+    return;
+  }
   forget_objects();
   status_.stage = DrainStatus::Stage::kDrained;
   log::info("drain_complete", {{"objects", status_.done.objects}, {"bytes", status_.done.bytes}});

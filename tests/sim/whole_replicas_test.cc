@@ -318,6 +318,19 @@ TEST_F(Drain, skips_and_counts_a_damaged_record) {
   for (uint32_t id = 1; id < 12; id++) EXPECT_TRUE(holders(id).contains(2)) << id;
 }
 
+TEST_F(Drain, is_not_complete_while_storage_is_away) {
+  cluster.start_node(1, {.disk = &disks[1]});
+  cluster.start_node(2);
+  ASSERT_EQ(put(1, 1), Outcome::kOk);
+  disks[1].is_away = true;
+  const uint32_t tag = begin_drain(1);
+  cluster.run_ms(1000);
+  EXPECT_EQ(holders(1), (Nodes{1, 2}));
+  ASSERT_EQ(node(1).answer(tag), nullptr);
+  disks[1].is_away = false;
+  EXPECT_EQ(outcome(1, tag), Outcome::kOk);
+}
+
 TEST_F(Drain, a_secondary_copy_elsewhere_becomes_a_kept_one) {
   start(2);
   ASSERT_EQ(put(1, 1), Outcome::kOk);
