@@ -277,9 +277,14 @@ TEST(WholeScopes, an_open_that_an_end_by_hand_overtakes_starts_the_scope_afresh)
   for (uint64_t seed = 0; seed < 24; seed++) {
     World world(2, 1, seed);
     ASSERT_EQ(world.call({2}, op::OpenScope{"job"}), Outcome::kOk);
-    const uint32_t open = world.ask({1}, op::OpenScope{"job"});
-    world.cluster.run_ms(seed % 6 * 10);
-    ASSERT_EQ(world.end({2}, "job"), Outcome::kOk);
+    uint32_t open = 0;
+    uint32_t end = 0;
+    for (uint64_t step = 0; step < 8; step++) {
+      if (step == seed % 8) open = world.ask({1}, op::OpenScope{"job"});
+      if (step == 4) end = world.ask({2}, op::EndScope{scope_id_of("job")});
+      world.cluster.step();
+    }
+    ASSERT_EQ(world.await({2}, end).completion.outcome, Outcome::kOk);
     ASSERT_EQ(world.await({1}, open).completion.outcome, Outcome::kOk);
     const Outcome outcome = world.put({1}, 1, {"job"});
     world.cluster.run_ms(200);
