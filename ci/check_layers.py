@@ -58,7 +58,8 @@ MAY_INCLUDE = {
     "tools/objctl/doctor/usable_memory.cc": ["tools/objctl", "store/system_memory.hh"],
     # What the daemons' mains share: configuration and signals.
     "tools/daemon": ["base", "node"],
-    "tools/objd": ["base", "node", "fabric/verbs/pkey.hh", "tools/daemon", "tools/standard_descriptors.hh"],
+    "tools/objd": ["base", "node", "fabric/verbs/pkey.hh", "tools/daemon",
+                   "tools/standard_descriptors.hh"],
     "tools/objdir": ["base", "node", "tools/daemon", "tools/standard_descriptors.hh"],
     # Measures the directory as a node speaks to it: there is no public call for that.
     # The baseline of spill_cpu is spill's own checksum.

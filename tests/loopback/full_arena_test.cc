@@ -118,6 +118,29 @@ TEST_F(FullArena, tells_at_the_deadline_who_holds_the_memory) {
   EXPECT_THAT(obj_last_error(), testing::HasSubstr("pid " + std::to_string(::getpid())));
 }
 
+TEST_F(FullArena, moves_an_object_out_of_the_way_once_its_view_is_released) {
+  std::string data(7 * kMiB, 'm');
+  for (size_t i = 0; i < data.size(); i += 1000) data[i] = static_cast<char>(i / 1000);
+  ASSERT_THAT(put(client_, id_of("below"), std::string(4 * kMiB, 'b')), Gives(OBJ_OK));
+  ASSERT_THAT(put(client_, id_of("middle"), data), Gives(OBJ_OK));
+  const obj_id below = id_of("below");
+  ASSERT_THAT(obj_delete(client_.get(), &below), Gives(OBJ_OK));
+  obj_view view{};
+  ASSERT_THAT(get(holder_, id_of("middle"), view), Gives(OBJ_OK));
+
+  const std::string large(9 * kMiB, 'x');
+  EXPECT_EQ(put(client_, id_of("large"), large, {}, 0), OBJ_ENOMEM);
+  const std::string message = obj_last_error();
+  EXPECT_THAT(message, testing::HasSubstr("the largest gap between them has 5 MiB"));
+  EXPECT_THAT(message, testing::HasSubstr("viewed by pid " + std::to_string(::getpid())));
+  EXPECT_THAT(message, testing::Not(testing::HasSubstr("more room")));
+
+  ASSERT_THAT(obj_release(holder_.get(), &view), Gives(OBJ_OK));
+  ASSERT_THAT(put(client_, id_of("large"), large, {}, 0), Gives(OBJ_OK));
+  ASSERT_THAT(get(holder_, id_of("middle"), view), Gives(OBJ_OK));
+  EXPECT_TRUE(data_of(view) == data);
+}
+
 TEST_F(FullArena, tells_of_owners_and_creators_too) {
   for (int number = 0; number < 10; number++) {
     put_numbered(number);
