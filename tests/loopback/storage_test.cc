@@ -257,7 +257,7 @@ TEST(OnTwoDisks, what_is_deleted_while_its_directory_is_away_does_not_return_wit
   const auto spill_two = [&] {
     ObjdProcess objd({"--spill-directory", second});
     const Client client = objd.open();
-    for (const obj_id& id : {numbered(1), numbered(2)}) {
+    for (const obj_id& id : {id_of("deleted"), id_of("other")}) {
       ASSERT_THAT(put(client, id, "bytes"), Gives(OBJ_OK));
       ASSERT_THAT(obj_spill(client.get(), &id), Gives(OBJ_OK));
     }
@@ -265,14 +265,14 @@ TEST(OnTwoDisks, what_is_deleted_while_its_directory_is_away_does_not_return_wit
   spill_two();
   ASSERT_EQ(::rename(second.c_str(), away.c_str()), 0);
   ObjdProcess objd({"--spill-directory", first.path() + "," + second});
-  const obj_id id = numbered(1);
+  const obj_id id = id_of("deleted");
   ASSERT_THAT(obj_delete(objd.open().get(), &id), Gives(OBJ_OK));
   objd.kill();
   ASSERT_EQ(::rename(away.c_str(), second.c_str()), 0);
   objd.restart();
   const Client client = objd.open();
   EXPECT_FALSE(contains(client, id));
-  EXPECT_TRUE(contains(client, numbered(2)));
+  EXPECT_TRUE(contains(client, id_of("other")));
 }
 
 TEST_F(OnDisk, spill_restore_stat_and_delete) {
