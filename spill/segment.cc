@@ -174,6 +174,7 @@ bool Segment::leave_page(uint32_t page) {
   if (free_slots_ < free_there) return false;
   free_slots_ -= free_there;
   is_page_left_[page] = true;
+  has_left_page_ = true;
   if (is_page_dirty_[page]) std::erase(dirty_pages_, page);
   is_page_dirty_[page] = false;
   std::erase_if(returned_slots_, [this](uint32_t slot) { return is_left(slot); });

@@ -95,6 +95,8 @@ class Segment {
   // The page stays on disk as it is from now on. Its entries go to others as far as those have
   // room. False: it stays in use, for reservations may need its slots.
   bool leave_page(uint32_t page);
+  // Such a page may name records that were removed, and a later start would find them.
+  bool has_left_page() const { return has_left_page_; }
   // No room is given out until it is opened as often as it was closed.
   void close_room() { room_.hold(shape_.records_begin(), record_bytes()); }
   void open_room() { room_.drop(shape_.records_begin(), record_bytes()); }
@@ -152,6 +154,7 @@ class Segment {
   uint32_t next_slot_ = 0;
   uint32_t free_slots_ = 0;         // not reserved either
   std::vector<bool> is_page_left_;  // as leave_page() says
+  bool has_left_page_ = false;
   std::vector<bool> is_page_dirty_;
   std::vector<uint32_t> dirty_pages_;
   uint64_t live_bytes_ = 0;

@@ -194,6 +194,9 @@ class SpillTier {
   // The record is not wanted any more; its room is reused once it is no longer found after a crash
   // either. A restore of it that is in flight completes first. Not there: no effect.
   virtual void remove(const SpillPlace& place) = 0;
+  // True: a part of an index cannot be written or read, so a later start may find removed records
+  // there, whatever was synced.
+  virtual bool may_removed_return() const { return false; }
   // Makes all removals so far durable without further delay, and those of failed writes too.
   virtual void sync_removals() {}
   // Whether the removals before the last sync_removals() are durable. It stays false for as long as

@@ -200,6 +200,11 @@ void TierChain::remove(const SpillPlace& place) {
   if (entry != nullptr) entry->link.tier->remove(inside(place, entry->first_store));
 }
 
+bool TierChain::may_removed_return() const {
+  return std::ranges::any_of(
+      entries_, [](const Entry& each) { return each.link.tier->may_removed_return(); });
+}
+
 void TierChain::sync_removals() {
   for (const Entry& entry : entries_) entry.link.tier->sync_removals();
 }

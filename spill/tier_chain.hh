@@ -41,6 +41,7 @@ class TierChain : public DrivenTier {
   void read_ranges(std::span<const RangeOrder> orders) override;
   bool is_answering(const SpillPlace& place) const override;
   void remove(const SpillPlace& place) override;
+  bool may_removed_return() const override;
   void sync_removals() override;
   bool are_removals_synced() const override;
   bool are_all_open() const override;

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "node/spill/removal_sync.hh"
 
+#include <cerrno>
 #include <utility>
 
 #include "base/clock.hh"
@@ -41,8 +42,20 @@ void RemovalSync::advance(uint64_t now_ns) {
     phase_ = Phase::kTier;
     tier_.sync_removals();
   } else {
-    phase_ = Phase::kIdle;
-    for (const DoneCallback& done : std::exchange(round_, {})) done({}, "");
+    end_round();
+  }
+}
+
+void RemovalSync::end_round() {
+  phase_ = Phase::kIdle;
+  const bool may_return = tier_.may_removed_return();
+  for (const DoneCallback& done : std::exchange(round_, {})) {
+    if (may_return) {
+      done(std::unexpected(Error{ErrorCode::kSystem, EIO, "removal from storage"}),
+           "an index in a spill directory has a bad block; replace the disk");
+    } else {
+      done({}, "");
+    }
   }
 }
 

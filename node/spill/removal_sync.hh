@@ -13,7 +13,8 @@ namespace obj {
 
 // Runs one round at a time, for all callers that came before it began. A round first waits for the
 // writes of deleted objects, whose records are removed when they end, and then for the tier's sync.
-// An overdue round goes on, but its callers fail, and so do new ones until it has ended.
+// An overdue round goes on, but its callers fail, and so do new ones until it has ended. Every
+// round fails while SpillTier::may_removed_return(), because a success covers all earlier removals.
 //
 // Lifetime: `spiller` and `tier` must outlive it.
 class RemovalSync {
@@ -31,6 +32,7 @@ class RemovalSync {
 
   bool can_advance() const;
   void advance(uint64_t now_ns);
+  void end_round();
 
   const Spiller& spiller_;
   SpillTier& tier_;

@@ -303,6 +303,11 @@ void LocalSpill::remove(const SpillPlace& place) {
   directories_[place.store]->remove(place.segment, place.offset);
 }
 
+bool LocalSpill::may_removed_return() const {
+  return std::ranges::any_of(
+      directories_, [](const auto& each) { return each != nullptr && each->may_removed_return(); });
+}
+
 void LocalSpill::sync_removals() {
   for (size_t store = 0; store < directories_.size(); store++) {
     if (directories_[store] == nullptr) continue;

@@ -72,6 +72,7 @@ class LocalSpill : public DrivenTier {
   bool is_answering(const SpillPlace& place) const override;
   bool pair(const SpillPlace& known, const SpillPlace& found) override;
   void remove(const SpillPlace& place) override;
+  bool may_removed_return() const override;
   void sync_removals() override;
   bool are_removals_synced() const override;
   bool are_all_open() const override;

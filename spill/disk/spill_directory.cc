@@ -74,6 +74,11 @@ void SpillDirectory::abandon(const CommitGroup& group, const Error& error) {
   allocator_.on_error(error);
 }
 
+bool SpillDirectory::may_removed_return() const {
+  return std::any_of(files_.segments.begin(), files_.segments.end(),
+                     [](const auto& numbered) { return numbered.second.has_left_page(); });
+}
+
 void SpillDirectory::on_commit(bool has_records, bool has_removals) {
   if (has_records) quarantine_.on_records_committed();
   if (has_removals) reclaimer_.on_space_freed();

@@ -74,6 +74,7 @@ class SpillDirectory {
   // See SpillTier::sync_removals().
   void sync_removals() { committer_.sync_removals(); }
   bool are_removals_synced() const { return committer_.are_removals_synced(); }
+  bool may_removed_return() const;
 
   // ---- reads
   const IndexEntry* find(SegmentNumber segment, uint64_t offset);

@@ -116,6 +116,7 @@ class FakeTier : public SpillTier {
       disk_.records.erase(place.offset);
     }
   }
+  bool may_removed_return() const override { return has_bad_index; }
   void sync_removals() override {
     removal_syncs++;
     awaited_.insert(removed_later_.begin(), removed_later_.end());
@@ -186,6 +187,7 @@ class FakeTier : public SpillTier {
   std::optional<Error> restore_error;
   std::mt19937_64* random = nullptr;
   bool refuses_removals = false;
+  bool has_bad_index = false;
   int removal_syncs = 0;
   int writes = 0;
   int write_batches = 0;

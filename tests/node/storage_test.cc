@@ -1019,6 +1019,19 @@ TEST(StorageRemovalSync, fails_in_time_and_then_at_once_until_storage_answers) {
   EXPECT_EQ(node.news.answers.at(4), std::nullopt);
 }
 
+TEST(StorageRemovalSync, fails_for_as_long_as_an_index_has_a_bad_block) {
+  FakeTierDisk disk;
+  SpillingStore node(disk);
+  node.leave_first_in_storage();
+  node.remove(1);
+  for (const uint64_t tag : {2U, 3U, 4U}) {
+    node.tier.has_bad_index = tag < 4;
+    node.storage.sync_removals(node.news.answer(tag));
+    node.settle();
+    EXPECT_EQ(node.news.answers.at(tag).has_value(), tag < 4);
+  }
+}
+
 TEST(StorageVersions, of_found_records_advance_the_clock_and_the_later_put_wins) {
   FakeTierDisk disk;
   const auto add = [&](uint32_t origin, Version version) {

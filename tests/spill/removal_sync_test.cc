@@ -68,6 +68,35 @@ TEST(DiskRemovalSync, does_not_end_while_the_disk_fails) {
   EXPECT_TRUE(survivors(tier, storage, FakeTier::options({"/spill"})).empty());
 }
 
+auto bad_first_page(DiskOrder::Kind kind) {
+  return [kind](const DiskOrder& order, const std::string&) {
+    const bool is_hit = order.kind == kind && order.offset <= kSpillBlock &&
+                        kSpillBlock < order.offset + order.size_bytes;
+    return FakeDisk::Fate{is_hit ? EIO : 0, {}};
+  };
+}
+
+TEST(DiskRemovalSync, tells_that_a_record_on_an_unwritable_page_may_return) {
+  FakeStorage storage;
+  FakeTier tier(storage);
+  const SpillPlace place = *tier.write(1, 1000);
+  EXPECT_FALSE(tier->may_removed_return());
+  tier.disk().fault = bad_first_page(DiskOrder::Kind::kWrite);
+  tier->remove(place);
+  ASSERT_TRUE(sync(tier, 10'000));
+  EXPECT_TRUE(tier->may_removed_return());
+  EXPECT_EQ(survivors(tier, storage, FakeTier::options({"/spill"})), std::set<uint64_t>{1});
+}
+
+TEST(DiskRemovalSync, tells_that_the_records_on_an_unreadable_page_may_return) {
+  FakeStorage storage;
+  ASSERT_TRUE(FakeTier(storage).write(1, 1000).has_value());
+  FakeTier tier(storage, FakeTier::options({"/spill"}), bad_first_page(DiskOrder::Kind::kRead));
+  EXPECT_TRUE(tier->take_found().empty());
+  EXPECT_TRUE(tier->may_removed_return());
+  EXPECT_EQ(survivors(tier, storage, FakeTier::options({"/spill"})), std::set<uint64_t>{1});
+}
+
 // The removal comes at each moment of the cleaner's first move.
 TEST(DiskRemovalSync, covers_a_record_that_the_cleaner_is_moving) {
   uint64_t moves = 0;
