@@ -125,6 +125,11 @@ std::optional<uint32_t> granted(uint32_t asked, uint32_t default_value, uint32_t
   return wanted;
 }
 
+DurableJournal open_journal(const NodeConfig& config, Reactor& reactor) {
+  const std::string path = journal_path(config, std::getenv("STATE_DIRECTORY"));
+  return {path, reactor, journal_lock_patience_ns(config, path)};
+}
+
 }  // namespace
 
 std::expected<std::unique_ptr<Node>, std::string> Node::start(const NodeConfig& config) {
@@ -186,6 +191,8 @@ std::expected<std::unique_ptr<Node>, std::string> Node::start(const NodeConfig& 
   if (config.spill.is_wanted()) {
     if (auto started = node->start_storage(); !started) return std::unexpected(started.error());
   }
+  // After storage, whose lock is the better explanation where the journal lies in its directory.
+  if (!node->journal_.why_refused().empty()) return std::unexpected(node->journal_.why_refused());
   if (!config.cluster.is_alone()) {
     if (auto started = node->start_cluster(); !started) return std::unexpected(started.error());
     node->hear_of_deletes();
@@ -263,7 +270,7 @@ Node::Node(const NodeConfig& config, uint64_t incarnation, Reactor reactor, List
       table_(std::move(table)),
       table_pages_(pages_text(SystemFiles(), table_.file(), table_.segment())),
       sessions_(table_.header()),
-      journal_(journal_path(config, std::getenv("STATE_DIRECTORY")), reactor_),
+      journal_(open_journal(config, reactor_)),
       core_({.self = {config.cluster.is_alone() ? 0 : config.cluster.node_id, incarnation},
              .table = table_,
              .arena = arena_.bytes(),

@@ -383,8 +383,8 @@ Lists
 *state_directory* = _PATH_
 	An existing folder for the journal, _objd.journal_. This small file holds the state that must outlive a
 	restart, such as the deletes that an absent node has missed. objd creates it when there is something to
-	store. Each objd needs its own folder. If the journal cannot be written, objd logs *journal_failed*, keeps
-	running and tries again every second.
+	store. Each objd needs its own folder, or does not start. If the journal cannot be written, objd logs
+	*journal_failed*, keeps running and tries again every second.
 
 	By default the journal is in the first local folder of *spill_directory*, or else in the first shared one,
 	named after *node_id*. At start, objd passes over folders that are missing, and prefers the one with the

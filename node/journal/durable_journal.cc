@@ -116,10 +116,28 @@ std::string journal_path(const NodeConfig& config, const char* service_folder) {
   return config.socket_path + ".journal";
 }
 
-DurableJournal::DurableJournal(const std::string& path, Reactor& reactor)
+// A file server keeps the locks of a machine that has crashed until their lease ends.
+uint64_t journal_lock_patience_ns(const NodeConfig& config, const std::string& path) {
+  const bool is_shared = std::ranges::any_of(config.spill.directories, [&](const SpillPath& each) {
+    return each.is_shared && path.starts_with(each.path + '/');
+  });
+  return uint64_t{is_shared ? 60U : 1U} * 1'000'000'000;
+}
+
+DurableJournal::DurableJournal(const std::string& path, Reactor& reactor, uint64_t lock_patience_ns)
     : path_(path), reactor_(reactor), writer_(std::make_shared<Writer>(path)) {
   JournalFile& file = writer_->file;
-  if (const auto loaded = file.load(); !loaded) {
+  const uint64_t until_ns = monotonic_ns() + lock_patience_ns;
+  Result<void> loaded = file.load();
+  const auto is_locked = [&] { return !loaded && loaded.error().code == ErrorCode::kExists; };
+  if (is_locked()) log::info("journal_locked", {{"file", path}});
+  while (is_locked() && monotonic_ns() < until_ns) {
+    std::this_thread::sleep_for(std::chrono::milliseconds(50));
+    loaded = file.load();
+  }
+  if (is_locked()) {
+    why_refused_ = file.describe(loaded.error());
+  } else if (!loaded) {
     writer_->logged_failure = file.describe(loaded.error());
     log::error("journal_failed",
                {{"cause", writer_->logged_failure}, {"then", "objd starts without its content"}});

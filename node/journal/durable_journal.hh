@@ -21,6 +21,8 @@ namespace obj {
 // Where a node keeps its journal. Blocks. `service_folder`: systemd's $STATE_DIRECTORY, or null.
 // REQUIRES: the node's id is set.
 std::string journal_path(const NodeConfig& config, const char* service_folder);
+// How long to wait for the lock of the journal at `path`.
+uint64_t journal_lock_patience_ns(const NodeConfig& config, const std::string& path);
 
 // Group commit: step() hands the changes to the thread, which writes all that have gathered with
 // one sync. The thread starts with the first change. It repeats a failed write every second.
@@ -32,13 +34,16 @@ class DurableJournal : public Journal, private FdHandler {
   // sync() fails when the disk has not answered for this long.
   static constexpr uint64_t kTimeoutNs = 5'000'000'000;
 
-  // Reads the file; blocks. A file that cannot be used is logged, and fails sync().
-  DurableJournal(const std::string& path, Reactor& reactor);
+  // Reads the file; blocks. A file that cannot be used is logged, and fails sync(). It waits up to
+  // `lock_patience_ns` for another objd, such as the one that is being restarted, to let go of it.
+  DurableJournal(const std::string& path, Reactor& reactor, uint64_t lock_patience_ns = 0);
   // Waits up to 3 s for the last changes to be written.
   ~DurableJournal() override;
 
   // Lets the thread wake the reactor.
   Result<void> start();
+  // Not empty: another objd kept the file. The node must not start, since it lacks its tombstones.
+  const std::string& why_refused() const { return why_refused_; }
 
   std::vector<JournalEntry> load(JournalTable table) override;
   void put(JournalTable table, const ObjectId& key, std::span<const std::byte> value) override;
@@ -64,6 +69,7 @@ class DurableJournal : public Journal, private FdHandler {
   const std::shared_ptr<Writer> writer_;  // outlives this if the disk hangs
   std::thread thread_;
   bool is_watched_ = false;
+  std::string why_refused_;
 
   std::array<std::vector<JournalEntry>, kJournalTables> at_start_;
   std::vector<JournalChange> changes_;  // for the next batch

@@ -11,6 +11,7 @@
 #include <map>
 #include <optional>
 #include <string>
+#include <thread>
 #include <vector>
 
 #include "base/clock.hh"
@@ -24,6 +25,8 @@ namespace {
 
 using testing::HasSubstr;
 using Values = std::map<ObjectId, std::string>;
+
+constexpr uint64_t kSecondNs = 1'000'000'000;
 
 ObjectId key(int number) { return object_id_from_name(std::to_string(number)); }
 
@@ -39,10 +42,11 @@ std::string content_of(const std::string& path) {
 
 class RunningJournal {
  public:
-  explicit RunningJournal(const std::string& path) : journal_(path, reactor_) {
+  explicit RunningJournal(const std::string& path, uint64_t lock_patience_ns = 0)
+      : journal_(path, reactor_, lock_patience_ns) {
     EXPECT_TRUE(journal_.start().has_value());
   }
-  Journal* operator->() { return &journal_; }
+  DurableJournal* operator->() { return &journal_; }
 
   void put(int number, const std::string& value) {
     journal_.put(JournalTable::kScopes, key(number), bytes_of(value));
@@ -174,9 +178,23 @@ TEST_F(JournalOnDisk, belongs_to_one_daemon) {
   first.put(1, "one");
   ASSERT_EQ(first.sync(), "");
   RunningJournal second(path_);
+  EXPECT_THAT(second->why_refused(), HasSubstr("give each objd its own state_directory"));
   EXPECT_TRUE(second.load().empty());
   second.put(2, "two");
   EXPECT_THAT(second.sync(), HasSubstr("another objd uses it"));
+}
+
+TEST_F(JournalOnDisk, waits_for_the_daemon_that_is_ending) {
+  std::optional<JournalFile> ending(path_);
+  const JournalKey scope{static_cast<uint8_t>(JournalTable::kScopes), key(1)};
+  ASSERT_TRUE(ending->write({{scope, bytes_of("one")}}).has_value());
+  const std::jthread ends([&] {
+    std::this_thread::sleep_for(std::chrono::milliseconds(200));
+    ending.reset();
+  });
+  RunningJournal next(path_, 60 * kSecondNs);
+  EXPECT_EQ(next->why_refused(), "");
+  EXPECT_EQ(next.load(), (Values{{key(1), "one"}}));
 }
 
 TEST(JournalFormat, loses_only_the_frame_that_is_damaged_or_cut_off) {
@@ -211,6 +229,8 @@ TEST(JournalPath, prefers_the_setting_then_storage_then_the_socket) {
   EXPECT_EQ(journal_path(config, "/var/lib/objd"), "/var/lib/objd/objd.journal");
   config.spill.directories.push_back({"/nfs", true});
   EXPECT_EQ(journal_path(config, nullptr), "/nfs/0000002a.journal");
+  EXPECT_EQ(journal_lock_patience_ns(config, "/nfs/0000002a.journal"), 60 * kSecondNs);
+  EXPECT_EQ(journal_lock_patience_ns(config, "/nfs2/objd.journal"), kSecondNs);
   config.spill.directories.push_back({"/disk", false});
   EXPECT_EQ(journal_path(config, nullptr), "/disk/objd.journal");
   config.state_directory = "/state";
