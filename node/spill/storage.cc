@@ -282,11 +282,14 @@ void Storage::on_store_lost(uint16_t store) {
                                       {"still_in_memory", gone.size() - lost}});
 }
 
-// Whether the known record of that id is of an earlier put, which nobody is using.
-bool Storage::is_superseded_by(const FoundRecord& record) const {
-  const SpilledObject* const known = spilled_.find(record.copy.id);
-  return known != nullptr && !known->in_memory && !restorer_.is_wanted(record.copy.id) &&
-         !is_same_put(known->copy, record.copy) && is_newer(record, {known->copy, known->place});
+// Removes the known record of that id, and its object in memory, if they are of an earlier put.
+void Storage::remove_superseded(const FoundRecord& record) {
+  const ObjectId& id = record.copy.id;
+  const SpilledObject* const known = spilled_.find(id);
+  if (known == nullptr || is_same_put(known->copy, record.copy)) return;
+  if (!is_newer(record, {known->copy, known->place})) return;
+  if (known->in_memory) store_.remove(id);
+  remove(id);
 }
 
 void Storage::on_found(const FoundRecord& record) {
@@ -297,14 +300,17 @@ void Storage::on_found(const FoundRecord& record) {
   const SpilledObject* const withheld = withheld_.find(id);
   if (withheld != nullptr && withheld->copy.version < record.copy.version) remove_withheld(id);
   if (verdict == Screening::kServe && withheld_.find(id) == nullptr) return serve_found(record);
-  if (is_superseded_by(record)) forget(id);
-  spilled_.find(id) == nullptr ? add_found(record, withheld_) : found(record);
+  const bool was_known = spilled_.find(id) != nullptr;
+  remove_superseded(record);
+  if (spilled_.find(id) != nullptr) return found(record);
+  add_found(record, withheld_);
+  if (was_known) listener_.on_record_dropped(id);
 }
 
 // What memory has counts. A record that nobody knows must not stay: the tier would move it and tell
 // of that, and the next start would find it, though the object was deleted by then.
 void Storage::serve_found(const FoundRecord& record) {
-  if (is_superseded_by(record)) forget(record.copy.id);
+  remove_superseded(record);
   const bool is_new = spilled_.find(record.copy.id) == nullptr;
   const auto sight = is_new ? store_.look_up(record.copy.id) : std::nullopt;
   if (sight) {

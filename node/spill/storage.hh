@@ -14,7 +14,6 @@
 #include <unordered_set>
 #include <utility>
 #include <vector>
-#include <utility>
 
 #include "base/seeded_id_hash.hh"
 #include "node/base/cold_storage.hh"
@@ -156,7 +155,7 @@ class Storage : public ColdStorage, public SpillCompletions, private StoreListen
   void on_gone(const Placement& placement, Departure why) override;
   void on_relocated(const Placement& from, const Placement& to) override;
 
-  bool is_superseded_by(const FoundRecord& record) const;
+  void remove_superseded(const FoundRecord& record);
   void add_found(const FoundRecord& record, SpilledObjects& to);
   void serve_found(const FoundRecord& record);
   void forget(const ObjectId& id);

@@ -1049,6 +1049,28 @@ TEST(StorageVersions, of_found_records_advance_the_clock_and_the_later_put_wins)
   EXPECT_EQ(disk.records.size(), 1U);
 }
 
+TEST(StorageVersions, a_later_put_replaces_one_that_is_being_restored_or_in_memory) {
+  for (const bool is_restored : {false, true}) {
+    FakeTierDisk disk;
+    const auto add = [&](uint32_t put) {
+      const SpillCopy copy{numbered_id(1), put, kKiB, 0, put};
+      disk.records[disk.next_offset] = {copy, SpillingStore::content(1, put, kKiB)};
+      return FoundRecord{copy, {0, 0, disk.next_offset++, kKiB}};
+    };
+    add(1);
+    SpillingStore node(disk);
+    node.restore(1);
+    is_restored ? node.settle() : node.step();
+    node.storage.on_found(add(2));
+    EXPECT_TRUE(node.news.turned_up.contains(numbered_id(1)));
+    node.restore(1);
+    node.settle();
+    EXPECT_TRUE(node.has_content(1, 2)) << is_restored;
+    EXPECT_EQ(disk.records.size(), 1U);
+    node.check();
+  }
+}
+
 // A disk for six objects, and memory for two.
 class CacheOnDisk : public testing::Test {
  protected:
