@@ -52,7 +52,8 @@ void RecordWindow::read_ahead(const Range& range) {
 
 bool RecordWindow::can_read(const SpilledObject& record) const {
   const auto store = stores_.find(record.place.store);
-  const bool is_late = store != stores_.end() && now_ns_ < store->second.refuses_until_ns;
+  const bool is_late = store != stores_.end() && (now_ns_ < store->second.refuses_until_ns ||
+                                                  store->second.late_bytes >= kBytes);
   return !is_late && parts_.storage->is_answering(record);
 }
 
@@ -145,6 +146,7 @@ void RecordWindow::finish(const Finished& finished, std::vector<BufferPtr>& ende
   } else {
     // It was late. Its reader asks again, so slow storage still makes progress.
     store.slow_until_ns = now_ns_ + kSlowNs;
+    store.late_bytes -= buffer->weight_bytes();
     const bool is_of_use = finished.result && !buffers_.contains(buffer->range);
     if (!is_of_use || !make_room(buffer->weight_bytes())) return;
     buffer->was_used_ = false;
@@ -158,6 +160,7 @@ void RecordWindow::give_up(Store& store, std::vector<BufferPtr>& ended) {
   const size_t first = ended.size();
   for (const BufferPtr& buffer : std::exchange(store.reading, {})) {
     buffer->result = std::unexpected(kSilentStore);
+    store.late_bytes += buffer->weight_bytes();
     drop(*buffer);
     ended.push_back(buffer);
   }

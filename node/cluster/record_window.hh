@@ -25,7 +25,8 @@ namespace obj {
 // A read cannot be taken back from storage. If a spill directory or bucket completes none for
 // kLateNs, its reads are *late*: their users get kTimeout, and their buffers leave the window's
 // account, so that other stores are still served. That store then gets no new reads until one
-// completes, or until the tier has had the time to judge it.
+// completes, or until the tier has had the time to judge it. Nor does it get any while its late
+// reads hold kBytes, so they stay below twice that.
 //
 // Lifetime: the parts must outlive it. Storage keeps the buffers of its reads alive.
 // Threads:  the reactor thread.
@@ -101,6 +102,7 @@ class RecordWindow {
     uint64_t quiet_since_ns = 0;
     uint64_t refuses_until_ns = 0;
     uint64_t slow_until_ns = 0;
+    uint64_t late_bytes = 0;
   };
   struct Finished {
     BufferPtr buffer;

@@ -297,6 +297,41 @@ TEST_F(Window, storage_that_is_slow_or_fails_for_a_while_delays_the_get) {
   expect_got(failing);
 }
 
+TEST_F(Window, stays_bounded_when_storage_completes_a_read_now_and_then) {
+  cluster.step_ns = 50'000'000;
+  store(1, 8 * kMiB);
+  start(kHolder, 64 * kKiB).disk_completions_max = 0;
+  RecordSource& records = *holder().objects.read_source().records();
+  const RecordRequest request{.id = whole_id(1), .origin = 1, .size_bytes = kMiB};
+  for (int round = 0; round < 40; round++) {
+    const RecordSource::Ticket ticket = records.request(request, [](const auto&) {});
+    cluster.run_ms(9000);
+    records.release(ticket);
+    ASSERT_LT(holder().tier->pending() * kMiB, 2 * RecordWindow::kBytes) << round;
+    holder().tier->complete(1);
+  }
+  holder().disk_completions_max = SIZE_MAX;
+  cluster.step_ns = 1'000'000;
+  start(kReader, 9 * kMiB);
+  expect_got(ask(kReader, 1));
+}
+
+TEST_F(Window, a_waiting_multi_get_follows_a_late_record_that_replaces_its_object) {
+  store(1, kKiB);
+  start(kHolder, 64 * kKiB);
+  expect_got(ask(kHolder, 1));
+  const Asked first = ask(kHolder, 1, -1, true);
+  const Asked second = ask(kHolder, 2);
+  cluster.run_ms(10);
+  SpillCopy& later = store(1, 2 * kKiB).copy;
+  later.origin = 7;
+  later.version = 1000;
+  holder().storage->on_found(disks[kHolder].found().back());
+  put(kHolder, 2, kKiB);
+  expect_got(first);
+  expect_got(second);
+}
+
 TEST_F(Window, storage_that_never_answers_ends_the_get_with_the_holders_name) {
   cluster.step_ns = 10'000'000;
   store(1, 3 * kMiB);
