@@ -137,7 +137,7 @@ class _Rebuilder:
         store = connections.get(path) or next(iter(connections.values()), None)
         if store is None:
             raise UnavailableError("no daemon of this process is running", recipe.key)
-        options = {**recipe.options, "scope": recipe.scope, "timeout": _PUT_SECONDS}
+        options: dict[str, Any] = {**recipe.options, "scope": recipe.scope, "timeout": _PUT_SECONDS}
         options["rebuild"] = recipe.function
         # A store of its own, so that the process does not stay a member of the scope.
         with type(store)(store.socket) as writer, contextlib.suppress(ExistsError):
@@ -147,7 +147,8 @@ class _Rebuilder:
                 if options["replicas"] == 1:
                     raise
                 _log.warning("the lost object is rebuilt with one copy: %s", error)
-                writer.put(recipe.key, value, **{**options, "replicas": 1})
+                options["replicas"] = 1
+                writer.put(recipe.key, value, **options)
 
 
 _rebuilder = _Rebuilder()
