@@ -56,8 +56,8 @@ These options may come before or after the command.
 	existing object is not replaced. Without *--exclusive*, objd does not ask other nodes whether they have
 	the id; if two nodes put the same id, each reads its own object.
 
-	A name of up to 1024 bytes is stored with the object. *--name* refuses a longer one; with *--id* *name:*_NAME_
-	the object is then stored without its name.
+	A name of up to 1024 bytes is stored with the object. With a longer one, objctl warns and stores the object
+	without its name.
 
 	By default, a node without storage drops the least recently used objects when it needs room. With *--keep*,
 	the object is never dropped, though it may be spilled or moved. When there is no room anywhere, a put waits and

@@ -159,7 +159,6 @@ TEST(CommandLine, refuses_what_is_wrong_and_says_so_in_one_line) {
       {"put", "f", "--id", "xyz"},
       {"put", "f", "--id", kHex, "--name", "x"},
       {"put", "f", "--name", ""},
-      {"put", "f", "--name", std::string(1025, 'x')},
       {"put", "f", "--keep", "--cache"},
       {"put", "f", "--cache", "--replicas", "2"},
       {"put", "f", "--replicas", "0"},

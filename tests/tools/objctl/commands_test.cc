@@ -97,11 +97,13 @@ TEST_F(Commands, put_passes_its_options_on) {
   EXPECT_GE(stored.timeout_ms, 30'000);
 }
 
-TEST_F(Commands, put_stores_the_name_in_an_id_if_it_fits) {
+TEST_F(Commands, put_stores_the_name_if_it_fits_and_else_warns) {
   write_file(path("in"), "bytes");
   for (const size_t length : {size_t{1024}, size_t{1025}}) {
     const std::string name(length, 'n');
-    ASSERT_EQ(run({"put", path("in"), "--cache", "--id", "name:" + name}).exit_code, 0);
+    const Ran ran = run({"put", path("in"), "--cache", "--name", name});
+    ASSERT_EQ(ran.exit_code, 0);
+    EXPECT_EQ(ran.err.empty(), length == 1024) << ran.err;
     const auto stored = fake_libobj::object(fake_libobj::id_of(name.c_str()));
     EXPECT_EQ(stored.flags, OBJ_PUT_CACHE);
     EXPECT_EQ(stored.name, length == 1024 ? name : "");

@@ -37,11 +37,6 @@ class Put : public Subcommand {
     PutOptions options = options_;
     if (!object_.spelling.empty()) options.object = object_;
     if (!name_.empty()) options.object = object_named(name_);
-    if (name_.size() > OBJ_NAME_BYTES_MAX) {
-      return std::unexpected("--name has " + std::to_string(name_.size()) +
-                             " bytes, and at most 1024 are stored: shorten it, or use --id "
-                             "name:NAME to store the object without its name");
-    }
     const std::string_view name = options.object ? name_in(*options.object) : "";
     if (name.size() <= OBJ_NAME_BYTES_MAX) options.name = name;
     if (options.cache && options.replicas > 1) {

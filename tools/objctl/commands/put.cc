@@ -8,6 +8,7 @@
 #include <cerrno>
 #include <chrono>
 #include <csignal>
+#include <cstdio>
 #include <cstring>
 
 #include "tools/objctl/commands/commands.hh"
@@ -118,6 +119,9 @@ Outcome<int> run(const PutOptions& options, const GlobalOptions& global) {
   OBJCTL_TRY(Input input, Input::open(options.file));
   OBJCTL_TRY(const std::string metadata, metadata_of(options));
   const ObjectName object = options.object.value_or(random_name());
+  if (name_in(object).size() > OBJ_NAME_BYTES_MAX) {
+    std::fputs("objctl: the name has more than 1024 bytes, so only its id is stored\n", stderr);
+  }
   obj_buffer buffer = {};
   OBJCTL_TRY(const Session session, Session::open(global, Session::Access::kWrite));
   const Interruption interruption;
