@@ -219,6 +219,15 @@ bool DirectoryState::is_lost(NodeId id) const {
              node->lease_until_ns + to_ns(options_.loss_timeout_ms);
 }
 
+void DirectoryState::set_querying(NodeId id) {
+  if (NodeEntry* const node = nodes_.find(id)) node->is_querying = true;
+}
+
+bool DirectoryState::is_querying(NodeId id) const {
+  const NodeEntry* const node = nodes_.find(id);
+  return node != nullptr && node->is_querying;
+}
+
 std::vector<NodeId> DirectoryState::subscribers_of(const ObjectId& id) {
   std::vector<NodeId> subscribers;
   holdings_.for_each_subscriber(id, [&](PeerId peer) {

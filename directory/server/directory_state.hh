@@ -141,6 +141,9 @@ class DirectoryState {
   bool is_settled() const { return !rebuilding() && now_ns_ >= settled_ns_ && nodes_.alive() > 0; }
   // The directory is settled, and has not heard from the node for loss_timeout_ms, or ever.
   bool is_lost(NodeId id) const;
+  // A node reports to all directories and queries one. It reconnects when it stops querying.
+  void set_querying(NodeId id);
+  bool is_querying(NodeId id) const;
   // Nothing: the node is not connected.
   std::optional<PeerId> peer_of(NodeId id) const;
   const DirectoryOptions& options() const { return options_; }

@@ -16,10 +16,13 @@ MissingObjects::MissingObjects(DirectoryState& state, HasEnded has_ended)
 
 void MissingObjects::on_copy_changed(const LocationChange& change, ChangeCause cause) {
   const AttributesRef& attributes = change.shape.attributes;
+  // A standby directory hears no deletes, so it cannot tell what a withdrawal means.
+  const bool is_withdrawn =
+      cause == ChangeCause::kReport && state_.is_querying(change.location.node.node);
+  const bool is_retired = cause == ChangeCause::kRetired;
   // Only a silent node can return with an object that is not kept.
-  const bool matters = attributes.is_kept()
-                           ? cause != ChangeCause::kDelete
-                           : attributes->is_exclusive && cause == ChangeCause::kRetired;
+  const bool matters =
+      attributes.is_kept() ? is_retired || is_withdrawn : attributes->is_exclusive && is_retired;
   const bool may_be_last = matters && change.kind == ChangeKind::kRemoved &&
                            change.location.copy.role == CopyRole::kPrimary;
   if (may_be_last && entries_.size() < kObjectsMax) {

@@ -48,6 +48,7 @@ void NodeRegistry::connect(NodeEntry& node, PeerId peer) {
   OBJ_CHECK(!node.peer);
   OBJ_CHECK(by_peer_.try_emplace(peer, &node).second);
   node.peer = peer;
+  node.is_querying = false;
 }
 
 void NodeRegistry::disconnect(NodeEntry& node) {

@@ -36,6 +36,7 @@ struct NodeEntry {
   uint64_t applied_sequence = 0;      // of its reports
   TenureNumber tenure = kNoTenure;    // of its copies
   std::vector<TenureNumber> earlier;  // live as well, until its inventory has ended
+  bool is_querying = false;           // it sends its requests on its latest connection
 };
 
 // Records only: what follows from a death or a second connection is decided above.

@@ -17,6 +17,7 @@ bool ReplicationService::on_message(NodeId from, std::span<const std::byte> mess
   if (!batch || batch->empty() || !std::holds_alternative<replication::NodeState>(batch->front())) {
     return false;
   }
+  state_.set_querying(from);  // only the queried directory gets this topic
   for (const replication::ToDirectory& each : *batch) reconciler_.on_message(from, each);
   return true;
 }

@@ -253,6 +253,20 @@ TEST(ReplicaRepair, a_delete_or_a_new_put_at_any_moment_leaves_no_old_copy) {
   }
 }
 
+TEST(StandbyDirectory, does_not_take_a_delete_for_a_loss) {
+  Site site(1, 2);
+  site.start(2);
+  ASSERT_EQ(site.put(1, 1, Site::kept(1)), Outcome::kOk);
+  ASSERT_EQ(site.put(1, 2, Site::kept(1)), Outcome::kOk);
+  site.cluster.run_ms(1000);
+  ASSERT_EQ(site.outcome(1, site.node(1).ask(op::Delete{whole_id(1)})), Outcome::kOk);
+  site.cluster.run_ms(2 * kLossMs);
+  site.cluster.kill_directory(0);
+  ASSERT_TRUE(site.reads(2, 2));
+  EXPECT_EQ(site.outcome(2, site.node(2).ask(op::Get{whole_id(1), 500, 0, false})),
+            Outcome::kNotFound);
+}
+
 TEST_F(Replicas, an_object_that_expires_during_its_repair_leaves_no_copy) {
   start(2);
   Attributes attributes = kept(2);
