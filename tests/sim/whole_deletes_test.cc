@@ -192,6 +192,19 @@ TEST_F(Deletes, are_recorded_in_the_journal_while_storage_refuses_removals) {
   EXPECT_EQ(node(2).objects.deletes().tombstones(), 0U);
 }
 
+TEST_F(Deletes, an_exclusive_put_does_not_replace_a_withheld_object) {
+  start_and_settle({1, 2});
+  put_and_spill(2, 1, 11);
+  start(2);
+  const op::Create create{.id = whole_id(1),
+                          .data_bytes = 4,
+                          .metadata_bytes = 0,
+                          .timeout_ms = 0,
+                          .attributes = AttributesRef(Attributes{.is_exclusive = true})};
+  EXPECT_EQ(ask(2, create), Outcome::kUnavailable);
+  EXPECT_EQ(read(2, 1, 5000), 11U);
+}
+
 TEST_F(Deletes, reach_a_spill_directory_that_was_away) {
   start_and_settle({1, 2});
   put_and_spill(2, 1, 11);
