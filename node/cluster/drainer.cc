@@ -160,6 +160,8 @@ bool Drainer::is_gone(const Item& item) const {
 }
 
 void Drainer::count_done(const Item& item) {
+  // A record that was withheld, or whose storage was away, may return and must be listed again.
+  if (is_gone(item)) listed_.erase(item.id);
   status_.done.objects++;
   status_.done.bytes += item.bytes;
 }

@@ -321,6 +321,20 @@ TEST_F(Drain, hands_over_memory_and_storage_of_every_retention) {
   for (uint32_t id = 0; id < 30; id++) EXPECT_TRUE(reads(2, id));
 }
 
+TEST_F(Drain, hands_over_a_record_that_was_withheld_meanwhile) {
+  cluster.start_node(1, {.disk = &disks[1]});
+  cluster.start_node(2, {.disk = &disks[2]});
+  for (uint32_t id = 0; id < 12; id++) ASSERT_EQ(put(1, id), Outcome::kOk);
+  cluster.run_ms(2 * kLossMs);
+  ASSERT_FALSE(node(1).store.look_up(whole_id(0)));
+  const uint32_t tag = begin_drain(1);
+  node(1).storage->withhold(whole_id(0));
+  cluster.run_ms(500);
+  node(1).storage->release_withheld(whole_id(0));
+  ASSERT_EQ(outcome(1, tag), Outcome::kOk);
+  EXPECT_TRUE(holders(0).contains(2));
+}
+
 TEST_F(Drain, skips_and_counts_a_damaged_record) {
   cluster.start_node(1, {.disk = &disks[1]});
   cluster.start_node(2, {.disk = &disks[2]});
