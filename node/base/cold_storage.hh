@@ -74,6 +74,8 @@ class ColdStorage {
   // The record of this id, whether the object is in memory too or not. Null: there is none. Valid
   // until the next call of anything here.
   virtual const SpilledObject* find(const ObjectId& id) const = 0;
+  // Whether that record is in a spill directory or bucket that does not answer.
+  virtual bool is_unresponsive(const ObjectId&) const { return false; }
 
   // Takes no memory of the arena.
   virtual void read_range(RangeRead read) = 0;

@@ -102,6 +102,7 @@ uint64_t CallAdmission::due_ns() const {
 uint64_t CallAdmission::next_deadline_ns() const { return std::max(due_ns(), exact_plan_at_ns_); }
 
 void CallAdmission::plan(uint64_t now_ns, std::vector<Call*>& changed) {
+  pause_unserved(now_ns, changed);
   relieve_stall(now_ns, changed);
   if (due_ns() <= now_ns) {
     wakes_seen_ = tickets_.wakes();
@@ -181,7 +182,7 @@ bool CallAdmission::admit_waiting(RoomTally& tally, Space room, uint64_t now_ns,
   uint32_t passed = 0;
   for (auto next = calls.begin(); next != calls.end();) {
     Call& call = *next++;
-    if (is_resting(call, now_ns)) continue;
+    if (is_resting(call, now_ns) || needs_unresponsive_storage(call)) continue;
     const RoomTally::Need need = tally.need_of(call);
     const bool is_alone = list(Queue::kAdmitted).charges == Space{};
     const bool fits = (is_alone ? need.tight : need.padded + create).fits_into(tally.left());
@@ -269,6 +270,25 @@ bool CallAdmission::blocks_later_calls(const Call& call, bool waits_for_clients,
 
 // ---- stalls -------------------------------------------------------------------------------------
 
+bool CallAdmission::needs_unresponsive_storage(const Call& call) const {
+  return call.stored > 0 && std::ranges::any_of(call.members, [this](const CallMember& member) {
+           return member.state == CallMember::State::kStored &&
+                  context_.storage->is_unresponsive(member.id);
+         });
+}
+
+// Such a call would keep its room until its deadline.
+void CallAdmission::pause_unserved(uint64_t now_ns, std::vector<Call*>& changed) {
+  const bool do_others_wait = waiting() > 0 || tickets_.waiting() > 0;
+  if (!do_others_wait || now_ns - storage_checked_at_ns_ < kStallNs) return;
+  storage_checked_at_ns_ = now_ns;
+  auto& calls = list(Queue::kAdmitted).calls;
+  for (auto next = calls.begin(); next != calls.end();) {
+    Call& call = *next++;
+    if (needs_unresponsive_storage(call)) pause(call, now_ns, changed);
+  }
+}
+
 // The budget knows nothing of gaps between views, or of storage that takes no writes. Calls that
 // fit by the budget can therefore each hold memory that the other needs.
 bool CallAdmission::is_stalled() const {
@@ -300,15 +320,18 @@ void CallAdmission::pause(Queue queue, size_t spared, uint64_t now_ns,
                           std::vector<Call*>& changed) {
   auto& calls = list(queue).calls;
   while (calls.size() > spared) {
-    Call& call = *std::next(calls.begin(), static_cast<ptrdiff_t>(spared));
-    call.queued_at_ns = now_ns;
-    call.rests_until_ns = now_ns + 2 * kStallNs;
-    call.overflows = false;
-    pauses_++;
-    move(call, call.missing == 0 ? Queue::kWaiting : Queue::kIncomplete);
-    set_may_load(call, false, changed);
-    is_dirty_ = true;
+    pause(*std::next(calls.begin(), static_cast<ptrdiff_t>(spared)), now_ns, changed);
   }
+}
+
+void CallAdmission::pause(Call& call, uint64_t now_ns, std::vector<Call*>& changed) {
+  call.queued_at_ns = now_ns;
+  call.rests_until_ns = now_ns + 2 * kStallNs;
+  call.overflows = false;
+  pauses_++;
+  move(call, call.missing == 0 ? Queue::kWaiting : Queue::kIncomplete);
+  set_may_load(call, false, changed);
+  is_dirty_ = true;
 }
 
 }  // namespace obj

@@ -10,7 +10,7 @@
 
 #include "node/service/call.hh"
 #include "node/service/room_tally.hh"
-#include "store/admission.hh"
+#include "node/service/service_context.hh"
 
 namespace obj {
 
@@ -21,8 +21,11 @@ namespace obj {
 // Threads:  the reactor thread.
 class CallAdmission {
  public:
-  CallAdmission(const ObjectStore& store, Admission& tickets)
-      : store_(store), tickets_(tickets), budget_(tickets.budget()) {}
+  explicit CallAdmission(const ServiceContext& context)
+      : context_(context),
+        store_(context.store),
+        tickets_(context.admission),
+        budget_(tickets_.budget()) {}
 
   // The call is new, or its size or the number of its missing members has changed.
   void update(Call& call, uint64_t now_ns);
@@ -75,10 +78,14 @@ class CallAdmission {
   bool may_overflow(const Call& call, uint64_t now_ns) const;
   bool blocks_later_calls(const Call& call, bool waits_for_clients, uint64_t now_ns) const;
 
+  bool needs_unresponsive_storage(const Call& call) const;
+  void pause_unserved(uint64_t now_ns, std::vector<Call*>& changed);
+  void pause(Call& call, uint64_t now_ns, std::vector<Call*>& changed);
   bool is_stalled() const;
   void relieve_stall(uint64_t now_ns, std::vector<Call*>& changed);
   void pause(Queue queue, size_t spared, uint64_t now_ns, std::vector<Call*>& changed);
 
+  const ServiceContext& context_;
   const ObjectStore& store_;
   Admission& tickets_;
   MemoryBudget& budget_;
@@ -93,6 +100,7 @@ class CallAdmission {
   uint64_t rested_at_ns_ = kForeverNs;
   uint64_t stalled_since_ns_ = kForeverNs;
   uint64_t relieved_at_ns_ = 0;
+  uint64_t storage_checked_at_ns_ = 0;
   uint64_t pauses_ = 0;
 };
 

@@ -33,7 +33,7 @@ class GetService : public BundleListener, public RestoreListener {
         prefetcher_(prefetcher),
         misses_(context),
         loader_(context, prefetcher),
-        admission_(context.store, context.admission) {}
+        admission_(context) {}
 
   void get(RequestId request, const op::Get& get);
   void wait(RequestId request, const op::Wait& wait);

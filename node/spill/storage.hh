@@ -85,6 +85,10 @@ class Storage : public ColdStorage, public SpillCompletions, private StoreListen
     return tier_.is_answering(object.place);
   }
   void on_damage_found(const SpillCopy& copy) override;
+  bool is_unresponsive(const ObjectId& id) const override {
+    const SpilledObject* const object = spilled_.find(id);
+    return object != nullptr && !tier_.is_answering(object->place);
+  }
   void restore(const ObjectId& id, uint64_t deadline_ns, uint64_t now_ns) override;
   void restore_shared(const SpillCopy& copy, const SharedPlace& place, uint64_t deadline_ns,
                       uint64_t now_ns) override;

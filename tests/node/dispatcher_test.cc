@@ -344,6 +344,20 @@ TEST_F(DispatcherTest, a_get_that_waits_has_what_turns_up_in_storage) {
   EXPECT_TRUE(storage.restored.contains(id_of(1)));
 }
 
+TEST_F(DispatcherTest, a_call_that_needs_unresponsive_storage_gives_way_to_others) {
+  FakeColdStorage storage;
+  service_.set_storage(storage);
+  storage.add(id_of(1), kArenaBytes);
+  storage.add(id_of(2), kArenaBytes);
+  ask(1, 1, op::Get{id_of(1), -1, 0});
+  ask(2, 1, op::Get{id_of(2), -1, 0});
+  pass(200 * kMs);
+  EXPECT_FALSE(storage.restored.contains(id_of(2)));
+  storage.unresponsive = id_of(1);
+  pass(200 * kMs);
+  EXPECT_TRUE(storage.restored.contains(id_of(2)));
+}
+
 TEST_F(DispatcherTest, pins_nothing_that_storage_does_not_bring_in_time) {
   FakeColdStorage storage;
   service_.set_storage(storage);

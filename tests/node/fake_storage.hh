@@ -31,6 +31,8 @@ class FakeColdStorage : public ColdStorage {
   void remove(const ObjectId& id) override { objects.erase(id); }
   void sync_removals(const DoneCallback& done) override { syncs.push_back(done); }
 
+  bool is_unresponsive(const ObjectId& id) const override { return id == unresponsive; }
+
   // Nothing of these happens here.
   void restore_shared(const SpillCopy&, const SharedPlace&, uint64_t, uint64_t) override {}
   bool reaches(const SharedPlace&) const override { return false; }
@@ -60,6 +62,7 @@ class FakeColdStorage : public ColdStorage {
   std::vector<ObjectId> list_cold() const override { return {}; }
   std::vector<ObjectId> list_shared() const override { return {}; }
 
+  std::optional<ObjectId> unresponsive;
   std::map<ObjectId, SpilledObject> objects;
   std::map<ObjectId, uint64_t> restored;  // and until when it is wanted
   std::vector<DoneCallback> syncs;        // for the test to call
