@@ -8,6 +8,8 @@ cdef enum:
     # How long objd may stay silent after a deadline; the blocking calls of libobj allow the same.
     SILENCE_MS = 10000
 
+# A longer multi-get opens a session of its own. This is half of a session's default pins.
+SHARED_PINS_MAX = 8192
 SEARCH_SECONDS = SEARCH_MS / 1000.0
 ARRIVAL_SECONDS = ARRIVAL_MS / 1000.0
 
@@ -236,6 +238,8 @@ cdef class Client:
         cdef int status
         cdef list results = []
         cdef Session session = self.session()
+        if count > SHARED_PINS_MAX:
+            session = Session(self.path, self.read_only, count)
         cdef obj_view* views = <obj_view*>PyMem_Calloc(count, sizeof(obj_view) + sizeof(int))
         if views == NULL:
             raise MemoryError()

@@ -63,6 +63,7 @@ cdef extern from "obj/obj.h" nogil:
 
     struct obj_open_options:
         uint32_t flags
+        uint32_t pins_max
 
     const obj_open_options default_open_options "(struct obj_open_options)OBJ_OPEN_OPTIONS_INIT"
 

@@ -50,7 +50,7 @@ cdef class Session:
     cdef Py_ssize_t pin_count
     cdef list abandoned  # requests that were cancelled, and that objd has not answered yet
 
-    def __cinit__(self, bytes path, bint read_only):
+    def __cinit__(self, bytes path, bint read_only, uint32_t pins_max=0):
         cdef obj_open_options options = default_open_options
         cdef const char* socket = NULL
         cdef int status
@@ -58,6 +58,7 @@ cdef class Session:
         self.abandoned = []
         if path is not None:
             socket = path
+        options.pins_max = pins_max
         if read_only:
             options.flags = OBJ_READ_ONLY
         with nogil:

@@ -15,14 +15,14 @@ from types import EllipsisType
 from typing import TypeVar
 
 from objd import _errors
-from objd._core import ARRIVAL_SECONDS, SEARCH_SECONDS, Client, Id, Pin
+from objd._core import ARRIVAL_SECONDS, SEARCH_SECONDS, SHARED_PINS_MAX, Client, Id, Pin
 
 _Key = TypeVar("_Key", bound=str | Id)
 _Result = TypeVar("_Result")
 
 _CLOSE_CHECK_SECONDS = 0.1
 _ATTEMPT_SECONDS = 1.0
-_GET_BATCH = 8192  # half of a session's pins
+_GET_BATCH = 65536  # the default of objd's client_pins_max
 _WAIT_BATCH = 1024  # a quarter of a session's requests
 
 
@@ -68,10 +68,16 @@ def pin_all(client: Client, keys: tuple[str | Id, ...],
     client._check_open()
     deadline = _Deadline(ARRIVAL_SECONDS if isinstance(timeout, EllipsisType) else timeout)
     slots: list[Pin | int] = [_errors.OK] * len(keys)
+    start, length = 0, _GET_BATCH
     try:
-        for start in range(0, len(keys), _GET_BATCH):
-            batch = range(start, min(start + _GET_BATCH, len(keys)))
-            _pin_batch(client, keys, slots, batch, deadline, timeout is ...)
+        while batch := range(start, min(start + length, len(keys))):
+            try:
+                _pin_batch(client, keys, slots, batch, deadline, timeout is ...)
+                start = batch.stop
+            except _errors.RefusedError:
+                if len(batch) <= SHARED_PINS_MAX:
+                    raise
+                length = SHARED_PINS_MAX  # objd grants no session with so many pins
         return [slot for slot in slots if isinstance(slot, Pin)]
     finally:
         slots.clear()  # a traceback that is kept must not keep pins

@@ -6,6 +6,7 @@ from typing import Any, final
 
 version: str
 SEARCH_SECONDS: float
+SHARED_PINS_MAX: int
 ARRIVAL_SECONDS: float
 
 @final

@@ -78,3 +78,14 @@ def test_a_node_alone_has_no_replicas_and_no_drain(store):
     with pytest.raises(objd.UnavailableError, match="alone"):
         store.drain()
     store.put("twice", 1)
+
+
+def test_a_long_get_many_is_one_call(tmp_path):
+    with support.start("16M", spill_directory=[tmp_path], local_fs_capacity_threshold=1) as store:
+        keys = [str(number) for number in range(12_000)]
+        for key in keys:
+            store.put(key, key.encode().ljust(1500), timeout=DEADLINE)
+        with pytest.raises(objd.TooLargeError):  # each half would fit
+            store.get_buffers(keys, DEADLINE)
+        values = store.get_many(keys[:9000], DEADLINE)
+        assert [value.strip().decode() for value in values] == keys[:9000]
