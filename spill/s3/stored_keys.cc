@@ -15,15 +15,15 @@ void StoredKeys::add_alone(const KeyName& name, const SpillPlace& place) {
 }
 
 void StoredKeys::add_pack(SegmentNumber number, std::span<const SpillPlace> places) {
-  Key key{.kind = KeyKind::kPack,
-          .copy = {},
-          .places = {places.begin(), places.end()},
-          .is_gone = std::vector<bool>(places.size())};
+  const auto [entry, is_new] = keys_.try_emplace(number);
+  OBJ_CHECK(is_new);
+  Key& key = entry->second;
+  key.places.assign(places.begin(), places.end());
+  key.is_gone.resize(places.size());
   for (const SpillPlace& each : places) key.live_bytes += each.size;
   key.live_records = static_cast<uint32_t>(places.size());
   ledger_.records += key.live_records;
   ledger_.live_bytes += key.live_bytes;
-  OBJ_CHECK(keys_.emplace(number, std::move(key)).second);
 }
 
 StoredKeys::After StoredKeys::remove(SegmentNumber number, uint64_t offset) {
