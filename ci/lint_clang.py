@@ -5,6 +5,9 @@ The flags come from a build folder without unity that is configured and never co
 passed if a source that includes it has. Any other header is checked as a file of its own, with the
 flags of a source that includes it.
 
+Parsing headers takes most of the time, so sources with the same flags are first checked together,
+as in a unity build. Only those that a finding may concern are then checked one by one.
+
 The cache key of a file covers the version of clang-tidy, the .clang-tidy files, the flags, this
 script and the contents of everything the file includes. It does not cover the clone's location.
 """
@@ -29,6 +32,7 @@ SCAN_DEPS = "clang-scan-deps-19"
 BUILD = "build-lint"
 SOURCES = (".c", ".cc", ".cpp", ".cxx")
 HEADERS = (".h", ".hh", ".hpp")
+GROUP_MAX = 16
 NOT_COMPILED = "no target compiles this file: add it to a meson.build, or delete it"
 
 INCLUDE = re.compile(r'^\s*#\s*include\s*["<]([^">]+)[">]', re.MULTILINE)
@@ -119,6 +123,7 @@ class Tidy:
         self.root = root
         self.commands = commands
         self.exempt = exempt
+        self.passed: set[str] = set()  # in a group
         self.database = scratch / "compile_commands.json"
         self.database.write_text(json.dumps(
             [{"directory": str(root / BUILD), "file": str(root / name),
@@ -142,11 +147,14 @@ class Tidy:
         """Returns a path of Clang's relative to the root, or absolute if it is outside."""
         return os.path.normpath(self.root / BUILD / path).removeprefix(f"{self.root}/")
 
+    def settings(self, name: str) -> list[str]:
+        paths = [self.root / folder / ".clang-tidy" for folder in pathlib.Path(name).parents]
+        return [str(path) for path in paths if path.exists()]
+
     def cache_entry(self, name: str) -> pathlib.Path | None:
         if name not in self.dependencies:
             return None
-        settings = [self.root / folder / ".clang-tidy" for folder in pathlib.Path(name).parents]
-        inputs = [*self.dependencies[name], *(str(path) for path in settings if path.exists())]
+        inputs = [*self.dependencies[name], *self.settings(name)]
         key = [self.version, file_hash(__file__), name,
                [word.replace(str(self.root), "ROOT") for word in self.commands[name]],
                sorted({(self.project_name(path), self.project_name(path) in self.exempt,
@@ -154,8 +162,10 @@ class Tidy:
         return self.cache / hashlib.sha256(json.dumps(key).encode()).hexdigest()
 
     def findings(self, name: str) -> str:
-        done = run([TIDY, "-p", str(self.database.parent), "--quiet", str(self.root / name)],
-                   self.root)
+        return self.run_tidy(["-p", str(self.database.parent), str(self.root / name)])
+
+    def run_tidy(self, arguments: list[str]) -> str:
+        done = run([TIDY, "--quiet", *arguments], self.root / BUILD)
         matches = list(DIAGNOSTIC.finditer(done.stdout))
         # clang-tidy reports a broken .clang-tidy, then succeeds with other settings.
         if (done.returncode not in ((0, 1) if matches else (0,))
@@ -168,11 +178,43 @@ class Tidy:
                        if match[2] == "clang-diagnostic-error"
                        or self.project_name(match[1] or "") not in self.exempt)
 
+    def groups(self, sources: list[str]) -> list[list[str]]:
+        """Returns the unchecked C++ sources that can share a run, the longest groups first."""
+        alike = collections.defaultdict(list)
+        for name in sources:
+            entry = self.cache_entry(name)
+            if entry and not entry.exists() and name.endswith(".cc") and name not in self.exempt:
+                alike[(*self.commands[name], *self.settings(name))].append(name)
+        groups = [names[start:start + GROUP_MAX] for names in alike.values()
+                  for start in range(0, len(names), GROUP_MAX)]
+        return sorted((group for group in groups if len(group) > 1), key=len, reverse=True)
+
+    def check_group(self, names: list[str]) -> None:
+        config = run([TIDY, "--dump-config", str(self.root / names[0]), "--"], self.root)
+        if config.returncode != 0 or config.stderr:
+            return
+        with tempfile.TemporaryDirectory() as scratch:
+            # The analyzer treats included sources as its own only in a file of this name.
+            source = pathlib.Path(scratch) / "UnifiedSource.cc"
+            source.write_text("".join(f'#include "{self.root / name}"  // NOLINT\n'
+                                      for name in names), "utf-8")
+            found = self.run_tidy([f"--config={config.stdout}", str(source), "--",
+                                   *self.commands[names[0]][1:]])
+        matches = list(DIAGNOSTIC.finditer(found))
+        if found and (not matches or f"{TIDY}: exit code" in found
+                      or any(match[2] == "clang-diagnostic-error" for match in matches)):
+            return
+        reads = {name: {self.project_name(path) for path in self.dependencies[name]}
+                 for name in names}
+        blamed = {self.project_name(match[1] or "") for match in matches}
+        if blamed <= set().union(*reads.values()):
+            self.passed.update(name for name in names if not reads[name] & blamed)
+
     def check(self, name: str) -> str:
         entry = self.cache_entry(name)
         if entry and entry.exists():
             return ""
-        found = self.findings(name)
+        found = "" if name in self.passed else self.findings(name)
         if entry and not found:
             with contextlib.suppress(OSError):  # a read-only cache only costs time
                 self.cache.mkdir(parents=True, exist_ok=True)
@@ -200,6 +242,7 @@ def check(root: pathlib.Path, names: list[str], project: list[str],
         pool = concurrent.futures.ThreadPoolExecutor(len(os.sched_getaffinity(0)))
         try:
             sources = [name for name in commands if name.endswith(SOURCES)]
+            list(pool.map(tidy.check_group, tidy.groups(sources)))
             results = dict(zip(sources, pool.map(tidy.check, sources)))
             yield from results.items()
             clean = {tidy.project_name(path) for name in sources if not results[name]

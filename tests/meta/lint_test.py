@@ -104,7 +104,10 @@ class Linters(unittest.TestCase):
             "meson.build": "project('p', 'c', 'cpp', default_options: ['unity=on'])\n"
                            "static_library('l', 'base/old.cc', 'base/moved.cc', 'base/bad é.cc',\n"
                            "  'base/bad.c', 'base/good.cc', 'base/broken.cc', 'tests/bad_test.cc',"
-                           "  cpp_args: ['-DFLAG=1', '-DROOT=' + meson.project_source_root()])\n",
+                           "  cpp_args: ['-DFLAG=1', '-DROOT=' + meson.project_source_root()])\n"
+                           "static_library('g', 'base/first.cc', 'base/second.cc')\n",
+            "base/first.cc": "int first() { return 1; }\n",
+            "base/second.cc": "int second() { int* none = nullptr; return *none; }\n",
             "base/bad é.cc": bad_c("source"),
             "base/bad.c": bad_c("c_source"),
             "base/bad.h": "static inline " + bad_c("c_header"),
@@ -144,6 +147,10 @@ class Linters(unittest.TestCase):
             with self.subTest(name):
                 self.assert_fails(f"clang-tidy/{name}", "misc-redundant-expression")
 
+    def test_the_analyzer_fails_only_the_bad_source_of_a_group(self):
+        self.assert_passes("clang-tidy/base/first.cc")
+        self.assert_fails("clang-tidy/base/second.cc", "NullDereference")
+
     def test_a_source_that_does_not_compile_fails(self):
         self.assert_fails("clang-tidy/base/broken.cc", "file not found")
 
@@ -182,7 +189,7 @@ class Linters(unittest.TestCase):
         clone.write({"tests/bad_test.cc": ""})
         entries = {path: path.stat().st_mtime_ns
                    for path in (clone.root.parent / "cache/objd-tidy").iterdir()}
-        self.assertEqual(len(entries), 1, "the header passed with its source")
+        self.assertEqual(len(entries), 2, "the header passed with its source")
         done, _ = clone.lint(clone.root / "base/good.cc", clone.root / "base/good.hh")
         self.assertEqual(done.returncode, 0, done.stdout + done.stderr)
         # clang-tidy did not run: every pass writes an entry.
