@@ -190,6 +190,7 @@ void PullDriver::settle(uint64_t now_ns) {
     is_unsettled_ =
         is_unsettled_ || !actions_.empty() || !completions_.empty() || manager_.has_sizes();
     actions_.clear();
+    if (!is_unsettled_) resubmit_sparing();
   } while (is_unsettled_);
 }
 
@@ -366,7 +367,22 @@ void PullDriver::submit(PullKey pull) {
   if (outcome) {
     on_admission(*outcome, now_ns_);
   } else {
+    if (spec.spares_only_copies) sparing_.push_back(pull);
     admission_.wake();  // it is in the queue now: whoever serves that must know
+  }
+}
+
+// A pull outlives its drain order if a client wants the object too. It may then drop only copies,
+// as any other pull does. REQUIRES: the manager has released the pulls that nobody wants.
+void PullDriver::resubmit_sparing() {
+  for (const PullKey pull : std::exchange(sparing_, {})) {
+    const auto found = copies_.find(pull);
+    if (found == copies_.end() || found->second.placement) continue;
+    if (replicas_->spares_only_copies(found->second.id)) {
+      sparing_.push_back(pull);
+    } else if (admission_.cancel({this, pull})) {
+      submit(pull);
+    }
   }
 }
 

@@ -154,6 +154,7 @@ class PullDriver : public ReadCompletions, private AdmissionListener, private St
   void post(SourceNode node, const ReadPost& post);
   void unpin(const ObjectId& id);
   void submit(PullKey pull);
+  void resubmit_sparing();
   void park_stalled();
   void give_up(const Placement& copy);
   void give_back(const Placement& copy);
@@ -193,6 +194,7 @@ class PullDriver : public ReadCompletions, private AdmissionListener, private St
   bool is_stopped_ = false;
 
   FlatMap<PullKey, Copy> copies_;
+  std::vector<PullKey> sparing_;  // their tickets wait, and may not drop only copies
   uint64_t reserved_bytes_ = 0;
   // Given up, but on their way to other nodes still.
   std::unordered_map<uint64_t, Placement> lingering_;  // by pin word

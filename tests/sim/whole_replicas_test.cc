@@ -391,6 +391,19 @@ TEST_F(Drain, never_drops_the_only_copies_of_the_heir) {
   for (uint32_t id = 0; id < 7; id++) EXPECT_EQ(holders(id), Nodes{2}) << id;
 }
 
+// The get shares the drain's pull, for which the heir makes no room.
+TEST_F(Drain, a_get_on_a_full_heir_outlives_the_refused_order) {
+  start(2);
+  cluster.start_node(3, {.arena_bytes = kBytes});
+  ASSERT_EQ(put(3, 100), Outcome::kOk);
+  ASSERT_EQ(outcome(2, node(2).ask(op::Get{whole_id(100), 1000, 1, false})), Outcome::kOk);
+  for (uint32_t id = 0; id < 7; id++) ASSERT_EQ(put(2, id), Outcome::kOk);
+  ASSERT_EQ(put(1, 101), Outcome::kOk);
+  begin_drain(1);
+  cluster.run_ms(1000);
+  EXPECT_TRUE(reads(2, 101));
+}
+
 TEST_F(Drain, waits_for_an_unsealed_object_and_for_a_lost_heir_to_be_replaced) {
   start(3);
   ASSERT_EQ(put(1, 1), Outcome::kOk);
