@@ -20,8 +20,10 @@ inline ListedObject listed_object(const ObjectId& id, const Located& located) {
   std::set<NodeId> holders;
   bool is_in_memory = false;
   for (const Location& location : located.copies) {
-    if (location.copy.state != CopyState::kPartial) holders.insert(location.node.node);
-    if (location.copy.state == CopyState::kSealed) is_in_memory = true;
+    const Copy& copy = location.copy;
+    const bool is_moving = copy.state == CopyState::kPartial && copy.role == CopyRole::kPrimary;
+    if (copy.state != CopyState::kPartial || is_moving) holders.insert(location.node.node);
+    if (copy.state == CopyState::kSealed || is_moving) is_in_memory = true;
   }
   const ListedState away = holders.empty() ? ListedState::kCreating : ListedState::kSpilled;
   const auto shown = static_cast<uint32_t>(located.copies.size());

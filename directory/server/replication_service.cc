@@ -6,6 +6,14 @@
 #include "directory/wire/replication_codec.hh"
 
 namespace obj::directory {
+namespace {
+
+// A partial primary is a whole object that its holder is moving within its arena.
+bool is_being_pulled(const Copy& copy) {
+  return copy.state == CopyState::kPartial && copy.role == CopyRole::kSecondary;
+}
+
+}  // namespace
 
 ReplicationService::ReplicationService(DirectoryState& state, NodeChannel& channel, uint64_t seed)
     : state_(state), channel_(channel), reconciler_(*this, seed) {
@@ -37,7 +45,7 @@ void ReplicationService::step(uint64_t now_ns) {
 
 void ReplicationService::on_copy_changed(const LocationChange& change, ChangeCause cause) {
   const Copy& copy = change.location.copy;
-  if (change.shape.attributes->replicas == 1 || copy.state == CopyState::kPartial) return;
+  if (change.shape.attributes->replicas == 1 || is_being_pulled(copy)) return;
   const bool has_left = cause == ChangeCause::kRetired && copy.role == CopyRole::kPrimary &&
                         copy.state != CopyState::kShared;
   reconciler_.on_copies_changed(change.id, has_left ? change.location.node.node : kNoNode);
@@ -52,7 +60,7 @@ std::optional<replication::PutView> ReplicationService::describe(const ObjectId&
   put.bytes = located.shape.data_bytes + located.shape.metadata_bytes;
   put.replicas = located.shape.attributes->replicas;
   for (const auto& [node, copy] : located.copies) {
-    if (copy.state == CopyState::kPartial || copy.state == CopyState::kShared) continue;
+    if (is_being_pulled(copy) || copy.state == CopyState::kShared) continue;
     (copy.role == CopyRole::kPrimary ? put.primaries : put.secondaries).push_back(node.node);
   }
   return put;
