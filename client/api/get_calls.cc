@@ -24,6 +24,12 @@ std::vector<size_t> let_go(Client& client, std::span<obj_view> views) {
   return indices;
 }
 
+// A local object needs no daemon, so one that is silent or has no free tag must not cost its view.
+void view_again(Client& client, const obj_id& id, obj_view& view, int& status) {
+  if (status != OBJ_ETIMEOUT && status != OBJ_ELIMIT) return;
+  if (client.reader().try_view(id_of(id), view) == LocalReader::Attempt::kViewed) status = OBJ_OK;
+}
+
 std::string no_cell_text(const Client& client) {
   return std::to_string(client.layout().pins_max) +
          " views are held: release some, or raise pins_max in obj_open_options";
@@ -103,9 +109,10 @@ Status get_many(Client& client, std::span<const obj_id> ids, int32_t timeout_ms,
       case LocalReader::Attempt::kAskDaemon: misses.push_back(i); break;
     }
   }
+  std::vector<size_t> hits;
   if (!misses.empty() && timeout_ms != 0) {
     // A call waits without views: see "Admission" in docs/internals/memory.md.
-    const std::vector<size_t> hits = let_go(client, views);
+    hits = let_go(client, views);
     misses.insert(misses.begin(), hits.begin(), hits.end());
   }
   const auto text = [&](const char* cause) { return lacks_pins ? no_cell_text(client) : cause; };
@@ -116,6 +123,7 @@ Status get_many(Client& client, std::span<const obj_id> ids, int32_t timeout_ms,
     lacks_pins |= statuses[i] != OBJ_OK;
   }
   batch.run(views, statuses);
+  for (const size_t i : hits) view_again(client, ids[i], views[i], statuses[i]);
   return report_first_failure(ids, statuses, text(batch.cause()));
 }
 

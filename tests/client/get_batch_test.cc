@@ -8,6 +8,7 @@
 #include <gtest/gtest.h>
 #include <obj/obj.h>
 
+#include <atomic>
 #include <chrono>
 #include <optional>
 #include <span>
@@ -40,10 +41,10 @@ class GetBatchTest : public testing::Test {
   // Only polls are answered here: nothing is on this node.
   std::optional<Completion> answer(const Request& request) {
     if (request.op != RequestOp::kGet || request.get.call != 0) return std::nullopt;
-    if (request.get.timeout_ms != 0) return std::nullopt;
+    if (request.get.timeout_ms != 0 && !times_out_) return std::nullopt;
     Completion completion{};
     completion.tag = request.tag;
-    completion.outcome = Outcome::kNotFound;
+    completion.outcome = times_out_ ? Outcome::kTimeout : Outcome::kNotFound;
     return completion;
   }
   void add_elsewhere(const obj_id& id) {
@@ -73,6 +74,7 @@ class GetBatchTest : public testing::Test {
     EXPECT_EQ(obj_release_many(client_.get(), views.data(), views.size()), OBJ_OK);
   }
 
+  std::atomic<bool> times_out_{false};  // every get does, at once
   FakeDaemon daemon_{kSizes};
   ClientHandle client_;
   std::vector<obj_id> ids_;
@@ -110,6 +112,15 @@ TEST_F(GetBatchTest, whose_time_is_up_before_it_could_ask_says_that_it_timed_out
   statuses_.assign(1, 77);
   batch.run(views_, statuses_);
   EXPECT_THAT(statuses_, Each(OBJ_ETIMEOUT));
+  expect_nothing_held();
+}
+
+TEST_F(GetBatchTest, returns_a_local_object_although_its_request_times_out) {
+  daemon_.add_object(object_id(id_named("0")), "bytes", "");
+  times_out_ = true;
+  EXPECT_EQ(get_many(2, 1000), OBJ_ETIMEOUT);
+  EXPECT_THAT(statuses_, testing::ElementsAre(OBJ_OK, OBJ_ETIMEOUT));
+  times_out_ = false;
   expect_nothing_held();
 }
 
