@@ -91,7 +91,7 @@ void Replication::follow_drain() {
 
 void Replication::list_members(std::function<void(const Members&)> done) {
   listings_.push_back(std::move(done));
-  send(replication::ListMembers{});
+  outbox_.emplace_back(replication::ListMembers{});
 }
 
 void Replication::take(const replication::MemberInfo& member) {

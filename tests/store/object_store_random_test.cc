@@ -190,6 +190,11 @@ class RandomWalk : private StoreListener {
                     random_() % 2 == 0 ? CopyRole::kPrimary : CopyRole::kSecondary};
     spec.attributes =
         AttributesRef({.retention = static_cast<Retention>(random_() % 3), .scope = random_() % 2});
+    // A client's create takes the id from a copy that is still being loaded.
+    Known* const known = find(number);
+    if (known != nullptr && !known->is_sealed && known->role == CopyRole::kSecondary) {
+      known->is_removed = true;
+    }
     const bool exists = find(number) != nullptr;
     const uint64_t wanted = metadata_offset(spec.data_bytes) + spec.metadata_bytes;
     scribble();

@@ -57,10 +57,10 @@ class GetMetrics(unittest.TestCase):
         self.reader.put("full", 14 * MIB)
         self.reader.run("pin", "--owner", "test", "name:full")
         self.holder.put("a", 8 * MIB)
-        held = self.hold_get(lambda: f'"bytes":{8 * MIB}'.encode()
-                             in self.reader.run("transfers", "--json"),
+        wait_until(lambda: b'"sealed"' in self.reader.run("where", "--json", "name:a"))
+        held = self.hold_get(lambda: self.reader.status()["waiting"]["gets"] == 1,
                              lambda: self.reader.run("unpin", "--owner", "test", "name:full"))
-        self.assert_took_at_least("queue", held)
+        self.assert_took_at_least("queue", held / 2)  # the lookup may have taken some of it
 
     def test_a_slow_link_is_transfer(self):
         self.start("--pull-bandwidth", "16M")

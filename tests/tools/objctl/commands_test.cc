@@ -103,7 +103,7 @@ TEST_F(Commands, put_stores_the_name_if_it_fits_and_else_warns) {
     const std::string name(length, 'n');
     const Ran ran = run({"put", path("in"), "--cache", "--name", name});
     ASSERT_EQ(ran.exit_code, 0);
-    EXPECT_EQ(ran.err.empty(), length == 1024) << ran.err;
+    EXPECT_EQ(ran.error.empty(), length == 1024) << ran.error;
     const auto stored = fake_libobj::object(fake_libobj::id_of(name.c_str()));
     EXPECT_EQ(stored.flags, OBJ_PUT_CACHE);
     EXPECT_EQ(stored.name, length == 1024 ? name : "");

@@ -148,7 +148,7 @@ constexpr std::array<FieldMetric, 7> kReplicaMetrics = {{
     {"released", "objd_cluster_replicas_released_total", "Surplus copies that it gave up."},
 }};
 
-constexpr std::array<FieldMetric, 10> kClusterMetrics = {{
+constexpr std::array<FieldMetric, 12> kClusterMetrics = {{
     {"draining", "objd_cluster_draining", "1 if this node is draining or drained, else 0."},
     {"address_guarded", "objd_cluster_address_guarded",
      "1 if strangers can do no harm at the address of objd, else 0."},
@@ -158,6 +158,9 @@ constexpr std::array<FieldMetric, 10> kClusterMetrics = {{
      "1 if the directory is connected, else 0."},
     {"reports_refused", "objd_cluster_reports_refused_total",
      "Reports that the directory did not take."},
+    {"tombstones", "objd_cluster_tombstones", "Deletes that this node keeps in its journal."},
+    {"unconfirmed_dropped", "objd_cluster_unconfirmed_dropped_total",
+     "Objects that it dropped because they may have been deleted while it was away."},
     {"pulls", "objd_cluster_pulls", "Objects that are being brought here."},
     {"wanted_objects", "objd_cluster_wanted_objects", "Objects that are wanted here."},
     {"in_flight_bytes", "objd_cluster_in_flight_bytes",
@@ -185,7 +188,7 @@ constexpr std::array<FieldMetric, 3> kSameHostMetrics = {{
      "What was read from the memory of daemons on this machine."},
 }};
 
-constexpr std::array<FieldMetric, 15> kStorageMetrics = {{
+constexpr std::array<FieldMetric, 16> kStorageMetrics = {{
     {"objects", "objd_storage_objects", "Objects that have a record in storage."},
     {"bytes", "objd_storage_bytes", "Size of their records."},
     {"only_in_storage", "objd_storage_only_in_storage", "Those that are not in memory as well."},
@@ -204,6 +207,8 @@ constexpr std::array<FieldMetric, 15> kStorageMetrics = {{
     {"evicted_objects", "objd_storage_evicted_objects_total",
      "Records of cache objects that were removed to make room in storage."},
     {"evicted_bytes", "objd_storage_evicted_bytes_total", "Size of those records."},
+    {"withheld_objects", "objd_storage_withheld_objects",
+     "Stored objects that are not served, because they may have been deleted."},
 }};
 
 // Each has a sample for every spill directory.
