@@ -331,12 +331,12 @@ add new ones.
 	Only with *--audit*: the recomputed ledger, and whether it matches. objd spends at most a hundredth of
 	its time on recounts. An earlier request gets the last result, which is age_s old.
 
-*blockers*: why, session, pid, name, owner, scope, objects, bytes
+*blockers*: why, session, pid, name, owner, objects, bytes
 	The holders of memory that cannot be evicted, largest first. For a session, with the pid and name of its
 	process, why is "viewed", "unsealed" or "withdrawn". For an owner it is "owner_pinned". For the daemon
 	itself it is "pulled" (being fetched), "remote" (being sent to, or needed by, other nodes), "spilling",
 	"restoring", or "unspilled" (only in memory, and not yet accepted by storage). On a node without
-	storage it is "kept" for kept objects, with one entry for each scope.
+	storage it is "kept" for kept objects, with one entry for each scope, which the field scope names.
 
 *waiting*: creates, gets
 	The number of operations that wait for memory, and for objects.

@@ -146,13 +146,15 @@ class RandomWalk : private StoreListener {
     return known.is_sealed && !known.is_kept() && known.owners.empty() && known.viewers.empty();
   }
 
-  static bool is_clean(const Known& known) {
-    return may_go(known) && (known.role == CopyRole::kSecondary || known.is_removed);
+  // A cache object goes as a copy does, without moves to save it.
+  static bool is_only_copy(const Known& known) {
+    return known.role == CopyRole::kPrimary && !known.is_removed &&
+           (known.is_kept() || !known.placement.attributes.is_cache());
   }
+  static bool is_clean(const Known& known) { return may_go(known) && !is_only_copy(known); }
   size_t count_only_copies() {
-    return static_cast<size_t>(std::ranges::count_if(objects_, [this](const Known& known) {
-      return known.role == CopyRole::kPrimary && !known.is_removed && is_here(known);
-    }));
+    return static_cast<size_t>(std::ranges::count_if(
+        objects_, [this](const Known& known) { return is_only_copy(known) && is_here(known); }));
   }
 
   // False for what was evicted in the call under way.
