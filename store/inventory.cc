@@ -49,6 +49,7 @@ Inventory::Inventory(ObjectTable& table, uint64_t arena_bytes, uint64_t reserve_
       extents_(arena_bytes - reserve_bytes),
       reserve_(reserve_bytes, reserve_bytes == 0 ? 0 : arena_bytes - reserve_bytes),
       reserve_slots_(reserve_bytes == 0 ? 0 : table.slot_count() / kReserveSlotsShare) {
+  puts_.reserve(table.slot_count());
   ledger_.reserve_capacity_bytes = reserve_.capacity_bytes();
   ledger_.capacity_bytes = extents_.capacity_bytes();
   ledger_.free_bytes = extents_.free_bytes();
@@ -216,7 +217,7 @@ void Inventory::move_to_arena(uint32_t slot, uint32_t copy_slot, uint32_t origin
   file_room_.give_back(range);
 }
 
-void Inventory::seal(uint32_t slot) {
+Placement Inventory::seal(uint32_t slot) {
   ObjectEntry& entry = entries_[slot];
   OBJ_CHECK(entry.place == Place::kUnsealed);
   OBJ_CHECK(entry.is_indexed);
@@ -225,7 +226,9 @@ void Inventory::seal(uint32_t slot) {
   entry.creator = 0;
   enter(entry, entry.sealed_place());
   table_.seal(slot);
-  for (StoreListener* const listener : listeners_) listener->on_sealed(placement(slot));
+  Placement sealed = placement(slot);
+  for (StoreListener* const listener : listeners_) listener->on_sealed(sealed);
+  return sealed;
 }
 
 void Inventory::keep_for_owner(uint32_t slot) {
@@ -251,7 +254,8 @@ void Inventory::leave_index(uint32_t slot, ObjectEntry& entry, Departure why) {
   if (listeners_.empty()) return;
   const bool was_known = entry.place != Place::kUnsealed || table_.ready_bytes(slot) > 0;
   if (!was_known) return;
-  for (StoreListener* const listener : listeners_) listener->on_gone(placement(slot), why);
+  const Placement gone = placement(slot);
+  for (StoreListener* const listener : listeners_) listener->on_gone(gone, why);
 }
 
 void Inventory::set_safety(uint32_t slot, Safety safety) {

@@ -4,7 +4,6 @@
 #pragma once
 
 #include <cstdint>
-#include <deque>
 #include <map>
 #include <optional>
 #include <span>
@@ -148,7 +147,7 @@ class Inventory {
   // REQUIRES: as ObjectTable::show_ready(); in the index.
   void show_ready(uint32_t slot, uint64_t ready_bytes) { table_.show_ready(slot, ready_bytes); }
   // Unsealed and in the index -> evictable, the warmest; or kInFile or kInReserve, the youngest.
-  void seal(uint32_t slot);
+  Placement seal(uint32_t slot);
   void keep_for_owner(uint32_t slot);      // evictable or kept -> owner pinned
   void release_from_owner(uint32_t slot);  // and back, as the warmest
 
@@ -219,8 +218,8 @@ class Inventory {
   void check_lists() const;
 
   ObjectTable& table_;
-  EntryArray entries_;    // before all that links them
-  std::deque<Put> puts_;  // by slot; it grows without copying
+  EntryArray entries_;     // before all that links them
+  std::vector<Put> puts_;  // by slot; reserved for all, but only those that were used take memory
   VersionClock clock_;
   ExtentAllocator extents_;
   ExtentAllocator reserve_;

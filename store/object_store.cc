@@ -195,14 +195,14 @@ Result<Placement> ObjectStore::seal(ObjectRef ref, SessionId session) {
     parts_->inventory.discard(ref.slot);
     return failure(ErrorCode::kStale, "seal");
   }
-  parts_->inventory.seal(ref.slot);
-  return parts_->inventory.placement(ref.slot);
+  return parts_->inventory.seal(ref.slot);
 }
 
 bool ObjectStore::is_exclusive(ObjectRef ref, SessionId session) const {
-  if (!check_creator(ref, session) || !parts_->inventory.entry(ref.slot).is_indexed) return false;
+  if (!parts_->inventory.holds(ref)) return false;
   const AttributesRef& attributes = parts_->inventory.attributes(ref.slot);
-  return attributes && attributes->is_exclusive;
+  return attributes && attributes->is_exclusive && check_creator(ref, session) &&
+         parts_->inventory.entry(ref.slot).is_indexed;
 }
 
 Result<void> ObjectStore::show_ready(ObjectRef ref, SessionId session, uint64_t ready_bytes) {

@@ -34,9 +34,10 @@ void ClaimSender::on_located(const ObjectId& id, const ObjectRecord& record, uin
 }
 
 void ClaimSender::end(const ObjectId& id) {
-  const auto ended = entries_.extract(id);
-  if (ended.empty()) return;
-  const Entry& entry = ended.mapped();
+  if (entries_.empty()) return;
+  const auto ended = extract(entries_, id);
+  if (!ended) return;
+  const Entry& entry = *ended;
   if (entry.is_sent && !with_storage_.contains(entry.holder)) send(id, entry, ClaimKind::kEnd);
   if (!entries_.empty()) return;
   delays_.clear();
@@ -46,7 +47,7 @@ void ClaimSender::end(const ObjectId& id) {
 bool ClaimSender::claim_first(const ObjectId& id, std::function<void()> then, uint64_t now_ns) {
   const auto found = entries_.find(id);
   if (found == entries_.end() || found->second.is_confirmed) return false;
-  claim(id, found->second, now_ns);
+  claim(id, found.value(), now_ns);
   waiters_.push_back({{now_ns + kReplyNs, id}, std::move(then)});
   return true;
 }
@@ -59,8 +60,8 @@ void ClaimSender::on_reply(ReadCookie cookie, const Result<SlotSighting>& reply)
   }
   const auto found = entries_.find(posted.id);
   if (found == entries_.end() || found->second.holder != posted.holder) return;
-  found->second.is_in_flight = false;
-  found->second.is_confirmed = true;  // after an error too: there is nothing more to wait for
+  found.value().is_in_flight = false;
+  found.value().is_confirmed = true;  // after an error too: there is nothing more to wait for
   has_replies_ = !waiters_.empty();
 }
 
@@ -92,7 +93,7 @@ void ClaimSender::run_timers(std::deque<Timer>& timers, uint64_t now_ns) {
     const auto found = entries_.find(timer.id);
     if (found == entries_.end() || found->second.due_ns != timer.at_ns) continue;
     if (is_awaited_(timer.id) && !with_storage_.contains(found->second.holder)) {
-      claim(timer.id, found->second, now_ns);
+      claim(timer.id, found.value(), now_ns);
     } else {
       end(timer.id);
     }

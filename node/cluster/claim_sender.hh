@@ -7,13 +7,14 @@
 #include <cstdint>
 #include <deque>
 #include <functional>
-#include <map>
 #include <unordered_map>
 #include <unordered_set>
 #include <utility>
 #include <vector>
 
 #include "base/clock.hh"
+#include "base/flat_map.hh"
+#include "base/seeded_id_hash.hh"
 #include "fabric/pull/pull_action.hh"
 #include "fabric/record_source.hh"
 #include "node/cluster/peer_table.hh"
@@ -79,7 +80,7 @@ class ClaimSender {
   const SourceNode self_;
   PeerTable& peers_;
   const std::function<bool(const ObjectId&)> is_awaited_;
-  std::map<ObjectId, Entry> entries_;
+  FlatMap<ObjectId, Entry, SeededIdHash> entries_{16, SeededIdHash::random()};
   // Each in the order of its times. A timer counts only if its entry is due then.
   std::deque<Timer> delays_;
   std::deque<Timer> renewals_;
