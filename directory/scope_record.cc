@@ -17,10 +17,10 @@ bool overrules_end(const ScopeRecord& record, const ScopeRecord& other) {
          other.end.version >= record.lasting.version;
 }
 
-ScopeEnd merged_end(const ScopeRecord& one, const ScopeRecord& other) {
-  if (overrules_end(one, other)) return one.end;
-  if (overrules_end(other, one)) return other.end;
-  return std::max(one.end, other.end);
+ScopeEnd merged_end(const ScopeRecord& first, const ScopeRecord& second) {
+  if (overrules_end(first, second)) return first.end;
+  if (overrules_end(second, first)) return second.end;
+  return std::max(first.end, second.end);
 }
 
 Version read_scope_version(ByteReader& in) {

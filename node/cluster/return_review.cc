@@ -46,6 +46,9 @@ bool ReturnReview::is_suspect(Version version) const {
 
 // ---- a pass over all suspects -------------------------------------------------------------------
 
+// The analyzer loses track of a std::function that is moved into another.
+// NOLINTBEGIN(clang-analyzer-cplusplus.NewDeleteLeaks)
+
 void ReturnReview::step(uint64_t now_ns) {
   now_ns_ = now_ns;
   if (withheld() == 0) is_starting_ = false;
@@ -146,6 +149,7 @@ void ReturnReview::review_record(const Put& put) {
     dropped_++;
   });
 }
+// NOLINTEND(clang-analyzer-cplusplus.NewDeleteLeaks)
 
 // Storage would give up the record for a pulled copy, or for a create that may yet be aborted.
 void ReturnReview::release(const Put& put) {

@@ -26,14 +26,12 @@ void set_may_load(Call& call, bool may_load, std::vector<Call*>& changed) {
 void CallAdmission::update(Call& call, uint64_t now_ns) {
   const Space charge = call.may_load ? call.size() : Space{};
   const bool was_complete = call.queue == Queue::kWaiting || call.queue == Queue::kAdmitted;
-  if (call.missing == 0 && was_complete) {
+  if (call.missing == 0 ? was_complete : call.queue == Queue::kRevocable) {
     recharge(call, charge);
   } else if (call.missing == 0) {
     call.queued_at_ns = now_ns;
     call.rests_until_ns = 0;
     move(call, Queue::kWaiting, charge);
-  } else if (call.queue == Queue::kRevocable) {
-    recharge(call, charge);
   } else if (call.may_load) {
     move(call, Queue::kRevocable, charge);
   } else if (call.slots == 0) {

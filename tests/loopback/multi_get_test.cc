@@ -51,6 +51,7 @@ class MultiGet : public testing::Test {
     for (uint64_t call = 0; call < calls && shared == nullptr; call++)
       clients.push_back(objd_.open());
     std::vector<std::jthread> threads;
+    threads.reserve(calls);
     for (uint64_t call = 0; call < calls; call++) {
       threads.emplace_back(
           [&, call] { expect_to_get(shared != nullptr ? *shared : clients[call], call, calls); });

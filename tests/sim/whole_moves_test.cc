@@ -110,6 +110,7 @@ TEST_F(WholeMoves, a_pull_follows_an_object_that_moves_again_and_again) {
     cluster_.run_ms(3000);  // the directory forgets the nodes of the last round
     constexpr uint32_t kBelow = 100;
     std::vector<ObjectRef> below;
+    below.reserve(kBelow);
     for (uint32_t i = 0; i < kBelow; i++) {
       below.push_back(holder().store.create({whole_id(1000 + i), 4096, 0, 1}).value().ref);
     }

@@ -634,14 +634,16 @@ class RandomRun {
   }
   // So that two absences of an anchor do not add up.
   bool await_connections() {
-    return world_.cluster.run_until([&] {
+    const bool are_connected = world_.cluster.run_until([&] {
       for (uint32_t number = 1; number <= kAnchorNodes; number++) {
         for (size_t index = 0; index < directories_; index++) {
           if (!world_.node(number).objects.directory().is_connected(index)) return false;
         }
       }
       return true;
-    }) && (world_.cluster.run_ms(2'500), true);
+    });
+    if (are_connected) world_.cluster.run_ms(2'500);
+    return are_connected;
   }
 
   void check() {

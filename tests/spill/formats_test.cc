@@ -39,10 +39,12 @@ std::map<ObjectId, SpillCopy> copies_of(const std::vector<FoundRecord>& records)
 
 std::vector<SpillPlace> write_batch(FakeTier& tier, uint64_t count, uint64_t payload_bytes) {
   std::vector<WriteOrder> orders;
+  orders.reserve(count);
   for (uint64_t i = 0; i < count; i++) orders.push_back(tier.probe().write_order(i, payload_bytes));
   tier->write(orders);
   tier.run();
   std::vector<SpillPlace> places;
+  places.reserve(count);
   for (const WriteOrder& each : orders)
     places.push_back(tier.probe().written(each.cookie)->value());
   return places;

@@ -104,6 +104,7 @@ TEST(DiskRemovalSync, covers_a_record_that_the_cleaner_is_moving) {
     FakeStorage storage;
     FakeTier tier(storage);
     std::vector<WriteOrder> orders;
+    orders.reserve(300);
     for (uint64_t i = 0; i < 300; i++) orders.push_back(tier.probe().write_order(i, 1000));
     tier->write(orders);
     tier.run();

@@ -75,6 +75,7 @@ class BucketUser {
 
   void write(uint64_t count, uint64_t payload_bytes) {
     std::vector<WriteOrder> orders;
+    orders.reserve(count);
     for (uint64_t i = 0; i < count; i++) orders.push_back(probe_.write_order(i, payload_bytes));
     spill_->write(orders);
     while (probe_.under_way() > 0) turn();
