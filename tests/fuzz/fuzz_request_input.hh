@@ -17,7 +17,7 @@ inline session::Request take_request_from(FuzzInput& input, uint64_t arena_bytes
   using enum session::RequestOp;
   if (input.below(8) == 0) return input.take<session::Request>();
   session::Request request{};
-  request.op = static_cast<session::RequestOp>(input.below(20));
+  request.op = static_cast<session::RequestOp>(input.below(32));
   request.tag = input.below(18);
   request.id[0] = static_cast<uint8_t>(input.below(6));
   switch (request.op) {
@@ -52,6 +52,14 @@ inline session::Request take_request_from(FuzzInput& input, uint64_t arena_bytes
     case kUnpin: request.pin.owner[0] = static_cast<char>(input.below(4)); break;
     case kCancel: request.cancel.target_tag = input.below(18); break;
     case kPush: request.push.node = input.below(3); break;
+    case kOpenScope:
+    case kCloseScope:
+    case kEndScope:
+      request.scope.id = input.below(3);
+      request.scope.grace_ms = static_cast<int64_t>(input.pick({0, 20, UINT64_MAX}));
+      request.scope.quota_bytes = static_cast<int64_t>(input.pick({0, 64, UINT64_MAX}));
+      request.scope.name_bytes = input.below(3);
+      break;
     case kDrain:
     case kDelete:
     case kSpill:
