@@ -264,7 +264,7 @@ int obj_create_with(struct obj_client *client, const struct obj_id *id, uint64_t
  * it, or if that could not be found out. Before: OBJ_EUNAVAILABLE if its last holder died or failed
  * meanwhile, OBJ_ETOOLARGE if this node's arena cannot hold it. OBJ_ELIMIT (pins_max views held),
  * OBJ_EDAMAGED (it was spilled, and cannot be read back), OBJ_EDISCONNECTED, OBJ_EINVAL. After an
- * error nothing is pinned. What died with a node before is waited for like what was never put.
+ * error nothing is pinned. OBJ_ELOST: it was kept, and died with a node; any other is waited for.
  */
 int obj_get(struct obj_client *client, const struct obj_id *id, int32_t timeout_ms,
 	    struct obj_view *view);
