@@ -11,16 +11,16 @@ namespace {
 
 // A directory that has heard only from nodes with old records may end a scope that was made lasting
 // while those nodes were down. That end does not count.
-bool overrules_end(const ScopeRecord& record, const ScopeRecord& other) {
-  return record.is_lasting() && !other.end.is_by_hand &&
-         other.lasting.version < record.lasting.version &&
-         other.end.version >= record.lasting.version;
+bool overrules_end(const ScopeRecord& kept, const ScopeRecord& ending) {
+  return kept.is_lasting() && !ending.end.is_by_hand &&
+         ending.lasting.version < kept.lasting.version &&
+         ending.end.version >= kept.lasting.version;
 }
 
-ScopeEnd merged_end(const ScopeRecord& first, const ScopeRecord& second) {
-  if (overrules_end(first, second)) return first.end;
-  if (overrules_end(second, first)) return second.end;
-  return std::max(first.end, second.end);
+ScopeEnd merged_end(const ScopeRecord& a, const ScopeRecord& b) {
+  if (overrules_end(a, b)) return a.end;
+  if (overrules_end(b, a)) return b.end;
+  return std::max(a.end, b.end);
 }
 
 Version read_scope_version(ByteReader& in) {
