@@ -39,6 +39,7 @@ test_packages=(
   python3-swift       # an S3 server to test against
   fio                 # the yardstick of what is spilled
   e2fsprogs           # mkfs.ext4, for a disk that is frozen
+  xz-utils            # unpacks the fixture of storage format 1
   python3             # the driver of ci/test and the checks
   python3-pytest python3-pandas python3-mpi4py  # tests of the Python package
   ccache              # what one clone has compiled serves the next
