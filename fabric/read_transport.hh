@@ -14,6 +14,7 @@
 #include "base/result.hh"
 #include "fabric/pull/pull.hh"
 #include "fabric/pull/source.hh"
+#include "fabric/stated_sizes.hh"
 
 namespace obj {
 
@@ -38,6 +39,17 @@ struct ReadOrder {
   uint32_t size_bytes = 0;     // > 0
   std::byte* destination = nullptr;
   bool is_part = false;  // one of several reads of this copy: its owner should keep it meanwhile
+  // The whole object's sizes, as the location gives them. A transport that proves the read fails it
+  // with kStale if the copy has others. Both 0: not stated.
+  uint64_t data_bytes = 0;
+  uint32_t metadata_bytes = 0;
+
+  // True if the slot shows the copy that this order names, with the whole range ready.
+  bool is_covered_by(const SlotSighting& seen) const {
+    return seen.generation == copy.generation && seen.id == copy.id && seen.offset == copy.offset &&
+           object_offset <= seen.ready_bytes && size_bytes <= seen.ready_bytes - object_offset &&
+           has_stated_sizes(*this, seen);
+  }
 };
 
 struct CheckOrder {

@@ -33,6 +33,8 @@ struct RecordRequest {
   uint64_t pass = 0;  // as the last check named it; 0: none yet
   uint64_t offset = 0;
   uint32_t size_bytes = 0;  // 0: a check
+  uint64_t data_bytes = 0;  // these two as in ReadOrder
+  uint32_t metadata_bytes = 0;
 };
 
 struct RecordReply {

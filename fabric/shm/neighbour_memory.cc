@@ -81,14 +81,10 @@ Result<SlotSighting> NeighbourMemory::look(const RemoteCopy& copy) const {
 Result<void> NeighbourMemory::may_read(const ReadOrder& order) const {
   OBJ_TRY(const SlotSighting sighting, look(order.copy));
   const uint64_t arena_bytes = arena_.bytes().size();
-  const bool is_ready = order.object_offset <= sighting.ready_bytes &&
-                        order.size_bytes <= sighting.ready_bytes - order.object_offset;
   // The owner's word about its own arena is input.
   const bool is_inside =
       sighting.offset <= arena_bytes && sighting.ready_bytes <= arena_bytes - sighting.offset;
-  if (!is_ready || !is_inside || sighting.offset != order.copy.offset) {
-    return std::unexpected(kStaleCopy);
-  }
+  if (!is_inside || !order.is_covered_by(sighting)) return std::unexpected(kStaleCopy);
   return {};
 }
 

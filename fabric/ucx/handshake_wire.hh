@@ -14,7 +14,7 @@
 namespace obj::ucx {
 
 inline constexpr uint32_t kHandshakeMagic = 0x42464a4f;  // "OJFB"
-inline constexpr uint16_t kHandshakeVersion = 4;
+inline constexpr uint16_t kHandshakeVersion = 5;
 
 using Nonce = std::array<std::byte, 16>;
 using Proof = std::array<std::byte, 32>;  // HMAC-SHA256

@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "base/check.hh"
+#include "fabric/stated_sizes.hh"
 
 namespace obj::ucx {
 namespace {
@@ -114,7 +115,8 @@ void ReadAnswerer::answer_read(PeerId peer, Reader& reader, const OrderRecord& o
   const size_t ready_bytes = held->ready.size();
   const bool fits = held->sighting.offset == order.extent_offset &&
                     order.object_offset <= ready_bytes &&
-                    order.size_bytes <= ready_bytes - order.object_offset;
+                    order.size_bytes <= ready_bytes - order.object_offset &&
+                    has_stated_sizes(order, held->sighting);
   if (fits) source_.on_sent(order.size_bytes);
   if (fits && order.size_bytes > kInlineReadBytesMax) {
     return send_bulk(peer, reader, order,
@@ -133,13 +135,13 @@ void ReadAnswerer::answer_read(PeerId peer, Reader& reader, const OrderRecord& o
 
 void ReadAnswerer::ask_record(PeerId peer, Reader& reader, const OrderRecord& order) {
   const uint32_t number = order.number;
-  const RecordSource::Ticket ticket =
-      source_.records()->request({peer, order.id, order.generation, order.extent_offset,
-                                  order.object_offset, order.size_bytes},
-                                 [&reader, number](const Result<RecordReply>& reply) {
-                                   reader.records.at(number).reply = reply;
-                                   reader.replied.push_back(number);
-                                 });
+  const RecordSource::Ticket ticket = source_.records()->request(
+      {peer, order.id, order.generation, order.extent_offset, order.object_offset, order.size_bytes,
+       order.data_bytes, order.metadata_bytes},
+      [&reader, number](const Result<RecordReply>& reply) {
+        reader.records.at(number).reply = reply;
+        reader.replied.push_back(number);
+      });
   reader.records.emplace(number, RecordOrder{order, ticket});
   record_orders_++;
 }

@@ -69,16 +69,15 @@ void ReadAsker::post_read(const ReadOrder& order) {
     rest.destination += size_bytes;
     rest.size_bytes -= size_bytes;
   }
-  post(order.copy,
-       {.cookie = order.cookie, .destination = order.destination, .size_bytes = size_bytes},
-       order.object_offset);
+  post(order, {.cookie = order.cookie, .destination = order.destination, .size_bytes = size_bytes});
 }
 
 void ReadAsker::post_check(const CheckOrder& order) {
-  post(order.copy, {.cookie = order.cookie}, 0);
+  post({.copy = order.copy}, {.cookie = order.cookie});
 }
 
-void ReadAsker::post(const RemoteCopy& copy, const PendingRead& read, uint64_t object_offset) {
+void ReadAsker::post(const ReadOrder& order, const PendingRead& read) {
+  const RemoteCopy& copy = order.copy;
   const auto found = links_.find(copy.node);
   if (found == links_.end() || found->second.is_forgotten) {
     return early_.push_back({read.cookie, read.is_check(), kUnknownNode});
@@ -97,7 +96,9 @@ void ReadAsker::post(const RemoteCopy& copy, const PendingRead& read, uint64_t o
                          .size_bytes = read.size_bytes,
                          .generation = copy.generation,
                          .extent_offset = copy.offset,
-                         .object_offset = object_offset});
+                         .object_offset = order.object_offset,
+                         .data_bytes = order.data_bytes,
+                         .metadata_bytes = order.metadata_bytes});
 }
 
 void ReadAsker::hurry(ReadCookie cookie) {

@@ -100,7 +100,7 @@ class ReadAsker final : public ReadTransport {
     Error why;
   };
 
-  void post(const RemoteCopy& copy, const PendingRead& read, uint64_t object_offset);
+  void post(const ReadOrder& order, const PendingRead& read);
   void dial(Link& link);
   void go_down(Link& link, const Error& why);
   void break_off(Link& link, const Error& why);

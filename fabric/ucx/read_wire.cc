@@ -45,11 +45,13 @@ uint32_t take_header(Cursor& cursor, ReadMessageType type) {
 }
 
 bool is_valid(const OrderRecord& order) {
-  if (!is_zero(order.reserved)) return false;
+  if (!is_zero(order.reserved) || order.reserved1 != 0) return false;
   switch (order.kind) {
     case OrderKind::kRead: return order.size_bytes > 0;
     case OrderKind::kCheck:
-    case OrderKind::kHurry: return order.size_bytes == 0 && order.object_offset == 0;
+    case OrderKind::kHurry:
+      return order.size_bytes == 0 && order.object_offset == 0 && order.data_bytes == 0 &&
+             order.metadata_bytes == 0;
   }
   return false;
 }

@@ -33,9 +33,12 @@ struct OrderRecord {
   uint32_t size_bytes;  // > 0 if a read, else 0
   uint64_t generation;
   uint64_t extent_offset;
-  uint64_t object_offset;  // 0 unless a read
+  uint64_t object_offset;   // 0 unless a read
+  uint64_t data_bytes = 0;  // these two as in ReadOrder; 0 unless a read
+  uint32_t metadata_bytes = 0;
+  uint32_t reserved1 = 0;
 };
-static_assert(sizeof(OrderRecord) == 56 && offsetof(OrderRecord, id) == 8 &&
+static_assert(sizeof(OrderRecord) == 72 && offsetof(OrderRecord, id) == 8 &&
               offsetof(OrderRecord, generation) == 32 &&
               offsetof(OrderRecord, object_offset) == 48 &&
               std::is_trivially_copyable_v<OrderRecord>);

@@ -467,7 +467,9 @@ void PullDriver::handle(const pull_action::PostRead& action) {
                                      .object_offset = action.object_offset,
                                      .size_bytes = action.size_bytes,
                                      .destination = arena_.data() + action.destination_offset,
-                                     .is_part = is_part});
+                                     .is_part = is_part,
+                                     .data_bytes = shape.data_bytes,
+                                     .metadata_bytes = shape.metadata_bytes});
 }
 
 void PullDriver::handle(const pull_action::PostCheck& action) {

@@ -1,4 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
+#include "fabric/stated_sizes.hh"
 #include "node/cluster/record_server.hh"
 
 #include <algorithm>
@@ -108,7 +109,7 @@ bool RecordServer::begin(Ticket ticket, Request& request) {
     return true;
   }
   const std::optional<Object> object = find(request.what);
-  if (!object) return fail(kNoSuchRecord);
+  if (!object || !has_stated_sizes(request.what, object->copy)) return fail(kNoSuchRecord);
   request.object = *object;
   std::optional<Range> range;
   if (request.what.size_bytes > 0) {

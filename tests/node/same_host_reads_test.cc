@@ -229,6 +229,21 @@ TEST_F(SameHostReadsTest, a_copy_that_is_gone_is_stale) {
   EXPECT_EQ(reader_->completions.checks.at(2).error().code, ErrorCode::kStale);
 }
 
+TEST_F(SameHostReadsTest, a_copy_with_other_sizes_than_stated_is_stale) {
+  start_and_connect();
+  Bytes bytes(50);
+  ReadOrder order = order_of(owner_->memory->put(kOwner, kId, 0, Bytes(100)), 1, bytes);
+  order.data_bytes = 100;
+  reader_->reads.post_read(order);
+  order.cookie = 2;
+  order.data_bytes = 50;
+  reader_->reads.post_read(order);
+  turn();
+  EXPECT_TRUE(reader_->completions.reads.at(1).has_value());
+  ASSERT_FALSE(reader_->completions.reads.at(2).has_value());
+  EXPECT_EQ(reader_->completions.reads.at(2).error().code, ErrorCode::kStale);
+}
+
 TEST_F(SameHostReadsTest, a_copy_reused_between_two_turns_of_its_read_is_stale) {
   start_and_connect();
   const RemoteCopy copy = owner_->memory->put(kOwner, kId, 0, Bytes(3'000'000));

@@ -141,7 +141,8 @@ class FakeReads : public ReadTransport {
         return complete(flight, ErrorCode::kTimeout);
       flight.reply = std::make_shared<std::optional<Result<RecordReply>>>();
       flight.ticket = owner.source_->records()->request(
-          {self_.node, copy.id, copy.generation, copy.offset, read.object_offset, read.size_bytes},
+          {self_.node, copy.id, copy.generation, copy.offset, read.object_offset, read.size_bytes,
+           read.data_bytes, read.metadata_bytes},
           [reply = flight.reply](const Result<RecordReply>& given) { *reply = given; });
     }
     if (!*flight.reply || --flight.steps_left > 0) return false;
@@ -184,7 +185,7 @@ class FakeReads : public ReadTransport {
     }
     const auto held = owner.source_->hold(read.copy.id, read.copy.slot, read.copy.generation);
     if (!held) return complete(flight, held.error().code);
-    const bool is_there = read.object_offset + read.size_bytes <= held->ready.size();
+    const bool is_there = read.is_covered_by(held->sighting);
     if (is_there) {
       std::memcpy(read.destination, held->ready.data() + read.object_offset, read.size_bytes);
     }

@@ -135,6 +135,30 @@ TEST(UcxReads, what_is_gone_or_not_as_long_is_stale) {
   EXPECT_EQ(owner.source.holds(), 0u);
 }
 
+TEST(UcxReads, a_copy_with_other_sizes_than_stated_is_stale) {
+  ReadPeer owner(kOwner, 1 << 20), reader(kReader);
+  reader.connect(owner);
+  std::vector<std::byte> bytes(100);
+  const auto read = [&](ReadCookie cookie, uint64_t data_bytes, uint32_t metadata_bytes) {
+    reader.transport().post_read({.cookie = cookie,
+                                  .copy = {.node = kOwner, .id = {}, .generation = 7},
+                                  .size_bytes = 100,
+                                  .destination = bytes.data(),
+                                  .data_bytes = data_bytes,
+                                  .metadata_bytes = metadata_bytes});
+  };
+  read(0, 1 << 20, 11);
+  read(1, 100, 11);
+  read(2, 1 << 20, 0);
+  read(3, 0, 11);
+  ASSERT_TRUE(run_until({&owner, &reader}, [&] { return reader.completions.done == 4; }));
+  EXPECT_TRUE(reader.completions.reads.at(0).has_value());
+  for (ReadCookie cookie = 1; cookie <= 3; cookie++) {
+    ASSERT_FALSE(reader.completions.reads.at(cookie).has_value()) << cookie;
+    EXPECT_EQ(reader.completions.reads.at(cookie).error().code, ErrorCode::kStale);
+  }
+}
+
 TEST(UcxReads, a_node_of_unknown_address_is_disconnected_later) {
   ReadPeer reader(kReader);
   std::byte byte;
