@@ -57,7 +57,7 @@ void DirectoryClient::step(uint64_t now_ns) {
 }
 
 uint64_t DirectoryClient::next_step_ns() {
-  if (!news_.empty()) return 0;
+  if (!news_.empty() || (batches_.can_send() && connected())) return 0;
   uint64_t next = UINT64_MAX;
   for (const auto& replica : replicas_) {
     next = std::min(next, replica->next_step_ns(may_take_stock(*replica)));
@@ -135,6 +135,7 @@ void DirectoryClient::pick_replica() {
 void DirectoryClient::stop_asking() {
   asked_ = nullptr;
   lookups_.requeue();
+  batches_.requeue();
   frees_.requeue();
   node_queries_.requeue();
   node_lists_.requeue();
@@ -336,7 +337,7 @@ void DirectoryClient::on_peer_down(PeerId peer, const Error& why) {
 bool DirectoryClient::answer_due() const {
   return subscription_in_flight_ || lookups_.batches_in_flight() > 0 ||
          frees_.batches_in_flight() > 0 || node_queries_.batches_in_flight() > 0 ||
-         node_lists_.batches_in_flight() > 0;
+         node_lists_.batches_in_flight() > 0 || batches_.has_sent();
 }
 
 bool DirectoryClient::subscriptions_due() const {
@@ -386,6 +387,11 @@ void DirectoryClient::send_frees() {
 }
 
 void DirectoryClient::send_questions() {
+  while (batches_.can_send() && connected()) {
+    const auto ids = batches_.take_next(++last_cookie_);
+    asked_->link().send(
+        wire::encode_records<ObjectId>(writer_, wire::Type::kLookup, last_cookie_, ids));
+  }
   send_each(lookups_, wire::kLookupIdsMax, [&](const std::vector<ObjectId>& ids) {
     return wire::encode_records<ObjectId>(writer_, wire::Type::kLookup, last_cookie_, ids);
   });
@@ -478,7 +484,7 @@ bool DirectoryClient::take(Replica& from, const wire::Reported& message) {
 bool DirectoryClient::take(const wire::Located& message) {
   const auto ids = lookups_.answered(message.cookie);
   wire::Answers answers = message.answers;
-  if (!ids) return false;
+  if (!ids) return batches_.take(message);
   const bool fits = ids->size() == answers.left();
   Answer answer;
   for (const ObjectId& id : *ids) {

@@ -21,6 +21,7 @@
 #include "base/result.hh"
 #include "base/seeded_id_hash.hh"
 #include "directory/barrier.hh"
+#include "directory/client/batch_lookups.hh"
 #include "directory/client/directory_client_owner.hh"
 #include "directory/client/directory_link.hh"
 #include "directory/client/location_cache.hh"
@@ -91,6 +92,12 @@ class DirectoryClient : public MessageHandler {
   // ---- questions --------------------------------------------------------------------------------
   // Each is answered once under its tag, never from inside the call. kLimit.
   Result<void> lookup(const ObjectId& id, RequestTag tag, uint64_t deadline_ns);
+  // Looks up 1 to wire::kLookupIdsMax ids in one message, without the cache. `done` must not call
+  // this class, and the caller handles LookupStatus::kRetry and its own deadline.
+  BatchLookups::Ticket lookup_batch(std::span<const ObjectId> ids, BatchLookups::Done done) {
+    return batches_.add(ids, std::move(done));
+  }
+  void cancel_batch(BatchLookups::Ticket ticket) { batches_.cancel(ticket); }
   // `version`: stamped for this call. What this node reports with a later one is spared.
   Result<void> free(const ObjectId& id, Version version, RequestTag tag, uint64_t deadline_ns);
   Result<void> find_node(NodeId node, RequestTag tag, uint64_t deadline_ns);
@@ -221,6 +228,7 @@ class DirectoryClient : public MessageHandler {
   wire::MessageWriter writer_{options_.link.clock};
   uint64_t last_cookie_ = 0;
   ObjectQuestions lookups_;
+  BatchLookups batches_;
   ObjectQuestions frees_;
   NodeQuestions node_queries_;
   NodeQuestions node_lists_;  // by the id after which the page begins

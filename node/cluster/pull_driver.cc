@@ -137,14 +137,17 @@ void PullDriver::tell_local(const Placement& placement) {
 }
 
 void PullDriver::on_read_done(ReadCookie cookie, const Result<ReadProof>& result) {
+  if (cookie >> 32 == kDirectReads) return direct_reads_->on_read_done(cookie, result);
   completions_.push_back({cookie, result});
 }
 
 void PullDriver::on_read_arrived(ReadCookie cookie, ReadProof proof, ReadVia via) {
+  if (cookie >> 32 == kDirectReads) return direct_reads_->on_read_arrived(cookie, proof, via);
   completions_.push_back({cookie, Result<ReadProof>(proof), via});
 }
 
 void PullDriver::on_check_done(ReadCookie cookie, const Result<SlotSighting>& result) {
+  if (cookie >> 32 == kDirectReads) return direct_reads_->on_check_done(cookie, result);
   if (ClaimSender::owns(cookie)) return claims_.on_reply(cookie, result);
   completions_.push_back({cookie, result});
 }

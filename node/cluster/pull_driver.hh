@@ -57,6 +57,17 @@ class PullDriver : public ReadCompletions, private AdmissionListener, private St
 
   PullManager& manager() { return manager_; }
 
+  // ---- reads that are no part of a pull: those of byte ranges ----------------------------------
+  // They are posted to peers() with this as the upper half of their cookie, and `reads` gets their
+  // completions.
+  static constexpr uint64_t kDirectReads = kNoPull - 1;
+  void set_direct_reads(ReadCompletions& reads) { direct_reads_ = &reads; }
+  PeerTable& peers() { return peers_; }
+  void count_received(ReadVia via, uint32_t node, uint64_t size_bytes) {
+    pulled_bytes_ += size_bytes;
+    received_bytes_.add(via, node, size_bytes);
+  }
+
   // ---- what is wanted: PullManager::request() and cancel() -------------------------------------
   Result<BundleId> request(PullClass pull_class, std::span<const ObjectId> ids, uint64_t now_ns);
   Result<BundleId> request_replica(const ObjectId& id, uint64_t now_ns);
@@ -174,6 +185,7 @@ class PullDriver : public ReadCompletions, private AdmissionListener, private St
   LossWatch& losses_;
   const ClusterListeners listeners_;
   ReplicaPulls* replicas_ = nullptr;
+  ReadCompletions* direct_reads_ = nullptr;
 
   PullManager manager_;
   PeerTable peers_;
