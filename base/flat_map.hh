@@ -9,13 +9,14 @@
 #include <optional>
 #include <utility>
 
-#include "base/jitter.hh"
+#include "base/folded_product.hh"
 
 namespace obj {
 
 // The table takes the low bits of a hash, and cookies may differ in their high ones alone.
+// One round leaves such numbers in a quarter of the buckets of some table sizes.
 struct NumberHash {
-  size_t operator()(uint64_t number) const { return Jitter::mix(number); }
+  size_t operator()(uint64_t number) const { return spread_bits(spread_bits(number)); }
 };
 
 // Unlike std::unordered_map:

@@ -111,6 +111,23 @@ TEST(ObjectId, those_made_to_collide_do_not_under_a_seed_that_nobody_knows) {
   EXPECT_EQ(secret_hashes.size(), ids.size());
 }
 
+TEST(ObjectId, seeded_hash_spreads_a_counter_at_any_place) {
+  constexpr size_t kBuckets = 1024;
+  for (uint64_t seed = 0; seed < 20; seed++) {
+    const SeededIdHash keyed(seed);
+    for (size_t place = 0; place + 1 < ObjectId::kBytes; place++) {
+      std::set<size_t> buckets;
+      for (size_t i = 0; i < kBuckets; i++) {
+        ObjectId id;
+        id.bytes[place] = static_cast<uint8_t>(i);
+        id.bytes[place + 1] = static_cast<uint8_t>(i >> 8);
+        buckets.insert(keyed(id) % kBuckets);
+      }
+      EXPECT_GT(buckets.size(), 580u) << "seed " << seed << ", byte " << place;  // by chance 647
+    }
+  }
+}
+
 TEST(ObjectId, works_in_an_unordered_container) {
   std::unordered_set<ObjectId, ObjectIdHash> ids;
   const ObjectId id = random_object_id();
