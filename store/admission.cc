@@ -24,19 +24,18 @@ bool lacks_memory(const Result<Placement>& result) {
 
 std::optional<CreateOutcome> Admission::submit(const CreateSpec& spec, CreateTicket ticket,
                                                uint64_t now_ns, uint64_t deadline_ns) {
-  OBJ_CHECK(!by_ticket_.contains(ticket));
-  // Others wait: this one may not pass them, but need not wait for an answer that is known.
-  const auto admissible = store_.admissible(spec);
-  if (!admissible) return CreateOutcome{ticket, std::unexpected(admissible.error())};
   const bool is_tried = is_next(spec, now_ns);
   if ((is_tried || may_pass_first(now_ns)) && !has_just_failed(spec, now_ns)) {
     const uint32_t evictions_max = evictions_left(now_ns);
     Result<Placement> result = is_tried ? create_first(spec, evictions_max, now_ns)
                                         : store_.create(spec, evictions_max, Search::kQuick);
-    if (!lacks_memory(result)) return CreateOutcome{ticket, std::move(result)};
+    if (!lacks_memory(result)) return std::make_optional<CreateOutcome>(ticket, std::move(result));
     const bool is_clearing = store_.is_clearing();
     if (is_tried) needs_turn_ = is_clearing;
     if (!is_clearing) last_failure_ = {now_ns, bytes_of(spec), spec.creator, store_.ledger()};
+  } else if (const auto admissible = store_.admissible(spec); !admissible) {
+    // Others wait: this one may not pass them, but need not wait for an answer that is known.
+    return CreateOutcome{ticket, std::unexpected(admissible.error())};
   }
   const bool may_wait = deadline_ns > now_ns || needs_turn_;
   if (!may_wait && is_tried && last_resort_ && last_resort_()) {
@@ -57,7 +56,7 @@ bool Admission::has_just_failed(const CreateSpec& spec, uint64_t now_ns) const {
 
 // Many creates may come in one turn: the time of others is theirs together.
 uint32_t Admission::evictions_left(uint64_t now_ns) {
-  const uint64_t evicted = store_.counters().work;
+  const uint64_t evicted = store_.work_spent();
   if (now_ns != turn_ns_) evicted_before_ = evicted;
   turn_ns_ = now_ns;
   return kEvictionsMax -
@@ -69,9 +68,11 @@ uint32_t Admission::evictions_left(uint64_t now_ns) {
 Result<Placement> Admission::create_first(const CreateSpec& spec, uint32_t evictions_max,
                                           uint64_t now_ns) {
   Result<Placement> result = store_.create(spec, evictions_max, Search::kQuick);
-  if (!lacks_memory(result) || store_.is_clearing() || now_ns < search_again_ns_) return result;
-  search_again_ns_ = now_ns + kLookEveryNs;
-  return store_.create(spec, evictions_max, Search::kThorough);
+  if (lacks_memory(result) && !store_.is_clearing() && now_ns >= search_again_ns_) {
+    search_again_ns_ = now_ns + kLookEveryNs;
+    result = store_.create(spec, evictions_max, Search::kThorough);
+  }
+  return result;
 }
 
 void Admission::retry(uint64_t now_ns, std::vector<CreateOutcome>& outcomes) {
@@ -80,7 +81,7 @@ void Admission::retry(uint64_t now_ns, std::vector<CreateOutcome>& outcomes) {
   is_restore_stuck_ = false;
   uint64_t left = kEvictionsMax;
   while (waiting() > 0) {
-    const uint64_t evicted_before = store_.counters().work;
+    const uint64_t evicted_before = store_.work_spent();
     const auto next = front_queue().begin();
     Result<Placement> result = create_first(next->spec, static_cast<uint32_t>(left), now_ns);
     needs_turn_ = store_.is_clearing();
@@ -95,7 +96,7 @@ void Admission::retry(uint64_t now_ns, std::vector<CreateOutcome>& outcomes) {
     }
     outcomes.push_back({next->ticket, std::move(result)});
     erase(next);
-    left -= std::min(left, store_.counters().work - evicted_before);
+    left -= std::min(left, store_.work_spent() - evicted_before);
   }
   fail_late(now_ns, outcomes);
 }
@@ -266,7 +267,7 @@ void Admission::append(const CreateSpec& spec, CreateTicket ticket, uint64_t now
   Queue& queue = queue_of(spec);
   const auto waiting = queue.insert(queue.end(), Waiting{spec, ticket, now_ns, {}});
   waiting->by_deadline = by_deadline_.emplace(deadline_ns, waiting);
-  by_ticket_.emplace(ticket, waiting);
+  OBJ_CHECK(by_ticket_.emplace(ticket, waiting).second);
 }
 
 Admission::Queue::iterator Admission::erase(Queue::iterator waiting) {

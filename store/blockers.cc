@@ -46,8 +46,10 @@ void add_owners(const OwnerPins& owner_pins, std::vector<Blocker>& blockers) {
   for (const auto& [owner, held] : owner_pins.holdings()) {
     blockers.push_back({Why::kOwnerPinned, 0, owner, held});
   }
-  if (owner_pins.held().objects > 0)
-    blockers.push_back({Why::kRemote, kDaemonSession, "", owner_pins.held()});
+}
+
+void add_holds(const Holding& held, std::vector<Blocker>& blockers) {
+  if (held.objects > 0) blockers.push_back({Why::kRemote, kDaemonSession, "", held});
 }
 
 void add_unspilled(const Inventory& inventory, std::vector<Blocker>& blockers) {
@@ -80,6 +82,7 @@ std::vector<Blocker> find_blockers(const Inventory& inventory, const OwnerPins& 
   add_creators(inventory.unsealed(), blockers);
   add_readers(inventory, pins, blockers);
   add_owners(owner_pins, blockers);
+  add_holds(inventory.held(), blockers);
   add_unspilled(inventory, blockers);
   add_kept(inventory, blockers);
   std::ranges::sort(blockers, is_before);

@@ -36,11 +36,6 @@ ExtentAllocator::~ExtentAllocator() {
   by_address_.clear();
 }
 
-uint64_t ExtentAllocator::extent_bytes(uint64_t size_bytes) {
-  OBJ_CHECK(size_bytes <= kCapacityMax);
-  return std::max((size_bytes + kAlign - 1) & ~(kAlign - 1), kAlign);
-}
-
 uint64_t ExtentAllocator::aligned(uint64_t start, uint64_t size_bytes) {
   return extent_bytes(size_bytes) >= kPageAlign ? page_up(start) : start;
 }

@@ -2,11 +2,13 @@
 // store/extent_allocator.hh -- which part of the arena belongs to whom, and which to nobody.
 #pragma once
 
+#include <algorithm>
 #include <cstddef>
 #include <cstdint>
 #include <span>
 #include <vector>
 
+#include "base/check.hh"
 #include "store/footprint.hh"
 #include "store/intrusive.hh"
 #include "store/node_pool.hh"
@@ -49,7 +51,10 @@ class ExtentAllocator {
 
   // How long the extent for a request is: rounded up to kAlign, at least kAlign.
   // REQUIRES: size_bytes <= kCapacityMax.
-  static uint64_t extent_bytes(uint64_t size_bytes);
+  static uint64_t extent_bytes(uint64_t size_bytes) {
+    OBJ_CHECK(size_bytes <= kCapacityMax);
+    return std::max((size_bytes + kAlign - 1) & ~(kAlign - 1), kAlign);
+  }
   // Where an extent for a request of this size may begin, from `start` on.
   static uint64_t aligned(uint64_t start, uint64_t size_bytes);
   // Whether an extent for a request of this size lies in [start, end) if all of that is free.

@@ -30,7 +30,7 @@ void FileResidents::keep_oldest(uint64_t size_bytes) {
 void FileResidents::make_room(uint64_t size_bytes, uint64_t end) {
   if (inventory_.file_room().dirty_bytes() > 0) return;
   list_unheld([this](const ObjectEntry& entry) {
-    return inventory_.may_go(entry) && owner_pins_.count(inventory_.slot_of(entry)) == 0;
+    return inventory_.may_go(entry) && !must_stay(inventory_.slot_of(entry));
   });
   keep_between(size_bytes, end);
   evict_listed();
@@ -75,7 +75,7 @@ std::vector<Placement> FileResidents::list_movable(size_t count_max) {
   // What storage has just goes, unless an owner keeps it here.
   list_unheld([this](const ObjectEntry& entry) {
     return entry.is_only_copy() ||
-           (entry.safety == Safety::kSpilled && owner_pins_.count(inventory_.slot_of(entry)) == 0);
+           (entry.safety == Safety::kSpilled && !must_stay(inventory_.slot_of(entry)));
   });
   slots_.resize(std::min(slots_.size(), count_max));
   std::vector<Placement> movable;
@@ -112,7 +112,7 @@ Result<Placement> FileResidents::begin_move(ObjectRef from) {
   }
   if (is_safe) {
     slots_.assign(1, from.slot);
-    if (owner_pins_.count(from.slot) == 0) evict_listed();
+    if (!must_stay(from.slot)) evict_listed();
     return std::unexpected(stale);
   }
   const CreateSpec spec{.id = placement.id,
@@ -138,7 +138,7 @@ bool FileResidents::end_move(ObjectRef from, ObjectRef copy, const ArenaMover& m
   const uint64_t file_bytes = old.size_bytes;
   inventory_.move_to_arena(from.slot, copy.slot, mover.origin_of(in_file));
   owner_pins_.resize(from.slot, file_bytes, old.size_bytes);
-  if (owner_pins_.count(from.slot) > 0) inventory_.keep_for_owner(from.slot);
+  if (must_stay(from.slot)) inventory_.keep_for_owner(from.slot);
   inventory_.announce_move(in_file);
   return true;
 }

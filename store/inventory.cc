@@ -55,23 +55,9 @@ Inventory::Inventory(ObjectTable& table, uint64_t arena_bytes, uint64_t reserve_
   ledger_.free_bytes = extents_.free_bytes();
 }
 
-bool Inventory::holds(ObjectRef ref) const {
-  return ref.slot < table_.first_unused() && table_.state(ref.slot) != SlotState::kFree &&
-         table_.generation(ref.slot) == ref.generation;
-}
-
 bool Inventory::is_pin_of(uint64_t word, uint32_t slot) const {
   return slot < table_.first_unused() && table_.state(slot) != SlotState::kFree &&
          pin_is_of(word, slot, table_.generation(slot));
-}
-
-Placement Inventory::placement(uint32_t slot) const {
-  Placement placement = table_.placement(slot);
-  placement.role = entries_[slot].role;
-  placement.is_moving = table_.moving_slot() == slot;
-  placement.version = puts_[slot].version;
-  placement.attributes = puts_[slot].attributes;
-  return placement;
 }
 
 Safety Inventory::safety_of_only_copy(const ObjectEntry& entry) const {
@@ -92,14 +78,33 @@ void Inventory::leave_kept(ObjectEntry& entry) {
   if (held->second.objects == 0) kept_by_scope_.erase(held);
 }
 
+inline void Inventory::count(const ObjectEntry& entry) {
+  const uint64_t bytes = entry.size_bytes;
+  for_each_account(ledger_, entry, [bytes](Holding& account) { add_to(account, bytes); });
+}
+
+inline void Inventory::uncount(const ObjectEntry& entry) {
+  const uint64_t bytes = entry.size_bytes;
+  for_each_account(ledger_, entry, [bytes](Holding& account) { take_from(account, bytes); });
+}
+
+inline void Inventory::enter_evictable(ObjectEntry& entry) {
+  if (is_unspilled_cache(entry)) unspilled_cache_++;
+  recency_.add_warmest(entry);
+}
+
+inline void Inventory::leave_evictable(ObjectEntry& entry) {
+  if (is_unspilled_cache(entry)) unspilled_cache_--;
+  if (entry.is_unread) forget_reader(entry);
+  if (Recency::contains(entry)) recency_.remove(entry);
+}
+
 void Inventory::enter(ObjectEntry& entry, Place place) {
   entry.place = place;
-  if (is_unspilled_cache(entry)) unspilled_cache_++;
-  const auto add = [&](Holding& account) { add_to(account, entry.size_bytes); };
-  for_each_account(ledger_, entry, add);
+  count(entry);
   switch (place) {
     case Place::kUnsealed: unsealed_.add(entry); return;
-    case Place::kEvictable: recency_.add_warmest(entry); return;
+    case Place::kEvictable: enter_evictable(entry); return;
     case Place::kOwnerPinned: owner_pinned_.push_back(entry); return;
     case Place::kKept: enter_kept(entry); return;
     case Place::kWithdrawn: withdrawn_.push_back(entry); return;
@@ -109,30 +114,16 @@ void Inventory::enter(ObjectEntry& entry, Place place) {
 }
 
 void Inventory::leave(ObjectEntry& entry) {
-  if (is_unspilled_cache(entry)) unspilled_cache_--;
-  const auto take = [&](Holding& account) { take_from(account, entry.size_bytes); };
-  for_each_account(ledger_, entry, take);
+  uncount(entry);
   switch (entry.place) {
     case Place::kUnsealed: unsealed_.remove(entry); return;
-    case Place::kEvictable:
-      if (entry.is_unread) forget_reader(entry);
-      if (Recency::contains(entry)) recency_.remove(entry);
-      return;
+    case Place::kEvictable: leave_evictable(entry); return;
     case Place::kOwnerPinned: owner_pinned_.erase(owner_pinned_.iterator_to(entry)); return;
     case Place::kKept: leave_kept(entry); return;
     case Place::kWithdrawn: withdrawn_.erase(withdrawn_.iterator_to(entry)); return;
     case Place::kInFile: in_file_.erase(in_file_.iterator_to(entry)); return;
     case Place::kInReserve: in_reserve_.erase(in_reserve_.iterator_to(entry)); return;
   }
-}
-
-bool Inventory::has_slot() const {
-  const uint64_t used = std::min<uint64_t>(ledger_.reserve.objects, reserve_slots_);
-  return table_.free_slots() > reserve_slots_ - used;
-}
-
-bool Inventory::has_room(uint64_t size_bytes) {
-  return !table_.moving_slot() && has_slot() && extents_.fits(size_bytes);
 }
 
 ObjectRef Inventory::add(const CreateSpec& spec, uint64_t size_bytes) {
@@ -187,12 +178,13 @@ ObjectRef Inventory::enlist(const CreateSpec& spec, uint32_t slot) {
   OBJ_CHECK(ref.slot == slot);
   entry.creator = spec.creator;
   entry.role = spec.role;
-  entry.retention = spec.attributes->retention;
+  entry.retention = spec.attributes ? spec.attributes->retention : Retention::kDefault;
   entry.safety = spec.safety == Safety::kOnlyCopy ? safety_of_only_copy(entry) : spec.safety;
-  if (slot >= puts_.size()) puts_.resize(slot + 1);
+  if (slot == puts_.size()) puts_.emplace_back();
   puts_[slot] = {spec.version, spec.attributes};
   clock_.observe(spec.version);
-  enter(entry, Place::kUnsealed);
+  count(entry);
+  unsealed_.add(entry);
   return ref;
 }
 
@@ -211,6 +203,7 @@ void Inventory::move_to_arena(uint32_t slot, uint32_t copy_slot, uint32_t origin
   extents_.hand_over(entries_[copy_slot], entry);
   discard(copy_slot);
   enter(entry, entry.sealed_place());
+  if (is_held(slot)) add_to(held_, entry.size_bytes);
   begin_move(slot, origin);
   show_ready(slot, table_.transfer_bytes(slot));
   end_move();
@@ -221,7 +214,8 @@ Placement Inventory::seal(uint32_t slot) {
   ObjectEntry& entry = entries_[slot];
   OBJ_CHECK(entry.place == Place::kUnsealed);
   OBJ_CHECK(entry.is_indexed);
-  leave(entry);
+  uncount(entry);
+  unsealed_.remove(entry);
   if (entry.creator <= kClientSessionMax) puts_[slot].version = clock_.stamp();
   entry.creator = 0;
   enter(entry, entry.sealed_place());
@@ -231,16 +225,34 @@ Placement Inventory::seal(uint32_t slot) {
   return sealed;
 }
 
+// Each get of a call takes this way and the way back, so they change only the lines that differ.
 void Inventory::keep_for_owner(uint32_t slot) {
-  OBJ_CHECK(entries_[slot].awaits_owner());
-  leave(entries_[slot]);
-  enter(entries_[slot], Place::kOwnerPinned);
+  ObjectEntry& entry = entries_[slot];
+  if (entry.place == Place::kKept) {
+    take_from(ledger_.kept_in_place, entry.size_bytes);
+    leave_kept(entry);
+  } else {
+    OBJ_CHECK(entry.place == Place::kEvictable);
+    leave_evictable(entry);
+  }
+  entry.place = Place::kOwnerPinned;
+  add_to(ledger_.owner_pinned, entry.size_bytes);
+  owner_pinned_.push_back(entry);
 }
 
 void Inventory::release_from_owner(uint32_t slot) {
-  OBJ_CHECK(entries_[slot].place == Place::kOwnerPinned);
-  leave(entries_[slot]);
-  enter(entries_[slot], entries_[slot].sealed_place());
+  ObjectEntry& entry = entries_[slot];
+  OBJ_CHECK(entry.place == Place::kOwnerPinned);
+  take_from(ledger_.owner_pinned, entry.size_bytes);
+  owner_pinned_.erase(owner_pinned_.iterator_to(entry));
+  if (entry.safety == Safety::kKept) {
+    entry.place = Place::kKept;
+    add_to(ledger_.kept_in_place, entry.size_bytes);
+    enter_kept(entry);
+  } else {
+    entry.place = Place::kEvictable;
+    enter_evictable(entry);
+  }
 }
 
 void Inventory::unlink(uint32_t slot) {
@@ -356,11 +368,6 @@ void Inventory::give_back(uint32_t slot) {
   if (entries_[slot].place == Place::kEvictable) recency_.add_warmest(entries_[slot]);
 }
 
-std::optional<ObjectRef> Inventory::moving() const {
-  const auto slot = table_.moving_slot();
-  return slot ? std::optional(ObjectRef{*slot, table_.generation(*slot)}) : std::nullopt;
-}
-
 void Inventory::announce_move(const Placement& from) {
   if (listeners_.empty() || !entries_[from.ref.slot].is_indexed) return;
   const Placement to = placement(from.ref.slot);
@@ -425,9 +432,13 @@ void Inventory::check_invariants() const {
   extents_.check_invariants();
   reserve_.check_invariants();
   file_room_.check_invariants();
+  Holding held;
   for (uint32_t slot = 0; slot < table_.first_unused(); slot++) {
-    if (table_.state(slot) != SlotState::kFree) check_entry(slot);
+    if (table_.state(slot) == SlotState::kFree) continue;
+    check_entry(slot);
+    if (is_held(slot) && !entries_[slot].is_apart()) add_to(held, entries_[slot].size_bytes);
   }
+  OBJ_CHECK(held == held_);
   check_lists();
   OBJ_CHECK(recount() == ledger_);
   OBJ_CHECK(reserve_.capacity_bytes() == reserve_.free_bytes() + ledger_.reserve.bytes);

@@ -3,6 +3,7 @@
 // step.
 #pragma once
 
+#include <algorithm>
 #include <cstdint>
 #include <map>
 #include <optional>
@@ -23,7 +24,7 @@ namespace obj {
 
 // The lines of `ledger` in which the object is counted: change(Holding&) for each.
 template <class Change>
-void for_each_account(Ledger& ledger, const ObjectEntry& entry, Change change) {
+inline void for_each_account(Ledger& ledger, const ObjectEntry& entry, Change change) {
   if (entry.is_in_file) return change(ledger.fallback);
   if (entry.is_in_reserve) return change(ledger.reserve);
   if (entry.place == Place::kUnsealed) return change(ledger.unsealed);
@@ -101,19 +102,39 @@ class Inventory {
   const ObjectEntry& entry(uint32_t slot) const { return entries_[slot]; }
   uint32_t slot_of(const ObjectEntry& entry) const { return entries_.slot_of(entry); }
   // REQUIRES: the slot is not Free.
-  Placement placement(uint32_t slot) const;
+  Placement placement(uint32_t slot) const {
+    Placement placement = table_.placement(slot);
+    placement.role = entries_[slot].role;
+    placement.version = puts_[slot].version;
+    if (puts_[slot].attributes) placement.attributes = puts_[slot].attributes;
+    return placement;
+  }
   const AttributesRef& attributes(uint32_t slot) const { return puts_[slot].attributes; }
 
   // Whether `ref`, which anyone may have made up, names an object that is here in whatever state.
-  bool holds(ObjectRef ref) const;
+  bool holds(ObjectRef ref) const {
+    return ref.slot < table_.first_unused() && table_.state(ref.slot) != SlotState::kFree &&
+           table_.generation(ref.slot) == ref.generation;
+  }
+  // Whether it names a sealed object of the index, which may have moved since.
+  bool has_sealed(ObjectRef ref) const {
+    return ref.slot < table_.first_unused() && table_.state(ref.slot) == SlotState::kSealed &&
+           table_.generation(ref.slot) - ref.generation <= puts_[ref.slot].moves &&
+           entries_[ref.slot].is_indexed;
+  }
   // Whether `word` is a pin of what is in `slot` now. Any word, any slot.
   bool is_pin_of(uint64_t word, uint32_t slot) const;
 
   // Whether the table has a free slot, one that is not kept for the reserve.
-  bool has_slot() const;
+  bool has_slot() const {
+    const uint64_t used = std::min<uint64_t>(ledger_.reserve.objects, reserve_slots_);
+    return table_.free_slots() > reserve_slots_ - used;
+  }
   uint32_t reserve_slots() const { return reserve_slots_; }
   // The same, and the arena an extent of this size.
-  bool has_room(uint64_t size_bytes);
+  bool has_room(uint64_t size_bytes) {
+    return !table_.moving_slot() && has_slot() && extents_.fits(size_bytes);
+  }
   // Takes in a new object. REQUIRES: has_room(size_bytes); as ObjectTable::add().
   ObjectRef add(const CreateSpec& spec, uint64_t size_bytes);
 
@@ -151,6 +172,22 @@ class Inventory {
   void keep_for_owner(uint32_t slot);      // evictable or kept -> owner pinned
   void release_from_owner(uint32_t slot);  // and back, as the warmest
 
+  // Counts the holds of a sealed object (ObjectStore::hold()). The caller changes its place.
+  void add_hold(uint32_t slot) {
+    if (puts_[slot].holds++ > 0 || entries_[slot].is_apart()) return;
+    held_.objects++;
+    held_.bytes += entries_[slot].size_bytes;
+  }
+  // REQUIRES: is_held(slot).
+  void remove_hold(uint32_t slot) {
+    if (--puts_[slot].holds > 0 || entries_[slot].is_apart()) return;
+    held_.objects--;
+    held_.bytes -= entries_[slot].size_bytes;
+  }
+  bool is_held(uint32_t slot) const { return puts_[slot].holds > 0; }
+  // The held objects in the arena.
+  const Holding& held() const { return held_; }
+
   // Takes it out of the index; nobody finds it any more.
   void unlink(uint32_t slot);
   // Evictable and unlinked -> Evicting, and in no list: scan the pins, then withdraw() or discard()
@@ -171,13 +208,18 @@ class Inventory {
   void allow_pins(uint32_t slot) { table_.cancel_eviction(slot); }
   // Shows the entry's new offset in the slot. REQUIRES: as ObjectTable::begin_move().
   void begin_move(uint32_t slot, uint32_t origin) {
+    puts_[slot].moves++;
     table_.begin_move(slot, entries_[slot].offset, origin);
   }
   void end_move() { table_.end_move(); }
   // Tells the listeners where the object of `from` is now.
   void announce_move(const Placement& from);
   // The object between begin_move() and end_move(). Meanwhile has_room() is false.
-  std::optional<ObjectRef> moving() const;
+  std::optional<ObjectRef> moving() const {
+    const auto slot = table_.moving_slot();
+    if (!slot) return std::nullopt;
+    return ObjectRef{*slot, table_.generation(*slot)};
+  }
   // What add() has allocated since the start. An object counts as at least one unit of work.
   uint64_t allocated_bytes() const { return allocated_bytes_; }
 
@@ -198,6 +240,8 @@ class Inventory {
   struct Put {
     Version version = 0;
     AttributesRef attributes;
+    uint32_t holds = 0;
+    uint32_t moves = 0;  // each has raised the generation by one
   };
 
   void prefetch(uint32_t slot) const;
@@ -210,6 +254,10 @@ class Inventory {
   }
   void give_back_room(const ObjectEntry& entry);
   Safety safety_of_only_copy(const ObjectEntry& entry) const;
+  void count(const ObjectEntry& entry);
+  void uncount(const ObjectEntry& entry);
+  void enter_evictable(ObjectEntry& entry);
+  void leave_evictable(ObjectEntry& entry);
   void enter_kept(ObjectEntry& entry);
   void leave_kept(ObjectEntry& entry);
   void enter(ObjectEntry& entry, Place place);
@@ -234,6 +282,7 @@ class Inventory {
   PlaceList in_file_;
   PlaceList in_reserve_;
   Ledger ledger_;
+  Holding held_;
   std::vector<StoreListener*> listeners_;
   bool keeps_only_copies_ = false;
   bool has_storage_ = false;

@@ -4,28 +4,11 @@
 #include "store/object_extent.hh"
 
 namespace obj {
-namespace {
-
-Space space_of(const Holding& holding) { return {holding.bytes, holding.objects}; }
-
-}  // namespace
-
-Space MemoryBudget::room() const {
-  const Ledger& ledger = store_.ledger();
-  Space unsealed = space_of(ledger.unsealed);
-  if (unsealed.slots > 0) {
-    unsealed = unsealed - space_of(store_.unsealed_by(kPullSession)) -
-               space_of(store_.unsealed_by(kSpillSession));
-  }
-  const Space pinned =
-      space_of(ledger.owner_pinned) - space_of(store_.held()) + space_of(ledger.kept_in_place);
-  return capacity() - (unsealed + pinned + space_of(ledger.withdrawn) + viewed_);
-}
 
 bool MemoryBudget::is_outside_room(const Sight& object) const {
   if (!object.sealed) return object.creator <= kClientSessionMax;
   return object.owner_pinned || object.is_kept_in_place ||
-         object.placement.offset >= store_.ledger().capacity_bytes ||
+         object.placement.offset >= capacity_.bytes ||
          std::ranges::binary_search(viewed_slots_, object.placement.ref.slot);
 }
 

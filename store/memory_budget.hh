@@ -33,11 +33,20 @@ struct Space {
 // Lifetime: the store must outlive it.  Threads: the reactor thread.
 class MemoryBudget {
  public:
-  explicit MemoryBudget(ObjectStore& store) : store_(store) {}
+  explicit MemoryBudget(ObjectStore& store)
+      : store_(store),
+        ledger_(store.ledger()),
+        held_(store.held()),
+        pulled_(store.being_pulled()),
+        restored_(store.being_restored()),
+        capacity_{ledger_.capacity_bytes, store.arena_slot_count()} {}
 
-  Space capacity() const { return {store_.ledger().capacity_bytes, store_.arena_slot_count()}; }
+  Space capacity() const { return capacity_; }
   // With the views of the last count_views().
-  Space room() const;
+  Space room() const {
+    return {room_of(&Holding::bytes, capacity_.bytes, viewed_.bytes),
+            room_of(&Holding::objects, capacity_.slots, viewed_.slots)};
+  }
   // Whether the object takes none of the room: it is fixed, or in the reserve or the fallback file.
   bool is_outside_room(const Sight& object) const;
 
@@ -54,7 +63,20 @@ class MemoryBudget {
   bool has_waiting_calls() const { return has_waiting_calls_; }
 
  private:
+  // In bytes or in objects.
+  uint64_t room_of(uint64_t Holding::* unit, uint64_t capacity, uint64_t viewed) const {
+    const uint64_t unsealed = ledger_.unsealed.*unit;
+    const uint64_t of_clients = unsealed - std::min(unsealed, pulled_.*unit + restored_.*unit);
+    const uint64_t pinned = ledger_.owner_pinned.*unit - held_.*unit + ledger_.kept_in_place.*unit;
+    return capacity - std::min(capacity, of_clients + pinned + ledger_.withdrawn.*unit + viewed);
+  }
+
   ObjectStore& store_;
+  const Ledger& ledger_;
+  const Holding& held_;
+  const Holding& pulled_;
+  const Holding& restored_;
+  const Space capacity_;
   Space viewed_;
   std::vector<uint32_t> viewed_slots_;  // ascending
   uint64_t counted_at_ns_ = 0;

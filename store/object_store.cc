@@ -46,6 +46,11 @@ struct ObjectStore::Parts {
         residents(inventory, pins, owner_pins, room),
         reserve(inventory, pins, owner_pins) {}
 
+  void release_if_unowned(uint32_t slot) {
+    if (inventory.is_held(slot) || owner_pins.count(slot) > 0) return;
+    if (inventory.entry(slot).place == Place::kOwnerPinned) inventory.release_from_owner(slot);
+  }
+
   Inventory inventory;
   OwnerPins owner_pins;
   PinScan pins;
@@ -83,7 +88,7 @@ bool ObjectStore::displace_copy(uint32_t slot, const CreateSpec& spec) {
 
 // How long the object is, unless it could not be created even in an empty arena.
 Result<uint64_t> ObjectStore::admissible_bytes(const CreateSpec& spec) {
-  const auto slot = parts_->inventory.table().find(spec.id);
+  const auto [slot, has_room] = parts_->inventory.table().chain_of(spec.id);
   if (slot && !displace_copy(*slot, spec)) return failure(ErrorCode::kExists, "create");
   const bool is_taken =
       parts_->taken != nullptr && spec.creator != kSpillSession && parts_->taken->is_taken(spec.id);
@@ -93,34 +98,39 @@ Result<uint64_t> ObjectStore::admissible_bytes(const CreateSpec& spec) {
   if (spec.data_bytes > capacity_bytes) return failure(ErrorCode::kTooLarge, "create");
   const uint64_t size_bytes = transfer_bytes(spec.data_bytes, spec.metadata_bytes);
   if (size_bytes > capacity_bytes) return failure(ErrorCode::kTooLarge, "create");
-  if (!parts_->inventory.table().has_room_for(spec.id))
-    return failure(ErrorCode::kLimit, "index chain");
+  // A copy that was displaced has left room in the chain.
+  if (!slot && !has_room) return failure(ErrorCode::kLimit, "index chain");
   return size_bytes;
 }
 
 Result<Placement> ObjectStore::create(const CreateSpec& spec, uint32_t work_max, Search search) {
   parts_->is_clearing = false;
   OBJ_TRY(const uint64_t size_bytes, admissible_bytes(spec));
-  // What is deleted goes before what is not; nobody says when its last reader let go.
-  if (!parts_->inventory.has_room(size_bytes)) reap();
-  if (!parts_->inventory.has_room(size_bytes)) {
-    const RoomMaker::Request request{
-        .extent_bytes = ExtentAllocator::extent_bytes(size_bytes),
-        .may_drop = !parts_->inventory.keeps_only_copies() && !spec.spares_only_copies,
-        .may_spill = parts_->expects_spills && !spec.is_urgent,
-        .search = search};
-    WorkBudget budget(work_max);
-    Room room = parts_->room.make_room(request, budget);
-    while (room == Room::kNone && parts_->is_storage_failing &&
-           parts_->inventory.give_up_cache(size_bytes)) {
-      room = parts_->room.make_room(request, budget);
-    }
-    parts_->counters.work += budget.spent();
-    parts_->is_clearing = room == Room::kUnfinished;
-    if (room != Room::kThere) return failure(ErrorCode::kOutOfMemory, "create");
+  if (!parts_->inventory.has_room(size_bytes) && !make_room(spec, size_bytes, work_max, search)) {
+    return failure(ErrorCode::kOutOfMemory, "create");
   }
   const ObjectRef ref = parts_->inventory.add(spec, size_bytes);
   return parts_->inventory.placement(ref.slot);
+}
+
+bool ObjectStore::make_room(const CreateSpec& spec, uint64_t size_bytes, uint32_t work_max,
+                            Search search) {
+  // What is deleted goes before what is not; nobody says when its last reader let go.
+  if (reap() > 0 && parts_->inventory.has_room(size_bytes)) return true;
+  const RoomMaker::Request request{
+      .extent_bytes = ExtentAllocator::extent_bytes(size_bytes),
+      .may_drop = !parts_->inventory.keeps_only_copies() && !spec.spares_only_copies,
+      .may_spill = parts_->expects_spills && !spec.is_urgent,
+      .search = search};
+  WorkBudget budget(work_max);
+  Room room = parts_->room.make_room(request, budget);
+  while (room == Room::kNone && parts_->is_storage_failing &&
+         parts_->inventory.give_up_cache(size_bytes)) {
+    room = parts_->room.make_room(request, budget);
+  }
+  parts_->counters.work += budget.spent();
+  parts_->is_clearing = room == Room::kUnfinished;
+  return room == Room::kThere;
 }
 
 bool ObjectStore::could_fit(const CreateSpec& spec) {
@@ -178,7 +188,7 @@ Result<Placement> ObjectStore::begin_move(ObjectRef from) {
   return room;
 }
 
-Result<void> ObjectStore::check_creator(ObjectRef ref, SessionId session) const {
+inline Result<void> ObjectStore::check_creator(ObjectRef ref, SessionId session) const {
   if (!parts_->inventory.holds(ref)) return failure(ErrorCode::kStale, "seal or abort");
   const ObjectEntry& entry = parts_->inventory.entry(ref.slot);
   if (entry.place == Place::kWithdrawn) return failure(ErrorCode::kStale, "seal or abort");
@@ -228,7 +238,7 @@ Result<void> ObjectStore::abort(ObjectRef ref, SessionId session) {
   return {};
 }
 
-std::optional<uint32_t> ObjectStore::sealed_slot(const ObjectId& id) const {
+inline std::optional<uint32_t> ObjectStore::sealed_slot(const ObjectId& id) const {
   const auto slot = parts_->inventory.table().find(id);
   if (!slot || parts_->inventory.table().state(*slot) != SlotState::kSealed) return std::nullopt;
   return slot;
@@ -280,13 +290,12 @@ std::vector<std::optional<ObjectDescription>> ObjectStore::describe(std::span<co
       all.emplace_back();
       continue;
     }
-    all.push_back(ObjectDescription{
-        .placement = seen->placement,
-        .sealed = seen->sealed,
-        .owner_pins = parts_->owner_pins.count(seen->placement.ref.slot) -
-                      (parts_->owner_pins.is_held(seen->placement.ref.slot) ? 1 : 0),
-        .views = 0,
-        .creator = seen->creator});
+    all.push_back(
+        ObjectDescription{.placement = seen->placement,
+                          .sealed = seen->sealed,
+                          .owner_pins = parts_->owner_pins.count(seen->placement.ref.slot),
+                          .views = 0,
+                          .creator = seen->creator});
     if (seen->sealed) sealed.push_back(seen->placement.ref);
   }
   const std::vector<uint32_t> views = parts_->pins.count(sealed);
@@ -305,7 +314,8 @@ std::optional<Sight> ObjectStore::look(ObjectRef ref) const {
 
 std::optional<Sight> ObjectStore::look_up(const ObjectId& id) const {
   const auto slot = parts_->inventory.table().find(id);
-  return slot ? std::optional(sight(*slot)) : std::nullopt;
+  if (!slot) return std::nullopt;
+  return sight(*slot);
 }
 
 std::optional<Sight> ObjectStore::look_at_slot(uint32_t slot) const {
@@ -315,17 +325,17 @@ std::optional<Sight> ObjectStore::look_at_slot(uint32_t slot) const {
 
 uint32_t ObjectStore::slots_used() const { return parts_->inventory.table().first_unused(); }
 
-Sight ObjectStore::sight(uint32_t slot) const {
+inline Sight ObjectStore::sight(uint32_t slot) const {
   const ObjectEntry& entry = parts_->inventory.entry(slot);
   return {.placement = parts_->inventory.placement(slot),
           .sealed = entry.place != Place::kUnsealed,
           .ready_bytes = parts_->inventory.table().ready_bytes(slot),
           .creator = entry.creator,
-          .owner_pinned = entry.place == Place::kOwnerPinned && !parts_->owner_pins.is_held(slot),
+          .owner_pinned = entry.place == Place::kOwnerPinned && !parts_->inventory.is_held(slot),
           .is_kept_in_place = entry.place == Place::kKept,
           .is_kept = entry.is_kept(),
           .is_being_spilled = entry.safety == Safety::kBeingSpilled,
-          .is_held = entry.place == Place::kOwnerPinned && parts_->owner_pins.is_held(slot)};
+          .is_held = entry.place == Place::kOwnerPinned && parts_->inventory.is_held(slot)};
 }
 
 std::vector<Placement> ObjectStore::viewed() {
@@ -467,6 +477,7 @@ void ObjectStore::remove_all() {
 void ObjectStore::stop_readers(uint32_t slot) {
   const ObjectEntry& entry = parts_->inventory.entry(slot);
   parts_->owner_pins.remove_all(slot, entry.size_bytes);
+  while (parts_->inventory.is_held(slot)) parts_->inventory.remove_hold(slot);
   if (entry.place == Place::kOwnerPinned) parts_->inventory.release_from_owner(slot);
   parts_->inventory.stop_pins(slot);
 }
@@ -496,35 +507,44 @@ Result<void> ObjectStore::unpin(const ObjectId& id, std::string_view owner) {
   if (!slot) return failure(ErrorCode::kNotFound, "unpin");
   const auto removed =
       parts_->owner_pins.remove(*slot, parts_->inventory.entry(*slot).size_bytes, owner);
-  const bool is_kept = parts_->inventory.entry(*slot).place == Place::kOwnerPinned;
-  if (removed && is_kept && parts_->owner_pins.count(*slot) == 0)
-    parts_->inventory.release_from_owner(*slot);
+  if (removed) parts_->release_if_unowned(*slot);
   return removed;
+}
+
+bool ObjectStore::hold(ObjectRef ref) {
+  Inventory& inventory = parts_->inventory;
+  if (!inventory.has_sealed(ref)) return false;
+  inventory.add_hold(ref.slot);
+  if (inventory.entry(ref.slot).awaits_owner()) inventory.keep_for_owner(ref.slot);
+  return true;
+}
+
+void ObjectStore::release_hold(ObjectRef ref) {
+  Inventory& inventory = parts_->inventory;
+  if (!inventory.has_sealed(ref) || !inventory.is_held(ref.slot)) return;
+  inventory.remove_hold(ref.slot);
+  parts_->release_if_unowned(ref.slot);
+}
+
+std::optional<Placement> ObjectStore::sealed(ObjectRef ref) const {
+  if (!parts_->inventory.has_sealed(ref)) return std::nullopt;
+  return parts_->inventory.placement(ref.slot);
 }
 
 bool ObjectStore::hold(const ObjectId& id) {
   const auto slot = sealed_slot(id);
-  if (!slot) return false;
-  const ObjectEntry& entry = parts_->inventory.entry(*slot);
-  parts_->owner_pins.hold(*slot, entry.is_apart() ? 0 : entry.size_bytes);
-  if (entry.awaits_owner()) parts_->inventory.keep_for_owner(*slot);
-  return true;
+  return slot && hold(ObjectRef{*slot, parts_->inventory.table().generation(*slot)});
 }
 
 void ObjectStore::release_hold(const ObjectId& id) {
   const auto slot = sealed_slot(id);
-  if (!slot) return;
-  parts_->owner_pins.release_hold(*slot);
-  const bool is_kept = parts_->inventory.entry(*slot).place == Place::kOwnerPinned;
-  if (is_kept && parts_->owner_pins.count(*slot) == 0) parts_->inventory.release_from_owner(*slot);
+  if (slot) release_hold(ObjectRef{*slot, parts_->inventory.table().generation(*slot)});
 }
 
-const Holding& ObjectStore::held() const { return parts_->owner_pins.held(); }
-
-Holding ObjectStore::unsealed_by(SessionId creator) const {
-  const auto& creators = parts_->inventory.unsealed().creators();
-  const auto found = creators.find(creator);
-  return found == creators.end() ? Holding{} : found->second.held;
+const Holding& ObjectStore::held() const { return parts_->inventory.held(); }
+const Holding& ObjectStore::being_pulled() const { return parts_->inventory.unsealed().pulled(); }
+const Holding& ObjectStore::being_restored() const {
+  return parts_->inventory.unsealed().restored();
 }
 
 uint32_t ObjectStore::end_session(SessionId session) {
@@ -569,7 +589,7 @@ void ObjectStore::check_invariants() const {
     // The file and the reserve keep no list of those that owners pin.
     if (!is_free && parts_->inventory.entry(slot).is_apart()) continue;
     const bool is_owned = !is_free && parts_->inventory.entry(slot).place == Place::kOwnerPinned;
-    OBJ_CHECK(is_owned == (parts_->owner_pins.count(slot) > 0));
+    OBJ_CHECK(is_owned == (parts_->owner_pins.count(slot) > 0 || parts_->inventory.is_held(slot)));
   }
 }
 
@@ -593,6 +613,7 @@ void ObjectStore::advance_move(uint32_t work_max) {
 }
 void ObjectStore::expect_spills(bool are_expected) { parts_->expects_spills = are_expected; }
 Fragmentation ObjectStore::fragmentation() { return parts_->room.fragmentation(); }
+uint64_t ObjectStore::work_spent() const { return parts_->counters.work; }
 bool ObjectStore::is_clearing() const { return parts_->is_clearing; }
 void ObjectStore::add_listener(StoreListener& listener) {
   parts_->inventory.add_listener(listener);

@@ -200,14 +200,21 @@ class ObjectStore {
   Result<void> unpin(const ObjectId& id, std::string_view owner);
 
   // Keeps a sealed object in memory as an owner's pin does, for a get that waits for other objects.
-  // Holds add up, and a delete ends them. False: it is absent or unsealed.
-  bool hold(const ObjectId& id);
+  // Holds add up, and a delete ends them. False: it is gone or unsealed.
+  // These three follow a move: a `ref` from before it still names the object.
+  bool hold(ObjectRef ref);
   // Has no effect on an object without a hold.
+  void release_hold(ObjectRef ref);
+  // Where the object is now. Nothing: it is gone or unsealed. It does not count as a use.
+  std::optional<Placement> sealed(ObjectRef ref) const;
+  bool hold(const ObjectId& id);
   void release_hold(const ObjectId& id);
   // The held objects in the arena. The ledger counts them as owner-pinned.
   const Holding& held() const;
-  // The unsealed objects of one creator.
-  Holding unsealed_by(SessionId creator) const;
+  // The unsealed objects of kPullSession and of kSpillSession. These references, and those of
+  // held() and ledger(), follow the store for as long as it lives.
+  const Holding& being_pulled() const;
+  const Holding& being_restored() const;
 
   // The object `ref`, sealed or not, if it is in the index. Costs no look at anybody's pins.
   std::optional<Sight> look(ObjectRef ref) const;
@@ -303,6 +310,8 @@ class ObjectStore {
   Ledger recount() const;
 
   const StoreCounters& counters() const;
+  // StoreCounters::work alone.
+  uint64_t work_spent() const;
   uint32_t slot_count() const;
   // Those that are not kept for the reserve.
   uint32_t arena_slot_count() const;
@@ -332,6 +341,7 @@ class ObjectStore {
 
   // How long the object is, unless it could not be created even in an empty arena.
   Result<uint64_t> admissible_bytes(const CreateSpec& spec);
+  bool make_room(const CreateSpec& spec, uint64_t size_bytes, uint32_t work_max, Search search);
   bool displace_copy(uint32_t slot, const CreateSpec& spec);
   // Whether `ref` is unsealed and of `session`.
   Result<void> check_creator(ObjectRef ref, SessionId session) const;

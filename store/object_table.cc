@@ -122,20 +122,6 @@ void ObjectTable::lay_out(std::span<std::byte> segment, const ObjectTableOptions
   lifeline_ = header_->lifeline.take();
 }
 
-IdWords ObjectTable::id_words(uint32_t slot) const {
-  return {slots_[slot].id_words[0].load(kOwn), slots_[slot].id_words[1].load(kOwn)};
-}
-
-std::optional<uint32_t> ObjectTable::find(const ObjectId& id) const {
-  const IdWords wanted = IdWords::of(id);
-  uint32_t link = heads_[bucket_of(id)].load(kOwn);
-  while (link != 0) {
-    if (id_words(link - 1) == wanted) return link - 1;
-    link = slots_[link - 1].next.load(kOwn);
-  }
-  return std::nullopt;
-}
-
 bool ObjectTable::has_room_for(const ObjectId& id) const {
   uint32_t length = 0;
   uint32_t link = heads_[bucket_of(id)].load(kOwn);
@@ -173,19 +159,16 @@ ObjectRef ObjectTable::add(const NewObject& object) {
   slot.ready_bytes.store(0, std::memory_order_release);
   slot.metadata_bytes.store(object.metadata_bytes, std::memory_order_release);
   slot.origin.store(object.origin, std::memory_order_release);
-  link(index);
+
+  std::atomic<uint32_t>& head = heads_[bucket_of(object.id)];
+  slot.next.store(head.load(kOwn), std::memory_order_release);
+  slot.is_unlinked.store(0, std::memory_order_release);
+  head.store(index + 1, std::memory_order_release);
   return {index, generation};
 }
 
-void ObjectTable::link(uint32_t slot) {
-  OBJ_CHECK(state(slot) == SlotState::kCreating);
-  std::atomic<uint32_t>& head = heads_[bucket_of(slot)];
-  slots_[slot].next.store(head.load(kOwn), std::memory_order_release);
-  slots_[slot].is_unlinked.store(0, std::memory_order_release);
-  head.store(slot + 1, std::memory_order_release);
-}
-
-void ObjectTable::move(uint32_t slot, SlotState from, SlotState to, std::memory_order order) {
+inline void ObjectTable::move(uint32_t slot, SlotState from, SlotState to,
+                              std::memory_order order) {
   const ControlWord before = control(slot);
   OBJ_CHECK(state(slot) == from);
   if (to == SlotState::kSealed && moving_slot_ == slot) to = SlotState::kMoving;
@@ -268,17 +251,6 @@ void ObjectTable::release(uint32_t slot) {
   // A daemon of this host that copies the old bytes looks at the word afterwards.
   store_barrier();
   free_.push_back(slot);
-}
-
-Placement ObjectTable::placement(uint32_t slot) const {
-  const Slot& from = slots_[slot];
-  OBJ_CHECK(state(slot) != SlotState::kFree);
-  return {.ref = {slot, generation(slot)},
-          .offset = from.offset.load(kOwn),
-          .data_bytes = from.data_bytes.load(kOwn),
-          .metadata_bytes = from.metadata_bytes.load(kOwn),
-          .id = id_words(slot).id(),
-          .origin = from.origin.load(kOwn)};
 }
 
 void ObjectTable::check_invariants() const {

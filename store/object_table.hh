@@ -9,6 +9,8 @@
 #include <span>
 #include <vector>
 
+#include "base/check.hh"
+#include "base/inline_id_hash.hh"
 #include "base/mapping.hh"
 #include "base/memory_file.hh"
 #include "base/object_id.hh"
@@ -88,9 +90,22 @@ class ObjectTable {
   // Slots from here on were never used.
   uint32_t first_unused() const { return first_unused_; }
 
-  // The slot that holds `id`, in whatever state, as long as it is in the index.
-  std::optional<uint32_t> find(const ObjectId& id) const;
-  // Whether add() may be called for `id`: its chain has room.
+  // What the index has for an id.
+  struct Chain {
+    std::optional<uint32_t> slot;  // that holds the id, in whatever state
+    bool has_room;                 // for add(), if no slot does
+  };
+  Chain chain_of(const ObjectId& id) const {
+    const IdWords wanted = IdWords::of(id);
+    uint32_t length = 0;
+    for (uint32_t link = heads_[bucket_of(id)].load(kOwn); link != 0; length++) {
+      if (id_words(link - 1) == wanted) return {link - 1, false};
+      link = slots_[link - 1].next.load(kOwn);
+    }
+    return {std::nullopt, length < kChainMax};
+  }
+  std::optional<uint32_t> find(const ObjectId& id) const { return chain_of(id).slot; }
+  // Whether the chain of `id` has room for one more slot.
   bool has_room_for(const ObjectId& id) const;
 
   // The slot that add() would take now. REQUIRES: free_slots() > 0.
@@ -124,7 +139,18 @@ class ObjectTable {
   }
   uint64_t generation(uint32_t slot) const { return control_generation(control(slot)); }
   // REQUIRES: the slot is not Free.
-  Placement placement(uint32_t slot) const;
+  Placement placement(uint32_t slot) const {
+    const Slot& from = slots_[slot];
+    const ControlWord word = control(slot);
+    OBJ_CHECK(control_state(word) != SlotState::kFree);
+    return {.ref = {slot, control_generation(word)},
+            .offset = from.offset.load(kOwn),
+            .data_bytes = from.data_bytes.load(kOwn),
+            .metadata_bytes = from.metadata_bytes.load(kOwn),
+            .id = id_words(slot).id(),
+            .origin = from.origin.load(kOwn),
+            .is_moving = moving_slot_ == slot};
+  }
   uint64_t offset(uint32_t slot) const { return slots_[slot].offset.load(kOwn); }
   uint64_t ready_bytes(uint32_t slot) const { return slots_[slot].ready_bytes.load(kOwn); }
   // REQUIRES: the slot is not Free.
@@ -145,13 +171,14 @@ class ObjectTable {
   void lay_out(std::span<std::byte> segment, const ObjectTableOptions& options, uint64_t hash_seed);
 
   ControlWord control(uint32_t slot) const { return slots_[slot].control.load(kOwn); }
-  IdWords id_words(uint32_t slot) const;
+  IdWords id_words(uint32_t slot) const {
+    return {slots_[slot].id_words[0].load(kOwn), slots_[slot].id_words[1].load(kOwn)};
+  }
   uint64_t bucket_of(const ObjectId& id) const {
-    return hash(id, header_->hash_seed) & bucket_mask_;
+    return inline_hash(id, header_->hash_seed) & bucket_mask_;
   }
   uint64_t bucket_of(uint32_t slot) const { return bucket_of(id_words(slot).id()); }
   void move(uint32_t slot, SlotState from, SlotState to, std::memory_order order);
-  void link(uint32_t slot);
   uint32_t take_slot();
 
   UniqueFd file_;

@@ -40,29 +40,7 @@ Result<void> OwnerPins::remove(uint32_t slot, uint64_t bytes, std::string_view o
   return {};
 }
 
-void OwnerPins::hold(uint32_t slot, uint64_t arena_bytes) {
-  Hold& hold = holds_[slot];
-  if (hold.count++ > 0 || arena_bytes == 0) return;
-  hold.arena_bytes = arena_bytes;
-  held_.objects++;
-  held_.bytes += arena_bytes;
-}
-
-void OwnerPins::release_hold(uint32_t slot) {
-  const auto found = holds_.find(slot);
-  if (found != holds_.end() && --found.value().count == 0) remove_holds(slot);
-}
-
-uint32_t OwnerPins::remove_holds(uint32_t slot) {
-  if (holds_.empty()) return 0;
-  const Hold hold = extract(holds_, slot).value_or(Hold{});
-  held_.objects -= hold.arena_bytes > 0 ? 1 : 0;
-  held_.bytes -= hold.arena_bytes;
-  return hold.count;
-}
-
 void OwnerPins::remove_all(uint32_t slot, uint64_t bytes) {
-  remove_holds(slot);
   const auto here = by_slot_.find(slot);
   if (here == by_slot_.end()) return;
   for (const Owner owner : here->second) take_off(owner, bytes);
@@ -70,7 +48,6 @@ void OwnerPins::remove_all(uint32_t slot, uint64_t bytes) {
 }
 
 void OwnerPins::resize(uint32_t slot, uint64_t from_bytes, uint64_t to_bytes) {
-  for (uint32_t holds = remove_holds(slot); holds > 0; holds--) hold(slot, to_bytes);
   const auto here = by_slot_.find(slot);
   if (here == by_slot_.end()) return;
   for (const Owner owner : here->second) {
@@ -84,12 +61,6 @@ void OwnerPins::take_off(Owner owner, uint64_t bytes) {
   OBJ_CHECK(owner->second.bytes >= bytes);
   owner->second.bytes -= bytes;
   if (--owner->second.objects == 0) holdings_.erase(owner);
-}
-
-uint32_t OwnerPins::count(uint32_t slot) const {
-  const auto here = by_slot_.find(slot);
-  const size_t owners = here == by_slot_.end() ? 0 : here->second.size();
-  return static_cast<uint32_t>(owners) + (is_held(slot) ? 1 : 0);
 }
 
 }  // namespace obj

@@ -28,7 +28,7 @@ void ReserveResidents::learn_staying() {
 
 bool ReserveResidents::may_go(const ObjectEntry& entry) const {
   const uint32_t slot = inventory_.slot_of(entry);
-  return inventory_.may_go(entry) && owner_pins_.count(slot) == 0 &&
+  return inventory_.may_go(entry) && !inventory_.is_held(slot) && owner_pins_.count(slot) == 0 &&
          !std::ranges::binary_search(staying_, slot);
 }
 

@@ -19,13 +19,13 @@ class Unsealed {
   };
 
   void add(ObjectEntry& entry) {
-    Creator& creator = creators_[entry.creator];
+    Creator& creator = of(entry.creator);
     creator.entries.push_back(entry);
     creator.held.objects++;
     creator.held.bytes += entry.size_bytes;
   }
   void remove(ObjectEntry& entry) {
-    Creator& creator = creators_.find(entry.creator)->second;
+    Creator& creator = of(entry.creator);
     creator.entries.erase(creator.entries.iterator_to(entry));
     creator.held.objects--;
     creator.held.bytes -= entry.size_bytes;
@@ -38,12 +38,22 @@ class Unsealed {
     return &creator->second.entries.front();
   }
   // REQUIRES: the session has none left.
-  void forget(SessionId session) { creators_.erase(session); }
+  void forget(SessionId session) {
+    if (session <= kClientSessionMax) creators_.erase(session);
+  }
+
+  // The references stay valid.
+  const Holding& pulled() const { return pulled_.held; }
+  const Holding& restored() const { return restored_.held; }
 
   const std::unordered_map<SessionId, Creator>& creators() const { return creators_; }
 
  private:
+  Creator& of(SessionId session) { return session == kPullSession ? pulled_ : creators_[session]; }
+
   std::unordered_map<SessionId, Creator> creators_;
+  Creator& pulled_ = creators_[kPullSession];
+  Creator& restored_ = creators_[kSpillSession];
 };
 
 }  // namespace obj

@@ -291,8 +291,7 @@ void CallAdmission::pause_unserved(uint64_t now_ns, std::vector<Call*>& changed)
 // fit by the budget can therefore each hold memory that the other needs.
 bool CallAdmission::is_stalled() const {
   if (!tickets_.is_load_stuck() && !tickets_.is_create_stuck()) return false;
-  const uint64_t loading =
-      store_.unsealed_by(kPullSession).objects + store_.unsealed_by(kSpillSession).objects;
+  const uint64_t loading = store_.being_pulled().objects + store_.being_restored().objects;
   return loading == 0 && !tickets_.needs_turn();
 }
 

@@ -83,6 +83,21 @@ TEST(Compaction, moves_a_small_object_out_of_the_way) {
   }
 }
 
+TEST(Compaction, a_hold_follows_its_object_through_a_move) {
+  FilledStore test(8, kMiB);
+  const ObjectRef before = test.put_in_the_middle(100);
+  ASSERT_TRUE(test.store.hold(before));
+  ASSERT_TRUE(test.create(2, 600 * kKiB));
+  const Placement after = test.store.sealed(before).value();
+  EXPECT_EQ(after.ref, (ObjectRef{before.slot, before.generation + 1}));
+  EXPECT_EQ(after.offset, 0u);
+  EXPECT_EQ(test.store.held().objects, 1u);
+  test.store.release_hold(before);
+  EXPECT_EQ(test.store.held(), Holding{});
+  EXPECT_EQ(test.store.ledger().owner_pinned, Holding{});
+  EXPECT_TRUE(test.is_consistent());
+}
+
 TEST(Compaction, slides_an_object_over_its_own_place_in_slices) {
   FilledStore test(8, 8 * kMiB);
   const ObjectRef before = test.put_in_the_middle(3 * kMiB + 5);

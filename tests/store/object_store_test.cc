@@ -367,6 +367,41 @@ TEST(ObjectStore, forgets_owner_pins_with_their_object) {
   EXPECT_TRUE(test.is_consistent());
 }
 
+TEST(ObjectStore, holds_add_up_beside_owner_pins) {
+  TestStore test(10, kMiB);
+  const ObjectRef ref = test.create(1, 100).value().ref;
+  EXPECT_FALSE(test.store.hold(ref));
+  ASSERT_TRUE(test.store.seal(ref, 1));
+  ASSERT_TRUE(test.store.hold(ref) && test.store.hold(ref));
+  ASSERT_TRUE(test.store.pin(numbered_id(1), "job"));
+  ASSERT_TRUE(test.store.unpin(numbered_id(1), "job"));
+  test.store.release_hold(ref);
+  EXPECT_EQ(test.store.held(), (Holding{1, 128}));
+  EXPECT_FALSE(test.create(2, kMiB));
+  EXPECT_TRUE(test.is_consistent());
+  test.store.release_hold(ref);
+  test.store.release_hold(ref);
+  EXPECT_TRUE(test.create(2, kMiB));
+  EXPECT_TRUE(test.is_consistent());
+}
+
+TEST(ObjectStore, a_stale_reference_does_not_touch_the_holds_of_the_next_object) {
+  TestStore test(10, kMiB);
+  const ObjectRef stale = test.put(1, 100);
+  ASSERT_TRUE(test.store.hold(stale));
+  test.store.remove(numbered_id(1));
+  EXPECT_EQ(test.store.held(), Holding{});
+  const ObjectRef next = test.put(1, 100);
+  ASSERT_EQ(next.slot, stale.slot);
+  EXPECT_FALSE(test.store.hold(stale));
+  EXPECT_FALSE(test.store.sealed(stale));
+  EXPECT_FALSE(test.store.sealed({next.slot, next.generation + 1}));
+  ASSERT_TRUE(test.store.hold(next));
+  test.store.release_hold(stale);
+  EXPECT_EQ(test.store.held().objects, 1u);
+  EXPECT_TRUE(test.is_consistent());
+}
+
 TEST(ObjectStore, counts_the_views_of_an_object) {
   TestStore test(10, kMiB);
   const ObjectRef ref = test.put(1, 100);
