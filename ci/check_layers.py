@@ -55,7 +55,8 @@ MAY_INCLUDE = {
     # What objd would make of the machine, also where no objd runs yet: its own code tells doctor.
     "tools/objctl/doctor/rdma_ports.cc": ["tools/objctl", "fabric/verbs"],
     "tools/objctl/doctor/tcp_attempt.cc": ["tools/objctl", "fabric/listen_address.hh"],
-    "tools/objctl/doctor/usable_memory.cc": ["tools/objctl", "store/system_memory.hh"],
+    "tools/objctl/doctor/usable_memory.cc": ["tools/objctl", "store/shared_memory.hh",
+                                             "store/system_memory.hh"],
     # What the daemons' mains share: configuration and signals.
     "tools/daemon": ["base", "node"],
     "tools/objd": ["base", "node", "fabric/verbs/pkey.hh", "tools/daemon",

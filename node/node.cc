@@ -172,7 +172,8 @@ std::expected<std::unique_ptr<Node>, std::string> Node::start(const NodeConfig& 
                                     .incarnation = incarnation,
                                     .arena_bytes = arena->bytes().size(),
                                     .page_size = arena->page_size(),
-                                    .reserve_huge_pages = config.huge_pages_reserve});
+                                    .reserve_huge_pages = config.huge_pages_reserve,
+                                    .collapse = config.huge_pages != HugePages::kOff});
   if (!table) return std::unexpected(sentence("object table (objects_max)", table.error()));
 
   NodeConfig with_id = config;

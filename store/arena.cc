@@ -63,12 +63,9 @@ static_assert(static_cast<uint8_t>(PageKind::kHuge1G) == 3);
 // Raises the kernel's limit if that is wanted and needed.
 std::optional<std::string> obstacle(PageKind kind, uint64_t size_bytes, const SystemMemory& memory,
                                     const SystemFiles& files, bool reserve) {
+  // Only a trial shows whether the kernel gives transparent pages.
+  if (page_size_of(kind) == PageSize::kSystem) return std::nullopt;
   const std::string wanted = std::string("pages=") + text_of(kind) + " ";
-  if (kind == PageKind::kSystem) return std::nullopt;
-  if (kind == PageKind::kTransparent) {
-    if (transparent_huge_pages_offered(files)) return std::nullopt;
-    return wanted + "reason=not_enabled_for_shared_memory mend=" + kTransparentMend;
-  }
   HugePagePool pool(files, page_size_of(kind));
   const uint64_t page = page_bytes(page_size_of(kind));
   const uint64_t pages = rounded_up(size_bytes, page) / page;
@@ -140,10 +137,9 @@ std::expected<Arena, ArenaRefusal> Arena::create(const ArenaOptions& options) {
       auto arena = create_of(kind, wanted, options);
       if (arena) {
         arena->reserve_bytes_ = reserve;
-        // Left to us, transparent pages are no second choice that anybody must hear of.
-        const bool has_transparent = arena->pages_text_ == text_of(PageKind::kTransparent);
-        const bool is_content = has_transparent && (options.huge_pages == HugePages::kAuto ||
-                                                    options.huge_pages == HugePages::kTransparent);
+        // With `auto`, only small pages under an RDMA card are worth a warning.
+        const bool is_content = options.huge_pages == HugePages::kAuto &&
+                                (!options.is_for_rdma || arena->small_page_bytes_ == 0);
         if (!is_content) arena->notes_.insert(arena->notes_.begin(), notes.begin(), notes.end());
         return std::move(*arena);
       }
@@ -160,9 +156,9 @@ Result<Arena> Arena::create_of(PageKind kind, uint64_t size_bytes, const ArenaOp
   arena.page_size_ = page_size_of(kind);
   arena.pages_text_ = text_of(kind);
   const bool is_hugetlb = arena.page_size_ != PageSize::kSystem;
-  const bool collapse = options.is_for_rdma && !is_hugetlb && options.huge_pages != HugePages::kOff;
-  const uint64_t whole_pages =
-      rounded_up(size_bytes, collapse ? kSizeUnit : page_bytes(arena.page_size_));
+  const bool collapse = kind == PageKind::kTransparent;
+  const uint64_t whole_pages = rounded_up(
+      size_bytes, collapse && options.is_for_rdma ? kSizeUnit : page_bytes(arena.page_size_));
   const PageRequest request{options.numa_nodes, collapse};
   OBJ_TRY(SharedMemory memory, SharedMemory::create("objd-arena", whole_pages, kind, request));
   arena.mbind_errno_ = memory.mbind_errno;
@@ -178,8 +174,9 @@ Result<Arena> Arena::create_of(PageKind kind, uint64_t size_bytes, const ArenaOp
 void Arena::note_small_pages(PageKind kind, const ArenaOptions& options) {
   const uint64_t huge_bytes = transparent_bytes(SystemFiles(options.system_root), bytes());
   small_page_bytes_ = bytes().size() - huge_bytes;
+  pages_text_ =
+      text_of(huge_bytes > small_page_bytes_ ? PageKind::kTransparent : PageKind::kSystem);
   if (options.is_for_rdma) {
-    if (huge_bytes > small_page_bytes_) pages_text_ = text_of(PageKind::kTransparent);
     if (small_page_bytes_ == 0) return;
     const std::string pool =
         "sysctl -w vm.nr_hugepages=" + std::to_string(bytes().size() / kSizeUnit + 1);
@@ -188,9 +185,14 @@ void Arena::note_small_pages(PageKind kind, const ArenaOptions& options) {
                      " mend=huge_pages = auto, and " + pool);
     return;
   }
-  if (kind != PageKind::kTransparent) return;
+  if (kind != PageKind::kTransparent || options.huge_pages == HugePages::kAuto) return;
   const uint64_t whole = bytes().size() / kSizeUnit * kSizeUnit;
   if (huge_bytes >= whole / 10 * 9) return;
+  if (huge_bytes == 0 && !transparent_huge_pages_offered(SystemFiles(options.system_root))) {
+    notes_.push_back(std::string("pages=transparent reason=not_enabled_for_shared_memory mend=") +
+                     kTransparentMend);
+    return;
+  }
   notes_.push_back(
       "pages=transparent reason=memory_is_fragmented huge_bytes=" + std::to_string(huge_bytes) +
       " of=" + std::to_string(whole) + " mend=echo 1 > /proc/sys/vm/compact_memory");

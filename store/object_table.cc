@@ -53,13 +53,14 @@ Result<SharedMemory> huge_memory(uint64_t segment_bytes, bool reserve) {
 }
 
 // Of transparent huge pages where the kernel offers them: readers look up slots in random order.
-Result<SharedMemory> small_memory(uint64_t segment_bytes) {
+Result<SharedMemory> small_memory(uint64_t segment_bytes, bool collapse) {
   OBJ_TRY(const SystemMemory system, SystemMemory::read(SystemFiles()));
   const uint64_t size_bytes = whole_pages(segment_bytes, PageSize::kSystem);
   if (size_bytes > system.available_bytes) {
     return std::unexpected(Error{ErrorCode::kOutOfMemory, 0, "object table"});
   }
-  return SharedMemory::create("objd-control", size_bytes, PageKind::kTransparent);
+  return SharedMemory::create("objd-control", size_bytes, PageKind::kTransparent,
+                              {.collapse = collapse});
 }
 
 }  // namespace
@@ -76,8 +77,8 @@ Result<ObjectTable> ObjectTable::create(const ObjectTableOptions& options) {
   OBJ_TRY(const uint64_t seed, random_seed());
   const bool wants_huge = options.page_size != PageSize::kSystem;
   Result<SharedMemory> memory = wants_huge ? huge_memory(segment_bytes, options.reserve_huge_pages)
-                                           : small_memory(segment_bytes);
-  if (!memory && wants_huge) memory = small_memory(segment_bytes);
+                                           : small_memory(segment_bytes, options.collapse);
+  if (!memory && wants_huge) memory = small_memory(segment_bytes, options.collapse);
   if (!memory) return std::unexpected(memory.error());
 
   ObjectTable table;

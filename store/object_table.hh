@@ -29,6 +29,7 @@ struct ObjectTableOptions {
   uint64_t arena_bytes = 0;
   PageSize page_size = PageSize::kSystem;  // falls back to kSystem if huge pages cannot be had
   bool reserve_huge_pages = false;  // raise the kernel's limit of huge pages if it is too low
+  bool collapse = false;            // as in PopulateOptions, where the pages are kSystem
 };
 
 // Where a new object lies and what it is called.

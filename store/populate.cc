@@ -45,16 +45,19 @@ int populate_slice(std::byte* start, size_t size_bytes) {
 void collapse(std::span<std::byte> memory, size_t start, size_t size_bytes, size_t nodes) {
   constexpr int kMadviseCollapse = 25;  // MADV_COLLAPSE, which glibc 2.36 lacks
   constexpr size_t kHugeBytes = size_t{2} << 20;
-  constexpr int kTries = 3;  // EAGAIN: the kernel still holds the small page
+  constexpr int kTries = 3;  // EAGAIN: the kernel still holds a small page
   const auto page_bytes = static_cast<size_t>(::getpagesize());
-  for (size_t at = start; at + kHugeBytes <= start + size_bytes; at += kHugeBytes) {
+  const size_t whole_bytes = size_bytes / kHugeBytes * kHugeBytes;
+  for (size_t at = start; at < start + whole_bytes; at += kHugeBytes) {
     const size_t first = (at / kHugeBytes + nodes - at / page_bytes % nodes) % nodes;
     if (populate_slice(memory.data() + at + first * page_bytes % kHugeBytes, page_bytes) != 0)
       return;
-    for (int tries = 0; tries < kTries; tries++) {
-      if (::madvise(memory.data() + at, kHugeBytes, kMadviseCollapse) == 0) break;
-      if (errno != EAGAIN) break;
-    }
+  }
+  // One call for the slice, because each call waits for all CPUs. The kernel stops at the first
+  // huge page that it cannot get, so fragmented memory costs one failed compaction a slice.
+  for (int tries = 0; tries < kTries; tries++) {
+    if (::madvise(memory.data() + start, whole_bytes, kMadviseCollapse) == 0) return;
+    if (errno != EAGAIN) return;
   }
 }
 

@@ -34,6 +34,7 @@ Result<SharedMemory> SharedMemory::create(const char* name, uint64_t size_bytes,
           Mapping::map(file.get(), size_bytes, Mapping::Access::kReadWrite, page_bytes(page_size)));
   // Before the first touch: pages that are there already stay small.
   if (kind == PageKind::kTransparent) ::madvise(mapping.bytes().data(), size_bytes, MADV_HUGEPAGE);
+  if (kind == PageKind::kSystem) ::madvise(mapping.bytes().data(), size_bytes, MADV_NOHUGEPAGE);
   const int mbind_errno = prefer_numa_nodes(mapping.bytes(), request.numa_nodes);
   const auto populated = populate(
       mapping.bytes(), {.collapse = request.collapse,

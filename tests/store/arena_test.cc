@@ -7,6 +7,7 @@
 #include <gtest/gtest.h>
 #include <numaif.h>
 #include <sys/mman.h>
+#include <sys/prctl.h>
 
 #include <algorithm>
 
@@ -59,8 +60,41 @@ TEST(Arena, gives_readers_a_descriptor_that_cannot_write) {
 
 // Whether this kernel collapses shared memory at all: Linux 6.1, unless shmem_enabled is "deny".
 bool kernel_collapses() {
-  const auto memory = SharedMemory::create("trial", 2 * kMiB, PageKind::kSystem);
+  const auto memory = SharedMemory::create("trial", 2 * kMiB, PageKind::kTransparent);
   return ::madvise(memory->mapping.bytes().data(), 2 * kMiB, 25 /* MADV_COLLAPSE */) == 0;
+}
+
+// Where everybody may write, `auto` does not depend on this machine's pool.
+Arena arena_without_pool(uint64_t size_bytes, HugePages huge_pages = HugePages::kAuto) {
+  return Arena::create({.size_bytes = size_bytes, .huge_pages = huge_pages, .is_open_to_all = true})
+      .value();
+}
+
+TEST(Arena, has_huge_pages_by_default_and_so_has_a_second_mapping) {
+  constexpr uint64_t kWhole = 68 * kMiB;  // more than one slice of populate()
+  const Arena arena = arena_without_pool(kWhole + kMiB);
+  EXPECT_EQ(arena.bytes().size(), kWhole + kMiB);
+  EXPECT_THAT(arena.notes(), ElementsAre());
+  if (!kernel_collapses()) return;
+  EXPECT_EQ(arena.pages_text(), "transparent");
+  // The kernel may fail to free a huge page on a busy machine.
+  EXPECT_GE(arena.small_page_bytes(), kMiB);
+  const auto client = Mapping::map(arena.read_only_file().get(), arena.bytes().size(),
+                                   Mapping::Access::kReadOnly, 4096);
+  ASSERT_EQ(::madvise(client->bytes().data(), kWhole, MADV_POPULATE_READ), 0);
+  EXPECT_GT(transparent_bytes(SystemFiles(), client->bytes()), kWhole / 2);
+}
+
+TEST(Arena, reports_small_pages_and_warns_only_if_huge_ones_were_asked_for) {
+  ASSERT_EQ(::prctl(PR_SET_THP_DISABLE, 1, 0, 0, 0), 0);
+  const Arena by_default = arena_without_pool(4 * kMiB);
+  const Arena on_request = arena_without_pool(4 * kMiB, HugePages::kTransparent);
+  ASSERT_EQ(::prctl(PR_SET_THP_DISABLE, 0, 0, 0, 0), 0);
+  EXPECT_EQ(by_default.pages_text(), "4K");
+  EXPECT_EQ(by_default.small_page_bytes(), 4 * kMiB);
+  EXPECT_THAT(by_default.notes(), ElementsAre());
+  EXPECT_EQ(on_request.pages_text(), "4K");
+  EXPECT_THAT(on_request.notes(), ElementsAre(HasSubstr("pages=transparent")));
 }
 
 TEST(Arena, for_rdma_has_no_small_page_where_the_kernel_collapses_and_else_says_so) {
@@ -189,16 +223,16 @@ TEST(Arena, falls_back_loudly_when_huge_pages_are_too_few) {
   system.set_memory(1000 * kMiB, 900 * kMiB);
   system.set_huge_pages(1, 0, 2, 0);
   system.set_transparent("always within_size advise [never] deny force\n");
-  for (const HugePages huge_pages : {HugePages::k2M, HugePages::kAuto}) {
-    const auto arena = Arena::create(options_in(system, 8 * kMiB, huge_pages));
-    ASSERT_TRUE(arena.has_value());
-    EXPECT_EQ(arena->pages_text(), "4K");
-    EXPECT_THAT(
-        arena->notes(),
-        ElementsAre(AllOf(HasSubstr("pages=hugetlb-2M"), HasSubstr("needed=4"),
-                          HasSubstr("mend=sysctl vm.nr_overcommit_hugepages=3")),
-                    AllOf(HasSubstr("pages=transparent"), HasSubstr("mend=echo advise >"))));
-  }
+  // The made-up files show no transparent page.
+  const auto arena = Arena::create(options_in(system, 8 * kMiB, HugePages::k2M));
+  ASSERT_TRUE(arena.has_value());
+  EXPECT_EQ(arena->pages_text(), "4K");
+  EXPECT_THAT(arena->notes(),
+              ElementsAre(AllOf(HasSubstr("pages=hugetlb-2M"), HasSubstr("needed=4"),
+                                HasSubstr("mend=sysctl vm.nr_overcommit_hugepages=3")),
+                          AllOf(HasSubstr("pages=transparent"), HasSubstr("mend=echo advise >"))));
+  EXPECT_THAT(Arena::create(options_in(system, 8 * kMiB, HugePages::kAuto))->notes(),
+              ElementsAre());
 }
 
 TEST(Arena, takes_no_pages_of_the_pool_by_itself_where_everybody_may_write) {
@@ -209,6 +243,7 @@ TEST(Arena, takes_no_pages_of_the_pool_by_itself_where_everybody_may_write) {
   for (const bool is_open_to_all : {false, true}) {
     ArenaOptions options = options_in(system, 8 * kMiB, HugePages::kAuto);
     options.is_open_to_all = is_open_to_all;
+    options.is_for_rdma = true;  // so that there are notes
     const auto arena = Arena::create(options);
     ASSERT_TRUE(arena.has_value()) << arena.error().sentence;
     // This machine may have none, whatever its files say: then a note tells that it was tried.

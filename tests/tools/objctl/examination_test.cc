@@ -34,7 +34,6 @@ MachineFacts healthy() {
   facts.memory_bytes = 16 * kGiB;
   facts.available_bytes = 8 * kGiB;
   facts.shm_free_bytes = kGiB;
-  facts.shmem_enabled = "never";
   facts.storage = {.trouble = "", .directories = {{.path = "/a"}, {.path = "/b"}}};
   facts.rdma_ports = {usable_port()};
   facts.ucx_transports = {"self", "tcp", "posix"};
@@ -139,12 +138,19 @@ TEST(Examination, counts_the_huge_pages_that_a_planned_arena_would_get) {
   facts.huge_pages_overcommit = 1047;
   expect(check_huge_pages(facts), Verdict::kWarning, "2,047 huge pages",
          "sysctl -w vm.nr_overcommit_hugepages=2048");
-  for (const char* word : {"always", "within_size", "advise", "force"}) {
-    facts.shmem_enabled = word;
-    expect(check_huge_pages(facts), Verdict::kOk, word, "");
-  }
-  facts.shmem_enabled = "deny";
-  EXPECT_EQ(check_huge_pages(facts).verdict, Verdict::kWarning);
+  facts.gets_transparent_pages = true;
+  expect(check_huge_pages(facts), Verdict::kOk, "transparent", "");
+}
+
+TEST(Examination, asks_for_no_pool_where_the_kernel_gives_transparent_pages) {
+  MachineFacts facts = healthy();
+  facts.gets_transparent_pages = true;
+  facts.arena_pages = "4K";
+  facts.small_page_bytes = facts.arena_bytes;
+  expect(check_huge_pages(facts), Verdict::kWarning, "4 KiB pages", "huge_pages = auto");
+  facts.arena_pages = "transparent";
+  facts.small_page_bytes = kGiB;
+  expect(check_huge_pages(facts), Verdict::kWarning, "1 GiB of the arena", "compact_memory");
 }
 
 TEST(Examination, compares_lockable_memory_with_the_arena) {

@@ -66,11 +66,6 @@ TEST(Gathering, reads_the_transports_of_ucx_info) {
   EXPECT_EQ(transports_in("Transport:").size(), 1u);  // cut off: an odd name, no crash
 }
 
-TEST(Gathering, reads_the_word_that_is_chosen) {
-  EXPECT_EQ(chosen_word("always within_size advise [never] deny force\n"), "never");
-  for (const char* text : {"", "[", "]", "][", "never"}) EXPECT_EQ(chosen_word(text), "") << text;
-}
-
 TEST(Gathering, tells_whether_something_listens) {
   const Listener listener;
   const PortFact there = attempt_connect(listener.address(), 1000);

@@ -30,11 +30,6 @@ namespace fs = std::filesystem;
 constexpr int kConnectMs = 2000;
 constexpr uint64_t kDefaultArenaPercent = 30;
 
-std::string content_of(const fs::path& path) {
-  std::ifstream file(path);
-  return {std::istreambuf_iterator<char>(file), {}};
-}
-
 std::string first_word(const fs::path& path) {
   std::ifstream file(path);
   std::string word;
@@ -54,8 +49,7 @@ void gather_memory(std::optional<pid_t> daemon, MachineFacts& facts) {
   const fs::path pool = "/sys/kernel/mm/hugepages/hugepages-2048kB";
   facts.huge_pages_free = number_in(pool / "free_hugepages");
   facts.huge_pages_overcommit = number_in(pool / "nr_overcommit_hugepages");
-  facts.shmem_enabled =
-      chosen_word(content_of("/sys/kernel/mm/transparent_hugepage/shmem_enabled"));
+  facts.gets_transparent_pages = gets_transparent_pages();
   struct statvfs shm = {};
   if (::statvfs("/dev/shm", &shm) == 0) facts.shm_free_bytes = shm.f_bavail * shm.f_frsize;
 }
@@ -127,13 +121,6 @@ std::vector<std::string> transports_in(std::string_view ucx_info_text) {
     if (std::ranges::find(transports, name) == transports.end()) transports.push_back(name);
   }
   return transports;
-}
-
-std::string chosen_word(std::string_view text) {
-  const size_t open = text.find('[');
-  const size_t close = text.find(']');
-  if (open == std::string_view::npos || close == std::string_view::npos || close < open) return "";
-  return std::string(text.substr(open + 1, close - open - 1));
 }
 
 void gather_machine(std::optional<pid_t> daemon, MachineFacts& facts) {

@@ -32,7 +32,5 @@ void gather_plan(const DoctorOptions& options, MachineFacts& facts);
 
 // The transports that `ucx_info -d` lists, each once, in its order.
 std::vector<std::string> transports_in(std::string_view ucx_info_text);
-// The word in brackets: "never" of "always within_size [never]". Empty if there is none.
-std::string chosen_word(std::string_view text);
 
 }  // namespace objctl

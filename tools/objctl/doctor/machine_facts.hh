@@ -86,7 +86,7 @@ struct MachineFacts {
   std::optional<uint64_t> memlock_bytes;   // RLIMIT_MEMLOCK; nothing: unlimited
   uint64_t huge_pages_free = 0;            // 2 MiB each
   uint64_t huge_pages_overcommit = 0;
-  std::string shmem_enabled;  // the chosen word of transparent_hugepage/shmem_enabled
+  bool gets_transparent_pages = false;  // in a trial with 2 MiB of shared memory
 
   std::optional<StorageFact> storage;  // nothing: the running objd has none, or none runs
 

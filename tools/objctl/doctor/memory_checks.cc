@@ -3,6 +3,8 @@
 // it.
 #include <fmt/format.h>
 
+#include <algorithm>
+
 #include "tools/objctl/doctor/examination.hh"
 #include "tools/objctl/term/size_text.hh"
 
@@ -21,12 +23,6 @@ uint64_t huge_pages_for(uint64_t size_bytes) {
   return (size_bytes + kHugePageBytes - 1) / kHugePageBytes;
 }
 
-// Whether a shared mapping gets transparent huge pages when objd asks for them.
-bool has_transparent_pages(const MachineFacts& facts) {
-  return facts.shmem_enabled == "always" || facts.shmem_enabled == "within_size" ||
-         facts.shmem_enabled == "advise" || facts.shmem_enabled == "force";
-}
-
 std::string reserve_line(const MachineFacts& facts) {
   return fmt::format("sysctl -w vm.nr_overcommit_hugepages={}   # then restart objd",
                      huge_pages_for(facts.arena_bytes));
@@ -40,14 +36,24 @@ Finding huge_pages_of_running(const MachineFacts& facts) {
                         human_size(facts.small_page_bytes)),
             reserve_line(facts)};
   }
-  if (facts.arena_pages != "4K") {
+  const bool has_many_small =
+      facts.small_page_bytes > std::max(facts.arena_bytes / 10, kHugePageBytes);
+  if (facts.arena_pages != "4K" && !has_many_small) {
     return {"huge_pages", Verdict::kOk, "the arena is on huge pages: " + facts.arena_pages, ""};
   }
-  return {"huge_pages", Verdict::kWarning,
-          fmt::format("the arena of {} is on 4 KiB pages: gets of many objects miss the TLB, and "
-                      "registration and disk I/O are slower",
-                      human_size(facts.arena_bytes)),
-          reserve_line(facts)};
+  const std::string text = fmt::format(
+      "{}the arena of {} is on 4 KiB pages: first puts, gets of many objects and disk I/O are "
+      "slower",
+      facts.arena_pages == "4K" ? "" : human_size(facts.small_page_bytes) + " of ",
+      human_size(facts.arena_bytes));
+  if (!facts.gets_transparent_pages)
+    return {"huge_pages", Verdict::kWarning, text, reserve_line(facts)};
+  if (facts.small_page_bytes < facts.arena_bytes) {
+    return {"huge_pages", Verdict::kWarning, text + "; memory was fragmented when objd started",
+            "sysctl -w vm.compact_memory=1   # then restart objd"};
+  }
+  return {"huge_pages", Verdict::kWarning, text + "; this kernel offers transparent huge pages",
+          "huge_pages = auto   # in objd.conf, then restart objd"};
 }
 
 Finding huge_pages_of_planned(const MachineFacts& facts) {
@@ -62,11 +68,8 @@ Finding huge_pages_of_planned(const MachineFacts& facts) {
   const std::string pool =
       fmt::format("{} huge pages of 2 MiB can be had, the arena of {} needs {}", grouped(to_be_had),
                   human_size(facts.arena_bytes), grouped(wanted));
-  if (has_transparent_pages(facts)) {
-    return {
-        "huge_pages", Verdict::kOk,
-        pool + ", but it can use transparent ones (shmem_enabled is " + facts.shmem_enabled + ")",
-        ""};
+  if (facts.gets_transparent_pages) {
+    return {"huge_pages", Verdict::kOk, "the arena can use transparent huge pages", ""};
   }
   return {"huge_pages", Verdict::kWarning, pool + ", and it would fall back to 4 KiB pages",
           reserve_line(facts)};

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "tools/objctl/doctor/usable_memory.hh"
 
+#include "store/shared_memory.hh"
 #include "store/system_memory.hh"
 
 namespace objctl {
@@ -13,6 +14,12 @@ void gather_usable_memory(std::optional<pid_t> daemon, MachineFacts& facts,
   facts.memory_bytes = memory->usable_bytes;
   facts.available_bytes = memory->available_bytes;
   if (memory->bottleneck.starts_with('/')) facts.memory_limit = memory->bottleneck;
+}
+
+bool gets_transparent_pages() {
+  const auto memory = obj::SharedMemory::create("objctl-trial", uint64_t{2} << 20,
+                                                obj::PageKind::kTransparent, {.collapse = true});
+  return memory && obj::transparent_bytes(obj::SystemFiles(), memory->mapping.bytes()) > 0;
 }
 
 }  // namespace objctl

@@ -17,4 +17,7 @@ namespace objctl {
 void gather_usable_memory(std::optional<pid_t> daemon, MachineFacts& facts,
                           const std::string& system_root = "");
 
+// Whether the kernel gives an arena transparent huge pages, by a trial with one of them.
+bool gets_transparent_pages();
+
 }  // namespace objctl
