@@ -11,7 +11,7 @@ objbench - measure the object store on this machine
 *objbench* *remote* [_OPTION_...]++
 *objbench* *shuffle* [_OPTION_...]++
 *objbench* *spill* [_OPTION_...]++
-*objbench* *figures* [_NAME_...] [*--json*] [*--repeat* _N_] [*--list*] [*--objd* _PATH_] [*--rdma-device* _DEVICE_]++
+*objbench* *figures* [_NAME_...] [*--json*|*--markdown*] [*--repeat* _N_] [*--list*] [*--objd* _PATH_] [*--rdma-device* _DEVICE_]++
 *objbench* *--help*|*--version*
 
 # DESCRIPTION
@@ -233,6 +233,12 @@ With *--json* each line is one object: figure, value, unit, better ("lower" or "
 yardstick_value, ratio, target, holds, samples, note. "yardstick" is the name of the baseline. holds is null
 where a figure was not measured or its target does not apply.
 
+*--markdown* prints a line about the machine and a Markdown table. The notes, and the figures that were not measured,
+go to standard error.
+
+The daemons have objd's default pages, and objbench reserves none for them. The *local_put* figures never use the huge page
+pool, so they show what a user without root gets.
+
 *local_get_hit_10k*
 	Get and release of a sealed 1 KiB object out of 10 thousand: ns, p50. Baseline: one shared-ring
 	round trip. Target: at most 100 ns.
@@ -252,14 +258,20 @@ where a figure was not measured or its target does not apply.
 *local_put_1k_asleep*
 	The same while the daemon sleeps. Baseline: eventfd ping-pong. Target: ratio at most 1.5.
 
+*local_put_1k_listening*
+	Put of 1 KiB on a node that has *listen* and runs the directory: us, the median of the means of 1,000 puts in a
+	row. Baseline: the same on a node alone. Target: ratio at most 2.
+
 *local_put_1k_64_in_flight*
 	Puts of 1 KiB a second by one client, 64 in flight. Target: at least 500,000 a second.
 
 *local_put_64m*, *local_put_1g*
 	GB/s, also of the very first put of a fresh process. Baseline: the best of memcpy and a
-	non-temporal copy into the same warm memory. The arena has the pages that objd's default settings give without
-	root: transparent huge pages if the kernel offers them for shared memory, else 4 KiB pages, and never pages
-	of the huge page pool. Target: ratio at least 0.9.
+	non-temporal copy into the same warm memory. Target: ratio at least 0.9.
+
+*local_put_64m_first*
+	GB/s of the first put of 64 MiB of a fresh process, the median of five processes. Baseline: their later puts.
+	Target: ratio at least 0.8.
 
 *local_delete*
 	Delete of a 1 KiB object: us, p50. Target: at most 3 us.

@@ -55,6 +55,8 @@ void add_figures(CLI::App& app, FiguresOptions& options) {
       "Measure the figures that the project promises, beside yardsticks of the same run");
   command->add_option("NAME", options.names, "figures to measure; none: all");
   command->add_flag("--json", options.as_json, "one JSON object a line; the machine on stderr");
+  command->add_flag("--markdown", options.as_markdown, "a Markdown table; the notes on stderr")
+      ->excludes("--json");
   command->add_option("--repeat", options.repeat, "runs of each figure; the median counts")
       ->check(CLI::Range(1, 1000))
       ->capture_default_str();

@@ -22,7 +22,8 @@ DEADLINE_S = 120
 
 FIGURES = """
     local_get_hit_10k local_get_hit_1m local_get_hit_2_clients local_put_1k_awake local_put_1k_asleep
-    local_put_1k_64_in_flight local_put_64m local_put_1g local_delete local_evict idle_cpu
+    local_put_1k_listening local_put_1k_64_in_flight local_put_64m local_put_64m_first local_put_1g
+    local_delete local_evict idle_cpu
     ucx_tcp_pull_64m ucx_tcp_pull_1g ucx_shm_pull_64m ucx_tcp_multi_get_4k ucx_tcp_get_4k_cached
     ucx_tcp_get_4k_cold pull_rate_limit_error pull_fairness get_64k_beside_prefetch
     replicated_put_64m repair_1g node_bytes_plain node_bytes_named directory_bytes_plain
@@ -86,7 +87,8 @@ class Arguments(unittest.TestCase):
         self.assertEqual(done.returncode, 0)
 
     def test_wrong_arguments_exit_with_2_and_say_why(self):
-        wrong = (["figures", "no_such_figure"], ["figures", "--repeat", "0"], ["local", "--op", "x"],
+        wrong = (["figures", "no_such_figure"], ["figures", "--json", "--markdown"],
+                 ["figures", "--repeat", "0"], ["local", "--op", "x"],
                  ["local", "--size", "1Q"], ["local", "--size", "-1"],
                  ["local", "--socket", "a", "--memory", "1G"], ["remote", "--spawn", "1"],
                  ["remote", "--socket", "a", "--spawn", "2"], ["remote", "--readers", "0"],
@@ -172,6 +174,7 @@ class Measuring(unittest.TestCase):
 
     def test_figures_are_judged_by_a_baseline_of_the_same_run(self):
         targets = {"local_get_hit_1m": "ratio <= 1.5", "local_put_64m": "ratio >= 0.9",
+                   "local_put_64m_first": "ratio >= 0.8", "local_put_1k_listening": "ratio <= 2",
                    "ucx_tcp_pull_64m": "ratio >= 1", "ucx_tcp_get_4k_cached": "ratio <= 1.3",
                    "ucx_tcp_get_4k_cold": "ratio <= 1.6", "spill_cpu": "ratio <= 2.5"}
         for name, target in targets.items():

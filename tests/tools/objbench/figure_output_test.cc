@@ -41,6 +41,14 @@ TEST(JsonOf, has_exactly_the_agreed_fields_in_their_order) {
   EXPECT_EQ(json["note"], "a \"quoted\" note");
 }
 
+TEST(MarkdownOf, is_one_row_and_none_for_a_figure_that_was_not_measured) {
+  EXPECT_EQ(markdown_of(measured()),
+            "| `some_figure` | 3 us | some yardstick: 2.5 us | 1.20 | ratio <= 1.5 | yes |\n");
+  EXPECT_THAT(markdown_of(judge(kFigure, {{5, 2.5, 7, ""}})), HasSubstr("| **no** |"));
+  EXPECT_THAT(markdown_of(judge(kFigure, {{5, 2.5, 7, "", false}})), HasSubstr("no aim"));
+  EXPECT_EQ(markdown_of(not_measured(kFigure, "no disk")), "");
+}
+
 TEST(JsonOf, is_one_line) {
   const std::string line = json_of(measured());
   EXPECT_EQ(line.find('\n'), line.size() - 1);

@@ -32,8 +32,8 @@ std::vector<Memory> memories() {
           {{"--mem=malloc"}, "its own pages, not registered"}};
 }
 
-// More than the daemons have: fio reads beside them, too. The supervisor puts it back. Without
-// leave for that the next memory has to do.
+// For fio's buffers. The supervisor puts the limit back. Without root, fio takes the next kind of
+// memory.
 void allow_huge_pages(uint64_t size_bytes) {
   constexpr const char* kFile = "/proc/sys/vm/nr_overcommit_hugepages";
   constexpr uint64_t kPageBytes = 2 << 20;

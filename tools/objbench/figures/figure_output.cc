@@ -57,6 +57,23 @@ std::string text_of(const FigureResult& result) {
          "    " + result.note + "\n";
 }
 
+std::string markdown_head() {
+  return "| figure | value | baseline in the same run | ratio | aim | met |\n"
+         "|---|---|---|---|---|---|\n";
+}
+
+std::string markdown_of(const FigureResult& result) {
+  if (!result.value) return "";
+  const Figure& figure = *result.figure;
+  const std::string baseline = result.yardstick ? fmt::format("{}: {}", figure.yardstick,
+                                                              number(result.yardstick, figure.unit))
+                                                : "-";
+  const std::string ratio = result.ratio ? fmt::format("{:.2f}", *result.ratio) : "-";
+  const char* const met = !result.holds ? "no aim here" : *result.holds ? "yes" : "**no**";
+  return fmt::format("| `{}` | {} | {} | {} | {} | {} |\n", figure.name,
+                     number(result.value, figure.unit), baseline, ratio, target_text(figure), met);
+}
+
 std::string json_of(const FigureResult& result) {
   const Figure& figure = *result.figure;
   const nlohmann::ordered_json line{

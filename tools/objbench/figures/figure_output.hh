@@ -14,6 +14,10 @@ std::string table_head();
 // One line, and the note on a second one.
 std::string text_of(const FigureResult& result);
 
+// The head of a Markdown table, and one of its rows. A figure that was not measured has no row.
+std::string markdown_head();
+std::string markdown_of(const FigureResult& result);
+
 // One JSON object on one line. Fields that were not measured are null.
 std::string json_of(const FigureResult& result);
 

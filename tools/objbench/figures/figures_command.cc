@@ -81,6 +81,22 @@ FigureResult measure_figure(const Figure& figure, uint32_t repeat, const Surroun
   return judge(figure, runs);
 }
 
+void print_head(const FiguresOptions& options, const std::string& objd) {
+  if (options.as_json) {
+    fmt::print(stderr, "{}\n", machine_text(objd));  // standard output has only figures
+  } else if (options.as_markdown) {
+    print(machine_sentence() + "\n\n" + markdown_head());
+  } else {
+    print(machine_text(objd) + "\n" + table_head());
+  }
+}
+
+void print_result(const FiguresOptions& options, const FigureResult& result) {
+  if (!options.as_markdown) return print(options.as_json ? json_of(result) : text_of(result));
+  print(markdown_of(result));
+  fmt::print(stderr, "{}: {}\n", result.figure->name, result.note);
+}
+
 }  // namespace
 
 int run_figures(const FiguresOptions& options, Supervisor& supervisor) {
@@ -97,13 +113,11 @@ int run_figures(const FiguresOptions& options, Supervisor& supervisor) {
   if (!directory) return refuse(directory.error());
   const Surroundings surroundings{directory->path(), *objd, options.rdma_device};
 
-  // On standard error in JSON, whose lines on standard output are figures and nothing else.
-  fmt::print(options.as_json ? stderr : stdout, "{}\n", machine_text(*objd));
-  if (!options.as_json) print(table_head());
+  print_head(options, *objd);
   for (const Figure* figure : *chosen) {
     const FigureResult result = measure_figure(*figure, options.repeat, surroundings, supervisor);
     if (supervisor.interrupted_by()) break;
-    print(options.as_json ? json_of(result) : text_of(result));
+    print_result(options, result);
   }
   return 0;
 }

@@ -16,6 +16,7 @@ struct FiguresOptions {
   std::string rdma_device;         // empty: the first that is up
   uint32_t repeat = 3;
   bool as_json = false;
+  bool as_markdown = false;
   bool list = false;
 };
 

@@ -4,11 +4,13 @@
 #include <fmt/format.h>
 
 #include <algorithm>
+#include <vector>
 
 #include "tools/objbench/figures/first_put.hh"
 #include "tools/objbench/figures/local_figures.hh"
 #include "tools/objbench/harness/local_stage.hh"
 #include "tools/objbench/harness/machine.hh"
+#include "tools/objbench/harness/percentiles.hh"
 
 namespace objbench {
 namespace {
@@ -38,7 +40,27 @@ Outcome<Measurement> measure_large_put(const Surroundings& surroundings, uint64_
       });
 }
 
+Outcome<Measurement> first_puts_beside_later(const LocalStage& stage) {
+  constexpr size_t kProcesses = 5;
+  constexpr uint32_t kLaterPuts = 5;
+  std::vector<double> first;
+  std::vector<double> later;
+  while (first.size() < kProcesses) {
+    OBJBENCH_TRY(const FirstPut speeds,
+                 time_first_put_of_process(stage.daemon.socket(), uint64_t{64} << 20, kLaterPuts));
+    first.push_back(speeds.first / 1e9);
+    later.push_back(speeds.later / 1e9);
+  }
+  return Measurement{
+      median(first), median(later), kProcesses,
+      fmt::format("median of {} fresh processes; arena {}", kProcesses, stage.pages)};
+}
+
 }  // namespace
+
+Outcome<Measurement> measure_put_64m_first(const Surroundings& surroundings) {
+  return on_local_stage(surroundings, {.uses_huge_page_pool = false}, first_puts_beside_later);
+}
 
 Outcome<Measurement> measure_put_64m(const Surroundings& surroundings) {
   return measure_large_put(surroundings, uint64_t{64} << 20, 15);

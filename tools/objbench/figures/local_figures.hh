@@ -15,10 +15,12 @@ Outcome<Measurement> measure_get_hit_2_clients(const Surroundings& surroundings)
 // put_figures.cc
 Outcome<Measurement> measure_put_1k_awake(const Surroundings& surroundings);
 Outcome<Measurement> measure_put_1k_asleep(const Surroundings& surroundings);
+Outcome<Measurement> measure_put_1k_listening(const Surroundings& surroundings);
 Outcome<Measurement> measure_put_1k_64_in_flight(const Surroundings& surroundings);
 
 // large_put_figures.cc
 Outcome<Measurement> measure_put_64m(const Surroundings& surroundings);
+Outcome<Measurement> measure_put_64m_first(const Surroundings& surroundings);
 Outcome<Measurement> measure_put_1g(const Surroundings& surroundings);
 
 // room_figures.cc

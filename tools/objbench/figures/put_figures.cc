@@ -3,11 +3,14 @@
 #include <fmt/format.h>
 #include <unistd.h>
 
+#include <numeric>
+
 #include "base/clock.hh"
 #include "tools/objbench/baselines/eventfd_ping_pong.hh"
 #include "tools/objbench/figures/local_figures.hh"
 #include "tools/objbench/harness/local_stage.hh"
 #include "tools/objbench/harness/percentiles.hh"
+#include "tools/objbench/harness/private_cluster.hh"
 #include "tools/objbench/harness/put_window.hh"
 #include "tools/objbench/baselines/ring_round_trip.hh"
 
@@ -26,7 +29,8 @@ constexpr uint32_t kPauseUs = 2000;
 // Room for all puts of a figure, so that none of them evicts.
 LocalStageOptions room_for(uint32_t puts) {
   return {.memory_bytes = (uint64_t{puts} * kSmallBytes * 5 / 4) + (uint64_t{64} << 20),
-          .objects_max = puts * 2};
+          .objects_max = puts * 2,
+          .uses_huge_page_pool = false};
 }
 
 // us of each of `count` puts, with `pause_us` before each.
@@ -49,7 +53,50 @@ std::string latency_note(const std::vector<double>& latencies, const LocalStage&
   return fmt::format("p50; p99 {:.1f} us; arena {}", percentile(latencies, 0.99), stage.pages);
 }
 
+// The median of the means of batches. A mean includes work that the daemon defers to later puts.
+Outcome<Measurement> sustained_put_us(const Client& client) {
+  constexpr size_t kBatchPuts = 1000;
+  OBJBENCH_DO(put_latencies_us(client, kWarmUpPuts, 0));
+  OBJBENCH_TRY(const auto latencies, put_latencies_us(client, kAwakePuts, 0));
+  std::vector<double> means;
+  for (size_t first = 0; first + kBatchPuts <= latencies.size(); first += kBatchPuts) {
+    const double* const batch = &latencies[first];
+    means.push_back(std::accumulate(batch, batch + kBatchPuts, 0.0) / kBatchPuts);
+  }
+  return Measurement{median(means),
+                     {},
+                     latencies.size(),
+                     fmt::format("mean of {} in a row; p50 {:.1f} us, p99 {:.1f} us", kBatchPuts,
+                                 median(latencies), percentile(latencies, 0.99))};
+}
+
+Outcome<Measurement> sustained_put_us_with_listen(const Surroundings& surroundings,
+                                                  const LocalStageOptions& room) {
+  OBJBENCH_TRY(PrivateCluster cluster,
+               PrivateCluster::start({.binary = surroundings.objd,
+                                      .directory = surroundings.directory,
+                                      .nodes = 1,
+                                      .memory_bytes = room.memory_bytes,
+                                      .objects_max = room.objects_max,
+                                      .arguments = {"--huge-pages", "transparent"}}));
+  OBJBENCH_TRY(const Client client, Client::open(cluster.sockets().front()));
+  auto outcome = sustained_put_us(client);
+  if (!outcome) return std::unexpected(cluster.with_obituaries(outcome.error()));
+  return outcome;
+}
+
 }  // namespace
+
+Outcome<Measurement> measure_put_1k_listening(const Surroundings& surroundings) {
+  const LocalStageOptions room = room_for(kAwakePuts + kWarmUpPuts);
+  OBJBENCH_TRY(const Measurement alone,
+               on_local_stage(surroundings, room, [](const LocalStage& stage) {
+                 return sustained_put_us(stage.client);
+               }));
+  OBJBENCH_TRY(Measurement listening, sustained_put_us_with_listen(surroundings, room));
+  listening.yardstick = alone.value;
+  return listening;
+}
 
 Outcome<Measurement> measure_put_1k_awake(const Surroundings& surroundings) {
   return on_local_stage(surroundings, room_for(kAwakePuts + kWarmUpPuts),

@@ -100,6 +100,12 @@ std::vector<std::pair<const char*, std::string>> facts(const std::string& objd) 
 
 uint64_t available_memory_bytes() { return memory_bytes("MemAvailable"); }
 
+std::string machine_sentence() {
+  return fmt::format("{} CPUs ({}), {} of memory, {}. Build: {}.", usable_cores(),
+                     field("/proc/cpuinfo", "model name"), gibibytes(memory_bytes("MemTotal")),
+                     kernel(), build_text());
+}
+
 std::string machine_text(const std::string& objd) {
   std::string text;
   for (const auto& [name, value] : facts(objd)) text += fmt::format("{:<8} {}\n", name, value);

@@ -14,4 +14,7 @@ std::string machine_text(const std::string& objd);
 // Memory that can be had without swapping (MemAvailable); 0 if the kernel does not tell.
 uint64_t available_memory_bytes();
 
+// The hardware, the kernel and the build in one line, for documents.
+std::string machine_sentence();
+
 }  // namespace objbench

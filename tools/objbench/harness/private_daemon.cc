@@ -40,10 +40,7 @@ ChildProcess::Program program_of(const PrivateDaemon::Options& options) {
                     "--object-store-memory", std::to_string(options.memory_bytes), "--objects-max",
                     std::to_string(options.objects_max)},
       .environment = options.environment};
-  if (options.uses_huge_page_pool) {
-    program.arguments.insert(program.arguments.end(),
-                             {"--huge-pages", "2M", "--huge-pages-reserve", "true"});
-  } else {
+  if (!options.uses_huge_page_pool) {
     // The default, "auto", would use a pool that the administrator has set up. Without a pool it
     // makes this same choice.
     program.arguments.insert(program.arguments.end(), {"--huge-pages", "transparent"});

@@ -11,7 +11,7 @@
 
 namespace objbench {
 
-// Started on a socket in a directory of ours, with huge pages if they can be had, and without the
+// Started on a socket in a directory of ours, with objd's default pages, and without the
 // machine's configuration file. The destructor stops it.
 class PrivateDaemon {
  public:

@@ -20,7 +20,7 @@ namespace objbench {
 // to be cleaned up: when it is over, for whatever reason, nothing of its group is left.
 //
 // While one exists SIGINT, SIGTERM and SIGHUP are held back and only end the running measurement.
-// Also puts back vm.nr_overcommit_hugepages, which private daemons may raise.
+// Also puts back vm.nr_overcommit_hugepages, which the fio baseline may raise.
 //
 // Threads: the main thread of a process without others. One at a time.
 class Supervisor {
