@@ -63,6 +63,7 @@ ByteWriter encode(const Barrier& barrier) {
   encode_barrier_list(barrier.members, out);
   encode_barrier_list(barrier.keep, out);
   encode_barrier_list(barrier.release, out);
+  out.u64(barrier.round);
   return out;
 }
 
@@ -84,7 +85,8 @@ std::optional<Barrier> decode_barrier(std::span<const std::byte> bytes) {
                   .is_complete = in.flag(),
                   .members = decode_barrier_list(in, kBarrierMembersMax, decode_member),
                   .keep = decode_barrier_list(in, kBarrierTombstonesMax, decode_tombstone),
-                  .release = decode_barrier_list(in, kBarrierTombstonesMax, decode_tombstone)};
+                  .release = decode_barrier_list(in, kBarrierTombstonesMax, decode_tombstone),
+                  .round = decode_version(in)};
   return in.is_complete() ? std::optional(std::move(barrier)) : std::nullopt;
 }
 

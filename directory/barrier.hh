@@ -27,6 +27,7 @@ struct Barrier {
   std::vector<Member> members{};
   std::vector<Tombstone> keep{};
   std::vector<Tombstone> release{};
+  Version round = 0;  // when its round began; the same for all nodes
 
   friend bool operator==(const Barrier&, const Barrier&) = default;
 };

@@ -466,6 +466,7 @@ std::vector<int> Node::on_hello(const Hello& hello, const Peer& peer, Welcome& w
   welcome.control_bytes = table_.segment_bytes();
   welcome.arena_bytes = arena_.bytes().size();
   welcome.incarnation = incarnation_;
+  welcome.node = config_.cluster.is_alone() ? 0 : config_.cluster.node_id;
   const UniqueFd& arena_file = peer.read_only ? arena_.read_only_file() : arena_.read_write_file();
   std::vector<int> fds{table_.file().get(), arena_file.get(), session->segment_file().get(),
                        session->bell_to_daemon().get(), session->bell_to_client().get()};

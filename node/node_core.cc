@@ -71,6 +71,7 @@ void NodeCore::attach(RemoteObjects& cluster, IoDriver& network) {
   cluster_ = &cluster;
   network_ = &network;
   service_.set_cluster(cluster);
+  service_.set_locator(cluster.locator());
   lifetimes_->attach(cluster.directory());
   service_.set_replicator(cluster.replication());
 }

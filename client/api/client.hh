@@ -57,6 +57,7 @@ class Client {
   FallbackCopies& fallback() { return fallback_; }
   const session::Layout& layout() const { return link_.layout; }
   bool is_read_only() const { return is_read_only_; }
+  uint32_t node() const { return link_.node; }
   // Not 0, and no other client's of this process; in views and buffers.
   uint32_t serial() const { return serial_; }
 

@@ -26,11 +26,11 @@ Order call_order(Order::Kind kind, uint32_t call) {
 
 }  // namespace
 
-Status GetBatch::add(size_t index, const ObjectId& id) {
+Status GetBatch::add(size_t index, const ObjectId& id, GetHints hints) {
   const auto cell = reserve_cell(client_);
   if (!cell) return cell.error();
   indices_.push_back(index);
-  orders_.push_back(get_order(id, deadline_ns_, *cell));
+  orders_.push_back(get_order(id, deadline_ns_, *cell, hints));
   return OBJ_OK;
 }
 
@@ -93,6 +93,7 @@ Status GetBatch::send_ids(uint32_t call) {
   for (size_t i = 0; i < orders_.size() && status == OBJ_OK; i++) {
     adds.push_back(call_order(Order::Kind::kCallAdd, call));
     adds.back().id = orders_[i].id;
+    adds.back().hints = orders_[i].hints;
     if (adds.size() < session::kRequestsDefault && i + 1 < orders_.size()) continue;
     status = ask_in_order(adds);
     for (Operation* const operation : asked_) {

@@ -35,7 +35,7 @@ class GetBatch {
   GetBatch& operator=(const GetBatch&) = delete;
 
   // OBJ_ELIMIT: there is no pin for it. REQUIRES: called at most misses_max times.
-  Status add(size_t index, const ObjectId& id);
+  Status add(size_t index, const ObjectId& id, GetHints hints = {});
   // Asks for all of them, and returns when all have ended. Writes their views and statuses.
   void run(std::span<obj_view> views, std::span<int> statuses);
   // Why one of them failed, if objd said more of that than its status does; else "".

@@ -54,11 +54,12 @@ Status report_first_failure(std::span<const obj_id> ids, std::span<const int> st
 
 }  // namespace
 
-Order get_order(const ObjectId& id, uint64_t deadline_ns, uint32_t cell) {
+Order get_order(const ObjectId& id, uint64_t deadline_ns, uint32_t cell, GetHints hints) {
   Order order{Order::Kind::kGet};
   order.id = id;
   order.deadline_ns = deadline_ns;
   order.pin_cell = cell;
+  order.hints = hints;
   return order;
 }
 
@@ -82,18 +83,18 @@ Status fill_view(Client& client, const Operation& operation, obj_view& view) {
 }
 
 Status get_slowly(Client& client, const ObjectId& id, int32_t timeout_ms,
-                  LocalReader::Attempt attempt, obj_view& view) {
+                  LocalReader::Attempt attempt, obj_view& view, GetHints hints) {
   if (attempt == LocalReader::Attempt::kNoCell) return report_no_cell(client);
   const auto cell = reserve_cell(client);
   if (!cell) return cell.error();
   const uint64_t deadline_ns = deadline_after_ms(monotonic_ns(), timeout_ms);
-  const auto finished = run(client, get_order(id, deadline_ns, *cell));
+  const auto finished = run(client, get_order(id, deadline_ns, *cell, hints));
   if (!finished) return finished.error();
   return fill_view(client, **finished, view);
 }
 
 Status get_many(Client& client, std::span<const obj_id> ids, int32_t timeout_ms,
-                std::span<obj_view> views, std::span<int> statuses) {
+                std::span<obj_view> views, std::span<int> statuses, ManyHints hints) {
   std::ranges::fill(views, obj_view{});     // what fails stays so, and is nothing to release
   std::ranges::fill(statuses, OBJ_ENOMEM);  // stays so where this process runs out of memory
   // Hits first: they need no message, and pins that are left over are for the rest.
@@ -119,7 +120,7 @@ Status get_many(Client& client, std::span<const obj_id> ids, int32_t timeout_ms,
   if (misses.empty()) return report_first_failure(ids, statuses, text(""));
   GetBatch batch(client, timeout_ms, misses.size());
   for (const size_t i : misses) {
-    statuses[i] = batch.add(i, id_of(ids[i]));
+    statuses[i] = batch.add(i, id_of(ids[i]), hints.of(i));
     lacks_pins |= statuses[i] != OBJ_OK;
   }
   batch.run(views, statuses);

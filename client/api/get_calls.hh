@@ -19,7 +19,7 @@ inline ObjectId id_of(const obj_id& id) { return std::bit_cast<ObjectId>(id); }
 // What obj_get() does when the hit path did not succeed: `attempt` says how.
 // REQUIRES: attempt != kViewed.
 [[nodiscard]] Status get_slowly(Client& client, const ObjectId& id, int32_t timeout_ms,
-                                LocalReader::Attempt attempt, obj_view& view);
+                                LocalReader::Attempt attempt, obj_view& view, GetHints hints = {});
 
 // A copy of the id for each way: that of the hit path stays in registers.
 inline Status get(Client& client, const obj_id& id, int32_t timeout_ms, obj_view& view) {
@@ -29,9 +29,17 @@ inline Status get(Client& client, const obj_id& id, int32_t timeout_ms, obj_view
   return get_slowly(client, id_of(id), timeout_ms, attempt, view);
 }
 
+struct ManyHints {
+  std::span<const uint32_t> holders;  // one for each id, or none
+  bool if_exists = false;
+
+  GetHints of(size_t index) const { return {holders.empty() ? 0 : holders[index], if_exists}; }
+};
+
 // `views`, `statuses`: one for each id.
 [[nodiscard]] Status get_many(Client& client, std::span<const obj_id> ids, int32_t timeout_ms,
-                              std::span<obj_view> views, std::span<int> statuses);
+                              std::span<obj_view> views, std::span<int> statuses,
+                              ManyHints hints = {});
 
 [[nodiscard]] Status contains(Client& client, const ObjectId& id, int& present);
 
@@ -41,7 +49,7 @@ inline Status get(Client& client, const obj_id& id, int32_t timeout_ms, obj_view
 OrStatus<uint32_t> reserve_cell(Client& client);
 [[nodiscard]] Status report_no_cell(const Client& client);
 // `cell`: from reserve_cell(); it is the operation's then.
-Order get_order(const ObjectId& id, uint64_t deadline_ns, uint32_t cell);
+Order get_order(const ObjectId& id, uint64_t deadline_ns, uint32_t cell, GetHints hints);
 
 // The view of a get that is Done and succeeded.
 Status fill_view(Client& client, const Operation& operation, obj_view& view);

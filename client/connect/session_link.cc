@@ -121,7 +121,8 @@ OrStatus<SessionLink> SessionLink::establish(Greeting greeting, bool read_only) 
                      *layout,
                      welcome.page_bytes,
                      std::move(greeting.fallback),
-                     welcome.fallback_bytes};
+                     welcome.fallback_bytes,
+                     welcome.node};
 }
 
 }  // namespace obj::client

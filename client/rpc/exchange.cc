@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "client/rpc/exchange.hh"
 
+#include <cstring>
 #include <numeric>
 
 #include "base/check.hh"
@@ -143,6 +144,7 @@ Result<void> Exchange::take(const Completion& completion, uint64_t now_ns,
     case Operation::Next::kFinish:
       if (!pin_is_set(*operation)) return nonsense("an object that is not pinned");
       save_detail(*operation);
+      if (operation->order().kind == Order::Kind::kLookup) save_results(*operation);
       retire(*operation);
       changed.push_back(operation);
       return {};
@@ -172,6 +174,13 @@ void Exchange::retire(Operation& operation) {
 void Exchange::save_detail(Operation& operation) const {
   if (operation.succeeded() || operation.is_abandoned()) return;
   operation.detail = copy_detail(details_, operation.answer().detail);
+}
+
+// Before the tag is free, and its options block another operation's.
+void Exchange::save_results(const Operation& operation) {
+  if (!operation.succeeded() || operation.is_abandoned()) return;
+  const Order& order = operation.order();
+  std::memcpy(order.out, options(operation), order.lookups * sizeof(session::Presence));
 }
 
 void Exchange::disconnect(std::vector<Operation*>& changed) {

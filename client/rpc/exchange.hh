@@ -88,6 +88,7 @@ class Exchange {
   void give_up_staging(Operation& operation);
   void retire(Operation& operation);
   void save_detail(Operation& operation) const;
+  void save_results(const Operation& operation);
 
   template <class T>
   std::span<T> part(std::span<std::byte> segment, uint64_t offset, size_t count) {

@@ -30,6 +30,7 @@ RequestOp first_request_of(Order::Kind kind, bool is_staged) {
     case Order::Kind::kPin: return RequestOp::kPin;
     case Order::Kind::kUnpin: return RequestOp::kUnpin;
     case Order::Kind::kStat: return RequestOp::kStat;
+    case Order::Kind::kLookup: return RequestOp::kLookup;
     case Order::Kind::kPrefetch: return RequestOp::kPrefetch;
     case Order::Kind::kPush: return RequestOp::kPush;
     case Order::Kind::kSpill: return RequestOp::kSpill;
@@ -134,6 +135,11 @@ Request Operation::request(uint64_t now_ns) const {
       request.get.pin_cell = order_.pin_cell;
       request.get.call = order_.call;
       request.get.member = order_.member;
+      request.get.holder = order_.hints.holder;
+      request.get.if_exists = order_.hints.if_exists ? 1 : 0;
+      break;
+    case RequestOp::kLookup:
+      request.lookup = {remaining_ms(order_.deadline_ns, now_ns), order_.lookups};
       break;
     case RequestOp::kPush: request.push.node = order_.node; break;
     case RequestOp::kOpenScope:
@@ -199,6 +205,7 @@ Operation::Next Operation::on_completion(const Completion& completion, const Ext
     case RequestOp::kCallAdd:
     case RequestOp::kCallWait:
     case RequestOp::kCallEnd:
+    case RequestOp::kLookup:
     case RequestOp::kRestore: return finish(completion);
     case RequestOp::kCancel: break;
   }

@@ -19,6 +19,7 @@
 #include <memory>
 
 #include "base/clock.hh"
+#include "base/get_hints.hh"
 #include "base/object_id.hh"
 #include "client/local/extent_bounds.hh"
 #include "client/session/layout.hh"
@@ -40,6 +41,7 @@ struct Order {
     kPin,
     kUnpin,
     kStat,
+    kLookup,
     kPrefetch,
     kPush,
     kSpill,
@@ -74,6 +76,8 @@ struct Order {
   bool more = false;              // kGet, kPrefetch: the call goes on after it
   uint32_t call = 0;              // kCall..., and kGet of a long multi-get: its number
   uint32_t member = 0;            // kGet: the object's place in that call
+  GetHints hints{};               // kGet, kCallAdd
+  uint32_t lookups = 0;           // kLookup: its ids; `out` takes as many session::Presence
   uint32_t node = 0;              // kPush: the target
   session::DrainAction drain{};   // kDrain
   char owner[session::kOwnerBytesMax + 1] = {};  // kPin, kUnpin

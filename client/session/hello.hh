@@ -59,7 +59,8 @@ struct Welcome {
   uint64_t arena_bytes;     // 32
   uint64_t incarnation;     // 40
   uint64_t fallback_bytes;  // 48: size of the fallback file; 0: there is none
-  char text[200];           // 56: why it was refused, NUL-terminated
+  char text[196];           // 56: why it was refused, NUL-terminated
+  uint32_t node;            // 252: its number in the cluster; 0: it is alone
 };
 static_assert(sizeof(Welcome) == 256 && std::is_trivially_copyable_v<Welcome>);
 

@@ -55,6 +55,7 @@ enum class RequestOp : uint16_t {
   kCloseScope = 25,
   kEndScope = 26,  // answered when all connected nodes have freed its objects
   kDrain = 30,
+  kLookup = 34,  // the ids are in the tag's options block, and a Presence replaces each
 };
 
 enum class DrainAction : uint32_t {
@@ -67,6 +68,29 @@ enum class DrainAction : uint32_t {
 inline constexpr uint16_t kMore = 1;
 // The daemon takes so many such requests as one call.
 inline constexpr uint32_t kMoreRequestsMax = kRequestsDefault;
+
+// The ids of one kLookup. Two such requests fill a message to the directory.
+inline constexpr uint32_t kLookupIdsMax = 64;
+
+// The values of obj.h's enum obj_place.
+enum class Place : uint32_t {
+  kUnknown,
+  kNowhere,
+  kCreating,
+  kLocalMemory,
+  kLocalStorage,
+  kRemoteMemory,
+  kRemoteStorage,
+  kSharedStorage,
+};
+
+// What a kLookup found for one id.
+struct Presence {
+  uint64_t data_bytes = 0;        // 0
+  uint32_t metadata_bytes = 0;    // 8
+  Place place = Place::kUnknown;  // 12
+};
+static_assert(sizeof(Presence) == 16 && kLookupIdsMax * sizeof(Presence) <= kOptionsBlockBytes);
 
 // Client to daemon, 64 bytes. Fields that an operation does not use are zero.
 struct Request {
@@ -88,6 +112,12 @@ struct Request {
     uint32_t pin_cell;   // 28: kGet: a cell that the client holds and that is 0
     uint32_t call;       // 32: kCall...: the client's number for it, not 0; kGet: 0, or that call
     uint32_t member;     // 36: kGet of a call: the object's place among those that were added
+    uint32_t holder;     // 40: kGet, kCallAdd: the node that a ticket names, or 0
+    uint32_t if_exists;  // 44: kGet, kCallAdd: 1: do not wait for a put
+  };
+  struct Lookup {
+    int32_t timeout_ms;  // 24
+    uint32_t count;      // 28: 1..kLookupIdsMax
   };
   struct Pin {
     char owner[kOwnerBytesMax + 1];  // 24: NUL-terminated, 1..31 bytes
@@ -123,6 +153,7 @@ struct Request {
     Cancel cancel;
     Scope scope;
     Drain drain;
+    Lookup lookup;
     Pin pin;  // kPin, kUnpin
     uint8_t bytes[40];
   };

@@ -241,6 +241,7 @@ void DirectoryClient::withdraw_stored(const ObjectId& id, NodeId writer) {
 }
 
 void DirectoryClient::unsubscribe(const ObjectId& id) {
+  if (gate_ != nullptr) gate_->on_unsubscribed(id);
   subscriptions_.remove(id);
   leaving_due_ns_ = subscriptions_.has_untold()
                         ? std::min(leaving_due_ns_, now_ns_ + Replica::kPatienceNs)

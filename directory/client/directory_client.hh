@@ -27,6 +27,7 @@
 #include "directory/client/location_cache.hh"
 #include "directory/client/pending_answers.hh"
 #include "directory/client/replica.hh"
+#include "directory/client/subscription_gate.hh"
 #include "directory/client/subscription_set.hh"
 #include "directory/client/topic_listener.hh"
 #include "directory/wire/message_writer.hh"
@@ -115,9 +116,13 @@ class DirectoryClient : public MessageHandler {
   void invalidate(const ObjectId& id, const NodeRef& node) { cache_.invalidate(id, node); }
 
   // Repeats have no effect. on_locations() says what is known, and then each change.
-  void subscribe(const ObjectId& id) { subscriptions_.add(id); }
+  void subscribe(const ObjectId& id) {
+    if (gate_ == nullptr || !gate_->defers(id)) subscriptions_.add(id);
+  }
   void unsubscribe(const ObjectId& id);
   bool is_subscribed(const ObjectId& id) const { return subscriptions_.contains(id); }
+  // Null: there is none.
+  void set_gate(SubscriptionGate* gate) { gate_ = gate; }
 
   // ---- topics: see TopicListener ---------------------------------------------------------------
   // REQUIRES: before the first step(); `listener` lives until the last.
@@ -243,6 +248,7 @@ class DirectoryClient : public MessageHandler {
   FlatMap<ObjectId, OpenFree, SeededIdHash> open_frees_;
 
   SubscriptionSet subscriptions_;
+  SubscriptionGate* gate_ = nullptr;
   bool subscription_in_flight_ = false;
   uint64_t leaving_due_ns_ = UINT64_MAX;  // when what we unsubscribed from must be told
 

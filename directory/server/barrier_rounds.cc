@@ -97,6 +97,7 @@ void BarrierRounds::begin(uint64_t now_ns) {
   give_up_ns_ = now_ns + uint64_t{state_.options().inventory_stall_ms} * 1'000'000;
   round_sequence_ = state_.tombstones().last_sequence();
   round_change_ = members_.last_change();
+  round_ = std::max(round_ + 1, state_.clock().now());
   if (will_be_missed()) stored_sequence_ = round_sequence_;
   choose_keepers();
   for (auto& [node, link] : links_) {
@@ -159,7 +160,7 @@ void BarrierRounds::send(NodeId node, Link& link) {
     const Version now = std::max(state_.clock().stamp(), entry->member.written_off);
     members_.merge({.node = node, .suspect_to = now});
   }
-  Barrier barrier{.number = ++last_number_};
+  Barrier barrier{.number = ++last_number_, .round = round_};
   link.member_change =
       members_.list_changes(link.member_change, kBarrierMembersMax, barrier.members);
   Tombstones& tombstones = state_.tombstones();

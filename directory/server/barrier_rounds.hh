@@ -105,6 +105,7 @@ class BarrierRounds {
   uint64_t give_up_ns_ = 0;
   uint64_t round_sequence_ = 0;   // the last tombstone of this round, or of the last one
   uint64_t round_change_ = 0;     // the same for the members' changes
+  Version round_ = 0;             // when that round began
   uint64_t stored_sequence_ = 0;  // the keepers get the tombstones up to this one
 };
 

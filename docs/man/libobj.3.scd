@@ -239,6 +239,82 @@ does. It returns at once, with OBJ_EUNAVAILABLE if the node is not in a cluster.
 OBJ_ENOMEM (the other nodes lack room), OBJ_EUNAVAILABLE or OBJ_ECANCELLED, nothing is lost and the node takes puts again.
 *obj_drain_cancel*() ends a drain, also a complete one, and returns 0 if there is none.
 
+# LOOKUPS
+
+```
+int obj_lookup(struct obj_client *client, const struct obj_id *ids,
+               size_t count, int32_t timeout_ms, struct obj_presence *found);
+int obj_get_with(struct obj_client *client, const struct obj_id *id,
+                 int32_t timeout_ms, uint32_t flags, struct obj_view *view);
+int obj_get_many_with(struct obj_client *client, const struct obj_id *ids,
+                      size_t count, int32_t timeout_ms, uint32_t flags,
+                      struct obj_view *views, int *statuses);
+int obj_get_with_async(struct obj_client *client, const struct obj_id *id,
+                       int32_t timeout_ms, uint32_t flags,
+                       struct obj_view *view, struct obj_request **request);
+```
+
+*obj_lookup*() says whether objects exist anywhere in the cluster, and how large they are. It moves and pins nothing, and
+waits for no put. The list may have any length and may repeat ids. Up to 2,048 ids take one round trip to the directory.
+Each entry of _found_ has the sizes, the _place_ of the nearest copy, and a _status_:
+
+- OBJ_OK: the object exists. Its place is OBJ_PLACE_LOCAL_MEMORY, OBJ_PLACE_LOCAL_STORAGE, OBJ_PLACE_REMOTE_MEMORY,
+  OBJ_PLACE_REMOTE_STORAGE or OBJ_PLACE_SHARED_STORAGE.
+- OBJ_ENOTFOUND: it does not exist. The place is OBJ_PLACE_NOWHERE, or OBJ_PLACE_CREATING if this node has it unsealed.
+- OBJ_ETIMEOUT, with OBJ_PLACE_UNKNOWN: the object is not on this node, and the directory was unreachable or rebuilding
+  until the deadline. In a cluster, a timeout of 0 gives this status to all objects of other nodes and to absent ones.
+
+The call returns 0 if every status is OBJ_OK or OBJ_ENOTFOUND, and otherwise the first other status.
+
+The three other calls are gets with _flags_. With OBJ_GET_IF_EXISTS, a get returns OBJ_ENOTFOUND as soon as the directory
+says that no node has the object. A node that is alone says so at once. The get waits neither for a put nor for the seal of
+an unsealed object, but it does wait for the transfer of an object that exists. If the directory does not answer, the get
+ends with OBJ_ETIMEOUT. A timeout of 0 asks only this node, as for *obj_get*().
+
+For both a lookup and such a get, OBJ_ENOTFOUND means that this node lacked the object, and that the directory knew of no
+copy at some moment during the call. An object can exist although the directory does not know of it:
+
+- A put returns before its report has reached the directory. That usually takes less than a millisecond, but has no
+  upper bound. A consumer that must find a new object gets it by ticket or without OBJ_GET_IF_EXISTS. A put with two or
+  more replicas returns only when the directory knows of it.
+- The directory hides the objects of a node that has been silent for a second, until that node returns.
+
+# TICKETS
+
+```
+int obj_ticket_make(struct obj_client *client, const struct obj_id *id,
+                    struct obj_ticket *ticket);
+int obj_ticket_id(const struct obj_ticket *ticket, struct obj_id *id);
+void obj_ticket_to_text(const struct obj_ticket *ticket,
+                        char text[OBJ_TICKET_TEXT_BYTES]);
+int obj_ticket_from_text(const char *text, struct obj_ticket *ticket);
+int obj_get_by_ticket(struct obj_client *client,
+                      const struct obj_ticket *ticket, int32_t timeout_ms,
+                      uint32_t flags, struct obj_view *view);
+int obj_get_many_by_ticket(struct obj_client *client,
+                           const struct obj_ticket *tickets, size_t count,
+                           int32_t timeout_ms, uint32_t flags,
+                           struct obj_view *views, int *statuses);
+int obj_get_by_ticket_async(struct obj_client *client,
+                            const struct obj_ticket *ticket,
+                            int32_t timeout_ms, uint32_t flags,
+                            struct obj_view *view,
+                            struct obj_request **request);
+```
+
+A ticket names an object and a node that holds it. It has OBJ_TICKET_BYTES (32) bytes, which mean the same on every host,
+so a producer can send it in any message. It pins nothing and grants no access. *obj_ticket_make*() makes one for a sealed
+object of this node, without a message to objd if the object is in memory. *objctl*(1) takes the text of a ticket.
+
+A get by ticket asks that node for the object, and not the directory. It finds a put as soon as the put has returned, also
+with OBJ_GET_IF_EXISTS. It works while the directory is down or frozen if this node knows the holder's address. Nodes
+learn all addresses within seconds unless *warm_connections* is 0.
+
+If the node lacks the object or cannot be reached, objd asks the directory at once. It also does so if the object has not
+arrived after 20 ms. A stale or forged ticket therefore gives what a get of its id gives: after a delete nothing, and after
+a new put of the id the new object. Bytes that are no ticket, or whose id is damaged, give OBJ_EINVAL; in
+*obj_get_many_by_ticket*() only their own entry fails.
+
 # STORAGE
 
 ```

@@ -30,6 +30,8 @@ DeleteAgent::DeleteAgent(const ClusterParts& parts, directory::DirectoryClient& 
 void DeleteAgent::step(uint64_t now_ns) {
   saved_clock_.step(now_ns);
   review_.step(now_ns);
+  // A node that returns gets the orders for its copies only as it reports them.
+  if (round_applied_ != round_heard_ && directory_.may_report_much()) round_applied_ = round_heard_;
   if (holds_inventory_ && directory_.connected()) {
     hold_until_ns_ = std::min(hold_until_ns_, now_ns + kHoldInventoryNs);
   }
@@ -145,6 +147,7 @@ bool DeleteAgent::on_topic_message(size_t directory, std::span<const std::byte> 
   }
   directory_.forget_cached_locations();
   exchange.number = barrier->number;
+  round_heard_ = std::max(round_heard_, barrier->round);
   exchange.is_new = true;
   exchange.has_more = barrier->has_more;
   exchange.has_all = barrier->has_all;

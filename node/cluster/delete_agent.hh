@@ -42,6 +42,10 @@ class DeleteAgent : private directory::TopicListener {
   void say_goodbye();
 
   ReturnReview& review() { return review_; }
+  // The latest round of barriers that this node has heard of, and the latest whose deletes a
+  // directory has been able to order here.
+  Version round_heard() const { return round_heard_; }
+  Version round_applied() const { return round_applied_; }
   size_t tombstones() const { return parts_.tombstones.size(); }
 
  private:
@@ -81,6 +85,8 @@ class DeleteAgent : private directory::TopicListener {
   ReturnReview review_;
   std::map<directory::NodeId, directory::Member> members_;
   std::vector<Exchange> exchanges_;  // by directory
+  Version round_heard_ = 0;
+  Version round_applied_ = 0;
   bool has_history_ = false;
   bool is_stopping_ = false;
   bool holds_inventory_ = false;

@@ -4,6 +4,8 @@
 
 #include <cstdint>
 #include <functional>
+#include <map>
+#include <string>
 #include <utility>
 #include <vector>
 
@@ -44,6 +46,21 @@ class DirectoryQueries {
     return list_after({}, deadline_ns, std::move(done));
   }
 
+  struct Address {
+    uint64_t incarnation;
+    std::string text;
+  };
+  // Where the directory last said that the node lives. Null: it has not, or the node is dead.
+  const Address* address_of(uint32_t node) const {
+    const auto found = addresses_.find(node);
+    return found == addresses_.end() ? nullptr : &found->second;
+  }
+  // The node has restarted at its address.
+  void on_restarted(SourceNode node) {
+    const auto found = addresses_.find(node.node);
+    if (found != addresses_.end()) found->second.incarnation = node.incarnation;
+  }
+
   // The directory client's answers.
   void on_answer(directory::RequestTag tag, const Result<directory::Located>& answer) {
     extract(lookups_, tag).value()(answer);
@@ -52,9 +69,13 @@ class DirectoryQueries {
     extract(deletes_, tag).value()(answer);
   }
   void on_answer(directory::RequestTag tag, const Result<directory::NodeAnswer>& answer) {
+    if (answer) note_address(*answer);
     extract(nodes_, tag).value()(answer);
   }
   void on_answer(directory::RequestTag tag, const Result<Nodes>& answer) {
+    if (answer) {
+      for (const directory::NodeAnswer& node : *answer) note_address(node);
+    }
     extract(pages_, tag).value()(answer);
   }
 
@@ -66,6 +87,13 @@ class DirectoryQueries {
   Result<void> keep(const Result<void>& sent, Pending<Answer>& pending, Callback<Answer> done) {
     if (sent) pending.emplace(last_tag_, std::move(done));
     return sent;
+  }
+
+  void note_address(const directory::NodeAnswer& answer) {
+    const SourceNode node = answer.info.node;
+    if (answer.status == directory::NodeStatus::kDead) addresses_.erase(node.node);
+    if (answer.status != directory::NodeStatus::kAlive) return;
+    addresses_[node.node] = {node.incarnation, answer.info.address};
   }
 
   Result<void> list_after(Nodes nodes, uint64_t deadline_ns, Callback<Nodes> done) {
@@ -91,6 +119,7 @@ class DirectoryQueries {
   Pending<void> deletes_;
   Pending<directory::NodeAnswer> nodes_;
   Pending<Nodes> pages_;
+  std::map<uint32_t, Address> addresses_;
 };
 
 }  // namespace obj

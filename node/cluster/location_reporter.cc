@@ -46,6 +46,16 @@ void LocationReporter::report_sealed(const Placement& placement) {
   directory_.report(placement.id, shape_of(placement, parts_.self), sealed_copy(placement));
 }
 
+std::optional<directory::CopyReport> LocationReporter::find_copy(const ObjectId& id) const {
+  if (const auto sight = parts_.store.look_up(id); sight && sight->sealed) {
+    return directory::held(id, shape_of(sight->placement, parts_.self),
+                           sealed_copy(sight->placement));
+  }
+  const SpilledObject* const record = parts_.find_record(id);
+  if (record == nullptr) return std::nullopt;
+  return directory::held(id, shape_of(record->copy), directory::spilled_copy(record->copy.origin));
+}
+
 void LocationReporter::report_spilled(const SpillCopy& copy) {
   directory_.report(copy.id, shape_of(copy), directory::spilled_copy(copy.origin));
 }

@@ -29,6 +29,8 @@ class LocationReporter : private StoreListener, private RecordListener {
 
   // Also for a copy whose role has changed.
   void report_sealed(const Placement& placement);
+  // This node's whole copy of the object, in memory or storage, as it is reported.
+  std::optional<directory::CopyReport> find_copy(const ObjectId& id) const;
 
   // These three are described in DirectoryClientOwner.
   size_t next_of_inventory(uint64_t& cursor, std::span<directory::CopyReport> chunk);

@@ -10,6 +10,13 @@ namespace obj {
 void PeerTable::post(SourceNode node, const ReadPost& post) {
   const NodeBook::Known known = nodes_.known(node);
   if (known == NodeBook::Known::kKnown) return send(post);
+  const auto* const address = queries_.address_of(node.node);
+  if (known == NodeBook::Known::kUnknown && address != nullptr &&
+      address->incarnation == node.incarnation) {
+    reads_->connect(node, address->text);
+    nodes_.found(node);
+    return send(post);
+  }
   nodes_.wait(node, post);
   if (known == NodeBook::Known::kAsked) return;
   nodes_.asked(node);

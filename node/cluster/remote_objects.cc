@@ -28,8 +28,7 @@ RemoteObjects::RemoteObjects(const ClusterParts& parts, MessageTransport& to_dir
       directory_(to_directory, *this, with_clock(options.directory, parts.store.clock()),
                  options.seed, now_ns),
       queries_(directory_),
-      deletes_(parts, directory_, queries_, options.deletes,
-               [this] { return driver_.subscribe_trusted(); }),
+      deletes_(parts, directory_, queries_, options.deletes, [this] { return subscribe_pulls(); }),
       pushes_(
           to_nodes,
           [this](const ObjectId& id) { return parts_.listeners.prefetches.on_push(id, now_ns_); }),
@@ -41,6 +40,10 @@ RemoteObjects::RemoteObjects(const ClusterParts& parts, MessageTransport& to_dir
       driver_(parts, directory_, queries_, restores_, losses_,
               WarmUp(options.warm_connections, parts.self, options.seed, now_ns), options.pull,
               options.seed),
+      locator_({parts_, to_nodes, pushes_, directory_, queries_, deletes_, reporter_},
+               [this](const ObjectId& id, const directory::Located& located) {
+                 driver_.on_locations(id, located, now_ns_);
+               }),
       claims_(parts),
       records_(parts, claims_),
       held_(parts.store, parts.pins, parts.leases, records_, parts.arena,
@@ -60,6 +63,12 @@ LossWatch::Events RemoteObjects::loss_events() {
                             const std::string& why) { parts_.listeners.pulls.on_lost(id, why); }};
 }
 
+// Those that read by a cached location or by a holder's answer. False: there are none.
+bool RemoteObjects::subscribe_pulls() {
+  const bool has_cached = driver_.subscribe_trusted();
+  return locator_.holders().subscribe_all() || has_cached;
+}
+
 void RemoteObjects::step(uint64_t now_ns) {
   now_ns_ = now_ns;
   parts_.leases.step(now_ns);
@@ -72,6 +81,7 @@ void RemoteObjects::step(uint64_t now_ns) {
   exclusive_puts_.step(now_ns);
   losses_.step(now_ns);
   listing_.step(now_ns);
+  locator_.holders().step(now_ns);
   pushes_.step(now_ns);
   records_.step(now_ns);
   replication_.step();
@@ -87,7 +97,7 @@ uint64_t RemoteObjects::next_step_ns() {
                    records_.next_deadline_ns(), claims_.next_deadline_ns(), driver_.next_step_ns(),
                    listing_.next_step_ns(), exclusive_puts_.next_deadline_ns(),
                    losses_.next_deadline_ns(), replication_.next_step_ns(),
-                   deletes_.next_deadline_ns()});
+                   deletes_.next_deadline_ns(), locator_.holders().next_step_ns()});
 }
 
 Availability RemoteObjects::availability(const ObjectId& id) {
@@ -152,6 +162,7 @@ void RemoteObjects::on_locations(const ObjectId& id, const directory::Located& l
     parts_.storage->remove(id);
   }
   driver_.on_locations(id, located, now_ns_);
+  if (located.copies.empty()) locator_.on_no_copies(id);
 }
 
 void RemoteObjects::on_conflict(const ObjectId& id) {

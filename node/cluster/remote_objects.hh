@@ -16,6 +16,7 @@
 #include "fabric/message_transport.hh"
 #include "fabric/pull/pull_options.hh"
 #include "node/cluster/cluster_listing.hh"
+#include "node/cluster/cluster_locator.hh"
 #include "node/cluster/cluster_parts.hh"
 #include "node/cluster/delete_agent.hh"
 #include "node/cluster/directory_queries.hh"
@@ -49,7 +50,7 @@ class RemoteObjects : public ClusterClient, private directory::DirectoryClientOw
 
   // Who the transports talk to.
   MessageHandler& directory_handler() { return directory_; }
-  MessageHandler& node_handler() { return pushes_; }
+  MessageHandler& node_handler() { return locator_.holders(); }
   ReadCompletions& read_completions() { return driver_; }
   ReadSource& read_source() { return held_; }
   // The transport that calls read_completions(). Before the first step().
@@ -82,6 +83,8 @@ class RemoteObjects : public ClusterClient, private directory::DirectoryClientOw
   Result<void> remove(const directory::Tombstone& tombstone, uint64_t now_ns,
                       DoneCallback done) override;
   Result<void> push(const ObjectId& id, uint32_t node, uint64_t now_ns, DoneCallback done) override;
+
+  Locator& locator() { return locator_; }
 
   // ---- for operators ---------------------------------------------------------------------------
   DeleteAgent& deletes() { return deletes_; }
@@ -135,6 +138,7 @@ class RemoteObjects : public ClusterClient, private directory::DirectoryClientOw
   void on_conflict(const ObjectId& id) override;
 
   LossWatch::Events loss_events();
+  bool subscribe_pulls();
 
   const ClusterParts parts_;
   uint64_t now_ns_;  // of the last step()
@@ -148,6 +152,7 @@ class RemoteObjects : public ClusterClient, private directory::DirectoryClientOw
   ExclusivePuts exclusive_puts_{directory_};
   LossWatch losses_{directory_, loss_events()};
   PullDriver driver_;
+  ClusterLocator locator_;
   ClaimedCopies claims_;
   RecordServer records_;
   HeldCopies held_;

@@ -2,7 +2,9 @@
 // node/service/answers.hh -- seam: how an answer reaches a client.
 #pragma once
 
+#include <cstddef>
 #include <cstdint>
+#include <span>
 #include <string>
 
 #include "client/session/layout.hh"
@@ -23,6 +25,9 @@ class Answers {
   virtual void flush() {}
   // Pins `ref` in a cell of the session's segment. Call it before the completion that names `ref`.
   virtual void set_pin(SessionId session, uint32_t pin_cell, ObjectRef ref) = 0;
+  // Writes into the options block of a request that has not been completed yet.
+  virtual void set_results(SessionId /*session*/, uint32_t /*tag*/,
+                           std::span<const std::byte> /*results*/) {}
 
   // "pid 4711 (train.py)", for messages about who holds memory.
   virtual std::string describe(SessionId session) const = 0;

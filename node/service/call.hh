@@ -9,6 +9,7 @@
 #include <vector>
 
 #include "base/clock.hh"
+#include "base/get_hints.hh"
 #include "base/object_id.hh"
 #include "client/session/layout.hh"
 #include "fabric/pull/bundle_id.hh"
@@ -34,6 +35,7 @@ struct CallMember {
   ObjectId id;
   uint32_t tag = kNoTag;  // of the request that waits for it
   uint32_t pin_cell = 0;
+  GetHints hints{};
   State state = State::kMissing;
   bool is_held = false;                                    // by ObjectStore::hold()
   bool is_duplicate = false;                               // an earlier member has the same id
@@ -73,7 +75,8 @@ struct Call {
   SessionId session = 0;
   Kind kind = Kind::kGet;
   uint64_t deadline_ns = kForeverNs;
-  std::string owner;  // kPin
+  bool has_hints = false;  // some member has
+  std::string owner;       // kPin
   std::vector<CallMember> members;
   std::vector<std::string> reasons;
 

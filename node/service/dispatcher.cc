@@ -89,6 +89,7 @@ void Dispatcher::handle(const Caller& caller, uint32_t tag, const Operation& ope
       [&](const op::Prefetch& args) { prefetcher_.prefetch(request, args); },
       [&](const op::Delete& args) { deleter_.delete_everywhere(request, args.id); },
       [&](const op::Stat& args) { stats_.push_back({request, args.id}); },
+      [&](const op::Lookup& args) { lookups_.look_up(request, args); },
       [&](const op::Cancel& args) { cancel(request.session, args); },
       [&](const op::Unpin& args) { unpin(request, args); },
       [&](const op::Push& args) { push(request, args); },
@@ -105,6 +106,7 @@ void Dispatcher::end_session(SessionId session) {
   std::erase_if(stats_, [&](const PendingStat& stat) { return stat.request.session == session; });
   prefetcher_.end_session(session);
   gets_.end_session(session);
+  lookups_.end_session(session);
   creates_.end_session(session);
   if (scoped_) scoped_->end_session(session);
   drain_.end_session(session);
@@ -117,6 +119,7 @@ void Dispatcher::advance(uint64_t now_ns) {
   answer_stats();
   deleter_.tombstones().step(now_ns);
   gets_.advance();
+  lookups_.advance();
   prefetcher_.advance();
   if (scoped_) scoped_->advance();
   creates_.advance();
@@ -129,7 +132,7 @@ uint64_t Dispatcher::next_deadline_ns() const {
   if (!answers_.is_empty()) return context_.now_ns;
   return std::min({gets_.next_deadline_ns(), prefetcher_.next_deadline_ns(),
                    creates_.next_deadline_ns(), drain_.next_deadline_ns(),
-                   deleter_.tombstones().next_deadline_ns(),
+                   lookups_.next_deadline_ns(), deleter_.tombstones().next_deadline_ns(),
                    scoped_ ? scoped_->next_deadline_ns() : kForeverNs});
 }
 

@@ -12,6 +12,7 @@
 #include "node/service/drain_service.hh"
 #include "node/service/get_service.hh"
 #include "node/service/held_answers.hh"
+#include "node/service/lookup_service.hh"
 #include "node/service/object_deleter.hh"
 #include "node/service/operation.hh"
 #include "node/service/prefetcher.hh"
@@ -38,6 +39,7 @@ class Dispatcher {
 
   // The optional parts of a node. Set them before the first request.
   void set_cluster(ClusterClient& cluster) { context_.cluster = &cluster; }
+  void set_locator(Locator& locator) { context_.locator = &locator; }
   void set_replicator(Replicator& replicator) { context_.replicator = &replicator; }
   void set_storage(ColdStorage& storage) {
     context_.storage = &storage;
@@ -95,6 +97,7 @@ class Dispatcher {
   ObjectDeleter deleter_;
   std::optional<ScopedPuts> scoped_;
   DrainService drain_{context_};
+  LookupService lookups_{context_};
   // Answered after all requests of the iteration, so that one scan of the pins serves them all and
   // counts every view that was taken before its stat was sent.
   std::vector<PendingStat> stats_;

@@ -39,7 +39,9 @@ void GetService::get(RequestId request, const op::Get& get) {
   if (arriving_ != nullptr && arriving_->session != request.session) start_arriving();
   if (arriving_ == nullptr) arriving_ = &calls_.add(request.session, Call::Kind::kGet);
   arriving_->deadline_ns = deadline_after_ms(context_.now_ns, get.timeout_ms);
-  arriving_->members.push_back({.id = get.id, .tag = request.tag, .pin_cell = get.pin_cell});
+  arriving_->members.push_back(
+      {.id = get.id, .tag = request.tag, .pin_cell = get.pin_cell, .hints = get.hints});
+  arriving_->has_hints |= get.hints.any();
   if (!get.more) start_arriving();
 }
 
@@ -145,7 +147,8 @@ void GetService::add_to_call(RequestId request, const op::CallAdd& add) {
   if (call->is_started || call->queue == Call::Queue::kReady) {
     return context_.answer(request, Outcome::kExists);
   }
-  call->members.push_back({.id = add.id});
+  call->members.push_back({.id = add.id, .hints = add.hints});
+  call->has_hints |= add.hints.any();
   ids++;
   context_.answer(request, Outcome::kOk);
 }
@@ -248,7 +251,26 @@ void GetService::settle(Call& call) {
     return;
   }
   if (is_resized) admission_.update(call, context_.now_ns);
+  if (call.has_hints && call.needs_bundle) follow_hints(call);
   loader_.request_missing(call);
+}
+
+// REQUIRES: the cluster is asked for the same members next, before the driver's step.
+void GetService::follow_hints(Call& call) {
+  for (CallMember& member : call.members) {
+    if (member.state != CallMember::State::kMissing || member.bundle != 0) continue;
+    if (context_.locator == nullptr) {
+      fail_if_not_waiting(member);
+    } else if (member.hints.any()) {
+      context_.locator->follow(member.id, member.hints, call.deadline_ns, context_.now_ns);
+    }
+  }
+}
+
+// No node has the object.
+void GetService::fail_if_not_waiting(CallMember& member) {
+  if (!member.hints.if_exists) return;
+  if (const auto miss = misses_.nowhere(member.id)) loader_.fail(member, miss->outcome, miss->why);
 }
 
 // False: an object has left memory while nothing held it, and the call goes on.
@@ -365,6 +387,14 @@ void GetService::on_lost(const ObjectId& id, const std::string& why) {
     if (member.state != CallMember::State::kMissing) return;
     context_.counters.remote_failures++;
     loader_.fail(member, Outcome::kLost, why);
+  });
+  settle();
+}
+
+void GetService::on_nowhere(const ObjectId& id) {
+  calls_.for_each_member(id, [this](CallMember& member) {
+    if (is_absent(member) && member.state != CallMember::State::kStored)
+      fail_if_not_waiting(member);
   });
   settle();
 }

@@ -67,6 +67,7 @@ class GetService : public BundleListener, public RestoreListener {
                         uint64_t now_ns) override;
   void on_bundle_split(BundleId bundle, BundleId part, std::span<const ObjectId> ids) override;
   void on_lost(const ObjectId& id, const std::string& why) override;
+  void on_nowhere(const ObjectId& id) override;
 
   // RestoreListener.
   void on_restored(const Placement& placement) override;
@@ -97,6 +98,8 @@ class GetService : public BundleListener, public RestoreListener {
 
   void settle();
   void settle(Call& call);
+  void follow_hints(Call& call);
+  void fail_if_not_waiting(CallMember& member);
   void admit();
   bool find_all(Call& call);
   void expire(Call& call);

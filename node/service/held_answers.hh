@@ -42,6 +42,9 @@ class HeldAnswers : public Answers {
   void set_pin(SessionId session, uint32_t pin_cell, ObjectRef ref) override {
     answers_.set_pin(session, pin_cell, ref);
   }
+  void set_results(SessionId session, uint32_t tag, std::span<const std::byte> results) override {
+    answers_.set_results(session, tag, results);
+  }
   std::string describe(SessionId session) const override { return answers_.describe(session); }
   int32_t pid(SessionId session) const override { return answers_.pid(session); }
 

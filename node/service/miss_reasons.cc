@@ -32,6 +32,13 @@ Miss MissReasons::at_deadline(const ObjectId& id, bool lacks_room) {
   return remote(id, lacks_room);
 }
 
+std::optional<Miss> MissReasons::nowhere(const ObjectId& id) {
+  if (context_.is_withheld(id)) return std::nullopt;
+  std::string why = context_.cluster != nullptr ? context_.cluster->explain_loss(id) : "";
+  if (why.empty()) why = evictions_.explain(id);
+  return Miss{Outcome::kNotFound, why.empty() ? "no node has it" : std::move(why)};
+}
+
 // While nothing can be spilled, only the reserve and the fallback file are certain to have room.
 Miss MissReasons::stored(const SpillCopy& copy, bool lacks_room) {
   std::string why = "it is in storage, and was not back in memory in time";

@@ -25,6 +25,8 @@ class MissReasons {
   Miss here(const ObjectId& id);
   // `lacks_room`: the call was not admitted.
   Miss at_deadline(const ObjectId& id, bool lacks_room);
+  // For a get that waits for no put, when no other node has the object. Nothing: this node may.
+  std::optional<Miss> nowhere(const ObjectId& id);
   // Nothing: the known objects of the call fit into an empty arena.
   std::optional<Miss> too_large(const Call& call) const;
 

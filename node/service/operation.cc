@@ -81,6 +81,22 @@ Result<Operation> decode_open_scope(const Request& request, std::span<const std:
   return open;
 }
 
+GetHints hints_of(const Request& request) {
+  return {request.get.holder, request.get.if_exists != 0};
+}
+
+Result<Operation> decode_lookup(const Request& request, std::span<const std::byte> blocks) {
+  const uint32_t count = request.lookup.count;
+  const size_t start = size_t{request.tag} * session::kOptionsBlockBytes;
+  if (count == 0 || count > session::kLookupIdsMax || start >= blocks.size()) {
+    return invalid("count");
+  }
+  op::Lookup lookup{std::vector<ObjectId>(count), request.lookup.timeout_ms};
+  std::memcpy(static_cast<void*>(lookup.ids.data()), blocks.data() + start,
+              count * sizeof(ObjectId));
+  return lookup;
+}
+
 // Empty if it is not 1..kOwnerBytesMax bytes and a NUL.
 std::string owner_of(const Request& request) {
   const auto& owner = request.pin.owner;
@@ -109,9 +125,15 @@ Result<Operation> decode(const Request& request, const Layout& layout,
     case RequestOp::kAbort: return op::Abort{ref_of(request)};
     case RequestOp::kGet:
       if (request.get.pin_cell >= layout.pins_max) return invalid("pin_cell");
-      return op::Get{id,   request.get.timeout_ms, request.get.pin_cell,
-                     more, request.get.call,       request.get.member};
-    case RequestOp::kCallAdd: return op::CallAdd{request.get.call, id, layout.pins_max};
+      return op::Get{id,
+                     request.get.timeout_ms,
+                     request.get.pin_cell,
+                     more,
+                     request.get.call,
+                     request.get.member,
+                     hints_of(request)};
+    case RequestOp::kCallAdd:
+      return op::CallAdd{request.get.call, id, layout.pins_max, hints_of(request)};
     case RequestOp::kCallWait: return op::CallWait{request.get.call, request.get.timeout_ms};
     case RequestOp::kCallEnd: return op::CallEnd{request.get.call};
     case RequestOp::kWait: return op::Wait{id, request.get.timeout_ms};
@@ -126,6 +148,7 @@ Result<Operation> decode(const Request& request, const Layout& layout,
       return op::Unpin{id, std::move(owner)};
     }
     case RequestOp::kStat: return op::Stat{id};
+    case RequestOp::kLookup: return decode_lookup(request, options);
     case RequestOp::kCancel:
       if (request.cancel.target_tag >= layout.requests_max) return invalid("target_tag");
       return op::Cancel{request.cancel.target_tag};

@@ -8,8 +8,10 @@
 #include <span>
 #include <string>
 #include <variant>
+#include <vector>
 
 #include "base/attributes.hh"
+#include "base/get_hints.hh"
 #include "base/object_id.hh"
 #include "base/result.hh"
 #include "client/session/layout.hh"
@@ -50,11 +52,13 @@ struct Get {
   bool more = false;  // the next request is of the same multi-get
   uint32_t call = 0;  // not 0: takes the view of this long get's `member`
   uint32_t member = 0;
+  GetHints hints{};
 };
 struct CallAdd {
   uint32_t call;
   ObjectId id;
   uint32_t ids_max;  // in all long gets of the session
+  GetHints hints{};
 };
 struct CallWait {
   uint32_t call;
@@ -81,6 +85,10 @@ struct Unpin {
 };
 struct Stat {
   ObjectId id;
+};
+struct Lookup {
+  std::vector<ObjectId> ids;  // 1..kLookupIdsMax
+  int32_t timeout_ms;
 };
 struct Cancel {
   uint32_t target_tag;
@@ -123,9 +131,9 @@ struct EndScope {
 
 using Operation =
     std::variant<op::Create, op::PutInline, op::Seal, op::Abort, op::Get, op::Wait, op::Delete,
-                 op::Pin, op::Unpin, op::Stat, op::Cancel, op::Prefetch, op::Push, op::Drain,
-                 op::Spill, op::Restore, op::CallAdd, op::CallWait, op::CallEnd, op::OpenScope,
-                 op::CloseScope, op::EndScope>;
+                 op::Pin, op::Unpin, op::Stat, op::Lookup, op::Cancel, op::Prefetch, op::Push,
+                 op::Drain, op::Spill, op::Restore, op::CallAdd, op::CallWait, op::CallEnd,
+                 op::OpenScope, op::CloseScope, op::EndScope>;
 
 // Checks a request against the session's layout. `request` is a private copy: the client can change
 // the original at any time. kInvalid, `where` naming the field, is a breach of the protocol.

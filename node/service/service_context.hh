@@ -8,6 +8,7 @@
 
 #include "node/base/cluster_client.hh"
 #include "node/base/cold_storage.hh"
+#include "node/base/locator.hh"
 #include "node/base/replicator.hh"
 #include "node/service/answers.hh"
 #include "store/admission.hh"
@@ -84,6 +85,7 @@ struct ServiceContext {
   ClusterClient* cluster = nullptr;  // null: the node is alone
   ColdStorage* storage = nullptr;    // null: nothing is spilled
   Replicator* replicator = nullptr;  // null: the node is alone
+  Locator* locator = nullptr;        // null: the node is alone
   uint64_t now_ns = 0;               // of the request or event being handled
   ServiceCounters counters{};
   std::string cached_holders{};

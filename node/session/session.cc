@@ -140,6 +140,12 @@ uint32_t Session::store_detail(const std::string& text) {
   return details_written_;
 }
 
+void Session::set_results(uint32_t tag, std::span<const std::byte> results) {
+  OBJ_CHECK(tag < layout_.requests_max && results.size() <= session::kOptionsBlockBytes);
+  const uint64_t offset = layout_.options_offset + uint64_t{tag} * session::kOptionsBlockBytes;
+  std::memcpy(at<std::byte>(offset), results.data(), results.size());
+}
+
 void Session::set_pin(uint32_t pin_cell, ObjectRef ref) {
   OBJ_CHECK(pin_cell < layout_.pins_max);
   // Only this thread evicts, so whatever scan comes next sees it.

@@ -74,6 +74,8 @@ class Session {
 
   // REQUIRES: pin_cell < layout().pins_max.
   void set_pin(uint32_t pin_cell, ObjectRef ref);
+  // REQUIRES: the tag is open, and `results` fit into its options block.
+  void set_results(uint32_t tag, std::span<const std::byte> results);
   // Leaves out what names none of `slot_count` slots: a client can fill all its cells with
   // nonsense.
   void collect_pins(uint32_t slot_count, std::vector<HeldPin>& pins) const;

@@ -116,6 +116,10 @@ void SessionSet::set_pin(SessionId session, uint32_t pin_cell, ObjectRef ref) {
   if (Session* const found = find(session)) found->set_pin(pin_cell, ref);
 }
 
+void SessionSet::set_results(SessionId session, uint32_t tag, std::span<const std::byte> results) {
+  if (Session* const found = find(session)) found->set_results(tag, results);
+}
+
 std::string SessionSet::describe(SessionId session) const {
   const auto found = sessions_.find(session);
   if (found == sessions_.end()) return "session " + std::to_string(session);

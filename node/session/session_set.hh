@@ -54,6 +54,7 @@ class SessionSet : public Readers, public Answers {
                 const std::string& detail) override;
   void flush() override;
   void set_pin(SessionId session, uint32_t pin_cell, ObjectRef ref) override;
+  void set_results(SessionId session, uint32_t tag, std::span<const std::byte> results) override;
   std::string describe(SessionId session) const override;
   int32_t pid(SessionId session) const override;
 

@@ -162,6 +162,7 @@ Request plausible_request(std::mt19937_64& random) {
   Request request{};
   for (auto& byte : request.bytes) byte = static_cast<uint8_t>(random() % 4 == 0 ? random() : 0);
   request.op = static_cast<session::RequestOp>(1 + random() % 18);
+  if (random() % 16 == 0) request.op = session::RequestOp::kLookup;
   request.tag = static_cast<uint32_t>(random() % 16);
   request.id[0] = static_cast<uint8_t>(random() % 4);
   switch (request.op) {
@@ -184,8 +185,15 @@ Request plausible_request(std::mt19937_64& random) {
     case kCallWait:
     case kCallEnd:
       request.get = {static_cast<int32_t>(pick({0, 1, UINT32_MAX})),
-                     static_cast<uint32_t>(random() % 64), static_cast<uint32_t>(random() % 2),
-                     static_cast<uint32_t>(random() % 3)};
+                     static_cast<uint32_t>(random() % 64),
+                     static_cast<uint32_t>(random() % 2),
+                     static_cast<uint32_t>(random() % 3),
+                     static_cast<uint32_t>(random() % 3),
+                     static_cast<uint32_t>(random() % 2)};
+      break;
+    case kLookup:
+      request.lookup = {static_cast<int32_t>(pick({0, 1, UINT32_MAX})),
+                        static_cast<uint32_t>(pick({0, 1, 64, 65}))};
       break;
     case kPush: request.push.node = static_cast<uint32_t>(pick({0, 1, 7, UINT32_MAX})); break;
     case kCancel: request.cancel.target_tag = static_cast<uint32_t>(random() % 16); break;

@@ -17,7 +17,7 @@ inline session::Request take_request_from(FuzzInput& input, uint64_t arena_bytes
   using enum session::RequestOp;
   if (input.below(8) == 0) return input.take<session::Request>();
   session::Request request{};
-  request.op = static_cast<session::RequestOp>(input.below(32));
+  request.op = static_cast<session::RequestOp>(input.below(42));
   request.tag = input.below(18);
   request.id[0] = static_cast<uint8_t>(input.below(6));
   switch (request.op) {
@@ -47,6 +47,11 @@ inline session::Request take_request_from(FuzzInput& input, uint64_t arena_bytes
       request.get.pin_cell = input.below(18);
       request.get.call = request.id[0] / 2 % 2;
       request.get.member = request.tag % 3;
+      request.get.holder = request.tag % 2;
+      request.get.if_exists = request.tag / 2 % 2;
+      break;
+    case kLookup:
+      request.lookup = {static_cast<int32_t>(input.pick({0, 20, UINT32_MAX})), input.below(66)};
       break;
     case kPin:
     case kUnpin: request.pin.owner[0] = static_cast<char>(input.below(4)); break;

@@ -24,6 +24,7 @@ fuzzers = {
   'spill_segment': spill_dep,
   'stream': ucx_dep,
   'table_view': table_view_dep,
+  'tickets': node_dep,
   'ucx_wire': ucx_dep,
   'verbs_wire': verbs_dep,
 }

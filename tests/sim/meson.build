@@ -42,6 +42,7 @@ gtest_programs += {
     'whole_deletes',
     'whole_losses',
     'whole_storage',
+    'whole_tickets',
     'whole_window',
   ],
   'dependencies': [sim_size_dep, node_dep],

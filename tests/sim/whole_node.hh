@@ -50,11 +50,15 @@ class FakeClients : public Readers, public Answers {
   void set_pin(SessionId session, uint32_t pin_cell, ObjectRef ref) override {
     pins[{session, pin_cell}] = {make_pin(ref.slot, ref.generation), session};
   }
+  void set_results(SessionId session, uint32_t tag, std::span<const std::byte> bytes) override {
+    results[{session, tag}].assign(bytes.begin(), bytes.end());
+  }
   std::string describe(SessionId session) const override { return std::to_string(session); }
   int32_t pid(SessionId) const override { return 1; }
 
   std::map<std::pair<SessionId, uint32_t>, Answer> answers;
   std::map<std::pair<SessionId, uint32_t>, HeldPin> pins;
+  std::map<std::pair<SessionId, uint32_t>, std::vector<std::byte>> results;
   std::function<void()> on_flush;
 };
 

@@ -348,6 +348,91 @@ int obj_drain_wait(struct obj_client *client, int32_t timeout_ms);
 /* End a drain, also a complete one: the node takes puts again. 0 if there is none. */
 int obj_drain_cancel(struct obj_client *client);
 
+/* ---- lookups and tickets -------------------------------------------------------------------- */
+
+/* Where the nearest copy of an object is. */
+enum obj_place {
+	OBJ_PLACE_UNKNOWN = 0,  /* it is not on this node, and the directory did not say in time */
+	OBJ_PLACE_NOWHERE = 1,
+	OBJ_PLACE_CREATING = 2, /* this node has it unsealed, and no other node has it */
+	OBJ_PLACE_LOCAL_MEMORY = 3,
+	OBJ_PLACE_LOCAL_STORAGE = 4,
+	OBJ_PLACE_REMOTE_MEMORY = 5,
+	OBJ_PLACE_REMOTE_STORAGE = 6,
+	OBJ_PLACE_SHARED_STORAGE = 7, /* only on storage that several nodes reach */
+};
+
+struct obj_presence {
+	int32_t status;          /* OBJ_OK: it exists. OBJ_ENOTFOUND: it does not. Else: unknown */
+	uint32_t place;          /* enum obj_place */
+	uint64_t data_bytes;     /* these two are 0 if the place is UNKNOWN or NOWHERE */
+	uint64_t metadata_bytes;
+};
+
+/*
+ * obj_lookup() -- whether objects exist in the cluster, and their sizes. Moves and pins nothing.
+ *
+ *   timeout_ms  how long the directory may take; 0 asks only this node. It waits for no put
+ *   found       out: count entries, all written also after a failure
+ *
+ * 0 if each object was found to exist or not to exist. Otherwise the first other status, such as
+ * OBJ_ETIMEOUT while the directory is unreachable or rebuilds. See OBJ_GET_IF_EXISTS for new puts.
+ */
+int obj_lookup(struct obj_client *client, const struct obj_id *ids, size_t count,
+	       int32_t timeout_ms, struct obj_presence *found);
+
+/*
+ * Return OBJ_ENOTFOUND as soon as the directory says that no node has the object, instead of waiting
+ * for a put. The timeout still covers the directory's answer and the transfer. The directory hears
+ * of a put on another node shortly after that put has returned: to read such an object at once,
+ * use its ticket.
+ */
+#define OBJ_GET_IF_EXISTS 1u
+
+/* obj_get(), obj_get_many() and obj_get_async() with flags: OBJ_GET_IF_EXISTS, or 0. */
+int obj_get_with(struct obj_client *client, const struct obj_id *id, int32_t timeout_ms,
+		 uint32_t flags, struct obj_view *view);
+int obj_get_many_with(struct obj_client *client, const struct obj_id *ids, size_t count,
+		      int32_t timeout_ms, uint32_t flags, struct obj_view *views, int *statuses);
+int obj_get_with_async(struct obj_client *client, const struct obj_id *id, int32_t timeout_ms,
+		       uint32_t flags, struct obj_view *view, struct obj_request **request);
+
+#define OBJ_TICKET_BYTES 32
+#define OBJ_TICKET_TEXT_BYTES 72 /* "ticket:", 64 hex digits and a NUL */
+
+/* Names an object and a node that holds it. Send it as plain bytes, to any host of the cluster. It
+ * pins nothing and grants nothing. */
+struct obj_ticket {
+	uint8_t bytes[OBJ_TICKET_BYTES];
+};
+
+/* A ticket for a sealed object of this node. Sends no message if the object is in memory.
+ * OBJ_ENOTFOUND: it is neither in memory nor in storage here. */
+int obj_ticket_make(struct obj_client *client, const struct obj_id *id, struct obj_ticket *ticket);
+
+/* The id that a ticket names. OBJ_EINVAL: the bytes are no ticket, or its id is damaged. */
+int obj_ticket_id(const struct obj_ticket *ticket, struct obj_id *id);
+
+void obj_ticket_to_text(const struct obj_ticket *ticket, char text[OBJ_TICKET_TEXT_BYTES]);
+/* OBJ_EINVAL unless `text` is that of a ticket which obj_ticket_id() accepts. */
+int obj_ticket_from_text(const char *text, struct obj_ticket *ticket);
+
+/*
+ * obj_get_by_ticket() -- obj_get_with() of the ticket's id, from the node that the ticket names.
+ *
+ * objd asks the directory only if that node lacks the object, or if the object has not arrived after
+ * 20 ms. A stale ticket therefore gives what a get of its id gives. A ticket that obj_ticket_id()
+ * refuses has the status OBJ_EINVAL, and the others of the call are still got.
+ */
+int obj_get_by_ticket(struct obj_client *client, const struct obj_ticket *ticket,
+		      int32_t timeout_ms, uint32_t flags, struct obj_view *view);
+int obj_get_many_by_ticket(struct obj_client *client, const struct obj_ticket *tickets,
+			   size_t count, int32_t timeout_ms, uint32_t flags, struct obj_view *views,
+			   int *statuses);
+int obj_get_by_ticket_async(struct obj_client *client, const struct obj_ticket *ticket,
+			    int32_t timeout_ms, uint32_t flags, struct obj_view *view,
+			    struct obj_request **request);
+
 /* ---- storage -------------------------------------------------------------------------------- */
 
 /*

@@ -221,6 +221,7 @@ std::optional<Completion> FakeDaemon::own_answer(const Request& request) {
     case RequestOp::kCallEnd:
       calls_.erase(request.get.call);
       return completion_of(request, Outcome::kOk);
+    case RequestOp::kLookup:
     case RequestOp::kPrefetch:
     case RequestOp::kSpill:
     case RequestOp::kRestore:

@@ -1,0 +1,208 @@
+// SPDX-License-Identifier: Apache-2.0
+// client/api/c_api_tickets.cc -- the functions of obj.h for lookups, gets with flags, and tickets.
+#include <algorithm>
+#include <bit>
+#include <cstring>
+#include <optional>
+#include <span>
+#include <vector>
+
+#include "client/api/async_calls.hh"
+#include "client/api/c_boundary.hh"
+#include "client/api/get_calls.hh"
+#include "client/api/lookup_calls.hh"
+#include "client/api/ticket.hh"
+
+namespace obj::client {
+namespace {
+
+static_assert(sizeof(obj_ticket) == Ticket::kBytes &&
+              sizeof(Ticket::Text) == OBJ_TICKET_TEXT_BYTES);
+
+std::optional<Ticket> decode_ticket(const obj_ticket& ticket) {
+  return Ticket::decode(std::bit_cast<Ticket::Bytes>(ticket));
+}
+
+Status report_bad_ticket() {
+  return fail(
+      OBJ_EINVAL,
+      "these bytes are no ticket, or a damaged one: pass all %d bytes that obj_ticket_make() wrote",
+      OBJ_TICKET_BYTES);
+}
+
+Status check_get_flags(uint32_t flags) {
+  if ((flags & ~OBJ_GET_IF_EXISTS) == 0) return OBJ_OK;
+  return fail(OBJ_EINVAL, "the flags of a get are OBJ_GET_IF_EXISTS or 0, not %#x", flags);
+}
+
+GetHints hints_from(uint32_t flags, uint32_t holder = 0) {
+  return {holder, (flags & OBJ_GET_IF_EXISTS) != 0};
+}
+
+int get_one(obj_client* client, const Ticket& ticket, int32_t timeout_ms, uint32_t flags,
+            obj_view& view) {
+  if (const Status status = check_get_flags(flags); status != OBJ_OK) return status;
+  return with(client, [&](Client& session) -> int {
+    const auto attempt = session.reader().try_view(ticket.id, view);
+    if (attempt == LocalReader::Attempt::kViewed) return OBJ_OK;
+    return get_slowly(session, ticket.id, timeout_ms, attempt, view,
+                      hints_from(flags, ticket.node));
+  });
+}
+
+int start_one(obj_client* client, const Ticket& ticket, int32_t timeout_ms, uint32_t flags,
+              obj_view& view, obj_request** request) {
+  if (const Status status = check_get_flags(flags); status != OBJ_OK) return status;
+  return start(client, request, [&](Client& session) {
+    return start_get(session, ticket.id, timeout_ms, view, hints_from(flags, ticket.node));
+  });
+}
+
+// Runs a multi-get, which writes all its entries also if it cannot begin.
+template <class Call>
+int with_entries(obj_client* client, uint32_t flags, std::span<obj_view> views,
+                 std::span<int> statuses, Call call) {
+  Status status = check_get_flags(flags);
+  if (status == OBJ_OK && !client->liveness().usable()) status = client->why_unusable();
+  std::ranges::fill(views, obj_view{});
+  std::ranges::fill(statuses, status == OBJ_OK ? OBJ_ENOMEM : status);
+  return status == OBJ_OK ? with_dead_or_alive(client, call) : status;
+}
+
+Status get_by_tickets(Client& client, std::span<const obj_ticket> tickets, int32_t timeout_ms,
+                      uint32_t flags, std::span<obj_view> views, std::span<int> statuses) {
+  std::vector<size_t> indices;
+  std::vector<obj_id> ids;
+  std::vector<uint32_t> holders;
+  for (size_t i = 0; i < tickets.size(); i++) {
+    const auto ticket = decode_ticket(tickets[i]);
+    if (!ticket) {
+      statuses[i] = OBJ_EINVAL;
+      continue;
+    }
+    indices.push_back(i);
+    ids.push_back(std::bit_cast<obj_id>(ticket->id));
+    holders.push_back(ticket->node);
+  }
+  const ManyHints hints{holders, hints_from(flags).if_exists};
+  if (ids.size() == tickets.size())
+    return get_many(client, ids, timeout_ms, views, statuses, hints);
+  std::vector<obj_view> valid_views(ids.size());
+  std::vector<int> valid_statuses(ids.size());
+  const Status status = get_many(client, ids, timeout_ms, valid_views, valid_statuses, hints);
+  for (size_t i = 0; i < indices.size(); i++) {
+    views[indices[i]] = valid_views[i];
+    statuses[indices[i]] = valid_statuses[i];
+  }
+  const int first = *std::ranges::find_if(statuses, [](int each) { return each != OBJ_OK; });
+  return first == OBJ_EINVAL ? report_bad_ticket() : status;
+}
+
+}  // namespace
+}  // namespace obj::client
+
+using namespace obj::client;
+
+int obj_lookup(obj_client* client, const obj_id* ids, size_t count, int32_t timeout_ms,
+               obj_presence* found) {
+  if (client == nullptr || (count != 0 && any_null(ids, found))) return null_argument("obj_lookup");
+  if (!client->liveness().usable()) {
+    const int status = client->why_unusable();
+    std::fill_n(found, count, obj_presence{status, OBJ_PLACE_UNKNOWN, 0, 0});
+    return status;
+  }
+  return with_dead_or_alive(client, [&](Client& session) {
+    return look_up(session, {ids, count}, timeout_ms, {found, count});
+  });
+}
+
+int obj_get_with(obj_client* client, const obj_id* id, int32_t timeout_ms, uint32_t flags,
+                 obj_view* view) {
+  if (any_null(client, id, view)) return null_argument("obj_get_with");
+  return get_one(client, {id_of(*id)}, timeout_ms, flags, *view);
+}
+
+int obj_get_many_with(obj_client* client, const obj_id* ids, size_t count, int32_t timeout_ms,
+                      uint32_t flags, obj_view* views, int* statuses) {
+  if (client == nullptr || (count != 0 && any_null(ids, views, statuses))) {
+    return null_argument("obj_get_many_with");
+  }
+  return with_entries(client, flags, {views, count}, {statuses, count}, [&](Client& session) {
+    return get_many(session, {ids, count}, timeout_ms, {views, count}, {statuses, count},
+                    {{}, hints_from(flags).if_exists});
+  });
+}
+
+int obj_get_with_async(obj_client* client, const obj_id* id, int32_t timeout_ms, uint32_t flags,
+                       obj_view* view, obj_request** request) {
+  if (any_null(client, id, view, request)) return null_argument("obj_get_with_async");
+  return start_one(client, {id_of(*id)}, timeout_ms, flags, *view, request);
+}
+
+int obj_ticket_make(obj_client* client, const obj_id* id, obj_ticket* ticket) {
+  if (any_null(client, id, ticket)) return null_argument("obj_ticket_make");
+  return with(client, [&](Client& session) -> int {
+    int is_present = 0;
+    const Status status = contains(session, id_of(*id), is_present);
+    if (status != OBJ_OK) return status;
+    if (is_present == 0) {
+      return fail(
+          OBJ_ENOTFOUND,
+          "object %s is not sealed on this node: make its ticket where it was put, or get it first",
+          obj::hex_text(id_of(*id)).data());
+    }
+    *ticket = std::bit_cast<obj_ticket>(Ticket{id_of(*id), session.node()}.encode());
+    return OBJ_OK;
+  });
+}
+
+int obj_ticket_id(const obj_ticket* ticket, obj_id* id) {
+  if (any_null(ticket, id)) return null_argument("obj_ticket_id");
+  const auto decoded = decode_ticket(*ticket);
+  if (!decoded) return report_bad_ticket();
+  *id = std::bit_cast<obj_id>(decoded->id);
+  return OBJ_OK;
+}
+
+void obj_ticket_to_text(const obj_ticket* ticket, char text[OBJ_TICKET_TEXT_BYTES]) {
+  std::ranges::copy(Ticket::text_of(std::bit_cast<Ticket::Bytes>(*ticket)), text);
+}
+
+int obj_ticket_from_text(const char* text, obj_ticket* ticket) {
+  if (any_null(text, ticket)) return null_argument("obj_ticket_from_text");
+  const auto parsed = Ticket::parse({text, ::strnlen(text, OBJ_TICKET_TEXT_BYTES)});
+  if (!parsed) {
+    return fail(
+        OBJ_EINVAL,
+        "this text is no ticket, or a damaged one: a ticket is `ticket:` and 64 hex digits");
+  }
+  *ticket = std::bit_cast<obj_ticket>(parsed->encode());
+  return OBJ_OK;
+}
+
+int obj_get_by_ticket(obj_client* client, const obj_ticket* ticket, int32_t timeout_ms,
+                      uint32_t flags, obj_view* view) {
+  if (any_null(client, ticket, view)) return null_argument("obj_get_by_ticket");
+  const auto decoded = decode_ticket(*ticket);
+  if (!decoded) return report_bad_ticket();
+  return get_one(client, *decoded, timeout_ms, flags, *view);
+}
+
+int obj_get_many_by_ticket(obj_client* client, const obj_ticket* tickets, size_t count,
+                           int32_t timeout_ms, uint32_t flags, obj_view* views, int* statuses) {
+  if (client == nullptr || (count != 0 && any_null(tickets, views, statuses))) {
+    return null_argument("obj_get_many_by_ticket");
+  }
+  return with_entries(client, flags, {views, count}, {statuses, count}, [&](Client& session) {
+    return get_by_tickets(session, {tickets, count}, timeout_ms, flags, {views, count},
+                          {statuses, count});
+  });
+}
+
+int obj_get_by_ticket_async(obj_client* client, const obj_ticket* ticket, int32_t timeout_ms,
+                            uint32_t flags, obj_view* view, obj_request** request) {
+  if (any_null(client, ticket, view, request)) return null_argument("obj_get_by_ticket_async");
+  const auto decoded = decode_ticket(*ticket);
+  if (!decoded) return report_bad_ticket();
+  return start_one(client, *decoded, timeout_ms, flags, *view, request);
+}

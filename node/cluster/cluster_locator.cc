@@ -1,0 +1,96 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "node/cluster/cluster_locator.hh"
+
+#include <algorithm>
+#include <optional>
+#include <utility>
+
+namespace obj {
+
+static_assert(Locator::kIdsMax <= directory::wire::kLookupIdsMax);
+
+ClusterLocator::ClusterLocator(
+    const HolderQueries::Parts& parts,
+    std::function<void(const ObjectId&, const directory::Located&)> on_held)
+    : self_(parts.node.self.node),
+      gets_(parts.node.listeners.pulls),
+      directory_(parts.directory),
+      queries_(parts.queries),
+      holders_(parts, {.on_held = std::move(on_held),
+                       .on_not_held = [this](const ObjectId& id) { tell_if_nowhere(id); }}) {}
+
+// ---- gets ---------------------------------------------------------------------------------------
+
+void ClusterLocator::follow(const ObjectId& id, GetHints hints, uint64_t deadline_ns,
+                            uint64_t now_ns) {
+  if (hints.holder != 0 && hints.holder != self_) holders_.ask(id, hints.holder, now_ns);
+  // What an earlier get's subscription shows may be older than this get.
+  if (hints.if_exists && directory_.is_subscribed(id)) confirm(id, deadline_ns);
+}
+
+void ClusterLocator::confirm(const ObjectId& id, uint64_t deadline_ns) {
+  if (const auto open = confirming_.find(id); open != confirming_.end()) {
+    open.value() = std::max(open->second, deadline_ns);
+    return;
+  }
+  const auto on_answer = [this, id](const Result<directory::Located>& located) {
+    on_confirmed(id, located);
+  };
+  if (queries_.locate(id, deadline_ns, on_answer)) confirming_[id] = 0;
+}
+
+void ClusterLocator::on_confirmed(const ObjectId& id, const Result<directory::Located>& located) {
+  const uint64_t deadline_ns = extract(confirming_, id).value_or(0);
+  if (deadline_ns != 0) return confirm(id, deadline_ns);
+  if (located) return;
+  if (located.error().code == ErrorCode::kNotFound) return tell_nowhere(id);
+  tell_if_nowhere(id);
+}
+
+void ClusterLocator::on_no_copies(const ObjectId& id) {
+  holders_.doubt(id);
+  tell_if_nowhere(id);
+}
+
+void ClusterLocator::tell_if_nowhere(const ObjectId& id) {
+  if (directory_.is_nowhere(id)) tell_nowhere(id);
+}
+
+void ClusterLocator::tell_nowhere(const ObjectId& id) {
+  if (!holders_.may_be_held(id) && !confirming_.contains(id)) gets_.on_nowhere(id);
+}
+
+// ---- lookups ------------------------------------------------------------------------------------
+
+uint64_t ClusterLocator::look_up(std::span<const ObjectId> ids, Found found) {
+  auto on_answers = [this, asked = std::vector(ids.begin(), ids.end()),
+                     found = std::move(found)](directory::wire::Answers answers) {
+    found_.clear();
+    directory::Answer answer;
+    for (const ObjectId& id : asked) {
+      found_.push_back(answers.next(answer) ? presence_of(id, answer) : session::Presence{});
+    }
+    found(found_);
+  };
+  return directory_.lookup_batch(ids, std::move(on_answers));
+}
+
+// The nearest copy counts. This node's own is out of date, because the caller has looked for it.
+session::Presence ClusterLocator::presence_of(const ObjectId& id,
+                                              const directory::Answer& answer) const {
+  using directory::CopyState;
+  using session::Place;
+  if (answer.status == directory::LookupStatus::kRetry) return {};
+  std::optional<Place> nearest;
+  for (const directory::Location& location : answer.shown()) {
+    const CopyState state = location.copy.state;
+    if (location.node.node == self_ && state != CopyState::kShared) continue;
+    Place place = state == CopyState::kSpilled ? Place::kRemoteStorage : Place::kRemoteMemory;
+    if (state == CopyState::kShared) place = Place::kSharedStorage;
+    nearest = std::min(nearest.value_or(place), place);
+  }
+  if (!nearest || directory_.is_deleting(id)) return {.place = Place::kNowhere};
+  return {answer.shape.data_bytes, answer.shape.metadata_bytes, *nearest};
+}
+
+}  // namespace obj

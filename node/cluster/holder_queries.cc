@@ -1,0 +1,255 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "node/cluster/holder_queries.hh"
+
+#include <algorithm>
+#include <utility>
+
+#include "base/log.hh"
+
+namespace obj {
+
+HolderQueries::HolderQueries(const Parts& parts, Events events)
+    : parts_(parts), events_(std::move(events)) {}
+
+// ---- queries ------------------------------------------------------------------------------------
+
+void HolderQueries::ask(const ObjectId& id, uint32_t holder, uint64_t now_ns) {
+  now_ns_ = now_ns;
+  parts_.directory.set_gate(this);
+  Query& query = queries_[id];
+  query.holder = holder;
+  if (!query.is_deferred) query.defer_until_ns = now_ns + kWithoutDirectoryNs;
+  enqueue(id, query);
+}
+
+void HolderQueries::doubt(const ObjectId& id) {
+  Query* const query = find(id);
+  if (query != nullptr && query->stage == Stage::kHeld) enqueue(id, *query);
+}
+
+HolderQueries::Query* HolderQueries::find(const ObjectId& id) {
+  const auto found = queries_.find(id);
+  return found == queries_.end() ? nullptr : &found.value();
+}
+
+void HolderQueries::enqueue(const ObjectId& id, Query& query) {
+  query.number = ++last_number_;
+  query.stage = Stage::kAsked;
+  Holder& holder = holders_[query.holder];
+  if (holder.unsent.empty()) sendable_.push_back(query.holder);
+  holder.unsent.push_back(id);
+  start_timer(id);
+  due_ns_ = 0;
+}
+
+void HolderQueries::start_timer(const ObjectId& id) {
+  timers_.push_back({id, now_ns_ + kWithoutDirectoryNs});
+  due_ns_ = std::min(due_ns_, timers_.back().due_ns);
+}
+
+void HolderQueries::run_due() {
+  while (!timers_.empty() && timers_.front().due_ns <= now_ns_) {
+    const ObjectId id = timers_.front().id;
+    timers_.pop_front();
+    on_timer(id);
+  }
+  for (const uint32_t node : std::exchange(sendable_, {})) send(node);
+  due_ns_ = timers_.empty() ? kForeverNs : timers_.front().due_ns;
+  if (!sendable_.empty()) due_ns_ = 0;
+}
+
+void HolderQueries::on_timer(const ObjectId& id) {
+  Query* const query = find(id);
+  if (query == nullptr || now_ns_ < query->defer_until_ns) return;
+  subscribe(id, *query);
+  if (!parts_.directory.is_subscribed(id)) return erase(id);  // nobody wants it any more
+  if (query->stage == Stage::kHolderBehind) enqueue(id, *query);
+}
+
+void HolderQueries::end(const ObjectId& id) {
+  Query* const query = find(id);
+  if (query == nullptr) return;
+  subscribe(id, *query);
+  erase(id);
+  events_.on_not_held(id);
+}
+
+void HolderQueries::erase(const ObjectId& id) {
+  queries_.erase(id);
+  if (!queries_.empty()) return;
+  parts_.directory.set_gate(nullptr);
+  timers_.clear();
+  if (sendable_.empty()) due_ns_ = kForeverNs;
+}
+
+// ---- subscriptions ------------------------------------------------------------------------------
+
+// The driver subscribes again when a read has found a location stale.
+bool HolderQueries::defers(const ObjectId& id) {
+  Query* const query = is_subscribing_ ? nullptr : find(id);
+  if (query == nullptr) return false;
+  doubt(id);
+  if (query->is_deferred) query->defer_until_ns = 0;
+  query->is_deferred = now_ns_ < query->defer_until_ns;
+  return query->is_deferred;
+}
+
+// An open query may be that of the object's next get, so its timer ends it.
+void HolderQueries::on_unsubscribed(const ObjectId& id) {
+  Query* const query = find(id);
+  if (query == nullptr) return;
+  query->is_deferred = false;
+  if (query->stage != Stage::kAsked || query->defer_until_ns == 0) erase(id);
+}
+
+void HolderQueries::subscribe(const ObjectId& id, Query& query) {
+  query.defer_until_ns = 0;
+  if (!std::exchange(query.is_deferred, false)) return;
+  is_subscribing_ = true;
+  parts_.directory.subscribe(id);
+  is_subscribing_ = false;
+}
+
+// Each deferral has a timer.
+bool HolderQueries::subscribe_all() {
+  bool has_any = false;
+  for (const Timer& timer : timers_) {
+    Query* const query = find(timer.id);
+    if (query == nullptr || !query->is_deferred) continue;
+    subscribe(timer.id, *query);
+    has_any = true;
+  }
+  return has_any;
+}
+
+// ---- holders ------------------------------------------------------------------------------------
+
+void HolderQueries::send(uint32_t node) {
+  const auto found = holders_.find(node);
+  if (found == holders_.end() || found->second.is_being_found) return;
+  Holder& holder = found->second;
+  if (!holder.peer && !connect(node, holder)) return give_up(node);
+  if (!holder.peer) return;
+  holder_wire::Message query{.cookie = last_number_};
+  for (const ObjectId& id : holder.unsent) {
+    query.entries.push_back({id});
+    if (query.entries.size() < holder_wire::kEntriesMax && &id != &holder.unsent.back()) continue;
+    if (!parts_.transport.send(*holder.peer, holder_wire::encode(query).bytes())) {
+      parts_.transport.hang_up(*holder.peer);
+      return give_up(node);
+    }
+    query.entries.clear();
+  }
+  holder.unsent.clear();
+}
+
+// Dials the node, or asks the directory for its address. False: neither is possible.
+bool HolderQueries::connect(uint32_t node, Holder& holder) {
+  if (const auto* const address = parts_.queries.address_of(node)) {
+    const auto dialled = parts_.transport.dial(address->text);
+    if (dialled) holder.peer = *dialled;
+    return dialled.has_value();
+  }
+  const auto asked = parts_.queries.find_node(node, now_ns_ + DirectoryQueries::kTimeoutNs,
+                                              [this, node](const auto&) { on_found(node); });
+  holder.is_being_found = asked.has_value();
+  return holder.is_being_found;
+}
+
+void HolderQueries::on_found(uint32_t node) {
+  if (parts_.queries.address_of(node) == nullptr) return give_up(node);
+  holders_[node].is_being_found = false;
+  sendable_.push_back(node);
+  due_ns_ = 0;
+}
+
+void HolderQueries::give_up(uint32_t node) {
+  const auto holder = holders_.extract(node);
+  if (holder.empty()) return;
+  // Without a connection, all its queries are unsent.
+  std::vector<ObjectId> ids = std::move(holder.mapped().unsent);
+  if (holder.mapped().peer) {
+    for (const auto& [id, query] : queries_) ids.push_back(id);
+  }
+  for (const ObjectId& id : ids) {
+    const Query* const query = find(id);
+    if (query != nullptr && query->holder == node) end(id);
+  }
+}
+
+void HolderQueries::on_peer_down(PeerId peer, const Error& why) {
+  parts_.others.on_peer_down(peer, why);
+  const auto holder =
+      std::ranges::find_if(holders_, [peer](const auto& each) { return each.second.peer == peer; });
+  if (holder == holders_.end()) return;
+  const uint32_t node = holder->first;
+  give_up(node);
+  // It may have died, or restarted at another address. DirectoryQueries notes the answer.
+  const auto asked =
+      parts_.queries.find_node(node, now_ns_ + DirectoryQueries::kTimeoutNs, [](const auto&) {});
+  if (!asked) log::debug("node_question", {{"node", node}, {"", asked.error()}});
+}
+
+// ---- messages -----------------------------------------------------------------------------------
+
+void HolderQueries::on_message(PeerId peer, std::span<const std::byte> bytes) {
+  if (!holder_wire::has_magic(bytes)) return parts_.others.on_message(peer, bytes);
+  auto message = holder_wire::decode(bytes);
+  if (!message) {
+    log::warn("holder_query_garbage", {{"peer", peer}});
+    return parts_.transport.hang_up(peer);
+  }
+  if (message->is_answer) return take(peer, *message);
+  answer(peer, std::move(*message));
+}
+
+void HolderQueries::answer(PeerId peer, holder_wire::Message query) {
+  holder_wire::Message answer{.is_answer = true,
+                              .cookie = query.cookie,
+                              .holder = parts_.node.self,
+                              .clock = parts_.node.store.clock().now(),
+                              .round = parts_.deletes.round_applied(),
+                              .entries = std::move(query.entries)};
+  for (holder_wire::Entry& entry : answer.entries) {
+    auto held = parts_.copies.find_copy(entry.id);
+    if (held) entry = {entry.id, true, std::move(held->shape), held->copy};
+  }
+  if (!parts_.transport.send(peer, holder_wire::encode(answer).bytes()))
+    parts_.transport.hang_up(peer);
+}
+
+void HolderQueries::take(PeerId peer, const holder_wire::Message& answer) {
+  const auto holder = holders_.find(answer.holder.node);
+  // Another node has taken over the holder's address.
+  if (holder == holders_.end() || holder->second.peer != peer)
+    return parts_.transport.hang_up(peer);
+  parts_.node.store.clock().observe(answer.clock);
+  parts_.queries.on_restarted(answer.holder);
+  for (const holder_wire::Entry& entry : answer.entries) take(answer, entry);
+}
+
+void HolderQueries::take(const holder_wire::Message& answer, const holder_wire::Entry& entry) {
+  const ObjectId& id = entry.id;
+  Query* const query = find(id);
+  if (query == nullptr || query->holder != answer.holder.node) return;
+  if (!entry.is_held) {
+    // An earlier query may have come before the put.
+    if (answer.cookie >= query->number) end(id);
+    return;
+  }
+  directory::DirectoryClient& directory = parts_.directory;
+  if (answer.round < parts_.deletes.round_heard() || directory.is_deleting(id)) {
+    query->stage = Stage::kHolderBehind;
+    subscribe(id, *query);
+    return start_timer(id);
+  }
+  query->stage = Stage::kHeld;
+  if (!directory.is_subscribed(id)) {
+    if (query->defer_until_ns == 0) erase(id);
+  } else if (directory.known(id) != nullptr) {
+    return;  // the directory has named all copies
+  }
+  events_.on_held(id, {entry.shape, 1, {{answer.holder, entry.copy}}});
+}
+
+}  // namespace obj

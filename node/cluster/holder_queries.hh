@@ -1,0 +1,130 @@
+// SPDX-License-Identifier: Apache-2.0
+// node/cluster/holder_queries.hh -- locates an object by asking the node that its ticket names, and
+// answers such queries. See docs/internals/tickets.md.
+#pragma once
+
+#include <cstddef>
+#include <cstdint>
+#include <deque>
+#include <functional>
+#include <map>
+#include <optional>
+#include <span>
+#include <vector>
+
+#include "base/clock.hh"
+#include "base/flat_map.hh"
+#include "base/seeded_id_hash.hh"
+#include "directory/client/directory_client.hh"
+#include "fabric/message_transport.hh"
+#include "node/cluster/cluster_parts.hh"
+#include "node/cluster/delete_agent.hh"
+#include "node/cluster/directory_queries.hh"
+#include "node/cluster/holder_wire.hh"
+#include "node/cluster/location_reporter.hh"
+
+namespace obj {
+
+// A ticket supplies only the number of a node. The address comes from the directory, and all facts
+// about the object come from that node.
+//
+// Lifetime: all of `Parts` must outlive it.  Threads: the reactor thread.
+class HolderQueries : public MessageHandler, private directory::SubscriptionGate {
+ public:
+  // For so long, a query keeps its object's subscription back.
+  static constexpr uint64_t kWithoutDirectoryNs = 20'000'000;
+
+  struct Parts {
+    const ClusterParts& node;
+    MessageTransport& transport;  // to other nodes; it calls this class
+    MessageHandler& others;       // hears of the transport's other messages, and of all its peers
+    directory::DirectoryClient& directory;
+    DirectoryQueries& queries;
+    const DeleteAgent& deletes;
+    const LocationReporter& copies;
+  };
+  struct Events {
+    std::function<void(const ObjectId&, const directory::Located&)> on_held;
+    // The holder lacks the object or is out of reach, so only the directory counts.
+    std::function<void(const ObjectId&)> on_not_held;
+  };
+
+  HolderQueries(const Parts& parts, Events events);
+  ~HolderQueries() override { parts_.directory.set_gate(nullptr); }
+
+  void ask(const ObjectId& id, uint32_t holder, uint64_t now_ns);
+  // Whether a holder has the object, or may still say so.
+  bool may_be_held(const ObjectId& id) const { return queries_.contains(id); }
+  // The holder's last answer may be out of date.
+  void doubt(const ObjectId& id);
+  // Sends the subscriptions that were kept back. False: there were none.
+  bool subscribe_all();
+
+  void step(uint64_t now_ns) {
+    now_ns_ = now_ns;
+    if (due_ns_ <= now_ns) run_due();
+  }
+  uint64_t next_step_ns() const { return due_ns_; }
+
+  void on_peer_up(PeerId peer, bool is_ours) override { parts_.others.on_peer_up(peer, is_ours); }
+  void on_message(PeerId peer, std::span<const std::byte> bytes) override;
+  void on_peer_down(PeerId peer, const Error& why) override;
+
+ private:
+  enum class Stage : uint8_t {
+    kAsked,
+    kHeld,
+    kHolderBehind,  // it has a copy, but may have missed the object's delete
+  };
+  struct Query {
+    uint32_t holder = 0;
+    uint64_t number = 0;  // a message with at least this cookie was sent after the last ask()
+    Stage stage = Stage::kAsked;
+    uint64_t defer_until_ns = 0;
+    bool is_deferred = false;  // the object's subscription is kept back
+  };
+  struct Holder {
+    std::optional<PeerId> peer;
+    bool is_being_found = false;
+    std::vector<ObjectId> unsent;
+  };
+  struct Timer {
+    ObjectId id;
+    uint64_t due_ns;
+  };
+
+  // SubscriptionGate.
+  bool defers(const ObjectId& id) override;
+  void on_unsubscribed(const ObjectId& id) override;
+
+  Query* find(const ObjectId& id);
+  void enqueue(const ObjectId& id, Query& query);
+  void start_timer(const ObjectId& id);
+  void run_due();
+  void on_timer(const ObjectId& id);
+  void subscribe(const ObjectId& id, Query& query);
+  void end(const ObjectId& id);
+  void erase(const ObjectId& id);
+
+  void send(uint32_t node);
+  bool connect(uint32_t node, Holder& holder);
+  void on_found(uint32_t node);
+  void give_up(uint32_t node);
+
+  void answer(PeerId peer, holder_wire::Message query);
+  void take(PeerId peer, const holder_wire::Message& answer);
+  void take(const holder_wire::Message& answer, const holder_wire::Entry& entry);
+
+  const Parts parts_;
+  const Events events_;
+  uint64_t now_ns_ = 0;
+  uint64_t due_ns_ = kForeverNs;
+  uint64_t last_number_ = 0;
+  bool is_subscribing_ = false;  // the gate is open
+  FlatMap<ObjectId, Query, SeededIdHash> queries_{16, SeededIdHash::random()};
+  std::map<uint32_t, Holder> holders_;
+  std::vector<uint32_t> sendable_;  // holders with unsent ids
+  std::deque<Timer> timers_;        // the earliest first
+};
+
+}  // namespace obj

@@ -1,0 +1,126 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "node/service/lookup_service.hh"
+
+#include <algorithm>
+#include <iterator>
+
+namespace obj {
+namespace {
+
+bool is_place_unknown(const session::Presence& presence) {
+  return presence.place == session::Place::kUnknown;
+}
+
+}  // namespace
+
+void LookupService::look_up(RequestId request, const op::Lookup& lookup) {
+  const uint64_t deadline_ns = deadline_after_ms(context_.now_ns, lookup.timeout_ms);
+  Batch& batch = batch_for(request.session, deadline_ns, lookup.ids.size());
+  batch.requests.push_back({request.tag, lookup.ids.size()});
+  batch.ids.insert(batch.ids.end(), lookup.ids.begin(), lookup.ids.end());
+  batch.found.resize(batch.ids.size());
+  due_ns_ = context_.now_ns;
+}
+
+LookupService::Batch& LookupService::batch_for(SessionId session, uint64_t deadline_ns,
+                                               size_t count) {
+  if (!batches_.empty()) {
+    Batch& last = batches_.back();
+    const bool is_alike = last.session == session && last.deadline_ns == deadline_ns;
+    if (is_alike && last.ask_ns == 0 && last.ids.size() + count <= Locator::kIdsMax) return last;
+  }
+  batches_.push_back({session, deadline_ns});
+  return batches_.back();
+}
+
+void LookupService::end_session(SessionId session) {
+  for (auto batch = batches_.begin(); batch != batches_.end();) {
+    batch = batch->session == session ? discard(batch) : std::next(batch);
+  }
+}
+
+void LookupService::run_due() {
+  due_ns_ = kForeverNs;
+  for (auto batch = batches_.begin(); batch != batches_.end();) {
+    if (batch->ask_ns <= context_.now_ns) ask(batch);
+    const bool is_open = batch->lookup != 0 || std::ranges::any_of(batch->found, is_place_unknown);
+    if (is_open && context_.now_ns < batch->deadline_ns) {
+      due_ns_ = std::min({due_ns_, batch->ask_ns, batch->deadline_ns});
+      ++batch;
+    } else {
+      answer(*batch);
+      batch = discard(batch);
+    }
+  }
+}
+
+void LookupService::ask(Batches::iterator batch) {
+  const bool is_alone = context_.locator == nullptr;
+  const session::Presence elsewhere{.place = is_alone ? session::Place::kNowhere
+                                                      : session::Place::kUnknown};
+  unknown_.clear();
+  for (size_t i = 0; i < batch->ids.size(); i++) {
+    session::Presence& presence = batch->found[i];
+    if (is_place_unknown(presence)) presence = find_here(batch->ids[i], elsewhere);
+    if (is_place_unknown(presence)) unknown_.push_back(batch->ids[i]);
+  }
+  batch->ask_ns = context_.now_ns + kAskAgainNs;
+  if (is_alone || unknown_.empty() || batch->deadline_ns <= context_.now_ns) return;
+  batch->ask_ns = kForeverNs;
+  batch->lookup = context_.locator->look_up(
+      unknown_,
+      [this, batch](std::span<const session::Presence> found) { on_found(batch, found); });
+}
+
+void LookupService::on_found(Batches::iterator batch, std::span<const session::Presence> found) {
+  auto next = found.begin();
+  for (size_t i = 0; i < batch->ids.size(); i++) {
+    if (!is_place_unknown(batch->found[i])) continue;
+    // The directory may not know yet what this node has got meanwhile.
+    const bool is_nowhere = next->place == session::Place::kNowhere;
+    batch->found[i] = is_nowhere ? find_here(batch->ids[i], *next) : *next;
+    ++next;
+  }
+  batch->lookup = 0;
+  if (std::ranges::any_of(batch->found, is_place_unknown)) {
+    batch->ask_ns = context_.now_ns + kAskAgainNs;
+    due_ns_ = std::min(due_ns_, batch->ask_ns);
+    return;
+  }
+  answer(*batch);
+  discard(batch);
+}
+
+// `elsewhere`: what is known of the other nodes.
+session::Presence LookupService::find_here(const ObjectId& id, session::Presence elsewhere) const {
+  using session::Place;
+  const auto sight = context_.store.look_up(id);
+  if (sight && sight->sealed) {
+    return {sight->placement.data_bytes, sight->placement.metadata_bytes, Place::kLocalMemory};
+  }
+  if (const SpillCopy* const copy = context_.find_cold(id)) {
+    return {copy->data_bytes, copy->metadata_bytes, Place::kLocalStorage};
+  }
+  if (elsewhere.place != Place::kNowhere) return elsewhere;
+  if (context_.is_withheld(id)) return {};
+  if (!sight) return elsewhere;
+  return {sight->placement.data_bytes, sight->placement.metadata_bytes, Place::kCreating};
+}
+
+void LookupService::answer(const Batch& batch) {
+  std::span<const session::Presence> rest = batch.found;
+  for (const Request& request : batch.requests) {
+    context_.answers.set_results(batch.session, request.tag,
+                                 std::as_bytes(rest.first(request.count)));
+    context_.answer({batch.session, request.tag}, session::Outcome::kOk);
+    rest = rest.subspan(request.count);
+  }
+}
+
+LookupService::Batches::iterator LookupService::discard(Batches::iterator batch) {
+  if (batch->lookup != 0) context_.locator->cancel_lookup(batch->lookup);
+  if (batches_.size() == 1) due_ns_ = kForeverNs;
+  return batches_.erase(batch);
+}
+
+}  // namespace obj

@@ -1,0 +1,67 @@
+// SPDX-License-Identifier: Apache-2.0
+// node/service/lookup_service.hh -- says where objects are and how large, and moves none.
+#pragma once
+
+#include <cstddef>
+#include <cstdint>
+#include <list>
+#include <span>
+#include <vector>
+
+#include "base/clock.hh"
+#include "node/service/operation.hh"
+#include "node/service/service_context.hh"
+
+namespace obj {
+
+// This node answers for the objects that it holds, and the directory for all others. An id stays
+// Place::kUnknown unless one of them has answered by the deadline.
+//
+// Threads: the reactor thread.
+class LookupService {
+ public:
+  explicit LookupService(ServiceContext& context) : context_(context) {}
+
+  void look_up(RequestId request, const op::Lookup& lookup);
+  void end_session(SessionId session);
+
+  void advance() {
+    if (due_ns_ <= context_.now_ns) run_due();
+  }
+  uint64_t next_deadline_ns() const { return due_ns_; }
+
+ private:
+  // While the directory rebuilds, or this node withholds a record.
+  static constexpr uint64_t kAskAgainNs = 20'000'000;
+
+  struct Request {
+    uint32_t tag;
+    size_t count;
+  };
+  // Consecutive requests of one session, which share their messages to the directory.
+  struct Batch {
+    SessionId session;
+    uint64_t deadline_ns;
+    std::vector<Request> requests{};
+    std::vector<ObjectId> ids{};
+    std::vector<session::Presence> found{};  // for each id
+    uint64_t ask_ns = 0;                     // 0: not asked yet; kForeverNs: an answer is awaited
+    uint64_t lookup = 0;                     // the Locator's number for that answer
+  };
+  using Batches = std::list<Batch>;
+
+  Batch& batch_for(SessionId session, uint64_t deadline_ns, size_t count);
+  void run_due();
+  void ask(Batches::iterator batch);
+  void on_found(Batches::iterator batch, std::span<const session::Presence> found);
+  session::Presence find_here(const ObjectId& id, session::Presence elsewhere) const;
+  void answer(const Batch& batch);
+  Batches::iterator discard(Batches::iterator batch);
+
+  ServiceContext& context_;
+  Batches batches_;
+  uint64_t due_ns_ = kForeverNs;   // no batch needs attention before
+  std::vector<ObjectId> unknown_;  // scratch
+};
+
+}  // namespace obj

@@ -1,0 +1,353 @@
+// SPDX-License-Identifier: Apache-2.0
+// Lookups, gets that wait for no put, and gets by ticket, on whole nodes.
+#include <gtest/gtest.h>
+
+#include <algorithm>
+#include <cstring>
+#include <random>
+#include <string>
+#include <vector>
+
+#include "tests/seed.hh"
+#include "tests/sim/whole_cluster.hh"
+
+namespace obj::sim::whole_tickets_test {
+namespace {
+
+using session::Outcome;
+using session::Place;
+using session::Presence;
+
+constexpr GetHints kIfExists{.if_exists = true};
+
+class WholeTickets : public testing::Test {
+ protected:
+  // Long enough for each node to learn the addresses of the others.
+  WholeTickets() {
+    for (const uint32_t number : {1U, 2U, 3U}) start(number);
+    cluster.step_ns = 1'000'000;
+    cluster.run_ms(2500);
+    cluster.step_ns = 100'000;
+  }
+
+  void start(uint32_t number, FakeTierDisk* disk = nullptr) {
+    cluster.start_node(number, {.warm_connections = 1, .disk = disk});
+  }
+  WholeNode& node(uint32_t number) { return cluster.node(number); }
+  void put(uint32_t at, uint32_t id, uint32_t version = 0, const Attributes& attributes = {}) {
+    ASSERT_TRUE(node(at).put(whole_id(id), content(id, version), attributes));
+  }
+  static std::vector<std::byte> content(uint32_t id, uint32_t version) {
+    return whole_content(id, 100 + version, version);
+  }
+  // Leaves the object in the node's storage only.
+  void put_cold(uint32_t at, uint32_t id) {
+    put(at, id);
+    ASSERT_EQ(ask(at, op::Spill{whole_id(id)}), Outcome::kOk);
+    for (uint32_t filler = 1000 * id; node(at).store.look_up(whole_id(id)); filler++) {
+      ASSERT_TRUE(node(at).put(whole_id(filler), whole_content(filler, 8192)));
+      ASSERT_EQ(ask(at, op::Spill{whole_id(filler)}), Outcome::kOk);
+    }
+  }
+
+  FakeClients::Answer await(uint32_t at, uint32_t tag) {
+    const uint64_t began_ns = cluster.now_ns();
+    EXPECT_TRUE(cluster.run_until([&] { return node(at).answer(tag) != nullptr; }));
+    took_ms = (cluster.now_ns() - began_ns) / 1'000'000;
+    const FakeClients::Answer* const answer = node(at).answer(tag);
+    return answer != nullptr ? *answer : FakeClients::Answer{};
+  }
+  Outcome ask(uint32_t at, const Operation& operation) {
+    return await(at, node(at).ask(operation)).completion.outcome;
+  }
+  static op::Get get(uint32_t id, GetHints hints, int32_t timeout_ms = 5000) {
+    return {.id = whole_id(id), .timeout_ms = timeout_ms, .pin_cell = id, .hints = hints};
+  }
+  bool has_read(uint32_t at, uint32_t tag, uint32_t id, uint32_t version = 0) {
+    const FakeClients::Answer answer = await(at, tag);
+    const bool is_right = answer.completion.outcome == Outcome::kOk &&
+                          std::ranges::equal(node(at).bytes(answer), content(id, version));
+    node(at).release(id);
+    return is_right;
+  }
+  bool reads(uint32_t at, uint32_t id, GetHints hints, uint32_t version = 0) {
+    return has_read(at, node(at).ask(get(id, hints)), id, version);
+  }
+
+  std::vector<Presence> look_up(uint32_t at, const std::vector<uint32_t>& ids,
+                                int32_t timeout_ms = 5000) {
+    op::Lookup lookup{{}, timeout_ms};
+    for (const uint32_t id : ids) lookup.ids.push_back(whole_id(id));
+    const uint32_t tag = node(at).ask(lookup);
+    EXPECT_EQ(await(at, tag).completion.outcome, Outcome::kOk);
+    const std::vector<std::byte>& bytes = node(at).clients.results[{1, tag}];
+    std::vector<Presence> found(bytes.size() / sizeof(Presence));
+    std::memcpy(static_cast<void*>(found.data()), bytes.data(), bytes.size());
+    return found;
+  }
+  std::vector<Place> places(uint32_t at, const std::vector<uint32_t>& ids,
+                            int32_t timeout_ms = 5000) {
+    std::vector<Place> found;
+    for (const Presence& each : look_up(at, ids, timeout_ms)) found.push_back(each.place);
+    return found;
+  }
+  void cut_from_directory(uint32_t number, bool is_cut) {
+    cluster.network.set_partition(address_of(number) + "/directory", "directory:1", is_cut);
+  }
+
+  FakeTierDisk own_disk;
+  FakeTierDisk other_disk;
+  WholeCluster cluster{test_seed()};
+  uint64_t took_ms = 0;  // by the last await()
+};
+
+// ---- lookups ------------------------------------------------------------------------------------
+
+TEST_F(WholeTickets, a_lookup_names_each_place_and_size_and_moves_nothing) {
+  start(1, &own_disk);
+  start(2, &other_disk);
+  put_cold(1, 1);
+  put_cold(2, 2);
+  put(1, 3);
+  put(3, 4, 7);
+  ASSERT_TRUE(node(1).store.create(
+      {.id = whole_id(5), .data_bytes = 9, .metadata_bytes = 3, .creator = 1}));
+  ASSERT_TRUE(cluster.settle());
+  EXPECT_EQ(
+      places(1, {1, 2, 3, 4, 5, 6, 4}),
+      (std::vector{Place::kLocalStorage, Place::kRemoteStorage, Place::kLocalMemory,
+                   Place::kRemoteMemory, Place::kCreating, Place::kNowhere, Place::kRemoteMemory}));
+  const std::vector<Presence> found = look_up(1, {1, 2, 4, 5});
+  EXPECT_EQ(found.at(0).data_bytes, 100U);
+  EXPECT_EQ(found.at(1).data_bytes, 100U);
+  EXPECT_EQ(found.at(2).data_bytes, 107U);
+  EXPECT_EQ(found.at(3).metadata_bytes, 3U);
+  EXPECT_EQ(node(1).objects.pulled_bytes(), 0U);
+  EXPECT_EQ(node(1).tier->reads, 0);
+}
+
+TEST_F(WholeTickets, a_lookup_finds_the_shared_record_of_a_dead_node) {
+  other_disk.mark = 5;
+  start(2, &other_disk);
+  put_cold(2, 1);
+  ASSERT_TRUE(cluster.settle());
+  cluster.kill_node(2);
+  cluster.run_ms(1500);
+  EXPECT_EQ(places(1, {1}), std::vector{Place::kSharedStorage});
+}
+
+TEST_F(WholeTickets, a_lookup_calls_nothing_absent_without_the_directory) {
+  put(1, 1);
+  put(2, 2);
+  ASSERT_TRUE(cluster.settle());
+  const std::vector only_local{Place::kLocalMemory, Place::kUnknown, Place::kUnknown};
+  EXPECT_EQ(places(1, {1, 2, 3}, 0), only_local);
+  cluster.kill_directory();
+  EXPECT_EQ(places(1, {1, 2, 3}, 50), only_local);
+
+  cut_from_directory(2, true);
+  cluster.start_directory(0, {.rebuild_grace_ms = 3000});
+  EXPECT_EQ(places(1, {1, 2, 3}, 500), only_local);
+  cut_from_directory(2, false);
+  EXPECT_EQ(places(1, {1, 2, 3}),
+            (std::vector{Place::kLocalMemory, Place::kRemoteMemory, Place::kNowhere}));
+}
+
+TEST_F(WholeTickets, a_lookup_ends_with_its_session) {
+  cluster.freeze_directory(true);
+  const uint32_t tag = node(1).ask(op::Lookup{{whole_id(1)}, -1}, 7);
+  cluster.run_ms(5);
+  node(1).service.end_session(7);
+  cluster.freeze_directory(false);
+  EXPECT_EQ(places(1, {1}), std::vector{Place::kNowhere});
+  EXPECT_EQ(node(1).answer(tag, 7), nullptr);
+}
+
+// ---- gets that wait for no put ------------------------------------------------------------------
+
+TEST_F(WholeTickets, a_miss_takes_one_round_trip_and_leaves_other_gets_waiting) {
+  EXPECT_EQ(ask(1, get(1, kIfExists)), Outcome::kNotFound);
+  EXPECT_LT(took_ms, 10U);
+  const uint32_t waiting = node(1).ask(get(1, {}));
+  cluster.run_ms(10);
+  EXPECT_EQ(ask(1, get(1, kIfExists)), Outcome::kNotFound);
+  EXPECT_LT(took_ms, 10U);
+  put(2, 1);
+  EXPECT_TRUE(has_read(1, waiting, 1));
+}
+
+TEST_F(WholeTickets, a_multi_get_brings_what_exists_and_fails_the_rest) {
+  put(2, 1);
+  put(1, 3);
+  ASSERT_TRUE(cluster.settle());
+  std::vector<uint32_t> tags;
+  for (const uint32_t id : {1U, 2U, 3U}) {
+    op::Get one = get(id, kIfExists);
+    one.more = id != 3;
+    tags.push_back(node(1).ask(one));
+  }
+  EXPECT_EQ(await(1, tags[1]).completion.outcome, Outcome::kNotFound);
+  EXPECT_LT(took_ms, 20U);
+  EXPECT_TRUE(has_read(1, tags[0], 1));
+  EXPECT_TRUE(has_read(1, tags[2], 3));
+}
+
+TEST_F(WholeTickets, a_miss_does_not_rest_on_the_answer_to_an_earlier_get) {
+  node(1).ask(get(1, {}));
+  cluster.run_ms(10);
+  node(1).freeze(true);
+  put(2, 1);
+  cluster.run_ms(10);
+  cluster.freeze_directory(true);
+  node(1).freeze(false);
+  // The news of the put waits in the connection when this get begins.
+  const uint32_t tag = node(1).ask(get(1, kIfExists));
+  node(1).step(cluster.now_ns());
+  cluster.freeze_directory(false);
+  EXPECT_TRUE(has_read(1, tag, 1));
+}
+
+TEST_F(WholeTickets, no_miss_is_reported_while_the_directory_is_away_or_rebuilds) {
+  put(2, 1);
+  cluster.kill_directory();
+  EXPECT_EQ(ask(1, get(1, kIfExists, 50)), Outcome::kTimeout);
+  cut_from_directory(2, true);
+  cluster.start_directory(0, {.rebuild_grace_ms = 3000});
+  EXPECT_EQ(ask(1, get(1, kIfExists, 500)), Outcome::kTimeout);
+  cut_from_directory(2, false);
+  EXPECT_TRUE(reads(1, 1, kIfExists));
+}
+
+// ---- tickets ------------------------------------------------------------------------------------
+
+TEST_F(WholeTickets, a_ticket_needs_no_directory_and_brings_the_true_attributes) {
+  for (const bool is_frozen : {true, false}) {
+    const uint32_t id = is_frozen ? 1 : 2;
+    is_frozen ? cluster.freeze_directory(true) : cluster.kill_directory();
+    const Attributes attributes{.retention = Retention::kKeep,
+                                .scope = 9,
+                                .ttl_ms = 60'000,
+                                .name = std::string(1024, 'n')};
+    put(2, id, 0, attributes);
+    const uint32_t tag = node(1).ask(get(id, {.holder = 2}));
+    cluster.after_step = [&] {
+      EXPECT_FALSE(node(1).objects.directory().is_subscribed(whole_id(id)));
+    };
+    EXPECT_TRUE(has_read(1, tag, id));
+    cluster.run_ms(50);
+    cluster.after_step = nullptr;
+    const Placement original = node(2).store.look_up(whole_id(id)).value().placement;
+    const Placement copy = node(1).store.look_up(whole_id(id)).value().placement;
+    EXPECT_EQ(*copy.attributes, attributes);
+    EXPECT_EQ(copy.version, original.version);
+    EXPECT_EQ(copy.origin,
+              directory::origin_of(node(2).self(), original.ref.slot, original.ref.generation));
+  }
+}
+
+TEST_F(WholeTickets, many_tickets_of_several_holders_make_one_call) {
+  cluster.freeze_directory(true);
+  std::vector<uint32_t> tags;
+  for (uint32_t id = 0; id < 150; id++) {
+    put(2 + id % 2, id);
+    op::Get one = get(id, {.holder = 2 + id % 2});
+    one.more = id != 149;
+    tags.push_back(node(1).ask(one));
+  }
+  for (uint32_t id = 0; id < 150; id++) EXPECT_TRUE(has_read(1, tags[id], id)) << id;
+}
+
+TEST_F(WholeTickets, a_ticket_outlives_a_spill_and_a_restart_of_its_holder) {
+  start(2, &other_disk);
+  put_cold(2, 1);
+  put_cold(2, 2);
+  cluster.run_ms(3000);
+  cluster.freeze_directory(true);
+  EXPECT_TRUE(reads(1, 1, {.holder = 2}));
+  cluster.freeze_directory(false);
+  start(2, &other_disk);
+  EXPECT_TRUE(reads(1, 2, {.holder = 2}));
+}
+
+TEST_F(WholeTickets, a_wrong_holder_falls_back_to_the_directory) {
+  for (uint32_t id = 1; id <= 5; id++) put(2, id);
+  ASSERT_TRUE(cluster.settle());
+  const auto expect_within = [&](uint32_t id, uint32_t holder, uint64_t limit_ms) {
+    EXPECT_TRUE(reads(1, id, {.holder = holder, .if_exists = true})) << id;
+    EXPECT_LT(took_ms, limit_ms) << id;
+  };
+  expect_within(1, 3, 15);
+  expect_within(2, 1, 15);
+  expect_within(3, 0xdeadbeef, 15);
+  node(3).freeze(true);
+  expect_within(4, 3, 40);
+  cluster.kill_node(3);
+  expect_within(5, 3, 15);
+}
+
+TEST_F(WholeTickets, a_ticket_finds_a_put_that_the_directory_has_not_heard_of) {
+  cut_from_directory(2, true);
+  put(2, 1);
+  EXPECT_EQ(ask(1, get(1, kIfExists)), Outcome::kNotFound);
+  node(2).freeze(true);
+  const uint32_t tag = node(1).ask(get(1, {.holder = 2, .if_exists = true}));
+  cluster.run_ms(100);
+  node(2).freeze(false);
+  EXPECT_TRUE(has_read(1, tag, 1));
+}
+
+TEST_F(WholeTickets, a_ticket_of_a_deleted_object_gives_only_a_later_put) {
+  put(2, 1);
+  ASSERT_TRUE(reads(1, 1, {.holder = 2}));
+  ASSERT_EQ(ask(3, op::Delete{whole_id(1)}), Outcome::kOk);
+  EXPECT_EQ(ask(1, get(1, {.holder = 2, .if_exists = true})), Outcome::kNotFound);
+  EXPECT_LT(took_ms, 15U);
+  put(3, 1, 5);
+  EXPECT_TRUE(reads(1, 1, {.holder = 2}, 5));
+}
+
+TEST_F(WholeTickets, a_holder_that_missed_the_delete_is_not_believed) {
+  put(2, 1);
+  ASSERT_TRUE(cluster.settle());
+  cut_from_directory(2, true);
+  ASSERT_EQ(ask(3, op::Delete{whole_id(1)}), Outcome::kOk);
+  ASSERT_TRUE(node(2).holds(whole_id(1)));
+  EXPECT_EQ(ask(1, get(1, {.holder = 2}, 100)), Outcome::kNotFound);
+  cluster.freeze_directory(true);
+  EXPECT_EQ(ask(1, get(1, {.holder = 2}, 100)), Outcome::kTimeout);
+  cluster.freeze_directory(false);
+
+  const uint32_t tag = node(1).ask(get(1, {.holder = 2, .if_exists = true}, 30'000));
+  cut_from_directory(2, false);
+  EXPECT_EQ(await(1, tag).completion.outcome, Outcome::kNotFound);
+  EXPECT_LT(took_ms, 10'000U);
+  cluster.run_ms(200);
+  cluster.freeze_directory(true);
+  put(2, 2);
+  EXPECT_TRUE(reads(1, 2, {.holder = 2}));
+}
+
+TEST_F(WholeTickets, no_copy_outlives_a_delete_that_overlaps_its_get) {
+  std::mt19937 random(static_cast<uint32_t>(test_seed()));
+  cluster.fabric.steps_max = 30;
+  for (uint32_t id = 1; id <= 200; id++) {
+    put(2, id);
+    ASSERT_TRUE(cluster.settle());
+    const bool is_get_first = id % 2 == 0;
+    uint32_t got = is_get_first ? node(1).ask(get(id, {.holder = 2, .if_exists = true})) : 0;
+    for (auto steps = random() % 8; is_get_first && steps > 0; steps--) cluster.step();
+    const uint32_t deleted = node(3).ask(op::Delete{whole_id(id)});
+    for (auto steps = random() % 4; !is_get_first && steps > 0; steps--) cluster.step();
+    if (!is_get_first) got = node(1).ask(get(id, {.holder = 2, .if_exists = true}));
+    ASSERT_EQ(await(3, deleted).completion.outcome, Outcome::kOk);
+    ASSERT_FALSE(node(1).holds(whole_id(id))) << id;
+    const bool had_ended = node(1).answer(got) != nullptr;
+    const Outcome outcome = await(1, got).completion.outcome;
+    ASSERT_TRUE(had_ended || outcome != Outcome::kOk) << id;
+    ASSERT_LT(took_ms, 100U) << id;
+    node(1).release(id);
+  }
+}
+
+}  // namespace
+}  // namespace obj::sim::whole_tickets_test
