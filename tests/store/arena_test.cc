@@ -77,7 +77,7 @@ TEST(Arena, has_huge_pages_by_default_and_so_has_a_second_mapping) {
   EXPECT_THAT(arena.notes(), ElementsAre());
   if (!kernel_collapses()) return;
   EXPECT_EQ(arena.pages_text(), "transparent");
-  // The kernel may fail to free a huge page on a busy machine.
+  // The last MiB is less than a huge page.
   EXPECT_GE(arena.small_page_bytes(), kMiB);
   const auto client = Mapping::map(arena.read_only_file().get(), arena.bytes().size(),
                                    Mapping::Access::kReadOnly, 4096);
