@@ -1,0 +1,105 @@
+#!/usr/bin/python3
+# SPDX-License-Identifier: Apache-2.0
+"""Measures tables of docs/performance.md, and writes them into that page and the README.
+
+A table stands between the lines "<!-- NAME -->" and "<!-- end -->". Use a release build and an
+idle machine.
+"""
+import argparse
+import os
+import pathlib
+import re
+import subprocess
+import sys
+
+ROOT = pathlib.Path(__file__).resolve().parent.parent
+PAGE, README, PLOT = ROOT / "docs/performance.md", ROOT / "README.md", ROOT / "docs" / "peers.svg"
+TABLES = ["figures", "verbs", "peers", "instructions"]
+HEADLINES = {
+    "local_get_hit_10k": "local get and release, 1 KiB",
+    "local_put_1k_awake": "local put, 1 KiB",
+    "local_put_1k_listening": "the same on a node of a cluster",
+    "local_put_1k_asleep": "local put, 1 KiB, while the daemon sleeps",
+    "local_put_64m": "local put, 64 MiB",
+    "ucx_tcp_get_4k_cold": "remote get over TCP, 4 KiB",
+    "ucx_tcp_pull_1g": "remote get over TCP, 1 GiB",
+    "verbs_pull_64m": "remote get over soft-RoCE in a guest, 64 MiB",
+    "spill_read_1m": "restore from disk, 1 MiB objects",
+}
+
+
+def block(page: str, name: str) -> re.Match[str]:
+    match = re.search(rf"^<!-- {name} -->\n(.*?)^<!-- end -->$", page, re.DOTALL | re.MULTILINE)
+    if match is None:
+        sys.exit(f"publish.py: a page lacks the lines <!-- {name} --> and <!-- end -->")
+    return match
+
+
+def fill(path: pathlib.Path, name: str, text: str) -> None:
+    page = path.read_text()
+    start, end = block(page, name).span(1)
+    path.write_text(f"{page[:start]}\n{text.strip()}\n\n{page[end:]}")
+
+
+def headlines(page: str) -> str:
+    """Returns the README's selection of the page's figures, under their machine."""
+    cells = {name: f"{value} | {baseline}" for name, value, baseline in
+             re.findall(r"^\| `(\w+)` \| (.*?) \| (.*?) \|", page, re.MULTILINE)}
+    machine = block(page, "figures")[1].strip().splitlines()[0]
+    return "\n".join([machine, "", "| operation | result | baseline in the same run |",
+                      "|---|---|---|", *(f"| {label} | {cells[name]} |"
+                                         for name, label in HEADLINES.items() if name in cells)])
+
+
+def output(*command: str | pathlib.Path) -> str:
+    done = subprocess.run(command, stdout=subprocess.PIPE, text=True)
+    if done.returncode != 0:
+        sys.exit(f"publish.py: {command[0]} failed, so its table stays as it is")
+    return done.stdout
+
+
+def measure(table: str, arguments: argparse.Namespace) -> str:
+    figures = [f"{arguments.build}/tools/objbench/objbench", "figures"]
+    markdown = [*figures, "--markdown", "--repeat", str(arguments.repeat)]
+    if table == "figures":
+        return output(*markdown)
+    if table == "verbs":
+        on_host = block(PAGE.read_text(), "figures")[1]
+        names = [name for name in re.findall(r"^verbs_\w+", output(*figures, "--list"), re.M)
+                 if f"`{name}`" not in on_host]
+        if not names:
+            return "This machine has an RDMA device, so the first table has these figures."
+        lines = output(ROOT / "ci/rxe/run", *markdown, *names).splitlines()
+        print(*(line for line in lines if not line.startswith("|")), sep="\n", file=sys.stderr)
+        return "\n".join(line for line in lines if line.startswith("|"))
+    if table == "peers":
+        return output(ROOT / "bench/peers/compare.py", "--build", arguments.build, "--plot", PLOT,
+                      "--ray-python", arguments.ray_python)
+    tools = f"{arguments.build}/tools"
+    return output("env", f"PATH={tools}/objd:{tools}/objdir:{os.environ['PATH']}",
+                  f"PYTHONPATH={arguments.build}/python", ROOT / "bench/python/instructions.py")
+
+
+def publish(table: str, text: str) -> None:
+    fill(PAGE, table, text)
+    if table == "peers":
+        picture = f"![The times of the table below]({PLOT.relative_to(ROOT)})"
+        fill(README, table, f"{picture}\n\n{text}")
+    elif table != "instructions":
+        fill(README, "headlines", headlines(PAGE.read_text()))
+
+
+def main() -> None:
+    parser = argparse.ArgumentParser(description=__doc__)
+    parser.add_argument("tables", nargs="+", choices=TABLES)
+    parser.add_argument("--build", default=str(ROOT / "build"), metavar="FOLDER")
+    parser.add_argument("--repeat", type=int, default=3, help="runs of each figure (default: 3)")
+    parser.add_argument("--ray-python", default=sys.executable, metavar="PROGRAM")
+    arguments = parser.parse_args()
+    arguments.build = os.path.abspath(arguments.build)
+    for table in arguments.tables:
+        publish(table, measure(table, arguments))
+
+
+if __name__ == "__main__":
+    main()

@@ -1,0 +1,158 @@
+#!/usr/bin/python3
+# SPDX-License-Identifier: Apache-2.0
+"""Counts the instructions that one objd spends on an object of 4 KiB. Prints a Markdown table.
+
+Needs valgrind and a release build. The counts do not depend on the machine's load.
+
+    export PATH=build/tools/objd:build/tools/objdir:$PATH PYTHONPATH=build/python
+    bench/python/instructions.py
+"""
+import contextlib
+import ctypes
+import os
+import pathlib
+import shutil
+import socket
+import subprocess
+import sys
+import tempfile
+import time
+from collections.abc import Callable, Iterator
+
+import objd
+
+SIZE = 4096
+TIMEOUT_MS = 30_000
+SETTLE_SECONDS = 0.4  # for the reports that follow a call
+# Polling and heartbeats would add instructions that depend on time.
+SETTINGS = {"object_store_memory": "256M", "objects_max": 65536, "listen": "127.0.0.1:0",
+            "net_devices": "lo", "same_host": "off", "poll_us": 0, "heartbeat_ms": 5000}
+
+
+class View(ctypes.Structure):
+    _fields_ = [("data", ctypes.c_void_p), ("others", ctypes.c_uint64 * 5)]
+
+
+def content(key: bytes) -> bytes:
+    return key * (SIZE // len(key))
+
+
+def require(condition: bool, what: str) -> None:
+    if not condition:
+        sys.exit(f"instructions.py: {what}")
+
+
+class Caller:
+    """Makes the calls of obj.h directly, because the Python package splits and repeats some."""
+
+    def __init__(self, path: str) -> None:
+        self._library = ctypes.CDLL("libobj.so.0")  # the package has loaded it
+        self._client = ctypes.c_void_p()
+        deadline = time.monotonic() + 60
+        while self._library.obj_open(os.fsencode(path), None, ctypes.byref(self._client)) != 0:
+            require(time.monotonic() < deadline, "objd did not start under valgrind")
+            time.sleep(0.2)
+
+    def _call(self, name: str, *arguments: object) -> None:
+        status = getattr(self._library, name)(self._client, *arguments)
+        require(status == 0, f"{name} returned {status}")
+
+    def put_all(self, keys: list[bytes]) -> None:
+        data, size = bytes(SIZE), ctypes.c_uint64
+        requests = (ctypes.c_void_p * len(keys))()
+        for index, key in enumerate(keys):
+            request = ctypes.byref(requests, index * ctypes.sizeof(ctypes.c_void_p))
+            self._call("obj_put_async", key, data, size(SIZE), None, size(0), TIMEOUT_MS, request)
+        self._call("obj_wait_all", requests, ctypes.c_size_t(len(keys)), TIMEOUT_MS, None)
+
+    def get_each(self, keys: list[bytes]) -> None:
+        view = View()
+        for key in keys:
+            self._call("obj_get", key, TIMEOUT_MS, ctypes.byref(view))
+            require(ctypes.string_at(view.data, SIZE) == content(key), "a get gave wrong bytes")
+            self._call("obj_release", ctypes.byref(view))
+
+    def get_many(self, keys: list[bytes]) -> None:
+        views, statuses = (View * len(keys))(), (ctypes.c_int * len(keys))()
+        count = ctypes.c_size_t(len(keys))
+        self._call("obj_get_many", b"".join(keys), count, TIMEOUT_MS, views, statuses)
+        for key, view in zip(keys, views):
+            require(ctypes.string_at(view.data, SIZE) == content(key), "a get gave wrong bytes")
+        self._call("obj_release_many", views, count)
+
+
+class CountedDaemon:
+    def __init__(self, folder: pathlib.Path, directory: str) -> None:
+        self.socket = str(folder / "objd.sock")
+        self._counts = folder / "counts"
+        self._dumps = 0
+        settings: dict[str, object] = {**SETTINGS, "config": os.devnull, "socket": self.socket,
+                                       "directory": directory, "log_level": "error"}
+        self._process = subprocess.Popen(
+            ["valgrind", "-q", "--tool=callgrind", "--instr-atstart=no",
+             f"--callgrind-out-file={self._counts}", "objd",
+             *(f"--{name.replace('_', '-')}={value}" for name, value in settings.items())],
+            env={**os.environ, "UCX_MEM_EVENTS": "n"})
+
+    def control(self, option: str) -> None:
+        subprocess.run(["callgrind_control", option, str(self._process.pid)], check=True,
+                       capture_output=True)
+
+    def count(self, call: Callable[[list[bytes]], None], keys: list[bytes]) -> int:
+        """Returns the instructions for each key of the second half. The first half warms up."""
+        half = len(keys) // 2
+        for part, option in ((keys[:half], "--zero"), (keys[half:], "--dump")):
+            call(part)
+            time.sleep(SETTLE_SECONDS)
+            self.control(option)
+        self._dumps += 1
+        lines = pathlib.Path(f"{self._counts}.{self._dumps}").read_text().splitlines()
+        total = next(line for line in lines if line.startswith(("totals", "summary")))
+        return int(total.split()[1]) // half
+
+    def close(self) -> None:
+        self._process.kill()
+        self._process.wait()
+
+
+def rows(source: objd.Store, daemon: CountedDaemon) -> Iterator[str]:
+    def remote(count: int) -> list[bytes]:
+        keys = [bytes(objd.Id.random()) for _ in range(2 * count)]
+        for key in keys:
+            source.put(objd.Id(key), memoryview(content(key)))
+        time.sleep(SETTLE_SECONDS)
+        return keys
+
+    caller = Caller(daemon.socket)
+    caller.get_each(remote(1))  # connects the nodes
+    daemon.control("--instr=on")
+    puts = [bytes(objd.Id.random()) for _ in range(8000)]
+    for label, call, keys, limit in (
+            ("remote object in a multi-get of 4,000", caller.get_many, remote(4000), 6000),
+            ("remote object in a single get", caller.get_each, remote(500), 18000),
+            ("local put on a node with `listen`", caller.put_all, puts, None)):
+        count = daemon.count(call, keys)
+        verdict = f"{limit:,} | {'yes' if count <= limit else '**no**'}" if limit else "- | -"
+        yield f"| {label} | {count:,} | {verdict} |"
+
+
+def main() -> None:
+    require(shutil.which("valgrind") is not None, "valgrind is missing; apt-get install valgrind")
+    with socket.create_server(("127.0.0.1", 0)) as probe:
+        directory = f"127.0.0.1:{probe.getsockname()[1]}"
+    with contextlib.ExitStack() as stack:
+        folder = pathlib.Path(stack.enter_context(tempfile.TemporaryDirectory()))
+        # A daemon under valgrind needs a long lease.
+        objdir = stack.enter_context(subprocess.Popen(
+            ["objdir", "--config", os.devnull, "--listen", directory, "--net-devices", "lo",
+             "--lease-ms", "30000", "--rebuild-grace-ms", "100", "--log-level", "error"]))
+        stack.callback(objdir.kill)
+        source = stack.enter_context(objd.start("256M", directory=directory, **SETTINGS))
+        daemon = stack.enter_context(contextlib.closing(CountedDaemon(folder, directory)))
+        print("| operation | instructions | limit | met |\n|---|---|---|---|")
+        for row in rows(source, daemon):
+            print(row, flush=True)
+
+
+if __name__ == "__main__":
+    main()
