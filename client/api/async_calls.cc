@@ -2,6 +2,7 @@
 #include "client/api/async_calls.hh"
 
 #include <algorithm>
+#include <utility>
 #include <vector>
 
 #include "base/clock.hh"
@@ -23,10 +24,12 @@ OrStatus<obj_request*> start(Client& client, const OrStatus<Order>& order) {
   return admitted->operation;
 }
 
-// Hands the result of a Done operation, whose status this is, to its user and frees it. Another
-// status if the user cannot have it.
-Status collect(Client& client, Operation& operation, Status status) {
+// Hands the result of a Done operation to its user and frees it. Returns its status, which is
+// another if the user cannot have the result. Without `is_reported` the message may stay as it is.
+Status collect(Client& client, obj_request& operation, bool is_reported = true) {
   const Order& order = operation.order();
+  Status status = is_reported ? report(operation) : status_of(operation);
+  if (operation.own_batch != nullptr) status = operation.own_batch->finish();
   const bool is_get = order.kind == Order::Kind::kGet && order.out != nullptr;
   if (is_get && operation.succeeded()) {
     status = fill_view(client, operation, *static_cast<obj_view*>(order.out));
@@ -40,13 +43,32 @@ Status collect(Client& client, Operation& operation, Status status) {
 }
 
 // An object in the fallback file is read, or gets its memory, only as its request is collected.
-bool may_fail(Client& client, const Operation& operation) {
-  return !operation.succeeded() || client.fallback().is_beyond_arena(operation.answer().offset);
+bool may_fail(Client& client, const obj_request& operation) {
+  return operation.own_batch != nullptr || !operation.succeeded() ||
+         client.fallback().is_beyond_arena(operation.answer().offset);
 }
 
 Status stale_request() {
-  return fail(OBJ_EINVAL, "the request was collected before, or is not one of this client");
+  return fail(OBJ_EINVAL,
+              "the request was collected before, is left to obj_collect(), or is not one of this "
+              "client");
 }
+
+// Progress::end_collect() must follow its beginning, whatever happens.
+class Collecting {
+ public:
+  explicit Collecting(Progress& progress) : progress_(&progress) { progress.begin_collect(); }
+  ~Collecting() {
+    if (progress_ != nullptr) progress_->end_collect();
+  }
+  Collecting(const Collecting&) = delete;
+  Collecting& operator=(const Collecting&) = delete;
+
+  bool end() { return std::exchange(progress_, nullptr)->end_collect(); }
+
+ private:
+  Progress* progress_;
+};
 
 }  // namespace
 
@@ -110,6 +132,45 @@ OrStatus<obj_request*> start_restore(Client& client, const ObjectId& id, int32_t
   return start(client, restore_order(id, timeout_ms));
 }
 
+OrStatus<obj_request*> start_wait(Client& client, const ObjectId& id, int32_t timeout_ms) {
+  Order order{Order::Kind::kWait};
+  order.id = id;
+  if (client.reader().sees(id)) return client.progress().admit_done(order);
+  order.deadline_ns = deadline_after_ms(monotonic_ns(), timeout_ms);
+  return start(client, order);
+}
+
+Status run_batch(Client& client, std::unique_ptr<Batch> batch) {
+  const auto started = client.progress().start_batch(batch);
+  if (!started) {
+    batch->stop(started.error());
+    return batch->finish();
+  }
+  client.progress().wait_all({&*started, 1}, kForeverNs);
+  return collect(client, **started);
+}
+
+Status watch(Client& client, obj_request& request, void* context) {
+  const auto is_watched = client.progress().watch(request, context);
+  if (!is_watched) return is_watched.error();
+  return *is_watched ? OBJ_OK : stale_request();
+}
+
+Status collect_watched(Client& client, std::span<obj_completion> completions, size_t& count) {
+  count = 0;
+  if (const auto fd = client.progress().completion_fd(); !fd) return fd.error();
+  Collecting collecting(client.progress());
+  while (count < completions.size()) {
+    const auto completed = client.progress().take_completed();
+    if (!completed) break;
+    const Status status = completed->operation != nullptr ? collect(client, *completed->operation)
+                                                          : report_silence(completed->order);
+    completions[count++] = {completed->context, status};
+    if (status != OBJ_OK) break;  // the thread has room for one message
+  }
+  return collecting.end() || count > 0 ? OBJ_OK : disconnected();
+}
+
 Status test(Client& client, obj_request*& request, int& done, int* status) {
   if (request == nullptr) {
     done = 1;
@@ -121,7 +182,7 @@ Status test(Client& client, obj_request*& request, int& done, int* status) {
     case Progress::Standing::kPending: done = 0; return OBJ_OK;
     case Progress::Standing::kDone: break;
   }
-  const Status result = collect(client, operation, report(operation));
+  const Status result = collect(client, operation);
   if (status != nullptr) *status = result;
   request = nullptr;
   done = 1;
@@ -142,14 +203,13 @@ Status wait_all(Client& client, std::span<obj_request*> requests, int32_t timeou
   Status first_failure = OBJ_OK;
   for (size_t i = 0; i < requests.size(); i++) {
     if (requests[i] == nullptr || !are_done[i]) continue;
-    Operation& operation = *requests[i];
+    obj_request& operation = *requests[i];
     if (!client.progress().is_done(operation)) {
       requests[i] = nullptr;  // it is there twice
       return stale_request();
     }
     if (keeps_failures && may_fail(client, operation)) continue;
-    const Status ended = first_failure == OBJ_OK ? report(operation) : status_of(operation);
-    const Status status = collect(client, operation, ended);
+    const Status status = collect(client, operation, first_failure == OBJ_OK);
     if (first_failure == OBJ_OK) first_failure = status;
     if (statuses != nullptr) statuses[i] = status;
     requests[i] = nullptr;
@@ -176,7 +236,7 @@ Status wait_any(Client& client, std::span<obj_request*> requests, int32_t timeou
     return each != nullptr && client.progress().is_done(*each);
   });
   index = static_cast<size_t>(done - requests.begin());
-  const Status result = collect(client, **done, report(**done));
+  const Status result = collect(client, **done);
   if (status != nullptr) *status = result;
   *done = nullptr;
   return OBJ_OK;

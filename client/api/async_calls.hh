@@ -3,6 +3,7 @@
 #pragma once
 
 #include <cstdint>
+#include <memory>
 #include <span>
 
 #include <obj/obj.h>
@@ -25,6 +26,15 @@ OrStatus<obj_request*> start_get(Client& client, const ObjectId& id, int32_t tim
 OrStatus<obj_request*> start_remove(Client& client, const ObjectId& id);
 OrStatus<obj_request*> start_spill(Client& client, const ObjectId& id);
 OrStatus<obj_request*> start_restore(Client& client, const ObjectId& id, int32_t timeout_ms);
+OrStatus<obj_request*> start_wait(Client& client, const ObjectId& id, int32_t timeout_ms);
+
+// Runs a batch to its end.
+[[nodiscard]] Status run_batch(Client& client, std::unique_ptr<Batch> batch);
+
+// obj_watch() and obj_collect().
+[[nodiscard]] Status watch(Client& client, obj_request& request, void* context);
+[[nodiscard]] Status collect_watched(Client& client, std::span<obj_completion> completions,
+                                     size_t& count);
 
 // As the functions of obj.h that are named so.
 [[nodiscard]] Status test(Client& client, obj_request*& request, int& done, int* status);

@@ -2,7 +2,6 @@
 #include "client/api/blocking_run.hh"
 
 #include <algorithm>
-#include <cstring>
 
 #include "base/clock.hh"
 #include "client/api/answers.hh"
@@ -45,16 +44,7 @@ uint64_t give_up_ns(Client& client, uint64_t deadline_ns) {
 }
 
 void stage(const Order& order, const Progress::Admitted& admitted) {
-  if (order.options != nullptr) {
-    std::memcpy(admitted.options, order.options,
-                size_t{order.attributes_bytes} + order.scope_bytes);
-  }
-  const std::span<std::byte> staging = admitted.staging;
-  if (staging.empty()) return;
-  if (order.data_bytes != 0) std::memcpy(staging.data(), order.data, order.data_bytes);
-  if (order.metadata_bytes == 0) return;
-  std::memcpy(staging.data() + metadata_offset(order.data_bytes), order.metadata,
-              order.metadata_bytes);
+  order.stage(admitted.staging.data(), admitted.options);
 }
 
 uint64_t tags_by_ns(Client& client, uint64_t deadline_ns) {

@@ -4,12 +4,14 @@
 #include <algorithm>
 #include <bit>
 #include <cstring>
+#include <memory>
 #include <string>
 #include <vector>
 
 #include "base/listing.hh"
+#include "client/api/async_calls.hh"
 #include "client/api/c_boundary.hh"
-#include "client/api/cluster_calls.hh"
+#include "client/api/delete_batch.hh"
 
 namespace obj::client {
 namespace {
@@ -97,9 +99,11 @@ OrStatus<ListPage> fetch_page(Client& client, OrStatus<ListQuery> query, uint32_
 Status delete_page(Client& client, const char* prefix, obj_cursor& cursor, uint64_t& deleted) {
   const auto page = fetch_page(client, query_at(cursor, prefix, kDeletePageObjects), OBJ_CLUSTER);
   if (!page) return page.error();
-  std::vector<ObjectId> ids;
-  for (const ListedObject& object : page->objects) ids.push_back(object.id);
-  const Status status = remove_all(client, ids, deleted);
+  std::vector<obj_id> ids;
+  for (const ListedObject& object : page->objects) ids.push_back(std::bit_cast<obj_id>(object.id));
+  std::vector<int> statuses(ids.size());
+  const Status status = run_batch(client, std::make_unique<DeleteBatch>(ids, statuses));
+  deleted += static_cast<uint64_t>(std::ranges::count(statuses, int{OBJ_OK}));
   if (status == OBJ_OK) move_cursor(cursor, *page);
   return status;
 }

@@ -104,6 +104,7 @@ void Client::leave_in_child() {
   link_.writable_arena = Mapping();
   link_.control = Mapping();
   fallback_.leave_in_child();
+  progress_.leave_in_child();
   // The segment is not mapped here (MADV_DONTFORK), and its addresses may be another mapping's by
   // now.
 }

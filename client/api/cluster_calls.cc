@@ -12,9 +12,9 @@
 namespace obj::client {
 namespace {
 
-// Waits for the answers and reports the first failure. Adds the others to `succeeded`, if given.
+// Waits for the answers and reports the first failure.
 Status collect(Client& client, Waiter& waiter, const std::vector<obj_request*>& operations,
-               uint64_t gives_up_ns, uint64_t* succeeded = nullptr) {
+               uint64_t gives_up_ns) {
   Progress& progress = client.progress();
   progress.wait(waiter, gives_up_ns);
   Status first = OBJ_OK;
@@ -25,7 +25,6 @@ Status collect(Client& client, Waiter& waiter, const std::vector<obj_request*>& 
       continue;
     }
     if (first == OBJ_OK) first = report(*operation);
-    if (succeeded != nullptr && operation->succeeded()) ++*succeeded;
     progress.recycle(*operation);
   }
   return first;
@@ -62,17 +61,6 @@ Status prefetch(Client& client, std::span<const obj_id> ids, int32_t timeout_ms)
     if (status == OBJ_ETIMEOUT || status == OBJ_EDISCONNECTED) break;
   }
   return failure;
-}
-
-Status remove_all(Client& client, std::span<const ObjectId> ids, uint64_t& deleted) {
-  std::vector<Order> orders(ids.size(), Order{Order::Kind::kDelete});
-  for (size_t i = 0; i < ids.size(); i++) orders[i].id = ids[i];
-  Waiter waiter;
-  std::vector<obj_request*> operations;
-  const auto started =
-      client.progress().start_all(orders, waiter, give_up_ns(client, 0), operations);
-  const Status collected = collect(client, waiter, operations, give_up_ns(client, 0), &deleted);
-  return started ? collected : started.error();
 }
 
 Status push(Client& client, const ObjectId& id, uint32_t node) {

@@ -18,7 +18,4 @@ namespace obj::client {
 [[nodiscard]] Status push(Client& client, const ObjectId& id, uint32_t node);
 Status drain(Client& client, session::DrainAction action, int32_t timeout_ms);
 
-// Deletes the objects together, and adds those that were deleted to `deleted`.
-[[nodiscard]] Status remove_all(Client& client, std::span<const ObjectId> ids, uint64_t& deleted);
-
 }  // namespace obj::client

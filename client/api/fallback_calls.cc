@@ -33,9 +33,8 @@ std::optional<FallbackCopies::Key> key_of(const Client& client, const obj_buffer
 
 }  // namespace
 
-Status fill_view_in_file(Client& client, const Operation& operation, obj_view& view) {
-  const session::Completion& answer = operation.answer();
-  const uint32_t cell = operation.order().pin_cell;
+Status fill_view_in_file(Client& client, uint32_t cell, const session::Completion& answer,
+                         obj_view& view) {
   const auto start =
       client.fallback().load(FallbackCopies::of_view(cell), answer.offset,
                              transfer_bytes(answer.data_bytes, answer.metadata_bytes));

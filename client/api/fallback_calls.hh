@@ -12,7 +12,8 @@ namespace obj::client {
 
 // The view of what the daemon pinned there for a get that succeeded. OBJ_ENOMEM, OBJ_ESYSTEM: it
 // cannot be read; the pin is given up.
-Status fill_view_in_file(Client& client, const Operation& operation, obj_view& view);
+Status fill_view_in_file(Client& client, uint32_t cell, const session::Completion& answer,
+                         obj_view& view);
 // Whether it was such a view, held by this client. It is emptied then.
 bool release_in_file(Client& client, obj_view& view);
 

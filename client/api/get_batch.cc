@@ -12,12 +12,6 @@
 namespace obj::client {
 namespace {
 
-// Not 0, and different for all long calls that are open at one time.
-uint32_t next_call_number() {
-  static std::atomic<uint32_t> last{0};
-  return last.fetch_add(2, std::memory_order_relaxed) + 1;
-}
-
 Order call_order(Order::Kind kind, uint32_t call) {
   Order order{kind};
   order.call = call;
@@ -25,6 +19,11 @@ Order call_order(Order::Kind kind, uint32_t call) {
 }
 
 }  // namespace
+
+uint32_t next_call_number() {
+  static std::atomic<uint32_t> last{0};
+  return last.fetch_add(2, std::memory_order_relaxed) + 1;
+}
 
 Status GetBatch::add(size_t index, const ObjectId& id, GetHints hints) {
   const auto cell = reserve_cell(client_);

@@ -17,6 +17,9 @@
 
 namespace obj::client {
 
+// Not 0, and different for all long calls that are open at one time.
+uint32_t next_call_number();
+
 // The objects of one obj_get_many() that the daemon must be asked for. They reach it as one call,
 // however many they are: see "Multi-gets" in docs/internals/session_protocol.md.
 class GetBatch {

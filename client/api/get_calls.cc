@@ -73,12 +73,15 @@ OrStatus<uint32_t> reserve_cell(Client& client) {
 }
 
 Status fill_view(Client& client, const Operation& operation, obj_view& view) {
-  const session::Completion& answer = operation.answer();
+  return fill_view(client, operation.order().pin_cell, operation.answer(), view);
+}
+
+Status fill_view(Client& client, uint32_t cell, const session::Completion& answer, obj_view& view) {
   if (client.fallback().is_beyond_arena(answer.offset)) {
-    return fill_view_in_file(client, operation, view);
+    return fill_view_in_file(client, cell, answer, view);
   }
-  client.reader().fill_pinned(view, operation.order().pin_cell, answer.slot, answer.generation,
-                              answer.offset, answer.data_bytes, answer.metadata_bytes);
+  client.reader().fill_pinned(view, cell, answer.slot, answer.generation, answer.offset,
+                              answer.data_bytes, answer.metadata_bytes);
   return OBJ_OK;
 }
 

@@ -53,5 +53,6 @@ Order get_order(const ObjectId& id, uint64_t deadline_ns, uint32_t cell, GetHint
 
 // The view of a get that is Done and succeeded.
 Status fill_view(Client& client, const Operation& operation, obj_view& view);
+Status fill_view(Client& client, uint32_t cell, const session::Completion& answer, obj_view& view);
 
 }  // namespace obj::client

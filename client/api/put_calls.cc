@@ -16,18 +16,8 @@ OrStatus<Order> order_of(Order::Kind kind, const Client& client, const NewObject
     return std::unexpected(
         fail(OBJ_EREADONLY, "this client is read-only: open one without OBJ_READ_ONLY"));
   }
-  if (object.metadata_bytes > OBJ_METADATA_BYTES_MAX) {
-    return std::unexpected(fail(OBJ_EINVAL, "%" PRIu64 " bytes of metadata are more than %u",
-                                object.metadata_bytes, OBJ_METADATA_BYTES_MAX));
-  }
-  const auto size_bytes = extent_bytes(object.data_bytes, object.metadata_bytes);
-  if (!size_bytes || *size_bytes > client.arena_bytes()) {
-    return std::unexpected(fail(OBJ_ETOOLARGE,
-                                "%" PRIu64 " bytes and %" PRIu64
-                                " of metadata can never fit: the arena is smaller; give objd a "
-                                "larger one (object_store_memory)",
-                                object.data_bytes, object.metadata_bytes));
-  }
+  const Status fits = check_new_object(client, object.data_bytes, object.metadata_bytes);
+  if (fits != OBJ_OK) return std::unexpected(fits);
   Order order{kind};
   order.id = object.id;
   order.deadline_ns = deadline_after_ms(monotonic_ns(), timeout_ms);
@@ -45,6 +35,20 @@ OrStatus<Order> order_of(Order::Kind kind, const Client& client, const NewObject
 }
 
 }  // namespace
+
+Status check_new_object(const Client& client, uint64_t data_bytes, uint64_t metadata_bytes) {
+  if (metadata_bytes > OBJ_METADATA_BYTES_MAX) {
+    return fail(OBJ_EINVAL, "%" PRIu64 " bytes of metadata are more than %u", metadata_bytes,
+                OBJ_METADATA_BYTES_MAX);
+  }
+  const auto size_bytes = extent_bytes(data_bytes, metadata_bytes);
+  if (size_bytes && *size_bytes <= client.arena_bytes()) return OBJ_OK;
+  return fail(OBJ_ETOOLARGE,
+              "%" PRIu64 " bytes and %" PRIu64
+              " of metadata can never fit: the arena is smaller; give objd a larger one "
+              "(object_store_memory)",
+              data_bytes, metadata_bytes);
+}
 
 OrStatus<Order> put_order(const Client& client, const NewObject& object, int32_t timeout_ms) {
   return order_of(Order::Kind::kPut, client, object, timeout_ms);

@@ -24,6 +24,9 @@ struct NewObject {
   const EncodedOptions* options = nullptr;  // null: a plain put
 };
 
+// Whether an object can have these sizes. OBJ_ETOOLARGE, OBJ_EINVAL.
+[[nodiscard]] Status check_new_object(const Client& client, uint64_t data_bytes,
+                                      uint64_t metadata_bytes);
 // The order for it. OBJ_EREADONLY, OBJ_ETOOLARGE, OBJ_EINVAL.
 OrStatus<Order> put_order(const Client& client, const NewObject& object, int32_t timeout_ms);
 OrStatus<Order> create_order(const Client& client, const NewObject& object, int32_t timeout_ms);

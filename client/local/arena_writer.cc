@@ -38,15 +38,27 @@ void ArenaWriter::prefault() {
 
 bool ArenaWriter::write(uint64_t offset, const void* data, uint64_t data_bytes,
                         const void* metadata, uint64_t metadata_bytes) {
-  if (offset >= arena_.size()) {
+  const iovec whole{const_cast<void*>(data), data_bytes};
+  return write(offset, {&whole, 1}, metadata, metadata_bytes);
+}
+
+bool ArenaWriter::write(uint64_t offset, std::span<const iovec> parts, const void* metadata,
+                        uint64_t metadata_bytes) {
+  const bool is_in_file = offset >= arena_.size();
+  uint64_t data_bytes = 0;
+  for (const iovec& part : parts) {
+    const auto* const data = static_cast<const std::byte*>(part.iov_base);
+    if (!is_in_file) write_data(offset + data_bytes, data, part.iov_len);
+    if (is_in_file && !fallback_->write(offset + data_bytes, data, part.iov_len)) return false;
+    data_bytes += part.iov_len;
+  }
+  if (is_in_file) {
     // With the padding, so that the file ends after the object also if somebody cut it short.
     static constexpr std::byte kPadding[kMetadataAlign]{};
-    return fallback_->write(offset, data, data_bytes) &&
-           fallback_->write(offset + data_bytes, kPadding,
+    return fallback_->write(offset + data_bytes, kPadding,
                             metadata_offset(data_bytes) - data_bytes) &&
            fallback_->write(offset + metadata_offset(data_bytes), metadata, metadata_bytes);
   }
-  if (data_bytes != 0) write_data(offset, static_cast<const std::byte*>(data), data_bytes);
   if (metadata_bytes == 0) return true;
   std::memcpy(arena_.data() + offset + metadata_offset(data_bytes), metadata, metadata_bytes);
   return true;

@@ -2,6 +2,8 @@
 // client/local/arena_writer.hh -- brings a user's bytes into the arena, at the speed of memory.
 #pragma once
 
+#include <sys/uio.h>
+
 #include <atomic>
 #include <cstddef>
 #include <cstdint>
@@ -42,6 +44,10 @@ class ArenaWriter {
   // does not take them.
   // REQUIRES: the extent lies in the arena or the file, and this session may write.
   bool write(uint64_t offset, const void* data, uint64_t data_bytes, const void* metadata,
+             uint64_t metadata_bytes);
+
+  // The same for data in parts.
+  bool write(uint64_t offset, std::span<const iovec> parts, const void* metadata,
              uint64_t metadata_bytes);
 
   // Whether the chunk at `offset` is noted as mapped.

@@ -20,12 +20,14 @@ DaemonLine::Heard DaemonLine::sleep(uint64_t now_ns, uint64_t deadline_ns) const
   const timespec timeout = timespec_of(deadline_ns - now_ns);
   const int ready = ::ppoll(fds, 2, deadline_ns == kForeverNs ? nullptr : &timeout, nullptr);
   if (ready <= 0) return Heard::kNothing;
-  if ((fds[0].revents & POLLIN) != 0) {
-    // A byte for each ring; what is left in it only wakes us once more for nothing.
-    char rings[64];
-    [[maybe_unused]] const ssize_t got = ::read(bell_, rings, sizeof rings);
-  }
+  if ((fds[0].revents & POLLIN) != 0) silence_bell();
   return ((fds[0].revents | fds[1].revents) & kGone) != 0 ? Heard::kHangUp : Heard::kBell;
+}
+
+void DaemonLine::silence_bell() const {
+  // A byte for each ring; what is left in it only wakes us once more for nothing.
+  char rings[64];
+  [[maybe_unused]] const ssize_t got = ::read(bell_, rings, sizeof rings);
 }
 
 bool DaemonLine::is_hung_up() const {

@@ -19,6 +19,11 @@ class DaemonLine {
   // A signal may end it early with kNothing.
   Heard sleep(uint64_t now_ns, uint64_t deadline_ns) const;
 
+  int socket() const { return socket_; }
+  int bell() const { return bell_; }
+  // REQUIRES: no other thread is in sleep().
+  void silence_bell() const;
+
   bool is_hung_up() const;
   // Ends the session for the daemon too.
   void hang_up() const;

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "client/rpc/exchange.hh"
 
+#include <algorithm>
 #include <cstring>
 #include <numeric>
 
@@ -54,9 +55,14 @@ Exchange::Exchange(std::span<std::byte> segment, const Layout& layout, const Ext
 }
 
 Result<bool> Exchange::can_admit(uint32_t count) {
+  OBJ_TRY(const uint32_t spare, admissible());
+  return spare >= count;
+}
+
+Result<uint32_t> Exchange::admissible() {
   OBJ_TRY(const uint32_t room, requests_.room());
   const uint32_t for_cancels = layout_.request_slots - layout_.requests_max;
-  return free_tags_.size() >= count && room >= for_cancels + unpushed_ + count;
+  return std::min(free_tags(), room - std::min(room, for_cancels + unpushed_));
 }
 
 void Exchange::admit(Operation& operation, bool wants_staging) {

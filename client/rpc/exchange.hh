@@ -38,6 +38,9 @@ class Exchange {
 
   // Whether `count` more operations can have tags now.
   Result<bool> can_admit(uint32_t count);
+  // How many can.
+  Result<uint32_t> admissible();
+  bool has_staging() const { return !free_staging_.empty(); }
   // Gives it a tag, and a staging block if it wants one and one is free. REQUIRES: can_admit().
   void admit(Operation& operation, bool wants_staging);
   // A staging block's bytes, for an admitted operation that has one.
@@ -66,6 +69,9 @@ class Exchange {
 
   // A put that was granted and that no thread waits for; null if there is none. Slow.
   Operation* find_unattended_grant() const;
+
+  // The operation that holds the tag, or null. REQUIRES: tag < requests_max().
+  Operation* holder_of(uint32_t tag) const { return by_tag_[tag]; }
 
   bool is_daemon_asleep() const { return doorbell_.is_daemon_asleep(); }
 

@@ -20,6 +20,7 @@ namespace {
 
 RequestOp first_request_of(Order::Kind kind, bool is_staged) {
   switch (kind) {
+    case Order::Kind::kBatch: break;
     case Order::Kind::kPut: return is_staged ? RequestOp::kPutInline : RequestOp::kCreate;
     case Order::Kind::kCreate: return RequestOp::kCreate;
     case Order::Kind::kSeal: return RequestOp::kSeal;
@@ -76,6 +77,29 @@ bool is_state(uint16_t value) {
 
 }  // namespace
 
+bool Order::fits_staging() const {
+  const auto size_bytes = extent_bytes(data_bytes, metadata_bytes);
+  return kind == Kind::kPut && size_bytes && *size_bytes <= session::kStagingBlockBytes;
+}
+
+void Order::stage(std::byte* staging, std::byte* options_block) const {
+  if (options != nullptr)
+    std::memcpy(options_block, options, size_t{attributes_bytes} + scope_bytes);
+  if (staging == nullptr) return;
+  if (data != nullptr) std::memcpy(staging, data, data_bytes);
+  std::byte* end = staging;
+  for (const iovec& part : parts) {
+    end = std::copy_n(static_cast<const std::byte*>(part.iov_base), part.iov_len, end);
+  }
+  if (metadata_bytes == 0) return;
+  std::memcpy(staging + metadata_offset(data_bytes), metadata, metadata_bytes);
+}
+
+void Operation::renew(uint64_t now_ns, uint64_t grace_ns) {
+  const uint64_t deadline_ns = order_.deadline_ns;
+  gives_up_ns = deadline_ns == kForeverNs ? kForeverNs : std::max(deadline_ns, now_ns) + grace_ns;
+}
+
 void Operation::reset(const Order& order) {
   order_ = order;
   state_ = State::kIdle;
@@ -85,6 +109,8 @@ void Operation::reset(const Order& order) {
   waiter = nullptr;
   next_granted = nullptr;
   detail.reset();
+  batch = nullptr;
+  is_watched = false;
 }
 
 void Operation::start(uint32_t tag, uint32_t staging_block) {

@@ -15,13 +15,18 @@
 // are answered with Abort: nothing is left behind.
 #pragma once
 
+#include <sys/uio.h>
+
+#include <cstddef>
 #include <cstdint>
 #include <memory>
+#include <span>
 
 #include "base/clock.hh"
 #include "base/get_hints.hh"
 #include "base/object_id.hh"
 #include "client/local/extent_bounds.hh"
+#include "client/rpc/batch.hh"
 #include "client/session/layout.hh"
 
 namespace obj::client {
@@ -31,6 +36,7 @@ class Waiter;
 // What a caller wants. Fields that its kind does not use stay as they are here.
 struct Order {
   enum class Kind : uint8_t {
+    kBatch,  // stands for the operations of a Batch, and sends nothing itself
     kPut,
     kCreate,
     kSeal,
@@ -55,13 +61,19 @@ struct Order {
     kCallEnd,
   };
 
+  // Whether it is a put that can travel in a staging block.
+  bool fits_staging() const;
+  // Lays a put's bytes into `staging`, unless that is null, and its options into `options_block`.
+  void stage(std::byte* staging, std::byte* options_block) const;
+
   Kind kind;
   ObjectId id{};
   // Until when it is wanted: kPut, kCreate, kSeal, kGet, kWait, kPrefetch, kPin, kRestore.
   uint64_t deadline_ns = 0;
   uint64_t data_bytes = 0;  // kPut, kCreate
   uint32_t metadata_bytes = 0;
-  const void* data = nullptr;  // kPut: the user's, borrowed until the operation is done
+  const void* data = nullptr;      // kPut: the user's, borrowed until the operation is done
+  std::span<const iovec> parts{};  // kPut: if there are any, they stand in for `data`
   const void* metadata = nullptr;
   // kPut, kCreate: the content of the options block, which is borrowed only until stage().
   const std::byte* options = nullptr;
@@ -109,6 +121,10 @@ class Operation {
   // Idle -> Done, for what needed no message.
   void finish_at_once();
 
+  // Idle -> Posted -> Done, for kBatch.
+  void begin_batch() { state_ = State::kPosted; }
+  void end_batch() { state_ = State::kDone; }
+
   // The request that is due. REQUIRES: Posted.
   session::Request request(uint64_t now_ns) const;
   // REQUIRES: Posted, and the completion has its tag.
@@ -147,10 +163,22 @@ class Operation {
   uint64_t place_offset() const { return answer_.offset; }
   session::RequestOp posted() const { return posted_; }
 
+  // objd has `grace_ns` from now, or from the deadline if that is later, for its next answer.
+  void renew(uint64_t now_ns, uint64_t grace_ns);
+
   // The driver's, for as long as the operation lives.
   Waiter* waiter = nullptr;           // who is told of its progress
   Operation* next_granted = nullptr;  // in the waiter's list of what it must copy
   std::unique_ptr<char[]> detail;     // the daemon's sentence on a failure, NUL-terminated
+  Batch* batch = nullptr;             // the one that started it
+  size_t entry = 0;                   // its number there
+  uint64_t gives_up_ns = kForeverNs;  // of a batch, and of a watched request: see renew()
+  bool is_watched = false;            // obj_collect() reports its end
+  struct Watch {
+    void* context;
+    size_t place;
+    Operation* next_done;
+  } watch{};  // CompletionQueue's
 
  private:
   Next on_granted(const session::Completion& completion, const ExtentBounds& bounds);
@@ -176,4 +204,5 @@ class Operation {
 struct obj_request final : obj::client::Operation {
   explicit obj_request(uint32_t serial) : client_serial(serial) {}
   const uint32_t client_serial;  // whose it is in all its lives: to be read without a lock
+  std::unique_ptr<obj::client::Batch> own_batch;  // of kBatch
 };

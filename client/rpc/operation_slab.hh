@@ -25,9 +25,11 @@ class OperationSlab {
     return operation.client_serial == client_serial_ &&
            operation.state() != Operation::State::kIdle;
   }
+  // Whether the next make() will succeed.
+  bool has_spare() noexcept { return !free_.empty() || grow(); }
   // Null if there is no memory for another one.
   obj_request* make(const Order& order) noexcept {
-    if (free_.empty() && !grow()) return nullptr;
+    if (!has_spare()) return nullptr;
     obj_request* const operation = free_.back();
     free_.pop_back();
     operation->reset(order);
@@ -37,6 +39,7 @@ class OperationSlab {
   // REQUIRES: Done, and not recycled yet.
   void recycle(Operation& operation) {
     operation.retire();
+    static_cast<obj_request&>(operation).own_batch.reset();
     free_.push_back(static_cast<obj_request*>(&operation));
   }
 

@@ -2,6 +2,7 @@
 #include "client/rpc/progress.hh"
 
 #include <algorithm>
+#include <utility>
 
 #include "base/check.hh"
 #include "base/clock.hh"
@@ -23,6 +24,9 @@ constexpr uint64_t kCancelledNs = 1'000'000'000;
 constexpr uint32_t kTagsForPuts = 4;
 static_assert(kTagsForPuts < session::kRequestsMin);
 
+// Seals of puts that are copied in a row are published together, after so many bytes.
+constexpr uint64_t kSealAfterBytes = 1 << 20;
+
 constexpr size_t kChangedReserve = 64;
 
 std::unexpected<Status> no_memory() {
@@ -36,6 +40,18 @@ uint32_t tags_left_by(const Order& order) {
   return is_for_object && order.deadline_ns > monotonic_ns() ? kTagsForPuts : 0;
 }
 
+// What the user holds of an operation.
+Operation& request_of(Operation& operation) {
+  return operation.batch != nullptr ? *operation.batch->request : operation;
+}
+
+bool write_put(ArenaWriter& writer, uint64_t offset, const Order& order) {
+  if (!order.parts.empty()) {
+    return writer.write(offset, order.parts, order.metadata, order.metadata_bytes);
+  }
+  return writer.write(offset, order.data, order.data_bytes, order.metadata, order.metadata_bytes);
+}
+
 }  // namespace
 
 Progress::Progress(Exchange& exchange, LocalReader& reader, ArenaWriter& writer, Liveness& liveness,
@@ -47,6 +63,7 @@ Progress::Progress(Exchange& exchange, LocalReader& reader, ArenaWriter& writer,
       line_(line),
       timing_(timing),
       slab_(reader.client_serial()),
+      batches_(exchange, slab_, timing.grace_ns),
       watch_(exchange, line, timing.spin_ns) {
   changed_.reserve(std::max<size_t>(kChangedReserve, exchange.requests_max()));
 }
@@ -64,10 +81,7 @@ OrStatus<Progress::Admitted> Progress::admit(const Order& order, uint64_t deadli
   obj_request* const made = slab_.make(order);
   if (made == nullptr) return no_memory();
   Operation& operation = *made;
-  const auto size_bytes = extent_bytes(order.data_bytes, order.metadata_bytes);
-  const bool wants_staging =
-      order.kind == Order::Kind::kPut && size_bytes && *size_bytes <= session::kStagingBlockBytes;
-  exchange_.admit(operation, wants_staging);
+  exchange_.admit(operation, order.fits_staging());
   const bool is_staged = operation.staging_block() != Operation::kNone;
   return Admitted{made, is_staged ? exchange_.staging(operation) : std::span<std::byte>{},
                   exchange_.options(operation)};
@@ -214,8 +228,9 @@ bool Progress::wait(Lock& lock, Waiter& waiter, uint64_t deadline_ns, uint64_t s
     }
     if (waiter.is_satisfied()) break;
     if (deadline_ns != kForeverNs && monotonic_ns() >= deadline_ns) break;
-    if (carry_idle_grant(lock)) continue;
-    take_turn(lock, waiter, std::min(deadline_ns, idle_grant_ns_));
+    if (carry_idle_grant(lock) || waiter.has_batch_grants) continue;
+    take_turn(lock, waiter, std::min({deadline_ns, idle_grant_ns_, batches_.due_ns()}));
+    if (!batches_.empty()) expire_batches();
   }
   hand_over();
   return waiter.is_satisfied();
@@ -232,10 +247,12 @@ void Progress::take_turn(Lock& lock, Waiter& waiter, uint64_t deadline_ns) {
 
 void Progress::lead(Lock& lock, uint64_t deadline_ns) {
   is_led_ = true;
+  if (queue_ != nullptr) exchange_.announce_wake();
   lock.unlock();
   const DaemonLine::Heard heard = watch_.await(deadline_ns);
   lock.lock();
   is_led_ = false;
+  if (queue_ != nullptr) arm_queue();
   absorb();  // what it wrote before it died counts
   if (heard == DaemonLine::Heard::kHangUp && !is_dead_) die();
 }
@@ -254,6 +271,8 @@ void Progress::absorb() {
   const auto drained = exchange_.drain(monotonic_ns(), changed_);
   account_for_changed();
   check(drained);
+  if (!batches_.empty()) advance_batches();
+  update_queue();
 }
 
 void Progress::account_for_changed() {
@@ -268,6 +287,8 @@ void Progress::account_for_changed() {
 // The operation became Done or Granted.
 void Progress::account_for(Operation& operation) {
   if (operation.is_abandoned()) return dispose(operation);
+  if (operation.batch != nullptr) return account_for_part(operation);
+  if (operation.is_watched) queue_->on_change(operation);
   Waiter* const waiter = operation.waiter;
   if (waiter == nullptr) return expect_owner(operation);
   if (operation.state() == Operation::State::kGranted) {
@@ -287,7 +308,28 @@ void Progress::dispose(Operation& operation) {
   slab_.recycle(operation);
 }
 
+// Carries the granted puts of the requests that `is_mine` accepts, each at most once.
+template <class IsMine>
+void Progress::carry_grants(Lock& lock, IsMine&& is_mine) {
+  uint64_t unsent_bytes = 0;
+  for (uint32_t tag = 0; tag < exchange_.requests_max(); tag++) {
+    Operation* const operation = exchange_.holder_of(tag);
+    if (operation == nullptr || operation->state() != Operation::State::kGranted) continue;
+    if (operation->waiter != nullptr || !is_mine(request_of(*operation))) continue;
+    unsent_bytes += operation->order().data_bytes;
+    if (unsent_bytes >= kSealAfterBytes && !is_dead_) {
+      exchange_.publish();
+      unsent_bytes = operation->order().data_bytes;
+    }
+    carry(lock, *operation, Send::kLater);
+  }
+  if (!is_dead_) exchange_.publish();
+}
+
 bool Progress::copy_granted(Lock& lock, Waiter& waiter) {
+  if (std::exchange(waiter.has_batch_grants, false)) {
+    carry_grants(lock, [&](const Operation& request) { return request.waiter == &waiter; });
+  }
   bool has_copied = false;
   while (Operation* const operation = waiter.take_granted()) {
     if (operation->state() != Operation::State::kGranted) continue;  // the daemon died meanwhile
@@ -314,25 +356,27 @@ bool Progress::carry_idle_grant(Lock& lock) {
 }
 
 // Brings a granted put's bytes into the arena, without the lock, and has it sealed.
-void Progress::carry(Lock& lock, Operation& operation) {
+void Progress::carry(Lock& lock, Operation& operation, Send send) {
   operation.begin_copy();
   if (!operation.is_unwanted()) {
     const Order& order = operation.order();
     hand_over();  // this thread may have led until now, and copies for long
     lock.unlock();
-    const bool is_written = writer_.write(operation.place_offset(), order.data, order.data_bytes,
-                                          order.metadata, order.metadata_bytes);
+    const bool is_written = write_put(writer_, operation.place_offset(), order);
     lock.lock();
     if (!is_written) operation.fail_copy();
   }
   if (is_dead_) {
     operation.disconnect();
     account_for(operation);
-    return;
+    end_batches();
+    return update_queue();
   }
   operation.copied();
-  check(exchange_.push_next(operation, monotonic_ns()));
-  if (!is_dead_) exchange_.publish();
+  const uint64_t now_ns = monotonic_ns();
+  request_of(operation).renew(now_ns, timing_.grace_ns);
+  check(exchange_.push_next(operation, now_ns));
+  if (send == Send::kNow && !is_dead_) exchange_.publish();
 }
 
 void Progress::check(const Result<void>& result) {
@@ -352,8 +396,11 @@ void Progress::die() {
   liveness_.end();
   line_.hang_up();
   changed_.clear();
+  batches_.give_up_all();
   exchange_.disconnect(changed_);
   account_for_changed();
+  end_batches();
+  update_queue();
   followers_.wake_all();
 }
 
@@ -368,14 +415,22 @@ void Progress::end() {
 
 Progress::Standing Progress::test(obj_request& operation) {
   Lock lock(mutex_);
-  if (!slab_.is_held(operation)) return Standing::kStale;
+  if (!is_collectable(operation)) return Standing::kStale;
   if (!is_led_) absorb();
+  if (operation.own_batch != nullptr && operation.own_batch->in_flight > 0) {
+    carry_grants(lock, [&](const Operation& request) { return &request == &operation; });
+  }
+  if (!batches_.empty()) expire_batches();
   if (operation.state() == Operation::State::kGranted) {
     carry(lock, operation);
     if (!is_led_) absorb();
   }
   if (operation.state() != Operation::State::kDone && !carry_idle_grant(lock)) look_for_death();
   return operation.state() == Operation::State::kDone ? Standing::kDone : Standing::kPending;
+}
+
+bool Progress::is_collectable(const obj_request& operation) const {
+  return slab_.is_held(operation) && !operation.is_watched;
 }
 
 void Progress::look_for_death() {
@@ -400,7 +455,7 @@ Progress::Standing Progress::wait_for(std::span<obj_request* const> operations, 
                                       uint64_t deadline_ns) {
   Lock lock(mutex_);
   const auto is_stale = [this](const obj_request* operation) {
-    return operation != nullptr && !slab_.is_held(*operation);
+    return operation != nullptr && !is_collectable(*operation);
   };
   if (std::ranges::any_of(operations, is_stale)) return Standing::kStale;
   for (Operation* const operation : operations) {
@@ -409,14 +464,17 @@ Progress::Standing Progress::wait_for(std::span<obj_request* const> operations, 
       waiter.count_end();
     } else {
       waiter.attach(*operation);
+      waiter.has_batch_grants |= operation->order().kind == Order::Kind::kBatch;
     }
   }
+  if (!batches_.empty()) expire_batches();
   const bool is_done = wait(lock, waiter, deadline_ns, 0);
   for (Operation* const operation : operations) {
     if (operation == nullptr || operation->waiter != &waiter) continue;
     waiter.detach(*operation);
     expect_owner(*operation);
   }
+  update_queue();
   if (is_done) return Standing::kDone;
   look_for_death();
   return Standing::kPending;
@@ -440,8 +498,181 @@ std::vector<bool> Progress::are_done(std::span<obj_request* const> operations) {
 bool Progress::cancel(obj_request& operation) {
   const std::lock_guard lock(mutex_);
   if (!slab_.is_held(operation)) return false;
-  if (give_up(operation, operation.cancel()) && !is_dead_) exchange_.publish();
+  if (operation.own_batch == nullptr) {
+    if (give_up(operation, operation.cancel()) && !is_dead_) exchange_.publish();
+    return true;
+  }
+  if (operation.state() == Operation::State::kDone) return true;
+  operation.own_batch->stop(OBJ_ECANCELLED);
+  for (uint32_t tag = 0; tag < exchange_.requests_max(); tag++) {
+    Operation* const part = exchange_.holder_of(tag);
+    if (part != nullptr && part->batch == operation.own_batch.get()) give_up(*part, part->cancel());
+  }
+  if (!is_dead_) exchange_.publish();
+  advance_batches();
+  update_queue();
   return true;
+}
+
+// ---- batches -----------------------------------------------------------------------------------
+
+OrStatus<obj_request*> Progress::start_batch(std::unique_ptr<Batch>& batch) {
+  Order order{Order::Kind::kBatch};
+  order.deadline_ns = batch->deadline_ns();
+  const std::lock_guard lock(mutex_);
+  if (!is_led_) absorb();
+  obj_request* const request = batches_.reserve() ? slab_.make(order) : nullptr;
+  if (request == nullptr) return no_memory();
+  Batch& started = *batch;
+  request->own_batch = std::move(batch);
+  request->begin_batch();
+  started.request = request;
+  started.has_advanced = true;
+  batches_.add(started);
+  is_dead_ ? batches_.give_up_all() : check(batches_.feed(started, monotonic_ns()));
+  if (started.in_flight == 0) end_batches();
+  return request;
+}
+
+// An operation of a batch became Done or Granted.
+void Progress::account_for_part(Operation& operation) {
+  if (operation.state() == Operation::State::kDone) return batches_.on_end(operation);
+  expect_owner(operation);
+  operation.batch->has_advanced = true;
+  const Operation& request = request_of(operation);
+  if (request.is_watched) queue_->note_grant();
+  if (request.waiter == nullptr) return;
+  request.waiter->has_batch_grants = true;
+  request.waiter->wake.notify_one();
+}
+
+void Progress::advance_batches() {
+  if (!is_dead_) check(batches_.feed_all(monotonic_ns()));
+  end_batches();
+}
+
+void Progress::end_batches() {
+  batches_.take_ended([this](Operation& request) { account_for(request); });
+}
+
+// Answers that nobody has read yet are no silence.
+void Progress::expire_batches() {
+  const uint64_t now_ns = monotonic_ns();
+  if (now_ns < batches_.due_ns() || is_dead_ || exchange_.completions_waiting()) return;
+  while (Batch* const batch = batches_.find_overdue(now_ns)) expire(*batch, now_ns);
+  advance_batches();
+  update_queue();
+}
+
+void Progress::expire(Batch& batch, uint64_t now_ns) {
+  const auto part_at = [&](uint32_t tag) {
+    Operation* const part = exchange_.holder_of(tag);
+    return part != nullptr && part->batch == &batch ? part : nullptr;
+  };
+  for (uint32_t tag = 0; tag < exchange_.requests_max(); tag++) {
+    const Operation* const part = part_at(tag);
+    if (part == nullptr || part->state() == Operation::State::kPosted) continue;
+    return batch.request->renew(now_ns + 1, timing_.grace_ns);  // objd waits for this client
+  }
+  batch.stop(batch.in_flight == 0 ? OBJ_ELIMIT : OBJ_ETIMEOUT);
+  if (!is_dead_) check(batches_.feed(batch, now_ns));  // a long multi-get ends its call
+  for (uint32_t tag = 0; tag < exchange_.requests_max(); tag++) {
+    Operation* const part = part_at(tag);
+    if (part == nullptr) continue;
+    part->batch = nullptr;
+    batch.in_flight--;
+    leave_behind(*part);
+  }
+  if (!is_dead_) exchange_.publish();
+  batch.is_given_up = true;
+  batch.request->gives_up_ns = kForeverNs;
+}
+
+// ---- the completion descriptor -----------------------------------------------------------------
+
+OrStatus<void> Progress::open_queue() {
+  if (queue_ != nullptr) return {};
+  auto opened = CompletionQueue::open(line_);
+  if (!opened) return std::unexpected(opened.error());
+  queue_ = std::move(*opened);
+  update_queue();
+  return {};
+}
+
+OrStatus<int> Progress::completion_fd() {
+  const std::lock_guard lock(mutex_);
+  if (const auto opened = open_queue(); !opened) return std::unexpected(opened.error());
+  return queue_->fd();
+}
+
+OrStatus<bool> Progress::watch(obj_request& operation, void* context) {
+  const std::lock_guard lock(mutex_);
+  if (!is_collectable(operation)) return false;
+  if (const auto opened = open_queue(); !opened) return std::unexpected(opened.error());
+  if (operation.state() != Operation::State::kDone) {
+    operation.renew(monotonic_ns(), timing_.grace_ns);
+  }
+  queue_->add(operation, context);
+  // A put of the batch may have been granted before.
+  if (operation.own_batch != nullptr && idle_grant_ns_ != kForeverNs) queue_->note_grant();
+  if (!is_led_) {
+    arm_queue();
+    absorb();
+  }
+  update_queue();
+  return true;
+}
+
+// While watched requests are pending, the descriptor sleeps on the doorbell in a leader's place. If
+// the flag was not set before, absorb() must follow. REQUIRES: no thread leads.
+void Progress::arm_queue() {
+  queue_->silence_bell();
+  if (!queue_->has_pending()) return exchange_.announce_wake();
+  exchange_.announce_sleep(session::kClientSleepsOnBell);
+}
+
+void Progress::update_queue() {
+  if (queue_ != nullptr) queue_->update(is_dead_, std::min(idle_grant_ns_, batches_.due_ns()));
+}
+
+void Progress::begin_collect() {
+  Lock lock(mutex_);
+  if (queue_->begin_collect() && !is_dead_) hear_out_and_die();
+  if (!is_led_) {
+    queue_->silence_bell();
+    absorb();
+  }
+  if (queue_->take_grants()) {
+    carry_grants(lock, [](const Operation& request) { return request.is_watched; });
+  }
+  carry_idle_grant(lock);
+  if (!batches_.empty()) expire_batches();
+}
+
+std::optional<Progress::Completed> Progress::take_completed() {
+  const std::lock_guard lock(mutex_);
+  if (Operation* const done = queue_->take_done()) {
+    return Completed{done->watch.context, static_cast<obj_request*>(done), done->order()};
+  }
+  Operation* const overdue = queue_->find_overdue(monotonic_ns());
+  if (overdue == nullptr || exchange_.completions_waiting()) return std::nullopt;
+  const Completed silent{overdue->watch.context, nullptr, overdue->order()};
+  queue_->remove(*overdue);
+  leave_behind(*overdue);
+  if (!is_dead_) exchange_.publish();
+  return silent;
+}
+
+bool Progress::end_collect() {
+  const std::lock_guard lock(mutex_);
+  queue_->end_collect();
+  if (!is_led_ && !queue_->has_pending()) exchange_.announce_wake();
+  update_queue();
+  return !is_dead_ || queue_->has_pending();
+}
+
+void Progress::leave_in_child() {
+  if (queue_ != nullptr) queue_->close_descriptors();
 }
 
 // ---- ending ------------------------------------------------------------------------------------
@@ -455,10 +686,14 @@ bool Progress::abandon(Operation& operation) {
   const std::lock_guard lock(mutex_);
   if (operation.state() == Operation::State::kDone) return false;
   if (operation.waiter != nullptr) operation.waiter->detach(operation);
-  abandoned_++;
-  give_up(operation, operation.abandon());
+  leave_behind(operation);
   if (!is_dead_) exchange_.publish();
   return true;
+}
+
+void Progress::leave_behind(Operation& operation) {
+  abandoned_++;
+  give_up(operation, operation.abandon());
 }
 
 // Tells the daemon that it is unwanted. False: there is nothing to tell.

@@ -4,12 +4,16 @@
 #pragma once
 
 #include <cstdint>
+#include <memory>
 #include <mutex>
+#include <optional>
 #include <span>
 #include <vector>
 
 #include "base/clock.hh"
 #include "client/local/arena_writer.hh"
+#include "client/rpc/batch_runner.hh"
+#include "client/rpc/completion_queue.hh"
 #include "client/rpc/daemon_line.hh"
 #include "client/rpc/daemon_watch.hh"
 #include "client/rpc/exchange.hh"
@@ -71,6 +75,10 @@ class Progress {
   // A new operation that is Done already and succeeded.
   OrStatus<obj_request*> admit_done(const Order& order);
 
+  // A request that runs `batch`. It waits for tags by itself, and it ends by itself if objd is
+  // silent. OBJ_ENOMEM, and then the batch stays the caller's.
+  OrStatus<obj_request*> start_batch(std::unique_ptr<Batch>& batch);
+
   // Sends its first request; at once, or with the next publish(). `waiter` may be null.
   enum class Send : uint8_t { kNow, kLater };
   void post(Operation& operation, Waiter* waiter, Send send);
@@ -94,6 +102,24 @@ class Progress {
   std::vector<bool> are_done(std::span<obj_request* const> operations);
   // Asks it to end early. False: it is stale.
   [[nodiscard]] bool cancel(obj_request& operation);
+
+  // The completion descriptor, which is made when it is first needed. OBJ_ESYSTEM.
+  OrStatus<int> completion_fd();
+  // From now on only take_completed() reports its end. False: it is stale. OBJ_ESYSTEM.
+  OrStatus<bool> watch(obj_request& operation, void* context);
+  // Moves watched requests along without waiting. end_collect() must follow.
+  // REQUIRES: completion_fd() has succeeded.
+  void begin_collect();
+  struct Completed {
+    void* context;
+    obj_request* operation;  // Done; null if objd was silent, and it was abandoned
+    Order order;
+  };
+  std::optional<Completed> take_completed();
+  // False: objd is gone, and no watched request is left to wait for.
+  bool end_collect();
+  // In a forked child, without the lock.
+  void leave_in_child();
 
   // Gives an operation back. REQUIRES: Done, and its result was used.
   void recycle(Operation& operation);
@@ -129,7 +155,19 @@ class Progress {
   bool copy_granted(Lock& lock, Waiter& waiter);
   void expect_owner(const Operation& operation);
   bool carry_idle_grant(Lock& lock);
-  void carry(Lock& lock, Operation& operation);
+  void carry(Lock& lock, Operation& operation, Send send = Send::kNow);
+  template <class IsMine>
+  void carry_grants(Lock& lock, IsMine&& is_mine);
+  void account_for_part(Operation& operation);
+  void advance_batches();
+  void end_batches();
+  void expire_batches();
+  void expire(Batch& batch, uint64_t now_ns);
+  bool is_collectable(const obj_request& operation) const;
+  OrStatus<void> open_queue();
+  void arm_queue();
+  void update_queue();
+  void leave_behind(Operation& operation);
   bool give_up(Operation& operation, bool must_cancel);
   void look_for_death();
   void check(const Result<void>& result);
@@ -148,6 +186,8 @@ class Progress {
   // Guarded by mutex_; of exchange_, completions_waiting() is the leader's.
   OperationSlab slab_;
   std::vector<Operation*> changed_;
+  BatchRunner batches_;
+  std::unique_ptr<CompletionQueue> queue_;  // null until the user asks for it
   Followers followers_;
   bool is_led_ = false;
   bool is_dead_ = false;

@@ -54,12 +54,13 @@ class Waiter {
     return pending_ == 0 || successes_ >= successes_wanted_ || ends_ >= ends_wanted_;
   }
   // Whether its thread has something to do.
-  bool should_wake() const { return is_satisfied() || granted_ != nullptr; }
+  bool should_wake() const { return is_satisfied() || granted_ != nullptr || has_batch_grants; }
 
   // For Progress, while the thread sleeps as a follower.
   std::condition_variable wake;
   Waiter* next_follower = nullptr;
   bool wants_tag = false;
+  bool has_batch_grants = false;  // puts of a batch that it waits for need their bytes
 
  private:
   size_t successes_wanted_;

@@ -547,6 +547,98 @@ borrowed until the request is complete. Requests progress only inside calls into
 client, from any thread. *obj_test*(), *obj_wait_all*() or *obj_wait_any*() reports a request complete, frees it, and sets
 it to NULL. *obj_cancel*() asks objd to end a request early; the request still completes and must be collected.
 
+# BATCHES
+
+```
+struct obj_put_entry {
+    const struct obj_id *id;
+    const struct iovec *parts;
+    size_t part_count;
+    const void *metadata;
+    uint64_t metadata_bytes;
+    const struct obj_put_options *options;
+};
+int obj_put_many(struct obj_client *client,
+                 const struct obj_put_entry *entries, size_t count,
+                 int32_t timeout_ms, int *statuses);
+int obj_delete_many(struct obj_client *client, const struct obj_id *ids,
+                    size_t count, int *statuses);
+int obj_put_many_async(struct obj_client *client,
+                       const struct obj_put_entry *entries, size_t count,
+                       int32_t timeout_ms, int *statuses,
+                       struct obj_request **request);
+int obj_delete_many_async(struct obj_client *client, const struct obj_id *ids,
+                          size_t count, int *statuses,
+                          struct obj_request **request);
+int obj_get_many_async(struct obj_client *client, const struct obj_id *ids,
+                       size_t count, int32_t timeout_ms, uint32_t flags,
+                       struct obj_view *views, int *statuses,
+                       struct obj_request **request);
+int obj_get_many_by_ticket_async(struct obj_client *client,
+                                 const struct obj_ticket *tickets,
+                                 size_t count, int32_t timeout_ms,
+                                 uint32_t flags, struct obj_view *views,
+                                 int *statuses, struct obj_request **request);
+int obj_wait_object_async(struct obj_client *client, const struct obj_id *id,
+                          int32_t timeout_ms, struct obj_request **request);
+```
+
+*obj_put_many*() does *obj_put_with*() for each entry, and *obj_delete_many*() does *obj_delete*() for each id. Both write
+a status for each entry. They return 0, or the first failure, whose cause is then in *obj_last_error*(). A batch is not
+atomic: a bad entry fails alone, and objects appear in any order. An empty batch succeeds.
+
+An object's data is the concatenation of its _parts_, of which there may be any number. libobj copies them straight into
+shared memory. A part may be NULL if its length is 0. Lengths whose sum overflows give OBJ_ETOOLARGE. Of several entries
+with one id, the first valid one is put. The others get OBJ_EEXISTS, or its status if it fails.
+
+A batch may be larger than _requests_max_ and than the arena. It uses at most three quarters of the client's requests.
+Its unsealed objects take at most an eighth of the arena, and a larger object goes alone, so objd can spill or evict the
+earlier entries for the later ones. _timeout_ms_ covers the whole batch; entries that start after it do not wait for room.
+
+In a cluster, the deletes that are in flight share their messages to the directory and their wait for the other nodes.
+
+The async forms of these two, of *obj_get_many_with*() and of *obj_get_many_by_ticket*() make one request of the batch.
+Its status is what the blocking call returns.
+_statuses_ and _views_ are valid once the request is collected, also if it failed or was cancelled, so release the views
+in every case. These requests wait for their turn when _requests_max_ operations are in flight. If a batch makes no step for
+10 s after its timeout, its open entries get OBJ_ETIMEOUT, or OBJ_ELIMIT if it could start none.
+
+*obj_wait_object_async*() is *obj_wait*() for one object. It pins nothing, and fails as *obj_get*() would.
+
+# EVENT LOOPS
+
+```
+struct obj_completion {
+    void *context;
+    int status;
+};
+int obj_completion_fd(struct obj_client *client, int *fd);
+int obj_watch(struct obj_client *client, struct obj_request *request,
+              void *context);
+int obj_collect(struct obj_client *client, struct obj_completion *completions,
+                size_t capacity, size_t *count);
+```
+
+*obj_completion_fd*() returns the client's descriptor for *poll*(2), *select*(2) and *epoll*(7). Do not read or close it;
+*obj_close*() closes it. It takes three of the process's descriptors.
+
+*obj_watch*() leaves a request to *obj_collect*(). Afterwards only *obj_cancel*() takes the request, until *obj_collect*()
+has reported it; a program that calls these two in different threads needs a lock around them. Other threads may go on
+with blocking calls and with requests that are not watched.
+
+Call *obj_collect*() whenever the descriptor is readable. It never waits. It copies the bytes of large puts, starts the
+next entries of batches, frees the watched requests that are complete, and writes the _context_ and status of each. The
+list ends with the first failure, whose cause is in *obj_last_error*(). The descriptor stays readable while more are left;
+with EPOLLET, call until _count_ is 0.
+
+The descriptor becomes readable in these cases, and now and then without a cause:
+
+- A watched request is complete, also if it needed no message, or another thread has read objd's answer.
+- A watched request needs the process for its next step.
+- objd has not answered for 10 s after a watched request's timeout. The request ends with OBJ_ETIMEOUT.
+- objd is gone. The descriptor then stays readable, and *obj_collect*() returns OBJ_EDISCONNECTED once it has reported all
+  requests.
+
 # STATUSES
 
 *OBJ_OK*

@@ -11,7 +11,9 @@ gtest_programs += {
   'tests': [
     'arena_writer',
     'async',
+    'batches',
     'cluster_calls',
+    'completion_fd',
     'detail_text',
     'exchange',
     'extent_bounds',

@@ -36,6 +36,7 @@
 
 #include <stddef.h>
 #include <stdint.h>
+#include <sys/uio.h>
 
 #ifdef __cplusplus
 extern "C" {
@@ -766,6 +767,100 @@ int obj_wait_any(struct obj_client *client, struct obj_request **requests, size_
 /* Ask an operation to end early. It still completes, with OBJ_ECANCELLED or with its result, and
  * must be collected. */
 int obj_cancel(struct obj_client *client, struct obj_request *request);
+
+/* ---- batches ------------------------------------------------------------------------------- */
+
+struct obj_put_entry {
+	const struct obj_id *id;               /* may be NULL if the options have a name */
+	const struct iovec *parts;             /* the object's data is their concatenation */
+	size_t part_count;                     /* any number; `parts` may be NULL if it is 0 */
+	const void *metadata;                  /* may be NULL if metadata_bytes is 0 */
+	uint64_t metadata_bytes;
+	const struct obj_put_options *options; /* as for obj_put_with(); may be NULL */
+};
+
+/*
+ * obj_put_many() -- obj_put_with() of `count` entries under one timeout, sent together.
+ *
+ *   statuses  out: count entries, each as obj_put_with() would return
+ *
+ * 0 if all were put; else the first non-zero status, all written. It is not atomic: each object
+ * appears as it is sealed, in any order, and a bad entry fails alone. A batch may be larger than
+ * requests_max and than the arena. Of several entries with one id the first valid one is put, and
+ * the others get OBJ_EEXISTS, or its status if it fails.
+ */
+int obj_put_many(struct obj_client *client, const struct obj_put_entry *entries, size_t count,
+		 int32_t timeout_ms, int *statuses);
+
+/*
+ * obj_delete_many() -- obj_delete() of `count` ids, which share their messages to other nodes.
+ *
+ *   statuses  out: count entries, each as obj_delete() would return
+ *
+ * 0 if all were deleted; else the first non-zero status, all written. Ids may repeat.
+ */
+int obj_delete_many(struct obj_client *client, const struct obj_id *ids, size_t count,
+		    int *statuses);
+
+/*
+ * The same, obj_get_many_with() and obj_get_many_by_ticket(), as one request each. Its status is
+ * what the blocking call returns.
+ * `statuses` and `views` are valid once the request is collected, also if it failed or was
+ * cancelled: release the views then. These requests wait for their turn if requests_max operations
+ * are in flight, and they end by themselves if objd is silent.
+ */
+int obj_put_many_async(struct obj_client *client, const struct obj_put_entry *entries, size_t count,
+		       int32_t timeout_ms, int *statuses, struct obj_request **request);
+int obj_delete_many_async(struct obj_client *client, const struct obj_id *ids, size_t count,
+			  int *statuses, struct obj_request **request);
+int obj_get_many_async(struct obj_client *client, const struct obj_id *ids, size_t count,
+		       int32_t timeout_ms, uint32_t flags, struct obj_view *views, int *statuses,
+		       struct obj_request **request);
+int obj_get_many_by_ticket_async(struct obj_client *client, const struct obj_ticket *tickets,
+				 size_t count, int32_t timeout_ms, uint32_t flags,
+				 struct obj_view *views, int *statuses, struct obj_request **request);
+
+/* obj_wait() for one object. The request fails as obj_get() would, and pins nothing. */
+int obj_wait_object_async(struct obj_client *client, const struct obj_id *id, int32_t timeout_ms,
+			  struct obj_request **request);
+
+/* ---- event loops --------------------------------------------------------------------------- */
+
+struct obj_completion {
+	void *context; /* as given to obj_watch() */
+	int status;    /* the request's result */
+};
+
+/*
+ * obj_completion_fd() -- a descriptor for poll(), select() and epoll: while it is readable, call
+ * obj_collect().
+ *
+ * It is readable when a watched request is complete or needs this process for its next step, now
+ * and then without a cause, and for good once objd is gone. Each call returns the same descriptor.
+ * Do not read or close it: obj_close() closes it. OBJ_ESYSTEM: the process has too few descriptors.
+ */
+int obj_completion_fd(struct obj_client *client, int *fd);
+
+/*
+ * obj_watch() -- leave a request to obj_collect(), also one that is complete already.
+ *
+ * Afterwards only obj_cancel() takes the request, until obj_collect() has reported it. If objd is
+ * silent, the request ends with OBJ_ETIMEOUT as a blocking call does. After a failure (OBJ_EINVAL,
+ * OBJ_ESYSTEM, OBJ_ENOMEM) the request is as it was.
+ */
+int obj_watch(struct obj_client *client, struct obj_request *request, void *context);
+
+/*
+ * obj_collect() -- make progress without waiting, and free watched requests that are complete.
+ *
+ *   completions  out: up to `capacity` entries, which is at least 1;  count: out, may be 0
+ *
+ * The list ends with the first request that failed, and obj_last_error() then has its cause. The
+ * descriptor stays readable while more are left; with EPOLLET, call until count is 0. The call
+ * copies the bytes of large puts. OBJ_EDISCONNECTED: objd is gone, and all requests were reported.
+ */
+int obj_collect(struct obj_client *client, struct obj_completion *completions, size_t capacity,
+		size_t *count);
 
 #ifdef __GNUC__
 #pragma GCC visibility pop

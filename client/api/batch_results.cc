@@ -1,0 +1,75 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "client/api/batch_results.hh"
+
+#include <algorithm>
+#include <array>
+#include <cstring>
+#include <utility>
+
+#include "client/api/answers.hh"
+
+namespace obj::client {
+namespace {
+
+// Why an entry has no answer of its own.
+const char* text_of_stop(Status status) {
+  switch (status) {
+    case OBJ_ECANCELLED: return "the request was cancelled";
+    case OBJ_EDISCONNECTED: return "objd is gone: close this client and open a new one";
+    case OBJ_ENOMEM: return "this process has no memory for another operation";
+    case OBJ_ETIMEOUT:
+      return "objd does not answer (stopped or overloaded?); what was asked may still happen";
+    case OBJ_ELIMIT:
+      return "other operations of this client stayed in flight: collect some, or raise "
+             "requests_max in obj_open_options";
+    case OBJ_EEXISTS: return "an earlier entry of the batch has the same id";
+    default: return obj_status_name(status);
+  }
+}
+
+}  // namespace
+
+BatchResults::BatchResults(std::span<int> statuses) : statuses_(statuses) {
+  std::ranges::fill(statuses_, kOpen);
+}
+
+void BatchResults::refuse(size_t entry, Status status) {
+  statuses_[entry] = status;
+  if (entry > refused_entry_) return;
+  std::strncpy(refusal_.data(), last_error(), refusal_.size() - 1);
+  refused_entry_ = entry;
+}
+
+void BatchResults::record(size_t entry, Operation& operation) {
+  statuses_[entry] = status_of(operation);
+  if (statuses_[entry] == OBJ_OK || entry > failed_entry_) return;
+  failed_entry_ = entry;
+  failed_ = std::move(operation);
+}
+
+void BatchResults::close(Status cause) { std::ranges::replace(statuses_, kOpen, int{cause}); }
+
+void BatchResults::explain(size_t entry) const {
+  if (entry == failed_entry_) {
+    (void)client::report(failed_);
+  } else {
+    (void)fail(status(entry), "%s",
+               entry == refused_entry_ ? refusal_.data() : text_of_stop(status(entry)));
+  }
+}
+
+Status BatchResults::report(const char* done) const {
+  const auto is_failure = [](int status) { return status != OBJ_OK; };
+  const auto first =
+      static_cast<size_t>(std::ranges::find_if(statuses_, is_failure) - statuses_.begin());
+  if (first == statuses_.size()) return OBJ_OK;
+  explain(first);
+  if (statuses_.size() == 1) return status(first);
+  std::array<char, kSentenceBytes> cause{};
+  std::strncpy(cause.data(), last_error(), cause.size() - 1);
+  return fail(status(first), "%zu of %zu objects could not be %s; the first is entry %zu: %s",
+              static_cast<size_t>(std::ranges::count_if(statuses_, is_failure)), statuses_.size(),
+              done, first, cause.data());
+}
+
+}  // namespace obj::client

@@ -1,0 +1,65 @@
+// SPDX-License-Identifier: Apache-2.0
+// client/rpc/batch.hh -- a request that consists of many operations.
+#pragma once
+
+#include <cstddef>
+#include <cstdint>
+#include <optional>
+
+#include "base/clock.hh"
+#include "client/last_error.hh"
+
+namespace obj::client {
+
+class Operation;
+struct Order;
+
+// Decides which operations to start, and keeps their results. BatchRunner starts them as tags
+// become free, so a batch may be longer than the ring.
+//
+// Threads: finish() runs in the thread that collects the request. All else runs in any thread under
+//          the lock of Progress, and must not throw or set the thread's error message.
+class Batch {
+ public:
+  // What the session can spare now.
+  struct Room {
+    uint32_t tags;  // at least 1
+    bool has_staging;
+  };
+
+  explicit Batch(uint64_t deadline_ns) : deadline_ns_(deadline_ns) {}
+  virtual ~Batch() = default;
+  Batch(const Batch&) = delete;
+  Batch& operator=(const Batch&) = delete;
+
+  // Whether operations are left to start.
+  virtual bool has_more() const = 0;
+  // Fills in the next operation, which is then started, and returns its entry. Returns nothing if
+  // that must wait for one that is in flight. REQUIRES: has_more().
+  virtual std::optional<size_t> next(const Room& room, Order& order) = 0;
+  // The operation is Done, and may be moved from. This is not called for one that objd did not
+  // answer in time.
+  virtual void on_end(size_t entry, Operation& operation) = 0;
+  // Writes the remaining results and returns the request's status, with its message.
+  [[nodiscard]] virtual Status finish() = 0;
+
+  // No further entry is started. The first cause becomes the status of the entries without result.
+  void stop(Status cause) {
+    if (stop_cause_ == OBJ_OK) stop_cause_ = cause;
+  }
+  Status stop_cause() const { return stop_cause_; }
+  bool is_stopped() const { return stop_cause_ != OBJ_OK; }
+  uint64_t deadline_ns() const { return deadline_ns_; }
+
+  // BatchRunner's.
+  Operation* request = nullptr;
+  uint32_t in_flight = 0;
+  bool has_advanced = false;  // an operation made a step since the request's time was renewed
+  bool is_given_up = false;
+
+ private:
+  const uint64_t deadline_ns_;
+  Status stop_cause_ = OBJ_OK;
+};
+
+}  // namespace obj::client

@@ -1,0 +1,97 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "client/rpc/batch_runner.hh"
+
+#include <algorithm>
+#include <new>
+#include <utility>
+
+namespace obj::client {
+namespace {
+
+// If tags are free but the ring is full of cancels, no completion announces that it has room again.
+constexpr uint64_t kFeedAgainNs = 1'000'000;
+
+}  // namespace
+
+bool BatchRunner::reserve() noexcept {
+  try {
+    if (batches_.size() == batches_.capacity()) batches_.reserve(2 * batches_.size() + 4);
+    return true;
+  } catch (const std::bad_alloc&) {
+    return false;
+  }
+}
+
+Result<void> BatchRunner::feed_all(uint64_t now_ns) {
+  due_ns_ = kForeverNs;
+  for (Batch* const batch : batches_) {
+    const auto fed = feed(*batch, now_ns);
+    if (!fed) return fed;
+  }
+  return {};
+}
+
+Result<void> BatchRunner::feed(Batch& batch, uint64_t now_ns) {
+  if (std::exchange(batch.has_advanced, false)) batch.request->renew(now_ns, grace_ns_);
+  due_ns_ = std::min(due_ns_, batch.request->gives_up_ns);
+  if (batch.is_given_up || !batch.has_more()) return {};
+  OBJ_TRY(const uint32_t spare, exchange_.admissible());
+  if (spare == 0 && exchange_.free_tags() > 0) due_ns_ = std::min(due_ns_, now_ns + kFeedAgainNs);
+  const auto started = start_operations(batch, tags_for(batch, spare), now_ns);
+  if (started) exchange_.publish();
+  return started;
+}
+
+uint32_t BatchRunner::tags_for(const Batch& batch, uint32_t spare) const {
+  const uint32_t for_others = exchange_.requests_max() / 4;
+  if (spare > for_others) return spare - for_others;
+  return batch.in_flight == 0 ? std::min(spare, 1u) : 0;
+}
+
+Result<void> BatchRunner::start_operations(Batch& batch, uint32_t tags, uint64_t now_ns) {
+  for (; tags > 0 && batch.has_more(); tags--) {
+    if (!slab_.has_spare()) {
+      batch.stop(OBJ_ENOMEM);
+      batch.is_given_up = true;
+      break;
+    }
+    Order order{Order::Kind::kBatch};
+    const auto entry = batch.next({tags, exchange_.has_staging()}, order);
+    if (!entry) break;
+    Operation& operation = *slab_.make(order);
+    operation.batch = &batch;
+    operation.entry = *entry;
+    batch.in_flight++;
+    exchange_.admit(operation, order.fits_staging());
+    const bool is_staged = operation.staging_block() != Operation::kNone;
+    order.stage(is_staged ? exchange_.staging(operation).data() : nullptr,
+                exchange_.options(operation));
+    const auto pushed = exchange_.push_first(operation, now_ns);
+    if (!pushed) return pushed;
+  }
+  return {};
+}
+
+void BatchRunner::on_end(Operation& operation) {
+  Batch& batch = *operation.batch;
+  batch.in_flight--;
+  batch.has_advanced = true;
+  batch.on_end(operation.entry, operation);
+  slab_.recycle(operation);
+}
+
+void BatchRunner::give_up_all() {
+  for (Batch* const batch : batches_) {
+    batch->stop(OBJ_EDISCONNECTED);
+    batch->is_given_up = true;
+  }
+  due_ns_ = kForeverNs;
+}
+
+Batch* BatchRunner::find_overdue(uint64_t now_ns) const {
+  const auto found = std::ranges::find_if(
+      batches_, [&](const Batch* batch) { return batch->request->gives_up_ns <= now_ns; });
+  return found == batches_.end() ? nullptr : *found;
+}
+
+}  // namespace obj::client

@@ -1,0 +1,303 @@
+// SPDX-License-Identifier: Apache-2.0
+// tests/client/batches_test.cc -- obj_put_many(), obj_delete_many() and obj_get_many_async().
+#include <gmock/gmock.h>
+#include <gtest/gtest.h>
+#include <obj/obj.h>
+
+#include <cstdint>
+#include <deque>
+#include <string>
+#include <thread>
+#include <vector>
+
+#include "tests/client/support/fake_daemon.hh"
+#include "tests/client/support/open_client.hh"
+
+namespace obj::test::batches_test {
+namespace {
+
+using session::RequestOp;
+using testing::Each;
+using testing::ElementsAre;
+using testing::HasSubstr;
+
+constexpr FakeSizes kSizes{
+    .requests_max = 16, .pins_max = 64, .slots = 1024, .arena_bytes = 32 << 20};
+constexpr int32_t kLongMs = 60'000;
+
+// Entries, and the memory that they point to.
+class Entries {
+ public:
+  obj_put_entry& add(const std::string& name, const std::vector<std::string>& parts,
+                     const std::string& metadata = {}) {
+    Held& held = held_.emplace_back(id_named(name), parts, metadata, std::vector<iovec>{});
+    for (std::string& part : held.parts) held.vectors.push_back({part.data(), part.size()});
+    statuses.push_back(77);
+    return entries.emplace_back(&held.id, held.vectors.data(), held.vectors.size(),
+                                held.metadata.data(), held.metadata.size(), nullptr);
+  }
+  int put(const ClientHandle& client, int32_t timeout_ms = kLongMs) {
+    return obj_put_many(client.get(), entries.data(), entries.size(), timeout_ms, statuses.data());
+  }
+
+  std::vector<obj_put_entry> entries;
+  std::vector<int> statuses;
+
+ private:
+  struct Held {
+    obj_id id;
+    std::vector<std::string> parts;
+    std::string metadata;
+    std::vector<iovec> vectors;
+  };
+  std::deque<Held> held_;
+};
+
+class BatchesTest : public testing::Test {
+ protected:
+  std::string read(const std::string& name) {
+    const obj_id id = id_named(name);
+    obj_view view;
+    const int status = obj_get(client_.get(), &id, 0, &view);
+    if (status != OBJ_OK) return obj_status_name(status);
+    const std::string both = data_of(view) + "|" + metadata_of(view);
+    obj_release(client_.get(), &view);
+    return both;
+  }
+
+  void name_objects(size_t count) {
+    for (size_t i = 0; i < count; i++) ids_.push_back(id_named(std::to_string(i)));
+    views_.resize(count);
+    statuses_.resize(count);
+  }
+  obj_request* start_get(int32_t timeout_ms) {
+    obj_request* request = nullptr;
+    EXPECT_EQ(obj_get_many_async(client_.get(), ids_.data(), ids_.size(), timeout_ms, 0,
+                                 views_.data(), statuses_.data(), &request),
+              OBJ_OK);
+    return request;
+  }
+  int finish(obj_request* request) {
+    return obj_wait_all(client_.get(), &request, 1, OBJ_FOREVER, nullptr);
+  }
+  void await_request(obj_request*& request, RequestOp op) {
+    int done = 0;
+    while (daemon_.seen(op) == 0 && done == 0) {
+      obj_test(client_.get(), &request, &done, nullptr);
+      std::this_thread::yield();
+    }
+    ASSERT_EQ(done, 0);
+  }
+  void expect_all_pins_free() {
+    const obj_id id = id_named("pinned");
+    ASSERT_EQ(put(client_, id, "x"), OBJ_OK);
+    std::vector<obj_view> views(kSizes.pins_max);
+    for (obj_view& view : views) ASSERT_EQ(obj_get(client_.get(), &id, 0, &view), OBJ_OK);
+  }
+
+  FakeDaemon daemon_{kSizes};
+  ClientHandle client_ = open_client(daemon_.path());
+  Entries batch_;
+  std::vector<obj_id> ids_;
+  std::vector<obj_view> views_;
+  std::vector<int> statuses_;
+};
+
+TEST_F(BatchesTest, a_put_gathers_small_and_large_parts) {
+  const std::string large(5000, 'l');
+  batch_.add("small", {"ab", "", "cde"}, "meta");
+  batch_.add("large", {"head", large, "", "tail"}, "more");
+  batch_.add("empty", {}).parts = nullptr;
+  ASSERT_EQ(batch_.put(client_), OBJ_OK) << obj_last_error();
+  EXPECT_THAT(batch_.statuses, Each(OBJ_OK));
+  EXPECT_EQ(read("small"), "abcde|meta");
+  EXPECT_EQ(read("large"), "head" + large + "tail|more");
+  EXPECT_EQ(read("empty"), "|");
+}
+
+TEST_F(BatchesTest, a_batch_longer_than_the_ring_leaves_tags_to_others) {
+  for (size_t i = 0; i < 300; i++) {
+    batch_.add(std::to_string(i), {std::to_string(i), std::string(i % 3 == 0 ? 6000 : 0, 'x')});
+  }
+  ASSERT_EQ(batch_.put(client_), OBJ_OK) << obj_last_error();
+  EXPECT_EQ(read("299"), "299|");
+  EXPECT_EQ(read("297"), "297" + std::string(6000, 'x') + "|");
+  EXPECT_EQ(daemon_.seen(RequestOp::kPutInline), 200u);
+  name_objects(300);
+  ids_[1] = ids_[0];
+  ASSERT_EQ(obj_delete_many(client_.get(), ids_.data(), ids_.size(), statuses_.data()), OBJ_OK);
+  EXPECT_THAT(statuses_, Each(OBJ_OK));
+  EXPECT_EQ(read("299"), "OBJ_ENOTFOUND");
+  EXPECT_EQ(read("1"), "1|");
+}
+
+TEST_F(BatchesTest, many_entries_are_published_at_once) {
+  for (size_t i = 0; i < 100; i++) batch_.add(std::to_string(i), {"x"});
+  ASSERT_EQ(put(client_, id_named("first"), "x"), OBJ_OK);
+  daemon_.freeze();
+  const uint32_t before = daemon_.segment().header().requests.tail.load();
+  obj_request* request = nullptr;
+  EXPECT_EQ(obj_put_many_async(client_.get(), batch_.entries.data(), 100, kLongMs,
+                               batch_.statuses.data(), &request),
+            OBJ_OK);
+  EXPECT_EQ(daemon_.segment().header().requests.tail.load() - before, 12u);
+  daemon_.thaw();
+  EXPECT_EQ(finish(request), OBJ_OK);
+}
+
+TEST_F(BatchesTest, a_bad_entry_fails_alone) {
+  char byte = 0;
+  const iovec null_part{nullptr, 1};
+  const iovec null_but_empty{nullptr, 0};
+  const iovec overflowing[] = {{&byte, SIZE_MAX}, {&byte, 2}};
+  const iovec too_large{&byte, size_t{1} << 40};
+  obj_put_options contradictory = OBJ_PUT_OPTIONS_INIT;
+  contradictory.flags = OBJ_PUT_KEEP | OBJ_PUT_CACHE;
+  batch_.add("good", {"1"});
+  batch_.add("a", {"x"}).parts = &null_part;
+  batch_.add("b", {"x"}).parts = nullptr;
+  batch_.add("c", {"x", "y"}).parts = overflowing;
+  batch_.add("d", {"x"}).parts = &too_large;
+  batch_.add("e", {}, "m").metadata = nullptr;
+  batch_.add("f", {}).metadata_bytes = uint64_t{1} << 32;
+  batch_.add("g", {}).id = nullptr;
+  batch_.add("h", {}).options = &contradictory;
+  batch_.add("a", {"x"}).parts = &null_but_empty;
+  EXPECT_EQ(batch_.put(client_), OBJ_EINVAL);
+  EXPECT_THAT(obj_last_error(), HasSubstr("8 of 10 objects could not be put; the first is entry 1: "
+                                          "a part is NULL"));
+  EXPECT_THAT(batch_.statuses,
+              ElementsAre(OBJ_OK, OBJ_EINVAL, OBJ_EINVAL, OBJ_ETOOLARGE, OBJ_ETOOLARGE, OBJ_EINVAL,
+                          OBJ_EINVAL, OBJ_EINVAL, OBJ_EINVAL, OBJ_OK));
+  EXPECT_EQ(read("good"), "1|");
+  EXPECT_EQ(read("a"), "|");
+}
+
+TEST_F(BatchesTest, the_first_of_duplicates_wins_also_if_it_must_wait_for_room) {
+  daemon_.no_room = true;
+  batch_.add("twice", {"first"});
+  batch_.add("twice", {std::string(5000, 's')});
+  EXPECT_EQ(batch_.put(client_), OBJ_EEXISTS);
+  EXPECT_THAT(batch_.statuses, ElementsAre(OBJ_OK, OBJ_EEXISTS));
+  EXPECT_EQ(read("twice"), "first|");
+}
+
+TEST_F(BatchesTest, a_duplicate_of_a_failed_entry_does_not_claim_that_the_object_exists) {
+  ASSERT_EQ(put(client_, id_named("filler"), std::string(31 << 20, 'f')), OBJ_OK);
+  batch_.add("twice", {std::string(2 << 20, 'x')});
+  batch_.add("twice", {"small"});
+  EXPECT_EQ(batch_.put(client_, 0), OBJ_ENOMEM);
+  EXPECT_THAT(obj_last_error(), HasSubstr("no room in time"));
+  EXPECT_THAT(batch_.statuses, Each(OBJ_ENOMEM));
+}
+
+TEST_F(BatchesTest, empty_batches_succeed_and_null_arrays_do_not) {
+  EXPECT_EQ(obj_put_many(client_.get(), nullptr, 0, 0, nullptr), OBJ_OK);
+  EXPECT_EQ(obj_delete_many(client_.get(), nullptr, 0, nullptr), OBJ_OK);
+  EXPECT_EQ(finish(start_get(kLongMs)), OBJ_OK);
+  EXPECT_EQ(obj_put_many(client_.get(), nullptr, 1, 0, nullptr), OBJ_EINVAL);
+  EXPECT_EQ(obj_delete_many(client_.get(), nullptr, 1, nullptr), OBJ_EINVAL);
+}
+
+TEST_F(BatchesTest, all_entries_get_a_status_when_the_daemon_dies) {
+  for (size_t i = 0; i < 40; i++) batch_.add(std::to_string(i), {"x"});
+  daemon_.die();
+  for (int round = 0; round < 2; round++) {
+    EXPECT_EQ(batch_.put(client_), OBJ_EDISCONNECTED);
+    EXPECT_THAT(batch_.statuses, Each(OBJ_EDISCONNECTED));
+    batch_.statuses.assign(40, 77);
+  }
+}
+
+TEST(Batches, give_up_on_a_silent_daemon) {
+  FakeDaemon daemon(kSizes);
+  const ClientHandle client = open_impatient(daemon.path(), 50);
+  Entries batch;
+  for (size_t i = 0; i < 40; i++) batch.add(std::to_string(i), {std::string(5000, 'x')});
+  daemon.freeze();
+  EXPECT_EQ(batch.put(client, 0), OBJ_ETIMEOUT);
+  EXPECT_THAT(obj_last_error(), HasSubstr("does not answer"));
+  EXPECT_THAT(batch.statuses, Each(OBJ_ETIMEOUT));
+  daemon.thaw();
+  EXPECT_EQ(put(client, id_named("later"), "x", {}, OBJ_FOREVER), OBJ_OK);
+  EXPECT_EQ(daemon.seen(RequestOp::kSeal), 0u);
+}
+
+TEST_F(BatchesTest, threads_run_batches_on_few_tags) {
+  std::vector<std::jthread> threads;
+  for (size_t thread = 0; thread < 6; thread++) {
+    threads.emplace_back([this, thread] {
+      Entries own;
+      for (size_t i = 0; i < 100; i++) {
+        own.add(std::to_string(thread * 100 + i), {std::string(i % 2 * 5000, 'x'), "end"});
+      }
+      EXPECT_EQ(own.put(client_), OBJ_OK) << obj_last_error();
+    });
+  }
+  threads.clear();
+  EXPECT_EQ(read("599"), std::string(5000, 'x') + "end|");
+}
+
+TEST_F(BatchesTest, a_damaged_ticket_fails_alone) {
+  name_objects(2);
+  std::vector<obj_ticket> tickets(2);
+  ASSERT_EQ(put(client_, ids_[1], "good"), OBJ_OK);
+  ASSERT_EQ(obj_ticket_make(client_.get(), &ids_[1], &tickets[1]), OBJ_OK);
+  obj_request* request = nullptr;
+  ASSERT_EQ(obj_get_many_by_ticket_async(client_.get(), tickets.data(), 2, kLongMs, 0,
+                                         views_.data(), statuses_.data(), &request),
+            OBJ_OK);
+  EXPECT_EQ(finish(request), OBJ_EINVAL);
+  EXPECT_THAT(statuses_, ElementsAre(OBJ_EINVAL, OBJ_OK));
+  EXPECT_EQ(data_of(views_[1]), "good");
+}
+
+class MultiGetTest : public BatchesTest, public testing::WithParamInterface<size_t> {
+ protected:
+  MultiGetTest() {
+    name_objects(GetParam());
+    for (size_t i = 1; i < ids_.size(); i++) EXPECT_EQ(put(client_, ids_[i], "early"), OBJ_OK);
+  }
+  bool is_long() const { return GetParam() > kSizes.requests_max; }
+};
+INSTANTIATE_TEST_SUITE_P(ShortAndLong, MultiGetTest, testing::Values(3, 40));
+
+TEST_P(MultiGetTest, waits_without_views_and_then_has_all) {
+  obj_request* request = start_get(kLongMs);
+  await_request(request, is_long() ? RequestOp::kCallWait : RequestOp::kGet);
+  for (const obj_view& view : views_) EXPECT_EQ(view.data, nullptr);
+  ASSERT_EQ(put(client_, ids_[0], "late"), OBJ_OK);
+  ASSERT_EQ(finish(request), OBJ_OK) << obj_last_error();
+  EXPECT_EQ(data_of(views_.front()), "late");
+  EXPECT_EQ(data_of(views_.back()), "early");
+  EXPECT_EQ(daemon_.seen(RequestOp::kCallEnd), is_long() ? 1u : 0u);
+  obj_release_many(client_.get(), views_.data(), views_.size());
+
+  const uint32_t gets = daemon_.seen(RequestOp::kGet);
+  EXPECT_EQ(finish(start_get(kLongMs)), OBJ_OK);
+  EXPECT_EQ(daemon_.seen(RequestOp::kGet), gets);
+}
+
+TEST_P(MultiGetTest, returns_what_is_there_at_the_deadline) {
+  for (const int32_t timeout_ms : {0, 20}) {
+    EXPECT_THAT(finish(start_get(timeout_ms)), testing::AnyOf(OBJ_ENOTFOUND, OBJ_ETIMEOUT));
+    EXPECT_EQ(views_.front().data, nullptr);
+    EXPECT_EQ(statuses_.back(), OBJ_OK);
+    EXPECT_EQ(data_of(views_.back()), "early");
+    obj_release_many(client_.get(), views_.data(), views_.size());
+  }
+  expect_all_pins_free();
+}
+
+TEST_P(MultiGetTest, a_cancelled_one_leaves_no_pin_and_no_call) {
+  obj_request* request = start_get(OBJ_FOREVER);
+  await_request(request, is_long() ? RequestOp::kCallWait : RequestOp::kGet);
+  ASSERT_EQ(obj_cancel(client_.get(), request), OBJ_OK);
+  EXPECT_EQ(finish(request), OBJ_ECANCELLED);
+  EXPECT_EQ(daemon_.seen(RequestOp::kCallEnd), is_long() ? 1u : 0u);
+  obj_release_many(client_.get(), views_.data(), views_.size());
+  expect_all_pins_free();
+}
+
+}  // namespace
+}  // namespace obj::test::batches_test
