@@ -119,25 +119,6 @@ cdef class Client:
         if status != OBJ_OK:
             raise failure(status, key)
 
-    def _delete_many(self, tuple keys not None):
-        """Deletes in parallel. After an error the client must be dropped."""
-        cdef obj_id value
-        cdef Session session = self.session()
-        cdef Request request
-        cdef list requests = []
-        cdef int status
-        for key in keys:
-            to_id(key, &value)
-            request = Request.__new__(Request)
-            status = obj_delete_async(session.client, &value, &request.handle)
-            if status != OBJ_OK:
-                raise failure(status, key)
-            requests.append(request)
-        for request in requests:
-            status = self.finish(session, request, 0)
-            if status != OBJ_OK:
-                raise failure(status, None)
-
     def _contains(self, key):
         cdef obj_id value
         cdef int status, present = 0

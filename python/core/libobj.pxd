@@ -2,6 +2,11 @@
 # python/core/libobj.pxd -- the part of obj.h that the extension uses.
 from libc.stdint cimport int32_t, int64_t, uint8_t, uint32_t, uint64_t
 
+cdef extern from "<sys/uio.h>" nogil:
+    struct iovec:
+        void* iov_base
+        size_t iov_len
+
 cdef extern from "obj/obj.h" nogil:
     enum:
         OBJ_ID_BYTES
@@ -121,3 +126,25 @@ cdef extern from "obj/obj.h" nogil:
     int obj_test(obj_client*, obj_request**, int*, int*)
     int obj_wait_all(obj_client*, obj_request**, size_t, int32_t, int*)
     int obj_cancel(obj_client*, obj_request*)
+
+    struct obj_put_entry:
+        const obj_id* id
+        const iovec* parts
+        size_t part_count
+        const void* metadata
+        uint64_t metadata_bytes
+        const obj_put_options* options
+
+    struct obj_completion:
+        void* context
+        int status
+
+    int obj_put_many_async(obj_client*, const obj_put_entry*, size_t, int32_t, int*, obj_request**)
+    int obj_delete_many_async(obj_client*, const obj_id*, size_t, int*, obj_request**)
+    int obj_get_many_async(obj_client*, const obj_id*, size_t, int32_t, uint32_t, obj_view*, int*,
+                           obj_request**)
+    int obj_wait_object_async(obj_client*, const obj_id*, int32_t, obj_request**)
+    int obj_completion_fd(obj_client*, int*)
+    int obj_watch(obj_client*, obj_request*, void*)
+    int obj_collect(obj_client*, obj_completion*, size_t, size_t*)
+    const char* obj_status_name(int)

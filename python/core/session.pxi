@@ -29,7 +29,6 @@ def read_loss(int descriptor):
     return name or Id(PyBytes_FromStringAndSize(<const char*>loss.id.bytes, OBJ_ID_BYTES)), loss.node
 
 
-@cython.final
 @cython.internal
 @cython.no_gc
 cdef class Request:
@@ -49,6 +48,9 @@ cdef class Session:
     cdef bytes path
     cdef Py_ssize_t pin_count
     cdef list abandoned  # requests that were cancelled, and that objd has not answered yet
+    cdef set calls  # those that tasks await
+    cdef size_t load  # the requests that those may take at once
+    cdef size_t awaited_pins
 
     def __cinit__(self, bytes path, bint read_only, uint32_t pins_max=0):
         cdef obj_open_options options = default_open_options
@@ -56,6 +58,7 @@ cdef class Session:
         cdef int status
         self.path = path
         self.abandoned = []
+        self.calls = set()
         if path is not None:
             socket = path
         options.pins_max = pins_max

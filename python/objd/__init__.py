@@ -7,6 +7,7 @@
         same = store.get("weights")            # read-only, no copy
 """
 from objd import _core
+from objd._async_store import AsyncStore
 from objd._core import Id
 from objd._draft import Draft
 from objd._errors import (
@@ -22,6 +23,7 @@ from objd._store import Key, Store, connect, start
 __version__: str = _core.version
 
 __all__ = [
+    "AsyncStore",
     "ClosedError", "DamagedError", "DisconnectedError", "Draft", "Error", "ExistsError", "Id",
     "Key", "LimitError", "NotFoundError", "NotFoundInTimeError", "ReadOnlyError", "RefusedError",
     "StartError", "Store", "StoreFullError", "SystemCallError", "TimedOutError", "TooLargeError",
@@ -29,6 +31,6 @@ __all__ = [
     "Loss", "Losses", "LostError", "connect", "start"]
 
 # Tracebacks and pickles then show the public names.
-for _exported in (Draft, Entry, Ref, Scope, Store, Error, *Error.__subclasses__(),
+for _exported in (AsyncStore, Draft, Entry, Ref, Scope, Store, Error, *Error.__subclasses__(),
                   NotFoundInTimeError, TooLargeError):
     _exported.__module__ = __name__

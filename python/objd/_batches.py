@@ -8,9 +8,10 @@ the helper finishes its attempt and drops the result.
 """
 import functools
 import math
+import operator
 import threading
 import time
-from collections.abc import Callable
+from collections.abc import Callable, Iterable
 from types import EllipsisType
 from typing import TypeVar
 
@@ -22,11 +23,11 @@ _Result = TypeVar("_Result")
 
 _CLOSE_CHECK_SECONDS = 0.1
 _ATTEMPT_SECONDS = 1.0
-_GET_BATCH = 65536  # the default of objd's client_pins_max
+GET_BATCH = 65536  # the default of objd's client_pins_max
 _WAIT_BATCH = 1024  # a quarter of a session's requests
 
 
-class _Deadline:
+class Deadline:
     def __init__(self, timeout: float | None) -> None:
         if timeout is not None and math.isnan(timeout):
             raise ValueError("timeout is NaN: pass seconds, or None for no limit")
@@ -34,6 +35,19 @@ class _Deadline:
 
     def left(self) -> float:
         return max(self._end - time.monotonic(), 0.0)
+
+
+def several(keys: Iterable[_Key]) -> tuple[_Key, ...]:
+    if isinstance(keys, str):
+        raise TypeError(f"keys is one name; pass a list such as [{keys!r}]")
+    return tuple(keys)
+
+
+def wanted_of(keys: tuple[_Key, ...], count: int | None) -> int:
+    count = len(keys) if count is None else operator.index(count)
+    if not 0 <= count <= len(keys):
+        raise ValueError(f"count is {count}, but there are {len(keys)} keys")
+    return count
 
 
 def _attempt(client: Client, call: Callable[[float], _Result], seconds: float) -> _Result:
@@ -66,9 +80,9 @@ def pin_all(client: Client, keys: tuple[str | Id, ...],
             timeout: float | None | EllipsisType) -> list[Pin]:
     """Returns a pin for each key, or raises for the first that fails and keeps none."""
     client._check_open()
-    deadline = _Deadline(ARRIVAL_SECONDS if isinstance(timeout, EllipsisType) else timeout)
+    deadline = Deadline(ARRIVAL_SECONDS if isinstance(timeout, EllipsisType) else timeout)
     slots: list[Pin | int] = [_errors.OK] * len(keys)
-    start, length = 0, _GET_BATCH
+    start, length = 0, GET_BATCH
     try:
         while batch := range(start, min(start + length, len(keys))):
             try:
@@ -84,7 +98,7 @@ def pin_all(client: Client, keys: tuple[str | Id, ...],
 
 
 def _pin_batch(client: Client, keys: tuple[str | Id, ...], slots: list[Pin | int], batch: range,
-               deadline: _Deadline, must_exist: bool) -> None:
+               deadline: Deadline, must_exist: bool) -> None:
     seconds = 0.0  # the first attempt takes what is in memory, and needs no thread
     while True:
         message = _fill(client, keys, slots, batch, seconds)
@@ -126,7 +140,7 @@ def _fill(client: Client, keys: tuple[str | Id, ...], slots: list[Pin | int], ba
 def wait(client: Client, keys: tuple[_Key, ...], count: int,
          timeout: float | None) -> tuple[list[_Key], list[_Key]]:
     """Returns the keys whose objects are here and the others, once `count` are or time is up."""
-    deadline = _Deadline(timeout)
+    deadline = Deadline(timeout)
     flags = client._wait(keys, 0, 0)
     seconds = _ATTEMPT_SECONDS
     while flags.count(1) < count:

@@ -14,7 +14,7 @@ from types import EllipsisType
 from typing import TYPE_CHECKING, Any
 
 from objd import _errors
-from objd._core import Client, Id
+from objd._core import Client, Id, delete_call, run_call
 
 if TYPE_CHECKING:
     from objd._store import Store
@@ -80,11 +80,13 @@ class _Releaser:
         if socket not in self._clients:
             self._clients[socket] = Client(None if socket is None else os.fsencode(socket), False)
         try:
-            self._clients[socket]._delete_many(tuple(keys))
-            has_failed = False
+            call = delete_call(tuple(keys))
+            run_call(self._clients[socket], call)
+            has_failed = call.status != _errors.OK
         except (_errors.Error, MemoryError):
-            del self._clients[socket]
             has_failed = True
+        if has_failed:
+            del self._clients[socket]
         for key in keys:
             attempts = self._attempts.pop(key, 0) + 1
             if has_failed and attempts < _ATTEMPTS_MAX:

@@ -8,6 +8,7 @@ from objd._core import Id
 from objd._draft import Draft
 from objd._errors import ClosedError
 from objd._ref import Ref
+from objd._writes import Items, Outcomes
 
 if TYPE_CHECKING:
     from objd._store import Store
@@ -46,6 +47,11 @@ class Scope:
         """Like Store.put(), into this scope."""
         self._check_open()
         self._store.put(key, value, scope=self._name, **options)
+
+    def put_many(self, items: Items, **options: Any) -> Outcomes:
+        """Like Store.put_many(), into this scope."""
+        self._check_open()
+        return self._store.put_many(items, scope=self._name, **options)
 
     def create(self, key: str | Id, size: int, **options: Any) -> Draft:
         """Like Store.create(), in this scope."""

@@ -7,8 +7,11 @@ from collections.abc import Callable, Iterable
 from types import EllipsisType
 from typing import Any, TypeVar, cast
 
-from objd import _batches, _encoding, _fork, _listing, _rebuild
-from objd._core import Client, Id, Pin, PutOptions, describe
+from objd import _batches, _encoding, _fork, _listing, _rebuild, _writes
+from objd._async_store import AsyncStore
+from objd._awaiting import Readers
+from objd._batches import several as _several
+from objd._core import Client, Id, Pin, PutOptions, describe, run_call
 from objd._daemon import PrivateDaemon
 from objd._draft import Draft
 from objd._errors import TooLargeError
@@ -36,6 +39,7 @@ class Store(Client):
         self._daemon: PrivateDaemon | None = None
         self._drafts: set[weakref.ref[Draft]] = set()
         self._open_scopes: dict[str, set[int]] = {}  # the id() of each open Scope, by name
+        self._readers = Readers()
         _fork.register(self)
         _rebuild.register(self)
 
@@ -43,6 +47,11 @@ class Store(Client):
     def socket(self) -> str | None:
         """The path of the daemon's socket; None if libobj's default path is used."""
         return self._socket
+
+    @property
+    def aio(self) -> AsyncStore:
+        """The store's calls as coroutines: `await store.aio.get(key)`."""
+        return AsyncStore(self)
 
     def put(self, key: Key, value: object, *, timeout: float | None = 10.0,
             keep: bool | None = None, cache: bool = False, scope: str | None = None,
@@ -75,6 +84,24 @@ class Store(Client):
             scope = os.environ.get("OBJD_SCOPE", "") if scope is None else scope
             others = {"ttl": ttl, "exclusive": exclusive, "replicas": replicas}
             _rebuild.remember(_rebuild.Recipe(key, rebuild, scope, others))
+
+    def put_many(self, items: _writes.Items, *, return_exceptions: bool = False,
+                 **options: Any) -> _writes.Outcomes:
+        """Stores the values of a mapping, or of (key, value) pairs, as one batch.
+
+        The options are those of put(), but for `rebuild`; one `timeout` covers the batch. All items
+        are tried, and then the first failure is raised. With return_exceptions=True, the result has
+        None or an exception for each item.
+        """
+        return self._write(_writes.puts(items, _encoding.encode, **options), return_exceptions)
+
+    def put_buffers(self, items: _writes.Items, *, return_exceptions: bool = False,
+                    **options: Any) -> _writes.Outcomes:
+        """Like put_many(), but each value is a list of contiguous buffers, which are concatenated.
+
+        They are copied once, straight into the store. get() returns such an object as a memoryview.
+        """
+        return self._write(_writes.puts(items, _writes.concatenate, **options), return_exceptions)
 
     def create(self, key: Key, size: int, *, timeout: float | None = 10.0,
                keep: bool | None = None, cache: bool = False, scope: str | None = None,
@@ -140,10 +167,7 @@ class Store(Client):
         nothing is pinned.
         """
         keys = _several(keys)
-        count = len(keys) if count is None else operator.index(count)
-        if not 0 <= count <= len(keys):
-            raise ValueError(f"count is {count}, but there are {len(keys)} keys")
-        return _batches.wait(self, keys, count, timeout)
+        return _batches.wait(self, keys, _batches.wanted_of(keys, count), timeout)
 
     def prefetch(self, keys: Iterable[Key], timeout: float | None = 60.0) -> None:
         """Starts to bring objects from other nodes and storage, in order, and returns at once.
@@ -156,6 +180,11 @@ class Store(Client):
         """Deletes the object on all nodes, if it exists. Values that were read stay valid."""
         _rebuild.forget(key)
         self._delete(key)
+
+    def delete_many(self, keys: Iterable[Key], *,
+                    return_exceptions: bool = False) -> _writes.Outcomes:
+        """Deletes the objects as one batch. Failures are reported as by put_many()."""
+        return self._write(_writes.deletes(_several(keys)), return_exceptions)
 
     def delete_prefix(self, prefix: str, *, force: bool = False) -> int:
         """Deletes the objects of all nodes whose name begins with `prefix`, and counts them.
@@ -195,11 +224,12 @@ class Store(Client):
         return self._contains(key)
 
     def close(self) -> None:
-        """Aborts drafts, interrupts waiting threads, and stops a daemon that start() started.
+        """Aborts drafts, interrupts waiting threads and tasks, and stops a daemon of start().
 
         Values that were read stay valid.
         """
         self._close()
+        self._readers.interrupt()
         for reference in self._drafts.copy():
             if (draft := reference()) is not None:
                 draft._discard()
@@ -220,8 +250,13 @@ class Store(Client):
     def __repr__(self) -> str:
         return f"<objd.Store at {self._socket or 'the default socket'}{', closed' * self.closed}>"
 
+    def _write(self, batch: _writes.Batch, return_exceptions: bool) -> _writes.Outcomes:
+        run_call(self, batch.call)
+        return batch.outcomes(return_exceptions)
+
     def _after_fork(self) -> None:
         self._disconnect()
+        self._readers = Readers()
 
     # This is last, because it hides the built-in type from the annotations that follow it.
     def list(self, prefix: str | None = None, *, cluster: bool = False, after: str | None = None,
@@ -232,12 +267,6 @@ class Store(Client):
         unnamed objects follow the named ones.
         """
         return _listing.list_entries(self, prefix, cluster, after, limit)
-
-
-def _several(keys: Iterable[_Key]) -> tuple[_Key, ...]:
-    if isinstance(keys, str):
-        raise TypeError(f"keys is one name; pass a list such as [{keys!r}]")
-    return tuple(keys)
 
 
 def connect(socket: str | os.PathLike[str] | None = None, *, read_only: bool = False) -> Store:

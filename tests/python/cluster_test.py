@@ -54,6 +54,18 @@ def test_spilled_objects_come_back_without_a_timeout(tmp_path):
         assert [array[-1] for array in store.get_many(keys[1:5])] == [1, 2, 3, 4]
 
 
+def test_batches_with_replicas_and_ten_thousand_deletes(nodes):
+    first, second = nodes
+    second.put_many({f"copied/{number}": number for number in range(20)}, replicas=2,
+                    timeout=DEADLINE)
+    assert "copied/19" in first
+    keys = [f"many/{number}" for number in range(10_000)]
+    first.put_many(((key, b"x") for key in keys), timeout=DEADLINE)
+    assert second.delete_many(keys) == [None] * len(keys)
+    assert first.list("many/") == []
+    assert second.delete_prefix("copied/") == 20
+
+
 def test_replicas_and_drain(nodes):
     first, second = nodes
     second.put("twice", 1, replicas=2)

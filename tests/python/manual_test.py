@@ -35,7 +35,8 @@ def test_the_mpi_command_of_the_guide_runs(tmp_path):
 
 def test_the_reference_names_the_whole_api():
     reference = (SOURCE / "docs/reference/python.md").read_text()
-    members = [name for kind in (objd.Store, objd.Draft, objd.Id, objd.Scope, objd.Ref)
+    members = [name for kind in (objd.Store, objd.Draft, objd.Id, objd.Scope, objd.Ref,
+                                 objd.AsyncStore)
                for name in dir(kind)]
     names = {name for name in objd.__all__ + members if not name.startswith("_")}
     assert [name for name in names if not re.search(rf"[`.]{name}\b", reference)] == []

@@ -10,7 +10,8 @@ foreach program : ['objd', 'objctl', 'objrun']
 endforeach
 
 foreach name : ['values', 'pins', 'drafts', 'waiting', 'processes', 'daemon', 'cluster', 'scopes', 'manual',
-                'options', 'losses']
+                'options', 'batches', 'awaiting',
+                'losses']
   test('python/' + name, package_python,
     args: ['-m', 'pytest', '-q', '-p', 'no:cacheprovider', '-W', 'error::pytest.PytestWarning',
            files(name + '_test.py')],

@@ -1,0 +1,247 @@
+# python/core/calls.pxi -- batches, and the requests that an event loop awaits.
+
+cdef enum CallKind:
+    PUT_CALL, DELETE_CALL, GET_CALL, WAIT_CALL
+
+cdef enum:
+    # Of a session's 4,096 requests, libobj gives so many to batches, and one more to each batch.
+    BATCH_REQUESTS = 3072
+    # So many calls always find a request, and leave some to the blocking calls of other threads.
+    FEW_CALLS = 768
+    # Awaited gets leave a quarter of a session's pins to other threads.
+    AWAITED_PINS_MAX = 12288
+    COLLECT_MAX = 256
+
+
+@cython.final
+@cython.no_gc
+cdef class Call(Request):
+    """A request for several objects. The functions below prepare one."""
+
+    cdef CallKind kind
+    cdef size_t count
+    cdef int32_t timeout_ms
+    cdef bytearray ids
+    cdef int* statuses
+    cdef obj_view* views
+    cdef obj_put_entry* entries
+    cdef iovec* parts
+    cdef list results
+    cdef bint is_cancelled
+    cdef readonly bint is_done
+    cdef readonly int status
+    cdef readonly str message
+
+    def __dealloc__(self):
+        PyMem_Free(self.statuses)
+        PyMem_Free(self.views)
+        PyMem_Free(self.entries)
+        PyMem_Free(self.parts)
+
+    def take_results(self):
+        """Returns a status for each key, or the Pin of an object that was got."""
+        results, self.results = self.results, None
+        return results
+
+    cdef size_t weight(self):
+        return min(self.count, <size_t>BATCH_REQUESTS)
+
+    cdef size_t pins(self):
+        return self.count if self.kind == GET_CALL else 0
+
+    cdef int begin(self, Session session) except -1:
+        cdef obj_client* client = session.client
+        cdef const obj_id* ids = <obj_id*><char*>self.ids
+        cdef int status
+        if self.kind == PUT_CALL:
+            status = obj_put_many_async(client, self.entries, self.count, self.timeout_ms,
+                                        self.statuses, &self.handle)
+        elif self.kind == DELETE_CALL:
+            status = obj_delete_many_async(client, ids, self.count, self.statuses, &self.handle)
+        elif self.kind == GET_CALL:
+            status = obj_get_many_async(client, ids, self.count, self.timeout_ms, 0, self.views,
+                                        self.statuses, &self.handle)
+        else:
+            status = obj_wait_object_async(client, ids, self.timeout_ms, &self.handle)
+        if status != OBJ_OK:
+            raise failure(status, None)
+        return 0
+
+    cdef int end(self, Session session, int status, str message) except -1:
+        cdef const obj_id* ids = <obj_id*><char*>self.ids
+        cdef size_t index
+        cdef list results = []
+        self.is_done = True
+        self.status = status
+        self.message = message
+        self.borrowed = None
+        try:
+            for index in range(0 if self.is_cancelled else self.count):
+                if self.views != NULL and self.views[index].data != NULL:
+                    results.append(adopt_view(session, &ids[index], &self.views[index]))
+                else:
+                    results.append(self.statuses[index])
+        finally:
+            obj_release_many(session.client, self.views, self.pins())
+        self.results = results
+        return 0
+
+
+cdef void* allocate(size_t count, size_t size) except NULL:
+    cdef void* memory = PyMem_Calloc(count, size)
+    if memory == NULL:
+        raise MemoryError()
+    return memory
+
+
+cdef Call new_call(CallKind kind, tuple keys, timeout):
+    cdef Call call = Call.__new__(Call)
+    call.kind = kind
+    call.count = len(keys)
+    call.timeout_ms = to_ms(timeout)
+    call.ids = to_ids(keys)
+    call.statuses = <int*>allocate(call.count, sizeof(int))
+    return call
+
+
+def put_call(tuple keys not None, list objects not None, timeout):
+    """`objects` has the parts, the metadata and the PutOptions for each key."""
+    cdef Call call = new_call(PUT_CALL, keys, timeout)
+    cdef list borrowed = [([contiguous(part) for part in parts], metadata, options)
+                          for _, (parts, metadata, options) in zip(keys, objects, strict=True)]
+    cdef list views
+    cdef bytes text
+    cdef PutOptions how
+    cdef Py_buffer* buffer
+    call.borrowed = borrowed
+    call.entries = <obj_put_entry*>allocate(call.count, sizeof(obj_put_entry))
+    call.parts = <iovec*>allocate(sum([len(each[0]) for each in borrowed]), sizeof(iovec))
+    cdef obj_put_entry* entry = call.entries
+    cdef iovec* part_slot = call.parts
+    for views, text, how in borrowed:
+        entry.id = <obj_id*><char*>call.ids + (entry - call.entries)
+        entry.parts = part_slot
+        entry.part_count = len(views)
+        entry.metadata = <const char*>text
+        entry.metadata_bytes = len(text)
+        entry.options = &how.value
+        entry += 1
+        for view in views:
+            buffer = PyMemoryView_GET_BUFFER(view)
+            part_slot.iov_base = buffer.buf
+            part_slot.iov_len = buffer.len
+            part_slot += 1
+    return call
+
+
+def delete_call(tuple keys not None):
+    return new_call(DELETE_CALL, keys, 0)
+
+
+def get_call(tuple keys not None, timeout):
+    cdef Call call = new_call(GET_CALL, keys, timeout)
+    call.views = <obj_view*>allocate(call.count, sizeof(obj_view))
+    return call
+
+
+def wait_call(key, timeout):
+    return new_call(WAIT_CALL, (key,), timeout)
+
+
+def status_name(int status):
+    return obj_status_name(status).decode()
+
+
+cdef int note_scopes(Client client, Call call) except -1:
+    if call.kind == PUT_CALL:
+        for _, _, options in call.borrowed:
+            client.note_scope(options)
+    return 0
+
+
+def run_call(Client client not None, Call call not None):
+    """Runs a put or delete call to its end. A batch notices a silent daemon by itself."""
+    cdef Session session = client.session()
+    note_scopes(client, call)
+    call.begin(session)
+    cdef int status = client.finish(session, call, OBJ_FOREVER)
+    call.end(session, status, "" if status == OBJ_OK else last_error())
+
+
+cdef Session session_with_room(Client client, Call call):
+    cdef Session session = client.session()
+    if call.pins() > SHARED_PINS_MAX:
+        return Session(client.path, client.read_only, call.pins())
+    if session.pin_count + session.awaited_pins + call.pins() > AWAITED_PINS_MAX and call.pins() > 0:
+        return client.replace_session(session)
+    if len(session.calls) >= FEW_CALLS and session.load + call.weight() > BATCH_REQUESTS:
+        return client.replace_session(session)
+    return session
+
+
+def start_call(Client client not None, Call call not None):
+    """Returns the session that runs the call. Unless the call is done, watch_call() must follow."""
+    cdef Session session = session_with_room(client, call)
+    cdef int done = 0, status = OBJ_OK
+    completion_descriptor(session)
+    note_scopes(client, call)
+    session.calls.add(call)
+    try:
+        call.begin(session)
+        if call.pins() > 0 and call.views[0].data != NULL:
+            obj_test(session.client, &call.handle, &done, &status)
+    finally:
+        if call.handle == NULL:
+            session.calls.remove(call)
+    if done:
+        call.end(session, status, "" if status == OBJ_OK else last_error())
+    else:
+        session.load += call.weight()
+        session.awaited_pins += call.pins()
+    return session
+
+
+def completion_descriptor(Session session not None):
+    cdef int descriptor = -1
+    cdef int status = obj_completion_fd(session.client, &descriptor)
+    if status != OBJ_OK:
+        raise failure(status, None)
+    return descriptor
+
+
+def watch_call(Session session not None, Call call not None):
+    cdef int status = obj_watch(session.client, call.handle, <void*>call)
+    if status != OBJ_OK:
+        raise failure(status, None)
+
+
+def cancel_call(Session session not None, Call call not None):
+    """Drops the results, now or when they come. Must not run beside collect_calls()."""
+    call.is_cancelled = True
+    call.results = None
+    if call.handle != NULL:
+        obj_cancel(session.client, call.handle)
+
+
+def collect_calls(Session session not None):
+    """Returns some of the watched calls that have ended."""
+    cdef obj_completion completions[COLLECT_MAX]
+    cdef size_t index, count = 0
+    cdef Call call
+    cdef list ended = []
+    cdef int status
+    with nogil:
+        obj_collect(session.client, completions, COLLECT_MAX, &count)
+    # First, because an allocation may run a finalizer that cancels one of them.
+    for index in range(count):
+        (<Call>completions[index].context).handle = NULL
+    message = last_error() if count > 0 and completions[count - 1].status != OBJ_OK else ""
+    for index in range(count):
+        call = <Call>completions[index].context
+        status = completions[index].status
+        session.calls.remove(call)
+        session.load -= call.weight()
+        session.awaited_pins -= call.pins()
+        call.end(session, status, "" if status == OBJ_OK else message)
+        ended.append(call)
+    return ended

@@ -1,0 +1,131 @@
+# SPDX-License-Identifier: Apache-2.0
+"""The calls of a store as coroutines."""
+from collections.abc import Iterable
+from types import EllipsisType
+from typing import TYPE_CHECKING, Any, TypeVar
+
+from objd import _batches, _core, _encoding, _errors, _writes
+from objd._core import ARRIVAL_SECONDS, SEARCH_SECONDS, SHARED_PINS_MAX, Id, Pin
+
+if TYPE_CHECKING:
+    from objd._store import Store
+
+_Key = TypeVar("_Key", bound=str | Id)
+_Timeout = float | None | EllipsisType
+
+
+class AsyncStore:
+    """The calls of a Store for asyncio; `store.aio` is one.
+
+    Arguments, results and exceptions are those of the store's calls. Cancelling a task cancels its
+    request. Any loop in any thread may use it, beside the store's blocking calls.
+    """
+
+    def __init__(self, store: "Store") -> None:
+        self._store = store
+
+    async def get(self, key: str | Id, timeout: _Timeout = ...) -> Any:
+        """Like Store.get(). It unpickles."""
+        return _encoding.decode((await self._pin_all((key,), timeout))[0])
+
+    async def get_buffer(self, key: str | Id, timeout: _Timeout = ...) -> memoryview:
+        """Like Store.get_buffer()."""
+        return (await self._pin_all((key,), timeout))[0].view()
+
+    async def get_many(self, keys: Iterable[str | Id], timeout: _Timeout = ...) -> list[Any]:
+        """Like Store.get_many(). It unpickles."""
+        pins = await self._pin_all(_batches.several(keys), timeout)
+        return [_encoding.decode(pin) for pin in pins]
+
+    async def get_buffers(self, keys: Iterable[str | Id],
+                          timeout: _Timeout = ...) -> list[memoryview]:
+        """Like Store.get_buffers()."""
+        return [pin.view() for pin in await self._pin_all(_batches.several(keys), timeout)]
+
+    async def put(self, key: str | Id, value: object, **options: Any) -> None:
+        """Like Store.put(), but without `rebuild`. Do not change the value until it returns."""
+        await self._write(_writes.puts([(key, value)], _encoding.encode, **options), False)
+
+    async def put_many(self, items: _writes.Items, *, return_exceptions: bool = False,
+                       **options: Any) -> _writes.Outcomes:
+        """Like Store.put_many()."""
+        batch = _writes.puts(items, _encoding.encode, **options)
+        return await self._write(batch, return_exceptions)
+
+    async def put_buffers(self, items: _writes.Items, *, return_exceptions: bool = False,
+                          **options: Any) -> _writes.Outcomes:
+        """Like Store.put_buffers()."""
+        batch = _writes.puts(items, _writes.concatenate, **options)
+        return await self._write(batch, return_exceptions)
+
+    async def delete(self, key: str | Id) -> None:
+        """Like Store.delete()."""
+        await self._write(_writes.deletes((key,)), False)
+
+    async def delete_many(self, keys: Iterable[str | Id], *,
+                          return_exceptions: bool = False) -> _writes.Outcomes:
+        """Like Store.delete_many()."""
+        return await self._write(_writes.deletes(_batches.several(keys)), return_exceptions)
+
+    async def wait(self, keys: Iterable[_Key], count: int | None = None,
+                   timeout: float | None = None) -> tuple[list[_Key], list[_Key]]:
+        """Like Store.wait()."""
+        keys = _batches.several(keys)
+        count = _batches.wanted_of(keys, count)
+        deadline = _batches.Deadline(timeout)
+        flags = self._store._wait(keys, 0, 0)
+        if flags.count(1) < count:
+            calls = {index: _core.wait_call(keys[index], deadline.left())
+                     for index, flag in enumerate(flags) if not flag}
+            await self._store._readers.run(self._store, calls.values(), count - flags.count(1))
+            for index, call in calls.items():
+                flags[index] = call.is_done and call.status == _errors.OK
+            for index, call in calls.items() if flags.count(1) < count else ():
+                if call.status not in (_errors.OK, _errors.NOT_FOUND, _errors.TIMEOUT):
+                    raise _errors.from_status(call.status, call.message, keys[index])
+        return ([key for key, flag in zip(keys, flags) if flag],
+                [key for key, flag in zip(keys, flags) if not flag])
+
+    def __repr__(self) -> str:
+        return f"<objd.AsyncStore of {self._store!r}>"
+
+    async def _write(self, batch: _writes.Batch, return_exceptions: bool) -> _writes.Outcomes:
+        await self._store._readers.run(self._store, [batch.call])
+        return batch.outcomes(return_exceptions)
+
+    async def _pin_all(self, keys: tuple[str | Id, ...], timeout: _Timeout) -> list[Pin]:
+        """Returns a pin for each key, or raises for the first that fails and keeps none."""
+        self._store._check_open()
+        must_exist = isinstance(timeout, EllipsisType)
+        deadline = _batches.Deadline(ARRIVAL_SECONDS if isinstance(timeout, EllipsisType)
+                                     else timeout)
+        pins: list[Pin] = []
+        length = _batches.GET_BATCH
+        try:
+            while batch := keys[len(pins):len(pins) + length]:
+                try:
+                    pins += await self._pin_batch(batch, deadline, must_exist)
+                except _errors.RefusedError:
+                    if len(batch) <= SHARED_PINS_MAX:
+                        raise
+                    length = SHARED_PINS_MAX  # objd grants no session with so many pins
+        except BaseException:
+            pins.clear()  # a traceback that is kept must not keep pins
+            raise
+        return pins
+
+    async def _pin_batch(self, keys: tuple[str | Id, ...], deadline: _batches.Deadline,
+                         is_search: bool) -> list[Pin]:
+        """`is_search`: first find out, in a short time, whether the objects exist."""
+        seconds = SEARCH_SECONDS if is_search else deadline.left()
+        call = _core.get_call(keys, seconds)
+        await self._store._readers.run(self._store, [call])
+        if call.status == _errors.OK:
+            return [pin for pin in call.take_results() if isinstance(pin, Pin)]
+        failed = [(key, status) for key, status in zip(keys, call.take_results())
+                  if isinstance(status, int)]
+        final = [each for each in failed if each[1] != _errors.TIMEOUT]
+        if is_search and not final:
+            return await self._pin_batch(keys, deadline, False)
+        key, status = (final or failed)[0]
+        raise _errors.from_status(status, call.message, key, waited=not is_search and seconds > 0)

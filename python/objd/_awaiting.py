@@ -1,0 +1,155 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Lets asyncio tasks wait for calls, by the completion descriptor of each session.
+
+All loops that wait for calls of one session read its descriptor. The loop that wakes first collects
+the calls of all of them, and passes those of the others on.
+"""
+import contextlib
+import os
+import threading
+import weakref
+from collections.abc import Callable, Iterable
+from typing import TYPE_CHECKING
+
+from objd import _core, _errors
+from objd._core import Call, Client
+
+if TYPE_CHECKING:
+    from asyncio import AbstractEventLoop, Future
+
+# A cancelled task waits so long for objd to confirm, because its loop may end with it.
+_CANCEL_SECONDS = 0.1
+
+
+class _Group:
+    """The calls that one task waits for. Only the thread of its loop uses it."""
+
+    def __init__(self, loop: "AbstractEventLoop", wanted: int) -> None:
+        self.loop = loop
+        self.pending: dict[Call, _Reader] = {}
+        self.wanted = wanted  # successes that are still missing
+        self._waker: Future[None] | None = None
+
+    def on_end(self, call: Call) -> None:
+        self.pending.pop(call, None)
+        self.wanted -= call.status == _errors.OK
+        if self.wanted == 0 or not self.pending:
+            self.wake()
+
+    def wake(self) -> None:
+        if self._waker is not None and not self._waker.done():
+            self._waker.set_result(None)
+
+    def sleep(self) -> "Future[None]":
+        self._waker = self.loop.create_future()
+        return self._waker
+
+
+class _Reader:
+    """Collects the calls of one session. The loops that read its descriptor keep it alive."""
+
+    def __init__(self, session: object) -> None:
+        self._session = session
+        self._descriptor = _core.completion_descriptor(session)
+        self._pid = os.getpid()
+        self._lock = threading.RLock()  # a call that is being collected must not be cancelled
+        self._groups: dict[Call, _Group] = {}
+        self._counts: dict[AbstractEventLoop, int] = {}  # each loop's thread changes only its own
+
+    def watch(self, call: Call, group: _Group) -> None:
+        if group.loop not in self._counts:
+            group.loop.add_reader(self._descriptor, self._collect, group.loop)
+        self._counts[group.loop] = self._counts.get(group.loop, 0) + 1
+        self._groups[call] = group
+        group.pending[call] = self
+        _core.watch_call(self._session, call)
+
+    def cancel(self, call: Call) -> None:
+        if os.getpid() == self._pid:  # a forked child may have inherited the lock while it was held
+            with self._lock:
+                _core.cancel_call(self._session, call)
+
+    def interrupt(self) -> None:
+        """Cancels all calls, and wakes their tasks at once."""
+        for call, group in self._groups.copy().items():
+            self.cancel(call)
+            _call_soon(group.loop, group.wake)
+
+    def _collect(self, loop: "AbstractEventLoop") -> None:
+        with self._lock:
+            ended = _core.collect_calls(self._session)
+        for call in ended:
+            group = self._groups.pop(call, None)
+            if group is None:
+                continue  # its loop was closed
+            if group.loop is loop:
+                self._deliver(call, group)
+            else:
+                _call_soon(group.loop, self._deliver, call, group)
+
+    def _deliver(self, call: Call, group: _Group) -> None:
+        self._counts[group.loop] -= 1
+        if self._counts[group.loop] == 0:
+            del self._counts[group.loop]
+            group.loop.remove_reader(self._descriptor)
+        group.on_end(call)
+
+
+def _call_soon(loop: "AbstractEventLoop", function: Callable[..., None],
+               *arguments: object) -> None:
+    with contextlib.suppress(RuntimeError):  # the loop is closed
+        loop.call_soon_threadsafe(function, *arguments)
+
+
+class Readers:
+    """The readers of one store's sessions."""
+
+    def __init__(self) -> None:
+        self._lock = threading.RLock()
+        self._by_session: weakref.WeakValueDictionary[object, _Reader] = (
+            weakref.WeakValueDictionary())
+
+    async def run(self, client: Client, calls: Iterable[Call], wanted: int = 1) -> None:
+        """Returns when `wanted` calls have succeeded or all have ended, and cancels the rest."""
+        import asyncio  # slow to import, and the caller already has
+
+        group = _Group(asyncio.get_running_loop(), wanted)
+        started = []
+        try:
+            for call in calls:
+                session = _core.start_call(client, call)
+                started.append(call)
+                if call.is_done:
+                    group.on_end(call)
+                else:
+                    self._reader_of(session).watch(call, group)
+            client._check_open()  # another thread may have closed the store meanwhile
+            if group.pending and group.wanted > 0:
+                await group.sleep()
+                client._check_open()
+        except BaseException as error:
+            _cancel_pending(group)
+            for call in started:
+                call.take_results()  # a traceback that is kept must not keep pins
+            if group.pending and isinstance(error, asyncio.CancelledError):
+                await asyncio.wait([group.sleep()], timeout=_CANCEL_SECONDS)
+            raise
+        _cancel_pending(group)
+
+    def interrupt(self) -> None:
+        with self._lock:
+            readers = list(self._by_session.values())
+        for reader in readers:
+            reader.interrupt()
+
+    def _reader_of(self, session: object) -> _Reader:
+        with self._lock:
+            reader = self._by_session.get(session)
+            if reader is None:
+                reader = self._by_session[session] = _Reader(session)
+            return reader
+
+
+def _cancel_pending(group: _Group) -> None:
+    for call, reader in group.pending.items():
+        reader.cancel(call)

@@ -1,0 +1,64 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Prepares batches of puts and deletes, and turns their statuses into exceptions."""
+import dataclasses
+from collections.abc import Callable, Iterable, Mapping
+from typing import Any
+
+from objd import _core, _encoding, _errors, _rebuild
+from objd._core import Call, Id, PutOptions
+
+Items = Mapping[Any, Any] | Iterable[tuple[Any, Any]]
+Outcomes = list[Exception | None]
+Encoder = Callable[[Id, Any], tuple[list[_encoding.Part], bytes]]
+
+
+@dataclasses.dataclass
+class Batch:
+    keys: tuple[str | Id, ...]
+    call: Call
+    is_put: bool
+
+    def outcomes(self, return_exceptions: bool) -> Outcomes:
+        """Returns None or an exception for each key, or raises the first. The call has ended."""
+        outcomes: Outcomes = []
+        message = self.call.message
+        for key, status in zip(self.keys, self.call.take_results()):
+            assert isinstance(status, int)
+            if status == _errors.OK:
+                outcomes.append(None)
+                if self.is_put:
+                    _rebuild.forget(key)
+                continue
+            # libobj keeps the message of the first failure only.
+            outcomes.append(_errors.from_status(status, message or _core.status_name(status), key))
+            message = ""
+        for outcome in outcomes:
+            if outcome is not None and not return_exceptions:
+                raise outcome
+        return outcomes
+
+
+def concatenate(_: Id, buffers: Any) -> tuple[list[_encoding.Part], bytes]:
+    """The encoder of put_buffers()."""
+    if not isinstance(buffers, (list, tuple)):
+        raise TypeError(f"the buffers of an object are a list, not {type(buffers).__name__}")
+    return list(buffers), b""
+
+
+def puts(items: Items, encode: Encoder, *, timeout: float | None = 10.0, keep: bool | None = None,
+         cache: bool = False, scope: str | None = None, ttl: float | None = None,
+         exclusive: bool = False, replicas: int = 1) -> Batch:
+    keys = []
+    objects = []
+    for key, value in items.items() if isinstance(items, Mapping) else items:
+        options = PutOptions(key, keep, cache, scope, ttl, exclusive, replicas)
+        keys.append(key)
+        objects.append((*encode(Id.from_name(key), value), options))
+    return Batch(tuple(keys), _core.put_call(tuple(keys), objects, timeout), True)
+
+
+def deletes(keys: tuple[str | Id, ...]) -> Batch:
+    batch = Batch(keys, _core.delete_call(keys), False)
+    for key in keys:
+        _rebuild.forget(key)
+    return batch

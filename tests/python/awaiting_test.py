@@ -1,0 +1,176 @@
+# SPDX-License-Identifier: Apache-2.0
+"""The calls of store.aio under asyncio."""
+import asyncio
+import functools
+import gc
+import os
+import pathlib
+import signal
+import subprocess
+import sys
+import threading
+
+import numpy as np
+import pytest
+
+import objd
+import support
+from support import DEADLINE, MIB, Background, status, views
+
+WAITS = ["store.aio.get('late', None)", "store.aio.get_many(['filler', 'late'], None)",
+         "store.aio.wait(['late'])", "store.aio.put('b', bytes(20 << 20), timeout=None)"]
+
+
+def in_loop(test):
+    @functools.wraps(test)
+    def run(*arguments, **keywords):
+        asyncio.run(asyncio.wait_for(test(*arguments, **keywords), 2 * DEADLINE))
+    return run
+
+
+async def started(coroutine):
+    task = asyncio.create_task(coroutine)
+    await asyncio.sleep(0.01)
+    assert not task.done()
+    return task
+
+
+def fill(store):
+    store.put("filler", bytes(20 * MIB))
+
+
+@in_loop
+async def test_calls_wait_in_the_loop_and_need_no_thread(store):
+    threads = threading.active_count()
+    tasks = [await started(each) for each in (
+        store.aio.get("late", None), store.aio.get_many(["small", "late", "small"], None),
+        store.aio.wait(["never", "late"], 1))]
+    assert threading.active_count() <= threads
+    await store.aio.put("small", "text")
+    await store.aio.put("late", {"x": np.arange(MIB), "y": np.ones(2)})
+    one, many, waited = await asyncio.gather(*tasks)
+    assert one["x"][-1] == MIB - 1 and many[::2] == ["text", "text"] and many[1]["y"][1] == 1
+    assert waited == (["late"], ["never"])
+    await store.aio.put_buffers({"joined": [b"a", b"b"]})
+    assert await store.aio.get_buffer("joined") == b"ab"
+    assert await store.aio.get_buffers(["joined"]) == [b"ab"]
+    await store.aio.delete("late")
+    assert await store.aio.delete_many(["small", "joined"]) == [None, None]
+    assert store.list() == []
+    assert await store.aio.get_many([]) == await store.aio.put_many({}) == []
+
+
+@in_loop
+async def test_timeouts_and_errors(store):
+    draft = store.create("unsealed", 0)
+    with pytest.raises(KeyError) as raised:
+        await store.aio.get("missing")
+    assert not isinstance(raised.value, TimeoutError) and raised.value.key == "missing"
+    with pytest.raises(objd.NotFoundInTimeError):
+        await store.aio.get_many(["missing"], 0.2)
+    slow = await started(store.aio.get("unsealed"))
+    with pytest.raises(objd.TimedOutError):
+        await store.aio.get("unsealed", 0.3)  # by now the search of 0.1 s is over
+    draft.seal()
+    assert await slow == b""
+    waited = await store.aio.wait(["unsealed", "missing"], timeout=0.01)
+    assert waited == (["unsealed"], ["missing"])
+    with pytest.raises(objd.ExistsError):
+        await store.aio.put("unsealed", 1)
+
+
+@pytest.mark.parametrize("call", WAITS)
+@in_loop
+async def test_cancellation_leaves_nothing(store, call):
+    fill(store)
+    task = await started(eval(call))
+    task.cancel()
+    with pytest.raises(asyncio.CancelledError):
+        await task
+    await store.aio.put("late", 1)
+    assert views(store, "late") == views(store, "filler") == 0
+    await store.aio.delete("filler")
+    await store.aio.put("b", bytes(20 * MIB))
+
+
+@pytest.mark.parametrize("turns", [0, 1, 2])
+@in_loop
+async def test_a_cancellation_that_crosses_the_answer_leaks_no_pin(store, turns):
+    task = await started(store.aio.get_buffer("late", None))
+    store.put("late", b"x")
+    for _ in range(turns):
+        await asyncio.sleep(0)
+    task.cancel()
+    outcome, = await asyncio.gather(task, return_exceptions=True)
+    assert views(store, "late") == isinstance(outcome, memoryview)
+
+
+@pytest.mark.parametrize("call", WAITS)
+@in_loop
+async def test_close_in_another_thread_ends_a_task_also_if_objd_is_stopped(store, call):
+    fill(store)
+    daemon = status(store)["pid"]
+    other = objd.connect(store.socket)
+    task = await started(eval(call, {"store": other}))
+    os.kill(daemon, signal.SIGSTOP)
+    try:
+        Background(other.close)
+        with pytest.raises(objd.ClosedError):
+            await task
+    finally:
+        os.kill(daemon, signal.SIGCONT)
+    with pytest.raises(objd.ClosedError):
+        await eval(call, {"store": other})
+
+
+@in_loop
+async def test_the_death_of_the_daemon_ends_all_tasks(store):
+    fill(store)
+    tasks = [await started(eval(call, {"store": store})) for call in WAITS]
+    os.kill(status(store)["pid"], signal.SIGKILL)
+    outcomes = await asyncio.gather(*tasks, return_exceptions=True)
+    assert [type(each) for each in outcomes] == [objd.DisconnectedError] * len(WAITS)
+
+
+@in_loop
+async def test_more_tasks_and_keys_than_a_session_has_requests(store):
+    keys = [str(number) for number in range(4500)]
+    singles = asyncio.gather(*(store.aio.get(key, None) for key in keys))
+    together = await started(store.aio.get_many(keys * 2, None))
+    store.put("blocking", 1)
+    await store.aio.put_many({key: key for key in keys}, timeout=DEADLINE)
+    assert await singles == keys and await together == keys * 2
+
+
+def test_loops_of_several_threads_share_a_store(store):
+    async def relay(own):
+        for number in range(own, 150, 3):
+            if number > 0:
+                assert await store.aio.get(str(number - 1), DEADLINE) == bytes(100 * (number - 1))
+            await store.aio.put(str(number), bytes(100 * number))
+
+    threads = [Background(lambda own=own: asyncio.run(relay(own))) for own in range(3)]
+    assert len(store.get("149", DEADLINE)) == 14900
+    assert [thread.result() for thread in threads] == [None] * 3
+
+
+def test_a_forked_child_awaits_by_itself_and_disturbs_nothing(store):
+    loop = asyncio.new_event_loop()
+    task = loop.run_until_complete(started(store.aio.get("late", None)))
+
+    def child():
+        task.get_coro().close()
+        gc.collect()
+        asyncio.run(store.aio.put("late", "of the child"))
+        yield
+
+    with support.Child(child) as process:
+        process.step()
+    assert loop.run_until_complete(asyncio.wait_for(task, DEADLINE)) == "of the child"
+    loop.close()
+
+
+def test_the_example_runs():
+    example = pathlib.Path(__file__).resolve().parents[2] / "examples/python/pipeline.py"
+    output = subprocess.check_output([sys.executable, example], timeout=2 * DEADLINE)
+    assert output == b"8 consumers summed 64 shards: 2016000\n"

@@ -1,0 +1,82 @@
+# SPDX-License-Identifier: Apache-2.0
+"""put_many(), put_buffers() and delete_many() against a real daemon."""
+import numpy as np
+import pytest
+
+import objd
+import support
+from support import DEADLINE, MIB
+
+
+def test_values_and_options(store):
+    items = {"text": "a", "model": {"x": np.arange(MIB // 8), "y": np.ones(3)}, objd.Id.random(): 3}
+    assert store.put_many(items, scope="job", ttl=3600) == [None] * 3
+    text, model, number = store.get_many(items)
+    assert (text, model["x"][-1], model["y"].sum(), number) == ("a", MIB // 8 - 1, 3, 3)
+    entry = store.describe("model")
+    assert (entry.name, entry.scope, entry.keep) == ("model", "job", True) and entry.ttl > 0
+    assert store.put_many([]) == [] and store.delete_many([]) == []
+
+
+def test_buffers_are_concatenated(store):
+    pages = [np.full(3000, number, "u1") for number in range(2000)]
+    store.put_buffers([("pages", pages), ("few", [b"ab", b"", bytearray(b"c")]), ("none", [])])
+    assert store.get("pages") == b"".join(pages)
+    assert store.get_many(["few", "none"]) == [b"abc", b""]
+
+
+def test_each_item_has_its_outcome(store):
+    store.put("taken", 0)
+    items = [("a", 1), ("taken", 2), ("a", 3), ("huge", bytes(33 * MIB)), ("b", 4)]
+    outcomes = store.put_many(items, return_exceptions=True)
+    assert [type(each) for each in outcomes] == [
+        type(None), objd.ExistsError, objd.ExistsError, objd.TooLargeError, type(None)]
+    assert outcomes[1].key == "taken" and "3 of 5" in str(outcomes[1])
+    assert store.get_many(["a", "taken", "b"]) == [1, 0, 4]
+    with pytest.raises(objd.ExistsError):
+        store.put_many({"taken": 1, "c": 5})
+    assert store.get("c") == 5
+
+
+@pytest.mark.parametrize("call, error", [
+    ("store.put_many([('a', 1), (7, 2)])", TypeError),
+    ("store.put_many({'a': 1}, rebuild=print)", TypeError),
+    ("store.put_buffers({'a': b'not a list'})", TypeError),
+    ("store.put_buffers({'a': [memoryview(b'abcd')[::2]]})", BufferError),
+    ("store.delete_many('a')", TypeError),
+    ("objd.connect(store.socket, read_only=True).put_many({'a': 1})", objd.ReadOnlyError),
+    ("objd.connect(store.socket, read_only=True).delete_many(['a'])", objd.ReadOnlyError)])
+def test_a_bad_argument_puts_nothing(store, call, error):
+    with pytest.raises(error):
+        eval(call)
+    assert store.list() == []
+
+
+def test_more_items_than_requests_and_staging_blocks(store):
+    items = {str(number): bytes([number % 256]) * (5000 if number % 9 == 0 else 9)
+             for number in range(6000)}
+    store.put_many(items, timeout=DEADLINE)
+    assert store.get_many(items) == list(items.values())
+    store.delete_many([*items, "0", "missing"])
+    assert store.list() == []
+
+
+def test_a_batch_larger_than_the_arena_evicts_its_own_objects_without_waiting(store):
+    sizes = [MIB] * 40 + [20 * MIB, 20 * MIB, 100]
+    zeros = memoryview(bytes(20 * MIB))
+    store.put_buffers({str(n): [zeros[:size]] for n, size in enumerate(sizes)}, cache=True,
+                      timeout=0)
+    assert "42" in store and "0" not in store
+
+
+def test_a_batch_larger_than_the_arena_is_spilled(tmp_path):
+    with support.start("16M", spill_directory=[tmp_path], local_fs_capacity_threshold=1) as store:
+        store.put_many({str(n): np.full(MIB, n, "u1") for n in range(40)}, timeout=DEADLINE)
+        assert [store.get(str(n), DEADLINE)[-1] for n in range(40)] == list(range(40))
+
+
+def test_kept_objects_that_do_not_fit_fail_at_the_deadline(store):
+    outcomes = store.put_many({str(n): bytes(3 * MIB) for n in range(14)}, timeout=0.2,
+                              return_exceptions=True)
+    assert outcomes.count(None) == len(store.list()) == 10
+    assert all(isinstance(each, MemoryError) for each in outcomes if each is not None)
