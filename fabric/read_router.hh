@@ -7,10 +7,9 @@
 #include <functional>
 #include <map>
 #include <string>
-#include <unordered_map>
 #include <vector>
 
-#include "fabric/node_book.hh"
+#include "fabric/read_failover.hh"
 #include "fabric/read_transport.hh"
 #include "fabric/verbs/downgrades.hh"
 
@@ -20,8 +19,8 @@ struct ReadRoute {
   ReadTransport* transport = nullptr;
   // Whether reads of this node are to be posted here now. Empty: always.
   std::function<bool(SourceNode)> reaches{};
-  // Set for a route that fails over to the next one (verbs, with `transport = auto`): why it does
-  // not reach the node, if that is known. Such a route reports its completions to the router.
+  // Set for the one route that fails over to the next (verbs, with `transport = auto`): why it does
+  // not reach the node, if that is known. The router must be its transport's ReadFailover.
   std::function<std::string(SourceNode)> trouble{};
   bool is_lazy = false;  // connected to a node only when a read needs it
   bool carries_records = false;
@@ -34,54 +33,47 @@ struct ReadRoute {
 // first such downgrade for a node is logged, as is the way back.
 //
 // Threads:  the reactor thread.
-// Lifetime: `poster` and the transports outlive it.
-class ReadRouter final : public ReadTransport, public ReadCompletions {
+// Lifetime: the transports outlive it. They report their completions to the poster themselves.
+class ReadRouter final : public ReadTransport, public ReadFailover {
  public:
-  // All routes but failover routes report their completions to `poster` themselves.
-  explicit ReadRouter(ReadCompletions& poster) : poster_(poster) {}
-
   // The best first, before anything else. The last route takes whatever no other does.
   void add(ReadRoute route);
   void step(uint64_t now_ns) { now_ns_ = now_ns; }
   // Between connect() and forget().
   bool is_connected(SourceNode node) const { return nodes_.contains(node); }
-  verbs::Downgrades downgrades() const;
+  const verbs::Downgrades& downgrades() const { return downgrades_; }
 
   // ReadTransport.
   void connect(SourceNode node, const std::string& address) override;
   void forget(SourceNode node) override;
-  void post_read(const ReadOrder& order) override { post(order, order.copy, 0); }
-  void post_check(const CheckOrder& order) override { post(order, order.copy, 0); }
+  void post_read(const ReadOrder& order) override;
+  void post_check(const CheckOrder& order) override;
   void hurry(ReadCookie cookie) override;
 
-  // ReadCompletions of failover routes.
-  void on_read_done(ReadCookie cookie, const Result<ReadProof>& result) override;
-  void on_check_done(ReadCookie cookie, const Result<SlotSighting>& result) override;
+  // ReadFailover.
+  bool take_over(const ReadOrder& order, const Error& why) override;
+  bool take_over(const CheckOrder& order, const Error& why) override;
+  void on_answered(SourceNode node) override;
 
  private:
-  struct Posted {
-    ReadPost order;
-    size_t route = 0;
-    bool is_hurried = false;
-  };
   struct Node {
     std::string address;
     std::vector<bool> is_connected;  // by route
     bool is_downgraded = false;      // as the log said last
   };
 
-  void post(const ReadPost& order, const RemoteCopy& copy, size_t first_route);
-  size_t choose(const RemoteCopy& copy, size_t first_route);
-  void note_downgrade(SourceNode node, const ReadRoute& from, const Error* broke);
-  // True: the read went to another route, so it has not completed.
-  bool fails_over(ReadCookie cookie, const Error* error);
+  ReadTransport& choose(const RemoteCopy& copy, size_t first_route);
+  void connect_lazily(SourceNode node, size_t route);
+  void note_diverted(SourceNode node);
+  // False: the node is forgotten, so nobody takes the read over.
+  bool note_broken(SourceNode node, const Error& why);
+  void note_downgrade(SourceNode node, const Error* broke);
 
-  ReadCompletions& poster_;
   std::vector<ReadRoute> routes_;
+  size_t failover_route_ = 0;
   uint64_t now_ns_ = 0;  // of the last step()
   std::map<SourceNode, Node> nodes_;
-  std::unordered_map<ReadCookie, Posted> posted_;  // to failover routes
-  verbs::Downgrades downgrades_;                   // without what downgrades() counts itself
+  verbs::Downgrades downgrades_;
 };
 
 }  // namespace obj

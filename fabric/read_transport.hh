@@ -32,13 +32,17 @@ struct RemoteCopy {
   bool is_record() const { return slot == kRecordSlot; }
 };
 
+// The directory or the holder must have shown the range as ready before the post: a look after a
+// one-sided read cannot tell when the bytes were written.
 struct ReadOrder {
   ReadCookie cookie = 0;
   RemoteCopy copy;
   uint64_t object_offset = 0;  // of the first byte, from the start of the extent
   uint32_t size_bytes = 0;     // > 0
   std::byte* destination = nullptr;
-  bool is_part = false;  // one of several reads of this copy: its owner should keep it meanwhile
+  // One of several reads of this copy: its owner should keep it meanwhile, and the transport may
+  // leave the check to the poster (ReadProof::kNone).
+  bool is_part = false;
   // The whole object's sizes, as the location gives them. A transport that proves the read fails it
   // with kStale if the copy has others. Both 0: not stated.
   uint64_t data_bytes = 0;

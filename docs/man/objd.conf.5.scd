@@ -233,7 +233,7 @@ Lists
 
 *rdma_lanes* = _COUNT_
 	How many queue pairs this node opens to each node that it reads from, 1 to 16. Each port gets at least
-	one. Default: 2.
+	one. The node opens one more for small reads. Default: 2.
 
 *rdma_timeout* = _EXPONENT_
 	A queue pair resends after 4.096 us times two to this power, 8 to 22. Default: 16, which is 0.27 s.

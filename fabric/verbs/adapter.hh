@@ -41,6 +41,9 @@ struct ReadWork {
   uint32_t size_bytes = 0;
   std::byte* local = nullptr;  // in the arena or the scratch memory of the adapter
   bool is_signalled = false;
+  // Neither this nor a later work starts before all earlier ones have completed.
+  // REQUIRES: AdapterFacts::has_fences.
+  bool is_fenced = false;
 };
 
 // Becomes true when a destroyed queue writes no more. Set with release, on any thread.
@@ -89,6 +92,7 @@ struct AdapterFacts {
   uint32_t read_bytes_max = 0;  // of one work
   std::string obstacle{};       // why the port cannot be used now; empty: it can
   std::string settings{};       // partition, service level and traffic class, for people
+  bool has_fences = false;      // the device is known to honour ReadWork::is_fenced
 };
 
 class AdapterEvents {

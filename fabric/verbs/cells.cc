@@ -21,11 +21,4 @@ Cells::Cells(Mapping mapping, uint32_t count) : mapping_(std::move(mapping)) {
   for (uint32_t cell = count; cell > 0; cell--) free_.push_back(cell - 1);
 }
 
-std::optional<uint32_t> Cells::take() {
-  if (free_.empty()) return std::nullopt;
-  const uint32_t cell = free_.back();
-  free_.pop_back();
-  return cell;
-}
-
 }  // namespace obj::verbs

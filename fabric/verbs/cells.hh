@@ -4,7 +4,6 @@
 
 #include <cstddef>
 #include <cstdint>
-#include <optional>
 #include <span>
 #include <vector>
 
@@ -25,7 +24,12 @@ class Cells {
   // Where the reads of rail tests go. Nobody looks at these bytes, so tests may share them.
   static constexpr uint32_t kSinkBytes = 256 << 10;
   std::byte* sink() const { return memory().last(kSinkBytes).data(); }
-  std::optional<uint32_t> take();
+  // REQUIRES: free() > 0.
+  uint32_t take() {
+    const uint32_t cell = free_.back();
+    free_.pop_back();
+    return cell;
+  }
   void give_back(uint32_t cell) { free_.push_back(cell); }
   std::byte* address(uint32_t cell) const { return memory().data() + size_t{cell} * kSlotBytes; }
   Line line(uint32_t cell) const { return Line(address(cell), kSlotBytes); }

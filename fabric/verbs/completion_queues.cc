@@ -80,13 +80,13 @@ bool CompletionQueues::arm() {
   });
 }
 
+// Takes one notice. A further one keeps the channel readable, so no read has to find it empty.
 void CompletionQueues::on_ready() {
   ibv_cq* handle = nullptr;
   void* queue = nullptr;
-  while (::ibv_get_cq_event(channel_.get(), &handle, &queue) == 0) {
-    static_cast<Queue*>(queue)->is_armed = false;
-    ::ibv_ack_cq_events(handle, 1);
-  }
+  if (::ibv_get_cq_event(channel_.get(), &handle, &queue) != 0) return;
+  static_cast<Queue*>(queue)->is_armed = false;
+  ::ibv_ack_cq_events(handle, 1);
 }
 
 void CompletionQueues::abandon() {

@@ -22,7 +22,7 @@
 namespace obj::verbs {
 
 inline constexpr uint16_t kExchangeVersion = 3;
-inline constexpr uint8_t kLanesMax = 16;     // queue pairs from one reader to one owner
+inline constexpr uint8_t kLanesMax = 17;     // queue pairs from one reader to one owner
 inline constexpr uint8_t kMemoriesMax = 16;  // ports of one node
 inline constexpr size_t kReasonBytesMax = 512;
 

@@ -3,6 +3,7 @@
 
 #include <fcntl.h>
 #include <sys/random.h>
+#include <sys/utsname.h>
 #include <unistd.h>
 
 #include <algorithm>
@@ -17,6 +18,7 @@
 #include "base/check.hh"
 #include "base/log.hh"
 #include "fabric/verbs/device_list.hh"
+#include "fabric/verbs/fences.hh"
 #include "fabric/verbs/locked_memory.hh"
 #include "fabric/verbs/status.hh"
 
@@ -69,8 +71,10 @@ class IbvAdapter::Reading final : public ReadingQueue {
   std::optional<Result<void>> connected() override { return take_outcome(outcome_); }
 
   Result<void> post(std::span<const ReadWork> works) override {
-    requests_.assign(works.size(), ibv_send_wr{});
-    pieces_.assign(works.size(), ibv_sge{});
+    if (requests_.size() < works.size()) {
+      requests_.resize(works.size());
+      pieces_.resize(works.size());
+    }
     for (size_t i = 0; i < works.size(); i++) {
       const ReadWork& work = works[i];
       const auto key = adapter_.local_key(work.local);
@@ -82,7 +86,8 @@ class IbvAdapter::Reading final : public ReadingQueue {
       request.sg_list = &pieces_[i];
       request.num_sge = 1;
       request.opcode = IBV_WR_RDMA_READ;
-      request.send_flags = work.is_signalled ? unsigned{IBV_SEND_SIGNALED} : 0u;
+      request.send_flags = (work.is_signalled ? unsigned{IBV_SEND_SIGNALED} : 0u) |
+                           (work.is_fenced ? unsigned{IBV_SEND_FENCE} : 0u);
       request.wr.rdma.remote_addr = work.remote_address;
       request.wr.rdma.rkey = work.key;
     }
@@ -244,7 +249,8 @@ void IbvAdapter::look_at_port() {
   pkey_index_ = index.value_or(0);
   facts_.settings = (index ? "partition " + pkey_text(port.pkeys[*index])
                            : "traffic class " + std::to_string(traffic_class_)) +
-                    ", service level " + std::to_string(options_.service_level);
+                    ", service level " + std::to_string(options_.service_level) +
+                    (facts_.has_fences ? "" : ", no fences");
 }
 
 // ---- start and end ------------------------------------------------------------------------------
@@ -273,6 +279,9 @@ Result<void> IbvAdapter::start(const AdapterMemory& memory) {
     return std::unexpected(verbs_error(error, "ibv_query_device"));
   }
   facts_.name = chosen_.name();
+  utsname system{};
+  ::uname(&system);
+  facts_.has_fences = honours_fences(device.vendor_id, system.release);
   look_at_port();
   if (!facts_.obstacle.empty()) return std::unexpected(kDeviceLost);
   const auto reads = [&](int limit) {

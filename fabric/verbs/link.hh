@@ -63,6 +63,7 @@ struct Link {
 
   uint32_t offer_number = 0;  // of the last one
   std::vector<std::unique_ptr<Lane>> lanes{};
+  Lane* small_lane = nullptr;            // the one of `lanes` that is kept free of large reads
   size_t operations = 0;                 // of its posters, not complete
   std::deque<OperationIndex> waiting{};  // for the first lane to be up
   LeaseNotices leases{};

@@ -71,10 +71,13 @@ Links::Links(MessageTransport& messages, const Rails& rails, const SharedTable& 
   // A spare needs one lane, unless it carries all reads for now.
   const size_t spare_lanes =
       spares * (rails.front().is_open() ? 1 : std::min<size_t>(options.lanes, kLanesMax / 2));
-  const size_t lanes = std::clamp<size_t>(options.lanes, regular, kLanesMax - spare_lanes);
-  for (size_t i = 0; i < lanes + spare_lanes; i++) {
-    rail_of_lane_.push_back(static_cast<uint8_t>(i < lanes ? i % regular : regular));
-  }
+  const size_t lanes = std::clamp<size_t>(options.lanes, regular, kLanesMax - 1 - spare_lanes);
+  for (size_t i = 0; i < lanes; i++) rail_of_lane_.push_back(static_cast<uint8_t>(i % regular));
+  size_t small_rail = 0;
+  while (small_rail < regular && !rails[small_rail].is_open()) small_rail++;
+  small_lane_ = lanes;
+  rail_of_lane_.push_back(static_cast<uint8_t>(small_rail % regular));
+  rail_of_lane_.insert(rail_of_lane_.end(), spare_lanes, static_cast<uint8_t>(regular));
 }
 
 // ---- who is read from ---------------------------------------------------------------------------
@@ -90,6 +93,7 @@ void Links::connect(SourceNode node, const std::string& address) {
       link.lanes.push_back(
           std::make_unique<Lane>(link, index, rail, gid_count(rails_[rail]), options_.lane));
     }
+    link.small_lane = link.lanes[small_lane_].get();
   }
   link.address = address;
   touch();
@@ -104,13 +108,6 @@ void Links::forget(SourceNode node) {
   if (link.state != Link::State::kUp) listener_.on_link_failed(link, kGone);
   touch();
 }
-
-Link* Links::find(SourceNode node) {
-  const auto found = links_.find(node);
-  return found == links_.end() || found->second.is_forgotten ? nullptr : &found->second;
-}
-
-const Link* Links::find(SourceNode node) const { return const_cast<Links*>(this)->find(node); }
 
 Lane* Links::lane_of(uint32_t serial) {
   const auto found = lanes_by_serial_.find(serial);
@@ -131,6 +128,7 @@ void Links::drop_forgotten() {
     }
     if (link.state != Link::State::kDown) hang_up(link, kForgotten);
     for (const auto& lane : link.lanes) drop_queue(*lane, kForgotten);
+    last_found_ = nullptr;
     it = links_.erase(it);
   }
 }
@@ -244,6 +242,7 @@ void Links::create_queue(Lane& lane) {
   lane.serial = ++last_serial_;
   WindowLimits limits = options_.window;
   limits.works_max = std::min(limits.works_max, facts.works_max);
+  limits.has_fences = facts.has_fences;
   lane.window.emplace(limits, lane.serial);
   lanes_by_serial_[lane.serial] = &lane;
   pending_.push_back(lane.serial);
@@ -313,7 +312,7 @@ void Links::connect_lane(Lane& lane, const AnsweredLane& answered, const Answer&
   lane.state.on_connected();
 }
 
-uint32_t Links::work() {
+uint32_t Links::take_outcomes() {
   uint32_t done = 0;
   for (const uint32_t serial : std::exchange(pending_, {})) {
     Lane* const lane = lane_of(serial);

@@ -27,7 +27,8 @@ constexpr uint64_t hurry_ns_for(uint8_t timeout_exponent) {
 }
 
 struct ReaderOptions {
-  uint32_t lanes = 2;  // to each owner, but at least one on each rail; at most kLanesMax
+  // To each owner, but at least one on each rail. The lane for small reads comes on top.
+  uint32_t lanes = 2;
   WindowLimits window{};
   LaneTimes lane{};
   uint32_t connecting_max = 16;  // owners at a time; 240 at once took others 96 s
@@ -68,8 +69,15 @@ class Links {
   void connect(SourceNode node, const std::string& address);
   void forget(SourceNode node);
   // Null: connect() was not called for it, or forget() since.
-  Link* find(SourceNode node);
-  const Link* find(SourceNode node) const;
+  Link* find(SourceNode node) {
+    if (last_found_ == nullptr || last_found_->node != node) {
+      const auto found = links_.find(node);
+      if (found == links_.end()) return nullptr;
+      last_found_ = &found->second;
+    }
+    return last_found_->is_forgotten ? nullptr : last_found_;
+  }
+  const Link* find(SourceNode node) const { return const_cast<Links*>(this)->find(node); }
   // Null: that queue pair was dropped.
   Lane* lane_of(uint32_t serial);
   // A read waits for this link, so its next attempt comes soon.
@@ -94,7 +102,7 @@ class Links {
   void on_rail_back(uint8_t rail);
 
   // Goes on with the lanes whose queue pairs were made or connected. Returns how many.
-  uint32_t work();
+  uint32_t work() { return pending_.empty() ? 0 : take_outcomes(); }
   void step(uint64_t now_ns);
   uint64_t next_step_ns() const { return next_pass_ns_; }
 
@@ -112,6 +120,7 @@ class Links {
   void create_queue(Lane& lane);
   void offer_lanes(Link& link);
   void connect_lane(Lane& lane, const AnsweredLane& answered, const Answer& answer);
+  uint32_t take_outcomes();
   // False: its queue pair is still being made or connected.
   bool take_outcome(Lane& lane);
   void drop_queue(Lane& lane, const Error& why);
@@ -131,11 +140,13 @@ class Links {
   LinkListener& listener_;
   Jitter jitter_;
   std::vector<uint8_t> rail_of_lane_;  // the same for every link
-  uint64_t now_ns_ = 0;                // of the last step
+  size_t small_lane_ = 0;
+  uint64_t now_ns_ = 0;  // of the last step
   uint64_t next_pass_ns_ = 0;
   uint64_t idle_check_ns_ = 0;
 
   std::map<SourceNode, Link> links_;
+  Link* last_found_ = nullptr;  // reads come in runs to one owner
   std::unordered_map<PeerId, Link*> links_by_peer_;
   std::unordered_map<uint32_t, Lane*> lanes_by_serial_;  // that have a queue
   uint32_t last_serial_ = 0;

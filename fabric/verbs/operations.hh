@@ -7,6 +7,7 @@
 #include <vector>
 
 #include "base/check.hh"
+#include "base/flat_map.hh"
 #include "fabric/read_transport.hh"
 #include "fabric/verbs/read_window.hh"
 
@@ -16,52 +17,78 @@ struct Lane;
 struct Link;
 
 struct Operation {
-  enum class Kind : uint8_t { kRead, kCheck, kProbe, kTest };
+  enum class Kind : uint8_t {
+    kPart,        // data that the poster checks
+    kProvenRead,  // data and its check
+    kCheck,
+    kProbe,
+    kTest
+  };
+  static constexpr uint32_t kNoCell = UINT32_MAX;
 
-  Kind kind = Kind::kRead;
-  ReadOrder order;               // of a check: without size and destination; of a probe: unused
+  // A ReadTransport call made it, so it has a cookie.
+  bool has_poster() const { return kind != Kind::kProbe && kind != Kind::kTest; }
+
+  ReadOrder order;  // of a check: without size and destination; of a probe: unused
+  Kind kind = Kind::kPart;
+  bool is_used = false;
+  bool is_ending = false;        // its lane has let go of it, and its completion is on the way
+  uint32_t cell = kNoCell;       // where the slot's line goes, from when that READ is posted
   Link* link = nullptr;          // whom it is asked of
   Lane* lane = nullptr;          // null: it waits for a lane
-  uint32_t cell = 0;             // where a check's or probe's line goes, once it has a lane
   uint64_t hurry_ns = 0;         // it must end by then; 0: no hurry
-  bool is_ending = false;        // its lane has let go of it, and its completion is on the way
   std::optional<Error> error{};  // if it is the one that broke its lane
 };
 
 // Limits: none of its own; what is posted is bounded by the poster.
 class Operations {
  public:
-  OperationIndex add(const Operation& operation) {
+  OperationIndex add(Operation::Kind kind, const ReadOrder& order) {
     if (free_.empty()) {
-      places_.push_back({operation, true});
-      return static_cast<OperationIndex>(places_.size() - 1);
+      free_.push_back(static_cast<OperationIndex>(all_.size()));
+      all_.emplace_back();
     }
     const OperationIndex index = free_.back();
     free_.pop_back();
-    places_[index] = {operation, true};
+    all_[index] = {.order = order, .kind = kind, .is_used = true};
+    if (!all_[index].has_poster()) return index;
+    with_poster_++;
+    if (!by_cookie_.empty()) by_cookie_[order.cookie] = index;
     return index;
   }
 
   // REQUIRES: added and not removed. Valid until the next add().
   Operation& at(OperationIndex index) {
-    OBJ_CHECK(index < places_.size() && places_[index].is_used);
-    return places_[index].operation;
+    OBJ_CHECK(all_[index].is_used);
+    return all_[index];
   }
-  Operation remove(OperationIndex index) {
-    const Operation operation = at(index);
-    places_[index].is_used = false;
+  void remove(OperationIndex index) {
+    Operation& operation = at(index);
+    operation.is_used = false;
     free_.push_back(index);
-    return operation;
+    if (!operation.has_poster()) return;
+    with_poster_--;
+    if (!by_cookie_.empty()) by_cookie_.erase(operation.order.cookie);
   }
-  size_t size() const { return places_.size() - free_.size(); }
+
+  // Only a cancel needs this. So the first call builds the index, and it is kept up until it is
+  // empty.
+  std::optional<OperationIndex> find(ReadCookie cookie) {
+    if (by_cookie_.empty() && with_poster_ > 0) {
+      for (OperationIndex i = 0; i < all_.size(); i++) {
+        if (all_[i].is_used && all_[i].has_poster()) by_cookie_[all_[i].order.cookie] = i;
+      }
+    }
+    const auto found = by_cookie_.find(cookie);
+    if (found == by_cookie_.end()) return std::nullopt;
+    return found->second;
+  }
 
  private:
-  struct Place {
-    Operation operation;
-    bool is_used = false;
-  };
-  std::vector<Place> places_;
+  std::vector<Operation> all_;
   std::vector<OperationIndex> free_;
+  size_t with_poster_ = 0;
+  FlatMap<ReadCookie, OperationIndex> by_cookie_;  // empty, or complete
 };
 
 }  // namespace obj::verbs

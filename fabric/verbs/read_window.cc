@@ -5,88 +5,93 @@
 
 namespace obj::verbs {
 
-void ReadWindow::take_batch(std::vector<ReadWork>& batch) {
+void ReadWindow::take_batch(std::vector<ReadWork>& batch, size_t checks_max) {
   const size_t before = batch.size();
-  uint32_t silent_works = 0;
-  uint64_t silent_bytes = 0;
-  while (can_post()) {
-    const Work work = waiting_.front();
-    waiting_.pop_front();
-    silent_works++;
-    silent_bytes += work.size_bytes;
-    const bool is_signalled =
-        silent_works >= limits_.signal_works || silent_bytes >= limits_.signal_bytes;
-    if (is_signalled) silent_works = 0, silent_bytes = 0;
-    batch.push_back({.tag = tag_base_ | sequence_of(posted_.size()),
-                     .remote_address = work.remote_address,
-                     .key = work.key,
-                     .size_bytes = work.size_bytes,
-                     .local = work.local,
-                     .is_signalled = is_signalled});
-    posted_.push_back({work.size_bytes, work.ends});
-    posted_bytes_ += work.size_bytes;
+  for (; can_take_waiting(); waiting_.pop_front()) {
+    const Work& work = waiting_.front();
+    if (work.role == Role::kCheck) {
+      checks_.push_back({work, is_front_begun_ ? next_sequence() : 0});
+    } else {
+      post(work, false, batch);
+    }
+    is_front_begun_ = work.role == Role::kData;
+  }
+  for (; checks_max > 0 && can_post_check(); checks_max--, checks_.pop_front()) {
+    const Check& check = checks_.front();
+    post(check.work, check.after > std::max(first_sequence_, fence_sequence_), batch);
   }
   if (batch.size() > before) batch.back().is_signalled = true;
+  silent_works_ = 0;
+  silent_bytes_ = 0;
 }
 
-std::optional<size_t> ReadWindow::find(uint64_t tag) const {
-  if ((tag & ~uint64_t{UINT32_MAX}) != tag_base_) return std::nullopt;
-  // Unsigned: what was completed before is far beyond the end.
-  const uint32_t position = static_cast<uint32_t>(tag) - first_sequence_;
-  if (position >= posted_.size()) return std::nullopt;
-  return position;
+void ReadWindow::post(const Work& work, bool is_fenced, std::vector<ReadWork>& batch) {
+  const bool is_last = work.role != Role::kData;
+  silent_works_++;
+  silent_bytes_ += work.size_bytes;
+  const bool is_signalled =
+      is_last && (silent_works_ >= limits_.signal_works || silent_bytes_ >= limits_.signal_bytes);
+  if (is_signalled) {
+    silent_works_ = 0;
+    silent_bytes_ = 0;
+  }
+  if (is_fenced) {
+    fence_sequence_ = next_sequence();
+    fences_++;
+  }
+  batch.push_back({.tag = tag_base_ | static_cast<uint32_t>(next_sequence()),
+                   .remote_address = work.remote_address,
+                   .key = work.key,
+                   .size_bytes = work.size_bytes,
+                   .local = work.local,
+                   .is_signalled = is_signalled,
+                   .is_fenced = is_fenced});
+  posted_.push_back({work.size_bytes, work.operation, is_last, is_fenced});
+  posted_bytes_ += work.size_bytes;
 }
 
 void ReadWindow::on_done(uint64_t tag, std::vector<OperationIndex>& ended) {
-  const auto position = find(tag);
-  if (!position) return;
-  for (size_t i = 0; i <= *position; i++) {
+  const size_t position = position_of(tag);
+  if (position >= posted_.size()) return;
+  uint64_t done_bytes = 0;
+  for (size_t i = 0; i <= position; i++) {
     const Posted& done = posted_.front();
-    if (done.ends) ended.push_back(*done.ends);
-    bytes_ -= done.size_bytes;
-    posted_bytes_ -= done.size_bytes;
+    if (done.is_last) ended.push_back(done.operation);
+    fences_ -= done.is_fenced;
+    done_bytes += done.size_bytes;
     posted_.pop_front();
-    first_sequence_++;
   }
-}
-
-std::optional<OperationIndex> ReadWindow::operation_of(uint64_t tag) const {
-  const auto position = find(tag);
-  if (!position) return std::nullopt;
-  for (size_t i = *position; i < posted_.size(); i++) {
-    if (posted_[i].ends) return posted_[i].ends;
-  }
-  for (const Work& work : waiting_) {
-    if (work.ends) return work.ends;
-  }
-  return std::nullopt;
+  first_sequence_ += position + 1;
+  bytes_ -= done_bytes;
+  posted_bytes_ -= done_bytes;
 }
 
 void ReadWindow::take_all(std::vector<OperationIndex>& ended) {
-  for (const Posted& posted : posted_) {
-    if (posted.ends) ended.push_back(*posted.ends);
+  for (size_t i = 0; i < posted_.size(); i++) {
+    if (posted_[i].is_last) ended.push_back(posted_[i].operation);
   }
-  for (const Work& work : waiting_) {
-    if (work.ends) ended.push_back(*work.ends);
+  for (size_t i = 0; i < checks_.size(); i++) ended.push_back(checks_[i].work.operation);
+  for (size_t i = 0; i < waiting_.size(); i++) {
+    if (waiting_[i].role != Role::kData) ended.push_back(waiting_[i].operation);
   }
-  first_sequence_ += static_cast<uint32_t>(posted_.size());
+  first_sequence_ = next_sequence();
   posted_.clear();
+  checks_.clear();
   waiting_.clear();
+  is_front_begun_ = false;
+  fences_ = 0;
   bytes_ = posted_bytes_ = 0;
 }
 
 bool ReadWindow::withdraw(OperationIndex operation) {
-  const auto last = std::ranges::find(waiting_, std::optional(operation), &Work::ends);
-  if (last == waiting_.end()) return false;
-  // Its works stand together and only the last one has its number.
-  auto first = last;
-  while (first != waiting_.begin() && !std::prev(first)->ends) --first;
-  // At the front there may be works of it missing: posted already.
-  const bool is_begun =
-      first == waiting_.begin() && !posted_.empty() && !posted_.back().ends.has_value();
-  if (is_begun) return false;
-  for (auto work = first; work != std::next(last); ++work) bytes_ -= work->size_bytes;
-  waiting_.erase(first, std::next(last));
+  size_t begin = 0;
+  while (begin < waiting_.size() && waiting_[begin].operation != operation) begin++;
+  if (begin == waiting_.size() || (begin == 0 && is_front_begun_)) return false;
+  size_t end = begin;
+  for (; end < waiting_.size() && waiting_[end].operation == operation; end++) {
+    bytes_ -= waiting_[end].size_bytes;
+  }
+  waiting_.erase(begin, end);
   return true;
 }
 

@@ -16,13 +16,48 @@ namespace {
 constexpr Error kUnknownNode{ErrorCode::kDisconnected, 0, "verbs: no address of the node is known"};
 constexpr Error kOutside{ErrorCode::kInvalid, 0,
                          "verbs: the location lies outside of the owner's memory"};
-constexpr Error kTooManyChecks{ErrorCode::kLimit, 0, "verbs: too many checks at once"};
+constexpr Error kOtherCopy{ErrorCode::kStale, 0,
+                           "verbs: the owner's slot shows another copy, or too few bytes"};
 constexpr Error kHurried{ErrorCode::kCancelled, 0, "verbs: hurried"};
 constexpr Error kHurryBroke{ErrorCode::kTimeout, 0,
                             "verbs: a read that was hurried did not end; queue pair broken off"};
 
-uint64_t bytes_of(const Operation& operation) {
-  return operation.order.size_bytes > 0 ? operation.order.size_bytes : kSlotBytes;
+// A small read takes about as long as a round trip at 200 Gbit/s. The lane for them is full with
+// more than a fast link has in flight.
+constexpr uint32_t kSmallReadBytesMax = 64 << 10;
+constexpr uint64_t kSmallLaneFullBytes = 1 << 20;
+
+using Kind = Operation::Kind;
+using Role = ReadWindow::Role;
+
+uint32_t bytes_of(const Operation& operation) {
+  return operation.kind == Kind::kCheck ? kSlotBytes : operation.order.size_bytes;
+}
+
+// A location is a claim: what is not in the memory that the owner told costs no queue pair.
+bool has_range(const Lane& lane, const ReadOrder& order) {
+  const MemoryLayout& remote = lane.memory->arena;
+  return remote.holds(order.object_offset, order.size_bytes) &&
+         remote.holds(order.copy.offset, order.object_offset + order.size_bytes);
+}
+
+uint64_t slot_offset(const Lane& lane, uint32_t slot) {
+  return lane.table.slots_offset + uint64_t{slot} * kSlotBytes;
+}
+
+bool has_slot(const Lane& lane, uint32_t slot) {
+  return slot < lane.table.slot_count &&
+         lane.memory->table.holds(slot_offset(lane, slot), kSlotBytes);
+}
+
+// A line of the owner's table is aligned and smaller than a piece, so it is never cut.
+void add_line(Lane& lane, OperationIndex index, uint64_t offset) {
+  const MemoryLayout& remote = lane.memory->table;
+  lane.window->add({.remote_address = remote.address + offset,
+                    .key = remote.key_at(offset),
+                    .size_bytes = kSlotBytes,
+                    .operation = index,
+                    .role = Role::kCheck});
 }
 
 }  // namespace
@@ -43,11 +78,6 @@ uint64_t Reader::next_step_ns() const {
   return std::min(links_.next_step_ns(), hurried_.empty() ? kForeverNs : hurried_.front().until_ns);
 }
 
-std::optional<PathState> Reader::path_state(SourceNode node) const {
-  const Link* const link = links_.find(node);
-  return link == nullptr ? std::nullopt : std::optional(link->path_state());
-}
-
 std::string Reader::trouble(SourceNode node) const {
   const Link* const link = links_.find(node);
   return link == nullptr ? "" : link->trouble;
@@ -57,25 +87,21 @@ std::string Reader::trouble(SourceNode node) const {
 
 void Reader::post_read(const ReadOrder& order) {
   OBJ_CHECK(order.size_bytes > 0 && order.destination != nullptr);
-  post(order.copy, {.kind = Operation::Kind::kRead, .order = order});
+  post(order.is_part ? Kind::kPart : Kind::kProvenRead, order);
 }
 
 void Reader::post_check(const CheckOrder& order) {
-  Operation operation{.kind = Operation::Kind::kCheck, .order = {}};
-  operation.order.cookie = order.cookie;
-  operation.order.copy = order.copy;
-  post(order.copy, operation);
+  post(Kind::kCheck, {.cookie = order.cookie, .copy = order.copy});
 }
 
-void Reader::post(const RemoteCopy& copy, const Operation& operation) {
-  const OperationIndex index = operations_.add(operation);
-  OBJ_CHECK(places_.emplace(operation.order.cookie, index).second);
-  Link* const link = links_.find(copy.node);
+void Reader::post(Kind kind, const ReadOrder& order) {
+  const OperationIndex index = operations_.add(kind, order);
+  Link* const link = links_.find(order.copy.node);
   if (link == nullptr) return end_early(index, kUnknownNode);
   operations_.at(index).link = link;
   link->operations++;
   link->used_ns = now_ns_;
-  if (operation.kind == Operation::Kind::kRead) link->leases.on_read(operation.order, now_ns_);
+  link->leases.on_read(order, now_ns_);
   if (link->has_lane_up()) return assign(*link, index);
   link->waiting.push_back(index);
   links_.hasten(*link);
@@ -90,143 +116,143 @@ void Reader::on_link_failed(Link& link, const Error& why) {
 }
 
 void Reader::on_lane_connected(Lane& lane) {
-  const auto cell = parts_.cells.take();
-  if (!cell) {
-    return links_.break_lane(lane, {ErrorCode::kLimit, 0, "verbs: no memory is left for a probe"});
-  }
-  Operation operation{.kind = Operation::Kind::kProbe, .order = {}};
-  operation.lane = &lane;
-  operation.cell = *cell;
-  const MemoryLayout& remote = lane.memory->table;
-  add_work(lane, {.remote_address = remote.address,
-                  .key = remote.key_at(0),
-                  .size_bytes = kSlotBytes,
-                  .local = parts_.cells.address(*cell),
-                  .ends = operations_.add(operation)});
+  const OperationIndex index = operations_.add(Kind::kProbe, {});
+  operations_.at(index).lane = &lane;
+  add_line(lane, index, 0);
+  mark_dirty(lane);
 }
 
 void Reader::post_test(Lane& lane, uint32_t bytes_max, TestDone done) {
   const MemoryLayout& remote = lane.memory->arena;
-  Operation operation{.kind = Operation::Kind::kTest, .order = {}, .link = &lane.link};
-  operation.order.size_bytes = static_cast<uint32_t>(
+  const auto size_bytes = static_cast<uint32_t>(
       std::min<uint64_t>({bytes_max, Cells::kSinkBytes, remote.size_bytes, remote.piece_bytes,
                           parts_.rails[lane.rail].adapter->facts().read_bytes_max}));
-  const OperationIndex index = operations_.add(operation);
+  const OperationIndex index = operations_.add(Kind::kTest, {.copy = {}, .size_bytes = size_bytes});
+  operations_.at(index).link = &lane.link;
   lane.link.operations++;
   tests_[index] = std::move(done);
-  add_work(lane, {.remote_address = remote.address,
-                  .key = remote.key_at(0),
-                  .size_bytes = operation.order.size_bytes,
-                  .local = parts_.cells.sink(),
-                  .ends = index});
+  lane.window->add({.remote_address = remote.address,
+                    .key = remote.key_at(0),
+                    .size_bytes = size_bytes,
+                    .local = parts_.cells.sink(),
+                    .operation = index});
+  mark_dirty(lane);
 }
 
 // REQUIRES: a lane is up.
 void Reader::assign(Link& link, OperationIndex index) {
-  std::array<LaneLoad, kLanesMax> loads;
-  bool has_regular = false;  // a lane that is up and no spare; spares come last
-  for (size_t i = 0; i < link.lanes.size(); i++) {
-    const Lane& lane = *link.lanes[i];
-    const Rail& rail = parts_.rails[lane.rail];
-    has_regular |= lane.state.is_up() && !rail.is_spare;
-    loads[i] = {.is_up = lane.state.is_up() && !(rail.is_spare && has_regular),
-                .lane_bytes = lane.window ? lane.window->bytes() : 0,
-                .rail_bytes = rail.bytes,
-                .rail_bytes_per_s = rail.meter.bytes_per_s(now_ns_)};
-  }
   Operation& operation = operations_.at(index);
-  const auto size_bytes = static_cast<uint32_t>(bytes_of(operation));
-  const auto best = choose_lane(std::span(loads).first(link.lanes.size()), size_bytes);
-  OBJ_CHECK(best.has_value());
-  Lane& lane = *link.lanes[*best];
-  const bool is_read = operation.kind == Operation::Kind::kRead;
-  const bool is_posted = is_read ? assign_read(lane, index) : assign_check(lane, index);
-  if (!is_posted) return;
-  operations_.at(index).lane = &lane;
+  const ReadOrder& order = operation.order;
+  const bool has_check = operation.kind != Kind::kPart;
+  const bool has_data = operation.kind != Kind::kCheck;
+  const uint32_t size_bytes = bytes_of(operation);
+  Lane& lane = has_check && size_bytes <= kSmallReadBytesMax ? lane_for_small(link)
+                                                             : lane_for_large(link, size_bytes);
+  if ((has_data && !has_range(lane, order)) || (has_check && !has_slot(lane, order.copy.slot))) {
+    return end_early(index, kOutside);
+  }
+  if (has_data) add_data(lane, index, order, has_check ? Role::kData : Role::kLastData);
+  if (has_check) add_line(lane, index, slot_offset(lane, order.copy.slot));
+  mark_dirty(lane);
+  operation.lane = &lane;
   parts_.rails[lane.rail].on_post(size_bytes, now_ns_);
 }
 
-bool Reader::assign_read(Lane& lane, OperationIndex index) {
-  const ReadOrder& order = operations_.at(index).order;
-  const MemoryLayout& remote = lane.memory->arena;
-  // A location is a claim: what is not in the memory that the owner told costs no queue pair.
-  const bool is_inside = order.copy.offset <= remote.size_bytes &&
-                         remote.holds(order.object_offset, order.size_bytes) &&
-                         remote.holds(order.copy.offset, order.object_offset + order.size_bytes);
-  if (!is_inside) {
-    end_early(index, kOutside);
-    return false;
+// The lane for small reads, unless it is down or full; then the one with the least to do.
+Lane& Reader::lane_for_small(const Link& link) const {
+  Lane* best = link.small_lane->state.is_up() ? link.small_lane : nullptr;
+  if (best != nullptr && best->window->bytes() < kSmallLaneFullBytes) return *best;
+  for (const auto& lane : link.lanes) {
+    if (!lane->state.is_up()) continue;
+    // Spares come last, and count only if no other lane is up.
+    const bool is_spare = parts_.rails[lane->rail].is_spare;
+    if (is_spare && best != nullptr && !parts_.rails[best->rail].is_spare) break;
+    if (best == nullptr || lane->window->bytes() < best->window->bytes()) best = lane.get();
   }
-  const MemoryLayout& own = parts_.rails[lane.rail].adapter->memory().arena;
+  OBJ_CHECK(best != nullptr);
+  return *best;
+}
+
+// The lane for small reads counts only if no regular lane is up, and a spare if neither is.
+Lane& Reader::lane_for_large(const Link& link, uint32_t size_bytes) const {
+  std::array<LaneLoad, kLanesMax> loads;
+  bool has_regular = false;
+  for (size_t i = 0; i < link.lanes.size(); i++) {
+    const Lane& lane = *link.lanes[i];
+    const Rail& rail = parts_.rails[lane.rail];
+    const bool is_reserve = rail.is_spare || &lane == link.small_lane;
+    loads[i] = {.is_up = lane.state.is_up() && !(is_reserve && has_regular),
+                .lane_bytes = lane.window ? lane.window->bytes() : 0,
+                .rail_bytes = rail.bytes,
+                .rail_bytes_per_s = rail.meter.bytes_per_s(now_ns_)};
+    has_regular |= lane.state.is_up() && !rail.is_spare;
+  }
+  const auto best = choose_lane(std::span(loads).first(link.lanes.size()), size_bytes);
+  OBJ_CHECK(best.has_value());
+  return *link.lanes[*best];
+}
+
+void Reader::add_data(Lane& lane, OperationIndex index, const ReadOrder& order, Role last) {
+  const Adapter& adapter = *parts_.rails[lane.rail].adapter;
+  const MemoryLayout& remote = lane.memory->arena;
+  const MemoryLayout& own = adapter.memory().arena;
   const uint64_t from = reinterpret_cast<uintptr_t>(order.destination) - own.address;
   OBJ_CHECK(own.holds(from, order.size_bytes));
   const uint64_t start = order.copy.offset + order.object_offset;
-  const uint32_t part_max = parts_.rails[lane.rail].adapter->facts().read_bytes_max;
+  const uint32_t part_max = adapter.facts().read_bytes_max;
   for (uint64_t done = 0; done < order.size_bytes;) {
     const Part part = next_part(from, own.piece_bytes, start, remote.piece_bytes, order.size_bytes,
                                 done, part_max);
     done += part.size_bytes;
     const uint64_t at = start + part.done_bytes;
-    add_work(lane, {.remote_address = remote.address + at,
-                    .key = remote.key_at(at),
-                    .size_bytes = part.size_bytes,
-                    .local = order.destination + part.done_bytes,
-                    .ends = done == order.size_bytes ? std::optional(index) : std::nullopt});
+    lane.window->add({.remote_address = remote.address + at,
+                      .key = remote.key_at(at),
+                      .size_bytes = part.size_bytes,
+                      .local = order.destination + part.done_bytes,
+                      .operation = index,
+                      .role = done == order.size_bytes ? last : Role::kData});
   }
-  return true;
-}
-
-bool Reader::assign_check(Lane& lane, OperationIndex index) {
-  Operation& operation = operations_.at(index);
-  const MemoryLayout& remote = lane.memory->table;
-  const uint32_t slot = operation.order.copy.slot;
-  // Aligned and smaller than a piece, so never cut.
-  const uint64_t at = lane.table.slots_offset + uint64_t{slot} * kSlotBytes;
-  if (slot >= lane.table.slot_count || !remote.holds(at, kSlotBytes)) {
-    end_early(index, kOutside);
-    return false;
-  }
-  const auto cell = parts_.cells.take();
-  if (!cell) {
-    end_early(index, kTooManyChecks);
-    return false;
-  }
-  operation.cell = *cell;
-  add_work(lane, {.remote_address = remote.address + at,
-                  .key = remote.key_at(at),
-                  .size_bytes = kSlotBytes,
-                  .local = parts_.cells.address(*cell),
-                  .ends = index});
-  return true;
-}
-
-void Reader::add_work(Lane& lane, const ReadWindow::Work& work) {
-  lane.window->add(work);
-  mark_dirty(lane);
 }
 
 void Reader::mark_dirty(Lane& lane) {
-  if (!lane.window->can_post() || std::exchange(lane.is_dirty, true)) return;
+  if (lane.is_dirty || !lane.window->can_post()) return;
+  lane.is_dirty = true;
   dirty_.push_back(lane.serial);
 }
 
 uint32_t Reader::work() {
-  const uint32_t connected = links_.work();
-  const std::vector<uint32_t> dirty = std::exchange(dirty_, {});
-  for (const uint32_t serial : dirty) {
-    if (Lane* const lane = links_.lane_of(serial)) flush(*lane);
+  uint32_t done = links_.work();
+  if (!starved_.empty() && parts_.cells.free() > 0) {
+    dirty_.insert(dirty_.begin(), starved_.begin(), starved_.end());
+    starved_.clear();
   }
-  end_released();
+  // By index: a lane that breaks may give another one something to post.
+  for (size_t i = 0; i < dirty_.size(); i++, done++) {
+    if (Lane* const lane = links_.lane_of(dirty_[i])) flush(*lane);
+  }
+  dirty_.clear();
+  if (!dropped_.empty()) end_released();
+  if (early_.empty()) return done;
   const std::vector<Early> early = std::exchange(early_, {});
-  for (const auto& [operation, why] : early) complete(operation, std::unexpected(why));
-  return connected + static_cast<uint32_t>(dirty.size() + early.size());
+  for (const auto& [operation, why] : early) on_failed(operation, why);
+  return done + static_cast<uint32_t>(early.size());
 }
 
+// A check takes its cell only here, so that any number of reads can wait in the windows.
 void Reader::flush(Lane& lane) {
   lane.is_dirty = false;
   batch_.clear();
-  lane.window->take_batch(batch_);
+  lane.window->take_batch(batch_, parts_.cells.free());
+  if (lane.window->can_post() && std::ranges::count(starved_, lane.serial) == 0) {
+    starved_.push_back(lane.serial);
+  }
   if (batch_.empty()) return;
+  for (ReadWork& work : batch_) {
+    if (work.local != nullptr) continue;
+    const uint32_t cell = parts_.cells.take();
+    operations_.at(*lane.window->operation_of(work.tag)).cell = cell;
+    work.local = parts_.cells.address(cell);
+  }
   const auto posted = lane.queue->post(batch_);
   if (!posted) return links_.break_lane(lane, posted.error());
   tell_leases(lane.link);
@@ -259,44 +285,78 @@ void Reader::on_work_done(uint64_t tag, const Result<void>& result) {
   ended.clear();
   lane.window->on_done(tag, ended);
   mark_dirty(lane);
-  for (const OperationIndex index : ended) complete(index, {});
+  if (failover_ != nullptr && lane.state.is_up()) failover_->on_answered(lane.link.node);
+  for (const OperationIndex index : ended) on_arrived(index);
   ended_ = std::move(ended);
 }
 
-void Reader::complete(OperationIndex index, const Result<void>& result) {
-  const Operation operation = operations_.remove(index);
-  if (operation.kind == Operation::Kind::kProbe) {
-    // A probe fails only with its queue pair, and then its lane may be gone.
-    if (result) links_.on_probed(*operation.lane, parts_.cells.line(operation.cell));
-    return parts_.cells.give_back(operation.cell);
-  }
-  if (operation.link != nullptr && --operation.link->operations == 0) {
-    if (operation.link->is_forgotten) links_.touch();
-  }
-  if (operation.kind == Operation::Kind::kTest) {
-    const TestDone done = std::move(tests_.extract(index).mapped());
-    return result ? done(operation.order.size_bytes) : done(std::unexpected(result.error()));
-  }
-  places_.erase(operation.order.cookie);
-  if (operation.lane != nullptr) {
-    const bool is_good = result.has_value();
-    parts_.rails[operation.lane->rail].on_complete(bytes_of(operation), is_good, now_ns_);
-    if (is_good) operation.lane->state.on_progress();
-  }
+// The poster may post from its completion, so each operation is removed first.
+void Reader::on_arrived(OperationIndex index) {
+  Operation& operation = operations_.at(index);
   const ReadCookie cookie = operation.order.cookie;
-  if (operation.kind == Operation::Kind::kRead) {
-    if (!result) return parts_.completions.on_read_done(cookie, std::unexpected(result.error()));
-    // The bytes arrived; of which generation they are, only a later look at the slot tells.
-    return parts_.completions.on_read_done(cookie, ReadProof::kNone);
+  switch (operation.kind) {
+    case Kind::kPart:
+    case Kind::kProvenRead: {
+      const bool is_part = operation.kind == Kind::kPart;
+      const bool is_stale = !is_part && !shows_copy(operation);
+      leave_lane(operation, true);
+      remove(index);
+      if (is_stale) return parts_.completions.on_read_done(cookie, std::unexpected(kOtherCopy));
+      return parts_.completions.on_read_arrived(
+          cookie, is_part ? ReadProof::kNone : ReadProof::kSameGeneration, ReadVia::kVerbs);
+    }
+    case Kind::kCheck: {
+      const Result<SlotSighting> seen = parts_.table.sighting(parts_.cells.line(operation.cell));
+      leave_lane(operation, true);
+      remove(index);
+      return parts_.completions.on_check_done(cookie, seen);
+    }
+    case Kind::kProbe:
+      links_.on_probed(*operation.lane, parts_.cells.line(operation.cell));
+      return remove(index);
+    case Kind::kTest: {
+      const uint32_t size_bytes = operation.order.size_bytes;
+      remove(index);
+      return tests_.extract(index).mapped()(size_bytes);
+    }
   }
-  Result<SlotSighting> seen = std::unexpected(Error{ErrorCode::kDisconnected});
-  if (result) {
-    seen = parts_.table.sighting(parts_.cells.line(operation.cell));
-  } else {
-    seen = std::unexpected(result.error());
+}
+
+void Reader::on_failed(OperationIndex index, const Error& why) {
+  const Operation operation = operations_.at(index);
+  if (operation.has_poster()) leave_lane(operations_.at(index), false);
+  remove(index);
+  if (operation.kind == Kind::kTest) tests_.extract(index).mapped()(std::unexpected(why));
+  if (!operation.has_poster()) return;
+  const ReadOrder& order = operation.order;
+  const bool may_fail_over =
+      failover_ != nullptr && why.code == ErrorCode::kDisconnected && operation.hurry_ns == 0;
+  if (operation.kind == Kind::kCheck) {
+    if (may_fail_over && failover_->take_over(CheckOrder{order.cookie, order.copy}, why)) return;
+    return parts_.completions.on_check_done(order.cookie, std::unexpected(why));
   }
-  if (operation.lane != nullptr) parts_.cells.give_back(operation.cell);
-  parts_.completions.on_check_done(cookie, seen);
+  if (may_fail_over && failover_->take_over(order, why)) return;
+  parts_.completions.on_read_done(order.cookie, std::unexpected(why));
+}
+
+bool Reader::shows_copy(const Operation& operation) const {
+  const Result<SlotSighting> seen = parts_.table.sighting(parts_.cells.line(operation.cell));
+  return seen && operation.order.is_covered_by(*seen);
+}
+
+void Reader::leave_lane(Operation& operation, bool is_good) {
+  Lane* const lane = std::exchange(operation.lane, nullptr);
+  if (lane == nullptr) return;
+  parts_.rails[lane->rail].on_complete(bytes_of(operation), is_good, now_ns_);
+  if (is_good) lane->state.on_progress();
+}
+
+void Reader::remove(OperationIndex index) {
+  const Operation& operation = operations_.at(index);
+  if (operation.cell != Operation::kNoCell) parts_.cells.give_back(operation.cell);
+  Link* const link = operation.link;
+  if (link != nullptr && --link->operations == 0 && link->is_forgotten) links_.touch();
+  operations_.remove(index);
 }
 
 void Reader::end_early(OperationIndex index, const Error& why) {
@@ -325,12 +385,13 @@ void Reader::end_released() {
 // ---- hurry --------------------------------------------------------------------------------------
 
 void Reader::hurry(ReadCookie cookie) {
-  const auto found = places_.find(cookie);
-  if (found == places_.end()) return;
-  const OperationIndex index = found->second;
+  const auto found = operations_.find(cookie);
+  if (!found) return;
+  const OperationIndex index = *found;
   Operation& operation = operations_.at(index);
-  if (operation.is_ending || operation.hurry_ns != 0) return;
+  if (operation.hurry_ns != 0) return;
   operation.hurry_ns = now_ns_ + hurry_ns_;
+  if (operation.is_ending) return;
   if (operation.lane == nullptr) {
     if (std::erase(operation.link->waiting, index) > 0) end_early(index, kHurried);
     return;
@@ -338,16 +399,19 @@ void Reader::hurry(ReadCookie cookie) {
   Lane& lane = *operation.lane;
   if (!lane.window) return;
   // Most reads end by themselves in a moment, and breaking the lane off would cost the others.
-  if (lane.window->withdraw(index)) return end_early(index, kHurried);
+  if (lane.window->withdraw(index)) {
+    mark_dirty(lane);
+    return end_early(index, kHurried);
+  }
   hurried_.push_back({cookie, operation.hurry_ns});
 }
 
 void Reader::check_hurried() {
   std::erase_if(hurried_, [&](const Hurried& one) {
     if (now_ns_ < one.until_ns) return false;
-    const auto found = places_.find(one.cookie);
-    if (found == places_.end()) return true;
-    Operation& operation = operations_.at(found->second);
+    const auto found = operations_.find(one.cookie);
+    if (!found) return true;
+    Operation& operation = operations_.at(*found);
     // The cookie may be in use again for another read.
     if (operation.hurry_ns != one.until_ns || operation.is_ending) return true;
     operation.error = kHurried;

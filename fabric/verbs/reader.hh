@@ -10,7 +10,7 @@
 #include <string>
 #include <vector>
 
-#include "base/flat_map.hh"
+#include "fabric/read_failover.hh"
 #include "fabric/read_transport.hh"
 #include "fabric/verbs/cells.hh"
 #include "fabric/verbs/links.hh"
@@ -46,17 +46,25 @@ class Reader final : public ReadTransport, LinkListener {
   using TestDone = std::function<void(const Result<uint32_t>&)>;
   void post_test(Lane& lane, uint32_t bytes_max, TestDone done);
 
+  // Is offered the reads and checks that break with their path. Without one they fail.
+  void set_failover(ReadFailover& failover) { failover_ = &failover; }
+
   Links& links() { return links_; }
   void on_work_done(uint64_t tag, const Result<void>& result);
 
   // Posts what was assigned, tells what completed meanwhile. Returns how much.
   uint32_t work();
-  bool has_work() const { return !dirty_.empty() || !early_.empty(); }
+  bool has_work() const {
+    return !dirty_.empty() || !early_.empty() || (!starved_.empty() && parts_.cells.free() > 0);
+  }
   void step(uint64_t now_ns);
   uint64_t next_step_ns() const;
 
   // Nothing: connect() was not called for it.
-  std::optional<PathState> path_state(SourceNode node) const;
+  std::optional<PathState> path_state(SourceNode node) const {
+    const Link* const link = links_.find(node);
+    return link == nullptr ? std::nullopt : std::optional(link->path_state());
+  }
   // Why no lane to it is up, for people; empty: one is, or nothing is known yet.
   std::string trouble(SourceNode node) const;
   std::vector<PathReport> paths() const { return links_.paths(); }
@@ -84,31 +92,36 @@ class Reader final : public ReadTransport, LinkListener {
   void on_link_up(Link& link) override;
   void on_link_failed(Link& link, const Error& why) override;
 
-  void post(const RemoteCopy& copy, const Operation& operation);
+  void post(Operation::Kind kind, const ReadOrder& order);
   void assign(Link& link, OperationIndex index);
-  bool assign_read(Lane& lane, OperationIndex index);
-  bool assign_check(Lane& lane, OperationIndex index);
-  void add_work(Lane& lane, const ReadWindow::Work& work);
+  Lane& lane_for_small(const Link& link) const;
+  Lane& lane_for_large(const Link& link, uint32_t size_bytes) const;
+  void add_data(Lane& lane, OperationIndex index, const ReadOrder& order, ReadWindow::Role last);
   void mark_dirty(Lane& lane);
   void flush(Lane& lane);
   void tell_leases(Link& link);
-  void complete(OperationIndex index, const Result<void>& result);
+  void on_arrived(OperationIndex index);
+  void on_failed(OperationIndex index, const Error& why);
+  bool shows_copy(const Operation& operation) const;
+  void leave_lane(Operation& operation, bool is_good);
+  void remove(OperationIndex index);
   void end_early(OperationIndex index, const Error& why);
   void end_released();
   void check_hurried();
 
   ReaderParts parts_;
+  ReadFailover* failover_ = nullptr;
   const uint64_t hurry_ns_;
   uint64_t now_ns_ = 0;  // of the last step
   Links links_;
 
   Operations operations_;
-  FlatMap<ReadCookie, OperationIndex> places_;  // reads and checks
   std::map<OperationIndex, TestDone> tests_;
   std::vector<Early> early_;
   std::vector<Dropped> dropped_;
-  std::vector<Hurried> hurried_;  // earliest first
-  std::vector<uint32_t> dirty_;   // serials of lanes with something to post
+  std::vector<Hurried> hurried_;   // earliest first
+  std::vector<uint32_t> dirty_;    // serials of lanes with something to post
+  std::vector<uint32_t> starved_;  // and of those whose checks wait for a free cell
 
   std::vector<ReadWork> batch_;        // scratch
   std::vector<OperationIndex> ended_;  // scratch

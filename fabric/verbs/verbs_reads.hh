@@ -35,12 +35,12 @@ struct VerbsReadsOptions {
   verbs::AdapterOptions adapter{};
   verbs::ReaderOptions reader{};
   verbs::OwnerLimits owner{};
-  uint32_t checks_max = 16'384;  // at a time
+  uint32_t checks_max = 16'384;  // posted at a time; more wait
   uint64_t seed = 1;             // of the redials' jitter
 };
 
-// Completions come with ReadProof::kNone: nobody at the owner holds the copy while it is read, so
-// each needs the later look at the slot.
+// Nobody at the owner holds the copy while it is read, so each read needs a later look at the slot.
+// A part completes with ReadProof::kNone, and its poster looks. Any other read includes the look.
 //
 // Threads:  the reactor thread.
 // Lifetime: what is passed to create() outlives it. Destruction destroys all queue pairs, so the
@@ -69,6 +69,7 @@ class VerbsReads final : public EventSource, public MessageHandler {
 
   // Is told what others say that they read here. Without it nobody is.
   void attach(ReadSource& source) { source_ = &source; }
+  void set_failover(ReadFailover& failover) { reader_->set_failover(failover); }
   // Adds itself, and drives its adapters. Once; the reactor outlives it.
   Result<void> add_to(Reactor& reactor);
 

@@ -73,7 +73,6 @@ class Cluster::Impl {
                     .memory = memory,
                     .reactor = reactor},
                    {.is_on = same_host, .seed = options.seed}),
-        router_(objects_.read_completions()),
         fabric_(std::move(fabric)),
         self_(options.directory.node.node),
         directory_address_(join_list(options.directory.addresses)) {

@@ -49,11 +49,9 @@ class DataPlane::Impl {
                                                const DataPlaneParts& parts, uint64_t seed) {
     const bool may_fall_back = transport_ == Transport::kAuto;
     UcxFabric& fabric = parts.fabric;
-    ReadCompletions& completions =
-        may_fall_back ? static_cast<ReadCompletions&>(router_) : parts.completions;
     auto verbs = VerbsReads::create(
         verbs_options(config, fabric.listen_address(), seed), fabric.transport(Service::kVerbs),
-        [&fabric](PeerId peer) { return fabric.identity(peer); }, memory_, completions);
+        [&fabric](PeerId peer) { return fabric.identity(peer); }, memory_, parts.completions);
     if (!verbs) return std::unexpected(verbs.error());
     if (!(*verbs)->has_port()) {
       const std::string why = "no usable RDMA port yet: " + (*verbs)->ports_text();
@@ -62,6 +60,7 @@ class DataPlane::Impl {
     }
     verbs_ = std::move(*verbs);
     verbs_->attach(parts.source);
+    if (may_fall_back) verbs_->set_failover(router_);
     fabric.attach(Service::kVerbs, *verbs_);
     return {};
   }

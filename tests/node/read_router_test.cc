@@ -30,17 +30,6 @@ class Recorder : public ReadTransport {
   std::vector<ReadCookie> hurried;
 };
 
-class Poster : public ReadCompletions {
- public:
-  void on_read_done(ReadCookie cookie, const Result<ReadProof>& result) override {
-    (result ? good : bad).push_back(cookie);
-  }
-  void on_check_done(ReadCookie cookie, const Result<SlotSighting>& result) override {
-    (result ? good : bad).push_back(cookie);
-  }
-  std::vector<ReadCookie> good, bad;
-};
-
 using Cookies = std::vector<ReadCookie>;
 
 class ReadRouterTest : public testing::Test {
@@ -55,16 +44,16 @@ class ReadRouterTest : public testing::Test {
   }
   void read(ReadCookie cookie) { reads.post_read({.cookie = cookie, .copy = {kNode, {}}}); }
   void check(ReadCookie cookie) { reads.post_check({.cookie = cookie, .copy = {kNode, {}}}); }
-  void fail(ReadCookie cookie, ErrorCode code) {
-    reads.on_read_done(cookie, std::unexpected(Error{code}));
+  bool break_read(ReadCookie cookie) {
+    return reads.take_over(ReadOrder{.cookie = cookie, .copy = {kNode, {}}},
+                           {ErrorCode::kDisconnected, 0, "a lane broke"});
   }
 
   Recorder shm, verbs, ucx;
   bool is_near = false;
-  Poster poster;
   PathState path = PathState::kUp;
   std::string trouble;
-  ReadRouter reads{poster};
+  ReadRouter reads;
 };
 
 TEST_F(ReadRouterTest, takes_the_first_route_that_reaches_the_node_at_that_moment) {
@@ -99,9 +88,6 @@ TEST_F(ReadRouterTest, uses_verbs_while_it_is_up_or_may_come_up) {
   check(2);
   EXPECT_EQ(verbs.posted, (Cookies{1, 2}));
   EXPECT_EQ(ucx.connects, 0) << "no connection that nobody needs";
-  reads.on_read_done(1, ReadProof::kNone);
-  reads.on_check_done(2, SlotSighting{});
-  EXPECT_EQ(poster.good, (Cookies{1, 2}));
 }
 
 TEST_F(ReadRouterTest, uses_the_other_while_verbs_is_down) {
@@ -120,10 +106,12 @@ TEST_F(ReadRouterTest, uses_the_other_while_verbs_is_down) {
 
 TEST_F(ReadRouterTest, asks_again_what_broke_with_its_path) {
   read(1);
-  fail(1, ErrorCode::kDisconnected);
-  EXPECT_EQ(ucx.posted, Cookies{1});
-  EXPECT_TRUE(poster.bad.empty());
-  EXPECT_EQ(reads.downgrades().asked_again, 1u);
+  EXPECT_TRUE(break_read(1));
+  EXPECT_TRUE(reads.take_over(CheckOrder{2, {kNode, {}}}, {ErrorCode::kDisconnected}));
+  EXPECT_EQ(ucx.posted, (Cookies{1, 2}));
+  EXPECT_EQ(reads.downgrades().asked_again, 2u);
+  reads.forget(kNode);
+  EXPECT_EQ(reads.downgrades().nodes, 0u);
 }
 
 TEST_F(ReadRouterTest, counts_what_was_downgraded_and_keeps_the_last_reason) {
@@ -145,7 +133,7 @@ TEST_F(ReadRouterTest, counts_what_was_downgraded_and_keeps_the_last_reason) {
 
   path = PathState::kUp;
   read(3);
-  reads.on_read_done(3, ReadProof::kNone);
+  reads.on_answered(kNode);
   now = reads.downgrades();
   EXPECT_EQ(now.nodes, 0u) << "it is read over verbs again";
   EXPECT_EQ(now.count, 1u);
@@ -154,27 +142,15 @@ TEST_F(ReadRouterTest, counts_what_was_downgraded_and_keeps_the_last_reason) {
 
 TEST_F(ReadRouterTest, one_lane_that_broke_is_the_reason_where_the_path_has_no_trouble) {
   read(1);
-  reads.on_read_done(1, std::unexpected(Error{ErrorCode::kDisconnected, 0, "a lane broke"}));
+  break_read(1);
   ASSERT_TRUE(reads.downgrades().last.has_value());
   EXPECT_NE(reads.downgrades().last->why.find("a lane broke"), std::string::npos);
-}
-
-TEST_F(ReadRouterTest, tells_what_is_not_the_paths_fault_or_was_hurried) {
-  read(1);
-  read(2);
-  fail(1, ErrorCode::kInvalid);
-  reads.hurry(2);
-  EXPECT_EQ(verbs.hurried, Cookies{2});
-  fail(2, ErrorCode::kDisconnected);
-  EXPECT_EQ(poster.bad, (Cookies{1, 2}));
-  EXPECT_TRUE(ucx.posted.empty());
 }
 
 TEST_F(ReadRouterTest, a_forgotten_node_is_asked_no_more) {
   read(1);
   reads.forget(kNode);
-  fail(1, ErrorCode::kDisconnected);
-  EXPECT_EQ(poster.bad, Cookies{1});
+  EXPECT_FALSE(break_read(1));
   EXPECT_EQ(verbs.forgets, 1);
   EXPECT_EQ(ucx.forgets, 0) << "it was never connected there";
 }

@@ -96,7 +96,7 @@ class LateBytes : public testing::Test {
   }
   void connect(VerbsPeer& reader) {
     reader.connect(owner_);
-    ASSERT_TRUE(run_until({&owner_, &reader}, [&] { return reader.path().lanes_up == 2; }));
+    ASSERT_TRUE(run_until({&owner_, &reader}, [&] { return reader.path().lanes_up == 3; }));
   }
 
   static constexpr uint64_t kReaderBytes =

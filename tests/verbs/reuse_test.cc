@@ -42,6 +42,7 @@ class Recycler {
   }
 
   ObjectRef current() const { return current_; }
+  ObjectId id() const { return object_id_from_name(std::to_string(round_)); }
   std::byte content() const { return content_of(round_); }
   static std::byte content_of(uint64_t round) { return static_cast<std::byte>(round % 251 + 1); }
 
@@ -54,7 +55,7 @@ class Recycler {
 
  private:
   void fill() {
-    current_ = table_.add(object_id_from_name(std::to_string(round_)), 0, bytes_);
+    current_ = table_.add(id(), 0, bytes_);
     std::memset(table_.arena().data(), std::to_integer<int>(content()), bytes_);
   }
 
@@ -64,7 +65,8 @@ class Recycler {
   ObjectRef current_{};
 };
 
-enum class When : uint8_t { kInFlight, kBeforeCheck };
+// kInFlightProven: each read includes its check, behind a fence.
+enum class When : uint8_t { kInFlight, kInFlightProven, kBeforeCheck };
 
 struct Tally {
   uint64_t verified = 0;        // rounds whose bytes were believed after the check
@@ -95,6 +97,8 @@ class ReuseRun {
     for (uint32_t i = 0; i < kReads; i++) {
       ReadOrder order =
           reader_->order(kOwner, i, uint64_t{i} * part, landing.subspan(i * part, part));
+      order.is_part = when != When::kInFlightProven;
+      order.copy.id = recycler_->id();
       order.copy.slot = ref.slot;
       order.copy.generation = ref.generation;
       reader_->transport().post_read(order);
@@ -102,13 +106,14 @@ class ReuseRun {
     // Before the device has them all, and while it works on them. On one processor soft-RoCE does
     // the whole READ before another thread has its turn; with two it is caught in the middle.
     std::jthread owner_at_work;
-    if (when == When::kInFlight && delay % 4 == 0) recycler_->recycle();
-    if (when == When::kInFlight && delay % 4 == 2) {
+    if (when != When::kBeforeCheck && delay % 4 == 0) recycler_->recycle();
+    if (when != When::kBeforeCheck && delay % 4 == 2) {
       owner_at_work = std::jthread([this] { recycler_->recycle(); });
     }
     reader_->reads->progress(64);
     ASSERT_TRUE(wait_for(kReads));
     if (owner_at_work.joinable()) owner_at_work.join();
+    if (when == When::kInFlightProven) return count_proven(content, landing, tally);
     if (when == When::kBeforeCheck && delay % 2 == 0) recycler_->recycle();
     reader_->transport().post_check({kReads, {.node = kOwner, .id = {}, .slot = ref.slot}});
     ASSERT_TRUE(wait_for(kReads + 1));
@@ -127,10 +132,23 @@ class ReuseRun {
 
   void count(ObjectRef ref, std::byte content, std::span<const std::byte> landing, Tally& tally) {
     for (const auto& [cookie, result] : reader_->completions.reads) ASSERT_TRUE(result.has_value());
+    const auto& seen = reader_->completions.checks.at(kReads);
+    count_bytes(seen.has_value() && seen->generation == ref.generation, content, landing, tally);
+  }
+
+  void count_proven(std::byte content, std::span<const std::byte> landing, Tally& tally) {
+    const size_t part = landing.size() / kReads;
+    for (const auto& [cookie, result] : reader_->completions.reads) {
+      ASSERT_TRUE(result ? *result == ReadProof::kSameGeneration
+                         : result.error().code == ErrorCode::kStale);
+      count_bytes(result.has_value(), content, landing.subspan(cookie * part, part), tally);
+    }
+  }
+
+  static void count_bytes(bool is_verified, std::byte content, std::span<const std::byte> landing,
+                          Tally& tally) {
     const bool is_torn = std::memcmp(landing.data(), landing.data() + 1, landing.size() - 1) != 0;
     const bool is_wrong = is_torn || landing[0] != content;
-    const auto& seen = reader_->completions.checks.at(kReads);
-    const bool is_verified = seen.has_value() && seen->generation == ref.generation;
     tally.arrived_wrong += is_wrong;
     tally.arrived_torn += is_torn;
     tally.verified += is_verified;
@@ -145,7 +163,7 @@ class ReuseRun {
 
 void run(When when, uint64_t rounds, uint64_t delay_max, Tally& tally) {
   std::mt19937_64 random(test_seed());
-  ReuseRun run(when == When::kInFlight ? kLongBytes : kShortBytes);
+  ReuseRun run(when == When::kBeforeCheck ? kShortBytes : kLongBytes);
   for (uint64_t i = 0; i < rounds && !testing::Test::HasFatalFailure(); i++) {
     run.round(when, random() % delay_max, tally);
   }
@@ -169,6 +187,16 @@ TEST(Reuse, under_reads_in_flight_shows_no_wrong_byte_in_a_thousand_rounds) {
   if (std::thread::hardware_concurrency() > 1) {
     EXPECT_GT(tally.arrived_torn, 0u) << "no READ was caught in the middle";
   }
+}
+
+// The tally counts reads here, since each has its own verdict.
+TEST(Reuse, under_reads_with_fenced_checks_shows_no_wrong_byte) {
+  const uint64_t rounds = is_emulated() ? 60 : 300;
+  Tally tally;
+  run(When::kInFlightProven, rounds, 12, tally);
+  EXPECT_EQ(tally.verified_wrong, 0u);
+  EXPECT_GT(tally.verified, rounds * kReads * 3 / 10);
+  EXPECT_GT(tally.arrived_wrong, 0u) << "the negative control: the check had nothing to catch";
 }
 
 TEST(Reuse, between_data_and_check_is_noticed_every_time) {

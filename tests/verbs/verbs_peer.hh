@@ -145,13 +145,15 @@ struct VerbsPeer {
   // Where reads go: the upper half of the arena.
   std::span<std::byte> landing() { return table.arena().subspan(table.arena().size() / 2); }
 
+  // Bytes of the arena, with no check.
   ReadOrder order(SourceNode owner, ReadCookie cookie, uint64_t offset,
                   std::span<std::byte> destination) const {
     return {.cookie = cookie,
             .copy = {.node = owner, .id = {}, .slot = 0, .generation = 1, .offset = 0},
             .object_offset = offset,
             .size_bytes = static_cast<uint32_t>(destination.size()),
-            .destination = destination.data()};
+            .destination = destination.data(),
+            .is_part = true};
   }
   void read(SourceNode owner, ReadCookie cookie, uint64_t offset,
             std::span<std::byte> destination) {

@@ -38,7 +38,7 @@ TEST(VerbsReads, brings_exactly_the_bytes_asked_for) {
   std::mt19937_64 random(test_seed());
   VerbsPeer owner(kOwner, sized(kBig)), reader(kReader, sized(2 * kBig));
   reader.connect(owner);
-  ASSERT_TRUE(run_until({&owner, &reader}, [&] { return reader.path().lanes_up == 2; }));
+  ASSERT_TRUE(run_until({&owner, &reader}, [&] { return reader.path().lanes_up == 3; }));
   struct Read {
     uint64_t from;
     std::span<std::byte> got;
@@ -66,7 +66,7 @@ TEST(VerbsReads, brings_exactly_the_bytes_asked_for) {
     EXPECT_EQ(*(reads[i].got.data() - 1), std::byte{0xee});
     EXPECT_EQ(*(reads[i].got.data() + reads[i].got.size()), std::byte{0xee});
   }
-  EXPECT_EQ(reader.path().lanes_up, 2u) << reader.path().text;
+  EXPECT_EQ(reader.path().lanes_up, 3u) << reader.path().text;
 }
 
 // With poll_us the reactor is often awake when a read completes. An event that nobody takes would
@@ -159,7 +159,7 @@ TEST(VerbsReads, looks_at_slots_as_they_are_now) {
 TEST(VerbsReads, a_location_outside_of_the_owners_memory_costs_nothing_but_itself) {
   VerbsPeer owner(kOwner), reader(kReader);
   reader.connect(owner);
-  ASSERT_TRUE(run_until({&owner, &reader}, [&] { return reader.path().lanes_up == 2; }));
+  ASSERT_TRUE(run_until({&owner, &reader}, [&] { return reader.path().lanes_up == 3; }));
   ReadOrder order = reader.order(kOwner, 1, 0, reader.landing().first(4096));
   order.copy.offset = UINT64_MAX - 5;
   reader.transport().post_read(order);
@@ -178,7 +178,7 @@ TEST(VerbsReads, a_location_outside_of_the_owners_memory_costs_nothing_but_itsel
   }
   EXPECT_EQ(reader.completions.checks.at(4).error().code, ErrorCode::kInvalid);
   EXPECT_TRUE(reader.completions.reads.at(5).has_value());
-  EXPECT_EQ(reader.path().lanes_up, 2u);
+  EXPECT_EQ(reader.path().lanes_up, 3u);
 }
 
 // Its device refuses, which costs that queue pair and no other.
@@ -188,17 +188,39 @@ TEST(VerbsReads, a_key_that_the_owner_lied_about_costs_one_queue_pair_which_is_r
   VerbsPeer liar(kOwner, lies), reader(kReader);
   const ObjectRef ref = liar.table.add(object_id_from_name("a"), 0, 10);
   reader.connect(liar);
-  ASSERT_TRUE(run_until({&liar, &reader}, [&] { return reader.path().lanes_up == 2; }));
+  ASSERT_TRUE(run_until({&liar, &reader}, [&] { return reader.path().lanes_up == 3; }));
   reader.read(kOwner, 1, 0, reader.landing().first(64));
   ASSERT_TRUE(run_until({&liar, &reader}, [&] { return reader.completions.done == 1; }));
   ASSERT_FALSE(reader.completions.reads.at(1).has_value());
   EXPECT_EQ(reader.completions.reads.at(1).error().code, ErrorCode::kInvalid)
       << reader.completions.reads.at(1).error().where;
-  EXPECT_EQ(reader.path().lanes_up, 1u);
-  EXPECT_TRUE(run_until({&liar, &reader}, [&] { return reader.path().lanes_up == 2; }));
+  EXPECT_EQ(reader.path().lanes_up, 2u);
+  EXPECT_TRUE(run_until({&liar, &reader}, [&] { return reader.path().lanes_up == 3; }));
   reader.transport().post_check({2, {.node = kOwner, .id = {}, .slot = ref.slot}});
   ASSERT_TRUE(run_until({&liar, &reader}, [&] { return reader.completions.done == 2; }));
   EXPECT_TRUE(reader.completions.checks.at(2).has_value());
+}
+
+// The data is not signalled, and its check is flushed behind it.
+TEST(VerbsReads, a_refused_read_with_its_check_completes_once) {
+  VerbsPeer::Options lies;
+  lies.lies_about_keys = true;
+  VerbsPeer liar(kOwner, lies), reader(kReader);
+  const ObjectRef ref = liar.table.add({}, 0, 64);
+  reader.connect(liar);
+  ASSERT_TRUE(run_until({&liar, &reader}, [&] { return reader.path().lanes_up == 3; }));
+  for (ReadCookie cookie = 0; cookie < 2; cookie++) {
+    reader.transport().post_read({.cookie = cookie,
+                                  .copy = {kOwner, {}, ref.slot, ref.generation},
+                                  .size_bytes = 64,
+                                  .destination = reader.landing().data() + 64 * cookie});
+  }
+  ASSERT_TRUE(run_until({&liar, &reader}, [&] { return reader.completions.done == 2; }));
+  ASSERT_TRUE(run_until({&liar, &reader}, [&] { return reader.path().lanes_up == 3; }));
+  EXPECT_EQ(reader.completions.done, 2u);
+  ASSERT_FALSE(reader.completions.reads.at(0) || reader.completions.reads.at(1));
+  EXPECT_EQ(reader.completions.reads.at(0).error().code, ErrorCode::kInvalid);
+  EXPECT_EQ(reader.completions.reads.at(1).error().code, ErrorCode::kDisconnected);
 }
 
 TEST(VerbsReads, an_owner_that_ends_gives_every_read_back_with_an_error) {

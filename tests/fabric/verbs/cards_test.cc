@@ -8,6 +8,7 @@
 #include <thread>
 
 #include "fabric/verbs/device_list.hh"
+#include "fabric/verbs/fences.hh"
 #include "fabric/verbs/verbs_reads.hh"
 #include "tests/fabric/verbs/fake_adapter.hh"
 #include "tests/fabric/verbs/fake_libibverbs.hh"
@@ -140,7 +141,8 @@ class Cards : public testing::Test {
     reader.reads->transport().post_read({.cookie = ++last_cookie,
                                          .copy = {.node = from.self, .id = {}},
                                          .size_bytes = kReadBytes,
-                                         .destination = reader.destination().data()});
+                                         .destination = reader.destination().data(),
+                                         .is_part = true});
     return last_cookie;
   }
   bool ends(ReadCookie cookie, uint64_t turn_ns = kSecondNs / 10) {
@@ -198,15 +200,15 @@ TEST_F(Cards, that_cannot_resize_a_completion_queue_read_from_many_owners) {
     connect(other);
     EXPECT_TRUE(can_read(other)) << i;
   }
-  EXPECT_EQ(now(reader.host[0]).completion_queues, 3u);  // 24 lanes of 128 entries
+  EXPECT_EQ(now(reader.host[0]).completion_queues, 5u);  // 36 lanes of 128 entries
 }
 
 TEST_F(Cards, reuse_the_completion_entries_of_destroyed_queue_pairs) {
   add_infiniband();
-  reader.host[0].completions_max = 512;
+  reader.host[0].completions_max = 768;
   start();
   for (int i = 0; i < 10; i++) {
-    ASSERT_TRUE(has_lanes_up(2));
+    ASSERT_TRUE(has_lanes_up(3));
     reader.messages.cut(reader.messages.peers().front());
     ASSERT_TRUE(run_until([&] { return now(reader.host[0]).queue_pairs == 0; }, 0));
   }
@@ -216,11 +218,52 @@ TEST_F(Cards, reuse_the_completion_entries_of_destroyed_queue_pairs) {
 TEST_F(Cards, are_opened_anew_after_an_error_of_a_completion_queue) {
   add_infiniband();
   start();
-  ASSERT_TRUE(has_lanes_up(2));
+  ASSERT_TRUE(has_lanes_up(3));
   fake_ibv::raise_event(reader.host[0], IBV_EVENT_CQ_ERR);
   ASSERT_TRUE(run_until([&] { return now(reader.host[0]).opens == 2; }));
-  ASSERT_TRUE(has_lanes_up(2));
+  ASSERT_TRUE(has_lanes_up(3));
   EXPECT_TRUE(can_read(owner));
+}
+
+// ---- fences -------------------------------------------------------------------------------------
+
+class Fences : public Cards {
+ protected:
+  // The send flags of each doorbell for one small object.
+  std::vector<std::vector<unsigned>> doorbells_of_a_get(uint32_t vendor) {
+    add_infiniband();
+    reader.host[0].vendor = vendor;
+    const ObjectRef ref = owner.table.add({}, 0, 4096);
+    start();
+    EXPECT_TRUE(has_lanes_up(3));
+    locked([&] { reader.host[0].doorbells.clear(); });
+    reader.reads->transport().post_read({.cookie = 1,
+                                         .copy = {owner.self, {}, ref.slot, ref.generation},
+                                         .size_bytes = 4096,
+                                         .destination = reader.destination().data()});
+    EXPECT_TRUE(ends(1) && reader.results.at(1));
+    return now(reader.host[0]).doorbells;
+  }
+};
+
+TEST_F(Fences, let_a_known_card_take_data_and_check_with_one_doorbell_and_one_signal) {
+  EXPECT_EQ(doorbells_of_a_get(0x02c9),
+            (std::vector<std::vector<unsigned>>{{0, IBV_SEND_FENCE | IBV_SEND_SIGNALED}}));
+}
+
+TEST_F(Fences, are_not_asked_of_an_unknown_card) {
+  EXPECT_EQ(doorbells_of_a_get(0x1234),
+            (std::vector<std::vector<unsigned>>{{IBV_SEND_SIGNALED}, {IBV_SEND_SIGNALED}}));
+  EXPECT_THAT(reader.reads->ports_text(), HasSubstr("no fences"));
+}
+
+TEST_F(Fences, of_soft_roce_are_trusted_from_linux_6_1_on) {
+  for (const char* release : {"6.1.0-13-amd64", "6.12", "10.0.1"}) {
+    EXPECT_TRUE(honours_fences(0xffffff, release)) << release;
+  }
+  for (const char* release : {"5.15.0", "6.0.9", "6", "", "x"}) {
+    EXPECT_FALSE(honours_fences(0xffffff, release)) << release;
+  }
 }
 
 // ---- which port ---------------------------------------------------------------------------------
@@ -228,7 +271,7 @@ TEST_F(Cards, are_opened_anew_after_an_error_of_a_completion_queue) {
 TEST_F(Cards, of_infiniband_are_used_and_not_the_management_card_with_the_listen_address) {
   both([](Node& node) { add_gpu_server(node.host); });
   start();
-  ASSERT_TRUE(has_lanes_up(3));
+  ASSERT_TRUE(has_lanes_up(4));
   ASSERT_TRUE(can_read(owner));
   EXPECT_LT(now(reader.host[0]).bytes_read, kReadBytes);
   EXPECT_GE(now(reader.host[1]).bytes_read, kReadBytes);
@@ -273,7 +316,7 @@ TEST_F(Cards, that_wait_for_the_subnet_manager_are_used_when_it_has_come) {
   EXPECT_THAT(reader.reads->ports_text(), HasSubstr("subnet manager"));
   EXPECT_FALSE(can_read(owner));
   set_state(reader.host[0], IBV_PORT_ACTIVE);
-  ASSERT_TRUE(has_lanes_up(2));
+  ASSERT_TRUE(has_lanes_up(3));
   EXPECT_TRUE(can_read(owner));
 }
 
@@ -288,7 +331,7 @@ TEST_F(Cards, for_management_carry_reads_only_until_the_fast_one_is_ready) {
   start();
   ASSERT_TRUE(can_read(owner));
   set_state(reader.host[2], IBV_PORT_ACTIVE);
-  ASSERT_TRUE(has_lanes_up(4));
+  ASSERT_TRUE(has_lanes_up(5));
   const uint64_t before = now(reader.host[0]).bytes_read;
   for (int i = 0; i < 20; i++) post(owner);
   ASSERT_TRUE(run_until([&] { return reader.results.size() == 21; }));
@@ -302,9 +345,9 @@ TEST_F(Cards, with_one_bad_cable_use_the_other_rails_and_that_one_later) {
   });
   reader.host[2].ports[0].state = IBV_PORT_DOWN;
   start();
-  ASSERT_TRUE(has_lanes_up(3));
+  ASSERT_TRUE(has_lanes_up(4));
   set_state(reader.host[2], IBV_PORT_ACTIVE);
-  EXPECT_TRUE(has_lanes_up(4));
+  EXPECT_TRUE(has_lanes_up(5));
 }
 
 TEST_F(Cards, that_refuse_a_registration_at_the_start_cost_no_other_rail) {
@@ -314,7 +357,7 @@ TEST_F(Cards, that_refuse_a_registration_at_the_start_cost_no_other_rail) {
   start();
   EXPECT_TRUE(can_read(owner));
   locked([&] { reader.host[1].register_error = 0; });
-  EXPECT_TRUE(has_lanes_up(2));
+  EXPECT_TRUE(has_lanes_up(3));
 }
 
 TEST_F(Cards, take_the_slower_port_that_gets_the_configured_address_late) {
@@ -333,21 +376,21 @@ TEST_F(Cards, take_up_an_address_that_comes_late) {
   EXPECT_FALSE(can_read(owner));
   locked([&] { reader.host[0].ports[0].gids.push_back(own_gid()); });
   fake_ibv::raise_event(reader.host[0], IBV_EVENT_GID_CHANGE);
-  ASSERT_TRUE(has_lanes_up(2));
+  ASSERT_TRUE(has_lanes_up(3));
   EXPECT_THAT(path().text, HasSubstr("RoCEv2 IPv4 127.0.0.1"));
 }
 
 TEST_F(Cards, end_the_reads_of_a_pulled_cable_at_once_and_keep_their_registrations) {
   add_infiniband();
   start();
-  ASSERT_TRUE(has_lanes_up(2));
+  ASSERT_TRUE(has_lanes_up(3));
   const ReadCookie cookie = post_held();
   set_state(reader.host[0], IBV_PORT_DOWN);
   ASSERT_TRUE(ends(cookie, 0)) << "it waits for a timeout";
   EXPECT_FALSE(reader.results.at(cookie));
   fake_ibv::carry_out(reader.host[0]);
   set_state(reader.host[0], IBV_PORT_ACTIVE);
-  ASSERT_TRUE(has_lanes_up(2));
+  ASSERT_TRUE(has_lanes_up(3));
   EXPECT_TRUE(can_read(owner));
   EXPECT_EQ(now(reader.host[0]).opens, 1u);
 }
@@ -360,13 +403,13 @@ TEST_F(Cards, on_separate_rails_are_paired_by_name_also_when_one_is_down) {
   owner.options.devices = "mlx5_7,mlx5_6,mlx5_5,mlx5_4,mlx5_3,mlx5_2,mlx5_1,mlx5_0,mlx5_bond_0";
   start();
   // No time passes, so no lane is offered twice.
-  ASSERT_TRUE(run_until([&] { return path().lanes_up == 9; }, 0)) << path().text;
+  ASSERT_TRUE(run_until([&] { return path().lanes_up == 10; }, 0)) << path().text;
   set_state(owner.host[7], IBV_PORT_DOWN);
   ASSERT_TRUE(run_until([&] { return path().lanes_up == 0; }, 0)) << "the reader was not told";
   now_ns += kSecondNs;
-  ASSERT_TRUE(run_until([&] { return path().lanes_up == 8; }, 0)) << path().text;
+  ASSERT_TRUE(run_until([&] { return path().lanes_up == 9; }, 0)) << path().text;
   set_state(owner.host[7], IBV_PORT_ACTIVE);
-  EXPECT_TRUE(has_lanes_up(9));
+  EXPECT_TRUE(has_lanes_up(10));
 }
 
 TEST_F(Cards, whose_names_are_crossed_find_the_owners_other_port) {
@@ -376,7 +419,7 @@ TEST_F(Cards, whose_names_are_crossed_find_the_owners_other_port) {
   }
   both([](Node& node) { node.options.devices = "all"; });
   start();
-  EXPECT_TRUE(has_lanes_up(3)) << path().text;
+  EXPECT_TRUE(has_lanes_up(4)) << path().text;
 }
 
 TEST_F(Cards, sixteen_of_them_all_carry_reads) {
@@ -385,7 +428,7 @@ TEST_F(Cards, sixteen_of_them_all_carry_reads) {
     node.options.devices = "all";
   });
   start();
-  ASSERT_TRUE(has_lanes_up(16));
+  ASSERT_TRUE(has_lanes_up(17));
   for (int i = 0; i < 16; i++) post(owner);
   ASSERT_TRUE(run_until([&] { return reader.results.size() == 16; }));
   for (const Card& card : reader.host.cards) EXPECT_GE(now(card).bytes_read, kReadBytes);
@@ -397,7 +440,7 @@ TEST_F(Cards, are_tested_rail_by_rail_with_the_settings_to_look_at) {
   reader.options.devices = "all";
   owner.host.add({"mlx5_0", {infiniband_port(0)}});
   start();
-  ASSERT_TRUE(run_until([&] { return path().lanes_up == 1; }));
+  ASSERT_TRUE(run_until([&] { return path().lanes_up == 2; }));
   const std::vector<RailTest> tests = test_rails();
   ASSERT_EQ(tests.size(), 3u);
   EXPECT_TRUE(tests[0].is_up);
@@ -421,7 +464,7 @@ TEST_F(Cards, pass_their_test_right_after_a_repair) {
 TEST_F(Cards, that_answer_no_read_fail_their_test_in_bounded_time) {
   add_infiniband();
   start();
-  ASSERT_TRUE(has_lanes_up(2));
+  ASSERT_TRUE(has_lanes_up(3));
   locked([&] { reader.host[0].holds_reads = true; });
   EXPECT_FALSE(test_rails().at(0).is_up);
   fake_ibv::carry_out(reader.host[0]);  // completions of a test that is over
@@ -445,7 +488,7 @@ TEST_F(Cards, use_the_configured_partition_at_any_index_once_they_are_members) {
   start();
   EXPECT_THAT(reader.reads->ports_text(), HasSubstr("no member of partition 0x0002"));
   locked([&] { reader.host[0].ports[0].pkeys = {0xffff, 0, 0x0002}; });
-  ASSERT_TRUE(has_lanes_up(2));
+  ASSERT_TRUE(has_lanes_up(3));
   EXPECT_TRUE(can_read(owner));
 }
 
@@ -458,7 +501,7 @@ TEST_F(Cards, get_service_level_timeouts_and_the_traffic_class_of_the_port_or_th
   reader.options.reader.lanes = 4;
   owner.options.adapter.traffic_class = 0;
   start();
-  ASSERT_TRUE(has_lanes_up(4));
+  ASSERT_TRUE(has_lanes_up(5));
   const Card card = now(reader.host[0]);
   EXPECT_EQ(card.last_rtr.ah_attr.sl, 5);
   EXPECT_EQ(card.last_rtr.ah_attr.grh.traffic_class, 106);
@@ -522,7 +565,7 @@ TEST_F(Cards, that_have_no_memory_to_register_get_the_advice_on_locked_memory) {
 TEST_F(Cards, get_no_command_for_a_queue_pair_from_the_reactor_and_stop_one_before_its_end) {
   add_infiniband();
   start();
-  ASSERT_TRUE(has_lanes_up(2));
+  ASSERT_TRUE(has_lanes_up(3));
   reader.reads->transport().forget(owner.self);
   both([&](Node& node) {
     ASSERT_TRUE(run_until([&] { return now(node.host[0]).queue_pairs == 0; }));
@@ -537,7 +580,7 @@ class FailingDestroy : public Cards {
   ReadCookie abandon_read(const std::function<void(Card&)>& fault) {
     add_infiniband();
     start();
-    EXPECT_TRUE(has_lanes_up(2));
+    EXPECT_TRUE(has_lanes_up(3));
     const ReadCookie cookie = post_held();
     locked([&] { fault(reader.host[0]); });
     reader.reads->transport().hurry(cookie);
@@ -553,7 +596,7 @@ TEST_F(FailingDestroy, gives_the_memory_back_once_the_card_cannot_write_to_it) {
   fake_ibv::carry_out(reader.host[0]);
   EXPECT_EQ(std::ranges::count(reader.destination(), std::byte{0x55}), kReadBytes);
   ASSERT_TRUE(run_until([&] { return now(reader.host[0]).opens == 2; }));
-  ASSERT_TRUE(has_lanes_up(2));
+  ASSERT_TRUE(has_lanes_up(3));
   EXPECT_TRUE(can_read(owner));
 }
 

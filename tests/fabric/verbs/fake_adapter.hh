@@ -2,16 +2,18 @@
 // tests/fabric/verbs/fake_adapter.hh -- devices that copy memory, and messages between nodes, in
 // one thread.
 //
-// Fault model: a work completes late, in order, and writes its bytes any time before that; it
-// fails, and everything after it with it; a queue cannot be made, connected or posted to, or is
-// connected late; a destroyed one is released late, and writes until then; a device is lost; a peer
-// goes down at any moment, with what was sent to it.
+// Fault model: a work completes late, in order, and writes its bytes any time before that, also
+// before earlier works unless a fence is between them; it fails, and everything after it with it; a
+// queue cannot be made, connected or posted to, or is connected late; a destroyed one is released
+// late, and writes until then; a device is lost; a peer goes down at any moment, with what was sent
+// to it.
 #pragma once
 
 #include <gtest/gtest.h>
 
 #include <cstring>
 #include <deque>
+#include <functional>
 #include <map>
 #include <memory>
 #include <optional>
@@ -32,9 +34,14 @@ struct FakeWire {
   double fail_calls = 0;
   double delay_connects = 0;  // to the next look at it
   double delay_releases = 0;  // to the next carry_out()
-  std::set<Gid> silent;       // nobody answers for these yet, so queues to them are not connected
+  std::set<Gid> silent{};     // nobody answers for these yet, so queues to them are not connected
+  uint32_t works_max = 8;
+  bool has_fences = true;                                   // as the devices say
+  bool ignores_fences = false;                              // as they do
+  std::function<void()> after_work{};                       // the owner's turn, between two READs
+  std::vector<std::vector<ReadWork>>* doorbells = nullptr;  // notes what is posted
   uint32_t last_queue_number = 0;
-  std::set<uint32_t> serving;  // queue numbers of living ones
+  std::set<uint32_t> serving{};  // queue numbers of living ones
 
   bool happens(double probability) {
     return std::uniform_real_distribution<>(0, 1)(random) < probability;
@@ -53,8 +60,9 @@ class FakeAdapter final : public Adapter {
     facts_ = {.name = "fake0:1",
               .gids = {{*gid_of_address("10.0.0.1"), GidKind::kRoceV2Ipv4, 1},
                        {Gid{0xfe, 0x80, 1}, GidKind::kRoceV2LinkLocal, 0}},
-              .works_max = 8,
-              .read_bytes_max = 3000};
+              .works_max = wire.works_max,
+              .read_bytes_max = 3000,
+              .has_fences = wire.has_fences};
     memory_ = {layout_of(table.arena()), layout_of(table.table())};
   }
 
@@ -149,6 +157,10 @@ class FakeAdapter final : public Adapter {
       posted_.insert(posted_.end(), works.begin(), works.end());
       EXPECT_LE(posted_.size(), adapter_.facts_.works_max);
       EXPECT_TRUE(works.back().is_signalled);
+      for (const ReadWork& work : works) EXPECT_TRUE(adapter_.facts_.has_fences || !work.is_fenced);
+      if (adapter_.wire_.doorbells != nullptr) {
+        adapter_.wire_.doorbells->emplace_back(works.begin(), works.end());
+      }
       return {};
     }
 
@@ -161,8 +173,9 @@ class FakeAdapter final : public Adapter {
           is_broken_ = true;
           return adapter_.events_.on_work_done(work.tag, std::unexpected(failure()));
         }
-        std::memcpy(work.local, reinterpret_cast<const void*>(work.remote_address),
-                    work.size_bytes);
+        copy(posted_[adapter_.wire_.random() % startable()]);
+        copy(work);
+        copied_.erase(work.tag);
         posted_.pop_front();
         if (!work.is_signalled) continue;
         return adapter_.events_.on_work_done(work.tag, {});  // which may destroy this
@@ -170,11 +183,27 @@ class FakeAdapter final : public Adapter {
     }
 
    private:
+    // How many works, from the oldest on, no fence holds back.
+    size_t startable() const {
+      size_t count = 1;
+      while (count < posted_.size() &&
+             (adapter_.wire_.ignores_fences || !posted_[count].is_fenced)) {
+        count++;
+      }
+      return count;
+    }
+    void copy(const ReadWork& work) {
+      if (!copied_.insert(work.tag).second) return;
+      std::memcpy(work.local, reinterpret_cast<const void*>(work.remote_address), work.size_bytes);
+      if (adapter_.wire_.after_work) adapter_.wire_.after_work();
+    }
+
     FakeAdapter& adapter_;
     QueueAddress address_;
     QueueAddress partner_{};
     bool is_connected_ = false;
     std::deque<ReadWork> posted_;
+    std::set<uint64_t> copied_;  // tags of those that are done out of order
     bool is_broken_ = false;
     std::shared_ptr<std::atomic<bool>> is_released_ = std::make_shared<std::atomic<bool>>(false);
   };

@@ -160,7 +160,9 @@ void run_held(QueuePair& pair) {
 int post_send(ibv_qp* handle, ibv_send_wr* request, ibv_send_wr**) {
   const Lock lock(library.mutex);
   auto& pair = static_cast<QueuePair&>(*handle);
+  std::vector<unsigned>& flags = card_of(pair.context).doorbells.emplace_back();
   for (; request != nullptr; request = request->next) {
+    flags.push_back(request->send_flags);
     pair.held.push_back({*request, *request->sg_list});
   }
   if (!card_of(pair.context).holds_reads) run_held(pair);

@@ -61,6 +61,7 @@ struct Card {
   uint32_t calls_on_main_thread = 0;     // that make, modify or destroy a queue pair
   uint32_t destroyed_while_sending = 0;  // without a move to the error state first
   std::vector<unsigned> region_flags{};
+  std::vector<std::vector<unsigned>> doorbells{};  // the send flags of each ibv_post_send()
   ibv_qp_attr last_rtr{};
   ibv_qp_attr last_rts{};
 

@@ -10,6 +10,7 @@ gtest_programs += {
     'locked_memory',
     'pair_terms',
     'port_choice',
+    'proven_reads',
     'read_window',
     'reopening',
     'thread_pool',

@@ -6,6 +6,7 @@
 #include <gtest/gtest.h>
 
 #include <random>
+#include <string>
 
 #include "fabric/verbs/lane_choice.hh"
 #include "fabric/verbs/pieces.hh"
@@ -16,14 +17,84 @@ namespace {
 
 constexpr uint32_t kSerial = 7;
 
-ReadWindow::Work work(uint32_t bytes, std::optional<OperationIndex> ends) {
-  return {.size_bytes = bytes, .ends = ends};
+using Role = ReadWindow::Role;
+
+ReadWindow::Work work(uint32_t bytes, OperationIndex operation, Role role = Role::kLastData) {
+  return {.size_bytes = bytes, .operation = operation, .role = role};
 }
 
-std::vector<ReadWork> batch_of(ReadWindow& window) {
+void add_pair(ReadWindow& window, OperationIndex operation) {
+  window.add(work(4096, operation, Role::kData));
+  window.add(work(kSlotBytes, operation, Role::kCheck));
+}
+
+std::vector<ReadWork> batch_of(ReadWindow& window, size_t checks_max = SIZE_MAX) {
   std::vector<ReadWork> batch;
-  window.take_batch(batch);
+  window.take_batch(batch, checks_max);
   return batch;
+}
+
+// d: data, c: check, |: a fence before it, !: signalled.
+std::string text_of(const std::vector<ReadWork>& batch) {
+  std::string text;
+  for (const ReadWork& one : batch) {
+    if (one.is_fenced) text += '|';
+    text += one.size_bytes == kSlotBytes ? 'c' : 'd';
+    if (one.is_signalled) text += '!';
+  }
+  return text;
+}
+
+TEST(ReadWindow, posts_the_data_of_a_batch_before_one_fence_and_all_checks_behind_it) {
+  ReadWindow window({.has_fences = true}, kSerial);
+  window.add(work(kSlotBytes, 9, Role::kCheck));  // of no data
+  for (OperationIndex i = 0; i < 3; i++) add_pair(window, i);
+  const auto batch = batch_of(window);
+  EXPECT_EQ(text_of(batch), "dddc|ccc!");
+  EXPECT_EQ(window.operation_of(batch[1].tag), 1u);
+  std::vector<OperationIndex> ended;
+  window.on_done(batch.back().tag, ended);
+  EXPECT_EQ(ended, (std::vector<OperationIndex>{9, 0, 1, 2}));
+}
+
+TEST(ReadWindow, gathers_reads_for_one_fence_while_two_are_posted) {
+  ReadWindow window({.has_fences = true}, kSerial);
+  add_pair(window, 0);
+  const auto first = batch_of(window);
+  add_pair(window, 1);
+  EXPECT_EQ(text_of(batch_of(window)), "d|c!");
+  for (OperationIndex i = 2; i < 5; i++) {
+    add_pair(window, i);
+    EXPECT_FALSE(window.can_post());
+  }
+  std::vector<OperationIndex> ended;
+  window.on_done(first.back().tag, ended);
+  EXPECT_EQ(text_of(batch_of(window)), "ddd|ccc!");
+}
+
+TEST(ReadWindow, without_fences_posts_a_check_when_its_data_has_completed) {
+  ReadWindow window({}, kSerial);
+  add_pair(window, 0);
+  const auto first = batch_of(window);
+  add_pair(window, 1);
+  EXPECT_EQ(text_of(first), "d!");
+  EXPECT_EQ(text_of(batch_of(window)), "d!");
+  EXPECT_FALSE(window.withdraw(0));
+  std::vector<OperationIndex> ended;
+  window.on_done(first.back().tag, ended);
+  EXPECT_TRUE(ended.empty());
+  EXPECT_EQ(text_of(batch_of(window)), "c!");
+  window.take_all(ended);
+  EXPECT_EQ(ended, (std::vector<OperationIndex>{0, 1}));
+}
+
+TEST(ReadWindow, fences_a_late_check_only_if_its_data_is_behind_no_fence_yet) {
+  ReadWindow window({.has_fences = true}, kSerial);
+  add_pair(window, 0);
+  add_pair(window, 1);
+  EXPECT_EQ(text_of(batch_of(window, 1)), "dd|c!");
+  add_pair(window, 2);
+  EXPECT_EQ(text_of(batch_of(window)), "dc|c!");
 }
 
 TEST(ReadWindow, signals_the_last_of_a_batch_and_some_on_the_way) {
@@ -56,8 +127,8 @@ TEST(ReadWindow, posts_no_more_works_or_bytes_than_it_may) {
 
 TEST(ReadWindow, ends_an_operation_with_its_last_work) {
   ReadWindow window({}, kSerial);
-  window.add(work(1, std::nullopt));
-  window.add(work(1, std::nullopt));
+  window.add(work(1, 42, Role::kData));
+  window.add(work(1, 42, Role::kData));
   window.add(work(1, 42));
   const auto batch = batch_of(window);
   EXPECT_EQ(window.operation_of(batch[0].tag), 42u);
@@ -86,10 +157,10 @@ TEST(ReadWindow, ignores_tags_of_other_queues_and_second_completions) {
 TEST(ReadWindow, withdraws_only_what_the_device_has_nothing_of) {
   ReadWindow window({.works_max = 3}, kSerial);
   window.add(work(1, 1));
-  window.add(work(1, std::nullopt));
-  window.add(work(1, std::nullopt));
+  window.add(work(1, 2, Role::kData));
+  window.add(work(1, 2, Role::kData));
   window.add(work(1, 2));
-  window.add(work(1, std::nullopt));
+  window.add(work(1, 3, Role::kData));
   window.add(work(1, 3));
   EXPECT_EQ(batch_of(window).size(), 3u);
   EXPECT_FALSE(window.withdraw(1));
@@ -114,8 +185,8 @@ TEST(ReadWindow, ends_each_operation_once_in_random_runs) {
     for (int turn = 0; turn < 50; turn++) {
       for (uint64_t parts = random() % 4; parts > 0; parts--) {
         const bool is_last = parts == 1;
-        window.add(work(static_cast<uint32_t>(1 + random() % 200),
-                        is_last ? std::optional(added) : std::nullopt));
+        window.add(work(static_cast<uint32_t>(1 + random() % 200), added,
+                        is_last ? Role::kLastData : Role::kData));
         if (is_last) added++;
       }
       for (const ReadWork& one : batch_of(window)) {

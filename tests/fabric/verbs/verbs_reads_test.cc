@@ -5,79 +5,14 @@
 
 #include <gtest/gtest.h>
 
-#include <atomic>
-
 #include "fabric/verbs/verbs_refusal.hh"
-#include "tests/fabric/told_leases.hh"
-#include "tests/fabric/verbs/fake_adapter.hh"
-#include "tests/fabric/verbs/test_table.hh"
+#include "tests/fabric/verbs/fake_node.hh"
 #include "tests/seed.hh"
 
 namespace obj::verbs::verbs_reads_test {
 namespace {
 
-constexpr SourceNode kOwner{1, 10};
-constexpr SourceNode kReader{2, 20};
-constexpr uint64_t kMs = 1'000'000;
-
-class OnceCompletions : public ReadCompletions {
- public:
-  void on_read_done(ReadCookie cookie, const Result<ReadProof>& result) override {
-    EXPECT_TRUE(reads.emplace(cookie, result).second) << "completed twice";
-  }
-  void on_check_done(ReadCookie cookie, const Result<SlotSighting>& result) override {
-    EXPECT_TRUE(checks.emplace(cookie, result).second) << "completed twice";
-  }
-  size_t done() const { return reads.size() + checks.size(); }
-
-  std::map<ReadCookie, Result<ReadProof>> reads;
-  std::map<ReadCookie, Result<SlotSighting>> checks;
-};
-
-struct FakeNode {
-  FakeNode(FakeWire& wire, SourceNode self, const ReaderOptions& options = {})
-      : table(self), messages(self) {
-    const auto open = [this, &wire](uint8_t, std::span<std::byte>,
-                                    AdapterEvents& events) -> OpenedAdapter {
-      if (!has_device) return std::unexpected("test");
-      auto fake = std::make_unique<FakeAdapter>(wire, table, events);
-      newest = fake.get();
-      return fake;
-    };
-    auto made = VerbsReads::create_over(
-        {.devices = {}, .address = {}, .reader = options}, Rails(1), open, messages,
-        [this](PeerId peer) { return messages.identity(peer); }, table, completions);
-    reads = std::move(*made);
-    reads->attach(leases);
-    messages.attach(*reads);
-  }
-  ReadTransport& transport() { return reads->transport(); }
-  std::span<std::byte> landing() { return table.arena().subspan(table.arena().size() / 2); }
-  void read(ReadCookie cookie, uint64_t offset, std::span<std::byte> destination) {
-    transport().post_read({.cookie = cookie,
-                           .copy = {.node = kOwner, .id = {}},
-                           .object_offset = offset,
-                           .size_bytes = static_cast<uint32_t>(destination.size()),
-                           .destination = destination.data()});
-  }
-  void turn(uint64_t now_ns) {
-    messages.deliver();
-    adapter().carry_out();
-    reads->progress(64);
-    reads->step(now_ns);
-  }
-  FakeAdapter& adapter() const { return *newest; }
-  PathState path() const { return *reads->reader().path_state(kOwner); }
-
-  TestTable table;
-  OnceCompletions completions;
-  ToldLeases leases;
-  FakeMessages messages;
-  // Shared with the threads on which a port is opened again.
-  std::atomic<bool> has_device = true;
-  std::atomic<FakeAdapter*> newest = nullptr;
-  std::unique_ptr<VerbsReads> reads;
-};
+using namespace fake_node;
 
 // A peer that passed the handshake of the messages and speaks as the test says.
 class RawPeer final : public MessageHandler {
@@ -155,7 +90,10 @@ TEST_F(VerbsReadsOnFakes, reads_wait_for_the_path_and_are_cut_to_what_a_work_tak
 }
 
 TEST_F(VerbsReadsOnFakes, the_owner_is_told_once_of_what_comes_in_several_reads) {
-  reader.read(1, 0, reader.landing().first(100));  // alone
+  reader.transport().post_read({.cookie = 1,
+                                .copy = {.node = kOwner, .id = {}},
+                                .size_bytes = 100,
+                                .destination = reader.landing().data()});  // alone
   for (ReadCookie i = 2; i < 5; i++) {
     reader.transport().post_read({.cookie = i,
                                   .copy = {.node = kOwner, .id = {}, .slot = 7, .generation = 3},
@@ -174,7 +112,7 @@ TEST_F(VerbsReadsOnFakes, the_owner_is_told_once_of_what_comes_in_several_reads)
 TEST_F(VerbsReadsOnFakes, the_second_gid_is_tried_when_the_first_leads_nowhere) {
   wire.fail_works = 1;
   for (int i = 0; i < 3; i++) turn();
-  ASSERT_TRUE(run_until([&] { return wire.last_queue_number >= 4; }));
+  ASSERT_TRUE(run_until([&] { return wire.last_queue_number >= 6; }));
   wire.fail_works = 0;
   ASSERT_TRUE(run_until([&] { return reader.path() == PathState::kUp; }));
 }
@@ -503,7 +441,7 @@ TEST_F(EagerReader, that_leaves_meanwhile_leaves_nothing_behind) {
   eager.messages.cut(peer);
   ASSERT_TRUE(run_until([&] { return owner.reads->owner().readers() == 1; }, 5));
   EXPECT_TRUE(run_until([&] { return reader.path() == PathState::kUp; }));
-  EXPECT_EQ(owner.reads->owner().queues(), 2u);
+  EXPECT_EQ(owner.reads->owner().queues(), 3u);
 }
 
 TEST_F(VerbsReadsOnFakes, many_readers_at_once_are_answered_in_several_turns) {
@@ -639,6 +577,7 @@ TEST_F(VerbsReadsOnFakes, random_faults_lose_no_read_and_bring_no_wrong_byte) {
   const uint64_t seed = test_seed();
   wire.random.seed(seed);
   ReadCookie posted = 0;
+  const ObjectRef ref = owner.table.add({}, 0, 500'000);
   std::map<ReadCookie, std::pair<uint64_t, std::span<std::byte>>> where;
   for (int turns = 0; turns < 20'000; turns++) {
     const bool has_faults = turns % 4000 < 3000;
@@ -657,7 +596,12 @@ TEST_F(VerbsReadsOnFakes, random_faults_lose_no_read_and_bring_no_wrong_byte) {
         if (wire.happens(0.1)) {
           reader.transport().post_check({posted, {.node = kOwner, .id = {}, .slot = 3}});
         } else {
-          reader.read(posted, from, slot);
+          reader.transport().post_read({.cookie = posted,
+                                        .copy = {kOwner, {}, ref.slot, ref.generation},
+                                        .object_offset = from,
+                                        .size_bytes = static_cast<uint32_t>(size),
+                                        .destination = slot.data(),
+                                        .is_part = wire.happens(0.4)});
         }
         if (wire.happens(0.02)) reader.transport().hurry(posted);
         posted++;
@@ -668,6 +612,8 @@ TEST_F(VerbsReadsOnFakes, random_faults_lose_no_read_and_bring_no_wrong_byte) {
       const auto [from, slot] = where.at(cookie);
       if (result) {
         ASSERT_TRUE(is_arena(slot, from)) << cookie;
+      } else {
+        ASSERT_NE(result.error().code, ErrorCode::kStale) << cookie;
       }
       std::ranges::fill(slot, std::byte{0xee});
       where.erase(cookie);

@@ -216,7 +216,7 @@ TEST(Examination, names_each_rdma_port_with_its_gids_and_limits) {
   expect(findings[0], Verdict::kOk,
          "mlx5_0:1: RoCE, 100 Gbit/s, MTU 4096; GIDs in objd's order: RoCEv2 IPv4 10.0.0.7, RoCEv1",
          "");
-  expect(findings[1], Verdict::kOk, "4000 queue pairs, for 1000 nodes; 16 reads", "");
+  expect(findings[1], Verdict::kOk, "4000 queue pairs, for 666 nodes; 16 reads", "");
 }
 
 TEST(Examination, wants_one_usable_rdma_port_or_no_device) {

@@ -9,7 +9,7 @@
 namespace objctl {
 namespace {
 
-constexpr uint32_t kQueuePairsOfANode = 4;  // two lanes, in each direction
+constexpr uint32_t kQueuePairsOfANode = 6;  // three lanes, in each direction
 
 std::string name_of(const RdmaPort& port) {
   return port.number == 0 ? port.device : fmt::format("{}:{}", port.device, port.number);
