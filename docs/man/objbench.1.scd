@@ -333,6 +333,10 @@ For the following figures, objbench connects to a private directory over TCP, as
 *directory_round_trip*
 	One lookup: us. Baseline: a round trip of active messages. Target: ratio at most 1.3.
 
+*lookup_128*
+	A client's *obj_lookup*() of 128 objects of another node, through its daemon: us. Baseline: directory_round_trip,
+	which has no client. Target: ratio at most 3.
+
 *directory_updates_1_backup*, *directory_updates_2_backups*
 	Updates a second with two, and with three, directories. Baseline: directory_updates. Targets: ratio at least
 	0.4, and at least 0.2.

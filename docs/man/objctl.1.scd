@@ -19,6 +19,7 @@ Objects are immutable. Each has a 16-byte id, data, and optionally metadata. An 
 - 32 hex digits of either case
 - *name:*_NAME_, for the id that is derived from a name. Equal names give equal ids on all nodes and in
   all languages (XXH3-128 of the name's bytes). *put* stores the name with the object.
+- a ticket, as the command *ticket* prints it. *get* then asks the ticket's node instead of the directory.
 
 # GLOBAL OPTIONS
 
@@ -68,15 +69,16 @@ These options may come before or after the command.
 	fraction. Neither implies *--keep*. Of several *--exclusive* puts of one id in the cluster, one succeeds.
 	With *--replicas*, the put returns when _N_ nodes keep the object; more than 1 implies *--keep*.
 
-*get* _ID_ [_FILE_] [*--metadata*] [*--sync*] [*--no-progress*]++
-*get* *--name* _NAME_ [_FILE_] [*--metadata*] [*--sync*] [*--no-progress*]
+*get* _ID_ [_FILE_] [*--if-exists*] [*--metadata*] [*--sync*] [*--no-progress*]++
+*get* *--name* _NAME_ [_FILE_] [*--if-exists*] [*--metadata*] [*--sync*] [*--no-progress*]
 	Write an object's data to _FILE_, directly from the store's memory. The file appears, or replaces an
 	existing one, atomically when it is complete. objctl keeps an existing file's permissions and follows a
 	symbolic link. With *-* or without _FILE_, it writes to standard output. It writes binary data to a
 	terminal only with an explicit *-*.
 
 	Without *--timeout*, objctl waits for an object that is being created, is in storage, or is on another
-	node, and fails at once if no node has it.
+	node, and fails at once if no node has it. With *--if-exists* it waits for no put and no seal, also if
+	*--timeout* is given. Without *--timeout*, a ticket implies *--if-exists*.
 
 	*--metadata* writes the metadata instead of the data. *--sync* returns only when the file and its name
 	are on disk.
@@ -158,6 +160,15 @@ These options may come before or after the command.
 
 	For a record in this node's storage, objctl shows the URL. For a record on shared storage, it shows the
 	URL by which this node reaches it, and the node that wrote it, which may be dead.
+
+*lookup* _ID_...
+	Print for each object whether it is present on any node, absent or unknown, and for a present one the bytes
+	of its data and the place of the nearest copy. No data moves. An object is unknown if the directory does
+	not answer within *--timeout* (default 10000). The exit status is 1 unless all are present.
+
+*ticket* _ID_...
+	Print a ticket for each of these objects of this node. A *get* of the ticket on another node needs no
+	directory, and finds the object as soon as its put has returned. See TICKETS in *libobj*(3).
 
 *transfers* [*-w*|*--watch*] [*-n*|*--frames* _COUNT_] [*-d*|*--delay* _SECONDS_]
 	Show the objects that this node is fetching: class, progress, rate, sources, and what stalled transfers
@@ -457,6 +468,12 @@ the directory does not answer.
 	A record on shared storage, which outlives its node, has only role "record", state "shared", node (its
 	writer) and url (null if this node does not reach it). If no node has the object, copies_known is 0 and
 	the sizes are absent.
+
+*lookup*: id, present, place, data_bytes, metadata_bytes
+	present is null if it is unknown. place is "local memory", "local storage", "remote memory", "remote storage",
+	"shared storage", "nowhere", "creating" or "unknown".
+
+*ticket*: id, ticket
 
 *scopes*: scopes
 	Each of scopes has name, id, state, members, objects (primary copies, so each replica counts), bytes (their

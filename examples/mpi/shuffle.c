@@ -7,6 +7,7 @@
  *
  * Every rank writes blocks for every rank before any block is read. What does not fit goes to the
  * spill folder, and comes back when its receiver asks for it. Without --spill it would be evicted.
+ * The ranks exchange a ticket for each block, so a receiver asks the sender's node directly.
  */
 #include <mpi.h>
 #include <obj/obj.h>
@@ -43,25 +44,30 @@ static uint64_t word(int from, int to, int block, uint64_t index)
 	return origin * 0x9e3779b97f4a7c15u + index * 0xbf58476d1ce4e5b9u;
 }
 
-static void send_block(struct obj_client *store, int from, int to, int block)
+static struct obj_ticket send_block(struct obj_client *store, int from, int to, int block)
 {
 	const struct obj_id id = block_id(from, to, block);
 	struct obj_buffer buffer;
+	struct obj_ticket ticket;
 
 	check(obj_create(store, &id, BLOCK_BYTES, 0, TIMEOUT_MS, &buffer), "obj_create");
 	uint64_t *words = buffer.data;
 	for (uint64_t i = 0; i < BLOCK_WORDS; i++)
 		words[i] = word(from, to, block, i);
 	check(obj_seal(store, &buffer), "obj_seal");
+	check(obj_ticket_make(store, &id, &ticket), "obj_ticket_make");
+	return ticket;
 }
 
 /* Returns 1 if the block is right. Each rank views one block at a time, so memory never fills. */
-static int receive_block(struct obj_client *store, int from, int to, int block)
+static int receive_block(struct obj_client *store, const struct obj_ticket *ticket, int from,
+			 int to, int block)
 {
 	const struct obj_id id = block_id(from, to, block);
 	struct obj_view view;
 
-	check(obj_get(store, &id, TIMEOUT_MS, &view), "obj_get (was --spill given?)");
+	check(obj_get_by_ticket(store, ticket, TIMEOUT_MS, OBJ_GET_IF_EXISTS, &view),
+	      "obj_get_by_ticket (was --spill given?)");
 	const uint64_t *words = view.data;
 	int right = view.data_bytes == BLOCK_BYTES;
 	for (uint64_t i = 0; right && i < BLOCK_WORDS; i++)
@@ -87,17 +93,27 @@ int main(int argc, char **argv)
 	MPI_Comm_size(MPI_COMM_WORLD, &ranks);
 	check(obj_open(NULL, NULL, &store), "obj_open");
 
+	struct obj_ticket *tickets = calloc((size_t)(ranks * blocks), sizeof(*tickets));
+	if (tickets == NULL) {
+		perror("calloc");
+		MPI_Abort(MPI_COMM_WORLD, 1);
+		return 1;
+	}
 	for (int block = 0; block < blocks; block++) {
 		for (int to = 0; to < ranks; to++)
-			send_block(store, rank, to, block);
+			tickets[to * blocks + block] = send_block(store, rank, to, block);
 	}
-	/* A get would wait by itself. The barrier makes the store hold all blocks at once. */
-	MPI_Barrier(MPI_COMM_WORLD);
+	MPI_Alltoall(MPI_IN_PLACE, 0, MPI_DATATYPE_NULL, tickets, (int)blocks * OBJ_TICKET_BYTES,
+		     MPI_BYTE, MPI_COMM_WORLD);
 	for (int block = 0; block < blocks; block++) {
 		/* Each rank begins with another sender, which spreads the load. */
-		for (int i = 0; i < ranks; i++)
-			right += receive_block(store, (rank + i) % ranks, rank, block);
+		for (int i = 0; i < ranks; i++) {
+			const int from = (rank + i) % ranks;
+
+			right += receive_block(store, &tickets[from * blocks + block], from, rank, block);
+		}
 	}
+	free(tickets);
 
 	const long all = blocks * ranks * ranks;
 	MPI_Allreduce(&right, &all_right, 1, MPI_LONG, MPI_SUM, MPI_COMM_WORLD);

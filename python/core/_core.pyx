@@ -32,6 +32,7 @@ cdef extern from "Python.h":
 version = obj_version().decode()
 
 include "arguments.pxi"
+include "tickets.pxi"
 include "put_options.pxi"
 include "session.pxi"
 include "scopes.pxi"

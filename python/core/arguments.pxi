@@ -70,6 +70,9 @@ cdef int to_id(key, obj_id* value) except -1:
         value[0] = (<Id>key).value
         return 0
     if not isinstance(key, str):
+        if isinstance(key, Ticket):
+            value[0] = (<Ticket>key).object_id
+            return 0
         raise TypeError(f"a key is a name (str) or an objd.Id, not {type(key).__name__}")
     name = PyUnicode_AsUTF8AndSize(key, &size)
     if name == NULL:

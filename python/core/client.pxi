@@ -27,26 +27,27 @@ cdef class Client:
         self.read_only = read_only
         self.scopes = set()
 
-    def get_buffer(self, key, timeout=...):
+    def get_buffer(self, key, timeout=..., *, bint if_exists=False):
         """Returns the bytes of an object as a read-only memoryview. Never copies or unpickles.
 
-        The object stays pinned while anything refers to its memory. `timeout` is as for get().
+        The object stays pinned while anything refers to its memory. The rest is as for get().
         """
         cdef obj_id value
         cdef int32_t timeout_ms = SEARCH_MS if timeout is Ellipsis else to_ms(timeout)
+        cdef uint32_t flags = OBJ_GET_IF_EXISTS if if_exists else 0
         to_id(key, &value)
         cdef Session session = self.session()
         cdef Request request = Request.__new__(Request)
-        cdef int status = self.run_get(session, request, &value, timeout_ms)
+        cdef int status = self.run_get(session, request, key, &value, timeout_ms, flags)
         if status == OBJ_ELIMIT:
             session = self.replace_session(session)
-            status = self.run_get(session, request, &value, timeout_ms)
+            status = self.run_get(session, request, key, &value, timeout_ms, flags)
         if status == OBJ_ETIMEOUT and timeout is Ellipsis:
-            status = self.run_get(session, request, &value, ARRIVAL_MS)
+            status = self.run_get(session, request, key, &value, ARRIVAL_MS, flags)
         if status != OBJ_OK:
             message = last_error()
             raise _errors.from_status(status, message, key,
-                                      timeout is not Ellipsis and timeout_ms != 0)
+                                      timeout is not Ellipsis and timeout_ms != 0 and not if_exists)
         return PyMemoryView_FromObject(adopt_view(session, &value, &request.view))
 
     def _connect(self):
@@ -206,7 +207,7 @@ cdef class Client:
             raise failure(status, None)
         return flags
 
-    def _get_many(self, tuple keys not None, timeout):
+    def _get_many(self, tuple keys not None, timeout, bint if_exists=False):
         """Returns a Pin or a status for each key, and the message of the failures.
 
         The status OBJ_OK means that the session had no pin left: ask again. Does not run signal
@@ -218,6 +219,11 @@ cdef class Client:
         cdef size_t index, count = len(keys)
         cdef int status
         cdef list results = []
+        cdef uint32_t flags = OBJ_GET_IF_EXISTS if if_exists else 0
+        cdef bytes ticket_array = to_tickets(keys)
+        cdef const obj_ticket* tickets = NULL
+        if ticket_array is not None:
+            tickets = <const obj_ticket*><const char*>ticket_array
         cdef Session session = self.session()
         if count > SHARED_PINS_MAX:
             session = Session(self.path, self.read_only, count)
@@ -227,7 +233,12 @@ cdef class Client:
         cdef int* statuses = <int*>(views + count)
         try:
             with nogil:
-                status = obj_get_many(session.client, ids, count, timeout_ms, views, statuses)
+                if tickets != NULL:
+                    status = obj_get_many_by_ticket(session.client, tickets, count, timeout_ms, flags,
+                                                    views, statuses)
+                else:
+                    status = obj_get_many_with(session.client, ids, count, timeout_ms, flags, views,
+                                               statuses)
             message = "" if status == OBJ_OK else last_error()
             for index in range(count):
                 if views[index].data != NULL:
@@ -271,10 +282,14 @@ cdef class Client:
             self.scopes.add(<bytes>name)
         return 0
 
-    cdef int run_get(self, Session session, Request request, const obj_id* value,
-                     int32_t timeout_ms) except 1:
-        cdef int done = 0
-        cdef int status = obj_get_async(session.client, value, timeout_ms, &request.view,
+    cdef int run_get(self, Session session, Request request, key, const obj_id* value,
+                     int32_t timeout_ms, uint32_t flags) except 1:
+        cdef int status, done = 0
+        if isinstance(key, Ticket):
+            status = obj_get_by_ticket_async(session.client, &(<Ticket>key).value, timeout_ms, flags,
+                                             &request.view, &request.handle)
+        else:
+            status = obj_get_with_async(session.client, value, timeout_ms, flags, &request.view,
                                         &request.handle)
         if status != OBJ_OK:
             return status

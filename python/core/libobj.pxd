@@ -19,6 +19,9 @@ cdef extern from "obj/obj.h" nogil:
         OBJ_PUT_EXCLUSIVE
         OBJ_CLUSTER
         OBJ_ALL_NAMES
+        OBJ_GET_IF_EXISTS
+        OBJ_TICKET_BYTES
+        OBJ_TICKET_TEXT_BYTES
         OBJ_OK
         OBJ_ENOTFOUND
         OBJ_ETIMEOUT
@@ -29,6 +32,14 @@ cdef extern from "obj/obj.h" nogil:
 
     struct obj_id:
         uint8_t bytes[16]
+
+    struct obj_ticket:
+        uint8_t bytes[32]
+
+    struct obj_presence:
+        uint32_t place
+        uint64_t data_bytes
+        uint64_t metadata_bytes
 
     struct obj_view:
         const void* data
@@ -97,7 +108,14 @@ cdef extern from "obj/obj.h" nogil:
     void obj_close(obj_client*)
     int obj_seal(obj_client*, obj_buffer*)
     int obj_abort(obj_client*, obj_buffer*)
-    int obj_get_many(obj_client*, const obj_id*, size_t, int32_t, obj_view*, int*)
+    int obj_get_many_with(obj_client*, const obj_id*, size_t, int32_t, uint32_t, obj_view*, int*)
+    int obj_get_many_by_ticket(obj_client*, const obj_ticket*, size_t, int32_t, uint32_t, obj_view*,
+                               int*)
+    int obj_lookup(obj_client*, const obj_id*, size_t, int32_t, obj_presence*)
+    int obj_ticket_make(obj_client*, const obj_id*, obj_ticket*)
+    int obj_ticket_id(const obj_ticket*, obj_id*)
+    void obj_ticket_to_text(const obj_ticket*, char*)
+    int obj_ticket_from_text(const char*, obj_ticket*)
     int obj_release(obj_client*, obj_view*)
     int obj_release_many(obj_client*, obj_view*, size_t)
     int obj_contains(obj_client*, const obj_id*, int*)
@@ -121,7 +139,9 @@ cdef extern from "obj/obj.h" nogil:
     int obj_create_with_async(obj_client*, const obj_id*, uint64_t, uint64_t, int32_t,
                               const obj_put_options*, obj_buffer*, obj_request**)
     int obj_seal_async(obj_client*, obj_buffer*, obj_request**)
-    int obj_get_async(obj_client*, const obj_id*, int32_t, obj_view*, obj_request**)
+    int obj_get_with_async(obj_client*, const obj_id*, int32_t, uint32_t, obj_view*, obj_request**)
+    int obj_get_by_ticket_async(obj_client*, const obj_ticket*, int32_t, uint32_t, obj_view*,
+                                obj_request**)
     int obj_delete_async(obj_client*, const obj_id*, obj_request**)
     int obj_test(obj_client*, obj_request**, int*, int*)
     int obj_wait_all(obj_client*, obj_request**, size_t, int32_t, int*)

@@ -8,13 +8,14 @@
 """
 from objd import _core
 from objd._async_store import AsyncStore
-from objd._core import Id
+from objd._core import Id, Ticket
 from objd._draft import Draft
 from objd._errors import (
     ClosedError, DamagedError, DisconnectedError, Error, ExistsError, LimitError, LostError,
     NotFoundError, NotFoundInTimeError, ReadOnlyError, RefusedError, ScopeEndedError, StartError,
     StoreFullError, SystemCallError, TimedOutError, TooLargeError, UnavailableError)
 from objd._listing import Entry
+from objd._lookup import Presence
 from objd._losses import Loss, Losses
 from objd._ref import Ref
 from objd._scope import Scope
@@ -28,9 +29,9 @@ __all__ = [
     "Key", "LimitError", "NotFoundError", "NotFoundInTimeError", "ReadOnlyError", "RefusedError",
     "StartError", "Store", "StoreFullError", "SystemCallError", "TimedOutError", "TooLargeError",
     "UnavailableError", "Entry", "Ref", "Scope", "ScopeEndedError",
-    "Loss", "Losses", "LostError", "connect", "start"]
+    "Loss", "Losses", "LostError", "Presence", "Ticket", "connect", "start"]
 
 # Tracebacks and pickles then show the public names.
 for _exported in (AsyncStore, Draft, Entry, Ref, Scope, Store, Error, *Error.__subclasses__(),
-                  NotFoundInTimeError, TooLargeError):
+                  NotFoundInTimeError, Presence, TooLargeError):
     _exported.__module__ = __name__

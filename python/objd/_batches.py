@@ -16,10 +16,11 @@ from types import EllipsisType
 from typing import TypeVar
 
 from objd import _errors
-from objd._core import ARRIVAL_SECONDS, SEARCH_SECONDS, SHARED_PINS_MAX, Client, Id, Pin
+from objd._core import ARRIVAL_SECONDS, SEARCH_SECONDS, SHARED_PINS_MAX, Client, Id, Pin, Ticket
 
-_Key = TypeVar("_Key", bound=str | Id)
+_Key = TypeVar("_Key", bound=str | Id | Ticket)
 _Result = TypeVar("_Result")
+_Keys = tuple[str | Id | Ticket, ...]
 
 _CLOSE_CHECK_SECONDS = 0.1
 _ATTEMPT_SECONDS = 1.0
@@ -76,8 +77,8 @@ def _attempt(client: Client, call: Callable[[float], _Result], seconds: float) -
         del results  # a traceback that is kept must not keep pins
 
 
-def pin_all(client: Client, keys: tuple[str | Id, ...],
-            timeout: float | None | EllipsisType) -> list[Pin]:
+def pin_all(client: Client, keys: _Keys, timeout: float | None | EllipsisType,
+            if_exists: bool = False) -> list[Pin]:
     """Returns a pin for each key, or raises for the first that fails and keeps none."""
     client._check_open()
     deadline = Deadline(ARRIVAL_SECONDS if isinstance(timeout, EllipsisType) else timeout)
@@ -86,7 +87,8 @@ def pin_all(client: Client, keys: tuple[str | Id, ...],
     try:
         while batch := range(start, min(start + length, len(keys))):
             try:
-                _pin_batch(client, keys, slots, batch, deadline, timeout is ...)
+                _pin_batch(client, keys, slots, batch, deadline, timeout is ... or if_exists,
+                           if_exists)
                 start = batch.stop
             except _errors.RefusedError:
                 if len(batch) <= SHARED_PINS_MAX:
@@ -97,11 +99,11 @@ def pin_all(client: Client, keys: tuple[str | Id, ...],
         slots.clear()  # a traceback that is kept must not keep pins
 
 
-def _pin_batch(client: Client, keys: tuple[str | Id, ...], slots: list[Pin | int], batch: range,
-               deadline: Deadline, must_exist: bool) -> None:
+def _pin_batch(client: Client, keys: _Keys, slots: list[Pin | int], batch: range,
+               deadline: Deadline, must_exist: bool, if_exists: bool) -> None:
     seconds = 0.0  # the first attempt takes what is in memory, and needs no thread
     while True:
-        message = _fill(client, keys, slots, batch, seconds)
+        message = _fill(client, keys, slots, batch, seconds, if_exists)
         failed = {index: status for index in batch if isinstance(status := slots[index], int)}
         if not failed:
             return
@@ -126,11 +128,12 @@ def _pin_batch(client: Client, keys: tuple[str | Id, ...], slots: list[Pin | int
             seconds = min(SEARCH_SECONDS if must_exist else _ATTEMPT_SECONDS, left)
 
 
-def _fill(client: Client, keys: tuple[str | Id, ...], slots: list[Pin | int], batch: range,
-          seconds: float) -> str:
+def _fill(client: Client, keys: _Keys, slots: list[Pin | int], batch: range,
+          seconds: float, if_exists: bool) -> str:
     """Asks once for the slots that have no pin. Returns the message of the failures."""
     empty = [index for index in batch if isinstance(slots[index], int)]
-    call = functools.partial(client._get_many, tuple(keys[index] for index in empty))
+    call = functools.partial(client._get_many, tuple(keys[index] for index in empty),
+                             if_exists=if_exists)
     results, message = _attempt(client, call, seconds)
     for index, result in zip(empty, results):
         slots[index] = result

@@ -7,15 +7,16 @@ from collections.abc import Callable, Iterable
 from types import EllipsisType
 from typing import Any, TypeVar, cast
 
-from objd import _batches, _encoding, _fork, _listing, _rebuild, _writes
+from objd import _batches, _encoding, _fork, _listing, _lookup, _rebuild, _writes
 from objd._async_store import AsyncStore
 from objd._awaiting import Readers
 from objd._batches import several as _several
-from objd._core import Client, Id, Pin, PutOptions, describe, run_call
+from objd._core import Client, Id, Pin, PutOptions, Ticket, describe, make_ticket, run_call
 from objd._daemon import PrivateDaemon
 from objd._draft import Draft
 from objd._errors import TooLargeError
 from objd._listing import Entry
+from objd._lookup import Presence
 from objd._losses import Losses
 from objd._ref import Ref
 from objd._scope import Scope
@@ -136,7 +137,8 @@ class Store(Client):
         """
         return Scope(self, name, grace, lasting, quota)
 
-    def get(self, key: Key, timeout: float | None | EllipsisType = ...) -> Any:
+    def get(self, key: Key | Ticket, timeout: float | None | EllipsisType = ..., *,
+            if_exists: bool = False) -> Any:
         """Returns the value that was put. Its arrays are read-only and are not copied.
 
         This unpickles, so whoever can write to the store can run code in this process. If you do
@@ -146,18 +148,36 @@ class Store(Client):
         With a timeout, get() waits that long for the object to be put and to arrive; 0 finds only
         what is in this node's memory. Without one, it raises KeyError if no node has the object
         within 0.1 s, and otherwise waits up to 60 s for it.
+
+        With `if_exists`, it waits for no put: it raises KeyError as soon as the directory knows of
+        no copy. The directory hears of a put shortly after the put; a ticket finds it at once.
         """
-        return _encoding.decode(cast(Pin, self.get_buffer(key, timeout).obj))
+        return _encoding.decode(cast(Pin, self.get_buffer(key, timeout, if_exists=if_exists).obj))
 
-    def get_many(self, keys: Iterable[Key],
-                 timeout: float | None | EllipsisType = ...) -> list[Any]:
+    def get_many(self, keys: Iterable[Key | Ticket], timeout: float | None | EllipsisType = ...,
+                 *, if_exists: bool = False) -> list[Any]:
         """Returns the value of each key, under one timeout, or raises. Unpickles as get() does."""
-        return [_encoding.decode(pin) for pin in _batches.pin_all(self, _several(keys), timeout)]
+        return [_encoding.decode(pin)
+                for pin in _batches.pin_all(self, _several(keys), timeout, if_exists)]
 
-    def get_buffers(self, keys: Iterable[Key],
-                    timeout: float | None | EllipsisType = ...) -> list[memoryview]:
+    def get_buffers(self, keys: Iterable[Key | Ticket], timeout: float | None | EllipsisType = ...,
+                    *, if_exists: bool = False) -> list[memoryview]:
         """Like get_many(), but returns what get_buffer() does. Never unpickles."""
-        return [pin.view() for pin in _batches.pin_all(self, _several(keys), timeout)]
+        return [pin.view() for pin in _batches.pin_all(self, _several(keys), timeout, if_exists)]
+
+    def lookup(self, keys: Iterable[Key | Ticket], timeout: float | None = 10.0) -> list[Presence]:
+        """Returns for each key whether and where its object exists in the cluster, and its size.
+
+        It moves no data and waits for no put. `timeout` is for the directory's answer.
+        """
+        return _lookup.lookup(self, _several(keys), timeout)
+
+    def ticket(self, key: Key) -> Ticket:
+        """Returns a ticket for an object of this node. Raises KeyError if there is none.
+
+        A process on any node can pass it to get() as the key, which then needs no directory.
+        """
+        return make_ticket(self, key)
 
     def wait(self, keys: Iterable[_Key], count: int | None = None,
              timeout: float | None = None) -> tuple[list[_Key], list[_Key]]:

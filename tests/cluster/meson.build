@@ -14,6 +14,7 @@ gtest_programs += {
     's3',
     'same_host',
     'storage',
+    'tickets',
   ],
   'sources': files('../loopback/support/objdir_process.cc'),
   'dependencies': cluster_deps,

@@ -28,7 +28,7 @@ FIGURES = """
     ucx_tcp_get_4k_cold pull_rate_limit_error pull_fairness get_64k_beside_prefetch
     replicated_put_64m repair_1g node_bytes_plain node_bytes_named directory_bytes_plain
     directory_bytes_named
-    directory_updates directory_lookups directory_round_trip directory_updates_1_backup
+    directory_updates directory_lookups directory_round_trip lookup_128 directory_updates_1_backup
     directory_updates_2_backups directory_failover verbs_pull_64m verbs_get_4k_cached
     verbs_multi_get_4k verbs_source_cpu spill_write_1m spill_read_1m spill_write_4k restore_4k
     restore_4k_single

@@ -211,6 +211,21 @@ int obj_get(obj_client*, const obj_id* id, int32_t, obj_view* view) {
   return OBJ_OK;
 }
 
+int obj_get_with(obj_client* client, const obj_id* id, int32_t timeout_ms, uint32_t,
+                 obj_view* view) {
+  return obj_get(client, id, timeout_ms, view);
+}
+
+// tests/python/tickets_test.py runs the commands that need these, with real daemons.
+int obj_lookup(obj_client*, const obj_id*, size_t, int32_t, obj_presence*) { return OBJ_EINVAL; }
+int obj_ticket_make(obj_client*, const obj_id*, obj_ticket*) { return OBJ_EINVAL; }
+int obj_ticket_id(const obj_ticket*, obj_id*) { return OBJ_EINVAL; }
+void obj_ticket_to_text(const obj_ticket*, char* text) { text[0] = '\0'; }
+int obj_ticket_from_text(const char*, obj_ticket*) { return OBJ_EINVAL; }
+int obj_get_by_ticket(obj_client*, const obj_ticket*, int32_t, uint32_t, obj_view*) {
+  return OBJ_EINVAL;
+}
+
 int obj_contains(obj_client*, const obj_id* id, int* present) {
   if (const int status = planned("obj_contains")) return status;
   *present = find_sealed(*id) != nullptr ? 1 : 0;

@@ -100,6 +100,8 @@ constexpr Figure kFigures[] = {
      at_least(1'000'000), measure_directory_lookups, ""},
     {"directory_round_trip", "one lookup", "us", kLower, kMessage, ratio_at_most(1.3),
      measure_directory_round_trip, ""},
+    {"lookup_128", "a client's lookup of 128 objects of another node", "us", kLower,
+     "directory_round_trip", ratio_at_most(3), measure_lookup_128, ""},
     {"directory_updates_1_backup", "location updates with one backup, all on 2 cores", "/s",
      kHigher, "directory_updates", ratio_at_least(0.4), measure_directory_updates_1_backup, ""},
     {"directory_updates_2_backups", "location updates with two backups, all on 2 cores", "/s",

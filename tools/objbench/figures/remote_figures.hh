@@ -19,6 +19,9 @@ Outcome<Measurement> measure_tcp_multi_get_4k(const Surroundings& surroundings);
 Outcome<Measurement> measure_tcp_get_4k_cached(const Surroundings& surroundings);
 Outcome<Measurement> measure_tcp_get_4k_cold(const Surroundings& surroundings);
 
+// lookup_figure.cc
+Outcome<Measurement> measure_lookup_128(const Surroundings& surroundings);
+
 // verbs_figures.cc
 Outcome<Measurement> measure_verbs_pull_64m(const Surroundings& surroundings);
 Outcome<Measurement> measure_verbs_get_4k_cached(const Surroundings& surroundings);

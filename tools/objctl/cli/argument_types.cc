@@ -41,7 +41,7 @@ bool is_all_hex(const std::string& text) {
 
 CLI::Validator is_object_name() {
   return check_that([](const std::string& text) { return object_name_from(text).has_value(); },
-                    "is neither 32 hex digits nor name:NAME");
+                    "is neither 32 hex digits nor name:NAME nor an intact ticket");
 }
 
 CLI::Validator is_hex() {

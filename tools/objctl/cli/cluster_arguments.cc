@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
-// tools/objctl/cli/cluster_arguments.cc -- the arguments of nodes, where, transfers, prefetch,
-// push, drain, spill, restore, spill-status, scopes, scope and doctor.
+// tools/objctl/cli/cluster_arguments.cc -- the arguments of nodes, where, lookup, ticket,
+// transfers, prefetch, push, drain, spill, restore, spill-status, scopes, scope and doctor.
 #include "base/scope_name.hh"
 #include "tools/argument_values.hh"
 #include "tools/objctl/cli/argument_types.hh"
@@ -25,6 +25,28 @@ class Where : public Plain<WhereOptions> {
         "where", "Show which nodes have objects; exit code 1 if no node has one of them");
     add_objects(*app, options_.objects);
     add_examples(*app, "  objctl where name:model-7\n");
+    return app;
+  }
+};
+
+class Lookup : public Plain<LookupOptions> {
+ public:
+  CLI::App* declare(CLI::App& root) override {
+    CLI::App* const app = root.add_subcommand(
+        "lookup", "Tell whether objects exist on any node, and their sizes; exit code 1 if not");
+    add_objects(*app, options_.objects);
+    add_examples(*app, "  objctl lookup name:shard-1 name:shard-2\n");
+    return app;
+  }
+};
+
+class Ticket : public Plain<TicketOptions> {
+ public:
+  CLI::App* declare(CLI::App& root) override {
+    CLI::App* const app = root.add_subcommand(
+        "ticket", "Print tickets, by which other nodes get objects straight from this one");
+    add_objects(*app, options_.objects);
+    add_examples(*app, "  ssh n2 objctl get \"$(objctl ticket name:model-7)\" model.bin\n");
     return app;
   }
 };
@@ -222,6 +244,8 @@ std::vector<std::unique_ptr<Subcommand>> cluster_subcommands() {
   std::vector<std::unique_ptr<Subcommand>> all;
   all.push_back(std::make_unique<Nodes>());
   all.push_back(std::make_unique<Where>());
+  all.push_back(std::make_unique<Lookup>());
+  all.push_back(std::make_unique<Ticket>());
   all.push_back(std::make_unique<Transfers>());
   all.push_back(std::make_unique<Prefetch>());
   all.push_back(std::make_unique<Push>());

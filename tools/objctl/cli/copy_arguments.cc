@@ -73,8 +73,8 @@ class Get : public Subcommand {
  public:
   CLI::App* declare(CLI::App& root) override {
     CLI::App* const app = root.add_subcommand("get", "Write an object to a file");
-    first_given_ =
-        app->add_option("ID", first_, "The object: 32 hex digits or name:NAME")->type_name("");
+    first_given_ = app->add_option("ID", first_, "The object: 32 hex digits, name:NAME or a ticket")
+                       ->type_name("");
     app->add_option("FILE", second_, "Where to; - or nothing is standard output")
         ->check(is_not_empty())
         ->type_name("");
@@ -82,6 +82,8 @@ class Get : public Subcommand {
         ->check(is_not_empty())
         ->type_name("NAME");
     app->add_flag("--metadata", options_.metadata_only, "Write the metadata instead of the data");
+    app->add_flag("--if-exists", options_.if_exists,
+                  "Fail as soon as no node has it, also with --timeout");
     app->add_flag("--sync", options_.sync, "Return when the file is safe on disk");
     add_no_progress(*app, options_.no_progress);
     add_examples(*app,
@@ -105,7 +107,8 @@ class Get : public Subcommand {
     if (first_.empty()) return std::unexpected("an ID or --name is required");
     const auto object = object_name_from(first_);
     if (!object) {
-      return std::unexpected("ID: `" + first_ + "` is neither 32 hex digits nor name:NAME");
+      return std::unexpected("ID: `" + first_ +
+                             "` is neither 32 hex digits nor name:NAME nor an intact ticket");
     }
     options.object = *object;
     options.file = second_;

@@ -39,6 +39,7 @@ struct GetOptions {
   bool metadata_only = false;
   bool sync = false;
   bool no_progress = false;
+  bool if_exists = false;
 };
 
 struct LsOptions {
@@ -95,6 +96,14 @@ struct MetricsOptions {
 struct NodesOptions {};
 
 struct WhereOptions {
+  std::vector<ObjectName> objects;
+};
+
+struct LookupOptions {
+  std::vector<ObjectName> objects;
+};
+
+struct TicketOptions {
   std::vector<ObjectName> objects;
 };
 
@@ -156,12 +165,12 @@ struct CompletionOptions {
   std::string shell;  // "bash"
 };
 
-using Command =
-    std::variant<PutOptions, GetOptions, LsOptions, StatOptions, RmOptions, PinOptions,
-                 UnpinOptions, ContainsOptions, WaitOptions, StatusOptions, TopOptions,
-                 MetricsOptions, NodesOptions, WhereOptions, TransfersOptions, PrefetchOptions,
-                 PushOptions, DrainOptions, SpillOptions, RestoreOptions, SpillStatusOptions,
-                 ScopesOptions, ScopeOptions, DoctorOptions, CompletionOptions>;
+using Command = std::variant<PutOptions, GetOptions, LsOptions, StatOptions, RmOptions, PinOptions,
+                             UnpinOptions, ContainsOptions, WaitOptions, StatusOptions, TopOptions,
+                             MetricsOptions, NodesOptions, WhereOptions, TransfersOptions,
+                             PrefetchOptions, PushOptions, DrainOptions, SpillOptions,
+                             RestoreOptions, SpillStatusOptions, ScopesOptions, ScopeOptions,
+                             DoctorOptions, CompletionOptions, LookupOptions, TicketOptions>;
 
 struct Invocation {
   GlobalOptions global;

@@ -24,6 +24,8 @@ Outcome<int> run(const TopOptions& options, const GlobalOptions& global);
 Outcome<int> run(const MetricsOptions& options, const GlobalOptions& global);
 Outcome<int> run(const NodesOptions& options, const GlobalOptions& global);
 Outcome<int> run(const WhereOptions& options, const GlobalOptions& global);
+Outcome<int> run(const LookupOptions& options, const GlobalOptions& global);
+Outcome<int> run(const TicketOptions& options, const GlobalOptions& global);
 Outcome<int> run(const TransfersOptions& options, const GlobalOptions& global);
 Outcome<int> run(const PrefetchOptions& options, const GlobalOptions& global);
 Outcome<int> run(const PushOptions& options, const GlobalOptions& global);

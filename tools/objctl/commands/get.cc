@@ -64,9 +64,13 @@ Outcome<bool> is_known(const Session& session, const ObjectName& object) {
   return std::unexpected(Failure{why.status, "get " + object.spelling, why.cause});
 }
 
-Outcome<obj_view> get(const Session& session, const ObjectName& object, int32_t timeout_ms) {
+Outcome<obj_view> get(const Session& session, const ObjectName& object, int32_t timeout_ms,
+                      bool if_exists = false) {
   obj_view view = {};
-  const int status = obj_get(session.get(), &object.id, timeout_ms, &view);
+  const uint32_t flags = if_exists ? OBJ_GET_IF_EXISTS : 0;
+  const int status =
+      object.ticket ? obj_get_by_ticket(session.get(), &*object.ticket, timeout_ms, flags, &view)
+                    : obj_get_with(session.get(), &object.id, timeout_ms, flags, &view);
   if (status != OBJ_OK) return library_failure(status, "get " + object.spelling);
   return view;
 }
@@ -88,14 +92,22 @@ Outcome<obj_view> get_known(const Session& session, const ObjectName& object, bo
   }
 }
 
+Outcome<obj_view> get_as_asked(const Session& session, const GetOptions& options,
+                               const GlobalOptions& global) {
+  if (global.timeout_ms) return get(session, options.object, *global.timeout_ms, options.if_exists);
+  if (options.if_exists || options.object.ticket) {
+    Outcome<obj_view> view = get(session, options.object, kFirstWaitMs, true);
+    if (view.has_value() || view.error().status != OBJ_ETIMEOUT) return view;
+  }
+  return get_known(session, options.object, global.json);
+}
+
 }  // namespace
 
 Outcome<int> run(const GetOptions& options, const GlobalOptions& global) {
   OBJCTL_TRY(const Session session, Session::open(global, Session::Access::kRead));
   const std::string what = "get " + options.object.spelling;
-  OBJCTL_TRY(const obj_view view, global.timeout_ms
-                                      ? get(session, options.object, *global.timeout_ms)
-                                      : get_known(session, options.object, global.json));
+  OBJCTL_TRY(const obj_view view, get_as_asked(session, options, global));
 
   const std::span<const std::byte> bytes = bytes_of(view, options);
   if (options.file.empty() && is_terminal(STDOUT_FILENO) && looks_binary(bytes)) {

@@ -15,6 +15,11 @@ std::optional<ObjectName> object_name_from(std::string_view text) {
     return object_named(name);
   }
   ObjectName named{std::string(text), {}};
+  if (obj_ticket ticket; obj_ticket_from_text(named.spelling.c_str(), &ticket) == OBJ_OK) {
+    named.ticket = ticket;
+    obj_ticket_id(&ticket, &named.id);
+    return named;
+  }
   if (obj_id_from_hex(named.spelling.c_str(), &named.id) != OBJ_OK) return std::nullopt;
   return named;
 }

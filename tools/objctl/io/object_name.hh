@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
-// tools/objctl/io/object_name.hh -- how people write an object's id: 32 hex digits, or name:NAME.
+// tools/objctl/io/object_name.hh -- how people write an object's id: 32 hex digits, name:NAME or a
+// ticket.
 #pragma once
 
 #include <obj/obj.h>
@@ -13,9 +14,10 @@ namespace objctl {
 struct ObjectName {
   std::string spelling;  // as the user wrote it, for messages
   obj_id id;
+  std::optional<obj_ticket> ticket{};  // if it was written as one
 };
 
-// Nothing if `text` is neither form. A name is any text that is not empty.
+// Nothing if `text` has none of these forms. A name is any text that is not empty.
 std::optional<ObjectName> object_name_from(std::string_view text);
 
 // The object called `name` by obj_id_from_name().  REQUIRES: not empty.

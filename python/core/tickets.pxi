@@ -1,0 +1,97 @@
+# SPDX-License-Identifier: Apache-2.0
+# python/core/tickets.pxi -- tickets and lookups.
+
+
+@cython.final
+cdef class Ticket:
+    """Names an object and a node that holds it. A get of it goes straight to that node."""
+
+    cdef obj_ticket value
+    cdef obj_id object_id
+
+    def __cinit__(self, raw):
+        cdef bytes copy = memoryview(raw).tobytes()
+        if len(copy) != OBJ_TICKET_BYTES:
+            raise ValueError(f"a ticket has {OBJ_TICKET_BYTES} bytes, not {len(copy)}")
+        memcpy(self.value.bytes, <const char*>copy, OBJ_TICKET_BYTES)
+        if obj_ticket_id(&self.value, &self.object_id) != OBJ_OK:
+            raise ValueError("these bytes are no ticket, or a damaged one: pass bytes(ticket)")
+
+    @staticmethod
+    def from_text(text):
+        """Returns the ticket that str() or `objctl ticket` has printed."""
+        cdef obj_ticket value
+        cdef bytes encoded = to_c_text(text, "the text of a ticket")
+        if obj_ticket_from_text(encoded, &value) != OBJ_OK:
+            raise ValueError(last_error())
+        return wrap_ticket(&value)
+
+    @property
+    def id(self):
+        """The id of the object."""
+        return wrap_id(&self.object_id)
+
+    def __bytes__(self):
+        return PyBytes_FromStringAndSize(<const char*>self.value.bytes, OBJ_TICKET_BYTES)
+
+    def __eq__(self, other):
+        if not isinstance(other, Ticket):
+            return NotImplemented
+        return bytes(self) == bytes(other)
+
+    def __hash__(self):
+        return hash(bytes(self))
+
+    def __reduce__(self):
+        return Ticket, (bytes(self),)
+
+    def __str__(self):
+        cdef bytearray text = bytearray(OBJ_TICKET_TEXT_BYTES)
+        obj_ticket_to_text(&self.value, <char*>text)
+        return text[:-1].decode()
+
+    def __repr__(self):
+        return f"objd.Ticket.from_text('{self}')"
+
+
+cdef Ticket wrap_ticket(const obj_ticket* value):
+    return Ticket(PyBytes_FromStringAndSize(<const char*>value.bytes, OBJ_TICKET_BYTES))
+
+
+cdef bytes to_tickets(tuple keys):
+    """Returns an array of struct obj_ticket, or None unless all keys are tickets."""
+    for key in keys:
+        if not isinstance(key, Ticket):
+            return None
+    return b"".join([bytes(key) for key in keys])
+
+
+def make_ticket(Client client not None, key):
+    cdef obj_id value
+    cdef obj_ticket ticket
+    cdef int status
+    to_id(key, &value)
+    cdef Session session = client.session()
+    with nogil:
+        status = obj_ticket_make(session.client, &value, &ticket)
+    if status != OBJ_OK:
+        raise failure(status, key)
+    return wrap_ticket(&ticket)
+
+
+def look_up(Client client not None, tuple keys not None, timeout):
+    """Returns the enum obj_place and the two sizes for each key. Does not run signal handlers."""
+    cdef int32_t timeout_ms = to_ms(timeout)
+    cdef bytearray array = to_ids(keys)
+    cdef const obj_id* ids = <obj_id*><char*>array
+    cdef size_t index, count = len(keys)
+    cdef bytearray answers = bytearray(count * sizeof(obj_presence))
+    cdef obj_presence* found = <obj_presence*><char*>answers
+    cdef int status
+    cdef Session session = client.session()
+    with nogil:
+        status = obj_lookup(session.client, ids, count, timeout_ms, found)
+    if status != OBJ_OK and status != OBJ_ETIMEOUT:
+        raise failure(status, None)
+    return [(found[index].place, found[index].data_bytes, found[index].metadata_bytes)
+            for index in range(count)]

@@ -1,0 +1,58 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Looks up many objects at once. Ctrl-C takes effect between two attempts."""
+import dataclasses
+
+from objd._batches import Deadline
+from objd._core import Client, Id, Ticket, look_up
+from objd._errors import TimedOutError
+
+# By enum obj_place.
+_PLACES = ("unknown", "nowhere", "creating", "local memory", "local storage", "remote memory",
+           "remote storage", "shared storage")
+_BATCH = 16384
+_FIRST_ATTEMPT_SECONDS = 0.1
+_LONGEST_ATTEMPT_SECONDS = 1.0
+
+
+@dataclasses.dataclass(frozen=True, slots=True)
+class Presence:
+    """Where the nearest copy of an object is. It is true if the object exists."""
+
+    place: str
+    size: int  # of the data, in bytes
+    metadata_size: int
+
+    @property
+    def exists(self) -> bool | None:
+        """None if the directory did not say in time."""
+        return None if self.place == "unknown" else self.place not in ("nowhere", "creating")
+
+    def __bool__(self) -> bool:
+        if self.exists is None:
+            raise TimedOutError("the directory did not say in time whether the object exists; "
+                                "`exists` is None for it")
+        return self.exists
+
+
+def lookup(client: Client, keys: tuple[str | Id | Ticket, ...],
+           timeout: float | None) -> list[Presence]:
+    client._check_open()
+    deadline = Deadline(timeout)
+    found: list[tuple[int, int, int]] = []
+    for start in range(0, len(keys), _BATCH):
+        found += _look_up_batch(client, keys[start:start + _BATCH], deadline)
+    return [Presence(_PLACES[place], size, metadata) for place, size, metadata in found]
+
+
+def _look_up_batch(client: Client, keys: tuple[str | Id | Ticket, ...],
+                   deadline: Deadline) -> list[tuple[int, int, int]]:
+    seconds = _FIRST_ATTEMPT_SECONDS
+    found = look_up(client, keys, min(seconds, deadline.left()))
+    while unknown := [index for index, each in enumerate(found) if each[0] == 0]:
+        seconds = min(2 * seconds, _LONGEST_ATTEMPT_SECONDS, deadline.left())
+        if seconds == 0:
+            break
+        again = look_up(client, tuple(keys[index] for index in unknown), seconds)
+        for index, each in zip(unknown, again):
+            found[index] = each
+    return found

@@ -1,0 +1,57 @@
+// SPDX-License-Identifier: Apache-2.0
+// tools/objctl/commands/lookup.cc -- `objctl lookup`: whether objects exist on any node.
+#include <array>
+#include <cstdint>
+#include <string>
+#include <vector>
+
+#include "tools/objctl/commands/commands.hh"
+#include "tools/objctl/io/descriptor.hh"
+#include "tools/objctl/io/json_fields.hh"
+#include "tools/objctl/io/session.hh"
+
+namespace objctl {
+namespace {
+
+constexpr int32_t kLookupTimeoutMs = 10'000;
+constexpr size_t kLookupOperations = 64;
+
+std::string presence_line(const ObjectName& object, const obj_presence& found, bool as_json) {
+  constexpr std::array<const char*, 8> kPlaces = {
+      "unknown",       "nowhere",       "creating",       "local memory",
+      "local storage", "remote memory", "remote storage", "shared storage"};
+  const char* const place = kPlaces.at(found.place);
+  const bool is_present = found.status == OBJ_OK;
+  const bool is_known = is_present || found.status == OBJ_ENOTFOUND;
+  if (as_json) {
+    return json_line({{"id", id_text(object.id)},
+                      {"present", is_known ? Json(is_present) : Json()},
+                      {"place", place},
+                      {"data_bytes", found.data_bytes},
+                      {"metadata_bytes", found.metadata_bytes}});
+  }
+  if (!is_present) return id_text(object.id) + (is_known ? "  absent\n" : "  unknown\n");
+  return id_text(object.id) + "  present  " + std::to_string(found.data_bytes) + "  " + place +
+         "\n";
+}
+
+}  // namespace
+
+Outcome<int> run(const LookupOptions& options, const GlobalOptions& global) {
+  OBJCTL_TRY(const Session session,
+             Session::open(global, Session::Access::kRead, kLookupOperations));
+  std::vector<obj_id> ids;
+  for (const ObjectName& object : options.objects) ids.push_back(object.id);
+  std::vector<obj_presence> found(ids.size());
+  const int status = obj_lookup(session.get(), ids.data(), ids.size(),
+                                global.timeout_ms.value_or(kLookupTimeoutMs), found.data());
+  bool are_all_present = true;
+  for (size_t i = 0; i < ids.size(); i++) {
+    are_all_present = are_all_present && found[i].status == OBJ_OK;
+    OBJCTL_DO(print(presence_line(options.objects[i], found[i], global.json)));
+  }
+  if (status != OBJ_OK) return library_failure(status, "lookup");
+  return are_all_present ? kExitOk : kExitFailed;
+}
+
+}  // namespace objctl
