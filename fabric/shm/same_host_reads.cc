@@ -246,7 +246,7 @@ void SameHostReads::hurry(ReadCookie cookie) {
   if (found != jobs_.end()) found->is_hurried = true;
 }
 
-uint32_t SameHostReads::progress(uint32_t events_max) {
+uint32_t SameHostReads::run_jobs(uint32_t events_max) {
   uint64_t budget_bytes = kTurnBytes;
   uint32_t done = 0;
   for (size_t left = jobs_.size(); left > 0 && done < events_max && budget_bytes > 0; left--) {

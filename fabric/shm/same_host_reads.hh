@@ -83,7 +83,9 @@ class SameHostReads final : public ReadTransport, public EventSource, public Mes
 
   // EventSource. Its sockets are watched one by one.
   int fd() const override { return -1; }
-  uint32_t progress(uint32_t events_max) override;
+  uint32_t progress(uint32_t events_max) override {
+    return jobs_.empty() ? 0 : run_jobs(events_max);
+  }
   [[nodiscard]] bool arm() override { return jobs_.empty(); }
 
   // Time passed: retries, deadlines. Needed at next_step_ns(), harmless at any time.
@@ -151,6 +153,7 @@ class SameHostReads final : public ReadTransport, public EventSource, public Mes
 
   // Copying.
   const NeighbourMemory* memory_of(SourceNode node) const;
+  uint32_t run_jobs(uint32_t events_max);
   bool advance(Job& job, uint64_t& budget_bytes);
   bool advance_read(const NeighbourMemory& memory, const ReadOrder& order, Job& job,
                     uint64_t& budget_bytes);

@@ -81,8 +81,12 @@ class BulkStreams final : public FdHandler {
   // Sends and receives some of what there is. `awaits_data`: reads were asked for. How many streams
   // moved something.
   uint32_t progress(bool awaits_data);
+  // Nothing is to be sent, and nothing is known to have come.
+  bool is_idle() const { return sending_.empty() && readable_.empty(); }
   // fd() will become readable when there is more to do. False: there is now.
   [[nodiscard]] bool arm();
+  // Only then step() has something to do.
+  bool has_newcomers() const { return !newcomers_.empty(); }
   void step(uint64_t now_ns);
   uint64_t next_step_ns() const;
 

@@ -63,6 +63,7 @@ Result<void> Endpoint::create(ucp_ep_params_t& params) {
   params.field_mask |= UCP_EP_PARAM_FIELD_ERR_HANDLING_MODE | UCP_EP_PARAM_FIELD_ERR_HANDLER;
   params.err_mode = UCP_ERR_HANDLING_MODE_PEER;
   params.err_handler = {&Endpoint::on_error, this};
+  worker_.wake();
   const ucs_status_t status = ::ucp_ep_create(worker_.get(), &params, &endpoint_);
   if (status != UCS_OK) return std::unexpected(error_of_call(status, "ucp_ep_create"));
   return {};
@@ -77,12 +78,24 @@ Endpoint::~Endpoint() {
 }
 
 void Endpoint::send(const FrameHeader& header, std::span<const std::byte> payload) {
+  OBJ_CHECK(!is_closing_);
+  // Eager: a rendezvous could be overtaken by a later frame.
+  constexpr uint32_t kFlags = UCP_AM_SEND_FLAG_REPLY | UCP_AM_SEND_FLAG_EAGER;
+  // UCX mostly takes a small frame at once, and then needs no copy of ours.
+  ucp_request_param_t param{};
+  param.op_attr_mask = UCP_OP_ATTR_FIELD_FLAGS | UCP_OP_ATTR_FLAG_FORCE_IMM_CMPL;
+  param.flags = kFlags;
+  worker_.wake();
+  const ucs_status_t status = UCS_PTR_RAW_STATUS(::ucp_am_send_nbx(
+      endpoint_, kFrameMessageId, &header, sizeof(header), payload.data(), payload.size(), &param));
+  if (status == UCS_OK) return;
+  if (status != UCS_ERR_NO_RESOURCE) return break_off(status);
+
   std::unique_ptr<Transfer> transfer(new Transfer{this, Transfer::Kind::kFrame, header});
   transfer->copy.assign(payload.begin(), payload.end());
   queued_bytes_ += sizeof(header) + payload.size();
   const std::span<const std::byte> copy = transfer->copy;
-  // Eager: a rendezvous could be overtaken by a later frame.
-  send_transfer(std::move(transfer), copy, UCP_AM_SEND_FLAG_REPLY | UCP_AM_SEND_FLAG_EAGER);
+  send_transfer(std::move(transfer), copy, kFlags);
 }
 
 void Endpoint::send_bulk(const FrameHeader& header, std::span<const std::byte> data,
@@ -102,6 +115,7 @@ void Endpoint::send_transfer(std::unique_ptr<Transfer> transfer, std::span<const
   param.cb.send = &Endpoint::on_sent;
   param.user_data = transfer.get();
   transfer->link();
+  worker_.wake();
   void* const request =
       ::ucp_am_send_nbx(endpoint_, kFrameMessageId, &transfer->header, sizeof(FrameHeader),
                         payload.data(), payload.size(), &param);
@@ -123,6 +137,7 @@ void Endpoint::receive_bulk(void* rendezvous, std::span<std::byte> destination, 
   param.cb.recv_am = &Endpoint::on_received;
   param.user_data = transfer.get();
   transfer->link();
+  worker_.wake();
   void* const request = ::ucp_am_recv_data_nbx(worker_.get(), rendezvous, destination.data(),
                                                destination.size(), &param);
   if (request == nullptr || UCS_PTR_IS_ERR(request)) {
@@ -175,6 +190,7 @@ void Endpoint::close() {
   ucp_request_param_t param{};
   param.op_attr_mask = UCP_OP_ATTR_FIELD_FLAGS;
   param.flags = UCP_EP_CLOSE_FLAG_FORCE;
+  worker_.wake();
   void* const request = ::ucp_ep_close_nbx(endpoint_, &param);
   if (UCS_PTR_IS_PTR(request)) {
     close_request_ = request;

@@ -71,15 +71,23 @@ class PendingReads {
     return place.read;
   }
 
+  // visit(number, read) for each.
+  template <class Visit>
+  void for_each(Visit visit) const {
+    uint32_t left = count_;
+    for (uint32_t index = 0; left > 0; index++) {
+      if (!places_[index].is_used) continue;
+      visit(places_[index].turn << kIndexBits | index, places_[index].read);
+      left--;
+    }
+  }
+
   // All of them, with their numbers; none is left.
   std::vector<std::pair<uint32_t, PendingRead>> take_all() {
     std::vector<std::pair<uint32_t, PendingRead>> all;
     all.reserve(count_);
-    for (uint32_t index = 0; index < places_.size(); index++) {
-      if (!places_[index].is_used) continue;
-      const uint32_t number = places_[index].turn << kIndexBits | index;
-      all.emplace_back(number, remove(number));
-    }
+    for_each([&all](uint32_t number, const PendingRead& read) { all.emplace_back(number, read); });
+    for (const auto& [number, read] : all) remove(number);
     return all;
   }
 

@@ -45,6 +45,7 @@ void ReadAnswerer::on_orders(PeerId peer, std::span<const std::byte> message) {
     return fabric_.break_off(
         peer, {ErrorCode::kLimit, 0, "reads: the peer asks for more than it may at once"});
   }
+  has_backlog_ = true;
   for (const OrderRecord& order : *orders) {
     if (order.kind == OrderKind::kHurry) {
       answer_hurry(peer, reader, order);
@@ -63,19 +64,22 @@ bool ReadAnswerer::may_begin(PeerId peer, const Reader& reader) const {
          fabric_.has_room(peer);
 }
 
-bool ReadAnswerer::has_work() const {
+bool ReadAnswerer::can_work_off() const {
   return std::ranges::any_of(
       readers_, [&](const auto& entry) { return may_begin(entry.first, entry.second); });
 }
 
-uint32_t ReadAnswerer::work() {
+uint32_t ReadAnswerer::work_off() {
+  has_backlog_ = false;
   uint32_t answered = 0;
-  for (auto& [peer, reader] : readers_) answered += serve(peer, reader);
+  for (auto& [peer, reader] : readers_) {
+    answered += serve(peer, reader);
+    has_backlog_ |= !reader.orders.empty() || !reader.replied.empty();
+  }
   return answered;
 }
 
-void ReadAnswerer::step(uint64_t now_ns) {
-  if (now_ns < next_look_ns_) return;
+void ReadAnswerer::drop_stalled(uint64_t now_ns) {
   next_look_ns_ = now_ns + uint64_t{limits_.stall_ms} * 1'000'000;
   for (auto& [peer, reader] : readers_) {
     if (std::exchange(reader.takes_nothing, reader.bulk_count > 0 || !reader.replied.empty())) {
@@ -138,9 +142,10 @@ void ReadAnswerer::ask_record(PeerId peer, Reader& reader, const OrderRecord& or
   const RecordSource::Ticket ticket = source_.records()->request(
       {peer, order.id, order.generation, order.extent_offset, order.object_offset, order.size_bytes,
        order.data_bytes, order.metadata_bytes},
-      [&reader, number](const Result<RecordReply>& reply) {
+      [this, &reader, number](const Result<RecordReply>& reply) {
         reader.records.at(number).reply = reply;
         reader.replied.push_back(number);
+        has_backlog_ = true;
       });
   reader.records.emplace(number, RecordOrder{order, ticket});
   record_orders_++;

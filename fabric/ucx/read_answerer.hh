@@ -45,12 +45,14 @@ class ReadAnswerer {
   void on_bulk_sent(PeerId peer, uint64_t token);
 
   // Answers some of what waits. Returns how many.
-  uint32_t work();
+  uint32_t work() { return has_backlog_ ? work_off() : 0; }
   // Something could be answered at once.
-  bool has_work() const;
+  bool has_work() const { return has_backlog_ && can_work_off(); }
 
   // Drops readers that take nothing.
-  void step(uint64_t now_ns);
+  void step(uint64_t now_ns) {
+    if (now_ns >= next_look_ns_) drop_stalled(now_ns);
+  }
   uint64_t next_step_ns() const {
     return sending_.empty() && record_orders_ == 0 ? kForeverNs : next_look_ns_;
   }
@@ -82,6 +84,9 @@ class ReadAnswerer {
   };
   static constexpr uint32_t kOrdersPerTurn = 256;
 
+  uint32_t work_off();
+  bool can_work_off() const;
+  void drop_stalled(uint64_t now_ns);
   bool may_begin(PeerId peer, const Reader& reader) const;
   uint32_t serve(PeerId peer, Reader& reader);
   void answer(PeerId peer, Reader& reader, const OrderRecord& order);
@@ -107,6 +112,7 @@ class ReadAnswerer {
   std::unordered_map<uint64_t, Sending> sending_;  // by token
   uint64_t last_token_ = 0;
   size_t record_orders_ = 0;  // of all readers
+  bool has_backlog_ = false;  // false: no reader has orders or replies that wait
   uint64_t next_look_ns_ = 0;
   ReadMessageWriter answers_{ReadMessageType::kAnswers};
 };

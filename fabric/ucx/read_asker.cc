@@ -56,7 +56,9 @@ void ReadAsker::connect(SourceNode node, const std::string& address) {
 
 void ReadAsker::forget(SourceNode node) {
   const auto found = links_.find(node);
-  if (found != links_.end()) found->second.is_forgotten = true;
+  if (found == links_.end()) return;
+  found->second.is_forgotten = true;
+  has_backlog_ = true;
 }
 
 void ReadAsker::post_read(const ReadOrder& order) {
@@ -80,14 +82,15 @@ void ReadAsker::post(const ReadOrder& order, const PendingRead& read) {
   const RemoteCopy& copy = order.copy;
   const auto found = links_.find(copy.node);
   if (found == links_.end() || found->second.is_forgotten) {
-    return early_.push_back({read.cookie, read.is_check(), kUnknownNode});
+    return refuse(read.cookie, read.is_check(), kUnknownNode);
   }
   Link& link = found->second;
-  if (link.pending.is_full()) return early_.push_back({read.cookie, read.is_check(), kTooMany});
+  if (link.pending.is_full()) return refuse(read.cookie, read.is_check(), kTooMany);
 
-  has_fresh_posts_ = true;
+  has_fresh_posts_ = has_backlog_ = true;
+  if (link.state == Link::State::kDown) has_timers_ = true;
   const uint32_t number = link.pending.add(read);
-  OBJ_CHECK(places_.emplace(read.cookie, Place{&link, number}).second);
+  if (!places_.empty()) OBJ_CHECK(places_.emplace(read.cookie, Place{&link, number}).second);
   link.unsent.push_back({.number = number,
                          .kind = read.is_check() ? OrderKind::kCheck : OrderKind::kRead,
                          .reserved = {},
@@ -101,14 +104,29 @@ void ReadAsker::post(const ReadOrder& order, const PendingRead& read) {
                          .metadata_bytes = order.metadata_bytes});
 }
 
+void ReadAsker::refuse(ReadCookie cookie, bool is_check, const Error& why) {
+  early_.push_back({cookie, is_check, why});
+  has_backlog_ = true;
+}
+
+void ReadAsker::index_cookies() {
+  for (auto& entry : links_) {
+    Link& link = entry.second;
+    link.pending.for_each([&](uint32_t number, const PendingRead& read) {
+      OBJ_CHECK(places_.emplace(read.cookie, Place{&link, number}).second);
+    });
+  }
+}
+
 void ReadAsker::hurry(ReadCookie cookie) {
   if (const auto rest = rests_.find(cookie); rest != rests_.end()) rest->second.reset();
+  if (places_.empty()) index_cookies();
   const auto found = places_.find(cookie);
   if (found == places_.end()) return;
   const auto [link, number] = found->second;
   const PendingRead& read = *link->pending.find(number);
   if (read.state == PendingRead::State::kUnsent) {
-    early_.push_back({cookie, read.is_check(), kHurried});
+    refuse(cookie, read.is_check(), kHurried);
     link->pending.remove(number);
     places_.erase(cookie);
     return;
@@ -119,6 +137,7 @@ void ReadAsker::hurry(ReadCookie cookie) {
   order.number = number;
   order.kind = OrderKind::kHurry;
   link->unsent.push_back(order);
+  has_backlog_ = has_timers_ = true;
 }
 
 // ---- sending -----------------------------------------------------------------------------------
@@ -128,21 +147,28 @@ bool ReadAsker::may_flush(const Link& link) const {
          fabric_.has_room(link.peer);
 }
 
-bool ReadAsker::has_work() const {
+bool ReadAsker::can_work_off() const {
   return !early_.empty() ||
          std::ranges::any_of(links_, [&](const auto& entry) { return may_flush(entry.second); });
 }
 
-uint32_t ReadAsker::work() {
-  has_fresh_posts_ = false;
+uint32_t ReadAsker::work_off() {
+  has_fresh_posts_ = has_backlog_ = false;
   uint32_t done = 0;
-  for (auto& [node, link] : links_) done += flush(link);
-  const std::vector<Early> early = std::exchange(early_, {});
-  for (const auto& [cookie, is_check, why] : early) {
-    fail({.cookie = cookie, .size_bytes = is_check ? 0u : 1u}, why);
+  bool has_forgotten = false;
+  for (auto& [node, link] : links_) {
+    if (!link.unsent.empty()) done += flush(link);
+    has_forgotten |= link.is_forgotten;
+    has_backlog_ |= link.is_forgotten || !link.unsent.empty();
   }
-  drop_forgotten();
-  return done + static_cast<uint32_t>(early.size());
+  if (!early_.empty()) {
+    for (const auto& [cookie, is_check, why] : std::exchange(early_, {})) {
+      fail({.cookie = cookie, .size_bytes = is_check ? 0u : 1u}, why);
+      done++;
+    }
+  }
+  if (has_forgotten) drop_forgotten();
+  return done;
 }
 
 uint32_t ReadAsker::flush(Link& link) {
@@ -156,7 +182,7 @@ uint32_t ReadAsker::flush(Link& link) {
       if (read->state == PendingRead::State::kUnsent) {
         read->state = PendingRead::State::kSent;
         link.asked++;
-        if (is_bulk(*read)) link.bulk_asked++;
+        if (is_bulk(*read)) bulk_asked_++;
       }
       orders_.add(order);
     }
@@ -207,18 +233,19 @@ void ReadAsker::go_down(Link& link, const Error& why) {
   link.state = Link::State::kDown;
   link.retry_at_ns = now_ns_ + link.backoff.next(jitter_);
   link.unsent.clear();
-  link.asked = link.bulk_asked = 0;
+  link.asked = 0;
   link.hurried.clear();
   // What the owner answered wrongly is its own error; to the poster the connection broke.
   const bool is_stale = why.code == ErrorCode::kStale;
   const Error told{is_stale ? ErrorCode::kStale : ErrorCode::kDisconnected, why.system_errno,
                    why.where};
   for (const auto& [number, read] : link.pending.take_all()) {
+    if (is_bulk(read) && read.state != PendingRead::State::kUnsent) bulk_asked_--;
     places_.erase(read.cookie);
     if (read.state == PendingRead::State::kReceiving) {
       orphans_[{link.peer, number}] = read;
     } else {
-      early_.push_back({read.cookie, read.is_check(), told});
+      refuse(read.cookie, read.is_check(), told);
     }
   }
 }
@@ -243,9 +270,9 @@ void ReadAsker::drop_forgotten() {
 void ReadAsker::on_answers(PeerId peer, std::span<const std::byte> message) {
   Link* const link = link_of(peer);
   if (link == nullptr) return;
-  const auto answers = decode_answers(message);
-  if (!answers) return break_off(*link, kWrongAnswer);
-  for (const Answer& answer : *answers) {
+  const auto answers = decode_answers(message, answers_);
+  if (answers.empty()) return break_off(*link, kWrongAnswer);
+  for (const Answer& answer : answers) {
     if (!accept(*link, answer)) return break_off(*link, kWrongAnswer);
   }
 }
@@ -260,11 +287,17 @@ bool ReadAsker::accept(Link& link, const Answer& answer) {
   return true;
 }
 
-void ReadAsker::complete(Link& link, uint32_t number, const Answer& answer) {
+// REQUIRES: it was sent.
+inline PendingRead ReadAsker::take(Link& link, uint32_t number) {
   const PendingRead read = link.pending.remove(number);
   link.asked--;
-  if (is_bulk(read)) link.bulk_asked--;
-  places_.erase(read.cookie);
+  if (is_bulk(read)) bulk_asked_--;
+  if (!places_.empty()) places_.erase(read.cookie);
+  return read;
+}
+
+inline void ReadAsker::complete(Link& link, uint32_t number, const Answer& answer) {
+  const PendingRead read = take(link, number);
   switch (answer.kind) {
     case AnswerKind::kData:
       std::memcpy(read.destination, answer.content.data(), read.size_bytes);
@@ -279,7 +312,7 @@ void ReadAsker::complete(Link& link, uint32_t number, const Answer& answer) {
 }
 
 void ReadAsker::arrive(ReadCookie cookie) {
-  const auto rest = rests_.extract(cookie);
+  const auto rest = rests_.empty() ? decltype(rests_)::node_type() : rests_.extract(cookie);
   if (rest.empty()) {
     completions_.on_read_arrived(cookie, ReadProof::kSameGeneration, ReadVia::kUcx);
   } else if (rest.mapped()) {
@@ -317,10 +350,7 @@ void ReadAsker::on_bulk_received(PeerId peer, uint32_t number, bool is_filled) {
   } else {
     Link* const link = link_of(peer);
     OBJ_CHECK(link != nullptr);
-    read = link->pending.remove(number);
-    link->asked--;
-    if (is_bulk(read)) link->bulk_asked--;
-    places_.erase(read.cookie);
+    read = take(*link, number);
   }
   if (!is_filled) return fail(read, kHalfArrived);
   arrive(read.cookie);
@@ -328,13 +358,13 @@ void ReadAsker::on_bulk_received(PeerId peer, uint32_t number, bool is_filled) {
 
 // ---- time --------------------------------------------------------------------------------------
 
-void ReadAsker::step(uint64_t now_ns) {
-  now_ns_ = now_ns;
+void ReadAsker::run_timers() {
   for (auto& [node, link] : links_) {
     const bool is_wanted = link.state == Link::State::kDown && !link.pending.empty();
-    if (is_wanted && now_ns >= link.retry_at_ns) dial(link);
+    if (is_wanted && now_ns_ >= link.retry_at_ns) dial(link);
     check_hurried(link);
   }
+  has_timers_ = next_timer_ns() != kForeverNs;
 }
 
 void ReadAsker::check_hurried(Link& link) {
@@ -346,7 +376,7 @@ void ReadAsker::check_hurried(Link& link) {
   }
 }
 
-uint64_t ReadAsker::next_step_ns() const {
+uint64_t ReadAsker::next_timer_ns() const {
   uint64_t next_ns = kForeverNs;
   for (const auto& [node, link] : links_) {
     if (link.state == Link::State::kDown && !link.pending.empty()) {

@@ -7,7 +7,6 @@
 //                 '-----------------------------------------------------------------'
 #pragma once
 
-#include <algorithm>
 #include <cstdint>
 #include <map>
 #include <optional>
@@ -16,6 +15,7 @@
 #include <vector>
 
 #include "base/backoff.hh"
+#include "base/clock.hh"
 #include "base/jitter.hh"
 #include "fabric/read_transport.hh"
 #include "fabric/ucx/pending_reads.hh"
@@ -53,20 +53,20 @@ class ReadAsker final : public ReadTransport {
   void on_bulk_received(PeerId peer, uint32_t number, bool is_filled);
 
   // Sends what was posted, tells what completed meanwhile. Returns how much.
-  uint32_t work();
-  bool has_work() const;
+  uint32_t work() { return has_backlog_ ? work_off() : 0; }
+  bool has_work() const { return has_backlog_ && can_work_off(); }
   // We dialled it, and it is not down.
   bool knows(PeerId peer) const { return links_by_peer_.contains(peer); }
   // Since the last work(). Unlike has_work() it does not look at each node.
   bool has_fresh_posts() const { return has_fresh_posts_; }
   // Data may come over a stream.
-  bool awaits_bulk() const {
-    return std::ranges::any_of(links_,
-                               [](const auto& entry) { return entry.second.bulk_asked > 0; });
-  }
+  bool awaits_bulk() const { return bulk_asked_ > 0; }
   // Redials, and what was hurried in vain.
-  void step(uint64_t now_ns);
-  uint64_t next_step_ns() const;
+  void step(uint64_t now_ns) {
+    now_ns_ = now_ns;
+    if (has_timers_) run_timers();
+  }
+  uint64_t next_step_ns() const { return has_timers_ ? next_timer_ns() : kForeverNs; }
 
  private:
   struct Hurried {
@@ -83,7 +83,6 @@ class ReadAsker final : public ReadTransport {
     PendingReads pending{};
     std::vector<OrderRecord> unsent{};  // some may be complete already
     uint32_t asked = 0;                 // sent and not answered
-    uint32_t bulk_asked = 0;            // of them, those that may come over a stream
     std::vector<Hurried> hurried{};
     Backoff backoff;
     uint64_t retry_at_ns = 0;
@@ -101,6 +100,13 @@ class ReadAsker final : public ReadTransport {
   };
 
   void post(const ReadOrder& order, const PendingRead& read);
+  void refuse(ReadCookie cookie, bool is_check, const Error& why);
+  void index_cookies();
+  PendingRead take(Link& link, uint32_t number);
+  uint32_t work_off();
+  bool can_work_off() const;
+  void run_timers();
+  uint64_t next_timer_ns() const;
   void dial(Link& link);
   void go_down(Link& link, const Error& why);
   void break_off(Link& link, const Error& why);
@@ -122,12 +128,17 @@ class ReadAsker final : public ReadTransport {
 
   std::map<SourceNode, Link> links_;
   std::unordered_map<PeerId, Link*> links_by_peer_;
-  FlatMap<ReadCookie, Place> places_;  // of what is in some link's pending
+  // Empty, or of all that is in some link's pending. Only hurry() needs it, and so fills it.
+  FlatMap<ReadCookie, Place> places_;
   // Their connection is down, but UCX still has their destination.
   std::map<std::pair<PeerId, uint32_t>, PendingRead> orphans_;
   // What is left of reads of records that exceed kRecordReadBytesMax. A cancel empties it.
   std::unordered_map<ReadCookie, std::optional<ReadOrder>> rests_;
   bool has_fresh_posts_ = false;
+  bool has_backlog_ = false;     // false: nothing is unsent, early or forgotten
+  bool has_timers_ = false;      // false: no link waits for a redial or for what was hurried
+  uint32_t bulk_asked_ = 0;      // sent and not answered, and may come over a stream
+  std::vector<Answer> answers_;  // scratch of on_answers()
   std::vector<Early> early_;
   ReadMessageWriter orders_{ReadMessageType::kOrders};
 };

@@ -91,11 +91,13 @@ std::optional<std::vector<OrderRecord>> decode_orders(std::span<const std::byte>
   return orders;
 }
 
-std::optional<std::vector<Answer>> decode_answers(std::span<const std::byte> message) {
+std::span<const Answer> decode_answers(std::span<const std::byte> message,
+                                       std::vector<Answer>& room) {
   Cursor cursor(message);
   const uint32_t count = take_header(cursor, ReadMessageType::kAnswers);
   if (count == 0 || count > message.size() / sizeof(AnswerRecord)) return {};
-  std::vector<Answer> answers(count);
+  if (room.size() < count) room.resize(count);
+  const std::span<Answer> answers(room.data(), count);
   for (Answer& answer : answers) {
     AnswerRecord record;
     if (!cursor.take(record) || !is_zero(record.reserved) || record.reserved1 != 0) return {};
@@ -105,6 +107,12 @@ std::optional<std::vector<Answer>> decode_answers(std::span<const std::byte> mes
     if (!take_content(Cursor(answer.content), answer)) return {};
   }
   if (!cursor.at_end()) return {};
+  return answers;
+}
+
+std::optional<std::vector<Answer>> decode_answers(std::span<const std::byte> message) {
+  std::vector<Answer> answers;
+  if (decode_answers(message, answers).empty()) return {};
   return answers;
 }
 
@@ -125,27 +133,15 @@ std::optional<StreamOffer> decode_stream_offer(std::span<const std::byte> messag
   return offer;
 }
 
-ReadMessageWriter::ReadMessageWriter(ReadMessageType type) : type_(type) {
-  bytes_.reserve(MessageTransport::kMessageBytesMax);
-  clear();
-}
-
-void ReadMessageWriter::clear() {
-  count_ = 0;
-  bytes_.resize(sizeof(ReadMessageHeader));
-}
-
-void ReadMessageWriter::add(const OrderRecord& order) {
-  OBJ_CHECK(type_ == ReadMessageType::kOrders && has_room(sizeof(order)));
-  append(order);
-  count_++;
-}
+ReadMessageWriter::ReadMessageWriter(ReadMessageType type)
+    : type_(type), bytes_(MessageTransport::kMessageBytesMax) {}
 
 void ReadMessageWriter::add_answer(uint32_t number, AnswerKind kind,
                                    std::span<const std::byte> content) {
   OBJ_CHECK(type_ == ReadMessageType::kAnswers && has_room(bytes_of_answer(content.size())));
   append(AnswerRecord{number, kind, {}, static_cast<uint32_t>(content.size()), 0});
-  bytes_.insert(bytes_.end(), content.begin(), content.end());
+  std::ranges::copy(content, bytes_.data() + size_);
+  size_ += content.size();
   count_++;
 }
 
@@ -163,7 +159,7 @@ void ReadMessageWriter::add_sighting(uint32_t number, const SlotSighting& sighti
 std::span<const std::byte> ReadMessageWriter::message() {
   const ReadMessageHeader header{type_, static_cast<uint16_t>(count_), 0};
   std::memcpy(bytes_.data(), &header, sizeof(header));
-  return bytes_;
+  return {bytes_.data(), size_};
 }
 
 }  // namespace obj::ucx

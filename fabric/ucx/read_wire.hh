@@ -10,6 +10,7 @@
 #include <type_traits>
 #include <vector>
 
+#include "base/check.hh"
 #include "base/object_id.hh"
 #include "fabric/message_transport.hh"
 #include "fabric/pull/source.hh"
@@ -99,6 +100,9 @@ struct Answer {
 // Nothing: the message breaks the rules of the page. Decoded whole before any of it is believed.
 std::optional<std::vector<OrderRecord>> decode_orders(std::span<const std::byte> message);
 std::optional<std::vector<Answer>> decode_answers(std::span<const std::byte> message);
+// The same into a vector that is used again and again; it only grows. Empty: the message is bad.
+std::span<const Answer> decode_answers(std::span<const std::byte> message,
+                                       std::vector<Answer>& room);
 
 // Where the owner takes a connection for large reads (fabric/tcp/bulk_streams.hh). What the reader
 // says first there is the token.
@@ -121,31 +125,39 @@ class ReadMessageWriter {
 
   bool empty() const { return count_ == 0; }
   bool has_room(size_t bytes) const {
-    return count_ < UINT16_MAX && MessageTransport::kMessageBytesMax - bytes_.size() >= bytes;
+    return count_ < UINT16_MAX && MessageTransport::kMessageBytesMax - size_ >= bytes;
   }
   static constexpr size_t bytes_of_answer(size_t content_bytes) {
     return sizeof(AnswerRecord) + content_bytes;
   }
 
   // REQUIRES: has_room() of what is added.
-  void add(const OrderRecord& order);
+  void add(const OrderRecord& order) {
+    OBJ_CHECK(type_ == ReadMessageType::kOrders && has_room(sizeof(order)));
+    append(order);
+    count_++;
+  }
   void add_answer(uint32_t number, AnswerKind kind, std::span<const std::byte> content = {});
   void add_sighting(uint32_t number, const SlotSighting& sighting);
 
   // The message; valid until the next add or clear.
   std::span<const std::byte> message();
-  void clear();
+  void clear() {
+    count_ = 0;
+    size_ = sizeof(ReadMessageHeader);
+  }
 
  private:
   template <class Record>
   void append(const Record& record) {
-    const auto* const from = reinterpret_cast<const std::byte*>(&record);
-    bytes_.insert(bytes_.end(), from, from + sizeof(record));
+    std::memcpy(&bytes_[size_], &record, sizeof(record));
+    size_ += sizeof(record);
   }
 
   ReadMessageType type_;
   uint32_t count_ = 0;
-  std::vector<std::byte> bytes_;
+  size_t size_ = sizeof(ReadMessageHeader);
+  std::vector<std::byte> bytes_;  // room for the longest message
 };
 
 }  // namespace obj::ucx

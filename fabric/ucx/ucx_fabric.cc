@@ -22,6 +22,8 @@ constexpr uint64_t kDestroyNsMax = 2'000'000'000;  // until UCX has let go of ev
 constexpr uint64_t kLonelyTickNs = 1'000'000'000;  // without a peer
 constexpr size_t kTicksATurn = 256;                // each may send a heartbeat, for 3 us
 constexpr size_t kPeersAPeriod = 1000;             // with more, each hears of us less often
+// Polls for the answer to a message, about 200 us of them.
+constexpr uint32_t kEagerPollsMax = 128;
 
 constexpr Error kOtherDevices{ErrorCode::kInvalid, 0,
                               "accept: only one side uses more than TCP; give all nodes and "
@@ -209,7 +211,13 @@ Result<void> UcxFabric::send(PeerId peer, std::span<const std::byte> message) {
   if (connection == nullptr) {
     return std::unexpected(Error{ErrorCode::kDisconnected, 0, "send: the peer is down"});
   }
+  expect_answer(peer);
   return connection->send(message);
+}
+
+void UcxFabric::expect_answer(PeerId from) {
+  awaited_ = from;
+  eager_polls_ = kEagerPollsMax;
 }
 
 void UcxFabric::ServiceTransport::hang_up(PeerId peer) {
@@ -236,6 +244,7 @@ Result<void> UcxFabric::send_bulk(PeerId peer, uint32_t number, std::span<const 
   if (connection == nullptr || connection->is_doomed() || !connection->is_up()) {
     return std::unexpected(Error{ErrorCode::kDisconnected, 0, "send: the peer is down"});
   }
+  expect_answer(peer);
   connection->send_bulk(number, data, token);
   return {};
 }
@@ -273,6 +282,7 @@ void UcxFabric::on_refused(ucx::Connection& connection, const Error& why) {
 void UcxFabric::on_doomed(ucx::Connection& connection) { doomed_.push_back(connection.id()); }
 
 void UcxFabric::on_message(ucx::Connection& connection, std::span<const std::byte> message) {
+  if (connection.id() == awaited_) eager_polls_ = 0;
   if (MessageHandler* const known = handler(connection)) {
     known->on_message(connection.id(), message);
   }
@@ -287,6 +297,7 @@ void UcxFabric::on_bulk(ucx::Connection& connection, uint32_t number,
   if (destination.empty() || destination.size() != frame.payload_bytes) {
     return connection.doom({ErrorCode::kInvalid, 0, "reads: the peer sent what was not asked for"});
   }
+  expect_answer(connection.id());
   connection.receive_bulk(frame.rendezvous, destination, number);
 }
 
@@ -301,24 +312,35 @@ void UcxFabric::on_bulk_received(ucx::Connection& connection, uint32_t number, b
 // ---- outside of it -----------------------------------------------------------------------------
 
 uint32_t UcxFabric::progress(uint32_t events_max) {
+  if (worker_->is_idle() && !has_notes()) return 0;
+  return poll(events_max);
+}
+
+uint32_t UcxFabric::poll(uint32_t events_max) {
   uint32_t events = 0;
   // What comes after a silence mostly comes alone. It is answered before the look for more, which
   // is a system call.
   const uint32_t most = was_silent_ ? 1 : events_max;
   while (events < most && worker_->progress()) events++;
   was_silent_ = events == 0;
-  events += accept_requests();
-  events += deliver_bulk_events();
-  events += close_doomed();
-  drop_drained();
-  return events;
+  if (has_notes()) {
+    events += accept_requests();
+    events += deliver_bulk_events();
+    events += close_doomed();
+    worker_->wake();
+  }
+  if (!closing_.empty()) drop_drained();
+  if (events > 0) return events;
+  // Transports other than TCP are polled in memory, and arming them costs an interrupt.
+  if (eager_polls_ > 0) {
+    eager_polls_--;
+  } else if (hears_of_fd_ && is_tcp_alone_) {
+    worker_->arm();
+  }
+  return 0;
 }
 
-bool UcxFabric::arm() {
-  const bool is_quiet = doomed_.empty() && bulk_events_.empty() &&
-                        (listener_ == nullptr || !listener_->has_requests());
-  return is_quiet && worker_->arm();
-}
+bool UcxFabric::arm() { return !has_notes() && worker_->arm(); }
 
 uint32_t UcxFabric::accept_requests() {
   if (listener_ == nullptr) return 0;
@@ -389,8 +411,8 @@ uint32_t UcxFabric::deliver_bulk_events() {
   return static_cast<uint32_t>(events.size());
 }
 
-void UcxFabric::step(uint64_t now_ns) {
-  if (now_ns < next_step_ns()) return;
+void UcxFabric::tick(uint64_t now_ns) {
+  worker_->wake();  // for the timers that UCX runs when it is polled
   if (ticking_.empty()) {
     next_tick_ns_ = now_ns + (has_connections() ? tick_ns_ : kLonelyTickNs);
     for (const auto& [id, connection] : connections_) ticking_.push_back(id);
@@ -402,11 +424,6 @@ void UcxFabric::step(uint64_t now_ns) {
     if (ucx::Connection* const connection = find(ticking_.back())) connection->tick(beat_ticks);
     ticking_.pop_back();
   }
-}
-
-uint64_t UcxFabric::next_step_ns() const {
-  if (!ticking_.empty()) return 0;
-  return has_connections() || silent_ ? next_tick_ns_ : kForeverNs;
 }
 
 }  // namespace obj

@@ -11,6 +11,7 @@
 #include <unordered_map>
 #include <vector>
 
+#include "base/clock.hh"
 #include "base/event_source.hh"
 #include "base/log.hh"
 #include "base/result.hh"
@@ -67,13 +68,22 @@ class UcxFabric final : public EventSource, ucx::FrameSink, ucx::ConnectionEvent
   std::optional<SourceNode> identity(PeerId peer) const;
 
   // Time passed: heartbeats, deadlines. Needed at next_step_ns(), harmless at any time.
-  void step(uint64_t now_ns);
-  uint64_t next_step_ns() const;
+  void step(uint64_t now_ns) {
+    if (now_ns >= next_step_ns()) tick(now_ns);
+  }
+  uint64_t next_step_ns() const {
+    if (!ticking_.empty()) return 0;
+    return has_connections() || silent_ ? next_tick_ns_ : kForeverNs;
+  }
 
   // EventSource.
   int fd() const override { return worker_->fd(); }
   uint32_t progress(uint32_t events_max) override;
   [[nodiscard]] bool arm() override;
+  bool rely_on_fd() override { return hears_of_fd_ = true; }
+  void on_readable() override { worker_->wake(); }
+  // How often UCX was polled: "Polling UCX" in docs/internals/ucx.md.
+  uint64_t polls() const { return worker_->polls(); }
 
   // Bulk frames of Service::kReads, for fabric/ucx/ alone.
   void attach_bulk(ucx::BulkHandler& handler) { bulk_handler_ = &handler; }
@@ -127,7 +137,15 @@ class UcxFabric final : public EventSource, ucx::FrameSink, ucx::ConnectionEvent
   void on_bulk_sent(ucx::Connection& connection, uint64_t token) override;
   void on_bulk_received(ucx::Connection& connection, uint32_t number, bool is_filled) override;
 
+  void tick(uint64_t now_ns);
+  uint32_t poll(uint32_t events_max);
+  void expect_answer(PeerId from);
+
   // What was noted inside UCX's loop, done outside of it. Each returns how much there was.
+  bool has_notes() const {
+    return !doomed_.empty() || !bulk_events_.empty() ||
+           (listener_ != nullptr && listener_->has_requests());
+  }
   uint32_t accept_requests();
   uint32_t close_doomed();
   uint32_t deliver_bulk_events();
@@ -167,6 +185,9 @@ class UcxFabric final : public EventSource, ucx::FrameSink, ucx::ConnectionEvent
   uint64_t next_tick_ns_ = 0;
   std::vector<PeerId> ticking_;  // those that still have to hear of the last tick
   bool was_silent_ = false;      // at the last progress()
+  bool hears_of_fd_ = false;
+  PeerId awaited_ = 0;        // to whom the last message went
+  uint32_t eager_polls_ = 0;  // how many more may find nothing before the worker is armed
   bool is_tcp_alone_ = true;
   bool told_of_strangers_ = false;
   std::map<std::string, uint64_t> refusals_;  // by reason: until when no other one is a warning

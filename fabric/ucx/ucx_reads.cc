@@ -50,11 +50,8 @@ ucx::ReadProbe* UcxReads::probe_of(PeerId peer) {
   return nullptr;
 }
 
-void UcxReads::step(uint64_t now_ns) {
-  asker_.step(now_ns);
-  answerer_.step(now_ns);
-  if (streams_ != nullptr) streams_->step(now_ns);
-  if (probes_.empty() || now_ns < next_probe_step_ns_) return;
+void UcxReads::step_probes(uint64_t now_ns) {
+  if (now_ns < next_probe_step_ns_) return;
   next_probe_step_ns_ = now_ns + ucx::ReadProbe::kStepNs;
   for (auto& [probe, done] : probes_) {
     probe.step(now_ns);
@@ -63,21 +60,16 @@ void UcxReads::step(uint64_t now_ns) {
   probes_.remove_if([](const RunningProbe& each) { return each.probe.is_released(); });
 }
 
-uint64_t UcxReads::next_step_ns() const {
-  return std::min({asker_.next_step_ns(), answerer_.next_step_ns(),
-                   probes_.empty() ? kForeverNs : next_probe_step_ns_,
-                   streams_ != nullptr ? streams_->next_step_ns() : kForeverNs});
-}
-
 uint32_t UcxReads::progress(uint32_t) {
   const uint32_t answered = answerer_.work();  // first, so that it leaves in this turn
   const bool awaits_bulk = asker_.awaits_bulk() || !probes_.empty();
-  const uint32_t moved = streams_ != nullptr ? streams_->progress(awaits_bulk) : uint32_t{0};
+  const bool may_move = streams_ != nullptr && (awaits_bulk || !streams_->is_idle());
+  const uint32_t moved = may_move ? streams_->progress(awaits_bulk) : uint32_t{0};
   return answered + moved + asker_.work();
 }
 
 bool UcxReads::arm() {
-  const bool may_sleep = streams_ == nullptr || streams_->arm();
+  const bool may_sleep = are_streams_idle() || streams_->arm();
   return may_sleep && !answerer_.has_work() && !asker_.has_work();
 }
 

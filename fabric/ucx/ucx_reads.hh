@@ -2,6 +2,7 @@
 // fabric/ucx/ucx_reads.hh -- reads of other nodes' objects over UCX, and the answers to theirs.
 #pragma once
 
+#include <algorithm>
 #include <cstdint>
 #include <functional>
 #include <list>
@@ -55,8 +56,17 @@ class UcxReads final : public EventSource, MessageHandler, ucx::BulkHandler, ucx
   void flush() {
     if (asker_.has_fresh_posts()) asker_.work();
   }
-  void step(uint64_t now_ns);
-  uint64_t next_step_ns() const;
+  void step(uint64_t now_ns) {
+    asker_.step(now_ns);
+    answerer_.step(now_ns);
+    if (has_newcomers()) streams_->step(now_ns);
+    if (!probes_.empty()) step_probes(now_ns);
+  }
+  uint64_t next_step_ns() const {
+    uint64_t next_ns = std::min(asker_.next_step_ns(), answerer_.next_step_ns());
+    if (has_newcomers()) next_ns = std::min(next_ns, streams_->next_step_ns());
+    return probes_.empty() ? next_ns : std::min(next_ns, next_probe_step_ns_);
+  }
   // Copies of this node that UCX is sending now.
   uint64_t holds() const { return answerer_.holds(); }
 
@@ -88,6 +98,9 @@ class UcxReads final : public EventSource, MessageHandler, ucx::BulkHandler, ucx
 
   std::unique_ptr<ucx::BulkStreams> make_streams(bool is_wanted);
   ucx::ReadProbe* probe_of(PeerId peer);
+  void step_probes(uint64_t now_ns);
+  bool has_newcomers() const { return streams_ != nullptr && streams_->has_newcomers(); }
+  bool are_streams_idle() const { return streams_ == nullptr || streams_->is_idle(); }
 
   UcxFabric& fabric_;
   const std::unique_ptr<ucx::BulkStreams> streams_;

@@ -5,6 +5,7 @@
 #include <ucp/api/ucp.h>
 
 #include <cstddef>
+#include <cstdint>
 #include <memory>
 #include <span>
 #include <utility>
@@ -48,11 +49,30 @@ class Worker {
   // Readable when an armed worker has an event.
   int fd() const { return fd_; }
   // False: nothing happened.
-  bool progress() { return ::ucp_worker_progress(worker_.get()) != 0; }
+  bool progress() {
+    polls_++;
+    state_ = State::kDrained;
+    const bool has_moved = ::ucp_worker_progress(worker_.get()) != 0;
+    if (has_moved) state_ = State::kBusy;
+    return has_moved;
+  }
   // False: an event waits already.
-  bool arm() { return ::ucp_worker_arm(worker_.get()) == UCS_OK; }
+  bool arm() {
+    if (state_ == State::kArmed) return true;
+    const bool is_armed = ::ucp_worker_arm(worker_.get()) == UCS_OK;
+    state_ = is_armed && state_ == State::kDrained ? State::kArmed : State::kBusy;
+    return is_armed;
+  }
+  // progress() would find nothing until fd() is readable.
+  bool is_idle() const { return state_ == State::kArmed; }
+  // Call it when fd() was readable, and with each call into UCX that starts an operation.
+  void wake() { state_ = State::kBusy; }
+  // Calls of progress(), each of which is a system call for every TCP interface.
+  uint64_t polls() const { return polls_; }
 
  private:
+  enum class State : uint8_t { kBusy, kDrained, kArmed };
+
   using ContextHandle = std::unique_ptr<ucp_context, decltype(&::ucp_cleanup)>;
   using WorkerHandle = std::unique_ptr<ucp_worker, decltype(&::ucp_worker_destroy)>;
 
@@ -68,6 +88,8 @@ class Worker {
   WorkerHandle worker_;
   FrameSink& sink_;
   bool uses_all_devices_ = false;
+  State state_ = State::kBusy;
+  uint64_t polls_ = 0;
   int fd_ = -1;  // the worker's
 };
 

@@ -43,12 +43,16 @@ class PeerTable {
   void heard_from(SourceNode node) { suspects_.remove(node); }
 
   // Asks about suspects, and connects to nodes before any read needs them.
-  void step(uint64_t now_ns);
+  void step(uint64_t now_ns) {
+    now_ns_ = now_ns;
+    if (now_ns >= next_deadline_ns()) run_timers(now_ns);
+  }
   uint64_t next_deadline_ns() const { return std::min(suspects_.next_ns(), warm_up_.next_ns()); }
 
  private:
   static constexpr uint64_t kLookupTimeoutNs = 2'000'000'000;
 
+  void run_timers(uint64_t now_ns);
   Result<void> look_up(uint32_t number);
   void on_looked_up(uint32_t number, const Result<directory::NodeAnswer>& answer);
   void on_listed(const Result<DirectoryQueries::Nodes>& nodes);

@@ -23,7 +23,9 @@ class Suspects {
     found->second.until_ns = now_ns + kWatchedNs;
   }
   // It is dead, or was heard of.
-  void remove(SourceNode node) { suspects_.erase(node); }
+  void remove(SourceNode node) {
+    if (!suspects_.empty()) suspects_.erase(node);
+  }
 
   // Whom to ask the directory about now.
   std::vector<SourceNode> due(uint64_t now_ns) {

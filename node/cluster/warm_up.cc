@@ -66,8 +66,4 @@ std::optional<WarmUp::Node> WarmUp::next(uint64_t now_ns) {
   return node;
 }
 
-uint64_t WarmUp::next_ns() const {
-  return waiting_.empty() ? ask_ns_ : std::min(ask_ns_, dial_ns_);
-}
-
 }  // namespace obj

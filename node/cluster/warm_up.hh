@@ -7,6 +7,7 @@
 // chosen by many.
 #pragma once
 
+#include <algorithm>
 #include <cstddef>
 #include <cstdint>
 #include <map>
@@ -40,7 +41,7 @@ class WarmUp {
 
   // Whom to connect to now. Each is given out once, unless it was not alive in between.
   std::optional<Node> next(uint64_t now_ns);
-  uint64_t next_ns() const;
+  uint64_t next_ns() const { return waiting_.empty() ? ask_ns_ : std::min(ask_ns_, dial_ns_); }
 
  private:
   // The first question, so that not all ask a directory that was started with them at once.

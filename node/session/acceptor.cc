@@ -162,13 +162,9 @@ UniqueFd Acceptor::dismiss(PendingConnection& pending) {
   return socket;
 }
 
-void Acceptor::advance(uint64_t now_ns) {
+void Acceptor::close_silent(uint64_t now_ns) {
   closed_.clear();
   while (!pending_.empty() && pending_.front()->deadline_ns_ <= now_ns) dismiss(*pending_.front());
-}
-
-uint64_t Acceptor::next_deadline_ns() const {
-  return pending_.empty() ? kForeverNs : pending_.front()->deadline_ns_;
 }
 
 }  // namespace obj

@@ -10,6 +10,7 @@
 #include <memory>
 #include <string>
 
+#include "base/clock.hh"
 #include "base/event_source.hh"
 #include "base/reactor.hh"
 #include "base/spare_descriptor.hh"
@@ -54,8 +55,12 @@ class Acceptor : public FdHandler {
   void on_ready() override;  // somebody connects
 
   // Closes connections that kept silent for too long.
-  void advance(uint64_t now_ns);
-  uint64_t next_deadline_ns() const;
+  void advance(uint64_t now_ns) {
+    if (!pending_.empty() || !closed_.empty()) close_silent(now_ns);
+  }
+  uint64_t next_deadline_ns() const {
+    return pending_.empty() ? kForeverNs : pending_.front()->deadline_ns_;
+  }
 
  private:
   static constexpr size_t kPendingMax = 64;
@@ -73,6 +78,7 @@ class Acceptor : public FdHandler {
     uint64_t deadline_ns_;
   };
 
+  void close_silent(uint64_t now_ns);
   void turn_away(const Error& error);
   void on_pending(PendingConnection& pending);
   void greet(UniqueFd socket, const session::Hello& hello);

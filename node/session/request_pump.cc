@@ -15,9 +15,12 @@ RequestPump::RequestPump(ControlHeader& control, SessionSet& sessions, Dispatche
     : control_(control), sessions_(sessions), service_(service), on_gone_(std::move(on_gone)) {}
 
 uint32_t RequestPump::progress(uint32_t events_max) {
+  return sessions_.ending().empty() && !has_requests() ? 0 : serve_all(events_max);
+}
+
+uint32_t RequestPump::serve_all(uint32_t events_max) {
   // What the dead held is not in the way of those who knew of their death.
   uint32_t handled = bury_ended();
-  if (handled == 0 && !has_requests()) return 0;
   const uint64_t now_ns = monotonic_ns();
   turn_ = sessions_.all();
   for (Session* session : turn_) handled += serve(*session, events_max, now_ns);
@@ -28,7 +31,7 @@ uint32_t RequestPump::progress(uint32_t events_max) {
 }
 
 // A ring that makes no sense counts: serve() ends its session.
-bool RequestPump::has_requests() const {
+inline bool RequestPump::has_requests() const {
   return std::ranges::any_of(sessions_.all(), [](Session* session) {
     return session->requests_available().value_or(1) > 0;
   });

@@ -83,7 +83,7 @@ Session::Session(SessionId id, Peer peer, const Layout& layout, UniqueFd segment
       requests_(header_->requests, {at<Request>(layout.requests_offset), layout.request_slots}),
       completions_(header_->completions,
                    {at<Completion>(layout.completions_offset), layout.requests_max}),
-      tag_is_open_(layout.requests_max, false) {}
+      tag_is_open_(layout.requests_max, 0) {}
 
 std::span<const std::byte> Session::staging() const {
   return segment_.bytes().subspan(layout_.staging_offset,
@@ -94,25 +94,29 @@ Result<Request> Session::take_request() {
   const Request request = requests_.take();
   if (request.op == RequestOp::kCancel) return request;  // its tag opens nothing
   if (request.tag >= layout_.requests_max) return breach("tag");
-  if (tag_is_open_[request.tag]) return breach("tag already in flight");
+  if (tag_is_open_[request.tag] != 0) return breach("tag already in flight");
   OBJ_TRY(const uint32_t room, completions_.room());
   // Every open operation ends with one completion, so room for all of them is room for good.
   if (open_count_ >= room) return breach("more operations in flight than requests_max");
-  tag_is_open_[request.tag] = true;
+  tag_is_open_[request.tag] = 1;
   open_count_++;
   return request;
 }
 
 Result<void> Session::push(const Completion& completion, const std::string& detail) {
-  OBJ_CHECK(tag_is_open_[completion.tag]);
+  OBJ_CHECK(tag_is_open_[completion.tag] != 0);
   OBJ_TRY(const uint32_t room, completions_.room());
   // Room only shrinks if the client moved its position backwards.
   if (room == 0) return breach("completion ring moved backwards");
-  tag_is_open_[completion.tag] = false;
+  tag_is_open_[completion.tag] = 0;
   open_count_--;
-  Completion to_send = completion;
-  if (!detail.empty()) to_send.detail = store_detail(detail);
-  completions_.push(to_send);
+  if (detail.empty()) {
+    completions_.push(completion);
+  } else {
+    Completion with_detail = completion;
+    with_detail.detail = store_detail(detail);
+    completions_.push(with_detail);
+  }
   return {};
 }
 

@@ -111,7 +111,7 @@ class Session {
   RingProducer<session::Completion> completions_;
 
   // Owned by the reactor thread.
-  std::vector<bool> tag_is_open_;
+  std::vector<uint8_t> tag_is_open_;  // bytes: bits take longer
   uint32_t open_count_ = 0;
   uint32_t details_written_ = 0;
   uint32_t touches_read_[session::kTouchLanes] = {};

@@ -39,6 +39,8 @@ void SessionSet::end(SessionId session, const std::string& reason, bool is_breac
   const auto found = sessions_.find(session);
   if (found == sessions_.end() || found->second.is_ending) return;
   found->second.is_ending = true;
+  recent_id_ = 0;
+  recent_ = nullptr;
   ending_.push_back(session);
   std::erase(polled_, found->second.session.get());
   ended_count_++;
@@ -60,18 +62,20 @@ void SessionSet::forget_ended(std::vector<SessionId>& ended) {
   ending_.clear();
 }
 
-Session* SessionSet::find(SessionId session) {
+SessionSet::Member* SessionSet::look_up(SessionId session) {
   const auto found = sessions_.find(session);
   if (found == sessions_.end() || found->second.is_ending) return nullptr;
-  return found->second.session.get();
+  recent_id_ = session;
+  recent_ = &found->second;
+  return recent_;
 }
 
 void SessionSet::flush() {
   for (const SessionId session : dirty_) {
-    const auto found = sessions_.find(session);
-    if (found == sessions_.end()) continue;
-    found->second.is_dirty = false;
-    if (!found->second.is_ending) found->second.session->publish_completions();
+    Member* const member = find_open(session);
+    if (member == nullptr) continue;
+    member->is_dirty = false;
+    member->session->publish_completions();
   }
   dirty_.clear();
 }
@@ -102,9 +106,9 @@ void SessionSet::want_releases(bool wanted) {
 
 void SessionSet::complete(SessionId session, const session::Completion& completion,
                           const std::string& detail) {
-  const auto found = sessions_.find(session);
-  if (found == sessions_.end() || found->second.is_ending) return;
-  Member& member = found->second;
+  Member* const found = find_open(session);
+  if (found == nullptr) return;
+  Member& member = *found;
   if (const auto pushed = member.session->push(completion, detail); !pushed) {
     return end(session, pushed.error().where, true);
   }

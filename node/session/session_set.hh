@@ -34,7 +34,10 @@ class SessionSet : public Readers, public Answers {
   const std::vector<SessionId>& ending() const { return ending_; }
 
   // The session, unless it is gone or ending.
-  Session* find(SessionId session);
+  Session* find(SessionId session) {
+    Member* const member = find_open(session);
+    return member != nullptr ? member->session.get() : nullptr;
+  }
   const std::vector<Session*>& all() const { return polled_; }
   size_t size() const { return sessions_.size(); }
   // Of all of them: what each scan of the pins has to read, at worst.
@@ -65,11 +68,19 @@ class SessionSet : public Readers, public Answers {
     bool is_dirty = false;  // has completions to publish
   };
 
+  // Null if it is gone or ending. Requests and answers come in runs of one session.
+  Member* find_open(SessionId session) {
+    return session == recent_id_ ? recent_ : look_up(session);
+  }
+  Member* look_up(SessionId session);
+
   ControlHeader& control_;
   std::unordered_map<SessionId, Member> sessions_;
   std::vector<Session*> polled_;  // those that are not ending
   std::vector<SessionId> dirty_;  // may name sessions that are gone
   std::vector<SessionId> ending_;
+  SessionId recent_id_ = 0;  // of a session that is not ending, or 0
+  Member* recent_ = nullptr;
   SessionId last_id_ = 0;
   uint64_t opened_ = 0;
   uint64_t ended_count_ = 0;

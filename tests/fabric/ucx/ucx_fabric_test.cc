@@ -334,6 +334,44 @@ uint64_t cpu_us() {
   return static_cast<uint64_t>(us(used.ru_utime) + us(used.ru_stime));
 }
 
+// Keeps a reactor awake, as a stream of local requests does.
+class EndlessSource : public EventSource {
+ public:
+  int fd() const override { return -1; }
+  uint32_t progress(uint32_t) override { return 1; }
+  bool arm() override { return false; }
+};
+
+TEST(UcxFabric, a_busy_reactor_polls_ucx_only_when_it_may_have_events) {
+  TestNode server, client;
+  const PeerId peer = client.dial(server);
+  ASSERT_TRUE(run_until({&server, &client},
+                        [&] { return !server.handler.up.empty() && !client.handler.up.empty(); }));
+  EndlessSource requests;
+  Reactor reactor = Reactor::create().value();
+  ASSERT_TRUE(reactor.add(*server.fabric) && reactor.add(requests));
+  const auto polls_of_many_turns = [&] {
+    const uint64_t before = server.fabric->polls();
+    for (int turn = 0; turn < 10'000; turn++) reactor.run_once(0);
+    return server.fabric->polls() - before;
+  };
+  EXPECT_LT(polls_of_many_turns(), 50u);
+
+  // The server runs no timers here, so only its descriptor can tell it of the message.
+  const PeerId asker = server.handler.up.begin()->first;
+  ASSERT_TRUE(client.send(peer, "question"));
+  ASSERT_TRUE(run_until({&client}, [&] {
+    reactor.run_once(0);
+    return !server.handler.messages[asker].empty();
+  }));
+  EXPECT_LT(polls_of_many_turns(), 50u);
+
+  ASSERT_TRUE(server.send(asker, "answer"));
+  const uint64_t eager_polls = polls_of_many_turns();
+  EXPECT_GT(eager_polls, 100u);
+  EXPECT_LT(eager_polls, 200u);
+}
+
 TEST(UcxFabric, sleeps_while_it_is_idle) {
   TestNode server, client;
   client.dial(server);
