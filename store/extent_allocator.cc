@@ -45,7 +45,7 @@ bool ExtentAllocator::fits_between(uint64_t start, uint64_t end, uint64_t size_b
   return first <= end && extent_bytes(size_bytes) <= end - first;
 }
 
-ExtentAllocator::FreeExtent* ExtentAllocator::best_fit(uint64_t extent_bytes) {
+inline ExtentAllocator::FreeExtent* ExtentAllocator::best_fit(uint64_t extent_bytes) {
   if (extent_bytes < kPageAlign) {
     const auto sliver = slivers_.lower_bound(extent_bytes);
     if (sliver != slivers_.end()) return &sliver->extents.front();

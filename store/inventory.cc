@@ -181,8 +181,12 @@ ObjectRef Inventory::enlist(const CreateSpec& spec, uint32_t slot) {
   entry.retention = spec.attributes ? spec.attributes->retention : Retention::kDefault;
   entry.safety = spec.safety == Safety::kOnlyCopy ? safety_of_only_copy(entry) : spec.safety;
   if (slot == puts_.size()) puts_.emplace_back();
-  puts_[slot] = {spec.version, spec.attributes};
+  Put& put = puts_[slot];  // discard() left it without attributes and holds
+  put.version = spec.version;
+  put.moves = 0;
+  if (spec.attributes) put.attributes = spec.attributes;
   clock_.observe(spec.version);
+  entry.place = Place::kUnsealed;
   count(entry);
   unsealed_.add(entry);
   return ref;
@@ -392,6 +396,7 @@ void Inventory::discard(std::span<const uint32_t> slots) {
     }
     table_.release(slot);
     leave(entry);
+    OBJ_CHECK(!is_held(slot));
     puts_[slot].attributes = {};
     if (entry.is_in_file) {
       give_back_room(entry);

@@ -103,11 +103,7 @@ class Inventory {
   uint32_t slot_of(const ObjectEntry& entry) const { return entries_.slot_of(entry); }
   // REQUIRES: the slot is not Free.
   Placement placement(uint32_t slot) const {
-    Placement placement = table_.placement(slot);
-    placement.role = entries_[slot].role;
-    placement.version = puts_[slot].version;
-    if (puts_[slot].attributes) placement.attributes = puts_[slot].attributes;
-    return placement;
+    return table_.placement(slot, entries_[slot].role, puts_[slot].version, puts_[slot].attributes);
   }
   const AttributesRef& attributes(uint32_t slot) const { return puts_[slot].attributes; }
 

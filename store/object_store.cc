@@ -87,7 +87,7 @@ bool ObjectStore::displace_copy(uint32_t slot, const CreateSpec& spec) {
 }
 
 // How long the object is, unless it could not be created even in an empty arena.
-Result<uint64_t> ObjectStore::admissible_bytes(const CreateSpec& spec) {
+inline Result<uint64_t> ObjectStore::admissible_bytes(const CreateSpec& spec) {
   const auto [slot, has_room] = parts_->inventory.table().chain_of(spec.id);
   if (slot && !displace_copy(*slot, spec)) return failure(ErrorCode::kExists, "create");
   const bool is_taken =

@@ -96,7 +96,7 @@ class ObjectTable {
     std::optional<uint32_t> slot;  // that holds the id, in whatever state
     bool has_room;                 // for add(), if no slot does
   };
-  Chain chain_of(const ObjectId& id) const {
+  [[gnu::always_inline]] Chain chain_of(const ObjectId& id) const {
     const IdWords wanted = IdWords::of(id);
     uint32_t length = 0;
     for (uint32_t link = heads_[bucket_of(id)].load(kOwn); link != 0; length++) {
@@ -105,7 +105,9 @@ class ObjectTable {
     }
     return {std::nullopt, length < kChainMax};
   }
-  std::optional<uint32_t> find(const ObjectId& id) const { return chain_of(id).slot; }
+  [[gnu::always_inline]] std::optional<uint32_t> find(const ObjectId& id) const {
+    return chain_of(id).slot;
+  }
   // Whether the chain of `id` has room for one more slot.
   bool has_room_for(const ObjectId& id) const;
 
@@ -139,8 +141,9 @@ class ObjectTable {
     return shown == SlotState::kMoving ? SlotState::kSealed : shown;
   }
   uint64_t generation(uint32_t slot) const { return control_generation(control(slot)); }
-  // REQUIRES: the slot is not Free.
-  Placement placement(uint32_t slot) const {
+  // The table does not know the last three. REQUIRES: the slot is not Free.
+  Placement placement(uint32_t slot, CopyRole role = CopyRole::kPrimary, Version version = 0,
+                      const AttributesRef& attributes = {}) const {
     const Slot& from = slots_[slot];
     const ControlWord word = control(slot);
     OBJ_CHECK(control_state(word) != SlotState::kFree);
@@ -149,8 +152,11 @@ class ObjectTable {
             .data_bytes = from.data_bytes.load(kOwn),
             .metadata_bytes = from.metadata_bytes.load(kOwn),
             .id = id_words(slot).id(),
+            .role = role,
             .origin = from.origin.load(kOwn),
-            .is_moving = moving_slot_ == slot};
+            .is_moving = moving_slot_ == slot,
+            .version = version,
+            .attributes = attributes};
   }
   uint64_t offset(uint32_t slot) const { return slots_[slot].offset.load(kOwn); }
   uint64_t ready_bytes(uint32_t slot) const { return slots_[slot].ready_bytes.load(kOwn); }

@@ -54,6 +54,7 @@ class MemoryServer {
   // Time passed. Needed at next_step_ns(), harmless at any time.
   void step(uint64_t now_ns);
   uint64_t next_step_ns() const;
+  bool has_connections() const { return !connections_.empty(); }
   size_t readers() const;
 
  private:

@@ -320,8 +320,7 @@ void SameHostReads::fail(const Job& job, const Error& why) {
 
 // ---- time --------------------------------------------------------------------------------------
 
-void SameHostReads::step(uint64_t now_ns) {
-  now_ns_ = now_ns;
+void SameHostReads::run_timers(uint64_t now_ns) {
   server_.step(now_ns);
   for (auto& [node, neighbour] : neighbours_) {
     switch (neighbour.state_) {
@@ -340,7 +339,7 @@ void SameHostReads::step(uint64_t now_ns) {
   }
 }
 
-uint64_t SameHostReads::next_step_ns() const {
+uint64_t SameHostReads::next_timer_ns() const {
   uint64_t next_ns = server_.next_step_ns();
   for (const auto& [node, neighbour] : neighbours_) {
     const bool is_timed = neighbour.state_ == Neighbour::State::kWaiting ||

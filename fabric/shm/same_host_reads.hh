@@ -21,6 +21,7 @@
 #include <string>
 
 #include "base/backoff.hh"
+#include "base/clock.hh"
 #include "base/event_source.hh"
 #include "base/jitter.hh"
 #include "base/reactor.hh"
@@ -89,8 +90,11 @@ class SameHostReads final : public ReadTransport, public EventSource, public Mes
   [[nodiscard]] bool arm() override { return jobs_.empty(); }
 
   // Time passed: retries, deadlines. Needed at next_step_ns(), harmless at any time.
-  void step(uint64_t now_ns);
-  uint64_t next_step_ns() const;
+  void step(uint64_t now_ns) {
+    now_ns_ = now_ns;
+    if (!is_alone()) run_timers(now_ns);
+  }
+  uint64_t next_step_ns() const { return is_alone() ? kForeverNs : next_timer_ns(); }
 
   SameHostCounts counts() const { return {neighbours(), readers(), read_bytes_}; }
   size_t neighbours() const;                            // whose memory we read
@@ -153,6 +157,9 @@ class SameHostReads final : public ReadTransport, public EventSource, public Mes
 
   // Copying.
   const NeighbourMemory* memory_of(SourceNode node) const;
+  bool is_alone() const { return neighbours_.empty() && !server_.has_connections(); }
+  void run_timers(uint64_t now_ns);
+  uint64_t next_timer_ns() const;
   uint32_t run_jobs(uint32_t events_max);
   bool advance(Job& job, uint64_t& budget_bytes);
   bool advance_read(const NeighbourMemory& memory, const ReadOrder& order, Job& job,

@@ -46,6 +46,7 @@ class ReadAnswerer {
 
   // Answers some of what waits. Returns how many.
   uint32_t work() { return has_backlog_ ? work_off() : 0; }
+  bool is_idle() const { return !has_backlog_; }
   // Something could be answered at once.
   bool has_work() const { return has_backlog_ && can_work_off(); }
 

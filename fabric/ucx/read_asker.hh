@@ -55,6 +55,7 @@ class ReadAsker final : public ReadTransport {
   // Sends what was posted, tells what completed meanwhile. Returns how much.
   uint32_t work() { return has_backlog_ ? work_off() : 0; }
   bool has_work() const { return has_backlog_ && can_work_off(); }
+  bool is_idle() const { return !has_backlog_ && !awaits_bulk(); }
   // We dialled it, and it is not down.
   bool knows(PeerId peer) const { return links_by_peer_.contains(peer); }
   // Since the last work(). Unlike has_work() it does not look at each node.

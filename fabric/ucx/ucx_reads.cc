@@ -61,10 +61,15 @@ void UcxReads::step_probes(uint64_t now_ns) {
 }
 
 uint32_t UcxReads::progress(uint32_t) {
+  const bool is_idle =
+      asker_.is_idle() && answerer_.is_idle() && probes_.empty() && are_streams_idle();
+  return is_idle ? 0 : work();
+}
+
+uint32_t UcxReads::work() {
   const uint32_t answered = answerer_.work();  // first, so that it leaves in this turn
   const bool awaits_bulk = asker_.awaits_bulk() || !probes_.empty();
-  const bool may_move = streams_ != nullptr && (awaits_bulk || !streams_->is_idle());
-  const uint32_t moved = may_move ? streams_->progress(awaits_bulk) : uint32_t{0};
+  const uint32_t moved = streams_ != nullptr ? streams_->progress(awaits_bulk) : uint32_t{0};
   return answered + moved + asker_.work();
 }
 

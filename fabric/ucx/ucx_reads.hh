@@ -98,6 +98,7 @@ class UcxReads final : public EventSource, MessageHandler, ucx::BulkHandler, ucx
 
   std::unique_ptr<ucx::BulkStreams> make_streams(bool is_wanted);
   ucx::ReadProbe* probe_of(PeerId peer);
+  uint32_t work();
   void step_probes(uint64_t now_ns);
   bool has_newcomers() const { return streams_ != nullptr && streams_->has_newcomers(); }
   bool are_streams_idle() const { return streams_ == nullptr || streams_->is_idle(); }

@@ -198,7 +198,7 @@ void Cluster::step(uint64_t now_ns) {
   impl_->router_.step(now_ns);
   impl_->between_hosts_->step(now_ns);
   impl_->same_host_.step(now_ns);
-  impl_->peer_tests_->step(now_ns);
+  if (!impl_->peer_tests_->is_idle()) impl_->peer_tests_->step(now_ns);
 }
 
 void Cluster::flush() { impl_->between_hosts_->flush(); }

@@ -43,6 +43,7 @@ class PeerTests {
   // Calls `done` once, from a later step(). kInvalid: `address` is no numeric HOST:PORT. kLimit.
   Result<void> start(const std::string& address, Done done);
 
+  bool is_idle() const { return running_.empty(); }
   void step(uint64_t now_ns);
   uint64_t next_step_ns() const;
 
