@@ -25,22 +25,25 @@ void Activation::enqueue(Bundle& bundle, uint64_t now_ns) {
   bundle.queued_at_ns = now_ns;
   bundle.needs.reset();
   queued_[bundle.pull_class].emplace(bundle.place, &bundle);
+  own_bundles_++;
   dirty_ = true;
 }
 
 void Activation::activate(Bundle& bundle) {
-  active_[bundle.pull_class].emplace(bundle.id, &bundle);
+  controlled_bundles_++;
   bundle.state = Bundle::State::kActive;
   count(bundle, true);
 }
 
 void Activation::suspend(Bundle& bundle) {
   if (bundle.state == Bundle::State::kLocating) return;
-  if (bundle.state == Bundle::State::kActive) {
-    active_[bundle.pull_class].erase(bundle.id);
-    count(bundle, false);
+  if (bundle.state == Bundle::State::kActive) count(bundle, false);
+  if (bundle.is_controlled) {
+    controlled_bundles_--;
   } else {
+    active_[bundle.pull_class].erase(bundle.id);
     queued_[bundle.pull_class].erase(bundle.place);
+    if (--own_bundles_ == 0) rested_at_ns_ = kForeverNs;
   }
   bundle.state = Bundle::State::kLocating;
   dirty_ = true;
@@ -54,7 +57,9 @@ void Activation::give_up(const Bundle& bundle, WantedObject& object) {
 
 void Activation::start(Bundle& bundle, std::vector<Bundle*>& changed) {
   queued_[bundle.pull_class].erase(bundle.place);
-  activate(bundle);
+  active_[bundle.pull_class].emplace(bundle.id, &bundle);
+  bundle.state = Bundle::State::kActive;
+  count(bundle, true);
   changed.push_back(&bundle);
 }
 
@@ -145,7 +150,7 @@ bool Activation::has_room_coming(const Bundle& bundle) const {
 // Stops no more than needed, and nobody if even all would not be enough.
 void Activation::displace_for(const Bundle& bundle, uint64_t now_ns,
                               std::vector<Bundle*>& changed) {
-  bool others_run = false;
+  bool others_run = controlled_bundles_ > 0;
   for (const PullClass pull_class : kAllPullClasses) {
     others_run |= pull_class <= bundle.pull_class && !active_[pull_class].empty();
   }
@@ -159,7 +164,7 @@ void Activation::displace_for(const Bundle& bundle, uint64_t now_ns,
   }
 }
 
-// The newest of the least urgent class that runs. Null: none runs.
+// The newest of the least urgent class that runs. Null: only controlled bundles run.
 Bundle* Activation::newest_active() const {
   for (auto pull_class = kAllPullClasses.rbegin(); pull_class != kAllPullClasses.rend();
        ++pull_class) {
@@ -176,9 +181,9 @@ Bundle* Activation::newest_active() const {
 void Activation::shrink(uint64_t now_ns, std::vector<Bundle*>& changed) {
   const size_t kept = budget_.is_strict() ? 0 : 1;
   while (budget_.active_bytes() > budget_.limit_bytes() && active_bundles() > kept) {
-    Bundle& newest = *newest_active();
-    if (newest.is_controlled) return;
-    stop(newest, now_ns, changed);
+    Bundle* const newest = newest_active();
+    if (newest == nullptr) return;
+    stop(*newest, now_ns, changed);
   }
 }
 
@@ -189,7 +194,7 @@ size_t Activation::queued_bundles() const {
 }
 
 size_t Activation::active_bundles() const {
-  size_t bundles = 0;
+  size_t bundles = controlled_bundles_;
   for (const PullClass pull_class : kAllPullClasses) bundles += active_[pull_class].size();
   return bundles;
 }

@@ -39,14 +39,15 @@ class Activation {
   // Starts and stops what must be, if anything changed since the last time.
   void plan(uint64_t now_ns, std::vector<Bundle*>& changed);
 
+  bool needs_plan() const { return (dirty_ || budget_.has_changed()) && has_own_bundles(); }
+  // Some bundle that it starts and stops itself is queued or active.
+  bool has_own_bundles() const { return own_bundles_ > 0; }
+
   // When plan() may start one that rests. kForeverNs: none does.
   uint64_t next_deadline_ns() const { return rested_at_ns_; }
 
   size_t queued_bundles() const;
   size_t active_bundles() const;
-  const std::map<BundleId, Bundle*>& active(PullClass pull_class) const {
-    return active_[pull_class];
-  }
 
  private:
   void start(Bundle& bundle, std::vector<Bundle*>& changed);
@@ -63,6 +64,8 @@ class Activation {
   const PullOptions& options_;
   PullBudget& budget_;
   bool dirty_ = false;
+  size_t own_bundles_ = 0;
+  size_t controlled_bundles_ = 0;  // that are active; they are in no map
   uint64_t next_turn_ = 0;
   uint64_t rested_at_ns_ = kForeverNs;
   uint64_t promised_bytes_ = 0;  // while planning: room on its way to bundles passed over

@@ -13,19 +13,13 @@
 #include "base/object_id.hh"
 #include "fabric/pull/pull_action.hh"
 #include "fabric/pull/pull_class.hh"
+#include "fabric/pull/pull_timeline.hh"
 #include "fabric/pull/source.hh"
 
 namespace obj {
 
 struct Bundle;
 struct WantedObject;
-
-// Who keeps an object in this node's memory. What others keep anyway takes nothing of the pulls'
-// budget: the limit already leaves it out, and stopping a pull would not give it back.
-enum class LocalHold : uint8_t {
-  kPulls,      // nobody, but for the pins of pulls
-  kOthersToo,  // it cannot be evicted, whatever pulls do: a primary, or somebody else has pinned it
-};
 
 // One bundle's interest in one object. Part of the bundle; linked into the object's list.
 struct Want {
@@ -65,37 +59,40 @@ struct Bundle {
   // The driver starts and stops it: it is Active or Locating, whatever is located, and never
   // Queued.
   bool is_controlled = false;
-  std::vector<Want> wants;    // one for each distinct object
-  uint32_t missing = 0;       // of them, not in this node's memory
-  uint32_t unlocated = 0;     // of them, neither here nor to be had anywhere
-  uint64_t extent_bytes = 0;  // of all whose size is known
-  QueuePlace place;           // valid while Queued or Active; a prefetch's: always
-  uint64_t queued_at_ns = 0;  // since when it could run
-  uint32_t stops = 0;         // a prefetch's: how often it had to make way
+  bool is_timed = false;        // OverdueBundles has a timer for it
+  bool has_progressed = false;  // an object was located or has arrived since that timer began
+  std::vector<Want> wants{};    // one for each distinct object
+  uint32_t missing = 0;         // of them, not in this node's memory
+  uint32_t unlocated = 0;       // of them, neither here nor to be had anywhere
+  uint64_t extent_bytes = 0;    // of all whose size is known
+  QueuePlace place{};           // valid while Queued or Active; a prefetch's: always
+  uint64_t queued_at_ns = 0;    // since when it could run
+  uint32_t stops = 0;           // a prefetch's: how often it had to make way
   uint64_t rests_until_ns = 0;
   // When what can be had leaves a bundle that is Locating. Forever: there is none, or no such rest.
   uint64_t parts_at_ns = kForeverNs;
   // PullBudget's: a queue is looked through whenever others take memory or give it back, and a
   // bundle may have a million objects. Nothing: not summed yet, or one of them has changed since.
-  mutable std::optional<BundleNeeds> needs;
+  mutable std::optional<BundleNeeds> needs{};
 
   bool awaits_reader() const { return pull_class == PullClass::kPrefetch && !is_replica; }
 };
 
-// An object that some bundle wants, or whose pull has not ended yet.
+// An object that some bundle wants, or whose pull has not ended yet. The manager and its driver
+// keep all that they know of it here.
 struct WantedObject {
   ObjectId id;
   ObjectRecord record;
-  Want* wants = nullptr;               // the list's head; null: only the pull keeps this record
-  bool local = false;                  // sealed in this node's memory
-  bool pinned = false;                 // Pin was asked for
-  bool sealing = false;                // Seal was asked for, not answered
-  bool located = false;                // as counted in its bundles' `unlocated`
-  bool unsettled = false;              // waits for PullManager::settle()
-  uint64_t extent_bytes = 0;           // 0: not known
-  LocalHold hold = LocalHold::kPulls;  // while local
+  Want* wants = nullptr;      // the list's head; null: only the pull keeps this record
+  bool local = false;         // sealed in this node's memory
+  bool pinned = false;        // Pin was asked for
+  bool sealing = false;       // Seal was asked for, not answered
+  bool located = false;       // as counted in its bundles' `unlocated`
+  bool unsettled = false;     // waits for PullManager::settle()
+  uint64_t extent_bytes = 0;  // 0: not known
   PullKey pull = kNoPull;
   PerClass<uint32_t> active_bundles;
+  PullTimeline timeline;
 
   // Its pull is parked. It counts as not located until that pull ends.
   bool is_stalled = false;
@@ -115,9 +112,7 @@ struct WantedObject {
   uint64_t doomed_at_ns = kForeverNs;
 
   // What it takes of the budget while an active bundle wants it, or its pull holds memory.
-  uint64_t weight_bytes() const {
-    return is_stalled || (local && hold == LocalHold::kOthersToo) ? 0 : extent_bytes;
-  }
+  uint64_t weight_bytes() const { return is_stalled ? 0 : extent_bytes; }
   // The most urgent class of the active bundles that want it; nothing if there is none.
   std::optional<PullClass> active_class() const {
     for (const PullClass pull_class : kAllPullClasses) {

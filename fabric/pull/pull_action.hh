@@ -10,6 +10,7 @@
 #include "fabric/pull/bundle_id.hh"
 #include "fabric/pull/pull_class.hh"
 #include "fabric/pull/pull_failure.hh"
+#include "fabric/pull/pull_timeline.hh"
 #include "fabric/pull/source.hh"
 
 namespace obj {
@@ -17,6 +18,10 @@ namespace obj {
 // One running pull, {slot, generation}: a key of a pull that is gone names nothing.
 using PullKey = uint32_t;
 inline constexpr PullKey kNoPull = UINT32_MAX;
+inline constexpr uint32_t kPullSlotBits = 21;
+// A small number. In the order of the actions, it belongs to one pull from Reserve to Seal or
+// Release.
+constexpr uint32_t slot_of_pull(PullKey key) { return key & ((1U << kPullSlotBits) - 1); }
 
 // One posted read or check. 64 bits, so that it fits wr_id and user_data.
 struct ReadTicket {
@@ -56,7 +61,9 @@ struct Reserve {
 struct Seal {
   PullKey pull;
   ObjectId id;
-  bool is_ahead;  // as in Pin
+  bool is_ahead;            // as in Pin
+  bool is_awaited = false;  // a request waits for it
+  PullTimeline timeline{};
 };
 // The extent goes back, or the request for it is withdrawn; after that no answer to it may come.
 struct Release {
@@ -104,6 +111,11 @@ struct ReportStale {
   Source source;
 };
 
+// Somebody waits for these objects, and they are not on their way: their holders should keep them.
+struct Claim {
+  std::vector<ObjectId> ids;
+};
+
 // All objects are here. Hand out pins now: carrying out the actions after this one may evict them.
 struct BundleDone {
   BundleId bundle;
@@ -128,6 +140,7 @@ using PullAction =
                  pull_action::Unpin, pull_action::Reserve, pull_action::Seal, pull_action::Release,
                  pull_action::ShowReady, pull_action::PostRead, pull_action::PostCheck,
                  pull_action::HurryPart, pull_action::AskRestore, pull_action::ReportStale,
-                 pull_action::BundleDone, pull_action::BundleFailed, pull_action::BundleParted>;
+                 pull_action::Claim, pull_action::BundleDone, pull_action::BundleFailed,
+                 pull_action::BundleParted>;
 
 }  // namespace obj

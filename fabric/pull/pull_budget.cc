@@ -22,21 +22,15 @@ uint64_t& PullBudget::account(const WantedObject& object) {
   return object.charged_class ? active_bytes_[*object.charged_class] : draining_bytes_;
 }
 
-void PullBudget::update(WantedObject& object) {
-  const uint64_t before = object.charged_bytes;
-  const std::optional<PullClass> class_before = object.charged_class;
-  const uint64_t weight_before = std::exchange(object.weighed_bytes, object.weight_bytes());
-  account(object) -= before;
-  object.charged_class = object.active_class();
-  const bool counts = object.charged_class || object.pull != kNoPull || object.sealing;
-  object.charged_bytes = counts ? object.weighed_bytes : 0;
-  account(object) += object.charged_bytes;
-  if (object.charged_class != class_before || object.charged_bytes != before ||
-      object.weighed_bytes != weight_before) {
-    for (Want* want = object.wants; want != nullptr; want = want->next) want->bundle->needs.reset();
-  }
+void PullBudget::recharge(WantedObject& object, std::optional<PullClass> active, uint64_t charge) {
+  const uint64_t before = std::exchange(object.charged_bytes, charge);
   // What a bundle that starts adds is no news to who started it.
-  changed_ |= object.charged_bytes < before || (class_before && object.charged_bytes > before);
+  if (charge < before || (charge > before && object.charged_class)) changed_ = true;
+  account(object) -= before;
+  object.charged_class = active;
+  object.weighed_bytes = object.weight_bytes();
+  account(object) += charge;
+  for (Want* want = object.wants; want != nullptr; want = want->next) want->bundle->needs.reset();
 }
 
 const BundleNeeds& PullBudget::needs(const Bundle& bundle) {
@@ -59,7 +53,5 @@ uint64_t PullBudget::active_bytes(PullClass least) const {
   }
   return bytes;
 }
-
-bool PullBudget::take_changed() { return std::exchange(changed_, false); }
 
 }  // namespace obj

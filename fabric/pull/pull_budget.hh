@@ -10,8 +10,7 @@
 namespace obj {
 
 // An object counts while an active bundle wants it, whether it has arrived (it is pinned then) or
-// not, and on until its pull has given the memory back. Each counts once, however many want it, and
-// not at all while others hold it in memory anyway.
+// not, and on until its pull has given the memory back. Each counts once, however many want it.
 class PullBudget {
  public:
   // limit_bytes: what pulls may hold in all just now: the arena less everything that others hold,
@@ -27,7 +26,14 @@ class PullBudget {
   void set_unread(uint64_t unread_bytes, uint64_t room_bytes);
 
   // Counts the object anew, after anything about it changed.
-  void update(WantedObject& object);
+  void update(WantedObject& object) {
+    const std::optional<PullClass> active = object.active_class();
+    const uint64_t weight = object.weight_bytes();
+    const uint64_t charge = active || object.pull != kNoPull || object.sealing ? weight : 0;
+    const bool is_same = charge == object.charged_bytes && weight == object.weighed_bytes &&
+                         active == object.charged_class;
+    if (!is_same) recharge(object, active, charge);
+  }
 
   // What would be added to active_bytes() if the bundle started ...
   uint64_t need(const Bundle& bundle) const { return needs(bundle).added_bytes; }
@@ -49,10 +55,12 @@ class PullBudget {
   uint64_t held_bytes() const { return active_bytes() + draining_bytes_; }
 
   // Whether something else may fit, or no longer fit, than when this was asked last.
-  bool take_changed();
+  bool take_changed() { return std::exchange(changed_, false); }
+  bool has_changed() const { return changed_; }
 
  private:
   static const BundleNeeds& needs(const Bundle& bundle);
+  void recharge(WantedObject& object, std::optional<PullClass> active, uint64_t charge);
   uint64_t& account(const WantedObject& object);
 
   uint64_t limit_bytes_ = 0;

@@ -6,6 +6,7 @@
 #include <utility>
 
 #include "base/check.hh"
+#include "base/jitter.hh"
 
 namespace obj {
 
@@ -20,11 +21,8 @@ static_assert(kExtentBytesMax <= UINT64_MAX / PullManager::kObjectsMax);
 constexpr uint64_t kPartingNsPerObject = 4'000;
 constexpr uint64_t kDeathIsToldNs = 5'000'000'000;  // at most, after its copies are off the record
 
-PullOptions for_prefetches(PullOptions options) {
-  options.object_chunk_size = ReadScheduler::prefetch_read_bytes(options);
-  options.check_every_chunks *= ReadScheduler::kPrefetchReadsAChunk;  // after as many bytes
-  return options;
-}
+// A spare bundle keeps room for so many objects.
+constexpr size_t kSpareWantsMax = 256;
 
 // Null: no node has all of it in memory.
 const Source* whole_source(const ObjectRecord& record) {
@@ -38,13 +36,11 @@ const Source* whole_source(const ObjectRecord& record) {
 
 PullManager::PullManager(const PullOptions& options, uint64_t seed)
     : options_(options),
-      prefetch_options_(for_prefetches(options)),
-      jitter_(seed),
-      choice_seed_(jitter_.next()),
+      choice_seed_(Jitter(seed).next()),
       objects_(seed),
       activation_(options_, budget_),
       starts_(options.starts_at_once),
-      runner_(options_, *this, actions_) {}
+      runner_(options_, *this, actions_, choice_seed_) {}
 
 // ---- bundles ------------------------------------------------------------------------------------
 
@@ -61,10 +57,16 @@ Result<BundleId> PullManager::request_controlled(std::span<const ObjectId> ids, 
   return open_bundle(PullClass::kGet, ids, Purpose::kControlled, now_ns);
 }
 
-void PullManager::set_pulling(BundleId id, bool is_pulling) {
+Bundle* PullManager::find_bundle(BundleId id) const {
   const auto found = bundles_.find(id);
-  if (found == bundles_.end()) return;
-  Bundle& bundle = *found->second;
+  return found == bundles_.end() ? nullptr : found->second.get();
+}
+
+void PullManager::set_pulling(BundleId id, bool is_pulling) {
+  Bundle* const found = find_bundle(id);
+  if (found == nullptr) return;
+  Bundle& bundle = *found;
+  has_news_ = true;
   OBJ_CHECK(bundle.is_controlled);
   if (is_pulling == (bundle.state == Bundle::State::kActive)) return;
   is_pulling ? activation_.activate(bundle) : activation_.suspend(bundle);
@@ -78,8 +80,8 @@ Result<BundleId> PullManager::open_bundle(PullClass pull_class, std::span<const 
   if (ids.size() > objects_max - std::min(objects_.size(), objects_max)) {
     return std::unexpected(Error{ErrorCode::kLimit, 0, "objects wanted at once"});
   }
-  std::vector<WantedObject*> fresh;
-  Bundle& bundle = add_bundle(pull_class, ids, fresh);
+  has_news_ = true;
+  Bundle& bundle = add_bundle(pull_class, ids);
   const BundleId id = bundle.id;
   bundle.is_replica = purpose == Purpose::kReplica;
   bundle.is_controlled = purpose == Purpose::kControlled;
@@ -89,20 +91,22 @@ Result<BundleId> PullManager::open_bundle(PullClass pull_class, std::span<const 
       if (want.object->located) sizes_.push_back({want.object->id, want.object->extent_bytes});
     }
   }
-  for (WantedObject* object : fresh) {
-    actions_.push_back(pull_action::Subscribe{object->id});
+  if (bundle.unlocated < bundle.missing) overdue_.on_located(bundle, now_ns);
+  for (WantedObject* object : fresh_) {
+    object->timeline = {.requested_ns = now_ns};
+    actions_.emplace_back(pull_action::Subscribe{object->id});
   }
   review(bundle, now_ns);
   return id;
 }
 
-Bundle& PullManager::add_bundle(PullClass pull_class, std::span<const ObjectId> ids,
-                                std::vector<WantedObject*>& fresh) {
+Bundle& PullManager::add_bundle(PullClass pull_class, std::span<const ObjectId> ids) {
   const BundleId id = next_bundle_++;
-  Bundle& bundle = *bundles_.emplace(id, std::make_unique<Bundle>()).first->second;
+  Bundle& bundle = *bundles_.emplace(id, spare_bundles_.take()).first->second;
   bundle.id = id;
   bundle.pull_class = pull_class;
-  objects_.link(bundle, ids, fresh);
+  fresh_.clear();
+  objects_.link(bundle, ids, fresh_);
   for (const Want& want : bundle.wants) {
     bundle.missing += want.object->local ? 0 : 1;
     bundle.unlocated += want.object->located ? 0 : 1;
@@ -133,6 +137,7 @@ void PullManager::plan_parting(Bundle& bundle, uint64_t now_ns) {
 }
 
 void PullManager::forget_parting(Bundle& bundle) {
+  if (bundle.parts_at_ns == kForeverNs) return;
   partings_.erase({std::exchange(bundle.parts_at_ns, kForeverNs), bundle.id});
 }
 
@@ -151,7 +156,9 @@ void PullManager::part(Bundle& bundle, uint64_t now_ns) {
     if (want.object->located) ids.push_back(want.object->id);
   }
   WantedObjects::remove_located(bundle);
-  review(move_to_part(bundle, std::move(ids)), now_ns);
+  Bundle& part = move_to_part(bundle, std::move(ids));
+  overdue_.on_located(part, now_ns);
+  review(part, now_ns);
 }
 
 // Nobody waits for all of a prefetch together, so it need not fit as a whole.
@@ -189,8 +196,7 @@ void PullManager::cut(Bundle& bundle, uint64_t now_ns) {
 
 // REQUIRES: the bundle's wants of `ids` have been removed.
 Bundle& PullManager::move_to_part(Bundle& bundle, std::vector<ObjectId> ids) {
-  std::vector<WantedObject*> orphans;  // for a moment: they stay subscribed
-  Bundle& part = add_bundle(bundle.pull_class, ids, orphans);
+  Bundle& part = add_bundle(bundle.pull_class, ids);  // its objects stay subscribed
   part.place = bundle.place;
   bundle.missing -= part.missing;
   bundle.extent_bytes -= part.extent_bytes;
@@ -199,29 +205,39 @@ Bundle& PullManager::move_to_part(Bundle& bundle, std::vector<ObjectId> ids) {
 }
 
 void PullManager::cancel(BundleId id) {
-  const auto found = bundles_.find(id);
-  if (found != bundles_.end()) end_bundle(*found->second);
+  if (Bundle* const bundle = find_bundle(id)) end_bundle(*bundle);
 }
 
-void PullManager::cancel_all() {
-  while (!bundles_.empty()) end_bundle(*bundles_.begin()->second);
+void PullManager::stop(uint64_t now_ns) {
+  std::vector<BundleId> ids;
+  for (const auto& [id, bundle] : bundles_) ids.push_back(id);
+  for (const BundleId id : ids) cancel(id);
+  settle_marked(now_ns);
+  runner_.hurry_all(now_ns);
+  has_news_ = true;
 }
 
 void PullManager::end_bundle(Bundle& bundle) {
+  has_news_ = true;
   forget_parting(bundle);
+  overdue_.on_ended(bundle);
   activation_.suspend(bundle);
   std::vector<WantedObject*> orphans;
   objects_.unlink(bundle, orphans);
   mark_all(bundle);
   for (WantedObject* object : orphans) let_go(*object);
-  bundles_.erase(BundleId{bundle.id});
+  std::unique_ptr<Bundle> ended = *extract(bundles_, BundleId{bundle.id});
+  if (bundle.wants.capacity() > kSpareWantsMax) return;
+  bundle.wants.clear();
+  bundle = Bundle{.wants = std::move(bundle.wants)};
+  spare_bundles_.give(std::move(ended));
 }
 
 // REQUIRES: nobody wants it any more.
 void PullManager::let_go(WantedObject& object) {
-  actions_.push_back(pull_action::Unsubscribe{object.id});
+  actions_.emplace_back(pull_action::Unsubscribe{object.id});
   // From here on nobody tells us what becomes of it.
-  object.record = {};
+  object.record.clear();
   object.local = false;
   object.located = false;
   object.doomed_at_ns = kForeverNs;
@@ -256,20 +272,16 @@ void PullManager::leave(Want& want) {
   if (object.wants == nullptr) let_go(object);
 }
 
-bool PullManager::is_wanted(const ObjectId& id) const {
-  const WantedObject* const object = objects_.find(id);
-  return object != nullptr && object->wants != nullptr;
-}
-
 bool PullManager::is_awaited(const ObjectId& id) const {
   const WantedObject* const object = objects_.find(id);
   return object != nullptr && object->wants != nullptr && !object->local && !is_ahead(*object);
 }
 
-std::vector<Bundle*> PullManager::bundles_of(const WantedObject& object) {
+// Those that are not controlled. They may end or split while the caller goes through them.
+std::vector<Bundle*> PullManager::own_bundles_of(const WantedObject& object) {
   std::vector<Bundle*> bundles;
   for (const Want* want = object.wants; want != nullptr; want = want->next) {
-    bundles.push_back(want->bundle);
+    if (!want->bundle->is_controlled) bundles.push_back(want->bundle);
   }
   // Newest first in the list; answers go out in the order of the requests.
   std::reverse(bundles.begin(), bundles.end());
@@ -291,10 +303,10 @@ void PullManager::note_whole(const Bundle& bundle) {
 // pinned, and may be evicted at any time before, also by what earlier actions make the driver do.
 void PullManager::complete_bundles(std::vector<PullAction>& out) {
   for (const BundleId id : whole_) {
-    const auto found = bundles_.find(id);
-    if (found == bundles_.end() || !is_done(*found->second)) continue;
-    out.push_back(pull_action::BundleDone{id});
-    end_bundle(*found->second);
+    Bundle* const bundle = find_bundle(id);
+    if (bundle == nullptr || !is_done(*bundle)) continue;
+    out.emplace_back(pull_action::BundleDone{id});
+    end_bundle(*bundle);
   }
   whole_.clear();
 }
@@ -316,8 +328,7 @@ void PullManager::note_failure(const WantedObject& object, const PullFailure& fa
 
 void PullManager::tell_failures(uint64_t now_ns) {
   for (auto& [id, failures] : std::exchange(failures_, {})) {
-    const auto found = bundles_.find(id);
-    if (found != bundles_.end()) fail(*found->second, std::move(failures), now_ns);
+    if (Bundle* const bundle = find_bundle(id)) fail(*bundle, std::move(failures), now_ns);
   }
 }
 
@@ -335,26 +346,25 @@ void PullManager::fail(Bundle& bundle, std::vector<PullFailure> failures, uint64
   });
   if (failures.empty()) return;
   if (bundle.wants.empty()) {
-    actions_.push_back(pull_action::BundleFailed{bundle.id, std::move(failures)});
+    actions_.emplace_back(pull_action::BundleFailed{bundle.id, std::move(failures)});
     return end_bundle(bundle);
   }
   const BundleId part = next_bundle_++;
   parted_.push_back({bundle.id, part, std::move(ids)});
-  actions_.push_back(pull_action::BundleFailed{part, std::move(failures)});
+  actions_.emplace_back(pull_action::BundleFailed{part, std::move(failures)});
   review(bundle, now_ns);
 }
 
 void PullManager::refuse_too_large(const std::vector<Bundle*>& bundles) {
   const uint64_t capacity_bytes = budget_.capacity_bytes();
   for (Bundle* bundle : bundles) {
-    if (capacity_bytes == 0 || bundle->extent_bytes <= capacity_bytes || bundle->is_controlled)
-      continue;
+    if (capacity_bytes == 0 || bundle->extent_bytes <= capacity_bytes) continue;
     if (bundle->state == Bundle::State::kLocating && can_be_cut(*bundle)) continue;  // it will be
     const auto largest = std::max_element(bundle->wants.begin(), bundle->wants.end(),
                                           [](const Want& a, const Want& b) {
                                             return a.object->extent_bytes < b.object->extent_bytes;
                                           });
-    actions_.push_back(pull_action::BundleFailed{
+    actions_.emplace_back(pull_action::BundleFailed{
         bundle->id,
         {{.error = {ErrorCode::kTooLarge, 0, "more than the arena's capacity"},
           .object = largest->object->id,
@@ -364,78 +374,109 @@ void PullManager::refuse_too_large(const std::vector<Bundle*>& bundles) {
   }
 }
 
+void PullManager::claim_overdue(uint64_t now_ns) {
+  const auto find = [this](BundleId id) { return find_bundle(id); };
+  while (const Bundle* const bundle = overdue_.take_due(now_ns, find)) {
+    std::vector<ObjectId> ids;
+    for (const Want& want : bundle->wants) {
+      const WantedObject& object = *want.object;
+      const bool is_coming = object.local || object.sealing || runner_.is_single_read(object.pull);
+      if (!is_coming && !object.record.sources.empty()) ids.push_back(object.id);
+    }
+    if (!ids.empty()) actions_.emplace_back(pull_action::Claim{std::move(ids)});
+  }
+}
+
 // ---- what is known of objects -------------------------------------------------------------------
 
 bool PullManager::is_plausible(const ObjectShape& shape) const {
   return shape.extent_bytes > 0 && shape.extent_bytes <= kExtentBytesMax &&
          shape.transfer_bytes <= shape.extent_bytes &&
-         shape.transfer_bytes / prefetch_options_.object_chunk_size < Pull::kCheckPart - 1;
+         shape.transfer_bytes / runner_.chunk_bytes_min() < Pull::kCheckPart - 1;
 }
 
 // Without what is impossible, and more sources than are of use.
-ObjectRecord PullManager::usable_part(const ObjectId& id, ObjectRecord record) const {
+void PullManager::keep_usable(const ObjectId& id, ObjectRecord& record) const {
   if (!record.shape || !is_plausible(*record.shape)) {
-    return {.shape = std::nullopt, .being_made = record.being_made};
+    const bool being_made = record.being_made;
+    record.clear();
+    record.being_made = being_made;
+  } else if (record.sources.size() > options_.sources_max) {
+    record.sources = choose_sources(std::move(record.sources), record.shape->transfer_bytes,
+                                    options_.sources_max, choice_seed_ ^ hash(id, 0));
   }
-  record.sources = choose_sources(std::move(record.sources), record.shape->transfer_bytes,
-                                  options_.sources_max, choice_seed_ ^ hash(id, 0));
-  return record;
 }
 
-void PullManager::on_located(const ObjectId& id, ObjectRecord record, uint64_t now_ns) {
-  WantedObject* const object = objects_.find(id);
-  if (object == nullptr || object->wants == nullptr) return;
-  ObjectRecord usable = usable_part(id, std::move(record));
-  if (usable == object->record) return;
-  object->record = std::move(usable);
-  note_holders(*object, now_ns);
-  const bool is_lost = object->record.sources.empty() && !object->record.being_made;
-  if (!is_lost) object->doomed_at_ns = kForeverNs;
-  if (is_bereft(*object)) doom(*object, now_ns);
-  mark(*object);
-  if (object->pull != kNoPull) {
-    runner_.on_record_changed(object->pull, now_ns);
-  } else if (!object->local && !object->sealing && object->record.shape) {
-    set_extent(*object, object->record.shape->extent_bytes);
+void PullManager::on_located(WantedObject& object, ObjectRecord& record, uint64_t now_ns) {
+  keep_usable(object.id, record);
+  if (record == object.record) return;
+  has_news_ = true;
+  object.record.take(record);
+  note_holders(object, now_ns);
+  const std::vector<Source>& sources = object.record.sources;
+  if (!sources.empty() || object.record.spilled_at) {
+    object.timeline.on_located(!std::ranges::all_of(sources, &Source::is_record), now_ns);
   }
-  update_located(*object, now_ns);
+  if (!sources.empty() || object.record.being_made) {
+    object.doomed_at_ns = kForeverNs;
+    for (Want* want = object.wants; want != nullptr; want = want->next) {
+      overdue_.on_located(*want->bundle, now_ns);
+    }
+  } else if (is_bereft(object)) {
+    doom(object, now_ns);
+  }
+  if (object.pull != kNoPull || object.active_class()) mark(object);
+  if (object.pull != kNoPull) {
+    runner_.on_record_changed(object.pull, now_ns);
+  } else if (!object.local && !object.sealing && object.record.shape) {
+    set_extent(object, object.record.shape->extent_bytes);
+  }
+  update_located(object, now_ns);
 }
 
-void PullManager::on_local(const ObjectId& id, uint64_t extent_bytes, LocalHold hold,
-                           uint64_t now_ns) {
+void PullManager::on_local(const ObjectId& id, uint64_t extent_bytes, uint64_t now_ns) {
   WantedObject* const object = objects_.find(id);
   if (object == nullptr) return;
+  has_news_ = true;
   object->sealing = false;
-  object->hold = hold;
   mark(*object);
   if (object->wants == nullptr || object->local) return;
   object->local = true;
   object->doomed_at_ns = kForeverNs;
-  for (Bundle* bundle : bundles_of(*object)) {
-    bundle->missing--;
-    note_whole(*bundle);
+  // Answers go out in the order of the requests, and the list has the newest first.
+  const Want* want = object->wants;
+  while (want->next != nullptr) want = want->next;
+  for (; want != nullptr; want = want->previous) {
+    want->bundle->missing--;
+    want->bundle->has_progressed = true;
+    note_whole(*want->bundle);
   }
-  if (object->pull == kNoPull) set_extent(*object, extent_bytes);
-  update_located(*object, now_ns);
+  if (object->pull == kNoPull && object->extent_bytes != extent_bytes) {
+    set_extent(*object, extent_bytes);
+  }
+  if (!object->located) update_located(*object, now_ns);
   fulfil_wants(*object);
 }
 
 void PullManager::on_local_gone(const ObjectId& id, uint64_t now_ns) {
   WantedObject* const object = objects_.find(id);
   if (object == nullptr || !object->local) return;
+  has_news_ = true;
   object->local = false;
   object->pinned = false;
+  object->timeline = {.requested_ns = now_ns};
   for (Want* want = object->wants; want != nullptr; want = want->next) want->bundle->missing++;
   mark(*object);
   update_located(*object, now_ns);
   // Still to be had elsewhere: then a bundle that waits for another object withholds it now.
-  for (Bundle* bundle : bundles_of(*object)) review(*bundle, now_ns);
+  for (Bundle* bundle : own_bundles_of(*object)) review(*bundle, now_ns);
 }
 
 void PullManager::on_seal_failed(const ObjectId& id, uint64_t now_ns) {
   WantedObject* const object = objects_.find(id);
   // Another put of that id may have been sealed here meanwhile, and answered everybody.
   if (object == nullptr || !object->sealing) return;
+  has_news_ = true;
   object->sealing = false;
   mark(*object);
   update_located(*object, now_ns);
@@ -446,20 +487,24 @@ void PullManager::on_budget(uint64_t limit_bytes, uint64_t capacity_bytes) {
   budget_.set(limit_bytes, capacity_bytes);
   if (!new_capacity) return;
   std::vector<Bundle*> bundles;
-  for (auto& [id, bundle] : bundles_) bundles.push_back(bundle.get());
+  for (const auto& [id, bundle] : bundles_) {
+    if (!bundle->is_controlled) bundles.push_back(bundle.get());
+  }
   refuse_too_large(bundles);
 }
 
 // REQUIRES: no pull of the object holds memory, since that is counted by its extent.
 void PullManager::set_extent(WantedObject& object, uint64_t extent_bytes) {
   if (object.extent_bytes == extent_bytes) return;
+  bool has_own_bundles = false;
   for (Want* want = object.wants; want != nullptr; want = want->next) {
     want->bundle->extent_bytes += extent_bytes - object.extent_bytes;
+    has_own_bundles |= !want->bundle->is_controlled;
   }
   object.extent_bytes = extent_bytes;
   budget_.update(object);
   if (object.located) note_size(object);
-  refuse_too_large(bundles_of(object));
+  if (has_own_bundles) refuse_too_large(own_bundles_of(object));
 }
 
 void PullManager::note_size(const WantedObject& object) {
@@ -479,15 +524,16 @@ void PullManager::update_located(WantedObject& object, uint64_t now_ns) {
   if (located == object.located) return;
   object.located = located;
   note_size(object);
-  for (Bundle* bundle : bundles_of(object)) {
-    if (located) {
-      bundle->unlocated--;
-    } else {
-      bundle->unlocated++;
-      if (bundle->state != Bundle::State::kLocating && !bundle->is_controlled) {
-        activation_.suspend(*bundle);
-        mark_all(*bundle);
-      }
+  bool has_own_bundles = false;
+  for (Want* want = object.wants; want != nullptr; want = want->next) {
+    want->bundle->unlocated = located ? want->bundle->unlocated - 1 : want->bundle->unlocated + 1;
+    has_own_bundles |= !want->bundle->is_controlled;
+  }
+  if (!has_own_bundles) return;
+  for (Bundle* bundle : own_bundles_of(object)) {
+    if (!located && bundle->state != Bundle::State::kLocating) {
+      activation_.suspend(*bundle);
+      mark_all(*bundle);
     }
     review(*bundle, now_ns);
   }
@@ -496,6 +542,7 @@ void PullManager::update_located(WantedObject& object, uint64_t now_ns) {
 // ---- deaths -------------------------------------------------------------------------------------
 
 void PullManager::on_node_down(SourceNode node, uint64_t now_ns) {
+  has_news_ = true;
   objects_.for_each([&](WantedObject& object) { forget_node(object, node, now_ns); });
 }
 
@@ -566,12 +613,6 @@ void PullManager::run_dooms(uint64_t now_ns) {
 
 // ---- what objects need --------------------------------------------------------------------------
 
-void PullManager::mark(WantedObject& object) {
-  if (object.unsettled) return;
-  object.unsettled = true;
-  unsettled_.push_back(&object);
-}
-
 void PullManager::mark_all(const Bundle& bundle) {
   for (const Want& want : bundle.wants) mark(*want.object);
 }
@@ -582,10 +623,11 @@ void PullManager::settle_marked(uint64_t now_ns) {
   unsettled_.clear();
 }
 
+// REQUIRES: no object is marked.
 void PullManager::start_waiting(uint64_t now_ns) {
   while (const auto id = starts_.take_due(now_ns)) {
-    if (WantedObject* const object = objects_.find(*id)) mark(*object);
-    settle_marked(now_ns);
+    if (WantedObject* const object = objects_.find(*id)) settle(*object, now_ns);
+    if (!unsettled_.empty()) settle_marked(now_ns);
   }
 }
 
@@ -595,42 +637,37 @@ void PullManager::settle(WantedObject& object, uint64_t now_ns) {
     object.is_stalled = false;
     update_located(object, now_ns);
   }
-  settle_pin(object);
-  settle_pull(object, now_ns);
+  const bool needs_pin = object.local && object.active_class();
+  if (needs_pin != object.pinned) {
+    object.pinned = needs_pin;
+    needs_pin ? actions_.emplace_back(pull_action::Pin{object.id, is_ahead(object)})
+              : actions_.emplace_back(pull_action::Unpin{object.id});
+  }
+  if (object.wants != nullptr || object.pull != kNoPull) settle_pull(object, now_ns);
   budget_.update(object);
   const bool is_over = object.wants == nullptr && object.pull == kNoPull && !object.sealing;
   if (is_over && !object.unsettled) objects_.erase(object);
 }
 
-void PullManager::settle_pin(WantedObject& object) {
-  const bool needs_pin = object.local && object.active_class();
-  if (needs_pin == object.pinned) return;
-  object.pinned = needs_pin;
-  if (needs_pin) {
-    actions_.push_back(pull_action::Pin{object.id, is_ahead(object)});
-  } else {
-    actions_.push_back(pull_action::Unpin{object.id});
-  }
-}
-
 void PullManager::settle_pull(WantedObject& object, uint64_t now_ns) {
   const ObjectRecord& record = object.record;
   const bool holds_memory = object.pull != kNoPull || object.sealing || object.local;
-  if (!holds_memory && record.shape) set_extent(object, record.shape->extent_bytes);
+  if (!holds_memory && record.shape && object.extent_bytes != record.shape->extent_bytes) {
+    set_extent(object, record.shape->extent_bytes);
+  }
   // Only now: the bundle may have turned out too large.
-  const bool may_pull = object.active_class() || (object.is_stalled && object.wants != nullptr);
+  const std::optional<PullClass> active = object.active_class();
+  const bool may_pull = active || (object.is_stalled && object.wants != nullptr);
   const bool needs_pull = !object.local && may_pull && record.shape && !record.being_made;
   if (object.pull != kNoPull) {
-    const Pull& pull = runner_.pull(object.pull);
     // What another node left half done stands in the way of this node's own restore.
     const bool is_in_the_way =
-        record.restores_here && record.sources.empty() && pull.wants_memory();
-    const bool is_right = needs_pull && !is_in_the_way && pull.shape() == *record.shape;
+        record.restores_here && record.sources.empty() && runner_.wants_memory(object.pull);
+    const bool is_right =
+        needs_pull && !is_in_the_way && runner_.shape(object.pull) == *record.shape;
     is_right ? runner_.refresh(object.pull, now_ns) : runner_.cancel(object.pull, now_ns);
   } else if (needs_pull && !object.sealing && (!record.sources.empty() || record.spilled_at)) {
-    if (!starts_.admit(object.id, *object.active_class(), now_ns)) return;
-    const bool is_waited_for = object.active_class() != PullClass::kPrefetch;
-    runner_.start(object, is_waited_for ? options_ : prefetch_options_, jitter_.next(), now_ns);
+    if (starts_.admit(object.id, *active, now_ns)) runner_.start(object, *active, now_ns);
   }
 }
 
@@ -639,6 +676,7 @@ void PullManager::on_pull_failed(const WantedObject& object, const PullFailure& 
 }
 
 void PullManager::park_stalled(bool is_memory_wanted, uint64_t now_ns) {
+  has_news_ = true;
   const bool is_wanted_here = activation_.queued_bundles() > 0;
   for (WantedObject* const object :
        runner_.park_stalled(is_memory_wanted || is_wanted_here, now_ns)) {
@@ -647,26 +685,32 @@ void PullManager::park_stalled(bool is_memory_wanted, uint64_t now_ns) {
   }
 }
 
+void PullManager::plan(uint64_t now_ns) {
+  activation_.plan(now_ns, replanned_);
+  for (const Bundle* bundle : replanned_) {
+    mark_all(*bundle);
+    note_whole(*bundle);
+  }
+  replanned_.clear();
+}
+
 void PullManager::advance(uint64_t now_ns, std::vector<PullAction>& out) {
-  tell_parted(out);
-  complete_bundles(out);
-  run_dooms(now_ns);
-  part_bundles(now_ns);
+  if (!parted_.empty()) tell_parted(out);
+  if (!whole_.empty()) complete_bundles(out);
+  if (!dooms_.empty()) run_dooms(now_ns);
+  if (!partings_.empty()) part_bundles(now_ns);
   runner_.run_timers(now_ns);
-  std::vector<Bundle*> changed;
   do {
-    tell_failures(now_ns);
-    settle_marked(now_ns);
-    activation_.plan(now_ns, changed);
-    for (const Bundle* bundle : changed) {
-      mark_all(*bundle);
-      note_whole(*bundle);
-    }
-    changed.clear();
-    if (unsettled_.empty()) start_waiting(now_ns);  // last: a new get passes a large bundle
+    if (!failures_.empty()) tell_failures(now_ns);
+    if (!unsettled_.empty()) settle_marked(now_ns);
+    if (activation_.has_own_bundles()) plan(now_ns);
+    // Last: a new get passes a large bundle.
+    if (unsettled_.empty() && !starts_.empty()) start_waiting(now_ns);
   } while (!unsettled_.empty() || !failures_.empty());
   runner_.post_reads(now_ns);
-  tell_parted(out);
+  if (now_ns >= overdue_.next_deadline_ns()) claim_overdue(now_ns);
+  if (!parted_.empty()) tell_parted(out);
+  has_news_ = !whole_.empty();
   if (out.empty()) return out.swap(actions_);
   std::ranges::move(actions_, std::back_inserter(out));
   actions_.clear();
@@ -676,7 +720,7 @@ uint64_t PullManager::next_deadline_ns() {
   const uint64_t doom_ns = dooms_.empty() ? kForeverNs : dooms_.front().at_ns;
   const uint64_t parting_ns = partings_.empty() ? kForeverNs : partings_.begin()->first;
   return std::min({doom_ns, parting_ns, activation_.next_deadline_ns(), runner_.next_deadline_ns(),
-                   starts_.next_deadline_ns()});
+                   starts_.next_deadline_ns(), overdue_.next_deadline_ns()});
 }
 
 // ---- invariants ---------------------------------------------------------------------------------

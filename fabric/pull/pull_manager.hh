@@ -21,14 +21,15 @@
 #include <set>
 #include <span>
 #include <string>
-#include <unordered_map>
 #include <utility>
 #include <vector>
 
-#include "base/jitter.hh"
+#include "base/flat_map.hh"
 #include "base/result.hh"
+#include "base/spares.hh"
 #include "fabric/pull/activation.hh"
 #include "fabric/pull/bundle.hh"
+#include "fabric/pull/overdue_bundles.hh"
 #include "fabric/pull/pull_action.hh"
 #include "fabric/pull/pull_budget.hh"
 #include "fabric/pull/pull_options.hh"
@@ -69,22 +70,24 @@ class PullManager final : private PullListener {
   bool has_sizes() const { return !sizes_.empty(); }
   // No BundleDone or BundleFailed will come any more. One that ended already: no effect.
   void cancel(BundleId bundle);
-  void cancel_all();
+  // Cancels all bundles, and asks for the completion of all that is posted.
+  void stop(uint64_t now_ns);
 
   // ---- what is the case ------------------------------------------------------------------------
   // The directory's word on a subscribed object; without this node's own copies. Others: ignored.
-  void on_located(const ObjectId& id, ObjectRecord record, uint64_t now_ns);
-  // Sealed in this node's memory, whoever brought it; also when `hold` changes, together with the
-  // limit of on_budget(). Not subscribed: ignored.
-  void on_local(const ObjectId& id, uint64_t extent_bytes, LocalHold hold, uint64_t now_ns);
+  void on_located(const ObjectId& id, ObjectRecord record, uint64_t now_ns) {
+    if (WantedObject* const object = find_wanted(id)) on_located(*object, record, now_ns);
+  }
+  // The same for an object of find_wanted(). It leaves any value in `record`, for its capacity.
+  void on_located(WantedObject& object, ObjectRecord& record, uint64_t now_ns);
+  // Sealed in this node's memory, whoever brought it. Not subscribed: ignored.
+  void on_local(const ObjectId& id, uint64_t extent_bytes, uint64_t now_ns);
   // No longer: evicted before a Pin, or deleted.
   void on_local_gone(const ObjectId& id, uint64_t now_ns);
   // The directory declared this life of the node dead. One that was only stopped comes back: then
   // records name it again.
   void on_node_down(SourceNode node, uint64_t now_ns);
-  // limit_bytes: the arena less what others hold: what could not be evicted even if no pull had
-  // pinned it, and is no pull's extent. So pinning by pulls never changes it, and of the objects
-  // that bundles want it leaves out just those of which on_local() said LocalHold::kOthersToo.
+  // limit_bytes: the arena less what others hold. Pinning by pulls never changes it.
   // capacity_bytes: the arena, or whatever a bundle can be at most.
   void on_budget(uint64_t limit_bytes, uint64_t capacity_bytes);
   // While gets run that the manager does not know, no other bundle may exceed the limit.
@@ -97,28 +100,35 @@ class PullManager final : private PullListener {
 
   // Bytes per second of all pulls to this node, or of one class; 0: no limit.
   void set_pull_bandwidth(uint64_t bytes_per_s, uint64_t now_ns) {
+    has_news_ = true;
     runner_.scheduler().set_bandwidth(bytes_per_s, now_ns);
   }
   void set_pull_bandwidth(PullClass pull_class, uint64_t bytes_per_s, uint64_t now_ns) {
+    has_news_ = true;
     runner_.scheduler().set_bandwidth(pull_class, bytes_per_s, now_ns);
   }
 
   // ---- answers to actions ----------------------------------------------------------------------
   // REQUIRES: not answered before. Ignored if the pull has ended: its Release follows.
   void on_granted(PullKey pull, uint64_t destination_offset, uint64_t now_ns) {
+    has_news_ = true;
     runner_.on_granted(pull, destination_offset, now_ns);
   }
   void on_refused(PullKey pull, const Error& error, uint64_t now_ns) {
+    has_news_ = true;
     runner_.on_refused(pull, error, now_ns);
   }
   // It was deleted while it was pulled. Who wants it waits for another put, or for a pull anew.
   void on_seal_failed(const ObjectId& id, uint64_t now_ns);
   // REQUIRES: `ticket` was posted and not completed.
-  void on_read_done(ReadTicket ticket, const Result<ReadProof>& result, uint64_t now_ns) {
-    runner_.on_read_done(ticket, result, now_ns);
+  CompletedPart on_read_done(ReadTicket ticket, const Result<ReadProof>& result, uint64_t now_ns) {
+    has_news_ = true;
+    return runner_.on_read_done(ticket, result, now_ns);
   }
-  void on_check_done(ReadTicket ticket, const Result<SlotSighting>& result, uint64_t now_ns) {
-    runner_.on_check_done(ticket, result, now_ns);
+  CompletedPart on_check_done(ReadTicket ticket, const Result<SlotSighting>& result,
+                              uint64_t now_ns) {
+    has_news_ = true;
+    return runner_.on_check_done(ticket, result, now_ns);
   }
 
   // ---- decisions -------------------------------------------------------------------------------
@@ -128,6 +138,8 @@ class PullManager final : private PullListener {
   void park_stalled(bool is_memory_wanted, uint64_t now_ns);
   // Appends what must be done now. Call it after events, and at next_deadline_ns().
   void advance(uint64_t now_ns, std::vector<PullAction>& out);
+  // False: advance() has nothing to do before next_deadline_ns(), and that has not changed.
+  bool has_news() const { return has_news_ || activation_.needs_plan(); }
   uint64_t next_deadline_ns();
 
   // ---- looking at it ---------------------------------------------------------------------------
@@ -135,7 +147,11 @@ class PullManager final : private PullListener {
   const Activation& activation() const { return activation_; }
   uint64_t in_flight_bytes() const { return runner_.in_flight_bytes(); }
   size_t wanted_objects() const { return objects_.size(); }
-  bool is_wanted(const ObjectId& id) const;
+  // Null if no bundle wants it. The driver only reads it, and only until its next other call.
+  WantedObject* find_wanted(const ObjectId& id) const {
+    WantedObject* const object = objects_.find(id);
+    return object != nullptr && object->wants != nullptr ? object : nullptr;
+  }
   // A get or wait needs it, and it is not here.
   bool is_awaited(const ObjectId& id) const;
   size_t running_pulls() const { return runner_.size(); }
@@ -153,8 +169,8 @@ class PullManager final : private PullListener {
   enum class Purpose : uint8_t { kPlain, kReplica, kControlled };
   Result<BundleId> open_bundle(PullClass pull_class, std::span<const ObjectId> ids, Purpose purpose,
                                uint64_t now_ns);
-  Bundle& add_bundle(PullClass pull_class, std::span<const ObjectId> ids,
-                     std::vector<WantedObject*>& fresh);
+  Bundle& add_bundle(PullClass pull_class, std::span<const ObjectId> ids);
+  Bundle* find_bundle(BundleId id) const;
   void review(Bundle& bundle, uint64_t now_ns);
   void plan_parting(Bundle& bundle, uint64_t now_ns);
   void forget_parting(Bundle& bundle);
@@ -176,11 +192,13 @@ class PullManager final : private PullListener {
   void tell_failures(uint64_t now_ns);
   void fail(Bundle& bundle, std::vector<PullFailure> failures, uint64_t now_ns);
   void refuse_too_large(const std::vector<Bundle*>& bundles);
-  static std::vector<Bundle*> bundles_of(const WantedObject& object);
+  void plan(uint64_t now_ns);
+  void claim_overdue(uint64_t now_ns);
+  static std::vector<Bundle*> own_bundles_of(const WantedObject& object);
 
   // What is known of objects.
   bool is_plausible(const ObjectShape& shape) const;
-  ObjectRecord usable_part(const ObjectId& id, ObjectRecord record) const;
+  void keep_usable(const ObjectId& id, ObjectRecord& record) const;
   void set_extent(WantedObject& object, uint64_t extent_bytes);
   void note_size(const WantedObject& object);
   void update_located(WantedObject& object, uint64_t now_ns);
@@ -191,12 +209,13 @@ class PullManager final : private PullListener {
   void run_dooms(uint64_t now_ns);
 
   // What their pulls and pins must be follows from who wants them.
-  void mark(WantedObject& object);
+  void mark(WantedObject& object) {
+    if (!std::exchange(object.unsettled, true)) unsettled_.push_back(&object);
+  }
   void mark_all(const Bundle& bundle);
   void settle_marked(uint64_t now_ns);
   void start_waiting(uint64_t now_ns);
   void settle(WantedObject& object, uint64_t now_ns);
-  void settle_pin(WantedObject& object);
   void settle_pull(WantedObject& object, uint64_t now_ns);
 
   void on_pull_ended(WantedObject& object) override { mark(object); }
@@ -206,19 +225,22 @@ class PullManager final : private PullListener {
   void check_object(const WantedObject& object) const;
 
   const PullOptions options_;
-  const PullOptions prefetch_options_;  // of pulls that begin while nobody waits for them
-  Jitter jitter_;
   const uint64_t choice_seed_;
   BundleId next_bundle_ = 1;
+  bool has_news_ = false;
 
-  std::unordered_map<BundleId, std::unique_ptr<Bundle>> bundles_;
+  FlatMap<BundleId, std::unique_ptr<Bundle>> bundles_;
+  Spares<Bundle, 1024> spare_bundles_;
   WantedObjects objects_;
   PullBudget budget_;
   Activation activation_;
   StartQueue starts_;
+  OverdueBundles overdue_{options_};
 
   std::vector<BundleId> whole_;  // nothing of them was missing at some time since advance()
   std::vector<WantedObject*> unsettled_;
+  std::vector<WantedObject*> fresh_;                  // that add_bundle() found unwanted
+  std::vector<Bundle*> replanned_;                    // scratch
   std::set<std::pair<uint64_t, BundleId>> partings_;  // by Bundle::parts_at_ns
   std::deque<Doom> dooms_;           // by time, since the grace period is the same for all
   std::vector<PullAction> actions_;  // decided, not yet handed out

@@ -5,6 +5,7 @@
 #include <variant>
 
 #include "base/check.hh"
+#include "base/seeded_id_hash.hh"
 
 namespace obj {
 
@@ -28,7 +29,25 @@ const char* what_it_waits_for(const Pull& pull) {
   return "check";
 }
 
+PullOptions for_prefetches(PullOptions options) {
+  options.object_chunk_size = ReadScheduler::prefetch_read_bytes(options);
+  options.check_every_chunks *= ReadScheduler::kPrefetchReadsAChunk;  // after as many bytes
+  return options;
+}
+
 }  // namespace
+
+PullRunner::PullRunner(const PullOptions& options, PullListener& listener,
+                       std::vector<PullAction>& actions, uint64_t seed)
+    : options_(options),
+      prefetch_options_(for_prefetches(options)),
+      jitter_(seed),
+      choice_seed_(jitter_.next()),
+      listener_(listener),
+      actions_(actions),
+      scheduler_(options),
+      single_ns_(uint64_t{std::clamp(options.pull_timeout_ms, 1U, std::max(1U, options.stall_ms))} *
+                 1'000'000 / 4) {}
 
 PullRunner::~PullRunner() {
   running_.for_each([this](RunningPull& running) {
@@ -38,72 +57,180 @@ PullRunner::~PullRunner() {
 
 // ---- answers ------------------------------------------------------------------------------------
 
-RunningPull& PullRunner::running(PullKey key) const {
-  RunningPull* const found = running_.find(key);
-  OBJ_CHECK(found != nullptr);
-  return *found;
-}
-
 // Null if the pull has ended meanwhile: its Release is on its way to the driver.
 RunningPull* PullRunner::waiting(PullKey key) const {
   RunningPull* const found = running_.find(key);
-  return found != nullptr && found->pull.state() == Pull::State::kWaiting ? found : nullptr;
+  if (found == nullptr || found->pull == nullptr) return found;
+  return found->pull->state() == Pull::State::kWaiting ? found : nullptr;
 }
 
 void PullRunner::on_granted(PullKey key, uint64_t destination_offset, uint64_t now_ns) {
   RunningPull* const granted = waiting(key);
   if (granted == nullptr) return;
   granted->destination_offset = destination_offset;
-  granted->pull.on_granted(now_ns, pull_actions_);
+  granted->object->timeline.first_read_ns = kForeverNs;
+  if (granted->pull == nullptr && post_single(*granted, now_ns)) return;
+  expand(*granted, now_ns).on_granted(now_ns, pull_actions_);
   after_event(*granted, now_ns);
 }
 
 void PullRunner::on_refused(PullKey key, const Error& error, uint64_t now_ns) {
   RunningPull* const refused = waiting(key);
   if (refused == nullptr) return;
-  refused->pull.on_refused(error, now_ns, pull_actions_);
+  expand(*refused, now_ns).on_refused(error, now_ns, pull_actions_);
   after_event(*refused, now_ns);
 }
 
-void PullRunner::on_read_done(ReadTicket ticket, const Result<ReadProof>& result, uint64_t now_ns) {
+CompletedPart PullRunner::on_read_done(ReadTicket ticket, const Result<ReadProof>& result,
+                                       uint64_t now_ns) {
   RunningPull& reader = running(ticket.pull);
-  ReadScheduler::Flow& flow = *reader.flows[reader.pull.source_of(ticket.part)];
-  const uint32_t size_bytes = reader.pull.size_bytes_of(ticket.part);
-  scheduler_.on_completed(flow, size_bytes, result.has_value(), now_ns);
-  reader.pull.on_read_done(ticket.part, result, now_ns, pull_actions_);
+  if (reader.pull == nullptr && result && *result == ReadProof::kSameGeneration) {
+    const CompletedPart part{reader.source.node,
+                             static_cast<uint32_t>(reader.shape.transfer_bytes)};
+    scheduler_.on_completed(reader.read);
+    end_single();
+    seal(reader);
+    reader.object->pull = kNoPull;
+    running_.remove(reader);
+    return part;
+  }
+  Pull& pull = expand(reader, now_ns);
+  ReadScheduler::Flow& flow = *reader.flows[pull.source_of(ticket.part)];
+  const CompletedPart part{scheduler_.node_of(flow), pull.size_bytes_of(ticket.part)};
+  scheduler_.on_completed(flow, part.size_bytes, result.has_value(), now_ns);
+  pull.on_read_done(ticket.part, result, now_ns, pull_actions_);
   after_event(reader, now_ns);
+  return part;
 }
 
-void PullRunner::on_check_done(ReadTicket ticket, const Result<SlotSighting>& result,
-                               uint64_t now_ns) {
+CompletedPart PullRunner::on_check_done(ReadTicket ticket, const Result<SlotSighting>& result,
+                                        uint64_t now_ns) {
   RunningPull& reader = running(ticket.pull);
-  reader.pull.on_check_done(ticket.part, result, now_ns, pull_actions_);
+  const SourceNode node = reader.pull->sources()[ticket.part - Pull::kCheckPart].source.node;
+  reader.pull->on_check_done(ticket.part, result, now_ns, pull_actions_);
   after_event(reader, now_ns);
+  return {node, 0};
+}
+
+// ---- single reads -------------------------------------------------------------------------------
+
+// A whole copy in memory of a small object, or null. Each reader prefers another holder.
+const Source* PullRunner::single_source(const WantedObject& object) const {
+  const uint64_t size_bytes = object.record.shape->transfer_bytes;
+  const std::vector<Source>& sources = object.record.sources;
+  const uint32_t bytes_max = std::min(options_.small_bytes_max, options_.object_chunk_size);
+  if (size_bytes == 0 || size_bytes > bytes_max || sources.empty()) return nullptr;
+  const size_t choice =
+      sources.size() == 1 ? 0 : SeededIdHash{choice_seed_}(object.id) % sources.size();
+  const Source& source = sources[choice];
+  return source.ready_bytes >= size_bytes && !source.is_record() ? &source : nullptr;
+}
+
+bool PullRunner::post_single(RunningPull& single, uint64_t now_ns) {
+  const std::optional<PullClass> pull_class = single.object->active_class();
+  const auto size_bytes = static_cast<uint32_t>(single.shape.transfer_bytes);
+  if (!pull_class || *pull_class == PullClass::kPrefetch ||
+      !scheduler_.post_small(single.read, single.source.node, *pull_class, size_bytes, now_ns)) {
+    return false;
+  }
+  single.posted_ns = single.object->timeline.first_read_ns = now_ns;
+  if (posted_singles_++ == 0) expand_at_ns_ = now_ns + single_ns_;
+  actions_.emplace_back(pull_action::PostRead{.ticket = {single.key, 0},
+                                              .id = single.object->id,
+                                              .source = single.source,
+                                              .pull_class = *pull_class,
+                                              .object_offset = 0,
+                                              .destination_offset = single.destination_offset,
+                                              .size_bytes = size_bytes});
+  return true;
+}
+
+void PullRunner::end_single() {
+  if (--posted_singles_ == 0) expand_at_ns_ = kForeverNs;
+}
+
+// Gives a single read the Pull that would have made the same steps, so that one state machine
+// handles every failure. The caller must go on to after_event().
+Pull& PullRunner::expand(RunningPull& changed, uint64_t now_ns) {
+  if (changed.pull != nullptr) return *changed.pull;
+  const WantedObject& object = *changed.object;
+  changed.pull = std::make_unique<Pull>(object.id, changed.shape, options_, jitter_.next());
+  Pull& pull = *changed.pull;
+  const uint64_t then_ns = std::min(changed.posted_ns, now_ns);
+  pull.on_sources({&changed.source, 1}, std::nullopt, then_ns, pull_actions_);
+  if (changed.posted_ns != kForeverNs) {
+    pull.on_granted(then_ns, pull_actions_);
+    pull.take_read(0, then_ns);
+    auto& flow = *changed.flows.emplace_back(std::make_unique<ReadScheduler::Flow>(changed.key, 0));
+    scheduler_.attach(flow, changed.source.node);
+    scheduler_.hand_over(changed.read, flow, then_ns);
+    end_single();
+  }
+  pull_actions_.clear();  // the single read has done these
+  if (object.record.shape == changed.shape) {
+    pull.on_sources(object.record.sources, object.record.spilled_at, now_ns, pull_actions_);
+  }
+  return pull;
 }
 
 // ---- pulls --------------------------------------------------------------------------------------
 
-void PullRunner::start(WantedObject& object, const PullOptions& options, uint64_t seed,
-                       uint64_t now_ns) {
-  object.pull = running_.add(object, options, seed).key;
+void PullRunner::start(WantedObject& object, PullClass pull_class, uint64_t now_ns) {
+  RunningPull& started = running_.add(object);
+  object.pull = started.key;
+  const bool is_waited_for = pull_class != PullClass::kPrefetch;
+  if (const Source* const source = is_waited_for ? single_source(object) : nullptr) {
+    started.source = *source;
+    actions_.emplace_back(pull_action::Reserve{started.key, object.id, started.shape});
+    return;
+  }
+  started.pull = std::make_unique<Pull>(
+      object.id, started.shape, is_waited_for ? options_ : prefetch_options_, jitter_.next());
   on_record_changed(object.pull, now_ns);
+}
+
+bool PullRunner::wants_memory(PullKey key) const {
+  const RunningPull& asked = running(key);
+  return asked.pull == nullptr || asked.pull->wants_memory();
+}
+
+void PullRunner::refresh(PullKey key, uint64_t now_ns) {
+  RunningPull& changed = running(key);
+  if (changed.pull != nullptr) after_event(changed, now_ns);
 }
 
 void PullRunner::on_node_down(PullKey key, SourceNode node, uint64_t now_ns) {
   RunningPull& told = running(key);
-  told.pull.on_node_down(node, now_ns, pull_actions_);
+  if (told.pull == nullptr && told.source.node != node) return;
+  expand(told, now_ns).on_node_down(node, now_ns, pull_actions_);
   after_event(told, now_ns);
 }
 
 void PullRunner::cancel(PullKey key, uint64_t now_ns) {
   RunningPull& cancelled = running(key);
-  cancelled.pull.cancel(pull_actions_);
+  expand(cancelled, now_ns).cancel(pull_actions_);
   after_event(cancelled, now_ns);
 }
 
-void PullRunner::run_timers(uint64_t now_ns) {
+void PullRunner::hurry_all(uint64_t now_ns) {
+  running_.for_each([&](RunningPull& running) {
+    expand(running, now_ns).hurry_all(pull_actions_);
+    after_event(running, now_ns);
+  });
+}
+
+void PullRunner::run_due_timers(uint64_t now_ns) {
+  if (now_ns >= expand_at_ns_) {
+    expand_at_ns_ = now_ns + single_ns_;
+    running_.for_each([&](RunningPull& running) {
+      const bool is_late = running.posted_ns <= now_ns && now_ns - running.posted_ns >= single_ns_;
+      if (running.pull != nullptr || !is_late) return;
+      expand(running, now_ns);
+      after_event(running, now_ns);
+    });
+  }
   while (RunningPull* due = running_.next_due(now_ns)) {
-    due->pull.tick(now_ns, pull_actions_);
+    due->pull->tick(now_ns, pull_actions_);
     after_event(*due, now_ns);
   }
 }
@@ -117,25 +244,26 @@ bool PullRunner::is_stalled(const RunningPull& running, uint64_t now_ns) const {
   const auto is_silent = [&](const auto& flow) {
     return ReadScheduler::is_silent(*flow, since_ns);
   };
-  if (running.pull.state() == Pull::State::kDraining) {
+  if (running.pull->state() == Pull::State::kDraining) {
     return std::ranges::any_of(running.flows, is_silent);
   }
-  return running.pull.is_stalled(since_ns, std::ranges::all_of(running.flows, is_silent));
+  return running.pull->is_stalled(since_ns, std::ranges::all_of(running.flows, is_silent));
 }
 
 std::vector<WantedObject*> PullRunner::park_stalled(bool is_memory_wanted, uint64_t now_ns) {
   std::vector<RunningPull*> stalled;
   running_.for_each([&](RunningPull& running) {
-    const bool may_park = is_memory_wanted || running.pull.has_nothing_to_lose();
+    if (running.pull == nullptr) return;
+    const bool may_park = is_memory_wanted || running.pull->has_nothing_to_lose();
     if (may_park && is_stalled(running, now_ns)) stalled.push_back(&running);
   });
   std::vector<WantedObject*> parked;
   for (RunningPull* const running : stalled) {
-    if (running->pull.state() == Pull::State::kDraining) {
-      running->pull.hurry_all(pull_actions_);
+    if (running->pull->state() == Pull::State::kDraining) {
+      running->pull->hurry_all(pull_actions_);
     } else {
       parked.push_back(running->object);
-      park(running->pull, *running->object, now_ns);
+      park(*running->pull, *running->object, now_ns);
     }
     after_event(*running, now_ns);
   }
@@ -154,21 +282,29 @@ void PullRunner::park(Pull& pull, WantedObject& object, uint64_t now_ns) {
   if (is_hopeless && pull.state() == Pull::State::kWaiting) pull.give_up(pull_actions_);
 }
 
-uint64_t PullRunner::next_deadline_ns() {
-  return std::min(running_.next_deadline_ns(), scheduler_.next_deadline_ns());
-}
-
 void PullRunner::on_record_changed(PullKey key, uint64_t now_ns) {
   RunningPull& told = running(key);
   const ObjectRecord& record = told.object->record;
-  if (record.shape == told.pull.shape()) {
-    told.pull.on_sources(record.sources, record.spilled_at, now_ns, pull_actions_);
-  } else {
+  if (record.shape != told.shape) {
     // Deleted, or put again with other bytes. At once: its last read may be over, and what is
     // sealed after the delete was answered would be served.
-    told.pull.cancel(pull_actions_);
+    return cancel(key, now_ns);
   }
+  if (told.pull != nullptr) {
+    told.pull->on_sources(record.sources, record.spilled_at, now_ns, pull_actions_);
+  } else if (std::ranges::find(record.sources, told.source) != record.sources.end()) {
+    return;
+  }
+  expand(told, now_ns);
   after_event(told, now_ns);
+}
+
+void PullRunner::seal(RunningPull& sealed) {
+  WantedObject& object = *sealed.object;
+  object.sealing = true;
+  const bool ahead = is_ahead(object);
+  actions_.emplace_back(pull_action::Seal{sealed.key, object.id, ahead,
+                                          !ahead && object.wants != nullptr, object.timeline});
 }
 
 // Carries out what the pull decided and brings flows, timers and the tables in step with it.
@@ -176,12 +312,12 @@ void PullRunner::on_record_changed(PullKey key, uint64_t now_ns) {
 void PullRunner::after_event(RunningPull& changed, uint64_t now_ns) {
   for (const Pull::Action& action : pull_actions_) carry_out(changed, action);
   pull_actions_.clear();
-  if (changed.pull.ended() && changed.object != nullptr) {
+  if (changed.pull->ended() && changed.object != nullptr) {
     changed.object->pull = kNoPull;
     listener_.on_pull_ended(*changed.object);
     changed.object = nullptr;
   }
-  if (changed.pull.idle()) {
+  if (changed.pull->idle()) {
     for (auto& flow : changed.flows) scheduler_.detach(*flow);
     running_.remove(changed);
     return;
@@ -192,42 +328,39 @@ void PullRunner::after_event(RunningPull& changed, uint64_t now_ns) {
 
 void PullRunner::carry_out(RunningPull& from, const Pull::Action& action) {
   using namespace pull_action;
-  const ObjectId& id = from.pull.id();
-  const auto sources = from.pull.sources();
+  const ObjectId& id = from.pull->id();
+  const auto sources = from.pull->sources();
   std::visit(
       Overloaded{
           [&](const Pull::Reserve&) {
-            actions_.push_back(Reserve{from.key, id, from.pull.shape()});
+            actions_.emplace_back(Reserve{from.key, id, from.pull->shape()});
           },
           [&](const Pull::CheckSource& check) {
-            actions_.push_back(PostCheck{
+            actions_.emplace_back(PostCheck{
                 {from.key, Pull::kCheckPart + check.source}, id, sources[check.source].address()});
           },
           [&](const Pull::HurryPart& hurry) {
-            actions_.push_back(HurryPart{{from.key, hurry.part}, hurry.node});
+            actions_.emplace_back(HurryPart{{from.key, hurry.part}, hurry.node});
           },
-          [&](const Pull::AskRestore& ask) { actions_.push_back(AskRestore{id, ask.node}); },
+          [&](const Pull::AskRestore& ask) { actions_.emplace_back(AskRestore{id, ask.node}); },
           [&](const Pull::ReportStale& stale) {
-            actions_.push_back(ReportStale{id, stale.source});
+            actions_.emplace_back(ReportStale{id, stale.source});
           },
           [&](const Pull::ShowReady& show) {
-            actions_.push_back(ShowReady{from.key, id, show.ready_bytes});
+            actions_.emplace_back(ShowReady{from.key, id, show.ready_bytes});
           },
           [&](const Pull::TellFailure& told) {
             listener_.on_pull_failed(*from.object, told.failure);
           },
-          [&](const Pull::Seal&) {
-            from.object->sealing = true;
-            actions_.push_back(Seal{from.key, id, is_ahead(*from.object)});
-          },
-          [&](const Pull::Release&) { actions_.push_back(Release{from.key, id}); },
+          [&](const Pull::Seal&) { seal(from); },
+          [&](const Pull::Release&) { actions_.emplace_back(Release{from.key, id}); },
       },
       action);
 }
 
 // One flow for each source; in line if there is something to read from it.
 void PullRunner::fit_flows(RunningPull& fitted, uint64_t now_ns) {
-  const auto sources = fitted.pull.sources();
+  const auto sources = fitted.pull->sources();
   const std::optional<PullClass> pull_class =
       fitted.object == nullptr ? std::nullopt : fitted.object->active_class();
   for (uint32_t index = 0; index < sources.size(); index++) {
@@ -239,7 +372,7 @@ void PullRunner::fit_flows(RunningPull& fitted, uint64_t now_ns) {
     // An entry of the pull that became free can be another node's now.
     if (flow.attached() && scheduler_.node_of(flow) != node) scheduler_.detach(flow);
     if (!flow.attached()) scheduler_.attach(flow, node);
-    if (pull_class && fitted.pull.next_read_bytes(index, now_ns) > 0) {
+    if (pull_class && fitted.pull->next_read_bytes(index, now_ns) > 0) {
       scheduler_.offer(flow, *pull_class);
     }
   }
@@ -248,9 +381,10 @@ void PullRunner::fit_flows(RunningPull& fitted, uint64_t now_ns) {
 // ---- reads --------------------------------------------------------------------------------------
 
 void PullRunner::post_reads(uint64_t now_ns) {
+  if (!scheduler_.has_offers()) return;
   while (ReadScheduler::Flow* flow = scheduler_.next(now_ns)) {
     RunningPull& reader = running(flow->pull);
-    const uint32_t size_bytes = reader.pull.next_read_bytes(flow->source, now_ns);
+    const uint32_t size_bytes = reader.pull->next_read_bytes(flow->source, now_ns);
     if (size_bytes == 0 || !is_worth_it(reader, flow->source, size_bytes, now_ns)) {
       scheduler_.withdraw(*flow);
     } else if (scheduler_.fits(size_bytes)) {
@@ -267,30 +401,33 @@ void PullRunner::post_reads(uint64_t now_ns) {
 // it.
 bool PullRunner::is_worth_it(RunningPull& reader, uint32_t source, uint32_t size_bytes,
                              uint64_t now_ns) {
-  const auto sources = reader.pull.sources();
+  const auto sources = reader.pull->sources();
   if (sources.size() == 1) return true;
   const uint64_t finish_ns = scheduler_.finish_ns(*reader.flows[source], size_bytes, now_ns);
   if (finish_ns == kForeverNs) return true;
   for (uint32_t other = 0; other < sources.size(); other++) {
-    const bool can_do_all = other != source && reader.flows[other]->in_ring() &&
-                            reader.pull.next_read_bytes(other, now_ns) > 0 &&
-                            sources[other].source.ready_bytes == reader.pull.shape().transfer_bytes;
+    const bool can_do_all =
+        other != source && reader.flows[other]->in_ring() &&
+        reader.pull->next_read_bytes(other, now_ns) > 0 &&
+        sources[other].source.ready_bytes == reader.pull->shape().transfer_bytes;
     if (!can_do_all) continue;
     const uint64_t all_ns =
-        scheduler_.finish_ns(*reader.flows[other], reader.pull.missing_bytes(), now_ns);
+        scheduler_.finish_ns(*reader.flows[other], reader.pull->missing_bytes(), now_ns);
     if (all_ns < finish_ns) return false;
   }
   return true;
 }
 
 void PullRunner::post_read(RunningPull& reader, ReadScheduler::Flow& flow, uint64_t now_ns) {
-  const Pull::Read read = reader.pull.take_read(flow.source, now_ns);
+  const Pull::Read read = reader.pull->take_read(flow.source, now_ns);
   scheduler_.on_posted(flow, read.size_bytes, now_ns);
   running_.arm(reader);
-  actions_.push_back(
+  uint64_t& first_read_ns = reader.object->timeline.first_read_ns;
+  first_read_ns = std::min(first_read_ns, now_ns);
+  actions_.emplace_back(
       pull_action::PostRead{.ticket = {reader.key, read.part},
-                            .id = reader.pull.id(),
-                            .source = reader.pull.sources()[flow.source].address(),
+                            .id = reader.pull->id(),
+                            .source = reader.pull->sources()[flow.source].address(),
                             .pull_class = flow.pull_class(),
                             .object_offset = read.offset,
                             .destination_offset = reader.destination_offset + read.offset,
@@ -300,9 +437,17 @@ void PullRunner::post_read(RunningPull& reader, ReadScheduler::Flow& flow, uint6
 // ---- status -------------------------------------------------------------------------------------
 
 TransferDescription PullRunner::describe(const RunningPull& shown, uint64_t now_ns) const {
-  const Pull& pull = shown.pull;
   const std::optional<PullClass> pull_class =
       shown.object == nullptr ? std::nullopt : shown.object->active_class();
+  if (shown.pull == nullptr) {
+    return {.id = shown.object->id,
+            .pull_class = pull_class.value_or(PullClass::kPrefetch),
+            .transfer_bytes = shown.shape.transfer_bytes,
+            .verified_bytes = 0,
+            .sources = {{shown.source.node, 0}},
+            .waits_for = shown.posted_ns == kForeverNs ? "memory" : "bytes"};
+  }
+  const Pull& pull = *shown.pull;
   TransferDescription description{.id = pull.id(),
                                   .pull_class = pull_class.value_or(PullClass::kPrefetch),
                                   .transfer_bytes = pull.shape().transfer_bytes,
@@ -327,8 +472,16 @@ std::vector<TransferDescription> PullRunner::transfers(uint64_t now_ns) {
 
 void PullRunner::check_invariants() {
   uint64_t in_flight_bytes = 0;
-  running_.for_each(
-      [&](const RunningPull& pull) { in_flight_bytes += pull.pull.in_flight_bytes(); });
+  size_t posted_singles = 0;
+  running_.for_each([&](const RunningPull& running) {
+    if (running.pull != nullptr) {
+      in_flight_bytes += running.pull->in_flight_bytes();
+    } else if (running.posted_ns != kForeverNs) {
+      in_flight_bytes += running.shape.transfer_bytes;
+      posted_singles++;
+    }
+  });
+  OBJ_CHECK(posted_singles == posted_singles_);
   OBJ_CHECK(in_flight_bytes == scheduler_.in_flight_bytes());
 }
 

@@ -3,6 +3,7 @@
 // Pure.
 #pragma once
 
+#include <algorithm>
 #include <cstddef>
 #include <cstdint>
 #include <utility>
@@ -27,6 +28,12 @@ struct TransferDescription {
   const char* waits_for;  // "memory", "source", "restore", "bytes", "drain"
 };
 
+// Where a completed read or check went.
+struct CompletedPart {
+  SourceNode node;
+  uint32_t size_bytes;  // 0: a check
+};
+
 // Called from inside PullRunner's methods, so it must not call the runner.
 class PullListener {
  public:
@@ -37,51 +44,80 @@ class PullListener {
 };
 
 // Feeds events to each Pull, turns its decisions into PullActions, and gives the ReadScheduler one
-// flow for each source of each pull. Of a WantedObject it writes only `pull`, `sealing` and the
-// stalls.
+// flow for each source of each pull. Of a WantedObject it writes only `pull`, `sealing`, the
+// stalls and the time of the first read.
 //
 // Lifetime: the constructor's arguments must outlive it; an object must outlive its pull.
 // Threads:  the reactor thread.
 class PullRunner {
  public:
   // Actions are appended to `actions`.
-  PullRunner(const PullOptions& options, PullListener& listener, std::vector<PullAction>& actions)
-      : options_(options), listener_(listener), actions_(actions), scheduler_(options) {}
+  PullRunner(const PullOptions& options, PullListener& listener, std::vector<PullAction>& actions,
+             uint64_t seed);
   ~PullRunner();
 
-  // Sets `object.pull`. REQUIRES: the object's shape is known; `options` outlives the pull.
-  void start(WantedObject& object, const PullOptions& options, uint64_t seed, uint64_t now_ns);
-  // REQUIRES, for the next five: `key` is an object's current pull.
-  const Pull& pull(PullKey key) const { return running(key).pull; }
+  // Sets `object.pull`. REQUIRES: the object's shape is known.
+  void start(WantedObject& object, PullClass pull_class, uint64_t now_ns);
+  // REQUIRES, for the next six: `key` is an object's current pull.
+  const ObjectShape& shape(PullKey key) const { return running(key).shape; }
+  bool wants_memory(PullKey key) const;
   void on_record_changed(PullKey key, uint64_t now_ns);
   void on_node_down(PullKey key, SourceNode node, uint64_t now_ns);
   // The object's class may have changed, so its flows are offered again.
-  void refresh(PullKey key, uint64_t now_ns) { after_event(running(key), now_ns); }
+  void refresh(PullKey key, uint64_t now_ns);
   void cancel(PullKey key, uint64_t now_ns);
 
   // The driver's answers to actions; PullManager states their contracts.
   void on_granted(PullKey key, uint64_t destination_offset, uint64_t now_ns);
   void on_refused(PullKey key, const Error& error, uint64_t now_ns);
-  void on_read_done(ReadTicket ticket, const Result<ReadProof>& result, uint64_t now_ns);
-  void on_check_done(ReadTicket ticket, const Result<SlotSighting>& result, uint64_t now_ns);
+  CompletedPart on_read_done(ReadTicket ticket, const Result<ReadProof>& result, uint64_t now_ns);
+  CompletedPart on_check_done(ReadTicket ticket, const Result<SlotSighting>& result,
+                              uint64_t now_ns);
 
   // See PullManager::park_stalled(). Returns the objects of the pulls that it parked.
   std::vector<WantedObject*> park_stalled(bool is_memory_wanted, uint64_t now_ns);
-  void run_timers(uint64_t now_ns);
+  // Asks for the completion of every posted read and check.
+  void hurry_all(uint64_t now_ns);
+  void run_timers(uint64_t now_ns) {
+    if (now_ns >= expand_at_ns_ || running_.has_timers()) run_due_timers(now_ns);
+  }
   // Posts as many reads as the windows and the bandwidth limits allow.
   void post_reads(uint64_t now_ns);
-  uint64_t next_deadline_ns();
+  uint64_t next_deadline_ns() {
+    const uint64_t timer_ns = running_.has_timers() ? running_.next_deadline_ns() : kForeverNs;
+    return std::min({timer_ns, expand_at_ns_, scheduler_.next_deadline_ns()});
+  }
 
+  // The chunks of prefetches are the smallest.
+  uint32_t chunk_bytes_min() const { return prefetch_options_.object_chunk_size; }
   ReadScheduler& scheduler() { return scheduler_; }
   bool has(PullKey key) const { return running_.find(key) != nullptr; }
+  // Its only read is posted, and nothing has gone wrong so far. Any key.
+  bool is_single_read(PullKey key) const {
+    const RunningPull* const found = running_.find(key);
+    return found != nullptr && found->pull == nullptr && found->posted_ns != kForeverNs;
+  }
   size_t size() const { return running_.size(); }
   uint64_t in_flight_bytes() const { return scheduler_.in_flight_bytes(); }
   std::vector<TransferDescription> transfers(uint64_t now_ns);
   void check_invariants();
 
  private:
-  RunningPull& running(PullKey key) const;
+  RunningPull& running(PullKey key) const {
+    RunningPull* const found = running_.find(key);
+    OBJ_CHECK(found != nullptr);
+    return *found;
+  }
   RunningPull* waiting(PullKey key) const;
+  void run_due_timers(uint64_t now_ns);
+
+  // Single reads.
+  const Source* single_source(const WantedObject& object) const;
+  bool post_single(RunningPull& single, uint64_t now_ns);
+  void end_single();
+  Pull& expand(RunningPull& changed, uint64_t now_ns);
+
+  void seal(RunningPull& sealed);
   void after_event(RunningPull& changed, uint64_t now_ns);
   void carry_out(RunningPull& from, const Pull::Action& action);
   void fit_flows(RunningPull& fitted, uint64_t now_ns);
@@ -92,10 +128,17 @@ class PullRunner {
   TransferDescription describe(const RunningPull& shown, uint64_t now_ns) const;
 
   const PullOptions& options_;
+  const PullOptions prefetch_options_;  // of pulls that begin while nobody waits for them
+  Jitter jitter_;
+  const uint64_t choice_seed_;
   PullListener& listener_;
   std::vector<PullAction>& actions_;
   ReadScheduler scheduler_;
   RunningPulls running_;
+  // Single reads have no timers. Those that take longer than `single_ns_` get a Pull, which has.
+  const uint64_t single_ns_;
+  size_t posted_singles_ = 0;
+  uint64_t expand_at_ns_ = kForeverNs;
   Pull::Actions pull_actions_;  // scratch
 };
 

@@ -16,8 +16,8 @@ void ReadScheduler::set_bandwidth(PullClass pull_class, uint64_t bytes_per_s, ui
   classes_[pull_class].bucket.set_rate(bytes_per_s, now_ns);
 }
 
-void ReadScheduler::attach(Flow& flow, SourceNode node) {
-  OBJ_CHECK(!flow.attached());
+ReadScheduler::Peer& ReadScheduler::peer_of(SourceNode node) {
+  if (last_peer_ != nullptr && last_peer_->node == node) return *last_peer_;
   forget_idle_peers();
   std::unique_ptr<Peer>& peer = peers_[node];
   if (peer == nullptr) {
@@ -25,8 +25,14 @@ void ReadScheduler::attach(Flow& flow, SourceNode node) {
     peer->node = node;
     for (const PullClass pull_class : kAllPullClasses) peer->lines[pull_class].peer = peer.get();
   }
-  peer->flows++;
-  flow.peer_ = peer.get();
+  last_peer_ = peer.get();
+  return *peer;
+}
+
+void ReadScheduler::attach(Flow& flow, SourceNode node) {
+  OBJ_CHECK(!flow.attached());
+  flow.peer_ = &peer_of(node);
+  flow.peer_->flows++;
 }
 
 void ReadScheduler::detach(Flow& flow) {
@@ -42,7 +48,7 @@ SourceNode ReadScheduler::node_of(const Flow& flow) const { return flow.peer_->n
 void ReadScheduler::forget_idle_peers() {
   if (peers_.size() < kPeersKeptMax) return;
   std::erase_if(peers_, [](const auto& entry) {
-    return entry.second->flows == 0 && entry.second->in_flight_bytes == 0;
+    return entry.second->flows == 0 && entry.second->small_bytes == 0;
   });
 }
 
@@ -84,6 +90,7 @@ void ReadScheduler::enqueue(Peer& peer, PullClass pull_class) {
   Line& line = peer.lines[pull_class];
   if (line.in_ring() || line.flows.empty()) return;
   classes_[pull_class].sources.add(line);
+  has_offers_ = true;
 }
 
 // ---- turns --------------------------------------------------------------------------------------
@@ -158,6 +165,8 @@ ReadScheduler::Flow* ReadScheduler::next(uint64_t now_ns) {
     }
     return static_cast<Flow*>(&line.flows.turn(options_.object_chunk_size));
   }
+  has_offers_ = std::ranges::any_of(classes_.values,
+                                    [](const ClassQueue& queue) { return !queue.sources.empty(); });
   return nullptr;
 }
 
@@ -177,12 +186,17 @@ void ReadScheduler::on_posted(Flow& flow, uint32_t size_bytes, uint64_t now_ns) 
   queue.served += size_bytes * (kWeights[PullClass::kGet] / kWeights[flow.class_]);
   queue.bucket.take(size_bytes, now_ns);
   bucket_.take(size_bytes, now_ns);
+  if (flow.class_ != PullClass::kPrefetch) waited_for_ns_ = now_ns;
+  count_in_flight(flow, size_bytes, now_ns);
+}
+
+void ReadScheduler::count_in_flight(Flow& flow, uint32_t size_bytes, uint64_t now_ns) {
+  Peer& peer = *flow.peer_;
   peer.rate.on_post(peer.in_flight_bytes == 0, now_ns);
   if (peer.in_flight_bytes == 0) peer.quiet_since_ns = now_ns;
   peer.in_flight_bytes += size_bytes;
-  queue.in_flight_bytes += size_bytes;
-  line.in_flight_bytes += size_bytes;
-  if (flow.class_ != PullClass::kPrefetch) waited_for_ns_ = now_ns;
+  classes_[flow.class_].in_flight_bytes += size_bytes;
+  peer.lines[flow.class_].in_flight_bytes += size_bytes;
   flow.in_flight_bytes_ += size_bytes;
   in_flight_bytes_ += size_bytes;
 }
@@ -200,6 +214,37 @@ void ReadScheduler::on_completed(Flow& flow, uint32_t size_bytes, bool ok, uint6
   fit_window(peer, ok ? size_bytes : 0, now_ns);
   if (!has_room(peer)) return;
   for (const PullClass pull_class : kAllPullClasses) enqueue(peer, pull_class);
+}
+
+// It leaves room for a chunk in the window over all, and passes no flow that waits for tokens.
+bool ReadScheduler::post_small(SmallRead& read, SourceNode node, PullClass pull_class,
+                               uint32_t size_bytes, uint64_t now_ns) {
+  Peer& peer = peer_of(node);
+  const bool has_room =
+      peer.small_bytes < kSmallWindowBytes &&
+      in_flight_bytes_ + size_bytes + options_.object_chunk_size <= options_.max_bytes_in_flight;
+  if (!has_room) return false;
+  TokenBucket& class_bucket = classes_[pull_class].bucket;
+  if (bucket_.rate() != 0 || class_bucket.rate() != 0) {
+    if (tokens_at_ns_ != kForeverNs || !bucket_.ready(now_ns) || !class_bucket.ready(now_ns)) {
+      return false;
+    }
+    bucket_.take(size_bytes, now_ns);
+    class_bucket.take(size_bytes, now_ns);
+  }
+  read.peer_ = &peer;
+  read.size_bytes_ = size_bytes;
+  read.class_ = pull_class;
+  peer.small_bytes += size_bytes;
+  in_flight_bytes_ += size_bytes;
+  waited_for_ns_ = now_ns;
+  return true;
+}
+
+void ReadScheduler::hand_over(const SmallRead& read, Flow& flow, uint64_t posted_ns) {
+  on_completed(read);
+  flow.class_ = read.class_;
+  count_in_flight(flow, read.size_bytes_, posted_ns);
 }
 
 uint64_t ReadScheduler::rate(const Flow& flow, uint64_t now_ns) const {

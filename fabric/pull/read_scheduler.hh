@@ -12,6 +12,8 @@
 // that a slow one cannot fill the window with reads that wait at its door. What prefetches may have
 // waiting at a source is much less, since whoever waits for a get waits for that too, and least
 // while there are such.
+//
+// The read of a whole small object needs no turn: it has a window of its own at each source.
 #pragma once
 
 #include <algorithm>
@@ -51,6 +53,14 @@ class ReadScheduler {
     uint64_t in_flight_bytes_ = 0;
   };
 
+  // A posted read that took no turn.
+  class SmallRead {
+    friend class ReadScheduler;
+    Peer* peer_ = nullptr;
+    uint32_t size_bytes_ = 0;
+    PullClass class_ = PullClass::kGet;
+  };
+
   // A get stands behind the read that its source is serving, so those of prefetches are smaller.
   static constexpr uint32_t kPrefetchReadsAChunk = 4;
   static uint32_t prefetch_read_bytes(const PullOptions& options) {
@@ -87,6 +97,20 @@ class ReadScheduler {
   // It completed, `ok` or not.
   void on_completed(Flow& flow, uint32_t size_bytes, bool ok, uint64_t now_ns);
 
+  // Counts a small read as posted. False: a window is full or a bandwidth limit binds, so the read
+  // must take its turn as a flow.
+  bool post_small(SmallRead& read, SourceNode node, PullClass pull_class, uint32_t size_bytes,
+                  uint64_t now_ns);
+  void on_completed(const SmallRead& read) {
+    read.peer_->small_bytes -= read.size_bytes_;
+    in_flight_bytes_ -= read.size_bytes_;
+  }
+  // From now on the read is the flow's. REQUIRES: the flow is new, and attached to the same node.
+  void hand_over(const SmallRead& read, Flow& flow, uint64_t posted_ns);
+
+  // False: next() would find nothing.
+  bool has_offers() const { return has_offers_; }
+
   // When the source would have delivered what is in flight there and `more_bytes`; kForeverNs if
   // its speed is not known.
   uint64_t finish_ns(const Flow& flow, uint64_t more_bytes, uint64_t now_ns) const;
@@ -111,6 +135,7 @@ class ReadScheduler {
     SourceNode node;
     uint32_t flows = 0;  // attached
     uint64_t in_flight_bytes = 0;
+    uint64_t small_bytes = 0;   // of small reads in flight, which the others leave out
     uint64_t window_bytes = 0;  // what may be in flight; at least least_window_bytes()
     uint64_t quiet_since_ns = 0;
     RateMeter rate;
@@ -135,6 +160,8 @@ class ReadScheduler {
   static constexpr uint64_t kPrefetchQueueNs = 4'000'000;
   static constexpr uint64_t kPrefetchQueueBesideNs = 100'000;
   static constexpr uint64_t kBesideNs = 50'000'000;
+  // The window of small reads at one source. It fills 400 Gbit/s at a round trip of 80 us.
+  static constexpr uint64_t kSmallWindowBytes = 4 << 20;
   // Sources that nobody reads from are forgotten beyond this number.
   static constexpr size_t kPeersKeptMax = 4096;
 
@@ -148,6 +175,8 @@ class ReadScheduler {
   void join_line(Flow& flow);
   void leave_line(Flow& flow);
   void enqueue(Peer& peer, PullClass pull_class);
+  Peer& peer_of(SourceNode node);
+  void count_in_flight(Flow& flow, uint32_t size_bytes, uint64_t now_ns);
   void forget_idle_peers();
 
   const PullOptions& options_;
@@ -155,6 +184,8 @@ class ReadScheduler {
   uint64_t tokens_at_ns_ = kForeverNs;
   uint64_t waited_for_ns_ = 0;  // when a read of another class than prefetch was posted last
   uint64_t served_now_ = 0;     // of the class that was served last, before that read
+  bool has_offers_ = false;
+  Peer* last_peer_ = nullptr;  // that peer_of() returned
   TokenBucket bucket_;
   PerClass<ClassQueue> classes_;
   std::unordered_map<SourceNode, std::unique_ptr<Peer>, SourceNodeHash> peers_;

@@ -5,17 +5,7 @@
 
 namespace obj {
 
-namespace {
-
-constexpr uint32_t kSlotMask = (1u << RunningPulls::kSlotBits) - 1;
-
-constexpr PullKey make_key(uint32_t slot, uint32_t generation) {
-  return generation << RunningPulls::kSlotBits | slot;
-}
-
-}  // namespace
-
-RunningPull& RunningPulls::add(WantedObject& object, const PullOptions& options, uint64_t seed) {
+RunningPull& RunningPulls::add(WantedObject& object) {
   if (free_.empty()) {
     OBJ_CHECK(slots_.size() < kPullsMax);  // the all-ones slot is kept for kNoPull
     free_.push_back(static_cast<uint32_t>(slots_.size()));
@@ -23,27 +13,25 @@ RunningPull& RunningPulls::add(WantedObject& object, const PullOptions& options,
   }
   const uint32_t slot = free_.back();
   free_.pop_back();
-  slots_[slot].running =
-      std::make_unique<RunningPull>(make_key(slot, slots_[slot].generation), object, options, seed);
-  return *slots_[slot].running;
+  RunningPull& running = *(slots_[slot].running = spares_.take());
+  running.key = slots_[slot].generation << kPullSlotBits | slot;
+  running.object = &object;
+  running.shape = *object.record.shape;
+  running.posted_ns = running.timer_ns = kForeverNs;
+  return running;
 }
 
 void RunningPulls::remove(RunningPull& running) {
-  const uint32_t slot = running.key & kSlotMask;
-  slots_[slot].running.reset();
+  const uint32_t slot = slot_of_pull(running.key);
+  running.pull.reset();
+  running.flows.clear();
+  spares_.give(std::move(slots_[slot].running));
   slots_[slot].generation++;
   free_.push_back(slot);
 }
 
-RunningPull* RunningPulls::find(PullKey key) const {
-  const uint32_t slot = key & kSlotMask;
-  if (slot >= slots_.size()) return nullptr;
-  RunningPull* const running = slots_[slot].running.get();
-  return running != nullptr && running->key == key ? running : nullptr;
-}
-
 void RunningPulls::arm(RunningPull& running) {
-  const uint64_t deadline_ns = running.pull.next_deadline_ns();
+  const uint64_t deadline_ns = running.pull->next_deadline_ns();
   if (deadline_ns >= running.timer_ns) return;
   running.timer_ns = deadline_ns;
   timers_.emplace(deadline_ns, running.key);
@@ -63,7 +51,7 @@ RunningPull* RunningPulls::next_due(uint64_t now_ns) {
     RunningPull& running = *find(timers_.top().second);
     timers_.pop();
     running.timer_ns = kForeverNs;
-    if (running.pull.next_deadline_ns() <= now_ns) return &running;
+    if (running.pull->next_deadline_ns() <= now_ns) return &running;
     arm(running);
   }
   return nullptr;

@@ -10,22 +10,30 @@
 #include <utility>
 #include <vector>
 
+#include "base/spares.hh"
 #include "fabric/pull/bundle.hh"
 #include "fabric/pull/pull.hh"
 #include "fabric/pull/read_scheduler.hh"
 
 namespace obj {
 
+// The pull of a small object begins as a *single read*: it asks for memory, reads the object at
+// once, and seals it. PullRunner builds its Pull only if anything else happens.
 struct RunningPull {
-  RunningPull(PullKey key_, WantedObject& object_, const PullOptions& options, uint64_t seed)
-      : key(key_), object(&object_), pull(object_.id, *object_.record.shape, options, seed) {}
-
-  const PullKey key;
-  WantedObject* object;  // null once the pull has ended and only checks are still due
-  Pull pull;
+  PullKey key = kNoPull;
+  WantedObject* object = nullptr;  // null once the pull has ended and only checks are still due
+  ObjectShape shape;
   uint64_t destination_offset = 0;  // valid once granted
-  uint64_t timer_ns = kForeverNs;   // the earliest entry in the timer queue
-  // One for each of pull.sources(), by its index.
+
+  // While it is a single read.
+  Source source;
+  uint64_t posted_ns = kForeverNs;  // forever: it waits for memory
+  ReadScheduler::SmallRead read;
+
+  // Null while it is a single read.
+  std::unique_ptr<Pull> pull;
+  uint64_t timer_ns = kForeverNs;  // the earliest entry in the timer queue
+  // One for each of pull->sources(), by its index.
   std::vector<std::unique_ptr<ReadScheduler::Flow>> flows;
 };
 
@@ -34,14 +42,18 @@ struct RunningPull {
 // Limits: kPullsMax at once, those included that only wait for a check to complete.
 class RunningPulls {
  public:
-  static constexpr uint32_t kSlotBits = 21;
-  static constexpr uint32_t kPullsMax = (1u << kSlotBits) - 1;
+  static constexpr uint32_t kPullsMax = (1u << kPullSlotBits) - 1;
 
-  // `options` must outlive it and its pulls.
-  RunningPull& add(WantedObject& object, const PullOptions& options, uint64_t seed);
+  // It has no Pull yet. REQUIRES: the object's shape is known.
+  RunningPull& add(WantedObject& object);
   void remove(RunningPull& running);
   // Null if the pull is gone.
-  RunningPull* find(PullKey key) const;
+  RunningPull* find(PullKey key) const {
+    const uint32_t slot = slot_of_pull(key);
+    if (slot >= slots_.size()) return nullptr;
+    RunningPull* const running = slots_[slot].running.get();
+    return running != nullptr && running->key == key ? running : nullptr;
+  }
   template <class Visit>
   void for_each(Visit visit) {
     for (Slot& slot : slots_) {
@@ -50,7 +62,8 @@ class RunningPulls {
   }
   size_t size() const { return slots_.size() - free_.size(); }
 
-  // Its deadline may have come nearer.
+  bool has_timers() const { return !timers_.empty(); }
+  // Its deadline may have come nearer. REQUIRES: it has a Pull.
   void arm(RunningPull& running);
   // One whose deadline is not after now_ns, or null. Each is given once per deadline.
   RunningPull* next_due(uint64_t now_ns);
@@ -69,6 +82,7 @@ class RunningPulls {
 
   std::vector<Slot> slots_;
   std::vector<uint32_t> free_;
+  Spares<RunningPull, 4096> spares_;
   // Progress moves deadlines away, so an entry is looked at again when it is due, and each chunk
   // costs nothing here.
   std::priority_queue<Timer, std::vector<Timer>, std::greater<>> timers_;

@@ -8,6 +8,7 @@
 #include <cstddef>
 #include <cstdint>
 #include <optional>
+#include <utility>
 #include <vector>
 
 #include "base/attributes.hh"
@@ -64,6 +65,21 @@ struct ObjectRecord {
   // That node is this one: it reads the object from storage into memory of its own, not a pull's.
   bool restores_here = false;
   std::vector<Source> sources{};  // copies of this shape, also partial ones
+
+  // These two keep the capacity of `sources` for the next object.
+  void clear() {
+    shape.reset();
+    being_made = restores_here = false;
+    spilled_at.reset();
+    sources.clear();
+  }
+  void take(ObjectRecord& other) {
+    shape = std::move(other.shape);
+    being_made = other.being_made;
+    spilled_at = other.spilled_at;
+    restores_here = other.restores_here;
+    sources.swap(other.sources);
+  }
 
   friend bool operator==(const ObjectRecord&, const ObjectRecord&) = default;
 };

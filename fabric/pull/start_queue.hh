@@ -26,6 +26,7 @@ class StartQueue {
     note_time(now_ns);
     if (begun_ >= at_once_ + std::min(taken_, at_once_)) {
       waiting_[pull_class].push_back(id);
+      size_++;
       return false;
     }
     begun_++;
@@ -41,15 +42,15 @@ class StartQueue {
       if (line.empty()) continue;
       const ObjectId id = line.front();
       line.pop_front();
+      size_--;
       taken_++;
       return id;
     }
     return std::nullopt;
   }
 
-  uint64_t next_deadline_ns() const {
-    return std::ranges::all_of(waiting_.values, &Line::empty) ? kForeverNs : turn_ns_ + 1;
-  }
+  bool empty() const { return size_ == 0; }
+  uint64_t next_deadline_ns() const { return size_ == 0 ? kForeverNs : turn_ns_ + 1; }
 
  private:
   using Line = std::deque<ObjectId>;
@@ -64,6 +65,7 @@ class StartQueue {
   uint32_t begun_ = 0;  // in that turn
   uint32_t taken_ = 0;  // likewise
   PerClass<Line> waiting_;
+  size_t size_ = 0;
 };
 
 }  // namespace obj

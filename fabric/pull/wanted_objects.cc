@@ -8,11 +8,6 @@
 
 namespace obj {
 
-WantedObject* WantedObjects::find(const ObjectId& id) const {
-  const auto found = objects_.find(id);
-  return found == objects_.end() ? nullptr : found->second.get();
-}
-
 void WantedObjects::link(Bundle& bundle, std::span<const ObjectId> ids,
                          std::vector<WantedObject*>& fresh) {
   OBJ_CHECK(bundle.wants.empty());
@@ -20,7 +15,7 @@ void WantedObjects::link(Bundle& bundle, std::span<const ObjectId> ids,
   for (const ObjectId& id : ids) {
     std::unique_ptr<WantedObject>& object = objects_[id];
     if (object == nullptr) {
-      object = std::make_unique<WantedObject>();
+      object = spares_.take();
       object->id = id;
     }
     Want* const head = object->wants;
@@ -74,7 +69,12 @@ void WantedObjects::remove_located(Bundle& bundle) {
 
 void WantedObjects::erase(WantedObject& object) {
   OBJ_CHECK(object.wants == nullptr);
-  objects_.erase(ObjectId(object.id));
+  const ObjectId id = object.id;
+  std::vector<Source> sources = std::move(object.record.sources);  // for its capacity
+  sources.clear();
+  std::destroy_at(&object);
+  std::construct_at(&object)->record.sources = std::move(sources);
+  spares_.give(*extract(objects_, id));
 }
 
 std::vector<Source> choose_sources(std::vector<Source> sources, uint64_t transfer_bytes,

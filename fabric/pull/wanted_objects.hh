@@ -8,6 +8,7 @@
 #include <vector>
 
 #include "base/seeded_id_hash.hh"
+#include "base/spares.hh"
 #include "fabric/pull/bundle.hh"
 #include "base/flat_map.hh"
 
@@ -19,7 +20,11 @@ class WantedObjects {
   explicit WantedObjects(uint64_t hash_seed) : objects_(16, SeededIdHash{hash_seed}) {}
 
   // Null if nobody wants it and no pull of it runs.
-  WantedObject* find(const ObjectId& id) const;
+  WantedObject* find(const ObjectId& id) const {
+    if (objects_.empty()) return nullptr;  // the usual case, on the path of every put
+    const auto found = objects_.find(id);
+    return found == objects_.end() ? nullptr : found->second.get();
+  }
 
   // Links the bundle to its objects, duplicates dropped. Objects that nobody wanted before are
   // appended to `fresh`. REQUIRES: bundle.wants is empty; the bundle stays where it is.
@@ -47,6 +52,7 @@ class WantedObjects {
   static void move(Want& from, Want& to);
 
   FlatMap<ObjectId, std::unique_ptr<WantedObject>, SeededIdHash> objects_;
+  Spares<WantedObject, 8192> spares_;
 };
 
 // The sources to use of a record that may name thousands: at most `count_max`, whole copies first

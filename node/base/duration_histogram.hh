@@ -4,6 +4,7 @@
 
 #include <algorithm>
 #include <array>
+#include <bit>
 #include <cstddef>
 #include <cstdint>
 
@@ -22,7 +23,7 @@ class DurationHistogram {
   // An end before the start counts as zero.
   void add(uint64_t start_ns, uint64_t end_ns) {
     const uint64_t duration_ns = end_ns - std::min(start_ns, end_ns);
-    size_t bucket = 0;
+    size_t bucket = kFirstBucketOfWidth[static_cast<size_t>(std::bit_width(duration_ns))];
     while (bucket < kBoundsUs.size() && duration_ns > kBoundsUs[bucket] * 1000) bucket++;
     if (bucket < kBoundsUs.size()) buckets_[bucket]++;
     count_++;
@@ -45,6 +46,17 @@ class DurationHistogram {
   double sum_s() const { return sum_s_; }
 
  private:
+  // For each number of bits, the first bucket that such a duration in nanoseconds can be in.
+  static constexpr std::array<uint8_t, 65> kFirstBucketOfWidth = [] {
+    std::array<uint8_t, 65> first{};
+    for (size_t width = 1; width < first.size(); width++) {
+      for (const uint64_t bound_us : kBoundsUs) {
+        if (bound_us * 1000 < uint64_t{1} << (width - 1)) first[width]++;
+      }
+    }
+    return first;
+  }();
+
   Buckets buckets_{};
   uint64_t count_ = 0;
   double sum_s_ = 0;  // 64 bits of nanoseconds would overflow in days with many concurrent gets

@@ -8,6 +8,7 @@ namespace {
 
 // Null unless exactly one node has all of the object, and has it in memory.
 const Source* only_copy_of(const ObjectRecord& record) {
+  if (record.restores_here) return nullptr;
   const Source* only = nullptr;
   for (const Source& source : record.sources) {
     if (source.ready_bytes < record.shape->transfer_bytes) continue;
@@ -19,37 +20,39 @@ const Source* only_copy_of(const ObjectRecord& record) {
 
 }  // namespace
 
-void ClaimSender::on_located(const ObjectId& id, const ObjectRecord& record, uint64_t now_ns) {
-  const Source* const only = record.restores_here ? nullptr : only_copy_of(record);
-  if (const auto known = entries_.find(id); known != entries_.end()) {
-    const Entry& entry = known->second;
-    if (only != nullptr && entry.holder == only->node && entry.origin == record.shape->origin)
-      return;
-    end(id);
-  }
-  if (only == nullptr || with_storage_.contains(only->node) || entries_.size() >= kClaimsMax)
-    return;
-  entries_.emplace(id, Entry{only->node, record.shape->origin, now_ns + kDelayNs});
-  delays_.push_back({now_ns + kDelayNs, id});
+void ClaimSender::claim(const ObjectId& id, const ObjectRecord& record, uint64_t now_ns) {
+  if (entries_.size() >= kClaimsMax) return;
+  const Source* const only = only_copy_of(record);
+  if (only == nullptr || with_storage_.contains(only->node)) return;
+  auto [entry, is_new] = entries_.emplace(id, Entry{only->node, record.shape->origin});
+  if (is_new) renew(id, entry.value(), now_ns);
 }
 
-void ClaimSender::end(const ObjectId& id) {
-  if (entries_.empty()) return;
-  const auto ended = extract(entries_, id);
-  if (!ended) return;
-  const Entry& entry = *ended;
-  if (entry.is_sent && !with_storage_.contains(entry.holder)) send(id, entry, ClaimKind::kEnd);
-  if (!entries_.empty()) return;
-  delays_.clear();
-  renewals_.clear();
-}
-
-bool ClaimSender::claim_first(const ObjectId& id, std::function<void()> then, uint64_t now_ns) {
+bool ClaimSender::claim_first(const ObjectId& id, const ObjectRecord& record,
+                              std::function<void()> then, uint64_t now_ns) {
+  claim(id, record, now_ns);
   const auto found = entries_.find(id);
   if (found == entries_.end() || found->second.is_confirmed) return false;
-  claim(id, found.value(), now_ns);
   waiters_.push_back({{now_ns + kReplyNs, id}, std::move(then)});
   return true;
+}
+
+void ClaimSender::review(const ObjectId& id, const ObjectRecord& record) {
+  const auto known = entries_.find(id);
+  if (known == entries_.end()) return;
+  const Source* const only = only_copy_of(record);
+  const Entry& entry = known->second;
+  if (only == nullptr || entry.holder != only->node || entry.origin != record.shape->origin) {
+    end_claim(id);
+  }
+}
+
+void ClaimSender::end_claim(const ObjectId& id) {
+  const auto ended = extract(entries_, id);
+  if (!ended) return;
+  if (!with_storage_.contains(ended->holder)) send(id, *ended, ClaimKind::kEnd);
+  if (entries_.empty()) renewals_.clear();
+  has_replies_ = !waiters_.empty();
 }
 
 void ClaimSender::on_reply(ReadCookie cookie, const Result<SlotSighting>& reply) {
@@ -66,8 +69,17 @@ void ClaimSender::on_reply(ReadCookie cookie, const Result<SlotSighting>& reply)
 }
 
 void ClaimSender::step(uint64_t now_ns) {
-  run_timers(delays_, now_ns);
-  run_timers(renewals_, now_ns);
+  while (!renewals_.empty() && renewals_.front().at_ns <= now_ns) {
+    const Timer timer = renewals_.front();
+    renewals_.pop_front();
+    const auto found = entries_.find(timer.id);
+    if (found == entries_.end() || found->second.due_ns != timer.at_ns) continue;
+    if (is_awaited_(timer.id) && !with_storage_.contains(found->second.holder)) {
+      renew(timer.id, found.value(), now_ns);
+    } else {
+      end_claim(timer.id);
+    }
+  }
   has_replies_ = false;
   for (Waiter& waiter : std::exchange(waiters_, {})) {
     const auto found = entries_.find(waiter.until.id);
@@ -79,31 +91,9 @@ void ClaimSender::step(uint64_t now_ns) {
   }
 }
 
-uint64_t ClaimSender::next_deadline_ns() const {
-  if (has_replies_) return 0;
-  return std::min({delays_.empty() ? kForeverNs : delays_.front().at_ns,
-                   renewals_.empty() ? kForeverNs : renewals_.front().at_ns,
-                   waiters_.empty() ? kForeverNs : waiters_.front().until.at_ns});
-}
-
-void ClaimSender::run_timers(std::deque<Timer>& timers, uint64_t now_ns) {
-  while (!timers.empty() && timers.front().at_ns <= now_ns) {
-    const Timer timer = timers.front();
-    timers.pop_front();
-    const auto found = entries_.find(timer.id);
-    if (found == entries_.end() || found->second.due_ns != timer.at_ns) continue;
-    if (is_awaited_(timer.id) && !with_storage_.contains(found->second.holder)) {
-      claim(timer.id, found.value(), now_ns);
-    } else {
-      end(timer.id);
-    }
-  }
-}
-
-void ClaimSender::claim(const ObjectId& id, Entry& entry, uint64_t now_ns) {
+void ClaimSender::renew(const ObjectId& id, Entry& entry, uint64_t now_ns) {
   entry.due_ns = now_ns + kRenewNs;
   renewals_.push_back({entry.due_ns, id});
-  entry.is_sent = true;
   if (std::exchange(entry.is_in_flight, true)) return;
   send(id, entry,
        self_.node < entry.holder.node ? ClaimKind::kByLowerNode : ClaimKind::kByHigherNode);

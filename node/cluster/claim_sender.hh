@@ -3,6 +3,7 @@
 // "Claims" in docs/internals/several_nodes.md.
 #pragma once
 
+#include <algorithm>
 #include <cstddef>
 #include <cstdint>
 #include <deque>
@@ -21,14 +22,13 @@
 
 namespace obj {
 
-// Most objects arrive within kDelayNs of their location, and cost no claim. A holder with storage
-// says so in its first reply, and gets no further claims.
+// Most objects arrive before the pull manager finds them overdue, and cost no claim. A holder with
+// storage says so in its first reply, and gets no further claims.
 //
 // Lifetime: `peers` must outlive it.  Threads: the reactor thread.
 // Limits:   kClaimsMax objects at once; others are not claimed.
 class ClaimSender {
  public:
-  static constexpr uint64_t kDelayNs = 2'000'000;
   static constexpr uint64_t kRenewNs = 500'000'000;
   static constexpr uint64_t kReplyNs = 250'000'000;
   static constexpr size_t kClaimsMax = 1024;
@@ -37,26 +37,38 @@ class ClaimSender {
   ClaimSender(SourceNode self, PeerTable& peers, std::function<bool(const ObjectId&)> is_awaited)
       : self_(self), peers_(peers), is_awaited_(std::move(is_awaited)) {}
 
-  void on_located(const ObjectId& id, const ObjectRecord& record, uint64_t now_ns);
+  // No effect unless the record names one whole copy, or if the object is claimed already.
+  void claim(const ObjectId& id, const ObjectRecord& record, uint64_t now_ns);
+  // The same. `then` is called from step() when the holder has replied, or after kReplyNs. False:
+  // there is nothing to wait for, and `then` is dropped.
+  bool claim_first(const ObjectId& id, const ObjectRecord& record, std::function<void()> then,
+                   uint64_t now_ns);
+  // Ends the claim unless the same copy is still the only one.
+  void on_located(const ObjectId& id, const ObjectRecord& record) {
+    if (!entries_.empty()) review(id, record);
+  }
   // The object has arrived, or nobody wants it.
-  void end(const ObjectId& id);
-  // Claims the object now. `then` is called from step() when the holder has replied, or after
-  // kReplyNs. False: there is nothing to wait for, and `then` is dropped.
-  bool claim_first(const ObjectId& id, std::function<void()> then, uint64_t now_ns);
+  void end(const ObjectId& id) {
+    if (!entries_.empty()) end_claim(id);
+  }
 
   // Whether a completion is for this class.
   static bool owns(ReadCookie cookie) { return cookie >> 32 == kNoPull; }
   void on_reply(ReadCookie cookie, const Result<SlotSighting>& reply);
 
+  // Call it at next_deadline_ns().
   void step(uint64_t now_ns);
-  uint64_t next_deadline_ns() const;
+  uint64_t next_deadline_ns() const {
+    if (has_replies_) return 0;
+    return std::min(renewals_.empty() ? kForeverNs : renewals_.front().at_ns,
+                    waiters_.empty() ? kForeverNs : waiters_.front().until.at_ns);
+  }
 
  private:
   struct Entry {
     SourceNode holder;
     uint32_t origin = 0;
     uint64_t due_ns = 0;
-    bool is_sent = false;
     bool is_confirmed = false;
     bool is_in_flight = false;
   };
@@ -73,16 +85,16 @@ class ClaimSender {
     SourceNode holder;
   };
 
-  void run_timers(std::deque<Timer>& timers, uint64_t now_ns);
-  void claim(const ObjectId& id, Entry& entry, uint64_t now_ns);
+  void review(const ObjectId& id, const ObjectRecord& record);
+  void end_claim(const ObjectId& id);
+  void renew(const ObjectId& id, Entry& entry, uint64_t now_ns);
   void send(const ObjectId& id, const Entry& entry, ClaimKind claim);
 
   const SourceNode self_;
   PeerTable& peers_;
   const std::function<bool(const ObjectId&)> is_awaited_;
   FlatMap<ObjectId, Entry, SeededIdHash> entries_{16, SeededIdHash::random()};
-  // Each in the order of its times. A timer counts only if its entry is due then.
-  std::deque<Timer> delays_;
+  // In the order of their times. A timer counts only if its entry is due then.
   std::deque<Timer> renewals_;
   std::vector<Waiter> waiters_;
   bool has_replies_ = false;

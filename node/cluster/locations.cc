@@ -30,9 +30,10 @@ SharedPlace place_of(const directory::Copy& copy, directory::NodeId writer) {
           .size_units = static_cast<uint32_t>(copy.generation)};
 }
 
-ObjectRecord record_of(const directory::Located& located, SourceNode self, const Reaches& reaches) {
-  ObjectRecord record;
-  if (located.copies.empty() || located.shape.data_bytes > kDataBytesMax) return record;
+void fill_record(const directory::Located& located, SourceNode self, const Reaches& reaches,
+                 ObjectRecord& record) {
+  record.clear();
+  if (located.copies.empty() || located.shape.data_bytes > kDataBytesMax) return;
   record.shape = shape_of(located.shape);
   for (const directory::Location& location : located.copies) {
     if (location.node.node == self.node) continue;
@@ -52,7 +53,6 @@ ObjectRecord record_of(const directory::Located& located, SourceNode self, const
     record.spilled_at = self;
     std::erase_if(record.sources, [](const Source& source) { return source.is_record(); });
   }
-  return record;
 }
 
 directory::ObjectShape shape_of(const Placement& placement, SourceNode self) {

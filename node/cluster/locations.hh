@@ -17,7 +17,8 @@ namespace obj {
 // storage this node restores itself, if it reaches that; and then other nodes' records are no
 // sources.
 using Reaches = std::function<bool(const SharedPlace&)>;
-ObjectRecord record_of(const directory::Located& located, SourceNode self, const Reaches& reaches);
+void fill_record(const directory::Located& located, SourceNode self, const Reaches& reaches,
+                 ObjectRecord& record);
 
 // A record on shared storage, as the directory keeps it. REQUIRES: copy.state is kShared.
 directory::Copy copy_of(const SharedPlace& place);

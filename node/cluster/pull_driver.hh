@@ -11,7 +11,7 @@
 #include <deque>
 #include <optional>
 #include <span>
-#include <unordered_map>
+#include <unordered_set>
 #include <variant>
 #include <vector>
 
@@ -71,8 +71,8 @@ class PullDriver : public ReadCompletions, private AdmissionListener, private St
   // ---- what is wanted: PullManager::request() and cancel() -------------------------------------
   Result<BundleId> request(PullClass pull_class, std::span<const ObjectId> ids, uint64_t now_ns);
   Result<BundleId> request_replica(const ObjectId& id, uint64_t now_ns);
-  void set_pulling(BundleId bundle, bool is_pulling);
-  void cancel(BundleId bundle);
+  void set_pulling(BundleId bundle, bool is_pulling) { manager_.set_pulling(bundle, is_pulling); }
+  void cancel(BundleId bundle) { manager_.cancel(bundle); }
 
   // ---- what happened ---------------------------------------------------------------------------
   void on_locations(const ObjectId& id, const directory::Located& located, uint64_t now_ns);
@@ -93,7 +93,7 @@ class PullDriver : public ReadCompletions, private AdmissionListener, private St
   // Of the pulls that a request was waiting for when they finished: prefetches are left out.
   const PullLatency& latency() const { return latency_; }
   // Posted and not completed: their memory is not ours.
-  size_t reads_in_flight() const { return posted_.size(); }
+  size_t reads_in_flight() const { return parts_in_flight_; }
   // Nothing is wanted any more, and nobody is told; posted reads complete as soon as they can.
   void stop(uint64_t now_ns);
   // Subscribes at once to the objects that are pulled from cached locations. False: there are none.
@@ -111,27 +111,15 @@ class PullDriver : public ReadCompletions, private AdmissionListener, private St
   static constexpr uint64_t kTrustNs = 1'000'000;
   static constexpr uint64_t kStallsEveryNs = 250'000'000;
 
-  // An object that the manager watches or pins. It unpins after it has stopped watching.
-  struct Object {
-    bool is_watched = false;
-    std::optional<ObjectRef> pinned;
-    SourceNode last_holder;  // who held a copy when the directory last named one
-    PullTimeline timeline;
-  };
-
   // The copy that one pull fills.
   struct Copy {
-    ObjectId id;
-    ObjectShape shape;
-    std::optional<Placement> placement{};  // nothing while it waits in the admission queue
+    PullKey pull = kNoPull;  // none: the entry is free
+    CreateSpec spec{};
+    uint64_t extent_bytes = 0;
+    std::optional<ObjectRef> ref{};  // nothing while it waits in the admission queue
     bool is_shown = false;
-    std::optional<uint64_t> first_read_ns{};
   };
 
-  struct Posted {
-    SourceNode node;
-    uint32_t size_bytes;  // 0: a check
-  };
   struct Completion {
     ReadCookie cookie;
     std::variant<Result<ReadProof>, Result<SlotSighting>> result;
@@ -141,9 +129,11 @@ class PullDriver : public ReadCompletions, private AdmissionListener, private St
   void on_admission(const CreateOutcome& outcome, uint64_t now_ns) override;
   void on_sealed(const Placement& placement) override;
   void on_gone(const Placement& placement, Departure why) override;
-  Object* find_watched(const ObjectId& id);
+  Copy* find_copy(PullKey pull);
+  uint64_t next_timer_ns() const;
+  void run_timers();
   void tell_completions();
-  void note_end(const Posted& posted, const Error* error, ReadVia via);
+  void note_end(const CompletedPart& part, const Error* error, ReadVia via);
   void carry_out(const PullAction& action);
   void handle(const pull_action::Subscribe& action);
   void handle(const pull_action::Unsubscribe& action);
@@ -158,23 +148,27 @@ class PullDriver : public ReadCompletions, private AdmissionListener, private St
   void handle(const pull_action::HurryPart& action);
   void handle(const pull_action::AskRestore& action);
   void handle(const pull_action::ReportStale& action);
+  void handle(const pull_action::Claim& action);
   void handle(const pull_action::BundleDone& action);
   void handle(const pull_action::BundleFailed& action);
   void handle(const pull_action::BundleParted& action);
 
-  void post(SourceNode node, const ReadPost& post);
   void unpin(const ObjectId& id);
-  void submit(PullKey pull);
+  void submit(Copy& copy);
   void resubmit_sparing();
-  void park_stalled();
-  void give_up(const Placement& copy);
-  void give_back(const Placement& copy);
-  void tell_local(const Placement& placement);
+  void give_up(ObjectRef copy);
+  void give_back(ObjectRef copy);
   void tell_sizes();
   void stop_trusting(uint64_t now_ns);
   std::optional<Placement> find_here(const ObjectId& id) const;
   void tell_budget();
-  bool views_matter() const;
+  // Views decide which bundle may start, and which has to make way. While all run, and all find
+  // memory, there is nothing to decide.
+  bool views_matter() const {
+    const Activation& activation = manager_.activation();
+    return (activation.has_own_bundles() && activation.queued_bundles() > 0) ||
+           (admission_.waiting() > 0 && manager_.wanted_objects() > 0);
+  }
 
   ObjectStore& store_;
   Admission& admission_;
@@ -192,8 +186,9 @@ class PullDriver : public ReadCompletions, private AdmissionListener, private St
   ClaimSender claims_;
   const bool has_storage_;
   uint64_t stalls_due_ns_ = 0;
-  FlatMap<ObjectId, Object, SeededIdHash> objects_;
-  // Of the watched, those to which we are not subscribed yet. May name some that are not watched
+  uint64_t manager_due_ns_ = kForeverNs;
+  FlatMap<ObjectId, ObjectRef, SeededIdHash> pinned_;  // for waits and prefetches
+  // Of the wanted, those to which we are not subscribed yet. May name some that are not wanted
   // any more.
   struct Trusted {
     ObjectId id;
@@ -201,21 +196,21 @@ class PullDriver : public ReadCompletions, private AdmissionListener, private St
   };
   std::deque<Trusted> trusted_;  // in the order of until_ns
   uint64_t now_ns_ = 0;
-  bool is_unsettled_ = false;
   bool has_pulled_ = false;  // by the actions that are being carried out
   bool is_stopped_ = false;
 
-  FlatMap<PullKey, Copy> copies_;
+  std::vector<Copy> copies_;      // by slot_of_pull()
   std::vector<PullKey> sparing_;  // their tickets wait, and may not drop only copies
   uint64_t reserved_bytes_ = 0;
   // Given up, but on their way to other nodes still.
-  std::unordered_map<uint64_t, Placement> lingering_;  // by pin word
-  FlatMap<ReadCookie, Posted> posted_;
+  std::unordered_set<uint64_t> lingering_;  // pin words
+  size_t parts_in_flight_ = 0;
   uint64_t pulled_bytes_ = 0;
   ReceivedBytes received_bytes_;
   PullLatency latency_;
   std::vector<Completion> completions_;   // told to the manager at the next settle()
   uint64_t spare_bytes_ = 0;              // as the manager was told
+  ObjectRecord record_;                   // scratch
   std::vector<PullManager::Size> sizes_;  // scratch
   std::vector<PullAction> actions_;       // scratch
 };

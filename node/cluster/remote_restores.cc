@@ -32,14 +32,15 @@ RemoteRestores::~RemoteRestores() {
   if (parts_.storage != nullptr) parts_.storage->set_recovery(nullptr);
 }
 
-ObjectRecord RemoteRestores::sources_of(const ObjectId& id,
-                                        const directory::Located& located) const {
-  return record_of(located, parts_.self, [&](const SharedPlace& place) {
+void RemoteRestores::find_sources(const ObjectId& id, const directory::Located& located,
+                                  ObjectRecord& record) const {
+  const auto reaches = [&](const SharedPlace& place) {
     const auto failed = unreadable_.find(id);
     const bool is_avoided = failed != unreadable_.end() && now_ns_ < failed->second &&
                             has_other_holder(located, parts_.self, CopyState::kSpilled);
     return !is_avoided && parts_.storage != nullptr && parts_.storage->reaches(place);
-  });
+  };
+  fill_record(located, parts_.self, std::cref(reaches), record);
 }
 
 bool RemoteRestores::restore_here(const ObjectId& id) {

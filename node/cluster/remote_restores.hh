@@ -24,7 +24,13 @@ class RemoteRestores : private RecordRecovery {
   ~RemoteRestores() override;
 
   // The sources of an object, or that this node reads it from shared storage.
-  ObjectRecord sources_of(const ObjectId& id, const directory::Located& located) const;
+  void find_sources(const ObjectId& id, const directory::Located& located,
+                    ObjectRecord& record) const;
+  ObjectRecord sources_of(const ObjectId& id, const directory::Located& located) const {
+    ObjectRecord record;
+    find_sources(id, located, record);
+    return record;
+  }
   // Restores this node's own record. False: it has none.
   bool restore_here(const ObjectId& id);
   // Restores a record that another node wrote to shared storage.

@@ -49,7 +49,9 @@ class ReplicaKeeper : public ReplicaPulls {
 
   // ReplicaPulls.
   bool on_bundle_ended(BundleId bundle, const PullFailure* failure) override;
-  bool is_pulling(const ObjectId& id) const override { return pulls_.contains(id); }
+  bool is_pulling(const ObjectId& id) const override {
+    return !pulls_.empty() && pulls_.contains(id);
+  }
   bool spares_only_copies(const ObjectId& id) const override;
 
  private:

@@ -23,13 +23,13 @@ TEST(DurationHistogram, bounds_are_inclusive_and_longer_durations_still_count) {
 }
 
 TEST(PullTimeline, repeated_locations_do_not_move_the_end_of_a_phase) {
-  PullTimeline timeline(10 * kSecondNs);
+  PullTimeline timeline{.requested_ns = 10 * kSecondNs, .first_read_ns = 16 * kSecondNs};
   timeline.on_located(false, 11 * kSecondNs);
   timeline.on_located(false, 12 * kSecondNs);
   timeline.on_located(true, 13 * kSecondNs);
   timeline.on_located(true, 14 * kSecondNs);
   PullLatency latency;
-  timeline.record(16 * kSecondNs, 20 * kSecondNs, latency);
+  latency.add(timeline, 20 * kSecondNs);
   EXPECT_DOUBLE_EQ(latency.lookup.sum_s(), 1);
   EXPECT_DOUBLE_EQ(latency.queue.sum_s(), 5);
   EXPECT_DOUBLE_EQ(latency.transfer.sum_s(), 4);
@@ -37,11 +37,11 @@ TEST(PullTimeline, repeated_locations_do_not_move_the_end_of_a_phase) {
 }
 
 TEST(PullTimeline, a_transfer_out_of_storage_counts_as_a_restore) {
-  PullTimeline timeline(10 * kSecondNs);
+  PullTimeline timeline{.requested_ns = 10 * kSecondNs, .first_read_ns = 16 * kSecondNs};
   timeline.on_located(false, 11 * kSecondNs);
   timeline.on_located(true, 17 * kSecondNs);
   PullLatency latency;
-  timeline.record(16 * kSecondNs, 20 * kSecondNs, latency);
+  latency.add(timeline, 20 * kSecondNs);
   EXPECT_DOUBLE_EQ(latency.queue.sum_s(), 5);
   EXPECT_DOUBLE_EQ(latency.restore.sum_s(), 4);
   EXPECT_DOUBLE_EQ(latency.transfer.sum_s(), 0);

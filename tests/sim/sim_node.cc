@@ -104,17 +104,13 @@ bool SimNode::pin(const ObjectId& id) {
   SimObject* const object = store_->find(id);
   if (object == nullptr || !object->sealed) return false;
   object->client_pins++;
-  tell_local(*object);
   settle();
   return true;
 }
 
 void SimNode::unpin(const ObjectId& id) {
   SimObject* const object = store_->find(id);
-  if (object != nullptr && object->client_pins > 0) {
-    object->client_pins--;
-    tell_local(*object);
-  }
+  if (object != nullptr && object->client_pins > 0) object->client_pins--;
   settle();
 }
 
@@ -122,7 +118,6 @@ bool SimNode::keep(const ObjectId& id) {
   SimObject* const object = store_->find(id);
   if (object == nullptr || !object->sealed) return false;
   object->primary = true;
-  tell_local(*object);
   settle();
   return true;
 }
@@ -207,9 +202,7 @@ void SimNode::settle() {
 }
 
 void SimNode::tell_local(const SimObject& object) {
-  manager_->on_local(object.id, object.shape.extent_bytes,
-                     object.others_hold() ? LocalHold::kOthersToo : LocalHold::kPulls,
-                     queue_.now_ns());
+  manager_->on_local(object.id, object.shape.extent_bytes, queue_.now_ns());
 }
 
 void SimNode::tell_budget() {

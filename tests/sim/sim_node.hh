@@ -95,6 +95,7 @@ class SimNode {
   void handle(const pull_action::HurryPart& action);
   void handle(const pull_action::AskRestore&) {}
   void handle(const pull_action::ReportStale&) {}
+  void handle(const pull_action::Claim&) {}
   void handle(const pull_action::BundleDone& action);
   void handle(const pull_action::BundleFailed& action);
   void handle(const pull_action::BundleParted& action);

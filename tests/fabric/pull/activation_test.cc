@@ -269,25 +269,6 @@ TEST(Activation, over_the_limit_the_most_urgent_runs_alone) {
   }
 }
 
-TEST(Activation, what_others_hold_in_memory_anyway_costs_nothing) {
-  Queue queue(100);
-  const Bundle& first = queue.add(PullClass::kGet, {{1, 80}});
-  queue.plan();
-  const Bundle& second = queue.add(PullClass::kGet, {{2, 500}, {3, 20}});
-  WantedObject& primary = *second.wants[0].object;
-  primary.local = true;
-  primary.hold = LocalHold::kOthersToo;
-  queue.plan();
-  EXPECT_TRUE(Queue::runs(first) && Queue::runs(second));
-  EXPECT_EQ(queue.budget.active_bytes(), 100u);
-  // It is evictable but for the pin of `second`: now it counts, and the newest stops.
-  primary.hold = LocalHold::kPulls;
-  queue.budget.update(primary);
-  queue.plan();
-  EXPECT_TRUE(Queue::runs(first));
-  EXPECT_FALSE(Queue::runs(second));
-}
-
 // Whatever comes and goes: no more than the limit is active, or one bundle alone, and something
 // runs while anything is queued.
 TEST(Activation, keeps_to_the_limit_under_random_coming_and_going) {

@@ -154,6 +154,7 @@ class ManualDriver {
   std::set<ObjectId> pinned_ahead;       // at some time
   std::map<ObjectId, PullKey> reserved;  // neither sealed nor released
   std::set<ObjectId> sealed;
+  std::set<ObjectId> claimed;
   std::set<BundleId> done;
   std::map<BundleId, std::vector<PullFailure>> failed;
   std::vector<BundleId> order_of_ends;
@@ -200,7 +201,7 @@ class ManualDriver {
   void handle(const pull_action::Seal& action) {
     EXPECT_EQ(reserved.erase(action.id), 1u);
     sealed.insert(action.id);
-    manager.on_local(action.id, 64, LocalHold::kPulls, now_ns);
+    manager.on_local(action.id, 64, now_ns);
   }
   void handle(const pull_action::Release& action) {
     EXPECT_EQ(reserved.erase(action.id), 1u);
@@ -216,6 +217,9 @@ class ManualDriver {
   void handle(const pull_action::HurryPart& action) { hurried.push_back(action); }
   void handle(const pull_action::AskRestore&) { restores_asked++; }
   void handle(const pull_action::ReportStale&) {}
+  void handle(const pull_action::Claim& action) {
+    claimed.insert(action.ids.begin(), action.ids.end());
+  }
   void handle(const pull_action::BundleDone& action) {
     EXPECT_TRUE(done.insert(action.bundle).second) << "reported twice";
     order_of_ends.push_back(action.bundle);

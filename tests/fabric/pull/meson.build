@@ -11,6 +11,7 @@ gtest_programs += {
     'rate_meter',
     'read_scheduler',
     'running_pulls',
+    'single_read',
     'token_bucket',
     'wanted_objects',
   ],

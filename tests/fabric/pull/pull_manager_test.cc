@@ -94,7 +94,7 @@ TEST(PullManager, a_location_that_arrives_after_a_cancel_is_ignored_and_nothing_
     driver.manager.cancel(bundle);
     driver.advance();
     driver.located(1, held_by({5}, 3000));
-    driver.manager.on_local(id_of(1), 64, LocalHold::kPulls, driver.now_ns);
+    driver.manager.on_local(id_of(1), 64, driver.now_ns);
     driver.advance();
     EXPECT_EQ(driver.reads_posted, 0u);
     driver.expect_idle();
@@ -187,7 +187,7 @@ TEST(PullManager, objects_that_are_here_already_are_not_pulled) {
   ManualDriver driver;
   const BundleId bundle = driver.get({1, 2});
   driver.advance();
-  driver.manager.on_local(id_of(1), 64, LocalHold::kPulls, driver.now_ns);
+  driver.manager.on_local(id_of(1), 64, driver.now_ns);
   driver.located(1, held_by({5}, 3000));
   driver.located(2, held_by({5}, 1000));
   driver.finish();
@@ -243,7 +243,7 @@ TEST(PullManager, what_can_be_had_does_not_wait_for_what_is_nowhere) {
 TEST(PullManager, what_was_evicted_here_is_fetched_although_another_object_is_nowhere) {
   ManualDriver driver;
   const BundleId bundle = driver.get({1, 2});
-  driver.manager.on_local(id_of(1), 3008, LocalHold::kPulls, driver.now_ns);
+  driver.manager.on_local(id_of(1), 3008, driver.now_ns);
   driver.located(1, held_by({5}, 3000));
   driver.pass(10 * kMs);
   EXPECT_TRUE(driver.parts.empty()) << "nothing is withheld";
@@ -279,7 +279,7 @@ TEST(PullManager, what_was_here_when_it_was_named_and_left_before_its_turn_is_pr
   driver.manager.on_unread(1u << 30, 1u << 30);  // so that it has to wait
   const BundleId bundle = driver.prefetch({1, 2});
   for (const uint32_t object : {1u, 2u}) {
-    driver.manager.on_local(id_of(object), 64, LocalHold::kPulls, driver.now_ns);
+    driver.manager.on_local(id_of(object), 64, driver.now_ns);
   }
   driver.advance();
   EXPECT_FALSE(driver.is_done(bundle)) << "both may leave before they are read";
@@ -299,7 +299,7 @@ TEST(PullManager, who_pins_for_a_prefetch_is_told_that_a_reader_has_yet_to_come)
   driver.prefetch({1, 2});
   driver.get({3, 4});
   for (const uint32_t object : {1u, 3u}) {
-    driver.manager.on_local(id_of(object), 64, LocalHold::kPulls, driver.now_ns);
+    driver.manager.on_local(id_of(object), 64, driver.now_ns);
   }
   for (const uint32_t object : {2u, 4u}) driver.located(object, held_by({5}, 3000));
   driver.advance();

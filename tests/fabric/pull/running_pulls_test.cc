@@ -18,12 +18,11 @@ WantedObject object_of_one_chunk() {
 }
 
 TEST(RunningPulls, a_key_is_not_given_to_the_next_pull_in_its_slot) {
-  const PullOptions options;
   WantedObject object = object_of_one_chunk();
   RunningPulls pulls;
   std::set<PullKey> keys;
   for (int i = 0; i < 1000; i++) {
-    RunningPull& running = pulls.add(object, options, 1);
+    RunningPull& running = pulls.add(object);
     const PullKey key = running.key;
     EXPECT_TRUE(keys.insert(key).second);
     EXPECT_EQ(pulls.find(key), &running);
@@ -39,10 +38,11 @@ TEST(RunningPulls, gives_a_pull_when_its_deadline_comes_and_not_before) {
   options.retry_least_ms = options.retry_most_ms = 100;
   WantedObject object = object_of_one_chunk();
   RunningPulls pulls;
-  RunningPull& running = pulls.add(object, options, 1);
+  RunningPull& running = pulls.add(object);
+  running.pull = std::make_unique<Pull>(object.id, running.shape, options, 1);
   Pull::Actions actions;
   // It asks for a restore again after a backoff of 50 to 100 ms.
-  running.pull.on_sources({}, SourceNode{1, 1}, 0, actions);
+  running.pull->on_sources({}, SourceNode{1, 1}, 0, actions);
   pulls.arm(running);
   EXPECT_EQ(pulls.next_due(49 * kMs), nullptr);
   EXPECT_LE(pulls.next_deadline_ns(), 100 * kMs);

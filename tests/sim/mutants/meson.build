@@ -13,6 +13,10 @@ mutants = {
     'const bool verified = chunks_.all_verified() && (chunks_.count() > 0 || presence_checked_);',
     'const bool verified = chunks_.missing() == 0 && chunks_.in_flight() == 0;',
     'wrong bytes'],
+  'single_read_needs_no_proof': ['fabric/pull/pull_runner.cc',
+    'result && *result == ReadProof::kSameGeneration) {',
+    'result) {',
+    'wrong bytes'],
   'check_covers_later_reads': ['fabric/pull/pull.cc',
     'chunks_.verify(source.under_check);',
     'chunks_.verify(source.under_check); chunks_.verify(source.unverified);',
@@ -38,13 +42,13 @@ mutants = {
     'source.retry_at_ns = now_ns + 30\'000\'000;',
     'backoff'],
   'subscriptions_leak': ['fabric/pull/pull_manager.cc',
-    'actions_.push_back(pull_action::Unsubscribe{object.id});',
+    'actions_.emplace_back(pull_action::Unsubscribe{object.id});',
     '',
     'leaks'],
   # What nobody unpins keeps its part of the budget, and the others wait for it.
   'pins_leak': ['fabric/pull/pull_manager.cc',
-    'if (needs_pin == object.pinned) return;',
-    'if (needs_pin == object.pinned || !needs_pin) return;',
+    'if (needs_pin != object.pinned) {',
+    'if (needs_pin && !object.pinned) {',
     'ends'],
 }
 

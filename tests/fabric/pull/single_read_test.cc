@@ -1,0 +1,172 @@
+// SPDX-License-Identifier: Apache-2.0
+// tests/fabric/pull/single_read_test.cc -- small objects take one read, and a whole Pull when that
+// read meets trouble; and which objects are claimed.
+#include <gtest/gtest.h>
+
+#include <numeric>
+
+#include "tests/fabric/pull/manual_driver.hh"
+
+namespace obj::single_read_test {
+namespace {
+
+using pull_action::PostRead;
+
+const auto kBroken = std::unexpected(Error{ErrorCode::kDisconnected, 0, "read"});
+
+std::vector<uint32_t> numbers(uint32_t count) {
+  std::vector<uint32_t> all(count);
+  std::iota(all.begin(), all.end(), 1U);
+  return all;
+}
+
+BundleId get_held(ManualDriver& driver, const std::vector<uint32_t>& objects,
+                  const ObjectRecord& record) {
+  const BundleId bundle = driver.get(objects);
+  for (const uint32_t object : objects) driver.located(object, record);
+  driver.pass(1000);
+  return bundle;
+}
+
+TEST(SingleRead, a_proven_read_is_sealed_without_a_check) {
+  ManualDriver driver;
+  const BundleId bundle = get_held(driver, {1}, held_by({5}, 100));
+  ASSERT_EQ(driver.reads.size(), 1U);
+  driver.complete(PostRead(driver.reads[0]), ReadProof::kSameGeneration);
+  driver.advance();
+  EXPECT_TRUE(driver.is_done(bundle));
+  EXPECT_TRUE(driver.checks.empty());
+  EXPECT_EQ(driver.manager.next_deadline_ns(), kForeverNs);
+  driver.expect_idle();
+}
+
+TEST(SingleRead, a_read_without_proof_is_checked_and_not_repeated) {
+  ManualDriver driver;
+  const BundleId bundle = get_held(driver, {1}, held_by({5}, 100));
+  driver.complete(PostRead(driver.reads.at(0)));
+  driver.advance();
+  EXPECT_TRUE(driver.sealed.empty());
+  EXPECT_EQ(driver.checks.size(), 1U);
+  driver.finish();
+  EXPECT_TRUE(driver.is_done(bundle));
+  EXPECT_EQ(driver.reads_posted, 1U);
+  driver.expect_idle();
+}
+
+TEST(SingleRead, after_a_failure_another_holder_serves_into_the_same_memory) {
+  ManualDriver driver;
+  const BundleId bundle = get_held(driver, {1}, held_by({5, 6}, 100));
+  const PostRead first = driver.reads.at(0);
+  driver.complete(first, kBroken);
+  driver.advance();
+  ASSERT_EQ(driver.reads.size(), 1U);
+  EXPECT_NE(driver.reads[0].source.node, first.source.node);
+  driver.finish();
+  EXPECT_TRUE(driver.is_done(bundle));
+  EXPECT_EQ(driver.releases, 0U);
+}
+
+TEST(SingleRead, a_silent_holder_times_out_counted_from_the_post) {
+  ManualDriver driver;
+  get_held(driver, {1}, held_by({5}, 100));
+  driver.pass(990 * kMs);
+  EXPECT_TRUE(driver.hurried.empty());
+  driver.pass(20 * kMs);
+  ASSERT_EQ(driver.hurried.size(), 1U);
+  EXPECT_EQ(driver.hurried[0].ticket, driver.reads.at(0).ticket);
+}
+
+TEST(SingleRead, a_stop_hurries_the_read_and_keeps_its_memory_until_it_completes) {
+  ManualDriver driver;
+  get_held(driver, {1}, held_by({5}, 100));
+  driver.manager.stop(driver.now_ns);
+  driver.advance();
+  EXPECT_EQ(driver.hurried.size(), 1U);
+  EXPECT_EQ(driver.releases, 0U);
+  driver.complete(PostRead(driver.reads.at(0)), ReadProof::kSameGeneration);
+  driver.advance();
+  EXPECT_EQ(driver.releases, 1U);
+  driver.expect_idle();
+}
+
+TEST(SingleRead, it_passes_a_large_pull_that_fills_the_window_of_its_source) {
+  ManualDriver driver;
+  get_held(driver, {1}, held_by({5}, 1'000'000));
+  const size_t chunks_in_flight = driver.reads.size();
+  get_held(driver, {2}, held_by({5}, 100));
+  EXPECT_EQ(driver.reads_of(2).size(), 1U);
+  EXPECT_EQ(driver.reads_of(1).size(), chunks_in_flight);
+}
+
+TEST(SingleRead, a_silent_holder_gets_a_bounded_number_and_delays_no_other) {
+  ManualDriver driver(PullOptions{});
+  const BundleId bundle = get_held(driver, numbers(500), held_by({5}, 64 << 10));
+  EXPECT_LE(driver.manager.in_flight_bytes(), 6U << 20);
+  get_held(driver, {1000}, held_by({6}, 100));
+  EXPECT_EQ(driver.reads_of(1000).size(), 1U);
+  driver.finish();
+  EXPECT_TRUE(driver.is_done(bundle));
+  driver.expect_idle();
+}
+
+TEST(SingleRead, the_bandwidth_limit_holds) {
+  ManualDriver driver;
+  driver.manager.set_pull_bandwidth(100'000, driver.now_ns);
+  get_held(driver, numbers(200), held_by({5}, 1000));
+  for (int ms = 0; ms < 500; ms++) {
+    for (const PostRead& read : std::vector(driver.reads)) {
+      driver.complete(read, ReadProof::kSameGeneration);
+    }
+    driver.pass(kMs);
+  }
+  EXPECT_NEAR(static_cast<double>(driver.sealed.size()), 50, 3);
+}
+
+TEST(SingleRead, readers_spread_over_the_holders) {
+  ManualDriver driver;
+  get_held(driver, numbers(60), held_by({5, 6, 7}, 100));
+  std::map<uint32_t, int> reads_at;
+  for (const PostRead& read : driver.reads) reads_at[read.source.node.node]++;
+  for (const uint32_t node : {5U, 6U, 7U}) EXPECT_GE(reads_at[node], 8);
+}
+
+// ---- claims -------------------------------------------------------------------------------------
+
+TEST(Claims, what_waits_for_its_admission_is_claimed_and_a_prefetch_is_not) {
+  ManualDriver driver;
+  ASSERT_TRUE(driver.manager.request_controlled(std::vector{id_of(1), id_of(2)}, driver.now_ns));
+  driver.prefetch({3});
+  for (const uint32_t object : {1U, 3U}) driver.located(object, held_by({5}, 100));
+  driver.pass(kMs);
+  EXPECT_TRUE(driver.claimed.empty());
+  driver.pass(2 * kMs);
+  EXPECT_EQ(driver.claimed, std::set{id_of(1)});
+  driver.located(2, held_by({5}, 100));
+  driver.pass(3 * kMs);
+  EXPECT_EQ(driver.claimed, (std::set{id_of(1), id_of(2)}));
+}
+
+TEST(Claims, small_objects_are_claimed_only_once_they_stop_arriving) {
+  PullOptions options = ManualDriver::small_options();
+  options.max_bytes_in_flight = 1000;  // one read at a time
+  ManualDriver driver(options);
+  get_held(driver, numbers(20), held_by({5}, 1000));
+  for (int i = 0; i < 10; i++) {
+    driver.complete(PostRead(driver.reads.at(0)), ReadProof::kSameGeneration);
+    driver.pass(kMs);
+  }
+  EXPECT_TRUE(driver.claimed.empty());
+  driver.pass(5 * kMs);
+  EXPECT_EQ(driver.claimed.size(), 10U);
+}
+
+TEST(Claims, a_posted_single_read_needs_no_claim) {
+  ManualDriver driver;
+  get_held(driver, {1}, held_by({5}, 100));
+  get_held(driver, {2}, held_by({5}, 100'000));
+  driver.pass(10 * kMs);
+  EXPECT_EQ(driver.claimed, std::set{id_of(2)});
+}
+
+}  // namespace
+}  // namespace obj::single_read_test
