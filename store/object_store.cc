@@ -531,16 +531,6 @@ std::optional<Placement> ObjectStore::sealed(ObjectRef ref) const {
   return parts_->inventory.placement(ref.slot);
 }
 
-bool ObjectStore::hold(const ObjectId& id) {
-  const auto slot = sealed_slot(id);
-  return slot && hold(ObjectRef{*slot, parts_->inventory.table().generation(*slot)});
-}
-
-void ObjectStore::release_hold(const ObjectId& id) {
-  const auto slot = sealed_slot(id);
-  if (slot) release_hold(ObjectRef{*slot, parts_->inventory.table().generation(*slot)});
-}
-
 const Holding& ObjectStore::held() const { return parts_->inventory.held(); }
 const Holding& ObjectStore::being_pulled() const { return parts_->inventory.unsealed().pulled(); }
 const Holding& ObjectStore::being_restored() const {

@@ -207,8 +207,6 @@ class ObjectStore {
   void release_hold(ObjectRef ref);
   // Where the object is now. Nothing: it is gone or unsealed. It does not count as a use.
   std::optional<Placement> sealed(ObjectRef ref) const;
-  bool hold(const ObjectId& id);
-  void release_hold(const ObjectId& id);
   // The held objects in the arena. The ledger counts them as owner-pinned.
   const Holding& held() const;
   // The unsealed objects of kPullSession and of kSpillSession. These references, and those of

@@ -2,6 +2,8 @@
 // node/service/call.hh -- a set of objects that a client waits for and receives together.
 #pragma once
 
+#include <array>
+#include <cstddef>
 #include <cstdint>
 #include <list>
 #include <map>
@@ -42,6 +44,7 @@ struct CallMember {
   session::Outcome outcome = session::Outcome::kNotFound;  // if it is not in memory at the end
   uint32_t reason = 0;  // the message for that outcome: its place in Call::reasons plus 1, or 0
   uint64_t arena_bytes = 0;
+  ObjectRef ref{};      // while it is in memory
   BundleId bundle = 0;  // that locates and pulls it
 
   // CallTable's ring of the members with this id.
@@ -71,6 +74,10 @@ struct Call {
 
   // The space to plan for. Objects of a page or more start on a page boundary.
   Space size() const { return {arena_bytes + padding_bytes, slots}; }
+  uint32_t& count(CallMember::State state) { return counts[static_cast<size_t>(state)]; }
+  uint32_t missing() const { return counts[static_cast<size_t>(CallMember::State::kMissing)]; }
+  uint32_t remote() const { return counts[static_cast<size_t>(CallMember::State::kRemote)]; }
+  uint32_t stored() const { return counts[static_cast<size_t>(CallMember::State::kStored)]; }
 
   SessionId session = 0;
   Kind kind = Kind::kGet;
@@ -81,9 +88,7 @@ struct Call {
   std::vector<std::string> reasons;
 
   // CallLoader's sums over the members.
-  uint32_t missing = 0;
-  uint32_t remote = 0;
-  uint32_t stored = 0;
+  std::array<uint32_t, static_cast<size_t>(CallMember::State::kFailed) + 1> counts{};  // by state
   uint32_t slots = 0;
   uint64_t arena_bytes = 0;
   uint64_t small_bytes = 0;  // the part of arena_bytes in objects below a page

@@ -26,16 +26,16 @@ void set_may_load(Call& call, bool may_load, std::vector<Call*>& changed) {
 void CallAdmission::update(Call& call, uint64_t now_ns) {
   const Space charge = call.may_load ? call.size() : Space{};
   const bool was_complete = call.queue == Queue::kWaiting || call.queue == Queue::kAdmitted;
-  if (call.missing == 0 ? was_complete : call.queue == Queue::kRevocable) {
+  if (call.missing() == 0 ? was_complete : call.queue == Queue::kRevocable) {
     recharge(call, charge);
-  } else if (call.missing == 0) {
+  } else if (call.missing() == 0) {
     call.queued_at_ns = now_ns;
     call.rests_until_ns = 0;
     move(call, Queue::kWaiting, charge);
   } else if (call.may_load) {
     move(call, Queue::kRevocable, charge);
   } else if (call.slots == 0) {
-    return move(call, Queue::kNone);
+    return remove(call);
   } else if (call.queue != Queue::kIncomplete) {
     call.rests_until_ns = now_ns + locating_ns(call);
     move(call, Queue::kIncomplete);
@@ -43,7 +43,10 @@ void CallAdmission::update(Call& call, uint64_t now_ns) {
   is_dirty_ = true;
 }
 
-void CallAdmission::set_ready(Call& call) { move(call, Queue::kReady, call.size()); }
+void CallAdmission::set_ready(Call& call) {
+  move(call, Queue::kReady, call.size());
+  is_dirty_ = true;
+}
 
 void CallAdmission::remove(Call& call) {
   if (call.queue == Queue::kNone) return;
@@ -71,7 +74,7 @@ void CallAdmission::recharge(Call& call, Space charge) {
 }
 
 void CallAdmission::grant(Call& call, Space charge, std::vector<Call*>& changed) {
-  move(call, call.missing == 0 ? Queue::kAdmitted : Queue::kRevocable, charge);
+  move(call, call.missing() == 0 ? Queue::kAdmitted : Queue::kRevocable, charge);
   set_may_load(call, true, changed);
 }
 
@@ -110,12 +113,11 @@ void CallAdmission::plan(uint64_t now_ns, std::vector<Call*>& changed) {
     if (is_dirty_ && now_ns >= exact_plan_at_ns_) plan_exactly(now_ns, changed);
   }
   // The pins of a prefetch cannot move, and may be what an admitted call is stuck behind.
-  const bool stops_prefetches = list(Queue::kAdmitted).charges.bytes > 0 &&
-                                stalled_since_ns_ <= now_ns &&
-                                now_ns - stalled_since_ns_ < kStallNs;
+  stops_prefetches_ = list(Queue::kAdmitted).charges.bytes > 0 && stalled_since_ns_ <= now_ns &&
+                      now_ns - stalled_since_ns_ < kStallNs;
   const Space admitted = list(Queue::kAdmitted).charges + list(Queue::kReady).charges;
   budget_.set_waiting_calls(waiting() > 0);
-  budget_.set_admitted_bytes(stops_prefetches ? budget_.capacity().bytes : admitted.bytes);
+  budget_.set_admitted_bytes(stops_prefetches_ ? budget_.capacity().bytes : admitted.bytes);
 }
 
 // Counts shared objects several times and delivered ones as still viewed, and so needs no scan of
@@ -242,7 +244,7 @@ Space CallAdmission::waiting_create(Space room) const {
 // Restores can also use the reserve and the fallback file, so they need not wait for views. A call
 // of several objects would hold some of them meanwhile, and so tries that last, and alone.
 bool CallAdmission::may_overflow(const Call& call, uint64_t now_ns) const {
-  if (call.remote > 0) return false;
+  if (call.remote() > 0) return false;
   if (call.slots == 1) return true;
   if (!list(Queue::kAdmitted).calls.empty() || now_ns - call.queued_at_ns < kStallNs) return false;
   uint64_t stored_bytes = 0;
@@ -269,7 +271,7 @@ bool CallAdmission::blocks_later_calls(const Call& call, bool waits_for_clients,
 // ---- stalls -------------------------------------------------------------------------------------
 
 bool CallAdmission::needs_unresponsive_storage(const Call& call) const {
-  return call.stored > 0 && std::ranges::any_of(call.members, [this](const CallMember& member) {
+  return call.stored() > 0 && std::ranges::any_of(call.members, [this](const CallMember& member) {
            return member.state == CallMember::State::kStored &&
                   context_.storage->is_unresponsive(member.id);
          });
@@ -326,7 +328,7 @@ void CallAdmission::pause(Call& call, uint64_t now_ns, std::vector<Call*>& chang
   call.rests_until_ns = now_ns + 2 * kStallNs;
   call.overflows = false;
   pauses_++;
-  move(call, call.missing == 0 ? Queue::kWaiting : Queue::kIncomplete);
+  move(call, call.missing() == 0 ? Queue::kWaiting : Queue::kIncomplete);
   set_may_load(call, false, changed);
   is_dirty_ = true;
 }

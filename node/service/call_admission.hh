@@ -39,6 +39,12 @@ class CallAdmission {
 
   // Appends the calls whose `may_load` it changes. Call it after events and at next_deadline_ns().
   void plan(uint64_t now_ns, std::vector<Call*>& changed);
+  // False: plan() would do nothing.
+  bool needs_plan(uint64_t now_ns) const {
+    return is_dirty_ || waiting() > 0 || tickets_.waiting() > 0 ||
+           stalled_since_ns_ != kForeverNs || stops_prefetches_ || due_ns() <= now_ns;
+  }
+  bool is_dirty() const { return is_dirty_; }
   uint64_t next_deadline_ns() const;
 
   // Calls that wait for room.
@@ -94,6 +100,7 @@ class CallAdmission {
   Space delivered_;  // since the last exact plan; clients may still view all of it
   uint64_t delivered_at_ns_ = 0;
   bool is_dirty_ = false;
+  bool stops_prefetches_ = false;
   uint64_t wakes_seen_ = 0;
   uint64_t planned_at_ns_ = 0;
   uint64_t exact_plan_at_ns_ = 0;  // the earliest time for the next one

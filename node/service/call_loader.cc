@@ -15,22 +15,14 @@ namespace {
 
 using session::Outcome;
 
-// Adds the member to the sums of its call, or takes it out of them.
-void count_member(const CallMember& member, bool is_added) {
-  using State = CallMember::State;
-  Call& call = *member.call;
-  const auto change = [is_added](auto& sum, auto amount) {
-    sum = is_added ? sum + amount : sum - amount;
-  };
-  if (member.state == State::kMissing) change(call.missing, 1U);
-  if (member.state == State::kRemote) change(call.remote, 1U);
-  if (member.state == State::kStored) change(call.stored, 1U);
-  if (member.arena_bytes == 0 || member.is_duplicate) return;
-  change(call.slots, 1U);
-  change(call.arena_bytes, member.arena_bytes);
-  change(call.padding_bytes, padding_after(member.arena_bytes));
-  if (member.arena_bytes < ExtentAllocator::kPageAlign)
-    change(call.small_bytes, member.arena_bytes);
+// Adds an object of this size to the sums of the call, or with a `sign` of -1 takes it out of them.
+void count_bytes(Call& call, uint64_t arena_bytes, int64_t sign) {
+  if (arena_bytes == 0) return;
+  const auto factor = static_cast<uint64_t>(sign);
+  call.slots += static_cast<uint32_t>(factor);
+  call.arena_bytes += factor * arena_bytes;
+  call.padding_bytes += factor * padding_after(arena_bytes);
+  if (arena_bytes < ExtentAllocator::kPageAlign) call.small_bytes += factor * arena_bytes;
 }
 
 bool is_elsewhere(const CallMember& member) {
@@ -46,25 +38,30 @@ Outcome outcome_of_pull(const PullFailure& failure) {
 
 // ---- members ------------------------------------------------------------------------------------
 
-void CallLoader::set_state(CallMember& member, State state, uint64_t arena_bytes) {
+inline void CallLoader::set_state(CallMember& member, State state, uint64_t arena_bytes) {
   Call& call = *member.call;
-  call.is_resized |= arena_bytes != member.arena_bytes ||
-                     (state == State::kMissing) != (member.state == State::kMissing);
-  count_member(member, false);
-  member.state = state;
-  member.arena_bytes = arena_bytes;
-  count_member(member, true);
+  if ((state == State::kMissing) != (member.state == State::kMissing)) call.is_resized = true;
+  call.count(std::exchange(member.state, state))--;
+  call.count(state)++;
+  if (const uint64_t before = std::exchange(member.arena_bytes, arena_bytes);
+      before != arena_bytes) {
+    call.is_resized = true;
+    if (!member.is_duplicate) {
+      count_bytes(call, before, -1);
+      count_bytes(call, arena_bytes, 1);
+    }
+  }
   // An object leaves its bundle when it arrives.
   if (!is_elsewhere(member)) member.bundle = 0;
-  call.needs_bundle |= state == State::kMissing && member.bundle == 0;
+  if (state == State::kMissing && member.bundle == 0) call.needs_bundle = true;
   note_change(call);
 }
 
 void CallLoader::add(Call& call) {
-  call.missing = static_cast<uint32_t>(call.members.size());
+  call.count(State::kMissing) = static_cast<uint32_t>(call.members.size());
   call.is_resized = true;
   for (CallMember& member : call.members) find_here(member);
-  context_.counters.restores += call.stored;
+  context_.counters.restores += call.stored();
 }
 
 void CallLoader::find_here(CallMember& member) {
@@ -84,11 +81,13 @@ void CallLoader::look_again(CallMember& member) {
 void CallLoader::on_sealed(CallMember& member, const Placement& placement) {
   const bool is_in_arena = placement.offset < context_.store.ledger().capacity_bytes;
   set_state(member, State::kInMemory, is_in_arena ? extent_bytes(placement) : 0);
+  if (member.ref != placement.ref) release_hold(member);
+  member.ref = placement.ref;
   const Call& call = *member.call;
   // The last object needs no hold, because GetService answers the call next.
-  const bool is_last = call.missing + call.remote + call.stored == 0;
+  const bool is_last = call.missing() + call.remote() + call.stored() == 0;
   if (call.is_loading && !is_last && !member.is_held)
-    member.is_held = context_.store.hold(member.id);
+    member.is_held = context_.store.hold(member.ref);
 }
 
 void CallLoader::on_located(CallMember& member, uint64_t arena_bytes) {
@@ -117,8 +116,9 @@ void CallLoader::follow_admission(Call& call) {
 
 // The object may have left memory or storage while the call waited.
 void CallLoader::load(CallMember& member) {
+  if (is_elsewhere(member)) return;
   if (member.state == State::kInMemory && !member.is_held) {
-    member.is_held = context_.store.hold(member.id);
+    member.is_held = context_.store.hold(member.ref);
     if (!member.is_held) find_here(member);
   }
   if (member.state == State::kStored && !context_.is_cold(member.id)) find_here(member);
@@ -128,7 +128,10 @@ void CallLoader::load(CallMember& member) {
 
 void CallLoader::hold_all(Call& call) {
   for (CallMember& member : call.members) {
-    if (!member.is_held) member.is_held = context_.store.hold(member.id);
+    if (member.is_held) continue;
+    const auto object = context_.store.look_up(member.id);
+    if (object) member.ref = object->placement.ref;
+    member.is_held = object && context_.store.hold(member.ref);
   }
 }
 
@@ -138,7 +141,7 @@ void CallLoader::release_holds(Call& call) {
 
 void CallLoader::release_hold(CallMember& member) {
   if (!std::exchange(member.is_held, false)) return;
-  context_.store.release_hold(member.id);
+  context_.store.release_hold(member.ref);
   context_.admission.wake();
 }
 
@@ -150,8 +153,8 @@ void CallLoader::request_missing(Call& call) {
   const auto lacks_bundle = [](const CallMember& member) {
     return member.state == State::kMissing && member.bundle == 0;
   };
-  std::vector<ObjectId> ids;
-  ids.reserve(call.missing);
+  std::vector<ObjectId>& ids = missing_ids_;
+  ids.clear();
   for (const CallMember& member : call.members) {
     if (lacks_bundle(member)) ids.push_back(member.id);
   }
@@ -241,22 +244,6 @@ void CallLoader::on_bundle_split(BundleId bundle, BundleId part, std::span<const
 }
 
 // ---- changed calls ------------------------------------------------------------------------------
-
-void CallLoader::note_change(Call& call) {
-  if (!std::exchange(call.is_changed, true)) changed_.push_back(&call);
-}
-
-Call* CallLoader::take_changed() {
-  while (has_changed()) {
-    Call* const call = std::exchange(changed_[next_changed_++], nullptr);
-    if (call == nullptr) continue;
-    call->is_changed = false;
-    return call;
-  }
-  changed_.clear();
-  next_changed_ = 0;
-  return nullptr;
-}
 
 void CallLoader::forget(Call& call) {
   if (!std::exchange(call.is_changed, false)) return;

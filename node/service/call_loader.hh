@@ -6,6 +6,7 @@
 #include <cstdint>
 #include <span>
 #include <string>
+#include <utility>
 #include <vector>
 
 #include "base/flat_map.hh"
@@ -48,8 +49,16 @@ class CallLoader {
   void on_bundle_failed(BundleId bundle, std::span<const PullFailure> failures);
   void on_bundle_split(BundleId bundle, BundleId part, std::span<const ObjectId> ids);
 
-  // Null: no call has changed.
-  Call* take_changed();
+  // Null: that call is gone. REQUIRES: has_changed().
+  Call* take_changed() {
+    Call* const call = std::exchange(changed_[next_changed_++], nullptr);
+    if (call != nullptr) call->is_changed = false;
+    if (!has_changed()) {
+      changed_.clear();
+      next_changed_ = 0;
+    }
+    return call;
+  }
   bool has_changed() const { return next_changed_ < changed_.size(); }
   // The call is about to be destroyed.
   void forget(Call& call);
@@ -61,7 +70,9 @@ class CallLoader {
   void find_here(CallMember& member);
   void load(CallMember& member);
   void release_hold(CallMember& member);
-  void note_change(Call& call);
+  void note_change(Call& call) {
+    if (!std::exchange(call.is_changed, true)) changed_.push_back(&call);
+  }
   Call* take_call(BundleId bundle);
   bool is_worth_finishing(const Call& call);
 
@@ -70,6 +81,7 @@ class CallLoader {
   FlatMap<BundleId, Call*> bundles_;
   std::vector<Call*> changed_;  // null: forgotten
   size_t next_changed_ = 0;
+  std::vector<ObjectId> missing_ids_;  // scratch
 };
 
 }  // namespace obj

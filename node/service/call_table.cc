@@ -2,16 +2,35 @@
 #include "node/service/call_table.hh"
 
 #include <iterator>
+#include <memory>
 #include <utility>
 
 namespace obj {
 
 Call& CallTable::add(SessionId session, Call::Kind kind) {
-  Call& call = calls_.emplace_back();
+  if (spares_.empty()) spares_.emplace_back();
+  calls_.splice(calls_.end(), spares_, spares_.begin());
+  Call& call = calls_.back();
   call.place = std::prev(calls_.end());
   call.session = session;
   call.kind = kind;
   return call;
+}
+
+void CallTable::erase(Call& call) {
+  if (spares_.size() >= kSparesMax || call.members.capacity() > kSpareMembersMax) {
+    calls_.erase(call.place);
+    return;
+  }
+  spares_.splice(spares_.begin(), calls_, call.place);
+  std::vector<CallMember> members = std::move(call.members);
+  std::vector<BundleId> bundles = std::move(call.bundles);
+  members.clear();
+  bundles.clear();
+  std::destroy_at(&call);
+  std::construct_at(&call);
+  call.members = std::move(members);
+  call.bundles = std::move(bundles);
 }
 
 void CallTable::start(Call& call) {

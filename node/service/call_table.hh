@@ -25,7 +25,8 @@ class CallTable {
   // Undoes start(), if it was started.
   void stop(Call& call);
   // REQUIRES: it is stopped.
-  void erase(Call& call) { calls_.erase(call.place); }
+  void erase(Call& call);
+  bool is_empty() const { return calls_.empty(); }
 
   // Null: the request does not wait.
   CallMember* find(SessionId session, uint32_t tag);
@@ -55,10 +56,14 @@ class CallTable {
   size_t requests(SessionId session) const { return requests_.size(session); }
 
  private:
+  static constexpr size_t kSparesMax = 256;
+  static constexpr size_t kSpareMembersMax = 256;
+
   void link(CallMember& member);
   void unlink(const CallMember& member);
 
   std::list<Call> calls_;
+  std::list<Call> spares_;  // as new, but for the capacity of their vectors
   RequestTable<CallMember*> requests_;
   FlatMap<ObjectId, CallMember*, SeededIdHash> by_id_{16, SeededIdHash::random()};  // the oldest
   std::multimap<uint64_t, Call*> by_deadline_;

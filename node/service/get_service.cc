@@ -19,6 +19,14 @@ std::optional<Placement> peek_sealed(const ObjectStore& store, const ObjectId& i
   return object && object->sealed ? std::optional(object->placement) : std::nullopt;
 }
 
+// The same for a member. Its reference saves the search by id.
+std::optional<Placement> peek_sealed(const ObjectStore& store, const CallMember& member) {
+  const bool has_ref = member.state == CallMember::State::kInMemory;
+  std::optional<Placement> found = has_ref ? store.sealed(member.ref) : std::nullopt;
+  if (!found) found = peek_sealed(store, member.id);
+  return found;
+}
+
 Outcome outcome_of_restore(const Error& error) {
   switch (error.code) {
     case ErrorCode::kInvalid:
@@ -173,7 +181,7 @@ void GetService::take_view(RequestId request, const op::Get& get) {
   }
   CallMember& member = found->second->members[get.member];
   member.pin_cell = get.pin_cell;
-  answer(request, member, peek_sealed(context_.store, member.id));
+  answer(request, member, peek_sealed(context_.store, member));
 }
 
 void GetService::end_call(RequestId request, const op::CallEnd& end) {
@@ -208,43 +216,41 @@ void GetService::start(Call& call) {
   settle();
 }
 
-void GetService::advance() {
+void GetService::advance_calls() {
   start_arriving();  // with the gets that have come, if its client stopped halfway
   settle();
   while (Call* const call = calls_.first_expired(context_.now_ns)) expire(*call);
   admit();
 }
 
-uint64_t GetService::next_deadline_ns() const {
+uint64_t GetService::next_call_deadline_ns() const {
   if (loader_.has_changed()) return context_.now_ns;
   return std::max(context_.now_ns,
                   std::min(calls_.next_deadline_ns(), admission_.next_deadline_ns()));
 }
 
 void GetService::admit() {
-  do {
-    settle();
+  settle();
+  while (admission_.needs_plan(context_.now_ns)) {
     replanned_.clear();
     admission_.plan(context_.now_ns, replanned_);
+    if (replanned_.empty()) return;
     for (Call* const call : replanned_) loader_.follow_admission(*call);
-  } while (!replanned_.empty());
-}
-
-void GetService::settle() {
-  while (Call* const call = loader_.take_changed()) settle(*call);
+    settle();
+  }
 }
 
 void GetService::settle(Call& call) {
   if (!call.is_started) return;
   const bool is_wait = call.kind == Call::Kind::kWait;
-  const uint32_t absent = call.missing + call.remote + (is_wait ? 0 : call.stored);
+  const uint32_t absent = call.missing() + call.remote() + (is_wait ? 0 : call.stored());
   if (absent == 0) {
     if (find_all(call)) finish(call, 0);
     return;
   }
   const bool is_resized = std::exchange(call.is_resized, false) && !is_wait;
   if (const auto miss = is_resized ? misses_.too_large(call) : std::nullopt) {
-    context_.counters.remote_failures += call.remote;
+    context_.counters.remote_failures += call.remote();
     for (CallMember& member : call.members) {
       if (is_absent(member)) loader_.fail(member, miss->outcome, miss->why);
     }
@@ -278,7 +284,7 @@ bool GetService::find_all(Call& call) {
   found_.clear();
   bool are_all_there = true;
   for (CallMember& member : call.members) {
-    found_.push_back(peek_sealed(context_.store, member.id));
+    found_.push_back(peek_sealed(context_.store, member));
     if (found_.back() || member.state != CallMember::State::kInMemory) continue;
     loader_.look_again(member);
     are_all_there = false;
@@ -288,11 +294,11 @@ bool GetService::find_all(Call& call) {
 
 void GetService::expire(Call& call) {
   const bool lacks_room = !call.is_loading && call.kind != Call::Kind::kWait &&
-                          (call.queue == Call::Queue::kWaiting || call.missing > 0);
+                          (call.queue == Call::Queue::kWaiting || call.missing() > 0);
   // Before the bundles end: only they keep the directory's answers at hand.
   found_.clear();
   for (CallMember& member : call.members) {
-    found_.push_back(peek_sealed(context_.store, member.id));
+    found_.push_back(peek_sealed(context_.store, member));
     if (found_.back() || member.state == CallMember::State::kFailed) continue;
     const Miss miss = misses_.at_deadline(member.id, lacks_room);
     loader_.fail(member, miss.outcome, miss.why);
@@ -349,7 +355,7 @@ void GetService::discard(Call& call, uint64_t keep_until_ns) {
 
 // ---- events -------------------------------------------------------------------------------------
 
-bool GetService::on_sealed(const Placement& placement) {
+bool GetService::note_sealed(const Placement& placement) {
   bool is_wanted = false;
   calls_.for_each_member(placement.id, [&](CallMember& member) {
     if (member.state == CallMember::State::kFailed) return;
@@ -357,7 +363,6 @@ bool GetService::on_sealed(const Placement& placement) {
     if (member.call->is_loading) admission_.on_progress();
     loader_.on_sealed(member, placement);
   });
-  if (is_wanted) settle();
   return is_wanted;
 }
 
@@ -371,7 +376,7 @@ void GetService::on_deleted(const ObjectId& id) {
     if (!was_here || peek_sealed(context_.store, id)) return;
     const Call& call = *member.call;
     const bool is_single_get = call.kind == Call::Kind::kGet && call.members.size() == 1;
-    if (is_single_get || call.missing + call.remote > 0) return loader_.look_again(member);
+    if (is_single_get || call.missing() + call.remote() > 0) return loader_.look_again(member);
     loader_.fail(member, Outcome::kNotFound, "it was deleted while the call waited");
   });
 }

@@ -48,13 +48,17 @@ class GetService : public BundleListener, public RestoreListener {
   void end_session(SessionId session);
 
   // Ends calls at their deadlines, and admits others.
-  void advance();
-  uint64_t next_deadline_ns() const;
+  void advance() { is_idle() ? admission_.on_progress() : advance_calls(); }
+  uint64_t next_deadline_ns() const { return is_idle() ? kForeverNs : next_call_deadline_ns(); }
   const CallTable& calls() const { return calls_; }
   const CallAdmission& admission() const { return admission_; }
 
   // False: no call waits for the object.
-  bool on_sealed(const Placement& placement);
+  bool on_sealed(const Placement& placement) {
+    const bool is_wanted = note_sealed(placement);
+    if (is_wanted) settle();
+    return is_wanted;
+  }
   void on_deleted(const ObjectId& id);
 
   // BundleListener.
@@ -96,7 +100,15 @@ class GetService : public BundleListener, public RestoreListener {
   void start_arriving();
   void start(Call& call);
 
-  void settle();
+  bool is_idle() const { return calls_.is_empty() && !admission_.is_dirty(); }
+  void advance_calls();
+  uint64_t next_call_deadline_ns() const;
+  bool note_sealed(const Placement& placement);
+  void settle() {
+    while (loader_.has_changed()) {
+      if (Call* const call = loader_.take_changed()) settle(*call);
+    }
+  }
   void settle(Call& call);
   void follow_hints(Call& call);
   void fail_if_not_waiting(CallMember& member);
