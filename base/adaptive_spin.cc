@@ -24,7 +24,7 @@ constexpr uint64_t kCrowdedNsMax = 256'000'000;  // each try costs a time slice:
 void AdaptiveSpin::on_wake(uint64_t now_ns) {
   const bool poll_would_have_paid = now_ns - last_activity_ns_ <= max_ns_;
   budget_ns_ = poll_would_have_paid ? max_ns_ : budget_ns_ / 2;
-  last_activity_ns_ = now_ns;
+  on_activity(now_ns);
 }
 
 void AdaptiveSpin::on_yield(uint64_t offered_ns, uint64_t now_ns) {
@@ -42,7 +42,8 @@ void AdaptiveSpin::on_yield(uint64_t offered_ns, uint64_t now_ns) {
 
 bool AdaptiveSpin::should_spin(uint64_t now_ns) const {
   const bool is_crowded = now_ns < crowded_until_ns_;
-  return now_ns - last_activity_ns_ < budget_ns_ && !(is_crowded && should_yield(now_ns));
+  return now_ns - last_activity_ns_ < budget_ns_ && !is_skipped_ &&
+         !(is_crowded && should_yield(now_ns));
 }
 
 bool AdaptiveSpin::should_yield(uint64_t now_ns) const {

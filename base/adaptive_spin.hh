@@ -20,7 +20,12 @@ class AdaptiveSpin {
  public:
   explicit AdaptiveSpin(uint64_t max_ns) : max_ns_(max_ns), budget_ns_(max_ns) {}
 
-  void on_activity(uint64_t now_ns) { last_activity_ns_ = now_ns; }
+  void on_activity(uint64_t now_ns) {
+    last_activity_ns_ = now_ns;
+    is_skipped_ = false;
+  }
+  // No polling until the next event.
+  void skip() { is_skipped_ = true; }
   // An event has ended a sleep.
   void on_wake(uint64_t now_ns);
   // The CPU was offered, and is back.
@@ -42,6 +47,7 @@ class AdaptiveSpin {
   uint64_t max_ns_;
   uint64_t budget_ns_;
   uint64_t last_activity_ns_ = 0;
+  bool is_skipped_ = false;
   bool is_cpu_shared_ = false;  // somebody took it when it was offered last
   uint64_t short_yields_ = 0;   // since somebody kept it
   uint64_t crowded_ns_ = 0;     // for how long it was not to be offered after that

@@ -73,11 +73,16 @@ DirectoryHost::DirectoryHost(const DirectoryHostOptions& options, Reactor reacto
 }
 
 void DirectoryHost::run() {
+  constexpr uint64_t kAskedNs = 2'000'000;
+  uint64_t asked_ns = 0;
   while (!stop_bell_.is_stopped()) {
     const uint64_t next_ns = std::min(server_.next_step_ns(), fabric_->next_step_ns());
     const uint64_t now_ns = reactor_.run_before(next_ns);
     fabric_->step(now_ns);
     server_.step(now_ns);
+    // Reports come in batches that nobody waits for. Polling for them would take a client's CPU.
+    if (server_.take_asked()) asked_ns = now_ns;
+    if (now_ns - asked_ns > kAskedNs) reactor_.skip_polling();
   }
 }
 

@@ -322,6 +322,9 @@ void Node::run(const std::function<bool()>& may_drain) {
         reactor_.run_before(std::min(core_.next_deadline_ns(), acceptor_.next_deadline_ns()));
     acceptor_.advance(now_ns);
     core_.step(now_ns);
+    if (core_.holds_reports() && !reactor_.polls_at(now_ns + directory::kPutPatience.quiet_ns)) {
+      core_.send_held_reports();
+    }
     if (loss_sockets_) loss_sockets_->reap();
   }
   end_connections();

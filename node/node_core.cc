@@ -80,7 +80,7 @@ void NodeCore::step(uint64_t now_ns) {
   step_journal(now_ns);
   step_storage(now_ns);
   step_network(now_ns);
-  lifetimes_->step(now_ns);
+  if (tick_.take(now_ns) || !lifetimes_->is_idle()) lifetimes_->step(now_ns);
   service_.advance(now_ns);
   // The service may have admitted a restore, or left a create waiting for a spill.
   step_storage(now_ns);
@@ -88,7 +88,9 @@ void NodeCore::step(uint64_t now_ns) {
   // These two may have freed memory, or completed a multi-get that others wait behind.
   if (storage_ != nullptr || fallback_mover_) service_.advance(now_ns);
   answers_.flush();
-  if (cluster_ != nullptr) network_->flush();
+  if (cluster_ == nullptr) return;
+  cluster_->flush();
+  network_->flush();
 }
 
 void NodeCore::step_storage(uint64_t now_ns) {
@@ -102,6 +104,7 @@ void NodeCore::step_cluster(uint64_t now_ns) {
   step_network(now_ns);
   lifetimes_->step(now_ns);
   service_.tombstones().step(now_ns);
+  if (cluster_ != nullptr) cluster_->flush();
 }
 
 void NodeCore::step_journal(uint64_t now_ns) {
@@ -116,7 +119,8 @@ void NodeCore::step_network(uint64_t now_ns) {
 }
 
 uint64_t NodeCore::next_deadline_ns() {
-  uint64_t next_ns = std::min(service_.next_deadline_ns(), lifetimes_->next_deadline_ns());
+  uint64_t next_ns = service_.next_deadline_ns();
+  if (!lifetimes_->is_idle()) next_ns = std::min(next_ns, lifetimes_->next_deadline_ns());
   if (journal_ != nullptr) next_ns = std::min(next_ns, journal_->next_deadline_ns());
   if (cluster_ != nullptr) {
     next_ns = std::min({next_ns, network_->next_deadline_ns(), cluster_->next_step_ns()});
@@ -125,6 +129,16 @@ uint64_t NodeCore::next_deadline_ns() {
     next_ns = std::min({next_ns, disks_->next_deadline_ns(), storage_->next_step_ns()});
   }
   return fallback_mover_ ? std::min(next_ns, fallback_mover_->next_step_ns()) : next_ns;
+}
+
+void NodeCore::send_held_reports() {
+  cluster_->directory().hurry_reports();
+  cluster_->flush();
+}
+
+bool NodeCore::hides_deadline() const {
+  return (lifetimes_->is_idle() && lifetimes_->next_deadline_ns() != kForeverNs) ||
+         service_.hides_deadline() || (cluster_ != nullptr && cluster_->hides_deadline());
 }
 
 uint32_t NodeCore::origin_of(const Placement& placement) const {

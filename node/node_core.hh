@@ -10,6 +10,7 @@
 #include <optional>
 #include <span>
 
+#include "base/tick.hh"
 #include "fabric/source_node.hh"
 #include "node/base/all_readers.hh"
 #include "node/base/daemon_pins.hh"
@@ -61,6 +62,12 @@ class NodeCore {
   uint64_t next_deadline_ns();
   // Only the cluster's part of step(), for start-up and shutdown, when no client is served.
   void step_cluster(uint64_t now_ns);
+  // The report of a put waits some microseconds for further puts. A driver whose sleep is not that
+  // precise calls send_held_reports() before it sleeps.
+  bool holds_reports() const { return cluster_ != nullptr && cluster_->directory().holds_put(); }
+  void send_held_reports();
+  // For the simulator: a part is skipped as idle although it has a deadline.
+  bool hides_deadline() const;
 
   ObjectStore& store() { return store_; }
   const ObjectStore& store() const { return store_; }
@@ -86,6 +93,8 @@ class NodeCore {
   Admission admission_;
   Dispatcher service_;
   std::optional<Lifetimes> lifetimes_;  // made once the version clock is set
+
+  Tick tick_;
 
   // Null or empty unless attached.
   const FallbackFile* fallback_ = nullptr;

@@ -45,28 +45,32 @@ DirectoryClient::DirectoryClient(MessageTransport& transport, DirectoryClientOwn
   }
 }
 
-void DirectoryClient::step(uint64_t now_ns) {
-  now_ns_ = now_ns;
+void DirectoryClient::review() {
   for (const auto& replica : replicas_) {
-    replica->step(now_ns, load_, replica.get() == asked_ && answer_due());
+    replica->step(now_ns_, load_, replica.get() == asked_ && answer_due());
   }
   pick_replica();
   expire();  // first: a delete that nobody waits for any more must not be sent
-  flush();
-  tell_owner();
+  // Ahead of the reports: one may withdraw our own copy of what is deleted, and a directory that
+  // rebuilds delays the delete of an id that it does not know.
+  send_frees();
+  for (const auto& replica : replicas_) {
+    if (replica->link().ready()) replica->send_reports(may_take_stock(*replica));
+  }
+  send_subscriptions();
+  send_questions();
+  pick_replica();  // a full transport costs the connection
+  review_ns_ = next_review_ns();
 }
 
-uint64_t DirectoryClient::next_step_ns() {
+uint64_t DirectoryClient::next_review_ns() {
   if (!news_.empty() || (batches_.can_send() && connected())) return 0;
   uint64_t next = UINT64_MAX;
   for (const auto& replica : replicas_) {
     next = std::min(next, replica->next_step_ns(may_take_stock(*replica)));
   }
-  if (connected() && !subscription_in_flight_) {
-    if (subscriptions_due()) return 0;
-    next = std::min(next, leaving_due_ns_);
-  }
   const auto consider = [&](auto& questions) {
+    if (questions.is_empty()) return;
     const bool can_send = connected() && questions.batches_in_flight() < kQuestionBatchesMax;
     if (can_send && questions.has_unsent(now_ns_)) next = 0;
     if (can_send) next = std::min(next, questions.next_unsent_ns());
@@ -141,7 +145,7 @@ void DirectoryClient::stop_asking() {
   node_lists_.requeue();
   subscriptions_.tell_nothing();
   subscription_in_flight_ = false;
-  leaving_due_ns_ = UINT64_MAX;
+  leaving_timer_.reset();
 }
 
 const std::optional<Error>& DirectoryClient::trouble() const {
@@ -170,7 +174,9 @@ std::optional<size_t> DirectoryClient::queried() const {
 
 bool DirectoryClient::send(size_t directory, Topic topic, std::span<const std::byte> message) {
   DirectoryLink& link = replicas_.at(directory)->link();
-  if (link.ready()) link.send(wire::encode_topic(writer_, {topic, message}));
+  if (!link.ready()) return false;
+  link.send(wire::encode_topic(writer_, {topic, message}));
+  if (!link.ready()) wake();
   return link.ready();
 }
 
@@ -189,6 +195,7 @@ void DirectoryClient::acknowledge(size_t directory, const BarrierAck& ack) {
     send(directory, Topic::kDeletes, encode(ack).bytes());
   } else {
     replicas_.at(directory)->acknowledge_after_reports(encode(ack).bytes());
+    wake();
   }
 }
 
@@ -223,35 +230,53 @@ bool DirectoryClient::take(Replica& from, const wire::TopicMessage& message) {
 // ---- what is said -------------------------------------------------------------------------------
 
 void DirectoryClient::report(const ObjectId& id, const ObjectShape& shape, const Copy& copy) {
-  const bool is_one_more = copy.role == CopyRole::kSecondary && copy.state == CopyState::kSealed;
-  put_report(held(id, shape, copy), !is_one_more);
+  put_report(held(id, shape, copy));
+  if (copy.state != CopyState::kSealed) {
+    hurry_reports();
+  } else if (copy.role == CopyRole::kPrimary) {
+    has_new_put_ = true;
+  } else {
+    report_timer_.add(patience_after_get(shape), now_ns_);
+  }
 }
 
 void DirectoryClient::withdraw(const ObjectId& id, uint32_t slot, uint64_t generation) {
-  put_report(removed(id, slot, generation), false);
+  put_report(removed(id, slot, generation));
+  report_timer_.add(kShortPatience, now_ns_);
 }
 
 void DirectoryClient::report_stored(const ObjectId& id, const ObjectShape& shape,
                                     const Copy& record, NodeId writer) {
-  put_report(stored(id, shape, record, writer), true);
+  put_report(stored(id, shape, record, writer));
+  hurry_reports();
 }
 
 void DirectoryClient::withdraw_stored(const ObjectId& id, NodeId writer) {
-  put_report(unstored(id, writer), false);
+  put_report(unstored(id, writer));
+  report_timer_.add(kShortPatience, now_ns_);
 }
 
 void DirectoryClient::unsubscribe(const ObjectId& id) {
   if (gate_ != nullptr) gate_->on_unsubscribed(id);
-  subscriptions_.remove(id);
-  leaving_due_ns_ = subscriptions_.has_untold()
-                        ? std::min(leaving_due_ns_, now_ns_ + Replica::kPatienceNs)
-                        : UINT64_MAX;
+  const Located* const last = subscriptions_.remove(id);
+  if (last == nullptr) return;
+  leaving_timer_.add(patience_after_get(last->shape), now_ns_);
+  if (subscriptions_.leaving() >= wire::kIdsMax) leaving_timer_.expire();
 }
 
-void DirectoryClient::put_report(const CopyReport& report, bool is_urgent) {
+void DirectoryClient::put_report(const CopyReport& report) {
   OBJ_CHECK(report.copy.generation <= kCopyGenerationMax);
   if (!open_frees_.empty()) spare_if_later(report);
-  for (const auto& replica : replicas_) replica->put(report, is_urgent);
+  for (const auto& replica : replicas_) {
+    if (replica->put(report)) wake();
+  }
+}
+
+// A put is reported between two steps, when now_ns_ may be old, so flush() sets its timer.
+void DirectoryClient::time_new_put() {
+  has_new_put_ = false;
+  report_timer_.add(kPutPatience, now_ns_);
+  if (now_ns_ >= stream_until_ns_) report_timer_.expire();
 }
 
 // A client may put an id again without waiting for its delete, whose version may still rise.
@@ -264,15 +289,21 @@ void DirectoryClient::spare_if_later(const CopyReport& report) {
 }
 
 void DirectoryClient::hurry_reports() {
+  if (holds_put()) stream_until_ns_ = now_ns_ + kPutPatience.most_ns;
+  report_timer_.reset();
+  has_new_put_ = false;
   for (const auto& replica : replicas_) replica->hurry();
+  wake();
 }
 
 Result<void> DirectoryClient::lookup(const ObjectId& id, RequestTag tag, uint64_t deadline_ns) {
+  hurry_reports();  // the answer shows what this node holds
   return lookups_.add(id, tag, deadline_ns);
 }
 
 Result<void> DirectoryClient::free(const ObjectId& id, Version version, RequestTag tag,
                                    uint64_t deadline_ns) {
+  wake();
   cache_.forget(id);
   const bool is_first = !frees_.waits_for(id);
   const auto added = frees_.add(id, tag, deadline_ns);
@@ -285,11 +316,12 @@ Result<void> DirectoryClient::free(const ObjectId& id, Version version, RequestT
 
 void DirectoryClient::end_free(const ObjectId& id) {
   open_frees_.erase(id);
-  if (has_copies(id)) tell_locations(id, subscriptions_.located(id));
+  if (has_copies(id)) tell_locations(id, *subscriptions_.located(id));
 }
 
 bool DirectoryClient::has_copies(const ObjectId& id) const {
-  return subscriptions_.contains(id) && !subscriptions_.located(id).copies.empty();
+  const Located* const located = subscriptions_.located(id);
+  return located != nullptr && !located->copies.empty();
 }
 
 // Unless it has been unsubscribed by then.
@@ -300,16 +332,20 @@ void DirectoryClient::tell_locations(const ObjectId& id, const Located& located)
 }
 
 Result<void> DirectoryClient::find_node(NodeId node, RequestTag tag, uint64_t deadline_ns) {
+  wake();
   return node_queries_.add(node, tag, deadline_ns);
 }
 
 Result<void> DirectoryClient::list_nodes(NodeId after, RequestTag tag, uint64_t deadline_ns) {
+  wake();
   return node_lists_.add(after, tag, deadline_ns);
 }
 
 const Located* DirectoryClient::known(const ObjectId& id) {
   if (frees_.waits_for(id)) return nullptr;
-  return has_copies(id) ? &subscriptions_.located(id) : cache_.find(id, now_ns_);
+  const Located* const located = subscriptions_.located(id);
+  if (located != nullptr && !located->copies.empty()) return located;
+  return cache_.size() > 0 ? cache_.find(id, now_ns_) : nullptr;
 }
 
 bool DirectoryClient::caught_up() const {
@@ -326,6 +362,7 @@ bool DirectoryClient::may_report_much() const {
 
 void DirectoryClient::on_peer_up(PeerId peer, bool) {
   if (Replica* const replica = find(peer)) replica->link().on_up(now_ns_);
+  wake();
 }
 
 void DirectoryClient::on_peer_down(PeerId peer, const Error& why) {
@@ -333,6 +370,7 @@ void DirectoryClient::on_peer_down(PeerId peer, const Error& why) {
   if (replica == nullptr) return;
   replica->link().on_down(why, now_ns_);
   pick_replica();
+  wake();
 }
 
 bool DirectoryClient::answer_due() const {
@@ -341,34 +379,34 @@ bool DirectoryClient::answer_due() const {
          node_lists_.batches_in_flight() > 0 || batches_.has_sent();
 }
 
-bool DirectoryClient::subscriptions_due() const {
-  return subscriptions_.has_urgent() || (subscriptions_.has_untold() && now_ns_ >= leaving_due_ns_);
-}
-
-void DirectoryClient::flush() {
-  // Ahead of the reports: one may withdraw our own copy of what is deleted, and a directory that
-  // rebuilds delays the delete of an id that it does not know.
-  send_frees();
-  for (const auto& replica : replicas_) {
-    if (replica->link().ready()) replica->send_reports(may_take_stock(*replica));
+void DirectoryClient::send_due() {
+  if (has_new_put_) time_new_put();
+  // A node that begins to wait has ended its stream of puts, and its partner may wait for them.
+  const bool ends_stream = holds_put() && subscriptions_.has_urgent();
+  if (ends_stream || now_ns_ >= report_timer_.due_ns()) hurry_reports();
+  if (now_ns_ >= review_ns_) {
+    review();
+  } else {
+    send_subscriptions();
   }
-  if (connected() && subscriptions_due() && !subscription_in_flight_) send_subscriptions();
-  send_questions();
-  pick_replica();  // a full transport costs the connection
 }
 
 void DirectoryClient::send_subscriptions() {
-  const SubscriptionSet::Batch batch = subscriptions_.take_untold(wire::kIdsMax);
-  if (!subscriptions_.has_untold()) leaving_due_ns_ = UINT64_MAX;
-  const wire::Type type = batch.subscribe ? wire::Type::kSubscribe : wire::Type::kUnsubscribe;
-  subscription_in_flight_ = true;
-  asked_->link().send(wire::encode_records<ObjectId>(writer_, type, ++last_cookie_, batch.ids));
+  if (now_ns_ < subscriptions_due_ns() || !connected()) return;
+  if (subscriptions_.has_untold()) {
+    const SubscriptionSet::Batch& batch = subscriptions_.take_untold(wire::kIdsMax);
+    const wire::Type type = batch.subscribe ? wire::Type::kSubscribe : wire::Type::kUnsubscribe;
+    subscription_in_flight_ = true;
+    asked_->link().send(wire::encode_records<ObjectId>(writer_, type, ++last_cookie_, batch.ids));
+    if (!connected()) wake();
+  }
+  if (subscriptions_.leaving() == 0) leaving_timer_.reset();
 }
 
 template <class Questions, class Encode>
 void DirectoryClient::send_each(Questions& questions, size_t count_max, Encode&& encode) {
-  while (connected() && questions.batches_in_flight() < kQuestionBatchesMax &&
-         questions.has_unsent(now_ns_)) {
+  while (!questions.is_empty() && connected() &&
+         questions.batches_in_flight() < kQuestionBatchesMax && questions.has_unsent(now_ns_)) {
     asked_->link().send(encode(questions.take_batch(++last_cookie_, count_max)));
   }
 }
@@ -408,6 +446,7 @@ void DirectoryClient::expire() {
   const std::unexpected why(connected() ? Error{ErrorCode::kTimeout, 0, "directory: answer"}
                                         : Error{ErrorCode::kDisconnected, 0, "directory"});
   const auto collect = [&](auto& questions, auto tell) {
+    if (questions.is_empty()) return;
     tags_.clear();
     questions.expire(now_ns_, tags_);
     for (const RequestTag tag : tags_) {
@@ -451,8 +490,11 @@ void DirectoryClient::on_message(PeerId peer, std::span<const std::byte> bytes) 
   } else if (!std::visit([&](const auto& decoded) { return take(*from, decoded); }, *message)) {
     from->link().fail({ErrorCode::kInvalid, 0, "directory: an answer to nothing"});
   }
-  pick_replica();
-  flush();
+  const bool is_routine = message && from->link().ready() &&
+                          (std::holds_alternative<wire::Subscribed>(*message) ||
+                           std::holds_alternative<wire::Changes>(*message));
+  if (is_routine) return;
+  review();
   tell_owner();
 }
 
@@ -517,13 +559,17 @@ bool DirectoryClient::take(const wire::Subscribed& message) {
 }
 
 bool DirectoryClient::take(const wire::Changes& message) {
+  tell_owner();  // what is queued is older
   for (size_t i = 0; i < message.changes.size(); i++) {
     const LocationChange change = message.changes[i];
-    if (change.kind == ChangeKind::kRemoved) cache_.invalidate(change.id, change.location.node);
     if (change.kind == ChangeKind::kNothing) cache_.forget(change.id);
-    const bool is_news = subscriptions_.apply(change);
-    const bool is_withheld = frees_.waits_for(change.id) && has_copies(change.id);
-    if (is_news && !is_withheld) tell_locations(change.id, subscriptions_.located(change.id));
+    if (change.kind == ChangeKind::kRemoved) {
+      cache_.invalidate(change.id, change.location.node);
+      hurry_reports();  // a copy that we have just pulled may be the last one
+    }
+    const Located* const news = subscriptions_.apply(change);
+    if (news == nullptr || (frees_.waits_for(change.id) && !news->copies.empty())) continue;
+    owner_.on_locations(change.id, *news);
   }
   return true;
 }

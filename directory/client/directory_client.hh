@@ -8,6 +8,7 @@
 // docs/internals/directory.md.
 #pragma once
 
+#include <algorithm>
 #include <array>
 #include <cstdint>
 #include <functional>
@@ -20,6 +21,7 @@
 #include "base/flat_map.hh"
 #include "base/result.hh"
 #include "base/seeded_id_hash.hh"
+#include "base/tick.hh"
 #include "directory/barrier.hh"
 #include "directory/client/batch_lookups.hh"
 #include "directory/client/directory_client_owner.hh"
@@ -27,6 +29,7 @@
 #include "directory/client/location_cache.hh"
 #include "directory/client/pending_answers.hh"
 #include "directory/client/replica.hh"
+#include "directory/client/send_timer.hh"
 #include "directory/client/subscription_gate.hh"
 #include "directory/client/subscription_set.hh"
 #include "directory/client/topic_listener.hh"
@@ -65,14 +68,30 @@ class DirectoryClient : public MessageHandler {
 
   // Time passes, and what was queued is sent. Call it after each progress() of the transport and
   // at next_step_ns() at the latest.
-  void step(uint64_t now_ns);
+  void step(uint64_t now_ns) {
+    advance(now_ns);
+    flush();
+  }
+  // The two halves of step(), for an owner that queues more between them. flush() does not call the
+  // owner's on_...() functions.
+  void advance(uint64_t now_ns) {
+    now_ns_ = now_ns;
+    if (!tick_.take(now_ns) && now_ns < review_ns_) return;
+    review();
+    tell_owner();
+  }
+  void flush() {
+    if (now_ns_ >= next_step_ns()) send_due();
+  }
   // 0: there is something to send now.
-  uint64_t next_step_ns();
+  uint64_t next_step_ns() const {
+    if (has_new_put_) return 0;
+    return std::min({review_ns_, report_timer_.due_ns(), subscriptions_due_ns()});
+  }
 
   // ---- what this node holds --------------------------------------------------------------------
-  // A copy that is being filled, is sealed, changed its role: the last state counts. One more whole
-  // secondary copy, and one less of any kind, may wait Replica::kPatienceNs for others: nobody
-  // waits for it.
+  // A copy that is being filled, is sealed, changed its role: the last state counts. A report may
+  // wait for others: see send_timer.hh.
   void report(const ObjectId& id, const ObjectShape& shape, const Copy& copy);
   // REQUIRES: in the order in which it happened: before the report of the next copy of `id`, also
   // if readers keep the deleted one in memory for a while. Call it before the copy's memory is
@@ -84,10 +103,18 @@ class DirectoryClient : public MessageHandler {
                      NodeId writer);
   void withdraw_stored(const ObjectId& id, NodeId writer);
   // While it is held, no inventory begins, and the directories go on rebuilding.
-  void hold_inventory(bool is_held) { is_inventory_held_ = is_held; }
+  void hold_inventory(bool is_held) {
+    is_inventory_held_ = is_held;
+    wake();
+  }
   void report_all_again() {
     for (const auto& replica : replicas_) replica->list_again();
+    wake();
   }
+  // The reports that wait go with the next flush().
+  void hurry_reports();
+  // The report of a put waits for further puts, until next_step_ns().
+  bool holds_put() const { return report_timer_.has(kPutPatience); }
   void set_load(const NodeLoad& load) { load_ = load; }
 
   // ---- questions --------------------------------------------------------------------------------
@@ -96,6 +123,7 @@ class DirectoryClient : public MessageHandler {
   // Looks up 1 to wire::kLookupIdsMax ids in one message, without the cache. `done` must not call
   // this class, and the caller handles LookupStatus::kRetry and its own deadline.
   BatchLookups::Ticket lookup_batch(std::span<const ObjectId> ids, BatchLookups::Done done) {
+    wake();
     return batches_.add(ids, std::move(done));
   }
   void cancel_batch(BatchLookups::Ticket ticket) { batches_.cancel(ticket); }
@@ -165,14 +193,22 @@ class DirectoryClient : public MessageHandler {
   // Told to the owner when our own state is in order.
   using News = std::function<void(DirectoryClientOwner&)>;
 
-  void put_report(const CopyReport& report, bool is_urgent);
-  void hurry_reports();
+  // Whatever changes a connection, a question or the news must call it.
+  void wake() { review_ns_ = 0; }
+  void review();
+  uint64_t next_review_ns();
+
+  void put_report(const CopyReport& report);
+  void time_new_put();
   void spare_if_later(const CopyReport& report);
   bool take_result(const ObjectId& id, Version result);
   void end_free(const ObjectId& id);
   bool has_copies(const ObjectId& id) const;
   void tell_locations(const ObjectId& id, const Located& located);
-  bool subscriptions_due() const;
+  uint64_t subscriptions_due_ns() const {
+    if (subscription_in_flight_) return kForeverNs;
+    return subscriptions_.has_urgent() ? 0 : leaving_timer_.due_ns();
+  }
   bool answer_due() const;
 
   Replica* find(PeerId peer);
@@ -183,7 +219,7 @@ class DirectoryClient : public MessageHandler {
   Replica* best_replica() const;
   void stop_asking();
 
-  void flush();
+  void send_due();
   void send_frees();
   void send_subscriptions();
   void send_questions();
@@ -224,10 +260,16 @@ class DirectoryClient : public MessageHandler {
   NodeLoad load_;
 
   uint64_t now_ns_;
+  // Everything but the subscriptions and the two timers is looked at only by review().
+  uint64_t review_ns_ = 0;
+  Tick tick_;
   std::vector<std::unique_ptr<Replica>> replicas_;  // fixed after construction
   Replica* asked_ = nullptr;                        // one of them; null: none is there
   uint64_t reports_refused_ = 0;
   bool is_inventory_held_ = false;
+  SendTimer report_timer_;
+  bool has_new_put_ = false;      // it is queued, and flush() is yet to set the timer
+  uint64_t stream_until_ns_ = 0;  // a put before this time is part of a stream
 
   // Questions.
   wire::MessageWriter writer_{options_.link.clock};
@@ -250,7 +292,7 @@ class DirectoryClient : public MessageHandler {
   SubscriptionSet subscriptions_;
   SubscriptionGate* gate_ = nullptr;
   bool subscription_in_flight_ = false;
-  uint64_t leaving_due_ns_ = UINT64_MAX;  // when what we unsubscribed from must be told
+  SendTimer leaving_timer_;  // when what we unsubscribed from must be told
 
   std::array<TopicListener*, kTopics> listeners_{};
   std::vector<News> news_;

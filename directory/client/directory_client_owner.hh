@@ -16,8 +16,8 @@ namespace obj::directory {
 // The caller's name for one request; it may be any number, also one that is in use.
 using RequestTag = uint64_t;
 
-// Called from the client's step() and on_message(). The on_...() functions come last in them, and
-// may call anything of the client but step() and the MessageHandler's functions.
+// Called from the client's step() and on_message(). The on_...() functions may call anything of the
+// client but step() and the MessageHandler's functions.
 class DirectoryClientOwner {
  public:
   virtual ~DirectoryClientOwner() = default;
@@ -33,7 +33,8 @@ class DirectoryClientOwner {
   virtual void on_located(RequestTag tag, const Result<Located>& located) = 0;
   // A subscribed id: once with what is known at first, then once for each real change. All copies,
   // but perhaps this node's own secondary one; none, said twice perhaps, while this node is having
-  // the object deleted.
+  // the object deleted. `located` is valid until the owner subscribes after unsubscribing from
+  // `id`.
   virtual void on_locations(const ObjectId& id, const Located& located) = 0;
   // The end of a free(). Errors as on_located(), but kNotFound; kSystem: see wire::kNotStored.
   virtual void on_freed(RequestTag tag, const Result<void>& result) = 0;

@@ -153,8 +153,10 @@ class PendingAnswers {
   // When has_unsent() will.
   uint64_t next_unsent_ns() const { return later_.empty() ? kForeverNs : later_.begin()->first; }
 
+  // No key waits or is in flight.
+  bool is_empty() const { return keys_.empty(); }
   size_t waiting() const { return deadlines_.size(); }
-  bool waits_for(const Key& key) const { return keys_.contains(key); }
+  bool waits_for(const Key& key) const { return !keys_.empty() && keys_.contains(key); }
 
  private:
   // Unsent -> InFlight -> (gone) | Later -> Unsent; back to Unsent when the connection is lost.

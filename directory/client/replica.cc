@@ -51,15 +51,10 @@ uint64_t Replica::next_step_ns(bool may_take_stock) const {
   if (!link_.ready()) return next_ns;
   if (now_ns_ < settled_ns_) next_ns = std::min(next_ns, settled_ns_);
   if (report_in_flight_ || (inventory_ == Inventory::kOwed && !may_take_stock)) return next_ns;
-  return is_due(may_take_stock) ? 0 : std::min(next_ns, reports_due_ns_);
+  return is_due(may_take_stock) ? 0 : next_ns;
 }
 
-void Replica::put(const CopyReport& report, bool is_urgent) {
-  // An inventory that is owed will say it all.
-  if (inventory_ == Inventory::kOwed || inventory_ == Inventory::kBegun) return;
-  reports_.put(report);
-  reports_due_ns_ = std::min(reports_due_ns_, is_urgent ? now_ns_ : now_ns_ + kPatienceNs);
-  if (reports_.waiting() <= pending_reports_max_) return;
+void Replica::overflow() {
   log::warn("directory_reports_overflow", {{"address", address_}, {"waiting", reports_.waiting()}});
   inventory_ = Inventory::kOwed;
   reports_.forget_waiting();
@@ -73,7 +68,7 @@ bool Replica::is_up_to_date() const {
 bool Replica::is_due(bool may_take_stock) const {
   if (inventory_ == Inventory::kOwed) return may_take_stock;
   return inventory_ != Inventory::kNone || reports_.waiting() >= wire::kReportsMax ||
-         (reports_.waiting() > 0 && now_ns_ >= reports_due_ns_);
+         (reports_.waiting() > 0 && is_hurried_);
 }
 
 void Replica::send_reports(bool may_take_stock) {
@@ -99,7 +94,7 @@ void Replica::send_reports(bool may_take_stock) {
       case Inventory::kBegun:
       case Inventory::kEnding: OBJ_CHECK(false);  // in flight
     }
-    if (reports_.waiting() == 0) reports_due_ns_ = UINT64_MAX;
+    if (reports_.waiting() == 0) is_hurried_ = false;
   }
   send_ack();
 }

@@ -58,15 +58,22 @@ class Replica {
   // 0: there is something to send now.
   uint64_t next_step_ns(bool may_take_stock) const;
 
-  void put(const CopyReport& report, bool is_urgent);
+  // The report waits for hurry(), or until a message is full. True: one has just become full, or an
+  // inventory has become due.
+  [[nodiscard]] bool put(const CopyReport& report) {
+    // An inventory that is owed will say it all.
+    if (inventory_ == Inventory::kOwed || inventory_ == Inventory::kBegun) return false;
+    reports_.put(report);
+    if (reports_.waiting() <= pending_reports_max_) return reports_.waiting() == wire::kReportsMax;
+    overflow();
+    return true;
+  }
   // Starts an inventory, unless one is about to.
   void list_again() {
     if (inventory_ != Inventory::kBegun) inventory_ = Inventory::kOwed;
   }
   // What waits for company goes now.
-  void hurry() {
-    if (reports_.waiting() > 0) reports_due_ns_ = now_ns_;
-  }
+  void hurry() { is_hurried_ = reports_.waiting() > 0; }
   // It knows all that was reported (but for what it refused).
   bool is_up_to_date() const;
   // Whoever has very much to report should wait now.
@@ -88,9 +95,6 @@ class Replica {
   bool take(const wire::Registered& message);
   bool take(const wire::Reported& message);
 
-  // How long what nobody waits for is gathered. Sent one by one such messages would cost a node
-  // that pulls small objects more than the pulls.
-  static constexpr uint64_t kPatienceNs = 1'000'000;
   // After a connection that is not the first one, until is_settled(); and up to a fifth more, so
   // that not all nodes come back at once.
   static constexpr uint64_t kSettlingNs = 10'000'000'000;
@@ -99,6 +103,7 @@ class Replica {
   enum class Inventory : uint8_t { kNone, kOwed, kBegun, kListing, kEnding };
 
   bool is_due(bool may_take_stock) const;
+  void overflow();
   void send_inventory();
   void queue_overflow();
   void send_batch();
@@ -122,10 +127,10 @@ class Replica {
   ReportQueue reports_;
   Inventory inventory_ = Inventory::kOwed;
   uint64_t inventory_cursor_ = 0;
-  uint64_t listed_until_ = 0;             // see queue_overflow()
-  uint64_t sequence_ = 0;                 // of the last report
-  bool report_in_flight_ = false;         // `sequence_` is not acknowledged yet
-  uint64_t reports_due_ns_ = UINT64_MAX;  // when those that wait must go
+  uint64_t listed_until_ = 0;      // see queue_overflow()
+  uint64_t sequence_ = 0;          // of the last report
+  bool report_in_flight_ = false;  // `sequence_` is not acknowledged yet
+  bool is_hurried_ = false;        // those that wait must go
   struct WaitingAck {
     std::vector<std::byte> bytes;
     uint64_t reports;  // that must have gone before it

@@ -2,6 +2,7 @@
 #include "directory/client/subscription_set.hh"
 
 #include <algorithm>
+#include <iterator>
 #include <utility>
 
 namespace obj::directory {
@@ -28,79 +29,81 @@ bool same_copies(std::vector<Location> left, std::vector<Location> right) {
 // Who was about to leave stays, and asks what it has missed. The directory must not take a node for
 // one that does not subscribe while that pulls by what it heard before: a delete would pass it by.
 void SubscriptionSet::add(const ObjectId& id) {
-  std::unique_ptr<Watched>& watched = watched_[id];
-  if (watched != nullptr) return;
-  watched = std::make_unique<Watched>();
-  if (!connected_) return;
-  watched->counted = leaving_.erase(id) > 0;
-  if (watched->counted) {
-    joining_.push_front(id);
-  } else {
-    joining_.push_back(id);
+  const auto [place, is_new] = index_.try_emplace(id);
+  if (is_new) {
+    if (at(kSpare).empty()) at(kSpare).emplace_back();
+    place.value() = std::prev(at(kSpare).end());
+  } else if (place->second->stage != kLeaving) {
+    return;
   }
+  const Entries::iterator entry = place->second;
+  entry->id = id;
+  entry->located.shape = {};
+  entry->located.copies_known = 0;
+  entry->located.copies.clear();
+  entry->in_snapshot = entry->told = entry->answered = false;
+  move(entry, kJoining);
+  if (entry->counted) at(kJoining).splice(at(kJoining).begin(), at(kJoining), entry);
 }
 
-void SubscriptionSet::remove(const ObjectId& id) {
-  const auto watched = extract(watched_, id);
-  if (!watched) return;
-  if ((*watched)->counted) leaving_.insert(id);
-  forget_withdrawn_wishes();
+const Located* SubscriptionSet::remove(const ObjectId& id) {
+  const auto found = index_.find(id);
+  if (found == index_.end() || found->second->stage == kLeaving) return nullptr;
+  const Entries::iterator entry = found->second;
+  if (!entry->counted) {
+    release(entry);
+    return nullptr;
+  }
+  move(entry, kLeaving);
+  return &entry->located;
 }
 
-SubscriptionSet::Watched* SubscriptionSet::find(const ObjectId& id) const {
-  const auto found = watched_.find(id);
-  return found == watched_.end() ? nullptr : found->second.get();
+void SubscriptionSet::move(Entries::iterator entry, Stage to) {
+  at(to).splice(at(to).end(), at(std::exchange(entry->stage, to)), entry);
+}
+
+void SubscriptionSet::release(Entries::iterator entry) {
+  index_.erase(entry->id);
+  entry->counted = false;
+  move(entry, kSpare);
 }
 
 bool SubscriptionSet::is_nowhere(const ObjectId& id) const {
-  const Watched* const watched = find(id);
-  return watched != nullptr && watched->answered && watched->located.copies.empty();
+  const Entry* const entry = find(id);
+  return entry != nullptr && entry->answered && entry->located.copies.empty();
 }
 
-bool SubscriptionSet::is_joining(const ObjectId& id) const {
-  const Watched* const watched = find(id);
-  return watched != nullptr && !watched->asked;
+const Located* SubscriptionSet::apply(const LocationChange& change) {
+  Entry* const entry = find(change.id);
+  // We unsubscribed meanwhile, or it comes of a subscription that we gave up.
+  if (entry == nullptr || !entry->counted) return nullptr;
+  const bool is_news = change.first || entry->in_snapshot ? apply_snapshot(*entry, change)
+                                                          : apply_one(*entry, change);
+  return is_news ? &entry->located : nullptr;
 }
 
-bool SubscriptionSet::can_join() const {
-  return !joining_.empty() && (told_ < told_max_ || find(joining_.front())->counted);
-}
-
-void SubscriptionSet::forget_withdrawn_wishes() {
-  while (!joining_.empty() && !is_joining(joining_.front())) joining_.pop_front();
-}
-
-bool SubscriptionSet::apply(const LocationChange& change) {
-  Watched* const found = find(change.id);
-  if (found == nullptr) return false;  // we unsubscribed meanwhile
-  Watched& watched = *found;
-  if (!watched.counted) return false;  // it comes of one that we gave up
+bool SubscriptionSet::apply_snapshot(Entry& entry, const LocationChange& change) {
+  Located& located = entry.located;
+  // A first snapshot of one record has nothing to be compared with.
+  const bool is_only = change.first && change.last && !entry.told;
+  Located& snapshot = is_only ? located : entry.snapshot;
   if (change.first) {
-    watched.in_snapshot = true;
-    watched.snapshot.clear();
-    watched.snapshot_shape = change.shape;
+    snapshot.shape = change.shape;
+    snapshot.copies.clear();
   }
-  if (!watched.in_snapshot) return apply_one(watched, change);
-  if (change.kind == ChangeKind::kAdded) watched.snapshot.push_back(change.location);
-  return change.last && finish_snapshot(watched);
-}
-
-bool SubscriptionSet::finish_snapshot(Watched& watched) {
-  watched.in_snapshot = false;
-  watched.answered = true;
-  Located& located = watched.located;
-  const bool is_news = !watched.told || located.shape != watched.snapshot_shape ||
-                       !same_copies(located.copies, watched.snapshot);
-  located.shape = watched.snapshot_shape;
-  located.copies.swap(watched.snapshot);
-  located.copies_known = static_cast<uint32_t>(located.copies.size());
-  watched.snapshot = {};
-  watched.told = true;
+  if (change.kind == ChangeKind::kAdded) snapshot.copies.push_back(change.location);
+  entry.in_snapshot = !change.last;
+  if (!change.last) return false;
+  snapshot.copies_known = static_cast<uint32_t>(snapshot.copies.size());
+  const bool is_news = !entry.told || located.shape != snapshot.shape ||
+                       !same_copies(located.copies, snapshot.copies);
+  if (!is_only) located = snapshot;
+  entry.told = entry.answered = true;
   return is_news;
 }
 
-bool SubscriptionSet::apply_one(Watched& watched, const LocationChange& change) {
-  Located& located = watched.located;
+bool SubscriptionSet::apply_one(Entry& entry, const LocationChange& change) {
+  Located& located = entry.located;
   const auto known = find_same(located.copies, change.location);
   const bool is_known = known != located.copies.end();
   if (change.kind == ChangeKind::kRemoved) {
@@ -119,47 +122,41 @@ bool SubscriptionSet::apply_one(Watched& watched, const LocationChange& change) 
       located.copies.push_back(change.location);
   }
   located.copies_known = static_cast<uint32_t>(located.copies.size());
-  watched.told = true;
+  entry.told = true;
   return true;
 }
 
 void SubscriptionSet::tell_all_again() {
   tell_nothing();
   connected_ = true;
-  for (const auto& [id, watched] : watched_) {
-    watched->in_snapshot = false;
-    joining_.push_back(id);
-  }
 }
 
 void SubscriptionSet::tell_nothing() {
   connected_ = false;
   told_ = 0;
-  joining_.clear();
-  leaving_.clear();
-  for (const auto& [id, watched] : watched_) {
-    watched->counted = watched->asked = watched->answered = false;
+  while (!at(kLeaving).empty()) release(at(kLeaving).begin());
+  at(kJoining).splice(at(kJoining).begin(), at(kAsked));
+  for (Entry& entry : at(kJoining)) {
+    entry.stage = kJoining;
+    entry.in_snapshot = entry.counted = entry.answered = false;
   }
 }
 
-SubscriptionSet::Batch SubscriptionSet::take_untold(size_t count_max) {
-  Batch batch{!is_leaving_next(), {}};
-  if (!batch.subscribe) {
-    while (!leaving_.empty() && batch.ids.size() < count_max) {
-      batch.ids.push_back(*leaving_.begin());
-      leaving_.erase(leaving_.begin());
-    }
-    told_ -= batch.ids.size();
-    return batch;
+const SubscriptionSet::Batch& SubscriptionSet::take_untold(size_t count_max) {
+  batch_.subscribe = can_join();
+  batch_.ids.clear();
+  for (; batch_.subscribe && count_max > 0 && can_join(); count_max--) {
+    const auto entry = at(kJoining).begin();
+    batch_.ids.push_back(entry->id);
+    if (!std::exchange(entry->counted, true)) told_++;
+    move(entry, kAsked);
   }
-  while (can_join() && batch.ids.size() < count_max) {
-    batch.ids.push_back(joining_.front());
-    Watched& watched = *find(joining_.front());
-    if (!std::exchange(watched.counted, true)) told_++;
-    watched.asked = true;
-    forget_withdrawn_wishes();
+  for (; !batch_.subscribe && count_max > 0 && leaving() > 0; count_max--) {
+    batch_.ids.push_back(at(kLeaving).front().id);
+    told_--;
+    release(at(kLeaving).begin());
   }
-  return batch;
+  return batch_;
 }
 
 }  // namespace obj::directory

@@ -3,10 +3,9 @@
 // them.
 #pragma once
 
+#include <array>
 #include <cstdint>
-#include <deque>
-#include <memory>
-#include <unordered_set>
+#include <list>
 #include <vector>
 
 #include "base/flat_map.hh"
@@ -21,25 +20,29 @@ namespace obj::directory {
 // Turns snapshots and changes into the present state of each id, and says when it really changed,
 // whatever was repeated by a new connection or a directory that was started again.
 //
+// An id has one entry from add() until the directory is told of its end. Entries are reused with
+// their memory, so the set keeps its largest size and allocates nothing below it.
+//
 // Threads: the reactor thread.
 class SubscriptionSet {
  public:
   // `told_max`: as many the directory takes; the others wait until some have left.
   explicit SubscriptionSet(uint64_t hash_seed, size_t told_max = kSubscriptionsMax)
-      : told_max_(told_max),
-        watched_(16, SeededIdHash{hash_seed}),
-        leaving_(16, SeededIdHash{hash_seed}) {}
+      : told_max_(told_max), index_(16, SeededIdHash{hash_seed}) {}
 
   // Repeats have no effect.
   void add(const ObjectId& id);
-  void remove(const ObjectId& id);
-  bool contains(const ObjectId& id) const { return watched_.contains(id); }
-  size_t size() const { return watched_.size(); }
+  // Returns what was known of it if the directory must be told, and otherwise null.
+  const Located* remove(const ObjectId& id);
+  bool contains(const ObjectId& id) const { return located(id) != nullptr; }
 
-  // True: located() is news for the owner.
-  [[nodiscard]] bool apply(const LocationChange& change);
-  // REQUIRES: contains(id).
-  const Located& located(const ObjectId& id) const { return find(id)->located; }
+  // Returns located() if that is news for the owner, and otherwise null.
+  [[nodiscard]] const Located* apply(const LocationChange& change);
+  // Null: not subscribed. Valid until the id is removed and some id is added.
+  const Located* located(const ObjectId& id) const {
+    const Entry* const entry = find(id);
+    return entry != nullptr ? &entry->located : nullptr;
+  }
   // The directory has said over this connection that nobody holds it.
   bool is_nowhere(const ObjectId& id) const;
 
@@ -49,46 +52,55 @@ class SubscriptionSet {
   // The connection is gone.
   void tell_nothing();
   // Somebody waits for what the directory answers: tell it now.
-  bool has_urgent() const { return !joining_.empty() && (can_join() || !leaving_.empty()); }
+  bool has_urgent() const { return !at(kJoining).empty() && (can_join() || leaving() > 0); }
   // Or what it need not tell us any more, which costs little to be told a little longer.
-  bool has_untold() const { return has_urgent() || !leaving_.empty(); }
-  // take_untold() will be of ids to be unsubscribed.
-  bool is_leaving_next() const { return !leaving_.empty() && !can_join(); }
+  bool has_untold() const { return has_urgent() || leaving() > 0; }
+  size_t leaving() const { return at(kLeaving).size(); }
   // The next ids to be told, all to be subscribed or all to be unsubscribed, up to `count_max`.
-  // Those to be subscribed come first, unless others must make room.
+  // Those to be subscribed come first, unless others must make room. Valid until the next call.
   // REQUIRES: has_untold().
   struct Batch {
-    bool subscribe;
+    bool subscribe = false;
     std::vector<ObjectId> ids;
   };
-  Batch take_untold(size_t count_max);
+  const Batch& take_untold(size_t count_max);
 
  private:
-  struct Watched {
+  // Joining -> Asked -> Leaving -> Spare. Each stage has a list, in the order of arrival.
+  enum Stage : uint8_t { kJoining, kAsked, kLeaving, kSpare, kStages };
+  struct Entry {
+    ObjectId id;
     Located located;
-    std::vector<Location> snapshot;  // what came of the present one
-    ObjectShape snapshot_shape;
+    Located snapshot;  // what came of the present one
+    Stage stage = kSpare;
     bool in_snapshot = false;
     bool told = false;      // the owner knows `located`
     bool counted = false;   // the directory counts it as ours, over this connection
-    bool asked = false;     // and was asked for what it knows
-    bool answered = false;  // and has said it all
+    bool answered = false;  // and has said all that it knows
   };
+  using Entries = std::list<Entry>;
 
   // Null: not subscribed.
-  Watched* find(const ObjectId& id) const;
-  bool finish_snapshot(Watched& watched);
-  static bool apply_one(Watched& watched, const LocationChange& change);
-  bool can_join() const;
-  bool is_joining(const ObjectId& id) const;
-  void forget_withdrawn_wishes();
+  Entry* find(const ObjectId& id) const {
+    const auto found = index_.find(id);
+    return found == index_.end() || found->second->stage == kLeaving ? nullptr : &*found->second;
+  }
+  Entries& at(Stage stage) { return stages_[stage]; }
+  const Entries& at(Stage stage) const { return stages_[stage]; }
+  bool can_join() const {
+    return connected_ && !at(kJoining).empty() &&
+           (told_ < told_max_ || at(kJoining).front().counted);
+  }
+  void move(Entries::iterator entry, Stage to);
+  void release(Entries::iterator entry);
+  static bool apply_snapshot(Entry& entry, const LocationChange& change);
+  static bool apply_one(Entry& entry, const LocationChange& change);
 
   const size_t told_max_;
   size_t told_ = 0;  // what the directory counts as ours
-  FlatMap<ObjectId, std::unique_ptr<Watched>, SeededIdHash> watched_;
-  // To be subscribed, in order. May hold ids that left, or were told meanwhile; never at the front.
-  std::deque<ObjectId> joining_;
-  std::unordered_set<ObjectId, SeededIdHash> leaving_;  // to be unsubscribed
+  std::array<Entries, kStages> stages_;
+  FlatMap<ObjectId, Entries::iterator, SeededIdHash> index_;  // all but the spare ones
+  Batch batch_;
   bool connected_ = false;
 };
 

@@ -187,6 +187,8 @@ bool DirectoryServer::handle(Peer& peer, std::span<const std::byte> bytes) {
     return true;
   }
   state_.clock().observe(wire::clock_of(bytes));
+  is_asked_ |= !std::holds_alternative<wire::Report>(*message) &&
+               !std::holds_alternative<wire::Heartbeat>(*message);
   return std::visit([&](const auto& decoded) { return take(peer, decoded); }, *message);
 }
 

@@ -13,6 +13,7 @@
 #include <set>
 #include <unordered_map>
 #include <utility>
+#include <utility>
 #include <vector>
 
 #include "base/log.hh"
@@ -41,6 +42,8 @@ class DirectoryServer : public MessageHandler, private DirectoryListener, privat
   // do.
   uint32_t step(uint64_t now_ns);
   uint64_t next_step_ns() const;
+  // Something other than reports and heartbeats has come since the last call.
+  bool take_asked() { return std::exchange(is_asked_, false); }
 
   const DirectoryState& state() const { return state_; }
   DirectoryState& state() { return state_; }
@@ -120,6 +123,7 @@ class DirectoryServer : public MessageHandler, private DirectoryListener, privat
   uint64_t epoch_;
 
   uint64_t stepped_ns_;
+  bool is_asked_ = false;
   bool busy_ = false;  // the last step() did not finish
   DirectoryState state_;
   std::unordered_map<PeerId, Peer> peers_;

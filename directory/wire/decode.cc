@@ -211,7 +211,10 @@ bool Answers::next(Answer& answer) {
     CopyRecord copy;
     if (!take(rest_, copy) || !from_wire(copy, answer.copies[i])) return false;
   }
-  if (!take_attributes(rest_, record.attribute_bytes, answer.shape.attributes)) return false;
+  if (record.attribute_bytes > 0 &&
+      !take_attributes(rest_, record.attribute_bytes, answer.shape.attributes)) {
+    return false;
+  }
   left_--;
   return true;
 }

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "directory/wire/message_writer.hh"
 
+#include <algorithm>
 #include <string_view>
 
 namespace obj::directory::wire {
@@ -18,17 +19,27 @@ void check_texts(const NodeInfo& info) {
 
 }  // namespace
 
+void MessageWriter::grow(size_t size) { bytes_.resize(std::min(2 * size, kMessageBytesMax)); }
+
+void MessageWriter::queue_attributes(const AttributesRef& attributes) {
+  OBJ_CHECK(fits(encoded_bytes(attributes)));
+  encode_attributes(attributes, attributes_);
+}
+
 void MessageWriter::add_attributes() {
-  bytes_.insert(bytes_.end(), attributes_.bytes().begin(), attributes_.bytes().end());
+  if (size_ + attributes_.size() > bytes_.size()) grow(size_ + attributes_.size());
+  std::ranges::copy(attributes_.bytes(), bytes_.data() + size_);
+  size_ += attributes_.size();
   attributes_.clear();
 }
 
 void MessageWriter::add(const Answer& answer) {
   add_body(to_wire(answer));
   for (const Location& location : answer.shown()) add_body(to_wire(location));
-  OBJ_CHECK(fits(encoded_bytes(answer.shape.attributes)));
-  encode_attributes(answer.shape.attributes, attributes_);
-  add_attributes();
+  if (answer.shape.attributes) {
+    queue_attributes(answer.shape.attributes);
+    add_attributes();
+  }
   header_.count++;
 }
 

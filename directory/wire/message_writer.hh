@@ -22,7 +22,8 @@ class MessageWriter {
   void begin(Type type, uint64_t sequence = 0) {
     header_ = {kMagic, kVersion, static_cast<uint16_t>(type), 0, 0, sequence, 0};
     attributes_.clear();
-    bytes_.resize(sizeof(Header));
+    size_ = 0;
+    extend(sizeof(Header));
   }
 
   // Keeps the records. REQUIRES: begun, as a type that has the same ones.
@@ -34,52 +35,68 @@ class MessageWriter {
   Type type() const { return static_cast<Type>(header_.type); }
   // No records yet, or not begun.
   bool empty() const { return header_.count == 0; }
-  bool fits(size_t bytes) const {
-    return kMessageBytesMax - bytes_.size() - attributes_.size() >= bytes;
-  }
+  bool fits(size_t bytes) const { return kMessageBytesMax - size_ - attributes_.size() >= bytes; }
 
   // A fixed part, before any record. REQUIRES of all that add: it fits.
   template <class Body>
   void add_body(const Body& body) {
     static_assert(std::has_unique_object_representations_v<Body>, "padding would leak memory");
-    add_bytes(std::as_bytes(std::span(&body, 1)));
+    std::memcpy(extend(sizeof body), &body, sizeof body);
   }
   template <class Value>
   void add(const Value& value) {
-    OBJ_CHECK(fits(wire_bytes(value)));
     add_body(to_wire(value));
-    if constexpr (HasShape<Value>) encode_attributes(value.shape.attributes, attributes_);
+    if constexpr (HasShape<Value>) {
+      if (value.shape.attributes) queue_attributes(value.shape.attributes);
+    }
     header_.count++;
+  }
+  void add_all(std::span<const ObjectId> ids) {
+    add_bytes(std::as_bytes(ids));
+    header_.count += static_cast<uint32_t>(ids.size());
+  }
+  template <class Value>
+  void add_all(std::span<const Value> values) {
+    for (const Value& value : values) add(value);
   }
   // An answer with its copies and attributes.
   void add(const Answer& answer);
   void add(const NodeAnswer& answer);
   void add_bytes(std::span<const std::byte> bytes) {
-    OBJ_CHECK(fits(bytes.size()));
-    bytes_.insert(bytes_.end(), bytes.begin(), bytes.end());
+    if (!bytes.empty()) std::memcpy(extend(bytes.size()), bytes.data(), bytes.size());
   }
 
   // The message; valid until begin() or clear().
   std::span<const std::byte> finish() {
-    add_attributes();
+    if (attributes_.size() > 0) add_attributes();
     header_.clock = clock_ != nullptr ? clock_->now() : 0;
-    header_.message_bytes = static_cast<uint32_t>(bytes_.size());
+    header_.message_bytes = static_cast<uint32_t>(size_);
     std::memcpy(bytes_.data(), &header_, sizeof(header_));
-    return bytes_;
+    return {bytes_.data(), size_};
   }
   // Back to "not begun".
   void clear() {
     header_ = {};
-    bytes_.clear();
+    size_ = 0;
     attributes_.clear();
   }
 
  private:
+  // Returns the place of `count` more bytes.
+  std::byte* extend(size_t count) {
+    OBJ_CHECK(fits(count));
+    if (size_ + count > bytes_.size()) grow(size_ + count);
+    size_ += count;
+    return bytes_.data() + size_ - count;
+  }
+  void grow(size_t size);
+  void queue_attributes(const AttributesRef& attributes);
   void add_attributes();
 
   const VersionClock* clock_;
   Header header_{};
   std::vector<std::byte> bytes_;
+  size_t size_ = 0;        // of the message in bytes_
   ByteWriter attributes_;  // not yet in bytes_
 };
 
@@ -100,7 +117,7 @@ template <class Value>
 std::span<const std::byte> encode_records(MessageWriter& writer, Type type, uint64_t sequence,
                                           std::span<const Value> values) {
   writer.begin(type, sequence);
-  for (const Value& value : values) writer.add(value);
+  writer.add_all(values);
   return writer.finish();
 }
 

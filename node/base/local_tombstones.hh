@@ -58,6 +58,9 @@ class LocalTombstones : private RecordListener {
   // Calls `done` from a later step(), as soon as both answers are known or overdue.
   void confirm(std::function<void(Confirmation)> done);
 
+  bool is_idle() const {
+    return waiters_.empty() && released_.empty() && !is_storage_late_ && !is_syncing_storage_;
+  }
   void step(uint64_t now_ns);
   uint64_t next_deadline_ns() const;
 

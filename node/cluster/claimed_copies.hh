@@ -33,6 +33,7 @@ class ClaimedCopies : private StoreListener {
 
   // False: this node has storage, and so loses nothing by evicting.
   bool on_claim(const RecordRequest& request, uint64_t now_ns);
+  bool is_idle() const { return claims_.empty(); }
   void step(uint64_t now_ns);
   uint64_t next_deadline_ns() const;
 

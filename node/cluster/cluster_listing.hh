@@ -29,6 +29,7 @@ class ClusterListing : private directory::TopicListener {
   // `done` is called once, now or later; a failure is a page with an error.
   void list(const ListQuery& query, uint64_t now_ns, Done done);
 
+  bool is_idle() const { return pending_.empty(); }
   void step(uint64_t now_ns);
   uint64_t next_step_ns() const;
 

@@ -36,6 +36,12 @@ class DeleteAgent : private directory::TopicListener {
               DirectoryQueries& queries, const DeleteOptions& options,
               std::function<bool()> subscribe_pulls);
 
+  bool is_idle() const {
+    for (const Exchange& exchange : exchanges_) {
+      if (exchange.is_new || exchange.has_news) return false;
+    }
+    return !holds_inventory_ && review_.is_idle();
+  }
   void step(uint64_t now_ns);
   uint64_t next_deadline_ns() const;
   // The node serves nobody any more, so deletes need not wait for its lease to expire.

@@ -32,6 +32,7 @@ class Drainer {
   void on_answer(const replication::Answer& answer);
   // What other nodes have confirmed may be gone, so a running drain asks for all objects again.
   void start_over();
+  bool is_idle() const { return !is_running(); }
   void step();
   uint64_t next_step_ns() const;
 

@@ -27,6 +27,7 @@ class ExclusivePuts : private directory::TopicListener {
   // See ClusterClient::claim().
   void claim(const ObjectId& id, uint64_t deadline_ns, uint64_t now_ns, ClaimCallback done);
 
+  bool is_idle() const { return timers_.empty(); }
   void step(uint64_t now_ns);
   uint64_t next_deadline_ns() const {
     return timers_.empty() ? kForeverNs : timers_.begin()->first;

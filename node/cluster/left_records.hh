@@ -21,6 +21,7 @@ class LeftRecords {
   // They are no part of the inventory, since finding them takes a while.
   void on_found(const std::vector<LeftRecord>& records);
 
+  bool is_idle() const { return found_.empty(); }
   void step();
   // 0: there is something to say now.
   uint64_t next_step_ns() const;

@@ -24,6 +24,7 @@ class LocationReporter : private StoreListener, private RecordListener {
   LocationReporter(const ClusterParts& parts, directory::DirectoryClient& directory);
   ~LocationReporter() override;
 
+  bool is_idle() const { return orphans_.is_idle(); }
   void step() { orphans_.step(); }
   uint64_t next_deadline_ns() const { return orphans_.next_step_ns(); }
 

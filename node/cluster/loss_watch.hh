@@ -47,6 +47,7 @@ class LossWatch : private directory::TopicListener {
   std::string explain(const ObjectId& id) const;
   bool is_lost(const ObjectId& id) const;
 
+  bool is_idle() const { return deliver_ns_ == kForeverNs && failing_.empty(); }
   void step(uint64_t now_ns);
   uint64_t next_deadline_ns() const;
 

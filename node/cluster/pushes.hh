@@ -39,6 +39,7 @@ class Pushes : public MessageHandler {
   Result<void> push(const ObjectId& id, const std::string& address, const DoneCallback& done,
                     uint64_t deadline_ns);
 
+  bool is_idle() const { return pending_.empty() && ended_.empty(); }
   // Tells what has ended.
   void step(uint64_t now_ns);
   uint64_t next_step_ns() const;

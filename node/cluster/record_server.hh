@@ -32,6 +32,9 @@ class RecordServer : public RecordSource {
   Ticket request(const RecordRequest& request, Done done) override;
   void release(Ticket ticket) override;
 
+  bool is_idle() const {
+    return !has_news_ && requests_.empty() && window_.is_idle() && passes_.is_idle();
+  }
   void step(uint64_t now_ns);
   uint64_t next_deadline_ns() const;
   const RecordWindow& window() const { return window_; }

@@ -79,6 +79,7 @@ class RecordWindow {
   // False: the record's store does not answer.
   bool can_read(const SpilledObject& record) const;
 
+  bool is_idle() const { return buffers_.empty() && finished_->empty(); }
   // Returns the buffers that got a result.
   std::vector<BufferPtr> step(uint64_t now_ns);
   uint64_t next_deadline_ns() const;

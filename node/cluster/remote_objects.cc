@@ -71,33 +71,48 @@ bool RemoteObjects::subscribe_pulls() {
 
 void RemoteObjects::step(uint64_t now_ns) {
   now_ns_ = now_ns;
-  parts_.leases.step(now_ns);
-  const Ledger& ledger = parts_.store.ledger();
-  directory_.set_load({.used_bytes = ledger.capacity_bytes - ledger.free_bytes,
-                       .load = static_cast<uint32_t>(driver_.reads_in_flight())});
-  deletes_.step(now_ns);
-  reporter_.step();
-  directory_.step(now_ns);
-  exclusive_puts_.step(now_ns);
-  losses_.step(now_ns);
-  listing_.step(now_ns);
+  const bool is_tick = tick_.take(now_ns);
+  if (is_tick) {
+    parts_.leases.step(now_ns);
+    const Ledger& ledger = parts_.store.ledger();
+    directory_.set_load({.used_bytes = ledger.capacity_bytes - ledger.free_bytes,
+                         .load = static_cast<uint32_t>(driver_.reads_in_flight())});
+  }
+  directory_.advance(now_ns);
   locator_.holders().step(now_ns);
-  pushes_.step(now_ns);
-  records_.step(now_ns);
-  replication_.step();
+  if (is_tick || !are_services_idle()) step_services();
   driver_.settle(now_ns);
-  claims_.step(now_ns);
-  // What was decided may be news for the directory: it goes now.
-  if (directory_.next_step_ns() == 0) directory_.step(now_ns);
-  replication_.flush();
+  if (is_tick || !claims_.is_idle()) claims_.step(now_ns);
 }
 
 uint64_t RemoteObjects::next_step_ns() {
-  return std::min({directory_.next_step_ns(), reporter_.next_deadline_ns(), pushes_.next_step_ns(),
-                   records_.next_deadline_ns(), claims_.next_deadline_ns(), driver_.next_step_ns(),
-                   listing_.next_step_ns(), exclusive_puts_.next_deadline_ns(),
-                   losses_.next_deadline_ns(), replication_.next_step_ns(),
-                   deletes_.next_deadline_ns(), locator_.holders().next_step_ns()});
+  const uint64_t next_ns = std::min(
+      {directory_.next_step_ns(), driver_.next_step_ns(), locator_.holders().next_step_ns()});
+  return are_services_idle() ? next_ns : std::min(next_ns, services_deadline_ns());
+}
+
+bool RemoteObjects::are_services_idle() const {
+  return deletes_.is_idle() && reporter_.is_idle() && exclusive_puts_.is_idle() &&
+         losses_.is_idle() && listing_.is_idle() && pushes_.is_idle() && records_.is_idle() &&
+         replication_.is_idle() && claims_.is_idle();
+}
+
+void RemoteObjects::step_services() {
+  deletes_.step(now_ns_);
+  reporter_.step();
+  exclusive_puts_.step(now_ns_);
+  losses_.step(now_ns_);
+  listing_.step(now_ns_);
+  pushes_.step(now_ns_);
+  records_.step(now_ns_);
+  replication_.step();
+}
+
+uint64_t RemoteObjects::services_deadline_ns() const {
+  return std::min({deletes_.next_deadline_ns(), reporter_.next_deadline_ns(),
+                   exclusive_puts_.next_deadline_ns(), losses_.next_deadline_ns(),
+                   listing_.next_step_ns(), pushes_.next_step_ns(), records_.next_deadline_ns(),
+                   replication_.next_step_ns(), claims_.next_deadline_ns()});
 }
 
 Availability RemoteObjects::availability(const ObjectId& id) {

@@ -12,6 +12,7 @@
 #include <string>
 #include <utility>
 
+#include "base/tick.hh"
 #include "directory/client/directory_client.hh"
 #include "fabric/message_transport.hh"
 #include "fabric/pull/pull_options.hh"
@@ -59,8 +60,18 @@ class RemoteObjects : public ClusterClient, private directory::DirectoryClientOw
   // Time passes: sends, decides, acts. Call it after each progress() of the transports and each
   // batch of local requests, and at next_step_ns() at the latest.
   void step(uint64_t now_ns);
+  // Tells the directory what the turn has decided. Call it after each step(), once the clients have
+  // their answers.
+  void flush() {
+    directory_.flush();
+    replication_.flush();
+  }
   // 0: there is something to do now.
   uint64_t next_step_ns();
+  // For the simulator: a part is skipped as idle although it has a deadline.
+  bool hides_deadline() const {
+    return are_services_idle() && services_deadline_ns() != kForeverNs;
+  }
   // Cancels all pulls. The arena can be unmapped once reads_in_flight() is 0.
   void stop(uint64_t now_ns) { driver_.stop(now_ns); }
 
@@ -140,8 +151,14 @@ class RemoteObjects : public ClusterClient, private directory::DirectoryClientOw
   LossWatch::Events loss_events();
   bool subscribe_pulls();
 
+  // The services are the parts that a plain get or put does not need.
+  bool are_services_idle() const;
+  void step_services();
+  uint64_t services_deadline_ns() const;
+
   const ClusterParts parts_;
   uint64_t now_ns_;  // of the last step()
+  Tick tick_;
   directory::DirectoryClient directory_;
   DirectoryQueries queries_;
   ClusterListing listing_{directory_};

@@ -42,6 +42,7 @@ class ReplicaKeeper : public ReplicaPulls {
   // Ends all orders without a reply.
   void forget_orders();
 
+  bool is_idle() const { return pulls_.empty(); }
   void step();
   uint64_t next_step_ns() const { return pulls_.empty() ? kForeverNs : check_at_ns_; }
 

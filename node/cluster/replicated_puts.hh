@@ -34,6 +34,7 @@ class ReplicatedPuts {
 
   void on_answer(const replication::Answer& answer);
   void on_reconnected();
+  bool is_idle() const { return puts_.empty(); }
   void step();
   uint64_t next_step_ns() const { return puts_.empty() ? kForeverNs : check_at_ns_; }
 

@@ -141,6 +141,11 @@ bool Replication::is_state_due() {
 void Replication::flush() {
   if (is_new_session_) return;
   if (!std::exchange(must_tell_, false) && outbox_.empty() && !is_state_due()) return;
+  // The reconciler judges requests and replies by what this node has reported.
+  if (!outbox_.empty()) {
+    directory_.hurry_reports();
+    directory_.flush();
+  }
   told_ = state();
   told_.stamp_ns = now_ns_;
   auto next = outbox_.begin();

@@ -36,7 +36,11 @@ class Replication : public Replicator, private directory::TopicListener, private
 
   Replication(const Parts& parts, std::string failure_domain, uint64_t seed);
 
-  // Call step() before the pull manager decides, and flush() after the reports have left.
+  bool is_idle() const {
+    return !is_new_session_ && !must_tell_ && inbox_.empty() && outbox_.empty() &&
+           listings_.empty() && keeper_.is_idle() && puts_.is_idle() && drainer_.is_idle();
+  }
+  // Call step() before the pull manager decides, and flush() at the end of the turn.
   void step();
   void flush();
   uint64_t next_step_ns() const;

@@ -41,6 +41,7 @@ class ReturnReview {
   // Unconfirmed objects that were dropped since the start.
   uint64_t dropped() const { return dropped_; }
 
+  bool is_idle() const { return pass_ns_ == kForeverNs && !is_in_pass_ && !is_starting_; }
   void step(uint64_t now_ns);
   uint64_t next_deadline_ns() const;
 

@@ -45,6 +45,7 @@ class LifetimeIndex : public StoreListener, public RecordListener {
 
   // Copies of ended scopes may be left.
   bool is_freeing() const { return !cutoffs_.empty(); }
+  bool is_idle() const { return cutoffs_.empty() && by_expiry_.empty(); }
   uint64_t next_deadline_ns() const;
   size_t size() const { return copies_.size(); }
 

@@ -44,6 +44,10 @@ class Lifetimes {
   void attach(ColdStorage& storage, const SpilledObjects& found);
   void attach(directory::DirectoryClient& client) { cluster_.emplace(table_, client); }
 
+  // A node that is alone also runs the scopes' coordinator, which is never idle.
+  bool is_idle() const {
+    return cluster_ && index_.is_idle() && table_.is_idle() && lists_.empty();
+  }
   void step(uint64_t now_ns);
   uint64_t next_deadline_ns() const;
 

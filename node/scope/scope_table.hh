@@ -87,6 +87,7 @@ class ScopeTable {
     bool is_freeing = false;          // objects of ended scopes are left, so barriers must wait
     bool has_hidden_records = false;  // storage is away or withholds some, so the uses are too low
   };
+  bool is_idle() const { return !has_mail_ && records_.empty() && !uses_.has_changes(); }
   // Sends what is due.
   void step(uint64_t now_ns, const NodeState& state);
   uint64_t next_deadline_ns() const;

@@ -45,6 +45,13 @@ class CreateService : private AdmissionListener {
   bool cancel(RequestId request);
   void end_session(SessionId session);
 
+  // Nothing waits for memory or for a release, and nothing moves.
+  bool is_idle() const {
+    const Admission& admission = context_.admission;
+    return rescan_at_ns_ == kForeverNs && admission.waiting() == 0 && !admission.needs_turn() &&
+           gets_.admission().waiting() == 0 && !context_.store.has_withdrawn() &&
+           !context_.store.moving();
+  }
   void advance();
   uint64_t next_deadline_ns() const;
 

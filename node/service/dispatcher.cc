@@ -116,24 +116,33 @@ void Dispatcher::advance(uint64_t now_ns) {
   context_.now_ns = now_ns;
   // These two read all pin cells, so they run once for all deletes and stats of the iteration.
   context_.store.reap_withdrawn();
-  answer_stats();
-  deleter_.tombstones().step(now_ns);
+  if (!stats_.empty()) answer_stats();
+  if (!deleter_.tombstones().is_idle()) deleter_.tombstones().step(now_ns);
   gets_.advance();
   lookups_.advance();
-  prefetcher_.advance();
-  if (scoped_) scoped_->advance();
-  creates_.advance();
-  drain_.advance();
-  answers_.release();
+  if (!prefetcher_.is_idle()) prefetcher_.advance();
+  if (scoped_ && !scoped_->is_idle()) scoped_->advance();
+  if (!creates_.is_idle()) creates_.advance();
+  if (!drain_.is_idle()) drain_.advance();
+  if (!answers_.is_empty()) answers_.release();
   context_.cached_holders.clear();
 }
 
 uint64_t Dispatcher::next_deadline_ns() const {
   if (!answers_.is_empty()) return context_.now_ns;
-  return std::min({gets_.next_deadline_ns(), prefetcher_.next_deadline_ns(),
-                   creates_.next_deadline_ns(), drain_.next_deadline_ns(),
-                   lookups_.next_deadline_ns(), deleter_.tombstones().next_deadline_ns(),
-                   scoped_ ? scoped_->next_deadline_ns() : kForeverNs});
+  const uint64_t next_ns = std::min(
+      {gets_.next_deadline_ns(), creates_.next_deadline_ns(), lookups_.next_deadline_ns()});
+  return are_extras_idle() ? next_ns : std::min(next_ns, extras_deadline_ns());
+}
+
+bool Dispatcher::are_extras_idle() const {
+  return deleter_.tombstones().is_idle() && prefetcher_.is_idle() &&
+         (!scoped_ || scoped_->is_idle()) && drain_.is_idle();
+}
+
+uint64_t Dispatcher::extras_deadline_ns() const {
+  return std::min({deleter_.tombstones().next_deadline_ns(), prefetcher_.next_deadline_ns(),
+                   scoped_ ? scoped_->next_deadline_ns() : kForeverNs, drain_.next_deadline_ns()});
 }
 
 void Dispatcher::cancel(SessionId session, const op::Cancel& cancel) {
@@ -180,7 +189,6 @@ void Dispatcher::spill(RequestId request, const op::Spill& spill) {
 }
 
 void Dispatcher::answer_stats() {
-  if (stats_.empty()) return;
   std::vector<ObjectId> ids(stats_.size());
   std::ranges::transform(stats_, ids.begin(), &PendingStat::id);
   const auto descriptions = context_.store.describe(ids);

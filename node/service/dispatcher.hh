@@ -67,6 +67,8 @@ class Dispatcher {
   // Runs what is due. Call it after each batch of requests, and at next_deadline_ns().
   void advance(uint64_t now_ns);
   uint64_t next_deadline_ns() const;
+  // For the simulator: a part is skipped as idle although it has a deadline.
+  bool hides_deadline() const { return are_extras_idle() && extras_deadline_ns() != kForeverNs; }
 
   const ServiceCounters& counters() const { return context_.counters; }
   std::string scope_text(ScopeId scope) const { return context_.scope_text(scope); }
@@ -80,6 +82,10 @@ class Dispatcher {
     RequestId request;
     ObjectId id;
   };
+
+  // The extras are the parts that a plain get or put does not need.
+  bool are_extras_idle() const;
+  uint64_t extras_deadline_ns() const;
 
   void cancel(SessionId session, const op::Cancel& cancel);
   void unpin(RequestId request, const op::Unpin& unpin);

@@ -18,6 +18,7 @@ class DrainService {
 
   void handle(RequestId request, const op::Drain& drain);
   void end_session(SessionId session);
+  bool is_idle() const { return waits_.empty(); }
   void advance();
   uint64_t next_deadline_ns() const;
 

@@ -30,6 +30,9 @@ class Prefetcher : public PrefetchListener {
   bool adopt(BundleId bundle, size_t ids, uint64_t deadline_ns);
   void end_session(SessionId session) { queue_.end_session(session); }
 
+  bool is_idle() const {
+    return queue_.is_empty() && bundles_.is_empty() && restores_.is_empty() && unread_.is_empty();
+  }
   void advance();
   uint64_t next_deadline_ns() const;
 

@@ -40,6 +40,7 @@ class Prefetches {
     return true;
   }
 
+  bool is_empty() const { return bundles_.empty(); }
   uint64_t next_deadline_ns() const {
     return by_deadline_.empty() ? kForeverNs : by_deadline_.begin()->first;
   }

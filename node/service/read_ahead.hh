@@ -25,6 +25,7 @@ class ReadAhead : private StoreListener {
   // Clients read without a word: finds out what they have read. REQUIRES: called at
   // next_look_ns(); sooner, it has no effect. True: nobody has read any of it for kPatienceNs.
   bool look(uint64_t now_ns);
+  bool is_empty() const { return copies_.empty(); }
   uint64_t next_look_ns() const {
     return copies_.empty() ? kForeverNs : looked_at_ns_ + kLookEveryNs;
   }

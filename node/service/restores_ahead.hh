@@ -47,6 +47,7 @@ class RestoresAhead {
       return true;
     });
   }
+  bool is_empty() const { return waiting_.empty() && reading_.empty(); }
   uint64_t reading_bytes() const { return reading_bytes_; }
 
  private:

@@ -54,6 +54,7 @@ class ScopeMembers {
   bool cancel(RequestId request);
   void end_session(SessionId session);
 
+  bool is_idle() const { return changes_.empty(); }
   void advance();
   uint64_t next_deadline_ns() const;
 

@@ -39,6 +39,7 @@ class ScopedPuts : private AnswerObserver {
   bool cancel(RequestId request);
   void end_session(SessionId session);
 
+  bool is_idle() const { return queues_.empty() && members_.is_idle(); }
   void advance();
   uint64_t next_deadline_ns() const;
 

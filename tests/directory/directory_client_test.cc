@@ -130,8 +130,8 @@ TEST(DirectoryClient, what_nobody_waits_for_is_gathered_for_a_while) {
   report(session.client, gone(2));
   session.client.step(session.now_ns);
   EXPECT_TRUE(session.transport.take_sent().empty());
-  EXPECT_EQ(session.client.next_step_ns(), session.now_ns + Replica::kPatienceNs);
-  session.client.step(session.now_ns += Replica::kPatienceNs);
+  EXPECT_EQ(session.client.next_step_ns(), session.now_ns + kShortPatience.most_ns);
+  session.client.step(session.now_ns += kShortPatience.most_ns);
   EXPECT_EQ(session.reports(3), (std::vector{pulled(1), gone(2)}));
 }
 
@@ -515,7 +515,7 @@ TEST(DirectoryClient, gives_up_on_a_directory_that_never_answers) {
   Session silent;
   silent.settle();
   ASSERT_TRUE(silent.client.lookup(id_of(5), 1, kForeverNs));
-  for (int ms = 0; ms < 3002; ms++) silent.step_ms(1);
+  for (int ms = 0; ms < 3012; ms++) silent.step_ms(1);
   EXPECT_EQ(silent.transport.hung_up, std::vector{PeerId{1}});
 }
 

@@ -37,6 +37,7 @@ class FakeEndpoint : public MessageTransport {
   void set_handler(MessageHandler& handler) { handler_ = &handler; }
   MessageHandler& handler() { return *handler_; }
   const std::string& address() const { return address_; }
+  uint64_t messages_sent = 0;
   bool frozen = false;
   bool is_cut_off = false;  // it runs, but none of its connections lasts
 
@@ -200,6 +201,7 @@ inline Result<PeerId> FakeEndpoint::dial(const std::string& address) {
 }
 
 inline Result<void> FakeEndpoint::send(PeerId peer, std::span<const std::byte> message) {
+  messages_sent++;
   const auto [connection, at] = network_.find(this, peer);
   if (connection == nullptr || connection->sides[at].down_told) {
     return std::unexpected(Error{ErrorCode::kDisconnected, 0, "fake network"});

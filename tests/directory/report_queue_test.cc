@@ -71,6 +71,20 @@ TEST(ReportQueue, forgets_what_waits_or_all) {
   EXPECT_EQ(batch(queue), std::vector{sealed(2)});
 }
 
+TEST(ReportQueue, ids_that_collide_in_the_index_still_end_in_their_last_state) {
+  constexpr uint64_t kIds = 20'000;
+  ReportQueue queue(1);
+  for (uint64_t id = 0; id < kIds; id++) queue.put(partial(id));
+  for (uint64_t id = 0; id < kIds; id++) queue.put(sealed(id));
+  std::map<ObjectId, CopyReport> heard;
+  while (queue.waiting() > 0) {
+    queue.take(700);
+    for (const CopyReport& told : queue.in_flight()) heard[told.id] = told;
+    queue.acknowledge();
+  }
+  for (uint64_t id = 0; id < kIds; id++) ASSERT_EQ(heard[id_of(id)], sealed(id));
+}
+
 TEST(ReportQueue, whoever_hears_all_batches_knows_the_last_state_of_all) {
   std::mt19937_64 random(test_seed());
   ReportQueue queue(2);

@@ -25,7 +25,7 @@ struct Subscribed : SubscriptionSet {
     add(id_of(5));
     take_untold(1);
   }
-  size_t copies() const { return located(id_of(5)).copies.size(); }
+  size_t copies() const { return located(id_of(5))->copies.size(); }
 };
 
 TEST(SubscriptionSet, empty_snapshot_is_news_once) {
@@ -41,8 +41,8 @@ TEST(SubscriptionSet, snapshot_of_many_is_news_at_its_end) {
   EXPECT_FALSE(set.apply(marked(plus(2), false, false)));
   EXPECT_TRUE(set.apply(marked(plus(3), false, true)));
   EXPECT_EQ(set.copies(), 3u);
-  EXPECT_EQ(set.located(id_of(5)).copies_known, 3u);
-  EXPECT_EQ(set.located(id_of(5)).shape, kShape);
+  EXPECT_EQ(set.located(id_of(5))->copies_known, 3u);
+  EXPECT_EQ(set.located(id_of(5))->shape, kShape);
 }
 
 TEST(SubscriptionSet, repeated_snapshot_in_another_order_is_no_news) {
@@ -66,7 +66,7 @@ TEST(SubscriptionSet, changes_are_news_and_repeats_are_not) {
   EXPECT_TRUE(set.apply(change_of(ChangeKind::kRemoved, 1, sealed(5))));
   EXPECT_FALSE(set.apply(change_of(ChangeKind::kRemoved, 1, sealed(5))));
   EXPECT_EQ(set.copies(), 0u);
-  EXPECT_EQ(set.located(id_of(5)).shape, ObjectShape{});
+  EXPECT_EQ(set.located(id_of(5))->shape, ObjectShape{});
 }
 
 // A directory that was started again knows less at first; that is no loss of copies.
@@ -100,7 +100,7 @@ TEST(SubscriptionSet, copies_of_another_put_replace_those_of_the_first) {
   const ObjectShape other{.data_bytes = 1, .metadata_bytes = 2, .origin = 3};
   EXPECT_TRUE(set.apply(plus(2, sealed(5, 1, 1, other))));
   EXPECT_EQ(set.copies(), 1u);
-  EXPECT_EQ(set.located(id_of(5)).shape, other);
+  EXPECT_EQ(set.located(id_of(5))->shape, other);
 }
 
 TEST(SubscriptionSet, nothing_is_news_after_unsubscribing) {

@@ -38,6 +38,7 @@ gtest_programs += {
     'whole_moves',
     'whole_names',
     'whole_replicas',
+    'whole_reports',
     'whole_scopes',
     'whole_deletes',
     'whole_losses',

@@ -138,6 +138,7 @@ class WholeNode {
   // It answers no reads, but the directory still hears from it.
   void freeze_reads(bool frozen) { reads_.set_frozen(frozen); }
 
+  uint64_t directory_messages() const { return to_directory_.messages_sent; }
   bool is_frozen() const { return frozen_; }
   // Reads of that life of a node need not wait for a connection.
   bool is_connected(SourceNode node) const { return reads_.is_connected(node); }
@@ -146,6 +147,7 @@ class WholeNode {
     if (frozen_) return;
     now_ns_ = now_ns;
     if (tier) tier->complete(disk_completions_max);
+    OBJ_CHECK(!core_.hides_deadline());
     core_.step(now_ns);
   }
 

@@ -1,0 +1,54 @@
+// SPDX-License-Identifier: Apache-2.0
+// directory/client/send_timer.hh -- decides when a batch that is being gathered must be sent. Pure.
+// See "When reports are sent" in docs/internals/directory.md.
+#pragma once
+
+#include <algorithm>
+#include <cstdint>
+
+#include "base/clock.hh"
+#include "directory/location.hh"
+
+namespace obj::directory {
+
+// How long an item may wait for others.
+struct Patience {
+  uint64_t quiet_ns;  // after the batch's last item
+  uint64_t most_ns;   // in all
+};
+
+// A put in a stream of puts. A reader may be waiting for it.
+inline constexpr Patience kPutPatience{10'000, 250'000};
+// What nobody waits for.
+inline constexpr Patience kShortPatience{1'000'000, 1'000'000};
+// What is left to say after the get of a small object. Its messages would cost as much as the get.
+inline constexpr Patience kLongPatience{5'000'000, 50'000'000};
+
+inline Patience patience_after_get(const ObjectShape& shape) {
+  constexpr uint64_t kSmallBytes = uint64_t{64} << 10;
+  return shape.data_bytes <= kSmallBytes ? kLongPatience : kShortPatience;
+}
+
+// The least patient item decides for the whole batch.
+class SendTimer {
+ public:
+  void add(Patience patience, uint64_t now_ns) {
+    quiet_ns_ = std::min(quiet_ns_, patience.quiet_ns);
+    latest_ns_ = std::min(latest_ns_, now_ns + patience.most_ns);
+    due_ns_ = std::min(latest_ns_, now_ns + quiet_ns_);
+  }
+  void expire() { due_ns_ = latest_ns_ = 0; }
+  void reset() { *this = {}; }
+
+  // kForeverNs: nothing was added since the last reset().
+  uint64_t due_ns() const { return due_ns_; }
+  // The batch has an item that is at most this patient.
+  bool has(Patience patience) const { return quiet_ns_ <= patience.quiet_ns; }
+
+ private:
+  uint64_t quiet_ns_ = kForeverNs;
+  uint64_t latest_ns_ = kForeverNs;
+  uint64_t due_ns_ = kForeverNs;
+};
+
+}  // namespace obj::directory

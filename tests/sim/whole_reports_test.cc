@@ -1,0 +1,125 @@
+// SPDX-License-Identifier: Apache-2.0
+// tests/sim/whole_reports_test.cc -- how many messages puts and gets cost a node, and how long its
+// reports wait.
+#include <gtest/gtest.h>
+
+#include <cstdint>
+
+#include "directory/client/send_timer.hh"
+#include "tests/sim/whole_cluster.hh"
+
+namespace obj::sim::whole_reports_test {
+namespace {
+
+using directory::kLongPatience;
+using directory::kPutPatience;
+
+constexpr uint64_t kStepNs = 2000;
+constexpr uint64_t kTravelNs = 10 * kStepNs;  // to the directory, and from there to a subscriber
+constexpr uint32_t kWriter = 1;
+constexpr uint32_t kReader = 2;
+
+class WholeReportsTest : public ::testing::Test {
+ protected:
+  void SetUp() override {
+    const WholeNodeOptions roomy{.arena_bytes = 4 << 20, .slots = 2048};
+    cluster_.start_node(kWriter, roomy);
+    cluster_.start_node(kReader, roomy);
+    cluster_.run_ms(20);
+    ASSERT_TRUE(cluster_.settle());
+    cluster_.step_ns = kStepNs;
+  }
+
+  directory::DirectoryClient& client(uint32_t node) {
+    return cluster_.node(node).objects.directory();
+  }
+  uint64_t sent(uint32_t node) { return cluster_.node(node).directory_messages(); }
+  void put(uint32_t id) {
+    ASSERT_TRUE(cluster_.node(kWriter).put(whole_id(id), whole_content(id, 8)));
+  }
+  void get(uint32_t id) {
+    WholeNode& reader = cluster_.node(kReader);
+    const uint32_t tag = reader.ask(op::Get{whole_id(id), 1000, id, false});
+    ASSERT_TRUE(cluster_.run_until([&] { return reader.answer(tag) != nullptr; }, 100));
+    ASSERT_EQ(reader.answer(tag)->completion.outcome, session::Outcome::kOk);
+  }
+  void watch(uint32_t node, uint32_t id) {
+    client(node).subscribe(whole_id(id));
+    cluster_.run_ms(1);
+  }
+  size_t copies_seen(uint32_t node, uint32_t id) {
+    const directory::Located* const located = client(node).known(whole_id(id));
+    return located != nullptr ? located->copies.size() : 0;
+  }
+  uint64_t ns_until_seen(uint32_t node, uint32_t id, size_t copies) {
+    const uint64_t start_ns = cluster_.now_ns();
+    EXPECT_TRUE(cluster_.run_until([&] { return copies_seen(node, id) == copies; }, 100));
+    return cluster_.now_ns() - start_ns;
+  }
+  // The next put is part of a stream.
+  void begin_stream() {
+    put(0);
+    ASSERT_TRUE(cluster_.run_until([&] { return cluster_.step(), client(kWriter).caught_up(); }));
+  }
+
+  WholeCluster cluster_;
+};
+
+TEST_F(WholeReportsTest, the_first_put_after_a_pause_is_reported_in_its_own_turn) {
+  for (uint32_t id = 0; id < 3; id++) {
+    const uint64_t before = sent(kWriter);
+    put(id);
+    cluster_.step();
+    EXPECT_EQ(sent(kWriter), before + 1);
+    cluster_.run_ms(1);
+  }
+}
+
+TEST_F(WholeReportsTest, a_stream_of_puts_takes_few_messages_and_delays_no_reader_for_long) {
+  constexpr uint32_t kPuts = 1000;
+  constexpr uint32_t kLag = (kPutPatience.most_ns + kTravelNs) / kStepNs;
+  for (uint32_t id = 0; id < kPuts; id++) client(kReader).subscribe(whole_id(id));
+  cluster_.run_ms(1);
+  const uint64_t before = sent(kWriter);
+  for (uint32_t id = 0; id < kPuts; id++) {
+    put(id);
+    cluster_.step();
+    ASSERT_TRUE(id < kLag || copies_seen(kReader, id - kLag) == 1) << id;
+  }
+  EXPECT_LE(ns_until_seen(kReader, kPuts - 1, 1), kPutPatience.quiet_ns + kTravelNs);
+  EXPECT_LE(sent(kWriter) - before, kPuts * kStepNs / kPutPatience.most_ns + 3);
+}
+
+TEST_F(WholeReportsTest, a_node_that_begins_to_wait_reports_its_puts_at_once) {
+  begin_stream();
+  const uint64_t before = sent(kWriter);
+  put(1);
+  cluster_.step();
+  ASSERT_EQ(sent(kWriter), before);
+  cluster_.node(kWriter).ask(op::Get{whole_id(2), 1000, 0, false});
+  cluster_.step();
+  EXPECT_EQ(sent(kWriter), before + 2) << "the report and the subscription";
+}
+
+TEST_F(WholeReportsTest, a_small_get_costs_one_message_and_its_copy_is_reported_later) {
+  constexpr uint32_t kGets = 100;
+  for (uint32_t id = 0; id <= kGets; id++) put(id);
+  watch(kWriter, kGets);
+  get(0);  // makes the connection
+  const uint64_t before = sent(kReader);
+  for (uint32_t id = 1; id <= kGets; id++) get(id);
+  EXPECT_LE(sent(kReader) - before, kGets + 3);
+  EXPECT_LE(ns_until_seen(kWriter, kGets, 2), kLongPatience.quiet_ns + kTravelNs);
+}
+
+TEST_F(WholeReportsTest, a_pulled_copy_is_reported_at_once_when_its_source_goes) {
+  put(1);
+  watch(kWriter, 1);
+  get(1);
+  cluster_.node(kWriter).store.withdraw(whole_id(1));
+  ns_until_seen(kWriter, 1, 0);
+  EXPECT_LE(ns_until_seen(kWriter, 1, 1), kTravelNs);
+}
+
+}  // namespace
+}  // namespace obj::sim::whole_reports_test
