@@ -356,6 +356,10 @@ baselines from Debian's perftest run on the same device while no node runs.
 	4 KiB. Target: ratio at most 3 on an RDMA card. A software device such as soft-RoCE has no target, because
 	system calls and context switches dominate the time there.
 
+*verbs_get_4k_cold*
+	The same get when the reader's node must first ask the directory, which it does over TCP. Baseline:
+	*ib_read_lat* of 4 KiB. Target: ratio at most 15 on an RDMA card.
+
 *verbs_multi_get_4k*
 	Objects a second, 1,000 of 4 KiB in one call. Baseline: reads a second of *ib_read_bw*, 128 of 4 KiB in
 	flight. Target: ratio at least 0.5.

@@ -113,6 +113,8 @@ constexpr Figure kFigures[] = {
      "ib_read_bw, same chunk and depth", ratio_at_least(0.95), measure_verbs_pull_64m, ""},
     {"verbs_get_4k_cached", "remote get of 4 KiB by RDMA, location known (target for cards only)",
      "us", kLower, "ib_read_lat at 4 KiB", ratio_at_most(3), measure_verbs_get_4k_cached, ""},
+    {"verbs_get_4k_cold", "remote get of 4 KiB by RDMA, location unknown (target for cards only)",
+     "us", kLower, "ib_read_lat at 4 KiB", ratio_at_most(15), measure_verbs_get_4k_cold, ""},
     {"verbs_multi_get_4k", "1,000 remote objects of 4 KiB in one call", "/s", kHigher,
      "ib_read_bw message rate at 4 KiB", ratio_at_least(0.5), measure_verbs_multi_get_4k, ""},
     {"verbs_source_cpu", "the source's CPU during a pull of 256 MiB", "% of wall", kLower,

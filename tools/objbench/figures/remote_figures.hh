@@ -25,6 +25,7 @@ Outcome<Measurement> measure_lookup_128(const Surroundings& surroundings);
 // verbs_figures.cc
 Outcome<Measurement> measure_verbs_pull_64m(const Surroundings& surroundings);
 Outcome<Measurement> measure_verbs_get_4k_cached(const Surroundings& surroundings);
+Outcome<Measurement> measure_verbs_get_4k_cold(const Surroundings& surroundings);
 Outcome<Measurement> measure_verbs_multi_get_4k(const Surroundings& surroundings);
 Outcome<Measurement> measure_verbs_source_cpu(const Surroundings& surroundings);
 

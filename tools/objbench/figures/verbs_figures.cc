@@ -29,7 +29,7 @@ constexpr uint32_t kPulls = 15;
 constexpr uint32_t kPullDepth = 16;  // chunks that objd has posted to one source by default
 constexpr uint64_t kPullReads = 512;
 
-// verbs_get_4k_cached.
+// verbs_get_4k_cached and verbs_get_4k_cold.
 constexpr size_t kVerbsGets = 1000;
 
 // verbs_multi_get_4k.
@@ -127,6 +127,26 @@ Outcome<SourceCpu> source_cpu(const Surroundings& surroundings, const RdmaDevice
   return cpu;
 }
 
+Outcome<Measurement> small_verbs_get(const Surroundings& surroundings, Locations locations) {
+  OBJBENCH_TRY(const RdmaDevice device, find_rdma_device(surroundings.rdma_device));
+  const auto get = [&](const RemoteStage& stage) -> Outcome<Measurement> {
+    OBJBENCH_TRY(const auto latencies, small_get_latencies_us(stage, locations, kVerbsGets));
+    const std::string note =
+        fmt::format("on {}, p50; p99 {:.1f} us", device.text(), percentile(latencies, 0.99));
+    return Measurement{median(latencies), {}, kVerbsGets, note};
+  };
+  OBJBENCH_TRY(Measurement figure,
+               on_remote_stage(surroundings, stage_options(device, 0, "verbs"), get));
+  OBJBENCH_TRY(figure.yardstick,
+               run_ib_read_lat(
+                   {.device = device, .size_bytes = kVerbsSmallBytes, .iterations = kVerbsGets}));
+  figure.note += "; " + yardstick_note(figure, "ib_read_lat");
+  // On a software device the time goes to system calls and context switches, not to the read.
+  figure.has_target = !device.is_software;
+  if (device.is_software) figure.note += "; no target on a software RDMA device";
+  return figure;
+}
+
 }  // namespace
 
 Outcome<Measurement> measure_verbs_pull_64m(const Surroundings& surroundings) {
@@ -147,24 +167,11 @@ Outcome<Measurement> measure_verbs_pull_64m(const Surroundings& surroundings) {
 }
 
 Outcome<Measurement> measure_verbs_get_4k_cached(const Surroundings& surroundings) {
-  OBJBENCH_TRY(const RdmaDevice device, find_rdma_device(surroundings.rdma_device));
-  const auto get = [&](const RemoteStage& stage) -> Outcome<Measurement> {
-    OBJBENCH_TRY(const auto latencies,
-                 small_get_latencies_us(stage, Locations::kCached, kVerbsGets));
-    const std::string note =
-        fmt::format("on {}, p50; p99 {:.1f} us", device.text(), percentile(latencies, 0.99));
-    return Measurement{median(latencies), {}, kVerbsGets, note};
-  };
-  OBJBENCH_TRY(Measurement figure,
-               on_remote_stage(surroundings, stage_options(device, 0, "verbs"), get));
-  OBJBENCH_TRY(figure.yardstick,
-               run_ib_read_lat(
-                   {.device = device, .size_bytes = kVerbsSmallBytes, .iterations = kVerbsGets}));
-  figure.note += "; " + yardstick_note(figure, "ib_read_lat");
-  // On a software device the time goes to system calls and context switches, not to the read.
-  figure.has_target = !device.is_software;
-  if (device.is_software) figure.note += "; no target on a software RDMA device";
-  return figure;
+  return small_verbs_get(surroundings, Locations::kCached);
+}
+
+Outcome<Measurement> measure_verbs_get_4k_cold(const Surroundings& surroundings) {
+  return small_verbs_get(surroundings, Locations::kUnknown);
 }
 
 Outcome<Measurement> measure_verbs_multi_get_4k(const Surroundings& surroundings) {
