@@ -115,7 +115,7 @@ TEST_F(BatchesTest, a_put_gathers_small_and_large_parts) {
   EXPECT_EQ(read("empty"), "|");
 }
 
-TEST_F(BatchesTest, a_batch_longer_than_the_ring_leaves_tags_to_others) {
+TEST_F(BatchesTest, batches_may_be_longer_than_the_ring) {
   for (size_t i = 0; i < 300; i++) {
     batch_.add(std::to_string(i), {std::to_string(i), std::string(i % 3 == 0 ? 6000 : 0, 'x')});
   }
@@ -131,7 +131,7 @@ TEST_F(BatchesTest, a_batch_longer_than_the_ring_leaves_tags_to_others) {
   EXPECT_EQ(read("1"), "1|");
 }
 
-TEST_F(BatchesTest, many_entries_are_published_at_once) {
+TEST_F(BatchesTest, entries_are_published_together_on_three_quarters_of_the_tags) {
   for (size_t i = 0; i < 100; i++) batch_.add(std::to_string(i), {"x"});
   ASSERT_EQ(put(client_, id_named("first"), "x"), OBJ_OK);
   daemon_.freeze();

@@ -89,6 +89,16 @@ TEST_F(CompletionFdTest, hears_of_an_answer_that_a_blocking_call_has_read) {
   EXPECT_EQ(data_of(view_), "late");
 }
 
+TEST_F(CompletionFdTest, gets_the_doorbell_back_from_a_thread_that_has_waited) {
+  obj_request* const request = watch_get();
+  const obj_id missing = id_named("missing");
+  obj_view view;
+  ASSERT_EQ(obj_get(client_.get(), &missing, 20, &view), OBJ_ENOTFOUND);
+  EXPECT_EQ(sleep_flag(), session::kClientSleepsOnBell);
+  ASSERT_EQ(obj_cancel(client_.get(), request), OBJ_OK);
+  EXPECT_EQ(next_completion().status, OBJ_ECANCELLED);
+}
+
 TEST_F(CompletionFdTest, drives_large_puts_and_batches_through_their_steps) {
   std::string data(100'000, 'x');
   obj_request* request = nullptr;
