@@ -112,7 +112,8 @@ These options may come before or after the command.
 *rm* _ID_...++
 *rm* *--prefix* _TEXT_ [*--force*]
 	Delete objects. Further gets do not find them, and their memory is freed when the last view is released.
-	Deleting an object that does not exist succeeds.
+	Deleting an object that does not exist succeeds. The objects are deleted as one batch, so they share the
+	wait for other nodes.
 
 	*--prefix* deletes the objects of the whole cluster whose name begins with _TEXT_, page by page, and prints
 	how many it deleted. An object that is put meanwhile may stay. An empty _TEXT_ matches every named object,

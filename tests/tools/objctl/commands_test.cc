@@ -381,6 +381,16 @@ TEST_F(Commands, rm_by_prefix_says_how_many_it_deleted_also_after_a_failure) {
   EXPECT_EQ(run({"rm", "--prefix", "a/", "--json"}).out, "{\"deleted\":2}\n");
 }
 
+TEST_F(Commands, rm_names_the_object_that_failed_and_deletes_the_others) {
+  put("x", "1");
+  put("y", "1");
+  store().fail_next["obj_delete"] = OBJ_EUNAVAILABLE;
+  const Ran ran = run({"rm", "name:x", "name:y"});
+  EXPECT_EQ(ran.exit_code, 1);
+  EXPECT_EQ(ran.error, "objctl: rm name:x: planned failure of obj_delete\n");
+  EXPECT_EQ(store().objects.size(), 1u);
+}
+
 TEST_F(Commands, rm_stops_when_objd_goes) {
   put("x", "1");
   put("y", "1");

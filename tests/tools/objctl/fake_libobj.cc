@@ -249,6 +249,15 @@ int obj_delete(obj_client*, const obj_id* id) {
   return OBJ_OK;
 }
 
+int obj_delete_many(obj_client* client, const obj_id* ids, size_t count, int* statuses) {
+  int first = OBJ_OK;
+  for (size_t i = 0; i < count; i++) {
+    statuses[i] = first == OBJ_EDISCONNECTED ? first : obj_delete(client, &ids[i]);
+    if (first == OBJ_OK) first = statuses[i];
+  }
+  return first;
+}
+
 int obj_pin(obj_client*, const obj_id* id, const char* owner) {
   Object* const object = find_sealed(*id);
   if (object == nullptr) return fail(OBJ_ENOTFOUND, "no object has that id");
