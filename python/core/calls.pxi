@@ -21,7 +21,9 @@ cdef class Call(Request):
     cdef CallKind kind
     cdef size_t count
     cdef int32_t timeout_ms
+    cdef uint32_t flags
     cdef bytearray ids
+    cdef bytes tickets  # None unless all keys of a get are tickets
     cdef int* statuses
     cdef obj_view* views
     cdef obj_put_entry* entries
@@ -58,9 +60,13 @@ cdef class Call(Request):
                                         self.statuses, &self.handle)
         elif self.kind == DELETE_CALL:
             status = obj_delete_many_async(client, ids, self.count, self.statuses, &self.handle)
+        elif self.tickets is not None:
+            status = obj_get_many_by_ticket_async(
+                client, <const obj_ticket*><const char*>self.tickets, self.count, self.timeout_ms,
+                self.flags, self.views, self.statuses, &self.handle)
         elif self.kind == GET_CALL:
-            status = obj_get_many_async(client, ids, self.count, self.timeout_ms, 0, self.views,
-                                        self.statuses, &self.handle)
+            status = obj_get_many_async(client, ids, self.count, self.timeout_ms, self.flags,
+                                        self.views, self.statuses, &self.handle)
         else:
             status = obj_wait_object_async(client, ids, self.timeout_ms, &self.handle)
         if status != OBJ_OK:
@@ -138,8 +144,10 @@ def delete_call(tuple keys not None):
     return new_call(DELETE_CALL, keys, 0)
 
 
-def get_call(tuple keys not None, timeout):
+def get_call(tuple keys not None, timeout, bint if_exists):
     cdef Call call = new_call(GET_CALL, keys, timeout)
+    call.flags = OBJ_GET_IF_EXISTS if if_exists else 0
+    call.tickets = to_tickets(keys)
     call.views = <obj_view*>allocate(call.count, sizeof(obj_view))
     return call
 
@@ -172,7 +180,8 @@ cdef Session session_with_room(Client client, Call call):
     cdef Session session = client.session()
     if call.pins() > SHARED_PINS_MAX:
         return Session(client.path, client.read_only, call.pins())
-    if session.pin_count + session.awaited_pins + call.pins() > AWAITED_PINS_MAX and call.pins() > 0:
+    cdef size_t pins = session.pin_count + session.awaited_pins + call.pins()
+    if call.pins() > 0 and pins > AWAITED_PINS_MAX:
         return client.replace_session(session)
     if len(session.calls) >= FEW_CALLS and session.load + call.weight() > BATCH_REQUESTS:
         return client.replace_session(session)

@@ -163,6 +163,8 @@ cdef extern from "obj/obj.h" nogil:
     int obj_delete_many_async(obj_client*, const obj_id*, size_t, int*, obj_request**)
     int obj_get_many_async(obj_client*, const obj_id*, size_t, int32_t, uint32_t, obj_view*, int*,
                            obj_request**)
+    int obj_get_many_by_ticket_async(obj_client*, const obj_ticket*, size_t, int32_t, uint32_t,
+                                     obj_view*, int*, obj_request**)
     int obj_wait_object_async(obj_client*, const obj_id*, int32_t, obj_request**)
     int obj_completion_fd(obj_client*, int*)
     int obj_watch(obj_client*, obj_request*, void*)

@@ -5,12 +5,13 @@ from types import EllipsisType
 from typing import TYPE_CHECKING, Any, TypeVar
 
 from objd import _batches, _core, _encoding, _errors, _writes
-from objd._core import ARRIVAL_SECONDS, SEARCH_SECONDS, SHARED_PINS_MAX, Id, Pin
+from objd._core import ARRIVAL_SECONDS, SEARCH_SECONDS, SHARED_PINS_MAX, Id, Pin, Ticket
 
 if TYPE_CHECKING:
     from objd._store import Store
 
 _Key = TypeVar("_Key", bound=str | Id)
+_GetKey = str | Id | Ticket
 _Timeout = float | None | EllipsisType
 
 
@@ -24,23 +25,26 @@ class AsyncStore:
     def __init__(self, store: "Store") -> None:
         self._store = store
 
-    async def get(self, key: str | Id, timeout: _Timeout = ...) -> Any:
+    async def get(self, key: _GetKey, timeout: _Timeout = ..., *, if_exists: bool = False) -> Any:
         """Like Store.get(). It unpickles."""
-        return _encoding.decode((await self._pin_all((key,), timeout))[0])
+        return _encoding.decode((await self._pin_all((key,), timeout, if_exists))[0])
 
-    async def get_buffer(self, key: str | Id, timeout: _Timeout = ...) -> memoryview:
+    async def get_buffer(self, key: _GetKey, timeout: _Timeout = ..., *,
+                         if_exists: bool = False) -> memoryview:
         """Like Store.get_buffer()."""
-        return (await self._pin_all((key,), timeout))[0].view()
+        return (await self._pin_all((key,), timeout, if_exists))[0].view()
 
-    async def get_many(self, keys: Iterable[str | Id], timeout: _Timeout = ...) -> list[Any]:
+    async def get_many(self, keys: Iterable[_GetKey], timeout: _Timeout = ..., *,
+                       if_exists: bool = False) -> list[Any]:
         """Like Store.get_many(). It unpickles."""
-        pins = await self._pin_all(_batches.several(keys), timeout)
+        pins = await self._pin_all(_batches.several(keys), timeout, if_exists)
         return [_encoding.decode(pin) for pin in pins]
 
-    async def get_buffers(self, keys: Iterable[str | Id],
-                          timeout: _Timeout = ...) -> list[memoryview]:
+    async def get_buffers(self, keys: Iterable[_GetKey], timeout: _Timeout = ..., *,
+                          if_exists: bool = False) -> list[memoryview]:
         """Like Store.get_buffers()."""
-        return [pin.view() for pin in await self._pin_all(_batches.several(keys), timeout)]
+        pins = await self._pin_all(_batches.several(keys), timeout, if_exists)
+        return [pin.view() for pin in pins]
 
     async def put(self, key: str | Id, value: object, **options: Any) -> None:
         """Like Store.put(), but without `rebuild`. Do not change the value until it returns."""
@@ -93,7 +97,8 @@ class AsyncStore:
         await self._store._readers.run(self._store, [batch.call])
         return batch.outcomes(return_exceptions)
 
-    async def _pin_all(self, keys: tuple[str | Id, ...], timeout: _Timeout) -> list[Pin]:
+    async def _pin_all(self, keys: tuple[_GetKey, ...], timeout: _Timeout,
+                       if_exists: bool) -> list[Pin]:
         """Returns a pin for each key, or raises for the first that fails and keeps none."""
         self._store._check_open()
         must_exist = isinstance(timeout, EllipsisType)
@@ -104,7 +109,7 @@ class AsyncStore:
         try:
             while batch := keys[len(pins):len(pins) + length]:
                 try:
-                    pins += await self._pin_batch(batch, deadline, must_exist)
+                    pins += await self._pin_batch(batch, deadline, must_exist, if_exists)
                 except _errors.RefusedError:
                     if len(batch) <= SHARED_PINS_MAX:
                         raise
@@ -114,11 +119,11 @@ class AsyncStore:
             raise
         return pins
 
-    async def _pin_batch(self, keys: tuple[str | Id, ...], deadline: _batches.Deadline,
-                         is_search: bool) -> list[Pin]:
+    async def _pin_batch(self, keys: tuple[_GetKey, ...], deadline: _batches.Deadline,
+                         is_search: bool, if_exists: bool) -> list[Pin]:
         """`is_search`: first find out, in a short time, whether the objects exist."""
         seconds = SEARCH_SECONDS if is_search else deadline.left()
-        call = _core.get_call(keys, seconds)
+        call = _core.get_call(keys, seconds, if_exists)
         await self._store._readers.run(self._store, [call])
         if call.status == _errors.OK:
             return [pin for pin in call.take_results() if isinstance(pin, Pin)]
@@ -126,6 +131,7 @@ class AsyncStore:
                   if isinstance(status, int)]
         final = [each for each in failed if each[1] != _errors.TIMEOUT]
         if is_search and not final:
-            return await self._pin_batch(keys, deadline, False)
+            return await self._pin_batch(keys, deadline, False, if_exists)
         key, status = (final or failed)[0]
-        raise _errors.from_status(status, call.message, key, waited=not is_search and seconds > 0)
+        waited = seconds > 0 and not is_search and not if_exists
+        raise _errors.from_status(status, call.message, key, waited)

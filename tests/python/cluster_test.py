@@ -1,5 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 """Objects of another node and of storage."""
+import asyncio
 import contextlib
 import socket
 
@@ -64,6 +65,17 @@ def test_batches_with_replicas_and_ten_thousand_deletes(nodes):
     assert second.delete_many(keys) == [None] * len(keys)
     assert first.list("many/") == []
     assert second.delete_prefix("copied/") == 20
+
+
+def test_awaited_gets_by_ticket_and_if_exists(nodes):
+    first, second = nodes
+    first.put_many({"awaited/a": 1, "awaited/b": bytes(MIB)})
+    tickets = [first.ticket("awaited/a"), first.ticket("awaited/b")]
+    got = asyncio.run(second.aio.get_many(tickets, DEADLINE, if_exists=True))
+    assert got == [1, bytes(MIB)]
+    with pytest.raises(KeyError) as raised:
+        asyncio.run(asyncio.wait_for(second.aio.get("nowhere", None, if_exists=True), DEADLINE))
+    assert not isinstance(raised.value, TimeoutError)
 
 
 def test_replicas_and_drain(nodes):
