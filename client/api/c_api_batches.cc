@@ -69,8 +69,8 @@ MultiGet::Target target_of(const obj_ticket& ticket) {
 
 template <class Key>
 OrStatus<obj_request*> start_multi_get(Client& client, std::span<const Key> keys,
-                                       int32_t timeout_ms, uint32_t flags, obj_view* views,
-                                       int* statuses) {
+                                       int32_t timeout_ms, uint32_t flags,
+                                       std::span<obj_view> views, std::span<int> statuses) {
   if ((flags & ~OBJ_GET_IF_EXISTS) != 0) {
     return std::unexpected(
         fail(OBJ_EINVAL, "the flags of a get are OBJ_GET_IF_EXISTS or 0, not %#x", flags));
@@ -78,14 +78,13 @@ OrStatus<obj_request*> start_multi_get(Client& client, std::span<const Key> keys
   std::vector<MultiGet::Target> targets;
   targets.reserve(keys.size());
   for (const Key& key : keys) targets.push_back(target_of(key));
-  std::unique_ptr<Batch> batch =
-      std::make_unique<MultiGet>(client, std::move(targets), timeout_ms, flags != 0,
-                                 std::span(views, keys.size()), std::span(statuses, keys.size()));
+  std::unique_ptr<Batch> batch = std::make_unique<MultiGet>(client, std::move(targets), timeout_ms,
+                                                            flags != 0, views, statuses);
   const auto started = client.progress().start_batch(batch);
   if (started) return started;
   batch->stop(started.error());
   (void)batch->finish();
-  (void)release_many(client, {views, keys.size()});
+  (void)release_many(client, views);
   return started;
 }
 
@@ -135,7 +134,8 @@ int obj_get_many_async(obj_client* client, const obj_id* ids, size_t count, int3
     return null_argument("obj_get_many_async");
   }
   return start(client, request, [&](Client& session) {
-    return start_multi_get(session, std::span(ids, count), timeout_ms, flags, views, statuses);
+    return start_multi_get(session, std::span(ids, count), timeout_ms, flags, {views, count},
+                           {statuses, count});
   });
 }
 
@@ -147,7 +147,8 @@ int obj_get_many_by_ticket_async(obj_client* client, const obj_ticket* tickets, 
     return null_argument("obj_get_many_by_ticket_async");
   }
   return start(client, request, [&](Client& session) {
-    return start_multi_get(session, std::span(tickets, count), timeout_ms, flags, views, statuses);
+    return start_multi_get(session, std::span(tickets, count), timeout_ms, flags, {views, count},
+                           {statuses, count});
   });
 }
 
