@@ -32,12 +32,13 @@ struct Operation {
   ReadOrder order;  // of a check: without size and destination; of a probe: unused
   Kind kind = Kind::kPart;
   bool is_used = false;
-  bool is_ending = false;        // its lane has let go of it, and its completion is on the way
-  uint32_t cell = kNoCell;       // where the slot's line goes, from when that READ is posted
-  Link* link = nullptr;          // whom it is asked of
-  Lane* lane = nullptr;          // null: it waits for a lane
-  uint64_t hurry_ns = 0;         // it must end by then; 0: no hurry
-  std::optional<Error> error{};  // if it is the one that broke its lane
+  bool is_ending = false;            // its lane has let go of it, and its completion is on the way
+  uint32_t cell = kNoCell;           // where the slot's line goes, from when that READ is posted
+  Link* link = nullptr;              // whom it is asked of
+  Lane* lane = nullptr;              // null: it waits for a lane
+  uint64_t hurry_ns = 0;             // it must end by then; 0: no hurry
+  std::optional<Error> error{};      // if it is the one that broke its lane
+  std::optional<uint32_t> bounce{};  // where in the bounce buffer its data arrives
 };
 
 // Limits: none of its own; what is posted is bounded by the poster.

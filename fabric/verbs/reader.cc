@@ -3,6 +3,7 @@
 
 #include <algorithm>
 #include <array>
+#include <cstring>
 #include <utility>
 
 #include "base/check.hh"
@@ -18,6 +19,7 @@ constexpr Error kOutside{ErrorCode::kInvalid, 0,
                          "verbs: the location lies outside of the owner's memory"};
 constexpr Error kOtherCopy{ErrorCode::kStale, 0,
                            "verbs: the owner's slot shows another copy, or too few bytes"};
+constexpr Error kNoLane{ErrorCode::kDisconnected, 0, "verbs: the path broke while the read waited"};
 constexpr Error kHurried{ErrorCode::kCancelled, 0, "verbs: hurried"};
 constexpr Error kHurryBroke{ErrorCode::kTimeout, 0,
                             "verbs: a read that was hurried did not end; queue pair broken off"};
@@ -151,11 +153,37 @@ void Reader::assign(Link& link, OperationIndex index) {
   if ((has_data && !has_range(lane, order)) || (has_check && !has_slot(lane, order.copy.slot))) {
     return end_early(index, kOutside);
   }
+  const bool lacks_bounce = has_data && !is_in_arena(order.destination) && !operation.bounce;
+  if (lacks_bounce && (!unbounced_.empty() || !take_bounce(index))) {
+    return unbounced_.push_back(index);
+  }
   if (has_data) add_data(lane, index, order, has_check ? Role::kData : Role::kLastData);
   if (has_check) add_line(lane, index, slot_offset(lane, order.copy.slot));
   mark_dirty(lane);
   operation.lane = &lane;
   parts_.rails[lane.rail].on_post(size_bytes, now_ns_);
+}
+
+bool Reader::is_in_arena(const std::byte* address) const {
+  return reinterpret_cast<uintptr_t>(address) - reinterpret_cast<uintptr_t>(arena_.data()) <
+         arena_.size();
+}
+
+bool Reader::take_bounce(OperationIndex index) {
+  Operation& operation = operations_.at(index);
+  OBJ_CHECK(operation.order.size_bytes <= BouncePages::kBytes);
+  operation.bounce = bounce_.take(operation.order.size_bytes);
+  return operation.bounce.has_value();
+}
+
+void Reader::assign_unbounced() {
+  may_bounce_ = false;
+  while (!unbounced_.empty() && take_bounce(unbounced_.front())) {
+    const OperationIndex index = unbounced_.front();
+    unbounced_.pop_front();
+    Link& link = *operations_.at(index).link;
+    link.has_lane_up() ? assign(link, index) : end_early(index, kNoLane);
+  }
 }
 
 // The lane for small reads, unless it is down or full; then the one with the least to do.
@@ -196,19 +224,23 @@ void Reader::add_data(Lane& lane, OperationIndex index, const ReadOrder& order, 
   const Adapter& adapter = *parts_.rails[lane.rail].adapter;
   const MemoryLayout& remote = lane.memory->arena;
   const MemoryLayout& own = adapter.memory().arena;
-  const uint64_t from = reinterpret_cast<uintptr_t>(order.destination) - own.address;
-  OBJ_CHECK(own.holds(from, order.size_bytes));
+  const std::optional<uint32_t> bounce = operations_.at(index).bounce;
+  std::byte* const local = bounce ? parts_.cells.bounce() + *bounce : order.destination;
+  const uint64_t from = bounce ? static_cast<uint64_t>(local - parts_.cells.memory().data())
+                               : reinterpret_cast<uintptr_t>(local) - own.address;
+  OBJ_CHECK(bounce || own.holds(from, order.size_bytes));
+  const uint64_t own_piece_bytes = bounce ? kPieceAlignBytes : own.piece_bytes;
   const uint64_t start = order.copy.offset + order.object_offset;
   const uint32_t part_max = adapter.facts().read_bytes_max;
   for (uint64_t done = 0; done < order.size_bytes;) {
-    const Part part = next_part(from, own.piece_bytes, start, remote.piece_bytes, order.size_bytes,
+    const Part part = next_part(from, own_piece_bytes, start, remote.piece_bytes, order.size_bytes,
                                 done, part_max);
     done += part.size_bytes;
     const uint64_t at = start + part.done_bytes;
     lane.window->add({.remote_address = remote.address + at,
                       .key = remote.key_at(at),
                       .size_bytes = part.size_bytes,
-                      .local = order.destination + part.done_bytes,
+                      .local = local + part.done_bytes,
                       .operation = index,
                       .role = done == order.size_bytes ? last : Role::kData});
   }
@@ -222,6 +254,7 @@ void Reader::mark_dirty(Lane& lane) {
 
 uint32_t Reader::work() {
   uint32_t done = links_.work();
+  if (may_bounce_) assign_unbounced();
   if (!starved_.empty() && parts_.cells.free() > 0) {
     dirty_.insert(dirty_.begin(), starved_.begin(), starved_.end());
     starved_.clear();
@@ -299,6 +332,10 @@ void Reader::on_arrived(OperationIndex index) {
     case Kind::kProvenRead: {
       const bool is_part = operation.kind == Kind::kPart;
       const bool is_stale = !is_part && !shows_copy(operation);
+      if (operation.bounce && !is_stale) {
+        std::memcpy(operation.order.destination, parts_.cells.bounce() + *operation.bounce,
+                    operation.order.size_bytes);
+      }
       leave_lane(operation, true);
       remove(index);
       if (is_stale) return parts_.completions.on_read_done(cookie, std::unexpected(kOtherCopy));
@@ -354,6 +391,10 @@ void Reader::leave_lane(Operation& operation, bool is_good) {
 void Reader::remove(OperationIndex index) {
   const Operation& operation = operations_.at(index);
   if (operation.cell != Operation::kNoCell) parts_.cells.give_back(operation.cell);
+  if (operation.bounce) {
+    bounce_.give_back(*operation.bounce, operation.order.size_bytes);
+    may_bounce_ = !unbounced_.empty();
+  }
   Link* const link = operation.link;
   if (link != nullptr && --link->operations == 0 && link->is_forgotten) links_.touch();
   operations_.remove(index);
@@ -393,7 +434,10 @@ void Reader::hurry(ReadCookie cookie) {
   operation.hurry_ns = now_ns_ + hurry_ns_;
   if (operation.is_ending) return;
   if (operation.lane == nullptr) {
-    if (std::erase(operation.link->waiting, index) > 0) end_early(index, kHurried);
+    if (std::erase(operation.link->waiting, index) + std::erase(unbounced_, index) > 0) {
+      end_early(index, kHurried);
+    }
+    may_bounce_ = !unbounced_.empty();
     return;
   }
   Lane& lane = *operation.lane;

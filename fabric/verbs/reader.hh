@@ -4,9 +4,11 @@
 #pragma once
 
 #include <cstdint>
+#include <deque>
 #include <functional>
 #include <map>
 #include <optional>
+#include <span>
 #include <string>
 #include <vector>
 
@@ -55,7 +57,8 @@ class Reader final : public ReadTransport, LinkListener {
   // Posts what was assigned, tells what completed meanwhile. Returns how much.
   uint32_t work();
   bool has_work() const {
-    return !dirty_.empty() || !early_.empty() || (!starved_.empty() && parts_.cells.free() > 0);
+    return may_bounce_ || !dirty_.empty() || !early_.empty() ||
+           (!starved_.empty() && parts_.cells.free() > 0);
   }
   void step(uint64_t now_ns);
   uint64_t next_step_ns() const;
@@ -94,6 +97,9 @@ class Reader final : public ReadTransport, LinkListener {
 
   void post(Operation::Kind kind, const ReadOrder& order);
   void assign(Link& link, OperationIndex index);
+  bool is_in_arena(const std::byte* address) const;
+  bool take_bounce(OperationIndex index);
+  void assign_unbounced();
   Lane& lane_for_small(const Link& link) const;
   Lane& lane_for_large(const Link& link, uint32_t size_bytes) const;
   void add_data(Lane& lane, OperationIndex index, const ReadOrder& order, ReadWindow::Role last);
@@ -112,6 +118,7 @@ class Reader final : public ReadTransport, LinkListener {
   ReaderParts parts_;
   ReadFailover* failover_ = nullptr;
   const uint64_t hurry_ns_;
+  const std::span<const std::byte> arena_ = parts_.table.arena();
   uint64_t now_ns_ = 0;  // of the last step
   Links links_;
 
@@ -119,9 +126,12 @@ class Reader final : public ReadTransport, LinkListener {
   std::map<OperationIndex, TestDone> tests_;
   std::vector<Early> early_;
   std::vector<Dropped> dropped_;
-  std::vector<Hurried> hurried_;   // earliest first
-  std::vector<uint32_t> dirty_;    // serials of lanes with something to post
-  std::vector<uint32_t> starved_;  // and of those whose checks wait for a free cell
+  BouncePages bounce_;
+  std::deque<OperationIndex> unbounced_;  // reads that wait for pages of it
+  bool may_bounce_ = false;               // the first of them may fit
+  std::vector<Hurried> hurried_;          // earliest first
+  std::vector<uint32_t> dirty_;           // serials of lanes with something to post
+  std::vector<uint32_t> starved_;         // and of those whose checks wait for a free cell
 
   std::vector<ReadWork> batch_;        // scratch
   std::vector<OperationIndex> ended_;  // scratch

@@ -34,7 +34,8 @@ verbs::PortWishes wishes_of(const VerbsReadsOptions& options,
 std::optional<std::string> shortage(const verbs::SharedTable& table,
                                     const VerbsReadsOptions& options, size_t ports) {
   const uint64_t scratch_bytes = uint64_t{options.checks_max} * verbs::kSlotBytes +
-                                 verbs::Cells::kSinkBytes + verbs::CompletionQueues::kBytesMax;
+                                 verbs::BouncePages::kBytes + verbs::Cells::kSinkBytes +
+                                 verbs::CompletionQueues::kBytesMax;
   const uint64_t bytes = table.arena().size() + table.table().size() + scratch_bytes;
   return verbs::locked_memory_shortage(verbs::LockedMemory::read(), bytes, ports);
 }

@@ -96,6 +96,28 @@ TEST(ProvenReads, are_stale_unless_the_slot_shows_all_that_the_order_says) {
   EXPECT_EQ(range.destination[0], arena_byte(kObjectBytes - 7));
 }
 
+TEST(ProvenReads, reach_memory_outside_the_arena_through_the_bounce_buffer) {
+  constexpr ReadCookie kReads = 3000;  // of a page each, and the buffer has 1024
+  TwoNodes nodes;
+  const ObjectRef ref = nodes.owner.table.add({}, 0, kObjectBytes);
+  std::vector<std::byte> outside(2 * kReads);
+  for (ReadCookie i = 0; i < kReads; i++) {
+    ReadOrder order = nodes.order(0, ref);
+    order.cookie = i;
+    order.object_offset = i % 1000;
+    order.size_bytes = 2;
+    order.destination = &outside[2 * i];
+    nodes.reader.transport().post_read(order);
+  }
+  nodes.reader.transport().hurry(kReads - 1);
+  ASSERT_TRUE(nodes.completes(kReads));
+  EXPECT_EQ(nodes.outcome(kReads - 1), to_string(ErrorCode::kCancelled));
+  for (ReadCookie i = 0; i + 1 < kReads; i++) {
+    ASSERT_EQ(nodes.outcome(i), "proven") << i;
+    ASSERT_EQ(outside[2 * i + 1], arena_byte(i % 1000 + 1)) << i;
+  }
+}
+
 struct ReuseTally {
   uint32_t proven = 0;
   uint32_t proven_wrong = 0;
