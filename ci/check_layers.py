@@ -41,6 +41,7 @@ MAY_INCLUDE = {
     "node/session": [*NODE, "node/service"],
     "node/cluster": [*NODE, "directory", "fabric", "node/directory_host.hh", "spill/*",
                      "spill/io/aligned_buffer.hh"],
+    "node/ranges": [*NODE, "directory", "fabric", "node/cluster", "node/service", "spill/*"],
     "node/journal": [*NODE, "spill/*"],
     "node/spill": [*NODE, "directory/*", "spill"],
     "node/status": [*NODE, "directory", "fabric", "spill", "node/cluster", "node/service",

@@ -415,10 +415,12 @@ void Node::turn_cluster_until(const std::function<bool()>& is_done) {
 // The memory of posted reads is not ours to unmap before they completed.
 void Node::drain_cluster() {
   cluster_->objects().stop(monotonic_ns());
-  turn_cluster_until([this] { return cluster_->objects().reads_in_flight() == 0; });
-  if (cluster_->objects().reads_in_flight() > 0) {
-    log::warn("reads_left_behind", {{"reads", cluster_->objects().reads_in_flight()}});
-  }
+  core_.ranges().stop();
+  const auto in_flight = [this] {
+    return cluster_->objects().reads_in_flight() + core_.ranges().remote_reads_in_flight();
+  };
+  turn_cluster_until([&] { return in_flight() == 0; });
+  if (in_flight() > 0) log::warn("reads_left_behind", {{"reads", in_flight()}});
 }
 
 std::vector<int> Node::on_hello(const Hello& hello, const Peer& peer, Welcome& welcome) {

@@ -19,6 +19,7 @@ NodeCore::NodeCore(const Parts& parts)
       service_(store_, admission_, readers_, answers_, arena_) {
   store_.set_origin_of([this](const Placement& placement) { return origin_of(placement); });
   store_.clock() = parts.clock;
+  service_.set_ranges(ranges_);
   lifetimes_.emplace(store_, service_.cluster_listeners().deletes, journal_);
   service_.set_lifetimes(*lifetimes_, parts.scope_grace_ms);
   if (journal_ != nullptr) service_.tombstones().attach(*journal_, store_.clock());
@@ -72,6 +73,7 @@ void NodeCore::attach(RemoteObjects& cluster, IoDriver& network) {
   network_ = &network;
   service_.set_cluster(cluster);
   service_.set_locator(cluster.locator());
+  ranges_.attach(cluster);
   lifetimes_->attach(cluster.directory());
   service_.set_replicator(cluster.replication());
 }
@@ -80,6 +82,7 @@ void NodeCore::step(uint64_t now_ns) {
   step_journal(now_ns);
   step_storage(now_ns);
   step_network(now_ns);
+  ranges_.step(now_ns);
   if (tick_.take(now_ns) || !lifetimes_->is_idle()) lifetimes_->step(now_ns);
   service_.advance(now_ns);
   // The service may have admitted a restore, or left a create waiting for a spill.
@@ -119,7 +122,7 @@ void NodeCore::step_network(uint64_t now_ns) {
 }
 
 uint64_t NodeCore::next_deadline_ns() {
-  uint64_t next_ns = service_.next_deadline_ns();
+  uint64_t next_ns = std::min(service_.next_deadline_ns(), ranges_.next_deadline_ns());
   if (!lifetimes_->is_idle()) next_ns = std::min(next_ns, lifetimes_->next_deadline_ns());
   if (journal_ != nullptr) next_ns = std::min(next_ns, journal_->next_deadline_ns());
   if (cluster_ != nullptr) {

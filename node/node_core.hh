@@ -18,6 +18,7 @@
 #include "node/base/journal.hh"
 #include "node/base/read_leases.hh"
 #include "node/cluster/remote_objects.hh"
+#include "node/ranges/range_service.hh"
 #include "node/scope/lifetimes.hh"
 #include "node/service/dispatcher.hh"
 #include "node/spill/fallback_mover.hh"
@@ -73,6 +74,7 @@ class NodeCore {
   const ObjectStore& store() const { return store_; }
   Dispatcher& service() { return service_; }
   Lifetimes& lifetimes() { return *lifetimes_; }
+  RangeService& ranges() { return ranges_; }
 
  private:
   void step_journal(uint64_t now_ns);
@@ -92,6 +94,7 @@ class NodeCore {
   ObjectStore store_;
   Admission admission_;
   Dispatcher service_;
+  RangeService ranges_{answers_, [this] { return cluster_parts(); }};
   std::optional<Lifetimes> lifetimes_;  // made once the version clock is set
 
   Tick tick_;

@@ -33,6 +33,7 @@ const char* obj_status_name(int status) {
     case OBJ_EUNAVAILABLE: return "OBJ_EUNAVAILABLE";
     case OBJ_EDAMAGED: return "OBJ_EDAMAGED";
     case OBJ_ELOST: return "OBJ_ELOST";
+    case OBJ_ERANGE: return "OBJ_ERANGE";
   }
   return "unknown status";
 }

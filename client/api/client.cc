@@ -69,6 +69,8 @@ Client::Client(ForkEpoch epoch, SessionLink link, const OpenRequest& request)
               doorbell_, serial_),
       fallback_(std::move(link_.fallback), link_.arena.bytes().size()),
       writer_(link_.writable_arena.bytes(), link_.page_bytes, &fallback_),
+      range_lanes_(
+          part_of<session::RangeLane>(link_, link_.layout.ranges_offset, link_.layout.range_lanes)),
       exchange_(
           link_.segment.bytes(), link_.layout,
           ExtentBounds{link_.arena.bytes().size(), link_.table.slot_count(), link_.fallback_bytes},

@@ -7,6 +7,7 @@
 
 #include <obj/obj.h>
 
+#include "client/api/range_lanes.hh"
 #include "client/api/seal_terms.hh"
 #include "client/local/arena_writer.hh"
 #include "client/rpc/exchange.hh"
@@ -49,6 +50,7 @@ class Client {
   PinPool& pins() { return pins_; }
   Progress& progress() { return progress_; }
   StatusChannel& status_channel() { return status_channel_; }
+  RangeLanes& range_lanes() { return range_lanes_; }
   SealTerms& seal_terms() { return seal_terms_; }
   const TableView& table() const { return link_.table; }
   uint64_t arena_bytes() const { return link_.arena.bytes().size(); }
@@ -76,6 +78,7 @@ class Client {
   LocalReader reader_;
   FallbackCopies fallback_;
   ArenaWriter writer_;
+  RangeLanes range_lanes_;
   Exchange exchange_;
   Progress progress_;
   StatusChannel status_channel_;

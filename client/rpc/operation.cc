@@ -40,6 +40,7 @@ RequestOp first_request_of(Order::Kind kind, bool is_staged) {
     case Order::Kind::kCloseScope: return RequestOp::kCloseScope;
     case Order::Kind::kEndScope: return RequestOp::kEndScope;
     case Order::Kind::kDrain: return RequestOp::kDrain;
+    case Order::Kind::kReadRanges: return RequestOp::kReadRanges;
     case Order::Kind::kCallAdd: return RequestOp::kCallAdd;
     case Order::Kind::kCallWait: return RequestOp::kCallWait;
     case Order::Kind::kCallEnd: return RequestOp::kCallEnd;
@@ -66,7 +67,8 @@ uint64_t sooner_end(const Order& order, uint64_t now_ns) {
 bool can_be_kept_waiting(RequestOp op, const Order& order) {
   if (op == RequestOp::kPutInline || op == RequestOp::kSeal) return order.has_options;
   return op == RequestOp::kCreate || op == RequestOp::kGet || op == RequestOp::kWait ||
-         op == RequestOp::kRestore || op == RequestOp::kCallWait || op == RequestOp::kPin;
+         op == RequestOp::kRestore || op == RequestOp::kCallWait || op == RequestOp::kPin ||
+         op == RequestOp::kReadRanges;
 }
 
 bool is_known(Outcome outcome) { return outcome <= Outcome::kLost; }
@@ -167,6 +169,9 @@ Request Operation::request(uint64_t now_ns) const {
     case RequestOp::kLookup:
       request.lookup = {remaining_ms(order_.deadline_ns, now_ns), order_.lookups};
       break;
+    case RequestOp::kReadRanges:
+      request.ranges = {remaining_ms(order_.deadline_ns, now_ns), order_.lane, order_.count};
+      break;
     case RequestOp::kPush: request.push.node = order_.node; break;
     case RequestOp::kOpenScope:
     case RequestOp::kCloseScope:
@@ -224,6 +229,7 @@ Operation::Next Operation::on_completion(const Completion& completion, const Ext
     case RequestOp::kPrefetch:
     case RequestOp::kPush:
     case RequestOp::kDrain:
+    case RequestOp::kReadRanges:
     case RequestOp::kSpill:
     case RequestOp::kOpenScope:
     case RequestOp::kCloseScope:

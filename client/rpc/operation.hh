@@ -56,6 +56,7 @@ struct Order {
     kCloseScope,
     kEndScope,
     kDrain,
+    kReadRanges,
     kCallAdd,
     kCallWait,
     kCallEnd,
@@ -91,7 +92,9 @@ struct Order {
   GetHints hints{};               // kGet, kCallAdd
   uint32_t lookups = 0;           // kLookup: its ids; `out` takes as many session::Presence
   uint32_t node = 0;              // kPush: the target
-  session::DrainAction drain{};   // kDrain
+  uint32_t lane = 0;              // kReadRanges
+  uint32_t count = 0;
+  session::DrainAction drain{};                  // kDrain
   char owner[session::kOwnerBytesMax + 1] = {};  // kPin, kUnpin
   session::Request::Scope scope{};               // of the three scope orders
   void* out = nullptr;  // kGet: obj_view, kCreate: obj_buffer; of an asynchronous call

@@ -11,6 +11,7 @@
 #include <type_traits>
 
 #include "base/spsc_ring.hh"
+#include "client/session/range_lane.hh"
 #include "store/shared/pin_cell.hh"
 
 namespace obj::session {
@@ -55,7 +56,8 @@ enum class RequestOp : uint16_t {
   kCloseScope = 25,
   kEndScope = 26,  // answered when all connected nodes have freed its objects
   kDrain = 30,
-  kLookup = 34,  // the ids are in the tag's options block, and a Presence replaces each
+  kReadRanges = 32,  // answered when each range in the lane has a result, or at the timeout
+  kLookup = 34,      // the ids are in the tag's options block, and a Presence replaces each
 };
 
 enum class DrainAction : uint32_t {
@@ -137,6 +139,11 @@ struct Request {
     DrainAction action;  // 24
     int32_t timeout_ms;  // 28: kWait
   };
+  struct Ranges {
+    int32_t timeout_ms;  // 24: 0: only from this node's memory and fallback file
+    uint32_t lane;       // 28
+    uint32_t count;      // 32: of the lane's requests
+  };
   struct Cancel {
     uint32_t target_tag;  // 24
   };
@@ -151,6 +158,7 @@ struct Request {
     Get get;        // kGet, kWait, kPrefetch, kRestore, kCall...
     Push push;      // kPush
     Cancel cancel;
+    Ranges ranges;
     Scope scope;
     Drain drain;
     Lookup lookup;
@@ -241,8 +249,9 @@ struct Layout {
   uint32_t pins_max;        // 1..kPinsMax
   uint32_t request_slots;   // 2 * requests_max: each operation may also be cancelled once
   uint32_t staging_blocks;  // min(requests_max, kStagingBlocksMax)
+  uint32_t range_lanes;     // min(requests_max / 4, kRangeLanesMax)
   uint64_t requests_offset, completions_offset, staging_offset, touches_offset, details_offset,
-      pins_offset, options_offset, segment_bytes;
+      pins_offset, options_offset, ranges_offset, segment_bytes;
 
   // REQUIRES: both in range.
   static constexpr Layout of(uint32_t requests_max, uint32_t pins_max) {
@@ -264,6 +273,8 @@ struct Layout {
     layout.details_offset = take(kDetailSlots * sizeof(DetailSlot));
     layout.pins_offset = take(uint64_t{pins_max} * sizeof(PinCell));
     layout.options_offset = take(uint64_t{requests_max} * kOptionsBlockBytes);
+    layout.range_lanes = requests_max / 4 < kRangeLanesMax ? requests_max / 4 : kRangeLanesMax;
+    layout.ranges_offset = take(layout.range_lanes * sizeof(RangeLane));
     layout.segment_bytes = end;
     return layout;
   }

@@ -210,6 +210,41 @@ deadline, OBJ_ENOTFOUND means that no node had the object. OBJ_ETIMEOUT means th
 that the directory could not answer. If every node that has the object dies or fails, the call returns OBJ_EUNAVAILABLE
 before the deadline.
 
+# BYTE RANGES
+
+```
+struct obj_range {
+	struct obj_id id;
+	uint64_t offset, size_bytes;
+	void *buffer;
+	uint64_t object_bytes;  /* out */
+	int32_t status;         /* out */
+	uint32_t reserved;
+};
+int obj_read_ranges(struct obj_client *client, struct obj_range *ranges,
+                    size_t count, int32_t timeout_ms,
+                    const struct obj_range_options *options);
+```
+
+*obj_read_ranges*() copies ranges of objects' data into the caller's buffers, from the memory or storage of any node.
+Only the ranges travel, and no copy stays on this node. The call works when the arena is full or smaller than the ranges,
+and for a read-only client. A range of an object in this node's arena needs no message.
+
+Each range gets a _status_, and the call returns the first that is not 0. A range that ends behind its object is
+OBJ_ERANGE. With OBJ_OK and OBJ_ERANGE, _object_bytes_ is the object's size, so an empty range asks for the size alone.
+The timeout and the other statuses are those of *obj_get*(), except that a lost object is waited for like one that does
+not exist yet. The buffer of a failed range may have been written, but no buffer is written after the call.
+
+The bytes are verified as those of a get are. Each range is from one put, even if the object is deleted and put again
+meanwhile; two ranges of one id may then be from different puts. The pull bandwidth limits of *objd.conf*(5) do not apply.
+
+A range of a spilled object of up to 1 MiB makes its holder read the whole record. So does the first range of a larger
+one, because the checksum covers all of it. Further ranges within a minute cost the pieces of 1 MiB that they touch.
+
+_options_ is NULL, or starts from *OBJ_RANGE_OPTIONS_INIT*. With *OBJ_RANGE_NO_WAIT* in _flags_, an object that no node has
+is OBJ_ENOTFOUND at once. If _is_cancelled_ is set, the calling thread runs it with _context_ about every 50 ms; a result
+other than 0 ends the open ranges with OBJ_ECANCELLED.
+
 # OTHER NODES
 
 ```
@@ -695,6 +730,9 @@ The descriptor becomes readable in these cases, and now and then without a cause
 
 *OBJ_ELOST*
 	The last copy of a kept object is gone. The message names its node.
+
+*OBJ_ERANGE*
+	A byte range does not lie within its object.
 
 # ENVIRONMENT
 

@@ -51,7 +51,7 @@ class RecordRecovery {
   virtual bool on_unreadable(const ObjectId& id) = 0;
 };
 
-// A read of a part of this node's record into the caller's memory, under the rules of RangeOrder.
+// A read of a part of a record into the caller's memory, under the rules of RangeOrder.
 struct RangeRead {
   SpillCopy copy;
   uint64_t offset = 0;
@@ -61,6 +61,7 @@ struct RangeRead {
   // Called once, later; until then `destination` and `sums` belong to storage. kStale: there is no
   // record of that put any more. kInvalid: it is damaged or missing. Others: it cannot be read now.
   std::function<void(const Result<void>&)> done;
+  std::optional<SpillPlace> foreign_place{};  // nothing: it is this node's record
 };
 
 // What becomes of a record that turns up after the start.
@@ -95,6 +96,8 @@ class ColdStorage {
   virtual void restore_shared(const SpillCopy& copy, const SharedPlace& place, uint64_t deadline_ns,
                               uint64_t now_ns) = 0;
   virtual bool reaches(const SharedPlace& place) const = 0;
+  // What that place is called on this node. REQUIRES: reaches(place).
+  virtual SpillPlace local_place(const SharedPlace&) const { return {}; }
   // For people; empty: not reached.
   virtual std::string url(const SharedPlace& place) const = 0;
   // Of this node's record of that id; empty: there is none.

@@ -3,6 +3,8 @@
 #pragma once
 
 #include <cstddef>
+#include <cstdint>
+#include <map>
 #include <span>
 
 #include "fabric/source_node.hh"
@@ -18,6 +20,13 @@
 
 namespace obj {
 
+// A record that another node wrote to shared storage, while this node reads ranges of it.
+struct ForeignRecord {
+  SpilledObject record;
+  uint32_t readers = 0;
+};
+using ForeignRecords = std::map<ObjectId, ForeignRecord>;
+
 // All must outlive the classes that are built from them.
 struct ClusterParts {
   SourceNode self;
@@ -32,9 +41,14 @@ struct ClusterParts {
   LocalTombstones& tombstones;
   const VersionClock& machine_clock;       // as the node started, before it observed anything
   const FallbackFile* fallback = nullptr;  // the same
+  const ForeignRecords* foreign_records = nullptr;  // only for this node's own readers
 
-  // This node's record of the object in storage, or null.
+  bool is_foreign(const ObjectId& id) const {
+    return foreign_records != nullptr && foreign_records->contains(id);
+  }
+  // The foreign record of the object, or else this node's record in storage, or null.
   const SpilledObject* find_record(const ObjectId& id) const {
+    if (is_foreign(id)) return &foreign_records->at(id).record;
     return storage != nullptr ? storage->find(id) : nullptr;
   }
 };

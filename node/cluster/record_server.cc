@@ -103,7 +103,7 @@ bool RecordServer::begin(Ticket ticket, Request& request) {
     return true;
   };
   if (request.what.size_bytes == 0 && is_claim(request.what.pass)) {
-    const bool needs_claims = claims_.on_claim(request.what, now_ns_);
+    const bool needs_claims = claims_->on_claim(request.what, now_ns_);
     request.done(
         RecordReply{.sighting = {.id = request.what.id, .ready_bytes = needs_claims ? 1U : 0U}});
     return true;
@@ -211,6 +211,8 @@ void RecordServer::read_ahead(const Request& request, Range range) {
   const bool repeats =
       range.size_bytes == kPieceBytes || range.size_bytes == request.what.size_bytes;
   if (range.from == Range::From::kMemory || request.what.size_bytes == 0 || !repeats) return;
+  // A pull reads the start of each piece, and a small range mostly does not.
+  if (request.what.offset - range.offset >= request.what.size_bytes) return;
   const uint64_t payload_bytes = request.object.payload_bytes;
   const uint64_t step_bytes = range.size_bytes;
   const uint64_t end = std::min(payload_bytes, range.offset + kReadAheadBytes);

@@ -26,7 +26,8 @@ class RecordServer : public RecordSource {
  public:
   static constexpr uint64_t kShareBytes = RecordWindow::kBytes / 4;
 
-  RecordServer(const ClusterParts& parts, ClaimedCopies& claims)
+  // `claims` may be null if no request is a claim.
+  explicit RecordServer(const ClusterParts& parts, ClaimedCopies* claims = nullptr)
       : parts_(parts), claims_(claims), window_(parts) {}
 
   Ticket request(const RecordRequest& request, Done done) override;
@@ -77,7 +78,7 @@ class RecordServer : public RecordSource {
   void give_back(Request& request);
 
   const ClusterParts parts_;
-  ClaimedCopies& claims_;
+  ClaimedCopies* const claims_;
   RecordWindow window_;
   RecordPasses passes_;
   std::unordered_map<Ticket, Request> requests_;

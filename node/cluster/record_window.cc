@@ -110,14 +110,16 @@ void RecordWindow::read(const BufferPtr& buffer, const SpilledObject& record) {
   Store& store = stores_[buffer->store_];
   if (store.reading.empty()) store.quiet_since_ns = now_ns_;
   store.reading.insert(buffer);
-  parts_.storage->read_range({.copy = record.copy,
-                              .offset = buffer->range.offset,
-                              .destination = buffer->memory.bytes(),
-                              .prefers_second = buffer->range.from == Range::From::kSecondCopy,
-                              .sums = &buffer->sums,
-                              .done = [finished = finished_, buffer](const Result<void>& result) {
-                                finished->push_back({buffer, result});
-                              }});
+  parts_.storage->read_range(
+      {.copy = record.copy,
+       .offset = buffer->range.offset,
+       .destination = buffer->memory.bytes(),
+       .prefers_second = buffer->range.from == Range::From::kSecondCopy,
+       .sums = &buffer->sums,
+       .done = [finished = finished_,
+                buffer](const Result<void>& result) { finished->push_back({buffer, result}); },
+       .foreign_place =
+           parts_.is_foreign(record.copy.id) ? std::optional(record.place) : std::nullopt});
 }
 
 std::vector<RecordWindow::BufferPtr> RecordWindow::step(uint64_t now_ns) {

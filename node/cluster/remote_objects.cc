@@ -45,7 +45,7 @@ RemoteObjects::RemoteObjects(const ClusterParts& parts, MessageTransport& to_dir
                  driver_.on_locations(id, located, now_ns_);
                }),
       claims_(parts),
-      records_(parts, claims_),
+      records_(parts, &claims_),
       held_(parts.store, parts.pins, parts.leases, records_, parts.arena,
             [this](ObjectRef ref) { driver_.on_unheld(ref); }),
       replication_({parts, *this, directory_, queries_, driver_,

@@ -94,6 +94,10 @@ void Dispatcher::handle(const Caller& caller, uint32_t tag, const Operation& ope
       [&](const op::Unpin& args) { unpin(request, args); },
       [&](const op::Push& args) { push(request, args); },
       [&](const op::Drain& args) { drain_.handle(request, args); },
+      [&](const op::ReadRanges& args) {
+        if (ranges_ == nullptr) return context_.answer(request, Outcome::kUnavailable);
+        ranges_->read(request, args, *caller.range_lanes, now_ns);
+      },
       [&](const op::Spill& args) { spill(request, args); },
       [&](const op::OpenScope& args) { scoped_->members().open(request, args); },
       [&](const op::CloseScope& args) { scoped_->members().close(request, args.scope); },
@@ -110,6 +114,7 @@ void Dispatcher::end_session(SessionId session) {
   creates_.end_session(session);
   if (scoped_) scoped_->end_session(session);
   drain_.end_session(session);
+  if (ranges_ != nullptr) ranges_->end_session(session);
 }
 
 void Dispatcher::advance(uint64_t now_ns) {
@@ -147,6 +152,7 @@ uint64_t Dispatcher::extras_deadline_ns() const {
 
 void Dispatcher::cancel(SessionId session, const op::Cancel& cancel) {
   const RequestId target{session, cancel.target_tag};
+  if (ranges_ != nullptr) ranges_->cancel(target);
   if (gets_.cancel(target) || creates_.cancel(target) || (scoped_ && scoped_->cancel(target))) {
     context_.answer(target, Outcome::kCancelled);
   }

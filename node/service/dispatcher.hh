@@ -16,6 +16,7 @@
 #include "node/service/object_deleter.hh"
 #include "node/service/operation.hh"
 #include "node/service/prefetcher.hh"
+#include "node/service/range_requests.hh"
 #include "node/service/scoped_puts.hh"
 #include "node/service/service_context.hh"
 
@@ -25,6 +26,7 @@ struct Caller {
   SessionId session;
   bool read_only;
   std::span<const std::byte> staging;  // the session's staging blocks, which the client can write
+  const SharedLanes* range_lanes = nullptr;
 };
 
 // Owns the services, and itself answers the requests that need none: stat, unpin, push and spill.
@@ -41,6 +43,7 @@ class Dispatcher {
   void set_cluster(ClusterClient& cluster) { context_.cluster = &cluster; }
   void set_locator(Locator& locator) { context_.locator = &locator; }
   void set_replicator(Replicator& replicator) { context_.replicator = &replicator; }
+  void set_ranges(RangeRequests& ranges) { ranges_ = &ranges; }
   void set_storage(ColdStorage& storage) {
     context_.storage = &storage;
     deleter_.tombstones().attach(storage);
@@ -104,6 +107,7 @@ class Dispatcher {
   std::optional<ScopedPuts> scoped_;
   DrainService drain_{context_};
   LookupService lookups_{context_};
+  RangeRequests* ranges_ = nullptr;
   // Answered after all requests of the iteration, so that one scan of the pins serves them all and
   // counts every view that was taken before its stat was sent.
   std::vector<PendingStat> stats_;

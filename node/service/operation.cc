@@ -159,6 +159,10 @@ Result<Operation> decode(const Request& request, const Layout& layout,
     case RequestOp::kDrain:
       if (request.drain.action > session::DrainAction::kCancel) return invalid("action");
       return op::Drain{request.drain.action, request.drain.timeout_ms};
+    case RequestOp::kReadRanges:
+      if (request.ranges.lane >= layout.range_lanes) return invalid("lane");
+      if (request.ranges.count > session::kLaneRangesMax) return invalid("count");
+      return op::ReadRanges{request.ranges.lane, request.ranges.count, request.ranges.timeout_ms};
     case RequestOp::kSpill: return op::Spill{id};
     case RequestOp::kRestore: return op::Restore{id, request.get.timeout_ms};
     case RequestOp::kOpenScope: return decode_open_scope(request, options);

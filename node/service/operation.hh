@@ -106,6 +106,11 @@ struct Drain {
   session::DrainAction action;
   int32_t timeout_ms;
 };
+struct ReadRanges {
+  uint32_t lane;
+  uint32_t count;
+  int32_t timeout_ms;
+};
 struct Spill {
   ObjectId id;
 };
@@ -132,8 +137,8 @@ struct EndScope {
 using Operation =
     std::variant<op::Create, op::PutInline, op::Seal, op::Abort, op::Get, op::Wait, op::Delete,
                  op::Pin, op::Unpin, op::Stat, op::Lookup, op::Cancel, op::Prefetch, op::Push,
-                 op::Drain, op::Spill, op::Restore, op::CallAdd, op::CallWait, op::CallEnd,
-                 op::OpenScope, op::CloseScope, op::EndScope>;
+                 op::Drain, op::ReadRanges, op::Spill, op::Restore, op::CallAdd, op::CallWait,
+                 op::CallEnd, op::OpenScope, op::CloseScope, op::EndScope>;
 
 // Checks a request against the session's layout. `request` is a private copy: the client can change
 // the original at any time. kInvalid, `where` naming the field, is a breach of the protocol.

@@ -75,19 +75,20 @@ Session::Session(SessionId id, Peer peer, const Layout& layout, UniqueFd segment
       peer_(std::move(peer)),
       layout_(layout),
       segment_file_(std::move(segment_file)),
-      segment_(std::move(segment)),
+      segment_(std::make_shared<const Mapping>(std::move(segment))),
       bell_to_daemon_(std::move(bell_to_daemon)),
       bell_to_client_(std::move(bell_to_client)),
       bell_to_client_rope_(std::move(bell_to_client_rope)),
       header_(at<session::SegmentHeader>(0)),
+      range_lanes_(segment_, at<session::RangeLane>(layout.ranges_offset)),
       requests_(header_->requests, {at<Request>(layout.requests_offset), layout.request_slots}),
       completions_(header_->completions,
                    {at<Completion>(layout.completions_offset), layout.requests_max}),
       tag_is_open_(layout.requests_max, 0) {}
 
 std::span<const std::byte> Session::staging() const {
-  return segment_.bytes().subspan(layout_.staging_offset,
-                                  uint64_t{layout_.staging_blocks} * session::kStagingBlockBytes);
+  return segment_->bytes().subspan(layout_.staging_offset,
+                                   uint64_t{layout_.staging_blocks} * session::kStagingBlockBytes);
 }
 
 Result<Request> Session::take_request() {

@@ -5,6 +5,7 @@
 #include <atomic>
 #include <cstddef>
 #include <cstdint>
+#include <memory>
 #include <optional>
 #include <span>
 #include <string>
@@ -54,8 +55,11 @@ class Session {
   const UniqueFd& bell_to_client() const { return bell_to_client_; }
   std::span<const std::byte> staging() const;
   std::span<const std::byte> options() const {
-    return segment_.bytes().subspan(layout_.options_offset);
+    return segment_->bytes().subspan(layout_.options_offset,
+                                     layout_.ranges_offset - layout_.options_offset);
   }
+  // A copy keeps the segment mapped.
+  const std::shared_ptr<session::RangeLane[]>& range_lanes() const { return range_lanes_; }
 
   // Requests that wait in the ring. kInvalid: an impossible position.
   Result<uint32_t> requests_available() const { return requests_.available(); }
@@ -90,7 +94,7 @@ class Session {
 
   template <class T>
   T* at(uint64_t offset) const {
-    return reinterpret_cast<T*>(segment_.bytes().data() + offset);
+    return reinterpret_cast<T*>(segment_->bytes().data() + offset);
   }
   uint32_t store_detail(const std::string& text);
 
@@ -100,13 +104,14 @@ class Session {
   uint64_t opened_ns_ = monotonic_ns();
   session::Layout layout_;
   UniqueFd segment_file_;
-  Mapping segment_;
+  std::shared_ptr<const Mapping> segment_;
   UniqueFd bell_to_daemon_;
   UniqueFd bell_to_client_;
   UniqueFd bell_to_client_rope_;  // the end that we pull
 
   // Into the segment.
   session::SegmentHeader* header_;
+  std::shared_ptr<session::RangeLane[]> range_lanes_;
   RingConsumer<session::Request> requests_;
   RingProducer<session::Completion> completions_;
 

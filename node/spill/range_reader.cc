@@ -26,12 +26,12 @@ void RangeReader::step() {
   for (const SpillCookie cookie : std::exchange(unposted_, {})) {
     Read& read = reads_.at(cookie);
     const SpilledObject* const record = record_of(read);
-    if (record == nullptr) {
+    const RangeRead& what = read.what;
+    if (record == nullptr && !what.foreign_place) {
       end(cookie, std::unexpected(kRecordRemoved));
       continue;
     }
-    read.place = record->place;
-    const RangeRead& what = read.what;
+    read.place = what.foreign_place ? *what.foreign_place : record->place;
     orders.push_back({{cookie, read.place, what.copy, what.destination},
                       payload_bytes_of(what.copy),
                       what.offset,
@@ -43,6 +43,8 @@ void RangeReader::step() {
 
 void RangeReader::on_read(SpillCookie cookie, const Result<void>& result) {
   Read& read = reads_.at(cookie);
+  // Only its writer knows whether a foreign record was moved or is lost.
+  if (read.what.foreign_place) return end(cookie, result);
   if (result) {
     const RangeRead& what = read.what;
     const bool is_last = what.offset + what.destination.size() == payload_bytes_of(what.copy);

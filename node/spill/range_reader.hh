@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// node/spill/range_reader.hh -- reads parts of this node's records into memory outside the arena.
+// node/spill/range_reader.hh -- reads parts of records into memory outside the arena.
 #pragma once
 
 #include <cstddef>

@@ -84,6 +84,9 @@ class Storage : public ColdStorage, public SpillCompletions, private StoreListen
   bool is_answering(const SpilledObject& object) const override {
     return tier_.is_answering(object.place);
   }
+  SpillPlace local_place(const SharedPlace& place) const override {
+    return tier_.place(place).value();
+  }
   void on_damage_found(const SpillCopy& copy) override;
   bool is_unresponsive(const ObjectId& id) const override {
     const SpilledObject* const object = spilled_.find(id);

@@ -56,6 +56,10 @@ inline session::Request take_request_from(FuzzInput& input, uint64_t arena_bytes
     case kPin:
     case kUnpin: request.pin.owner[0] = static_cast<char>(input.below(4)); break;
     case kCancel: request.cancel.target_tag = input.below(18); break;
+    case kReadRanges:
+      request.ranges = {static_cast<int32_t>(input.pick({0, 1, 20, UINT32_MAX})), input.below(5),
+                        static_cast<uint32_t>(input.pick({0, 1, 3, 256, 257}))};
+      break;
     case kPush: request.push.node = input.below(3); break;
     case kOpenScope:
     case kCloseScope:
@@ -71,6 +75,17 @@ inline session::Request take_request_from(FuzzInput& input, uint64_t arena_bytes
     case kStat: break;
   }
   return request;
+}
+
+// Writes the first few ranges of a lane. The others stay as they are.
+inline void take_ranges_from(FuzzInput& input, session::RangeLane& lane) {
+  constexpr uint64_t kBytes = session::kLaneDataBytes;
+  for (session::RangeRequest& range : std::span(lane.requests).first(input.below(4))) {
+    range = {{static_cast<uint8_t>(input.below(6))},
+             input.pick({0, 1, 64, 4096, UINT64_MAX}),
+             static_cast<uint32_t>(input.pick({0, 1, 64, 4096, kBytes, UINT32_MAX})),
+             static_cast<uint32_t>(input.pick({0, 1, kBytes - 64, kBytes, UINT32_MAX}))};
+  }
 }
 
 // Gives some puts options: valid ones, of which a byte may be changed.

@@ -9,6 +9,7 @@
 #include <gtest/gtest.h>
 
 #include <map>
+#include <memory>
 #include <optional>
 #include <span>
 #include <utility>
@@ -16,6 +17,7 @@
 
 #include "base/check.hh"
 #include "node/base/daemon_pins.hh"
+#include "node/ranges/range_service.hh"
 #include "node/service/dispatcher.hh"
 #include "node/service/operation.hh"
 #include "node/spill/storage.hh"
@@ -121,6 +123,7 @@ class Play {
         store_(table_, kArenaBytes, sessions_),
         admission_(store_),
         service_(store_, admission_, sessions_, sessions_, arena_) {
+    service_.set_ranges(ranges_);
     if (input_.below(2) == 1) service_.set_cluster(cluster_);
     if (input_.below(2) == 1) start_storage();
   }
@@ -158,6 +161,26 @@ class Play {
     tier_.attach(*storage_);
     service_.set_storage(*storage_);
     sessions_.may_be_gone = true;
+  }
+
+  ClusterParts range_parts() {
+    return {.self = {},
+            .store = store_,
+            .admission = admission_,
+            .pins = sessions_.spills,
+            .leases = leases_,
+            .arena = arena_,
+            .listeners = service_.cluster_listeners(),
+            .storage = storage_ ? &*storage_ : nullptr,
+            .journal = nullptr,
+            .tombstones = service_.tombstones(),
+            .machine_clock = store_.clock()};
+  }
+
+  // All sessions and inputs share them, because they are large.
+  static const SharedLanes& lanes() {
+    static const SharedLanes kLanes = std::make_shared<session::RangeLane[]>(kLayout.range_lanes);
+    return kLanes;
   }
 
   void step() {
@@ -218,13 +241,18 @@ class Play {
     const auto operation = decode(request, kLayout, options_);
     if (!operation || (opens && session.is_open[request.tag])) return;
     if (opens) session.is_open[request.tag] = true;
-    service_.handle({id, is_read_only, staging_}, request.tag, *operation, now_ns_);
+    if (const auto* const read = std::get_if<op::ReadRanges>(&*operation)) {
+      std::ranges::fill(lanes()[read->lane].requests, session::RangeRequest{});
+      take_ranges_from(input_, lanes()[read->lane]);
+    }
+    service_.handle({id, is_read_only, staging_, &lanes()}, request.tag, *operation, now_ns_);
     if (input_.below(2) == 0) advance(0);
   }
 
   void advance(uint64_t ms) {
     now_ns_ += ms * 1'000'000;
     if (storage_) storage_->step(now_ns_);
+    ranges_.step(now_ns_);
     service_.advance(now_ns_);
   }
 
@@ -258,6 +286,8 @@ class Play {
   ObjectStore store_;
   Admission admission_;
   Dispatcher service_;
+  ReadLeases leases_;
+  RangeService ranges_{sessions_, [this] { return range_parts(); }};
   FakeClusterClient cluster_;
   FakeTierDisk disk_;
   FakeTier tier_{disk_};

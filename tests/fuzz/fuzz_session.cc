@@ -28,7 +28,7 @@ class Play {
     switch (input_.below(10)) {
       case 0:
       case 1: return post();
-      case 2: return scribble(input_.take<uint32_t>() % kLayout.segment_bytes);
+      case 2: return scribble(input_.take<uint32_t>() % kLayout.ranges_offset);
       case 3: return scribble(input_.take<uint16_t>() % sizeof(session::SegmentHeader));
       case 4:
       case 5: return take();
@@ -45,7 +45,7 @@ class Play {
 
   void scribble(uint64_t offset) {
     const auto bytes = input_.take_bytes(1 + input_.below(64));
-    const uint64_t room = kLayout.segment_bytes - offset;
+    const uint64_t room = kLayout.ranges_offset - offset;
     std::memcpy(clients_.bytes().data() + offset, bytes.data(), std::min(bytes.size(), room));
   }
 

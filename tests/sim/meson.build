@@ -37,6 +37,7 @@ gtest_programs += {
     'whole_kept',
     'whole_moves',
     'whole_names',
+    'whole_ranges',
     'whole_replicas',
     'whole_reports',
     'whole_scopes',
@@ -46,7 +47,7 @@ gtest_programs += {
     'whole_tickets',
     'whole_window',
   ],
-  'dependencies': [sim_size_dep, node_dep],
+  'dependencies': [sim_size_dep, node_dep, obj_static_dep],
   'optimised': true,
   'options': {'suite': 'sim', 'timeout': 300},
 }

@@ -155,7 +155,7 @@ class WholeNode {
   // ---------------------------------------------------------------- Ends with answer(tag).
   uint32_t ask(const Operation& operation, SessionId session = 1) {
     const uint32_t tag = next_tag_++;
-    service.handle({session, false, staging_}, tag, operation, now_ns_);
+    service.handle({session, false, staging_, &range_lanes}, tag, operation, now_ns_);
     return tag;
   }
   // Null: not yet.
@@ -246,6 +246,8 @@ class WholeNode {
   ObjectStore& store = core_.store();
   Dispatcher& service = core_.service();
   Lifetimes& lifetimes = core_.lifetimes();
+  RangeService& ranges = core_.ranges();
+  SharedLanes range_lanes;  // of the session that asks; null until a test makes them
   std::unique_ptr<FakeTier> tier;
   std::unique_ptr<Storage> storage;  // ends after `objects`, which watches it
   RemoteObjects objects;

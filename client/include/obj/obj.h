@@ -75,6 +75,7 @@ enum obj_error {
 	OBJ_EUNAVAILABLE = -15, /* other nodes or storage are needed and cannot be reached, or failed */
 	OBJ_EDAMAGED = -16,     /* it was spilled to storage, and its record there is damaged or gone */
 	OBJ_ELOST = -17,        /* the last copy of a kept object is gone; the message names its node */
+	OBJ_ERANGE = -18,       /* a byte range does not lie within its object */
 };
 
 struct obj_client;
@@ -282,6 +283,48 @@ int obj_get(struct obj_client *client, const struct obj_id *id, int32_t timeout_
  */
 int obj_get_many(struct obj_client *client, const struct obj_id *ids, size_t count,
 		 int32_t timeout_ms, struct obj_view *views, int *statuses);
+
+/* One range of obj_read_ranges(). */
+struct obj_range {
+	struct obj_id id;
+	uint64_t offset;       /* in the object's data */
+	uint64_t size_bytes;   /* 0 asks only for the object's size */
+	void *buffer;          /* takes size_bytes; may be NULL if that is 0 */
+	uint64_t object_bytes; /* out, with OBJ_OK and OBJ_ERANGE: the size of the object's data */
+	int32_t status;        /* out */
+	uint32_t reserved;
+};
+
+/* obj_range_options.flags: an object that no node has is OBJ_ENOTFOUND at once. */
+#define OBJ_RANGE_NO_WAIT 1u
+
+struct obj_range_options {
+	uint32_t struct_bytes;
+	uint32_t flags;
+	/* If not NULL, the calling thread runs it about every 50 ms. A result other than 0 ends
+	 * the ranges that are not complete with OBJ_ECANCELLED. */
+	int (*is_cancelled)(void *context);
+	void *context;
+};
+#define OBJ_RANGE_OPTIONS_INIT { sizeof(struct obj_range_options), 0, NULL, NULL }
+
+/*
+ * obj_read_ranges() -- copy byte ranges of objects into the caller's buffers, under one timeout.
+ *
+ * The objects may be on any node, in memory or in storage. Only the ranges travel, and no copy
+ * stays on this node, so neither they nor their objects need to fit into its arena. All bytes of
+ * one range are from one put. Ids may repeat.
+ *
+ *   timeout_ms  for the whole call, which also waits for objects that are not sealed yet; 0 reads
+ *               only what is in this node's memory
+ *   options     may be NULL
+ *
+ * Each status is written: OBJ_ERANGE if the range ends behind its object, or else as obj_get()
+ * would return. The buffer of a failed range may have been written, but no buffer is written after
+ * the call. Returns 0 if all were read, or else the first non-zero status.
+ */
+int obj_read_ranges(struct obj_client *client, struct obj_range *ranges, size_t count,
+		    int32_t timeout_ms, const struct obj_range_options *options);
 
 /* Unpin. The view is emptied; releasing an emptied view is OBJ_EINVAL. Works after objd is gone. */
 int obj_release(struct obj_client *client, struct obj_view *view);

@@ -1,0 +1,95 @@
+// SPDX-License-Identifier: Apache-2.0
+// client/api/range_batch.hh -- the ranges of one obj_read_ranges() that need the daemon: how they
+// are cut into lanes, joined again, and retried. Pure. See docs/internals/ranges.md.
+#pragma once
+
+#include <obj/obj.h>
+
+#include <cstddef>
+#include <cstdint>
+#include <span>
+#include <vector>
+
+#include "base/clock.hh"
+#include "client/session/range_lane.hh"
+
+namespace obj::client {
+
+// Whether the range lies within its `object_bytes`.
+inline bool is_inside(const obj_range& range) {
+  return range.offset <= range.object_bytes &&
+         range.size_bytes <= range.object_bytes - range.offset;
+}
+
+// A *round* asks once for all that is missing of each open range, in pieces that fit a lane. A
+// range whose piece fails waits for the next round and continues there. If a piece is from another
+// put than the pieces before it, the range starts again.
+class RangeBatch {
+ public:
+  // A range fails when its sources have delivered nothing for so long.
+  static constexpr uint64_t kGiveUpNs = 30'000'000'000;
+
+  struct Piece {
+    size_t entry;
+    uint64_t begin;  // in the range
+    uint32_t size_bytes;
+    uint32_t at;  // in the lane's data
+  };
+  struct Failure {
+    session::RangeVerdict verdict = session::RangeVerdict::kLate;
+    uint32_t node = 0;
+  };
+
+  // `waits`: an object that no node has is asked for again.
+  RangeBatch(uint64_t now_ns, int32_t timeout_ms, bool waits)
+      : deadline_ns_(deadline_after_ms(now_ns, timeout_ms)),
+        is_local_(timeout_ms == 0),
+        waits_(waits) {}
+
+  uint64_t deadline_ns() const { return deadline_ns_; }
+
+  // Before the first fill(). The range's status is OBJ_ETIMEOUT until more is known.
+  void add(obj_range& range);
+  bool has_unsent() const { return next_ < round_.size(); }
+  // Writes the next requests of this round to the lane, and their pieces to `pieces`.
+  // REQUIRES: has_unsent().
+  void fill(session::RangeLane& lane, std::vector<Piece>& pieces);
+  // Takes the daemon's results; a null `lane` means that it has read nothing.
+  // REQUIRES: lanes come back in the order in which they were filled.
+  void take(const session::RangeLane* lane, std::span<const Piece> pieces, uint64_t now_ns);
+  // Whether another round could change a status. These two REQUIRE that all lanes are back.
+  bool has_open() const;
+  void next_round(uint64_t now_ns);
+  // Ends the open ranges with this status.
+  void fail_open(int status);
+  // Of a range that was added and has failed.
+  Failure failure_of(const obj_range& range) const;
+
+ private:
+  enum class State : uint8_t { kActive, kWaiting, kFinal };
+  struct Entry {
+    obj_range* range;
+    State state = State::kActive;
+    uint32_t origin = 0;
+    uint64_t version = 0;
+    uint64_t sent_bytes = 0;
+    uint64_t done_bytes = 0;
+    uint64_t failing_since_ns = 0;  // 0: its sources have not failed
+    Failure failure{};
+  };
+
+  static void take_bytes(Entry& entry, const Piece& piece, const session::RangeResult& result,
+                         const session::RangeLane& lane);
+  void take_failure(Entry& entry, Failure failure, uint64_t now_ns) const;
+  void skip_inactive();
+
+  const uint64_t deadline_ns_;
+  const bool is_local_;
+  const bool waits_;
+  std::vector<Entry> entries_;
+  std::vector<size_t> round_;  // entries
+  size_t next_ = 0;            // in `round_`
+  bool is_last_moment_ = false;
+};
+
+}  // namespace obj::client

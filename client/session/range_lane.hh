@@ -1,0 +1,62 @@
+// SPDX-License-Identifier: Apache-2.0
+// client/session/range_lane.hh -- the part of the session segment that one kReadRanges uses.
+//
+// See docs/internals/ranges.md.
+#pragma once
+
+#include <cstddef>
+#include <cstdint>
+#include <type_traits>
+
+namespace obj::session {
+
+inline constexpr uint32_t kRangeLanesMax = 16;
+inline constexpr uint32_t kLaneRangesMax = 256;
+inline constexpr uint32_t kLaneDataBytes = 1u << 20;
+
+struct RangeRequest {
+  uint8_t id[16];       // 0
+  uint64_t offset;      // 16: in the object's data
+  uint32_t size_bytes;  // 24: 0 asks only for the object's size
+  uint32_t at;          // 28: where the bytes go in RangeLane::data
+};
+static_assert(sizeof(RangeRequest) == 32);
+
+enum class RangeVerdict : uint32_t {
+  kOk = 0,
+  kOutside = 1,      // the range does not lie within the object, or within the lane
+  kAbsent = 2,       // no node has the object
+  kNotReady = 3,     // it is not sealed yet, or no node can read it at the moment
+  kNoDirectory = 4,  // the directory has not said where it is
+  kLate = 5,         // the request ended before the bytes arrived
+  kMoved = 6,        // the copy is not where it was reported
+  kUnreachable = 7,  // its holder does not answer
+  kUnreadable = 8,   // its storage does not answer, or cannot read it
+  kDamaged = 9,      // all its records are damaged
+  kNotHere = 10,     // the timeout was 0, so no other node was asked
+};
+
+// With kOk and kOutside, the first three fields identify the put.
+struct RangeResult {
+  uint64_t object_bytes;  // 0
+  uint64_t version;       // 8
+  uint32_t origin;        // 16
+  uint32_t node;          // 20: the other node that was tried last, or 0
+  RangeVerdict verdict;   // 24
+  uint32_t reserved;      // 28
+};
+static_assert(sizeof(RangeResult) == 32);
+
+// The client writes `requests`, and the daemon writes the rest.
+struct RangeLane {
+  RangeRequest requests[kLaneRangesMax];
+  RangeResult results[kLaneRangesMax];
+  std::byte data[kLaneDataBytes];
+};
+static_assert(sizeof(RangeLane) % 4096 == 0 && std::is_trivially_copyable_v<RangeLane>);
+
+// Completion::state of a kReadRanges: reads of failed ranges may still write to the lane, and the
+// next request on it waits for them.
+inline constexpr uint16_t kLaneIsBusy = 1;
+
+}  // namespace obj::session

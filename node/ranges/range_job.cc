@@ -1,0 +1,303 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "node/ranges/range_job.hh"
+
+#include <algorithm>
+#include <array>
+#include <cstring>
+
+#include "base/check.hh"
+#include "node/cluster/locations.hh"
+#include "node/cluster/remote_objects.hh"
+
+namespace obj {
+
+using session::RangeVerdict;
+
+void RangeJob::begin(session::RangeLane& lane, uint32_t count, bool is_local) {
+  lane_ = &lane;
+  count_ = open_ = count;
+  is_local_ = is_local;
+  if (entries_.size() < count) entries_.resize(count);
+  for (uint32_t index = 0; index < count; index++) {
+    Entry& entry = entries_[index];
+    entry.task.begin(lane.requests[index]);
+    entry.stage = Stage::kNew;
+    entry.is_located = false;
+    entry.tried = 0;
+    ready_.push_back(index);
+  }
+}
+
+void RangeJob::advance() {
+  if (ready_.empty()) return;
+  advancing_.swap(ready_);
+  for (const uint32_t index : advancing_) {
+    if (entries_[index].stage == Stage::kNew) {
+      look_here(index);
+    } else {
+      carry_out(index, entries_[index].next);
+    }
+  }
+  advancing_.clear();
+  if (!unlocated_.empty()) send_lookups();
+}
+
+void RangeJob::schedule(uint32_t index, Next next) {
+  Entry& entry = entries_[index];
+  if (next == Next::kDone) return close(entry);
+  entry.stage = Stage::kReady;
+  entry.next = next;
+  ready_.push_back(index);
+}
+
+void RangeJob::close(Entry& entry) {
+  entry.stage = Stage::kDone;
+  open_--;
+}
+
+// ---- this node ----------------------------------------------------------------------------------
+
+void RangeJob::look_here(uint32_t index) {
+  Entry& entry = entries_[index];
+  RangeTask& task = entry.task;
+  const ClusterParts& parts = sources_.parts;
+  const ObjectId& id = task.copy().id;
+  if (uint64_t{task.request().at} + task.request().size_bytes > session::kLaneDataBytes) {
+    task.result().verdict = RangeVerdict::kOutside;
+    return close(entry);
+  }
+  if (const auto sight = parts.store.look_up(id)) {
+    if (sight->placement.is_moving) return ready_.push_back(index);
+    if (sight->sealed) return copy_from_memory(entry, *parts.store.find_sealed(id));
+    task.result().verdict = RangeVerdict::kNotReady;
+  }
+  const SpilledObject* const record = parts.find_record(id);
+  if (record == nullptr) {
+    if (parts.storage != nullptr && parts.storage->withheld().find(id) != nullptr) {
+      task.result().verdict = RangeVerdict::kNotReady;
+    }
+    return locate(index);
+  }
+  const SpillCopy& copy = record->copy;
+  if (!task.set_put(copy.data_bytes, copy.metadata_bytes, copy.origin, copy.version)) {
+    return close(entry);
+  }
+  if (is_local_) {
+    task.note_failure(RangeVerdict::kLate);
+    return close(entry);
+  }
+  entry.source = Source::kOwnRecord;
+  carry_out(index, task.use({}, kRecordSlot, copy.origin, 0));
+}
+
+void RangeJob::copy_from_memory(Entry& entry, const Placement& placement) {
+  close(entry);
+  const ClusterParts& parts = sources_.parts;
+  RangeTask& task = entry.task;
+  if (!task.set_put(placement.data_bytes, placement.metadata_bytes,
+                    shape_of(placement, parts.self).origin, placement.version)) {
+    return;
+  }
+  const std::span target(lane_->data + task.request().at, task.request().size_bytes);
+  const uint64_t from = placement.offset + task.request().offset;
+  task.result().verdict = RangeVerdict::kOk;
+  if (from < parts.arena.size()) {
+    std::memcpy(target.data(), parts.arena.data() + from, target.size());
+  } else if (!parts.fallback->read(from - parts.arena.size(), target)) {
+    task.note_failure(RangeVerdict::kUnreadable);
+  }
+}
+
+// ---- the directory ------------------------------------------------------------------------------
+
+void RangeJob::locate(uint32_t index) {
+  Entry& entry = entries_[index];
+  if (sources_.cluster == nullptr) return close(entry);
+  if (is_local_) {
+    RangeVerdict& verdict = entry.task.result().verdict;
+    if (verdict == RangeVerdict::kAbsent) verdict = RangeVerdict::kNotHere;
+    return close(entry);
+  }
+  entry.stage = Stage::kLocating;
+  unlocated_.push_back(index);
+}
+
+void RangeJob::send_lookups() {
+  std::array<ObjectId, directory::wire::kLookupIdsMax> ids;
+  for (std::span<const uint32_t> rest = unlocated_; !rest.empty();) {
+    const auto some = rest.first(std::min(rest.size(), ids.size()));
+    rest = rest.subspan(some.size());
+    for (size_t i = 0; i < some.size(); i++) ids[i] = entries_[some[i]].task.copy().id;
+    lookups_.push_back(sources_.cluster->directory().lookup_batch(
+        std::span(ids).first(some.size()),
+        [this, indices = std::vector(some.begin(), some.end())](directory::wire::Answers answers) {
+          on_located(indices, answers);
+        }));
+  }
+  unlocated_.clear();
+}
+
+void RangeJob::on_located(std::span<const uint32_t> indices, directory::wire::Answers answers) {
+  has_progress_ = true;
+  for (const uint32_t index : indices) {
+    Entry& entry = entries_[index];
+    OBJ_CHECK(answers.next(entry.located));
+    entry.is_located = true;
+    schedule(index, Next::kPickSource);
+  }
+}
+
+void RangeJob::cancel_lookups() {
+  for (const auto ticket : lookups_) sources_.cluster->directory().cancel_batch(ticket);
+  lookups_.clear();
+}
+
+// ---- sources ------------------------------------------------------------------------------------
+
+// The lowest goes first. Negative: this copy is no source.
+int RangeJob::rank_of(const directory::Location& location) const {
+  const ClusterParts& parts = sources_.parts;
+  if (location.node.node == parts.self.node) return -1;
+  switch (location.copy.state) {
+    case directory::CopyState::kSealed: return 0;
+    case directory::CopyState::kShared: {
+      const SharedPlace place = place_of(location.copy, location.node.node);
+      return parts.storage != nullptr && parts.storage->reaches(place) ? 1 : -1;
+    }
+    case directory::CopyState::kSpilled: return 2;
+    case directory::CopyState::kPartial: break;
+  }
+  return -1;
+}
+
+RangeJob::Next RangeJob::pick_source(Entry& entry) {
+  RangeTask& task = entry.task;
+  const directory::Answer& located = entry.located;
+  const directory::ObjectShape& shape = located.shape;
+  if (located.status == directory::LookupStatus::kRetry) {
+    task.note_failure(RangeVerdict::kNoDirectory);
+  }
+  if (located.status != directory::LookupStatus::kFound || shape.data_bytes > kDataBytesMax ||
+      !task.set_put(shape.data_bytes, shape.metadata_bytes, shape.origin, shape.version)) {
+    return Next::kDone;
+  }
+  uint32_t best = 0;
+  int best_rank = -1;
+  for (uint32_t i = 0; i < located.copies_shown && best_rank != 0; i++) {
+    const int rank = (entry.tried >> i & 1) != 0 ? -1 : rank_of(located.copies[i]);
+    if (rank < 0 || (best_rank >= 0 && rank >= best_rank)) continue;
+    best = i;
+    best_rank = rank;
+  }
+  if (best_rank < 0) {
+    if (!task.has_failed()) task.note_failure(RangeVerdict::kNotReady);
+    return Next::kDone;
+  }
+  entry.tried = static_cast<uint8_t>(entry.tried | 1U << best);
+  const auto& [node, copy] = located.copies[best];
+  if (copy.state != directory::CopyState::kShared) {
+    entry.source = Source::kOtherNode;
+    return task.use(node, copy.slot, copy.generation, copy.offset);
+  }
+  entry.source = Source::kSharedRecord;
+  entry.shared_place = sources_.parts.storage->local_place(place_of(copy, node.node));
+  return task.use({}, kRecordSlot, shape.origin, 0);
+}
+
+// ---- reads --------------------------------------------------------------------------------------
+
+void RangeJob::carry_out(uint32_t index, Next next) {
+  Entry& entry = entries_[index];
+  if (next == Next::kPickSource) {
+    if (!entry.is_located) return locate(index);
+    next = pick_source(entry);
+  }
+  if (next == Next::kDone) return close(entry);
+  post(index, next == Next::kPostCheck);
+}
+
+void RangeJob::post(uint32_t index, bool is_check) {
+  Entry& entry = entries_[index];
+  entry.stage = Stage::kPosted;
+  in_flight_++;
+  ReadOrder order = entry.task.order(first_cookie_ + index, lane_->data);
+  if (entry.source == Source::kOtherNode) {
+    sources_.remote_reads++;
+    PeerTable& peers = sources_.cluster->driver().peers();
+    if (!is_check) return peers.post(order.copy.node, order);
+    return peers.post(order.copy.node, CheckOrder{order.cookie, order.copy});
+  }
+  if (is_check) order.size_bytes = 0;
+  if (entry.source == Source::kOwnRecord) return sources_.records.post(order, nullptr);
+  const directory::ObjectShape& shape = entry.located.shape;
+  const SpilledObject record{{order.copy.id, shape.origin, shape.data_bytes, shape.metadata_bytes,
+                              shape.version, shape.attributes},
+                             entry.shared_place};
+  sources_.records.post(order, &record);
+}
+
+// False: the job has finished, and the completion only gives the memory back.
+bool RangeJob::take_completion(Entry& entry, const Error* error) {
+  in_flight_--;
+  has_progress_ = true;
+  if (entry.source == Source::kOtherNode) {
+    sources_.remote_reads--;
+    if (error != nullptr && error->code == ErrorCode::kDisconnected) {
+      sources_.cluster->driver().peers().suspect(entry.task.copy().node, sources_.now_ns);
+    }
+  }
+  return entry.stage == Stage::kPosted;
+}
+
+void RangeJob::on_read_done(uint32_t index, const Result<ReadProof>& result, ReadVia via) {
+  Entry& entry = entries_[index];
+  if (result && entry.source == Source::kOtherNode) {
+    sources_.cluster->driver().count_received(via, entry.task.copy().node.node,
+                                              entry.task.request().size_bytes);
+  }
+  if (!take_completion(entry, result ? nullptr : &result.error())) return;
+  schedule(index, entry.task.on_read_done(result));
+}
+
+void RangeJob::on_check_done(uint32_t index, const Result<SlotSighting>& result) {
+  Entry& entry = entries_[index];
+  if (!take_completion(entry, result ? nullptr : &result.error())) return;
+  schedule(index, entry.task.on_check_done(result));
+}
+
+void RangeJob::cancel_post(uint32_t index) {
+  const Entry& entry = entries_[index];
+  if (entry.source != Source::kOtherNode) return sources_.records.cancel(first_cookie_ + index);
+  sources_.cluster->driver().peers().cancel(entry.task.copy().node, first_cookie_ + index);
+}
+
+// ---- ends ---------------------------------------------------------------------------------------
+
+void RangeJob::give_up_waiting() {
+  cancel_lookups();
+  for (uint32_t index = 0; index < count_; index++) {
+    Entry& entry = entries_[index];
+    if (entry.stage == Stage::kPosted) cancel_post(index);
+    if (entry.stage != Stage::kLocating) continue;
+    entry.task.note_failure(RangeVerdict::kNoDirectory);
+    close(entry);
+  }
+}
+
+void RangeJob::finish() {
+  cancel_lookups();
+  ready_.clear();
+  for (uint32_t index = 0; index < count_; index++) {
+    Entry& entry = entries_[index];
+    const Stage stage = entry.stage;
+    if (stage != Stage::kDone) {
+      entry.task.note_failure(stage == Stage::kLocating ? RangeVerdict::kNoDirectory
+                                                        : RangeVerdict::kLate);
+      close(entry);
+      if (stage == Stage::kPosted) cancel_post(index);
+    }
+    lane_->results[index] = entry.task.result();
+  }
+}
+
+}  // namespace obj

@@ -1,0 +1,109 @@
+// SPDX-License-Identifier: Apache-2.0
+// node/ranges/range_job.hh -- one kReadRanges request: finds each range's object and reads it into
+// the lane. See docs/internals/ranges.md.
+#pragma once
+
+#include <cstddef>
+#include <cstdint>
+#include <span>
+#include <utility>
+#include <vector>
+
+#include "client/session/range_lane.hh"
+#include "directory/client/batch_lookups.hh"
+#include "node/cluster/cluster_parts.hh"
+#include "node/ranges/range_task.hh"
+#include "node/ranges/record_reads.hh"
+
+namespace obj {
+
+class RemoteObjects;
+
+struct RangeSources {
+  RangeSources(const ClusterParts& of, ReadCompletions& completions, RemoteObjects* others)
+      : parts(of), records(of, completions), cluster(others) {}
+
+  const ClusterParts parts;
+  RecordReads records;
+  RemoteObjects* cluster;   // null: the node is alone
+  size_t remote_reads = 0;  // in flight
+  uint64_t now_ns = 0;
+};
+
+// Tries each copy of an object once: in this node's memory, in its storage, in other nodes' memory,
+// on shared storage, and in other nodes' storage. The client asks again for what has failed. A job
+// is reused, and then allocates nothing for a range.
+//
+// Threads: the reactor thread.
+class RangeJob {
+ public:
+  // A cookie is `first_cookie` plus the index of its range.
+  RangeJob(RangeSources& sources, ReadCookie first_cookie)
+      : sources_(sources), first_cookie_(first_cookie) {}
+
+  // `is_local`: only this node's memory and fallback file count.
+  // REQUIRES: !is_reading(), and `lane` stays mapped until that holds again.
+  void begin(session::RangeLane& lane, uint32_t count, bool is_local);
+  // Posts the lookups, reads and checks that are due.
+  void advance();
+  bool has_work() const { return !ready_.empty(); }
+  bool is_done() const { return open_ == 0; }
+  // Gives up on the sources and lookups that it waits for, so that other sources get their turn.
+  void give_up_waiting();
+  // Writes the results to the lane, with a cause for each open range, and cancels its reads.
+  void finish();
+  // A transport still owns a part of the lane.
+  bool is_reading() const { return in_flight_ > 0; }
+  // Whether anything has arrived since the last call.
+  bool take_progress() { return std::exchange(has_progress_, false); }
+
+  void on_read_done(uint32_t index, const Result<ReadProof>& result, ReadVia via);
+  void on_check_done(uint32_t index, const Result<SlotSighting>& result);
+
+ private:
+  using Next = RangeTask::Next;
+  enum class Stage : uint8_t { kNew, kLocating, kReady, kPosted, kDone };
+  enum class Source : uint8_t { kOwnRecord, kSharedRecord, kOtherNode };
+  struct Entry {
+    RangeTask task;
+    Stage stage = Stage::kDone;
+    Next next = Next::kDone;  // while it is kReady
+    Source source = Source::kOwnRecord;
+    bool is_located = false;
+    uint8_t tried = 0;  // a bit for each copy in `located`
+    SpillPlace shared_place{};
+    directory::Answer located{};
+  };
+  static_assert(directory::kCopiesShownMax <= 8);
+
+  void look_here(uint32_t index);
+  void copy_from_memory(Entry& entry, const Placement& placement);
+  void locate(uint32_t index);
+  void send_lookups();
+  void on_located(std::span<const uint32_t> indices, directory::wire::Answers answers);
+  void cancel_lookups();
+  Next pick_source(Entry& entry);
+  int rank_of(const directory::Location& location) const;
+  void carry_out(uint32_t index, Next next);
+  void post(uint32_t index, bool is_check);
+  void cancel_post(uint32_t index);
+  bool take_completion(Entry& entry, const Error* error);
+  void schedule(uint32_t index, Next next);
+  void close(Entry& entry);
+
+  RangeSources& sources_;
+  const ReadCookie first_cookie_;
+  session::RangeLane* lane_ = nullptr;
+  std::vector<Entry> entries_;  // the first `count_` are in use
+  uint32_t count_ = 0;
+  uint32_t open_ = 0;
+  uint32_t in_flight_ = 0;
+  bool is_local_ = false;
+  bool has_progress_ = false;
+  std::vector<uint32_t> ready_;      // entries that are kNew or kReady
+  std::vector<uint32_t> advancing_;  // scratch
+  std::vector<uint32_t> unlocated_;  // scratch
+  std::vector<directory::BatchLookups::Ticket> lookups_;
+};
+
+}  // namespace obj

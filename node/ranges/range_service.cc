@@ -1,0 +1,145 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "node/ranges/range_service.hh"
+
+#include <algorithm>
+
+#include "node/cluster/remote_objects.hh"
+
+namespace obj {
+
+using session::kLaneRangesMax;
+
+void RangeService::attach(RemoteObjects& cluster) {
+  cluster_ = &cluster;
+  cluster.driver().set_direct_reads(*this);
+}
+
+// A client reuses a lane with an open request only when it has given up on that request.
+void RangeService::read(RequestId request, const op::ReadRanges& read, const SharedLanes& lanes,
+                        uint64_t now_ns) {
+  if (!sources_) sources_ = std::make_unique<RangeSources>(parts_(), completions(), cluster_);
+  is_active_ = true;
+  sources_->now_ns = now_ns;
+  Lane& lane = lane_for(request.session, read.lane);
+  if (lane.open) answer(lane, session::Outcome::kCancelled);
+  lane.memory = lanes;
+  lane.open = Open{request.tag, read.count, read.timeout_ms == 0,
+                   deadline_after_ms(now_ns, read.timeout_ms)};
+  advance(lane, now_ns);
+}
+
+RangeService::Lane& RangeService::lane_for(SessionId session, uint32_t number) {
+  for (Lane* const lane : busy_) {
+    if (lane->session == session && lane->number == number) return *lane;
+  }
+  if (idle_.empty()) {
+    const ReadCookie first_cookie = PullDriver::kDirectReads << 32 | lanes_.size() * kLaneRangesMax;
+    idle_.push_back(lanes_.emplace_back(std::make_unique<Lane>(*sources_, first_cookie)).get());
+  }
+  Lane& lane = *busy_.emplace_back(idle_.back());
+  idle_.pop_back();
+  lane.session = session;
+  lane.number = number;
+  return lane;
+}
+
+void RangeService::cancel(RequestId request) {
+  for (Lane* const lane : busy_) {
+    if (lane->session == request.session && lane->open && lane->open->tag == request.tag) {
+      return answer(*lane, session::Outcome::kCancelled);
+    }
+  }
+}
+
+void RangeService::end_session(SessionId session) {
+  for (Lane* const lane : busy_) {
+    if (lane->session == session) drop_request(*lane);
+  }
+}
+
+void RangeService::stop() {
+  for (Lane* const lane : busy_) drop_request(*lane);
+}
+
+void RangeService::advance(uint64_t now_ns) {
+  sources_->now_ns = now_ns;
+  if (sources_->records.next_deadline_ns() <= now_ns) sources_->records.step(now_ns);
+  std::erase_if(busy_, [&](Lane* lane) {
+    if (lane->open) advance(*lane, now_ns);
+    if (lane->open || lane->job.is_reading()) return false;
+    lane->memory = nullptr;
+    idle_.push_back(lane);
+    return true;
+  });
+  is_active_ = !busy_.empty() || sources_->records.is_active();
+}
+
+void RangeService::advance(Lane& lane, uint64_t now_ns) {
+  Open& open = *lane.open;
+  RangeJob& job = lane.job;
+  if (!open.is_begun) {
+    if (job.is_reading()) {
+      if (now_ns >= open.deadline_ns) answer(lane, session::Outcome::kTimeout);
+      return;
+    }
+    open.is_begun = true;
+    job.begin(lane.memory[lane.number], open.count, open.is_local);
+    lane.stalls_at_ns = now_ns + kStallNs;
+  }
+  job.advance();
+  // A local request waits only for an object that is being moved in memory.
+  if (job.is_done() || (now_ns >= open.deadline_ns && !open.is_local)) {
+    return answer(lane, session::Outcome::kOk);
+  }
+  if (job.take_progress()) lane.stalls_at_ns = now_ns + kStallNs;
+  if (now_ns < lane.stalls_at_ns) return;
+  lane.stalls_at_ns = now_ns + kStallNs;
+  job.give_up_waiting();
+}
+
+void RangeService::answer(Lane& lane, session::Outcome outcome) {
+  session::Completion completion{};
+  completion.tag = lane.open->tag;
+  completion.outcome = outcome;
+  drop_request(lane);
+  completion.state = lane.job.is_reading() ? session::kLaneIsBusy : 0;
+  answers_.complete(lane.session, completion, {});
+}
+
+void RangeService::drop_request(Lane& lane) {
+  if (lane.open && lane.open->is_begun) lane.job.finish();
+  lane.open.reset();
+}
+
+uint64_t RangeService::next_event_ns() const {
+  uint64_t next_ns = sources_->records.next_deadline_ns();
+  for (const Lane* const lane : busy_) {
+    const RangeJob& job = lane->job;
+    if (lane->open && lane->open->is_begun) {
+      if (job.has_work() || job.is_done()) return 0;
+      next_ns = std::min(next_ns, lane->stalls_at_ns);
+    } else if (!job.is_reading()) {
+      return 0;
+    }
+    if (lane->open) next_ns = std::min(next_ns, lane->open->deadline_ns);
+  }
+  return next_ns;
+}
+
+RangeJob& RangeService::job_of(ReadCookie cookie) {
+  return lanes_[static_cast<uint32_t>(cookie) / kLaneRangesMax]->job;
+}
+
+void RangeService::on_read_done(ReadCookie cookie, const Result<ReadProof>& result) {
+  job_of(cookie).on_read_done(cookie % kLaneRangesMax, result, ReadVia::kVerbs);
+}
+
+void RangeService::on_read_arrived(ReadCookie cookie, ReadProof proof, ReadVia via) {
+  job_of(cookie).on_read_done(cookie % kLaneRangesMax, proof, via);
+}
+
+void RangeService::on_check_done(ReadCookie cookie, const Result<SlotSighting>& result) {
+  job_of(cookie).on_check_done(cookie % kLaneRangesMax, result);
+}
+
+}  // namespace obj

@@ -1,0 +1,94 @@
+// SPDX-License-Identifier: Apache-2.0
+// node/ranges/range_service.hh -- serves kReadRanges: gives each request its lane and its deadline.
+// See docs/internals/ranges.md.
+#pragma once
+
+#include <cstddef>
+#include <cstdint>
+#include <functional>
+#include <memory>
+#include <optional>
+#include <utility>
+#include <vector>
+
+#include "base/clock.hh"
+#include "node/ranges/range_job.hh"
+#include "node/service/answers.hh"
+#include "node/service/range_requests.hh"
+
+namespace obj {
+
+// A request is answered at its deadline, also if a transport still owns a part of its lane. The
+// lane then stays mapped, and its next request waits, until those reads have completed.
+//
+// Lifetime: `answers` must outlive it. The cluster and the parts must live until the last call.
+// Threads:  the reactor thread.
+class RangeService : public RangeRequests, private ReadCompletions {
+ public:
+  // If nothing arrives for a request for so long, it tries its next sources.
+  static constexpr uint64_t kStallNs = 10'000'000'000;
+
+  // `parts` is called at the first request.
+  RangeService(Answers& answers, std::function<ClusterParts()> parts)
+      : answers_(answers), parts_(std::move(parts)) {}
+  // Before the first request.
+  void attach(RemoteObjects& cluster);
+
+  void read(RequestId request, const op::ReadRanges& read, const SharedLanes& lanes,
+            uint64_t now_ns) override;
+  void cancel(RequestId request) override;
+  void end_session(SessionId session) override;
+
+  void step(uint64_t now_ns) {
+    if (is_active_) advance(now_ns);
+  }
+  uint64_t next_deadline_ns() const { return is_active_ ? next_event_ns() : kForeverNs; }
+
+  // Drops all requests without an answer, and cancels their reads.
+  void stop();
+  size_t remote_reads_in_flight() const { return sources_ ? sources_->remote_reads : 0; }
+
+ private:
+  struct Open {
+    uint32_t tag;
+    uint32_t count;
+    bool is_local;
+    uint64_t deadline_ns;
+    bool is_begun = false;
+  };
+  struct Lane {
+    Lane(RangeSources& sources, ReadCookie first_cookie) : job(sources, first_cookie) {}
+
+    RangeJob job;
+    SessionId session = 0;
+    uint32_t number = 0;
+    SharedLanes memory;
+    std::optional<Open> open;
+    uint64_t stalls_at_ns = 0;
+  };
+
+  Lane& lane_for(SessionId session, uint32_t number);
+  void advance(uint64_t now_ns);
+  void advance(Lane& lane, uint64_t now_ns);
+  void answer(Lane& lane, session::Outcome outcome);
+  static void drop_request(Lane& lane);
+  uint64_t next_event_ns() const;
+
+  // ReadCompletions.
+  ReadCompletions& completions() { return *this; }
+  void on_read_done(ReadCookie cookie, const Result<ReadProof>& result) override;
+  void on_read_arrived(ReadCookie cookie, ReadProof proof, ReadVia via) override;
+  void on_check_done(ReadCookie cookie, const Result<SlotSighting>& result) override;
+  RangeJob& job_of(ReadCookie cookie);
+
+  Answers& answers_;
+  const std::function<ClusterParts()> parts_;
+  RemoteObjects* cluster_ = nullptr;
+  std::unique_ptr<RangeSources> sources_;
+  std::vector<std::unique_ptr<Lane>> lanes_;  // by the number in their cookies
+  std::vector<Lane*> busy_;                   // with a request, or with reads in flight
+  std::vector<Lane*> idle_;
+  bool is_active_ = false;
+};
+
+}  // namespace obj

@@ -1,0 +1,440 @@
+// SPDX-License-Identifier: Apache-2.0
+// Goal: a read of byte ranges returns exactly the bytes of one put, from wherever the object is,
+// and leaves no copy; otherwise it ends in time with a status for each range. Method: libobj's
+// RangeBatch and whole nodes in one thread, on a fake network, fake disks and a fake clock.
+#include <gtest/gtest.h>
+
+#include <algorithm>
+#include <cstring>
+#include <deque>
+#include <functional>
+#include <map>
+#include <memory>
+#include <random>
+#include <vector>
+
+#include "client/api/range_batch.hh"
+#include "store/shared/slot.hh"
+#include "tests/seed.hh"
+#include "tests/sim/whole_cluster.hh"
+
+namespace obj::sim::whole_ranges_test {
+namespace {
+
+using client::RangeBatch;
+using session::Outcome;
+using session::RangeVerdict;
+
+constexpr uint64_t kKiB = 1024;
+constexpr uint64_t kMiB = kKiB * kKiB;
+constexpr uint64_t kMs = 1'000'000;
+constexpr uint32_t kHolder = 1;
+constexpr uint32_t kReader = 2;
+constexpr uint32_t kThird = 3;
+constexpr uint32_t kLanes = 2;
+
+// Cheap to make also when it is large: a block that repeats, with each block's offset in front.
+std::vector<std::byte> content(uint32_t id, uint64_t bytes, uint32_t version = 0) {
+  constexpr uint64_t kBlockBytes = 4099;
+  const std::vector<std::byte> block = whole_content(id, kBlockBytes, version);
+  std::vector<std::byte> all(bytes);
+  for (uint64_t at = 0; at < bytes; at += kBlockBytes) {
+    std::memcpy(&all[at], block.data(), std::min(kBlockBytes, bytes - at));
+    if (at > 0) std::memcpy(&all[at], &at, std::min<uint64_t>(sizeof at, bytes - at));
+  }
+  return all;
+}
+
+struct Wanted {
+  uint32_t id;
+  uint64_t offset;
+  uint64_t size_bytes;
+};
+struct Got {
+  int status;
+  uint64_t object_bytes;
+  std::vector<std::byte> bytes;
+
+  bool is_part_of(const std::vector<std::byte>& whole, uint64_t offset) const {
+    return object_bytes == whole.size() &&
+           (bytes.empty() || std::memcmp(bytes.data(), &whole[offset], bytes.size()) == 0);
+  }
+};
+
+class Ranges : public ::testing::Test {
+ protected:
+  Ranges() { cluster.step_ns = kMs; }
+
+  WholeNode& start(uint32_t number, uint64_t arena_bytes = 64 * kKiB,
+                   FakeTierDisk* disk = nullptr) {
+    WholeNode& node =
+        cluster.start_node(number, {.arena_bytes = arena_bytes, .slots = 1024, .disk = disk});
+    node.range_lanes = std::make_shared<session::RangeLane[]>(kLanes);
+    EXPECT_TRUE(cluster.settle());
+    return node;
+  }
+  WholeNode& holder() { return cluster.node(kHolder); }
+  WholeNode& reader() { return cluster.node(kReader); }
+
+  void put(uint32_t node, uint32_t id, uint64_t bytes, uint32_t version = 0) {
+    objects[id] = content(id, bytes, version);
+    ASSERT_TRUE(cluster.node(node).put(whole_id(id), objects[id]));
+  }
+  // A record that its writer finds when it starts.
+  FakeTierDisk::Record& store(FakeTierDisk& disk, uint32_t id, uint64_t bytes) {
+    std::vector<std::byte> payload = objects[id] = content(id, bytes);
+    payload.resize(transfer_bytes(bytes, 0));
+    return disk.records[disk.next_offset++] = {
+               .copy = {.id = whole_id(id), .origin = id, .data_bytes = bytes},
+               .payload = std::move(payload),
+               .writer = disk.mark != 0 ? kHolder : 0};
+  }
+  session::Completion await(WholeNode& node, uint32_t tag) {
+    EXPECT_TRUE(cluster.run_until([&] { return node.answer(tag) != nullptr; }));
+    return node.answer(tag) != nullptr ? node.answer(tag)->completion : session::Completion{};
+  }
+
+  // What obj_read_ranges() does, on the simulator's clock.
+  std::vector<Got> read(const std::vector<Wanted>& wanted, int32_t timeout_ms = 5000,
+                        bool waits = true) {
+    std::vector<Got> got(wanted.size());
+    std::vector<obj_range> ranges(wanted.size());
+    RangeBatch batch(cluster.now_ns(), timeout_ms, waits);
+    for (size_t i = 0; i < wanted.size(); i++) {
+      got[i].bytes.resize(std::min(wanted[i].size_bytes, 16 * kMiB));
+      ranges[i] = {{}, wanted[i].offset, wanted[i].size_bytes, got[i].bytes.data(), 0, 0, 0};
+      std::memcpy(ranges[i].id.bytes, whole_id(wanted[i].id).bytes.data(), OBJ_ID_BYTES);
+      batch.add(ranges[i]);
+    }
+    for (run_round(batch); batch.has_open(); run_round(batch)) {
+      cluster.run_ms(4);
+      if (cluster.now_ns() >= batch.deadline_ns()) break;
+      batch.next_round(cluster.now_ns());
+    }
+    for (size_t i = 0; i < wanted.size(); i++) {
+      got[i].status = ranges[i].status;
+      got[i].object_bytes = ranges[i].object_bytes;
+    }
+    return got;
+  }
+  void run_round(RangeBatch& batch) {
+    struct Flight {
+      uint32_t lane;
+      uint32_t tag;
+      std::vector<RangeBatch::Piece> pieces;
+    };
+    std::deque<Flight> flights;
+    for (uint32_t sent = 0; batch.has_unsent() || !flights.empty();) {
+      if (batch.has_unsent() && flights.size() < kLanes) {
+        Flight& flight = flights.emplace_back(sent++ % kLanes, 0, std::vector<RangeBatch::Piece>());
+        batch.fill(reader().range_lanes[flight.lane], flight.pieces);
+        const uint64_t left_ns =
+            batch.deadline_ns() - std::min(batch.deadline_ns(), cluster.now_ns());
+        flight.tag =
+            reader().ask(op::ReadRanges{flight.lane, static_cast<uint32_t>(flight.pieces.size()),
+                                        static_cast<int32_t>(left_ns / kMs)});
+        continue;
+      }
+      const Flight& first = flights.front();
+      const bool is_ok = await(reader(), first.tag).outcome == Outcome::kOk;
+      batch.take(is_ok ? &reader().range_lanes[first.lane] : nullptr, first.pieces,
+                 cluster.now_ns());
+      flights.pop_front();
+      if (after_lane) after_lane();
+    }
+  }
+
+  void expect_read(const std::vector<Wanted>& wanted, int32_t timeout_ms = 5000) {
+    const std::vector<Got> got = read(wanted, timeout_ms);
+    for (size_t i = 0; i < wanted.size(); i++) {
+      ASSERT_EQ(got[i].status, OBJ_OK) << "range " << i;
+      EXPECT_TRUE(got[i].is_part_of(objects.at(wanted[i].id), wanted[i].offset)) << "range " << i;
+    }
+  }
+  int status_of(Wanted wanted, int32_t timeout_ms = 5000, bool waits = true) {
+    return read({wanted}, timeout_ms, waits).front().status;
+  }
+  // One request of one range, as a client may write it.
+  uint32_t ask(uint32_t id, uint32_t size_bytes, int32_t timeout_ms, uint32_t at = 0) {
+    session::RangeRequest& request = reader().range_lanes[0].requests[0];
+    request = {{}, 0, size_bytes, at};
+    std::memcpy(request.id, whole_id(id).bytes.data(), sizeof request.id);
+    return reader().ask(op::ReadRanges{0, 1, timeout_ms});
+  }
+  RangeVerdict verdict() { return reader().range_lanes[0].results[0].verdict; }
+  void expect_empty_reader() {
+    const Ledger& ledger = reader().store.ledger();
+    EXPECT_EQ(ledger.free_bytes, ledger.capacity_bytes);
+  }
+
+  std::map<uint32_t, FakeTierDisk> disks;
+  WholeCluster cluster;
+  std::map<uint32_t, std::vector<std::byte>> objects;
+  std::function<void()> after_lane;
+};
+
+TEST_F(Ranges, only_the_ranges_travel_and_no_copy_stays) {
+  start(kHolder, 8 * kMiB);
+  start(kReader);
+  put(kHolder, 1, 5 * kMiB);
+  put(kHolder, 2, 0);
+  ASSERT_TRUE(cluster.settle());
+  for (const bool proves : {true, false}) {
+    cluster.fabric.proves = proves;
+    const uint64_t before = reader().objects.pulled_bytes();
+    expect_read({{1, 7, 100}, {1, 7, 100}, {1, 11, 3 * kMiB}, {1, 5 * kMiB - 1, 1}, {2, 0, 0}});
+    EXPECT_EQ(reader().objects.pulled_bytes() - before, 3 * kMiB + 201);
+  }
+  expect_empty_reader();
+}
+
+TEST_F(Ranges, a_long_batch_is_read_into_a_full_node_from_several_places) {
+  store(disks[kReader], 1000, 3000);
+  start(kHolder, kMiB);
+  start(kThird, kMiB);
+  start(kReader, 64 * kKiB, &disks[kReader]);
+  put(kReader, 1001, 64 * kKiB);
+  ASSERT_TRUE(reader().store.pin(whole_id(1001), "test"));
+  std::vector<Wanted> wanted = {{1000, 1, 2999}, {1001, 5, 9}};
+  for (uint32_t id = 1; id <= 700; id++) {
+    put(id % 2 == 0 ? kHolder : kThird, id, 1000);
+    wanted.push_back({id, id, 300});
+  }
+  expect_read(wanted);
+  EXPECT_FALSE(reader().store.look_up(whole_id(1000)));
+}
+
+TEST_F(Ranges, a_range_outside_its_object_fails_alone_and_tells_the_size) {
+  store(disks[kReader], 3, 1000);
+  start(kHolder);
+  start(kReader, 64 * kKiB, &disks[kReader]);
+  put(kHolder, 1, 1000);
+  put(kReader, 2, 1000);
+  for (const uint32_t id : {1U, 2U, 3U}) {
+    const std::vector<Got> got = read({{id, 1000, 0},
+                                       {id, 1001, 0},
+                                       {id, 999, 2},
+                                       {id, UINT64_MAX, 2},
+                                       {id, 2, UINT64_MAX},
+                                       {id, 0, UINT64_MAX},
+                                       {id, 0, 1000}});
+    for (size_t i = 0; i < got.size(); i++) {
+      EXPECT_EQ(got[i].status, i == 0 || i == 6 ? OBJ_OK : OBJ_ERANGE) << id << " " << i;
+      EXPECT_EQ(got[i].object_bytes, 1000U);
+    }
+  }
+  await(reader(), ask(2, 1000, 100, session::kLaneDataBytes - 999));
+  EXPECT_EQ(verdict(), RangeVerdict::kOutside);
+}
+
+TEST_F(Ranges, an_object_that_does_not_exist_is_waited_for) {
+  start(kHolder);
+  start(kReader);
+  const uint64_t begin_ns = cluster.now_ns();
+  EXPECT_EQ(status_of({1, 0, 10}, 5000, false), OBJ_ENOTFOUND);
+  EXPECT_LT(cluster.now_ns(), begin_ns + 100 * kMs);
+  for (int32_t timeout_ms = 150; timeout_ms < 170; timeout_ms++) {
+    EXPECT_EQ(status_of({1, 0, 10}, timeout_ms), OBJ_ENOTFOUND) << timeout_ms;
+  }
+  cluster.after_step = [&, at_ns = cluster.now_ns() + 300 * kMs] {
+    if (cluster.now_ns() == at_ns) put(kHolder, 1, 100);
+  };
+  expect_read({{1, 0, 10}});
+  EXPECT_EQ(status_of({1, 0, 10}, 0), OBJ_ENOTFOUND) << "a timeout of 0 asks only this node";
+}
+
+TEST_F(Ranges, a_long_range_that_runs_out_of_time_has_timed_out) {
+  start(kHolder, 16 * kMiB);
+  start(kReader);
+  put(kHolder, 1, 12 * kMiB);
+  expect_read({{1, 0, 1}});
+  for (int32_t timeout_ms = 1; timeout_ms < 12; timeout_ms++) {
+    EXPECT_EQ(status_of({1, 0, 12 * kMiB}, timeout_ms), OBJ_ETIMEOUT) << timeout_ms;
+    cluster.run_ms(10);
+  }
+}
+
+TEST_F(Ranges, a_silent_directory_is_a_timeout_and_its_successor_answers) {
+  start(kHolder);
+  start(kReader);
+  put(kHolder, 1, 100);
+  cluster.freeze_directory(true);
+  EXPECT_EQ(status_of({1, 0, 10}, 200), OBJ_ETIMEOUT);
+  const uint32_t tag = ask(1, 10, 9000);
+  cluster.run_ms(10);
+  cluster.kill_directory();
+  cluster.start_directory();
+  await(reader(), tag);
+  expect_read({{1, 0, 10}});
+}
+
+TEST_F(Ranges, records_are_read_here_from_their_holder_and_from_shared_storage) {
+  FakeTierDisk& shared = disks[0];
+  shared.mark = 7;
+  uint32_t id = 1;
+  for (FakeTierDisk* const disk : {&disks[kReader], &disks[kThird], &shared}) {
+    store(*disk, id++, 10'000);
+    store(*disk, id++, 3 * kMiB + 5);
+  }
+  const auto read_both = [&](uint32_t small) {
+    expect_read({{small, 17, 5000}, {small + 1, kMiB - 3, 10}, {small + 1, 9, 3 * kMiB - 4}});
+    expect_empty_reader();
+  };
+  start(kThird, 64 * kKiB, &disks[kThird]);
+  start(kReader, 64 * kKiB, &disks[kReader]);
+  read_both(1);
+  EXPECT_EQ(status_of({1, 0, 10}, 0), OBJ_ETIMEOUT);
+  read_both(3);
+  start(kHolder, 64 * kKiB, &shared);
+  cluster.kill_node(kHolder);
+  start(kReader, 64 * kKiB, &shared);
+  read_both(5);
+  EXPECT_EQ(reader().objects.pulled_bytes(), 0U);
+}
+
+TEST_F(Ranges, a_large_record_is_read_whole_once_and_then_piece_by_piece) {
+  store(disks[kHolder], 1, 12 * kMiB);
+  start(kHolder, 64 * kKiB, &disks[kHolder]);
+  start(kReader);
+  expect_read({{1, 5000, 100}});
+  cluster.run_ms(7000);  // the window forgets its buffers
+  const auto before = holder().tier->reads;
+  expect_read({{1, 2 * kMiB + 5000, 100}});
+  EXPECT_EQ(holder().tier->reads - before, 1U);
+}
+
+TEST_F(Ranges, damaged_records_give_no_bytes) {
+  uint32_t id = 1;
+  for (const uint32_t node : {kHolder, kReader}) {
+    store(disks[node], id++, 10'000).is_damaged = true;
+    store(disks[node], id++, 3 * kMiB).is_damaged = true;
+    start(node, 64 * kKiB, &disks[node]);
+  }
+  while (--id > 0) EXPECT_EQ(status_of({id, 9000, 10}), OBJ_EDAMAGED) << id;
+}
+
+TEST_F(Ranges, another_node_replaces_a_damaged_record) {
+  store(disks[kHolder], 1, 3 * kMiB);
+  store(disks[kReader], 1, 3 * kMiB).is_damaged = true;
+  start(kHolder, 64 * kKiB, &disks[kHolder]);
+  start(kReader, 64 * kKiB, &disks[kReader]);
+  expect_read({{1, 9000, 10}});
+}
+
+TEST_F(Ranges, a_range_starts_again_when_its_object_is_put_again) {
+  start(kHolder, 8 * kMiB);
+  start(kReader);
+  put(kHolder, 1, 6 * kMiB);
+  after_lane = [&, lanes = 0]() mutable {
+    if (++lanes != 3) return;
+    await(holder(), holder().ask(op::Delete{whole_id(1)}));
+    put(kHolder, 1, 6 * kMiB, 1);
+    cluster.settle();
+  };
+  ASSERT_TRUE(cluster.settle());
+  expect_read({{1, 1, 6 * kMiB - 1}});
+}
+
+TEST_F(Ranges, a_holder_that_dies_is_replaced_or_named) {
+  start(kHolder);
+  start(kThird);
+  start(kReader);
+  put(kHolder, 1, 1000);
+  put(kHolder, 2, 1000);
+  WholeNode& third = cluster.node(kThird);
+  await(third, third.ask(op::Get{whole_id(1), 1000, 0}));
+  cluster.run_ms(100);
+  cluster.kill_node(kHolder);
+  expect_read(std::vector<Wanted>(20, {1, 0, 1000}), 200);
+  EXPECT_EQ(status_of({2, 0, 1000}, 20'000), OBJ_EUNAVAILABLE);
+}
+
+TEST_F(Ranges, a_frozen_holder_costs_only_its_ranges_and_only_until_the_deadline) {
+  start(kHolder);
+  start(kThird);
+  start(kReader);
+  put(kHolder, 1, 1000);
+  put(kThird, 2, 1000);
+  ASSERT_TRUE(cluster.settle());
+  holder().freeze_reads(true);
+  const uint64_t begin_ns = cluster.now_ns();
+  const std::vector<Got> got = read({{1, 0, 1000}, {2, 0, 1000}}, 300);
+  EXPECT_LE(cluster.now_ns(), begin_ns + 310 * kMs);
+  EXPECT_EQ(got[0].status, OBJ_ETIMEOUT);
+  EXPECT_EQ(got[1].status, OBJ_OK);
+  EXPECT_EQ(status_of({1, 0, 1000}, 55'000), OBJ_EUNAVAILABLE);
+}
+
+TEST_F(Ranges, a_lane_stays_mapped_until_its_reads_have_completed) {
+  start(kHolder);
+  start(kReader);
+  put(kHolder, 1, 1000);
+  ASSERT_TRUE(cluster.settle());
+  holder().freeze_reads(true);
+  const uint32_t tag = ask(1, 1000, -1);
+  ASSERT_TRUE(cluster.run_until([&] { return reader().ranges.remote_reads_in_flight() == 1; }));
+  cluster.run_ms(50);
+  const std::weak_ptr<session::RangeLane[]> lanes = std::exchange(reader().range_lanes, nullptr);
+  reader().service.end_session(1);
+  reader().ranges.step(cluster.now_ns());
+  EXPECT_FALSE(lanes.expired());
+  EXPECT_TRUE(cluster.run_until([&] { return lanes.expired(); }, 100));
+  EXPECT_EQ(reader().ranges.remote_reads_in_flight(), 0U);
+  EXPECT_EQ(reader().answer(tag), nullptr);
+  EXPECT_EQ(reader().ranges.next_deadline_ns(), kForeverNs);
+}
+
+TEST_F(Ranges, a_request_waits_for_the_reads_of_the_one_that_it_replaces) {
+  start(kHolder);
+  start(kReader);
+  put(kHolder, 1, 1000);
+  put(kReader, 2, 1000);
+  ASSERT_TRUE(cluster.settle());
+  holder().freeze_reads(true);
+  const uint32_t first = ask(1, 1000, -1);
+  cluster.run_ms(50);
+  const uint32_t second = ask(2, 1000, 1000);
+  EXPECT_EQ(reader().answer(second), nullptr);
+  EXPECT_EQ(await(reader(), first).outcome, Outcome::kCancelled);
+  EXPECT_EQ(await(reader(), first).state, session::kLaneIsBusy);
+  EXPECT_EQ(await(reader(), second).outcome, Outcome::kOk);
+  EXPECT_EQ(verdict(), RangeVerdict::kOk);
+  const uint32_t third = ask(1, 1000, -1);
+  reader().ask(op::Cancel{third});
+  EXPECT_EQ(await(reader(), third).outcome, Outcome::kCancelled);
+}
+
+// The holder deletes, puts again, spills and evicts all the time, and reads prove nothing.
+TEST_F(Ranges, bytes_are_of_one_put_while_the_holder_reuses_its_memory) {
+  constexpr uint32_t kIds = 6;
+  constexpr uint64_t kBytes = 20'000;
+  std::mt19937_64 random(test_seed());
+  cluster.fabric.proves = false;
+  cluster.fabric.steps_max = 8;
+  start(kHolder, 64 * kKiB, &disks[kHolder]);
+  start(kReader);
+  std::map<uint32_t, std::vector<std::vector<std::byte>>> puts;
+  cluster.after_step = [&] {
+    const auto id = static_cast<uint32_t>(1 + random() % kIds);
+    if (random() % 6 == 0) holder().ask(op::Delete{whole_id(id)});
+    if (holder().holds(whole_id(id))) return;
+    auto bytes = content(id, kBytes, static_cast<uint32_t>(puts[id].size()));
+    if (holder().put(whole_id(id), bytes)) puts[id].push_back(std::move(bytes));
+  };
+  for (uint32_t round = 0; round < 100; round++) {
+    std::vector<Wanted> wanted;
+    for (uint32_t id = 1; id <= kIds; id++) wanted.push_back({id, round, kBytes - round});
+    const std::vector<Got> got = read(wanted, 30'000);
+    for (uint32_t id = 1; id <= kIds; id++) {
+      const Got& one = got[id - 1];
+      ASSERT_EQ(one.status, OBJ_OK);
+      ASSERT_TRUE(std::ranges::any_of(puts[id].rbegin(), puts[id].rend(), [&](const auto& whole) {
+        return one.is_part_of(whole, round);
+      }));
+    }
+  }
+  cluster.after_step = nullptr;
+}
+
+}  // namespace
+}  // namespace obj::sim::whole_ranges_test
