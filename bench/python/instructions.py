@@ -33,6 +33,12 @@ class View(ctypes.Structure):
     _fields_ = [("data", ctypes.c_void_p), ("others", ctypes.c_uint64 * 5)]
 
 
+class Range(ctypes.Structure):
+    _fields_ = [("id", ctypes.c_uint8 * 16), ("offset", ctypes.c_uint64),
+                ("size_bytes", ctypes.c_uint64), ("buffer", ctypes.c_void_p),
+                ("results", ctypes.c_uint64 * 2)]
+
+
 def content(key: bytes) -> bytes:
     return key * (SIZE // len(key))
 
@@ -79,6 +85,14 @@ class Caller:
         for key, view in zip(keys, views):
             require(ctypes.string_at(view.data, SIZE) == content(key), "a get gave wrong bytes")
         self._call("obj_release_many", views, count)
+
+    def read_ranges(self, keys: list[bytes]) -> None:
+        memory = ctypes.create_string_buffer(len(keys) * SIZE)
+        start = ctypes.addressof(memory)
+        ranges = (Range * len(keys))(*(Range(tuple(key), 0, SIZE, start + index * SIZE)
+                                       for index, key in enumerate(keys)))
+        self._call("obj_read_ranges", ranges, ctypes.c_size_t(len(keys)), TIMEOUT_MS, None)
+        require(memory.raw == b"".join(map(content, keys)), "a range has wrong bytes")
 
 
 class CountedDaemon:
@@ -130,6 +144,7 @@ def rows(source: objd.Store, daemon: CountedDaemon) -> Iterator[str]:
     for label, call, keys, limit in (
             ("remote object in a multi-get of 4,000", caller.get_many, remote(4000), 6000),
             ("remote object in a single get", caller.get_each, remote(500), 18000),
+            ("remote object in a read of 4,000 ranges", caller.read_ranges, remote(4000), 4000),
             ("local put on a node with `listen`", caller.put_all, puts, None)):
         count = daemon.count(call, keys)
         verdict = f"{limit:,} | {'yes' if count <= limit else '**no**'}" if limit else "- | -"

@@ -69,8 +69,8 @@ These options may come before or after the command.
 	fraction. Neither implies *--keep*. Of several *--exclusive* puts of one id in the cluster, one succeeds.
 	With *--replicas*, the put returns when _N_ nodes keep the object; more than 1 implies *--keep*.
 
-*get* _ID_ [_FILE_] [*--if-exists*] [*--metadata*] [*--sync*] [*--no-progress*]++
-*get* *--name* _NAME_ [_FILE_] [*--if-exists*] [*--metadata*] [*--sync*] [*--no-progress*]
+*get* _ID_ [_FILE_] [*--range* _OFFSET_:[_LENGTH_]]... [*--if-exists*] [*--metadata*] [*--sync*] [*--no-progress*]++
+*get* *--name* _NAME_ [_FILE_] [*--range* _OFFSET_:[_LENGTH_]]... [*--if-exists*] [*--metadata*] [*--sync*] [*--no-progress*]
 	Write an object's data to _FILE_, directly from the store's memory. The file appears, or replaces an
 	existing one, atomically when it is complete. objctl keeps an existing file's permissions and follows a
 	symbolic link. With *-* or without _FILE_, it writes to standard output. It writes binary data to a
@@ -79,6 +79,11 @@ These options may come before or after the command.
 	Without *--timeout*, objctl waits for an object that is being created, is in storage, or is on another
 	node, and fails at once if no node has it. With *--if-exists* it waits for no put and no seal, also if
 	*--timeout* is given. Without *--timeout*, a ticket implies *--if-exists*.
+
+	*--range* writes only _LENGTH_ bytes from _OFFSET_ on, or the rest without _LENGTH_. Both are sizes such as
+	4096 or 1M. Several ranges are written one behind the other. Only they travel, and no copy stays on this node,
+	so the object may be larger than its arena. objctl holds the ranges in its own memory, and writes nothing if one
+	ends behind the object.
 
 	*--metadata* writes the metadata instead of the data. *--sync* returns only when the file and its name
 	are on disk.

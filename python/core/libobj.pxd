@@ -22,6 +22,7 @@ cdef extern from "obj/obj.h" nogil:
         OBJ_GET_IF_EXISTS
         OBJ_TICKET_BYTES
         OBJ_TICKET_TEXT_BYTES
+        OBJ_RANGE_NO_WAIT
         OBJ_OK
         OBJ_ENOTFOUND
         OBJ_ETIMEOUT
@@ -92,6 +93,21 @@ cdef extern from "obj/obj.h" nogil:
 
     const obj_put_options default_put_options "(struct obj_put_options)OBJ_PUT_OPTIONS_INIT"
 
+    struct obj_range:
+        obj_id id
+        uint64_t offset
+        uint64_t size_bytes
+        void* buffer
+        uint64_t object_bytes
+        int32_t status
+
+    struct obj_range_options:
+        uint32_t flags
+        int (*is_cancelled)(void*) noexcept nogil
+        void* context
+
+    const obj_range_options default_range_options "(struct obj_range_options)OBJ_RANGE_OPTIONS_INIT"
+
     struct obj_scope_options:
         int32_t lasting
         int64_t grace_ms
@@ -116,6 +132,7 @@ cdef extern from "obj/obj.h" nogil:
     int obj_ticket_id(const obj_ticket*, obj_id*)
     void obj_ticket_to_text(const obj_ticket*, char*)
     int obj_ticket_from_text(const char*, obj_ticket*)
+    int obj_read_ranges(obj_client*, obj_range*, size_t, int32_t, const obj_range_options*)
     int obj_release(obj_client*, obj_view*)
     int obj_release_many(obj_client*, obj_view*, size_t)
     int obj_contains(obj_client*, const obj_id*, int*)

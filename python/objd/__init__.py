@@ -13,7 +13,7 @@ from objd._draft import Draft
 from objd._errors import (
     ClosedError, DamagedError, DisconnectedError, Error, ExistsError, LimitError, LostError,
     NotFoundError, NotFoundInTimeError, ReadOnlyError, RefusedError, ScopeEndedError, StartError,
-    StoreFullError, SystemCallError, TimedOutError, TooLargeError, UnavailableError)
+    RangeError, StoreFullError, SystemCallError, TimedOutError, TooLargeError, UnavailableError)
 from objd._listing import Entry
 from objd._lookup import Presence
 from objd._losses import Loss, Losses
@@ -29,7 +29,7 @@ __all__ = [
     "Key", "LimitError", "NotFoundError", "NotFoundInTimeError", "ReadOnlyError", "RefusedError",
     "StartError", "Store", "StoreFullError", "SystemCallError", "TimedOutError", "TooLargeError",
     "UnavailableError", "Entry", "Ref", "Scope", "ScopeEndedError",
-    "Loss", "Losses", "LostError", "Presence", "Ticket", "connect", "start"]
+    "Loss", "Losses", "LostError", "Presence", "RangeError", "Ticket", "connect", "start"]
 
 # Tracebacks and pickles then show the public names.
 for _exported in (AsyncStore, Draft, Entry, Ref, Scope, Store, Error, *Error.__subclasses__(),

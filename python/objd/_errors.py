@@ -82,6 +82,12 @@ class LostError(Error, OSError):
     """The last copy of a kept object is gone. The message names its node."""
 
 
+class RangeError(Error, IndexError):
+    """A byte range ends behind its object, which has `object_size` bytes."""
+
+    object_size = 0
+
+
 class SystemCallError(Error, OSError):
     """A system call failed."""
 
@@ -106,6 +112,7 @@ _BY_STATUS: dict[int, type[Error]] = {
     -15: UnavailableError,
     -16: DamagedError,
     -17: LostError,
+    -18: RangeError,
 }
 
 

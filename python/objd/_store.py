@@ -7,7 +7,7 @@ from collections.abc import Callable, Iterable
 from types import EllipsisType
 from typing import Any, TypeVar, cast
 
-from objd import _batches, _encoding, _fork, _listing, _lookup, _rebuild, _writes
+from objd import _batches, _encoding, _fork, _listing, _lookup, _ranges, _rebuild, _writes
 from objd._async_store import AsyncStore
 from objd._awaiting import Readers
 from objd._batches import several as _several
@@ -178,6 +178,32 @@ class Store(Client):
         A process on any node can pass it to get() as the key, which then needs no directory.
         """
         return make_ticket(self, key)
+
+    def read_range(self, key: Key, offset: int, size: int, timeout: _ranges.Timeout = ...) -> bytes:
+        """Returns `size` bytes of an object's data from `offset` on, wherever the object is.
+
+        Only these bytes travel, and no copy stays on this node. Raises RangeError if the object
+        ends earlier. `timeout` is as for get().
+        """
+        return cast(bytes, self.read_ranges([(key, offset, size)], timeout)[0])
+
+    def read_ranges(self, ranges: Iterable[tuple[Key, int, int]], timeout: _ranges.Timeout = ...,
+                    *, return_exceptions: bool = False) -> list[Any]:
+        """Like read_range() for each (key, offset, size), together and under one timeout.
+
+        Raises for the first range that fails. With `return_exceptions`, each exception takes the
+        place of its range in the result.
+        """
+        return _ranges.read_bytes(self, ranges, timeout, return_exceptions)
+
+    def read_ranges_into(self, ranges: Iterable[tuple[Key, int, Any]],
+                         timeout: _ranges.Timeout = ..., *,
+                         return_exceptions: bool = False) -> list[Any]:
+        """Like read_ranges(), but fills the writable buffer of each (key, offset, buffer).
+
+        Returns the size of each range's object.
+        """
+        return _ranges.read_into(self, ranges, timeout, return_exceptions)
 
     def wait(self, keys: Iterable[_Key], count: int | None = None,
              timeout: float | None = None) -> tuple[list[_Key], list[_Key]]:

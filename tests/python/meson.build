@@ -10,7 +10,7 @@ foreach program : ['objd', 'objctl', 'objrun']
 endforeach
 
 foreach name : ['values', 'pins', 'drafts', 'waiting', 'processes', 'daemon', 'cluster', 'scopes', 'manual',
-                'options', 'batches', 'awaiting', 'tickets',
+                'options', 'batches', 'awaiting', 'ranges', 'tickets',
                 'losses']
   test('python/' + name, package_python,
     args: ['-m', 'pytest', '-q', '-p', 'no:cacheprovider', '-W', 'error::pytest.PytestWarning',

@@ -2,6 +2,7 @@
 // tools/objctl/cli/copy_arguments.cc -- the arguments of put and get.
 #include <cmath>
 
+#include "base/parse.hh"
 #include "tools/objctl/cli/argument_types.hh"
 #include "tools/objctl/cli/subcommand.hh"
 
@@ -69,6 +70,17 @@ class Put : public Subcommand {
   std::string name_;
 };
 
+// OFFSET:LENGTH, or OFFSET: for the rest.
+std::optional<ByteRange> byte_range_from(std::string_view text) {
+  const size_t colon = text.find(':');
+  if (colon == std::string_view::npos) return std::nullopt;
+  const auto offset = obj::parse_size(text.substr(0, colon));
+  if (!offset) return std::nullopt;
+  if (colon + 1 == text.size()) return ByteRange{*offset};
+  const auto size_bytes = obj::parse_size(text.substr(colon + 1));
+  return size_bytes ? std::optional(ByteRange{*offset, *size_bytes}) : std::nullopt;
+}
+
 class Get : public Subcommand {
  public:
   CLI::App* declare(CLI::App& root) override {
@@ -84,10 +96,15 @@ class Get : public Subcommand {
     app->add_flag("--metadata", options_.metadata_only, "Write the metadata instead of the data");
     app->add_flag("--if-exists", options_.if_exists,
                   "Fail as soon as no node has it, also with --timeout");
+    app->add_option("--range", ranges_, "Only these bytes, and leave no copy on this node")
+        ->allow_extra_args(false)
+        ->excludes("--metadata")
+        ->type_name("OFFSET:[LENGTH]");
     app->add_flag("--sync", options_.sync, "Return when the file is safe on disk");
     add_no_progress(*app, options_.no_progress);
     add_examples(*app,
                  "  objctl get name:model-7 model.bin\n"
+                 "  objctl get name:model-7 --range 1G:4K part.bin\n"
                  "  objctl get --name model-7 --timeout 5000 - | sha256sum\n");
     return app;
   }
@@ -95,6 +112,12 @@ class Get : public Subcommand {
   // With --name the only positional argument is the file.
   Converted command() const override {
     GetOptions options = options_;
+    for (const std::string& text : ranges_) {
+      const auto range = byte_range_from(text);
+      if (!range)
+        return std::unexpected("--range: `" + text + "` is not OFFSET:LENGTH, as in 1M:4K");
+      options.ranges.push_back(*range);
+    }
     if (!name_.empty()) {
       if (!second_.empty()) return std::unexpected("with --name only one FILE may follow");
       // A script's variable that is not set must not become standard output.
@@ -120,6 +143,7 @@ class Get : public Subcommand {
   const CLI::Option* first_given_ = nullptr;
   std::string first_;
   std::string second_;
+  std::vector<std::string> ranges_;
   std::string name_;
 };
 

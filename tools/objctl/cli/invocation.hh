@@ -33,6 +33,11 @@ struct PutOptions {
   uint64_t ttl_ms = 0;  // 0: none
 };
 
+struct ByteRange {
+  uint64_t offset = 0;
+  std::optional<uint64_t> size_bytes{};  // nothing: up to the end
+};
+
 struct GetOptions {
   ObjectName object;
   std::string file;  // "-": standard output; empty: that too, but no binary data to a terminal
@@ -40,6 +45,7 @@ struct GetOptions {
   bool sync = false;
   bool no_progress = false;
   bool if_exists = false;
+  std::vector<ByteRange> ranges{};  // empty: the whole object
 };
 
 struct LsOptions {

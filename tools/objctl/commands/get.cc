@@ -7,6 +7,7 @@
 
 #include "tools/objctl/pages/cluster_pages.hh"
 #include "tools/objctl/commands/commands.hh"
+#include "tools/objctl/commands/get_ranges.hh"
 #include "tools/objctl/io/interruption.hh"
 #include "tools/objctl/io/json_fields.hh"
 #include "tools/objctl/io/output_file.hh"
@@ -102,14 +103,21 @@ Outcome<obj_view> get_as_asked(const Session& session, const GetOptions& options
   return get_known(session, options.object, global.json);
 }
 
-}  // namespace
+Outcome<RangeBytes> get_ranges(const Session& session, const GetOptions& options,
+                               std::optional<int32_t> timeout_ms) {
+  const uint32_t flags = options.if_exists ? OBJ_RANGE_NO_WAIT : 0;
+  Outcome<RangeBytes> read = read_ranges(session, options, timeout_ms.value_or(0), flags);
+  if (read.has_value() || timeout_ms) return read;
+  const int status = read.error().status;
+  if (status != OBJ_ENOTFOUND && status != OBJ_ETIMEOUT) return read;
+  OBJCTL_TRY(const bool is_to_come, is_known(session, options.object));
+  if (!is_to_come) return read;
+  return read_ranges(session, options, OBJ_FOREVER, OBJ_RANGE_NO_WAIT);
+}
 
-Outcome<int> run(const GetOptions& options, const GlobalOptions& global) {
-  OBJCTL_TRY(const Session session, Session::open(global, Session::Access::kRead));
+Outcome<int> deliver(std::span<const std::byte> bytes, const GetOptions& options,
+                     const GlobalOptions& global) {
   const std::string what = "get " + options.object.spelling;
-  OBJCTL_TRY(const obj_view view, get_as_asked(session, options, global));
-
-  const std::span<const std::byte> bytes = bytes_of(view, options);
   if (options.file.empty() && is_terminal(STDOUT_FILENO) && looks_binary(bytes)) {
     return std::unexpected(Failure{
         OBJ_EINVAL, what, "binary data could upset the terminal; name a FILE, or - to insist"});
@@ -128,6 +136,18 @@ Outcome<int> run(const GetOptions& options, const GlobalOptions& global) {
                                {"seconds", took.count()}})));
   }
   return kExitOk;
+}
+
+}  // namespace
+
+Outcome<int> run(const GetOptions& options, const GlobalOptions& global) {
+  OBJCTL_TRY(const Session session, Session::open(global, Session::Access::kRead));
+  if (!options.ranges.empty()) {
+    OBJCTL_TRY(const RangeBytes read, get_ranges(session, options, global.timeout_ms));
+    return deliver(read.bytes(), options, global);
+  }
+  OBJCTL_TRY(const obj_view view, get_as_asked(session, options, global));
+  return deliver(bytes_of(view, options), options, global);
 }
 
 }  // namespace objctl

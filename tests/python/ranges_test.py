@@ -1,0 +1,171 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Byte ranges through real daemons: from Python, and so through obj_read_ranges(), and objctl."""
+import concurrent.futures
+import contextlib
+import os
+import random
+import signal
+import socket
+import struct
+import subprocess
+
+import numpy as np
+import pytest
+
+import objd
+import support
+from support import DEADLINE, MIB, Background, wait_until
+
+LARGE = random.Random(1).randbytes(12 * MIB + 5)
+SPANS = [(0, 1), (7, 5000), (MIB - 3, 20_000), (3, len(LARGE) - 3), (len(LARGE), 0)]
+
+
+@contextlib.contextmanager
+def cluster(same_host="off", **settings):
+    """A holder, and a reader whose arena is smaller than LARGE."""
+    with socket.create_server(("127.0.0.1", 0)) as probe:
+        directory = f"127.0.0.1:{probe.getsockname()[1]}"
+    options = {"listen": "127.0.0.1:0", "net_devices": "lo", "same_host": same_host,
+               "transport": os.environ.get("OBJ_TEST_TRANSPORT", "ucx")}
+    with (support.start(directory_listen=directory, **options, **settings) as holder,
+          support.start("4M", directory=directory, **options) as reader):
+        holder.put("large", LARGE)
+        reader.read_range("large", 0, 0, DEADLINE)
+        yield holder, reader
+
+
+@pytest.fixture(scope="module")
+def nodes():
+    with cluster() as both:
+        yield both
+
+
+def check_spans(store, key="large"):
+    got = store.read_ranges([(key, offset, size) for offset, size in SPANS], DEADLINE)
+    assert [part == LARGE[at:at + size] for part, (at, size) in zip(got, SPANS)] == [True] * 5
+
+
+@contextlib.contextmanager
+def stopped(store):
+    with socket.socket(socket.AF_UNIX, socket.SOCK_SEQPACKET) as line:
+        line.connect(store.socket)
+        pid = struct.unpack("3i", line.getsockopt(socket.SOL_SOCKET, socket.SO_PEERCRED, 12))[0]
+    assert pid > 0
+    os.kill(pid, signal.SIGSTOP)
+    try:
+        yield
+    finally:
+        os.kill(pid, signal.SIGCONT)
+
+
+def test_local_ranges_need_no_daemon(store):
+    store.put("large", LARGE)
+    with stopped(store):
+        check_spans(store)
+        assert store.read_ranges([]) == []
+
+
+def test_a_read_only_client_reads_more_than_its_arena_holds(nodes):
+    with objd.connect(nodes[1].socket, read_only=True) as reader:
+        check_spans(reader)
+        assert reader.list() == [] and reader.describe("large", cluster=True).copies == 1
+
+
+def test_ranges_of_a_daemon_on_the_same_host():
+    with cluster(same_host="on") as (_, reader):
+        for _ in range(3):
+            check_spans(reader)
+
+
+def test_buffers_get_bytes_and_each_range_has_its_outcome(nodes):
+    for store in nodes:
+        array, tail = np.zeros((10, 10)), bytearray(b"old")
+        ranges = [("large", 8, array), ("large", len(LARGE) - 2, tail), ("large", 1 << 70, tail),
+                  ("nowhere", 0, tail), ("large", 0, bytearray())]
+        size, beyond, overflowing, missing, empty = store.read_ranges_into(
+            ranges, return_exceptions=True)
+        assert size == empty == beyond.object_size == overflowing.object_size == len(LARGE)
+        assert isinstance(missing, KeyError) and missing.key == "nowhere"
+        assert array.tobytes() == LARGE[8:808] and tail == b"old"
+        with pytest.raises(objd.RangeError, match=f"only {len(LARGE)} bytes"):
+            store.read_ranges_into(ranges)
+
+
+@pytest.mark.parametrize("error, offset, buffer", [
+    (TypeError, 0, b"read-only"), (TypeError, 0, 5), (ValueError, -1, bytearray(1)),
+    (BufferError, 0, np.zeros(8)[::2])])
+def test_bad_arguments(nodes, error, offset, buffer):
+    with pytest.raises(error):
+        nodes[0].read_ranges_into([("large", offset, buffer)])
+
+
+def test_more_threads_than_lanes_wait_and_read(nodes):
+    holder, reader = nodes
+    with concurrent.futures.ThreadPoolExecutor(40) as pool:
+        late = [pool.submit(reader.read_range, "late", 1, 3, DEADLINE) for _ in range(20)]
+        parts = pool.map(lambda at: reader.read_range("large", at, 2 * MIB, DEADLINE), range(20))
+        assert all(part == LARGE[at:at + 2 * MIB] for at, part in enumerate(parts))
+        holder.put("late", b"hello")
+        assert {each.result() for each in late} == {b"ell"}
+    with pytest.raises(objd.NotFoundInTimeError):
+        reader.read_range("never", 0, 1, 1)
+
+
+def test_close_interrupts_a_read(nodes):
+    reader = objd.connect(nodes[1].socket)
+    waiting = Background(lambda: reader.read_range("never", 0, 1, None))
+    waiting.wait_until_blocked()
+    reader.close()
+    assert isinstance(waiting.result(), objd.ClosedError)
+
+
+def test_a_stopped_holder_and_a_client_that_dies_leave_the_reader_working():
+    source = """
+        import objd, sys
+        store = objd.connect(sys.argv[1])
+        print("reading")
+        store.read_range("large", 0, 8 << 20, None)
+    """
+    with cluster() as (holder, reader):
+        check_spans(reader)
+        with stopped(holder), support.script(source, reader.socket) as client:
+            assert client.stdout.readline() == "reading\n"
+            with pytest.raises(objd.TimedOutError):
+                reader.read_range("large", 0, 8 * MIB, 0.2)
+        check_spans(reader)
+
+
+def test_spilled_objects_stay_in_storage(tmp_path):
+    with cluster(spill_directory=[tmp_path], local_fs_capacity_threshold=1) as (holder, reader):
+        holder.put("small", LARGE[:9000])
+        for number in range(3):
+            holder.put(f"filler {number}", LARGE, timeout=DEADLINE)
+        wait_until(lambda: holder.describe("large").state == "spilled")
+        for store in (reader, holder):
+            check_spans(store)
+            assert store.read_range("small", 4000, 5000) == LARGE[4000:9000]
+        assert holder.describe("large").state == "spilled"
+
+
+def test_ranges_in_the_fallback_file(tmp_path):
+    with support.start("16M", fallback_directory=tmp_path, fallback_capacity="64M",
+                       oom_grace_period_s=0, local_fs_capacity_threshold=1) as store:
+        store.put("filler", LARGE)
+        store.put("large", LARGE, timeout=DEADLINE)
+        assert store.read_range("large", 5, 3 * MIB, 0) == LARGE[5:5 + 3 * MIB]
+        check_spans(store)
+
+
+def test_objctl(nodes):
+    def get(*words):
+        return subprocess.run(["objctl", "--socket", nodes[1].socket, "get", *words],
+                              capture_output=True, timeout=DEADLINE)
+
+    got = get("--range", "10:5", "name:large", "--range", "2M:", "-")
+    assert got.returncode == 0 and (got.stdout == LARGE[10:15] + LARGE[2 * MIB:]) is True
+    beyond = get("name:large", "--range", "12M:6")
+    assert beyond.returncode == 1 and b"has 12582917 bytes" in beyond.stderr and not beyond.stdout
+    assert get("name:nowhere", "--range", "0:1").returncode == 1
+    for text in ("5", ":5", "-1:2", "1:x"):
+        assert get("name:large", f"--range={text}").returncode == 2
+    assert get("name:large", "--range", "0:1", "--metadata").returncode == 2
