@@ -32,15 +32,16 @@ void Activation::enqueue(Bundle& bundle, uint64_t now_ns) {
 void Activation::activate(Bundle& bundle) {
   controlled_bundles_++;
   bundle.state = Bundle::State::kActive;
-  count(bundle, true);
+  for (const Want& want : bundle.wants) want.object->active_controlled++;
 }
 
 void Activation::suspend(Bundle& bundle) {
   if (bundle.state == Bundle::State::kLocating) return;
-  if (bundle.state == Bundle::State::kActive) count(bundle, false);
   if (bundle.is_controlled) {
     controlled_bundles_--;
+    for (const Want& want : bundle.wants) want.object->active_controlled--;
   } else {
+    if (bundle.state == Bundle::State::kActive) count(bundle, false);
     active_[bundle.pull_class].erase(bundle.id);
     queued_[bundle.pull_class].erase(bundle.place);
     if (--own_bundles_ == 0) rested_at_ns_ = kForeverNs;
@@ -51,8 +52,12 @@ void Activation::suspend(Bundle& bundle) {
 
 void Activation::give_up(const Bundle& bundle, WantedObject& object) {
   if (bundle.state != Bundle::State::kActive) return;
-  object.active_bundles[bundle.pull_class]--;
-  budget_.update(object);
+  if (bundle.is_controlled) {
+    object.active_controlled--;
+  } else {
+    object.active_bundles[bundle.pull_class]--;
+    budget_.update(object);
+  }
 }
 
 void Activation::start(Bundle& bundle, std::vector<Bundle*>& changed) {

@@ -10,6 +10,7 @@
 #include <vector>
 
 #include "base/clock.hh"
+#include "base/id_table.hh"
 #include "base/object_id.hh"
 #include "fabric/pull/pull_action.hh"
 #include "fabric/pull/pull_class.hh"
@@ -82,6 +83,7 @@ struct Bundle {
 // keep all that they know of it here.
 struct WantedObject {
   ObjectId id;
+  IdLink<WantedObject> link;
   ObjectRecord record;
   Want* wants = nullptr;      // the list's head; null: only the pull keeps this record
   bool local = false;         // sealed in this node's memory
@@ -91,7 +93,8 @@ struct WantedObject {
   bool unsettled = false;     // waits for PullManager::settle()
   uint64_t extent_bytes = 0;  // 0: not known
   PullKey pull = kNoPull;
-  PerClass<uint32_t> active_bundles;
+  PerClass<uint32_t> active_bundles;  // that are not controlled
+  uint32_t active_controlled = 0;
   PullTimeline timeline;
 
   // Its pull is parked. It counts as not located until that pull ends.
@@ -115,6 +118,10 @@ struct WantedObject {
   uint64_t weight_bytes() const { return is_stalled ? 0 : extent_bytes; }
   // The most urgent class of the active bundles that want it; nothing if there is none.
   std::optional<PullClass> active_class() const {
+    return active_controlled > 0 ? PullClass::kGet : budget_class();
+  }
+  // The same without the controlled bundles, whose memory is not the manager's to count.
+  std::optional<PullClass> budget_class() const {
     for (const PullClass pull_class : kAllPullClasses) {
       if (active_bundles[pull_class] > 0) return pull_class;
     }

@@ -37,6 +37,7 @@ namespace pull_action {
 // it changes, until Unsubscribe.
 struct Subscribe {
   ObjectId id;
+  bool is_absent = false;  // the requester has looked for it on this node
 };
 struct Unsubscribe {
   ObjectId id;

@@ -11,6 +11,7 @@ namespace obj {
 
 // An object counts while an active bundle wants it, whether it has arrived (it is pinned then) or
 // not, and on until its pull has given the memory back. Each counts once, however many want it.
+// Controlled bundles do not count.
 class PullBudget {
  public:
   // limit_bytes: what pulls may hold in all just now: the arena less everything that others hold,
@@ -27,9 +28,10 @@ class PullBudget {
 
   // Counts the object anew, after anything about it changed.
   void update(WantedObject& object) {
-    const std::optional<PullClass> active = object.active_class();
+    const std::optional<PullClass> active = object.budget_class();
     const uint64_t weight = object.weight_bytes();
-    const uint64_t charge = active || object.pull != kNoPull || object.sealing ? weight : 0;
+    const bool drains = object.charged_bytes > 0 && (object.pull != kNoPull || object.sealing);
+    const uint64_t charge = active || drains ? weight : 0;
     const bool is_same = charge == object.charged_bytes && weight == object.weighed_bytes &&
                          active == object.charged_class;
     if (!is_same) recharge(object, active, charge);

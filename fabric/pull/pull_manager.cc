@@ -70,7 +70,12 @@ void PullManager::set_pulling(BundleId id, bool is_pulling) {
   OBJ_CHECK(bundle.is_controlled);
   if (is_pulling == (bundle.state == Bundle::State::kActive)) return;
   is_pulling ? activation_.activate(bundle) : activation_.suspend(bundle);
-  mark_all(bundle);
+  size_t passing = 0;  // its first pulls may begin ahead of those that wait
+  for (const Want& want : bundle.wants) {
+    const bool waits =
+        is_pulling && want.object->pull == kNoPull && passing++ >= options_.starts_at_once;
+    waits ? starts_.add(want.object->id, PullClass::kGet) : mark(*want.object);
+  }
 }
 
 Result<BundleId> PullManager::open_bundle(PullClass pull_class, std::span<const ObjectId> ids,
@@ -94,7 +99,7 @@ Result<BundleId> PullManager::open_bundle(PullClass pull_class, std::span<const 
   if (bundle.unlocated < bundle.missing) overdue_.on_located(bundle, now_ns);
   for (WantedObject* object : fresh_) {
     object->timeline = {.requested_ns = now_ns};
-    actions_.emplace_back(pull_action::Subscribe{object->id});
+    actions_.emplace_back(pull_action::Subscribe{object->id, bundle.is_controlled});
   }
   review(bundle, now_ns);
   return id;
@@ -258,7 +263,7 @@ void PullManager::fulfil_wants(WantedObject& object) {
   }
 }
 
-// The bundle goes on without this object.
+// The bundle goes on without this object. The caller must settle the object.
 void PullManager::leave(Want& want) {
   Bundle& bundle = *want.bundle;
   WantedObject& object = *want.object;
@@ -268,7 +273,6 @@ void PullManager::leave(Want& want) {
   bundle.extent_bytes -= object.extent_bytes;
   bundle.needs.reset();
   WantedObjects::remove(want);
-  mark(object);
   if (object.wants == nullptr) let_go(object);
 }
 
@@ -341,6 +345,7 @@ void PullManager::fail(Bundle& bundle, std::vector<PullFailure> failures, uint64
     while (want != nullptr && want->bundle != &bundle) want = want->next;
     if (want == nullptr) return true;  // it came after all, or two things failed it
     ids.push_back(failure.object);
+    mark(*want->object);
     leave(*want);
     return false;
   });
@@ -392,7 +397,7 @@ void PullManager::claim_overdue(uint64_t now_ns) {
 bool PullManager::is_plausible(const ObjectShape& shape) const {
   return shape.extent_bytes > 0 && shape.extent_bytes <= kExtentBytesMax &&
          shape.transfer_bytes <= shape.extent_bytes &&
-         shape.transfer_bytes / runner_.chunk_bytes_min() < Pull::kCheckPart - 1;
+         shape.transfer_bytes < uint64_t{runner_.chunk_bytes_min()} * (Pull::kCheckPart - 1);
 }
 
 // Without what is impossible, and more sources than are of use.
@@ -439,8 +444,7 @@ void PullManager::on_local(const ObjectId& id, uint64_t extent_bytes, uint64_t n
   if (object == nullptr) return;
   has_news_ = true;
   object->sealing = false;
-  mark(*object);
-  if (object->wants == nullptr || object->local) return;
+  if (object->wants == nullptr || object->local) return mark(*object);
   object->local = true;
   object->doomed_at_ns = kForeverNs;
   // Answers go out in the order of the requests, and the list has the newest first.
@@ -456,6 +460,9 @@ void PullManager::on_local(const ObjectId& id, uint64_t extent_bytes, uint64_t n
   }
   if (!object->located) update_located(*object, now_ns);
   fulfil_wants(*object);
+  const bool is_over = object->wants == nullptr && object->pull == kNoPull &&
+                       object->charged_bytes == 0 && !object->unsettled;
+  is_over ? objects_.erase(*object) : mark(*object);
 }
 
 void PullManager::on_local_gone(const ObjectId& id, uint64_t now_ns) {
@@ -502,7 +509,7 @@ void PullManager::set_extent(WantedObject& object, uint64_t extent_bytes) {
     has_own_bundles |= !want->bundle->is_controlled;
   }
   object.extent_bytes = extent_bytes;
-  budget_.update(object);
+  if (has_own_bundles) budget_.update(object);
   if (object.located) note_size(object);
   if (has_own_bundles) refuse_too_large(own_bundles_of(object));
 }
@@ -644,7 +651,7 @@ void PullManager::settle(WantedObject& object, uint64_t now_ns) {
               : actions_.emplace_back(pull_action::Unpin{object.id});
   }
   if (object.wants != nullptr || object.pull != kNoPull) settle_pull(object, now_ns);
-  budget_.update(object);
+  if (activation_.has_own_bundles() || object.charged_bytes > 0) budget_.update(object);
   const bool is_over = object.wants == nullptr && object.pull == kNoPull && !object.sealing;
   if (is_over && !object.unsettled) objects_.erase(object);
 }
@@ -744,14 +751,17 @@ void PullManager::check_bundle(const Bundle& bundle) {
 
 void PullManager::check_object(const WantedObject& object) const {
   PerClass<uint32_t> active;
+  uint32_t controlled = 0;
   for (const Want* want = object.wants; want != nullptr; want = want->next) {
     OBJ_CHECK(want->object == &object);
-    if (want->bundle->state == Bundle::State::kActive) active[want->bundle->pull_class]++;
+    if (want->bundle->state != Bundle::State::kActive) continue;
+    (want->bundle->is_controlled ? controlled : active[want->bundle->pull_class])++;
   }
   OBJ_CHECK(active.values == object.active_bundles.values);
-  OBJ_CHECK(object.charged_class == object.active_class());
-  const bool counts = object.charged_class || object.pull != kNoPull || object.sealing;
-  OBJ_CHECK(object.charged_bytes == (counts ? object.weight_bytes() : 0));
+  OBJ_CHECK(controlled == object.active_controlled);
+  OBJ_CHECK(object.charged_class == object.budget_class());
+  const bool drains = object.charged_bytes > 0 && (object.pull != kNoPull || object.sealing);
+  OBJ_CHECK(object.charged_bytes == (object.charged_class || drains ? object.weight_bytes() : 0));
   OBJ_CHECK(object.pull == kNoPull || runner_.has(object.pull));
   OBJ_CHECK(object.wants != nullptr || object.pull != kNoPull || object.sealing);
 }

@@ -54,7 +54,8 @@ class PullManager final : private PullListener {
   // The same with the priority and bandwidth of a prefetch. No reader is expected, so unread
   // objects do not hold it back, and it queues before prefetches, which they may.
   Result<BundleId> request_replica(const ObjectId& id, uint64_t now_ns);
-  // A bundle of the class kGet whose memory the caller accounts for. It pulls only between
+  // A bundle of the class kGet whose memory the caller accounts for, and whose objects it has not
+  // found on this node. It pulls only between
   // set_pulling(true) and set_pulling(false), and is not parted for missing locations. An object
   // leaves it on arrival, without a pin.
   Result<BundleId> request_controlled(std::span<const ObjectId> ids, uint64_t now_ns);

@@ -25,12 +25,16 @@ class StartQueue {
   bool admit(const ObjectId& id, PullClass pull_class, uint64_t now_ns) {
     note_time(now_ns);
     if (begun_ >= at_once_ + std::min(taken_, at_once_)) {
-      waiting_[pull_class].push_back(id);
-      size_++;
+      add(id, pull_class);
       return false;
     }
     begun_++;
     return true;
+  }
+
+  void add(const ObjectId& id, PullClass pull_class) {
+    waiting_[pull_class].push_back(id);
+    size_++;
   }
 
   // Takes out the oldest of the most urgent class, if the turn has room: admit() will let it begin.

@@ -13,16 +13,15 @@ void WantedObjects::link(Bundle& bundle, std::span<const ObjectId> ids,
   OBJ_CHECK(bundle.wants.empty());
   bundle.wants.reserve(ids.size());  // so that the wants stay where they are
   for (const ObjectId& id : ids) {
-    std::unique_ptr<WantedObject>& object = objects_[id];
-    if (object == nullptr) {
-      object = spares_.take();
-      object->id = id;
-    }
+    WantedObject* const object = &objects_.find_or_insert(id, [&]() -> WantedObject& {
+      WantedObject& spare = *spares_.take().release();
+      spare.id = id;
+      return spare;
+    });
     Want* const head = object->wants;
     if (head != nullptr && head->bundle == &bundle) continue;  // the latest to join is this one
-    if (head == nullptr) fresh.push_back(object.get());
-    Want& want = bundle.wants.emplace_back();
-    want = {.bundle = &bundle, .object = object.get(), .next = head, .previous = nullptr};
+    if (head == nullptr) fresh.push_back(object);
+    Want& want = bundle.wants.emplace_back(Want{.bundle = &bundle, .object = object, .next = head});
     if (head != nullptr) head->previous = &want;
     object->wants = &want;
   }
@@ -69,12 +68,14 @@ void WantedObjects::remove_located(Bundle& bundle) {
 
 void WantedObjects::erase(WantedObject& object) {
   OBJ_CHECK(object.wants == nullptr);
-  const ObjectId id = object.id;
-  std::vector<Source> sources = std::move(object.record.sources);  // for its capacity
-  sources.clear();
-  std::destroy_at(&object);
-  std::construct_at(&object)->record.sources = std::move(sources);
-  spares_.give(*extract(objects_, id));
+  objects_.erase(object);
+  // The other members are as in a new object by now.
+  object.extent_bytes = object.weighed_bytes = 0;
+  object.is_stalled = object.holder_died = false;
+  object.slow_stalls = 0;
+  object.refused_since_ns = object.held_until_ns = kForeverNs;
+  object.last_holder = {};
+  spares_.give(std::unique_ptr<WantedObject>(&object));
 }
 
 std::vector<Source> choose_sources(std::vector<Source> sources, uint64_t transfer_bytes,

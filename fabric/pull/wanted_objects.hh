@@ -10,21 +10,19 @@
 #include "base/seeded_id_hash.hh"
 #include "base/spares.hh"
 #include "fabric/pull/bundle.hh"
-#include "base/flat_map.hh"
 
 namespace obj {
 
 class WantedObjects {
  public:
   // `hash_seed`: random; ids are the users' choice.
-  explicit WantedObjects(uint64_t hash_seed) : objects_(16, SeededIdHash{hash_seed}) {}
+  explicit WantedObjects(uint64_t hash_seed) : objects_(SeededIdHash{hash_seed}) {}
+  ~WantedObjects() {
+    objects_.for_each([](WantedObject& object) { delete &object; });
+  }
 
   // Null if nobody wants it and no pull of it runs.
-  WantedObject* find(const ObjectId& id) const {
-    if (objects_.empty()) return nullptr;  // the usual case, on the path of every put
-    const auto found = objects_.find(id);
-    return found == objects_.end() ? nullptr : found->second.get();
-  }
+  WantedObject* find(const ObjectId& id) const { return objects_.find(id); }
 
   // Links the bundle to its objects, duplicates dropped. Objects that nobody wanted before are
   // appended to `fresh`. REQUIRES: bundle.wants is empty; the bundle stays where it is.
@@ -38,20 +36,20 @@ class WantedObjects {
   // `orphans`. bundle.wants stays readable.
   void unlink(Bundle& bundle, std::vector<WantedObject*>& orphans);
 
-  // REQUIRES: nobody wants it.
+  // REQUIRES: nobody wants it, its record is clear, and it has no pull, pin or charge.
   void erase(WantedObject& object);
 
   size_t size() const { return objects_.size(); }
   template <class Visit>
   void for_each(Visit visit) {
-    for (auto& [id, object] : objects_) visit(*object);
+    objects_.for_each(visit);
   }
 
  private:
   static void unlink(Want& want);
   static void move(Want& from, Want& to);
 
-  FlatMap<ObjectId, std::unique_ptr<WantedObject>, SeededIdHash> objects_;
+  IdTable<WantedObject> objects_;  // owns them
   Spares<WantedObject, 8192> spares_;
 };
 

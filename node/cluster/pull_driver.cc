@@ -107,7 +107,7 @@ void PullDriver::on_read_done(ReadCookie cookie, const Result<ReadProof>& result
 
 void PullDriver::on_read_arrived(ReadCookie cookie, ReadProof proof, ReadVia via) {
   if (cookie >> 32 == kDirectReads) return direct_reads_->on_read_arrived(cookie, proof, via);
-  completions_.push_back({cookie, Result<ReadProof>(proof), via});
+  completions_.emplace_back(cookie, Result<ReadProof>(proof), via);
 }
 
 void PullDriver::on_check_done(ReadCookie cookie, const Result<SlotSighting>& result) {
@@ -216,15 +216,13 @@ void PullDriver::tell_sizes() {
   listeners_.pulls.on_located_batch(now_ns_);
 }
 
-// Waits and prefetches get what admitted calls leave. The manager counts the pulls of those calls
-// against its limit too, so they are added to it.
+// Waits and prefetches get what admitted calls leave.
 void PullDriver::tell_budget() {
   MemoryBudget& budget = admission_.budget();
   if (views_matter() && now_ns_ >= budget.counted_at_ns() + kViewsEveryNs)
     budget.count_views(now_ns_);
   spare_bytes_ = budget.spare_bytes();
-  manager_.on_budget(spare_bytes_ + manager_.budget().active_bytes(PullClass::kGet),
-                     budget.capacity().bytes);
+  manager_.on_budget(spare_bytes_, budget.capacity().bytes);
   manager_.set_strict_limit(budget.admitted_bytes() > 0);
   manager_.on_unread(store_.unread_bytes(), store_.room_for_copies() + reserved_bytes_);
 }
@@ -238,15 +236,19 @@ std::optional<Placement> PullDriver::find_here(const ObjectId& id) const {
 // ---- directory ----------------------------------------------------------------------------------
 
 void PullDriver::handle(const pull_action::Subscribe& action) {
-  if (const auto placement = find_here(action.id)) {
-    manager_.on_local(action.id, extent_bytes(*placement), now_ns_);
-  } else {
-    restores_.restore_here(action.id);  // whatever the directory knows of it
-  }
+  if (!action.is_absent) look_here(action.id);
   const auto* const located = directory_.known(action.id);
   if (located == nullptr) return directory_.subscribe(action.id);
   trusted_.push_back({action.id, now_ns_ + kTrustNs});
   on_locations(action.id, *located, now_ns_);
+}
+
+void PullDriver::look_here(const ObjectId& id) {
+  if (const auto placement = find_here(id)) {
+    manager_.on_local(id, extent_bytes(*placement), now_ns_);
+  } else {
+    restores_.restore_here(id);  // whatever the directory knows of it
+  }
 }
 
 void PullDriver::stop_trusting(uint64_t now_ns) {
@@ -312,16 +314,16 @@ void PullDriver::handle(const pull_action::Reserve& action) {
   const ObjectShape& shape = action.shape;
   Copy& copy = copies_[slot];
   OBJ_CHECK(copy.pull == kNoPull);
-  copy = {.pull = action.pull,
-          .spec = {.id = action.id,
-                   .data_bytes = shape.data_bytes,
-                   .metadata_bytes = shape.metadata_bytes,
-                   .creator = kPullSession,
-                   .role = CopyRole::kSecondary,
-                   .origin = shape.origin,
-                   .version = shape.version,
-                   .attributes = shape.attributes},
-          .extent_bytes = shape.extent_bytes};
+  copy.pull = action.pull;
+  copy.spec.id = action.id;
+  copy.spec.data_bytes = shape.data_bytes;
+  copy.spec.metadata_bytes = shape.metadata_bytes;
+  copy.spec.origin = shape.origin;
+  copy.spec.version = shape.version;
+  copy.spec.attributes = shape.attributes;
+  copy.extent_bytes = shape.extent_bytes;
+  copy.ref.reset();
+  copy.is_shown = false;
   const bool would_drop = !has_storage_ && store_.room_for_copies() < shape.extent_bytes;
   const WantedObject* const object = would_drop ? manager_.find_wanted(action.id) : nullptr;
   const auto go_on = [this, pull = action.pull] {
@@ -363,13 +365,16 @@ void PullDriver::handle(const pull_action::Seal& action) {
   OBJ_CHECK(copy.pull == action.pull && copy.ref);
   copy.pull = kNoPull;
   reserved_bytes_ -= copy.extent_bytes;
-  if (!store_.look(*copy.ref)) {
-    // Deleted while it was pulled.
+  // If it was deleted meanwhile, seal() frees it, which must wait while another node reads it.
+  if (pins_.size() > 0 && pins_.holds(*copy.ref) && !store_.look(*copy.ref)) {
     give_up(*copy.ref);
     return manager_.on_seal_failed(action.id, now_ns_);
   }
   const auto sealed = store_.seal(*copy.ref, kPullSession);
-  OBJ_CHECK(sealed.has_value());
+  if (!sealed) {
+    admission_.wake();
+    return manager_.on_seal_failed(action.id, now_ns_);
+  }
   if (action.is_ahead) listeners_.prefetches.on_prefetched(sealed->ref);
   if (action.is_awaited && !replicas_->is_pulling(action.id))
     latency_.add(action.timeline, now_ns_);

@@ -114,7 +114,11 @@ class PullDriver : public ReadCompletions, private AdmissionListener, private St
   // The copy that one pull fills.
   struct Copy {
     PullKey pull = kNoPull;  // none: the entry is free
-    CreateSpec spec{};
+    CreateSpec spec{.id = {},
+                    .data_bytes = 0,
+                    .metadata_bytes = 0,
+                    .creator = kPullSession,
+                    .role = CopyRole::kSecondary};
     uint64_t extent_bytes = 0;
     std::optional<ObjectRef> ref{};  // nothing while it waits in the admission queue
     bool is_shown = false;
@@ -158,6 +162,7 @@ class PullDriver : public ReadCompletions, private AdmissionListener, private St
   void resubmit_sparing();
   void give_up(ObjectRef copy);
   void give_back(ObjectRef copy);
+  void look_here(const ObjectId& id);
   void tell_sizes();
   void stop_trusting(uint64_t now_ns);
   std::optional<Placement> find_here(const ObjectId& id) const;

@@ -12,6 +12,7 @@
 
 #include "base/clock.hh"
 #include "base/get_hints.hh"
+#include "base/id_table.hh"
 #include "base/object_id.hh"
 #include "client/session/layout.hh"
 #include "fabric/pull/bundle_id.hh"
@@ -47,10 +48,11 @@ struct CallMember {
   ObjectRef ref{};      // while it is in memory
   BundleId bundle = 0;  // that locates and pulls it
 
-  // CallTable's ring of the members with this id.
+  // CallTable's ring of the members with this id, whose oldest is in its table.
   Call* call = nullptr;
   CallMember* next = nullptr;
   CallMember* previous = nullptr;
+  IdLink<CallMember> link{};
 };
 
 // A get, a multi-get, or a wait, pin or restore of one object.

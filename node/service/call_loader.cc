@@ -60,6 +60,8 @@ inline void CallLoader::set_state(CallMember& member, State state, uint64_t aren
 void CallLoader::add(Call& call) {
   call.count(State::kMissing) = static_cast<uint32_t>(call.members.size());
   call.is_resized = true;
+  call.needs_bundle = true;
+  note_change(call);
   for (CallMember& member : call.members) find_here(member);
   context_.counters.restores += call.stored();
 }
@@ -69,6 +71,7 @@ void CallLoader::find_here(CallMember& member) {
   release_hold(member);
   const SpillCopy* const copy = context_.find_cold(member.id);
   if (copy == nullptr && member.bundle != 0) return;  // the cluster says where it is
+  if (copy == nullptr && member.state == State::kMissing && member.call->needs_bundle) return;
   if (copy == nullptr) return set_state(member, State::kMissing, 0);
   set_state(member, State::kStored, extent_bytes(copy->data_bytes, copy->metadata_bytes));
 }

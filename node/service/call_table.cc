@@ -35,11 +35,12 @@ void CallTable::erase(Call& call) {
 
 void CallTable::start(Call& call) {
   call.is_started = true;
+  auto& requests = requests_.of(call.session);
   for (CallMember& member : call.members) {
     member.call = &call;
     link(member);
     if (member.tag == CallMember::kNoTag) continue;
-    requests_.add(call.session, member.tag, &member);
+    requests.add(member.tag, &member);
     call.requests++;
   }
   request_count_ += call.requests;
@@ -49,17 +50,22 @@ void CallTable::start(Call& call) {
 
 void CallTable::stop(Call& call) {
   if (!std::exchange(call.is_started, false)) return;
-  for (CallMember& member : call.members) {
-    unlink(member);
-    forget_request(member);
+  for (CallMember& member : call.members) unlink(member);
+  if (call.requests > 0) {
+    auto& requests = requests_.of(call.session);
+    for (CallMember& member : call.members) {
+      const uint32_t tag = std::exchange(member.tag, CallMember::kNoTag);
+      if (tag != CallMember::kNoTag) requests.erase(tag);
+    }
+    request_count_ -= std::exchange(call.requests, 0);
   }
   if (call.deadline_ns != kForeverNs) by_deadline_.erase(call.by_deadline);
 }
 
 void CallTable::link(CallMember& member) {
-  CallMember*& first = by_id_[member.id];
-  if (first == nullptr) {
-    first = member.next = member.previous = &member;
+  CallMember* const first = &by_id_.find_or_insert(member.id, [&]() -> auto& { return member; });
+  if (first == &member) {
+    member.next = member.previous = &member;
     return;
   }
   CallMember* const last = std::exchange(first->previous, &member);
@@ -69,15 +75,11 @@ void CallTable::link(CallMember& member) {
   member.is_duplicate = last->call == member.call;
 }
 
-void CallTable::unlink(const CallMember& member) {
-  if (member.next == &member) {
-    by_id_.erase(member.id);
-    return;
-  }
+void CallTable::unlink(CallMember& member) {
+  if (member.next == &member) return by_id_.erase(member);
   member.next->previous = member.previous;
   member.previous->next = member.next;
-  CallMember*& first = by_id_.at(member.id);
-  if (first == &member) first = member.next;
+  if (by_id_.contains(member)) by_id_.replace(member, *member.next);
 }
 
 CallMember* CallTable::find(SessionId session, uint32_t tag) {

@@ -8,7 +8,7 @@
 #include <map>
 #include <vector>
 
-#include "base/flat_map.hh"
+#include "base/id_table.hh"
 #include "base/seeded_id_hash.hh"
 #include "node/service/call.hh"
 #include "node/service/request_table.hh"
@@ -38,14 +38,13 @@ class CallTable {
   // Visits the members with this id, oldest first. `visit` must not start or stop calls.
   template <class Visit>
   void for_each_member(const ObjectId& id, Visit visit) {
-    if (by_id_.empty()) return;  // the usual case, on the path of every put
-    const auto found = by_id_.find(id);
-    if (found == by_id_.end()) return;
-    CallMember* member = found->second;
+    CallMember* const oldest = by_id_.find(id);
+    if (oldest == nullptr) return;
+    CallMember* member = oldest;
     do {
       visit(*member);
       member = member->next;
-    } while (member != found->second);
+    } while (member != oldest);
   }
 
   // The call with the earliest deadline, if that is not after `now_ns`.
@@ -60,12 +59,12 @@ class CallTable {
   static constexpr size_t kSpareMembersMax = 256;
 
   void link(CallMember& member);
-  void unlink(const CallMember& member);
+  void unlink(CallMember& member);
 
   std::list<Call> calls_;
   std::list<Call> spares_;  // as new, but for the capacity of their vectors
   RequestTable<CallMember*> requests_;
-  FlatMap<ObjectId, CallMember*, SeededIdHash> by_id_{16, SeededIdHash::random()};  // the oldest
+  IdTable<CallMember> by_id_{SeededIdHash::random()};
   std::multimap<uint64_t, Call*> by_deadline_;
   size_t request_count_ = 0;
 };

@@ -181,7 +181,7 @@ void GetService::take_view(RequestId request, const op::Get& get) {
   }
   CallMember& member = found->second->members[get.member];
   member.pin_cell = get.pin_cell;
-  answer(request, member, peek_sealed(context_.store, member));
+  answer(request, member);
 }
 
 void GetService::end_call(RequestId request, const op::CallEnd& end) {
@@ -281,11 +281,10 @@ void GetService::fail_if_not_waiting(CallMember& member) {
 
 // False: an object has left memory while nothing held it, and the call goes on.
 bool GetService::find_all(Call& call) {
-  found_.clear();
   bool are_all_there = true;
   for (CallMember& member : call.members) {
-    found_.push_back(peek_sealed(context_.store, member));
-    if (found_.back() || member.state != CallMember::State::kInMemory) continue;
+    if (member.is_held || member.state != CallMember::State::kInMemory) continue;
+    if (context_.store.sealed(member.ref)) continue;
     loader_.look_again(member);
     are_all_there = false;
   }
@@ -296,17 +295,14 @@ void GetService::expire(Call& call) {
   const bool lacks_room = !call.is_loading && call.kind != Call::Kind::kWait &&
                           (call.queue == Call::Queue::kWaiting || call.missing() > 0);
   // Before the bundles end: only they keep the directory's answers at hand.
-  found_.clear();
   for (CallMember& member : call.members) {
-    found_.push_back(peek_sealed(context_.store, member));
-    if (found_.back() || member.state == CallMember::State::kFailed) continue;
+    if (member.state == CallMember::State::kFailed || peek_sealed(context_.store, member)) continue;
     const Miss miss = misses_.at_deadline(member.id, lacks_room);
     loader_.fail(member, miss.outcome, miss.why);
   }
   finish(call, context_.now_ns + kKeepAfterPollNs);
 }
 
-// REQUIRES: found_ has the call's objects.
 void GetService::finish(Call& call, uint64_t keep_until_ns) {
   if (call.kind == Call::Kind::kLongGet) {
     const uint32_t tag = call.members.front().tag;
@@ -317,16 +313,15 @@ void GetService::finish(Call& call, uint64_t keep_until_ns) {
     if (tag != CallMember::kNoTag) context_.answer({call.session, tag}, Outcome::kOk);
     return;
   }
-  for (size_t i = 0; i < call.members.size(); i++) {
-    const CallMember& member = call.members[i];
-    if (member.tag != CallMember::kNoTag) answer({call.session, member.tag}, member, found_[i]);
+  for (const CallMember& member : call.members) {
+    if (member.tag != CallMember::kNoTag) answer({call.session, member.tag}, member);
   }
   if (call.kind == Call::Kind::kGet) admission_.on_delivered(call.size(), context_.now_ns);
   discard(call, keep_until_ns);
 }
 
-void GetService::answer(RequestId request, const CallMember& member,
-                        const std::optional<Placement>& found) {
+void GetService::answer(RequestId request, const CallMember& member) {
+  const std::optional<Placement> found = peek_sealed(context_.store, member);
   const Call& call = *member.call;
   if (!found) {
     // For a wait, being in this node's storage is enough.

@@ -116,7 +116,7 @@ class GetService : public BundleListener, public RestoreListener {
   bool find_all(Call& call);
   void expire(Call& call);
   void finish(Call& call, uint64_t keep_until_ns);
-  void answer(RequestId request, const CallMember& member, const std::optional<Placement>& found);
+  void answer(RequestId request, const CallMember& member);
   void discard(Call& call, uint64_t keep_until_ns = 0);
   LongGets::iterator discard(LongGets::iterator long_get);
 
@@ -126,11 +126,10 @@ class GetService : public BundleListener, public RestoreListener {
   CallTable calls_;
   CallLoader loader_;
   CallAdmission admission_;
-  Call* arriving_ = nullptr;                     // a multi-get whose last request has not come
-  LongGets long_gets_;                           // by session and the client's number
-  std::map<SessionId, size_t> long_ids_;         // the members of each session's long gets
-  std::vector<Call*> replanned_;                 // scratch
-  std::vector<std::optional<Placement>> found_;  // by find_all(), for each member
+  Call* arriving_ = nullptr;              // a multi-get whose last request has not come
+  LongGets long_gets_;                    // by session and the client's number
+  std::map<SessionId, size_t> long_ids_;  // the members of each session's long gets
+  std::vector<Call*> replanned_;          // scratch
 };
 
 }  // namespace obj

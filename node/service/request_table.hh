@@ -22,13 +22,28 @@ namespace obj {
 template <class Value>
 class RequestTable {
  public:
+  struct OfSession {
+    Value& add(uint32_t tag, Value value) {
+      if (tag >= by_tag.size()) by_tag.resize(size_t{tag} + 1);
+      OBJ_CHECK(!by_tag[tag]);
+      size++;
+      return by_tag[tag].emplace(std::move(value));
+    }
+    void erase(uint32_t tag) {
+      by_tag[tag].reset();
+      size--;
+    }
+
+    std::vector<std::optional<Value>> by_tag;
+    size_t size = 0;
+  };
+
+  // For many requests of one session. Good until the next call of another method.
+  OfSession& of(SessionId session) { return sessions_[session]; }
+
   // Good until the next add(). REQUIRES: the request has none, and its session checked the tag.
   Value& add(SessionId session, uint32_t tag, Value value) {
-    OfSession& of_session = sessions_[session];
-    if (tag >= of_session.by_tag.size()) of_session.by_tag.resize(size_t{tag} + 1);
-    OBJ_CHECK(!of_session.by_tag[tag]);
-    of_session.size++;
-    return of_session.by_tag[tag].emplace(std::move(value));
+    return of(session).add(tag, std::move(value));
   }
 
   // Null: it has none. Any tag may be asked for. Good until the next add().
@@ -40,11 +55,7 @@ class RequestTable {
   }
 
   // REQUIRES: it has one.
-  void erase(SessionId session, uint32_t tag) {
-    OfSession& of_session = sessions_.at(session);
-    of_session.by_tag[tag].reset();
-    of_session.size--;
-  }
+  void erase(SessionId session, uint32_t tag) { sessions_.at(session).erase(tag); }
 
   // Removes all of a session, and returns them by ascending tags.
   std::vector<Value> take_session(SessionId session) {
@@ -63,11 +74,6 @@ class RequestTable {
   }
 
  private:
-  struct OfSession {
-    std::vector<std::optional<Value>> by_tag;
-    size_t size = 0;
-  };
-
   FlatMap<SessionId, OfSession> sessions_;
 };
 

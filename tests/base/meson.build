@@ -10,6 +10,7 @@ gtest_programs += {
     'default_socket',
     'flat_map',
     'id_index',
+    'id_table',
     'log',
     'mapping',
     'memory_file',

@@ -1,0 +1,100 @@
+// SPDX-License-Identifier: Apache-2.0
+// base/id_table.hh -- finds records by their id, through links that the records contain.
+#pragma once
+
+#include <cstddef>
+#include <utility>
+#include <vector>
+
+#include "base/object_id.hh"
+#include "base/seeded_id_hash.hh"
+
+namespace obj {
+
+template <class T>
+struct IdLink {
+  T* next = nullptr;
+  T** points_here = nullptr;  // the bucket, or the `next` of the record before
+};
+
+// A chained hash table for the objects in flight. An insert or erase takes a quarter of FlatMap's
+// instructions, and an erase does not hash. T has the members `ObjectId id` and `IdLink<T> link`.
+//
+// Lifetime: it owns no record. A record stays in place while it is in the table.
+// Limits:   it keeps its largest number of buckets.
+template <class T>
+class IdTable {
+ public:
+  explicit IdTable(SeededIdHash hash) : hash_(hash), buckets_(kBucketsMin) {}
+  IdTable(const IdTable&) = delete;
+  IdTable& operator=(const IdTable&) = delete;
+
+  T* find(const ObjectId& id) const {
+    return size_ == 0 ? nullptr : find_in(buckets_[hash_(id) & mask_], id);
+  }
+
+  // The record with this id. If there is none, it inserts the one that `make` returns.
+  template <class Make>
+  T& find_or_insert(const ObjectId& id, Make make) {
+    if (size_ > mask_ / 2) grow();
+    T*& bucket = buckets_[hash_(id) & mask_];
+    if (T* const found = find_in(bucket, id)) return *found;
+    T& record = make();
+    insert_at(bucket, record);
+    size_++;
+    return record;
+  }
+
+  void erase(T& record) {
+    *record.link.points_here = record.link.next;
+    if (record.link.next != nullptr) record.link.next->link.points_here = record.link.points_here;
+    record.link.points_here = nullptr;
+    size_--;
+  }
+
+  // REQUIRES: both have the same id, and only `old` is in the table.
+  void replace(T& old, T& with) {
+    insert_at(old.link.next, with);
+    size_++;
+    erase(old);
+  }
+
+  static bool contains(const T& record) { return record.link.points_here != nullptr; }
+  size_t size() const { return size_; }
+
+  // `visit` may destroy the record that it gets, but must not change the table.
+  template <class Visit>
+  void for_each(Visit visit) const {
+    for (T* record : buckets_) {
+      while (record != nullptr) visit(*std::exchange(record, record->link.next));
+    }
+  }
+
+ private:
+  static constexpr size_t kBucketsMin = 16;
+
+  static T* find_in(T* record, const ObjectId& id) {
+    while (record != nullptr && record->id != id) record = record->link.next;
+    return record;
+  }
+
+  static void insert_at(T*& place, T& record) {
+    record.link = {place, &place};
+    if (place != nullptr) place->link.points_here = &record.link.next;
+    place = &record;
+  }
+
+  [[gnu::noinline]] void grow() {
+    std::vector<T*> larger(buckets_.size() * 4);
+    mask_ = larger.size() - 1;
+    for_each([&](T& record) { insert_at(larger[hash_(record.id) & mask_], record); });
+    buckets_.swap(larger);
+  }
+
+  SeededIdHash hash_;
+  std::vector<T*> buckets_;
+  size_t mask_ = kBucketsMin - 1;
+  size_t size_ = 0;
+};
+
+}  // namespace obj
