@@ -205,16 +205,20 @@ bool CallAdmission::admit_waiting(RoomTally& tally, Space room, uint64_t now_ns,
 // Incomplete calls load what exists of their objects, in the room that nobody else asks for.
 void CallAdmission::lend_rest(RoomTally& tally, Space kept, uint64_t now_ns,
                               std::vector<Call*>& changed) {
-  const auto take = [&](const Call& call, Space need) {
-    const bool fits = (need + kept).fits_into(tally.left());
-    if (fits) tally.take(call, need);
-    return fits;
+  // As in admit_waiting(), only a call that has the room to itself is measured without padding.
+  bool is_alone = kept == Space{} && list(Queue::kAdmitted).charges == Space{};
+  const auto take = [&](const Call& call, const RoomTally::Need& need) {
+    if (!(is_alone ? need.tight : need.padded + kept).fits_into(tally.left())) return false;
+    tally.take(call, need.padded);
+    is_alone = is_alone && need.padded == Space{};
+    return true;
   };
   auto& lent = list(Queue::kRevocable).calls;
   for (auto next = lent.begin(); next != lent.end();) {
     Call& call = *next++;
-    recharge(call, tally.need_of(call).tight);
-    if (take(call, call.charge)) continue;
+    const RoomTally::Need need = tally.need_of(call);
+    recharge(call, need.padded);
+    if (take(call, need)) continue;
     call.rests_until_ns = now_ns + kReplanNs;
     move(call, Queue::kIncomplete);
     set_may_load(call, false, changed);
@@ -224,9 +228,9 @@ void CallAdmission::lend_rest(RoomTally& tally, Space kept, uint64_t now_ns,
   for (auto next = incomplete.begin(); next != incomplete.end() && passed <= kPassedMax;) {
     Call& call = *next++;
     if (is_resting(call, now_ns)) continue;
-    const Space need = tally.need_of(call).tight;
+    const RoomTally::Need need = tally.need_of(call);
     if (take(call, need)) {
-      grant(call, need, changed);
+      grant(call, need.padded, changed);
     } else {
       passed++;
     }
@@ -237,8 +241,8 @@ void CallAdmission::lend_rest(RoomTally& tally, Space kept, uint64_t now_ns,
 Space CallAdmission::waiting_create(Space room) const {
   const CreateSpec* const create = tickets_.first_create();
   if (create == nullptr) return {};
-  const Space need{extent_bytes(create->data_bytes, create->metadata_bytes), 1};
-  return need.fits_into(room) ? need : Space{};
+  const uint64_t bytes = extent_bytes(create->data_bytes, create->metadata_bytes);
+  return Space{bytes, 1}.fits_into(room) ? Space{bytes + padding_after(bytes), 1} : Space{};
 }
 
 // Restores can also use the reserve and the fallback file, so they need not wait for views. A call

@@ -338,6 +338,36 @@ TEST_F(Calls, one_that_waits_for_a_future_object_gives_way_to_puts_and_gets) {
   expect_all_to_finish({waiting}, 50);
 }
 
+// The call's objects have just over 15 pages of bytes and take 30, at most 4 of them in the
+// reserve. A get, a put and another incomplete call each need 15 pages, which fit only beside the
+// bytes.
+TEST_F(Calls, one_that_waits_for_a_future_object_gives_up_its_padding_too) {
+  start(1);
+  put(1, 50, 15 * kPage);
+  Ids ids{99};
+  for (uint32_t id = 1; id <= 15; id++) put(1, ids.emplace_back(id), kPage + 1);
+  push_all_out();
+  MultiGet waiting = get(ids);
+  const auto holds_all = [&] {
+    return node().store.held().objects + node().store.ledger().reserve.objects == 15;
+  };
+
+  ASSERT_TRUE(cluster.run_until(holds_all, 50));
+  expect_all_to_finish({get({50})}, 50);
+
+  ASSERT_TRUE(cluster.run_until(holds_all, 50));
+  const uint64_t began_ns = cluster.now_ns();
+  put(1, 51, 15 * kPage);
+  EXPECT_LT(cluster.now_ns() - began_ns, 50 * kMs);
+
+  ASSERT_TRUE(cluster.run_until(holds_all, 50));
+  MultiGet also_waiting = get({50, 99});
+  cluster.run_ms(150);
+  put(1, 99, 64);
+  expect_all_to_finish({waiting, also_waiting}, 50);
+  EXPECT_EQ(node().service.call_admission().pauses(), 0u);
+}
+
 TEST_F(Calls, at_its_deadline_a_call_returns_what_exists_wherever_it_was) {
   start(2);
   for (uint32_t id = 1; id <= 6; id++) put(1 + id % 2, id, 4 * kPage);
