@@ -290,7 +290,8 @@ int obj_get_with_async(struct obj_client *client, const struct obj_id *id,
 ```
 
 *obj_lookup*() says whether objects exist anywhere in the cluster, and how large they are. It moves and pins nothing, and
-waits for no put. The list may have any length and may repeat ids. Up to 2,048 ids take one round trip to the directory.
+waits for no put. The list may have any length and may repeat ids. Up to 2,048 ids take one round trip to the directory,
+or a few if their names have more than about 400 bytes.
 Each entry of _found_ has the sizes, the _place_ of the nearest copy, and a _status_:
 
 - OBJ_OK: the object exists. Its place is OBJ_PLACE_LOCAL_MEMORY, OBJ_PLACE_LOCAL_STORAGE, OBJ_PLACE_REMOTE_MEMORY,

@@ -83,7 +83,9 @@ void LookupService::on_found(Batches::iterator batch, std::span<const session::P
   }
   batch->lookup = 0;
   if (std::ranges::any_of(batch->found, is_place_unknown)) {
-    batch->ask_ns = context_.now_ns + kAskAgainNs;
+    // The answers for objects with long names take several messages.
+    const bool has_advanced = !std::ranges::all_of(found, is_place_unknown);
+    batch->ask_ns = context_.now_ns + (has_advanced ? 1 : kAskAgainNs);
     due_ns_ = std::min(due_ns_, batch->ask_ns);
     return;
   }

@@ -153,6 +153,17 @@ TEST_F(WholeTickets, a_lookup_calls_nothing_absent_without_the_directory) {
             (std::vector{Place::kLocalMemory, Place::kRemoteMemory, Place::kNowhere}));
 }
 
+TEST_F(WholeTickets, a_lookup_whose_answer_takes_several_messages_does_not_pause) {
+  std::vector<uint32_t> ids;
+  for (uint32_t id = 0; id < session::kLookupIdsMax; id++) {
+    put(2, id, 0, {.name = std::string(kNameBytesMax, 'n')});
+    ids.push_back(id);
+  }
+  ASSERT_TRUE(cluster.settle());
+  EXPECT_EQ(places(1, ids), std::vector(ids.size(), Place::kRemoteMemory));
+  EXPECT_LT(took_ms, 15U);
+}
+
 TEST_F(WholeTickets, a_lookup_ends_with_its_session) {
   cluster.freeze_directory(true);
   const uint32_t tag = node(1).ask(op::Lookup{{whole_id(1)}, -1}, 7);
