@@ -109,8 +109,8 @@ TEST(Lookups, of_more_ids_than_the_session_has_requests_keep_their_order) {
   const Client reader = cluster[1].objd->open(options);
   const obj_id there = id_of("there");
   ASSERT_THAT(put(cluster[0].client, there, "data", "meta-data"), Gives(OBJ_OK));
-  std::vector<obj_id> ids;
-  for (size_t i = 0; i < 3001; i++) ids.push_back(i % 3 == 0 ? there : id_of(std::to_string(i)));
+  std::vector<obj_id> ids(3001);
+  for (size_t i = 0; i < ids.size(); i++) ids[i] = i % 3 == 0 ? there : id_of(std::to_string(i));
   std::vector<obj_presence> found(ids.size());
   EXPECT_THAT(obj_lookup(reader.get(), nullptr, 0, 0, nullptr), Gives(OBJ_OK));
   ASSERT_TRUE(wait_until([&] {

@@ -41,6 +41,7 @@ Outcome<int> run(const LookupOptions& options, const GlobalOptions& global) {
   OBJCTL_TRY(const Session session,
              Session::open(global, Session::Access::kRead, kLookupOperations));
   std::vector<obj_id> ids;
+  ids.reserve(options.objects.size());
   for (const ObjectName& object : options.objects) ids.push_back(object.id);
   std::vector<obj_presence> found(ids.size());
   const int status = obj_lookup(session.get(), ids.data(), ids.size(),
