@@ -307,7 +307,7 @@ TEST_F(Ranges, damaged_records_give_no_bytes) {
   uint32_t id = 1;
   for (const uint32_t node : {kHolder, kReader}) {
     store(disks[node], id++, 10'000).is_damaged = true;
-    store(disks[node], id++, 3 * kMiB).is_damaged = true;
+    store(disks[node], id++, 10 * kMiB).is_damaged = true;
     start(node, 64 * kKiB, &disks[node]);
   }
   while (--id > 0) EXPECT_EQ(status_of({id, 9000, 10}), OBJ_EDAMAGED) << id;
