@@ -10,7 +10,7 @@ import pathlib
 import re
 import sys
 
-DIRECTORY = ["base", "fabric/message_transport.hh", "fabric/source_node.hh"]
+DIRECTORY = ["base", "fabric/message_transport.hh", "fabric/source_node.hh", "fabric/source_use.hh"]
 CLIENT = ["base", "store/shared", "client/*", "client/session"]
 NODE = ["base", "store", "client/session", "node/base"]
 OBJBENCH = ["base", "tools/objbench/harness"]

@@ -12,6 +12,7 @@
 #include "base/version_clock.hh"
 #include "directory/tombstone.hh"
 #include "fabric/source_node.hh"
+#include "fabric/source_use.hh"
 
 namespace obj::directory {
 
@@ -50,6 +51,7 @@ struct Copy {
   uint32_t slot = 0;
   CopyState state = CopyState::kPartial;
   CopyRole role = CopyRole::kSecondary;
+  SourceUse use = SourceUse::kAny;  // set only in what a subscriber is told
 
   friend bool operator==(const Copy&, const Copy&) = default;
 };

@@ -16,8 +16,9 @@ enum class Topic : uint8_t {
   kReplicas = 3,
   kClaims = 4,
   kLosses = 5,
+  kProgress = 6,
 };
-inline constexpr size_t kTopics = 6;
+inline constexpr size_t kTopics = 7;
 
 // Of one message of a topic.
 inline constexpr size_t kTopicMessageBytesMax = size_t{63} * 1024;

@@ -268,7 +268,7 @@ void Inventory::leave_index(uint32_t slot, ObjectEntry& entry, Departure why) {
   table_.unlink(slot);
   entry.is_indexed = false;
   if (listeners_.empty()) return;
-  const bool was_known = entry.place != Place::kUnsealed || table_.ready_bytes(slot) > 0;
+  const bool was_known = entry.place != Place::kUnsealed || entry.is_shown;
   if (!was_known) return;
   const Placement gone = placement(slot);
   for (StoreListener* const listener : listeners_) listener->on_gone(gone, why);

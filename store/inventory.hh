@@ -162,7 +162,10 @@ class Inventory {
   void use(ObjectEntry& entry);
 
   // REQUIRES: as ObjectTable::show_ready(); in the index.
-  void show_ready(uint32_t slot, uint64_t ready_bytes) { table_.show_ready(slot, ready_bytes); }
+  void show_ready(uint32_t slot, uint64_t ready_bytes) {
+    entries_[slot].is_shown = true;
+    table_.show_ready(slot, ready_bytes);
+  }
   // Unsealed and in the index -> evictable, the warmest; or kInFile or kInReserve, the youngest.
   Placement seal(uint32_t slot);
   void keep_for_owner(uint32_t slot);      // evictable or kept -> owner pinned

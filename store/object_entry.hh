@@ -37,6 +37,7 @@ struct ObjectEntry : Extent {
   bool is_in_reserve : 1 = false;
   bool is_indexed : 1 = true;
   bool is_unread : 1 = false;  // brought for a reader who has yet to come
+  bool is_shown : 1 = false;   // others were told of it before it was sealed
   SessionId creator = 0;
   ListHook place_hook;   // the one list that `place` names
   uint64_t used_at = 0;  // how warm it is: see Recency

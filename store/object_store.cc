@@ -224,7 +224,7 @@ Result<void> ObjectStore::show_ready(ObjectRef ref, SessionId session, uint64_t 
   if (ready_bytes > table.transfer_bytes(ref.slot)) {
     return failure(ErrorCode::kInvalid, "show_ready");
   }
-  if (ready_bytes > table.ready_bytes(ref.slot))
+  if (ready_bytes >= table.ready_bytes(ref.slot))
     parts_->inventory.show_ready(ref.slot, ready_bytes);
   return {};
 }
@@ -434,12 +434,19 @@ std::optional<Placement> ObjectStore::demote(ObjectRef ref) {
   return inventory.placement(ref.slot);
 }
 
-size_t ObjectStore::list_sealed(uint32_t& slot_cursor, std::span<Placement> out) const {
+size_t ObjectStore::list_sealed(uint32_t& slot_cursor, std::span<Placement> out,
+                                bool with_shown) const {
   OBJ_CHECK(!out.empty());
   const ObjectTable& table = parts_->inventory.table();
   size_t found = 0;
   for (; slot_cursor < table.first_unused() && found < out.size(); slot_cursor++) {
-    if (table.state(slot_cursor) != SlotState::kSealed) continue;
+    const SlotState state = table.state(slot_cursor);
+    const auto is_shown = [&] {
+      const ObjectEntry& entry = parts_->inventory.entry(slot_cursor);
+      return entry.is_shown && entry.is_indexed;
+    };
+    const bool is_partial = with_shown && state == SlotState::kCreating && is_shown();
+    if (state != SlotState::kSealed && !is_partial) continue;
     out[found++] = parts_->inventory.placement(slot_cursor);
   }
   return found;

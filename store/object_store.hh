@@ -226,7 +226,9 @@ class ObjectStore {
   // holds; moves the cursor behind them. 0: the walk is over. Begin with a cursor of 0. Every
   // object that is sealed all the while is among them, once. O(slots) for the whole walk. REQUIRES:
   // `out` is not empty.
-  size_t list_sealed(uint32_t& slot_cursor, std::span<Placement> out) const;
+  // `with_shown`: also the unsealed objects for which show_ready() was called.
+  size_t list_sealed(uint32_t& slot_cursor, std::span<Placement> out,
+                     bool with_shown = false) const;
 
   // Who is told from now on of what is sealed and what is gone, in the order in which they came.
   // Lifetime: until removed, or the store is gone. REQUIRES: not called by a listener.

@@ -3,11 +3,13 @@
 
 #include <utility>
 
+#include "directory/limits.hh"
+
 namespace obj::directory {
 
 void LocationCache::put(const ObjectId& id, const Located& located, uint64_t now_ns) {
   forget(id);
-  if (entries_max_ == 0) return;
+  if (entries_max_ == 0 || located.shape.data_bytes >= kBroadcastBytesMin) return;
   Located in_memory = located;
   std::erase_if(in_memory.copies, [](const Location& location) {
     return location.copy.state == CopyState::kSpilled || location.copy.state == CopyState::kShared;

@@ -8,6 +8,7 @@
 #include "directory/server/claim_service.hh"
 #include "directory/server/loss_service.hh"
 #include "directory/server/name_service.hh"
+#include "directory/server/progress_service.hh"
 #include "directory/server/replication_service.hh"
 #include "directory/server/scope_service.hh"
 
@@ -48,6 +49,7 @@ DirectoryServer::DirectoryServer(MessageTransport& transport, const DirectoryOpt
     return scopes.has_freed(scope, put);
   });
   add_service<ClaimService>(Topic::kClaims, losses.missing());
+  add_service<ProgressService>(Topic::kProgress);
   add_service<ReplicationService>(Topic::kReplicas, seed);
   deletes_ = &add_service<DeleteCoordinator>(Topic::kDeletes,
                                              std::bind_front(&DirectoryServer::answer_free, this));

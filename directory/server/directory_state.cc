@@ -29,7 +29,8 @@ DirectoryState::DirectoryState(const DirectoryOptions& options, uint64_t seed, u
       now_ns_(now_ns),
       settled_ns_(now_ns + to_ns(options.loss_timeout_ms)),
       nodes_(options.nodes_max),
-      holdings_(seed, options.objects_max, options.subscriptions_per_peer_max, nodes_, listener) {
+      holdings_(seed, options.objects_max, options.subscriptions_per_peer_max, options.chunk_bytes,
+                nodes_, listener) {
   note_rebuilt();
 }
 

@@ -36,6 +36,8 @@ struct DirectoryOptions {
   uint32_t nodes_max = 16'384;
   uint32_t objects_max = ObjectMap::kRecordsMax;
   uint32_t subscriptions_per_peer_max = kSubscriptionsMax;
+  // The nodes' usual object_chunk_size. It decides which objects get a tree, and of what shape.
+  uint32_t chunk_bytes = kBroadcastBytesMin / BroadcastTree::kChunksMin;
 };
 
 // What a node learns when it registers.
@@ -106,6 +108,7 @@ class DirectoryState {
     delete_observers_.push_back(std::move(observer));
   }
   Tombstones& tombstones() { return holdings_.tombstones(); }
+  Broadcasts& broadcasts() { return holdings_.broadcasts(); }
   Members& members() { return holdings_.members(); }
   template <class Visit>
   void for_each_put(const ObjectId& id, Visit&& visit) {

@@ -32,12 +32,13 @@ bool lies_in_arena(const CopyReport& report, uint64_t arena_bytes) {
 }  // namespace
 
 Holdings::Holdings(uint64_t seed, uint32_t objects_max, uint32_t subscriptions_per_peer_max,
-                   const NodeRegistry& nodes, DirectoryListener& listener)
+                   uint32_t chunk_bytes, const NodeRegistry& nodes, DirectoryListener& listener)
     : nodes_(nodes),
       listener_(listener),
       objects_max_(objects_max),
       objects_(seed),
       subscriptions_(subscriptions_per_peer_max),
+      broadcasts_(seed, chunk_bytes, listener),
       tombstones_(seed),
       members_(seed) {
   OBJ_CHECK(objects_max <= ObjectMap::kRecordsMax);
@@ -300,6 +301,7 @@ uint32_t Holdings::free(const Tombstone& tombstone, std::optional<PeerId> asker)
   ObjectRecord& record = objects_[number];
   settle(record);
   const bool hides_shown = Copies::shows_any(record) && tombstone.covers(record.version);
+  const bool was_broadcast = hides_shown && broadcasts_.end(record.id);
   if (hides_shown) {
     copies_.for_each_shown(record, [&](const CopyEntry& entry) {
       tell_all(record, ChangeKind::kRemoved, record.shape(), location(entry), ChangeCause::kDelete);
@@ -319,6 +321,7 @@ uint32_t Holdings::free(const Tombstone& tombstone, std::optional<PeerId> asker)
   });
   if (hides_shown) {
     copies_.replace_freed_first(record);
+    if (was_broadcast) tell_copies_to_all(record);
     copies_.for_each_shown(record, [&](const CopyEntry& entry) {
       tell_all(record, ChangeKind::kAdded, record.shape(), location(entry));
     });
@@ -392,18 +395,71 @@ void Holdings::show_copies(ObjectRecord& record, Answer& answer) {
 
 // ---- notifications ------------------------------------------------------------------------------
 
-void Holdings::tell_all(const ObjectRecord& record, ChangeKind kind, const ObjectShape& shape,
+void Holdings::tell_all(ObjectRecord& record, ChangeKind kind, const ObjectShape& shape,
                         const Location& location, ChangeCause cause) {
-  if (record.watches == 0 && !shape.attributes && plain_observer_ == nullptr) return;
+  const bool is_large = broadcasts_.is_large(shape.data_bytes);
+  if (record.watches == 0 && !shape.attributes && plain_observer_ == nullptr && !is_large) return;
   const LocationChange change{.id = record.id, .kind = kind, .shape = shape, .location = location};
   if (shape.attributes) {
     for (ObjectObserver* const observer : observers_) observer->on_copy_changed(change, cause);
   } else if (plain_observer_ != nullptr) {
     plain_observer_->on_copy_changed(change, cause);
   }
+  const bool is_broadcast = is_large && tell_broadcast(record, change);
   subscriptions_.for_each(record, [&](PeerId peer) {
-    listener_.on_change(peer, change);
+    if (!is_broadcast || nodes_.find_by_peer(peer) == nullptr) listener_.on_change(peer, change);
     work_++;
+  });
+}
+
+// True: the nodes among the subscribers have been told what they need.
+bool Holdings::tell_broadcast(ObjectRecord& record, const LocationChange& change) {
+  if (!broadcasts_.has(record.id)) {
+    const bool is_whole = change.location.copy.state != CopyState::kPartial;
+    return change.kind != ChangeKind::kRemoved && is_whole && start_broadcast(record);
+  }
+  if (broadcasts_.on_change(change)) return true;
+  broadcasts_.end(record.id);
+  tell_copies_to_all(record);
+  return true;
+}
+
+// An object gets a tree when two nodes subscribe to it, or one after several others have read it.
+// REQUIRES: it has none, and shows a copy.
+bool Holdings::start_broadcast(ObjectRecord& record) {
+  constexpr size_t kEarlierReaders = 3;
+  if (record.watches == 0) return false;
+  size_t secondaries = 0;
+  copies_.for_each_shown(record, [&](const CopyEntry& entry) {
+    secondaries += entry.is_sealed() && !entry.is_kept() ? 1 : 0;
+  });
+  const size_t subscribers_min = secondaries < kEarlierReaders ? 2 : 1;
+  if (subscribers_min > 1 && subscriptions_[record.watches].next == 0) return false;
+  std::vector<Broadcasts::Subscriber> subscribers;
+  subscriptions_.for_each(record, [&](PeerId peer) {
+    const NodeEntry* const node = nodes_.find_by_peer(peer);
+    if (node != nullptr) subscribers.push_back({peer, node->info.node.node});
+  });
+  if (subscribers.size() < subscribers_min) return false;
+  Located located{.shape = record.shape(), .copies = {}};
+  copies_.for_each_shown(
+      record, [&](const CopyEntry& entry) { located.copies.push_back(location(entry)); });
+  return broadcasts_.start(record.id, located, subscribers);
+}
+
+// True: the object has a tree, which has told the peer its sources.
+bool Holdings::joins_broadcast(PeerId peer, ObjectRecord& record) {
+  const NodeEntry* const node = nodes_.find_by_peer(peer);
+  if (node == nullptr || !Copies::shows_any(record)) return false;
+  if (!broadcasts_.has(record.id)) return start_broadcast(record);
+  broadcasts_.on_subscribed(record.id, {peer, node->info.node.node});
+  return true;
+}
+
+// Replaces what a tree has told the nodes.
+void Holdings::tell_copies_to_all(ObjectRecord& record) {
+  subscriptions_.for_each(record, [&](PeerId peer) {
+    if (nodes_.find_by_peer(peer) != nullptr) tell_copies(peer, record, true);
   });
 }
 
@@ -447,9 +503,17 @@ Result<void> Holdings::subscribe_one(PeerId peer, const ObjectId& id) {
 void Holdings::give_snapshot(uint32_t watch, bool complete) {
   const PeerId peer = subscriptions_.peer(watch);
   ObjectRecord& record = objects_[subscriptions_[watch].record];
+  if (complete) subscriptions_.snapshot_given(watch);
+  if (broadcasts_.is_large(record.data_bytes) && joins_broadcast(peer, record)) {
+    work_++;
+  } else {
+    tell_copies(peer, record, complete);
+  }
+}
+
+void Holdings::tell_copies(PeerId peer, ObjectRecord& record, bool complete) {
   uint32_t left = 0;
   copies_.for_each_shown(record, [&](const CopyEntry&) { left++; });
-  if (complete) subscriptions_.snapshot_given(watch);
   work_ += 1 + left;
   if (left == 0) {
     if (complete)
@@ -475,6 +539,7 @@ void Holdings::unsubscribe(PeerId peer, std::span<const ObjectId> ids) {
     const uint32_t number = objects_.find(id, objects_.hash_of(id));
     if (number == 0) continue;
     subscriptions_.remove(peer, objects_[number]);
+    if (broadcasts_.is_large(objects_[number].data_bytes)) broadcasts_.on_unsubscribed(id, peer);
     erase_if_unused(number);
   }
 }

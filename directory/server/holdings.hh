@@ -13,6 +13,7 @@
 #include <vector>
 
 #include "base/result.hh"
+#include "directory/server/broadcasts.hh"
 #include "directory/server/copies.hh"
 #include "directory/server/directory_listener.hh"
 #include "directory/location.hh"
@@ -42,7 +43,7 @@ struct Holder {
 class Holdings {
  public:
   Holdings(uint64_t seed, uint32_t objects_max, uint32_t subscriptions_per_peer_max,
-           const NodeRegistry& nodes, DirectoryListener& listener);
+           uint32_t chunk_bytes, const NodeRegistry& nodes, DirectoryListener& listener);
 
   Tenures& tenures() { return tenures_; }
   const Tenures& tenures() const { return tenures_; }
@@ -103,7 +104,11 @@ class Holdings {
   // kLimit: too many subscriptions; the ids before that one are subscribed.
   Result<void> subscribe(PeerId peer, std::span<const ObjectId> ids);
   void unsubscribe(PeerId peer, std::span<const ObjectId> ids);
-  void drop_peer(PeerId peer) { subscriptions_.drop_peer(peer); }
+  void drop_peer(PeerId peer) {
+    subscriptions_.drop_peer(peer);
+    broadcasts_.on_peer_gone(peer);
+  }
+  Broadcasts& broadcasts() { return broadcasts_; }
 
   Tombstones& tombstones() { return tombstones_; }
   Members& members() { return members_; }
@@ -185,11 +190,17 @@ class Holdings {
   void show_copies(ObjectRecord& record, Answer& answer);
   Result<void> subscribe_one(PeerId peer, const ObjectId& id);
   void give_snapshot(uint32_t watch, bool complete);
+  void tell_copies(PeerId peer, ObjectRecord& record, bool complete);
+
+  bool start_broadcast(ObjectRecord& record);
+  bool joins_broadcast(PeerId peer, ObjectRecord& record);
+  bool tell_broadcast(ObjectRecord& record, const LocationChange& change);
+  void tell_copies_to_all(ObjectRecord& record);
 
   Location location(const CopyEntry& entry) const {
     return {tenures_.node(entry.tenure), entry.copy()};
   }
-  void tell_all(const ObjectRecord& record, ChangeKind kind, const ObjectShape& shape,
+  void tell_all(ObjectRecord& record, ChangeKind kind, const ObjectShape& shape,
                 const Location& location, ChangeCause cause = ChangeCause::kReport);
 
   bool is_heir_busy() const {
@@ -208,6 +219,7 @@ class Holdings {
   ObjectMap objects_;
   Copies copies_;
   Subscriptions subscriptions_;
+  Broadcasts broadcasts_;
   std::vector<ObjectObserver*> observers_;
   ObjectObserver* plain_observer_ = nullptr;
   Tombstones tombstones_;

@@ -26,7 +26,7 @@ const NodeEntry* NodeRegistry::find(NodeId id) const {
   return found == nodes_.end() ? nullptr : &found->second;
 }
 
-NodeEntry* NodeRegistry::find_by_peer(PeerId peer) {
+NodeEntry* NodeRegistry::find_by_peer(PeerId peer) const {
   const auto found = by_peer_.find(peer);
   return found == by_peer_.end() ? nullptr : found->second;
 }

@@ -50,7 +50,7 @@ class NodeRegistry {
 
   NodeEntry* find(NodeId id);
   const NodeEntry* find(NodeId id) const;
-  NodeEntry* find_by_peer(PeerId peer);
+  NodeEntry* find_by_peer(PeerId peer) const;
   // A dead entry if it is new. kLimit: nodes_max are alive.
   Result<NodeEntry*> find_or_add(NodeId id);
   // The first one with a larger id.

@@ -199,6 +199,9 @@ inline constexpr uint64_t kFlagSpilled = 4;
 inline constexpr uint64_t kFlagShared = 8;
 inline constexpr uint64_t kFlagsKnown = kFlagSealed | kFlagPrimary | kFlagSpilled | kFlagShared;
 inline constexpr uint64_t kFlagsMask = 0xffff;
+// Bits 4 and 5 hold a SourceUse in a copy record, and are zero in a report.
+inline constexpr uint64_t kUseShift = 4;
+inline constexpr uint64_t kUseMask = uint64_t{3} << kUseShift;
 
 inline constexpr uint16_t kMarkFirst = 1;
 inline constexpr uint16_t kMarkLast = 2;

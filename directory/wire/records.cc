@@ -108,7 +108,8 @@ bool from_wire(const ReportRecord& record, CopyReport& report) {
 
 CopyRecord to_wire(const Location& location) {
   return {.offset = location.copy.offset,
-          .generation_and_flags = pack(location.copy),
+          .generation_and_flags = pack(location.copy) | static_cast<uint64_t>(location.copy.use)
+                                                            << kUseShift,
           .incarnation = location.node.incarnation,
           .node = location.node.node,
           .slot = location.copy.slot};
@@ -118,7 +119,10 @@ bool from_wire(const CopyRecord& record, Location& location) {
   location.node = {record.node, record.incarnation};
   location.copy.offset = record.offset;
   location.copy.slot = record.slot;
-  if (!unpack(record.generation_and_flags, location.copy) || record.node == kNoNode) return false;
+  location.copy.use = SourceUse::kAny;
+  if (!unpack(record.generation_and_flags & ~kUseMask, location.copy)) return false;
+  location.copy.use = static_cast<SourceUse>((record.generation_and_flags & kUseMask) >> kUseShift);
+  if (location.copy.use > SourceUse::kStandby || record.node == kNoNode) return false;
   return location.copy.state != CopyState::kShared || record.incarnation == 0;
 }
 

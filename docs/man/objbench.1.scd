@@ -313,6 +313,14 @@ objects that the reader's node does not have. A baseline from *ucx_perftest* run
 	Get of 64 KiB while a prefetch of 1 GiB runs: us, p50. Baseline: the same on an idle link. Target:
 	ratio at most 3.
 
+*broadcast_holder_bytes*
+	Eight nodes get one object of 64 MiB at once. The bytes that they receive from its holder, in sizes
+	of the object, in the worst of five rounds. Target: at most 2.
+
+*broadcast_64m*
+	The time until all eight have it: ms, p50. Baseline: the get of one node. All nodes share the
+	machine's cores. Target: ratio at most 8.
+
 *replicated_put_64m*
 	Put of 64 MiB with two replicas, over TCP: ms, p50. Baseline: a plain put and then a get on the other
 	node. Target: ratio at most 1.3.

@@ -13,6 +13,12 @@ namespace {
 // A source whose slot cannot be looked at this many times in a row loses what waits for the look.
 constexpr uint32_t kChecksFailedMax = 3;
 
+// The limits of the delay between two probes of a sender in a broadcast.
+constexpr uint64_t kSenderProbeLeastNs = 50'000;
+constexpr uint64_t kSenderProbeMostNs = 10'000'000;
+// How long a sender that was replaced may take for the reads that it has.
+constexpr uint64_t kReplacedSenderNs = 250'000'000;
+
 constexpr uint64_t ns(uint32_t ms) { return uint64_t{ms} * 1'000'000; }
 
 // What the source has now is what its location promised, so its bytes were the object's.
@@ -50,6 +56,7 @@ void Pull::on_granted(uint64_t now_ns, Actions& out) {
   memory_ = Memory::kGranted;
   state_ = State::kReading;
   granted_at_ns_ = now_ns;
+  standby_at_ns_ = now_ns + ns(options_.standby_after_ms);
   move_on(now_ns, out);
 }
 
@@ -79,6 +86,8 @@ bool Pull::is_stalled(uint64_t since_ns, bool is_blocked) const {
   if (state_ != State::kReading || is_parked_ || forsaken_ || progress_at_ns_ > since_ns) {
     return false;
   }
+  // A new pull would wait for its sender again, and never come to the standby copies.
+  if (is_broadcast_ && standby_at_ns_ > since_ns && has_standby()) return false;
   const bool is_in_trouble = hope_until_ns_ != kForeverNs && granted_at_ns_ <= since_ns;
   return is_blocked || is_in_trouble || std::ranges::any_of(sources_, [&](const auto& entry) {
            return entry.parts_in_flight > 0 && entry.quiet_since_ns <= since_ns;
@@ -134,7 +143,18 @@ uint32_t Pull::next_read_bytes(uint32_t source, uint64_t now_ns) {
   if (needs_pass(from) && (from.pass == 0 || from.check_in_flight())) return 0;
   const std::optional<uint32_t> chunk = chunks_.first_missing();
   if (!chunk || chunks_.end(*chunk) > from.source.ready_bytes) return 0;
-  return chunks_.size_bytes(*chunk);
+  return from.reads_in_flight < 2 || has_room(from) ? chunks_.size_bytes(*chunk) : 0;
+}
+
+// A posted read cannot be taken back when the directory assigns another sender, so the window
+// starts small. In a broadcast it stays so, because children wait for checks that queue behind the
+// reads.
+bool Pull::has_room(const PullSource& source) const {
+  const uint64_t posted_bytes = uint64_t{source.reads_in_flight} * options_.object_chunk_size;
+  const uint64_t arrived_bytes =
+      shape_.transfer_bytes - chunks_.missing_bytes() - chunks_.in_flight_bytes();
+  return posted_bytes < (is_broadcast_ ? options_.first_window_bytes / 2
+                                       : options_.first_window_bytes + arrived_bytes);
 }
 
 Pull::Read Pull::take_read(uint32_t source, uint64_t now_ns) {
@@ -190,6 +210,7 @@ void Pull::show_ready(Actions& out) {
   const uint64_t ready_bytes = chunks_.ready_bytes();
   if (ready_bytes == shown_bytes_ || chunks_.all_verified()) return;
   shown_bytes_ = ready_bytes;
+  is_shown_ = true;
   out.push_back(ShowReady{ready_bytes});
 }
 
@@ -204,7 +225,8 @@ bool Pull::wants_check(const PullSource& source) {
   if (is_parked_) return source.state == PullSource::State::kLive && seen_ns_ >= source.probe_at_ns;
   if (needs_pass(source)) return wants_record_check(source);
   if (source.unverified.count > 0) {
-    return source.reads_in_flight == 0 || source.unverified.count >= options_.check_every_chunks;
+    return is_broadcast_ || source.reads_in_flight == 0 ||
+           source.unverified.count >= options_.check_every_chunks;
   }
   return wants_probe(source);
 }
@@ -214,8 +236,8 @@ bool Pull::wants_probe(const PullSource& source) {
   if (source.state != PullSource::State::kLive || !may_use(source, seen_ns_)) return false;
   if (chunks_.count() == 0) return !presence_checked_ && parts_in_flight_ == 0;
   const std::optional<uint32_t> chunk = chunks_.first_missing();
-  return chunk && chunks_.end(*chunk) > source.source.ready_bytes && source.parts_in_flight == 0 &&
-         seen_ns_ >= source.probe_at_ns;
+  return chunk && chunks_.end(*chunk) > source.source.ready_bytes &&
+         (is_broadcast_ || source.parts_in_flight == 0) && seen_ns_ >= source.probe_at_ns;
 }
 
 void Pull::post_checks(uint64_t now_ns, Actions& out) {
@@ -278,11 +300,47 @@ void Pull::check_passed_at(PullSource& source, uint64_t ready_bytes, uint64_t no
   if (verified || grew) {
     note_progress(source, now_ns);
     source.probe.reset();
+    source.unchanged_since_ns = kForeverNs;
     show_ready(out);
   } else {
-    source.probe_at_ns = now_ns + source.probe.next(jitter_);
+    source.probe_at_ns = now_ns + probe_delay_ns(source, now_ns);
     note_trouble(now_ns);
   }
+}
+
+// ---- broadcasts ---------------------------------------------------------------------------------
+
+// The directory assigns a sender when it learns of the copy, so only nodes with memory get
+// children.
+void Pull::join_broadcast(Actions& out) {
+  if (state_ == State::kReading && !std::exchange(is_shown_, true)) out.push_back(ShowReady{0});
+}
+
+// Not while a sender could deliver, and the pull only waits for its turn.
+bool Pull::needs_standby(uint64_t now_ns) const {
+  return now_ns >= standby_at_ns_ && std::ranges::none_of(sources_, [&](const PullSource& entry) {
+           return !entry.source.is_standby() && entry.state == PullSource::State::kLive &&
+                  !entry.unreachable && entry.retry.failures() == 0 && entry.reads_in_flight == 0 &&
+                  entry.source.ready_bytes > shape_.transfer_bytes - chunks_.missing_bytes();
+         });
+}
+
+// A delay that doubles would also double the wait at each level of the tree.
+uint64_t Pull::probe_delay_ns(PullSource& source, uint64_t now_ns) {
+  if (!is_broadcast_) return source.probe.next(jitter_);
+  source.unchanged_since_ns = std::min(source.unchanged_since_ns, now_ns);
+  return std::clamp((now_ns - source.unchanged_since_ns) / 4, kSenderProbeLeastNs,
+                    kSenderProbeMostNs);
+}
+
+// The directory has named another sender. The reads at this one keep their chunks from the new one.
+bool Pull::is_replaced(const PullSource& source) const {
+  return is_broadcast_ && source.state == PullSource::State::kWithdrawn;
+}
+
+uint64_t Pull::stalls_at_ns(const PullSource& source) const {
+  const uint64_t at_ns = source.quiet_since_ns + ns(options_.pull_timeout_ms);
+  return is_replaced(source) ? std::min(at_ns, source.withdrawn_at_ns + kReplacedSenderNs) : at_ns;
 }
 
 // ---- records ------------------------------------------------------------------------------------
@@ -294,6 +352,7 @@ bool Pull::needs_pass(const PullSource& source) const {
 // A record is read only while no whole copy in memory works, and one record at a time, because each
 // holder must read all of its record to verify any of it.
 bool Pull::may_use(const PullSource& source, uint64_t now_ns) const {
+  if (source.source.is_standby() && !needs_standby(now_ns)) return false;
   if (!source.source.is_record()) return true;
   const auto merit = [](const PullSource& entry) {
     return std::pair(!entry.unreachable, entry.unverified.count + entry.parts_in_flight);
@@ -350,6 +409,7 @@ void Pull::move_on(uint64_t now_ns, Actions& out) {
   if (!running()) return;
   ask_for_memory(now_ns, out);
   ask_to_restore(now_ns, out);
+  if (is_broadcast_) join_broadcast(out);
   finish(out);
   release_if_parked(out);
   post_checks(now_ns, out);
@@ -370,6 +430,7 @@ void Pull::ask_to_restore(uint64_t now_ns, Actions& out) {
 
 void Pull::note_progress(PullSource& source, uint64_t now_ns) {
   progress_at_ns_ = now_ns;
+  if (!source.source.is_standby()) standby_at_ns_ = now_ns + ns(options_.standby_after_ms);
   source.retry.reset();
   source.unreachable = false;
   hope_until_ns_ = kForeverNs;
@@ -451,12 +512,13 @@ uint64_t Pull::next_deadline_ns() const {
   };
   for (const PullSource& source : sources_) {
     const bool may_stall = source.parts_in_flight > 0 && !source.parts_hurried;
-    if (may_stall) include(source.quiet_since_ns + ns(options_.pull_timeout_ms));
+    if (may_stall) include(stalls_at_ns(source));
     if (running()) include_future(source.retry_at_ns);
     if (running()) include_future(source.probe_at_ns);
   }
   if (!running()) return deadline_ns;
   include(hope_until_ns_);
+  if (is_broadcast_) include_future(standby_at_ns_);
   if (memory_ == Memory::kNotAsked) include_future(memory_at_ns_);
   if (spilled_at_) include_future(restore_at_ns_);
   return deadline_ns;
@@ -468,9 +530,14 @@ void Pull::on_sources(std::span<const Source> sources, std::optional<SourceNode>
                       uint64_t now_ns, Actions& out) {
   if (!running()) return;
   spilled_at_ = spilled_at;
-  retire_unlisted(sources);
+  retire_unlisted(sources, now_ns);
   bool any_new = false;
-  for (const Source& source : sources) any_new |= merge_source(source);
+  for (const Source& source : sources) {
+    const bool is_new = merge_source(source);
+    any_new |= is_new;
+    is_broadcast_ |= source.use != SourceUse::kAny;
+    if (is_new && !source.is_standby()) standby_at_ns_ = now_ns + ns(options_.standby_after_ms);
+  }
   if (any_new) try_all_at_once();
   move_on(now_ns, out);
 }
@@ -486,6 +553,7 @@ bool Pull::merge_source(const Source& source) {
   }
   const uint64_t ready_bytes = std::min(source.ready_bytes, shape_.transfer_bytes);
   known->source.ready_bytes = std::max(known->source.ready_bytes, ready_bytes);
+  known->source.use = source.use;
   const bool is_back =
       known->state == PullSource::State::kWithdrawn || known->state == PullSource::State::kDead;
   if (!is_back) return false;
@@ -508,13 +576,16 @@ void Pull::add_source(const Source& source) {
   }
 }
 
-void Pull::retire_unlisted(std::span<const Source> sources) {
+void Pull::retire_unlisted(std::span<const Source> sources, uint64_t now_ns) {
   for (PullSource& entry : sources_) {
     const bool listed = std::any_of(sources.begin(), sources.end(), [&](const Source& source) {
       return source.same_copy(entry.source);
     });
     if (listed || entry.state == PullSource::State::kEmpty) continue;
-    if (entry.state == PullSource::State::kLive) entry.state = PullSource::State::kWithdrawn;
+    if (entry.state == PullSource::State::kLive) {
+      entry.state = PullSource::State::kWithdrawn;
+      entry.withdrawn_at_ns = now_ns;
+    }
     // Remembered only as long as the directory may name it again, or something is due from it.
     if (entry.idle()) entry.state = PullSource::State::kEmpty;
   }
@@ -523,6 +594,12 @@ void Pull::retire_unlisted(std::span<const Source> sources) {
 bool Pull::has_live_source() const {
   return std::any_of(sources_.begin(), sources_.end(), [](const PullSource& entry) {
     return entry.state == PullSource::State::kLive && !entry.unreachable;
+  });
+}
+
+bool Pull::has_standby() const {
+  return std::ranges::any_of(sources_, [](const PullSource& entry) {
+    return entry.state == PullSource::State::kLive && entry.source.is_standby();
   });
 }
 
@@ -588,13 +665,16 @@ void Pull::note_failure(PullSource& source, const Error& error, uint64_t now_ns,
 // source only when their completions are in: the driver is told to hurry those.
 void Pull::check_stalled(uint32_t index, uint64_t now_ns, Actions& out) {
   PullSource& source = sources_[index];
-  const uint64_t timeout_ns = uint64_t{options_.pull_timeout_ms} * 1'000'000;
-  const bool stalled = source.parts_in_flight > 0 && !source.parts_hurried &&
-                       now_ns >= source.quiet_since_ns + timeout_ns;
+  const bool stalled =
+      source.parts_in_flight > 0 && !source.parts_hurried && now_ns >= stalls_at_ns(source);
   if (!stalled) return;
   source.parts_hurried = true;
   hurry_parts(index, out);
-  if (running()) {
+  if (is_replaced(source)) {
+    source.state = PullSource::State::kDead;
+    chunks_.lose(source.unverified);
+    chunks_.lose(source.under_check);
+  } else if (running()) {
     note_failure(source, {ErrorCode::kTimeout, 0, "no progress"}, now_ns, out);
   }
 }

@@ -73,7 +73,7 @@ class Pull {
   struct ReportStale {
     Source source;
   };
-  // Others may read this much of our copy, from its start.
+  // Others may read this much of our copy, from its start. In a broadcast, the first one says 0.
   struct ShowReady {
     uint64_t ready_bytes;
   };
@@ -167,13 +167,21 @@ class Pull {
 
   // Sources.
   bool merge_source(const Source& source);
-  void retire_unlisted(std::span<const Source> sources);
+  void retire_unlisted(std::span<const Source> sources, uint64_t now_ns);
   void add_source(const Source& source);
   void try_all_at_once();
   void distrust(PullSource& source, const Error& error, Actions& out);
   void note_failure(PullSource& source, const Error& error, uint64_t now_ns, Actions& out);
   void check_stalled(uint32_t source, uint64_t now_ns, Actions& out);
   void hurry_parts(uint32_t source, Actions& out);
+
+  // Broadcasts.
+  void join_broadcast(Actions& out);
+  bool has_standby() const;
+  bool needs_standby(uint64_t now_ns) const;
+  uint64_t probe_delay_ns(PullSource& source, uint64_t now_ns);
+  bool is_replaced(const PullSource& source) const;
+  uint64_t stalls_at_ns(const PullSource& source) const;
 
   // Records.
   bool needs_pass(const PullSource& source) const;
@@ -183,6 +191,7 @@ class Pull {
                          Actions& out);
 
   // Parts.
+  bool has_room(const PullSource& source) const;
   void part_posted(PullSource& source, uint64_t now_ns);
   void part_done(PullSource& source, uint64_t now_ns);
   void check_failed_at(PullSource& source, const Error& error, uint64_t now_ns, Actions& out);
@@ -218,6 +227,9 @@ class Pull {
   Memory memory_ = Memory::kNotAsked;
   bool presence_checked_ = false;  // some look at a source agreed with its location
   bool is_parked_ = false;
+  bool is_broadcast_ = false;   // the directory assigns its senders
+  bool is_shown_ = false;       // others know of its copy
+  uint64_t standby_at_ns_ = 0;  // from then on it may read standby copies
   uint64_t granted_at_ns_ = 0;
   uint64_t progress_at_ns_ = 0;   // 0: none yet
   uint32_t parts_in_flight_ = 0;  // reads and checks

@@ -22,6 +22,11 @@ struct PullOptions {
   uint32_t stall_ms = 1'000;    // no byte for so long: it gives its memory to whoever waits for it
   uint32_t probe_least_ms = 1;  // how often a partial copy is asked how far it has come
   uint32_t probe_most_ms = 100;
+  // In a broadcast: its senders have delivered nothing for so long, and it reads standby copies.
+  // The directory's repairs take up to 2.5 s.
+  uint32_t standby_after_ms = 3'000;
+  // In flight at one source, plus the bytes that have arrived. In a broadcast: always half of it.
+  uint32_t first_window_bytes = 4u << 20;
   uint32_t sources_max = 16;        // of one object that are used at once
   uint32_t check_every_chunks = 4;  // of one source, so that others may soon read this copy
 

@@ -51,12 +51,14 @@ struct PullSource {
   uint32_t reads_in_flight = 0;
   uint32_t checks_failed = 0;   // in a row
   uint64_t quiet_since_ns = 0;  // since when parts_in_flight > 0 without a completion
+  uint64_t withdrawn_at_ns = 0;
   Backoff retry;
   uint64_t retry_at_ns = 0;  // left alone until then
   Backoff probe;
   uint64_t probe_at_ns = 0;
-  ChunkMap::List unverified;   // came since the last check was posted
-  ChunkMap::List under_check;  // came before the check in flight was posted
+  uint64_t unchanged_since_ns = kForeverNs;  // the first of the probes that found no new bytes
+  ChunkMap::List unverified;                 // came since the last check was posted
+  ChunkMap::List under_check;                // came before the check in flight was posted
 };
 
 }  // namespace obj

@@ -15,6 +15,7 @@
 #include "base/object_id.hh"
 #include "base/version_clock.hh"
 #include "fabric/source_node.hh"
+#include "fabric/source_use.hh"
 
 namespace obj {
 
@@ -48,7 +49,9 @@ struct Source {
   uint64_t generation = 0;
   uint64_t offset = 0;       // of the extent, in the holder's arena
   uint64_t ready_bytes = 0;  // valid from the start: transfer_bytes once the copy is whole
+  SourceUse use = SourceUse::kAny;
 
+  bool is_standby() const { return use == SourceUse::kStandby; }
   bool is_record() const { return slot == kRecordSlot; }
   bool same_copy(const Source& other) const {
     return node == other.node && slot == other.slot && generation == other.generation &&

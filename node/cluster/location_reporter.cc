@@ -90,12 +90,15 @@ size_t LocationReporter::next_of_inventory(uint64_t& cursor,
   if (cursor >= kStorageCursor) return next_in_storage(cursor, chunk);
   sealed_.resize(chunk.size());
   auto slot = static_cast<uint32_t>(cursor);
-  const size_t count = parts_.store.list_sealed(slot, sealed_);
+  const size_t count = parts_.store.list_sealed(slot, sealed_, /*with_shown=*/true);
   cursor = count > 0 ? slot : kStorageCursor;
   for (size_t i = 0; i < count; i++) {
     const Placement& placement = sealed_[i];
-    chunk[i] =
-        directory::held(placement.id, shape_of(placement, parts_.self), sealed_copy(placement));
+    const bool is_partial =
+        placement.role == CopyRole::kSecondary && !parts_.store.look(placement.ref)->sealed;
+    chunk[i] = directory::held(
+        placement.id, shape_of(placement, parts_.self),
+        is_partial ? copy_of(placement, directory::CopyState::kPartial) : sealed_copy(placement));
   }
   return count > 0 ? count : next_in_storage(cursor, chunk);
 }

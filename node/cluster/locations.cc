@@ -47,7 +47,8 @@ void fill_record(const directory::Located& located, SourceNode self, const Reach
                               .slot = copy.slot,
                               .generation = copy.generation,
                               .offset = copy.offset,
-                              .ready_bytes = is_whole ? record.shape->transfer_bytes : 0});
+                              .ready_bytes = is_whole ? record.shape->transfer_bytes : 0,
+                              .use = copy.use});
   }
   if (record.restores_here) {
     record.spilled_at = self;

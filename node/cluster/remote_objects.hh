@@ -25,6 +25,7 @@
 #include "node/cluster/held_copies.hh"
 #include "node/cluster/location_reporter.hh"
 #include "node/cluster/loss_watch.hh"
+#include "node/cluster/progress_responder.hh"
 #include "node/cluster/pull_driver.hh"
 #include "node/cluster/pushes.hh"
 #include "node/cluster/record_server.hh"
@@ -167,6 +168,7 @@ class RemoteObjects : public ClusterClient, private directory::DirectoryClientOw
   RemoteRestores restores_;
   LocationReporter reporter_;
   ExclusivePuts exclusive_puts_{directory_};
+  ProgressResponder progress_{parts_.store, directory_};
   LossWatch losses_{directory_, loss_events()};
   PullDriver driver_;
   ClusterLocator locator_;

@@ -8,6 +8,7 @@ cluster_transport_tests = files('faults_test.cc', 'remote_get_test.cc')
 gtest_programs += {
   'folder': 'cluster',
   'tests': [
+    'broadcast',
     'faults',
     'remote_get',
     'replicas',

@@ -2,6 +2,7 @@
 gtest_programs += {
   'folder': 'directory',
   'tests': [
+    'broadcasts',
     'cluster',
     'copies_reported',
     'delete_coordinator',

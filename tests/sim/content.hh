@@ -23,8 +23,9 @@ inline void fill_content(std::span<uint8_t> bytes, const ObjectId& id, uint32_t 
   for (size_t i = 0; i < bytes.size(); i++) bytes[i] = content_byte(id, origin, i);
 }
 
-inline bool has_content(std::span<const uint8_t> bytes, const ObjectId& id, uint32_t origin) {
-  for (size_t i = 0; i < bytes.size(); i++) {
+inline bool has_content(std::span<const uint8_t> bytes, const ObjectId& id, uint32_t origin,
+                        size_t from = 0) {
+  for (size_t i = from; i < bytes.size(); i++) {
     if (bytes[i] != content_byte(id, origin, i)) return false;
   }
   return true;

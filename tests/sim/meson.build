@@ -7,8 +7,8 @@ sim_lib = static_library('sim',
   'sim_fabric.cc',
   'sim_node.cc',
   'sim_store.cc',
-  dependencies: pull_dep)
-sim_dep = declare_dependency(link_with: sim_lib, dependencies: pull_dep)
+  dependencies: [pull_dep, directory_dep])
+sim_dep = declare_dependency(link_with: sim_lib, dependencies: [pull_dep, directory_dep])
 
 sim_size_dep = declare_dependency(compile_args: is_sanitized ? '-DSIM_SANITIZED' : [])
 
@@ -17,7 +17,7 @@ executable('sim_seed_run', 'seed_run_main.cc', dependencies: sim_dep)
 
 gtest_programs += {
   'folder': 'sim',
-  'tests': ['pulls', 'scale', 'seeds'],
+  'tests': ['broadcast', 'pulls', 'scale', 'seeds'],
   'dependencies': [sim_size_dep, sim_dep],
   'optimised': true,
   'options': {'suite': 'sim', 'timeout': 300},
@@ -31,6 +31,7 @@ gtest_programs += {
     'shared_storage',
     'whole_admission',
     'whole_attributes',
+    'whole_broadcast',
     'whole_cache',
     'whole_cluster',
     'whole_cluster_random',

@@ -19,10 +19,16 @@ SimCluster::SimCluster(const ClusterOptions& options, uint64_t seed)
     : options_(options),
       jitter_(seed),
       fabric_(queue_, options.fabric, jitter_.next(), violation_),
-      directory_(queue_, options.directory, jitter_.next(),
-                 [this](uint32_t node, const ObjectId& id, const ObjectRecord& record) {
-                   send_record(node, id, record);
-                 }) {
+      directory_(
+          queue_, options.directory, jitter_.next(),
+          [this](uint32_t node, const ObjectId& id, const ObjectRecord& record) {
+            send_record(node, id, record);
+          },
+          [this](uint32_t number, const ObjectId& id) -> uint64_t {
+            const SimObject* const object =
+                node(number).is_up() ? node(number).store().find(id) : nullptr;
+            return object != nullptr ? object->ready_bytes : 0;
+          }) {
   for (uint32_t number = 0; number < options.nodes; number++) {
     nodes_.push_back(
         std::make_unique<SimNode>(number, options.node, queue_, fabric_, *this, violation_));

@@ -7,18 +7,29 @@ namespace obj::sim {
 
 void SimDirectory::subscribe(uint32_t node, const ObjectId& id) {
   Entry& entry = entries_[id];
+  if (entry.tree) {
+    entry.tree->on_subscribed(node);
+    changed(id, entry);
+  }
   entry.subscribers[node] = record_for(node, entry);
   tell(node, id, entry.subscribers[node]);
 }
 
 void SimDirectory::unsubscribe(uint32_t node, const ObjectId& id) {
-  entries_[id].subscribers.erase(node);
+  Entry& entry = entries_[id];
+  entry.subscribers.erase(node);
+  if (entry.tree) entry.tree->on_unsubscribed(node);
 }
 
 void SimDirectory::report(const ObjectId& id, const ObjectShape& shape, const Source& copy) {
   if (dead_.contains(copy.node)) return;
   Entry& entry = entries_[id];
-  erase_copy(entry, copy.node);
+  if (options_.tree_chunk_bytes > 0 && entry.groups.empty()) start_tree(id, shape, copy);
+  if (entry.tree) {
+    entry.tree->on_copy(copy);
+  } else {
+    erase_copy(entry, copy.node);
+  }
   Group& group = entry.groups[shape.origin];
   group.shape = shape;
   group.copies[copy.node] = copy;
@@ -33,8 +44,25 @@ void SimDirectory::withdraw(const ObjectId& id, SourceNode node) {
 
 bool SimDirectory::erase_copy(Entry& entry, SourceNode node) {
   size_t erased = 0;
-  for (auto& [origin, group] : entry.groups) erased += group.copies.erase(node);
+  for (auto& [origin, group] : entry.groups) {
+    if (entry.tree && group.copies.contains(node)) entry.tree->on_copy_gone(group.copies.at(node));
+    erased += group.copies.erase(node);
+  }
   return erased > 0;
+}
+
+void SimDirectory::start_tree(const ObjectId& id, const ObjectShape& shape, const Source& first) {
+  Entry& entry = entries_[id];
+  entry.tree.emplace(shape, first, options_.tree_chunk_bytes);
+  for (const auto& [node, told] : entry.subscribers) entry.tree->on_subscribed(node);
+  end_round(id);
+}
+
+void SimDirectory::end_round(const ObjectId& id) {
+  Entry& entry = entries_[id];
+  entry.tree->end_round([&](uint32_t node) { return poll_(node, id); });
+  changed(id, entry);
+  queue_.after(directory::BroadcastTree::kRoundNs, [this, id] { end_round(id); });
 }
 
 void SimDirectory::set_being_made(const ObjectId& id, bool being_made) {
@@ -46,7 +74,7 @@ void SimDirectory::set_being_made(const ObjectId& id, bool being_made) {
 void SimDirectory::declare_dead(SourceNode node) {
   if (!dead_.insert(node).second) return;  // the subscriptions are those of its next life
   for (auto& [id, entry] : entries_) {
-    entry.subscribers.erase(node.node);
+    unsubscribe(node.node, id);
     if (erase_copy(entry, node)) changed(id, entry);
   }
 }
@@ -87,16 +115,22 @@ void SimDirectory::changed(const ObjectId& id, Entry& entry) {
 void SimDirectory::flush(const ObjectId& id) {
   Entry& entry = entries_[id];
   entry.flush_due = false;
-  for (auto& [node, told] : entry.subscribers) {
+  const auto update = [&](uint32_t node, ObjectRecord& told) {
     ObjectRecord record = record_for(node, entry);
-    if (record == told) continue;
+    if (record == told) return;
     told = record;
     tell(node, id, std::move(record));
+  };
+  if (entry.tree) {
+    for (const uint32_t node : entry.tree->take_changed()) update(node, entry.subscribers.at(node));
+  } else {
+    for (auto& [node, told] : entry.subscribers) update(node, told);
   }
 }
 
 // Of very many copies each subscriber is told some, other ones than its neighbours.
 ObjectRecord SimDirectory::record_for(uint32_t node, const Entry& entry) {
+  if (entry.tree) return entry.tree->record_for(node);
   ObjectRecord record{.being_made = entry.being_made};
   for (const auto& [origin, group] : entry.groups) {
     if (!record.shape) record.shape = group.shape;
@@ -116,6 +150,7 @@ ObjectRecord SimDirectory::record_for(uint32_t node, const Entry& entry) {
 }
 
 void SimDirectory::tell(uint32_t node, const ObjectId& id, ObjectRecord record) {
+  records_told_++;
   const bool lies = options_.lie_one_in > 0 && jitter_.next() % options_.lie_one_in == 0;
   if (lies && !record.sources.empty()) {
     Source& victim = record.sources[jitter_.next() % record.sources.size()];

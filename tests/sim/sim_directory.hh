@@ -8,12 +8,14 @@
 #include <cstdint>
 #include <functional>
 #include <map>
+#include <optional>
 #include <set>
 
 #include "base/jitter.hh"
 #include "base/object_id.hh"
 #include "fabric/pull/source.hh"
 #include "tests/sim/event_queue.hh"
+#include "tests/sim/sim_tree.hh"
 
 namespace obj::sim {
 
@@ -22,14 +24,22 @@ struct DirectoryOptions {
   uint32_t repeat_one_in = 8;       // updates are sent twice; 0: never
   uint32_t lie_one_in = 0;          // updates are wrong; 0: never
   size_t sources_named_max = 16;
+  // Not 0: each put gets a tree for chunks of this size, which assigns the sources.
+  uint32_t tree_chunk_bytes = 0;
 };
 
 class SimDirectory {
  public:
   using Send = std::function<void(uint32_t node, const ObjectId& id, const ObjectRecord& record)>;
+  using Poll = std::function<uint64_t(uint32_t node, const ObjectId& id)>;
 
-  SimDirectory(EventQueue& queue, const DirectoryOptions& options, uint64_t seed, Send send)
-      : queue_(queue), options_(options), jitter_(seed), send_(std::move(send)) {}
+  SimDirectory(EventQueue& queue, const DirectoryOptions& options, uint64_t seed, Send send,
+               Poll poll)
+      : queue_(queue),
+        options_(options),
+        jitter_(seed),
+        send_(std::move(send)),
+        poll_(std::move(poll)) {}
 
   void subscribe(uint32_t node, const ObjectId& id);
   void unsubscribe(uint32_t node, const ObjectId& id);
@@ -44,6 +54,7 @@ class SimDirectory {
   // Of the copies that it names; 0 if there is none.
   uint64_t extent_bytes(const ObjectId& id) const;
   size_t subscriptions() const;
+  uint64_t records_told() const { return records_told_; }
 
  private:
   struct Group {
@@ -53,11 +64,14 @@ class SimDirectory {
   struct Entry {
     std::map<uint32_t, Group> groups;  // by origin: the earliest one that has copies is the object
     std::map<uint32_t, ObjectRecord> subscribers;  // with what they were told last
+    std::optional<SimTree> tree;
     bool being_made = false;
     bool flush_due = false;
   };
 
   bool erase_copy(Entry& entry, SourceNode node);
+  void start_tree(const ObjectId& id, const ObjectShape& shape, const Source& first);
+  void end_round(const ObjectId& id);
   void changed(const ObjectId& id, Entry& entry);
   void flush(const ObjectId& id);
   ObjectRecord record_for(uint32_t node, const Entry& entry);
@@ -67,6 +81,8 @@ class SimDirectory {
   const DirectoryOptions options_;
   Jitter jitter_;
   Send send_;
+  Poll poll_;
+  uint64_t records_told_ = 0;
   std::map<ObjectId, Entry> entries_;
   std::set<SourceNode> dead_;
 };

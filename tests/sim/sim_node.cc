@@ -286,14 +286,15 @@ void SimNode::handle(const pull_action::Release& action) {
   if (std::erase_if(waiting_, is_it) > 0) return;
   SimObject* const object = store_->find(action.id);
   if (object == nullptr || !object->of_pull) return violation_.note("release: nothing reserved");
-  if (object->ready_bytes > 0) directory_.withdraw(action.id, self());
+  if (object->is_shown) directory_.withdraw(action.id, self());
   store_->destroy(*object);
 }
 
 void SimNode::handle(const pull_action::ShowReady& action) {
   SimObject* const object = store_->find(action.id);
-  check_right(*object, action.ready_bytes, "wrong bytes: a partial copy was shown");
-  const bool is_first = object->ready_bytes == 0;
+  check_right(*object, action.ready_bytes, "wrong bytes: a partial copy was shown",
+              object->ready_bytes);
+  const bool is_first = !std::exchange(object->is_shown, true);
   object->ready_bytes = action.ready_bytes;
   if (is_first) report(*object);  // how far it has come since, its readers see in the slot
 }
@@ -358,8 +359,10 @@ void SimNode::report(const SimObject& object) {
 
 // ---- invariants ---------------------------------------------------------------------------------
 
-void SimNode::check_right(const SimObject& object, uint64_t bytes, const char* when) {
-  if (has_content(store_->bytes(object.offset, bytes), object.id, object.shape.origin)) return;
+void SimNode::check_right(const SimObject& object, uint64_t bytes, const char* when,
+                          uint64_t from) {
+  if (has_content(store_->bytes(object.offset, bytes), object.id, object.shape.origin, from))
+    return;
   violation_.note(std::string(when) + ", object " + to_hex(object.id) + " on node " +
                   std::to_string(number_) + " at " + std::to_string(queue_.now_ns()));
 }

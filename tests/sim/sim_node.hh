@@ -110,7 +110,7 @@ class SimNode {
   void wake_at_deadline();
   void on_read_done(ReadTicket ticket, const Result<ReadProof>& result);
   void on_check_done(ReadTicket ticket, const Result<SlotSighting>& result);
-  void check_right(const SimObject& object, uint64_t bytes, const char* when);
+  void check_right(const SimObject& object, uint64_t bytes, const char* when, uint64_t from = 0);
   void check_budget();
   void check_store();
 

@@ -26,6 +26,7 @@ struct SimObject {
   uint32_t slot = 0;
   uint64_t offset = 0;
   uint64_t ready_bytes = 0;
+  bool is_shown = false;
   bool sealed = false;
   bool primary = false;    // never evicted to make room
   bool of_pull = false;    // unsealed, and reserved by the pull manager

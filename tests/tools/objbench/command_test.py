@@ -26,6 +26,7 @@ FIGURES = """
     local_delete local_evict idle_cpu
     ucx_tcp_pull_64m ucx_tcp_pull_1g ucx_shm_pull_64m ucx_tcp_multi_get_4k ucx_tcp_get_4k_cached
     ucx_tcp_get_4k_cold pull_rate_limit_error pull_fairness get_64k_beside_prefetch
+    broadcast_holder_bytes broadcast_64m
     replicated_put_64m repair_1g node_bytes_plain node_bytes_named directory_bytes_plain
     directory_bytes_named
     directory_updates directory_lookups directory_round_trip lookup_128 directory_updates_1_backup

@@ -80,6 +80,10 @@ constexpr Figure kFigures[] = {
      at_least(0.9), measure_pull_fairness, ""},
     {"get_64k_beside_prefetch", "remote get of 64 KiB beside a prefetch of 1 GiB", "us", kLower,
      "the same on an idle link", ratio_at_most(3), measure_get_64k_beside_prefetch, ""},
+    {"broadcast_holder_bytes", "what the holder sends when 8 nodes get 64 MiB at once", "sizes",
+     kLower, "", at_most(2), measure_broadcast_holder_bytes, ""},
+    {"broadcast_64m", "until 8 nodes have 64 MiB that they get at once", "ms", kLower,
+     "the get of one node", ratio_at_most(8), measure_broadcast_64m, ""},
 
     {"replicated_put_64m", "put of 64 MiB with two replicas", "ms", kLower, "a put plus a pull",
      ratio_at_most(1.3), measure_replicated_put_64m, ""},

@@ -29,6 +29,10 @@ Outcome<Measurement> measure_verbs_get_4k_cold(const Surroundings& surroundings)
 Outcome<Measurement> measure_verbs_multi_get_4k(const Surroundings& surroundings);
 Outcome<Measurement> measure_verbs_source_cpu(const Surroundings& surroundings);
 
+// broadcast_figures.cc
+Outcome<Measurement> measure_broadcast_holder_bytes(const Surroundings& surroundings);
+Outcome<Measurement> measure_broadcast_64m(const Surroundings& surroundings);
+
 // sharing_figures.cc
 Outcome<Measurement> measure_pull_rate_limit_error(const Surroundings& surroundings);
 Outcome<Measurement> measure_pull_fairness(const Surroundings& surroundings);

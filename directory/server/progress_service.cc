@@ -1,0 +1,39 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "directory/server/progress_service.hh"
+
+#include <utility>
+
+#include "directory/wire/progress_message.hh"
+
+namespace obj::directory {
+
+bool ProgressService::on_message(NodeId from, std::span<const std::byte> message) {
+  const auto answer = wire::ProgressMessage::decode(message);
+  if (!answer) return false;
+  for (const auto& [id, ready_bytes] : answer->entries) {
+    broadcasts_.on_progress(id, from, ready_bytes);
+  }
+  return true;
+}
+
+void ProgressService::step(uint64_t now_ns) {
+  if (broadcasts_.empty()) {
+    round_ends_ns_ = kForeverNs;
+  } else if (round_ends_ns_ == kForeverNs) {
+    round_ends_ns_ = now_ns + BroadcastTree::kRoundNs;
+  } else if (now_ns >= round_ends_ns_) {
+    round_ends_ns_ = now_ns + BroadcastTree::kRoundNs;
+    for (const auto& [node, ids] : broadcasts_.end_round()) poll(node, ids);
+  }
+}
+
+void ProgressService::poll(NodeId node, std::span<const ObjectId> ids) {
+  wire::ProgressMessage message;
+  for (const ObjectId& id : ids) {
+    message.entries.push_back({id, 0});
+    if (message.entries.size() < wire::ProgressMessage::kEntriesMax && &id != &ids.back()) continue;
+    nodes_.send(node, Topic::kProgress, std::exchange(message, {}).encode().bytes());
+  }
+}
+
+}  // namespace obj::directory

@@ -1,0 +1,39 @@
+// SPDX-License-Identifier: Apache-2.0
+// node/cluster/progress_responder.hh -- tells a directory that asks how much of an object is here.
+// The directory uses that to repair a broadcast (docs/internals/broadcast.md).
+#pragma once
+
+#include <cstddef>
+#include <span>
+
+#include "directory/client/directory_client.hh"
+#include "directory/wire/progress_message.hh"
+#include "store/object_store.hh"
+
+namespace obj {
+
+// Lifetime: the constructor's arguments must outlive it.  Threads: the reactor thread.
+class ProgressResponder : private directory::TopicListener {
+ public:
+  ProgressResponder(const ObjectStore& store, directory::DirectoryClient& directory)
+      : store_(store), directory_(directory) {
+    directory_.listen(directory::Topic::kProgress, *this);
+  }
+
+ private:
+  bool on_topic_message(size_t asker, std::span<const std::byte> message) override {
+    auto poll = directory::wire::ProgressMessage::decode(message);
+    if (!poll) return false;
+    for (auto& [id, ready_bytes] : poll->entries) {
+      const auto sight = store_.look_up(id);
+      ready_bytes = sight ? sight->ready_bytes : 0;
+    }
+    directory_.send(asker, directory::Topic::kProgress, poll->encode().bytes());
+    return true;
+  }
+
+  const ObjectStore& store_;
+  directory::DirectoryClient& directory_;
+};
+
+}  // namespace obj

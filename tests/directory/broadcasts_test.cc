@@ -1,0 +1,177 @@
+// SPDX-License-Identifier: Apache-2.0
+// tests/directory/broadcasts_test.cc -- what the directory tells many subscribers of one object.
+#include <gtest/gtest.h>
+
+#include <algorithm>
+#include <cstdint>
+#include <map>
+#include <random>
+#include <string>
+
+#include "directory/server/directory_state.hh"
+#include "tests/seed.hh"
+
+namespace obj::directory::broadcasts_test {
+namespace {
+
+constexpr uint64_t kLargeBytes = uint64_t{64} << 20;
+constexpr NodeId kHolder = 1;
+
+// A directory whose peers have the numbers of their nodes, and what each has been told.
+class Audience : private DirectoryListener {
+ public:
+  Audience(uint32_t nodes, uint64_t size_bytes) : shape_{.data_bytes = size_bytes, .origin = 1} {
+    for (NodeId node = 1; node <= nodes; node++) {
+      const NodeInfo info{{node, 1}, "node:" + std::to_string(node), 2 * kLargeBytes, {}};
+      EXPECT_TRUE(state.register_node(node, info));
+      EXPECT_TRUE(state.begin_inventory(node, 1));
+      EXPECT_TRUE(state.end_inventory(node, 2));
+    }
+    hold(kHolder, CopyState::kSealed, CopyRole::kPrimary);
+  }
+
+  void subscribe(NodeId node) {
+    told[node];
+    EXPECT_TRUE(state.subscribe(node, {&id, 1}));
+  }
+  void unsubscribe(NodeId node) {
+    told.erase(node);
+    state.unsubscribe(node, {&id, 1});
+  }
+  void hold(NodeId node, CopyState copy_state, CopyRole role = CopyRole::kSecondary) {
+    copies[node] = copy_state == CopyState::kSpilled
+                       ? spilled_copy(shape_.origin)
+                       : Copy{.generation = ++generations_, .state = copy_state, .role = role};
+    report(node, held(id, shape_, copies[node]));
+  }
+  void withdraw(NodeId node) {
+    copies.erase(node);
+    report(node, removed(id, 0, 0));
+  }
+
+  DirectoryState state{{.rebuild_grace_ms = 0}, 1, 0, *this};
+  const ObjectId id{};
+  std::map<NodeId, Copy> copies;
+  std::map<NodeId, std::map<NodeId, Copy>> told;  // by subscriber and holder
+  uint64_t changes = 0;
+
+ private:
+  void report(NodeId node, const CopyReport& report) {
+    ReportOutcome outcome;
+    EXPECT_TRUE(state.report(node, 3 + reports_[node]++, {&report, 1}, 0, UINT32_MAX, outcome));
+  }
+  void on_change(PeerId subscriber, const LocationChange& change) override {
+    changes++;
+    auto& known = told.at(static_cast<NodeId>(subscriber));
+    if (change.first) known.clear();
+    if (change.kind == ChangeKind::kRemoved) {
+      known.erase(change.location.node.node);
+    } else if (change.kind != ChangeKind::kNothing) {
+      known[change.location.node.node] = change.location.copy;
+    }
+  }
+  void on_free(PeerId, const FreeOrder&) override {}
+  void on_promote(PeerId, const PromoteOrder&) override {}
+  void on_expelled(PeerId, const char*) override {}
+
+  ObjectShape shape_;
+  std::map<NodeId, uint64_t> reports_;
+  uint64_t generations_ = 0;
+};
+
+TEST(Broadcasts, messages_grow_linearly_with_the_readers) {
+  constexpr uint32_t kNodes = 300;
+  Audience audience(kNodes, kLargeBytes);
+  for (NodeId node = 2; node <= kNodes; node++) audience.subscribe(node);
+  for (NodeId node = 2; node <= kNodes; node++) audience.hold(node, CopyState::kPartial);
+  for (NodeId node = 2; node <= kNodes; node++) {
+    audience.hold(node, CopyState::kSealed);
+    audience.unsubscribe(node);
+  }
+  EXPECT_LE(audience.changes, 8 * kNodes);
+  for (int round = 0; round < 5; round++) audience.state.broadcasts().end_round();
+  EXPECT_TRUE(audience.state.broadcasts().empty());
+}
+
+TEST(Broadcasts, a_small_object_and_a_single_reader_get_no_tree) {
+  Audience small(3, uint64_t{2} << 20);
+  small.subscribe(2);
+  small.subscribe(3);
+  Audience single(3, kLargeBytes);
+  single.subscribe(2);
+  for (Audience* const audience : {&small, &single}) {
+    EXPECT_TRUE(audience->state.broadcasts().empty());
+    EXPECT_EQ(audience->told[2].at(kHolder).use, SourceUse::kAny);
+  }
+}
+
+// Follows the senders upwards. A node that has just left keeps its place for two rounds.
+bool is_fed(const Audience& audience, NodeId node) {
+  for (size_t hops = 0; hops <= audience.told.size(); hops++) {
+    const auto known = audience.told.find(node);
+    if (known == audience.told.end()) return true;
+    const auto sender = std::ranges::find_if(
+        known->second, [](const auto& each) { return each.second.use != SourceUse::kStandby; });
+    if (sender == known->second.end()) return false;
+    if (sender->second.state != CopyState::kPartial) return true;
+    node = sender->first;
+  }
+  return false;
+}
+
+void expect_sound(const Audience& audience) {
+  const auto is_whole = [](const auto& each) { return each.second.state != CopyState::kPartial; };
+  const bool has_whole = std::ranges::any_of(audience.copies, is_whole);
+  for (const auto& [node, known] : audience.told) {
+    ASSERT_EQ(std::ranges::any_of(known, is_whole), has_whole) << node;
+    const auto own = audience.copies.find(node);
+    if (own != audience.copies.end() && is_whole(*own)) continue;  // it needs no source
+    for (const auto& [holder, copy] : known) {
+      ASSERT_TRUE(audience.copies.contains(holder)) << node;
+      ASSERT_EQ(audience.copies.at(holder).generation, copy.generation) << node;
+    }
+    const bool is_reading = own != audience.copies.end();
+    const bool is_in_tree = !known.empty() && known.begin()->second.use != SourceUse::kAny;
+    ASSERT_TRUE(!is_reading || !is_in_tree || is_fed(audience, node)) << node;
+  }
+}
+
+void end_round(Audience& audience, std::mt19937_64& random) {
+  for (const auto& [node, ids] : audience.state.broadcasts().end_round()) {
+    const bool is_stuck = node % 3 == 0;
+    audience.state.broadcasts().on_progress(audience.id, node,
+                                            is_stuck ? 0 : random() % kLargeBytes);
+  }
+}
+
+TEST(Broadcasts, every_reader_is_fed_by_a_whole_copy_whatever_happens) {
+  constexpr uint32_t kNodes = 20;
+  std::mt19937_64 random(test_seed());
+  for (int run = 0; run < 30; run++) {
+    Audience audience(kNodes, kLargeBytes);
+    for (int step = 0; step < 400; step++) {
+      const auto node = static_cast<NodeId>(1 + random() % kNodes);
+      const uint64_t dice = random() % 100;
+      if (dice < 20) {
+        audience.subscribe(node);
+      } else if (dice < 25) {
+        audience.unsubscribe(node);
+      } else if (dice < 45) {
+        audience.hold(node, CopyState::kPartial);
+      } else if (dice < 48) {
+        audience.hold(node, CopyState::kSealed,
+                      dice == 45 ? CopyRole::kPrimary : CopyRole::kSecondary);
+      } else if (dice < 49) {
+        audience.hold(node, CopyState::kSpilled);
+      } else if (dice < 56) {
+        audience.withdraw(node);
+      } else {
+        end_round(audience, random);
+      }
+      ASSERT_NO_FATAL_FAILURE(expect_sound(audience)) << "run " << run << ", step " << step;
+    }
+  }
+}
+
+}  // namespace
+}  // namespace obj::directory::broadcasts_test

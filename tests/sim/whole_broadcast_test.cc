@@ -1,0 +1,281 @@
+// SPDX-License-Identifier: Apache-2.0
+// tests/sim/whole_broadcast_test.cc -- whole nodes get one object at once, and some of them fail.
+#include <gtest/gtest.h>
+
+#include <algorithm>
+#include <cstdint>
+#include <map>
+
+#include "tests/seed.hh"
+#include "tests/sim/whole_cluster.hh"
+
+namespace obj::sim::whole_broadcast_test {
+namespace {
+
+constexpr uint32_t kChunkBytes = 1024;
+constexpr size_t kBytes = size_t{64} * kChunkBytes;
+constexpr uint32_t kHolder = 1;
+constexpr uint32_t kLast = 7;
+constexpr uint32_t kMiddle = 4;
+constexpr int32_t kPatienceMs = 60'000;
+// Less than a reader waits before it turns to the holder by itself.
+constexpr uint64_t kRepairMs = 2'500;
+
+class WholeBroadcast : public ::testing::Test {
+ protected:
+  explicit WholeBroadcast(size_t directories = 1) : cluster_(test_seed(), directories) {
+    cluster_.step_ns = 2'000'000;
+    for (size_t index = 0; index < directories; index++) {
+      cluster_.kill_directory(index);
+      cluster_.start_directory(index, {.rebuild_grace_ms = 0, .chunk_bytes = kChunkBytes});
+    }
+  }
+
+  void start(FakeTierDisk* holders_disk = nullptr) {
+    for (uint32_t number = kHolder; number <= kLast; number++) {
+      WholeNodeOptions options{.arena_bytes = kBytes * 3 / 2};
+      options.pull.object_chunk_size = kChunkBytes;
+      options.pull.first_window_bytes = 4 * kChunkBytes;
+      options.disk = number == kHolder ? holders_disk : nullptr;
+      cluster_.start_node(number, options);
+    }
+    ASSERT_TRUE(cluster_.settle());
+  }
+  void put() {
+    ASSERT_TRUE(cluster_.node(kHolder).put(id_, whole_content(1, kBytes)));
+    ASSERT_TRUE(cluster_.settle());
+  }
+  void get(uint32_t reader) {
+    gets_[reader] = cluster_.node(reader).ask(op::Get{id_, kPatienceMs, 0});
+  }
+  void get_all() {
+    for (uint32_t reader = kHolder + 1; reader <= kLast; reader++) get(reader);
+  }
+  // The readers form a chain in the order of their numbers, and the middle has a few chunks.
+  void start_chain() {
+    start();
+    put();
+    for (uint32_t reader = kHolder + 1; reader <= kLast; reader++) {
+      cluster_.node(reader).objects.pulls().set_pull_bandwidth(4 * kBytes, cluster_.now_ns());
+      get(reader);
+      cluster_.run_ms(10);
+    }
+    ASSERT_TRUE(cluster_.run_until([&] { return received(kMiddle + 1, kMiddle) > 0; }));
+    ASSERT_FALSE(cluster_.node(kMiddle).holds(id_));
+  }
+
+  const FakeClients::Answer* answer(uint32_t reader) {
+    return cluster_.node(reader).answer(gets_.at(reader));
+  }
+  bool all_are_answered() {
+    return std::ranges::all_of(gets_,
+                               [&](const auto& get) { return answer(get.first) != nullptr; });
+  }
+  void expect_all_get_it(uint64_t within_ms) {
+    ASSERT_TRUE(cluster_.run_until([&] { return all_are_answered(); }, within_ms));
+    for (const auto& [reader, tag] : gets_) {
+      ASSERT_EQ(answer(reader)->completion.outcome, session::Outcome::kOk)
+          << answer(reader)->detail;
+      EXPECT_TRUE(std::ranges::equal(cluster_.node(reader).bytes(*answer(reader)),
+                                     whole_content(1, kBytes)));
+    }
+  }
+  uint64_t received(uint32_t reader, uint32_t from) {
+    const auto& holders = cluster_.node(reader).objects.received_bytes().by_holder(ReadVia::kVerbs);
+    return holders.contains(from) ? holders.at(from) : 0;
+  }
+  // To the nodes that still run.
+  uint64_t sent_by(uint32_t holder) {
+    uint64_t bytes = 0;
+    for (uint32_t reader = kHolder; reader <= kLast; reader++) {
+      if (cluster_.has(reader)) bytes += received(reader, holder);
+    }
+    return bytes;
+  }
+  void expect_repair() {
+    expect_all_get_it(kRepairMs);
+    EXPECT_LE(sent_by(kHolder), kBytes * 5 / 4);
+  }
+
+  const ObjectId id_ = whole_id(1);
+  FakeTierDisk disk_;
+  WholeCluster cluster_;
+  std::map<uint32_t, uint32_t> gets_;  // the tag of each reader
+};
+
+TEST_F(WholeBroadcast, the_holder_sends_the_object_once) {
+  start();
+  put();
+  get_all();
+  expect_repair();
+}
+
+TEST_F(WholeBroadcast, readers_that_wait_for_the_put_form_a_tree) {
+  cluster_.fabric.proves = false;
+  start();
+  get_all();
+  cluster_.run_ms(50);
+  put();
+  expect_repair();
+}
+
+TEST_F(WholeBroadcast, readers_soon_after_a_broadcast_spare_the_holder) {
+  start();
+  put();
+  get(2);
+  get(3);
+  for (uint32_t reader = 4; reader <= kLast; reader++) {
+    expect_all_get_it(kRepairMs);
+    cluster_.run_ms(20);
+    get(reader);
+  }
+  expect_repair();
+}
+
+TEST_F(WholeBroadcast, a_series_of_single_readers_spares_the_holder) {
+  start();
+  put();
+  for (uint32_t reader = kHolder + 1; reader <= kLast; reader++) {
+    get(reader);
+    expect_all_get_it(kRepairMs);
+    cluster_.run_ms(20);
+  }
+  EXPECT_LE(sent_by(kHolder), 2 * kBytes);
+  EXPECT_GT(received(kLast, 2), 0U);
+  EXPECT_GT(received(kLast, 3), 0U);
+}
+
+TEST_F(WholeBroadcast, a_single_reader_stripes_over_the_whole_copies) {
+  start();
+  put();
+  get(2);
+  expect_all_get_it(kRepairMs);
+  cluster_.run_ms(20);
+  get(3);
+  expect_all_get_it(kRepairMs);
+  EXPECT_GT(received(3, kHolder), kBytes / 4);
+  EXPECT_GT(received(3, 2), kBytes / 4);
+}
+
+TEST_F(WholeBroadcast, a_spilled_object_is_read_from_storage_once) {
+  start(&disk_);
+  put();
+  WholeNode& holder = cluster_.node(kHolder);
+  const uint32_t create = holder.ask(op::Create{whole_id(2), kBytes, 0, kPatienceMs});
+  ASSERT_TRUE(cluster_.run_until([&] { return holder.answer(create) != nullptr; }));
+  ASSERT_TRUE(cluster_.settle());
+  ASSERT_FALSE(holder.store.describe(id_));
+  get_all();
+  expect_repair();
+}
+
+TEST_F(WholeBroadcast, survives_the_death_of_a_node_in_the_middle) {
+  start_chain();
+  cluster_.kill_node(kMiddle);
+  gets_.erase(kMiddle);
+  expect_repair();
+}
+
+TEST_F(WholeBroadcast, survives_the_death_of_the_first_reader) {
+  start_chain();
+  cluster_.kill_node(2);
+  gets_.erase(2);
+  expect_repair();
+}
+
+TEST_F(WholeBroadcast, passes_a_frozen_node_which_finishes_later) {
+  cluster_.fabric.proves = false;
+  start_chain();
+  cluster_.node(kMiddle).freeze(true);
+  const auto frozen = gets_.extract(kMiddle);
+  expect_repair();
+  cluster_.node(kMiddle).freeze(false);
+  gets_[kMiddle] = frozen.mapped();
+  expect_all_get_it(kRepairMs);
+}
+
+TEST_F(WholeBroadcast, passes_a_node_that_answers_the_directory_but_no_reads) {
+  start_chain();
+  cluster_.node(kMiddle).freeze_reads(true);
+  expect_all_get_it(6'000);
+  EXPECT_LE(sent_by(kHolder), 2 * kBytes);
+}
+
+TEST_F(WholeBroadcast, passes_a_node_that_gives_up) {
+  start_chain();
+  cluster_.node(kMiddle).objects.stop(cluster_.now_ns());
+  gets_.erase(kMiddle);
+  expect_all_get_it(1'000);
+  EXPECT_LE(sent_by(kHolder), kBytes * 5 / 4);
+}
+
+TEST_F(WholeBroadcast, nobody_waits_for_a_node_that_waits_for_memory) {
+  start();
+  put();
+  WholeNode& full = cluster_.node(2);
+  full.ask(op::Create{whole_id(2), kBytes, 0, kPatienceMs}, /*session=*/2);
+  get(2);
+  cluster_.run_ms(20);
+  const auto waiting = gets_.extract(2);
+  for (uint32_t reader = 3; reader <= kLast; reader++) get(reader);
+  expect_all_get_it(1'000);
+  EXPECT_FALSE(full.holds(id_));
+  full.store.end_session(2);
+  full.service.on_bell();
+  gets_[2] = waiting.mapped();
+  expect_repair();
+}
+
+TEST_F(WholeBroadcast, readers_turn_to_the_holder_if_the_directory_dies_with_their_sender) {
+  start_chain();
+  cluster_.kill_directory();
+  cluster_.kill_node(kMiddle);
+  gets_.erase(kMiddle);
+  expect_all_get_it(5'000);
+}
+
+TEST_F(WholeBroadcast, a_restarted_directory_builds_the_tree_again) {
+  start_chain();
+  cluster_.kill_directory();
+  cluster_.start_directory(0, {.chunk_bytes = kChunkBytes});
+  expect_all_get_it(kRepairMs);
+  EXPECT_LE(sent_by(kHolder), 2 * kBytes);
+}
+
+TEST_F(WholeBroadcast, gets_fail_when_the_only_whole_copy_dies) {
+  start_chain();
+  cluster_.kill_node(kHolder);
+  ASSERT_TRUE(cluster_.run_until([&] { return all_are_answered(); }, 8'000));
+  for (const auto& [reader, tag] : gets_) {
+    EXPECT_EQ(answer(reader)->completion.outcome, session::Outcome::kUnavailable) << reader;
+  }
+}
+
+TEST_F(WholeBroadcast, a_delete_leaves_no_copy_and_a_new_put_is_broadcast) {
+  start_chain();
+  const uint32_t tag = cluster_.node(kHolder).ask(op::Delete{id_});
+  ASSERT_TRUE(cluster_.run_until([&] { return cluster_.node(kHolder).answer(tag) != nullptr; }));
+  cluster_.run_ms(100);
+  for (const auto& [reader, unused] : gets_) EXPECT_FALSE(cluster_.node(reader).store.look_up(id_));
+  const uint64_t earlier_bytes = sent_by(kHolder);
+  put();
+  expect_all_get_it(kRepairMs);
+  EXPECT_LE(sent_by(kHolder) - earlier_bytes, kBytes * 5 / 4);
+}
+
+class WholeBroadcastWithTwoDirectories : public WholeBroadcast {
+ protected:
+  WholeBroadcastWithTwoDirectories() : WholeBroadcast(2) {}
+};
+
+TEST_F(WholeBroadcastWithTwoDirectories, the_second_directory_repairs_the_tree) {
+  start_chain();
+  cluster_.kill_directory(0);
+  cluster_.kill_node(kMiddle);
+  gets_.erase(kMiddle);
+  expect_all_get_it(kRepairMs);
+  EXPECT_LE(sent_by(kHolder), 2 * kBytes);
+}
+
+}  // namespace
+}  // namespace obj::sim::whole_broadcast_test
