@@ -16,12 +16,12 @@ constexpr size_t kLookAhead = 16;
 // Of the table's slots: what fills the table with small objects must not keep restores out either.
 constexpr uint32_t kReserveSlotsShare = 64;
 
-void add_to(Holding& holding, uint64_t bytes) {
+inline void add_to(Holding& holding, uint64_t bytes) {
   holding.objects++;
   holding.bytes += bytes;
 }
 
-void take_from(Holding& holding, uint64_t bytes) {
+[[gnu::always_inline]] inline void take_from(Holding& holding, uint64_t bytes) {
   OBJ_CHECK(holding.objects > 0);
   OBJ_CHECK(holding.bytes >= bytes);
   holding.objects--;
@@ -66,34 +66,35 @@ Safety Inventory::safety_of_only_copy(const ObjectEntry& entry) const {
   return entry.retention == Retention::kCache ? Safety::kExpendable : Safety::kOnlyCopy;
 }
 
-void Inventory::enter_kept(ObjectEntry& entry) {
+// Not inlined: their map would cost every other object a large stack frame.
+[[gnu::noinline]] void Inventory::enter_kept(ObjectEntry& entry) {
   kept_.push_back(entry);
   add_to(kept_by_scope_[attributes(slot_of(entry))->scope], entry.size_bytes);
 }
 
-void Inventory::leave_kept(ObjectEntry& entry) {
+[[gnu::noinline]] void Inventory::leave_kept(ObjectEntry& entry) {
   kept_.erase(kept_.iterator_to(entry));
   const auto held = kept_by_scope_.find(attributes(slot_of(entry))->scope);
   take_from(held->second, entry.size_bytes);
   if (held->second.objects == 0) kept_by_scope_.erase(held);
 }
 
-inline void Inventory::count(const ObjectEntry& entry) {
+[[gnu::always_inline]] inline void Inventory::count(const ObjectEntry& entry) {
   const uint64_t bytes = entry.size_bytes;
   for_each_account(ledger_, entry, [bytes](Holding& account) { add_to(account, bytes); });
 }
 
-inline void Inventory::uncount(const ObjectEntry& entry) {
+[[gnu::always_inline]] inline void Inventory::uncount(const ObjectEntry& entry) {
   const uint64_t bytes = entry.size_bytes;
   for_each_account(ledger_, entry, [bytes](Holding& account) { take_from(account, bytes); });
 }
 
-inline void Inventory::enter_evictable(ObjectEntry& entry) {
+[[gnu::always_inline]] inline void Inventory::enter_evictable(ObjectEntry& entry) {
   if (is_unspilled_cache(entry)) unspilled_cache_++;
   recency_.add_warmest(entry);
 }
 
-inline void Inventory::leave_evictable(ObjectEntry& entry) {
+[[gnu::always_inline]] inline void Inventory::leave_evictable(ObjectEntry& entry) {
   if (is_unspilled_cache(entry)) unspilled_cache_--;
   if (entry.is_unread) forget_reader(entry);
   if (Recency::contains(entry)) recency_.remove(entry);
@@ -222,7 +223,13 @@ Placement Inventory::seal(uint32_t slot) {
   unsealed_.remove(entry);
   if (entry.creator <= kClientSessionMax) puts_[slot].version = clock_.stamp();
   entry.creator = 0;
-  enter(entry, entry.sealed_place());
+  if (entry.sealed_place() == Place::kEvictable) {
+    entry.place = Place::kEvictable;
+    count(entry);
+    enter_evictable(entry);
+  } else {
+    enter(entry, entry.sealed_place());
+  }
   table_.seal(slot);
   Placement sealed = placement(slot);
   for (StoreListener* const listener : listeners_) listener->on_sealed(sealed);

@@ -15,14 +15,15 @@ namespace obj {
 class Recency {
  public:
   void add_warmest(ObjectEntry& entry) {
-    entry.used_at = next_use(entry.worth());
-    list(entry.worth()).push_back(entry);
-    bytes_[index(entry.worth())] += entry.size_bytes;
+    const Worth worth = entry.worth();
+    entry.used_at = next_use(worth);
+    list(worth).push_back(entry);
+    bytes_[index(worth)] += entry.size_bytes;
   }
   void remove(ObjectEntry& entry) {
-    PlaceList& entries = list(entry.worth());
-    entries.erase(entries.iterator_to(entry));
-    bytes_[index(entry.worth())] -= entry.size_bytes;
+    const Worth worth = entry.worth();
+    list(worth).erase(list(worth).iterator_to(entry));
+    bytes_[index(worth)] -= entry.size_bytes;
   }
   // Makes it the warmest of its worth. REQUIRES: it is here.
   void touch(ObjectEntry& entry) {

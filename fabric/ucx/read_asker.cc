@@ -78,13 +78,19 @@ void ReadAsker::post_check(const CheckOrder& order) {
   post({.copy = order.copy}, {.cookie = order.cookie});
 }
 
+inline ReadAsker::Link* ReadAsker::link_to(SourceNode node) {
+  if (recent_ != nullptr && recent_->node == node) return recent_;
+  const auto found = links_.find(node);
+  return recent_ = found != links_.end() ? &found->second : nullptr;
+}
+
 void ReadAsker::post(const ReadOrder& order, const PendingRead& read) {
   const RemoteCopy& copy = order.copy;
-  const auto found = links_.find(copy.node);
-  if (found == links_.end() || found->second.is_forgotten) {
+  Link* const found = link_to(copy.node);
+  if (found == nullptr || found->is_forgotten) {
     return refuse(read.cookie, read.is_check(), kUnknownNode);
   }
-  Link& link = found->second;
+  Link& link = *found;
   if (link.pending.is_full()) return refuse(read.cookie, read.is_check(), kTooMany);
 
   has_fresh_posts_ = has_backlog_ = true;
@@ -261,6 +267,7 @@ void ReadAsker::drop_forgotten() {
       links_by_peer_.erase(link.peer);
       fabric_.transport(Service::kReads).hang_up(link.peer);
     }
+    recent_ = nullptr;
     it = links_.erase(it);
   }
 }

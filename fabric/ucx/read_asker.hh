@@ -112,6 +112,7 @@ class ReadAsker final : public ReadTransport {
   void go_down(Link& link, const Error& why);
   void break_off(Link& link, const Error& why);
   Link* link_of(PeerId peer);
+  Link* link_to(SourceNode node);
   bool accept(Link& link, const Answer& answer);
   void complete(Link& link, uint32_t number, const Answer& answer);
   void arrive(ReadCookie cookie);
@@ -129,6 +130,7 @@ class ReadAsker final : public ReadTransport {
 
   std::map<SourceNode, Link> links_;
   std::unordered_map<PeerId, Link*> links_by_peer_;
+  Link* recent_ = nullptr;  // of the last post: they come in runs for one node
   // Empty, or of all that is in some link's pending. Only hurry() needs it, and so fills it.
   FlatMap<ReadCookie, Place> places_;
   // Their connection is down, but UCX still has their destination.

@@ -57,6 +57,8 @@ void Dispatcher::handle(const Caller& caller, uint32_t tag, const Operation& ope
   context_.now_ns = now_ns;
   context_.store.clock().advance(now_ns);
   const RequestId request{caller.session, tag};
+  // Gets come by the thousand and need neither the checks below nor the closures of `route`.
+  if (const auto* const get = std::get_if<op::Get>(&operation)) return gets_.get(request, *get);
   if (caller.read_only && needs_write_access(operation)) {
     return context_.answer(request, Outcome::kReadOnly);
   }
