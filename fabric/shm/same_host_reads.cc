@@ -246,7 +246,7 @@ void SameHostReads::hurry(ReadCookie cookie) {
   if (found != jobs_.end()) found->is_hurried = true;
 }
 
-uint32_t SameHostReads::run_jobs(uint32_t events_max) {
+[[gnu::noinline]] uint32_t SameHostReads::run_jobs(uint32_t events_max) {
   uint64_t budget_bytes = kTurnBytes;
   uint32_t done = 0;
   for (size_t left = jobs_.size(); left > 0 && done < events_max && budget_bytes > 0; left--) {
@@ -320,7 +320,7 @@ void SameHostReads::fail(const Job& job, const Error& why) {
 
 // ---- time --------------------------------------------------------------------------------------
 
-void SameHostReads::run_timers(uint64_t now_ns) {
+[[gnu::noinline]] void SameHostReads::run_timers(uint64_t now_ns) {
   server_.step(now_ns);
   for (auto& [node, neighbour] : neighbours_) {
     switch (neighbour.state_) {
@@ -339,7 +339,7 @@ void SameHostReads::run_timers(uint64_t now_ns) {
   }
 }
 
-uint64_t SameHostReads::next_timer_ns() const {
+[[gnu::noinline]] uint64_t SameHostReads::next_timer_ns() const {
   uint64_t next_ns = server_.next_step_ns();
   for (const auto& [node, neighbour] : neighbours_) {
     const bool is_timed = neighbour.state_ == Neighbour::State::kWaiting ||

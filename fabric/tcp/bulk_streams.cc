@@ -298,7 +298,7 @@ uint32_t BulkStreams::progress(bool awaits_data) {
   return moved + receive_some();
 }
 
-bool BulkStreams::arm() {
+[[gnu::noinline]] bool BulkStreams::arm() {
   bool may_sleep = readable_.empty();
   for (const PeerId peer : sending_) {
     const Reader& reader = readers_.at(peer);
@@ -328,12 +328,12 @@ void BulkStreams::on_ready() {
   }
 }
 
-void BulkStreams::step(uint64_t now_ns) {
+[[gnu::noinline]] void BulkStreams::step(uint64_t now_ns) {
   std::erase_if(newcomers_,
                 [now_ns](const auto& entry) { return entry.second.until_ns <= now_ns; });
 }
 
-uint64_t BulkStreams::next_step_ns() const {
+[[gnu::noinline]] uint64_t BulkStreams::next_step_ns() const {
   uint64_t next_ns = kForeverNs;
   for (const auto& [fd, newcomer] : newcomers_) next_ns = std::min(next_ns, newcomer.until_ns);
   return next_ns;

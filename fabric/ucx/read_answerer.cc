@@ -64,7 +64,7 @@ bool ReadAnswerer::may_begin(PeerId peer, const Reader& reader) const {
          fabric_.has_room(peer);
 }
 
-bool ReadAnswerer::can_work_off() const {
+[[gnu::noinline]] bool ReadAnswerer::can_work_off() const {
   return std::ranges::any_of(
       readers_, [&](const auto& entry) { return may_begin(entry.first, entry.second); });
 }
@@ -79,7 +79,7 @@ uint32_t ReadAnswerer::work_off() {
   return answered;
 }
 
-void ReadAnswerer::drop_stalled(uint64_t now_ns) {
+[[gnu::noinline]] void ReadAnswerer::drop_stalled(uint64_t now_ns) {
   next_look_ns_ = now_ns + uint64_t{limits_.stall_ms} * 1'000'000;
   for (auto& [peer, reader] : readers_) {
     if (std::exchange(reader.takes_nothing, reader.bulk_count > 0 || !reader.replied.empty())) {

@@ -110,7 +110,7 @@ void ReadAsker::post(const ReadOrder& order, const PendingRead& read) {
                          .metadata_bytes = order.metadata_bytes});
 }
 
-void ReadAsker::refuse(ReadCookie cookie, bool is_check, const Error& why) {
+[[gnu::noinline]] void ReadAsker::refuse(ReadCookie cookie, bool is_check, const Error& why) {
   early_.push_back({cookie, is_check, why});
   has_backlog_ = true;
 }
@@ -153,7 +153,7 @@ bool ReadAsker::may_flush(const Link& link) const {
          fabric_.has_room(link.peer);
 }
 
-bool ReadAsker::can_work_off() const {
+[[gnu::noinline]] bool ReadAsker::can_work_off() const {
   return !early_.empty() ||
          std::ranges::any_of(links_, [&](const auto& entry) { return may_flush(entry.second); });
 }
@@ -365,7 +365,7 @@ void ReadAsker::on_bulk_received(PeerId peer, uint32_t number, bool is_filled) {
 
 // ---- time --------------------------------------------------------------------------------------
 
-void ReadAsker::run_timers() {
+[[gnu::noinline]] void ReadAsker::run_timers() {
   for (auto& [node, link] : links_) {
     const bool is_wanted = link.state == Link::State::kDown && !link.pending.empty();
     if (is_wanted && now_ns_ >= link.retry_at_ns) dial(link);
@@ -383,7 +383,7 @@ void ReadAsker::check_hurried(Link& link) {
   }
 }
 
-uint64_t ReadAsker::next_timer_ns() const {
+[[gnu::noinline]] uint64_t ReadAsker::next_timer_ns() const {
   uint64_t next_ns = kForeverNs;
   for (const auto& [node, link] : links_) {
     if (link.state == Link::State::kDown && !link.pending.empty()) {

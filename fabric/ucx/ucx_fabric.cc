@@ -316,7 +316,7 @@ uint32_t UcxFabric::progress(uint32_t events_max) {
   return poll(events_max);
 }
 
-uint32_t UcxFabric::poll(uint32_t events_max) {
+[[gnu::noinline]] uint32_t UcxFabric::poll(uint32_t events_max) {
   uint32_t events = 0;
   // What comes after a silence mostly comes alone. It is answered before the look for more, which
   // is a system call.
@@ -411,7 +411,7 @@ uint32_t UcxFabric::deliver_bulk_events() {
   return static_cast<uint32_t>(events.size());
 }
 
-void UcxFabric::tick(uint64_t now_ns) {
+[[gnu::noinline]] void UcxFabric::tick(uint64_t now_ns) {
   worker_->wake();  // for the timers that UCX runs when it is polled
   if (ticking_.empty()) {
     next_tick_ns_ = now_ns + (has_connections() ? tick_ns_ : kLonelyTickNs);

@@ -50,7 +50,7 @@ ucx::ReadProbe* UcxReads::probe_of(PeerId peer) {
   return nullptr;
 }
 
-void UcxReads::step_probes(uint64_t now_ns) {
+[[gnu::noinline]] void UcxReads::step_probes(uint64_t now_ns) {
   if (now_ns < next_probe_step_ns_) return;
   next_probe_step_ns_ = now_ns + ucx::ReadProbe::kStepNs;
   for (auto& [probe, done] : probes_) {
@@ -66,7 +66,7 @@ uint32_t UcxReads::progress(uint32_t) {
   return is_idle ? 0 : work();
 }
 
-uint32_t UcxReads::work() {
+[[gnu::noinline]] uint32_t UcxReads::work() {
   const uint32_t answered = answerer_.work();  // first, so that it leaves in this turn
   const bool awaits_bulk = asker_.awaits_bulk() || !probes_.empty();
   const uint32_t moved = streams_ != nullptr ? streams_->progress(awaits_bulk) : uint32_t{0};

@@ -29,7 +29,7 @@ void PeerTable::cancel(SourceNode node, ReadCookie cookie) {
   fail({*waiting}, Error{ErrorCode::kCancelled, 0, "cancelled before it was posted"});
 }
 
-void PeerTable::run_timers(uint64_t now_ns) {
+[[gnu::noinline]] void PeerTable::run_timers(uint64_t now_ns) {
   for (const SourceNode node : suspects_.due(now_ns)) {
     const auto sent = look_up(node.node);
     if (!sent) log::debug("node_question", {{"node", node.node}, {"", sent.error()}});

@@ -29,7 +29,7 @@ Result<void> PeerTests::start(const std::string& address, Done done) {
   return {};
 }
 
-void PeerTests::step(uint64_t now_ns) {
+[[gnu::noinline]] void PeerTests::step(uint64_t now_ns) {
   next_step_ns_ = now_ns + ucx::ReadProbe::kStepNs;
   for (size_t i = 0; i < running_.size();) {
     const std::shared_ptr<Test> test = running_[i];

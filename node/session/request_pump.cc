@@ -18,7 +18,7 @@ uint32_t RequestPump::progress(uint32_t events_max) {
   return sessions_.ending().empty() && !has_requests() ? 0 : serve_all(events_max);
 }
 
-uint32_t RequestPump::serve_all(uint32_t events_max) {
+[[gnu::noinline]] uint32_t RequestPump::serve_all(uint32_t events_max) {
   // What the dead held is not in the way of those who knew of their death.
   uint32_t handled = bury_ended();
   const uint64_t now_ns = monotonic_ns();
