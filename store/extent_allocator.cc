@@ -6,13 +6,6 @@
 #include "base/check.hh"
 
 namespace obj {
-namespace {
-
-constexpr uint64_t page_up(uint64_t offset) {
-  return (offset + ExtentAllocator::kPageAlign - 1) & ~(ExtentAllocator::kPageAlign - 1);
-}
-
-}  // namespace
 
 // What is left of it from its first 4 KiB boundary on; 0 if that is less than a page.
 uint64_t ExtentAllocator::FreeExtent::paged_bytes() const {
@@ -34,10 +27,6 @@ ExtentAllocator::~ExtentAllocator() {
     tree->clear();
   }
   by_address_.clear();
-}
-
-uint64_t ExtentAllocator::aligned(uint64_t start, uint64_t size_bytes) {
-  return extent_bytes(size_bytes) >= kPageAlign ? page_up(start) : start;
 }
 
 bool ExtentAllocator::fits_between(uint64_t start, uint64_t end, uint64_t size_bytes) {
@@ -242,7 +231,7 @@ void ExtentAllocator::declassify(FreeExtent& extent) {
   class_pool_.put_back(size_class);
 }
 
-void ExtentAllocator::shrink(FreeExtent& extent, uint64_t offset, uint64_t size_bytes) {
+inline void ExtentAllocator::shrink(FreeExtent& extent, uint64_t offset, uint64_t size_bytes) {
   ClassTree& tree = tree_of(extent);
   SizeClass& size_class = *extent.size_class;
   extent.offset = offset;

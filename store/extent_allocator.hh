@@ -51,12 +51,15 @@ class ExtentAllocator {
 
   // How long the extent for a request is: rounded up to kAlign, at least kAlign.
   // REQUIRES: size_bytes <= kCapacityMax.
-  static uint64_t extent_bytes(uint64_t size_bytes) {
+  [[gnu::always_inline]] static uint64_t extent_bytes(uint64_t size_bytes) {
     OBJ_CHECK(size_bytes <= kCapacityMax);
     return std::max((size_bytes + kAlign - 1) & ~(kAlign - 1), kAlign);
   }
   // Where an extent for a request of this size may begin, from `start` on.
-  static uint64_t aligned(uint64_t start, uint64_t size_bytes);
+  static uint64_t aligned(uint64_t start, uint64_t size_bytes) {
+    if (extent_bytes(size_bytes) < kPageAlign) return start;
+    return (start + kPageAlign - 1) & ~(kPageAlign - 1);
+  }
   // Whether an extent for a request of this size lies in [start, end) if all of that is free.
   static bool fits_between(uint64_t start, uint64_t end, uint64_t size_bytes);
 

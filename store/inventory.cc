@@ -169,7 +169,7 @@ std::optional<ObjectRef> Inventory::add_to_file(const CreateSpec& spec, uint64_t
 }
 
 // With its room, which it has, it becomes an object.
-ObjectRef Inventory::enlist(const CreateSpec& spec, uint32_t slot) {
+[[gnu::always_inline]] inline ObjectRef Inventory::enlist(const CreateSpec& spec, uint32_t slot) {
   ObjectEntry& entry = entries_[slot];
   const ObjectRef ref = table_.add({.id = spec.id,
                                     .offset = entry.offset,

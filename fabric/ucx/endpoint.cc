@@ -85,7 +85,6 @@ void Endpoint::send(const FrameHeader& header, std::span<const std::byte> payloa
   ucp_request_param_t param{};
   param.op_attr_mask = UCP_OP_ATTR_FIELD_FLAGS | UCP_OP_ATTR_FLAG_FORCE_IMM_CMPL;
   param.flags = kFlags;
-  worker_.wake();
   const ucs_status_t status = UCS_PTR_RAW_STATUS(::ucp_am_send_nbx(
       endpoint_, kFrameMessageId, &header, sizeof(header), payload.data(), payload.size(), &param));
   if (status == UCS_OK) return;

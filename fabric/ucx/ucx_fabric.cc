@@ -216,6 +216,8 @@ Result<void> UcxFabric::send(PeerId peer, std::span<const std::byte> message) {
 }
 
 void UcxFabric::expect_answer(PeerId from) {
+  if (!polls_after_sends_) return;
+  worker_->wake();
   awaited_ = from;
   eager_polls_ = kEagerPollsMax;
 }
@@ -338,6 +340,13 @@ uint32_t UcxFabric::progress(uint32_t events_max) {
     worker_->arm();
   }
   return 0;
+}
+
+// Over TCP, whatever is left of a send that UCX took at once makes the descriptor readable.
+bool UcxFabric::rely_on_fd(bool is_polling) {
+  hears_of_fd_ = true;
+  polls_after_sends_ = is_polling || !is_tcp_alone_;
+  return true;
 }
 
 bool UcxFabric::arm() { return !has_notes() && worker_->arm(); }

@@ -80,7 +80,7 @@ class UcxFabric final : public EventSource, ucx::FrameSink, ucx::ConnectionEvent
   int fd() const override { return worker_->fd(); }
   uint32_t progress(uint32_t events_max) override;
   [[nodiscard]] bool arm() override;
-  bool rely_on_fd() override { return hears_of_fd_ = true; }
+  bool rely_on_fd(bool is_polling) override;
   void on_readable() override { worker_->wake(); }
   // How often UCX was polled: "Polling UCX" in docs/internals/ucx.md.
   uint64_t polls() const { return worker_->polls(); }
@@ -186,6 +186,7 @@ class UcxFabric final : public EventSource, ucx::FrameSink, ucx::ConnectionEvent
   std::vector<PeerId> ticking_;  // those that still have to hear of the last tick
   bool was_silent_ = false;      // at the last progress()
   bool hears_of_fd_ = false;
+  bool polls_after_sends_ = true;
   PeerId awaited_ = 0;        // to whom the last message went
   uint32_t eager_polls_ = 0;  // how many more may find nothing before the worker is armed
   bool is_tcp_alone_ = true;

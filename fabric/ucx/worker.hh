@@ -65,7 +65,7 @@ class Worker {
   }
   // progress() would find nothing until fd() is readable.
   bool is_idle() const { return state_ == State::kArmed; }
-  // Call it when fd() was readable, and with each call into UCX that starts an operation.
+  // Call it when fd() was readable, and when a call into UCX leaves an operation pending.
   void wake() { state_ = State::kBusy; }
   // Calls of progress(), each of which is a system call for every TCP interface.
   uint64_t polls() const { return polls_; }

@@ -348,7 +348,7 @@ TEST(UcxFabric, a_busy_reactor_polls_ucx_only_when_it_may_have_events) {
   ASSERT_TRUE(run_until({&server, &client},
                         [&] { return !server.handler.up.empty() && !client.handler.up.empty(); }));
   EndlessSource requests;
-  Reactor reactor = Reactor::create().value();
+  Reactor reactor = Reactor::create(200'000).value();
   ASSERT_TRUE(reactor.add(*server.fabric) && reactor.add(requests));
   const auto polls_of_many_turns = [&] {
     const uint64_t before = server.fabric->polls();
@@ -370,6 +370,29 @@ TEST(UcxFabric, a_busy_reactor_polls_ucx_only_when_it_may_have_events) {
   const uint64_t eager_polls = polls_of_many_turns();
   EXPECT_GT(eager_polls, 100u);
   EXPECT_LT(eager_polls, 200u);
+}
+
+TEST(UcxFabric, a_reactor_that_does_not_poll_sends_without_polling_and_loses_nothing) {
+  TestNode server, client;
+  const PeerId peer = client.dial(server);
+  ASSERT_TRUE(run_until({&server, &client},
+                        [&] { return !server.handler.up.empty() && !client.handler.up.empty(); }));
+  Reactor reactor = Reactor::create().value();
+  ASSERT_TRUE(reactor.add(*client.fabric));
+  while (reactor.run_once(50) > 0) continue;
+  const uint64_t before = client.fabric->polls();
+  ASSERT_TRUE(client.send(peer, "first"));
+  client.fabric->progress(64);
+  EXPECT_EQ(client.fabric->polls(), before);
+
+  // More than the sockets hold. The client runs no timers, so its descriptor must drive the rest.
+  constexpr size_t kMessages = 2000;
+  for (size_t i = 1; i < kMessages; i++) ASSERT_TRUE(client.send(peer, std::string(7000, 'x')));
+  const PeerId sender = server.handler.up.begin()->first;
+  EXPECT_TRUE(run_until({&server}, [&] {
+    reactor.run_once(0);
+    return server.handler.messages[sender].size() == kMessages;
+  }));
 }
 
 TEST(UcxFabric, sleeps_while_it_is_idle) {
