@@ -12,16 +12,23 @@
 namespace obj::directory {
 
 // kUnknown: no node holds it. kRetry: not known here, but not every node has told what it holds.
-enum class LookupStatus : uint8_t { kFound = 1, kUnknown = 2, kRetry = 3 };
+enum class LookupStatus : uint8_t {
+  kFound = 1,
+  kUnknown = 2,
+  kRetry = 3,
+  kMissing = 4,  // it is kept and has no copy, but its holder or a subscriber may bring it back
+  kLost = 5,     // it is kept and was declared lost
+};
 
 inline constexpr uint32_t kCopiesShownMax = 8;
 
 // All copies shown have the same bytes. Which of many are shown differs from answer to answer.
 struct Answer {
   LookupStatus status = LookupStatus::kUnknown;
-  ObjectShape shape;          // zero unless found
-  uint32_t copies_known = 0;  // 0 unless found
-  uint32_t copies_shown = 0;  // min(copies_known, kCopiesShownMax)
+  NodeId last_holder = kNoNode;  // only with kMissing and kLost
+  ObjectShape shape;             // zero unless found
+  uint32_t copies_known = 0;     // 0 unless found
+  uint32_t copies_shown = 0;     // min(copies_known, kCopiesShownMax)
   std::array<Location, kCopiesShownMax> copies;
 
   std::span<const Location> shown() const { return std::span(copies).first(copies_shown); }

@@ -99,26 +99,42 @@ void RangeBatch::take_failure(Entry& entry, Failure failure, uint64_t now_ns) co
     failure.verdict = is_local_ ? RangeVerdict::kAbsent : RangeVerdict::kLate;
   }
   const RangeVerdict verdict = failure.verdict;
-  const auto conclude = [&](int status, bool is_final) {
-    entry.range->status = status;
-    entry.state = is_final ? State::kFinal : State::kWaiting;
-  };
   const bool is_cut_short = verdict == RangeVerdict::kLate || verdict == RangeVerdict::kNoDirectory;
-  if (is_cut_short && is_last_moment_) return conclude(entry.range->status, false);
-  // The directory drops the copies of a node that has died.
-  if (verdict == RangeVerdict::kAbsent && entry.failure.verdict == RangeVerdict::kUnreachable) {
-    return conclude(OBJ_EUNAVAILABLE, true);
+  if (is_cut_short && is_last_moment_) return conclude(entry, entry.range->status, false);
+  if (verdict == RangeVerdict::kMissing || verdict == RangeVerdict::kLost) {
+    return take_loss(entry, failure, now_ns);
   }
-  entry.failure = failure;
-  if (verdict == RangeVerdict::kDamaged) return conclude(OBJ_EDAMAGED, true);
-  if (verdict == RangeVerdict::kAbsent || verdict == RangeVerdict::kNotReady || is_cut_short) {
+  const bool has_no_source =
+      verdict == RangeVerdict::kAbsent || verdict == RangeVerdict::kNotReady || is_cut_short;
+  if (!has_no_source) {
+    if (entry.failure.verdict == RangeVerdict::kLost) entry.failing_since_ns = 0;
+    entry.failure = failure;
+  } else if (!entry.is_cut_off()) {
+    entry.failure = failure;
     entry.failing_since_ns = 0;
-    if (verdict == RangeVerdict::kAbsent) return conclude(OBJ_ENOTFOUND, !waits_);
-    return conclude(OBJ_ETIMEOUT, false);
+    if (verdict == RangeVerdict::kAbsent) return conclude(entry, OBJ_ENOTFOUND, !waits_);
+    return conclude(entry, OBJ_ETIMEOUT, false);
   }
+  if (verdict == RangeVerdict::kDamaged) return conclude(entry, OBJ_EDAMAGED, true);
   if (entry.failing_since_ns == 0) entry.failing_since_ns = now_ns;
-  const bool is_hopeless = now_ns - entry.failing_since_ns >= kGiveUpNs;
-  conclude(is_hopeless ? OBJ_EUNAVAILABLE : OBJ_ETIMEOUT, is_hopeless);
+  // The directory drops the copies of a node that has died.
+  const bool is_hopeless =
+      verdict == RangeVerdict::kAbsent || now_ns - entry.failing_since_ns >= kGiveUpNs;
+  conclude(entry, is_hopeless ? OBJ_EUNAVAILABLE : OBJ_ETIMEOUT, is_hopeless);
+}
+
+void RangeBatch::take_loss(Entry& entry, Failure failure, uint64_t now_ns) const {
+  const bool is_lost = failure.verdict == RangeVerdict::kLost;
+  if (entry.failure.verdict != failure.verdict) entry.failing_since_ns = is_lost ? now_ns : 0;
+  entry.failure = failure;
+  if (!waits_) return conclude(entry, OBJ_ENOTFOUND, true);
+  const bool is_confirmed = is_lost && now_ns - entry.failing_since_ns >= kConfirmLossNs;
+  conclude(entry, is_confirmed ? OBJ_ELOST : OBJ_ETIMEOUT, is_confirmed);
+}
+
+void RangeBatch::conclude(Entry& entry, int status, bool is_final) {
+  entry.range->status = status;
+  entry.state = is_final ? State::kFinal : State::kWaiting;
 }
 
 bool RangeBatch::has_open() const {

@@ -28,6 +28,8 @@ class RangeBatch {
  public:
   // A range fails when its sources have delivered nothing for so long.
   static constexpr uint64_t kGiveUpNs = 30'000'000'000;
+  // A range of a lost object fails after this time, in which the report of a new put can arrive.
+  static constexpr uint64_t kConfirmLossNs = 50'000'000;
 
   struct Piece {
     size_t entry;
@@ -76,11 +78,19 @@ class RangeBatch {
     uint64_t done_bytes = 0;
     uint64_t failing_since_ns = 0;  // 0: its sources have not failed
     Failure failure{};
+
+    // Its last source did not answer, and nothing has shown since that the object is back.
+    bool is_cut_off() const {
+      return failure.verdict == session::RangeVerdict::kUnreachable ||
+             failure.verdict == session::RangeVerdict::kUnreadable;
+    }
   };
 
   static void take_bytes(Entry& entry, const Piece& piece, const session::RangeResult& result,
                          const session::RangeLane& lane);
   void take_failure(Entry& entry, Failure failure, uint64_t now_ns) const;
+  void take_loss(Entry& entry, Failure failure, uint64_t now_ns) const;
+  static void conclude(Entry& entry, int status, bool is_final);
   void skip_inactive();
 
   const uint64_t deadline_ns_;

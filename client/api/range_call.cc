@@ -46,6 +46,11 @@ std::string range_failure_text(RangeBatch::Failure failure) {
     case kUnreachable: return "its holder, " + holder + ", does not answer";
     case kUnreadable: return "the storage of " + holder + " does not answer or cannot read it";
     case kDamaged: return "its record in storage is damaged, as read by " + holder;
+    case kMissing:
+      return "its last copy was on " + holder + "; it has not returned, nor was it put again";
+    case kLost:
+      return "its last copy was on " + holder +
+             "; put it again or delete it, and use replicas to outlive a node";
     default:
       return "it did not arrive in the time given" + (failure.node != 0 ? " from " + holder : "");
   }

@@ -34,6 +34,8 @@ enum class RangeVerdict : uint32_t {
   kUnreadable = 8,   // its storage does not answer, or cannot read it
   kDamaged = 9,      // all its records are damaged
   kNotHere = 10,     // the timeout was 0, so no other node was asked
+  kMissing = 11,     // it is kept and has no copy, but it may return or be put again
+  kLost = 12,        // it is kept, and the directory has declared it lost
 };
 
 // With kOk and kOutside, the first three fields identify the put.
@@ -41,7 +43,7 @@ struct RangeResult {
   uint64_t object_bytes;  // 0
   uint64_t version;       // 8
   uint32_t origin;        // 16
-  uint32_t node;          // 20: the other node that was tried last, or 0
+  uint32_t node;          // 20: the other node that was tried last, or the last holder, or 0
   RangeVerdict verdict;   // 24
   uint32_t reserved;      // 28
 };

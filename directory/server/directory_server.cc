@@ -45,10 +45,10 @@ DirectoryServer::DirectoryServer(MessageTransport& transport, const DirectoryOpt
   state_.clock() = VersionClock(epoch, now_ns);
   add_service<NameService>(Topic::kNames, epoch);
   const auto& scopes = add_service<ScopeService>(Topic::kScopes);
-  auto& losses = add_service<LossService>(Topic::kLosses, [&scopes](ScopeId scope, Version put) {
+  losses_ = &add_service<LossService>(Topic::kLosses, [&scopes](ScopeId scope, Version put) {
     return scopes.has_freed(scope, put);
   });
-  add_service<ClaimService>(Topic::kClaims, losses.missing());
+  add_service<ClaimService>(Topic::kClaims, losses_->missing());
   add_service<ProgressService>(Topic::kProgress);
   add_service<ReplicationService>(Topic::kReplicas, seed);
   deletes_ = &add_service<DeleteCoordinator>(Topic::kDeletes,
@@ -279,6 +279,7 @@ bool DirectoryServer::take(Peer& peer, const wire::InventoryEnd& message) {
 bool DirectoryServer::take(Peer& peer, const wire::Lookup& message) {
   const auto ids = copy_ids(message.ids);
   state_.lookup(ids, answers_);
+  losses_->mark_losses(ids, answers_);
   writer_.begin(wire::Type::kLocated, message.cookie);
   for (size_t i = 0; i < ids.size(); i++) {
     // Long names may not all fit. The node asks again for the rest.

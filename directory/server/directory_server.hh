@@ -27,6 +27,8 @@
 
 namespace obj::directory {
 
+class LossService;
+
 // Lifetime: `transport` must outlive it and, once told to, call it as its handler.
 // Threads:  the reactor thread.
 // Limits:   one message of news and kInboxBytesMax of unhandled messages per peer; beyond that, or
@@ -130,6 +132,7 @@ class DirectoryServer : public MessageHandler, private DirectoryListener, privat
   std::deque<PeerId> unfinished_;  // peers with something in their inbox
   std::vector<PeerId> with_news_;
   DeleteCoordinator* deletes_ = nullptr;                             // one of services_
+  LossService* losses_ = nullptr;                                    // one of services_
   std::array<std::unique_ptr<DirectoryService>, kTopics> services_;  // by topic; may be null
   std::set<std::pair<NodeId, ErrorCode>> refused_;                   // that a warning was given of
 

@@ -42,6 +42,19 @@ void LossService::on_subscribed(NodeId node, std::span<const ObjectId> ids) {
   }
 }
 
+void LossService::mark_losses(std::span<const ObjectId> ids, std::span<Answer> answers) {
+  if (missing_.empty()) return;
+  for (size_t i = 0; i < ids.size(); i++) {
+    Answer& answer = answers[i];
+    if (answer.status != LookupStatus::kUnknown) continue;
+    const MissingObjects::Entry* const entry = missing_.find(ids[i]);
+    if (entry == nullptr || !entry->attributes.is_kept()) continue;
+    const bool is_lost = state_of(*entry) == LossState::kLost;
+    answer.status = is_lost ? LookupStatus::kLost : LookupStatus::kMissing;
+    answer.last_holder = entry->node;
+  }
+}
+
 void LossService::step(uint64_t now_ns) {
   if (now_ns >= check_nodes_ns_) end_orphaned_subscriptions(now_ns);
   missing_.step(changed_);
@@ -85,15 +98,18 @@ void LossService::end_orphaned_subscriptions(uint64_t now_ns) {
   }
 }
 
+LossState LossService::state_of(const MissingObjects::Entry& entry) const {
+  if (entry.loss_number == 0) return LossState::kMissing;
+  return subscribers_.contains(entry.attributes->scope) ? LossState::kAwaited : LossState::kLost;
+}
+
 void LossService::send_state(NodeId node, const ObjectId& id) {
   LossMessage message{.kind = LossMessage::Kind::kState, .losses = {{.id = id}}};
   // A new put may not have been examined yet.
   const bool has_copies = !state_.describe(id).copies.empty();
   const MissingObjects::Entry* const entry = missing_.find(id);
   if (entry != nullptr && entry->attributes.is_kept() && !(has_copies && entry->loss_number != 0)) {
-    const bool is_awaited = subscribers_.contains(entry->attributes->scope);
-    const LossState if_lost = is_awaited ? LossState::kAwaited : LossState::kLost;
-    message.state = entry->loss_number == 0 ? LossState::kMissing : if_lost;
+    message.state = state_of(*entry);
     message.losses.front().node = entry->node;
   }
   nodes_.send(node, Topic::kLosses, message.encode().bytes());

@@ -22,6 +22,8 @@ class LossService : public DirectoryService {
       : state_(state), nodes_(nodes), missing_(state, std::move(has_ended)) {}
 
   MissingObjects& missing() { return missing_; }
+  // Turns kUnknown into kMissing or kLost in the answers of the objects that are.
+  void mark_losses(std::span<const ObjectId> ids, std::span<Answer> answers);
 
   bool on_message(NodeId from, std::span<const std::byte> message) override;
   void on_connected(const NodeRef& node) override;
@@ -44,6 +46,7 @@ class LossService : public DirectoryService {
   Subscriptions::iterator unsubscribe(Subscriptions::iterator subscription);
   void count_subscriber(ScopeId scope, int change);
   void end_orphaned_subscriptions(uint64_t now_ns);
+  LossState state_of(const MissingObjects::Entry& entry) const;
   void send_state(NodeId node, const ObjectId& id);
   void send_events(NodeId node, uint32_t number, Subscription& subscription);
 

@@ -120,7 +120,7 @@ static_assert(sizeof(CopyRecord) == 32 && offsetof(CopyRecord, node) == 24);
 struct AnswerRecord {
   uint64_t data_bytes;
   uint32_t metadata_bytes;
-  uint32_t origin;
+  uint32_t origin;  // of a missing or lost object: its last holder
   uint32_t copies_known;
   uint8_t status;
   uint8_t copies_shown;

@@ -1,6 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "directory/wire/records.hh"
 
+#include <utility>
+
 #include "base/check.hh"
 
 namespace obj::directory::wire {
@@ -129,7 +131,7 @@ bool from_wire(const CopyRecord& record, Location& location) {
 AnswerRecord to_wire(const Answer& answer) {
   return {.data_bytes = answer.shape.data_bytes,
           .metadata_bytes = answer.shape.metadata_bytes,
-          .origin = answer.shape.origin,
+          .origin = answer.status > LookupStatus::kRetry ? answer.last_holder : answer.shape.origin,
           .copies_known = answer.copies_known,
           .status = static_cast<uint8_t>(answer.status),
           .copies_shown = static_cast<uint8_t>(answer.copies_shown),
@@ -142,14 +144,15 @@ bool from_wire(const AnswerRecord& record, Answer& answer) {
   answer.copies_known = record.copies_known;
   answer.copies_shown = record.copies_shown;
   answer.status = static_cast<LookupStatus>(record.status);
-  if (record.status > static_cast<uint16_t>(LookupStatus::kRetry)) return false;
   const bool shows_all_it_may =
       record.copies_shown == record.copies_known ||
       (record.copies_shown == kCopiesShownMax && record.copies_known > kCopiesShownMax);
   if (answer.status == LookupStatus::kFound) {
     return shows_all_it_may && record.copies_shown > 0 && record.copies_shown <= kCopiesShownMax;
   }
-  return (answer.status == LookupStatus::kUnknown || answer.status == LookupStatus::kRetry) &&
+  if (answer.status > LookupStatus::kRetry)
+    answer.last_holder = std::exchange(answer.shape.origin, 0);
+  return answer.status >= LookupStatus::kUnknown && answer.status <= LookupStatus::kLost &&
          record.copies_known == 0 && record.copies_shown == 0 && answer.shape == ObjectShape{} &&
          record.attribute_bytes == 0;
 }

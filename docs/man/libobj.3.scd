@@ -232,8 +232,8 @@ and for a read-only client. A range of an object in this node's arena needs no m
 
 Each range gets a _status_, and the call returns the first that is not 0. A range that ends behind its object is
 OBJ_ERANGE. With OBJ_OK and OBJ_ERANGE, _object_bytes_ is the object's size, so an empty range asks for the size alone.
-The timeout and the other statuses are those of *obj_get*(), except that a lost object is waited for like one that does
-not exist yet. The buffer of a failed range may have been written, but no buffer is written after the call.
+The timeout and the other statuses are those of *obj_get*(). The buffer of a failed range may have been written, but no
+buffer is written after the call.
 
 The bytes are verified as those of a get are. Each range is from one put, even if the object is deleted and put again
 meanwhile; two ranges of one id may then be from different puts. The pull bandwidth limits of *objd.conf*(5) do not apply.

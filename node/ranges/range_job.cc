@@ -13,6 +13,21 @@ namespace obj {
 
 using session::RangeVerdict;
 
+namespace {
+
+// What this node has found itself, such as a put in progress or a damaged record, outranks a loss.
+void note_no_copy(RangeTask& task, const directory::Answer& located) {
+  using directory::LookupStatus;
+  if (located.status == LookupStatus::kRetry) return task.note_failure(RangeVerdict::kNoDirectory);
+  session::RangeResult& result = task.result();
+  if (located.status == LookupStatus::kUnknown || result.verdict != RangeVerdict::kAbsent) return;
+  result.verdict =
+      located.status == LookupStatus::kLost ? RangeVerdict::kLost : RangeVerdict::kMissing;
+  result.node = located.last_holder;
+}
+
+}  // namespace
+
 void RangeJob::begin(session::RangeLane& lane, uint32_t count, bool is_local) {
   lane_ = &lane;
   count_ = open_ = count;
@@ -174,10 +189,11 @@ RangeJob::Next RangeJob::pick_source(Entry& entry) {
   RangeTask& task = entry.task;
   const directory::Answer& located = entry.located;
   const directory::ObjectShape& shape = located.shape;
-  if (located.status == directory::LookupStatus::kRetry) {
-    task.note_failure(RangeVerdict::kNoDirectory);
+  if (located.status != directory::LookupStatus::kFound) {
+    note_no_copy(task, located);
+    return Next::kDone;
   }
-  if (located.status != directory::LookupStatus::kFound || shape.data_bytes > kDataBytesMax ||
+  if (shape.data_bytes > kDataBytesMax ||
       !task.set_put(shape.data_bytes, shape.metadata_bytes, shape.origin, shape.version)) {
     return Next::kDone;
   }
@@ -279,7 +295,7 @@ void RangeJob::give_up_waiting() {
     Entry& entry = entries_[index];
     if (entry.stage == Stage::kPosted) cancel_post(index);
     if (entry.stage != Stage::kLocating) continue;
-    entry.task.note_failure(RangeVerdict::kNoDirectory);
+    if (!entry.task.has_failed()) entry.task.note_failure(RangeVerdict::kNoDirectory);
     close(entry);
   }
 }

@@ -10,7 +10,9 @@
 #include <functional>
 #include <map>
 #include <memory>
+#include <optional>
 #include <random>
+#include <utility>
 #include <vector>
 
 #include "client/api/range_batch.hh"
@@ -54,6 +56,7 @@ struct Got {
   int status;
   uint64_t object_bytes;
   std::vector<std::byte> bytes;
+  uint32_t blamed_node;
 
   bool is_part_of(const std::vector<std::byte>& whole, uint64_t offset) const {
     return object_bytes == whole.size() &&
@@ -76,9 +79,10 @@ class Ranges : public ::testing::Test {
   WholeNode& holder() { return cluster.node(kHolder); }
   WholeNode& reader() { return cluster.node(kReader); }
 
-  void put(uint32_t node, uint32_t id, uint64_t bytes, uint32_t version = 0) {
+  void put(uint32_t node, uint32_t id, uint64_t bytes, uint32_t version = 0,
+           const Attributes& attributes = {}) {
     objects[id] = content(id, bytes, version);
-    ASSERT_TRUE(cluster.node(node).put(whole_id(id), objects[id]));
+    ASSERT_TRUE(cluster.node(node).put(whole_id(id), objects[id], attributes));
   }
   // A record that its writer finds when it starts.
   FakeTierDisk::Record& store(FakeTierDisk& disk, uint32_t id, uint64_t bytes) {
@@ -114,6 +118,7 @@ class Ranges : public ::testing::Test {
     for (size_t i = 0; i < wanted.size(); i++) {
       got[i].status = ranges[i].status;
       got[i].object_bytes = ranges[i].object_bytes;
+      got[i].blamed_node = batch.failure_of(ranges[i]).node;
     }
     return got;
   }
@@ -347,6 +352,105 @@ TEST_F(Ranges, a_holder_that_dies_is_replaced_or_named) {
   cluster.kill_node(kHolder);
   expect_read(std::vector<Wanted>(20, {1, 0, 1000}), 200);
   EXPECT_EQ(status_of({2, 0, 1000}, 20'000), OBJ_EUNAVAILABLE);
+}
+
+// The holder keeps the objects 1 and 2, the latter in a scope.
+class KeptRanges : public Ranges {
+ protected:
+  static constexpr uint64_t kLossMs = 2000;
+  static constexpr ScopeId kScope = 9;
+
+  KeptRanges() {
+    cluster.kill_directory();
+    cluster.start_directory(0, {.rebuild_grace_ms = 100, .loss_timeout_ms = kLossMs});
+    for (const uint32_t node : {kHolder, kReader, kThird}) start(node);
+    cluster.run_ms(kLossMs + 500);
+    put(kHolder, 1, 1000, 0, {.retention = Retention::kKeep});
+    put(kHolder, 2, 1000, 0, {.retention = Retention::kKeep, .scope = kScope});
+    EXPECT_TRUE(cluster.settle());
+  }
+  void in_ms(uint64_t delay_ms, std::function<void()> action) {
+    cluster.after_step = [this, action = std::move(action),
+                          at_ns = cluster.now_ns() + delay_ms * kMs] {
+      if (cluster.now_ns() == at_ns) action();
+    };
+  }
+};
+
+TEST_F(KeptRanges, a_range_of_a_lost_object_fails_when_a_get_does_and_names_the_node) {
+  cluster.kill_node(kHolder);
+  const uint64_t killed_ns = cluster.now_ns();
+  for (int call = 0; call < 2; call++) {
+    const Got got = read({{1, 0, 10}}).front();
+    EXPECT_EQ(got.status, OBJ_ELOST);
+    EXPECT_EQ(got.blamed_node, kHolder);
+    EXPECT_GE(cluster.now_ns(), killed_ns + (kLossMs - 300) * kMs);
+    EXPECT_LE(cluster.now_ns(), killed_ns + (kLossMs + 600) * kMs);
+  }
+  EXPECT_EQ(status_of({1, 0, 10}, 5000, false), OBJ_ENOTFOUND);
+  in_ms(20, [this] { put(kThird, 1, 500, 1); });
+  expect_read({{1, 0, 500}});
+  await(reader(), reader().ask(op::Delete{whole_id(2)}));
+  EXPECT_EQ(status_of({2, 0, 10}, 300), OBJ_ENOTFOUND);
+}
+
+TEST_F(KeptRanges, a_range_waits_for_a_holder_that_may_return) {
+  holder().freeze(true);
+  cluster.run_ms(1300);
+  const Got early = read({{1, 0, 10}}, 150).front();
+  EXPECT_EQ(early.status, OBJ_ETIMEOUT);
+  EXPECT_EQ(early.blamed_node, kHolder);
+  in_ms(100, [this] { holder().freeze(false); });
+  expect_read({{1, 0, 1000}});
+}
+
+TEST_F(KeptRanges, a_range_waits_for_a_subscriber_to_put_a_lost_object_again) {
+  reader().objects.losses().subscribe(kScope, [](const directory::Loss&) { return true; });
+  cluster.kill_node(kHolder);
+  in_ms(kLossMs + 1000, [this] { put(kThird, 2, 500, 1); });
+  const std::vector<Got> got = read({{1, 0, 10}, {2, 0, 500}});
+  EXPECT_EQ(got[0].status, OBJ_ELOST);
+  ASSERT_EQ(got[1].status, OBJ_OK);
+  EXPECT_TRUE(got[1].is_part_of(objects.at(2), 0));
+}
+
+TEST_F(Ranges, a_damaged_record_is_reported_without_a_directory) {
+  store(disks[kReader], 1, 10'000).is_damaged = true;
+  start(kReader, 64 * kKiB, &disks[kReader]);
+  cluster.kill_directory();
+  cluster.step_ns = 10 * kMs;
+  EXPECT_EQ(status_of({1, 0, 10}, 15'000), OBJ_EDAMAGED);
+}
+
+// The status with which a range without a deadline ends, if its rounds are a second apart, have
+// these verdicts, and then repeat the last one. Nothing: it does not end.
+std::optional<int> end_after(const std::vector<RangeVerdict>& verdicts) {
+  const auto lane = std::make_unique<session::RangeLane>();
+  obj_range range{};
+  RangeBatch batch(0, OBJ_FOREVER, true);
+  batch.add(range);
+  std::vector<RangeBatch::Piece> pieces;
+  for (size_t round = 0; round < 100; round++) {
+    const uint64_t now_ns = (round + 1) * 1000 * kMs;
+    batch.fill(*lane, pieces);
+    lane->results[0].verdict = verdicts[std::min(round, verdicts.size() - 1)];
+    batch.take(lane.get(), pieces, now_ns);
+    if (!batch.has_open()) return range.status;
+    batch.next_round(now_ns);
+  }
+  return std::nullopt;
+}
+
+TEST_F(Ranges, a_range_that_has_lost_its_source_ends_whatever_the_directory_says_next) {
+  using enum RangeVerdict;
+  for (const RangeVerdict fault : {kUnreachable, kUnreadable}) {
+    for (const RangeVerdict next : {kAbsent, kNotReady, kNoDirectory, kLate}) {
+      EXPECT_EQ(end_after({fault, next}), OBJ_EUNAVAILABLE);
+      EXPECT_EQ(end_after({fault, next, kAbsent}), OBJ_EUNAVAILABLE);
+      EXPECT_EQ(end_after({next}), std::nullopt);
+    }
+    EXPECT_EQ(end_after({fault, kMissing, kAbsent}), std::nullopt) << "it was deleted";
+  }
 }
 
 TEST_F(Ranges, a_frozen_holder_costs_only_its_ranges_and_only_until_the_deadline) {
