@@ -24,7 +24,8 @@ namespace obj {
 
 // The lines of `ledger` in which the object is counted: change(Holding&) for each.
 template <class Change>
-inline void for_each_account(Ledger& ledger, const ObjectEntry& entry, Change change) {
+[[gnu::always_inline]] inline void for_each_account(Ledger& ledger, const ObjectEntry& entry,
+                                                    Change change) {
   if (entry.is_in_file) return change(ledger.fallback);
   if (entry.is_in_reserve) return change(ledger.reserve);
   if (entry.place == Place::kUnsealed) return change(ledger.unsealed);

@@ -87,7 +87,8 @@ bool ObjectStore::displace_copy(uint32_t slot, const CreateSpec& spec) {
 }
 
 // How long the object is, unless it could not be created even in an empty arena.
-inline Result<uint64_t> ObjectStore::admissible_bytes(const CreateSpec& spec) {
+[[gnu::always_inline]] inline Result<uint64_t> ObjectStore::admissible_bytes(
+    const CreateSpec& spec) {
   const auto [slot, has_room] = parts_->inventory.table().chain_of(spec.id);
   if (slot && !displace_copy(*slot, spec)) return failure(ErrorCode::kExists, "create");
   const bool is_taken =
@@ -238,7 +239,8 @@ Result<void> ObjectStore::abort(ObjectRef ref, SessionId session) {
   return {};
 }
 
-inline std::optional<uint32_t> ObjectStore::sealed_slot(const ObjectId& id) const {
+[[gnu::always_inline]] inline std::optional<uint32_t> ObjectStore::sealed_slot(
+    const ObjectId& id) const {
   const auto slot = parts_->inventory.table().find(id);
   if (!slot || parts_->inventory.table().state(*slot) != SlotState::kSealed) return std::nullopt;
   return slot;
@@ -533,7 +535,7 @@ void ObjectStore::release_hold(ObjectRef ref) {
   parts_->release_if_unowned(ref.slot);
 }
 
-std::optional<Placement> ObjectStore::sealed(ObjectRef ref) const {
+[[gnu::flatten]] std::optional<Placement> ObjectStore::sealed(ObjectRef ref) const {
   if (!parts_->inventory.has_sealed(ref)) return std::nullopt;
   return parts_->inventory.placement(ref.slot);
 }
