@@ -110,6 +110,21 @@ TEST_F(Deletes, survive_a_kill_of_all_at_the_moment_of_the_answer) {
   EXPECT_EQ(read(2, 1), 0U);
 }
 
+// A connection carries at most four messages in a step, so a message or a barrier for each delete
+// would take thousands of steps.
+TEST_F(Deletes, of_one_batch_share_their_messages_and_barriers) {
+  constexpr uint32_t kDeletes = 10'000;
+  start_and_settle({1, 2, 3});
+  for (uint32_t id = 1; id <= 100; id++) ASSERT_TRUE(put(2, id, id));
+  ASSERT_TRUE(cluster.settle());
+  std::vector<uint32_t> tags;
+  for (uint32_t id = 1; id <= kDeletes; id++) tags.push_back(node(1).ask(op::Delete{whole_id(id)}));
+  const uint64_t begin_ns = cluster.now_ns();
+  for (const uint32_t tag : tags) ASSERT_EQ(await(1, tag).completion.outcome, Outcome::kOk);
+  EXPECT_LT((cluster.now_ns() - begin_ns) / cluster.step_ns, 100u);
+  EXPECT_EQ(read(2, 100), 0u);
+}
+
 TEST_F(Deletes, a_holder_that_returns_first_serves_nothing_until_it_has_heard) {
   options[1].disk = nullptr;
   delete_while_the_holder_is_dead();
