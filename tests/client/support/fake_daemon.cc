@@ -230,6 +230,7 @@ std::optional<Completion> FakeDaemon::own_answer(const Request& request) {
     case RequestOp::kEndScope:
     case RequestOp::kDrain:
     case RequestOp::kPush: return completion_of(request, Outcome::kOk);
+    case RequestOp::kReadRanges:
     case RequestOp::kCancel: break;
   }
   ADD_FAILURE() << "unknown request";
