@@ -78,11 +78,7 @@ void GetBatch::ask_as_long_call() {
     failure_ = ask_in_order(orders_);
   }
   // Nothing depends on the answer, so a daemon that is silent costs no further wait.
-  Progress& progress = client_.progress();
-  const auto end = progress.admit(call_order(Order::Kind::kCallEnd, call), tags_by_ns(client_, 0));
-  if (!end) return;
-  progress.post(*end->operation, nullptr, Progress::Send::kNow);
-  if (!progress.abandon(*end->operation)) progress.recycle(*end->operation);
+  client_.progress().end_call(call);
 }
 
 // A part at a time, since each operation takes memory.

@@ -74,7 +74,7 @@ std::optional<size_t> MultiGet::next(const Room& room, Order& order) {
   if (step_ == Step::kChoose) choose_form(room);
   order.call = call_;
   if (is_stopped() || step_ == Step::kEnd) {
-    if (in_flight > 0 && stop_cause() != OBJ_ETIMEOUT) return std::nullopt;
+    if (in_flight > 0) return std::nullopt;
     order.kind = Order::Kind::kCallEnd;
     go_to(Step::kOver);
     return 0;

@@ -31,6 +31,7 @@ class MultiGet final : public Batch {
   bool has_more() const override;
   std::optional<size_t> next(const Room& room, Order& order) override;
   void on_end(size_t entry, Operation& operation) override;
+  uint32_t open_call() const override { return step_ == Step::kOver ? 0 : call_; }
   Status finish() override;
 
  private:

@@ -40,6 +40,8 @@ class Batch {
   // The operation is Done, and may be moved from. This is not called for one that objd did not
   // answer in time.
   virtual void on_end(size_t entry, Operation& operation) = 0;
+  // The long multi-get that it has begun at objd and not ended, or 0.
+  virtual uint32_t open_call() const { return 0; }
   // Writes the remaining results and returns the request's status, with its message.
   [[nodiscard]] virtual Status finish() = 0;
 

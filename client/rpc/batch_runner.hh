@@ -40,13 +40,13 @@ class BatchRunner {
   // No batch needs a feed, or is overdue, before this time.
   uint64_t due_ns() const { return due_ns_; }
 
-  // Forgets the batches that have ended, and passes the request of each to `on_done`.
+  // Forgets the batches that have ended, and passes each to `on_done`.
   template <class OnDone>
   void take_ended(OnDone&& on_done) {
     std::erase_if(batches_, [&](Batch* batch) {
       if (batch->in_flight > 0 || (batch->has_more() && !batch->is_given_up)) return false;
       batch->request->end_batch();
-      on_done(*batch->request);
+      on_done(*batch);
       return true;
     });
     if (batches_.empty()) due_ns_ = kForeverNs;

@@ -2,6 +2,7 @@
 #include "client/rpc/progress.hh"
 
 #include <algorithm>
+#include <new>
 #include <utility>
 
 #include "base/check.hh"
@@ -271,6 +272,7 @@ void Progress::absorb() {
   const auto drained = exchange_.drain(monotonic_ns(), changed_);
   account_for_changed();
   check(drained);
+  if (!calls_to_end_.empty()) send_call_ends();
   if (!batches_.empty()) advance_batches();
   update_queue();
 }
@@ -552,7 +554,11 @@ void Progress::advance_batches() {
 }
 
 void Progress::end_batches() {
-  batches_.take_ended([this](Operation& request) { account_for(request); });
+  batches_.take_ended([this](const Batch& batch) {
+    if (batch.open_call() != 0) owe_call_end(batch.open_call());
+    account_for(*batch.request);
+  });
+  send_call_ends();
 }
 
 // Answers that nobody has read yet are no silence.
@@ -575,7 +581,6 @@ void Progress::expire(Batch& batch, uint64_t now_ns) {
     return batch.request->renew(now_ns + 1, timing_.grace_ns);  // objd waits for this client
   }
   batch.stop(batch.in_flight == 0 ? OBJ_ELIMIT : OBJ_ETIMEOUT);
-  if (!is_dead_) check(batches_.feed(batch, now_ns));  // a long multi-get ends its call
   for (uint32_t tag = 0; tag < exchange_.requests_max(); tag++) {
     Operation* const part = part_at(tag);
     if (part == nullptr) continue;
@@ -689,6 +694,35 @@ bool Progress::abandon(Operation& operation) {
   leave_behind(operation);
   if (!is_dead_) exchange_.publish();
   return true;
+}
+
+void Progress::end_call(uint32_t call) {
+  const std::lock_guard lock(mutex_);
+  owe_call_end(call);
+  send_call_ends();
+}
+
+void Progress::owe_call_end(uint32_t call) noexcept {
+  try {
+    calls_to_end_.push_back(call);
+  } catch (const std::bad_alloc&) {
+    return;  // objd ends the call with the session
+  }
+}
+
+void Progress::send_call_ends() {
+  while (!calls_to_end_.empty() && !is_dead_ && exchange_.can_admit(1).value_or(false)) {
+    Order order{Order::Kind::kCallEnd};
+    order.call = calls_to_end_.back();
+    Operation* const end = slab_.make(order);
+    if (end == nullptr) return;
+    calls_to_end_.pop_back();
+    exchange_.admit(*end, false);
+    const auto pushed = exchange_.push_first(*end, monotonic_ns());
+    leave_behind(*end);
+    check(pushed);
+    if (!is_dead_) exchange_.publish();
+  }
 }
 
 void Progress::leave_behind(Operation& operation) {

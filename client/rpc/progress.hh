@@ -127,6 +127,8 @@ class Progress {
   // and the user's memory is not touched any more. False if it is Done after all: then use its
   // result.
   [[nodiscard]] bool abandon(Operation& operation);
+  // Ends a long multi-get at objd as soon as a tag is free. It does not wait for that.
+  void end_call(uint32_t call);
 
   // The end of the session, discovered or wanted elsewhere; for the daemon too, at once.
   void end();
@@ -161,6 +163,8 @@ class Progress {
   void account_for_part(Operation& operation);
   void advance_batches();
   void end_batches();
+  void owe_call_end(uint32_t call) noexcept;
+  void send_call_ends();
   void expire_batches();
   void expire(Batch& batch, uint64_t now_ns);
   bool is_collectable(const obj_request& operation) const;
@@ -192,7 +196,8 @@ class Progress {
   bool is_led_ = false;
   bool is_dead_ = false;
   uint32_t fruitless_tests_ = 0;
-  uint32_t abandoned_ = 0;  // operations that still hold their tags
+  std::vector<uint32_t> calls_to_end_;  // their kCallEnd waits for a tag
+  uint32_t abandoned_ = 0;              // operations that still hold their tags
   // When a granted put whose owner did not come back for it is carried by whoever waits.
   uint64_t idle_grant_ns_ = kForeverNs;
 

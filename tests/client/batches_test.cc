@@ -223,6 +223,37 @@ TEST(Batches, give_up_on_a_silent_daemon) {
   EXPECT_EQ(daemon.seen(RequestOp::kSeal), 0u);
 }
 
+// With 4 other gets, no tag is free for the end of the call until the daemon answers again.
+TEST(Batches, a_long_get_that_gives_up_still_ends_its_call) {
+  for (const size_t others : {0u, 4u}) {
+    for (const bool is_cancelled : {false, true}) {
+      FakeDaemon daemon(kSizes);
+      const ClientHandle client = open_impatient(daemon.path(), 50);
+      const std::vector<obj_id> ids(40, id_named("absent"));
+      std::vector<obj_view> views(ids.size());
+      std::vector<int> statuses(ids.size());
+      daemon.freeze();
+      obj_request* request = nullptr;
+      EXPECT_EQ(obj_get_many_async(client.get(), ids.data(), ids.size(), 1, 0, views.data(),
+                                   statuses.data(), &request),
+                OBJ_OK);
+      std::vector<obj_request*> gets(others);
+      std::vector<obj_view> other_views(others);
+      for (size_t i = 0; i < others; i++) {
+        EXPECT_EQ(obj_get_async(client.get(), ids.data(), 1, &other_views[i], &gets[i]), OBJ_OK);
+      }
+      if (is_cancelled) obj_cancel(client.get(), request);
+      EXPECT_EQ(obj_wait_all(client.get(), &request, 1, OBJ_FOREVER, nullptr),
+                is_cancelled ? OBJ_ECANCELLED : OBJ_ETIMEOUT);
+      daemon.thaw();
+      for (const char* const name : {"first", "second"}) {
+        EXPECT_EQ(put(client, id_named(name), "x", {}, OBJ_FOREVER), OBJ_OK);
+      }
+      EXPECT_EQ(daemon.seen(RequestOp::kCallEnd), 1u) << others << " " << is_cancelled;
+    }
+  }
+}
+
 TEST_F(BatchesTest, threads_run_batches_on_few_tags) {
   std::vector<std::jthread> threads;
   for (size_t thread = 0; thread < 6; thread++) {
