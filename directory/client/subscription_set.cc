@@ -98,7 +98,9 @@ bool SubscriptionSet::apply_snapshot(Entry& entry, const LocationChange& change)
   const bool is_news = !entry.told || located.shape != snapshot.shape ||
                        !same_copies(located.copies, snapshot.copies);
   if (!is_only) located = snapshot;
-  entry.told = entry.answered = true;
+  entry.told = true;
+  // A broadcast tree names only some copies, and does so also while the directory rebuilds.
+  entry.answered |= change.location.copy.use == SourceUse::kAny;
   return is_news;
 }
 

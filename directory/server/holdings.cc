@@ -459,8 +459,12 @@ bool Holdings::joins_broadcast(PeerId peer, ObjectRecord& record) {
 // Replaces what a tree has told the nodes.
 void Holdings::tell_copies_to_all(ObjectRecord& record) {
   subscriptions_.for_each(record, [&](PeerId peer) {
-    if (nodes_.find_by_peer(peer) != nullptr) tell_copies(peer, record, true);
+    if (nodes_.find_by_peer(peer) != nullptr) tell_copies(peer, record, !rebuilding_);
   });
+  if (!rebuilding_) return;
+  for (uint32_t watch = record.watches; watch != 0; watch = subscriptions_[watch].next) {
+    if (subscriptions_.is_live(watch)) subscriptions_.owe_snapshot(watch);
+  }
 }
 
 void Holdings::set_rebuilding(bool rebuilding) {

@@ -44,6 +44,15 @@ class Audience : private DirectoryListener {
                        : Copy{.generation = ++generations_, .state = copy_state, .role = role};
     report(node, held(id, shape_, copies[node]));
   }
+  // The directory rebuilds while the inventory of this node is missing.
+  void begin_rebuild(NodeId node) {
+    EXPECT_TRUE(state.register_node(node, {{node, 1}, "late", 2 * kLargeBytes, {}}));
+    EXPECT_TRUE(state.begin_inventory(node, 1));
+  }
+  void end_rebuild(NodeId node) {
+    EXPECT_TRUE(state.end_inventory(node, 2));
+    while (state.step(1000) > 0) continue;
+  }
   void withdraw(NodeId node) {
     copies.erase(node);
     report(node, removed(id, 0, 0));
@@ -54,6 +63,7 @@ class Audience : private DirectoryListener {
   std::map<NodeId, Copy> copies;
   std::map<NodeId, std::map<NodeId, Copy>> told;  // by subscriber and holder
   uint64_t changes = 0;
+  uint64_t snapshots = 0;
 
  private:
   void report(NodeId node, const CopyReport& report) {
@@ -64,6 +74,7 @@ class Audience : private DirectoryListener {
     changes++;
     auto& known = told.at(static_cast<NodeId>(subscriber));
     if (change.first) known.clear();
+    if (change.last) snapshots++;
     if (change.kind == ChangeKind::kRemoved) {
       known.erase(change.location.node.node);
     } else if (change.kind != ChangeKind::kNothing) {
@@ -103,6 +114,19 @@ TEST(Broadcasts, a_small_object_and_a_single_reader_get_no_tree) {
     EXPECT_TRUE(audience->state.broadcasts().empty());
     EXPECT_EQ(audience->told[2].at(kHolder).use, SourceUse::kAny);
   }
+}
+
+TEST(Broadcasts, a_tree_that_ends_during_a_rebuild_calls_nothing_absent) {
+  Audience audience(3, kLargeBytes);
+  audience.subscribe(2);
+  audience.subscribe(3);
+  audience.begin_rebuild(4);
+  audience.snapshots = 0;
+  audience.withdraw(kHolder);
+  EXPECT_EQ(audience.snapshots, 0u);
+  audience.end_rebuild(4);
+  EXPECT_TRUE(audience.told[2].empty());
+  EXPECT_TRUE(audience.told[3].empty());
 }
 
 // Follows the senders upwards. A node that has just left keeps its place for two rounds.

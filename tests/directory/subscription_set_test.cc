@@ -35,6 +35,18 @@ TEST(SubscriptionSet, empty_snapshot_is_news_once) {
   EXPECT_EQ(set.copies(), 0u);
 }
 
+TEST(SubscriptionSet, the_sources_of_a_broadcast_are_not_all_copies) {
+  Subscribed set;
+  LocationChange source = marked(plus(1), true, true);
+  source.location.copy.use = SourceUse::kSender;
+  EXPECT_TRUE(set.apply(source));
+  EXPECT_TRUE(set.apply(plus(1)));
+  EXPECT_TRUE(set.apply(change_of(ChangeKind::kRemoved, 1, sealed(5))));
+  EXPECT_FALSE(set.is_nowhere(id_of(5)));
+  (void)set.apply(nothing(0, 5).change);
+  EXPECT_TRUE(set.is_nowhere(id_of(5)));
+}
+
 TEST(SubscriptionSet, snapshot_of_many_is_news_at_its_end) {
   Subscribed set;
   EXPECT_FALSE(set.apply(marked(plus(1), true, false)));
