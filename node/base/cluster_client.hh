@@ -82,8 +82,9 @@ class BundleListener {
   virtual void on_bundle_split(BundleId bundle, BundleId part, std::span<const ObjectId> ids) = 0;
   // The last copy of a kept object is gone, and nobody is going to put it again.
   virtual void on_lost(const ObjectId& id, const std::string& why) = 0;
-  // No node has the requested object. Never called from inside ClusterClient or Locator.
-  virtual void on_nowhere(const ObjectId& id) = 0;
+  // No node has the requested object. This holds for the gets whose number from Locator::follow()
+  // is at most `last_get`. Never called from inside ClusterClient or Locator.
+  virtual void on_nowhere(const ObjectId& id, uint64_t last_get) = 0;
 };
 
 class PrefetchListener {

@@ -173,6 +173,8 @@ class RestoreListener {
   virtual void on_record_dropped(const ObjectId& id) = 0;
   // The same for a cache object whose record was evicted. It may be nowhere else.
   virtual void on_record_evicted(const ObjectId& id) { on_record_dropped(id); }
+  // Its withheld record is gone. This must not change the storage.
+  virtual void on_withheld_gone(const ObjectId& /*id*/) {}
   // Its record turned up late, in storage that was away: who waits for the object can have it now.
   virtual void on_record_found(const ObjectId& id) = 0;
 };

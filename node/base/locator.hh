@@ -24,8 +24,9 @@ class Locator {
 
   // A get is about to request the object from ClusterClient. The holder of its ticket is asked in
   // place of the directory, and BundleListener::on_nowhere() follows if no node has the object.
-  virtual void follow(const ObjectId& id, GetHints hints, uint64_t deadline_ns,
-                      uint64_t now_ns) = 0;
+  // Returns the number of the get. Later gets have higher numbers.
+  virtual uint64_t follow(const ObjectId& id, GetHints hints, uint64_t deadline_ns,
+                          uint64_t now_ns) = 0;
 
   // Asks the directory about 1 to kIdsMax ids in one message, and returns a number above 0 for
   // cancel_lookup(). It has no deadline. `found` is called at most once, and must not call Locator.

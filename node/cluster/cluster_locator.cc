@@ -21,11 +21,13 @@ ClusterLocator::ClusterLocator(
 
 // ---- gets ---------------------------------------------------------------------------------------
 
-void ClusterLocator::follow(const ObjectId& id, GetHints hints, uint64_t deadline_ns,
-                            uint64_t now_ns) {
+uint64_t ClusterLocator::follow(const ObjectId& id, GetHints hints, uint64_t deadline_ns,
+                                uint64_t now_ns) {
+  const uint64_t number = holders_.next_number();
   if (hints.holder != 0 && hints.holder != self_) holders_.ask(id, hints.holder, now_ns);
   // What an earlier get's subscription shows may be older than this get.
   if (hints.if_exists && directory_.is_subscribed(id)) confirm(id, deadline_ns);
+  return number;
 }
 
 void ClusterLocator::confirm(const ObjectId& id, uint64_t deadline_ns) {
@@ -33,17 +35,19 @@ void ClusterLocator::confirm(const ObjectId& id, uint64_t deadline_ns) {
     open.value() = std::max(open->second, deadline_ns);
     return;
   }
-  const auto on_answer = [this, id](const Result<directory::Located>& located) {
-    on_confirmed(id, located);
-  };
+  const auto on_answer =
+      [this, id, last_get = holders_.next_number()](const Result<directory::Located>& located) {
+        on_confirmed(id, last_get, located);
+      };
   if (queries_.locate(id, deadline_ns, on_answer)) confirming_[id] = 0;
 }
 
-void ClusterLocator::on_confirmed(const ObjectId& id, const Result<directory::Located>& located) {
+void ClusterLocator::on_confirmed(const ObjectId& id, uint64_t last_get,
+                                  const Result<directory::Located>& located) {
   const uint64_t deadline_ns = extract(confirming_, id).value_or(0);
-  if (deadline_ns != 0) return confirm(id, deadline_ns);
+  if (deadline_ns != 0) confirm(id, deadline_ns);
   if (located) return;
-  if (located.error().code == ErrorCode::kNotFound) return tell_nowhere(id);
+  if (located.error().code == ErrorCode::kNotFound) return tell_nowhere(id, last_get);
   tell_if_nowhere(id);
 }
 
@@ -53,11 +57,12 @@ void ClusterLocator::on_no_copies(const ObjectId& id) {
 }
 
 void ClusterLocator::tell_if_nowhere(const ObjectId& id) {
-  if (directory_.is_nowhere(id)) tell_nowhere(id);
+  if (directory_.is_nowhere(id) && !confirming_.contains(id)) tell_nowhere(id, UINT64_MAX);
 }
 
-void ClusterLocator::tell_nowhere(const ObjectId& id) {
-  if (!holders_.may_be_held(id) && !confirming_.contains(id)) gets_.on_nowhere(id);
+void ClusterLocator::tell_nowhere(const ObjectId& id, uint64_t last_get) {
+  last_get = std::min(last_get, holders_.last_denied(id));
+  if (last_get != 0) gets_.on_nowhere(id, last_get);
 }
 
 // ---- lookups ------------------------------------------------------------------------------------

@@ -28,15 +28,17 @@ class ClusterLocator : public Locator {
   // A subscription shows no copies of the object.
   void on_no_copies(const ObjectId& id);
 
-  void follow(const ObjectId& id, GetHints hints, uint64_t deadline_ns, uint64_t now_ns) override;
+  uint64_t follow(const ObjectId& id, GetHints hints, uint64_t deadline_ns,
+                  uint64_t now_ns) override;
   uint64_t look_up(std::span<const ObjectId> ids, Found found) override;
   void cancel_lookup(uint64_t number) override { directory_.cancel_batch(number); }
 
  private:
   void confirm(const ObjectId& id, uint64_t deadline_ns);
-  void on_confirmed(const ObjectId& id, const Result<directory::Located>& located);
+  void on_confirmed(const ObjectId& id, uint64_t last_get,
+                    const Result<directory::Located>& located);
   void tell_if_nowhere(const ObjectId& id);
-  void tell_nowhere(const ObjectId& id);
+  void tell_nowhere(const ObjectId& id, uint64_t last_get);
   session::Presence presence_of(const ObjectId& id, const directory::Answer& answer) const;
 
   const uint32_t self_;

@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "base/log.hh"
+#include "directory/limits.hh"
 
 namespace obj {
 
@@ -27,13 +28,19 @@ void HolderQueries::doubt(const ObjectId& id) {
   if (query != nullptr && query->stage == Stage::kHeld) enqueue(id, *query);
 }
 
+uint64_t HolderQueries::last_denied(const ObjectId& id) const {
+  const auto found = queries_.find(id);
+  return found == queries_.end() ? UINT64_MAX : found->second.last_denied;
+}
+
 HolderQueries::Query* HolderQueries::find(const ObjectId& id) {
   const auto found = queries_.find(id);
   return found == queries_.end() ? nullptr : &found.value();
 }
 
 void HolderQueries::enqueue(const ObjectId& id, Query& query) {
-  query.number = ++last_number_;
+  query.number = next_number();
+  query.next_ask_ns = now_ns_ + kWithoutDirectoryNs;
   query.stage = Stage::kAsked;
   Holder& holder = holders_[query.holder];
   if (holder.unsent.empty()) sendable_.push_back(query.holder);
@@ -63,7 +70,7 @@ void HolderQueries::on_timer(const ObjectId& id) {
   if (query == nullptr || now_ns_ < query->defer_until_ns) return;
   subscribe(id, *query);
   if (!parts_.directory.is_subscribed(id)) return erase(id);  // nobody wants it any more
-  if (query->stage == Stage::kHolderBehind) enqueue(id, *query);
+  if (query->stage == Stage::kPutOff && now_ns_ >= query->next_ask_ns) enqueue(id, *query);
 }
 
 void HolderQueries::end(const ObjectId& id) {
@@ -233,13 +240,20 @@ void HolderQueries::take(const holder_wire::Message& answer, const holder_wire::
   Query* const query = find(id);
   if (query == nullptr || query->holder != answer.holder.node) return;
   if (!entry.is_held) {
-    // An earlier query may have come before the put.
-    if (answer.cookie >= query->number) end(id);
-    return;
+    if (answer.cookie >= query->number) return end(id);
+    // This query may have come before the put, so it does not count for the later gets.
+    query->last_denied = answer.cookie;
+    subscribe(id, *query);
+    return events_.on_not_held(id);
   }
+  query->last_denied = 0;
   directory::DirectoryClient& directory = parts_.directory;
-  if (answer.round < parts_.deletes.round_heard() || directory.is_deleting(id)) {
-    query->stage = Stage::kHolderBehind;
+  const bool is_behind = answer.round < parts_.deletes.round_heard() || directory.is_deleting(id);
+  // Other nodes may want it too, and only the directory can place this one in their tree.
+  const bool may_be_broadcast =
+      query->is_deferred && entry.shape.data_bytes >= directory::kBroadcastBytesMin;
+  if (is_behind || may_be_broadcast) {
+    query->stage = Stage::kPutOff;
     subscribe(id, *query);
     return start_timer(id);
   }

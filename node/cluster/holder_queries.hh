@@ -45,7 +45,7 @@ class HolderQueries : public MessageHandler, private directory::SubscriptionGate
   };
   struct Events {
     std::function<void(const ObjectId&, const directory::Located&)> on_held;
-    // The holder lacks the object or is out of reach, so only the directory counts.
+    // The holder lacks the object or is out of reach, so last_denied() has grown.
     std::function<void(const ObjectId&)> on_not_held;
   };
 
@@ -53,8 +53,10 @@ class HolderQueries : public MessageHandler, private directory::SubscriptionGate
   ~HolderQueries() override { parts_.directory.set_gate(nullptr); }
 
   void ask(const ObjectId& id, uint32_t holder, uint64_t now_ns);
-  // Whether a holder has the object, or may still say so.
-  bool may_be_held(const ObjectId& id) const { return queries_.contains(id); }
+  // Numbers gets and questions in one sequence, which shows what began before a question was sent.
+  uint64_t next_number() { return ++last_number_; }
+  // For the gets up to this number, no holder has the object or may still say so.
+  uint64_t last_denied(const ObjectId& id) const;
   // The holder's last answer may be out of date.
   void doubt(const ObjectId& id);
   // Sends the subscriptions that were kept back. False: there were none.
@@ -74,11 +76,13 @@ class HolderQueries : public MessageHandler, private directory::SubscriptionGate
   enum class Stage : uint8_t {
     kAsked,
     kHeld,
-    kHolderBehind,  // it has a copy, but may have missed the object's delete
+    kPutOff,  // it has a copy, but the directory's answer is preferred, and it is asked again
   };
   struct Query {
     uint32_t holder = 0;
-    uint64_t number = 0;  // a message with at least this cookie was sent after the last ask()
+    uint64_t number = 0;       // a message with at least this cookie was sent after the last ask()
+    uint64_t last_denied = 0;  // the cookie of its last answer, if that was a no
+    uint64_t next_ask_ns = 0;
     Stage stage = Stage::kAsked;
     uint64_t defer_until_ns = 0;
     bool is_deferred = false;  // the object's subscription is kept back

@@ -45,8 +45,9 @@ struct CallMember {
   session::Outcome outcome = session::Outcome::kNotFound;  // if it is not in memory at the end
   uint32_t reason = 0;  // the message for that outcome: its place in Call::reasons plus 1, or 0
   uint64_t arena_bytes = 0;
-  ObjectRef ref{};      // while it is in memory
-  BundleId bundle = 0;  // that locates and pulls it
+  ObjectRef ref{};          // while it is in memory
+  BundleId bundle = 0;      // that locates and pulls it
+  uint64_t get_number = 0;  // from Locator::follow()
 
   // CallTable's ring of the members with this id, whose oldest is in its table.
   Call* call = nullptr;

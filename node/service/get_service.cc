@@ -268,7 +268,8 @@ void GetService::follow_hints(Call& call) {
     if (context_.locator == nullptr) {
       fail_if_not_waiting(member);
     } else if (member.hints.any()) {
-      context_.locator->follow(member.id, member.hints, call.deadline_ns, context_.now_ns);
+      member.get_number =
+          context_.locator->follow(member.id, member.hints, call.deadline_ns, context_.now_ns);
     }
   }
 }
@@ -391,8 +392,9 @@ void GetService::on_lost(const ObjectId& id, const std::string& why) {
   settle();
 }
 
-void GetService::on_nowhere(const ObjectId& id) {
-  calls_.for_each_member(id, [this](CallMember& member) {
+void GetService::on_nowhere(const ObjectId& id, uint64_t last_get) {
+  calls_.for_each_member(id, [&](CallMember& member) {
+    if (member.get_number > last_get) return;
     if (is_absent(member) && member.state != CallMember::State::kStored)
       fail_if_not_waiting(member);
   });
@@ -414,6 +416,15 @@ void GetService::on_restore_failed(const ObjectId& id, const Error& error, const
 void GetService::on_record_dropped(const ObjectId& id) {
   calls_.for_each_member(id, [this](CallMember& member) {
     if (member.state == CallMember::State::kStored) loader_.look_again(member);
+  });
+}
+
+// The record kept these gets from failing, so they ask again. Only a node of a cluster withholds.
+void GetService::on_withheld_gone(const ObjectId& id) {
+  if (context_.locator == nullptr) return;
+  calls_.for_each_member(id, [&](const CallMember& member) {
+    if (!member.hints.if_exists || !is_absent(member)) return;
+    context_.locator->follow(id, {.if_exists = true}, member.call->deadline_ns, context_.now_ns);
   });
 }
 

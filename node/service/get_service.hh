@@ -71,12 +71,13 @@ class GetService : public BundleListener, public RestoreListener {
                         uint64_t now_ns) override;
   void on_bundle_split(BundleId bundle, BundleId part, std::span<const ObjectId> ids) override;
   void on_lost(const ObjectId& id, const std::string& why) override;
-  void on_nowhere(const ObjectId& id) override;
+  void on_nowhere(const ObjectId& id, uint64_t last_get) override;
 
   // RestoreListener.
   void on_restored(const Placement& placement) override;
   void on_restore_failed(const ObjectId& id, const Error& error, const std::string& why) override;
   void on_record_dropped(const ObjectId& id) override;
+  void on_withheld_gone(const ObjectId& id) override;
   void on_record_evicted(const ObjectId& id) override {
     misses_.on_evicted(id);
     on_record_dropped(id);

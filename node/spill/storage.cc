@@ -194,6 +194,7 @@ void Storage::remove_withheld(const ObjectId& id) {
   const SpillPlace place = object->place;
   withheld_.erase(id);
   tier_.remove(place);
+  listener_.on_withheld_gone(id);
 }
 
 bool Storage::outlives(const Placement& placement) {
@@ -260,7 +261,10 @@ void Storage::on_store_lost(uint16_t store) {
   withheld_.for_each([&](const SpilledObject& object) {
     if (object.place.store == store) unseen.push_back(object.copy.id);
   });
-  for (const ObjectId& id : unseen) withheld_.erase(id);
+  for (const ObjectId& id : unseen) {
+    withheld_.erase(id);
+    listener_.on_withheld_gone(id);
+  }
   std::vector<SpilledObject> gone;
   spilled_.for_each([&](const SpilledObject& object) {
     if (object.place.store == store) gone.push_back(object);

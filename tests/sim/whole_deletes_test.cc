@@ -146,6 +146,22 @@ TEST_F(Deletes, a_holder_that_returns_first_serves_nothing_until_it_has_heard) {
   EXPECT_TRUE(journals[1][0].empty() && journals[2][0].empty()) << "all members have applied it";
 }
 
+TEST_F(Deletes, a_get_that_waits_for_no_put_ends_when_the_withheld_record_is_deleted) {
+  options[1].disk = nullptr;
+  delete_while_the_holder_is_dead();
+  cluster.kill_node(1);
+  restart_directory();
+  start(2);
+  const uint32_t tag = node(2).ask(op::Get{
+      .id = whole_id(1), .timeout_ms = 30'000, .pin_cell = 0, .hints = {.if_exists = true}});
+  cluster.run_ms(10'000);  // the directory has its inventory, and says that no node has it
+  ASSERT_EQ(node(2).answer(tag), nullptr);
+  const uint64_t begin_ns = cluster.now_ns();
+  start(1);
+  EXPECT_EQ(await(2, tag).completion.outcome, Outcome::kNotFound);
+  EXPECT_LT(cluster.now_ns() - begin_ns, 5'000'000'000u);
+}
+
 TEST_F(Deletes, the_operator_can_have_records_served_without_a_directory) {
   delete_while_the_holder_is_dead();
   cluster.kill_directory();

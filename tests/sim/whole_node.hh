@@ -193,6 +193,7 @@ class WholeNode {
     clients.pins.erase({1, pin_cell});
     service.on_bell();
   }
+  uint64_t messages_to_nodes() const { return to_nodes_.messages_sent; }
 
  private:
   struct Network : IoDriver {

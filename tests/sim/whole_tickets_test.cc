@@ -218,6 +218,18 @@ TEST_F(WholeTickets, a_miss_does_not_rest_on_the_answer_to_an_earlier_get) {
   EXPECT_TRUE(has_read(1, tag, 1));
 }
 
+TEST_F(WholeTickets, later_gets_of_the_same_id_do_not_delay_a_miss) {
+  for (const uint32_t holder : {0U, 2U}) {
+    std::vector<uint32_t> tags;
+    for (int step = 0; step < 150; step++) {
+      tags.push_back(node(1).ask(get(1, {.holder = holder, .if_exists = true})));
+      cluster.step();
+    }
+    for (size_t i = 0; i < 50; i++) ASSERT_NE(node(1).answer(tags[i]), nullptr) << holder;
+    for (const uint32_t tag : tags) EXPECT_EQ(await(1, tag).completion.outcome, Outcome::kNotFound);
+  }
+}
+
 TEST_F(WholeTickets, no_miss_is_reported_while_the_directory_is_away_or_rebuilds) {
   put(2, 1);
   cluster.kill_directory();
@@ -336,6 +348,39 @@ TEST_F(WholeTickets, a_holder_that_missed_the_delete_is_not_believed) {
   cluster.freeze_directory(true);
   put(2, 2);
   EXPECT_TRUE(reads(1, 2, {.holder = 2}));
+}
+
+TEST_F(WholeTickets, a_holder_that_missed_a_delete_is_asked_at_a_steady_rate) {
+  put(2, 1);
+  ASSERT_TRUE(cluster.settle());
+  cut_from_directory(2, true);
+  ASSERT_EQ(ask(3, op::Delete{whole_id(1)}), Outcome::kOk);
+  const uint64_t before = node(1).messages_to_nodes();
+  EXPECT_EQ(ask(1, get(1, {.holder = 2}, 400)), Outcome::kNotFound);
+  const uint64_t asked = node(1).messages_to_nodes() - before;
+  EXPECT_GE(asked, 10U);
+  EXPECT_LE(asked, 25U);
+}
+
+TEST_F(WholeTickets, a_large_object_is_read_on_the_word_of_the_directory_if_there_is_one) {
+  const std::vector<std::byte> large(directory::kBroadcastBytesMin, std::byte{7});
+  for (const uint32_t number : {1U, 2U}) {
+    cluster.start_node(number, {.arena_bytes = 3 * large.size(), .warm_connections = 1});
+  }
+  cluster.step_ns = 1'000'000;
+  cluster.run_ms(2500);
+  cluster.step_ns = 100'000;
+  for (const uint32_t id : {1U, 2U}) {
+    const bool is_frozen = id == 2;
+    ASSERT_TRUE(node(2).put(whole_id(id), large));
+    ASSERT_TRUE(cluster.settle());
+    cluster.freeze_directory(is_frozen);
+    const uint32_t tag = node(1).ask(get(id, {.holder = 2}));
+    ASSERT_TRUE(cluster.run_until([&] { return node(1).store.look_up(whole_id(id)).has_value(); }));
+    EXPECT_EQ(node(1).objects.directory().known(whole_id(id)) == nullptr, is_frozen);
+    EXPECT_EQ(await(1, tag).completion.outcome, Outcome::kOk);
+    EXPECT_LT(took_ms, 100U);
+  }
 }
 
 TEST_F(WholeTickets, no_copy_outlives_a_delete_that_overlaps_its_get) {
