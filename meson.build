@@ -30,6 +30,18 @@ add_project_arguments('-fno-semantic-interposition', '-fno-plt', language: 'cpp'
 add_project_arguments('-fmacro-prefix-map=' + meson.project_build_root() + '/=', language: ['c', 'cpp'])
 add_project_arguments('-D_GNU_SOURCE', language: ['c', 'cpp'])
 
+# A remote get passes through a hundred small functions in six libraries. These get `hot_args`, and
+# objd alone is linked with link-time optimisation; other programs use their ordinary object code.
+hot_args = []
+hot_link_args = []
+if cpp.get_id() == 'gcc' and get_option('optimization') in ['2', '3'] and not get_option('b_lto')
+  if get_option('b_sanitize') == 'none'
+    hot_args = ['-flto', '-ffat-lto-objects', '--param=inline-unit-growth=100']
+    hot_link_args = ['-fuse-linker-plugin', '-flto=auto', '-Wno-stringop-overflow']
+    add_project_link_arguments('-fno-use-linker-plugin', language: ['c', 'cpp'])
+  endif
+endif
+
 threads = dependency('threads')
 boost = dependency('boost')
 xxhash = dependency('libxxhash')

@@ -5,6 +5,7 @@
 #include <vector>
 
 #include "base/check.hh"
+#include "base/message_copy.hh"
 #include "fabric/ucx/status.hh"
 
 namespace obj::ucx {
@@ -16,9 +17,10 @@ struct Endpoint::Transfer {
   Endpoint* owner;
   Kind kind;
   FrameHeader header{};
-  std::vector<std::byte> copy{};  // of a frame's payload
-  uint64_t token = 0;             // of a bulk
-  size_t size_bytes = 0;          // of a bulk
+  std::unique_ptr<std::byte[]> copy{};  // of a frame's payload
+  size_t copy_bytes = 0;
+  uint64_t token = 0;     // of a bulk
+  size_t size_bytes = 0;  // of a bulk
   Transfer* previous = nullptr;
   Transfer* next = nullptr;
 
@@ -91,9 +93,11 @@ void Endpoint::send(const FrameHeader& header, std::span<const std::byte> payloa
   if (status != UCS_ERR_NO_RESOURCE) return break_off(status);
 
   std::unique_ptr<Transfer> transfer(new Transfer{this, Transfer::Kind::kFrame, header});
-  transfer->copy.assign(payload.begin(), payload.end());
+  transfer->copy = std::make_unique_for_overwrite<std::byte[]>(payload.size());
+  transfer->copy_bytes = payload.size();
+  message_copy(transfer->copy.get(), payload.data(), payload.size());
   queued_bytes_ += sizeof(header) + payload.size();
-  const std::span<const std::byte> copy = transfer->copy;
+  const std::span<const std::byte> copy(transfer->copy.get(), payload.size());
   send_transfer(std::move(transfer), copy, kFlags);
 }
 
@@ -164,9 +168,7 @@ void Endpoint::on_received(void* request, ucs_status_t status, size_t length, vo
 void Endpoint::finish(std::unique_ptr<Transfer> transfer, ucs_status_t status) {
   transfer->unlink();
   switch (transfer->kind) {
-    case Transfer::Kind::kFrame:
-      queued_bytes_ -= sizeof(FrameHeader) + transfer->copy.size();
-      break;
+    case Transfer::Kind::kFrame: queued_bytes_ -= sizeof(FrameHeader) + transfer->copy_bytes; break;
     case Transfer::Kind::kBulkSend: events_.on_bulk_sent(*this, transfer->token); break;
     case Transfer::Kind::kBulkReceive:
       events_.on_bulk_received(*this, transfer->token, status == UCS_OK);

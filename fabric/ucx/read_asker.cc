@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "base/check.hh"
+#include "base/message_copy.hh"
 #include "base/clock.hh"
 #include "fabric/record_source.hh"
 
@@ -307,7 +308,7 @@ inline void ReadAsker::complete(Link& link, uint32_t number, const Answer& answe
   const PendingRead read = take(link, number);
   switch (answer.kind) {
     case AnswerKind::kData:
-      std::memcpy(read.destination, answer.content.data(), read.size_bytes);
+      message_copy(read.destination, answer.content.data(), read.size_bytes);
       return arrive(read.cookie);
     case AnswerKind::kSighting: return completions_.on_check_done(read.cookie, answer.sighting);
     case AnswerKind::kStale: return fail(read, kStaleCopy);

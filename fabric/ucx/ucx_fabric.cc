@@ -254,6 +254,7 @@ Result<void> UcxFabric::send_bulk(PeerId peer, uint32_t number, std::span<const 
 // ---- from inside UCX's loop --------------------------------------------------------------------
 
 void UcxFabric::on_frame(const ucx::ArrivedFrame& frame) {
+  frames_++;
   const auto found = by_endpoint_.find(frame.from);
   if (found != by_endpoint_.end()) return found->second->on_frame(frame);
   // Late, from a connection that is closing; or from something that knows UCX but not us.
@@ -323,7 +324,9 @@ uint32_t UcxFabric::progress(uint32_t events_max) {
   // What comes after a silence mostly comes alone. It is answered before the look for more, which
   // is a system call.
   const uint32_t most = was_silent_ ? 1 : events_max;
+  frames_ = 0;
   while (events < most && worker_->progress()) events++;
+  had_lone_frame_ = events == 1 && frames_ == 1;
   was_silent_ = events == 0;
   if (has_notes()) {
     events += accept_requests();
@@ -349,7 +352,16 @@ bool UcxFabric::rely_on_fd(bool is_polling) {
   return true;
 }
 
-bool UcxFabric::arm() { return !has_notes() && worker_->arm(); }
+// A worker that is armed before it is drained must be armed again. After a lone frame over TCP, the
+// descriptor tells whether more has come, which saves a poll for each answer.
+bool UcxFabric::arm() {
+  if (std::exchange(had_lone_frame_, false) && is_tcp_alone_) {
+    worker_->assume_drained();
+    was_silent_ = true;
+  }
+  if (!worker_->is_drained() && poll(1) > 0) return false;
+  return !has_notes() && worker_->arm();
+}
 
 uint32_t UcxFabric::accept_requests() {
   if (listener_ == nullptr) return 0;

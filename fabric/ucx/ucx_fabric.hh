@@ -184,6 +184,8 @@ class UcxFabric final : public EventSource, ucx::FrameSink, ucx::ConnectionEvent
   PeerId last_peer_ = 0;
   uint64_t next_tick_ns_ = 0;
   std::vector<PeerId> ticking_;  // those that still have to hear of the last tick
+  uint32_t frames_ = 0;          // in the current poll()
+  bool had_lone_frame_ = false;  // the last poll() had one event, and that was a frame
   bool was_silent_ = false;      // at the last progress()
   bool hears_of_fd_ = false;
   bool polls_after_sends_ = true;

@@ -52,9 +52,10 @@ class Worker {
   bool progress() {
     polls_++;
     state_ = State::kDrained;
-    const bool has_moved = ::ucp_worker_progress(worker_.get()) != 0;
-    if (has_moved) state_ = State::kBusy;
-    return has_moved;
+    const unsigned events = ::ucp_worker_progress(worker_.get());
+    if (events > 0)
+      state_ = events == 1 && state_ == State::kDrained ? State::kMoved : State::kBusy;
+    return events > 0;
   }
   // False: an event waits already.
   bool arm() {
@@ -65,13 +66,18 @@ class Worker {
   }
   // progress() would find nothing until fd() is readable.
   bool is_idle() const { return state_ == State::kArmed; }
+  bool is_drained() const { return state_ == State::kDrained || state_ == State::kArmed; }
+  // The last progress() had one event, and the caller knows that it left nothing to do.
+  void assume_drained() {
+    if (state_ == State::kMoved) state_ = State::kDrained;
+  }
   // Call it when fd() was readable, and when a call into UCX leaves an operation pending.
   void wake() { state_ = State::kBusy; }
   // Calls of progress(), each of which is a system call for every TCP interface.
   uint64_t polls() const { return polls_; }
 
  private:
-  enum class State : uint8_t { kBusy, kDrained, kArmed };
+  enum class State : uint8_t { kBusy, kMoved, kDrained, kArmed };
 
   using ContextHandle = std::unique_ptr<ucp_context, decltype(&::ucp_cleanup)>;
   using WorkerHandle = std::unique_ptr<ucp_worker, decltype(&::ucp_worker_destroy)>;

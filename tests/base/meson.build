@@ -14,6 +14,7 @@ gtest_programs += {
     'log',
     'mapping',
     'memory_file',
+    'message_copy',
     'object_id',
     'parse',
     'reactor',
