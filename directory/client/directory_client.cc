@@ -264,7 +264,7 @@ void DirectoryClient::unsubscribe(const ObjectId& id) {
   if (subscriptions_.leaving() >= wire::kIdsMax) leaving_timer_.expire();
 }
 
-void DirectoryClient::put_report(const CopyReport& report) {
+[[gnu::always_inline]] inline void DirectoryClient::put_report(const CopyReport& report) {
   OBJ_CHECK(report.copy.generation <= kCopyGenerationMax);
   if (!open_frees_.empty()) spare_if_later(report);
   for (const auto& replica : replicas_) {

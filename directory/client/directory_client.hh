@@ -148,6 +148,8 @@ class DirectoryClient : public MessageHandler {
     if (gate_ == nullptr || !gate_->defers(id)) subscriptions_.add(id);
   }
   void unsubscribe(const ObjectId& id);
+  // As known(), for an id that is not subscribed.
+  const Located* cached(const ObjectId& id) { return cache_.size() > 0 ? known(id) : nullptr; }
   bool is_subscribed(const ObjectId& id) const { return subscriptions_.contains(id); }
   // Null: there is none.
   void set_gate(SubscriptionGate* gate) { gate_ = gate; }

@@ -2,7 +2,6 @@
 #include "directory/client/subscription_set.hh"
 
 #include <algorithm>
-#include <iterator>
 #include <utility>
 
 namespace obj::directory {
@@ -29,42 +28,47 @@ bool same_copies(std::vector<Location> left, std::vector<Location> right) {
 // Who was about to leave stays, and asks what it has missed. The directory must not take a node for
 // one that does not subscribe while that pulls by what it heard before: a delete would pass it by.
 void SubscriptionSet::add(const ObjectId& id) {
-  const auto [place, is_new] = index_.try_emplace(id);
-  if (is_new) {
-    if (at(kSpare).empty()) at(kSpare).emplace_back();
-    place.value() = std::prev(at(kSpare).end());
-  } else if (place->second->stage != kLeaving) {
-    return;
-  }
-  const Entries::iterator entry = place->second;
-  entry->id = id;
-  entry->located.shape = {};
-  entry->located.copies_known = 0;
-  entry->located.copies.clear();
-  entry->in_snapshot = entry->told = entry->answered = false;
-  move(entry, kJoining);
-  if (entry->counted) at(kJoining).splice(at(kJoining).begin(), at(kJoining), entry);
+  Entry& entry = index_.find_or_insert(id, [this]() -> Entry& { return take_spare(); });
+  if (entry.stage != kSpare && entry.stage != kLeaving) return;
+  entry.id = id;
+  entry.located.shape = {};
+  entry.located.copies_known = 0;
+  entry.located.copies.clear();
+  entry.in_snapshot = entry.told = entry.answered = false;
+  move_before(entry, kJoining, entry.counted ? *heads_[kJoining].next : heads_[kJoining]);
 }
 
 const Located* SubscriptionSet::remove(const ObjectId& id) {
-  const auto found = index_.find(id);
-  if (found == index_.end() || found->second->stage == kLeaving) return nullptr;
-  const Entries::iterator entry = found->second;
+  Entry* const entry = find(id);
+  if (entry == nullptr) return nullptr;
   if (!entry->counted) {
-    release(entry);
+    release(*entry);
     return nullptr;
   }
-  move(entry, kLeaving);
+  move(*entry, kLeaving);
   return &entry->located;
 }
 
-void SubscriptionSet::move(Entries::iterator entry, Stage to) {
-  at(to).splice(at(to).end(), at(std::exchange(entry->stage, to)), entry);
+// REQUIRES: `place` is another entry, or the head, of the ring of that stage.
+inline void SubscriptionSet::move_before(Entry& entry, Stage to, Entry& place) {
+  entry.previous->next = entry.next;
+  entry.next->previous = entry.previous;
+  entry.next = &place;
+  entry.previous = std::exchange(place.previous, &entry);
+  entry.previous->next = &entry;
+  sizes_[std::exchange(entry.stage, to)]--;
+  sizes_[to]++;
 }
 
-void SubscriptionSet::release(Entries::iterator entry) {
-  index_.erase(entry->id);
-  entry->counted = false;
+inline SubscriptionSet::Entry& SubscriptionSet::take_spare() {
+  if (sizes_[kSpare] > 0) return *heads_[kSpare].previous;
+  sizes_[kSpare]++;
+  return entries_.emplace_back();  // a ring of its own, until the caller moves it
+}
+
+inline void SubscriptionSet::release(Entry& entry) {
+  index_.erase(entry);
+  entry.counted = false;
   move(entry, kSpare);
 }
 
@@ -73,10 +77,25 @@ bool SubscriptionSet::is_nowhere(const ObjectId& id) const {
   return entry != nullptr && entry->answered && entry->located.copies.empty();
 }
 
+// A broadcast tree names only some copies, and does so also while the directory rebuilds.
+inline void SubscriptionSet::note_snapshot(Entry& entry, const LocationChange& last) {
+  entry.told = true;
+  entry.answered |= last.location.copy.use == SourceUse::kAny;
+}
+
 const Located* SubscriptionSet::apply(const LocationChange& change) {
   Entry* const entry = find(change.id);
   // We unsubscribed meanwhile, or it comes of a subscription that we gave up.
   if (entry == nullptr || !entry->counted) return nullptr;
+  // A first snapshot of one record has nothing to be compared with.
+  if (change.first && change.last && !entry->told) {
+    entry->located.shape = change.shape;
+    if (change.kind == ChangeKind::kAdded) entry->located.copies.push_back(change.location);
+    entry->located.copies_known = change.kind == ChangeKind::kAdded ? 1 : 0;
+    entry->in_snapshot = false;
+    note_snapshot(*entry, change);
+    return &entry->located;
+  }
   const bool is_news = change.first || entry->in_snapshot ? apply_snapshot(*entry, change)
                                                           : apply_one(*entry, change);
   return is_news ? &entry->located : nullptr;
@@ -84,9 +103,7 @@ const Located* SubscriptionSet::apply(const LocationChange& change) {
 
 bool SubscriptionSet::apply_snapshot(Entry& entry, const LocationChange& change) {
   Located& located = entry.located;
-  // A first snapshot of one record has nothing to be compared with.
-  const bool is_only = change.first && change.last && !entry.told;
-  Located& snapshot = is_only ? located : entry.snapshot;
+  Located& snapshot = entry.snapshot;
   if (change.first) {
     snapshot.shape = change.shape;
     snapshot.copies.clear();
@@ -95,12 +112,11 @@ bool SubscriptionSet::apply_snapshot(Entry& entry, const LocationChange& change)
   entry.in_snapshot = !change.last;
   if (!change.last) return false;
   snapshot.copies_known = static_cast<uint32_t>(snapshot.copies.size());
-  const bool is_news = !entry.told || located.shape != snapshot.shape ||
+  const bool is_first_nothing = !entry.answered && snapshot.copies.empty();
+  const bool is_news = !entry.told || is_first_nothing || located.shape != snapshot.shape ||
                        !same_copies(located.copies, snapshot.copies);
-  if (!is_only) located = snapshot;
-  entry.told = true;
-  // A broadcast tree names only some copies, and does so also while the directory rebuilds.
-  entry.answered |= change.location.copy.use == SourceUse::kAny;
+  located = snapshot;
+  note_snapshot(entry, change);
   return is_news;
 }
 
@@ -136,11 +152,12 @@ void SubscriptionSet::tell_all_again() {
 void SubscriptionSet::tell_nothing() {
   connected_ = false;
   told_ = 0;
-  while (!at(kLeaving).empty()) release(at(kLeaving).begin());
-  at(kJoining).splice(at(kJoining).begin(), at(kAsked));
-  for (Entry& entry : at(kJoining)) {
-    entry.stage = kJoining;
-    entry.in_snapshot = entry.counted = entry.answered = false;
+  while (leaving() > 0) release(first(kLeaving));
+  Entry& joining = heads_[kJoining];
+  Entry& behind_asked = *joining.next;
+  while (sizes_[kAsked] > 0) move_before(first(kAsked), kJoining, behind_asked);
+  for (Entry* entry = joining.next; entry != &joining; entry = entry->next) {
+    entry->in_snapshot = entry->counted = entry->answered = false;
   }
 }
 
@@ -148,15 +165,15 @@ const SubscriptionSet::Batch& SubscriptionSet::take_untold(size_t count_max) {
   batch_.subscribe = can_join();
   batch_.ids.clear();
   for (; batch_.subscribe && count_max > 0 && can_join(); count_max--) {
-    const auto entry = at(kJoining).begin();
-    batch_.ids.push_back(entry->id);
-    if (!std::exchange(entry->counted, true)) told_++;
+    Entry& entry = first(kJoining);
+    batch_.ids.push_back(entry.id);
+    if (!std::exchange(entry.counted, true)) told_++;
     move(entry, kAsked);
   }
   for (; !batch_.subscribe && count_max > 0 && leaving() > 0; count_max--) {
-    batch_.ids.push_back(at(kLeaving).front().id);
+    batch_.ids.push_back(first(kLeaving).id);
     told_--;
-    release(at(kLeaving).begin());
+    release(first(kLeaving));
   }
   return batch_;
 }

@@ -5,10 +5,10 @@
 
 #include <array>
 #include <cstdint>
-#include <list>
+#include <deque>
 #include <vector>
 
-#include "base/flat_map.hh"
+#include "base/id_table.hh"
 #include "base/object_id.hh"
 #include "base/seeded_id_hash.hh"
 #include "directory/client/directory_client_owner.hh"
@@ -28,7 +28,7 @@ class SubscriptionSet {
  public:
   // `told_max`: as many the directory takes; the others wait until some have left.
   explicit SubscriptionSet(uint64_t hash_seed, size_t told_max = kSubscriptionsMax)
-      : told_max_(told_max), index_(16, SeededIdHash{hash_seed}) {}
+      : told_max_(told_max), index_(SeededIdHash{hash_seed}) {}
 
   // Repeats have no effect.
   void add(const ObjectId& id);
@@ -52,10 +52,10 @@ class SubscriptionSet {
   // The connection is gone.
   void tell_nothing();
   // Somebody waits for what the directory answers: tell it now.
-  bool has_urgent() const { return !at(kJoining).empty() && (can_join() || leaving() > 0); }
+  bool has_urgent() const { return sizes_[kJoining] > 0 && (can_join() || leaving() > 0); }
   // Or what it need not tell us any more, which costs little to be told a little longer.
   bool has_untold() const { return has_urgent() || leaving() > 0; }
-  size_t leaving() const { return at(kLeaving).size(); }
+  size_t leaving() const { return sizes_[kLeaving]; }
   // The next ids to be told, all to be subscribed or all to be unsubscribed, up to `count_max`.
   // Those to be subscribed come first, unless others must make room. Valid until the next call.
   // REQUIRES: has_untold().
@@ -70,6 +70,9 @@ class SubscriptionSet {
   enum Stage : uint8_t { kJoining, kAsked, kLeaving, kSpare, kStages };
   struct Entry {
     ObjectId id;
+    IdLink<Entry> link;
+    Entry* next = this;  // in the ring of its stage
+    Entry* previous = this;
     Located located;
     Located snapshot;  // what came of the present one
     Stage stage = kSpare;
@@ -78,28 +81,31 @@ class SubscriptionSet {
     bool counted = false;   // the directory counts it as ours, over this connection
     bool answered = false;  // and has said all that it knows
   };
-  using Entries = std::list<Entry>;
 
   // Null: not subscribed.
   Entry* find(const ObjectId& id) const {
-    const auto found = index_.find(id);
-    return found == index_.end() || found->second->stage == kLeaving ? nullptr : &*found->second;
+    Entry* const entry = index_.find(id);
+    return entry == nullptr || entry->stage == kLeaving ? nullptr : entry;
   }
-  Entries& at(Stage stage) { return stages_[stage]; }
-  const Entries& at(Stage stage) const { return stages_[stage]; }
+  // REQUIRES: the stage has an entry.
+  Entry& first(Stage stage) const { return *heads_[stage].next; }
   bool can_join() const {
-    return connected_ && !at(kJoining).empty() &&
-           (told_ < told_max_ || at(kJoining).front().counted);
+    return connected_ && sizes_[kJoining] > 0 && (told_ < told_max_ || first(kJoining).counted);
   }
-  void move(Entries::iterator entry, Stage to);
-  void release(Entries::iterator entry);
+  void move_before(Entry& entry, Stage to, Entry& place);
+  void move(Entry& entry, Stage to) { move_before(entry, to, heads_[to]); }
+  Entry& take_spare();
+  void release(Entry& entry);
+  static void note_snapshot(Entry& entry, const LocationChange& last);
   static bool apply_snapshot(Entry& entry, const LocationChange& change);
   static bool apply_one(Entry& entry, const LocationChange& change);
 
   const size_t told_max_;
   size_t told_ = 0;  // what the directory counts as ours
-  std::array<Entries, kStages> stages_;
-  FlatMap<ObjectId, Entries::iterator, SeededIdHash> index_;  // all but the spare ones
+  std::deque<Entry> entries_;
+  std::array<Entry, kStages> heads_;  // of the rings; they stand for no id
+  std::array<size_t, kStages> sizes_{};
+  IdTable<Entry> index_;  // all but the spare ones
   Batch batch_;
   bool connected_ = false;
 };

@@ -431,7 +431,7 @@ bool Holdings::start_broadcast(ObjectRecord& record) {
   if (record.watches == 0) return false;
   size_t secondaries = 0;
   copies_.for_each_shown(record, [&](const CopyEntry& entry) {
-    secondaries += entry.is_sealed() && !entry.is_kept() ? 1 : 0;
+    secondaries += entry.is_sealed() && !entry.is_kept() ? 1U : 0U;
   });
   const size_t subscribers_min = secondaries < kEarlierReaders ? 2 : 1;
   if (subscribers_min > 1 && subscriptions_[record.watches].next == 0) return false;

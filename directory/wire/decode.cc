@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #include <algorithm>
 #include <string>
+#include <type_traits>
 
 #include "directory/wire/messages.hh"
 
@@ -56,8 +57,11 @@ Result<Records<Value>> records(Bytes body, uint32_t count, uint32_t count_max) {
   if (body.size() < fixed_bytes) return invalid("length of records");
   Bytes rest = body.subspan(fixed_bytes);
   std::vector<AttributesRef> attributes;
-  Value value;
   for (size_t i = 0; i < count; i++) {
+    if constexpr (std::is_same_v<Record, ChangeRecord>) {
+      if (is_plain(load<Record>(body.data() + i * sizeof(Record)))) continue;
+    }
+    Value value;
     const auto record = load<Record>(body.data() + i * sizeof(Record));
     if (!from_wire(record, value)) return invalid("record");
     if constexpr (HasShape<Value>) {

@@ -8,6 +8,7 @@
 #include <span>
 #include <vector>
 
+#include "base/message_copy.hh"
 #include "base/check.hh"
 #include "directory/wire/messages.hh"
 
@@ -52,7 +53,7 @@ class MessageWriter {
     header_.count++;
   }
   void add_all(std::span<const ObjectId> ids) {
-    add_bytes(std::as_bytes(ids));
+    message_copy(extend(ids.size_bytes()), std::as_bytes(ids).data(), ids.size_bytes());
     header_.count += static_cast<uint32_t>(ids.size());
   }
   template <class Value>

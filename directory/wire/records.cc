@@ -4,43 +4,13 @@
 #include <utility>
 
 #include "base/check.hh"
+#include "directory/wire/copy_flags.hh"
 
 namespace obj::directory::wire {
 namespace {
 
 uint16_t attribute_bytes(const ObjectShape& shape) {
   return static_cast<uint16_t>(encoded_bytes(shape.attributes));
-}
-
-uint64_t pack(const Copy& copy) {
-  OBJ_CHECK(copy.generation <= kCopyGenerationMax);
-  return copy.generation << 16 | (copy.state == CopyState::kSealed ? kFlagSealed : 0) |
-         (copy.state == CopyState::kSpilled ? kFlagSpilled : 0) |
-         (copy.state == CopyState::kShared ? kFlagShared : 0) |
-         (copy.role == CopyRole::kPrimary ? kFlagPrimary : 0);
-}
-
-// Whether a place on shared storage can be one.
-bool is_record(const Copy& copy) {
-  return copy.slot != 0 && copy.generation > 0 && copy.generation <= UINT32_MAX;
-}
-
-// REQUIRES: the copy's other fields are filled in.
-bool unpack(uint64_t generation_and_flags, Copy& copy) {
-  copy.generation = generation_and_flags >> 16;
-  copy.state = generation_and_flags & kFlagSealed    ? CopyState::kSealed
-               : generation_and_flags & kFlagSpilled ? CopyState::kSpilled
-               : generation_and_flags & kFlagShared  ? CopyState::kShared
-                                                     : CopyState::kPartial;
-  copy.role = generation_and_flags & kFlagPrimary ? CopyRole::kPrimary : CopyRole::kSecondary;
-  if ((generation_and_flags & kFlagsMask & ~kFlagsKnown) != 0) return false;
-  if ((generation_and_flags & (kFlagSpilled | kFlagShared)) == 0) return true;
-  // Of these two nothing else may be said.
-  if ((generation_and_flags & kFlagSpilled) != 0) {
-    return (generation_and_flags & kFlagsMask) == (kFlagSpilled | kFlagPrimary) &&
-           copy == spilled_copy(static_cast<uint32_t>(copy.generation));
-  }
-  return (generation_and_flags & kFlagsMask) == (kFlagShared | kFlagPrimary) && is_record(copy);
 }
 
 // What a node says of a record on shared storage.
@@ -117,17 +87,6 @@ CopyRecord to_wire(const Location& location) {
           .slot = location.copy.slot};
 }
 
-bool from_wire(const CopyRecord& record, Location& location) {
-  location.node = {record.node, record.incarnation};
-  location.copy.offset = record.offset;
-  location.copy.slot = record.slot;
-  location.copy.use = SourceUse::kAny;
-  if (!unpack(record.generation_and_flags & ~kUseMask, location.copy)) return false;
-  location.copy.use = static_cast<SourceUse>((record.generation_and_flags & kUseMask) >> kUseShift);
-  if (location.copy.use > SourceUse::kStandby || record.node == kNoNode) return false;
-  return location.copy.state != CopyState::kShared || record.incarnation == 0;
-}
-
 AnswerRecord to_wire(const Answer& answer) {
   return {.data_bytes = answer.shape.data_bytes,
           .metadata_bytes = answer.shape.metadata_bytes,
@@ -171,26 +130,12 @@ ChangeRecord to_wire(const LocationChange& change) {
           .version = change.shape.version};
 }
 
-bool from_wire(const ChangeRecord& record, LocationChange& change) {
-  if (record.kind > static_cast<uint16_t>(ChangeKind::kNothing)) return false;
-  change.id = record.id;
-  change.kind = static_cast<ChangeKind>(record.kind);
-  change.first = (record.marks & kMarkFirst) != 0;
-  change.last = (record.marks & kMarkLast) != 0;
-  change.shape = {record.data_bytes, record.metadata_bytes, record.origin, record.version};
-  const bool has_node = from_wire(record.copy, change.location);
-  if (record.reserved != 0 || (record.marks & ~(kMarkFirst | kMarkLast)) != 0) return false;
-  switch (change.kind) {
-    case ChangeKind::kAdded: return has_node;
-    case ChangeKind::kChanged:
-    case ChangeKind::kRemoved: return has_node && record.marks == 0;
-    case ChangeKind::kNothing:
-      return change ==
-                 LocationChange{
-                     .id = change.id, .first = true, .last = true, .shape = {}, .location = {}} &&
-             (record.copy.generation_and_flags & kFlagsMask) == 0 && record.attribute_bytes == 0;
-  }
-  return false;
+bool says_nothing(const ChangeRecord& record) {
+  const CopyRecord& copy = record.copy;
+  return record.marks == (kMarkFirst | kMarkLast) &&
+         (record.data_bytes | record.metadata_bytes | record.origin | record.version |
+          record.attribute_bytes) == 0 &&
+         (copy.offset | copy.generation_and_flags | copy.incarnation | copy.node | copy.slot) == 0;
 }
 
 FreeRequestRecord to_wire(const FreeRequest& request) {

@@ -6,6 +6,7 @@
 
 #include "directory/location.hh"
 #include "directory/location_answer.hh"
+#include "directory/wire/copy_flags.hh"
 #include "directory/wire/layout.hh"
 
 namespace obj::directory::wire {
@@ -26,12 +27,52 @@ inline uint64_t to_wire(uint64_t number) { return number; }
 
 // False: bytes that no sender of this version makes; the value is then unspecified.
 [[nodiscard]] bool from_wire(const ReportRecord& record, CopyReport& report);
-[[nodiscard]] bool from_wire(const ChangeRecord& record, LocationChange& change);
 [[nodiscard]] bool from_wire(const FreeRequestRecord& record, FreeRequest& request);
 [[nodiscard]] bool from_wire(const FreeRecord& record, FreeOrder& order);
 [[nodiscard]] bool from_wire(const PromoteRecord& record, PromoteOrder& order);
-[[nodiscard]] bool from_wire(const CopyRecord& record, Location& location);
 [[nodiscard]] bool from_wire(const AnswerRecord& record, Answer& answer);  // without its copies
+// Whether it is a valid record of the commonest kind: a new copy in memory, without attributes.
+inline bool is_plain(const ChangeRecord& record) {
+  return record.kind == static_cast<uint16_t>(ChangeKind::kAdded) && record.reserved == 0 &&
+         record.attribute_bytes == 0 && (record.marks & ~(kMarkFirst | kMarkLast)) == 0 &&
+         (record.copy.generation_and_flags & kFlagsMask & ~(kFlagSealed | kFlagPrimary)) == 0 &&
+         record.copy.node != kNoNode;
+}
+// Whether all is zero but the id and the marks of a whole snapshot.
+bool says_nothing(const ChangeRecord& record);
+
+// Inline, because a get decodes one change for each object.
+[[nodiscard, gnu::always_inline]] inline bool from_wire(const CopyRecord& record,
+                                                        Location& location) {
+  location.node = {record.node, record.incarnation};
+  location.copy.offset = record.offset;
+  location.copy.slot = record.slot;
+  location.copy.use = SourceUse::kAny;
+  if (!unpack(record.generation_and_flags & ~kUseMask, location.copy)) return false;
+  location.copy.use = static_cast<SourceUse>((record.generation_and_flags & kUseMask) >> kUseShift);
+  if (location.copy.use > SourceUse::kStandby || record.node == kNoNode) return false;
+  return location.copy.state != CopyState::kShared || record.incarnation == 0;
+}
+
+[[nodiscard, gnu::always_inline]] inline bool from_wire(const ChangeRecord& record,
+                                                        LocationChange& change) {
+  if (record.kind > static_cast<uint16_t>(ChangeKind::kNothing)) return false;
+  change.id = record.id;
+  change.kind = static_cast<ChangeKind>(record.kind);
+  change.first = (record.marks & kMarkFirst) != 0;
+  change.last = (record.marks & kMarkLast) != 0;
+  change.shape = {record.data_bytes, record.metadata_bytes, record.origin, record.version};
+  const bool has_node = from_wire(record.copy, change.location);
+  if (record.reserved != 0 || (record.marks & ~(kMarkFirst | kMarkLast)) != 0) return false;
+  switch (change.kind) {
+    case ChangeKind::kAdded: return has_node;
+    case ChangeKind::kChanged:
+    case ChangeKind::kRemoved: return has_node && record.marks == 0;
+    case ChangeKind::kNothing: return says_nothing(record);
+  }
+  return false;
+}
+
 [[nodiscard]] inline bool from_wire(const ObjectId& record, ObjectId& id) {
   id = record;
   return true;
