@@ -18,24 +18,24 @@ struct IdLink {
 };
 
 // A chained hash table for the objects in flight. An insert or erase takes a quarter of FlatMap's
-// instructions, and an erase does not hash. T has the members `ObjectId id` and `IdLink<T> link`.
+// instructions, and an erase does not hash. T has the members `Id id` and `IdLink<T> link`.
 //
 // Lifetime: it owns no record. A record stays in place while it is in the table.
 // Limits:   it keeps its largest number of buckets.
-template <class T>
+template <class T, class Id = ObjectId, class Hash = SeededIdHash>
 class IdTable {
  public:
-  explicit IdTable(SeededIdHash hash) : hash_(hash), buckets_(kBucketsMin) {}
+  explicit IdTable(Hash hash) : hash_(hash), buckets_(kBucketsMin) {}
   IdTable(const IdTable&) = delete;
   IdTable& operator=(const IdTable&) = delete;
 
-  T* find(const ObjectId& id) const {
+  T* find(const Id& id) const {
     return size_ == 0 ? nullptr : find_in(buckets_[hash_(id) & mask_], id);
   }
 
   // The record with this id. If there is none, it inserts the one that `make` returns.
   template <class Make>
-  T& find_or_insert(const ObjectId& id, Make make) {
+  T& find_or_insert(const Id& id, Make make) {
     if (size_ > mask_ / 2) grow();
     T*& bucket = buckets_[hash_(id) & mask_];
     if (T* const found = find_in(bucket, id)) return *found;
@@ -73,7 +73,7 @@ class IdTable {
  private:
   static constexpr size_t kBucketsMin = 16;
 
-  static T* find_in(T* record, const ObjectId& id) {
+  static T* find_in(T* record, const Id& id) {
     while (record != nullptr && record->id != id) record = record->link.next;
     return record;
   }
@@ -91,7 +91,7 @@ class IdTable {
     buckets_.swap(larger);
   }
 
-  SeededIdHash hash_;
+  Hash hash_;
   std::vector<T*> buckets_;
   size_t mask_ = kBucketsMin - 1;
   size_t size_ = 0;

@@ -535,7 +535,11 @@ void ObjectStore::release_hold(ObjectRef ref) {
   parts_->release_if_unowned(ref.slot);
 }
 
-[[gnu::flatten]] std::optional<Placement> ObjectStore::sealed(ObjectRef ref) const {
+[[gnu::flatten]] bool ObjectStore::is_sealed(ObjectRef ref) const {
+  return parts_->inventory.has_sealed(ref);
+}
+
+std::optional<Placement> ObjectStore::sealed(ObjectRef ref) const {
   if (!parts_->inventory.has_sealed(ref)) return std::nullopt;
   return parts_->inventory.placement(ref.slot);
 }

@@ -207,6 +207,7 @@ class ObjectStore {
   void release_hold(ObjectRef ref);
   // Where the object is now. Nothing: it is gone or unsealed. It does not count as a use.
   std::optional<Placement> sealed(ObjectRef ref) const;
+  bool is_sealed(ObjectRef ref) const;
   // The held objects in the arena. The ledger counts them as owner-pinned.
   const Holding& held() const;
   // The unsealed objects of kPullSession and of kSpillSession. These references, and those of

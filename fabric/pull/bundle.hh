@@ -54,6 +54,7 @@ struct Bundle {
   enum class State : uint8_t { kLocating, kQueued, kActive };
 
   BundleId id = 0;
+  IdLink<Bundle> link{};
   PullClass pull_class = PullClass::kGet;
   bool is_replica = false;  // see PullManager::request_replica()
   State state = State::kLocating;

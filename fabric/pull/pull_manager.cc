@@ -26,10 +26,10 @@ constexpr size_t kSpareWantsMax = 256;
 
 // Null: no node has all of it in memory.
 const Source* whole_source(const ObjectRecord& record) {
-  const auto found = std::find_if(
-      record.sources.begin(), record.sources.end(),
-      [&](const Source& source) { return source.ready_bytes >= record.shape->transfer_bytes; });
-  return found == record.sources.end() ? nullptr : &*found;
+  for (const Source& source : record.sources) {
+    if (source.ready_bytes >= record.shape->transfer_bytes) return &source;
+  }
+  return nullptr;
 }
 
 }  // namespace
@@ -57,13 +57,8 @@ Result<BundleId> PullManager::request_controlled(std::span<const ObjectId> ids, 
   return open_bundle(PullClass::kGet, ids, Purpose::kControlled, now_ns);
 }
 
-Bundle* PullManager::find_bundle(BundleId id) const {
-  const auto found = bundles_.find(id);
-  return found == bundles_.end() ? nullptr : found->second.get();
-}
-
 void PullManager::set_pulling(BundleId id, bool is_pulling) {
-  Bundle* const found = find_bundle(id);
+  Bundle* const found = bundles_.find(id);
   if (found == nullptr) return;
   Bundle& bundle = *found;
   has_news_ = true;
@@ -72,8 +67,8 @@ void PullManager::set_pulling(BundleId id, bool is_pulling) {
   is_pulling ? activation_.activate(bundle) : activation_.suspend(bundle);
   size_t passing = 0;  // its first pulls may begin ahead of those that wait
   for (const Want& want : bundle.wants) {
-    const bool waits =
-        is_pulling && want.object->pull == kNoPull && passing++ >= options_.starts_at_once;
+    const bool waits = is_pulling && want.object->pull == kNoPull && !want.object->local &&
+                       passing++ >= options_.starts_at_once;
     waits ? starts_.add(want.object->id, PullClass::kGet) : mark(*want.object);
   }
 }
@@ -85,11 +80,11 @@ Result<BundleId> PullManager::open_bundle(PullClass pull_class, std::span<const 
   if (ids.size() > objects_max - std::min(objects_.size(), objects_max)) {
     return std::unexpected(Error{ErrorCode::kLimit, 0, "objects wanted at once"});
   }
-  has_news_ = true;
   Bundle& bundle = add_bundle(pull_class, ids);
   const BundleId id = bundle.id;
   bundle.is_replica = purpose == Purpose::kReplica;
   bundle.is_controlled = purpose == Purpose::kControlled;
+  if (bundle.is_controlled) controlled_bundles_++;
   bundle.place.turn = bundle.is_replica ? 0 : id;
   if (bundle.is_controlled && bundle.unlocated < bundle.wants.size()) {
     for (const Want& want : bundle.wants) {
@@ -101,14 +96,18 @@ Result<BundleId> PullManager::open_bundle(PullClass pull_class, std::span<const 
     object->timeline = {.requested_ns = now_ns};
     actions_.emplace_back(pull_action::Subscribe{object->id, bundle.is_controlled});
   }
+  // A get of objects that nobody else wants only waits for the directory.
+  if (bundle.is_controlled && !ids.empty() && fresh_.size() == bundle.wants.size()) return id;
+  has_news_ = true;
   review(bundle, now_ns);
   return id;
 }
 
 Bundle& PullManager::add_bundle(PullClass pull_class, std::span<const ObjectId> ids) {
   const BundleId id = next_bundle_++;
-  Bundle& bundle = *bundles_.emplace(id, spare_bundles_.take()).first->second;
+  Bundle& bundle = *spare_bundles_.take().release();
   bundle.id = id;
+  bundles_.find_or_insert(id, [&]() -> Bundle& { return bundle; });
   bundle.pull_class = pull_class;
   fresh_.clear();
   objects_.link(bundle, ids, fresh_);
@@ -121,7 +120,7 @@ Bundle& PullManager::add_bundle(PullClass pull_class, std::span<const ObjectId> 
 }
 
 // What follows from its counters. May end the bundle.
-void PullManager::review(Bundle& bundle, uint64_t now_ns) {
+[[gnu::noinline]] void PullManager::review(Bundle& bundle, uint64_t now_ns) {
   note_whole(bundle);
   if (bundle.is_controlled || bundle.state != Bundle::State::kLocating) return;
   if (bundle.unlocated > 0) return plan_parting(bundle, now_ns);
@@ -146,9 +145,9 @@ void PullManager::forget_parting(Bundle& bundle) {
   partings_.erase({std::exchange(bundle.parts_at_ns, kForeverNs), bundle.id});
 }
 
-void PullManager::part_bundles(uint64_t now_ns) {
+[[gnu::noinline]] void PullManager::part_bundles(uint64_t now_ns) {
   while (!partings_.empty() && partings_.begin()->first <= now_ns) {
-    Bundle& bundle = *bundles_.at(partings_.begin()->second);
+    Bundle& bundle = *bundles_.find(partings_.begin()->second);
     forget_parting(bundle);
     if (bundle.missing > bundle.unlocated) part(bundle, now_ns);
   }
@@ -210,12 +209,12 @@ Bundle& PullManager::move_to_part(Bundle& bundle, std::vector<ObjectId> ids) {
 }
 
 void PullManager::cancel(BundleId id) {
-  if (Bundle* const bundle = find_bundle(id)) end_bundle(*bundle);
+  if (Bundle* const bundle = bundles_.find(id)) end_bundle(*bundle);
 }
 
 void PullManager::stop(uint64_t now_ns) {
   std::vector<BundleId> ids;
-  for (const auto& [id, bundle] : bundles_) ids.push_back(id);
+  bundles_.for_each([&](const Bundle& bundle) { ids.push_back(bundle.id); });
   for (const BundleId id : ids) cancel(id);
   settle_marked(now_ns);
   runner_.hurry_all(now_ns);
@@ -226,12 +225,16 @@ void PullManager::end_bundle(Bundle& bundle) {
   has_news_ = true;
   forget_parting(bundle);
   overdue_.on_ended(bundle);
+  if (bundle.is_controlled) controlled_bundles_--;
   activation_.suspend(bundle);
-  std::vector<WantedObject*> orphans;
-  objects_.unlink(bundle, orphans);
-  mark_all(bundle);
-  for (WantedObject* object : orphans) let_go(*object);
-  std::unique_ptr<Bundle> ended = *extract(bundles_, BundleId{bundle.id});
+  if (!bundle.wants.empty()) {
+    std::vector<WantedObject*> orphans;
+    objects_.unlink(bundle, orphans);
+    mark_all(bundle);
+    for (WantedObject* object : orphans) let_go(*object);
+  }
+  bundles_.erase(bundle);
+  std::unique_ptr<Bundle> ended(&bundle);
   if (bundle.wants.capacity() > kSpareWantsMax) return;
   bundle.wants.clear();
   bundle = Bundle{.wants = std::move(bundle.wants)};
@@ -239,7 +242,7 @@ void PullManager::end_bundle(Bundle& bundle) {
 }
 
 // REQUIRES: nobody wants it any more.
-void PullManager::let_go(WantedObject& object) {
+inline void PullManager::let_go(WantedObject& object) {
   actions_.emplace_back(pull_action::Unsubscribe{object.id});
   // From here on nobody tells us what becomes of it.
   object.record.clear();
@@ -248,23 +251,34 @@ void PullManager::let_go(WantedObject& object) {
   object.doomed_at_ns = kForeverNs;
 }
 
-// The object has arrived, and leaves the controlled bundles. If a get brought it, it also leaves
-// prefetches that have not begun: brought again after it was read, it would lie there for nobody.
-void PullManager::fulfil_wants(WantedObject& object) {
-  const bool is_overtaken = !is_ahead(object);
+// The object has arrived. True: some controlled bundle wanted it.
+bool PullManager::leave_controlled(WantedObject& object) {
+  bool has_left = false;
   for (Want* want = object.wants; want != nullptr;) {
     Want& here = *std::exchange(want, want->next);
     Bundle& bundle = *here.bundle;
-    const bool is_waiting_prefetch =
-        bundle.awaits_reader() && bundle.state != Bundle::State::kActive;
-    if (!bundle.is_controlled && !(is_overtaken && is_waiting_prefetch)) continue;
+    if (!bundle.is_controlled) continue;
+    has_left = bundle.has_progressed = true;
+    leave(here);
+    if (bundle.missing == 0) whole_.push_back(bundle.id);
+  }
+  return has_left;
+}
+
+// A get has brought the object, so it leaves the prefetches that have not begun: brought again
+// after it was read, it would lie there for nobody.
+void PullManager::leave_waiting_prefetches(WantedObject& object) {
+  for (Want* want = object.wants; want != nullptr;) {
+    Want& here = *std::exchange(want, want->next);
+    Bundle& bundle = *here.bundle;
+    if (!bundle.awaits_reader() || bundle.state == Bundle::State::kActive) continue;
     leave(here);
     note_whole(bundle);
   }
 }
 
 // The bundle goes on without this object. The caller must settle the object.
-void PullManager::leave(Want& want) {
+inline void PullManager::leave(Want& want) {
   Bundle& bundle = *want.bundle;
   WantedObject& object = *want.object;
   activation_.give_up(bundle, object);
@@ -282,7 +296,7 @@ bool PullManager::is_awaited(const ObjectId& id) const {
 }
 
 // Those that are not controlled. They may end or split while the caller goes through them.
-std::vector<Bundle*> PullManager::own_bundles_of(const WantedObject& object) {
+[[gnu::noinline]] std::vector<Bundle*> PullManager::own_bundles_of(const WantedObject& object) {
   std::vector<Bundle*> bundles;
   for (const Want* want = object.wants; want != nullptr; want = want->next) {
     if (!want->bundle->is_controlled) bundles.push_back(want->bundle);
@@ -307,7 +321,7 @@ void PullManager::note_whole(const Bundle& bundle) {
 // pinned, and may be evicted at any time before, also by what earlier actions make the driver do.
 void PullManager::complete_bundles(std::vector<PullAction>& out) {
   for (const BundleId id : whole_) {
-    Bundle* const bundle = find_bundle(id);
+    Bundle* const bundle = bundles_.find(id);
     if (bundle == nullptr || !is_done(*bundle)) continue;
     out.emplace_back(pull_action::BundleDone{id});
     end_bundle(*bundle);
@@ -316,7 +330,7 @@ void PullManager::complete_bundles(std::vector<PullAction>& out) {
 }
 
 // Before how the parts end.
-void PullManager::tell_parted(std::vector<PullAction>& out) {
+[[gnu::noinline]] void PullManager::tell_parted(std::vector<PullAction>& out) {
   for (pull_action::BundleParted& each : parted_) out.emplace_back(std::move(each));
   parted_.clear();
 }
@@ -330,9 +344,9 @@ void PullManager::note_failure(const WantedObject& object, const PullFailure& fa
   }
 }
 
-void PullManager::tell_failures(uint64_t now_ns) {
+[[gnu::noinline]] void PullManager::tell_failures(uint64_t now_ns) {
   for (auto& [id, failures] : std::exchange(failures_, {})) {
-    if (Bundle* const bundle = find_bundle(id)) fail(*bundle, std::move(failures), now_ns);
+    if (Bundle* const bundle = bundles_.find(id)) fail(*bundle, std::move(failures), now_ns);
   }
 }
 
@@ -360,7 +374,7 @@ void PullManager::fail(Bundle& bundle, std::vector<PullFailure> failures, uint64
   review(bundle, now_ns);
 }
 
-void PullManager::refuse_too_large(const std::vector<Bundle*>& bundles) {
+[[gnu::noinline]] void PullManager::refuse_too_large(const std::vector<Bundle*>& bundles) {
   const uint64_t capacity_bytes = budget_.capacity_bytes();
   for (Bundle* bundle : bundles) {
     if (capacity_bytes == 0 || bundle->extent_bytes <= capacity_bytes) continue;
@@ -379,14 +393,18 @@ void PullManager::refuse_too_large(const std::vector<Bundle*>& bundles) {
   }
 }
 
-void PullManager::claim_overdue(uint64_t now_ns) {
-  const auto find = [this](BundleId id) { return find_bundle(id); };
-  while (const Bundle* const bundle = overdue_.take_due(now_ns, find)) {
+[[gnu::noinline]] void PullManager::claim_overdue(uint64_t now_ns) {
+  const auto find = [this](BundleId id) { return bundles_.find(id); };
+  while (Bundle* const bundle = overdue_.take_due(now_ns, find)) {
     std::vector<ObjectId> ids;
     for (const Want& want : bundle->wants) {
       const WantedObject& object = *want.object;
-      const bool is_coming = object.local || object.sealing || runner_.is_single_read(object.pull);
-      if (!is_coming && !object.record.sources.empty()) ids.push_back(object.id);
+      if (object.local || object.sealing || object.record.sources.empty()) continue;
+      if (runner_.is_single_read(object.pull)) {
+        overdue_.on_located(*bundle, now_ns);  // to look again, in case that read fails
+      } else {
+        ids.push_back(object.id);
+      }
     }
     if (!ids.empty()) actions_.emplace_back(pull_action::Claim{std::move(ids)});
   }
@@ -394,14 +412,14 @@ void PullManager::claim_overdue(uint64_t now_ns) {
 
 // ---- what is known of objects -------------------------------------------------------------------
 
-bool PullManager::is_plausible(const ObjectShape& shape) const {
+inline bool PullManager::is_plausible(const ObjectShape& shape) const {
   return shape.extent_bytes > 0 && shape.extent_bytes <= kExtentBytesMax &&
          shape.transfer_bytes <= shape.extent_bytes &&
          shape.transfer_bytes < uint64_t{runner_.chunk_bytes_min()} * (Pull::kCheckPart - 1);
 }
 
 // Without what is impossible, and more sources than are of use.
-void PullManager::keep_usable(const ObjectId& id, ObjectRecord& record) const {
+inline void PullManager::keep_usable(const ObjectId& id, ObjectRecord& record) const {
   if (!record.shape || !is_plausible(*record.shape)) {
     const bool being_made = record.being_made;
     record.clear();
@@ -414,13 +432,20 @@ void PullManager::keep_usable(const ObjectId& id, ObjectRecord& record) const {
 
 void PullManager::on_located(WantedObject& object, ObjectRecord& record, uint64_t now_ns) {
   keep_usable(object.id, record);
+  if (&record == &object.record) return follow_record(object, now_ns);
   if (record == object.record) return;
-  has_news_ = true;
   object.record.take(record);
+  follow_record(object, now_ns);
+}
+
+void PullManager::follow_record(WantedObject& object, uint64_t now_ns) {
+  has_news_ = true;
   note_holders(object, now_ns);
   const std::vector<Source>& sources = object.record.sources;
   if (!sources.empty() || object.record.spilled_at) {
-    object.timeline.on_located(!std::ranges::all_of(sources, &Source::is_record), now_ns);
+    bool is_in_memory = false;
+    for (const Source& source : sources) is_in_memory |= !source.is_record();
+    object.timeline.on_located(is_in_memory, now_ns);
   }
   if (!sources.empty() || object.record.being_made) {
     object.doomed_at_ns = kForeverNs;
@@ -444,25 +469,27 @@ void PullManager::on_local(const ObjectId& id, uint64_t extent_bytes, uint64_t n
   if (object == nullptr) return;
   has_news_ = true;
   object->sealing = false;
-  if (object->wants == nullptr || object->local) return mark(*object);
-  object->local = true;
-  object->doomed_at_ns = kForeverNs;
-  // Answers go out in the order of the requests, and the list has the newest first.
-  const Want* want = object->wants;
-  while (want->next != nullptr) want = want->next;
-  for (; want != nullptr; want = want->previous) {
-    want->bundle->missing--;
-    want->bundle->has_progressed = true;
-    note_whole(*want->bundle);
+  if (!object->local) {
+    const bool is_for_get = leave_controlled(*object);
+    if (object->wants != nullptr) note_local(*object, extent_bytes, is_for_get, now_ns);
   }
-  if (object->pull == kNoPull && object->extent_bytes != extent_bytes) {
-    set_extent(*object, extent_bytes);
-  }
-  if (!object->located) update_located(*object, now_ns);
-  fulfil_wants(*object);
   const bool is_over = object->wants == nullptr && object->pull == kNoPull &&
-                       object->charged_bytes == 0 && !object->unsettled;
+                       object->charged_bytes == 0 && !object->unsettled && !object->pinned;
   is_over ? objects_.erase(*object) : mark(*object);
+}
+
+[[gnu::noinline]] void PullManager::note_local(WantedObject& object, uint64_t extent_bytes,
+                                               bool is_for_get, uint64_t now_ns) {
+  object.local = true;
+  object.doomed_at_ns = kForeverNs;
+  for (Bundle* const bundle : own_bundles_of(object)) {
+    bundle->missing--;
+    bundle->has_progressed = true;
+    note_whole(*bundle);
+  }
+  if (object.pull == kNoPull) set_extent(object, extent_bytes);
+  update_located(object, now_ns);
+  if (is_for_get || !is_ahead(object)) leave_waiting_prefetches(object);
 }
 
 void PullManager::on_local_gone(const ObjectId& id, uint64_t now_ns) {
@@ -494,14 +521,15 @@ void PullManager::on_budget(uint64_t limit_bytes, uint64_t capacity_bytes) {
   budget_.set(limit_bytes, capacity_bytes);
   if (!new_capacity) return;
   std::vector<Bundle*> bundles;
-  for (const auto& [id, bundle] : bundles_) {
-    if (!bundle->is_controlled) bundles.push_back(bundle.get());
-  }
+  bundles_.for_each([&](Bundle& bundle) {
+    if (!bundle.is_controlled) bundles.push_back(&bundle);
+  });
   refuse_too_large(bundles);
 }
 
 // REQUIRES: no pull of the object holds memory, since that is counted by its extent.
-void PullManager::set_extent(WantedObject& object, uint64_t extent_bytes) {
+[[gnu::always_inline]] inline void PullManager::set_extent(WantedObject& object,
+                                                           uint64_t extent_bytes) {
   if (object.extent_bytes == extent_bytes) return;
   bool has_own_bundles = false;
   for (Want* want = object.wants; want != nullptr; want = want->next) {
@@ -514,20 +542,18 @@ void PullManager::set_extent(WantedObject& object, uint64_t extent_bytes) {
   if (has_own_bundles) refuse_too_large(own_bundles_of(object));
 }
 
-void PullManager::note_size(const WantedObject& object) {
+inline void PullManager::note_size(const WantedObject& object) {
   if (object.local) return;
   const Want* want = object.wants;
   while (want != nullptr && !want->bundle->is_controlled) want = want->next;
   if (want != nullptr) sizes_.push_back({object.id, object.located ? object.extent_bytes : 0});
 }
 
-void PullManager::update_located(WantedObject& object, uint64_t now_ns) {
-  const ObjectRecord& record = object.record;
-  const bool is_to_be_had =
-      record.shape && !record.being_made && (!record.sources.empty() || record.spilled_at);
+inline void PullManager::update_located(WantedObject& object, uint64_t now_ns) {
   // During the grace period after its last holder's death its bundles keep their place.
   const bool is_doomed = object.located && object.doomed_at_ns != kForeverNs;
-  const bool located = object.local || (is_to_be_had && !object.is_stalled) || is_doomed;
+  const bool located =
+      object.local || (object.record.is_to_be_had() && !object.is_stalled) || is_doomed;
   if (located == object.located) return;
   object.located = located;
   note_size(object);
@@ -536,7 +562,11 @@ void PullManager::update_located(WantedObject& object, uint64_t now_ns) {
     want->bundle->unlocated = located ? want->bundle->unlocated - 1 : want->bundle->unlocated + 1;
     has_own_bundles |= !want->bundle->is_controlled;
   }
-  if (!has_own_bundles) return;
+  if (has_own_bundles) review_own_bundles(object, now_ns);
+}
+
+[[gnu::noinline]] void PullManager::review_own_bundles(WantedObject& object, uint64_t now_ns) {
+  const bool located = object.located;
   for (Bundle* bundle : own_bundles_of(object)) {
     if (!located && bundle->state != Bundle::State::kLocating) {
       activation_.suspend(*bundle);
@@ -554,7 +584,7 @@ void PullManager::on_node_down(SourceNode node, uint64_t now_ns) {
 }
 
 // Partial copies are holders only as long as none is whole: they are being filled from elsewhere.
-void PullManager::note_holders(WantedObject& object, uint64_t now_ns) {
+inline void PullManager::note_holders(WantedObject& object, uint64_t now_ns) {
   const ObjectRecord& record = object.record;
   const bool is_held = !record.sources.empty() || record.spilled_at.has_value();
   object.held_until_ns = is_held ? kForeverNs : std::min(object.held_until_ns, now_ns);
@@ -598,13 +628,13 @@ void PullManager::forget_node(WantedObject& object, SourceNode node, uint64_t no
   update_located(object, now_ns);
 }
 
-void PullManager::doom(WantedObject& object, uint64_t now_ns) {
+[[gnu::noinline]] void PullManager::doom(WantedObject& object, uint64_t now_ns) {
   if (object.wants == nullptr || object.doomed_at_ns != kForeverNs) return;
   object.doomed_at_ns = now_ns + uint64_t{options_.no_source_grace_ms} * 1'000'000;
   dooms_.push_back({object.doomed_at_ns, object.id});
 }
 
-void PullManager::run_dooms(uint64_t now_ns) {
+[[gnu::noinline]] void PullManager::run_dooms(uint64_t now_ns) {
   while (!dooms_.empty() && dooms_.front().at_ns <= now_ns) {
     const Doom due = dooms_.front();
     dooms_.pop_front();
@@ -633,7 +663,7 @@ void PullManager::settle_marked(uint64_t now_ns) {
 // REQUIRES: no object is marked.
 void PullManager::start_waiting(uint64_t now_ns) {
   while (const auto id = starts_.take_due(now_ns)) {
-    if (WantedObject* const object = objects_.find(*id)) settle(*object, now_ns);
+    if (WantedObject* const object = objects_.find(*id)) start_pull(*object, now_ns);
     if (!unsettled_.empty()) settle_marked(now_ns);
   }
 }
@@ -663,19 +693,22 @@ void PullManager::settle_pull(WantedObject& object, uint64_t now_ns) {
     set_extent(object, record.shape->extent_bytes);
   }
   // Only now: the bundle may have turned out too large.
-  const std::optional<PullClass> active = object.active_class();
-  const bool may_pull = active || (object.is_stalled && object.wants != nullptr);
+  if (object.pull == kNoPull) return start_pull(object, now_ns);
+  const bool may_pull = object.active_class() || (object.is_stalled && object.wants != nullptr);
   const bool needs_pull = !object.local && may_pull && record.shape && !record.being_made;
-  if (object.pull != kNoPull) {
-    // What another node left half done stands in the way of this node's own restore.
-    const bool is_in_the_way =
-        record.restores_here && record.sources.empty() && runner_.wants_memory(object.pull);
-    const bool is_right =
-        needs_pull && !is_in_the_way && runner_.shape(object.pull) == *record.shape;
-    is_right ? runner_.refresh(object.pull, now_ns) : runner_.cancel(object.pull, now_ns);
-  } else if (needs_pull && !object.sealing && (!record.sources.empty() || record.spilled_at)) {
-    if (starts_.admit(object.id, *active, now_ns)) runner_.start(object, *active, now_ns);
-  }
+  // What another node left half done stands in the way of this node's own restore.
+  const bool is_in_the_way =
+      record.restores_here && record.sources.empty() && runner_.wants_memory(object.pull);
+  const bool is_right = needs_pull && !is_in_the_way && runner_.shape(object.pull) == *record.shape;
+  is_right ? runner_.refresh(object.pull, now_ns) : runner_.cancel(object.pull, now_ns);
+}
+
+// If it needs one, and its turn has come.
+inline void PullManager::start_pull(WantedObject& object, uint64_t now_ns) {
+  if (object.pull != kNoPull || object.local || object.sealing || !object.record.is_to_be_had())
+    return;
+  const std::optional<PullClass> active = object.active_class();
+  if (active && starts_.admit(object.id, *active, now_ns)) runner_.start(object, *active, now_ns);
 }
 
 void PullManager::on_pull_failed(const WantedObject& object, const PullFailure& failure) {
@@ -692,7 +725,7 @@ void PullManager::park_stalled(bool is_memory_wanted, uint64_t now_ns) {
   }
 }
 
-void PullManager::plan(uint64_t now_ns) {
+[[gnu::noinline]] void PullManager::plan(uint64_t now_ns) {
   activation_.plan(now_ns, replanned_);
   for (const Bundle* bundle : replanned_) {
     mark_all(*bundle);
@@ -768,7 +801,7 @@ void PullManager::check_object(const WantedObject& object) const {
 
 void PullManager::check_invariants() {
   OBJ_CHECK(unsettled_.empty());
-  for (const auto& [id, bundle] : bundles_) check_bundle(*bundle);
+  bundles_.for_each(check_bundle);
   uint64_t held_bytes = 0;
   objects_.for_each([&](const WantedObject& object) {
     check_object(object);

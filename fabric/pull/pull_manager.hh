@@ -16,6 +16,7 @@
 
 #include <cstdint>
 #include <deque>
+#include <functional>
 #include <map>
 #include <memory>
 #include <set>
@@ -24,7 +25,7 @@
 #include <utility>
 #include <vector>
 
-#include "base/flat_map.hh"
+#include "base/id_table.hh"
 #include "base/result.hh"
 #include "base/spares.hh"
 #include "fabric/pull/activation.hh"
@@ -45,6 +46,9 @@ class PullManager final : private PullListener {
 
   // `seed`: for jitter and the choice among many sources; different on each node.
   PullManager(const PullOptions& options, uint64_t seed);
+  ~PullManager() override {
+    bundles_.for_each([](Bundle& bundle) { delete &bundle; });
+  }
 
   // ---- requests --------------------------------------------------------------------------------
   // All of `ids`, duplicates allowed, pinned here together for an instant; BundleDone or
@@ -80,6 +84,8 @@ class PullManager final : private PullListener {
     if (WantedObject* const object = find_wanted(id)) on_located(*object, record, now_ns);
   }
   // The same for an object of find_wanted(). It leaves any value in `record`, for its capacity.
+  // While the object has neither a shape nor a pull, the driver may fill `object.record` and pass
+  // that.
   void on_located(WantedObject& object, ObjectRecord& record, uint64_t now_ns);
   // Sealed in this node's memory, whoever brought it. Not subscribed: ignored.
   void on_local(const ObjectId& id, uint64_t extent_bytes, uint64_t now_ns);
@@ -112,8 +118,7 @@ class PullManager final : private PullListener {
   // ---- answers to actions ----------------------------------------------------------------------
   // REQUIRES: not answered before. Ignored if the pull has ended: its Release follows.
   void on_granted(PullKey pull, uint64_t destination_offset, uint64_t now_ns) {
-    has_news_ = true;
-    runner_.on_granted(pull, destination_offset, now_ns);
+    if (!runner_.on_granted(pull, destination_offset, now_ns)) has_news_ = true;
   }
   void on_refused(PullKey pull, const Error& error, uint64_t now_ns) {
     has_news_ = true;
@@ -123,8 +128,9 @@ class PullManager final : private PullListener {
   void on_seal_failed(const ObjectId& id, uint64_t now_ns);
   // REQUIRES: `ticket` was posted and not completed.
   CompletedPart on_read_done(ReadTicket ticket, const Result<ReadProof>& result, uint64_t now_ns) {
-    has_news_ = true;
-    return runner_.on_read_done(ticket, result, now_ns);
+    const CompletedPart part = runner_.on_read_done(ticket, result, now_ns);
+    if (!part.was_single) has_news_ = true;
+    return part;
   }
   CompletedPart on_check_done(ReadTicket ticket, const Result<SlotSighting>& result,
                               uint64_t now_ns) {
@@ -139,16 +145,22 @@ class PullManager final : private PullListener {
   void park_stalled(bool is_memory_wanted, uint64_t now_ns);
   // Appends what must be done now. Call it after events, and at next_deadline_ns().
   void advance(uint64_t now_ns, std::vector<PullAction>& out);
-  // False: advance() has nothing to do before next_deadline_ns(), and that has not changed.
+  // Some events lead straight to an action. This hands those out, without advance()'s decisions.
+  // REQUIRES: `out` is empty, and has_news() is false.
+  void take_actions(std::vector<PullAction>& out) { out.swap(actions_); }
+  bool has_actions() const { return !actions_.empty(); }
+  // False: advance() has nothing to decide before next_deadline_ns().
   bool has_news() const { return has_news_ || activation_.needs_plan(); }
   uint64_t next_deadline_ns();
 
   // ---- looking at it ---------------------------------------------------------------------------
+  // False: all bundles are controlled, so on_budget() and the like do not matter.
+  bool needs_budget() const { return bundles_.size() > controlled_bundles_; }
   const PullBudget& budget() const { return budget_; }
   const Activation& activation() const { return activation_; }
   uint64_t in_flight_bytes() const { return runner_.in_flight_bytes(); }
   size_t wanted_objects() const { return objects_.size(); }
-  // Null if no bundle wants it. The driver only reads it, and only until its next other call.
+  // Null if no bundle wants it. Valid until the driver's next other call.
   WantedObject* find_wanted(const ObjectId& id) const {
     WantedObject* const object = objects_.find(id);
     return object != nullptr && object->wants != nullptr ? object : nullptr;
@@ -171,7 +183,6 @@ class PullManager final : private PullListener {
   Result<BundleId> open_bundle(PullClass pull_class, std::span<const ObjectId> ids, Purpose purpose,
                                uint64_t now_ns);
   Bundle& add_bundle(PullClass pull_class, std::span<const ObjectId> ids);
-  Bundle* find_bundle(BundleId id) const;
   void review(Bundle& bundle, uint64_t now_ns);
   void plan_parting(Bundle& bundle, uint64_t now_ns);
   void forget_parting(Bundle& bundle);
@@ -182,7 +193,8 @@ class PullManager final : private PullListener {
   void cut(Bundle& bundle, uint64_t now_ns);
   Bundle& move_to_part(Bundle& bundle, std::vector<ObjectId> ids);
   void end_bundle(Bundle& bundle);
-  void fulfil_wants(WantedObject& object);
+  bool leave_controlled(WantedObject& object);
+  void leave_waiting_prefetches(WantedObject& object);
   void leave(Want& want);
   void let_go(WantedObject& object);
   static bool is_done(const Bundle& bundle);
@@ -201,8 +213,11 @@ class PullManager final : private PullListener {
   bool is_plausible(const ObjectShape& shape) const;
   void keep_usable(const ObjectId& id, ObjectRecord& record) const;
   void set_extent(WantedObject& object, uint64_t extent_bytes);
+  void follow_record(WantedObject& object, uint64_t now_ns);
+  void note_local(WantedObject& object, uint64_t extent_bytes, bool is_for_get, uint64_t now_ns);
   void note_size(const WantedObject& object);
   void update_located(WantedObject& object, uint64_t now_ns);
+  void review_own_bundles(WantedObject& object, uint64_t now_ns);
   static void note_holders(WantedObject& object, uint64_t now_ns);
   static bool is_bereft(const WantedObject& object);
   void forget_node(WantedObject& object, SourceNode node, uint64_t now_ns);
@@ -217,6 +232,7 @@ class PullManager final : private PullListener {
   void settle_marked(uint64_t now_ns);
   void start_waiting(uint64_t now_ns);
   void settle(WantedObject& object, uint64_t now_ns);
+  void start_pull(WantedObject& object, uint64_t now_ns);
   void settle_pull(WantedObject& object, uint64_t now_ns);
 
   void on_pull_ended(WantedObject& object) override { mark(object); }
@@ -228,9 +244,10 @@ class PullManager final : private PullListener {
   const PullOptions options_;
   const uint64_t choice_seed_;
   BundleId next_bundle_ = 1;
+  size_t controlled_bundles_ = 0;
   bool has_news_ = false;
 
-  FlatMap<BundleId, std::unique_ptr<Bundle>> bundles_;
+  IdTable<Bundle, BundleId, std::identity> bundles_{{}};  // owns them
   Spares<Bundle, 1024> spare_bundles_;
   WantedObjects objects_;
   PullBudget budget_;

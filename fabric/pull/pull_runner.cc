@@ -64,14 +64,15 @@ RunningPull* PullRunner::waiting(PullKey key) const {
   return found->pull->state() == Pull::State::kWaiting ? found : nullptr;
 }
 
-void PullRunner::on_granted(PullKey key, uint64_t destination_offset, uint64_t now_ns) {
+bool PullRunner::on_granted(PullKey key, uint64_t destination_offset, uint64_t now_ns) {
   RunningPull* const granted = waiting(key);
-  if (granted == nullptr) return;
+  if (granted == nullptr) return false;
   granted->destination_offset = destination_offset;
   granted->object->timeline.first_read_ns = kForeverNs;
-  if (granted->pull == nullptr && post_single(*granted, now_ns)) return;
+  if (granted->pull == nullptr && post_single(*granted, now_ns)) return true;
   expand(*granted, now_ns).on_granted(now_ns, pull_actions_);
   after_event(*granted, now_ns);
+  return false;
 }
 
 void PullRunner::on_refused(PullKey key, const Error& error, uint64_t now_ns) {
@@ -85,8 +86,8 @@ CompletedPart PullRunner::on_read_done(ReadTicket ticket, const Result<ReadProof
                                        uint64_t now_ns) {
   RunningPull& reader = running(ticket.pull);
   if (reader.pull == nullptr && result && *result == ReadProof::kSameGeneration) {
-    const CompletedPart part{reader.source.node,
-                             static_cast<uint32_t>(reader.shape.transfer_bytes)};
+    const CompletedPart part{reader.source.node, static_cast<uint32_t>(reader.shape.transfer_bytes),
+                             true};
     scheduler_.on_completed(reader.read);
     end_single();
     seal(reader);
@@ -94,6 +95,12 @@ CompletedPart PullRunner::on_read_done(ReadTicket ticket, const Result<ReadProof
     running_.remove(reader);
     return part;
   }
+  return on_chunk_done(reader, ticket, result, now_ns);
+}
+
+[[gnu::noinline]] CompletedPart PullRunner::on_chunk_done(RunningPull& reader, ReadTicket ticket,
+                                                          const Result<ReadProof>& result,
+                                                          uint64_t now_ns) {
   Pull& pull = expand(reader, now_ns);
   ReadScheduler::Flow& flow = *reader.flows[pull.source_of(ticket.part)];
   const CompletedPart part{scheduler_.node_of(flow), pull.size_bytes_of(ticket.part)};
@@ -115,7 +122,7 @@ CompletedPart PullRunner::on_check_done(ReadTicket ticket, const Result<SlotSigh
 // ---- single reads -------------------------------------------------------------------------------
 
 // A whole copy in memory of a small object, or null. Each reader prefers another holder.
-const Source* PullRunner::single_source(const WantedObject& object) const {
+inline const Source* PullRunner::single_source(const WantedObject& object) const {
   const uint64_t size_bytes = object.record.shape->transfer_bytes;
   const std::vector<Source>& sources = object.record.sources;
   const uint32_t bytes_max = std::min(options_.small_bytes_max, options_.object_chunk_size);
@@ -123,10 +130,11 @@ const Source* PullRunner::single_source(const WantedObject& object) const {
   const size_t choice =
       sources.size() == 1 ? 0 : SeededIdHash{choice_seed_}(object.id) % sources.size();
   const Source& source = sources[choice];
-  return source.ready_bytes >= size_bytes && !source.is_record() ? &source : nullptr;
+  const bool is_whole = source.ready_bytes >= size_bytes && !source.is_record();
+  return is_whole && source.use == SourceUse::kAny ? &source : nullptr;
 }
 
-bool PullRunner::post_single(RunningPull& single, uint64_t now_ns) {
+inline bool PullRunner::post_single(RunningPull& single, uint64_t now_ns) {
   const std::optional<PullClass> pull_class = single.object->active_class();
   const auto size_bytes = static_cast<uint32_t>(single.shape.transfer_bytes);
   if (!pull_class || *pull_class == PullClass::kPrefetch ||
@@ -151,7 +159,7 @@ void PullRunner::end_single() {
 
 // Gives a single read the Pull that would have made the same steps, so that one state machine
 // handles every failure. The caller must go on to after_event().
-Pull& PullRunner::expand(RunningPull& changed, uint64_t now_ns) {
+[[gnu::noinline]] Pull& PullRunner::expand(RunningPull& changed, uint64_t now_ns) {
   if (changed.pull != nullptr) return *changed.pull;
   const WantedObject& object = *changed.object;
   changed.pull = std::make_unique<Pull>(object.id, changed.shape, options_, jitter_.next());
@@ -219,7 +227,7 @@ void PullRunner::hurry_all(uint64_t now_ns) {
   });
 }
 
-void PullRunner::run_due_timers(uint64_t now_ns) {
+[[gnu::noinline]] void PullRunner::run_due_timers(uint64_t now_ns) {
   if (now_ns >= expand_at_ns_) {
     expand_at_ns_ = now_ns + single_ns_;
     running_.for_each([&](RunningPull& running) {
@@ -299,7 +307,7 @@ void PullRunner::on_record_changed(PullKey key, uint64_t now_ns) {
   after_event(told, now_ns);
 }
 
-void PullRunner::seal(RunningPull& sealed) {
+inline void PullRunner::seal(RunningPull& sealed) {
   WantedObject& object = *sealed.object;
   object.sealing = true;
   const bool ahead = is_ahead(object);
@@ -309,7 +317,7 @@ void PullRunner::seal(RunningPull& sealed) {
 
 // Carries out what the pull decided and brings flows, timers and the tables in step with it.
 // `changed` may be gone afterwards.
-void PullRunner::after_event(RunningPull& changed, uint64_t now_ns) {
+[[gnu::noinline]] void PullRunner::after_event(RunningPull& changed, uint64_t now_ns) {
   for (const Pull::Action& action : pull_actions_) carry_out(changed, action);
   pull_actions_.clear();
   if (changed.pull->ended() && changed.object != nullptr) {

@@ -31,7 +31,8 @@ struct TransferDescription {
 // Where a completed read or check went.
 struct CompletedPart {
   SourceNode node;
-  uint32_t size_bytes;  // 0: a check
+  uint32_t size_bytes;      // 0: a check
+  bool was_single = false;  // a single read, and its Seal is all that follows
 };
 
 // Called from inside PullRunner's methods, so it must not call the runner.
@@ -68,7 +69,8 @@ class PullRunner {
   void cancel(PullKey key, uint64_t now_ns);
 
   // The driver's answers to actions; PullManager states their contracts.
-  void on_granted(PullKey key, uint64_t destination_offset, uint64_t now_ns);
+  // True: a single read was posted, and nothing else follows.
+  bool on_granted(PullKey key, uint64_t destination_offset, uint64_t now_ns);
   void on_refused(PullKey key, const Error& error, uint64_t now_ns);
   CompletedPart on_read_done(ReadTicket ticket, const Result<ReadProof>& result, uint64_t now_ns);
   CompletedPart on_check_done(ReadTicket ticket, const Result<SlotSighting>& result,
@@ -117,6 +119,8 @@ class PullRunner {
   void end_single();
   Pull& expand(RunningPull& changed, uint64_t now_ns);
 
+  CompletedPart on_chunk_done(RunningPull& reader, ReadTicket ticket,
+                              const Result<ReadProof>& result, uint64_t now_ns);
   void seal(RunningPull& sealed);
   void after_event(RunningPull& changed, uint64_t now_ns);
   void carry_out(RunningPull& from, const Pull::Action& action);

@@ -16,6 +16,8 @@ struct PullTimeline {
   uint64_t in_memory_ns = kForeverNs;   // it named one that is in a holder's memory
   uint64_t first_read_ns = kForeverNs;  // of the current pull
 
+  friend bool operator==(const PullTimeline&, const PullTimeline&) = default;
+
   void on_located(bool is_in_memory, uint64_t now_ns) {
     located_ns = std::min(located_ns, now_ns);
     if (is_in_memory) in_memory_ns = std::min(in_memory_ns, now_ns);

@@ -16,8 +16,7 @@ void ReadScheduler::set_bandwidth(PullClass pull_class, uint64_t bytes_per_s, ui
   classes_[pull_class].bucket.set_rate(bytes_per_s, now_ns);
 }
 
-ReadScheduler::Peer& ReadScheduler::peer_of(SourceNode node) {
-  if (last_peer_ != nullptr && last_peer_->node == node) return *last_peer_;
+ReadScheduler::Peer& ReadScheduler::find_peer(SourceNode node) {
   forget_idle_peers();
   std::unique_ptr<Peer>& peer = peers_[node];
   if (peer == nullptr) {

@@ -175,7 +175,10 @@ class ReadScheduler {
   void join_line(Flow& flow);
   void leave_line(Flow& flow);
   void enqueue(Peer& peer, PullClass pull_class);
-  Peer& peer_of(SourceNode node);
+  Peer& peer_of(SourceNode node) {
+    return last_peer_ != nullptr && last_peer_->node == node ? *last_peer_ : find_peer(node);
+  }
+  Peer& find_peer(SourceNode node);
   void count_in_flight(Flow& flow, uint32_t size_bytes, uint64_t now_ns);
   void forget_idle_peers();
 

@@ -13,7 +13,7 @@ RunningPull& RunningPulls::add(WantedObject& object) {
   }
   const uint32_t slot = free_.back();
   free_.pop_back();
-  RunningPull& running = *(slots_[slot].running = spares_.take());
+  RunningPull& running = *slots_[slot].running;
   running.key = slots_[slot].generation << kPullSlotBits | slot;
   running.object = &object;
   running.shape = *object.record.shape;
@@ -23,9 +23,11 @@ RunningPull& RunningPulls::add(WantedObject& object) {
 
 void RunningPulls::remove(RunningPull& running) {
   const uint32_t slot = slot_of_pull(running.key);
-  running.pull.reset();
-  running.flows.clear();
-  spares_.give(std::move(slots_[slot].running));
+  if (running.pull != nullptr) {
+    running.pull.reset();
+    running.flows.clear();
+  }
+  running.key = kNoPull;
   slots_[slot].generation++;
   free_.push_back(slot);
 }

@@ -10,7 +10,6 @@
 #include <utility>
 #include <vector>
 
-#include "base/spares.hh"
 #include "fabric/pull/bundle.hh"
 #include "fabric/pull/pull.hh"
 #include "fabric/pull/read_scheduler.hh"
@@ -52,12 +51,12 @@ class RunningPulls {
     const uint32_t slot = slot_of_pull(key);
     if (slot >= slots_.size()) return nullptr;
     RunningPull* const running = slots_[slot].running.get();
-    return running != nullptr && running->key == key ? running : nullptr;
+    return running->key == key ? running : nullptr;
   }
   template <class Visit>
   void for_each(Visit visit) {
     for (Slot& slot : slots_) {
-      if (slot.running != nullptr) visit(*slot.running);
+      if (slot.running->key != kNoPull) visit(*slot.running);
     }
   }
   size_t size() const { return slots_.size() - free_.size(); }
@@ -73,7 +72,8 @@ class RunningPulls {
  private:
   struct Slot {
     uint32_t generation = 0;
-    std::unique_ptr<RunningPull> running;
+    // It stays for the slot's next pull, with the key kNoPull.
+    std::unique_ptr<RunningPull> running = std::make_unique<RunningPull>();
   };
   using Timer = std::pair<uint64_t, PullKey>;
 
@@ -82,7 +82,6 @@ class RunningPulls {
 
   std::vector<Slot> slots_;
   std::vector<uint32_t> free_;
-  Spares<RunningPull, 4096> spares_;
   // Progress moves deadlines away, so an entry is looked at again when it is due, and each chunk
   // costs nothing here.
   std::priority_queue<Timer, std::vector<Timer>, std::greater<>> timers_;

@@ -69,6 +69,8 @@ struct ObjectRecord {
   bool restores_here = false;
   std::vector<Source> sources{};  // copies of this shape, also partial ones
 
+  bool is_to_be_had() const { return shape && !being_made && (!sources.empty() || spilled_at); }
+
   // These two keep the capacity of `sources` for the next object.
   void clear() {
     shape.reset();

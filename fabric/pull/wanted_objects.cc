@@ -27,7 +27,7 @@ void WantedObjects::link(Bundle& bundle, std::span<const ObjectId> ids,
   }
 }
 
-void WantedObjects::unlink(Want& want) {
+inline void WantedObjects::unlink(Want& want) {
   if (want.previous != nullptr) want.previous->next = want.next;
   if (want.next != nullptr) want.next->previous = want.previous;
   if (want.object->wants == &want) want.object->wants = want.next;

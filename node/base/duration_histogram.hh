@@ -21,13 +21,13 @@ class DurationHistogram {
   using Buckets = std::array<uint64_t, kBoundsUs.size()>;
 
   // An end before the start counts as zero.
-  void add(uint64_t start_ns, uint64_t end_ns) {
+  void add(uint64_t start_ns, uint64_t end_ns, uint64_t count = 1) {
     const uint64_t duration_ns = end_ns - std::min(start_ns, end_ns);
     size_t bucket = kFirstBucketOfWidth[static_cast<size_t>(std::bit_width(duration_ns))];
     while (bucket < kBoundsUs.size() && duration_ns > kBoundsUs[bucket] * 1000) bucket++;
-    if (bucket < kBoundsUs.size()) buckets_[bucket]++;
-    count_++;
-    sum_s_ += static_cast<double>(duration_ns) * 1e-9;
+    if (bucket < kBoundsUs.size()) buckets_[bucket] += count;
+    count_ += count;
+    sum_s_ += static_cast<double>(duration_ns) * 1e-9 * static_cast<double>(count);
   }
 
   void add(const DurationHistogram& other) {

@@ -7,15 +7,14 @@
 namespace obj {
 
 ObjectShape shape_of(const directory::ObjectShape& shape) {
-  ObjectShape result;
-  result.data_bytes = shape.data_bytes;
-  result.metadata_bytes = shape.metadata_bytes;
-  result.origin = shape.origin;
-  result.version = shape.version;
-  result.attributes = shape.attributes;
-  result.transfer_bytes = transfer_bytes(shape.data_bytes, shape.metadata_bytes);
-  result.extent_bytes = ExtentAllocator::extent_bytes(result.transfer_bytes);
-  return result;
+  const uint64_t bytes = transfer_bytes(shape.data_bytes, shape.metadata_bytes);
+  return {.data_bytes = shape.data_bytes,
+          .metadata_bytes = shape.metadata_bytes,
+          .origin = shape.origin,
+          .transfer_bytes = bytes,
+          .extent_bytes = ExtentAllocator::extent_bytes(bytes),
+          .version = shape.version,
+          .attributes = shape.attributes};
 }
 
 directory::Copy copy_of(const SharedPlace& place) {
@@ -34,7 +33,7 @@ void fill_record(const directory::Located& located, SourceNode self, const Reach
                  ObjectRecord& record) {
   record.clear();
   if (located.copies.empty() || located.shape.data_bytes > kDataBytesMax) return;
-  record.shape = shape_of(located.shape);
+  record.shape.emplace(shape_of(located.shape));
   for (const directory::Location& location : located.copies) {
     if (location.node.node == self.node) continue;
     const directory::Copy& copy = location.copy;

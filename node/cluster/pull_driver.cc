@@ -74,16 +74,18 @@ void PullDriver::on_locations(const ObjectId& id, const directory::Located& loca
                               uint64_t now_ns) {
   WantedObject* const object = manager_.find_wanted(id);
   if (object == nullptr) return;
-  restores_.find_sources(id, located, record_);
-  record_.being_made = losses_.is_expected(id) && !record_.spilled_at &&
-                       std::ranges::none_of(located.copies, is_whole);
+  const bool is_first = !object->record.shape && object->pull == kNoPull;
+  ObjectRecord& record = is_first ? object->record : record_;
+  restores_.find_sources(id, located, record);
+  record.being_made = losses_.is_expected(id) && !record.spilled_at &&
+                      std::ranges::none_of(located.copies, is_whole);
   // The last copy was withdrawn, or its holder died: that is a difference.
   const std::vector<Source>& before = object->record.sources;
-  if (record_.sources.empty() && !record_.restores_here && !before.empty()) {
+  if (record.sources.empty() && !record.restores_here && !before.empty()) {
     peers_.suspect(before.front().node, now_ns);
   }
-  claims_.on_located(id, record_);
-  manager_.on_located(*object, record_, now_ns);
+  claims_.on_located(id, record);
+  manager_.on_located(*object, record, now_ns);
 }
 
 void PullDriver::on_sealed(const Placement& placement) {
@@ -102,28 +104,23 @@ void PullDriver::on_gone(const Placement& placement, Departure) {
 
 void PullDriver::on_read_done(ReadCookie cookie, const Result<ReadProof>& result) {
   if (cookie >> 32 == kDirectReads) return direct_reads_->on_read_done(cookie, result);
-  completions_.push_back({cookie, result});
+  completions_.push_back({cookie, ReadVia::kVerbs, ReadProof::kNone, true});
+  details_.emplace_back(result);
 }
 
 void PullDriver::on_read_arrived(ReadCookie cookie, ReadProof proof, ReadVia via) {
   if (cookie >> 32 == kDirectReads) return direct_reads_->on_read_arrived(cookie, proof, via);
-  completions_.emplace_back(cookie, Result<ReadProof>(proof), via);
+  completions_.push_back({cookie, via, proof, false});
 }
 
 void PullDriver::on_check_done(ReadCookie cookie, const Result<SlotSighting>& result) {
   if (cookie >> 32 == kDirectReads) return direct_reads_->on_check_done(cookie, result);
-  if (ClaimSender::owns(cookie)) return claims_.on_reply(cookie, result);
-  completions_.push_back({cookie, result});
-}
-
-void PullDriver::note_end(const CompletedPart& part, const Error* error, ReadVia via) {
-  parts_in_flight_--;
-  if (error == nullptr) {
-    if (part.size_bytes > 0) count_received(via, part.node.node, part.size_bytes);
-    peers_.heard_from(part.node);
-  } else if (error->code == ErrorCode::kDisconnected) {
-    peers_.suspect(part.node, now_ns_);
+  if (ClaimSender::owns(cookie)) {
+    due_ns_ = 0;
+    return claims_.on_reply(cookie, result);
   }
+  completions_.push_back({cookie, ReadVia::kVerbs, ReadProof::kNone, true});
+  details_.emplace_back(result);
 }
 
 void PullDriver::on_admission(const CreateOutcome& outcome, uint64_t now_ns) {
@@ -141,43 +138,40 @@ void PullDriver::on_admission(const CreateOutcome& outcome, uint64_t now_ns) {
 
 // ---- decisions and what follows -----------------------------------------------------------------
 
-void PullDriver::settle(uint64_t now_ns) {
-  now_ns_ = now_ns;
-  peers_.step(now_ns);
+void PullDriver::work() {
   if (!completions_.empty()) tell_completions();
-  if (now_ns >= next_timer_ns()) run_timers();
-  bool is_due = now_ns >= manager_due_ns_;
+  bool is_due = now_ns_ >= due_ns_;
+  if (is_due) run_timers();
   while (true) {
-    if (!completions_.empty()) tell_completions();
     if (manager_.has_sizes()) tell_sizes();
-    if (manager_.activation().has_own_bundles() || views_matter()) tell_budget();
-    if (!std::exchange(is_due, false) && !manager_.has_news()) {
+    if (follows_budget()) tell_budget();
+    if (std::exchange(is_due, false) || manager_.has_news()) {
+      manager_.advance(now_ns_, actions_);
+    } else if (manager_.has_actions()) {
+      manager_.take_actions(actions_);
+    } else {
       if (!sparing_.empty()) resubmit_sparing();
-      if (!manager_.has_news()) break;
+      if (!has_news()) break;
     }
-    manager_.advance(now_ns, actions_);
     for (const PullAction& action : actions_) carry_out(action);
     actions_.clear();
-    if (std::exchange(has_pulled_, false)) listeners_.pulls.on_pulled_batch();
-    if (!manager_.has_news()) manager_due_ns_ = manager_.next_deadline_ns();
+    if (std::exchange(has_pulled_, false)) {
+      listeners_.pulls.on_pulled_batch();
+      count_latency();
+    }
+    if (!completions_.empty()) tell_completions();
   }
+  due_ns_ = std::min(manager_.next_deadline_ns(), claims_.next_deadline_ns());
+  if (manager_.running_pulls() > 0) due_ns_ = std::min(due_ns_, stalls_due_ns_);
+  if (!trusted_.empty()) due_ns_ = std::min(due_ns_, trusted_.front().until_ns);
 }
 
-uint64_t PullDriver::next_step_ns() {
-  if (manager_.has_news() || !completions_.empty()) return 0;
-  const uint64_t next_ns = std::min({manager_due_ns_, peers_.next_deadline_ns(), next_timer_ns()});
-  if (!views_matter()) return next_ns;
+uint64_t PullDriver::next_step_with_views_ns(uint64_t next_ns) {
   MemoryBudget& budget = admission_.budget();
   if (budget.spare_bytes() != spare_bytes_) return 0;
   // A view that goes makes room, as does a prefetched object that was read, and nobody tells.
   const bool looks_at_views = budget.viewed().slots > 0 || store_.unread_bytes() > 0;
   return looks_at_views ? std::min(next_ns, budget.counted_at_ns() + kViewsEveryNs) : next_ns;
-}
-
-uint64_t PullDriver::next_timer_ns() const {
-  return std::min({claims_.next_deadline_ns(),
-                   manager_.running_pulls() > 0 ? stalls_due_ns_ : kForeverNs,
-                   trusted_.empty() ? kForeverNs : trusted_.front().until_ns});
 }
 
 void PullDriver::run_timers() {
@@ -189,22 +183,49 @@ void PullDriver::run_timers() {
                         now_ns_);
 }
 
+// The reads of one turn mostly come from one node, so they are counted in runs.
 void PullDriver::tell_completions() {
+  SourceNode node;
+  ReadVia via{};
+  uint64_t size_bytes = 0;
+  const auto count_run = [&] {
+    if (node.node == 0) return;
+    if (size_bytes > 0) count_received(via, node.node, std::exchange(size_bytes, 0));
+    peers_.heard_from(std::exchange(node, {}));
+  };
+  auto detail = details_.cbegin();
   for (const Completion& done : completions_) {
     const ReadTicket ticket = ticket_of(done.cookie);
-    if (const auto* const read = std::get_if<Result<ReadProof>>(&done.result)) {
-      note_end(manager_.on_read_done(ticket, *read, now_ns_), *read ? nullptr : &read->error(),
-               done.via);
-    } else {
-      const auto& check = std::get<Result<SlotSighting>>(done.result);
-      note_end(manager_.on_check_done(ticket, check, now_ns_), check ? nullptr : &check.error(),
-               done.via);
+    const Error* error = nullptr;
+    const CompletedPart part = done.has_detail ? tell_detail(ticket, *detail++, error)
+                                               : manager_.on_read_done(ticket, done.proof, now_ns_);
+    if (error != nullptr || part.node != node || done.via != via) count_run();
+    if (error == nullptr) {
+      node = part.node;
+      via = done.via;
+      size_bytes += part.size_bytes;
+    } else if (error->code == ErrorCode::kDisconnected) {
+      peers_.suspect(part.node, now_ns_);
     }
   }
+  count_run();
+  parts_in_flight_ -= completions_.size();
   completions_.clear();
+  details_.clear();
 }
 
-void PullDriver::carry_out(const PullAction& action) {
+CompletedPart PullDriver::tell_detail(ReadTicket ticket, const Detail& detail,
+                                      const Error*& error) {
+  if (const auto* const read = std::get_if<Result<ReadProof>>(&detail)) {
+    if (!*read) error = &read->error();
+    return manager_.on_read_done(ticket, *read, now_ns_);
+  }
+  const auto& check = std::get<Result<SlotSighting>>(detail);
+  if (!check) error = &check.error();
+  return manager_.on_check_done(ticket, check, now_ns_);
+}
+
+inline void PullDriver::carry_out(const PullAction& action) {
   std::visit([this](const auto& each) { handle(each); }, action);
 }
 
@@ -237,7 +258,7 @@ std::optional<Placement> PullDriver::find_here(const ObjectId& id) const {
 
 void PullDriver::handle(const pull_action::Subscribe& action) {
   if (!action.is_absent) look_here(action.id);
-  const auto* const located = directory_.known(action.id);
+  const auto* const located = directory_.cached(action.id);
   if (located == nullptr) return directory_.subscribe(action.id);
   trusted_.push_back({action.id, now_ns_ + kTrustNs});
   on_locations(action.id, *located, now_ns_);
@@ -334,7 +355,7 @@ void PullDriver::handle(const pull_action::Reserve& action) {
   }
 }
 
-void PullDriver::submit(Copy& copy) {
+inline void PullDriver::submit(Copy& copy) {
   copy.spec.spares_only_copies = replicas_->spares_only_copies(copy.spec.id);
   const auto outcome = admission_.submit(copy.spec, {this, copy.pull}, now_ns_, kForeverNs);
   if (outcome) {
@@ -376,10 +397,17 @@ void PullDriver::handle(const pull_action::Seal& action) {
     return manager_.on_seal_failed(action.id, now_ns_);
   }
   if (action.is_ahead) listeners_.prefetches.on_prefetched(sealed->ref);
-  if (action.is_awaited && !replicas_->is_pulling(action.id))
-    latency_.add(action.timeline, now_ns_);
+  if (action.is_awaited && !replicas_->is_pulling(action.id)) {
+    if (action.timeline != timeline_) count_latency();
+    timeline_ = action.timeline;
+    timeline_count_++;
+  }
   listeners_.pulls.on_pulled(*sealed);
   has_pulled_ = true;
+}
+
+void PullDriver::count_latency() {
+  if (timeline_count_ > 0) latency_.add(timeline_, now_ns_, std::exchange(timeline_count_, 0));
 }
 
 void PullDriver::handle(const pull_action::Release& action) {

@@ -6,6 +6,7 @@
 // Threads:  the reactor thread.
 #pragma once
 
+#include <algorithm>
 #include <cstddef>
 #include <cstdint>
 #include <deque>
@@ -83,9 +84,17 @@ class PullDriver : public ReadCompletions, private AdmissionListener, private St
   void on_unheld(ObjectRef ref);
 
   // Decides and acts until there is nothing left to do.
-  void settle(uint64_t now_ns);
+  void settle(uint64_t now_ns) {
+    now_ns_ = now_ns;
+    peers_.step(now_ns);
+    if (has_news() || now_ns >= due_ns_ || follows_budget() || !sparing_.empty()) work();
+  }
   // 0: settle() now.
-  uint64_t next_step_ns();
+  uint64_t next_step_ns() {
+    if (has_news()) return 0;
+    const uint64_t next_ns = std::min(due_ns_, peers_.next_deadline_ns());
+    return views_matter() ? next_step_with_views_ns(next_ns) : next_ns;
+  }
 
   // Bytes that reads brought since the start, whether they were needed in the end or not.
   uint64_t pulled_bytes() const { return pulled_bytes_; }
@@ -126,18 +135,26 @@ class PullDriver : public ReadCompletions, private AdmissionListener, private St
 
   struct Completion {
     ReadCookie cookie;
-    std::variant<Result<ReadProof>, Result<SlotSighting>> result;
-    ReadVia via = ReadVia::kVerbs;
+    ReadVia via;
+    ReadProof proof;
+    bool has_detail;  // its result is the next one in details_
   };
+  using Detail = std::variant<Result<ReadProof>, Result<SlotSighting>>;
 
   void on_admission(const CreateOutcome& outcome, uint64_t now_ns) override;
   void on_sealed(const Placement& placement) override;
   void on_gone(const Placement& placement, Departure why) override;
   Copy* find_copy(PullKey pull);
-  uint64_t next_timer_ns() const;
+  bool has_news() const {
+    return manager_.has_news() || manager_.has_actions() || !completions_.empty();
+  }
+  bool follows_budget() const { return manager_.needs_budget() || views_matter(); }
+  [[gnu::noinline]] void work();
+  uint64_t next_step_with_views_ns(uint64_t next_ns);
+  void count_latency();
   void run_timers();
   void tell_completions();
-  void note_end(const CompletedPart& part, const Error* error, ReadVia via);
+  CompletedPart tell_detail(ReadTicket ticket, const Detail& detail, const Error*& error);
   void carry_out(const PullAction& action);
   void handle(const pull_action::Subscribe& action);
   void handle(const pull_action::Unsubscribe& action);
@@ -170,9 +187,8 @@ class PullDriver : public ReadCompletions, private AdmissionListener, private St
   // Views decide which bundle may start, and which has to make way. While all run, and all find
   // memory, there is nothing to decide.
   bool views_matter() const {
-    const Activation& activation = manager_.activation();
-    return (activation.has_own_bundles() && activation.queued_bundles() > 0) ||
-           (admission_.waiting() > 0 && manager_.wanted_objects() > 0);
+    return (admission_.waiting() > 0 && manager_.wanted_objects() > 0) ||
+           (manager_.needs_budget() && manager_.activation().queued_bundles() > 0);
   }
 
   ObjectStore& store_;
@@ -191,7 +207,7 @@ class PullDriver : public ReadCompletions, private AdmissionListener, private St
   ClaimSender claims_;
   const bool has_storage_;
   uint64_t stalls_due_ns_ = 0;
-  uint64_t manager_due_ns_ = kForeverNs;
+  uint64_t due_ns_ = kForeverNs;                       // the earliest timer, as of the last work()
   FlatMap<ObjectId, ObjectRef, SeededIdHash> pinned_;  // for waits and prefetches
   // Of the wanted, those to which we are not subscribed yet. May name some that are not wanted
   // any more.
@@ -213,6 +229,10 @@ class PullDriver : public ReadCompletions, private AdmissionListener, private St
   uint64_t pulled_bytes_ = 0;
   ReceivedBytes received_bytes_;
   PullLatency latency_;
+  // The objects of a multi-get pass their phases together, so equal timelines are counted as one.
+  PullTimeline timeline_;
+  uint64_t timeline_count_ = 0;
+  std::vector<Detail> details_;
   std::vector<Completion> completions_;   // told to the manager at the next settle()
   uint64_t spare_bytes_ = 0;              // as the manager was told
   ObjectRecord record_;                   // scratch

@@ -21,15 +21,15 @@ struct PullLatency {
   DurationHistogram transfer;  // from then until the local copy is sealed
 
   // The phases add up to the time from the request to `sealed_ns`.
-  void add(const PullTimeline& times, uint64_t sealed_ns) {
+  void add(const PullTimeline& times, uint64_t sealed_ns, uint64_t count = 1) {
     const bool is_located = times.located_ns != kForeverNs;
     const uint64_t located_ns = is_located ? times.located_ns : times.requested_ns;
     const uint64_t first_read_ns = std::min(times.first_read_ns, sealed_ns);
-    lookup.add(times.requested_ns, located_ns);
-    queue.add(located_ns, first_read_ns);
+    lookup.add(times.requested_ns, located_ns, count);
+    queue.add(located_ns, first_read_ns, count);
     const bool is_from_storage = is_located && first_read_ns < times.in_memory_ns;
-    if (is_from_storage) restore.add(first_read_ns, sealed_ns);
-    transfer.add(is_from_storage ? sealed_ns : first_read_ns, sealed_ns);
+    if (is_from_storage) restore.add(first_read_ns, sealed_ns, count);
+    transfer.add(is_from_storage ? sealed_ns : first_read_ns, sealed_ns, count);
   }
 };
 

@@ -2,6 +2,7 @@
 #include "node/cluster/remote_objects.hh"
 
 #include <algorithm>
+#include <utility>
 
 #include "base/log.hh"
 #include "node/cluster/locations.hh"
@@ -80,7 +81,9 @@ void RemoteObjects::step(uint64_t now_ns) {
   }
   directory_.advance(now_ns);
   locator_.holders().step(now_ns);
-  if (is_tick || !are_services_idle()) step_services();
+  const bool were_idle = std::exchange(were_services_idle_, false);
+  has_skipped_services_ = !is_tick && (were_idle || are_services_idle());
+  if (!has_skipped_services_) step_services();
   driver_.settle(now_ns);
   if (is_tick || !claims_.is_idle()) claims_.step(now_ns);
 }
@@ -88,7 +91,9 @@ void RemoteObjects::step(uint64_t now_ns) {
 uint64_t RemoteObjects::next_step_ns() {
   const uint64_t next_ns = std::min(
       {directory_.next_step_ns(), driver_.next_step_ns(), locator_.holders().next_step_ns()});
-  return are_services_idle() ? next_ns : std::min(next_ns, services_deadline_ns());
+  were_services_idle_ = are_services_idle();
+  if (were_services_idle_) return next_ns;
+  return has_skipped_services_ ? 0 : std::min(next_ns, services_deadline_ns());
 }
 
 bool RemoteObjects::are_services_idle() const {

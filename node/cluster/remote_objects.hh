@@ -159,6 +159,9 @@ class RemoteObjects : public ClusterClient, private directory::DirectoryClientOw
 
   const ClusterParts parts_;
   uint64_t now_ns_;  // of the last step()
+  // step() trusts what next_step_ns() found. A service that got work in between runs a turn later.
+  bool were_services_idle_ = false;
+  bool has_skipped_services_ = false;
   Tick tick_;
   directory::DirectoryClient directory_;
   DirectoryQueries queries_;

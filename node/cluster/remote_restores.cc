@@ -34,11 +34,12 @@ RemoteRestores::~RemoteRestores() {
 
 void RemoteRestores::find_sources(const ObjectId& id, const directory::Located& located,
                                   ObjectRecord& record) const {
+  if (parts_.storage == nullptr) return fill_record(located, parts_.self, reaches_nothing_, record);
   const auto reaches = [&](const SharedPlace& place) {
     const auto failed = unreadable_.find(id);
     const bool is_avoided = failed != unreadable_.end() && now_ns_ < failed->second &&
                             has_other_holder(located, parts_.self, CopyState::kSpilled);
-    return !is_avoided && parts_.storage != nullptr && parts_.storage->reaches(place);
+    return !is_avoided && parts_.storage->reaches(place);
   };
   fill_record(located, parts_.self, std::cref(reaches), record);
 }

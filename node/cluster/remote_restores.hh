@@ -50,6 +50,7 @@ class RemoteRestores : private RecordRecovery {
   DirectoryQueries& queries_;
   const uint64_t& now_ns_;
   const OnChanged on_changed_;
+  const Reaches reaches_nothing_ = [](const SharedPlace&) { return false; };
   // Objects whose shared record this node could not read, and until when their writers serve them.
   std::map<ObjectId, uint64_t> unreadable_;
   uint64_t sweep_at_ns_ = 0;

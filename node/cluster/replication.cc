@@ -140,7 +140,10 @@ bool Replication::is_state_due() {
 
 void Replication::flush() {
   if (is_new_session_) return;
-  if (!std::exchange(must_tell_, false) && outbox_.empty() && !is_state_due()) return;
+  if (std::exchange(must_tell_, false) || !outbox_.empty() || is_state_due()) send_state();
+}
+
+[[gnu::noinline]] void Replication::send_state() {
   // The reconciler judges requests and replies by what this node has reported.
   if (!outbox_.empty()) {
     directory_.hurry_reports();

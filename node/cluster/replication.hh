@@ -79,6 +79,7 @@ class Replication : public Replicator, private directory::TopicListener, private
   void follow_drain();
   replication::NodeState state() const;
   bool is_state_due();
+  void send_state();
 
   const ClusterParts parts_;
   directory::DirectoryClient& directory_;

@@ -197,7 +197,7 @@ uint64_t DurableJournal::next_deadline_ns() const {
   return std::min(waiters_.front().deadline_ns, waiters_.back().deadline_ns);
 }
 
-void DurableJournal::hand_over() {
+[[gnu::noinline]] void DurableJournal::hand_over() {
   {
     const std::lock_guard lock(writer_->mutex);
     std::ranges::move(changes_, std::back_inserter(writer_->queue));
@@ -208,7 +208,7 @@ void DurableJournal::hand_over() {
   if (!thread_.joinable()) thread_ = std::thread([writer = writer_] { writer->run(); });
 }
 
-void DurableJournal::answer_waiters(uint64_t now_ns) {
+[[gnu::noinline]] void DurableJournal::answer_waiters(uint64_t now_ns) {
   for (auto at = waiters_.rbegin(); at != waiters_.rend() && at->deadline_ns == 0; ++at) {
     at->deadline_ns = now_ns + kTimeoutNs;
   }

@@ -60,12 +60,16 @@ void CallAdmission::on_delivered(Space size, uint64_t now_ns) {
 }
 
 void CallAdmission::move(Call& call, Queue queue, Space charge) {
-  recharge(call, {});
-  auto& from = list(call.queue).calls;
-  if (call.queue != Queue::kNone) from.erase(from.iterator_to(call));
+  if (call.queue != Queue::kNone) {
+    List& from = list(call.queue);
+    from.calls.erase(from.calls.iterator_to(call));
+    from.charges = from.charges - call.charge;
+  }
   call.queue = queue;
-  if (queue != Queue::kNone) list(queue).calls.push_back(call);
-  recharge(call, charge);
+  call.charge = charge;
+  if (queue == Queue::kNone) return;
+  list(queue).calls.push_back(call);
+  list(queue).charges = list(queue).charges + charge;
 }
 
 void CallAdmission::recharge(Call& call, Space charge) {
@@ -100,11 +104,9 @@ uint64_t CallAdmission::due_ns() const {
   return std::min(rested_at_ns_, planned_at_ns_ + kReplanNs);
 }
 
-uint64_t CallAdmission::next_deadline_ns() const { return std::max(due_ns(), exact_plan_at_ns_); }
-
 void CallAdmission::plan(uint64_t now_ns, std::vector<Call*>& changed) {
-  pause_unserved(now_ns, changed);
-  relieve_stall(now_ns, changed);
+  if (waiting() > 0 || tickets_.waiting() > 0) pause_unserved(now_ns, changed);
+  tickets_.waiting() > 0 ? relieve_stall(now_ns, changed) : on_progress();
   if (due_ns() <= now_ns) {
     wakes_seen_ = tickets_.wakes();
     planned_at_ns_ = now_ns;
@@ -147,7 +149,7 @@ bool CallAdmission::plan_by_estimate(uint64_t now_ns, std::vector<Call*>& change
   return !has_lent || charges().fits_into(room);
 }
 
-void CallAdmission::plan_exactly(uint64_t now_ns, std::vector<Call*>& changed) {
+[[gnu::noinline]] void CallAdmission::plan_exactly(uint64_t now_ns, std::vector<Call*>& changed) {
   // About four times the cost of an object, so that planning leaves most of the time to others.
   constexpr uint64_t kPauseNsPerObject = 200;
   budget_.count_views(now_ns);
@@ -282,9 +284,8 @@ bool CallAdmission::needs_unresponsive_storage(const Call& call) const {
 }
 
 // Such a call would keep its room until its deadline.
-void CallAdmission::pause_unserved(uint64_t now_ns, std::vector<Call*>& changed) {
-  const bool do_others_wait = waiting() > 0 || tickets_.waiting() > 0;
-  if (!do_others_wait || now_ns - storage_checked_at_ns_ < kStallNs) return;
+[[gnu::noinline]] void CallAdmission::pause_unserved(uint64_t now_ns, std::vector<Call*>& changed) {
+  if (now_ns - storage_checked_at_ns_ < kStallNs) return;
   storage_checked_at_ns_ = now_ns;
   auto& calls = list(Queue::kAdmitted).calls;
   for (auto next = calls.begin(); next != calls.end();) {
@@ -301,7 +302,7 @@ bool CallAdmission::is_stalled() const {
   return loading == 0 && !tickets_.needs_turn();
 }
 
-void CallAdmission::relieve_stall(uint64_t now_ns, std::vector<Call*>& changed) {
+[[gnu::noinline]] void CallAdmission::relieve_stall(uint64_t now_ns, std::vector<Call*>& changed) {
   if (!is_stalled()) return on_progress();
   stalled_since_ns_ = std::min(stalled_since_ns_, now_ns);
   if (now_ns - std::max(stalled_since_ns_, relieved_at_ns_) < kStallNs) return;

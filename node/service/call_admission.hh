@@ -3,6 +3,7 @@
 // "Admission" in docs/internals/memory.md gives the rules and their reasons.
 #pragma once
 
+#include <algorithm>
 #include <array>
 #include <cstddef>
 #include <cstdint>
@@ -42,10 +43,15 @@ class CallAdmission {
   // False: plan() would do nothing.
   bool needs_plan(uint64_t now_ns) const {
     return is_dirty_ || waiting() > 0 || tickets_.waiting() > 0 ||
-           stalled_since_ns_ != kForeverNs || stops_prefetches_ || due_ns() <= now_ns;
+           stalled_since_ns_ != kForeverNs || stops_prefetches_ ||
+           (!list(Queue::kIncomplete).calls.empty() && due_ns() <= now_ns);
   }
   bool is_dirty() const { return is_dirty_; }
-  uint64_t next_deadline_ns() const;
+  uint64_t next_deadline_ns() const {
+    const bool is_calm = !is_dirty_ && waiting() == 0 && tickets_.waiting() == 0 &&
+                         list(Queue::kIncomplete).calls.empty();
+    return is_calm ? kForeverNs : std::max(due_ns(), exact_plan_at_ns_);
+  }
 
   // Calls that wait for room.
   size_t waiting() const { return list(Queue::kWaiting).calls.size(); }

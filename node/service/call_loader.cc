@@ -66,7 +66,7 @@ void CallLoader::add(Call& call) {
   context_.counters.restores += call.stored();
 }
 
-void CallLoader::find_here(CallMember& member) {
+inline void CallLoader::find_here(CallMember& member) {
   if (const auto found = context_.store.find_sealed(member.id)) return on_sealed(member, *found);
   release_hold(member);
   const SpillCopy* const copy = context_.find_cold(member.id);
@@ -82,9 +82,9 @@ void CallLoader::look_again(CallMember& member) {
 }
 
 void CallLoader::on_sealed(CallMember& member, const Placement& placement) {
-  const bool is_in_arena = placement.offset < context_.store.ledger().capacity_bytes;
+  const bool is_in_arena = placement.offset < capacity_bytes_;
   set_state(member, State::kInMemory, is_in_arena ? extent_bytes(placement) : 0);
-  if (member.ref != placement.ref) release_hold(member);
+  if (member.is_held && member.ref != placement.ref) release_hold(member);
   member.ref = placement.ref;
   const Call& call = *member.call;
   // The last object needs no hold, because GetService answers the call next.
@@ -118,7 +118,7 @@ void CallLoader::follow_admission(Call& call) {
 }
 
 // The object may have left memory or storage while the call waited.
-void CallLoader::load(CallMember& member) {
+inline void CallLoader::load(CallMember& member) {
   if (is_elsewhere(member)) return;
   if (member.state == State::kInMemory && !member.is_held) {
     member.is_held = context_.store.hold(member.ref);
@@ -142,7 +142,7 @@ void CallLoader::release_holds(Call& call) {
   for (CallMember& member : call.members) release_hold(member);
 }
 
-void CallLoader::release_hold(CallMember& member) {
+inline void CallLoader::release_hold(CallMember& member) {
   if (!std::exchange(member.is_held, false)) return;
   context_.store.release_hold(member.ref);
   context_.admission.wake();

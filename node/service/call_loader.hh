@@ -24,7 +24,9 @@ namespace obj {
 class CallLoader {
  public:
   CallLoader(ServiceContext& context, Prefetcher& prefetcher)
-      : context_(context), prefetcher_(prefetcher) {}
+      : context_(context),
+        prefetcher_(prefetcher),
+        capacity_bytes_(context.store.ledger().capacity_bytes) {}
 
   // Looks for the members of a new call on this node.
   void add(Call& call);
@@ -78,6 +80,7 @@ class CallLoader {
 
   ServiceContext& context_;
   Prefetcher& prefetcher_;
+  const uint64_t capacity_bytes_;  // of the arena
   FlatMap<BundleId, Call*> bundles_;
   std::vector<Call*> changed_;  // null: forgotten
   size_t next_changed_ = 0;

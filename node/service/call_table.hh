@@ -55,8 +55,8 @@ class CallTable {
   size_t requests(SessionId session) const { return requests_.size(session); }
 
  private:
-  static constexpr size_t kSparesMax = 256;
-  static constexpr size_t kSpareMembersMax = 256;
+  static constexpr size_t kSparesMax = 32;
+  static constexpr size_t kSpareMembersMax = 4096;
 
   void link(CallMember& member);
   void unlink(CallMember& member);

@@ -47,8 +47,10 @@ void GetService::get(RequestId request, const op::Get& get) {
   if (arriving_ != nullptr && arriving_->session != request.session) start_arriving();
   if (arriving_ == nullptr) arriving_ = &calls_.add(request.session, Call::Kind::kGet);
   arriving_->deadline_ns = deadline_after_ms(context_.now_ns, get.timeout_ms);
-  arriving_->members.push_back(
-      {.id = get.id, .tag = request.tag, .pin_cell = get.pin_cell, .hints = get.hints});
+  CallMember& member = arriving_->members.emplace_back(get.id);
+  member.tag = request.tag;
+  member.pin_cell = get.pin_cell;
+  member.hints = get.hints;
   arriving_->has_hints |= get.hints.any();
   if (!get.more) start_arriving();
 }
@@ -220,7 +222,7 @@ void GetService::advance_calls() {
   start_arriving();  // with the gets that have come, if its client stopped halfway
   settle();
   while (Call* const call = calls_.first_expired(context_.now_ns)) expire(*call);
-  admit();
+  if (loader_.has_changed() || admission_.needs_plan(context_.now_ns)) admit();
 }
 
 uint64_t GetService::next_call_deadline_ns() const {
@@ -229,7 +231,7 @@ uint64_t GetService::next_call_deadline_ns() const {
                   std::min(calls_.next_deadline_ns(), admission_.next_deadline_ns()));
 }
 
-void GetService::admit() {
+[[gnu::noinline]] void GetService::admit() {
   settle();
   while (admission_.needs_plan(context_.now_ns)) {
     replanned_.clear();
@@ -249,7 +251,9 @@ void GetService::settle(Call& call) {
     return;
   }
   const bool is_resized = std::exchange(call.is_resized, false) && !is_wait;
-  if (const auto miss = is_resized ? misses_.too_large(call) : std::nullopt) {
+  const bool may_not_fit =
+      is_resized && !call.size().fits_into(context_.admission.budget().capacity());
+  if (const auto miss = may_not_fit ? misses_.too_large(call) : std::nullopt) {
     context_.counters.remote_failures += call.remote();
     for (CallMember& member : call.members) {
       if (is_absent(member)) loader_.fail(member, miss->outcome, miss->why);
@@ -285,14 +289,14 @@ bool GetService::find_all(Call& call) {
   bool are_all_there = true;
   for (CallMember& member : call.members) {
     if (member.is_held || member.state != CallMember::State::kInMemory) continue;
-    if (context_.store.sealed(member.ref)) continue;
+    if (context_.store.is_sealed(member.ref)) continue;
     loader_.look_again(member);
     are_all_there = false;
   }
   return are_all_there;
 }
 
-void GetService::expire(Call& call) {
+[[gnu::noinline]] void GetService::expire(Call& call) {
   const bool lacks_room = !call.is_loading && call.kind != Call::Kind::kWait &&
                           (call.queue == Call::Queue::kWaiting || call.missing() > 0);
   // Before the bundles end: only they keep the directory's answers at hand.
@@ -321,7 +325,7 @@ void GetService::finish(Call& call, uint64_t keep_until_ns) {
   discard(call, keep_until_ns);
 }
 
-void GetService::answer(RequestId request, const CallMember& member) {
+inline void GetService::answer(RequestId request, const CallMember& member) {
   const std::optional<Placement> found = peek_sealed(context_.store, member);
   const Call& call = *member.call;
   if (!found) {

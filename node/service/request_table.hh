@@ -39,7 +39,10 @@ class RequestTable {
   };
 
   // For many requests of one session. Good until the next call of another method.
-  OfSession& of(SessionId session) { return sessions_[session]; }
+  OfSession& of(SessionId session) {
+    auto found = sessions_.find(session);
+    return found != sessions_.end() ? found.value() : sessions_[session];
+  }
 
   // Good until the next add(). REQUIRES: the request has none, and its session checked the tag.
   Value& add(SessionId session, uint32_t tag, Value value) {
