@@ -4,7 +4,8 @@ subdir('ucx')
 subdir('verbs')
 subdir('shm')
 
-read_router_lib = static_library('read_router', 'read_router.cc', dependencies: [base_dep, log_dep])
+read_router_lib = static_library('read_router', 'read_router.cc', cpp_args: hot_args,
+  dependencies: [base_dep, log_dep])
 read_router_dep = declare_dependency(link_with: read_router_lib, dependencies: [base_dep, log_dep])
 
 # By itself, for objctl too.

@@ -102,7 +102,7 @@ node_lib = static_library('node',
   'ranges/range_service.cc',
   'ranges/range_task.cc',
   'ranges/record_reads.cc',
-  cpp_args: '-DOBJD_VERSION="' + meson.project_version() + '"',
+  cpp_args: [hot_args, '-DOBJD_VERSION="' + meson.project_version() + '"'],
   dependencies: [node_parts, json])
 node_dep = declare_dependency(link_with: node_lib,
   dependencies: node_parts)

@@ -36,5 +36,6 @@ store_lib = static_library('store',
   'shared_memory.cc',
   'system_files.cc',
   'system_memory.cc',
+  cpp_args: hot_args,
   dependencies: [base_dep, boost, numa])
 store_dep = declare_dependency(link_with: store_lib, dependencies: [base_dep, table_view_dep, numa])

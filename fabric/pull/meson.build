@@ -13,5 +13,6 @@ pull_sources = files(
   'token_bucket.cc',
   'wanted_objects.cc',
 )
-pull_lib = static_library('pull', pull_sources, dependencies: base_dep)
+pull_lib = static_library('pull', pull_sources, cpp_args: hot_args,
+  dependencies: base_dep)
 pull_dep = declare_dependency(link_with: pull_lib, dependencies: base_dep)

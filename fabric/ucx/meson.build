@@ -27,5 +27,6 @@ ucx_lib = static_library('ucx',
   'workarounds/port_guard.cc',
   'workarounds/silent_diallers.cc',
   'worker.cc',
+  cpp_args: hot_args,
   dependencies: [socket_address_dep, log_dep, ucx, libcrypto])
 ucx_dep = declare_dependency(link_with: ucx_lib, dependencies: [socket_address_dep, log_dep, ucx, libcrypto])

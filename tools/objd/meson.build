@@ -7,5 +7,7 @@ objd = executable('objd',
   'main.cc',
   'reload.cc',
   dependencies: [mimalloc, node_dep, daemon_dep, libsystemd],
+  cpp_args: hot_args,
+  link_args: hot_link_args,
   link_with: objd_settings_lib,
   install: true)
