@@ -28,8 +28,8 @@ This page is an overview. The header has the full contract of each call.
 	unless the function says otherwise. *obj_last_error*() returns a message with the cause.
 
 *Handles*
-	Each open, get, create and async call has exactly one matching close, release, seal or abort, test
-	or wait.
+	Each open, get, create and async call has exactly one matching close, release, seal or abort, test,
+	wait or collect.
 
 *Ownership*
 	Arguments are borrowed for the call; those of async calls until the request is complete. The caller
@@ -41,7 +41,8 @@ This page is an overview. The header has the full contract of each call.
 	the same one at once. Getting and releasing an object that is in this node's memory takes no lock.
 
 *Signals*
-	The library starts no threads, installs no signal handlers and calls no callbacks.
+	The library starts no threads, installs no signal handlers and calls no callbacks, except _is_cancelled_
+	of *obj_read_ranges*().
 
 *fork(2)*
 	In the child, calls on a client that the parent opened return OBJ_EFORKED and do not affect the
@@ -52,8 +53,8 @@ This page is an overview. The header has the full contract of each call.
 	do not wait.
 
 *Options*
-	NULL means defaults. Otherwise start from OBJ_OPEN_OPTIONS_INIT or OBJ_PUT_OPTIONS_INIT, so that
-	older binaries keep working.
+	NULL means defaults. Otherwise start from OBJ_OPEN_OPTIONS_INIT, OBJ_PUT_OPTIONS_INIT or
+	OBJ_RANGE_OPTIONS_INIT, so that older binaries keep working.
 
 # MESSAGES
 
@@ -292,6 +293,7 @@ int obj_get_with_async(struct obj_client *client, const struct obj_id *id,
 *obj_lookup*() says whether objects exist anywhere in the cluster, and how large they are. It moves and pins nothing, and
 waits for no put. The list may have any length and may repeat ids. Up to 2,048 ids take one round trip to the directory,
 or a few if their names have more than about 400 bytes.
+
 Each entry of _found_ has the sizes, the _place_ of the nearest copy, and a _status_:
 
 - OBJ_OK: the object exists. Its place is OBJ_PLACE_LOCAL_MEMORY, OBJ_PLACE_LOCAL_STORAGE, OBJ_PLACE_REMOTE_MEMORY,
@@ -634,8 +636,7 @@ earlier entries for the later ones. _timeout_ms_ covers the whole batch; entries
 In a cluster, the deletes that are in flight share their messages to the directory and their wait for the other nodes.
 
 The async forms of these two, of *obj_get_many_with*() and of *obj_get_many_by_ticket*() make one request of the batch.
-Its status is what the blocking call returns.
-_statuses_ and _views_ are valid once the request is collected, also if it failed or was cancelled, so release the views
+Its status is what the blocking call returns. _statuses_ and _views_ are valid once the request is collected, also if it failed or was cancelled, so release the views
 in every case. These requests wait for their turn when _requests_max_ operations are in flight. If a batch makes no step for
 10 s after its timeout, its open entries get OBJ_ETIMEOUT, or OBJ_ELIMIT if it could start none.
 
@@ -681,7 +682,7 @@ The descriptor becomes readable in these cases, and now and then without a cause
 	Success; its value is 0.
 
 *OBJ_ENOTFOUND*
-	No sealed object has that id, and the timeout has expired.
+	No sealed object has that id, and the timeout has expired or the call was told not to wait for a put.
 
 *OBJ_ETIMEOUT*
 	The timeout expired while the object was being created, fetched or restored.
@@ -717,7 +718,7 @@ The descriptor becomes readable in these cases, and now and then without a cause
 	The object can never fit into this node's arena, or the objects of one *obj_get_many*() do not fit together.
 
 *OBJ_ECANCELLED*
-	Ended by *obj_cancel*().
+	Ended by *obj_cancel*(), or by _is_cancelled_ of *obj_read_ranges*().
 
 *OBJ_ENOTOWNER*
 	The client did not create the object, that owner has no pin on it, or the put's scope has ended while

@@ -14,7 +14,7 @@ objctl - operate the object store of this node and look at its cluster
 *objctl* stores files in the object store that *objd*(8) runs on this node, retrieves them, and shows the store's
 content and the holders of its memory. It uses only the public library *libobj*(3).
 
-Objects are immutable. Each has a 16-byte id, data, and optionally metadata. An _ID_ has one of two forms:
+Objects are immutable. Each has a 16-byte id, data, and optionally metadata. An _ID_ has one of three forms:
 
 - 32 hex digits of either case
 - *name:*_NAME_, for the id that is derived from a name. Equal names give equal ids on all nodes and in
@@ -83,7 +83,7 @@ These options may come before or after the command.
 	*--range* writes only _LENGTH_ bytes from _OFFSET_ on, or the rest without _LENGTH_. Both are sizes such as
 	4096 or 1M. Several ranges are written one behind the other. Only they travel, and no copy stays on this node,
 	so the object may be larger than its arena. objctl holds the ranges in its own memory, and writes nothing if one
-	ends behind the object.
+	ends behind the object. With *--range*, a ticket counts only as its id, so objd asks the directory.
 
 	*--metadata* writes the metadata instead of the data. *--sync* returns only when the file and its name
 	are on disk.
