@@ -130,6 +130,27 @@ TEST(SingleRead, readers_spread_over_the_holders) {
   for (const uint32_t node : {5U, 6U, 7U}) EXPECT_GE(reads_at[node], 8);
 }
 
+TEST(SingleRead, a_standby_is_left_to_the_rules_of_a_pull) {
+  ManualDriver driver;
+  ObjectRecord record = held_by({5}, 100);
+  record.sources[0].use = SourceUse::kStandby;
+  const BundleId bundle = get_held(driver, {1}, record);
+  EXPECT_TRUE(driver.reads.empty());
+  driver.manager.cancel(bundle);
+  driver.advance();
+  driver.expect_idle();
+}
+
+TEST(SingleRead, only_bundles_that_the_manager_starts_need_a_budget) {
+  ManualDriver driver;
+  ASSERT_TRUE(driver.manager.request_controlled(std::vector{id_of(1)}, driver.now_ns));
+  EXPECT_FALSE(driver.manager.needs_budget());
+  const BundleId locating = driver.prefetch({2});
+  EXPECT_TRUE(driver.manager.needs_budget());
+  driver.manager.cancel(locating);
+  EXPECT_FALSE(driver.manager.needs_budget());
+}
+
 // ---- claims -------------------------------------------------------------------------------------
 
 TEST(Claims, what_waits_for_its_admission_is_claimed_and_a_prefetch_is_not) {
@@ -160,12 +181,15 @@ TEST(Claims, small_objects_are_claimed_only_once_they_stop_arriving) {
   EXPECT_EQ(driver.claimed.size(), 10U);
 }
 
-TEST(Claims, a_posted_single_read_needs_no_claim) {
+TEST(Claims, a_single_read_is_claimed_only_after_it_has_failed) {
   ManualDriver driver;
   get_held(driver, {1}, held_by({5}, 100));
   get_held(driver, {2}, held_by({5}, 100'000));
   driver.pass(10 * kMs);
   EXPECT_EQ(driver.claimed, std::set{id_of(2)});
+  driver.complete(driver.reads_of(1).at(0), kBroken);
+  driver.pass(3 * kMs);
+  EXPECT_EQ(driver.claimed, (std::set{id_of(1), id_of(2)}));
 }
 
 }  // namespace
