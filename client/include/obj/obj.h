@@ -17,7 +17,7 @@
  *   Restarts    A client belongs to one life of objd. When that is over every call returns
  *               OBJ_EDISCONNECTED; views that are held stay readable until they are released. Close
  *               the client then: it keeps memory of that objd, all of it if objd was killed.
- *   Signals     The library starts no threads, installs no signal handlers and calls no callbacks.
+ *   Signals     The library starts no threads and installs no signal handlers.
  *   fork()      In the child every call on a client opened by the parent returns OBJ_EFORKED and
  *               changes nothing of the parent's; bytes of views that the parent holds stay readable
  *               there while the parent holds them. The child may obj_close() the handle and open
