@@ -284,11 +284,11 @@ void GetService::fail_if_not_waiting(CallMember& member) {
   if (const auto miss = misses_.nowhere(member.id)) loader_.fail(member, miss->outcome, miss->why);
 }
 
-// False: an object has left memory while nothing held it, and the call goes on.
+// False: an object has left memory, unheld or superseded by a later put, and the call goes on.
 bool GetService::find_all(Call& call) {
   bool are_all_there = true;
   for (CallMember& member : call.members) {
-    if (member.is_held || member.state != CallMember::State::kInMemory) continue;
+    if (member.state != CallMember::State::kInMemory) continue;
     if (context_.store.is_sealed(member.ref)) continue;
     loader_.look_again(member);
     are_all_there = false;

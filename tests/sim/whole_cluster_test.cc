@@ -95,7 +95,7 @@ TEST_F(WholeClusterTest, a_client_has_its_answer_before_its_bundle_is_taken_apar
   bool was_flushed = false;
   reader.clients.on_flush = [&] {
     if (reader.clients.answers.empty() || std::exchange(was_flushed, true)) return;
-    EXPECT_EQ(reader.objects.pulls().wanted_objects(), 1u);
+    EXPECT_TRUE(reader.objects.directory().is_subscribed(whole_id(7)));
   };
   get_and_check(2, 7);
   EXPECT_TRUE(was_flushed);
