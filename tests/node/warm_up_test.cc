@@ -71,6 +71,15 @@ TEST(WarmUp, connects_to_each_of_a_small_cluster_but_itself) {
   EXPECT_TRUE(driver.connected.contains(SourceNode{11, 100})) << "one that came later";
 }
 
+TEST(WarmUp, the_first_node_of_a_job_finds_the_second_within_a_second) {
+  WarmUp warm_up(8, kSelf, test_seed(), 0);
+  ASSERT_TRUE(warm_up.wants_nodes(2 * kS));
+  warm_up.on_nodes(nodes(1), 2 * kS);
+  ASSERT_TRUE(warm_up.wants_nodes(3 * kS));
+  warm_up.on_nodes(nodes(2), 3 * kS);
+  EXPECT_FALSE(warm_up.wants_nodes(5 * kS));
+}
+
 TEST(WarmUp, stops_at_its_limit) {
   Driver driver(8);
   driver.alive = nodes(100);
