@@ -73,10 +73,13 @@ wheel_packages=(python3-mesonpy python3-pip python3-venv patchelf git)
 # Only for the tier slurm: the other launchers that objrun works under.
 slurm_packages=(slurmctld slurmd slurm-client munge mpich)
 
+# Only for the tier counts: bench/python/instructions.py.
+counts_packages=(valgrind)
+
 # Only for measurements that ci/test does not take. Debian has no Ray: docs/performance.md says how
 # to get it.
 peers_packages=(
   redis-server python3-redis python3-hiredis python3-mpi4py openmpi-bin  # bench/peers/compare.py
   iproute2 util-linux # its network namespace
-  valgrind            # bench/python/instructions.py
+  "${counts_packages[@]}"
 )

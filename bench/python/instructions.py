@@ -2,7 +2,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """Counts the instructions that one objd spends on an object of 4 KiB. Prints a Markdown table.
 
-Needs valgrind and a release build. The counts do not depend on the machine's load.
+Needs valgrind and a release build. Fails if a count exceeds its limit.
 
     export PATH=build/tools/objd:build/tools/objdir:$PATH PYTHONPATH=build/python
     bench/python/instructions.py
@@ -21,6 +21,7 @@ from collections.abc import Callable, Iterator
 
 import objd
 
+MISSED = "**no**"
 SIZE = 4096
 TIMEOUT_MS = 30_000
 SETTLE_SECONDS = 0.4  # for the reports that follow a call
@@ -62,6 +63,10 @@ class Caller:
     def _call(self, name: str, *arguments: object) -> None:
         status = getattr(self._library, name)(self._client, *arguments)
         require(status == 0, f"{name} returned {status}")
+
+    def put(self, key: bytes) -> None:
+        size = ctypes.c_uint64
+        self._call("obj_put", key, content(key), size(SIZE), None, size(0), TIMEOUT_MS)
 
     def put_all(self, keys: list[bytes]) -> None:
         data, size = bytes(SIZE), ctypes.c_uint64
@@ -130,24 +135,30 @@ class CountedDaemon:
 
 
 def rows(source: objd.Store, daemon: CountedDaemon) -> Iterator[str]:
-    def remote(count: int) -> list[bytes]:
+    def remote(count: int, has_options: bool = False) -> list[bytes]:
         keys = [bytes(objd.Id.random()) for _ in range(2 * count)]
         for key in keys:
-            source.put(objd.Id(key), memoryview(content(key)))
+            if has_options:
+                source.put(objd.Id(key), memoryview(content(key)))
+            else:
+                producer.put(key)
         time.sleep(SETTLE_SECONDS)
         return keys
 
+    producer = Caller(source.socket or "")
     caller = Caller(daemon.socket)
     caller.get_each(remote(1))  # connects the nodes
     daemon.control("--instr=on")
     puts = [bytes(objd.Id.random()) for _ in range(8000)]
     for label, call, keys, limit in (
             ("remote object in a multi-get of 4,000", caller.get_many, remote(4000), 6000),
+            ("the same for a kept object, as Python puts it", caller.get_many, remote(4000, True),
+             None),
             ("remote object in a single get", caller.get_each, remote(500), 18000),
             ("remote object in a read of 4,000 ranges", caller.read_ranges, remote(4000), 4000),
             ("local put on a node with `listen`", caller.put_all, puts, None)):
         count = daemon.count(call, keys)
-        verdict = f"{limit:,} | {'yes' if count <= limit else '**no**'}" if limit else "- | -"
+        verdict = f"{limit:,} | {'yes' if count <= limit else MISSED}" if limit else "- | -"
         yield f"| {label} | {count:,} | {verdict} |"
 
 
@@ -165,8 +176,9 @@ def main() -> None:
         source = stack.enter_context(objd.start("256M", directory=directory, **SETTINGS))
         daemon = stack.enter_context(contextlib.closing(CountedDaemon(folder, directory)))
         print("| operation | instructions | limit | met |\n|---|---|---|---|")
-        for row in rows(source, daemon):
-            print(row, flush=True)
+        table = "\n".join(rows(source, daemon))
+        print(table)
+        require(MISSED not in table, "a count exceeds its limit")
 
 
 if __name__ == "__main__":

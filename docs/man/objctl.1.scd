@@ -83,7 +83,8 @@ These options may come before or after the command.
 	*--range* writes only _LENGTH_ bytes from _OFFSET_ on, or the rest without _LENGTH_. Both are sizes such as
 	4096 or 1M. Several ranges are written one behind the other. Only they travel, and no copy stays on this node,
 	so the object may be larger than its arena. objctl holds the ranges in its own memory, and writes nothing if one
-	ends behind the object. With *--range*, a ticket counts only as its id, so objd asks the directory.
+	ends behind the object. Each range is from one put; if the id is deleted and put again meanwhile, two ranges
+	may be from different puts. With *--range*, a ticket counts only as its id, so objd asks the directory.
 
 	*--metadata* writes the metadata instead of the data. *--sync* returns only when the file and its name
 	are on disk.
