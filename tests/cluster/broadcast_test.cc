@@ -82,13 +82,13 @@ void expect_a_tree(TestCluster& cluster, bool is_put_first) {
 }
 
 TEST(Broadcast, over_tcp_the_holder_sends_at_most_twice_the_object) {
-  TestCluster cluster(kReaders + 1, {"--memory", "96M"});
+  TestCluster cluster(kReaders + 1, {"--object-store-memory", "96M"});
   expect_a_tree(cluster, true);
   expect_a_tree(cluster, false);
 }
 
 TEST(Broadcast, on_one_host_the_holder_sends_at_most_twice_the_object) {
-  TestCluster cluster(kReaders + 1, {"--memory", "96M", "--same-host", "auto"});
+  TestCluster cluster(kReaders + 1, {"--object-store-memory", "96M", "--same-host", "auto"});
   expect_a_tree(cluster, true);
   expect_a_tree(cluster, false);
 }
