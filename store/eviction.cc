@@ -74,9 +74,14 @@ void Eviction::take_coldest(Worth worth, const Coldest& wanted, Spared spared, W
   };
   Recency& recency = inventory_.recency();
   const Holding ahead = ahead_max();
+  // A lease outlasts its reads, so in a fast stream only the objects that nobody has read yet lack
+  // one. Leases must not make those the first only copies to be lost.
+  const bool bounds_leases = worth == Worth::kOnlyCopy && spared != Spared::kNothing;
+  size_t leased = 0;
   uint64_t bytes = 0;
   for (ObjectEntry* next = recency.coldest(worth); next != nullptr;) {
     ObjectEntry& entry = *std::exchange(next, recency.next_warmer(*next));
+    if (bounds_leases && all_leased_.contains(entry) && ++leased > recency.size(worth) / 2) return;
     if (must_stay(entry)) continue;
     bytes += Footprint::padded(entry.size_bytes);
     const bool is_needed = bytes - Footprint::padded(entry.size_bytes) < wanted.bytes;

@@ -246,6 +246,15 @@ TEST(Eviction, takes_what_is_read_elsewhere_when_nothing_else_will_do) {
   EXPECT_TRUE(test.is_consistent());
 }
 
+TEST(Eviction, keeps_the_newest_only_copy_when_the_older_ones_still_have_leases) {
+  TestStore test(20, 8 * kKiB);
+  for (uint64_t number = 0; number < 7; number++) test.readers.lease(test.put(number, kKiB));
+  test.put(7, kKiB);
+  test.put(100, kKiB);
+  EXPECT_TRUE(test.has(7));
+  EXPECT_FALSE(test.has(0));
+}
+
 TEST(Eviction, loses_no_only_copy_to_spare_a_reader) {
   TestStore test(20, 8 * kKiB);
   for (uint64_t number = 0; number < 7; number++) test.put(number, kKiB);
