@@ -92,6 +92,7 @@ Result<BundleId> PullManager::open_bundle(PullClass pull_class, std::span<const 
     }
   }
   if (bundle.unlocated < bundle.missing) overdue_.on_located(bundle, now_ns);
+  if (actions_.empty()) actions_.reserve(fresh_.size());
   for (WantedObject* object : fresh_) {
     object->timeline = {.requested_ns = now_ns};
     actions_.emplace_back(pull_action::Subscribe{object->id, bundle.is_controlled});
@@ -748,7 +749,8 @@ void PullManager::advance(uint64_t now_ns, std::vector<PullAction>& out) {
     if (unsettled_.empty() && !starts_.empty()) start_waiting(now_ns);
   } while (!unsettled_.empty() || !failures_.empty());
   runner_.post_reads(now_ns);
-  if (now_ns >= overdue_.next_deadline_ns()) claim_overdue(now_ns);
+  // Only after the driver has had the chance to grant memory, and so to post single reads.
+  if (now_ns >= overdue_.next_deadline_ns() && actions_.empty()) claim_overdue(now_ns);
   if (!parted_.empty()) tell_parted(out);
   has_news_ = !whole_.empty();
   if (out.empty()) return out.swap(actions_);

@@ -109,7 +109,7 @@ TEST_F(WholeReportsTest, a_small_get_costs_one_message_and_its_copy_is_reported_
   const uint64_t before = sent(kReader);
   for (uint32_t id = 1; id <= kGets; id++) get(id);
   EXPECT_LE(sent(kReader) - before, kGets + 3);
-  EXPECT_LE(ns_until_seen(kWriter, kGets, 2), kLongPatience.quiet_ns + kTravelNs);
+  EXPECT_LE(ns_until_seen(kWriter, kGets, 2), kLongPatience.most_ns + kTravelNs);
 }
 
 TEST_F(WholeReportsTest, a_pulled_copy_is_reported_at_once_when_its_source_goes) {
