@@ -16,7 +16,7 @@ namespace obj::verbs {
 inline bool is_linux_at_least(std::string_view release, unsigned major, unsigned minor) {
   std::pair<unsigned, unsigned> found;
   const char* const end = release.data() + release.size();
-  const char* const dot = std::from_chars(release.data(), end, found.first).ptr;
+  const char* const dot = std::from_chars(release.begin(), end, found.first).ptr;
   if (dot != end) std::from_chars(dot + 1, end, found.second);
   return found >= std::pair(major, minor);
 }

@@ -114,24 +114,24 @@ TEST(SimBroadcast, slow_links_alone_cost_the_holder_little) {
 }
 
 TEST(SimBroadcast, a_node_that_receives_slowly_holds_up_no_other) {
-  for (const uint32_t slow : {1U, 2U, 5U}) {
+  for (const uint32_t number : {1U, 2U, 5U}) {
     Broadcast broadcast(8, kSlowChunks, kSlowChunkNs);
-    broadcast.cluster().node(slow).set_bandwidth(kChunkBytes * 1'000 * kMs / kSlowChunkNs /
-                                                 kSlowness);
+    broadcast.cluster().node(number).set_bandwidth(kChunkBytes * 1'000 * kMs / kSlowChunkNs /
+                                                   kSlowness);
     broadcast.start(kMs);
-    EXPECT_LE(broadcast.finish(slow), 2.5) << slow;
+    EXPECT_LE(broadcast.finish(number), 2.5) << number;
     broadcast.finish();
-    EXPECT_LE(broadcast.sent_by(0), 2.0) << slow;
+    EXPECT_LE(broadcast.sent_by(0), 2.0) << number;
   }
 }
 
 TEST(SimBroadcast, a_node_that_sends_slowly_holds_up_no_other) {
-  for (const uint32_t slow : {1U, 2U, 5U}) {
+  for (const uint32_t number : {1U, 2U, 5U}) {
     Broadcast broadcast(8, kSlowChunks, kSlowChunkNs);
-    broadcast.cluster().set_slowness(slow, kSlowness);
+    broadcast.cluster().set_slowness(number, kSlowness);
     broadcast.start(kMs);
-    EXPECT_LE(broadcast.finish(), 3.5) << slow;
-    EXPECT_LE(broadcast.sent_by(0), 2.0) << slow;
+    EXPECT_LE(broadcast.finish(), 3.5) << number;
+    EXPECT_LE(broadcast.sent_by(0), 2.0) << number;
   }
 }
 
