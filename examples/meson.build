@@ -3,4 +3,5 @@
 foreach name : ['put_get', 'mpi_style']
   executable('example_' + name, name + '.c', dependencies: obj_dep)
 endforeach
+example_batches = executable('example_batches', 'batches.c', dependencies: obj_dep)
 subdir('mpi')

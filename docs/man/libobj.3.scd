@@ -129,7 +129,7 @@ If there is no room, *obj_put*() and *obj_create*() wait for at most _timeout_ms
 message that names who holds the memory.
 
 They return OBJ_EEXISTS if the id exists on this node. objd does not ask other nodes. If two nodes put the same id,
-each reads its own object, all other nodes read one of the two, and a delete may miss one that was just put.
+each reads its own object, all other nodes read one of the two.
 
 If _requests_max_ operations are already in flight, a seal or abort returns OBJ_ELIMIT and leaves the buffer
 unchanged, so the caller can try again.
@@ -231,8 +231,8 @@ int obj_read_ranges(struct obj_client *client, struct obj_range *ranges,
 Only the ranges travel, and no copy stays on this node. The call works when the arena is full or smaller than the ranges,
 and for a read-only client. A range of an object in this node's arena needs no message.
 
-Each range gets a _status_, and the call returns the first that is not 0. A range that ends behind its object is
-OBJ_ERANGE. With OBJ_OK and OBJ_ERANGE, _object_bytes_ is the object's size, so an empty range asks for the size alone.
+Each range gets a _status_, and the call returns the first that is not 0. A range that goes beyond the end of its
+object is OBJ_ERANGE. With OBJ_OK and OBJ_ERANGE, _object_bytes_ is the object's size, so an empty range asks for the size alone.
 The timeout and the other statuses are those of *obj_get*(). The buffer of a failed range may have been written, but no
 buffer is written after the call.
 
@@ -352,6 +352,12 @@ If the node lacks the object or cannot be reached, objd asks the directory at on
 arrived after 20 ms. A stale or forged ticket therefore gives what a get of its id gives: after a delete nothing, and after
 a new put of the id the new object. Bytes that are no ticket, or whose id is damaged, give OBJ_EINVAL; in
 *obj_get_many_by_ticket*() only their own entry fails.
+
+# BROADCAST
+
+When several nodes get one object of 4 MiB or more at the same time, they pass it on to each other while they receive it.
+Its holder therefore sends it about once. This needs no call or flag. If a reader dies, stops or is slow, the directory gives
+the readers behind it another sender.
 
 # STORAGE
 

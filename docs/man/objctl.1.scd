@@ -83,11 +83,23 @@ These options may come before or after the command.
 	*--range* writes only _LENGTH_ bytes from _OFFSET_ on, or the rest without _LENGTH_. Both are sizes such as
 	4096 or 1M. Several ranges are written one behind the other. Only they travel, and no copy stays on this node,
 	so the object may be larger than its arena. objctl holds the ranges in its own memory, and writes nothing if one
-	ends behind the object. Each range is from one put; if the id is deleted and put again meanwhile, two ranges
+	goes beyond the end of the object. Each range is from one put; if the id is deleted and put again meanwhile, two ranges
 	may be from different puts. With *--range*, a ticket counts only as its id, so objd asks the directory.
 
 	*--metadata* writes the metadata instead of the data. *--sync* returns only when the file and its name
 	are on disk.
+
+*put-many* _LIST_ [*--metadata* _TEXT_|@_FILE_] [*--keep*|*--cache*] [*--scope* _NAME_] [*--ttl* _SECONDS_] [*--exclusive*] [*--replicas* _N_]
+	Store a batch of objects, and print the ids of those that were stored. Each line of _LIST_ is _ID_ _FILE_...,
+	and the object's data is the concatenation of these files. The options are those of *put*, and apply to every
+	object. If an id repeats, its later lines fail. See LISTS.
+
+*read-ranges* _LIST_ [*--if-exists*]
+	Read byte ranges of many objects in one batch, as *get --range* does for one object. Each line of _LIST_ is
+	_ID_ _OFFSET_:[_LENGTH_] _FILE_, and each range needs its own _FILE_. A range that fails leaves its file unchanged.
+
+	An object that no node has fails at once, and the others may take 60 s. With *--timeout* and without
+	*--if-exists*, objctl also waits for puts. See LISTS.
 
 *ls* [_PREFIX_] [*--cluster*] [*--prefix* _TEXT_] [*--after* _NAME_] [*-l*|*--long*] [*-b*|*--bytes*] [*-q*|*--quiet*] [*--state* _STATE_,...] [*--min-size* _SIZE_] [*--sort* _KEY_] [*-r*|*--reverse*] [*--limit* _COUNT_]
 	List the objects in this node's memory and storage, with their names and the options of their puts; ttl
@@ -267,6 +279,15 @@ These options may come before or after the command.
 Long runs of *put*, *get*, *spill* and *restore* show a progress bar if standard error is a terminal.
 *--no-progress* hides it.
 
+# LISTS
+
+The _LIST_ of *put-many* and *read-ranges* is a text file, or *-* for standard input. Tabs separate the fields of a line.
+In a line without a tab, blanks do. There is no quoting, and objctl ignores blanks around a field, empty lines, and lines
+that begin with #. If the list is unreadable or has a malformed line, objctl does nothing and exits with 2.
+
+A batch is not atomic. objctl reports each entry that fails, processes the others, and then exits with 1. It holds about
+64 MiB of the batch in its own memory at a time, or more for a larger entry. The timeout applies to each such part.
+
 # OUTPUT
 
 The text output is for people and may change. With *--json* each line of standard output is one JSON object:
@@ -277,6 +298,10 @@ The text output is for people and may change. With *--json* each line of standar
 :  id, data_bytes, metadata_bytes, seconds
 |  get
 :  id, file, bytes, seconds; nothing if the object itself goes to standard output
+|  put-many
+:  id, data_bytes, metadata_bytes; one line for each stored object
+|  read-ranges
+:  id, file, offset, bytes; one line for each written range
 |  ls, stat
 :  id, state, data_bytes, metadata_bytes, generation; with *stat* and *ls --long* also views,
    owner_pins, creator_pid (0 unless creating); with *stat* also url (absent: not in storage);
@@ -536,7 +561,7 @@ share/objd below the prefix.
 	Success.
 
 *1*
-	The operation failed, or the answer is no (*contains*, *where*, *doctor*, *status --audit*). If several
+	The operation failed, or the answer is no (*contains*, *lookup*, *where*, *doctor*, *status --audit*). If several
 	objects were named, objctl still processed the others.
 
 *2*
@@ -560,6 +585,22 @@ Store a program's output, with metadata:
 
 ```
 $ tar c data | objctl put - --metadata '{"kind":"tar"}'
+```
+
+Store each file of a folder under its path, and join two files into one object:
+
+```
+$ find data -type f -printf 'name:%p\\t%p\\n' | objctl put-many - --keep
+$ echo name:model-8 header.bin weights.bin | objctl put-many -
+```
+
+Read the first 4 KiB of two objects, wherever they are:
+
+```
+$ objctl read-ranges - <<END
+name:model-7 0:4K head-7
+name:model-8 0:4K head-8
+END
 ```
 
 Delete all objects of 1 GiB and more:

@@ -90,10 +90,12 @@ std::optional<Miss> MissReasons::too_large(const Call& call) const {
   const bool fits = call.arena_bytes <= capacity.bytes &&
                     page_bytes <= capacity.bytes + padding_after(capacity.bytes);
   if (fits) return std::nullopt;
+  const char* const fix = call.members.size() > 1 ? "ask for fewer at once"
+                                                  : "read it in byte ranges, or enlarge the arena";
   return Miss{Outcome::kTooLarge, "the objects of this call take " +
                                       size_text(std::max(call.arena_bytes, page_bytes)) +
                                       ", and the arena has " + size_text(capacity.bytes) +
-                                      " (object_store_memory): ask for fewer at once"};
+                                      " (object_store_memory): " + fix};
 }
 
 }  // namespace obj

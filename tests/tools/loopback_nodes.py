@@ -31,7 +31,7 @@ def new_folder(case):
 class Node:
     """An objd with storage. It runs the directory, unless it joins the cluster of `first`."""
 
-    def __init__(self, case, objd, objctl, *options, first=None):
+    def __init__(self, case, objd, objctl, *options, first=None, memory="16M"):
         self.case = case
         self.folder = new_folder(case)
         (self.folder / "spill").mkdir()
@@ -41,7 +41,7 @@ class Node:
         if first:
             directory = ["--directory", first.status()["cluster"]["directory"]]
         self.command = [objd, "--config", "/dev/null", "--socket", self.socket, "--log-level",
-                        "warn", "--object-store-memory", "16M", "--objects-max", "1024",
+                        "warn", "--object-store-memory", memory, "--objects-max", "1024",
                         "--listen", "127.0.0.1:0", "--spill-directory", self.folder / "spill",
                         "--local-fs-capacity-threshold", "1", "--huge-pages", "off",
                         *directory, *options]

@@ -33,6 +33,7 @@ test('tools/doctor_peer', python, args: [files('doctor_peer_test.py'), objd, obj
 test('tools/doctor_firewall', python, args: [files('doctor_peer_test.py'), objd, objctl, 'Firewall'],
   suite: 'tools', timeout: 180)
 test('tools/put_options', python, args: [files('put_options_test.py'), objd, objctl], suite: 'tools', timeout: 180)
+test('tools/batches', python, args: [files('batches_test.py'), objd, objctl], suite: 'tools', timeout: 180)
 test('tools/get_metrics', python, args: [files('get_metrics_test.py'), objd, objctl], suite: 'tools', timeout: 180)
 if httplib.found()
   foreach name : ['exporter', 'prometheus']
@@ -42,7 +43,7 @@ if httplib.found()
 endif
 test('tools/typed_values', python, args: [files('typed_values_test.py'), objd, objdir, objctl], suite: 'tools')
 test('tools/readme_tour', files('readme_tour_test.sh'),
-  args: [meson.project_source_root(), objd, objctl], suite: 'tools', timeout: 120)
+  args: [meson.project_source_root(), objd, objctl, example_batches], suite: 'tools', timeout: 120)
 test('tools/service', files('service_test.sh'),
   args: [meson.project_build_root(), units[0]], depends: [objd, objctl],
   suite: 'tools', timeout: 180)

@@ -3,9 +3,9 @@
 # Goal: the shell commands of the README and of the first guide work when they are pasted at once,
 # even if objd is slow to start.
 # Method: run them with smaller sizes and a delayed objd. The two machines are two folders on the loopback.
-# Usage: readme_tour_test.sh SOURCE_ROOT OBJD OBJCTL
+# Usage: readme_tour_test.sh SOURCE_ROOT OBJD OBJCTL EXAMPLE_BATCHES
 set -euo pipefail
-root=$(realpath "$1") objd=$(realpath "$2") objctl=$(realpath "$3")
+root=$(realpath "$1") objd=$(realpath "$2") objctl=$(realpath "$3") example=$(realpath "$4")
 guide=$root/docs/guide/first_steps.md
 dir=$(mktemp -d)
 stop_daemons() {
@@ -19,6 +19,7 @@ mkdir "$dir"/{bin,readme,one,two}
 printf '#!/bin/sh\necho $$ >> "%s"\nsleep 1\nexec "%s" "$@"\n' "$dir/pids" "$objd" > "$dir/bin/objd"
 chmod +x "$dir/bin/objd"
 ln -s "$objctl" "$dir/bin/objctl"
+ln -s "$example" "$dir/bin/batches"
 export PATH=$dir/bin:$PATH OBJD_SOCKET=$dir/default.sock
 
 # commands PAGE HEADING: the first block of commands in that section, with their prompts.
@@ -62,3 +63,14 @@ if grep -E 'scp|10\.0\.' "$dir/two_machines"; then
 fi
 run one < "$dir/two_machines"
 cmp "$dir/one/model.bin" "$dir/two/copy.bin"
+
+{
+  echo 'objd --config /dev/null --object-store-memory 64M &'
+  echo 'until objctl status > /dev/null 2>&1; do sleep 0.1; done'
+  echo 'rm copy.bin; objctl put model.bin --name model-7'
+  commands "$guide" 'Batches, ranges and tickets'
+  echo 'batches | grep -x "100 of 100 records exist, and their numbers add up to 4950"'
+} | run one
+cmp "$dir/one/model.bin" "$dir/one/copy.bin"
+cmp -n 4096 -i 1048576:0 "$dir/one/model.bin" "$dir/one/part.bin"
+cmp -n 4096 "$dir/one/model.bin" "$dir/one/twice.head"

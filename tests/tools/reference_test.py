@@ -31,7 +31,7 @@ def options_of(text):
 
 def subcommands_of(text):
     block = re.search(r"^Subcommands:\n((?:  .*\n)+)", text + "\n", re.MULTILINE)
-    return re.findall(r"^  (\w+)", block[1], re.MULTILINE) if block else []
+    return re.findall(r"^  ([\w-]+)", block[1], re.MULTILINE) if block else []
 
 
 def completed(*words):

@@ -216,11 +216,12 @@ int obj_get_with(obj_client* client, const obj_id* id, int32_t timeout_ms, uint3
   return obj_get(client, id, timeout_ms, view);
 }
 
-// tests/python/tickets_test.py runs the commands that need these, with real daemons.
+// tests/python and tests/tools run the commands that need these, with real daemons.
 int obj_lookup(obj_client*, const obj_id*, size_t, int32_t, obj_presence*) { return OBJ_EINVAL; }
 int obj_read_ranges(obj_client*, obj_range*, size_t, int32_t, const obj_range_options*) {
   return OBJ_EINVAL;
 }
+int obj_put_many(obj_client*, const obj_put_entry*, size_t, int32_t, int*) { return OBJ_EINVAL; }
 int obj_ticket_make(obj_client*, const obj_id*, obj_ticket*) { return OBJ_EINVAL; }
 int obj_ticket_id(const obj_ticket*, obj_id*) { return OBJ_EINVAL; }
 void obj_ticket_to_text(const obj_ticket*, char* text) { text[0] = '\0'; }

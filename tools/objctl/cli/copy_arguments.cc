@@ -1,54 +1,20 @@
 // SPDX-License-Identifier: Apache-2.0
-// tools/objctl/cli/copy_arguments.cc -- the arguments of put and get.
+// tools/objctl/cli/copy_arguments.cc -- the arguments of put, get and their batched forms.
 #include <cmath>
 
-#include "base/parse.hh"
 #include "tools/objctl/cli/argument_types.hh"
 #include "tools/objctl/cli/subcommand.hh"
+#include "tools/objctl/commands/get_ranges.hh"
 
 namespace objctl {
 namespace {
 
-class Put : public Subcommand {
- public:
-  CLI::App* declare(CLI::App& root) override {
-    CLI::App* const app = root.add_subcommand("put", "Store a file as an object; prints its id");
-    app->add_option("FILE", options_.file, "What to store; - is standard input")
-        ->required()
-        ->check(is_not_empty())
-        ->type_name("");
-    CLI::Option* const id = app->add_option("--id", object_, "Its id; otherwise a random one")
-                                ->check(is_object_name())
-                                ->type_name("ID");
-    app->add_option("--name", name_, "Its name, from which the id follows")
-        ->check(is_not_empty())
-        ->type_name("NAME")
-        ->excludes(id);
-    app->add_option("--metadata", options_.metadata, "Text to keep beside the data, or @FILE")
+// The options that put and put-many share.
+class Putting : public Subcommand {
+ protected:
+  void declare_options(CLI::App& app) {
+    app.add_option("--metadata", options_.metadata, "Text to keep beside the data, or @FILE")
         ->type_name("TEXT|@FILE");
-    declare_lifetime(*app);
-    add_no_progress(*app, options_.no_progress);
-    add_examples(*app,
-                 "  objctl put model.bin --name model-7 --keep\n"
-                 "  tar c data | objctl put - --metadata '{\"kind\":\"tar\"}'\n");
-    return app;
-  }
-
-  Converted command() const override {
-    PutOptions options = options_;
-    if (!object_.spelling.empty()) options.object = object_;
-    if (!name_.empty()) options.object = object_named(name_);
-    const std::string_view name = options.object ? name_in(*options.object) : "";
-    if (name.size() <= OBJ_NAME_BYTES_MAX) options.name = name;
-    if (options.cache && options.replicas > 1) {
-      return std::unexpected("--cache excludes --replicas above 1, which implies --keep");
-    }
-    options.ttl_ms = static_cast<uint64_t>(std::ceil(ttl_s_ * 1000));
-    return options;
-  }
-
- private:
-  void declare_lifetime(CLI::App& app) {
     CLI::Option* const keep = app.add_flag("--keep", options_.keep, "Never drop it to make room");
     app.add_flag("--cache", options_.cache, "Drop it first, and from storage too when that is full")
         ->excludes(keep);
@@ -64,22 +30,101 @@ class Put : public Subcommand {
         ->type_name("N");
   }
 
+  std::expected<PutOptions, std::string> checked_options() const {
+    PutOptions options = options_;
+    if (options.cache && options.replicas > 1) {
+      return std::unexpected("--cache excludes --replicas above 1, which implies --keep");
+    }
+    options.ttl_ms = static_cast<uint64_t>(std::ceil(ttl_s_ * 1000));
+    return options;
+  }
+
   PutOptions options_;
+
+ private:
   double ttl_s_ = 0;
+};
+
+class Put : public Putting {
+ public:
+  CLI::App* declare(CLI::App& root) override {
+    CLI::App* const app = root.add_subcommand("put", "Store a file as an object; prints its id");
+    app->add_option("FILE", options_.file, "What to store; - is standard input")
+        ->required()
+        ->check(is_not_empty())
+        ->type_name("");
+    CLI::Option* const id = app->add_option("--id", object_, "Its id; otherwise a random one")
+                                ->check(is_object_name())
+                                ->type_name("ID");
+    app->add_option("--name", name_, "Its name, from which the id follows")
+        ->check(is_not_empty())
+        ->type_name("NAME")
+        ->excludes(id);
+    declare_options(*app);
+    add_no_progress(*app, options_.no_progress);
+    add_examples(*app,
+                 "  objctl put model.bin --name model-7 --keep\n"
+                 "  tar c data | objctl put - --metadata '{\"kind\":\"tar\"}'\n");
+    return app;
+  }
+
+  Converted command() const override {
+    auto checked = checked_options();
+    if (!checked) return std::unexpected(checked.error());
+    PutOptions& options = *checked;
+    if (!object_.spelling.empty()) options.object = object_;
+    if (!name_.empty()) options.object = object_named(name_);
+    const std::string_view name = options.object ? name_in(*options.object) : "";
+    if (name.size() <= OBJ_NAME_BYTES_MAX) options.name = name;
+    return options;
+  }
+
+ private:
   ObjectName object_;
   std::string name_;
 };
 
-// OFFSET:LENGTH, or OFFSET: for the rest.
-std::optional<ByteRange> byte_range_from(std::string_view text) {
-  const size_t colon = text.find(':');
-  if (colon == std::string_view::npos) return std::nullopt;
-  const auto offset = obj::parse_size(text.substr(0, colon));
-  if (!offset) return std::nullopt;
-  if (colon + 1 == text.size()) return ByteRange{*offset};
-  const auto size_bytes = obj::parse_size(text.substr(colon + 1));
-  return size_bytes ? std::optional(ByteRange{*offset, *size_bytes}) : std::nullopt;
+void add_list(CLI::App& app, std::string& list, const std::string& line) {
+  app.add_option("LIST", list, "A file with lines `" + line + "`; - is standard input")
+      ->required()
+      ->check(is_not_empty())
+      ->type_name("");
 }
+
+class PutMany : public Putting {
+ public:
+  CLI::App* declare(CLI::App& root) override {
+    CLI::App* const app =
+        root.add_subcommand("put-many", "Store a batch of objects, each from one or more files");
+    add_list(*app, list_, "ID FILE...");
+    declare_options(*app);
+    add_examples(*app,
+                 "  find data -type f -printf 'name:%p\\t%p\\n' | objctl put-many - --keep\n"
+                 "  echo name:model-7 header.bin weights.bin | objctl put-many -\n");
+    return app;
+  }
+
+  Converted command() const override {
+    const auto checked = checked_options();
+    if (!checked) return std::unexpected(checked.error());
+    return PutManyOptions{list_, *checked};
+  }
+
+ private:
+  std::string list_;
+};
+
+class ReadRanges : public Plain<ReadRangesOptions> {
+ public:
+  CLI::App* declare(CLI::App& root) override {
+    CLI::App* const app =
+        root.add_subcommand("read-ranges", "Write byte ranges of many objects to files");
+    add_list(*app, options_.list, "ID OFFSET:[LENGTH] FILE");
+    app->add_flag("--if-exists", options_.if_exists, "Wait for no put, also with --timeout");
+    add_examples(*app, "  printf 'name:shard-%s 0:4K head-%s\\n' 1 1 2 2 | objctl read-ranges -\n");
+    return app;
+  }
+};
 
 class Get : public Subcommand {
  public:
@@ -151,5 +196,7 @@ class Get : public Subcommand {
 
 std::unique_ptr<Subcommand> put_subcommand() { return std::make_unique<Put>(); }
 std::unique_ptr<Subcommand> get_subcommand() { return std::make_unique<Get>(); }
+std::unique_ptr<Subcommand> put_many_subcommand() { return std::make_unique<PutMany>(); }
+std::unique_ptr<Subcommand> read_ranges_subcommand() { return std::make_unique<ReadRanges>(); }
 
 }  // namespace objctl

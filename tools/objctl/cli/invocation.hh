@@ -33,6 +33,16 @@ struct PutOptions {
   uint64_t ttl_ms = 0;  // 0: none
 };
 
+struct PutManyOptions {
+  std::string list;  // "-": standard input
+  PutOptions each;   // without file, object and name
+};
+
+struct ReadRangesOptions {
+  std::string list;  // "-": standard input
+  bool if_exists = false;
+};
+
 struct ByteRange {
   uint64_t offset = 0;
   std::optional<uint64_t> size_bytes{};  // nothing: up to the end
@@ -171,12 +181,13 @@ struct CompletionOptions {
   std::string shell;  // "bash"
 };
 
-using Command = std::variant<PutOptions, GetOptions, LsOptions, StatOptions, RmOptions, PinOptions,
-                             UnpinOptions, ContainsOptions, WaitOptions, StatusOptions, TopOptions,
-                             MetricsOptions, NodesOptions, WhereOptions, TransfersOptions,
-                             PrefetchOptions, PushOptions, DrainOptions, SpillOptions,
-                             RestoreOptions, SpillStatusOptions, ScopesOptions, ScopeOptions,
-                             DoctorOptions, CompletionOptions, LookupOptions, TicketOptions>;
+using Command =
+    std::variant<PutOptions, GetOptions, LsOptions, StatOptions, RmOptions, PinOptions,
+                 UnpinOptions, ContainsOptions, WaitOptions, StatusOptions, TopOptions,
+                 MetricsOptions, NodesOptions, WhereOptions, TransfersOptions, PrefetchOptions,
+                 PushOptions, DrainOptions, SpillOptions, RestoreOptions, SpillStatusOptions,
+                 ScopesOptions, ScopeOptions, DoctorOptions, CompletionOptions, LookupOptions,
+                 TicketOptions, PutManyOptions, ReadRangesOptions>;
 
 struct Invocation {
   GlobalOptions global;

@@ -189,6 +189,8 @@ std::vector<std::unique_ptr<Subcommand>> all_subcommands() {
   std::vector<std::unique_ptr<Subcommand>> all;
   all.push_back(put_subcommand());
   all.push_back(get_subcommand());
+  all.push_back(put_many_subcommand());
+  all.push_back(read_ranges_subcommand());
   all.push_back(ls_subcommand());
   all.push_back(std::make_unique<Stat>());
   all.push_back(std::make_unique<Rm>());

@@ -41,6 +41,8 @@ void add_examples(CLI::App& app, const std::string& examples);
 // Those with more arguments than fit into one file.
 std::unique_ptr<Subcommand> put_subcommand();
 std::unique_ptr<Subcommand> get_subcommand();
+std::unique_ptr<Subcommand> put_many_subcommand();
+std::unique_ptr<Subcommand> read_ranges_subcommand();
 std::unique_ptr<Subcommand> ls_subcommand();
 
 // Those that are about other nodes, and the examination of this one.

@@ -12,6 +12,8 @@ namespace objctl {
 // disagrees).
 Outcome<int> run(const PutOptions& options, const GlobalOptions& global);
 Outcome<int> run(const GetOptions& options, const GlobalOptions& global);
+Outcome<int> run(const PutManyOptions& options, const GlobalOptions& global);
+Outcome<int> run(const ReadRangesOptions& options, const GlobalOptions& global);
 Outcome<int> run(const LsOptions& options, const GlobalOptions& global);
 Outcome<int> run(const StatOptions& options, const GlobalOptions& global);
 Outcome<int> run(const RmOptions& options, const GlobalOptions& global);

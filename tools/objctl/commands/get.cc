@@ -111,7 +111,10 @@ Outcome<RangeBytes> get_ranges(const Session& session, const GetOptions& options
   const int status = read.error().status;
   if (status != OBJ_ENOTFOUND && status != OBJ_ETIMEOUT) return read;
   OBJCTL_TRY(const bool is_to_come, is_known(session, options.object));
-  if (!is_to_come) return read;
+  if (!is_to_come) {
+    return std::unexpected(Failure{OBJ_ENOTFOUND, read.error().what,
+                                   "no node has it; with --timeout, objctl waits for a put"});
+  }
   return read_ranges(session, options, OBJ_FOREVER, OBJ_RANGE_NO_WAIT);
 }
 

@@ -7,6 +7,7 @@
 #include <string>
 #include <vector>
 
+#include "base/parse.hh"
 #include "tools/objctl/term/size_text.hh"
 
 namespace objctl {
@@ -16,28 +17,18 @@ namespace {
 Outcome<std::vector<obj_range>> ranges_within(const obj_range& sized, const GetOptions& options) {
   std::vector<obj_range> ranges;
   for (const ByteRange& wanted : options.ranges) {
-    const uint64_t rest_bytes = sized.object_bytes - std::min(wanted.offset, sized.object_bytes);
     obj_range& range = ranges.emplace_back(sized);
     range.offset = wanted.offset;
-    range.size_bytes = wanted.size_bytes.value_or(rest_bytes);
-    if (range.offset <= sized.object_bytes && range.size_bytes <= rest_bytes) continue;
-    return std::unexpected(Failure{OBJ_ERANGE, "get " + options.object.spelling,
-                                   "the range at " + std::to_string(wanted.offset) +
-                                       " ends behind the object, which has " +
-                                       std::to_string(sized.object_bytes) + " bytes"});
+    OBJCTL_TRY(range.size_bytes,
+               size_within(wanted, sized.object_bytes, "get " + options.object.spelling));
   }
   return ranges;
 }
 
 Outcome<RangeBytes> give_buffers(std::span<obj_range> ranges, const std::string& what) {
-  RangeBytes all;
-  for (const obj_range& range : ranges) all.size_bytes += range.size_bytes;
-  all.memory.reset(new (std::nothrow) std::byte[all.size_bytes]);
-  if (all.memory == nullptr) {
-    return std::unexpected(
-        Failure{OBJ_ENOMEM, what,
-                "no memory for " + human_size(all.size_bytes) + ": ask for less at once"});
-  }
+  uint64_t size_bytes = 0;
+  for (const obj_range& range : ranges) size_bytes += range.size_bytes;
+  OBJCTL_TRY(RangeBytes all, RangeBytes::allocate(size_bytes, what));
   std::byte* next = all.memory.get();
   for (obj_range& range : ranges) {
     range.buffer = next;
@@ -47,6 +38,43 @@ Outcome<RangeBytes> give_buffers(std::span<obj_range> ranges, const std::string&
 }
 
 }  // namespace
+
+Outcome<RangeBytes> RangeBytes::allocate(uint64_t size_bytes, const std::string& what) {
+  RangeBytes all;
+  all.size_bytes = size_bytes;
+  all.memory.reset(new (std::nothrow) std::byte[all.size_bytes]);
+  if (all.memory == nullptr) {
+    return std::unexpected(
+        Failure{OBJ_ENOMEM, what,
+                "no memory for " + human_size(all.size_bytes) + ": ask for less at once"});
+  }
+  return all;
+}
+
+std::optional<ByteRange> byte_range_from(std::string_view text) {
+  const size_t colon = text.find(':');
+  if (colon == std::string_view::npos) return std::nullopt;
+  const auto offset = obj::parse_size(text.substr(0, colon));
+  if (!offset) return std::nullopt;
+  if (colon + 1 == text.size()) return ByteRange{*offset};
+  const auto size_bytes = obj::parse_size(text.substr(colon + 1));
+  return size_bytes ? std::optional(ByteRange{*offset, *size_bytes}) : std::nullopt;
+}
+
+Failure outside_object(uint64_t offset, uint64_t object_bytes, const std::string& what) {
+  return {OBJ_ERANGE, what,
+          "the range at " + std::to_string(offset) +
+              " goes beyond the end of the object, which has " + std::to_string(object_bytes) +
+              " bytes"};
+}
+
+Outcome<uint64_t> size_within(const ByteRange& wanted, uint64_t object_bytes,
+                              const std::string& what) {
+  const uint64_t rest_bytes = object_bytes - std::min(wanted.offset, object_bytes);
+  const uint64_t size_bytes = wanted.size_bytes.value_or(rest_bytes);
+  if (wanted.offset <= object_bytes && size_bytes <= rest_bytes) return size_bytes;
+  return std::unexpected(outside_object(wanted.offset, object_bytes, what));
+}
 
 Outcome<RangeBytes> read_ranges(const Session& session, const GetOptions& options,
                                 int32_t timeout_ms, uint32_t flags) {

@@ -1,6 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 // tools/objctl/commands/put.cc -- `objctl put`: a file becomes an object, read straight into the
 // arena.
+#include "tools/objctl/commands/put.hh"
+
 #include <fcntl.h>
 #include <unistd.h>
 
@@ -32,49 +34,6 @@ constexpr uint64_t kSlowBytesPerMs = 10000;
 
 Progress::Shown shown(const PutOptions& options) {
   return options.no_progress ? Progress::Shown::kNever : Progress::Shown::kAuto;
-}
-
-Outcome<std::string> metadata_of(const PutOptions& options) {
-  if (!options.metadata.starts_with('@')) return options.metadata;
-  const std::string path = options.metadata.substr(1);
-  const Descriptor file(::open(path.c_str(), O_RDONLY | O_CLOEXEC | O_NOCTTY));
-  if (!file.is_open()) return system_failure(errno, "--metadata " + options.metadata);
-  Spool spool;
-  Progress silent(path, 0, Progress::Shown::kNever);
-  OBJCTL_DO(spool.collect(file.get(), OBJ_METADATA_BYTES_MAX, path, silent));
-  std::string text(spool.bytes().size(), '\0');
-  if (!text.empty()) std::memcpy(text.data(), spool.bytes().data(), text.size());
-  return text;
-}
-
-// No object can be larger than the arena; if objd does not say how large that is, half of memory.
-uint64_t size_bytes_max(const Session& session) {
-  const auto text = session.status(0);
-  if (text.has_value()) {
-    const Json status = Json::parse(*text, nullptr, false);
-    if (const auto capacity = as_count(field(status, "arena", "capacity_bytes"))) return *capacity;
-  }
-  const long pages = ::sysconf(_SC_PHYS_PAGES);
-  const long page_bytes = ::sysconf(_SC_PAGESIZE);
-  return static_cast<uint64_t>(pages) * static_cast<uint64_t>(page_bytes) / 2;
-}
-
-int32_t default_timeout_ms(const PutOptions& options, uint64_t size_bytes) {
-  if (options.replicas <= 1) return kTimeoutMs;
-  const uint64_t copy_ms = size_bytes / kSlowBytesPerMs * (options.replicas - 1);
-  return static_cast<int32_t>(std::min<uint64_t>(kReplicasTimeoutMs + copy_ms, INT32_MAX));
-}
-
-// It borrows the text of `options`.
-obj_put_options library_options(const PutOptions& options) {
-  obj_put_options how = OBJ_PUT_OPTIONS_INIT;
-  how.flags = (options.keep ? OBJ_PUT_KEEP : 0) | (options.cache ? OBJ_PUT_CACHE : 0) |
-              (options.exclusive ? OBJ_PUT_EXCLUSIVE : 0);
-  how.replicas = options.replicas;
-  how.ttl_ms = options.ttl_ms;
-  if (!options.name.empty()) how.name = options.name.c_str();
-  if (!options.scope.empty()) how.scope = options.scope.c_str();
-  return how;
 }
 
 // Runs the request that `begin` starts. A signal ends the wait: room may never come, and other
@@ -113,6 +72,47 @@ ObjectName random_name() {
 }
 
 }  // namespace
+
+Outcome<std::string> metadata_of(const PutOptions& options) {
+  if (!options.metadata.starts_with('@')) return options.metadata;
+  const std::string path = options.metadata.substr(1);
+  const Descriptor file(::open(path.c_str(), O_RDONLY | O_CLOEXEC | O_NOCTTY));
+  if (!file.is_open()) return system_failure(errno, "--metadata " + options.metadata);
+  Spool spool;
+  Progress silent(path, 0, Progress::Shown::kNever);
+  OBJCTL_DO(spool.collect(file.get(), OBJ_METADATA_BYTES_MAX, path, silent));
+  std::string text(spool.bytes().size(), '\0');
+  if (!text.empty()) std::memcpy(text.data(), spool.bytes().data(), text.size());
+  return text;
+}
+
+uint64_t size_bytes_max(const Session& session) {
+  const auto text = session.status(0);
+  if (text.has_value()) {
+    const Json status = Json::parse(*text, nullptr, false);
+    if (const auto capacity = as_count(field(status, "arena", "capacity_bytes"))) return *capacity;
+  }
+  const long pages = ::sysconf(_SC_PHYS_PAGES);
+  const long page_bytes = ::sysconf(_SC_PAGESIZE);
+  return static_cast<uint64_t>(pages) * static_cast<uint64_t>(page_bytes) / 2;
+}
+
+int32_t default_timeout_ms(const PutOptions& options, uint64_t size_bytes) {
+  if (options.replicas <= 1) return kTimeoutMs;
+  const uint64_t copy_ms = size_bytes / kSlowBytesPerMs * (options.replicas - 1);
+  return static_cast<int32_t>(std::min<uint64_t>(kReplicasTimeoutMs + copy_ms, INT32_MAX));
+}
+
+obj_put_options library_options(const PutOptions& options) {
+  obj_put_options how = OBJ_PUT_OPTIONS_INIT;
+  how.flags = (options.keep ? OBJ_PUT_KEEP : 0) | (options.cache ? OBJ_PUT_CACHE : 0) |
+              (options.exclusive ? OBJ_PUT_EXCLUSIVE : 0);
+  how.replicas = options.replicas;
+  how.ttl_ms = options.ttl_ms;
+  if (!options.name.empty()) how.name = options.name.c_str();
+  if (!options.scope.empty()) how.scope = options.scope.c_str();
+  return how;
+}
 
 Outcome<int> run(const PutOptions& options, const GlobalOptions& global) {
   // Whatever can fail without objd fails first.

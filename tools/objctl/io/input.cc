@@ -73,4 +73,17 @@ Outcome<void> Input::copy_to(std::span<std::byte> destination, Progress& progres
   return {};
 }
 
+Outcome<std::vector<std::byte>> Input::read_all(uint64_t size_bytes_max) {
+  OBJCTL_DO(measure(size_bytes_max, Progress::Shown::kNever));
+  if (size_bytes_ > size_bytes_max) {
+    return std::unexpected(
+        Failure{OBJ_ETOOLARGE, label_,
+                "has more than the " + human_size(size_bytes_max) + " that fit here"});
+  }
+  std::vector<std::byte> bytes(size_bytes_);
+  Progress silent(label_, 0, Progress::Shown::kNever);
+  OBJCTL_DO(copy_to(bytes, silent));
+  return bytes;
+}
+
 }  // namespace objctl

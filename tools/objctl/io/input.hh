@@ -5,6 +5,7 @@
 #include <cstddef>
 #include <cstdint>
 #include <string>
+#include <vector>
 
 #include "tools/objctl/io/descriptor.hh"
 #include "tools/objctl/io/failure.hh"
@@ -31,6 +32,9 @@ class Input {
   // Fills `destination` (size_bytes() bytes). A file that has become shorter is a failure; one that
   // has grown gives its first size_bytes() bytes.  REQUIRES: has_size().
   Outcome<void> copy_to(std::span<std::byte> destination, Progress& progress);
+
+  // The whole content. More than `size_bytes_max` is OBJ_ETOOLARGE.
+  Outcome<std::vector<std::byte>> read_all(uint64_t size_bytes_max);
 
  private:
   Input(Descriptor file, std::string label);
