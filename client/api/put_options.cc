@@ -19,8 +19,8 @@ namespace obj::client {
 namespace {
 
 static_assert(OBJ_NAME_BYTES_MAX == kNameBytesMax && OBJ_REPLICAS_MAX == kReplicasMax);
-static_assert(OBJ_SCOPE_BYTES_MAX == session::kScopeBytesMax);
-static_assert(kAttributesBytesMax + session::kScopeBytesMax <= session::kOptionsBlockBytes);
+static_assert(OBJ_SCOPE_BYTES_MAX == kScopeNameBytesMax);
+static_assert(kAttributesBytesMax + kScopeNameBytesMax <= session::kOptionsBlockBytes);
 
 constexpr size_t kFirstPutOptionsBytes = offsetof(obj_put_options, scope) + sizeof(const char*);
 
@@ -76,10 +76,10 @@ OrStatus<std::string_view> scope_of_put(const char* given) {
   if (parse_scope_id(scope)) {
     return std::unexpected(fail(OBJ_EINVAL, "a put needs the name of its scope, not its id"));
   }
-  if (scope.size() <= session::kScopeBytesMax) return scope;
-  return std::unexpected(fail(OBJ_EINVAL, "%s has %zu bytes, more than the limit of %u",
+  if (scope.size() <= kScopeNameBytesMax) return scope;
+  return std::unexpected(fail(OBJ_EINVAL, "%s has %zu bytes, more than the limit of %zu",
                               given != nullptr ? "put options: the scope's name" : "$OBJD_SCOPE",
-                              scope.size(), session::kScopeBytesMax));
+                              scope.size(), kScopeNameBytesMax));
 }
 
 AttributesRef attributes_of_put(const obj_put_options& options, std::string_view scope) {

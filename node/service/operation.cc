@@ -47,7 +47,7 @@ Result<Operation> add_options(Put put, const Request& request, std::span<const s
   if (!name.empty() && (name.contains('\0') || object_id_from_name(name) != put.id))
     return invalid("name");
   put.scope_name.assign(copy.data() + attributes_bytes, request.create.scope_bytes);
-  if (put.scope_name.size() > session::kScopeBytesMax || put.scope_name.contains('\0') ||
+  if (put.scope_name.size() > kScopeNameBytesMax || put.scope_name.contains('\0') ||
       put.attributes->scope != (put.scope_name.empty() ? kNoScope : scope_id_of(put.scope_name))) {
     return invalid("scope");
   }
