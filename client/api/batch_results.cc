@@ -9,9 +9,7 @@
 #include "client/api/answers.hh"
 
 namespace obj::client {
-namespace {
 
-// Why an entry has no answer of its own.
 const char* text_of_stop(Status status) {
   switch (status) {
     case OBJ_ECANCELLED: return "the request was cancelled";
@@ -26,8 +24,6 @@ const char* text_of_stop(Status status) {
     default: return obj_status_name(status);
   }
 }
-
-}  // namespace
 
 BatchResults::BatchResults(std::span<int> statuses) : statuses_(statuses) {
   std::ranges::fill(statuses_, kOpen);

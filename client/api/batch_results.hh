@@ -12,6 +12,9 @@
 
 namespace obj::client {
 
+// Why an entry of a batch has no answer of its own.
+const char* text_of_stop(Status status);
+
 // Lifetime: `statuses`, the user's array, must outlive it.
 class BatchResults {
  public:

@@ -124,24 +124,6 @@ int obj_abort(obj_client* client, obj_buffer* buffer) {
               [&](Client& session) { return obj::client::get(session, *id, timeout_ms, *view); });
 }
 
-int obj_get_many(obj_client* client, const obj_id* ids, size_t count, int32_t timeout_ms,
-                 obj_view* views, int* statuses) {
-  if (client == nullptr || (count != 0 && any_null(ids, views, statuses))) {
-    return null_argument("obj_get_many");
-  }
-  if (!client->liveness().usable()) [[unlikely]] {
-    const int status = client->why_unusable();
-    std::fill_n(views, count, obj_view{});
-    std::fill_n(statuses, count, status);
-    return status;
-  }
-  // If objd is found to be gone from here on, that is written for each object that it costs.
-  return with_dead_or_alive(client, [&](Client& session) {
-    return obj::client::get_many(session, {ids, count}, timeout_ms, {views, count},
-                                 {statuses, count});
-  });
-}
-
 int obj_release(obj_client* client, obj_view* view) {
   if (any_null(client, view)) [[unlikely]]
     return null_argument("obj_release");

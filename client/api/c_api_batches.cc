@@ -1,11 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
 // client/api/c_api_batches.cc -- the C functions of batches and of the completion descriptor.
 #include <algorithm>
-#include <bit>
 #include <memory>
+#include <new>
 #include <span>
+#include <type_traits>
 #include <utility>
-#include <vector>
 
 #include "client/api/async_calls.hh"
 #include "client/api/c_boundary.hh"
@@ -61,31 +61,29 @@ auto delete_maker(std::span<const obj_id> ids, int* statuses) {
   };
 }
 
-MultiGet::Target target_of(const obj_id& id) { return Ticket{id_of(id)}; }
-
-MultiGet::Target target_of(const obj_ticket& ticket) {
-  return Ticket::decode(std::bit_cast<Ticket::Bytes>(ticket));
+template <class Key>
+GetMany get_many_of(const Key* keys, size_t count, int32_t timeout_ms, uint32_t flags,
+                    obj_view* views, int* statuses) {
+  GetMany call{{}, {}, timeout_ms, flags, {views, count}, {statuses, count}};
+  if constexpr (std::is_same_v<Key, obj_id>) {
+    call.ids = {keys, count};
+  } else {
+    call.tickets = {keys, count};
+  }
+  return call;
 }
 
 template <class Key>
-OrStatus<obj_request*> start_multi_get(Client& client, std::span<const Key> keys,
-                                       int32_t timeout_ms, uint32_t flags,
-                                       std::span<obj_view> views, std::span<int> statuses) {
-  if ((flags & ~OBJ_GET_IF_EXISTS) != 0) {
-    return std::unexpected(
-        fail(OBJ_EINVAL, "the flags of a get are OBJ_GET_IF_EXISTS or 0, not %#x", flags));
+int run_multi_get(const char* name, obj_client* client, const Key* keys, size_t count,
+                  int32_t timeout_ms, uint32_t flags, obj_view* views, int* statuses) {
+  if (client == nullptr || (count != 0 && any_null(keys, views, statuses))) {
+    return null_argument(name);
   }
-  std::vector<MultiGet::Target> targets;
-  targets.reserve(keys.size());
-  for (const Key& key : keys) targets.push_back(target_of(key));
-  std::unique_ptr<Batch> batch = std::make_unique<MultiGet>(client, std::move(targets), timeout_ms,
-                                                            flags != 0, views, statuses);
-  const auto started = client.progress().start_batch(batch);
-  if (started) return started;
-  batch->stop(started.error());
-  (void)batch->finish();
-  (void)release_many(client, views);
-  return started;
+  try {
+    return get_many(*client, get_many_of(keys, count, timeout_ms, flags, views, statuses));
+  } catch (const std::bad_alloc&) {
+    return out_of_memory();
+  }
 }
 
 }  // namespace
@@ -127,6 +125,24 @@ int obj_delete_many_async(obj_client* client, const obj_id* ids, size_t count, i
   return start_made_batch(client, request, delete_maker({ids, count}, statuses));
 }
 
+int obj_get_many(obj_client* client, const obj_id* ids, size_t count, int32_t timeout_ms,
+                 obj_view* views, int* statuses) {
+  return obj::client::run_multi_get("obj_get_many", client, ids, count, timeout_ms, 0, views,
+                                    statuses);
+}
+
+int obj_get_many_with(obj_client* client, const obj_id* ids, size_t count, int32_t timeout_ms,
+                      uint32_t flags, obj_view* views, int* statuses) {
+  return obj::client::run_multi_get("obj_get_many_with", client, ids, count, timeout_ms, flags,
+                                    views, statuses);
+}
+
+int obj_get_many_by_ticket(obj_client* client, const obj_ticket* tickets, size_t count,
+                           int32_t timeout_ms, uint32_t flags, obj_view* views, int* statuses) {
+  return obj::client::run_multi_get("obj_get_many_by_ticket", client, tickets, count, timeout_ms,
+                                    flags, views, statuses);
+}
+
 int obj_get_many_async(obj_client* client, const obj_id* ids, size_t count, int32_t timeout_ms,
                        uint32_t flags, obj_view* views, int* statuses, obj_request** request) {
   using namespace obj::client;
@@ -134,8 +150,7 @@ int obj_get_many_async(obj_client* client, const obj_id* ids, size_t count, int3
     return null_argument("obj_get_many_async");
   }
   return start(client, request, [&](Client& session) {
-    return start_multi_get(session, std::span(ids, count), timeout_ms, flags, {views, count},
-                           {statuses, count});
+    return start_get_many(session, get_many_of(ids, count, timeout_ms, flags, views, statuses));
   });
 }
 
@@ -147,8 +162,7 @@ int obj_get_many_by_ticket_async(obj_client* client, const obj_ticket* tickets, 
     return null_argument("obj_get_many_by_ticket_async");
   }
   return start(client, request, [&](Client& session) {
-    return start_multi_get(session, std::span(tickets, count), timeout_ms, flags, {views, count},
-                           {statuses, count});
+    return start_get_many(session, get_many_of(tickets, count, timeout_ms, flags, views, statuses));
   });
 }
 

@@ -5,7 +5,6 @@
 #include <cstring>
 #include <optional>
 #include <span>
-#include <vector>
 
 #include "client/api/async_calls.hh"
 #include "client/api/c_boundary.hh"
@@ -23,19 +22,7 @@ std::optional<Ticket> decode_ticket(const obj_ticket& ticket) {
   return Ticket::decode(std::bit_cast<Ticket::Bytes>(ticket));
 }
 
-Status report_bad_ticket() {
-  return fail(
-      OBJ_EINVAL,
-      "these bytes are no ticket, or a damaged one: pass all %d bytes that obj_ticket_make() wrote",
-      OBJ_TICKET_BYTES);
-}
-
-Status check_get_flags(uint32_t flags) {
-  if ((flags & ~OBJ_GET_IF_EXISTS) == 0) return OBJ_OK;
-  return fail(OBJ_EINVAL, "the flags of a get are OBJ_GET_IF_EXISTS or 0, not %#x", flags);
-}
-
-GetHints hints_from(uint32_t flags, uint32_t holder = 0) {
+GetHints hints_from(uint32_t flags, uint32_t holder) {
   return {holder, (flags & OBJ_GET_IF_EXISTS) != 0};
 }
 
@@ -56,46 +43,6 @@ int start_one(obj_client* client, const Ticket& ticket, int32_t timeout_ms, uint
   return start(client, request, [&](Client& session) {
     return start_get(session, ticket.id, timeout_ms, view, hints_from(flags, ticket.node));
   });
-}
-
-// Runs a multi-get, which writes all its entries also if it cannot begin.
-template <class Call>
-int with_entries(obj_client* client, uint32_t flags, std::span<obj_view> views,
-                 std::span<int> statuses, Call call) {
-  Status status = check_get_flags(flags);
-  if (status == OBJ_OK && !client->liveness().usable()) status = client->why_unusable();
-  std::ranges::fill(views, obj_view{});
-  std::ranges::fill(statuses, status == OBJ_OK ? OBJ_ENOMEM : status);
-  return status == OBJ_OK ? with_dead_or_alive(client, call) : status;
-}
-
-Status get_by_tickets(Client& client, std::span<const obj_ticket> tickets, int32_t timeout_ms,
-                      uint32_t flags, std::span<obj_view> views, std::span<int> statuses) {
-  std::vector<size_t> indices;
-  std::vector<obj_id> ids;
-  std::vector<uint32_t> holders;
-  for (size_t i = 0; i < tickets.size(); i++) {
-    const auto ticket = decode_ticket(tickets[i]);
-    if (!ticket) {
-      statuses[i] = OBJ_EINVAL;
-      continue;
-    }
-    indices.push_back(i);
-    ids.push_back(std::bit_cast<obj_id>(ticket->id));
-    holders.push_back(ticket->node);
-  }
-  const ManyHints hints{holders, hints_from(flags).if_exists};
-  if (ids.size() == tickets.size())
-    return get_many(client, ids, timeout_ms, views, statuses, hints);
-  std::vector<obj_view> valid_views(ids.size());
-  std::vector<int> valid_statuses(ids.size());
-  const Status status = get_many(client, ids, timeout_ms, valid_views, valid_statuses, hints);
-  for (size_t i = 0; i < indices.size(); i++) {
-    views[indices[i]] = valid_views[i];
-    statuses[indices[i]] = valid_statuses[i];
-  }
-  const int first = *std::ranges::find_if(statuses, [](int each) { return each != OBJ_OK; });
-  return first == OBJ_EINVAL ? report_bad_ticket() : status;
 }
 
 }  // namespace
@@ -120,17 +67,6 @@ int obj_get_with(obj_client* client, const obj_id* id, int32_t timeout_ms, uint3
                  obj_view* view) {
   if (any_null(client, id, view)) return null_argument("obj_get_with");
   return get_one(client, {id_of(*id)}, timeout_ms, flags, *view);
-}
-
-int obj_get_many_with(obj_client* client, const obj_id* ids, size_t count, int32_t timeout_ms,
-                      uint32_t flags, obj_view* views, int* statuses) {
-  if (client == nullptr || (count != 0 && any_null(ids, views, statuses))) {
-    return null_argument("obj_get_many_with");
-  }
-  return with_entries(client, flags, {views, count}, {statuses, count}, [&](Client& session) {
-    return get_many(session, {ids, count}, timeout_ms, {views, count}, {statuses, count},
-                    {{}, hints_from(flags).if_exists});
-  });
 }
 
 int obj_get_with_async(obj_client* client, const obj_id* id, int32_t timeout_ms, uint32_t flags,
@@ -186,17 +122,6 @@ int obj_get_by_ticket(obj_client* client, const obj_ticket* ticket, int32_t time
   const auto decoded = decode_ticket(*ticket);
   if (!decoded) return report_bad_ticket();
   return get_one(client, *decoded, timeout_ms, flags, *view);
-}
-
-int obj_get_many_by_ticket(obj_client* client, const obj_ticket* tickets, size_t count,
-                           int32_t timeout_ms, uint32_t flags, obj_view* views, int* statuses) {
-  if (client == nullptr || (count != 0 && any_null(tickets, views, statuses))) {
-    return null_argument("obj_get_many_by_ticket");
-  }
-  return with_entries(client, flags, {views, count}, {statuses, count}, [&](Client& session) {
-    return get_by_tickets(session, {tickets, count}, timeout_ms, flags, {views, count},
-                          {statuses, count});
-  });
 }
 
 int obj_get_by_ticket_async(obj_client* client, const obj_ticket* ticket, int32_t timeout_ms,

@@ -29,18 +29,6 @@ inline Status get(Client& client, const obj_id& id, int32_t timeout_ms, obj_view
   return get_slowly(client, id_of(id), timeout_ms, attempt, view);
 }
 
-struct ManyHints {
-  std::span<const uint32_t> holders;  // one for each id, or none
-  bool if_exists = false;
-
-  GetHints of(size_t index) const { return {holders.empty() ? 0 : holders[index], if_exists}; }
-};
-
-// `views`, `statuses`: one for each id.
-[[nodiscard]] Status get_many(Client& client, std::span<const obj_id> ids, int32_t timeout_ms,
-                              std::span<obj_view> views, std::span<int> statuses,
-                              ManyHints hints = {});
-
 [[nodiscard]] Status contains(Client& client, const ObjectId& id, int& present);
 
 [[nodiscard]] Status release_many(Client& client, std::span<obj_view> views);
@@ -48,8 +36,8 @@ struct ManyHints {
 // Reserves a pin cell for a get that the daemon answers. OBJ_ELIMIT.
 OrStatus<uint32_t> reserve_cell(Client& client);
 [[nodiscard]] Status report_no_cell(const Client& client);
-// `cell`: from reserve_cell(); it is the operation's then.
-Order get_order(const ObjectId& id, uint64_t deadline_ns, uint32_t cell, GetHints hints);
+[[nodiscard]] Status report_bad_ticket();
+[[nodiscard]] Status check_get_flags(uint32_t flags);
 
 // The view of a get that is Done and succeeded.
 Status fill_view(Client& client, const Operation& operation, obj_view& view);

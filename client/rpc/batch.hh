@@ -34,13 +34,17 @@ class Batch {
 
   // Whether operations are left to start.
   virtual bool has_more() const = 0;
+  // The tags that it wants at once, even beyond the share of batches; 0 if it has no such wish.
+  virtual uint32_t tags_together() const { return 0; }
+  // Whether its next operations may wait until the deadline for somebody's put.
+  virtual bool may_wait_for_objects() const { return false; }
   // Fills in the next operation, which is then started, and returns its entry. Returns nothing if
   // that must wait for one that is in flight. REQUIRES: has_more().
   virtual std::optional<size_t> next(const Room& room, Order& order) = 0;
   // The operation is Done, and may be moved from. This is not called for one that objd did not
   // answer in time.
   virtual void on_end(size_t entry, Operation& operation) = 0;
-  // The long multi-get that it has begun at objd and not ended, or 0.
+  // The long multi-get that it has begun at objd, or 0. Progress ends it when the batch ends.
   virtual uint32_t open_call() const { return 0; }
   // Writes the remaining results and returns the request's status, with its message.
   [[nodiscard]] virtual Status finish() = 0;

@@ -37,15 +37,22 @@ Result<void> BatchRunner::feed(Batch& batch, uint64_t now_ns) {
   if (batch.is_given_up || !batch.has_more()) return {};
   OBJ_TRY(const uint32_t spare, exchange_.admissible());
   if (spare == 0 && exchange_.free_tags() > 0) due_ns_ = std::min(due_ns_, now_ns + kFeedAgainNs);
-  const auto started = start_operations(batch, tags_for(batch, spare), now_ns);
+  const auto started = start_operations(batch, tags_for(batch, spare, now_ns), now_ns);
   if (started) exchange_.publish();
   return started;
 }
 
-uint32_t BatchRunner::tags_for(const Batch& batch, uint32_t spare) const {
+uint32_t BatchRunner::tags_for(const Batch& batch, uint32_t spare, uint64_t now_ns) {
+  const uint32_t together = batch.tags_together();
+  if (together > 0 && together + kTagsForPuts <= spare) return together;
   const uint32_t for_others = exchange_.requests_max() / 4;
   if (spare > for_others) return spare - for_others;
-  return batch.in_flight == 0 ? std::min(spare, 1u) : 0;
+  if (batch.in_flight > 0) return 0;
+  if (spare <= kTagsForPuts && batch.may_wait_for_objects() && now_ns < batch.deadline_ns()) {
+    due_ns_ = std::min(due_ns_, batch.deadline_ns());  // from then on it does not wait
+    return 0;
+  }
+  return std::min(spare, 1u);
 }
 
 Result<void> BatchRunner::start_operations(Batch& batch, uint32_t tags, uint64_t now_ns) {
@@ -73,7 +80,8 @@ Result<void> BatchRunner::start_operations(Batch& batch, uint32_t tags, uint64_t
 }
 
 void BatchRunner::on_end(Operation& operation) {
-  Batch& batch = *operation.batch;
+  // After objd's death the exchange can still list the operation under its tag.
+  Batch& batch = *std::exchange(operation.batch, nullptr);
   batch.in_flight--;
   batch.has_advanced = true;
   batch.on_end(operation.entry, operation);

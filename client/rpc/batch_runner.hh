@@ -13,6 +13,10 @@
 
 namespace obj::client {
 
+// The tags that calls which wait for objects leave free. Each is in use for as long as a put waits
+// for memory, so one would not do.
+inline constexpr uint32_t kTagsForPuts = 4;
+
 // Batches leave a quarter of the tags to the client's other calls, but each may have one operation
 // in flight. The operations that a batch starts at one time reach objd with one doorbell.
 //
@@ -53,7 +57,7 @@ class BatchRunner {
   }
 
  private:
-  uint32_t tags_for(const Batch& batch, uint32_t spare) const;
+  uint32_t tags_for(const Batch& batch, uint32_t spare, uint64_t now_ns);
   Result<void> start_operations(Batch& batch, uint32_t tags, uint64_t now_ns);
 
   Exchange& exchange_;

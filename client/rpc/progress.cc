@@ -21,8 +21,6 @@ constexpr uint64_t kIdleGrantNs = 10'000'000;
 // In which a daemon that is there has seen what was cancelled, however busy it is.
 constexpr uint64_t kCancelledNs = 1'000'000'000;
 
-// Each is in use for as long as a put waits for memory, so one would not do.
-constexpr uint32_t kTagsForPuts = 4;
 static_assert(kTagsForPuts < session::kRequestsMin);
 
 // Seals of puts that are copied in a row are published together, after so many bytes.
@@ -36,8 +34,7 @@ std::unexpected<Status> no_memory() {
 
 // Who waits for an object must not keep others of this client from putting it.
 uint32_t tags_left_by(const Order& order) {
-  const bool is_for_object = order.kind == Order::Kind::kGet || order.kind == Order::Kind::kWait ||
-                             order.kind == Order::Kind::kCallWait;
+  const bool is_for_object = order.kind == Order::Kind::kGet || order.kind == Order::Kind::kWait;
   return is_for_object && order.deadline_ns > monotonic_ns() ? kTagsForPuts : 0;
 }
 
@@ -118,16 +115,6 @@ OrStatus<void> Progress::start_all(std::span<const Order> orders, Waiter& waiter
     orders = orders.subspan(started.size() - before);
   }
   return {};
-}
-
-bool Progress::start_together(std::span<const Order> orders, Waiter& waiter,
-                              std::vector<obj_request*>& started) {
-  started.reserve(started.size() + orders.size());
-  const std::lock_guard lock(mutex_);
-  const uint32_t count = static_cast<uint32_t>(orders.size()) + tags_left_by(orders.front());
-  if (look_for_tags(count) != Tags::kThere) return false;
-  start_some(orders, waiter, started);
-  return true;
 }
 
 // As many as there are tags and memory for.
@@ -313,6 +300,7 @@ void Progress::dispose(Operation& operation) {
 // Carries the granted puts of the requests that `is_mine` accepts, each at most once.
 template <class IsMine>
 void Progress::carry_grants(Lock& lock, IsMine&& is_mine) {
+  if (idle_grant_ns_ == kForeverNs) return;  // no put is granted: see expect_owner()
   uint64_t unsent_bytes = 0;
   for (uint32_t tag = 0; tag < exchange_.requests_max(); tag++) {
     Operation* const operation = exchange_.holder_of(tag);
@@ -694,12 +682,6 @@ bool Progress::abandon(Operation& operation) {
   leave_behind(operation);
   if (!is_dead_) exchange_.publish();
   return true;
-}
-
-void Progress::end_call(uint32_t call) {
-  const std::lock_guard lock(mutex_);
-  owe_call_end(call);
-  send_call_ends();
 }
 
 void Progress::owe_call_end(uint32_t call) noexcept {

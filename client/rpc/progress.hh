@@ -69,9 +69,6 @@ class Progress {
   // others it waits as admit() does. After a failure the rest was not started.
   OrStatus<void> start_all(std::span<const Order> orders, Waiter& waiter, uint64_t deadline_ns,
                            std::vector<obj_request*>& started);
-  // The same if there are tags for all of them now. Otherwise it starts none, and returns false.
-  bool start_together(std::span<const Order> orders, Waiter& waiter,
-                      std::vector<obj_request*>& started);
   // A new operation that is Done already and succeeded.
   OrStatus<obj_request*> admit_done(const Order& order);
 
@@ -127,8 +124,6 @@ class Progress {
   // and the user's memory is not touched any more. False if it is Done after all: then use its
   // result.
   [[nodiscard]] bool abandon(Operation& operation);
-  // Ends a long multi-get at objd as soon as a tag is free. It does not wait for that.
-  void end_call(uint32_t call);
 
   // The end of the session, discovered or wanted elsewhere; for the daemon too, at once.
   void end();

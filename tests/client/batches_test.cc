@@ -88,6 +88,12 @@ class BatchesTest : public testing::Test {
     }
     ASSERT_EQ(done, 0);
   }
+  // A request does not wait for the end of its call, but objd reads its ring in order.
+  uint32_t calls_ended() {
+    const obj_id id = id_named("absent");
+    EXPECT_EQ(obj_delete(client_.get(), &id), OBJ_OK);
+    return daemon_.seen(RequestOp::kCallEnd);
+  }
   void expect_all_pins_free() {
     const obj_id id = id_named("pinned");
     ASSERT_EQ(put(client_, id, "x"), OBJ_OK);
@@ -301,7 +307,7 @@ TEST_P(MultiGetTest, waits_without_views_and_then_has_all) {
   ASSERT_EQ(finish(request), OBJ_OK) << obj_last_error();
   EXPECT_EQ(data_of(views_.front()), "late");
   EXPECT_EQ(data_of(views_.back()), "early");
-  EXPECT_EQ(daemon_.seen(RequestOp::kCallEnd), is_long() ? 1u : 0u);
+  EXPECT_EQ(calls_ended(), is_long() ? 1u : 0u);
   obj_release_many(client_.get(), views_.data(), views_.size());
 
   const uint32_t gets = daemon_.seen(RequestOp::kGet);
@@ -325,7 +331,7 @@ TEST_P(MultiGetTest, a_cancelled_one_leaves_no_pin_and_no_call) {
   await_request(request, is_long() ? RequestOp::kCallWait : RequestOp::kGet);
   ASSERT_EQ(obj_cancel(client_.get(), request), OBJ_OK);
   EXPECT_EQ(finish(request), OBJ_ECANCELLED);
-  EXPECT_EQ(daemon_.seen(RequestOp::kCallEnd), is_long() ? 1u : 0u);
+  EXPECT_EQ(calls_ended(), is_long() ? 1u : 0u);
   obj_release_many(client_.get(), views_.data(), views_.size());
   expect_all_pins_free();
 }

@@ -2,20 +2,22 @@
 // tests/client/get_batch_test.cc -- obj_get_many() of more missing objects than there are tags.
 //
 // Method: a daemon that, as objd does, brings objects of other nodes only to those who wait.
-#include "client/api/get_batch.hh"
-
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 #include <obj/obj.h>
 
 #include <atomic>
 #include <chrono>
+#include <memory>
 #include <optional>
 #include <span>
 #include <string>
 #include <thread>
+#include <utility>
 #include <vector>
 
+#include "client/api/async_calls.hh"
+#include "client/api/multi_get.hh"
 #include "tests/client/support/fake_daemon.hh"
 #include "tests/client/support/open_client.hh"
 
@@ -105,12 +107,14 @@ TEST_F(GetBatchTest, waits_as_one_call_with_one_request_and_no_view) {
 
 // A busy machine may let the caller go on only when its time is up.
 TEST_F(GetBatchTest, whose_time_is_up_before_it_could_ask_says_that_it_timed_out) {
-  client::GetBatch batch(*client_, 1, 1);
-  ASSERT_EQ(batch.add(0, object_id(id_named("one"))), OBJ_OK);
-  std::this_thread::sleep_for(std::chrono::milliseconds(2));
+  ids_.assign(1, id_named("one"));
   views_.assign(1, {});
   statuses_.assign(1, 77);
-  batch.run(views_, statuses_);
+  auto batch = std::make_unique<client::MultiGet>(
+      *client_, client::GetMany{ids_, {}, 1, 0, views_, statuses_},
+      client::MultiGet::Caller::kBlocks);
+  std::this_thread::sleep_for(std::chrono::milliseconds(2));
+  EXPECT_EQ(client::run_batch(*client_, std::move(batch)), OBJ_ETIMEOUT);
   EXPECT_THAT(statuses_, Each(OBJ_ETIMEOUT));
   expect_nothing_held();
 }
@@ -129,6 +133,65 @@ TEST_F(GetBatchTest, without_time_asks_for_each_once) {
   EXPECT_THAT(statuses_, Each(OBJ_ENOTFOUND));
   EXPECT_EQ(daemon_.seen(RequestOp::kGet), 50u);
   EXPECT_EQ(daemon_.seen(RequestOp::kCancel), 0u);
+}
+
+// The short form is the cheaper one for objd, and a default client has 4096 tags.
+TEST(GetBatch, takes_the_short_form_on_all_tags_but_those_for_puts) {
+  FakeDaemon daemon({.requests_max = 64, .pins_max = 512, .slots = 256, .arena_bytes = 4 << 20});
+  const ClientHandle client = open_client(daemon.path());
+  const std::vector<obj_id> ids(61, id_named("elsewhere"));
+  daemon.table().unlink(daemon.add_object(object_id(ids[0]), "bytes", ""));
+  std::vector<obj_view> views(ids.size());
+  std::vector<int> statuses(ids.size());
+  for (const size_t count : {60u, 61u}) {
+    EXPECT_EQ(obj_get_many(client.get(), ids.data(), count, 60'000, views.data(), statuses.data()),
+              OBJ_OK);
+    EXPECT_EQ(daemon.seen(RequestOp::kCallWait), count - 60);
+    EXPECT_EQ(obj_release_many(client.get(), views.data(), count), OBJ_OK);
+  }
+}
+
+TEST_F(GetBatchTest, waiting_calls_leave_tags_for_the_put_that_they_wait_for) {
+  const obj_id id = id_named("late");
+  std::vector<obj_request*> requests(kSizes.requests_max);
+  views_.resize(requests.size());
+  statuses_.resize(requests.size());
+  for (size_t i = 0; i < requests.size(); i++) {
+    ASSERT_EQ(obj_get_many_async(client_.get(), &id, 1, OBJ_FOREVER, 0, &views_[i], &statuses_[i],
+                                 &requests[i]),
+              OBJ_OK);
+  }
+  // A call that finds only those tags ends at its deadline, long before the grace period.
+  const obj_id absent = id_named("absent");
+  obj_view view{};
+  int status = 77;
+  obj_request* brief = nullptr;
+  ASSERT_EQ(obj_get_many_async(client_.get(), &absent, 1, 20, 0, &view, &status, &brief), OBJ_OK);
+  EXPECT_EQ(obj_wait_all(client_.get(), &brief, 1, 8000, nullptr), OBJ_ETIMEOUT);
+  EXPECT_EQ(status, OBJ_ETIMEOUT);
+  ASSERT_EQ(put(client_, id, "bytes", {}, 1000), OBJ_OK) << obj_last_error();
+  EXPECT_EQ(obj_wait_all(client_.get(), requests.data(), requests.size(), OBJ_FOREVER, nullptr),
+            OBJ_OK);
+  expect_nothing_held();
+}
+
+TEST(GetBatch, names_the_failure_that_more_time_would_not_cure) {
+  uint32_t answers = 0;
+  FakeDaemon daemon(kSizes);
+  daemon.answer = [&](const Request& request) -> std::optional<Completion> {
+    Completion completion{};
+    completion.tag = request.tag;
+    completion.outcome = answers++ == 1 ? Outcome::kLost : Outcome::kNotFound;
+    return completion;
+  };
+  const ClientHandle client = open_client(daemon.path());
+  const std::vector<obj_id> ids{id_named("absent"), id_named("lost"), id_named("also absent")};
+  std::vector<obj_view> views(ids.size());
+  std::vector<int> statuses(ids.size());
+  EXPECT_EQ(obj_get_many(client.get(), ids.data(), 3, 0, views.data(), statuses.data()),
+            OBJ_ENOTFOUND);
+  EXPECT_THAT(obj_last_error(), testing::HasSubstr("3 of 3"));
+  EXPECT_THAT(obj_last_error(), testing::HasSubstr("its last copy is gone"));
 }
 
 }  // namespace
