@@ -19,7 +19,12 @@ _OFFSET_MAX = (1 << 64) - 1
 def read_bytes(client: Client, ranges: Iterable[_Range], timeout: Timeout,
                return_exceptions: bool) -> list[Any]:
     wanted = [(key, _offset(offset), _count(size, "size")) for key, offset, size in ranges]
-    outcomes = _read(client, wanted, timeout, return_exceptions)
+    try:
+        outcomes = _read(client, wanted, timeout, return_exceptions)
+    except _errors.Error:
+        raise
+    except (MemoryError, OverflowError):
+        outcomes = _read_if_within(client, wanted, timeout, return_exceptions)
     return [each if isinstance(each, Exception) else each[1] for each in outcomes]
 
 
@@ -53,6 +58,16 @@ def _read(client: Client, ranges: list[_Range], timeout: Timeout,
             if isinstance(outcome, Exception):
                 raise outcome
     return outcomes
+
+
+def _read_if_within(client: Client, ranges: list[_Range], timeout: Timeout,
+                    return_exceptions: bool) -> list[Any]:
+    """Like _read(), but allocates only for the ranges that end within their objects."""
+    ends = _read(client, [(key, _offset(offset + size), 0) for key, offset, size in ranges],
+                 timeout, return_exceptions)
+    within = [each for each, end in zip(ranges, ends) if not isinstance(end, Exception)]
+    outcomes = iter(_read(client, within, timeout, return_exceptions))
+    return [end if isinstance(end, Exception) else next(outcomes) for end in ends]
 
 
 def _search(client: Client, ranges: list[_Range]) -> list[Any]:
