@@ -20,6 +20,8 @@ from libc.string cimport memcmp, memcpy, memset, strlen
 
 from libobj cimport *
 
+import time
+
 from objd import _errors
 
 cdef extern from "Python.h":

@@ -43,7 +43,7 @@ cdef class Client:
             session = self.replace_session(session)
             status = self.run_get(session, request, key, &value, timeout_ms, flags)
         if status == OBJ_ETIMEOUT and timeout is Ellipsis:
-            status = self.run_get(session, request, key, &value, ARRIVAL_MS, flags)
+            status = self.await_arrival(session, request, key, &value, flags)
         if status != OBJ_OK:
             message = last_error()
             raise _errors.from_status(status, message, key,
@@ -297,6 +297,18 @@ cdef class Client:
             # A hit keeps the GIL: taking it back from a busy thread would cost milliseconds.
             obj_test(session.client, &request.handle, &done, &status)
         return status if done else self.finish(session, request, timeout_ms)
+
+    cdef int await_arrival(self, Session session, Request request, key, const obj_id* value,
+                           uint32_t flags) except 1:
+        """Continues a get whose search timed out, as _batches.py describes."""
+        cdef int status = OBJ_ETIMEOUT
+        end = time.monotonic() + ARRIVAL_SECONDS
+        while status == OBJ_ETIMEOUT and time.monotonic() < end:
+            left = max(end - time.monotonic(), 0.001)
+            status = self.run_get(session, request, key, value, to_ms(left), OBJ_GET_IF_EXISTS)
+            if status == OBJ_ENOTFOUND:
+                status = self.run_get(session, request, key, value, SEARCH_MS, flags)
+        return status
 
     cdef int put_one(self, key, view, bytes metadata, int32_t timeout_ms,
                      PutOptions options) except -1:

@@ -120,18 +120,22 @@ class AsyncStore:
         return pins
 
     async def _pin_batch(self, keys: tuple[_GetKey, ...], deadline: _batches.Deadline,
-                         is_search: bool, if_exists: bool) -> list[Pin]:
-        """`is_search`: first find out, in a short time, whether the objects exist."""
-        seconds = SEARCH_SECONDS if is_search else deadline.left()
-        call = _core.get_call(keys, seconds, if_exists)
-        await self._store._readers.run(self._store, [call])
-        if call.status == _errors.OK:
-            return [pin for pin in call.take_results() if isinstance(pin, Pin)]
-        failed = [(key, status) for key, status in zip(keys, call.take_results())
-                  if isinstance(status, int)]
-        final = [each for each in failed if each[1] != _errors.TIMEOUT]
-        if is_search and not final:
-            return await self._pin_batch(keys, deadline, False, if_exists)
-        key, status = (final or failed)[0]
-        waited = seconds > 0 and not is_search and not if_exists
-        raise _errors.from_status(status, call.message, key, waited)
+                         must_exist: bool, if_exists: bool) -> list[Pin]:
+        """`must_exist`: the get has no timeout, and searches as _batches.py describes."""
+        follows_search = False
+        while True:
+            is_search = must_exist and not follows_search
+            seconds = SEARCH_SECONDS if is_search else deadline.left()
+            call = _core.get_call(keys, seconds, if_exists or follows_search)
+            await self._store._readers.run(self._store, [call])
+            if call.status == _errors.OK:
+                return [pin for pin in call.take_results() if isinstance(pin, Pin)]
+            failed = [(key, status) for key, status in zip(keys, call.take_results())
+                      if isinstance(status, int)]
+            final = [(key, status) for key, status in failed if status != _errors.TIMEOUT
+                     and not (follows_search and status == _errors.NOT_FOUND)]
+            if final or not must_exist or (is_search and deadline.left() == 0):
+                key, status = (final or failed)[0]
+                waited = seconds > 0 and not must_exist and not if_exists
+                raise _errors.from_status(status, call.message, key, waited)
+            follows_search = is_search

@@ -5,6 +5,10 @@ obj_get_many() and obj_wait() cannot be cancelled, and separate gets are no subs
 admits the objects of one obj_get_many() together, so that callers short of memory do not deadlock.
 These calls therefore run in a helper thread, in attempts of limited length. After an interruption
 the helper finishes its attempt and drops the result.
+
+A get without a timeout begins with a short search. If that times out, an object is in transit or
+unsealed, or the directory is slow. The get goes on with `if_exists`, so that it waits for no put.
+If that misses an object, another search tells an absent one from an unsealed one.
 """
 import functools
 import math
@@ -102,13 +106,15 @@ def pin_all(client: Client, keys: _Keys, timeout: float | None | EllipsisType,
 def _pin_batch(client: Client, keys: _Keys, slots: list[Pin | int], batch: range,
                deadline: Deadline, must_exist: bool, if_exists: bool) -> None:
     seconds = 0.0  # the first attempt takes what is in memory, and needs no thread
+    follows_search = False
     while True:
-        message = _fill(client, keys, slots, batch, seconds, if_exists)
+        message = _fill(client, keys, slots, batch, seconds, if_exists or follows_search)
         failed = {index: status for index in batch if isinstance(status := slots[index], int)}
         if not failed:
             return
         for index, status in failed.items():
-            is_missing = status == _errors.NOT_FOUND and must_exist and seconds > 0
+            is_missing = (status == _errors.NOT_FOUND and must_exist and seconds > 0
+                          and not follows_search)
             if is_missing or status not in (_errors.OK, _errors.NOT_FOUND, _errors.TIMEOUT):
                 raise _errors.from_status(status, message, keys[index])
         if _errors.OK in failed.values():  # the session had no pins left, and was replaced
@@ -117,13 +123,17 @@ def _pin_batch(client: Client, keys: _Keys, slots: list[Pin | int], batch: range
         left = deadline.left()
         if left == 0:
             index, status = next(iter(failed.items()))
+            status = _errors.TIMEOUT if follows_search else status
             raise _errors.from_status(status, message, keys[index], waited=seconds > 0)
         # objd must see the whole batch to admit it together, and a call that waits holds no pins.
         slots[batch.start:batch.stop] = [_errors.OK] * len(batch)
-        if seconds > 0 and _errors.NOT_FOUND in failed.values():
+        if follows_search:
+            seconds, follows_search = min(SEARCH_SECONDS, left), False
+        elif seconds > 0 and _errors.NOT_FOUND in failed.values():
             seconds = min(_ATTEMPT_SECONDS, left)
         elif seconds > 0:  # all exist, so a long attempt ends when they arrive
             seconds = min(max(ARRIVAL_SECONDS, 2 * seconds), left)
+            follows_search = must_exist and not if_exists
         else:
             seconds = min(SEARCH_SECONDS if must_exist else _ATTEMPT_SECONDS, left)
 

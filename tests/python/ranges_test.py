@@ -1,5 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 """Byte ranges through real daemons: from Python, and so through obj_read_ranges(), and objctl."""
+import asyncio
 import concurrent.futures
 import contextlib
 import os
@@ -169,3 +170,23 @@ def test_objctl(nodes):
     for text in ("5", ":5", "-1:2", "1:x"):
         assert get("name:large", f"--range={text}").returncode == 2
     assert get("name:large", "--range", "0:1", "--metadata").returncode == 2
+
+
+@pytest.mark.parametrize("size", [1 << 62, 1 << 64])
+def test_a_size_that_cannot_be_allocated_fails_alone(store, size):
+    store.put("short", b"0123456789")
+    good, bad = store.read_ranges([("short", 0, 2), ("short", 0, size)], return_exceptions=True)
+    assert good == b"01" and isinstance(bad, objd.RangeError) and bad.object_size == 10
+    with pytest.raises(objd.RangeError):
+        store.read_range("short", 0, size)
+
+
+def test_a_get_without_timeout_waits_for_no_put_after_a_slow_directory(nodes):
+    holder, reader = nodes
+    with stopped(holder):
+        gets = [Background(call) for call in (lambda: reader.get("absent"),
+                                              lambda: reader.get_many(["absent"]),
+                                              lambda: asyncio.run(reader.aio.get("absent")))]
+        with pytest.raises(TimeoutError):
+            reader.get("absent", 0.5)  # by now their search of 0.1 s is over
+    assert [type(get.result()) for get in gets] == [objd.NotFoundError] * 3

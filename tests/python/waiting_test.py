@@ -1,5 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 """Calls that wait: they time out, let other threads run, and end at Ctrl-C and close()."""
+import asyncio
 import os
 import signal
 
@@ -49,11 +50,12 @@ def test_timeouts(store):
 
 def test_a_get_without_timeout_waits_for_an_object_that_exists(store):
     draft = store.create("slow", 0)
-    waiters = [blocked("store.get('slow')", store), blocked("store.get_many(['slow'])[0]", store)]
+    waiters = [blocked("store.get('slow')", store), blocked("store.get_many(['slow'])[0]", store),
+               Background(lambda: asyncio.run(store.aio.get("slow")))]
     with pytest.raises(TimeoutError):
         store.get("slow", 0.5)  # by now their search of 0.1 s is over
     draft.seal()
-    assert [waiter.result() for waiter in waiters] == [b"", b""]
+    assert [waiter.result() for waiter in waiters] == [b"", b"", b""]
 
 
 def test_get_many_collects_objects_over_several_attempts(store):
