@@ -17,21 +17,21 @@ _OFFSET_MAX = (1 << 64) - 1
 
 
 def read_bytes(client: Client, ranges: Iterable[_Range], timeout: Timeout,
-               return_exceptions: bool) -> list[Any]:
+               return_exceptions: bool, if_exists: bool) -> list[Any]:
     wanted = [(key, _offset(offset), _count(size, "size")) for key, offset, size in ranges]
     try:
-        outcomes = _read(client, wanted, timeout, return_exceptions)
+        outcomes = _read(client, wanted, timeout, return_exceptions, if_exists)
     except _errors.Error:
         raise
     except (MemoryError, OverflowError):
-        outcomes = _read_if_within(client, wanted, timeout, return_exceptions)
+        outcomes = _read_if_within(client, wanted, timeout, return_exceptions, if_exists)
     return [each if isinstance(each, Exception) else each[1] for each in outcomes]
 
 
 def read_into(client: Client, ranges: Iterable[_Range], timeout: Timeout,
-              return_exceptions: bool) -> list[Any]:
+              return_exceptions: bool, if_exists: bool) -> list[Any]:
     wanted = [(key, _offset(offset), memoryview(buffer)) for key, offset, buffer in ranges]
-    outcomes = _read(client, wanted, timeout, return_exceptions)
+    outcomes = _read(client, wanted, timeout, return_exceptions, if_exists)
     return [each if isinstance(each, Exception) else each[0] for each in outcomes]
 
 
@@ -47,12 +47,14 @@ def _offset(value: int) -> int:
 
 
 def _read(client: Client, ranges: list[_Range], timeout: Timeout,
-          return_exceptions: bool) -> list[Any]:
+          return_exceptions: bool, if_exists: bool) -> list[Any]:
     """Returns the object's size and the buffer, or an exception, for each range."""
-    if isinstance(timeout, EllipsisType):
-        outcomes = _search(client, ranges)
+    if not isinstance(timeout, EllipsisType):
+        outcomes = _attempt(client, ranges, timeout, not if_exists)
+    elif if_exists:
+        outcomes = _attempt(client, ranges, ARRIVAL_SECONDS, False)
     else:
-        outcomes = _attempt(client, ranges, timeout, True)
+        outcomes = _search(client, ranges)
     if not return_exceptions:
         for outcome in outcomes:
             if isinstance(outcome, Exception):
@@ -61,12 +63,12 @@ def _read(client: Client, ranges: list[_Range], timeout: Timeout,
 
 
 def _read_if_within(client: Client, ranges: list[_Range], timeout: Timeout,
-                    return_exceptions: bool) -> list[Any]:
+                    return_exceptions: bool, if_exists: bool) -> list[Any]:
     """Like _read(), but allocates only for the ranges that end within their objects."""
     ends = _read(client, [(key, _offset(offset + size), 0) for key, offset, size in ranges],
-                 timeout, return_exceptions)
+                 timeout, return_exceptions, if_exists)
     within = [each for each, end in zip(ranges, ends) if not isinstance(end, Exception)]
-    outcomes = iter(_read(client, within, timeout, return_exceptions))
+    outcomes = iter(_read(client, within, timeout, return_exceptions, if_exists))
     return [end if isinstance(end, Exception) else next(outcomes) for end in ends]
 
 

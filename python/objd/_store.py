@@ -179,31 +179,32 @@ class Store(Client):
         """
         return make_ticket(self, key)
 
-    def read_range(self, key: Key, offset: int, size: int, timeout: _ranges.Timeout = ...) -> bytes:
+    def read_range(self, key: Key, offset: int, size: int, timeout: _ranges.Timeout = ..., *,
+                   if_exists: bool = False) -> bytes:
         """Returns `size` bytes of an object's data from `offset` on, wherever the object is.
 
         Only these bytes travel, and no copy stays on this node. Raises RangeError if the object
-        ends earlier. `timeout` is as for get().
+        ends earlier. `timeout` and `if_exists` are as for get().
         """
-        return cast(bytes, self.read_ranges([(key, offset, size)], timeout)[0])
+        return cast(bytes, self.read_ranges([(key, offset, size)], timeout, if_exists=if_exists)[0])
 
     def read_ranges(self, ranges: Iterable[tuple[Key, int, int]], timeout: _ranges.Timeout = ...,
-                    *, return_exceptions: bool = False) -> list[Any]:
+                    *, return_exceptions: bool = False, if_exists: bool = False) -> list[Any]:
         """Like read_range() for each (key, offset, size), together and under one timeout.
 
         Raises for the first range that fails. With `return_exceptions`, each exception takes the
         place of its range in the result.
         """
-        return _ranges.read_bytes(self, ranges, timeout, return_exceptions)
+        return _ranges.read_bytes(self, ranges, timeout, return_exceptions, if_exists)
 
     def read_ranges_into(self, ranges: Iterable[tuple[Key, int, Any]],
                          timeout: _ranges.Timeout = ..., *,
-                         return_exceptions: bool = False) -> list[Any]:
+                         return_exceptions: bool = False, if_exists: bool = False) -> list[Any]:
         """Like read_ranges(), but fills the writable buffer of each (key, offset, buffer).
 
         Returns the size of each range's object.
         """
-        return _ranges.read_into(self, ranges, timeout, return_exceptions)
+        return _ranges.read_into(self, ranges, timeout, return_exceptions, if_exists)
 
     def wait(self, keys: Iterable[_Key], count: int | None = None,
              timeout: float | None = None) -> tuple[list[_Key], list[_Key]]:

@@ -92,6 +92,13 @@ def test_buffers_get_bytes_and_each_range_has_its_outcome(nodes):
             store.read_ranges_into(ranges)
 
 
+def test_if_exists_waits_for_no_put(nodes):
+    assert nodes[1].read_range("large", 1, 2, if_exists=True) == LARGE[1:3]
+    with pytest.raises(KeyError) as error:
+        nodes[1].read_range("nowhere", 0, 1, DEADLINE, if_exists=True)
+    assert not isinstance(error.value, TimeoutError)
+
+
 @pytest.mark.parametrize("error, offset, buffer", [
     (TypeError, 0, b"read-only"), (TypeError, 0, 5), (ValueError, -1, bytearray(1)),
     (BufferError, 0, np.zeros(8)[::2])])
