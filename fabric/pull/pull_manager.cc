@@ -699,7 +699,7 @@ void PullManager::settle_pull(WantedObject& object, uint64_t now_ns) {
   const bool needs_pull = !object.local && may_pull && record.shape && !record.being_made;
   // What another node left half done stands in the way of this node's own restore.
   const bool is_in_the_way =
-      record.restores_here && record.sources.empty() && runner_.wants_memory(object.pull);
+      record.spilled_at && record.sources.empty() && runner_.wants_memory(object.pull);
   const bool is_right = needs_pull && !is_in_the_way && runner_.shape(object.pull) == *record.shape;
   is_right ? runner_.refresh(object.pull, now_ns) : runner_.cancel(object.pull, now_ns);
 }

@@ -64,9 +64,9 @@ struct Source {
 struct ObjectRecord {
   std::optional<ObjectShape> shape{};  // nothing: nobody ever reported the object
   bool being_made = false;  // its copies are lost, and whoever makes it works on it again
-  std::optional<SourceNode> spilled_at{};  // this node, if it restores the object itself
-  // That node is this one: it reads the object from storage into memory of its own, not a pull's.
-  bool restores_here = false;
+  // This node, if it restores the object from shared storage. That takes memory apart from a
+  // pull's.
+  std::optional<SourceNode> spilled_at{};
   std::vector<Source> sources{};  // copies of this shape, also partial ones
 
   bool is_to_be_had() const { return shape && !being_made && (!sources.empty() || spilled_at); }
@@ -74,7 +74,7 @@ struct ObjectRecord {
   // These two keep the capacity of `sources` for the next object.
   void clear() {
     shape.reset();
-    being_made = restores_here = false;
+    being_made = false;
     spilled_at.reset();
     sources.clear();
   }
@@ -82,7 +82,6 @@ struct ObjectRecord {
     shape = std::move(other.shape);
     being_made = other.being_made;
     spilled_at = other.spilled_at;
-    restores_here = other.restores_here;
     sources.swap(other.sources);
   }
 

@@ -8,7 +8,7 @@ namespace {
 
 // Null unless exactly one node has all of the object, and has it in memory.
 const Source* only_copy_of(const ObjectRecord& record) {
-  if (record.restores_here) return nullptr;
+  if (record.spilled_at) return nullptr;
   const Source* only = nullptr;
   for (const Source& source : record.sources) {
     if (source.ready_bytes < record.shape->transfer_bytes) continue;

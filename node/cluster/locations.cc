@@ -38,7 +38,7 @@ void fill_record(const directory::Located& located, SourceNode self, const Reach
     if (location.node.node == self.node) continue;
     const directory::Copy& copy = location.copy;
     if (copy.state == directory::CopyState::kShared) {
-      record.restores_here |= reaches(place_of(copy, location.node.node));
+      if (reaches(place_of(copy, location.node.node))) record.spilled_at = self;
       continue;
     }
     const bool is_whole = copy.state != directory::CopyState::kPartial;
@@ -49,8 +49,7 @@ void fill_record(const directory::Located& located, SourceNode self, const Reach
                               .ready_bytes = is_whole ? record.shape->transfer_bytes : 0,
                               .use = copy.use});
   }
-  if (record.restores_here) {
-    record.spilled_at = self;
+  if (record.spilled_at) {
     std::erase_if(record.sources, [](const Source& source) { return source.is_record(); });
   }
 }

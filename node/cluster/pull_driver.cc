@@ -81,7 +81,7 @@ void PullDriver::on_locations(const ObjectId& id, const directory::Located& loca
                       std::ranges::none_of(located.copies, is_whole);
   // The last copy was withdrawn, or its holder died: that is a difference.
   const std::vector<Source>& before = object->record.sources;
-  if (record.sources.empty() && !record.restores_here && !before.empty()) {
+  if (record.sources.empty() && !record.spilled_at && !before.empty()) {
     peers_.suspect(before.front().node, now_ns);
   }
   claims_.on_located(id, record);

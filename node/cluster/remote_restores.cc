@@ -76,7 +76,7 @@ bool RemoteRestores::find_elsewhere(const ObjectId& id, bool only_in_memory,
     if (!is_same_put) return done(false);
     const bool is_in_memory = has_other_holder(*located, parts_.self, CopyState::kSealed);
     const bool is_in_storage = has_other_holder(*located, parts_.self, CopyState::kSpilled) ||
-                               sources_of(id, *located).restores_here;
+                               sources_of(id, *located).spilled_at.has_value();
     done(is_in_memory || (!only_in_memory && is_in_storage));
   };
   return queries_.locate(id, now_ns_ + DirectoryQueries::kTimeoutNs, judge).has_value();

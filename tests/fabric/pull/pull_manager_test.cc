@@ -356,7 +356,6 @@ TEST(PullManager, what_a_dead_source_left_half_done_makes_way_for_a_restore_here
   driver.request(PullClass::kGet, {1});
   ObjectRecord record = held_by({5}, 4000);
   record.spilled_at = SourceNode{9, 1};
-  record.restores_here = true;
   driver.located(1, record);
   driver.advance();
   ASSERT_TRUE(driver.is_active(1));
