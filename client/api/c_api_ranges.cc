@@ -32,10 +32,6 @@ int checked_read_ranges(obj_client* client, std::span<obj_range> ranges, int32_t
   if (client == nullptr) return mark_all(null_argument("obj_read_ranges"));
   const auto options = checked_range_options(given);
   if (!options) return mark_all(options.error());
-  for (size_t i = 0; i < ranges.size(); i++) {
-    if (!lacks_bytes(ranges[i].buffer, ranges[i].size_bytes)) continue;
-    return mark_all(fail(OBJ_EINVAL, "obj_read_ranges: the buffer of range %zu is NULL", i));
-  }
   if (!client->liveness().usable()) return mark_all(client->why_unusable());
   mark_all(OBJ_ENOMEM);  // stays so if this process runs out of memory
   return with(client, [&](Client& session) {

@@ -2,7 +2,11 @@
 #include "client/api/range_batch.hh"
 
 #include <algorithm>
+#include <bit>
 #include <cstring>
+#include <utility>
+
+#include "base/object_id.hh"
 
 namespace obj::client {
 namespace {
@@ -16,12 +20,49 @@ constexpr uint64_t kLastMomentNs = 100'000'000;
 // Such a range is asked for without its bytes, which tells the object's size.
 bool overflows(const obj_range& range) { return range.size_bytes > UINT64_MAX - range.offset; }
 
+// The object has a copy, which could not be read.
+bool is_fault(RangeVerdict verdict) {
+  return verdict == RangeVerdict::kMoved || verdict == RangeVerdict::kUnreachable ||
+         verdict == RangeVerdict::kStalled || verdict == RangeVerdict::kUnreadable;
+}
+
+bool has_no_copy(RangeVerdict verdict) {
+  return verdict == RangeVerdict::kAbsent || verdict == RangeVerdict::kHolderDied ||
+         verdict == RangeVerdict::kMissing || verdict == RangeVerdict::kLost;
+}
+
 }  // namespace
+
+std::vector<obj_range*> grouped_by_id(std::span<obj_range> ranges) {
+  std::vector<obj_range*> grouped(ranges.size());
+  std::ranges::transform(ranges, grouped.begin(), [](obj_range& range) { return &range; });
+  if (ranges.size() < 3) return grouped;
+  // A hash table of the first range of each id, with linear probing.
+  std::vector<const obj_range*> table(std::bit_ceil(2 * ranges.size()));
+  std::vector<const obj_range*> firsts;
+  firsts.reserve(ranges.size());
+  for (const obj_range& range : ranges) {
+    const size_t mask = table.size() - 1;
+    size_t at = hash(std::bit_cast<ObjectId>(range.id), 0) & mask;
+    while (table[at] != nullptr && !has_same_id(*table[at], range)) at = (at + 1) & mask;
+    if (table[at] == nullptr) table[at] = &range;
+    firsts.push_back(table[at]);
+  }
+  if (std::ranges::is_sorted(firsts)) return grouped;
+  std::ranges::sort(grouped, {}, [&](const obj_range* range) {
+    return std::pair(firsts[static_cast<size_t>(range - ranges.data())], range);
+  });
+  return grouped;
+}
 
 void RangeBatch::add(obj_range& range) {
   range.status = OBJ_ETIMEOUT;
+  if (entries_.empty() || !has_same_id(*entries_.back().range, range)) {
+    objects_.push_back({entries_.size()});
+  }
+  objects_.back().entry_count++;
   round_.push_back(entries_.size());
-  entries_.push_back({&range});
+  entries_.push_back({&range, objects_.size() - 1});
 }
 
 void RangeBatch::skip_inactive() {
@@ -38,7 +79,8 @@ void RangeBatch::fill(session::RangeLane& lane, std::vector<Piece>& pieces) {
     if (left_bytes > room_bytes && at > 0) break;
     const auto size_bytes = static_cast<uint32_t>(std::min<uint64_t>(left_bytes, room_bytes));
     session::RangeRequest& request = lane.requests[pieces.size()];
-    request = {{}, range.offset + entry.sent_bytes, size_bytes, at};
+    request = {{}, range.offset + entry.sent_bytes, size_bytes,
+               at, objects_[entry.object].holder,   0};
     std::memcpy(request.id, range.id.bytes, sizeof request.id);
     pieces.push_back({round_[next_], entry.sent_bytes, size_bytes, at});
     entry.sent_bytes += size_bytes;
@@ -57,43 +99,57 @@ void RangeBatch::take(const session::RangeLane* lane, std::span<const Piece> pie
       continue;
     }
     const session::RangeResult result = lane->results[i];
+    note_holder(objects_[entry.object], result, now_ns);
     if (result.verdict == RangeVerdict::kOk || result.verdict == RangeVerdict::kOutside) {
       take_bytes(entry, pieces[i], result, *lane);
     } else {
-      take_failure(entry, {result.verdict, result.node}, now_ns);
+      take_failure(entry, {result.verdict, result.holder.node}, now_ns);
     }
   }
   skip_inactive();
 }
 
-void RangeBatch::take_bytes(Entry& entry, const Piece& piece, const session::RangeResult& result,
-                            const session::RangeLane& lane) {
-  obj_range& range = *entry.range;
-  const bool is_same_put = entry.origin == result.origin && entry.version == result.version &&
-                           range.object_bytes == result.object_bytes;
-  entry.origin = result.origin;
-  entry.version = result.version;
-  entry.failing_since_ns = 0;
-  entry.failure = {};
-  range.object_bytes = result.object_bytes;
-  range.status = OBJ_ETIMEOUT;
-  if (result.verdict == RangeVerdict::kOutside || !is_inside(range)) {
-    range.status = OBJ_ERANGE;
-    entry.state = State::kFinal;
-  } else if (piece.begin > 0 && !is_same_put) {
-    entry.done_bytes = 0;
-    entry.state = State::kWaiting;
-  } else {
-    std::copy_n(lane.data + piece.at, piece.size_bytes,
-                static_cast<std::byte*>(range.buffer) + piece.begin);
-    entry.done_bytes += piece.size_bytes;
-    if (entry.done_bytes < range.size_bytes) return;
-    range.status = OBJ_OK;
-    entry.state = State::kFinal;
+void RangeBatch::note_holder(Object& object, const session::RangeResult& result, uint64_t now_ns) {
+  if (result.verdict == RangeVerdict::kAbsent) {
+    if (object.absent_since_ns == 0) object.absent_since_ns = now_ns;
+    if (now_ns - object.absent_since_ns >= kDeathIsToldNs) object.holder = {};
+  } else if (result.verdict == RangeVerdict::kMissing || result.verdict == RangeVerdict::kLost) {
+    object.holder = {};  // a kept object is absent only after a delete
+  } else if (result.holder.node != 0) {
+    object.holder = result.holder;
+    object.absent_since_ns = 0;
   }
 }
 
-void RangeBatch::take_failure(Entry& entry, Failure failure, uint64_t now_ns) const {
+void RangeBatch::take_bytes(Entry& entry, const Piece& piece, const session::RangeResult& result,
+                            const session::RangeLane& lane) {
+  Object& object = objects_[entry.object];
+  const Put put{result.object_bytes, result.version, result.origin};
+  entry.failure = {};
+  if (object.put.value_or(put) != put) return start_again(object);
+  object.put = put;
+  obj_range& range = *entry.range;
+  range.object_bytes = result.object_bytes;
+  range.status = OBJ_ETIMEOUT;
+  if (result.verdict == RangeVerdict::kOutside || !is_inside(range)) {
+    return conclude(entry, OBJ_ERANGE, true);
+  }
+  std::copy_n(lane.data + piece.at, piece.size_bytes,
+              static_cast<std::byte*>(range.buffer) + piece.begin);
+  entry.done_bytes += piece.size_bytes;
+  if (entry.done_bytes == range.size_bytes) conclude(entry, OBJ_OK, true);
+}
+
+void RangeBatch::start_again(Object& object) {
+  object.put.reset();
+  for (Entry& entry : entries_of(object)) {
+    entry.done_bytes = 0;
+    entry.failure = {};
+    conclude(entry, OBJ_ETIMEOUT, false);
+  }
+}
+
+void RangeBatch::take_failure(Entry& entry, Failure failure, uint64_t now_ns) {
   // A request that is sent at the call's deadline has a timeout of 0 too.
   if (failure.verdict == RangeVerdict::kNotHere) {
     failure.verdict = is_local_ ? RangeVerdict::kAbsent : RangeVerdict::kLate;
@@ -101,35 +157,43 @@ void RangeBatch::take_failure(Entry& entry, Failure failure, uint64_t now_ns) co
   const RangeVerdict verdict = failure.verdict;
   const bool is_cut_short = verdict == RangeVerdict::kLate || verdict == RangeVerdict::kNoDirectory;
   if (is_cut_short && is_last_moment_) return conclude(entry, entry.range->status, false);
-  if (verdict == RangeVerdict::kMissing || verdict == RangeVerdict::kLost) {
-    return take_loss(entry, failure, now_ns);
+  if (waits_ || !has_no_copy(verdict)) {
+    note_failure(entry, failure, now_ns);
+    return judge(entry, now_ns);
   }
-  const bool has_no_source =
-      verdict == RangeVerdict::kAbsent || verdict == RangeVerdict::kNotReady || is_cut_short;
-  if (!has_no_source) {
-    if (entry.failure.verdict == RangeVerdict::kLost) entry.failing_since_ns = 0;
-    entry.failure = failure;
-  } else if (!entry.is_cut_off()) {
-    entry.failure = failure;
-    entry.failing_since_ns = 0;
-    if (verdict == RangeVerdict::kAbsent) return conclude(entry, OBJ_ENOTFOUND, !waits_);
-    return conclude(entry, OBJ_ETIMEOUT, false);
+  // All of them, so that a caller who repeats only the missing ranges does not mix two puts.
+  for (Entry& each : entries_of(objects_[entry.object])) {
+    each.failure = failure;
+    conclude(each, OBJ_ENOTFOUND, true);
   }
-  if (verdict == RangeVerdict::kDamaged) return conclude(entry, OBJ_EDAMAGED, true);
-  if (entry.failing_since_ns == 0) entry.failing_since_ns = now_ns;
-  // The directory drops the copies of a node that has died.
-  const bool is_hopeless =
-      verdict == RangeVerdict::kAbsent || now_ns - entry.failing_since_ns >= kGiveUpNs;
-  conclude(entry, is_hopeless ? OBJ_EUNAVAILABLE : OBJ_ETIMEOUT, is_hopeless);
 }
 
-void RangeBatch::take_loss(Entry& entry, Failure failure, uint64_t now_ns) const {
-  const bool is_lost = failure.verdict == RangeVerdict::kLost;
-  if (entry.failure.verdict != failure.verdict) entry.failing_since_ns = is_lost ? now_ns : 0;
+// A verdict that does not show the object to be back leaves the failure of its source in place.
+void RangeBatch::note_failure(Entry& entry, Failure failure, uint64_t now_ns) {
+  using enum RangeVerdict;
+  const RangeVerdict before = entry.failure.verdict;
+  const RangeVerdict verdict = failure.verdict;
+  const bool was_cut_off = (is_fault(before) && before != kMoved) || before == kHolderDied;
+  if (was_cut_off && (verdict == kNotReady || verdict == kNoDirectory)) return;
+  if (verdict != before) entry.verdict_since_ns = now_ns;
+  if (was_cut_off && verdict == kLate) return;
+  if (!is_fault(before)) entry.faults_since_ns = now_ns;
   entry.failure = failure;
-  if (!waits_) return conclude(entry, OBJ_ENOTFOUND, true);
-  const bool is_confirmed = is_lost && now_ns - entry.failing_since_ns >= kConfirmLossNs;
-  conclude(entry, is_confirmed ? OBJ_ELOST : OBJ_ETIMEOUT, is_confirmed);
+}
+
+void RangeBatch::judge(Entry& entry, uint64_t now_ns) {
+  using enum RangeVerdict;
+  const RangeVerdict verdict = entry.failure.verdict;
+  const uint64_t lasted_ns = now_ns - entry.verdict_since_ns;
+  if (verdict == kDamaged) return conclude(entry, OBJ_EDAMAGED, true);
+  if (verdict == kLost && lasted_ns >= kConfirmLossNs) return conclude(entry, OBJ_ELOST, true);
+  const bool has_no_source = verdict == kUnreachable || verdict == kHolderDied;
+  if ((has_no_source && lasted_ns >= kNoSourceGraceNs) ||
+      (is_fault(verdict) && now_ns - entry.faults_since_ns >= kGiveUpNs)) {
+    return conclude(entry, OBJ_EUNAVAILABLE, true);
+  }
+  const bool is_absent = verdict == kAbsent || verdict == kHolderDied;
+  conclude(entry, is_absent ? OBJ_ENOTFOUND : OBJ_ETIMEOUT, false);
 }
 
 void RangeBatch::conclude(Entry& entry, int status, bool is_final) {
@@ -138,17 +202,20 @@ void RangeBatch::conclude(Entry& entry, int status, bool is_final) {
 }
 
 bool RangeBatch::has_open() const {
-  return std::ranges::any_of(round_,
-                             [&](size_t index) { return entries_[index].state != State::kFinal; });
+  return std::ranges::any_of(entries_,
+                             [](const Entry& entry) { return entry.state != State::kFinal; });
 }
 
 void RangeBatch::next_round(uint64_t now_ns) {
-  std::erase_if(round_, [&](size_t index) { return entries_[index].state == State::kFinal; });
+  round_.clear();
   next_ = 0;
   is_last_moment_ = now_ns + kLastMomentNs >= deadline_ns_;
-  for (const size_t index : round_) {
-    entries_[index].state = State::kActive;
-    entries_[index].sent_bytes = entries_[index].done_bytes;
+  for (size_t index = 0; index < entries_.size(); index++) {
+    Entry& entry = entries_[index];
+    if (entry.state == State::kFinal) continue;
+    entry.state = State::kActive;
+    entry.sent_bytes = entry.done_bytes;
+    round_.push_back(index);
   }
 }
 

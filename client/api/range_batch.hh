@@ -5,8 +5,10 @@
 
 #include <obj/obj.h>
 
+#include <algorithm>
 #include <cstddef>
 #include <cstdint>
+#include <optional>
 #include <span>
 #include <vector>
 
@@ -21,13 +23,24 @@ inline bool is_inside(const obj_range& range) {
          range.size_bytes <= range.object_bytes - range.offset;
 }
 
+inline bool has_same_id(const obj_range& one, const obj_range& other) {
+  return std::ranges::equal(one.id.bytes, other.id.bytes);
+}
+
+// The ranges in their order, except that each follows the earlier ones of its id directly.
+std::vector<obj_range*> grouped_by_id(std::span<obj_range> ranges);
+
 // A *round* asks once for all that is missing of each open range, in pieces that fit a lane. A
 // range whose piece fails waits for the next round and continues there. If a piece is from another
-// put than the pieces before it, the range starts again.
+// put than an earlier piece of its id, all ranges of that id start again.
 class RangeBatch {
  public:
-  // A range fails when its sources have delivered nothing for so long.
+  // A range fails when its sources have delivered nothing for so long. Pulls have the same times.
   static constexpr uint64_t kGiveUpNs = 30'000'000'000;
+  // The same if all its holders are dead or unreachable.
+  static constexpr uint64_t kNoSourceGraceNs = 1'500'000'000;
+  // An object whose holder outlives it by so long was deleted or evicted.
+  static constexpr uint64_t kDeathIsToldNs = 5'000'000'000;
   // A range of a lost object fails after this time, in which the report of a new put can arrive.
   static constexpr uint64_t kConfirmLossNs = 50'000'000;
 
@@ -51,6 +64,7 @@ class RangeBatch {
   uint64_t deadline_ns() const { return deadline_ns_; }
 
   // Before the first fill(). The range's status is OBJ_ETIMEOUT until more is known.
+  // REQUIRES: the ranges of one id are added one after the other.
   void add(obj_range& range);
   bool has_unsent() const { return next_ < round_.size(); }
   // Writes the next requests of this round to the lane, and their pieces to `pieces`.
@@ -69,33 +83,49 @@ class RangeBatch {
 
  private:
   enum class State : uint8_t { kActive, kWaiting, kFinal };
+  struct Put {
+    uint64_t object_bytes;
+    uint64_t version;
+    uint32_t origin;
+
+    bool operator==(const Put&) const = default;
+  };
+  // What the ranges of one id share.
+  struct Object {
+    size_t first_entry;
+    size_t entry_count = 0;
+    std::optional<Put> put{};       // of all bytes and sizes that its ranges have got
+    session::RangeHolder holder{};  // where it was found last
+    uint64_t absent_since_ns = 0;   // 0: it has not been absent since then
+  };
   struct Entry {
     obj_range* range;
+    size_t object;
     State state = State::kActive;
-    uint32_t origin = 0;
-    uint64_t version = 0;
     uint64_t sent_bytes = 0;
     uint64_t done_bytes = 0;
-    uint64_t failing_since_ns = 0;  // 0: its sources have not failed
     Failure failure{};
-
-    // Its last source did not answer, and nothing has shown since that the object is back.
-    bool is_cut_off() const {
-      return failure.verdict == session::RangeVerdict::kUnreachable ||
-             failure.verdict == session::RangeVerdict::kUnreadable;
-    }
+    uint64_t verdict_since_ns = 0;  // of `failure`
+    uint64_t faults_since_ns = 0;   // while `failure` is a fault: when the first in a row came
   };
 
-  static void take_bytes(Entry& entry, const Piece& piece, const session::RangeResult& result,
-                         const session::RangeLane& lane);
-  void take_failure(Entry& entry, Failure failure, uint64_t now_ns) const;
-  void take_loss(Entry& entry, Failure failure, uint64_t now_ns) const;
+  static void note_holder(Object& object, const session::RangeResult& result, uint64_t now_ns);
+  void take_bytes(Entry& entry, const Piece& piece, const session::RangeResult& result,
+                  const session::RangeLane& lane);
+  void take_failure(Entry& entry, Failure failure, uint64_t now_ns);
+  static void note_failure(Entry& entry, Failure failure, uint64_t now_ns);
+  static void judge(Entry& entry, uint64_t now_ns);
   static void conclude(Entry& entry, int status, bool is_final);
+  void start_again(Object& object);
+  std::span<Entry> entries_of(const Object& object) {
+    return std::span(entries_).subspan(object.first_entry, object.entry_count);
+  }
   void skip_inactive();
 
   const uint64_t deadline_ns_;
   const bool is_local_;
   const bool waits_;
+  std::vector<Object> objects_;
   std::vector<Entry> entries_;
   std::vector<size_t> round_;  // entries
   size_t next_ = 0;            // in `round_`

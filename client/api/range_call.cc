@@ -19,16 +19,22 @@ constexpr uint64_t kCancelCheckNs = 50'000'000;
 constexpr uint64_t kFirstRetryNs = 1'000'000;
 constexpr uint64_t kLongestRetryNs = 32'000'000;
 
-// False: the object is not in this node's memory, or no pin cell is free.
-bool read_local_range(Client& client, obj_range& range) {
+bool lacks_buffer(const obj_range& range) {
+  return range.buffer == nullptr && range.size_bytes > 0;
+}
+
+// Copies the ranges of one id under one pin. False: the object is not in this node's memory, or no
+// pin cell is free.
+bool read_local_ranges(Client& client, std::span<obj_range* const> ranges) {
   obj_view view;
-  if (client.reader().try_view(id_of(range.id), view) != LocalReader::Attempt::kViewed)
+  if (client.reader().try_view(id_of(ranges.front()->id), view) != LocalReader::Attempt::kViewed)
     return false;
-  range.object_bytes = view.data_bytes;
-  range.status = is_inside(range) ? OBJ_OK : OBJ_ERANGE;
-  if (range.status == OBJ_OK) {
-    std::copy_n(static_cast<const std::byte*>(view.data) + range.offset, range.size_bytes,
-                static_cast<std::byte*>(range.buffer));
+  for (obj_range* const range : ranges) {
+    range->object_bytes = view.data_bytes;
+    range->status = is_inside(*range) ? OBJ_OK : OBJ_ERANGE;
+    if (range->status != OBJ_OK) continue;
+    std::copy_n(static_cast<const std::byte*>(view.data) + range->offset, range->size_bytes,
+                static_cast<std::byte*>(range->buffer));
   }
   client.reader().release(view);
   return true;
@@ -43,7 +49,9 @@ std::string range_failure_text(RangeBatch::Failure failure) {
     case kNotReady: return "it is not sealed yet, or no live node can read it";
     case kNoDirectory: return "the directory did not say in time where it is";
     case kMoved: return "it is not where the directory reports it, on " + holder;
-    case kUnreachable: return "its holder, " + holder + ", does not answer";
+    case kUnreachable:
+    case kStalled: return "its holder, " + holder + ", does not answer";
+    case kHolderDied: return "its last holder, " + holder + ", has died or stopped";
     case kUnreadable: return "the storage of " + holder + " does not answer or cannot read it";
     case kDamaged: return "its record in storage is damaged, as read by " + holder;
     case kMissing:
@@ -57,6 +65,7 @@ std::string range_failure_text(RangeBatch::Failure failure) {
 }
 
 Status report_ranges(const obj_range& first, size_t failed, size_t count, std::string why) {
+  if (lacks_buffer(first)) why = "its buffer is NULL";
   if (first.status == OBJ_ERANGE) {
     why = "the object has only " + std::to_string(first.object_bytes) + " bytes";
   }
@@ -73,8 +82,18 @@ Status report_ranges(const obj_range& first, size_t failed, size_t count, std::s
 Status read_ranges(Client& client, std::span<obj_range> ranges, int32_t timeout_ms,
                    const obj_range_options& options) {
   std::vector<obj_range*> misses;
-  for (obj_range& range : ranges) {
-    if (!read_local_range(client, range)) misses.push_back(&range);
+  std::vector<obj_range*> grouped = grouped_by_id(ranges);
+  std::erase_if(grouped, [](obj_range* range) {
+    if (!lacks_buffer(*range)) return false;
+    range->status = OBJ_EINVAL;
+    return true;
+  });
+  for (auto begin = grouped.begin(); begin != grouped.end();) {
+    const auto end = std::find_if(begin + 1, grouped.end(), [&](const obj_range* range) {
+      return !has_same_id(*range, **begin);
+    });
+    if (!read_local_ranges(client, {begin, end})) misses.insert(misses.end(), begin, end);
+    begin = end;
   }
   std::optional<RangeCall> call;
   if (!misses.empty()) call.emplace(client, timeout_ms, options).run(misses);
@@ -82,8 +101,8 @@ Status read_ranges(Client& client, std::span<obj_range> ranges, int32_t timeout_
   const auto first = std::ranges::find_if(ranges, has_failed);
   if (first == ranges.end()) return OBJ_OK;
   const auto failed = static_cast<size_t>(std::ranges::count_if(ranges, has_failed));
-  return report_ranges(*first, failed, ranges.size(),
-                       first->status == OBJ_ERANGE ? "" : call->explain(*first));
+  const bool is_explained = first->status == OBJ_ERANGE || lacks_buffer(*first);
+  return report_ranges(*first, failed, ranges.size(), is_explained ? "" : call->explain(*first));
 }
 
 RangeCall::RangeCall(Client& client, int32_t timeout_ms, const obj_range_options& options)

@@ -25,7 +25,7 @@ class RangeCall {
   RangeCall& operator=(const RangeCall&) = delete;
   ~RangeCall();
 
-  // Asks the daemon for these ranges, and writes their statuses.
+  // Asks the daemon for these ranges, and writes their statuses. REQUIRES: they are grouped by id.
   void run(std::span<obj_range* const> ranges);
   // Why one of them has failed.
   std::string explain(const obj_range& range) const;
@@ -59,7 +59,7 @@ class RangeCall {
   Status interruption_ = OBJ_OK;  // what ended the call early; its sentence is recorded
 };
 
-// obj_read_ranges(). REQUIRES: each range of some bytes has a buffer.
+// obj_read_ranges().
 Status read_ranges(Client& client, std::span<obj_range> ranges, int32_t timeout_ms,
                    const obj_range_options& options);
 

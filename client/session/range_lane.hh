@@ -14,13 +14,21 @@ inline constexpr uint32_t kRangeLanesMax = 16;
 inline constexpr uint32_t kLaneRangesMax = 256;
 inline constexpr uint32_t kLaneDataBytes = 1u << 20;
 
+// Another node. Both fields are 0 if there is none.
+struct RangeHolder {
+  uint32_t node;
+  uint32_t life;  // the lower half of its incarnation
+};
+
 struct RangeRequest {
   uint8_t id[16];       // 0
   uint64_t offset;      // 16: in the object's data
   uint32_t size_bytes;  // 24: 0 asks only for the object's size
   uint32_t at;          // 28: where the bytes go in RangeLane::data
+  RangeHolder holder;   // 32: where the call last found the object
+  uint64_t reserved;    // 40
 };
-static_assert(sizeof(RangeRequest) == 32);
+static_assert(sizeof(RangeRequest) == 48);
 
 enum class RangeVerdict : uint32_t {
   kOk = 0,
@@ -30,12 +38,14 @@ enum class RangeVerdict : uint32_t {
   kNoDirectory = 4,  // the directory has not said where it is
   kLate = 5,         // the request ended before the bytes arrived
   kMoved = 6,        // the copy is not where it was reported
-  kUnreachable = 7,  // its holder does not answer
+  kUnreachable = 7,  // the connection to its holder has failed
   kUnreadable = 8,   // its storage does not answer, or cannot read it
   kDamaged = 9,      // all its records are damaged
   kNotHere = 10,     // the timeout was 0, so no other node was asked
   kMissing = 11,     // it is kept and has no copy, but it may return or be put again
   kLost = 12,        // it is kept, and the directory has declared it lost
+  kStalled = 13,     // its holder delivers nothing, or its address is unknown
+  kHolderDied = 14,  // no node has the object, and the request's holder has ended
 };
 
 // With kOk and kOutside, the first three fields identify the put.
@@ -43,9 +53,8 @@ struct RangeResult {
   uint64_t object_bytes;  // 0
   uint64_t version;       // 8
   uint32_t origin;        // 16
-  uint32_t node;          // 20: the other node that was tried last, or the last holder, or 0
-  RangeVerdict verdict;   // 24
-  uint32_t reserved;      // 28
+  RangeVerdict verdict;   // 20
+  RangeHolder holder;     // 24: the source that the verdict is about, or the last holder
 };
 static_assert(sizeof(RangeResult) == 32);
 

@@ -252,10 +252,11 @@ Lists
 	A pull switches to another source if one delivers nothing for this long. Default: 10000.
 
 *pull_bandwidth* = _SIZE_
-	The limit in bytes per second for all pulls to this node together; 0 means no limit. Default: 0.
+	The limit in bytes per second for all pulls to this node together, including byte ranges that it reads
+	from other nodes; 0 means no limit. Default: 0.
 
 *pull_bandwidth_get*, *pull_bandwidth_wait*, *pull_bandwidth_prefetch* = _SIZE_
-	The same limit for one class of pulls: those for gets, those for *obj_wait*() and replicated puts, and
+	The same limit for one class of pulls: those for gets and byte ranges, those for *obj_wait*() and replicated puts, and
 	those for prefetches, pushes, repairs and drains. A pull that serves several requests has the most urgent of their classes. Default: 0.
 
 *heartbeat_ms* = _MILLISECONDS_

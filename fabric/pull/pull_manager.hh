@@ -114,6 +114,7 @@ class PullManager final : private PullListener {
     has_news_ = true;
     runner_.scheduler().set_bandwidth(pull_class, bytes_per_s, now_ns);
   }
+  ReadScheduler& scheduler() { return runner_.scheduler(); }
 
   // ---- answers to actions ----------------------------------------------------------------------
   // REQUIRES: not answered before. Ignored if the pull has ended: its Release follows.

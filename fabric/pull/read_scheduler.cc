@@ -183,8 +183,7 @@ void ReadScheduler::on_posted(Flow& flow, uint32_t size_bytes, uint64_t now_ns) 
   queue.sources.charge(line, size_bytes);
   served_now_ = queue.served;
   queue.served += size_bytes * (kWeights[PullClass::kGet] / kWeights[flow.class_]);
-  queue.bucket.take(size_bytes, now_ns);
-  bucket_.take(size_bytes, now_ns);
+  charge(flow.class_, size_bytes, now_ns);
   if (flow.class_ != PullClass::kPrefetch) waited_for_ns_ = now_ns;
   count_in_flight(flow, size_bytes, now_ns);
 }

@@ -76,6 +76,16 @@ class ReadScheduler {
   void set_bandwidth(uint64_t bytes_per_s, uint64_t now_ns);
   void set_bandwidth(PullClass pull_class, uint64_t bytes_per_s, uint64_t now_ns);
 
+  // Counts bytes against the bandwidth limits. Reads of byte ranges call it themselves.
+  void charge(PullClass pull_class, uint32_t size_bytes, uint64_t now_ns) {
+    classes_[pull_class].bucket.take(size_bytes, now_ns);
+    bucket_.take(size_bytes, now_ns);
+  }
+  // When those limits let the next read of the class pass; 0 if there is no limit.
+  uint64_t ready_at_ns(PullClass pull_class) const {
+    return std::max(bucket_.ready_at_ns(), classes_[pull_class].bucket.ready_at_ns());
+  }
+
   // From now on the flow reads from `node`. REQUIRES: not attached.
   void attach(Flow& flow, SourceNode node);
   // REQUIRES: attached, nothing in flight.

@@ -40,6 +40,14 @@ class PeerTable {
 
   // The node may have died: the directory is asked about it for a while, or until it is heard from.
   void suspect(SourceNode node, uint64_t now_ns) { suspects_.add(node, now_ns); }
+  // Whether the directory has reported the end of a node that this one has read from. If not, the
+  // node becomes a suspect. `life`: the lower half of its incarnation.
+  bool check_ended(uint32_t number, uint32_t life, uint64_t now_ns) {
+    const auto* const address = queries_.address_of(number);
+    if (address == nullptr || static_cast<uint32_t>(address->incarnation) != life) return true;
+    suspect({number, address->incarnation}, now_ns);
+    return false;
+  }
   void heard_from(SourceNode node) { suspects_.remove(node); }
 
   // Asks about suspects, and connects to nodes before any read needs them.

@@ -13,20 +13,18 @@ namespace obj {
 
 using session::RangeVerdict;
 
-namespace {
-
-// What this node has found itself, such as a put in progress or a damaged record, outranks a loss.
-void note_no_copy(RangeTask& task, const directory::Answer& located) {
-  using directory::LookupStatus;
-  if (located.status == LookupStatus::kRetry) return task.note_failure(RangeVerdict::kNoDirectory);
-  session::RangeResult& result = task.result();
-  if (located.status == LookupStatus::kUnknown || result.verdict != RangeVerdict::kAbsent) return;
-  result.verdict =
-      located.status == LookupStatus::kLost ? RangeVerdict::kLost : RangeVerdict::kMissing;
-  result.node = located.last_holder;
+// A range does not wait for what pulls have taken since its last turn, or a long pull would starve
+// it. Pulls get their turn when that debt is paid, because the node steps them first.
+uint64_t RangeSources::next_turn_ns() const {
+  if (paid_at_ns == 0) return 0;
+  return std::min(paid_at_ns, cluster->driver().manager().scheduler().ready_at_ns(PullClass::kGet));
 }
 
-}  // namespace
+void RangeSources::charge(uint32_t size_bytes) {
+  ReadScheduler& scheduler = cluster->driver().manager().scheduler();
+  scheduler.charge(PullClass::kGet, size_bytes, now_ns);
+  paid_at_ns = scheduler.ready_at_ns(PullClass::kGet);
+}
 
 void RangeJob::begin(session::RangeLane& lane, uint32_t count, bool is_local) {
   lane_ = &lane;
@@ -44,6 +42,12 @@ void RangeJob::begin(session::RangeLane& lane, uint32_t count, bool is_local) {
 }
 
 void RangeJob::advance() {
+  has_turn_ = sources_.next_turn_ns() <= sources_.now_ns;
+  if (has_turn_ && is_throttled()) {
+    ready_.insert(ready_.end(), throttled_.begin(), throttled_.end());
+    throttled_.clear();
+    has_progress_ = true;
+  }
   if (ready_.empty()) return;
   advancing_.swap(ready_);
   for (const uint32_t index : advancing_) {
@@ -154,9 +158,15 @@ void RangeJob::send_lookups() {
 
 void RangeJob::on_located(std::span<const uint32_t> indices, directory::wire::Answers answers) {
   has_progress_ = true;
+  const directory::DirectoryClient& client = sources_.cluster->directory();
   for (const uint32_t index : indices) {
     Entry& entry = entries_[index];
     OBJ_CHECK(answers.next(entry.located));
+    // The answer may be older than a delete that this node has begun.
+    if (entry.located.status != directory::LookupStatus::kRetry &&
+        client.is_deleting(entry.task.copy().id)) {
+      entry.located.status = directory::LookupStatus::kUnknown;
+    }
     entry.is_located = true;
     schedule(index, Next::kPickSource);
   }
@@ -165,6 +175,26 @@ void RangeJob::on_located(std::span<const uint32_t> indices, directory::wire::An
 void RangeJob::cancel_lookups() {
   for (const auto ticket : lookups_) sources_.cluster->directory().cancel_batch(ticket);
   lookups_.clear();
+}
+
+// What this node has found itself, such as a put in progress or a damaged record, outranks a loss.
+void RangeJob::note_no_copy(Entry& entry) {
+  using directory::LookupStatus;
+  const LookupStatus status = entry.located.status;
+  if (status == LookupStatus::kRetry) return entry.task.note_failure(RangeVerdict::kNoDirectory);
+  session::RangeResult& result = entry.task.result();
+  if (result.verdict != RangeVerdict::kAbsent) return;
+  if (status != LookupStatus::kUnknown) {
+    result.verdict = status == LookupStatus::kLost ? RangeVerdict::kLost : RangeVerdict::kMissing;
+    result.holder = {entry.located.last_holder, 0};
+    return;
+  }
+  const session::RangeHolder holder = entry.task.request().holder;
+  PeerTable& peers = sources_.cluster->driver().peers();
+  if (holder.node != 0 && peers.check_ended(holder.node, holder.life, sources_.now_ns)) {
+    result.verdict = RangeVerdict::kHolderDied;
+    result.holder = holder;
+  }
 }
 
 // ---- sources ------------------------------------------------------------------------------------
@@ -190,7 +220,7 @@ RangeJob::Next RangeJob::pick_source(Entry& entry) {
   const directory::Answer& located = entry.located;
   const directory::ObjectShape& shape = located.shape;
   if (located.status != directory::LookupStatus::kFound) {
-    note_no_copy(task, located);
+    note_no_copy(entry);
     return Next::kDone;
   }
   if (shape.data_bytes > kDataBytesMax ||
@@ -229,6 +259,11 @@ void RangeJob::carry_out(uint32_t index, Next next) {
     next = pick_source(entry);
   }
   if (next == Next::kDone) return close(entry);
+  if (next == Next::kPostRead && entry.source == Source::kOtherNode) {
+    entry.next = next;
+    if (!has_turn_) return throttled_.push_back(index);
+    sources_.charge(entry.task.request().size_bytes);
+  }
   post(index, next == Next::kPostCheck);
 }
 
@@ -303,6 +338,7 @@ void RangeJob::give_up_waiting() {
 void RangeJob::finish() {
   cancel_lookups();
   ready_.clear();
+  throttled_.clear();
   for (uint32_t index = 0; index < count_; index++) {
     Entry& entry = entries_[index];
     const Stage stage = entry.stage;

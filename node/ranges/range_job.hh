@@ -23,11 +23,17 @@ struct RangeSources {
   RangeSources(const ClusterParts& of, ReadCompletions& completions, RemoteObjects* others)
       : parts(of), records(of, completions), cluster(others) {}
 
+  // When a job may post its next reads from other nodes; 0 if no bandwidth limit is set.
+  uint64_t next_turn_ns() const;
+  // REQUIRES: `cluster` is not null.
+  void charge(uint32_t size_bytes);
+
   const ClusterParts parts;
   RecordReads records;
   RemoteObjects* cluster;   // null: the node is alone
   size_t remote_reads = 0;  // in flight
   uint64_t now_ns = 0;
+  uint64_t paid_at_ns = 0;  // when the token buckets have paid for the last of those reads
 };
 
 // Tries each copy of an object once: in this node's memory, in its storage, in other nodes' memory,
@@ -47,6 +53,8 @@ class RangeJob {
   // Posts the lookups, reads and checks that are due.
   void advance();
   bool has_work() const { return !ready_.empty(); }
+  // Reads wait for RangeSources::next_turn_ns().
+  bool is_throttled() const { return !throttled_.empty(); }
   bool is_done() const { return open_ == 0; }
   // Gives up on the sources and lookups that it waits for, so that other sources get their turn.
   void give_up_waiting();
@@ -54,7 +62,7 @@ class RangeJob {
   void finish();
   // A transport still owns a part of the lane.
   bool is_reading() const { return in_flight_ > 0; }
-  // Whether anything has arrived since the last call.
+  // Whether anything has arrived, or has got its turn, since the last call.
   bool take_progress() { return std::exchange(has_progress_, false); }
 
   void on_read_done(uint32_t index, const Result<ReadProof>& result, ReadVia via);
@@ -82,6 +90,7 @@ class RangeJob {
   void send_lookups();
   void on_located(std::span<const uint32_t> indices, directory::wire::Answers answers);
   void cancel_lookups();
+  void note_no_copy(Entry& entry);
   Next pick_source(Entry& entry);
   int rank_of(const directory::Location& location) const;
   void carry_out(uint32_t index, Next next);
@@ -100,7 +109,9 @@ class RangeJob {
   uint32_t in_flight_ = 0;
   bool is_local_ = false;
   bool has_progress_ = false;
+  bool has_turn_ = false;            // during advance(): it may read from other nodes
   std::vector<uint32_t> ready_;      // entries that are kNew or kReady
+  std::vector<uint32_t> throttled_;  // entries that are kReady for a read from another node
   std::vector<uint32_t> advancing_;  // scratch
   std::vector<uint32_t> unlocated_;  // scratch
   std::vector<directory::BatchLookups::Ticket> lookups_;

@@ -118,6 +118,7 @@ uint64_t RangeService::next_event_ns() const {
     if (lane->open && lane->open->is_begun) {
       if (job.has_work() || job.is_done()) return 0;
       next_ns = std::min(next_ns, lane->stalls_at_ns);
+      if (job.is_throttled()) next_ns = std::min(next_ns, sources_->next_turn_ns());
     } else if (!job.is_reading()) {
       return 0;
     }

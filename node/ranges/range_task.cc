@@ -15,6 +15,7 @@ void RangeTask::begin(const session::RangeRequest& request) {
   result_ = {};
   result_.verdict = RangeVerdict::kAbsent;
   std::memcpy(copy_.id.bytes.data(), request_.id, sizeof request_.id);
+  copy_.node = {};
   has_failed_ = false;
 }
 
@@ -37,7 +38,6 @@ RangeTask::Next RangeTask::use(SourceNode node, uint32_t slot, uint64_t generati
   copy_.slot = slot;
   copy_.generation = generation;
   copy_.offset = copy_.is_record() ? 0 : offset;
-  result_.node = node.node;
   has_bytes_ = false;
   return needs_pass() ? Next::kPostCheck : Next::kPostRead;
 }
@@ -88,7 +88,7 @@ RangeTask::Next RangeTask::on_check_done(const Result<SlotSighting>& result) {
 }
 
 RangeTask::Next RangeTask::succeed() {
-  result_.verdict = RangeVerdict::kOk;
+  set_verdict(RangeVerdict::kOk);
   return Next::kDone;
 }
 
@@ -101,15 +101,25 @@ RangeTask::Next RangeTask::fail(const Error& error) {
     note_failure(RangeVerdict::kMoved);
   } else if (code == ErrorCode::kLimit) {
     note_failure(RangeVerdict::kLate);
+  } else if (code == ErrorCode::kDisconnected) {
+    note_failure(RangeVerdict::kUnreachable);
   } else {
-    const bool is_storage = copy_.is_record() && code != ErrorCode::kDisconnected;
-    note_failure(is_storage ? RangeVerdict::kUnreadable : RangeVerdict::kUnreachable);
+    note_failure(copy_.is_record() ? RangeVerdict::kUnreadable : RangeVerdict::kStalled);
   }
   return Next::kPickSource;
 }
 
 void RangeTask::note_failure(RangeVerdict why) {
-  if (!std::exchange(has_failed_, true) || why != RangeVerdict::kDamaged) result_.verdict = why;
+  const auto hope = [](RangeVerdict verdict) {
+    if (verdict == RangeVerdict::kDamaged) return 0;
+    return verdict == RangeVerdict::kUnreachable ? 1 : 2;
+  };
+  if (!std::exchange(has_failed_, true) || hope(why) >= hope(result_.verdict)) set_verdict(why);
+}
+
+void RangeTask::set_verdict(RangeVerdict verdict) {
+  result_.verdict = verdict;
+  result_.holder = {copy_.node.node, static_cast<uint32_t>(copy_.node.incarnation)};
 }
 
 }  // namespace obj

@@ -31,7 +31,7 @@ class RangeTask {
 
   Next on_read_done(const Result<ReadProof>& result);
   Next on_check_done(const Result<SlotSighting>& result);
-  // The current source has failed. The range is damaged only if all sources are.
+  // The current source has failed. The most hopeful failure among the sources is the verdict.
   void note_failure(session::RangeVerdict why);
 
   ReadOrder order(ReadCookie cookie, std::byte* lane_data) const;
@@ -44,6 +44,7 @@ class RangeTask {
   bool needs_pass() const;
   Next fail(const Error& error);
   Next succeed();
+  void set_verdict(session::RangeVerdict verdict);
 
   session::RangeRequest request_{};
   session::RangeResult result_{};

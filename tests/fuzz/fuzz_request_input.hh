@@ -84,7 +84,9 @@ inline void take_ranges_from(FuzzInput& input, session::RangeLane& lane) {
     range = {{static_cast<uint8_t>(input.below(6))},
              input.pick({0, 1, 64, 4096, UINT64_MAX}),
              static_cast<uint32_t>(input.pick({0, 1, 64, 4096, kBytes, UINT32_MAX})),
-             static_cast<uint32_t>(input.pick({0, 1, kBytes - 64, kBytes, UINT32_MAX}))};
+             static_cast<uint32_t>(input.pick({0, 1, kBytes - 64, kBytes, UINT32_MAX})),
+             {},
+             0};
   }
 }
 

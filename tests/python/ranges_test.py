@@ -4,11 +4,13 @@ import asyncio
 import concurrent.futures
 import contextlib
 import os
+import pathlib
 import random
 import signal
 import socket
 import struct
 import subprocess
+import threading
 
 import numpy as np
 import pytest
@@ -22,14 +24,14 @@ SPANS = [(0, 1), (7, 5000), (MIB - 3, 20_000), (3, len(LARGE) - 3), (len(LARGE),
 
 
 @contextlib.contextmanager
-def cluster(same_host="off", **settings):
+def cluster(same_host="off", of_reader=None, **settings):
     """A holder, and a reader whose arena is smaller than LARGE."""
     with socket.create_server(("127.0.0.1", 0)) as probe:
         directory = f"127.0.0.1:{probe.getsockname()[1]}"
     options = {"listen": "127.0.0.1:0", "net_devices": "lo", "same_host": same_host,
                "transport": os.environ.get("OBJ_TEST_TRANSPORT", "ucx")}
     with (support.start(directory_listen=directory, **options, **settings) as holder,
-          support.start("4M", directory=directory, **options) as reader):
+          support.start("4M", directory=directory, **options, **(of_reader or {})) as reader):
         holder.put("large", LARGE)
         reader.read_range("large", 0, 0, DEADLINE)
         yield holder, reader
@@ -153,6 +155,87 @@ def test_spilled_objects_stay_in_storage(tmp_path):
             check_spans(store)
             assert store.read_range("small", 4000, 5000) == LARGE[4000:9000]
         assert holder.describe("large").state == "spilled"
+
+
+def check_records(stores, objects):
+    """Reads the start, the middle and the end of each object, which must stay in storage."""
+    spans = [(key, at, 700) for key, data in objects.items()
+             for at in (0, len(data) // 2, len(data) - 700)]
+    for store in stores:
+        assert store.read_ranges(spans, 4 * DEADLINE) == [
+            objects[key][at:at + size] for key, at, size in spans]
+        assert {entry.state for entry in store.list()} <= {"spilled"}
+
+
+def spill(holder, objects):
+    for key, data in objects.items():
+        holder.put(key, data)
+    support.objctl(holder, "spill", "--all")
+    holder.create("takes the whole arena", 32 * MIB, timeout=DEADLINE).abort()
+    wait_until(lambda: {entry.state for entry in holder.list()} == {"spilled"})
+
+
+@pytest.mark.parametrize("codec", ["lz4", "zstd"])
+def test_ranges_of_compressed_records(tmp_path, codec):
+    objects = {f"text {lines}": b"".join(b"%7d is a line like all the others\n" % number
+                                         for number in range(lines)) for lines in (200, 25_000)}
+    with cluster(spill_directory=[tmp_path], spill_compression=codec,
+                 local_fs_capacity_threshold=1) as (holder, reader):
+        holder.delete("large")
+        spill(holder, objects)
+        stored = support.status(holder)["storage"]["directories"][0]["live_bytes"]
+        assert 0 < stored < sum(map(len, objects.values())) / 2
+        check_records((reader, holder), objects)
+
+
+@pytest.fixture
+def bucket(tmp_path, monkeypatch):
+    """The URL of an empty bucket on a server of its own."""
+    script = pathlib.Path(__file__).parents[1] / "spill/s3/support/s3_server.py"
+    monkeypatch.setenv("AWS_ACCESS_KEY_ID", "test:tester")
+    monkeypatch.setenv("AWS_SECRET_ACCESS_KEY", "testing")
+    monkeypatch.delenv("AWS_SESSION_TOKEN", raising=False)
+    with subprocess.Popen(["/usr/bin/python3", script, tmp_path, "bucket"], stdin=subprocess.PIPE,
+                          stdout=subprocess.PIPE, text=True) as server:
+        try:
+            word, _, rest = server.stdout.readline().strip().partition(" ")
+            if word == "skip":
+                pytest.skip(rest)
+            yield f"s3://bucket/ranges?endpoint=http://127.0.0.1:{int(rest)}"
+        finally:
+            server.kill()
+
+
+@pytest.mark.parametrize("is_shared", [False, True])
+def test_ranges_in_a_bucket(bucket, is_shared):
+    objects = {"packed": LARGE[:9000], "alone": LARGE[:3 * MIB + 5]}
+    storage = {"spill_directory": [bucket]}
+    with cluster(of_reader=storage if is_shared else None, **storage) as (holder, reader):
+        holder.delete("large")
+        spill(holder, objects)
+        check_records((reader, holder), objects)
+
+
+def test_ranges_of_one_id_are_from_one_put_while_it_is_replaced(nodes):
+    holder, _ = nodes
+    done = threading.Event()
+
+    def replace():
+        number = 0
+        while not done.wait(0.002):
+            number += 1
+            holder.delete("replaced")
+            holder.put("replaced", bytes([number % 256]) * 4096, timeout=DEADLINE)
+
+    writer = Background(replace)
+    try:
+        for _ in range(50):
+            head, _, tail = holder.read_ranges(
+                [("replaced", 0, 8), ("large", 0, 12 * MIB), ("replaced", 4088, 8)], DEADLINE)
+            assert head == tail
+    finally:
+        done.set()
+    assert writer.result() is None
 
 
 def test_ranges_in_the_fallback_file(tmp_path):

@@ -108,8 +108,8 @@ class Ranges : public ::testing::Test {
       got[i].bytes.resize(std::min(wanted[i].size_bytes, 16 * kMiB));
       ranges[i] = {{}, wanted[i].offset, wanted[i].size_bytes, got[i].bytes.data(), 0, 0, 0};
       std::memcpy(ranges[i].id.bytes, whole_id(wanted[i].id).bytes.data(), OBJ_ID_BYTES);
-      batch.add(ranges[i]);
     }
+    for (obj_range* const range : client::grouped_by_id(ranges)) batch.add(*range);
     for (run_round(batch); batch.has_open(); run_round(batch)) {
       cluster.run_ms(4);
       if (cluster.now_ns() >= batch.deadline_ns()) break;
@@ -162,7 +162,7 @@ class Ranges : public ::testing::Test {
   // One request of one range, as a client may write it.
   uint32_t ask(uint32_t id, uint32_t size_bytes, int32_t timeout_ms, uint32_t at = 0) {
     session::RangeRequest& request = reader().range_lanes[0].requests[0];
-    request = {{}, 0, size_bytes, at};
+    request = {{}, 0, size_bytes, at, {}, 0};
     std::memcpy(request.id, whole_id(id).bytes.data(), sizeof request.id);
     return reader().ask(op::ReadRanges{0, 1, timeout_ms});
   }
@@ -340,6 +340,187 @@ TEST_F(Ranges, a_range_starts_again_when_its_object_is_put_again) {
   expect_read({{1, 1, 6 * kMiB - 1}});
 }
 
+// The ranges of the id are in different lanes, and other ids stand between them.
+TEST_F(Ranges, all_ranges_of_an_id_are_from_one_put) {
+  start(kHolder, 8 * kMiB);
+  start(kReader);
+  put(kHolder, 2, 1000);
+  const std::vector<Wanted> wanted = {{1, 0, 100},  {2, 0, 10}, {1, 4 * kMiB, 1}, {1, 0, kMiB},
+                                      {1, 1, kMiB}, {2, 5, 10}, {1, 2, kMiB}};
+  for (const bool is_put_again : {true, false}) {
+    await(holder(), holder().ask(op::Delete{whole_id(1)}));
+    put(kHolder, 1, 2 * kMiB);
+    ASSERT_TRUE(cluster.settle());
+    after_lane = [&, lanes = 0]() mutable {
+      if (++lanes != 1) return;
+      await(holder(), holder().ask(op::Delete{whole_id(1)}));
+      if (is_put_again) put(kHolder, 1, 5 * kMiB, 1);
+      cluster.settle();
+    };
+    const std::vector<Got> got = read(wanted, 5000, false);
+    for (size_t i = 0; i < wanted.size(); i++) {
+      const bool exists = is_put_again || wanted[i].id == 2;
+      ASSERT_EQ(got[i].status, exists ? OBJ_OK : OBJ_ENOTFOUND) << i;
+      EXPECT_TRUE(!exists || got[i].is_part_of(objects.at(wanted[i].id), wanted[i].offset)) << i;
+    }
+  }
+}
+
+// The delete waits behind others, so the lookup reaches the directory first.
+TEST_F(Ranges, a_range_that_follows_a_delete_on_its_node_finds_nothing) {
+  start(kHolder);
+  start(kReader);
+  put(kHolder, 1, 1000);
+  ASSERT_TRUE(cluster.settle());
+  cluster.freeze_directory(true);
+  for (uint32_t other = 0; other < directory::DirectoryClient::kQuestionBatchesMax; other++) {
+    reader().ask(op::Delete{whole_id(100 + other)});
+    cluster.run_ms(2);
+  }
+  const uint32_t deleting = reader().ask(op::Delete{whole_id(1)});
+  const uint32_t reading = ask(1, 0, 5000);
+  cluster.run_ms(5);
+  cluster.freeze_directory(false);
+  await(reader(), reading);
+  EXPECT_EQ(verdict(), RangeVerdict::kAbsent);
+  EXPECT_EQ(await(reader(), deleting).outcome, Outcome::kOk);
+  EXPECT_EQ(status_of({1, 0, 10}, 5000, false), OBJ_ENOTFOUND);
+}
+
+class LimitedRanges : public Ranges {
+ protected:
+  LimitedRanges() {
+    store(disks[kReader], 3, 3 * kMiB);
+    start(kHolder, 32 * kMiB);
+    start(kReader, 24 * kMiB, &disks[kReader]);
+    put(kHolder, 1, 8 * kMiB);
+    EXPECT_TRUE(cluster.settle());
+  }
+  PullManager& pulls() { return reader().objects.driver().manager(); }
+  uint64_t ms_to_read(const std::vector<Wanted>& wanted) {
+    const uint64_t begin_ns = cluster.now_ns();
+    expect_read(wanted, 60'000);
+    return (cluster.now_ns() - begin_ns) / kMs;
+  }
+};
+
+// The last lane is not waited for.
+TEST_F(LimitedRanges, the_limits_of_the_node_and_of_gets_hold_for_remote_ranges) {
+  pulls().set_pull_bandwidth(PullClass::kPrefetch, 1, cluster.now_ns());
+  EXPECT_LT(ms_to_read({{1, 0, 8 * kMiB}}), 100U);
+  pulls().set_pull_bandwidth(10 * kMiB, cluster.now_ns());
+  EXPECT_NEAR(static_cast<double>(ms_to_read({{1, 0, 8 * kMiB}})), 710, 30);
+  pulls().set_pull_bandwidth(0, cluster.now_ns());
+  pulls().set_pull_bandwidth(PullClass::kGet, 10 * kMiB, cluster.now_ns());
+  EXPECT_NEAR(static_cast<double>(ms_to_read(std::vector<Wanted>(1024, {1, 0, 4096}))), 310, 30);
+  EXPECT_LT(ms_to_read({{3, 0, 3 * kMiB}}), 80U) << "this node's storage is free";
+}
+
+TEST_F(LimitedRanges, a_wait_for_tokens_is_no_stall_and_ends_with_the_limit) {
+  cluster.step_ns = 10 * kMs;
+  pulls().set_pull_bandwidth(kMiB / 32, cluster.now_ns());
+  EXPECT_GT(ms_to_read({{1, 0, kMiB + 1000}}), 31'000U);
+  pulls().set_pull_bandwidth(1000, cluster.now_ns());
+  EXPECT_EQ(status_of({1, 0, 2 * kMiB}, 3000), OBJ_ETIMEOUT);
+  const uint32_t tag = ask(1, 1000, -1);
+  cluster.run_ms(500);
+  ASSERT_EQ(reader().answer(tag), nullptr);
+  pulls().set_pull_bandwidth(0, cluster.now_ns());
+  EXPECT_EQ(reader().ranges.next_deadline_ns(), 0U);
+  EXPECT_TRUE(cluster.run_until([&] { return reader().answer(tag) != nullptr; }, 200));
+  EXPECT_EQ(verdict(), RangeVerdict::kOk);
+}
+
+TEST_F(LimitedRanges, ranges_and_a_get_share_the_limit) {
+  put(kHolder, 2, 16 * kMiB);
+  ASSERT_TRUE(cluster.settle());
+  pulls().set_pull_bandwidth(10 * kMiB, cluster.now_ns());
+  reader().ask(op::Get{whole_id(2), 60'000, 0});
+  cluster.run_ms(50);
+  const uint64_t before = reader().objects.pulled_bytes();
+  EXPECT_NEAR(static_cast<double>(ms_to_read({{1, 0, 8 * kMiB}})), 1450, 150);
+  EXPECT_NEAR(static_cast<double>(reader().objects.pulled_bytes() - before) / kMiB, 15, 1);
+}
+
+// A get and a range begin together, and their object's only holder fails before they have it.
+class RangeBesideGet : public Ranges {
+ protected:
+  static constexpr int32_t kTimeoutMs = 8000;
+
+  RangeBesideGet() {
+    start(kHolder, 8 * kMiB);
+    start(kReader);
+    start(kThird, 8 * kMiB);
+    put(kHolder, 1, 6 * kMiB);
+    EXPECT_TRUE(cluster.settle());
+    cluster.node(kThird).objects.driver().manager().set_pull_bandwidth(kMiB, cluster.now_ns());
+  }
+  // `fault` runs after the range's first lane. No read of the range is in flight if `is_idle`.
+  void expect_same_end(const std::function<void()>& fault, bool is_idle, int status) {
+    WholeNode& getter = cluster.node(kThird);
+    const uint32_t tag = getter.ask(op::Get{whole_id(1), kTimeoutMs, 0});
+    uint64_t get_ended_ns = 0;
+    cluster.after_step = [&] {
+      if (get_ended_ns == 0 && getter.answer(tag) != nullptr) get_ended_ns = cluster.now_ns();
+    };
+    after_lane = [&, lanes = 0]() mutable {
+      if (++lanes != 1) return;
+      cluster.run_ms(20);
+      fault();
+      if (is_idle) cluster.run_ms(1200);
+    };
+    const Got got = read({{1, 0, 6 * kMiB}}, kTimeoutMs).front();
+    const uint64_t ended_ns = cluster.now_ns();
+    const Outcome outcome = await(getter, tag).outcome;
+    cluster.after_step = nullptr;
+    EXPECT_EQ(got.status, status);
+    EXPECT_EQ(got.blamed_node, status == OBJ_EUNAVAILABLE ? kHolder : 0);
+    EXPECT_EQ(outcome, status == OBJ_EUNAVAILABLE ? Outcome::kUnavailable : Outcome::kNotFound);
+    EXPECT_NEAR(static_cast<double>(ended_ns) / kMs, static_cast<double>(get_ended_ns) / kMs, 500);
+  }
+};
+
+TEST_F(RangeBesideGet, both_fail_when_the_holder_dies) {
+  expect_same_end([&] { cluster.kill_node(kHolder); }, false, OBJ_EUNAVAILABLE);
+}
+
+TEST_F(RangeBesideGet, both_fail_when_the_holder_dies_between_two_reads) {
+  expect_same_end([&] { cluster.kill_node(kHolder); }, true, OBJ_EUNAVAILABLE);
+}
+
+TEST_F(RangeBesideGet, both_wait_for_a_new_put_after_a_delete) {
+  expect_same_end([&] { holder().ask(op::Delete{whole_id(1)}); }, false, OBJ_ENOTFOUND);
+}
+
+TEST_F(Ranges, a_holder_that_only_the_directory_reaches_costs_as_much_as_for_a_get) {
+  static_assert(RangeBatch::kNoSourceGraceNs == PullOptions{}.no_source_grace_ms * kMs);
+  static_assert(RangeBatch::kGiveUpNs == PullOptions{}.give_up_ms * kMs);
+  start(kHolder);
+  start(kReader);
+  put(kHolder, 1, 1000);
+  ASSERT_TRUE(cluster.settle());
+  cluster.fabric.failures_per_1000 = 1000;
+  const uint64_t begin_ns = cluster.now_ns();
+  EXPECT_EQ(status_of({1, 0, 10}, 40'000), OBJ_EUNAVAILABLE);
+  EXPECT_NEAR(static_cast<double>(cluster.now_ns() - begin_ns) / kMs, 1500, 100);
+}
+
+TEST_F(Ranges, a_dead_holders_object_may_be_put_again_in_time_and_is_not_found_without_waiting) {
+  start(kReader);
+  start(kThird);
+  for (const bool waits : {false, true}) {
+    start(kHolder);
+    put(kHolder, 1, 1000);
+    ASSERT_TRUE(cluster.settle());
+    cluster.kill_node(kHolder);
+    cluster.after_step = [&, at_ns = cluster.now_ns() + 1400 * kMs] {
+      if (waits && cluster.now_ns() == at_ns) put(kThird, 1, 1000, 1);
+    };
+    EXPECT_EQ(status_of({1, 0, 10}, 5000, waits), waits ? OBJ_OK : OBJ_ENOTFOUND);
+    cluster.after_step = nullptr;
+  }
+}
+
 TEST_F(Ranges, a_holder_that_dies_is_replaced_or_named) {
   start(kHolder);
   start(kThird);
@@ -441,16 +622,22 @@ std::optional<int> end_after(const std::vector<RangeVerdict>& verdicts) {
   return std::nullopt;
 }
 
-TEST_F(Ranges, a_range_that_has_lost_its_source_ends_whatever_the_directory_says_next) {
+TEST_F(Ranges, a_range_that_has_lost_its_source_ends_unless_the_object_was_deleted) {
   using enum RangeVerdict;
-  for (const RangeVerdict fault : {kUnreachable, kUnreadable}) {
-    for (const RangeVerdict next : {kAbsent, kNotReady, kNoDirectory, kLate}) {
+  for (const RangeVerdict fault : {kUnreachable, kStalled, kUnreadable}) {
+    for (const RangeVerdict next : {kNotReady, kNoDirectory, kLate}) {
       EXPECT_EQ(end_after({fault, next}), OBJ_EUNAVAILABLE);
-      EXPECT_EQ(end_after({fault, next, kAbsent}), OBJ_EUNAVAILABLE);
+      EXPECT_EQ(end_after({fault, next, kHolderDied}), OBJ_EUNAVAILABLE);
       EXPECT_EQ(end_after({next}), std::nullopt);
     }
+    EXPECT_EQ(end_after({fault, kAbsent}), std::nullopt) << "it was deleted";
     EXPECT_EQ(end_after({fault, kMissing, kAbsent}), std::nullopt) << "it was deleted";
   }
+  std::vector<RangeVerdict> changing;
+  for (int round = 0; round < 40; round++)
+    changing.push_back(round % 2 == 0 ? kUnreachable : kMoved);
+  changing.push_back(kAbsent);
+  EXPECT_EQ(end_after(changing), OBJ_EUNAVAILABLE);
 }
 
 TEST_F(Ranges, a_frozen_holder_costs_only_its_ranges_and_only_until_the_deadline) {
