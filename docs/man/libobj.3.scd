@@ -233,18 +233,19 @@ and for a read-only client. A range of an object in this node's arena needs no m
 
 Each range gets a _status_, and the call returns the first that is not 0. A range that goes beyond the end of its
 object is OBJ_ERANGE. With OBJ_OK and OBJ_ERANGE, _object_bytes_ is the object's size, so an empty range asks for the size alone.
-The timeout and the other statuses are those of *obj_get*(). The buffer of a failed range may have been written, but no
-buffer is written after the call.
+A range of some bytes with a NULL _buffer_ is OBJ_EINVAL. The timeout and the other statuses are those of *obj_get*(). The
+buffer of a failed range may have been written, but no buffer is written after the call.
 
-The bytes are verified as those of a get are. Each range is from one put, even if the object is deleted and put again
-meanwhile; two ranges of one id may then be from different puts. The pull bandwidth limits of *objd.conf*(5) do not apply.
+The bytes are verified as those of a get are. All ranges of one id that a call reads are from one put: if the object is
+deleted and put again meanwhile, the call reads them all again. So read a header and its body in one call. Bytes from other
+nodes count against *pull_bandwidth* and *pull_bandwidth_get* of *objd.conf*(5).
 
 A range of a spilled object of up to 1 MiB makes its holder read the whole record. So does the first range of a larger
 one, because the checksum covers all of it. Further ranges within a minute cost the pieces of 1 MiB that they touch.
 
 _options_ is NULL, or starts from *OBJ_RANGE_OPTIONS_INIT*. With *OBJ_RANGE_NO_WAIT* in _flags_, an object that no node has
-is OBJ_ENOTFOUND at once. If _is_cancelled_ is set, the calling thread runs it with _context_ about every 50 ms; a result
-other than 0 ends the open ranges with OBJ_ECANCELLED.
+is OBJ_ENOTFOUND at once, in all its ranges. If _is_cancelled_ is set, the calling thread runs it with _context_ about every
+50 ms; a result other than 0 ends the open ranges with OBJ_ECANCELLED.
 
 # OTHER NODES
 

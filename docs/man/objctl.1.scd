@@ -83,8 +83,8 @@ These options may come before or after the command.
 	*--range* writes only _LENGTH_ bytes from _OFFSET_ on, or the rest without _LENGTH_. Both are sizes such as
 	4096 or 1M. Several ranges are written one behind the other. Only they travel, and no copy stays on this node,
 	so the object may be larger than its arena. objctl holds the ranges in its own memory, and writes nothing if one
-	goes beyond the end of the object. Each range is from one put; if the id is deleted and put again meanwhile, two ranges
-	may be from different puts. With *--range*, a ticket counts only as its id, so objd asks the directory.
+	goes beyond the end of the object. All ranges are from one put, even if the id is deleted and put again
+	meanwhile. With *--range*, a ticket counts only as its id, so objd asks the directory.
 
 	*--metadata* writes the metadata instead of the data. *--sync* returns only when the file and its name
 	are on disk.
@@ -97,6 +97,7 @@ These options may come before or after the command.
 *read-ranges* _LIST_ [*--if-exists*]
 	Read byte ranges of many objects in one batch, as *get --range* does for one object. Each line of _LIST_ is
 	_ID_ _OFFSET_:[_LENGTH_] _FILE_, and each range needs its own _FILE_. A range that fails leaves its file unchanged.
+	objctl reads a long list in parts, and ranges of one id in two parts may be from different puts.
 
 	An object that no node has fails at once, and the others may take 60 s. With *--timeout* and without
 	*--if-exists*, objctl also waits for puts. See LISTS.

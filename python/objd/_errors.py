@@ -83,7 +83,7 @@ class LostError(Error, OSError):
 
 
 class RangeError(Error, IndexError):
-    """A byte range ends behind its object, which has `object_size` bytes."""
+    """A byte range goes beyond the end of its object, which has `object_size` bytes."""
 
     object_size = 0
 

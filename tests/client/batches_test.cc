@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// tests/client/batches_test.cc -- obj_put_many(), obj_delete_many() and obj_get_many_async().
+// tests/client/batches_test.cc -- the batched puts, deletes, gets and reads of ranges.
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 #include <obj/obj.h>
@@ -108,6 +108,20 @@ class BatchesTest : public testing::Test {
   std::vector<obj_view> views_;
   std::vector<int> statuses_;
 };
+
+TEST_F(BatchesTest, a_range_without_a_buffer_fails_alone) {
+  const obj_id id = id_named("ranged");
+  ASSERT_EQ(put(client_, id, "abcdef"), OBJ_OK);
+  std::string bytes(3, '-');
+  std::vector<obj_range> ranges = {{id, 0, 1, nullptr, 0, 0, 0},
+                                   {id, 2, 3, bytes.data(), 0, 0, 0},
+                                   {id, 0, 0, nullptr, 0, 0, 0}};
+  EXPECT_EQ(obj_read_ranges(client_.get(), ranges.data(), ranges.size(), 0, nullptr), OBJ_EINVAL);
+  EXPECT_THAT(obj_last_error(), HasSubstr("its buffer is NULL"));
+  EXPECT_THAT((std::vector{ranges[0].status, ranges[1].status, ranges[2].status}),
+              ElementsAre(OBJ_EINVAL, OBJ_OK, OBJ_OK));
+  EXPECT_EQ(bytes, "cde");
+}
 
 TEST_F(BatchesTest, a_put_gathers_small_and_large_parts) {
   const std::string large(5000, 'l');

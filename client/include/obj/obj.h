@@ -312,16 +312,16 @@ struct obj_range_options {
  * obj_read_ranges() -- copy byte ranges of objects into the caller's buffers, under one timeout.
  *
  * The objects may be on any node, in memory or in storage. Only the ranges travel, and no copy
- * stays on this node, so neither they nor their objects need to fit into its arena. All bytes of
- * one range are from one put. Ids may repeat.
+ * stays on this node, so neither they nor their objects need to fit into its arena. Ids may repeat:
+ * all ranges of one id that a call reads are from one put.
  *
  *   timeout_ms  for the whole call, which also waits for objects that are not sealed yet; 0 reads
  *               only what is in this node's memory
  *   options     may be NULL
  *
- * Each status is written: OBJ_ERANGE if the range ends behind its object, or else as obj_get()
- * would return. The buffer of a failed range may have been written, but no buffer is written after
- * the call. Returns 0 if all were read, or else the first non-zero status.
+ * Each status is written: OBJ_ERANGE if the range goes beyond the end of its object, OBJ_EINVAL if
+ * it lacks a buffer, or else as obj_get() would return. The buffer of a failed range may have been
+ * written, but none is after the call. Returns 0 if all were read, or else the first other status.
  */
 int obj_read_ranges(struct obj_client *client, struct obj_range *ranges, size_t count,
 		    int32_t timeout_ms, const struct obj_range_options *options);
