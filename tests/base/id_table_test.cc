@@ -7,6 +7,7 @@
 #include <map>
 #include <memory>
 #include <random>
+#include <vector>
 
 #include "tests/seed.hh"
 
@@ -45,6 +46,35 @@ TEST(IdTable, agrees_with_a_map) {
   }
   table.for_each([&](const Record& record) { EXPECT_EQ(model.erase(ObjectId{record.id}), 1U); });
   EXPECT_TRUE(model.empty());
+}
+
+// Counts its comparisons.
+struct CountedId {
+  size_t value;
+  size_t* comparisons;
+
+  bool operator==(const CountedId& other) const {
+    ++*comparisons;
+    return value == other.value;
+  }
+};
+
+struct CountedRecord {
+  CountedId id;
+  IdLink<CountedRecord> link{};
+};
+
+TEST(IdTable, grows_so_that_its_chains_stay_short) {
+  constexpr size_t kRecords = 1000;
+  const auto hash = [](const CountedId& id) { return id.value; };
+  IdTable<CountedRecord, CountedId, decltype(hash)> table(hash);
+  size_t comparisons = 0;
+  std::vector<CountedRecord> records;
+  for (size_t i = 0; i < kRecords; i++) records.push_back({{i, &comparisons}});
+  for (CountedRecord& record : records) {
+    table.find_or_insert(record.id, [&]() -> CountedRecord& { return record; });
+  }
+  EXPECT_LE(comparisons, kRecords);
 }
 
 }  // namespace

@@ -4,12 +4,18 @@
 #include <gtest/gtest.h>
 #include <obj/obj.h>
 
+#include <array>
+#include <bit>
+#include <chrono>
 #include <cstdint>
 #include <deque>
+#include <optional>
 #include <string>
 #include <thread>
+#include <utility>
 #include <vector>
 
+#include "client/api/ticket.hh"
 #include "tests/client/support/fake_daemon.hh"
 #include "tests/client/support/open_client.hh"
 
@@ -165,6 +171,48 @@ TEST_F(BatchesTest, entries_are_published_together_on_three_quarters_of_the_tags
   EXPECT_EQ(finish(request), OBJ_OK);
 }
 
+TEST_F(BatchesTest, a_batch_advances_when_only_the_last_quarter_of_the_tags_is_free) {
+  name_objects(13);
+  for (size_t i = 0; i < ids_.size(); i++) {
+    obj_request* request = nullptr;
+    ASSERT_EQ(obj_get_async(client_.get(), &ids_[i], OBJ_FOREVER, &views_[i], &request), OBJ_OK);
+  }
+  for (const char* const name : {"a", "b"}) batch_.add(name, {"x"});
+  EXPECT_EQ(batch_.put(client_, 0), OBJ_OK) << obj_last_error();
+}
+
+TEST(Batches, hold_at_most_an_eighth_of_the_slots_unsealed) {
+  FakeDaemon daemon({.slots = 64});
+  const ClientHandle client = open_client(daemon.path());
+  Entries batch;
+  for (size_t i = 0; i < 30; i++) batch.add(std::to_string(i), {std::string(5000, 'x')});
+  daemon.freeze();
+  obj_request* request = nullptr;
+  EXPECT_EQ(obj_put_many_async(client.get(), batch.entries.data(), 30, kLongMs,
+                               batch.statuses.data(), &request),
+            OBJ_OK);
+  EXPECT_EQ(daemon.segment().header().requests.tail.load(), 8u);
+  daemon.thaw();
+  EXPECT_EQ(obj_wait_all(client.get(), &request, 1, OBJ_FOREVER, nullptr), OBJ_OK);
+}
+
+TEST(Batches, small_puts_wait_for_a_staging_block) {
+  FakeDaemon daemon({.requests_max = 1024, .slots = 8192});
+  const ClientHandle client = open_client(daemon.path());
+  Entries batch;
+  for (size_t i = 0; i < 1000; i++) batch.add(std::to_string(i), {"x"});
+  ASSERT_EQ(batch.put(client), OBJ_OK) << obj_last_error();
+  EXPECT_EQ(daemon.seen(RequestOp::kPutInline), 1000u);
+}
+
+TEST_F(BatchesTest, a_name_in_shared_options_fits_only_its_own_entry) {
+  obj_put_options named = OBJ_PUT_OPTIONS_INIT;
+  named.name = "a";
+  for (const char* const name : {"a", "b"}) batch_.add(name, {"x"}).options = &named;
+  EXPECT_EQ(batch_.put(client_), OBJ_EINVAL);
+  EXPECT_THAT(batch_.statuses, ElementsAre(OBJ_OK, OBJ_EINVAL));
+}
+
 TEST_F(BatchesTest, a_bad_entry_fails_alone) {
   char byte = 0;
   const iovec null_part{nullptr, 1};
@@ -243,6 +291,18 @@ TEST(Batches, give_up_on_a_silent_daemon) {
   EXPECT_EQ(daemon.seen(RequestOp::kSeal), 0u);
 }
 
+TEST(Batches, may_take_longer_than_the_grace_while_the_daemon_answers) {
+  FakeDaemon daemon(kSizes);
+  daemon.answer = [](const session::Request&) {
+    std::this_thread::sleep_for(std::chrono::milliseconds(25));
+    return std::optional<session::Completion>();
+  };
+  const ClientHandle client = open_impatient(daemon.path(), 2000);
+  const std::vector<obj_id> ids(100);
+  std::vector<int> statuses(ids.size());
+  EXPECT_EQ(obj_delete_many(client.get(), ids.data(), ids.size(), statuses.data()), OBJ_OK);
+}
+
 // With 4 other gets, no tag is free for the end of the call until the daemon answers again.
 TEST(Batches, a_long_get_that_gives_up_still_ends_its_call) {
   for (const size_t others : {0u, 4u}) {
@@ -270,6 +330,66 @@ TEST(Batches, a_long_get_that_gives_up_still_ends_its_call) {
         EXPECT_EQ(put(client, id_named(name), "x", {}, OBJ_FOREVER), OBJ_OK);
       }
       EXPECT_EQ(daemon.seen(RequestOp::kCallEnd), 1u) << others << " " << is_cancelled;
+    }
+  }
+}
+
+TEST(Batches, a_silent_daemon_does_not_cost_the_views_of_local_objects) {
+  FakeDaemon daemon(kSizes);
+  const ClientHandle client = open_impatient(daemon.path(), 50);
+  daemon.add_object(object_id(id_named("here")), "data", "");
+  daemon.freeze();
+  const std::array ids{id_named("here"), id_named("absent")};
+  std::array<obj_view, 2> views{};
+  std::array<int, 2> statuses{};
+  obj_request* request = nullptr;
+  ASSERT_EQ(obj_get_many_async(client.get(), ids.data(), ids.size(), 1, 0, views.data(),
+                               statuses.data(), &request),
+            OBJ_OK);
+  EXPECT_EQ(obj_wait_all(client.get(), &request, 1, OBJ_FOREVER, nullptr), OBJ_ETIMEOUT);
+  ASSERT_THAT(statuses, ElementsAre(OBJ_OK, OBJ_ETIMEOUT));
+  EXPECT_EQ(data_of(views[0]), "data");
+}
+
+// Runs `call` with a daemon that shows each request to `see` first. `see` runs in another thread.
+template <class See, class Call>
+void with_watched_daemon(See see, Call call) {
+  FakeDaemon daemon(kSizes);
+  daemon.answer = [&](const session::Request& request) {
+    see(request);
+    return std::optional<session::Completion>();
+  };
+  call(open_client(daemon.path()));
+}
+
+TEST(Batches, a_get_sends_the_holders_of_its_tickets_and_its_flag_in_one_call) {
+  constexpr uint32_t kHolder = 7;
+  std::array<obj_ticket, 2> tickets{};
+  tickets.fill(std::bit_cast<obj_ticket>(client::Ticket{ObjectId{}, kHolder}.encode()));
+  for (const bool is_async : {false, true}) {
+    std::vector<session::Request> gets;
+    const auto see = [&](const session::Request& request) {
+      if (request.op == RequestOp::kGet) gets.push_back(request);
+    };
+    with_watched_daemon(see, [&](const ClientHandle& client) {
+      std::array<obj_view, 2> views{};
+      std::array<int, 2> statuses{};
+      obj_request* request = nullptr;
+      const auto get = [&](uint32_t flags) {
+        return is_async ? obj_get_many_by_ticket_async(client.get(), tickets.data(), 2, 20, flags,
+                                                       views.data(), statuses.data(), &request)
+                        : obj_get_many_by_ticket(client.get(), tickets.data(), 2, 20, flags,
+                                                 views.data(), statuses.data());
+      };
+      EXPECT_EQ(get(OBJ_GET_IF_EXISTS << 1), OBJ_EINVAL);
+      get(OBJ_GET_IF_EXISTS);
+      obj_wait_all(client.get(), &request, 1, OBJ_FOREVER, nullptr);
+    });
+    ASSERT_EQ(gets.size(), 2u) << is_async;
+    EXPECT_NE(gets[0].flags, gets[1].flags) << "the first announces the second";
+    for (const session::Request& request : gets) {
+      EXPECT_EQ(request.get.holder, kHolder) << is_async;
+      EXPECT_EQ(request.get.if_exists, 1u) << is_async;
     }
   }
 }
@@ -303,6 +423,16 @@ TEST_F(BatchesTest, a_damaged_ticket_fails_alone) {
   EXPECT_EQ(data_of(views_[1]), "good");
 }
 
+TEST_F(BatchesTest, a_long_get_that_begins_after_its_deadline_calls_nothing_absent) {
+  name_objects(40);
+  daemon_.freeze();
+  obj_request* const request = start_get(1);
+  std::this_thread::sleep_for(std::chrono::milliseconds(5));
+  daemon_.thaw();
+  EXPECT_EQ(finish(request), OBJ_ETIMEOUT);
+  EXPECT_THAT(statuses_, Each(OBJ_ETIMEOUT));
+}
+
 class MultiGetTest : public BatchesTest, public testing::WithParamInterface<size_t> {
  protected:
   MultiGetTest() {
@@ -327,6 +457,17 @@ TEST_P(MultiGetTest, waits_without_views_and_then_has_all) {
   const uint32_t gets = daemon_.seen(RequestOp::kGet);
   EXPECT_EQ(finish(start_get(kLongMs)), OBJ_OK);
   EXPECT_EQ(daemon_.seen(RequestOp::kGet), gets);
+}
+
+TEST_P(MultiGetTest, gives_back_the_views_from_before_its_first_miss) {
+  std::swap(ids_.front(), ids_.back());
+  obj_request* request = start_get(kLongMs);
+  for (const obj_view& view : views_) EXPECT_EQ(view.data, nullptr);
+  ASSERT_EQ(put(client_, ids_.back(), "late"), OBJ_OK);
+  ASSERT_EQ(finish(request), OBJ_OK) << obj_last_error();
+  EXPECT_EQ(data_of(views_.front()), "early");
+  obj_release_many(client_.get(), views_.data(), views_.size());
+  expect_all_pins_free();
 }
 
 TEST_P(MultiGetTest, returns_what_is_there_at_the_deadline) {

@@ -123,6 +123,30 @@ TEST_F(CompletionFdTest, drives_large_puts_and_batches_through_their_steps) {
   EXPECT_EQ(daemon_.seen(RequestOp::kSeal), 201u);
 }
 
+// A timer would rescue a forgotten put, but only after 10 ms.
+TEST_F(CompletionFdTest, the_first_collection_after_a_grant_seals_the_put) {
+  std::string data(100'000, 'x');
+  const iovec part{data.data(), data.size()};
+  const obj_put_entry entry{&id_, &part, 1, nullptr, 0, nullptr};
+  int status = 77;
+  obj_request* request = nullptr;
+  daemon_.freeze();
+  EXPECT_EQ(obj_put_many_async(client_.get(), &entry, 1, 0, &status, &request), OBJ_OK);
+  EXPECT_EQ(obj_watch(client_.get(), request, nullptr), OBJ_OK);
+  daemon_.thaw();
+  EXPECT_EQ(next_completion().status, OBJ_OK);
+  EXPECT_LE(wake_ups_, 2u) << "for the grant and for the answer to the seal";
+}
+
+TEST_F(CompletionFdTest, empties_the_doorbell_because_a_full_one_cannot_ring) {
+  daemon_.freeze();
+  watch_get(0);
+  daemon_.thaw();
+  EXPECT_EQ(next_completion().status, OBJ_ENOTFOUND);
+  pollfd bell{daemon_.segment().bell_to_client.get(), POLLIN, 0};
+  EXPECT_EQ(::poll(&bell, 1, 0), 0);
+}
+
 TEST_F(CompletionFdTest, a_failure_ends_the_list_so_that_its_message_can_be_read) {
   std::array<obj_request*, 2> requests{};
   for (obj_request*& request : requests) {
@@ -138,6 +162,12 @@ TEST_F(CompletionFdTest, a_failure_ends_the_list_so_that_its_message_can_be_read
     EXPECT_EQ(count, 1u);
     EXPECT_THAT(obj_last_error(), HasSubstr("was not found"));
   }
+}
+
+TEST_F(CompletionFdTest, a_collection_without_room_is_refused) {
+  obj_completion completion{};
+  size_t count = 0;
+  EXPECT_EQ(obj_collect(client_.get(), &completion, 0, &count), OBJ_EINVAL);
 }
 
 TEST_F(CompletionFdTest, stays_readable_once_the_daemon_is_gone) {
@@ -188,6 +218,13 @@ TEST_F(SilentDaemonTest, a_watched_request_ends_by_the_timer) {
   EXPECT_THAT(obj_last_error(), HasSubstr("does not answer"));
   EXPECT_LE(wake_ups_, 2u);
   EXPECT_FALSE(is_readable());
+}
+
+TEST_F(SilentDaemonTest, the_timer_is_set_again_after_it_has_run_out) {
+  for (int round = 0; round < 2; round++) {
+    watch_get(10);
+    ASSERT_EQ(next_completion().status, OBJ_ETIMEOUT) << round;
+  }
 }
 
 TEST_F(SilentDaemonTest, a_watched_batch_ends_by_the_timer) {

@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // tests/client/fork_test.cc -- a forked child can read what its parent holds, and do nothing to it.
+#include <fcntl.h>
 #include <gtest/gtest.h>
 #include <obj/obj.h>
 #include <sys/mman.h>
@@ -106,6 +107,17 @@ TEST_F(ForkTest, the_session_segment_is_not_there_in_the_child) {
               return arena == 6;
             }),
             0);
+}
+
+TEST_F(ForkTest, close_in_the_child_closes_its_completion_descriptor) {
+  int fd = -1;
+  ASSERT_EQ(obj_completion_fd(client_.get(), &fd), OBJ_OK);
+  const auto closes_it = [&] {
+    obj_close(client_.get());
+    return ::fcntl(fd, F_GETFD) == -1;
+  };
+  EXPECT_EQ(run_in_child(closes_it), 0);
+  EXPECT_NE(::fcntl(fd, F_GETFD), -1);
 }
 
 TEST_F(ForkTest, close_in_the_child_does_not_unmap_what_took_the_segments_place) {

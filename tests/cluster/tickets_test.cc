@@ -128,5 +128,17 @@ TEST(Lookups, of_more_ids_than_the_session_has_requests_keep_their_order) {
               Gives(OBJ_ENOTFOUND));
 }
 
+TEST(Lookups, do_not_find_an_object_that_is_not_sealed) {
+  TestCluster cluster(1);
+  obj_client* const client = cluster[0].client.get();
+  const obj_id id = id_of("open");
+  obj_buffer buffer{};
+  ASSERT_THAT(obj_create(client, &id, 7, 0, kPatienceMs, &buffer), Gives(OBJ_OK));
+  obj_presence found{};
+  ASSERT_THAT(obj_lookup(client, &id, 1, kPatienceMs, &found), Gives(OBJ_OK));
+  EXPECT_EQ(found.status, OBJ_ENOTFOUND);
+  EXPECT_EQ(found.place, OBJ_PLACE_CREATING);
+}
+
 }  // namespace
 }  // namespace obj::tickets_test

@@ -129,6 +129,71 @@ TEST(Broadcasts, a_tree_that_ends_during_a_rebuild_calls_nothing_absent) {
   EXPECT_TRUE(audience.told[3].empty());
 }
 
+// Each reader has the one before it as its sender.
+void start_chain(Audience& audience, NodeId last) {
+  for (NodeId node = 2; node <= last; node++) audience.subscribe(node);
+  for (NodeId node = 2; node <= last; node++) audience.hold(node, CopyState::kPartial);
+}
+
+TEST(Broadcasts, readers_are_polled_only_if_one_reads_from_another) {
+  Audience audience(3, kLargeBytes);
+  start_chain(audience, 2);
+  audience.subscribe(3);
+  EXPECT_TRUE(audience.state.broadcasts().end_round().empty());
+  audience.hold(3, CopyState::kPartial);
+  EXPECT_EQ(audience.state.broadcasts().end_round().size(), 2u);
+}
+
+TEST(Broadcasts, a_reader_that_leaves_and_keeps_its_partial_copy_loses_its_child) {
+  for (const bool is_disconnected : {false, true}) {
+    Audience audience(4, kLargeBytes);
+    start_chain(audience, 4);
+    ASSERT_TRUE(audience.told[4].contains(3));
+    is_disconnected ? audience.state.peer_gone(3) : audience.unsubscribe(3);
+    for (int round = 0; round < 2; round++) audience.state.broadcasts().end_round();
+    EXPECT_FALSE(audience.told[4].contains(3)) << is_disconnected;
+    EXPECT_TRUE(audience.told[4].contains(2)) << is_disconnected;
+  }
+}
+
+TEST(Broadcasts, a_tree_takes_in_the_reader_that_began_alone) {
+  Audience audience(3, kLargeBytes);
+  start_chain(audience, 2);
+  audience.subscribe(3);
+  audience.hold(3, CopyState::kPartial);
+  EXPECT_EQ(audience.told[2].at(kHolder).use, SourceUse::kSender);
+  EXPECT_EQ(audience.told[3].at(kHolder).use, SourceUse::kStandby);
+  EXPECT_EQ(audience.told[3].at(2).use, SourceUse::kSender);
+}
+
+TEST(Broadcasts, a_finished_reader_replaces_the_first_holder) {
+  Audience audience(4, kLargeBytes);
+  start_chain(audience, 4);
+  audience.hold(2, CopyState::kSealed);
+  audience.withdraw(kHolder);
+  EXPECT_EQ(audience.told[4].at(2).use, SourceUse::kStandby);
+  EXPECT_EQ(audience.told[4].at(3).use, SourceUse::kSender);
+}
+
+TEST(Broadcasts, the_holder_feeds_at_most_two_readers_however_many_are_slow) {
+  constexpr uint32_t kNodes = 8;
+  constexpr uint64_t kRounds = 200;
+  Audience audience(kNodes, kLargeBytes);
+  start_chain(audience, kNodes);
+  const auto reads_from_holder = [](const auto& each) {
+    return each.second.at(kHolder).use == SourceUse::kSender;
+  };
+  for (uint64_t round = 1; round <= kRounds; round++) {
+    audience.state.broadcasts().end_round();
+    ASSERT_LE(std::ranges::count_if(audience.told, reads_from_holder), 2) << round;
+    // No reader can send, so only those that read from the holder advance.
+    for (const auto& each : audience.told) {
+      if (!reads_from_holder(each)) continue;
+      audience.state.broadcasts().on_progress(audience.id, each.first, round * 1000);
+    }
+  }
+}
+
 // Follows the senders upwards. A node that has just left keeps its place for two rounds.
 bool is_fed(const Audience& audience, NodeId node) {
   for (size_t hops = 0; hops <= audience.told.size(); hops++) {

@@ -1,10 +1,12 @@
 # SPDX-License-Identifier: Apache-2.0
 """The calls of store.aio under asyncio."""
 import asyncio
+import contextlib
 import functools
 import gc
 import os
 import pathlib
+import selectors
 import signal
 import subprocess
 import sys
@@ -140,6 +142,22 @@ async def test_more_tasks_and_keys_than_a_session_has_requests(store):
     store.put("blocking", 1)
     await store.aio.put_many({key: key for key in keys}, timeout=DEADLINE)
     assert await singles == keys and await together == keys * 2
+
+
+def test_a_finished_wait_cancels_the_rest_and_leaves_the_loop(store):
+    selector = selectors.DefaultSelector()
+
+    async def wait_for_one():
+        descriptors = len(selector.get_map())
+        task = await started(store.aio.wait(["never", "late"], 1))
+        assert len(selector.get_map()) == descriptors + 1
+        store.put("late", 1)
+        await task
+        while len(selector.get_map()) > descriptors:
+            await asyncio.sleep(0.01)
+
+    with contextlib.closing(asyncio.SelectorEventLoop(selector)) as loop:
+        loop.run_until_complete(asyncio.wait_for(wait_for_one(), DEADLINE))
 
 
 def test_loops_of_several_threads_share_a_store(store):

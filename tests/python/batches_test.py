@@ -25,6 +25,15 @@ def test_buffers_are_concatenated(store):
     assert store.get_many(["few", "none"]) == [b"abc", b""]
 
 
+def test_buffers_are_concatenated_in_the_fallback_file(tmp_path):
+    with support.start(fallback_directory=tmp_path, oom_grace_period_s=0) as store:
+        store.put("filler", bytes(24 * MIB))
+        filler = store.get_buffer("filler")
+        parts = [b"a" * 5 * MIB, b"b", b"c" * 7 * MIB]
+        store.put_buffers({"joined": parts})
+        assert (store.get("joined") == b"".join(parts)) is True and len(filler) == 24 * MIB
+
+
 def test_each_item_has_its_outcome(store):
     store.put("taken", 0)
     items = [("a", 1), ("taken", 2), ("a", 3), ("huge", bytes(33 * MIB)), ("b", 4)]
@@ -42,6 +51,7 @@ def test_each_item_has_its_outcome(store):
     ("store.put_many([('a', 1), (7, 2)])", TypeError),
     ("store.put_many({'a': 1}, rebuild=print)", TypeError),
     ("store.put_buffers({'a': b'not a list'})", TypeError),
+    ("store.put_buffers({'a': np.zeros((2, 2))})", TypeError),
     ("store.put_buffers({'a': [memoryview(b'abcd')[::2]]})", BufferError),
     ("store.delete_many('a')", TypeError),
     ("objd.connect(store.socket, read_only=True).put_many({'a': 1})", objd.ReadOnlyError),

@@ -162,6 +162,21 @@ TEST_F(Deletes, a_get_that_waits_for_no_put_ends_when_the_withheld_record_is_del
   EXPECT_LT(cluster.now_ns() - begin_ns, 5'000'000'000u);
 }
 
+TEST_F(Deletes, a_lookup_does_not_know_whether_a_withheld_record_exists) {
+  options[1].disk = nullptr;
+  delete_while_the_holder_is_dead();
+  cluster.kill_node(1);
+  restart_directory();
+  start(2);
+  const uint32_t tag = node(2).ask(op::Lookup{{whole_id(1)}, 10'000});
+  ASSERT_EQ(await(2, tag).completion.outcome, Outcome::kOk);
+  session::Presence found;
+  const std::vector<std::byte>& bytes = node(2).clients.results[{1, tag}];
+  ASSERT_EQ(bytes.size(), sizeof found);
+  std::memcpy(static_cast<void*>(&found), bytes.data(), sizeof found);
+  EXPECT_EQ(found.place, session::Place::kUnknown);
+}
+
 TEST_F(Deletes, the_operator_can_have_records_served_without_a_directory) {
   delete_while_the_holder_is_dead();
   cluster.kill_directory();

@@ -78,7 +78,9 @@ class WholeTickets : public testing::Test {
                                 int32_t timeout_ms = 5000) {
     op::Lookup lookup{{}, timeout_ms};
     for (const uint32_t id : ids) lookup.ids.push_back(whole_id(id));
-    const uint32_t tag = node(at).ask(lookup);
+    return found_by(at, node(at).ask(lookup));
+  }
+  std::vector<Presence> found_by(uint32_t at, uint32_t tag) {
     EXPECT_EQ(await(at, tag).completion.outcome, Outcome::kOk);
     const std::vector<std::byte>& bytes = node(at).clients.results[{1, tag}];
     std::vector<Presence> found(bytes.size() / sizeof(Presence));
@@ -164,6 +166,44 @@ TEST_F(WholeTickets, a_lookup_whose_answer_takes_several_messages_does_not_pause
   EXPECT_LT(took_ms, 15U);
 }
 
+TEST_F(WholeTickets, a_lookup_names_the_nearest_of_several_copies) {
+  start(2, &other_disk);
+  put(2, 1);
+  ASSERT_TRUE(cluster.settle());
+  ASSERT_TRUE(reads(3, 1, {}));
+  ASSERT_EQ(ask(2, op::Spill{whole_id(1)}), Outcome::kOk);
+  put_cold(2, 2);
+  ASSERT_FALSE(node(2).store.look_up(whole_id(1)));
+  cluster.run_ms(100);
+  EXPECT_EQ(places(1, {1}), std::vector{Place::kRemoteMemory});
+}
+
+TEST_F(WholeTickets, a_lookup_trusts_this_node_over_an_older_answer) {
+  put(2, 2);
+  ASSERT_TRUE(cluster.settle());
+  cluster.freeze_directory(true);
+  const uint32_t tag = node(1).ask(op::Lookup{{whole_id(2), whole_id(3)}, 5000});
+  cluster.run_ms(5);
+  put(1, 3);
+  node(1).ask(op::Delete{whole_id(2)});
+  cluster.run_ms(5);
+  cluster.freeze_directory(false);
+  const std::vector<Presence> found = found_by(1, tag);
+  EXPECT_EQ(found.at(0).place, Place::kNowhere);
+  EXPECT_EQ(found.at(1).place, Place::kLocalMemory);
+}
+
+TEST_F(WholeTickets, lookups_of_one_turn_keep_their_own_session_and_deadline) {
+  cluster.freeze_directory(true);
+  const uint32_t patient = node(1).ask(op::Lookup{{whole_id(1)}, 5000});
+  const uint32_t hasty = node(1).ask(op::Lookup{{whole_id(1)}, 10});
+  const uint32_t of_another = node(1).ask(op::Lookup{{whole_id(1)}, 10}, 7);
+  cluster.run_ms(20);
+  EXPECT_EQ(node(1).answer(patient), nullptr);
+  EXPECT_NE(node(1).answer(hasty), nullptr);
+  EXPECT_NE(node(1).answer(of_another, 7), nullptr);
+}
+
 TEST_F(WholeTickets, a_lookup_ends_with_its_session) {
   cluster.freeze_directory(true);
   const uint32_t tag = node(1).ask(op::Lookup{{whole_id(1)}, -1}, 7);
@@ -218,6 +258,35 @@ TEST_F(WholeTickets, a_miss_does_not_rest_on_the_answer_to_an_earlier_get) {
   EXPECT_TRUE(has_read(1, tag, 1));
 }
 
+TEST_F(WholeTickets, a_denial_by_the_holder_does_not_revive_an_old_answer_of_the_directory) {
+  node(1).ask(get(1, {}));
+  cluster.run_ms(10);
+  cluster.freeze_directory(true);
+  put(3, 1);
+  const uint32_t tag = node(1).ask(get(1, {.holder = 2, .if_exists = true}));
+  cluster.run_ms(100);
+  EXPECT_EQ(node(1).answer(tag), nullptr);
+}
+
+TEST_F(WholeTickets, a_denial_from_before_the_put_does_not_fail_a_get_from_after_it) {
+  constexpr GetHints kHints{.holder = 2, .if_exists = true};
+  cut_from_directory(2, true);
+  node(2).freeze(true);
+  node(1).ask(get(1, kHints));
+  cluster.run_ms(50);
+  node(1).freeze(true);
+  node(2).freeze(false);
+  cluster.run_ms(5);
+  put(2, 1);
+  node(2).freeze(true);
+  node(1).freeze(false);
+  // The denial waits in the connection when this get begins.
+  const uint32_t tag = node(1).ask(get(1, kHints));
+  cluster.run_ms(50);
+  node(2).freeze(false);
+  EXPECT_TRUE(has_read(1, tag, 1));
+}
+
 TEST_F(WholeTickets, later_gets_of_the_same_id_do_not_delay_a_miss) {
   for (const uint32_t holder : {0U, 2U}) {
     std::vector<uint32_t> tags;
@@ -226,7 +295,10 @@ TEST_F(WholeTickets, later_gets_of_the_same_id_do_not_delay_a_miss) {
       cluster.step();
     }
     for (size_t i = 0; i < 50; i++) ASSERT_NE(node(1).answer(tags[i]), nullptr) << holder;
-    for (const uint32_t tag : tags) EXPECT_EQ(await(1, tag).completion.outcome, Outcome::kNotFound);
+    for (const uint32_t tag : tags) {
+      EXPECT_EQ(await(1, tag).completion.outcome, Outcome::kNotFound);
+      EXPECT_LT(took_ms, 50U) << holder;
+    }
   }
 }
 
@@ -292,6 +364,18 @@ TEST_F(WholeTickets, a_ticket_outlives_a_spill_and_a_restart_of_its_holder) {
   EXPECT_TRUE(reads(1, 2, {.holder = 2}));
 }
 
+TEST_F(WholeTickets, the_holder_is_asked_again_if_its_answer_has_gone_stale) {
+  cluster.freeze_directory(true);
+  put(2, 1);
+  node(2).freeze_reads(true);
+  const uint32_t tag = node(1).ask(get(1, {.holder = 2}));
+  cluster.run_ms(5);
+  node(2).store.withdraw(whole_id(1));
+  put(2, 1, 5);
+  node(2).freeze_reads(false);
+  EXPECT_TRUE(has_read(1, tag, 1, 5));
+}
+
 TEST_F(WholeTickets, a_wrong_holder_falls_back_to_the_directory) {
   for (uint32_t id = 1; id <= 5; id++) put(2, id);
   ASSERT_TRUE(cluster.settle());
@@ -327,6 +411,15 @@ TEST_F(WholeTickets, a_ticket_of_a_deleted_object_gives_only_a_later_put) {
   EXPECT_LT(took_ms, 15U);
   put(3, 1, 5);
   EXPECT_TRUE(reads(1, 1, {.holder = 2}, 5));
+}
+
+TEST_F(WholeTickets, a_ticket_gives_nothing_while_this_node_deletes_the_object) {
+  put(2, 1);
+  ASSERT_TRUE(cluster.settle());
+  cluster.freeze_directory(true);
+  node(1).ask(op::Delete{whole_id(1)});
+  EXPECT_NE(ask(1, get(1, {.holder = 2}, 100)), Outcome::kOk);
+  EXPECT_EQ(node(1).objects.pulled_bytes(), 0U);
 }
 
 TEST_F(WholeTickets, a_holder_that_missed_the_delete_is_not_believed) {
@@ -381,6 +474,22 @@ TEST_F(WholeTickets, a_large_object_is_read_on_the_word_of_the_directory_if_ther
     EXPECT_EQ(await(1, tag).completion.outcome, Outcome::kOk);
     EXPECT_LT(took_ms, 100U);
   }
+}
+
+TEST_F(WholeTickets, a_read_from_a_holder_that_is_late_with_a_delete_leaves_no_copy) {
+  put(2, 1);
+  ASSERT_TRUE(cluster.settle());
+  node(2).freeze_reads(true);
+  node(1).ask(get(1, {.holder = 2}));
+  cluster.run_ms(3);
+  node(2).freeze(true);
+  const uint32_t deleted = node(3).ask(op::Delete{whole_id(1)});
+  cluster.run_ms(5);
+  node(2).freeze_reads(false);  // a card serves reads while its daemon stands still
+  cluster.run_ms(1);
+  node(2).freeze(false);
+  ASSERT_EQ(await(3, deleted).completion.outcome, Outcome::kOk);
+  EXPECT_FALSE(node(1).holds(whole_id(1)));
 }
 
 TEST_F(WholeTickets, no_copy_outlives_a_delete_that_overlaps_its_get) {

@@ -141,6 +141,28 @@ TEST(SingleRead, a_standby_is_left_to_the_rules_of_a_pull) {
   driver.expect_idle();
 }
 
+TEST(SingleRead, a_partial_copy_is_not_read_before_it_has_the_bytes) {
+  ManualDriver driver;
+  ObjectRecord record = held_by({5}, 100);
+  record.sources[0].ready_bytes = 0;
+  get_held(driver, {1}, record);
+  EXPECT_TRUE(driver.reads.empty());
+}
+
+TEST(SingleRead, is_not_sealed_after_a_delete_or_another_put) {
+  ObjectRecord put_again = held_by({5}, 100);
+  put_again.shape->origin++;
+  for (const ObjectRecord& record : {ObjectRecord{}, put_again}) {
+    ManualDriver driver;
+    get_held(driver, {1}, held_by({5}, 100));
+    driver.located(1, record);
+    driver.complete(PostRead(driver.reads.at(0)), ReadProof::kSameGeneration);
+    driver.advance();
+    EXPECT_TRUE(driver.sealed.empty());
+    EXPECT_EQ(driver.releases, 1U);
+  }
+}
+
 TEST(SingleRead, only_bundles_that_the_manager_starts_need_a_budget) {
   ManualDriver driver;
   ASSERT_TRUE(driver.manager.request_controlled(std::vector{id_of(1)}, driver.now_ns));
@@ -174,6 +196,21 @@ TEST(Claims, small_objects_are_claimed_only_once_they_stop_arriving) {
   get_held(driver, numbers(20), held_by({5}, 1000));
   for (int i = 0; i < 10; i++) {
     driver.complete(PostRead(driver.reads.at(0)), ReadProof::kSameGeneration);
+    driver.pass(kMs);
+  }
+  EXPECT_TRUE(driver.claimed.empty());
+  driver.pass(5 * kMs);
+  EXPECT_EQ(driver.claimed.size(), 10U);
+}
+
+TEST(Claims, a_call_is_not_claimed_while_its_small_objects_arrive) {
+  ManualDriver driver;
+  std::vector<ObjectId> ids;
+  for (const uint32_t object : numbers(20)) ids.push_back(id_of(object));
+  ASSERT_TRUE(driver.manager.request_controlled(ids, driver.now_ns));
+  for (const uint32_t object : numbers(20)) driver.located(object, held_by({5}, 100));
+  for (const uint32_t object : numbers(10)) {
+    driver.manager.on_local(id_of(object), 128, driver.now_ns);
     driver.pass(kMs);
   }
   EXPECT_TRUE(driver.claimed.empty());
