@@ -25,7 +25,6 @@ inline constexpr uint32_t kStagingBlocksMax = 256;
 inline constexpr uint32_t kStagingBlockBytes = 4096;
 // Each tag has a block for the options of a put: its encoded Attributes, then its scope's name.
 inline constexpr uint32_t kOptionsBlockBytes = 1408;
-inline constexpr uint32_t kScopeBytesMax = 255;
 inline constexpr uint32_t kTouchLanes = 16;
 inline constexpr uint32_t kTouchesPerLane = 256;
 inline constexpr uint32_t kDetailSlots = 16;
