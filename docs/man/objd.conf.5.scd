@@ -336,7 +336,8 @@ Lists
 
 *min_spilling_size* = _SIZE_
 	The smallest amount that objd spills because of the threshold, to keep writes efficient. It does not
-	apply when a request waits for memory. Default: 1M.
+	apply when a request waits for memory, or when the threshold is exceeded and no write is in flight.
+	Default: 1M.
 
 *max_fused_object_count* = _COUNT_
 	The maximum number of small objects in one write. Default: 2000.

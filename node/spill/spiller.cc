@@ -108,7 +108,10 @@ void Spiller::relieve_watermark(uint64_t now_ns) {
   const uint64_t excess_bytes = unsafe - low_bytes;
   const bool is_worth_it =
       excess_bytes >= std::min(options_.batch_bytes_min, capacity_bytes - low_bytes);
-  if (!is_worth_it && unsafe <= share(capacity_bytes, options_.high)) return;
+  // A small batch grows while other writes are in flight; their completion looks again.
+  if (!is_worth_it && (bytes_in_flight_ > 0 || unsafe <= share(capacity_bytes, options_.high))) {
+    return;
+  }
   chosen_.clear();
   store_.choose_unsafe(0, std::min(excess_bytes, options_.in_flight_bytes_max - bytes_in_flight_),
                        options_.batch_objects_max, chosen_);

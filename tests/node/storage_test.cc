@@ -221,6 +221,23 @@ TEST(Storage, spills_from_the_high_watermark_to_the_low_one) {
   test.check();
 }
 
+TEST(Storage, a_stream_of_small_puts_is_spilled_in_batches_and_to_its_end) {
+  FakeTierDisk disk;
+  StorageOptions options;
+  options.spiller.high = options.spiller.low = 0.25;
+  options.spiller.batch_bytes_min = 8 * kKiB;
+  SpillingStore test(disk, 64 * kKiB, options);
+  for (uint64_t number = 1; number <= 36; number++) {
+    ASSERT_FALSE(test.put(number, kKiB));
+    test.step(1000);
+  }
+  EXPECT_EQ(test.tier.write_batches, 3);  // of 1, 8 and 8 objects
+  EXPECT_EQ(test.tier.writes, 17);
+  test.settle();
+  EXPECT_EQ(test.store.ledger().spilled.objects, 20U);
+  test.check();
+}
+
 TEST(Storage, three_times_the_arena_goes_in_and_comes_back_byte_exact) {
   FakeTierDisk disk;
   SpillingStore test(disk);
