@@ -16,21 +16,6 @@ uint64_t ask_again_after_ns(uint32_t attempts) {
   return kFirstNs << std::min(attempts, 4u);
 }
 
-// In a stream of small gets, a short pause should not cost two messages and their answers.
-// `gathered`: how many gets have ended since their last batch left.
-[[gnu::always_inline]] inline void add_after_get(SendTimer& timer, const ObjectShape& shape,
-                                                 size_t gathered, uint64_t now_ns) {
-  constexpr size_t kStreamGets = 16;
-  constexpr Patience kStreamPatience{50'000'000, 500'000'000};
-  const Patience patience = patience_after_get(shape);
-  const bool is_small = patience.quiet_ns == kLongPatience.quiet_ns;
-  if (is_small && timer.due_ns() == now_ns + kStreamPatience.quiet_ns) return;  // in this turn
-  const bool is_stream =
-      gathered >= kStreamGets && is_small && !timer.has(kShortPatience) && timer.due_ns() != 0;
-  if (is_stream && timer.has(kLongPatience)) timer.reset();
-  timer.add(is_stream ? kStreamPatience : patience, now_ns);
-}
-
 }  // namespace
 
 DirectoryClient::DirectoryClient(MessageTransport& transport, DirectoryClientOwner& owner,
@@ -251,7 +236,7 @@ void DirectoryClient::report(const ObjectId& id, const ObjectShape& shape, const
   } else if (copy.role == CopyRole::kPrimary) {
     has_new_put_ = true;
   } else {
-    add_after_get(report_timer_, shape, subscriptions_.leaving(), now_ns_);
+    report_timer_.add_get(shape, now_ns_);
   }
 }
 
@@ -275,7 +260,7 @@ void DirectoryClient::unsubscribe(const ObjectId& id) {
   if (gate_ != nullptr) gate_->on_unsubscribed(id);
   const Located* const last = subscriptions_.remove(id);
   if (last == nullptr) return;
-  add_after_get(leaving_timer_, last->shape, subscriptions_.leaving(), now_ns_);
+  leaving_timer_.add_get(last->shape, now_ns_);
   if (subscriptions_.leaving() >= wire::kIdsMax) leaving_timer_.expire();
 }
 

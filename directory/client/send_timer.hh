@@ -23,11 +23,9 @@ inline constexpr Patience kPutPatience{10'000, 250'000};
 inline constexpr Patience kShortPatience{1'000'000, 1'000'000};
 // What is left to say after the get of a small object. Its messages would cost as much as the get.
 inline constexpr Patience kLongPatience{5'000'000, 50'000'000};
-
-inline Patience patience_after_get(const ObjectShape& shape) {
-  constexpr uint64_t kSmallBytes = uint64_t{64} << 10;
-  return shape.data_bytes <= kSmallBytes ? kLongPatience : kShortPatience;
-}
+// The same in a stream of small gets, where a short pause should not cost messages either.
+inline constexpr Patience kStreamPatience{50'000'000, 500'000'000};
+inline constexpr uint32_t kStreamGets = 16;
 
 // The least patient item decides for the whole batch.
 class SendTimer {
@@ -37,7 +35,17 @@ class SendTimer {
     latest_ns_ = std::min(latest_ns_, now_ns + patience.most_ns);
     due_ns_ = std::min(latest_ns_, now_ns + quiet_ns_);
   }
-  void expire() { due_ns_ = latest_ns_ = 0; }
+  // The end of a get. A batch of kStreamGets small gets and nothing else is a stream.
+  void add_get(const ObjectShape& shape, uint64_t now_ns) {
+    if (shape.data_bytes > kSmallBytes) return add(kShortPatience, now_ns);
+    if (++small_gets_ < kStreamGets) return add(kLongPatience, now_ns);
+    if (quiet_ns_ == kLongPatience.quiet_ns) {
+      quiet_ns_ = kStreamPatience.quiet_ns;
+      latest_ns_ += kStreamPatience.most_ns - kLongPatience.most_ns;
+    }
+    due_ns_ = std::min(latest_ns_, now_ns + quiet_ns_);
+  }
+  void expire() { due_ns_ = latest_ns_ = quiet_ns_ = 0; }
   void reset() { *this = {}; }
 
   // kForeverNs: nothing was added since the last reset().
@@ -46,6 +54,9 @@ class SendTimer {
   bool has(Patience patience) const { return quiet_ns_ <= patience.quiet_ns; }
 
  private:
+  static constexpr uint64_t kSmallBytes = uint64_t{64} << 10;
+
+  uint64_t small_gets_ = 0;
   uint64_t quiet_ns_ = kForeverNs;
   uint64_t latest_ns_ = kForeverNs;
   uint64_t due_ns_ = kForeverNs;

@@ -17,6 +17,7 @@ gtest_programs += {
     'reconciler',
     'report_queue',
     'scope_record',
+    'send_timer',
     'shared_storage',
     'subscription_set',
     'subscriptions',
