@@ -593,7 +593,7 @@ TEST_F(WholeClusterTest, an_object_larger_than_the_arena_is_refused_with_the_siz
   put(1, 7, 100'000);
   const uint32_t tag = get(2, 7);
   EXPECT_EQ(outcome(2, tag), Outcome::kTooLarge);
-  EXPECT_FALSE(detail(2, tag).empty());
+  EXPECT_NE(detail(2, tag).find("byte ranges"), std::string::npos) << detail(2, tag);
 }
 
 TEST_F(WholeClusterTest, a_remote_object_comes_although_the_arena_is_full_of_primaries) {
