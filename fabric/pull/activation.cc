@@ -25,12 +25,12 @@ void Activation::enqueue(Bundle& bundle, uint64_t now_ns) {
   bundle.queued_at_ns = now_ns;
   bundle.needs.reset();
   queued_[bundle.pull_class].emplace(bundle.place, &bundle);
-  own_bundles_++;
+  planned_bundles_++;
   dirty_ = true;
 }
 
 void Activation::activate(Bundle& bundle) {
-  controlled_bundles_++;
+  active_controlled_++;
   bundle.state = Bundle::State::kActive;
   for (const Want& want : bundle.wants) want.object->active_controlled++;
 }
@@ -38,13 +38,13 @@ void Activation::activate(Bundle& bundle) {
 void Activation::suspend(Bundle& bundle) {
   if (bundle.state == Bundle::State::kLocating) return;
   if (bundle.is_controlled) {
-    controlled_bundles_--;
+    active_controlled_--;
     for (const Want& want : bundle.wants) want.object->active_controlled--;
   } else {
     if (bundle.state == Bundle::State::kActive) count(bundle, false);
     active_[bundle.pull_class].erase(bundle.id);
     queued_[bundle.pull_class].erase(bundle.place);
-    if (--own_bundles_ == 0) rested_at_ns_ = kForeverNs;
+    if (--planned_bundles_ == 0) rested_at_ns_ = kForeverNs;
   }
   bundle.state = Bundle::State::kLocating;
   dirty_ = true;
@@ -155,7 +155,7 @@ bool Activation::has_room_coming(const Bundle& bundle) const {
 // Stops no more than needed, and nobody if even all would not be enough.
 void Activation::displace_for(const Bundle& bundle, uint64_t now_ns,
                               std::vector<Bundle*>& changed) {
-  bool others_run = controlled_bundles_ > 0;
+  bool others_run = active_controlled_ > 0;
   for (const PullClass pull_class : kAllPullClasses) {
     others_run |= pull_class <= bundle.pull_class && !active_[pull_class].empty();
   }
@@ -199,7 +199,7 @@ size_t Activation::queued_bundles() const {
 }
 
 size_t Activation::active_bundles() const {
-  size_t bundles = controlled_bundles_;
+  size_t bundles = active_controlled_;
   for (const PullClass pull_class : kAllPullClasses) bundles += active_[pull_class].size();
   return bundles;
 }

@@ -39,9 +39,9 @@ class Activation {
   // Starts and stops what must be, if anything changed since the last time.
   void plan(uint64_t now_ns, std::vector<Bundle*>& changed);
 
-  bool needs_plan() const { return (dirty_ || budget_.has_changed()) && has_own_bundles(); }
-  // Some bundle that it starts and stops itself is queued or active.
-  bool has_own_bundles() const { return own_bundles_ > 0; }
+  bool needs_plan() const { return (dirty_ || budget_.has_changed()) && has_planned_bundles(); }
+  // Some bundle that plan() starts and stops, and thus no controlled one, is queued or active.
+  bool has_planned_bundles() const { return planned_bundles_ > 0; }
 
   // When plan() may start one that rests. kForeverNs: none does.
   uint64_t next_deadline_ns() const { return rested_at_ns_; }
@@ -64,8 +64,8 @@ class Activation {
   const PullOptions& options_;
   PullBudget& budget_;
   bool dirty_ = false;
-  size_t own_bundles_ = 0;
-  size_t controlled_bundles_ = 0;  // that are active; they are in no map
+  size_t planned_bundles_ = 0;
+  size_t active_controlled_ = 0;  // these bundles are in no map
   uint64_t next_turn_ = 0;
   uint64_t rested_at_ns_ = kForeverNs;
   uint64_t promised_bytes_ = 0;  // while planning: room on its way to bundles passed over

@@ -115,6 +115,8 @@ struct WantedObject {
   // It died, and nobody else has anything of it: without another holder it fails then.
   uint64_t doomed_at_ns = kForeverNs;
 
+  // A bundle or a pull still needs this record.
+  bool is_in_use() const { return wants != nullptr || pull != kNoPull || sealing; }
   // What it takes of the budget while an active bundle wants it, or its pull holds memory.
   uint64_t weight_bytes() const { return is_stalled ? 0 : extent_bytes; }
   // The most urgent class of the active bundles that want it; nothing if there is none.

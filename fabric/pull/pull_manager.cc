@@ -297,7 +297,7 @@ bool PullManager::is_awaited(const ObjectId& id) const {
 }
 
 // Those that are not controlled. They may end or split while the caller goes through them.
-[[gnu::noinline]] std::vector<Bundle*> PullManager::own_bundles_of(const WantedObject& object) {
+[[gnu::noinline]] std::vector<Bundle*> PullManager::planned_bundles_of(const WantedObject& object) {
   std::vector<Bundle*> bundles;
   for (const Want* want = object.wants; want != nullptr; want = want->next) {
     if (!want->bundle->is_controlled) bundles.push_back(want->bundle);
@@ -474,16 +474,16 @@ void PullManager::on_local(const ObjectId& id, uint64_t extent_bytes, uint64_t n
     const bool is_for_get = leave_controlled(*object);
     if (object->wants != nullptr) note_local(*object, extent_bytes, is_for_get, now_ns);
   }
-  const bool is_over = object->wants == nullptr && object->pull == kNoPull &&
-                       object->charged_bytes == 0 && !object->unsettled && !object->pinned;
-  is_over ? objects_.erase(*object) : mark(*object);
+  const bool needs_settling =
+      object->is_in_use() || object->charged_bytes > 0 || object->unsettled || object->pinned;
+  needs_settling ? mark(*object) : objects_.erase(*object);
 }
 
 [[gnu::noinline]] void PullManager::note_local(WantedObject& object, uint64_t extent_bytes,
                                                bool is_for_get, uint64_t now_ns) {
   object.local = true;
   object.doomed_at_ns = kForeverNs;
-  for (Bundle* const bundle : own_bundles_of(object)) {
+  for (Bundle* const bundle : planned_bundles_of(object)) {
     bundle->missing--;
     bundle->has_progressed = true;
     note_whole(*bundle);
@@ -504,7 +504,7 @@ void PullManager::on_local_gone(const ObjectId& id, uint64_t now_ns) {
   mark(*object);
   update_located(*object, now_ns);
   // Still to be had elsewhere: then a bundle that waits for another object withholds it now.
-  for (Bundle* bundle : own_bundles_of(*object)) review(*bundle, now_ns);
+  for (Bundle* bundle : planned_bundles_of(*object)) review(*bundle, now_ns);
 }
 
 void PullManager::on_seal_failed(const ObjectId& id, uint64_t now_ns) {
@@ -532,15 +532,15 @@ void PullManager::on_budget(uint64_t limit_bytes, uint64_t capacity_bytes) {
 [[gnu::always_inline]] inline void PullManager::set_extent(WantedObject& object,
                                                            uint64_t extent_bytes) {
   if (object.extent_bytes == extent_bytes) return;
-  bool has_own_bundles = false;
+  bool has_planned_bundles = false;
   for (Want* want = object.wants; want != nullptr; want = want->next) {
     want->bundle->extent_bytes += extent_bytes - object.extent_bytes;
-    has_own_bundles |= !want->bundle->is_controlled;
+    has_planned_bundles |= !want->bundle->is_controlled;
   }
   object.extent_bytes = extent_bytes;
-  if (has_own_bundles) budget_.update(object);
+  if (has_planned_bundles) budget_.update(object);
   if (object.located) note_size(object);
-  if (has_own_bundles) refuse_too_large(own_bundles_of(object));
+  if (has_planned_bundles) refuse_too_large(planned_bundles_of(object));
 }
 
 inline void PullManager::note_size(const WantedObject& object) {
@@ -558,17 +558,17 @@ inline void PullManager::update_located(WantedObject& object, uint64_t now_ns) {
   if (located == object.located) return;
   object.located = located;
   note_size(object);
-  bool has_own_bundles = false;
+  bool has_planned_bundles = false;
   for (Want* want = object.wants; want != nullptr; want = want->next) {
     want->bundle->unlocated = located ? want->bundle->unlocated - 1 : want->bundle->unlocated + 1;
-    has_own_bundles |= !want->bundle->is_controlled;
+    has_planned_bundles |= !want->bundle->is_controlled;
   }
-  if (has_own_bundles) review_own_bundles(object, now_ns);
+  if (has_planned_bundles) review_planned_bundles(object, now_ns);
 }
 
-[[gnu::noinline]] void PullManager::review_own_bundles(WantedObject& object, uint64_t now_ns) {
+[[gnu::noinline]] void PullManager::review_planned_bundles(WantedObject& object, uint64_t now_ns) {
   const bool located = object.located;
-  for (Bundle* bundle : own_bundles_of(object)) {
+  for (Bundle* bundle : planned_bundles_of(object)) {
     if (!located && bundle->state != Bundle::State::kLocating) {
       activation_.suspend(*bundle);
       mark_all(*bundle);
@@ -682,9 +682,8 @@ void PullManager::settle(WantedObject& object, uint64_t now_ns) {
               : actions_.emplace_back(pull_action::Unpin{object.id});
   }
   if (object.wants != nullptr || object.pull != kNoPull) settle_pull(object, now_ns);
-  if (activation_.has_own_bundles() || object.charged_bytes > 0) budget_.update(object);
-  const bool is_over = object.wants == nullptr && object.pull == kNoPull && !object.sealing;
-  if (is_over && !object.unsettled) objects_.erase(object);
+  if (activation_.has_planned_bundles() || object.charged_bytes > 0) budget_.update(object);
+  if (!object.is_in_use() && !object.unsettled) objects_.erase(object);
 }
 
 void PullManager::settle_pull(WantedObject& object, uint64_t now_ns) {
@@ -744,7 +743,7 @@ void PullManager::advance(uint64_t now_ns, std::vector<PullAction>& out) {
   do {
     if (!failures_.empty()) tell_failures(now_ns);
     if (!unsettled_.empty()) settle_marked(now_ns);
-    if (activation_.has_own_bundles()) plan(now_ns);
+    if (activation_.has_planned_bundles()) plan(now_ns);
     // Last: a new get passes a large bundle.
     if (unsettled_.empty() && !starts_.empty()) start_waiting(now_ns);
   } while (!unsettled_.empty() || !failures_.empty());
@@ -798,7 +797,7 @@ void PullManager::check_object(const WantedObject& object) const {
   const bool drains = object.charged_bytes > 0 && (object.pull != kNoPull || object.sealing);
   OBJ_CHECK(object.charged_bytes == (object.charged_class || drains ? object.weight_bytes() : 0));
   OBJ_CHECK(object.pull == kNoPull || runner_.has(object.pull));
-  OBJ_CHECK(object.wants != nullptr || object.pull != kNoPull || object.sealing);
+  OBJ_CHECK(object.is_in_use());
 }
 
 void PullManager::check_invariants() {

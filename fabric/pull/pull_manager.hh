@@ -208,7 +208,7 @@ class PullManager final : private PullListener {
   void refuse_too_large(const std::vector<Bundle*>& bundles);
   void plan(uint64_t now_ns);
   void claim_overdue(uint64_t now_ns);
-  static std::vector<Bundle*> own_bundles_of(const WantedObject& object);
+  static std::vector<Bundle*> planned_bundles_of(const WantedObject& object);
 
   // What is known of objects.
   bool is_plausible(const ObjectShape& shape) const;
@@ -218,7 +218,7 @@ class PullManager final : private PullListener {
   void note_local(WantedObject& object, uint64_t extent_bytes, bool is_for_get, uint64_t now_ns);
   void note_size(const WantedObject& object);
   void update_located(WantedObject& object, uint64_t now_ns);
-  void review_own_bundles(WantedObject& object, uint64_t now_ns);
+  void review_planned_bundles(WantedObject& object, uint64_t now_ns);
   static void note_holders(WantedObject& object, uint64_t now_ns);
   static bool is_bereft(const WantedObject& object);
   void forget_node(WantedObject& object, SourceNode node, uint64_t now_ns);

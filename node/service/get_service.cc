@@ -355,7 +355,7 @@ void GetService::discard(Call& call, uint64_t keep_until_ns) {
 
 // ---- events -------------------------------------------------------------------------------------
 
-bool GetService::note_sealed(const Placement& placement) {
+bool GetService::on_sealed(const Placement& placement) {
   bool is_wanted = false;
   calls_.for_each_member(placement.id, [&](CallMember& member) {
     if (member.state == CallMember::State::kFailed) return;
@@ -363,6 +363,7 @@ bool GetService::note_sealed(const Placement& placement) {
     if (member.call->is_loading) admission_.on_progress();
     loader_.on_sealed(member, placement);
   });
+  if (is_wanted) settle();
   return is_wanted;
 }
 

@@ -54,11 +54,7 @@ class GetService : public BundleListener, public RestoreListener {
   const CallAdmission& admission() const { return admission_; }
 
   // False: no call waits for the object.
-  bool on_sealed(const Placement& placement) {
-    const bool is_wanted = note_sealed(placement);
-    if (is_wanted) settle();
-    return is_wanted;
-  }
+  bool on_sealed(const Placement& placement);
   void on_deleted(const ObjectId& id);
 
   // BundleListener.
@@ -104,7 +100,6 @@ class GetService : public BundleListener, public RestoreListener {
   bool is_idle() const { return calls_.is_empty() && !admission_.is_dirty(); }
   void advance_calls();
   uint64_t next_call_deadline_ns() const;
-  bool note_sealed(const Placement& placement);
   void settle() {
     while (loader_.has_changed()) {
       if (Call* const call = loader_.take_changed()) settle(*call);

@@ -23,6 +23,7 @@ template <class Value>
 class RequestTable {
  public:
   struct OfSession {
+    // REQUIRES: the request has none, and its session checked the tag.
     Value& add(uint32_t tag, Value value) {
       if (tag >= by_tag.size()) by_tag.resize(size_t{tag} + 1);
       OBJ_CHECK(!by_tag[tag]);
@@ -42,11 +43,6 @@ class RequestTable {
   OfSession& of(SessionId session) {
     auto found = sessions_.find(session);
     return found != sessions_.end() ? found.value() : sessions_[session];
-  }
-
-  // Good until the next add(). REQUIRES: the request has none, and its session checked the tag.
-  Value& add(SessionId session, uint32_t tag, Value value) {
-    return of(session).add(tag, std::move(value));
   }
 
   // Null: it has none. Any tag may be asked for. Good until the next add().

@@ -11,8 +11,8 @@ namespace {
 
 TEST(RequestTable, keeps_the_same_tag_of_two_sessions_apart) {
   RequestTable<int> table;
-  table.add(1, 5, 15);
-  table.add(2, 5, 25);
+  table.of(1).add(5, 15);
+  table.of(2).add(5, 25);
   table.erase(1, 5);
   EXPECT_EQ(table.find(1, 5), nullptr);
   EXPECT_EQ(table.size(1), 0u);
@@ -23,14 +23,14 @@ TEST(RequestTable, keeps_the_same_tag_of_two_sessions_apart) {
 // The tag that a client cancels is not checked by its session.
 TEST(RequestTable, finds_nothing_under_any_other_tag) {
   RequestTable<int> table;
-  table.add(1, 5, 15);
+  table.of(1).add(5, 15);
   for (const uint32_t tag : {0u, 4u, 6u, UINT32_MAX}) EXPECT_EQ(table.find(1, tag), nullptr);
   EXPECT_EQ(table.find(2, 5), nullptr);
 }
 
 TEST(RequestTable, gives_what_is_left_of_a_session_once) {
   RequestTable<int> table;
-  for (const int tag : {900, 3, 70}) table.add(1, static_cast<uint32_t>(tag), tag);
+  for (const int tag : {900, 3, 70}) table.of(1).add(static_cast<uint32_t>(tag), tag);
   table.erase(1, 70);
   EXPECT_EQ(table.take_session(1), (std::vector{3, 900}));
   EXPECT_EQ(table.size(1), 0u);
