@@ -314,6 +314,39 @@ TEST_F(ReactorTest, notices_a_hang_up) {
   EXPECT_EQ(handler.calls, 1);
 }
 
+// As a UCX worker over shared memory or RDMA: only arming consumes the event of its descriptor.
+class ReadyUntilArmedSource : public EventSource {
+ public:
+  ReadyUntilArmedSource() { ring(bell_); }
+  int fd() const override { return bell_.get(); }
+  bool rely_on_fd(bool) override { return true; }
+  void on_readable() override { readable_count++; }
+  uint32_t progress(uint32_t) override { return std::exchange(events_, 0); }
+  bool arm() override {
+    silence(bell_);
+    is_armed = true;
+    return false;
+  }
+  void disarm() override {}
+
+  bool is_armed = false;
+  uint64_t readable_count = 0;
+
+ private:
+  UniqueFd bell_ = make_bell();
+  uint32_t events_ = 1;
+};
+
+TEST_F(ReactorTest, a_descriptor_that_stays_ready_does_not_keep_it_polling) {
+  constexpr uint64_t kPollNs = 200'000;
+  constexpr uint64_t kChecksMax = kPollNs / 10'000 + 2;  // it checks every 10 us at most
+  Reactor polling = Reactor::create(kPollNs).value();
+  ReadyUntilArmedSource source;
+  ASSERT_TRUE(polling.add(source));
+  while (!source.is_armed && source.readable_count <= kChecksMax) polling.run_before(kForeverNs);
+  EXPECT_TRUE(source.is_armed);
+}
+
 TEST_F(ReactorTest, refuses_to_watch_what_is_no_descriptor) {
   CountingHandler handler;
   const auto refused = reactor_.watch(-1, handler);
