@@ -53,6 +53,33 @@ TEST(VerbsCluster, reads_over_verbs_by_itself_where_a_port_is_there) {
   EXPECT_GE(traffic.at("verbs").at("received_bytes"), 3'000'000) << traffic;
 }
 
+// Together they are larger than the bounce buffer, so some wait for its pages.
+TEST(VerbsCluster, reads_ranges_over_verbs_and_keeps_no_copy) {
+  TestCluster cluster(2, {"--transport", "verbs"});
+  const std::string data = pattern(6'000'000, 3);
+  ASSERT_THAT(put(cluster[0].client, id_of("a"), data), Gives(OBJ_OK));
+  const std::pair<size_t, size_t> places[] = {{1, 5'500'000}, {4095, 2}, {5'999'000, 1000}};
+  std::vector<std::string> buffers(std::size(places));
+  std::vector<obj_range> ranges(std::size(places));
+  for (size_t i = 0; i < ranges.size(); i++) {
+    buffers[i].resize(places[i].second);
+    ranges[i].id = id_of("a");
+    ranges[i].offset = places[i].first;
+    ranges[i].size_bytes = places[i].second;
+    ranges[i].buffer = buffers[i].data();
+  }
+  ASSERT_THAT(
+      obj_read_ranges(cluster[1].client.get(), ranges.data(), ranges.size(), kPatienceMs, nullptr),
+      Gives(OBJ_OK));
+  for (size_t i = 0; i < ranges.size(); i++) {
+    EXPECT_TRUE(buffers[i] == data.substr(places[i].first, places[i].second)) << i;
+  }
+  const auto traffic = cluster[1].cluster().at("traffic");
+  EXPECT_EQ(traffic.at("verbs").at("received_bytes"), 5'501'002) << traffic;
+  obj_view view{};
+  EXPECT_NE(get(cluster[1].client, id_of("a"), view, 0), OBJ_OK);
+}
+
 ProgramEnd doctor_peer(const ClusterNode& node, const ClusterNode& peer) {
   const char* const objctl = std::getenv("OBJCTL");
   OBJ_CHECK(objctl != nullptr);
