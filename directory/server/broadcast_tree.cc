@@ -22,6 +22,10 @@ auto origin_key(const Location& location) {
 
 bool is_in_memory(const Location& location) { return location.copy.state == CopyState::kSealed; }
 
+bool is_same_memory(const Location& left, const Location& right) {
+  return left.copy.slot == right.copy.slot && left.copy.generation == right.copy.generation;
+}
+
 }  // namespace
 
 BroadcastTree::BroadcastTree(uint64_t size_bytes, uint64_t chunk_bytes)
@@ -41,7 +45,10 @@ void BroadcastTree::on_copy(const Location& location) {
 void BroadcastTree::update_member(const Location& location) {
   Member& holder = member(location.node.node);
   if (holder.copy == location) return;
-  if (holder.is_whole() && !is_in_memory(location)) drop_copy(holder);
+  // A reader that has begun again has lost its bytes.
+  const bool is_anew =
+      holder.copy && (holder.is_whole() || !is_same_memory(*holder.copy, location));
+  if (is_anew && !is_in_memory(location)) drop_copy(holder);
   const bool was_whole = holder.is_whole();
   holder.copy = location;
   for (Member* const child : holder.children) mark(*child);
@@ -184,20 +191,23 @@ void BroadcastTree::attach(Member& reader, Member* avoided) {
   mark(reader);
 }
 
-// The nearest member with room for a child. Null: no member can send.
+// The nearest member with room for a child, if possible not a round behind the reader. Null: no
+// member can send.
 BroadcastTree::Member* BroadcastTree::best_sender(const Member& reader, const Member* avoided) {
   const size_t children_max = readers_ < chain_max_ ? 1 : 2;
   const size_t head_load = heads_ > 0 && finished().size() < kSourcesMax ? 1 : 0;
   // A slow child takes little of its sender's bandwidth.
   const auto counts = [&](const Member* child) { return reader.is_slow || !child->is_slow; };
   Member* best = nullptr;
-  std::tuple<bool, size_t, uint32_t, size_t> best_rank;
+  std::tuple<bool, bool, size_t, uint32_t, size_t> best_rank;
   for (auto& [node, member] : members_) {
     if (!member.is_whole() && !member.is_reader()) continue;
     const size_t load = static_cast<size_t>(std::ranges::count_if(member.children, counts)) +
                         (member.is_whole() ? head_load : 0);
     const size_t excess = load + 1 - std::min(load + 1, children_max);
-    auto rank = std::tuple(member.is_slow || &member == avoided, excess, uint32_t{0}, load);
+    const bool is_behind = member.ready_bytes + reader.pace_bytes < reader.ready_bytes;
+    auto rank =
+        std::tuple(member.is_slow || &member == avoided, is_behind, excess, uint32_t{0}, load);
     if (best != nullptr && rank >= best_rank) continue;
     const std::optional<uint32_t> depth = depth_of(member);
     std::get<uint32_t>(rank) = depth.value_or(0);

@@ -129,6 +129,14 @@ TEST(Broadcasts, a_tree_that_ends_during_a_rebuild_calls_nothing_absent) {
   EXPECT_TRUE(audience.told[3].empty());
 }
 
+// kNoNode: it has none.
+NodeId sender_of(const Audience& audience, NodeId node) {
+  for (const auto& [source, copy] : audience.told.at(node)) {
+    if (copy.use == SourceUse::kSender) return source;
+  }
+  return kNoNode;
+}
+
 // Each reader has the one before it as its sender.
 void start_chain(Audience& audience, NodeId last) {
   for (NodeId node = 2; node <= last; node++) audience.subscribe(node);
@@ -192,6 +200,33 @@ TEST(Broadcasts, the_holder_feeds_at_most_two_readers_however_many_are_slow) {
       audience.state.broadcasts().on_progress(audience.id, each.first, round * 1000);
     }
   }
+}
+
+TEST(Broadcasts, a_reader_that_loses_its_sender_is_not_attached_to_a_latecomer) {
+  constexpr NodeId kLatecomer = 20;
+  Audience audience(kLatecomer, kLargeBytes);
+  start_chain(audience, 9);
+  for (const uint64_t ready_mib : {40U, 48U}) {
+    for (NodeId node = 2; node <= 9; node++) {
+      audience.state.broadcasts().on_progress(audience.id, node, ready_mib << 20);
+    }
+    audience.state.broadcasts().end_round();
+  }
+  audience.subscribe(kLatecomer);
+  audience.hold(kLatecomer, CopyState::kPartial);
+  ASSERT_EQ(sender_of(audience, kLatecomer), 2U);
+  ASSERT_EQ(sender_of(audience, 9), 8U);
+  audience.withdraw(8);
+  EXPECT_EQ(sender_of(audience, 9), 7U);
+}
+
+TEST(Broadcasts, a_reader_that_begins_again_gives_up_its_children) {
+  Audience audience(4, kLargeBytes);
+  start_chain(audience, 4);
+  ASSERT_EQ(sender_of(audience, 4), 3U);
+  audience.hold(3, CopyState::kPartial);
+  EXPECT_EQ(sender_of(audience, 4), 2U);
+  EXPECT_EQ(sender_of(audience, 3), 4U);
 }
 
 // Follows the senders upwards. A node that has just left keeps its place for two rounds.
