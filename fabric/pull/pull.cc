@@ -16,6 +16,10 @@ constexpr uint32_t kChecksFailedMax = 3;
 // The limits of the delay between two probes of a sender in a broadcast.
 constexpr uint64_t kSenderProbeLeastNs = 50'000;
 constexpr uint64_t kSenderProbeMostNs = 10'000'000;
+// A sender that answers probes is given so many times standby_after_ms, plus the time of a transfer
+// at 64 MB/s. The limit is for a frozen sender, whose memory can answer without it.
+constexpr uint64_t kAnsweringSenderFactor = 5;
+constexpr uint64_t kAnsweringSenderNsPerByte = 16;
 // How long a sender that was replaced may take for the reads that it has.
 constexpr uint64_t kReplacedSenderNs = 250'000'000;
 
@@ -56,7 +60,7 @@ void Pull::on_granted(uint64_t now_ns, Actions& out) {
   memory_ = Memory::kGranted;
   state_ = State::kReading;
   granted_at_ns_ = now_ns;
-  standby_at_ns_ = now_ns + ns(options_.standby_after_ms);
+  expect_sender(now_ns);
   move_on(now_ns, out);
 }
 
@@ -304,7 +308,7 @@ void Pull::check_passed_at(PullSource& source, uint64_t ready_bytes, uint64_t no
     show_ready(out);
   } else {
     source.probe_at_ns = now_ns + probe_delay_ns(source, now_ns);
-    note_trouble(now_ns);
+    if (!waits_for_sender(source, now_ns)) note_trouble(now_ns);
   }
 }
 
@@ -316,13 +320,35 @@ void Pull::join_broadcast(Actions& out) {
   if (state_ == State::kReading && !std::exchange(is_shown_, true)) out.push_back(ShowReady{0});
 }
 
-// Not while a sender could deliver, and the pull only waits for its turn.
+// A sender is new, or has delivered.
+void Pull::expect_sender(uint64_t now_ns) {
+  const uint64_t standby_ns = ns(options_.standby_after_ms);
+  standby_at_ns_ = now_ns + standby_ns;
+  sender_until_ns_ = now_ns + kAnsweringSenderFactor * standby_ns +
+                     shape_.transfer_bytes * kAnsweringSenderNsPerByte;
+}
+
+// The source has answered a probe, and has nothing new. If it is a sender, its own pull goes on: it
+// may share its link among many objects, or read a record, which is verified only at its end.
+bool Pull::waits_for_sender(const PullSource& source, uint64_t now_ns) {
+  const bool is_sender = source.state == PullSource::State::kLive && !source.source.is_standby();
+  if (!is_sender || now_ns >= sender_until_ns_ || forsaken_ || !has_standby()) return false;
+  standby_at_ns_ = now_ns + ns(options_.standby_after_ms);
+  hope_until_ns_ = kForeverNs;
+  return true;
+}
+
+// Not while a sender could deliver a whole chunk, and the pull only waits for its turn.
 bool Pull::needs_standby(uint64_t now_ns) const {
-  return now_ns >= standby_at_ns_ && std::ranges::none_of(sources_, [&](const PullSource& entry) {
-           return !entry.source.is_standby() && entry.state == PullSource::State::kLive &&
-                  !entry.unreachable && entry.retry.failures() == 0 && entry.reads_in_flight == 0 &&
-                  entry.source.ready_bytes > shape_.transfer_bytes - chunks_.missing_bytes();
-         });
+  if (now_ns < standby_at_ns_) return false;
+  const uint64_t missing_bytes = chunks_.missing_bytes();
+  const uint64_t needed_bytes = shape_.transfer_bytes - missing_bytes +
+                                std::min<uint64_t>(missing_bytes, options_.object_chunk_size);
+  return std::ranges::none_of(sources_, [&](const PullSource& entry) {
+    return !entry.source.is_standby() && entry.state == PullSource::State::kLive &&
+           !entry.unreachable && entry.retry.failures() == 0 && entry.reads_in_flight == 0 &&
+           entry.source.ready_bytes >= needed_bytes;
+  });
 }
 
 // A delay that doubles would also double the wait at each level of the tree.
@@ -430,7 +456,7 @@ void Pull::ask_to_restore(uint64_t now_ns, Actions& out) {
 
 void Pull::note_progress(PullSource& source, uint64_t now_ns) {
   progress_at_ns_ = now_ns;
-  if (!source.source.is_standby()) standby_at_ns_ = now_ns + ns(options_.standby_after_ms);
+  if (!source.source.is_standby()) expect_sender(now_ns);
   source.retry.reset();
   source.unreachable = false;
   hope_until_ns_ = kForeverNs;
@@ -536,7 +562,7 @@ void Pull::on_sources(std::span<const Source> sources, std::optional<SourceNode>
     const bool is_new = merge_source(source);
     any_new |= is_new;
     is_broadcast_ |= source.use != SourceUse::kAny;
-    if (is_new && !source.is_standby()) standby_at_ns_ = now_ns + ns(options_.standby_after_ms);
+    if (is_new && !source.is_standby()) expect_sender(now_ns);
   }
   if (any_new) try_all_at_once();
   move_on(now_ns, out);

@@ -177,6 +177,8 @@ class Pull {
 
   // Broadcasts.
   void join_broadcast(Actions& out);
+  void expect_sender(uint64_t now_ns);
+  bool waits_for_sender(const PullSource& source, uint64_t now_ns);
   bool has_standby() const;
   bool needs_standby(uint64_t now_ns) const;
   uint64_t probe_delay_ns(PullSource& source, uint64_t now_ns);
@@ -227,9 +229,10 @@ class Pull {
   Memory memory_ = Memory::kNotAsked;
   bool presence_checked_ = false;  // some look at a source agreed with its location
   bool is_parked_ = false;
-  bool is_broadcast_ = false;   // the directory assigns its senders
-  bool is_shown_ = false;       // others know of its copy
-  uint64_t standby_at_ns_ = 0;  // from then on it may read standby copies
+  bool is_broadcast_ = false;     // the directory assigns its senders
+  bool is_shown_ = false;         // others know of its copy
+  uint64_t standby_at_ns_ = 0;    // from then on it may read standby copies
+  uint64_t sender_until_ns_ = 0;  // a sender's answers can put that off until then
   uint64_t granted_at_ns_ = 0;
   uint64_t progress_at_ns_ = 0;   // 0: none yet
   uint32_t parts_in_flight_ = 0;  // reads and checks

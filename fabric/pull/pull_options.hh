@@ -22,7 +22,7 @@ struct PullOptions {
   uint32_t stall_ms = 1'000;    // no byte for so long: it gives its memory to whoever waits for it
   uint32_t probe_least_ms = 1;  // how often a partial copy is asked how far it has come
   uint32_t probe_most_ms = 100;
-  // In a broadcast: its senders have delivered nothing for so long, and it reads standby copies.
+  // In a broadcast: its senders have not answered for so long, and it reads standby copies.
   // The directory's repairs take up to 2.5 s.
   uint32_t standby_after_ms = 3'000;
   // In flight at one source, plus the bytes that have arrived. In a broadcast: always half of it.

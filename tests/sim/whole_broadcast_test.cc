@@ -33,7 +33,7 @@ class WholeBroadcast : public ::testing::Test {
 
   void start(FakeTierDisk* holders_disk = nullptr) {
     for (uint32_t number = kHolder; number <= kLast; number++) {
-      WholeNodeOptions options{.arena_bytes = kBytes * 3 / 2};
+      WholeNodeOptions options{.arena_bytes = bytes_ * 3 / 2};
       options.pull.object_chunk_size = kChunkBytes;
       options.pull.first_window_bytes = 4 * kChunkBytes;
       options.disk = number == kHolder ? holders_disk : nullptr;
@@ -42,8 +42,20 @@ class WholeBroadcast : public ::testing::Test {
     ASSERT_TRUE(cluster_.settle());
   }
   void put() {
-    ASSERT_TRUE(cluster_.node(kHolder).put(id_, whole_content(1, kBytes)));
+    ASSERT_TRUE(cluster_.node(kHolder).put(id_, whole_content(1, bytes_)));
     ASSERT_TRUE(cluster_.settle());
+  }
+  // The holder has it only in storage afterwards.
+  void put_and_spill() {
+    put();
+    WholeNode& holder = cluster_.node(kHolder);
+    const uint32_t create = holder.ask(op::Create{whole_id(2), bytes_, 0, kPatienceMs});
+    ASSERT_TRUE(cluster_.run_until([&] { return holder.answer(create) != nullptr; }));
+    ASSERT_TRUE(cluster_.settle());
+    ASSERT_FALSE(holder.store.describe(id_));
+  }
+  void limit(uint32_t reader, uint64_t bytes_per_s) {
+    cluster_.node(reader).objects.pulls().set_pull_bandwidth(bytes_per_s, cluster_.now_ns());
   }
   void get(uint32_t reader) {
     gets_[reader] = cluster_.node(reader).ask(op::Get{id_, kPatienceMs, 0});
@@ -56,7 +68,7 @@ class WholeBroadcast : public ::testing::Test {
     start();
     put();
     for (uint32_t reader = kHolder + 1; reader <= kLast; reader++) {
-      cluster_.node(reader).objects.pulls().set_pull_bandwidth(4 * kBytes, cluster_.now_ns());
+      limit(reader, 4 * bytes_);
       get(reader);
       cluster_.run_ms(10);
     }
@@ -77,7 +89,7 @@ class WholeBroadcast : public ::testing::Test {
       ASSERT_EQ(answer(reader)->completion.outcome, session::Outcome::kOk)
           << answer(reader)->detail;
       EXPECT_TRUE(std::ranges::equal(cluster_.node(reader).bytes(*answer(reader)),
-                                     whole_content(1, kBytes)));
+                                     whole_content(1, bytes_)));
     }
   }
   uint64_t received(uint32_t reader, uint32_t from) {
@@ -94,10 +106,11 @@ class WholeBroadcast : public ::testing::Test {
   }
   void expect_repair() {
     expect_all_get_it(kRepairMs);
-    EXPECT_LE(sent_by(kHolder), kBytes * 5 / 4);
+    EXPECT_LE(sent_by(kHolder), bytes_ * 5 / 4);
   }
 
   const ObjectId id_ = whole_id(1);
+  size_t bytes_ = kBytes;
   FakeTierDisk disk_;
   WholeCluster cluster_;
   std::map<uint32_t, uint32_t> gets_;  // the tag of each reader
@@ -159,14 +172,55 @@ TEST_F(WholeBroadcast, a_single_reader_stripes_over_the_whole_copies) {
 
 TEST_F(WholeBroadcast, a_spilled_object_is_read_from_storage_once) {
   start(&disk_);
-  put();
-  WholeNode& holder = cluster_.node(kHolder);
-  const uint32_t create = holder.ask(op::Create{whole_id(2), kBytes, 0, kPatienceMs});
-  ASSERT_TRUE(cluster_.run_until([&] { return holder.answer(create) != nullptr; }));
-  ASSERT_TRUE(cluster_.settle());
-  ASSERT_FALSE(holder.store.describe(id_));
+  put_and_spill();
   get_all();
   expect_repair();
+}
+
+// Its first reader shows no byte for 6 s.
+TEST_F(WholeBroadcast, a_record_that_takes_long_to_read_is_read_once) {
+  bytes_ = kVerifiedRecordBytes + kBytes;
+  start(&disk_);
+  put_and_spill();
+  for (uint32_t reader = 2; reader <= 4; reader++) {
+    limit(reader, bytes_ / 6);
+    get(reader);
+  }
+  expect_all_get_it(30'000);
+  EXPECT_LE(sent_by(kHolder), bytes_ * 5 / 4);
+}
+
+// Each object gains a chunk only every 4 s.
+TEST_F(WholeBroadcast, many_objects_over_slow_links_are_sent_about_once) {
+  constexpr uint32_t kObjects = 16;
+  constexpr size_t kEachBytes = kBytes / kObjects;
+  start();
+  for (uint32_t id = 1; id <= kObjects; id++) {
+    ASSERT_TRUE(cluster_.node(kHolder).put(whole_id(id), whole_content(id, kEachBytes)));
+  }
+  ASSERT_TRUE(cluster_.settle());
+  for (uint32_t reader = kHolder + 1; reader <= kLast; reader++) {
+    limit(reader, kObjects * kChunkBytes / 4);
+    for (uint32_t id = 1; id <= kObjects; id++) {
+      gets_[reader] = cluster_.node(reader).ask(op::Get{whole_id(id), -1, id, id < kObjects});
+    }
+  }
+  ASSERT_TRUE(cluster_.run_until([&] { return all_are_answered(); }, 60'000));
+  for (const auto& [reader, tag] : gets_) {
+    for (uint32_t id = 1; id <= kObjects; id++) {
+      EXPECT_TRUE(cluster_.node(reader).holds(whole_id(id))) << reader << " " << id;
+    }
+  }
+  EXPECT_LE(sent_by(kHolder), 2 * kBytes);
+}
+
+// It answers the probes, and no directory replaces it.
+TEST_F(WholeBroadcast, readers_turn_to_the_holder_if_their_sender_only_answers) {
+  start_chain();
+  cluster_.kill_directory();
+  limit(kMiddle, 1);
+  gets_.erase(kMiddle);
+  expect_all_get_it(20'000);
 }
 
 TEST_F(WholeBroadcast, survives_the_death_of_a_node_in_the_middle) {
