@@ -302,7 +302,12 @@ bool GetService::find_all(Call& call) {
   // Before the bundles end: only they keep the directory's answers at hand.
   for (CallMember& member : call.members) {
     if (member.state == CallMember::State::kFailed || peek_sealed(context_.store, member)) continue;
-    const Miss miss = misses_.at_deadline(member.id, lacks_room);
+    Miss miss = misses_.at_deadline(member.id, lacks_room);
+    // Such a get fails as soon as an answer from after its start denies the object. None came.
+    if (member.hints.if_exists && miss.outcome == Outcome::kNotFound &&
+        context_.locator != nullptr) {
+      miss = {Outcome::kTimeout, "the directory or the ticket's holder did not answer in time"};
+    }
     loader_.fail(member, miss.outcome, miss.why);
   }
   finish(call, context_.now_ns + kKeepAfterPollNs);

@@ -268,6 +268,19 @@ TEST_F(WholeTickets, a_denial_by_the_holder_does_not_revive_an_old_answer_of_the
   EXPECT_EQ(node(1).answer(tag), nullptr);
 }
 
+TEST_F(WholeTickets, an_old_answer_of_the_directory_is_no_miss_at_the_deadline) {
+  node(1).ask(get(1, {}));
+  cluster.run_ms(10);
+  cluster.freeze_directory(true);
+  put(3, 1);
+  op::Get brief = get(1, {.if_exists = true});
+  brief.timeout_ms = 50;
+  const uint32_t tag = node(1).ask(brief);
+  cluster.run_ms(100);
+  ASSERT_NE(node(1).answer(tag), nullptr);
+  EXPECT_EQ(node(1).answer(tag)->completion.outcome, session::Outcome::kTimeout);
+}
+
 TEST_F(WholeTickets, a_denial_from_before_the_put_does_not_fail_a_get_from_after_it) {
   constexpr GetHints kHints{.holder = 2, .if_exists = true};
   cut_from_directory(2, true);
