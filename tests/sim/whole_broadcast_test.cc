@@ -211,7 +211,7 @@ TEST_F(WholeBroadcast, many_objects_over_slow_links_are_sent_about_once) {
       EXPECT_TRUE(cluster_.node(reader).holds(whole_id(id))) << reader << " " << id;
     }
   }
-  EXPECT_LE(sent_by(kHolder), 2 * kBytes);
+  EXPECT_LE(sent_by(kHolder), kBytes * 5 / 4);
 }
 
 // It answers the probes, and no directory replaces it.
