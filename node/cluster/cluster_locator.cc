@@ -48,7 +48,8 @@ void ClusterLocator::on_confirmed(const ObjectId& id, uint64_t last_get,
   if (deadline_ns != 0) confirm(id, deadline_ns);
   if (located) return;
   if (located.error().code == ErrorCode::kNotFound) return tell_nowhere(id, last_get);
-  tell_if_nowhere(id);
+  // No answer came in time, and an earlier get with a later deadline may still wait for one.
+  if (deadline_ns == 0 && directory_.is_nowhere(id)) confirm(id, kForeverNs);
 }
 
 void ClusterLocator::on_no_copies(const ObjectId& id) {

@@ -281,6 +281,26 @@ TEST_F(WholeTickets, an_old_answer_of_the_directory_is_no_miss_at_the_deadline) 
   EXPECT_EQ(node(1).answer(tag)->completion.outcome, session::Outcome::kTimeout);
 }
 
+TEST_F(WholeTickets, a_get_that_times_out_does_not_keep_an_earlier_one_from_its_miss) {
+  cluster.freeze_directory(true);
+  const uint32_t patient = node(1).ask(get(1, {.if_exists = true}));
+  cluster.run_ms(10);
+  node(1).freeze(true);
+  cluster.freeze_directory(false);
+  cluster.run_ms(10);
+  cluster.freeze_directory(true);
+  // The answer to the subscription waits in the connection when this get begins.
+  op::Get brief = get(1, {.if_exists = true});
+  brief.timeout_ms = 20;
+  node(1).ask(brief);
+  node(1).freeze(false);
+  cluster.run_ms(50);
+  cluster.freeze_directory(false);
+  cluster.run_ms(50);
+  ASSERT_NE(node(1).answer(patient), nullptr);
+  EXPECT_EQ(node(1).answer(patient)->completion.outcome, session::Outcome::kNotFound);
+}
+
 TEST_F(WholeTickets, a_denial_from_before_the_put_does_not_fail_a_get_from_after_it) {
   constexpr GetHints kHints{.holder = 2, .if_exists = true};
   cut_from_directory(2, true);
