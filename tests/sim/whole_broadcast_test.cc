@@ -72,7 +72,7 @@ class WholeBroadcast : public ::testing::Test {
       get(reader);
       cluster_.run_ms(10);
     }
-    ASSERT_TRUE(cluster_.run_until([&] { return received(kMiddle + 1, kMiddle) > 0; }));
+    ASSERT_TRUE(cluster_.run_until([&] { return received(kLast, kLast - 1) > 0; }));
     ASSERT_FALSE(cluster_.node(kMiddle).holds(id_));
   }
 
