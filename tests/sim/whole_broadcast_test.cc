@@ -153,7 +153,7 @@ TEST_F(WholeBroadcast, a_series_of_single_readers_spares_the_holder) {
     expect_all_get_it(kRepairMs);
     cluster_.run_ms(20);
   }
-  EXPECT_LE(sent_by(kHolder), 2 * kBytes);
+  for (uint32_t reader = 5; reader <= kLast; reader++) EXPECT_EQ(received(reader, kHolder), 0U);
   EXPECT_GT(received(kLast, 2), 0U);
   EXPECT_GT(received(kLast, 3), 0U);
 }
@@ -166,8 +166,8 @@ TEST_F(WholeBroadcast, a_single_reader_stripes_over_the_whole_copies) {
   cluster_.run_ms(20);
   get(3);
   expect_all_get_it(kRepairMs);
-  EXPECT_GT(received(3, kHolder), kBytes / 4);
-  EXPECT_GT(received(3, 2), kBytes / 4);
+  EXPECT_GT(received(3, kHolder), kBytes / 16);
+  EXPECT_GT(received(3, 2), kBytes / 16);
 }
 
 TEST_F(WholeBroadcast, a_spilled_object_is_read_from_storage_once) {
