@@ -43,7 +43,7 @@ class MultiGet final : public Batch {
 
   bool has_more() const override { return step_ != Step::kOver && !is_stopped(); }
   uint32_t tags_together() const override;
-  bool may_wait_for_objects() const override { return step_ < Step::kGet && !is_poll_; }
+  bool may_wait_for_objects() const override { return step_ < Step::kGet; }
   std::optional<size_t> next(const Room& room, Order& order) override;
   void on_end(size_t entry, Operation& operation) override;
   uint32_t open_call() const override { return call_; }

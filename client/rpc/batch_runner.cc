@@ -42,19 +42,17 @@ Result<void> BatchRunner::feed(Batch& batch, uint64_t now_ns) {
   return started;
 }
 
-uint32_t BatchRunner::tags_for(Batch& batch, uint32_t spare, uint64_t now_ns) {
+uint32_t BatchRunner::tags_for(const Batch& batch, uint32_t spare, uint64_t now_ns) {
   const uint32_t together = batch.tags_together();
   if (together > 0 && together + kTagsForPuts <= spare) return together;
   const uint32_t for_others = exchange_.requests_max() / 4;
   if (spare > for_others) return spare - for_others;
   if (batch.in_flight > 0) return 0;
-  if (spare > kTagsForPuts || !batch.may_wait_for_objects()) return std::min(spare, 1u);
-  if (now_ns < batch.deadline_ns()) {
-    due_ns_ = std::min(due_ns_, batch.deadline_ns());
-  } else {
-    batch.stop(OBJ_ELIMIT);
+  if (spare <= kTagsForPuts && batch.may_wait_for_objects() && now_ns < batch.deadline_ns()) {
+    due_ns_ = std::min(due_ns_, batch.deadline_ns());  // from then on it does not wait
+    return 0;
   }
-  return 0;
+  return std::min(spare, 1u);
 }
 
 Result<void> BatchRunner::start_operations(Batch& batch, uint32_t tags, uint64_t now_ns) {

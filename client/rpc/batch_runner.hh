@@ -57,7 +57,7 @@ class BatchRunner {
   }
 
  private:
-  uint32_t tags_for(Batch& batch, uint32_t spare, uint64_t now_ns);
+  uint32_t tags_for(const Batch& batch, uint32_t spare, uint64_t now_ns);
   Result<void> start_operations(Batch& batch, uint32_t tags, uint64_t now_ns);
 
   Exchange& exchange_;

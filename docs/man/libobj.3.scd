@@ -645,9 +645,8 @@ In a cluster, the deletes that are in flight share their messages to the directo
 The async forms of these two, of *obj_get_many_with*() and of *obj_get_many_by_ticket*() make one request of the batch.
 Its status is what the blocking call returns. _statuses_ and _views_ are valid once the request is collected, also if it failed or was cancelled, so release the views
 in every case. These requests wait for their turn when _requests_max_ operations are in flight. If a batch makes no step for
-10 s after its timeout, its open entries get OBJ_ETIMEOUT, or OBJ_ELIMIT if it could start none. A multi-get that may
-wait leaves the last 4 of _requests_max_ free, so that the client can put what it waits for. If no other becomes free, it
-fails with OBJ_ELIMIT at its timeout.
+10 s after its timeout, its open entries get OBJ_ETIMEOUT, or OBJ_ELIMIT if it could start none. Until its timeout, a
+multi-get leaves the last 4 of _requests_max_ free, so that the client can put what it waits for.
 
 *obj_wait_object_async*() is *obj_wait*() for one object. It pins nothing, and fails as *obj_get*() would.
 
