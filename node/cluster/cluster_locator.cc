@@ -35,10 +35,15 @@ void ClusterLocator::confirm(const ObjectId& id, uint64_t deadline_ns) {
     open.value() = std::max(open->second, deadline_ns);
     return;
   }
-  const auto on_answer =
-      [this, id, last_get = holders_.next_number()](const Result<directory::Located>& located) {
-        on_confirmed(id, last_get, located);
-      };
+  const auto on_answer = [this, id, deadline_ns, last_get = holders_.next_number()](
+                             const Result<directory::Located>& located) {
+    on_confirmed(id, last_get, located);
+    // An earlier get with a later deadline may still wait for the answer.
+    const bool is_unanswered = !located && located.error().code != ErrorCode::kNotFound;
+    if (is_unanswered && !confirming_.contains(id) && directory_.is_nowhere(id)) {
+      confirm(id, deadline_ns + DirectoryQueries::kTimeoutNs);
+    }
+  };
   if (queries_.locate(id, deadline_ns, on_answer)) confirming_[id] = 0;
 }
 
@@ -46,10 +51,7 @@ void ClusterLocator::on_confirmed(const ObjectId& id, uint64_t last_get,
                                   const Result<directory::Located>& located) {
   const uint64_t deadline_ns = extract(confirming_, id).value_or(0);
   if (deadline_ns != 0) confirm(id, deadline_ns);
-  if (located) return;
-  if (located.error().code == ErrorCode::kNotFound) return tell_nowhere(id, last_get);
-  // No answer came in time, and an earlier get with a later deadline may still wait for one.
-  if (deadline_ns == 0 && directory_.is_nowhere(id)) confirm(id, kForeverNs);
+  if (!located && located.error().code == ErrorCode::kNotFound) tell_nowhere(id, last_get);
 }
 
 void ClusterLocator::on_no_copies(const ObjectId& id) {
