@@ -52,7 +52,8 @@ class Batches(unittest.TestCase):
         for line in ("name:y", "y a", "name:y -", f"name:{'n' * 1025} a"):
             put = self.ctl(self.holder, "put-many", "-", text=f"name:x a\n{line}\n")
             self.assertEqual((put.returncode, b"line 2" in put.stderr), (2, True), line)
-        for line in ("name:x 0:1", "name:x 1 f", "name:x 0:1 f g", "name:x 1:1 out"):
+        for line in ("name:x 0:1", "name:x 1 f", "name:x 0:1 f g", "name:x 1:1 out",
+                     "name:x 1:1 ./out"):
             read = self.ctl(self.holder, "read-ranges", "-", text=f"name:x 0:1 out\n{line}\n")
             self.assertEqual((read.returncode, b"line 2" in read.stderr), (2, True), line)
         for command in ("put-many", "read-ranges"):

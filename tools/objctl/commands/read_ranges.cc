@@ -3,10 +3,12 @@
 #include <algorithm>
 #include <cstddef>
 #include <cstdint>
+#include <filesystem>
 #include <optional>
 #include <set>
 #include <span>
 #include <string>
+#include <system_error>
 #include <utility>
 #include <vector>
 
@@ -32,6 +34,13 @@ struct ListedRange {
   bool has_failed = false;
 };
 
+// The same for `a`, `./a` and a symbolic link to it.
+std::string canonical_name(const std::string& file) {
+  std::error_code error;
+  const auto path = std::filesystem::weakly_canonical(std::filesystem::path(".") / file, error);
+  return error ? file : path.string();
+}
+
 Outcome<std::vector<ListedRange>> ranges_listed_in(const std::string& path) {
   OBJCTL_TRY(const std::vector<ListLine> lines, read_list(path));
   std::vector<ListedRange> ranges;
@@ -43,7 +52,7 @@ Outcome<std::vector<ListedRange>> ranges_listed_in(const std::string& path) {
                                      "write ID OFFSET:LENGTH FILE, as in `name:a 1M:4K part.bin`, "
                                      "with tabs between them if one has blanks"});
     }
-    if (!files.insert(line.fields[1]).second) {
+    if (!files.insert(canonical_name(line.fields[1])).second) {
       return std::unexpected(
           Failure{OBJ_EINVAL, line.place, "an earlier range has this FILE: give each its own"});
     }

@@ -7,6 +7,7 @@
 #include <algorithm>
 #include <cerrno>
 #include <cstring>
+#include <new>
 
 #include "tools/objctl/io/interruption.hh"
 #include "tools/objctl/term/size_text.hh"
@@ -80,7 +81,14 @@ Outcome<std::vector<std::byte>> Input::read_all(uint64_t size_bytes_max) {
         Failure{OBJ_ETOOLARGE, label_,
                 "has more than the " + human_size(size_bytes_max) + " that fit here"});
   }
-  std::vector<std::byte> bytes(size_bytes_);
+  std::vector<std::byte> bytes;
+  try {
+    bytes.resize(size_bytes_);
+  } catch (const std::bad_alloc&) {
+    return std::unexpected(
+        Failure{OBJ_ENOMEM, label_,
+                "no memory for its " + human_size(size_bytes_) + ": store it with `objctl put`"});
+  }
   Progress silent(label_, 0, Progress::Shown::kNever);
   OBJCTL_DO(copy_to(bytes, silent));
   return bytes;
