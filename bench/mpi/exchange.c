@@ -54,7 +54,7 @@ static void swap(const void *ours, void *theirs, int bytes)
 		     MPI_COMM_WORLD, MPI_STATUS_IGNORE);
 }
 
-/* Nothing is deleted: objd evicts the objects of earlier steps. */
+/* Nothing is deleted: a full arena evicts the objects of earlier steps. */
 static void exchange(enum way way, uint64_t step)
 {
 	const struct obj_id ours = id_of(rank, step), theirs = id_of(1 - rank, step);

@@ -3,7 +3,8 @@
 """Two ranks on two nodes each put 64 KiB and get the other's, beside Open MPI's MPI_Sendrecv.
 
 Both use TCP on loopback. Run it with the package objd on PYTHONPATH and objd in PATH.
-Usage: exchange.py BUILD_FOLDER
+Usage: exchange.py BUILD_FOLDER [MEMORY]
+MEMORY is each node's arena. The default, 32M, is full at once; 1G holds all objects of the run.
 """
 import os
 import pathlib
@@ -21,10 +22,11 @@ NODE_SETTINGS = {"listen": "127.0.0.1:0", "transport": "ucx", "net_devices": "lo
 
 
 def main() -> int:
-    if len(sys.argv) != 2:
+    if len(sys.argv) not in (2, 3):
         print(__doc__, file=sys.stderr)
         return 2
     program = pathlib.Path(sys.argv[1], "bench/mpi/exchange").resolve()
+    memory = sys.argv[2] if len(sys.argv) == 3 else "32M"
     environment = dict(os.environ, OMPI_ALLOW_RUN_AS_ROOT="1", OMPI_ALLOW_RUN_AS_ROOT_CONFIRM="1")
     environment.update({f"OMPI_MCA_{name}": value for name, value in MPI_SETTINGS.items()})
     # Two ranks and two daemons poll. Without a CPU for each, a rank must give way.
@@ -32,8 +34,8 @@ def main() -> int:
         environment["OMPI_MCA_mpi_yield_when_idle"] = "1"
     with socket.create_server(("127.0.0.1", 0)) as probe:
         directory = f"127.0.0.1:{probe.getsockname()[1]}"
-    with (objd.start("32M", directory_listen=directory, **NODE_SETTINGS) as first,
-          objd.start("32M", directory=directory, **NODE_SETTINGS) as second):
+    with (objd.start(memory, directory_listen=directory, **NODE_SETTINGS) as first,
+          objd.start(memory, directory=directory, **NODE_SETTINGS) as second):
         command = ["mpirun", "-n", "2", str(program), str(first.socket), str(second.socket)]
         return subprocess.run(command, env=environment, check=False).returncode
 
