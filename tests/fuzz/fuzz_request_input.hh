@@ -98,7 +98,7 @@ inline void take_options_from(FuzzInput& input, session::Request& request,
   const bool is_put = request.op == kCreate || request.op == kPutInline;
   if (!is_put || start >= blocks.size() || input.below(2) == 0) return;
   Attributes attributes{.retention = static_cast<Retention>(input.below(3))};
-  attributes.name.assign(input.pick({0, 1, kNameBytesMax}), 'n');
+  attributes.name.assign(input.pick({0, 1, kNameBytesMax}) % (kNameBytesMax + 1), 'n');
   if (!attributes.name.empty()) {
     std::ranges::copy(object_id_from_name(attributes.name).bytes, request.id);
   }
