@@ -6,7 +6,9 @@
 #include <cstring>
 #include <utility>
 
+#include "base/flat_map.hh"
 #include "base/object_id.hh"
+#include "base/seeded_id_hash.hh"
 
 namespace obj::client {
 namespace {
@@ -37,16 +39,12 @@ std::vector<obj_range*> grouped_by_id(std::span<obj_range> ranges) {
   std::vector<obj_range*> grouped(ranges.size());
   std::ranges::transform(ranges, grouped.begin(), [](obj_range& range) { return &range; });
   if (ranges.size() < 3) return grouped;
-  // A hash table of the first range of each id, with linear probing.
-  std::vector<const obj_range*> table(std::bit_ceil(2 * ranges.size()));
+  FlatMap<ObjectId, const obj_range*, SeededIdHash> first_of_id;
+  first_of_id.reserve(ranges.size());
   std::vector<const obj_range*> firsts;
   firsts.reserve(ranges.size());
   for (const obj_range& range : ranges) {
-    const size_t mask = table.size() - 1;
-    size_t at = hash(std::bit_cast<ObjectId>(range.id), 0) & mask;
-    while (table[at] != nullptr && !has_same_id(*table[at], range)) at = (at + 1) & mask;
-    if (table[at] == nullptr) table[at] = &range;
-    firsts.push_back(table[at]);
+    firsts.push_back(first_of_id.emplace(std::bit_cast<ObjectId>(range.id), &range).first->second);
   }
   if (std::ranges::is_sorted(firsts)) return grouped;
   std::ranges::sort(grouped, {}, [&](const obj_range* range) {
