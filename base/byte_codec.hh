@@ -45,6 +45,13 @@ class ByteWriter {
     return *this;
   }
 
+  // Sets the u16 that ends at `start` to the number of bytes written since.
+  void set_length_before(size_t start) {
+    OBJ_CHECK(bytes_.size() - start <= UINT16_MAX);
+    const auto length = static_cast<uint16_t>(bytes_.size() - start);
+    std::memcpy(bytes_.data() + start - sizeof length, &length, sizeof length);
+  }
+
   std::span<const std::byte> bytes() const { return bytes_; }
   size_t size() const { return bytes_.size(); }
   void clear() { bytes_.clear(); }
@@ -91,6 +98,15 @@ class ByteReader {
     return taken;
   }
 
+  template <class Value>
+  Value fixed() {
+    static_assert(std::is_trivially_copyable_v<Value>);
+    Value value{};
+    const auto bytes = raw(sizeof value);
+    if (!bytes.empty()) std::memcpy(static_cast<void*>(&value), bytes.data(), sizeof value);
+    return value;
+  }
+
   // For a decoder that finds an impossible value.
   void fail() {
     has_failed_ = true;
@@ -108,15 +124,6 @@ class ByteReader {
     fail();
     return 0;
   }
-  template <class Value>
-  Value fixed() {
-    static_assert(std::is_trivially_copyable_v<Value>);
-    Value value{};
-    const auto bytes = raw(sizeof value);
-    if (!bytes.empty()) std::memcpy(static_cast<void*>(&value), bytes.data(), sizeof value);
-    return value;
-  }
-
   std::span<const std::byte> rest_;
   bool has_failed_ = false;
 };
