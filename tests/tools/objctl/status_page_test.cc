@@ -13,7 +13,7 @@ namespace {
 
 Json whole_report() {
   return Json::parse(R"({
-    "version": "0.1.0", "pid": 4711, "uptime_s": 3725.5, "incarnation": "1f", "socket": "/run/o.sock",
+    "version": "0.2.0", "pid": 4711, "uptime_s": 3725.5, "incarnation": "1f", "socket": "/run/o.sock",
     "arena": {"capacity_bytes": 1073741824, "free_bytes": 268435456, "largest_free_bytes": 134217728,
               "pages": "hugetlb-2M", "populate_s": 0.25},
     "table": {"objects": 1200, "objects_max": 1048576, "bytes_per_object": 88},
@@ -36,7 +36,7 @@ Json whole_report() {
 
 TEST(StatusPage, shows_everything_that_is_reported) {
   EXPECT_EQ(status_page(whole_report()),
-            R"(objd 0.1.0, pid 4711, up 1 h 2 min, on /run/o.sock
+            R"(objd 0.2.0, pid 4711, up 1 h 2 min, on /run/o.sock
 
 ARENA     [###############PPPPPPPPPPPPPPPuuuuuuuwwwwwwww...............] 75.0% used
           1 GiB in all, 256 MiB free (largest piece 128 MiB), pages hugetlb-2M, filled in 0.2 s

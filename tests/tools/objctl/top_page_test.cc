@@ -7,7 +7,7 @@ namespace objctl::top_page_test {
 namespace {
 
 Json report(uint64_t puts, uint64_t evicted_bytes, const char* incarnation = "a") {
-  return {{"version", "0.1.0"},
+  return {{"version", "0.2.0"},
           {"incarnation", incarnation},
           {"arena", {{"capacity_bytes", 1024}, {"free_bytes", 512}}},
           {"counters", {{"puts", puts}, {"evicted_bytes", evicted_bytes}}}};
