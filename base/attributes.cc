@@ -5,6 +5,34 @@
 #include "base/object_id.hh"
 
 namespace obj {
+namespace {
+
+constexpr uint8_t kDurableExtension = 1 | kRequiredExtension;
+
+std::string_view characters_of(std::span<const std::byte> bytes) {
+  return {reinterpret_cast<const char*>(bytes.data()), bytes.size()};
+}
+
+bool read_extensions(std::span<const std::byte> bytes, Attributes& attributes) {
+  ByteReader in(bytes);
+  for (int previous = 0; in.left() > 0;) {
+    const auto rest = bytes.last(in.left());
+    const uint8_t tag = in.u8();
+    const size_t value_bytes = in.raw(in.u8()).size();
+    const int number = tag % kRequiredExtension;
+    if (in.has_failed() || number <= std::exchange(previous, number)) return false;
+    if (tag == kDurableExtension && value_bytes == 0) {
+      attributes.is_durable = true;
+    } else if (tag >= kRequiredExtension || number == kDurableExtension % kRequiredExtension) {
+      return false;
+    } else {
+      attributes.unknown_extensions += characters_of(rest.first(kExtensionHeadBytes + value_bytes));
+    }
+  }
+  return true;
+}
+
+}  // namespace
 
 ScopeId scope_id_of(std::string_view name) {
   const ObjectId id = object_id_from_name(name);
@@ -15,7 +43,9 @@ ScopeId scope_id_of(std::string_view name) {
 bool Attributes::is_valid() const {
   const bool has_valid_replicas =
       replicas == 1 || (replicas > 1 && replicas <= kReplicasMax && retention == Retention::kKeep);
-  return has_valid_replicas && ttl_ms <= kTtlMsMax && name.size() <= kNameBytesMax;
+  return has_valid_replicas && (!is_durable || retention == Retention::kKeep) &&
+         ttl_ms <= kTtlMsMax && name.size() <= kNameBytesMax &&
+         extensions_bytes(*this) <= kExtensionsBytesMax;
 }
 
 AttributesRef::AttributesRef(Attributes attributes)
@@ -31,11 +61,22 @@ void AttributesRef::release() noexcept {
   if (shared_->references.fetch_sub(1, std::memory_order_acq_rel) == 1) delete shared_;
 }
 
+AttributesRef without_extensions(const AttributesRef& attributes) {
+  if (extensions_bytes(*attributes) == 0) return attributes;
+  Attributes released = *attributes;
+  released.is_durable = false;
+  released.unknown_extensions.clear();
+  return AttributesRef(std::move(released));
+}
+
 void encode_attributes(const AttributesRef& attributes, ByteWriter& out) {
   if (!attributes) return;
   OBJ_CHECK(attributes->is_valid());
-  out.choice(attributes->retention).flag(attributes->is_exclusive).u8(attributes->replicas).u8(0);
+  out.choice(attributes->retention).flag(attributes->is_exclusive).u8(attributes->replicas);
+  out.u8(static_cast<uint8_t>(extensions_bytes(*attributes)));
   out.u64(attributes->scope).u64(attributes->ttl_ms);
+  if (attributes->is_durable) out.u8(kDurableExtension).u8(0);
+  out.raw(std::as_bytes(std::span(attributes->unknown_extensions)));
   out.raw(std::as_bytes(std::span(attributes->name)));
 }
 
@@ -46,12 +87,11 @@ std::optional<AttributesRef> decode_attributes(std::span<const std::byte> bytes)
   attributes.retention = in.choice(Retention::kCache);
   attributes.is_exclusive = in.flag();
   attributes.replicas = in.u8();
-  const uint8_t reserved = in.u8();
+  const size_t extension_bytes = in.u8();
   attributes.scope = in.u64();
   attributes.ttl_ms = in.u64();
-  if (in.has_failed() || reserved != 0) return std::nullopt;
-  const auto name = in.raw(in.left());
-  attributes.name.assign(reinterpret_cast<const char*>(name.data()), name.size());
+  if (!read_extensions(in.raw(extension_bytes), attributes) || in.has_failed()) return std::nullopt;
+  attributes.name = characters_of(in.raw(in.left()));
   if (!attributes.is_valid() || attributes == Attributes{}) return std::nullopt;
   return AttributesRef(std::move(attributes));
 }

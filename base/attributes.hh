@@ -37,8 +37,11 @@ struct Attributes {
   bool is_exclusive = false;
   uint8_t replicas = 1;  // 1..kReplicasMax; more than 1 only with kKeep
   ScopeId scope = kNoScope;
-  uint64_t ttl_ms = 0;  // the object expires this long after its version; 0: never
-  std::string name{};   // empty: none
+  uint64_t ttl_ms = 0;      // the object expires this long after its version; 0: never
+  std::string name{};       // empty: none
+  bool is_durable = false;  // each replica is in storage; only with kKeep
+  // The encoded extensions of a later release, which every copy carries along unchanged.
+  std::string unknown_extensions{};
 
   bool is_valid() const;
   friend bool operator==(const Attributes&, const Attributes&) = default;
@@ -69,6 +72,7 @@ class AttributesRef {
   bool is_kept() const {
     return shared_ != nullptr && shared_->value.retention == Retention::kKeep;
   }
+  bool is_durable() const { return shared_ != nullptr && shared_->value.is_durable; }
   bool is_cache() const {
     return shared_ != nullptr && shared_->value.retention == Retention::kCache;
   }
@@ -91,16 +95,33 @@ class AttributesRef {
 
 // The encoding, which sessions, the directory and storage share. It is part of the stored formats.
 //
-//   0 retention u8   1 exclusive u8   2 replicas u8   3 reserved u8
-//   4 scope u64     12 TTL in ms u64  20 the name, to the end
+//   0 retention u8   1 exclusive u8   2 replicas u8   3 bytes of the extensions u8
+//   4 scope u64     12 TTL in ms u64  20 the extensions, then the name, to the end
 //
-// Empty attributes take no bytes, and every value has exactly one encoding.
+// An extension is a tag u8, the length of its value u8, and the value. Tags ascend, apart from
+// their bit kRequiredExtension. A reader refuses attributes with an unknown tag that has this bit.
+//
+//   tag 1, required   durable; no value
+//
+// Empty attributes take no bytes, and every value has exactly one encoding. Release 0.1 reads and
+// writes those without extensions.
+inline constexpr uint8_t kRequiredExtension = 0x80;
 inline constexpr size_t kAttributesFixedBytes = 20;
-inline constexpr size_t kAttributesBytesMax = kAttributesFixedBytes + kNameBytesMax;
+inline constexpr size_t kExtensionHeadBytes = 2;
+// What the options block of a session has left beside the longest name and scope.
+inline constexpr size_t kExtensionsBytesMax = 108;
+inline constexpr size_t kAttributesBytesMax =
+    kAttributesFixedBytes + kExtensionsBytesMax + kNameBytesMax;
 
-inline size_t encoded_bytes(const AttributesRef& attributes) {
-  return attributes ? kAttributesFixedBytes + attributes->name.size() : 0;
+inline size_t extensions_bytes(const Attributes& attributes) {
+  return (attributes.is_durable ? kExtensionHeadBytes : 0) + attributes.unknown_extensions.size();
 }
+inline size_t encoded_bytes(const AttributesRef& attributes) {
+  if (!attributes) return 0;
+  return kAttributesFixedBytes + extensions_bytes(*attributes) + attributes->name.size();
+}
+// For a reader of release 0.1.
+AttributesRef without_extensions(const AttributesRef& attributes);
 // Appends encoded_bytes() bytes. REQUIRES: is_valid().
 void encode_attributes(const AttributesRef& attributes, ByteWriter& out);
 // Nothing: no valid attributes have these bytes.

@@ -60,9 +60,10 @@ enum class RequestOp : uint16_t {
 };
 
 enum class DrainAction : uint32_t {
-  kStart = 0,   // answered at once
-  kWait = 1,    // answered when the drain has ended, or at the timeout
-  kCancel = 2,  // answered at once
+  kStart = 0,          // answered at once
+  kWait = 1,           // answered when the drain has ended, or at the timeout
+  kCancel = 2,         // answered at once
+  kStartEvicting = 3,  // as kStart, and the heirs evict for room
 };
 
 // Request.flags, kGet and kPrefetch only: the session's next request belongs to the same call.

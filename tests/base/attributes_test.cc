@@ -51,10 +51,41 @@ TEST(Attributes, that_no_put_can_have_are_refused) {
   }
   auto bytes = bytes_of(sample());
   EXPECT_FALSE(decode_attributes(std::span(bytes).first(kAttributesFixedBytes - 1)));
-  bytes.resize(kAttributesBytesMax);
+  bytes.resize(kAttributesFixedBytes + kNameBytesMax);
   EXPECT_TRUE(decode_attributes(bytes));
-  bytes.resize(kAttributesBytesMax + 1);
+  bytes.push_back({});
   EXPECT_FALSE(decode_attributes(bytes));
+}
+
+// The sample with these bytes as its extensions.
+std::vector<std::byte> extended(const std::vector<uint8_t>& extensions) {
+  auto bytes = bytes_of(sample());
+  const auto added = std::as_bytes(std::span(extensions));
+  bytes[3] = static_cast<std::byte>(added.size());
+  bytes.insert(bytes.begin() + kAttributesFixedBytes, added.begin(), added.end());
+  return bytes;
+}
+
+TEST(Attributes, carry_durability_and_unknown_extensions_unchanged) {
+  const auto bytes = extended({0x81, 0, 5, 2, 'x', 'y', 9, 0});
+  const AttributesRef decoded = decode_attributes(bytes).value_or(AttributesRef{});
+  EXPECT_TRUE(decoded.is_durable());
+  EXPECT_EQ(decoded->name, "ab");
+  EXPECT_EQ(bytes_of(decoded), bytes);
+  EXPECT_EQ(encoded_bytes(decoded), bytes.size());
+  EXPECT_EQ(without_extensions(decoded), sample());
+}
+
+TEST(Attributes, with_a_required_unknown_or_malformed_extension_are_refused) {
+  std::vector<uint8_t> too_long(kExtensionsBytesMax + 1);
+  too_long[0] = 5;
+  too_long[1] = kExtensionsBytesMax - 1;
+  const std::vector<std::vector<uint8_t>> faults{{0x85, 0},    {1, 0}, {0x81, 1, 0}, {5, 0, 5, 0},
+                                                 {6, 0, 5, 0}, {0, 0}, {5, 1},       too_long};
+  for (const auto& extensions : faults) {
+    EXPECT_FALSE(decode_attributes(extended(extensions))) << testing::PrintToString(extensions);
+  }
+  EXPECT_FALSE(Attributes{.is_durable = true}.is_valid());
 }
 
 TEST(ByteReader, fails_on_every_message_that_is_cut_short) {

@@ -222,6 +222,7 @@ int obj_abort(struct obj_client *client, struct obj_buffer *buffer);
 #define OBJ_PUT_KEEP 1u      /* never dropped to make room; it may be spilled or moved */
 #define OBJ_PUT_CACHE 2u     /* dropped before other objects, and from storage when that is full */
 #define OBJ_PUT_EXCLUSIVE 4u /* of several such puts of one id in the cluster, one succeeds */
+#define OBJ_PUT_DURABLE 8u   /* each replica is in storage when the put returns; implies KEEP */
 
 struct obj_put_options {
 	uint32_t struct_bytes;  /* set by OBJ_PUT_OPTIONS_INIT */
@@ -242,8 +243,12 @@ struct obj_put_options {
  *               again, and fails as the put would.
  *   options     copied by the call, also by an asynchronous one
  *
- * OBJ_EINVAL for an unknown flag, OBJ_PUT_CACHE with OBJ_PUT_KEEP or with more than one replica, a
- * value above its limit, an empty name, and a name whose id is not `id`.
+ * OBJ_EINVAL for an unknown flag, OBJ_PUT_CACHE with OBJ_PUT_KEEP, OBJ_PUT_DURABLE or more than one
+ * replica, a value above its limit, an empty name, and a name whose id is not `id`.
+ *
+ * A put with replicas or OBJ_PUT_DURABLE succeeds only when all its copies are confirmed. If it
+ * fails, it removes its own copies and no other put of that id. A node without storage refuses a
+ * durable put with OBJ_EUNAVAILABLE, and holds no replica of one.
  */
 int obj_put_with(struct obj_client *client, const struct obj_id *id, const void *data,
 		 uint64_t data_bytes, const void *metadata, uint64_t metadata_bytes,
@@ -377,15 +382,23 @@ int obj_push(struct obj_client *client, const struct obj_id *id, uint32_t node);
 /*
  * obj_drain_start() -- refuse puts on this node, and hand all its objects to other nodes.
  *
- * Returns at once, and the drain outlives the client. OBJ_EUNAVAILABLE: the node is alone.
+ * Returns at once, and the drain outlives the client. Each object keeps its retention, and one that
+ * was in storage is in storage afterwards. OBJ_EUNAVAILABLE: the node is alone.
  */
 int obj_drain_start(struct obj_client *client);
+
+/* The other nodes drop objects of their own that are not kept, if they need the room. */
+#define OBJ_DRAIN_EVICT 1u
+
+/* obj_drain_start() with OBJ_DRAIN_... flags. OBJ_EINVAL for an unknown flag. */
+int obj_drain_start_with(struct obj_client *client, uint32_t flags);
 
 /*
  * obj_drain_wait() -- wait until this node can be stopped without loss.
  *
  * OBJ_ETIMEOUT: the drain goes on. After OBJ_ENOMEM (the other nodes lack room), OBJ_EUNAVAILABLE
- * and OBJ_ECANCELLED, nothing is lost and the node takes puts again.
+ * and OBJ_ECANCELLED, nothing is lost, the node takes puts again, and the others give back what it
+ * had handed to them. So too after OBJ_EEXISTS: they have other bytes under the id in the message.
  */
 int obj_drain_wait(struct obj_client *client, int32_t timeout_ms);
 
