@@ -42,7 +42,7 @@ MAY_INCLUDE = {
     "node/cluster": [*NODE, "directory", "fabric", "node/directory_host.hh", "spill/*",
                      "spill/io/aligned_buffer.hh"],
     "node/ranges": [*NODE, "directory", "fabric", "node/cluster", "node/service", "spill/*"],
-    "node/journal": [*NODE, "spill/*"],
+    "node/journal": [*NODE, "directory/*", "directory/server/decision_store.hh", "spill/*"],
     "node/spill": [*NODE, "directory/*", "spill"],
     "node/status": [*NODE, "directory", "fabric", "spill", "node/cluster", "node/service",
                     "node/scope", "node/session", "node/spill"],

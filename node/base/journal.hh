@@ -20,8 +20,10 @@ enum class JournalTable : uint8_t {
   kScopes = 2,
   kNode = 4,  // this node's own state
   kClock = 5,
+  kEpoch = 8,      // of the decision store
+  kDecisions = 9,  // the first of those from here on: one for each DecisionTable
 };
-inline constexpr size_t kJournalTables = 6;
+inline constexpr size_t kJournalTables = 16;
 
 struct JournalEntry {
   ObjectId key;
