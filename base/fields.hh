@@ -14,6 +14,7 @@
 //   integer, ObjectId   as in memory
 //   bool, enum          one byte; an enum names its greatest value kLast
 //   string, vector      the length or count as u16, then the bytes or elements
+//   array               the elements
 //   optional            a flag, then the value if there is one
 //   struct              the length of its fields as u16, then the fields
 //   batch               for each message its index in a variant as u8, then the struct
@@ -44,6 +45,9 @@ namespace obj {
 template <class T>
 concept HasFields = requires(T& value) { T::fields(value); };
 
+template <class T>
+concept IsArray = requires { std::tuple_size<T>::value; };
+
 // Set in the index of a message whose struct has `static constexpr bool kIsRequired = true`.
 inline constexpr uint8_t kRequiredMessage = 0x80;
 template <class Message>
@@ -66,8 +70,10 @@ void write_field(ByteWriter& out, const T& value) {
     out.flag(value.has_value());
     if (value) write_field(out, *value);
   } else {
-    OBJ_CHECK(value.size() <= UINT16_MAX);
-    out.u16(static_cast<uint16_t>(value.size()));
+    if constexpr (!IsArray<T>) {
+      OBJ_CHECK(value.size() <= UINT16_MAX);
+      out.u16(static_cast<uint16_t>(value.size()));
+    }
     for (const auto& element : value) write_field(out, element);
   }
 }
@@ -93,6 +99,8 @@ void read_field(ByteReader& in, T& value) {
     value = in.text();
   } else if constexpr (requires { value.has_value(); }) {
     if (in.flag()) read_field(in, value.emplace());
+  } else if constexpr (IsArray<T>) {
+    for (auto& element : value) read_field(in, element);
   } else {
     for (size_t count = in.u16(); count > 0 && !in.has_failed(); count--) {
       read_field(in, value.emplace_back());

@@ -47,6 +47,13 @@ Status disconnected() {
               "objd is gone: close this client and open a new one when objd is back");
 }
 
+Status report_unsupported(const char* what) {
+  return fail(OBJ_EREFUSED,
+              "the running objd is older than this libobj and does not support %s: upgrade and "
+              "restart objd",
+              what);
+}
+
 const char* last_error() { return sentence != nullptr ? sentence : "no error"; }
 
 }  // namespace obj::client

@@ -26,6 +26,7 @@ Status status_of(Outcome outcome) {
     case Outcome::kUnavailable: return OBJ_EUNAVAILABLE;
     case Outcome::kDamaged: return OBJ_EDAMAGED;
     case Outcome::kLost: return OBJ_ELOST;
+    case Outcome::kUnsupported: return OBJ_EREFUSED;
   }
   check_failed(__FILE__, __LINE__, "an outcome that Operation let pass");
 }
@@ -99,6 +100,7 @@ Status report(const Operation& operation) {
   const HexText hex = hex_text(order.id);
   const char* const id = hex.data();
   const char* const detail = operation.detail.get();
+  if (status == OBJ_EREFUSED) return report_unsupported("this request");
   if (order.kind == Order::Kind::kDrain && status != OBJ_EDISCONNECTED && status != OBJ_EREADONLY) {
     return fail(status, "%s", detail != nullptr ? detail : "the drain has not completed");
   }

@@ -116,7 +116,8 @@ Hello make_hello(const OpenRequest& request) {
   Hello hello{};
   hello.magic = session::kHelloMagic;
   hello.version = session::kProtocolVersion;
-  hello.flags = request.read_only ? session::kHelloReadOnly : uint16_t{0};
+  hello.flags = session::kFeatures;
+  if (request.read_only) hello.flags |= session::kHelloReadOnly;
   hello.pins_max = request.pins_max;
   hello.requests_max = request.requests_max;
   const size_t length = std::min(request.name.size(), sizeof hello.name);

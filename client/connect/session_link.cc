@@ -122,7 +122,8 @@ OrStatus<SessionLink> SessionLink::establish(Greeting greeting, bool read_only) 
                      welcome.page_bytes,
                      std::move(greeting.fallback),
                      welcome.fallback_bytes,
-                     welcome.node};
+                     welcome.node,
+                     welcome.features};
 }
 
 }  // namespace obj::client

@@ -29,6 +29,7 @@ struct SessionLink {
   UniqueFd fallback;    // the fallback file, or none
   uint64_t fallback_bytes;
   uint32_t node;  // objd's number in its cluster, or 0
+  uint32_t features;  // objd's
 
   // Maps what the greeting brought, after checking that it is what the welcome says.
   // OBJ_EREFUSED: it is not; OBJ_ENOMEM, OBJ_ESYSTEM.

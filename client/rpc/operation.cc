@@ -71,7 +71,7 @@ bool can_be_kept_waiting(RequestOp op, const Order& order) {
          op == RequestOp::kReadRanges;
 }
 
-bool is_known(Outcome outcome) { return outcome <= Outcome::kLost; }
+bool is_known(Outcome outcome) { return outcome <= Outcome::kUnsupported; }
 
 bool is_state(uint16_t value) {
   return value >= static_cast<uint16_t>(SlotState::kCreating) && value <= session::kStateSpilled;

@@ -20,8 +20,14 @@ inline constexpr uint32_t kStatusMagic = 0x534a424f;  // "OBJS"
 inline constexpr uint32_t kPeerMagic = 0x504a424f;    // "OBJP"
 // Begins a packet that goes on with a ListQuery (base/listing.hh). The reply holds a ListPage.
 inline constexpr uint32_t kListMagic = 0x4c4a424f;  // "OBJL"
-inline constexpr uint16_t kProtocolVersion = 3;     // both sides must have the same
-inline constexpr uint16_t kHelloReadOnly = 1;       // Hello::flags
+// It never changes: the protocol grows by features. See docs/internals/versions.md.
+inline constexpr uint16_t kProtocolVersion = 3;
+inline constexpr uint16_t kHelloReadOnly = 1;  // Hello::flags
+// The other bits of Hello::flags are the features of libobj, and Welcome::features has those of
+// objd. Each side ignores the bits that it does not know. Release 0.1 has none.
+inline constexpr uint16_t kFeatureUnsupported = 2;  // an unknown request does not end the session
+inline constexpr uint16_t kFeatureDurablePuts = 4;
+inline constexpr uint16_t kFeatures = kFeatureUnsupported | kFeatureDurablePuts;
 inline constexpr uint32_t kNameBytes = 32;
 
 struct Hello {
@@ -59,7 +65,8 @@ struct Welcome {
   uint64_t arena_bytes;     // 32
   uint64_t incarnation;     // 40
   uint64_t fallback_bytes;  // 48: size of the fallback file; 0: there is none
-  char text[196];           // 56: why it was refused, NUL-terminated
+  char text[192];           // 56: why it was refused, NUL-terminated
+  uint32_t features;        // 248: 0 if it was refused
   uint32_t node;            // 252: its number in the cluster; 0: it is alone
 };
 static_assert(sizeof(Welcome) == 256 && std::is_trivially_copyable_v<Welcome>);
@@ -106,7 +113,7 @@ struct LossPacket {
 
 struct StatusReply {
   uint32_t magic;       // 0
-  uint32_t error;       // 4: 0, or an errno, and then no descriptor
+  uint32_t error;       // 4: 0, or an errno, and then no descriptor; ENOTSUP: an unknown query
   uint64_t text_bytes;  // 8: of JSON in the descriptor, without a NUL; kStored: of the page
 };
 static_assert(sizeof(StatusReply) == 16);

@@ -184,6 +184,7 @@ enum class Outcome : uint16_t {
   kUnavailable = 11,  // other nodes or storage are needed and cannot be reached, or failed
   kDamaged = 12,      // it was spilled, and its record is damaged or gone
   kLost = 13,         // it was kept, and its last copy is gone
+  kUnsupported = 14,  // the request is of a later release than objd
 };
 
 // Completion.state of an object that is in storage and not in memory: no SlotState has it.

@@ -104,6 +104,7 @@ void Dispatcher::handle(const Caller& caller, uint32_t tag, const Operation& ope
       [&](const op::OpenScope& args) { scoped_->members().open(request, args); },
       [&](const op::CloseScope& args) { scoped_->members().close(request, args.scope); },
       [&](const op::EndScope& args) { scoped_->members().end(request, args.scope); },
+      [&](const op::Unsupported&) { context_.answer(request, Outcome::kUnsupported); },
   };
   std::visit(route, operation);
 }

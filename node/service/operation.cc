@@ -111,8 +111,11 @@ Result<Operation> decode(const Request& request, const Layout& layout,
                          std::span<const std::byte> options) {
   const bool may_have_more = request.op == RequestOp::kGet || request.op == RequestOp::kPrefetch;
   const bool more = may_have_more && request.flags == session::kMore;
-  if (request.flags != 0 && !more) return invalid("flags");
   if (request.tag >= layout.requests_max) return invalid("tag");
+  if (request.flags != 0 && !more) {
+    if (request.op == RequestOp::kCancel) return invalid("flags");  // it cannot be answered
+    return op::Unsupported{};
+  }
   const ObjectId id = id_of(request);
   // Not a switch over known enumerators alone: the value comes from the client.
   switch (request.op) {
@@ -157,7 +160,7 @@ Result<Operation> decode(const Request& request, const Layout& layout,
       if (request.push.node == 0) return invalid("node");
       return op::Push{id, request.push.node};
     case RequestOp::kDrain:
-      if (request.drain.action > session::DrainAction::kCancel) return invalid("action");
+      if (request.drain.action > session::DrainAction::kCancel) return op::Unsupported{};
       return op::Drain{request.drain.action, request.drain.timeout_ms};
     case RequestOp::kReadRanges:
       if (request.ranges.lane >= layout.range_lanes) return invalid("lane");
@@ -171,7 +174,7 @@ Result<Operation> decode(const Request& request, const Layout& layout,
       if (request.scope.id == kNoScope) return invalid("scope");
       return op::EndScope{request.scope.id};
   }
-  return invalid("op");
+  return op::Unsupported{};
 }
 
 }  // namespace obj

@@ -131,6 +131,8 @@ struct CloseScope {
 struct EndScope {
   ScopeId scope;
 };
+// A request of a later libobj.
+struct Unsupported {};
 
 }  // namespace op
 
@@ -138,7 +140,7 @@ using Operation =
     std::variant<op::Create, op::PutInline, op::Seal, op::Abort, op::Get, op::Wait, op::Delete,
                  op::Pin, op::Unpin, op::Stat, op::Lookup, op::Cancel, op::Prefetch, op::Push,
                  op::Drain, op::ReadRanges, op::Spill, op::Restore, op::CallAdd, op::CallWait,
-                 op::CallEnd, op::OpenScope, op::CloseScope, op::EndScope>;
+                 op::CallEnd, op::OpenScope, op::CloseScope, op::EndScope, op::Unsupported>;
 
 // Checks a request against the session's layout. `request` is a private copy: the client can change
 // the original at any time. kInvalid, `where` naming the field, is a breach of the protocol.

@@ -67,9 +67,11 @@ void SessionLine::on_socket() {
   }
   StatusQuery query;
   std::memcpy(&query, &packet, sizeof query);
-  if (size != sizeof query || query.magic != session::kStatusMagic ||
-      !session::is_known(query.topic)) {
+  if (size != sizeof query || query.magic != session::kStatusMagic) {
     return end("bad packet on the socket", true);
+  }
+  if (!session::is_known(query.topic)) {
+    return answer_with(std::unexpected(Error{ErrorCode::kVersion, ENOTSUP, "topic"}), 0);
   }
   events_.on_line_status(session_, query);
 }

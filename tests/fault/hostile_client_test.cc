@@ -5,10 +5,13 @@
 // session; what merely names nothing gets an answer (docs/internals/session_protocol.md).
 #include <gtest/gtest.h>
 
+#include <cerrno>
 #include <cstring>
 #include <string>
 #include <vector>
 
+#include "base/clock.hh"
+#include "base/packet.hh"
 #include "tests/fault/honest_witness.hh"
 
 namespace obj {
@@ -40,10 +43,7 @@ Request cancel_request(uint32_t target_tag) {
 TEST_F(HostileClient, is_ended_for_each_kind_of_nonsense) {
   const std::string no_end(32, 'o');
   const std::pair<const char*, Request> cases[] = {
-      {"op 0", request_of(session::RequestOp{0}, 0)},
-      {"op 19", request_of(session::RequestOp{19}, 0)},
-      {"op 65535", request_of(session::RequestOp{65535}, 0)},
-      {"flags", with_flags(request_of(kStat, 0, id_), 1)},
+      {"cancel with flags", with_flags(cancel_request(0), 1)},
       {"tag", request_of(kStat, 16, id_)},
       {"tag of all ones", request_of(kStat, UINT32_MAX, id_)},
       {"staging block", put_request(0, id_, 8, 0, 16)},
@@ -67,6 +67,25 @@ TEST_F(HostileClient, is_ended_for_each_kind_of_nonsense) {
     EXPECT_EQ(hostile.ask(request), std::nullopt);
     expect_ended_for_breach(hostile, before);
   }
+}
+
+TEST_F(HostileClient, is_told_that_a_request_of_a_later_release_is_unsupported_and_goes_on) {
+  RawClient later(objd_.socket());
+  EXPECT_EQ(later.welcome().features, session::kFeatures);
+  for (const Request& request :
+       {request_of(session::RequestOp{0}, 0), request_of(session::RequestOp{65535}, 0),
+        with_flags(request_of(kStat, 0, id_), 0x100)}) {
+    EXPECT_EQ(later.ask(request), Outcome::kUnsupported);
+  }
+  const session::StatusQuery query{session::kStatusMagic, session::StatusTopic{999}, {}};
+  ASSERT_TRUE(send_with_fds(later.socket(), std::as_bytes(std::span(&query, 1)), {}));
+  session::StatusReply reply{};
+  const auto packet =
+      receive_packet(later.socket(), &reply, sizeof reply, monotonic_ns() + 10'000'000'000);
+  ASSERT_TRUE(packet.has_value());
+  EXPECT_EQ(reply.error, uint32_t{ENOTSUP});
+  EXPECT_EQ(later.ask(request_of(kStat, 0, id_)), Outcome::kNotFound);
+  EXPECT_EQ(breaches(), 0u);
 }
 
 TEST_F(HostileClient, is_ended_when_it_uses_a_tag_twice) {

@@ -42,6 +42,11 @@ std::string breach(const Request& request) {
   return operation ? "" : operation.error().where;
 }
 
+bool is_unsupported(const Request& request) {
+  const auto operation = decode(request, kLayout);
+  return operation && std::holds_alternative<op::Unsupported>(*operation);
+}
+
 TEST(Decode, reads_every_field_of_a_create) {
   Request request = request_of(RequestOp::kCreate);
   request.create.data_bytes = UINT64_MAX;  // its size is for the store to judge
@@ -115,7 +120,7 @@ TEST(Decode, refuses_tags_cells_and_flags_out_of_range) {
   request.flags = session::kMore;
   EXPECT_EQ(breach(request), "");
   request.flags = 2;
-  EXPECT_EQ(breach(request), "flags");
+  EXPECT_TRUE(is_unsupported(request));
 }
 
 TEST(Decode, lets_only_calls_of_many_objects_say_that_more_follow) {
@@ -125,7 +130,9 @@ TEST(Decode, lets_only_calls_of_many_objects_say_that_more_follow) {
     request.flags = session::kMore;
     const bool may = request.op == RequestOp::kGet || request.op == RequestOp::kPrefetch;
     if (may) request.get.pin_cell = 0;
-    EXPECT_EQ(breach(request), may ? "" : "flags") << op;
+    const bool is_cancel = request.op == RequestOp::kCancel;
+    EXPECT_EQ(breach(request), is_cancel ? "flags" : "") << op;
+    EXPECT_EQ(is_unsupported(request), !may && !is_cancel) << op;
   }
 }
 
@@ -157,9 +164,9 @@ TEST(Decode, wants_an_owner_of_1_to_31_bytes_and_a_nul) {
   EXPECT_EQ(std::get<op::Pin>(*operation).timeout_ms, 77);
 }
 
-TEST(Decode, refuses_operations_that_do_not_exist) {
+TEST(Decode, calls_operations_that_it_does_not_know_unsupported) {
   for (const uint32_t op : {0u, 19u, 255u, 65535u}) {
-    EXPECT_EQ(breach(request_of(static_cast<RequestOp>(op))), "op") << op;
+    EXPECT_TRUE(is_unsupported(request_of(static_cast<RequestOp>(op)))) << op;
   }
 }
 

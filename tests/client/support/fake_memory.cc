@@ -93,6 +93,7 @@ session::Welcome make_welcome(const FakeSizes& sizes, const FakeTable& table) {
   welcome.magic = session::kHelloMagic;
   welcome.version = session::kProtocolVersion;
   welcome.status = session::WelcomeStatus::kAccepted;
+  welcome.features = session::kFeatures;
   welcome.session_id = 1;
   welcome.pins_max = sizes.pins_max;
   welcome.requests_max = sizes.requests_max;
