@@ -53,16 +53,5 @@ gtest_programs += {
   'options': {'suite': 'sim', 'timeout': 300},
 }
 
-# A mutant replaces one member of a library, which only a build without unity has. Mutants test the
-# simulator and not the product, so sanitizers have nothing to find in them.
-if not meson.is_unity() and not is_sanitized
-  subdir('mutants')
-  gtest_programs += {
-    'folder': 'sim',
-    'name': 'sim_mutants',
-    'tests': ['mutants'],
-    'dependencies': [],
-    'options': {'suite': 'mutants', 'timeout': 600, 'depends': mutant_runs,
-                'env': environment({'SIM_MUTANTS': '\n'.join(mutant_list)})},
-  }
-endif
+# The tier `mutants` builds and runs them. This only checks that they still fit the sources.
+test('sim/mutants_fit', find_program('python3'), args: [files('mutants/run.py'), '--check'], suite: 'unit')
