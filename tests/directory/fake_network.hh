@@ -6,17 +6,22 @@
 // way is lost, perhaps on one side only; each side hears so at a time of its own. An endpoint may
 // be frozen: nothing reaches it, and nothing tells the others. It may vanish, as when it is killed.
 // A queue that is full refuses (kLimit). A partition cuts all connections from one address to
-// another.
+// another. A link between two hosts may also drop all packets of one direction, silently: as with
+// TCP, messages and hang-ups then wait for the link, or for the heartbeat timeout.
 #pragma once
 
+#include <algorithm>
 #include <cstdint>
 #include <deque>
+#include <functional>
 #include <map>
 #include <memory>
 #include <optional>
 #include <random>
 #include <set>
+#include <span>
 #include <string>
+#include <unordered_map>
 #include <utility>
 #include <vector>
 
@@ -61,6 +66,9 @@ class FakeNetwork {
   uint32_t cuts_per_1000 = 0;
   // Messages that arrive on a connection in one step: 0 up to this.
   uint32_t burst_max = 4;
+  // The heartbeat timeout: a side gives up a peer that is frozen or behind a dropping link for so
+  // many of its own steps, and a dial after three times as many. 0: never.
+  uint32_t silent_steps_max = 0;
   // As DNS does: where names lead that are not, or not any more, those of their endpoints.
   std::map<std::string, std::string> moved_names;
 
@@ -71,6 +79,26 @@ class FakeNetwork {
       partitions_.erase({from, to});
     }
   }
+
+  // A host is an address up to its first slash.
+  void set_dropping(const std::string& from_host, const std::string& to_host, bool is_dropping) {
+    if (is_dropping) {
+      dropping_.emplace(from_host, to_host);
+    } else {
+      dropping_.erase({from_host, to_host});
+    }
+    for (const auto& connection : connections_) note_drops(*connection);
+  }
+  // Whether a connection that `from` dialled is up, and neither side has given it up.
+  bool is_connected(const std::string& from, const std::string& to) const {
+    return std::ranges::any_of(connections_, [&](const auto& each) {
+      return !each->cut && each->sides[0].up_told && each->route.first == from &&
+             each->route.second == to;
+    });
+  }
+
+  // Called for each message that the network accepts, with the sender's address.
+  std::function<void(const std::string&, std::span<const std::byte>)> on_send;
 
   void step() {
     // Handlers may dial meanwhile: those connections take part from the next step on.
@@ -86,9 +114,12 @@ class FakeNetwork {
       progress(connection, first);
       progress(connection, 1 - first);
     }
-    std::erase_if(connections_, [](const auto& connection) {
-      return (connection->sides[0].down_told || connection->sides[0].owner == nullptr) &&
-             (connection->sides[1].down_told || connection->sides[1].owner == nullptr);
+    std::erase_if(connections_, [this](const auto& connection) {
+      for (const Side& side : connection->sides) {
+        if (!side.down_told && side.owner != nullptr) return false;
+      }
+      for (const Side& side : connection->sides) by_peer_.erase(side.id);
+      return true;
     });
   }
 
@@ -100,6 +131,8 @@ class FakeNetwork {
     PeerId id = 0;
     bool up_told = false;
     bool down_told = false;
+    bool is_deaf = false;  // the link drops what the other side sends
+    uint32_t silent_steps = 0;
     ErrorCode why = ErrorCode::kDisconnected;
     std::deque<std::vector<std::byte>> inbox;
   };
@@ -136,19 +169,46 @@ class FakeNetwork {
       connection->sides[1].owner = target->second;
     connection->sides[1].id = next_peer_++;
     const PeerId peer = connection->sides[0].id;
+    note_drops(*connection);
+    for (const Side& side : connection->sides) by_peer_[side.id] = connection.get();
     connections_.push_back(std::move(connection));
     return peer;
   }
 
   // {connection, which side}, or null.
   std::pair<Connection*, size_t> find(const FakeEndpoint* owner, PeerId peer) {
-    for (auto& connection : connections_) {
-      for (size_t at = 0; at < 2; at++) {
-        const Side& side = connection->sides[at];
-        if (side.owner == owner && side.id == peer) return {connection.get(), at};
-      }
-    }
-    return {nullptr, 0};
+    const auto found = by_peer_.find(peer);
+    if (found == by_peer_.end()) return {nullptr, 0};
+    const size_t at = found->second->sides[0].id == peer ? 0 : 1;
+    if (found->second->sides[at].owner != owner) return {nullptr, 0};
+    return {found->second, at};
+  }
+
+  void note_drops(Connection& connection) const {
+    const auto host = [](const std::string& address) {
+      return address.substr(0, address.find('/'));
+    };
+    const std::string dialler = host(connection.route.first);
+    const std::string dialled = host(connection.route.second);
+    connection.sides[0].is_deaf = dropping_.contains({dialled, dialler});
+    connection.sides[1].is_deaf = dropping_.contains({dialler, dialled});
+  }
+
+  // True: this side hears nothing in this step, and may have given up.
+  bool waits_in_silence(Connection& connection, size_t at) {
+    Side& side = connection.sides[at];
+    const Side& other = connection.sides[1 - at];
+    if (side.why == ErrorCode::kCancelled) return false;
+    const bool is_blocked = side.is_deaf || (!side.up_told && other.is_deaf);
+    const bool is_silent = is_blocked || (other.owner != nullptr && other.owner->frozen);
+    side.silent_steps = is_silent ? side.silent_steps + 1 : 0;
+    const uint32_t steps_max = side.up_told ? silent_steps_max : 3 * silent_steps_max;
+    if (steps_max == 0 || side.silent_steps <= steps_max) return is_blocked;
+    cut(connection);
+    side.down_told = true;
+    side.inbox.clear();
+    side.owner->handler().on_peer_down(side.id, {ErrorCode::kTimeout, 0, "fake network"});
+    return true;
   }
 
   // Some of what is under way still arrives, or none.
@@ -161,6 +221,7 @@ class FakeNetwork {
   void progress(Connection& connection, size_t at) {
     Side& side = connection.sides[at];
     if (side.owner == nullptr || side.owner->frozen || side.down_told) return;
+    if (waits_in_silence(connection, at)) return;
     MessageHandler& handler = side.owner->handler();
     // Connecting takes both; a connection that was up goes on being up for each on its own.
     if (!side.up_told && !connection.cut) {
@@ -170,7 +231,7 @@ class FakeNetwork {
       return;
     }
     for (uint64_t burst = random_() % (burst_max + 1); burst > 0 && side.up_told; burst--) {
-      if (side.inbox.empty() || side.down_told || side.owner == nullptr) break;
+      if (side.inbox.empty() || side.is_deaf || side.down_told || side.owner == nullptr) break;
       const std::vector<std::byte> message = std::move(side.inbox.front());
       side.inbox.pop_front();
       handler.on_message(side.id, message);
@@ -185,7 +246,9 @@ class FakeNetwork {
   std::mt19937_64 random_;
   std::map<std::string, FakeEndpoint*> endpoints_;
   std::set<std::pair<std::string, std::string>> partitions_;
+  std::set<std::pair<std::string, std::string>> dropping_;
   std::vector<std::unique_ptr<Connection>> connections_;
+  std::unordered_map<PeerId, Connection*> by_peer_;
   PeerId next_peer_ = 1;
 };
 
@@ -214,6 +277,7 @@ inline Result<void> FakeEndpoint::send(PeerId peer, std::span<const std::byte> m
   if (inbox.size() >= FakeNetwork::kQueueMax) {
     return std::unexpected(Error{ErrorCode::kLimit, 0, "fake network"});
   }
+  if (network_.on_send) network_.on_send(address_, message);
   inbox.emplace_back(message.begin(), message.end());
   return {};
 }

@@ -5,6 +5,7 @@
 // holds the copy and sends. Without, the bytes are taken from the owner's arena in pieces, at
 // different steps, whatever is there, as by a network card; only a check tells what they were. A
 // frozen owner of the first kind answers nothing; one that died breaks the connection.
+// A read over a link that drops packets in either direction stalls until its timeout.
 // Leases arrive at once, or never. Records are always served by their owner's process.
 #pragma once
 
@@ -15,8 +16,10 @@
 #include <memory>
 #include <optional>
 #include <random>
+#include <set>
 #include <span>
 #include <string>
+#include <utility>
 #include <vector>
 
 #include "fabric/read_source.hh"
@@ -34,8 +37,10 @@ class FakeFabric {
   bool proves = true;
   bool tells_leases = true;  // where it proves nothing
   bool carries_claims = true;
-  uint32_t steps_max = 4;          // of one read
-  uint32_t failures_per_1000 = 0;  // reads that fail although the owner lives
+  uint32_t steps_max = 4;                            // of one read
+  uint32_t failures_per_1000 = 0;                    // reads that fail although the owner lives
+  std::set<std::pair<uint32_t, uint32_t>> dropping;  // links, from one node to another
+  uint32_t silent_steps_max = 0;  // a read that such a link stalls for so long fails; 0: never
 
   FakeReads* at(SourceNode node) const {
     const auto found = nodes_.find(node);
@@ -108,6 +113,7 @@ class FakeReads : public ReadTransport {
     bool hurried;
     RecordSource::Ticket ticket = 0;
     std::shared_ptr<std::optional<Result<RecordReply>>> reply{};  // null: no record was asked for
+    uint32_t silent_steps = 0;
 
     ReadCookie cookie() const { return is_check ? check.cookie : read.cookie; }
     const RemoteCopy& copy() const { return is_check ? check.copy : read.copy; }
@@ -123,6 +129,11 @@ class FakeReads : public ReadTransport {
       return complete(flight, ErrorCode::kDisconnected);
     }
     if (flight.hurried) return complete(flight, ErrorCode::kCancelled);
+    if (fabric_.dropping.contains({self_.node, owner->self_.node}) ||
+        fabric_.dropping.contains({owner->self_.node, self_.node})) {
+      return ++flight.silent_steps == fabric_.silent_steps_max &&
+             complete(flight, ErrorCode::kDisconnected);
+    }
     if (flight.copy().is_record()) return !owner->frozen_ && advance_record(flight, *owner);
     if (owner->frozen_ && fabric_.proves) return false;
     if (!fabric_.proves && !flight.is_check) copy_some(flight, *owner);

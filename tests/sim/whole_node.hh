@@ -189,6 +189,9 @@ class WholeNode {
   std::span<const std::byte> bytes(const FakeClients::Answer& answer) const {
     return std::span(arena_).subspan(answer.completion.offset, answer.completion.data_bytes);
   }
+  std::span<const std::byte> bytes(const Placement& object) const {
+    return std::span(arena_).subspan(object.offset, object.data_bytes);
+  }
   void release(uint32_t pin_cell) {
     clients.pins.erase({1, pin_cell});
     service.on_bell();
