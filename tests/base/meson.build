@@ -8,6 +8,7 @@ gtest_programs += {
     'check',
     'clock',
     'default_socket',
+    'fields',
     'flat_map',
     'id_index',
     'id_table',
