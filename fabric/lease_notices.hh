@@ -9,6 +9,7 @@
 #include <cstddef>
 #include <cstdint>
 #include <set>
+#include <tuple>
 #include <utility>
 #include <vector>
 
@@ -20,6 +21,7 @@ struct LeasedCopy {
   uint32_t slot = 0;
   uint64_t generation = 0;
 
+  static auto fields(auto& m) { return std::tie(m.slot, m.generation); }
   friend auto operator<=>(const LeasedCopy&, const LeasedCopy&) = default;
 };
 

@@ -112,31 +112,26 @@ void MemoryServer::on_connect() {
 void MemoryServer::on_connection(Connection& connection) {
   if (connection.is_gone_) return;
   if (connection.is_reader_) return on_reader(connection);
-  same_host::Claim claim;
-  const auto packet = receive_packet(connection.socket_.get(), &claim, sizeof claim, 0);
-  if (!packet && packet.error().code == ErrorCode::kTimeout) return;
-  const bool is_claim =
-      packet && packet->size_bytes == sizeof claim && claim.magic == same_host::kMagic;
-  if (!is_claim || !take_key(claim.key) || !grant(connection)) return drop(connection);
+  const auto claim = same_host::receive<same_host::Claim>(connection.socket_.get());
+  if (!claim && claim.error().code == ErrorCode::kTimeout) return;
+  if (!claim || !take_key(claim->first.key) || !grant(connection)) return drop(connection);
   connection.is_reader_ = true;
 }
 
 // It says what it is in the middle of; anything else is its end.
 void MemoryServer::on_reader(Connection& connection) {
-  same_host::Reading reading;
-  const auto packet = receive_packet(connection.socket_.get(), &reading, sizeof reading, 0);
-  if (!packet && packet.error().code == ErrorCode::kTimeout) return;
-  const bool is_reading =
-      packet && packet->size_bytes == sizeof reading && reading.magic == same_host::kMagic;
-  if (!is_reading) return drop(connection);
-  source_.lease(reading.slot, reading.generation);
+  const auto reading = same_host::receive<same_host::Reading>(connection.socket_.get());
+  if (reading) {
+    source_.lease(reading->first.slot, reading->first.generation);
+  } else if (reading.error().code != ErrorCode::kTimeout) {
+    drop(connection);
+  }
 }
 
 bool MemoryServer::grant(const Connection& connection) {
-  same_host::Grant grant;
-  grant.incarnation = memory_.incarnation;
+  const same_host::Grant grant{memory_.incarnation};
   const std::array<int, same_host::kGrantFds> files{memory_.control_file, memory_.arena_file};
-  const auto sent = send_packet(connection.socket_.get(), same_host::bytes_of(grant), files);
+  const auto sent = send_packet(connection.socket_.get(), same_host::encode(grant), files);
   if (!sent) log::warn("same_host_grant", {{"error", sent.error()}});
   return sent.has_value();
 }

@@ -84,9 +84,7 @@ void SameHostReads::on_peer_up(PeerId peer, bool is_ours) {
   Neighbour* const neighbour = is_ours ? neighbour_of(peer) : nullptr;
   if (neighbour == nullptr) return;
   if (parts_.identity(peer) != neighbour->node_) return retry_later(*neighbour, kOtherNode);
-  Ask ask;
-  ask.host = host_;
-  const auto sent = parts_.messages.send(peer, same_host::bytes_of(ask));
+  const auto sent = parts_.messages.send(peer, same_host::encode(Ask{host_}));
   if (!sent) retry_later(*neighbour, sent.error());
 }
 
@@ -97,21 +95,25 @@ void SameHostReads::on_message(PeerId peer, std::span<const std::byte> message) 
 
 void SameHostReads::on_ask(PeerId peer, std::span<const std::byte> message) {
   const auto ask = same_host::decode<Ask>(message);
-  if (!ask) return parts_.messages.hang_up(peer);
+  if (!ask && ask.error().code == ErrorCode::kNotFound) return;
+  if (!ask && ask.error().code != ErrorCode::kVersion) return parts_.messages.hang_up(peer);
   Answer answer;
-  if (!is_open_) {
+  if (!ask || !is_open_) {
     answer.verdict = Verdict::kOff;
   } else if (ask->host == host_) {
     answer.verdict = Verdict::kHere;
     answer.key = server_.make_key(peer);
     answer.socket_name = server_.name();
   }
-  const auto sent = parts_.messages.send(peer, same_host::bytes_of(answer));
+  const auto sent = parts_.messages.send(peer, same_host::encode(answer));
   if (!sent) parts_.messages.hang_up(peer);
 }
 
 void SameHostReads::on_answer(Neighbour& neighbour, std::span<const std::byte> message) {
   const auto answer = same_host::decode<Answer>(message);
+  if (!answer && answer.error().code == ErrorCode::kNotFound) return;
+  if (!answer && answer.error().code == ErrorCode::kVersion)
+    return give_up(neighbour, answer.error());
   if (!answer || neighbour.state_ != Neighbour::State::kAsking) {
     return retry_later(neighbour, kNonsense);
   }
@@ -137,9 +139,7 @@ void SameHostReads::claim(Neighbour& neighbour, const Answer& answer) {
     return retry_later(neighbour, Error{ErrorCode::kSystem, errno, "same host: connect"});
   }
   if (!is_of_our_user(socket.get())) return retry_later(neighbour, kForeignUser);
-  Claim claim;
-  claim.key = answer.key;
-  const auto sent = send_packet(socket.get(), same_host::bytes_of(claim), {});
+  const auto sent = send_packet(socket.get(), same_host::encode(Claim{answer.key}), {});
   if (!sent) return retry_later(neighbour, sent.error());
   const auto watched = parts_.reactor.watch(socket.get(), neighbour);
   if (!watched) return retry_later(neighbour, watched.error());
@@ -164,14 +164,11 @@ void SameHostReads::on_socket(Neighbour& neighbour) {
 
 Result<std::unique_ptr<const NeighbourMemory>> SameHostReads::receive_grant(
     const Neighbour& neighbour) {
-  Grant grant;
-  OBJ_TRY(const Packet packet, receive_packet(neighbour.socket_.get(), &grant, sizeof grant, 0));
-  if (packet.size_bytes != sizeof grant || packet.is_cut || grant.magic != same_host::kMagic ||
-      packet.fds.size() != same_host::kGrantFds) {
-    return std::unexpected(kNonsense);
-  }
+  OBJ_TRY(const auto grant, same_host::receive<Grant>(neighbour.socket_.get()));
+  const std::vector<UniqueFd>& fds = grant.second;
+  if (fds.size() != same_host::kGrantFds) return std::unexpected(kNonsense);
   OBJ_TRY(NeighbourMemory memory,
-          NeighbourMemory::map(packet.fds[0], packet.fds[1], neighbour.node_.incarnation));
+          NeighbourMemory::map(fds[0], fds[1], neighbour.node_.incarnation));
   return std::make_unique<const NeighbourMemory>(std::move(memory));
 }
 
@@ -231,11 +228,9 @@ void SameHostReads::post_read(const ReadOrder& order) {
   Neighbour& neighbour = found->second;
   neighbour.leases_.on_read(order, now_ns_);
   for (const LeasedCopy& copy : neighbour.leases_.take()) {
-    same_host::Reading reading;
-    reading.slot = copy.slot;
-    reading.generation = copy.generation;
+    const same_host::Reading reading{copy.slot, copy.generation};
     // An owner that is stopped takes no more at some time; its objects are read all the same.
-    const auto sent = send_packet(neighbour.socket_.get(), same_host::bytes_of(reading), {});
+    const auto sent = send_packet(neighbour.socket_.get(), same_host::encode(reading), {});
     if (!sent) log::debug("same_host_lease", {{"node", order.copy.node.node}, {"", sent.error()}});
   }
 }

@@ -163,7 +163,7 @@ void Connection::beat(uint32_t beat_ticks) {
 
 void Connection::on_heartbeat(std::span<const std::byte> payload) {
   uint32_t silent_ms_max = 0;
-  if (payload.size() != sizeof(silent_ms_max)) return doom(kGarbage);
+  if (payload.size() < sizeof(silent_ms_max)) return doom(kGarbage);
   std::memcpy(&silent_ms_max, payload.data(), sizeof(silent_ms_max));
   const bool is_cut = silent_ms_max % limits_.tick_ms != 0;
   liveness_.on_peer_promise(silent_ms_max / limits_.tick_ms + (is_cut ? 1 : 0));

@@ -11,9 +11,16 @@ namespace {
 
 using Outcome = HandshakeStep::Outcome;
 
-constexpr Error kOtherVersion{ErrorCode::kVersion, 0,
-                              "handshake: the peer speaks another version of the protocol; run "
-                              "the same release of objd on all nodes"};
+constexpr uint16_t kLastVersionWithoutRange = 5;
+constexpr Error kFirstRelease{ErrorCode::kVersion, 0,
+                              "handshake: the peer runs objd 0.1, which cannot be mixed with later "
+                              "releases; upgrade it, and restart all nodes and directories of 0.1"};
+constexpr Error kOlderRelease{ErrorCode::kVersion, 0,
+                              "handshake: the peer's release of objd is too old for this one; "
+                              "upgrade the peer"};
+constexpr Error kNewerRelease{ErrorCode::kVersion, 0,
+                              "handshake: the peer's release of objd is too new for this one; "
+                              "upgrade this machine"};
 constexpr Error kOtherSecret{ErrorCode::kInvalid, 0,
                              "handshake: the peer has another cluster secret; give all nodes the "
                              "same secret_file"};
@@ -26,9 +33,14 @@ constexpr Error kMalformed{ErrorCode::kInvalid, 0,
 constexpr Error kFull{ErrorCode::kLimit, 0,
                       "handshake: the peer has as many connections as it takes (peers_max)"};
 
-Error error_of(RefusalReason reason) {
+Error error_of_versions(const Protocol& ours, uint16_t their_newest) {
+  if (their_newest <= kLastVersionWithoutRange) return kFirstRelease;
+  return their_newest < ours.oldest ? kOlderRelease : kNewerRelease;
+}
+
+Error error_of(RefusalReason reason, const Protocol& ours, uint16_t their_newest) {
   switch (reason) {
-    case RefusalReason::kVersion: return kOtherVersion;
+    case RefusalReason::kVersion: return error_of_versions(ours, their_newest);
     case RefusalReason::kSecret: return kOtherSecret;
     case RefusalReason::kService: return kNoService;
     case RefusalReason::kMalformed: return kMalformed;
@@ -38,111 +50,125 @@ Error error_of(RefusalReason reason) {
 }
 
 template <class Frame>
-HandshakeFrame frame_of(FrameKind kind, const Frame& frame) {
-  HandshakeFrame out{kind, std::vector<std::byte>(sizeof(frame))};
-  std::memcpy(out.payload.data(), &frame, sizeof(frame));
-  return out;
+std::span<const std::byte> frame_bytes(const Frame& frame) {
+  return std::as_bytes(std::span(&frame, 1));
 }
 
-HandshakeStep refuse(RefusalReason reason) {
-  return {Outcome::kRefused, make_refusal(reason), error_of(reason)};
+HandshakeFrame frame_of(FrameKind kind, std::span<const std::byte> bytes) {
+  return {kind, {bytes.begin(), bytes.end()}};
 }
 
-HandshakeStep refused_by_peer(std::span<const std::byte> payload) {
+HandshakeStep refuse(RefusalReason reason, const Protocol& ours, uint16_t their_newest = 0) {
+  const RefusalFrame refusal{kHandshakeMagic, ours.newest, reason, 0};
+  return {Outcome::kRefused, frame_of(FrameKind::kRefusal, frame_bytes(refusal)),
+          error_of(reason, ours, their_newest)};
+}
+
+HandshakeStep refused_by_peer(std::span<const std::byte> payload, const Protocol& ours) {
   RefusalFrame frame;
   if (!load_frame(payload, frame) || frame.magic != kHandshakeMagic) {
     return {Outcome::kRefused, {}, kMalformed};
   }
-  return {Outcome::kRefused, {}, error_of(frame.reason)};
+  return {Outcome::kRefused, {}, error_of(frame.reason, ours, frame.newest)};
 }
 
 }  // namespace
 
-HandshakeFrame make_refusal(RefusalReason reason) {
-  return frame_of(FrameKind::kRefusal, RefusalFrame{kHandshakeMagic, kHandshakeVersion, reason, 0});
-}
-
 DialHandshake::DialHandshake(SourceNode self, Service service, std::string secret,
-                             const Nonce& nonce)
-    : hello_{kHandshakeMagic,
-             kHandshakeVersion,
-             static_cast<uint8_t>(service),
-             0,
-             self.node,
-             0,
-             self.incarnation,
-             nonce},
-      secret_(std::move(secret)) {}
+                             const Nonce& nonce, const Protocol& ours)
+    : hello_{.magic = kHandshakeMagic,
+             .newest = ours.newest,
+             .service = static_cast<uint8_t>(service),
+             .reserved0 = 0,
+             .node = self.node,
+             .oldest = ours.oldest,
+             .reserved1 = 0,
+             .incarnation = self.incarnation,
+             .nonce = nonce,
+             .features = ours.features},
+      secret_(std::move(secret)),
+      protocol_(ours) {}
 
-HandshakeFrame DialHandshake::hello() const { return frame_of(FrameKind::kHello, hello_); }
+HandshakeFrame DialHandshake::hello() const {
+  return frame_of(FrameKind::kHello, frame_bytes(hello_));
+}
 
 HandshakeStep DialHandshake::on_frame(FrameKind kind, std::span<const std::byte> payload) {
   const State state = std::exchange(state_, State::kDone);
-  if (kind == FrameKind::kRefusal) return refused_by_peer(payload);
+  if (kind == FrameKind::kRefusal) return refused_by_peer(payload, protocol_);
   if (state == State::kAwaitsChallenge && kind == FrameKind::kChallenge) {
     return on_challenge(payload);
   }
-  if (state == State::kAwaitsWelcome && kind == FrameKind::kWelcome && payload.empty()) {
+  if (state == State::kAwaitsWelcome && kind == FrameKind::kWelcome) {
     return {Outcome::kPassed};
   }
-  return refuse(RefusalReason::kMalformed);
+  return refuse(RefusalReason::kMalformed, protocol_);
 }
 
 HandshakeStep DialHandshake::on_challenge(std::span<const std::byte> payload) {
-  ChallengeFrame challenge;
-  if (!load_frame(payload, challenge) || challenge.listener.reserved != 0) {
-    return refuse(RefusalReason::kMalformed);
+  ListenerFields listener;
+  if (payload.size() < sizeof(listener) + sizeof(Proof))
+    return refuse(RefusalReason::kMalformed, protocol_);
+  const auto said = payload.first(payload.size() - sizeof(Proof));
+  Proof proof;
+  load_frame(said, listener);
+  load_frame(payload.last(sizeof(Proof)), proof);
+  if (!same_proof(proof, make_proof(secret_, "listener", frame_bytes(hello_), said))) {
+    return refuse(RefusalReason::kSecret, protocol_);
   }
-  if (!same_proof(challenge.proof, make_proof(secret_, "listener", hello_, challenge.listener))) {
-    return refuse(RefusalReason::kSecret);
-  }
-  peer_ = {challenge.listener.node, challenge.listener.incarnation};
+  const auto common = in_common(protocol_, {listener.oldest, listener.newest, listener.features});
+  if (!common) return refuse(RefusalReason::kVersion, protocol_, listener.newest);
+  protocol_ = *common;
+  peer_ = {listener.node, listener.incarnation};
   state_ = State::kAwaitsWelcome;
   return {Outcome::kWaits,
-          frame_of(FrameKind::kProof, make_proof(secret_, "dialler", hello_, challenge.listener))};
+          frame_of(FrameKind::kProof, make_proof(secret_, "dialler", frame_bytes(hello_), said))};
 }
 
 ListenHandshake::ListenHandshake(SourceNode self, std::span<const bool, kServices> offered,
-                                 std::string secret, const Nonce& nonce)
-    : secret_(std::move(secret)), self_{self.node, 0, self.incarnation, nonce} {
+                                 std::string secret, const Nonce& nonce, const Protocol& ours)
+    : secret_(std::move(secret)),
+      self_{self.node, ours.oldest, ours.newest, self.incarnation, nonce, ours.features},
+      protocol_(ours) {
   std::copy(offered.begin(), offered.end(), offered_.begin());
 }
 
 HandshakeStep ListenHandshake::on_frame(FrameKind kind, std::span<const std::byte> payload) {
   const State state = std::exchange(state_, State::kDone);
-  if (kind == FrameKind::kRefusal) return refused_by_peer(payload);
+  if (kind == FrameKind::kRefusal) return refused_by_peer(payload, protocol_);
   if (state == State::kAwaitsHello && kind == FrameKind::kHello) return on_hello(payload);
   if (state == State::kAwaitsProof && kind == FrameKind::kProof) return on_proof(payload);
-  return refuse(RefusalReason::kMalformed);
+  return refuse(RefusalReason::kMalformed, protocol_);
 }
 
 HandshakeStep ListenHandshake::on_hello(std::span<const std::byte> payload) {
-  // Magic and version first: the rest of another version's hello may have another size.
-  struct Prefix {
-    uint32_t magic;
-    uint16_t version;
-  } prefix;
-  if (payload.size() < sizeof(prefix)) return refuse(RefusalReason::kMalformed);
-  std::memcpy(&prefix, payload.data(), sizeof(prefix));
-  if (prefix.magic != kHandshakeMagic) return refuse(RefusalReason::kMalformed);
-  if (prefix.version != kHandshakeVersion) return refuse(RefusalReason::kVersion);
-  if (!load_frame(payload, hello_) || hello_.reserved0 != 0 || hello_.reserved1 != 0) {
-    return refuse(RefusalReason::kMalformed);
+  // The versions come first, because the hello of another version may be shorter.
+  std::ranges::copy(payload.first(std::min(payload.size(), sizeof(hello_))),
+                    reinterpret_cast<std::byte*>(&hello_));
+  if (payload.size() < offsetof(HelloFrame, service) || hello_.magic != kHandshakeMagic) {
+    return refuse(RefusalReason::kMalformed, protocol_);
   }
+  const uint16_t oldest = hello_.oldest == 0 ? hello_.newest : hello_.oldest;
+  const auto common = in_common(protocol_, {oldest, hello_.newest, hello_.features});
+  if (!common) return refuse(RefusalReason::kVersion, protocol_, hello_.newest);
+  if (payload.size() < sizeof(hello_)) return refuse(RefusalReason::kMalformed, protocol_);
   if (hello_.service >= kServices || !offered_[hello_.service]) {
-    return refuse(RefusalReason::kService);
+    return refuse(RefusalReason::kService, protocol_);
   }
+  protocol_ = *common;
+  expected_ = make_proof(secret_, "dialler", payload, frame_bytes(self_));
   state_ = State::kAwaitsProof;
-  return {Outcome::kWaits,
-          frame_of(FrameKind::kChallenge,
-                   ChallengeFrame{self_, make_proof(secret_, "listener", hello_, self_)})};
+  ByteWriter challenge;
+  challenge.raw(frame_bytes(self_))
+      .raw(make_proof(secret_, "listener", payload, frame_bytes(self_)));
+  return {Outcome::kWaits, frame_of(FrameKind::kChallenge, challenge.bytes())};
 }
 
 HandshakeStep ListenHandshake::on_proof(std::span<const std::byte> payload) {
   Proof proof;
-  if (!load_frame(payload, proof)) return refuse(RefusalReason::kMalformed);
-  if (!same_proof(proof, make_proof(secret_, "dialler", hello_, self_))) {
-    return refuse(RefusalReason::kSecret);
+  if (!load_frame(payload, proof)) return refuse(RefusalReason::kMalformed, protocol_);
+  if (!same_proof(proof, expected_)) {
+    return refuse(RefusalReason::kSecret, protocol_);
   }
   return {Outcome::kPassed, HandshakeFrame{FrameKind::kWelcome, {}}};
 }

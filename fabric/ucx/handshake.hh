@@ -36,13 +36,16 @@ struct HandshakeStep {
 
 class DialHandshake {
  public:
-  DialHandshake(SourceNode self, Service service, std::string secret, const Nonce& nonce);
+  DialHandshake(SourceNode self, Service service, std::string secret, const Nonce& nonce,
+                const Protocol& ours = kFabricProtocol);
 
   HandshakeFrame hello() const;
   HandshakeStep on_frame(FrameKind kind, std::span<const std::byte> payload);
 
   // The listener's, once passed.
   SourceNode peer() const { return peer_; }
+  // What both sides have, once passed.
+  const Protocol& protocol() const { return protocol_; }
 
  private:
   enum class State : uint8_t { kAwaitsChallenge, kAwaitsWelcome, kDone };
@@ -50,6 +53,7 @@ class DialHandshake {
 
   HelloFrame hello_;
   std::string secret_;
+  Protocol protocol_;
   SourceNode peer_;
   State state_ = State::kAwaitsChallenge;
 };
@@ -58,13 +62,15 @@ class ListenHandshake {
  public:
   // `offered[s]`: service s is attached here.
   ListenHandshake(SourceNode self, std::span<const bool, kServices> offered, std::string secret,
-                  const Nonce& nonce);
+                  const Nonce& nonce, const Protocol& ours = kFabricProtocol);
 
   HandshakeStep on_frame(FrameKind kind, std::span<const std::byte> payload);
 
   // The dialler's, once passed.
   SourceNode peer() const { return {hello_.node, hello_.incarnation}; }
   Service service() const { return static_cast<Service>(hello_.service); }
+  // What both sides have, once passed.
+  const Protocol& protocol() const { return protocol_; }
 
  private:
   enum class State : uint8_t { kAwaitsHello, kAwaitsProof, kDone };
@@ -74,11 +80,10 @@ class ListenHandshake {
   std::array<bool, kServices> offered_{};
   std::string secret_;
   ListenerFields self_;
+  Protocol protocol_;
   HelloFrame hello_{};
+  Proof expected_{};
   State state_ = State::kAwaitsHello;
 };
-
-// The refusal to send for this reason; also without a handshake (the table is full).
-HandshakeFrame make_refusal(RefusalReason reason);
 
 }  // namespace obj::ucx

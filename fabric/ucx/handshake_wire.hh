@@ -9,59 +9,61 @@
 #include <span>
 #include <type_traits>
 
+#include "base/protocol.hh"
 #include "fabric/ucx/frame.hh"
 
 namespace obj::ucx {
 
 inline constexpr uint32_t kHandshakeMagic = 0x42464a4f;  // "OJFB"
-inline constexpr uint16_t kHandshakeVersion = 5;
+// Of frames, reads and the messages between nodes. Release 0.1 has version 5.
+inline constexpr Protocol kFabricProtocol{.oldest = 6, .newest = 6, .features = 0};
 
 using Nonce = std::array<std::byte, 16>;
 using Proof = std::array<std::byte, 32>;  // HMAC-SHA256
 
+// A later release may append fields.
 struct HelloFrame {
   uint32_t magic;
-  uint16_t version;
+  uint16_t newest;
   uint8_t service;
   uint8_t reserved0;
   uint32_t node;
-  uint32_t reserved1;
+  uint16_t oldest;  // 0: `newest` is the only version
+  uint16_t reserved1;
   uint64_t incarnation;
   Nonce nonce;
+  uint64_t features;
 };
-static_assert(sizeof(HelloFrame) == 40 && offsetof(HelloFrame, nonce) == 24);
+static_assert(sizeof(HelloFrame) == 48 && offsetof(HelloFrame, nonce) == 24);
 static_assert(sizeof(FrameHeader) + sizeof(HelloFrame) <= kHelloFrameBytesMax);
 
-// What the listener says of itself: the part of its challenge that proofs cover.
+// A challenge is these fields, those that a later release appends, and the listener's proof.
 struct ListenerFields {
   uint32_t node;
-  uint32_t reserved;
+  uint16_t oldest;
+  uint16_t newest;
   uint64_t incarnation;
   Nonce nonce;
+  uint64_t features;
 };
-static_assert(sizeof(ListenerFields) == 32);
-
-struct ChallengeFrame {
-  ListenerFields listener;
-  Proof proof;
-};
-static_assert(sizeof(ChallengeFrame) == 64 && offsetof(ChallengeFrame, proof) == 32);
+static_assert(sizeof(ListenerFields) == 40);
 
 enum class RefusalReason : uint8_t { kVersion = 1, kSecret, kService, kMalformed, kFull };
 
+// The same in all releases.
 struct RefusalFrame {
   uint32_t magic;
-  uint16_t version;
+  uint16_t newest;  // the refuser's
   RefusalReason reason;
   uint8_t reserved;
 };
 static_assert(sizeof(RefusalFrame) == 8);
 
-// False: not of that size.
+// False: the bytes are too few. Those that follow are of a later release.
 template <class Frame>
 bool load_frame(std::span<const std::byte> bytes, Frame& frame) {
   static_assert(std::is_trivially_copyable_v<Frame>);
-  if (bytes.size() != sizeof(Frame)) return false;
+  if (bytes.size() < sizeof(Frame)) return false;
   std::memcpy(&frame, bytes.data(), sizeof(Frame));
   return true;
 }

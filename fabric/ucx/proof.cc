@@ -6,24 +6,22 @@
 #include <openssl/hmac.h>
 #include <sys/random.h>
 
+#include "base/byte_codec.hh"
 #include "base/check.hh"
 
 namespace obj::ucx {
 
-Proof make_proof(const std::string& secret, std::string_view role, const HelloFrame& hello,
-                 const ListenerFields& listener) {
-  std::array<unsigned char, 8 + sizeof(hello) + sizeof(listener)> text{};
-  OBJ_CHECK(role.size() <= 8);
-  std::memcpy(text.data(), role.data(), role.size());
-  std::memcpy(text.data() + 8, &hello, sizeof(hello));
-  std::memcpy(text.data() + 8 + sizeof(hello), &listener, sizeof(listener));
+Proof make_proof(const std::string& secret, std::string_view role, std::span<const std::byte> hello,
+                 std::span<const std::byte> listener) {
+  ByteWriter text;
+  text.text(role).u64(hello.size()).raw(hello).raw(listener);
 
   Proof proof;
   unsigned int proof_bytes = 0;
   // c_str(): HMAC() takes a null key for "the one of the last call".
-  OBJ_CHECK(::HMAC(::EVP_sha256(), secret.c_str(), static_cast<int>(secret.size()), text.data(),
-                   text.size(), reinterpret_cast<unsigned char*>(proof.data()),
-                   &proof_bytes) != nullptr);
+  OBJ_CHECK(::HMAC(::EVP_sha256(), secret.c_str(), static_cast<int>(secret.size()),
+                   reinterpret_cast<const unsigned char*>(text.bytes().data()), text.size(),
+                   reinterpret_cast<unsigned char*>(proof.data()), &proof_bytes) != nullptr);
   OBJ_CHECK(proof_bytes == proof.size());
   return proof;
 }

@@ -2,6 +2,8 @@
 // fabric/ucx/proof.hh -- that one knows the cluster's secret, without saying it.
 #pragma once
 
+#include <cstddef>
+#include <span>
 #include <string>
 #include <string_view>
 
@@ -9,9 +11,10 @@
 
 namespace obj::ucx {
 
-// HMAC-SHA256 of `role`, the hello and the listener's fields, under `secret` (may be empty).
-Proof make_proof(const std::string& secret, std::string_view role, const HelloFrame& hello,
-                 const ListenerFields& listener);
+// HMAC-SHA256 under `secret`, which may be empty, of `role` and of all that both sides have said.
+// Nobody in between can therefore lower a version or clear a feature.
+Proof make_proof(const std::string& secret, std::string_view role, std::span<const std::byte> hello,
+                 std::span<const std::byte> listener);
 
 // In constant time.
 bool same_proof(const Proof& left, const Proof& right);

@@ -3,45 +3,20 @@
 
 #include <algorithm>
 
+#include "base/byte_codec.hh"
 #include "base/check.hh"
 
 namespace obj::ucx {
 namespace {
-
-// Takes records off the front of a message.
-class Cursor {
- public:
-  explicit Cursor(std::span<const std::byte> bytes) : rest_(bytes) {}
-
-  template <class Record>
-  bool take(Record& record) {
-    static_assert(std::is_trivially_copyable_v<Record>);
-    if (rest_.size() < sizeof(record)) return false;
-    std::memcpy(&record, rest_.data(), sizeof(record));
-    rest_ = rest_.subspan(sizeof(record));
-    return true;
-  }
-  bool take_bytes(size_t count, std::span<const std::byte>& bytes) {
-    if (rest_.size() < count) return false;
-    bytes = rest_.first(count);
-    rest_ = rest_.subspan(count);
-    return true;
-  }
-  bool at_end() const { return rest_.empty(); }
-
- private:
-  std::span<const std::byte> rest_;
-};
 
 bool is_zero(const uint8_t (&reserved)[3]) {
   return std::ranges::all_of(reserved, [](uint8_t byte) { return byte == 0; });
 }
 
 // 0: not a message of this type.
-uint32_t take_header(Cursor& cursor, ReadMessageType type) {
-  ReadMessageHeader header;
-  if (!cursor.take(header) || header.type != type || header.reserved != 0) return 0;
-  return header.count;
+uint32_t take_header(ByteReader& in, ReadMessageType type) {
+  const auto header = in.fixed<ReadMessageHeader>();
+  return header.type == type && header.reserved == 0 ? header.count : 0;
 }
 
 bool is_valid(const OrderRecord& order) {
@@ -56,13 +31,14 @@ bool is_valid(const OrderRecord& order) {
   return false;
 }
 
-bool take_content(Cursor cursor_of_content, Answer& answer) {
+bool take_content(Answer& answer) {
   switch (answer.kind) {
     case AnswerKind::kData:
       return !answer.content.empty() && answer.content.size() <= kInlineReadBytesMax;
     case AnswerKind::kSighting: {
       SightingRecord record;
-      if (!cursor_of_content.take(record) || !cursor_of_content.at_end()) return false;
+      if (answer.content.size() != sizeof record) return false;
+      std::memcpy(&record, answer.content.data(), sizeof record);
       answer.sighting = {record.id,         record.generation,     record.extent_offset,
                          record.data_bytes, record.metadata_bytes, record.ready_bytes};
       return record.reserved == 0;
@@ -79,34 +55,35 @@ bool take_content(Cursor cursor_of_content, Answer& answer) {
 }  // namespace
 
 std::optional<std::vector<OrderRecord>> decode_orders(std::span<const std::byte> message) {
-  Cursor cursor(message);
-  const uint32_t count = take_header(cursor, ReadMessageType::kOrders);
+  ByteReader in(message);
+  const uint32_t count = take_header(in, ReadMessageType::kOrders);
   if (count == 0 || message.size() != sizeof(ReadMessageHeader) + count * sizeof(OrderRecord)) {
     return {};
   }
   std::vector<OrderRecord> orders(count);
   for (OrderRecord& order : orders) {
-    if (!cursor.take(order) || !is_valid(order)) return {};
+    order = in.fixed<OrderRecord>();
+    if (!is_valid(order)) return {};
   }
   return orders;
 }
 
 std::span<const Answer> decode_answers(std::span<const std::byte> message,
                                        std::vector<Answer>& room) {
-  Cursor cursor(message);
-  const uint32_t count = take_header(cursor, ReadMessageType::kAnswers);
+  ByteReader in(message);
+  const uint32_t count = take_header(in, ReadMessageType::kAnswers);
   if (count == 0 || count > message.size() / sizeof(AnswerRecord)) return {};
   if (room.size() < count) room.resize(count);
   const std::span<Answer> answers(room.data(), count);
   for (Answer& answer : answers) {
-    AnswerRecord record;
-    if (!cursor.take(record) || !is_zero(record.reserved) || record.reserved1 != 0) return {};
+    const auto record = in.fixed<AnswerRecord>();
+    if (!is_zero(record.reserved) || record.reserved1 != 0) return {};
     answer.number = record.number;
     answer.kind = record.kind;
-    if (!cursor.take_bytes(record.content_bytes, answer.content)) return {};
-    if (!take_content(Cursor(answer.content), answer)) return {};
+    answer.content = in.raw(record.content_bytes);
+    if (!take_content(answer)) return {};
   }
-  if (!cursor.at_end()) return {};
+  if (!in.is_complete()) return {};
   return answers;
 }
 
@@ -125,11 +102,10 @@ std::vector<std::byte> encode_stream_offer(const StreamOffer& offer) {
 }
 
 std::optional<StreamOffer> decode_stream_offer(std::span<const std::byte> message) {
-  Cursor cursor(message);
-  StreamOffer offer;
-  if (take_header(cursor, ReadMessageType::kStream) != 1 || !cursor.take(offer)) return {};
-  const bool is_reserved = std::ranges::any_of(offer.reserved, [](uint16_t r) { return r != 0; });
-  if (is_reserved || offer.port == 0 || !cursor.at_end()) return {};
+  ByteReader in(message);
+  if (take_header(in, ReadMessageType::kStream) != 1) return {};
+  const auto offer = in.fixed<StreamOffer>();  // a later release may append fields
+  if (offer.port == 0) return {};
   return offer;
 }
 

@@ -11,6 +11,7 @@
 #include <optional>
 #include <span>
 #include <string>
+#include <tuple>
 #include <vector>
 
 #include "base/reactor.hh"
@@ -30,6 +31,10 @@ struct QueueAddress {
   uint32_t mtu_bytes = 0;
   uint8_t reads_max = 0;  // that it can have under way (the reader) or serve (the owner) at once
 
+  static auto fields(auto& m) {
+    return std::tie(m.gid, m.kind, m.lid, m.queue_number, m.packet_number, m.mtu_bytes,
+                    m.reads_max);
+  }
   friend bool operator==(const QueueAddress&, const QueueAddress&) = default;
 };
 

@@ -1,27 +1,27 @@
 // SPDX-License-Identifier: Apache-2.0
-// fabric/verbs/exchange_wire.hh -- messages by which two daemons connect queue pairs. Layout:
+// fabric/verbs/exchange_wire.hh -- messages by which two daemons connect queue pairs. See
 // "Exchange" in docs/internals/verbs.md.
 //
 // They travel on connections that passed the handshake (secret, incarnation), so keys of memory are
 // told only to members of the cluster; but every byte is input.
 #pragma once
 
-#include <array>
 #include <cstddef>
 #include <cstdint>
-#include <optional>
 #include <span>
 #include <string>
+#include <tuple>
 #include <variant>
 #include <vector>
 
+#include "base/protocol.hh"
 #include "fabric/lease_notices.hh"
 #include "fabric/verbs/adapter.hh"
 #include "fabric/verbs/memory_layout.hh"
 
 namespace obj::verbs {
 
-inline constexpr uint16_t kExchangeVersion = 3;
+inline constexpr Protocol kExchangeProtocol{.oldest = 4, .newest = 4, .features = 0};
 inline constexpr uint8_t kLanesMax = 17;     // queue pairs from one reader to one owner
 inline constexpr uint8_t kMemoriesMax = 16;  // ports of one node
 inline constexpr size_t kReasonBytesMax = 512;
@@ -33,6 +33,7 @@ struct OfferedLane {
   uint32_t rail_id = 0;  // of the reader's port
   uint8_t choice = 0;    // 0 asks for the owner's best port, 1 for the next, and so on
 
+  static auto fields(auto& m) { return std::tie(m.index, m.reader, m.rail_id, m.choice); }
   friend bool operator==(const OfferedLane&, const OfferedLane&) = default;
 };
 
@@ -40,6 +41,8 @@ struct Offer {
   uint32_t number = 0;  // comes back in the answer
   std::vector<OfferedLane> lanes;
 
+  static auto fields(auto& m) { return std::tie(m.number, m.lanes); }
+  bool is_valid() const;
   friend bool operator==(const Offer&, const Offer&) = default;
 };
 
@@ -48,8 +51,8 @@ enum class LaneVerdict : uint8_t {
   kNoSuchKind,  // the owner has no port with a GID of that kind
   kLimit,       // the owner's device has no more queue pairs
   kFailed,
+  kLast = kFailed,
 };
-inline constexpr uint8_t kLaneVerdictLast = static_cast<uint8_t>(LaneVerdict::kFailed);
 
 struct AnsweredLane {
   uint8_t index = 0;
@@ -57,6 +60,7 @@ struct AnsweredLane {
   uint8_t memory = 0;  // which of the answer's, if connected
   QueueAddress owner;  // if connected
 
+  static auto fields(auto& m) { return std::tie(m.index, m.verdict, m.memory, m.owner); }
   friend bool operator==(const AnsweredLane&, const AnsweredLane&) = default;
 };
 
@@ -66,15 +70,18 @@ struct Answer {
   std::vector<AnsweredLane> lanes;
   std::vector<NodeMemory> memories;
 
+  static auto fields(auto& m) { return std::tie(m.number, m.table, m.lanes, m.memories); }
+  bool is_valid() const;
   friend bool operator==(const Answer&, const Answer&) = default;
 };
 
 // The owner cannot be read at all over verbs. `reason` is for people: printable ASCII.
 struct Refusal {
   uint32_t number = 0;
-  bool is_version = false;  // it speaks another version of this exchange
   std::string reason;
 
+  static auto fields(auto& m) { return std::tie(m.number, m.reason); }
+  bool is_valid() const;
   friend bool operator==(const Refusal&, const Refusal&) = default;
 };
 
@@ -82,23 +89,18 @@ struct Refusal {
 struct Reading {
   std::vector<LeasedCopy> copies;
 
+  static auto fields(auto& m) { return std::tie(m.copies); }
+  bool is_valid() const { return copies.size() <= LeaseNotices::kCopiesMax; }
   friend bool operator==(const Reading&, const Reading&) = default;
 };
 
 using ExchangeMessage = std::variant<Offer, Answer, Refusal, Reading>;
 
-// REQUIRES: counts within the limits above. What is longer than kReasonBytesMax or not printable is
-// cut or replaced.
-std::vector<std::byte> encode(const Offer& offer);
-std::vector<std::byte> encode(const Answer& answer);
-std::vector<std::byte> encode(const Refusal& refusal);
-std::vector<std::byte> encode(const Reading& reading);
+// REQUIRES: counts within the limits above. A reason that is longer than kReasonBytesMax or not
+// printable is cut or replaced.
+std::vector<std::byte> encode(ExchangeMessage message);
 
-struct OtherVersion {
-  uint16_t version;
-};
-// Nothing: it breaks the rules of the page.
-std::optional<std::variant<ExchangeMessage, OtherVersion>> decode_exchange(
-    std::span<const std::byte> message);
+// kVersion: the sender has no version in common with us. kInvalid: the bytes are malformed.
+Result<Received<ExchangeMessage>> decode_exchange(std::span<const std::byte> bytes);
 
 }  // namespace obj::verbs

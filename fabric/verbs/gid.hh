@@ -25,9 +25,8 @@ enum class GidKind : uint8_t {
   kRoceV2Ipv6,
   kRoceV2LinkLocal,  // one Ethernet segment only
   kRoceV1,           // likewise, and switches do not know it for RoCE
+  kLast = kRoceV1,
 };
-inline constexpr uint8_t kGidKindFirst = static_cast<uint8_t>(GidKind::kInfiniband);
-inline constexpr uint8_t kGidKindLast = static_cast<uint8_t>(GidKind::kRoceV1);
 
 const char* to_string(GidKind kind);
 inline bool is_routed(GidKind kind) {

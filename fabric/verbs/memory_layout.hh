@@ -3,6 +3,7 @@
 #pragma once
 
 #include <cstdint>
+#include <tuple>
 #include <vector>
 
 namespace obj::verbs {
@@ -22,6 +23,7 @@ struct MemoryLayout {
     return offset <= size_bytes && bytes <= size_bytes - offset;
   }
 
+  static auto fields(auto& m) { return std::tie(m.address, m.size_bytes, m.piece_bytes, m.keys); }
   friend bool operator==(const MemoryLayout&, const MemoryLayout&) = default;
 };
 
@@ -30,6 +32,7 @@ struct NodeMemory {
   MemoryLayout arena;
   MemoryLayout table;  // the control segment
 
+  static auto fields(auto& m) { return std::tie(m.arena, m.table); }
   friend bool operator==(const NodeMemory&, const NodeMemory&) = default;
 };
 
@@ -40,6 +43,7 @@ struct TableShape {
   uint32_t slot_count = 0;
   uint64_t slots_offset = 0;  // a multiple of kSlotBytes
 
+  static auto fields(auto& m) { return std::tie(m.version, m.slot_count, m.slots_offset); }
   friend bool operator==(const TableShape&, const TableShape&) = default;
 };
 inline constexpr uint32_t kSlotBytes = 64;

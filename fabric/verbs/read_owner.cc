@@ -70,7 +70,7 @@ size_t ReadOwner::begin_answer(PeerId peer) {
   if (answer.memories.empty()) {
     const Rail& rail = rails_.front();
     const std::string why = "its RDMA port " + rail.name + " is down or the device is gone: ";
-    send(peer, encode(Refusal{offer.number, false, why + rail.obstacle()}));
+    send(peer, encode(Refusal{offer.number, why + rail.obstacle()}));
     end_offer(peer);
     return 0;
   }

@@ -210,9 +210,10 @@ void VerbsReads::on_peer_down(PeerId peer, const Error& why) {
 
 void VerbsReads::on_message(PeerId peer, std::span<const std::byte> message) {
   const auto decoded = verbs::decode_exchange(message);
-  if (!decoded) return on_garbage(peer);
-  if (std::holds_alternative<verbs::OtherVersion>(*decoded)) return on_other_version(peer);
-  on_exchange(peer, std::get<verbs::ExchangeMessage>(*decoded));
+  if (!decoded) {
+    return decoded.error().code == ErrorCode::kVersion ? on_other_version(peer) : on_garbage(peer);
+  }
+  for (const verbs::ExchangeMessage& each : decoded->messages) on_exchange(peer, each);
 }
 
 void VerbsReads::on_exchange(PeerId peer, const verbs::ExchangeMessage& message) {
@@ -242,7 +243,7 @@ void VerbsReads::on_other_version(PeerId peer) {
         peer, {ErrorCode::kVersion, 0, "verbs: the owner speaks another version of the exchange"});
   }
   const auto said = messages_.send(
-      peer, verbs::encode(verbs::Refusal{0, true, "another version of the verbs exchange"}));
+      peer, verbs::encode(verbs::Refusal{0, "another version of the verbs exchange"}));
   if (!said) messages_.hang_up(peer);
 }
 

@@ -7,16 +7,14 @@ namespace obj {
 
 void VerbsRefusal::on_message(PeerId peer, std::span<const std::byte> message) {
   const auto decoded = verbs::decode_exchange(message);
-  const verbs::Offer* offer = nullptr;
-  if (decoded) {
-    if (const auto* const known = std::get_if<verbs::ExchangeMessage>(&*decoded)) {
-      offer = std::get_if<verbs::Offer>(known);
+  if (!decoded) return messages_.hang_up(peer);
+  for (const verbs::ExchangeMessage& each : decoded->messages) {
+    const auto* const offer = std::get_if<verbs::Offer>(&each);
+    if (offer == nullptr ||
+        !messages_.send(peer, verbs::encode(verbs::Refusal{offer->number, reason_}))) {
+      return messages_.hang_up(peer);
     }
   }
-  if (offer == nullptr) return messages_.hang_up(peer);
-  const auto said =
-      messages_.send(peer, verbs::encode(verbs::Refusal{offer->number, false, reason_}));
-  if (!said) messages_.hang_up(peer);
 }
 
 }  // namespace obj

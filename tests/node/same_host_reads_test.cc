@@ -324,7 +324,7 @@ TEST_F(SameHostReadsTest, another_host_is_told_nothing) {
   reader_->turn(1);
   ASSERT_FALSE(owner_->wire.events.empty());
   Bytes& ask = owner_->wire.events.back().message;
-  ask.at(8) ^= std::byte{1};  // of the boot id
+  ask.back() ^= std::byte{1};  // of the network namespace
   for (int i = 0; i < 50; i++) turn();
   EXPECT_FALSE(reader_->reads.reaches(kOwner));
   const auto answer = same_host::decode<same_host::Answer>(reader_->wire.heard.at(0));
@@ -332,6 +332,22 @@ TEST_F(SameHostReadsTest, another_host_is_told_nothing) {
   EXPECT_EQ(answer->verdict, same_host::Verdict::kElsewhere);
   EXPECT_EQ(answer->key, same_host::Key{});
   EXPECT_EQ(answer->socket_name, same_host::SocketName{});
+}
+
+TEST_F(SameHostReadsTest, a_later_release_is_served_only_if_it_still_has_our_version) {
+  for (const uint16_t oldest : {same_host::kProtocol.newest, uint16_t{98}}) {
+    start();
+    reader_->reads.connect(kOwner, "owner:1");
+    owner_->wire.events.clear();
+    reader_->turn(1);
+    ASSERT_FALSE(owner_->wire.events.empty());
+    Bytes& ask = owner_->wire.events.back().message;
+    ask = encode_with_protocol({oldest, 99, UINT64_MAX},
+                               same_host::Message(*same_host::decode<same_host::Ask>(ask)));
+    for (int i = 0; i < 50; i++) turn();
+    EXPECT_EQ(reader_->reads.reaches(kOwner), oldest != 98);
+    EXPECT_EQ(reader_->wire.dials, 1u);
+  }
 }
 
 TEST_F(SameHostReadsTest, whoever_answers_in_the_name_of_another_is_not_believed) {
@@ -363,13 +379,8 @@ TEST_F(SameHostReadsTest, a_stranger_at_the_socket_gets_nothing) {
   ASSERT_TRUE(answer);
   const AbstractAddress address(answer->socket_name);
   // The key was good once. Then: another key, garbage, nothing at all.
-  same_host::Claim used, wrong;
-  used.key = answer->key;
-  wrong.key.fill(0);
-  for (const Bytes& claim :
-       {Bytes(same_host::bytes_of(used).begin(), same_host::bytes_of(used).end()),
-        Bytes(same_host::bytes_of(wrong).begin(), same_host::bytes_of(wrong).end()), Bytes(7),
-        Bytes()}) {
+  for (const Bytes& claim : {same_host::encode(same_host::Claim{answer->key}),
+                             same_host::encode(same_host::Claim{}), Bytes(7), Bytes()}) {
     const UniqueFd socket(::socket(AF_UNIX, SOCK_SEQPACKET | SOCK_CLOEXEC, 0));
     ASSERT_EQ(::connect(socket.get(), address.get(), address.size()), 0);
     ASSERT_TRUE(claim.empty() || send_packet(socket.get(), claim, {}));

@@ -2,16 +2,19 @@
 // The handshake alone, frame by frame: who passes, who is refused, and what the refused one reads.
 #include "fabric/ucx/handshake.hh"
 
+#include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
 #include <random>
 
 #include "fabric/ucx/proof.hh"
+#include "tests/hex.hh"
 #include "tests/seed.hh"
 
 namespace obj::ucx {
 namespace {
 
+using testing::HasSubstr;
 using Outcome = HandshakeStep::Outcome;
 constexpr bool kAll[kServices] = {true, true, true, true};
 
@@ -79,13 +82,97 @@ TEST(Handshake, another_version_is_refused_whatever_its_hello_looks_like) {
   for (const size_t size : {8u, 39u, 40u, 41u, 80u}) {
     Pair pair;
     std::vector<std::byte> hello = pair.dialler.hello().payload;
-    hello[4] = std::byte{99};
+    hello[offsetof(HelloFrame, newest)] = hello[offsetof(HelloFrame, oldest)] = std::byte{99};
     hello.resize(size);
     const auto refusal = pair.listener.on_frame(FrameKind::kHello, hello);
     ASSERT_TRUE(refusal.outcome == Outcome::kRefused && refusal.reply);
     const auto heard = pair.dialler.on_frame(FrameKind::kRefusal, refusal.reply->payload);
     EXPECT_EQ(heard.why.code, ErrorCode::kVersion) << size;
   }
+}
+
+// Runs the handshake until one side refuses or both have passed. Returns each side's last step.
+std::pair<HandshakeStep, HandshakeStep> shake(DialHandshake& dialler, ListenHandshake& listener) {
+  HandshakeStep dialled{.reply = dialler.hello()};
+  HandshakeStep listened;
+  while (dialled.reply) {
+    listened = listener.on_frame(dialled.reply->kind, dialled.reply->payload);
+    if (!listened.reply) break;
+    dialled = dialler.on_frame(listened.reply->kind, listened.reply->payload);
+  }
+  return {dialled, listened};
+}
+
+TEST(Handshake, both_sides_use_the_versions_and_features_that_both_have) {
+  DialHandshake dialler({1, 10}, Service::kNode, "s", random_nonce(), {6, 8, 0b0111});
+  ListenHandshake listener({2, 20}, kAll, "s", random_nonce(), {7, 9, 0b1101});
+  const auto [dialled, listened] = shake(dialler, listener);
+  EXPECT_EQ(dialled.outcome, Outcome::kPassed);
+  EXPECT_EQ(listened.outcome, Outcome::kPassed);
+  EXPECT_EQ(dialler.protocol(), (Protocol{7, 8, 0b0101}));
+  EXPECT_EQ(listener.protocol(), dialler.protocol());
+}
+
+TEST(Handshake, without_a_common_version_each_side_learns_which_must_be_upgraded) {
+  const Protocol older{6, 7, 0};
+  const Protocol newer{8, 9, 0};
+  for (const bool newer_dials : {false, true}) {
+    DialHandshake dialler({1, 10}, Service::kNode, "s", {}, newer_dials ? newer : older);
+    ListenHandshake listener({2, 20}, kAll, "s", {}, newer_dials ? older : newer);
+    const auto [dialled, listened] = shake(dialler, listener);
+    EXPECT_THAT((newer_dials ? dialled : listened).why.where, HasSubstr("upgrade the peer"));
+    EXPECT_THAT((newer_dials ? listened : dialled).why.where, HasSubstr("upgrade this machine"));
+  }
+}
+
+TEST(Handshake, a_later_dialler_may_append_to_its_hello) {
+  Pair pair;
+  std::vector<std::byte> hello = pair.dialler.hello().payload;
+  hello.resize(hello.size() + 9, std::byte{7});
+  const auto challenge = pair.listener.on_frame(FrameKind::kHello, hello);
+  ASSERT_EQ(challenge.outcome, Outcome::kWaits);
+  const auto said = std::span(challenge.reply->payload).first(sizeof(ListenerFields));
+  const Proof proof = make_proof("secret", "dialler", hello, said);
+  EXPECT_EQ(pair.listener.on_frame(FrameKind::kProof, proof).outcome, Outcome::kPassed);
+}
+
+TEST(Handshake, a_later_listener_may_append_to_its_challenge) {
+  Pair pair;
+  const std::vector<std::byte> hello = pair.dialler.hello().payload;
+  std::vector<std::byte> challenge =
+      pair.listener.on_frame(FrameKind::kHello, hello).reply->payload;
+  challenge.resize(sizeof(ListenerFields) + 9);
+  const Proof proof = make_proof("secret", "listener", hello, challenge);
+  challenge.insert(challenge.end(), proof.begin(), proof.end());
+  EXPECT_EQ(pair.dialler.on_frame(FrameKind::kChallenge, challenge).outcome, Outcome::kWaits);
+}
+
+// Both frames were written by the code of release 0.1, which takes a refusal of exactly 8 bytes.
+TEST(Handshake, golden_frames_of_the_first_release_are_refused_with_the_cause) {
+  Pair pair;
+  const auto refusal = pair.listener.on_frame(
+      FrameKind::kHello, from_hex("4f4a46420500000001000000000000000a00000000000000a0a1a2a3a4a5a6a7"
+                                  "a8a9aaabacadaeaf"));
+  ASSERT_TRUE(refusal.outcome == Outcome::kRefused && refusal.reply);
+  EXPECT_EQ(to_hex(refusal.reply->payload), "4f4a464206000100");
+  const auto refused = pair.dialler.on_frame(FrameKind::kRefusal, from_hex("4f4a464205000100"));
+  for (const Error& why : {refusal.why, refused.why}) {
+    EXPECT_EQ(why.code, ErrorCode::kVersion);
+    EXPECT_THAT(why.where, HasSubstr("objd 0.1"));
+  }
+}
+
+TEST(Handshake, golden_frames_of_version_6) {
+  DialHandshake dialler({1, 10}, Service::kReads, "secret", {}, {6, 6, 0});
+  ListenHandshake listener({2, 20}, kAll, "secret", {}, {6, 6, 0});
+  EXPECT_EQ(to_hex(dialler.hello().payload),
+            "4f4a46420600020001000000060000000a000000000000000000000000000000"
+            "00000000000000000000000000000000");
+  const auto challenge = listener.on_frame(FrameKind::kHello, dialler.hello().payload);
+  EXPECT_EQ(to_hex(challenge.reply->payload),
+            "0200000006000600140000000000000000000000000000000000000000000000"
+            "0000000000000000ee55635c187c7f4e71e268386792f8b94f085d180614c178"
+            "2e81f96c25876cc3");
 }
 
 TEST(Handshake, a_service_that_is_not_offered_is_refused) {

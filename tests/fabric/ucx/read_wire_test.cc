@@ -94,7 +94,7 @@ TEST(ReadWire, orders_that_make_no_sense_are_refused) {
   EXPECT_TRUE(refused([](OrderRecord& order) { order.reserved[2] = 1; }));
 }
 
-TEST(ReadWire, an_offer_of_a_stream_is_exactly_one) {
+TEST(ReadWire, an_offer_of_a_stream_is_whole_and_may_grow) {
   StreamOffer offer{.port = 4711, .reserved = {}, .token = {}};
   offer.token.back() = std::byte{9};
   std::vector<std::byte> message = encode_stream_offer(offer);
@@ -105,7 +105,7 @@ TEST(ReadWire, an_offer_of_a_stream_is_exactly_one) {
   EXPECT_FALSE(decode_answers(message));
   EXPECT_FALSE(decode_stream_offer(std::span(message).first(31)));
   message.push_back(std::byte{0});
-  EXPECT_FALSE(decode_stream_offer(message));
+  EXPECT_EQ(decode_stream_offer(message).value().token, offer.token);
   EXPECT_FALSE(decode_stream_offer(encode_stream_offer({})));
 }
 

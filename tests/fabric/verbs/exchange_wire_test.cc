@@ -8,6 +8,7 @@
 #include <random>
 
 #include "tests/fabric/verbs/exchange_samples.hh"
+#include "tests/hex.hh"
 #include "tests/seed.hh"
 
 namespace obj::verbs {
@@ -16,39 +17,57 @@ namespace {
 template <class Message>
 std::optional<Message> decoded(const std::vector<std::byte>& bytes) {
   const auto got = decode_exchange(bytes);
-  if (!got || !std::holds_alternative<ExchangeMessage>(*got)) return {};
-  const auto* const message = std::get_if<Message>(&std::get<ExchangeMessage>(*got));
+  if (!got || got->messages.size() != 1) return {};
+  const auto* const message = std::get_if<Message>(&got->messages.front());
   return message != nullptr ? std::optional(*message) : std::nullopt;
 }
 
 TEST(ExchangeWire, carries_offers_answers_and_refusals_unchanged) {
   EXPECT_EQ(decoded<Offer>(encode(sample_offer())), sample_offer());
   EXPECT_EQ(decoded<Answer>(encode(sample_answer())), sample_answer());
-  const Refusal refusal{7, true, "no RDMA device"};
+  const Refusal refusal{7, "no RDMA device"};
   EXPECT_EQ(decoded<Refusal>(encode(refusal)), refusal);
   const Reading reading{{{7, 0x1'0000'0003}, {0, 1}}};
   EXPECT_EQ(decoded<Reading>(encode(reading)), reading);
 }
 
 TEST(ExchangeWire, makes_a_reason_printable_and_short) {
-  const auto refusal = decoded<Refusal>(encode(Refusal{1, false, "a\nb" + std::string(600, 'x')}));
+  const auto refusal = decoded<Refusal>(encode(Refusal{1, "a\nb" + std::string(600, 'x')}));
   ASSERT_TRUE(refusal.has_value());
   EXPECT_EQ(refusal->reason.size(), kReasonBytesMax);
   EXPECT_EQ(refusal->reason.substr(0, 4), "a?bx");
 }
 
-TEST(ExchangeWire, knows_another_version_by_its_first_bytes_alone) {
-  std::vector<std::byte> message = encode(sample_offer());
-  message[0] = std::byte{kExchangeVersion + 1};
-  message.resize(5);
-  const auto got = decode_exchange(message);
-  ASSERT_TRUE(got.has_value());
-  EXPECT_EQ(std::get<OtherVersion>(*got).version, kExchangeVersion + 1);
+TEST(ExchangeWire, reads_a_later_release_that_still_has_our_version) {
+  const uint16_t ours = kExchangeProtocol.newest;
+  const ExchangeMessage offer = sample_offer();
+  EXPECT_EQ(decoded<Offer>(encode_with_protocol({ours, 99, UINT64_MAX}, offer)), sample_offer());
+  const auto too_new = decode_exchange(encode_with_protocol({98, 99, 0}, offer));
+  ASSERT_FALSE(too_new.has_value());
+  EXPECT_EQ(too_new.error().code, ErrorCode::kVersion);
+}
+
+TEST(ExchangeWire, golden_messages_of_version_4) {
+  EXPECT_EQ(
+      decoded<Offer>(from_hex("0c00040004000000000000000000005a00030000000200280000200000000000"
+                              "000000000000ffff0a63000102000011000000efcdab00001000001000000000"
+                              "00280005200000000000000000000000ffff0a63000102000012000000efcdab"
+                              "000010000010efbeadde07")),
+      sample_offer());
+  EXPECT_EQ(
+      decoded<Answer>(from_hex("0c0004000400000000000000000001b20003000000100001000000e803000000"
+                               "2000000000000002002500000000200000000000000000000000ffff0a630001"
+                               "02000063000000efcdab00001000001025000501002000000000000000000000"
+                               "0000000000000001000000000000000000000000000000010048002600000000"
+                               "00007f00000000a00000000000000040000000000003000b0000000c0000000d"
+                               "0000001e0000000000107f000000001000000000000000100000000000010015"
+                               "000000")),
+      sample_answer());
 }
 
 TEST(ExchangeWire, refuses_what_is_cut_short_or_too_long) {
   for (const auto& whole : {encode(sample_offer()), encode(sample_answer()),
-                            encode(Refusal{7, false, "reason"}), encode(Reading{{{7, 3}}})}) {
+                            encode(Refusal{7, "reason"}), encode(Reading{{{7, 3}}})}) {
     for (size_t size = 2; size < whole.size(); size++) {
       EXPECT_FALSE(decode_exchange(std::span(whole).first(size)).has_value()) << size;
     }
@@ -103,7 +122,7 @@ TEST(ExchangeWire, refuses_lanes_that_cannot_be) {
   EXPECT_TRUE(is_refused(answer));
 }
 
-TEST(ExchangeWire, never_accepts_noise_that_it_would_not_have_written) {
+TEST(ExchangeWire, can_write_whatever_it_accepts_of_noise) {
   std::mt19937_64 random(test_seed());
   const auto good = encode(sample_answer());
   for (int i = 0; i < 50'000; i++) {
@@ -113,7 +132,7 @@ TEST(ExchangeWire, never_accepts_noise_that_it_would_not_have_written) {
     }
     const auto answer = decoded<Answer>(bytes);
     if (answer) {
-      ASSERT_EQ(encode(*answer), bytes);
+      ASSERT_EQ(decoded<Answer>(encode(*answer)), answer);
     }
   }
 }

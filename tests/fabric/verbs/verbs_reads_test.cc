@@ -44,9 +44,8 @@ Offer eager_offer(uint32_t number, const Gid& from) {
   return offer;
 }
 
-std::vector<std::byte> of_another_version(std::vector<std::byte> message) {
-  message[0] = static_cast<std::byte>(kExchangeVersion + 1);
-  return message;
+std::vector<std::byte> of_another_version(const ExchangeMessage& message) {
+  return encode_with_protocol({98, 99, 0}, message);
 }
 
 class VerbsReadsOnFakes : public testing::Test {
@@ -424,8 +423,7 @@ TEST_F(EagerReader, is_told_at_once_of_the_lanes_that_are_connected) {
   wire.silent = {offer.lanes.back().reader.gid};
   ASSERT_TRUE(eager.messages.send(peer, encode(offer)).has_value());
   const auto lanes_of = [&](size_t message) {
-    return std::get<Answer>(std::get<ExchangeMessage>(*decode_exchange(eager.heard[message])))
-        .lanes.size();
+    return std::get<Answer>(decode_exchange(eager.heard[message])->messages.at(0)).lanes.size();
   };
   ASSERT_TRUE(run_until([&] { return is_answered(1); }, 5));
   EXPECT_EQ(lanes_of(0), kLanesMax - 1);
@@ -488,8 +486,7 @@ TEST_F(VerbsReadsOnFakes, a_reader_of_another_version_is_told_so_and_others_are_
   RawPeer newer({3, 30});
   newer.messages.know("owner:1", owner.messages);
   const auto peer = newer.messages.dial("owner:1");
-  ASSERT_TRUE(
-      newer.messages.send(*peer, of_another_version(encode(Offer{.number = 1, .lanes = {}}))));
+  ASSERT_TRUE(newer.messages.send(*peer, of_another_version(Offer{.number = 1, .lanes = {}})));
   reader.read(1, 0, reader.landing().first(100));
   ASSERT_TRUE(run_until([&] {
     newer.messages.deliver();
@@ -498,9 +495,9 @@ TEST_F(VerbsReadsOnFakes, a_reader_of_another_version_is_told_so_and_others_are_
   EXPECT_TRUE(reader.completions.reads.at(1).has_value());
   const auto told = decode_exchange(newer.heard.front());
   ASSERT_TRUE(told.has_value());
-  const auto* const refusal = std::get_if<Refusal>(&std::get<ExchangeMessage>(*told));
+  const auto* const refusal = std::get_if<Refusal>(&told->messages.at(0));
   ASSERT_NE(refusal, nullptr);
-  EXPECT_TRUE(refusal->is_version);
+  EXPECT_NE(refusal->reason.find("version"), std::string::npos);
   EXPECT_EQ(newer.downs, 0u) << "what was told must be heard before the line is cut";
 }
 
@@ -557,13 +554,13 @@ class OddOwner : public VerbsReadsOnFakes {
 };
 
 TEST_F(OddOwner, of_another_version_is_left_with_the_cause) {
-  odd.answer = of_another_version(encode(Refusal{1, true, "what we cannot read"}));
+  odd.answer = of_another_version(Refusal{1, "what we cannot read"});
   expect_given_up(100);
   EXPECT_NE(why().find("another version"), std::string::npos) << why();
 }
 
 TEST_F(OddOwner, that_answers_garbage_is_left_with_the_cause) {
-  odd.answer = {std::byte{kExchangeVersion}, std::byte{0}, std::byte{9}};
+  odd.answer = {std::byte{3}, std::byte{0}, std::byte{9}};
   expect_given_up(100);
   EXPECT_NE(why().find("no message of ours"), std::string::npos) << why();
 }

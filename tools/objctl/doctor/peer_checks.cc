@@ -50,6 +50,10 @@ Finding handshake_problem(const std::string& address, const std::string& text) {
     return {"connect", Verdict::kProblem, address + " has another secret than this node",
             "secret_file = FILE   # in objd.conf, with the same content on all nodes"};
   }
+  if (text.contains("upgrade")) {
+    return {"connect", Verdict::kProblem, address + ": " + text,
+            "objd --version   # on both nodes; upgrade and restart the older one"};
+  }
   if (text.contains("does not offer this service")) {
     return {"connect", Verdict::kProblem, address + " is a directory, not a node", kSeeListen};
   }
