@@ -8,10 +8,12 @@
 namespace obj::directory {
 
 bool ProgressService::on_message(NodeId from, std::span<const std::byte> message) {
-  const auto answer = wire::ProgressMessage::decode(message);
-  if (!answer) return false;
-  for (const auto& [id, ready_bytes] : answer->entries) {
-    broadcasts_.on_progress(id, from, ready_bytes);
+  const auto answers = decode_batch<wire::ProgressMessage>(message);
+  if (!answers) return false;
+  for (const wire::ProgressMessage& answer : *answers) {
+    for (const auto& [id, ready_bytes] : std::get<wire::ProgressPoll>(answer).entries) {
+      broadcasts_.on_progress(id, from, ready_bytes);
+    }
   }
   return true;
 }
@@ -28,11 +30,12 @@ void ProgressService::step(uint64_t now_ns) {
 }
 
 void ProgressService::poll(NodeId node, std::span<const ObjectId> ids) {
-  wire::ProgressMessage message;
+  wire::ProgressPoll message;
   for (const ObjectId& id : ids) {
     message.entries.push_back({id, 0});
-    if (message.entries.size() < wire::ProgressMessage::kEntriesMax && &id != &ids.back()) continue;
-    nodes_.send(node, Topic::kProgress, std::exchange(message, {}).encode().bytes());
+    if (message.entries.size() < wire::ProgressPoll::kEntriesMax && &id != &ids.back()) continue;
+    nodes_.send(node, Topic::kProgress,
+                encode_message(wire::ProgressMessage(std::exchange(message, {}))).bytes());
   }
 }
 

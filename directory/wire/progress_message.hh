@@ -5,37 +5,28 @@
 
 #include <cstddef>
 #include <cstdint>
-#include <optional>
-#include <span>
+#include <tuple>
+#include <variant>
 #include <vector>
 
-#include "base/byte_codec.hh"
+#include "base/fields.hh"
 
 namespace obj::directory::wire {
 
-// For each object: id, ready bytes u64.
-struct ProgressMessage {
+struct ProgressPoll {
   struct Entry {
     ObjectId id;
     uint64_t ready_bytes = 0;
+    static auto fields(auto& m) { return std::tie(m.id, m.ready_bytes); }
   };
   static constexpr size_t kEntriesMax = 1024;
 
-  std::vector<Entry> entries;
+  std::vector<Entry> entries{};
 
-  ByteWriter encode() const {
-    ByteWriter out;
-    for (const Entry& entry : entries) out.id(entry.id).u64(entry.ready_bytes);
-    return out;
-  }
-  static std::optional<ProgressMessage> decode(std::span<const std::byte> bytes) {
-    ByteReader in(bytes);
-    ProgressMessage message;
-    while (in.left() > 0 && message.entries.size() < kEntriesMax) {
-      message.entries.push_back({in.id(), in.u64()});
-    }
-    return in.is_complete() ? std::optional(message) : std::nullopt;
-  }
+  static auto fields(auto& m) { return std::tie(m.entries); }
+  bool is_valid() const { return entries.size() <= kEntriesMax; }
 };
+
+using ProgressMessage = std::variant<ProgressPoll>;
 
 }  // namespace obj::directory::wire

@@ -22,13 +22,15 @@ class ProgressResponder : private directory::TopicListener {
 
  private:
   bool on_topic_message(size_t asker, std::span<const std::byte> message) override {
-    auto poll = directory::wire::ProgressMessage::decode(message);
-    if (!poll) return false;
-    for (auto& [id, ready_bytes] : poll->entries) {
-      const auto sight = store_.look_up(id);
-      ready_bytes = sight ? sight->ready_bytes : 0;
+    auto polls = decode_batch<directory::wire::ProgressMessage>(message);
+    if (!polls) return false;
+    for (directory::wire::ProgressMessage& poll : *polls) {
+      for (auto& [id, ready_bytes] : std::get<directory::wire::ProgressPoll>(poll).entries) {
+        const auto sight = store_.look_up(id);
+        ready_bytes = sight ? sight->ready_bytes : 0;
+      }
+      directory_.send(asker, directory::Topic::kProgress, encode_message(poll).bytes());
     }
-    directory_.send(asker, directory::Topic::kProgress, poll->encode().bytes());
     return true;
   }
 
