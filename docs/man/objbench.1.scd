@@ -297,7 +297,7 @@ objects that the reader's node does not have. A baseline from *ucx_perftest* run
 	Objects a second, 10,000 of 4 KiB in one call. Target: at least 100,000 a second.
 
 *ucx_tcp_get_4k_cached*, *ucx_tcp_get_4k_cold*
-	One get of 4 KiB: us, p50; cached means that the reader's node knows the location. Baseline of cached:
+	One get of 4 KiB: us, p50; cached means by a ticket, which names the holder. Baseline of cached:
 	three processes that only pass 4 KiB on. The first signals the second through shared memory, and the second
 	fetches 4 KiB from the third over TCP. Baseline of cold: the same plus one round trip of 64-byte active
 	messages, which is twice what *ucx_perftest -t ucp_am_lat* prints. Targets: ratio at most 1.3, and at most 1.6.
@@ -328,6 +328,13 @@ objects that the reader's node does not have. A baseline from *ucx_perftest* run
 *repair_1g*
 	Time from the first byte to the last replica, when a node with 16 objects of 64 MiB is lost: s. Baseline:
 	a raw TCP stream of 1 GiB. Target: ratio at most 2.
+
+*delete_only_copy*
+	Delete of an object of 1 KiB that only this node holds, among three nodes: us, p50. Another node runs the
+	directory. Baseline: the exclusive put of that object. Target: ratio at most 1.2.
+
+*delete_32_nodes*
+	The same delete among 32 nodes, all on this machine. Baseline: among three. Target: ratio at most 2.
 
 *node_bytes_plain*, *node_bytes_named*, *directory_bytes_plain*, *directory_bytes_named*
 	Memory for each of 250,000 empty objects in their node, without the arena, and in the directory: bytes.
@@ -360,7 +367,7 @@ baselines from Debian's perftest run on the same device while no node runs.
 	MiB in flight. Target: ratio at least 0.95.
 
 *verbs_get_4k_cached*
-	One get of 4 KiB whose location the reader's node knows: us, p50. Baseline: *ib_read_lat* of
+	One get of 4 KiB by a ticket, which names the holder: us, p50. Baseline: *ib_read_lat* of
 	4 KiB. Target: ratio at most 3 on an RDMA card. A software device such as soft-RoCE has no target, because
 	system calls and context switches dominate the time there.
 

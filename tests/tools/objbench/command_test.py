@@ -27,8 +27,8 @@ FIGURES = """
     ucx_tcp_pull_64m ucx_tcp_pull_1g ucx_shm_pull_64m ucx_tcp_multi_get_4k ucx_tcp_get_4k_cached
     ucx_tcp_get_4k_cold pull_rate_limit_error pull_fairness get_64k_beside_prefetch
     broadcast_holder_bytes broadcast_64m
-    replicated_put_64m repair_1g node_bytes_plain node_bytes_named directory_bytes_plain
-    directory_bytes_named
+    replicated_put_64m repair_1g delete_only_copy delete_32_nodes
+    node_bytes_plain node_bytes_named directory_bytes_plain directory_bytes_named
     directory_updates directory_lookups directory_round_trip lookup_128 directory_updates_1_backup
     directory_updates_2_backups directory_failover verbs_pull_64m verbs_get_4k_cached
     verbs_get_4k_cold
@@ -178,7 +178,8 @@ class Measuring(unittest.TestCase):
         targets = {"local_get_hit_1m": "ratio <= 1.5", "local_put_64m": "ratio >= 0.9",
                    "local_put_64m_first": "ratio >= 0.8", "local_put_1k_listening": "ratio <= 2",
                    "ucx_tcp_pull_64m": "ratio >= 1", "ucx_tcp_get_4k_cached": "ratio <= 1.3",
-                   "ucx_tcp_get_4k_cold": "ratio <= 1.6", "spill_cpu": "ratio <= 2.5"}
+                   "ucx_tcp_get_4k_cold": "ratio <= 1.6", "spill_cpu": "ratio <= 2.5",
+                   "delete_only_copy": "ratio <= 1.2"}
         for name, target in targets.items():
             with Scratch() as scratch, self.subTest(name):
                 figure = json.loads(scratch.run("figures", name, "--repeat", "1", "--json").out)

@@ -23,6 +23,7 @@ constexpr uint64_t kReplicaBytes = uint64_t{64} << 20;
 constexpr uint32_t kReplicaRounds = 15;
 constexpr uint32_t kRepairedObjects = 16;
 constexpr uint32_t kCountedObjects = 250'000;
+constexpr size_t kDeletedObjects = 1000;
 constexpr int32_t kReplicaMs = 60'000;
 
 double seconds_since(uint64_t start_ns) {
@@ -115,6 +116,41 @@ Outcome<Measurement> time_repair(const PrivateCluster& cluster) {
                                  seconds_since(killed_ns))};
 }
 
+// ---- deletes ------------------------------------------------------------------------------------
+
+// The last node puts exclusively, and then deletes; the first runs the directory. The value is the
+// time of a delete, and the yardstick that of a put.
+Outcome<Measurement> time_deletes(const Surroundings& surroundings, uint32_t nodes) {
+  OBJBENCH_TRY(
+      const PrivateCluster cluster,
+      PrivateCluster::start({.binary = surroundings.objd,
+                             .directory = fmt::format("{}/{}", surroundings.directory, nodes),
+                             .nodes = nodes,
+                             .memory_bytes = uint64_t{8} << 20,
+                             .objects_max = 2 * kDeletedObjects,
+                             .arguments = {"--warm-connections", "0"}}));
+  OBJBENCH_TRY(const Client client, Client::open(cluster.sockets().back()));
+  const std::vector<std::byte> data(1024, std::byte{0x5a});
+  const std::vector<obj_id> ids = random_ids(kDeletedObjects);
+  obj_put_options options = OBJ_PUT_OPTIONS_INIT;
+  options.flags = OBJ_PUT_EXCLUSIVE;
+  std::vector<double> puts_us;
+  std::vector<double> deletes_us;
+  for (const obj_id& id : ids) {
+    const uint64_t start_ns = obj::monotonic_ns();
+    OBJBENCH_DO(put_with(client, id, data, options));
+    puts_us.push_back(seconds_since(start_ns) * 1e6);
+  }
+  OBJBENCH_DO(wait_for_copies(client, ids.back(), 1));
+  for (const obj_id& id : ids) {
+    const uint64_t start_ns = obj::monotonic_ns();
+    OBJBENCH_DO(remove(client, id));
+    deletes_us.push_back(seconds_since(start_ns) * 1e6);
+  }
+  return Measurement{median(deletes_us), median(puts_us), kDeletedObjects,
+                     fmt::format("p50; p99 {:.1f} us", percentile(deletes_us, 0.99))};
+}
+
 // ---- memory -------------------------------------------------------------------------------------
 
 // The arena and the object table are shared memory, and so are not counted.
@@ -186,6 +222,17 @@ Outcome<Measurement> measure_repair_1g(const Surroundings& surroundings) {
   OBJBENCH_TRY(Measurement figure, time_repair(cluster));
   figure.yardstick = static_cast<double>(kBytes) / raw;
   return figure;
+}
+
+Outcome<Measurement> measure_delete_only_copy(const Surroundings& surroundings) {
+  return time_deletes(surroundings, 3);
+}
+
+Outcome<Measurement> measure_delete_32_nodes(const Surroundings& surroundings) {
+  OBJBENCH_TRY(const Measurement few, time_deletes(surroundings, 3));
+  OBJBENCH_TRY(Measurement many, time_deletes(surroundings, 32));
+  many.yardstick = few.value;
+  return many;
 }
 
 Outcome<Measurement> measure_node_bytes_plain(const Surroundings& surroundings) {

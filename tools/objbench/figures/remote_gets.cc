@@ -27,22 +27,6 @@ Outcome<double> timed_get_many_us(const Client& reader, std::span<const obj_id> 
   return elapsed_us;
 }
 
-// us of a get of each, one at a time.
-Outcome<std::vector<double>> timed_gets_us(const Client& reader, std::span<const obj_id> ids) {
-  std::vector<double> latencies;
-  for (const obj_id& id : ids) {
-    OBJBENCH_TRY(const double elapsed_us, timed_get_us(reader, id, kSmallGetBytes));
-    latencies.push_back(elapsed_us);
-  }
-  return latencies;
-}
-
-// A lookup leaves its answer in the reader's cache of locations.
-Outcome<void> learn_locations(const Client& reader, std::span<const obj_id> ids) {
-  for (const obj_id& id : ids) OBJBENCH_DO(reader.locate(id));
-  return {};
-}
-
 }  // namespace
 
 Outcome<std::vector<double>> pull_speeds(const RemoteStage& stage, uint64_t size_bytes,
@@ -62,10 +46,17 @@ Outcome<std::vector<double>> small_get_latencies_us(const RemoteStage& stage, Lo
                                                     size_t count) {
   const std::vector<obj_id> ids = random_ids(kWarmUpGets + count);
   OBJBENCH_DO(store_reported(stage.source, ids, kSmallGetBytes));
-  if (locations == Locations::kCached) OBJBENCH_DO(learn_locations(stage.reader, ids));
-  const std::span<const obj_id> all(ids);
-  OBJBENCH_DO(timed_gets_us(stage.reader, all.first(kWarmUpGets)));
-  return timed_gets_us(stage.reader, all.subspan(kWarmUpGets));
+  std::vector<double> latencies;
+  for (const obj_id& id : ids) {
+    obj_ticket ticket;
+    OBJBENCH_DO(succeeded(obj_ticket_make(stage.source.get(), &id, &ticket), "obj_ticket_make"));
+    OBJBENCH_TRY(const double elapsed_us,
+                 timed_get_us(stage.reader, id, kSmallGetBytes,
+                              locations == Locations::kInTicket ? &ticket : nullptr));
+    latencies.push_back(elapsed_us);
+  }
+  latencies.erase(latencies.begin(), latencies.begin() + kWarmUpGets);
+  return latencies;
 }
 
 Outcome<std::vector<double>> small_multi_get_rates(const RemoteStage& stage, size_t objects,

@@ -14,7 +14,7 @@ namespace objbench {
 Outcome<std::vector<double>> pull_speeds(const RemoteStage& stage, uint64_t size_bytes,
                                          uint32_t count);
 
-enum class Locations : uint8_t { kCached, kUnknown };  // to the reader's node, before its get
+enum class Locations : uint8_t { kInTicket, kUnknown };
 
 // us of gets of 4 KiB, one at a time, after some that are not counted.
 Outcome<std::vector<double>> small_get_latencies_us(const RemoteStage& stage, Locations locations,

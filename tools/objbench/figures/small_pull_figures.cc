@@ -28,7 +28,7 @@ Outcome<Measurement> measure_get_4k(const Surroundings& surroundings, Locations 
   if (!outcome) return outcome;
   OBJBENCH_TRY(const double bare_us, bare_get_us());
   outcome->yardstick = bare_us;
-  if (locations == Locations::kCached) return outcome;
+  if (locations == Locations::kInTicket) return outcome;
   // A get with an unknown location first asks the directory.
   OBJBENCH_TRY(const double round_trip_us, message_round_trip_us("tcp"));
   outcome->yardstick = bare_us + round_trip_us;
@@ -52,7 +52,7 @@ Outcome<Measurement> measure_tcp_multi_get_4k(const Surroundings& surroundings) 
 }
 
 Outcome<Measurement> measure_tcp_get_4k_cached(const Surroundings& surroundings) {
-  return measure_get_4k(surroundings, Locations::kCached);
+  return measure_get_4k(surroundings, Locations::kInTicket);
 }
 
 Outcome<Measurement> measure_tcp_get_4k_cold(const Surroundings& surroundings) {

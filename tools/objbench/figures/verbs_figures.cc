@@ -167,7 +167,7 @@ Outcome<Measurement> measure_verbs_pull_64m(const Surroundings& surroundings) {
 }
 
 Outcome<Measurement> measure_verbs_get_4k_cached(const Surroundings& surroundings) {
-  return small_verbs_get(surroundings, Locations::kCached);
+  return small_verbs_get(surroundings, Locations::kInTicket);
 }
 
 Outcome<Measurement> measure_verbs_get_4k_cold(const Surroundings& surroundings) {

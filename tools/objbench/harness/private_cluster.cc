@@ -97,7 +97,7 @@ Outcome<PrivateCluster> PrivateCluster::start(const Options& options) {
   for (size_t index = 0; index < options.nodes; index++) {
     const PrivateDaemon::Options node = node_options(options, index, directory_address);
     std::error_code error;
-    std::filesystem::create_directory(node.directory, error);
+    std::filesystem::create_directories(node.directory, error);
     if (error) return std::unexpected(node.directory + ": " + error.message());
     std::optional<CpuPlace> place;
     if (options.are_apart) place.emplace(index);

@@ -48,10 +48,14 @@ Outcome<Measurement> on_remote_stage(
   return outcome;
 }
 
-Outcome<double> timed_get_us(const Client& reader, const obj_id& id, size_t size_bytes) {
+Outcome<double> timed_get_us(const Client& reader, const obj_id& id, size_t size_bytes,
+                             const obj_ticket* ticket) {
   obj_view view;
   const uint64_t started_ns = obj::monotonic_ns();
-  OBJBENCH_DO(succeeded(obj_get(reader.get(), &id, kTimedGetMs, &view), "obj_get"));
+  const int status = ticket != nullptr
+                         ? obj_get_by_ticket(reader.get(), ticket, kTimedGetMs, 0, &view)
+                         : obj_get(reader.get(), &id, kTimedGetMs, &view);
+  OBJBENCH_DO(succeeded(status, "obj_get"));
   const double elapsed_us = static_cast<double>(obj::monotonic_ns() - started_ns) / 1e3;
   const auto whole = is_whole(view, id, size_bytes);
   OBJBENCH_DO(succeeded(obj_release(reader.get(), &view), "obj_release"));

@@ -39,6 +39,8 @@ Outcome<Measurement> on_remote_stage(
     const std::function<Outcome<Measurement>(const RemoteStage&)>& measure);
 
 // Gets an object that is not here: us until its bytes can be read. Checks them, untimed.
-Outcome<double> timed_get_us(const Client& reader, const obj_id& id, size_t size_bytes);
+// With a ticket, the get uses it.
+Outcome<double> timed_get_us(const Client& reader, const obj_id& id, size_t size_bytes,
+                             const obj_ticket* ticket = nullptr);
 
 }  // namespace objbench
