@@ -84,6 +84,12 @@ def room_for_large_file():
     return available_kib >= 4 << 20 and disk_bytes >= 3 << 30
 
 
+def has_first_release():
+    """As ci/tiers/39-compat asks for it."""
+    return subprocess.run(["git", "-c", "safe.directory=*", "cat-file", "-e", "d31113ae^{commit}"],
+                          check=False, capture_output=True).returncode == 0
+
+
 CONDITIONS = {
     "always": lambda: True,
     "unprivileged": lambda: os.geteuid() != 0,
@@ -95,6 +101,7 @@ CONDITIONS = {
     "no-io-uring": lambda: not io_uring_allowed(),
     "no-swift": lambda: not swift_installed(),
     "no-micromamba": lambda: shutil.which("micromamba") is None,
+    "no-history": lambda: not has_first_release(),
     "no-rdma": lambda: not rdma_device_up(),
     "little-room": lambda: not room_for_large_file(),
 }

@@ -1,0 +1,47 @@
+#!/usr/bin/env bash
+# SPDX-License-Identifier: Apache-2.0
+# The clients of release 0.1 work with today's objd, and its daemons are refused with the cause.
+# Run by ci/tiers/39-compat from the root of the project.
+# Usage: first_release.sh ITS_SOURCE ITS_PREFIX TODAYS_BUILD
+set -euo pipefail
+. ci/private_objd.sh
+source=$(realpath "$1") prefix=$(realpath "$2") build=$(realpath "$3")
+scratch=$(mktemp -d)
+trap 'stop_objd || true; rm -rf "$scratch"' EXIT
+export PYTHONDONTWRITEBYTECODE=1 PYTEST_DISABLE_PLUGIN_AUTOLOAD=1
+failures=0
+
+# check NAME COMMAND...
+check() {
+  local name=$1 outcome=pass
+  shift
+  echo "== $name"
+  "$@" || { outcome=fail; failures=$((failures + 1)); }
+  echo "$outcome $name" >> "${CI_RESULTS:-/dev/stdout}"
+}
+
+check daemons python3 tests/compat/daemons_test.py "$prefix/bin" "$build"
+
+# The installation of 0.1, in which only the daemons are today's.
+mixed=$scratch/mixed
+cp -a "$prefix" "$mixed"
+for daemon in objd objdir; do ln -sf "$build/tools/$daemon/$daemon" "$mixed/bin/$daemon"; done
+PATH=$mixed/bin:$PATH
+PYTHONPATH=$(find "$mixed" -type d -name '*-packages')
+LD_LIBRARY_PATH=$(dirname "$(find "$mixed" -name libobj.so)")
+export PYTHONPATH LD_LIBRARY_PATH
+cd "$source"
+
+start_objd objd "$scratch" --config /dev/null --object-store-memory 64M
+for example in examples/*.c; do
+  cc -std=c11 "$example" -o "$scratch/example" -I "$mixed/include" -L "$LD_LIBRARY_PATH" -lobj
+  check "$example" "$scratch/example"
+done
+check examples/put_get.py python3 examples/put_get.py
+stop_objd
+unset OBJD_SOCKET
+
+for test in tests/python/*_test.py; do
+  check "$test" /usr/bin/python3 -m pytest -q -p no:cacheprovider "$test"
+done
+[ "$failures" -eq 0 ]
