@@ -11,6 +11,7 @@
 #include <chrono>
 #include <cstdlib>
 #include <cstring>
+#include <functional>
 #include <optional>
 #include <span>
 #include <vector>
@@ -20,6 +21,7 @@
 #include "base/log.hh"
 #include "base/size_text.hh"
 #include "node/status/cluster_report.hh"
+#include "node/mount_note.hh"
 #include "node/node_id.hh"
 #include "node/cluster/numa_host.hh"
 #include "node/status/listing_report.hh"
@@ -105,6 +107,10 @@ std::expected<uint64_t, std::string> sessions_that_fit(const NodeConfig& config)
   return fitting;
 }
 
+WhyAway mounts_of(const NodeConfig& config) {
+  return std::bind_front(check_mount, config, std::getenv("STATE_DIRECTORY"));
+}
+
 // Of the folders for storage one that can be used will do.
 std::expected<void, std::string> check_folders(const NodeConfig& config) {
   std::expected<void, std::string> found;
@@ -112,7 +118,7 @@ std::expected<void, std::string> check_folders(const NodeConfig& config) {
   if (!found) return found;
   for (const SpillPath& each : config.spill.directories) {
     if (each.is_bucket()) continue;
-    found = LocalSpill::look_for(each.path);
+    found = LocalSpill::look_for(each.path, mounts_of(config));
     if (found) break;
   }
   return found;
@@ -126,8 +132,8 @@ std::optional<uint32_t> granted(uint32_t asked, uint32_t default_value, uint32_t
 }
 
 DurableJournal open_journal(const NodeConfig& config, Reactor& reactor) {
-  const std::string path = journal_path(config, std::getenv("STATE_DIRECTORY"));
-  return {path, reactor, journal_lock_patience_ns(config, path)};
+  const std::string path = journal_path(config, std::getenv("STATE_DIRECTORY"), mounts_of(config));
+  return {path, reactor, journal_lock_patience_ns(config, path), mounts_of(config)};
 }
 
 }  // namespace
@@ -222,8 +228,8 @@ std::expected<void, std::string> Node::start_fallback() {
 }
 
 std::expected<void, std::string> Node::start_storage() {
-  auto storage =
-      StorageHost::start(config_.spill, config_.cluster.node_id, core_.storage_parts(), reactor_);
+  auto storage = StorageHost::start(config_.spill, config_.cluster.node_id, core_.storage_parts(),
+                                    reactor_, mounts_of(config_));
   if (!storage) return std::unexpected(storage.error());
   storage_ = std::move(*storage);
   core_.attach(storage_->storage(), *storage_);

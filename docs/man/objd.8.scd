@@ -166,6 +166,9 @@ logged once.
 objd.journal
 	The state that outlives a restart, see *state_directory* in *objd.conf*(5).
 
+objd.mount-_NUMBER_
+	The mount point of a spill directory, see *spill_directory* in *objd.conf*(5).
+
 # EXAMPLES
 
 Start a private daemon:

@@ -269,6 +269,11 @@ Lists
 	All folders receive data; objd skips and reports one that fails. Default: empty. There is then no
 	storage, and objd discards the least recently used objects when memory runs short.
 
+	objd remembers the mount point of each folder's file system. While nothing is mounted there, objd leaves the
+	folder out, and does not start if it has no other. A new disk at that mount point is used at once. To use the
+	folder without a disk of its own, remove the file that the message names. That file is in *state_directory*,
+	in the service's /var/lib/objd, or else beside the socket, where it may not outlast a reboot.
+
 	With storage, objd reserves an additional sixteenth of the arena, at most 256 MiB, for restores. While
 	the folders are full and memory holds only unspilled objects, an object larger than this reserve can
 	be restored only with *fallback_directory*, or after other objects are deleted.

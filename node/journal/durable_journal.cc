@@ -31,7 +31,7 @@ struct DurableJournal::Writer {
     std::string why{};
   };
 
-  explicit Writer(const std::string& path) : file(path) {}
+  Writer(const std::string& path, const WhyAway& why_away) : file(path, why_away) {}
   void run();
   Outcome write(uint64_t batch, std::vector<JournalChange> changes);
 
@@ -89,19 +89,21 @@ DurableJournal::Writer::Outcome DurableJournal::Writer::write(uint64_t batch,
   return written;
 }
 
-std::string journal_path(const NodeConfig& config, const char* service_folder) {
+std::string journal_path(const NodeConfig& config, const char* service_folder,
+                         const WhyAway& why_away) {
   const std::string name = "/objd.journal";
   if (!config.state_directory.empty()) return config.state_directory + name;
   const std::string lock = lock_name(config.cluster.node_id);
   const std::string shared_name = '/' + lock.substr(0, lock.find('.')) + ".journal";
   // A spill directory may have been away, and another one have got a newer journal meanwhile.
   std::string best;
-  std::tuple<std::filesystem::file_time_type, bool, bool> best_rank;
+  std::tuple<bool, std::filesystem::file_time_type, bool, bool> best_rank;
   for (const SpillPath& each : config.spill.directories) {
     if (each.is_bucket()) continue;
     const std::string path = each.path + (each.is_shared ? shared_name : name);
     std::error_code ignored;  // the time of a missing file is the least
-    const std::tuple rank{std::filesystem::last_write_time(path, ignored),
+    const std::tuple rank{why_away(each.path).empty(),
+                          std::filesystem::last_write_time(path, ignored),
                           std::filesystem::is_directory(each.path, ignored), !each.is_shared};
     if (!best.empty() && rank <= best_rank) continue;
     best = path;
@@ -124,8 +126,9 @@ uint64_t journal_lock_patience_ns(const NodeConfig& config, const std::string& p
   return uint64_t{is_shared ? 60U : 1U} * 1'000'000'000;
 }
 
-DurableJournal::DurableJournal(const std::string& path, Reactor& reactor, uint64_t lock_patience_ns)
-    : path_(path), reactor_(reactor), writer_(std::make_shared<Writer>(path)) {
+DurableJournal::DurableJournal(const std::string& path, Reactor& reactor, uint64_t lock_patience_ns,
+                               const WhyAway& why_away)
+    : path_(path), reactor_(reactor), writer_(std::make_shared<Writer>(path, why_away)) {
   JournalFile& file = writer_->file;
   const uint64_t until_ns = monotonic_ns() + lock_patience_ns;
   Result<void> loaded = file.load();

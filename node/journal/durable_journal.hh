@@ -15,12 +15,14 @@
 #include "node/base/config.hh"
 #include "node/base/journal.hh"
 #include "node/journal/journal_format.hh"
+#include "spill/why_away.hh"
 
 namespace obj {
 
 // Where a node keeps its journal. Blocks. `service_folder`: systemd's $STATE_DIRECTORY, or null.
 // REQUIRES: the node's id is set.
-std::string journal_path(const NodeConfig& config, const char* service_folder);
+std::string journal_path(const NodeConfig& config, const char* service_folder,
+                         const WhyAway& why_away = never_away);
 // How long to wait for the lock of the journal at `path`.
 uint64_t journal_lock_patience_ns(const NodeConfig& config, const std::string& path);
 
@@ -36,7 +38,8 @@ class DurableJournal : public Journal, private FdHandler {
 
   // Reads the file; blocks. A file that cannot be used is logged, and fails sync(). It waits up to
   // `lock_patience_ns` for another objd, such as the one that is being restarted, to let go of it.
-  DurableJournal(const std::string& path, Reactor& reactor, uint64_t lock_patience_ns = 0);
+  DurableJournal(const std::string& path, Reactor& reactor, uint64_t lock_patience_ns = 0,
+                 const WhyAway& why_away = never_away);
   // Waits up to 3 s for the last changes to be written.
   ~DurableJournal() override;
 

@@ -74,6 +74,8 @@ Result<void> JournalFile::write(std::vector<JournalChange> changes) {
 
 Result<void> JournalFile::open(int create_flag) {
   constexpr int kFlags = O_RDWR | O_NOFOLLOW | O_NONBLOCK | O_CLOEXEC;
+  away_ = why_away_(path_.substr(0, path_.rfind('/')));
+  if (!away_.empty()) return std::unexpected(Error{ErrorCode::kSystem, ENODEV, "open"});
   UniqueFd file(::open(path_.c_str(), kFlags | create_flag, 0600));
   if (file.get() < 0) return journal_call_failed("open");
   if (is_locked_by_another(file.get()) || !is_at_path(file.get())) {
@@ -153,6 +155,7 @@ std::string JournalFile::folder() const {
 }
 
 std::string JournalFile::describe(const Error& error) const {
+  if (!away_.empty()) return "the journal " + path_ + " cannot be used: " + away_;
   const std::string begin = "the journal " + path_ + " cannot be used: " + error.where;
   if (error.code == ErrorCode::kExists) return begin + "; give each objd its own state_directory";
   if (error.code == ErrorCode::kInvalid) return begin + "; move it away, or set state_directory";

@@ -10,6 +10,7 @@
 #include "base/result.hh"
 #include "base/unique_fd.hh"
 #include "node/journal/journal_format.hh"
+#include "spill/why_away.hh"
 
 namespace obj {
 
@@ -19,7 +20,8 @@ namespace obj {
 // Threads: one at a time.
 class JournalFile {
  public:
-  explicit JournalFile(std::string path) : path_(std::move(path)) {}
+  explicit JournalFile(std::string path, WhyAway why_away = never_away)
+      : path_(std::move(path)), why_away_(std::move(why_away)) {}
 
   // Reads the file if there is one. After an error, write() tries again.
   Result<void> load();
@@ -40,6 +42,8 @@ class JournalFile {
   std::string folder() const;
 
   const std::string path_;
+  const WhyAway why_away_;
+  std::string away_;  // what it said at the last open()
   JournalState state_;
   UniqueFd file_{-1};
   uint64_t file_bytes_ = 0;

@@ -65,8 +65,10 @@ struct OpenedTiers {
 };
 
 std::expected<void, std::string> open_directories(const SpillConfig& config, uint32_t node_id,
+                                                  const WhyAway& why_away,
                                                   std::span<std::byte> arena, OpenedTiers& to) {
-  const LocalSpillOptions options = tier_options(config, node_id);
+  LocalSpillOptions options = tier_options(config, node_id);
+  options.why_away = why_away;
   if (options.directories.empty()) return {};
   auto disk = open_disk(DiskDriver::kAuto);
   if (!disk) return std::unexpected("spill_directory: " + log::Field("", disk.error()).value);
@@ -124,9 +126,10 @@ std::unique_ptr<DrivenTier> join(std::vector<TierChain::Link> links) {
 }  // namespace
 
 std::expected<std::unique_ptr<StorageHost>, std::string> StorageHost::start(
-    const SpillConfig& config, uint32_t node_id, const StorageParts& parts, Reactor& reactor) {
+    const SpillConfig& config, uint32_t node_id, const StorageParts& parts, Reactor& reactor,
+    const WhyAway& why_away) {
   OpenedTiers opened;
-  if (auto done = open_directories(config, node_id, parts.arena, opened); !done) {
+  if (auto done = open_directories(config, node_id, why_away, parts.arena, opened); !done) {
     return std::unexpected(done.error());
   }
   if (auto done = open_buckets(config, node_id, opened); !done) {

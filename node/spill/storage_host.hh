@@ -14,6 +14,7 @@
 #include "node/base/io_driver.hh"
 #include "node/spill/storage.hh"
 #include "spill/driven_tier.hh"
+#include "spill/why_away.hh"
 
 namespace obj {
 
@@ -25,10 +26,9 @@ class StorageHost : public IoDriver {
  public:
   // Opens the directories and takes stock of what is in them. On failure: a sentence with cause and
   // mend. `node_id` names this node's records where other nodes write too.
-  static std::expected<std::unique_ptr<StorageHost>, std::string> start(const SpillConfig& config,
-                                                                        uint32_t node_id,
-                                                                        const StorageParts& parts,
-                                                                        Reactor& reactor);
+  static std::expected<std::unique_ptr<StorageHost>, std::string> start(
+      const SpillConfig& config, uint32_t node_id, const StorageParts& parts, Reactor& reactor,
+      const WhyAway& why_away = never_away);
   // Waits for what the disks have still to do.
   ~StorageHost() override;
 

@@ -42,7 +42,8 @@ std::string mend_for(const std::string& path, int system_errno) {
   return "";
 }
 
-std::string sentence_for(const std::string& path, const Error& error) {
+std::string sentence_for(const std::string& path, const Error& error, const std::string& why_away) {
+  if (!why_away.empty()) return "spill directory " + path + " cannot be used: " + why_away;
   if (error.code == ErrorCode::kExists) {
     return "spill directory " + path +
            " is in use by another daemon: each needs a directory of its own (or shared=true)";
@@ -69,11 +70,13 @@ LocalSpill::~LocalSpill() {
   for (const auto& means : means_) OBJ_CHECK(means->work.in_flight() == 0);
 }
 
-std::expected<void, std::string> LocalSpill::look_for(const std::string& path) {
+std::expected<void, std::string> LocalSpill::look_for(const std::string& path,
+                                                      const WhyAway& why_away) {
+  const std::string why = why_away(path);
   const UniqueFd directory(::open(path.c_str(), O_RDONLY | O_DIRECTORY | O_CLOEXEC));
-  if (directory.get() >= 0) return {};
+  if (directory.get() >= 0 && why.empty()) return {};
   const Error error{ErrorCode::kSystem, errno, "open of a spill directory"};
-  return std::unexpected(sentence_for(path, error));
+  return std::unexpected(sentence_for(path, error, why));
 }
 
 std::expected<std::unique_ptr<LocalSpill>, SpillRefusal> LocalSpill::open(
@@ -93,7 +96,8 @@ std::expected<std::unique_ptr<LocalSpill>, SpillRefusal> LocalSpill::open(
     has_any |= opened.has_value();
     if (opened) continue;
     const SpillDirectoryOptions& directory = options.directories[store];
-    why = {opened.error(), sentence_for(directory.path, opened.error())};
+    why = {opened.error(),
+           sentence_for(directory.path, opened.error(), spill->absences_[store].why_away)};
     const bool is_for_all = why.error.code == ErrorCode::kExists || is_out_of_files(why.error);
     if (is_for_all) return std::unexpected(why);
     log::error("spill_directory_left_out",
@@ -109,6 +113,10 @@ Result<void> LocalSpill::open_directory(uint16_t store, uint64_t lock_patience_n
   Means& means = *means_[store];
   SpillDirectoryOptions options = options_.directories[store];
   options.lock_patience_ns = lock_patience_ns;
+  absences_[store].why_away = options_.why_away(options.path);
+  if (!absences_[store].why_away.empty()) {
+    return std::unexpected(Error{ErrorCode::kSystem, ENODEV, "open of a spill directory"});
+  }
   OBJ_TRY(directories_[store],
           SpillDirectory::open(options, store, *io_, means.work, means.staging, findings_));
   cleaners_[store] = std::make_unique<Cleaner>(store, *directories_[store],
@@ -156,7 +164,13 @@ void LocalSpill::lose(uint16_t store) {
 
 void LocalSpill::reopen(uint16_t store) {
   findings_ = {};
-  if (!open_directory(store, 0)) return;  // others wait for this thread
+  const std::string said = absences_[store].why_away;
+  if (!open_directory(store, 0)) {  // others wait for this thread
+    const std::string& why = absences_[store].why_away;
+    if (why.empty() || why == said) return;
+    return log::error("spill_directory_left_out",
+                      {{"directory", options_.directories[store].path}, {"cause", why}});
+  }
   log::info("spill_directory_works_again", {{"directory", options_.directories[store].path}});
   absences_[store] = {};
   match_copies();
@@ -397,7 +411,8 @@ SpillStatus LocalSpill::status() const {
     SpillDirectoryStatus left_out;
     left_out.path = options_.directories[store].path;
     left_out.is_working = false;
-    left_out.failure = "cannot be opened";
+    left_out.failure = absences_[store].why_away;
+    if (left_out.failure.empty()) left_out.failure = "cannot be opened";
     status.directories.push_back(left_out);
   }
   status.waiting_writes = writer_.waiting();

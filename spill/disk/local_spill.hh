@@ -21,12 +21,14 @@
 #include "spill/spill_tier.hh"
 #include "spill/disk/spill_writer.hh"
 #include "spill/disk/staging.hh"
+#include "spill/why_away.hh"
 
 namespace obj {
 
 struct LocalSpillOptions {
   std::vector<SpillDirectoryOptions> directories;  // 1 to 65535; their order names the stores
   SpillWriterOptions writer;
+  WhyAway why_away = never_away;
 };
 
 // Why there is no tier: `sentence` names cause and mend, for people.
@@ -42,7 +44,8 @@ struct SpillRefusal {
 class LocalSpill : public DrivenTier {
  public:
   // Whether the directory is there; else the sentence that open() would have for it.
-  static std::expected<void, std::string> look_for(const std::string& path);
+  static std::expected<void, std::string> look_for(const std::string& path,
+                                                   const WhyAway& why_away);
   // Opens all directories and reads their indexes; blocks. A directory that cannot be used is left
   // out and said; one that another daemon has, too few descriptors for all segments, or none that
   // can be used, is a refusal.
@@ -95,6 +98,7 @@ class LocalSpill : public DrivenTier {
   struct Absence {
     uint64_t retry_ns = 0;  // 0: not noticed yet
     uint64_t backoff_ns = kReopenNs;
+    std::string why_away{};  // at the last attempt to open it
   };
   // Nobody waits for what it does.
   static constexpr uint64_t kOrphansEveryNs = 10'000'000;

@@ -54,6 +54,8 @@ std::vector<LeftRecord> remove_all(const OrphanedRecords::OpenDisk& open_disk,
                                    const std::vector<LeftRecord>& records) {
   const auto store = open_store_of(open_disk, directory, directory.owner);
   if (store == nullptr) return {};
+  // The path may lead to a bare mount point by now, which has another identity.
+  if (!store->place(records.front().place)) return {};
   struct Wanted {
     LeftRecord record;
     bool is_found = false;

@@ -225,6 +225,76 @@ TEST_F(DiskFaults, a_directory_that_is_removed_and_made_anew_works_again) {
   });
 }
 
+// A file system that can leave its mount point and return with its files.
+class RemovableDisk {
+ public:
+  RemovableDisk() { attach(); }
+  ~RemovableDisk() { detach(); }
+  RemovableDisk(const RemovableDisk&) = delete;
+  RemovableDisk& operator=(const RemovableDisk&) = delete;
+
+  std::string path() const { return mount_point_.path(); }
+  void attach() const {
+    OBJ_CHECK(::mount(disk_.path().c_str(), path().c_str(), nullptr, MS_BIND, nullptr) == 0);
+  }
+  void detach() const { ::umount2(path().c_str(), MNT_DETACH); }
+
+ private:
+  Disk disk_{"400m"};
+  TempDir mount_point_;
+};
+
+std::string failure_of_first_directory(const Client& client) {
+  return status_of(client)["storage"]["directories"][0]["failure"];
+}
+
+TEST_F(DiskFaults, nothing_is_written_to_the_mount_point_of_a_disk_that_is_away) {
+  run_apart([] {
+    const RemovableDisk disk;
+    const TempDir other;
+    const ObjdProcess objd({"--spill-directory", disk.path() + "," + other.path()});
+    const Client client = objd.open();
+    expect_storage_works(client);
+    disk.detach();
+    for (uint64_t i = 100; i < 148; i++) ASSERT_THAT(put_pattern(client, i, kMiB), Gives(OBJ_OK));
+    ASSERT_TRUE(wait_until([&] { return failure_of_first_directory(client).contains("is away"); }));
+    const obj_id id = numbered(100);
+    EXPECT_THAT(obj_delete(client.get(), &id), testing::Not(Gives(OBJ_OK))) << "needs the journal";
+    EXPECT_TRUE(std::filesystem::is_empty(disk.path()));
+    disk.attach();
+    ASSERT_TRUE(wait_until([&] { return failure_of_first_directory(client).empty(); }));
+    for (uint64_t i = 0; i < 48; i++) expect_content(client, i, kMiB);
+    for (uint64_t i = 101; i < 148; i++) expect_content(client, i, kMiB);
+  });
+}
+
+TEST_F(DiskFaults, a_start_refuses_a_bare_mount_point_until_it_has_a_disk_or_the_note_is_removed) {
+  run_apart([] {
+    const RemovableDisk disk;
+    ObjdProcess objd({"--spill-directory", disk.path()});
+    objd.kill();
+    disk.detach();
+    {
+      const Disk replacement("64m");
+      OBJ_CHECK(
+          ::mount(replacement.path().c_str(), disk.path().c_str(), nullptr, MS_BIND, nullptr) == 0);
+      objd.restart();
+      objd.kill();
+      disk.detach();
+    }
+    std::vector<std::string> argv{"/usr/bin/timeout", "10"};
+    argv.insert(argv.end(), objd.argv().begin(), objd.argv().end());
+    const ProgramEnd end = run_program(argv);
+    EXPECT_THAT(end.output, testing::HasSubstr("the file system at " + disk.path() + " is away"));
+    EXPECT_TRUE(std::filesystem::is_empty(disk.path()));
+    const size_t note = end.output.find(objd.socket() + ".mount-");
+    ASSERT_NE(note, std::string::npos) << end.output;
+    ASSERT_TRUE(std::filesystem::remove(end.output.substr(note, objd.socket().size() + 15)));
+    objd.restart();
+    expect_storage_works(objd.open());
+  });
+}
+
 // With the io_uring of a process. Not by its VmPin, where Linux 7.3 does not count those of root.
 uint64_t registered_buffers(pid_t pid) {
   const std::string name = "UserBufs:";

@@ -1,0 +1,18 @@
+// SPDX-License-Identifier: Apache-2.0
+// node/mount_note.hh -- tells a folder whose file system is away from a new, empty one.
+#pragma once
+
+#include <string>
+
+#include "node/base/config.hh"
+
+namespace obj {
+
+// Notes where the file system of `folder` is mounted, in a file on another file system: in
+// state_directory, in `service_folder` (systemd's $STATE_DIRECTORY, or null), or beside the socket.
+// If an earlier note names a mount point that is bare now, it returns a sentence with cause and
+// fix, and keeps that note. Otherwise it returns nothing. Blocks.
+std::string check_mount(const NodeConfig& config, const char* service_folder,
+                        const std::string& folder);
+
+}  // namespace obj
