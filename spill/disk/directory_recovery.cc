@@ -124,13 +124,14 @@ class DirectoryRecovery {
 
   void skip(const std::string& name, const Error& error) {
     findings_.damaged_segments++;
+    recovered_.unread_segments++;
     log::error("spill_segment_skipped",
                {{"directory", files_.options.path},
                 {"segment", name},
                 {"cause", error},
                 {"then",
-                 "its records are lost unless the cause is mended before the next start; "
-                 "remove the file to have its room back"}});
+                 "its records are missing, and objd stores a tombstone for each delete; "
+                 "fix the cause or remove the file, and restart objd"}});
   }
 
   Result<void> read_segment(SegmentNumber number, const std::string& name, DiskFile file) {
@@ -204,6 +205,7 @@ class DirectoryRecovery {
     for (const uint32_t page : pages) (void)segment.leave_page(page);
     segment.close_room();
     findings_.unread_pages += pages.size();
+    recovered_.unread_segments++;
     log::error("spill_index_unread",
                {{"directory", files_.options.path},
                 {"segment", name},

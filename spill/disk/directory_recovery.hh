@@ -27,8 +27,9 @@ struct SpillFindings {
 };
 
 struct RecoveredDirectory {
-  uint32_t mark = 0;         // see SpillDirectory::mark()
-  uint32_t next_number = 1;  // of the next segment
+  uint32_t mark = 0;             // see SpillDirectory::mark()
+  uint32_t next_number = 1;      // of the next segment
+  uint64_t unread_segments = 0;  // skipped, or with an unreadable index page
   CommitBacklog backlog;
 };
 

@@ -179,7 +179,7 @@ void LocalSpill::reopen(uint16_t store) {
 
 bool LocalSpill::are_all_open() const {
   return std::ranges::all_of(directories_, [](const auto& directory) {
-    return directory != nullptr && !directory->is_gone();
+    return directory != nullptr && !directory->is_gone() && directory->is_all_read();
   });
 }
 

@@ -43,9 +43,9 @@ std::unique_ptr<LocalSpill> open_store_of(const OrphanedRecords::OpenDisk& open_
 bool close_store(LocalSpill& store) {
   Nobody nobody;
   store.set_completions(nobody);
-  const bool is_in_time = store.close(monotonic_ns() + kClosePatienceNs);
-  // A store that fails is closed all the same, and keeps the error until a commit succeeds.
-  return is_in_time && store.status().directories.front().failure.empty();
+  store.sync_removals();
+  // A store that fails is closed all the same.
+  return store.close(monotonic_ns() + kClosePatienceNs) && store.are_removals_synced();
 }
 
 // Those of `records`, all of one writer, that are gone for good afterwards. Blocks.
@@ -71,8 +71,7 @@ std::vector<LeftRecord> remove_all(const OrphanedRecords::OpenDisk& open_disk,
     }
   }
   // What is not there is gone, unless it is in what could not be read.
-  const SpillFindings& findings = store->findings();
-  const bool is_all_read = findings.damaged_segments + findings.unread_pages == 0;
+  const bool is_all_read = store->are_all_open();
   if (!close_store(*store)) return {};
   std::vector<LeftRecord> gone;
   for (const auto& [id, each] : wanted) {

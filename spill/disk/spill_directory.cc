@@ -24,6 +24,7 @@ SpillDirectory::SpillDirectory(SegmentFiles files, Staging& staging, RecoveredDi
     : files_(std::move(files)),
       staging_(staging),
       mark_(recovered.mark),
+      unread_segments_(recovered.unread_segments),
       health_(files_, [this](const Error& error) { committer_.fail_waiting(error); }),
       committer_(files_, staging, health_, counts_, std::move(recovered.backlog),
                  std::bind_front(&SpillDirectory::on_commit, this)),
@@ -178,6 +179,9 @@ SpillDirectoryStatus SpillDirectory::status() const {
   status.is_working = is_working();
   if (failure()) {
     status.failure = std::string(to_string(failure()->code)) + " in " + failure()->where;
+  } else if (!is_all_read()) {
+    status.failure = "unreadable segments: " + std::to_string(unread_segments_) +
+                     "; repair or remove the files that the log names, and restart objd";
   }
   status.segments = files_.segments.count();
   status.ledger = files_.segments.ledger();

@@ -75,6 +75,8 @@ class SpillDirectory {
   void sync_removals() { committer_.sync_removals(); }
   bool are_removals_synced() const { return committer_.are_removals_synced(); }
   bool may_removed_return() const;
+  // False: a later start may find records here that this one could not read.
+  bool is_all_read() const { return unread_segments_ == 0; }
 
   // ---- reads
   const IndexEntry* find(SegmentNumber segment, uint64_t offset);
@@ -128,6 +130,7 @@ class SpillDirectory {
   SegmentFiles files_;
   Staging& staging_;
   const uint32_t mark_;
+  const uint64_t unread_segments_;
   SpillCounts counts_;
   bool is_being_cleaned_ = false;
 

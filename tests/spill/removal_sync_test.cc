@@ -94,7 +94,26 @@ TEST(DiskRemovalSync, tells_that_the_records_on_an_unreadable_page_may_return) {
   FakeTier tier(storage, FakeTier::options({"/spill"}), bad_first_page(DiskOrder::Kind::kRead));
   EXPECT_TRUE(tier->take_found().empty());
   EXPECT_TRUE(tier->may_removed_return());
+  EXPECT_FALSE(tier->are_all_open());
   EXPECT_EQ(survivors(tier, storage, FakeTier::options({"/spill"})), std::set<uint64_t>{1});
+}
+
+TEST(DiskRemovalSync, a_directory_is_not_open_while_a_segment_is_skipped) {
+  FakeStorage storage;
+  ASSERT_TRUE(FakeTier(storage).write(1, 1000).has_value());
+  {
+    FakeTier tier(storage, FakeTier::options({"/spill"}),
+                  [](const DiskOrder& order, const std::string&) {
+                    return FakeDisk::Fate{order.kind == DiskOrder::Kind::kRead ? EIO : 0, {}};
+                  });
+    ASSERT_EQ(tier->findings().damaged_segments, 1U);
+    EXPECT_FALSE(tier->are_all_open());
+    EXPECT_TRUE(tier->status().directories[0].failure.starts_with("unreadable segments: 1;"));
+    EXPECT_TRUE(tier.write(2, 1000).has_value());
+  }
+  FakeTier tier(storage);
+  EXPECT_TRUE(tier->are_all_open());
+  EXPECT_EQ(tier->take_found().size(), 2U);
 }
 
 // The removal comes at each moment of the cleaner's first move.

@@ -78,7 +78,9 @@ std::string storage_page(const Json& storage) {
   const Json& directories = field(storage, "directories");
   if (!directories.is_array()) return page;
   for (const Json& directory : directories) {
-    const bool works = as_flag(field(directory, "working")).value_or(true);
+    const Json& failure = field(directory, "failure");
+    const bool has_failure = failure.is_string() && !as_text(failure).empty();
+    const bool works = as_flag(field(directory, "working")).value_or(true) && !has_failure;
     const bool is_shared = as_flag(field(directory, "shared")).value_or(false);
     columns.add(
         {as_text(field(directory, "path")), rate_cell(field(directory, "write_bytes_per_s")),
@@ -87,7 +89,7 @@ std::string storage_page(const Json& storage) {
          size_cell(field(directory, "dead_bytes")), size_cell(field(directory, "room_bytes")),
          size_cell(field(directory, "bytes_written")),
          size_cell(field(directory, "bytes_restored")), grouped(errors_of(directory)),
-         works ? is_shared ? "works, shared" : "works" : as_text(field(directory, "failure"))});
+         works ? is_shared ? "works, shared" : "works" : as_text(failure)});
   }
   return columns.empty() ? page : page + "\n" + columns.text();
 }
