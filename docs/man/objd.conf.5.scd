@@ -363,6 +363,12 @@ Lists
 	With 2 and several folders, objd writes each object to two of them, and reads the second copy if the
 	first is damaged or missing. Default: 1.
 
+*spill_scrub_period_s* = _SECONDS_
+	objd reads and verifies all objects in the folders once in this period, evenly and 1 MiB at a time. It logs a
+	damaged one, and writes it again if memory has it. If another node has the object, objd drops the damaged
+	record, and a replicated object gets a new replica. Buckets are not scrubbed. 0 turns scrubbing off.
+	Default: 1209600 (14 days).
+
 *oom_grace_period_s* = _SECONDS_
 	How long a put that needs memory waits for full or failing storage before it fails with an error that
 	names the cause. With *fallback_directory*, how long a put waits for memory before it is placed in the

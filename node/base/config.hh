@@ -92,7 +92,8 @@ struct SpillConfig {
   uint32_t max_fused_object_count = 2000;
   double capacity_threshold = 0.95;  // of a file system: fuller than this, nothing is written
   SpillCodec compression = SpillCodec::kNone;
-  uint32_t copies = 1;  // 2: a second one in another directory
+  uint32_t copies = 1;                       // 2: a second one in another directory
+  uint32_t scrub_period_s = 14 * 24 * 3600;  // 0: never
   uint32_t oom_grace_period_s = 2;
   bool drain_to_disk = false;  // at a clean end
 

@@ -40,8 +40,10 @@ Storage::Storage(const StorageParts& parts, SpillTier& tier, const StorageOption
                                const Error& error) { tell_failure(id, place, error); }}),
       ranges_(tier, spilled_,
               [this](const SpillCopy& copy, const Result<void>& result) {
-                result ? restorer_.count_read(copy) : on_range_failed(copy, result.error());
+                if (!result) return on_range_failed(copy, result.error());
+                if (!scrubber_.is_reading(copy.id)) restorer_.count_read(copy);
               }),
+      scrubber_(spilled_, ranges_, options.scrub, std::bind_front(&Storage::on_damage_found, this)),
       removal_sync_(spiller_, tier, options.removal_timeout_ns) {
   store_.keep_only_copies(spilled_);
   store_.add_listener(*this);
@@ -71,6 +73,7 @@ void Storage::step(uint64_t now_ns) {
   store_.set_storage_failing(spiller_.is_failing());
   store_.keep_room_in_file(spilled_.largest_bytes());
   restorer_.step(now_ns);
+  scrubber_.step(now_ns);
   ranges_.step();
   const CreateSpec* const front = admission_.front();
   if (front == nullptr) {
@@ -89,8 +92,8 @@ void Storage::step(uint64_t now_ns) {
 // When the grace is over is for those to see who wait: they ask why_hopeless() every 10 ms.
 uint64_t Storage::next_step_ns() const {
   if (ranges_.has_work()) return 0;
-  return std::min(
-      {spiller_.next_step_ns(), restorer_.next_step_ns(), removal_sync_.next_step_ns()});
+  return std::min({spiller_.next_step_ns(), restorer_.next_step_ns(), scrubber_.next_step_ns(),
+                   removal_sync_.next_step_ns()});
 }
 
 void Storage::restore(const ObjectId& id, uint64_t deadline_ns, uint64_t now_ns) {
@@ -244,7 +247,13 @@ void Storage::on_range_failed(const SpillCopy& copy, const Error& error) {
   if (object == nullptr || !is_same_put(object->copy, copy) || unreadable_.contains(copy.id))
     return;
   restorer_.count_failure(error);
-  if (is_damage(error) || error.system_errno == EIO) tell_failure(copy.id, object->place, error);
+  if (!is_damage(error) && error.system_errno != EIO) return;
+  if (!object->in_memory) return tell_failure(copy.id, object->place, error);
+  log::warn("record_written_again", {{"record", tier_.url(object->place)}, {"error", error}});
+  const ObjectRef ref = object->ref;
+  forget(copy.id);
+  store_.set_safety(ref, Safety::kOnlyCopy);
+  spiller_.request(copy.id, [](const Result<void>&, const std::string&) {});
 }
 
 void Storage::on_moved(const ObjectId& id, const SpillPlace& from, const SpillPlace& to) {

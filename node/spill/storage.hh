@@ -21,6 +21,7 @@
 #include "node/spill/range_reader.hh"
 #include "node/spill/removal_sync.hh"
 #include "node/spill/restorer.hh"
+#include "node/spill/scrubber.hh"
 #include "node/base/spilled_objects.hh"
 #include "node/spill/spiller.hh"
 #include "spill/spill_tier.hh"
@@ -38,6 +39,7 @@ struct StorageOptions {
   uint64_t grace_ns = 2'000'000'000;
   // How long sync_removals() waits for storage.
   uint64_t removal_timeout_ns = 5'000'000'000;
+  ScrubOptions scrub{};
 };
 
 // All must outlive it. `pins` are those that Readers shows as kSpillSession's.
@@ -193,6 +195,7 @@ class Storage : public ColdStorage, public SpillCompletions, private StoreListen
   Spiller spiller_;
   Restorer restorer_;
   RangeReader ranges_;
+  Scrubber scrubber_;
   RemovalSync removal_sync_;
 };
 

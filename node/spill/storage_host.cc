@@ -55,6 +55,10 @@ StorageOptions storage_options(const SpillConfig& config) {
   options.spiller.batch_bytes_min = config.min_spilling_size;
   options.spiller.batch_objects_max = config.max_fused_object_count;
   options.grace_ns = config.oom_grace_period_s * kNsPerSecond;
+  // Buckets come last. Their servers scrub them, and reading them costs money.
+  options.scrub.period_ns = config.scrub_period_s * kNsPerSecond;
+  options.scrub.stores =
+      static_cast<uint16_t>(std::ranges::count(config.directories, false, &SpillPath::is_bucket));
   return options;
 }
 

@@ -1168,5 +1168,103 @@ TEST_F(CacheOnDisk, makes_room_for_a_write_that_is_deleted_while_it_waits) {
   node_.check();
 }
 
+// ---- scrubbing
+
+class EveryObjectIsElsewhere : public RecordRecovery {
+ public:
+  bool find_elsewhere(const ObjectId&, bool, std::function<void(bool)> done) override {
+    waiting.push_back(std::move(done));
+    return true;
+  }
+  bool on_unreadable(const ObjectId&) override { return false; }
+  std::vector<std::function<void(bool)>> waiting;
+};
+
+class Scrubbing : public testing::Test {
+ protected:
+  static constexpr uint64_t kPeriodNs = 1000 * kSecond;
+  static constexpr uint64_t kLargeBytes = 2500 * kKiB;
+
+  void store_cold(uint64_t number, uint64_t bytes, bool is_damaged, bool has_second = false) {
+    disk.records[disk.next_offset++] = {{numbered_id(number), 1, bytes, 0, 1},
+                                        SpillingStore::content(number, 0, bytes),
+                                        is_damaged,
+                                        0,
+                                        has_second};
+  }
+  void start(ScrubOptions scrub = {.period_ns = kPeriodNs}) {
+    StorageOptions options;
+    options.scrub = scrub;
+    node.emplace(disk, 64 * kKiB, options);
+    node->storage.set_recovery(&others);
+    node->step(1);
+  }
+  // Wakes only when storage asks for it.
+  void run_for(uint64_t ns) {
+    const uint64_t until_ns = node->now_ns + ns;
+    while (node->storage.next_step_ns() <= until_ns) {
+      node->step(std::max(node->storage.next_step_ns(), node->now_ns + 1) - node->now_ns);
+      node->tier.complete();
+      for (const auto& done : std::exchange(others.waiting, {})) done(true);
+    }
+  }
+
+  FakeTierDisk disk;
+  EveryObjectIsElsewhere others;
+  std::optional<SpillingStore> node;
+};
+
+TEST_F(Scrubbing, drops_damaged_records_that_other_nodes_have_and_no_others) {
+  store_cold(1, kKiB, false);
+  store_cold(2, kKiB, true);
+  store_cold(3, kLargeBytes, false);
+  store_cold(4, kLargeBytes, true);
+  store_cold(5, kLargeBytes, true, /*has_second=*/true);
+  start();
+  run_for(3 * kPeriodNs);
+  EXPECT_EQ(node->news.left_to_others, (std::set{numbered_id(2), numbered_id(4)}));
+  EXPECT_EQ(disk.records.size(), 3U);
+  EXPECT_EQ(node->storage.restorer().counters().damaged, 2U);
+  EXPECT_EQ(node->storage.restorer().counters().read.objects, 0U);
+}
+
+TEST_F(Scrubbing, keeps_and_reports_a_damaged_record_that_no_other_node_has) {
+  store_cold(1, kLargeBytes, true);
+  start();
+  node->storage.set_recovery(nullptr);
+  run_for(3 * kPeriodNs);
+  EXPECT_TRUE(node->news.failed.contains(numbered_id(1)));
+  EXPECT_EQ(disk.records.size(), 1U);
+}
+
+TEST_F(Scrubbing, writes_a_damaged_record_again_from_memory) {
+  start();
+  ASSERT_FALSE(node->put(1, kKiB));
+  node->storage.spill(numbered_id(1), node->news.answer(1));
+  node->settle();
+  disk.records.begin()->second.is_damaged = true;
+  run_for(2 * kPeriodNs);
+  ASSERT_EQ(disk.records.size(), 1U);
+  EXPECT_FALSE(disk.records.begin()->second.is_damaged);
+  EXPECT_NE(node->storage.find(numbered_id(1)), nullptr);
+  node->check();
+}
+
+TEST_F(Scrubbing, spreads_one_read_of_each_record_over_the_period) {
+  for (uint64_t number = 0; number < 100; number++) store_cold(number, 512 * kKiB, false);
+  start();
+  run_for(kPeriodNs / 2);
+  EXPECT_NEAR(node->tier.reads, 50, 2);
+}
+
+TEST_F(Scrubbing, reads_nothing_if_it_is_off_or_the_store_is_a_bucket) {
+  store_cold(1, kKiB, true);
+  for (const ScrubOptions& scrub : {ScrubOptions{}, {.period_ns = kPeriodNs, .stores = 0}}) {
+    start(scrub);
+    run_for(3 * kPeriodNs);
+    EXPECT_EQ(node->tier.reads, 0);
+  }
+}
+
 }  // namespace
 }  // namespace obj::storage_test

@@ -415,6 +415,11 @@ std::vector<Setting> spill_settings_of(SpillConfig& spill) {
        [&](const std::string& value) { return apply_choice(value, kCodecs, spill.compression); }},
       {"spill_copies", "2: each object in two of the directories", "1",
        [&](const std::string& value) { return apply_number(value, 1, 2, spill.copies); }},
+      {"spill_scrub_period_s", "each record on disk is read and verified once in so long; 0: never",
+       "1209600",
+       [&](const std::string& value) {
+         return apply_number(value, 0, 366 * 24 * 3600, spill.scrub_period_s);
+       }},
       {"oom_grace_period_s",
        "how long a create waits for storage that fails, or before it goes to the fallback file",
        "2",
