@@ -236,10 +236,12 @@ class DirectoryRecovery {
   void take(const std::string& name, RecoveredSegment found) {
     findings_.damaged_entries += found.damaged_entries;
     findings_.lost_records += found.lost_records;
-    if (found.damaged_entries + found.lost_records + found.damaged_pages > 0) {
+    if (found.damaged_entries + found.repaired_entries + found.lost_records + found.damaged_pages >
+        0) {
       log::error("spill_index_damaged", {{"directory", files_.options.path},
                                          {"segment", name},
                                          {"damaged_entries", found.damaged_entries},
+                                         {"repaired_entries", found.repaired_entries},
                                          {"damaged_pages", found.damaged_pages},
                                          {"lost_records", found.lost_records}});
     }

@@ -143,12 +143,35 @@ void IndexReading::read_page(uint32_t number, std::span<const std::byte> bytes) 
   }
 }
 
-void IndexReading::read_entry(uint32_t slot, const IndexEntry& entry) {
-  const bool is_part = is_attribute_entry(entry);
-  if (!is_sound(entry, found_.segment.number(), slot) || !(is_part || is_possible(entry, shape_))) {
-    found_.damaged_entries++;
-    return found_.segment.touch_page(slot / IndexPage::kEntries);
+bool IndexReading::is_valid(const IndexEntry& entry, uint32_t slot) const {
+  return is_sound(entry, found_.segment.number(), slot) &&
+         (is_attribute_entry(entry) || is_possible(entry, shape_));
+}
+
+// Tries each value of each byte against the checksum. A wrong match has odds of 2^-18, and a
+// restore still compares the entry with its record.
+bool IndexReading::repair(IndexEntry& entry, uint32_t slot) {
+  // A failed search takes a third of a millisecond, and a whole index may be garbage.
+  constexpr uint64_t kFailuresMax = 2 * IndexPage::kEntries;
+  if (found_.damaged_entries >= kFailuresMax) return false;
+  for (std::byte& byte : std::as_writable_bytes(std::span(&entry, 1))) {
+    const std::byte original = byte;
+    for (unsigned value = 0; value <= UINT8_MAX; value++) {
+      byte = static_cast<std::byte>(value);
+      if (is_valid(entry, slot)) return true;
+    }
+    byte = original;
   }
+  return false;
+}
+
+void IndexReading::read_entry(uint32_t slot, IndexEntry entry) {
+  if (!is_valid(entry, slot)) {
+    found_.segment.touch_page(slot / IndexPage::kEntries);
+    if (!repair(entry, slot)) return void(found_.damaged_entries++);
+    found_.repaired_entries++;
+  }
+  const bool is_part = is_attribute_entry(entry);
   found_.last_sequence = std::max(found_.last_sequence, entry.sequence);
   if (is_part || !entry.is_format_1()) found_.segment.upgrade();
   if (is_part) return parts_.push_back({slot, entry});

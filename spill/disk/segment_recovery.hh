@@ -16,6 +16,7 @@ struct RecoveredSegment {
   uint64_t durable_sequence = 0;  // the greatest that a page of it tells
   uint64_t last_sequence = 0;     // the greatest of its records
   uint64_t damaged_entries = 0;   // not zero, and not sound: what they named is lost
+  uint64_t repaired_entries = 0;  // had one wrong byte
   uint64_t damaged_pages = 0;     // whose head is not sound; their entries stand for themselves
   uint64_t lost_records = 0;      // sound, but beyond the end of the file, or over another record
 };
@@ -51,7 +52,9 @@ class IndexReading {
   };
 
   void read_page(uint32_t number, std::span<const std::byte> bytes);
-  void read_entry(uint32_t slot, const IndexEntry& entry);
+  void read_entry(uint32_t slot, IndexEntry entry);
+  bool is_valid(const IndexEntry& entry, uint32_t slot) const;
+  bool repair(IndexEntry& entry, uint32_t slot);
   void lose(uint32_t slot);
   void drop_overlaps();
   void drop_repeated_parts();

@@ -568,6 +568,31 @@ TEST(SpillFaults, flipped_bits_of_a_record_are_found_wherever_they_are) {
   }
 }
 
+TEST(SpillFaults, one_damaged_byte_of_an_entry_is_repaired) {
+  FakeStorage storage;
+  {
+    FakeTier tier(storage);
+    WriteOrder order = tier.probe().write_order(1, 4096);
+    order.copy.attributes = AttributesRef({.retention = Retention::kKeep});
+    tier->write({&order, 1});
+    tier.run();
+  }
+  const FoundRecord intact = FakeTier(storage)->findings().records.at(0);
+  ASSERT_TRUE(intact.copy.attributes);
+  FakeStorage::File& file = only_file(storage);
+  // The record's entry and that of its attributes.
+  for (uint64_t offset = kSpillBlock + 64; offset < kSpillBlock + 3 * 64; offset++) {
+    const std::byte before = file.now[offset];
+    storage.flip_bit(file, offset, 0);
+    storage.flip_bit(file, offset, 6);
+    FakeTier tier(storage);
+    ASSERT_EQ(tier->findings().records.size(), 1U) << offset;
+    EXPECT_EQ(tier->findings().records[0].copy, intact.copy) << offset;
+    EXPECT_EQ(tier->findings().records[0].place, intact.place) << offset;
+    EXPECT_EQ(file.durable[offset], before) << offset;
+  }
+}
+
 TEST(SpillFaults, flipped_bits_of_an_index_cost_their_entry_alone) {
   FakeStorage storage;
   {
@@ -580,6 +605,7 @@ TEST(SpillFaults, flipped_bits_of_an_index_cost_their_entry_alone) {
     FakeStorage::File& file = only_file(storage);
     const auto copy = file;
     storage.flip_bit(file, kSpillBlock + 64 + 2 * 64 + byte);
+    storage.flip_bit(file, kSpillBlock + 64 + 2 * 64 + 30);
     {
       FakeTier tier(storage);
       EXPECT_EQ(tier->findings().damaged_entries, 1U);
