@@ -386,6 +386,11 @@ Node::Unstored Node::held_by_memory_alone() const {
       if (sight && sight->is_kept && !sight->is_being_spilled) kept++;
     }
   }
+  for (const Placement& each : core_.store().list_withheld(SIZE_MAX)) {
+    held.objects++;
+    held.bytes += extent_bytes(each);
+    if (!storage_ && each.attributes.is_kept()) kept++;
+  }
   const Holding& being_spilled = core_.store().ledger().being_spilled;
   return {{held.objects - being_spilled.objects, held.bytes - being_spilled.bytes}, kept};
 }

@@ -65,6 +65,10 @@ void add_kept(const Inventory& inventory, std::vector<Blocker>& blockers) {
   }
 }
 
+void add_withheld(const Holding& withheld, std::vector<Blocker>& blockers) {
+  if (withheld.objects > 0) blockers.push_back({Why::kWithheld, 0, "", withheld});
+}
+
 bool is_before(const Blocker& left, const Blocker& right) {
   // By what follows the bytes only so that the order is the same each time.
   const auto key = [](const Blocker& blocker) {
@@ -85,6 +89,7 @@ std::vector<Blocker> find_blockers(const Inventory& inventory, const OwnerPins& 
   add_holds(inventory.held(), blockers);
   add_unspilled(inventory, blockers);
   add_kept(inventory, blockers);
+  add_withheld(inventory.ledger().withheld, blockers);
   std::ranges::sort(blockers, is_before);
   if (blockers.size() > entries_max) blockers.resize(entries_max);
   return blockers;

@@ -117,6 +117,7 @@ void Clearing::collect_gaps(uint64_t size_bytes) {
   add_all(inventory_.owner_pinned());
   add_all(inventory_.kept());
   add_all(inventory_.withdrawn());
+  add_all(inventory_.withheld());
   for (const uint32_t slot : pins_.slots()) add(inventory_.entry(slot));
   std::ranges::sort(staying_, {}, &Staying::start);
 

@@ -53,7 +53,7 @@ ObjectEntry* Compaction::object_after(Extent& extent) {
 
 // Unless it has a pin, which only a scan shows.
 bool Compaction::can_move(const ObjectEntry& entry) const {
-  return entry.place != Place::kUnsealed && entry.place != Place::kWithdrawn &&
+  return entry.place != Place::kUnsealed && entry.is_indexed &&
          entry.safety != Safety::kBeingSpilled && !leases_.must_rest(inventory_.slot_of(entry));
 }
 

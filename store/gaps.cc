@@ -42,6 +42,7 @@ void Gaps::collect_fixed(bool after_spills) {
   };
   for (const auto& [session, creator] : inventory_.unsealed().creators()) add_all(creator.entries);
   add_all(inventory_.withdrawn());
+  if (!after_spills || !inventory_.keeps_only_copies()) add_all(inventory_.withheld());
   pins_.for_each([&](SessionId, uint32_t slot) { add(slot); });
   leases_.learn();
   leases_.for_each_resting(add);

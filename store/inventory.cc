@@ -109,6 +109,10 @@ void Inventory::enter(ObjectEntry& entry, Place place) {
     case Place::kOwnerPinned: owner_pinned_.push_back(entry); return;
     case Place::kKept: enter_kept(entry); return;
     case Place::kWithdrawn: withdrawn_.push_back(entry); return;
+    case Place::kWithheld:
+      withheld_.insert(has_storage_ || entry.is_kept() ? withheld_.end() : withheld_.begin(),
+                       entry);
+      return;
     case Place::kInFile: in_file_.push_back(entry); return;
     case Place::kInReserve: in_reserve_.push_back(entry); return;
   }
@@ -122,6 +126,7 @@ void Inventory::leave(ObjectEntry& entry) {
     case Place::kOwnerPinned: owner_pinned_.erase(owner_pinned_.iterator_to(entry)); return;
     case Place::kKept: leave_kept(entry); return;
     case Place::kWithdrawn: withdrawn_.erase(withdrawn_.iterator_to(entry)); return;
+    case Place::kWithheld: withheld_.erase(withheld_.iterator_to(entry)); return;
     case Place::kInFile: in_file_.erase(in_file_.iterator_to(entry)); return;
     case Place::kInReserve: in_reserve_.erase(in_reserve_.iterator_to(entry)); return;
   }
@@ -283,8 +288,8 @@ void Inventory::leave_index(uint32_t slot, ObjectEntry& entry, Departure why) {
 
 void Inventory::set_safety(uint32_t slot, Safety safety) {
   ObjectEntry& entry = entries_[slot];
-  OBJ_CHECK(entry.is_indexed);
   const Place place = entry.place;
+  OBJ_CHECK(entry.is_indexed || place == Place::kWithheld);
   OBJ_CHECK(place != Place::kUnsealed && place != Place::kWithdrawn);
   leave(entry);
   entry.safety = safety;
@@ -364,6 +369,32 @@ void Inventory::withdraw(uint32_t slot) {
   OBJ_CHECK(table_.state(slot) == SlotState::kEvicting);
   leave(entry);
   enter(entry, Place::kWithdrawn);
+}
+
+void Inventory::withhold(uint32_t slot) {
+  ObjectEntry& entry = entries_[slot];
+  leave_index(slot, entry, Departure::kWithheld);
+  begin_eviction(entry);
+  leave(entry);
+  enter(entry, Place::kWithheld);
+}
+
+void Inventory::release_withheld(uint32_t slot) {
+  ObjectEntry& entry = entries_[slot];
+  OBJ_CHECK(entry.place == Place::kWithheld);
+  leave(entry);
+  entry.is_indexed = true;
+  enter(entry, entry.sealed_place());
+  table_.link(slot);
+  table_.cancel_eviction(slot);
+  const Placement sealed = placement(slot);
+  for (StoreListener* const listener : listeners_) listener->on_sealed(sealed);
+}
+
+void Inventory::withdraw_withheld(uint32_t slot) {
+  const ObjectRef ref{slot, table_.generation(slot)};
+  for (StoreListener* const listener : listeners_) listener->on_withheld_removed(ref);
+  withdraw(slot);
 }
 
 void Inventory::begin_eviction(ObjectEntry& entry) {
@@ -489,6 +520,7 @@ void Inventory::check_entry(uint32_t slot) const {
       OBJ_CHECK(entry.is_indexed);
       return;
     case Place::kWithdrawn:
+    case Place::kWithheld:
       OBJ_CHECK(state == SlotState::kEvicting);
       OBJ_CHECK(!entry.is_indexed);
       return;
@@ -521,6 +553,7 @@ void Inventory::check_lists() const {
     if (!entry.is_apart()) withdrawn++;
   }
   OBJ_CHECK(withdrawn == ledger_.withdrawn.objects);
+  for (const ObjectEntry& entry : withheld_) OBJ_CHECK(entry.place == Place::kWithheld);
   OBJ_CHECK(owner_pinned_.size() == ledger_.owner_pinned.objects);
   for (const ObjectEntry& entry : owner_pinned_) OBJ_CHECK(entry.place == Place::kOwnerPinned);
   OBJ_CHECK(kept_.size() == ledger_.kept_in_place.objects);

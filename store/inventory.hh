@@ -29,7 +29,11 @@ template <class Change>
   if (entry.is_in_file) return change(ledger.fallback);
   if (entry.is_in_reserve) return change(ledger.reserve);
   if (entry.place == Place::kUnsealed) return change(ledger.unsealed);
-  if (entry.place == Place::kWithdrawn) return change(ledger.withdrawn);
+  if (entry.place >= Place::kWithdrawn) {
+    if (entry.place == Place::kWithdrawn) return change(ledger.withdrawn);
+    if (entry.safety == Safety::kKept) change(ledger.withheld_kept);
+    return change(ledger.withheld);
+  }
   change(ledger.sealed);
   if (entry.place == Place::kOwnerPinned) change(ledger.owner_pinned);
   if (entry.is_kept()) change(ledger.kept);
@@ -59,6 +63,8 @@ class Inventory {
   const Unsealed& unsealed() const { return unsealed_; }
   Unsealed& unsealed() { return unsealed_; }
   const PlaceList& withdrawn() const { return withdrawn_; }
+  // Those that may be dropped come first, and those whose safety has changed last.
+  const PlaceList& withheld() const { return withheld_; }
   const PlaceList& owner_pinned() const { return owner_pinned_; }
   const PlaceList& kept() const { return kept_; }
   // The same objects, summed up.
@@ -89,7 +95,7 @@ class Inventory {
   // Makes the coldest cache objects that wait for storage expendable: at least `size_bytes` of
   // them, if there are so many. False: there are none.
   bool give_up_cache(uint64_t size_bytes);
-  // Sealed and in the index: what is known of its bytes elsewhere. It becomes the warmest; or, if
+  // Sealed, or withheld: what is known of its bytes elsewhere. It becomes the warmest; or, if
   // it was spilled because it was in the way, the coldest, so that it is found to be gone first.
   void set_safety(uint32_t slot, Safety safety);
   // The same of a secondary copy, which is a primary from now on: nobody else has one.
@@ -193,8 +199,16 @@ class Inventory {
   // Evictable and unlinked -> Evicting, and in no list: scan the pins, then withdraw() or discard()
   // it.
   void stop_pins(uint32_t slot);
-  // After stop_pins(): a reader looks at it.
+  // After stop_pins() or withhold(): a reader looks at it.
   void withdraw(uint32_t slot);
+
+  // Sealed -> Evicting, out of the index, and kWithheld. REQUIRES: it is not owner pinned or
+  // moving.
+  void withhold(uint32_t slot);
+  // And back, in the same generation. REQUIRES: as ObjectTable::link().
+  void release_withheld(uint32_t slot);
+  // Withheld -> withdrawn.
+  void withdraw_withheld(uint32_t slot);
 
   // Evictable -> Evicting and in no list, but still in the index: scan the pins, then give_back()
   // or discard() it. REQUIRES: it is in the recency list; or kInFile or kInReserve, where it stays
@@ -279,6 +293,7 @@ class Inventory {
   PlaceList kept_;
   std::map<ScopeId, Holding> kept_by_scope_;
   PlaceList withdrawn_;
+  PlaceList withheld_;
   PlaceList in_file_;
   PlaceList in_reserve_;
   Ledger ledger_;

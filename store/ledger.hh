@@ -17,7 +17,7 @@ struct Holding {
   friend bool operator==(const Holding&, const Holding&) = default;
 };
 
-// capacity_bytes == free_bytes + unsealed.bytes + sealed.bytes + withdrawn.bytes, always.
+// capacity_bytes is always the sum of free_bytes, unsealed, sealed, withdrawn and withheld.
 struct Ledger {
   uint64_t capacity_bytes = 0;
   uint64_t free_bytes = 0;
@@ -30,6 +30,8 @@ struct Ledger {
   Holding being_spilled;  // the part of `sealed` that is on its way to storage
   Holding spilled;        // the part of `sealed` that is safe in a spill record too
   Holding withdrawn;      // removed, but still read by somebody
+  Holding withheld;       // see ObjectStore::withhold()
+  Holding withheld_kept;  // the part of `withheld` that is kept, and has no storage to go to
 
   // The end of the arena, and in none of the above: the reserve, which only restores may take, and
   // what lies in it, in any state.
@@ -62,6 +64,7 @@ struct Blocker {
     kRestoring,    // being read back from storage
     kUnspilled,    // the only copies, which storage does not take
     kKept,         // kept objects on a node without storage
+    kWithheld,     // they may have been deleted while the node was away
   };
   Why why;
   SessionId session = 0;  // whose it is; 0 if an owner's

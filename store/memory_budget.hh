@@ -68,7 +68,8 @@ class MemoryBudget {
     const uint64_t unsealed = ledger_.unsealed.*unit;
     const uint64_t of_clients = unsealed - std::min(unsealed, pulled_.*unit + restored_.*unit);
     const uint64_t pinned = ledger_.owner_pinned.*unit - held_.*unit + ledger_.kept_in_place.*unit;
-    return capacity - std::min(capacity, of_clients + pinned + ledger_.withdrawn.*unit + viewed);
+    const uint64_t hidden = ledger_.withdrawn.*unit + ledger_.withheld_kept.*unit;
+    return capacity - std::min(capacity, of_clients + pinned + hidden + viewed);
   }
 
   ObjectStore& store_;

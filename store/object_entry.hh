@@ -17,10 +17,11 @@ enum class Place : uint8_t {
   kUnsealed,     // its creator's list (Unsealed); also after it was removed from the index
   kEvictable,    // Recency, except while an eviction has it in hand
   kOwnerPinned,  // the owner-pinned list of Inventory
-  kWithdrawn,    // the withdrawn list of Inventory: not in the index, but a reader may look at it
   kInFile,       // the list of sealed objects in the fallback file, in the index
   kInReserve,    // the list of sealed objects in the reserve, in the index
   kKept,         // the kept list of Inventory: in the arena, with Safety::kKept and no owner pin
+  kWithdrawn,    // the withdrawn list of Inventory: not in the index, but a reader may look at it
+  kWithheld,     // the withheld list of Inventory: the same, but it may return to the index
 };
 
 // It is the extent that it has in the arena, so that an address leads to its object. One in the

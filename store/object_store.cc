@@ -2,6 +2,7 @@
 #include "store/object_store.hh"
 
 #include <algorithm>
+#include <map>
 #include <utility>
 
 #include "base/check.hh"
@@ -65,7 +66,8 @@ struct ObjectStore::Parts {
   bool is_clearing = false;
   bool is_storage_failing = false;
   bool expects_spills = false;
-  bool has_unscanned = false;  // something was withdrawn since the last reap()
+  bool has_unscanned = false;             // something was withdrawn since the last reap()
+  std::map<ObjectId, uint32_t> withheld;  // their slots
   StoreCounters counters;
   std::vector<uint32_t> withdrawn;     // scratch of reap()
   std::vector<uint32_t> still_pinned;  // scratch of reap()
@@ -123,6 +125,7 @@ bool ObjectStore::make_room(const CreateSpec& spec, uint64_t size_bytes, uint32_
       .may_drop = !parts_->inventory.keeps_only_copies() && !spec.spares_only_copies,
       .may_spill = parts_->expects_spills && !spec.is_urgent,
       .search = search};
+  if (request.may_drop && !parts_->withheld.empty() && drop_withheld(size_bytes)) return true;
   WorkBudget budget(work_max);
   Room room = parts_->room.make_room(request, budget);
   while (room == Room::kNone && parts_->is_storage_failing &&
@@ -132,6 +135,28 @@ bool ObjectStore::make_room(const CreateSpec& spec, uint64_t size_bytes, uint32_
   parts_->counters.work += budget.spent();
   parts_->is_clearing = room == Room::kUnfinished;
   return room == Room::kThere;
+}
+
+// Otherwise a cache that a returning node withholds would keep its memory until an operator acts.
+// True: there is room now.
+bool ObjectStore::drop_withheld(uint64_t size_bytes) {
+  constexpr size_t kBatchMax = 256;
+  Inventory& inventory = parts_->inventory;
+  while (!inventory.has_room(size_bytes)) {
+    std::vector<ObjectId> ids;
+    uint64_t bytes = 0;
+    for (const ObjectEntry& entry : inventory.withheld()) {
+      if (entry.is_kept() || bytes > size_bytes || ids.size() == kBatchMax) break;
+      const uint32_t slot = inventory.slot_of(entry);
+      if (entry.is_apart() || parts_->owner_pins.count(slot) > 0) continue;
+      ids.push_back(inventory.placement(slot).id);
+      bytes += entry.size_bytes;
+    }
+    if (ids.empty()) return false;
+    for (const ObjectId& id : ids) remove_withheld(id);
+    reap();
+  }
+  return true;
 }
 
 bool ObjectStore::could_fit(const CreateSpec& spec) {
@@ -192,7 +217,7 @@ Result<Placement> ObjectStore::begin_move(ObjectRef from) {
 inline Result<void> ObjectStore::check_creator(ObjectRef ref, SessionId session) const {
   if (!parts_->inventory.holds(ref)) return failure(ErrorCode::kStale, "seal or abort");
   const ObjectEntry& entry = parts_->inventory.entry(ref.slot);
-  if (entry.place == Place::kWithdrawn) return failure(ErrorCode::kStale, "seal or abort");
+  if (entry.place >= Place::kWithdrawn) return failure(ErrorCode::kStale, "seal or abort");
   if (entry.place != Place::kUnsealed) return failure(ErrorCode::kInvalid, "seal or abort");
   if (entry.creator != session) return failure(ErrorCode::kNotOwner, "seal or abort");
   return {};
@@ -409,7 +434,7 @@ bool ObjectStore::is_there(ObjectRef ref) const {
 }
 
 bool ObjectStore::set_safety(ObjectRef ref, Safety safety) {
-  if (!is_there(ref)) return false;
+  if (!is_there(ref) && !is_withheld(ref)) return false;
   OBJ_CHECK(parts_->inventory.entry(ref.slot).role == CopyRole::kPrimary);
   if (safety == Safety::kBeingSpilled && moving() == ref) advance_move();  // storage reads it next
   parts_->inventory.set_safety(ref.slot, safety);
@@ -472,6 +497,7 @@ void ObjectStore::reap_withdrawn() {
 
 void ObjectStore::remove_all() {
   advance_move();
+  while (!parts_->withheld.empty()) remove_withheld(ObjectId(parts_->withheld.begin()->first));
   const ObjectTable& table = parts_->inventory.table();
   for (uint32_t slot = 0; slot < table.first_unused(); slot++) {
     if (table.state(slot) != SlotState::kSealed) continue;
@@ -480,6 +506,63 @@ void ObjectStore::remove_all() {
     parts_->inventory.withdraw(slot);
   }
   reap();
+}
+
+void ObjectStore::withhold(const ObjectId& id) {
+  Inventory& inventory = parts_->inventory;
+  const uint32_t slot = sealed_slot(id).value();
+  const ObjectEntry& entry = inventory.entry(slot);
+  OBJ_CHECK(entry.role == CopyRole::kPrimary && entry.safety != Safety::kSpilled);
+  if (inventory.table().moving_slot() == slot) advance_move();
+  remove_withheld(id);
+  while (inventory.is_held(slot)) inventory.remove_hold(slot);
+  if (entry.place == Place::kOwnerPinned) inventory.release_from_owner(slot);
+  inventory.withhold(slot);
+  parts_->withheld[id] = slot;
+}
+
+std::optional<Placement> ObjectStore::release_withheld(const ObjectId& id) {
+  Inventory& inventory = parts_->inventory;
+  const bool is_taken = parts_->taken != nullptr && parts_->taken->is_taken(id);
+  if (is_taken || !parts_->withheld.contains(id) || !inventory.table().chain_of(id).has_room) {
+    return std::nullopt;
+  }
+  const uint32_t slot = parts_->withheld.extract(id).mapped();
+  inventory.release_withheld(slot);
+  if (parts_->owner_pins.count(slot) > 0 && inventory.entry(slot).awaits_owner()) {
+    inventory.keep_for_owner(slot);
+  }
+  return inventory.placement(slot);
+}
+
+void ObjectStore::remove_withheld(const ObjectId& id) {
+  const auto found = parts_->withheld.extract(id);
+  if (found.empty()) return;
+  parts_->owner_pins.remove_all(found.mapped(), parts_->inventory.entry(found.mapped()).size_bytes);
+  parts_->inventory.withdraw_withheld(found.mapped());
+  parts_->has_unscanned = true;
+}
+
+std::optional<Placement> ObjectStore::withheld(const ObjectId& id) const {
+  const auto found = parts_->withheld.find(id);
+  if (found == parts_->withheld.end()) return std::nullopt;
+  return parts_->inventory.placement(found->second);
+}
+
+bool ObjectStore::is_withheld(ObjectRef ref) const {
+  return parts_->inventory.holds(ref) &&
+         parts_->inventory.entry(ref.slot).place == Place::kWithheld;
+}
+
+uint64_t ObjectStore::withheld_count() const { return parts_->withheld.size(); }
+
+std::vector<Placement> ObjectStore::list_withheld(size_t count_max) const {
+  std::vector<Placement> listed;
+  for (const ObjectEntry& entry : parts_->inventory.withheld()) {
+    if (listed.size() == count_max) break;
+    listed.push_back(parts_->inventory.placement(parts_->inventory.slot_of(entry)));
+  }
+  return listed;
 }
 
 // Nobody begins to read it any more; who does already is to be looked for next.
@@ -586,11 +669,13 @@ const StoreCounters& ObjectStore::counters() const {
 
 void ObjectStore::check_invariants() const {
   parts_->inventory.check_invariants();
+  OBJ_CHECK(parts_->withheld.size() == parts_->inventory.withheld().size());
   const ObjectTable& table = parts_->inventory.table();
   for (uint32_t slot = 0; slot < table.first_unused(); slot++) {
     const bool is_free = table.state(slot) == SlotState::kFree;
     // The file and the reserve keep no list of those that owners pin.
     if (!is_free && parts_->inventory.entry(slot).is_apart()) continue;
+    if (is_withheld({slot, table.generation(slot)})) continue;
     const bool is_owned = !is_free && parts_->inventory.entry(slot).place == Place::kOwnerPinned;
     OBJ_CHECK(is_owned == (parts_->owner_pins.count(slot) > 0 || parts_->inventory.is_held(slot)));
   }

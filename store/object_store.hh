@@ -8,6 +8,8 @@
 //                        v              v         last pin is gone (Withdrawn until then)
 //                     (none)        Withdrawn --------------------------------> (none)
 //
+// A sealed object can also be withheld, and then released or removed.
+//
 // Pure of I/O and clocks: it moves entries in the object table and extents of the arena, and asks
 // `Readers` who reads what. Whoever waits, waits above (store/admission.hh, node/).
 #pragma once
@@ -190,8 +192,26 @@ class ObjectStore {
   // The same without a look at who reads it, for many: its memory returns with reap_withdrawn(), or
   // when a create() finds no room without it.
   void withdraw(const ObjectId& id);
-  // All sealed objects, with one look at who reads them.
+  // All sealed and withheld objects, with one look at who reads them.
   void remove_all();
+
+  // ---- withholding: docs/internals/returns.md ---------------------------------------------------
+  // Takes a sealed object out of the index, so that only the calls of this section and
+  // set_safety() see it, and its id is free. It keeps its place, views and owners' pins; its holds
+  // end. An earlier withheld object of that id is removed. A create that lacks room drops withheld
+  // objects first, as far as it may drop them at all.
+  // REQUIRES: it is a primary, and storage has no record of it.
+  void withhold(const ObjectId& id);
+  // Returns it to the index as it was. Nothing: it is not withheld, or its id is taken.
+  std::optional<Placement> release_withheld(const ObjectId& id);
+  // As withdraw(). Not withheld: no effect.
+  void remove_withheld(const ObjectId& id);
+  std::optional<Placement> withheld(const ObjectId& id) const;
+  bool is_withheld(ObjectRef ref) const;
+  // Also those in the fallback file.
+  uint64_t withheld_count() const;
+  // At most `count_max`. With storage, those that it is writing come last.
+  std::vector<Placement> list_withheld(size_t count_max) const;
 
   // Keeps a sealed object from eviction on behalf of a named owner. Idempotent per owner.
   // kNotFound; kLimit: too many owners (store/owner_pins.hh).  REQUIRES: owner is 1..31 bytes.
@@ -282,7 +302,8 @@ class ObjectStore {
   // or removed `from` meanwhile. Either way `copy` is gone. REQUIRES: nothing is moving().
   bool end_move(ObjectRef from, ObjectRef copy);
 
-  // What is known of the bytes of a sealed primary. Gone or removed: false, and no effect.
+  // What is known of the bytes of a sealed or withheld primary. Gone or removed: false, and no
+  // effect.
   bool set_safety(ObjectRef ref, Safety safety);
 
   // Aborts what `session` has not sealed; returns how many. Its pin cells must no longer be seen by
@@ -343,6 +364,7 @@ class ObjectStore {
   // How long the object is, unless it could not be created even in an empty arena.
   Result<uint64_t> admissible_bytes(const CreateSpec& spec);
   bool make_room(const CreateSpec& spec, uint64_t size_bytes, uint32_t work_max, Search search);
+  bool drop_withheld(uint64_t size_bytes);
   bool displace_copy(uint32_t slot, const CreateSpec& spec);
   // Whether `ref` is unsealed and of `session`.
   Result<void> check_creator(ObjectRef ref, SessionId session) const;

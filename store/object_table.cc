@@ -141,6 +141,13 @@ uint32_t ObjectTable::take_slot() {
   return slot;
 }
 
+[[gnu::always_inline]] inline void ObjectTable::push_front(uint64_t bucket, uint32_t slot) {
+  std::atomic<uint32_t>& head = heads_[bucket];
+  slots_[slot].next.store(head.load(kOwn), std::memory_order_release);
+  slots_[slot].is_unlinked.store(0, std::memory_order_release);
+  head.store(slot + 1, std::memory_order_release);
+}
+
 ObjectRef ObjectTable::add(const NewObject& object) {
   const uint32_t index = take_slot();
   Slot& slot = slots_[index];
@@ -160,13 +167,12 @@ ObjectRef ObjectTable::add(const NewObject& object) {
   slot.ready_bytes.store(0, std::memory_order_release);
   slot.metadata_bytes.store(object.metadata_bytes, std::memory_order_release);
   slot.origin.store(object.origin, std::memory_order_release);
-
-  std::atomic<uint32_t>& head = heads_[bucket_of(object.id)];
-  slot.next.store(head.load(kOwn), std::memory_order_release);
-  slot.is_unlinked.store(0, std::memory_order_release);
-  head.store(index + 1, std::memory_order_release);
+  push_front(bucket_of(object.id), index);
   return {index, generation};
 }
+
+// A reader that still stands on the slot walks its chain again, which TableView bounds.
+void ObjectTable::link(uint32_t slot) { push_front(bucket_of(slot), slot); }
 
 inline void ObjectTable::move(uint32_t slot, SlotState from, SlotState to,
                               std::memory_order order) {

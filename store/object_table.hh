@@ -50,6 +50,7 @@ struct NewObject {
 //   begin_eviction() Sealed -> Evicting        cancel_eviction() Evicting -> Sealed
 //   begin_move()     Evicting -> Moving, in the next generation        end_move() Moving -> Sealed
 //   unlink()         leaves the index, in any state; the slot stays occupied
+//   link()           returns to the index
 //   release()        Creating or Evicting, and not in the index -> Free
 //
 // All of them are O(1); a chain of the index never has more than kChainMax slots.
@@ -124,6 +125,8 @@ class ObjectTable {
   void begin_eviction(uint32_t slot);
   void cancel_eviction(uint32_t slot);
   void unlink(uint32_t slot);
+  // REQUIRES: the slot is not Free; as add() for its id.
+  void link(uint32_t slot);
   // The generation moves on: call it before the object's memory is given to anything else.
   void release(uint32_t slot);
 
@@ -187,6 +190,7 @@ class ObjectTable {
   uint64_t bucket_of(uint32_t slot) const { return bucket_of(id_words(slot).id()); }
   void move(uint32_t slot, SlotState from, SlotState to, std::memory_order order);
   uint32_t take_slot();
+  void push_front(uint64_t bucket, uint32_t slot);
 
   UniqueFd file_;
   Mapping mapping_;

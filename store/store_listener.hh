@@ -10,9 +10,10 @@ namespace obj {
 
 // Why an object is not here any more.
 enum class Departure : uint8_t {
-  kEvicted,  // its memory was wanted
-  kRemoved,  // it is not wanted
-  kAborted,  // it was never sealed
+  kEvicted,   // its memory was wanted
+  kRemoved,   // it is not wanted
+  kAborted,   // it was never sealed
+  kWithheld,  // on_sealed() or on_withheld_removed() follows
 };
 
 // Threads: called on the reactor thread, inside calls of the store. It must not change the store.
@@ -20,7 +21,7 @@ class StoreListener {
  public:
   virtual ~StoreListener() = default;
 
-  // It was sealed just now.
+  // It was sealed just now, or is no longer withheld.
   virtual void on_sealed(const Placement& placement) = 0;
   // A sealed copy became a primary, or a secondary copy.
   virtual void on_role_changed(const Placement& /*placement*/) {}
@@ -28,6 +29,8 @@ class StoreListener {
   // evicted, removed, aborted, or its creator ended. Exactly once for each, before its generation
   // moves on. Removed: a pin added here still keeps its memory (docs/internals/spill.md).
   virtual void on_gone(const Placement& placement, Departure why) = 0;
+  // A withheld object is being removed. A pin added here still keeps its memory.
+  virtual void on_withheld_removed(ObjectRef /*ref*/) {}
   // A sealed object has another offset and generation. If `to.is_moving`, a second call follows
   // when its bytes have arrived, unless it is removed first.
   virtual void on_relocated(const Placement& /*from*/, const Placement& /*to*/) {}

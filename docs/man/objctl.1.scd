@@ -360,8 +360,8 @@ add new ones.
 	The object table. bytes_per_object is the shared memory that each entry takes, and pages has the same
 	values as for the arena.
 
-*ledger*: unsealed, sealed, owner_pinned, kept, secondary, being_spilled, spilled, withdrawn, each with objects and bytes
-	The use of the arena's memory. unsealed, sealed, withdrawn (deleted but still viewed) and the free
+*ledger*: unsealed, sealed, owner_pinned, kept, secondary, being_spilled, spilled, withdrawn, withheld, each with objects and bytes
+	The use of the arena's memory. unsealed, sealed, withdrawn (deleted but still viewed), withheld and the free
 	memory add up to the capacity. Five accounts are parts of sealed: owner_pinned; kept (never dropped, though
 	storage may take them); secondary (copies from
 	other nodes, which are evicted first); being_spilled; and spilled (durable in storage, so they can be
@@ -380,7 +380,8 @@ add new ones.
 	process, why is "viewed", "unsealed" or "withdrawn". For an owner it is "owner_pinned". For the daemon
 	itself it is "pulled" (being fetched), "remote" (being sent to, or needed by, other nodes), "spilling",
 	"restoring", or "unspilled" (only in memory, and not yet accepted by storage). On a node without
-	storage it is "kept" for kept objects, with one entry for each scope, which the field scope names.
+	storage it is "kept" for kept objects, with one entry for each scope, which the field scope names. It is
+	"withheld" for objects that may have been deleted while this node was away.
 
 *waiting*: creates, gets
 	The number of operations that wait for memory, and for objects.
@@ -410,7 +411,7 @@ add new ones.
 	An object counts once, however many clients waited for it. Local hits, failed gets and pulls that only a
 	prefetch asked for are not counted.
 
-*cluster*: node, address, address_guarded, transport, downgrades, directory, directory_embedded, directory_connected, directory_trouble, directories, reports_refused, tombstones, unconfirmed_dropped, failure_domain, draining, drain, replicas, pulls, wanted_objects, in_flight_bytes, reads_in_flight, pulled_bytes, traffic, same_host
+*cluster*: node, address, address_guarded, transport, downgrades, directory, directory_embedded, directory_connected, directory_trouble, directories, reports_refused, tombstones, withheld_objects, unconfirmed_dropped, failure_domain, draining, drain, replicas, pulls, wanted_objects, in_flight_bytes, reads_in_flight, pulled_bytes, traffic, same_host
 	Absent on a standalone node. node is this node's number, and address is where other nodes reach it.
 	address_guarded says whether a packet filter protects that port from stray connections. transport is
 	what this node reads over, with the RDMA ports in use or the reason why there are none.
@@ -418,8 +419,9 @@ add new ones.
 	directory is the address that other nodes must use as their directory, and directory_embedded says
 	whether this objd runs it. directory_trouble is the reason why it is not connected, or null. Each of
 	directories has address, connected, asked (this node queries it) and trouble. tombstones is the
-	number of deletes in this node's journal. unconfirmed_dropped counts the objects that it has dropped
-	because deletes expired while it was away. reports_refused counts
+	number of deletes in this node's journal. withheld_objects, in memory or storage, may have been deleted
+	while this node was away; see _unconfirmed_objects_ in *objd.conf*(5). unconfirmed_dropped counts those that
+	it has dropped on that setting's order. reports_refused counts
 	reports that the directory rejected.
 
 	failure_domain is null if it is not set. drain is null unless draining is true. It has complete, objects

@@ -46,6 +46,13 @@ struct ClusterParts {
   bool is_foreign(const ObjectId& id) const {
     return foreign_records != nullptr && foreign_records->contains(id);
   }
+  // In memory or in storage: see docs/internals/returns.md.
+  bool is_withheld(const ObjectId& id) const {
+    return store.withheld(id) || (storage != nullptr && storage->withheld().find(id) != nullptr);
+  }
+  uint64_t withheld_count() const {
+    return store.withheld_count() + (storage != nullptr ? storage->withheld().totals().objects : 0);
+  }
   // The foreign record of the object, or else this node's record in storage, or null.
   const SpilledObject* find_record(const ObjectId& id) const {
     if (is_foreign(id)) return &foreign_records->at(id).record;

@@ -184,7 +184,7 @@ void Drainer::finish_if_empty() {
                   (unsealed == 1 ? " object" : " objects") + " (`objctl status` names them)";
     return;
   }
-  if (parts_.storage != nullptr && parts_.storage->withheld().totals().objects > 0) {
+  if (parts_.withheld_count() > 0) {
     status_.why = "it waits for objects that this node withholds: see unconfirmed_objects";
     return;
   }

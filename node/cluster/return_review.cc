@@ -36,9 +36,7 @@ void ReturnReview::on_heard() {
   if (!std::exchange(has_heard_, true)) pass_ns_ = 0;
 }
 
-uint64_t ReturnReview::withheld() const {
-  return parts_.storage != nullptr ? parts_.storage->withheld().totals().objects : 0;
-}
+uint64_t ReturnReview::withheld() const { return parts_.withheld_count(); }
 
 bool ReturnReview::is_suspect(Version version) const {
   return policy_ != UnconfirmedPolicy::kServe && self_.is_suspect(version);
@@ -57,10 +55,10 @@ void ReturnReview::step(uint64_t now_ns) {
   if (is_walking_) review_records();
   for (; !in_memory_.empty() && in_flight_ < kLookupsMax; in_memory_.pop_back()) {
     ask_others(in_memory_.back(), [this, put = in_memory_.back()](bool is_confirmed) {
-      if (!is_confirmed) spill(put);
+      if (!is_confirmed) unconfirmed_.push_back(put);
     });
   }
-  for (const Put& put : std::exchange(spilled_, {})) set_aside(put);
+  for (const Put& put : std::exchange(unconfirmed_, {})) set_aside(put);
   if (!is_walking_ && in_memory_.empty() && in_flight_ == 0) end_pass();
 }
 
@@ -70,7 +68,7 @@ uint64_t ReturnReview::next_deadline_ns() const {
     const bool knows_range = !self_.is_written_off() || policy_ == UnconfirmedPolicy::kServe;
     return may_release() && knows_range ? pass_ns_ : kForeverNs;
   }
-  const bool has_work = is_walking_ || !in_memory_.empty() || !spilled_.empty();
+  const bool has_work = is_walking_ || !in_memory_.empty() || !unconfirmed_.empty();
   return in_flight_ == 0 || (has_work && in_flight_ < kLookupsMax) ? 0 : kForeverNs;
 }
 
@@ -83,7 +81,10 @@ void ReturnReview::begin_pass() {
     on_cleared_(self_.suspect_to);
   }
   if (self_.has_suspects() && collected_to_ < self_.suspect_to) collect_suspects();
-  is_walking_ = withheld() > 0;
+  for (const Placement& each : parts_.store.list_withheld(SIZE_MAX)) {
+    review_record({each.id, each.version});
+  }
+  is_walking_ = parts_.storage != nullptr && withheld() > 0;
   cursor_ = 0;
 }
 
@@ -145,7 +146,9 @@ void ReturnReview::review_record(const Put& put) {
   ask_others(put, [this, put](bool is_confirmed) {
     if (is_confirmed) return release(put);
     if (policy_ != UnconfirmedPolicy::kDrop) return;
-    parts_.storage->remove_withheld(put.id);
+    parts_.store.remove_withheld(put.id);
+    if (parts_.storage != nullptr) parts_.storage->remove_withheld(put.id);
+    parts_.admission.wake();
     dropped_++;
   });
 }
@@ -159,7 +162,11 @@ void ReturnReview::release(const Put& put) {
       sight->placement.version == put.version) {
     drop_from_memory(put.id);
   }
-  parts_.storage->release_withheld(put.id);
+  if (parts_.storage != nullptr) parts_.storage->release_withheld(put.id);
+  if (const auto released = parts_.store.release_withheld(put.id)) {
+    parts_.listeners.pulls.on_pulled(*released);
+  }
+  parts_.store.remove_withheld(put.id);  // a later put has its id
 }
 
 // `done` is not called if the directory does not answer. The next pass asks again.
@@ -183,26 +190,16 @@ void ReturnReview::ask_others(const Put& put, std::function<void(bool is_confirm
   }
 }
 
-// Only a record can be withheld, and only a primary can be spilled.
-void ReturnReview::spill(const Put& put) {
-  if (!is_suspect(put.version)) return;
-  if (parts_.storage == nullptr || !is_in_memory(put)) return set_aside(put);
-  parts_.store.promote(parts_.store.look_up(put.id)->placement.ref);
-  in_flight_++;
-  parts_.storage->spill(put.id, [this, put](const Result<void>&, const std::string&) {
-    in_flight_--;
-    spilled_.push_back(put);
-  });
-}
-
 void ReturnReview::set_aside(const Put& put) {
+  if (!is_suspect(put.version)) return;
   const SpilledObject* const record = parts_.find_record(put.id);
   const bool has_record = record != nullptr && record->copy.version == put.version;
   if (has_record) parts_.storage->withhold(put.id);
-  if (has_record && policy_ == UnconfirmedPolicy::kDrop) pass_ns_ = 0;
+  if (policy_ == UnconfirmedPolicy::kDrop) pass_ns_ = 0;
   if (!is_in_memory(put)) return;
+  const bool is_primary = parts_.store.look_up(put.id)->placement.role == CopyRole::kPrimary;
+  if (is_primary && !has_record) parts_.store.withhold(put.id);
   drop_from_memory(put.id);
-  if (!has_record) dropped_++;
 }
 
 bool ReturnReview::is_in_memory(const Put& put) const {

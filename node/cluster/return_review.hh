@@ -64,7 +64,6 @@ class ReturnReview {
   void review_record(const Put& put);
   void release(const Put& put);
   void ask_others(const Put& put, std::function<void(bool is_confirmed)> done);
-  void spill(const Put& put);
   void set_aside(const Put& put);
   bool is_in_memory(const Put& put) const;
   void drop_from_memory(const ObjectId& id);
@@ -84,7 +83,7 @@ class ReturnReview {
   uint64_t cursor_ = 0;
   size_t in_flight_ = 0;        // lookups and spills
   std::vector<Put> in_memory_;  // suspects that are yet to be asked for
-  std::vector<Put> spilled_;    // those of them whose spill has ended
+  std::vector<Put> unconfirmed_;
   bool has_unanswered_ = false;
   Version collected_to_ = 0;  // suspects up to here were taken out of memory and storage
   uint64_t dropped_ = 0;

@@ -92,9 +92,7 @@ void RangeJob::look_here(uint32_t index) {
   }
   const SpilledObject* const record = parts.find_record(id);
   if (record == nullptr) {
-    if (parts.storage != nullptr && parts.storage->withheld().find(id) != nullptr) {
-      task.result().verdict = RangeVerdict::kNotReady;
-    }
+    if (parts.is_withheld(id)) task.result().verdict = RangeVerdict::kNotReady;
     return locate(index);
   }
   const SpillCopy& copy = record->copy;

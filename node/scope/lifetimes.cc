@@ -37,8 +37,9 @@ void Lifetimes::step(uint64_t now_ns) {
     free(*due);
   }
   const bool has_hidden_records =
-      storage_ != nullptr &&
-      (!storage_->are_all_open() || storage_->withheld().totals().objects > 0);
+      store_.withheld_count() > 0 ||
+      (storage_ != nullptr &&
+       (!storage_->are_all_open() || storage_->withheld().totals().objects > 0));
   table_.step(now_ns, {index_.is_freeing(), has_hidden_records});
   if (alone_) alone_->step(now_ns);
   if (!lists_.empty()) answer_lists(now_ns);

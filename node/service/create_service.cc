@@ -14,7 +14,7 @@ using session::Outcome;
 
 namespace {
 
-// No directory knows a withheld record, so it would grant the id, and the put would replace the
+// No directory knows a withheld object, so it would grant the id, and the put would replace the
 // earlier winner. True: the request is answered.
 bool refuse_exclusive_over_withheld(const ServiceContext& context, RequestId request,
                                     const ObjectId& id, const AttributesRef& attributes) {

@@ -16,10 +16,9 @@ Miss MissReasons::here(const ObjectId& id) {
   if (const SpillCopy* const copy = context_.find_cold(id)) return stored(*copy, false);
   if (context_.store.look_up(id)) return {Outcome::kTimeout, {}};  // it is not sealed yet
   if (context_.is_withheld(id)) {
-    return {
-        Outcome::kTimeout,
-        "this node withholds its record, which may have been deleted while it was away: start the "
-        "directory and the other nodes, or set unconfirmed_objects = serve and reload objd"};
+    return {Outcome::kTimeout,
+            "this node withholds it, since it may have been deleted while it was away: start the "
+            "directory and the other nodes, or set unconfirmed_objects = serve and reload objd"};
   }
   return {Outcome::kNotFound, evictions_.explain(id)};
 }

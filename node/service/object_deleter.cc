@@ -22,6 +22,12 @@ void ObjectDeleter::delete_up_to(const directory::Tombstone& tombstone) {
     storage->remove_withheld(id);
     tombstones_.note_removal(id);
   }
+  if (const auto held = context_.store.withheld(id); held && tombstone.covers(held->version)) {
+    context_.store.remove_withheld(id);
+    if (storage != nullptr) tombstones_.note_removal(id);  // it may be being written
+    gets_.on_withheld_gone(id);
+    context_.admission.wake();
+  }
   // A client's object has no version before it is sealed, and will get a later one.
   const auto sight = context_.store.look_up(id);
   const bool is_in_memory = sight && (sight->sealed || sight->placement.version != 0) &&
@@ -42,7 +48,7 @@ void ObjectDeleter::delete_everywhere(RequestId request, const ObjectId& id) {
   const bool has_storage = context_.storage != nullptr;
   const bool was_in_memory = has_storage && context_.store.look_up(id).has_value();
   delete_here(id, Scope::kMemoryAndStorage);
-  if (has_storage) delete_up_to(tombstone);
+  if (context_.is_withheld(id)) delete_up_to(tombstone);
   if (context_.cluster == nullptr) return answer_alone(request, tombstone, was_in_memory);
   if (!context_.cluster->remove(tombstone, context_.now_ns, context_.answer_when_done(request))) {
     context_.answer(request, session::Outcome::kLimit);

@@ -21,6 +21,9 @@ std::string blocker_text(const Blocker& blocker, const ServiceContext& context) 
     case Blocker::Why::kKept:
       if (blocker.scope == kNoScope) return "kept objects (`objctl ls` lists them)";
       return "kept objects of scope " + context.scope_text(blocker.scope);
+    case Blocker::Why::kWithheld:
+      return "withheld objects, which may have been deleted while this node was away (set "
+             "unconfirmed_objects to serve or drop, and reload objd)";
     case Blocker::Why::kPulled: return "being pulled here";
     case Blocker::Why::kSpilling: return "being written to storage";
     case Blocker::Why::kRestoring: return "being read back from storage";

@@ -62,9 +62,9 @@ struct ServiceContext {
 
   // The record of an object that is in storage and not (yet) sealed in memory. Null otherwise.
   const SpillCopy* find_cold(const ObjectId& id) const;
-  // This node has a record of the object, but does not know yet whether it was deleted.
+  // This node has the object, but does not know yet whether it was deleted.
   bool is_withheld(const ObjectId& id) const {
-    return storage != nullptr && storage->withheld().find(id) != nullptr;
+    return store.withheld(id) || (storage != nullptr && storage->withheld().find(id) != nullptr);
   }
   bool is_cold(const ObjectId& id) const { return find_cold(id) != nullptr; }
 

@@ -43,6 +43,7 @@ void Spiller::step(const CreateSpec* waiting, uint64_t now_ns) {
     if (waiting != nullptr) relieve_create(*waiting, now_ns);
     relieve_watermark(now_ns);
     relieve_table(now_ns);
+    if (store_.withheld_count() > 0) write_withheld(now_ns);
   } else if (failing_since_ns_ != kForeverNs) {
     next_step_ns_ = retry_at_ns_;
   }
@@ -69,7 +70,7 @@ uint64_t Spiller::unsafe_slots() const {
   const uint64_t clean =
       ledger.secondary.objects + ledger.spilled.objects + ledger.being_spilled.objects - delayed;
   return ledger.unsealed.objects + ledger.sealed.objects + ledger.withdrawn.objects +
-         ledger.fallback.objects - clean;
+         ledger.withheld.objects + ledger.fallback.objects - clean;
 }
 
 // One stretch at a time: what is on its way may be enough.
@@ -133,6 +134,17 @@ void Spiller::relieve_table(uint64_t now_ns) {
                        std::min<uint64_t>(unsafe - low_slots, options_.batch_objects_max), chosen_);
   begin(chosen_, false);
   note_look(now_ns, look_at_ns_);
+}
+
+// Nobody can read them, so they leave memory at once.
+void Spiller::write_withheld(uint64_t now_ns) {
+  if (!may_look(now_ns, withheld_look_at_ns_)) return;
+  for (const Placement& placement : store_.list_withheld(options_.batch_objects_max)) {
+    if (bytes_in_flight_ >= options_.in_flight_bytes_max) break;
+    if (find_write(placement.ref) == nullptr) begin(placement, false);
+  }
+  withheld_look_at_ns_ = now_ns + kLookEveryNs;
+  next_step_ns_ = std::min(next_step_ns_, withheld_look_at_ns_);
 }
 
 std::string Spiller::why_no_room() const { return waits_for_readers_ ? "" : why_stuck(); }
@@ -276,6 +288,7 @@ void Spiller::for_each_unsafe(Visit visit) const {
       if (!is_safe) visit(placement);
     }
   }
+  for (const Placement& placement : store_.list_withheld(SIZE_MAX)) visit(placement);
 }
 
 size_t Spiller::request_all() {
@@ -329,7 +342,12 @@ void Spiller::on_written(SpillCookie cookie, const Result<SpillPlace>& place, ui
   }
   counters_.written.objects++;
   counters_.written.bytes += write.bytes;
-  note_safe({write.copy, *place, write.ref, true});
+  if (store_.is_withheld(write.ref)) {
+    store_.remove_withheld(write.copy.id);
+    events_.on_withheld_safe({write.copy, *place});
+  } else {
+    note_safe({write.copy, *place, write.ref, true});
+  }
   answer_all(write.callbacks, {});
   admission_.wake();
 }

@@ -54,6 +54,8 @@ class Spiller {
     std::function<void(const SpilledObject&)> on_safe;  // durable now, and in memory still
     // Storage lacks so many bytes for this object. Returns the bytes of the records it removed.
     std::function<uint64_t(const SpillCopy&, uint64_t bytes)> on_full;
+    // A withheld object is durable now, and has left memory.
+    std::function<void(const FoundRecord&)> on_withheld_safe{};
   };
 
   // `fallback`: the fallback file, or null.
@@ -139,6 +141,7 @@ class Spiller {
   void relieve_create(const CreateSpec& waiting, uint64_t now_ns);
   void relieve_watermark(uint64_t now_ns);
   void relieve_table(uint64_t now_ns);
+  void write_withheld(uint64_t now_ns);
   bool may_write(uint64_t now_ns) const;
   bool may_look(uint64_t now_ns, uint64_t look_at_ns);
   void note_look(uint64_t now_ns, uint64_t& look_at_ns);
@@ -181,6 +184,7 @@ class Spiller {
   // one needs, the other may find something.
   uint64_t create_look_at_ns_ = 0;
   uint64_t look_at_ns_ = 0;
+  uint64_t withheld_look_at_ns_ = 0;
   bool waits_for_readers_ = false;  // the create that waits: nothing is left to write for it
   uint64_t failing_since_ns_ = kForeverNs;  // kForeverNs: it is not
   uint64_t failed_up_to_ = 0;               // what began before the last failure proves nothing

@@ -31,7 +31,8 @@ Storage::Storage(const StorageParts& parts, SpillTier& tier, const StorageOption
                     [this](const SpilledObject& object) {
                       for (RecordListener* const watcher : watchers_) watcher->on_recorded(object);
                     },
-                .on_full = std::bind_front(&Storage::evict_cache, this)}),
+                .on_full = std::bind_front(&Storage::evict_cache, this),
+                .on_withheld_safe = std::bind_front(&Storage::add_withheld, this)}),
       restorer_(
           parts.store, parts.admission, parts.arena, parts.fallback, tier, spilled_,
           options.restorer,
@@ -177,6 +178,13 @@ void Storage::withhold(const ObjectId& id) {
   spilled_.erase(id);
   remove_withheld(id);  // an older put
   withheld_.add({object.copy, object.place, {}, false});
+}
+
+void Storage::add_withheld(const FoundRecord& record) {
+  const SpilledObject* const known = withheld_.find(record.copy.id);
+  if (known != nullptr && known->copy.version < record.copy.version)
+    remove_withheld(record.copy.id);
+  add_found(record, withheld_);
 }
 
 void Storage::withhold_all() {

@@ -162,10 +162,12 @@ class Storage : public ColdStorage, public SpillCompletions, private StoreListen
   // StoreListener.
   void on_sealed(const Placement&) override {}
   void on_gone(const Placement& placement, Departure why) override;
+  void on_withheld_removed(ObjectRef ref) override { spiller_.on_removed(ref); }
   void on_relocated(const Placement& from, const Placement& to) override;
 
   void remove_superseded(const FoundRecord& record);
   void add_found(const FoundRecord& record, SpilledObjects& to);
+  void add_withheld(const FoundRecord& record);
   void serve_found(const FoundRecord& record);
   void forget(const ObjectId& id);
   uint64_t evict_cache(const SpillCopy& waiting, uint64_t bytes);

@@ -253,6 +253,7 @@ std::string cluster_summary(Cluster& cluster, uint64_t now_ns) {
                   {"drain", json_of(replication.drain_status())},
                   {"replicas", replicas_json(replication)},
                   {"tombstones", objects.deletes().tombstones()},
+                  {"withheld_objects", objects.deletes().review().withheld()},
                   {"unconfirmed_dropped", objects.deletes().review().dropped()},
                   {"pulls", objects.pulls().running_pulls()},
                   {"wanted_objects", objects.pulls().wanted_objects()},

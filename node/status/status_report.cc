@@ -36,6 +36,7 @@ Json json_of(const Ledger& ledger, const Holding& held) {
           {"being_spilled", json_of(ledger.being_spilled)},
           {"spilled", json_of(ledger.spilled)},
           {"withdrawn", json_of(ledger.withdrawn)},
+          {"withheld", json_of(ledger.withheld)},
           {"reserve", json_of(ledger.reserve)},
           {"reserve_capacity_bytes", ledger.reserve_capacity_bytes},
           {"fallback", json_of(ledger.fallback)},
@@ -58,11 +59,12 @@ Json table_json(const StatusSources& sources) {
   const ControlHeader& control = sources.control;
   const double segment_bytes = static_cast<double>(control.slots_offset) +
                                static_cast<double>(control.slot_count) * sizeof(Slot);
-  return {{"objects", ledger.unsealed.objects + ledger.sealed.objects + ledger.withdrawn.objects +
-                          ledger.reserve.objects + ledger.fallback.objects},
-          {"objects_max", control.slot_count},
-          {"bytes_per_object", segment_bytes / control.slot_count},
-          {"pages", sources.table_pages}};
+  return {
+      {"objects", ledger.unsealed.objects + ledger.sealed.objects + ledger.withdrawn.objects +
+                      ledger.withheld.objects + ledger.reserve.objects + ledger.fallback.objects},
+      {"objects_max", control.slot_count},
+      {"bytes_per_object", segment_bytes / control.slot_count},
+      {"pages", sources.table_pages}};
 }
 
 double seconds_between(uint64_t from_ns, uint64_t to_ns) {
@@ -91,6 +93,7 @@ const char* why_text(Blocker::Why why) {
     case Blocker::Why::kRestoring: return "restoring";
     case Blocker::Why::kUnspilled: return "unspilled";
     case Blocker::Why::kKept: return "kept";
+    case Blocker::Why::kWithheld: return "withheld";
   }
   return "unknown";
 }

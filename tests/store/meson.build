@@ -22,6 +22,7 @@ gtest_programs += {
     'store_listener',
     'system_memory',
     'table_view',
+    'withholding',
   ],
   'dependencies': store_dep,
   'options': {'suite': 'unit', 'timeout': 120},

@@ -24,7 +24,7 @@ SAMPLE = re.compile(rf"({NAME})(?:\{{({LABEL}(?:,{LABEL})*)\}})? (\S+)")
 ELSEWHERE = {"pid", "blockers", "sessions", "config", "cluster.node", "cluster.downgrades.last", "cluster.drain",
              "get_latency", "cluster.traffic"}
 OTHER_NAMES = {"cluster.downgrades.count": "cluster_downgrades"}
-ACCOUNTS = {"unsealed", "sealed", "withdrawn", "reserve", "fallback"}
+ACCOUNTS = {"unsealed", "sealed", "withdrawn", "withheld", "reserve", "fallback"}
 
 
 def parse(page):

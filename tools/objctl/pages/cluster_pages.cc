@@ -193,6 +193,15 @@ std::string record_line(const Json& record) {
 
 }  // namespace
 
+std::string withheld_lines(const Json& section) {
+  const uint64_t withheld = as_count(field(section, "withheld_objects")).value_or(0);
+  if (withheld == 0) return "";
+  return fmt::format(
+      "          WITHHELD: {} objects may have been deleted while this node was away;\n"
+      "          see unconfirmed_objects in objd.conf(5)\n",
+      withheld);
+}
+
 std::string cluster_lines(const Json& status) {
   const Json& cluster = field(status, "cluster");
   if (!cluster.is_object()) return "";
@@ -205,7 +214,8 @@ std::string cluster_lines(const Json& status) {
       as_text(field(cluster, "transport")), downgrade_line(field(cluster, "downgrades")),
       directory_text(cluster), count_cell(field(cluster, "pulls")),
       count_cell(field(cluster, "wanted_objects")), size_cell(field(cluster, "in_flight_bytes")),
-      count_cell(field(cluster, "reads_in_flight")), replica_lines(cluster));
+      count_cell(field(cluster, "reads_in_flight")),
+      replica_lines(cluster) + withheld_lines(cluster));
 }
 
 std::string nodes_page(const Json& report) {

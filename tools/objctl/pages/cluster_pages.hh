@@ -14,6 +14,8 @@ namespace objctl {
 
 // The "cluster" part of the status report. Empty if this node is alone.
 std::string cluster_lines(const Json& status);
+// Of the report's section on the cluster or on storage. Empty: the node withholds nothing.
+std::string withheld_lines(const Json& section);
 
 // The nodes that the directory knows, by number.
 std::string nodes_page(const Json& report);

@@ -38,8 +38,8 @@ constexpr std::array<FieldMetric, 3> kTableMetrics = {{
 }};
 
 // Each object is in one of them.
-constexpr std::array<const char*, 5> kLedgerAccounts = {"unsealed", "sealed", "withdrawn",
-                                                        "reserve", "fallback"};
+constexpr std::array<const char*, 6> kLedgerAccounts = {"unsealed", "sealed",  "withdrawn",
+                                                        "withheld", "reserve", "fallback"};
 
 constexpr std::array<FieldMetric, 2> kLedgerMetrics = {{
     {"reserve_capacity_bytes", "objd_ledger_reserve_capacity_bytes",
@@ -148,7 +148,7 @@ constexpr std::array<FieldMetric, 7> kReplicaMetrics = {{
     {"released", "objd_cluster_replicas_released_total", "Surplus copies that it gave up."},
 }};
 
-constexpr std::array<FieldMetric, 12> kClusterMetrics = {{
+constexpr std::array<FieldMetric, 13> kClusterMetrics = {{
     {"draining", "objd_cluster_draining", "1 if this node is draining or drained, else 0."},
     {"address_guarded", "objd_cluster_address_guarded",
      "1 if strangers can do no harm at the address of objd, else 0."},
@@ -159,6 +159,8 @@ constexpr std::array<FieldMetric, 12> kClusterMetrics = {{
     {"reports_refused", "objd_cluster_reports_refused_total",
      "Reports that the directory did not take."},
     {"tombstones", "objd_cluster_tombstones", "Deletes that this node keeps in its journal."},
+    {"withheld_objects", "objd_cluster_withheld_objects",
+     "Objects in memory or storage that are not served, because they may have been deleted."},
     {"unconfirmed_dropped", "objd_cluster_unconfirmed_dropped_total",
      "Objects that it dropped because they may have been deleted while it was away."},
     {"pulls", "objd_cluster_pulls", "Objects that are being brought here."},

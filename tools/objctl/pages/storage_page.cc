@@ -5,6 +5,7 @@
 
 #include "tools/objctl/term/columns.hh"
 #include "tools/objctl/term/size_text.hh"
+#include "tools/objctl/pages/cluster_pages.hh"
 #include "tools/objctl/pages/status_tables.hh"
 
 namespace objctl {
@@ -23,12 +24,6 @@ std::string summary(const Json& storage) {
     text += fmt::format("          {} cache objects evicted from storage ({})\n",
                         count_cell(field(storage, "evicted_objects")),
                         size_cell(field(storage, "evicted_bytes")));
-  }
-  if (const uint64_t withheld = as_count(field(storage, "withheld_objects")).value_or(0)) {
-    text += fmt::format(
-        "          WITHHELD: {} objects may have been deleted while this node was away;\n"
-        "          see unconfirmed_objects in objd.conf(5)\n",
-        withheld);
   }
   const Json& trouble = field(storage, "trouble");
   if (trouble.is_string() && !trouble.get_ref<const std::string&>().empty()) {
@@ -58,7 +53,7 @@ std::string storage_lines(const Json& status) {
 }
 
 std::string storage_page(const Json& storage) {
-  std::string page = summary(storage);
+  std::string page = summary(storage) + withheld_lines(storage);
   page += fmt::format(
       "          since the start: {} objects written ({}), {} read back ({}), {} damaged\n",
       count_cell(field(storage, "spilled_objects")), size_cell(field(storage, "spilled_bytes")),
