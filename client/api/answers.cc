@@ -104,6 +104,7 @@ Status report(const Operation& operation) {
   if (order.kind == Order::Kind::kDrain && status != OBJ_EDISCONNECTED && status != OBJ_EREADONLY) {
     return fail(status, "%s", detail != nullptr ? detail : "the drain has not completed");
   }
+  if (order.kind == Order::Kind::kForget && detail != nullptr) return fail(status, "%s", detail);
   if (detail != nullptr && is_explained_by_detail(order, status)) {
     return fail(status, "object %s: %s", id, detail);
   }
@@ -143,7 +144,7 @@ Status report(const Operation& operation) {
 }
 
 Status report_silence(const Order& order) {
-  if (order.kind == Order::Kind::kDrain) {
+  if (order.kind == Order::Kind::kDrain || order.kind == Order::Kind::kForget) {
     return fail(OBJ_EUNAVAILABLE, "objd does not answer (stopped or overloaded?)");
   }
   const bool has_id = order.kind != Order::Kind::kSeal && order.kind != Order::Kind::kAbort;

@@ -185,6 +185,12 @@ int obj_push(obj_client* client, const obj_id* id, uint32_t node) {
               [&](Client& session) { return obj::client::push(session, id_of(*id), node); });
 }
 
+int obj_forget_node(obj_client* client, uint32_t node) {
+  if (client == nullptr) return null_argument("obj_forget_node");
+  if (node == 0) return fail(OBJ_EINVAL, "obj_forget_node: no node has the number 0");
+  return with(client, [&](Client& session) { return obj::client::forget_node(session, node); });
+}
+
 int obj_drain_start(obj_client* client) {
   if (client == nullptr) return null_argument("obj_drain_start");
   return with(client, [&](Client& session) {

@@ -71,6 +71,17 @@ Status push(Client& client, const ObjectId& id, uint32_t node) {
   return finished ? OBJ_OK : finished.error();
 }
 
+Status forget_node(Client& client, uint32_t node) {
+  // An older objd would end the session.
+  if (const Status status = client.require(session::kFeatureUnsupported, "obj_forget_node()")) {
+    return status;
+  }
+  Order order{Order::Kind::kForget};
+  order.node = node;
+  const auto finished = run(client, order);
+  return finished ? OBJ_OK : finished.error();
+}
+
 Status drain(Client& client, session::DrainAction action, int32_t timeout_ms) {
   Order order{Order::Kind::kDrain};
   order.drain = action;

@@ -16,6 +16,7 @@ namespace obj::client {
 [[nodiscard]] Status prefetch(Client& client, std::span<const obj_id> ids, int32_t timeout_ms);
 
 [[nodiscard]] Status push(Client& client, const ObjectId& id, uint32_t node);
+[[nodiscard]] Status forget_node(Client& client, uint32_t node);
 Status drain(Client& client, session::DrainAction action, int32_t timeout_ms);
 
 }  // namespace obj::client

@@ -40,6 +40,7 @@ RequestOp first_request_of(Order::Kind kind, bool is_staged) {
     case Order::Kind::kCloseScope: return RequestOp::kCloseScope;
     case Order::Kind::kEndScope: return RequestOp::kEndScope;
     case Order::Kind::kDrain: return RequestOp::kDrain;
+    case Order::Kind::kForget: return RequestOp::kForget;
     case Order::Kind::kReadRanges: return RequestOp::kReadRanges;
     case Order::Kind::kCallAdd: return RequestOp::kCallAdd;
     case Order::Kind::kCallWait: return RequestOp::kCallWait;
@@ -172,6 +173,7 @@ Request Operation::request(uint64_t now_ns) const {
     case RequestOp::kReadRanges:
       request.ranges = {remaining_ms(order_.deadline_ns, now_ns), order_.lane, order_.count};
       break;
+    case RequestOp::kForget:
     case RequestOp::kPush: request.push.node = order_.node; break;
     case RequestOp::kOpenScope:
     case RequestOp::kCloseScope:
@@ -228,6 +230,7 @@ Operation::Next Operation::on_completion(const Completion& completion, const Ext
     case RequestOp::kUnpin:
     case RequestOp::kPrefetch:
     case RequestOp::kPush:
+    case RequestOp::kForget:
     case RequestOp::kDrain:
     case RequestOp::kReadRanges:
     case RequestOp::kSpill:

@@ -56,6 +56,7 @@ struct Order {
     kCloseScope,
     kEndScope,
     kDrain,
+    kForget,
     kReadRanges,
     kCallAdd,
     kCallWait,
@@ -91,7 +92,7 @@ struct Order {
   uint32_t member = 0;            // kGet: the object's place in that call
   GetHints hints{};               // kGet, kCallAdd
   uint32_t lookups = 0;           // kLookup: its ids; `out` takes as many session::Presence
-  uint32_t node = 0;              // kPush: the target
+  uint32_t node = 0;              // kPush, kForget
   uint32_t lane = 0;              // kReadRanges
   uint32_t count = 0;
   session::DrainAction drain{};                  // kDrain

@@ -55,6 +55,7 @@ enum class RequestOp : uint16_t {
   kCloseScope = 25,
   kEndScope = 26,  // answered when all connected nodes have freed its objects
   kDrain = 30,
+  kForget = 31,      // answered when the leader has removed that member
   kReadRanges = 32,  // answered when each range in the lane has a result, or at the timeout
   kLookup = 34,      // the ids are in the tag's options block, and a Presence replaces each
 };
@@ -156,7 +157,7 @@ struct Request {
     Create create;  // kCreate, kPutInline
     Object object;  // kSeal, kAbort
     Get get;        // kGet, kWait, kPrefetch, kRestore, kCall...
-    Push push;      // kPush
+    Push push;      // kPush, kForget
     Cancel cancel;
     Ranges ranges;
     Scope scope;

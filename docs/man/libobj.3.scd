@@ -257,6 +257,7 @@ int obj_push(struct obj_client *client, const struct obj_id *id,
 int obj_drain_start(struct obj_client *client);
 int obj_drain_wait(struct obj_client *client, int32_t timeout_ms);
 int obj_drain_cancel(struct obj_client *client);
+int obj_forget_node(struct obj_client *client, uint32_t node);
 ```
 
 *obj_prefetch*() fetches objects from other nodes or from this node's storage in the background, at a lower priority
@@ -275,6 +276,9 @@ does. It returns at once, with OBJ_EUNAVAILABLE if the node is not in a cluster.
 *obj_drain_wait*() returns 0 when the node can be stopped without loss, and OBJ_ETIMEOUT while the drain continues. After
 OBJ_ENOMEM (the other nodes lack room), OBJ_EUNAVAILABLE or OBJ_ECANCELLED, nothing is lost and the node takes puts again.
 *obj_drain_cancel*() ends a drain, also a complete one, and returns 0 if there is none.
+
+*obj_forget_node*() removes a dead node from the cluster, as *objctl forget* does. It returns OBJ_EUNAVAILABLE if that node
+is alive or no member, or if no leader answers.
 
 # LOOKUPS
 

@@ -25,7 +25,7 @@ bool is_one_of(const Operation& operation) {
 
 bool needs_write_access(const Operation& operation) {
   return is_one_of<op::Create, op::PutInline, op::Delete, op::Pin, op::Unpin, op::Spill, op::Drain,
-                   op::OpenScope, op::CloseScope, op::EndScope>(operation);
+                   op::Forget, op::OpenScope, op::CloseScope, op::EndScope>(operation);
 }
 
 template <class Put>
@@ -96,6 +96,7 @@ void Dispatcher::handle(const Caller& caller, uint32_t tag, const Operation& ope
       [&](const op::Unpin& args) { unpin(request, args); },
       [&](const op::Push& args) { push(request, args); },
       [&](const op::Drain& args) { drain_.handle(request, args); },
+      [&](const op::Forget& args) { forget(request, args); },
       [&](const op::ReadRanges& args) {
         if (ranges_ == nullptr) return context_.answer(request, Outcome::kUnavailable);
         ranges_->read(request, args, *caller.range_lanes, now_ns);
@@ -178,6 +179,14 @@ void Dispatcher::push(RequestId request, const op::Push& push) {
   const auto started = context_.cluster->push(push.id, push.node, context_.now_ns,
                                               context_.answer_when_done(request));
   if (!started) context_.answer(request, Outcome::kLimit);
+}
+
+void Dispatcher::forget(RequestId request, const op::Forget& forget) {
+  if (context_.cluster == nullptr) {
+    return context_.answer(request, Outcome::kUnavailable, kNoClusterText);
+  }
+  (void)forget;
+  context_.answer(request, Outcome::kUnsupported);
 }
 
 void Dispatcher::spill(RequestId request, const op::Spill& spill) {

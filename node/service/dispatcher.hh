@@ -93,6 +93,7 @@ class Dispatcher {
   void cancel(SessionId session, const op::Cancel& cancel);
   void unpin(RequestId request, const op::Unpin& unpin);
   void push(RequestId request, const op::Push& push);
+  void forget(RequestId request, const op::Forget& forget);
   void spill(RequestId request, const op::Spill& spill);
   void answer_stats();
   void answer_stat(const PendingStat& stat, const std::optional<ObjectDescription>& description);

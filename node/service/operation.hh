@@ -106,6 +106,9 @@ struct Drain {
   session::DrainAction action;
   int32_t timeout_ms;
 };
+struct Forget {
+  uint32_t node;
+};
 struct ReadRanges {
   uint32_t lane;
   uint32_t count;
@@ -136,11 +139,11 @@ struct Unsupported {};
 
 }  // namespace op
 
-using Operation =
-    std::variant<op::Create, op::PutInline, op::Seal, op::Abort, op::Get, op::Wait, op::Delete,
-                 op::Pin, op::Unpin, op::Stat, op::Lookup, op::Cancel, op::Prefetch, op::Push,
-                 op::Drain, op::ReadRanges, op::Spill, op::Restore, op::CallAdd, op::CallWait,
-                 op::CallEnd, op::OpenScope, op::CloseScope, op::EndScope, op::Unsupported>;
+using Operation = std::variant<op::Create, op::PutInline, op::Seal, op::Abort, op::Get, op::Wait,
+                               op::Delete, op::Pin, op::Unpin, op::Stat, op::Lookup, op::Cancel,
+                               op::Prefetch, op::Push, op::Drain, op::Forget, op::ReadRanges,
+                               op::Spill, op::Restore, op::CallAdd, op::CallWait, op::CallEnd,
+                               op::OpenScope, op::CloseScope, op::EndScope, op::Unsupported>;
 
 // Checks a request against the session's layout. `request` is a private copy: the client can change
 // the original at any time. kInvalid, `where` naming the field, is a breach of the protocol.

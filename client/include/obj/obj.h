@@ -405,6 +405,14 @@ int obj_drain_wait(struct obj_client *client, int32_t timeout_ms);
 /* End a drain, also a complete one: the node takes puts again. 0 if there is none. */
 int obj_drain_cancel(struct obj_client *client);
 
+/*
+ * obj_forget_node() -- remove a dead node from the cluster, so that nothing is stored for it.
+ *
+ * If it returns, it withholds the objects that no other node has. OBJ_EUNAVAILABLE: that node is
+ * alive or no member, this node is alone, or no leader answers; the message says which.
+ */
+int obj_forget_node(struct obj_client *client, uint32_t node);
+
 /* ---- lookups and tickets -------------------------------------------------------------------- */
 
 /* Where the nearest copy of an object is. */

@@ -229,6 +229,7 @@ std::optional<Completion> FakeDaemon::own_answer(const Request& request) {
     case RequestOp::kCloseScope:
     case RequestOp::kEndScope:
     case RequestOp::kDrain:
+    case RequestOp::kForget:
     case RequestOp::kPush: return completion_of(request, Outcome::kOk);
     case RequestOp::kReadRanges:
     case RequestOp::kCancel: break;
