@@ -15,6 +15,7 @@
 //   bool, enum          one byte; an enum names its greatest value kLast
 //   string, vector      the length or count as u16, then the bytes or elements
 //   array               the elements
+//   AttributesRef       as write_attributes() has it
 //   optional            a flag, then the value if there is one
 //   struct              the length of its fields as u16, then the fields
 //   batch               for each message its index in a variant as u8, then the struct
@@ -36,6 +37,7 @@
 #include <variant>
 #include <vector>
 
+#include "base/attributes.hh"
 #include "base/byte_codec.hh"
 #include "base/check.hh"
 #include "base/object_id.hh"
@@ -66,6 +68,8 @@ void write_field(ByteWriter& out, const T& value) {
     out.raw(std::as_bytes(std::span(&value, 1)));
   } else if constexpr (std::same_as<T, std::string>) {
     out.text(value);
+  } else if constexpr (std::same_as<T, AttributesRef>) {
+    write_attributes(value, out);
   } else if constexpr (requires { value.has_value(); }) {
     out.flag(value.has_value());
     if (value) write_field(out, *value);
@@ -97,6 +101,8 @@ void read_field(ByteReader& in, T& value) {
     value = in.fixed<T>();
   } else if constexpr (std::same_as<T, std::string>) {
     value = in.text();
+  } else if constexpr (std::same_as<T, AttributesRef>) {
+    value = read_attributes(in);
   } else if constexpr (requires { value.has_value(); }) {
     if (in.flag()) read_field(in, value.emplace());
   } else if constexpr (IsArray<T>) {

@@ -28,18 +28,21 @@ void write_listed(const ListedObject& object, ByteWriter& out) {
   out.u32(object.copies).u64(object.generation).u64(object.version);
   write_attributes(object.attributes, out);
   out.text(object.scope_name);
+  if (object.state == ListedState::kLost) out.u32(object.last_node);
 }
 
 ListedObject read_listed(ByteReader& in) {
-  return {.id = in.id(),
-          .state = in.choice(ListedState::kSpilled),
-          .data_bytes = in.u64(),
-          .metadata_bytes = in.u32(),
-          .copies = in.u32(),
-          .generation = in.u64(),
-          .version = in.u64(),
-          .attributes = read_attributes(in),
-          .scope_name = in.text()};
+  ListedObject object{.id = in.id(),
+                      .state = in.choice(ListedState::kLast),
+                      .data_bytes = in.u64(),
+                      .metadata_bytes = in.u32(),
+                      .copies = in.u32(),
+                      .generation = in.u64(),
+                      .version = in.u64(),
+                      .attributes = read_attributes(in),
+                      .scope_name = in.text()};
+  if (object.state == ListedState::kLost) object.last_node = in.u32();
+  return object;
 }
 
 }  // namespace
@@ -66,6 +69,8 @@ void write_query(const ListQuery& query, ByteWriter& out) {
   if (query.prefix) out.text(*query.prefix);
   write_cursor(query.from, out);
   out.u32(query.count_max);
+  // Release 0.1 has no such field.
+  if (query.selection != ListSelection::kAll) out.choice(query.selection);
 }
 
 ListQuery read_query(ByteReader& in) {
@@ -76,6 +81,9 @@ ListQuery read_query(ByteReader& in) {
   query.from = read_cursor(in);
   query.count_max = in.u32();
   if (query.count_max == 0) in.fail();
+  if (in.left() == 0) return query;
+  query.selection = in.choice(ListSelection::kLast);
+  if (query.selection == ListSelection::kAll) in.fail();
   return query;
 }
 

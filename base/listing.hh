@@ -1,13 +1,15 @@
 // SPDX-License-Identifier: Apache-2.0
 // base/listing.hh -- the query for one page of a list of objects, and the page.
 //
-// A client asks its node, and the node asks its directory, in the same encoding.
+// A client asks its node in the released encoding of write_query() and write_page(). The node asks
+// its directory in that of base/fields.hh.
 #pragma once
 
 #include <cstddef>
 #include <cstdint>
 #include <optional>
 #include <string>
+#include <tuple>
 #include <vector>
 
 #include "base/attributes.hh"
@@ -19,7 +21,10 @@ namespace obj {
 
 // A list has two parts. A node lists its memory and then its storage; a directory lists the named
 // objects and then the others.
-enum class ListPart : uint8_t { kFirst, kSecond, kEnd };
+enum class ListPart : uint8_t { kFirst, kSecond, kEnd, kLast = kEnd };
+
+// Only a directory lists anything but kAll.
+enum class ListSelection : uint8_t { kAll, kLost, kUnderReplicated, kLast = kUnderReplicated };
 
 struct ListCursor {
   ListPart part = ListPart::kFirst;
@@ -27,6 +32,8 @@ struct ListCursor {
   uint64_t epoch = 0;     // of the directory whose table that is
   std::string after{};    // names up to this one are left out
 
+  static auto fields(auto& m) { return std::tie(m.part, m.position, m.epoch, m.after); }
+  bool is_valid() const { return after.size() <= kNameBytesMax; }
   friend bool operator==(const ListCursor&, const ListCursor&) = default;
 };
 
@@ -36,13 +43,16 @@ struct ListQuery {
   std::optional<std::string> prefix{};  // only objects whose name begins with it
   ListCursor from{};
   uint32_t count_max = 1;  // not 0
+  ListSelection selection = ListSelection::kAll;
 
+  static auto fields(auto& m) { return std::tie(m.prefix, m.from, m.count_max, m.selection); }
+  bool is_valid() const { return count_max > 0 && (!prefix || prefix->size() <= kNameBytesMax); }
   // Whether the list has an object of this name, which is empty for an unnamed one.
   bool admits(const std::string& name) const;
   friend bool operator==(const ListQuery&, const ListQuery&) = default;
 };
 
-enum class ListedState : uint8_t { kCreating, kSealed, kSpilled };
+enum class ListedState : uint8_t { kCreating, kSealed, kSpilled, kLost, kLast = kLost };
 
 struct ListedObject {
   ObjectId id;
@@ -54,7 +64,12 @@ struct ListedObject {
   Version version = 0;
   AttributesRef attributes{};
   std::string scope_name{};  // the node adds it
+  uint32_t last_node = 0;    // of a lost object
 
+  static auto fields(auto& m) {
+    return std::tie(m.id, m.state, m.data_bytes, m.metadata_bytes, m.copies, m.version,
+                    m.attributes, m.last_node);
+  }
   friend bool operator==(const ListedObject&, const ListedObject&) = default;
 };
 
@@ -65,6 +80,7 @@ struct ListPage {
   Version now = 0;          // the node adds it
   std::vector<ListedObject> objects{};
 
+  static auto fields(auto& m) { return std::tie(m.error, m.next, m.is_ordered, m.objects); }
   friend bool operator==(const ListPage&, const ListPage&) = default;
 };
 

@@ -7,6 +7,11 @@
 #include <spdlog/sinks/stdout_sinks.h>
 #include <spdlog/spdlog.h>
 
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include <array>
+#include <cstdlib>
 #include <cstring>
 #include <memory>
 #include <vector>
@@ -24,9 +29,33 @@ spdlog::level::level_enum spdlog_level(Level level) {
   return spdlog::level::err;
 }
 
-spdlog::sink_ptr with_our_format(spdlog::sink_ptr sink) {
-  sink->set_formatter(std::make_unique<spdlog::pattern_formatter>("%Y-%m-%dT%H:%M:%S.%eZ %l %v",
-                                                                  spdlog::pattern_time_type::utc));
+// systemd names the stream that leads to its journal as "device:inode".
+bool is_stderr_the_journal() {
+  const char* const stream = std::getenv("JOURNAL_STREAM");
+  struct stat status{};
+  return stream != nullptr && ::fstat(STDERR_FILENO, &status) == 0 &&
+         std::to_string(status.st_dev) + ":" + std::to_string(status.st_ino) == stream;
+}
+
+// The journal takes a line's priority from this prefix, and removes it. See sd-daemon(3).
+class PriorityPrefix : public spdlog::custom_flag_formatter {
+ public:
+  void format(const spdlog::details::log_msg& line, const std::tm& /*time*/,
+              spdlog::memory_buf_t& out) override {
+    constexpr std::string_view kByLevel = "7764322";
+    const std::array prefix{'<', kByLevel.at(static_cast<size_t>(line.level)), '>'};
+    out.append(prefix.data(), prefix.data() + prefix.size());
+  }
+  std::unique_ptr<custom_flag_formatter> clone() const override {
+    return std::make_unique<PriorityPrefix>();
+  }
+};
+
+spdlog::sink_ptr with_our_format(spdlog::sink_ptr sink, bool is_journal = false) {
+  auto formatter = std::make_unique<spdlog::pattern_formatter>(spdlog::pattern_time_type::utc);
+  formatter->add_flag<PriorityPrefix>('*').set_pattern(std::string(is_journal ? "%*" : "") +
+                                                       "%Y-%m-%dT%H:%M:%S.%eZ %l %v");
+  sink->set_formatter(std::move(formatter));
   return sink;
 }
 
@@ -34,8 +63,8 @@ spdlog::sink_ptr with_our_format(spdlog::sink_ptr sink) {
 // what changes, and the logger stays.
 const std::shared_ptr<spdlog::sinks::dist_sink_mt>& destination() {
   static const auto the_destination =
-      std::make_shared<spdlog::sinks::dist_sink_mt>(std::vector<spdlog::sink_ptr>{
-          with_our_format(std::make_shared<spdlog::sinks::stderr_sink_mt>())});
+      std::make_shared<spdlog::sinks::dist_sink_mt>(std::vector<spdlog::sink_ptr>{with_our_format(
+          std::make_shared<spdlog::sinks::stderr_sink_mt>(), is_stderr_the_journal())});
   return the_destination;
 }
 

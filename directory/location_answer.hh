@@ -16,16 +16,23 @@ enum class LookupStatus : uint8_t {
   kFound = 1,
   kUnknown = 2,
   kRetry = 3,
-  kMissing = 4,  // it is kept and has no copy, but its holder or a subscriber may bring it back
+  kMissing = 4,  // it is kept and has no copy, but its holder may return with it
   kLost = 5,     // it is kept and was declared lost
+  kAwaited = 6,  // it is lost, and a subscriber of its scope may put it again
+  kSilent = 7,   // like kMissing, of an object that is not kept
 };
+
+// The object has no copy that can be read, but it is not absent.
+inline bool may_return(LookupStatus status) {
+  return status == LookupStatus::kMissing || status == LookupStatus::kSilent;
+}
 
 inline constexpr uint32_t kCopiesShownMax = 8;
 
 // All copies shown have the same bytes. Which of many are shown differs from answer to answer.
 struct Answer {
   LookupStatus status = LookupStatus::kUnknown;
-  NodeId last_holder = kNoNode;  // only with kMissing and kLost
+  NodeId last_holder = kNoNode;  // only from kMissing on
   ObjectShape shape;             // zero unless found
   uint32_t copies_known = 0;     // 0 unless found
   uint32_t copies_shown = 0;     // min(copies_known, kCopiesShownMax)
@@ -40,6 +47,9 @@ struct Located {
   ObjectShape shape;
   uint32_t copies_known = 0;  // may be more than are listed here
   std::vector<Location> copies;
+  // Only a lookup sets these two, and only from kMissing on. There are no copies then.
+  LookupStatus status = LookupStatus::kFound;
+  NodeId last_holder = kNoNode;
 
   friend bool operator==(const Located&, const Located&) = default;
 };

@@ -6,6 +6,7 @@
 #include <cstring>
 #include <memory>
 #include <string>
+#include <utility>
 #include <vector>
 
 #include "base/listing.hh"
@@ -26,6 +27,7 @@ void copy_terminated(const std::string& text, char (&to)[Size]) {
 
 uint32_t public_state(ListedState state) {
   if (state == ListedState::kCreating) return OBJ_STATE_CREATING;
+  if (state == ListedState::kLost) return OBJ_STATE_LOST;
   return state == ListedState::kSealed ? OBJ_STATE_SEALED : OBJ_STATE_SPILLED;
 }
 
@@ -50,7 +52,7 @@ void fill_entry(const ListedObject& object, Version now, obj_entry& entry) {
                 (attributes->is_exclusive ? OBJ_PUT_EXCLUSIVE : 0);
   entry.replicas = attributes->replicas;
   entry.copies = object.copies;
-  entry.reserved = 0;
+  entry.last_node = object.last_node;
   entry.ttl_ms = ttl_left_ms(object, now);
   copy_terminated(object.scope_name, entry.scope);
   copy_terminated(attributes->name, entry.name);
@@ -82,6 +84,18 @@ void move_cursor(obj_cursor& cursor, const ListPage& page) {
   cursor.private_[0] = uint64_t{static_cast<uint8_t>(page.next.part)} << 32 | page.next.position;
   cursor.private_[1] = page.next.epoch;
   copy_terminated(page.next.after, cursor.after);
+}
+
+// Takes the flags that select objects out of `flags`.
+OrStatus<ListSelection> take_selection(uint32_t& flags) {
+  const uint32_t chosen = flags & (OBJ_LIST_LOST | OBJ_LIST_UNDER_REPLICATED);
+  flags &= ~chosen;
+  if (chosen == 0) return ListSelection::kAll;
+  if (!std::has_single_bit(chosen) || (flags & OBJ_CLUSTER) == 0) {
+    return std::unexpected(fail(
+        OBJ_EINVAL, "pass one of OBJ_LIST_LOST and OBJ_LIST_UNDER_REPLICATED, with OBJ_CLUSTER"));
+  }
+  return chosen == OBJ_LIST_LOST ? ListSelection::kLost : ListSelection::kUnderReplicated;
 }
 
 OrStatus<ListPage> fetch_page(Client& client, OrStatus<ListQuery> query, uint32_t flags) {
@@ -132,7 +146,11 @@ int obj_list_entries(obj_client* client, const char* prefix, uint32_t flags, obj
   if (any_null(client, cursor, entries, count)) return null_argument("obj_list_entries");
   if (capacity == 0) return fail(OBJ_EINVAL, "obj_list_entries: the capacity is 0");
   return with(client, [&](Client& session) -> int {
-    const auto page = fetch_page(session, query_at(*cursor, prefix, capacity), flags);
+    const auto selection = take_selection(flags);
+    if (!selection) return selection.error();
+    auto query = query_at(*cursor, prefix, capacity);
+    if (query) query->selection = *selection;
+    const auto page = fetch_page(session, std::move(query), flags);
     if (!page) return page.error();
     *count = page->objects.size();
     for (size_t i = 0; i < *count; i++) fill_entry(page->objects[i], page->now, entries[i]);

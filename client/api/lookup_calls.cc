@@ -51,6 +51,8 @@ class LookupRun {
     for (const size_t index : indices) found_[index].status = status;
     return status;
   }
+  // A silent node that has one of the objects, or 0.
+  uint32_t silent_node() const { return silent_node_; }
 
  private:
   // Starts as many requests as there are tags for, and at least one.
@@ -94,7 +96,13 @@ class LookupRun {
       if (status == OBJ_OK) answered += operation->order().lookups;
       progress.recycle(*operation);
     }
-    for (size_t i = 0; i < answered; i++) found_[indices[i]] = presence_from(answers_[i]);
+    for (size_t i = 0; i < answered; i++) {
+      const session::Presence& answer = answers_[i];
+      found_[indices[i]] = presence_from(answer);
+      if (answer.place == session::Place::kUnknown && answer.metadata_bytes != 0) {
+        silent_node_ = answer.metadata_bytes;
+      }
+    }
     indices = indices.subspan(answered);
     return status;
   }
@@ -106,6 +114,7 @@ class LookupRun {
   std::vector<session::Presence> answers_;  // of the window
   std::vector<Operation*> asked_;
   Waiter waiter_;
+  uint32_t silent_node_ = 0;
 };
 
 }  // namespace
@@ -125,10 +134,18 @@ Status look_up(Client& client, std::span<const obj_id> ids, int32_t timeout_ms,
     }
   }
   if (misses.empty()) return OBJ_OK;
-  const Status status = LookupRun(client, ids, timeout_ms, found).run(misses);
+  LookupRun lookups(client, ids, timeout_ms, found);
+  const Status status = lookups.run(misses);
   if (status != OBJ_OK) return status;
   const auto unknown = std::ranges::count(found, int32_t{OBJ_ETIMEOUT}, &obj_presence::status);
   if (unknown == 0) return OBJ_OK;
+  if (lookups.silent_node() != 0) {
+    return fail(
+        OBJ_ETIMEOUT,
+        "obj_lookup: it is unknown whether %zu of %zu objects exist: node %u is silent, and "
+        "may still return with its objects (node_loss_timeout_s)",
+        static_cast<size_t>(unknown), ids.size(), lookups.silent_node());
+  }
   return fail(OBJ_ETIMEOUT,
               "obj_lookup: it is unknown whether %zu of %zu objects exist: the time was too short, "
               "or the directory is unreachable or rebuilds (see `objctl status`)",

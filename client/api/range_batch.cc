@@ -111,8 +111,9 @@ void RangeBatch::note_holder(Object& object, const session::RangeResult& result,
   if (result.verdict == RangeVerdict::kAbsent) {
     if (object.absent_since_ns == 0) object.absent_since_ns = now_ns;
     if (now_ns - object.absent_since_ns >= kDeathIsToldNs) object.holder = {};
-  } else if (result.verdict == RangeVerdict::kMissing || result.verdict == RangeVerdict::kLost) {
-    object.holder = {};  // a kept object is absent only after a delete
+  } else if (result.verdict == RangeVerdict::kMissing || result.verdict == RangeVerdict::kLost ||
+             result.verdict == RangeVerdict::kSilent) {
+    object.holder = {};  // the directory judges that holder
   } else if (result.holder.node != 0) {
     object.holder = result.holder;
     object.absent_since_ns = 0;

@@ -54,6 +54,7 @@ std::string range_failure_text(RangeBatch::Failure failure) {
     case kHolderDied: return "its last holder, " + holder + ", has died or stopped";
     case kUnreadable: return "the storage of " + holder + " does not answer or cannot read it";
     case kDamaged: return "its record in storage is damaged, as read by " + holder;
+    case kSilent: return "its last copy was on " + holder + ", which may still return with it";
     case kMissing:
       return "its last copy was on " + holder + "; it has not returned, nor was it put again";
     case kLost:

@@ -87,7 +87,8 @@ enum class Place : uint32_t {
   kSharedStorage,
 };
 
-// What a kLookup found for one id.
+// What a kLookup found for one id. With Place::kUnknown, metadata_bytes is the node that has the
+// object and is silent, or 0.
 struct Presence {
   uint64_t data_bytes = 0;        // 0
   uint32_t metadata_bytes = 0;    // 8

@@ -539,6 +539,10 @@ OBJ_CLUSTER they ask the directory, unless the node is alone.
 if that is NULL, it also lists unnamed objects. Start with a cursor of all zeros, and call again until its field _done_
 is set. Any page may be empty.
 
+With OBJ_CLUSTER, the flag OBJ_LIST_LOST lists the kept objects that have no copy left, in no order. Their state is
+OBJ_STATE_LOST, and _last_node_ is the node of their last copy. OBJ_LIST_UNDER_REPLICATED lists only the objects that
+fewer nodes keep than their puts asked for.
+
 The directory lists named objects by ascending name, and then the unnamed ones; the cursor's field _ordered_ is then set.
 A node lists in no order, and may repeat an object that it spills meanwhile. To skip all names up to one, copy that name
 into the cursor's field _after_ before the first call. A listing waits up to 8 s for a directory that is rebuilding or

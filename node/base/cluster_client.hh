@@ -25,6 +25,7 @@ enum class Availability : uint8_t {
   kInMemory,
   kUnknown,  // the directory has not answered yet, or is unreachable
   kSpilled,  // only in storage
+  kSilent,   // its last holder is silent, and may return with it
 };
 
 // Hears whether an exclusive put may be sealed. Returns the version that it sealed, or 0.
@@ -45,7 +46,7 @@ class ClusterClient {
   virtual void cancel(BundleId bundle) = 0;
   virtual Availability availability(const ObjectId& id) = 0;
 
-  // A sentence if the last copy of the kept object is missing or lost; otherwise empty.
+  // A sentence if the last copy of the object is missing or lost; otherwise empty.
   virtual std::string explain_loss(const ObjectId& id) const = 0;
 
   // Asks for the right to seal an exclusive put. `done` is called once, never from inside this

@@ -17,7 +17,8 @@ namespace obj {
 class Locator {
  public:
   static constexpr size_t kIdsMax = 128;
-  // One entry for each id, in order. Place::kUnknown: the directory is rebuilding.
+  // One entry for each id, in order. Place::kUnknown: the directory is rebuilding, or the holder is
+  // silent.
   using Found = std::function<void(std::span<const session::Presence>)>;
 
   virtual ~Locator() = default;

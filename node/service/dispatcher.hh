@@ -74,6 +74,7 @@ class Dispatcher {
   bool hides_deadline() const { return are_extras_idle() && extras_deadline_ns() != kForeverNs; }
 
   const ServiceCounters& counters() const { return context_.counters; }
+  uint64_t evicted_primaries() const { return gets_.evicted_primaries(); }
   std::string scope_text(ScopeId scope) const { return context_.scope_text(scope); }
   size_t waiting_creates() const { return context_.admission.waiting(); }
   const CallAdmission& call_admission() const { return gets_.admission(); }

@@ -31,6 +31,7 @@ class EvictionLog : private StoreListener {
   std::string explain(const ObjectId& id);
   // The object was deleted, so its absence needs no explanation.
   void forget(const ObjectId& id);
+  uint64_t count() const { return count_; }
 
  private:
   static constexpr uint64_t kLogEveryNs = 60'000'000'000;

@@ -69,6 +69,9 @@ class GetService : public BundleListener, public RestoreListener {
   void on_lost(const ObjectId& id, const std::string& why) override;
   void on_nowhere(const ObjectId& id, uint64_t last_get) override;
 
+  // Primary copies that were evicted without a record.
+  uint64_t evicted_primaries() const { return misses_.evicted_primaries(); }
+
   // RestoreListener.
   void on_restored(const Placement& placement) override;
   void on_restore_failed(const ObjectId& id, const Error& error, const std::string& why) override;

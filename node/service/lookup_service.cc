@@ -56,12 +56,12 @@ void LookupService::run_due() {
 
 void LookupService::ask(Batches::iterator batch) {
   const bool is_alone = context_.locator == nullptr;
-  const session::Presence elsewhere{.place = is_alone ? session::Place::kNowhere
-                                                      : session::Place::kUnknown};
   unknown_.clear();
   for (size_t i = 0; i < batch->ids.size(); i++) {
     session::Presence& presence = batch->found[i];
-    if (is_place_unknown(presence)) presence = find_here(batch->ids[i], elsewhere);
+    if (!is_place_unknown(presence)) continue;
+    if (is_alone) presence.place = session::Place::kNowhere;
+    presence = find_here(batch->ids[i], presence);
     if (is_place_unknown(presence)) unknown_.push_back(batch->ids[i]);
   }
   batch->ask_ns = context_.now_ns + kAskAgainNs;

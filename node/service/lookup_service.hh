@@ -31,7 +31,7 @@ class LookupService {
   uint64_t next_deadline_ns() const { return due_ns_; }
 
  private:
-  // While the directory rebuilds, or this node withholds a record.
+  // While the directory rebuilds, a holder is silent, or this node withholds a record.
   static constexpr uint64_t kAskAgainNs = 20'000'000;
 
   struct Request {

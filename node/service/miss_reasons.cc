@@ -33,7 +33,9 @@ Miss MissReasons::at_deadline(const ObjectId& id, bool lacks_room) {
 
 std::optional<Miss> MissReasons::nowhere(const ObjectId& id) {
   if (context_.is_withheld(id)) return std::nullopt;
-  std::string why = context_.cluster != nullptr ? context_.cluster->explain_loss(id) : "";
+  ClusterClient* const cluster = context_.cluster;
+  if (cluster != nullptr && cluster->availability(id) == Availability::kSilent) return std::nullopt;
+  std::string why = cluster != nullptr ? cluster->explain_loss(id) : "";
   if (why.empty()) why = evictions_.explain(id);
   return Miss{Outcome::kNotFound, why.empty() ? "no node has it" : std::move(why)};
 }
@@ -67,6 +69,7 @@ Miss MissReasons::remote(const ObjectId& id, bool lacks_room) {
       return {Outcome::kTimeout,
               "it is in no node's memory, and did not arrive from storage in time" +
                   holders_if_short(lacks_room)};
+    case Availability::kSilent:
     case Availability::kUnknown: break;
   }
   return {Outcome::kTimeout, "the directory did not say in time where it is"};

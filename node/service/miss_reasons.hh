@@ -25,13 +25,14 @@ class MissReasons {
   Miss here(const ObjectId& id);
   // `lacks_room`: the call was not admitted.
   Miss at_deadline(const ObjectId& id, bool lacks_room);
-  // For a get that waits for no put, when no other node has the object. Nothing: this node may.
+  // For a get that waits for no put, when no other node has the object. Nothing: one may.
   std::optional<Miss> nowhere(const ObjectId& id);
   // Nothing: the known objects of the call fit into an empty arena.
   std::optional<Miss> too_large(const Call& call) const;
 
   void on_evicted(const ObjectId& id) { evictions_.add(id); }
   void on_deleted(const ObjectId& id) { evictions_.forget(id); }
+  uint64_t evicted_primaries() const { return evictions_.count(); }
 
  private:
   Miss stored(const SpillCopy& copy, bool lacks_room);

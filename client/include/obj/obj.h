@@ -300,7 +300,8 @@ struct obj_range {
 	uint32_t reserved;
 };
 
-/* obj_range_options.flags: an object that no node has is OBJ_ENOTFOUND at once. */
+/* obj_range_options.flags: an object that no node has is OBJ_ENOTFOUND at once. A silent node has
+ * its objects until it is lost. */
 #define OBJ_RANGE_NO_WAIT 1u
 
 struct obj_range_options {
@@ -441,7 +442,8 @@ struct obj_presence {
  *   found       out: count entries, all written also after a failure
  *
  * 0 if each object was found to exist or not to exist. Otherwise the first other status, such as
- * OBJ_ETIMEOUT while the directory is unreachable or rebuilds. See OBJ_GET_IF_EXISTS for new puts.
+ * OBJ_ETIMEOUT while the directory is unreachable or rebuilds, or while an object's only holder is
+ * silent and not lost yet. See OBJ_GET_IF_EXISTS for new puts.
  */
 int obj_lookup(struct obj_client *client, const struct obj_id *ids, size_t count,
 	       int32_t timeout_ms, struct obj_presence *found);
@@ -450,7 +452,7 @@ int obj_lookup(struct obj_client *client, const struct obj_id *ids, size_t count
  * Return OBJ_ENOTFOUND as soon as the directory says that no node has the object, instead of waiting
  * for a put. The timeout still covers the directory's answer and the transfer. The directory hears
  * of a put on another node shortly after that put has returned: to read such an object at once,
- * use its ticket.
+ * use its ticket. An object whose holder is silent still exists, until that node is lost.
  */
 #define OBJ_GET_IF_EXISTS 1u
 
@@ -618,6 +620,7 @@ enum obj_state {
 	OBJ_STATE_SEALED = 2,
 	OBJ_STATE_EVICTING = 3, /* being evicted, this very moment */
 	OBJ_STATE_SPILLED = 4,  /* sealed, in storage and not in memory: see obj_list_stored() */
+	OBJ_STATE_LOST = 5,     /* kept, and its last copy is gone: only with OBJ_LIST_LOST */
 };
 
 struct obj_info {
@@ -661,7 +664,10 @@ struct obj_entry {
 	uint32_t flags;         /* OBJ_PUT_... */
 	uint32_t replicas;      /* that were asked for; at least 1 */
 	uint32_t copies;        /* nodes that have it; 1 without OBJ_CLUSTER */
-	uint32_t reserved;
+	union {
+		uint32_t reserved;
+		uint32_t last_node; /* of a LOST object: the node of its last copy; else 0 */
+	};
 	uint64_t ttl_ms;        /* what is left of it, at least 1; 0: it has none */
 	char scope[OBJ_SCOPE_BYTES_MAX + 1]; /* empty: none */
 	char name[OBJ_NAME_BYTES_MAX + 1];   /* empty: none. Any bytes: escape it before you show it */
@@ -679,13 +685,17 @@ struct obj_cursor {
 #define OBJ_CLUSTER 1u
 /* obj_delete_prefix(): the prefix may be empty. */
 #define OBJ_ALL_NAMES 2u
+/* obj_list_entries(), one of them with OBJ_CLUSTER: the lost objects instead of the others; only the
+ * objects that fewer nodes keep than their puts asked for. */
+#define OBJ_LIST_LOST 4u
+#define OBJ_LIST_UNDER_REPLICATED 8u
 
 /*
  * obj_describe() -- the name and options of an object.
  *
  *   flags  OBJ_CLUSTER, or 0
  *
- * OBJ_ENOTFOUND; OBJ_EUNAVAILABLE if the directory does not answer.
+ * OBJ_ENOTFOUND; OBJ_EUNAVAILABLE if the directory, or the object's only holder, does not answer.
  */
 int obj_describe(struct obj_client *client, const struct obj_id *id, uint32_t flags,
 		 struct obj_entry *entry);
@@ -694,7 +704,7 @@ int obj_describe(struct obj_client *client, const struct obj_id *id, uint32_t fl
  * obj_list_entries() -- one page of the objects in memory and storage, with names and options.
  *
  *   prefix   only objects whose name begins with it; NULL: all, the unnamed ones too
- *   flags    OBJ_CLUSTER, or 0
+ *   flags    OBJ_CLUSTER, also with OBJ_LIST_LOST or OBJ_LIST_UNDER_REPLICATED; or 0
  *   cursor   in/out; call again with the same prefix and flags until cursor->done
  *   entries  out: up to `capacity` entries, which is at least 1;  count: out, may be 0 in any page
  *
