@@ -24,6 +24,7 @@ Storage::Storage(const StorageParts& parts, SpillTier& tier, const StorageOption
       tier_(tier),
       listener_(parts.listener),
       grace_ns_(options.grace_ns),
+      lacks_a_store_(options.lacks_a_store),
       spiller_(parts.store, parts.admission, parts.pins, parts.arena, parts.fallback, tier,
                spilled_, options.spiller,
                {.origin_of = parts.origin_of,

@@ -40,6 +40,8 @@ struct StorageOptions {
   // How long sync_removals() waits for storage.
   uint64_t removal_timeout_ns = 5'000'000'000;
   ScrubOptions scrub{};
+  // A configured bucket is not part of the tier, and a later start may find its records.
+  bool lacks_a_store = false;
 };
 
 // All must outlive it. `pins` are those that Readers shows as kSpillSession's.
@@ -107,7 +109,7 @@ class Storage : public ColdStorage, public SpillCompletions, private StoreListen
   void sync_removals(const DoneCallback& done) override { removal_sync_.request(done); }
   void drop_record(const ObjectId& id) override;
   uint64_t room_bytes() const override { return spiller_.is_failing() ? 0 : tier_.room_bytes(); }
-  bool are_all_open() const override { return tier_.are_all_open(); }
+  bool are_all_open() const override { return !lacks_a_store_ && tier_.are_all_open(); }
   const SpilledObjects& withheld() const override { return withheld_; }
   void withhold(const ObjectId& id) override;
   void withhold_all() override;
@@ -184,6 +186,7 @@ class Storage : public ColdStorage, public SpillCompletions, private StoreListen
   std::vector<RecordListener*> watchers_;
   RecordRecovery* recovery_ = nullptr;
   const uint64_t grace_ns_;
+  const bool lacks_a_store_;
   ObjectId front_id_{};                   // the create that waits
   uint64_t front_since_ns_ = kForeverNs;  // kForeverNs: none does
   uint64_t now_ns_ = 0;                   // of the last step()

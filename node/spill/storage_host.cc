@@ -139,8 +139,9 @@ std::expected<std::unique_ptr<StorageHost>, std::string> StorageHost::start(
   if (auto done = open_buckets(config, node_id, opened); !done) {
     return std::unexpected(done.error());
   }
-  std::unique_ptr<StorageHost> host(
-      new StorageHost(join(std::move(opened.links)), parts, storage_options(config)));
+  StorageOptions options = storage_options(config);
+  options.lacks_a_store = !opened.left_out.empty();
+  std::unique_ptr<StorageHost> host(new StorageHost(join(std::move(opened.links)), parts, options));
   host->left_out_ = std::move(opened.left_out);
   const SpilledTotals found = host->storage_.spilled().totals();
   log::info("storage_ready", {{"directories", config.directories.size()},

@@ -29,9 +29,12 @@ class NoNews : public RestoreListener {
 
 class StorageHostTest : public ::testing::Test {
  protected:
-  void SetUp() override {
+  void SetUp() override { start({{one.path(), false}, {other.path(), false}}); }
+  void start(const std::vector<SpillPath>& directories) {
+    host.reset();
     SpillConfig config;
-    config.directories = {{one.path(), false}, {other.path(), false}};
+    config.directories = directories;
+    config.s3_credentials_file = one.file("missing");
     auto started = StorageHost::start(config, 1,
                                       {.store = memory.store,
                                        .admission = admission,
@@ -72,6 +75,13 @@ TEST_F(StorageHostTest, a_clean_end_loses_nothing_while_one_directory_works) {
   EXPECT_EQ(drain(), 0U);
   EXPECT_EQ(host->storage().spilled().totals().objects, 120U);
   EXPECT_GT(host->storage().spiller().counters().failed_writes, 0U) << "the case is not met";
+}
+
+TEST_F(StorageHostTest, a_bucket_whose_keys_are_missing_counts_as_away) {
+  EXPECT_TRUE(host->storage().are_all_open());
+  start({{one.path(), false}, {"s3://bucket?endpoint=http://127.0.0.1:1", true}});
+  ASSERT_NE(host, nullptr);
+  EXPECT_FALSE(host->storage().are_all_open());
 }
 
 TEST_F(StorageHostTest, a_clean_end_without_any_says_how_many_are_lost) {
