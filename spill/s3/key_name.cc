@@ -99,6 +99,7 @@ KeyName name_for_large(SegmentNumber number, const SpillCopy& copy) {
 std::string to_text(const KeyName& name) {
   std::string text = number_text(name.number);
   if (name.kind == KeyKind::kPack) return text.append(kPackEnd);
+  if (name.generation != 0) text += '-' + hex(name.generation, 8);
   if (name.kind == KeyKind::kGone) return text.append(kGoneEnd);
   const SpillCopy& copy = name.copy;
   text += '-' + to_hex(copy.id) + '-' + hex(copy.origin, 8) + '-' + hex(copy.data_bytes, 16) + '-' +
@@ -118,8 +119,9 @@ std::optional<KeyName> parse_key_name(std::string_view text) {
   name.number = SegmentNumber{owner} << 32 | number;
   if (rest == kPackEnd) {
     name.kind = KeyKind::kPack;
-  } else if (rest == kGoneEnd) {
+  } else if (rest.ends_with(kGoneEnd)) {
     name.kind = KeyKind::kGone;
+    if (rest != kGoneEnd && !take(rest, 8, name.generation)) return std::nullopt;
   } else if (!take_copy(rest, name.copy)) {
     return std::nullopt;
   } else if (rest != kAloneEnd) {

@@ -19,10 +19,16 @@ enum class KeyKind : uint8_t {
   kGone,   // which records of the pack of that number were removed
 };
 
+// The generation of a kGone key which says that the whole key of its number was removed.
+inline constexpr uint32_t kWholeKey = UINT32_MAX;
+// S3 refuses requests that were signed longer ago.
+inline constexpr int64_t kLateRequestSeconds = 15 * 60;
+
 struct KeyName {
   KeyKind kind = KeyKind::kAlone;
   SegmentNumber number = 0;
-  SpillCopy copy;  // kAlone, kLarge
+  SpillCopy copy;           // kAlone, kLarge
+  uint32_t generation = 0;  // kGone; a pack's marks are the union of all generations
 
   friend bool operator==(const KeyName&, const KeyName&) = default;
 };

@@ -25,7 +25,7 @@ constexpr Error kTooSmall{ErrorCode::kInvalid, 0, "it is smaller than the object
 // so every node and every start computes the same. Servers tell whole seconds, of which the end
 // counts: a directory that fails is passed over for a second at least, so the bucket has the newer
 // put. Within a second, the key's number and the record's slot give the order.
-Version written_ns(const ListedKey& key, SegmentNumber number) {
+Version version_of_format_1(const ListedKey& key, SegmentNumber number) {
   constexpr uint64_t kNsPerS = 1'000'000'000;
   constexpr auto kLastS = static_cast<int64_t>(VersionClock::kObservedMax / kNsPerS) - 2;
   const auto end_s = static_cast<uint64_t>(std::clamp<int64_t>(key.modified_s, 0, kLastS)) + 1;
@@ -87,7 +87,7 @@ void S3Inventory::on_s3_done(uint64_t tag, const Result<HttpAnswer>& answer) {
     switch (phase_) {
       case Phase::kKeys: taken = take_keys(*answer); break;
       case Phase::kUploads: taken = take_uploads(*answer); break;
-      case Phase::kMarks: taken = take_marks(tag, *answer); break;
+      case Phase::kMarks: taken = take_marks(marks_[tag - 1].name, *answer); break;
       case Phase::kPacks: taken = take_front(tag, *answer); break;
     }
   }
@@ -107,11 +107,11 @@ std::string S3Inventory::relative(const std::string& key) const {
 
 Result<void> S3Inventory::take_keys(const HttpAnswer& answer) {
   OBJ_TRY(const KeyListing listing, decode_key_listing(answer.text));
-  date_s_ = answer.date_s;
+  if (date_s_ == 0) date_s_ = answer.date_s;
   for (const ListedKey& each : listing.keys) {
     const auto name = parse_key_name(relative(each.key));
     if (name && owner_of(name->number) == owner_) {
-      note(*name, each.size_bytes, written_ns(each, name->number));
+      note(*name, each);
     } else {
       log::warn("s3_foreign_key", {{"key", each.key}, {"note", "left as it is"}});
     }
@@ -125,11 +125,13 @@ Result<void> S3Inventory::take_keys(const HttpAnswer& answer) {
   return {};
 }
 
-void S3Inventory::note(const KeyName& name, uint64_t size_bytes, uint64_t written_ns) {
+void S3Inventory::note(const KeyName& name, const ListedKey& key) {
+  const uint64_t size_bytes = key.size_bytes;
+  const uint64_t written_ns = version_of_format_1(key, name.number);
   greatest_number_ = std::max(greatest_number_, static_cast<uint32_t>(name.number));
   if (size_bytes == 0) return skip(name, kEmptyKey);  // no range of it can be requested
   if (name.kind == KeyKind::kPack) packs_[name.number] = {size_bytes, written_ns, {}};
-  if (name.kind == KeyKind::kGone) marks_[name.number] = size_bytes;
+  if (name.kind == KeyKind::kGone) marks_.push_back({name, size_bytes, key.modified_s});
   if (name.kind == KeyKind::kPack || name.kind == KeyKind::kGone) return;
   if (keys_.contains(name.number)) return skip(name, kNumberTaken);
   const bool is_format_1 = name.kind == KeyKind::kAlone;
@@ -166,25 +168,44 @@ Result<void> S3Inventory::take_uploads(const HttpAnswer& answer) {
 
 void S3Inventory::look_into_packs() {
   phase_ = Phase::kMarks;
-  for (const auto& [number, size_bytes] : marks_) to_fetch_.push_back(number);
+  for (size_t i = 0; i < marks_.size(); i++) {
+    marks_[i].name.generation == kWholeKey ? remove_late_key(marks_[i])
+                                           : to_fetch_.push_back(i + 1);
+  }
   fetch_more();
+}
+
+// A late request may have made the removed key again, or may still do so.
+void S3Inventory::remove_late_key(const Marks& marks) {
+  const SegmentNumber number = marks.name.number;
+  if (packs_.erase(number) > 0) remover_.remove_key({KeyKind::kPack, number, {}});
+  if (keys_.contains(number)) {
+    const auto record = std::ranges::find(
+        found_, number, [](const FoundRecord& each) { return each.place.segment; });
+    remover_.remove_key(keys_.name_of(number));
+    keys_.remove(number, record->place.offset);
+    found_.erase(record);
+  }
+  const bool is_old = marks.modified_s > 0 && marks.modified_s + kLateRequestSeconds < date_s_;
+  is_old ? remover_.remove_marks(marks.name) : remover_.keep_mark(number);
 }
 
 void S3Inventory::fetch_more() {
   while (!to_fetch_.empty() && in_flight_ < kFetchesMax) {
-    const SegmentNumber number = to_fetch_.back();
+    const uint64_t tag = to_fetch_.back();
     to_fetch_.pop_back();
     if (phase_ == Phase::kPacks) {
-      fetch({KeyKind::kPack, number, {}}, kPackFrontBytes);
+      fetch({KeyKind::kPack, tag, {}}, packs_[tag].size_bytes, kPackFrontBytes, tag);
       continue;
     }
-    const KeyName name{KeyKind::kGone, number, {}};
+    const Marks& marks = marks_[tag - 1];
     // The last step of a removal that did not end.
-    if (!packs_.contains(number)) {
-      remover_.remove_key(name);
+    if (!packs_.contains(marks.name.number)) {
+      remover_.remove_marks(marks.name);
       continue;
     }
-    fetch(name, kPackFrontBytes);
+    packs_[marks.name.number].generations.push_back(marks.name.generation);
+    fetch(marks.name, marks.size_bytes, kPackFrontBytes, tag);
   }
   if (in_flight_ > 0) return;
   if (phase_ == Phase::kPacks) {
@@ -196,21 +217,21 @@ void S3Inventory::fetch_more() {
   fetch_more();
 }
 
-void S3Inventory::fetch(const KeyName& name, uint64_t bytes_max) {
-  const uint64_t key_bytes =
-      name.kind == KeyKind::kPack ? packs_[name.number].size_bytes : marks_[name.number];
+void S3Inventory::fetch(const KeyName& name, uint64_t key_bytes, uint64_t bytes_max, uint64_t tag) {
   const ByteRange front{0, std::min(bytes_max, key_bytes), key_bytes};
   in_flight_++;
-  client_.post({.method = "GET", .key = to_text(name), .range = front}, *this, name.number);
+  client_.post({.method = "GET", .key = to_text(name), .range = front}, *this, tag);
 }
 
-Result<void> S3Inventory::take_marks(SegmentNumber number, const HttpAnswer& answer) {
-  auto is_gone = decode_gone(std::as_bytes(std::span(answer.text)), number);
+Result<void> S3Inventory::take_marks(const KeyName& name, const HttpAnswer& answer) {
+  const auto is_gone = decode_gone(std::as_bytes(std::span(answer.text)), name.number);
   if (is_gone) {
-    packs_[number].is_gone = std::move(*is_gone);
+    std::vector<bool>& all = packs_[name.number].is_gone;
+    all.resize(std::max(all.size(), is_gone->size()));
+    for (size_t slot = 0; slot < is_gone->size(); slot++) all[slot] = all[slot] || (*is_gone)[slot];
   } else {
-    log::error("s3_marks_damaged", {{"key", to_text({KeyKind::kGone, number, {}})},
-                                    {"note", "removed objects of this pack are back"}});
+    log::error("s3_marks_damaged",
+               {{"key", to_text(name)}, {"note", "removed objects of this pack are back"}});
   }
   return {};
 }
@@ -221,7 +242,7 @@ Result<void> S3Inventory::take_front(SegmentNumber number, const HttpAnswer& ans
   const auto front_bytes = decode_pack_front_bytes(front, number);
   if (front_bytes && *front_bytes > front.size() && front.size() < pack.size_bytes &&
       front.size() <= kPackFrontBytes) {
-    fetch({KeyKind::kPack, number, {}}, *front_bytes);
+    fetch({KeyKind::kPack, number, {}}, pack.size_bytes, *front_bytes, number);
     return {};
   }
   const KeyName name{KeyKind::kPack, number, {}};
@@ -241,6 +262,7 @@ void S3Inventory::add_pack(SegmentNumber number, const Pack& pack,
   std::vector<SpillPlace> places;
   for (const FoundRecord& each : entries) places.push_back(each.place);
   keys_.add_pack(number, places);
+  remover_.inherit(number, pack.generations);
   for (size_t slot = 0; slot < entries.size(); slot++) {
     if (slot >= pack.is_gone.size() || !pack.is_gone[slot]) {
       found_.push_back(entries[slot]);

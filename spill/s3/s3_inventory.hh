@@ -10,6 +10,7 @@
 #include <span>
 #include <vector>
 
+#include "spill/s3/documents.hh"
 #include "spill/s3/key_name.hh"
 #include "spill/s3/s3_client.hh"
 #include "spill/s3/s3_remover.hh"
@@ -35,7 +36,7 @@ class S3Inventory : public S3Listener {
   // The newest first.
   std::vector<FoundRecord> take_found();
   uint32_t greatest_number() const { return greatest_number_; }
-  // When the keys were listed: since 1970, by the server's clock; 0: it does not say.
+  // When the listing began: since 1970, by the server's clock; 0: it does not say.
   int64_t date_s() const { return date_s_; }
   // Packs whose index cannot be read, and keys that share their number with another.
   uint64_t damaged_packs() const { return damaged_packs_; }
@@ -47,7 +48,13 @@ class S3Inventory : public S3Listener {
   struct Pack {
     uint64_t size_bytes = 0;
     uint64_t written_ns = 0;
-    std::vector<bool> is_gone;  // empty: nothing
+    std::vector<bool> is_gone;            // empty: nothing
+    std::vector<uint32_t> generations{};  // of its marks
+  };
+  struct Marks {
+    KeyName name;
+    uint64_t size_bytes = 0;
+    int64_t modified_s = 0;
   };
 
   void ask_for_keys(const std::string& token);
@@ -55,11 +62,12 @@ class S3Inventory : public S3Listener {
   void look_into_packs();
   Result<void> take_keys(const HttpAnswer& answer);
   Result<void> take_uploads(const HttpAnswer& answer);
-  void note(const KeyName& name, uint64_t size_bytes, uint64_t written_ns);
+  void note(const KeyName& name, const ListedKey& key);
+  void remove_late_key(const Marks& marks);
   void skip(const KeyName& name, const Error& error);
   void fetch_more();
-  void fetch(const KeyName& name, uint64_t bytes_max);
-  Result<void> take_marks(SegmentNumber number, const HttpAnswer& answer);
+  void fetch(const KeyName& name, uint64_t key_bytes, uint64_t bytes_max, uint64_t tag);
+  Result<void> take_marks(const KeyName& name, const HttpAnswer& answer);
   Result<void> take_front(SegmentNumber number, const HttpAnswer& answer);
   void add_pack(SegmentNumber number, const Pack& pack, std::span<const FoundRecord> entries);
   std::string relative(const std::string& key) const;
@@ -73,8 +81,8 @@ class S3Inventory : public S3Listener {
 
   Phase phase_ = Phase::kKeys;
   std::map<SegmentNumber, Pack> packs_;
-  std::map<SegmentNumber, uint64_t> marks_;  // the sizes of their keys
-  std::vector<SegmentNumber> to_fetch_;      // of this phase
+  std::vector<Marks> marks_;
+  std::vector<uint64_t> to_fetch_;  // tags: numbers of packs, or positions in marks_ from 1
   uint32_t in_flight_ = 0;
   uint64_t answers_ = 0;
   std::vector<FoundRecord> found_;

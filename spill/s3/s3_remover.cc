@@ -6,14 +6,14 @@
 
 #include "base/clock.hh"
 #include "base/log.hh"
+#include "base/object_id.hh"
 
 namespace obj::s3 {
 namespace {
 
 constexpr uint64_t kGatherNs = 200'000'000;  // for more records of the same pack to go
 constexpr uint64_t kAgainNs = 10'000'000'000;
-// S3 refuses requests that were signed longer ago.
-constexpr uint64_t kLateNs = 15 * 60'000'000'000;
+constexpr uint64_t kLateNs = kLateRequestSeconds * 1'000'000'000;
 constexpr uint64_t kReadLookNs = 20'000'000;
 constexpr uint32_t kInFlightMax = 8;
 
@@ -31,9 +31,35 @@ void S3Remover::remove_key(const KeyName& name, std::string upload_id) {
   chore.name = name;
   chore.upload_id = std::move(upload_id);
   chore.goes = true;
-  chore.has_marks = name.kind == KeyKind::kPack;
   chore.wants_mark = false;
+  chore.wants_whole_mark = may_come_late_.contains(name.number);
+  if (name.kind == KeyKind::kPack) {
+    for (const uint32_t each : generations_[name.number].all) chore.old_marks.push_back(each);
+    generations_.erase(name.number);
+  }
   schedule(name.number, chore, 0);
+}
+
+void S3Remover::remove_marks(const KeyName& name) {
+  Chore& chore = chores_[name.number];
+  if (chore.name.number != name.number) chore.name = name;
+  chore.old_marks.push_back(name.generation);
+  schedule(name.number, chore, 0);
+}
+
+// Drawn at random, because a late request may name a generation that no listing has shown.
+uint32_t S3Remover::generation_for_marks(SegmentNumber pack) {
+  Generations& generations = generations_[pack];
+  if (std::exchange(generations.is_spent, false)) {
+    const uint64_t drawn = hash(random_object_id(), 0);
+    generations.all.push_back(static_cast<uint32_t>(1 + drawn % (kWholeKey - 1)));
+  }
+  return generations.all.back();
+}
+
+void S3Remover::on_s3_doubt(uint64_t tag) {
+  const Chore& chore = chores_.at(tag);
+  if (chore.under_way == Step::kMark && !chore.goes) generations_[tag].is_spent = true;
 }
 
 void S3Remover::mark_gone(SegmentNumber pack, std::string marks) {
@@ -45,16 +71,17 @@ void S3Remover::mark_gone(SegmentNumber pack, std::string marks) {
 
 void S3Remover::sync() {
   for (auto& [number, chore] : chores_) {
-    const bool has_unsent = chore.goes || chore.wants_mark;
+    const bool has_unsent = chore.goes || chore.wants_mark || chore.wants_whole_mark;
     if (has_unsent || chore.under_way == Step::kMark) awaited_[number] = !has_unsent;
     if (chore.wants_mark) schedule(number, chore, 0);
   }
 }
 
-void S3Remover::confirm(SegmentNumber number, Step step) {
+void S3Remover::confirm(SegmentNumber number, const Chore& chore, Step step) {
   const auto at = awaited_.find(number);
   if (at == awaited_.end()) return;
-  if (step == Step::kKey || (step == Step::kMark && at->second)) awaited_.erase(at);
+  const bool is_gone = step == Step::kMarkWhole || (step == Step::kKey && !chore.wants_whole_mark);
+  if (is_gone || (step == Step::kMark && at->second)) awaited_.erase(at);
 }
 
 // The key before its marks: without them, what is gone would be found again.
@@ -62,13 +89,15 @@ S3Remover::Step S3Remover::next(const Chore& chore) {
   if (!chore.upload_id.empty()) return Step::kAbort;
   if (chore.goes) return Step::kKey;
   if (chore.wants_mark) return Step::kMark;
-  return chore.has_marks ? Step::kMarks : Step::kDone;
+  if (chore.wants_whole_mark) return Step::kMarkWhole;
+  return chore.old_marks.empty() ? Step::kDone : Step::kMarks;
 }
 
 void S3Remover::step(uint64_t now_ns) {
   now_ns_ = now_ns;
   for (; !again_.empty() && again_.front().due_ns <= now_ns; again_.pop_front()) {
     remove_key(again_.front().name);
+    remove_marks({KeyKind::kGone, again_.front().name.number, {}, kWholeKey});
   }
   if (paused_until_ns_ == kForeverNs) paused_until_ns_ = now_ns + kAgainNs;
   if (now_ns < paused_until_ns_ && !is_hurried_) return;
@@ -91,12 +120,13 @@ void S3Remover::post(SegmentNumber number, Chore& chore, Step step) {
   chore.under_way = step;
   S3Request request{.method = "DELETE", .key = to_text(chore.name)};
   if (step == Step::kAbort) request.query["uploadId"] = chore.upload_id;
-  if (step == Step::kMark || step == Step::kMarks) {
-    request.key = to_text({KeyKind::kGone, number, {}});
-  }
+  const auto marks = [&](uint32_t generation) {
+    return to_text({KeyKind::kGone, number, {}, generation});
+  };
+  if (step == Step::kMarks) request.key = marks(chore.old_marks.front());
+  if (step == Step::kMarkWhole) request = {.method = "PUT", .key = marks(kWholeKey), .text = "\n"};
   if (step == Step::kMark) {
-    request.method = "PUT";
-    request.text = chore.marks;
+    request = {.method = "PUT", .key = marks(generation_for_marks(number)), .text = chore.marks};
     if (awaited_.contains(number)) awaited_[number] = true;
     chore.wants_mark = false;
   }
@@ -122,13 +152,14 @@ void S3Remover::on_s3_done(uint64_t tag, const Result<HttpAnswer>& answer) {
     return schedule(tag, chore, now_ns_ + kAgainNs);  // behind the others
   }
   is_failing_ = false;
-  confirm(tag, step);
+  confirm(tag, chore, step);
   if (step == Step::kAbort) chore.upload_id.clear();
   if (step == Step::kKey) {
     chore.goes = false;
     if (may_come_late_.erase(tag) > 0) again_.push_back({now_ns_ + kLateNs, chore.name});
   }
-  if (step == Step::kMarks) chore.has_marks = false;
+  if (step == Step::kMarkWhole) chore.wants_whole_mark = false;
+  if (step == Step::kMarks) chore.old_marks.erase(chore.old_marks.begin());
   if (next(chore) == Step::kDone) return void(chores_.erase(at));
   const bool may_gather = next(chore) == Step::kMark && !awaited_.contains(tag);
   schedule(tag, chore, may_gather ? now_ns_ + kGatherNs : 0);

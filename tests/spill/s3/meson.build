@@ -8,6 +8,7 @@ gtest_programs += {
     'aws_file',
     'aws_settings',
     'documents',
+    'late_requests',
     'pack_format',
     'real_server',
     's3_client',

@@ -17,7 +17,8 @@ TEST(KeyName, leads_back_to_what_it_was_made_of) {
   for (const KeyName& name :
        {KeyName{KeyKind::kAlone, kNumber, {copy_of(4711, 0).id, 9, 5 << 20, 3}},
         KeyName{KeyKind::kLarge, kNumber, copy_of(4711, 5 << 20)},
-        KeyName{KeyKind::kPack, kNumber, {}}, KeyName{KeyKind::kGone, UINT64_MAX, {}}}) {
+        KeyName{KeyKind::kPack, kNumber, {}}, KeyName{KeyKind::kGone, UINT64_MAX, {}},
+        KeyName{KeyKind::kGone, kNumber, {}, 7}}) {
     EXPECT_EQ(parse_key_name(to_text(name)), name) << to_text(name);
   }
   EXPECT_EQ(to_text({KeyKind::kPack, kNumber, {}}), "0000002a-00000007.pack");

@@ -172,8 +172,10 @@ TEST_F(Writes, that_may_come_twice_are_removed_twice) {
   remover_.remove_key(keys_.name_of(number));
   let_pass(kSecondNs);
   EXPECT_EQ(server_.asked("DELETE", ".pack"), 1);
+  EXPECT_EQ(server_.asked("DELETE", "-ffffffff.gone"), 0);
   EXPECT_TRUE(remover_.is_idle()) << "the end does not wait for this";
   let_pass(16 * 60 * kSecondNs);
+  EXPECT_EQ(server_.asked("DELETE", "-ffffffff.gone"), 1);
   EXPECT_EQ(server_.asked("DELETE", ".pack"), 2);
   let_pass(16 * 60 * kSecondNs);
   EXPECT_EQ(server_.asked("DELETE", ".pack"), 2);
