@@ -4,6 +4,7 @@
 #include <fcntl.h>
 #include <sys/resource.h>
 #include <sys/stat.h>
+#include <sys/utsname.h>
 
 #include <algorithm>
 #include <bit>
@@ -105,6 +106,14 @@ std::expected<uint64_t, std::string> sessions_that_fit(const NodeConfig& config)
                                        {"mend", mend}});
   }
   return fitting;
+}
+
+// A socket has one daemon. Containers of one image may share their machine id.
+uint64_t daemon_identity(const NodeConfig& config) {
+  utsname host{};
+  ::uname(&host);
+  const std::string name = machine_id() + ' ' + host.nodename + ' ' + config.socket_path;
+  return hash(object_id_from_name(name), 0) | 1;
 }
 
 WhyAway mounts_of(const NodeConfig& config) {
@@ -229,7 +238,7 @@ std::expected<void, std::string> Node::start_fallback() {
 
 std::expected<void, std::string> Node::start_storage() {
   auto storage = StorageHost::start(config_.spill, config_.cluster.node_id, core_.storage_parts(),
-                                    reactor_, mounts_of(config_));
+                                    reactor_, mounts_of(config_), daemon_identity(config_));
   if (!storage) return std::unexpected(storage.error());
   storage_ = std::move(*storage);
   core_.attach(storage_->storage(), *storage_);

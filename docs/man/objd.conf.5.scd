@@ -292,6 +292,10 @@ Lists
 	*node_id* after a restart to find its objects. If a bucket is unreachable at start and there is other
 	storage, objd retries at intervals of up to 30 s, and offers the bucket's objects once it answers.
 
+	objd renews a small lock key in the bucket every 30 s. A second objd with the same *node_id* logs
+	*s3_bucket_locked* and leaves the bucket alone. After a crash, an objd with another host name or socket waits
+	up to two minutes for the bucket's objects.
+
 	The credentials need the permissions *s3:ListBucket* and *s3:ListBucketMultipartUploads* on the bucket, and
 	*s3:GetObject*, *s3:PutObject*, *s3:DeleteObject* and *s3:AbortMultipartUpload* on its content. objd also
 	works without *s3:ListBucketMultipartUploads*, but uploads that a crash interrupted then stay until a

@@ -101,7 +101,7 @@ void wait_for_bucket(const s3::S3SpillOptions& options, const std::string& why, 
 }
 
 std::expected<void, std::string> open_buckets(const SpillConfig& config, uint32_t node_id,
-                                              OpenedTiers& to) {
+                                              uint64_t identity, OpenedTiers& to) {
   std::vector<std::pair<s3::S3SpillOptions, std::string>> away;
   for (const SpillPath& entry : config.directories) {
     if (!entry.is_bucket()) continue;
@@ -109,6 +109,7 @@ std::expected<void, std::string> open_buckets(const SpillConfig& config, uint32_
     options.url = entry.path;
     options.credentials_file = config.s3_credentials_file;
     options.owner = node_id;
+    options.identity = identity;
     if (config.directories.size() > 1) options.start_patience_ns = kBucketPatienceNs;
     auto tier = s3::S3Spill::open(options);
     if (tier)
@@ -131,12 +132,12 @@ std::unique_ptr<DrivenTier> join(std::vector<TierChain::Link> links) {
 
 std::expected<std::unique_ptr<StorageHost>, std::string> StorageHost::start(
     const SpillConfig& config, uint32_t node_id, const StorageParts& parts, Reactor& reactor,
-    const WhyAway& why_away) {
+    const WhyAway& why_away, uint64_t identity) {
   OpenedTiers opened;
   if (auto done = open_directories(config, node_id, why_away, parts.arena, opened); !done) {
     return std::unexpected(done.error());
   }
-  if (auto done = open_buckets(config, node_id, opened); !done) {
+  if (auto done = open_buckets(config, node_id, identity, opened); !done) {
     return std::unexpected(done.error());
   }
   StorageOptions options = storage_options(config);

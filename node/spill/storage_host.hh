@@ -25,10 +25,11 @@ class DrainLimit;
 class StorageHost : public IoDriver {
  public:
   // Opens the directories and takes stock of what is in them. On failure: a sentence with cause and
-  // mend. `node_id` names this node's records where other nodes write too.
+  // mend. `node_id` names this node's records where other nodes write too, and `identity` tells
+  // this daemon from another with that id.
   static std::expected<std::unique_ptr<StorageHost>, std::string> start(
       const SpillConfig& config, uint32_t node_id, const StorageParts& parts, Reactor& reactor,
-      const WhyAway& why_away = never_away);
+      const WhyAway& why_away = never_away, uint64_t identity = 0);
   // Waits for what the disks have still to do.
   ~StorageHost() override;
 

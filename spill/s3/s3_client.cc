@@ -276,6 +276,7 @@ void S3Client::end(Cookie cookie, const Result<HttpAnswer>& answer) {
   const auto at = jobs_.find(cookie);
   const std::unique_ptr<Job> job = std::move(at->second);
   jobs_.erase(at);
+  has_left_doubt_ |= job->is_in_doubt && !is_read(*job);
   if (job->is_in_doubt) job->listener->on_s3_doubt(job->tag);
   job->listener->on_s3_done(job->tag, answer);
 }

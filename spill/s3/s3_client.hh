@@ -72,6 +72,8 @@ class S3Client : public AnswerSource, private HttpCompletions {
   // When step() is due without any event.
   uint64_t due_ns() const;
   bool is_idle() const { return jobs_.empty(); }
+  // Some write or delete had no clear answer, so the server may execute it late.
+  bool has_left_doubt() const { return has_left_doubt_; }
   // All that was posted ends with kCancelled, at the next step(); what comes later does not.
   void cancel_all();
   // The same with another error, and what comes later ends so too, until resume().
@@ -134,6 +136,7 @@ class S3Client : public AnswerSource, private HttpCompletions {
   uint32_t keys_ = 0;  // how often they or the region changed
   bool sends_md5_ = false;
   bool is_versioned_ = false;
+  bool has_left_doubt_ = false;
   // By Error::where, of which there are few: the server's latest words. An Error cannot own text.
   std::map<std::string_view, std::string> last_answers_;
   std::set<std::string> logged_answers_;  // until forget_answers_ns_

@@ -41,7 +41,10 @@ bool is_refused(const Result<HttpAnswer>& answer) {
 
 }  // namespace
 
-void S3Inventory::begin() { ask_for_keys(""); }
+void S3Inventory::begin() {
+  lock_.begin_listing();
+  ask_for_keys("");
+}
 
 std::vector<FoundRecord> S3Inventory::take_found() {
   std::ranges::sort(found_, is_newer);
@@ -109,6 +112,7 @@ Result<void> S3Inventory::take_keys(const HttpAnswer& answer) {
   OBJ_TRY(const KeyListing listing, decode_key_listing(answer.text));
   if (date_s_ == 0) date_s_ = answer.date_s;
   for (const ListedKey& each : listing.keys) {
+    if (lock_.note(each, answer.date_s)) continue;
     const auto name = parse_key_name(relative(each.key));
     if (name && owner_of(name->number) == owner_) {
       note(*name, each);
@@ -116,6 +120,7 @@ Result<void> S3Inventory::take_keys(const HttpAnswer& answer) {
       log::warn("s3_foreign_key", {{"key", each.key}, {"note", "left as it is"}});
     }
   }
+  if (lock_.has_rival()) return std::unexpected(S3Lock::kRival);
   if (!listing.next.empty()) {
     ask_for_keys(listing.next);
   } else {

@@ -13,6 +13,7 @@
 #include "spill/s3/documents.hh"
 #include "spill/s3/key_name.hh"
 #include "spill/s3/s3_client.hh"
+#include "spill/s3/s3_lock.hh"
 #include "spill/s3/s3_remover.hh"
 #include "spill/s3/stored_keys.hh"
 
@@ -20,12 +21,18 @@ namespace obj::s3 {
 
 // Lists keys and unfinished uploads page by page. Of packs it reads the front, and the marks of
 // what is gone; of large records the names are enough. What is half there is handed to the remover.
+// It ends with S3Lock::kRival, and changes nothing, if another daemon holds the lock.
 class S3Inventory : public S3Listener {
  public:
   // page_keys: asked for at once, up to 1000.
-  S3Inventory(S3Client& client, StoredKeys& keys, S3Remover& remover, uint32_t owner,
+  S3Inventory(S3Client& client, StoredKeys& keys, S3Remover& remover, S3Lock& lock, uint32_t owner,
               uint32_t page_keys)
-      : client_(client), keys_(keys), remover_(remover), owner_(owner), page_keys_(page_keys) {}
+      : client_(client),
+        keys_(keys),
+        remover_(remover),
+        lock_(lock),
+        owner_(owner),
+        page_keys_(page_keys) {}
 
   void begin();
   bool is_done() const { return is_done_; }
@@ -76,6 +83,7 @@ class S3Inventory : public S3Listener {
   S3Client& client_;
   StoredKeys& keys_;
   S3Remover& remover_;
+  S3Lock& lock_;
   uint32_t owner_;
   uint32_t page_keys_;
 

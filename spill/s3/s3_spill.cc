@@ -79,7 +79,11 @@ std::expected<std::unique_ptr<S3Spill>, std::string> S3Spill::open(
     const S3SpillOptions& options, std::unique_ptr<HttpTransport> transport) {
   auto spill = make(options, std::move(transport));
   if (!spill) return spill;
-  if (auto taken = (*spill)->take_stock(); !taken) return std::unexpected(taken.error());
+  const auto taken = (*spill)->take_stock();
+  if (taken) return spill;
+  if (!(*spill)->lock_.has_rival()) return std::unexpected(taken.error());
+  (*spill)->why_not_ = taken.error();
+  log::error("s3_bucket_locked", {{"cause", taken.error()}});
   return spill;
 }
 
@@ -118,6 +122,7 @@ S3Spill::S3Spill(const S3SpillOptions& options, AwsSettings settings,
       client_(std::move(settings.store), std::move(settings.credentials),
               std::move(settings.key_file), *transport_, options.client),
       server_(client_),
+      lock_(client_, options.owner, options.identity),
       reader_(client_),
       remover_(client_, [this](SegmentNumber number) { return reader_.is_reading(number); }),
       writer_(client_, keys_, remover_, options.owner, options.writer),
@@ -128,8 +133,8 @@ S3Spill::~S3Spill() = default;
 // A PUT or DELETE of the life before may still be on its way, or its key not be listed yet: that
 // number is not used again. 65,536 is more than a daemon has in flight. An objd that knows only
 // format 1 skips that many, and does not see large keys of format 2, so this one skips twice as
-// many. But the greatest keys of that life may be deleted, and not listed any more. So numbers also
-// follow a clock that runs faster than daemons write, and begins anew after 24 days.
+// many. The greatest keys of that life may be deleted, but its lock tells how far it came. Older
+// daemons have no lock, so numbers also follow a clock, which begins anew after 24 days.
 uint32_t first_number(uint32_t greatest, int64_t date_s) {
   constexpr uint32_t kNumbersLeftOut = 2 * 65'536;
   constexpr uint64_t kNumbersPerSecond = 1000;
@@ -139,7 +144,7 @@ uint32_t first_number(uint32_t greatest, int64_t date_s) {
 
 void S3Spill::begin_stock() {
   keys_ = {};
-  inventory_ = std::make_unique<S3Inventory>(client_, keys_, remover_, options_.owner,
+  inventory_ = std::make_unique<S3Inventory>(client_, keys_, remover_, lock_, options_.owner,
                                              options_.listing_keys_max);
   inventory_->begin();
 }
@@ -167,7 +172,8 @@ std::expected<void, std::string> S3Spill::take_stock() {
 void S3Spill::end_stock() {
   mark_ = mark_of(client_.store());  // the server may have corrected the region
   found_ = inventory_->take_found();
-  writer_.set_next_number(first_number(inventory_->greatest_number(), inventory_->date_s()));
+  const uint32_t greatest = std::max(inventory_->greatest_number(), lock_.greatest_number());
+  writer_.set_next_number(first_number(greatest, inventory_->date_s()));
   log::info("s3_bucket_open", {{"location", location_},
                                {"owner", options_.owner},
                                {"keys", keys_.size()},
@@ -223,18 +229,21 @@ bool S3Spill::step(uint64_t now_ns) {
   }
   if (is_driven()) server_.step(now_ns);
   bool has_more = reader_.step();
-  has_more |= writer_.step(now_ns);
-  remover_.step(now_ns);
+  if (is_open_ && (!is_closing_ || !lock_.is_settled())) lock_.step(now_ns, writer_.next_number());
+  if (lock_.has_rival()) writer_.end_waiting(S3Lock::kRival);
+  if (lock_.is_settled()) has_more |= writer_.step(now_ns);
+  if (!lock_.has_rival()) remover_.step(now_ns);
   has_more |= client_.step(now_ns);
   if (!is_open_ && is_driven()) look_again(now_ns);
   return has_more;
 }
 
 uint64_t S3Spill::due_ns() const {
-  const uint64_t due_ns = std::min(client_.due_ns(), remover_.due_ns());
+  const uint64_t due_ns =
+      std::min(client_.due_ns(), lock_.has_rival() ? kForeverNs : remover_.due_ns());
   if (!is_driven()) return due_ns;
-  const bool will_look = !is_open_ && inventory_ == nullptr;
-  return std::min({due_ns, server_.due_ns(), will_look ? look_at_ns_ : kForeverNs});
+  if (is_open_) return std::min({due_ns, server_.due_ns(), lock_.due_ns()});
+  return std::min({due_ns, server_.due_ns(), inventory_ == nullptr ? look_at_ns_ : kForeverNs});
 }
 
 bool S3Spill::is_idle() const {
@@ -248,6 +257,8 @@ bool S3Spill::close(uint64_t deadline_ns) {
   if (inventory_ != nullptr || server_.is_silent()) client_.cancel_all();
   while (!is_idle() && monotonic_ns() < deadline_ns) turn(deadline_ns);
   const bool is_in_time = is_idle();
+  if (is_in_time) lock_.release();
+  while (!is_idle() && monotonic_ns() < deadline_ns) turn(deadline_ns);
   while (!is_idle()) {
     writer_.cancel_waiting();
     reader_.cancel_waiting();
@@ -319,6 +330,7 @@ SpillStatus S3Spill::status() const {
   bucket.failure = why_not_;
   if (server_.is_silent()) bucket.failure = ServerWatch::kSilent.where;
   if (writer_.failure()) bucket.failure = client_.describe(*writer_.failure());
+  if (lock_.has_rival()) bucket.failure = S3Lock::kRival.where;
   bucket.segments = keys_.size();
   bucket.ledger = keys_.ledger();
   bucket.room_bytes = room_bytes();

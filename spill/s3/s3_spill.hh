@@ -14,6 +14,7 @@
 #include "spill/s3/http.hh"
 #include "spill/s3/s3_client.hh"
 #include "spill/s3/s3_inventory.hh"
+#include "spill/s3/s3_lock.hh"
 #include "spill/s3/s3_reader.hh"
 #include "spill/s3/s3_remover.hh"
 #include "spill/s3/s3_writer.hh"
@@ -26,6 +27,7 @@ struct S3SpillOptions {
   std::string url;               // parse_store()'s
   std::string credentials_file;  // empty: found as AWS's tools find them
   uint32_t owner = 0;            // of the keys: this node's id, of which the bucket knows one
+  uint64_t identity = 0;         // of this daemon, see S3Lock
   uint64_t start_patience_ns = 300'000'000'000;  // for each answer while keys are listed
   uint32_t listing_keys_max = 1000;              // of one page
   S3ClientOptions client = {};
@@ -38,6 +40,7 @@ struct S3SpillOptions {
 class S3Spill : public DrivenTier {
  public:
   // Looks for what is there; blocks. On failure a sentence with cause and mend, without secrets.
+  // While another daemon holds the lock, the result is as that of open_later().
   static std::expected<std::unique_ptr<S3Spill>, std::string> open(
       const S3SpillOptions& options, std::unique_ptr<HttpTransport> transport);
   // The same over libcurl.
@@ -90,7 +93,9 @@ class S3Spill : public DrivenTier {
   void end_stock();
   void look_again(uint64_t now_ns);
   void turn(uint64_t deadline_ns);
-  bool is_working() const { return is_open_ && !server_.is_silent() && writer_.is_working(); }
+  bool is_working() const {
+    return is_open_ && !lock_.has_rival() && !server_.is_silent() && writer_.is_working();
+  }
   // open() and close() look by themselves, and have deadlines.
   bool is_driven() const { return completions_ != nullptr && !is_closing_; }
 
@@ -103,6 +108,7 @@ class S3Spill : public DrivenTier {
   StoredKeys keys_;
   S3Client client_;
   ServerWatch server_;
+  S3Lock lock_;
   S3Reader reader_;
   S3Remover remover_;
   S3Writer writer_;

@@ -45,10 +45,12 @@ class S3Writer : public S3Listener {
 
   void set_completions(SpillCompletions& completions) { completions_ = &completions; }
   void set_next_number(uint32_t number) { next_number_ = number; }
+  uint32_t next_number() const { return next_number_; }
   void write(std::span<const WriteOrder> orders);
   // True if there is more to do at once.
   bool step(uint64_t now_ns);
   void cancel_waiting();
+  void end_waiting(const Error& why);
   size_t waiting() const { return small_.size() + large_.size(); }
   size_t in_flight() const { return uploads_.size(); }
   uint64_t queued_bytes() const { return queued_bytes_; }
@@ -90,7 +92,6 @@ class S3Writer : public S3Listener {
   };
 
   bool may_begin() const { return !failure_ || uploads_.empty(); }
-  void end_waiting(const Error& why);
   SegmentNumber take_number();
   SegmentNumber number_of(uint64_t tag) const;
   void start_pack();

@@ -67,13 +67,15 @@ TEST(InBucket, three_times_the_arena_comes_back_also_after_a_kill_and_leaves_not
   const Client client = open(objd);
   expect_all(client);
 
-  EXPECT_FALSE(server.keys().empty());
+  EXPECT_GT(server.keys().size(), 1U);
   for (uint64_t number = 0; number < kCount; number++) {
     const obj_id id = id_of(std::to_string(number));
     ASSERT_THAT(obj_delete(client.get(), &id), Gives(OBJ_OK)) << number;
   }
-  EXPECT_TRUE(wait_until([&] { return server.keys().empty(); }, kPatienceForS3Ms))
-      << testing::PrintToString(server.keys());
+  EXPECT_TRUE(wait_until([&] { return server.keys().size() == 1; }, kPatienceForS3Ms))
+      << "the lock: " << testing::PrintToString(server.keys());
+  EXPECT_EQ(objd.terminate(), 0);
+  EXPECT_TRUE(server.keys().empty()) << testing::PrintToString(server.keys());
 }
 
 TEST(InBucket, a_disk_is_used_first_and_the_bucket_takes_what_it_cannot) {

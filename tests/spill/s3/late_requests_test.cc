@@ -54,7 +54,7 @@ class MemoryBucket {
     }
     execute();
     auto answer = ScriptedServer::success(request);
-    if (request.url.contains("list-type=2")) answer->text = listing();
+    if (request.url.contains("list-type=2")) answer->text = listing(request.url.contains("lock-"));
     if (request.method == "GET" && keys.contains(name)) {
       answer = ScriptedServer::answer(200, keys[name].bytes);
       answer->etag = "e";
@@ -67,9 +67,10 @@ class MemoryBucket {
   int64_t date_s = 1'800'000'000;
 
  private:
-  std::string listing() const {
+  std::string listing(bool only_locks) const {
     std::string text = "<ListBucketResult><IsTruncated>false</IsTruncated>";
     for (const auto& [name, key] : keys) {
+      if (only_locks && !name.contains("lock-")) continue;
       std::tm time{};
       std::array<char, 32> modified{};
       std::strftime(modified.data(), modified.size(), "%FT%TZ", ::gmtime_r(&key.modified_s, &time));
@@ -85,12 +86,13 @@ class MemoryBucket {
 
 class Daemon {
  public:
-  explicit Daemon(MemoryBucket& bucket) : bucket_(&bucket) {
+  explicit Daemon(MemoryBucket& bucket, uint64_t identity = 0) : bucket_(&bucket) {
     ::setenv("AWS_ACCESS_KEY_ID", "key", 1);
     ::setenv("AWS_SECRET_ACCESS_KEY", "secret", 1);
     S3SpillOptions options;
     options.url = "s3://bucket";
     options.owner = 7;
+    options.identity = identity;
     auto server = std::make_unique<ScriptedServer>([this](const HttpRequest& request) {
       return bucket_ != nullptr ? bucket_->serve(request) : ScriptedServer::success(request);
     });
@@ -186,6 +188,67 @@ TEST(LateRequests, marks_of_the_previous_daemon_do_not_replace_newer_ones) {
   Daemon(bucket).remove(places[1]);
   bucket.deliver();
   EXPECT_EQ(Daemon(bucket).found(), std::set<uint64_t>{2});
+}
+
+TEST(LateRequests, a_delete_of_the_previous_daemon_does_not_hit_a_new_key) {
+  MemoryBucket bucket;
+  {
+    Daemon first(bucket, 1);
+    bucket.delay_next("DELETE", ".pack");
+    first.remove(first.write(1, 100)[0]);
+  }
+  EXPECT_TRUE(Daemon(bucket, 1).write(1, 100)[0].has_value());
+  bucket.deliver();
+  EXPECT_EQ(Daemon(bucket, 1).found(), std::set<uint64_t>{0});
+}
+
+TEST(BucketLock, a_second_daemon_leaves_the_keys_alone_until_the_first_has_ended) {
+  MemoryBucket bucket;
+  Daemon first(bucket, 1);
+  ASSERT_TRUE(first.write(1, 100)[0].has_value());
+  Daemon second(bucket, 2);
+  for (int round = 0; round < 10; round++) {
+    bucket.date_s += 30;
+    first.let_pass(30);
+    second.let_pass(30);
+  }
+  EXPECT_TRUE(second.found().empty());
+  EXPECT_FALSE(second->are_all_open());
+  EXPECT_FALSE(second.write(1, 100)[0].has_value());
+  EXPECT_TRUE(second->status().directories[0].failure.contains("another objd with this node_id"));
+  EXPECT_TRUE(first->status().directories[0].is_working);
+
+  first.kill();
+  bucket.date_s += 90;
+  second.let_pass(60);
+  EXPECT_EQ(second.found(), std::set<uint64_t>{0});
+  EXPECT_TRUE(second.write(1, 100)[0].has_value());
+  EXPECT_EQ(bucket.keys.size(), 3U) << "two packs and one lock";
+}
+
+TEST(BucketLock, a_restart_and_a_successor_after_a_clean_stop_need_not_wait) {
+  MemoryBucket bucket;
+  Daemon killed(bucket, 1);
+  killed.kill();
+  ASSERT_EQ(bucket.keys.size(), 1U);
+  EXPECT_TRUE(Daemon(bucket, 1)->are_all_open());
+  EXPECT_TRUE(bucket.keys.empty());
+  EXPECT_TRUE(Daemon(bucket, 2)->are_all_open());
+}
+
+TEST(BucketLock, a_daemon_that_was_paused_and_replaced_changes_nothing) {
+  MemoryBucket bucket;
+  Daemon paused(bucket, 1);
+  const auto places = paused.write(1, 100);
+  bucket.date_s += 100;
+  Daemon successor(bucket, 2);
+  paused.let_pass(30);
+  const size_t keys = bucket.keys.size();
+  paused->remove(*places[0]);
+  EXPECT_FALSE(paused.write(1, 100)[0].has_value());
+  EXPECT_EQ(bucket.keys.size(), keys);
+  paused.kill();
+  paused.let_pass(30);
 }
 
 }  // namespace

@@ -110,7 +110,8 @@ Stock take_stock(FakeBucket& bucket) {
   S3Client client(*parse_store("s3://bucket"), {"key", "secret", ""}, {}, bucket, {});
   StoredKeys keys;
   S3Remover remover(client, [](SegmentNumber) { return false; });
-  S3Inventory inventory(client, keys, remover, kOwner, 1000);
+  S3Lock lock(client, kOwner, 0);
+  S3Inventory inventory(client, keys, remover, lock, kOwner, 1000);
   inventory.begin();
   for (uint64_t turn = 1; !inventory.is_done() && turn < 1000; turn++) {
     client.step(turn * 1'000'000);
