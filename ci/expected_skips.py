@@ -100,6 +100,7 @@ CONDITIONS = {
     "no-passrights": lambda: not sockets_refuse_descriptors(),
     "no-io-uring": lambda: not io_uring_allowed(),
     "no-swift": lambda: not swift_installed(),
+    "no-etcd": lambda: shutil.which("etcd") is None,
     "no-micromamba": lambda: shutil.which("micromamba") is None,
     "no-history": lambda: not has_first_release(),
     "no-rdma": lambda: not rdma_device_up(),

@@ -13,7 +13,7 @@ build_packages=(
   robin-map-dev       # hash tables of what is in flight
   libspdlog-dev       # log lines
   libsystemd-dev      # readiness notice to systemd
-  libcurl4-openssl-dev  # storage in S3
+  libcurl4-openssl-dev  # storage in S3; requests to etcd
   libpugixml-dev      # the XML answers of S3
   libssl-dev          # HMAC of the fabric's handshake and of requests to S3
   libucx-dev          # messages and reads between nodes
@@ -37,6 +37,7 @@ mpi_packages=(openmpi-bin libopenmpi-dev)
 test_packages=(
   libgtest-dev libgmock-dev libbenchmark-dev
   python3-swift       # an S3 server to test against
+  etcd-server openssl # an etcd to test against, and its certificates
   fio                 # the yardstick of what is spilled
   e2fsprogs           # mkfs.ext4, for a disk that is frozen
   xz-utils            # unpacks the fixture of storage format 1

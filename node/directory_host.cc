@@ -13,6 +13,8 @@
 #include "base/clock.hh"
 #include "base/log.hh"
 #include "fabric/listen_address.hh"
+#include "node/etcd/etcd_decision_store.hh"
+#include "node/journal/file_decision_store.hh"
 
 namespace obj {
 namespace {
@@ -42,6 +44,18 @@ std::string cannot_listen(const std::string& address, const Error& error) {
   return is_about_devices ? text : text + "; give an address of this machine and a free port";
 }
 
+std::expected<std::unique_ptr<directory::DecisionStore>, std::string> open_decision_store(
+    const DirectoryHostOptions& options, const std::string& address, Reactor& reactor) {
+  if (options.etcd.is_wanted()) {
+    return EtcdDecisionStore::start(options.etcd, address, secret_seed(), reactor);
+  }
+  if (options.decision_paths.empty()) {
+    return std::make_unique<directory::MemoryDecisionStore>(secret_seed());
+  }
+  return std::make_unique<FileDecisionStore>(options.decision_paths, secret_seed(), reactor,
+                                             options.why_away);
+}
+
 }  // namespace
 
 std::expected<std::unique_ptr<DirectoryHost>, std::string> DirectoryHost::start(
@@ -53,22 +67,26 @@ std::expected<std::unique_ptr<DirectoryHost>, std::string> DirectoryHost::start(
   if (!fabric) return std::unexpected(cannot_listen(options.fabric.listen, fabric.error()));
   auto reactor = Reactor::create(uint64_t{options.poll_us} * 1000);
   if (!reactor) return std::unexpected(sentence("reactor", reactor.error()));
+  auto loop = std::make_unique<Reactor>(std::move(*reactor));
+  OBJ_TRY(auto store, open_decision_store(options, (*fabric)->listen_address(), *loop));
   std::unique_ptr<DirectoryHost> host(
-      new DirectoryHost(options, std::move(*reactor), std::move(*fabric)));
-  const auto added = host->reactor_.add(*host->fabric_);
+      new DirectoryHost(options, std::move(loop), std::move(*fabric), std::move(store)));
+  const auto added = host->reactor_->add(*host->fabric_);
   if (!added) return std::unexpected(sentence("reactor", added.error()));
   const auto watched = host->stop_bell_.start();
   if (!watched) return std::unexpected(sentence("reactor", watched.error()));
   return host;
 }
 
-DirectoryHost::DirectoryHost(const DirectoryHostOptions& options, Reactor reactor,
-                             std::unique_ptr<UcxFabric> fabric)
+DirectoryHost::DirectoryHost(const DirectoryHostOptions& options, std::unique_ptr<Reactor> reactor,
+                             std::unique_ptr<UcxFabric> fabric,
+                             std::unique_ptr<directory::DecisionStore> store)
     : fabric_(std::move(fabric)),
+      reactor_(std::move(reactor)),
+      store_(std::move(store)),
       server_(fabric_->transport(Service::kDirectory), options.directory, secret_seed(),
               epoch_now(), monotonic_ns()),
-      reactor_(std::move(reactor)),
-      stop_bell_(reactor_) {
+      stop_bell_(*reactor_) {
   fabric_->attach(Service::kDirectory, server_);
 }
 
@@ -77,12 +95,14 @@ void DirectoryHost::run() {
   uint64_t asked_ns = 0;
   while (!stop_bell_.is_stopped()) {
     const uint64_t next_ns = std::min(server_.next_step_ns(), fabric_->next_step_ns());
-    const uint64_t now_ns = reactor_.run_before(next_ns);
-    fabric_->step(now_ns);
+    fabric_->step(reactor_->run_before(next_ns));
+    // The lease is checked against a time after the last message came, even if this process was
+    // paused in between.
+    const uint64_t now_ns = monotonic_ns();
     server_.step(now_ns);
     // Reports come in batches that nobody waits for. Polling for them would take a client's CPU.
     if (server_.take_asked()) asked_ns = now_ns;
-    if (now_ns - asked_ns > kAskedNs) reactor_.skip_polling();
+    if (now_ns - asked_ns > kAskedNs) reactor_->skip_polling();
   }
 }
 
@@ -92,6 +112,7 @@ std::expected<std::unique_ptr<DirectoryThread>, std::string> DirectoryThread::st
     const DirectoryHostOptions& options) {
   std::unique_ptr<DirectoryThread> thread(new DirectoryThread());
   const Started started = thread->launch(options);
+  if (!started && started.error().starts_with("etcd")) return std::unexpected(started.error());
   if (!started) {
     // Nobody may have typed it.
     return std::unexpected(

@@ -9,11 +9,15 @@
 #include <memory>
 #include <string>
 #include <thread>
+#include <vector>
 
 #include "base/reactor.hh"
+#include "directory/server/decision_store.hh"
 #include "directory/server/directory_server.hh"
 #include "fabric/ucx/ucx_fabric.hh"
 #include "base/stop_bell.hh"
+#include "node/base/etcd_options.hh"
+#include "spill/why_away.hh"
 
 namespace obj {
 
@@ -21,6 +25,10 @@ struct DirectoryHostOptions {
   UcxFabricOptions fabric;  // listen must be given
   directory::DirectoryOptions directory;
   uint32_t poll_us = kPollUsDefault;
+  // The decisions are in etcd; without that, in a file at one of the paths; or else in memory.
+  EtcdOptions etcd;
+  std::vector<std::string> decision_paths;
+  WhyAway why_away = never_away;  // of their folders
 };
 
 // Threads: start(), run() and the destructor on one, as UCX demands; request_stop() from any.
@@ -36,19 +44,21 @@ class DirectoryHost {
   void stop() { stop_bell_.stop(); }
   void request_stop() { stop_bell_.ring(); }
 
-  Reactor& reactor() { return reactor_; }
+  Reactor& reactor() { return *reactor_; }
   // "host:port", with the real port.
   const std::string& address() const { return fabric_->listen_address(); }
   const directory::DirectoryState& state() const { return server_.state(); }
+  const directory::DecisionStore& store() const { return *store_; }
 
  private:
-  DirectoryHost(const DirectoryHostOptions& options, Reactor reactor,
-                std::unique_ptr<UcxFabric> fabric);
+  DirectoryHost(const DirectoryHostOptions& options, std::unique_ptr<Reactor> reactor,
+                std::unique_ptr<UcxFabric> fabric, std::unique_ptr<directory::DecisionStore> store);
 
-  // In the order of construction: the reactor polls the fabric, and the server hears of its peers.
+  // In the order of construction: the reactor polls the fabric, and the store wakes the reactor.
   std::unique_ptr<UcxFabric> fabric_;
+  std::unique_ptr<Reactor> reactor_;
+  std::unique_ptr<directory::DecisionStore> store_;
   directory::DirectoryServer server_;
-  Reactor reactor_;
   StopBell stop_bell_;
 };
 

@@ -1,10 +1,31 @@
 # SPDX-License-Identifier: Apache-2.0
-# By itself, so that objdir need not have a store.
+# These three are by themselves, so that objdir need not have a store.
+journal_lib = static_library('journal',
+  'journal/durable_journal.cc',
+  'journal/file_decision_store.cc',
+  'journal/journal_decision_store.cc',
+  'journal/journal_file.cc',
+  'journal/journal_format.cc',
+  cpp_args: hot_args,
+  dependencies: [spill_dep, threads])
+journal_dep = declare_dependency(link_with: journal_lib, dependencies: [spill_dep, threads])
+
+etcd_parts = [base_dep, log_dep, curl_transport_dep, libcrypto, json, threads]
+etcd_lib = static_library('etcd',
+  'etcd/election.cc',
+  'etcd/etcd_decision_store.cc',
+  'etcd/fenced_log.cc',
+  'etcd/gateway.cc',
+  'etcd/http_gateway.cc',
+  'etcd/packed_log.cc',
+  dependencies: etcd_parts)
+etcd_dep = declare_dependency(link_with: etcd_lib, dependencies: etcd_parts)
+
 directory_host_lib = static_library('directory_host',
   'directory_host.cc',
-  dependencies: [base_dep, log_dep, directory_dep, listen_address_dep, ucx_dep])
+  dependencies: [base_dep, log_dep, directory_dep, listen_address_dep, ucx_dep, journal_dep, etcd_dep])
 directory_host_dep = declare_dependency(link_with: directory_host_lib,
-  dependencies: [base_dep, log_dep, directory_dep, listen_address_dep, ucx_dep])
+  dependencies: [base_dep, log_dep, directory_dep, listen_address_dep, ucx_dep, journal_dep, etcd_dep])
 
 node_parts = [base_dep, log_dep, store_dep, pull_dep, directory_dep, spill_dep, spill_s3_dep, ucx_dep,
               verbs_dep, shm_dep, read_router_dep, directory_host_dep]
@@ -44,10 +65,7 @@ node_lib = static_library('node',
   'base/local_tombstones.cc',
   'base/numa_plan.cc',
   'base/spilled_objects.cc',
-  'journal/durable_journal.cc',
-  'journal/journal_decision_store.cc',
-  'journal/journal_file.cc',
-  'journal/journal_format.cc',
+  'journal/journal_path.cc',
   'loss_sockets.cc',
   'mount_note.cc',
   'node.cc',

@@ -22,6 +22,7 @@
 #include "base/log.hh"
 #include "base/size_text.hh"
 #include "node/status/cluster_report.hh"
+#include "node/journal/journal_path.hh"
 #include "node/mount_note.hh"
 #include "node/node_id.hh"
 #include "node/cluster/numa_host.hh"
@@ -247,8 +248,12 @@ std::expected<void, std::string> Node::start_storage() {
 
 std::expected<void, std::string> Node::start_cluster() {
   const OwnMemory memory{table_.file().get(), arena_.read_only_file().get(), incarnation_};
-  auto cluster = Cluster::start(config_.cluster, incarnation_, core_.cluster_parts(),
-                                {table_, memory, config_.poll_us}, reactor_);
+  const NetworkParts network{
+      table_, memory, config_.poll_us,
+      decision_paths(config_, std::getenv("STATE_DIRECTORY"), mounts_of(config_)),
+      mounts_of(config_)};
+  auto cluster =
+      Cluster::start(config_.cluster, incarnation_, core_.cluster_parts(), network, reactor_);
   if (!cluster) return std::unexpected(cluster.error());
   cluster_ = std::move(*cluster);
   core_.attach(cluster_->objects(), *cluster_);

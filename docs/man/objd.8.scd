@@ -163,7 +163,7 @@ logged once.
 /var/lib/objd
 	The service's own folder, suitable for *spill_directory*.
 
-objd.journal
+objd.journal, objd.decisions
 	The state that outlives a restart, see *state_directory* in *objd.conf*(5).
 
 objd.mount-_NUMBER_

@@ -130,8 +130,9 @@ Lists
 
 *directory* = _HOST_:_PORT_[,_HOST_:_PORT_...]
 	The address of the cluster's directory. Up to seven may be listed, in the same order on all nodes. Each
-	of them knows all objects, and the cluster works as long as one is running. Default: empty. This objd
-	then runs the only directory, in a separate thread.
+	of them knows all objects, and gets and plain puts work as long as one is running. Deletes, scopes and
+	exclusive puts need the leader: the first of the list, or with *etcd* any of them. Default: empty. This
+	objd then runs the only directory, in a separate thread.
 
 *directory_listen* = _HOST_:_PORT_
 	The address of the directory that this objd runs. If *directory* is set, this must be one of its
@@ -141,6 +142,26 @@ Lists
 *embedded_directory* = _BOOL_
 	Makes this objd run a directory. It does so anyway if *directory* is empty or *directory_listen* is set.
 	The option *--embedded-directory* needs no value. Default: false.
+
+*etcd* = _URL_[,_URL_...]
+	For the directory that this objd runs: the client URLs of the members of an etcd 3.4 or later, as
+	http://_HOST_:_PORT_ or https://_HOST_:_PORT_. etcd then elects the leader among the directories and
+	keeps its decisions. Give all directories the same etcd; a node that runs none ignores the key. While etcd
+	is away, the directory logs *etcd_failed* and nobody leads. objd uses no proxy for etcd, and cannot log in
+	as one of its users. It compacts etcd's history unless etcd has other keys as well. Default: empty. The
+	decisions are then in a file; see *state_directory*.
+
+*etcd_prefix* = _NAME_
+	The beginning of this cluster's keys in etcd. Clusters that share an etcd need different ones. A missing
+	slash at the end is added. Default: /objd/.
+
+*etcd_ca_file* = _PATH_
+	With https: a PEM file with the authorities that etcd's certificates must be signed by. Default: empty,
+	those of the system.
+
+*etcd_cert_file*, *etcd_key_file* = _PATH_
+	With https: PEM files with the client certificate that the directory shows, and with its private key. The
+	key may be in the first file. Default: empty, no certificate.
 
 *tombstone_retention_s* = _SECONDS_
 	For the directory that this objd runs: how long it keeps a delete that an absent node has missed. It keeps
@@ -409,6 +430,11 @@ Lists
 	beside its socket, with _.journal_ appended to the socket's name. If you change these settings, move the
 	file while objd is stopped.
 
+	Without *etcd*, the directory that this objd runs keeps its decisions beside the journal, in a file whose
+	name ends in _.decisions_. Move it together with the journal. Other folders of *spill_directory* get a
+	symbolic link to it. If the file's folder is away at start, the directory logs *decisions_unavailable* and
+	does not lead until the folder is back.
+
 *log_level* = debug | info | warn | error
 	The lowest level that is logged. Default: info.
 
@@ -433,6 +459,7 @@ One of three nodes that each run a directory. The other two have the same list, 
 listen = 10.0.0.1:7461
 directory = 10.0.0.1:7462,10.0.0.2:7462,10.0.0.3:7462
 directory_listen = 10.0.0.1:7462
+etcd = http://10.0.0.1:2379,http://10.0.0.2:2379,http://10.0.0.3:2379
 secret_file = /etc/objd/secret
 ```
 

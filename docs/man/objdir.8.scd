@@ -14,12 +14,15 @@ objdir - directory of a cluster: which node holds which object
 *objdir* tracks which *objd*(8) of a cluster holds which object. Nodes report their copies to it, look up
 the locations of other objects, and subscribe to changes.
 
-objdir keeps its table in memory, about 80 bytes for each object, and writes nothing to disk. After a restart,
+objdir keeps its table in memory, about 80 bytes for each object. After a restart,
 the nodes report their copies again. Until they have, objdir answers "ask again" for an unknown object, never
 "not found".
 
-With several directories, a cluster survives the loss of one. Each node reports to all of them and queries one.
-The directories do not know each other.
+One directory, the leader, also decides about deletes, scopes, exclusive puts and losses. It keeps its decisions
+in *state_directory* or in etcd.
+
+With several directories, lookups survive the loss of any of them, because each node reports to all. With *etcd*,
+another directory also takes over as leader within 5 seconds. Without it, only the first of the nodes' list leads.
 
 A stale location is harmless, because a reader verifies each copy at its holder.
 
@@ -50,6 +53,19 @@ the file, and the file overrides the default.
 	The file with the secret that the cluster's nodes and directories share. It must not be world-readable. By
 	default there is no secret, and any process that reaches the port is admitted. The secret authenticates
 	peers; it does not encrypt.
+
+*--state-directory* _FOLDER_
+	An existing folder for the decisions, in the file _objdir.decisions_. objdir does not start if it cannot read
+	the file. It does not use the folder if *etcd* is set. The default is $STATE_DIRECTORY, which the service sets to
+	/var/lib/objdir. Without a folder objdir keeps the decisions in memory and warns: a restart then forgets the
+	deletes that absent nodes have missed.
+
+*--etcd* _URL_[,_URL_...], *--etcd-prefix* _NAME_
+	The etcd that elects the leader and keeps its decisions, and the beginning of the keys there, as in
+	*objd.conf*(5).
+
+*--etcd-ca-file* _FILE_, *--etcd-cert-file* _FILE_, *--etcd-key-file* _FILE_
+	The certificates for https, as in *objd.conf*(5).
 
 *--net-devices* _LIST_, *--ucx-transports* _LIST_
 	The devices and transports that UCX may use, as in *objd.conf*(5). objdir treats UCX's variables as
@@ -115,6 +131,16 @@ A configuration file, in the syntax of *objd.conf*(5). Nodes set *directory* to 
 ```
 listen = 10.0.0.1:7710
 secret_file = /etc/objd/secret
+```
+
+One of three directories, with an etcd that asks for client certificates:
+
+```
+listen = 10.0.0.1:7710
+etcd = https://10.0.0.1:2379,https://10.0.0.2:2379,https://10.0.0.3:2379
+etcd_ca_file = /etc/objd/etcd-ca.pem
+etcd_cert_file = /etc/objd/etcd-client.pem
+etcd_key_file = /etc/objd/etcd-client.key
 ```
 
 # SEE ALSO

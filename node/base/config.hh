@@ -13,6 +13,7 @@
 #include "fabric/pull/pull_class.hh"
 #include "fabric/pull/pull_options.hh"
 #include "fabric/verbs/gid.hh"
+#include "node/base/etcd_options.hh"
 #include "node/base/numa_plan.hh"
 #include "node/base/unconfirmed_policy.hh"
 #include "spill/segment_format.hh"
@@ -44,6 +45,7 @@ struct ClusterConfig {
   // them, or else host of `listen`, its port + 1.
   std::string directory_listen;
   // Of the directory that this node runs.
+  EtcdOptions etcd;
   uint32_t loss_timeout_ms = 10'000;
   uint32_t tombstone_retention_s = 7 * 24 * 3600;
   UnconfirmedPolicy unconfirmed = UnconfirmedPolicy::kWithhold;

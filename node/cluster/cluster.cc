@@ -123,6 +123,14 @@ std::expected<std::unique_ptr<Cluster>, std::string> Cluster::start(const Cluste
     host.directory.loss_timeout_ms = config.loss_timeout_ms;
     host.directory.tombstone_retention_s = config.tombstone_retention_s;
     host.poll_us = network.poll_us;
+    host.etcd = config.etcd;
+    host.decision_paths = network.decision_paths;
+    host.why_away = network.why_away;
+    if (config.directories.size() > 1 && !config.etcd.is_wanted()) {
+      log::warn("directories_without_etcd",
+                {{"note", "deletes, scopes and exclusive puts fail while the first one is away"},
+                 {"mend", "set `etcd` on all directories, so that any of them can lead"}});
+    }
     auto started = DirectoryThread::start(host);
     if (!started) return std::unexpected(started.error());
     directory_thread = std::move(*started);

@@ -9,6 +9,7 @@
 #include <memory>
 #include <span>
 #include <string>
+#include <vector>
 
 #include "base/reactor.hh"
 #include "node/base/config.hh"
@@ -17,6 +18,7 @@
 #include "node/cluster/remote_objects.hh"
 #include "fabric/shm/memory_server.hh"
 #include "fabric/shm/same_host_counts.hh"
+#include "spill/why_away.hh"
 #include "store/object_table.hh"
 
 namespace obj {
@@ -26,8 +28,10 @@ class PeerTests;
 // What the transports need besides ClusterParts.
 struct NetworkParts {
   const ObjectTable& table;
-  OwnMemory memory;  // for neighbours
-  uint32_t poll_us;  // of the reactor, and so of an embedded directory
+  OwnMemory memory;                         // for neighbours
+  uint32_t poll_us;                         // of the reactor, and so of an embedded directory
+  std::vector<std::string> decision_paths;  // where that directory may keep its decisions
+  WhyAway why_away;                         // of their folders
 };
 
 // Lifetime: all parts and the reactor must outlive it.

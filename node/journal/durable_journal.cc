@@ -6,20 +6,14 @@
 #include <algorithm>
 #include <chrono>
 #include <condition_variable>
-#include <filesystem>
 #include <iterator>
 #include <mutex>
 #include <optional>
-#include <system_error>
-#include <tuple>
 #include <utility>
 
 #include "base/check.hh"
 #include "base/clock.hh"
-#include "base/default_socket.hh"
 #include "base/log.hh"
-#include "node/journal/journal_file.hh"
-#include "spill/segment_name.hh"
 
 namespace obj {
 
@@ -29,9 +23,10 @@ struct DurableJournal::Writer {
     uint64_t batch = 0;  // the last one that was tried; a success covers all earlier ones
     Result<void> result{};
     std::string why{};
+    bool has_found_entries = false;
   };
 
-  Writer(const std::string& path, const WhyAway& why_away) : file(path, why_away) {}
+  explicit Writer(JournalFile opened) : file(std::move(opened)) {}
   void run();
   Outcome write(uint64_t batch, std::vector<JournalChange> changes);
 
@@ -79,6 +74,7 @@ void DurableJournal::Writer::run() {
 DurableJournal::Writer::Outcome DurableJournal::Writer::write(uint64_t batch,
                                                               std::vector<JournalChange> changes) {
   Outcome written{.batch = batch, .result = file.write(std::move(changes))};
+  written.has_found_entries = written.result && file.has_found_entries();
   if (!written.result) written.why = file.describe(written.result.error());
   if (std::exchange(logged_failure, written.why) == written.why) return written;
   if (written.result) {
@@ -89,46 +85,11 @@ DurableJournal::Writer::Outcome DurableJournal::Writer::write(uint64_t batch,
   return written;
 }
 
-std::string journal_path(const NodeConfig& config, const char* service_folder,
-                         const WhyAway& why_away) {
-  const std::string name = "/objd.journal";
-  if (!config.state_directory.empty()) return config.state_directory + name;
-  const std::string lock = lock_name(config.cluster.node_id);
-  const std::string shared_name = '/' + lock.substr(0, lock.find('.')) + ".journal";
-  // A spill directory may have been away, and another one have got a newer journal meanwhile.
-  std::string best;
-  std::tuple<bool, std::filesystem::file_time_type, bool, bool> best_rank;
-  for (const SpillPath& each : config.spill.directories) {
-    if (each.is_bucket()) continue;
-    const std::string path = each.path + (each.is_shared ? shared_name : name);
-    std::error_code ignored;  // the time of a missing file is the least
-    const std::tuple rank{why_away(each.path).empty(),
-                          std::filesystem::last_write_time(path, ignored),
-                          std::filesystem::is_directory(each.path, ignored), !each.is_shared};
-    if (!best.empty() && rank <= best_rank) continue;
-    best = path;
-    best_rank = rank;
-  }
-  if (!best.empty()) return best;
-  // systemd removes the socket's folder when the service stops.
-  if (service_folder != nullptr && config.socket_path == kMachineSocketPath) {
-    const std::string folders = service_folder;
-    return folders.substr(0, folders.find(':')) + name;
-  }
-  return config.socket_path + ".journal";
-}
-
-// A file server keeps the locks of a machine that has crashed until their lease ends.
-uint64_t journal_lock_patience_ns(const NodeConfig& config, const std::string& path) {
-  const bool is_shared = std::ranges::any_of(config.spill.directories, [&](const SpillPath& each) {
-    return each.is_shared && path.starts_with(each.path + '/');
-  });
-  return uint64_t{is_shared ? 60U : 1U} * 1'000'000'000;
-}
-
 DurableJournal::DurableJournal(const std::string& path, Reactor& reactor, uint64_t lock_patience_ns,
                                const WhyAway& why_away)
-    : path_(path), reactor_(reactor), writer_(std::make_shared<Writer>(path, why_away)) {
+    : path_(path),
+      reactor_(reactor),
+      writer_(std::make_shared<Writer>(JournalFile(path, why_away))) {
   JournalFile& file = writer_->file;
   const uint64_t until_ns = monotonic_ns() + lock_patience_ns;
   Result<void> loaded = file.load();
@@ -145,7 +106,18 @@ DurableJournal::DurableJournal(const std::string& path, Reactor& reactor, uint64
     log::error("journal_failed",
                {{"cause", writer_->logged_failure}, {"then", "objd starts without its content"}});
   }
-  for (const auto& [key, value] : file.state()) {
+  copy_entries();
+}
+
+DurableJournal::DurableJournal(JournalFile loaded, Reactor& reactor)
+    : path_(loaded.path()),
+      reactor_(reactor),
+      writer_(std::make_shared<Writer>(std::move(loaded))) {
+  copy_entries();
+}
+
+void DurableJournal::copy_entries() {
+  for (const auto& [key, value] : writer_->file.state()) {
     if (key.first < kJournalTables) at_start_.at(key.first).push_back({key.second, value});
   }
 }
@@ -218,6 +190,7 @@ uint64_t DurableJournal::next_deadline_ns() const {
   std::unique_lock lock(writer_->mutex);
   const Writer::Outcome outcome = writer_->outcome;
   lock.unlock();
+  has_found_entries_ = outcome.has_found_entries;
   // A waiter that a callback adds has no deadline yet, and waits for the next step.
   while (!waiters_.empty() && waiters_.front().deadline_ns != 0) {
     const bool has_ended = waiters_.front().batch <= outcome.batch;

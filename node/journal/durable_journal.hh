@@ -12,19 +12,11 @@
 #include <vector>
 
 #include "base/reactor.hh"
-#include "node/base/config.hh"
 #include "node/base/journal.hh"
-#include "node/journal/journal_format.hh"
+#include "node/journal/journal_file.hh"
 #include "spill/why_away.hh"
 
 namespace obj {
-
-// Where a node keeps its journal. Blocks. `service_folder`: systemd's $STATE_DIRECTORY, or null.
-// REQUIRES: the node's id is set.
-std::string journal_path(const NodeConfig& config, const char* service_folder,
-                         const WhyAway& why_away = never_away);
-// How long to wait for the lock of the journal at `path`.
-uint64_t journal_lock_patience_ns(const NodeConfig& config, const std::string& path);
 
 // Group commit: step() hands the changes to the thread, which writes all that have gathered with
 // one sync. The thread starts with the first change. It repeats a failed write every second.
@@ -40,6 +32,8 @@ class DurableJournal : public Journal, private FdHandler {
   // `lock_patience_ns` for another objd, such as the one that is being restarted, to let go of it.
   DurableJournal(const std::string& path, Reactor& reactor, uint64_t lock_patience_ns = 0,
                  const WhyAway& why_away = never_away);
+  // Takes over a file that has been read.
+  DurableJournal(JournalFile loaded, Reactor& reactor);
   // Waits up to 3 s for the last changes to be written.
   ~DurableJournal() override;
 
@@ -47,6 +41,8 @@ class DurableJournal : public Journal, private FdHandler {
   Result<void> start();
   // Not empty: another objd kept the file. The node must not start, since it lacks its tombstones.
   const std::string& why_refused() const { return why_refused_; }
+  // As of the last sync(): the file has got entries that load() lacked.
+  bool has_found_entries() const { return has_found_entries_; }
 
   std::vector<JournalEntry> load(JournalTable table) override;
   void put(JournalTable table, const ObjectId& key, std::span<const std::byte> value) override;
@@ -64,6 +60,7 @@ class DurableJournal : public Journal, private FdHandler {
   };
 
   void on_ready() override {}  // step() follows
+  void copy_entries();
   void hand_over();
   void answer_waiters(uint64_t now_ns);
 
@@ -73,6 +70,7 @@ class DurableJournal : public Journal, private FdHandler {
   std::thread thread_;
   bool is_watched_ = false;
   std::string why_refused_;
+  bool has_found_entries_ = false;
 
   std::array<std::vector<JournalEntry>, kJournalTables> at_start_;
   std::vector<JournalChange> changes_;  // for the next batch

@@ -64,7 +64,9 @@ Result<void> JournalFile::load() {
 Result<void> JournalFile::write(std::vector<JournalChange> changes) {
   // Somebody removed it, or mounted a disk over its folder.
   if (file_.get() >= 0 && !is_at_path(file_.get())) file_ = UniqueFd(-1);
+  const size_t known = state_.size();
   Result<void> result = file_.get() >= 0 ? Result<void>{} : open(O_CREAT);
+  has_found_entries_ |= state_.size() > known;
   const std::vector<std::byte> frame = encode_journal_frame(changes, file_bytes_);
   for (JournalChange& change : changes) apply_change(std::move(change), state_);
   if (result) result = file_bytes_ + frame.size() < rewrite_at_bytes_ ? append(frame) : rewrite();

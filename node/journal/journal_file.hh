@@ -26,9 +26,12 @@ class JournalFile {
   // Reads the file if there is one. After an error, write() tries again.
   Result<void> load();
   const JournalState& state() const { return state_; }
+  const std::string& path() const { return path_; }
 
   // Makes these changes and all earlier ones durable. Creates the file.
   Result<void> write(std::vector<JournalChange> changes);
+  // A write found another file at the path, and took over entries from it.
+  bool has_found_entries() const { return has_found_entries_; }
 
   // Names the file, the cause and the fix.
   std::string describe(const Error& error) const;
@@ -46,6 +49,7 @@ class JournalFile {
   std::string away_;  // what it said at the last open()
   JournalState state_;
   UniqueFd file_{-1};
+  bool has_found_entries_ = false;
   uint64_t file_bytes_ = 0;
   uint64_t rewrite_at_bytes_ = 0;  // 0: the file lacks changes, or may end in a torn frame
 };

@@ -167,7 +167,8 @@ struct CurlTransport::Exchange {
   }
 };
 
-Result<std::unique_ptr<CurlTransport>> CurlTransport::create(std::string ca_file) {
+Result<std::unique_ptr<CurlTransport>> CurlTransport::create(std::string ca_file,
+                                                             CurlOptions options) {
   static const CURLcode global = ::curl_global_init(CURL_GLOBAL_DEFAULT);
   if (global != CURLE_OK) return std::unexpected(error_of(global));
   UniqueFd epoll(::epoll_create1(EPOLL_CLOEXEC));
@@ -179,14 +180,16 @@ Result<std::unique_ptr<CurlTransport>> CurlTransport::create(std::string ca_file
   if (timer.get() < 0 || ::epoll_ctl(epoll.get(), EPOLL_CTL_ADD, timer.get(), &interest) != 0) {
     return std::unexpected(Error{ErrorCode::kSystem, errno, "timerfd"});
   }
-  return std::unique_ptr<CurlTransport>(
-      new CurlTransport(std::move(epoll), std::move(timer), std::move(ca_file)));
+  return std::unique_ptr<CurlTransport>(new CurlTransport(std::move(epoll), std::move(timer),
+                                                          std::move(ca_file), std::move(options)));
 }
 
-CurlTransport::CurlTransport(UniqueFd epoll, UniqueFd timer, std::string ca_file)
+CurlTransport::CurlTransport(UniqueFd epoll, UniqueFd timer, std::string ca_file,
+                             CurlOptions options)
     : epoll_(std::move(epoll)),
       timer_(std::move(timer)),
       ca_file_(std::move(ca_file)),
+      options_(std::move(options)),
       multi_(::curl_multi_init()) {
   OBJ_CHECK(multi_ != nullptr);
   ::curl_multi_setopt(multi_, CURLMOPT_SOCKETFUNCTION, &CurlTransport::on_socket);
@@ -271,6 +274,9 @@ void CurlTransport::prepare(Exchange& exchange) {
   set(CURLOPT_BUFFERSIZE, kBufferBytes);
   set(CURLOPT_UPLOAD_BUFFERSIZE, kBufferBytes);
   if (!ca_file_.empty()) set(CURLOPT_CAINFO, ca_file_.c_str());
+  if (!options_.cert_file.empty()) set(CURLOPT_SSLCERT, options_.cert_file.c_str());
+  if (!options_.key_file.empty()) set(CURLOPT_SSLKEY, options_.key_file.c_str());
+  if (options_.ignores_proxies) set(CURLOPT_PROXY, "");
 
   // Without waiting for "100 Continue", which some servers never say.
   for (const std::string& header : request.headers) {

@@ -15,6 +15,13 @@
 
 namespace obj::s3 {
 
+// What only some servers need.
+struct CurlOptions {
+  std::string cert_file{};       // the client's certificate; empty: none
+  std::string key_file{};        // empty: the key is in cert_file
+  bool ignores_proxies = false;  // that the environment names
+};
+
 // libcurl says which sockets and which time it waits for; both are in one epoll descriptor, which
 // the reactor sleeps on. It stays readable as long as something is to be done, so there is nothing
 // to arm. Without requests in flight progress() costs nothing.
@@ -23,7 +30,8 @@ namespace obj::s3 {
 class CurlTransport : public HttpTransport {
  public:
   // `ca_file`: certificates to trust instead of the system's; empty: those. kSystem.
-  static Result<std::unique_ptr<CurlTransport>> create(std::string ca_file);
+  static Result<std::unique_ptr<CurlTransport>> create(std::string ca_file,
+                                                       CurlOptions options = {});
   ~CurlTransport() override;
   CurlTransport(const CurlTransport&) = delete;
   CurlTransport& operator=(const CurlTransport&) = delete;
@@ -44,7 +52,7 @@ class CurlTransport : public HttpTransport {
   };
   using Easy = std::unique_ptr<CURL, EasyFree>;
 
-  CurlTransport(UniqueFd epoll, UniqueFd timer, std::string ca_file);
+  CurlTransport(UniqueFd epoll, UniqueFd timer, std::string ca_file, CurlOptions options);
   static int on_socket(CURL* easy, curl_socket_t socket, int what, void* self, void* known);
   static int on_timer(CURLM* multi, long timeout_ms, void* self);
   void prepare(Exchange& exchange);
@@ -54,6 +62,7 @@ class CurlTransport : public HttpTransport {
   UniqueFd epoll_;
   UniqueFd timer_;
   std::string ca_file_;
+  CurlOptions options_;
   HttpCompletions* completions_ = nullptr;
   CURLM* multi_ = nullptr;
   std::vector<Easy> spare_;  // handles are worth keeping

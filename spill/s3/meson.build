@@ -2,10 +2,14 @@
 libcurl = dependency('libcurl')
 pugixml = dependency('pugixml')
 
+# By itself, so that a directory can reach etcd without the rest.
+curl_transport_lib = static_library('curl_transport', 'curl_transport.cc',
+  dependencies: [base_dep, libcurl])
+curl_transport_dep = declare_dependency(link_with: curl_transport_lib, dependencies: [base_dep, libcurl])
+
 spill_s3_lib = static_library('spill_s3',
   'aws_file.cc',
   'aws_settings.cc',
-  'curl_transport.cc',
   'documents.cc',
   'hasher.cc',
   'key_name.cc',
@@ -23,6 +27,6 @@ spill_s3_lib = static_library('spill_s3',
   'stored_keys.cc',
   'trouble.cc',
   'url.cc',
-  dependencies: [spill_dep, libcrypto, libcurl, pugixml])
+  dependencies: [spill_dep, libcrypto, curl_transport_dep, pugixml])
 spill_s3_dep = declare_dependency(link_with: spill_s3_lib,
-  dependencies: [spill_dep, libcrypto, libcurl])
+  dependencies: [spill_dep, libcrypto, curl_transport_dep])

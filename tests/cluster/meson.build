@@ -25,3 +25,10 @@ gtest_programs += {
     's3': {'env': objd_env + s3_server_env},
   },
 }
+
+etcd_probe = executable('etcd_probe', 'etcd_probe.cc', dependencies: etcd_dep)
+foreach name : ['Store', 'Daemons']
+  test('cluster/etcd_' + name.to_lower(), find_program('python3'),
+    args: [files('etcd_test.py'), etcd_probe, objd, objdir, objctl, name],
+    suite: ['cluster', 'threads'], timeout: 300)
+endforeach

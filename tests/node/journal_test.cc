@@ -18,6 +18,7 @@
 #include "base/default_socket.hh"
 #include "node/journal/durable_journal.hh"
 #include "node/journal/journal_file.hh"
+#include "node/journal/journal_path.hh"
 #include "tests/temp_dir.hh"
 
 namespace obj::journal_test {
@@ -233,8 +234,11 @@ TEST(JournalPath, prefers_the_setting_then_storage_then_the_socket) {
   EXPECT_EQ(journal_lock_patience_ns(config, "/nfs2/objd.journal"), kSecondNs);
   config.spill.directories.push_back({"/disk", false});
   EXPECT_EQ(journal_path(config, nullptr), "/disk/objd.journal");
+  EXPECT_THAT(decision_paths(config, nullptr),
+              testing::ElementsAre("/disk/objd.decisions", "/nfs/0000002a.decisions"));
   config.state_directory = "/state";
   EXPECT_EQ(journal_path(config, nullptr), "/state/objd.journal");
+  EXPECT_THAT(decision_paths(config, nullptr), testing::ElementsAre("/state/objd.decisions"));
 }
 
 TEST(JournalPath, avoids_a_missing_spill_directory_and_then_stays_with_the_newer_file) {

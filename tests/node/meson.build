@@ -42,3 +42,12 @@ gtest_programs += {
     'session': with_threads,
   },
 }
+
+gtest_programs += {
+  'folder': 'node',
+  'name': 'decision_stores',
+  'tests': ['etcd_election', 'file_decision_store', 'journal_decision_store', 'packed_log'],
+  'dependencies': [journal_dep, etcd_dep],
+  'options': {'suite': 'unit', 'timeout': 120},
+  'options_of': {'file_decision_store': with_threads},
+}

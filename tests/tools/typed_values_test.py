@@ -24,6 +24,7 @@ def check_config(program, text):
 class TypedValues(unittest.TestCase):
     def test_daemons_accept_usual_spellings(self):
         shared = "log_level = Warning\nOBJECTS-MAX = 1,000\nnet_devices = eth0 , eth1,\n"
+        shared += "etcd = HTTPS://a:2379/ , https://[fd00::1]:2379,\netcd_prefix = one\n"
         of_objd = ("object_store_memory = 12.5 %\nhuge_pages = 2 MiB\nhuge_pages_reserve = False\n"
                    "object_spilling_threshold = 80 %\npull_bandwidth = 1.5 GB/s\nsame_host = no\n"
                    "rdma_pkey = 0X8001\nrdma_address = 10.1.0.0 / 16\nrdma_traffic_class = Auto\n"
@@ -44,6 +45,14 @@ class TypedValues(unittest.TestCase):
                             ("heartbeat_ms = 2s", "without decimals or a unit"),
                             ("net_devices = eth0 eth1", "separated by commas"),
                             ("spill_directory = /no/a /no/b", "by commas"),
+                            ("etcd = 10.0.0.1:2379", "such as http://"),
+                            ("etcd = http://a", "such as http://"),
+                            ("etcd = http://a:1/v3", "such as http://"),
+                            ("etcd = http://a:1,http://a:1/", "twice"),
+                            ("etcd = http://a:1,https://b:1", "mixes"),
+                            ("etcd = http://a:1\netcd_ca_file = /a", "https://"),
+                            ("etcd_key_file = /a", "needs etcd_cert_file"),
+                            ("etcd_prefix = /", "such as /objd/"),
                             ("listen = 127.0.0.1:1\ndirectory = a:2 b:2", "separated by commas")):
             with self.subTest(text):
                 done = check_config(OBJD, text)

@@ -2,6 +2,7 @@
 daemon_lib = static_library('daemon',
   'command_line.cc',
   'config_file.cc',
+  'etcd_settings.cc',
   'secret_file.cc',
   'setting.cc',
   override_options: tool_options,

@@ -18,6 +18,7 @@
 #include "base/scope_name.hh"
 #include "base/size_text.hh"
 #include "node/spill_entries.hh"
+#include "tools/daemon/etcd_settings.hh"
 #include "tools/daemon/log_settings.hh"
 #include "tools/daemon/secret_file.hh"
 #include "tools/daemon/setting.hh"
@@ -501,6 +502,7 @@ std::vector<Setting> settings_of(ObjdCommand& command) {
        }},
   };
   std::ranges::move(cluster_settings_of(node.cluster), std::back_inserter(all));
+  std::ranges::move(etcd_settings_of(node.cluster.etcd), std::back_inserter(all));
   std::ranges::move(spill_settings_of(node.spill), std::back_inserter(all));
   std::ranges::move(fallback_settings_of(node.fallback), std::back_inserter(all));
   all.push_back({"state_directory",

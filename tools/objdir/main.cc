@@ -24,10 +24,19 @@ int run(const ObjdirCommand& command) {
   raise_open_files_limit();  // each node takes a few
   block_daemon_signals();    // UCX starts a thread
   auto host = DirectoryHost::start(command.host);
+  // Without etcd, a store that gives no lease at once cannot read its file.
+  if (host && !(*host)->store().is_elected() && !(*host)->store().lease()) {
+    host = std::unexpected((*host)->store().trouble());
+  }
   if (!host) {
     log::error("start_failed", {{"reason", host.error()}});
     std::cerr << "objdir: " << host.error() << "\n";
     return 1;
+  }
+  if (!command.host.etcd.is_wanted() && command.host.decision_paths.empty()) {
+    log::warn("decisions_in_memory",
+              {{"note", "a restart forgets the deletes that absent nodes have missed"},
+               {"mend", "set state_directory, or `etcd` if there are several directories"}});
   }
   DaemonSignals signals((*host)->reactor(), [&] { (*host)->stop(); },
                         [&] { reopen_log(command.log_level, command.log_file); });

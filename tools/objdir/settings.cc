@@ -1,8 +1,13 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "tools/objdir/settings.hh"
 
+#include <algorithm>
+#include <cstdlib>
+#include <iterator>
+#include <string>
 #include <vector>
 
+#include "tools/daemon/etcd_settings.hh"
 #include "tools/daemon/log_settings.hh"
 #include "tools/daemon/secret_file.hh"
 #include "tools/daemon/setting.hh"
@@ -18,10 +23,25 @@ Setting number(const std::string& key, const std::string& help, const std::strin
           }};
 }
 
+// systemd names the unit's folders in the environment, with colons between them.
+Setting state_directory_setting(DirectoryHostOptions& host) {
+  const char* const variable = std::getenv("STATE_DIRECTORY");
+  const std::string folders = variable != nullptr ? variable : "";
+  return {"state_directory", "an existing folder for the decisions, unless etcd keeps them",
+          folders.substr(0, folders.find(':')),
+          [&host](const std::string& value) -> Problem {
+            if (!value.empty() && !value.starts_with('/')) return "must be an absolute path";
+            host.decision_paths.clear();
+            if (!value.empty()) host.decision_paths.push_back(value + "/objdir.decisions");
+            return {};
+          },
+          variable != nullptr ? "environment STATE_DIRECTORY" : "default"};
+}
+
 std::vector<Setting> settings_of(ObjdirCommand& command) {
   UcxFabricOptions& fabric = command.host.fabric;
   directory::DirectoryOptions& directory = command.host.directory;
-  return {
+  std::vector<Setting> all{
       {"listen", "HOST:PORT on which nodes connect; port 0: any", "127.0.0.1:7710",
        [&](const std::string& value) -> Problem {
          fabric.listen = trimmed(value);
@@ -62,9 +82,12 @@ std::vector<Setting> settings_of(ObjdirCommand& command) {
              1u << 24, directory.subscriptions_per_peer_max),
       number("poll_us", "how long to poll after the last message before sleeping", "200", 0,
              1'000'000, command.host.poll_us),
-      log_level_setting(command.log_level),
-      log_file_setting(command.log_file),
+      state_directory_setting(command.host),
   };
+  std::ranges::move(etcd_settings_of(command.host.etcd), std::back_inserter(all));
+  all.push_back(log_level_setting(command.log_level));
+  all.push_back(log_file_setting(command.log_file));
+  return all;
 }
 
 }  // namespace

@@ -1,0 +1,285 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "node/etcd/etcd_decision_store.hh"
+
+#include <sys/eventfd.h>
+#include <unistd.h>
+
+#include <algorithm>
+#include <atomic>
+#include <cerrno>
+#include <chrono>
+#include <condition_variable>
+#include <mutex>
+#include <system_error>
+#include <thread>
+
+#include "base/clock.hh"
+#include "base/log.hh"
+#include "base/parse.hh"
+#include "base/unique_fd.hh"
+#include "node/etcd/election.hh"
+#include "node/etcd/fenced_log.hh"
+#include "node/etcd/http_gateway.hh"
+#include "spill/s3/curl_transport.hh"
+
+namespace obj {
+namespace {
+
+// A lease lasts 2 s, so it survives several renewals that fail, and two members that hang.
+constexpr std::chrono::milliseconds kEtcdRenewalPause{250};
+constexpr etcd::HttpGateway::Patience kEtcdLeasePatience{200'000'000, 1'000'000'000};
+constexpr etcd::HttpGateway::Patience kEtcdLogPatience{500'000'000, 5'000'000'000};
+// Between a standby's looks at the leader's key, and after a failure.
+constexpr std::chrono::milliseconds kEtcdPollPause{100};
+// A directory that cannot read the decisions leaves the lease to the others for this long.
+constexpr std::chrono::seconds kEtcdAbstention{5};
+
+std::expected<void, std::string> check_tls_files(const EtcdOptions& options) {
+  for (const auto& [key, path] : {std::pair{"etcd_ca_file", options.ca_file},
+                                  {"etcd_cert_file", options.cert_file},
+                                  {"etcd_key_file", options.key_file}}) {
+    if (path.empty() || ::access(path.c_str(), R_OK) == 0) continue;
+    const std::string why = std::generic_category().message(errno);
+    return std::unexpected(std::string(key) + " '" + path + "' cannot be read: " + why +
+                           "; name a PEM file that this user may read");
+  }
+  return {};
+}
+
+std::expected<std::unique_ptr<etcd::HttpGateway>, std::string> open_etcd_gateway(
+    const EtcdOptions& options, etcd::HttpGateway::Patience patience) {
+  auto transport = s3::CurlTransport::create(
+      options.ca_file,
+      {.cert_file = options.cert_file, .key_file = options.key_file, .ignores_proxies = true});
+  if (!transport) {
+    return std::unexpected("no client for etcd: " + log::Field("", transport.error()).value);
+  }
+  return std::make_unique<etcd::HttpGateway>(options.urls, std::move(*transport), patience);
+}
+
+}  // namespace
+
+// The two threads, and the state that they share with the reactor thread.
+class EtcdDecisionStore::Threads {
+ public:
+  struct Commit {
+    uint64_t number = 0;
+    std::vector<directory::Decision> changes{};
+  };
+  // What belongs to one tenure.
+  struct Office {
+    etcd::Tenure tenure{};
+    bool is_over = false;  // the directory does not lead, and never will in this tenure
+    bool is_loaded = false;
+    std::vector<directory::Decision> loaded{};
+    std::vector<Commit> commits{};
+    uint64_t committed = 0;
+    std::string trouble{};
+  };
+
+  Threads(std::unique_ptr<etcd::HttpGateway> lease_gateway,
+          std::unique_ptr<etcd::HttpGateway> log_gateway, const std::string& prefix,
+          const std::string& name, uint64_t random)
+      : lease_gateway_(std::move(lease_gateway)),
+        log_gateway_(std::move(log_gateway)),
+        prefix_(prefix),
+        election_(*lease_gateway_, prefix, name, random),
+        lease_thread_([this] { hold_lease(); }),
+        log_thread_([this] { keep_logs(); }) {}
+  ~Threads();
+
+  const UniqueFd bell{::eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK)};
+  std::atomic<bool> has_news = false;  // spares the reactor thread the mutex
+
+  // Under the mutex, which is never held during I/O.
+  std::mutex mutex;
+  std::condition_variable has_changed;
+  std::shared_ptr<Office> office;  // null: a standby
+  std::string lease_trouble;
+  std::string format_trouble;  // of the last load
+
+ private:
+  using Lock = std::unique_lock<std::mutex>;
+  using Progress = etcd::FencedLog::Progress;
+
+  void hold_lease();
+  void keep_logs();
+  void keep_log(Office& served, Lock& lock);
+  void announce();
+
+  bool is_stopping_ = false;  // under the mutex
+  const std::unique_ptr<etcd::HttpGateway> lease_gateway_;
+  const std::unique_ptr<etcd::HttpGateway> log_gateway_;
+  const std::string prefix_;
+  etcd::Election election_;  // the lease thread's
+  std::thread lease_thread_;
+  std::thread log_thread_;
+};
+
+EtcdDecisionStore::Threads::~Threads() {
+  {
+    const Lock lock(mutex);
+    is_stopping_ = true;
+  }
+  has_changed.notify_all();
+  lease_gateway_->set_interrupted(true);
+  log_gateway_->set_interrupted(true);
+  lease_thread_.join();
+  log_thread_.join();
+  lease_gateway_->set_interrupted(false);
+  election_.resign();
+}
+
+void EtcdDecisionStore::Threads::announce() {
+  has_news = true;
+  ::eventfd_write(bell.get(), 1);
+  has_changed.notify_all();
+}
+
+void EtcdDecisionStore::Threads::hold_lease() {
+  Lock lock(mutex);
+  while (!is_stopping_) {
+    if (office && office->is_over) {
+      office = nullptr;
+      lock.unlock();
+      election_.resign();
+      lock.lock();
+      if (!format_trouble.empty()) {
+        has_changed.wait_for(lock, kEtcdAbstention, [this] { return is_stopping_; });
+      }
+      continue;
+    }
+    lock.unlock();
+    const etcd::Answer<void> turned = election_.turn(monotonic_ns());
+    lock.lock();
+    const std::optional<etcd::Tenure>& tenure = election_.tenure();
+    const bool has_won = tenure && !office;
+    if (has_won) office = std::make_shared<Office>();
+    if (tenure) office->tenure = *tenure;
+    if (office && !tenure) office->is_over = true;
+    const std::string trouble = turned ? "" : turned.error();
+    if (std::exchange(lease_trouble, trouble) != trouble || office) announce();
+    if (has_won) continue;
+    has_changed.wait_for(lock, tenure && turned ? kEtcdRenewalPause : kEtcdPollPause,
+                         [this] { return is_stopping_ || (office && office->is_over); });
+  }
+}
+
+void EtcdDecisionStore::Threads::keep_logs() {
+  Lock lock(mutex);
+  while (true) {
+    has_changed.wait(lock, [this] { return is_stopping_ || (office && !office->is_over); });
+    if (is_stopping_) return;
+    const std::shared_ptr<Office> served = office;
+    keep_log(*served, lock);
+  }
+}
+
+void EtcdDecisionStore::Threads::keep_log(Office& served, Lock& lock) {
+  auto log = std::make_unique<etcd::FencedLog>(*log_gateway_, prefix_, served.tenure);
+  const auto has_ended = [&] { return is_stopping_ || served.is_over; };
+  bool is_read = false;
+  while (!has_ended()) {
+    const std::vector<Commit> commits = std::exchange(served.commits, {});
+    lock.unlock();
+    for (const Commit& each : commits) log->packed().add(each.number, each.changes);
+    log->compact_if_due();
+    const etcd::Answer<Progress> progress = is_read ? log->write_some() : log->read_some();
+    const bool has_just_read = !is_read && progress == Progress::kDone;
+    std::vector<directory::Decision> entries;
+    if (has_just_read) entries = log->packed().entries();
+    lock.lock();
+
+    if (has_just_read) {
+      is_read = served.is_loaded = true;
+      served.loaded = std::move(entries);
+      format_trouble.clear();
+    } else if (progress == Progress::kUnreadable) {
+      format_trouble = "etcd has a value under " + prefix_ +
+                       " that this objd cannot read; upgrade objd, or choose another etcd_prefix";
+      served.is_over = true;
+    } else if (progress == Progress::kDeposed) {
+      served.is_over = true;
+    }
+    served.committed = log->packed().committed();
+    served.trouble = progress ? "" : progress.error();
+    announce();
+    if (!progress) {
+      has_changed.wait_for(lock, kEtcdPollPause, has_ended);
+    } else if (progress == Progress::kDone) {
+      has_changed.wait(lock, [&] { return has_ended() || !served.commits.empty(); });
+    }
+  }
+  lock.unlock();
+  log.reset();  // a large one takes a while
+  lock.lock();
+}
+
+// ---- on the reactor thread ----------------------------------------------------------------------
+
+std::expected<std::unique_ptr<EtcdDecisionStore>, std::string> EtcdDecisionStore::start(
+    const EtcdOptions& options, const std::string& name, uint64_t random, Reactor& reactor) {
+  if (auto checked = check_tls_files(options); !checked) return std::unexpected(checked.error());
+  OBJ_TRY(auto for_lease, open_etcd_gateway(options, kEtcdLeasePatience));
+  OBJ_TRY(auto for_log, open_etcd_gateway(options, kEtcdLogPatience));
+  log::info("etcd_in_use", {{"etcd", join_list(options.urls)}, {"etcd_prefix", options.prefix}});
+  std::unique_ptr<EtcdDecisionStore> store(
+      new EtcdDecisionStore(std::make_unique<Threads>(std::move(for_lease), std::move(for_log),
+                                                      options.prefix, name, random),
+                            reactor));
+  const auto watched = reactor.watch_edges(store->threads_->bell.get(), *store);
+  if (!watched) return std::unexpected("eventfd: " + log::Field("", watched.error()).value);
+  store->is_watched_ = true;
+  return store;
+}
+
+EtcdDecisionStore::EtcdDecisionStore(std::unique_ptr<Threads> threads, Reactor& reactor)
+    : threads_(std::move(threads)), reactor_(reactor) {}
+
+EtcdDecisionStore::~EtcdDecisionStore() {
+  if (is_watched_) reactor_.unwatch(threads_->bell.get(), *this);
+}
+
+void EtcdDecisionStore::step(uint64_t now_ns) {
+  if (!threads_->has_news && now_ns < next_deadline_ns()) return;
+  std::unique_lock lock(threads_->mutex);
+  threads_->has_news = false;
+  Threads::Office* const office = threads_->office.get();
+  const bool may_lead = office != nullptr && office->is_loaded && !office->is_over;
+  const bool has_led = may_lead && lease_ && lease_->epoch == office->tenure.lease.epoch;
+  lease_.reset();
+  if (may_lead && now_ns < office->tenure.lease.until_ns) {
+    lease_ = office->tenure.lease;
+    if (!has_led) loaded_ = std::move(office->loaded);
+    committed_ = std::max(committed_, office->committed);
+  } else if (has_led) {
+    // A late renewal must not revive the epoch.
+    office->is_over = true;
+    threads_->has_changed.notify_all();
+  }
+  std::string trouble = threads_->lease_trouble;
+  if (trouble.empty() && office != nullptr) trouble = office->trouble;
+  if (trouble.empty()) trouble = threads_->format_trouble;
+  lock.unlock();
+  set_trouble(trouble);
+}
+
+void EtcdDecisionStore::commit(const directory::Epoch& epoch, uint64_t number,
+                               std::vector<directory::Decision> changes) {
+  const std::lock_guard lock(threads_->mutex);
+  Threads::Office* const office = threads_->office.get();
+  if (office == nullptr || office->tenure.lease.epoch != epoch) return;
+  office->commits.push_back({number, std::move(changes)});
+  threads_->has_changed.notify_all();
+}
+
+void EtcdDecisionStore::set_trouble(const std::string& trouble) {
+  if (std::exchange(trouble_, trouble).empty() == trouble.empty()) return;
+  if (trouble.empty()) {
+    log::info("etcd_works_again");
+  } else {
+    log::error("etcd_failed", {{"cause", trouble}, {"then", "the directory keeps trying"}});
+  }
+}
+
+}  // namespace obj

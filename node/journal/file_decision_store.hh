@@ -1,0 +1,59 @@
+// SPDX-License-Identifier: Apache-2.0
+// node/journal/file_decision_store.hh -- finds, opens and drives the journal in which a directory
+// without etcd keeps its decisions. See docs/internals/decision_stores.md.
+#pragma once
+
+#include <cstdint>
+#include <expected>
+#include <optional>
+#include <string>
+#include <vector>
+
+#include "base/reactor.hh"
+#include "directory/server/decision_store.hh"
+#include "node/journal/durable_journal.hh"
+#include "node/journal/journal_decision_store.hh"
+#include "spill/why_away.hh"
+
+namespace obj {
+
+// It gives no lease while the file may exist and cannot be read, since the directory would act as
+// if nothing had been decided. It then tries again every second, and trouble() says why.
+//
+// Lifetime: the reactor must outlive it.  Threads: the reactor thread, which it blocks to open.
+class FileDecisionStore : public directory::DecisionStore {
+ public:
+  // `places`: the paths at which the file may be. A new one gets the first whose folder exists.
+  // REQUIRES: there is at least one.
+  FileDecisionStore(std::vector<std::string> places, uint64_t random, Reactor& reactor,
+                    WhyAway why_away = never_away);
+
+  void step(uint64_t now_ns) override;
+  uint64_t next_deadline_ns() const override;
+  std::optional<directory::Lease> lease() const override {
+    return store_ ? store_->lease() : std::nullopt;
+  }
+  std::vector<directory::Decision> load() override { return store_->load(); }
+  void commit(const directory::Epoch& epoch, uint64_t number,
+              std::vector<directory::Decision> changes) override;
+  uint64_t committed() const override { return store_ ? store_->committed() : 0; }
+  bool is_elected() const override { return false; }
+  std::string trouble() const override { return store_ ? store_->trouble() : why_closed_; }
+
+ private:
+  void try_to_open();
+  std::expected<void, std::string> open();
+  std::expected<std::string, std::string> choose_place() const;
+  void leave_links_to(const std::string& path) const;
+
+  const std::vector<std::string> places_;
+  const uint64_t random_;
+  Reactor& reactor_;
+  const WhyAway why_away_;
+  std::optional<DurableJournal> journal_;
+  std::optional<JournalDecisionStore> store_;
+  std::string why_closed_;
+  uint64_t retry_ns_ = 0;
+};
+
+}  // namespace obj

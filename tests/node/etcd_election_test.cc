@@ -1,0 +1,103 @@
+// SPDX-License-Identifier: Apache-2.0
+// The election, with a gateway that gives scripted answers: those that a real etcd gives rarely.
+// tests/cluster/etcd_test.py has the real one.
+#include <gtest/gtest.h>
+
+#include <cstdint>
+#include <deque>
+#include <string>
+#include <string_view>
+#include <utility>
+
+#include "node/etcd/election.hh"
+
+namespace obj::etcd_election_test {
+
+using etcd::Json;
+
+constexpr uint64_t kSecondNs = 1'000'000'000;
+
+class ScriptedElection : public testing::Test, public etcd::Gateway {
+ protected:
+  etcd::Answer<Json> call(std::string_view path, const Json& /*request*/) override {
+    if (script_.empty()) script_.emplace_back("nothing", std::unexpected("unexpected"));
+    auto [expected_path, answer] = std::move(script_.front());
+    script_.pop_front();
+    EXPECT_EQ(path, expected_path);
+    return answer;
+  }
+  void TearDown() override { EXPECT_TRUE(script_.empty()); }
+
+  static Json key_of(int lease, int raft_term = 1) {
+    const Json key{{"lease", std::to_string(lease)}, {"create_revision", "40"}};
+    return {{"header", {{"raft_term", std::to_string(raft_term)}}}, {"kvs", Json::array({key})}};
+  }
+  void will_campaign(int lease, int winner) {
+    const Json identity{{"kvs", Json::array({{{"value", etcd::encoded("77")}}})}};
+    const Json responses = Json::array(
+        {nullptr, nullptr, {{"response_range", key_of(winner)}}, {{"response_range", identity}}});
+    script_.emplace_back("lease/grant", Json{{"ID", std::to_string(lease)}});
+    script_.emplace_back("kv/txn", Json{{"responses", responses}});
+  }
+  void win(int lease) {
+    script_.emplace_back("kv/range", Json::object());
+    will_campaign(lease, lease);
+    ASSERT_TRUE(election_.turn(0));
+    ASSERT_TRUE(election_.tenure());
+  }
+  void renew(uint64_t now_ns, const char* ttl, const Json& seen) {
+    const Json result{{"header", {{"raft_term", "1"}}}, {"TTL", ttl}};
+    script_.emplace_back("lease/keepalive", Json{{"result", result}});
+    script_.emplace_back("kv/range", seen);
+    ASSERT_TRUE(election_.turn(now_ns));
+  }
+  uint64_t until_ns() const { return election_.tenure()->lease.until_ns; }
+
+  std::deque<std::pair<std::string, etcd::Answer<Json>>> script_;
+  etcd::Election election_{*this, "/objd/", "here:1", 1};
+};
+
+TEST_F(ScriptedElection, times_the_granted_lease_from_before_the_renewal) {
+  win(5);
+  EXPECT_EQ(election_.tenure()->lease.epoch, (directory::Epoch{77, 40}));
+  EXPECT_EQ(until_ns(), 0U);
+  renew(10 * kSecondNs, "3", key_of(5));
+  EXPECT_GT(until_ns(), 12 * kSecondNs);
+  EXPECT_LT(until_ns(), 13 * kSecondNs);
+}
+
+TEST_F(ScriptedElection, ignores_a_renewal_that_a_deposed_member_may_have_confirmed) {
+  win(5);
+  renew(10 * kSecondNs, "2", key_of(5, 2));
+  EXPECT_EQ(until_ns(), 0U);
+}
+
+TEST_F(ScriptedElection, ends_the_tenure_when_the_key_is_anothers) {
+  win(5);
+  renew(10 * kSecondNs, "2", key_of(6));
+  EXPECT_FALSE(election_.tenure());
+}
+
+TEST_F(ScriptedElection, waits_after_losing_a_race) {
+  script_.emplace_back("kv/range", Json::object());
+  will_campaign(5, 6);
+  script_.emplace_back("kv/range", key_of(6));
+  ASSERT_TRUE(election_.turn(0));
+  ASSERT_TRUE(election_.turn(0));
+  EXPECT_FALSE(election_.tenure());
+}
+
+TEST_F(ScriptedElection, frees_the_key_of_a_campaign_whose_answer_was_lost) {
+  script_.emplace_back("kv/range", Json::object());
+  will_campaign(5, 5);
+  script_.back().second = std::unexpected("lost");
+  EXPECT_FALSE(election_.turn(0));
+  script_.emplace_back("kv/range", key_of(5));
+  script_.emplace_back("lease/revoke", Json::object());
+  will_campaign(6, 6);
+  ASSERT_TRUE(election_.turn(0));
+  ASSERT_TRUE(election_.tenure());
+  EXPECT_EQ(election_.tenure()->lease_id, 6U);
+}
+
+}  // namespace obj::etcd_election_test
