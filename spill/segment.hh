@@ -3,6 +3,7 @@
 #pragma once
 
 #include <array>
+#include <algorithm>
 #include <cstdint>
 #include <memory>
 #include <optional>
@@ -59,8 +60,13 @@ class Segment {
   uint64_t number() const { return number_; }
   const SegmentShape& shape() const { return shape_; }
   SegmentHeader header() const;
-  // Makes it a segment of format 2. True: it was not, and its header must be written.
-  bool upgrade() { return std::exchange(shape_.format, SegmentHeader::kVersion) == 1; }
+  // Raises its format to what a new record with these attributes needs. True: it has risen, and the
+  // header must be written.
+  bool upgrade(const AttributesRef& attributes = {}) {
+    const uint32_t needed = extensions_bytes(*attributes) > 0 ? SegmentHeader::kExtendedVersion
+                                                              : SegmentHeader::kVersion;
+    return std::exchange(shape_.format, std::max(shape_.format, needed)) < needed;
+  }
 
   // Room of `least_bytes` to `most_bytes` and index slots (see slots_for()), or nothing.
   std::optional<SegmentRoom::Run> reserve(uint64_t least_bytes, uint64_t most_bytes,

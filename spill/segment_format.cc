@@ -79,7 +79,7 @@ void seal(IndexEntry& entry, uint64_t segment, uint32_t slot) {
 
 bool is_sound(const SegmentHeader& header, uint64_t number) {
   return std::ranges::equal(header.magic, SegmentHeader::kMagic) && header.version >= 1 &&
-         header.version <= SegmentHeader::kVersion &&
+         header.version <= SegmentHeader::kExtendedVersion &&
          header.checksum == sum_before_checksum(header) && header.number == number;
 }
 

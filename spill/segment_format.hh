@@ -40,6 +40,8 @@ enum class RecordLayout : uint8_t { kPacked = 1, kInPlace = 2 };
 struct SegmentHeader {
   static constexpr char kMagic[8] = {'O', 'B', 'J', 'S', 'P', 'I', 'L', '1'};
   static constexpr uint32_t kVersion = 2;  // 1 is read too
+  // Of a segment with an extension in its attributes, whose record release 0.1 would drop.
+  static constexpr uint32_t kExtendedVersion = 3;
 
   char magic[8];
   uint32_t version;

@@ -156,7 +156,9 @@ void Committer::begin_commit() {
   SegmentSet& segments = files_.segments;
   for (const CommitGroup& group : commit_.groups) {
     Segment* const segment = segments.find(group.extent.segment);
-    if (segment->upgrade()) commit_.headers.push_back(segment->number());
+    bool is_upgraded = false;
+    for (const CommitRecord& each : group.records) is_upgraded |= segment->upgrade(each.attributes);
+    if (is_upgraded) commit_.headers.push_back(segment->number());
     for (const CommitRecord& each : group.records) segment->publish(each.entry, each.attributes);
     segment->finish(group.extent.run, 0);
   }

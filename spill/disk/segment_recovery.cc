@@ -123,7 +123,9 @@ bool IndexReading::take_attributes(const IndexEntry& record) {
   const std::span<Candidate> parts = parts_of(record);
   std::vector<IndexEntry> entries;
   for (const Candidate& each : parts) entries.push_back(each.entry);
-  if (!join_attributes(entries) || parts.front().is_used) return false;
+  const auto attributes = join_attributes(entries);
+  if (!attributes || parts.front().is_used) return false;
+  found_.segment.upgrade(*attributes);
   for (Candidate& each : parts) each.is_used = true;
   return true;
 }

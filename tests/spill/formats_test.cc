@@ -13,6 +13,7 @@
 
 #include "tests/spill/fake_tier.hh"
 #include "tests/spill/format_1/fixture.hh"
+#include "tests/spill/format_2/fixture.hh"
 
 namespace obj::formats_test {
 namespace {
@@ -61,8 +62,9 @@ size_t count_intact(FakeStorage& storage, uint64_t payload_bytes = kDescribed) {
 
 class OldSegment : public testing::Test {
  protected:
-  OldSegment() {
-    const std::string bytes = format_1::files_of("disk").at(kSegment);
+  OldSegment() { place(format_1::files_of("disk").at(kSegment)); }
+
+  void place(const std::string& bytes) {
     const auto file = std::make_shared<FakeStorage::File>();
     const auto span = std::as_bytes(std::span(bytes));
     file->now.assign(span.begin(), span.end());
@@ -125,6 +127,35 @@ TEST_F(OldSegment, becomes_format_2_with_its_first_new_record) {
     EXPECT_EQ(std::erase_if(found, [&](const auto& each) { return each.copy == added; }), 1U);
   }
   EXPECT_EQ(read_all(tier, found).size(), 206U);
+}
+
+TEST_F(OldSegment, of_format_2_is_read_with_its_attributes) {
+  place(format_2::files_of("disk").at(kSegment));
+  FakeTier tier(storage_);
+  const auto found = tier->take_found();
+  format_2::expect_versions_and_attributes(found);
+  EXPECT_EQ(read_all(tier, found), (std::set<uint64_t>{1, 2, 4, 5, 9}));
+}
+
+// Release 0.1 must refuse the file: it would drop a record whose attributes have an extension.
+TEST_F(OldSegment, becomes_format_3_with_its_first_extension_and_stays_so) {
+  place(format_2::files_of("disk").at(kSegment));
+  SpillCopy durable;
+  {
+    FakeTier tier(storage_);
+    ASSERT_EQ(tier.write(3, kDescribed)->segment, 1U);
+    EXPECT_EQ(format_of(segment_in(storage_)), 2U);
+    WriteOrder order = tier.probe().write_order(7, kDescribed);
+    order.copy.attributes = AttributesRef({.retention = Retention::kKeep, .is_durable = true});
+    durable = order.copy;
+    tier->write({&order, 1});
+    tier.run();
+    ASSERT_EQ(tier.write(11, kDescribed)->segment, 1U);
+    EXPECT_EQ(format_of(segment_in(storage_)), 3U);
+  }
+  FakeTier tier(storage_);
+  EXPECT_EQ(copies_of(tier->take_found()).at(durable.id), durable);
+  EXPECT_EQ(format_of(segment_in(storage_)), 3U);
 }
 
 TEST_F(OldSegment, is_cleaned_without_a_change_of_versions) {

@@ -1,5 +1,8 @@
 # SPDX-License-Identifier: Apache-2.0
-format_1_env = {'FORMAT_1_ARCHIVE': meson.current_source_dir() / 'format_1/written.tar.xz'}
+formats_env = {
+  'FORMAT_1_ARCHIVE': meson.current_source_dir() / 'format_1/written.tar.xz',
+  'FORMAT_2_ARCHIVE': meson.current_source_dir() / 'format_2/written.tar.xz',
+}
 
 gtest_programs += {
   'folder': 'spill',
@@ -32,7 +35,7 @@ gtest_programs += {
   'optimised': true,
   'options': {'suite': 'unit', 'timeout': 240},
   'options_of': {
-    'formats': {'env': format_1_env},
+    'formats': {'env': formats_env},
     'local_spill': with_threads,
     'orphaned_records': with_threads,
     'room_watch': with_threads,

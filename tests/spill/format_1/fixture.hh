@@ -23,8 +23,9 @@
 namespace obj::format_1 {
 
 // By name. `folder`: "disk" or "bucket".
-inline std::map<std::string, std::string> files_of(const std::string& folder) {
-  const char* const archive = std::getenv("FORMAT_1_ARCHIVE");
+inline std::map<std::string, std::string> files_of(const std::string& folder,
+                                                   const char* variable = "FORMAT_1_ARCHIVE") {
+  const char* const archive = std::getenv(variable);
   OBJ_CHECK(archive != nullptr);
   const TempDir unpacked;
   const std::string command =

@@ -29,6 +29,6 @@ gtest_programs += {
   'options_of': {
     'real_server': {'suite': 'loopback', 'env': s3_server_env, 'timeout': 300},
     's3_client': with_threads,
-    's3_formats': {'env': format_1_env},
+    's3_formats': {'env': formats_env},
   },
 }

@@ -16,6 +16,7 @@
 #include "base/clock.hh"
 #include "spill/s3/s3_spill.hh"
 #include "tests/spill/format_1/fixture.hh"
+#include "tests/spill/format_2/fixture.hh"
 #include "tests/spill/s3/support/scripted_server.hh"
 #include "tests/spill/tier_probe.hh"
 
@@ -117,6 +118,14 @@ class BucketUser {
   uint64_t now_ns_ = monotonic_ns();
   int reads_ = 0;
 };
+
+TEST(OldKeys, of_format_2_are_read_with_their_attributes) {
+  Keys keys = format_2::files_of("bucket");
+  BucketUser node(keys);
+  const auto found = node->take_found();
+  format_2::expect_versions_and_attributes(found);
+  EXPECT_EQ(node.read_old(found), (std::set<uint64_t>{1, 2, 4, 5, 9}));
+}
 
 TEST(OldKeys, are_read_whole_and_get_versions_from_the_listing) {
   Keys keys = format_1::files_of("bucket");
