@@ -17,6 +17,7 @@ etcd_lib = static_library('etcd',
   'etcd/fenced_log.cc',
   'etcd/gateway.cc',
   'etcd/http_gateway.cc',
+  'etcd/log_copy.cc',
   'etcd/packed_log.cc',
   dependencies: etcd_parts)
 etcd_dep = declare_dependency(link_with: etcd_lib, dependencies: etcd_parts)

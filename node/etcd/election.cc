@@ -6,6 +6,7 @@
 #include "base/jitter.hh"
 #include "base/parse.hh"
 #include "base/result.hh"
+#include "node/etcd/keys.hh"
 
 namespace obj::etcd {
 namespace {

@@ -13,10 +13,6 @@
 
 namespace obj::etcd {
 
-// The names of the keys, after the prefix.
-inline constexpr const char* kLeaderKey = "leader";
-inline constexpr const char* kIdentityKey = "identity";
-
 // One period in which the leader's key is this directory's.
 struct Tenure {
   uint64_t lease_id = 0;     // etcd's; each tenure has another one

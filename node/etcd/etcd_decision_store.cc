@@ -20,6 +20,7 @@
 #include "node/etcd/election.hh"
 #include "node/etcd/fenced_log.hh"
 #include "node/etcd/http_gateway.hh"
+#include "node/etcd/log_copy.hh"
 #include "spill/s3/curl_transport.hh"
 
 namespace obj {
@@ -31,6 +32,8 @@ constexpr etcd::HttpGateway::Patience kEtcdLeasePatience{200'000'000, 1'000'000'
 constexpr etcd::HttpGateway::Patience kEtcdLogPatience{500'000'000, 5'000'000'000};
 // Between a standby's looks at the leader's key, and after a failure.
 constexpr std::chrono::milliseconds kEtcdPollPause{100};
+// Between the updates of a standby's copy of the decisions.
+constexpr std::chrono::seconds kEtcdCopyPause{1};
 // A directory that cannot read the decisions leaves the lease to the others for this long.
 constexpr std::chrono::seconds kEtcdAbstention{5};
 
@@ -104,7 +107,8 @@ class EtcdDecisionStore::Threads {
 
   void hold_lease();
   void keep_logs();
-  void keep_log(Office& served, Lock& lock);
+  void serve(Office& served, etcd::LogCopy& copy);
+  void write_commits(Office& served, etcd::FencedLog& log);
   void announce();
 
   bool is_stopping_ = false;  // under the mutex
@@ -166,42 +170,59 @@ void EtcdDecisionStore::Threads::hold_lease() {
 }
 
 void EtcdDecisionStore::Threads::keep_logs() {
+  etcd::LogCopy copy(*log_gateway_, prefix_);
+  const auto is_called = [this] { return is_stopping_ || (office && !office->is_over); };
   Lock lock(mutex);
-  while (true) {
-    has_changed.wait(lock, [this] { return is_stopping_ || (office && !office->is_over); });
-    if (is_stopping_) return;
-    const std::shared_ptr<Office> served = office;
-    keep_log(*served, lock);
+  while (!is_stopping_) {
+    // Only a copy that was brought up to date during the tenure is complete.
+    const std::shared_ptr<Office> served = is_called() ? office : nullptr;
+    lock.unlock();
+    const etcd::Answer<void> copied = copy.catch_up();
+    if (served && copied) serve(*served, copy);
+    lock.lock();
+    if (!served) {
+      has_changed.wait_for(lock, kEtcdCopyPause, is_called);
+    } else if (!copied) {
+      served->trouble = copied.error();
+      announce();
+      has_changed.wait_for(lock, kEtcdPollPause, [this] { return is_stopping_; });
+    }
   }
 }
 
-void EtcdDecisionStore::Threads::keep_log(Office& served, Lock& lock) {
-  auto log = std::make_unique<etcd::FencedLog>(*log_gateway_, prefix_, served.tenure);
+void EtcdDecisionStore::Threads::serve(Office& served, etcd::LogCopy& copy) {
+  std::optional<etcd::PackedLog> packed = copy.take();
+  std::vector<directory::Decision> entries;
+  if (packed) entries = packed->entries();
+  Lock lock(mutex);
+  served.trouble.clear();
+  announce();
+  if (!packed) {
+    format_trouble = "etcd has a value under " + prefix_ +
+                     " that this objd cannot read; upgrade objd, or choose another etcd_prefix";
+    served.is_over = true;
+    return;
+  }
+  format_trouble.clear();
+  served.loaded = std::move(entries);
+  served.is_loaded = true;
+  etcd::FencedLog log(*log_gateway_, prefix_, served.tenure, std::move(*packed));
+  lock.unlock();
+  write_commits(served, log);
+}
+
+void EtcdDecisionStore::Threads::write_commits(Office& served, etcd::FencedLog& log) {
   const auto has_ended = [&] { return is_stopping_ || served.is_over; };
-  bool is_read = false;
+  Lock lock(mutex);
   while (!has_ended()) {
     const std::vector<Commit> commits = std::exchange(served.commits, {});
     lock.unlock();
-    for (const Commit& each : commits) log->packed().add(each.number, each.changes);
-    log->compact_if_due();
-    const etcd::Answer<Progress> progress = is_read ? log->write_some() : log->read_some();
-    const bool has_just_read = !is_read && progress == Progress::kDone;
-    std::vector<directory::Decision> entries;
-    if (has_just_read) entries = log->packed().entries();
+    for (const Commit& each : commits) log.packed().add(each.number, each.changes);
+    log.compact_if_due();
+    const etcd::Answer<Progress> progress = log.write_some();
     lock.lock();
-
-    if (has_just_read) {
-      is_read = served.is_loaded = true;
-      served.loaded = std::move(entries);
-      format_trouble.clear();
-    } else if (progress == Progress::kUnreadable) {
-      format_trouble = "etcd has a value under " + prefix_ +
-                       " that this objd cannot read; upgrade objd, or choose another etcd_prefix";
-      served.is_over = true;
-    } else if (progress == Progress::kDeposed) {
-      served.is_over = true;
-    }
-    served.committed = log->packed().committed();
+    if (progress == Progress::kDeposed) served.is_over = true;
+    served.committed = log.packed().committed();
     served.trouble = progress ? "" : progress.error();
     announce();
     if (!progress) {
@@ -210,9 +231,6 @@ void EtcdDecisionStore::Threads::keep_log(Office& served, Lock& lock) {
       has_changed.wait(lock, [&] { return has_ended() || !served.commits.empty(); });
     }
   }
-  lock.unlock();
-  log.reset();  // a large one takes a while
-  lock.lock();
 }
 
 // ---- on the reactor thread ----------------------------------------------------------------------

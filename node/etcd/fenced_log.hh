@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// node/etcd/fenced_log.hh -- reads and writes a PackedLog in etcd, for as long as one tenure lasts.
+// node/etcd/fenced_log.hh -- writes a PackedLog to etcd, for as long as one tenure lasts.
 // See "Decisions" in docs/internals/decision_stores.md.
 #pragma once
 
@@ -13,23 +13,23 @@
 
 namespace obj::etcd {
 
-// Each call blocks for one transaction, and may be repeated after an error.
-//
 // Lifetime: `gateway` must outlive it.  Threads: one.
 class FencedLog {
  public:
   enum class Progress : uint8_t {
-    kMore,        // call again
-    kDone,        // all is read, or written
-    kDeposed,     // the tenure is over
-    kUnreadable,  // etcd holds a value that this objd does not understand
+    kMore,     // call again
+    kDone,     // all is written
+    kDeposed,  // the tenure is over
   };
 
-  FencedLog(Gateway& gateway, std::string prefix, const Tenure& tenure)
-      : gateway_(gateway), prefix_(std::move(prefix)), tenure_(tenure) {}
+  // REQUIRES: `packed` was read during the tenure.
+  FencedLog(Gateway& gateway, std::string prefix, const Tenure& tenure, PackedLog packed)
+      : gateway_(gateway),
+        prefix_(std::move(prefix)),
+        tenure_(tenure),
+        packed_(std::move(packed)) {}
 
-  Answer<Progress> read_some();
-  // REQUIRES: read_some() is done.
+  // Blocks for one transaction. After an error, the next call repeats it.
   Answer<Progress> write_some();
   PackedLog& packed() { return packed_; }
 
@@ -39,7 +39,6 @@ class FencedLog {
 
  private:
   std::string key_of(uint64_t number) const;
-  std::string end_key() const;
   Json fence() const;
 
   Gateway& gateway_;

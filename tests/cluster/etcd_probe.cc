@@ -92,7 +92,7 @@ class Probe : public FdHandler {
     constexpr uint64_t kPatienceNs = 10'000'000'000;
     auto transport = s3::CurlTransport::create("", {.ignores_proxies = true});
     etcd::HttpGateway gateway(options_.urls, std::move(*transport), {kPatienceNs, kPatienceNs});
-    etcd::FencedLog log(gateway, options_.prefix, {lease_id, {{1, term}}});
+    etcd::FencedLog log(gateway, options_.prefix, {lease_id, {{1, term}}}, {});
     log.packed().add(1, entries(1000, 1, 1));
     return log.write_some() == etcd::FencedLog::Progress::kDeposed;
   }

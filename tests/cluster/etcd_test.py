@@ -126,6 +126,21 @@ class Store(WithEtcd):
         self.assertFalse(first.ask("stale", state["term"], lease)["is_fenced"])
         self.assertEqual(self.etcd.entries(oldest), {})
 
+    def test_a_standby_that_missed_an_erasure_and_its_cleaning_drops_the_entry(self):
+        first = self.leader()
+        first.set(0, 30, 4000)
+        second = Probe(self, 1)
+        renewed_ns = first.ask()["until_ns"] + 1e9  # the standby has its copy by then
+        wait_until(lambda: first.ask()["until_ns"] > renewed_ns)
+        second.process.send_signal(signal.SIGSTOP)
+        first.set(0, 30, 0)
+        for _ in range(8):
+            first.set(100, 29, 4000)
+        wait_until(lambda: not self.etcd.entries(f"{self.prefix}decisions/{2:020}"))
+        first.stop()
+        second.process.send_signal(signal.SIGCONT)
+        self.assertEqual(second.wait_for("leads")["loaded"], [29, 29 * 4000])
+
     def test_a_hung_member_costs_no_epoch(self):
         hung = self.etcd_follower()
         urls = ",".join(self.etcd.urls[each] for each in sorted(HOSTS, key=lambda h: h != hung))
@@ -140,16 +155,17 @@ class Store(WithEtcd):
     def test_many_records_take_few_values_and_leave_little_history(self):
         count = int(os.environ.get("OBJ_ETCD_RECORDS", 50_000))
         first = self.leader()
+        second = Probe(self, 1)
         term = first.ask()["term"]
         began = time.monotonic()
         for key in range(0, count, 10_000):
             first.set(key, 10_000, 80)
         print(count, "records written in", time.monotonic() - began, "s")
         self.assertEqual(first.ask()["term"], term)
-        first.stop()
         began = time.monotonic()
-        second = self.leader(1)
-        print("loaded in", time.monotonic() - began, "s")
+        first.process.kill()
+        second.wait_for("leads")
+        print("failover in", time.monotonic() - began, "s")
         self.assertEqual(second.ask()["loaded"], [count, count * 80])
         values = {"key": encoded(self.prefix + "d"), "range_end": encoded(self.prefix + "e"),
                   "count_only": True}
@@ -192,15 +208,109 @@ class Store(WithEtcd):
     def test_nobody_leads_with_decisions_that_it_cannot_read(self):
         self.etcd.call("kv/put", {"key": encoded(f"{self.prefix}decisions/{1:020}"),
                                   "value": encoded("objd9")})
-        state = Probe(self, 0).wait_for("trouble")
-        self.assertIn("etcd_prefix", state["trouble"])
-        self.assertEqual(state["term"], 0)
+        probe = Probe(self, 0)
+        wait_until(lambda: "etcd_prefix" in probe.ask()["trouble"])
+        self.assertEqual(probe.ask()["term"], 0)
+
+
+class Node:
+    def __init__(self, case, host, *flags):
+        self.case = case
+        folder = pathlib.Path(case.enterContext(tempfile.TemporaryDirectory()))
+        self.socket = folder / "socket"
+        self.process = case.spawn(
+            host, OBJD, "--config", "/dev/null", "--socket", self.socket, "--log-level", "warn",
+            "--listen", f"{Hosts.address(host)}:7461", "--object-store-memory", "16M",
+            "--objects-max", "1024", "--huge-pages", "off", "--same-host", "off", *flags)
+
+    def run(self, *arguments, timeout_ms=1000, text=""):
+        return subprocess.run([OBJCTL, "--socket", self.socket, "--timeout", str(timeout_ms),
+                               *arguments], input=text, text=True, capture_output=True, timeout=60,
+                              check=False)
+
+    def can_decide(self):
+        return self.run("rm", "name:never-put").returncode == 0
+
+    def put(self, name):
+        """The object's content is its name."""
+        done = self.run("put", "--keep", "--name", name, "-", text=name, timeout_ms=10_000)
+        self.case.assertEqual(done.returncode, 0, done.stderr)
+
+    def get(self, name, timeout_ms=10_000):
+        return self.run("get", f"name:{name}", "-", timeout_ms=timeout_ms).stdout
 
 
 class Daemons(WithEtcd):
     def objdir(self, host, *flags, **options):
         return self.spawn(host, OBJDIR, "--config", "/dev/null", "--listen",
                           f"{Hosts.address(host)}:7462", *flags, **options)
+
+    def start_cluster(self):
+        """Three directories, and a node beside each of the first two."""
+        flags = ("--etcd", self.etcd.setting, "--etcd-prefix", self.prefix)
+        addresses = [f"{Hosts.address(host)}:7462" for host in HOSTS]
+        directories = {addresses[host]: self.objdir(host, *flags) for host in HOSTS}
+        nodes = [Node(self, host, "--directory", ",".join(addresses)) for host in HOSTS[:2]]
+        for node in nodes:
+            wait_until(node.can_decide)
+        return directories, nodes
+
+    def test_another_directory_decides_soon_after_the_leaders_death(self):
+        directories, (holder, reader) = self.start_cluster()
+        for name in "deleted", "kept":
+            holder.put(name)
+        directories[self.etcd.leading_directory(self.prefix)].kill()
+        killed = time.monotonic()
+        self.assertEqual(reader.get("kept"), "kept")
+        wait_until(lambda: reader.run("rm", "name:deleted").returncode == 0)
+        seconds = time.monotonic() - killed
+        print("a delete succeeded", seconds, "s after the leader's death")
+        self.assertLess(seconds, FAILOVER_S)
+        self.assertEqual(holder.get("deleted", timeout_ms=100), "")
+
+    def test_gets_and_puts_go_on_while_etcd_is_away(self):
+        _, (holder, reader) = self.start_cluster()
+        holder.put("before")
+        self.etcd.kill(*HOSTS[1:])
+        wait_until(lambda: not reader.can_decide())
+        holder.put("during")
+        for name in "before", "during":
+            self.assertEqual(reader.get(name), name)
+        refused = reader.run("rm", "name:during")
+        self.assertNotEqual(refused.returncode, 0)
+        self.assertIn("etcd", refused.stderr)
+        self.etcd.start(*HOSTS[1:])
+        wait_until(lambda: reader.run("rm", "name:before").returncode == 0)
+        self.assertEqual(holder.get("before", timeout_ms=100), "")
+
+    def test_a_delete_that_a_paused_node_missed_outlives_the_leader(self):
+        directories, (holder, reader) = self.start_cluster()
+        third = Node(self, 2, "--directory", ",".join(directories))
+        wait_until(third.can_decide)
+        holder.put("deleted")
+        self.assertEqual(reader.get("deleted"), "deleted")
+        holder.process.send_signal(signal.SIGSTOP)
+        wait_until(lambda: reader.run("rm", "name:deleted").returncode == 0)
+        directories[self.etcd.leading_directory(self.prefix)].kill()
+        wait_until(reader.can_decide)
+        holder.process.send_signal(signal.SIGCONT)
+        wait_until(holder.can_decide)
+        self.assertEqual(holder.get("deleted", timeout_ms=100), "")
+
+    def test_embedded_directories_use_etcd_too(self):
+        addresses = [f"{Hosts.address(host)}:7462" for host in HOSTS]
+        nodes = {addresses[host]: Node(self, host, "--directory", ",".join(addresses),
+                                       "--directory-listen", addresses[host],
+                                       "--etcd", self.etcd.setting, "--etcd-prefix", self.prefix)
+                 for host in HOSTS}
+        for node in nodes.values():
+            wait_until(node.can_decide)
+        stopped = nodes.pop(self.etcd.leading_directory(self.prefix))
+        stopped.process.terminate()
+        self.assertEqual(stopped.process.wait(60), 0)
+        self.assertIn(self.etcd.leading_directory(self.prefix), [None, *nodes])
+        for node in nodes.values():
+            wait_until(node.can_decide)
 
     def test_tls_needs_the_right_certificates(self):
         right, wrong = (Certificate(self.folder, name) for name in ("right", "wrong"))
