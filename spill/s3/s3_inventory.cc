@@ -218,7 +218,9 @@ void S3Inventory::fetch_more() {
     return;
   }
   phase_ = Phase::kPacks;
-  for (const auto& [number, pack] : packs_) to_fetch_.push_back(number);
+  for (const auto& [number, pack] : packs_) {
+    if (!pack.has_damaged_marks) to_fetch_.push_back(number);
+  }
   fetch_more();
 }
 
@@ -235,8 +237,12 @@ Result<void> S3Inventory::take_marks(const KeyName& name, const HttpAnswer& answ
     all.resize(std::max(all.size(), is_gone->size()));
     for (size_t slot = 0; slot < is_gone->size(); slot++) all[slot] = all[slot] || (*is_gone)[slot];
   } else {
-    log::error("s3_marks_damaged",
-               {{"key", to_text(name)}, {"note", "removed objects of this pack are back"}});
+    packs_[name.number].has_damaged_marks = true;
+    is_all_read_ = false;
+    log::error("s3_marks_damaged", {{"key", to_text(name)},
+                                    {"note",
+                                     "its pack is not used; delete this key and restart objd to "
+                                     "serve all objects of the pack, deleted ones too"}});
   }
   return {};
 }
@@ -253,6 +259,7 @@ Result<void> S3Inventory::take_front(SegmentNumber number, const HttpAnswer& ans
   const KeyName name{KeyKind::kPack, number, {}};
   const auto entries = decode_pack_index(front, number, pack.size_bytes, pack.written_ns);
   if (!entries) {
+    is_all_read_ = false;
     skip(name, entries.error());
   } else if (keys_.contains(number)) {
     skip(name, kNumberTaken);

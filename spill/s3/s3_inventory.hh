@@ -47,6 +47,8 @@ class S3Inventory : public S3Listener {
   int64_t date_s() const { return date_s_; }
   // Packs whose index cannot be read, and keys that share their number with another.
   uint64_t damaged_packs() const { return damaged_packs_; }
+  // A later start may read a pack whose index or marks this one could not.
+  bool is_all_read() const { return is_all_read_; }
 
   void on_s3_done(uint64_t tag, const Result<HttpAnswer>& answer) override;
 
@@ -57,6 +59,7 @@ class S3Inventory : public S3Listener {
     uint64_t written_ns = 0;
     std::vector<bool> is_gone;            // empty: nothing
     std::vector<uint32_t> generations{};  // of its marks
+    bool has_damaged_marks = false;
   };
   struct Marks {
     KeyName name;
@@ -98,6 +101,7 @@ class S3Inventory : public S3Listener {
   int64_t date_s_ = 0;
   uint64_t damaged_packs_ = 0;
   std::optional<Error> error_;
+  bool is_all_read_ = true;
   bool is_done_ = false;
 };
 

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // tests/spill/s3/late_requests_test.cc -- requests that a server executes long after they timed
-// out, and several daemons on one bucket.
+// out, damaged keys, and several daemons on one bucket.
 //
 // Method: a bucket in memory that can hold a request back, and a clock that the test moves.
 #include <gtest/gtest.h>
@@ -200,6 +200,31 @@ TEST(LateRequests, a_delete_of_the_previous_daemon_does_not_hit_a_new_key) {
   EXPECT_TRUE(Daemon(bucket, 1).write(1, 100)[0].has_value());
   bucket.deliver();
   EXPECT_EQ(Daemon(bucket, 1).found(), std::set<uint64_t>{0});
+}
+
+TEST(DamagedKeys, a_pack_is_not_served_and_the_bucket_is_not_open_until_they_can_be_read) {
+  for (const char* const end : {".pack", ".gone"}) {
+    MemoryBucket bucket;
+    {
+      Daemon first(bucket);
+      first.remove(first.write(2, 100)[0]);
+    }
+    const auto flip = [&] {
+      for (auto& [name, key] : bucket.keys) {
+        if (name.ends_with(end)) key.bytes[20] ^= 1;
+      }
+    };
+    flip();
+    {
+      Daemon second(bucket);
+      EXPECT_TRUE(second.found().empty()) << end;
+      EXPECT_FALSE(second->are_all_open()) << end;
+    }
+    flip();
+    Daemon third(bucket);
+    EXPECT_EQ(third.found(), std::set<uint64_t>{1}) << end;
+    EXPECT_TRUE(third->are_all_open());
+  }
 }
 
 TEST(BucketLock, a_second_daemon_leaves_the_keys_alone_until_the_first_has_ended) {
