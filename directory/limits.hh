@@ -9,8 +9,7 @@ namespace obj::directory {
 // Of one client. One that exceeds it is hung up on, so it holds back what is beyond.
 inline constexpr uint32_t kSubscriptionsMax = 1u << 17;
 
-// From this size on, the directory assigns senders to simultaneous readers. A client caches no
-// location of such an object, because a reader that used it would bypass its sender.
+// From this size on, the directory assigns senders to simultaneous readers.
 inline constexpr uint64_t kBroadcastBytesMin = uint64_t{4} << 20;
 
 }  // namespace obj::directory

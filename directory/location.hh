@@ -5,6 +5,7 @@
 #include <cstdint>
 #include <string>
 #include <vector>
+#include <tuple>
 
 #include "base/attributes.hh"
 #include "base/copy_role.hh"
@@ -110,14 +111,6 @@ inline CopyReport unstored(const ObjectId& id, NodeId writer) {
   return {id, ReportKind::kRemoved, {}, {}, writer};
 }
 
-// A node asks the directory to delete an object.
-struct FreeRequest {
-  Tombstone tombstone;
-  bool is_final = false;  // the directory has raised its version already
-
-  friend bool operator==(const FreeRequest&, const FreeRequest&) = default;
-};
-
 // The directory asks a node to delete whatever the tombstone covers there; or, if there is a
 // writer, the record that this dead node left on shared storage.
 struct FreeOrder {
@@ -126,6 +119,10 @@ struct FreeOrder {
   uint32_t origin = 0;  // these two: of that record; else zero
   Copy record{};
 
+  static auto fields(auto& m) {
+    return std::tie(m.tombstone, m.writer, m.origin, m.record.offset, m.record.generation,
+                    m.record.slot);
+  }
   friend bool operator==(const FreeOrder&, const FreeOrder&) = default;
 };
 

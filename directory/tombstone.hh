@@ -1,29 +1,42 @@
 // SPDX-License-Identifier: Apache-2.0
-// directory/tombstone.hh -- what a delete leaves behind. See docs/internals/deletes.md.
+// directory/tombstone.hh -- names the puts that a delete removes. See docs/internals/deletes.md.
 #pragma once
+
+#include <tuple>
 
 #include "base/object_id.hh"
 #include "base/version_clock.hh"
 
 namespace obj::directory {
 
-// Removes every copy of `id` that it covers, wherever and whenever that copy shows up.
-struct Tombstone {
-  ObjectId id;
+// One put.
+struct PutName {
+  ObjectId id{};
   Version version = 0;
-  // A put that the deleting node made without waiting for the delete. 0: none.
-  Version spared = 0;
 
-  bool covers(Version put) const { return put <= version && (spared == 0 || put != spared); }
+  static auto fields(auto& m) { return std::tie(m.id, m.version); }
+  friend auto operator<=>(const PutName&, const PutName&) = default;
+};
 
-  // Afterwards it covers what either covered. True: it has changed. REQUIRES: the same id.
-  bool merge(const Tombstone& other) {
-    const Tombstone before = *this;
-    if (other.version > version) *this = other;
-    if (before.covers(spared) || other.covers(spared) || spared > version) spared = 0;
-    return *this != before;
+// Covers either one put, or the puts of an id up to a version. The second kind is for a node whose
+// copies the leader does not know.
+struct Tombstone {
+  ObjectId id{};
+  Version version = 0;
+  Version spared = 0;  // a put that is newer than the delete, whatever its version; 0: none
+  Version from = 0;
+
+  static Tombstone of_put(const ObjectId& id, Version put) { return {id, put, 0, put}; }
+  bool names_put() const { return from != 0; }
+  bool covers(Version put) const {
+    return from <= put && put <= version && (spared == 0 || put != spared);
   }
 
+  // No clock could pass a greater version.
+  bool is_valid() const {
+    return version <= VersionClock::kObservedMax && (from == 0 || from == version);
+  }
+  static auto fields(auto& m) { return std::tie(m.id, m.version, m.spared, m.from); }
   friend bool operator==(const Tombstone&, const Tombstone&) = default;
 };
 

@@ -17,8 +17,15 @@ enum class Topic : uint8_t {
   kClaims = 4,
   kLosses = 5,
   kProgress = 6,
+  kMembers = 7,
 };
-inline constexpr size_t kTopics = 7;
+inline constexpr size_t kTopics = 8;
+
+// Nodes and standbys ignore each other's messages of these topics.
+inline constexpr bool needs_leader(Topic topic) {
+  return topic == Topic::kDeletes || topic == Topic::kScopes || topic == Topic::kClaims ||
+         topic == Topic::kMembers;
+}
 
 // Of one message of a topic.
 inline constexpr size_t kTopicMessageBytesMax = size_t{63} * 1024;

@@ -85,7 +85,7 @@ DirectoryHost::DirectoryHost(const DirectoryHostOptions& options, std::unique_pt
       reactor_(std::move(reactor)),
       store_(std::move(store)),
       server_(fabric_->transport(Service::kDirectory), options.directory, secret_seed(),
-              epoch_now(), monotonic_ns()),
+              epoch_now(), monotonic_ns(), store_.get()),
       stop_bell_(*reactor_) {
   fabric_->attach(Service::kDirectory, server_);
 }

@@ -265,7 +265,7 @@ std::expected<void, std::string> Node::start_cluster() {
 void Node::hear_of_deletes() {
   constexpr uint64_t kGreetingNs = 1'000'000'000;
   directory::DirectoryClient& directory = cluster_->objects().directory();
-  const ReturnReview& review = cluster_->objects().deletes().review();
+  const ReturnReview& review = cluster_->objects().membership().review();
   const bool has_records =
       review.is_starting() || (storage_ && storage_->storage().spilled().totals().objects > 0);
   const uint64_t greeted_ns = monotonic_ns() + kGreetingNs;
@@ -333,7 +333,7 @@ void Node::reconfigure(const NodeConfig& config) {
   config_.shown = config.shown;
   if (!cluster_) return;
   cluster_->set_pull_bandwidth(config.cluster.pull_bandwidth);
-  cluster_->objects().deletes().review().set_policy(config.cluster.unconfirmed);
+  cluster_->objects().membership().review().set_policy(config.cluster.unconfirmed);
 }
 
 void Node::run(const std::function<bool()>& may_drain) {
@@ -355,7 +355,7 @@ void Node::run(const std::function<bool()>& may_drain) {
     tell_losses();
   }
   if (!cluster_) return;
-  cluster_->objects().deletes().say_goodbye();
+  cluster_->objects().membership().say_goodbye(!storage_);
   turn_cluster(0);
 }
 

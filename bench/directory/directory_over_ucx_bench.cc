@@ -41,10 +41,8 @@ class CountingOwner : public DirectoryClientOwner {
     (located ? found : missed)++;
   }
   void on_locations(const ObjectId&, const Located&) override {}
-  void on_freed(RequestTag, const Result<void>&) override {}
   void on_node(RequestTag, const Result<NodeAnswer>&) override {}
   void on_nodes(RequestTag, const Result<std::vector<NodeAnswer>>&) override {}
-  void on_free_order(const FreeOrder&) override {}
   void on_promote_order(const PromoteOrder&) override {}
   void on_conflict(const ObjectId&) override {}
 

@@ -25,23 +25,21 @@ DirectoryClient::DirectoryClient(MessageTransport& transport, DirectoryClientOwn
       options_(options),
       now_ns_(now_ns),
       lookups_(options.questions_max, SeededIdHash{seed}),
-      frees_(options.questions_max, SeededIdHash{seed}, Latecomer::kAsksAgain,
-             [this](const ObjectId& id) { end_free(id); }),
       node_queries_(options.questions_max, {}),
       node_lists_(options.questions_max, {}),
-      cache_(options.cache_entries_max, seed),
-      open_frees_(0, SeededIdHash{seed}),
+      deleting_(0, SeededIdHash{seed}),
       subscriptions_(seed) {
   OBJ_CHECK(!options.addresses.empty());
   const size_t pending_max = options.pending_reports_max / options.addresses.size();
   for (const std::string& address : options.addresses) {
+    LinkOptions link = options.link;
+    link.is_first = replicas_.empty();
     replicas_.push_back(std::make_unique<Replica>(
         transport,
         [this](uint64_t& cursor, std::span<CopyReport> chunk) {
           return owner_.next_of_inventory(cursor, chunk);
         },
-        address, ReplicaOptions{options.link, options.node, pending_max}, seed + replicas_.size(),
-        now_ns));
+        address, ReplicaOptions{link, options.node, pending_max}, seed + replicas_.size(), now_ns));
   }
 }
 
@@ -50,14 +48,14 @@ void DirectoryClient::review() {
     replica->step(now_ns_, load_, replica.get() == asked_ && answer_due());
   }
   pick_replica();
-  expire();  // first: a delete that nobody waits for any more must not be sent
-  // Ahead of the reports: one may withdraw our own copy of what is deleted, and a directory that
-  // rebuilds delays the delete of an id that it does not know.
-  send_frees();
+  expire();
   for (const auto& replica : replicas_) {
-    if (replica->link().ready()) replica->send_reports(may_take_stock(*replica));
+    if (replica->link().ready() && may_report(*replica))
+      replica->send_reports(may_take_stock(*replica));
   }
+  holds_leaving_ = false;
   send_subscriptions();
+  send_waiting();
   send_questions();
   pick_replica();  // a full transport costs the connection
   review_ns_ = next_review_ns();
@@ -67,7 +65,8 @@ uint64_t DirectoryClient::next_review_ns() {
   if (!news_.empty() || (batches_.can_send() && connected())) return 0;
   uint64_t next = UINT64_MAX;
   for (const auto& replica : replicas_) {
-    next = std::min(next, replica->next_step_ns(may_take_stock(*replica)));
+    next = std::min(next, may_report(*replica) ? replica->next_step_ns(may_take_stock(*replica))
+                                               : replica->link().next_step_ns());
   }
   const auto consider = [&](auto& questions) {
     if (questions.is_empty()) return;
@@ -77,7 +76,6 @@ uint64_t DirectoryClient::next_review_ns() {
     next = std::min(next, questions.next_deadline_ns());
   };
   consider(lookups_);
-  consider(frees_);
   consider(node_queries_);
   consider(node_lists_);
   return next;
@@ -91,22 +89,48 @@ Replica* DirectoryClient::find(PeerId peer) {
   return found == replicas_.end() ? nullptr : found->get();
 }
 
-// One that is slow must not hold up those before it, which are asked.
+// The one that is asked goes first, so that a slow one does not hold it up.
 bool DirectoryClient::may_take_stock(const Replica& replica) const {
   if (is_inventory_held_) return false;
-  bool is_before = true;
+  const auto is_before = [&](const Replica& other) {
+    return &replica != asked_ && (&other == asked_ || index_of(other) < index_of(replica));
+  };
   return std::ranges::none_of(replicas_, [&](const auto& other) {
-    if (other.get() == &replica) {
-      is_before = false;
-      return false;
-    }
-    return other->is_taking_stock() || (is_before && other->owes_stock());
+    if (other.get() == &replica || !may_report(*other)) return false;
+    return other->is_taking_stock() || (is_before(*other) && other->owes_stock());
   });
 }
 
-// All nodes ask the first one that they reach, so that they see the same. But one that was started
-// just now, as together with this node, has not heard from all.
+// A directory that was stopped may not know yet that another one has been elected.
+bool DirectoryClient::leads(const Replica& replica) const {
+  const Epoch& epoch = replica.epoch();
+  if (!replica.link().ready() || epoch.store == 0) return false;
+  return !replica.is_elected() || epoch.store != newest_.store || epoch.term >= newest_.term;
+}
+
+std::string DirectoryClient::why_no_leader() const {
+  if (has_leader()) {
+    return "the leading directory " + asked_->link().address() +
+           " has not decided in time; it may wait for a node" +
+           (asked_->is_elected() ? " or for etcd" : "") + ": see its log and `objctl doctor`";
+  }
+  if (std::ranges::any_of(replicas_, &Replica::is_elected)) {
+    return "no directory that this node reaches holds the lease in etcd; check that a majority of "
+           "etcd's members runs, and see `objctl doctor`";
+  }
+  const DirectoryLink& first = replicas_.front()->link();
+  std::string why = "the directory " + first.address() + " does not answer";
+  if (first.trouble()) why += " (" + log::Field("", *first.trouble()).value + ")";
+  return why + (replicas_.size() > 1 ? "; without `etcd`, only the first of the list decides"
+                                     : "; see `objctl doctor`");
+}
+
+// All nodes ask the leader, or else the first one that they reach, so that they see the same. But
+// one that was started just now, as together with this node, has not heard from all.
 Replica* DirectoryClient::best_replica() const {
+  const auto leader =
+      std::ranges::find_if(replicas_, [&](const auto& each) { return leads(*each); });
+  if (leader != replicas_.end()) return leader->get();
   Replica* best = asked_;
   for (const auto& replica : replicas_) {
     const bool is_newcomer = std::ranges::any_of(
@@ -130,6 +154,7 @@ void DirectoryClient::pick_replica() {
     stop_asking();
   }
   asked_ = best;
+  holds_reports_ = has_leader() && listeners_.at(static_cast<size_t>(Topic::kMembers)) != nullptr;
   subscriptions_.tell_all_again();
   tell_listeners(&TopicListener::on_directory_queried, *asked_);
   if (replicas_.size() > 1) log::info("directory_asked", {{"address", asked_->link().address()}});
@@ -138,9 +163,10 @@ void DirectoryClient::pick_replica() {
 // What was in flight may or may not have arrived; all of it can be said twice.
 void DirectoryClient::stop_asking() {
   asked_ = nullptr;
+  holds_reports_ = false;
+  after_reports_.clear();
   lookups_.requeue();
   batches_.requeue();
-  frees_.requeue();
   node_queries_.requeue();
   node_lists_.requeue();
   subscriptions_.tell_nothing();
@@ -156,7 +182,8 @@ std::vector<ReplicaStatus> DirectoryClient::replicas() const {
   std::vector<ReplicaStatus> statuses;
   for (const auto& replica : replicas_) {
     const DirectoryLink& link = replica->link();
-    statuses.push_back({link.address(), link.ready(), replica.get() == asked_, link.trouble()});
+    statuses.push_back(
+        {link.address(), link.ready(), replica.get() == asked_, leads(*replica), link.trouble()});
   }
   return statuses;
 }
@@ -180,22 +207,22 @@ bool DirectoryClient::send(size_t directory, Topic topic, std::span<const std::b
   return link.ready();
 }
 
-void DirectoryClient::send_to_all(Topic topic, std::span<const std::byte> message) {
-  for (size_t directory = 0; directory < replicas_.size(); directory++) {
-    send(directory, topic, message);
-  }
-}
-
 bool DirectoryClient::send_to_queried(Topic topic, std::span<const std::byte> message) {
   return connected() && send(index_of(*asked_), topic, message);
 }
 
-void DirectoryClient::acknowledge(size_t directory, const BarrierAck& ack) {
-  if (ack.number == 0 || ack.has_more || is_inventory_held_) {
-    send(directory, Topic::kDeletes, encode(ack).bytes());
-  } else {
-    replicas_.at(directory)->acknowledge_after_reports(encode(ack).bytes());
-    wake();
+void DirectoryClient::send_after_reports(Topic topic, std::span<const std::byte> message) {
+  if (!has_leader()) return;
+  after_reports_.push_back({topic, {message.begin(), message.end()}, asked_->reported()});
+  hurry_reports();
+}
+
+// An inventory is all of the reports.
+void DirectoryClient::send_waiting() {
+  while (!after_reports_.empty() && !is_listing() && !subscriptions_.can_join() &&
+         asked_->has_sent(after_reports_.front().reported)) {
+    send_to_leader(after_reports_.front().topic, after_reports_.front().message);
+    after_reports_.pop_front();
   }
 }
 
@@ -210,13 +237,7 @@ void DirectoryClient::tell_listeners(void (TopicListener::*tell)(size_t), const 
 
 bool DirectoryClient::take(Replica& from, const wire::TopicMessage& message) {
   TopicListener* const listener = listeners_.at(static_cast<size_t>(message.topic));
-  if (listener == nullptr && message.topic == Topic::kDeletes) {
-    const auto barrier = decode_barrier(message.body);
-    if (barrier && barrier->number != 0) {
-      acknowledge(index_of(from), {.number = barrier->number, .is_applied = true});
-    }
-    return barrier.has_value();
-  }
+  if (needs_leader(message.topic) && !(&from == asked_ && has_leader())) return true;
   if (listener == nullptr) return true;  // a tool that has no use for this topic
   news_.push_back(
       [this, listener, &from,
@@ -266,7 +287,6 @@ void DirectoryClient::unsubscribe(const ObjectId& id) {
 
 [[gnu::always_inline]] inline void DirectoryClient::put_report(const CopyReport& report) {
   OBJ_CHECK(report.copy.generation <= kCopyGenerationMax);
-  if (!open_frees_.empty()) spare_if_later(report);
   for (const auto& replica : replicas_) {
     if (replica->put(report)) wake();
   }
@@ -277,15 +297,6 @@ void DirectoryClient::time_new_put() {
   has_new_put_ = false;
   report_timer_.add(kPutPatience, now_ns_);
   if (now_ns_ >= stream_until_ns_) report_timer_.expire();
-}
-
-// A client may put an id again without waiting for its delete, whose version may still rise.
-void DirectoryClient::spare_if_later(const CopyReport& report) {
-  const auto open = open_frees_.find(report.id);
-  if (open == open_frees_.end() || report.writer != kNoNode) return;
-  if (report.copy.role == CopyRole::kPrimary && report.shape.version > open->second.called) {
-    open.value().request.tombstone.spared = report.shape.version;
-  }
 }
 
 void DirectoryClient::hurry_reports() {
@@ -301,22 +312,31 @@ Result<void> DirectoryClient::lookup(const ObjectId& id, RequestTag tag, uint64_
   return lookups_.add(id, tag, deadline_ns);
 }
 
-Result<void> DirectoryClient::free(const ObjectId& id, Version version, RequestTag tag,
-                                   uint64_t deadline_ns) {
-  wake();
-  cache_.forget(id);
-  const bool is_first = !frees_.waits_for(id);
-  const auto added = frees_.add(id, tag, deadline_ns);
-  if (added) open_frees_[id] = {.request = {.tombstone = {id, version}}, .called = version};
-  // Who waits here for the next put would else have this one again, from a node that has not heard
-  // of its end.
-  if (added && is_first && has_copies(id)) tell_locations(id, {});
-  return added;
+// Who waits here for the next put would else have this one again, from a node that has not heard
+// of its end.
+void DirectoryClient::begin_delete(const ObjectId& id) {
+  if (deleting_[id]++ == 0 && has_copies(id)) tell_locations(id, {});
 }
 
-void DirectoryClient::end_free(const ObjectId& id) {
-  open_frees_.erase(id);
+void DirectoryClient::end_delete(const ObjectId& id) {
+  if (--deleting_.at(id) > 0) return;
+  extract(deleting_, id);
   if (has_copies(id)) tell_locations(id, *subscriptions_.located(id));
+}
+
+// A pull that runs already goes on: it subscribes, so the leader's orders reach it.
+void DirectoryClient::set_absent(NodeId node, bool is_absent) {
+  if (is_absent) absent_.insert(node);
+  if (is_absent || absent_.erase(node) == 0) return;
+  subscriptions_.for_each([&](const ObjectId& id, const Located& located) {
+    const auto is_there = [node](const Location& each) { return each.node.node == node; };
+    if (std::ranges::any_of(located.copies, is_there) && !is_deleting(id))
+      tell_locations(id, located);
+  });
+}
+
+void DirectoryClient::forget_absences() {
+  while (!absent_.empty()) set_absent(*absent_.begin(), false);
 }
 
 bool DirectoryClient::has_copies(const ObjectId& id) const {
@@ -329,6 +349,7 @@ void DirectoryClient::tell_locations(const ObjectId& id, const Located& located)
   news_.push_back([this, id, located](DirectoryClientOwner& owner) {
     if (subscriptions_.contains(id)) owner.on_locations(id, located);
   });
+  wake();
 }
 
 Result<void> DirectoryClient::find_node(NodeId node, RequestTag tag, uint64_t deadline_ns) {
@@ -342,14 +363,12 @@ Result<void> DirectoryClient::list_nodes(NodeId after, RequestTag tag, uint64_t 
 }
 
 const Located* DirectoryClient::known(const ObjectId& id) {
-  if (frees_.waits_for(id)) return nullptr;
-  const Located* const located = subscriptions_.located(id);
-  if (located != nullptr && !located->copies.empty()) return located;
-  return cache_.size() > 0 ? cache_.find(id, now_ns_) : nullptr;
+  const Located* const located = is_deleting(id) ? nullptr : subscriptions_.located(id);
+  return located != nullptr && !located->copies.empty() ? located : nullptr;
 }
 
 bool DirectoryClient::caught_up() const {
-  return connected() && std::ranges::all_of(replicas_, [](const auto& replica) {
+  return connected() && !holds_reports_ && std::ranges::all_of(replicas_, [](const auto& replica) {
            return !replica->link().ready() || replica->is_up_to_date();
          });
 }
@@ -375,8 +394,8 @@ void DirectoryClient::on_peer_down(PeerId peer, const Error& why) {
 
 bool DirectoryClient::answer_due() const {
   return subscription_in_flight_ || lookups_.batches_in_flight() > 0 ||
-         frees_.batches_in_flight() > 0 || node_queries_.batches_in_flight() > 0 ||
-         node_lists_.batches_in_flight() > 0 || batches_.has_sent();
+         node_queries_.batches_in_flight() > 0 || node_lists_.batches_in_flight() > 0 ||
+         batches_.has_sent();
 }
 
 void DirectoryClient::send_due() {
@@ -393,12 +412,19 @@ void DirectoryClient::send_due() {
 
 void DirectoryClient::send_subscriptions() {
   if (now_ns_ < subscriptions_due_ns() || !connected()) return;
+  // A delete finds a pulled copy by its report, or else by the subscription.
+  if (!subscriptions_.can_join() && has_leader() && !asked_->is_listing() &&
+      !asked_->has_sent(asked_->reported())) {
+    holds_leaving_ = true;
+    return hurry_reports();
+  }
   if (subscriptions_.has_untold()) {
     const SubscriptionSet::Batch& batch = subscriptions_.take_untold(wire::kIdsMax);
     const wire::Type type = batch.subscribe ? wire::Type::kSubscribe : wire::Type::kUnsubscribe;
     subscription_in_flight_ = true;
     asked_->link().send(wire::encode_records<ObjectId>(writer_, type, ++last_cookie_, batch.ids));
     if (!connected()) wake();
+    send_waiting();
   }
   if (subscriptions_.leaving() == 0) leaving_timer_.reset();
 }
@@ -409,20 +435,6 @@ void DirectoryClient::send_each(Questions& questions, size_t count_max, Encode&&
          questions.batches_in_flight() < kQuestionBatchesMax && questions.has_unsent(now_ns_)) {
     asked_->link().send(encode(questions.take_batch(++last_cookie_, count_max)));
   }
-}
-
-void DirectoryClient::send_frees() {
-  send_each(frees_, wire::kIdsMax, [&](const std::vector<ObjectId>& ids) {
-    writer_.begin(wire::Type::kFree, last_cookie_);
-    for (const ObjectId& id : ids) {
-      OpenFree& open = open_frees_.at(id);
-      open.is_sent = true;
-      FreeRequest request = open.request;
-      if (request.tombstone.spared > request.tombstone.version) request.tombstone.spared = 0;
-      writer_.add(request);
-    }
-    return writer_.finish();
-  });
 }
 
 void DirectoryClient::send_questions() {
@@ -454,7 +466,6 @@ void DirectoryClient::expire() {
     }
   };
   collect(lookups_, &DirectoryClientOwner::on_located);
-  collect(frees_, &DirectoryClientOwner::on_freed);
   collect(node_queries_, &DirectoryClientOwner::on_node);
   collect(node_lists_, &DirectoryClientOwner::on_nodes);
 }
@@ -500,9 +511,16 @@ void DirectoryClient::on_message(PeerId peer, std::span<const std::byte> bytes) 
 
 bool DirectoryClient::take(Replica& from, const wire::Registered& message) {
   const auto ousted = std::ranges::find_if(
-      replicas_, [&](const auto& replica) { return replica->is_ousted_by(from, message.epoch); });
+      replicas_, [&](const auto& replica) { return replica->is_ousted_by(from, message.started); });
   if (ousted == replicas_.end()) {
     if (!from.take(message)) return false;
+    if (from.is_elected() && leads(from)) newest_ = from.epoch();
+    if (&from == replicas_.back().get() && replicas_.size() > 1 && !from.is_elected() &&
+        !std::exchange(has_warned_of_etcd_, true)) {
+      log::warn("directories_without_etcd",
+                {{"note", "deletes, scopes, replicas and exclusive puts need the first directory"},
+                 {"mend", "set `etcd` on the directories, so that another one can take over"}});
+    }
     tell_listeners(&TopicListener::on_directory_connected, from);
     return true;
   }
@@ -547,9 +565,6 @@ void DirectoryClient::take_answer(const ObjectId& id, const Answer& answer) {
   if (answer.status == LookupStatus::kFound) {
     const auto shown = answer.shown();
     result = Located{answer.shape, answer.copies_known, {shown.begin(), shown.end()}};
-    cache_.put(id, *result, now_ns_);
-  } else {
-    cache_.forget(id);
   }
   finish(lookups_, id, &DirectoryClientOwner::on_located, std::move(result));
 }
@@ -562,59 +577,17 @@ bool DirectoryClient::take(const wire::Changes& message) {
   tell_owner();  // what is queued is older
   for (size_t i = 0; i < message.changes.size(); i++) {
     const LocationChange change = message.changes[i];
-    if (change.kind == ChangeKind::kNothing) cache_.forget(change.id);
-    if (change.kind == ChangeKind::kRemoved) {
-      cache_.invalidate(change.id, change.location.node);
-      hurry_reports();  // a copy that we have just pulled may be the last one
-    }
+    // A copy that we have just pulled may be the last one.
+    if (change.kind == ChangeKind::kRemoved) hurry_reports();
     const Located* const news = subscriptions_.apply(change);
-    if (news == nullptr || (frees_.waits_for(change.id) && !news->copies.empty())) continue;
+    if (news == nullptr || (is_deleting(change.id) && !news->copies.empty())) continue;
     owner_.on_locations(change.id, *news);
   }
   return true;
 }
 
-bool DirectoryClient::take(const wire::Freed& message) {
-  const auto ids = frees_.answered(message.cookie);
-  if (!ids) return false;
-  bool is_valid = ids->size() == message.results.size();
-  for (size_t i = 0; i < ids->size(); i++) {
-    is_valid = is_valid && take_result((*ids)[i], message.results[i]);
-    if (!is_valid) frees_.ask_later((*ids)[i], now_ns_);
-  }
-  return is_valid;
-}
-
-// False: the result cannot be, and nothing was done.
-bool DirectoryClient::take_result(const ObjectId& id, Version result) {
-  if (result == 0 || result == wire::kNotStored) {
-    Result<void> outcome;
-    if (result != 0) {
-      outcome = std::unexpected(Error{ErrorCode::kSystem, 0, "the journals of the other nodes"});
-    }
-    cache_.forget(id);
-    finish(frees_, id, &DirectoryClientOwner::on_freed, outcome);
-    return true;
-  }
-  if (result > VersionClock::kObservedMax) return false;
-  OpenFree& open = open_frees_.at(id);
-  open.request.tombstone.version = std::max(open.request.tombstone.version, result);
-  open.request.is_final = open.is_sent;  // a later free() needs its own check
-  frees_.ask_later(id, now_ns_);
-  return true;
-}
-
-bool DirectoryClient::take(Replica&, const wire::FreeOrders& message) {
-  for (size_t i = 0; i < message.orders.size(); i++) {
-    const FreeOrder order = message.orders[i];
-    news_.push_back([order](DirectoryClientOwner& owner) { owner.on_free_order(order); });
-  }
-  // Other directories show these copies until they hear of their end.
-  news_.push_back([this](DirectoryClientOwner&) { hurry_reports(); });
-  return true;
-}
-
-bool DirectoryClient::take(Replica&, const wire::PromoteOrders& message) {
+bool DirectoryClient::take(Replica& from, const wire::PromoteOrders& message) {
+  if (!leads(from)) return true;
   for (size_t i = 0; i < message.orders.size(); i++) {
     const PromoteOrder order = message.orders[i];
     news_.push_back([order](DirectoryClientOwner& owner) { owner.on_promote_order(order); });

@@ -1,11 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
-// directory/client/directory_client.hh -- a node's side of the directory: reports, lookups,
-// subscriptions, frees.
+// directory/client/directory_client.hh -- a node's side of the directory: reports, lookups and
+// subscriptions.
 //
 // All calls only queue; step() sends. What is asked ends: with an answer, or at its deadline. What
 // was reported is told again, in full, to a directory that was started again. Where there are
-// several directories all are told, and one is asked: the first of the list that is there. See
-// docs/internals/directory.md.
+// several directories all are told, and one is asked: the leader, or else the first that is there.
+// See docs/internals/directory.md.
 #pragma once
 
 #include <algorithm>
@@ -17,16 +17,16 @@
 #include <span>
 #include <string>
 #include <vector>
+#include <deque>
+#include <set>
 
 #include "base/flat_map.hh"
 #include "base/result.hh"
 #include "base/seeded_id_hash.hh"
 #include "base/tick.hh"
-#include "directory/barrier.hh"
 #include "directory/client/batch_lookups.hh"
 #include "directory/client/directory_client_owner.hh"
 #include "directory/client/directory_link.hh"
-#include "directory/client/location_cache.hh"
 #include "directory/client/pending_answers.hh"
 #include "directory/client/replica.hh"
 #include "directory/client/send_timer.hh"
@@ -36,6 +36,7 @@
 #include "directory/wire/message_writer.hh"
 #include "directory/wire/messages.hh"
 #include "fabric/message_transport.hh"
+#include "directory/epoch.hh"
 
 namespace obj::directory {
 
@@ -44,8 +45,7 @@ struct DirectoryClientOptions {
   LinkOptions link;
   NodeInfo node;                          // this node; a larger incarnation after each start
   size_t pending_reports_max = 1u << 20;  // beyond that, an inventory instead
-  size_t questions_max = 1u << 20;        // lookups, frees and node queries, each
-  size_t cache_entries_max = 1u << 16;
+  size_t questions_max = 1u << 20;        // lookups and node queries, each
 };
 
 // A directory, for people.
@@ -53,6 +53,7 @@ struct ReplicaStatus {
   std::string address;
   bool is_connected = false;
   bool is_asked = false;
+  bool is_leader = false;
   std::optional<Error> trouble;  // why it is not connected, as far as is known
 };
 
@@ -120,36 +121,40 @@ class DirectoryClient : public MessageHandler {
   // ---- questions --------------------------------------------------------------------------------
   // Each is answered once under its tag, never from inside the call. kLimit.
   Result<void> lookup(const ObjectId& id, RequestTag tag, uint64_t deadline_ns);
-  // Looks up 1 to wire::kLookupIdsMax ids in one message, without the cache. `done` must not call
+  // Looks up 1 to wire::kLookupIdsMax ids in one message. `done` must not call
   // this class, and the caller handles LookupStatus::kRetry and its own deadline.
   BatchLookups::Ticket lookup_batch(std::span<const ObjectId> ids, BatchLookups::Done done) {
     wake();
     return batches_.add(ids, std::move(done));
   }
   void cancel_batch(BatchLookups::Ticket ticket) { batches_.cancel(ticket); }
-  // `version`: stamped for this call. What this node reports with a later one is spared.
-  Result<void> free(const ObjectId& id, Version version, RequestTag tag, uint64_t deadline_ns);
   Result<void> find_node(NodeId node, RequestTag tag, uint64_t deadline_ns);
   // Up to wire::kNodesMax nodes with larger ids than `after`; none: there are no more.
   Result<void> list_nodes(NodeId after, RequestTag tag, uint64_t deadline_ns);
 
-  // What is known without asking: by subscription, or the last answer. Null: nothing, or we are
+  // What is known by subscription. Null: nothing, or we are
   // having it deleted. Valid until the next call of anything here.
   const Located* known(const ObjectId& id);
   // We subscribe to it, and the directory has said over this connection that nobody holds it.
   bool is_nowhere(const ObjectId& id) const { return subscriptions_.is_nowhere(id); }
-  bool is_deleting(const ObjectId& id) const { return frees_.waits_for(id); }
-  void forget_cached_locations() { cache_.clear(); }
-  // The copy of `node` was not there.
-  void invalidate(const ObjectId& id, const NodeRef& node) { cache_.invalidate(id, node); }
+  // While this node has the object deleted, it is shown no copies. Calls come in pairs.
+  void begin_delete(const ObjectId& id);
+  void end_delete(const ObjectId& id);
+  bool is_deleting(const ObjectId& id) const {
+    return !deleting_.empty() && deleting_.contains(id);
+  }
+
+  // An absent member may hold deleted objects, so it is no source. The leader says who is absent.
+  bool is_absent(NodeId node) const { return absent_.contains(node); }
+  bool has_absent() const { return !absent_.empty(); }
+  void set_absent(NodeId node, bool is_absent);
+  void forget_absences();
 
   // Repeats have no effect. on_locations() says what is known, and then each change.
   void subscribe(const ObjectId& id) {
     if (gate_ == nullptr || !gate_->defers(id)) subscriptions_.add(id);
   }
   void unsubscribe(const ObjectId& id);
-  // As known(), for an id that is not subscribed.
-  const Located* cached(const ObjectId& id) { return cache_.size() > 0 ? known(id) : nullptr; }
   bool is_subscribed(const ObjectId& id) const { return subscriptions_.contains(id); }
   // Null: there is none.
   void set_gate(SubscriptionGate* gate) { gate_ = gate; }
@@ -162,11 +167,26 @@ class DirectoryClient : public MessageHandler {
   // Sends at once, so the message may overtake queued reports. False: that directory is not
   // connected. REQUIRES: at most kTopicMessageBytesMax.
   bool send(size_t directory, Topic topic, std::span<const std::byte> message);
-  void send_to_all(Topic topic, std::span<const std::byte> message);
   bool send_to_queried(Topic topic, std::span<const std::byte> message);
-  // Sends the ack behind the reports so far, unless it has more to say. A client without a listener
-  // for Topic::kDeletes acknowledges barriers itself.
-  void acknowledge(size_t directory, const BarrierAck& ack);
+  bool send_to_leader(Topic topic, std::span<const std::byte> message) {
+    return has_leader() && send_to_queried(topic, message);
+  }
+  // The same, behind the reports and subscriptions so far. It is lost with the connection.
+  void send_after_reports(Topic topic, std::span<const std::byte> message);
+  // With a listener for Topic::kMembers, a new leader gets no reports before this call.
+  void report_to_leader() {
+    holds_reports_ = false;
+    wake();
+  }
+  // The queried directory has not been sent this node's whole inventory.
+  bool is_listing() const { return !connected() || asked_->is_listing(); }
+  // The queried directory leads.
+  bool has_leader() const { return connected() && leads(*asked_); }
+  std::optional<Epoch> epoch() const {
+    return has_leader() ? std::optional(asked_->epoch()) : std::nullopt;
+  }
+  // Why a request to the leader gets no answer, as a sentence that names the fix.
+  std::string why_no_leader() const;
   // The directory that this node queries. Nothing: none is connected.
   std::optional<size_t> queried() const;
   bool is_connected(size_t directory) const { return replicas_.at(directory)->link().ready(); }
@@ -202,13 +222,11 @@ class DirectoryClient : public MessageHandler {
 
   void put_report(const CopyReport& report);
   void time_new_put();
-  void spare_if_later(const CopyReport& report);
-  bool take_result(const ObjectId& id, Version result);
-  void end_free(const ObjectId& id);
   bool has_copies(const ObjectId& id) const;
   void tell_locations(const ObjectId& id, const Located& located);
   uint64_t subscriptions_due_ns() const {
-    if (subscription_in_flight_) return kForeverNs;
+    if (subscription_in_flight_ || (holds_leaving_ && !subscriptions_.can_join()))
+      return kForeverNs;
     return subscriptions_.has_urgent() ? 0 : leaving_timer_.due_ns();
   }
   bool answer_due() const;
@@ -217,12 +235,14 @@ class DirectoryClient : public MessageHandler {
   size_t index_of(const Replica& replica) const;
   void tell_listeners(void (TopicListener::*tell)(size_t), const Replica& replica);
   bool may_take_stock(const Replica& replica) const;
+  bool may_report(const Replica& replica) const { return !holds_reports_ || &replica != asked_; }
+  bool leads(const Replica& replica) const;
   void pick_replica();
   Replica* best_replica() const;
   void stop_asking();
 
   void send_due();
-  void send_frees();
+  void send_waiting();
   void send_subscriptions();
   void send_questions();
   template <class Questions, class Encode>
@@ -233,7 +253,6 @@ class DirectoryClient : public MessageHandler {
   // Each returns false if the message cannot be: a broken directory.
   bool take(Replica& from, const wire::Registered& message);
   bool take(Replica& from, const wire::Reported& message);
-  bool take(Replica& from, const wire::FreeOrders& message);
   bool take(Replica& from, const wire::PromoteOrders& message);
   bool take(Replica& from, const wire::TopicMessage& message);
   // All else answers a question.
@@ -244,7 +263,6 @@ class DirectoryClient : public MessageHandler {
   bool take(const wire::Located& message);
   bool take(const wire::Subscribed& message);
   bool take(const wire::Changes& message);
-  bool take(const wire::Freed& message);
   bool take(const wire::Nodes& message);
   template <class Other>
   bool take(const Other&) {
@@ -269,6 +287,16 @@ class DirectoryClient : public MessageHandler {
   Replica* asked_ = nullptr;                        // one of them; null: none is there
   uint64_t reports_refused_ = 0;
   bool is_inventory_held_ = false;
+  bool holds_reports_ = false;  // from the leader that is asked
+  Epoch newest_;                // of the elected leaders so far
+  bool has_warned_of_etcd_ = false;
+  std::set<NodeId> absent_;
+  struct Waiting {
+    Topic topic;
+    std::vector<std::byte> message;
+    uint64_t reported;  // that must have gone before it
+  };
+  std::deque<Waiting> after_reports_;
   SendTimer report_timer_;
   bool has_new_put_ = false;      // it is queued, and flush() is yet to set the timer
   uint64_t stream_until_ns_ = 0;  // a put before this time is part of a stream
@@ -278,23 +306,15 @@ class DirectoryClient : public MessageHandler {
   uint64_t last_cookie_ = 0;
   ObjectQuestions lookups_;
   BatchLookups batches_;
-  ObjectQuestions frees_;
   NodeQuestions node_queries_;
-  NodeQuestions node_lists_;  // by the id after which the page begins
-  LocationCache cache_;
-
-  // Of each id in frees_.
-  struct OpenFree {
-    FreeRequest request;
-    Version called = 0;    // the version of the last free()
-    bool is_sent = false;  // since then
-  };
-  FlatMap<ObjectId, OpenFree, SeededIdHash> open_frees_;
+  NodeQuestions node_lists_;                            // by the id after which the page begins
+  FlatMap<ObjectId, uint32_t, SeededIdHash> deleting_;  // how often
 
   SubscriptionSet subscriptions_;
   SubscriptionGate* gate_ = nullptr;
   bool subscription_in_flight_ = false;
-  SendTimer leaving_timer_;  // when what we unsubscribed from must be told
+  bool holds_leaving_ = false;  // until the next review()
+  SendTimer leaving_timer_;     // when what we unsubscribed from must be told
 
   std::array<TopicListener*, kTopics> listeners_{};
   std::vector<News> news_;

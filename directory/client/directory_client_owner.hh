@@ -36,14 +36,10 @@ class DirectoryClientOwner {
   // the object deleted. `located` is valid until the owner subscribes after unsubscribing from
   // `id`.
   virtual void on_locations(const ObjectId& id, const Located& located) = 0;
-  // The end of a free(). Errors as on_located(), but kNotFound; kSystem: see wire::kNotStored.
-  virtual void on_freed(RequestTag tag, const Result<void>& result) = 0;
   // The end of a find_node() or list_nodes().
   virtual void on_node(RequestTag tag, const Result<NodeAnswer>& node) = 0;
   virtual void on_nodes(RequestTag tag, const Result<std::vector<NodeAnswer>>& nodes) = 0;
 
-  // Delete what the order covers, and withdraw() it.
-  virtual void on_free_order(const FreeOrder& order) = 0;
   // Keep this generation as a primary, if it is still there, and report() it as one.
   virtual void on_promote_order(const PromoteOrder& order) = 0;
   // We hold `id`, but another node's put of the same id is what others see.

@@ -81,7 +81,7 @@ void DirectoryLink::on_up(uint64_t now_ns) {
   OBJ_CHECK(state_ == State::kDialling);
   now_ns_ = now_ns;
   state_ = State::kRegistering;
-  send(wire::encode_register(writer_, node_));
+  send(wire::encode_register(writer_, node_, options_.is_first));
 }
 
 bool DirectoryLink::on_registered(const wire::Registered& answer, uint64_t now_ns) {
@@ -117,7 +117,8 @@ bool DirectoryLink::on_registered(const wire::Registered& answer, uint64_t now_n
   redial_.reset();
   trouble_.reset();
   told_.clear();
-  log::info("directory_ready", {{"address", address_}, {"epoch", answer.epoch}});
+  log::info("directory_ready",
+            {{"address", address_}, {"epoch", answer.started}, {"leads", answer.epoch.store != 0}});
   return true;
 }
 

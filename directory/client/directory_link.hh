@@ -32,6 +32,7 @@ struct LinkOptions {
   uint32_t redial_most_ms = 2000;
   // The node's. Each message carries its time, and it observes the directories'. Null: none.
   VersionClock* clock = nullptr;
+  bool is_first = true;  // of the node's list
 };
 
 // Lifetime: `transport` must outlive it.  Threads: the reactor thread.

@@ -5,7 +5,6 @@
 
 #include <cstdint>
 #include <deque>
-#include <functional>
 #include <map>
 #include <optional>
 #include <utility>
@@ -17,14 +16,8 @@
 
 namespace obj::directory {
 
-// Who asks for a key that is in flight already.
-enum class Latecomer : uint8_t {
-  kJoins,      // the answer is good for it, too
-  kAsksAgain,  // the answer may be about the time before it asked: the key is sent once more
-};
-
 // Every question that was added ends once: finish() or expire() returns its tag. A key that is
-// asked for again while it waits is not sent again, but for latecomers that want so. Questions
+// asked for again while it waits is not sent again. Questions
 // survive the connection: requeue() has those in flight sent again.
 //
 // Threads: the reactor thread.  Limits: waiting_max questions.
@@ -34,14 +27,7 @@ class PendingAnswers {
   using Tag = uint64_t;
   using Cookie = uint64_t;
 
-  // `on_end`: told of each key when waits_for() ends, from inside the call that ends it.
-  PendingAnswers(
-      size_t waiting_max, Hash hash, Latecomer latecomer = Latecomer::kJoins,
-      std::function<void(const Key&)> on_end = [](const Key&) {})
-      : waiting_max_(waiting_max),
-        latecomer_(latecomer),
-        on_end_(std::move(on_end)),
-        keys_(16, hash) {}
+  PendingAnswers(size_t waiting_max, Hash hash) : waiting_max_(waiting_max), keys_(16, hash) {}
 
   // kLimit.
   Result<void> add(const Key& key, Tag tag, uint64_t deadline_ns) {
@@ -51,9 +37,8 @@ class PendingAnswers {
     const auto [place, is_new] = keys_.try_emplace(key);
     if (is_new) unsent_.push_back(key);
     Asked& asked = place.value();
-    const bool joins = asked.stage == Stage::kInFlight && latecomer_ == Latecomer::kJoins;
     asked.waiters.push_back(
-        deadlines_.emplace_hint(deadlines_.end(), deadline_ns, Waiter{key, tag, joins}));
+        deadlines_.emplace_hint(deadlines_.end(), deadline_ns, Waiter{key, tag}));
     return {};
   }
 
@@ -77,7 +62,6 @@ class PendingAnswers {
       if (Asked* const asked = find(unsent_.front(), Stage::kUnsent)) {
         batch.push_back(unsent_.front());
         asked->stage = Stage::kInFlight;
-        for (const auto& waiter : asked->waiters) waiter->second.is_in_flight = true;
       }
       unsent_.pop_front();
     }
@@ -95,17 +79,15 @@ class PendingAnswers {
     return keys;
   }
 
-  // Appends the tags that `key` was sent for, and forgets it unless latecomers ask again.
+  // Appends the tags that `key` was sent for, and forgets it.
   void finish(const Key& key, std::vector<Tag>& tags) {
     const auto asked = keys_.find(key);
     if (asked == keys_.end()) return;
-    std::erase_if(asked.value().waiters, [&](const auto& waiter) {
-      if (!waiter->second.is_in_flight) return false;
+    for (const auto& waiter : asked->second.waiters) {
       tags.push_back(waiter->second.tag);
       deadlines_.erase(waiter);
-      return true;
-    });
-    send_again(key, asked.value());
+    }
+    end(key);
   }
 
   // The answer was no answer yet: sent again at `at_ns`. How often that happened to the key.
@@ -156,7 +138,7 @@ class PendingAnswers {
   // No key waits or is in flight.
   bool is_empty() const { return keys_.empty(); }
   size_t waiting() const { return deadlines_.size(); }
-  bool waits_for(const Key& key) const { return !keys_.empty() && keys_.contains(key); }
+  bool waits_for(const Key& key) const { return keys_.contains(key); }
 
  private:
   // Unsent -> InFlight -> (gone) | Later -> Unsent; back to Unsent when the connection is lost.
@@ -164,7 +146,6 @@ class PendingAnswers {
   struct Waiter {
     Key key;
     Tag tag;
-    bool is_in_flight;  // the next answer is its own
   };
   using Deadlines = std::multimap<uint64_t, Waiter>;
   struct Asked {
@@ -173,10 +154,7 @@ class PendingAnswers {
     std::vector<typename Deadlines::iterator> waiters;
   };
 
-  void end(const Key& key) {
-    on_end_(key);
-    keys_.erase(key);
-  }
+  void end(const Key& key) { keys_.erase(key); }
 
   // Unless nobody waits for it.
   void send_again(const Key& key, Asked& asked) {
@@ -193,8 +171,6 @@ class PendingAnswers {
 
   // Fixed after construction.
   size_t waiting_max_;
-  Latecomer latecomer_;
-  std::function<void(const Key&)> on_end_;
 
   FlatMap<Key, Asked, Hash> keys_;
   Deadlines deadlines_;

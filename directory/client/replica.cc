@@ -29,12 +29,11 @@ Replica::Replica(MessageTransport& transport, ListCopies list_copies, const std:
 
 bool Replica::is_newcomer_beside(const Replica& other) const {
   return now_ns_ < met_ns_ + settling_ns_ && other.link_.ready() &&
-         other.epoch_ + settling_ns_ < epoch_;
+         other.started_ + settling_ns_ < started_;
 }
 
 bool Replica::take_lost() {
   if (!link_.take_lost()) return false;
-  ack_.reset();
   // The batch of reports stays until the directory has said how far it came. An inventory that was
   // under way starts anew.
   if (inventory_ != Inventory::kNone) inventory_ = Inventory::kOwed;
@@ -96,7 +95,6 @@ void Replica::send_reports(bool may_take_stock) {
     }
     if (reports_.waiting() == 0) is_hurried_ = false;
   }
-  send_ack();
 }
 
 // Copies that we hold now, and what changed since we listed the others.
@@ -146,19 +144,13 @@ void Replica::send_report(std::span<const std::byte> message) {
   link_.send(message);
 }
 
-// Behind the reports that it asks for. An inventory is all of them.
-void Replica::send_ack() {
-  const bool are_reported = inventory_ == Inventory::kNone || inventory_ == Inventory::kEnding;
-  if (!ack_ || !link_.ready() || !are_reported || reports_.taken() < ack_->reports) return;
-  link_.send(wire::encode_topic(writer_, {Topic::kDeletes, ack_->bytes}));
-  ack_.reset();
-}
-
 bool Replica::take(const wire::Registered& message) {
   if (!link_.on_registered(message, now_ns_)) return false;
   if (!was_ready_) met_ns_ = now_ns_;
   settled_ns_ = std::exchange(was_ready_, true) ? now_ns_ + settling_ns_ : now_ns_;
+  started_ = message.started;
   epoch_ = message.epoch;
+  is_elected_ = message.is_elected;
   // The batch that was in flight when the last connection ended: did it arrive?
   const uint64_t unsure = report_in_flight_ ? 1 : 0;
   const bool resumes = inventory_ == Inventory::kNone && !message.inventory_needed &&
@@ -185,13 +177,6 @@ bool Replica::take(const wire::Reported& message) {
   else if (inventory_ == Inventory::kEnding)
     inventory_ = Inventory::kNone;
   return true;
-}
-
-void Replica::acknowledge_after_reports(std::span<const std::byte> ack) {
-  if (!link_.ready()) return;
-  ack_ = {{ack.begin(), ack.end()}, reports_.put_so_far()};
-  hurry();
-  send_ack();
 }
 
 }  // namespace obj::directory

@@ -45,11 +45,14 @@ class Replica {
   bool is_settled() const { return link_.ready() && now_ns_ >= settled_ns_; }
   // We have just met it, and it was started long after `other`, which therefore knows more.
   bool is_newcomer_beside(const Replica& other) const;
-  // Both lead to one directory, which was started at `epoch`. It keeps one connection of a node,
+  // Both lead to one directory, which was started at `started`. It keeps one connection of a node,
   // the latest: by now it has ended ours for that of `other`, or will.
-  bool is_ousted_by(const Replica& other, uint64_t epoch) const {
-    return &other != this && epoch_ == epoch && link_.was_ready_beside(other.link_);
+  bool is_ousted_by(const Replica& other, uint64_t started) const {
+    return &other != this && started_ == started && link_.was_ready_beside(other.link_);
   }
+  // In which it leads, as it said on this connection or the last. Store 0: it does not.
+  const Epoch& epoch() const { return epoch_; }
+  bool is_elected() const { return is_elected_; }
   // True once for each time that the connection was lost.
   bool take_lost();
 
@@ -85,11 +88,15 @@ class Replica {
     return inventory_ == Inventory::kBegun || inventory_ == Inventory::kListing;
   }
   bool owes_stock() const { return link_.ready() && inventory_ == Inventory::kOwed; }
-  // Sends what is due, and a barrier's ack behind it. REQUIRES: link().ready().
+  // Sends what is due. REQUIRES: link().ready().
   void send_reports(bool may_take_stock);
-  // Sends the encoded BarrierAck when all reports so far have been sent. It replaces one that
-  // waits, and is lost with the connection.
-  void acknowledge_after_reports(std::span<const std::byte> ack);
+  // An inventory is owed or under way.
+  bool is_listing() const {
+    return inventory_ != Inventory::kNone && inventory_ != Inventory::kEnding;
+  }
+  // Counts the reports so far, for has_sent().
+  uint64_t reported() const { return reports_.put_so_far(); }
+  bool has_sent(uint64_t reported) const { return reports_.taken() >= reported; }
 
   // Each returns false if the message cannot be: a broken directory.
   bool take(const wire::Registered& message);
@@ -108,7 +115,6 @@ class Replica {
   void queue_overflow();
   void send_batch();
   void send_report(std::span<const std::byte> message);
-  void send_ack();
 
   // Fixed after construction.
   const ListCopies list_copies_;
@@ -122,7 +128,9 @@ class Replica {
   bool was_ready_ = false;
   uint64_t met_ns_ = 0;
   uint64_t settled_ns_ = 0;
-  uint64_t epoch_ = 0;  // when it was started, by its own clock
+  uint64_t started_ = 0;  // by its own clock
+  Epoch epoch_;
+  bool is_elected_ = false;
 
   ReportQueue reports_;
   Inventory inventory_ = Inventory::kOwed;
@@ -131,11 +139,6 @@ class Replica {
   uint64_t sequence_ = 0;          // of the last report
   bool report_in_flight_ = false;  // `sequence_` is not acknowledged yet
   bool is_hurried_ = false;        // those that wait must go
-  struct WaitingAck {
-    std::vector<std::byte> bytes;
-    uint64_t reports;  // that must have gone before it
-  };
-  std::optional<WaitingAck> ack_;
 };
 
 }  // namespace obj::directory

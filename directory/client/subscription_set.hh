@@ -45,6 +45,13 @@ class SubscriptionSet {
   }
   // The directory has said over this connection that nobody holds it.
   bool is_nowhere(const ObjectId& id) const;
+  // Calls visit(id, located) for each subscription.
+  template <class Visit>
+  void for_each(Visit&& visit) const {
+    for (const Entry& entry : entries_) {
+      if (entry.stage < kLeaving) visit(entry.id, entry.located);
+    }
+  }
 
   // ---- what the directory must be told ---------------------------------------------------------
   // A new connection: it knows nothing of us.
@@ -55,6 +62,10 @@ class SubscriptionSet {
   bool has_urgent() const { return sizes_[kJoining] > 0 && (can_join() || leaving() > 0); }
   // Or what it need not tell us any more, which costs little to be told a little longer.
   bool has_untold() const { return has_urgent() || leaving() > 0; }
+  // The next batch subscribes.
+  bool can_join() const {
+    return connected_ && sizes_[kJoining] > 0 && (told_ < told_max_ || first(kJoining).counted);
+  }
   size_t leaving() const { return sizes_[kLeaving]; }
   // The next ids to be told, all to be subscribed or all to be unsubscribed, up to `count_max`.
   // Those to be subscribed come first, unless others must make room. Valid until the next call.
@@ -89,9 +100,6 @@ class SubscriptionSet {
   }
   // REQUIRES: the stage has an entry.
   Entry& first(Stage stage) const { return *heads_[stage].next; }
-  bool can_join() const {
-    return connected_ && sizes_[kJoining] > 0 && (told_ < told_max_ || first(kJoining).counted);
-  }
   void move_before(Entry& entry, Stage to, Entry& place);
   void move(Entry& entry, Stage to) { move_before(entry, to, heads_[to]); }
   Entry& take_spare();

@@ -21,7 +21,8 @@ class TopicListener {
   // restarted. What is sent from here arrives before the end of an inventory, so the directory has
   // it before it stops rebuilding.
   virtual void on_directory_connected(size_t /*directory*/) {}
-  // The node queries this directory from now on: repeat the requests that are open.
+  // The node queries this directory from now on: repeat the requests that are open. If it leads,
+  // DirectoryClient::has_leader() holds until the connection ends.
   virtual void on_directory_queried(size_t /*directory*/) {}
 };
 

@@ -5,8 +5,9 @@ namespace obj::directory {
 
 using wire::ClaimMessage;
 
-ClaimService::ClaimService(DirectoryState& state, NodeChannel& nodes, MissingObjects& missing)
-    : state_(state), nodes_(nodes), missing_(missing) {
+ClaimService::ClaimService(DirectoryState& state, NodeChannel& nodes, MissingObjects& missing,
+                           DeleteCoordinator& deletes)
+    : state_(state), nodes_(nodes), missing_(missing), deletes_(deletes) {
   state_.add_observer(*this);
   // An object that is deleted at once may never be reported.
   state_.add_delete_observer([this](const Tombstone& tombstone) {
@@ -39,7 +40,8 @@ ClaimMessage ClaimService::decide(NodeId claimant, const ObjectId& id) {
     return {.kind = kTaken, .node = holder.node};
   }
   if (!located.copies.empty()) return {.kind = kRetry, .node = located.copies.front().node.node};
-  if (state_.rebuilding()) return {.kind = kRetry};
+  if (const NodeId silent = silent_holder(id)) return {.kind = kRetry, .node = silent};
+  if (state_.rebuilding() || !state_.members().is_present(claimant)) return {.kind = kRetry};
   const MissingObjects::Entry* const missing = missing_.find(id);
   if (missing != nullptr && missing->loss_number == 0)
     return {.kind = kRetry, .node = missing->node};
@@ -51,11 +53,34 @@ ClaimMessage ClaimService::decide(NodeId claimant, const ObjectId& id) {
   return {.kind = kGranted};
 }
 
+// A member that may have the object, although the table shows no copy. One that has been absent
+// for the loss timeout no longer counts, also if its heartbeats pass.
+NodeId ClaimService::silent_holder(const ObjectId& id) const {
+  const Members& members = state_.members();
+  for (const NodeId node : members.irregular()) {
+    const Members::Entry& entry = *members.find(node);
+    const bool may_hold = entry.held.contains(id) || members.holds_unknown(node);
+    const uint64_t away_ms = (state_.now_ns() - entry.absent_since_ns) / 1'000'000;
+    const bool is_overdue = away_ms >= state_.options().loss_timeout_ms && members.hears_half();
+    if (may_hold && entry.record.is_absent && !entry.record.is_lost && !is_overdue) return node;
+  }
+  return kNoNode;
+}
+
 void ClaimService::on_done(NodeId claimant, const ObjectId& id, Version sealed) {
   const auto found = claims_.find(id);
   if (found == claims_.end() || found->second.node != claimant) return;
   found->second.sealed = sealed;
-  if (sealed == 0) claims_.erase(found);
+  if (sealed == 0) {
+    claims_.erase(found);
+  } else {
+    deletes_.supersede({id, sealed});
+  }
+}
+
+void ClaimService::on_epoch() {
+  claims_.clear();
+  endings_.clear();
 }
 
 void ClaimService::on_copy_changed(const LocationChange& change, ChangeCause /*cause*/) {
@@ -67,10 +92,13 @@ void ClaimService::on_copy_changed(const LocationChange& change, ChangeCause /*c
 }
 
 void ClaimService::step(uint64_t now_ns) {
-  if (state_.rebuilding()) return;
+  if (state_.rebuilding() || !state_.members().hears_half()) return;
   for (; !endings_.empty() && endings_.front().ends_ns <= now_ns; endings_.pop_front()) {
     const auto found = claims_.find(endings_.front().id);
-    if (found != claims_.end() && found->second.ends_ns <= now_ns) claims_.erase(found);
+    if (found == claims_.end() || found->second.ends_ns > now_ns) continue;
+    const auto& [node, ends_ns, sealed] = found->second;
+    if (state_.members().is_absent(node)) state_.members().note_held(node, found->first, sealed);
+    claims_.erase(found);
   }
 }
 

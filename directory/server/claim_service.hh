@@ -14,15 +14,18 @@
 #include "directory/server/directory_service.hh"
 #include "directory/server/missing_objects.hh"
 #include "directory/wire/claim_message.hh"
+#include "directory/server/delete_coordinator.hh"
 
 namespace obj::directory {
 
 // Lifetime: the constructor's arguments must outlive it.  Threads: the directory's reactor thread.
 class ClaimService : public DirectoryService, private ObjectObserver {
  public:
-  ClaimService(DirectoryState& state, NodeChannel& nodes, MissingObjects& missing);
+  ClaimService(DirectoryState& state, NodeChannel& nodes, MissingObjects& missing,
+               DeleteCoordinator& deletes);
 
   bool on_message(NodeId from, std::span<const std::byte> message) override;
+  void on_epoch() override;
   void step(uint64_t now_ns) override;
 
  private:
@@ -38,11 +41,13 @@ class ClaimService : public DirectoryService, private ObjectObserver {
 
   void on_copy_changed(const LocationChange& change, ChangeCause cause) override;
   wire::ClaimMessage decide(NodeId claimant, const ObjectId& id);
+  NodeId silent_holder(const ObjectId& id) const;
   void on_done(NodeId claimant, const ObjectId& id, Version sealed);
 
   DirectoryState& state_;
   NodeChannel& nodes_;
   MissingObjects& missing_;
+  DeleteCoordinator& deletes_;
   std::unordered_map<ObjectId, Claim, SeededIdHash> claims_{16, SeededIdHash::random()};
   std::deque<Ending> endings_;  // the earliest first; some are outdated
 };

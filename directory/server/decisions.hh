@@ -9,6 +9,7 @@
 #include <optional>
 #include <utility>
 #include <vector>
+#include <algorithm>
 
 #include "base/fields.hh"
 #include "base/log.hh"
@@ -47,9 +48,11 @@ class Decisions {
     }
     return true;
   }
-  // Hands the changes since the last call to the store.
-  void commit() {
-    if (!changes_.empty()) store_.commit(*epoch_, last_change_, std::exchange(changes_, {}));
+  // Hands the changes since the last call to the store. False: there were none.
+  bool commit() {
+    if (changes_.empty()) return false;
+    store_.commit(*epoch_, last_change_, std::exchange(changes_, {}));
+    return true;
   }
   uint64_t next_deadline_ns() const {
     return changes_.empty() ? std::min(until_ns_, store_.next_deadline_ns()) : 0;

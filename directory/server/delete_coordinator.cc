@@ -2,172 +2,331 @@
 #include "directory/server/delete_coordinator.hh"
 
 #include <algorithm>
+#include <variant>
+#include <set>
 
-#include "directory/server/tombstone_expiry.hh"
-#include "directory/wire/messages.hh"
+#include "base/fields.hh"
 
 namespace obj::directory {
+namespace {
 
-// ---- requests -----------------------------------------------------------------------------------
+using DeleteOutcome = deletes::Answer::Outcome;
 
-bool DeleteCoordinator::on_request(NodeId asker, uint64_t cookie, std::vector<FreeRequest> frees) {
-  if (std::ranges::count(requests_, asker, &Request::asker) >= kRequestsOfOneNodeMax) return false;
-  Request request{asker, cookie, std::move(frees)};
-  for (const FreeRequest& free : request.frees) {
-    const uint32_t copies = state_.delete_up_to(free.tombstone, state_.peer_of(asker));
-    if (copies == 0 && !free.is_final) request.are_all_known = false;
+// False: it was there already.
+template <class Value>
+bool add_once(std::vector<Value>& values, const Value& value) {
+  if (std::ranges::find(values, value) != values.end()) return false;
+  values.push_back(value);
+  return true;
+}
+
+}  // namespace
+
+// The table may be that of a standby, which has not heard of what absent members owe.
+void DeleteCoordinator::on_epoch() {
+  open_.clear();
+  open_of_.clear();
+  latest_.clear();
+  arrived_.clear();
+  flushing_.clear();
+  repeating_.clear();
+  ending_.clear();
+  is_behind_ = false;
+  for (const auto& [member, owed] : state_.removals().owed()) {
+    for (const auto& [key, tombstone] : owed) {
+      std::vector<Version> puts;
+      state_.for_each_put(tombstone.id, [&](NodeId holder, Version put, const Copy& copy) {
+        const bool is_record = copy.state == CopyState::kShared;
+        if (state_.removals().covers(holder, is_record, {key.first, put})) add_once(puts, put);
+      });
+      for (const Version put : puts) state_.delete_up_to(Tombstone::of_put(tombstone.id, put));
+      state_.tell_of_delete(tombstone);
+    }
   }
-  requests_.push_back(std::move(request));
-  rounds_.want_round();
+}
+
+DeleteCoordinator::Delete* DeleteCoordinator::find(uint64_t number) {
+  const auto found = open_.find(number);
+  return found == open_.end() ? nullptr : &found->second;
+}
+
+// ---- messages -----------------------------------------------------------------------------------
+
+bool DeleteCoordinator::on_message(NodeId from, std::span<const std::byte> message) {
+  const auto batch = decode_batch<deletes::ToLeader>(message);
+  if (!batch || queues_.find(from) == nullptr) return batch.has_value();
+  return std::ranges::all_of(*batch, [&](const deletes::ToLeader& each) {
+    return std::visit([&](const auto& decoded) { return take(from, decoded); }, each);
+  });
+}
+
+bool DeleteCoordinator::take(NodeId from, const deletes::Request& request) {
+  if (open_of_[from] >= deletes::kRequestsMax) return false;
+  open_of_[from]++;
+  last_number_++;
+  open_[last_number_] = {.number = last_number_, .asker = from, .request = request};
+  arrived_.push_back(last_number_);
+  // Its withdrawal follows, and is no loss.
+  if (request.own.put != 0) state_.tell_of_delete(Tombstone::of_put(request.id, request.own.put));
+  return true;
+}
+
+bool DeleteCoordinator::take(NodeId from, const deletes::Reader& reader) {
+  Delete* const last = find(last_number_);
+  if (last != nullptr && last->asker == from && !last->is_ordered &&
+      last->request.id == reader.put.id) {
+    add_once(last->readers, {reader.node, reader.put.version});
+  } else {
+    on_order(reader.node, {.tombstone = Tombstone::of_put(reader.put.id, reader.put.version)});
+  }
+  return true;
+}
+
+bool DeleteCoordinator::take(NodeId from, const deletes::Applied& applied) {
+  if (applied.count > queues_.find(from)->sent) return false;
+  for (uint32_t i = 0; i < applied.count; i++) {
+    const OrderQueues::Item item = queues_.take_applied(from);
+    if (applied.is_durable) members_.settle(from, item.order.tombstone);
+    Delete* const open = find(item.waiter);
+    if (open == nullptr) continue;
+    if (!applied.is_durable) owe(*open, from);
+    if (--open->awaited == 0) ending_.push_back(open->number);
+  }
   return true;
 }
 
 void DeleteCoordinator::on_order(NodeId node, const FreeOrder& order) {
-  // A dead writer that no journal names may return too.
-  if (order.writer != kNoNode && state_.members().find(order.writer) == nullptr) {
-    state_.members().merge({.node = order.writer, .presence = Presence::kAbsent});
+  const auto latest = latest_.find(order.tombstone.id);
+  if (latest != latest_.end()) return give_order(open_.at(latest->second), node, order);
+  if (queues_.find(node) != nullptr) queues_.add(node, {order});
+}
+
+// The node repeats its requests, and the copies that were read from it show with the next flush.
+void DeleteCoordinator::on_unlinked(NodeId node, const std::deque<OrderQueues::Item>& unapplied) {
+  for (const OrderQueues::Item& item : unapplied) {
+    Delete* const open = find(item.waiter);
+    if (open == nullptr) continue;
+    owe(*open, node);
+    open->awaited--;
+    repeat(*open);
   }
-  if (const auto* const entry = state_.tombstones().find(order.tombstone.id)) {
-    rounds_.on_order(node, entry->sequence);
+  if (open_of_.erase(node) == 0) return;
+  for (auto each = open_.begin(); each != open_.end();) {
+    Delete& open = each->second;
+    const bool is_dropped = open.asker == node && !open.is_ordered;
+    if (open.asker == node) open.asker = kNoNode;
+    each = is_dropped ? open_.erase(each) : std::next(each);
   }
 }
 
-bool DeleteCoordinator::on_message(NodeId from, std::span<const std::byte> message) {
-  const auto ack = decode_barrier_ack(message);
-  if (ack) rounds_.on_ack(from, *ack);
-  return ack.has_value();
-}
+// ---- deciding -----------------------------------------------------------------------------------
 
-// The node repeats its requests.
-void DeleteCoordinator::on_connected(const NodeRef& node) {
-  std::erase_if(requests_, [&](const Request& request) { return request.asker == node.node; });
-  rounds_.on_connected(node.node);
-}
-
-void DeleteCoordinator::step(uint64_t now_ns) {
-  for (auto last = requests_.rbegin(); last != requests_.rend() && last->arrived == 0; ++last) {
-    last->arrived_ns = now_ns;
-    last->arrived = state_.clock().stamp();
-  }
-  rounds_.step();
-  if (rounds_.is_over(now_ns)) end_round();
-  if (now_ns >= maintain_ns_) maintain(now_ns);
-  if (!rounds_.is_due(now_ns)) return;
-  for (Request& request : requests_) request.is_in_round = true;
-  rounds_.begin(now_ns);
-}
-
-void DeleteCoordinator::end_round() {
-  check_complete();
-  const BarrierRounds::Outcome outcome = rounds_.finish();
-  std::erase_if(requests_, [&](Request& request) {
-    const bool is_done = std::exchange(request.is_in_round, false) &&
-                         outcome != BarrierRounds::Outcome::kRepeat && may_answer(request);
-    if (is_done) answer(request, outcome);
-    return is_done;
-  });
-}
-
-// While the directory rebuilds, a live holder may still be reconnecting.
-bool DeleteCoordinator::may_answer(const Request& request) const {
-  if (!state_.rebuilding()) return true;
-  const auto is_expected = [](const auto& each) {
-    return each.second.member.presence == Presence::kPresent && !each.second.is_heard;
-  };
-  return request.are_all_known && std::ranges::none_of(state_.members().all(), is_expected);
-}
-
-void DeleteCoordinator::answer(const Request& request, BarrierRounds::Outcome outcome) {
-  using enum BarrierRounds::Outcome;
-  std::vector<Version> results;
-  for (const FreeRequest& free : request.frees) {
-    const Version missed =
-        free.is_final ? 0 : missed_version(request, free.tombstone, outcome != kApplied);
-    results.push_back(missed == 0 && outcome == kNotStored ? wire::kNotStored : missed);
-  }
-  reply_(request.asker, request.cookie, results);
-}
-
-// The asker's clock may be behind that of a node that put the id before the delete. Returns the
-// greatest version that such a put has or may have; 0 if the tombstone covers them all.
-Version DeleteCoordinator::missed_version(const Request& request, const Tombstone& tombstone,
-                                          bool is_stored) {
-  Version missed = 0;
-  state_.for_each_put(tombstone.id, [&](NodeId holder, Version put) {
-    const Version bound = std::max(request.arrived, rounds_.clock_at(holder, request.arrived_ns));
-    if (holder != request.asker && put <= bound) missed = std::max(missed, put);
-  });
-  // The copies of an absent member are unknown. The clock may have learned of a faster one since.
-  const Version now = state_.clock().now();
-  const Version arrived =
-      std::max(request.arrived, now - std::min(now, state_.now_ns() - request.arrived_ns));
-  if (is_stored && tombstone.version + kClockToleranceNs < arrived) {
-    missed = std::max(missed, arrived);
-  }
-  return missed > tombstone.version ? missed : 0;
-}
-
-// ---- periodic work ------------------------------------------------------------------------------
-
-void DeleteCoordinator::maintain(uint64_t now_ns) {
-  maintain_ns_ = now_ns + kMaintainEveryNs;
-  check_complete();
-  stop_waiting_for_lost();
-  expire_tombstones(state_, rounds_);
-  std::erase_if(requests_, [&](const Request& request) { return !state_.peer_of(request.asker); });
-  const bool keeps_alive = now_ns >= keep_alive_ns_;
-  if (keeps_alive) keep_alive_ns_ = now_ns + kKeepAliveEveryNs;
-  for (const Request& request : requests_) {
-    if (!request.is_in_round && may_answer(request)) rounds_.want_round();
-    if (keeps_alive && now_ns - request.arrived_ns >= kKeepAliveEveryNs) {
-      channel_.send(request.asker, Topic::kDeletes, encode(Barrier{}).bytes());
+void DeleteCoordinator::step(uint64_t /*now_ns*/) {
+  is_behind_ = false;
+  if (open_.empty()) return;
+  const bool has_work = !arrived_.empty() || !flushing_.empty() || !repeating_.empty();
+  if (has_work && members_.may_delete()) {
+    for (const uint64_t number : std::exchange(repeating_, {})) {
+      Delete& open = open_.at(number);
+      open.is_repeating = false;
+      remove_puts(open);
     }
-  }
-}
-
-void DeleteCoordinator::check_complete() {
-  if (is_complete_ || state_.members().all().empty()) return;
-  const bool has_heard_all = std::ranges::all_of(state_.members().all(), [](const auto& each) {
-    return each.second.is_heard || !each.second.member.needs_tombstones();
-  });
-  is_complete_ =
-      (has_heard_all && rounds_.has_history()) || (!state_.is_in_grace() && has_heard_keepers());
-  if (is_complete_) rounds_.set_complete();
-}
-
-// The keepers from before this directory's start. After the loss timeout, a majority of them is
-// enough, or one that has kept running.
-bool DeleteCoordinator::has_heard_keepers() const {
-  size_t heard = 0;
-  size_t missing = 0;
-  bool has_witness = false;
-  for (const auto& [node, entry] : state_.members().all()) {
-    if (heard + missing == kKeepers) break;
-    if (!entry.member.has_journal) continue;
-    if (entry.is_heard) {
-      heard++;
-      has_witness = has_witness || rounds_.is_witness(node);
-    } else if (entry.member.presence == Presence::kPresent) {
-      missing++;
+    size_t count = 0;
+    for (; !flushing_.empty() && count < kSlice; count++, flushing_.pop_front()) {
+      Delete* const open = find(flushing_.front());
+      if (open == nullptr) continue;
+      if (open->round == 0) open->round = members_.flush();
+      if (open->round == 0 || !members_.is_flushed(open->round)) break;
+      decide(*open);
     }
+    for (; !arrived_.empty() && count < kSlice; count++, arrived_.pop_front()) {
+      if (Delete* const open = find(arrived_.front())) start(*open);
+    }
+    is_behind_ = count == kSlice;
   }
-  return missing == 0 || (state_.is_settled() && (heard > missing || has_witness));
+  // In the order of arrival, since one may wait for an earlier one.
+  std::ranges::sort(ending_);
+  std::erase_if(ending_, [this](uint64_t number) {
+    Delete* const open = find(number);
+    return open == nullptr || open->awaited > 0 || open->is_repeating || end(*open);
+  });
 }
 
-// The next directory need not wait for a member that this one has done without.
-void DeleteCoordinator::stop_waiting_for_lost() {
-  if (!is_complete_ || !state_.is_settled()) return;
+void DeleteCoordinator::start(Delete& open) {
+  if (is_known(open)) return decide(open);
+  open.round = members_.flush();
+  flushing_.push_back(open.number);
+}
+
+// A pulled copy may be reported before the put itself.
+bool DeleteCoordinator::is_known(const Delete& open) {
+  const deletes::Request& request = open.request;
+  bool has_primary = request.called == 0 || request.own.is_primary;
+  state_.for_each_put(request.id, [&](NodeId holder, Version /*put*/, const Copy& copy) {
+    has_primary = has_primary || (holder != open.asker && copy.role == CopyRole::kPrimary);
+  });
+  return has_primary;
+}
+
+void DeleteCoordinator::decide(Delete& open) {
+  const deletes::Request& request = open.request;
+  if (state_.clock().now() >= request.expires) return answer(open, DeleteOutcome::kExpired);
+  if (members_.is_minority()) return answer(open, DeleteOutcome::kMinority);
+  open.is_ordered = true;
+  open.earlier = std::exchange(latest_[request.id], open.number);
+  // An earlier delete may have failed because the store had not taken this yet.
+  if (state_.removals().is_owed(request.id)) open.change = state_.removals().last_change();
+
+  if (request.own.put != 0) open.puts.push_back(request.own.put);
+  if (request.called != 0) {
+    open.all = {.id = request.id, .version = state_.clock().stamp()};
+    // A client may put the id again without waiting for its delete.
+    state_.for_each_put(request.id, [&](NodeId holder, Version put, const Copy& copy) {
+      if (holder == open.asker && put > request.called && put != request.own.put &&
+          copy.role == CopyRole::kPrimary) {
+        open.all.spared = put;
+      }
+    });
+    state_.for_each_put(request.id, [&](NodeId /*holder*/, Version put, const Copy& /*copy*/) {
+      if (put != open.all.spared) add_once(open.puts, put);
+    });
+  }
+  reach_irregular_members(open);
+  for (const Version put : open.puts) {
+    state_.removals().remember(Tombstone::of_put(request.id, put), kNoNode, state_.now_ns());
+  }
+  if (open.all.version != 0) {
+    state_.removals().remember(open.all, open.asker, state_.now_ns());
+    state_.tell_of_delete(open.all);
+  }
+  if (request.own.may_return && request.own.put != 0) {
+    open.holdings.push_back({open.asker, request.own.put});
+    give_order(open, open.asker, {.tombstone = Tombstone::of_put(request.id, request.own.put)});
+  }
+  for (const auto& [node, put] : open.readers) {
+    give_order(open, node, {.tombstone = Tombstone::of_put(request.id, put)});
+  }
+  remove_puts(open);
+}
+
+// The table does not show all that these members hold.
+void DeleteCoordinator::reach_irregular_members(Delete& open) {
+  const ObjectId& id = open.request.id;
   Members& members = state_.members();
-  bool is_any_absent = false;
-  for (const auto& [node, entry] : members.all()) {
-    const bool is_alive = state_.is_alive(node);
-    is_any_absent |= entry.member.needs_tombstones() &&
-                     (!is_alive || entry.applied < state_.tombstones().finished_sequence());
-    if (entry.is_heard || is_alive) continue;
-    members.find(node)->is_heard = true;
-    members.mark_absent(node, state_.clock().stamp());
+  state_.for_each_put(id, [](NodeId, Version, const Copy&) {});  // notes what silent nodes held
+  const std::set<NodeId> irregular = members.irregular();        // a write-off changes it
+  for (const NodeId node : irregular) {
+    const std::optional<Version> put = members.take_held(node, id);
+    if (put.value_or(0) == 0) continue;
+    if (open.all.version != 0 ? *put == open.all.spared : *put != open.request.own.put) {
+      members.note_held(node, id, *put);
+      continue;
+    }
+    add_once(open.puts, *put);
+    add_once(open.holdings, {node, *put});
   }
-  if (!is_any_absent) members.forget_held();
+  for (const NodeId node : irregular) {
+    for (const Version put : open.puts) {
+      give_order(open, node, {.tombstone = Tombstone::of_put(id, put)});
+    }
+    Tombstone all = open.all;
+    if (node == open.asker) all.version = std::min(all.version, open.request.called);
+    if (all.version != 0) give_order(open, node, {.tombstone = all});
+    if (!members.find(node)->is_awaited()) owe(open, node);
+  }
+}
+
+// Orders the holders and the subscribers. Repeating it reaches those that have shown up since.
+void DeleteCoordinator::remove_puts(Delete& open) {
+  const ObjectId& id = open.request.id;
+  bool must_wait = false;
+  std::vector<Holding> found;
+  state_.for_each_put(id, [&](NodeId holder, Version put, const Copy& copy) {
+    if (std::ranges::find(open.puts, put) == open.puts.end()) return;
+    const bool is_record = copy.state == CopyState::kShared;
+    // Others may remove a writer's record only when its lease has ended.
+    must_wait = must_wait || (is_record && state_.is_alive(holder) && !state_.peer_of(holder));
+    if (holder != open.asker || put != open.request.own.put) found.push_back({holder, put});
+  });
+  if (must_wait) return repeat(open);
+  for (const Holding& each : found) {
+    if (!add_once(open.holdings, each)) continue;
+    give_order(open, each.node, {.tombstone = Tombstone::of_put(id, each.put)});
+    const Members::Entry* const entry = state_.members().find(each.node);
+    if (entry != nullptr && !entry->is_awaited()) owe(open, each.node);
+  }
+  for (const Version put : open.puts) {
+    state_.delete_up_to(Tombstone::of_put(id, put), state_.peer_of(open.asker));
+  }
+  if (open.awaited == 0) ending_.push_back(open.number);
+}
+
+void DeleteCoordinator::give_order(Delete& open, NodeId node, const FreeOrder& order) {
+  const Members::Entry* const entry = state_.members().find(node);
+  if (entry == nullptr || !entry->is_linked()) return;
+  const deletes::OwnCopy& own = open.request.own;
+  const bool is_done = node == open.asker && order.writer == kNoNode && !own.may_return &&
+                       own.put != 0 && order.tombstone.from == own.put;
+  if (is_done || !add_once(open.orders, {node, order})) return;
+  queues_.add(node, {order, entry->is_awaited() ? open.number : 0});
+  if (entry->is_awaited()) open.awaited++;
+}
+
+// Stores what the member may hold. It has not applied the orders, or not durably.
+void DeleteCoordinator::owe(Delete& open, NodeId node) {
+  const Members::Entry* const entry = state_.members().find(node);
+  if (entry == nullptr) return;
+  const auto store = [&](const Tombstone& tombstone) {
+    open.change = std::max(open.change, members_.owe(node, tombstone));
+  };
+  for (const Holding& each : open.holdings) {
+    if (each.node == node) store(Tombstone::of_put(open.request.id, each.put));
+  }
+  if (entry->are_copies_known) return;
+  Tombstone all = open.all;
+  if (node == open.asker) all.version = std::min(all.version, open.request.called);
+  store(all.version != 0 ? all : Tombstone::of_put(open.request.id, open.request.own.put));
+}
+
+void DeleteCoordinator::supersede(const PutName& winner) {
+  Members& members = state_.members();
+  const Tombstone older{.id = winner.id, .version = winner.version - 1};
+  for (const NodeId node : std::set(members.irregular())) {
+    const std::optional<Version> put = members.take_held(node, winner.id);
+    if (put == winner.version || (!put && members.find(node)->are_copies_known)) continue;
+    const Tombstone tombstone = put.value_or(0) != 0 ? Tombstone::of_put(winner.id, *put) : older;
+    members_.owe(node, tombstone);
+    if (queues_.find(node) != nullptr) queues_.add(node, {{.tombstone = tombstone}});
+  }
+}
+
+// ---- ending -------------------------------------------------------------------------------------
+
+void DeleteCoordinator::repeat(Delete& open) {
+  if (!std::exchange(open.is_repeating, true)) repeating_.push_back(open.number);
+}
+
+// False: not yet.
+bool DeleteCoordinator::end(Delete& open) {
+  if (open_.contains(open.earlier)) return false;
+  const Decisions& decisions = state_.decisions();
+  const bool is_stored = decisions.is_stored(open.change);
+  if (!is_stored || !decisions.is_stored(members_.absence_change())) {
+    if (decisions.store().is_elected() || decisions.store().trouble().empty()) return false;
+  }
+  answer(open, is_stored ? DeleteOutcome::kDone : DeleteOutcome::kNotStored);
+  return true;
+}
+
+void DeleteCoordinator::answer(Delete& open, DeleteOutcome outcome) {
+  if (open.asker != kNoNode) {
+    queues_.answer(open.asker, {open.request.cookie, outcome, state_.clock().now()});
+    open_of_.at(open.asker)--;
+  }
+  const ObjectId id = open.request.id;
+  const auto latest = latest_.find(id);
+  if (latest != latest_.end() && latest->second == open.number) extract(latest_, id);
+  open_.erase(uint64_t{open.number});
 }
 
 }  // namespace obj::directory

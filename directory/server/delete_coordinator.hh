@@ -1,77 +1,108 @@
 // SPDX-License-Identifier: Apache-2.0
-// directory/server/delete_coordinator.hh -- runs a cluster delete from its request to its reply,
-// and decides when returning nodes have heard of all deletes. See docs/internals/deletes.md.
+// directory/server/delete_coordinator.hh -- runs a cluster delete from its request to its answer.
+//
+//             the id is known, or the members      the holders have applied the orders,
+//             have sent their reports              and the store has what absent ones owe
+//   Arrived ---------------------------> Ordered ----------------------------------------> Answered
+//                                         ^   |
+//                                         '---' a holder falls absent
+//
+// See docs/internals/deletes.md.
 #pragma once
 
 #include <cstddef>
 #include <cstdint>
-#include <functional>
+#include <deque>
+#include <map>
 #include <span>
+#include <unordered_map>
 #include <utility>
 #include <vector>
 
-#include "directory/server/barrier_rounds.hh"
+#include "base/flat_map.hh"
+#include "base/seeded_id_hash.hh"
+#include "directory/delete_messages.hh"
 #include "directory/server/directory_service.hh"
 #include "directory/server/directory_state.hh"
+#include "directory/server/member_service.hh"
 
 namespace obj::directory {
 
-// Lifetime: `state` and `channel` must outlive it.
-// Threads:  the reactor thread.
+// Lifetime: the constructor's arguments must outlive it.  Threads: the reactor thread.
 class DeleteCoordinator : public DirectoryService {
  public:
-  // One result for each id, as in wire::Freed.
-  using Reply = std::function<void(NodeId asker, uint64_t cookie, std::span<const Version>)>;
+  DeleteCoordinator(DirectoryState& state, MemberService& members)
+      : state_(state), members_(members), queues_(members.queues()) {}
 
-  DeleteCoordinator(DirectoryState& state, NodeChannel& channel, Reply reply)
-      : state_(state), channel_(channel), reply_(std::move(reply)), rounds_(state, channel) {}
-
-  // False: the node has more requests waiting than a client sends before it has answers.
-  [[nodiscard]] bool on_request(NodeId asker, uint64_t cookie, std::vector<FreeRequest> frees);
-  // The node is sent this order.
+  // The table wants the node to carry out this order.
   void on_order(NodeId node, const FreeOrder& order);
+  // See MemberService::Events.
+  void on_unlinked(NodeId node, const std::deque<OrderQueues::Item>& unapplied);
+  // An exclusive put has won. Older puts of the id give way on members that could not show them.
+  void supersede(const PutName& winner);
 
   // DirectoryService.
   bool on_message(NodeId from, std::span<const std::byte> message) override;
-  void on_connected(const NodeRef& node) override;
+  void on_epoch() override;
   void step(uint64_t now_ns) override;
-  uint64_t next_deadline_ns() const override { return rounds_.next_deadline_ns(); }
+  uint64_t next_deadline_ns() const override { return is_behind_ ? 0 : kForeverNs; }
 
  private:
-  static constexpr ptrdiff_t kRequestsOfOneNodeMax = 64;
-  static constexpr uint64_t kMaintainEveryNs = 50'000'000;
-  // Well below a node's reply timeout.
-  static constexpr uint64_t kKeepAliveEveryNs = 500'000'000;
-  // An asker's clock that is no further behind counts as exact.
-  static constexpr uint64_t kClockToleranceNs = 1'000'000;
+  // Deletes begun in one step: some milliseconds.
+  static constexpr size_t kSlice = 4096;
 
-  struct Request {
-    NodeId asker;
-    uint64_t cookie;
-    std::vector<FreeRequest> frees;
-    bool are_all_known = true;  // each id had a copy
-    bool is_in_round = false;
-    uint64_t arrived_ns = 0;
-    Version arrived = 0;  // by the directory's clock; 0 until the next step
+  struct Holding {
+    NodeId node;
+    Version put;
+
+    friend bool operator==(const Holding&, const Holding&) = default;
+  };
+  struct Delete {
+    uint64_t number = 0;
+    NodeId asker = kNoNode;  // kNoNode: it has disconnected
+    deletes::Request request;
+    uint64_t round = 0;    // the flush that it waits for; 0: none
+    uint64_t earlier = 0;  // a delete of the same id that must end first
+    bool is_ordered = false;
+    std::vector<Version> puts{};
+    std::vector<Holding> holdings{};  // to be stored for a holder that does not confirm
+    std::vector<Holding> readers{};   // by ticket
+    std::vector<std::pair<NodeId, FreeOrder>> orders{};  // that have been given
+    Tombstone all{};     // for members whose copies are not all known; version 0: there is none
+    size_t awaited = 0;  // orders
+    bool is_repeating = false;  // it is in `repeating_`
+    uint64_t change = 0;        // of the store that must be durable
   };
 
-  void end_round();
-  bool may_answer(const Request& request) const;
-  void answer(const Request& request, BarrierRounds::Outcome outcome);
-  Version missed_version(const Request& request, const Tombstone& tombstone, bool is_stored);
-  void maintain(uint64_t now_ns);
-  void check_complete();
-  bool has_heard_keepers() const;
-  void stop_waiting_for_lost();
+  bool take(NodeId from, const deletes::Request& request);
+  bool take(NodeId from, const deletes::Reader& reader);
+  bool take(NodeId from, const deletes::Applied& applied);
+
+  Delete* find(uint64_t number);
+  void start(Delete& open);
+  bool is_known(const Delete& open);
+  void decide(Delete& open);
+  void remove_puts(Delete& open);
+  void reach_irregular_members(Delete& open);
+  void give_order(Delete& open, NodeId node, const FreeOrder& order);
+  void owe(Delete& open, NodeId node);
+  void repeat(Delete& open);
+  bool end(Delete& open);
+  void answer(Delete& open, deletes::Answer::Outcome outcome);
 
   DirectoryState& state_;
-  NodeChannel& channel_;
-  const Reply reply_;
-  BarrierRounds rounds_;
-  std::vector<Request> requests_;
-  bool is_complete_ = false;
-  uint64_t maintain_ns_ = 0;
-  uint64_t keep_alive_ns_ = 0;
+  MemberService& members_;
+  OrderQueues& queues_;
+
+  std::unordered_map<uint64_t, Delete> open_;  // by number
+  uint64_t last_number_ = 0;
+  std::map<NodeId, size_t> open_of_;                                             // by asker
+  FlatMap<ObjectId, uint64_t, SeededIdHash> latest_{0, SeededIdHash::random()};  // that is ordered
+  std::deque<uint64_t> arrived_;
+  std::deque<uint64_t> flushing_;
+  std::vector<uint64_t> repeating_;
+  std::vector<uint64_t> ending_;
+  bool is_behind_ = false;
 };
 
 }  // namespace obj::directory

@@ -11,6 +11,8 @@
 #include "directory/server/progress_service.hh"
 #include "directory/server/replication_service.hh"
 #include "directory/server/scope_service.hh"
+#include "directory/server/delete_coordinator.hh"
+#include "directory/server/member_service.hh"
 
 namespace obj::directory {
 namespace {
@@ -34,35 +36,77 @@ Service& DirectoryServer::add_service(Topic topic, Arguments&&... arguments) {
   return added;
 }
 
+template <class Call>
+void DirectoryServer::each_service(Call&& call) {
+  for (const auto& service : services_) {
+    if (service) call(*service);
+  }
+}
+
 DirectoryServer::DirectoryServer(MessageTransport& transport, const DirectoryOptions& options,
-                                 uint64_t seed, uint64_t epoch, uint64_t now_ns)
+                                 uint64_t seed, uint64_t started, uint64_t now_ns,
+                                 DecisionStore* store)
     : transport_(transport),
       options_(options),
-      epoch_(epoch),
+      started_(started),
       stepped_ns_(now_ns),
-      state_(options, seed, now_ns, *this),
+      state_(options, seed, now_ns, *this, store),
       answers_(wire::kLookupIdsMax) {
-  state_.clock() = VersionClock(epoch, now_ns);
-  add_service<NameService>(Topic::kNames, epoch);
+  state_.clock() = VersionClock(started, now_ns);
+  auto& members = add_service<MemberService>(
+      Topic::kMembers, MemberService::Events{.on_unlinked =
+                                                 [this](NodeId node, const auto& orders) {
+                                                   deletes_->on_unlinked(node, orders);
+                                                 },
+                                             .on_removed =
+                                                 [this](NodeId node) {
+                                                   each_service([node](DirectoryService& service) {
+                                                     service.on_member_removed(node);
+                                                   });
+                                                 }});
+  auto deletes = std::make_unique<DeleteCoordinator>(state_, members);
+  deletes_ = deletes.get();
+  services_.at(static_cast<size_t>(Topic::kDeletes)) = std::move(deletes);
+  add_service<NameService>(Topic::kNames, started);
   const auto& scopes = add_service<ScopeService>(Topic::kScopes);
   losses_ = &add_service<LossService>(Topic::kLosses, [&scopes](ScopeId scope, Version put) {
     return scopes.has_freed(scope, put);
   });
-  add_service<ClaimService>(Topic::kClaims, losses_->missing());
+  add_service<ClaimService>(Topic::kClaims, losses_->missing(), *deletes_);
   add_service<ProgressService>(Topic::kProgress);
   add_service<ReplicationService>(Topic::kReplicas, seed);
-  deletes_ = &add_service<DeleteCoordinator>(Topic::kDeletes,
-                                             std::bind_front(&DirectoryServer::answer_free, this));
+  begin_epoch();
+}
+
+// A connection belongs to one epoch, so no order or request outlives it. The other services look
+// at the members.
+void DirectoryServer::begin_epoch() {
+  const DecisionStore& store = state_.decisions().store();
+  if (const auto& epoch = state_.decisions().epoch(); store.is_elected()) {
+    log::info(epoch ? "directory_leads" : "directory_stands_by",
+              {{"term", epoch ? epoch->term : 0}});
+  }
+  for (auto& [id, peer] : peers_) {
+    if (peer.is_node())
+      drop(peer, {ErrorCode::kStale, 0, "the epoch has changed"}, log::Level::kDebug);
+  }
+  DirectoryService& members = *services_.at(static_cast<size_t>(Topic::kMembers));
+  members.on_epoch();
+  each_service([&](DirectoryService& service) {
+    if (&service != &members) service.on_epoch();
+  });
 }
 
 uint32_t DirectoryServer::step(uint64_t now_ns) {
   stepped_ns_ = now_ns;
-  state_.advance(now_ns);
+  if (state_.advance(now_ns)) begin_epoch();
+  for (const NodeId node : std::exchange(hung_up_on_, {})) tell_disconnected(node);
+  is_stepping_ = true;
   uint32_t work = go_on();
+  is_stepping_ = false;
   work += state_.step(kSlice);
-  for (const auto& service : services_) {
-    if (service) service->step(now_ns);
-  }
+  each_service([now_ns](DirectoryService& service) { service.step(now_ns); });
+  if (state_.decisions().commit()) work++;
   for (const PeerId id : with_news_) {
     Peer* peer = find(id);
     if (peer == nullptr) continue;
@@ -75,8 +119,10 @@ uint32_t DirectoryServer::step(uint64_t now_ns) {
 }
 
 uint64_t DirectoryServer::next_step_ns() const {
-  if (busy_ || !unfinished_.empty() || !with_news_.empty()) return stepped_ns_;
+  if (busy_ || !unfinished_.empty() || !with_news_.empty() || !hung_up_on_.empty())
+    return stepped_ns_;
   uint64_t next_ns = stepped_ns_ + uint64_t{options_.lease_ms} * 1'000'000 / 4;
+  next_ns = std::min(next_ns, state_.decisions().next_deadline_ns());
   for (const auto& service : services_) {
     if (service) next_ns = std::min(next_ns, service->next_deadline_ns());
   }
@@ -99,11 +145,14 @@ void DirectoryServer::on_message(PeerId id, std::span<const std::byte> message) 
 void DirectoryServer::on_peer_down(PeerId id, const Error&) {
   state_.peer_gone(id);
   const auto peer = peers_.extract(id);
-  const NodeId node = peer.empty() ? kNoNode : peer.mapped().node;
-  if (node == kNoNode || state_.peer_of(node)) return;
-  for (const auto& service : services_) {
-    if (service) service->on_disconnected(node);
-  }
+  if (!peer.empty() && peer.mapped().is_node()) hung_up_on_.push_back(peer.mapped().node);
+}
+
+// If the node has registered again, the services have heard of that.
+void DirectoryServer::tell_disconnected(NodeId node) {
+  const std::optional<PeerId> peer = state_.peer_of(node);
+  if (peer && find(*peer) != nullptr) return;
+  each_service([node](DirectoryService& service) { service.on_disconnected(node); });
 }
 
 void DirectoryServer::on_change(PeerId subscriber, const LocationChange& change) {
@@ -113,7 +162,6 @@ void DirectoryServer::on_change(PeerId subscriber, const LocationChange& change)
 }
 
 void DirectoryServer::on_free(PeerId holder, const FreeOrder& order) {
-  add_news(holder, wire::Type::kFreeOrders, order);
   if (const Peer* const peer = find(holder)) deletes_->on_order(peer->node, order);
 }
 
@@ -127,11 +175,6 @@ void DirectoryServer::on_expelled(PeerId id, const char* why) {
 
 void DirectoryServer::send_to(PeerId id, std::span<const std::byte> message) {
   if (Peer* const peer = find(id)) reply(*peer, message);
-}
-
-void DirectoryServer::answer_free(NodeId asker, uint64_t cookie, std::span<const Version> results) {
-  const std::optional<PeerId> id = state_.peer_of(asker);
-  if (id) send_to(*id, wire::encode_records(writer_, wire::Type::kFreed, cookie, results));
 }
 
 void DirectoryServer::send(NodeId node, Topic topic, std::span<const std::byte> message) {
@@ -149,6 +192,7 @@ DirectoryServer::Peer* DirectoryServer::find(PeerId id) {
 void DirectoryServer::drop(Peer& peer, const Error& why, log::Level level) {
   if (peer.hung_up) return;
   log::write(level, "directory_peer_dropped", {{"peer", peer.id}, {"why", why}});
+  if (peer.is_node()) hung_up_on_.push_back(peer.node);
   peer.hung_up = true;
   peer.news.clear();
   transport_.hang_up(peer.id);
@@ -164,7 +208,8 @@ void DirectoryServer::defer(Peer& peer, std::span<const std::byte> message) {
   peer.inbox_bytes += message.size();
 }
 
-// One slice for each peer that has unfinished messages.
+// One slice for each peer that has unfinished messages: those that waited for the step, or a part
+// of a long report.
 uint32_t DirectoryServer::go_on() {
   uint32_t handled = 0;
   for (size_t turn = unfinished_.size(); turn > 0; turn--) {
@@ -173,7 +218,8 @@ uint32_t DirectoryServer::go_on() {
     Peer* peer = find(id);
     if (peer == nullptr) continue;
     handled++;
-    if (handle(*peer, peer->inbox.front()) && !peer->hung_up) {
+    for (size_t count = 0; count < kMessagesAtOnce && !peer->inbox.empty(); count++) {
+      if (!handle(*peer, peer->inbox.front()) || peer->hung_up) break;
       peer->inbox_bytes -= peer->inbox.front().size();
       peer->inbox.pop_front();
     }
@@ -195,16 +241,20 @@ bool DirectoryServer::handle(Peer& peer, std::span<const std::byte> bytes) {
 }
 
 bool DirectoryServer::take(Peer& peer, const wire::Register& message) {
-  const auto registration = state_.register_node(peer.id, message.info);
-  wire::Registered answer{.epoch = epoch_,
+  const auto registration = state_.register_node(peer.id, message.info, message.is_first);
+  wire::Registered answer{.started = started_,
                           .applied_sequence = 0,
                           .lease_ms = options_.lease_ms,
                           .status = wire::RegisterStatus::kAccepted,
-                          .inventory_needed = false};
+                          .inventory_needed = false,
+                          .is_elected = state_.decisions().store().is_elected()};
   if (registration) {
     peer.node = message.info.node.node;
     answer.applied_sequence = registration->applied_sequence;
     answer.inventory_needed = registration->inventory_needed;
+    if (state_.is_leading() && (answer.is_elected || message.is_first)) {
+      answer.epoch = *state_.decisions().epoch();
+    }
     log::info("directory_node_up", {{"node", message.info.node.node},
                                     {"incarnation", message.info.node.incarnation},
                                     {"address", message.info.address},
@@ -223,9 +273,7 @@ bool DirectoryServer::take(Peer& peer, const wire::Register& message) {
     drop(peer, why, level_of_refusal(message.info.node.node, why.code));
     return true;
   }
-  for (const auto& service : services_) {
-    if (service) service->on_connected(message.info.node);
-  }
+  each_service([&](DirectoryService& service) { service.on_connected(message.info.node); });
   return true;
 }
 
@@ -298,9 +346,7 @@ bool DirectoryServer::take(Peer& peer, const wire::Lookup& message) {
 
 bool DirectoryServer::take(Peer& peer, const wire::Subscribe& message) {
   const auto ids = copy_ids(message.ids);
-  for (const auto& service : services_) {
-    if (service) service->on_subscribed(peer.node, ids);
-  }
+  each_service([&](DirectoryService& service) { service.on_subscribed(peer.node, ids); });
   const auto done = state_.subscribe(peer.id, ids);
   if (done)
     confirm_subscriptions(peer, message.cookie);
@@ -312,17 +358,6 @@ bool DirectoryServer::take(Peer& peer, const wire::Subscribe& message) {
 bool DirectoryServer::take(Peer& peer, const wire::Unsubscribe& message) {
   state_.unsubscribe(peer.id, copy_ids(message.ids));
   confirm_subscriptions(peer, message.cookie);
-  return true;
-}
-
-bool DirectoryServer::take(Peer& peer, const wire::Free& message) {
-  std::vector<FreeRequest> frees(message.frees.size());
-  for (size_t i = 0; i < frees.size(); i++) frees[i] = message.frees[i];
-  if (!peer.is_node()) {
-    drop(peer, {ErrorCode::kStale, 0, "not registered on this connection"});
-  } else if (!deletes_->on_request(peer.node, message.cookie, std::move(frees))) {
-    drop(peer, {ErrorCode::kLimit, 0, "deletes without waiting for their answers"});
-  }
   return true;
 }
 
@@ -344,7 +379,12 @@ bool DirectoryServer::take(Peer& peer, const wire::NodeList& message) {
   return true;
 }
 
+// A directory that was stopped must notice the end of its lease before it decides.
 bool DirectoryServer::take(Peer& peer, const wire::TopicMessage& message) {
+  if (needs_leader(message.topic) && peer.is_node()) {
+    if (!is_stepping_) return false;
+    if (!state_.is_leading()) return true;
+  }
   const auto& service = services_.at(static_cast<size_t>(message.topic));
   if (!peer.is_node() || !service || !service->on_message(peer.node, message.body)) {
     drop(peer, {ErrorCode::kInvalid, 0, "a malformed message of a topic"});

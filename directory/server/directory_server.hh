@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // directory/server/directory_server.hh -- the directory on a message transport: decodes, asks,
-// encodes. DeleteCoordinator runs the deletes.
+// encodes.
 //
 // It decides nothing about objects (directory_state.hh); its own business is peers: what they may
 // send, how much work one of them gets at a time, and what happens to those that do not read.
@@ -20,13 +20,13 @@
 #include "directory/server/directory_listener.hh"
 #include "directory/server/directory_service.hh"
 #include "directory/server/directory_state.hh"
-#include "directory/server/delete_coordinator.hh"
 #include "directory/wire/message_writer.hh"
 #include "directory/wire/messages.hh"
 #include "fabric/message_transport.hh"
 
 namespace obj::directory {
 
+class DeleteCoordinator;
 class LossService;
 
 // Lifetime: `transport` must outlive it and, once told to, call it as its handler.
@@ -35,9 +35,10 @@ class LossService;
 //           when the transport's own queue is full, the peer is hung up on and a line is logged.
 class DirectoryServer : public MessageHandler, private DirectoryListener, private NodeChannel {
  public:
-  // `seed`: random and secret. `epoch`: another one each time that a directory starts.
+  // `seed`: random and secret. `started`: the wall clock. `store` must outlive the server; without
+  // one, the decisions are in memory only.
   DirectoryServer(MessageTransport& transport, const DirectoryOptions& options, uint64_t seed,
-                  uint64_t epoch, uint64_t now_ns);
+                  uint64_t started, uint64_t now_ns, DecisionStore* store = nullptr);
 
   // Time passes, put-off work goes on, and news leave. Call it after each progress() of the
   // transport, and at next_step_ns() at the latest. Returns the work done; 0: nothing is left to
@@ -55,18 +56,20 @@ class DirectoryServer : public MessageHandler, private DirectoryListener, privat
   void on_message(PeerId peer, std::span<const std::byte> message) override;
   void on_peer_down(PeerId peer, const Error& why) override;
 
-  static constexpr size_t kInboxBytesMax = size_t{1} << 20;
+  // More than a node's open deletes take.
+  static constexpr size_t kInboxBytesMax = size_t{1} << 22;
 
  private:
   // Changes told, or records cleaned, before others get their turn: about a millisecond.
   static constexpr uint32_t kSlice = 8192;
+  static constexpr size_t kMessagesAtOnce = 16;
 
   struct Peer {
     PeerId id;
     bool hung_up = false;                      // nothing from it counts any more
     NodeId node = kNoNode;                     // as which it has registered
     bool has_news = false;                     // it is in with_news_
-    wire::MessageWriter news;                  // changes or free orders, not yet sent
+    wire::MessageWriter news;                  // changes or promote orders, not yet sent
     std::deque<std::vector<std::byte>> inbox;  // the first one is handled in part
     size_t inbox_bytes = 0;
     size_t reports_done = 0;  // of the first message in the inbox
@@ -81,11 +84,14 @@ class DirectoryServer : public MessageHandler, private DirectoryListener, privat
   void on_expelled(PeerId peer, const char* why) override;
 
   void send_to(PeerId id, std::span<const std::byte> message);
-  void answer_free(NodeId asker, uint64_t cookie, std::span<const Version> results);
 
   void send(NodeId node, Topic topic, std::span<const std::byte> message) override;
   template <class Service, class... Arguments>
   Service& add_service(Topic topic, Arguments&&... arguments);
+  template <class Call>
+  void each_service(Call&& call);
+  void begin_epoch();
+  void tell_disconnected(NodeId node);
 
   Peer* find(PeerId id);
   void drop(Peer& peer, const Error& why, log::Level level = log::Level::kWarn);
@@ -103,7 +109,6 @@ class DirectoryServer : public MessageHandler, private DirectoryListener, privat
   bool take(Peer& peer, const wire::Lookup& message);
   bool take(Peer& peer, const wire::Subscribe& message);
   bool take(Peer& peer, const wire::Unsubscribe& message);
-  bool take(Peer& peer, const wire::Free& message);
   bool take(Peer& peer, const wire::NodeQuery& message);
   bool take(Peer& peer, const wire::NodeList& message);
   bool take(Peer& peer, const wire::TopicMessage& message);
@@ -122,17 +127,19 @@ class DirectoryServer : public MessageHandler, private DirectoryListener, privat
   // Fixed after construction.
   MessageTransport& transport_;
   DirectoryOptions options_;
-  uint64_t epoch_;
+  uint64_t started_;
 
   uint64_t stepped_ns_;
   bool is_asked_ = false;
-  bool busy_ = false;  // the last step() did not finish
+  bool is_stepping_ = false;  // the lease has just been checked
+  bool busy_ = false;         // the last step() did not finish
   DirectoryState state_;
   std::unordered_map<PeerId, Peer> peers_;
   std::deque<PeerId> unfinished_;  // peers with something in their inbox
   std::vector<PeerId> with_news_;
-  DeleteCoordinator* deletes_ = nullptr;                             // one of services_
-  LossService* losses_ = nullptr;                                    // one of services_
+  std::vector<NodeId> hung_up_on_;        // of which the services have not heard
+  DeleteCoordinator* deletes_ = nullptr;  // one of services_
+  LossService* losses_ = nullptr;         // one of services_
   std::array<std::unique_ptr<DirectoryService>, kTopics> services_;  // by topic; may be null
   std::set<std::pair<NodeId, ErrorCode>> refused_;                   // that a warning was given of
 

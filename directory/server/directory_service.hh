@@ -35,6 +35,11 @@ class DirectoryService {
   virtual void on_connected(const NodeRef& /*node*/) {}
   // The node's connection has ended, and it has no newer one.
   virtual void on_disconnected(NodeId /*node*/) {}
+  // An epoch has begun or ended, and all connections with it. The service drops what it has
+  // decided, and loads its table if DirectoryState::decisions() has an epoch.
+  virtual void on_epoch() {}
+  // The member has left or was forgotten, so it owes nothing any more.
+  virtual void on_member_removed(NodeId /*node*/) {}
   // The node subscribes to the locations of these objects, and hears of them after this call.
   virtual void on_subscribed(NodeId /*node*/, std::span<const ObjectId> /*ids*/) {}
 

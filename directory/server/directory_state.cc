@@ -4,6 +4,8 @@
 #include <algorithm>
 #include <string_view>
 
+#include "base/folded_product.hh"
+
 namespace obj::directory {
 namespace {
 
@@ -22,19 +24,24 @@ std::string_view host_of(std::string_view address) { return address.substr(0, ad
 }  // namespace
 
 DirectoryState::DirectoryState(const DirectoryOptions& options, uint64_t seed, uint64_t now_ns,
-                               DirectoryListener& listener)
+                               DirectoryListener& listener, DecisionStore* store)
     : options_(options),
       grace_until_ns_(now_ns + to_ns(options.rebuild_grace_ms)),
       listener_(listener),
       now_ns_(now_ns),
       settled_ns_(now_ns + to_ns(options.loss_timeout_ms)),
+      own_store_(spread_bits(seed ^ now_ns)),
+      decisions_(store != nullptr ? *store : own_store_),
+      removals_(decisions_, seed),
       nodes_(options.nodes_max),
       holdings_(seed, options.objects_max, options.subscriptions_per_peer_max, options.chunk_bytes,
-                nodes_, listener) {
+                nodes_, members_, removals_, listener) {
+  decisions_.advance(now_ns);
+  removals_.on_epoch();
   note_rebuilt();
 }
 
-void DirectoryState::advance(uint64_t now_ns) {
+bool DirectoryState::advance(uint64_t now_ns) {
   const uint64_t gap_ns = now_ns - now_ns_;
   now_ns_ = now_ns;
   clock_.advance(now_ns);
@@ -50,12 +57,16 @@ void DirectoryState::advance(uint64_t now_ns) {
     expel(*node, "lease expired");
     end_life(*node);
   }
+  const bool is_new_epoch = decisions_.advance(now_ns);
+  if (is_new_epoch) removals_.on_epoch();
   note_rebuilt();
+  return is_new_epoch;
 }
 
 uint32_t DirectoryState::step(uint32_t work_max) { return holdings_.sweep(work_max); }
 
-Result<Registration> DirectoryState::register_node(PeerId peer, const NodeInfo& info) {
+Result<Registration> DirectoryState::register_node(PeerId peer, const NodeInfo& info,
+                                                   bool is_first) {
   if (nodes_.find_by_peer(peer) != nullptr) {
     return std::unexpected(Error{ErrorCode::kInvalid, 0, "registered twice"});
   }
@@ -70,7 +81,8 @@ Result<Registration> DirectoryState::register_node(PeerId peer, const NodeInfo& 
                           info.address != node->info.address &&
                           (node->peer.has_value() || (is_moved && node->stage != NodeStage::kDead));
   if (is_another) return std::unexpected(Error{ErrorCode::kExists, 0, "node_id is taken"});
-  const bool is_first = nodes_.alive() == 0;
+  is_listed_first_ = is_listed_first_ || is_first;
+  const bool is_alone = nodes_.alive() == 0;
   expel(*node, "its node registered again");
   if (info.node.incarnation != node->info.node.incarnation) end_life(*node);
   const bool was_cut_off =
@@ -80,7 +92,7 @@ Result<Registration> DirectoryState::register_node(PeerId peer, const NodeInfo& 
     grace_until_ns_ = now_ns_ + to_ns(options_.rebuild_grace_ms);
   }
   // Maybe of many, which could not reach us before.
-  if (is_first) {
+  if (is_alone) {
     grace_until_ns_ = std::max(grace_until_ns_, now_ns_ + to_ns(options_.rebuild_grace_ms));
     settled_ns_ = now_ns_ + to_ns(options_.loss_timeout_ms);
   }
@@ -175,13 +187,22 @@ void DirectoryState::unsubscribe(PeerId peer, std::span<const ObjectId> ids) {
 }
 
 uint32_t DirectoryState::delete_up_to(const Tombstone& tombstone, std::optional<PeerId> asker) {
-  clock_.observe(tombstone.version);
-  const bool has_risen = tombstones().add(tombstone, now_ns_);
   const uint32_t covered = holdings_.free(tombstone, asker);
-  if (has_risen) {
-    for (const auto& observer : delete_observers_) observer(tombstone);
-  }
+  tell_of_delete(tombstone);
   return covered;
+}
+
+void DirectoryState::tell_of_delete(const Tombstone& tombstone) {
+  for (const auto& observer : delete_observers_) observer(tombstone);
+}
+
+void DirectoryState::set_awaits_members(bool awaits) {
+  awaits_members_ = awaits;
+  note_rebuilt();
+}
+
+void DirectoryState::expel(NodeId id, const char* why) {
+  if (NodeEntry* const node = nodes_.find(id)) expel(*node, why);
 }
 
 bool DirectoryState::is_alive(NodeId id) const {
@@ -206,9 +227,8 @@ std::optional<NodeAnswer> DirectoryState::next_node(NodeId after) const {
 void DirectoryState::peer_gone(PeerId peer) {
   holdings_.drop_peer(peer);
   NodeEntry* node = nodes_.find_by_peer(peer);
-  if (node == nullptr) return;
-  nodes_.disconnect(*node);
-  set_tenure_peer(*node);
+  if (node != nullptr) disconnect(*node);
+  note_rebuilt();
 }
 
 bool DirectoryState::is_lost(NodeId id) const {
@@ -295,12 +315,20 @@ void DirectoryState::set_tenure_peer(NodeEntry& node) {
 void DirectoryState::expel(NodeEntry& node, const char* why) {
   if (!node.peer) return;
   const PeerId peer = *node.peer;
-  nodes_.disconnect(node);
-  set_tenure_peer(node);
+  disconnect(node);
   listener_.on_expelled(peer, why);
 }
 
-void DirectoryState::note_rebuilt() { holdings_.set_rebuilding(rebuilding()); }
+void DirectoryState::disconnect(NodeEntry& node) {
+  if (node.stage == NodeStage::kTakingStock) nodes_.note_failed_inventory(node);
+  nodes_.disconnect(node);
+  set_tenure_peer(node);
+}
+
+void DirectoryState::note_rebuilt() {
+  holdings_.set_leading(is_leading());
+  holdings_.set_rebuilding(rebuilding());
+}
 
 NodeAnswer DirectoryState::answer_of(const NodeEntry& node) const {
   return {node.stage == NodeStage::kDead ? NodeStatus::kDead : NodeStatus::kAlive, node.info,

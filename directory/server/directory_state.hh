@@ -19,6 +19,7 @@
 #include "directory/location.hh"
 #include "directory/location_answer.hh"
 #include "directory/server/node_registry.hh"
+#include "directory/server/decisions.hh"
 
 namespace obj::directory {
 
@@ -30,7 +31,7 @@ struct DirectoryOptions {
   uint32_t inventory_stall_ms = 10'000;
   // Busy nodes miss their lease. Only one that is silent for this long counts as lost.
   uint32_t loss_timeout_ms = 10'000;
-  // For how long, and how many, tombstones are kept for members that are absent.
+  // For how long, and how many, removals are stored for members that are absent.
   uint32_t tombstone_retention_s = 7 * 24 * 3600;
   uint32_t tombstones_max = 1'000'000;
   uint32_t nodes_max = 16'384;
@@ -63,17 +64,17 @@ struct DirectoryCounts {
 
 // Errors of commands mean that the peer broke the protocol or is out of date: hang up on it.
 //
-// Lifetime: `listener` must outlive it.  Threads: the reactor thread.
+// Lifetime: `listener` and `store` must outlive it.  Threads: the reactor thread.
 class DirectoryState {
  public:
-  // `seed`: random and secret.
+  // `seed`: random and secret. Without a `store`, the decisions are in memory only.
   DirectoryState(const DirectoryOptions& options, uint64_t seed, uint64_t now_ns,
-                 DirectoryListener& listener);
+                 DirectoryListener& listener, DecisionStore* store = nullptr);
 
   // Time passes; commands happen at the last time told. Ends leases. Call it at least every
   // lease_ms / 4: a gap of half a lease means that we stood still, and all leases are extended by
-  // it.
-  void advance(uint64_t now_ns);
+  // it. True: an epoch has begun or ended.
+  bool advance(uint64_t now_ns);
   // Work that was put off (copies of dead nodes, snapshots), about `work_max` records or events.
   // Returns the work done; 0: nothing is left.
   uint32_t step(uint32_t work_max);
@@ -81,8 +82,9 @@ class DirectoryState {
   // ---- nodes -----------------------------------------------------------------------------------
   // kStale: a newer incarnation is registered. kExists: another one is connected, from another
   // address. kLimit: too many nodes. kInvalid: this connection
-  // has registered before. An earlier connection of the node is expelled.
-  Result<Registration> register_node(PeerId peer, const NodeInfo& info);
+  // has registered before. An earlier connection of the node is expelled. `is_first`: see
+  // wire::Register.
+  Result<Registration> register_node(PeerId peer, const NodeInfo& info, bool is_first = true);
   // These four: kStale: the connection's node is registered elsewhere or expired, or never was.
   Result<void> heartbeat(PeerId peer, const NodeLoad& load);
   Result<void> begin_inventory(PeerId peer, uint64_t sequence);
@@ -100,16 +102,31 @@ class DirectoryState {
   // What is known comes as events before this returns. kLimit.
   Result<void> subscribe(PeerId peer, std::span<const ObjectId> ids);
   void unsubscribe(PeerId peer, std::span<const ObjectId> ids);
-  // Deletes what the tombstone covers, on all nodes and for good; DeleteCoordinator does the rest.
-  // See Holdings::free() for `asker` and the result.
+  // Hides the copies that the tombstone covers, and orders them deleted. DeleteCoordinator does the
+  // rest. See Holdings::free() for `asker` and the result.
   uint32_t delete_up_to(const Tombstone& tombstone, std::optional<PeerId> asker = std::nullopt);
-  // Hears of each tombstone that is new or has risen. It must not use the table.
+  // Tells only the observers.
+  void tell_of_delete(const Tombstone& tombstone);
+  // Hears of each delete, perhaps several times. It must not use the table.
   void add_delete_observer(std::function<void(const Tombstone&)> observer) {
     delete_observers_.push_back(std::move(observer));
   }
-  Tombstones& tombstones() { return holdings_.tombstones(); }
   Broadcasts& broadcasts() { return holdings_.broadcasts(); }
-  Members& members() { return holdings_.members(); }
+  Decisions& decisions() { return decisions_; }
+  const Decisions& decisions() const { return decisions_; }
+  Members& members() { return members_; }
+  const Members& members() const { return members_; }
+  Removals& removals() { return removals_; }
+  // It holds the lease, and etcd has elected it or a node lists it first.
+  bool is_leading() const {
+    return decisions_.epoch() && (is_listed_first_ || decisions_.store().is_elected());
+  }
+  // Some member may hold objects that it has not reported, and is not lost yet.
+  void set_awaits_members(bool awaits);
+  // Hangs up on the node, if it is connected.
+  void expel(NodeId id, const char* why);
+  // Takes a dead node off the list. False: it is alive or unknown.
+  bool forget_node(NodeId id) { return nodes_.forget(id); }
   template <class Visit>
   void for_each_put(const ObjectId& id, Visit&& visit) {
     holdings_.for_each_put(id, visit);
@@ -136,12 +153,15 @@ class DirectoryState {
   void peer_gone(PeerId peer);
 
   // An id that is not known may exist all the same.
-  bool rebuilding() const { return is_in_grace() || nodes_.incomplete() > 0; }
+  bool rebuilding() const { return is_in_grace() || nodes_.incomplete() > 0 || awaits_members_; }
   // Live nodes may still be finding their way back.
   bool is_in_grace() const { return now_ns_ < grace_until_ns_; }
-  // Every node that is not lost has had the time to report. Decisions that cannot be undone wait
-  // for this.
-  bool is_settled() const { return !rebuilding() && now_ns_ >= settled_ns_ && nodes_.alive() > 0; }
+  // It leads, hears at least half of the members, and every node that is not lost has had the time
+  // to report. Decisions that cannot be undone wait for this.
+  bool is_settled() const {
+    return is_leading() && members_.hears_half() && !rebuilding() && now_ns_ >= settled_ns_ &&
+           nodes_.alive() > 0;
+  }
   // The directory is settled, and has not heard from the node for loss_timeout_ms, or ever.
   bool is_lost(NodeId id) const;
   // A node reports to all directories and queries one. It reconnects when it stops querying.
@@ -164,6 +184,7 @@ class DirectoryState {
   void end_life(NodeEntry& node);
   void set_tenure_peer(NodeEntry& node);
   void expel(NodeEntry& node, const char* why);
+  void disconnect(NodeEntry& node);
   void note_rebuilt();
   NodeAnswer answer_of(const NodeEntry& node) const;
 
@@ -175,6 +196,12 @@ class DirectoryState {
   uint64_t now_ns_;
   uint64_t settled_ns_;
   VersionClock clock_;
+  MemoryDecisionStore own_store_;
+  Decisions decisions_;
+  bool is_listed_first_ = false;
+  bool awaits_members_ = false;
+  Members members_;
+  Removals removals_;
   NodeRegistry nodes_;
   Holdings holdings_;
   std::vector<std::function<void(const Tombstone&)>> delete_observers_;

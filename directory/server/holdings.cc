@@ -2,6 +2,7 @@
 #include "directory/server/holdings.hh"
 
 #include <algorithm>
+#include <utility>
 
 #include "base/check.hh"
 
@@ -32,15 +33,16 @@ bool lies_in_arena(const CopyReport& report, uint64_t arena_bytes) {
 }  // namespace
 
 Holdings::Holdings(uint64_t seed, uint32_t objects_max, uint32_t subscriptions_per_peer_max,
-                   uint32_t chunk_bytes, const NodeRegistry& nodes, DirectoryListener& listener)
+                   uint32_t chunk_bytes, const NodeRegistry& nodes, Members& members,
+                   const Removals& removals, DirectoryListener& listener)
     : nodes_(nodes),
+      members_(members),
+      removals_(removals),
       listener_(listener),
       objects_max_(objects_max),
       objects_(seed),
       subscriptions_(subscriptions_per_peer_max),
-      broadcasts_(seed, chunk_bytes, listener),
-      tombstones_(seed),
-      members_(seed) {
+      broadcasts_(seed, chunk_bytes, listener) {
   OBJ_CHECK(objects_max <= ObjectMap::kRecordsMax);
 }
 
@@ -146,13 +148,8 @@ Holdings::Outcome Holdings::hold_new(const Holder& holder, const CopyReport& rep
   if (contradicts) return Outcome::kRefused;
 
   CopyEntry entry = CopyEntry::of(report.copy, holder.tenure);
-  const Tombstones::Entry* const known = tombstones_.find(report.id);
-  was_freed = was_freed || (known != nullptr && known->tombstone.covers(report.shape.version));
-  // Its tombstone may have expired, unless another node shows the same put.
-  const bool is_confirmed = Copies::shows_any(record) && record.origin == report.shape.origin;
-  if (!was_freed && !is_confirmed && members_.is_suspect(holder.node, report.shape.version)) {
-    return Outcome::kTaken;
-  }
+  was_freed = was_freed ||
+              removals_.covers(holder.node, holder.is_writer, {report.id, report.shape.version});
   if (was_freed) entry.generation_and_flags |= CopyEntry::kFreeing;
   const Copies::Position position = copies_.add(record, entry, report.shape);
   tenures_.count(entry);
@@ -215,7 +212,7 @@ void Holdings::promote_one(ObjectRecord& record) {
     if (heir == nullptr || (!is_connected(*heir) && is_connected(entry))) heir = &entry;
   });
   if (is_kept || heir == nullptr) return;
-  if (rebuilding_) {
+  if (rebuilding_ || !is_leading_) {
     lacks_primaries_ = true;  // or the node that has it was not heard yet
     return;
   }
@@ -247,7 +244,11 @@ void Holdings::erase_copy(ObjectRecord& record, Copies::Position position, Chang
 
 // Its node may still have it, and return.
 void Holdings::erase_dead_copy(ObjectRecord& record, Copies::Position position) {
-  members_.note_held(record.id);
+  const CopyEntry& entry = copies_.entry(record, position);
+  const NodeEntry* const holder = nodes_.find(tenures_.node(entry.tenure).node);
+  if (holder != nullptr && holder->stage != NodeStage::kComplete && !entry.freeing()) {
+    members_.note_held(holder->info.node.node, record.id, copies_.shape(record, position).version);
+  }
   erase_copy(record, position, ChangeCause::kRetired);
 }
 
@@ -274,13 +275,9 @@ void Holdings::erase_if_unused(uint32_t number) {
   if (!objects_[number].in_use()) objects_.erase(number);
 }
 
-// A copy that is being freed may outlive its tombstone.
 void Holdings::order_free(const ObjectRecord& record, const CopyEntry& entry,
                           const ObjectShape& shape, std::optional<PeerId> asker) {
-  FreeOrder order{.tombstone = {record.id, shape.version}};
-  const Tombstones::Entry* const known = tombstones_.find(record.id);
-  if (known != nullptr && known->tombstone.covers(shape.version))
-    order.tombstone = known->tombstone;
+  FreeOrder order{.tombstone = Tombstone::of_put(record.id, shape.version)};
   const NodeId holder = tenures_.node(entry.tenure).node;
   std::optional<PeerId> peer = tenures_.peer(entry.tenure);
   if (entry.is_shared() && is_alive(holder)) {
@@ -290,7 +287,6 @@ void Holdings::order_free(const ObjectRecord& record, const CopyEntry& entry,
     order.origin = shape.origin;
     order.record = {.offset = entry.offset, .generation = entry.generation(), .slot = entry.slot};
     peer = asker ? asker : nodes_.any_peer();
-    members_.note_held(record.id);
   }
   if (peer) listener_.on_free(*peer, order);
 }
@@ -467,6 +463,12 @@ void Holdings::tell_copies_to_all(ObjectRecord& record) {
   }
 }
 
+void Holdings::set_leading(bool is_leading) {
+  if (!std::exchange(is_leading_, is_leading) && is_leading && lacks_primaries_) {
+    records_to_sweep_ = objects_.end();
+  }
+}
+
 void Holdings::set_rebuilding(bool rebuilding) {
   const bool is_over = rebuilding_ && !rebuilding;
   rebuilding_ = rebuilding;
@@ -491,11 +493,6 @@ Result<void> Holdings::subscribe_one(PeerId peer, const ObjectId& id) {
   if (!added) {
     erase_if_unused(number);
     return std::unexpected(added.error());
-  }
-  // It may be pulling from a location that it had cached.
-  const Tombstones::Entry* const known = tombstones_.find(id);
-  if (known != nullptr && known->sequence > tombstones_.finished_sequence()) {
-    listener_.on_free(peer, {.tombstone = known->tombstone});
   }
   // Who asks again is answered again: the first answer may be what it lost.
   give_snapshot(added->watch, !rebuilding_);
@@ -585,7 +582,7 @@ uint32_t Holdings::sweep_watches(uint32_t work_max) {
 }
 
 uint32_t Holdings::sweep_records(uint32_t work_max) {
-  const bool promotes = !rebuilding_ && lacks_primaries_;
+  const bool promotes = !rebuilding_ && is_leading_ && lacks_primaries_;
   if (tenures_.retired_copies() == 0 && !promotes) records_to_sweep_ = 0;
   work_ = 0;
   for (; records_to_sweep_ > 0 && work_ < work_max && !is_heir_busy();

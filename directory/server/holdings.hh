@@ -24,8 +24,8 @@
 #include "directory/server/object_observer.hh"
 #include "directory/server/subscriptions.hh"
 #include "directory/server/tenures.hh"
-#include "directory/server/tombstones.hh"
 #include "directory/server/writers.hh"
+#include "directory/server/removals.hh"
 
 namespace obj::directory {
 
@@ -37,13 +37,14 @@ struct Holder {
   bool is_writer = false;
 };
 
-// Lifetime: `nodes` and `listener` must outlive it.  Threads: the reactor thread.
+// Lifetime: the references must outlive it.  Threads: the reactor thread.
 // Limits:   copies of new objects are refused once there are `objects_max`. Subscriptions to ids
 //           that are not known come on top; they are limited per subscriber.
 class Holdings {
  public:
   Holdings(uint64_t seed, uint32_t objects_max, uint32_t subscriptions_per_peer_max,
-           uint32_t chunk_bytes, const NodeRegistry& nodes, DirectoryListener& listener);
+           uint32_t chunk_bytes, const NodeRegistry& nodes, Members& members,
+           const Removals& removals, DirectoryListener& listener);
 
   Tenures& tenures() { return tenures_; }
   const Tenures& tenures() const { return tenures_; }
@@ -110,22 +111,24 @@ class Holdings {
   }
   Broadcasts& broadcasts() { return broadcasts_; }
 
-  Tombstones& tombstones() { return tombstones_; }
-  Members& members() { return members_; }
   // Hides the copies that the tombstone covers, and orders their holders and the id's subscribers
   // to delete them. A dead node's record on shared storage is for `asker` to delete. Returns the
   // number of copies that the tombstone covers.
   uint32_t free(const Tombstone& tombstone, std::optional<PeerId> asker);
-  // Calls visit(holder, version) for each copy that is not being freed, whether shown or not.
+  // Calls visit(holder, version, copy) for each copy that is not being freed, whether shown or not.
   template <class Visit>
   void for_each_put(const ObjectId& id, Visit&& visit) {
     const uint32_t number = objects_.find(id, objects_.hash_of(id));
     if (number == 0) return;
+    settle(objects_[number]);
     copies_.for_each(objects_[number], [&](const CopyEntry& entry, const ObjectShape& shape) {
-      if (!entry.freeing()) visit(tenures_.node(entry.tenure).node, shape.version);
+      if (!entry.freeing()) visit(tenures_.node(entry.tenure).node, shape.version, entry.copy());
     });
+    erase_if_unused(number);
   }
 
+  // Only the leader promotes copies. True at first.
+  void set_leading(bool is_leading);
   // Whether there may be copies that nobody has told of yet; true at first. When that is over, the
   // snapshots and promotions that were put off are due, and done by sweep().
   void set_rebuilding(bool rebuilding);
@@ -212,6 +215,8 @@ class Holdings {
   uint32_t reap_watches(uint32_t work_max);
 
   const NodeRegistry& nodes_;
+  Members& members_;
+  const Removals& removals_;
   DirectoryListener& listener_;
   uint32_t objects_max_;
   Tenures tenures_;
@@ -222,10 +227,9 @@ class Holdings {
   Broadcasts broadcasts_;
   std::vector<ObjectObserver*> observers_;
   ObjectObserver* plain_observer_ = nullptr;
-  Tombstones tombstones_;
-  Members members_;
 
   bool rebuilding_ = true;
+  bool is_leading_ = true;
   bool lacks_primaries_ = false;   // puts without one were seen meanwhile
   TenureNumber heir_ = kNoTenure;  // of the last promotion
 

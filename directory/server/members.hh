@@ -1,75 +1,120 @@
 // SPDX-License-Identifier: Apache-2.0
-// directory/server/members.hh -- the nodes that have ever registered, and which tombstones each of
-// them may lack.
+// directory/server/members.hh -- the members of the cluster, as the leader knows them. Pure.
+//
+//            Hello             Proceed             Ready              Admitted
+//   Away -----------> Owing -----------> Listing --------> Clearing ----------> Present
+//     ^-----------------'-------------------'-----------------'--------------------'
+//                             the connection ends: the member is absent
+//
+// See docs/internals/leader.md.
 #pragma once
 
 #include <cstddef>
 #include <cstdint>
 #include <map>
-#include <vector>
+#include <optional>
+#include <set>
+#include <tuple>
 
-#include "directory/member.hh"
+#include "base/flat_map.hh"
+#include "base/seeded_id_hash.hh"
+#include "directory/location.hh"
 
 namespace obj::directory {
 
-// So many nodes keep each stored tombstone.
-inline constexpr size_t kKeepers = 5;
+// What the decision store keeps.
+struct MemberRecord {
+  NodeId node = kNoNode;
+  bool is_absent = false;       // deletes do not wait for it, and no node reads from it
+  bool is_lost = false;         // while more than half were heard, so it no longer counts
+  bool is_written_off = false;  // no removals are stored for it
+  bool owes_inherited = false;  // the removals that journals of release 0.1 kept
 
-// Threads: the reactor thread.  Limits: kMembersMax.
+  bool is_valid() const { return node != kNoNode; }
+  static auto fields(auto& m) {
+    return std::tie(m.node, m.is_absent, m.is_lost, m.is_written_off, m.owes_inherited);
+  }
+  friend bool operator==(const MemberRecord&, const MemberRecord&) = default;
+};
+
+enum class MemberStage : uint8_t { kAway, kOwing, kListing, kClearing, kPresent };
+
+// A standby has no members. MemberService makes the changes.
+//
+// Threads: the reactor thread.
 class Members {
  public:
   struct Entry {
-    Member member;
-    uint64_t change = 0;    // the number of the record's last change
-    uint64_t applied = 0;   // it has applied the tombstones up to this sequence
-    bool is_heard = false;  // it has told this directory what it stores, or is not waited for
-    bool are_copies_known = false;  // this directory knew all its copies when it last answered
+    bool is_linked() const { return stage != MemberStage::kAway; }
+    // It is told of deletes, and they wait for it.
+    bool is_awaited() const {
+      return is_linked() && (!record.is_absent || stage >= MemberStage::kClearing);
+    }
+
+    MemberRecord record;
+    MemberStage stage = MemberStage::kAway;
+    bool are_copies_known = false;  // it has reported all that it holds, in this epoch
+    uint64_t absent_since_ns = 0;   // or since when this directory leads
+    // Its copies that left the table with its lease. Version 0: a put that it may have made.
+    FlatMap<ObjectId, Version, SeededIdHash> held{0, SeededIdHash::random()};
   };
 
-  explicit Members(uint64_t seed) : seed_(seed) {}
-
-  // Null: unknown.
-  Entry* find(NodeId node);
   const std::map<NodeId, Entry>& all() const { return entries_; }
-  void merge(const Member& member);
-  void mark_absent(NodeId node, Version now);
+  // Those that are not present, or whose copies are not all known. A delete looks at no others.
+  const std::set<NodeId>& irregular() const { return irregular_; }
+  // Null: it is no member.
+  const Entry* find(NodeId node) const {
+    const auto found = entries_.find(node);
+    return found == entries_.end() ? nullptr : &found->second;
+  }
+  bool is_member(NodeId node) const { return entries_.contains(node); }
+  bool is_present(NodeId node) const {
+    return is_member(node) && find(node)->stage == MemberStage::kPresent;
+  }
+  bool is_absent(NodeId node) const { return is_member(node) && find(node)->record.is_absent; }
+  bool holds_unknown(NodeId node) const { return is_absent(node) && !find(node)->are_copies_known; }
+  // Of the members that count. Both hold if there are none.
+  bool hears_majority() const { return counted_ == 0 || 2 * heard_ > counted_; }
+  bool hears_half() const { return 2 * heard_ >= counted_; }
 
-  uint64_t last_change() const { return last_change_; }
-  // Appends up to `count_max` records that changed after that number. Returns the number up to
-  // which all are listed.
-  uint64_t list_changes(uint64_t after, size_t count_max, std::vector<Member>& out) const;
+  // Adds the member if it is new.
+  template <class Change>
+  void change(NodeId node, Change&& apply) {
+    const auto [place, is_new] = entries_.try_emplace(node);
+    Entry& entry = place->second;
+    if (!is_new) uncount(entry);
+    entry.record.node = node;
+    apply(entry);
+    if (entry.is_linked()) heard_++;
+    if (entry.is_linked() || !entry.record.is_lost) counted_++;
+    if (entry.stage != MemberStage::kPresent || !entry.are_copies_known) irregular_.insert(node);
+  }
+  void erase(NodeId node) {
+    const auto entry = entries_.extract(node);
+    if (!entry.empty()) uncount(entry.mapped());
+  }
 
-  // Over all members that need tombstones; UINT64_MAX if there is none.
-  uint64_t least_applied() const;
-  // Tombstones up to `sequence` have expired. Members that lack one are written off.
-  void write_off(uint64_t sequence, Version now);
-  // The same for tombstones up to `version` of ids for which may_be_held() was false. Only what a
-  // member put from `margin_ns` before its absence on can be affected.
-  void suspect_unreported(uint64_t sequence, Version version, uint64_t margin_ns, Version now);
-  // The copy may be of a deleted object whose tombstone has expired.
-  bool is_suspect(NodeId holder, Version put) const;
-
-  // A Bloom filter of the ids that absent nodes held.
-  void note_held(const ObjectId& id);
-  bool may_be_held(const ObjectId& id) const;
-  void forget_held() { held_.clear(); }
+  void note_held(NodeId node, const ObjectId& id, Version put) {
+    const auto found = entries_.find(node);
+    if (found != entries_.end()) found->second.held[id] = put;
+  }
+  // The put of the id that the member held when it fell silent, which is then forgotten.
+  std::optional<Version> take_held(NodeId node, const ObjectId& id) {
+    auto& held = entries_.at(node).held;
+    return held.empty() ? std::nullopt : extract(held, id);
+  }
 
  private:
-  static constexpr size_t kHeldBits = size_t{1} << 24;
-
-  // A member that is present gets its tombstones from the directory that it reaches.
-  static bool lacks(const Entry& entry, uint64_t sequence) {
-    const bool is_present = entry.member.presence == Presence::kPresent && entry.is_heard;
-    return !is_present && entry.member.needs_tombstones() && entry.applied < sequence;
+  void uncount(const Entry& entry) {
+    if (entry.is_linked()) heard_--;
+    if (entry.is_linked() || !entry.record.is_lost) counted_--;
+    irregular_.erase(entry.record.node);
   }
-  void write_off(const Member& member, Version now);
 
-  uint64_t seed_;
   std::map<NodeId, Entry> entries_;
-  std::map<uint64_t, NodeId> changes_;  // by Entry::change
-  uint64_t last_change_ = 0;
-  size_t with_suspects_ = 0;
-  std::vector<bool> held_;  // empty, or kHeldBits
+  std::set<NodeId> irregular_;
+  size_t heard_ = 0;
+  size_t counted_ = 0;
 };
 
 }  // namespace obj::directory

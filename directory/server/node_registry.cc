@@ -14,6 +14,11 @@ bool is_incomplete(NodeStage stage) {
   return stage == NodeStage::kRegistered || stage == NodeStage::kTakingStock;
 }
 
+bool is_awaited(const NodeEntry& node) {
+  constexpr uint32_t kFailuresMax = 1;
+  return is_incomplete(node.stage) && node.failed_inventories <= kFailuresMax;
+}
+
 }  // namespace
 
 NodeEntry* NodeRegistry::find(NodeId id) {
@@ -60,10 +65,22 @@ void NodeRegistry::disconnect(NodeEntry& node) {
 void NodeRegistry::set_stage(NodeEntry& node, NodeStage stage) {
   alive_ += is_alive(stage);
   alive_ -= is_alive(node.stage);
-  incomplete_ += is_incomplete(stage);
-  incomplete_ -= is_incomplete(node.stage);
+  incomplete_ -= is_awaited(node);
   node.stage = stage;
+  if (stage == NodeStage::kComplete) node.failed_inventories = 0;
+  incomplete_ += is_awaited(node);
   look_at_ns_ = 0;
+}
+
+void NodeRegistry::note_failed_inventory(NodeEntry& node) {
+  incomplete_ -= is_awaited(node);
+  node.failed_inventories++;
+  incomplete_ += is_awaited(node);
+}
+
+bool NodeRegistry::forget(NodeId id) {
+  const NodeEntry* const node = find(id);
+  return node != nullptr && !is_alive(node->stage) && nodes_.erase(id) > 0;
 }
 
 void NodeRegistry::collect_expired(uint64_t now_ns, std::vector<NodeEntry*>& expired) {

@@ -36,6 +36,7 @@ struct NodeEntry {
   uint64_t applied_sequence = 0;      // of its reports
   TenureNumber tenure = kNoTenure;    // of its copies
   std::vector<TenureNumber> earlier;  // live as well, until its inventory has ended
+  uint32_t failed_inventories = 0;    // since its last complete one
   bool is_querying = false;           // it sends its requests on its latest connection
 };
 
@@ -66,7 +67,13 @@ class NodeRegistry {
   void disconnect(NodeEntry& node);
   void set_stage(NodeEntry& node, NodeStage stage);
 
-  // Alive nodes that may hold copies that we have not heard of.
+  // Its connection has ended before its inventory.
+  void note_failed_inventory(NodeEntry& node);
+  // False: it is alive or unknown.
+  bool forget(NodeId id);
+
+  // Alive nodes that may hold copies that we have not heard of. One whose inventories keep failing
+  // is set aside, so that it does not keep the directory rebuilding.
   uint32_t incomplete() const { return incomplete_; }
   uint32_t alive() const { return alive_; }
 

@@ -41,7 +41,7 @@ void OrphanedLifetimes::step(uint64_t now_ns) {
       cursor_.second.bytes.fill(std::numeric_limits<uint8_t>::max());
     } else if (is_due(record)) {
       records_.erase(entry);
-      state_.delete_up_to({.id = cursor_.second, .version = record.version});
+      state_.delete_up_to(Tombstone::of_put(cursor_.second, record.version));
       work += 15;
     } else if (record.scope != kNoScope) {
       count(record);

@@ -94,8 +94,10 @@ Result<Message> decode_register(const Header& header, Bytes body) {
   Register message;
   message.info.node = {fixed.node, fixed.incarnation};
   message.info.arena_bytes = fixed.arena_bytes;
+  message.is_first = fixed.is_first == 1;
   if (!take_texts(body, fixed.address_bytes, fixed.arena_info_bytes, message.info) ||
-      message.info.address.empty() || !body.empty() || fixed.node == kNoNode) {
+      message.info.address.empty() || !body.empty() || fixed.node == kNoNode ||
+      fixed.is_first > 1 || fixed.reserved != 0) {
     return invalid("register");
   }
   return message;
@@ -120,11 +122,16 @@ Result<Message> decode_node_list(const Header& header, Bytes body) {
 Result<Message> decode_registered(const Header& header, Bytes body) {
   RegisteredBody fixed;
   if (!take(body, fixed) || !body.empty() || header.count != 0 || fixed.inventory_needed > 1 ||
-      fixed.status > static_cast<uint16_t>(RegisterStatus::kTaken)) {
+      fixed.is_elected > 1 || fixed.status > static_cast<uint16_t>(RegisterStatus::kTaken)) {
     return invalid("registered");
   }
-  return Registered{fixed.epoch, fixed.applied_sequence, fixed.lease_ms,
-                    static_cast<RegisterStatus>(fixed.status), fixed.inventory_needed == 1};
+  return Registered{fixed.started,
+                    fixed.applied_sequence,
+                    fixed.lease_ms,
+                    static_cast<RegisterStatus>(fixed.status),
+                    fixed.inventory_needed == 1,
+                    fixed.is_elected == 1,
+                    {fixed.store, fixed.term}};
 }
 
 Result<Message> decode_reported(const Header& header, Bytes body) {
@@ -175,7 +182,6 @@ Result<Message> decode_body(const Header& header, Bytes body) {
     case Type::kLookup: return decode_numbered<Lookup, ObjectId>(header, body, kLookupIdsMax);
     case Type::kSubscribe: return decode_numbered<Subscribe, ObjectId>(header, body, kIdsMax);
     case Type::kUnsubscribe: return decode_numbered<Unsubscribe, ObjectId>(header, body, kIdsMax);
-    case Type::kFree: return decode_numbered<Free, FreeRequest>(header, body, kIdsMax);
     case Type::kNodeQuery: return decode_numbered<NodeQuery, NodeId>(header, body, kNodesMax);
     case Type::kNodeList: return decode_node_list(header, body);
     case Type::kRegistered: return decode_registered(header, body);
@@ -184,8 +190,6 @@ Result<Message> decode_body(const Header& header, Bytes body) {
     case Type::kSubscribed:
       return decode_numbered<Subscribed, LocationChange>(header, body, kMessageBytesMax);
     case Type::kChanges: return decode_unnumbered<Changes, LocationChange>(header, body);
-    case Type::kFreed: return decode_numbered<Freed, Version>(header, body, kIdsMax);
-    case Type::kFreeOrders: return decode_unnumbered<FreeOrders, FreeOrder>(header, body);
     case Type::kTopic: return decode_topic(header, body);
     case Type::kPromoteOrders: return decode_unnumbered<PromoteOrders, PromoteOrder>(header, body);
     case Type::kNodes: return decode_list<Nodes, NodeAnswers, NodeAnswer>(header, body, kNodesMax);
@@ -200,7 +204,6 @@ bool is_numbered(Type type) {
     case Type::kHeartbeat:
     case Type::kRegistered:
     case Type::kChanges:
-    case Type::kFreeOrders:
     case Type::kPromoteOrders: return false;
     default: return true;
   }

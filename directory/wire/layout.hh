@@ -18,7 +18,7 @@ namespace obj::directory::wire {
 static_assert(std::endian::native == std::endian::little);
 
 inline constexpr uint32_t kMagic = 0x52444a4f;  // "OJDR" as bytes
-inline constexpr uint16_t kVersion = 4;
+inline constexpr uint16_t kVersion = 5;
 
 enum class Type : uint16_t {
   kRegister = 1,
@@ -29,7 +29,6 @@ enum class Type : uint16_t {
   kLookup = 6,
   kSubscribe = 7,
   kUnsubscribe = 8,
-  kFree = 9,
   kNodeQuery = 10,
   kNodeList = 11,
   kTopic = 13,  // in both directions
@@ -39,8 +38,6 @@ enum class Type : uint16_t {
   kLocated = 134,
   kSubscribed = 135,
   kChanges = 136,
-  kFreed = 137,
-  kFreeOrders = 138,
   kNodes = 139,
   kPromoteOrders = 140,
 };
@@ -62,8 +59,10 @@ struct RegisterBody {
   uint32_t node;
   uint16_t address_bytes;
   uint16_t arena_info_bytes;
+  uint32_t is_first;
+  uint32_t reserved;
 };
-static_assert(sizeof(RegisterBody) == 24 && offsetof(RegisterBody, address_bytes) == 20);
+static_assert(sizeof(RegisterBody) == 32 && offsetof(RegisterBody, address_bytes) == 20);
 
 struct HeartbeatBody {
   uint64_t used_bytes;
@@ -94,13 +93,16 @@ struct NodeListBody {
 static_assert(sizeof(NodeListBody) == 8);
 
 struct RegisteredBody {
-  uint64_t epoch;
+  uint64_t started;
   uint64_t applied_sequence;
   uint32_t lease_ms;
   uint16_t status;
-  uint16_t inventory_needed;
+  uint8_t inventory_needed;
+  uint8_t is_elected;
+  uint64_t store;
+  uint64_t term;
 };
-static_assert(sizeof(RegisteredBody) == 24 && offsetof(RegisteredBody, status) == 20);
+static_assert(sizeof(RegisteredBody) == 40 && offsetof(RegisteredBody, status) == 20);
 
 struct ReportedBody {
   uint32_t refused;
@@ -143,26 +145,6 @@ struct ChangeRecord {
 };
 static_assert(sizeof(ChangeRecord) == 80 && offsetof(ChangeRecord, copy) == 32 &&
               offsetof(ChangeRecord, kind) == 64);
-
-struct FreeRequestRecord {
-  ObjectId id;
-  uint64_t version;
-  uint64_t spared;
-  uint64_t is_final;
-};
-static_assert(sizeof(FreeRequestRecord) == 40);
-
-struct FreeRecord {
-  ObjectId id;
-  uint64_t version;
-  uint64_t spared;
-  uint64_t offset;
-  uint32_t size;
-  uint32_t store;
-  uint32_t writer;
-  uint32_t origin;
-};
-static_assert(sizeof(FreeRecord) == 56 && offsetof(FreeRecord, size) == 40);
 
 struct PromoteRecord {
   ObjectId id;

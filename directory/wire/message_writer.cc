@@ -57,7 +57,8 @@ void MessageWriter::add(const NodeAnswer& answer) {
   header_.count++;
 }
 
-std::span<const std::byte> encode_register(MessageWriter& writer, const NodeInfo& info) {
+std::span<const std::byte> encode_register(MessageWriter& writer, const NodeInfo& info,
+                                           bool is_first) {
   OBJ_CHECK(!info.address.empty() && info.node.node != kNoNode);
   check_texts(info);
   writer.begin(Type::kRegister);
@@ -65,7 +66,9 @@ std::span<const std::byte> encode_register(MessageWriter& writer, const NodeInfo
                                .arena_bytes = info.arena_bytes,
                                .node = info.node.node,
                                .address_bytes = static_cast<uint16_t>(info.address.size()),
-                               .arena_info_bytes = static_cast<uint16_t>(info.arena_info.size())});
+                               .arena_info_bytes = static_cast<uint16_t>(info.arena_info.size()),
+                               .is_first = is_first,
+                               .reserved = 0});
   add_texts(writer, info);
   return writer.finish();
 }
@@ -78,11 +81,14 @@ std::span<const std::byte> encode_heartbeat(MessageWriter& writer, const NodeLoa
 
 std::span<const std::byte> encode_registered(MessageWriter& writer, const Registered& answer) {
   writer.begin(Type::kRegistered);
-  writer.add_body(RegisteredBody{.epoch = answer.epoch,
+  writer.add_body(RegisteredBody{.started = answer.started,
                                  .applied_sequence = answer.applied_sequence,
                                  .lease_ms = answer.lease_ms,
                                  .status = static_cast<uint16_t>(answer.status),
-                                 .inventory_needed = answer.inventory_needed});
+                                 .inventory_needed = answer.inventory_needed,
+                                 .is_elected = answer.is_elected,
+                                 .store = answer.epoch.store,
+                                 .term = answer.epoch.term});
   return writer.finish();
 }
 
@@ -124,7 +130,7 @@ struct Encoder {
     return writer.finish();
   }
 
-  Bytes operator()(const Register& m) { return encode_register(writer, m.info); }
+  Bytes operator()(const Register& m) { return encode_register(writer, m.info, m.is_first); }
   Bytes operator()(const Heartbeat& m) { return encode_heartbeat(writer, m.load); }
   Bytes operator()(const Report& m) { return records(Type::kReport, m.sequence, m.reports); }
   Bytes operator()(const InventoryBegin& m) {
@@ -136,7 +142,6 @@ struct Encoder {
   Bytes operator()(const Lookup& m) { return records(Type::kLookup, m.cookie, m.ids); }
   Bytes operator()(const Subscribe& m) { return records(Type::kSubscribe, m.cookie, m.ids); }
   Bytes operator()(const Unsubscribe& m) { return records(Type::kUnsubscribe, m.cookie, m.ids); }
-  Bytes operator()(const Free& m) { return records(Type::kFree, m.cookie, m.frees); }
   Bytes operator()(const NodeQuery& m) { return records(Type::kNodeQuery, m.cookie, m.nodes); }
   Bytes operator()(const NodeList& m) { return encode_node_list(writer, m.cookie, m.after); }
   Bytes operator()(const Registered& m) { return encode_registered(writer, m); }
@@ -149,8 +154,6 @@ struct Encoder {
   Bytes operator()(const Located& m) { return list(Type::kLocated, m.cookie, m.answers, Answer{}); }
   Bytes operator()(const Subscribed& m) { return records(Type::kSubscribed, m.cookie, m.changes); }
   Bytes operator()(const Changes& m) { return records(Type::kChanges, 0, m.changes); }
-  Bytes operator()(const Freed& m) { return records(Type::kFreed, m.cookie, m.results); }
-  Bytes operator()(const FreeOrders& m) { return records(Type::kFreeOrders, 0, m.orders); }
   Bytes operator()(const TopicMessage& m) { return encode_topic(writer, m); }
   Bytes operator()(const PromoteOrders& m) { return records(Type::kPromoteOrders, 0, m.orders); }
   Bytes operator()(const Nodes& m) { return list(Type::kNodes, m.cookie, m.answers, NodeAnswer{}); }

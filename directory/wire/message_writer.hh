@@ -104,7 +104,8 @@ class MessageWriter {
 // ---- messages without records -------------------------------------------------------------------
 
 // REQUIRES: the address is 1..255 printable bytes without spaces, arena_info at most 512.
-std::span<const std::byte> encode_register(MessageWriter& writer, const NodeInfo& info);
+std::span<const std::byte> encode_register(MessageWriter& writer, const NodeInfo& info,
+                                           bool is_first = true);
 std::span<const std::byte> encode_heartbeat(MessageWriter& writer, const NodeLoad& load);
 std::span<const std::byte> encode_registered(MessageWriter& writer, const Registered& answer);
 std::span<const std::byte> encode_node_list(MessageWriter& writer, uint64_t cookie, NodeId after);

@@ -19,13 +19,14 @@
 #include "directory/topic.hh"
 #include "directory/wire/layout.hh"
 #include "directory/wire/records.hh"
+#include "directory/epoch.hh"
 
 namespace obj::directory::wire {
 
 inline constexpr size_t kMessageBytesMax = 64 * 1024;
 inline constexpr uint32_t kReportsMax = 1000;  // fewer if they have attributes
 inline constexpr uint32_t kLookupIdsMax = 128;
-inline constexpr uint32_t kIdsMax = 1024;  // subscribe, unsubscribe, free
+inline constexpr uint32_t kIdsMax = 1024;  // subscribe, unsubscribe
 inline constexpr uint32_t kNodesMax = 64;
 
 static_assert(sizeof(Header) + kReportsMax * sizeof(ReportRecord) <= kMessageBytesMax);
@@ -101,6 +102,7 @@ class NodeAnswers {
 
 struct Register {
   NodeInfo info;
+  bool is_first = true;  // of the node's list, so it leads unless etcd elects
 };
 struct Heartbeat {
   NodeLoad load;
@@ -127,10 +129,6 @@ struct Unsubscribe {
   uint64_t cookie;
   Records<ObjectId> ids;
 };
-struct Free {
-  uint64_t cookie;
-  Records<FreeRequest> frees;
-};
 struct NodeQuery {
   uint64_t cookie;
   Records<NodeId> nodes;
@@ -151,11 +149,13 @@ enum class RegisterStatus : uint16_t {
   kTaken = 4,           // a node of this number is connected, and lives at another address
 };
 struct Registered {
-  uint64_t epoch;             // another one: another directory, or a restarted one
+  uint64_t started;           // another one: another directory, or a restarted one
   uint64_t applied_sequence;  // the last one of this incarnation
   uint32_t lease_ms;
   RegisterStatus status;
   bool inventory_needed;
+  bool is_elected = false;  // etcd chooses the leader
+  Epoch epoch{};  // in which it leads, for as long as the connection lasts; store 0: it does not
 };
 struct Reported {
   uint64_t sequence;
@@ -173,17 +173,6 @@ struct Subscribed {
 struct Changes {
   Records<LocationChange> changes;
 };
-// The delete is executed, but an absent node lacks its tombstone and no journal has taken it.
-inline constexpr Version kNotStored = UINT64_MAX;
-struct Freed {
-  uint64_t cookie;
-  // For each id 0, kNotStored, or the version of an earlier put that the tombstone has missed. The
-  // node then repeats the request with that version.
-  Records<Version> results;
-};
-struct FreeOrders {
-  Records<FreeOrder> orders;
-};
 struct PromoteOrders {
   Records<PromoteOrder> orders;
 };
@@ -199,10 +188,9 @@ struct TopicMessage {
   std::span<const std::byte> body;
 };
 
-using Message =
-    std::variant<Register, Heartbeat, Report, InventoryBegin, InventoryEnd, Lookup, Subscribe,
-                 Unsubscribe, Free, NodeQuery, NodeList, Registered, Reported, Located, Subscribed,
-                 Changes, Freed, FreeOrders, Nodes, PromoteOrders, TopicMessage>;
+using Message = std::variant<Register, Heartbeat, Report, InventoryBegin, InventoryEnd, Lookup,
+                             Subscribe, Unsubscribe, NodeQuery, NodeList, Registered, Reported,
+                             Located, Subscribed, Changes, Nodes, PromoteOrders, TopicMessage>;
 
 // kVersion: another version's message. kInvalid: no message of ours; Error::where says why.
 Result<Message> decode(std::span<const std::byte> bytes);

@@ -138,38 +138,6 @@ bool says_nothing(const ChangeRecord& record) {
          (copy.offset | copy.generation_and_flags | copy.incarnation | copy.node | copy.slot) == 0;
 }
 
-FreeRequestRecord to_wire(const FreeRequest& request) {
-  const auto& [id, version, spared] = request.tombstone;
-  return {id, version, spared, request.is_final ? 1U : 0U};
-}
-
-bool from_wire(const FreeRequestRecord& record, FreeRequest& request) {
-  request = {{record.id, record.version, record.spared}, record.is_final == 1};
-  return record.is_final <= 1 && record.version <= VersionClock::kObservedMax &&
-         record.spared <= record.version;
-}
-
-FreeRecord to_wire(const FreeOrder& order) {
-  OBJ_CHECK(order.record.generation <= UINT32_MAX);
-  return {.id = order.tombstone.id,
-          .version = order.tombstone.version,
-          .spared = order.tombstone.spared,
-          .offset = order.record.offset,
-          .size = static_cast<uint32_t>(order.record.generation),
-          .store = order.record.slot,
-          .writer = order.writer,
-          .origin = order.origin};
-}
-
-bool from_wire(const FreeRecord& record, FreeOrder& order) {
-  order = {.tombstone = {record.id, record.version, record.spared},
-           .writer = record.writer,
-           .origin = record.origin,
-           .record = {.offset = record.offset, .generation = record.size, .slot = record.store}};
-  if (record.writer == kNoNode) return order == FreeOrder{.tombstone = order.tombstone};
-  return is_record(order.record);
-}
-
 PromoteRecord to_wire(const PromoteOrder& order) {
   OBJ_CHECK(order.generation <= kCopyGenerationMax);
   return {.id = order.id, .generation = order.generation, .slot = order.slot, .reserved = 0};

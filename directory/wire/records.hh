@@ -16,19 +16,14 @@ namespace obj::directory::wire {
 // REQUIRES of all to_wire(): generations <= kCopyGenerationMax.
 ReportRecord to_wire(const CopyReport& report);
 ChangeRecord to_wire(const LocationChange& change);
-FreeRequestRecord to_wire(const FreeRequest& request);
-FreeRecord to_wire(const FreeOrder& order);
 PromoteRecord to_wire(const PromoteOrder& order);
 CopyRecord to_wire(const Location& location);
 AnswerRecord to_wire(const Answer& answer);  // without its copies
 inline const ObjectId& to_wire(const ObjectId& id) { return id; }
 inline uint32_t to_wire(uint32_t number) { return number; }
-inline uint64_t to_wire(uint64_t number) { return number; }
 
 // False: bytes that no sender of this version makes; the value is then unspecified.
 [[nodiscard]] bool from_wire(const ReportRecord& record, CopyReport& report);
-[[nodiscard]] bool from_wire(const FreeRequestRecord& record, FreeRequest& request);
-[[nodiscard]] bool from_wire(const FreeRecord& record, FreeOrder& order);
 [[nodiscard]] bool from_wire(const PromoteRecord& record, PromoteOrder& order);
 [[nodiscard]] bool from_wire(const AnswerRecord& record, Answer& answer);  // without its copies
 // Whether it is a valid record of the commonest kind: a new copy in memory, without attributes.
@@ -77,10 +72,6 @@ bool says_nothing(const ChangeRecord& record);
   id = record;
   return true;
 }
-[[nodiscard]] inline bool from_wire(uint64_t record, uint64_t& number) {
-  number = record;
-  return true;
-}
 [[nodiscard]] inline bool from_wire(uint32_t record, uint32_t& number) {
   number = record;
   return true;
@@ -107,18 +98,6 @@ struct RecordOf<CopyReport> {
 template <>
 struct RecordOf<LocationChange> {
   using Type = ChangeRecord;
-};
-template <>
-struct RecordOf<FreeRequest> {
-  using Type = FreeRequestRecord;
-};
-template <>
-struct RecordOf<uint64_t> {
-  using Type = uint64_t;
-};
-template <>
-struct RecordOf<FreeOrder> {
-  using Type = FreeRecord;
 };
 template <>
 struct RecordOf<PromoteOrder> {

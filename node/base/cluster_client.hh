@@ -7,6 +7,7 @@
 #include <functional>
 #include <span>
 #include <string>
+#include <utility>
 
 #include "base/object_id.hh"
 #include "base/result.hh"
@@ -16,6 +17,7 @@
 #include "fabric/pull/pull_failure.hh"
 #include "node/base/done_callback.hh"
 #include "store/object_ref.hh"
+#include "directory/delete_messages.hh"
 
 namespace obj {
 
@@ -54,9 +56,16 @@ class ClusterClient {
   virtual void claim(const ObjectId& id, uint64_t deadline_ns, uint64_t now_ns,
                      ClaimCallback done) = 0;
 
-  // Has every other holder delete the object. On kLimit, `done` is not called.
-  virtual Result<void> remove(const directory::Tombstone& tombstone, uint64_t now_ns,
+  // Has every other holder delete the object, except this node's puts after `called`. `own` is what
+  // this node has deleted. On kLimit, `done` is not called.
+  virtual Result<void> remove(const ObjectId& id, Version called,
+                              const directory::deletes::OwnCopy& own, uint64_t now_ns,
                               DoneCallback done) = 0;
+  // The same for one put of this node, which it has deleted here.
+  Result<void> remove_put(const ObjectId& id, Version put, uint64_t now_ns, DoneCallback done) {
+    return remove(id, 0, {.put = put, .is_primary = true, .may_return = true}, now_ns,
+                  std::move(done));
+  }
   // Asks `node` to prefetch the object. On kLimit, `done` is not called.
   virtual Result<void> push(const ObjectId& id, uint32_t node, uint64_t now_ns,
                             DoneCallback done) = 0;

@@ -16,10 +16,11 @@ namespace obj {
 // The numbers are stored: append, never renumber.
 enum class JournalTable : uint8_t {
   kTombstones = 0,
-  kMembers = 1,
+  kMembers = 1,  // only release 0.1 wrote it
   kScopes = 2,
   kNode = 4,  // this node's own state
   kClock = 5,
+  kMembership = 6,
   kEpoch = 8,      // of the decision store
   kDecisions = 9,  // the first of those from here on: one for each DecisionTable
 };

@@ -5,7 +5,7 @@
 #include <utility>
 
 #include "base/clock.hh"
-#include "directory/barrier.hh"
+#include "base/byte_codec.hh"
 
 namespace obj {
 
@@ -13,8 +13,8 @@ void LocalTombstones::attach(Journal& journal, VersionClock& clock) {
   journal_ = &journal;
   for (const JournalEntry& entry : journal.load(JournalTable::kTombstones)) {
     ByteReader in(entry.value);
-    const directory::Tombstone tombstone = directory::decode_tombstone(in);
-    if (!in.is_complete()) continue;
+    const directory::Tombstone tombstone{in.id(), in.u64(), in.u64()};
+    if (!in.is_complete() || !tombstone.is_valid()) continue;
     kept_[tombstone.id] = {tombstone};
     clock.observe(tombstone.version);
   }
@@ -34,17 +34,32 @@ void LocalTombstones::attach(ColdStorage& storage) {
 
 // ---- the set ------------------------------------------------------------------------------------
 
-bool LocalTombstones::keep(const directory::Tombstone& tombstone) {
-  const auto [place, is_new] = kept_.try_emplace(tombstone.id, Kept{tombstone});
-  Kept& kept = place->second;
-  kept.is_released = false;
-  if (!is_new && !kept.tombstone.merge(tombstone)) return false;
-  if (journal_ == nullptr) return true;
-  ByteWriter value;
-  directory::encode(kept.tombstone, value);
-  journal_->put(JournalTable::kTombstones, tombstone.id, value.bytes());
+// Storage has one record of an id, so the tombstone may as well cover all older puts.
+void LocalTombstones::keep(const directory::Tombstone& tombstone) {
+  const ObjectId& id = tombstone.id;
+  directory::Tombstone& kept = kept_[id].tombstone;
+  kept = {.id = id, .version = std::max(kept.version, tombstone.version)};
+  const SpilledObject* record = storage_->find(id);
+  if (record == nullptr) record = storage_->withheld().find(id);
+  if (record != nullptr && kept.covers(record->copy.version)) kept.spared = record->copy.version;
+  write(kept);
+  release(kept);
+}
+
+// A put that follows the delete has a lower version if its node's clock was behind.
+void LocalTombstones::on_recorded(const SpilledObject& object) {
+  if (!covers(object.copy)) return;
+  directory::Tombstone& kept = kept_.at(object.copy.id).tombstone;
+  kept.spared = object.copy.version;
+  write(kept);
+}
+
+void LocalTombstones::write(const directory::Tombstone& tombstone) {
   last_write_++;
-  return true;
+  if (journal_ == nullptr) return;
+  ByteWriter value;
+  value.id(tombstone.id).u64(tombstone.version).u64(tombstone.spared);
+  journal_->put(JournalTable::kTombstones, tombstone.id, value.bytes());
 }
 
 void LocalTombstones::release(const directory::Tombstone& tombstone) {
@@ -70,20 +85,15 @@ void LocalTombstones::forget(const std::vector<ObjectId>& ids) {
   }
 }
 
-const directory::Tombstone* LocalTombstones::find(const ObjectId& id) const {
-  const auto found = kept_.find(id);
-  return found == kept_.end() ? nullptr : &found->second.tombstone;
-}
-
 bool LocalTombstones::covers(const SpillCopy& copy) const {
-  const directory::Tombstone* const tombstone = find(copy.id);
-  return tombstone != nullptr && tombstone->covers(copy.version);
+  const auto found = kept_.find(copy.id);
+  return found != kept_.end() && found->second.tombstone.covers(copy.version);
 }
 
-std::deque<ObjectId> LocalTombstones::ids() const {
-  std::deque<ObjectId> all;
-  for (const auto& [id, kept] : kept_) all.push_back(id);
-  return all;
+std::vector<directory::Tombstone> LocalTombstones::all() const {
+  std::vector<directory::Tombstone> tombstones;
+  for (const auto& [id, kept] : kept_) tombstones.push_back(kept.tombstone);
+  return tombstones;
 }
 
 // ---- durability ---------------------------------------------------------------------------------
@@ -100,9 +110,22 @@ bool LocalTombstones::may_return(const ObjectId& id) const {
   return is_removal_pending(id) || !are_all_stores_open();
 }
 
-void LocalTombstones::confirm(std::function<void(Confirmation)> done) {
-  waiters_.push_back({std::move(done), last_removal_, last_write_});
-  if (last_write_ > synced_write_) sync_journal();
+void LocalTombstones::secure(std::vector<directory::Tombstone> tombstones,
+                             std::function<void(bool)> done) {
+  waiters_.push_back({std::move(tombstones), std::move(done), last_removal_});
+}
+
+// Storage is behind, so the journal must do. Those that are kept already are the first in line.
+void LocalTombstones::keep_waiting() {
+  bool has_kept = false;
+  for (auto each = waiters_.rbegin(); each != waiters_.rend() && each->write == 0; ++each) {
+    if (released_.size() + each->tombstones.size() > kReleasedMax || journal_ == nullptr) continue;
+    for (const directory::Tombstone& tombstone : each->tombstones) keep(tombstone);
+    each->write = ++last_write_;
+    each->since_ns = std::max<uint64_t>(now_ns_, 1);
+    has_kept = true;
+  }
+  if (has_kept) sync_journal();
 }
 
 void LocalTombstones::sync_journal() {
@@ -141,7 +164,7 @@ void LocalTombstones::sync_storage() {
 
 uint64_t LocalTombstones::due_ns(const Waiter& waiter) const {
   if (waiter.since_ns == 0) return 0;
-  if (waiter.removal > synced_removal_ && !is_storage_late_) {
+  if (waiter.removal > synced_removal_ && !is_storage_late_ && waiter.write == 0) {
     return waiter.since_ns + kStoragePatienceNs;
   }
   return waiter.write > answered_write_ ? waiter.since_ns + kJournalPatienceNs : 0;
@@ -153,14 +176,17 @@ void LocalTombstones::step(uint64_t now_ns) {
     last->since_ns = std::max<uint64_t>(now_ns, 1);
   }
   if (now_ns >= storage_retry_ns_ && wants_storage_sync()) sync_storage();
-  while (!waiters_.empty() && waiters_.front().since_ns != 0 &&
-         due_ns(waiters_.front()) <= now_ns) {
-    const bool is_synced = waiters_.front().removal <= synced_removal_;
-    if (!is_synced && !std::exchange(is_storage_late_, true)) continue;
-    const Waiter waiter = std::move(waiters_.front());
+  while (!waiters_.empty() && waiters_.front().since_ns != 0) {
+    const Waiter& first = waiters_.front();
+    const bool is_synced = first.removal <= synced_removal_;
+    if (!is_synced && now_ns >= first.since_ns + kStoragePatienceNs) is_storage_late_ = true;
+    if (is_storage_behind()) keep_waiting();
+    if (due_ns(first) > now_ns) break;
+    const bool is_durable = first.tombstones.empty() || (is_synced && are_all_stores_open()) ||
+                            (first.write != 0 && first.write <= synced_write_);
+    const auto done = std::move(waiters_.front().done);
     waiters_.pop_front();
-    waiter.done({.are_removed = is_synced && are_all_stores_open(),
-                 .are_stored = journal_ != nullptr && waiter.write <= synced_write_});
+    done(is_durable);
   }
 }
 

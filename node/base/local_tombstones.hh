@@ -17,34 +17,27 @@
 
 namespace obj {
 
-// The node keeps a tombstone for absent members, or because its own storage cannot confirm the
-// removal. It forgets a released tombstone only when all its storage is open and has confirmed.
+// The node keeps a tombstone when its storage cannot confirm the removal. It forgets a released
+// tombstone only when all its storage is open and has confirmed.
 //
 // Lifetime: the journal and the storage must live until the last call, and call nobody afterwards.
 // Threads:  the reactor thread.
 class LocalTombstones : private RecordListener {
  public:
-  struct Confirmation {
-    bool are_removed;  // no record of an object that was deleted so far can return
-    bool are_stored;   // the tombstones are durable in the journal
-  };
-
   // Loads the journal's tombstones, and has `clock` observe them.
   void attach(Journal& journal, VersionClock& clock);
   // Removes the records that they cover, also those that are found later.
   void attach(ColdStorage& storage);
 
-  // False: it was covered already.
-  bool keep(const directory::Tombstone& tombstone);
+  // Calls `done` from a later step(), in the order of the calls. True: no record that they cover
+  // can return, since storage has confirmed all removals so far or the journal has the tombstones.
+  void secure(std::vector<directory::Tombstone> tombstones, std::function<void(bool)> done);
+  // Those from the journal stay until they are released.
   void release(const directory::Tombstone& tombstone);
   void release_all();
-  // Null: none.
-  const directory::Tombstone* find(const ObjectId& id) const;
   bool covers(const SpillCopy& copy) const;
-  std::deque<ObjectId> ids() const;
+  std::vector<directory::Tombstone> all() const;
   size_t size() const { return kept_.size(); }
-  // So many wait for storage that further ones must not.
-  bool is_full() const { return released_.size() >= kReleasedMax; }
 
   // Storage is removing a record, or a write, of this id.
   void note_removal(const ObjectId& id);
@@ -55,9 +48,6 @@ class LocalTombstones : private RecordListener {
   bool is_storage_behind() const;
   // A record of this id could return after a crash.
   bool may_return(const ObjectId& id) const;
-  // Calls `done` from a later step(), as soon as both answers are known or overdue.
-  void confirm(std::function<void(Confirmation)> done);
-
   bool is_idle() const {
     return waiters_.empty() && released_.empty() && !is_storage_late_ && !is_syncing_storage_;
   }
@@ -65,6 +55,7 @@ class LocalTombstones : private RecordListener {
   uint64_t next_deadline_ns() const;
 
  private:
+  // Of the tombstones that wait for storage.
   static constexpr size_t kReleasedMax = 1'000'000;
   static constexpr uint64_t kStoragePatienceNs = 1'000'000'000;
   static constexpr uint64_t kJournalPatienceNs = 3'000'000'000;
@@ -74,20 +65,24 @@ class LocalTombstones : private RecordListener {
     bool is_released = false;
   };
   struct Waiter {
-    std::function<void(Confirmation)> done;
+    std::vector<directory::Tombstone> tombstones;
+    std::function<void(bool)> done;
     uint64_t removal;
-    uint64_t write;
+    uint64_t write = 0;     // of its tombstones; 0: they are not in the journal
     uint64_t since_ns = 0;  // 0 until the next step
   };
 
   // RecordListener.
-  void on_recorded(const SpilledObject& /*object*/) override {}
+  void on_recorded(const SpilledObject& object) override;
   void on_forgotten(const SpilledObject& object) override { note_removal(object.copy.id); }
   void on_left_removed(const LeftRecord& /*record*/) override {}
   void on_left_found(const std::vector<LeftRecord>& /*records*/) override {}
 
   size_t bucket_of(const ObjectId& id) const { return hash(id, 0) % last_removals_.size(); }
   bool are_all_stores_open() const { return storage_ == nullptr || storage_->are_all_open(); }
+  void keep(const directory::Tombstone& tombstone);
+  void write(const directory::Tombstone& tombstone);
+  void keep_waiting();
   uint64_t due_ns(const Waiter& waiter) const;
   bool wants_storage_sync() const;
   void sync_storage();

@@ -150,8 +150,7 @@ std::expected<std::unique_ptr<Cluster>, std::string> Cluster::start(const Cluste
   options.warm_connections = config.warm_connections;
   options.failure_domain = config.failure_domain;
   options.seed = random_number();
-  options.deletes = {.runs_only_directory = directory_thread && config.directories.size() <= 1,
-                     .unconfirmed = config.unconfirmed};
+  options.unconfirmed = config.unconfirmed;
   options.directory.addresses = config.directories;
   if (config.directories.empty()) options.directory.addresses = {directory_thread->address()};
   options.directory.node = {.node = self,

@@ -32,11 +32,6 @@ class DirectoryQueries {
   Result<void> locate(const ObjectId& id, uint64_t deadline_ns, Callback<directory::Located> done) {
     return keep(directory_.lookup(id, ++last_tag_, deadline_ns), lookups_, std::move(done));
   }
-  Result<void> remove(const directory::Tombstone& tombstone, uint64_t deadline_ns,
-                      Callback<void> done) {
-    return keep(directory_.free(tombstone.id, tombstone.version, ++last_tag_, deadline_ns),
-                deletes_, std::move(done));
-  }
   Result<void> find_node(uint32_t node, uint64_t deadline_ns,
                          Callback<directory::NodeAnswer> done) {
     return keep(directory_.find_node(node, ++last_tag_, deadline_ns), nodes_, std::move(done));
@@ -64,9 +59,6 @@ class DirectoryQueries {
   // The directory client's answers.
   void on_answer(directory::RequestTag tag, const Result<directory::Located>& answer) {
     extract(lookups_, tag).value()(answer);
-  }
-  void on_answer(directory::RequestTag tag, const Result<void>& answer) {
-    extract(deletes_, tag).value()(answer);
   }
   void on_answer(directory::RequestTag tag, const Result<directory::NodeAnswer>& answer) {
     if (answer) note_address(*answer);
@@ -116,7 +108,6 @@ class DirectoryQueries {
   directory::DirectoryClient& directory_;
   directory::RequestTag last_tag_ = 0;
   Pending<directory::Located> lookups_;
-  Pending<void> deletes_;
   Pending<directory::NodeAnswer> nodes_;
   Pending<Nodes> pages_;
   std::map<uint32_t, Address> addresses_;

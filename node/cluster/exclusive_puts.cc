@@ -12,10 +12,10 @@ using directory::wire::ClaimMessage;
 
 namespace {
 
-std::string why_undecided(const ClaimMessage& answer) {
+std::string why_undecided(const ClaimMessage& answer, const directory::DirectoryClient& directory) {
   const std::string what = "the exclusive put could not be decided in time, and stored nothing: ";
-  if (answer.kind != ClaimMessage::Kind::kRetry) {
-    return what + "the directory does not answer; see `objctl doctor`";
+  if (answer.kind != ClaimMessage::Kind::kRetry || !directory.has_leader()) {
+    return what + directory.why_no_leader();
   }
   if (answer.node == directory::kNoNode) {
     return what + "the directory has not heard from all nodes yet; try again";
@@ -65,14 +65,17 @@ void ExclusivePuts::decide(uint64_t cookie) {
   const Pending& pending = pending_.at(cookie);
   const ClaimMessage& answer = pending.answer;
   const bool is_granted = answer.kind == ClaimMessage::Kind::kGranted && answer.number == cookie;
-  if (is_granted && now_ns_ - pending.asked_ns < kGrantNs) return finish(cookie, {}, "");
+  // The next leader does not know of the grant, and waits only for the reports of sealed objects.
+  const bool is_current =
+      now_ns_ - pending.asked_ns < kGrantNs && pending.epoch == directory_.epoch();
+  if (is_granted && is_current) return finish(cookie, {}, "");
   if (answer.kind == ClaimMessage::Kind::kTaken) {
     return finish(cookie, std::unexpected(Error{ErrorCode::kExists, 0, "exclusive put"}),
                   "node " + std::to_string(answer.node) + " has an object with this id");
   }
   if (now_ns_ < pending.deadline_ns) return ask(cookie);
   finish(cookie, std::unexpected(Error{ErrorCode::kTimeout, 0, "exclusive put"}),
-         why_undecided(answer));
+         why_undecided(answer, directory_));
 }
 
 // Each request has a cookie of its own, so that the age of a grant is known. One that gets no
@@ -82,10 +85,11 @@ void ExclusivePuts::ask(uint64_t cookie) {
   timers_.erase({entry.mapped().due_ns, cookie});
   entry.key() = ++last_cookie_;
   entry.mapped().asked_ns = now_ns_;
+  entry.mapped().epoch = directory_.epoch();
   const ClaimMessage request{.id = entry.mapped().id, .number = last_cookie_};
   pending_.insert(std::move(entry));
   const bool is_sent =
-      directory_.send_to_queried(directory::Topic::kClaims, request.encode().bytes());
+      directory_.send_to_leader(directory::Topic::kClaims, request.encode().bytes());
   set_timer(last_cookie_, now_ns_ + (is_sent ? kGrantNs : kRetryLastNs));
 }
 
@@ -102,7 +106,7 @@ void ExclusivePuts::finish(uint64_t cookie, const Result<void>& result, const st
       });
   const bool may_hold_claim = pending.answer.kind != ClaimMessage::Kind::kTaken;
   if (may_hold_claim && !is_claimed_again) {
-    directory_.send_to_queried(directory::Topic::kClaims, done.encode().bytes());
+    directory_.send_to_leader(directory::Topic::kClaims, done.encode().bytes());
   }
 }
 

@@ -8,6 +8,7 @@
 #include <set>
 #include <span>
 #include <utility>
+#include <optional>
 
 #include "directory/client/directory_client.hh"
 #include "directory/wire/claim_message.hh"
@@ -43,8 +44,9 @@ class ExclusivePuts : private directory::TopicListener {
     ObjectId id;
     uint64_t deadline_ns = 0;
     ClaimCallback done;
-    uint64_t due_ns = 0;    // in timers_
-    uint64_t asked_ns = 0;  // the last time
+    uint64_t due_ns = 0;                      // in timers_
+    uint64_t asked_ns = 0;                    // the last time
+    std::optional<directory::Epoch> epoch{};  // of the leader that was asked
     uint64_t pause_ns = kRetryFirstNs;
     directory::wire::ClaimMessage answer{};  // the last one; kClaim: none
   };

@@ -118,15 +118,12 @@ void HolderQueries::subscribe(const ObjectId& id, Query& query) {
 }
 
 // Each deferral has a timer.
-bool HolderQueries::subscribe_all() {
-  bool has_any = false;
+void HolderQueries::subscribe_all() {
   for (const Timer& timer : timers_) {
     Query* const query = find(timer.id);
     if (query == nullptr || !query->is_deferred) continue;
     subscribe(timer.id, *query);
-    has_any = true;
   }
-  return has_any;
 }
 
 // ---- holders ------------------------------------------------------------------------------------
@@ -137,7 +134,7 @@ void HolderQueries::send(uint32_t node) {
   Holder& holder = found->second;
   if (!holder.peer && !connect(node, holder)) return give_up(node);
   if (!holder.peer) return;
-  holder_wire::Message query{.cookie = last_number_};
+  holder_wire::Message query{.cookie = last_number_, .holder = parts_.node.self};
   for (const ObjectId& id : holder.unsent) {
     query.entries.push_back({id});
     if (query.entries.size() < holder_wire::kEntriesMax && &id != &holder.unsent.back()) continue;
@@ -215,11 +212,12 @@ void HolderQueries::answer(PeerId peer, holder_wire::Message query) {
                               .cookie = query.cookie,
                               .holder = parts_.node.self,
                               .clock = parts_.node.store.clock().now(),
-                              .round = parts_.deletes.round_applied(),
                               .entries = std::move(query.entries)};
   for (holder_wire::Entry& entry : answer.entries) {
     auto held = parts_.copies.find_copy(entry.id);
-    if (held) entry = {entry.id, true, std::move(held->shape), held->copy};
+    if (!held) continue;
+    entry = {entry.id, true, std::move(held->shape), held->copy};
+    parts_.deletes.on_ticket_read(query.holder.node, entry.id);
   }
   if (!parts_.transport.send(peer, holder_wire::encode(answer).bytes()))
     parts_.transport.hang_up(peer);
@@ -248,7 +246,7 @@ void HolderQueries::take(const holder_wire::Message& answer, const holder_wire::
   }
   query->last_denied = 0;
   directory::DirectoryClient& directory = parts_.directory;
-  const bool is_behind = answer.round < parts_.deletes.round_heard() || directory.is_deleting(id);
+  const bool is_behind = directory.is_absent(answer.holder.node) || directory.is_deleting(id);
   // Other nodes may want it too, and only the directory can place this one in their tree.
   const bool may_be_broadcast =
       query->is_deferred && entry.shape.data_bytes >= directory::kBroadcastBytesMin;

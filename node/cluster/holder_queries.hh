@@ -40,7 +40,7 @@ class HolderQueries : public MessageHandler, private directory::SubscriptionGate
     MessageHandler& others;       // hears of the transport's other messages, and of all its peers
     directory::DirectoryClient& directory;
     DirectoryQueries& queries;
-    const DeleteAgent& deletes;
+    DeleteAgent& deletes;
     const LocationReporter& copies;
   };
   struct Events {
@@ -59,8 +59,8 @@ class HolderQueries : public MessageHandler, private directory::SubscriptionGate
   uint64_t last_denied(const ObjectId& id) const;
   // The holder's last answer may be out of date.
   void doubt(const ObjectId& id);
-  // Sends the subscriptions that were kept back. False: there were none.
-  bool subscribe_all();
+  // Sends the subscriptions that were kept back.
+  void subscribe_all();
 
   void step(uint64_t now_ns) {
     now_ns_ = now_ns;

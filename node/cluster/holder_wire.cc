@@ -54,10 +54,7 @@ bool has_magic(std::span<const std::byte> bytes) { return ByteReader(bytes).u32(
 ByteWriter encode(const Message& message) {
   ByteWriter out;
   out.u32(kMagic).flag(message.is_answer).u64(message.cookie);
-  out.u32(message.holder.node)
-      .u64(message.holder.incarnation)
-      .u64(message.clock)
-      .u64(message.round);
+  out.u32(message.holder.node).u64(message.holder.incarnation).u64(message.clock);
   out.u16(static_cast<uint16_t>(message.entries.size()));
   for (const Entry& entry : message.entries) write_entry(entry, out);
   return out;
@@ -69,8 +66,7 @@ std::optional<Message> decode(std::span<const std::byte> bytes) {
   Message message{.is_answer = in.flag(),
                   .cookie = in.u64(),
                   .holder = {in.u32(), in.u64()},
-                  .clock = in.u64(),
-                  .round = in.u64()};
+                  .clock = in.u64()};
   const size_t count = in.u16();
   if (count > kEntriesMax) return std::nullopt;
   for (size_t i = 0; i < count; i++) message.entries.push_back(read_entry(in, message.is_answer));

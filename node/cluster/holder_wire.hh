@@ -3,7 +3,7 @@
 //
 // Little-endian, without padding:
 //
-//   magic u32 "OJNH", is answer u8, cookie u64, node u32, incarnation u64, clock u64, round u64,
+//   magic u32 "OJNH", is answer u8, cookie u64, node u32, incarnation u64, clock u64,
 //   count u16, and for each entry: id, is held u8
 //   a held entry goes on: data bytes u64, metadata bytes u32, origin u32, version u64, attributes,
 //   offset u64, generation u64, slot u32, state u8
@@ -33,10 +33,9 @@ struct Entry {
 struct Message {
   bool is_answer = false;
   uint64_t cookie = 0;  // the asker's, echoed
-  // Of the sender of an answer.
+  // Of the sender. A query has only its node.
   SourceNode holder{};
   Version clock = 0;
-  Version round = 0;  // DeleteAgent::round_applied()
   std::vector<Entry> entries{};
 };
 

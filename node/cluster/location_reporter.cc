@@ -11,8 +11,9 @@ constexpr uint64_t kStorageCursor = uint64_t{1} << 32;
 
 }  // namespace
 
-LocationReporter::LocationReporter(const ClusterParts& parts, directory::DirectoryClient& directory)
-    : parts_(parts), directory_(directory), orphans_(directory) {
+LocationReporter::LocationReporter(const ClusterParts& parts, directory::DirectoryClient& directory,
+                                   UnconfirmedPuts& puts, DeleteAgent& deletes)
+    : parts_(parts), directory_(directory), puts_(puts), deletes_(deletes), orphans_(directory) {
   parts_.store.add_listener(*this);
   if (parts_.storage != nullptr) parts_.storage->add_record_listener(*this);
 }
@@ -60,11 +61,12 @@ void LocationReporter::report_spilled(const SpillCopy& copy) {
   directory_.report(copy.id, shape_of(copy), directory::spilled_copy(copy.origin));
 }
 
-void LocationReporter::on_gone(const Placement& placement, Departure) {
+void LocationReporter::on_gone(const Placement& placement, Departure why) {
   const SpilledObject* const record = parts_.find_record(placement.id);
   if (record != nullptr && !record->in_memory && record->ref == placement.ref) {
     return report_spilled(record->copy);
   }
+  if (why == Departure::kEvicted) deletes_.on_evicted(placement.id);
   const directory::Copy copy = sealed_copy(placement);
   directory_.withdraw(placement.id, copy.slot, copy.generation);
 }
@@ -130,14 +132,6 @@ size_t LocationReporter::next_in_storage(uint64_t& cursor, std::span<directory::
 }
 
 // ---- orders -------------------------------------------------------------------------------------
-
-// The order for a dead node's record goes to the node that asked for the delete.
-void LocationReporter::on_delete_order(const directory::FreeOrder& order) {
-  parts_.listeners.deletes.delete_up_to(order.tombstone);
-  if (order.writer == directory::kNoNode || parts_.storage == nullptr) return;
-  parts_.storage->remove_left(
-      {{.id = order.tombstone.id, .origin = order.origin}, place_of(order.record, order.writer)});
-}
 
 // If the copy is gone by now, its withdrawal is the answer.
 void LocationReporter::on_promote_order(const directory::PromoteOrder& order) {

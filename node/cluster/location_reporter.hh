@@ -12,6 +12,8 @@
 #include "directory/client/directory_client.hh"
 #include "node/cluster/cluster_parts.hh"
 #include "node/cluster/left_records.hh"
+#include "node/cluster/delete_agent.hh"
+#include "node/cluster/unconfirmed_puts.hh"
 
 namespace obj {
 
@@ -21,7 +23,8 @@ namespace obj {
 // Threads:  the reactor thread.
 class LocationReporter : private StoreListener, private RecordListener {
  public:
-  LocationReporter(const ClusterParts& parts, directory::DirectoryClient& directory);
+  LocationReporter(const ClusterParts& parts, directory::DirectoryClient& directory,
+                   UnconfirmedPuts& puts, DeleteAgent& deletes);
   ~LocationReporter() override;
 
   bool is_idle() const { return orphans_.is_idle(); }
@@ -33,9 +36,8 @@ class LocationReporter : private StoreListener, private RecordListener {
   // This node's whole copy of the object, in memory or storage, as it is reported.
   std::optional<directory::CopyReport> find_copy(const ObjectId& id) const;
 
-  // These three are described in DirectoryClientOwner.
+  // These two are described in DirectoryClientOwner.
   size_t next_of_inventory(uint64_t& cursor, std::span<directory::CopyReport> chunk);
-  void on_delete_order(const directory::FreeOrder& order);
   void on_promote_order(const directory::PromoteOrder& order);
 
  private:
@@ -45,7 +47,10 @@ class LocationReporter : private StoreListener, private RecordListener {
   };
 
   // StoreListener.
-  void on_sealed(const Placement& placement) override { report_sealed(placement); }
+  void on_sealed(const Placement& placement) override {
+    if (placement.origin == 0) puts_.add(placement.version);  // a client has put it here
+    report_sealed(placement);
+  }
   void on_gone(const Placement& placement, Departure why) override;
   void on_relocated(const Placement&, const Placement& to) override { report_sealed(to); }
 
@@ -67,6 +72,8 @@ class LocationReporter : private StoreListener, private RecordListener {
 
   const ClusterParts parts_;
   directory::DirectoryClient& directory_;
+  UnconfirmedPuts& puts_;
+  DeleteAgent& deletes_;
   LeftRecords orphans_;
   std::vector<StoredEntry> stored_;  // of the resync that is running
   std::vector<Placement> sealed_;    // scratch

@@ -163,7 +163,6 @@ void PullDriver::work() {
   }
   due_ns_ = std::min(manager_.next_deadline_ns(), claims_.next_deadline_ns());
   if (manager_.running_pulls() > 0) due_ns_ = std::min(due_ns_, stalls_due_ns_);
-  if (!trusted_.empty()) due_ns_ = std::min(due_ns_, trusted_.front().until_ns);
 }
 
 uint64_t PullDriver::next_step_with_views_ns(uint64_t next_ns) {
@@ -175,7 +174,6 @@ uint64_t PullDriver::next_step_with_views_ns(uint64_t next_ns) {
 }
 
 void PullDriver::run_timers() {
-  stop_trusting(now_ns_);
   claims_.step(now_ns_);
   if (now_ns_ < stalls_due_ns_ || manager_.running_pulls() == 0) return;
   stalls_due_ns_ = now_ns_ + kStallsEveryNs;
@@ -258,10 +256,7 @@ std::optional<Placement> PullDriver::find_here(const ObjectId& id) const {
 
 void PullDriver::handle(const pull_action::Subscribe& action) {
   if (!action.is_absent) look_here(action.id);
-  const auto* const located = directory_.cached(action.id);
-  if (located == nullptr) return directory_.subscribe(action.id);
-  trusted_.push_back({action.id, now_ns_ + kTrustNs});
-  on_locations(action.id, *located, now_ns_);
+  directory_.subscribe(action.id);
 }
 
 void PullDriver::look_here(const ObjectId& id) {
@@ -272,13 +267,6 @@ void PullDriver::look_here(const ObjectId& id) {
   }
 }
 
-void PullDriver::stop_trusting(uint64_t now_ns) {
-  for (; !trusted_.empty() && trusted_.front().until_ns <= now_ns; trusted_.pop_front()) {
-    const ObjectId& id = trusted_.front().id;
-    if (manager_.find_wanted(id) != nullptr) directory_.subscribe(id);
-  }
-}
-
 void PullDriver::handle(const pull_action::Unsubscribe& action) {
   directory_.unsubscribe(action.id);
   losses_.forget(action.id);
@@ -286,7 +274,6 @@ void PullDriver::handle(const pull_action::Unsubscribe& action) {
 }
 
 void PullDriver::handle(const pull_action::ReportStale& action) {
-  directory_.invalidate(action.id, action.source.node);
   if (manager_.find_wanted(action.id) != nullptr) directory_.subscribe(action.id);
 }
 

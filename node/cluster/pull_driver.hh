@@ -105,19 +105,10 @@ class PullDriver : public ReadCompletions, private AdmissionListener, private St
   size_t reads_in_flight() const { return parts_in_flight_; }
   // Nothing is wanted any more, and nobody is told; posted reads complete as soon as they can.
   void stop(uint64_t now_ns);
-  // Subscribes at once to the objects that are pulled from cached locations. False: there are none.
-  bool subscribe_trusted() {
-    const bool has_any = !trusted_.empty();
-    stop_trusting(kForeverNs);
-    return has_any;
-  }
 
  private:
   // How often the clients' pins are read while a wait or prefetch lacks room.
   static constexpr uint64_t kViewsEveryNs = 10'000'000;
-  // How long locations that are known already are trusted alone: most small objects are here by
-  // then, and the directory need not be asked.
-  static constexpr uint64_t kTrustNs = 1'000'000;
   static constexpr uint64_t kStallsEveryNs = 250'000'000;
 
   // The copy that one pull fills.
@@ -181,7 +172,6 @@ class PullDriver : public ReadCompletions, private AdmissionListener, private St
   void give_back(ObjectRef copy);
   void look_here(const ObjectId& id);
   void tell_sizes();
-  void stop_trusting(uint64_t now_ns);
   std::optional<Placement> find_here(const ObjectId& id) const;
   void tell_budget();
   // Views decide which bundle may start, and which has to make way. While all run, and all find
@@ -209,13 +199,6 @@ class PullDriver : public ReadCompletions, private AdmissionListener, private St
   uint64_t stalls_due_ns_ = 0;
   uint64_t due_ns_ = kForeverNs;                       // the earliest timer, as of the last work()
   FlatMap<ObjectId, ObjectRef, SeededIdHash> pinned_;  // for waits and prefetches
-  // Of the wanted, those to which we are not subscribed yet. May name some that are not wanted
-  // any more.
-  struct Trusted {
-    ObjectId id;
-    uint64_t until_ns;
-  };
-  std::deque<Trusted> trusted_;  // in the order of until_ns
   uint64_t now_ns_ = 0;
   bool has_pulled_ = false;  // by the actions that are being carried out
   bool is_stopped_ = false;

@@ -29,7 +29,9 @@ RemoteObjects::RemoteObjects(const ClusterParts& parts, MessageTransport& to_dir
       directory_(to_directory, *this, with_clock(options.directory, parts.store.clock()),
                  options.seed, now_ns),
       queries_(directory_),
-      deletes_(parts, directory_, queries_, options.deletes, [this] { return subscribe_pulls(); }),
+      membership_(parts, directory_, options.unconfirmed,
+                  {.on_welcome = [this] { deletes_.on_welcome(); },
+                   .on_flush = [this] { locator_.holders().subscribe_all(); }}),
       pushes_(
           to_nodes,
           [this](const ObjectId& id) { return parts_.listeners.prefetches.on_push(id, now_ns_); }),
@@ -37,7 +39,7 @@ RemoteObjects::RemoteObjects(const ClusterParts& parts, MessageTransport& to_dir
                 [this](const ObjectId& id, const directory::Located& located) {
                   driver_.on_locations(id, located, now_ns_);
                 }),
-      reporter_(parts, directory_),
+      reporter_(parts, directory_, membership_.puts(), deletes_),
       driver_(parts, directory_, queries_, restores_, losses_,
               WarmUp(options.warm_connections, parts.self, options.seed, now_ns), options.pull,
               options.seed),
@@ -64,14 +66,9 @@ LossWatch::Events RemoteObjects::loss_events() {
                             const std::string& why) { parts_.listeners.pulls.on_lost(id, why); }};
 }
 
-// Those that read by a cached location or by a holder's answer. False: there are none.
-bool RemoteObjects::subscribe_pulls() {
-  const bool has_cached = driver_.subscribe_trusted();
-  return locator_.holders().subscribe_all() || has_cached;
-}
-
 void RemoteObjects::step(uint64_t now_ns) {
   now_ns_ = now_ns;
+  membership_.note_puts(now_ns);
   const bool is_tick = tick_.take(now_ns);
   if (is_tick) {
     parts_.leases.step(now_ns);
@@ -97,12 +94,13 @@ uint64_t RemoteObjects::next_step_ns() {
 }
 
 bool RemoteObjects::are_services_idle() const {
-  return deletes_.is_idle() && reporter_.is_idle() && exclusive_puts_.is_idle() &&
-         losses_.is_idle() && listing_.is_idle() && pushes_.is_idle() && records_.is_idle() &&
-         replication_.is_idle() && claims_.is_idle();
+  return membership_.is_idle() && deletes_.is_idle() && reporter_.is_idle() &&
+         exclusive_puts_.is_idle() && losses_.is_idle() && listing_.is_idle() &&
+         pushes_.is_idle() && records_.is_idle() && replication_.is_idle() && claims_.is_idle();
 }
 
 void RemoteObjects::step_services() {
+  membership_.step(now_ns_);
   deletes_.step(now_ns_);
   reporter_.step();
   exclusive_puts_.step(now_ns_);
@@ -114,10 +112,11 @@ void RemoteObjects::step_services() {
 }
 
 uint64_t RemoteObjects::services_deadline_ns() const {
-  return std::min({deletes_.next_deadline_ns(), reporter_.next_deadline_ns(),
-                   exclusive_puts_.next_deadline_ns(), losses_.next_deadline_ns(),
-                   listing_.next_step_ns(), pushes_.next_step_ns(), records_.next_deadline_ns(),
-                   replication_.next_step_ns(), claims_.next_deadline_ns()});
+  return std::min({membership_.next_deadline_ns(), deletes_.next_deadline_ns(),
+                   reporter_.next_deadline_ns(), exclusive_puts_.next_deadline_ns(),
+                   losses_.next_deadline_ns(), listing_.next_step_ns(), pushes_.next_step_ns(),
+                   records_.next_deadline_ns(), replication_.next_step_ns(),
+                   claims_.next_deadline_ns()});
 }
 
 Availability RemoteObjects::availability(const ObjectId& id) {
@@ -128,21 +127,6 @@ Availability RemoteObjects::availability(const ObjectId& id) {
     return location.copy.state == CopyState::kSpilled || location.copy.state == CopyState::kShared;
   });
   return is_spilled ? Availability::kSpilled : Availability::kInMemory;
-}
-
-Result<void> RemoteObjects::remove(const directory::Tombstone& tombstone, uint64_t now_ns,
-                                   DoneCallback done) {
-  auto on_deleted = [done = std::move(done)](const Result<void>& result) {
-    if (result) return done({}, "");
-    if (result.error().code == ErrorCode::kSystem) {
-      return done(result,
-                  "deleted, but a node is absent and no other could record the delete for it: "
-                  "look for journal_failed in their logs, and check state_directory");
-    }
-    done(result, "deleted here, but the directory could not be told (" +
-                     log::Field("", result.error()).value + "): other nodes may keep copies");
-  };
-  return queries_.remove(tombstone, now_ns + DirectoryQueries::kTimeoutNs, std::move(on_deleted));
 }
 
 Result<void> RemoteObjects::push(const ObjectId& id, uint32_t node, uint64_t now_ns,

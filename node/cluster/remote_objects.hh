@@ -31,13 +31,14 @@
 #include "node/cluster/record_server.hh"
 #include "node/cluster/remote_restores.hh"
 #include "node/cluster/replication.hh"
+#include "node/cluster/membership.hh"
 
 namespace obj {
 
 struct RemoteOptions {
   PullOptions pull;
   directory::DirectoryClientOptions directory;
-  DeleteOptions deletes;
+  UnconfirmedPolicy unconfirmed = UnconfirmedPolicy::kWithhold;
   uint32_t warm_connections = 0;  // see WarmUp
   uint64_t seed = 0;              // random and secret
   std::string failure_domain;
@@ -64,6 +65,7 @@ class RemoteObjects : public ClusterClient, private directory::DirectoryClientOw
   // Tells the directory what the turn has decided. Call it after each step(), once the clients have
   // their answers.
   void flush() {
+    deletes_.flush();
     directory_.flush();
     replication_.flush();
   }
@@ -92,13 +94,16 @@ class RemoteObjects : public ClusterClient, private directory::DirectoryClientOw
              ClaimCallback done) override {
     exclusive_puts_.claim(id, deadline_ns, now_ns, std::move(done));
   }
-  Result<void> remove(const directory::Tombstone& tombstone, uint64_t now_ns,
-                      DoneCallback done) override;
+  Result<void> remove(const ObjectId& id, Version called, const directory::deletes::OwnCopy& own,
+                      uint64_t now_ns, DoneCallback done) override {
+    return deletes_.remove(id, called, own, now_ns, std::move(done));
+  }
   Result<void> push(const ObjectId& id, uint32_t node, uint64_t now_ns, DoneCallback done) override;
 
   Locator& locator() { return locator_; }
 
   // ---- for operators ---------------------------------------------------------------------------
+  Membership& membership() { return membership_; }
   DeleteAgent& deletes() { return deletes_; }
   LossWatch& losses() { return losses_; }
   PullManager& pulls() { return driver_.manager(); }
@@ -128,17 +133,11 @@ class RemoteObjects : public ClusterClient, private directory::DirectoryClientOw
   size_t next_of_inventory(uint64_t& cursor, std::span<directory::CopyReport> chunk) override {
     return reporter_.next_of_inventory(cursor, chunk);
   }
-  void on_free_order(const directory::FreeOrder& order) override {
-    reporter_.on_delete_order(order);
-  }
   void on_promote_order(const directory::PromoteOrder& order) override {
     reporter_.on_promote_order(order);
   }
   void on_located(directory::RequestTag tag, const Result<directory::Located>& located) override {
     queries_.on_answer(tag, located);
-  }
-  void on_freed(directory::RequestTag tag, const Result<void>& result) override {
-    queries_.on_answer(tag, result);
   }
   void on_node(directory::RequestTag tag, const Result<directory::NodeAnswer>& node) override {
     queries_.on_answer(tag, node);
@@ -150,7 +149,6 @@ class RemoteObjects : public ClusterClient, private directory::DirectoryClientOw
   void on_conflict(const ObjectId& id) override;
 
   LossWatch::Events loss_events();
-  bool subscribe_pulls();
 
   // The services are the parts that a plain get or put does not need.
   bool are_services_idle() const;
@@ -166,7 +164,8 @@ class RemoteObjects : public ClusterClient, private directory::DirectoryClientOw
   directory::DirectoryClient directory_;
   DirectoryQueries queries_;
   ClusterListing listing_{directory_};
-  DeleteAgent deletes_;  // before all that look at the records, which it may withhold
+  Membership membership_;  // before all that look at the records, which it may withhold
+  DeleteAgent deletes_{parts_, directory_, membership_};
   Pushes pushes_;
   RemoteRestores restores_;
   LocationReporter reporter_;

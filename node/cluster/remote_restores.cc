@@ -34,14 +34,20 @@ RemoteRestores::~RemoteRestores() {
 
 void RemoteRestores::find_sources(const ObjectId& id, const directory::Located& located,
                                   ObjectRecord& record) const {
-  if (parts_.storage == nullptr) return fill_record(located, parts_.self, reaches_nothing_, record);
   const auto reaches = [&](const SharedPlace& place) {
     const auto failed = unreadable_.find(id);
     const bool is_avoided = failed != unreadable_.end() && now_ns_ < failed->second &&
                             has_other_holder(located, parts_.self, CopyState::kSpilled);
     return !is_avoided && parts_.storage->reaches(place);
   };
-  fill_record(located, parts_.self, std::cref(reaches), record);
+  if (parts_.storage == nullptr) {
+    fill_record(located, parts_.self, reaches_nothing_, record);
+  } else {
+    fill_record(located, parts_.self, std::cref(reaches), record);
+  }
+  if (!directory_.has_absent()) return;
+  std::erase_if(record.sources,
+                [this](const Source& each) { return directory_.is_absent(each.node.node); });
 }
 
 bool RemoteRestores::restore_here(const ObjectId& id) {

@@ -123,8 +123,8 @@ void ReplicatedPuts::delete_elsewhere(const Name& name) {
     if (!located && located.error().code != ErrorCode::kNotFound) return finish(name, false);
     const bool is_put_again = held_origin(parts_, name.first).has_value();
     if (is_put_again || (located && located->shape.origin != name.second)) return finish(name);
-    const directory::Tombstone tombstone{name.first, parts_.store.clock().stamp()};
-    if (!cluster_.remove(tombstone, now_ns_, on_deleted)) finish(name, false);
+    if (!cluster_.remove(name.first, parts_.store.clock().stamp(), {}, now_ns_, on_deleted))
+      finish(name, false);
   };
   if (!queries_.locate(name.first, now_ns_ + kCleanUpNs, on_located)) finish(name, false);
 }

@@ -9,9 +9,8 @@
 
 namespace obj {
 
-ReturnReview::ReturnReview(const ClusterParts& parts, DirectoryQueries& queries, bool has_heard,
-                           std::function<void(Version)> on_cleared)
-    : parts_(parts), queries_(queries), on_cleared_(std::move(on_cleared)), has_heard_(has_heard) {
+ReturnReview::ReturnReview(const ClusterParts& parts, Confirm confirm)
+    : parts_(parts), confirm_(std::move(confirm)) {
   if (parts_.storage == nullptr) return;
   parts_.storage->set_screen([this](const SpillCopy& copy) {
     if (parts_.tombstones.covers(copy)) return Screening::kRemove;
@@ -19,7 +18,7 @@ ReturnReview::ReturnReview(const ClusterParts& parts, DirectoryQueries& queries,
     pass_ns_ = 0;
     return Screening::kWithhold;
   });
-  if (!has_heard) parts_.storage->withhold_all();
+  parts_.storage->withhold_all();
   is_starting_ = withheld() > 0;
 }
 
@@ -27,19 +26,16 @@ void ReturnReview::set_policy(UnconfirmedPolicy policy) {
   if (std::exchange(policy_, policy) != policy) pass_ns_ = 0;
 }
 
-void ReturnReview::on_member(const directory::Member& self) {
-  self_ = self;
-  if (self.has_suspects()) pass_ns_ = 0;
-}
-
-void ReturnReview::on_heard() {
-  if (!std::exchange(has_heard_, true)) pass_ns_ = 0;
+void ReturnReview::on_heard(directory::Doubt doubt) {
+  if (doubt == directory::Doubt::kAll) suspect_to_ = parts_.store.clock().stamp();
+  has_heard_ = true;
+  pass_ns_ = 0;
 }
 
 uint64_t ReturnReview::withheld() const { return parts_.withheld_count(); }
 
 bool ReturnReview::is_suspect(Version version) const {
-  return policy_ != UnconfirmedPolicy::kServe && self_.is_suspect(version);
+  return policy_ != UnconfirmedPolicy::kServe && version <= suspect_to_;
 }
 
 // ---- a pass over all suspects -------------------------------------------------------------------
@@ -62,11 +58,9 @@ void ReturnReview::step(uint64_t now_ns) {
   if (!is_walking_ && in_memory_.empty() && in_flight_ == 0) end_pass();
 }
 
-// A directory ends the write-off when the node connects.
 uint64_t ReturnReview::next_deadline_ns() const {
   if (!is_in_pass_) {
-    const bool knows_range = !self_.is_written_off() || policy_ == UnconfirmedPolicy::kServe;
-    return may_release() && knows_range ? pass_ns_ : kForeverNs;
+    return may_release() ? pass_ns_ : kForeverNs;
   }
   const bool has_work = is_walking_ || !in_memory_.empty() || !unconfirmed_.empty();
   return in_flight_ == 0 || (has_work && in_flight_ < kLookupsMax) ? 0 : kForeverNs;
@@ -76,11 +70,11 @@ void ReturnReview::begin_pass() {
   is_in_pass_ = true;
   has_unanswered_ = false;
   pass_ns_ = kForeverNs;
-  if (self_.has_suspects() && policy_ == UnconfirmedPolicy::kServe) {
+  if (suspect_to_ != 0 && policy_ == UnconfirmedPolicy::kServe) {
     log::warn("unconfirmed_objects_served", {{"note", "deleted objects may be among them"}});
-    on_cleared_(self_.suspect_to);
+    suspect_to_ = 0;
   }
-  if (self_.has_suspects() && collected_to_ < self_.suspect_to) collect_suspects();
+  if (suspect_to_ != 0 && collected_to_ < suspect_to_) collect_suspects();
   for (const Placement& each : parts_.store.list_withheld(SIZE_MAX)) {
     review_record({each.id, each.version});
   }
@@ -102,18 +96,18 @@ void ReturnReview::end_pass() {
                 {"why", "tombstones have expired that this node missed while it was away"},
                 {"mend", "set unconfirmed_objects to serve or drop, and reload objd"}});
   }
-  const bool is_all_seen = !has_unanswered_ && !parts_.tombstones.is_storage_behind() &&
-                           collected_to_ >= self_.suspect_to;
-  if (withheld() > 0 || (self_.has_suspects() && !is_all_seen)) {
+  const bool is_all_seen =
+      !has_unanswered_ && !parts_.tombstones.is_storage_behind() && collected_to_ >= suspect_to_;
+  if (withheld() > 0 || (suspect_to_ != 0 && !is_all_seen)) {
     pass_ns_ = std::min(pass_ns_, now_ns_ + kRepeatAfterNs);
-  } else if (self_.has_suspects()) {
-    on_cleared_(self_.suspect_to);
+  } else if (suspect_to_ != 0) {
+    suspect_to_ = 0;
   }
 }
 
 // For a node that was only frozen or cut off.
 void ReturnReview::collect_suspects() {
-  collected_to_ = self_.suspect_to;
+  collected_to_ = suspect_to_;
   std::vector<Placement> chunk(kRecordsAtOnce);
   uint32_t slot = 0;
   while (const size_t count = parts_.store.list_sealed(slot, chunk)) {
@@ -171,23 +165,13 @@ void ReturnReview::release(const Put& put) {
 
 // `done` is not called if the directory does not answer. The next pass asks again.
 void ReturnReview::ask_others(const Put& put, std::function<void(bool is_confirmed)> done) {
-  auto judge = [this, put, done = std::move(done)](const Result<directory::Located>& located) {
-    in_flight_--;
-    if (!located && located.error().code != ErrorCode::kNotFound) {
-      has_unanswered_ = true;
-      return;
-    }
-    const auto is_other = [this](const directory::Location& location) {
-      return location.node.node != parts_.self.node;
-    };
-    done(located && located->shape.version == put.version &&
-         std::ranges::any_of(located->copies, is_other));
-  };
-  if (queries_.locate(put.id, now_ns_ + DirectoryQueries::kTimeoutNs, std::move(judge))) {
-    in_flight_++;
-  } else {
-    has_unanswered_ = true;
-  }
+  in_flight_++;
+  confirm_({{put.id, put.version}},
+           [this, done = std::move(done)](const std::vector<uint8_t>* answers) {
+             in_flight_--;
+             if (answers == nullptr) has_unanswered_ = true;
+             if (answers != nullptr) done(answers->front() != 0);
+           });
 }
 
 void ReturnReview::set_aside(const Put& put) {

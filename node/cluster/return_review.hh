@@ -9,10 +9,9 @@
 #include <vector>
 
 #include "base/clock.hh"
-#include "directory/member.hh"
 #include "node/base/unconfirmed_policy.hh"
 #include "node/cluster/cluster_parts.hh"
-#include "node/cluster/directory_queries.hh"
+#include "directory/member_messages.hh"
 
 namespace obj {
 
@@ -22,15 +21,17 @@ namespace obj {
 // Lifetime: the arguments must outlive it.  Threads: the reactor thread.
 class ReturnReview {
  public:
-  // `has_heard`: the node cannot have missed a delete. `on_cleared(version)`: no object up to that
-  // version is suspect any more.
-  ReturnReview(const ClusterParts& parts, DirectoryQueries& queries, bool has_heard,
-               std::function<void(Version)> on_cleared);
+  // Null: the leader has not answered. Else 1 for each put that another member has.
+  using Confirmed = std::function<void(const std::vector<uint8_t>*)>;
+  using Confirm = std::function<void(std::vector<directory::PutName>, Confirmed)>;
+
+  ReturnReview(const ClusterParts& parts, Confirm confirm);
 
   void set_policy(UnconfirmedPolicy policy);
-  // This node's own record has changed.
-  void on_member(const directory::Member& self);
-  void on_heard();
+  // The node has applied the removals that it owed.
+  void on_heard(directory::Doubt doubt);
+  // The pass after that is over.
+  bool is_ready() const { return has_heard_ && pass_ns_ != 0 && !is_in_pass_; }
 
   bool has_heard() const { return has_heard_; }
   // Records are withheld until a directory has sent the deletes.
@@ -69,11 +70,10 @@ class ReturnReview {
   void drop_from_memory(const ObjectId& id);
 
   const ClusterParts parts_;
-  DirectoryQueries& queries_;
-  const std::function<void(Version)> on_cleared_;
+  const Confirm confirm_;
   UnconfirmedPolicy policy_ = UnconfirmedPolicy::kWithhold;
-  directory::Member self_;
-  bool has_heard_;
+  Version suspect_to_ = 0;
+  bool has_heard_ = false;
   bool is_starting_ = false;
   uint64_t now_ns_ = 0;
 

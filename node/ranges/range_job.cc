@@ -200,7 +200,9 @@ void RangeJob::note_no_copy(Entry& entry) {
 // The lowest goes first. Negative: this copy is no source.
 int RangeJob::rank_of(const directory::Location& location) const {
   const ClusterParts& parts = sources_.parts;
-  if (location.node.node == parts.self.node) return -1;
+  const bool is_refused = location.copy.state != directory::CopyState::kShared &&
+                          sources_.cluster->directory().is_absent(location.node.node);
+  if (location.node.node == parts.self.node || is_refused) return -1;
   switch (location.copy.state) {
     case directory::CopyState::kSealed: return 0;
     case directory::CopyState::kShared: {

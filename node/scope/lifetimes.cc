@@ -52,7 +52,7 @@ uint64_t Lifetimes::next_deadline_ns() const {
 }
 
 void Lifetimes::free(const LifetimeIndex::Due& due) {
-  deleter_.delete_up_to({.id = due.id, .version = due.version});
+  deleter_.delete_up_to(directory::Tombstone::of_put(due.id, due.version));
   Holding& counter = due.has_expired ? counters_.expired : counters_.freed;
   counter.objects++;
   counter.bytes += due.bytes;

@@ -42,47 +42,43 @@ void ObjectDeleter::delete_up_to(const directory::Tombstone& tombstone) {
   }
 }
 
+directory::deletes::OwnCopy ObjectDeleter::own_copy(const ObjectId& id) const {
+  const SpilledObject* const record =
+      context_.storage != nullptr ? context_.storage->find(id) : nullptr;
+  if (record != nullptr) return {.put = record->copy.version, .is_primary = true};
+  const auto sight = context_.store.look_up(id);
+  if (!sight) return {};
+  return {.put = sight->placement.version,
+          .is_primary = sight->sealed && sight->placement.role == CopyRole::kPrimary};
+}
+
 void ObjectDeleter::delete_everywhere(RequestId request, const ObjectId& id) {
   context_.counters.deletes++;
   const directory::Tombstone tombstone{id, context_.store.clock().stamp()};
   const bool has_storage = context_.storage != nullptr;
   const bool was_in_memory = has_storage && context_.store.look_up(id).has_value();
+  directory::deletes::OwnCopy own = own_copy(id);
   delete_here(id, Scope::kMemoryAndStorage);
   if (context_.is_withheld(id)) delete_up_to(tombstone);
   if (context_.cluster == nullptr) return answer_alone(request, tombstone, was_in_memory);
-  if (!context_.cluster->remove(tombstone, context_.now_ns, context_.answer_when_done(request))) {
+  own.may_return = tombstones_.may_return(id);
+  if (!context_.cluster->remove(id, tombstone.version, own, context_.now_ns,
+                                context_.answer_when_done(request))) {
     context_.answer(request, session::Outcome::kLimit);
   }
 }
 
+// An object that memory had, and storage has not, must stay deletable while the disk is broken.
 void ObjectDeleter::answer_alone(RequestId request, const directory::Tombstone& tombstone,
                                  bool was_in_memory) {
-  if (context_.storage == nullptr || !tombstones_.may_return(tombstone.id)) {
-    return context_.answer(request, session::Outcome::kOk);
-  }
-  if (tombstones_.is_storage_behind()) return answer_when_stored(request, tombstone, was_in_memory);
-  tombstones_.confirm([this, request, tombstone](LocalTombstones::Confirmation confirmed) {
-    if (confirmed.are_removed) return context_.answer(request, session::Outcome::kOk);
-    answer_when_stored(request, tombstone, false);
-  });
-}
-
-// An object that memory had, and storage has not, must stay deletable while the disk is broken.
-void ObjectDeleter::answer_when_stored(RequestId request, const directory::Tombstone& tombstone,
-                                       bool was_in_memory) {
+  if (!tombstones_.may_return(tombstone.id)) return context_.answer(request, session::Outcome::kOk);
   const bool needs_journal = !was_in_memory || tombstones_.is_removal_pending(tombstone.id);
-  const auto answer = [this, request, needs_journal](bool is_stored) {
-    if (is_stored || !needs_journal) return context_.answer(request, session::Outcome::kOk);
+  tombstones_.secure({tombstone}, [this, request, needs_journal](bool is_durable) {
+    if (is_durable || !needs_journal) return context_.answer(request, session::Outcome::kOk);
     context_.answer(request, session::Outcome::kUnavailable,
                     "deleted, but it may return after a restart: storage has not confirmed the "
                     "removal, and the journal cannot record it; repair spill_directory, or move "
                     "state_directory to a working disk");
-  };
-  if (tombstones_.is_full()) return answer(false);
-  tombstones_.keep(tombstone);
-  tombstones_.release(tombstone);  // no other node needs it
-  tombstones_.confirm([answer](LocalTombstones::Confirmation confirmed) {
-    answer(confirmed.are_stored || confirmed.are_removed);
   });
 }
 

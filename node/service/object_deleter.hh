@@ -24,9 +24,8 @@ class ObjectDeleter : public DeleteListener {
   const LocalTombstones& tombstones() const { return tombstones_; }
 
  private:
+  directory::deletes::OwnCopy own_copy(const ObjectId& id) const;
   void answer_alone(RequestId request, const directory::Tombstone& tombstone, bool was_in_memory);
-  void answer_when_stored(RequestId request, const directory::Tombstone& tombstone,
-                          bool was_in_memory);
 
   ServiceContext& context_;
   GetService& gets_;

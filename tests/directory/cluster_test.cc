@@ -138,8 +138,6 @@ class Storm {
       case 2:
       case 3: return node.lookup(id, cluster_.now_ns + random_() % 3000 * kMs);
       case 4:
-        if (random_() % 8 == 0) node.free(id, cluster_.now_ns + random_() % 3000 * kMs);
-        return;
       case 5:
       case 6:
         if (node.holds(id)) node.drop(id_of(id));
@@ -170,7 +168,6 @@ class Storm {
         return node.hold(id, shape, CopyState::kPartial);
       }
     }
-    node.client.invalidate(id_of(id), source.node);
   }
 
   void expect_true_answer(const ObjectId& id, const Result<Located>& located) {
@@ -263,15 +260,10 @@ TEST(Cluster, another_directory_answers_when_the_first_dies) {
   // What subscribers hear goes on: the loss of the only copy of 1.
   cluster.nodes[2]->drop(id_of(1));
   EXPECT_TRUE(cluster.run_until(100, [&] { return asker.told[id_of(1)].copies.empty(); }));
-  // A delete reaches the holder through it.
-  asker.free(2, cluster.now_ns + 1000 * kMs);
-  EXPECT_TRUE(cluster.run_until(100, [&] { return !cluster.anybody_holds(id_of(2)); }));
 
-  // The first one is asked again once it has had the time to hear of everything.
+  // The first one leads, so it is asked again at once.
   cluster.start_directory(0);
-  cluster.run_ms(5000);
-  EXPECT_FALSE(cluster.all_ask_the_first());
-  EXPECT_TRUE(cluster.run_until(20'000, [&] { return cluster.all_ask_the_first(); }));
+  EXPECT_TRUE(cluster.run_until(3000, [&] { return cluster.all_ask_the_first(); }));
 }
 
 // What waits for the directory must not be looked at all the time until it is back.
@@ -407,23 +399,6 @@ TEST(Cluster, restarted_directory_never_says_unknown_of_what_is_held) {
     ASSERT_TRUE(cluster.run_until(30'000, [&] { return cluster.quiet(); }));
   }
   EXPECT_EQ(found, 5 * static_cast<int>(kNodes * kIds));
-}
-
-TEST(Cluster, restarted_directory_deletes_what_a_late_node_holds) {
-  log::open(log::Level::kError, "/dev/null");
-  FakeCluster cluster(test_seed(), kNodes, kIds);
-  cluster.nodes[2]->put(3);
-  ASSERT_TRUE(cluster.run_until(20'000, [&] { return cluster.quiet(); }));
-  cluster.kill_directory();
-  cluster.run_ms(500);
-  cluster.nodes[2]->endpoint.frozen = true;
-  cluster.start_directory();
-  ASSERT_TRUE(cluster.run_until(1500, [&] { return cluster.nodes[1]->client.caught_up(); }));
-  cluster.nodes[1]->free(3, cluster.now_ns + 20'000 * kMs);
-  cluster.run_ms(100);
-  cluster.nodes[2]->endpoint.frozen = false;
-  ASSERT_TRUE(cluster.run_until(20'000, [&] { return cluster.nodes[1]->open.empty(); }));
-  EXPECT_TRUE(cluster.run_until(1000, [&] { return !cluster.nodes[2]->holds(3); }));
 }
 
 TEST(Cluster, restart_of_the_directory_is_no_news_to_subscribers) {

@@ -41,11 +41,12 @@ class Session {
     const auto sent = transport.take_sent();
     ASSERT_EQ(sent.size(), 1u);
     EXPECT_EQ(sent[0].as<wire::Register>().info, TestDirectory::info(3));
-    say(wire::encode_registered(writer, {.epoch = 1,
+    say(wire::encode_registered(writer, {.started = 1,
                                          .applied_sequence = applied_sequence,
                                          .lease_ms = 1000,
                                          .status = wire::RegisterStatus::kAccepted,
-                                         .inventory_needed = inventory_needed}));
+                                         .inventory_needed = inventory_needed,
+                                         .epoch = {1, 1}}));
   }
   void lose() { client.on_peer_down(peer(), {ErrorCode::kDisconnected, 0, "test"}); }
 
@@ -350,7 +351,6 @@ TEST(DirectoryClient, retry_is_asked_again_until_answered_or_too_late) {
 TEST(DirectoryClient, questions_without_a_directory_end_at_their_deadline) {
   Session session;
   ASSERT_TRUE(session.client.lookup(id_of(5), 1, 100 * kMs));
-  ASSERT_TRUE(session.client.free(id_of(5), kDeleted, 2, 100 * kMs));
   ASSERT_TRUE(session.client.find_node(4, 3, 100 * kMs));
   ASSERT_TRUE(session.client.list_nodes(0, 4, 100 * kMs));
   session.step_ms(99);
@@ -359,8 +359,6 @@ TEST(DirectoryClient, questions_without_a_directory_end_at_their_deadline) {
   session.step_ms(1);
   ASSERT_EQ(session.owner.located.size(), 1u);
   EXPECT_EQ(session.owner.located[0].second.error().code, ErrorCode::kDisconnected);
-  ASSERT_EQ(session.owner.freed.size(), 1u);
-  EXPECT_EQ(session.owner.freed[0].second.error().code, ErrorCode::kDisconnected);
   EXPECT_EQ(session.owner.nodes.size(), 1u);
   EXPECT_EQ(session.owner.pages.size(), 1u);
 }
@@ -369,49 +367,12 @@ TEST(DirectoryClient, questions_in_flight_are_asked_again_on_the_next_connection
   Session session;
   session.settle();
   ASSERT_TRUE(session.client.lookup(id_of(5), 1, kForeverNs));
-  ASSERT_TRUE(session.client.free(id_of(6), kDeleted, 2, kForeverNs));
   session.step_ms(1);
-  EXPECT_EQ(session.transport.take_sent().size(), 2u);
+  session.only(Type::kLookup);
   session.lose();
   session.connect(false, 2);
-  const auto sent = session.transport.take_sent();
-  ASSERT_EQ(sent.size(), 2u);
-  const std::vector<Version> results{0};
-  session.say(wire::encode_records<Version>(session.writer, Type::kFreed,
-                                            sent[0].as<wire::Free>().cookie, results));
-  session.answer(sent[1].as<wire::Lookup>().cookie, {found({1})});
-  EXPECT_EQ(session.owner.located.size(), 1u);
-  ASSERT_EQ(session.owner.freed.size(), 1u);
-  EXPECT_TRUE(session.owner.freed[0].second);
-}
-
-TEST(DirectoryClient, cached_location_is_known_until_it_is_invalidated) {
-  Session session;
-  session.settle();
-  EXPECT_EQ(session.client.known(id_of(5)), nullptr);
-  ASSERT_TRUE(session.client.lookup(id_of(5), 1, kForeverNs));
-  session.step_ms(1);
-  session.answer(session.only(Type::kLookup).as<wire::Lookup>().cookie, {found({1, 2})});
-  ASSERT_NE(session.client.known(id_of(5)), nullptr);
-  session.client.invalidate(id_of(5), {1, 1});
-  EXPECT_EQ(session.client.known(id_of(5))->copies.size(), 1u);
-  session.client.invalidate(id_of(5), {2, 1});
-  EXPECT_EQ(session.client.known(id_of(5)), nullptr);
-}
-
-TEST(DirectoryClient, cached_location_ends_when_a_subscription_says_that_nobody_holds_it) {
-  Session session;
-  session.settle();
-  ASSERT_TRUE(session.client.lookup(id_of(5), 1, kForeverNs));
-  session.step_ms(1);
   session.answer(session.only(Type::kLookup).as<wire::Lookup>().cookie, {found({1})});
-  session.client.subscribe(id_of(5));
-  session.step_ms(1);
-  session.only(Type::kSubscribe);
-  EXPECT_NE(session.client.known(id_of(5)), nullptr);
-  const std::vector changes{nothing(0, 5).change};
-  session.say(wire::encode_records<LocationChange>(session.writer, Type::kChanges, 0, changes));
-  EXPECT_EQ(session.client.known(id_of(5)), nullptr);
+  EXPECT_EQ(session.owner.located.size(), 1u);
 }
 
 TEST(DirectoryClient, subscriptions_are_told_again_to_every_connection) {
@@ -530,78 +491,45 @@ TEST(DirectoryClient, idle_connection_is_not_given_up) {
   EXPECT_TRUE(session.transport.hung_up.empty());
 }
 
-// Else a directory that rebuilds would know no holder, and delay the delete.
-TEST(DirectoryClient, a_delete_goes_ahead_of_the_withdrawal_of_its_object) {
-  Session session;
-  session.settle();
-  report(session.client, sealed(1));
-  report(session.client, gone(2));
-  ASSERT_TRUE(session.client.free(id_of(2), kDeleted, 1, kForeverNs));
-  session.client.step(session.now_ns);
-  const auto sent = session.transport.take_sent();
-  ASSERT_EQ(sent.size(), 2u);
-  EXPECT_EQ(sent[0].as<wire::Free>().frees[0].tombstone.id, id_of(2));
-  EXPECT_EQ(sent[1].as<wire::Report>().reports.size(), 2u);
-}
-
-// The directory may have asked the new holder already when the first delete was under way.
-TEST(DirectoryClient, a_delete_does_not_share_the_answer_to_an_earlier_one) {
-  Session session;
-  session.settle();
-  const auto expect_answer_to = [&](RequestTag tag) {
-    const std::vector<Version> results{0};
-    const uint64_t cookie = session.only(Type::kFree).as<wire::Free>().cookie;
-    session.say(wire::encode_records<Version>(session.writer, Type::kFreed, cookie, results));
-    ASSERT_EQ(session.owner.freed.size(), tag);
-    EXPECT_EQ(session.owner.freed.back().first, tag);
-  };
-  ASSERT_TRUE(session.client.free(id_of(5), kDeleted, 1, kForeverNs));
-  session.step_ms(1);
-  ASSERT_TRUE(session.client.free(id_of(5), kDeleted, 2, kForeverNs));
-  session.step_ms(1);
-  expect_answer_to(1);
-  expect_answer_to(2);
-}
-
-TEST(DirectoryClient, a_delete_that_missed_a_put_is_repeated_and_spares_the_nodes_later_put) {
-  Session session;
-  session.settle();
-  ASSERT_TRUE(session.client.free(id_of(5), kDeleted, 1, kForeverNs));
-  session.step_ms(1);
-  const auto answer = [&](const FreeRequest& expected, Version result) {
-    const SentMessage sent = session.only(Type::kFree);
-    EXPECT_EQ(sent.as<wire::Free>().frees[0], expected);
-    session.say(wire::encode_records<Version>(session.writer, Type::kFreed,
-                                              sent.as<wire::Free>().cookie, {&result, 1}));
-  };
-  report(session.client, sealed(5, 2, 20, kLaterShape));
-  const SentMessage first = session.only(Type::kFree);
-  session.step_ms(1);
-  EXPECT_EQ(session.reports(3), std::vector{sealed(5, 2, 20, kLaterShape)});
-  session.transport.sent.push_back(first);
-  answer({{id_of(5), kDeleted}}, 30);
-  EXPECT_TRUE(session.owner.freed.empty());
-  answer({{id_of(5), 30, kLaterShape.version}, true}, wire::kNotStored);
-  ASSERT_EQ(session.owner.freed.size(), 1U);
-  EXPECT_EQ(session.owner.freed[0].second.error().code, ErrorCode::kSystem);
-}
-
 // So that a delete finds what was put before it.
-TEST(DirectoryClient, acknowledges_a_barrier_behind_what_it_had_to_report) {
+TEST(DirectoryClient, answers_a_flush_behind_what_it_had_to_report) {
   Session session;
   session.settle();
   report(session.client, sealed(1));
   session.client.step(session.now_ns);
   EXPECT_EQ(session.reports(3), std::vector{sealed(1)});
   report(session.client, pulled(2));  // waits for an answer to the first
-  session.say(
-      wire::encode_topic(session.writer, {Topic::kDeletes, encode(Barrier{.number = 7}).bytes()}));
+  session.client.send_after_reports(Topic::kMembers, {});
+  session.step_ms(1);
   EXPECT_TRUE(session.transport.take_sent().empty());
   session.acknowledge(3);
   const auto sent = session.transport.take_sent();
   ASSERT_EQ(sent.size(), 2u);
   EXPECT_EQ(sent[0].as<wire::Report>().reports[0], pulled(2));
-  EXPECT_EQ(decode_barrier_ack(sent[1].as<wire::TopicMessage>().body)->number, 7u);
+  EXPECT_EQ(sent[1].as<wire::TopicMessage>().topic, Topic::kMembers);
+}
+
+// So that a delete always finds a pulled copy by one of the two.
+TEST(DirectoryClient, ends_a_subscription_only_behind_the_report_of_the_pulled_copy) {
+  Session session;
+  session.settle();
+  session.client.subscribe(id_of(2));
+  session.step_ms(1);
+  const uint64_t cookie = session.only(Type::kSubscribe).as<wire::Subscribe>().cookie;
+  session.say(wire::encode_bare(session.writer, Type::kSubscribed, cookie));
+  report(session.client, sealed(1));
+  session.step_ms(1);
+  EXPECT_EQ(session.reports(3), std::vector{sealed(1)});
+  report(session.client, pulled(2));
+  session.client.unsubscribe(id_of(2));
+  session.step_ms(100);
+  EXPECT_TRUE(session.transport.take_sent().empty());
+  EXPECT_GT(session.client.next_step_ns(), session.now_ns);
+  session.acknowledge(3);
+  const auto sent = session.transport.take_sent();
+  ASSERT_EQ(sent.size(), 2u);
+  EXPECT_EQ(sent[0].type(), Type::kReport);
+  EXPECT_EQ(sent[1].type(), Type::kUnsubscribe);
 }
 
 TEST(DirectoryClient, knows_why_the_directory_refuses_it) {
@@ -609,7 +537,7 @@ TEST(DirectoryClient, knows_why_the_directory_refuses_it) {
   session.step_ms(1);
   session.client.on_peer_up(session.peer(), true);
   session.say(
-      wire::encode_registered(session.writer, {.epoch = 1,
+      wire::encode_registered(session.writer, {.started = 1,
                                                .applied_sequence = 0,
                                                .lease_ms = 1000,
                                                .status = wire::RegisterStatus::kOldIncarnation,
@@ -626,7 +554,7 @@ TEST(DirectoryClient, broken_directory_costs_the_connection_and_nothing_else) {
   std::vector<wire::Bytes> nonsense = wire::sample_messages();
   std::erase_if(nonsense, [](const wire::Bytes& bytes) {
     const auto type = static_cast<Type>(wire::load<wire::Header>(bytes.data()).type);
-    return type == Type::kChanges || type == Type::kFreeOrders || type == Type::kPromoteOrders ||
+    return type == Type::kChanges || type == Type::kPromoteOrders ||
            type == Type::kTopic;  // may come at any time
   });
   nonsense.push_back(wire::Bytes(10));
@@ -662,7 +590,7 @@ TEST(DirectoryClient, refusal_to_register_is_tried_again_later) {
   session.client.on_peer_up(session.peer(), true);
   session.transport.take_sent();
   session.say(
-      wire::encode_registered(session.writer, {.epoch = 1,
+      wire::encode_registered(session.writer, {.started = 1,
                                                .applied_sequence = 0,
                                                .lease_ms = 1000,
                                                .status = wire::RegisterStatus::kOldIncarnation,
@@ -714,7 +642,7 @@ TEST(DirectoryClient, a_slow_second_directory_does_not_keep_the_first_from_the_i
     at->clear();
     client.on_peer_up(peer, true);
     client.on_message(peer,
-                      wire::encode_registered(writer, {.epoch = peer,
+                      wire::encode_registered(writer, {.started = peer,
                                                        .applied_sequence = 0,
                                                        .lease_ms = 1000,
                                                        .status = wire::RegisterStatus::kAccepted,

@@ -170,6 +170,7 @@ class RandomWalk {
     shape.origin = origin_of(node.ref, slot, generation);
     shape.data_bytes = shape.origin % 1000;
     shape.version = ++version_;
+    puts_[id].push_back(version_);
     if (!shown.empty() && below(4) != 0) shape = shown.begin()->second.shape;
     node.held[id] =
         held(id, shape,
@@ -181,6 +182,9 @@ class RandomWalk {
     const ObjectId id = any_id();
     const auto expected = model_.free(id, ++version_);
     take_events();
+    for (const Version put : std::exchange(puts_[id], {})) {
+      directory_.state.removals().remember(Tombstone::of_put(id, put), kNoNode, 0);
+    }
     directory_.state.delete_up_to({id, version_});
     std::set<NodeId> told;
     for (const auto& [peer, order] : directory_.take_orders()) {
@@ -271,6 +275,7 @@ class RandomWalk {
   PeerId subscriber_ = 0;
   PeerId subscriber_base_ = kFirstSubscriber;
   Version version_ = 0;
+  std::map<ObjectId, std::vector<Version>> puts_;  // since the last delete
 };
 
 TEST(DirectoryModel, equals_the_state_after_any_commands) {

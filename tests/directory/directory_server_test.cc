@@ -65,7 +65,7 @@ TEST(DirectoryServer, registers_with_epoch_lease_and_number) {
   const auto sent = service.sent_to(1);
   ASSERT_EQ(sent.size(), 1u);
   const auto registered = sent[0].as<wire::Registered>();
-  EXPECT_EQ(registered.epoch, 1234u);
+  EXPECT_EQ(registered.started, 1234u);
   EXPECT_EQ(registered.lease_ms, 1000u);
   EXPECT_EQ(registered.applied_sequence, 0u);
   EXPECT_EQ(registered.status, wire::RegisterStatus::kAccepted);

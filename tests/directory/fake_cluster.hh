@@ -79,10 +79,6 @@ class FakeNode : public DirectoryClientOwner {
     open[++last_tag_] = id_of(id);
     EXPECT_TRUE(client.lookup(id_of(id), last_tag_, deadline_ns));
   }
-  void free(uint64_t id, uint64_t deadline_ns) {
-    open[++last_tag_] = id_of(id);
-    EXPECT_TRUE(client.free(id_of(id), stamp(), last_tag_, deadline_ns));
-  }
   void subscribe(uint64_t id) {
     subscribed.insert(id_of(id));
     client.subscribe(id_of(id));
@@ -119,16 +115,8 @@ class FakeNode : public DirectoryClientOwner {
     }
     told[id] = located;
   }
-  void on_freed(RequestTag tag, const Result<void>&) override {
-    EXPECT_EQ(open.erase(tag), 1u) << "answered twice";
-  }
   void on_node(RequestTag, const Result<NodeAnswer>&) override {}
   void on_nodes(RequestTag, const Result<std::vector<NodeAnswer>>&) override {}
-  void on_free_order(const FreeOrder& order) override {
-    const auto own = held.find(order.tombstone.id);
-    if (own != held.end() && order.tombstone.covers(own->second.shape.version))
-      drop(order.tombstone.id);
-  }
   void on_promote_order(const PromoteOrder& order) override {
     const auto own = held.find(order.id);
     if (own == held.end() || own->second.copy.generation != order.generation) return;

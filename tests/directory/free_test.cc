@@ -11,7 +11,9 @@ using Holders = std::vector<NodeId>;
 using Orders = std::vector<Ordered>;
 using Tolds = std::vector<Told>;
 
-Ordered order(PeerId peer, uint64_t id) { return {peer, {{id_of(id), kDeleted}}}; }
+Ordered order(PeerId peer, uint64_t id) {
+  return {peer, {Tombstone::of_put(id_of(id), kShape.version)}};
+}
 
 // Behaviour 42.
 TEST(Free, goes_to_the_holders_and_only_to_those) {
@@ -51,9 +53,10 @@ TEST(Free, of_what_nobody_holds_is_a_success_without_holders) {
 TEST(Free, reaches_copies_of_every_put_of_the_id) {
   TestDirectory directory;
   directory.join(1, {sealed(5)});
-  directory.join(2, {sealed(5, 2, 20, {.data_bytes = 1, .metadata_bytes = 0, .origin = 1})});
-  EXPECT_EQ(directory.free(5), 2u);
-  EXPECT_EQ(directory.take_orders(), (Orders{order(1, 5), order(2, 5)}));
+  directory.join(
+      2, {sealed(5, 2, 20, {.data_bytes = 1, .metadata_bytes = 0, .origin = 1, .version = 6})});
+  EXPECT_EQ(directory.state.delete_up_to({id_of(5), kDeleted}), 2u);
+  EXPECT_EQ(directory.take_orders(), (Orders{order(1, 5), {2, {Tombstone::of_put(id_of(5), 6)}}}));
   EXPECT_EQ(directory.holders(5), Holders{});
   directory.report(1, {gone(5)});
   EXPECT_EQ(directory.holders(5), Holders{});
@@ -125,12 +128,12 @@ TEST(Free, reaches_a_copy_that_was_moved_before_the_order_came) {
   directory.join(2);
   directory.state.peer_gone(1);
   EXPECT_EQ(directory.free(5), 1u);
-  directory.state.tombstones().drop_oldest([](const auto&) { return true; });
+  directory.state.removals().forget_before(kForeverNs);
   directory.take_orders();
   directory.enroll(3, 1);
   directory.begin_inventory(3);
   directory.report(3, {sealed(5, 7, 9)});
-  EXPECT_EQ(directory.take_orders(), (Orders{{3, {{id_of(5), kShape.version}}}}));
+  EXPECT_EQ(directory.take_orders(), Orders{order(3, 5)});
   EXPECT_EQ(directory.lookup(5).copies_known, 0u);
 }
 
@@ -147,15 +150,13 @@ TEST(Free, spares_a_later_put_which_then_comes_forward) {
   EXPECT_EQ(directory.holders(5), Holders{2});
 }
 
-TEST(Free, hides_a_suspect_copy_unless_another_node_has_the_same_put) {
+TEST(Free, spares_a_later_put_whose_version_is_lower) {
   TestDirectory directory;
-  directory.state.members().merge({.node = 1, .suspect_to = kDeleted});
-  directory.join(2, {sealed(6)});
-  directory.join(1, {sealed(5), sealed(6), sealed(7, 2, 20, kLaterShape)});
-  EXPECT_EQ(directory.holders(5), Holders{});
-  EXPECT_EQ(directory.holders(6), (Holders{1, 2}));
-  EXPECT_EQ(directory.holders(7), Holders{1});
-  EXPECT_TRUE(directory.take_orders().empty()) << "it is withheld, not destroyed";
+  directory.join(1, {sealed(5)});
+  directory.free(5);
+  directory.join(2, {sealed(5, 2, 20, {.data_bytes = 9, .origin = 99, .version = 1})});
+  EXPECT_EQ(directory.take_orders(), Orders{order(1, 5)});
+  EXPECT_EQ(directory.holders(5), Holders{2});
 }
 
 TEST(Free, dead_holder_is_not_waited_for) {

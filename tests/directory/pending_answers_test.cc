@@ -46,26 +46,6 @@ TEST(PendingAnswers, one_key_is_asked_once_for_all_who_wait) {
   EXPECT_FALSE(questions.waits_for(7));
 }
 
-TEST(PendingAnswers, latecomer_that_asks_again_has_an_answer_of_its_own) {
-  Questions questions(100, {}, Latecomer::kAsksAgain);
-  add(questions, 7, 1);
-  add(questions, 7, 2);
-  questions.take_batch(1, 10);
-  add(questions, 7, 3);
-  EXPECT_FALSE(questions.has_unsent(0)) << "one at a time";
-  questions.answered(1);
-  EXPECT_EQ(finish(questions, 7), (Tags{1, 2}));
-  ASSERT_TRUE(questions.has_unsent(0));
-  EXPECT_EQ(questions.take_batch(2, 10), Keys{7});
-  // What is sent again is sent for all.
-  add(questions, 7, 4);
-  questions.requeue();
-  EXPECT_EQ(questions.take_batch(3, 10), Keys{7});
-  questions.answered(3);
-  EXPECT_EQ(finish(questions, 7), (Tags{3, 4}));
-  EXPECT_FALSE(questions.waits_for(7));
-}
-
 TEST(PendingAnswers, batches_are_limited_and_known_by_their_cookie) {
   Questions questions(100, {});
   for (uint32_t key = 0; key < 5; key++) add(questions, key, key);
@@ -111,28 +91,6 @@ TEST(PendingAnswers, answer_to_one_whose_waiters_expired_reaches_nobody_and_ends
   questions.requeue();
   EXPECT_FALSE(questions.has_unsent(1000));
   EXPECT_FALSE(questions.waits_for(8) || questions.waits_for(9));
-}
-
-TEST(PendingAnswers, the_end_of_each_key_is_told_however_it_ends) {
-  Keys ended;
-  Questions questions(100, {}, Latecomer::kAsksAgain, [&](uint32_t key) { ended.push_back(key); });
-  for (uint32_t key = 0; key < 4; key++) add(questions, key, key, key == 0 ? kForeverNs : 100);
-  questions.take_batch(1, 2);
-  questions.take_batch(2, 1);
-  expire(questions, 100);
-  EXPECT_EQ(ended, Keys{3}) << "the only one that was not sent";
-  questions.answered(1);
-  add(questions, 0, 9);
-  finish(questions, 0);
-  EXPECT_EQ(ended, Keys{3}) << "a latecomer asks again";
-  questions.ask_later(1, 200);
-  EXPECT_EQ(ended, (Keys{3, 1}));
-  questions.requeue();
-  EXPECT_EQ(ended, (Keys{3, 1, 2}));
-  questions.take_batch(3, 1);
-  questions.answered(3);
-  finish(questions, 0);
-  EXPECT_EQ(ended, (Keys{3, 1, 2, 0}));
 }
 
 TEST(PendingAnswers, lost_connection_puts_all_that_was_in_flight_back) {
@@ -205,7 +163,7 @@ TEST(PendingAnswers, refuses_more_than_the_limit) {
 
 TEST(PendingAnswers, every_question_ends_exactly_once_whatever_happens) {
   std::mt19937_64 random(test_seed());
-  Questions questions(500, {}, random() % 2 == 0 ? Latecomer::kJoins : Latecomer::kAsksAgain);
+  Questions questions(500, {});
   std::set<uint64_t> open;
   uint64_t next_tag = 0;
   uint64_t next_cookie = 0;

@@ -26,16 +26,12 @@ class RecordingOwner : public DirectoryClientOwner {
   void on_locations(const ObjectId& id, const Located& known) override {
     locations.emplace_back(id, known);
   }
-  void on_freed(RequestTag tag, const Result<void>& result) override {
-    freed.emplace_back(tag, result);
-  }
   void on_node(RequestTag tag, const Result<NodeAnswer>& result) override {
     nodes.emplace_back(tag, result);
   }
   void on_nodes(RequestTag tag, const Result<std::vector<NodeAnswer>>& result) override {
     pages.emplace_back(tag, result);
   }
-  void on_free_order(const FreeOrder& order) override { orders.push_back(order); }
   void on_promote_order(const PromoteOrder& order) override { promotions.push_back(order); }
   void on_conflict(const ObjectId& id) override { conflicts.push_back(id); }
 
@@ -43,10 +39,8 @@ class RecordingOwner : public DirectoryClientOwner {
   size_t chunk_max = SIZE_MAX;
   std::vector<std::pair<RequestTag, Result<Located>>> located;
   std::vector<std::pair<ObjectId, Located>> locations;
-  std::vector<std::pair<RequestTag, Result<void>>> freed;
   std::vector<std::pair<RequestTag, Result<NodeAnswer>>> nodes;
   std::vector<std::pair<RequestTag, Result<std::vector<NodeAnswer>>>> pages;
-  std::vector<FreeOrder> orders;
   std::vector<PromoteOrder> promotions;
   std::vector<ObjectId> conflicts;
 };

@@ -25,7 +25,8 @@ inline ObjectId id_of(uint64_t number) {
   return id;
 }
 
-inline const ObjectShape kShape{.data_bytes = 4096, .metadata_bytes = 16, .origin = 77};
+inline const ObjectShape kShape{
+    .data_bytes = 4096, .metadata_bytes = 16, .origin = 77, .version = 5};
 // The version of a delete, and a put that follows it.
 inline constexpr Version kDeleted = 10;
 inline const ObjectShape kLaterShape{.data_bytes = 9, .origin = 99, .version = 20};
@@ -145,8 +146,11 @@ class TestDirectory : public DirectoryListener {
     const ObjectId ids[] = {id_of(id)};
     state.unsubscribe(peer, ids);
   }
+  // Removes the put of kShape, as the leader's DeleteCoordinator does.
   uint32_t free(uint64_t id, std::optional<PeerId> asker = std::nullopt) {
-    return state.delete_up_to({id_of(id), kDeleted}, asker);
+    const Tombstone put = Tombstone::of_put(id_of(id), kShape.version);
+    state.removals().remember(put, kNoNode, now_ns);
+    return state.delete_up_to(put, asker);
   }
 
   // All that was put off.

@@ -111,18 +111,18 @@ inline std::vector<Bytes> sample_messages() {
   for (const Type type : {Type::kLookup, Type::kSubscribe, Type::kUnsubscribe}) {
     keep(encode_records<ObjectId>(writer, type, 20, ids));
   }
-  const std::vector<FreeRequest> frees{{{ids[0], 9, 8}, true}, {{ids[1], 1}}};
-  keep(encode_records<FreeRequest>(writer, Type::kFree, 20, frees));
   const std::vector<uint32_t> numbers{1, 2, 0xffffffff};
   keep(encode_records<uint32_t>(writer, Type::kNodeQuery, 21, numbers));
   keep(encode_node_list(writer, 22, 5));
   keep(encode_topic(writer, {Topic::kClaims, {}}));
 
-  keep(encode_registered(writer, {.epoch = 1ull << 63,
+  keep(encode_registered(writer, {.started = 1ull << 63,
                                   .applied_sequence = 16,
                                   .lease_ms = 1000,
                                   .status = RegisterStatus::kOldIncarnation,
-                                  .inventory_needed = true}));
+                                  .inventory_needed = true,
+                                  .is_elected = true,
+                                  .epoch = {7, 8}}));
   writer.begin(Type::kReported, 17);
   writer.add_body(ReportedBody{3, 0});
   writer.add(ids[0]);
@@ -132,12 +132,6 @@ inline std::vector<Bytes> sample_messages() {
   keep(writer.finish());
   keep(encode_records<LocationChange>(writer, Type::kSubscribed, 20, sample_changes()));
   keep(encode_records<LocationChange>(writer, Type::kChanges, 0, sample_changes()));
-  keep(encode_records<Version>(writer, Type::kFreed, 20, std::vector<Version>{0, 5, kNotStored}));
-  const std::vector<FreeOrder> orders{
-      {{ids[0], 9, 8}},
-      {{ids[1], 0}},
-      {{ids[2], 5}, 7, 8, {.offset = UINT64_MAX, .generation = 5, .slot = 6}}};
-  keep(encode_records<FreeOrder>(writer, Type::kFreeOrders, 0, orders));
   const std::vector<PromoteOrder> promotions{{ids[0], kCopyGenerationMax, 3}, {ids[1], 0, 0}};
   keep(encode_records<PromoteOrder>(writer, Type::kPromoteOrders, 0, promotions));
   writer.begin(Type::kNodes, 21);

@@ -234,13 +234,7 @@ TEST(Wire, refuses_impossible_values) {
       {Type::kTopic, 16, kTopics},
       {Type::kChanges, record + 2 * 80 + 66, 1},  // a change is no part of a snapshot
       {Type::kChanges, record + 4 * 80 + 66, 1},  // "nothing" with more to follow
-      {Type::kFree, record + 15 + 8, 0x40},       // a version that no clock could pass
-      {Type::kFree, record + 24, 10},             // it spares a put that it does not reach
-      {Type::kFree, record + 32, 2},
-      {Type::kFreeOrders, record + 32, 1},  // a place without a writer
-      {Type::kFreeOrders, record + 52, 1},
-      {Type::kFreeOrders, record + 2 * 56 + 44, 0},  // a writer without a store
-      {Type::kPromoteOrders, record + 22, 1},        // generation of more than 48 bits
+      {Type::kPromoteOrders, record + 22, 1},     // generation of more than 48 bits
       {Type::kPromoteOrders, record + 28, 1},
       {Type::kReport, record + 6 * 64 + 24, 1},  // a place in a withdrawal
       {Type::kReport, record + 7 * 64 + 48, 0},  // a record in no store

@@ -11,6 +11,9 @@
 #include "tests/directory/recording_owner.hh"
 #include "tests/directory/scripted_transport.hh"
 #include "tests/directory/test_directory.hh"
+#include "directory/delete_messages.hh"
+#include "directory/member_messages.hh"
+#include "base/fields.hh"
 
 namespace obj::directory {
 
@@ -30,10 +33,13 @@ inline void feed_server(std::span<const std::byte> bytes) {
   server.on_peer_up(2, false);
   server.on_message(
       2, wire::copy(wire::encode_records<ObjectId>(writer, wire::Type::kSubscribe, 1, ids)));
-  // A round is under way, so that a barrier's ack can be valid.
-  server.on_message(
-      1, wire::copy(wire::encode_records<FreeRequest>(
-             writer, wire::Type::kFree, 1, std::vector<FreeRequest>{{{id_of(2), kDeleted}}})));
+  // The node is a member with a delete under way, so that its further messages can be valid.
+  const auto say = [&](Topic topic, const ByteWriter& batch) {
+    server.on_message(1, wire::copy(wire::encode_topic(writer, {topic, batch.bytes()})));
+  };
+  say(Topic::kMembers, encode_message(membership::ToLeader(membership::Hello{})));
+  say(Topic::kDeletes, encode_message(deletes::ToLeader(
+                           deletes::Request{1, id_of(2), 9, UINT64_MAX, {5, true, true}})));
   server.step(1);
   for (const PeerId peer : {1u, 2u, 1u}) server.on_message(peer, bytes);
   if (bytes.size() <= kTopicMessageBytesMax) {
@@ -45,8 +51,12 @@ inline void feed_server(std::span<const std::byte> bytes) {
       server.on_message(peer,
                         wire::copy(wire::encode_topic(writer, {static_cast<Topic>(topic), bytes})));
     }
-    server.on_message(1, wire::copy(wire::encode_topic(writer, {Topic::kDeletes, bytes})));
-    static_cast<void>(decode_barrier(bytes));
+    for (const Topic topic : {Topic::kDeletes, Topic::kMembers}) {
+      server.on_message(1, wire::copy(wire::encode_topic(writer, {topic, bytes})));
+    }
+    server.step(2);
+    static_cast<void>(decode_batch<deletes::ToNode>(bytes));
+    static_cast<void>(decode_batch<membership::ToNode>(bytes));
   }
   server.on_peer_down(2, {ErrorCode::kDisconnected, 0, "fuzzer"});
   while (server.step(2'000'000'000) > 0) {
@@ -65,13 +75,12 @@ inline void feed_client(std::span<const std::byte> bytes) {
     options.node = TestDirectory::info(3);
     DirectoryClient client(transport, owner, options, 1, 0);
     static_cast<void>(client.lookup(id_of(1), 1, kForeverNs));
-    static_cast<void>(client.free(id_of(2), kDeleted, 2, kForeverNs));
     static_cast<void>(client.list_nodes(0, 3, kForeverNs));
     client.subscribe(id_of(1));
     client.step(1);
     client.on_peer_up(transport.last_peer, true);
     if (ready) {
-      const wire::Registered accepted{.epoch = 1,
+      const wire::Registered accepted{.started = 1,
                                       .applied_sequence = 0,
                                       .lease_ms = 1000,
                                       .status = wire::RegisterStatus::kAccepted,

@@ -94,7 +94,8 @@ class FakeClusterClient : public ClusterClient {
   Availability availability(const ObjectId& id) override {
     return static_cast<Availability>(id.bytes[0] % 4);
   }
-  Result<void> remove(const directory::Tombstone&, uint64_t, DoneCallback done) override {
+  Result<void> remove(const ObjectId&, Version, const directory::deletes::OwnCopy&, uint64_t,
+                      DoneCallback done) override {
     pending.push_back(std::move(done));
     return {};
   }

@@ -111,7 +111,7 @@ class Directory : public testing::Test {
   ClientNode two{2, objdir};
 };
 
-TEST_F(Directory, is_told_asked_subscribed_to_and_frees) {
+TEST_F(Directory, is_told_asked_and_subscribed_to) {
   two.client.subscribe(id_of(7));
   one.hold(7);
   ASSERT_TRUE(both_caught_up());
@@ -122,11 +122,6 @@ TEST_F(Directory, is_told_asked_subscribed_to_and_frees) {
   EXPECT_EQ(found->copies[0].node, (NodeRef{1, 1}));
   EXPECT_TRUE(turn_until([&] { return copies_told(7) == 1; }));
 
-  ASSERT_TRUE(two.client.free(id_of(7), kDeleted, 5, monotonic_ns() + kPatienceMs * kMs));
-  ASSERT_TRUE(turn_until([&] { return !two.owner.freed.empty() && !one.owner.orders.empty(); }));
-  EXPECT_TRUE(two.owner.freed[0].second);
-  EXPECT_EQ(one.owner.orders[0].tombstone.id, id_of(7));
-  EXPECT_TRUE(two.owner.orders.empty()) << "it holds nothing";
   one.drop(7);
   EXPECT_TRUE(turn_until([&] { return copies_told(7) == 0; }));
   EXPECT_EQ(objdir.terminate(), 0);

@@ -22,7 +22,10 @@ class FakeClusterClient : public ClusterClient {
   std::string explain_loss(const ObjectId&) const override { return ""; }
   void claim(const ObjectId&, uint64_t, uint64_t, ClaimCallback) override {}
   Availability availability(const ObjectId&) override { return where; }
-  Result<void> remove(const directory::Tombstone&, uint64_t, DoneCallback) override { return {}; }
+  Result<void> remove(const ObjectId&, Version, const directory::deletes::OwnCopy&, uint64_t,
+                      DoneCallback) override {
+    return {};
+  }
   Result<void> push(const ObjectId&, uint32_t, uint64_t, DoneCallback) override { return {}; }
 
   Availability where = Availability::kNowhere;

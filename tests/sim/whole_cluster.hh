@@ -10,9 +10,11 @@
 #include <memory>
 #include <string>
 #include <vector>
+#include <deque>
 
 #include "directory/server/directory_server.hh"
 #include "tests/sim/whole_node.hh"
+#include "tests/directory/fake_decision_store.hh"
 
 namespace obj::sim {
 
@@ -35,8 +37,12 @@ inline ObjectId whole_id(uint32_t n) {
 
 class WholeCluster {
  public:
-  explicit WholeCluster(uint64_t seed = 1, size_t directories = 1)
+  // `is_elected`: the directories share a fake etcd. Otherwise each has a journal of its own.
+  explicit WholeCluster(uint64_t seed = 1, size_t directories = 1, bool is_elected = false)
       : network(seed), fabric(seed + 1), seed_(seed), directories_(directories) {
+    for (size_t index = 0; index < (is_elected ? 1 : directories); index++) {
+      services_.emplace_back(seed + 2 + index, is_elected);
+    }
     for (size_t index = 0; index < directories; index++) {
       directories_[index].name = "directory:" + std::to_string(index + 1);
       // There was none before, so no node has to find the way back.
@@ -60,9 +66,11 @@ class WholeCluster {
 
   void start_directory(size_t index = 0, const directory::DirectoryOptions& options = {}) {
     Directory& started = directories_[index];
+    kill_directory(index);
+    started.store = decisions(index).open(index);
     started.endpoint = std::make_unique<directory::FakeEndpoint>(network, started.name);
     started.server = std::make_unique<directory::DirectoryServer>(
-        *started.endpoint, options, seed_ + index, ++incarnations_, now_ns_);
+        *started.endpoint, options, seed_ + index, ++incarnations_, now_ns_, started.store.get());
     started.server->clock() = VersionClock(kWallClockStartNs + now_ns_, now_ns_);
     started.endpoint->set_handler(*started.server);
   }
@@ -72,6 +80,15 @@ class WholeCluster {
   void kill_directory(size_t index = 0) {
     directories_[index].endpoint.reset();
     directories_[index].server.reset();
+    directories_[index].store.reset();
+  }
+  // What outlives that directory.
+  directory::FakeDecisionService& decisions(size_t index = 0) {
+    return services_[std::min(index, services_.size() - 1)];
+  }
+  // REQUIRES: it runs.
+  directory::DirectoryState& directory_state(size_t index = 0) {
+    return directories_[index].server->state();
   }
 
   void step() {
@@ -95,11 +112,14 @@ class WholeCluster {
   void run_ms(uint64_t ms) {
     run_until([] { return false; }, ms);
   }
-  // Until all nodes are registered and the directories that run know all they hold.
+  // Until all nodes are registered, the leader has admitted them, and the directories that run know
+  // all they hold.
   bool settle() {
     return run_until([this] {
       for (auto& [number, node] : nodes_) {
-        if (!node->objects.directory().caught_up()) return false;
+        const directory::DirectoryClient& client = node->objects.directory();
+        if (!client.caught_up()) return false;
+        if (client.has_leader() && !node->objects.membership().is_admitted()) return false;
       }
       return true;
     });
@@ -117,9 +137,11 @@ class WholeCluster {
   uint64_t incarnations_ = 0;
   struct Directory {
     std::string name;
+    std::unique_ptr<directory::FakeDecisionStore> store;
     std::unique_ptr<directory::FakeEndpoint> endpoint;  // null: it does not run
     std::unique_ptr<directory::DirectoryServer> server;
   };
+  std::deque<directory::FakeDecisionService> services_;
   std::vector<Directory> directories_;
   std::map<uint32_t, std::unique_ptr<WholeNode>> nodes_;
 };

@@ -26,7 +26,8 @@ constexpr uint32_t kNodes = 4;
 // Each put has a serial number, which is its content.
 class Site {
  public:
-  explicit Site(uint64_t seed = 1, size_t directories = 1) : cluster(seed, directories) {
+  explicit Site(uint64_t seed = 1, size_t directories = 1)
+      : cluster(seed, directories, directories > 1) {
     log::open(log::Level::kError, "/dev/null");
     cluster.step_ns = 2'000'000;
     for (uint32_t number = 1; number <= kNodes; number++) {
@@ -73,7 +74,22 @@ class Site {
     node(at).release(0);
     return serial;
   }
-  ReturnReview& review(uint32_t at) { return node(at).objects.deletes().review(); }
+  ReturnReview& review(uint32_t at) { return node(at).objects.membership().review(); }
+  size_t stored_removals() {
+    return cluster.decisions().entries(directory::DecisionTable::kRemovals);
+  }
+  // From the directories only, so other nodes could still read its copies.
+  void cut_off(uint32_t at, bool is_cut, size_t directories = 1) {
+    for (size_t index = 1; index <= directories; index++) {
+      cluster.network.set_partition(address_of(at) + "/directory",
+                                    "directory:" + std::to_string(index), is_cut);
+    }
+  }
+  uint64_t ms_of_delete(uint32_t at, uint32_t id) {
+    const uint64_t began_ns = cluster.now_ns();
+    EXPECT_TRUE(erase(at, id));
+    return (cluster.now_ns() - began_ns) / 1'000'000;
+  }
 
   std::array<FakeTierDisk, kNodes + 1> disks;
   std::array<FakeJournalDisk, kNodes + 1> journals;
@@ -93,26 +109,22 @@ class Deletes : public ::testing::Test, public Site {
     cluster.kill_node(2);
     ASSERT_TRUE(erase(1, 1));
   }
-  void expire_after_a_second() {
-    directory_options = {
-        .rebuild_grace_ms = 0, .loss_timeout_ms = 1000, .tombstone_retention_s = 1};
-    restart_directory();
-  }
 };
 
 TEST_F(Deletes, survive_a_kill_of_all_at_the_moment_of_the_answer) {
   start_and_settle({1, 2});
   put_and_spill(2, 1, 11);
   ASSERT_TRUE(erase(1, 1));
-  EXPECT_TRUE(journals[1][0].empty() && journals[2][0].empty()) << "nobody is absent";
+  EXPECT_EQ(stored_removals() + journals[1][0].size() + journals[2][0].size(), 0U)
+      << "nobody is absent";
   restart_directory();
   start_and_settle({1, 2});
   EXPECT_EQ(read(2, 1), 0U);
 }
 
-// A connection carries at most four messages in a step, so a message or a barrier for each delete
+// A connection carries at most four messages in a step, so a message or a flush for each delete
 // would take thousands of steps.
-TEST_F(Deletes, of_one_batch_share_their_messages_and_barriers) {
+TEST_F(Deletes, of_one_batch_share_their_messages_and_flushes) {
   constexpr uint32_t kDeletes = 10'000;
   start_and_settle({1, 2, 3});
   for (uint32_t id = 1; id <= 100; id++) ASSERT_TRUE(put(2, id, id));
@@ -133,40 +145,38 @@ TEST_F(Deletes, a_holder_that_returns_first_serves_nothing_until_it_has_heard) {
   start(2);
   EXPECT_EQ(read(2, 1), 0U);
   EXPECT_NE(why.find("unconfirmed_objects"), std::string::npos) << why;
-  restart_directory();
-  EXPECT_EQ(read(2, 1, 20'000), 0U) << "the only keeper is still away";
   EXPECT_EQ(ask(2, op::Stat{whole_id(1)}), Outcome::kNotFound);
   ASSERT_TRUE(put(2, 3, 33));
-  start(1);
+  EXPECT_EQ(stored_removals(), 1U);
+  restart_directory();
   EXPECT_EQ(read(2, 2, 5000), 22U);
-  EXPECT_EQ(read(1, 3), 33U);
+  start(1);
+  EXPECT_EQ(read(1, 3, 5000), 33U);
   EXPECT_EQ(read(2, 1), 0U);
   cluster.run_ms(5000);
   EXPECT_EQ(disks[2].records.size(), 1U);
-  EXPECT_TRUE(journals[1][0].empty() && journals[2][0].empty()) << "all members have applied it";
+  EXPECT_EQ(stored_removals(), 0U) << "all members have applied it";
 }
 
 TEST_F(Deletes, a_get_that_waits_for_no_put_ends_when_the_withheld_record_is_deleted) {
   options[1].disk = nullptr;
   delete_while_the_holder_is_dead();
-  cluster.kill_node(1);
-  restart_directory();
+  cluster.kill_directory();
   start(2);
   const uint32_t tag = node(2).ask(op::Get{
       .id = whole_id(1), .timeout_ms = 30'000, .pin_cell = 0, .hints = {.if_exists = true}});
-  cluster.run_ms(10'000);  // the directory has its inventory, and says that no node has it
+  cluster.run_ms(10'000);
   ASSERT_EQ(node(2).answer(tag), nullptr);
   const uint64_t begin_ns = cluster.now_ns();
-  start(1);
+  restart_directory();
   EXPECT_EQ(await(2, tag).completion.outcome, Outcome::kNotFound);
-  EXPECT_LT(cluster.now_ns() - begin_ns, 5'000'000'000u);
+  EXPECT_LT(cluster.now_ns() - begin_ns, 6'000'000'000u);
 }
 
 TEST_F(Deletes, a_lookup_does_not_know_whether_a_withheld_record_exists) {
   options[1].disk = nullptr;
   delete_while_the_holder_is_dead();
-  cluster.kill_node(1);
-  restart_directory();
+  cluster.kill_directory();
   start(2);
   const uint32_t tag = node(2).ask(op::Lookup{{whole_id(1)}, 10'000});
   ASSERT_EQ(await(2, tag).completion.outcome, Outcome::kOk);
@@ -186,15 +196,149 @@ TEST_F(Deletes, the_operator_can_have_records_served_without_a_directory) {
   EXPECT_EQ(read(2, 2), 22U);
 }
 
-TEST_F(Deletes, a_majority_of_the_keepers_is_enough_after_the_loss_timeout) {
+TEST_F(Deletes, do_not_wait_for_a_frozen_node_that_holds_nothing_of_the_id) {
   start_and_settle({1, 2, 3});
-  put_and_spill(2, 2, 22);
-  cluster.kill_node(3);
+  ASSERT_TRUE(put(2, 1, 11));
+  ASSERT_TRUE(put(2, 2, 22));
+  ASSERT_EQ(read(3, 2), 22U);
+  node(3).freeze(true);
+  EXPECT_LT(ms_of_delete(1, 1), 100U);
+  EXPECT_FALSE(node(2).holds(whole_id(1)));
+  EXPECT_GT(ms_of_delete(1, 2), 500U) << "node 3 has pulled this one, and not reported it yet";
+  node(3).freeze(false);
+  ASSERT_TRUE(cluster.run_until([&] { return !node(3).holds(whole_id(2)); }, 3000));
+}
+
+TEST_F(Deletes, find_a_put_whose_report_is_still_on_its_node) {
+  start_and_settle({1, 2});
+  ASSERT_TRUE(put(2, 1, 11));
+  node(2).freeze(true);
+  const uint32_t tag = node(1).ask(op::Delete{whole_id(1)});
+  cluster.run_ms(300);
+  node(2).freeze(false);
+  ASSERT_EQ(await(1, tag).completion.outcome, Outcome::kOk);
+  EXPECT_FALSE(node(2).holds(whole_id(1)));
+}
+
+TEST_F(Deletes, reach_a_reader_that_came_by_ticket_and_has_reported_nothing) {
+  start_and_settle({1, 2, 3});
+  uint32_t id = 0;
+  for (const uint32_t deleter : {1U, 2U}) {
+    ASSERT_TRUE(put(2, ++id, 11));
+    ASSERT_EQ(read(3, 100), 0U);
+    ASSERT_TRUE(cluster.settle());
+    cluster.step_ns = 20'000;
+    const op::Get get{
+        .id = whole_id(id), .timeout_ms = 1000, .pin_cell = 0, .hints = {.holder = 2}};
+    ASSERT_EQ(await(3, node(3).ask(get)).completion.outcome, Outcome::kOk);
+    node(3).release(0);
+    ASSERT_FALSE(node(3).objects.directory().caught_up());
+    ASSERT_TRUE(erase(deleter, id));
+    EXPECT_FALSE(node(3).holds(whole_id(id))) << "deleted on node " << deleter;
+    cluster.step_ns = 2'000'000;
+  }
+}
+
+TEST_F(Deletes, make_the_present_nodes_refuse_the_ticket_of_an_absent_holder) {
+  start_and_settle({1, 2, 3});
+  ASSERT_TRUE(put(2, 1, 11));
+  ASSERT_TRUE(put(2, 2, 22));
+  const auto by_ticket = [&](uint32_t id) {
+    const op::Get get{.id = whole_id(id), .timeout_ms = 300, .pin_cell = 0, .hints = {.holder = 2}};
+    return await(3, node(3).ask(get)).completion.outcome;
+  };
+  ASSERT_EQ(by_ticket(2), Outcome::kOk);
+  cut_off(2, true);
+  ASSERT_TRUE(erase(1, 1));
+  ASSERT_TRUE(node(2).holds(whole_id(1)));
+  EXPECT_NE(by_ticket(1), Outcome::kOk);
+}
+
+// The leader has heard of neither put, and its clock has jumped an hour meanwhile.
+TEST_F(Deletes, remove_what_a_cut_off_node_put_before_them_and_nothing_that_it_put_later) {
+  for (const bool restarts : {false, true}) {
+    start_and_settle({1, 2});
+    const uint32_t before = restarts ? 3 : 1;
+    const uint32_t after = before + 1;
+    cut_off(2, true);
+    node(1).store.clock().observe(node(1).store.clock().now() + kHourNs);
+    if (restarts) restart_directory();
+    cluster.run_ms(2000);
+    ASSERT_TRUE(put(2, before, 11));
+    cluster.run_ms(100);
+    ASSERT_TRUE(erase(1, before) && erase(1, after));
+    put_and_spill(2, after, 22);
+    cluster.run_ms(100);
+    if (restarts) start(2);
+    cut_off(2, false);
+    EXPECT_EQ(read(1, after, 15'000), 22U);
+    EXPECT_EQ(read(2, before), 0U);
+  }
+}
+
+TEST_F(Deletes, that_have_failed_do_not_remove_a_later_put) {
+  start_and_settle({1, 2});
+  ASSERT_TRUE(put(2, 1, 11));
+  ASSERT_TRUE(cluster.settle());
+  cluster.freeze_directory(true);
+  ASSERT_FALSE(erase(1, 1));
+  cluster.freeze_directory(false);
+  cluster.run_ms(3000);
+  EXPECT_EQ(read(1, 1), 11U);
+}
+
+TEST_F(Deletes, store_only_what_an_absent_member_held) {
+  delete_while_the_holder_is_dead();
+  cluster.run_ms(2000);
+  ASSERT_TRUE(put(1, 3, 33));
+  ASSERT_TRUE(erase(1, 3) && erase(1, 4));
+  EXPECT_EQ(stored_removals(), 1U);
+  ASSERT_TRUE(erase(1, 2));
+  EXPECT_EQ(stored_removals(), 2U);
+}
+
+TEST_F(Deletes, go_on_beyond_the_limit_of_a_member_whose_copies_are_unknown) {
+  delete_while_the_holder_is_dead();
+  directory_options.tombstones_max = 10;
   restart_directory();
-  start(1);
-  start(2);
-  EXPECT_EQ(read(2, 2, 8000), 0U);
-  EXPECT_EQ(read(2, 2, 8000), 22U);
+  cluster.run_ms(6000);
+  for (uint32_t id = 100; id < 109; id++) ASSERT_TRUE(erase(1, id));
+  EXPECT_EQ(stored_removals(), 10U);
+  ASSERT_TRUE(erase(1, 109) && erase(1, 2));
+  EXPECT_EQ(stored_removals(), 0U);
+  start_and_settle({2});
+  EXPECT_EQ(read(2, 1) + read(2, 2) + read(1, 2), 0U);
+  EXPECT_EQ(review(2).withheld(), 1U) << "the leader still remembers the delete of the other";
+}
+
+TEST(ElectedDeletes, fail_and_name_etcd_while_it_is_away_and_gets_and_puts_go_on) {
+  Site site(1, 3);
+  site.start_and_settle({1, 2});
+  site.cluster.decisions().is_away = true;
+  site.cluster.run_ms(3000);
+  ASSERT_TRUE(site.put(2, 1, 11));
+  EXPECT_EQ(site.read(1, 1), 11U);
+  const auto answer = site.await(1, site.node(1).ask(op::Delete{whole_id(1)}));
+  EXPECT_EQ(answer.completion.outcome, Outcome::kUnavailable);
+  EXPECT_NE(answer.detail.find("etcd"), std::string::npos) << answer.detail;
+  site.cluster.decisions().is_away = false;
+  ASSERT_TRUE(site.erase(1, 1));
+  EXPECT_EQ(site.read(2, 1), 0U);
+}
+
+TEST(ElectedDeletes, are_decided_by_the_next_leader_which_knows_what_is_owed) {
+  Site site(1, 3);
+  site.start_and_settle({1, 2, 3});
+  site.put_and_spill(2, 1, 11);
+  site.put_and_spill(2, 2, 22);
+  site.put_and_spill(2, 3, 33);
+  site.cluster.kill_node(2);
+  ASSERT_TRUE(site.erase(1, 1));
+  site.cluster.kill_directory(site.cluster.decisions().holder().value());
+  EXPECT_LT(site.ms_of_delete(3, 2), 3000U);
+  site.start_and_settle({2});
+  EXPECT_EQ(site.read(2, 1) + site.read(2, 2), 0U);
+  EXPECT_EQ(site.read(3, 3), 33U);
 }
 
 TEST_F(Deletes, cover_the_put_of_a_dead_node_whose_clock_was_fast) {
@@ -264,65 +408,68 @@ TEST_F(Deletes, reach_a_spill_directory_that_was_away) {
   EXPECT_EQ(read(1, 2), 22U);
 }
 
-TEST_F(Deletes, fail_if_no_journal_can_record_them_for_an_absent_node) {
+TEST_F(Deletes, fail_if_the_directory_cannot_record_them_for_an_absent_node) {
   delete_while_the_holder_is_dead();
-  node(1).journal.is_failing = true;
+  cluster.decisions().write_failure = "the disk is full";
   const auto answer = await(1, node(1).ask(op::Delete{whole_id(2)}));
   EXPECT_EQ(answer.completion.outcome, Outcome::kUnavailable);
   EXPECT_NE(answer.detail.find("state_directory"), std::string::npos) << answer.detail;
-  node(1).journal.is_failing = false;
+  EXPECT_FALSE(erase(1, 2)) << "a repetition must not succeed before the removal is stored";
+  EXPECT_TRUE(erase(1, 3)) << "node 2 never held this one";
+  cluster.decisions().write_failure.clear();
   EXPECT_TRUE(erase(1, 2));
 }
 
-TEST_F(Deletes, wait_for_no_lease_and_store_nothing_for_a_node_that_has_left) {
-  options[2].disk = nullptr;
+TEST_F(Deletes, are_stored_by_the_leader_for_a_node_whose_disks_have_all_failed) {
   start_and_settle({1, 2});
-  node(2).objects.deletes().say_goodbye();
-  cluster.run_ms(20);
-  cluster.kill_node(2);
-  const uint64_t began_ns = cluster.now_ns();
+  put_and_spill(2, 1, 11);
+  node(2).tier->refuses_removals = node(2).journal.is_failing = true;
   ASSERT_TRUE(erase(1, 1));
-  EXPECT_LT(cluster.now_ns() - began_ns, 200'000'000U);
-  EXPECT_EQ(node(1).objects.deletes().tombstones(), 0U);
-}
-
-TEST_F(Deletes, after_expiry_a_returning_node_serves_only_what_another_node_confirms) {
-  expire_after_a_second();
-  start_and_settle({1, 2});
-  for (const uint32_t id : {1U, 2U, 3U}) put_and_spill(2, id, 11 * id);
-  ASSERT_EQ(read(1, 3), 33U);
-  cluster.kill_node(2);
-  ASSERT_TRUE(erase(1, 1));
-  ASSERT_TRUE(cluster.run_until([&] { return node(1).objects.deletes().tombstones() == 0; }));
-  cluster.run_ms(10);
-  restart_directory();
-  start_and_settle({1, 2});  // node 1 loses its copy of 3
-  EXPECT_EQ(review(2).withheld(), 3U);
-  EXPECT_EQ(read(2, 1) + read(1, 1) + read(2, 2), 0U);
-  ASSERT_TRUE(put(2, 4, 44));
-  EXPECT_EQ(read(1, 4), 44U);
-  review(2).set_policy(UnconfirmedPolicy::kServe);
-  EXPECT_EQ(read(1, 2), 22U);
+  EXPECT_EQ(stored_removals(), 1U);
   start_and_settle({2});
-  EXPECT_EQ(read(2, 3), 33U) << "the operator has accepted it for good";
+  EXPECT_EQ(read(2, 1), 0U);
 }
 
-TEST_F(Deletes, after_expiry_a_node_that_was_cut_off_sets_its_unconfirmed_objects_aside) {
-  expire_after_a_second();
+TEST_F(Deletes, wait_for_no_lease_and_store_nothing_for_a_node_that_has_left) {
   start_and_settle({1, 2});
-  for (const uint32_t id : {1U, 2U, 3U}) ASSERT_TRUE(put(2, id, 11 * id));
-  ASSERT_EQ(read(1, 3), 33U);
-  cluster.network.set_partition(address_of(2) + "/directory", "directory:1", true);
-  ASSERT_TRUE(erase(1, 1));
-  cluster.run_ms(4000);
-  cluster.network.set_partition(address_of(2) + "/directory", "directory:1", false);
-  ASSERT_TRUE(cluster.run_until([&] { return review(2).withheld() == 2; }, 10'000));
-  EXPECT_EQ(read(2, 1) + read(1, 1) + read(2, 2), 0U);
-  EXPECT_TRUE(node(2).holds(whole_id(3)));
-  review(2).set_policy(UnconfirmedPolicy::kDrop);
-  cluster.run_ms(100);
-  EXPECT_EQ(review(2).dropped(), 2U);
-  EXPECT_TRUE(disks[2].records.empty());
+  ASSERT_TRUE(put(2, 1, 11));
+  ASSERT_TRUE(cluster.settle());
+  node(2).objects.membership().say_goodbye(true);
+  ASSERT_TRUE(cluster.run_until([&] { return node(2).objects.membership().has_left(); }, 100));
+  node(2).freeze(true);
+  EXPECT_LT(ms_of_delete(1, 1), 200U);
+  EXPECT_EQ(stored_removals(), 0U);
+  EXPECT_EQ(cluster.decisions().entries(directory::DecisionTable::kMembers), 1U);
+}
+
+// Node 1 kept a tombstone for node 2, and returns after it.
+TEST_F(Deletes, that_journals_of_the_first_release_kept_reach_the_absent_node) {
+  start_and_settle({1, 2});
+  put_and_spill(2, 1, 11);
+  put_and_spill(2, 2, 22);
+  const Version deleted = node(2).store.clock().stamp();
+  for (const uint32_t number : {1U, 2U}) {
+    cluster.kill_node(number);
+    journals[number] = {};
+    for (const uint32_t member : {1U, 2U}) {
+      ByteWriter value;
+      value.u32(member).u8(0).flag(true).u64(deleted).u64(0).u64(0).u64(0).u64(0);
+      journals[number][1][whole_id(member)].assign(value.bytes().begin(), value.bytes().end());
+    }
+  }
+  ByteWriter value;
+  value.id(whole_id(1)).u64(deleted).u64(0);
+  journals[1][0][whole_id(1)].assign(value.bytes().begin(), value.bytes().end());
+  cluster.kill_directory();
+  cluster.decisions().wipe();
+  restart_directory();
+  start(2);
+  EXPECT_EQ(read(2, 1, 6000), 0U);
+  start_and_settle({1});
+  EXPECT_EQ(read(2, 1), 0U);
+  EXPECT_EQ(read(1, 2), 22U);
+  cluster.run_ms(2000);
+  EXPECT_EQ(stored_removals() + journals[1][0].size() + journals[1][1].size(), 0U);
 }
 
 TEST_F(Deletes, a_cluster_that_was_off_for_a_month_loses_nothing) {
@@ -393,14 +540,7 @@ class RandomRun : private Site {
         std::array{Health::kDead, Health::kDead, Health::kFrozen, Health::kCutOff}[below(4)];
     if (health_[at] == Health::kDead) kill(at);
     if (health_[at] == Health::kFrozen) node(at).freeze(true);
-    if (health_[at] == Health::kCutOff) cut_off(at, true);
-  }
-  // From the directories only, so other nodes could still read its copies.
-  void cut_off(uint32_t at, bool is_cut) {
-    for (size_t index = 1; index <= directories_; index++) {
-      cluster.network.set_partition(address_of(at) + "/directory",
-                                    "directory:" + std::to_string(index), is_cut);
-    }
+    if (health_[at] == Health::kCutOff) cut_off(at, true, directories_);
   }
   void kill(uint32_t at) {
     health_[at] = Health::kDead;
@@ -417,7 +557,7 @@ class RandomRun : private Site {
       for (uint32_t id = 0; id < kIds; id++) check_read(at, id, 10);
     } else {
       node(at).freeze(false);
-      cut_off(at, false);
+      cut_off(at, false, directories_);
       health_[at] = Health::kThawed;
     }
   }
@@ -427,7 +567,7 @@ class RandomRun : private Site {
     if (is_out(health_[at])) return;
     if (health_[at] != Health::kWell) {
       cluster.run_ms(20);
-      if (!node(at).objects.directory().caught_up()) return;
+      if (!node(at).objects.membership().is_admitted()) return;
       cluster.run_ms(100);
       health_[at] = Health::kWell;
     }
@@ -435,7 +575,7 @@ class RandomRun : private Site {
     objects_[id].is_free ? put_anew(at, id) : delete_and_go_on(at, id);
   }
   void put_anew(uint32_t at, uint32_t id) {
-    if (!node(at).objects.directory().connected()) return;
+    if (!node(at).objects.membership().is_admitted()) return;
     ASSERT_TRUE(put(at, id, ++serial_)) << "node " << at << " still has the deleted object " << id;
     Object& object = objects_[id];
     object = {object.deleted_up_to, false, serial_, at, false};
@@ -458,7 +598,7 @@ class RandomRun : private Site {
     const uint32_t other = 1 + below(kNodes);
     if (health_[other] != Health::kWell) return;
     if (below(4) == 0 && std::ranges::count_if(health_, is_out) < 2) return kill(other);
-    if (!node(other).objects.directory().connected()) return;
+    if (!node(other).objects.membership().is_admitted()) return;
     object.is_free&& below(2) == 0 ? put_anew(other, id) : check_read(other, id, 10);
   }
 

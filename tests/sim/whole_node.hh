@@ -73,7 +73,7 @@ struct WholeNodeOptions {
   FakeTierDisk* disk = nullptr;
   StorageOptions storage{};
   FakeJournalDisk* journal_disk = nullptr;  // null: its journal does not outlive it
-  DeleteOptions deletes{};
+  UnconfirmedPolicy unconfirmed = UnconfirmedPolicy::kWithhold;
   int64_t clock_skew_ns = 0;  // of its wall clock
   uint64_t scope_grace_ms = 30'000;
   std::string failure_domain{};
@@ -220,7 +220,7 @@ class WholeNode {
     result.warm_connections = options.warm_connections;
     result.failure_domain = options.failure_domain;
     result.seed = seed;
-    result.deletes = options.deletes;
+    result.unconfirmed = options.unconfirmed;
     result.directory.addresses = options.directories;
     result.directory.node = {.node = self,
                              .address = address_of(self.node),

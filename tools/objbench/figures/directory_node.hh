@@ -44,12 +44,10 @@ class DirectoryNode : private obj::directory::DirectoryClientOwner {
     located ? found_++ : missed_++;
   }
   void on_locations(const obj::ObjectId&, const obj::directory::Located&) override {}
-  void on_freed(obj::directory::RequestTag, const obj::Result<void>&) override {}
   void on_node(obj::directory::RequestTag,
                const obj::Result<obj::directory::NodeAnswer>&) override {}
   void on_nodes(obj::directory::RequestTag,
                 const obj::Result<std::vector<obj::directory::NodeAnswer>>&) override {}
-  void on_free_order(const obj::directory::FreeOrder&) override {}
   void on_promote_order(const obj::directory::PromoteOrder&) override {}
   void on_conflict(const obj::ObjectId&) override {}
 

@@ -1,0 +1,85 @@
+// SPDX-License-Identifier: Apache-2.0
+// directory/delete_messages.hh -- the messages of Topic::kDeletes. See docs/internals/deletes.md.
+#pragma once
+
+#include <cstddef>
+#include <cstdint>
+#include <tuple>
+#include <variant>
+#include <vector>
+
+#include "directory/location.hh"
+#include "directory/tombstone.hh"
+
+namespace obj::directory::deletes {
+
+// A node sends no more requests before it has answers.
+inline constexpr size_t kRequestsMax = 16'384;
+
+// ---- from a node --------------------------------------------------------------------------------
+
+// What the deleting node held, and has removed.
+struct OwnCopy {
+  Version put = 0;  // 0: nothing
+  bool is_primary = false;
+  bool may_return = false;  // its storage has not confirmed the removal yet
+
+  static auto fields(auto& m) { return std::tie(m.put, m.is_primary, m.may_return); }
+};
+
+struct Request {
+  uint64_t cookie = 0;
+  ObjectId id{};
+  // The node's clock at the call; its own later puts stay. 0: only the put of `own` goes.
+  Version called = 0;
+  Version expires = 0;  // by the leader's clock; the node has given up by then
+  OwnCopy own{};
+
+  bool is_valid() const {
+    return own.put <= VersionClock::kObservedMax && called <= VersionClock::kObservedMax &&
+           (called != 0 || own.put != 0);
+  }
+  static auto fields(auto& m) { return std::tie(m.cookie, m.id, m.called, m.expires, m.own); }
+};
+
+// A node that may have read the put by ticket. It precedes the Applied or follows the Request that
+// concerns the put.
+struct Reader {
+  PutName put{};
+  NodeId node = kNoNode;
+
+  bool is_valid() const { return put.version != 0 && put.version <= VersionClock::kObservedMax; }
+  static auto fields(auto& m) { return std::tie(m.put, m.node); }
+};
+
+// The node has carried out so many further orders.
+struct Applied {
+  uint32_t count = 0;
+  bool is_durable = false;  // false: neither its storage nor its journal has confirmed that
+
+  static auto fields(auto& m) { return std::tie(m.count, m.is_durable); }
+};
+
+using ToLeader = std::variant<Request, Reader, Applied>;
+
+// ---- from the leader ----------------------------------------------------------------------------
+
+struct Answer {
+  enum class Outcome : uint8_t {
+    kDone,
+    kExpired,    // nothing was done
+    kMinority,   // the same; the leader hears fewer than half of the members
+    kNotStored,  // a member is absent, and the decision store cannot take the removal
+    kLast = kNotStored,
+  };
+
+  uint64_t cookie = 0;
+  Outcome outcome = Outcome::kDone;
+  Version clock = 0;  // the leader's
+
+  static auto fields(auto& m) { return std::tie(m.cookie, m.outcome, m.clock); }
+};
+
+using ToNode = std::variant<FreeOrder, Answer>;
+
+}  // namespace obj::directory::deletes

@@ -1,0 +1,179 @@
+// SPDX-License-Identifier: Apache-2.0
+// directory/member_messages.hh -- the messages of Topic::kMembers, by which a node joins the
+// leader. See docs/internals/leader.md.
+//
+//   node                          leader
+//   Hello ----------------------->
+//         <----------------------- Welcome, Absence..., the removals that it owes, Proceed
+//   its inventory, Ready -------->
+//         <----------------------- Admitted
+#pragma once
+
+#include <cstddef>
+#include <cstdint>
+#include <tuple>
+#include <variant>
+#include <vector>
+
+#include "directory/location.hh"
+#include "directory/tombstone.hh"
+
+namespace obj::directory {
+
+// Which of a returning node's objects may have been deleted without a removal that says so.
+enum class Doubt : uint8_t { kNone, kPulledCopies, kAll, kLast = kAll };
+
+namespace membership {
+
+// Of each list in one message.
+inline constexpr size_t kListMax = 1024;
+
+// ---- from a node --------------------------------------------------------------------------------
+
+struct Hello {
+  uint64_t store = 0;  // the decision store of which it last was a member; 0: none
+  bool has_records = false;
+  bool has_standby = false;  // it can look objects up without the leader
+
+  static auto fields(auto& m) { return std::tie(m.store, m.has_records, m.has_standby); }
+};
+
+// Follows the reports of all that the node holds, and comes again when the flag changes.
+struct Ready {
+  bool has_hidden_copies = false;  // storage is away, or it withholds objects
+
+  static auto fields(auto& m) { return std::tie(m.has_hidden_copies); }
+};
+
+// Answers Flush, behind the node's pending reports and subscriptions.
+struct Flushed {
+  uint64_t round = 0;
+
+  static auto fields(auto& m) { return std::tie(m.round); }
+};
+
+// The node has evicted a copy that others read by ticket, so it cannot name them to a delete.
+struct FlushWanted {
+  static auto fields(auto& /*m*/) { return std::tie(); }
+};
+
+// The leader echoes it. The node's puts up to this one then precede all later removals.
+struct Ping {
+  Version last_put = 0;
+
+  static auto fields(auto& m) { return std::tie(m.last_put); }
+};
+
+struct Goodbye {
+  bool is_leaving = false;  // for good
+
+  static auto fields(auto& m) { return std::tie(m.is_leaving); }
+};
+
+struct Forget {
+  uint64_t cookie = 0;
+  NodeId node = kNoNode;
+
+  static auto fields(auto& m) { return std::tie(m.cookie, m.node); }
+};
+
+// Does another member have these puts?
+struct Confirm {
+  uint64_t cookie = 0;
+  std::vector<PutName> puts{};
+
+  bool is_valid() const { return puts.size() <= kListMax; }
+  static auto fields(auto& m) { return std::tie(m.cookie, m.puts); }
+};
+
+// What a journal of release 0.1 says of a node.
+struct InheritedMember {
+  NodeId node = kNoNode;
+  bool is_written_off = false;
+
+  bool is_valid() const { return node != kNoNode; }
+  static auto fields(auto& m) { return std::tie(m.node, m.is_written_off); }
+};
+
+// A page of such a journal. The node sends them before its Hello, each after the last one's More.
+struct Inherited {
+  std::vector<InheritedMember> members{};
+  std::vector<Tombstone> tombstones{};
+
+  static auto fields(auto& m) { return std::tie(m.members, m.tombstones); }
+};
+
+using ToLeader =
+    std::variant<Hello, Ready, Flushed, FlushWanted, Ping, Goodbye, Forget, Confirm, Inherited>;
+
+// ---- from the leader ----------------------------------------------------------------------------
+
+// The node forgets which members were absent.
+struct Welcome {
+  Version clock = 0;  // the leader's, after the Hello had arrived
+
+  static auto fields(auto& m) { return std::tie(m.clock); }
+};
+
+// An absent member may hold deleted objects, so no node reads from it.
+struct Absence {
+  NodeId node = kNoNode;
+  bool is_absent = false;
+
+  static auto fields(auto& m) { return std::tie(m.node, m.is_absent); }
+};
+
+// The node has applied the removals that it owed, and may report its objects.
+struct Proceed {
+  Doubt doubt = Doubt::kNone;
+
+  static auto fields(auto& m) { return std::tie(m.doubt); }
+};
+
+struct Admitted {
+  static auto fields(auto& /*m*/) { return std::tie(); }
+};
+
+struct Flush {
+  uint64_t round = 0;
+
+  static auto fields(auto& m) { return std::tie(m.round); }
+};
+
+// Answers a Goodbye that leaves.
+struct Left {
+  static auto fields(auto& /*m*/) { return std::tie(); }
+};
+
+struct Forgotten {
+  enum class Outcome : uint8_t { kDone, kUnknown, kAlive, kNotStored, kLast = kNotStored };
+
+  uint64_t cookie = 0;
+  Outcome outcome = Outcome::kDone;
+
+  static auto fields(auto& m) { return std::tie(m.cookie, m.outcome); }
+};
+
+struct Confirmed {
+  uint64_t cookie = 0;
+  std::vector<uint8_t> answers{};  // 1 or 0 for each put
+
+  static auto fields(auto& m) { return std::tie(m.cookie, m.answers); }
+};
+
+struct More {
+  static auto fields(auto& /*m*/) { return std::tie(); }
+};
+
+// For the status: the removals that the leader stores for absent members.
+struct Owed {
+  uint64_t removals = 0;
+
+  static auto fields(auto& m) { return std::tie(m.removals); }
+};
+
+using ToNode = std::variant<Welcome, Absence, Proceed, Admitted, Flush, Ping, Left, Forgotten,
+                            Confirmed, More, Owed>;
+
+}  // namespace membership
+}  // namespace obj::directory

@@ -1,0 +1,466 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "directory/server/member_service.hh"
+
+#include <algorithm>
+#include <variant>
+
+#include "base/fields.hh"
+#include "base/log.hh"
+
+namespace obj::directory {
+namespace {
+
+constexpr uint64_t kMemberNsPerMs = 1'000'000;
+
+bool is_expected(const Members::Entry& entry) {
+  return !entry.is_linked() && !entry.record.is_absent;
+}
+
+bool is_joining(const Members::Entry& entry) {
+  return entry.is_awaited() && entry.stage < MemberStage::kClearing;
+}
+
+}  // namespace
+
+void MemberService::on_epoch() {
+  members_ = {};
+  queues_.clear();
+  rounds_ = {};
+  links_.clear();
+  pending_.clear();
+  mail_.clear();
+  replies_.clear();
+  expected_ = joining_ = 0;
+  needed_round_ = absence_change_ = inherited_until_ns_ = told_owed_ = 0;
+  for (const MemberRecord& record :
+       state_.decisions().load<MemberRecord>(DecisionTable::kMembers)) {
+    members_.change(record.node, [&](Members::Entry& entry) {
+      entry.record = record;
+      entry.absent_since_ns = state_.now_ns();
+      if (is_expected(entry)) expected_++;
+    });
+  }
+  count_unaccounted();
+}
+
+// Adds the member if it is new. Returns the store's change, or 0 if its record is the same.
+template <class Change>
+uint64_t MemberService::update(NodeId node, Change&& change) {
+  const bool is_new = !members_.is_member(node);
+  uint64_t stored = 0;
+  members_.change(node, [&](Members::Entry& entry) {
+    const MemberRecord before = entry.record;
+    if (is_new) entry.absent_since_ns = state_.now_ns();
+    if (!is_new && is_expected(entry)) expected_--;
+    if (is_joining(entry)) joining_--;
+    change(entry);
+    if (is_expected(entry)) expected_++;
+    if (is_joining(entry)) joining_++;
+    if (is_new || entry.record != before) {
+      stored = state_.decisions().put(DecisionTable::kMembers, decision_key(node), entry.record);
+    }
+    if (entry.record.is_absent == before.is_absent) return;
+    tell_all(membership::Absence{node, entry.record.is_absent});
+    if (!entry.record.is_absent) return;
+    needed_round_ = rounds_.want();
+    absence_change_ = stored;
+  });
+  return stored;
+}
+
+// ---- for deletes --------------------------------------------------------------------------------
+
+bool MemberService::may_delete() {
+  if (expected_ > 0) return false;
+  if (std::exchange(owes_round_, false)) needed_round_ = rounds_.want();
+  return rounds_.has_passed(needed_round_);
+}
+
+uint64_t MemberService::flush() { return joining_ > 0 ? 0 : rounds_.want(); }
+
+uint64_t MemberService::owe(NodeId node, const Tombstone& tombstone) {
+  const Members::Entry* const entry = members_.find(node);
+  if (entry == nullptr || entry->record.is_written_off) return absence_change_;
+  const uint64_t change = removals_.owe(node, tombstone);
+  if (removals_.owed_count() <= state_.options().tombstones_max) return change;
+  const auto most = std::ranges::max_element(removals_.owed(), {}, [](const auto& each) {
+    return each.first == kNoNode ? 0 : each.second.size();
+  });
+  return std::max(change, write_off(most->first, "it owes more removals than tombstones_max"));
+}
+
+void MemberService::settle(NodeId node, const Tombstone& tombstone) {
+  const uint64_t change = removals_.settle(node, tombstone);
+  if (change != 0) links_.at(node).change = change;
+}
+
+// The record comes first, so that no epoch finds the member without both.
+uint64_t MemberService::write_off(NodeId node, const char* why) {
+  log::warn("member_written_off",
+            {{"node", node},
+             {"why", why},
+             {"note", "if it returns, it withholds the objects that no other node confirms"}});
+  const uint64_t change =
+      update(node, [](Members::Entry& entry) { entry.record.is_written_off = true; });
+  absence_change_ = std::max(absence_change_, change);
+  removals_.settle_all(node);
+  return change;
+}
+
+// ---- joining ------------------------------------------------------------------------------------
+
+bool MemberService::on_message(NodeId from, std::span<const std::byte> message) {
+  const auto batch = decode_batch<membership::ToLeader>(message);
+  if (!batch) return false;
+  for (const membership::ToLeader& each : *batch) {
+    // The rest of an earlier connection may precede the Hello.
+    const bool is_greeting = std::holds_alternative<membership::Hello>(each) ||
+                             std::holds_alternative<membership::Inherited>(each);
+    if (is_greeting == (queues_.find(from) != nullptr)) continue;
+    std::visit([&](const auto& decoded) { take(from, decoded); }, each);
+  }
+  return true;
+}
+
+void MemberService::take(NodeId from, const membership::Hello& hello) {
+  const bool is_new = !members_.is_member(from);
+  if (is_new && members_.all().size() >= kMembersMax) {
+    return state_.expel(from, "too many members; remove dead ones with objctl forget");
+  }
+  has_standby_ = has_standby_ || hello.has_standby;
+  // It has left or was forgotten, so nobody knows which deletes it has missed.
+  const bool was_removed = is_new && hello.store == state_.decisions().epoch()->store;
+  const uint64_t change = update(from, [&](Members::Entry& entry) {
+    entry.stage = MemberStage::kOwing;
+    if (was_removed) entry.record.is_absent = entry.record.is_written_off = true;
+  });
+  queues_.open(from);
+  tell(from, membership::Welcome{state_.clock().now()});
+  tell(from, membership::Owed{told_owed_});
+  for (const NodeId node : members_.irregular()) {
+    if (members_.is_absent(node)) tell(from, membership::Absence{node, true});
+  }
+  Link& link = links_[from];
+  queue_missed_removals(from, link);
+  link.incarnation = state_.node(from).info.node.incarnation;
+  link.has_records = hello.has_records;
+  link.orders = queues_.find(from)->end();
+  link.change = std::max(link.change, change);
+  link.ping = link.applied = 0;
+  link.moved_ns = state_.now_ns();
+  pending_.insert(from);
+  count_unaccounted();
+}
+
+// The recent removals also reach what the member put or pulled and could not report.
+void MemberService::queue_missed_removals(NodeId node, Link& link) {
+  const Members::Entry& entry = *members_.find(node);
+  for (const auto& [debtor, owed] : removals_.owed()) {
+    if (debtor != node && (debtor != kNoNode || !entry.record.owes_inherited)) continue;
+    for (const auto& [key, tombstone] : owed) queues_.add(node, {{.tombstone = tombstone}});
+  }
+  if (!entry.record.is_absent) {
+    link.may_have_missed = false;
+    return;
+  }
+  // It was silent before the leader noticed. Only the same process knows when it made its puts.
+  const bool is_same = link.incarnation == state_.node(node).info.node.incarnation;
+  const uint64_t silence_ns = is_same ? 2 * kMemberNsPerMs * state_.options().lease_ms : 0;
+  const uint64_t from_ns = entry.absent_since_ns - std::min(entry.absent_since_ns, silence_ns);
+  link.may_have_missed = link.may_have_missed || removals_.forgotten_ns() > from_ns;
+  for (const Removals::Recent& each : removals_.recent()) {
+    if (each.number <= link.heard_of || each.decided_ns < from_ns || each.asker == node) continue;
+    queues_.add(node, {{.tombstone = each.tombstone}});
+  }
+}
+
+void MemberService::take(NodeId from, const membership::Ready& ready) {
+  const MemberStage stage = members_.find(from)->stage;
+  if (stage < MemberStage::kListing) return;
+  update(from, [&](Members::Entry& entry) {
+    entry.stage = std::max(stage, MemberStage::kClearing);
+    entry.are_copies_known = !ready.has_hidden_copies;
+    entry.held = decltype(entry.held)(0, entry.held.hash_function());
+  });
+  if (stage != MemberStage::kListing) return;
+  links_.at(from).orders = queues_.find(from)->end();
+  pending_.insert(from);
+  count_unaccounted();
+}
+
+// True: the link waits for nothing more.
+bool MemberService::advance(NodeId node, Link& link) {
+  const Members::Entry& entry = *members_.find(node);
+  const OrderQueues::Queue& queue = *queues_.find(node);
+  if (queue.applied < link.orders || !is_stored_or_failing(link.change)) return false;
+  if (entry.stage == MemberStage::kOwing) {
+    if (link.has_records && expected_ > 0 && inherited_until_ns_ != 0) return false;
+    Doubt doubt = link.may_have_missed ? Doubt::kPulledCopies : Doubt::kNone;
+    if (entry.record.is_written_off) doubt = Doubt::kAll;
+    tell(node, membership::Proceed{doubt});
+    update(node, [](Members::Entry& changed) { changed.stage = MemberStage::kListing; });
+  }
+  if (entry.stage == MemberStage::kClearing) admit(node, link);
+  if (entry.stage != MemberStage::kPresent || link.ping == 0) return true;
+  // The echo must not overtake an order that is older than the puts that it confirms.
+  if (queue.has_unsent()) return false;
+  link.heard_of = removals_.last_number();
+  tell(node, membership::Ping{std::exchange(link.ping, 0)});
+  return true;
+}
+
+void MemberService::admit(NodeId node, Link& link) {
+  if (members_.is_absent(node)) log::info("member_present", {{"node", node}});
+  update(node, [](Members::Entry& entry) {
+    entry.stage = MemberStage::kPresent;
+    entry.record = {.node = entry.record.node, .owes_inherited = entry.record.owes_inherited};
+  });
+  link.may_have_missed = false;
+  link.heard_of = removals_.last_number();
+  tell(node, membership::Admitted{});
+}
+
+// A sole directory whose disk has failed goes on. It fails only the deletes that it cannot store.
+bool MemberService::is_stored_or_failing(uint64_t change) const {
+  const DecisionStore& store = state_.decisions().store();
+  return state_.decisions().is_stored(change) || (!store.is_elected() && !store.trouble().empty());
+}
+
+// Every such journal names all members, but only some have the tombstones.
+void MemberService::take(NodeId from, const membership::Inherited& page) {
+  if (inherited_until_ns_ == 0) {
+    inherited_until_ns_ = state_.now_ns() + kMemberNsPerMs * state_.options().loss_timeout_ms;
+  }
+  for (const membership::InheritedMember& member : page.members) {
+    const Members::Entry* const known = members_.find(member.node);
+    if (known == nullptr ? members_.all().size() >= kMembersMax : known->is_linked()) continue;
+    update(member.node, [&](Members::Entry& entry) {
+      entry.record.is_written_off = entry.record.is_written_off || member.is_written_off;
+    });
+  }
+  uint64_t change = 0;
+  for (const auto& [node, entry] : members_.all()) {
+    if (page.tombstones.empty()) break;
+    update(node, [](Members::Entry& changed) { changed.record.owes_inherited = true; });
+    if (!entry.is_linked()) continue;
+    for (const Tombstone& each : page.tombstones) queues_.add(node, {{.tombstone = each}});
+    links_.at(node).orders = queues_.find(node)->end();
+  }
+  for (const Tombstone& each : page.tombstones) {
+    change = removals_.owe(kNoNode, each);
+    state_.delete_up_to(each);
+  }
+  replies_.push_back({from, membership::More{}, change});
+  count_unaccounted();
+}
+
+// ---- other messages -----------------------------------------------------------------------------
+
+void MemberService::take(NodeId from, const membership::Flushed& flushed) {
+  rounds_.on_flushed(from, flushed.round);
+  links_.at(from).moved_ns = state_.now_ns();
+}
+
+void MemberService::take(NodeId /*from*/, const membership::FlushWanted& /*wanted*/) {
+  owes_round_ = true;
+}
+
+void MemberService::take(NodeId from, const membership::Ping& ping) {
+  links_.at(from).ping = ping.last_put;
+  pending_.insert(from);
+}
+
+void MemberService::take(NodeId from, const membership::Confirm& confirm) {
+  membership::Confirmed answer{.cookie = confirm.cookie};
+  for (const PutName& put : confirm.puts) {
+    bool is_held = false;
+    state_.for_each_put(put.id, [&](NodeId holder, Version version, const Copy& copy) {
+      // An absent member that lists its copies again may have the same doubt.
+      const bool is_trusted = copy.state != CopyState::kPartial && !members_.is_absent(holder);
+      is_held = is_held || (holder != from && version == put.version && is_trusted);
+    });
+    for (const NodeId node : members_.irregular()) {
+      const auto& held = members_.find(node)->held;
+      const auto found = held.find(put.id);
+      is_held = is_held || (found != held.end() && found->second == put.version);
+    }
+    answer.answers.push_back(is_held ? 1 : 0);
+  }
+  tell(from, answer);
+}
+
+// ---- going --------------------------------------------------------------------------------------
+
+void MemberService::on_disconnected(NodeId node) {
+  std::erase_if(replies_, [node](const Reply& reply) { return reply.node == node; });
+  mail_.erase(node);
+  if (queues_.find(node) == nullptr) return;
+  if (!members_.is_absent(node)) {
+    log::warn("member_absent", {{"node", node}, {"why", "its connection has ended"}});
+  }
+  mark_absent(node);
+}
+
+void MemberService::mark_absent(NodeId node) {
+  update(node, [&](Members::Entry& entry) {
+    if (!entry.record.is_absent && entry.is_linked()) entry.absent_since_ns = state_.now_ns();
+    entry.stage = MemberStage::kAway;
+    entry.record.is_absent = true;
+  });
+  unlink(node);
+  count_unaccounted();
+}
+
+void MemberService::unlink(NodeId node) {
+  rounds_.stop_awaiting(node);
+  pending_.erase(node);
+  events_.on_unlinked(node, queues_.close(node));
+}
+
+void MemberService::take(NodeId from, const membership::Goodbye& goodbye) {
+  log::info(goodbye.is_leaving ? "member_left" : "member_stopped", {{"node", from}});
+  mark_absent(from);
+  if (goodbye.is_leaving) replies_.push_back({from, membership::Left{}, remove(from)});
+}
+
+void MemberService::take(NodeId from, const membership::Forget& forget) {
+  using enum membership::Forgotten::Outcome;
+  membership::Forgotten answer{.cookie = forget.cookie};
+  uint64_t change = 0;
+  if (state_.is_alive(forget.node)) {
+    answer.outcome = kAlive;
+  } else if (members_.is_member(forget.node)) {
+    log::warn("member_forgotten", {{"node", forget.node}, {"by", from}});
+    mark_absent(forget.node);
+    change = remove(forget.node);
+    state_.forget_node(forget.node);
+  } else if (!state_.forget_node(forget.node)) {
+    answer.outcome = kUnknown;
+  }
+  replies_.push_back({from, answer, change});
+}
+
+// The nodes go on refusing it as a source until it is admitted again, or they join anew.
+// REQUIRES: it is absent and away.
+uint64_t MemberService::remove(NodeId node) {
+  members_.erase(node);
+  links_.erase(node);
+  absence_change_ = state_.decisions().erase(DecisionTable::kMembers, decision_key(node));
+  removals_.settle_all(node);
+  count_unaccounted();
+  events_.on_removed(node);
+  return absence_change_;
+}
+
+// ---- steps --------------------------------------------------------------------------------------
+
+void MemberService::step(uint64_t now_ns) {
+  if (!state_.is_leading()) return;
+  if (now_ns >= maintain_ns_) maintain();
+  std::erase_if(pending_, [this](NodeId node) { return advance(node, links_.at(node)); });
+  std::erase_if(replies_, [this](Reply& reply) {
+    if (!is_stored_or_failing(reply.change)) return false;
+    auto* const forgotten = std::get_if<membership::Forgotten>(&reply.message);
+    if (forgotten != nullptr && !state_.decisions().is_stored(reply.change)) {
+      forgotten->outcome = membership::Forgotten::Outcome::kNotStored;
+    }
+    tell(reply.node, reply.message);
+    return true;
+  });
+  const uint64_t lead_ns = state_.clock().now() - now_ns;
+  if (static_cast<int64_t>(lead_ns - clock_lead_ns_) > int64_t{kClockToleranceNs}) {
+    clock_lead_ns_ = lead_ns;
+    rounds_.want();
+  }
+  if (now_ns >= rounds_.next_deadline_ns()) {
+    rounds_.begin(members_, now_ns, [&](NodeId node, uint64_t round) {
+      links_.at(node).moved_ns = now_ns;
+      tell(node, membership::Flush{round});
+    });
+  }
+  for (auto& [node, batch] : std::exchange(mail_, {})) {
+    for (const ByteWriter& part : batch.take()) channel_.send(node, Topic::kMembers, part.bytes());
+  }
+  queues_.send();
+}
+
+uint64_t MemberService::next_deadline_ns() const {
+  if (!mail_.empty() || queues_.has_work()) return 0;
+  const bool waits = !members_.irregular().empty() || !pending_.empty();
+  return std::min(rounds_.next_deadline_ns(), waits ? maintain_ns_ : kForeverNs);
+}
+
+void MemberService::maintain() {
+  const uint64_t now_ns = state_.now_ns();
+  maintain_ns_ = now_ns + kMaintainEveryNs;
+  bool is_any_absent = false;
+  bool is_inherited_owed = false;
+  for (const auto& [node, entry] : members_.all()) {
+    review(node, entry);
+    is_any_absent = is_any_absent || entry.record.is_absent;
+    is_inherited_owed = is_inherited_owed || entry.record.owes_inherited;
+  }
+  if (!is_inherited_owed) removals_.settle_all(kNoNode);
+  // Long enough for a late report, and for a member whose silence has not been noticed yet.
+  const uint64_t keep_ns = 4 * kMemberNsPerMs * state_.options().lease_ms;
+  if (!is_any_absent) removals_.forget_before(now_ns - std::min(now_ns, keep_ns));
+  if (std::exchange(told_owed_, removals_.owed_count()) != removals_.owed_count()) {
+    tell_all(membership::Owed{told_owed_});
+  }
+  count_unaccounted();
+}
+
+void MemberService::review(NodeId node, const Members::Entry& entry) {
+  const uint64_t now_ns = state_.now_ns();
+  const uint64_t away_ns = now_ns - entry.absent_since_ns;
+  const DirectoryOptions& options = state_.options();
+  if (entry.is_linked()) {
+    expel_if_stalled(node, links_.at(node));
+    if (entry.record.owes_inherited && queues_.find(node)->items.empty()) {
+      update(node, [](Members::Entry& changed) { changed.record.owes_inherited = false; });
+    }
+  } else if (is_expected(entry)) {
+    const bool may_come = state_.is_alive(node) ? away_ns < kMemberNsPerMs * options.loss_timeout_ms
+                                                : state_.is_in_grace() || state_.nodes_alive() == 0;
+    if (may_come || now_ns < inherited_until_ns_) return;
+    log::warn("member_absent", {{"node", node}, {"why", "it has not joined this leader"}});
+    mark_absent(node);
+  } else if (!entry.record.is_lost && state_.is_lost(node) && members_.hears_majority()) {
+    update(node, [](Members::Entry& changed) { changed.record.is_lost = true; });
+  } else if (!entry.record.is_written_off && removals_.owed().contains(node) &&
+             away_ns / (1000 * kMemberNsPerMs) >= options.tombstone_retention_s) {
+    write_off(node, "it has been absent for tombstone_retention_s");
+  }
+}
+
+// Its heartbeats pass, but it holds up deletes.
+void MemberService::expel_if_stalled(NodeId node, Link& link) {
+  const OrderQueues::Queue& queue = *queues_.find(node);
+  const bool is_awaited = !queue.items.empty() || rounds_.awaited().contains(node);
+  if (!is_awaited || std::exchange(link.applied, queue.applied) != queue.applied) {
+    link.moved_ns = state_.now_ns();
+  }
+  if (state_.now_ns() - link.moved_ns >= kMemberNsPerMs * state_.options().inventory_stall_ms) {
+    state_.expel(node, "it does not acknowledge the leader's orders");
+  }
+}
+
+// Members that may hold objects of which the leader has not heard.
+void MemberService::count_unaccounted() {
+  const uint64_t loss_ns = kMemberNsPerMs * state_.options().loss_timeout_ms;
+  const auto may_return = [&](NodeId node) {
+    const Members::Entry& entry = *members_.find(node);
+    return members_.holds_unknown(node) && entry.stage < MemberStage::kClearing &&
+           !entry.record.is_lost && state_.now_ns() - entry.absent_since_ns < loss_ns;
+  };
+  state_.set_awaits_members(expected_ + joining_ > 0 ||
+                            std::ranges::any_of(members_.irregular(), may_return));
+}
+
+void MemberService::tell_all(const membership::ToNode& message) {
+  for (const auto& [node, entry] : members_.all()) {
+    if (entry.is_linked()) tell(node, message);
+  }
+}
+
+}  // namespace obj::directory

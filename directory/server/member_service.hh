@@ -1,0 +1,145 @@
+// SPDX-License-Identifier: Apache-2.0
+// directory/server/member_service.hh -- the leader's side of Topic::kMembers: nodes join, fall
+// absent, leave and are forgotten. See docs/internals/leader.md.
+#pragma once
+
+#include <cstddef>
+#include <cstdint>
+#include <functional>
+#include <map>
+#include <set>
+#include <span>
+#include <utility>
+#include <vector>
+#include <deque>
+
+#include "directory/member_messages.hh"
+#include "directory/server/directory_service.hh"
+#include "directory/server/directory_state.hh"
+#include "directory/server/flush_rounds.hh"
+#include "directory/server/order_queues.hh"
+#include "directory/topic_batch.hh"
+
+namespace obj::directory {
+
+// Lifetime: `state` and `channel` must outlive it.  Threads: the reactor thread.
+class MemberService : public DirectoryService {
+ public:
+  struct Events {
+    // The member's connection has ended with these orders unacknowledged.
+    std::function<void(NodeId, const std::deque<OrderQueues::Item>&)> on_unlinked;
+    std::function<void(NodeId)> on_removed;
+  };
+
+  MemberService(DirectoryState& state, NodeChannel& channel, Events events)
+      : state_(state),
+        members_(state.members()),
+        removals_(state.removals()),
+        channel_(channel),
+        events_(std::move(events)),
+        queues_(channel) {}
+
+  // ---- for deletes -----------------------------------------------------------------------------
+
+  OrderQueues& queues() { return queues_; }
+  // Every member is connected or known to all others as absent, and the leader knows of all
+  // copies that were read from the absent ones. Otherwise it sees to that.
+  bool may_delete();
+  // A round whose end shows every put that has returned by now. 0: a member is still joining.
+  uint64_t flush();
+  bool is_flushed(uint64_t round) const { return rounds_.has_passed(round); }
+  // Nodes that do not reach this directory may be serving each other.
+  bool is_minority() const { return has_standby_ && !members_.hears_half(); }
+  // The change of the store that recorded the last absence.
+  uint64_t absence_change() const { return absence_change_; }
+  // Stores the removal for the member, or writes the member off. Returns the store's change.
+  uint64_t owe(NodeId node, const Tombstone& tombstone);
+  // The member has durably applied it.
+  void settle(NodeId node, const Tombstone& tombstone);
+
+  // DirectoryService.
+  bool on_message(NodeId from, std::span<const std::byte> message) override;
+  void on_connected(const NodeRef& node) override { on_disconnected(node.node); }
+  void on_disconnected(NodeId node) override;
+  void on_epoch() override;
+  void step(uint64_t now_ns) override;
+  uint64_t next_deadline_ns() const override;
+
+ private:
+  static constexpr size_t kMembersMax = size_t{1} << 16;
+  static constexpr uint64_t kMaintainEveryNs = 50'000'000;
+  // A flush spreads a greater jump of the cluster's clock to the members that are idle.
+  static constexpr uint64_t kClockToleranceNs = 10'000'000;
+
+  // What this epoch knows of a member's latest connection.
+  struct Link {
+    uint64_t incarnation = 0;
+    bool has_records = false;
+    bool may_have_missed = true;  // removals that the leader did not keep
+    uint64_t orders = 0;          // that it must have applied for its next stage
+    uint64_t change = 0;          // of the store that must be durable for its next stage
+    uint64_t heard_of = 0;        // the last of the recent removals that needs no repeating
+    Version ping = 0;             // that waits for its echo
+    // For noticing that it makes no progress.
+    uint64_t applied = 0;
+    uint64_t moved_ns = 0;
+  };
+  // An answer that waits for the store.
+  struct Reply {
+    NodeId node;
+    membership::ToNode message;
+    uint64_t change;
+  };
+
+  void take(NodeId from, const membership::Hello& hello);
+  void take(NodeId from, const membership::Inherited& page);
+  void take(NodeId from, const membership::Ready& ready);
+  void take(NodeId from, const membership::Flushed& flushed);
+  void take(NodeId from, const membership::FlushWanted& wanted);
+  void take(NodeId from, const membership::Ping& ping);
+  void take(NodeId from, const membership::Goodbye& goodbye);
+  void take(NodeId from, const membership::Forget& forget);
+  void take(NodeId from, const membership::Confirm& confirm);
+
+  template <class Change>
+  uint64_t update(NodeId node, Change&& change);
+  void queue_missed_removals(NodeId node, Link& link);
+  void mark_absent(NodeId node);
+  void unlink(NodeId node);
+  uint64_t remove(NodeId node);
+  uint64_t write_off(NodeId node, const char* why);
+  bool advance(NodeId node, Link& link);
+  void admit(NodeId node, Link& link);
+  void maintain();
+  void review(NodeId node, const Members::Entry& entry);
+  void expel_if_stalled(NodeId node, Link& link);
+  void count_unaccounted();
+  bool is_stored_or_failing(uint64_t change) const;
+  void tell(NodeId node, const membership::ToNode& message) { mail_[node].add(message); }
+  void tell_all(const membership::ToNode& message);
+
+  DirectoryState& state_;
+  Members& members_;
+  Removals& removals_;
+  NodeChannel& channel_;
+  const Events events_;
+  OrderQueues queues_;
+  FlushRounds rounds_;
+  std::map<NodeId, Link> links_;
+  std::set<NodeId> pending_;  // whose links wait for something
+  std::map<NodeId, TopicBatch<membership::ToNode>> mail_;
+  std::vector<Reply> replies_;
+
+  size_t expected_ = 0;      // members that an earlier epoch left present, and that have not joined
+  size_t joining_ = 0;       // members that deletes wait for, and that have not listed their copies
+  bool owes_round_ = false;  // before the next delete, and no earlier
+  uint64_t needed_round_ = 0;  // by the next delete
+  uint64_t absence_change_ = 0;
+  bool has_standby_ = false;
+  uint64_t inherited_until_ns_ = 0;  // further journals of release 0.1 are waited for
+  uint64_t clock_lead_ns_ = 0;       // of the version clock over the monotonic one
+  uint64_t told_owed_ = 0;
+  uint64_t maintain_ns_ = 0;
+};
+
+}  // namespace obj::directory

@@ -1,0 +1,278 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "node/cluster/membership.hh"
+
+#include <algorithm>
+#include <string>
+#include <utility>
+#include <variant>
+
+#include "base/fields.hh"
+#include "base/log.hh"
+
+namespace obj {
+
+namespace membership = directory::membership;
+
+Membership::Membership(const ClusterParts& parts, directory::DirectoryClient& directory,
+                       UnconfirmedPolicy policy, Events events)
+    : parts_(parts),
+      directory_(directory),
+      events_(std::move(events)),
+      saved_clock_(parts.store.clock(), parts.machine_clock, parts.journal),
+      inherited_(parts.journal, parts.tombstones, parts.self.node),
+      review_(parts, std::bind_front(&Membership::confirm, this)),
+      now_ns_(parts.store.clock().now_ns()),
+      had_records_(has_hidden_copies()),
+      holds_inventory_(review_.is_starting()) {
+  review_.set_policy(policy);
+  directory_.listen(directory::Topic::kMembers, *this);
+  directory_.hold_inventory(holds_inventory_);
+  if (parts.journal == nullptr) return;
+  for (const JournalEntry& entry : parts.journal->load(JournalTable::kMembership)) {
+    record_ = decode_record<Record>(entry.value).value_or(Record());
+  }
+  if (record_.unconfirmed_from == 0) return;
+  parts.store.clock().observe(record_.unconfirmed_from);
+  puts_.add(record_.unconfirmed_from);
+  puts_.add(parts.store.clock().now());
+  puts_.note_time(now_ns_);
+}
+
+void Membership::step(uint64_t now_ns) {
+  now_ns_ = now_ns;
+  leader_clock_.advance(now_ns);
+  saved_clock_.step(now_ns);
+  review_.step(now_ns);
+  if (!directory_.has_leader()) stage_ = Stage::kAway;
+  if (holds_inventory_ && directory_.connected()) {
+    hold_until_ns_ = std::min(hold_until_ns_, now_ns + kHoldInventoryNs);
+  }
+  const bool is_reviewed = stage_ == Stage::kReviewing && review_.is_ready();
+  if (holds_inventory_ && (!review_.is_starting() || now_ns >= hold_until_ns_ || is_reviewed)) {
+    holds_inventory_ = false;
+    directory_.hold_inventory(false);
+  }
+  if (is_reviewed) {
+    stage_ = Stage::kListing;
+    directory_.report_to_leader();
+  }
+  if (is_reviewed || (stage_ >= Stage::kListing && has_hidden_copies() != told_hidden_))
+    send_ready();
+  if (now_ns >= ping_ns()) {
+    is_pinging_ = true;
+    send(membership::Ping{puts_.last()});
+  }
+  if (now_ns >= save_ns()) save({record_.store, puts_.first()});
+  while (!asked_.empty() && asked_.begin()->second.deadline_ns <= now_ns) {
+    asked_.extract(asked_.begin()).mapped().done(nullptr);
+  }
+}
+
+uint64_t Membership::next_deadline_ns() const {
+  if (stage_ == Stage::kReviewing && review_.is_ready()) return 0;
+  return std::min({review_.next_deadline_ns(), holds_inventory_ ? hold_until_ns_ : kForeverNs,
+                   ping_ns(), save_ns(),
+                   asked_.empty() ? kForeverNs : asked_.begin()->second.deadline_ns});
+}
+
+void Membership::send(const membership::ToLeader& message) {
+  directory_.send_to_leader(directory::Topic::kMembers, encode_message(message).bytes());
+}
+
+bool Membership::on_topic_message(size_t /*directory*/, std::span<const std::byte> message) {
+  const auto batch = decode_batch<membership::ToNode>(message);
+  if (!batch) return false;
+  for (const membership::ToNode& each : *batch) {
+    std::visit([this](const auto& decoded) { take(decoded); }, each);
+  }
+  return true;
+}
+
+// ---- joining ------------------------------------------------------------------------------------
+
+void Membership::on_directory_queried(size_t /*directory*/) {
+  stage_ = Stage::kAway;
+  is_pinging_ = wants_flush_ = false;
+  if (!directory_.has_leader() || is_stopping_) return;
+  stage_ = Stage::kGreeting;
+  pages_sent_ = 0;
+  greet();
+}
+
+void Membership::greet() {
+  if (pages_sent_ < inherited_.pages()) return send(inherited_.page(pages_sent_++));
+  hello_ns_ = parts_.store.clock().now_ns();
+  send(membership::Hello{.store = record_.store,
+                         .has_records = had_records_ && !was_admitted_,
+                         .has_standby = directory_.directory_count() > 1});
+}
+
+void Membership::take(const membership::More& /*more*/) {
+  if (stage_ == Stage::kGreeting) greet();
+}
+
+void Membership::take(const membership::Welcome& welcome) {
+  if (stage_ != Stage::kGreeting) return;
+  stage_ = Stage::kOwing;
+  hello_clock_ = welcome.clock;
+  // It runs on only from a time that was read after this message.
+  leader_clock_ = VersionClock(0, now_ns_);
+  leader_clock_.observe(welcome.clock);
+  directory_.forget_absences();
+  for (const auto& [cookie, question] : asked_) send(question.message);
+  events_.on_welcome();
+}
+
+void Membership::take(const membership::Absence& absence) {
+  directory_.set_absent(absence.node, absence.is_absent);
+}
+
+void Membership::take(const membership::Proceed& proceed) {
+  const std::optional<directory::Epoch> epoch = directory_.epoch();
+  if (stage_ != Stage::kOwing || !epoch) return;
+  stage_ = Stage::kReviewing;
+  if (record_.store != 0 && record_.store != epoch->store) {
+    log::warn("decision_store_changed",
+              {{"note", "the leader has forgotten which deletes absent nodes have missed"},
+               {"mend", "give the directory a state_directory that lasts, or keep etcd's data"}});
+  }
+  save({epoch->store, record_.unconfirmed_from});
+  directory::Doubt doubt = inherited_.is_doubted() ? directory::Doubt::kAll : proceed.doubt;
+  // A new process without records has only what its own clients have put, and pulled copies.
+  if (!had_records_ && !was_admitted_) doubt = std::min(doubt, directory::Doubt::kPulledCopies);
+  review_.on_heard(doubt);
+}
+
+bool Membership::has_hidden_copies() const {
+  return review_.withheld() > 0 || (parts_.storage != nullptr && !parts_.storage->are_all_open());
+}
+
+void Membership::send_ready() {
+  told_hidden_ = has_hidden_copies();
+  const ByteWriter ready = encode_message(membership::ToLeader(membership::Ready{told_hidden_}));
+  // The leader must not wait for the reports to hear that it lacks some.
+  if (told_hidden_ && stage_ == Stage::kAdmitted) {
+    directory_.send_to_leader(directory::Topic::kMembers, ready.bytes());
+  }
+  events_.on_flush();
+  directory_.send_after_reports(directory::Topic::kMembers, ready.bytes());
+}
+
+void Membership::take(const membership::Admitted& /*admitted*/) {
+  if (stage_ != Stage::kListing) return;
+  stage_ = Stage::kAdmitted;
+  was_admitted_ = true;
+  inherited_.erase();
+}
+
+// The leader does not count on the reports of a node that is still listing them.
+void Membership::take(const membership::Flush& flush) {
+  wants_flush_ = false;
+  const membership::ToLeader flushed = membership::Flushed{flush.round};
+  if (stage_ < Stage::kListing || (stage_ == Stage::kListing && directory_.is_listing())) {
+    return send(flushed);
+  }
+  events_.on_flush();
+  directory_.send_after_reports(directory::Topic::kMembers, encode_message(flushed).bytes());
+}
+
+void Membership::want_flush() {
+  if (is_welcome() && !std::exchange(wants_flush_, true)) send(membership::FlushWanted{});
+}
+
+void Membership::take(const membership::Owed& owed) { owed_removals_ = owed.removals; }
+
+// ---- puts that the leader has not confirmed -----------------------------------------------------
+
+// The leader's clock runs at least as fast as time, so the delete was decided no earlier than this.
+directory::Tombstone Membership::narrow(directory::Tombstone tombstone) const {
+  if (tombstone.names_put()) return tombstone;
+  constexpr uint64_t kDriftShift = 12;  // 244 parts in a million
+  uint64_t ago_ns = hello_clock_ - std::min(hello_clock_, tombstone.version);
+  ago_ns += ago_ns >> kDriftShift;
+  const uint64_t decided_ns = hello_ns_ - std::min(hello_ns_, ago_ns);
+  tombstone.version = std::min(tombstone.version, puts_.older_than(decided_ns));
+  return tombstone;
+}
+
+uint64_t Membership::ping_ns() const {
+  const bool may_ping = stage_ == Stage::kAdmitted && !is_pinging_ && !puts_.empty();
+  return may_ping ? puts_.first_ns() + kPingAfterNs : kForeverNs;
+}
+
+void Membership::take(const membership::Ping& echo) {
+  is_pinging_ = false;
+  puts_.confirm(echo.last_put);
+  save({record_.store, 0});
+}
+
+// After a crash, the journal tells the records that may be newer than a delete.
+uint64_t Membership::save_ns() const {
+  if (parts_.storage == nullptr || puts_.empty() || record_.unconfirmed_from != 0)
+    return kForeverNs;
+  return stage_ == Stage::kAdmitted ? puts_.first_ns() + 2 * kPingAfterNs : 0;
+}
+
+void Membership::save(const Record& record) {
+  if (std::exchange(record_, record) == record || parts_.journal == nullptr) return;
+  parts_.journal->put(JournalTable::kMembership, {}, encode_record(record).bytes());
+}
+
+// ---- going --------------------------------------------------------------------------------------
+
+void Membership::say_goodbye(bool is_leaving) {
+  is_stopping_ = true;
+  send(membership::Goodbye{is_leaving});
+  stage_ = Stage::kAway;
+}
+
+void Membership::take(const membership::Left& /*left*/) { has_left_ = true; }
+
+// ---- questions ----------------------------------------------------------------------------------
+
+// REQUIRES: the message has the cookie last_cookie_.
+void Membership::ask(const membership::ToLeader& message, uint64_t now_ns,
+                     std::function<void(const membership::ToNode*)> done) {
+  asked_[last_cookie_] = {message, now_ns + kAnswerNs, std::move(done)};
+  if (is_welcome()) send(message);
+}
+
+template <class Answer>
+void Membership::take(const Answer& answer) {
+  const membership::ToNode message = answer;
+  if (auto question = asked_.extract(answer.cookie)) question.mapped().done(&message);
+}
+
+void Membership::confirm(std::vector<directory::PutName> puts, ReturnReview::Confirmed done) {
+  const size_t count = puts.size();
+  ask(membership::Confirm{++last_cookie_, std::move(puts)}, now_ns_,
+      [count, done = std::move(done)](const membership::ToNode* message) {
+        const auto* const answer = std::get_if<membership::Confirmed>(message);
+        done(answer != nullptr && answer->answers.size() == count ? &answer->answers : nullptr);
+      });
+}
+
+void Membership::forget(directory::NodeId node, uint64_t now_ns, DoneCallback done) {
+  auto tell = [this, node, done = std::move(done)](const membership::ToNode* message) {
+    const auto fail = [&](ErrorCode code, const std::string& why) {
+      done(std::unexpected(Error{code, 0, "forget"}), why);
+    };
+    const std::string name = "node " + std::to_string(node);
+    const auto* const answer = std::get_if<membership::Forgotten>(message);
+    if (answer == nullptr) return fail(ErrorCode::kTimeout, directory_.why_no_leader());
+    using enum membership::Forgotten::Outcome;
+    switch (answer->outcome) {
+      case kDone: return done({}, "");
+      case kUnknown:
+        return fail(ErrorCode::kNotFound, name + " is no member: `objctl nodes` lists them");
+      case kAlive:
+        return fail(ErrorCode::kExists, name + " is alive: drain it and stop it, and it leaves");
+      case kNotStored:
+        return fail(ErrorCode::kSystem,
+                    "the directory cannot store that: check its state_directory and its log");
+    }
+  };
+  ask(membership::Forget{++last_cookie_, node}, now_ns, std::move(tell));
+}
+
+}  // namespace obj

@@ -1,0 +1,152 @@
+// SPDX-License-Identifier: Apache-2.0
+// node/cluster/membership.hh -- the node's side of Topic::kMembers: it joins each leader, answers
+// flushes, and says goodbye. See docs/internals/leader.md.
+#pragma once
+
+#include <cstddef>
+#include <cstdint>
+#include <functional>
+#include <map>
+#include <span>
+#include <tuple>
+#include <vector>
+
+#include "directory/client/directory_client.hh"
+#include "directory/member_messages.hh"
+#include "node/base/done_callback.hh"
+#include "node/cluster/cluster_parts.hh"
+#include "node/cluster/inherited_journal.hh"
+#include "node/cluster/return_review.hh"
+#include "node/cluster/saved_clock.hh"
+#include "node/cluster/unconfirmed_puts.hh"
+
+namespace obj {
+
+// Lifetime: the arguments must outlive it.  Threads: the reactor thread.
+class Membership : private directory::TopicListener {
+ public:
+  struct Events {
+    // A leader takes this node's requests from now on. Those of earlier connections are void.
+    std::function<void()> on_welcome;
+    // Pulls that go by a holder's answer must subscribe now.
+    std::function<void()> on_flush;
+  };
+
+  Membership(const ClusterParts& parts, directory::DirectoryClient& directory,
+             UnconfirmedPolicy policy, Events events);
+
+  bool is_idle() const {
+    return !holds_inventory_ && stage_ != Stage::kReviewing && puts_.empty() && asked_.empty() &&
+           review_.is_idle();
+  }
+  // Call it in each step, with a time that was read after the clients' requests.
+  void note_puts(uint64_t now_ns) {
+    if (puts_.has_new()) puts_.note_time(now_ns);
+  }
+  void step(uint64_t now_ns);
+  uint64_t next_deadline_ns() const;
+
+  bool is_welcome() const { return directory_.has_leader() && stage_ >= Stage::kOwing; }
+  bool is_admitted() const { return directory_.has_leader() && stage_ == Stage::kAdmitted; }
+  // The leader's clock shows at least this.
+  Version leader_clock() const { return leader_clock_.now(); }
+  void observe_leader(Version clock) { leader_clock_.observe(clock); }
+  // The part of a tombstone that covers no put that this node may have made after its delete.
+  directory::Tombstone narrow(directory::Tombstone tombstone) const;
+  UnconfirmedPuts& puts() { return puts_; }
+  // See membership::FlushWanted.
+  void want_flush();
+
+  // The node serves nobody any more. One that leaves is no member afterwards.
+  void say_goodbye(bool is_leaving);
+  bool has_left() const { return has_left_; }
+  // Removes a dead member. `done` is called once, never from inside this call.
+  void forget(directory::NodeId node, uint64_t now_ns, DoneCallback done);
+
+  ReturnReview& review() { return review_; }
+  // The removals that the leader stores for absent members.
+  uint64_t owed_removals() const { return owed_removals_; }
+
+ private:
+  // How long a standby waits for withheld records.
+  static constexpr uint64_t kHoldInventoryNs = 5'000'000'000;
+  // A put is confirmed this long after it, and noted in the journal if that takes twice as long.
+  static constexpr uint64_t kPingAfterNs = 250'000'000;
+  static constexpr uint64_t kAnswerNs = 5'000'000'000;
+
+  enum class Stage : uint8_t { kAway, kGreeting, kOwing, kReviewing, kListing, kAdmitted };
+
+  // What the journal keeps.
+  struct Record {
+    uint64_t store = 0;
+    Version unconfirmed_from = 0;  // 0: the leader has confirmed all puts, or is about to
+
+    static auto fields(auto& m) { return std::tie(m.store, m.unconfirmed_from); }
+    friend bool operator==(const Record&, const Record&) = default;
+  };
+  // A Forget or a Confirm. `done` gets null if no answer comes.
+  struct Question {
+    directory::membership::ToLeader message;
+    uint64_t deadline_ns = 0;
+    std::function<void(const directory::membership::ToNode*)> done;
+  };
+
+  // TopicListener.
+  bool on_topic_message(size_t directory, std::span<const std::byte> message) override;
+  void on_directory_queried(size_t directory) override;
+
+  void take(const directory::membership::More& more);
+  void take(const directory::membership::Welcome& welcome);
+  void take(const directory::membership::Absence& absence);
+  void take(const directory::membership::Proceed& proceed);
+  void take(const directory::membership::Admitted& admitted);
+  void take(const directory::membership::Flush& flush);
+  void take(const directory::membership::Ping& echo);
+  void take(const directory::membership::Left& left);
+  void take(const directory::membership::Owed& owed);
+  template <class Answer>
+  void take(const Answer& answer);
+
+  void greet();
+  void send_ready();
+  bool has_hidden_copies() const;
+  void ask(const directory::membership::ToLeader& message, uint64_t now_ns,
+           std::function<void(const directory::membership::ToNode*)> done);
+  void confirm(std::vector<directory::PutName> puts, ReturnReview::Confirmed done);
+  uint64_t ping_ns() const;
+  uint64_t save_ns() const;
+  void save(const Record& record);
+  void send(const directory::membership::ToLeader& message);
+
+  const ClusterParts parts_;
+  directory::DirectoryClient& directory_;
+  const Events events_;
+  SavedClock saved_clock_;
+  InheritedJournal inherited_;
+  ReturnReview review_;
+  UnconfirmedPuts puts_;
+  Record record_;
+
+  uint64_t now_ns_ = 0;
+  Stage stage_ = Stage::kAway;
+  size_t pages_sent_ = 0;
+  // When the Hello left, and the leader's clock after it had arrived.
+  uint64_t hello_ns_ = 0;
+  Version hello_clock_ = 0;
+  VersionClock leader_clock_;
+  bool is_pinging_ = false;
+  bool told_hidden_ = false;
+  bool wants_flush_ = false;
+
+  bool was_admitted_ = false;  // since the start
+  bool had_records_ = false;   // at the start
+  bool is_stopping_ = false;
+  bool has_left_ = false;
+  bool holds_inventory_ = false;
+  uint64_t hold_until_ns_ = kForeverNs;
+  uint64_t owed_removals_ = 0;
+  std::map<uint64_t, Question> asked_;  // by cookie, and so by deadline
+  uint64_t last_cookie_ = 0;
+};
+
+}  // namespace obj
