@@ -26,7 +26,13 @@ using NodeRef = SourceNode;
 // spilled one is in the holder's storage and not in its memory: it serves it from there. A shared
 // one is a record on storage that several nodes reach: any of them can, also when its writer is
 // dead.
-enum class CopyState : uint8_t { kPartial = 0, kSealed = 1, kSpilled = 2, kShared = 3 };
+enum class CopyState : uint8_t {
+  kPartial = 0,
+  kSealed = 1,
+  kSpilled = 2,
+  kShared = 3,
+  kLast = kShared
+};
 
 inline constexpr uint64_t kCopyGenerationMax = (uint64_t{1} << 48) - 1;
 // Of a spilled copy, which is in no slot; its generation is the origin of its put.
@@ -144,14 +150,15 @@ struct NodeLoad {
 };
 
 inline constexpr size_t kAddressBytesMax = 255;
-inline constexpr size_t kArenaInfoBytesMax = 512;
 
 struct NodeInfo {
   NodeRef node;
   std::string address;                // "host:port" for other nodes: 1..255 printable bytes
   uint64_t arena_bytes = 0;           // no copy lies beyond it
-  std::vector<std::byte> arena_info;  // the data plane's (remote keys); not looked at here
 
+  static auto fields(auto& m) {
+    return std::tie(m.node.node, m.node.incarnation, m.arena_bytes, m.address);
+  }
   friend bool operator==(const NodeInfo&, const NodeInfo&) = default;
 };
 

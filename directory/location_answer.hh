@@ -5,6 +5,7 @@
 #include <array>
 #include <cstdint>
 #include <span>
+#include <tuple>
 #include <vector>
 
 #include "directory/location.hh"
@@ -70,13 +71,14 @@ struct LocationChange {
   friend bool operator==(const LocationChange&, const LocationChange&) = default;
 };
 
-enum class NodeStatus : uint8_t { kAlive = 1, kDead = 2, kUnknown = 3 };
+enum class NodeStatus : uint8_t { kAlive = 1, kDead = 2, kUnknown = 3, kLast = kUnknown };
 
 struct NodeAnswer {
   NodeStatus status = NodeStatus::kUnknown;
   NodeInfo info;  // kUnknown: only the id
   NodeLoad load;
 
+  static auto fields(auto& m) { return std::tie(m.status, m.info, m.load.used_bytes, m.load.load); }
   friend bool operator==(const NodeAnswer&, const NodeAnswer&) = default;
 };
 

@@ -62,10 +62,7 @@ struct Served {
     fabric = std::move(*UcxFabric::create(fabric_options(1, "")));
     DirectoryClientOptions node;
     node.addresses = {directory->address()};
-    node.node = {.node = {1, 1},
-                 .address = "127.0.0.1:1",
-                 .arena_bytes = uint64_t{1} << 40,
-                 .arena_info = {}};
+    node.node = {.node = {1, 1}, .address = "127.0.0.1:1", .arena_bytes = uint64_t{1} << 40};
     node.cache_entries_max = 0;
     client = std::make_unique<DirectoryClient>(fabric->transport(Service::kDirectory), owner, node,
                                                1, monotonic_ns());

@@ -50,10 +50,8 @@ class Cluster {
   explicit Cluster(uint32_t nodes)
       : state({.rebuild_grace_ms = 0}, 42, 0, listener), sequences_(nodes + 1) {
     for (PeerId peer = 1; peer <= nodes; peer++) {
-      const NodeInfo info{.node = {peer, 1},
-                          .address = "127.0.0.1:1",
-                          .arena_bytes = uint64_t{1} << 40,
-                          .arena_info = {}};
+      const NodeInfo info{
+          .node = {peer, 1}, .address = "127.0.0.1:1", .arena_bytes = uint64_t{1} << 40};
       OBJ_CHECK(state.register_node(peer, info).has_value());
       OBJ_CHECK(state.begin_inventory(peer, ++sequences_[peer]).has_value());
       OBJ_CHECK(state.end_inventory(peer, ++sequences_[peer]).has_value());

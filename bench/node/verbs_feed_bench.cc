@@ -101,7 +101,7 @@ class Daemon final : IoDriver {
     options.seed = self.node;
     options.directory.addresses = {"directory"};
     options.directory.node = {
-        .node = self, .address = address_of(self), .arena_bytes = kArenaBytes, .arena_info = {}};
+        .node = self, .address = address_of(self), .arena_bytes = kArenaBytes};
     return options;
   }
 

@@ -197,7 +197,9 @@ class DirectoryClient : public MessageHandler {
   // None of them has an inventory under way, or much else to be told: there may be more.
   bool may_report_much() const;
   bool connected() const { return asked_ != nullptr && asked_->link().ready(); }
-  // Why it is not, as far as is known.
+  // The feature bits that all nodes and the queried directory have. A node uses no others.
+  uint64_t cluster_features() const { return connected() ? asked_->link().cluster_features() : 0; }
+  // Why it is not connected, as far as is known.
   const std::optional<Error>& trouble() const;
   std::vector<ReplicaStatus> replicas() const;
   uint64_t reports_refused() const { return reports_refused_; }
@@ -255,6 +257,11 @@ class DirectoryClient : public MessageHandler {
   bool take(Replica& from, const wire::Reported& message);
   bool take(Replica& from, const wire::PromoteOrders& message);
   bool take(Replica& from, const wire::TopicMessage& message);
+  static bool take(Replica& from, const wire::ClusterFeatures& message) {
+    from.link().on_cluster_features(message.features);
+    return true;
+  }
+  static bool take(Replica& /*from*/, const wire::Unknown& /*message*/) { return true; }
   // All else answers a question.
   template <class Answer>
   bool take(Replica& from, const Answer& answer) {

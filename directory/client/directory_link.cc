@@ -81,7 +81,7 @@ void DirectoryLink::on_up(uint64_t now_ns) {
   OBJ_CHECK(state_ == State::kDialling);
   now_ns_ = now_ns;
   state_ = State::kRegistering;
-  send(wire::encode_register(writer_, node_, options_.is_first));
+  send(wire::encode_register(writer_, node_, options_.is_first, options_.protocol));
 }
 
 bool DirectoryLink::on_registered(const wire::Registered& answer, uint64_t now_ns) {
@@ -90,8 +90,15 @@ bool DirectoryLink::on_registered(const wire::Registered& answer, uint64_t now_n
     fail({ErrorCode::kInvalid, 0, "directory: registered out of turn"});
     return false;
   }
-  switch (answer.status) {
+  const auto common = in_common(options_.protocol, answer.protocol);
+  switch (common ? answer.status : wire::RegisterStatus::kNoCommonVersion) {
     case wire::RegisterStatus::kAccepted: break;
+    case wire::RegisterStatus::kNoCommonVersion:
+      fail({ErrorCode::kVersion, 0,
+            answer.protocol.newest < options_.protocol.oldest
+                ? "directory: its release is too old for this node; upgrade the directory"
+                : "directory: its release is too new for this node; upgrade this node"});
+      return false;
     case wire::RegisterStatus::kOldIncarnation:
       say_outdated();
       fail({ErrorCode::kStale, 0,
@@ -110,6 +117,8 @@ bool DirectoryLink::on_registered(const wire::Registered& answer, uint64_t now_n
       return false;
   }
   state_ = State::kReady;
+  common_ = *common;
+  cluster_features_ = answer.cluster_features;
   said_outdated_ = false;
   heard_ns_ = now_ns;
   beat_every_ns_ = std::max<uint64_t>(to_ns(answer.lease_ms) / 4, 1'000'000);

@@ -32,6 +32,7 @@ struct LinkOptions {
   uint32_t redial_most_ms = 2000;
   // The node's. Each message carries its time, and it observes the directories'. Null: none.
   VersionClock* clock = nullptr;
+  Protocol protocol = wire::kDirectoryProtocol;
   bool is_first = true;  // of the node's list
 };
 
@@ -57,6 +58,9 @@ class DirectoryLink {
   void on_heard(uint64_t now_ns) { heard_ns_ = now_ns; }
   // False: refused, or out of turn; the link is down.
   bool on_registered(const wire::Registered& answer, uint64_t now_ns);
+  void on_cluster_features(uint64_t features) { cluster_features_ = features; }
+  // Those that all nodes and this directory have.
+  uint64_t cluster_features() const { return ready() ? cluster_features_ & common_.features : 0; }
   void on_down(const Error& why, uint64_t now_ns);
 
   // Queues a message. If that fails, the link is down. REQUIRES: is up.
@@ -101,6 +105,8 @@ class DirectoryLink {
   const NodeInfo node_;
   const uint64_t began_ns_;
 
+  Protocol common_;  // with the directory
+  uint64_t cluster_features_ = 0;
   State state_ = State::kDown;
   PeerId peer_ = 0;  // unless down
   bool lost_ = false;

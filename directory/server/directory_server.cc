@@ -63,6 +63,8 @@ DirectoryServer::DirectoryServer(MessageTransport& transport, const DirectoryOpt
                                                    each_service([node](DirectoryService& service) {
                                                      service.on_member_removed(node);
                                                    });
+                                                   features_.erase(node);
+                                                   announce_features();
                                                  }});
   auto deletes = std::make_unique<DeleteCoordinator>(state_, members);
   deletes_ = deletes.get();
@@ -90,6 +92,7 @@ void DirectoryServer::begin_epoch() {
     if (peer.is_node())
       drop(peer, {ErrorCode::kStale, 0, "the epoch has changed"}, log::Level::kDebug);
   }
+  features_.clear();
   DirectoryService& members = *services_.at(static_cast<size_t>(Topic::kMembers));
   members.on_epoch();
   each_service([&](DirectoryService& service) {
@@ -153,6 +156,22 @@ void DirectoryServer::tell_disconnected(NodeId node) {
   const std::optional<PeerId> peer = state_.peer_of(node);
   if (peer && find(*peer) != nullptr) return;
   each_service([node](DirectoryService& service) { service.on_disconnected(node); });
+  if (!state_.members().is_member(node)) features_.erase(node);
+  announce_features();
+}
+
+// An absent member counts, because it may return with its release. One that has not registered in
+// this epoch counts as having no features.
+void DirectoryServer::announce_features() {
+  const auto is_unknown = [this](const auto& member) { return !features_.contains(member.first); };
+  uint64_t all = features_.empty() ? 0 : UINT64_MAX;
+  for (auto each = features_.begin(); each != features_.end() && all != 0; ++each)
+    all &= each->second;
+  if (all != 0 && std::ranges::any_of(state_.members().all(), is_unknown)) all = 0;
+  if (std::exchange(cluster_features_, all) == all) return;
+  for (auto& [id, peer] : peers_) {
+    if (peer.is_node()) reply(peer, wire::encode_cluster_features(topic_writer_, all));
+  }
 }
 
 void DirectoryServer::on_change(PeerId subscriber, const LocationChange& change) {
@@ -241,6 +260,15 @@ bool DirectoryServer::handle(Peer& peer, std::span<const std::byte> bytes) {
 }
 
 bool DirectoryServer::take(Peer& peer, const wire::Register& message) {
+  if (!in_common(wire::kDirectoryProtocol, message.protocol)) {
+    reply(peer,
+          wire::encode_registered(writer_, {.status = wire::RegisterStatus::kNoCommonVersion}));
+    drop(peer,
+         {ErrorCode::kVersion, 0,
+          "the node's release is too old or too new for this directory; upgrade the older one"},
+         level_of_refusal(message.info.node.node, ErrorCode::kVersion));
+    return true;
+  }
   const auto registration = state_.register_node(peer.id, message.info, message.is_first);
   wire::Registered answer{.started = started_,
                           .applied_sequence = 0,
@@ -249,6 +277,9 @@ bool DirectoryServer::take(Peer& peer, const wire::Register& message) {
                           .inventory_needed = false,
                           .is_elected = state_.decisions().store().is_elected()};
   if (registration) {
+    features_[message.info.node.node] = message.protocol.features;
+    announce_features();
+    answer.cluster_features = cluster_features_;
     peer.node = message.info.node.node;
     answer.applied_sequence = registration->applied_sequence;
     answer.inventory_needed = registration->inventory_needed;

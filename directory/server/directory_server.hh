@@ -9,6 +9,7 @@
 #include <array>
 #include <cstdint>
 #include <deque>
+#include <map>
 #include <memory>
 #include <set>
 #include <unordered_map>
@@ -92,6 +93,7 @@ class DirectoryServer : public MessageHandler, private DirectoryListener, privat
   void each_service(Call&& call);
   void begin_epoch();
   void tell_disconnected(NodeId node);
+  void announce_features();
 
   Peer* find(PeerId id);
   void drop(Peer& peer, const Error& why, log::Level level = log::Level::kWarn);
@@ -112,6 +114,7 @@ class DirectoryServer : public MessageHandler, private DirectoryListener, privat
   bool take(Peer& peer, const wire::NodeQuery& message);
   bool take(Peer& peer, const wire::NodeList& message);
   bool take(Peer& peer, const wire::TopicMessage& message);
+  static bool take(Peer& /*peer*/, const wire::Unknown& /*message*/) { return true; }
   template <class Other>
   bool take(Peer& peer, const Other& message);  // not for a directory
 
@@ -142,6 +145,8 @@ class DirectoryServer : public MessageHandler, private DirectoryListener, privat
   LossService* losses_ = nullptr;         // one of services_
   std::array<std::unique_ptr<DirectoryService>, kTopics> services_;  // by topic; may be null
   std::set<std::pair<NodeId, ErrorCode>> refused_;                   // that a warning was given of
+  std::map<NodeId, uint64_t> features_;  // of connected nodes, and of members seen in this epoch
+  uint64_t cluster_features_ = 0;        // as last announced
 
   // Scratch, so that messages cost no allocation.
   wire::MessageWriter writer_{&state_.clock()};

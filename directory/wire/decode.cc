@@ -23,22 +23,27 @@ bool take(Bytes& rest, T& value) {
   return true;
 }
 
-bool is_address(Bytes bytes) {
-  return !bytes.empty() && bytes.size() <= kAddressBytesMax &&
-         std::ranges::all_of(bytes, [](std::byte byte) {
-           return byte > std::byte{0x20} && byte < std::byte{0x7f};
-         });
+bool is_node(const NodeInfo& info) {
+  const auto is_visible = [](char letter) { return letter > ' ' && letter <= '~'; };
+  return info.node.node != kNoNode && !info.address.empty() &&
+         info.address.size() <= kAddressBytesMax && std::ranges::all_of(info.address, is_visible);
 }
 
-// Takes the two texts that follow a node's fixed part.
-bool take_texts(Bytes& rest, size_t address_bytes, size_t arena_info_bytes, NodeInfo& info) {
-  if (rest.size() < address_bytes || rest.size() - address_bytes < arena_info_bytes) return false;
-  const Bytes address = rest.first(address_bytes);
-  const Bytes arena_info = rest.subspan(address_bytes, arena_info_bytes);
-  rest = rest.subspan(address_bytes + arena_info_bytes);
-  info.address.assign(reinterpret_cast<const char*>(address.data()), address.size());
-  info.arena_info.assign(arena_info.begin(), arena_info.end());
-  return (address.empty() || is_address(address)) && arena_info_bytes <= kArenaInfoBytesMax;
+std::unexpected<Error> too_new() {
+  return std::unexpected(Error{ErrorCode::kVersion, 0,
+                               "directory: the peer requires what this release lacks; upgrade objd "
+                               "on this machine"});
+}
+
+// This release knows no extension yet.
+Result<void> skip_extensions(Bytes extensions) {
+  for (ByteReader in(extensions); in.left() > 0;) {
+    const uint8_t tag = in.u8();
+    in.raw(in.u16());
+    if (in.has_failed()) return invalid("extension");
+    if (tag >= kRequiredMessage) return too_new();
+  }
+  return {};
 }
 
 bool take_attributes(Bytes& rest, size_t attribute_bytes, AttributesRef& attributes) {
@@ -88,19 +93,14 @@ Result<List> list(Bytes body, uint32_t count, uint32_t count_max) {
   return whole;
 }
 
-Result<Message> decode_register(const Header& header, Bytes body) {
-  RegisterBody fixed;
-  if (!take(body, fixed) || header.count != 0) return invalid("register");
-  Register message;
-  message.info.node = {fixed.node, fixed.incarnation};
-  message.info.arena_bytes = fixed.arena_bytes;
-  message.is_first = fixed.is_first == 1;
-  if (!take_texts(body, fixed.address_bytes, fixed.arena_info_bytes, message.info) ||
-      message.info.address.empty() || !body.empty() || fixed.node == kNoNode ||
-      fixed.is_first > 1 || fixed.reserved != 0) {
-    return invalid("register");
+template <class M>
+Result<Message> decode_fields(const Header& header, Bytes body) {
+  auto message = decode_record<M>(body);
+  if (!message || header.count != 0) return invalid("fields");
+  if constexpr (std::is_same_v<M, Register>) {
+    if (!is_node(message->info)) return invalid("register");
   }
-  return message;
+  return std::move(*message);
 }
 
 Result<Message> decode_heartbeat(const Header& header, Bytes body) {
@@ -119,21 +119,6 @@ Result<Message> decode_node_list(const Header& header, Bytes body) {
   return NodeList{header.sequence, fixed.after};
 }
 
-Result<Message> decode_registered(const Header& header, Bytes body) {
-  RegisteredBody fixed;
-  if (!take(body, fixed) || !body.empty() || header.count != 0 || fixed.inventory_needed > 1 ||
-      fixed.is_elected > 1 || fixed.status > static_cast<uint16_t>(RegisterStatus::kTaken)) {
-    return invalid("registered");
-  }
-  return Registered{fixed.started,
-                    fixed.applied_sequence,
-                    fixed.lease_ms,
-                    static_cast<RegisterStatus>(fixed.status),
-                    fixed.inventory_needed == 1,
-                    fixed.is_elected == 1,
-                    {fixed.store, fixed.term}};
-}
-
 Result<Message> decode_reported(const Header& header, Bytes body) {
   ReportedBody fixed;
   if (!take(body, fixed) || fixed.reserved != 0) return invalid("reported");
@@ -142,7 +127,8 @@ Result<Message> decode_reported(const Header& header, Bytes body) {
 }
 
 Result<Message> decode_topic(const Header& header, Bytes body) {
-  if (header.sequence >= kTopics || header.count != 0) return invalid("topic");
+  if (header.sequence >= kTopics) return Unknown{};
+  if (header.count != 0) return invalid("topic");
   if (body.size() > kTopicMessageBytesMax) return invalid("length");
   return TopicMessage{static_cast<Topic>(header.sequence), body};
 }
@@ -172,9 +158,27 @@ Result<Message> decode_list(const Header& header, Bytes body, uint32_t count_max
   return M{header.sequence, values};
 }
 
+// Whether this type uses the header's sequence; the others must leave it 0.
+bool is_numbered(Type type) {
+  switch (type) {
+    case Type::kRegister:
+    case Type::kHeartbeat:
+    case Type::kRegistered:
+    case Type::kClusterFeatures:
+    case Type::kChanges:
+    case Type::kPromoteOrders: return false;
+    default: return true;
+  }
+}
+
+Result<Message> decode_required(Header header, Bytes body);
+
 Result<Message> decode_body(const Header& header, Bytes body) {
+  if (header.sequence != 0 && !is_numbered(static_cast<Type>(header.type))) {
+    return invalid("sequence");
+  }
   switch (static_cast<Type>(header.type)) {
-    case Type::kRegister: return decode_register(header, body);
+    case Type::kRegister: return decode_fields<Register>(header, body);
     case Type::kHeartbeat: return decode_heartbeat(header, body);
     case Type::kReport: return decode_numbered<Report, CopyReport>(header, body, kReportsMax);
     case Type::kInventoryBegin: return decode_bare<InventoryBegin>(header, body);
@@ -184,7 +188,8 @@ Result<Message> decode_body(const Header& header, Bytes body) {
     case Type::kUnsubscribe: return decode_numbered<Unsubscribe, ObjectId>(header, body, kIdsMax);
     case Type::kNodeQuery: return decode_numbered<NodeQuery, NodeId>(header, body, kNodesMax);
     case Type::kNodeList: return decode_node_list(header, body);
-    case Type::kRegistered: return decode_registered(header, body);
+    case Type::kRegistered: return decode_fields<Registered>(header, body);
+    case Type::kClusterFeatures: return decode_fields<ClusterFeatures>(header, body);
     case Type::kReported: return decode_reported(header, body);
     case Type::kLocated: return decode_list<Located, Answers, Answer>(header, body, kLookupIdsMax);
     case Type::kSubscribed:
@@ -194,19 +199,15 @@ Result<Message> decode_body(const Header& header, Bytes body) {
     case Type::kPromoteOrders: return decode_unnumbered<PromoteOrders, PromoteOrder>(header, body);
     case Type::kNodes: return decode_list<Nodes, NodeAnswers, NodeAnswer>(header, body, kNodesMax);
   }
-  return invalid("unknown type");
+  if (header.type >= kRequiredType) return decode_required(header, body);
+  return Unknown{};
 }
 
-// Whether this type uses the header's sequence; the others must leave it 0.
-bool is_numbered(Type type) {
-  switch (type) {
-    case Type::kRegister:
-    case Type::kHeartbeat:
-    case Type::kRegistered:
-    case Type::kChanges:
-    case Type::kPromoteOrders: return false;
-    default: return true;
-  }
+[[gnu::cold]] Result<Message> decode_required(Header header, Bytes body) {
+  header.type %= kRequiredType;
+  auto message = decode_body(header, body);
+  if (message && std::holds_alternative<Unknown>(*message)) return too_new();
+  return message;
 }
 
 }  // namespace
@@ -227,38 +228,34 @@ bool Answers::next(Answer& answer) {
 }
 
 bool NodeAnswers::next(NodeAnswer& answer) {
-  NodeRecord fixed;
-  if (left_ == 0 || !take(rest_, fixed)) return false;
+  if (left_ == 0) return false;
   left_--;
-  if (fixed.status > static_cast<uint32_t>(NodeStatus::kUnknown)) return false;
-  answer.status = static_cast<NodeStatus>(fixed.status);
-  answer.load = {fixed.used_bytes, fixed.load};
-  answer.info.node = {fixed.node, fixed.incarnation};
-  answer.info.arena_bytes = fixed.arena_bytes;
-  if (!take_texts(rest_, fixed.address_bytes, fixed.arena_info_bytes, answer.info)) return false;
-  const NodeAnswer nobody{
-      NodeStatus::kUnknown, {.node = {fixed.node, 0}, .address = {}, .arena_info = {}}, {}};
-  switch (answer.status) {
-    case NodeStatus::kAlive:
-    case NodeStatus::kDead: return !answer.info.address.empty() && fixed.node != kNoNode;
-    case NodeStatus::kUnknown: return answer == nobody;
-  }
-  return false;
+  ByteReader in(rest_);
+  answer = {};
+  read_field(in, answer);
+  rest_ = rest_.last(in.left());
+  if (in.has_failed() || answer.status < NodeStatus::kAlive) return false;
+  return answer.status == NodeStatus::kUnknown ? answer.info.address.empty() : is_node(answer.info);
 }
 
 Result<Message> decode(std::span<const std::byte> bytes) {
-  if (bytes.size() < offsetof(Header, clock)) return invalid("shorter than a header");
-  if (bytes.size() > kMessageBytesMax) return invalid("longer than any message");
-  // Other versions have other headers, which begin alike.
-  if (load<uint32_t>(bytes.data()) != kMagic) return invalid("not a directory message");
-  if (load<uint16_t>(bytes.data() + offsetof(Header, version)) != kVersion) {
-    return std::unexpected(Error{ErrorCode::kVersion, 0, "version of a directory message"});
-  }
   if (bytes.size() < sizeof(Header)) return invalid("shorter than a header");
+  if (bytes.size() > kMessageBytesMax) return invalid("longer than any message");
   const auto header = load<Header>(bytes.data());
-  if (header.message_bytes != bytes.size()) return invalid("length");
-  if (header.sequence != 0 && !is_numbered(static_cast<Type>(header.type))) {
-    return invalid("sequence");
+  if (header.magic != kMagic) return invalid("not a directory message");
+  if (header.version != kVersion) {
+    const auto type = static_cast<Type>(header.type);
+    if (type != Type::kRegister && type != Type::kRegistered) {
+      return std::unexpected(Error{ErrorCode::kVersion, 0, "version of a directory message"});
+    }
+  }
+  if (header.message_bytes != bytes.size()) [[unlikely]] {
+    if (header.message_bytes < sizeof(Header) || header.message_bytes > bytes.size()) {
+      return invalid("length");
+    }
+    const auto skipped = skip_extensions(bytes.subspan(header.message_bytes));
+    if (!skipped) return std::unexpected(skipped.error());
+    bytes = bytes.first(header.message_bytes);
   }
   return decode_body(header, bytes.subspan(sizeof(Header)));
 }

@@ -12,6 +12,7 @@
 #include <type_traits>
 
 #include "base/object_id.hh"
+#include "base/protocol.hh"
 
 namespace obj::directory::wire {
 
@@ -19,6 +20,10 @@ static_assert(std::endian::native == std::endian::little);
 
 inline constexpr uint32_t kMagic = 0x52444a4f;  // "OJDR" as bytes
 inline constexpr uint16_t kVersion = 5;
+inline constexpr Protocol kDirectoryProtocol{.oldest = kVersion, .newest = kVersion, .features = 0};
+
+// In Header::type: a receiver that does not know the type or topic must end the connection.
+inline constexpr uint16_t kRequiredType = 0x8000;
 
 enum class Type : uint16_t {
   kRegister = 1,
@@ -40,29 +45,19 @@ enum class Type : uint16_t {
   kChanges = 136,
   kNodes = 139,
   kPromoteOrders = 140,
+  kClusterFeatures = 141,
 };
 
 struct Header {
   uint32_t magic;
   uint16_t version;
   uint16_t type;
-  uint32_t message_bytes;  // header included
+  uint32_t message_bytes;  // with the header, and without the extensions that may follow
   uint32_t count;
   uint64_t sequence;
   uint64_t clock;  // the sender's version clock
 };
 static_assert(sizeof(Header) == 32 && offsetof(Header, sequence) == 16);
-
-struct RegisterBody {
-  uint64_t incarnation;
-  uint64_t arena_bytes;
-  uint32_t node;
-  uint16_t address_bytes;
-  uint16_t arena_info_bytes;
-  uint32_t is_first;
-  uint32_t reserved;
-};
-static_assert(sizeof(RegisterBody) == 32 && offsetof(RegisterBody, address_bytes) == 20);
 
 struct HeartbeatBody {
   uint64_t used_bytes;
@@ -91,18 +86,6 @@ struct NodeListBody {
   uint32_t reserved;
 };
 static_assert(sizeof(NodeListBody) == 8);
-
-struct RegisteredBody {
-  uint64_t started;
-  uint64_t applied_sequence;
-  uint32_t lease_ms;
-  uint16_t status;
-  uint8_t inventory_needed;
-  uint8_t is_elected;
-  uint64_t store;
-  uint64_t term;
-};
-static_assert(sizeof(RegisteredBody) == 40 && offsetof(RegisteredBody, status) == 20);
 
 struct ReportedBody {
   uint32_t refused;
@@ -153,19 +136,6 @@ struct PromoteRecord {
   uint32_t reserved;
 };
 static_assert(sizeof(PromoteRecord) == 32 && offsetof(PromoteRecord, slot) == 24);
-
-struct NodeRecord {
-  uint64_t incarnation;
-  uint64_t arena_bytes;
-  uint64_t used_bytes;
-  uint32_t node;
-  uint32_t load;
-  uint16_t address_bytes;
-  uint16_t arena_info_bytes;
-  uint32_t status;
-};
-static_assert(sizeof(NodeRecord) == 40 && offsetof(NodeRecord, address_bytes) == 32 &&
-              offsetof(NodeRecord, status) == 36);
 
 // ReportRecord::kind.
 inline constexpr uint16_t kKindHeld = 1;

@@ -2,19 +2,15 @@
 #include "directory/wire/message_writer.hh"
 
 #include <algorithm>
-#include <string_view>
 
 namespace obj::directory::wire {
 namespace {
 
-void add_texts(MessageWriter& writer, const NodeInfo& info) {
-  writer.add_bytes(std::as_bytes(std::span(info.address)));
-  writer.add_bytes(info.arena_info);
-}
-
-void check_texts(const NodeInfo& info) {
-  OBJ_CHECK(info.address.size() <= kAddressBytesMax);
-  OBJ_CHECK(info.arena_info.size() <= kArenaInfoBytesMax);
+template <HasFields Body>
+std::span<const std::byte> encode_fields(MessageWriter& writer, Type type, const Body& body) {
+  writer.begin(type);
+  writer.add_bytes(encode_record(body).bytes());
+  return writer.finish();
 }
 
 }  // namespace
@@ -44,33 +40,15 @@ void MessageWriter::add(const Answer& answer) {
 }
 
 void MessageWriter::add(const NodeAnswer& answer) {
-  check_texts(answer.info);
-  add_body(NodeRecord{.incarnation = answer.info.node.incarnation,
-                      .arena_bytes = answer.info.arena_bytes,
-                      .used_bytes = answer.load.used_bytes,
-                      .node = answer.info.node.node,
-                      .load = answer.load.load,
-                      .address_bytes = static_cast<uint16_t>(answer.info.address.size()),
-                      .arena_info_bytes = static_cast<uint16_t>(answer.info.arena_info.size()),
-                      .status = static_cast<uint32_t>(answer.status)});
-  add_texts(*this, answer.info);
+  add_bytes(encode_record(answer).bytes());
   header_.count++;
 }
 
 std::span<const std::byte> encode_register(MessageWriter& writer, const NodeInfo& info,
-                                           bool is_first) {
-  OBJ_CHECK(!info.address.empty() && info.node.node != kNoNode);
-  check_texts(info);
-  writer.begin(Type::kRegister);
-  writer.add_body(RegisterBody{.incarnation = info.node.incarnation,
-                               .arena_bytes = info.arena_bytes,
-                               .node = info.node.node,
-                               .address_bytes = static_cast<uint16_t>(info.address.size()),
-                               .arena_info_bytes = static_cast<uint16_t>(info.arena_info.size()),
-                               .is_first = is_first,
-                               .reserved = 0});
-  add_texts(writer, info);
-  return writer.finish();
+                                           bool is_first, const Protocol& protocol) {
+  OBJ_CHECK(!info.address.empty() && info.address.size() <= kAddressBytesMax &&
+            info.node.node != kNoNode);
+  return encode_fields(writer, Type::kRegister, Register{info, is_first, protocol});
 }
 
 std::span<const std::byte> encode_heartbeat(MessageWriter& writer, const NodeLoad& load) {
@@ -80,16 +58,11 @@ std::span<const std::byte> encode_heartbeat(MessageWriter& writer, const NodeLoa
 }
 
 std::span<const std::byte> encode_registered(MessageWriter& writer, const Registered& answer) {
-  writer.begin(Type::kRegistered);
-  writer.add_body(RegisteredBody{.started = answer.started,
-                                 .applied_sequence = answer.applied_sequence,
-                                 .lease_ms = answer.lease_ms,
-                                 .status = static_cast<uint16_t>(answer.status),
-                                 .inventory_needed = answer.inventory_needed,
-                                 .is_elected = answer.is_elected,
-                                 .store = answer.epoch.store,
-                                 .term = answer.epoch.term});
-  return writer.finish();
+  return encode_fields(writer, Type::kRegistered, answer);
+}
+
+std::span<const std::byte> encode_cluster_features(MessageWriter& writer, uint64_t features) {
+  return encode_fields(writer, Type::kClusterFeatures, ClusterFeatures{features});
 }
 
 std::span<const std::byte> encode_node_list(MessageWriter& writer, uint64_t cookie, NodeId after) {
@@ -130,7 +103,7 @@ struct Encoder {
     return writer.finish();
   }
 
-  Bytes operator()(const Register& m) { return encode_register(writer, m.info, m.is_first); }
+  Bytes operator()(const Register& m) { return encode_fields(writer, Type::kRegister, m); }
   Bytes operator()(const Heartbeat& m) { return encode_heartbeat(writer, m.load); }
   Bytes operator()(const Report& m) { return records(Type::kReport, m.sequence, m.reports); }
   Bytes operator()(const InventoryBegin& m) {
@@ -154,6 +127,8 @@ struct Encoder {
   Bytes operator()(const Located& m) { return list(Type::kLocated, m.cookie, m.answers, Answer{}); }
   Bytes operator()(const Subscribed& m) { return records(Type::kSubscribed, m.cookie, m.changes); }
   Bytes operator()(const Changes& m) { return records(Type::kChanges, 0, m.changes); }
+  Bytes operator()(const ClusterFeatures& m) { return encode_cluster_features(writer, m.features); }
+  Bytes operator()(const Unknown&) { return encode_bare(writer, Type{0}, 0); }
   Bytes operator()(const TopicMessage& m) { return encode_topic(writer, m); }
   Bytes operator()(const PromoteOrders& m) { return records(Type::kPromoteOrders, 0, m.orders); }
   Bytes operator()(const Nodes& m) { return list(Type::kNodes, m.cookie, m.answers, NodeAnswer{}); }

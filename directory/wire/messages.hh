@@ -9,6 +9,7 @@
 #include <cstdint>
 #include <cstring>
 #include <span>
+#include <tuple>
 #include <utility>
 #include <variant>
 #include <vector>
@@ -34,9 +35,6 @@ static_assert(sizeof(Header) + kLookupIdsMax *
                                    (sizeof(AnswerRecord) + kCopiesShownMax * sizeof(CopyRecord)) <=
                   kMessageBytesMax,
               "an answer to the largest lookup must fit, but for attributes");
-static_assert(sizeof(Header) +
-                  kNodesMax * (sizeof(NodeRecord) + kAddressBytesMax + kArenaInfoBytesMax) <=
-              kMessageBytesMax);
 
 template <class Record>
 Record load(const std::byte* bytes) {
@@ -100,9 +98,13 @@ class NodeAnswers {
 
 // ---- node to directory --------------------------------------------------------------------------
 
+// Register and Registered are the same in all versions, so that a refusal can always be read.
 struct Register {
   NodeInfo info;
   bool is_first = true;  // of the node's list, so it leads unless etcd elects
+  Protocol protocol = kDirectoryProtocol;
+
+  static auto fields(auto& m) { return std::tie(m.protocol, m.info, m.is_first); }
 };
 struct Heartbeat {
   NodeLoad load;
@@ -141,21 +143,37 @@ struct NodeList {
 
 // ---- directory to node --------------------------------------------------------------------------
 
-enum class RegisterStatus : uint16_t {
+enum class RegisterStatus : uint8_t {
   kAccepted = 0,
   kOldIncarnation = 1,  // a newer life of this node is registered
   kLimit = 2,           // too many nodes
   kInvalid = 3,         // this connection registered before
   kTaken = 4,           // a node of this number is connected, and lives at another address
+  kNoCommonVersion = 5,
+  kLast = kNoCommonVersion,
 };
 struct Registered {
-  uint64_t started;           // another one: another directory, or a restarted one
-  uint64_t applied_sequence;  // the last one of this incarnation
-  uint32_t lease_ms;
-  RegisterStatus status;
-  bool inventory_needed;
+  uint64_t started = 0;           // another one: another directory, or a restarted one
+  uint64_t applied_sequence = 0;  // the last one of this incarnation
+  uint32_t lease_ms = 0;
+  RegisterStatus status = RegisterStatus::kAccepted;
+  bool inventory_needed = false;
   bool is_elected = false;  // etcd chooses the leader
   Epoch epoch{};  // in which it leads, for as long as the connection lasts; store 0: it does not
+  Protocol protocol = kDirectoryProtocol;  // the directory's own
+  uint64_t cluster_features = 0;
+
+  static auto fields(auto& m) {
+    return std::tie(m.protocol, m.status, m.started, m.applied_sequence, m.lease_ms,
+                    m.inventory_needed, m.is_elected, m.epoch.store, m.epoch.term,
+                    m.cluster_features);
+  }
+};
+// The features that all nodes have, whenever they change.
+struct ClusterFeatures {
+  uint64_t features = 0;
+
+  static auto fields(auto& m) { return std::tie(m.features); }
 };
 struct Reported {
   uint64_t sequence;
@@ -188,11 +206,16 @@ struct TopicMessage {
   std::span<const std::byte> body;
 };
 
-using Message = std::variant<Register, Heartbeat, Report, InventoryBegin, InventoryEnd, Lookup,
-                             Subscribe, Unsubscribe, NodeQuery, NodeList, Registered, Reported,
-                             Located, Subscribed, Changes, Nodes, PromoteOrders, TopicMessage>;
+// A type or topic of a later release, which the receiver skips.
+struct Unknown {};
 
-// kVersion: another version's message. kInvalid: no message of ours; Error::where says why.
+using Message =
+    std::variant<Register, Heartbeat, Report, InventoryBegin, InventoryEnd, Lookup, Subscribe,
+                 Unsubscribe, NodeQuery, NodeList, Registered, Reported, Located, Subscribed,
+                 Changes, Nodes, PromoteOrders, TopicMessage, ClusterFeatures, Unknown>;
+
+// kVersion: the message has another version, or requires something of a later release.
+// kInvalid: it is malformed; Error::where says why.
 Result<Message> decode(std::span<const std::byte> bytes);
 
 // The sender's clock. REQUIRES: decode() accepts the bytes.

@@ -153,10 +153,8 @@ std::expected<std::unique_ptr<Cluster>, std::string> Cluster::start(const Cluste
   options.unconfirmed = config.unconfirmed;
   options.directory.addresses = config.directories;
   if (config.directories.empty()) options.directory.addresses = {directory_thread->address()};
-  options.directory.node = {.node = self,
-                            .address = (*fabric)->listen_address(),
-                            .arena_bytes = parts.arena.size(),
-                            .arena_info = {}};
+  options.directory.node = {
+      .node = self, .address = (*fabric)->listen_address(), .arena_bytes = parts.arena.size()};
   // Who names a transport wants that one.
   const bool same_host = config.same_host && config.transport == Transport::kAuto;
   auto impl = std::make_unique<Impl>(std::move(directory_thread), std::move(*fabric), parts,

@@ -681,5 +681,34 @@ TEST(DirectoryClient, a_slow_second_directory_does_not_keep_the_first_from_the_i
   EXPECT_EQ(sent.back().type(), Type::kInventoryBegin);
 }
 
+TEST(DirectoryClient, has_the_features_that_it_shares_with_all_nodes_and_the_directory) {
+  DirectoryClientOptions options;
+  options.link.protocol.features = 0b0111;
+  Session session(options);
+  session.step_ms(5000);
+  session.client.on_peer_up(session.peer(), true);
+  session.say(wire::encode_registered(session.writer, {.lease_ms = 1000,
+                                                       .epoch = {1, 1},
+                                                       .protocol = {wire::kVersion, 99, 0b1110},
+                                                       .cluster_features = 0b1011}));
+  EXPECT_EQ(session.client.cluster_features(), 0b0010u);
+  session.say(wire::encode_bare(session.writer, Type{200}, 0));
+  session.say(wire::encode_cluster_features(session.writer, 0b1111));
+  EXPECT_EQ(session.client.cluster_features(), 0b0110u);
+  session.lose();
+  EXPECT_EQ(session.client.cluster_features(), 0u);
+}
+
+TEST(DirectoryClient, says_which_side_to_upgrade_without_a_common_version) {
+  Session session;
+  session.step_ms(5000);
+  session.client.on_peer_up(session.peer(), true);
+  session.say(wire::encode_registered(
+      session.writer, {.status = wire::RegisterStatus::kNoCommonVersion, .protocol = {98, 99, 0}}));
+  ASSERT_TRUE(session.client.trouble().has_value());
+  EXPECT_EQ(session.client.trouble()->code, ErrorCode::kVersion);
+  EXPECT_TRUE(std::string_view(session.client.trouble()->where).ends_with("upgrade this node"));
+}
+
 }  // namespace
 }  // namespace obj::directory

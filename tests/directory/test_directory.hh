@@ -85,8 +85,7 @@ class TestDirectory : public DirectoryListener {
   static NodeInfo info(NodeId node, uint64_t incarnation = 1) {
     return {.node = {node, incarnation},
             .address = "host:" + std::to_string(node),
-            .arena_bytes = 1 << 30,
-            .arena_info = {}};
+            .arena_bytes = 1 << 30};
   }
 
   // Registers `node` on connection `peer`; the state must accept it.

@@ -67,10 +67,7 @@ inline Answer sample_answer(uint32_t copies) {
 }
 
 inline NodeInfo sample_info() {
-  return {.node = {7, 99},
-          .address = "[fe80::1]:7000",
-          .arena_bytes = 1 << 30,
-          .arena_info = Bytes(48, std::byte{0xa5})};
+  return {.node = {7, 99}, .address = "[fe80::1]:7000", .arena_bytes = 1 << 30};
 }
 
 inline std::vector<LocationChange> sample_changes() {
@@ -140,6 +137,7 @@ inline std::vector<Bytes> sample_messages() {
   nobody.info.node.node = 12;
   writer.add(nobody);
   keep(writer.finish());
+  keep(encode_cluster_features(writer, 0b101));
   return samples;
 }
 
@@ -152,9 +150,20 @@ inline bool decode_any(std::span<const std::byte> bytes) {
   if (!message) return false;
   MessageWriter writer;
   Bytes again = copy(encode(writer, *message));
-  const Version clock = clock_of(bytes);
-  std::memcpy(again.data() + offsetof(Header, clock), &clock, sizeof clock);
-  OBJ_CHECK(again == exact);
+  // A struct with fields may have come with more or fewer than we write.
+  if (std::holds_alternative<Register>(*message) || std::holds_alternative<Registered>(*message) ||
+      std::holds_alternative<Nodes>(*message) ||
+      std::holds_alternative<ClusterFeatures>(*message) ||
+      std::holds_alternative<Unknown>(*message)) {
+    OBJ_CHECK(copy(encode(writer, decode(again).value())) == again);
+    return true;
+  }
+  const auto header = load<Header>(exact.data());
+  auto written = load<Header>(again.data());
+  written.clock = header.clock;
+  written.type |= header.type & kRequiredType;
+  std::memcpy(again.data(), &written, sizeof written);
+  OBJ_CHECK(again == copy(bytes.first(header.message_bytes)));
   return true;
 }
 

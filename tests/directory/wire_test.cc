@@ -4,8 +4,12 @@
 // is exactly what the encoder makes of it.
 #include <gtest/gtest.h>
 
+#include <iterator>
+#include <string_view>
+
 #include "directory/wire/messages.hh"
 #include "tests/directory/wire_samples.hh"
+#include "tests/hex.hh"
 #include "tests/seed.hh"
 
 namespace obj::directory::wire {
@@ -40,7 +44,7 @@ TEST(Wire, has_a_sample_of_every_message_and_accepts_it) {
   }
   std::ranges::sort(seen);
   seen.erase(std::unique(seen.begin(), seen.end()), seen.end());
-  EXPECT_EQ(seen.size(), std::variant_size_v<Message>);
+  EXPECT_EQ(seen.size(), std::variant_size_v<Message> - 1) << "all but Unknown";
 }
 
 TEST(Wire, node_info_comes_back) {
@@ -95,7 +99,7 @@ TEST(Wire, bytes_lie_where_the_document_says) {
   const Bytes bytes = sample(Type::kReport);
   const auto at = [&](size_t offset) { return std::to_integer<unsigned>(bytes[offset]); };
   EXPECT_EQ(std::string(reinterpret_cast<const char*>(bytes.data()), 4), "OJDR");
-  EXPECT_EQ(at(4), 4u);  // version
+  EXPECT_EQ(at(4), 5u);  // version
   EXPECT_EQ(at(6), 3u);  // report
   EXPECT_EQ(at(8) + 256 * at(9), bytes.size());
   EXPECT_EQ(at(12), 64u);               // count
@@ -184,15 +188,50 @@ TEST(Wire, tells_another_version_from_garbage) {
   EXPECT_EQ(refusal(bytes), ErrorCode::kInvalid);
 }
 
-TEST(Wire, refuses_unknown_types) {
-  for (uint32_t type = 0; type <= UINT16_MAX; type++) {
-    const bool known =
-        (type >= 1 && type <= 13) || type == 129 || type == 131 || (type >= 134 && type <= 141);
-    Bytes bytes = sample(Type::kInventoryBegin);
-    put(bytes, 6, static_cast<uint16_t>(type));
-    if (known) continue;
-    EXPECT_EQ(refusal(bytes), ErrorCode::kInvalid) << type;
+TEST(Wire, skips_an_unknown_type_or_topic_unless_it_is_required) {
+  Bytes of_type = sample(Type::kReport);
+  put(of_type, offsetof(Header, type), uint16_t{99});
+  Bytes of_topic = sample(Type::kTopic);
+  put(of_topic, offsetof(Header, sequence), uint64_t{kTopics});
+  for (Bytes bytes : {of_type, of_topic}) {
+    EXPECT_TRUE(std::holds_alternative<Unknown>(decode(bytes).value()));
+    bytes[offsetof(Header, type) + 1] |= std::byte{kRequiredType >> 8};
+    EXPECT_EQ(refusal(bytes), ErrorCode::kVersion);
   }
+  Bytes known = sample(Type::kReport);
+  known[offsetof(Header, type) + 1] |= std::byte{kRequiredType >> 8};
+  EXPECT_EQ(std::get<Report>(decode(known).value()).sequence, 17u);
+}
+
+TEST(Wire, skips_the_extensions_of_every_message_unless_one_is_required) {
+  const auto with = [](Bytes bytes, std::string_view extensions) {
+    std::ranges::copy(from_hex(extensions), std::back_inserter(bytes));
+    return bytes;
+  };
+  MessageWriter writer;
+  for (const Bytes& plain : sample_messages()) {
+    const Bytes extended = with(plain, "05 0200 abcd  06 0000");
+    EXPECT_EQ(copy(encode(writer, decode(extended).value())), plain);
+    EXPECT_EQ(refusal(with(plain, "05 0000  86 0000")), ErrorCode::kVersion);
+    EXPECT_EQ(refusal(with(plain, "05 0200 ab")), ErrorCode::kInvalid);
+  }
+}
+
+TEST(Wire, golden_bytes_of_a_registration_are_read_whatever_version_the_header_has) {
+  const Bytes request = from_hex(
+      "4f4a4452 6300 0100 4a000000 00000000 0000000000000000 0000000000000000"
+      "2800 0c00 0500 6300 0300000000000000"
+      "1700 07000000 6300000000000000 0000004000000000 0100 78 00");
+  const auto node = std::get<Register>(decode(request).value());
+  EXPECT_EQ(node.protocol, (Protocol{5, 99, 3}));
+  EXPECT_EQ(node.info, (NodeInfo{{7, 99}, "x", 1 << 30}));
+  EXPECT_FALSE(node.is_first);
+  MessageWriter writer;
+  const Registered answer{1, 2, 3, RegisterStatus::kTaken, true, false, {6, 7}, {5, 5, 8}, 9};
+  EXPECT_EQ(to_hex(encode_registered(writer, answer).subspan(sizeof(Header))),
+            to_hex(from_hex("3d00 0c00 0500 0500 0800000000000000 04 0100000000000000"
+                            "0200000000000000 03000000 01 00 0600000000000000 0700000000000000"
+                            "0900000000000000")));
 }
 
 // {message, offset, a value of 16 bits that cannot be there}
@@ -206,17 +245,16 @@ TEST(Wire, refuses_impossible_values) {
   const Case cases[] = {
       {Type::kHeartbeat, 16, 1},           // a number where there is none
       {Type::kHeartbeat, record + 12, 1},  // reserved
-      {Type::kRegister, record + 20, 0},   // no address
-      {Type::kRegister, record + 20, 400},
-      {Type::kRegister, record + 22, 513},
-      {Type::kReport, record + 52, 0},  // kind
+      {Type::kReport, record + 52, 0},     // kind
       {Type::kReport, record + 52, 5},
       {Type::kReport, record + 54, 1},
       {Type::kReport, record + 32, 4},           // unknown flag
       {Type::kReport, record + 2 * 64 + 16, 1},  // sizes in a removal
       {Type::kReport, record + 2 * 64 + 32, 1},  // flags in a removal
-      {Type::kRegistered, record + 20, 5},
-      {Type::kRegistered, record + 22, 2},
+      {Type::kRegister, record + 18, 0},         // no node
+      {Type::kRegistered, record + 16, 6},       // status
+      {Type::kNodes, record + 2, 0},             // status
+      {Type::kNodes, record + 2, 4},
       {Type::kReported, record + 4, 1},
       {Type::kLocated, record + 20, 0},  // status
       {Type::kLocated, record + 20, 4},
@@ -231,16 +269,12 @@ TEST(Wire, refuses_impossible_values) {
       {Type::kChanges, record + 66, 4},
       {Type::kChanges, record + 68, 1},
       {Type::kChanges, record + 70, 1},
-      {Type::kTopic, 16, kTopics},
       {Type::kChanges, record + 2 * 80 + 66, 1},  // a change is no part of a snapshot
       {Type::kChanges, record + 4 * 80 + 66, 1},  // "nothing" with more to follow
       {Type::kPromoteOrders, record + 22, 1},     // generation of more than 48 bits
       {Type::kPromoteOrders, record + 28, 1},
       {Type::kReport, record + 6 * 64 + 24, 1},  // a place in a withdrawal
       {Type::kReport, record + 7 * 64 + 48, 0},  // a record in no store
-      {Type::kNodes, record + 36, 0},
-      {Type::kNodes, record + 36, 4},
-      {Type::kNodes, record + 36, 0x0101},
   };
   for (const Case& wrong : cases) {
     Bytes bytes = sample(wrong.type);
@@ -253,7 +287,7 @@ TEST(Wire, refuses_impossible_values) {
 TEST(Wire, refuses_addresses_that_are_no_text) {
   for (const char byte : {'\0', '\n', ' ', '\x7f', '\xff'}) {
     Bytes bytes = sample(Type::kRegister);
-    put(bytes, sizeof(Header) + sizeof(RegisterBody) + 3, byte);
+    put(bytes, bytes.size() - 3, byte);
     EXPECT_EQ(refusal(bytes), ErrorCode::kInvalid);
   }
 }

@@ -44,8 +44,7 @@ struct ClientNode {
   static DirectoryClientOptions options(NodeId node, const ObjdirProcess& objdir) {
     DirectoryClientOptions result;
     result.addresses = {objdir.address()};
-    result.node = {
-        .node = {node, 1}, .address = "127.0.0.1:1", .arena_bytes = 1 << 30, .arena_info = {}};
+    result.node = {.node = {node, 1}, .address = "127.0.0.1:1", .arena_bytes = 1 << 30};
     return result;
   }
   // Held from now on, and reported.

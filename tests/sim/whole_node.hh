@@ -222,10 +222,8 @@ class WholeNode {
     result.seed = seed;
     result.unconfirmed = options.unconfirmed;
     result.directory.addresses = options.directories;
-    result.directory.node = {.node = self,
-                             .address = address_of(self.node),
-                             .arena_bytes = options.arena_bytes,
-                             .arena_info = {}};
+    result.directory.node = {
+        .node = self, .address = address_of(self.node), .arena_bytes = options.arena_bytes};
     return result;
   }
 
