@@ -36,7 +36,7 @@ MAY_INCLUDE = {
     "client/rpc": [*CLIENT, "client/local"],
     "node": [*NODE, "directory", "fabric", "spill"],
     "node/base": [*NODE, "directory/*", "fabric", "spill/*"],
-    "node/scope": [*NODE, "directory", "spill/*"],
+    "node/scope": [*NODE, "directory", "node/journal/journal_decision_store.hh", "spill/*"],
     "node/service": [*NODE, "directory/*", "fabric/pull", "node/scope", "spill/*"],
     "node/session": [*NODE, "node/service"],
     "node/cluster": [*NODE, "directory", "fabric", "node/directory_host.hh", "spill/*",

@@ -1,70 +1,101 @@
 // SPDX-License-Identifier: Apache-2.0
-// directory/scope_message.hh -- what a node and a directory tell each other about scopes.
+// directory/scope_message.hh -- what a node and the leader tell each other about scopes.
 #pragma once
 
 #include <cstddef>
 #include <cstdint>
-#include <functional>
 #include <optional>
-#include <span>
-#include <vector>
+#include <string>
+#include <tuple>
+#include <variant>
 
+#include "base/fields.hh"
+#include "base/scope_name.hh"
 #include "directory/scope_record.hh"
 
 namespace obj::directory {
 
-// What one node has of a scope, or the sum over all nodes.
+// From a node: what it has of a scope. From the leader: the sum over all nodes, for a list.
 struct ScopeUse {
   bool is_held() const { return members > 0 || holds > 0; }
   bool is_empty() const { return !is_held() && copies == 0; }
 
   ScopeId id = kNoScope;
-  uint64_t members = 0;
+  uint64_t members = 0;  // the sessions that use it
   uint64_t holds = 0;    // opens and creates in progress
   uint64_t copies = 0;   // of any role, in memory or in storage
   uint64_t objects = 0;  // the primary copies among them
   uint64_t bytes = 0;    // data and metadata of those
   Version newest = 0;    // no copy is newer
 
-  friend bool operator==(const ScopeUse&, const ScopeUse&) = default;
+  static auto fields(auto& m) {
+    return std::tie(m.id, m.members, m.holds, m.copies, m.objects, m.bytes, m.newest);
+  }
+  bool is_valid() const { return id != kNoScope; }
 };
 
-// A node numbers its requests, and the directory answers with the same numbers. A number stands for
-// all earlier ones of its kind, so requests can be merged and repeated. 0: none.
-struct ScopeTickets {
-  uint64_t sync = 0;   // the directory has taken all that the node sent
-  uint64_t flush = 0;  // so has every connected node, and it has freed what had ended
-  uint64_t list = 0;   // the same, and the answer has the sums of the uses
+// A node repeats its open requests on each new connection.
+struct ScopeRequest {
+  enum class Kind : uint8_t { kOpen, kEnd, kList, kLast = kList };
 
-  friend bool operator==(const ScopeTickets&, const ScopeTickets&) = default;
-};
-
-// A scope is due when a directory has seen no member for its grace period.
-struct ScopeDue {
+  uint64_t number = 0;
+  Kind kind = Kind::kOpen;
   ScopeId id = kNoScope;
-  bool is_due = false;
+  // An end spares a life that began after this version. With 0 it only asks for the version.
+  Version as_of = 0;
+  // The rest is of an open. Nothing: no change.
+  std::string name{};
+  uint64_t default_grace_ms = 0;
+  std::optional<uint64_t> grace_ms{};
+  std::optional<bool> is_lasting{};
+  std::optional<uint64_t> quota_bytes{};
 
-  friend bool operator==(const ScopeDue&, const ScopeDue&) = default;
+  static auto fields(auto& m) {
+    return std::tie(m.number, m.kind, m.id, m.as_of, m.name, m.default_grace_ms, m.grace_ms,
+                    m.is_lasting, m.quota_bytes);
+  }
+  bool is_valid() const {
+    return (id != kNoScope || kind == Kind::kList) && name.size() <= kScopeNameBytesMax &&
+           default_grace_ms <= kScopeGraceMsMax && grace_ms.value_or(0) <= kScopeGraceMsMax;
+  }
 };
 
-struct ScopeMessage {
-  // From a node that has just started. The scopes of its uses get a whole grace period.
-  bool is_from_new_node = false;
-  std::vector<ScopeRecord> records{};
-  std::vector<ScopeUse> uses{};
-  // From a directory: its changes. From a node: scopes that another directory does not call due.
-  std::vector<ScopeDue> dues{};
-  ScopeTickets tickets{};
-  // From a directory: a request to acknowledge this number. From a node: the acknowledgement.
-  uint64_t barrier = 0;
+struct ScopeAnswer {
+  uint64_t number = 0;
+  Version version = 0;  // a life that began later is not the one that the request met
 
-  friend bool operator==(const ScopeMessage&, const ScopeMessage&) = default;
+  static auto fields(auto& m) { return std::tie(m.number, m.version); }
 };
 
-// Calls `send` with one or more encoded messages that fit a topic. The last has the numbers.
-void encode_scope_message(const ScopeMessage& message,
-                          const std::function<void(std::span<const std::byte>)>& send);
-// Nothing: the bytes are malformed.
-std::optional<ScopeMessage> decode_scope_message(std::span<const std::byte> bytes);
+// A node returns it behind its reports, when it has freed the copies of the ends before it.
+struct ScopeFlush {
+  uint64_t number = 0;
+
+  static auto fields(auto& m) { return std::tie(m.number); }
+};
+
+// The node needs the scope's ends up to that version no more, even after a crash.
+struct ScopeEndAck {
+  ScopeId id = kNoScope;
+  Version version = 0;
+
+  static auto fields(auto& m) { return std::tie(m.id, m.version); }
+};
+
+// The node has begun to listen to this leader, and may have ignored its earlier messages.
+struct ScopeHello {
+  static auto fields(auto& /*m*/) { return std::tie(); }
+};
+
+// Why the leader cannot store its decisions.
+struct ScopeTrouble {
+  std::string text{};
+
+  static auto fields(auto& m) { return std::tie(m.text); }
+};
+
+// The leader announces records and ends. A node reports those that the leader may lack.
+using ScopeMessage = std::variant<ScopeRecord, ScopeEnd, ScopeUse, ScopeRequest, ScopeAnswer,
+                                  ScopeFlush, ScopeEndAck, ScopeTrouble, ScopeHello>;
 
 }  // namespace obj::directory

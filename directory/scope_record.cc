@@ -2,82 +2,65 @@
 #include "directory/scope_record.hh"
 
 #include <algorithm>
-#include <tuple>
+#include <array>
+#include <bit>
 
+#include "base/byte_codec.hh"
 #include "base/scope_name.hh"
 
 namespace obj::directory {
-namespace {
 
-// A directory that has heard only from nodes with old records may end a scope that was made lasting
-// while those nodes were down. That end does not count.
-bool overrules_end(const ScopeRecord& kept, const ScopeRecord& ending) {
-  return kept.is_lasting() && !ending.end.is_by_hand &&
-         ending.lasting.version < kept.lasting.version &&
-         ending.end.version >= kept.lasting.version;
+Version ScopeRecord::newest_version() const {
+  return std::max({born, grace_ms.version, lasting.version, quota_bytes.version});
 }
 
-ScopeEnd merged_end(const ScopeRecord& a, const ScopeRecord& b) {
-  if (overrules_end(a, b)) return a.end;
-  if (overrules_end(b, a)) return b.end;
-  return std::max(a.end, b.end);
-}
-
-Version read_scope_version(ByteReader& in) {
-  const Version version = in.u64();
-  if (version > VersionClock::kObservedMax) in.fail();
-  return version;
-}
-
-ScopeSetting read_scope_setting(ByteReader& in, uint64_t value_max) {
-  const ScopeSetting setting{read_scope_version(in), in.u64()};
-  if (setting.value > value_max) in.fail();
-  return setting;
-}
-
-}  // namespace
-
-void ScopeRecord::end_at(const ScopeEnd& new_end) {
-  kept_until = std::max(kept_until, new_end.version + (is_lasting() ? kLastingKeptNs : kKeptNs));
-  end = std::max(end, new_end);
-}
-
-bool ScopeRecord::merge(const ScopeRecord& other) {
-  const ScopeRecord before = *this;
-  end = merged_end(before, other);
-  name = std::max(name, other.name);
-  if (std::tie(other.opened, other.default_grace_ms) > std::tie(opened, default_grace_ms)) {
-    opened = other.opened;
-    default_grace_ms = other.default_grace_ms;
-  }
+void ScopeRecord::take_newer_settings(const ScopeRecord& other) {
   grace_ms = std::max(grace_ms, other.grace_ms);
   lasting = std::max(lasting, other.lasting);
   quota_bytes = std::max(quota_bytes, other.quota_bytes);
-  kept_until = std::max(kept_until, other.kept_until);
-  return *this != before;
 }
 
-void write_scope_record(const ScopeRecord& record, ByteWriter& out) {
-  out.u64(record.id).text(record.name).u64(record.opened).u64(record.default_grace_ms);
-  for (const ScopeSetting& setting : {record.grace_ms, record.lasting, record.quota_bytes}) {
-    out.u64(setting.version).u64(setting.value);
+void ScopeRecord::clear_settings_up_to(Version version) {
+  for (ScopeSetting* const setting : {&grace_ms, &lasting, &quota_bytes}) {
+    if (setting->version <= version) *setting = {};
   }
-  out.u64(record.end.version).flag(record.end.is_by_hand).u64(record.kept_until);
 }
 
-ScopeRecord read_scope_record(ByteReader& in) {
-  ScopeRecord record;
-  record.id = in.u64();
-  record.name = in.text(kScopeNameBytesMax);
-  record.opened = read_scope_version(in);
-  record.default_grace_ms = in.u64();
-  record.grace_ms = read_scope_setting(in, kScopeGraceMsMax);
-  record.lasting = read_scope_setting(in, 1);
-  record.quota_bytes = read_scope_setting(in, UINT64_MAX);
-  record.end = {read_scope_version(in), in.flag()};
-  record.kept_until = in.u64();
-  if (record.id == kNoScope || record.default_grace_ms > kScopeGraceMsMax) in.fail();
-  return record;
+bool ScopeRecord::is_valid() const {
+  return id != kNoScope && name.size() <= kScopeNameBytesMax &&
+         newest_version() <= VersionClock::kObservedMax &&
+         std::max(default_grace_ms, grace_ms.value) <= kScopeGraceMsMax;
+}
+
+ObjectId scope_end_key(ScopeId id, Version version) {
+  return std::bit_cast<ObjectId>(std::array<uint64_t, 2>{id, version});
+}
+
+ObjectId scope_record_key(ScopeId id) { return scope_end_key(id, UINT64_MAX); }
+
+bool is_merged_scope_key(const ObjectId& key) {
+  return std::bit_cast<std::array<uint64_t, 2>>(key)[1] == 0;
+}
+
+std::optional<StoredScope> decode_merged_scope(std::span<const std::byte> bytes) {
+  ByteReader in(bytes);
+  ScopeRecord record{.id = in.u64(),
+                     .name = in.text(),
+                     .born = in.u64(),
+                     .default_grace_ms = in.u64(),
+                     .grace_ms = {in.u64(), in.u64()},
+                     .lasting = {in.u64(), in.u64()},
+                     .quota_bytes = {in.u64(), in.u64()}};
+  const ScopeEnd end{.id = record.id,
+                     .version = in.u64(),
+                     .lasting_seen = in.flag() ? ScopeEnd::kByHand : record.lasting.version,
+                     .kept_until = in.u64()};
+  if (!in.is_complete() || !record.is_valid()) return std::nullopt;
+  record.clear_settings_up_to(end.version);
+  StoredScope stored;
+  if (record.born > end.version) stored.record = record;
+  if (end.is_valid()) stored.end = end;
+  return stored;
 }
 
 }  // namespace obj::directory

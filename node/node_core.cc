@@ -74,7 +74,7 @@ void NodeCore::attach(RemoteObjects& cluster, IoDriver& network) {
   service_.set_cluster(cluster);
   service_.set_locator(cluster.locator());
   ranges_.attach(cluster);
-  lifetimes_->attach(cluster.directory());
+  lifetimes_->attach(cluster.directory(), cluster);
   service_.set_replicator(cluster.replication());
 }
 

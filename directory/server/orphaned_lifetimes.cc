@@ -6,8 +6,7 @@
 
 namespace obj::directory {
 
-OrphanedLifetimes::OrphanedLifetimes(DirectoryState& state, ScopeCoordinator& scopes)
-    : state_(state), scopes_(scopes) {
+OrphanedLifetimes::OrphanedLifetimes(DirectoryState& state) : state_(state) {
   state_.add_observer(*this);
 }
 
@@ -24,13 +23,13 @@ void OrphanedLifetimes::on_copy_changed(const LocationChange& change, ChangeCaus
   }
 }
 
-void OrphanedLifetimes::step(uint64_t now_ns) {
+void OrphanedLifetimes::step(uint64_t now_ns, ScopeCoordinator& scopes) {
   ages_.read(state_.clock().now(), state_.clock().now_ns());
   if (now_ns < walk_at_ns_) return;
   for (uint32_t work = 0; work < kWorkMax; work++) {
     const auto entry = records_.upper_bound(cursor_);
     if (entry == records_.end()) {
-      scopes_.set_orphans(std::exchange(uses_, {}));
+      scopes.set_orphans(std::exchange(uses_, {}));
       cursor_ = {};
       walk_at_ns_ = now_ns + kWalkEveryNs;
       return;
@@ -39,7 +38,7 @@ void OrphanedLifetimes::step(uint64_t now_ns) {
     const Record record = entry->second;
     if (!state_.is_lost(cursor_.first)) {
       cursor_.second.bytes.fill(std::numeric_limits<uint8_t>::max());
-    } else if (is_due(record)) {
+    } else if (is_due(record, scopes)) {
       records_.erase(entry);
       state_.delete_up_to(Tombstone::of_put(cursor_.second, record.version));
       work += 15;
@@ -49,10 +48,9 @@ void OrphanedLifetimes::step(uint64_t now_ns) {
   }
 }
 
-bool OrphanedLifetimes::is_due(const Record& record) const {
+bool OrphanedLifetimes::is_due(const Record& record, const ScopeCoordinator& scopes) const {
   if (record.ttl_ms != 0 && ages_.age_ns(record.version) >= record.ttl_ms * 1'000'000) return true;
-  const ScopeRecord* const scope = record.scope != kNoScope ? scopes_.find(record.scope) : nullptr;
-  return scope != nullptr && record.version <= scope->end.version;
+  return record.scope != kNoScope && scopes.has_freed(record.scope, record.version);
 }
 
 void OrphanedLifetimes::count(const Record& record) {

@@ -17,14 +17,14 @@ namespace obj::directory {
 // A live writer frees its own records. This class walks over those of the lost writers once a
 // second, and tells the coordinator what they hold of each scope.
 //
-// Lifetime: the constructor's arguments must outlive it.
+// Lifetime: `state` must outlive it.
 // Threads:  the reactor thread.
 // Limits:   about 100 bytes for each shared record that has a scope or a TTL.
 class OrphanedLifetimes : private ObjectObserver {
  public:
-  OrphanedLifetimes(DirectoryState& state, ScopeCoordinator& scopes);
+  explicit OrphanedLifetimes(DirectoryState& state);
 
-  void step(uint64_t now_ns);
+  void step(uint64_t now_ns, ScopeCoordinator& scopes);
   uint64_t next_deadline_ns() const { return records_.empty() ? kForeverNs : walk_at_ns_; }
 
  private:
@@ -41,11 +41,10 @@ class OrphanedLifetimes : private ObjectObserver {
   };
 
   void on_copy_changed(const LocationChange& change, ChangeCause cause) override;
-  bool is_due(const Record& record) const;
+  bool is_due(const Record& record, const ScopeCoordinator& scopes) const;
   void count(const Record& record);
 
   DirectoryState& state_;
-  ScopeCoordinator& scopes_;
   AgeClock ages_;
   std::map<Key, Record> records_;
   Key cursor_{};

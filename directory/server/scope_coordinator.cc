@@ -2,235 +2,506 @@
 #include "directory/server/scope_coordinator.hh"
 
 #include <algorithm>
-#include <utility>
+#include <variant>
 
 #include "base/log.hh"
 
 namespace obj::directory {
 
-ScopeUse ScopeCoordinator::Scope::total() const {
-  ScopeUse sum;
-  for (const auto& [node, use] : uses) {
-    sum.id = use.id;
-    sum.members += use.members;
-    sum.holds += use.holds;
-    sum.copies += use.copies;
-    sum.objects += use.objects;
-    sum.bytes += use.bytes;
-    sum.newest = std::max(sum.newest, use.newest);
+ScopeCoordinator::ScopeCoordinator(ScopeNodes& nodes, Decisions& decisions, VersionClock& clock,
+                                   const Options& options)
+    : cluster_(nodes),
+      decisions_(decisions),
+      clock_(clock),
+      store_(decisions.epoch()->store),
+      loss_timeout_ns_(options.loss_timeout_ns),
+      gap_max_ns_(options.gap_max_ns),
+      advanced_ns_(clock.now_ns()) {
+  for (const NodeId id : options.members) nodes_[id].is_inherited = true;
+  for (const StoredScope& stored : decisions_.load<StoredScope>(DecisionTable::kScopes)) {
+    if (stored.end) ends_[{stored.end->id, stored.end->version}].end = *stored.end;
+    if (!stored.record) continue;
+    clock_.observe(stored.record->newest_version());
+    scopes_[stored.record->id] = {.record = stored.record, .doubted = kEarlierEpochs};
+    restart_grace(stored.record->id);
   }
-  return sum;
+  for (auto& [key, end] : ends_) {
+    clock_.observe(key.second);
+    // The last epoch may have stored an end without the erasure of its record.
+    const auto scope = scopes_.find(key.first);
+    if (scope != scopes_.end() && scope->second.record->is_ended_by(end.end)) {
+      last_change_ = decisions_.erase(DecisionTable::kScopes, scope_record_key(key.first));
+      scope->second.record.reset();
+      forget_if_unused(key.first);
+    }
+    announce(end);
+  }
 }
 
-const ScopeRecord* ScopeCoordinator::find(ScopeId id) const {
-  const auto found = scopes_.find(id);
-  const bool is_known = found != scopes_.end() && found->second.record.id == id;
-  return is_known ? &found->second.record : nullptr;
+void ScopeCoordinator::advance() {
+  const uint64_t passed_ns = std::min(clock_.now_ns() - advanced_ns_, gap_max_ns_);
+  advanced_ns_ = clock_.now_ns();
+  awake_ns_ += passed_ns;
+  if (cluster_.hears_majority()) majority_ns_ += passed_ns;
+}
+
+void ScopeCoordinator::step() {
+  advance();
+  for (size_t done = 0; done < kScopesAtOnce; done++) {
+    if (timers_.empty() || timers_.begin()->first > awake_ns_) break;
+    review(timers_.begin()->second);
+  }
+  expire_ends();
+  if (!waiting_.empty()) answer_waiting();
+  for (; !outbox_.empty() && decisions_.is_stored(outbox_.front().change); outbox_.pop_front()) {
+    announced_++;
+    announce(outbox_.front());
+  }
+  if (!outbox_.empty() && awake_ns_ >= trouble_at_ns_) tell_trouble();
+  send_mail();
+}
+
+uint64_t ScopeCoordinator::next_deadline_ns() const {
+  if (!with_mail_.empty()) return 0;
+  if (!outbox_.empty() && decisions_.is_stored(outbox_.front().change)) return 0;
+  uint64_t next_ns = kept_.empty() ? kForeverNs : awake_ns_ + kRecentNs;
+  if (!timers_.empty()) next_ns = std::min(next_ns, timers_.begin()->first);
+  if (!recent_.empty()) next_ns = std::min(next_ns, recent_.front().first);
+  return next_ns == kForeverNs ? next_ns : advanced_ns_ + (next_ns - std::min(next_ns, awake_ns_));
+}
+
+// ---- nodes come and go --------------------------------------------------------------------------
+
+void ScopeCoordinator::on_connected(const NodeRef& node_ref) {
+  advance();
+  const NodeId id = node_ref.node;
+  Node& node = nodes_[id];
+  node.is_connected = true;
+  node.is_new |= std::exchange(node.incarnation, node_ref.incarnation) != node_ref.incarnation;
+  node.unconfirmed = node.used;
+  node.mail = {};
+  node.next_page = kNoScope;
+  for (const auto& [until, key] : kept_) owe(node, ends_.at(key));
+  send_owed(id);
+  send_mail();
+}
+
+void ScopeCoordinator::on_disconnected(NodeId id) {
+  advance();
+  const auto found = nodes_.find(id);
+  if (found == nodes_.end() || !found->second.is_connected) return;
+  Node& node = found->second;
+  node.is_connected = false;
+  node.silent_since_ns = majority_ns_;
+  node.heard_until = announced_;
+  for (const ScopeId scope : node.used) review_at(scope, awake_ns_);
+  for (const ScopeId scope : std::exchange(node.blocked, {})) review_at(scope, awake_ns_);
+}
+
+void ScopeCoordinator::on_member_removed(NodeId id) {
+  advance();
+  const auto found = nodes_.find(id);
+  if (found == nodes_.end() || found->second.is_connected) return;
+  Node& node = found->second;
+  for (const ScopeId scope : std::set(node.used)) take(id, ScopeUse{.id = scope});
+  for (const ScopeId scope : node.blocked) review_at(scope, awake_ns_);
+  for (const EndKey& key : node.owed) pay(key);
+  nodes_.erase(found);
+}
+
+void ScopeCoordinator::set_orphans(std::map<ScopeId, ScopeUse> uses) {
+  orphans_ = std::move(uses);
+  for (const auto& [id, use] : orphans_) clock_.observe(use.newest);
 }
 
 // ---- messages -----------------------------------------------------------------------------------
 
-// The node's members stay forgotten only until its report arrives, and no vote passes before that.
-void ScopeCoordinator::on_connected(NodeId node) {
-  forget_uses(node);
-  ScopeMessage& mail = mail_to(nodes_[node] = {});
-  for (const auto& [id, scope] : scopes_) {
-    if (scope.record.id == id) mail.records.push_back(scope.record);
-    if (scope.is_due) mail.dues.push_back({id, true});
-  }
-  mail.barrier = barrier_;
-}
-
-void ScopeCoordinator::on_message(NodeId from, const ScopeMessage& message) {
-  const auto found = nodes_.find(from);
-  if (found == nodes_.end()) return;
-  Node& node = found->second;
-  for (const ScopeRecord& record : message.records) take(record);
-  for (const ScopeUse& use : message.uses) take(from, use, message.is_from_new_node);
-  for (const ScopeDue& veto : message.dues) {
-    const auto scope = scopes_.find(veto.id);
-    if (scope != scopes_.end()) scope->second.vote.is_vetoed = true;
-  }
-  node.acknowledged = std::max(node.acknowledged, std::min(message.barrier, barrier_));
-  const ScopeTickets& tickets = message.tickets;
-  if (tickets.sync != 0) mail_to(node).tickets.sync = tickets.sync;
-  if (tickets.flush != 0) node.flush = {tickets.flush, start_barrier()};
-  if (tickets.list != 0) node.list = {tickets.list, 0};
-  has_requests_ |= tickets.flush != 0 || tickets.list != 0;
-  if (!scopes_.empty()) review_by(now_ns_ + kReviewDelayNs);
-}
-
-void ScopeCoordinator::set_orphans(const std::map<ScopeId, ScopeUse>& uses) {
-  if (std::exchange(has_orphans_, !uses.empty())) forget_uses(kNoNode);
-  for (const auto& [id, use] : uses) take(kNoNode, use, false);
-  if (has_orphans_) review_by(now_ns_ + kReviewDelayNs);
-}
-
-void ScopeCoordinator::take(const ScopeRecord& record) {
-  clock_.observe(std::max(record.opened, record.end.version));
-  if (find(record.id) == nullptr && record.has_expired(clock_.now())) return;
-  Scope& scope = scopes_[record.id];
-  scope.record.id = record.id;
-  if (!scope.record.merge(record)) return;
-  restart_grace(scope);
-  for (auto& [id, node] : nodes_) mail_to(node).records.push_back(scope.record);
-}
-
-void ScopeCoordinator::take(NodeId from, const ScopeUse& use, bool is_new_node) {
-  clock_.observe(use.newest);
-  Scope& scope = scopes_[use.id];
-  if (use.is_empty()) {
-    scope.uses.erase(from);
-    return;
-  }
-  scope.uses[from] = use;
-  if (use.is_held() || is_new_node) restart_grace(scope);
-}
-
-void ScopeCoordinator::forget_uses(NodeId node) {
-  for (auto& [id, scope] : scopes_) scope.uses.erase(node);
-  if (!scopes_.empty()) review_by(now_ns_ + kReviewDelayNs);
-}
-
-void ScopeCoordinator::restart_grace(Scope& scope) {
-  scope.idle_since_ns = kForeverNs;
-  set_due(scope, false);
-}
-
-void ScopeCoordinator::set_due(Scope& scope, bool is_due) {
-  if (std::exchange(scope.is_due, is_due) == is_due) return;
-  scope.vote = {};
-  for (auto& [id, node] : nodes_) mail_to(node).dues.push_back({scope.record.id, is_due});
-}
-
-// ---- decisions ----------------------------------------------------------------------------------
-
-void ScopeCoordinator::step(uint64_t now_ns) {
-  now_ns_ = now_ns;
-  if (now_ns >= review_at_ns_) review(now_ns);
-  if (has_requests_) answer_requests();
-  if (has_mail_) send_mail();
-}
-
-void ScopeCoordinator::review_by(uint64_t at_ns) { review_at_ns_ = std::min(review_at_ns_, at_ns); }
-
-void ScopeCoordinator::review(uint64_t now_ns) {
-  review_at_ns_ = kForeverNs;
-  // Before that, a scope without members may have some on a node that has not reported yet.
-  was_settled_ |= cluster_.is_settled();
-  if (!was_settled_) return review_by(now_ns + kPollNs);
-  forget_lost_nodes(now_ns);
-  const uint64_t passed = passed_barrier(false);
-  for (auto scope = scopes_.begin(); scope != scopes_.end();) {
-    scope = review(scope->second, now_ns, passed) ? std::next(scope) : scopes_.erase(scope);
-  }
-}
-
-void ScopeCoordinator::forget_lost_nodes(uint64_t now_ns) {
-  std::erase_if(nodes_, [this](const auto& node) {
-    if (!cluster_.is_lost(node.first)) return false;
-    forget_uses(node.first);
-    return true;
-  });
-  // Nobody announces the loss of a node.
-  if (!scopes_.empty() && cluster_.can_lose_nodes()) review_by(now_ns + kPollNs);
-}
-
-// False: the scope is forgotten.
-bool ScopeCoordinator::review(Scope& scope, uint64_t now_ns, uint64_t passed_barrier) {
-  const ScopeRecord& record = scope.record;
-  if (record.id == kNoScope) return !scope.uses.empty();
-  const ScopeUse total = scope.total();
-  if (total.is_held() || record.is_lasting()) return true;
-  // Members that had not heard of an end may have put objects after it.
-  if (!record.is_live() && total.newest <= record.end.version) {
-    restart_grace(scope);
-    const Version now = clock_.now();
-    if (record.has_expired(now)) return !scope.uses.empty();
-    review_by(now_ns + std::min(record.kept_until - now, ScopeRecord::kLastingKeptNs));
-    return true;
-  }
-  scope.idle_since_ns = std::min(scope.idle_since_ns, now_ns);
-  const uint64_t due_ns = scope.idle_since_ns + record.grace_period_ms() * 1'000'000;
-  if (now_ns < due_ns) {
-    review_by(due_ns);
-  } else if (cluster_.is_settled()) {
-    hold_vote(scope, now_ns, passed_barrier);
+bool ScopeCoordinator::on_message(NodeId from, std::span<const std::byte> batch) {
+  const auto messages = decode_batch<ScopeMessage>(batch);
+  const auto node = nodes_.find(from);
+  if (!messages || node == nodes_.end()) return false;
+  advance();
+  for (const ScopeMessage& message : *messages) {
+    std::visit([&](const auto& each) { take(from, each); }, message);
   }
   return true;
 }
 
-// A node acknowledges the barrier behind its pending reports, so an open that has returned is known
-// by then. It objects if another directory of its own does not call the scope due.
-void ScopeCoordinator::hold_vote(Scope& scope, uint64_t now_ns, uint64_t passed_barrier) {
-  set_due(scope, true);
-  Vote& vote = scope.vote;
-  if (vote.barrier == 0) {
-    if (now_ns < vote.next_ns) return review_by(vote.next_ns);
-    vote = {.barrier = start_barrier(), .version = clock_.stamp()};
+void ScopeCoordinator::take(NodeId from, const ScopeHello& /*hello*/) {
+  nodes_.at(from).next_page = kNoScope;
+  send_owed(from);
+  send_page(from);
+}
+
+// The store may be new, or the record from release 0.1.
+void ScopeCoordinator::take(NodeId from, const ScopeRecord& record) {
+  const Node& node = nodes_.at(from);
+  clock_.observe(record.newest_version());
+  for (auto end = ends_.lower_bound({record.id, 0});
+       end != ends_.end() && end->first.first == record.id; ++end) {
+    const bool is_on_its_way = !end->second.is_announced || node.owed.contains(end->first);
+    if (is_on_its_way && record.is_ended_by(end->second.end)) return;
+  }
+  Scope& scope = scopes_[record.id];
+  if (!scope.record || record.store != store_) {
+    ScopeRecord adopted = scope.record.value_or(record);
+    if (!scope.record) adopted.born = clock_.stamp();
+    adopted.store = store_;
+    adopted.is_adopted = true;
+    adopted.take_newer_settings(record);
+    scope.doubted = std::max(scope.doubted, kEarlierEpochs);
+    if (adopted != scope.record) store(scope, adopted);
+  }
+  if (node.is_new) restart_grace(record.id);
+}
+
+// An end from release 0.1. Other nodes may still have the scope's record or objects.
+void ScopeCoordinator::take(NodeId /*from*/, const ScopeEnd& end) {
+  clock_.observe(end.version);
+  ScopeEnd kept = end;
+  kept.kept_until = std::max(end.kept_until, clock_.now() + kKeptNs);
+  store(kept);
+}
+
+void ScopeCoordinator::take(NodeId from, const ScopeUse& use) {
+  clock_.observe(use.newest);
+  Node& node = nodes_.at(from);
+  node.unconfirmed.erase(use.id);
+  auto& uses = scopes_[use.id].uses;
+  if (std::exchange(uses[from], use).is_held() && !use.is_held()) restart_grace(use.id);
+  node.used.insert(use.id);
+  if (!use.is_empty()) return;
+  uses.erase(from);
+  node.used.erase(use.id);
+  forget_if_unused(use.id);
+}
+
+void ScopeCoordinator::take(NodeId from, const ScopeFlush& flush) {
+  Node& node = nodes_.at(from);
+  node.flushed = std::max(node.flushed, std::min(flush.number, announced_));
+  node.is_new = false;
+  if (std::exchange(node.is_inherited, false)) inherited_report_ns_ = awake_ns_;
+  for (const ScopeId id : std::exchange(node.unconfirmed, {})) take(from, ScopeUse{.id = id});
+  for (const ScopeId id : std::exchange(node.blocked, {})) review_at(id, awake_ns_);
+  if (node.next_page) send_page(from);
+}
+
+void ScopeCoordinator::take(NodeId from, const ScopeEndAck& ack) {
+  std::set<EndKey>& owed = nodes_.at(from).owed;
+  auto key = owed.lower_bound({ack.id, 0});
+  for (; key != owed.end() && *key <= EndKey(ack.id, ack.version); key = owed.erase(key)) pay(*key);
+}
+
+void ScopeCoordinator::take(NodeId from, const ScopeRequest& request) {
+  switch (request.kind) {
+    case ScopeRequest::Kind::kOpen: return open(from, request);
+    case ScopeRequest::Kind::kEnd: return end_by_hand(from, request);
+    case ScopeRequest::Kind::kList: return waiting_.push_back({from, {request.number}, true, 0});
+  }
+}
+
+// The node has reported the open as a use before this request.
+void ScopeCoordinator::open(NodeId from, const ScopeRequest& request) {
+  Scope& scope = scopes_[request.id];
+  const Version now = clock_.stamp();
+  ScopeRecord record =
+      scope.record.value_or(ScopeRecord{.id = request.id,
+                                        .born = now,
+                                        .store = store_,
+                                        .default_grace_ms = request.default_grace_ms});
+  record.name = request.name;
+  const auto set = [now](ScopeSetting& setting, std::optional<uint64_t> value) {
+    if (value && (setting.version == 0 || setting.value != *value)) setting = {now, *value};
+  };
+  set(record.grace_ms, request.grace_ms);
+  set(record.lasting, request.is_lasting);
+  set(record.quota_bytes, request.quota_bytes);
+  const bool is_change = scope.record && record != scope.record;
+  if (record != scope.record) {
+    store(scope, record);
+  } else if (nodes_.at(from).next_page) {
+    post(from, record);
+  }
+  const ScopeAnswer answer{request.number, now};
+  if (is_change) {
+    waiting_.push_back({from, answer, false, post_flush()});
+  } else {
+    post(from, answer);
+  }
+}
+
+void ScopeCoordinator::end_by_hand(NodeId from, const ScopeRequest& request) {
+  const Version now = clock_.stamp();
+  if (request.as_of == 0) return mail(from, ScopeAnswer{request.number, now});
+  clock_.observe(request.as_of);
+  ScopeEnd end{.id = request.id, .version = std::min(request.as_of, clock_.now())};
+  const auto scope = scopes_.find(request.id);
+  if (scope != scopes_.end() && scope->second.record && scope->second.record->is_ended_by(end)) {
+    const ScopeRecord& record = *scope->second.record;
+    end.version = clock_.stamp();
+    if (record.is_adopted) end.kept_until = now + (record.is_lasting() ? kLastingKeptNs : kKeptNs);
+  }
+  store(end);
+  waiting_.push_back({from, {request.number, now}, false, post_flush()});
+}
+
+// ---- decisions ----------------------------------------------------------------------------------
+
+void ScopeCoordinator::store(Scope& scope, const ScopeRecord& record) {
+  last_change_ = decisions_.put(DecisionTable::kScopes, scope_record_key(record.id),
+                                StoredScope{.record = record});
+  const uint64_t number = post(kNoNode, record);
+  if (!scope.record) scope.first = number;
+  // Nodes let sessions use a lasting scope without asking.
+  if (scope.record && scope.record->is_lasting() && !record.is_lasting()) {
+    scope.doubted = post_flush();
+  }
+  scope.record = record;
+  restart_grace(record.id);
+}
+
+void ScopeCoordinator::store(const ScopeEnd& end) {
+  const auto [entry, is_new] = ends_.try_emplace({end.id, end.version});
+  if (!is_new && (!entry->second.is_announced || entry->second.debts > 0)) return;
+  entry->second = {.end = end};
+  last_change_ = decisions_.put(DecisionTable::kScopes, scope_end_key(end.id, end.version),
+                                StoredScope{.end = end});
+  Scope& scope = scopes_[end.id];
+  if (scope.record && scope.record->is_ended_by(end)) {
+    entry->second.known_from = scope.known_from();
+    last_change_ = decisions_.erase(DecisionTable::kScopes, scope_record_key(end.id));
+    scope.record.reset();
+    scope.doubted = 0;
+  }
+  post(kNoNode, end);
+  if (scope.record) {
+    // An adopted record may have the settings of the life that has ended.
+    ScopeRecord record = *scope.record;
+    if (!record.overrules(end)) record.clear_settings_up_to(end.version);
+    if (record != scope.record) store(scope, record);
     return;
   }
-  if (passed_barrier < vote.barrier) return;
-  if (vote.is_vetoed) {
-    vote = {.next_ns = now_ns + kVoteAgainNs};
-    return review_by(vote.next_ns);
+  std::erase_if(scope.uses, [&](const auto& use) {
+    Node& node = nodes_.at(use.first);
+    return !node.is_connected && node.used.erase(end.id) > 0;
+  });
+  forget_if_unused(end.id);
+}
+
+void ScopeCoordinator::forget_if_unused(ScopeId id) {
+  const Scope& scope = scopes_.at(id);
+  if (scope.record || !scope.uses.empty()) return;
+  timers_.erase({scope.review_ns, id});
+  scopes_.erase(id);
+}
+
+void ScopeCoordinator::owe(Node& node, End& end) {
+  if (node.owed.emplace(end.end.id, end.end.version).second) end.debts++;
+}
+
+void ScopeCoordinator::pay(const EndKey& key) {
+  if (--ends_.at(key).debts > 0) return;
+  decisions_.erase(DecisionTable::kScopes, scope_end_key(key.first, key.second));
+  recent_.emplace_back(awake_ns_ + kRecentNs, key);
+}
+
+void ScopeCoordinator::expire_ends() {
+  for (; !kept_.empty() && kept_.begin()->first <= clock_.now(); kept_.erase(kept_.begin())) {
+    pay(kept_.begin()->second);
   }
-  ScopeRecord ended = scope.record;
-  ended.end_at({vote.version, false});
-  log::info("scope_ended", {{"scope", ended.name}, {"grace_ms", scope.record.grace_period_ms()}});
-  take(ended);
-  review_by(now_ns + kReviewDelayNs);
-}
-
-// ---- barriers -----------------------------------------------------------------------------------
-
-// One barrier serves all who ask for one before it is sent.
-uint64_t ScopeCoordinator::start_barrier() {
-  if (std::exchange(is_barrier_unsent_, true)) return barrier_;
-  barrier_++;
-  for (auto& [id, node] : nodes_) mail_to(node).barrier = barrier_;
-  return barrier_;
-}
-
-uint64_t ScopeCoordinator::passed_barrier(bool only_connected) const {
-  uint64_t passed = barrier_;
-  for (const auto& [id, node] : nodes_) {
-    if (node.acknowledged < passed && (!only_connected || cluster_.is_reachable(id))) {
-      passed = node.acknowledged;
-    }
+  for (; !recent_.empty() && recent_.front().first <= awake_ns_; recent_.pop_front()) {
+    const auto end = ends_.find(recent_.front().second);
+    if (end != ends_.end() && end->second.is_announced && end->second.debts == 0) ends_.erase(end);
   }
-  return passed;
 }
 
-void ScopeCoordinator::answer_requests() {
-  const uint64_t passed = passed_barrier(true);
-  has_requests_ = false;
+bool ScopeCoordinator::has_freed(ScopeId id, Version put) const {
+  const auto scope = scopes_.find(id);
+  const bool is_live = scope != scopes_.end() && scope->second.record;
+  for (auto each = ends_.lower_bound({id, 0}); each != ends_.end() && each->first.first == id;
+       ++each) {
+    const ScopeEnd& end = each->second.end;
+    if (!each->second.is_announced || (is_live && scope->second.record->overrules(end))) continue;
+    // Users put objects until they hear of the end. A kept end may have a next life unreported.
+    if (put <= end.version || (!is_live && end.kept_until == 0)) return true;
+  }
+  return false;
+}
+
+// ---- the automatic end --------------------------------------------------------------------------
+
+void ScopeCoordinator::restart_grace(ScopeId id) {
+  scopes_.at(id).idle_since_ns = awake_ns_;
+  review_at(id, awake_ns_);
+}
+
+void ScopeCoordinator::review_at(ScopeId id, uint64_t at_ns) {
+  const auto scope = scopes_.find(id);
+  if (scope == scopes_.end()) return;
+  timers_.erase({std::exchange(scope->second.review_ns, at_ns), id});
+  if (at_ns != kForeverNs) timers_.emplace(at_ns, id);
+}
+
+void ScopeCoordinator::review(ScopeId id) {
+  const Scope& scope = scopes_.at(id);
+  if (!scope.record || scope.record->is_lasting()) return review_at(id, kForeverNs);
+  const ScopeRecord& record = *scope.record;
+  if (const uint64_t wait_ns = wait_for_users(id, scope); wait_ns > 0) {
+    return review_at(id, wait_ns == kForeverNs ? wait_ns : awake_ns_ + std::max(wait_ns, kPollNs));
+  }
+  // An inherited member may have had users until it reported. Nodes that a new store has not met
+  // get the loss timeout.
+  const uint64_t idle_since_ns =
+      std::max({scope.idle_since_ns, scope.doubted != 0 ? inherited_report_ns_ : 0,
+                record.is_adopted ? loss_timeout_ns_ : 0});
+  const uint64_t due_ns = idle_since_ns + record.grace_period_ms() * 1'000'000;
+  if (awake_ns_ < due_ns) return review_at(id, due_ns);
+  log::info("scope_ended", {{"scope", record.name}, {"grace_ms", record.grace_period_ms()}});
+  review_at(id, kForeverNs);
+  store(ScopeEnd{.id = id, .version = clock_.stamp(), .lasting_seen = record.lasting.version});
+}
+
+// How long at least a node may still use the scope. kForeverNs: until a connected node speaks.
+uint64_t ScopeCoordinator::wait_for_users(ScopeId id, const Scope& scope) {
+  const uint64_t grace_ns = scope.record->grace_period_ms() * 1'000'000;
+  for (const auto& [node, use] : scope.uses) {
+    const uint64_t wait_ns = use.is_held() ? until_lapse_ns(nodes_.at(node), grace_ns) : 0;
+    if (wait_ns > 0) return wait_ns;
+  }
+  if (scope.doubted == 0) return 0;
+  for (auto& [node_id, node] : nodes_) {
+    if (node.flushed >= scope.doubted || !may_know(node, scope.known_from())) continue;
+    const uint64_t wait_ns = until_lapse_ns(node, grace_ns);
+    if (wait_ns == 0) continue;
+    node.blocked.insert(id);
+    return wait_ns;
+  }
+  return 0;
+}
+
+uint64_t ScopeCoordinator::until_lapse_ns(const Node& node, uint64_t grace_ns) const {
+  if (node.is_connected) return kForeverNs;
+  const uint64_t lapse_ns = node.silent_since_ns + loss_timeout_ns_ + grace_ns;
+  return lapse_ns - std::min(lapse_ns, majority_ns_);
+}
+
+// ---- announcements ------------------------------------------------------------------------------
+
+// Returns the number of the announcement.
+uint64_t ScopeCoordinator::post(NodeId to, ScopeMessage message) {
+  outbox_.push_back({last_change_, to, std::move(message)});
+  return announced_ + outbox_.size();
+}
+
+uint64_t ScopeCoordinator::post_flush() {
+  return post(kNoNode, ScopeFlush{announced_ + outbox_.size() + 1});
+}
+
+void ScopeCoordinator::announce(const Announcement& announcement) {
+  if (const auto* const end = std::get_if<ScopeEnd>(&announcement.message)) {
+    return announce(ends_.at({end->id, end->version}));
+  }
+  if (announcement.to != kNoNode) return mail(announcement.to, announcement.message);
+  for (const auto& [id, node] : nodes_) mail(id, announcement.message);
+}
+
+// A member that has been absent for the scope's whole life has none of its objects.
+void ScopeCoordinator::announce(End& end) {
+  const EndKey key{end.end.id, end.end.version};
+  end.is_announced = true;
+  end.debts = 1;
   for (auto& [id, node] : nodes_) {
-    if (node.flush.ticket != 0 && node.flush.barrier <= passed) {
-      mail_to(node).tickets.flush = std::exchange(node.flush.ticket, 0);
-    }
-    if (node.list.ticket != 0 && node.list.barrier == 0) {
-      if (!cluster_.is_rebuilding()) node.list.barrier = start_barrier();
-    } else if (node.list.ticket != 0 && node.list.barrier <= passed) {
-      ScopeMessage& mail = mail_to(node);
-      mail.tickets.list = std::exchange(node.list.ticket, 0);
-      for (const auto& [scope_id, scope] : scopes_) {
-        if (!scope.uses.empty()) mail.uses.push_back(scope.total());
-      }
-    }
-    has_requests_ |= node.flush.ticket != 0 || node.list.ticket != 0;
+    if (may_know(node, end.known_from)) owe(node, end);
+    mail(id, end.end);
+  }
+  if (end.end.kept_until != 0) {
+    kept_.emplace(end.end.kept_until, key);
+  } else {
+    pay(key);
   }
 }
 
-ScopeMessage& ScopeCoordinator::mail_to(Node& node) {
-  has_mail_ = true;
-  return node.mail;
+void ScopeCoordinator::tell_trouble() {
+  const ScopeTrouble trouble{decisions_.store().trouble().substr(0, kDecisionBytesMax)};
+  if (trouble.text.empty()) return;
+  trouble_at_ns_ = awake_ns_ + kSecondNs;
+  for (const auto& [id, node] : nodes_) mail(id, trouble);
+}
+
+// Until it has the record of a next life, the node frees every copy that arrives.
+void ScopeCoordinator::send_owed(NodeId id) {
+  const std::set<EndKey>& owed = nodes_.at(id).owed;
+  for (const EndKey& key : owed) mail(id, ends_.at(key).end);
+  for (const EndKey& key : owed) {
+    const auto scope = scopes_.find(key.first);
+    if (scope != scopes_.end()) send_record(id, scope->second);
+  }
+}
+
+// A life that is not announced yet follows when it is stored.
+void ScopeCoordinator::send_record(NodeId to, const Scope& scope) {
+  if (scope.record && scope.first <= announced_) mail(to, *scope.record);
+}
+
+// The node's answer to the flush asks for the next page.
+void ScopeCoordinator::send_page(NodeId id) {
+  std::optional<ScopeId>& cursor = nodes_.at(id).next_page;
+  auto scope = scopes_.upper_bound(*cursor);
+  for (size_t done = 0; done < kScopesAtOnce && scope != scopes_.end(); done++, ++scope) {
+    cursor = scope->first;
+    send_record(id, scope->second);
+  }
+  if (scope == scopes_.end()) cursor.reset();
+  mail(id, ScopeFlush{announced_});
+}
+
+void ScopeCoordinator::answer_waiting() {
+  uint64_t flushed = announced_;
+  for (const auto& [id, node] : nodes_) {
+    if (node.is_connected) flushed = std::min(flushed, node.flushed);
+  }
+  for (WaitingAnswer& waiting : waiting_) {
+    if (waiting.flush == 0 && !cluster_.is_rebuilding()) waiting.flush = post_flush();
+  }
+  std::erase_if(waiting_, [&](const WaitingAnswer& waiting) {
+    const auto node = nodes_.find(waiting.to);
+    if (node == nodes_.end() || !node->second.is_connected) return true;
+    if (waiting.flush == 0 || waiting.flush > flushed || node->second.next_page) return false;
+    if (waiting.is_list) send_totals(waiting.to);
+    mail(waiting.to, waiting.answer);
+    return true;
+  });
+}
+
+void ScopeCoordinator::send_totals(NodeId to) {
+  std::map<ScopeId, ScopeUse> totals = orphans_;
+  for (const auto& [id, scope] : scopes_) {
+    for (const auto& [node, use] : scope.uses) {
+      if (until_lapse_ns(nodes_.at(node), 0) == 0) continue;
+      ScopeUse& sum = totals[id];
+      sum.id = id;
+      sum.members += use.members;
+      sum.holds += use.holds;
+      sum.copies += use.copies;
+      sum.objects += use.objects;
+      sum.bytes += use.bytes;
+    }
+  }
+  for (const auto& [id, sum] : totals) mail(to, sum);
+}
+
+void ScopeCoordinator::mail(NodeId to, const ScopeMessage& message) {
+  const auto node = nodes_.find(to);
+  if (node == nodes_.end() || !node->second.is_connected) return;
+  if (node->second.mail.empty()) with_mail_.push_back(to);
+  node->second.mail.add(message);
 }
 
 void ScopeCoordinator::send_mail() {
-  has_mail_ = is_barrier_unsent_ = false;
-  for (auto& [id, node] : nodes_) {
-    if (node.mail != ScopeMessage{}) cluster_.send_to(id, std::exchange(node.mail, {}));
+  for (const NodeId id : std::exchange(with_mail_, {})) {
+    const auto node = nodes_.find(id);
+    if (node == nodes_.end()) continue;
+    for (const ByteWriter& batch : node->second.mail.take()) cluster_.send_to(id, batch.bytes());
   }
 }
 

@@ -1,10 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
-// directory/server/scope_service.hh -- the directory's part in scopes and TTLs.
+// directory/server/scope_service.hh -- the leader's part in scopes and TTLs.
 #pragma once
 
 #include <algorithm>
 #include <cstddef>
 #include <cstdint>
+#include <optional>
 #include <span>
 
 #include "directory/server/directory_service.hh"
@@ -18,46 +19,56 @@ namespace obj::directory {
 class ScopeService : public DirectoryService, private ScopeNodes {
  public:
   ScopeService(DirectoryState& state, NodeChannel& channel)
-      : state_(state),
-        channel_(channel),
-        coordinator_(*this, state.clock()),
-        orphans_(state, coordinator_) {}
+      : state_(state), channel_(channel), orphans_(state) {}
 
-  bool on_message(NodeId from, std::span<const std::byte> bytes) final {
-    const auto message = decode_scope_message(bytes);
-    if (message) coordinator_.on_message(from, *message);
-    return message.has_value();
+  void on_epoch() final {
+    coordinator_.reset();
+    if (!state_.decisions().epoch()) return;
+    ScopeCoordinator::Options options{
+        .loss_timeout_ns = uint64_t{state_.options().loss_timeout_ms} * 1'000'000,
+        .gap_max_ns = uint64_t{state_.options().lease_ms} * 1'000'000 / 2};
+    for (const auto& [id, member] : state_.members().all()) options.members.push_back(id);
+    coordinator_.emplace(static_cast<ScopeNodes&>(*this), state_.decisions(), state_.clock(),
+                         options);
   }
-  void on_connected(const NodeRef& node) final { coordinator_.on_connected(node.node); }
+  bool on_message(NodeId from, std::span<const std::byte> bytes) final {
+    return !coordinator_ || coordinator_->on_message(from, bytes);
+  }
+  void on_connected(const NodeRef& node) final {
+    if (coordinator_) coordinator_->on_connected(node);
+  }
+  void on_disconnected(NodeId node) final {
+    if (coordinator_) coordinator_->on_disconnected(node);
+    if (!state_.members().is_member(node)) on_member_removed(node);
+  }
+  void on_member_removed(NodeId node) final {
+    if (coordinator_) coordinator_->on_member_removed(node);
+  }
   void step(uint64_t now_ns) final {
-    orphans_.step(now_ns);
-    coordinator_.step(now_ns);
+    if (!coordinator_) return;
+    orphans_.step(now_ns, *coordinator_);
+    coordinator_->step();
   }
   uint64_t next_deadline_ns() const final {
-    return std::min(coordinator_.next_deadline_ns(), orphans_.next_deadline_ns());
+    if (!coordinator_) return kForeverNs;
+    return std::min(coordinator_->next_deadline_ns(), orphans_.next_deadline_ns());
   }
 
   // Whether an end of the scope has freed its puts of that version.
   bool has_freed(ScopeId scope, Version put) const {
-    const ScopeRecord* const record = coordinator_.find(scope);
-    return record != nullptr && put <= record->end.version;
+    return coordinator_ && coordinator_->has_freed(scope, put);
   }
 
  private:
-  void send_to(NodeId node, const ScopeMessage& message) final {
-    encode_scope_message(message, [&](std::span<const std::byte> bytes) {
-      channel_.send(node, Topic::kScopes, bytes);
-    });
+  void send_to(NodeId node, std::span<const std::byte> batch) final {
+    channel_.send(node, Topic::kScopes, batch);
   }
-  bool is_reachable(NodeId node) const final { return state_.peer_of(node).has_value(); }
-  bool is_lost(NodeId node) const final { return state_.is_lost(node); }
+  bool hears_majority() const final { return state_.members().hears_majority(); }
   bool is_rebuilding() const final { return state_.rebuilding(); }
-  bool is_settled() const final { return state_.is_settled(); }
-  bool can_lose_nodes() const final { return true; }
 
   DirectoryState& state_;
   NodeChannel& channel_;
-  ScopeCoordinator coordinator_;
+  std::optional<ScopeCoordinator> coordinator_;  // while this directory leads
   OrphanedLifetimes orphans_;
 };
 

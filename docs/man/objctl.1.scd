@@ -395,7 +395,7 @@ add new ones.
 	restores counts gets and restores of objects that were only in storage.
 
 *scopes*: live, records, members, objects, bytes, freed_objects, freed_bytes, expired_objects, expired_bytes
-	live counts the cluster's scopes, and records also those that have ended recently. members, objects
+	live counts the cluster's scopes, and records also the ended ones that this node is still freeing. members, objects
 	(primary copies) and bytes are this node's part of them. freed_... and expired_... count the copies that
 	this node has freed since its start, because their scope ended or their TTL passed.
 

@@ -12,7 +12,7 @@ bool has_lifetime(const AttributesRef& attributes) {
 
 }  // namespace
 
-LifetimeIndex::LifetimeIndex(const VersionClock& clock, ScopeUses& uses, const ScopeTable& table)
+LifetimeIndex::LifetimeIndex(const VersionClock& clock, ScopeUses& uses, ScopeTable& table)
     : clock_(clock), uses_(uses), table_(table) {
   advance(clock_.now_ns());
 }
@@ -31,7 +31,8 @@ LifetimeIndex::Copies::iterator LifetimeIndex::find(const Object& object) {
 }
 
 template <class Object>
-LifetimeIndex::Copies::iterator LifetimeIndex::find_or_add(const Object& object) {
+LifetimeIndex::Copies::iterator LifetimeIndex::find_or_add(const Object& object,
+                                                           ScopeTable::Arrival arrival) {
   const Key key{object.attributes->scope, object.version, object.id};
   const auto [entry, is_new] = copies_.try_emplace(key);
   if (!is_new) return entry;
@@ -47,10 +48,7 @@ LifetimeIndex::Copies::iterator LifetimeIndex::find_or_add(const Object& object)
     use.copies++;
     use.newest = std::max(use.newest, key.version);
   });
-  const ScopeTable::Record* const record = table_.find(key.scope);
-  if (record != nullptr && key.version <= record->end.version) {
-    free_up_to(key.scope, record->end.version);
-  }
+  if (!table_.admit_copy(key.scope, key.version, arrival)) late_.emplace_back(key, false);
   return entry;
 }
 
@@ -77,19 +75,32 @@ void LifetimeIndex::update(Copies::iterator entry, std::optional<CopyRole> role,
 
 void LifetimeIndex::on_sealed(const Placement& placement) {
   if (!has_lifetime(placement.attributes)) return;
-  const auto entry = find_or_add(placement);
+  withheld_.erase(placement.ref.slot);
+  const auto entry = find_or_add(placement, ScopeTable::Arrival::kInMemory);
   update(entry, placement.role, entry->second.is_in_storage);
 }
 
-void LifetimeIndex::on_gone(const Placement& placement, Departure) {
+void LifetimeIndex::on_gone(const Placement& placement, Departure why) {
   if (!has_lifetime(placement.attributes)) return;
   const auto entry = find(placement);
+  if (entry == copies_.end()) return;
+  if (why == Departure::kWithheld) {
+    withheld_.insert_or_assign(placement.ref.slot, entry->first);
+  } else {
+    update(entry, std::nullopt, entry->second.is_in_storage);
+  }
+}
+
+void LifetimeIndex::on_withheld_removed(ObjectRef ref) {
+  const auto withheld = withheld_.extract(ref.slot);
+  const auto entry = withheld.empty() ? copies_.end() : copies_.find(withheld.mapped());
   if (entry != copies_.end()) update(entry, std::nullopt, entry->second.is_in_storage);
 }
 
 void LifetimeIndex::on_recorded(const SpilledObject& object) {
   if (!has_lifetime(object.copy.attributes)) return;
-  const auto entry = find_or_add(object.copy);
+  const auto entry = find_or_add(object.copy, ScopeTable::Arrival::kFromStorage);
+  if (entry->second.role) table_.on_spilled(entry->first.scope, entry->first.version);
   update(entry, entry->second.role, true);
 }
 
@@ -101,15 +112,36 @@ void LifetimeIndex::on_forgotten(const SpilledObject& object) {
 
 // ---- what is due --------------------------------------------------------------------------------
 
-void LifetimeIndex::free_up_to(ScopeId scope, Version version) {
-  if (uses_.of(scope).copies == 0) return;
-  Version& cutoff = cutoffs_[scope];
-  cutoff = std::max(cutoff, version);
+void LifetimeIndex::on_end(const ScopeTable::Ending& ending) {
+  if (uses_.of(ending.id).copies == 0) return;
+  Version& cutoff = cutoffs_[ending.id];
+  cutoff = std::max(cutoff, ending.version);
+  if (!ending.is_of_own_life) return;
+  for (auto entry = copies_.lower_bound({ending.id, cutoff + 1, {}});
+       entry != copies_.end() && entry->first.scope == ending.id; ++entry) {
+    late_.emplace_back(entry->first, ending.was_heard && entry->second.is_primary());
+  }
+}
+
+void LifetimeIndex::on_leader() {
+  for (const auto& [scope, use] : uses_.all()) {
+    if (use.copies == use.objects || table_.find(scope) != nullptr) continue;
+    for (auto entry = copies_.lower_bound({scope, 0, {}});
+         entry != copies_.end() && entry->first.scope == scope; ++entry) {
+      if (!entry->second.is_primary()) late_.emplace_back(entry->first, false);
+    }
+  }
 }
 
 std::optional<LifetimeIndex::Due> LifetimeIndex::take_due() {
   if (!by_expiry_.empty() && by_expiry_.begin()->first <= now_ns_) {
     return take(copies_.find(by_expiry_.begin()->second), true);
+  }
+  while (!late_.empty()) {
+    const auto [key, is_late_put] = late_.front();
+    late_.pop_front();
+    const auto entry = copies_.find(key);
+    if (entry != copies_.end()) return take(entry, false, is_late_put);
   }
   while (!cutoffs_.empty()) {
     const auto [scope, cutoff] = *cutoffs_.begin();
@@ -121,8 +153,9 @@ std::optional<LifetimeIndex::Due> LifetimeIndex::take_due() {
   return std::nullopt;
 }
 
-LifetimeIndex::Due LifetimeIndex::take(Copies::iterator entry, bool has_expired) {
-  const Due due{entry->first.id, entry->first.version, entry->second.bytes, has_expired};
+LifetimeIndex::Due LifetimeIndex::take(Copies::iterator entry, bool has_expired, bool is_late_put) {
+  const Due due{entry->first.id, entry->first.version, entry->second.bytes, has_expired,
+                is_late_put};
   update(entry, std::nullopt, false);
   return due;
 }

@@ -4,6 +4,7 @@
 #pragma once
 
 #include <cstdint>
+#include <deque>
 #include <map>
 #include <optional>
 #include <set>
@@ -31,27 +32,31 @@ class LifetimeIndex : public StoreListener, public RecordListener {
     Version version;
     uint64_t bytes;
     bool has_expired;  // otherwise its scope has ended
+    bool is_late_put;  // the end does not name it, so other nodes may keep their copies
   };
 
-  LifetimeIndex(const VersionClock& clock, ScopeUses& uses, const ScopeTable& table);
+  LifetimeIndex(const VersionClock& clock, ScopeUses& uses, ScopeTable& table);
 
   // Call it whenever the version clock has advanced.
   void advance(uint64_t now_ns);
-  // The scope's copies of this version and older ones become due. A copy that arrives later is due
-  // if the scope's record says so.
-  void free_up_to(ScopeId scope, Version version);
+  // The copies that the end concerns become due. The table judges those that arrive later.
+  void on_end(const ScopeTable::Ending& ending);
+  // So do the readers' copies of scopes without a record. The node may have pulled them while it
+  // had no leader, and is not owed the end of a scope that it never knew.
+  void on_leader();
   // Forgets the next copy that is due, and the caller deletes it. Nothing: none is due.
   std::optional<Due> take_due();
 
   // Copies of ended scopes may be left.
-  bool is_freeing() const { return !cutoffs_.empty(); }
-  bool is_idle() const { return cutoffs_.empty() && by_expiry_.empty(); }
+  bool is_freeing() const { return !cutoffs_.empty() || !late_.empty(); }
+  bool is_idle() const { return !is_freeing() && by_expiry_.empty(); }
   uint64_t next_deadline_ns() const;
   size_t size() const { return copies_.size(); }
 
   void on_sealed(const Placement& placement) override;
   void on_role_changed(const Placement& placement) override { on_sealed(placement); }
   void on_gone(const Placement& placement, Departure why) override;
+  void on_withheld_removed(ObjectRef ref) override;
 
   void on_recorded(const SpilledObject& object) override;
   void on_forgotten(const SpilledObject& object) override;
@@ -75,21 +80,23 @@ class LifetimeIndex : public StoreListener, public RecordListener {
   using Copies = std::map<Key, Copy>;
 
   template <class Object>
-  Copies::iterator find_or_add(const Object& object);
+  Copies::iterator find_or_add(const Object& object, ScopeTable::Arrival arrival);
   template <class Object>
   Copies::iterator find(const Object& object);
   void update(Copies::iterator entry, std::optional<CopyRole> role, bool is_in_storage);
-  Due take(Copies::iterator entry, bool has_expired);
+  Due take(Copies::iterator entry, bool has_expired, bool is_late_put = false);
 
   const VersionClock& clock_;
   ScopeUses& uses_;
-  const ScopeTable& table_;
+  ScopeTable& table_;
 
   AgeClock ages_;
   uint64_t now_ns_ = 0;
   Copies copies_;
+  std::map<uint32_t, Key> withheld_;  // by slot: those that are withheld in memory
   std::set<std::pair<uint64_t, Key>> by_expiry_;
-  std::map<ScopeId, Version> cutoffs_;  // of the scopes that are being freed
+  std::map<ScopeId, Version> cutoffs_;     // of the scopes that are being freed
+  std::deque<std::pair<Key, bool>> late_;  // due without a cutoff, and Due::is_late_put
 };
 
 }  // namespace obj

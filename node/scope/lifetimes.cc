@@ -13,9 +13,7 @@ Lifetimes::Lifetimes(ObjectStore& store, DeleteListener& deleter, Journal* journ
       table_(store.clock(), uses_, journal),
       index_(store.clock(), uses_, table_) {
   store_.add_listener(index_);
-  table_.add_listener([this](const ScopeTable::Record& record) {
-    index_.free_up_to(record.id, record.end.version);
-  });
+  table_.add_listener([this](const ScopeTable::Ending& ending) { index_.on_end(ending); });
   // After the index has read the clock, since the stored versions may be ahead of it.
   table_.load();
 }
@@ -23,24 +21,26 @@ Lifetimes::Lifetimes(ObjectStore& store, DeleteListener& deleter, Journal* journ
 Lifetimes::~Lifetimes() { store_.remove_listener(index_); }
 
 void Lifetimes::attach(ColdStorage& storage, const SpilledObjects& found) {
-  storage_ = &storage;
+  table_.attach(storage);
   storage.add_record_listener(index_);
   found.for_each([this](const SpilledObject& object) { index_.on_recorded(object); });
 }
 
+void Lifetimes::attach(directory::DirectoryClient& client, ClusterClient& cluster) {
+  leader_.emplace(table_, index_, client);
+  cluster_ = &cluster;
+}
+
 void Lifetimes::step(uint64_t now_ns) {
-  if (!cluster_ && !alone_) alone_.emplace(table_, store_.clock());
+  if (!leader_ && !alone_) alone_.emplace(table_, store_.clock(), journal_);
   index_.advance(now_ns);
   for (uint32_t count = 0; count < kFreesMax; count++) {
     const auto due = index_.take_due();
     if (!due) break;
     free(*due);
   }
-  const bool has_hidden_records =
-      store_.withheld_count() > 0 ||
-      (storage_ != nullptr &&
-       (!storage_->are_all_open() || storage_->withheld().totals().objects > 0));
-  table_.step(now_ns, {index_.is_freeing(), has_hidden_records});
+  if (now_ns >= remove_at_ns_) remove_late_puts(now_ns);
+  table_.step(now_ns, index_.is_freeing() || !late_puts_.empty() || removals_ > 0);
   if (alone_) alone_->step(now_ns);
   if (!lists_.empty()) answer_lists(now_ns);
 }
@@ -48,26 +48,52 @@ void Lifetimes::step(uint64_t now_ns) {
 uint64_t Lifetimes::next_deadline_ns() const {
   return std::min({index_.next_deadline_ns(), table_.next_deadline_ns(),
                    alone_ ? alone_->next_deadline_ns() : kForeverNs,
+                   late_puts_.empty() || removals_ == kRemovalsMax ? kForeverNs : remove_at_ns_,
                    lists_.empty() ? kForeverNs : lists_.front().deadline_ns});
 }
 
 void Lifetimes::free(const LifetimeIndex::Due& due) {
   deleter_.delete_up_to(directory::Tombstone::of_put(due.id, due.version));
+  if (due.is_late_put && cluster_ != nullptr) late_puts_.push_back(due);
   Holding& counter = due.has_expired ? counters_.expired : counters_.freed;
   counter.objects++;
   counter.bytes += due.bytes;
 }
 
+void Lifetimes::remove_late_puts(uint64_t now_ns) {
+  for (; !late_puts_.empty() && removals_ < kRemovalsMax; late_puts_.pop_front()) {
+    const LifetimeIndex::Due put = late_puts_.front();
+    auto done = [this, put](const Result<void>& result, const std::string& /*why*/) {
+      removals_--;
+      if (result) return;
+      late_puts_.push_back(put);
+      remove_at_ns_ = store_.clock().now_ns() + kRemoveAgainNs;
+    };
+    if (!cluster_->remove_put(put.id, put.version, now_ns, std::move(done))) {
+      remove_at_ns_ = now_ns + kRemoveAgainNs;
+      return;
+    }
+    removals_++;
+  }
+}
+
+std::string Lifetimes::why_unanswered() const {
+  if (leader_ && !leader_->client().has_leader()) return leader_->client().why_no_leader();
+  if (!table_.trouble().empty()) return table_.trouble();
+  return leader_ ? leader_->client().why_no_leader() : "this node's journal does not answer";
+}
+
 void Lifetimes::list(uint64_t now_ns, ListReader done) {
-  lists_.push_back({table_.list(), now_ns + kAnswerNs, std::move(done)});
+  lists_.push_back({table_.ask({.kind = ScopeTable::Request::Kind::kList}), now_ns + kAnswerNs,
+                    std::move(done)});
 }
 
 void Lifetimes::answer_lists(uint64_t now_ns) {
   for (PendingList& list : std::exchange(lists_, {})) {
-    if (table_.is_listed(list.ticket)) {
-      list.done(&table_.totals());
-    } else if (now_ns >= list.deadline_ns) {
-      list.done(nullptr);
+    const bool is_answered = table_.answer(list.number).has_value();
+    if (is_answered || now_ns >= list.deadline_ns) {
+      table_.drop(list.number);
+      list.done(is_answered ? &table_.totals() : nullptr);
     } else {
       lists_.push_back(std::move(list));
     }

@@ -5,15 +5,16 @@
 #pragma once
 
 #include <cstdint>
+#include <deque>
 #include <functional>
 #include <optional>
+#include <string>
 #include <vector>
 
 #include "node/base/cluster_client.hh"
 #include "node/base/spilled_objects.hh"
-#include "node/scope/cluster_scope_directories.hh"
 #include "node/scope/lifetime_index.hh"
-#include "node/scope/own_scope_directory.hh"
+#include "node/scope/scope_leaders.hh"
 #include "node/scope/scope_table.hh"
 #include "store/object_store.hh"
 
@@ -30,7 +31,7 @@ struct LifetimeCounters {
 // Threads:  the reactor thread.
 class Lifetimes {
  public:
-  // Null: no directory has answered in time.
+  // Null: the leader has not answered in time.
   using ListReader = std::function<void(const std::vector<ScopeUses::Use>* totals)>;
 
   // libobj waits 10 s for an answer.
@@ -42,17 +43,19 @@ class Lifetimes {
 
   // Both before the first step(). Without a directory client the node is alone.
   void attach(ColdStorage& storage, const SpilledObjects& found);
-  void attach(directory::DirectoryClient& client) { cluster_.emplace(table_, client); }
+  void attach(directory::DirectoryClient& client, ClusterClient& cluster);
 
-  // A node that is alone also runs the scopes' coordinator, which is never idle.
   bool is_idle() const {
-    return cluster_ && index_.is_idle() && table_.is_idle() && lists_.empty();
+    return (leader_ || (alone_ && alone_->is_idle())) && index_.is_idle() && table_.is_idle() &&
+           lists_.empty() && late_puts_.empty();
   }
   void step(uint64_t now_ns);
   uint64_t next_deadline_ns() const;
 
   // Calls `done` once, from a later step(), with the use of each scope in the whole cluster.
   void list(uint64_t now_ns, ListReader done);
+  // Why a request has had no answer, as a sentence.
+  std::string why_unanswered() const;
 
   ScopeTable& table() { return table_; }
   const ScopeTable& table() const { return table_; }
@@ -65,27 +68,34 @@ class Lifetimes {
  private:
   // In one step: about a millisecond.
   static constexpr uint32_t kFreesMax = 1024;
+  // Enough to hide the round trips, and few enough to leave the queue of deletes to clients.
+  static constexpr uint32_t kRemovalsMax = 256;
+  static constexpr uint64_t kRemoveAgainNs = 1'000'000'000;
 
   struct PendingList {
-    ScopeTable::Ticket ticket;
+    uint64_t number;
     uint64_t deadline_ns;
     ListReader done;
   };
 
   void free(const LifetimeIndex::Due& due);
+  void remove_late_puts(uint64_t now_ns);
   void answer_lists(uint64_t now_ns);
 
   ObjectStore& store_;
   DeleteListener& deleter_;
   Journal* const journal_;
-  const ColdStorage* storage_ = nullptr;
+  ClusterClient* cluster_ = nullptr;
 
   ScopeUses uses_;
   ScopeTable table_;
   LifetimeIndex index_;
-  std::optional<ClusterScopeDirectories> cluster_;
-  std::optional<OwnScopeDirectory> alone_;
-  std::vector<PendingList> lists_;  // oldest first
+  std::optional<ClusterScopeLeader> leader_;
+  std::optional<OwnScopeLeader> alone_;
+  std::vector<PendingList> lists_;            // oldest first
+  std::deque<LifetimeIndex::Due> late_puts_;  // to remove from the other nodes
+  uint32_t removals_ = 0;                     // of these, under way
+  uint64_t remove_at_ns_ = 0;
   LifetimeCounters counters_;
 };
 

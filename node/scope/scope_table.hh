@@ -1,15 +1,16 @@
 // SPDX-License-Identifier: Apache-2.0
-// node/scope/scope_table.hh -- a node's copy of all scope records. It stores them in the journal,
-// and exchanges them with every directory. Pure.
+// node/scope/scope_table.hh -- a node's side of the scope protocol: the records and ends that the
+// leader has announced, and the requests that it has yet to answer. No I/O and no clock.
 #pragma once
 
-#include <algorithm>
 #include <cstddef>
 #include <cstdint>
+#include <deque>
 #include <functional>
 #include <map>
 #include <optional>
 #include <set>
+#include <span>
 #include <string>
 #include <utility>
 #include <vector>
@@ -17,126 +18,161 @@
 #include "base/clock.hh"
 #include "base/version_clock.hh"
 #include "directory/scope_message.hh"
+#include "directory/topic_batch.hh"
+#include "node/base/cold_storage.hh"
 #include "node/base/journal.hh"
 #include "node/scope/scope_uses.hh"
 
 namespace obj {
 
-// The directories, by their position in the node's list.
-class ScopeDirectories {
+class ScopeLeader {
  public:
-  virtual ~ScopeDirectories() = default;
+  virtual ~ScopeLeader() = default;
 
-  virtual size_t count() const = 0;
-  virtual bool is_connected(size_t directory) const = 0;
-  virtual std::optional<size_t> queried() const = 0;
-  virtual void send(size_t directory, const directory::ScopeMessage& message) = 0;
+  // The batch is lost if no leader is connected.
+  virtual void send(std::span<const std::byte> batch) = 0;
 };
 
-// Lifetime: the arguments of the constructor and of attach() must outlive it.
+// The journal has the records of the scopes whose objects may be in this node's storage.
+//
+// Lifetime: what the constructor, attach() and on_leader() get must live until the last call.
 // Threads:  the reactor thread.
 class ScopeTable {
  public:
   using Record = directory::ScopeRecord;
-  using Ticket = uint64_t;
+  using Request = directory::ScopeRequest;
 
-  // Of live and ended scopes together. All of them fit into a connection's queue.
-  static constexpr size_t kRecordsMax = 32'768;
+  struct Life {
+    Record record{};
+    bool is_in_journal = false;
+    bool was_heard = false;   // from a leader, since this process started
+    bool is_current = false;  // from the last leader
+  };
+  struct Ending {
+    ScopeId id;
+    Version version;
+    // The node knew no later life, so all its users and copies are of the one that has ended.
+    bool is_of_own_life;
+    bool was_heard;  // of that life
+  };
+  enum class Arrival : uint8_t { kInMemory, kFromStorage };
 
   // `journal` may be null.
   ScopeTable(VersionClock& clock, ScopeUses& uses, Journal* journal)
       : clock_(clock), uses_(uses), journal_(journal) {}
   // Reads the journal. Call it once, first.
   void load();
-  void attach(ScopeDirectories& directories);
-
-  // `listener` hears of each later change of a record. It may call change().
-  void add_listener(std::function<void(const Record&)> listener) {
+  void attach(ColdStorage& storage) { storage_ = &storage; }
+  void add_listener(std::function<void(const Ending&)> listener) {
     listeners_.push_back(std::move(listener));
   }
 
-  // Null: there is none. Valid until the next call of step().
+  // Null: there is none. Valid until the next message.
   const Record* find(ScopeId id) const;
   // Its name, or its id as text if the name is unknown.
   std::string name_of(ScopeId id) const;
-  const std::map<ScopeId, Record>& records() const { return records_; }
-  void change(const Record& record) { take(record, std::nullopt); }
+  const std::map<ScopeId, Life>& lives() const { return lives_; }
+  bool has_ended(ScopeId id) const { return ends_.contains(id); }
+  size_t ends_pending() const { return freeing_.size() + in_storage_.size(); }
+  // A session may use the scope without a request.
+  bool is_lasting(ScopeId id) const;
+  // The journal must be synced before a put. With the record of an ended life in it, a restarted
+  // node would take the put for one of that life.
+  bool needs_sync(ScopeId id) const { return in_storage_.contains(id); }
 
-  // ---- requests: see ScopeTickets ---------------------------------------------------------------
-  // Each is repeated after a reconnect. A sync or flush is done when every connected directory, and
-  // at least one, has answered.
-  Ticket sync() { return wanted_.sync = next_ticket(); }
-  Ticket flush() { return wanted_.flush = next_ticket(); }
-  Ticket list() { return wanted_.list = next_ticket(); }
-  bool is_synced(Ticket ticket) const { return is_done(&directory::ScopeTickets::sync, ticket); }
-  bool is_flushed(Ticket ticket) const { return is_done(&directory::ScopeTickets::flush, ticket); }
-  bool is_listed(Ticket ticket) const { return listed_ >= ticket; }
-  // A directory has answered a sync since this node started.
-  bool was_synced() const {
-    return std::ranges::any_of(links_, [](const Link& link) { return link.answered.sync != 0; });
-  }
+  // False: the new copy is of a life that has ended.
+  bool admit_copy(ScopeId id, Version version, Arrival arrival);
+  void on_spilled(ScopeId id, Version version);
+
+  // Returns the request's number. The table repeats it to each new leader, until drop().
+  uint64_t ask(Request request);
+  // ScopeAnswer::version. Nothing: not yet.
+  std::optional<Version> answer(uint64_t number) const { return asked_.at(number).answer; }
+  void drop(uint64_t number) { asked_.erase(number); }
+  // Why the leader has stored nothing since. Empty: it has not said.
+  const std::string& trouble() const { return trouble_; }
   // Of the whole cluster, from the last list.
   const std::vector<ScopeUses::Use>& totals() const { return totals_; }
 
-  // ---- the directories --------------------------------------------------------------------------
-  void on_connected(size_t directory);
-  void on_queried(size_t directory);
-  void on_message(size_t directory, const directory::ScopeMessage& message);
+  // There is a new connection to a leader of that store. It precedes the leader's messages.
+  void on_leader(ScopeLeader& leader, uint64_t store);
+  // False: the batch is malformed.
+  bool on_message(std::span<const std::byte> batch);
 
-  struct NodeState {
-    bool is_freeing = false;          // objects of ended scopes are left, so barriers must wait
-    bool has_hidden_records = false;  // storage is away or withholds some, so the uses are too low
-  };
-  bool is_idle() const { return !has_mail_ && records_.empty() && !uses_.has_changes(); }
-  // Sends what is due.
-  void step(uint64_t now_ns, const NodeState& state);
+  bool is_idle() const {
+    return !has_work_ && !uses_.has_changes() && ends_.empty() && flush_ == 0;
+  }
+  // Sends what is due. `is_freeing`: copies of ended scopes are left.
+  void step(uint64_t now_ns, bool is_freeing);
   uint64_t next_deadline_ns() const;
 
  private:
-  // Counts of objects are reported this often, and before every answer.
+  // Counts of objects are reported this often, and before every flush.
   static constexpr uint64_t kReportNs = 1'000'000'000;
-  static constexpr uint64_t kExpireEveryNs = 60'000'000'000;
-  // Longer than a node takes to dial all its directories again.
-  static constexpr uint64_t kRedialNs = 3'000'000'000;
-  // So long after its first connection a node counts as new, and may still release stored records.
-  static constexpr uint64_t kNewNs = 10'000'000'000;
+  // How often the table looks whether its storage is back, or works again.
+  static constexpr uint64_t kStorageRetryNs = 250'000'000;
+  // An acknowledged end stays this long, for the pulls that were under way.
+  static constexpr uint64_t kLingerNs = 30'000'000'000;
 
-  struct Link {
-    directory::ScopeMessage mail;
-    directory::ScopeTickets sent;
-    directory::ScopeTickets answered;
-    std::set<ScopeId> due;
-    std::vector<ScopeUses::Use> totals;  // of a list that is arriving
-    uint64_t barrier = 0;                // to acknowledge; 0: none
-    uint64_t new_until_ns = 0;           // see kNewNs; 0: it was never connected
-    uint64_t seen_ns = kForeverNs;       // when it was last connected; kForeverNs: no step yet
+  struct Ended {
+    directory::ScopeEnd end{};
+    std::string name{};
+    bool is_imported = false;       // from release 0.1, and no leader has stored it yet
+    bool has_no_next_life = false;  // as far as the connected leader has said
+    // What storage finds up to this version was put before the node heard of the end.
+    Version late_until = 0;
+    uint64_t forget_ns = kForeverNs;
+  };
+  struct Asked {
+    Request request;
+    std::optional<Version> answer{};
   };
 
-  Ticket next_ticket();
-  bool is_done(uint64_t directory::ScopeTickets::* kind, Ticket ticket) const;
-  void take(const Record& record, std::optional<size_t> from);
-  void store(const Record& record);
-  void expire();
-  void send(size_t directory);
-  bool is_vetoed(ScopeId id) const;
+  void load(const directory::StoredScope& stored);
+  void write(const ObjectId& key, const directory::StoredScope& stored);
+  void erase(const ObjectId& key);
+  void keep_in_journal(Life& life);
+
+  void take(const Record& record);
+  void take(const directory::ScopeEnd& end);
+  void take(const ScopeUses::Use& total) { arriving_totals_.push_back(total); }
+  void take(const directory::ScopeAnswer& answer);
+  void take(const directory::ScopeFlush& flush) { flush_ = flush.number; }
+  void take(const directory::ScopeTrouble& trouble) { trouble_ = trouble.text; }
+  template <class Other>
+  void take(const Other& /*message*/) {}  // it is for the leader
+
+  using Versions = std::map<ScopeId, Version>;
+  void sync_storage();
+  void sync_journal(const Versions& ends);
+  void acknowledge(ScopeId id);
 
   VersionClock& clock_;
   ScopeUses& uses_;
   Journal* const journal_;
-  ScopeDirectories* directories_ = nullptr;
-  std::vector<std::function<void(const Record&)>> listeners_;
+  ColdStorage* storage_ = nullptr;
+  ScopeLeader* leader_ = nullptr;
+  uint64_t store_ = 0;
+  Version first_heard_ = 0;  // a scope that began later has no objects from before this process
+  std::vector<std::function<void(const Ending&)>> listeners_;
 
-  std::map<ScopeId, Record> records_;
-  std::vector<Link> links_;
-  Ticket last_ticket_ = 0;
-  directory::ScopeTickets wanted_;
-  Ticket listed_ = 0;
+  std::map<ScopeId, Life> lives_;
+  // An end is in one of the three collections below, unless it is imported.
+  std::map<ScopeId, Ended> ends_;
+  std::set<ScopeId> freeing_;
+  std::set<ScopeId> in_storage_;
+  std::deque<std::pair<uint64_t, ScopeId>> lingering_;
+  uint64_t sync_at_ns_ = 0;  // kForeverNs: a sync is running
+
+  std::map<uint64_t, Asked> asked_;
+  std::vector<uint64_t> unsent_;
+  std::vector<ScopeUses::Use> arriving_totals_;
   std::vector<ScopeUses::Use> totals_;
-  bool has_mail_ = false;
-  NodeState state_;
-  uint64_t now_ns_ = 0;
+  directory::TopicBatch<directory::ScopeMessage> mail_;
+  uint64_t flush_ = 0;  // to answer; 0: none
+  std::string trouble_;
+  bool has_work_ = false;
   uint64_t report_at_ns_ = 0;
-  uint64_t expire_at_ns_ = 0;
 };
 
 }  // namespace obj

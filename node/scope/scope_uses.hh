@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // node/scope/scope_uses.hh -- this node's members and objects of each scope, and which of these
-// counts the directories have yet to hear. Pure.
+// counts the leader has yet to hear. Pure.
 #pragma once
 
 #include <map>

@@ -2,15 +2,7 @@
 // node/service/scope_members.hh -- opens, closes and ends scopes for clients, and knows which
 // session is a member of which scope.
 //
-// An open or an end takes three steps:
-//
-//   1. Sync with the directories, so that this node's record and version clock are current.
-//   2. Stamp the change, and wait until the directories have it. A change by hand also waits for
-//   all
-//      connected nodes.
-//   3. For a change by hand, wait for the journal.
-//
-// An open that an end has overtaken meanwhile starts again, and so starts the scope afresh.
+// An open that an end has overtaken is asked again, and so starts the scope afresh.
 #pragma once
 
 #include <cstdint>
@@ -35,16 +27,16 @@ class ScopeMembers {
  public:
   enum class Membership : uint8_t { kNone, kMember, kEnded };
 
-  // `on_ended` hears of each member whose scope has ended under it.
+  // `on_ended` hears of each scope that has ended.
   ScopeMembers(ServiceContext& context, Lifetimes& lifetimes, uint64_t default_grace_ms,
-               std::function<void(SessionId, ScopeId)> on_ended);
+               std::function<void(ScopeId)> on_ended);
 
   // These three answer the request.
   void open(RequestId request, const op::OpenScope& open);
   void close(RequestId request, ScopeId scope);
   void end(RequestId request, ScopeId scope);
 
-  // Makes the session a member if that needs no directory: the node has another member, or the
+  // Makes the session a member if that needs no leader: the node has another member, or the
   // scope is lasting.
   Membership join_at_once(SessionId session, ScopeId scope);
   // Opens the scope for a put. Calls `then` on success, and answers the request on failure.
@@ -63,48 +55,36 @@ class ScopeMembers {
 
  private:
   struct Change {
-    enum class Stage : uint8_t { kSyncing, kSpreading, kStoring };
-
-    bool is_by_hand() const {
-      return is_end || open.grace_ms || open.is_lasting || open.quota_bytes;
-    }
-
     RequestId request;
-    ScopeId scope;
-    bool is_end = false;
-    op::OpenScope open{};
+    ScopeTable::Request asked;
     std::function<void()> then{};  // empty: answer
-    Stage stage = Stage::kSyncing;
-    ScopeTable::Ticket ticket = 0;
-    Version version = 0;
+    uint64_t number = 0;           // in the table
     uint64_t deadline_ns = 0;
     // The journal's answer: empty, or why it failed. The journal may outlive the change.
     std::shared_ptr<std::optional<std::string>> stored{};
   };
 
   void begin(Change change);
+  ScopeTable::Request opening(const op::OpenScope& open) const;
   // These return true when the change is over.
   bool advance(Change& change);
-  bool stamp(Change& change);
-  bool finish(Change& change);
-  bool fail(const Change& change, session::Outcome outcome, const std::string& why);
-  ScopeTable::Record opened_record(const Change& change) const;
+  bool finish_open(Change& change, Version answer);
+  bool fail(const Change& change, const std::string& why);
   template <class Predicate>
   size_t drop_changes(Predicate is_dropped);
 
-  void add(SessionId session, ScopeId scope, Version joined);
+  void add(SessionId session, ScopeId scope);
   void remove(SessionId session, ScopeId scope);
-  void on_record(const ScopeTable::Record& record);
+  void end_members(ScopeId scope);
 
   ServiceContext& context_;
   Lifetimes& lifetimes_;
   ScopeTable& table_;
   const uint64_t default_grace_ms_;
-  const std::function<void(SessionId, ScopeId)> on_ended_;
+  const std::function<void(ScopeId)> on_ended_;
 
   std::list<Change> changes_;  // oldest first
-  // The version at which each member joined. An end at or after it ends the membership.
-  std::map<ScopeId, std::map<SessionId, Version>> members_;
+  std::map<ScopeId, std::set<SessionId>> members_;
   std::set<std::pair<SessionId, ScopeId>> ended_;
 };
 

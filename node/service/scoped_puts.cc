@@ -28,8 +28,7 @@ ScopedPuts::ScopedPuts(ServiceContext& context, CreateService& creates, Lifetime
     : context_(context),
       creates_(creates),
       lifetimes_(lifetimes),
-      members_(context, lifetimes, default_grace_ms,
-               [this](SessionId session, ScopeId scope) { on_ended(session, scope); }) {}
+      members_(context, lifetimes, default_grace_ms, [this](ScopeId scope) { on_ended(scope); }) {}
 
 // ---- requests -----------------------------------------------------------------------------------
 
@@ -38,7 +37,7 @@ void ScopedPuts::create(RequestId request, const op::Create& create) {
   const Waiting waiting{request, create, deadline_after_ms(context_.now_ns, create.timeout_ms)};
   switch (members_.join_at_once(request.session, scope)) {
     case ScopeMembers::Membership::kMember: return enqueue(waiting);
-    case ScopeMembers::Membership::kEnded: return refuse_ended(request, scope);
+    case ScopeMembers::Membership::kEnded: return refuse_ended(request, create.scope_name);
     case ScopeMembers::Membership::kNone:
       return members_.join(request, create.scope_name, [this, waiting] { enqueue(waiting); });
   }
@@ -77,9 +76,9 @@ void ScopedPuts::end_session(SessionId session) {
   members_.end_session(session);
 }
 
-void ScopedPuts::refuse_ended(RequestId request, ScopeId scope) const {
+void ScopedPuts::refuse_ended(RequestId request, const std::string& name) const {
   context_.answer(request, Outcome::kNotOwner,
-                  members_.describe(scope) +
+                  "scope " + name +
                       " has ended while this client was a member, and its objects are freed; open "
                       "it again to start afresh");
 }
@@ -211,24 +210,20 @@ ScopedPuts::Reservations::iterator ScopedPuts::release(Reservations& all,
   return all.erase(entry);
 }
 
-// The member's creates fail, and its unsealed objects are deleted.
-void ScopedPuts::on_ended(SessionId session, ScopeId scope) {
+// Its creates fail, and its unsealed objects are deleted, also of sessions that have closed it.
+void ScopedPuts::on_ended(ScopeId scope) {
   std::vector<RequestId> refused;
   if (const auto queue = queues_.find(scope); queue != queues_.end()) {
-    queue->second.waiting.remove_if([&](const Waiting& waiting) {
-      if (waiting.request.session == session) refused.push_back(waiting.request);
-      return waiting.request.session == session;
-    });
+    for (const Waiting& waiting : std::exchange(queue->second.waiting, {})) {
+      refused.push_back(waiting.request);
+    }
   }
   for (const auto& [key, reservation] : admitting_) {
     const RequestId request{key.first, key.second};
-    if (request.session == session && reservation.scope == scope && creates_.cancel(request)) {
-      refused.push_back(request);
-    }
+    if (reservation.scope == scope && creates_.cancel(request)) refused.push_back(request);
   }
-  for (const RequestId request : refused) refuse_ended(request, scope);
-  auto entry = unsealed_.lower_bound({session, 0});
-  while (entry != unsealed_.end() && entry->first.first == session) {
+  for (const RequestId request : refused) refuse_ended(request, lifetimes_.table().name_of(scope));
+  for (auto entry = unsealed_.begin(); entry != unsealed_.end();) {
     if (entry->second.scope != scope) {
       ++entry;
       continue;

@@ -69,12 +69,12 @@ class ScopedPuts : private AnswerObserver {
   uint64_t quota_of(ScopeId scope) const;
   uint64_t used_bytes(ScopeId scope) const;
   bool fits(ScopeId scope, uint64_t bytes) const;
-  void refuse_ended(RequestId request, ScopeId scope) const;
+  void refuse_ended(RequestId request, const std::string& name) const;
 
   void on_answer(RequestId request, const Placement* placement) override;
   void release_unsealed(SessionId session, ObjectRef ref);
   Reservations::iterator release(Reservations& all, Reservations::iterator entry);
-  void on_ended(SessionId session, ScopeId scope);
+  void on_ended(ScopeId scope);
 
   ServiceContext& context_;
   CreateService& creates_;

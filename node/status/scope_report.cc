@@ -1,7 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "node/status/scope_report.hh"
 
-#include <algorithm>
 #include <map>
 #include <nlohmann/json.hpp>
 #include <vector>
@@ -13,18 +12,18 @@ namespace {
 
 using ScopeJson = nlohmann::ordered_json;
 
-const char* scope_state(const ScopeTable::Record* record, const ScopeUses::Use& use) {
-  if (record == nullptr) return "unknown";
+const char* scope_state(const ScopeTable& table, const ScopeUses::Use& use) {
+  const ScopeTable::Record* const record = table.find(use.id);
+  if (record == nullptr) return table.has_ended(use.id) ? "ended" : "unknown";
   if (record->is_lasting()) return "lasting";
-  if (use.is_held()) return "open";
-  return record->is_live() ? "idle" : "ended";
+  return use.is_held() ? "open" : "idle";
 }
 
 ScopeJson scope_json(const ScopeTable& table, const ScopeUses::Use& use) {
   const ScopeTable::Record* const record = table.find(use.id);
   ScopeJson json{{"name", table.name_of(use.id)},
                  {"id", scope_id_text(use.id)},
-                 {"state", scope_state(record, use)},
+                 {"state", scope_state(table, use)},
                  {"members", use.members},
                  {"objects", use.objects},
                  {"bytes", use.bytes},
@@ -40,9 +39,7 @@ ScopeJson scope_json(const ScopeTable& table, const ScopeUses::Use& use) {
 
 ScopeJson scopes_json(const ScopeTable& table, const std::vector<ScopeUses::Use>& totals) {
   std::map<std::string, ScopeUses::Use> by_name;
-  for (const auto& [id, record] : table.records()) {
-    if (record.is_live()) by_name[table.name_of(id)] = {.id = id};
-  }
+  for (const auto& [id, life] : table.lives()) by_name[table.name_of(id)] = {.id = id};
   for (const ScopeUses::Use& use : totals) by_name[table.name_of(use.id)] = use;
   ScopeJson list = ScopeJson::array();
   for (const auto& [name, use] : by_name) list.push_back(scope_json(table, use));
@@ -54,17 +51,15 @@ ScopeJson scopes_json(const ScopeTable& table, const std::vector<ScopeUses::Use>
 void report_scopes(Lifetimes& lifetimes, uint64_t now_ns,
                    const std::function<void(const std::string& text)>& done) {
   lifetimes.list(now_ns, [&lifetimes, done](const std::vector<ScopeUses::Use>* totals) {
-    const ScopeJson report = totals != nullptr
-                                 ? scopes_json(lifetimes.table(), *totals)
-                                 : ScopeJson{{"error", "the directory did not answer"}};
+    const ScopeJson report = totals != nullptr ? scopes_json(lifetimes.table(), *totals)
+                                               : ScopeJson{{"error", lifetimes.why_unanswered()}};
     // Names may hold any bytes.
     done(report.dump(-1, ' ', false, ScopeJson::error_handler_t::replace));
   });
 }
 
 std::string scope_summary(const Lifetimes& lifetimes) {
-  const auto& records = lifetimes.table().records();
-  const auto is_live = [](const auto& entry) { return entry.second.is_live(); };
+  const ScopeTable& table = lifetimes.table();
   ScopeUses::Use here;
   for (const auto& [id, use] : lifetimes.uses().all()) {
     here.members += use.members;
@@ -72,8 +67,8 @@ std::string scope_summary(const Lifetimes& lifetimes) {
     here.bytes += use.bytes;
   }
   const LifetimeCounters& counters = lifetimes.counters();
-  return ScopeJson{{"live", std::ranges::count_if(records, is_live)},
-                   {"records", records.size()},
+  return ScopeJson{{"live", table.lives().size()},
+                   {"records", table.lives().size() + table.ends_pending()},
                    {"members", here.members},
                    {"objects", here.objects},
                    {"bytes", here.bytes},

@@ -1,58 +1,37 @@
 // SPDX-License-Identifier: Apache-2.0
-// tests/directory/scope_record_test.cc -- scope records merge in any order, and they and their
-// messages survive encoding.
+// tests/directory/scope_record_test.cc -- which ends concern a record, and which bytes are refused.
+#include "directory/scope_record.hh"
+
 #include <gtest/gtest.h>
 
-#include <algorithm>
-#include <array>
 #include <string>
-#include <vector>
 
 #include "base/scope_name.hh"
 #include "directory/scope_message.hh"
-#include "directory/topic.hh"
 
 namespace obj::directory::scope_record_test {
 namespace {
 
-TEST(ScopeRecord, changes_give_one_result_in_any_order) {
-  ScopeRecord ended{.id = 1, .opened = 10, .lasting = {10, 1}};
-  ended.end_at({20, true});
-  const std::array<ScopeRecord, 4> changes{
-      ScopeRecord{.id = 1, .name = "a", .opened = 10, .lasting = {10, 1}, .quota_bytes = {10, 5}},
-      ended, ScopeRecord{.id = 1, .opened = 30, .grace_ms = {30, 7}},
-      ScopeRecord{.id = 1, .opened = 40, .default_grace_ms = 99}};
-  std::array<size_t, 4> order{0, 1, 2, 3};
-  do {
-    ScopeRecord record{.id = 1};
-    for (const size_t index : order) record.merge(changes.at(index));
-    EXPECT_TRUE(record.is_live() && !record.is_lasting());
-    EXPECT_EQ(record.name, "a");
-    EXPECT_EQ(record.quota(), 0U);
-    EXPECT_EQ(record.grace_period_ms(), 7U);
-    EXPECT_EQ(record.kept_until, 20 + ScopeRecord::kLastingKeptNs);
-    EXPECT_FALSE(record.merge(changes.at(order[0])));
-  } while (std::ranges::next_permutation(order).found);
+TEST(ScopeRecord, an_end_spares_a_later_life_and_a_lasting_setting_that_it_did_not_know) {
+  const ScopeRecord record{.id = 1, .born = 10, .lasting = {20, 1}};
+  EXPECT_FALSE(record.is_ended_by({.id = 1, .version = 9}));
+  EXPECT_TRUE(record.is_ended_by({.id = 1, .version = 30}));
+  EXPECT_FALSE(record.is_ended_by({.id = 1, .version = 30, .lasting_seen = 15}));
+  EXPECT_TRUE(record.is_ended_by({.id = 1, .version = 30, .lasting_seen = 25}));
 }
 
-TEST(ScopeMessage, a_long_one_is_split_with_its_numbers_last) {
-  ScopeMessage sent{.is_from_new_node = true,
-                    .uses = {{1, 2, 3, 4, 5, 6, 7}},
-                    .dues = {{8, true}},
-                    .tickets = {9, 10, 11},
-                    .barrier = 12};
-  sent.records.assign(500, {.id = 1, .name = std::string(kScopeNameBytesMax, 'x'), .opened = 2});
-  ScopeMessage last;
-  std::vector<ScopeRecord> records;
-  encode_scope_message(sent, [&](std::span<const std::byte> bytes) {
-    EXPECT_LE(bytes.size(), kTopicMessageBytesMax);
-    EXPECT_EQ(last.barrier, 0U);
-    EXPECT_FALSE(decode_scope_message(bytes.first(bytes.size() - 1)));
-    last = decode_scope_message(bytes).value();
-    records.insert(records.end(), last.records.begin(), last.records.end());
-  });
-  last.records = records;
-  EXPECT_TRUE(last == sent);
+TEST(ScopeMessage, values_beyond_their_limits_are_malformed) {
+  const auto passes = [](const ScopeMessage& message) {
+    return decode_batch<ScopeMessage>(encode_message(message).bytes()).has_value();
+  };
+  const std::string longest(kScopeNameBytesMax, 'x');
+  EXPECT_TRUE(passes(ScopeRequest{.id = 1, .name = longest, .grace_ms = kScopeGraceMsMax}));
+  EXPECT_FALSE(passes(ScopeRequest{.id = 1, .name = longest + "x"}));
+  EXPECT_FALSE(passes(ScopeRequest{.id = 1, .grace_ms = kScopeGraceMsMax + 1}));
+  EXPECT_FALSE(passes(ScopeRequest{}));
+  EXPECT_FALSE(passes(ScopeRecord{.id = 1, .lasting = {UINT64_MAX, 1}}));
+  EXPECT_FALSE(passes(ScopeEnd{.id = 1, .version = UINT64_MAX}));
+  EXPECT_FALSE(passes(ScopeUse{}));
 }
 
 TEST(ScopeName, an_id_is_no_name) {

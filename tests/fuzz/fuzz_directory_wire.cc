@@ -19,7 +19,8 @@ extern "C" int LLVMFuzzerInitialize(int*, char***) {
 extern "C" int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size_bytes) {
   const auto bytes = std::as_bytes(std::span(data, size_bytes));
   obj::directory::wire::decode_any(bytes);
-  obj::directory::decode_scope_message(bytes);
+  obj::decode_batch<obj::directory::ScopeMessage>(bytes);
+  obj::directory::decode_merged_scope(bytes);
   obj::replication::decode_to_directory(bytes);
   obj::replication::decode_to_node(bytes);
   obj::directory::feed_server(bytes);

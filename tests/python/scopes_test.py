@@ -4,7 +4,9 @@ import copy
 import gc
 import json
 import os
+import pathlib
 import pickle
+import shutil
 import signal
 import socket
 import subprocess
@@ -133,12 +135,27 @@ def test_scopes_and_ttls_survive_a_kill_of_the_daemon(tmp_path):
         assert support.status(store)["storage"]["objects"] == 0
 
 
+def test_a_node_alone_takes_over_the_journal_of_the_first_release(tmp_path):
+    journals = pathlib.Path(__file__).parent.parent / "sim" / "scope_journals"
+    shutil.copy(journals / "later.journal", tmp_path / "objd.journal")
+    for _ in range(2):
+        with support.start(state_directory=tmp_path) as store:
+            listed = scopes(store)
+            listed.pop("job", None)  # its grace period may be over
+            assert {name: (each["state"], each["grace_s"], each["quota_bytes"])
+                    for name, each in listed.items()} == {"models": ("lasting", 7, MIB),
+                                                          "promoted": ("lasting", 15, None),
+                                                          "again": ("idle", 3600, None)}
+
+
 def test_a_member_on_another_node_counts_until_that_node_is_lost():
     with socket.create_server(("127.0.0.1", 0)) as probe:
         directory = f"127.0.0.1:{probe.getsockname()[1]}"
     options = {"listen": "127.0.0.1:0", "transport": "ucx", "net_devices": "lo"}
     with (support.start(directory_listen=directory, node_loss_timeout_s=3, **options) as first,
-          support.start(directory=directory, **options) as second):
+          support.start(directory=directory, **options) as second,
+          support.start(directory=directory, **options) as third):
+        third.scope("majority", grace=0).end()  # uses lapse only while most members are heard
         for name in ("ended", "orphaned"):
             second.scope(name, grace=0)
             with first.scope(name) as scope:

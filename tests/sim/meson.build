@@ -49,6 +49,7 @@ gtest_programs += {
     'whole_window',
   ],
   'dependencies': [sim_size_dep, node_dep, obj_static_dep],
+  'options_of': {'whole_scopes': {'env': {'SCOPE_JOURNALS': meson.current_source_dir() / 'scope_journals'}}},
   'optimised': true,
   'options': {'suite': 'sim', 'timeout': 300},
 }

@@ -7,14 +7,19 @@
 #include <gtest/gtest.h>
 
 #include <algorithm>
+#include <cstdlib>
+#include <fstream>
+#include <iterator>
 #include <map>
 #include <optional>
 #include <random>
 #include <set>
 #include <string>
+#include <tuple>
 #include <vector>
 
 #include "base/scope_name.hh"
+#include "node/journal/journal_format.hh"
 #include "tests/seed.hh"
 #include "tests/sim/whole_cluster.hh"
 
@@ -42,11 +47,11 @@ struct Put {
   int32_t timeout_ms = 0;
 };
 
-// A cluster whose nodes keep their disks and journals across restarts.
+// A cluster whose nodes keep their disks and journals across restarts. Several directories elect.
 class World {
  public:
   explicit World(uint32_t nodes = 3, size_t directories = 1, uint64_t seed = 1)
-      : cluster(seed, directories) {
+      : cluster(seed, directories, directories > 1) {
     cluster.step_ns = 10'000'000;
     for (uint32_t number = 1; number <= nodes; number++) start(number);
     EXPECT_TRUE(cluster.settle());
@@ -64,6 +69,19 @@ class World {
   void partition(uint32_t number, size_t directory, bool is_cut = true) {
     cluster.network.set_partition(address_of(number) + "/directory",
                                   "directory:" + std::to_string(directory + 1), is_cut);
+  }
+
+  void restart_directory(bool loses_disk = false) {
+    cluster.kill_directory();
+    if (loses_disk) cluster.decisions(0).wipe();
+    cluster.start_directory();
+  }
+  size_t stored_scopes() { return cluster.decisions(0).entries(directory::DecisionTable::kScopes); }
+  auto& scope_journal(uint32_t number) {
+    return journals[number].at(static_cast<size_t>(JournalTable::kScopes));
+  }
+  const ScopeTable::Record* record(uint32_t number, const std::string& name) {
+    return node(number).lifetimes.table().find(scope_id_of(name));
   }
 
   uint32_t ask(Client client, const Operation& operation) {
@@ -95,6 +113,10 @@ class World {
   }
   Outcome put(Client client, uint32_t id, const Put& put) {
     return seal(client, await(client, ask(client, creation(id, put))));
+  }
+  void store(Client client, uint32_t id, const std::string& name) {
+    EXPECT_EQ(put(client, id, {name}), Outcome::kOk);
+    spill(client.node, id);
   }
   Outcome end(Client client, const std::string& name) {
     return call(client, op::EndScope{scope_id_of(name)});
@@ -166,40 +188,88 @@ TEST(WholeScopes, a_slow_node_keeps_its_members_and_a_lost_one_does_not) {
   EXPECT_TRUE(world.holds(1, 1));
 
   world.node(2).freeze(true);
-  world.cluster.run_ms(kLossMs + 1'500);
+  world.cluster.run_ms(kLossMs + 2'000);
   EXPECT_TRUE(world.is_empty(1));
   world.node(2).freeze(false);
   world.cluster.run_ms(3'000);
   EXPECT_EQ(world.put({2}, 2, {"job"}), Outcome::kNotOwner);
 }
 
-TEST(WholeScopes, a_restarted_directory_waits_for_the_members) {
-  World world;
-  ASSERT_EQ(world.call({2}, op::OpenScope{.name = "job", .grace_ms = 0}), Outcome::kOk);
-  ASSERT_EQ(world.put({1}, 1, {"job"}), Outcome::kOk);
-  world.leave({1});
-  world.cluster.kill_directory();
-  world.cluster.run_ms(kEverythingMs);
-  world.partition(2, 0);
-  world.cluster.start_directory();
-  world.cluster.run_ms(kLossMs - 3'000);
-  world.partition(2, 0, false);
-  world.cluster.run_ms(kEverythingMs);
-  EXPECT_TRUE(world.holds(1, 1));
+TEST(WholeScopes, a_leader_that_hears_no_majority_lets_no_use_lapse) {
+  for (const bool is_new_leader : {false, true}) {
+    World world;
+    ASSERT_EQ(world.call({2}, op::OpenScope{"job"}), Outcome::kOk);
+    ASSERT_EQ(world.put({1}, 1, {"job"}), Outcome::kOk);
+    world.leave({1});
+    world.partition(2, 0);
+    world.partition(3, 0);
+    if (is_new_leader) world.restart_directory();
+    world.cluster.run_ms(2 * kEverythingMs);
+    EXPECT_TRUE(world.holds(1, 1)) << is_new_leader;
+
+    world.partition(3, 0, false);
+    world.cluster.run_ms(kLossMs);
+    EXPECT_TRUE(world.holds(1, 1)) << "the clock must go on from where it stopped";
+    world.cluster.run_ms(kGraceMs + 5'000);
+    EXPECT_TRUE(world.is_empty(1)) << is_new_leader;
+  }
 }
 
-TEST(WholeScopes, a_directory_that_cannot_see_the_member_frees_nothing) {
+TEST(WholeScopes, a_scope_that_no_silent_node_uses_ends_without_a_majority) {
+  World world(2);
+  ASSERT_EQ(world.put({1}, 1, {"job"}), Outcome::kOk);
+  world.cluster.kill_node(2);
+  world.leave({1});
+  world.cluster.run_ms(kGraceMs + 500);
+  EXPECT_TRUE(world.is_empty(1));
+}
+
+TEST(WholeScopes, a_restarted_directory_waits_for_the_members) {
+  for (const bool loses_disk : {false, true}) {
+    World world;
+    ASSERT_EQ(world.call({2}, op::OpenScope{.name = "job", .grace_ms = 0}), Outcome::kOk);
+    ASSERT_EQ(world.put({1}, 1, {"job"}), Outcome::kOk);
+    world.leave({1});
+    world.cluster.kill_directory();
+    world.cluster.run_ms(kEverythingMs);
+    world.partition(2, 0);
+    world.restart_directory(loses_disk);
+    world.cluster.run_ms(kLossMs - 3'000);
+    world.partition(2, 0, false);
+    world.cluster.run_ms(kEverythingMs);
+    EXPECT_TRUE(world.holds(1, 1)) << loses_disk;
+    world.leave({2});
+    world.cluster.run_ms(500);
+    EXPECT_TRUE(world.is_empty(1)) << loses_disk;
+  }
+}
+
+TEST(WholeScopes, a_standby_that_cannot_see_the_member_frees_nothing) {
   World world(3, 2);
   ASSERT_EQ(world.call({2}, op::OpenScope{.name = "job", .grace_ms = 0}), Outcome::kOk);
   ASSERT_EQ(world.put({1}, 1, {"job"}), Outcome::kOk);
   world.leave({1});
-  world.partition(2, 0);  // the member sees only the second directory,
-  world.partition(1, 1);  // the object's node only the first, and node 3 both
+  world.partition(2, 1 - world.cluster.decisions(0).holder().value());
   world.cluster.run_ms(2 * kEverythingMs);
   EXPECT_TRUE(world.holds(1, 1));
   world.leave({2});
-  world.cluster.run_ms(3'000);
+  world.cluster.run_ms(500);
   EXPECT_TRUE(world.is_empty(1));
+}
+
+TEST(WholeScopes, a_silent_node_may_be_using_a_scope_that_was_lasting) {
+  World world;
+  ASSERT_EQ(world.call({1}, op::OpenScope{.name = "job", .is_lasting = true}), Outcome::kOk);
+  world.cluster.run_ms(100);
+  world.partition(2, 0);
+  ASSERT_EQ(world.put({2}, 1, {"job"}), Outcome::kOk);
+  ASSERT_EQ(world.call({1}, op::OpenScope{.name = "job", .grace_ms = 0, .is_lasting = false}),
+            Outcome::kOk);
+  world.leave({1});
+  world.cluster.run_ms(kLossMs / 2);
+  world.partition(2, 0, false);
+  world.cluster.run_ms(kEverythingMs);
+  EXPECT_TRUE(world.holds(2, 1));
 }
 
 TEST(WholeScopes, a_restarted_node_gets_a_whole_grace_period) {
@@ -246,8 +316,24 @@ TEST(WholeScopes, only_a_nodes_first_member_of_a_scope_that_may_end_needs_the_di
   world.cluster.kill_directory();
   EXPECT_EQ(world.put({1, 2}, 2, {"job"}), Outcome::kOk);
   EXPECT_EQ(world.put({1, 2}, 4, {"models"}), Outcome::kOk);
-  EXPECT_EQ(world.put({1}, 3, {"other"}), Outcome::kUnavailable);
+  const auto refused = world.await({1}, world.ask({1}, op::OpenScope{"other"}));
+  EXPECT_EQ(refused.completion.outcome, Outcome::kUnavailable);
+  EXPECT_TRUE(refused.detail.ends_with(world.node(1).objects.directory().why_no_leader()))
+      << refused.detail;
   EXPECT_TRUE(world.node(1).lifetimes.uses().of(scope_id_of("other")).is_empty());
+}
+
+TEST(WholeScopes, nothing_is_answered_or_announced_before_it_is_stored) {
+  World world(1);
+  ASSERT_EQ(world.put({1}, 1, {"job"}), Outcome::kOk);
+  world.cluster.decisions(0).write_failure = "the disk is full";
+  const auto refused = world.await({1}, world.ask({1}, op::OpenScope{"other"}));
+  EXPECT_EQ(refused.detail, "cannot open scope other: the disk is full");
+  EXPECT_EQ(world.end({1}, "job"), Outcome::kUnavailable);
+  EXPECT_TRUE(world.holds(1, 1));
+  world.cluster.decisions(0).write_failure.clear();
+  world.cluster.run_ms(1'000);
+  EXPECT_TRUE(world.is_empty(1));
 }
 
 // ---- ends by hand, lasting scopes and records ---------------------------------------------------
@@ -288,7 +374,7 @@ TEST(WholeScopes, an_open_that_an_end_by_hand_overtakes_starts_the_scope_afresh)
     ASSERT_EQ(world.await({1}, open).completion.outcome, Outcome::kOk);
     const Outcome outcome = world.put({1}, 1, {"job"});
     world.cluster.run_ms(200);
-    const bool is_live = world.node(2).lifetimes.table().find(scope_id_of("job"))->is_live();
+    const bool is_live = world.record(2, "job") != nullptr;
     EXPECT_EQ(outcome, is_live ? Outcome::kOk : Outcome::kNotOwner) << seed;
     EXPECT_EQ(world.holds(1, 1), is_live) << seed;
     outcomes.insert(outcome);
@@ -296,17 +382,91 @@ TEST(WholeScopes, an_open_that_an_end_by_hand_overtakes_starts_the_scope_afresh)
   EXPECT_EQ(outcomes.size(), 2U) << "the open must come before the end, and after it";
 }
 
+TEST(WholeScopes, a_repeated_end_spares_the_next_life) {
+  World world(3);
+  ASSERT_EQ(world.put({2}, 1, {"job"}), Outcome::kOk);
+  world.node(3).freeze(true);  // it holds the answer up
+  const uint32_t end = world.ask({1}, op::EndScope{scope_id_of("job")});
+  ASSERT_TRUE(world.cluster.run_until([&] { return !world.holds(2, 1); }));
+  world.partition(1, 0);
+  ASSERT_EQ(world.put({2, 2}, 2, {"job"}), Outcome::kOk);
+  world.node(3).freeze(false);
+  world.cluster.run_ms(2'000);
+  ASSERT_EQ(world.answer({1}, end), nullptr);
+  world.partition(1, 0, false);
+  EXPECT_EQ(world.await({1}, end).completion.outcome, Outcome::kOk);
+  EXPECT_TRUE(world.holds(2, 2));
+  EXPECT_EQ(world.put({2, 2}, 3, {"job"}), Outcome::kOk);
+}
+
 TEST(WholeScopes, a_record_that_a_crash_brought_back_is_freed_again) {
   World world(1);
-  ASSERT_EQ(world.put({1}, 1, {"job"}), Outcome::kOk);
-  world.spill(1, 1);
-  const FakeTierDisk before = world.disks[1];
-  ASSERT_EQ(world.end({1}, "job"), Outcome::kOk);
-  world.cluster.kill_node(1);
-  world.disks[1] = before;
+  world.store({1}, 1, "job");
+  world.disks[1].has_lazy_removals = true;
+  world.ask({1}, op::EndScope{scope_id_of("job")});
+  ASSERT_TRUE(world.cluster.run_until([&] { return !world.disks[1].unsynced.empty(); }));
+  world.node(1).freeze(true);
+  world.cluster.run_ms(100);
   world.start(1);
+  world.cluster.run_ms(5'000);
+  EXPECT_TRUE(world.is_empty(1) && world.disks[1].unsynced.empty());
+}
+
+TEST(WholeScopes, an_end_stays_owed_while_storage_is_away) {
+  World world(2);
+  world.store({2}, 1, "job");
+  world.disks[2].is_away = true;
+  world.start(2);
+  ASSERT_EQ(world.end({1}, "job"), Outcome::kOk);
+  world.cluster.run_ms(kEverythingMs);
+  world.restart_directory();
+  world.start(2);
+  world.cluster.run_ms(3 * kEverythingMs);
+  EXPECT_EQ(world.stored_scopes(), 1U);
+  world.node(2).tier->come_back();
   world.cluster.run_ms(1'500);
-  EXPECT_TRUE(world.is_empty(1));
+  EXPECT_TRUE(world.is_empty(2) && world.scope_journal(2).empty());
+  EXPECT_EQ(world.stored_scopes(), 0U);
+}
+
+TEST(WholeScopes, an_end_tells_the_lives_apart_whatever_the_clocks_say) {
+  for (const int64_t skew_ns : {-kHourNs, kHourNs}) {
+    for (const bool restarts : {false, true}) {
+      SCOPED_TRACE(std::to_string(skew_ns) + (restarts ? " with a restart" : ""));
+      World world;
+      world.start(1, skew_ns);
+      world.start(2, -skew_ns);
+      world.store({1}, 1, "job");
+      world.partition(1, 0);
+      ASSERT_EQ(world.end({3}, "job"), Outcome::kOk);
+      world.store({2}, 2, "job");
+      world.cluster.run_ms(1'000);
+      world.store({1}, 3, "job");  // of the ended life, and newer than the next life's object
+      if (restarts) world.start(1, skew_ns);
+      world.partition(1, 0, false);
+      world.cluster.run_ms(5'000);
+      EXPECT_TRUE(world.is_empty(1) && world.holds(2, 2));
+
+      world.fetch(1, 2);
+      world.store({1, 2}, 4, "job");
+      world.restart_directory();
+      world.start(1, skew_ns);
+      world.cluster.run_ms(kEverythingMs);
+      EXPECT_TRUE(world.holds(1, 4) && world.holds(2, 2));
+    }
+  }
+}
+
+TEST(WholeScopes, a_put_that_races_with_the_end_goes_from_the_nodes_that_copied_it) {
+  World world;
+  ASSERT_EQ(world.call({1}, op::OpenScope{"job"}), Outcome::kOk);
+  world.cluster.decisions(0).commit_delay_ns = 1'000'000'000;
+  const uint32_t end = world.ask({3}, op::EndScope{scope_id_of("job")});
+  world.cluster.run_ms(200);
+  ASSERT_EQ(world.put({1}, 1, {"job"}), Outcome::kOk);
+  world.fetch(2, 1);
+  ASSERT_EQ(world.await({3}, end).completion.outcome, Outcome::kOk);
+  EXPECT_TRUE(world.is_empty(1) && world.is_empty(2));
 }
 
 TEST(WholeScopes, what_a_member_put_before_it_heard_of_the_end_is_freed_too) {
@@ -322,10 +482,8 @@ TEST(WholeScopes, what_a_member_put_before_it_heard_of_the_end_is_freed_too) {
   world.leave({2});
   world.partition(1, 0, false);
   world.partition(2, 0, false);
-  world.cluster.run_ms(1'500);
-  EXPECT_TRUE(world.is_empty(1));
-  world.cluster.run_ms(kEverythingMs);
-  EXPECT_TRUE(world.is_empty(2));
+  world.cluster.run_ms(3'000);
+  EXPECT_TRUE(world.is_empty(1) && world.is_empty(2));
 }
 
 TEST(WholeScopes, a_lasting_scope_survives_everything_and_its_end_reaches_a_node_that_was_down) {
@@ -333,54 +491,154 @@ TEST(WholeScopes, a_lasting_scope_survives_everything_and_its_end_reaches_a_node
   ASSERT_EQ(world.call({1}, op::OpenScope{.name = "models", .is_lasting = true}), Outcome::kOk);
   ASSERT_EQ(world.put({2}, 1, {"models"}), Outcome::kOk);
   world.spill(2, 1);
-  const auto restart = [&](std::initializer_list<uint32_t> numbers) {
-    world.cluster.kill_directory();
-    world.cluster.start_directory();
+  const auto restart = [&](std::initializer_list<uint32_t> numbers, bool loses_disk) {
+    world.restart_directory(loses_disk);
     for (const uint32_t number : numbers) world.start(number);
     world.cluster.run_ms(kEverythingMs);
   };
-  restart({1, 2, 3});
+  restart({1, 2, 3}, false);
+  restart({1, 2, 3}, true);
   EXPECT_TRUE(world.holds(2, 1));
+  EXPECT_TRUE(world.record(3, "models") && world.record(3, "models")->is_lasting());
 
   world.cluster.kill_node(2);
   ASSERT_EQ(world.end({3}, "models"), Outcome::kOk);
-  restart({1, 3});
+  restart({1, 3}, false);
   world.start(2);
+  world.cluster.after_step = [&] { EXPECT_FALSE(world.holds(2, 1)); };
   world.cluster.run_ms(1'500);
   EXPECT_TRUE(world.is_empty(2));
 }
 
+TEST(WholeScopes, a_new_store_learns_of_a_lasting_scope_that_has_no_objects) {
+  World world(1);
+  ASSERT_EQ(world.call({1}, op::OpenScope{.name = "models", .is_lasting = true}), Outcome::kOk);
+  world.leave({1});
+  world.restart_directory(true);
+  world.cluster.run_ms(kEverythingMs);
+  ASSERT_EQ(world.put({1, 2}, 1, {"models"}), Outcome::kOk);
+  world.leave({1, 2});
+  world.cluster.run_ms(kEverythingMs);
+  EXPECT_TRUE(world.holds(1, 1));
+}
+
 TEST(WholeScopes, a_node_with_an_old_record_cannot_end_a_scope_that_was_made_lasting) {
-  World world(2);
-  ASSERT_EQ(world.put({1}, 1, {"job"}), Outcome::kOk);
-  world.spill(1, 1);
+  World world;
+  world.store({1}, 1, "job");
+  world.store({2}, 2, "job");
   world.cluster.kill_node(2);
   ASSERT_EQ(world.call({1}, op::OpenScope{.name = "job", .is_lasting = true}), Outcome::kOk);
+  world.cluster.run_ms(100);
   world.cluster.kill_node(1);
-  world.cluster.kill_directory();
-  world.cluster.start_directory();
-  const ScopeTable& table = world.start(2).lifetimes.table();
+  world.start(3);
+  world.restart_directory(true);
+  // The new store gets to know node 1 as a member, without its journal and its storage.
+  world.cluster.start_node(1);
+  world.start(2);
+  world.cluster.run_ms(3'000);
+  world.cluster.kill_node(1);
   world.cluster.run_ms(kEverythingMs);
-  ASSERT_FALSE(table.find(scope_id_of("job"))->is_live());
+  ASSERT_EQ(world.record(2, "job"), nullptr);
   world.start(1);
   world.cluster.run_ms(kEverythingMs);
   EXPECT_TRUE(world.holds(1, 1));
-  EXPECT_TRUE(table.find(scope_id_of("job"))->is_lasting());
+  EXPECT_TRUE(world.record(2, "job") && world.record(2, "job")->is_lasting());
 }
 
-TEST(WholeScopes, records_expire_and_a_node_that_returns_later_still_frees_its_objects) {
-  World world(2);
-  ASSERT_EQ(world.put({2}, 1, {"job"}), Outcome::kOk);
-  world.spill(2, 1);
-  world.cluster.kill_node(2);
-  world.cluster.step_ns = 100'000'000;
-  world.cluster.run_ms(750'000);
-  EXPECT_TRUE(world.node(1).lifetimes.table().records().empty());
-  EXPECT_TRUE(world.journals[1].at(static_cast<size_t>(JournalTable::kScopes)).empty());
-  world.cluster.step_ns = 10'000'000;
-  world.start(2);
+TEST(WholeScopes, an_ended_scope_is_stored_only_for_an_absent_member_that_knew_it) {
+  World world;
+  world.store({3}, 1, "job");
+  world.cluster.kill_node(3);
+  world.cluster.run_ms(2'000);
+  for (uint32_t request = 2; request < 50; request++) {
+    world.store({1, request}, request, "request-" + std::to_string(request));
+    world.leave({1, request});
+  }
   world.cluster.run_ms(kEverythingMs);
-  EXPECT_TRUE(world.is_empty(2));
+  EXPECT_TRUE(world.is_empty(1) && world.scope_journal(1).empty());
+  EXPECT_TRUE(world.node(2).lifetimes.table().lives().empty());
+  EXPECT_EQ(world.stored_scopes(), 1U);
+
+  std::optional<bool> is_forgotten;
+  world.node(1).objects.membership().forget(
+      3, world.cluster.now_ns(),
+      [&](const Result<void>& result, const std::string&) { is_forgotten = result.has_value(); });
+  world.cluster.run_ms(1'000);
+  EXPECT_EQ(is_forgotten, true);
+  EXPECT_EQ(world.stored_scopes(), 0U);
+}
+
+TEST(WholeScopes, a_copy_that_a_node_pulled_without_a_leader_does_not_outlive_its_scope) {
+  World world(3, 2);
+  const size_t leader = world.cluster.decisions(0).holder().value();
+  world.partition(3, leader);
+  world.cluster.run_ms(3'000);
+  ASSERT_EQ(world.put({1}, 1, {"job"}), Outcome::kOk);
+  world.fetch(3, 1);
+  ASSERT_EQ(world.end({1}, "job"), Outcome::kOk);
+  world.partition(3, leader, false);
+  world.cluster.run_ms(5'000);
+  EXPECT_TRUE(world.is_empty(3));
+}
+
+TEST(WholeScopes, a_node_that_connects_gets_more_records_than_one_page_has) {
+  constexpr uint32_t kScopes = 5'000;
+  World world(1);
+  uint32_t last = 0;
+  for (uint32_t scope = 0; scope < kScopes; scope++) {
+    last = world.ask({1}, op::OpenScope{std::to_string(scope)});
+  }
+  ASSERT_EQ(world.await({1}, last).completion.outcome, Outcome::kOk);
+  world.start(2);
+  EXPECT_EQ(world.list(2).size(), kScopes);
+  EXPECT_EQ(world.node(2).lifetimes.table().lives().size(), kScopes);
+}
+
+// The table of scopes in a file of scope_journals/, whose README.md says how it came about.
+std::map<ObjectId, std::vector<std::byte>> released_scopes(const std::string& name) {
+  const char* const folder = std::getenv("SCOPE_JOURNALS");
+  std::ifstream file(std::string(folder != nullptr ? folder : "") + "/" + name + ".journal");
+  EXPECT_TRUE(file.is_open()) << "set SCOPE_JOURNALS, as `meson test` does";
+  const std::string bytes{std::istreambuf_iterator<char>(file), {}};
+  const JournalContents contents = decode_journal(std::as_bytes(std::span(bytes))).value();
+  std::map<ObjectId, std::vector<std::byte>> table;
+  for (const auto& [key, value] : contents.state) {
+    if (key.first == static_cast<uint8_t>(JournalTable::kScopes)) table[key.second] = value;
+  }
+  return table;
+}
+
+// Node 1 was down for the later changes. The simulator's puts are older than all in the journals.
+TEST(WholeScopes, the_journals_of_the_first_release_are_taken_over_in_any_order) {
+  const std::vector<std::string> names{"models", "promoted", "gone", "again", "job"};
+  for (const uint32_t first : {1U, 2U}) {
+    SCOPED_TRACE("node " + std::to_string(first) + " returns first");
+    World world(2);
+    for (uint32_t id = 0; id < 5; id++) world.store({id == 1 ? 2U : 1U}, id, names[id]);
+    world.cluster.kill_node(1);
+    world.cluster.kill_node(2);
+    world.journals.clear();
+    world.scope_journal(1) = released_scopes("earlier");
+    world.scope_journal(2) = released_scopes("later");
+    world.restart_directory(true);
+    world.start(first);
+    world.cluster.run_ms(2 * kEverythingMs);
+    world.restart_directory();
+    world.start(3 - first);
+    world.cluster.run_ms(2 * kEverythingMs);
+
+    EXPECT_TRUE(world.holds(1, 0) && world.holds(2, 1));
+    EXPECT_EQ(world.disks[1].records.size(), 1U);
+    std::map<std::string, std::tuple<bool, uint64_t, uint64_t>> settings;
+    for (const auto& [id, life] : world.node(1).lifetimes.table().lives()) {
+      const ScopeTable::Record& record = life.record;
+      settings[record.name] = {record.is_lasting(), record.grace_period_ms(), record.quota()};
+    }
+    EXPECT_EQ(settings, (decltype(settings){{"models", {true, 7'000, 1 << 20}},
+                                            {"promoted", {true, 15'000, 0}},
+                                            {"again", {false, 3'600'000, 0}}}));
+    EXPECT_EQ(world.scope_journal(2).size(), settings.size());
+  }
 }
 
 TEST(WholeScopes, objects_of_an_unknown_scope_stay_until_it_is_ended_by_its_id) {
@@ -388,9 +646,8 @@ TEST(WholeScopes, objects_of_an_unknown_scope_stay_until_it_is_ended_by_its_id) 
   ASSERT_EQ(world.put({1}, 1, {"job"}), Outcome::kOk);
   world.spill(1, 1);
   world.cluster.kill_node(1);
-  world.cluster.kill_directory();
   world.journals.clear();
-  world.cluster.start_directory();
+  world.restart_directory(true);
   world.start(1);
   world.cluster.run_ms(kEverythingMs);
   const auto listed = world.list(1);
@@ -406,8 +663,7 @@ TEST(WholeScopes, the_shared_records_of_a_lost_node_go_with_their_scope_or_ttl) 
   shared.mark = 7;
   World world(0);
   world.shared_disk = &shared;
-  world.start(1);
-  world.start(2);
+  for (const uint32_t number : {1U, 2U, 3U}) world.start(number);
   ASSERT_EQ(world.call({2}, op::OpenScope{"job"}), Outcome::kOk);
   ASSERT_EQ(world.put({1}, 1, {"job"}), Outcome::kOk);
   ASSERT_EQ(world.put({1}, 2, {.ttl_ms = kEverythingMs + 5'000}), Outcome::kOk);
@@ -542,7 +798,9 @@ class RandomRun {
       EXPECT_TRUE(world_.is_empty(number)) << "bytes are left on node " << number;
       EXPECT_TRUE(world_.node(number).lifetimes.uses().all().empty());
       EXPECT_EQ(world_.node(number).lifetimes.index().size(), 0U);
+      EXPECT_TRUE(world_.scope_journal(number).empty());
     }
+    EXPECT_EQ(world_.stored_scopes(), 0U);
   }
 
   size_t checked = 0;
@@ -590,6 +848,7 @@ class RandomRun {
     for (int attempt = 0; world_.end({number}, name) != Outcome::kOk; attempt++) {
       ASSERT_LT(attempt, 5);
     }
+    // A node that has not heard of the end lets sessions join the life that has ended.
     world_.cluster.run_ms(3'000);
   }
   void put(uint32_t number, const std::string& name) {
@@ -613,12 +872,13 @@ class RandomRun {
                     [&](const Object& each) { return each.node == number && !each.is_spilled; });
     }
   }
-  // A pause or a partition. With two directories, an anchor may lose one of them for any time.
+  // A pause or a partition. An anchor may lose a standby for any time.
   void interrupt(uint32_t number) {
     if (!await_connections()) return;
     const bool is_pause = below(2) == 0;
-    const bool may_be_long = number > kAnchorNodes || (!is_pause && directories_ > 1);
     const uint32_t directory = below(directories_);
+    const bool may_be_long =
+        number > kAnchorNodes || (!is_pause && directory != world_.cluster.decisions(0).holder());
     const auto set = [&](bool is_away) {
       is_pause ? world_.node(number).freeze(is_away) : world_.partition(number, directory, is_away);
     };

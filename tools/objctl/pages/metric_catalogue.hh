@@ -105,7 +105,7 @@ constexpr std::array<FieldMetric, 22> kCounterMetrics = {{
 
 constexpr std::array<FieldMetric, 9> kScopeMetrics = {{
     {"live", "objd_scopes_live", "Scopes of the cluster that have not ended."},
-    {"records", "objd_scopes_records", "Records of live and recently ended scopes."},
+    {"records", "objd_scopes_records", "Live scopes, and ended ones still being freed."},
     {"members", "objd_scopes_members", "Memberships of this node's clients."},
     {"objects", "objd_scopes_objects", "Primary copies on this node that belong to a scope."},
     {"bytes", "objd_scopes_bytes", "Their data and metadata."},
