@@ -1,19 +1,32 @@
 // SPDX-License-Identifier: Apache-2.0
 // directory/listed.hh -- an object as a list of the cluster shows it, and the messages of
-// Topic::kNames.
-//
-//   node -> directory   tag u64, a ListQuery
-//   directory -> node   tag u64, is_rebuilding u8, a ListPage (empty while it rebuilds)
+// Topic::kNames, which are records of base/fields.hh.
 #pragma once
 
 #include <algorithm>
 #include <cstdint>
 #include <set>
+#include <tuple>
 
 #include "base/listing.hh"
 #include "directory/location_answer.hh"
 
 namespace obj::directory {
+
+struct ListRequest {
+  uint64_t tag = 0;
+  ListQuery query{};
+
+  static auto fields(auto& m) { return std::tie(m.tag, m.query); }
+};
+
+struct ListAnswer {
+  uint64_t tag = 0;
+  bool is_rebuilding = false;
+  ListPage page{};  // empty while the directory rebuilds
+
+  static auto fields(auto& m) { return std::tie(m.tag, m.is_rebuilding, m.page); }
+};
 
 // REQUIRES: `located` has copies.
 inline ListedObject listed_object(const ObjectId& id, const Located& located) {

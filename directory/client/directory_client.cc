@@ -566,6 +566,9 @@ void DirectoryClient::take_answer(const ObjectId& id, const Answer& answer) {
     const auto shown = answer.shown();
     result = Located{answer.shape, answer.copies_known, {shown.begin(), shown.end()}};
   }
+  if (answer.status > LookupStatus::kRetry) {
+    result = Located{{}, 0, {}, answer.status, answer.last_holder};
+  }
   finish(lookups_, id, &DirectoryClientOwner::on_located, std::move(result));
 }
 

@@ -37,17 +37,35 @@ void Copies::erase(ObjectRecord& record, Position position) {
     return;
   }
   const uint32_t next = successor(record);
+  const bool stays_shown = is_shown(record, Position{true, next});
   record.first = more_[next].entry;
   record.set_shape(more_[next].shape);
+  hold_back(record, !stays_shown && !record.first.freeing());
   unlink(record, next);
 }
 
 void Copies::replace_freed_first(ObjectRecord& record) {
   if (record.more == 0) return;
-  MoreCopy& next = more_[successor(record)];
-  if (next.entry.freeing()) return;
-  std::swap(record.first, next.entry);
-  record.set_shape(std::exchange(next.shape, record.shape()));
+  const uint32_t next = successor(record);
+  if (!more_[next].entry.freeing()) bring_forward(record, {true, next});
+}
+
+Copies::Position Copies::best(const ObjectRecord& record) const {
+  Position found;
+  find_at(record, [&](Position each) {
+    if (entry(record, each).freeing()) return false;
+    if (!found.found || outranks(shape(record, each), shape(record, found))) found = each;
+    return false;
+  });
+  return found;
+}
+
+void Copies::bring_forward(ObjectRecord& record, Position position) {
+  if (position.more == 0) return;
+  hold_back(record, false);
+  MoreCopy& copy = more_[position.more];
+  std::swap(record.first, copy.entry);
+  record.set_shape(std::exchange(copy.shape, record.shape()));
 }
 
 // Who takes the first copy's place. REQUIRES: there is more than one copy.
@@ -56,7 +74,7 @@ uint32_t Copies::successor(const ObjectRecord& record) const {
   for (uint32_t at = record.more; at != 0; at = more_[at].next) {
     if (more_[at].entry.freeing()) continue;
     if (more_[at].shape.origin == record.origin) return at;
-    if (other_put == 0) other_put = at;
+    if (other_put == 0 || outranks(more_[at].shape, more_[other_put].shape)) other_put = at;
   }
   return other_put != 0 ? other_put : record.more;
 }

@@ -1,10 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
-// directory/server/copies.hh -- the copies of one object, in the order in which they became known.
+// directory/server/copies.hh -- the copies of one object, and which of them are shown.
 //
 // The first copy decides what the object is: its shape is the record's. Shown are the copies of the
-// same origin that are not being freed. The first copy is one of them if there is any, so when it
-// goes the next shown copy takes its place; or else the first one of another put, which then is the
-// object; or else one that is being freed, and then nothing is shown.
+// same origin that are not being freed, unless the first one is held back. When the first copy
+// goes, the next one of its put takes its place; or else one of the put that outranks the others;
+// or else one that is being freed, and then nothing is shown.
 #pragma once
 
 #include <cstdint>
@@ -13,6 +13,15 @@
 #include "directory/server/object_record.hh"
 
 namespace obj::directory {
+
+// Which of two puts of one id is the object, in every directory. Of plain puts it is the older one.
+// An exclusive put was granted while no other put could be read, so it supersedes all before it.
+inline bool outranks(const ObjectShape& put, const ObjectShape& other) {
+  const bool is_exclusive = put.attributes->is_exclusive;
+  if (is_exclusive != other.attributes->is_exclusive) return is_exclusive;
+  if (put.version == other.version) return put.origin < other.origin;
+  return (put.version > other.version) == is_exclusive;
+}
 
 // Threads: the reactor thread.
 class Copies {
@@ -71,14 +80,25 @@ class Copies {
     return shows_any(record) && (position.more == 0 || is_shown(record, more_[position.more]));
   }
   static bool shows_any(const ObjectRecord& record) {
-    return record.has_copies() && !record.first.freeing();
+    constexpr uint64_t kHidden = CopyEntry::kFreeing | CopyEntry::kHeldBack;
+    return record.has_copies() && (record.first.generation_and_flags & kHidden) == 0;
   }
 
-  // As the last one; or as the first, if there is none or nothing is shown.
+  // As the last one; or as the first, if there is none or that one is being freed.
   Position add(ObjectRecord& record, const CopyEntry& entry, const ObjectShape& shape);
+  // If another put comes forward, it is held back.
   void erase(ObjectRecord& record, Position position);
   // The first copy has been marked as being freed: another put, if there is one, comes forward.
   void replace_freed_first(ObjectRecord& record);
+
+  // A copy of the put that outranks the others; the first one if that is such a copy. Copies that
+  // are being freed do not count.
+  Position best(const ObjectRecord& record) const;
+  void bring_forward(ObjectRecord& record, Position position);
+  static void hold_back(ObjectRecord& record, bool is_held_back) {
+    record.first.generation_and_flags &= ~CopyEntry::kHeldBack;
+    if (is_held_back) record.first.generation_and_flags |= CopyEntry::kHeldBack;
+  }
 
   uint64_t bytes() const { return more_.bytes(); }
 

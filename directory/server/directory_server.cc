@@ -69,12 +69,12 @@ DirectoryServer::DirectoryServer(MessageTransport& transport, const DirectoryOpt
   auto deletes = std::make_unique<DeleteCoordinator>(state_, members);
   deletes_ = deletes.get();
   services_.at(static_cast<size_t>(Topic::kDeletes)) = std::move(deletes);
-  add_service<NameService>(Topic::kNames, started);
   const auto& scopes = add_service<ScopeService>(Topic::kScopes);
   losses_ = &add_service<LossService>(Topic::kLosses, [&scopes](ScopeId scope, Version put) {
     return scopes.has_freed(scope, put);
   });
   add_service<ClaimService>(Topic::kClaims, losses_->missing(), *deletes_);
+  add_service<NameService>(Topic::kNames, started, losses_->missing());
   add_service<ProgressService>(Topic::kProgress);
   add_service<ReplicationService>(Topic::kReplicas, seed);
   begin_epoch();

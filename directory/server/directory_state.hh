@@ -36,6 +36,7 @@ struct DirectoryOptions {
   uint32_t tombstones_max = 1'000'000;
   uint32_t nodes_max = 16'384;
   uint32_t objects_max = ObjectMap::kRecordsMax;
+  uint32_t missing_objects_max = 1 << 22;
   uint32_t subscriptions_per_peer_max = kSubscriptionsMax;
   // The nodes' usual object_chunk_size. It decides which objects get a tree, and of what shape.
   uint32_t chunk_bytes = kBroadcastBytesMin / BroadcastTree::kChunksMin;
@@ -142,6 +143,15 @@ class DirectoryState {
   void add_observer(ObjectObserver& observer) { holdings_.add_observer(observer); }
   void observe_plain_objects(ObjectObserver* observer) {
     holdings_.observe_plain_objects(observer);
+  }
+  void set_missing_puts(MissingPuts& missing) { holdings_.set_missing_puts(missing); }
+  void choose_put(const ObjectId& id) { holdings_.choose_put(id); }
+  // Copies of dead nodes wait for the sweep.
+  bool has_retired_copies() const { return holdings_.tenures().retired_copies() > 0; }
+  // The node is alive, and has told what it holds.
+  bool has_reported(NodeId id) const {
+    const NodeEntry* const node = nodes_.find(id);
+    return node != nullptr && node->stage == NodeStage::kComplete;
   }
   // The nodes that subscribe to the id's locations.
   std::vector<NodeId> subscribers_of(const ObjectId& id);

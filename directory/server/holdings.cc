@@ -120,7 +120,8 @@ Holdings::Outcome Holdings::hold_same(const Holder& holder, const CopyReport& re
   }
   const bool in_new_inventory = entry.tenure != holder.tenure;
   CopyEntry updated = CopyEntry::of(report.copy, holder.tenure);
-  if (entry.freeing()) updated.generation_and_flags |= CopyEntry::kFreeing;
+  updated.generation_and_flags |=
+      entry.generation_and_flags & (CopyEntry::kFreeing | CopyEntry::kHeldBack);
   if (entry.promoting() && !updated.is_kept()) {
     updated.generation_and_flags |= CopyEntry::kPromoting;
   }
@@ -157,7 +158,13 @@ Holdings::Outcome Holdings::hold_new(const Holder& holder, const CopyReport& rep
     order_free(record, entry, report.shape, std::nullopt);
     return Outcome::kTaken;
   }
-  if (!copies_.is_shown(record, position)) return Outcome::kConflict;
+  const bool is_first = position.more == 0;
+  if (is_first ? plain_observer_ != nullptr : !copies_.is_shown(record, position)) {
+    if (is_first) Copies::hold_back(record, true);
+    choose_put(record);
+    const bool is_shown = Copies::shows_any(record) && record.origin == report.shape.origin;
+    return is_shown ? Outcome::kTaken : Outcome::kConflict;
+  }
   tell_all(record, ChangeKind::kAdded, report.shape, location(entry));
   return Outcome::kTaken;
 }
@@ -233,13 +240,11 @@ void Holdings::erase_copy(ObjectRecord& record, Copies::Position position, Chang
   const Location gone = location(entry);
   copies_.erase(record, position);
   tenures_.discount(entry);
-  if (!was_shown) return;
-  tell_all(record, ChangeKind::kRemoved, shape, gone, cause);
-  // The last copy of that put: another put of this id comes forward.
-  if (record.origin == shape.origin) return;
-  copies_.for_each_shown(record, [&](const CopyEntry& shown) {
-    tell_all(record, ChangeKind::kAdded, record.shape(), location(shown));
-  });
+  if (was_shown && cause == ChangeCause::kRetired && entry.is_kept() && missing_ != nullptr) {
+    missing_->on_retiring(record.id, shape, gone.node.node);
+  }
+  if (was_shown) tell_all(record, ChangeKind::kRemoved, shape, gone, cause);
+  if (record.first.is_held_back()) choose_put(record);
 }
 
 // Its node may still have it, and return.
@@ -387,6 +392,47 @@ void Holdings::show_copies(ObjectRecord& record, Answer& answer) {
   });
   answer.copies_known = known;
   answer.copies_shown = std::min(known, kCopiesShownMax);
+}
+
+// ---- two puts of one id -------------------------------------------------------------------------
+
+void Holdings::choose_put(const ObjectId& id) {
+  const uint32_t number = objects_.find(id, objects_.hash_of(id));
+  if (number == 0) return;
+  settle(objects_[number]);
+  choose_put(objects_[number]);
+  promote_one(objects_[number]);
+  erase_if_unused(number);
+}
+
+// Shows the put that outranks the others, unless a missing one outranks it.
+[[gnu::noinline]] void Holdings::choose_put(ObjectRecord& record) {
+  const Copies::Position best = copies_.best(record);
+  if (!best.found || (best.more == 0 && Copies::shows_any(record))) return;
+  Located before{.shape = record.shape(), .copies = {}};
+  copies_.for_each_shown(record,
+                         [&](const CopyEntry& entry) { before.copies.push_back(location(entry)); });
+  copies_.bring_forward(record, best);
+  Copies::hold_back(record, missing_ != nullptr && missing_->holds_back(record.id, record.shape()));
+  if (!before.copies.empty() && broadcasts_.end(record.id)) tell_copies_to_all(record);
+  // In this order, so that no subscriber takes the object for absent in between.
+  copies_.for_each_shown(record, [&](const CopyEntry& shown) {
+    tell_all(record, ChangeKind::kAdded, record.shape(), location(shown));
+  });
+  tell_outranked(record, before);
+}
+
+// A broadcast tree is of the put that is shown, so it does not hear of these.
+void Holdings::tell_outranked(ObjectRecord& record, const Located& put) {
+  for (const Location& copy : put.copies) {
+    const LocationChange change{
+        .id = record.id, .kind = ChangeKind::kRemoved, .shape = put.shape, .location = copy};
+    subscriptions_.for_each(record, [&](PeerId peer) { listener_.on_change(peer, change); });
+    if (!put.shape.attributes) continue;
+    for (ObjectObserver* const observer : observers_) {
+      observer->on_copy_changed(change, ChangeCause::kOutranked);
+    }
+  }
 }
 
 // ---- notifications ------------------------------------------------------------------------------

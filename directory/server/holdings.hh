@@ -62,7 +62,7 @@ class Holdings {
 
   enum class Outcome : uint8_t {
     kTaken,
-    kConflict,  // kept, but shown to nobody: another put of this id was here first
+    kConflict,  // kept, but shown to nobody: another put of this id outranks it
     kRefused,   // cannot be true (beyond the arena, sizes that disagree), or no room
   };
   // The reports change one object each, in order. Stops after a report when `work_max` changes have
@@ -95,6 +95,10 @@ class Holdings {
   void add_observer(ObjectObserver& observer) { observers_.push_back(&observer); }
   // It also hears of objects without attributes. Null: nobody does.
   void observe_plain_objects(ObjectObserver* observer) { plain_observer_ = observer; }
+  // It is asked to hold puts back only while plain objects are observed.
+  void set_missing_puts(MissingPuts& missing) { missing_ = &missing; }
+  // Shows a put that was held back, if it no longer is.
+  void choose_put(const ObjectId& id);
   template <class Tell>
   void for_each_subscriber(const ObjectId& id, Tell&& tell) const {
     const uint32_t number = objects_.find(id, objects_.hash_of(id));
@@ -189,6 +193,9 @@ class Holdings {
   void order_free(const ObjectRecord& record, const CopyEntry& entry, const ObjectShape& shape,
                   std::optional<PeerId> asker);
 
+  void choose_put(ObjectRecord& record);
+  void tell_outranked(ObjectRecord& record, const Located& put);
+
   void answer(uint32_t number, LookupStatus missing, Answer& answer);
   void show_copies(ObjectRecord& record, Answer& answer);
   Result<void> subscribe_one(PeerId peer, const ObjectId& id);
@@ -227,6 +234,7 @@ class Holdings {
   Broadcasts broadcasts_;
   std::vector<ObjectObserver*> observers_;
   ObjectObserver* plain_observer_ = nullptr;
+  MissingPuts* missing_ = nullptr;
 
   bool rebuilding_ = true;
   bool is_leading_ = true;

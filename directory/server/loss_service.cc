@@ -2,28 +2,63 @@
 #include "directory/server/loss_service.hh"
 
 #include <iterator>
+#include <variant>
+
+#include "base/fields.hh"
+#include "base/log.hh"
 
 namespace obj::directory {
 
-using wire::LossMessage;
+LossService::LossService(DirectoryState& state, NodeChannel& nodes,
+                         MissingObjects::HasEnded has_ended)
+    : state_(state),
+      nodes_(nodes),
+      missing_(state, std::move(has_ended),
+               [this](const ObjectId& id) { tell_subscribers(state_of(id)); }) {}
 
 bool LossService::on_message(NodeId from, std::span<const std::byte> message) {
-  const auto request = LossMessage::decode(message);
-  if (!request || request->kind > LossMessage::Kind::kMore) return false;
-  const std::pair key(from, request->subscription);
-  const auto found = subscriptions_.find(key);
+  const auto requests = decode_batch<wire::LossRequest>(message);
+  if (!requests) return false;
   may_have_events_ = true;
-  if (request->kind == LossMessage::Kind::kMore) {
-    if (found != subscriptions_.end()) found->second.awaits_ack = false;
-    return true;
+  for (const wire::LossRequest& request : *requests) {
+    if (!std::visit([&](const auto& each) { return take(from, each); }, request)) return false;
   }
-  const bool subscribes = request->kind == LossMessage::Kind::kSubscribe;
-  if (subscribes && subscriptions_.size() >= kSubscriptionsMax) return false;
-  // Counted first, so that a repeated subscription does not fail the gets that wait for it.
-  if (subscribes) count_subscriber(request->scope, 1);
-  if (found != subscriptions_.end()) unsubscribe(found);
-  if (subscribes) subscriptions_[key] = {.scope = request->scope};
   return true;
+}
+
+bool LossService::take(NodeId from, const wire::SubscribeLosses& request) {
+  if (subscriptions_.size() >= kSubscriptionsMax) return false;
+  // Counted first, so that a repeated subscription does not fail the gets that wait for it.
+  count_subscriber(request.scope, 1);
+  take(from, wire::UnsubscribeLosses{request.subscription});
+  subscriptions_[{from, request.subscription}] = {.scope = request.scope};
+  return true;
+}
+
+bool LossService::take(NodeId from, const wire::UnsubscribeLosses& request) {
+  const auto found = subscriptions_.find({from, request.subscription});
+  if (found != subscriptions_.end()) unsubscribe(found);
+  return true;
+}
+
+bool LossService::take(NodeId from, const wire::MoreLosses& request) {
+  const auto found = subscriptions_.find({from, request.subscription});
+  if (found != subscriptions_.end()) found->second.awaits_ack = false;
+  return true;
+}
+
+bool LossService::take(NodeId from, const wire::WatchHealth& /*request*/) {
+  if (!state_.is_leading()) return true;
+  watchers_.insert(from);
+  send(from, health_);
+  return true;
+}
+
+void LossService::on_epoch() {
+  missing_.on_epoch();
+  watchers_.clear();
+  health_ns_ = 0;
+  update_health();
 }
 
 void LossService::on_connected(const NodeRef& node) {
@@ -36,9 +71,10 @@ void LossService::on_connected(const NodeRef& node) {
 }
 
 void LossService::on_subscribed(NodeId node, std::span<const ObjectId> ids) {
-  if (missing_.empty()) return;
+  if (missing_.empty() && !state_.has_retired_copies()) return;
   for (const ObjectId& id : ids) {
-    if (missing_.find(id) != nullptr) send_state(node, id);
+    const wire::ObjectState object = state_in_table(id);
+    if (object.state != LossState::kNone) send_state(node, object);
   }
 }
 
@@ -47,20 +83,25 @@ void LossService::mark_losses(std::span<const ObjectId> ids, std::span<Answer> a
   for (size_t i = 0; i < ids.size(); i++) {
     Answer& answer = answers[i];
     if (answer.status != LookupStatus::kUnknown) continue;
-    const MissingObjects::Entry* const entry = missing_.find(ids[i]);
-    if (entry == nullptr || !entry->attributes.is_kept()) continue;
-    const bool is_lost = state_of(*entry) == LossState::kLost;
-    answer.status = is_lost ? LookupStatus::kLost : LookupStatus::kMissing;
-    answer.last_holder = entry->node;
+    const wire::ObjectState object = state_of(ids[i]);
+    answer.status = status_of(object.state);
+    answer.last_holder = object.node;
   }
 }
 
 void LossService::step(uint64_t now_ns) {
-  if (now_ns >= check_nodes_ns_) end_orphaned_subscriptions(now_ns);
+  if (now_ns >= check_nodes_ns_) {
+    end_orphaned_subscriptions(now_ns);
+    update_health();
+  }
   missing_.step(changed_);
+  if (!undecided_.empty() && !state_.rebuilding() && missing_.unrecorded_holder() == kNoNode) {
+    changed_.insert(changed_.end(), undecided_.begin(), undecided_.end());
+    undecided_.clear();
+  }
   may_have_events_ |= !changed_.empty();
   for (const ObjectId& id : std::exchange(changed_, {})) {
-    for (const NodeId node : state_.subscribers_of(id)) send_state(node, id);
+    if (!state_.subscribers_of(id).empty()) tell_subscribers(state_in_table(id));
   }
   if (!std::exchange(may_have_events_, false) || missing_.losses().empty()) return;
   for (auto& [key, subscription] : subscriptions_) send_events(key.first, key.second, subscription);
@@ -98,38 +139,87 @@ void LossService::end_orphaned_subscriptions(uint64_t now_ns) {
   }
 }
 
-LossState LossService::state_of(const MissingObjects::Entry& entry) const {
-  if (entry.loss_number == 0) return LossState::kMissing;
-  return subscribers_.contains(entry.attributes->scope) ? LossState::kAwaited : LossState::kLost;
+wire::ObjectState LossService::state_of(const ObjectId& id) {
+  const MissingObjects::Entry* const entry = missing_.find(id);
+  if (entry == nullptr) {
+    const NodeId holder = missing_.unrecorded_holder();
+    return {id, holder == kNoNode ? LossState::kNone : LossState::kSilent, holder};
+  }
+  if (!entry->attributes.is_kept()) return {id, LossState::kSilent, entry->node};
+  if (entry->loss_number == 0) return {id, LossState::kMissing, entry->node};
+  const bool is_awaited = subscribers_.contains(entry->attributes->scope);
+  return {id, is_awaited ? LossState::kAwaited : LossState::kLost, entry->node};
 }
 
-void LossService::send_state(NodeId node, const ObjectId& id) {
-  LossMessage message{.kind = LossMessage::Kind::kState, .losses = {{.id = id}}};
-  // A new put may not have been examined yet.
+// The sweep may not have reached a dead node's copy, and a new put may not have been examined.
+wire::ObjectState LossService::state_in_table(const ObjectId& id) {
   const bool has_copies = !state_.describe(id).copies.empty();
-  const MissingObjects::Entry* const entry = missing_.find(id);
-  if (entry != nullptr && entry->attributes.is_kept() && !(has_copies && entry->loss_number != 0)) {
-    message.state = state_of(*entry);
-    message.losses.front().node = entry->node;
-  }
-  nodes_.send(node, Topic::kLosses, message.encode().bytes());
+  const wire::ObjectState object = state_of(id);
+  const bool is_lost = object.state == LossState::kLost || object.state == LossState::kAwaited;
+  return has_copies && is_lost ? wire::ObjectState{.id = id} : object;
+}
+
+void LossService::tell_subscribers(const wire::ObjectState& object) {
+  for (const NodeId node : state_.subscribers_of(object.id)) send_state(node, object);
+}
+
+void LossService::send_state(NodeId node, wire::ObjectState object) {
+  // A node that has not reported yet may have it.
+  const bool is_early = object.state == LossState::kLost && state_.rebuilding();
+  if (is_early) object.state = LossState::kMissing;
+  if (is_early || missing_.unrecorded_holder() != kNoNode) undecided_.insert(object.id);
+  send(node, object);
 }
 
 void LossService::send_events(NodeId node, uint32_t number, Subscription& subscription) {
   if (subscription.awaits_ack) return;
-  LossMessage message{.kind = LossMessage::Kind::kEvents, .subscription = number};
-  while (message.losses.size() < LossMessage::kLossesMax) {
+  wire::LossEvents events{.subscription = number};
+  while (events.losses.size() < wire::LossEvents::kLossesMax) {
     const auto next = missing_.losses().upper_bound({subscription.scope, subscription.sent_until});
     if (next == missing_.losses().end() || next->first.first != subscription.scope) break;
     subscription.sent_until = next->first.second;
     const ObjectId id = next->second;
     if (const MissingObjects::Entry* const entry = missing_.find(id)) {
-      message.losses.push_back({id, entry->node, entry->attributes->name});
+      events.losses.push_back({id, entry->node, entry->attributes->name});
     }
   }
-  if (message.losses.empty()) return;
+  if (events.losses.empty()) return;
   subscription.awaits_ack = true;
-  nodes_.send(node, Topic::kLosses, message.encode().bytes());
+  send(node, events);
+}
+
+// It waits for the end of a burst, so that a node's losses make one line.
+void LossService::update_health() {
+  constexpr uint64_t kEveryNs = 500'000'000;
+  constexpr uint64_t kInBurstEveryNs = 10'000'000'000;
+  constexpr size_t kTroubleBytesMax = 1024;
+  const uint64_t pause_ns = missing_.is_declaring() ? kInBurstEveryNs : kEveryNs;
+  if (health_ns_ != 0 && state_.now_ns() < health_ns_ + pause_ns) return;
+  health_ns_ = state_.now_ns();
+  Health health{.missing_objects = missing_.kept_missing(),
+                .lost_objects = missing_.losses().size(),
+                .declared = health_.declared,
+                .store_trouble = state_.decisions().store().trouble().substr(0, kTroubleBytesMax)};
+  for (const NodeId node : state_.members().irregular()) {
+    if (!state_.members().is_absent(node)) continue;
+    if (health.nodes_absent++ < Health::kNamedNodesMax) health.absent_nodes.push_back(node);
+  }
+  for (const auto& [node, objects] : missing_.take_declared()) {
+    health.declared += objects;
+    log::error(
+        "losses_declared",
+        {{"node", node},
+         {"objects", objects},
+         {"note", "the last copies of these kept objects were on that node"},
+         {"mend", "`objctl ls --cluster --lost` lists them; put them again or delete them"}});
+  }
+  if (health == health_) return;
+  health_ = std::move(health);
+  for (const NodeId node : watchers_) send(node, health_);
+}
+
+void LossService::send(NodeId node, const wire::LossNews& news) {
+  nodes_.send(node, Topic::kLosses, encode_message(news).bytes());
 }
 
 }  // namespace obj::directory

@@ -1,12 +1,13 @@
 // SPDX-License-Identifier: Apache-2.0
-// directory/server/missing_objects.hh -- kept and exclusive objects whose last primary copy is
-// gone.
+// directory/server/missing_objects.hh -- objects whose primary copy went with a silent node, and
+// kept objects that have none. See docs/internals/losses.md.
 //
 //              last primary gone             node_loss_timeout_s later, if it is kept
 //     (none) --------------------> missing -------------------------------------------> lost
 //        ^                            |                                                   |
 //        '----------------------------'---------------------------------------------------'
-//           a primary copy is reported; the object is deleted; its TTL or its scope ends
+//           a primary copy is reported; the object is deleted; its TTL or its scope ends;
+//           it is not kept, and its holder is lost or has returned without it
 #pragma once
 
 #include <cstddef>
@@ -25,15 +26,17 @@
 namespace obj::directory {
 
 // Lifetime: `state` must outlive it.  Threads: the directory's reactor thread.
-// Limits:   kObjectsMax; further ones are not recorded, and gets of them end as "not found".
-class MissingObjects : private ObjectObserver {
+// Limits:   DirectoryOptions::missing_objects_max kept objects, and as many others. A loss beyond
+//           kStoredBytesMax is known only to the directory that declared it.
+class MissingObjects : private ObjectObserver, private MissingPuts {
  public:
-  static constexpr size_t kObjectsMax = size_t{1} << 22;
+  // About 50,000 losses of unnamed objects. Deletes wait behind their commit.
+  static constexpr size_t kStoredBytesMax = size_t{4} << 20;
 
-  struct Entry {
-    Version version = 0;
-    AttributesRef attributes{};
-    NodeId node = kNoNode;  // its last holder
+  struct Entry : ObjectShape {
+    NodeId node = kNoNode;      // its last holder
+    bool holds_back = false;    // another put of the id
+    uint16_t stored_bytes = 0;  // of its loss in the decision store
     uint64_t since_ns = 0;
     uint64_t loss_number = 0;  // 0: not declared lost
   };
@@ -41,17 +44,32 @@ class MissingObjects : private ObjectObserver {
   using Losses = std::map<std::pair<ScopeId, uint64_t>, ObjectId>;
   // Whether the end of a scope has freed the puts of that version.
   using HasEnded = std::function<bool(ScopeId, Version)>;
+  // Is called before the id's subscribers hear that the copy is gone. It must not change the table.
+  using OnMissing = std::function<void(const ObjectId&)>;
 
-  MissingObjects(DirectoryState& state, HasEnded has_ended);
+  MissingObjects(DirectoryState& state, HasEnded has_ended, OnMissing on_missing);
 
+  // Takes the losses that earlier leaders have stored in place of its own.
+  void on_epoch();
   // Appends the ids whose entry was made, declared lost or removed since the last call.
   void step(std::vector<ObjectId>& changed);
-  bool has_work() const { return !noted_.empty() || !changed_.empty() || is_behind_; }
+  bool has_work() const {
+    return !noted_.empty() || !released_.empty() || !changed_.empty() || is_behind_;
+  }
 
   // Null: the object is not missing. It is valid until the next call.
   const Entry* find(const ObjectId& id);
-  const Losses& losses() const { return losses_; }
+  // A silent node with more objects than there was room for, so that any id may be one of them.
+  NodeId unrecorded_holder() const { return unrecorded_holder_; }
   bool empty() const { return entries_.empty(); }
+
+  const Losses& losses() const { return losses_; }
+  const std::map<uint64_t, ObjectId>& losses_in_order() const { return losses_in_order_; }
+  uint64_t kept_missing() const { return kept_ - losses_.size(); }
+  // How many objects were declared lost since the last call, by their last holder.
+  std::map<NodeId, uint64_t> take_declared() { return std::exchange(declared_, {}); }
+  // More objects are about to be declared lost.
+  bool is_declaring() const;
 
  private:
   // Ids examined in one step: about a millisecond.
@@ -61,23 +79,57 @@ class MissingObjects : private ObjectObserver {
     ObjectId id;
     uint64_t since_ns;
   };
+  // Its lists have the oldest first, and some of their items are outdated.
+  struct LastHolder {
+    bool is_silent = false;  // it has not reported, and is not lost
+    bool has_unrecorded = false;
+    uint64_t since_ns = 0;
+    std::deque<Waiting> droppable{};  // end when it is no longer silent
+    std::deque<Waiting> lasting{};    // kept or exclusive: they wait for the whole loss timeout
+    std::vector<ObjectId> holding_back{};
+  };
 
   void on_copy_changed(const LocationChange& change, ChangeCause cause) override;
-  bool is_freed(const Entry& entry) const;
+  void on_retiring(const ObjectId& id, const ObjectShape& put, NodeId holder) override;
+  bool holds_back(const ObjectId& id, const ObjectShape& put) override;
+
+  void record(const ObjectId& id, const ObjectShape& put, NodeId node);
+  Entry& insert(const ObjectId& id, const ObjectShape& put, NodeId node);
+  bool is_freed(const ObjectShape& put) const;
+  bool is_current(const Waiting& waiting);
+  uint64_t patience_ns() const;
   void examine(const ObjectId& id);
-  void declare_overdue();
+  void check_holders();
+  bool is_still_silent(NodeId node, const LastHolder& holder) const;
+  void end_waits(NodeId node, LastHolder& holder, size_t& work);
+  void declare(const ObjectId& id, Entry& entry);
+  void store(const ObjectId& id, Entry& entry);
+  void drop_outdated();
   void forget_freed();
   void erase(const ObjectId& id);
 
   DirectoryState& state_;
   const HasEnded has_ended_;
+  const OnMissing on_missing_;
   std::unordered_map<ObjectId, Entry, SeededIdHash> entries_{16, SeededIdHash::random()};
-  std::deque<ObjectId> noted_;   // their copies have changed
-  std::deque<Waiting> waiting_;  // missing, the oldest first; some are outdated
+  size_t kept_ = 0;  // of them
+  std::map<NodeId, LastHolder> holders_;
+  NodeId unrecorded_holder_ = kNoNode;
+  uint64_t check_holders_ns_ = 0;
+  // How many nodes were alive before those that are silent now fell silent.
+  uint32_t usual_nodes_ = 0;
+  uint64_t usual_until_ns_ = 0;
+  std::deque<ObjectId> noted_;     // their copies have changed
+  std::deque<ObjectId> released_;  // another put of them was held back
   Losses losses_;
-  Losses::key_type next_to_check_{};
+  std::map<uint64_t, ObjectId> losses_in_order_;
+  uint64_t next_to_check_ = 0;
   uint64_t last_loss_number_ = 0;
-  bool is_behind_ = false;  // more of `waiting_` are overdue
+  std::map<NodeId, uint64_t> declared_;
+  size_t stored_bytes_ = 0;
+  uint64_t last_change_ = 0;     // of the decision store
+  uint64_t stored_through_ = 0;  // a loss number
+  bool is_behind_ = false;       // more waits are over
   std::vector<ObjectId> changed_;
 };
 

@@ -6,12 +6,27 @@
 #include <utility>
 #include <vector>
 
+#include "base/fields.hh"
 #include "directory/listed.hh"
 
 namespace obj::directory {
+namespace {
 
-NameService::NameService(DirectoryState& state, NodeChannel& nodes, uint64_t epoch)
-    : state_(state), nodes_(nodes), epoch_(epoch) {
+// A record on shared storage is no node's replica.
+bool is_selected(const ListQuery& query, const Located& located) {
+  if (query.selection != ListSelection::kUnderReplicated) return true;
+  const auto replicas = std::ranges::count_if(located.copies, [](const Location& each) {
+    return each.copy.role == CopyRole::kPrimary && each.copy.state != CopyState::kShared;
+  });
+  const int wanted = located.shape.attributes->replicas;
+  return wanted > 1 && replicas < wanted;
+}
+
+}  // namespace
+
+NameService::NameService(DirectoryState& state, NodeChannel& nodes, uint64_t epoch,
+                         MissingObjects& missing)
+    : state_(state), nodes_(nodes), epoch_(epoch), missing_(missing) {
   state_.add_observer(*this);
 }
 
@@ -35,15 +50,11 @@ void NameService::step(uint64_t /*now_ns*/) {
 }
 
 bool NameService::on_message(NodeId from, std::span<const std::byte> message) {
-  ByteReader in(message);
-  const uint64_t tag = in.u64();
-  const ListQuery query = read_query(in);
-  if (!in.is_complete()) return false;
-  ByteWriter out;
-  const bool is_rebuilding = state_.rebuilding();
-  out.u64(tag).flag(is_rebuilding);
-  write_page(is_rebuilding ? ListPage{} : page_of(query), out);
-  nodes_.send(from, Topic::kNames, out.bytes());
+  const auto request = decode_record<ListRequest>(message);
+  if (!request) return false;
+  ListAnswer answer{.tag = request->tag, .is_rebuilding = state_.rebuilding()};
+  if (!answer.is_rebuilding) answer.page = page_of(request->query);
+  nodes_.send(from, Topic::kNames, encode_record(answer).bytes());
   return true;
 }
 
@@ -51,13 +62,22 @@ ListPage NameService::page_of(const ListQuery& query) {
   // A name is a position in every directory, but a position in the table is not.
   const ListCursor& from = query.from;
   if (from.part == ListPart::kSecond && from.position != 0 && from.epoch != epoch_) {
-    return {.error = "the directory changed while the unnamed objects were listed: list again"};
+    return {.error = "the directory changed while unnamed or lost objects were listed: list again"};
+  }
+  if (query.selection == ListSelection::kLost && !state_.is_leading()) {
+    return {.error =
+                "only the leader knows the lost objects, and this node reaches none: "
+                "`objctl doctor` says why"};
   }
   PageBuilder builder(query);
-  builder.page.is_ordered = true;
   builder.page.next.epoch = epoch_;
+  if (query.selection == ListSelection::kLost) {
+    if (from.part != ListPart::kEnd) add_lost(query, builder);
+    return std::move(builder.page);
+  }
+  builder.page.is_ordered = true;
   if (from.part == ListPart::kFirst) add_named(query, builder);
-  if (builder.page.next.part == ListPart::kSecond) add_unnamed(builder);
+  if (builder.page.next.part == ListPart::kSecond) add_unnamed(query, builder);
   return std::move(builder.page);
 }
 
@@ -74,13 +94,14 @@ void NameService::add_named(const ListQuery& query, PageBuilder& builder) {
     next.after = (*entry)->name;
     const ObjectId id = object_id_from_name(next.after);
     const Located located = state_.describe(id);
-    if (located.shape.attributes->name == next.after) builder.add(listed_object(id, located));
+    if (located.shape.attributes->name != next.after) continue;
+    if (is_selected(query, located)) builder.add(listed_object(id, located));
   }
   next.part = query.prefix ? ListPart::kEnd : ListPart::kSecond;
   next.position = 0;
 }
 
-void NameService::add_unnamed(PageBuilder& builder) {
+void NameService::add_unnamed(const ListQuery& query, PageBuilder& builder) {
   ListCursor& next = builder.page.next;
   std::vector<ObjectId> ids;
   for (uint32_t visits = 0; visits < kVisitsMax && builder.room() > 0;) {
@@ -91,12 +112,37 @@ void NameService::add_unnamed(PageBuilder& builder) {
     for (const ObjectId& id : ids) {
       const Located located = state_.describe(id);
       if (located.copies.empty() || !located.shape.attributes->name.empty()) continue;
-      builder.add(listed_object(id, located));
+      if (is_selected(query, located)) builder.add(listed_object(id, located));
     }
     if (next.position == 0) {
       next.part = ListPart::kEnd;
       return;
     }
+  }
+}
+
+// In the order in which they were declared. The position is the last loss number.
+void NameService::add_lost(const ListQuery& query, PageBuilder& builder) {
+  ListCursor& next = builder.page.next;
+  next.part = ListPart::kSecond;
+  for (uint32_t visits = 0; visits < kVisitsMax && builder.room() > 0; visits++) {
+    const auto loss = missing_.losses_in_order().upper_bound(next.position);
+    if (loss == missing_.losses_in_order().end()) {
+      next.part = ListPart::kEnd;
+      return;
+    }
+    next.position = static_cast<uint32_t>(loss->first);
+    const ObjectId id = loss->second;
+    const MissingObjects::Entry* const entry = missing_.find(id);
+    if (entry == nullptr || !query.admits(entry->attributes->name)) continue;
+    builder.add({.id = id,
+                 .state = ListedState::kLost,
+                 .data_bytes = entry->data_bytes,
+                 .metadata_bytes = entry->metadata_bytes,
+                 .copies = 0,
+                 .version = entry->version,
+                 .attributes = entry->attributes,
+                 .last_node = entry->node});
   }
 }
 

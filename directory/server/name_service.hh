@@ -12,6 +12,7 @@
 #include "base/listing.hh"
 #include "directory/server/directory_service.hh"
 #include "directory/server/directory_state.hh"
+#include "directory/server/missing_objects.hh"
 #include "directory/server/object_observer.hh"
 
 namespace obj::directory {
@@ -26,7 +27,7 @@ class NameService : public DirectoryService, private ObjectObserver {
  public:
   static constexpr uint32_t kVisitsMax = 2048;
 
-  NameService(DirectoryState& state, NodeChannel& nodes, uint64_t epoch);
+  NameService(DirectoryState& state, NodeChannel& nodes, uint64_t epoch, MissingObjects& missing);
 
   bool on_message(NodeId from, std::span<const std::byte> message) override;
   void step(uint64_t now_ns) override;
@@ -45,11 +46,13 @@ class NameService : public DirectoryService, private ObjectObserver {
   void on_copy_changed(const LocationChange& change, ChangeCause cause) override;
   ListPage page_of(const ListQuery& query);
   void add_named(const ListQuery& query, PageBuilder& builder);
-  void add_unnamed(PageBuilder& builder);
+  void add_unnamed(const ListQuery& query, PageBuilder& builder);
+  void add_lost(const ListQuery& query, PageBuilder& builder);
 
   DirectoryState& state_;
   NodeChannel& nodes_;
   const uint64_t epoch_;
+  MissingObjects& missing_;
   // Every name that the table shows, and those in doubtful_. They share the table's memory.
   std::set<AttributesRef, ByName> names_;
   std::deque<AttributesRef> doubtful_;  // a copy has gone, and it may have been the last

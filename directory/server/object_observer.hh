@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// directory/server/object_observer.hh -- seam: hears of the copies of objects that have attributes.
+// directory/server/object_observer.hh -- seams: who hears of the copies of objects.
 #pragma once
 
 #include <cstdint>
@@ -12,8 +12,11 @@ enum class ChangeCause : uint8_t {
   kReport,   // the holder said so
   kRetired,  // the holder missed its lease, restarted, or left the copy out of an inventory
   kDelete,
+  kOutranked,  // another put of the id is shown instead
 };
 
+// Hears of objects that have attributes.
+//
 // Threads: the directory's reactor thread.
 class ObjectObserver {
  public:
@@ -22,6 +25,17 @@ class ObjectObserver {
   // The same changes that a subscriber of the id hears. The call comes from the middle of an update
   // and must not use the table: note the id, and call DirectoryState::describe() in the next step.
   virtual void on_copy_changed(const LocationChange& change, ChangeCause cause) = 0;
+};
+
+// Remembers the puts of holders that are silent. These calls must not use the table either.
+class MissingPuts {
+ public:
+  virtual ~MissingPuts() = default;
+
+  // A primary copy of any object is about to be removed with ChangeCause::kRetired.
+  virtual void on_retiring(const ObjectId& id, const ObjectShape& put, NodeId holder) = 0;
+  // True: a missing put outranks this one. DirectoryState::choose_put() follows when that ends.
+  virtual bool holds_back(const ObjectId& id, const ObjectShape& put) = 0;
 };
 
 }  // namespace obj::directory

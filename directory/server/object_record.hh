@@ -28,6 +28,8 @@ struct CopyEntry {
   static constexpr uint64_t kFreeing = 4;     // the holder was told to delete it: shown to nobody
   static constexpr uint64_t kShared = 16;     // its tenure is that of a writer's records
   static constexpr uint64_t kPromoting = 32;  // the holder was told to keep it as a primary
+  // Only in a record's first copy: nothing is shown, because another put may come first.
+  static constexpr uint64_t kHeldBack = 64;
 
   static CopyEntry of(const Copy& copy, TenureNumber tenure) {
     return {copy.offset,
@@ -50,6 +52,7 @@ struct CopyEntry {
   bool is_sealed() const { return (generation_and_flags & kSealed) != 0; }
   bool freeing() const { return (generation_and_flags & kFreeing) != 0; }
   bool promoting() const { return (generation_and_flags & kPromoting) != 0; }
+  bool is_held_back() const { return (generation_and_flags & kHeldBack) != 0; }
   // Its holder was told something that it has not done yet, as far as we know.
   bool is_ordered() const { return (generation_and_flags & (kFreeing | kPromoting)) != 0; }
   // Memory has room for it as long as it has for anything, or will have when it is told so.

@@ -1,67 +1,111 @@
 // SPDX-License-Identifier: Apache-2.0
-// directory/wire/loss_message.hh -- the messages of Topic::kLosses.
+// directory/wire/loss_message.hh -- the messages of Topic::kLosses, as batches of base/fields.hh.
 #pragma once
 
+#include <cstddef>
 #include <cstdint>
-#include <optional>
-#include <span>
 #include <string>
+#include <tuple>
+#include <variant>
 #include <vector>
 
-#include "base/byte_codec.hh"
 #include "directory/location.hh"
+#include "directory/location_answer.hh"
 
 namespace obj::directory {
 
-// Of a kept object.
-enum class LossState : uint8_t {
-  kNone,
-  kMissing,  // its last holder is silent, and may return
-  kAwaited,  // it is lost, and a subscriber of its scope may put it again
-  kLost,
-};
+// See LookupStatus.
+enum class LossState : uint8_t { kNone, kMissing, kAwaited, kLost, kSilent, kLast = kSilent };
+
+inline LookupStatus status_of(LossState state) {
+  switch (state) {
+    case LossState::kMissing: return LookupStatus::kMissing;
+    case LossState::kAwaited: return LookupStatus::kAwaited;
+    case LossState::kLost: return LookupStatus::kLost;
+    case LossState::kSilent: return LookupStatus::kSilent;
+    case LossState::kNone: break;
+  }
+  return LookupStatus::kUnknown;
+}
 
 struct Loss {
   ObjectId id{};
   NodeId node = kNoNode;  // its last holder
   std::string name{};
 
+  static auto fields(auto& m) { return std::tie(m.id, m.node, m.name); }
+  bool is_valid() const { return name.size() <= kNameBytesMax; }
   friend bool operator==(const Loss&, const Loss&) = default;
+};
+
+// What is wrong with the cluster, as the leader sees it.
+struct Health {
+  static constexpr size_t kNamedNodesMax = 32;
+
+  uint32_t nodes_absent = 0;           // members; a node that left or was forgotten is none
+  std::vector<NodeId> absent_nodes{};  // the first of them
+  uint64_t missing_objects = 0;        // kept ones
+  uint64_t lost_objects = 0;
+  uint64_t declared = 0;        // losses since the directory started
+  std::string store_trouble{};  // why decisions cannot be stored
+
+  static auto fields(auto& m) {
+    return std::tie(m.nodes_absent, m.absent_nodes, m.missing_objects, m.lost_objects, m.declared,
+                    m.store_trouble);
+  }
+  friend bool operator==(const Health&, const Health&) = default;
 };
 
 namespace wire {
 
-// kind u8, state u8, subscription u32, scope u64, then losses to the end: id, node u32, name.
-struct LossMessage {
-  enum class Kind : uint8_t {
-    kSubscribe,    // node: to the losses of `scope`, beginning with the present ones
-    kUnsubscribe,  // node
-    kMore,         // node: the last events were delivered
-    kEvents,       // directory: for `subscription`; no more come before a kMore
-    kState,        // directory: of objects whose locations the node subscribes to
-  };
+// To the losses of a scope, beginning with the present ones. `subscription` is the node's number.
+struct SubscribeLosses {
+  uint32_t subscription = 0;
+  ScopeId scope = kNoScope;
+
+  static auto fields(auto& m) { return std::tie(m.subscription, m.scope); }
+};
+
+struct UnsubscribeLosses {
+  uint32_t subscription = 0;
+
+  static auto fields(auto& m) { return std::tie(m.subscription); }
+};
+
+// The last events were delivered.
+struct MoreLosses {
+  uint32_t subscription = 0;
+
+  static auto fields(auto& m) { return std::tie(m.subscription); }
+};
+
+// Once for each connection. The leader answers with Health, and again whenever that changes.
+struct WatchHealth {
+  static auto fields(auto& /*m*/) { return std::tie(); }
+};
+
+// No more come before a MoreLosses.
+struct LossEvents {
   // So many fit with the longest names.
   static constexpr size_t kLossesMax = 60;
 
-  Kind kind = Kind::kSubscribe;
-  LossState state = LossState::kNone;
-  uint32_t subscription = 0;  // the node's number for it
-  ScopeId scope = kNoScope;
+  uint32_t subscription = 0;
   std::vector<Loss> losses{};
 
-  ByteWriter encode() const {
-    ByteWriter out;
-    out.choice(kind).choice(state).u32(subscription).u64(scope);
-    for (const Loss& loss : losses) out.id(loss.id).u32(loss.node).text(loss.name);
-    return out;
-  }
-  static std::optional<LossMessage> decode(std::span<const std::byte> bytes) {
-    ByteReader in(bytes);
-    LossMessage message{in.choice(Kind::kState), in.choice(LossState::kLost), in.u32(), in.u64()};
-    while (in.left() > 0) message.losses.push_back({in.id(), in.u32(), in.text(kNameBytesMax)});
-    return in.is_complete() ? std::optional(std::move(message)) : std::nullopt;
-  }
+  static auto fields(auto& m) { return std::tie(m.subscription, m.losses); }
 };
+
+// Of an object whose locations the node subscribes to.
+struct ObjectState {
+  ObjectId id{};
+  LossState state = LossState::kNone;
+  NodeId node = kNoNode;  // its last holder
+
+  static auto fields(auto& m) { return std::tie(m.id, m.state, m.node); }
+};
+
+using LossRequest = std::variant<SubscribeLosses, UnsubscribeLosses, MoreLosses, WatchHealth>;
+using LossNews = std::variant<LossEvents, ObjectState, Health>;
 
 }  // namespace wire
 }  // namespace obj::directory

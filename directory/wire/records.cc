@@ -111,7 +111,7 @@ bool from_wire(const AnswerRecord& record, Answer& answer) {
   }
   if (answer.status > LookupStatus::kRetry)
     answer.last_holder = std::exchange(answer.shape.origin, 0);
-  return answer.status >= LookupStatus::kUnknown && answer.status <= LookupStatus::kLost &&
+  return answer.status >= LookupStatus::kUnknown && answer.status <= LookupStatus::kSilent &&
          record.copies_known == 0 && record.copies_shown == 0 && answer.shape == ObjectShape{} &&
          record.attribute_bytes == 0;
 }

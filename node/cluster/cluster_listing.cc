@@ -5,6 +5,8 @@
 #include <utility>
 
 #include "base/clock.hh"
+#include "base/fields.hh"
+#include "directory/listed.hh"
 
 namespace obj {
 
@@ -52,9 +54,7 @@ void ClusterListing::send(uint64_t tag, Pending& pending) {
     pending.send_at_ns = now_ns_ + kReportsNs;
     return;
   }
-  ByteWriter out;
-  out.u64(tag);
-  write_query(pending.query, out);
+  const ByteWriter out = encode_record(directory::ListRequest{tag, pending.query});
   const bool is_sent = directory_.send_to_queried(directory::Topic::kNames, out.bytes());
   pending.send_at_ns = is_sent ? kForeverNs : now_ns_ + kRetryNs;
 }
@@ -66,11 +66,10 @@ void ClusterListing::send_all_again() {
 }
 
 bool ClusterListing::on_topic_message(size_t /*directory*/, std::span<const std::byte> message) {
-  ByteReader in(message);
-  const auto found = pending_.find(in.u64());
-  const bool is_rebuilding = in.flag();
-  ListPage page = read_page(in);
-  if (!in.is_complete()) return false;
+  auto answer = decode_record<directory::ListAnswer>(message);
+  if (!answer) return false;
+  auto& [tag, is_rebuilding, page] = *answer;
+  const auto found = pending_.find(tag);
   if (found == pending_.end()) return true;  // it timed out, or was sent twice
   if (page.objects.size() > found->second.query.count_max) return false;
   if (is_rebuilding) {

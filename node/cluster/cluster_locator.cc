@@ -51,7 +51,9 @@ void ClusterLocator::on_confirmed(const ObjectId& id, uint64_t last_get,
                                   const Result<directory::Located>& located) {
   const uint64_t deadline_ns = extract(confirming_, id).value_or(0);
   if (deadline_ns != 0) confirm(id, deadline_ns);
-  if (!located && located.error().code == ErrorCode::kNotFound) tell_nowhere(id, last_get);
+  const bool is_absent = located ? located->copies.empty() && !may_return(located->status)
+                                 : located.error().code == ErrorCode::kNotFound;
+  if (is_absent) tell_nowhere(id, last_get);
 }
 
 void ClusterLocator::on_no_copies(const ObjectId& id) {
@@ -89,6 +91,9 @@ session::Presence ClusterLocator::presence_of(const ObjectId& id,
   using directory::CopyState;
   using session::Place;
   if (answer.status == directory::LookupStatus::kRetry) return {};
+  if (may_return(answer.status) && !directory_.is_deleting(id)) {
+    return {.metadata_bytes = answer.last_holder};
+  }
   std::optional<Place> nearest;
   for (const directory::Location& location : answer.shown()) {
     const CopyState state = location.copy.state;

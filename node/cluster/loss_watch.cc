@@ -3,11 +3,22 @@
 
 #include <algorithm>
 #include <utility>
+#include <variant>
+
+#include "base/fields.hh"
 
 namespace obj {
 
 using directory::LossState;
-using directory::wire::LossMessage;
+
+std::string explain_absence(directory::LookupStatus status, directory::NodeId last_holder) {
+  const std::string where = "its last copy was on node " + std::to_string(last_holder);
+  if (may_return(status)) return where + ", which may still return with it (node_loss_timeout_s)";
+  if (status == directory::LookupStatus::kAwaited) {
+    return where + " and is lost; the subscriber to losses has not put it again";
+  }
+  return where + "; put it again or delete it, and use replicas to outlive a node";
+}
 
 LossWatch::LossWatch(directory::DirectoryClient& directory, Events events)
     : directory_(directory), events_(std::move(events)) {
@@ -16,24 +27,25 @@ LossWatch::LossWatch(directory::DirectoryClient& directory, Events events)
 
 uint32_t LossWatch::subscribe(ScopeId scope, Subscriber subscriber) {
   subscriptions_[++last_number_] = {.scope = scope, .subscriber = std::move(subscriber)};
-  send(LossMessage::Kind::kSubscribe, last_number_, scope);
+  send(directory::wire::SubscribeLosses{last_number_, scope});
   return last_number_;
 }
 
 void LossWatch::unsubscribe(uint32_t number) {
   subscriptions_.erase(number);
-  send(LossMessage::Kind::kUnsubscribe, number);
+  send(directory::wire::UnsubscribeLosses{number});
 }
 
-void LossWatch::send(LossMessage::Kind kind, uint32_t number, ScopeId scope) {
-  const LossMessage message{.kind = kind, .subscription = number, .scope = scope};
-  directory_.send_to_queried(directory::Topic::kLosses, message.encode().bytes());
+void LossWatch::send(const directory::wire::LossRequest& request) {
+  directory_.send_to_queried(directory::Topic::kLosses, encode_message(request).bytes());
 }
 
 void LossWatch::on_directory_queried(size_t /*directory*/) {
+  health_.on_new_directory();
+  send(directory::wire::WatchHealth{});
   for (auto& [number, subscription] : subscriptions_) {
     subscription.undelivered.clear();
-    send(LossMessage::Kind::kSubscribe, number, subscription.scope);
+    send(directory::wire::SubscribeLosses{number, subscription.scope});
   }
   // The node subscribes to their locations again, and then hears what this directory knows.
   for (const auto& [id, state] :
@@ -43,30 +55,33 @@ void LossWatch::on_directory_queried(size_t /*directory*/) {
 }
 
 bool LossWatch::on_topic_message(size_t directory, std::span<const std::byte> message) {
-  const auto news = LossMessage::decode(message);
-  if (!news || news->kind < LossMessage::Kind::kEvents) return false;
+  const auto batch = decode_batch<directory::wire::LossNews>(message);
+  if (!batch) return false;
   if (directory_.queried() != directory) return true;
-  if (news->kind == LossMessage::Kind::kState) {
-    for (const directory::Loss& loss : news->losses) on_state(loss, news->state);
-    return true;
+  for (const directory::wire::LossNews& news : *batch) {
+    std::visit([this](const auto& each) { take(each); }, news);
   }
-  const auto found = subscriptions_.find(news->subscription);
-  if (found == subscriptions_.end()) return true;
-  found->second.undelivered.insert(found->second.undelivered.end(), news->losses.begin(),
-                                   news->losses.end());
-  deliver_ns_ = 0;
   return true;
 }
 
-void LossWatch::on_state(const directory::Loss& loss, LossState state) {
-  if (!directory_.is_subscribed(loss.id)) return;
+void LossWatch::take(const directory::wire::LossEvents& events) {
+  const auto found = subscriptions_.find(events.subscription);
+  if (found == subscriptions_.end()) return;
+  std::deque<directory::Loss>& undelivered = found->second.undelivered;
+  undelivered.insert(undelivered.end(), events.losses.begin(), events.losses.end());
+  deliver_ns_ = 0;
+}
+
+void LossWatch::take(const directory::wire::ObjectState& object) {
+  const auto& [id, state, node] = object;
+  if (!directory_.is_subscribed(id)) return;
   if (state == LossState::kNone) {
-    if (states_.erase(loss.id) == 0) return;
+    if (states_.erase(id) == 0) return;
   } else {
-    states_[loss.id] = {state, loss.node};
+    states_[id] = {state, node};
   }
-  if (state == LossState::kLost) failing_.push_back({loss.id, now_ns_ + kConfirmNs});
-  events_.on_changed(loss.id);
+  if (state == LossState::kLost) failing_.push_back({id, now_ns_ + kConfirmNs});
+  events_.on_changed(id);
 }
 
 void LossWatch::on_requested(std::span<const ObjectId> ids, uint64_t now_ns) {
@@ -80,22 +95,18 @@ void LossWatch::forget(const ObjectId& id) {
   if (!states_.empty()) states_.erase(id);
 }
 
-bool LossWatch::is_lost(const ObjectId& id) const {
+LossState LossWatch::state_of(const ObjectId& id) const {
   const auto found = states_.find(id);
-  return found != states_.end() && found->second.state == LossState::kLost;
+  return found != states_.end() ? found->second.state : LossState::kNone;
 }
 
 std::string LossWatch::explain(const ObjectId& id) const {
   const auto found = states_.find(id);
   if (found == states_.end()) return "";
-  const std::string where = "its last copy was on node " + std::to_string(found->second.node);
-  if (found->second.state == LossState::kMissing) {
-    return where + ", which may still return with it (node_loss_timeout_s)";
-  }
-  if (found->second.state == LossState::kAwaited) {
-    return where + " and is lost; the subscriber to losses has not put it again";
-  }
-  return where + "; put it again or delete it, and use replicas to outlive a node";
+  const auto [state, node] = found->second;
+  const directory::Located* const located = directory_.known(id);
+  if (state == LossState::kSilent && located != nullptr && !located->copies.empty()) return "";
+  return explain_absence(status_of(state), node);
 }
 
 void LossWatch::step(uint64_t now_ns) {
@@ -119,7 +130,7 @@ void LossWatch::deliver() {
     if (events.empty()) continue;
     while (!events.empty() && subscription.subscriber(events.front())) events.pop_front();
     if (events.empty()) {
-      send(LossMessage::Kind::kMore, number);
+      send(directory::wire::MoreLosses{number});
     } else {
       deliver_ns_ = now_ns_ + kRedeliverNs;
     }

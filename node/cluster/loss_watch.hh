@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
-// node/cluster/loss_watch.hh -- what the directory says of lost objects: the state of those that
-// this node waits for, and the events that its clients subscribe to.
+// node/cluster/loss_watch.hh -- what the directory says of missing and lost objects: the state of
+// those that this node waits for, the events that its clients subscribe to, and the sums.
 #pragma once
 
 #include <cstddef>
@@ -15,8 +15,12 @@
 #include "base/seeded_id_hash.hh"
 #include "directory/client/directory_client.hh"
 #include "directory/wire/loss_message.hh"
+#include "node/cluster/cluster_health.hh"
 
 namespace obj {
+
+// Why an object with that status, from kMissing on, cannot be read.
+std::string explain_absence(directory::LookupStatus status, directory::NodeId last_holder);
 
 // The directory's side is directory/server/loss_service.hh.
 //
@@ -24,7 +28,7 @@ namespace obj {
 class LossWatch : private directory::TopicListener {
  public:
   struct Events {
-    // is_expected() may have changed.
+    // is_expected() or may_return() may have changed.
     std::function<void(const ObjectId&)> on_changed;
     // Requests that wait for the object must fail.
     std::function<void(const ObjectId&, const std::string& why)> on_lost;
@@ -41,11 +45,19 @@ class LossWatch : private directory::TopicListener {
   // The node has a new request for the objects; it has no more use for this one's locations.
   void on_requested(std::span<const ObjectId> ids, uint64_t now_ns);
   void forget(const ObjectId& id);
-  // Nobody holds the object, but its holder may return or a subscriber may put it again.
-  bool is_expected(const ObjectId& id) const { return !states_.empty() && states_.contains(id); }
+  // The object is kept and missing or lost, so its pull waits for the directory's verdict.
+  bool is_expected(const ObjectId& id) const {
+    return !states_.empty() && states_.contains(id) &&
+           state_of(id) != directory::LossState::kSilent;
+  }
+  // Its last holder is silent, and not lost.
+  bool may_return(const ObjectId& id) const {
+    return !states_.empty() && directory::may_return(status_of(state_of(id)));
+  }
   // A sentence for a request that waited in vain. Empty if the object is not missing.
   std::string explain(const ObjectId& id) const;
-  bool is_lost(const ObjectId& id) const;
+  bool is_lost(const ObjectId& id) const { return state_of(id) == directory::LossState::kLost; }
+  ClusterHealth& health() { return health_; }
 
   bool is_idle() const { return deliver_ns_ == kForeverNs && failing_.empty(); }
   void step(uint64_t now_ns);
@@ -72,8 +84,11 @@ class LossWatch : private directory::TopicListener {
 
   bool on_topic_message(size_t directory, std::span<const std::byte> message) override;
   void on_directory_queried(size_t directory) override;
-  void on_state(const directory::Loss& loss, directory::LossState state);
-  void send(directory::wire::LossMessage::Kind kind, uint32_t number, ScopeId scope = kNoScope);
+  void take(const directory::wire::LossEvents& events);
+  void take(const directory::wire::ObjectState& object);
+  void take(const directory::Health& health) { health_.on_health(health); }
+  directory::LossState state_of(const ObjectId& id) const;
+  void send(const directory::wire::LossRequest& request);
   void deliver();
 
   directory::DirectoryClient& directory_;
@@ -84,6 +99,7 @@ class LossWatch : private directory::TopicListener {
   std::map<uint32_t, Subscription> subscriptions_;
   uint32_t last_number_ = 0;
   uint64_t deliver_ns_ = kForeverNs;
+  ClusterHealth health_;
 };
 
 }  // namespace obj

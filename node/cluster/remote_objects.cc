@@ -61,6 +61,8 @@ LossWatch::Events RemoteObjects::loss_events() {
                 const auto* const located = directory_.known(id);
                 driver_.on_locations(id, located != nullptr ? *located : directory::Located{},
                                      now_ns_);
+                // A get that waits for no put has waited for the silent holder.
+                if (directory_.is_nowhere(id)) locator_.on_no_copies(id);
               },
           .on_lost = [this](const ObjectId& id,
                             const std::string& why) { parts_.listeners.pulls.on_lost(id, why); }};
@@ -72,6 +74,7 @@ void RemoteObjects::step(uint64_t now_ns) {
   const bool is_tick = tick_.take(now_ns);
   if (is_tick) {
     parts_.leases.step(now_ns);
+    losses_.health().check(replication_.summary().under_replicated, now_ns);
     const Ledger& ledger = parts_.store.ledger();
     directory_.set_load({.used_bytes = ledger.capacity_bytes - ledger.free_bytes,
                          .load = static_cast<uint32_t>(driver_.reads_in_flight())});
@@ -120,9 +123,11 @@ uint64_t RemoteObjects::services_deadline_ns() const {
 }
 
 Availability RemoteObjects::availability(const ObjectId& id) {
-  if (directory_.is_nowhere(id)) return Availability::kNowhere;
   const auto* const located = directory_.known(id);
-  if (located == nullptr || located->copies.empty()) return Availability::kUnknown;
+  if (located == nullptr || located->copies.empty()) {
+    if (losses_.may_return(id)) return Availability::kSilent;
+    return directory_.is_nowhere(id) ? Availability::kNowhere : Availability::kUnknown;
+  }
   const bool is_spilled = std::ranges::all_of(located->copies, [](const auto& location) {
     return location.copy.state == CopyState::kSpilled || location.copy.state == CopyState::kShared;
   });
@@ -174,7 +179,7 @@ void RemoteObjects::on_conflict(const ObjectId& id) {
   log::warn("two_puts_of_one_id",
             {{"id", to_hex(id)},
              {"note",
-              "another node put this id first: other nodes see that object, this node its "
+              "another node put this id too: other nodes see that object, this node its "
               "own until it is deleted or evicted"}});
 }
 

@@ -182,12 +182,19 @@ void RangeJob::note_no_copy(Entry& entry) {
   if (status == LookupStatus::kRetry) return entry.task.note_failure(RangeVerdict::kNoDirectory);
   session::RangeResult& result = entry.task.result();
   if (result.verdict != RangeVerdict::kAbsent) return;
+  const session::RangeHolder holder = entry.task.request().holder;
+  // Like a get, a call that was reading an object that is not kept does not wait for its holder.
+  if (status == LookupStatus::kSilent && holder.node != 0) {
+    result.verdict = RangeVerdict::kUnreachable;
+    result.holder = holder;
+    return;
+  }
   if (status != LookupStatus::kUnknown) {
     result.verdict = status == LookupStatus::kLost ? RangeVerdict::kLost : RangeVerdict::kMissing;
+    if (may_return(status)) result.verdict = RangeVerdict::kSilent;
     result.holder = {entry.located.last_holder, 0};
     return;
   }
-  const session::RangeHolder holder = entry.task.request().holder;
   PeerTable& peers = sources_.cluster->driver().peers();
   if (holder.node != 0 && peers.check_ended(holder.node, holder.life, sources_.now_ns)) {
     result.verdict = RangeVerdict::kHolderDied;

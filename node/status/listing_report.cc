@@ -79,6 +79,8 @@ ListPage page_of_one(std::optional<ListedObject> object) {
 
 ListPage page_of_node(const ListingSources& sources, const ListQuery& query) {
   if (query.id) return page_of_one(find_listed(sources, *query.id));
+  // A node that is alone has no replicas, and no other node to lose.
+  if (query.selection != ListSelection::kAll) return page_of_one({});
   PageBuilder builder(query);
   if (builder.page.next.part == ListPart::kFirst) list_slots(sources, query, builder);
   if (builder.page.next.part == ListPart::kSecond) list_records(sources, query, builder);
@@ -89,6 +91,9 @@ void look_up_in_cluster(RemoteObjects& cluster, const ObjectId& id, uint64_t now
                         const ClusterListing::Done& done) {
   const auto answer = [id, done](const Result<directory::Located>& located) {
     if (located && !located->copies.empty()) return done(page_of_one(listed_object(id, *located)));
+    if (located && may_return(located->status)) {
+      return done({.error = explain_absence(located->status, located->last_holder)});
+    }
     if (located || located.error().code == ErrorCode::kNotFound) return done(page_of_one({}));
     done({.error = "the directory did not answer: " + log::Field("", located.error()).value});
   };

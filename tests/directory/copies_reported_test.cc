@@ -97,7 +97,7 @@ TEST(CopiesReported, many_copies_are_counted_and_shown_in_turn) {
 }
 
 // The outcome that docs/internals/directory.md promises for two puts of one id.
-TEST(TwoPuts, first_put_known_is_the_object_and_the_other_holder_is_told) {
+TEST(TwoPuts, the_holder_of_the_put_that_is_not_shown_is_told) {
   TestDirectory directory;
   directory.join(1);
   directory.join(2);
@@ -138,6 +138,41 @@ TEST(TwoPuts, subscriber_hears_of_the_second_put_only_when_it_comes_forward) {
   directory.report(1, {gone(5)});
   EXPECT_EQ(directory.take_told(),
             (Tolds{lost(9, 1, sealed(5)), added(9, 2, sealed(5, 1, 1, other))}));
+}
+
+TEST(TwoPuts, the_lowest_version_is_shown_in_any_order_of_reports_and_removals) {
+  const auto put = [](PeerId node) {
+    return sealed(5, 1, 1, {.data_bytes = 1, .origin = 90 - node, .version = node});
+  };
+  std::vector<PeerId> order{1, 2, 3};
+  do {
+    TestDirectory directory;
+    for (const PeerId node : order) directory.join(node, {put(node)});
+    EXPECT_EQ(directory.holders(5), Holders{1});
+    directory.report(1, {gone(5)});
+    EXPECT_EQ(directory.holders(5), Holders{2});
+  } while (std::ranges::next_permutation(order).found);
+}
+
+TEST(TwoPuts, subscriber_hears_of_a_lower_put_before_the_other_one_goes) {
+  TestDirectory directory;
+  const ObjectShape lower{.data_bytes = 100, .origin = 100, .version = 1};
+  directory.join(1, {sealed(5, 1, 1, kLaterShape)});
+  directory.join(2);
+  directory.subscribe(9, 5);
+  directory.take_told();
+  EXPECT_TRUE(directory.report(2, {sealed(5, 1, 1, lower)}).conflicts.empty());
+  EXPECT_EQ(directory.take_told(),
+            (Tolds{added(9, 2, sealed(5, 1, 1, lower)), lost(9, 1, sealed(5, 1, 1, kLaterShape))}));
+}
+
+TEST(TwoPuts, the_last_exclusive_put_outranks_those_that_return) {
+  const AttributesRef exclusive({.is_exclusive = true});
+  TestDirectory directory;
+  directory.join(1, {sealed(5, 1, 1, {.origin = 1, .version = 30, .attributes = exclusive})});
+  directory.join(2, {sealed(5, 1, 1, {.origin = 2, .version = 20, .attributes = exclusive})});
+  directory.join(3, {sealed(5, 1, 1, {.origin = 3, .version = 10})});
+  EXPECT_EQ(directory.holders(5), Holders{1});
 }
 
 TEST(TwoPuts, sizes_that_disagree_within_one_put_are_refused) {

@@ -98,13 +98,12 @@ class DirectoryModel {
     object.copies.erase(position);
     choose(object);
   }
-  // The present put as long as a copy of it is left, else the one that was known first.
+  // The put with the lowest version.
   static void choose(Object& object) {
-    for (const Entry& entry : object.copies) {
-      if (is_shown(object, entry)) return;
-    }
-    const auto next = std::ranges::find(object.copies, false, &Entry::freeing);
-    if (next != object.copies.end()) object.origin = next->shape.origin;
+    const auto lowest = std::ranges::min_element(object.copies, {}, [](const Entry& entry) {
+      return std::pair(entry.freeing, entry.shape.version);
+    });
+    if (lowest != object.copies.end()) object.origin = lowest->shape.origin;
   }
 
   std::map<ObjectId, Object> objects_;

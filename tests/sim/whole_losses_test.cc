@@ -1,13 +1,17 @@
 // SPDX-License-Identifier: Apache-2.0
-// Lost objects and exclusive puts, on whole nodes.
+// Missing and lost objects, two puts of one id, and exclusive puts, on whole nodes.
 #include <gtest/gtest.h>
 
 #include <algorithm>
+#include <cstring>
+#include <optional>
 #include <random>
 #include <set>
 #include <string>
 #include <vector>
 
+#include "directory/server/missing_objects.hh"
+#include "node/status/listing_report.hh"
 #include "tests/seed.hh"
 #include "tests/sim/whole_cluster.hh"
 
@@ -18,6 +22,7 @@ using session::Outcome;
 
 constexpr uint64_t kLossMs = 3000;
 constexpr ScopeId kScope = 9;
+constexpr GetHints kIfExists{.if_exists = true};
 
 Attributes kept(ScopeId scope = kNoScope) {
   return {.retention = Retention::kKeep, .scope = scope};
@@ -25,21 +30,28 @@ Attributes kept(ScopeId scope = kNoScope) {
 
 class WholeLosses : public testing::Test {
  protected:
-  WholeLosses() {
+  // Several directories elect their leader.
+  explicit WholeLosses(size_t directories = 1)
+      : cluster(test_seed(), directories, directories > 1) {
     cluster.step_ns = 1'000'000;
-    cluster.kill_directory();
-    cluster.start_directory(0, {.rebuild_grace_ms = 100, .loss_timeout_ms = kLossMs});
+    for (size_t index = 0; index < directories; index++) restart_directory(index);
     for (const uint32_t number : {1U, 2U, 3U}) cluster.start_node(number, {.arena_bytes = 1 << 20});
-    cluster.run_ms(kLossMs + 500);
+    cluster.run_ms((directories > 1 ? 3 : 1) * kLossMs + 500);
   }
+
+  void restart_directory(size_t index = 0) {
+    cluster.kill_directory(index);
+    cluster.start_directory(index, {.rebuild_grace_ms = 100, .loss_timeout_ms = kLossMs});
+  }
+  size_t stored_losses() { return cluster.decisions().entries(directory::DecisionTable::kLosses); }
 
   void put(uint32_t node, uint32_t id, const Attributes& attributes, uint32_t version = 0) {
     ASSERT_TRUE(cluster.node(node).put(whole_id(id), whole_content(id, 100, version), attributes));
     ASSERT_TRUE(cluster.settle());
   }
-  uint32_t start_get(uint32_t node, uint32_t id, int32_t timeout_ms = 50'000) {
+  uint32_t start_get(uint32_t node, uint32_t id, int32_t timeout_ms = 50'000, GetHints hints = {}) {
     return cluster.node(node).ask(
-        op::Get{.id = whole_id(id), .timeout_ms = timeout_ms, .pin_cell = id});
+        op::Get{.id = whole_id(id), .timeout_ms = timeout_ms, .pin_cell = id, .hints = hints});
   }
   FakeClients::Answer await(uint32_t node, uint32_t tag) {
     EXPECT_TRUE(cluster.run_until([&] { return cluster.node(node).answer(tag) != nullptr; }));
@@ -61,9 +73,38 @@ class WholeLosses : public testing::Test {
                                                            return has_room;
                                                          });
   }
+  session::Presence look_up(uint32_t node, uint32_t id) {
+    const uint32_t tag = cluster.node(node).ask(op::Lookup{{whole_id(id)}, 100});
+    await(node, tag);
+    session::Presence found;
+    std::memcpy(static_cast<void*>(&found), cluster.node(node).clients.results[{1, tag}].data(),
+                sizeof found);
+    return found;
+  }
+  ListPage page(const ListQuery& query) {
+    WholeNode& node = cluster.node(1);
+    std::optional<ListPage> answer;
+    report_listing({node.store, node.service, nullptr, &node.objects}, query, cluster.now_ns(),
+                   [&](const ListPage& found) { answer = found; });
+    EXPECT_TRUE(cluster.run_until([&] { return answer.has_value(); }));
+    return answer.value();
+  }
+  std::vector<ListedObject> list(ListSelection selection,
+                                 const std::optional<std::string>& prefix = {}) {
+    ListQuery query{.is_cluster = true, .prefix = prefix, .count_max = 7, .selection = selection};
+    std::vector<ListedObject> objects;
+    while (query.from.part != ListPart::kEnd && !HasFailure()) {
+      const ListPage next = page(query);
+      EXPECT_EQ(next.error, "");
+      objects.insert(objects.end(), next.objects.begin(), next.objects.end());
+      query.from = next.next;
+    }
+    return objects;
+  }
+  ClusterHealth& health(uint32_t node) { return cluster.node(node).objects.losses().health(); }
   uint64_t ms_since(uint64_t began_ns) const { return (cluster.now_ns() - began_ns) / 1'000'000; }
 
-  WholeCluster cluster{test_seed()};
+  WholeCluster cluster;
   std::vector<directory::Loss> events;
   bool has_room = true;
 };
@@ -127,7 +168,7 @@ TEST_F(WholeLosses, a_readers_copy_prevents_the_loss) {
   EXPECT_TRUE(reads(1, start_get(1, 1), 1, 0));
 }
 
-TEST_F(WholeLosses, gets_wait_for_a_subscriber_whose_put_replaces_the_old_object) {
+TEST_F(WholeLosses, gets_wait_for_a_subscribers_put_which_does_not_delete_the_old_object) {
   put(2, 1, kept(kScope));
   put(2, 2, kept());
   subscribe(3);
@@ -142,8 +183,9 @@ TEST_F(WholeLosses, gets_wait_for_a_subscriber_whose_put_replaces_the_old_object
   EXPECT_TRUE(reads(1, waiting, 1, 1));
   cluster.node(2).freeze(false);
   cluster.run_ms(kLossMs);
-  EXPECT_TRUE(reads(2, start_get(2, 1), 1, 1));
+  EXPECT_TRUE(reads(2, start_get(2, 1), 1, 0));
   EXPECT_TRUE(reads(1, start_get(1, 2), 2, 0));
+  EXPECT_EQ(health(1).last().lost_objects, 0U);
 }
 
 TEST_F(WholeLosses, gets_fail_when_the_last_subscriber_goes) {
@@ -177,6 +219,272 @@ TEST_F(WholeLosses, a_late_and_slow_subscriber_hears_of_every_loss_once) {
   EXPECT_EQ(events.size(), kObjects);
   EXPECT_EQ(ids.size(), kObjects);
 }
+
+TEST_F(WholeLosses, every_node_hears_the_sums_and_lost_objects_are_listed_in_pages) {
+  constexpr uint32_t kObjects = 30;
+  for (uint32_t id = 0; id < kObjects; id++) {
+    put(2, id, {.retention = Retention::kKeep, .name = id < 10 ? "a" + std::to_string(id) : ""});
+  }
+  put(2, 100, {});
+  put(3, 101, kept());
+  cluster.kill_node(2);
+  cluster.run_ms(2000);
+  EXPECT_EQ(health(3).last().missing_objects, kObjects);
+  EXPECT_TRUE(list(ListSelection::kLost).empty());
+  cluster.run_ms(kLossMs);
+  cluster.start_node(4);
+  cluster.run_ms(500);
+  for (const uint32_t node : {1U, 3U, 4U}) {
+    EXPECT_EQ(health(node).last().missing_objects, 0U);
+    EXPECT_EQ(health(node).last().lost_objects, kObjects);
+    EXPECT_EQ(health(node).losses(), kObjects);
+  }
+  std::set<ObjectId> ids;
+  for (const ListedObject& object : list(ListSelection::kLost)) {
+    EXPECT_TRUE(ids.insert(object.id).second);
+    EXPECT_EQ(object.state, ListedState::kLost);
+    EXPECT_EQ(object.last_node, 2U);
+    EXPECT_EQ(object.data_bytes, 100U);
+  }
+  EXPECT_EQ(ids.size(), kObjects);
+  EXPECT_EQ(list(ListSelection::kLost, "a").size(), 10U);
+
+  await(1, cluster.node(1).ask(op::Delete{whole_id(0)}));
+  put(3, 1, {});
+  cluster.run_ms(1000);
+  EXPECT_EQ(list(ListSelection::kLost).size(), kObjects - 2);
+  EXPECT_EQ(health(3).last().lost_objects, kObjects - 2);
+  EXPECT_EQ(health(3).losses(), kObjects);
+}
+
+TEST_F(WholeLosses, objects_that_lack_a_replica_are_listed) {
+  put(1, 1, {.retention = Retention::kKeep, .replicas = 3});
+  put(1, 2, {.retention = Retention::kKeep, .replicas = 2});
+  put(1, 3, kept());
+  cluster.run_ms(2000);
+  EXPECT_TRUE(list(ListSelection::kUnderReplicated).empty());
+  cluster.kill_node(3);
+  cluster.run_ms(2 * kLossMs);
+  const std::vector<ListedObject> objects = list(ListSelection::kUnderReplicated);
+  ASSERT_EQ(objects.size(), 1U);
+  EXPECT_EQ(objects[0].id, whole_id(1));
+  EXPECT_EQ(objects[0].copies, 2U);
+}
+
+TEST_F(WholeLosses, an_absent_node_and_a_failing_store_are_told_to_all_until_they_are_mended) {
+  cluster.kill_node(2);
+  cluster.decisions().write_failure = "the disk is full";
+  cluster.run_ms(2000);
+  for (const uint32_t node : {1U, 3U}) {
+    EXPECT_EQ(health(node).last(),
+              (directory::Health{
+                  .nodes_absent = 1, .absent_nodes = {2}, .store_trouble = "the disk is full"}));
+  }
+  cluster.decisions().write_failure.clear();
+  cluster.node(1).objects.membership().forget(2, cluster.now_ns(), [](const auto&, const auto&) {});
+  cluster.run_ms(1000);
+  EXPECT_EQ(health(3).last(), directory::Health{});
+}
+
+TEST_F(WholeLosses, a_loss_outlasts_the_directory_until_a_delete_or_a_new_put_ends_it) {
+  put(2, 1, {.retention = Retention::kKeep, .name = "one"});
+  for (const uint32_t id : {2U, 3U}) put(2, id, kept());
+  cluster.kill_node(2);
+  cluster.run_ms(2 * kLossMs);
+  restart_directory();
+  const FakeClients::Answer answer = await(1, start_get(1, 1));
+  EXPECT_EQ(answer.completion.outcome, Outcome::kLost);
+  EXPECT_TRUE(answer.detail.contains("node 2")) << answer.detail;
+  EXPECT_EQ(list(ListSelection::kLost, "one").size(), 1U);
+  EXPECT_EQ(health(3).last().lost_objects, 3U);
+  EXPECT_EQ(health(3).losses(), 3U);
+
+  await(1, cluster.node(1).ask(op::Delete{whole_id(2)}));
+  put(3, 3, {});
+  cluster.run_ms(100);
+  EXPECT_EQ(stored_losses(), 1U);
+}
+
+TEST_F(WholeLosses, a_restarted_directory_fails_no_get_of_a_lost_object_that_is_back) {
+  put(2, 1, kept());
+  cluster.node(2).freeze(true);
+  cluster.run_ms(2 * kLossMs);
+  cluster.kill_directory();
+  cluster.start_directory(0, {.rebuild_grace_ms = 5000, .loss_timeout_ms = kLossMs});
+  const uint32_t waiting = start_get(1, 1);
+  cluster.run_ms(2500);
+  cluster.node(2).freeze(false);
+  EXPECT_TRUE(reads(1, waiting, 1, 0));
+}
+
+TEST_F(WholeLosses, the_stored_losses_have_a_bound) {
+  constexpr size_t kStoredMax = directory::MissingObjects::kStoredBytesMax / kNameBytesMax;
+  Attributes attributes = kept();
+  attributes.name.resize(kNameBytesMax, 'n');
+  WholeNode& holder = cluster.start_node(2, {.arena_bytes = 1 << 20, .slots = 2 * kStoredMax});
+  for (uint32_t id = 0; id < kStoredMax + 100; id++) {
+    ASSERT_TRUE(holder.put(whole_id(id), {}, attributes));
+  }
+  ASSERT_TRUE(cluster.settle());
+  cluster.kill_node(2);
+  cluster.run_ms(2 * kLossMs);
+  EXPECT_EQ(health(1).last().lost_objects, kStoredMax + 100);
+  EXPECT_LE(stored_losses(), kStoredMax);
+  EXPECT_GT(stored_losses(), kStoredMax * 9 / 10);
+}
+
+// ---- changes of the leader ----------------------------------------------------------------------
+
+class WholeLeaders : public WholeLosses {
+ protected:
+  WholeLeaders() : WholeLosses(2) {}
+
+  void kill_leader() { cluster.kill_directory(cluster.decisions().holder().value()); }
+};
+
+TEST_F(WholeLeaders, the_next_leader_knows_what_is_lost_and_what_was_deleted) {
+  for (const uint32_t id : {1U, 2U}) put(2, id, kept());
+  put(3, 3, kept());
+  cluster.start_node(4);
+  cluster.kill_node(2);
+  cluster.start_node(3);
+  cluster.run_ms(2 * kLossMs);
+  for (const uint32_t id : {2U, 3U}) await(1, cluster.node(1).ask(op::Delete{whole_id(id)}));
+  kill_leader();
+  cluster.run_ms(4 * kLossMs);
+  EXPECT_EQ(get(1, 1), Outcome::kLost);
+  for (const uint32_t id : {2U, 3U}) EXPECT_EQ(get(1, id, 200), Outcome::kNotFound) << id;
+  EXPECT_EQ(health(1).last().lost_objects, 1U);
+}
+
+TEST_F(WholeLeaders, without_a_leader_nothing_is_declared_and_the_next_one_declares_it) {
+  put(2, 1, kept());
+  cluster.decisions().is_away = true;
+  cluster.run_ms(kLossMs);
+  cluster.kill_node(2);
+  cluster.run_ms(3 * kLossMs);
+  EXPECT_EQ(get(1, 1, 200), Outcome::kTimeout);
+  EXPECT_TRUE(
+      page({.is_cluster = true, .selection = ListSelection::kLost}).error.contains("leader"));
+  cluster.decisions().is_away = false;
+  EXPECT_EQ(get(1, 1), Outcome::kLost);
+  cluster.run_ms(100);
+  EXPECT_EQ(stored_losses(), 1U);
+}
+
+TEST_F(WholeLeaders, a_standby_shows_the_new_put_of_what_a_lost_node_had) {
+  put(2, 1, kept());
+  put(2, 2, {});
+  cluster.kill_node(2);
+  cluster.run_ms(2 * kLossMs);
+  for (const uint32_t id : {1U, 2U}) put(3, id, {}, 3);
+  cluster.decisions().is_away = true;
+  kill_leader();
+  for (const uint32_t id : {1U, 2U}) EXPECT_TRUE(reads(1, start_get(1, id, 5000), id, 3)) << id;
+}
+
+// ---- silent holders -----------------------------------------------------------------------------
+
+class WholeSilence : public WholeLosses, public testing::WithParamInterface<Retention> {
+ protected:
+  Attributes attributes() const { return {.retention = GetParam()}; }
+  void stall(uint32_t node) {
+    cluster.node(node).freeze(true);
+    cluster.run_ms(1300);
+  }
+  void expect_blames(uint32_t holder, const FakeClients::Answer& answer) {
+    const Outcome outcome = answer.completion.outcome;
+    EXPECT_TRUE(outcome == Outcome::kTimeout || outcome == Outcome::kUnavailable) << answer.detail;
+    EXPECT_TRUE(answer.detail.contains("node " + std::to_string(holder))) << answer.detail;
+  }
+};
+
+TEST_P(WholeSilence, no_read_calls_a_stalled_holders_object_absent) {
+  put(2, 1, attributes());
+  cluster.node(2).freeze(true);
+  const uint32_t under_way = start_get(3, 1, 1800, kIfExists);
+  cluster.run_ms(1300);
+  for (const GetHints hints : {GetHints{}, kIfExists, GetHints{.holder = 2, .if_exists = true}}) {
+    expect_blames(2, await(1, start_get(1, 1, 100, hints)));
+  }
+  expect_blames(2, await(1, cluster.node(1).ask(op::Wait{whole_id(1), 100})));
+  const session::Presence found = look_up(1, 1);
+  EXPECT_EQ(found.place, session::Place::kUnknown);
+  EXPECT_EQ(found.metadata_bytes, 2U);
+  EXPECT_TRUE(page({.is_cluster = true, .id = whole_id(1)}).error.contains("node 2"));
+  expect_blames(2, await(3, under_way));
+  EXPECT_EQ(await(1, start_get(1, 2, 100, kIfExists)).completion.outcome, Outcome::kNotFound);
+
+  const uint32_t waiting = start_get(1, 1, 5000, kIfExists);
+  cluster.run_ms(100);
+  cluster.node(2).freeze(false);
+  EXPECT_TRUE(reads(1, waiting, 1, 0));
+}
+
+TEST_P(WholeSilence, a_get_that_waits_for_no_put_ends_when_the_holder_is_lost) {
+  put(2, 1, attributes());
+  const uint64_t stalled_ns = cluster.now_ns();
+  stall(2);
+  EXPECT_EQ(await(1, start_get(1, 1, 50'000, kIfExists)).completion.outcome, Outcome::kNotFound);
+  EXPECT_NEAR(static_cast<double>(ms_since(stalled_ns)), kLossMs, 400);
+  EXPECT_EQ(look_up(1, 1).place, session::Place::kNowhere);
+}
+
+TEST_P(WholeSilence, a_higher_put_is_not_read_while_the_lower_ones_holder_is_silent) {
+  put(2, 1, attributes(), 2);
+  put(3, 1, attributes(), 3);
+  put(2, 2, attributes(), 2);
+  stall(2);
+  ASSERT_TRUE(cluster.node(3).put(whole_id(2), whole_content(2, 100, 3), attributes()));
+  for (const uint32_t id : {1U, 2U}) expect_blames(2, await(1, start_get(1, id, 200)));
+  const uint32_t waiting = start_get(1, 1);
+  cluster.node(2).freeze(false);
+  EXPECT_TRUE(reads(1, waiting, 1, 2));
+  EXPECT_TRUE(reads(1, start_get(1, 2), 2, 2));
+}
+
+TEST_P(WholeSilence, the_higher_put_is_read_once_that_holder_is_lost) {
+  put(2, 1, attributes(), 2);
+  put(3, 1, attributes(), 3);
+  const uint64_t stalled_ns = cluster.now_ns();
+  stall(2);
+  EXPECT_TRUE(reads(1, start_get(1, 1, 50'000, kIfExists), 1, 3));
+  EXPECT_NEAR(static_cast<double>(ms_since(stalled_ns)), kLossMs, 400);
+}
+
+TEST_P(WholeSilence, a_new_put_is_read_at_once_after_a_delete_or_the_holders_restart) {
+  put(2, 1, attributes());
+  put(2, 2, attributes());
+  stall(2);
+  await(1, cluster.node(1).ask(op::Delete{whole_id(1)}));
+  EXPECT_EQ(look_up(1, 1).place, session::Place::kNowhere);
+  ASSERT_TRUE(cluster.node(3).put(whole_id(1), whole_content(1, 100, 3)));
+  EXPECT_TRUE(reads(1, start_get(1, 1, 200), 1, 3));
+  ASSERT_TRUE(cluster.node(3).put(whole_id(2), whole_content(2, 100, 3)));
+  cluster.run_ms(50);
+  cluster.start_node(2);
+  EXPECT_TRUE(reads(1, start_get(1, 2, 500), 2, 3));
+}
+
+TEST_P(WholeSilence, beyond_the_limit_no_id_is_called_absent_until_the_holder_is_lost) {
+  cluster.kill_directory();
+  cluster.start_directory(
+      0, {.rebuild_grace_ms = 100, .loss_timeout_ms = kLossMs, .missing_objects_max = 2});
+  cluster.run_ms(2 * kLossMs);
+  for (uint32_t id = 0; id < 4; id++) put(2, id, attributes());
+  stall(2);
+  std::vector<uint32_t> gets;
+  for (uint32_t id = 0; id < 4; id++) {
+    EXPECT_EQ(look_up(1, id).metadata_bytes, 2U) << id;
+    gets.push_back(start_get(1, id, 50'000, kIfExists));
+  }
+  cluster.run_ms(200);
+  for (const uint32_t tag : gets) EXPECT_EQ(cluster.node(1).answer(tag), nullptr);
+  for (const uint32_t tag : gets) EXPECT_EQ(await(1, tag).completion.outcome, Outcome::kNotFound);
+}
+
+INSTANTIATE_TEST_SUITE_P(Each, WholeSilence,
+                         testing::Values(Retention::kDefault, Retention::kKeep, Retention::kCache));
 
 // ---- exclusive puts -----------------------------------------------------------------------------
 

@@ -505,20 +505,21 @@ TEST_F(Ranges, a_holder_that_only_the_directory_reaches_costs_as_much_as_for_a_g
   EXPECT_NEAR(static_cast<double>(cluster.now_ns() - begin_ns) / kMs, 1500, 100);
 }
 
-TEST_F(Ranges, a_dead_holders_object_may_be_put_again_in_time_and_is_not_found_without_waiting) {
+TEST_F(Ranges, a_silent_holders_object_is_absent_only_when_that_node_is_lost) {
   start(kReader);
-  start(kThird);
+  start(kHolder);
+  put(kHolder, 1, 1000);
+  put(kHolder, 2, 1000, 0, {.retention = Retention::kKeep});
+  ASSERT_TRUE(cluster.settle());
+  holder().freeze(true);
+  EXPECT_EQ(status_of({1, 0, 10}, 5000, false), OBJ_EUNAVAILABLE);
   for (const bool waits : {false, true}) {
-    start(kHolder);
-    put(kHolder, 1, 1000);
-    ASSERT_TRUE(cluster.settle());
-    cluster.kill_node(kHolder);
-    cluster.after_step = [&, at_ns = cluster.now_ns() + 1400 * kMs] {
-      if (waits && cluster.now_ns() == at_ns) put(kThird, 1, 1000, 1);
-    };
-    EXPECT_EQ(status_of({1, 0, 10}, 5000, waits), waits ? OBJ_OK : OBJ_ENOTFOUND);
-    cluster.after_step = nullptr;
+    for (const Got& got : read({{1, 0, 10}, {2, 0, 10}}, 300, waits)) {
+      EXPECT_EQ(got.status, OBJ_ETIMEOUT);
+      EXPECT_EQ(got.blamed_node, kHolder);
+    }
   }
+  EXPECT_EQ(status_of({1, 0, 10}, 20'000, false), OBJ_ENOTFOUND);
 }
 
 TEST_F(Ranges, a_holder_that_dies_is_replaced_or_named) {
