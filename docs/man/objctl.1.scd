@@ -102,7 +102,7 @@ These options may come before or after the command.
 	An object that no node has fails at once, and the others may take 60 s. With *--timeout* and without
 	*--if-exists*, objctl also waits for puts. See LISTS.
 
-*ls* [_PREFIX_] [*--cluster*] [*--prefix* _TEXT_] [*--after* _NAME_] [*-l*|*--long*] [*-b*|*--bytes*] [*-q*|*--quiet*] [*--state* _STATE_,...] [*--min-size* _SIZE_] [*--sort* _KEY_] [*-r*|*--reverse*] [*--limit* _COUNT_]
+*ls* [_PREFIX_] [*--cluster* [*--lost*|*--under-replicated*]] [*--prefix* _TEXT_] [*--after* _NAME_] [*-l*|*--long*] [*-b*|*--bytes*] [*-q*|*--quiet*] [*--state* _STATE_,...] [*--min-size* _SIZE_] [*--sort* _KEY_] [*-r*|*--reverse*] [*--limit* _COUNT_]
 	List the objects in this node's memory and storage, with their names and the options of their puts; ttl
 	is the time that is left. _PREFIX_ selects ids that begin with these hex digits, and *--prefix* selects
 	names that begin with _TEXT_. Objects that appear or disappear meanwhile may or may not be listed.
@@ -111,6 +111,10 @@ These options may come before or after the command.
 	come first; unnamed ones follow, unless *--prefix* or *--after* is given. objctl fetches and prints them page
 	by page. It waits up to 8 s for a directory that is rebuilding, and then fails rather than print a part of
 	the list. A node that is alone lists its own objects.
+
+	*--lost* lists the kept objects that have no copy left, each with the node of its last copy. They stay
+	on the list until they are put again or deleted, or that node returns with them. *--under-replicated*
+	lists only the objects that fewer nodes keep than their puts asked for.
 
 	*--after* leaves out the names up to _NAME_. To read a long list in parts, combine it with *--limit*, and
 	pass the last name of one part to the next.
@@ -165,7 +169,7 @@ These options may come before or after the command.
 	Show state and rates, refreshed every 2 s or every _SECONDS_, until *q* or Ctrl-C. If standard output is
 	not a terminal, or objctl runs in the background, it prints the frames one after another.
 
-*metrics* [*-o*|*--output* _FILE_ | *--listen* _HOST:PORT_]
+*metrics* [*-o*|*--output* _FILE_ | *--listen* _HOST:PORT_] [*--no-holders*]
 	Print the daemon's state as Prometheus metrics, write them atomically to _FILE_, or serve them over HTTP. See
 	METRICS.
 
@@ -177,6 +181,7 @@ These options may come before or after the command.
 	Show the name and options of the objects, and each copy with its node, role and state. The *primary* copy is the one that its node
 	keeps. *secondary* copies were fetched by gets and are evicted first. A *partial* copy is still being
 	fetched, and already serves other nodes. The exit status is 1 if one of the objects is on no node.
+	An object is *missing* while the node of its last copy is silent, and a kept one is *lost* after that.
 
 	For a record in this node's storage, objctl shows the URL. For a record on shared storage, it shows the
 	URL by which this node reaches it, and the node that wrote it, which may be dead.
@@ -184,7 +189,8 @@ These options may come before or after the command.
 *lookup* _ID_...
 	Print for each object whether it is present on any node, absent or unknown, and for a present one the bytes
 	of its data and the place of the nearest copy. No data moves. An object is unknown if the directory does
-	not answer within *--timeout* (default 10000). The exit status is 1 unless all are present.
+	not answer within *--timeout* (default 10000), or if its only holder is silent. The exit status is 1 unless
+	all are present.
 
 *ticket* _ID_...
 	Print a ticket for each of these objects of this node. A *get* of the ticket on another node needs no
@@ -256,8 +262,9 @@ These options may come before or after the command.
 *doctor* [*--memory* _SIZE_] [*--listen* _HOST:PORT_] [*--directory* _HOST:PORT_[,...]]
 	Check this machine and its objd: memory, huge pages, NUMA, locked memory, /dev/shm, io_uring, storage, RDMA
 	devices (ports, GIDs in the order in which objd tries them, limits, nodes that did not answer the probe), UCX's
-	transports, the connections to objd and its directory, and the secret. Each finding is *ok*, *warning* or
-	*PROBLEM*, and states the consequence and the fix. The exit status is 1 if there is a problem.
+	transports, the connections to objd and its directory, and the secret. Of the cluster it checks the leader, and
+	reports absent nodes, lost objects, missing replicas and what this node withholds. Each finding is *ok*,
+	*warning* or *PROBLEM*, and states the consequence and the fix. The exit status is 1 if there is a problem.
 
 	If no objd runs yet, the options describe the planned one: *--memory* is its arena size (default: 30% of
 	memory), *--listen* is an address that must be free, and *--directory* is one that must answer. Without
@@ -306,7 +313,7 @@ The text output is for people and may change. With *--json* each line of standar
 |  ls, stat
 :  id, state, data_bytes, metadata_bytes, generation; with *stat* and *ls --long* also views,
    owner_pins, creator_pid (0 unless creating); with *stat* also url (absent: not in storage);
-   with *ls --cluster* copies instead of generation; one line an object
+   with *ls --cluster* copies instead of generation; with *--lost* also last_node; one line an object
 |  contains
 :  id, present; one line an object
 |  wait
@@ -386,9 +393,10 @@ add new ones.
 *waiting*: creates, gets
 	The number of operations that wait for memory, and for objects.
 
-*counters*: puts, creates, seals, aborts, slow_gets, waits, deletes, evicted_objects, evicted_bytes, moved_objects, moved_bytes, pin_scans, sessions_opened, sessions_ended, protocol_errors, out_of_memory, prefetches, pushes, remote_failures, spills, restores, restore_failures
+*counters*: puts, creates, seals, aborts, slow_gets, waits, deletes, evicted_objects, evicted_bytes, dropped_objects, moved_objects, moved_bytes, pin_scans, sessions_opened, sessions_ended, protocol_errors, out_of_memory, prefetches, pushes, remote_failures, spills, restores, restore_failures
 	Totals since start. slow_gets counts gets that needed a request to objd; local hits are not counted.
-	pin_scans counts scans of all clients' views before evictions. sessions_ended counts all ended sessions,
+	dropped_objects counts the evicted primary copies that had no record in storage, so that the object is gone
+	unless a reader's node has a copy. pin_scans counts scans of all clients' views before evictions. sessions_ended counts all ended sessions,
 	and protocol_errors those that violated the protocol. out_of_memory counts creates that got no memory in
 	time. prefetches and pushes count requests of this node's clients. remote_failures counts gets and waits
 	that failed because no other node could supply the object. spills counts explicit spill requests, and
@@ -411,7 +419,7 @@ add new ones.
 	An object counts once, however many clients waited for it. Local hits, failed gets and pulls that only a
 	prefetch asked for are not counted.
 
-*cluster*: node, address, address_guarded, transport, downgrades, directory, directory_embedded, directory_connected, directory_trouble, directories, reports_refused, tombstones, withheld_objects, unconfirmed_dropped, failure_domain, draining, drain, replicas, pulls, wanted_objects, in_flight_bytes, reads_in_flight, pulled_bytes, traffic, same_host
+*cluster*: node, address, address_guarded, transport, downgrades, directory, directory_embedded, directory_connected, directory_trouble, directories, reports_refused, tombstones, withheld_objects, unconfirmed_dropped, failure_domain, draining, drain, replicas, pulls, wanted_objects, in_flight_bytes, reads_in_flight, pulled_bytes, traffic, same_host, has_leader, leader, leader_trouble, store_failing, store_trouble, nodes_absent, absent_nodes, missing_objects, lost_objects, losses
 	Absent on a standalone node. node is this node's number, and address is where other nodes reach it.
 	address_guarded says whether a packet filter protects that port from stray connections. transport is
 	what this node reads over, with the RDMA ports in use or the reason why there are none.
@@ -423,6 +431,14 @@ add new ones.
 	while this node was away; see _unconfirmed_objects_ in *objd.conf*(5). unconfirmed_dropped counts those that
 	it has dropped on that setting's order. reports_refused counts
 	reports that the directory rejected.
+
+	leader has the address of the directory that leads, its epoch, and the identity of its store. Without
+	has_leader it is null, and leader_trouble says why. With store_failing, store_trouble says why the leader
+	cannot store its decisions.
+
+	nodes_absent counts the members that are silent, and absent_nodes names up to 32 of them. missing_objects
+	counts the kept objects that have no copy and are not yet lost, and lost_objects those that are. These are
+	the last leader's numbers for the whole cluster. losses counts all losses that this node has heard of.
 
 	failure_domain is null if it is not set. drain is null unless draining is true. It has complete, objects
 	and bytes, of which done_objects and done_bytes are safe on other nodes, short_objects (with fewer replicas
@@ -502,7 +518,7 @@ the directory does not answer.
 
 	A record on shared storage, which outlives its node, has only role "record", state "shared", node (its
 	writer) and url (null if this node does not reach it). If no node has the object, copies_known is 0 and
-	the sizes are absent.
+	the sizes are absent. If it is missing or lost, there are also state ("missing" or "lost"), last_node and note.
 
 *lookup*: id, present, place, data_bytes, metadata_bytes
 	present is null if it is unknown. place is "local memory", "local storage", "remote memory", "remote storage",
@@ -532,7 +548,7 @@ directory knows them.
 *objd_get_latency_seconds* is a histogram with the label phase; get_latency above explains the phases.
 *objd_cluster_received_bytes_total* and *objd_cluster_sent_bytes_total* have the label transport, and the latter
 exists for ucx only. The sum of *objd_cluster_received_from_bytes_total* over all nodes, by holder, is what each
-node sent over any transport.
+node sent over any transport. That metric has a series for each pair of nodes, and *--no-holders* leaves it out.
 
 If objd does not answer, the only metric is *objd_up* with the value 0, and the exit status shows the failure. The
 textfile collector of node_exporter can read the metrics from a file that a line in /etc/cron.d updates:

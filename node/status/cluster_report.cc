@@ -60,7 +60,7 @@ Json json_of(const std::vector<directory::ReplicaStatus>& directories) {
   return list;
 }
 
-Json domain_json(const std::string& domain) { return domain.empty() ? Json() : Json(domain); }
+Json text_or_null(const std::string& text) { return text.empty() ? Json() : Json(text); }
 
 Json json_of(const DrainStatus& drain) {
   using enum DrainStatus::Stage;
@@ -86,6 +86,28 @@ Json replicas_json(const Replication& replication) {
           {"released", counters.released}};
 }
 
+Json leader_json(const directory::DirectoryClient& directory) {
+  const std::optional<directory::Epoch> epoch = directory.epoch();
+  if (!epoch) return {};
+  return {{"address", directory.replicas().at(*directory.queried()).address},
+          {"epoch", epoch->term},
+          {"store", incarnation_text(epoch->store)}};
+}
+
+Json leader_trouble_json(const directory::DirectoryClient& directory) {
+  return directory.has_leader() ? Json() : Json(directory.why_no_leader());
+}
+
+// Of an object without copies.
+Json absence_json(const ObjectId& id, const directory::Located& located) {
+  Json json{{"id", to_hex(id)}, {"copies_known", 0}, {"copies", Json::array()}};
+  if (located.last_holder == directory::kNoNode) return json;
+  json["state"] = may_return(located.status) ? "missing" : "lost";
+  json["last_node"] = located.last_holder;
+  json["note"] = explain_absence(located.status, located.last_holder);
+  return json;
+}
+
 // What reads of that node go over; nothing if there were none, or no choice.
 Json json_of(const directory::NodeAnswer& node, const std::vector<ReadPath>& paths,
              const Replication::Members& members) {
@@ -98,7 +120,7 @@ Json json_of(const directory::NodeAnswer& node, const std::vector<ReadPath>& pat
           {"incarnation", incarnation_text(node.info.node.incarnation)},
           {"status", status_text(node.status)},
           {"address", node.info.address},
-          {"failure_domain", is_member ? domain_json(member->domain) : Json()},
+          {"failure_domain", is_member ? text_or_null(member->domain) : Json()},
           {"draining", is_member && member->is_draining},
           {"arena_bytes", node.info.arena_bytes},
           {"used_bytes", node.load.used_bytes},
@@ -216,9 +238,10 @@ void report_locations(Cluster* cluster, const ObjectId& id, uint64_t now_ns,
   if (cluster == nullptr) return done(alone());
   const auto answer = [cluster, id, done](const Result<directory::Located>& located) {
     if (!located && located.error().code == ErrorCode::kNotFound) {
-      return done(text_of({{"id", to_hex(id)}, {"copies_known", 0}, {"copies", Json::array()}}));
+      return done(text_of(absence_json(id, {})));
     }
     if (!located) return done(failure(located.error()));
+    if (located->copies.empty()) return done(text_of(absence_json(id, *located)));
     Json copies = Json::array();
     for (const directory::Location& location : located->copies) {
       copies.push_back(json_of(location, cluster->objects().url_of(id, location)));
@@ -237,6 +260,7 @@ std::string cluster_summary(Cluster& cluster, uint64_t now_ns) {
   RemoteObjects& objects = cluster.objects();
   const SameHostCounts same_host = cluster.same_host();
   const Replication& replication = objects.replication();
+  const directory::Health& health = objects.losses().health().last();
   return text_of({{"node", cluster.self().node},
                   {"address", cluster.address()},
                   {"address_guarded", cluster.is_guarded()},
@@ -247,8 +271,18 @@ std::string cluster_summary(Cluster& cluster, uint64_t now_ns) {
                   {"directory_connected", objects.directory().connected()},
                   {"directory_trouble", text_or_null(objects.directory().trouble())},
                   {"directories", json_of(objects.directory().replicas())},
+                  {"has_leader", objects.directory().has_leader()},
+                  {"leader", leader_json(objects.directory())},
+                  {"leader_trouble", leader_trouble_json(objects.directory())},
+                  {"store_failing", !health.store_trouble.empty()},
+                  {"store_trouble", text_or_null(health.store_trouble)},
+                  {"nodes_absent", health.nodes_absent},
+                  {"absent_nodes", health.absent_nodes},
+                  {"missing_objects", health.missing_objects},
+                  {"lost_objects", health.lost_objects},
+                  {"losses", objects.losses().health().losses()},
                   {"reports_refused", objects.directory().reports_refused()},
-                  {"failure_domain", domain_json(replication.failure_domain())},
+                  {"failure_domain", text_or_null(replication.failure_domain())},
                   {"draining", replication.drain_status().stage != DrainStatus::Stage::kOff},
                   {"drain", json_of(replication.drain_status())},
                   {"replicas", replicas_json(replication)},

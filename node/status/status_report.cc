@@ -133,6 +133,7 @@ Json counters_json(const StatusSources& sources) {
           {"deletes", service.deletes},
           {"evicted_objects", store.evicted.objects},
           {"evicted_bytes", store.evicted.bytes},
+          {"dropped_objects", sources.service.evicted_primaries()},
           {"moved_objects", store.moved.objects},
           {"moved_bytes", store.moved.bytes},
           {"pin_scans", store.pin_scans},

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-# Goal: each alert fires for the instance "bad" and for no other, and not before its time.
+# Goal: each alert fires for the instance or job "bad", not for "good", and not before its time.
 # Run: promtool test rules tests/tools/alerts_test.yml
 rule_files: [../../tools/monitoring/objd-alerts.yml]
 evaluation_interval: 1m
@@ -216,3 +216,94 @@ tests:
           - exp_labels: {instance: bad, severity: critical}
             exp_annotations:
               summary: bad found spilled objects damaged or missing. Check its disks.
+
+  - interval: 1m
+    input_series:
+      - {series: 'objd_cluster_has_leader{instance="bad"}', values: 1 0x30}
+      - {series: 'objd_cluster_has_leader{instance="good"}', values: 1 0 1x30}
+      - {series: 'objd_cluster_has_leader{instance="cut-off"}', values: 0x30}
+      - {series: 'objd_cluster_directory_connected{instance="bad"}', values: 1x30}
+      - {series: 'objd_cluster_directory_connected{instance="good"}', values: 1x30}
+      - {series: 'objd_cluster_directory_connected{instance="cut-off"}', values: 0x30}
+    alert_rule_test:
+      - {eval_time: 1m, alertname: ObjdNoLeader}
+      - eval_time: 2m
+        alertname: ObjdNoLeader
+        exp_alerts:
+          - exp_labels: {instance: bad, severity: critical}
+            exp_annotations:
+              summary: "bad reaches no leader, so deletes fail there. objctl doctor says why."
+
+  - interval: 1m
+    input_series:
+      - {series: 'objd_cluster_store_failing{instance="a", job="bad"}', values: 0 1x30}
+      - {series: 'objd_cluster_store_failing{instance="b", job="bad"}', values: 0 1x30}
+      - {series: 'objd_cluster_store_failing{instance="c", job="good"}', values: 0 1 0x30}
+    alert_rule_test:
+      - {eval_time: 1m, alertname: ObjdLeaderCannotStore}
+      - eval_time: 2m
+        alertname: ObjdLeaderCannotStore
+        exp_alerts:
+          - exp_labels: {job: bad, severity: critical}
+            exp_annotations:
+              summary: "The leader cannot store its decisions. objctl doctor says why."
+
+  - interval: 1m
+    input_series:
+      - {series: 'objd_cluster_nodes_absent{instance="a", job="bad"}', values: 0 2x30}
+      - {series: 'objd_cluster_nodes_absent{instance="b", job="bad"}', values: 0 2x30}
+      - {series: 'objd_cluster_nodes_absent{instance="c", job="good"}', values: 0 1 1 0x30}
+    alert_rule_test:
+      - {eval_time: 2m, alertname: ObjdNodesAbsent}
+      - eval_time: 3m
+        alertname: ObjdNodesAbsent
+        exp_alerts:
+          - exp_labels: {job: bad, severity: warning}
+            exp_annotations:
+              summary: "Absent nodes: 2. objctl doctor names them. Start them, or run objctl forget."
+
+  - interval: 1m
+    input_series:
+      - {series: 'objd_cluster_lost_objects{instance="a", job="bad"}', values: 0 0 4x30}
+      - {series: 'objd_cluster_lost_objects{instance="b", job="bad"}', values: 0 0 4x30}
+      - {series: 'objd_cluster_lost_objects{instance="c", job="good"}', values: 0x30}
+      - {series: 'objd_cluster_losses_total{instance="c", job="good"}', values: 3x30}
+      - {series: 'objd_cluster_losses_total{instance="d", job="briefly"}', values: 0 0 1x30}
+    alert_rule_test:
+      - {eval_time: 1m, alertname: ObjdObjectsLost}
+      - eval_time: 2m
+        alertname: ObjdObjectsLost
+        exp_alerts:
+          - exp_labels: {job: bad, severity: critical}
+            exp_annotations:
+              summary: "The cluster has lost kept objects. objctl ls --cluster --lost lists those that are still lost."
+          - exp_labels: {job: briefly, severity: critical}
+            exp_annotations:
+              summary: "The cluster has lost kept objects. objctl ls --cluster --lost lists those that are still lost."
+
+  - interval: 1m
+    input_series:
+      - {series: 'objd_cluster_replicas_under_replicated_objects{instance="a", job="bad"}', values: 7x30}
+      - {series: 'objd_cluster_replicas_under_replicated_objects{instance="b", job="bad"}', values: 7x30}
+      - {series: 'objd_cluster_replicas_under_replicated_objects{instance="c", job="good"}', values: 7 7 7 0x30}
+    alert_rule_test:
+      - {eval_time: 4m, alertname: ObjdReplicasMissing}
+      - eval_time: 5m
+        alertname: ObjdReplicasMissing
+        exp_alerts:
+          - exp_labels: {job: bad, severity: warning}
+            exp_annotations:
+              summary: "Objects that lack a replica: 7. objctl ls --cluster --under-replicated lists them."
+
+  - interval: 1m
+    input_series:
+      - {series: 'objd_cluster_withheld_objects{instance="bad"}', values: 5x30}
+      - {series: 'objd_cluster_withheld_objects{instance="good"}', values: 5 5 0x30}
+    alert_rule_test:
+      - {eval_time: 4m, alertname: ObjdObjectsWithheld}
+      - eval_time: 5m
+        alertname: ObjdObjectsWithheld
+        exp_alerts:
+          - exp_labels: {instance: bad, severity: warning}
+            exp_annotations:
+              summary: "bad withholds objects that may have been deleted. Run objctl doctor there."

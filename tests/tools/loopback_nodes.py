@@ -31,7 +31,7 @@ def new_folder(case):
 class Node:
     """An objd with storage. It runs the directory, unless it joins the cluster of `first`."""
 
-    def __init__(self, case, objd, objctl, *options, first=None, memory="16M"):
+    def __init__(self, case, objd, objctl, *options, first=None, memory="16M", has_storage=True):
         self.case = case
         self.folder = new_folder(case)
         (self.folder / "spill").mkdir()
@@ -40,9 +40,10 @@ class Node:
         directory = ["--directory-listen", "127.0.0.1:0"]
         if first:
             directory = ["--directory", first.status()["cluster"]["directory"]]
+        storage = ["--spill-directory", self.folder / "spill"] if has_storage else []
         self.command = [objd, "--config", "/dev/null", "--socket", self.socket, "--log-level",
                         "warn", "--object-store-memory", memory, "--objects-max", "1024",
-                        "--listen", "127.0.0.1:0", "--spill-directory", self.folder / "spill",
+                        "--listen", "127.0.0.1:0", *storage,
                         "--local-fs-capacity-threshold", "1", "--huge-pages", "off",
                         *directory, *options]
         self.start()

@@ -38,6 +38,48 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} cannot reach the directory at {{ $labels.directory }} and relies on the others."
 
+      - alert: ObjdNoLeader
+        expr: objd_cluster_has_leader == 0 and objd_cluster_directory_connected == 1
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.instance }} reaches no leader, so deletes fail there. objctl doctor says why."
+
+      # Every node exports the numbers of the whole cluster, so these four alert once for each job.
+      - alert: ObjdLeaderCannotStore
+        expr: max by (job) (objd_cluster_store_failing) == 1
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "The leader cannot store its decisions. objctl doctor says why."
+
+      - alert: ObjdNodesAbsent
+        expr: max by (job) (objd_cluster_nodes_absent) > 0
+        for: 2m
+        labels: {severity: warning}
+        annotations:
+          summary: "Absent nodes: {{ $value }}. objctl doctor names them. Start them, or run objctl forget."
+
+      - alert: ObjdObjectsLost
+        expr: max by (job) (objd_cluster_lost_objects) > 0 or max by (job) (increase(objd_cluster_losses_total[10m])) > 0
+        labels: {severity: critical}
+        annotations:
+          summary: "The cluster has lost kept objects. objctl ls --cluster --lost lists those that are still lost."
+
+      - alert: ObjdReplicasMissing
+        expr: max by (job) (objd_cluster_replicas_under_replicated_objects) > 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "Objects that lack a replica: {{ $value }}. objctl ls --cluster --under-replicated lists them."
+
+      - alert: ObjdObjectsWithheld
+        expr: objd_cluster_withheld_objects > 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} withholds objects that may have been deleted. Run objctl doctor there."
+
       - alert: ObjdOutOfMemory
         expr: increase(objd_out_of_memory_total[10m]) > 0
         labels: {severity: warning}

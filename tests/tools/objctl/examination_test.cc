@@ -5,6 +5,7 @@
 
 #include <gtest/gtest.h>
 
+#include <algorithm>
 #include <cerrno>
 
 #include "tools/objctl/io/json_fields.hh"
@@ -389,6 +390,41 @@ TEST(Examination, prints_findings_with_their_mend) {
             "\n"
             R"({"check":"memory","verdict":"problem","says":"too little","mend":"buy some"})"
             "\n");
+}
+
+TEST(Examination, each_trouble_of_the_cluster_is_one_finding) {
+  const auto finding = [](const auto& change) {
+    MachineFacts facts = healthy();
+    facts.cluster.emplace().leader = "10.0.0.1:7462";
+    change(*facts.cluster);
+    std::vector<Finding> troubles = examine(facts);
+    std::erase_if(troubles, [](const Finding& each) { return each.verdict == Verdict::kOk; });
+    return examination_page(troubles);
+  };
+  const auto expect = [&](const char* start, const char* part, const auto& change) {
+    const std::string page = finding(change);
+    EXPECT_TRUE(page.starts_with(start) && page.contains(part)) << page;
+    EXPECT_EQ(std::ranges::count(page, '\n'), 2) << page;
+  };
+  EXPECT_EQ(finding([](ClusterFact&) {}), "");
+  expect("PROBLEM  leader", "etcd is away", [](ClusterFact& cluster) {
+    cluster.leader = "";
+    cluster.leader_trouble = "etcd is away";
+  });
+  expect("PROBLEM  leader", "the disk is full",
+         [](ClusterFact& cluster) { cluster.store_trouble = "the disk is full"; });
+  expect("warning  nodes", "nodes 7, 9 are absent, with the last copy of 1 kept object\n",
+         [](ClusterFact& cluster) {
+           cluster.nodes_absent = 2;
+           cluster.absent_nodes = "7, 9";
+           cluster.missing_objects = 1;
+         });
+  expect("PROBLEM  losses", "3 kept objects",
+         [](ClusterFact& cluster) { cluster.lost_objects = 3; });
+  expect("warning  replicas", "4 objects",
+         [](ClusterFact& cluster) { cluster.under_replicated_objects = 4; });
+  expect("warning  withheld", "5 objects",
+         [](ClusterFact& cluster) { cluster.withheld_objects = 5; });
 }
 
 }  // namespace

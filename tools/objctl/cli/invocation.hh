@@ -65,6 +65,7 @@ struct LsOptions {
   std::optional<uint64_t> limit;
   std::optional<std::string> name_prefix{};
   std::string after{};  // only greater names
+  bool is_under_replicated = false;
 };
 
 struct StatOptions {
@@ -107,6 +108,7 @@ struct TopOptions {
 struct MetricsOptions {
   std::string output;    // empty: standard output
   std::string listen{};  // HOST:PORT; empty: print once
+  bool omits_holders = false;
 };
 
 struct NodesOptions {};

@@ -22,6 +22,12 @@ class Ls : public Subcommand {
         ->type_name("");
     ListingColumns& columns = options_.columns;
     app->add_flag("--cluster", columns.is_cluster, "The objects of all nodes");
+    app->add_flag("--lost", columns.is_lost, "The kept objects that have no copy left")
+        ->needs("--cluster");
+    app->add_flag("--under-replicated", options_.is_under_replicated,
+                  "Only objects with fewer replicas than their puts asked for")
+        ->needs("--cluster")
+        ->excludes("--lost");
     prefix_given_ =
         app->add_option("--prefix", name_prefix_, "Only names that begin with this text")
             ->check(fits_name())
@@ -52,6 +58,7 @@ class Ls : public Subcommand {
     add_examples(*app,
                  "  objctl ls --sort size --reverse --limit 20\n"
                  "  objctl ls --cluster --prefix run-7/ --limit 100\n"
+                 "  objctl ls --cluster --lost\n"
                  "  objctl ls --quiet --state sealed --min-size 1G | xargs -r objctl rm\n");
     return app;
   }

@@ -148,6 +148,8 @@ class Metrics : public Plain<MetricsOptions> {
         ->transform(is_address())
         ->excludes("--output")
         ->type_name("HOST:PORT");
+    app->add_flag("--no-holders", options_.omits_holders,
+                  "Leave out the series for each other node, as a large cluster should");
     add_examples(*app,
                  "  objctl metrics --listen 0.0.0.0:9461\n"
                  "  objctl metrics --output /var/lib/prometheus/node-exporter/objd.prom\n");

@@ -41,7 +41,7 @@ Outcome<int> run(const DoctorOptions& options, const GlobalOptions& global);
 Outcome<int> run(const CompletionOptions& options, const GlobalOptions& global);
 
 // The daemon's metrics in Prometheus's text format, read over a new session.
-Outcome<std::string> read_metrics(const GlobalOptions& global);
+Outcome<std::string> read_metrics(const MetricsOptions& options, const GlobalOptions& global);
 
 // Runs the command, tells of its failure on standard error, and returns the exit code.
 int carry_out(const Invocation& invocation);

@@ -52,12 +52,18 @@ Outcome<void> write_to(OutputFile& output, std::span<const std::byte> bytes,
   return {};
 }
 
-// In this node's storage, being made here, or on another node.
+// In this node's storage, being made here, or on another node. Fails if it is missing or lost.
 Outcome<bool> is_known(const Session& session, const ObjectName& object) {
   obj_info info = {};
   if (obj_stat(session.get(), &object.id, &info) == OBJ_OK) return true;
   const Outcome<Json> locations = location_report(session, object);
-  if (locations.has_value()) return is_somewhere(*locations);
+  if (locations.has_value()) {
+    const Json& state = field(*locations, "state");
+    if (!state.is_string()) return is_somewhere(*locations);
+    return std::unexpected(
+        Failure{state == "lost" ? OBJ_ELOST : OBJ_EUNAVAILABLE, "get " + object.spelling,
+                "it is " + as_text(state) + ": " + as_text(field(*locations, "note"))});
+  }
   OBJCTL_TRY(const Json status, status_report(session, 0));
   const bool is_alone = !field(status, "cluster").is_object();
   if (is_alone) return false;

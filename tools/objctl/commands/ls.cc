@@ -48,15 +48,20 @@ class Lister {
   }
 
  private:
+  uint32_t flags() const {
+    return (columns_.is_cluster ? OBJ_CLUSTER : 0) | (columns_.is_lost ? OBJ_LIST_LOST : 0) |
+           (options_.is_under_replicated ? OBJ_LIST_UNDER_REPLICATED : 0);
+  }
+
   Outcome<void> fetch(obj_cursor& cursor) {
     size_t count = 0;
     const int status = obj_list_entries(
-        session_.get(), options_.name_prefix ? options_.name_prefix->c_str() : nullptr,
-        columns_.is_cluster ? OBJ_CLUSTER : 0, &cursor, page_.data(), page_.size(), &count);
+        session_.get(), options_.name_prefix ? options_.name_prefix->c_str() : nullptr, flags(),
+        &cursor, page_.data(), page_.size(), &count);
     if (status != OBJ_OK) return library_failure(status, "ls");
     for (const obj_entry& entry : std::span(page_).first(count)) {
       if (!options_.filter.admits(entry.info)) continue;
-      found_.push_back({entry.info, details_of(entry), entry.copies});
+      found_.push_back({entry.info, details_of(entry), entry.copies, entry.last_node});
     }
     return {};
   }

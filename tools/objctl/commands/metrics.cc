@@ -16,8 +16,10 @@ namespace objctl {
 namespace {
 
 // Replaces this process by objctl-exporter, so it returns only a failure.
-std::unexpected<Failure> become_exporter(const std::string& address, const GlobalOptions& global) {
-  std::vector<std::string> words = {"objctl", "metrics", "--listen=" + address};
+std::unexpected<Failure> become_exporter(const MetricsOptions& options,
+                                         const GlobalOptions& global) {
+  std::vector<std::string> words = {"objctl", "metrics", "--listen=" + options.listen};
+  if (options.omits_holders) words.emplace_back("--no-holders");
   if (!global.socket.empty()) words.push_back("--socket=" + global.socket);
   if (global.timeout_ms) words.push_back("--timeout=" + std::to_string(*global.timeout_ms));
   if (global.json) words.emplace_back("--json");
@@ -42,7 +44,7 @@ std::unexpected<Failure> become_exporter(const std::string& address, const Globa
 
 }  // namespace
 
-Outcome<std::string> read_metrics(const GlobalOptions& global) {
+Outcome<std::string> read_metrics(const MetricsOptions& options, const GlobalOptions& global) {
   OBJCTL_TRY(const Session session, Session::open(global, Session::Access::kRead));
   OBJCTL_TRY(const Json status, status_report(session, 0));
   Json nodes;
@@ -50,13 +52,13 @@ Outcome<std::string> read_metrics(const GlobalOptions& global) {
   if (as_flag(field(status, "cluster", "directory_connected")).value_or(false)) {
     nodes = cluster_report(session, OBJ_STATUS_NODES, "metrics").value_or(Json());
   }
-  return metrics_page(status, nodes);
+  return metrics_page(status, nodes, options.omits_holders);
 }
 
 // A failure to ask is written too: the numbers of an objd that is gone must not stay.
 Outcome<int> run(const MetricsOptions& options, const GlobalOptions& global) {
-  if (!options.listen.empty()) return become_exporter(options.listen, global);
-  const Outcome<std::string> page = read_metrics(global);
+  if (!options.listen.empty()) return become_exporter(options, global);
+  const Outcome<std::string> page = read_metrics(options, global);
   const std::string text = page.has_value() ? *page : metrics_page_of_silence();
   const Interruption interruption;
   OBJCTL_TRY(OutputFile output, OutputFile::open(options.output.empty() ? "-" : options.output));

@@ -80,6 +80,7 @@ std::vector<Finding> examine(const MachineFacts& facts) {
     findings.push_back(check(facts));
   }
   std::ranges::move(check_secret(facts), std::back_inserter(findings));
+  std::ranges::move(check_cluster(facts), std::back_inserter(findings));
   return findings;
 }
 

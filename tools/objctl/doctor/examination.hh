@@ -60,5 +60,7 @@ Finding check_listen(const MachineFacts& facts);
 // Empty unless an objd runs that other machines can reach.
 std::vector<Finding> check_secret(const MachineFacts& facts);
 Finding check_directory(const MachineFacts& facts);
+// One finding for each trouble. Empty unless an objd of a cluster runs.
+std::vector<Finding> check_cluster(const MachineFacts& facts);
 
 }  // namespace objctl

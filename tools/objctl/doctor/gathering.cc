@@ -19,6 +19,7 @@
 #include "tools/objctl/term/address_text.hh"
 #include "tools/objctl/io/descriptor.hh"
 #include "tools/objctl/doctor/rdma_ports.hh"
+#include "tools/objctl/pages/cluster_pages.hh"
 #include "tools/objctl/doctor/tcp_attempt.hh"
 #include "tools/objctl/doctor/usable_memory.hh"
 
@@ -154,6 +155,23 @@ void gather_directories(const Json& directories, MachineFacts& facts) {
   if (!facts.directory_connected.value_or(false)) facts.directory = attempt_connect_all(addresses);
 }
 
+void gather_cluster(const Json& cluster, MachineFacts& facts) {
+  if (!field(cluster, "has_leader").is_boolean()) return;
+  const auto text = [](const Json& value) { return value.is_string() ? as_text(value) : ""; };
+  const auto count = [](const Json& value) { return as_count(value).value_or(0); };
+  facts.cluster = {
+      .leader = text(field(cluster, "leader", "address")),
+      .leader_trouble = text(field(cluster, "leader_trouble")),
+      .store_trouble = text(field(cluster, "store_trouble")),
+      .nodes_absent = count(field(cluster, "nodes_absent")),
+      .absent_nodes = absent_nodes_text(cluster),
+      .missing_objects = count(field(cluster, "missing_objects")),
+      .lost_objects = count(field(cluster, "lost_objects")),
+      .under_replicated_objects = count(field(cluster, "replicas", "under_replicated_objects")),
+      .repairs = count(field(cluster, "replicas", "repairs")),
+      .withheld_objects = count(field(cluster, "withheld_objects"))};
+}
+
 void gather_daemon(const Json& status, MachineFacts& facts) {
   const Json& arena = field(status, "arena");
   facts.arena_bytes = as_count(field(arena, "capacity_bytes")).value_or(0);
@@ -177,6 +195,7 @@ void gather_daemon(const Json& status, MachineFacts& facts) {
   facts.listen = attempt_connect(text("address"), kConnectMs);
   facts.is_guarded = as_flag(field(cluster, "address_guarded")).value_or(true);
   gather_directories(field(cluster, "directories"), facts);
+  gather_cluster(cluster, facts);
 }
 
 void gather_ways(const Json& nodes, MachineFacts& facts) {

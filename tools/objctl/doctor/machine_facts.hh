@@ -64,6 +64,20 @@ struct StorageFact {
   std::vector<SpillDirectoryFact> directories;
 };
 
+// What objd has heard of the whole cluster.
+struct ClusterFact {
+  std::string leader;          // its address; empty: objd reaches none
+  std::string leader_trouble;  // why not
+  std::string store_trouble;   // why the leader cannot store its decisions
+  uint64_t nodes_absent = 0;
+  std::string absent_nodes;  // their numbers
+  uint64_t missing_objects = 0;
+  uint64_t lost_objects = 0;
+  uint64_t under_replicated_objects = 0;
+  uint64_t repairs = 0;
+  uint64_t withheld_objects = 0;  // on this node
+};
+
 // Nothing, in an optional, means: this could not be found out.
 struct MachineFacts {
   // The daemon.
@@ -108,6 +122,8 @@ struct MachineFacts {
   std::string directories_missing;          // of several, those to which it is not, with commas
   std::string directory_trouble;            // why not, in its words; may be empty
   std::string secret_file;                  // of the running objd; may be empty
+
+  std::optional<ClusterFact> cluster;  // nothing: the running objd does not tell, or none runs
 };
 
 }  // namespace objctl

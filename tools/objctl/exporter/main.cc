@@ -25,14 +25,15 @@ namespace {
 // of a dead daemon in memory while the next daemon allocates its own.
 class Scraper {
  public:
-  explicit Scraper(const GlobalOptions& global) : global_(global) {}
+  Scraper(const MetricsOptions& options, const GlobalOptions& global)
+      : options_(options), global_(global) {}
 
   // Callers that arrive during a read share its result, so none waits for more than one timeout.
   std::string page() {
     const uint64_t asked_ns = obj::monotonic_ns();
     const std::lock_guard lock(mutex_);
     if (finished_ns_ > asked_ns) return page_;
-    const Outcome<std::string> read = read_metrics(global_);
+    const Outcome<std::string> read = read_metrics(options_, global_);
     if (!read.has_value() && was_up_) report(read.error(), global_);  // once for each outage
     was_up_ = read.has_value();
     page_ = was_up_ ? *read : metrics_page_of_silence();
@@ -41,6 +42,7 @@ class Scraper {
   }
 
  private:
+  const MetricsOptions& options_;
   const GlobalOptions& global_;
   std::mutex mutex_;  // guards the members below
   std::string page_;
@@ -63,12 +65,12 @@ Outcome<obj::UniqueFd> open_stop_signals() {
   return fd;
 }
 
-Outcome<void> export_metrics(const std::string& address, const GlobalOptions& global) {
+Outcome<void> export_metrics(const MetricsOptions& options, const GlobalOptions& global) {
   OBJCTL_TRY(const obj::UniqueFd stop, open_stop_signals());
-  OBJCTL_TRY(const ListenSockets listening, listen_on(address));
+  OBJCTL_TRY(const ListenSockets listening, listen_on(options.listen));
   const std::string url = "http://" + listening.address + "/metrics";
   (void)print(global.json ? json_line({{"url", url}}) : "serving " + url + "\n");
-  Scraper scraper(global);
+  Scraper scraper(options, global);
   serve_metrics(listening.sockets, stop.get(), [&scraper] { return scraper.page(); });
   return {};
 }
@@ -86,6 +88,6 @@ int main(int argc, char** argv) {
     complain("This program is a part of objctl. Run: objctl metrics --listen HOST:PORT\n");
     return kExitUsage;
   }
-  const Outcome<void> served = export_metrics(options->listen, invocation->global);
+  const Outcome<void> served = export_metrics(*options, invocation->global);
   return served.has_value() ? kExitOk : report(served.error(), invocation->global);
 }

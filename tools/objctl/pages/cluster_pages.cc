@@ -132,6 +132,32 @@ std::string downgrade_line(const Json& downgrades) {
                      last_downgrade_text(field(downgrades, "last")));
 }
 
+std::string leader_line(const Json& cluster) {
+  const auto has_leader = as_flag(field(cluster, "has_leader"));
+  if (!has_leader) return "";
+  if (!*has_leader)
+    return "          NO LEADER: " + as_text(field(cluster, "leader_trouble")) + "\n";
+  const Json& leader = field(cluster, "leader");
+  const Json& trouble = field(cluster, "store_trouble");
+  return fmt::format("          leader {}, epoch {} of store {}{}\n",
+                     as_text(field(leader, "address")), as_text(field(leader, "epoch")),
+                     as_text(field(leader, "store")),
+                     trouble.is_string() ? "; it CANNOT STORE: " + as_text(trouble) : "");
+}
+
+// Empty while there is nothing to say.
+std::string loss_lines(const Json& cluster) {
+  const auto line = [&cluster](const char* key, const char* one, const char* many,
+                               const std::string& rest) {
+    const uint64_t count = as_count(field(cluster, key)).value_or(0);
+    return count == 0 ? "" : fmt::format("          {} {}\n", counted(count, one, many), rest);
+  };
+  return line("nodes_absent", "node", "nodes", "ABSENT: " + absent_nodes_text(cluster)) +
+         line("missing_objects", "kept object", "kept objects", "MISSING, and not yet lost") +
+         line("lost_objects", "kept object", "kept objects",
+              "LOST: `objctl ls --cluster --lost` lists them");
+}
+
 // Empty while there is nothing to say.
 std::string replica_lines(const Json& cluster) {
   std::string text;
@@ -202,6 +228,14 @@ std::string withheld_lines(const Json& section) {
       withheld);
 }
 
+std::string absent_nodes_text(const Json& cluster) {
+  const std::vector<const Json*> nodes = elements(field(cluster, "absent_nodes"));
+  std::string text;
+  for (const Json* node : nodes) text += (text.empty() ? "" : ", ") + as_text(*node);
+  const uint64_t count = as_count(field(cluster, "nodes_absent")).value_or(0);
+  return count > nodes.size() ? fmt::format("{} and {} more", text, count - nodes.size()) : text;
+}
+
 std::string cluster_lines(const Json& status) {
   const Json& cluster = field(status, "cluster");
   if (!cluster.is_object()) return "";
@@ -209,13 +243,14 @@ std::string cluster_lines(const Json& status) {
       "CLUSTER   node {} at {}, transport {}\n"
       "{}"
       "          {}\n"
+      "{}"
       "          {} pulls of {} objects that are wanted, {} in {} reads under way\n{}",
       as_text(field(cluster, "node")), as_text(field(cluster, "address")),
       as_text(field(cluster, "transport")), downgrade_line(field(cluster, "downgrades")),
-      directory_text(cluster), count_cell(field(cluster, "pulls")),
+      directory_text(cluster), leader_line(cluster), count_cell(field(cluster, "pulls")),
       count_cell(field(cluster, "wanted_objects")), size_cell(field(cluster, "in_flight_bytes")),
       count_cell(field(cluster, "reads_in_flight")),
-      replica_lines(cluster) + withheld_lines(cluster));
+      loss_lines(cluster) + replica_lines(cluster) + withheld_lines(cluster));
 }
 
 std::string nodes_page(const Json& report) {
@@ -253,6 +288,9 @@ std::string where_page(const ObjectName& object, const Json& report) {
   std::string page = id_text(object.id);
   const Json& size = field(report, "data_bytes");
   if (!size.is_null()) page += "  " + size_cell(size);
+  if (const Json& state = field(report, "state"); state.is_string()) {
+    return page + "  " + as_text(state) + ": " + as_text(field(report, "note")) + "\n";
+  }
   if (copies.empty()) return page + "  on no node\n";
   const auto known = as_count(field(report, "copies_known"));
   page += "  " + (known && *known > copies.size()

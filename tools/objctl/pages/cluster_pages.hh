@@ -28,4 +28,7 @@ bool is_somewhere(const Json& report);
 // in since, else what objd observed of the sources.
 std::string transfers_page(const Json& now, const Json& before, double elapsed_s);
 
+// "7, 9 and 3 more". `cluster`: that part of the status report.
+std::string absent_nodes_text(const Json& cluster);
+
 }  // namespace objctl

@@ -19,6 +19,7 @@ constexpr const char* kExactRow = "{:<32}  {:>20}  {:<8}";
 constexpr const char* kLongRow = "{:<32}  {:>10}  {:>20}  {:>10}  {:<8}";
 constexpr const char* kNodeCells = "  {:>5}  {:>4}  {:>8}  {:<10}";
 constexpr const char* kCopiesCell = "  {:>6}";
+constexpr const char* kLastNodeCell = "  {:>10}";
 
 // The name is last, since it may be long. A row of a plain put ends before the options.
 std::string end_row(std::string row, const std::string& options, const std::string& name,
@@ -59,6 +60,7 @@ std::string state_text(uint32_t state) {
     case OBJ_STATE_SEALED: return "sealed";
     case OBJ_STATE_EVICTING: return "evicting";
     case OBJ_STATE_SPILLED: return "spilled";
+    case OBJ_STATE_LOST: return "lost";
     default: return std::to_string(state);
   }
 }
@@ -92,7 +94,9 @@ std::string listing_header(ListingColumns columns) {
   std::string row = columns.exact_sizes ? fmt::format(kExactRow, "ID", "BYTES", "STATE")
                                         : fmt::format(kShortRow, "ID", "SIZE", "STATE");
   if (columns.is_long) row = fmt::format(kLongRow, "ID", "SIZE", "BYTES", "METADATA", "STATE");
-  if (columns.is_cluster) {
+  if (columns.is_lost) {
+    row += fmt::format(kLastNodeCell, "LAST NODE");
+  } else if (columns.is_cluster) {
     row += fmt::format(kCopiesCell, "COPIES");
   } else if (columns.is_long) {
     row += fmt::format(kNodeCells, "VIEWS", "PINS", "CREATOR", "GENERATION");
@@ -109,7 +113,9 @@ std::string listing_row(const Listed& info, ListingColumns columns) {
                                         : fmt::format(kShortRow, id, size, state);
   if (columns.is_long)
     row = fmt::format(kLongRow, id, size, info.data_bytes, info.metadata_bytes, state);
-  if (columns.is_cluster) {
+  if (columns.is_lost) {
+    row += fmt::format(kLastNodeCell, info.last_node);
+  } else if (columns.is_cluster) {
     row += fmt::format(kCopiesCell, info.copies);
   } else if (columns.is_long) {
     const std::string creator = info.creator_pid == 0 ? "-" : std::to_string(info.creator_pid);
@@ -128,6 +134,7 @@ Json listing_fields(const Listed& info, ListingColumns columns) {
   } else {
     fields["generation"] = info.generation;
   }
+  if (columns.is_lost) fields["last_node"] = info.last_node;
   if (columns.is_long && !columns.is_cluster) {
     fields["views"] = info.views;
     fields["owner_pins"] = info.owner_pins;

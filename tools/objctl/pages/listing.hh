@@ -18,6 +18,7 @@ namespace objctl {
 struct Listed : obj_info {
   PutDetails put{};
   uint32_t copies = 1;
+  uint32_t last_node = 0;  // of a lost object
 };
 
 struct ListingFilter {
@@ -40,6 +41,7 @@ struct ListingColumns {
   bool ids_only = false;
   bool is_cluster = false;  // with the number of copies, and without what only a node knows
   size_t options_width = 0;
+  bool is_lost = false;  // with the node of the last copy in place of that number
 };
 
 // "creating", "sealed", "evicting"; the number for states that this version does not know.

@@ -74,7 +74,7 @@ constexpr std::array<FieldMetric, 2> kWaitingMetrics = {{
     {"gets", "objd_waiting_gets", "Gets that wait for objects."},
 }};
 
-constexpr std::array<FieldMetric, 22> kCounterMetrics = {{
+constexpr std::array<FieldMetric, 23> kCounterMetrics = {{
     {"puts", "objd_puts_total", "Small objects put in one message."},
     {"creates", "objd_creates_total", "Objects created to be filled in place."},
     {"seals", "objd_seals_total", "Created objects that were sealed."},
@@ -85,6 +85,8 @@ constexpr std::array<FieldMetric, 22> kCounterMetrics = {{
     {"deletes", "objd_deletes_total", "Deletes."},
     {"evicted_objects", "objd_evicted_objects_total", "Objects evicted."},
     {"evicted_bytes", "objd_evicted_bytes_total", "Memory of the objects evicted."},
+    {"dropped_objects", "objd_dropped_objects_total",
+     "Primary copies evicted without a record in storage, so that the object may be gone."},
     {"moved_objects", "objd_moved_objects_total", "Objects moved within the arena to join holes."},
     {"moved_bytes", "objd_moved_bytes_total", "Memory of the objects moved."},
     {"pin_scans", "objd_pin_scans_total", "Batches of victims for which all pins were read."},
@@ -169,6 +171,20 @@ constexpr std::array<FieldMetric, 13> kClusterMetrics = {{
      "What was asked of other nodes and has not come yet."},
     {"reads_in_flight", "objd_cluster_reads_in_flight", "Reads of other nodes that are under way."},
     {"pulled_bytes", "objd_cluster_pulled_bytes_total", "What came from other nodes."},
+}};
+
+// But for the first, the leader tells them to every node.
+constexpr std::array<FieldMetric, 6> kHealthMetrics = {{
+    {"has_leader", "objd_cluster_has_leader", "1 if this node reaches a leader, else 0."},
+    {"store_failing", "objd_cluster_store_failing",
+     "1 if the leader cannot store its decisions, else 0."},
+    {"nodes_absent", "objd_cluster_nodes_absent",
+     "Members that are silent. A node that has left or was forgotten is no member."},
+    {"missing_objects", "objd_cluster_missing_objects",
+     "Kept objects of the whole cluster that have no copy and are not yet lost."},
+    {"lost_objects", "objd_cluster_lost_objects",
+     "Kept objects of the whole cluster that are lost, and were not put again or deleted."},
+    {"losses", "objd_cluster_losses_total", "Kept objects of the whole cluster declared lost."},
 }};
 
 constexpr std::array<FieldMetric, 5> kDowngradeMetrics = {{

@@ -105,7 +105,7 @@ void add_get_latency(Exposition& page, const Json& status) {
   }
 }
 
-void add_traffic(Exposition& page, const Json& traffic) {
+void add_traffic(Exposition& page, const Json& traffic, bool omits_holders) {
   if (!traffic.is_object()) return;
   for (const auto& [key, name, help] : kTrafficMetrics) {
     page.begin(name, help);
@@ -113,6 +113,7 @@ void add_traffic(Exposition& page, const Json& traffic) {
       page.sample({{"transport", transport.key()}}, field(transport.value(), key));
     }
   }
+  if (omits_holders) return;
   page.begin(kReceivedFromMetric.name, kReceivedFromMetric.help);
   for (const auto& transport : traffic.items()) {
     for (const auto& holder : field(transport.value(), kReceivedFromMetric.key).items()) {
@@ -121,12 +122,15 @@ void add_traffic(Exposition& page, const Json& traffic) {
   }
 }
 
-void add_cluster(Exposition& page, const Json& cluster) {
+void add_cluster(Exposition& page, const Json& cluster, bool omits_holders) {
   if (!cluster.is_object()) return;
   add_one(page, "objd_cluster_info", "This node's number, and where others reach it.", 1,
           {{"node", label_of(field(cluster, "node"))},
            {"address", label_of(field(cluster, "address"))}});
   add_fields(page, cluster, kClusterMetrics);
+  add_fields(page, cluster, kHealthMetrics);
+  add_one(page, "objd_cluster_leader_epoch", "Grows with each change of leader.",
+          field(cluster, "leader", "epoch"));
   static constexpr std::array<FieldMetric, 2> kStates = {{
       {"connected", "objd_cluster_directories_connected", "1 if that directory is connected."},
       {"asked", "objd_cluster_directories_asked", "1 if it is the one that this node asks."},
@@ -135,7 +139,7 @@ void add_cluster(Exposition& page, const Json& cluster) {
   add_fields(page, field(cluster, "replicas"), kReplicaMetrics);
   add_fields(page, field(cluster, "downgrades"), kDowngradeMetrics);
   add_fields(page, field(cluster, "same_host"), kSameHostMetrics);
-  add_traffic(page, field(cluster, "traffic"));
+  add_traffic(page, field(cluster, "traffic"), omits_holders);
 }
 
 void add_nodes(Exposition& page, const Json& nodes) {
@@ -159,7 +163,7 @@ void add_storage(Exposition& page, const Json& storage) {
 
 }  // namespace
 
-std::string metrics_page(const Json& status, const Json& nodes) {
+std::string metrics_page(const Json& status, const Json& nodes, bool omits_holders) {
   Exposition page;
   add_up(page, true);
   add_one(page, "objd_build_info", "The version of objd.", 1,
@@ -174,7 +178,7 @@ std::string metrics_page(const Json& status, const Json& nodes) {
   add_fields(page, field(status, "scopes"), kScopeMetrics);
   add_get_latency(page, status);
   add_sessions(page, field(status, "sessions"));
-  add_cluster(page, field(status, "cluster"));
+  add_cluster(page, field(status, "cluster"), omits_holders);
   add_nodes(page, field(nodes, "nodes"));
   add_storage(page, field(status, "storage"));
   return page.text();

@@ -11,7 +11,8 @@
 namespace objctl {
 
 // `status`: the status report. `nodes`: that of OBJ_STATUS_NODES; null: there is none.
-std::string metrics_page(const Json& status, const Json& nodes);
+// `omits_holders`: without the metric that has a series for each other node.
+std::string metrics_page(const Json& status, const Json& nodes, bool omits_holders = false);
 
 // Of an objd that does not answer.
 std::string metrics_page_of_silence();

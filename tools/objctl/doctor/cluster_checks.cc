@@ -1,0 +1,71 @@
+// SPDX-License-Identifier: Apache-2.0
+// tools/objctl/doctor/cluster_checks.cc -- whether the cluster has a leader, and all its nodes and
+// objects.
+#include <fmt/format.h>
+
+#include "tools/objctl/doctor/examination.hh"
+#include "tools/objctl/term/size_text.hh"
+
+namespace objctl {
+namespace {
+
+std::string objects_text(uint64_t count, const char* kind = "") {
+  return fmt::format("{} {}{}", grouped(count), kind, count == 1 ? "object" : "objects");
+}
+
+Finding leader_finding(const ClusterFact& cluster) {
+  constexpr const char* kEffect = "deletes, scopes, and exclusive and replicated puts fail";
+  if (cluster.leader.empty()) {
+    return {"leader", Verdict::kProblem,
+            fmt::format("objd reaches no leader, so {}: {}", kEffect, cluster.leader_trouble),
+            "journalctl -u objdir -u objd -p warning   # on the directories' nodes"};
+  }
+  if (!cluster.store_trouble.empty()) {
+    return {"leader", Verdict::kProblem,
+            fmt::format("the leader at {} cannot store its decisions: {}", cluster.leader,
+                        cluster.store_trouble),
+            "journalctl -u objdir -u objd -p warning   # on the leader's node"};
+  }
+  return {"leader", Verdict::kOk, "the directory at " + cluster.leader + " leads", ""};
+}
+
+Finding absence_finding(const ClusterFact& cluster) {
+  std::string says = fmt::format(
+      fmt::runtime(cluster.nodes_absent == 1 ? "node {} is absent" : "nodes {} are absent"),
+      cluster.absent_nodes);
+  if (cluster.missing_objects > 0) {
+    says += ", with the last copy of " + objects_text(cluster.missing_objects, "kept ");
+  }
+  return {"nodes", Verdict::kWarning, says,
+          "objctl forget NODE   # if it is gone for good; else start its objd"};
+}
+
+}  // namespace
+
+std::vector<Finding> check_cluster(const MachineFacts& facts) {
+  if (!facts.cluster) return {};
+  const ClusterFact& cluster = *facts.cluster;
+  std::vector<Finding> findings{leader_finding(cluster)};
+  if (cluster.nodes_absent > 0) findings.push_back(absence_finding(cluster));
+  if (cluster.lost_objects > 0) {
+    findings.push_back({"losses", Verdict::kProblem,
+                        "the cluster has lost " + objects_text(cluster.lost_objects, "kept "),
+                        "objctl ls --cluster --lost   # then put them again, or delete them"});
+  }
+  if (cluster.under_replicated_objects > 0) {
+    findings.push_back(
+        {"replicas", Verdict::kWarning,
+         fmt::format("replicas of {} are missing, and objd is repairing {}",
+                     objects_text(cluster.under_replicated_objects), grouped(cluster.repairs)),
+         "objctl ls --cluster --under-replicated   # if they stay: add a node, or make room"});
+  }
+  if (cluster.withheld_objects > 0) {
+    findings.push_back({"withheld", Verdict::kWarning,
+                        "this node withholds " + objects_text(cluster.withheld_objects) +
+                            " that may have been deleted while it was away",
+                        "unconfirmed_objects = serve   # or drop, in objd.conf; then reload objd"});
+  }
+  return findings;
+}
+
+}  // namespace objctl
