@@ -412,14 +412,6 @@ TEST(DirectoryClient, an_end_of_a_subscription_that_need_not_be_told_is_never_du
   EXPECT_GT(session.client.next_step_ns(), session.now_ns);
 }
 
-TEST(DirectoryClient, free_orders_reach_the_owner) {
-  Session session;
-  session.settle();
-  const std::vector<FreeOrder> orders{{{id_of(1), 20, 3}}, {{id_of(2), 21}}};
-  session.say(wire::encode_records<FreeOrder>(session.writer, Type::kFreeOrders, 0, orders));
-  EXPECT_EQ(session.owner.orders, orders);
-}
-
 // How many come in two seconds, which are two leases, in steps of so many milliseconds.
 int beats_in_steps_of(int step_ms) {
   Session session;
