@@ -307,17 +307,18 @@ TEST(Cluster, directory_that_was_cut_off_never_says_unknown_of_what_is_held) {
   }
 }
 
-// As on a machine that was started again, and has both.
-TEST(Cluster, a_new_node_does_not_ask_the_directory_that_was_started_with_it) {
+// As on a machine that was started again, and has both. The leader is down.
+TEST(Cluster, a_new_node_does_not_ask_the_standby_that_was_started_with_it) {
   log::open(log::Level::kError, "/dev/null");
-  FakeCluster cluster(test_seed(), 3, kIds, 2);
+  FakeCluster cluster(test_seed(), 3, kIds, 3);
   cluster.nodes[2]->put(5);
   ASSERT_TRUE(cluster.run_until(20'000, [&] { return cluster.quiet(); }));
   cluster.run_ms(5000);
   cluster.kill_directory(0);
+  cluster.kill_directory(1);
   cluster.kill_node(1);
   cluster.run_ms(8000);
-  cluster.start_directory(0);
+  cluster.start_directory(1);
   cluster.start_node(1);
   cluster.run_ms(100);
   bool is_found = false;
@@ -326,7 +327,7 @@ TEST(Cluster, a_new_node_does_not_ask_the_directory_that_was_started_with_it) {
   };
   cluster.nodes[1]->lookup(5, cluster.now_ns + 1000 * kMs);
   EXPECT_TRUE(cluster.run_until(100, [&] { return is_found; }));
-  EXPECT_TRUE(cluster.run_until(20'000, [&] { return cluster.all_ask_the_first(); }));
+  EXPECT_TRUE(cluster.run_until(20'000, [&] { return cluster.nodes[1]->client.queried() == 1U; }));
 }
 
 // Such a directory keeps the latest connection of each node only.

@@ -633,12 +633,13 @@ TEST(DirectoryClient, a_slow_second_directory_does_not_keep_the_first_from_the_i
     const auto peer = static_cast<PeerId>(at - transport.dialled.begin() + 1);
     at->clear();
     client.on_peer_up(peer, true);
-    client.on_message(peer,
-                      wire::encode_registered(writer, {.started = peer,
-                                                       .applied_sequence = 0,
-                                                       .lease_ms = 1000,
-                                                       .status = wire::RegisterStatus::kAccepted,
-                                                       .inventory_needed = true}));
+    client.on_message(
+        peer, wire::encode_registered(writer, {.started = peer,
+                                               .applied_sequence = 0,
+                                               .lease_ms = 1000,
+                                               .status = wire::RegisterStatus::kAccepted,
+                                               .inventory_needed = true,
+                                               .epoch = {address == "first:1" ? 1U : 0U, 1}}));
     step();
     transport.take_sent();
     return peer;

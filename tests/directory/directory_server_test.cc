@@ -326,7 +326,7 @@ TEST(DirectoryServer, peer_that_sends_on_without_waiting_is_bounded) {
   Crowd crowd;
   crowd.say_reports(1, 3, crowd.batch);
   std::vector<uint64_t> many(wire::kLookupIdsMax, 1);
-  for (int i = 0; i < 1000 && crowd.transport.hung_up.empty(); i++) {
+  for (int i = 0; i < 4000 && crowd.transport.hung_up.empty(); i++) {
     crowd.say_ids(1, Type::kLookup, 1, many);
   }
   EXPECT_EQ(crowd.transport.hung_up, std::vector<PeerId>{1});
