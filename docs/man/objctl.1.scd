@@ -427,7 +427,8 @@ add new ones.
 	directory is the address that other nodes must use as their directory, and directory_embedded says
 	whether this objd runs it. directory_trouble is the reason why it is not connected, or null. Each of
 	directories has address, connected, asked (this node queries it) and trouble. tombstones is the
-	number of deletes in this node's journal. withheld_objects, in memory or storage, may have been deleted
+	number of deletes that this node's journal keeps for its storage, or the leader for absent nodes.
+	withheld_objects, in memory or storage, may have been deleted
 	while this node was away; see _unconfirmed_objects_ in *objd.conf*(5). unconfirmed_dropped counts those that
 	it has dropped on that setting's order. reports_refused counts
 	reports that the directory rejected.

@@ -89,7 +89,8 @@ the file, and the file overrides the default.
 	no other node has; see *unconfirmed_objects* in *objd.conf*(5). Default 604800, which is 7 days.
 
 *--tombstones-max* _N_
-	The maximum number of such deletes. Those of objects that no absent node was known to hold go first. Default 1000000.
+	The maximum number of such deletes. Beyond it, objdir gives up those of the node that has missed the most, with the
+	same result for that node. Default 1000000.
 
 *--nodes-max* _N_
 	The maximum number of live nodes, up to 880.
