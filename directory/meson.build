@@ -31,7 +31,6 @@ directory_lib = static_library('directory',
   'wire/decode.cc',
   'wire/message_writer.cc',
   'wire/records.cc',
-  'wire/replication_codec.cc',
   cpp_args: hot_args,
   dependencies: [base_dep, log_dep])
 directory_dep = declare_dependency(link_with: directory_lib, dependencies: [base_dep, log_dep])

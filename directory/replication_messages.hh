@@ -1,33 +1,38 @@
 // SPDX-License-Identifier: Apache-2.0
 // directory/replication_messages.hh -- what nodes and the directory's reconciler tell each other.
 //
-// See docs/internals/replicas.md. fields() lists a message's fields in their order on the wire.
+// See docs/internals/replicas.md, and base/fields.hh for the encoding.
 #pragma once
 
 #include <cstddef>
 #include <cstdint>
+#include <optional>
 #include <string>
 #include <tuple>
 #include <variant>
 
+#include "base/attributes.hh"
 #include "base/object_id.hh"
 #include "directory/location.hh"
+#include "directory/topic.hh"
 
 namespace obj::replication {
 
 using directory::NodeId;
 
 inline constexpr size_t kDomainBytesMax = 63;
-// A node that confirms a copy does not release it for this long, and a release order is void after
-// half of it. The other half allows for clocks that run at different rates.
-inline constexpr uint64_t kPromiseNs = 2'000'000'000;
+// A batch that has reached this size must be sent. No message takes 256 bytes.
+inline constexpr size_t kBatchBytes = directory::kTopicMessageBytesMax - 256;
+// A release order is void after this time, because the other copies may have gone meanwhile.
+inline constexpr uint64_t kReleaseValidNs = 1'000'000'000;
 
 // Why a node asks that an object be secured.
 enum class Purpose : uint8_t {
   kPut,
   kDrain,           // the node has a primary copy
   kDrainSecondary,  // a primary copy on another node is enough
-  kLast = kDrainSecondary,
+  kTakeBack,        // the drain has failed, so its heirs release their copies
+  kLast = kTakeBack,
 };
 
 enum class Action : uint8_t {
@@ -41,18 +46,51 @@ enum class Action : uint8_t {
 };
 
 // How a node ended an order.
-enum class Reply : uint8_t { kDone, kNoRoom, kFailed, kDamaged, kNotNow, kLast = kNotNow };
+enum class Reply : uint8_t {
+  kDone,
+  kNoRoom,
+  kFailed,
+  kDamaged,
+  kNotNow,
+  kOtherPut,
+  kLast = kOtherPut
+};
 
-// How the reconciler ended a request.
+// How the reconciler answers a request.
 enum class Verdict : uint8_t {
   kSecured,
+  kDamaged,   // its records cannot be read, and no node has it in memory
+  kOtherPut,  // the directory shows another put of the id, or the heirs have one
+  kUnknown,   // the directory has no record of the object
+  // The rest are shortages. They end a drain's request, but a put's stays open.
   kTooFewNodes,
+  kTooFewWithStorage,
   kNoRoom,
   kCopyFailed,
-  kDamaged,   // its records cannot be read, and no node has it in memory
-  kOtherPut,  // the directory shows another put of the id
-  kUnknown,   // the directory has no record of the object
-  kLast = kUnknown,
+  kRival,  // a node that the put needs has another put of the id
+  kLast = kRival,
+};
+
+inline bool is_shortage(Verdict verdict) { return verdict >= Verdict::kTooFewNodes; }
+
+// What a put must be like to stand in for another put of its id.
+struct Likeness {
+  ObjectId digest{};  // of data and metadata
+  // It must not be freed for a reason that the other put lacks.
+  ScopeId scope = kNoScope;
+  bool has_ttl = false;
+  bool is_cache = false;
+
+  static auto fields(auto& m) { return std::tie(m.digest, m.scope, m.has_ttl, m.is_cache); }
+};
+
+// How a copy must be held, beyond what its attributes say.
+struct Terms {
+  bool must_store = false;
+  bool must_keep = false;
+  std::optional<Likeness> likeness{};  // any put of the id that is like this counts
+
+  static auto fields(auto& m) { return std::tie(m.must_store, m.must_keep, m.likeness); }
 };
 
 // ---- from a node --------------------------------------------------------------------------------
@@ -66,22 +104,31 @@ struct NodeState {
   uint64_t droppable_bytes = 0;  // of only copies that a put would drop
   uint64_t storage_bytes = 0;    // that storage can still take
   uint64_t stamp_ns = 0;         // the node's monotonic clock
+  bool has_storage = false;
 
+  bool is_valid() const { return domain.size() <= kDomainBytesMax; }
   static auto fields(auto& m) {
     return std::tie(m.domain, m.is_draining, m.capacity_bytes, m.free_bytes, m.droppable_bytes,
-                    m.storage_bytes, m.stamp_ns);
+                    m.storage_bytes, m.stamp_ns, m.has_storage);
   }
   friend bool operator==(const NodeState&, const NodeState&) = default;
 };
 
-// Asks for an Answer once enough nodes that are not draining keep this put.
+// Asks for an Answer once enough nodes that are not draining keep this put. It replaces the node's
+// earlier request about the put, but those of a put and of a drain do not replace each other.
 struct Request {
   ObjectId id;
   uint32_t origin = 0;
   Purpose purpose = Purpose::kPut;
   bool is_withdrawn = false;
+  uint8_t replicas = 1;    // of this put, in case another one stands in for it
+  bool may_evict = false;  // a drain's heirs may drop objects that are not kept
+  Terms terms{};
 
-  static auto fields(auto& m) { return std::tie(m.id, m.origin, m.purpose, m.is_withdrawn); }
+  bool is_valid() const { return replicas <= kReplicasMax; }
+  static auto fields(auto& m) {
+    return std::tie(m.id, m.origin, m.purpose, m.is_withdrawn, m.replicas, m.may_evict, m.terms);
+  }
 };
 
 struct OrderEnded {
@@ -109,9 +156,10 @@ struct Order {
   Action action = Action::kCancel;
   bool may_drop = false;  // the pull may drop only copies that are not kept, as a put would
   uint64_t stamp_ns = 0;  // kRelease: a stamp that the node sent before the others confirmed
+  Terms terms{};
 
   static auto fields(auto& m) {
-    return std::tie(m.id, m.origin, m.number, m.action, m.may_drop, m.stamp_ns);
+    return std::tie(m.id, m.origin, m.number, m.action, m.may_drop, m.stamp_ns, m.terms);
   }
 };
 
@@ -120,12 +168,14 @@ struct Answer {
   uint32_t origin = 0;
   Purpose purpose = Purpose::kPut;
   Verdict verdict = Verdict::kSecured;
-  uint32_t wanted = 0;    // the put's number of replicas
-  uint32_t possible = 0;  // nodes that keep it, or could
-  NodeId node = 0;        // kCopyFailed: one that could not fetch it
+  uint32_t wanted = 0;     // the put's number of replicas
+  uint32_t possible = 0;   // nodes that keep it, or could
+  NodeId node = 0;         // kCopyFailed: one that could not fetch it. kRival: the rival
+  bool is_copied = false;  // an heir had no primary copy before
 
   static auto fields(auto& m) {
-    return std::tie(m.id, m.origin, m.purpose, m.verdict, m.wanted, m.possible, m.node);
+    return std::tie(m.id, m.origin, m.purpose, m.verdict, m.wanted, m.possible, m.node,
+                    m.is_copied);
   }
 };
 
@@ -138,8 +188,9 @@ struct HeirLost {
 struct Summary {
   uint64_t under_replicated = 0;  // objects, without puts in progress
   uint64_t repairs = 0;           // objects that are being repaired
+  bool is_partial = false;        // more objects may lack replicas than were counted
 
-  static auto fields(auto& m) { return std::tie(m.under_replicated, m.repairs); }
+  static auto fields(auto& m) { return std::tie(m.under_replicated, m.repairs, m.is_partial); }
   friend bool operator==(const Summary&, const Summary&) = default;
 };
 
@@ -148,6 +199,7 @@ struct MemberInfo {
   std::string domain;
   bool is_draining = false;
 
+  bool is_valid() const { return domain.size() <= kDomainBytesMax; }
   static auto fields(auto& m) { return std::tie(m.node, m.domain, m.is_draining); }
 };
 

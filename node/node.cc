@@ -348,12 +348,16 @@ void Node::run(const std::function<bool()>& may_drain) {
     if (loss_sockets_) loss_sockets_->reap();
   }
   end_connections();
+  if (cluster_) cluster_->objects().replication().stop();
   if (cluster_) drain_cluster();
-  if (storage_ && config_.spill.drain_to_disk) {
-    drain_storage(may_drain);
-  } else {
-    tell_losses();
-  }
+  const bool writes_all = config_.spill.drain_to_disk == SpillConfig::Drain::kAll;
+  // After a drain the other nodes have the kept objects.
+  const bool writes_kept = config_.spill.drain_to_disk == SpillConfig::Drain::kKept &&
+                           !(cluster_ && cluster_->objects().replication().drain_status().stage ==
+                                             DrainStatus::Stage::kDrained);
+  if (storage_ && (writes_all || writes_kept))
+    drain_storage(may_drain, writes_all ? Unsafe::kAll : Unsafe::kKept);
+  if (!storage_ || !writes_all) tell_losses();
   if (!cluster_) return;
   cluster_->objects().membership().say_goodbye(!storage_);
   turn_cluster(0);
@@ -368,14 +372,18 @@ void Node::end_connections() {
   loss_sockets_.reset();
 }
 
-void Node::drain_storage(const std::function<bool()>& may_drain) {
+void Node::drain_storage(const std::function<bool()>& may_drain, Unsafe which) {
+  if (which == Unsafe::kKept && storage_->storage().count_unsafe(which) == 0) return;
   constexpr uint64_t kPatienceNs = 600'000'000'000;
   bool is_cut_short = false;
-  const uint64_t left = storage_->drain(monotonic_ns() + kPatienceNs, [&] {
-    is_cut_short = !may_drain();
-    if (cluster_) turn_cluster(0);  // else the directory would take this node for dead
-    return !is_cut_short;
-  });
+  const uint64_t left = storage_->drain(
+      monotonic_ns() + kPatienceNs,
+      [&] {
+        is_cut_short = !may_drain();
+        if (cluster_) turn_cluster(0);  // else the directory would take this node for dead
+        return !is_cut_short;
+      },
+      which);
   // What lies on storage that nodes share can be had without us, by those who know of it.
   if (cluster_) turn_cluster_until([this] { return cluster_->objects().directory().caught_up(); });
   if (left == 0) return log::info("drained");
@@ -412,10 +420,12 @@ Node::Unstored Node::held_by_memory_alone() const {
 void Node::tell_losses() const {
   const auto [lost, kept] = held_by_memory_alone();
   if (kept > 0) {
-    log::error("kept_objects_lost",
-               {{"objects", kept},
-                {"note", "this node's copies of these kept objects end with this process"},
-                {"mend", "before a stop, run `objctl drain`, or set drain_to_disk = true"}});
+    log::error(
+        "kept_objects_lost",
+        {{"objects", kept},
+         {"note", "this node's copies of these kept objects end with this process"},
+         {"mend",
+          "before a stop, run `objctl drain`, or set a spill_directory and drain_to_disk = kept"}});
   }
   if (lost.objects == 0) return;
   log::warn("objects_left_in_memory",
@@ -582,7 +592,12 @@ void Node::on_line_list(SessionId session, const ListQuery& query) {
   const ListingSources sources{core_.store(), core_.service(),
                                storage_ ? &storage_->storage().spilled() : nullptr,
                                cluster_ ? &cluster_->objects() : nullptr};
-  report_listing(sources, query, monotonic_ns(), [this, session](const ListPage& page) {
+  const bool reads_extensions =
+      (sessions_.find(session)->peer().features & session::kFeatureDurablePuts) != 0;
+  report_listing(sources, query, monotonic_ns(), [this, session, reads_extensions](ListPage page) {
+    for (ListedObject& object : page.objects) {
+      if (!reads_extensions) object.attributes = without_extensions(object.attributes);
+    }
     ByteWriter out;
     write_page(page, out);
     answer_status(session, {reinterpret_cast<const char*>(out.bytes().data()), out.size()});

@@ -64,7 +64,7 @@ class Node : private HelloHandler, private LineEvents {
   std::expected<void, std::string> start_cluster();
   void end_connections();
   void give_back_memory();
-  void drain_storage(const std::function<bool()>& may_drain);
+  void drain_storage(const std::function<bool()>& may_drain, Unsafe which);
   struct Unstored {
     Holding all;
     uint64_t kept_objects;

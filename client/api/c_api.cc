@@ -192,9 +192,19 @@ int obj_forget_node(obj_client* client, uint32_t node) {
 }
 
 int obj_drain_start(obj_client* client) {
-  if (client == nullptr) return null_argument("obj_drain_start");
+  return client == nullptr ? null_argument("obj_drain_start") : obj_drain_start_with(client, 0);
+}
+
+int obj_drain_start_with(obj_client* client, uint32_t flags) {
+  using obj::session::DrainAction;
+  if (client == nullptr) return null_argument("obj_drain_start_with");
+  if ((flags & ~OBJ_DRAIN_EVICT) != 0) {
+    return fail(OBJ_EINVAL, "obj_drain_start_with: unknown flags 0x%x", flags & ~OBJ_DRAIN_EVICT);
+  }
   return with(client, [&](Client& session) {
-    return obj::client::drain(session, obj::session::DrainAction::kStart, 0);
+    if (flags == 0) return obj::client::drain(session, DrainAction::kStart, 0);
+    const auto status = session.require(obj::session::kFeatureEvictingDrain, "a drain that evicts");
+    return status != OBJ_OK ? status : obj::client::drain(session, DrainAction::kStartEvicting, 0);
   });
 }
 

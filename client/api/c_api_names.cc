@@ -49,7 +49,8 @@ void fill_entry(const ListedObject& object, Version now, obj_entry& entry) {
   entry.info.generation = object.generation;
   entry.flags = (attributes.is_kept() ? OBJ_PUT_KEEP : 0) |
                 (attributes.is_cache() ? OBJ_PUT_CACHE : 0) |
-                (attributes->is_exclusive ? OBJ_PUT_EXCLUSIVE : 0);
+                (attributes->is_exclusive ? OBJ_PUT_EXCLUSIVE : 0) |
+                (attributes.is_durable() ? OBJ_PUT_DURABLE : 0);
   entry.replicas = attributes->replicas;
   entry.copies = object.copies;
   entry.last_node = object.last_node;

@@ -70,7 +70,7 @@ template <class Call>
 int with_options(obj_client* client, NewObject object, const obj_id* id,
                  const obj_put_options* options, Call&& call) {
   return with(client, [&](Client& session) -> int {
-    const auto encoded = encode_options(options, id);
+    const auto encoded = encode_options(session, options, id);
     if (!encoded) return encoded.error();
     object.id = encoded->id;
     object.options = &*encoded;

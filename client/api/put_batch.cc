@@ -58,7 +58,7 @@ Status PutBatch::add(const Client& client, size_t entry) {
   const Status fits = check_new_object(client, *data_bytes, given.metadata_bytes);
   if (fits != OBJ_OK) return fits;
   Put put{};
-  if (const Status status = add_options(given, put); status != OBJ_OK) return status;
+  if (const Status status = add_options(client, given, put); status != OBJ_OK) return status;
   put.entry = entry;
   put.data_bytes = *data_bytes;
   puts_.push_back(put);
@@ -66,7 +66,7 @@ Status PutBatch::add(const Client& client, size_t entry) {
 }
 
 // Entries in a row that share their options share the encoding too, unless it has a name.
-Status PutBatch::add_options(const obj_put_entry& given, Put& put) {
+Status PutBatch::add_options(const Client& client, const obj_put_entry& given, Put& put) {
   if (!puts_.empty() && given.id != nullptr &&
       given.options == entries_[puts_.back().entry].options &&
       (given.options == nullptr || given.options->name == nullptr)) {
@@ -74,7 +74,7 @@ Status PutBatch::add_options(const obj_put_entry& given, Put& put) {
     put.id = std::bit_cast<ObjectId>(*given.id);
     return OBJ_OK;
   }
-  const auto encoded = encode_options(given.options, given.id);
+  const auto encoded = encode_options(client, given.options, given.id);
   if (!encoded) return encoded.error();
   const std::span<const std::byte> block = encoded->block.bytes();
   put.id = encoded->id;

@@ -44,7 +44,7 @@ class PutBatch final : public Batch {
   };
 
   Status add(const Client& client, size_t entry);
-  Status add_options(const obj_put_entry& given, Put& put);
+  Status add_options(const Client& client, const obj_put_entry& given, Put& put);
   void set_duplicates_aside();
 
   const std::span<const obj_put_entry> entries_;

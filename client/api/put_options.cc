@@ -12,7 +12,9 @@
 
 #include "base/attributes.hh"
 #include "base/scope_name.hh"
+#include "client/api/client.hh"
 #include "client/options_struct.hh"
+#include "client/session/hello.hh"
 #include "client/session/layout.hh"
 
 namespace obj::client {
@@ -25,7 +27,8 @@ static_assert(kAttributesBytesMax + kScopeNameBytesMax <= session::kOptionsBlock
 constexpr size_t kFirstPutOptionsBytes = offsetof(obj_put_options, scope) + sizeof(const char*);
 
 Status check_lifetime(const obj_put_options& options) {
-  constexpr uint32_t kKnownFlags = OBJ_PUT_KEEP | OBJ_PUT_CACHE | OBJ_PUT_EXCLUSIVE;
+  constexpr uint32_t kKnownFlags =
+      OBJ_PUT_KEEP | OBJ_PUT_CACHE | OBJ_PUT_EXCLUSIVE | OBJ_PUT_DURABLE;
   if ((options.flags & ~kKnownFlags) != 0) {
     return fail(OBJ_EINVAL, "put options: unknown flags 0x%x", options.flags & ~kKnownFlags);
   }
@@ -38,6 +41,9 @@ Status check_lifetime(const obj_put_options& options) {
   }
   if (is_cache && options.replicas > 1) {
     return fail(OBJ_EINVAL, "put options: replicas imply keep, which excludes cache: choose one");
+  }
+  if (is_cache && (options.flags & OBJ_PUT_DURABLE) != 0) {
+    return fail(OBJ_EINVAL, "put options: durable implies keep, which excludes cache: choose one");
   }
   if (options.replicas > kReplicasMax) {
     return fail(OBJ_EINVAL, "put options: %u replicas are more than the limit of %u",
@@ -85,7 +91,8 @@ OrStatus<std::string_view> scope_of_put(const char* given) {
 AttributesRef attributes_of_put(const obj_put_options& options, std::string_view scope) {
   Attributes attributes;
   attributes.replicas = static_cast<uint8_t>(std::max(options.replicas, 1u));
-  if ((options.flags & OBJ_PUT_KEEP) != 0 || options.replicas > 1) {
+  attributes.is_durable = (options.flags & OBJ_PUT_DURABLE) != 0;
+  if ((options.flags & OBJ_PUT_KEEP) != 0 || options.replicas > 1 || attributes.is_durable) {
     attributes.retention = Retention::kKeep;
   }
   if ((options.flags & OBJ_PUT_CACHE) != 0) attributes.retention = Retention::kCache;
@@ -98,13 +105,18 @@ AttributesRef attributes_of_put(const obj_put_options& options, std::string_view
 
 }  // namespace
 
-OrStatus<EncodedOptions> encode_options(const obj_put_options* options, const obj_id* given_id) {
+OrStatus<EncodedOptions> encode_options(const Client& client, const obj_put_options* options,
+                                        const obj_id* given_id) {
   const obj_put_options defaults = OBJ_PUT_OPTIONS_INIT;
   const auto known = known_part(options != nullptr ? *options : defaults, defaults,
                                 kFirstPutOptionsBytes, "put options", "OBJ_PUT_OPTIONS_INIT");
   if (!known) return std::unexpected(known.error());
   if (const Status status = check_lifetime(*known); status != OBJ_OK)
     return std::unexpected(status);
+  if ((known->flags & OBJ_PUT_DURABLE) != 0) {
+    const Status status = client.require(session::kFeatureDurablePuts, "a durable put");
+    if (status != OBJ_OK) return std::unexpected(status);
+  }
   const auto id = id_of_put(known->name, given_id);
   if (!id) return std::unexpected(id.error());
   const auto scope = scope_of_put(known->scope);

@@ -12,13 +12,16 @@
 
 namespace obj::client {
 
+class Client;
+
 struct EncodedOptions {
   ObjectId id;
   ByteWriter block{};  // what goes into the options block; empty for a plain put
   uint16_t attributes_bytes = 0;
 };
 
-// Both may be null; without `given_id` the id is that of the name. OBJ_EINVAL.
-OrStatus<EncodedOptions> encode_options(const obj_put_options* options, const obj_id* given_id);
+// Both may be null; without `given_id` the id is that of the name. OBJ_EINVAL, OBJ_EREFUSED.
+OrStatus<EncodedOptions> encode_options(const Client& client, const obj_put_options* options,
+                                        const obj_id* given_id);
 
 }  // namespace obj::client

@@ -26,8 +26,10 @@ inline constexpr uint16_t kHelloReadOnly = 1;  // Hello::flags
 // The other bits of Hello::flags are the features of libobj, and Welcome::features has those of
 // objd. Each side ignores the bits that it does not know. Release 0.1 has none.
 inline constexpr uint16_t kFeatureUnsupported = 2;  // an unknown request does not end the session
-inline constexpr uint16_t kFeatureDurablePuts = 4;
-inline constexpr uint16_t kFeatures = kFeatureUnsupported | kFeatureDurablePuts;
+inline constexpr uint16_t kFeatureDurablePuts = 4;  // and all other extensions of attributes
+inline constexpr uint16_t kFeatureEvictingDrain = 8;
+inline constexpr uint16_t kFeatures =
+    kFeatureUnsupported | kFeatureDurablePuts | kFeatureEvictingDrain;
 inline constexpr uint32_t kNameBytes = 32;
 
 struct Hello {

@@ -2,6 +2,7 @@
 #include "directory/server/reconciler.hh"
 
 #include <algorithm>
+#include <iterator>
 #include <utility>
 #include <variant>
 
@@ -18,8 +19,12 @@ constexpr uint64_t kRecheckNs = 100'000'000;
 constexpr uint64_t kRecheckNsEach = 20'000;
 // A node's report follows its message within this time, unless the copy has gone again.
 constexpr uint64_t kReportNs = 10'000'000'000;
+// It usually follows within this time. The reconciler hears of reports only for managed objects.
+constexpr uint64_t kReportSoonNs = 5'000'000;
 // A background job leaves a node alone for this long after a refusal.
 constexpr uint64_t kRefusalNs = 10'000'000'000;
+// An heir that cannot release its copy in this time, for example a pinned record, keeps it.
+constexpr uint64_t kTakeBackNs = 5'000'000'000;
 constexpr uint64_t kSummaryEveryNs = 250'000'000;
 
 }  // namespace
@@ -34,18 +39,16 @@ void Reconciler::take(NodeId from, const NodeState& state) {
   Member& member = members_[from];
   member.state = state;
   if (!state.is_draining) member.heirs.clear();
-  if (!std::exchange(member.is_connected, true)) host_.send(from, told_);
+  if (!std::exchange(member.is_connected, true)) untold_.push_back(from);
 }
 
 void Reconciler::take(NodeId from, const Request& request) {
   Job& job = job_of(request.id);
   std::erase_if(job.waiters, [&](const Waiter& waiter) {
-    return waiter.node == from && waiter.purpose == request.purpose;
+    return waiter.node == from && waiter.is_put() == (request.purpose == Purpose::kPut) &&
+           waiter.request.origin == request.origin;
   });
-  if (!request.is_withdrawn) {
-    job.waiters.push_back({from, request.origin, request.purpose});
-    job.has_new_waiter = true;
-  }
+  if (!request.is_withdrawn) job.waiters.push_back({from, request, ++last_number_});
   make_ready(job);
 }
 
@@ -96,12 +99,34 @@ void Reconciler::on_node_down(NodeId node) {
   }
 }
 
+void Reconciler::on_node_removed(NodeId node) {
+  on_node_down(node);
+  members_.erase(node);
+}
+
+void Reconciler::on_all_nodes_down() {
+  for (auto& [id, job] : jobs_) {
+    job.waiters.clear();
+    job.orders.clear();
+    job.refusals.clear();
+    make_ready(job);
+  }
+  members_.clear();
+}
+
 void Reconciler::on_copies_changed(const ObjectId& id, NodeId departed) {
   Job& job = job_of(id);
   if (departed != kNoNode && !host_.is_alive(departed) && !has(job.absent, departed)) {
     job.absent.push_back(departed);
   }
   make_ready(job);
+}
+
+void Reconciler::on_deleted(const ObjectId& id) {
+  const auto found = jobs_.find(id);
+  if (found == jobs_.end()) return;
+  found->second.absent.clear();
+  make_ready(found->second);
 }
 
 // ---- queues -------------------------------------------------------------------------------------
@@ -132,8 +157,10 @@ void Reconciler::step(uint64_t now_ns) {
 uint64_t Reconciler::next_step_ns() const {
   if (!ready_.empty() || (!backlog_.empty() && has_background_room())) return 0;
   return std::min({waiting_.empty() ? kForeverNs : waiting_.front().at_ns,
+                   reporting_.empty() ? kForeverNs : reporting_.front().at_ns,
                    parked_.empty() ? kForeverNs : parked_.front().at_ns,
-                   summary_ == told_ ? kForeverNs : tell_at_ns_});
+                   summary_ == told_ ? kForeverNs : tell_at_ns_,
+                   untold_.empty() ? kForeverNs : now_ns_ + kRecheckNs});
 }
 
 bool Reconciler::run_next() {
@@ -146,6 +173,8 @@ bool Reconciler::run_next() {
     run(pop(ready_), kReady);
   } else if (!waiting_.empty() && waiting_.front().at_ns <= now_ns_) {
     run(pop(waiting_).id, kWaiting);
+  } else if (!reporting_.empty() && reporting_.front().at_ns <= now_ns_) {
+    run(pop(reporting_).id, kReporting);
   } else if (!backlog_.empty() && has_background_room()) {
     run(pop(backlog_), kBacklog);
   } else if (!parked_.empty() && parked_.front().at_ns <= now_ns_) {
@@ -166,31 +195,47 @@ void Reconciler::run(const ObjectId& id, Queue from) {
 void Reconciler::reconcile(Job& job) {
   const std::optional<PutView> put = host_.describe(job.id);
   forget_outdated(job, put);
-  answer_strangers(job, put.has_value());
-  if (put) answer_secondaries(job, *put);
-  const bool is_replicated = put && put->replicas > 1;
-  const bool is_short = is_replicated && put->primaries.size() < put->replicas;
-  const bool has_surplus = is_replicated && put->primaries.size() > put->replicas;
+  answer_strangers(job, put);
+  if (!put) {
+    job.short_since_ns = kForeverNs;
+    if (!host_.is_leading()) job.absent.clear();  // it would never learn that they are lost
+    account(job, !job.absent.empty());
+    return schedule(job, false);
+  }
+  answer_secondaries(job, *put);
+  const bool is_short = put->is_managed() && replicas_of(*put).size() < put->replicas;
+  const bool has_surplus = !is_short && put->primaries.size() > put->replicas;
   job.short_since_ns = is_short ? std::min(job.short_since_ns, now_ns_) : kForeverNs;
   if (!has_surplus) job.surplus = kNoNode;
 
-  if (put && std::ranges::count(job.waiters, put->origin, &Waiter::origin) > 0) {
-    secure(job, *put);
-  } else if (is_short) {
-    repair(job, *put);
-  } else if (has_surplus) {
-    trim(job, *put);
+  // The newest goes first, because a put may wait for ever and a drain does not.
+  const auto waiter = std::find_if(job.waiters.rbegin(), job.waiters.rend(),
+                                   [&](const Waiter& each) { return can_serve(each, *put); });
+  if (waiter == job.waiters.rend()) {
+    job.served = 0;
+    job.terms = {.must_store = put->is_durable};
+    if (is_short) {
+      repair(job, *put);
+    } else if (has_surplus && put->is_managed()) {
+      trim(job, *put);
+    } else {
+      drop_orders(job);
+    }
+  } else if (waiter->is_take_back()) {
+    take_back(job, *put, Waiter(*waiter));
   } else {
-    drop_orders(job);
+    secure(job, *put, Waiter(*waiter));
   }
   account(job, is_short);
-  schedule(job, is_short || has_surplus);
+  schedule(job, put->is_managed() && (is_short || has_surplus || put->has_uncounted));
 }
 
 void Reconciler::forget_outdated(Job& job, const std::optional<PutView>& put) {
   if (!put || put->origin != job.origin) {
     drop_orders(job);
     job.refusals.clear();
+    job.heirs.clear();
+    job.served = 0;
     job.origin = put ? put->origin : 0;
   }
   // A holder that is back has reported its copy once the directory is not rebuilding.
@@ -199,12 +244,11 @@ void Reconciler::forget_outdated(Job& job, const std::optional<PutView>& put) {
   });
   // The drain was cancelled.
   std::erase_if(job.waiters, [&](const Waiter& waiter) {
-    return waiter.purpose != Purpose::kPut && takes_copies(waiter.node);
+    return !waiter.is_put() && !waiter.is_take_back() && takes_copies(waiter.node);
   });
   drop_orders(job, [&](const SentOrder& order) {
-    const bool is_unreported =
-        order.is_done() && now_ns_ > order.done_ns + kReportNs &&
-        (order.action == Action::kRelease || !has(put->primaries, order.node));
+    const bool is_unreported = order.is_done() && now_ns_ > order.done_ns + kReportNs &&
+                               (order.action == Action::kRelease || !is_confirmed(order, *put));
     return is_unreported || !takes_copies(order.node);
   });
   if (!job.waiters.empty()) return;
@@ -217,7 +261,7 @@ void Reconciler::account(Job& job, bool is_short) {
     total -= std::exchange(share, value);
     total += value;
   };
-  const bool is_put = std::ranges::count(job.waiters, Purpose::kPut, &Waiter::purpose) > 0;
+  const bool is_put = std::ranges::any_of(job.waiters, &Waiter::is_put);
   const bool is_background = job.waiters.empty() && !job.orders.empty();
   uint64_t bytes = 0;
   for (const SentOrder& order : job.orders) bytes += order.promised_bytes;
@@ -230,6 +274,12 @@ void Reconciler::account(Job& job, bool is_short) {
 void Reconciler::schedule(Job& job, bool has_wrong_count) {
   if (!job.waiters.empty() || !job.orders.empty()) {
     if (enter(job, kWaiting)) waiting_.push_back({job.id, now_ns_ + kRecheckNs});
+    const bool is_recent =
+        !job.orders.empty() && std::ranges::all_of(job.orders, [&](const SentOrder& order) {
+          return order.is_done() && now_ns_ < order.done_ns + kRecheckNs;
+        });
+    if (is_recent && enter(job, kReporting))
+      reporting_.push_back({job.id, now_ns_ + kReportSoonNs});
   } else if (!has_wrong_count && job.absent.empty()) {
     jobs_.erase(ObjectId(job.id));
   } else if ((job.queues & kBacklog) == 0 && enter(job, kParked)) {
@@ -239,32 +289,59 @@ void Reconciler::schedule(Job& job, bool has_wrong_count) {
 
 // ---- requests -----------------------------------------------------------------------------------
 
+void Reconciler::tell(const Waiter& waiter, Answer answer) {
+  answer.id = waiter.request.id;
+  answer.origin = waiter.request.origin;
+  answer.purpose = waiter.request.purpose;
+  host_.send(waiter.node, answer);
+}
+
 template <class Matches>
-void Reconciler::answer(Job& job, Answer answer, Matches matches) {
-  answer.id = job.id;
+void Reconciler::answer(Job& job, const Answer& answer, Matches matches) {
   std::erase_if(job.waiters, [&](const Waiter& waiter) {
     if (!matches(waiter)) return false;
-    answer.origin = waiter.origin;
-    answer.purpose = waiter.purpose;
-    host_.send(waiter.node, answer);
+    tell(waiter, answer);
     return true;
   });
 }
 
-bool Reconciler::has_been_blocked(Job& job, uint64_t patience_ns) {
-  if (host_.is_rebuilding() || job.blocked_since_ns == kForeverNs) job.blocked_since_ns = now_ns_;
-  return now_ns_ >= job.blocked_since_ns + patience_ns;
+// Answers the waiter that is being served.
+void Reconciler::finish(Job& job, const Answer& answer) {
+  this->answer(job, answer, [&](const Waiter& waiter) { return waiter.number == job.served; });
+  drop_orders(job);
+  if (!job.waiters.empty()) make_ready(job);
 }
 
-// A request can overtake the report of its put, so it waits before it fails. While the shown put
-// has waiters of its own, they go first.
-void Reconciler::answer_strangers(Job& job, bool is_known) {
-  if (job.has_new_waiter) job.blocked_since_ns = kForeverNs;
-  if (is_known && std::ranges::count(job.waiters, job.origin, &Waiter::origin) > 0) return;
-  job.has_new_waiter = false;
-  if (job.waiters.empty() || !has_been_blocked(job, is_known ? kPatienceNs : kReportNs)) return;
-  answer(job, {.id = job.id, .verdict = is_known ? Verdict::kOtherPut : Verdict::kUnknown},
-         [](const Waiter&) { return true; });
+bool Reconciler::is_confirmed(const SentOrder& order, const PutView& put) {
+  return order.is_done() && (has(put.primaries, order.node) || has(put.rivals, order.node));
+}
+
+bool Reconciler::can_serve(const Waiter& waiter, const PutView& put) {
+  return waiter.request.origin == put.origin || waiter.request.terms.likeness.has_value();
+}
+
+// A stranger asks about a put that the directory does not show. Its request can overtake its
+// report, so it waits before it fails. It also waits for a shown put that may yet fail.
+void Reconciler::answer_strangers(Job& job, const std::optional<PutView>& put) {
+  if (job.waiters.empty()) return;
+  const auto is_stranger = [&](const Waiter& waiter) { return !put || !can_serve(waiter, *put); };
+  const bool may_yet_show = host_.is_rebuilding() || (!put && host_.has_any_put(job.id));
+  bool is_undecided = false;
+  for (Waiter& waiter : job.waiters) {
+    const bool starts_anew = !waiter.is_take_back() && (!is_stranger(waiter) || may_yet_show);
+    if (starts_anew || waiter.since_ns == kForeverNs) waiter.since_ns = now_ns_;
+    is_undecided |= waiter.is_put() && !is_stranger(waiter);
+  }
+  answer(job, {.id = job.id},
+         [&](const Waiter& waiter) { return waiter.is_take_back() && is_stranger(waiter); });
+  if (host_.is_rebuilding()) return;
+  answer(job, {.id = job.id, .verdict = put ? Verdict::kOtherPut : Verdict::kUnknown},
+         [&](const Waiter& waiter) {
+           if (!put) return now_ns_ >= waiter.since_ns + kReportNs;
+           if (!is_stranger(waiter) || waiter.request.purpose == Purpose::kDrain)
+             return is_stranger(waiter);
+           return !is_undecided && now_ns_ >= waiter.since_ns + kPatienceNs;
+         });
 }
 
 void Reconciler::answer_secondaries(Job& job, const PutView& put) {
@@ -273,7 +350,7 @@ void Reconciler::answer_secondaries(Job& job, const PutView& put) {
       std::ranges::find_if(put.primaries, [&](NodeId node) { return takes_copies(node); });
   if (holder == put.primaries.end()) return;
   answer(job, {.id = job.id}, [&](const Waiter& waiter) {
-    if (waiter.purpose != Purpose::kDrainSecondary) return false;
+    if (waiter.request.purpose != Purpose::kDrainSecondary) return false;
     members_[waiter.node].heirs.insert(*holder);
     return true;
   });
@@ -281,44 +358,48 @@ void Reconciler::answer_secondaries(Job& job, const PutView& put) {
 
 // Only a node's own confirmation counts. The table may show a copy that is being released, or whose
 // node has just begun to drain.
-void Reconciler::secure(Job& job, const PutView& put) {
-  const auto is_for_put = [&](const Waiter& waiter) { return waiter.origin == put.origin; };
-  const bool is_put = std::ranges::any_of(job.waiters, [&](const Waiter& waiter) {
-    return is_for_put(waiter) && waiter.purpose == Purpose::kPut;
-  });
-  const Action action = is_put ? Action::kKeepForPut : Action::kKeepForDrain;
-  if (std::exchange(job.has_new_waiter, false)) renew_orders(job, action);
-  if (std::ranges::count(job.refusals, Reply::kDamaged, &Refusal::reply) > 0) {
-    answer(job, {.id = job.id, .verdict = Verdict::kDamaged}, is_for_put);
-    return drop_orders(job);
+void Reconciler::secure(Job& job, const PutView& put, const Waiter& waiter) {
+  const Request& request = waiter.request;
+  const Action action = waiter.is_put() ? Action::kKeepForPut : Action::kKeepForDrain;
+  if (std::exchange(job.served, waiter.number) != waiter.number) {
+    job.terms = request.terms;
+    job.terms.must_store |= put.is_durable;
+    renew_orders(job, action);
   }
-  const size_t takers = count_takers(members_);
-  const bool needs_all = is_put || host_.is_rebuilding();
-  const size_t wanted = needs_all ? put.replicas : std::clamp<size_t>(takers, 1, put.replicas);
-  if (takers >= wanted) place(job, put, ordered_nodes(job), wanted, action);
-  if (job.orders.size() < wanted) return fail_when_hopeless(job, put, wanted, is_put);
+  if (refuser(job, Reply::kDamaged) != kNoNode) {
+    return finish(job, {.id = job.id, .verdict = Verdict::kDamaged});
+  }
+  const auto stores = [&](const SentOrder& order) { return has_storage(order.node); };
+  if (job.terms.must_store && std::ranges::none_of(job.orders, stores)) drop_orders(job);
+
+  const uint32_t replicas = std::max<uint32_t>(put.replicas, request.replicas);
+  const size_t takers = count_takers(members_, put.is_durable);
+  const bool needs_all = waiter.is_put() || host_.is_rebuilding();
+  const size_t wanted = needs_all ? replicas : std::clamp<size_t>(takers, 1, replicas);
+  Wish wish = wish_for(job, put);
+  wish.may_drop = waiter.is_put() || request.may_evict;
+  // A copy of the shown put is of no use once that has turned out to differ.
+  wish.may_copy = request.origin == put.origin || refuser(job, Reply::kOtherPut) == kNoNode;
+  if (takers >= wanted) place(job, wish, wanted, action);
+  if (job.orders.size() < wanted) return tell_shortage(job, wish, waiter, wanted);
   job.blocked_since_ns = kForeverNs;
 
-  // The reconciler hears of reports only for objects with several replicas.
-  const auto is_confirmed = [&](const SentOrder& order) {
-    return order.is_done() && (put.replicas == 1 || has(put.primaries, order.node));
-  };
-  if (!std::ranges::all_of(job.orders, is_confirmed)) return;
+  if (!std::ranges::all_of(job.orders,
+                           [&](const SentOrder& order) { return is_confirmed(order, put); }))
+    return;
   const std::vector<NodeId> holders = ordered_nodes(job);
-  const auto count = static_cast<uint32_t>(holders.size());
-  answer(job, {.id = job.id, .wanted = put.replicas, .possible = count}, [&](const Waiter& waiter) {
-    if (is_for_put(waiter) && waiter.purpose != Purpose::kPut) {
-      members_[waiter.node].heirs.insert(holders.begin(), holders.end());
-    }
-    return is_for_put(waiter);
-  });
-  drop_orders(job);
+  if (!waiter.is_put()) members_[waiter.node].heirs.insert(holders.begin(), holders.end());
+  finish(job, {.id = job.id,
+               .wanted = replicas,
+               .possible = static_cast<uint32_t>(holders.size()),
+               .is_copied = !job.heirs.empty()});
 }
 
 // A confirmation must be younger than the request, and a background pull may have become urgent.
 void Reconciler::renew_orders(Job& job, Action action) {
   job.refusals.clear();
   job.surplus = kNoNode;
+  job.blocked_since_ns = kForeverNs;
   drop_orders(job, [](const SentOrder& order) { return order.action == Action::kRelease; });
   for (SentOrder& order : job.orders) {
     order.action = action;
@@ -326,29 +407,72 @@ void Reconciler::renew_orders(Job& job, Action action) {
   }
 }
 
-void Reconciler::fail_when_hopeless(Job& job, const PutView& put, size_t wanted, bool may_drop) {
-  const size_t takers = count_takers(members_);
-  if (takers >= wanted &&
-      may_find_room(members_, {put, ordered_nodes(job), refusing_nodes(job), may_drop})) {
+void Reconciler::tell_shortage(Job& job, const Wish& wish, const Waiter& waiter, size_t wanted) {
+  if (count_takers(members_, wish.put.is_durable) >= wanted && may_find_room(members_, wish)) {
     job.blocked_since_ns = kForeverNs;
     return;
   }
-  if (!has_been_blocked(job, kPatienceNs)) return;
-  Answer failure{.id = job.id,
-                 .verdict = Verdict::kNoRoom,
-                 .wanted = static_cast<uint32_t>(wanted),
-                 .possible = static_cast<uint32_t>(job.orders.size())};
-  const auto failed = std::ranges::find(job.refusals, Reply::kFailed, &Refusal::reply);
-  if (takers < wanted) {
-    failure.verdict = Verdict::kTooFewNodes;
-    failure.possible = static_cast<uint32_t>(takers);
-  } else if (failed != job.refusals.end()) {
-    failure.verdict = Verdict::kCopyFailed;
-    failure.node = failed->node;
-  }
-  answer(job, failure, [&](const Waiter& waiter) { return waiter.origin == put.origin; });
+  const Answer shortage = name_shortage(job, wish, waiter, wanted);
+  if (host_.is_rebuilding() || job.blocked_since_ns == kForeverNs) job.blocked_since_ns = now_ns_;
+  // The draining node comes back with a digest.
+  const bool needs_likeness = shortage.verdict == Verdict::kOtherPut && !job.terms.likeness;
+  if (!needs_likeness && now_ns_ < job.blocked_since_ns + kPatienceNs) return;
   job.blocked_since_ns = kForeverNs;
-  drop_orders(job);
+  if (!waiter.is_put()) return finish(job, shortage);
+  tell(waiter, shortage);
+  job.refusals.clear();
+  // Two puts would wait for each other's nodes, so the hidden one gives way.
+  if (shortage.verdict != Verdict::kRival) return;
+  answer(job, {.id = job.id, .verdict = Verdict::kOtherPut},
+         [&](const Waiter& other) { return other.is_put() && !can_serve(other, wish.put); });
+}
+
+Answer Reconciler::name_shortage(const Job& job, const Wish& wish, const Waiter& waiter,
+                                 size_t wanted) const {
+  const auto shortage = [&](Verdict verdict, size_t possible, NodeId node = kNoNode) {
+    return Answer{.id = job.id,
+                  .verdict = verdict,
+                  .wanted = static_cast<uint32_t>(wanted),
+                  .possible = static_cast<uint32_t>(possible),
+                  .node = node};
+  };
+  const size_t takers = count_takers(members_, false);
+  if (takers < wanted) return shortage(Verdict::kTooFewNodes, takers);
+  const size_t with_storage = count_takers(members_, true);
+  if (job.terms.must_store && with_storage < (wish.put.is_durable ? wanted : 1)) {
+    return shortage(Verdict::kTooFewWithStorage, with_storage);
+  }
+  NodeId rival = refuser(job, Reply::kOtherPut);
+  for (const NodeId node : wish.put.rivals) {
+    if (!wish.takes_rivals && takes_copies(node)) rival = node;
+  }
+  const size_t possible = job.orders.size();
+  if (rival != kNoNode) {
+    return shortage(waiter.is_put() ? Verdict::kRival : Verdict::kOtherPut, possible, rival);
+  }
+  const NodeId failed = refuser(job, Reply::kFailed);
+  return shortage(failed != kNoNode ? Verdict::kCopyFailed : Verdict::kNoRoom, possible, failed);
+}
+
+// The heirs' copies are a surplus again. Those that are on their way must arrive first, or their
+// reports could follow the answer.
+void Reconciler::take_back(Job& job, const PutView& put, const Waiter& waiter) {
+  if (std::exchange(job.served, waiter.number) != waiter.number) {
+    job.terms = {.must_store = put.is_durable};
+    job.refusals.clear();
+  }
+  if (now_ns_ >= waiter.since_ns + kTakeBackNs) return finish(job, {.id = job.id});
+  const auto is_copying = [&](const SentOrder& order) {
+    return order.action == Action::kKeepForDrain && !is_confirmed(order, put);
+  };
+  if (std::ranges::any_of(job.orders, is_copying)) return;
+  if (put.replicas == 1) {
+    job.heirs = put.primaries;
+    std::erase(job.heirs, waiter.node);
+  }
+  if (!has(put.primaries, waiter.node)) return finish(job, {.id = job.id});
+  trim(job, put);
+  if (job.orders.empty()) finish(job, {.id = job.id});
 }
 
 // ---- background ---------------------------------------------------------------------------------
@@ -359,6 +483,7 @@ bool Reconciler::has_background_room() const {
 }
 
 bool Reconciler::may_start_background(Job& job) {
+  if (job.served != 0) return true;
   if (!host_.is_settled()) return false;
   if (job.is_background || has_background_room()) return true;
   if (enter(job, kBacklog)) backlog_.push_back(job.id);
@@ -369,19 +494,19 @@ void Reconciler::repair(Job& job, const PutView& put) {
   drop_orders(job, [&](const SentOrder& order) {
     return order.action != Action::kKeepForRepair || has(put.primaries, order.node);
   });
-  std::vector<NodeId> holders = ordered_nodes(job);
-  holders.insert(holders.end(), put.primaries.begin(), put.primaries.end());
+  Wish wish = wish_for(job, put);
+  std::ranges::copy(replicas_of(put), std::back_inserter(wish.chosen));
   for (const NodeId node : job.absent) {
-    if (!has(holders, node)) holders.push_back(node);
+    if (!has(wish.chosen, node)) wish.chosen.push_back(node);
   }
   // A new put's request follows its report, and an object that expires leaves one node after the
   // other. Neither needs a repair.
   const bool is_recent = now_ns_ < job.short_since_ns + kRecheckNs;
-  if (is_recent || holders.size() >= put.replicas || !may_start_background(job)) return;
-  place(job, put, std::move(holders), put.replicas, Action::kKeepForRepair);
+  if (is_recent || wish.chosen.size() >= put.replicas || !may_start_background(job)) return;
+  place(job, wish, put.replicas, Action::kKeepForRepair);
 }
 
-// A copy is released only after enough other nodes have promised to keep theirs.
+// A copy is released only after enough other nodes have confirmed theirs.
 void Reconciler::trim(Job& job, const PutView& put) {
   const bool is_released = std::ranges::count(job.orders, Action::kRelease, &SentOrder::action) > 0;
   if (is_released && has(put.primaries, job.surplus)) return;
@@ -399,7 +524,8 @@ void Reconciler::begin_trim(Job& job, const PutView& put) {
   std::vector<NodeId> others = put.primaries;
   std::erase_if(others, [&](NodeId node) { return !takes_copies(node); });
   if (others.size() <= put.replicas || !may_start_background(job)) return;
-  place(job, put, {}, put.replicas, Action::kConfirm);
+  Wish wish = wish_for(job, put);
+  place(job, wish, put.replicas, Action::kConfirm);
   if (job.orders.size() < put.replicas) return drop_orders(job);
   const std::vector<NodeId> keepers = ordered_nodes(job);
   job.surplus = *std::ranges::find_if(others, [&](NodeId node) { return !has(keepers, node); });
@@ -408,27 +534,46 @@ void Reconciler::begin_trim(Job& job, const PutView& put) {
 
 // ---- orders -------------------------------------------------------------------------------------
 
-// Orders further nodes to keep the put, until they and `chosen` are `wanted` or none is left.
-void Reconciler::place(Job& job, const PutView& put, std::vector<NodeId> chosen, size_t wanted,
-                       Action action) {
-  const std::vector<NodeId> excluded = refusing_nodes(job);
-  while (chosen.size() < wanted) {
-    const auto target =
-        choose_target(members_, {put, chosen, excluded, action != Action::kKeepForDrain});
-    if (!target || (action == Action::kConfirm && !has(put.primaries, target->node))) return;
-    const uint64_t bytes = put.is_at(target->node) ? 0 : put.bytes;
-    members_.at(target->node).promised_bytes += bytes;
-    job.orders.push_back({target->node, 0, action, target->needs_drop, bytes});
+Wish Reconciler::wish_for(const Job& job, const PutView& put) {
+  Wish wish{
+      .put = put, .chosen = ordered_nodes(job), .takes_rivals = job.terms.likeness.has_value()};
+  for (const Refusal& refusal : job.refusals) wish.excluded.push_back(refusal.node);
+  return wish;
+}
+
+// Orders further nodes to keep the put, until `wanted` are chosen or none is left. Each copy of a
+// durable put needs storage, and one copy of another put that must stay stored.
+void Reconciler::place(Job& job, Wish& wish, size_t wanted, Action action) {
+  const PutView& put = wish.put;
+  if (action == Action::kConfirm) wish.last_resort = job.heirs;
+  while (wish.chosen.size() < wanted) {
+    if (job.terms.must_store) {
+      wish.storing =
+          put.is_durable || wish.chosen.empty() ? Storing::kRequired : Storing::kPreferred;
+    }
+    const auto target = choose_target(members_, wish);
+    if (!target) return;
+    const NodeId node = target->node;
+    const bool is_new = !has(put.primaries, node) && !has(put.rivals, node);
+    if (is_new && action == Action::kConfirm) return;
+    const bool is_drain = action == Action::kKeepForDrain;
+    if (is_new && is_drain && !has(job.heirs, node)) job.heirs.push_back(node);
+    const uint64_t bytes = is_new && !put.is_at(node) ? put.bytes : 0;
+    members_.at(node).promised_bytes += bytes;
+    // A drain has one attempt, which must not depend on how well the node's state is known.
+    job.orders.push_back({node, 0, action, is_drain ? wish.may_drop : target->needs_drop, bytes});
     send_order(job, job.orders.back());
-    chosen.push_back(target->node);
+    wish.chosen.push_back(node);
   }
 }
 
 void Reconciler::send_order(const Job& job, SentOrder& order) {
   order.number = ++last_number_;
   order.done_ns = kForeverNs;
+  Terms terms = job.terms;
+  terms.must_store &= has_storage(order.node);
   host_.send(order.node, Order{job.id, job.origin, order.number, order.action, order.may_drop,
-                               job.surplus_stamp_ns});
+                               job.surplus_stamp_ns, terms});
 }
 
 void Reconciler::end_promise(SentOrder& order) {
@@ -456,24 +601,48 @@ bool Reconciler::takes_copies(NodeId node) const {
   return member != members_.end() && member->second.takes_copies();
 }
 
+// A node that has not sent its state yet may have storage.
+bool Reconciler::has_storage(NodeId node) const {
+  const auto member = members_.find(node);
+  return member == members_.end() || member->second.state.has_storage;
+}
+
+// A reader without storage may have become the holder of a durable put, which is no replica.
+std::vector<NodeId> Reconciler::replicas_of(const PutView& put) const {
+  std::vector<NodeId> nodes = put.primaries;
+  if (put.is_durable) std::erase_if(nodes, [&](NodeId node) { return !has_storage(node); });
+  return nodes;
+}
+
 std::vector<NodeId> Reconciler::ordered_nodes(const Job& job) {
   std::vector<NodeId> nodes(job.orders.size());
   std::ranges::transform(job.orders, nodes.begin(), &SentOrder::node);
   return nodes;
 }
 
-std::vector<NodeId> Reconciler::refusing_nodes(const Job& job) {
-  std::vector<NodeId> nodes(job.refusals.size());
-  std::ranges::transform(job.refusals, nodes.begin(), &Refusal::node);
-  return nodes;
+NodeId Reconciler::refuser(const Job& job, Reply reply) {
+  const auto found = std::ranges::find(job.refusals, reply, &Refusal::reply);
+  return found != job.refusals.end() ? found->node : kNoNode;
 }
 
+// Operators restart the next node when they read 0, so that is told only when all are counted.
 void Reconciler::tell_summary() {
-  if (summary_ == told_ || now_ns_ < tell_at_ns_) return;
-  told_ = summary_;
-  tell_at_ns_ = now_ns_ + kSummaryEveryNs;
-  for (const auto& [node, member] : members_) {
-    if (member.is_connected) host_.send(node, told_);
+  summary_.is_partial = host_.is_rebuilding();
+  const bool is_news = summary_ != told_ && now_ns_ >= tell_at_ns_;
+  if (!is_news && untold_.empty()) return;
+  if (summary_ == Summary{} && (!ready_.empty() || host_.is_sweeping())) {
+    tell_at_ns_ = now_ns_ + kRecheckNs;
+    return;
+  }
+  if (summary_ != told_) {
+    told_ = summary_;
+    tell_at_ns_ = now_ns_ + kSummaryEveryNs;
+    untold_.clear();
+    for (const auto& [node, member] : members_) untold_.push_back(node);
+  }
+  for (const NodeId node : std::exchange(untold_, {})) {
+    const auto member = members_.find(node);
+    if (member != members_.end() && member->second.is_connected) host_.send(node, told_);
   }
 }
 

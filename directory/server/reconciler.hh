@@ -27,8 +27,14 @@ class ReconcilerHost {
 
   // Nothing: no live node has the object. May call Reconciler::on_copies_changed().
   virtual std::optional<PutView> describe(const ObjectId& id) = 0;
+  // The table has a put of the id, but may hide it until a silent node's earlier one is lost.
+  virtual bool has_any_put(const ObjectId& id) = 0;
+  // A standby only notes the objects with a wrong number of copies, for when it takes over.
+  virtual bool is_leading() const = 0;
   virtual bool is_rebuilding() const = 0;
   virtual bool is_settled() const = 0;
+  // The table has yet to tell of copies that went with a dead node.
+  virtual bool is_sweeping() const = 0;
   virtual bool is_alive(NodeId node) const = 0;
   virtual bool is_lost(NodeId node) const = 0;
   // Messages arrive in order, or Reconciler::on_node_down() follows.
@@ -40,7 +46,7 @@ class ReconcilerHost {
 // Lifetime: `host` must outlive it.  Threads: the directory's thread.
 class Reconciler {
  public:
-  // How long a request may lack nodes or room before it fails. Nodes may be joining, and their
+  // How long a request lacks nodes or room before it is told so. Nodes may be joining, and their
   // states are up to 200 ms old.
   static constexpr uint64_t kPatienceNs = 1'500'000'000;
   // Repairs and releases in flight: objects in all, and bytes for each member.
@@ -52,8 +58,12 @@ class Reconciler {
   void on_message(NodeId from, const ToDirectory& message);
   // The node's connection has ended, and with it its requests and orders.
   void on_node_down(NodeId node);
-  // Of an object with several replicas. `departed`: the node whose primary copy went, or kNoNode.
+  // It has left the cluster, or was forgotten.
+  void on_node_removed(NodeId node);
+  void on_all_nodes_down();
+  // Of a managed object. `departed`: the node whose primary copy went, or kNoNode.
   void on_copies_changed(const ObjectId& id, NodeId departed);
+  void on_deleted(const ObjectId& id);
 
   void step(uint64_t now_ns);
   uint64_t next_step_ns() const;
@@ -74,8 +84,12 @@ class Reconciler {
   };
   struct Waiter {
     NodeId node;
-    uint32_t origin;
-    Purpose purpose;
+    Request request;
+    uint64_t number;
+    uint64_t since_ns = kForeverNs;  // when its patience began
+
+    bool is_put() const { return request.purpose == Purpose::kPut; }
+    bool is_take_back() const { return request.purpose == Purpose::kTakeBack; }
   };
   struct Refusal {
     NodeId node;
@@ -83,7 +97,7 @@ class Reconciler {
     uint64_t at_ns;
   };
   // A job is in each queue at most once.
-  enum Queue : uint8_t { kReady = 1, kBacklog = 2, kWaiting = 4, kParked = 8 };
+  enum Queue : uint8_t { kReady = 1, kBacklog = 2, kWaiting = 4, kParked = 8, kReporting = 16 };
   struct Due {
     ObjectId id;
     uint64_t at_ns;
@@ -97,11 +111,14 @@ class Reconciler {
     std::vector<SentOrder> orders;
     std::vector<Refusal> refusals;
     std::vector<NodeId> absent;  // holders that are dead but not lost
+    std::vector<NodeId> heirs;   // were ordered to take a new copy from a draining node
+    // The orders serve one waiter at a time, and have its terms. 0: none.
+    uint64_t served = 0;
+    Terms terms;
     NodeId surplus = directory::kNoNode;
     uint64_t surplus_stamp_ns = 0;
     uint64_t short_since_ns = kForeverNs;
     uint64_t blocked_since_ns = kForeverNs;
-    bool has_new_waiter = false;
     uint8_t queues = 0;
     // What the job adds to the reconciler's totals.
     bool is_under_replicated = false;
@@ -125,14 +142,19 @@ class Reconciler {
   void account(Job& job, bool is_short);
   void schedule(Job& job, bool has_wrong_count);
 
-  void answer_strangers(Job& job, bool is_known);
+  static bool is_confirmed(const SentOrder& order, const PutView& put);
+  static bool can_serve(const Waiter& waiter, const PutView& put);
+  void answer_strangers(Job& job, const std::optional<PutView>& put);
   void answer_secondaries(Job& job, const PutView& put);
-  void secure(Job& job, const PutView& put);
+  void secure(Job& job, const PutView& put, const Waiter& waiter);
   void renew_orders(Job& job, Action action);
-  void fail_when_hopeless(Job& job, const PutView& put, size_t wanted, bool may_drop);
-  bool has_been_blocked(Job& job, uint64_t patience_ns);
+  void tell_shortage(Job& job, const Wish& wish, const Waiter& waiter, size_t wanted);
+  Answer name_shortage(const Job& job, const Wish& wish, const Waiter& waiter, size_t wanted) const;
+  void take_back(Job& job, const PutView& put, const Waiter& waiter);
+  void tell(const Waiter& waiter, Answer answer);
   template <class Matches>
-  void answer(Job& job, Answer answer, Matches matches);
+  void answer(Job& job, const Answer& answer, Matches matches);
+  void finish(Job& job, const Answer& answer);
 
   void repair(Job& job, const PutView& put);
   void trim(Job& job, const PutView& put);
@@ -140,16 +162,18 @@ class Reconciler {
   bool has_background_room() const;
   bool may_start_background(Job& job);
 
-  void place(Job& job, const PutView& put, std::vector<NodeId> chosen, size_t wanted,
-             Action action);
+  void place(Job& job, Wish& wish, size_t wanted, Action action);
   void send_order(const Job& job, SentOrder& order);
   void end_promise(SentOrder& order);
   template <class Matches>
   void drop_orders(Job& job, Matches matches);
   void drop_orders(Job& job);
   bool takes_copies(NodeId node) const;
+  bool has_storage(NodeId node) const;
+  std::vector<NodeId> replicas_of(const PutView& put) const;
+  static Wish wish_for(const Job& job, const PutView& put);
   static std::vector<NodeId> ordered_nodes(const Job& job);
-  static std::vector<NodeId> refusing_nodes(const Job& job);
+  static NodeId refuser(const Job& job, Reply reply);
   void tell_summary();
 
   ReconcilerHost& host_;
@@ -160,11 +184,13 @@ class Reconciler {
   std::deque<ObjectId> ready_;
   std::deque<ObjectId> backlog_;  // wait for room among the background jobs
   std::deque<Due> waiting_;       // with waiters or orders
+  std::deque<Due> reporting_;     // their replies have overtaken their reports
   std::deque<Due> parked_;        // wait for time to pass, or for nodes
   size_t background_jobs_ = 0;
   uint64_t background_bytes_ = 0;
   Summary summary_;
   Summary told_;
+  std::vector<NodeId> untold_;  // have connected since
   uint64_t tell_at_ns_ = 0;
 };
 

@@ -9,14 +9,18 @@ namespace {
 // Sizes come from other nodes. Capped at 1 EiB, their sums cannot overflow.
 int64_t capped(uint64_t bytes) { return static_cast<int64_t>(std::min(bytes, uint64_t{1} << 60)); }
 
-bool has_room(const NodeState& state, uint64_t bytes, uint64_t promised_bytes, bool may_drop) {
-  const int64_t room = capped(state.free_bytes) + capped(state.storage_bytes) +
-                       (may_drop ? capped(state.droppable_bytes) : 0) - capped(promised_bytes);
-  return bytes <= state.capacity_bytes && capped(bytes) <= room;
+bool has_room(const NodeState& state, const Wish& wish, uint64_t promised_bytes, bool may_drop) {
+  int64_t room = capped(state.storage_bytes) - capped(promised_bytes);
+  if (wish.storing != Storing::kRequired) {
+    room += capped(state.free_bytes) + (may_drop ? capped(state.droppable_bytes) : 0);
+  }
+  return wish.may_copy && wish.put.bytes <= state.capacity_bytes && capped(wish.put.bytes) <= room;
 }
 
 bool is_candidate(NodeId node, const Member& member, const Wish& wish) {
-  return member.takes_copies() && !has(wish.chosen, node) && !has(wish.excluded, node);
+  return member.takes_copies() && !has(wish.chosen, node) && !has(wish.excluded, node) &&
+         (wish.takes_rivals || !has(wish.put.rivals, node)) &&
+         (wish.storing != Storing::kRequired || member.state.has_storage);
 }
 
 bool is_new_domain(const Members& members, const Member& member, const Wish& wish) {
@@ -36,15 +40,17 @@ int64_t rank_of(NodeId node, uint32_t origin) {
 std::optional<Target> choose_target(const Members& members, const Wish& wish) {
   const PutView& put = wish.put;
   std::optional<Target> best;
-  std::tuple<bool, bool, bool, bool, int64_t> best_merit;
+  std::tuple<bool, bool, bool, bool, bool, bool, int64_t> best_merit;
   for (const auto& [node, member] : members) {
     if (!is_candidate(node, member, wish)) continue;
-    const bool is_there = put.is_at(node);
+    const bool is_primary = has(put.primaries, node) || has(put.rivals, node);
+    const bool is_there = is_primary || put.is_at(node);
     const uint64_t promised = member.promised_bytes;
-    if (!is_there && !has_room(member.state, put.bytes, promised, wish.may_drop)) continue;
-    const bool is_primary = has(put.primaries, node);
-    const bool fits = is_there || has_room(member.state, put.bytes, promised, false);
-    const std::tuple merit(is_primary, is_new_domain(members, member, wish), fits, is_there,
+    if (!is_there && !has_room(member.state, wish, promised, wish.may_drop)) continue;
+    const bool fits = is_there || has_room(member.state, wish, promised, false);
+    const std::tuple merit(is_primary, !has(wish.last_resort, node),
+                           wish.storing != Storing::kAny && member.state.has_storage,
+                           is_new_domain(members, member, wish), fits, is_there,
                            is_primary ? rank_of(node, put.origin)
                                       : capped(member.state.free_bytes) - capped(promised));
     if (best && merit <= best_merit) continue;
@@ -57,13 +63,14 @@ std::optional<Target> choose_target(const Members& members, const Wish& wish) {
 bool may_find_room(const Members& members, const Wish& wish) {
   return std::ranges::any_of(members, [&](const auto& each) {
     return is_candidate(each.first, each.second, wish) &&
-           has_room(each.second.state, wish.put.bytes, 0, wish.may_drop);
+           has_room(each.second.state, wish, 0, wish.may_drop);
   });
 }
 
-size_t count_takers(const Members& members) {
-  return static_cast<size_t>(
-      std::ranges::count_if(members, [](const auto& each) { return each.second.takes_copies(); }));
+size_t count_takers(const Members& members, bool with_storage) {
+  return static_cast<size_t>(std::ranges::count_if(members, [&](const auto& each) {
+    return each.second.takes_copies() && (!with_storage || each.second.state.has_storage);
+  }));
 }
 
 }  // namespace obj::replication

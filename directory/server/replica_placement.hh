@@ -26,7 +26,12 @@ struct PutView {
   uint32_t replicas = 1;
   std::vector<NodeId> primaries;  // in memory or in storage
   std::vector<NodeId> secondaries;
+  std::vector<NodeId> rivals{};  // have another put of the id
+  bool is_durable = false;
+  bool has_uncounted = false;  // a node that is not admitted yet has a copy too
 
+  // Whether the reconciler hears of its copies, and keeps their number.
+  bool is_managed() const { return replicas > 1 || is_durable; }
   bool is_at(NodeId node) const { return has(primaries, node) || has(secondaries, node); }
 };
 
@@ -41,11 +46,17 @@ struct Member {
 };
 using Members = std::map<NodeId, Member>;
 
+enum class Storing : uint8_t { kAny, kPreferred, kRequired };
+
 struct Wish {
   const PutView& put;
-  std::span<const NodeId> chosen;    // keep a copy, or will
-  std::span<const NodeId> excluded;  // have refused
-  bool may_drop;                     // only copies that are not kept may make room
+  std::vector<NodeId> chosen{};    // keep a copy, or will
+  std::vector<NodeId> excluded{};  // have refused
+  std::span<const NodeId> last_resort{};
+  Storing storing = Storing::kAny;  // whether the node must have storage
+  bool may_copy = true;             // false: only a node that has the object will do
+  bool may_drop = true;             // only copies that are not kept may make room
+  bool takes_rivals = false;        // a rival's put counts as a primary copy
 };
 
 struct Target {
@@ -53,14 +64,14 @@ struct Target {
   bool needs_drop;
 };
 
-// Prefers, in this order: a node with a primary copy, a failure domain without a chosen node, room
-// without dropping anything, a node with a secondary copy, and the most free memory. The choice
-// among primary copies does not depend on load, so that all directories make the same one.
+// Prefers, in this order: a node with a primary copy, no last resort, storage if that is wished, a
+// failure domain without a chosen node, room without dropping anything, a node with a secondary
+// copy, and the most free memory.
 std::optional<Target> choose_target(const Members& members, const Wish& wish);
 
 // Whether a node might have room once the copies that it is fetching have arrived or failed.
 bool may_find_room(const Members& members, const Wish& wish);
 
-size_t count_takers(const Members& members);
+size_t count_takers(const Members& members, bool with_storage);
 
 }  // namespace obj::replication

@@ -3,7 +3,7 @@
 
 #include <variant>
 
-#include "directory/wire/replication_codec.hh"
+#include "base/fields.hh"
 
 namespace obj::directory {
 namespace {
@@ -21,17 +21,28 @@ ReplicationService::ReplicationService(DirectoryState& state, NodeChannel& chann
 }
 
 bool ReplicationService::on_message(NodeId from, std::span<const std::byte> message) {
-  const auto batch = replication::decode_to_directory(message);
+  const auto batch = decode_batch<replication::ToDirectory>(message);
   if (!batch || batch->empty() || !std::holds_alternative<replication::NodeState>(batch->front())) {
     return false;
   }
-  state_.set_querying(from);  // only the queried directory gets this topic
+  if (!state_.is_leading() || !state_.members().is_present(from)) return true;
+  state_.set_querying(from);  // only the leader gets this topic
   for (const replication::ToDirectory& each : *batch) reconciler_.on_message(from, each);
   return true;
 }
 
 void ReplicationService::on_disconnected(NodeId node) {
   reconciler_.on_node_down(node);
+  batches_.erase(node);
+}
+
+void ReplicationService::on_epoch() {
+  reconciler_.on_all_nodes_down();
+  batches_.clear();
+}
+
+void ReplicationService::on_member_removed(NodeId node) {
+  reconciler_.on_node_removed(node);
   batches_.erase(node);
 }
 
@@ -45,13 +56,16 @@ void ReplicationService::step(uint64_t now_ns) {
 
 void ReplicationService::on_copy_changed(const LocationChange& change, ChangeCause cause) {
   const Copy& copy = change.location.copy;
-  if (change.shape.attributes->replicas == 1 || is_being_pulled(copy)) return;
+  const Attributes& attributes = *change.shape.attributes;
+  if ((attributes.replicas == 1 && !attributes.is_durable) || is_being_pulled(copy)) return;
+  if (cause == ChangeCause::kDelete) return reconciler_.on_deleted(change.id);
   const bool has_left = cause == ChangeCause::kRetired && copy.role == CopyRole::kPrimary &&
                         copy.state != CopyState::kShared;
   reconciler_.on_copies_changed(change.id, has_left ? change.location.node.node : kNoNode);
 }
 
-// A record on shared storage can be copied from, but it is no node's copy.
+// A record on shared storage can be copied from, but it is no node's copy. The copy of a node that
+// is not admitted may yet be deleted.
 std::optional<replication::PutView> ReplicationService::describe(const ObjectId& id) {
   const Located located = state_.describe(id);
   if (located.copies.empty()) return std::nullopt;
@@ -59,20 +73,39 @@ std::optional<replication::PutView> ReplicationService::describe(const ObjectId&
   put.origin = located.shape.origin;
   put.bytes = located.shape.data_bytes + located.shape.metadata_bytes;
   put.replicas = located.shape.attributes->replicas;
+  put.is_durable = located.shape.attributes.is_durable();
+  state_.for_each_put(id, [&](NodeId node, Version version, const Copy&) {
+    if (version != located.shape.version) put.rivals.push_back(node);
+  });
   for (const auto& [node, copy] : located.copies) {
     if (is_being_pulled(copy) || copy.state == CopyState::kShared) continue;
+    if (!is_alive(node.node)) {
+      put.has_uncounted = true;
+      continue;
+    }
     (copy.role == CopyRole::kPrimary ? put.primaries : put.secondaries).push_back(node.node);
+    std::erase(put.rivals, node.node);
   }
   return put;
 }
 
+bool ReplicationService::has_any_put(const ObjectId& id) {
+  bool has_any = false;
+  state_.for_each_put(id, [&](NodeId, Version, const Copy&) { has_any = true; });
+  return has_any;
+}
+
 bool ReplicationService::is_alive(NodeId node) const {
-  return state_.node(node).status == NodeStatus::kAlive;
+  return state_.is_alive(node) && (!state_.is_leading() || state_.members().is_present(node));
+}
+
+bool ReplicationService::is_lost(NodeId node) const {
+  return state_.is_lost(node) || (state_.is_settled() && !state_.members().is_member(node));
 }
 
 void ReplicationService::send(NodeId node, const replication::ToNode& message) {
   ByteWriter& batch = batches_[node];
-  replication::encode(message, batch);
+  write_message(batch, message);
   if (batch.size() < replication::kBatchBytes) return;
   channel_.send(node, Topic::kReplicas, batch.bytes());
   batch.clear();

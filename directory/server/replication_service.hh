@@ -27,6 +27,8 @@ class ReplicationService : public DirectoryService,
   bool on_message(NodeId from, std::span<const std::byte> message) override;
   void on_connected(const NodeRef& node) override { on_disconnected(node.node); }
   void on_disconnected(NodeId node) override;
+  void on_epoch() override;
+  void on_member_removed(NodeId node) override;
   void step(uint64_t now_ns) override;
   uint64_t next_deadline_ns() const override { return reconciler_.next_step_ns(); }
 
@@ -34,10 +36,13 @@ class ReplicationService : public DirectoryService,
   void on_copy_changed(const LocationChange& change, ChangeCause cause) override;
 
   std::optional<replication::PutView> describe(const ObjectId& id) override;
+  bool has_any_put(const ObjectId& id) override;
+  bool is_leading() const override { return state_.is_leading(); }
   bool is_rebuilding() const override { return state_.rebuilding(); }
   bool is_settled() const override { return state_.is_settled(); }
+  bool is_sweeping() const override { return state_.counts().retired_copies > 0; }
   bool is_alive(NodeId node) const override;
-  bool is_lost(NodeId node) const override { return state_.is_lost(node); }
+  bool is_lost(NodeId node) const override;
   void send(NodeId node, const replication::ToNode& message) override;
 
   DirectoryState& state_;

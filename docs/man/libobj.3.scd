@@ -153,10 +153,12 @@ the wait for other nodes; *obj_seal*() of the buffer may wait as long again. The
 *flags*
 	With OBJ_PUT_KEEP, the object is never dropped to make room, though it may be spilled or moved. With
 	OBJ_PUT_CACHE, it is dropped before other objects, and also from storage when that is full. Of several puts of one
-	id with OBJ_PUT_EXCLUSIVE in the cluster, one succeeds.
+	id with OBJ_PUT_EXCLUSIVE in the cluster, one succeeds. With OBJ_PUT_DURABLE, which implies OBJ_PUT_KEEP, the put
+	returns when each replica is in storage; a node without storage refuses it with OBJ_EUNAVAILABLE.
 
 *replicas*
 	The put returns when this many nodes keep the object, up to OBJ_REPLICAS_MAX. More than 1 implies OBJ_PUT_KEEP.
+	The put waits for missing nodes and for room until its timeout. Copies that are under way get at least 6 s.
 
 *ttl_ms*
 	The object is freed this long after its seal. 0 means never.
@@ -255,6 +257,7 @@ int obj_prefetch(struct obj_client *client, const struct obj_id *ids,
 int obj_push(struct obj_client *client, const struct obj_id *id,
              uint32_t node);
 int obj_drain_start(struct obj_client *client);
+int obj_drain_start_with(struct obj_client *client, uint32_t flags);
 int obj_drain_wait(struct obj_client *client, int32_t timeout_ms);
 int obj_drain_cancel(struct obj_client *client);
 int obj_forget_node(struct obj_client *client, uint32_t node);
@@ -274,7 +277,9 @@ node is unknown or does not answer. *objctl nodes* lists the node numbers.
 *obj_drain_start*() makes this node refuse puts with OBJ_EUNAVAILABLE and hand its objects to other nodes, as *objctl drain*
 does. It returns at once, with OBJ_EUNAVAILABLE if the node is not in a cluster. The drain does not end with the client.
 *obj_drain_wait*() returns 0 when the node can be stopped without loss, and OBJ_ETIMEOUT while the drain continues. After
-OBJ_ENOMEM (the other nodes lack room), OBJ_EUNAVAILABLE or OBJ_ECANCELLED, nothing is lost and the node takes puts again.
+OBJ_ENOMEM (the other nodes lack room), OBJ_EEXISTS (they have other bytes under an id), OBJ_EDAMAGED, OBJ_EUNAVAILABLE or
+OBJ_ECANCELLED, nothing is lost, the other nodes release their new copies, and the node takes puts again.
+*obj_drain_start_with*() with the flag OBJ_DRAIN_EVICT lets the other nodes drop objects that are not kept, to make room.
 *obj_drain_cancel*() ends a drain, also a complete one, and returns 0 if there is none.
 
 *obj_forget_node*() removes a dead node from the cluster, as *objctl forget* does. It returns OBJ_EUNAVAILABLE if that node

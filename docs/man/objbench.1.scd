@@ -391,6 +391,10 @@ free. Objects are put without being filled and are viewed in place, so no copy i
 	Spilling objects of 1 MiB and of 4 KiB, into files that were written before: GB/s. Baseline: *fio*
 	writing 1 MiB at depth 16, each file synced once. Target: ratio at least 0.9 and 0.7.
 
+*durable_put_64m*
+	Durable put of 64 MiB with one replica: ms, p50. Baseline: a plain put, plus *fio* writing and syncing 64 MiB
+	in the same files. Target: ratio at most 1.2.
+
 *spill_read_1m*
 	Gets of objects of 1 MiB that are in storage: GB/s. Baseline: *fio* reading 1 MiB at depth 16.
 	Target: ratio at least 0.9.

@@ -33,7 +33,7 @@ These options may come before or after the command.
 
 *--timeout* _MS_
 	How long to wait, in milliseconds; 0 does not wait, and -1 waits indefinitely. *put* waits for memory,
-	and then as long again for other nodes (default 10000; with *--replicas*, 30000 plus 100 for each MB that is
+	and then as long again for other nodes (default 10000; with *--replicas* or *--durable*, 30000 plus 100 for each MB that is
 	copied). *get* waits for the object (by default as long as some node has it or this node is
 	creating it; 0 asks only this node). *wait* and *restore* wait for their objects (by default
 	indefinitely). For *prefetch* it is the lifetime of the request (default 600000). It also limits the
@@ -47,7 +47,7 @@ These options may come before or after the command.
 
 # COMMANDS
 
-*put* _FILE_ [*--id* _ID_ | *--name* _NAME_] [*--metadata* _TEXT_|@_FILE_] [*--keep*|*--cache*] [*--scope* _NAME_] [*--ttl* _SECONDS_] [*--exclusive*] [*--replicas* _N_] [*--no-progress*]
+*put* _FILE_ [*--id* _ID_ | *--name* _NAME_] [*--metadata* _TEXT_|@_FILE_] [*--keep*|*--cache*] [*--scope* _NAME_] [*--ttl* _SECONDS_] [*--exclusive*] [*--replicas* _N_] [*--durable*] [*--no-progress*]
 	Store the content of _FILE_ as an object and print its id, which is random by default. objctl reads a
 	regular file directly into the store's memory. It buffers other input (*-* for standard input, pipes,
 	devices) first, because an object's size must be known in advance. The object becomes visible only when
@@ -67,7 +67,9 @@ These options may come before or after the command.
 
 	*--scope* frees the object when that scope ends, and *--ttl* frees it after _SECONDS_, which may have a
 	fraction. Neither implies *--keep*. Of several *--exclusive* puts of one id in the cluster, one succeeds.
-	With *--replicas*, the put returns when _N_ nodes keep the object; more than 1 implies *--keep*.
+	With *--replicas*, the put returns when _N_ nodes keep the object; more than 1 implies *--keep*. It waits
+	for missing nodes and for room until the timeout. With *--durable*, which implies *--keep* too, it returns when each
+	replica is in storage. A node without storage refuses such a put, and holds no replica of it.
 
 *get* _ID_ [_FILE_] [*--range* _OFFSET_:[_LENGTH_]]... [*--if-exists*] [*--metadata*] [*--sync*] [*--no-progress*]++
 *get* *--name* _NAME_ [_FILE_] [*--range* _OFFSET_:[_LENGTH_]]... [*--if-exists*] [*--metadata*] [*--sync*] [*--no-progress*]
@@ -89,7 +91,7 @@ These options may come before or after the command.
 	*--metadata* writes the metadata instead of the data. *--sync* returns only when the file and its name
 	are on disk.
 
-*put-many* _LIST_ [*--metadata* _TEXT_|@_FILE_] [*--keep*|*--cache*] [*--scope* _NAME_] [*--ttl* _SECONDS_] [*--exclusive*] [*--replicas* _N_]
+*put-many* _LIST_ [*--metadata* _TEXT_|@_FILE_] [*--keep*|*--cache*] [*--scope* _NAME_] [*--ttl* _SECONDS_] [*--exclusive*] [*--replicas* _N_] [*--durable*]
 	Store a batch of objects, and print the ids of those that were stored. Each line of _LIST_ is _ID_ _FILE_...,
 	and the object's data is the concatenation of these files. The options are those of *put*, and apply to every
 	object. If an id repeats, its later lines fail. See LISTS.
@@ -209,14 +211,17 @@ These options may come before or after the command.
 *push* _ID_... *--node* _NODE_
 	Make another node prefetch objects. _NODE_ is its number in *nodes*.
 
-*drain* [*--cancel*] [*--no-progress*]
+*drain* [*--evict*|*--cancel*] [*--no-progress*]
 	Hand all objects of this node to other nodes, spilled ones included, and return when the node can be
 	stopped without loss. From the start of the command the node refuses puts and takes no replicas; gets
 	still work. The drain waits for objects that clients have not sealed yet, and for a spill directory or
-	bucket that is away, and says so. The other nodes keep the
-	copies and drop none of their own objects for them. Cache objects may still be dropped.
+	bucket that is away, and says so. Each object keeps its retention, and one that is in storage goes to a node
+	with storage. The other nodes drop only cache objects for room. With *--evict*, they also drop objects of their
+	own that are not kept.
 
-	If the other nodes lack room, the command fails, nothing is lost, and the node takes puts again.
+	The command fails if the other nodes lack room or storage, if a record is damaged, or if another node has put
+	different bytes under an object's id. The message names the object. Nothing is lost, the other nodes release the
+	copies that they took, and the node takes puts again.
 	*--cancel*, Ctrl-C and the end of *--timeout* also end the drain. So does a restart of objd.
 
 	The command warns if too few nodes remain for all replicas of an object, and if this node runs the
@@ -339,7 +344,7 @@ The text output is for people and may change. With *--json* each line of standar
 :  nothing; *rm --prefix* prints deleted
 
 *ls*, *stat* and *where* add these fields for an object that has them: name, retention ("keep" or "cache"), exclusive,
-replicas, ttl_s (what is left) and scope. A name is always a string. If it is not UTF-8, the string has U+FFFD for the
+durable, replicas, ttl_s (what is left) and scope. A name is always a string. If it is not UTF-8, the string has U+FFFD for the
 invalid bytes, and name_hex has all its bytes; scope_hex works alike.
 
 In text output, a name with blanks is in single quotes. One with quotes, backslashes, control characters or invalid
@@ -443,10 +448,11 @@ add new ones.
 
 	failure_domain is null if it is not set. drain is null unless draining is true. It has complete, objects
 	and bytes, of which done_objects and done_bytes are safe on other nodes, short_objects (with fewer replicas
-	than their puts asked for), skipped_objects (damaged, or hidden by another put of their id), and note
+	than their puts asked for), skipped_objects (which cannot be handed on, so the drain will fail), and note
 	(what it waits for, or null).
 
-	replicas has under_replicated_objects and the repairs in progress, both for the whole cluster. It also has
+	replicas has under_replicated_objects and the repairs in progress, both for the whole cluster. The
+	former is null while the node has no leader, or the leader is still counting. It also has
 	this node's totals of copies: taken_for_puts, taken_for_repairs, taken_for_drains, refused, and released
 	as surplus.
 

@@ -94,8 +94,8 @@ A cluster's directory has its own unit, objdir.service; see *objdir*(8).
 
 *SIGTERM*, *SIGINT*
 	Shut down cleanly, with exit status 0. objd stops accepting clients, disconnects the connected ones, and
-	releases its socket and shared memory. With *drain_to_disk*, it also writes all objects that exist only in
-	memory to storage, which can take minutes. A second signal, at least one second later, ends the drain, and
+	releases its socket and shared memory. It also writes the kept objects, or what *drain_to_disk* says, to
+	storage, which can take minutes. A second signal, at least one second later, ends the drain, and
 	the log says how many objects are lost.
 
 *SIGHUP*

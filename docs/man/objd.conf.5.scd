@@ -414,9 +414,10 @@ Lists
 *fallback_capacity* = _SIZE_
 	The size of the fallback file, which objd allocates at start. 0 means the size of the arena. Default: 0.
 
-*drain_to_disk* = true | false
-	Whether a clean shutdown first spills all objects that exist only in memory, so that a planned restart
-	loses nothing. Default: false.
+*drain_to_disk* = true | kept | false
+	Which objects a clean shutdown first spills, if they exist only in memory: all, the kept ones, or none. With
+	*true*, a planned restart loses nothing. *kept* has no effect without storage, or after *objctl drain*. *objrun*
+	sets *false*. Default: kept.
 
 *state_directory* = _PATH_
 	An existing folder for the journal, _objd.journal_. This small file holds the state that must outlive a

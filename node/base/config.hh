@@ -97,7 +97,9 @@ struct SpillConfig {
   uint32_t copies = 1;                       // 2: a second one in another directory
   uint32_t scrub_period_s = 14 * 24 * 3600;  // 0: never
   uint32_t oom_grace_period_s = 2;
-  bool drain_to_disk = false;  // at a clean end
+  // What a clean end writes to storage.
+  enum class Drain : uint8_t { kNothing, kKept, kAll };
+  Drain drain_to_disk = Drain::kKept;
 
   bool is_wanted() const { return !directories.empty(); }
 };

@@ -23,24 +23,34 @@ struct DrainStatus {
   Holding total{};
   Holding done{};
   uint64_t short_objects = 0;    // have fewer replicas than their puts asked for
-  uint64_t skipped_objects = 0;  // are damaged, or hidden by another put of their id
+  uint64_t skipped_objects = 0;  // are damaged, or differ from another put of their id
+  bool is_taking_back = false;   // kOff: the heirs are still releasing their copies
+};
+
+struct PutNews {
+  session::Outcome outcome = session::Outcome::kOk;
+  std::string why{};
+  bool is_shortage = false;  // of nodes or room: the put would fail like this now, but may wait
 };
 
 class Replicator {
  public:
-  using PutDone = std::function<void(session::Outcome outcome, const std::string& why)>;
+  using PutListener = std::function<void(const PutNews&)>;
 
   virtual ~Replicator() = default;
 
-  // Calls `done` once, from a later step: when enough nodes keep the sealed object, or when the put
-  // has failed and its copies are deleted. A put whose object was deleted meanwhile succeeds.
-  virtual void replicate(const Placement& object, uint64_t key, uint64_t deadline_ns,
-                         uint64_t now_ns, PutDone done) = 0;
-  // Makes that put fail with kCancelled. Unknown key: no effect.
-  virtual void cancel_put(uint64_t key) = 0;
+  // Call it right before the seal of a put that may have to be removed by its version.
+  virtual void set_version_apart() = 0;
+  // Has enough nodes keep the sealed object. The listener hears from later steps of any number of
+  // shortages, and then of the end, unless withdraw() comes first. A failure removes nothing.
+  virtual void replicate(const Placement& object, PutListener listener) = 0;
+  virtual void withdraw(const Placement& object) = 0;
+  // A sentence, or empty if this node reaches the leader.
+  virtual std::string why_no_leader() const = 0;
 
-  // No effect while a drain runs. A drained node checks all its objects again.
-  virtual void start_drain(uint64_t now_ns) = 0;
+  // A drain that runs goes on, and may evict from now on if that is asked for. A drained node
+  // checks all its objects again.
+  virtual void start_drain(bool may_evict, uint64_t now_ns) = 0;
   virtual void cancel_drain() = 0;
   virtual const DrainStatus& drain_status() const = 0;
 };

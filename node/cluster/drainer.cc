@@ -2,6 +2,7 @@
 #include "node/cluster/drainer.hh"
 
 #include <algorithm>
+#include <optional>
 #include <utility>
 #include <vector>
 
@@ -29,14 +30,21 @@ std::pair<Outcome, std::string> drain_failure(const replication::Answer& answer,
       return {Outcome::kUnavailable,
               "no other node can take this node's objects: start one, or cancel the drain of one "
               "(see `objctl nodes`)"};
+    case Verdict::kTooFewWithStorage:
+      return {Outcome::kUnavailable, object +
+                                         " must stay in storage, and no other node has any: "
+                                         "set spill_directory on one, or delete the object"};
     case Verdict::kNoRoom:
       return {Outcome::kOutOfMemory, "the other nodes have no room for " + object +
-                                         ": add a node or storage, or delete objects"};
+                                         ": add a node or storage, delete objects, or let them "
+                                         "drop those that are not kept with --evict"};
     case Verdict::kCopyFailed:
-      return {Outcome::kUnavailable, "node " + std::to_string(answer.node) + " could not fetch " +
-                                         object + " (see its log), and no other node can take it"};
+      return {Outcome::kUnavailable, "node " + std::to_string(answer.node) +
+                                         " could not fetch or store " + object +
+                                         " (see its log), and no other node can take it"};
     case Verdict::kDamaged:
     case Verdict::kOtherPut:
+    case Verdict::kRival:
     case Verdict::kUnknown:
     case Verdict::kSecured: break;
   }
@@ -46,9 +54,10 @@ std::pair<Outcome, std::string> drain_failure(const replication::Answer& answer,
 
 }  // namespace
 
-void Drainer::start(uint64_t now_ns) {
+void Drainer::start(bool may_evict, uint64_t now_ns) {
+  may_evict_ = may_evict || (may_evict_ && is_running());
   if (is_running()) return;
-  log::info("drain_started", {});
+  log::info("drain_started", {{"evict", may_evict}});
   status_.stage = DrainStatus::Stage::kRunning;
   connected_ns_ = now_ns;
   start_over();
@@ -59,9 +68,14 @@ void Drainer::cancel() {
 }
 
 void Drainer::start_over() {
+  if (status_.stage == DrainStatus::Stage::kOff) {
+    for (const auto& [id, item] : open_) link_.send(request_for(item));
+  }
   if (!is_running()) return;
   forget_objects();
   status_ = {.stage = DrainStatus::Stage::kRunning};
+  copied_ = 0;
+  copied_before_ = UINT64_MAX;
   list_objects(true);
   check_at_ns_ = 0;
 }
@@ -71,23 +85,59 @@ void Drainer::on_answer(const replication::Answer& answer) {
   if (found == open_.end()) return;
   const Item item = found->second;
   if (item.origin != answer.origin || item.purpose != answer.purpose) return;
+  if (item.purpose == Purpose::kTakeBack || is_gone(item)) return close(item.id, true);
   if (answer.verdict == Verdict::kSecured) {
     if (answer.possible < answer.wanted) status_.short_objects++;
-  } else if (answer.verdict == Verdict::kOtherPut || answer.verdict == Verdict::kDamaged) {
-    status_.skipped_objects++;
-  } else if (!is_gone(item)) {
+    if (answer.is_copied && item.is_droppable) copied_++;
+  } else if (answer.verdict == Verdict::kOtherPut && !item.is_hashed) {
+    return ask_with_likeness(found->second);
+  } else if (answer.verdict == Verdict::kOtherPut) {
+    skip(item, Outcome::kExists,
+         "another node has a put of its id with other bytes or a shorter life");
+  } else if (answer.verdict == Verdict::kDamaged) {
+    skip(item, Outcome::kDamaged, "its record in storage is damaged");
+  } else {
     const auto [outcome, why] = drain_failure(answer, item.bytes);
     return stop(outcome, why);
   }
   close(item.id, true);
 }
 
+// Another node has put the id too, which is enough if the bytes are equal.
+void Drainer::ask_with_likeness(Item& item) {
+  item.is_hashed = true;
+  digests_.compute(item.id, item.origin, [this, item](const std::optional<ObjectId>& digest) {
+    const auto found = open_.find(item.id);
+    if (!is_running() || found == open_.end() || found->second.origin != item.origin ||
+        !found->second.is_hashed)
+      return;
+    const auto put = held_put(parts_, item.id);
+    if (!digest || !put) {
+      if (!is_gone(item)) skip(item, Outcome::kDamaged, "its record in storage cannot be restored");
+      return close(item.id, true);
+    }
+    replication::Request request = request_for(item);
+    request.terms.likeness = {.digest = *digest,
+                              .scope = put->attributes->scope,
+                              .has_ttl = put->attributes->ttl_ms != 0,
+                              .is_cache = put->attributes.is_cache()};
+    link_.send(request);
+  });
+}
+
+// The drain goes on, so that its log names all such objects at once.
+void Drainer::skip(const Item& item, Outcome outcome, const char* why) {
+  log::warn("drain_skips_object", {{"id", to_hex(item.id)}, {"why", why}});
+  if (status_.skipped_objects++ > 0) return;
+  skip_outcome_ = outcome;
+  skip_why_ = "object " + to_hex(item.id) + " cannot be handed on, because " + why;
+}
+
 void Drainer::step() {
-  if (!is_running()) return;
-  if (now_ns_ >= check_at_ns_) check();
-  if (!is_running()) return;
+  if (is_running() && now_ns_ >= check_at_ns_) check();
   fill_window();
-  if (open_.empty() && status_.why.empty()) finish_if_empty();
+  if (is_running() && open_.empty() && status_.why.empty()) finish_if_empty();
+  status_.is_taking_back = !is_running() && !open_.empty() && link_.is_connected();
 }
 
 uint64_t Drainer::next_step_ns() const { return is_running() ? check_at_ns_ : kForeverNs; }
@@ -101,7 +151,7 @@ void Drainer::check() {
   }
   if (link_.is_connected()) connected_ns_ = now_ns_;
   if (now_ns_ >= connected_ns_ + kDisconnectedDrainNs) {
-    stop(Outcome::kUnavailable, "the directory is unreachable (see `objctl doctor`)");
+    stop(Outcome::kUnavailable, "the drain needs a leader, but " + link_.why_no_leader());
   }
 }
 
@@ -117,13 +167,14 @@ void Drainer::list_objects(bool with_secondaries) {
       if (!is_primary && !with_secondaries) continue;
       add({object.id, shape_of(object, parts_.self).origin,
            is_primary ? Purpose::kDrain : Purpose::kDrainSecondary,
-           object.data_bytes + object.metadata_bytes});
+           object.data_bytes + object.metadata_bytes,
+           is_primary && object.attributes->retention == Retention::kDefault});
     }
   }
   if (parts_.storage == nullptr) return;
   for (const ObjectId& id : parts_.storage->list_cold()) {
     const SpillCopy& copy = parts_.find_record(id)->copy;
-    add({id, copy.origin, Purpose::kDrain, copy.data_bytes + copy.metadata_bytes});
+    add({id, copy.origin, Purpose::kDrain, copy.data_bytes + copy.metadata_bytes, false});
   }
 }
 
@@ -131,10 +182,10 @@ void Drainer::add(const Item& item) {
   const bool is_primary = item.purpose == Purpose::kDrain;
   const auto known = listed_.find(item.id);
   if (known != listed_.end() && known->second.origin == item.origin &&
-      (known->second.is_primary || !is_primary)) {
+      (known->second.purpose == Purpose::kDrain || !is_primary)) {
     return;
   }
-  listed_.insert_or_assign(item.id, Listed{item.origin, is_primary});
+  listed_.insert_or_assign(item.id, item);
   queue_.push_back(item);
   status_.total.objects++;
   status_.total.bytes += item.bytes;
@@ -146,13 +197,26 @@ void Drainer::fill_window() {
   for (; !queue_.empty() && open_.size() < kDrainWindowObjects; queue_.pop_front()) {
     const Item& item = queue_.front();
     if (!open_.empty() && open_bytes_ + item.bytes > window_bytes) return;
-    if (is_gone(item) || !open_.emplace(item.id, item).second) {
+    if (is_gone(item)) {
       count_done(item);
       continue;
     }
+    if (!open_.emplace(item.id, item).second) return;
     open_bytes_ += item.bytes;
-    link_.send(replication::Request{item.id, item.origin, item.purpose, false});
+    link_.send(request_for(item));
   }
+}
+
+replication::Request Drainer::request_for(const Item& item) const {
+  replication::Request request{
+      .id = item.id, .origin = item.origin, .purpose = item.purpose, .may_evict = may_evict_};
+  const auto put = held_put(parts_, item.id);
+  if (item.purpose != Purpose::kDrain || !put) return request;
+  const auto sight = parts_.store.look_up(item.id);
+  request.replicas = put->attributes->replicas;
+  request.terms.must_store = parts_.find_record(item.id) != nullptr;
+  request.terms.must_keep = put->attributes.is_kept() || (sight && sight->is_kept);
+  return request;
 }
 
 bool Drainer::is_gone(const Item& item) const {
@@ -160,6 +224,7 @@ bool Drainer::is_gone(const Item& item) const {
 }
 
 void Drainer::count_done(const Item& item) {
+  if (!is_running()) return;
   // A record that was withheld, or whose storage was away, may return and must be listed again.
   if (is_gone(item)) listed_.erase(item.id);
   status_.done.objects++;
@@ -168,7 +233,7 @@ void Drainer::count_done(const Item& item) {
 
 void Drainer::close(const ObjectId& id, bool is_answered) {
   const Item item = open_.extract(id).mapped();
-  if (!is_answered) link_.send(replication::Request{item.id, item.origin, item.purpose, true});
+  if (!is_answered) withdraw(item);
   open_bytes_ -= item.bytes;
   count_done(item);
 }
@@ -197,24 +262,71 @@ void Drainer::finish_if_empty() {
         "spill-status`)";
     return;
   }
-  forget_objects();
+  if (const uint64_t skipped = status_.skipped_objects; skipped > 0) {
+    const std::string others =
+        skipped == 1 ? "" : " (objd's log names " + std::to_string(skipped - 1) + " more)";
+    return stop(skip_outcome_, skip_why_ + others + ": save or delete it, and drain again");
+  }
+  if (may_evict_ && copied_ > 0) return confirm_droppables();
   status_.stage = DrainStatus::Stage::kDrained;
   log::info("drain_complete", {{"objects", status_.done.objects}, {"bytes", status_.done.bytes}});
 }
 
+// An heir that evicts may have dropped one handed object for another, so all are asked for again
+// until a round copies nothing.
+void Drainer::confirm_droppables() {
+  if (copied_ > copied_before_ / 2) {
+    return stop(Outcome::kOutOfMemory,
+                "the other nodes have no room for all objects, even without those that they may "
+                "drop: add a "
+                "node or storage, or delete objects");
+  }
+  copied_before_ = std::exchange(copied_, 0);
+  for (const auto& [id, item] : listed_) {
+    if (!item.is_droppable) continue;
+    queue_.push_back(item);
+    status_.done.objects--;
+    status_.done.bytes -= item.bytes;
+  }
+  check_at_ns_ = 0;
+}
+
 void Drainer::stop(Outcome outcome, std::string why) {
-  forget_objects();
   status_.stage = DrainStatus::Stage::kOff;
   status_.outcome = outcome;
   status_.why = std::move(why);
+  take_back();
   if (outcome == Outcome::kCancelled) return log::info("drain_cancelled", {});
   log::warn("drain_failed", {{"why", status_.why}});
 }
 
-void Drainer::forget_objects() {
+// An open request is replaced and not withdrawn, so that the reconciler still knows its orders.
+void Drainer::take_back() {
+  const auto reversed = [](const Item& item) {
+    return Item{item.id, item.origin, Purpose::kTakeBack, 0, false};
+  };
+  queue_.clear();
   for (const auto& [id, item] : open_) {
-    link_.send(replication::Request{id, item.origin, item.purpose, true});
+    if (item.purpose == Purpose::kDrain) queue_.push_back(reversed(item));
+    if (item.purpose != Purpose::kDrain || is_gone(item)) withdraw(item);
   }
+  for (const auto& [id, item] : listed_) {
+    if (item.purpose == Purpose::kDrain && !open_.contains(id)) queue_.push_back(reversed(item));
+  }
+  open_.clear();
+  open_bytes_ = 0;
+  listed_.clear();
+  listed_.rehash(0);
+  fill_window();
+  status_.is_taking_back = !open_.empty() && link_.is_connected();
+}
+
+void Drainer::withdraw(const Item& item) {
+  link_.send(replication::Request{item.id, item.origin, item.purpose, true});
+}
+
+void Drainer::forget_objects() {
+  for (const auto& [id, item] : open_) withdraw(item);
   open_.clear();
   open_bytes_ = 0;
   queue_.clear();

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // node/cluster/drainer.hh -- asks the reconciler to secure each of this node's objects on other
-// nodes, a window at a time.
+// nodes, a window at a time, and to take them back if the drain fails.
 #pragma once
 
 #include <cstddef>
@@ -12,6 +12,7 @@
 #include "base/flat_map.hh"
 #include "base/seeded_id_hash.hh"
 #include "node/base/replicator.hh"
+#include "node/cluster/put_digests.hh"
 #include "node/cluster/reconciler_link.hh"
 
 namespace obj {
@@ -21,18 +22,23 @@ namespace obj {
 // Limits:   about 100 bytes for each object while it runs.
 class Drainer {
  public:
-  Drainer(const ClusterParts& parts, ReconcilerLink& link, const uint64_t& now_ns, uint64_t seed)
-      : parts_(parts), link_(link), now_ns_(now_ns), listed_(0, SeededIdHash{seed}) {}
+  Drainer(const ClusterParts& parts, ReconcilerLink& link, PutDigests& digests,
+          const uint64_t& now_ns, uint64_t seed)
+      : parts_(parts),
+        link_(link),
+        digests_(digests),
+        now_ns_(now_ns),
+        listed_(0, SeededIdHash{seed}) {}
 
   // See Replicator.
-  void start(uint64_t now_ns);
+  void start(bool may_evict, uint64_t now_ns);
   void cancel();
   const DrainStatus& status() const { return status_; }
 
   void on_answer(const replication::Answer& answer);
   // What other nodes have confirmed may be gone, so a running drain asks for all objects again.
   void start_over();
-  bool is_idle() const { return !is_running(); }
+  bool is_idle() const { return !is_running() && open_.empty() && queue_.empty(); }
   void step();
   uint64_t next_step_ns() const;
 
@@ -42,10 +48,8 @@ class Drainer {
     uint32_t origin;
     replication::Purpose purpose;
     uint64_t bytes;
-  };
-  struct Listed {
-    uint32_t origin;
-    bool is_primary;
+    bool is_droppable;       // neither kept nor a cache object
+    bool is_hashed = false;  // its digest was asked for
   };
 
   bool is_running() const { return status_.stage == DrainStatus::Stage::kRunning; }
@@ -53,21 +57,35 @@ class Drainer {
   void list_objects(bool with_secondaries);
   void add(const Item& item);
   void fill_window();
+  replication::Request request_for(const Item& item) const;
+  void ask_with_likeness(Item& item);
+  void skip(const Item& item, session::Outcome outcome, const char* why);
   bool is_gone(const Item& item) const;
   void count_done(const Item& item);
   void close(const ObjectId& id, bool is_answered);
   void finish_if_empty();
+  void confirm_droppables();
   void stop(session::Outcome outcome, std::string why);
+  void take_back();
+  void withdraw(const Item& item);
   void forget_objects();
 
   const ClusterParts parts_;
   ReconcilerLink& link_;
+  PutDigests& digests_;
   const uint64_t& now_ns_;
   DrainStatus status_;
-  FlatMap<ObjectId, Listed, SeededIdHash> listed_;
+  bool may_evict_ = false;
+  FlatMap<ObjectId, Item, SeededIdHash> listed_;
   std::deque<Item> queue_;
   std::map<ObjectId, Item> open_;  // requests without an answer
   uint64_t open_bytes_ = 0;
+  // Droppable objects that heirs have copied in this round and in the one before.
+  uint64_t copied_ = 0;
+  uint64_t copied_before_ = UINT64_MAX;
+  // How the drain will fail at its end, if it has skipped an object.
+  session::Outcome skip_outcome_ = session::Outcome::kOk;
+  std::string skip_why_;
   uint64_t check_at_ns_ = 0;
   uint64_t connected_ns_ = 0;  // when the directory was last reachable
 };

@@ -137,6 +137,9 @@ size_t LocationReporter::next_in_storage(uint64_t& cursor, std::span<directory::
 void LocationReporter::on_promote_order(const directory::PromoteOrder& order) {
   if (const auto placement = parts_.store.promote({order.slot, order.generation})) {
     report_sealed(*placement);
+    if (placement->attributes.is_durable() && parts_.storage != nullptr) {
+      parts_.storage->spill(placement->id, [](const Result<void>&, const std::string&) {});
+    }
   }
 }
 

@@ -4,6 +4,7 @@
 
 #include <cstdint>
 #include <optional>
+#include <string>
 
 #include "directory/replication_messages.hh"
 #include "node/cluster/cluster_parts.hh"
@@ -21,15 +22,23 @@ class ReconcilerLink {
   // The message is lost if the connection is down or ends first.
   virtual void send(const replication::ToDirectory& message) = 0;
   virtual bool is_connected() const = 0;
+  // A sentence, or empty if is_connected().
+  virtual std::string why_no_leader() const = 0;
 };
 
-// The origin of the put that this node has sealed in memory, or in storage.
-inline std::optional<uint32_t> held_origin(const ClusterParts& parts, const ObjectId& id) {
+// The put that this node has sealed in memory, or in storage.
+inline std::optional<directory::ObjectShape> held_put(const ClusterParts& parts,
+                                                      const ObjectId& id) {
   if (const auto sight = parts.store.look_up(id); sight && sight->sealed) {
-    return shape_of(sight->placement, parts.self).origin;
+    return shape_of(sight->placement, parts.self);
   }
   const SpilledObject* const record = parts.find_record(id);
-  return record != nullptr ? std::optional(record->copy.origin) : std::nullopt;
+  return record != nullptr ? std::optional(shape_of(record->copy)) : std::nullopt;
+}
+
+inline std::optional<uint32_t> held_origin(const ClusterParts& parts, const ObjectId& id) {
+  const auto put = held_put(parts, id);
+  return put ? std::optional(put->origin) : std::nullopt;
 }
 
 }  // namespace obj

@@ -51,7 +51,7 @@ RemoteObjects::RemoteObjects(const ClusterParts& parts, MessageTransport& to_dir
       records_(parts, &claims_),
       held_(parts.store, parts.pins, parts.leases, records_, parts.arena,
             [this](ObjectRef ref) { driver_.on_unheld(ref); }),
-      replication_({parts, *this, directory_, queries_, driver_,
+      replication_({parts, directory_, membership_, driver_,
                     [this](const Placement& copy) { reporter_.report_sealed(copy); }, now_ns_},
                    options.failure_domain, options.seed) {}
 

@@ -1,6 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "node/cluster/replica_keeper.hh"
 
+#include <optional>
+#include <string>
+#include <utility>
 #include <vector>
 
 namespace obj {
@@ -17,16 +20,21 @@ Reply reply_for(const PullFailure& failure) {
   return is_full ? Reply::kNoRoom : Reply::kFailed;
 }
 
+bool lasts_as_long(const AttributesRef& own, const replication::Likeness& other) {
+  return (own->scope == kNoScope || own->scope == other.scope) &&
+         (own->ttl_ms == 0 || other.has_ttl) && (!own.is_cache() || other.is_cache);
+}
+
 }  // namespace
 
 ReplicaKeeper::ReplicaKeeper(const ClusterParts& parts, PullDriver& driver, ReconcilerLink& link,
-                             Report report, const uint64_t& now_ns, uint64_t seed)
+                             PutDigests& digests, Report report, const uint64_t& now_ns)
     : parts_(parts),
       driver_(driver),
       link_(link),
+      digests_(digests),
       report_(std::move(report)),
-      now_ns_(now_ns),
-      promises_(16, SeededIdHash{seed}) {}
+      now_ns_(now_ns) {}
 
 void ReplicaKeeper::on_order(const replication::Order& order) {
   // If the new order needs the object too, the pull manager goes on with the same pull.
@@ -40,8 +48,9 @@ void ReplicaKeeper::on_order(const replication::Order& order) {
 
 void ReplicaKeeper::keep(const replication::Order& order) {
   if (is_draining_) return reply(order, Reply::kNotNow);
+  if (order.terms.must_store && parts_.storage == nullptr) return reply(order, Reply::kFailed);
   if (order.action == Action::kConfirm || held_origin(parts_, order.id)) {
-    return reply(order, keep_here(order, false));
+    return check_put(order, false);
   }
   const auto bundle = order.action == Action::kKeepForPut
                           ? driver_.request(PullClass::kWait, {&order.id, 1}, now_ns_)
@@ -56,7 +65,7 @@ bool ReplicaKeeper::on_bundle_ended(BundleId bundle, const PullFailure* failure)
   const auto id = bundles_.extract(bundle);
   if (id.empty()) return false;
   const replication::Order order = pulls_.extract(id.mapped()).mapped().order;
-  reply(order, failure == nullptr ? keep_here(order, true) : reply_for(*failure));
+  failure == nullptr ? check_put(order, true) : reply(order, reply_for(*failure));
   return true;
 }
 
@@ -65,30 +74,67 @@ bool ReplicaKeeper::spares_only_copies(const ObjectId& id) const {
   return found != pulls_.end() && !found->second.order.may_drop;
 }
 
-// The id may have been deleted and put again since the order was given.
-Reply ReplicaKeeper::keep_here(const replication::Order& order, bool is_fetched) {
-  if (held_origin(parts_, order.id) != order.origin) return Reply::kFailed;
-  bool is_new = is_fetched;
+// This node may have a put of its own, or the id was deleted and put again since the order.
+void ReplicaKeeper::check_put(const replication::Order& order, bool is_fetched) {
+  const auto put = held_put(parts_, order.id);
+  if (!put) return reply(order, Reply::kFailed);
+  const auto& likeness = order.terms.likeness;
+  if (!likeness && put->origin == order.origin) return keep_here(order, is_fetched);
+  if (!likeness || !lasts_as_long(put->attributes, *likeness))
+    return reply(order, Reply::kOtherPut);
+  replication::Order own = order;
+  own.origin = put->origin;
+  digests_.compute(own.id, own.origin,
+                   [this, own, is_fetched, wanted = likeness->digest,
+                    since = forgotten_](const std::optional<ObjectId>& digest) {
+                     if (since != forgotten_) return;
+                     if (digest == wanted) return keep_here(own, is_fetched);
+                     reply(own, digest ? Reply::kOtherPut : Reply::kFailed);
+                   });
+}
+
+// The copy has the retention of its put. The directory counts each primary as a replica, so it
+// hears of a durable one only when that is stored. REQUIRES: this node has the order's put.
+void ReplicaKeeper::keep_here(const replication::Order& order, bool is_fetched) {
+  bool is_promoted = false;
+  bool is_unreported = false;
   if (const auto sight = parts_.store.look_up(order.id); sight && sight->sealed) {
     const Placement& copy = sight->placement;
     const auto primary =
-        copy.attributes.is_cache() ? parts_.store.promote(copy.ref) : parts_.store.keep(copy.ref);
-    if (primary && copy.role == CopyRole::kSecondary) {
-      report_(*primary);
-      is_new = true;
-    }
+        order.terms.must_keep ? parts_.store.keep(copy.ref) : parts_.store.promote(copy.ref);
+    is_promoted = primary && copy.role == CopyRole::kSecondary;
+    is_unreported = is_promoted && order.terms.must_store && copy.attributes.is_durable();
+    if (is_promoted && !is_unreported) report_(*primary);
   }
-  if (is_new) count_copy(order.action);
-  promises_[order.id]++;
-  promise_ends_.emplace_back(now_ns_ + replication::kPromiseNs, order.id);
-  return Reply::kDone;
+  if (is_fetched || is_promoted) count_copy(order.action);
+  order.terms.must_store ? store(order, is_unreported) : reply(order, Reply::kDone);
 }
 
-// The other holders confirmed their copies after this node sent the order's stamp. So their
-// promises outlast this call, whatever other directories order meanwhile.
+void ReplicaKeeper::store(const replication::Order& order, bool is_unreported) {
+  parts_.storage->spill(order.id, [this, order, is_unreported, since = forgotten_](
+                                      const Result<void>& result, const std::string&) {
+    const SpilledObject* const record = parts_.storage->find(order.id);
+    const bool is_stored = record != nullptr && record->copy.origin == order.origin;
+    if (is_unreported) settle_promotion(order, is_stored);
+    if (since != forgotten_) return;
+    if (is_stored) return reply(order, Reply::kDone);
+    const bool is_full = !result && result.error().code == ErrorCode::kLimit;
+    reply(order, is_full ? Reply::kNoRoom : Reply::kFailed);
+  });
+}
+
+// A copy that has left memory meanwhile was reported then.
+void ReplicaKeeper::settle_promotion(const replication::Order& order, bool is_stored) {
+  const auto sight = parts_.store.look_up(order.id);
+  if (!sight || !sight->sealed || held_origin(parts_, order.id) != order.origin) return;
+  const auto copy = is_stored ? sight->placement : parts_.store.demote(sight->placement.ref);
+  if (copy) report_(*copy);
+}
+
+// The other holders confirmed their copies after this node sent the order's stamp. An order that
+// waited in the socket of a frozen node is void, since they may have died meanwhile.
 Reply ReplicaKeeper::release(const replication::Order& order) {
-  const bool is_fresh = now_ns_ - order.stamp_ns < replication::kPromiseNs / 2;
-  if (!is_fresh || promises_.contains(order.id)) return Reply::kNotNow;
+  if (now_ns_ - order.stamp_ns >= replication::kReleaseValidNs) return Reply::kNotNow;
   if (held_origin(parts_, order.id) != order.origin) return Reply::kDone;
   if (const auto sight = parts_.store.look_up(order.id); sight && sight->sealed) {
     if (sight->owner_pinned || sight->is_held) return demote(sight->placement.ref);
@@ -118,15 +164,11 @@ void ReplicaKeeper::set_draining(bool is_draining) {
 }
 
 void ReplicaKeeper::forget_orders() {
+  forgotten_++;
   while (!pulls_.empty()) stop_pull(pulls_.begin()->first);
 }
 
 void ReplicaKeeper::step() {
-  for (; !promise_ends_.empty() && promise_ends_.front().first <= now_ns_;
-       promise_ends_.pop_front()) {
-    const auto promise = promises_.find(promise_ends_.front().second);
-    if (--promise->second == 0) promises_.erase(promise);
-  }
   if (now_ns_ < next_step_ns()) return;
   check_at_ns_ = now_ns_ + ReconcilerLink::kCheckEveryNs;
   const bool has_pulled =

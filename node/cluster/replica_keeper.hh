@@ -4,15 +4,13 @@
 #pragma once
 
 #include <cstdint>
-#include <deque>
 #include <functional>
 #include <map>
 #include <unordered_map>
-#include <utility>
 
 #include "base/clock.hh"
-#include "base/seeded_id_hash.hh"
 #include "node/cluster/pull_driver.hh"
+#include "node/cluster/put_digests.hh"
 #include "node/cluster/reconciler_link.hh"
 
 namespace obj {
@@ -33,8 +31,8 @@ class ReplicaKeeper : public ReplicaPulls {
   // Tells the directory of a copy whose role has changed.
   using Report = std::function<void(const Placement&)>;
 
-  ReplicaKeeper(const ClusterParts& parts, PullDriver& driver, ReconcilerLink& link, Report report,
-                const uint64_t& now_ns, uint64_t seed);
+  ReplicaKeeper(const ClusterParts& parts, PullDriver& driver, ReconcilerLink& link,
+                PutDigests& digests, Report report, const uint64_t& now_ns);
 
   void on_order(const replication::Order& order);
   // A draining node ends its pulls and refuses to keep anything.
@@ -64,7 +62,10 @@ class ReplicaKeeper : public ReplicaPulls {
   };
 
   void keep(const replication::Order& order);
-  replication::Reply keep_here(const replication::Order& order, bool is_fetched);
+  void check_put(const replication::Order& order, bool is_fetched);
+  void keep_here(const replication::Order& order, bool is_fetched);
+  void store(const replication::Order& order, bool is_unreported);
+  void settle_promotion(const replication::Order& order, bool is_stored);
   replication::Reply release(const replication::Order& order);
   replication::Reply demote(ObjectRef ref);
   bool has_stalled(Fetch& fetch, bool has_pulled) const;
@@ -75,6 +76,7 @@ class ReplicaKeeper : public ReplicaPulls {
   const ClusterParts parts_;
   PullDriver& driver_;
   ReconcilerLink& link_;
+  PutDigests& digests_;
   const Report report_;
   const uint64_t& now_ns_;
   bool is_draining_ = false;
@@ -82,9 +84,7 @@ class ReplicaKeeper : public ReplicaPulls {
   std::unordered_map<BundleId, ObjectId> bundles_;
   uint64_t check_at_ns_ = 0;
   uint64_t pulled_bytes_ = 0;  // at the last check
-  // Copies that were confirmed in the last kPromiseNs: how often, and when each promise ends.
-  std::unordered_map<ObjectId, uint32_t, SeededIdHash> promises_;
-  std::deque<std::pair<uint64_t, ObjectId>> promise_ends_;
+  uint64_t forgotten_ = 0;     // how often; work for an order that was forgotten sends no reply
   ReplicaCounters counters_;
 };
 

@@ -4,24 +4,26 @@
 #include <algorithm>
 #include <variant>
 
-#include "directory/wire/replication_codec.hh"
+#include "base/fields.hh"
 
 namespace obj {
 
 Replication::Replication(const Parts& parts, std::string failure_domain, uint64_t seed)
     : parts_(parts.node),
       directory_(parts.directory),
+      membership_(parts.membership),
       now_ns_(parts.now_ns),
       failure_domain_(std::move(failure_domain)),
-      keeper_(parts.node, parts.pulls, *this, parts.report, parts.now_ns, seed),
-      puts_(parts.node, parts.cluster, parts.queries, *this, parts.now_ns),
-      drainer_(parts.node, *this, parts.now_ns, seed) {
+      digests_(parts.node, parts.now_ns),
+      keeper_(parts.node, parts.pulls, *this, digests_, parts.report, parts.now_ns),
+      puts_(parts.node.self, *this),
+      drainer_(parts.node, *this, digests_, parts.now_ns, seed) {
   directory_.listen(directory::Topic::kReplicas, *this);
   parts.pulls.set_replica_pulls(keeper_);
 }
 
 bool Replication::on_topic_message(size_t directory, std::span<const std::byte> message) {
-  const auto batch = replication::decode_to_node(message);
+  const auto batch = decode_batch<replication::ToNode>(message);
   if (batch && directory == directory_.queried()) {
     inbox_.insert(inbox_.end(), batch->begin(), batch->end());
   }
@@ -31,26 +33,48 @@ bool Replication::on_topic_message(size_t directory, std::span<const std::byte> 
 void Replication::on_directory_queried(size_t /*directory*/) {
   inbox_.clear();
   is_new_session_ = true;
+  summary_.is_partial = true;
+}
+
+// Two nodes that have observed the same version would stamp the same next one, and the removal of
+// one put would hit the other. So the version's low bits become those of the node's number.
+void Replication::set_version_apart() {
+  constexpr uint64_t kResidues = 4096;
+  VersionClock& clock = parts_.store.clock();
+  clock.observe(clock.now() + (parts_.self.node - (clock.now() + 1)) % kResidues);
+}
+
+std::string Replication::why_no_leader() const {
+  if (is_connected()) return "";
+  if (!directory_.has_leader()) return directory_.why_no_leader();
+  return "the leader has not admitted this node yet (see `objctl doctor`)";
+}
+
+replication::Summary Replication::summary() const {
+  replication::Summary summary = summary_;
+  summary.is_partial |= !is_connected();
+  return summary;
 }
 
 void Replication::step() {
-  if (std::exchange(is_new_session_, false)) start_session();
+  if (is_connected() && std::exchange(is_new_session_, false)) start_session();
   if (!listings_.empty() && !is_connected()) end_listings();
   keeper_.step();
   for (const replication::ToNode& message : std::exchange(inbox_, {})) {
     std::visit([this](const auto& each) { take(each); }, message);
   }
-  puts_.step();
+  digests_.step();
   drainer_.step();
   follow_drain();
 }
 
 uint64_t Replication::next_step_ns() const {
-  if (is_new_session_ || must_tell_ || !inbox_.empty() || !outbox_.empty()) return 0;
-  return std::min({keeper_.next_step_ns(), puts_.next_step_ns(), drainer_.next_step_ns()});
+  const bool has_news = is_new_session_ ? is_connected() : must_tell_ || !outbox_.empty();
+  if (has_news || !inbox_.empty() || (!listings_.empty() && !is_connected())) return 0;
+  return std::min({keeper_.next_step_ns(), digests_.next_step_ns(), drainer_.next_step_ns()});
 }
 
-// A directory forgets a node's requests and orders with its connection.
+// The leader forgets a node's requests and orders with its connection.
 void Replication::start_session() {
   keeper_.forget_orders();
   end_listings();
@@ -70,8 +94,8 @@ void Replication::take(const replication::Answer& answer) {
 
 // ---- drain --------------------------------------------------------------------------------------
 
-void Replication::start_drain(uint64_t now_ns) {
-  drainer_.start(now_ns);
+void Replication::start_drain(bool may_evict, uint64_t now_ns) {
+  drainer_.start(may_evict, now_ns);
   follow_drain();
 }
 
@@ -81,7 +105,7 @@ void Replication::cancel_drain() {
 }
 
 void Replication::follow_drain() {
-  const bool is_draining = drainer_.status().stage != DrainStatus::Stage::kOff;
+  const bool is_draining = is_stopping_ || drainer_.status().stage != DrainStatus::Stage::kOff;
   if (std::exchange(is_draining_, is_draining) == is_draining) return;
   keeper_.set_draining(is_draining);
   must_tell_ = true;
@@ -121,7 +145,8 @@ replication::NodeState Replication::state() const {
           .free_bytes = parts_.store.room_for_copies(),
           .droppable_bytes = has_storage ? 0 : droppable_bytes,
           .storage_bytes = has_storage ? parts_.storage->room_bytes() : 0,
-          .stamp_ns = told_.stamp_ns};
+          .stamp_ns = told_.stamp_ns,
+          .has_storage = has_storage};
 }
 
 // A large change of free memory is news at once. Others wait, and need no timer, because heartbeats
@@ -139,7 +164,10 @@ bool Replication::is_state_due() {
 }
 
 void Replication::flush() {
-  if (is_new_session_) return;
+  if (is_new_session_) {
+    outbox_.clear();  // start_session() repeats what is open
+    return;
+  }
   if (std::exchange(must_tell_, false) || !outbox_.empty() || is_state_due()) send_state();
 }
 
@@ -154,11 +182,11 @@ void Replication::flush() {
   auto next = outbox_.begin();
   do {
     ByteWriter batch;
-    replication::encode(replication::ToDirectory(told_), batch);
+    write_message(batch, replication::ToDirectory(told_));
     for (; next != outbox_.end() && batch.size() < replication::kBatchBytes; ++next) {
-      replication::encode(*next, batch);
+      write_message(batch, *next);
     }
-    directory_.send_to_queried(directory::Topic::kReplicas, batch.bytes());
+    directory_.send_to_leader(directory::Topic::kReplicas, batch.bytes());
   } while (next != outbox_.end());
   outbox_.clear();
 }

@@ -15,6 +15,8 @@
 #include "directory/client/directory_client.hh"
 #include "node/base/replicator.hh"
 #include "node/cluster/drainer.hh"
+#include "node/cluster/membership.hh"
+#include "node/cluster/put_digests.hh"
 #include "node/cluster/replica_keeper.hh"
 #include "node/cluster/replicated_puts.hh"
 
@@ -25,9 +27,8 @@ class Replication : public Replicator, private directory::TopicListener, private
  public:
   struct Parts {
     const ClusterParts& node;
-    ClusterClient& cluster;
     directory::DirectoryClient& directory;
-    DirectoryQueries& queries;
+    const Membership& membership;
     PullDriver& pulls;
     ReplicaKeeper::Report report;
     const uint64_t& now_ns;  // the time of the current step
@@ -38,7 +39,7 @@ class Replication : public Replicator, private directory::TopicListener, private
 
   bool is_idle() const {
     return !is_new_session_ && !must_tell_ && inbox_.empty() && outbox_.empty() &&
-           listings_.empty() && keeper_.is_idle() && puts_.is_idle() && drainer_.is_idle();
+           listings_.empty() && keeper_.is_idle() && digests_.is_idle() && drainer_.is_idle();
   }
   // Call step() before the pull manager decides, and flush() at the end of the turn.
   void step();
@@ -46,18 +47,26 @@ class Replication : public Replicator, private directory::TopicListener, private
   uint64_t next_step_ns() const;
 
   // Replicator.
-  void replicate(const Placement& object, uint64_t key, uint64_t deadline_ns, uint64_t now_ns,
-                 PutDone done) override {
-    puts_.add(object, key, deadline_ns, now_ns, std::move(done));
+  void set_version_apart() override;
+  void replicate(const Placement& object, PutListener listener) override {
+    puts_.add(object, std::move(listener));
   }
-  void cancel_put(uint64_t key) override { puts_.cancel(key); }
-  void start_drain(uint64_t now_ns) override;
+  void withdraw(const Placement& object) override { puts_.withdraw(object); }
+  std::string why_no_leader() const override;
+  void start_drain(bool may_evict, uint64_t now_ns) override;
   void cancel_drain() override;
   const DrainStatus& drain_status() const override { return drainer_.status(); }
 
+  // The node is shutting down, so it takes and confirms no copy any more.
+  void stop() {
+    is_stopping_ = true;
+    follow_drain();
+  }
+
   // ---- for operators ---------------------------------------------------------------------------
   const std::string& failure_domain() const { return failure_domain_; }
-  const replication::Summary& summary() const { return summary_; }
+  // Partial while this node has no word from a leader.
+  replication::Summary summary() const;
   const ReplicaCounters& counters() const { return keeper_.counters(); }
   // Calls `done` from a later step, with no members if the connection ends first.
   void list_members(std::function<void(const Members&)> done);
@@ -66,7 +75,7 @@ class Replication : public Replicator, private directory::TopicListener, private
   bool on_topic_message(size_t directory, std::span<const std::byte> message) override;
   void on_directory_queried(size_t directory) override;
   void send(const replication::ToDirectory& message) override { outbox_.push_back(message); }
-  bool is_connected() const override { return directory_.connected(); }
+  bool is_connected() const override { return membership_.is_admitted(); }
 
   void take(const replication::Order& order) { keeper_.on_order(order); }
   void take(const replication::Answer& answer);
@@ -83,21 +92,24 @@ class Replication : public Replicator, private directory::TopicListener, private
 
   const ClusterParts parts_;
   directory::DirectoryClient& directory_;
+  const Membership& membership_;
   const uint64_t& now_ns_;
   const std::string failure_domain_;
+  PutDigests digests_;
   ReplicaKeeper keeper_;
   ReplicatedPuts puts_;
   Drainer drainer_;
   bool is_draining_ = false;
+  bool is_stopping_ = false;
 
   // Messages wait for step(), because a release order must be judged by the current time.
   std::vector<replication::ToNode> inbox_;
   std::vector<replication::ToDirectory> outbox_;
-  bool is_new_session_ = false;
+  bool is_new_session_ = false;  // it starts when the leader has admitted this node
   bool must_tell_ = false;
   replication::NodeState told_;
   uint64_t compare_at_ns_ = 0;
-  replication::Summary summary_;
+  replication::Summary summary_{.is_partial = true};
   std::deque<std::function<void(const Members&)>> listings_;
   Members members_;  // of the first listing, so far
 };

@@ -47,7 +47,15 @@ bool CreateService::refuse(RequestId request, const AttributesRef& attributes) {
                     "with `objctl drain --cancel`");
     return true;
   }
-  if (context_.replicator != nullptr || !attributes || attributes->replicas == 1) return false;
+  if (!attributes) return false;
+  may_have_pending_ |= context_.replicator != nullptr && PendingPuts::must_wait(attributes);
+  if (attributes->is_durable && context_.storage == nullptr) {
+    context_.answer(request, Outcome::kUnavailable,
+                    "a durable put needs storage, and this node has none: set spill_directory, or "
+                    "put it on another node");
+    return true;
+  }
+  if (context_.replicator != nullptr || attributes->replicas == 1) return false;
   context_.answer(
       request, Outcome::kUnavailable,
       std::to_string(attributes->replicas) + " replicas need as many nodes, but " + kNoClusterText);
@@ -136,27 +144,24 @@ void CreateService::commit(const FilledPut& put) {
 }
 
 Version CreateService::publish(const FilledPut& put) {
+  if (may_have_pending_) {
+    const auto sight = context_.store.look(put.ref);
+    if (sight && PendingPuts::must_wait(sight->placement.attributes)) {
+      context_.replicator->set_version_apart();
+    }
+  }
   const auto sealed = context_.store.seal(put.ref, put.request.session);
   if (!sealed) {
     context_.answer(put.request, outcome_of(sealed.error()));
     return 0;
   }
   gets_.on_sealed(*sealed);
-  if (sealed->attributes && sealed->attributes->replicas > 1) {
-    await_replicas(put, *sealed);
+  if (PendingPuts::must_wait(sealed->attributes)) {
+    pending_.add(put.request, *sealed, put.deadline_ns);
   } else {
     context_.answer(put.request, *sealed);
   }
   return sealed->version;
-}
-
-void CreateService::await_replicas(const FilledPut& put, const Placement& sealed) {
-  const auto done = [this, request = put.request, sealed](Outcome outcome, const std::string& why) {
-    if (outcome == Outcome::kOk) return context_.answer(request, sealed);
-    context_.answer(request, outcome, why);
-  };
-  context_.replicator->replicate(sealed, ticket_of(put.request).tag, put.deadline_ns,
-                                 context_.now_ns, done);
 }
 
 void CreateService::abort(RequestId request, const op::Abort& abort) {
@@ -166,7 +171,7 @@ void CreateService::abort(RequestId request, const op::Abort& abort) {
 }
 
 bool CreateService::cancel(RequestId request) {
-  if (context_.replicator != nullptr) context_.replicator->cancel_put(ticket_of(request).tag);
+  pending_.cancel(request);
   if (const auto claim = claiming_.extract(ticket_of(request).tag)) {
     (void)context_.store.abort(claim.mapped().ref, request.session);
   } else if (!context_.admission.cancel(ticket_of(request))) {
@@ -178,6 +183,7 @@ bool CreateService::cancel(RequestId request) {
 
 void CreateService::end_session(SessionId session) {
   std::erase_if(claiming_, [&](const auto& each) { return each.first >> 32 == session; });
+  pending_.end_session(session);
   context_.admission.cancel_session(session);
   context_.store.end_session(session);
   context_.admission.wake();

@@ -11,6 +11,7 @@
 #include "base/clock.hh"
 #include "node/service/get_service.hh"
 #include "node/service/operation.hh"
+#include "node/service/pending_puts.hh"
 #include "node/service/service_context.hh"
 
 namespace obj {
@@ -29,9 +30,9 @@ struct FilledPut {
 // Threads: the reactor thread.
 class CreateService : private AdmissionListener {
  public:
-  CreateService(ServiceContext& context, GetService& gets, Readers& readers,
+  CreateService(ServiceContext& context, GetService& gets, PendingPuts& pending, Readers& readers,
                 std::span<std::byte> arena)
-      : context_(context), gets_(gets), readers_(readers), arena_(arena) {}
+      : context_(context), gets_(gets), pending_(pending), readers_(readers), arena_(arena) {}
 
   // There is a fallback file, and a create goes there after it has waited so long.
   void set_fallback_grace(uint64_t grace_ns) { fallback_grace_ns_ = grace_ns; }
@@ -40,8 +41,8 @@ class CreateService : private AdmissionListener {
   void put(RequestId request, const op::PutInline& put, std::span<const std::byte> staging);
   void seal(RequestId request, const op::Seal& seal);
   void abort(RequestId request, const op::Abort& abort);
-  // Does not answer. False: `request` is not a waiting create. A put that waits for its replicas
-  // answers by itself, once they are deleted.
+  // Does not answer. False: `request` is not a waiting create. A put that waits for its copies
+  // answers by itself, once they are removed.
   bool cancel(RequestId request);
   void end_session(SessionId session);
 
@@ -67,7 +68,6 @@ class CreateService : private AdmissionListener {
   Version publish(const FilledPut& put);
   // True: this node cannot take such a put, and the request is answered.
   bool refuse(RequestId request, const AttributesRef& attributes);
-  void await_replicas(const FilledPut& put, const Placement& sealed);
   void on_admission(const CreateOutcome& outcome, uint64_t now_ns) override;
   CreateTicket ticket_of(RequestId request);
   void deliver_outcomes();
@@ -76,6 +76,7 @@ class CreateService : private AdmissionListener {
 
   ServiceContext& context_;
   GetService& gets_;
+  PendingPuts& pending_;
   Readers& readers_;
   const std::span<std::byte> arena_;
 
@@ -86,6 +87,7 @@ class CreateService : private AdmissionListener {
   };
   std::map<uint64_t, Claim> claiming_;
   uint64_t last_claim_ = 0;
+  bool may_have_pending_ = false;  // until such a put comes, a seal saves a look at its object
 
   bool releases_wanted_ = false;             // what clients were told last
   uint64_t rescan_at_ns_ = kForeverNs;       // kForeverNs: nothing waits for a release

@@ -47,8 +47,9 @@ Dispatcher::Dispatcher(ObjectStore& store, Admission& admission, Readers& reader
       context_{store, admission, answers_},
       prefetcher_(context_),
       gets_(context_, prefetcher_),
-      creates_(context_, gets_, readers, arena),
-      deleter_(context_, gets_) {
+      deleter_(context_, gets_),
+      pending_(context_, deleter_),
+      creates_(context_, gets_, pending_, readers, arena) {
   store.set_arena(arena);
 }
 
@@ -132,6 +133,7 @@ void Dispatcher::advance(uint64_t now_ns) {
   if (!prefetcher_.is_idle()) prefetcher_.advance();
   if (scoped_ && !scoped_->is_idle()) scoped_->advance();
   if (!creates_.is_idle()) creates_.advance();
+  if (!pending_.is_idle()) pending_.advance();
   if (!drain_.is_idle()) drain_.advance();
   if (!answers_.is_empty()) answers_.release();
   context_.cached_holders.clear();
@@ -146,12 +148,13 @@ uint64_t Dispatcher::next_deadline_ns() const {
 
 bool Dispatcher::are_extras_idle() const {
   return deleter_.tombstones().is_idle() && prefetcher_.is_idle() &&
-         (!scoped_ || scoped_->is_idle()) && drain_.is_idle();
+         (!scoped_ || scoped_->is_idle()) && pending_.is_idle() && drain_.is_idle();
 }
 
 uint64_t Dispatcher::extras_deadline_ns() const {
   return std::min({deleter_.tombstones().next_deadline_ns(), prefetcher_.next_deadline_ns(),
-                   scoped_ ? scoped_->next_deadline_ns() : kForeverNs, drain_.next_deadline_ns()});
+                   scoped_ ? scoped_->next_deadline_ns() : kForeverNs, pending_.next_deadline_ns(),
+                   drain_.next_deadline_ns()});
 }
 
 void Dispatcher::cancel(SessionId session, const op::Cancel& cancel) {

@@ -15,6 +15,7 @@
 #include "node/service/lookup_service.hh"
 #include "node/service/object_deleter.hh"
 #include "node/service/operation.hh"
+#include "node/service/pending_puts.hh"
 #include "node/service/prefetcher.hh"
 #include "node/service/range_requests.hh"
 #include "node/service/scoped_puts.hh"
@@ -104,8 +105,9 @@ class Dispatcher {
   // Each service calls only those above it.
   Prefetcher prefetcher_;
   GetService gets_;
-  CreateService creates_;
   ObjectDeleter deleter_;
+  PendingPuts pending_;
+  CreateService creates_;
   std::optional<ScopedPuts> scoped_;
   DrainService drain_{context_};
   LookupService lookups_{context_};

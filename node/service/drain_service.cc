@@ -21,8 +21,8 @@ void DrainService::handle(RequestId request, const op::Drain& drain) {
   if (drain.action == DrainAction::kWait) {
     return waits_.push_back({request, deadline_after_ms(context_.now_ns, drain.timeout_ms)});
   }
-  if (drain.action == DrainAction::kStart) {
-    replicator->start_drain(context_.now_ns);
+  if (drain.action != DrainAction::kCancel) {
+    replicator->start_drain(drain.action == DrainAction::kStartEvicting, context_.now_ns);
   } else {
     replicator->cancel_drain();
     advance();
@@ -49,6 +49,11 @@ bool DrainService::answer(const Wait& wait) const {
   const DrainStatus& drain = context_.replicator->drain_status();
   if (drain.stage == DrainStatus::Stage::kDrained) {
     context_.answer(wait.request, Outcome::kOk);
+  } else if (drain.is_taking_back && drain.outcome != Outcome::kCancelled) {
+    // A failure is told when the other nodes are as they were.
+    if (context_.now_ns < wait.deadline_ns) return false;
+    context_.answer(wait.request, Outcome::kTimeout,
+                    "the drain has failed, and is taking back its copies: " + drain.why);
   } else if (drain.stage == DrainStatus::Stage::kOff) {
     context_.answer(wait.request, drain.outcome,
                     drain.outcome == Outcome::kCancelled

@@ -11,6 +11,7 @@ void ObjectDeleter::delete_here(const ObjectId& id, Scope scope) {
   }
   if (scope != Scope::kMemoryOnly && context_.storage != nullptr) context_.storage->remove(id);
   gets_.on_deleted(id);
+  if (observer_) observer_(id);
   context_.admission.wake();
 }
 

@@ -2,6 +2,9 @@
 // node/service/object_deleter.hh -- deletes objects, for clients and on the directory's orders.
 #pragma once
 
+#include <functional>
+#include <utility>
+
 #include "node/base/local_tombstones.hh"
 #include "node/service/get_service.hh"
 #include "node/service/service_context.hh"
@@ -20,6 +23,11 @@ class ObjectDeleter : public DeleteListener {
   // Answers when the delete is final: see docs/internals/deletes.md.
   void delete_everywhere(RequestId request, const ObjectId& id);
 
+  // Hears of each id after its copy here was deleted.
+  void set_observer(std::function<void(const ObjectId&)> observer) {
+    observer_ = std::move(observer);
+  }
+
   LocalTombstones& tombstones() { return tombstones_; }
   const LocalTombstones& tombstones() const { return tombstones_; }
 
@@ -30,6 +38,7 @@ class ObjectDeleter : public DeleteListener {
   ServiceContext& context_;
   GetService& gets_;
   LocalTombstones tombstones_;
+  std::function<void(const ObjectId&)> observer_;
 };
 
 }  // namespace obj

@@ -163,7 +163,7 @@ Result<Operation> decode(const Request& request, const Layout& layout,
       if (request.push.node == 0) return invalid("node");
       return op::Forget{request.push.node};
     case RequestOp::kDrain:
-      if (request.drain.action > session::DrainAction::kCancel) return op::Unsupported{};
+      if (request.drain.action > session::DrainAction::kStartEvicting) return op::Unsupported{};
       return op::Drain{request.drain.action, request.drain.timeout_ms};
     case RequestOp::kReadRanges:
       if (request.ranges.lane >= layout.range_lanes) return invalid("lane");

@@ -140,7 +140,8 @@ void Acceptor::greet(UniqueFd socket, const Hello& hello) {
   socklen_t size = sizeof credentials;
   if (::getsockopt(socket.get(), SOL_SOCKET, SO_PEERCRED, &credentials, &size) != 0) return;
   const bool read_only = (hello.flags & session::kHelloReadOnly) != 0;
-  const Peer peer{credentials.pid, credentials.uid, read_only, printable_name(hello.name)};
+  const Peer peer{credentials.pid, credentials.uid, read_only, printable_name(hello.name),
+                  hello.flags};
   UniqueFd process = open_process(socket.get(), credentials.pid);
 
   Welcome welcome = refusal(WelcomeStatus::kAccepted, "");

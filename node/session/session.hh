@@ -27,6 +27,7 @@ struct Peer {
   uint32_t uid;
   bool read_only;
   std::string name;
+  uint16_t features = 0;  // of its libobj
 };
 
 // Memory and rings of one session. It decides nothing and knows no object: it moves requests and

@@ -40,6 +40,7 @@ void Spiller::step(const CreateSpec* waiting, uint64_t now_ns) {
   }
   next_step_ns_ = kForeverNs;
   if (may_write(now_ns)) {
+    if (!owed_.empty()) write_owed();
     if (waiting != nullptr) relieve_create(*waiting, now_ns);
     relieve_watermark(now_ns);
     relieve_table(now_ns);
@@ -71,6 +72,12 @@ uint64_t Spiller::unsafe_slots() const {
       ledger.secondary.objects + ledger.spilled.objects + ledger.being_spilled.objects - delayed;
   return ledger.unsealed.objects + ledger.sealed.objects + ledger.withdrawn.objects +
          ledger.withheld.objects + ledger.fallback.objects - clean;
+}
+
+void Spiller::write_owed() {
+  for (const ObjectId& id : std::exchange(owed_, {})) {
+    request(id, [](const Result<void>&, const std::string&) {});
+  }
 }
 
 // One stretch at a time: what is on its way may be enough.
@@ -277,7 +284,7 @@ void Spiller::request(const ObjectId& id, const DoneCallback& done) {
 }
 
 template <class Visit>
-void Spiller::for_each_unsafe(Visit visit) const {
+void Spiller::for_each_unsafe(Unsafe which, Visit visit) const {
   constexpr size_t kChunk = 256;
   std::vector<Placement> chunk(kChunk);
   uint32_t cursor = 0;
@@ -285,15 +292,16 @@ void Spiller::for_each_unsafe(Visit visit) const {
     for (const Placement& placement : std::span(chunk).first(found)) {
       const bool is_safe =
           placement.role == CopyRole::kSecondary || spilled_.find(placement.id) != nullptr;
-      if (!is_safe) visit(placement);
+      if (!is_safe && (which == Unsafe::kAll || store_.look(placement.ref)->is_kept))
+        visit(placement);
     }
   }
   for (const Placement& placement : store_.list_withheld(SIZE_MAX)) visit(placement);
 }
 
-size_t Spiller::request_all() {
+size_t Spiller::request_all(Unsafe which) {
   size_t count = 0;
-  for_each_unsafe([&](const Placement& placement) {
+  for_each_unsafe(which, [&](const Placement& placement) {
     if (find_write(placement.ref) != nullptr) return;
     begin(placement, false);
     count++;
@@ -302,9 +310,9 @@ size_t Spiller::request_all() {
   return count;
 }
 
-size_t Spiller::count_unsafe() const {
+size_t Spiller::count_unsafe(Unsafe which) const {
   size_t count = 0;
-  for_each_unsafe([&](const Placement&) { count++; });
+  for_each_unsafe(which, [&](const Placement&) { count++; });
   return count;
 }
 
@@ -334,6 +342,7 @@ void Spiller::on_written(SpillCookie cookie, const Result<SpillPlace>& place, ui
   if (!place) {
     store_.set_safety(write.ref, Safety::kOnlyCopy);
     note_error(place.error(), now_ns);
+    if (write.copy.attributes.is_durable()) owe(write.copy.id);
     return answer_all(write.callbacks, std::unexpected(place.error()));
   }
   if (failing_since_ns_ != kForeverNs && write.number > failed_up_to_) {

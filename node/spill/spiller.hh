@@ -43,6 +43,9 @@ struct SpillCounters {
   uint64_t removed_while_written = 0;
 };
 
+// Of the primaries that are not in storage.
+enum class Unsafe : uint8_t { kAll, kKept };
+
 // Lifetime: everything passed to the constructor must outlive it.
 // Threads:  the reactor thread.
 // Limits:   in_flight_bytes_max, but for what was asked for by name or for a create that waits.
@@ -72,10 +75,15 @@ class Spiller {
   // earliest: Ok once it is durable; kNotFound, kCancelled (removed meanwhile), or what storage
   // said.
   void request(const ObjectId& id, const DoneCallback& done);
+  // A durable primary lacks its record. It is written as soon as storage works.
+  void owe(const ObjectId& id) {
+    owed_.push_back(id);
+    next_step_ns_ = 0;
+  }
   // All that could still be lost and is not on its way, for a clean end. How many.
-  size_t request_all();
+  size_t request_all(Unsafe which);
   // What would be lost, were memory and the fallback file lost. O(slots).
-  size_t count_unsafe() const;
+  size_t count_unsafe(Unsafe which) const;
   // Part of step(): what is to be written of the fallback file comes nearer to it, and
   // writes for which storage has made room are repeated.
   void copy_from_file(uint64_t now_ns);
@@ -137,7 +145,8 @@ class Spiller {
   uint64_t unsafe_bytes() const;
   uint64_t unsafe_slots() const;
   template <class Visit>
-  void for_each_unsafe(Visit visit) const;
+  void for_each_unsafe(Unsafe which, Visit visit) const;
+  void write_owed();
   void relieve_create(const CreateSpec& waiting, uint64_t now_ns);
   void relieve_watermark(uint64_t now_ns);
   void relieve_table(uint64_t now_ns);
@@ -197,6 +206,7 @@ class Spiller {
   uint64_t unclaimed_room_bytes_ = 0;
   uint64_t repeat_at_ns_ = 0;  // at the latest
 
+  std::vector<ObjectId> owed_;
   FileCopies copies_;
   std::vector<WriteOrder> orders_;  // posted at the end of step()
   std::vector<Answer> answers_;     // told at the next step()

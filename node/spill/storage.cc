@@ -293,6 +293,7 @@ void Storage::on_store_lost(uint16_t store) {
     spilled_.erase(object.copy.id);
     if (!object.in_memory) lost++;
     if (object.in_memory) store_.set_safety(object.ref, Safety::kOnlyCopy);
+    if (object.in_memory && object.copy.attributes.is_durable()) spiller_.owe(object.copy.id);
     if (!restorer_.is_wanted(object.copy.id)) continue;
     // Its bytes may be on their way to the fallback file, and without a record it must not arrive.
     restorer_.on_removed(object.copy.id);

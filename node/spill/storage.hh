@@ -73,11 +73,11 @@ class Storage : public ColdStorage, public SpillCompletions, private StoreListen
   uint64_t next_step_ns() const;
 
   // Begins to write all that could be lost. How many.
-  size_t drain() { return spiller_.request_all(); }
+  size_t drain(Unsafe which = Unsafe::kAll) { return spiller_.request_all(which); }
   // While they are written, and step() is called no more.
   void go_on_draining(uint64_t now_ns) { spiller_.copy_from_file(now_ns); }
   // Primaries that are not in storage.
-  size_t count_unsafe() const { return spiller_.count_unsafe(); }
+  size_t count_unsafe(Unsafe which = Unsafe::kAll) const { return spiller_.count_unsafe(which); }
 
   // ColdStorage.
   const SpilledObject* find(const ObjectId& id) const override { return spilled_.find(id); }

@@ -29,6 +29,8 @@ constexpr uint64_t kClosePatienceNs = 3 * kNsPerSecond;
 constexpr std::chrono::milliseconds kDrainPause{50};
 // Longer than a disk that failed is left alone: after that it is full, or gone.
 constexpr uint64_t kDrainStuckNs = 90 * kNsPerSecond;
+// Every stop writes the kept objects, and a full disk must not hold each one up for long.
+constexpr uint64_t kKeptStuckNs = 5 * kNsPerSecond;
 
 LocalSpillOptions tier_options(const SpillConfig& config, uint32_t node_id) {
   LocalSpillOptions options;
@@ -201,23 +203,27 @@ class DrainLimit {
   uint64_t ask_at_ns_ = 0;
 };
 
-uint64_t StorageHost::drain(uint64_t deadline_ns, const std::function<bool()>& may_go_on) {
-  uint64_t left = storage_.count_unsafe();
+uint64_t StorageHost::drain(uint64_t deadline_ns, const std::function<bool()>& may_go_on,
+                            Unsafe which) {
+  const uint64_t stuck_ns = which == Unsafe::kAll ? kDrainStuckNs : kKeptStuckNs;
+  uint64_t left = storage_.count_unsafe(which);
   if (left > 0) log::info("drain_begins", {{"objects", left}});
   DrainLimit limit(deadline_ns, may_go_on);
-  uint64_t give_up_ns = monotonic_ns() + kDrainStuckNs;
+  uint64_t give_up_ns = monotonic_ns() + stuck_ns;
   bool said_stuck = false;
   while (left > 0 && monotonic_ns() < give_up_ns && limit.allows()) {
-    storage_.drain();
+    storage_.drain(which);
     finish_writes(limit);
-    const uint64_t before = std::exchange(left, storage_.count_unsafe());
+    const uint64_t before = std::exchange(left, storage_.count_unsafe(which));
     if (left < before) {
-      give_up_ns = monotonic_ns() + kDrainStuckNs;
+      give_up_ns = monotonic_ns() + stuck_ns;
       said_stuck = false;
     } else if (left > 0 && !std::exchange(said_stuck, true)) {
-      log::warn("drain_stuck", {{"objects", left},
-                                {"why", storage_.spiller().why_stuck()},
-                                {"then", "it is tried for 90 s; stop objd again to end it now"}});
+      log::warn("drain_stuck",
+                {{"objects", left},
+                 {"why", storage_.spiller().why_stuck()},
+                 {"then", "it is tried for " + std::to_string(stuck_ns / kNsPerSecond) +
+                              " s; stop objd again to end it now"}});
     }
     // What one directory failed goes to another, or to the same one when it is tried again.
     if (left > 0) std::this_thread::sleep_for(kDrainPause);

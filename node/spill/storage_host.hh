@@ -44,7 +44,8 @@ class StorageHost : public IoDriver {
   // For a clean end: writes everything that could be lost, and tries again what fails. Blocks, up
   // to the deadline, or until the disks take nothing any more or may_go_on() says false; it is
   // asked several times a second. How many objects are left that would be lost.
-  uint64_t drain(uint64_t deadline_ns, const std::function<bool()>& may_go_on);
+  uint64_t drain(uint64_t deadline_ns, const std::function<bool()>& may_go_on,
+                 Unsafe which = Unsafe::kAll);
 
  private:
   StorageHost(std::unique_ptr<DrivenTier> tier, const StorageParts& parts,

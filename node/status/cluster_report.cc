@@ -77,8 +77,10 @@ Json json_of(const DrainStatus& drain) {
 
 Json replicas_json(const Replication& replication) {
   const ReplicaCounters& counters = replication.counters();
-  return {{"under_replicated_objects", replication.summary().under_replicated},
-          {"repairs", replication.summary().repairs},
+  const replication::Summary summary = replication.summary();
+  const bool is_unknown = summary.is_partial && summary.under_replicated == 0;
+  return {{"under_replicated_objects", is_unknown ? Json() : Json(summary.under_replicated)},
+          {"repairs", summary.repairs},
           {"taken_for_puts", counters.for_puts},
           {"taken_for_repairs", counters.for_repairs},
           {"taken_for_drains", counters.for_drains},

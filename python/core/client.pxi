@@ -131,11 +131,11 @@ cdef class Client:
             raise failure(status, key)
         return present != 0
 
-    def _start_drain(self):
+    def _start_drain(self, bint evict):
         cdef int status
         cdef Session session = self.session()
         with nogil:
-            status = obj_drain_start(session.client)
+            status = obj_drain_start_with(session.client, OBJ_DRAIN_EVICT if evict else 0)
         if status != OBJ_OK:
             raise failure(status, None)
 
@@ -363,7 +363,7 @@ cdef class Client:
         reservation.session = session
         reservation.buffer = request.buffer
         reservation.key = key
-        if options.needs_other_nodes():
+        if options.has_slow_seal():
             reservation.waiter = self
             reservation.timeout_ms = timeout_ms
         memcpy(reservation.buffer.metadata, <const char*>metadata, len(metadata))

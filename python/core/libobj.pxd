@@ -17,6 +17,8 @@ cdef extern from "obj/obj.h" nogil:
         OBJ_PUT_KEEP
         OBJ_PUT_CACHE
         OBJ_PUT_EXCLUSIVE
+        OBJ_PUT_DURABLE
+        OBJ_DRAIN_EVICT
         OBJ_CLUSTER
         OBJ_ALL_NAMES
         OBJ_GET_IF_EXISTS
@@ -147,7 +149,7 @@ cdef extern from "obj/obj.h" nogil:
     int obj_scope_open(obj_client*, const char*, const obj_scope_options*)
     int obj_scope_close(obj_client*, const char*)
     int obj_scope_end(obj_client*, const char*)
-    int obj_drain_start(obj_client*)
+    int obj_drain_start_with(obj_client*, uint32_t)
     int obj_drain_wait(obj_client*, int32_t)
     int obj_drain_cancel(obj_client*)
 

@@ -15,7 +15,8 @@ cdef tuple entry_fields(const obj_entry* entry):
             (None, "creating", "sealed", "evicting", "spilled")[entry.info.state], entry.copies,
             (entry.flags & OBJ_PUT_KEEP) != 0, (entry.flags & OBJ_PUT_CACHE) != 0,
             from_c_text(entry.scope), entry.ttl_ms / 1000.0 if entry.ttl_ms != 0 else None,
-            (entry.flags & OBJ_PUT_EXCLUSIVE) != 0, entry.replicas)
+            (entry.flags & OBJ_PUT_EXCLUSIVE) != 0, entry.replicas,
+            (entry.flags & OBJ_PUT_DURABLE) != 0)
 
 
 def describe(Client client not None, key, bint cluster):

@@ -19,9 +19,15 @@ cdef class PutOptions:
     cdef bytes name
     cdef bytes scope
 
-    def __cinit__(self, key, keep, bint cache, scope, ttl, bint exclusive, replicas):
+    def __cinit__(self, key, keep, bint cache, scope, ttl, bint exclusive, replicas,
+                  bint durable):
         self.value = default_put_options
         self.set_retention(not cache if keep is None else keep, cache, replicas)
+        if durable:
+            if (self.value.flags & OBJ_PUT_KEEP) == 0:
+                raise ValueError("a durable object is kept, which excludes keep=False and "
+                                 "cache=True")
+            self.value.flags |= OBJ_PUT_DURABLE
         if exclusive:
             self.value.flags |= OBJ_PUT_EXCLUSIVE
         if ttl is not None:
@@ -56,5 +62,7 @@ cdef class PutOptions:
         self.value.name = self.name
         return 0
 
-    cdef bint needs_other_nodes(self):
-        return self.value.replicas > 1 or (self.value.flags & OBJ_PUT_EXCLUSIVE) != 0
+    cdef bint has_slow_seal(self):
+        """Whether the seal waits for other nodes or for storage."""
+        return (self.value.replicas > 1
+                or (self.value.flags & (OBJ_PUT_EXCLUSIVE | OBJ_PUT_DURABLE)) != 0)

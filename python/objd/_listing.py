@@ -21,6 +21,7 @@ class Entry:
     ttl: float | None  # the seconds that are left
     exclusive: bool
     replicas: int
+    durable: bool = False
 
 
 def list_entries(client: Client, prefix: str | None, cluster: bool, after: str | None,

@@ -28,6 +28,7 @@ _THREADS_MAX = 64
 # Each daemon reports the same loss.
 _REPEAT_SECONDS = 1.0
 _PUT_SECONDS = 60.0
+_NODES_SECONDS = 2.0  # readers wait meanwhile, so a rebuild waits only briefly for missing nodes
 
 _log = logging.getLogger("objd")
 
@@ -141,14 +142,15 @@ class _Rebuilder:
         options["rebuild"] = recipe.function
         # A store of its own, so that the process does not stay a member of the scope.
         with type(store)(store.socket) as writer, contextlib.suppress(ExistsError):
-            try:
-                writer.put(recipe.key, value, **options)
-            except UnavailableError as error:
-                if options["replicas"] == 1:
-                    raise
-                _log.warning("the lost object is rebuilt with one copy: %s", error)
-                options["replicas"] = 1
-                writer.put(recipe.key, value, **options)
+            if options["replicas"] > 1:
+                try:
+                    return writer.put(recipe.key, value, **{**options, "timeout": _NODES_SECONDS})
+                except UnavailableError as error:
+                    _log.warning("the lost object is rebuilt with one copy: %s", error)
+                    options["replicas"] = 1
+                except (TimeoutError, MemoryError) as error:
+                    _log.debug("the rebuild needs more time: %s", error)
+            writer.put(recipe.key, value, **options)
 
 
 _rebuilder = _Rebuilder()

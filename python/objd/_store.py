@@ -57,7 +57,7 @@ class Store(Client):
     def put(self, key: Key, value: object, *, timeout: float | None = 10.0,
             keep: bool | None = None, cache: bool = False, scope: str | None = None,
             ttl: float | None = None, exclusive: bool = False, replicas: int = 1,
-            rebuild: Callable[[], object] | None = None) -> None:
+            durable: bool = False, rebuild: Callable[[], object] | None = None) -> None:
         """Stores a copy of `value`, waiting up to `timeout` for room and for other nodes.
 
         bytes, bytearray, str and memoryview are stored as they are. Anything else is pickled with
@@ -67,12 +67,12 @@ class Store(Client):
         The object is kept until it is deleted, its `scope` ends or `ttl` seconds have passed. With
         keep=False, a full node without storage may drop it; with cache=True, any full node may. Of
         several `exclusive` puts of a key in the cluster, one succeeds. The call returns when
-        `replicas` nodes hold the object.
+        `replicas` nodes hold the object; with durable=True, when each has it in storage.
 
         If the last copy is lost, a thread of this process calls `rebuild()` and puts the result,
         and gets wait for that. The process needs an open store of a running daemon for it.
         """
-        options = PutOptions(key, keep, cache, scope, ttl, exclusive, replicas)
+        options = PutOptions(key, keep, cache, scope, ttl, exclusive, replicas, durable)
         if rebuild is not None and not callable(rebuild):
             raise TypeError(f"rebuild is a function, not {type(rebuild).__name__}")
         if rebuild is not None and (cache or keep is False):
@@ -83,7 +83,7 @@ class Store(Client):
             _rebuild.forget(key)
         else:
             scope = os.environ.get("OBJD_SCOPE", "") if scope is None else scope
-            others = {"ttl": ttl, "exclusive": exclusive, "replicas": replicas}
+            others = {"ttl": ttl, "exclusive": exclusive, "replicas": replicas, "durable": durable}
             _rebuild.remember(_rebuild.Recipe(key, rebuild, scope, others))
 
     def put_many(self, items: _writes.Items, *, return_exceptions: bool = False,
@@ -106,9 +106,10 @@ class Store(Client):
 
     def create(self, key: Key, size: int, *, timeout: float | None = 10.0,
                keep: bool | None = None, cache: bool = False, scope: str | None = None,
-               ttl: float | None = None, exclusive: bool = False, replicas: int = 1) -> Draft:
+               ttl: float | None = None, exclusive: bool = False, replicas: int = 1,
+               durable: bool = False) -> Draft:
         """Reserves an object of `size` bytes, to be filled in place. The rest is as for put()."""
-        options = PutOptions(key, keep, cache, scope, ttl, exclusive, replicas)
+        options = PutOptions(key, keep, cache, scope, ttl, exclusive, replicas, durable)
         size = operator.index(size)
         if size < 0:
             raise ValueError(f"the size is negative: {size}")
@@ -248,13 +249,14 @@ class Store(Client):
         """Subscribes to the losses of a scope's kept objects; "" stands for those without one."""
         return Losses(*self._subscribe_losses(scope))
 
-    def drain(self, timeout: float | None = None) -> None:
+    def drain(self, timeout: float | None = None, *, evict: bool = False) -> None:
         """Hands this node's objects to other nodes, and returns when it can be stopped.
 
-        The node refuses puts from now on. Raises MemoryError if the other nodes lack room. An
-        error, the timeout and Ctrl-C end the drain without loss, and the node takes puts again.
+        The node refuses puts from now on. Raises MemoryError if the other nodes lack room; with
+        evict=True they first drop objects that are not kept. An error, the timeout and Ctrl-C end
+        the drain without loss, and the node takes puts again.
         """
-        self._start_drain()
+        self._start_drain(evict)
         try:
             self._await_drain(timeout)
         except BaseException:

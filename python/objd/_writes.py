@@ -47,11 +47,11 @@ def concatenate(_: Id, buffers: Any) -> tuple[list[_encoding.Part], bytes]:
 
 def puts(items: Items, encode: Encoder, *, timeout: float | None = 10.0, keep: bool | None = None,
          cache: bool = False, scope: str | None = None, ttl: float | None = None,
-         exclusive: bool = False, replicas: int = 1) -> Batch:
+         exclusive: bool = False, replicas: int = 1, durable: bool = False) -> Batch:
     keys = []
     objects = []
     for key, value in items.items() if isinstance(items, Mapping) else items:
-        options = PutOptions(key, keep, cache, scope, ttl, exclusive, replicas)
+        options = PutOptions(key, keep, cache, scope, ttl, exclusive, replicas, durable)
         keys.append(key)
         objects.append((*encode(Id.from_name(key), value), options))
     return Batch(tuple(keys), _core.put_call(tuple(keys), objects, timeout), True)

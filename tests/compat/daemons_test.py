@@ -46,11 +46,11 @@ class Daemon:
 
 
 class Node(Daemon):
-    def __init__(self, case, release, directory=None):
+    def __init__(self, case, release, directory=None, options=()):
         self.socket = f"{case.enterContext(tempfile.TemporaryDirectory())}/socket"
         self.release = release
         super().__init__(case, release.objd, "--socket", self.socket, "--object-store-memory", "8M",
-                         "--objects-max", "100", "--huge-pages", "off",
+                         "--objects-max", "100", "--huge-pages", "off", *options,
                          "--directory" if directory else "--directory-listen",
                          directory or "127.0.0.1:0")
         self.cluster = json.loads(self.objctl("status", "--json").stdout)["cluster"]
@@ -103,6 +103,16 @@ class OldDialsNew(Refusals, unittest.TestCase):
 
 class NewDialsOld(Refusals, unittest.TestCase):
     dials, listens = NEW, OLD
+
+
+class OldClientOfNewDaemon(unittest.TestCase):
+    def test_lists_a_durable_object_as_kept(self):
+        storage = self.enterContext(tempfile.TemporaryDirectory())
+        node = Node(self, NEW, options=["--spill-directory", storage])
+        put = node.objctl("put", "--durable", "--name", "a", "-", data="bytes")
+        self.assertEqual(put.returncode, 0, put.stderr)
+        self.assertRegex(node.objctl("ls").stdout, r"keep,durable +a\n")
+        self.assertRegex(node.objctl("ls", release=OLD).stdout, r"keep +a\n")
 
 
 class NewClientOfOldDaemon(unittest.TestCase):

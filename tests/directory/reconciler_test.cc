@@ -10,7 +10,7 @@
 #include <string>
 #include <vector>
 
-#include "directory/wire/replication_codec.hh"
+#include "base/fields.hh"
 
 namespace obj::replication::reconciler_test {
 namespace {
@@ -83,6 +83,8 @@ class ReconcilerTest : public testing::Test, private ReconcilerHost {
   Nodes dead_, lost_, told_of_heirs_;
   bool is_rebuilding_ = false;
   bool is_settled_ = true;
+  bool is_sweeping_ = false;
+  std::map<NodeId, Summary> summaries_;
   uint64_t now_ns_ = 1'000'000'000;
   Reconciler reconciler_{*this, 1};
 
@@ -92,12 +94,16 @@ class ReconcilerTest : public testing::Test, private ReconcilerHost {
     if (found == table_.end() || found->second.primaries.empty()) return std::nullopt;
     return found->second;
   }
+  bool has_any_put(const ObjectId&) override { return false; }
+  bool is_leading() const override { return true; }
   bool is_rebuilding() const override { return is_rebuilding_; }
   bool is_settled() const override { return is_settled_ && !is_rebuilding_; }
+  bool is_sweeping() const override { return is_sweeping_; }
   bool is_alive(NodeId node) const override { return !dead_.contains(node); }
   bool is_lost(NodeId node) const override { return lost_.contains(node); }
   void send(NodeId node, const ToNode& message) override {
     if (const auto* const answer = std::get_if<Answer>(&message)) answers_.push_back(*answer);
+    if (const auto* const summary = std::get_if<Summary>(&message)) summaries_[node] = *summary;
     if (std::holds_alternative<HeirLost>(message)) told_of_heirs_.insert(node);
     if (const auto* const order = std::get_if<Order>(&message)) {
       orders_[{order->id, node}] = *order;
@@ -156,7 +162,7 @@ TEST_F(ReconcilerTest, uses_each_failure_domain_before_it_repeats_one) {
   EXPECT_EQ(ordered(2, Action::kKeepForPut), (Nodes{1, 2, 3, 5}));
 }
 
-TEST_F(ReconcilerTest, too_few_nodes_fail_a_put_but_not_during_a_rebuild) {
+TEST_F(ReconcilerTest, too_few_nodes_are_told_after_a_rebuild_and_the_put_stays_open) {
   join_all(2);
   add(1, 3, {1});
   is_rebuilding_ = true;
@@ -170,6 +176,9 @@ TEST_F(ReconcilerTest, too_few_nodes_fail_a_put_but_not_during_a_rebuild) {
   ASSERT_EQ(answers_.size(), 1u);
   EXPECT_EQ(answers_[0].verdict, Verdict::kTooFewNodes);
   EXPECT_EQ(answers_[0].possible, 2u);
+  join(3, room(500));
+  run_ms(200);
+  EXPECT_EQ(ordered(1, Action::kKeepForPut), (Nodes{1, 2, 3}));
 }
 
 TEST_F(ReconcilerTest, a_target_that_refuses_or_dies_is_replaced) {
@@ -295,17 +304,33 @@ TEST_F(ReconcilerTest, a_drain_relies_on_no_draining_node_and_hears_of_a_lost_he
   EXPECT_EQ(told_of_heirs_, Nodes{1});
 }
 
-TEST(ReplicationCodec, reads_what_it_wrote_and_refuses_every_cut) {
-  ByteWriter batch;
-  const NodeState state{"rack 7", true, 1, 2, 3, 4, 5};
-  encode(ToDirectory(state), batch);
-  const auto decoded = decode_to_directory(batch.bytes());
+TEST_F(ReconcilerTest, tells_no_zero_while_replicas_may_be_missing) {
+  is_rebuilding_ = true;
+  join_all(2);
+  run_ms(300);
+  EXPECT_TRUE(summaries_.at(1).is_partial);
+  is_rebuilding_ = false;
+  add(1, 2, {1, 2});
+  run_ms(300);
+  EXPECT_EQ(summaries_.at(1), Summary{});
+  is_sweeping_ = true;
+  join(3, room(500));
+  run_ms(300);
+  EXPECT_FALSE(summaries_.contains(3));
+  die(1);
+  die(2);
+  is_sweeping_ = false;
+  run_ms(0);
+  EXPECT_EQ(summaries_.at(3).under_replicated, 1u);
+}
+
+TEST(ReplicationMessages, are_read_as_written_and_a_long_domain_is_refused) {
+  NodeState state{"rack 7", true, 1, 2, 3, 4, 5, true};
+  const auto decoded = decode_batch<ToDirectory>(encode_message(ToDirectory(state)).bytes());
   ASSERT_TRUE(decoded && decoded->size() == 1);
   EXPECT_EQ(std::get<NodeState>(decoded->front()), state);
-  for (size_t size = 1; size < batch.size(); size++) {
-    EXPECT_FALSE(decode_to_directory(batch.bytes().first(size))) << size;
-  }
-  EXPECT_FALSE(decode_to_directory(batch.u8(200).bytes()));
+  state.domain.resize(kDomainBytesMax + 1);
+  EXPECT_FALSE(decode_batch<ToDirectory>(encode_message(ToDirectory(state)).bytes()));
 }
 
 }  // namespace

@@ -7,7 +7,8 @@
 
 #include "base/log.hh"
 #include "directory/scope_message.hh"
-#include "directory/wire/replication_codec.hh"
+#include "base/fields.hh"
+#include "directory/replication_messages.hh"
 #include "tests/directory/wire_samples.hh"
 #include "tests/fuzz/fuzz_directory_peers.hh"
 
@@ -21,8 +22,8 @@ extern "C" int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size_bytes) {
   obj::directory::wire::decode_any(bytes);
   obj::decode_batch<obj::directory::ScopeMessage>(bytes);
   obj::directory::decode_merged_scope(bytes);
-  obj::replication::decode_to_directory(bytes);
-  obj::replication::decode_to_node(bytes);
+  obj::decode_batch<obj::replication::ToDirectory>(bytes);
+  obj::decode_batch<obj::replication::ToNode>(bytes);
   obj::directory::feed_server(bytes);
   obj::directory::feed_client(bytes);
   return 0;

@@ -83,12 +83,12 @@ def test_replicas_and_drain(nodes):
     second.put("twice", 1, replicas=2)
     assert "twice" in first
     with pytest.raises(objd.UnavailableError, match="only 2 nodes"):
-        second.put("often", 2, replicas=3)
+        second.put("often", 2, replicas=3, timeout=1)
     second.put("once", 3)
     with second.create("unsealed", 1):
         with pytest.raises(TimeoutError, match="seal or abort 1 object"):
             second.drain(timeout=0.5)
-    second.drain()
+    second.drain(evict=True)
     assert "once" in first and "unsealed" in first
     with pytest.raises(objd.UnavailableError, match="draining"):
         second.put("late", 4)

@@ -10,6 +10,8 @@ import support
     ({"keep": True, "cache": True}, ValueError, "keep and cache"),
     ({"cache": True, "replicas": 2}, ValueError, "replicas are kept"),
     ({"keep": False, "replicas": 2}, ValueError, "replicas are kept"),
+    ({"cache": True, "durable": True}, ValueError, "durable object is kept"),
+    ({"keep": False, "durable": True}, ValueError, "durable object is kept"),
     ({"replicas": 0}, ValueError, "from 1 to 16"),
     ({"replicas": 1 << 40}, ValueError, "from 1 to 16"),
     ({"replicas": 1.5}, TypeError, "integer"),

@@ -6,6 +6,7 @@
 #include <gtest/gtest.h>
 
 #include <algorithm>
+#include <cerrno>
 #include <map>
 #include <random>
 #include <set>
@@ -56,16 +57,21 @@ class Site {
     const session::Completion created = await(number, tag).completion;
     if (created.outcome != Outcome::kOk) return tag;
     at.fill(created.offset, whole_content(id, bytes, version));
-    return at.ask(op::Seal{{created.slot, created.generation}, 20'000});
+    return at.ask(op::Seal{{created.slot, created.generation}, put_timeout_ms});
   }
   static Attributes kept(uint32_t replicas) {
     return {.retention = Retention::kKeep, .replicas = static_cast<uint8_t>(replicas)};
   }
+  static Attributes durable(uint32_t replicas) {
+    Attributes attributes = kept(replicas);
+    attributes.is_durable = true;
+    return attributes;
+  }
   Outcome put(uint32_t number, uint32_t id, const Attributes& attributes = {}) {
     return outcome(number, begin_put(number, id, attributes));
   }
-  uint32_t begin_drain(uint32_t number) {
-    node(number).ask(op::Drain{DrainAction::kStart, 0});
+  uint32_t begin_drain(uint32_t number, DrainAction start = DrainAction::kStart) {
+    node(number).ask(op::Drain{start, 0});
     return node(number).ask(op::Drain{DrainAction::kWait, -1});
   }
   Outcome drain(uint32_t number) { return outcome(number, begin_drain(number)); }
@@ -102,6 +108,17 @@ class Site {
     }
     return nodes;
   }
+  // The nodes whose disks have a record, whether they run or not.
+  Nodes stored_at(uint32_t id) const {
+    Nodes nodes;
+    for (const auto& [number, disk] : disks) {
+      for (const auto& [offset, record] : disk.records) {
+        if (record.copy.id == whole_id(id)) nodes.insert(number);
+      }
+    }
+    return nodes;
+  }
+  void start_with_disk(uint32_t number) { cluster.start_node(number, {.disk = &disks[number]}); }
   bool is_nowhere(uint32_t id) {
     for (uint32_t number = 1; number <= kNodesMax; number++) {
       if (cluster.has(number) && node(number).holds(whole_id(id))) return false;
@@ -112,6 +129,7 @@ class Site {
     return cluster.run_until([&] { return holders(id).size() == count; }, 20'000);
   }
 
+  int32_t put_timeout_ms = 8000;
   std::map<uint32_t, FakeTierDisk> disks;
   WholeCluster cluster;
 };
@@ -162,6 +180,102 @@ TEST_F(Replicas, a_failed_put_spares_an_earlier_put_of_its_id) {
   cluster.run_ms(100);
   EXPECT_EQ(outcome(1, begin_put(1, 1, kept(2), kBytes, 1)), Outcome::kExists);
   EXPECT_TRUE(reads(1, 1));
+}
+
+TEST_F(Replicas, a_failed_put_spares_a_later_put_and_one_whose_holder_is_silent) {
+  start(3);
+  ASSERT_EQ(put(3, 2), Outcome::kOk);
+  const uint32_t earlier = begin_put(1, 1, kept(4), kBytes, 1);
+  cluster.run_ms(100);
+  ASSERT_EQ(put(2, 1), Outcome::kOk);
+  node(3).freeze(true);
+  cluster.run_ms(2000);
+  EXPECT_EQ(outcome(1, begin_put(1, 2, kept(3), kBytes, 1)), Outcome::kUnavailable);
+  EXPECT_EQ(outcome(1, earlier), Outcome::kUnavailable);
+  node(3).freeze(false);
+  cluster.run_ms(3000);
+  for (uint32_t number = 1; number <= 3; number++)
+    EXPECT_TRUE(reads(number, 1) && reads(number, 2));
+}
+
+TEST(RacingPuts, one_succeeds_with_all_its_copies) {
+  for (uint32_t steps = 0; steps < 8; steps++) {
+    Site site(steps);
+    site.cluster.start_node(1, {.clock_skew_ns = steps % 2 == 0 ? 0 : 1'000'000'000});
+    site.cluster.start_node(2);
+    site.cluster.start_node(3);
+    ASSERT_TRUE(site.cluster.settle());
+    const uint32_t first = site.begin_put(1, 1, Site::kept(3), kBytes, 1);
+    for (uint32_t step = 0; step < steps / 2; step++) site.cluster.step();
+    const uint32_t second = site.begin_put(2, 1, Site::kept(3), kBytes, 2);
+    const std::multiset outcomes{site.outcome(1, first), site.outcome(2, second)};
+    ASSERT_EQ(outcomes, (std::multiset{Outcome::kOk, Outcome::kExists})) << steps;
+    const uint32_t winner = site.outcome(1, first) == Outcome::kOk ? 1 : 2;
+    site.cluster.run_ms(500);
+    EXPECT_EQ(site.holders(1), (Nodes{1, 2, 3})) << steps;
+    for (uint32_t number = 1; number <= 3; number++) {
+      EXPECT_TRUE(site.reads(number, 1, kBytes, winner)) << steps;
+    }
+  }
+}
+
+TEST_F(Replicas, a_put_waits_its_whole_timeout_for_a_node_for_room_and_for_the_directory) {
+  start(1);
+  put_timeout_ms = 40'000;
+  const uint32_t tag = begin_put(1, 1, kept(2));
+  cluster.run_ms(7000);
+  cluster.start_node(2, {.arena_bytes = kBytes});
+  ASSERT_EQ(put(2, 2, kept(1)), Outcome::kOk);
+  cluster.run_ms(7000);
+  cluster.kill_directory();
+  cluster.run_ms(12'000);
+  restart_directory();
+  cluster.run_ms(4000);
+  ASSERT_EQ(node(1).answer(tag), nullptr);
+  ASSERT_EQ(outcome(2, node(2).ask(op::Delete{whole_id(2)})), Outcome::kOk);
+  EXPECT_EQ(outcome(1, tag), Outcome::kOk);
+}
+
+TEST_F(Replicas, a_put_without_time_fails_soon_and_one_without_limit_when_its_client_has_gone) {
+  start(1);
+  put_timeout_ms = 0;
+  const uint64_t began_ns = cluster.now_ns();
+  EXPECT_EQ(put(1, 1, kept(2)), Outcome::kUnavailable);
+  EXPECT_LT(cluster.now_ns() - began_ns, 2'000'000'000u);
+  put_timeout_ms = -1;
+  const uint32_t tag = begin_put(1, 1, kept(2));
+  cluster.run_ms(15'000);
+  ASSERT_EQ(node(1).answer(tag), nullptr);
+  node(1).service.end_session(1);
+  cluster.run_ms(2000);
+  EXPECT_TRUE(is_nowhere(1));
+}
+
+TEST_F(Replicas, a_put_that_loses_its_copy_succeeds_only_if_a_delete_took_it) {
+  start(2);
+  const uint32_t deleted = begin_put(1, 1, kept(3));
+  const uint32_t lost = begin_put(1, 2, kept(3));
+  cluster.run_ms(200);
+  node(2).ask(op::Delete{whole_id(1)});
+  node(1).store.remove(whole_id(2));
+  EXPECT_EQ(outcome(1, deleted), Outcome::kOk);
+  EXPECT_NE(outcome(1, lost), Outcome::kOk);
+}
+
+TEST_F(Replicas, the_summary_is_partial_until_a_new_directory_has_counted) {
+  start(2);
+  ASSERT_EQ(put(1, 1, kept(2)), Outcome::kOk);
+  cluster.kill_directory();
+  cluster.start_node(2);
+  cluster.run_ms(100);
+  restart_directory();
+  while (holders(1).size() < 2 && !HasFailure()) {
+    EXPECT_NE(node(1).objects.replication().summary(), replication::Summary{});
+    EXPECT_NE(node(2).objects.replication().summary(), replication::Summary{});
+    cluster.step();
+  }
+  cluster.run_ms(500);
+  EXPECT_EQ(node(2).objects.replication().summary(), replication::Summary{});
 }
 
 TEST_F(Replicas, a_put_replaces_plain_objects_and_a_frozen_target) {
@@ -281,28 +395,124 @@ TEST_F(Replicas, an_object_that_expires_during_its_repair_leaves_no_copy) {
   EXPECT_EQ(node(1).objects.replication().summary(), replication::Summary{});
 }
 
-TEST_F(Replicas, a_node_refuses_a_release_that_is_stale_or_breaks_its_promise) {
+TEST_F(Replicas, a_node_refuses_a_release_that_is_stale) {
   struct Link : ReconcilerLink {
     void send(const replication::ToDirectory&) override {}
     bool is_connected() const override { return true; }
+    std::string why_no_leader() const override { return ""; }
   } link;
   start(1);
   ASSERT_EQ(put(1, 1, kept(1)), Outcome::kOk);
   const ClusterParts parts = node(1).cluster_parts();
-  uint64_t now_ns = 10 * replication::kPromiseNs;
-  ReplicaKeeper keeper(parts, node(1).objects.driver(), link, [](const Placement&) {}, now_ns, 1);
+  const uint64_t now_ns = 10 * replication::kReleaseValidNs;
+  PutDigests digests(parts, now_ns);
+  ReplicaKeeper keeper(
+      parts, node(1).objects.driver(), link, digests, [](const Placement&) {}, now_ns);
   const uint32_t origin = held_origin(parts, whole_id(1)).value();
-  const auto survives = [&](replication::Action action, uint64_t stamp_ns) {
-    keeper.step();
-    keeper.on_order({whole_id(1), origin, 1, action, false, stamp_ns});
+  const auto survives = [&](uint64_t stamp_ns) {
+    keeper.on_order({whole_id(1), origin, 1, replication::Action::kRelease, false, stamp_ns});
     return !is_nowhere(1);
   };
-  EXPECT_TRUE(survives(replication::Action::kRelease, now_ns - replication::kPromiseNs / 2));
-  EXPECT_TRUE(survives(replication::Action::kConfirm, 0));
-  now_ns += replication::kPromiseNs - 1;
-  EXPECT_TRUE(survives(replication::Action::kRelease, now_ns));
-  now_ns++;
-  EXPECT_FALSE(survives(replication::Action::kRelease, now_ns));
+  EXPECT_TRUE(survives(now_ns - replication::kReleaseValidNs));
+  EXPECT_FALSE(survives(now_ns - replication::kReleaseValidNs + 1));
+}
+
+// ---- durable puts -------------------------------------------------------------------------------
+
+using Durable = Replicas;
+
+TEST_F(Durable, one_copy_needs_storage_but_no_directory) {
+  start_with_disk(1);
+  cluster.start_node(2);
+  const auto refused = await(2, begin_put(2, 1, durable(1)));
+  EXPECT_EQ(refused.completion.outcome, Outcome::kUnavailable);
+  EXPECT_TRUE(refused.detail.contains("spill_directory")) << refused.detail;
+  cluster.kill_directory();
+  node(1).disk_completions_max = 0;
+  const uint32_t tag = begin_put(1, 1, durable(1));
+  cluster.run_ms(1000);
+  ASSERT_EQ(node(1).answer(tag), nullptr);
+  node(1).disk_completions_max = SIZE_MAX;
+  EXPECT_EQ(outcome(1, tag), Outcome::kOk);
+  EXPECT_EQ(stored_at(1), Nodes{1});
+}
+
+TEST_F(Durable, a_put_that_storage_does_not_take_fails_and_leaves_nothing) {
+  start_with_disk(1);
+  node(1).disk_completions_max = 0;
+  EXPECT_EQ(put(1, 1, durable(1)), Outcome::kTimeout);
+  node(1).disk_completions_max = SIZE_MAX;
+  cluster.run_ms(100);
+  disks[1].capacity_bytes = 0;
+  const auto full = await(1, begin_put(1, 2, durable(1)));
+  EXPECT_EQ(full.completion.outcome, Outcome::kUnavailable);
+  EXPECT_TRUE(full.detail.contains("is full")) << full.detail;
+  EXPECT_TRUE(is_nowhere(1) && is_nowhere(2) && disks[1].records.empty());
+}
+
+TEST_F(Durable, replicas_go_to_nodes_whose_storage_works_and_survive_a_power_cut) {
+  start_with_disk(1);
+  cluster.start_node(2, {.arena_bytes = 256 * 1024});
+  cluster.start_node(3, {.arena_bytes = 128 * 1024, .disk = &disks[3]});
+  start_with_disk(4);
+  ASSERT_TRUE(cluster.settle());
+  node(3).tier->write_error = Error{ErrorCode::kSystem, EIO, "write"};
+  node(4).disk_completions_max = 0;
+  const uint32_t tag = begin_put(1, 1, durable(2));
+  cluster.run_ms(500);
+  ASSERT_EQ(node(1).answer(tag), nullptr);
+  node(4).disk_completions_max = SIZE_MAX;
+  ASSERT_EQ(outcome(1, tag), Outcome::kOk);
+  EXPECT_EQ(stored_at(1), (Nodes{1, 4}));
+  EXPECT_EQ(holders(1), (Nodes{1, 4}));
+  const auto too_many = await(1, begin_put(1, 2, durable(4)));
+  EXPECT_TRUE(too_many.detail.contains("only 3 nodes with storage")) << too_many.detail;
+  cluster.kill_node(1);
+  cluster.kill_node(3);
+  start_with_disk(4);
+  EXPECT_TRUE(reads(2, 1));
+}
+
+TEST_F(Durable, a_repair_counts_only_when_it_is_stored) {
+  start_with_disk(1);
+  start_with_disk(2);
+  ASSERT_EQ(put(1, 1, durable(2)), Outcome::kOk);
+  cluster.start_node(3, {.arena_bytes = 256 * 1024});
+  start_with_disk(4);
+  node(4).disk_completions_max = 0;
+  cluster.kill_node(2);
+  cluster.run_ms(3 * kLossMs);
+  EXPECT_EQ(node(1).objects.replication().summary().under_replicated, 1u);
+  node(4).disk_completions_max = SIZE_MAX;
+  cluster.run_ms(1000);
+  EXPECT_EQ(stored_at(1), (Nodes{1, 2, 4}));
+  EXPECT_FALSE(node(3).holds(whole_id(1)));
+  EXPECT_EQ(node(1).objects.replication().summary().under_replicated, 0u);
+}
+
+TEST(DurableOrphan, is_stored_again_whether_its_reader_has_storage_or_not) {
+  for (const uint32_t reader : {2u, 3u}) {
+    Site site;
+    site.start_with_disk(1);
+    site.start_with_disk(2);
+    site.cluster.start_node(3);
+    ASSERT_EQ(site.put(1, 1, Site::durable(1)), Outcome::kOk);
+    ASSERT_TRUE(site.reads(reader, 1));
+    site.cluster.kill_node(1);
+    EXPECT_TRUE(site.cluster.run_until([&] { return site.stored_at(1).contains(2); }, 20'000));
+  }
+}
+
+TEST_F(Durable, a_copy_in_memory_is_written_again_when_its_storage_is_lost) {
+  start_with_disk(1);
+  ASSERT_EQ(put(1, 1, durable(1)), Outcome::kOk);
+  disks[1].records.clear();
+  node(1).tier->write_error = Error{ErrorCode::kSystem, EIO, "write"};
+  node(1).storage->on_store_lost(0);
+  cluster.run_ms(500);
+  node(1).tier->write_error.reset();
+  cluster.run_ms(2000);
+  EXPECT_EQ(stored_at(1), Nodes{1});
 }
 
 // ---- drain --------------------------------------------------------------------------------------
@@ -335,15 +545,122 @@ TEST_F(Drain, hands_over_a_record_that_was_withheld_meanwhile) {
   EXPECT_TRUE(holders(0).contains(2));
 }
 
-TEST_F(Drain, skips_and_counts_a_damaged_record) {
+TEST_F(Drain, fails_for_a_damaged_record_and_names_it) {
   cluster.start_node(1, {.disk = &disks[1]});
   cluster.start_node(2, {.disk = &disks[2]});
   for (uint32_t id = 0; id < 12; id++) ASSERT_EQ(put(1, id), Outcome::kOk);
   ASSERT_FALSE(node(1).store.look_up(whole_id(0)));
   for (auto& [offset, record] : disks[1].records) record.is_damaged = record.copy.id == whole_id(0);
+  const auto answer = await(1, begin_drain(1));
+  EXPECT_EQ(answer.completion.outcome, Outcome::kDamaged);
+  EXPECT_TRUE(answer.detail.contains(to_hex(whole_id(0)))) << answer.detail;
+  for (uint32_t id = 1; id < 12; id++) EXPECT_EQ(holders(id), Nodes{1}) << id;
+  EXPECT_TRUE(disks[2].records.empty());
+  ASSERT_EQ(outcome(1, node(1).ask(op::Delete{whole_id(0)})), Outcome::kOk);
+  EXPECT_EQ(drain(1), Outcome::kOk);
+}
+
+TEST_F(Drain, a_handed_object_keeps_its_retention) {
+  start(2);
+  for (uint32_t id = 0; id < 7; id++) ASSERT_EQ(put(1, id), Outcome::kOk);
+  ASSERT_EQ(put(1, 7, kept(1)), Outcome::kOk);
   ASSERT_EQ(drain(1), Outcome::kOk);
-  EXPECT_EQ(node(1).objects.replication().drain_status().skipped_objects, 1u);
-  for (uint32_t id = 1; id < 12; id++) EXPECT_TRUE(holders(id).contains(2)) << id;
+  cluster.kill_node(1);
+  for (uint32_t id = 100; id < 130; id++) ASSERT_EQ(put(2, id), Outcome::kOk);
+  EXPECT_EQ(node(2).store.ledger().kept.objects, 1u);
+  EXPECT_TRUE(reads(2, 7) && is_nowhere(0));
+}
+
+TEST_F(Drain, a_stored_object_stays_stored) {
+  start_with_disk(1);
+  cluster.start_node(2, {.arena_bytes = 256 * 1024});
+  ASSERT_EQ(put(1, 1), Outcome::kOk);
+  ASSERT_EQ(outcome(1, node(1).ask(op::Spill{whole_id(1)})), Outcome::kOk);
+  ASSERT_EQ(put(1, 2, durable(1)), Outcome::kOk);
+  ASSERT_EQ(put(1, 3, kept(2)), Outcome::kOk);
+  ASSERT_EQ(outcome(1, node(1).ask(op::Spill{whole_id(3)})), Outcome::kOk);
+  const auto answer = await(1, begin_drain(1));
+  EXPECT_EQ(answer.completion.outcome, Outcome::kUnavailable);
+  EXPECT_TRUE(answer.detail.contains("must stay in storage")) << answer.detail;
+  start_with_disk(3);
+  ASSERT_EQ(drain(1), Outcome::kOk);
+  for (uint32_t id = 1; id <= 3; id++) EXPECT_EQ(stored_at(id), (Nodes{1, 3})) << id;
+  EXPECT_EQ(holders(3), (Nodes{1, 2, 3}));
+}
+
+TEST_F(Drain, with_evict_the_heir_drops_what_is_not_kept) {
+  start(2);
+  ASSERT_EQ(put(2, 100, kept(1)), Outcome::kOk);
+  for (uint32_t id = 101; id < 108; id++) ASSERT_EQ(put(2, id), Outcome::kOk);
+  for (uint32_t id = 0; id < 7; id++) ASSERT_EQ(put(1, id), Outcome::kOk);
+  EXPECT_EQ(drain(1), Outcome::kOutOfMemory);
+  ASSERT_EQ(outcome(1, begin_drain(1, DrainAction::kStartEvicting)), Outcome::kOk);
+  for (uint32_t id = 0; id < 7; id++) EXPECT_EQ(holders(id), (Nodes{1, 2})) << id;
+  EXPECT_EQ(holders(100), Nodes{2});
+}
+
+TEST_F(Drain, with_evict_it_fails_if_the_handed_objects_displace_each_other) {
+  cluster.start_node(1);
+  cluster.start_node(2, {.arena_bytes = 6 * kBytes});
+  for (uint32_t id = 0; id < 8; id++) ASSERT_EQ(put(1, id), Outcome::kOk);
+  EXPECT_EQ(outcome(1, begin_drain(1, DrainAction::kStartEvicting)), Outcome::kOutOfMemory);
+  for (uint32_t id = 0; id < 8; id++) EXPECT_EQ(holders(id), Nodes{1}) << id;
+}
+
+// Node 1 puts first, so the directory shows its put. Each node is drained in turn, with the puts
+// in memory or only in storage.
+TEST(DrainOfTwoPuts, succeeds_if_the_heir_has_equal_bytes_and_else_names_the_id) {
+  for (uint32_t variant = 0; variant < 8; variant++) {
+    SCOPED_TRACE(variant);
+    const uint32_t leaving = 1 + variant % 2;
+    const bool is_equal = variant / 2 % 2 == 0;
+    const bool is_cold = variant >= 4;
+    Site site;
+    std::vector<uint32_t> tags;
+    for (const uint32_t number : {1u, 2u}) {
+      site.cluster.start_node(number, {.disk = is_cold ? &site.disks[number] : nullptr});
+      const Attributes attributes = number == leaving ? Site::kept(1) : Attributes{};
+      const uint32_t tag = site.begin_put(number, 1, attributes, kBytes, is_equal ? 0 : number);
+      ASSERT_EQ(site.outcome(number, tag), Outcome::kOk);
+      for (uint32_t id = 100 * number; is_cold && id < 100 * number + 10; id++) {
+        ASSERT_EQ(site.put(number, id), Outcome::kOk);
+      }
+      ASSERT_EQ(site.node(number).store.look_up(whole_id(1)).has_value(), !is_cold);
+      site.cluster.run_ms(100);
+    }
+    const auto answer = site.await(leaving, site.begin_drain(leaving));
+    EXPECT_EQ(answer.completion.outcome, is_equal ? Outcome::kOk : Outcome::kExists);
+    EXPECT_EQ(answer.detail.contains(to_hex(whole_id(1))), !is_equal) << answer.detail;
+    EXPECT_EQ(site.holders(1), (Nodes{1, 2}));
+    if (is_cold) continue;
+    EXPECT_EQ(site.node(3 - leaving).store.ledger().kept.objects, is_equal ? 1u : 0u);
+  }
+}
+
+TEST_F(Drain, an_equal_put_that_expires_does_not_stand_in_for_one_that_does_not) {
+  start(2);
+  ASSERT_EQ(put(1, 1), Outcome::kOk);
+  ASSERT_EQ(put(2, 1, {.ttl_ms = 600'000}), Outcome::kOk);
+  EXPECT_EQ(drain(1), Outcome::kExists);
+  EXPECT_EQ(drain(2), Outcome::kOk);
+}
+
+TEST(CancelledDrain, at_any_moment_leaves_the_others_as_they_were) {
+  for (uint32_t steps = 1; steps < 40; steps += 3) {
+    Site site(steps);
+    site.start(3, {.pull = {.object_chunk_size = 2048}});
+    std::map<uint32_t, Nodes> before;
+    for (uint32_t id = 0; id < 6; id++) {
+      ASSERT_EQ(site.put(1, id, Site::kept(1 + id % 2)), Outcome::kOk);
+      before[id] = site.holders(id);
+    }
+    site.cluster.run_ms(steps % 2 * kLossMs);
+    site.begin_drain(1);
+    for (uint32_t step = 0; step < steps; step++) site.cluster.step();
+    site.node(1).ask(op::Drain{DrainAction::kCancel, 0});
+    site.cluster.run_ms(1000);
+    for (const auto& [id, nodes] : before) EXPECT_EQ(site.holders(id), nodes) << steps << " " << id;
+  }
 }
 
 TEST_F(Drain, is_not_complete_while_storage_is_away) {
@@ -361,7 +678,7 @@ TEST_F(Drain, is_not_complete_while_storage_is_away) {
 
 TEST_F(Drain, a_secondary_copy_elsewhere_becomes_a_kept_one) {
   start(2);
-  ASSERT_EQ(put(1, 1), Outcome::kOk);
+  ASSERT_EQ(put(1, 1, kept(1)), Outcome::kOk);
   ASSERT_TRUE(reads(2, 1));
   ASSERT_EQ(drain(1), Outcome::kOk);
   cluster.kill_node(1);
@@ -375,7 +692,7 @@ TEST_F(Drain, fails_without_loss_when_the_others_lack_room) {
   const auto answer = await(1, begin_drain(1));
   EXPECT_EQ(answer.completion.outcome, Outcome::kOutOfMemory);
   EXPECT_TRUE(answer.detail.contains("no room")) << answer.detail;
-  for (uint32_t id = 0; id < 12; id++) EXPECT_TRUE(holders(id).contains(1 + id % 2)) << id;
+  for (uint32_t id = 0; id < 12; id++) EXPECT_EQ(holders(id), Nodes{1 + id % 2}) << id;
   EXPECT_EQ(put(1, 99), Outcome::kOk);
 }
 
@@ -482,9 +799,11 @@ class RandomRun : public Site {
       return troubled_.empty() && puts_.empty() && std::ranges::all_of(stored_, is_exact);
     };
     for (int slices = 0; slices < 1500 && !is_over(); slices++) run_slice();
+    run_slice();  // the last copy may be on its way to the disk
     EXPECT_TRUE(puts_.empty());
     for (const auto& [id, copies] : stored_) {
       EXPECT_EQ(holders(id).size(), replicas_) << "object " << id;
+      EXPECT_TRUE(!is_durable(id) || stored_at(id) == holders(id)) << "object " << id;
       EXPECT_TRUE(reads(1 + id % kNodesMax, id, size_of(id)));
     }
     for (const uint32_t id : deleted_) EXPECT_TRUE(is_nowhere(id)) << "object " << id;
@@ -501,6 +820,7 @@ class RandomRun : public Site {
   static constexpr size_t kObjectsMax = 12;
   static size_t size_of(uint32_t id) { return size_t{id} * 977 % 4000; }
 
+  bool is_durable(uint32_t id) const { return has_disks_ && id % 2 == 0; }
   uint32_t below(size_t limit) { return static_cast<uint32_t>(random_() % limit); }
   uint64_t after_ms(uint32_t ms) const { return cluster.now_ns() + uint64_t{ms} * 1'000'000; }
 
@@ -529,7 +849,9 @@ class RandomRun : public Site {
   void put_kept(uint32_t number) {
     if (stored_.size() + puts_.size() >= kObjectsMax) return;
     const uint32_t id = next_id_++;
-    puts_[id] = {number, begin_put(number, id, kept(replicas_), size_of(id))};
+    puts_[id] = {
+        number,
+        begin_put(number, id, is_durable(id) ? durable(replicas_) : kept(replicas_), size_of(id))};
   }
 
   // For less than a lease, or for longer than the loss timeout.
@@ -566,8 +888,8 @@ class RandomRun : public Site {
     options.disk = has_disks_ ? &disks[number] : nullptr;
     options.failure_domain = std::to_string(number % 3);
     cluster.start_node(number, options);
-    // A release that this node's promise allowed may still arrive.
-    calm_ns_ = cluster.now_ns() + replication::kPromiseNs;
+    // A release that this node's confirmation allowed may still arrive.
+    calm_ns_ = cluster.now_ns() + 2 * replication::kReleaseValidNs;
   }
 
   // Shorter than a repair takes to begin, so that no missing copy goes unnoticed.

@@ -377,8 +377,12 @@ std::string fitted_low_watermark(const SpillConfig& spill) {
 
 // REQUIRES: the directories have been applied.
 Problem apply_drain(const std::string& text, SpillConfig& spill) {
-  if (Problem problem = apply_bool(text, spill.drain_to_disk)) return problem;
-  if (spill.drain_to_disk && !spill.is_wanted()) return "needs a spill_directory to write to";
+  spill.drain_to_disk = SpillConfig::Drain::kKept;
+  if (text == "kept") return {};
+  bool is_all = false;
+  if (apply_bool(text, is_all)) return "must be true, false or kept";
+  if (is_all && !spill.is_wanted()) return "needs a spill_directory to write to";
+  spill.drain_to_disk = is_all ? SpillConfig::Drain::kAll : SpillConfig::Drain::kNothing;
   return {};
 }
 
@@ -427,7 +431,7 @@ std::vector<Setting> spill_settings_of(SpillConfig& spill) {
        [&](const std::string& value) {
          return apply_number(value, 0, 3600, spill.oom_grace_period_s);
        }},
-      {"drain_to_disk", "at a clean end, spill all that only memory holds", "false",
+      {"drain_to_disk", "what a clean end spills: true (all objects), kept or false", "kept",
        [&](const std::string& value) { return apply_drain(value, spill); }},
   };
 }

@@ -70,6 +70,8 @@ Outcome<std::vector<std::string>> daemon_arguments(const DaemonPlan& plan) {
     std::string& list = settings["spill_directory"];
     list = obj::join_list(plan.spill_folders) + (list.empty() ? "" : "," + list);
   }
+  // A job's objects end with it.
+  if (settings.contains("spill_directory")) settings.emplace("drain_to_disk", "false");
   if (!plan.address.empty()) {
     const std::string any_port =
         (plan.address.contains(':') ? "[" + plan.address + "]" : plan.address) + ":0";

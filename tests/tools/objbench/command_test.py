@@ -32,8 +32,8 @@ FIGURES = """
     directory_updates directory_lookups directory_round_trip lookup_128 directory_updates_1_backup
     directory_updates_2_backups directory_failover verbs_pull_64m verbs_get_4k_cached
     verbs_get_4k_cold
-    verbs_multi_get_4k verbs_source_cpu spill_write_1m spill_read_1m spill_write_4k restore_4k
-    restore_4k_single
+    verbs_multi_get_4k verbs_source_cpu spill_write_1m spill_read_1m spill_write_4k
+    durable_put_64m restore_4k restore_4k_single
     spill_cpu spill_rss_growth working_set_3x get_beside_restores""".split()
 
 

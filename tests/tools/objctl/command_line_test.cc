@@ -161,6 +161,8 @@ TEST(CommandLine, refuses_what_is_wrong_and_says_so_in_one_line) {
       {"put", "f", "--name", ""},
       {"put", "f", "--keep", "--cache"},
       {"put", "f", "--cache", "--replicas", "2"},
+      {"put", "f", "--cache", "--durable"},
+      {"drain", "--cancel", "--evict"},
       {"put", "f", "--replicas", "0"},
       {"put", "f", "--replicas", "-1"},
       {"put", "f", "--replicas", "1000"},

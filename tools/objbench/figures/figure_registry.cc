@@ -134,6 +134,8 @@ constexpr Figure kFigures[] = {
      "fio io_uring O_DIRECT 1 MiB depth 16", ratio_at_least(0.9), measure_spill_read_1m, ""},
     {"spill_write_4k", "spilling objects of 4 KiB", "GB/s", kHigher, "fio 1 MiB writes",
      ratio_at_least(0.7), measure_spill_write_4k, ""},
+    {"durable_put_64m", "durable put of 64 MiB", "ms", kLower, "a put plus a synced fio write",
+     ratio_at_most(1.2), measure_durable_put_64m, ""},
     {"restore_4k", "restoring 100,000 objects of 4 KiB in one multi-get", "/s", kHigher,
      "fio random 4 KiB reads, depth 32", ratio_at_least(0.7), measure_restore_4k, ""},
     {"restore_4k_single", "the same by single gets, 256 in flight", "/s", kHigher,

@@ -1,11 +1,16 @@
 // SPDX-License-Identifier: Apache-2.0
-// tools/objbench/figures/spill_figures.cc -- spill_write_*, spill_read_1m and restore_4k: to
-// storage and back at the speed of the file system.
+// tools/objbench/figures/spill_figures.cc -- spill_write_*, spill_read_1m, durable_put_64m and
+// restore_4k: to storage and back at the speed of the file system.
 #include "tools/objbench/figures/spill_figures.hh"
 
 #include <fmt/format.h>
 
+#include <span>
+#include <vector>
+
+#include "base/clock.hh"
 #include "tools/objbench/baselines/fio.hh"
+#include "tools/objbench/harness/percentiles.hh"
 #include "tools/objbench/harness/spill_stage.hh"
 #include "tools/objbench/harness/storage_folder.hh"
 
@@ -70,6 +75,64 @@ Outcome<Measurement> measure_write(const Surroundings& surroundings, uint64_t si
   });
 }
 
+constexpr uint64_t kDurableBytes = uint64_t{64} << 20;
+constexpr uint32_t kDurableRounds = 15;
+
+struct PutTimes {
+  double plain_ms;
+  double durable_ms;
+};
+
+Outcome<double> time_put_ms(const Client& client, std::span<const std::byte> data, uint32_t flags) {
+  constexpr int32_t kPutMs = 60'000;
+  const obj_id id = random_ids(1).front();
+  obj_put_options options = OBJ_PUT_OPTIONS_INIT;
+  options.flags = flags;
+  const uint64_t start_ns = obj::monotonic_ns();
+  OBJBENCH_DO(succeeded(
+      obj_put_with(client.get(), &id, data.data(), data.size(), nullptr, 0, kPutMs, &options),
+      "obj_put_with"));
+  const double ms = static_cast<double>(obj::monotonic_ns() - start_ns) / 1e6;
+  OBJBENCH_DO(remove(client, id));
+  return ms;
+}
+
+// The plain puts come last, because the stage spills them in the background.
+Outcome<PutTimes> time_puts(const Surroundings& surroundings, const std::string& directory) {
+  OBJBENCH_TRY(SpillStage stage, SpillStage::open({.objd = surroundings.objd,
+                                                   .directory = directory,
+                                                   .memory_bytes = 8 * kDurableBytes}));
+  OBJBENCH_DO(stage.warm_up(kMovedBytes, k1M));
+  OBJBENCH_TRY(const Client client, Client::open(stage.socket()));
+  const std::vector<std::byte> data(kDurableBytes, std::byte{0x5a});
+  const auto median_ms = [&](uint32_t flags) -> Outcome<double> {
+    std::vector<double> times_ms;
+    for (uint32_t round = 0; round < kDurableRounds; round++) {
+      OBJBENCH_TRY(const double ms, time_put_ms(client, data, flags));
+      times_ms.push_back(ms);
+    }
+    return median(times_ms);
+  };
+  OBJBENCH_TRY(const double durable_ms, median_ms(OBJ_PUT_DURABLE));
+  OBJBENCH_TRY(const double plain_ms, median_ms(0));
+  return PutTimes{plain_ms, durable_ms};
+}
+
+Outcome<Measurement> compare_durable_put(const Surroundings& surroundings,
+                                         const std::string& directory) {
+  OBJBENCH_TRY(const PutTimes puts, time_puts(surroundings, directory));
+  OBJBENCH_TRY(const auto files, written_files(directory, kDurableBytes));
+  std::vector<double> writes_ms;
+  for (uint32_t round = 0; round < kDurableRounds; round++) {
+    OBJBENCH_TRY(const FioResult fio,
+                 run_fio({.files = files, .mode = "write", .moved_bytes = kDurableBytes}));
+    writes_ms.push_back(static_cast<double>(kDurableBytes) / fio.bytes_per_second * 1e3);
+  }
+  return Measurement{puts.durable_ms, puts.plain_ms + median(writes_ms), kDurableRounds,
+                     fmt::format("p50; the put takes {:.1f} ms and fio {:.1f} ms", puts.plain_ms,
+                                 median(writes_ms))};
+}
+
 using Reading = std::function<Outcome<SpillPass>(SpillStage&, const std::vector<obj_id>&)>;
 
 // Of small objects, drawn at random from those that only storage has.
@@ -117,6 +180,12 @@ Outcome<Measurement> measure_spill_read_1m(const Surroundings& surroundings) {
     OBJBENCH_TRY(const SpillPass pass, stage.read(ids, k1M, kLargeInFlight));
     return Measurement{pass.restored().bytes_per_second() / 1e9, fio.bytes_per_second / 1e9,
                        pass.restored_objects, fio_note(stage_text(stage), fio)};
+  });
+}
+
+Outcome<Measurement> measure_durable_put_64m(const Surroundings& surroundings) {
+  return in_directory(surroundings, [&](const std::string& directory) {
+    return compare_durable_put(surroundings, directory);
   });
 }
 

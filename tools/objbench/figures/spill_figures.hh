@@ -14,6 +14,7 @@ inline constexpr uint64_t kMovedBytes = uint64_t{1} << 30;
 Outcome<Measurement> measure_spill_write_1m(const Surroundings& surroundings);
 Outcome<Measurement> measure_spill_read_1m(const Surroundings& surroundings);
 Outcome<Measurement> measure_spill_write_4k(const Surroundings& surroundings);
+Outcome<Measurement> measure_durable_put_64m(const Surroundings& surroundings);
 Outcome<Measurement> measure_restore_4k(const Surroundings& surroundings);
 Outcome<Measurement> measure_restore_4k_single(const Surroundings& surroundings);
 

@@ -102,7 +102,10 @@ class Drain : public Plain<DrainOptions> {
   CLI::App* declare(CLI::App& root) override {
     CLI::App* const app = root.add_subcommand(
         "drain", "Hand this node's objects to other nodes; returns when it can be stopped");
-    app->add_flag("--cancel", options_.cancel, "End the drain, so that the node takes puts again");
+    CLI::Option* const cancel = app->add_flag("--cancel", options_.cancel,
+                                              "End the drain, so that the node takes puts again");
+    app->add_flag("--evict", options_.evict, "Let the other nodes drop objects that are not kept")
+        ->excludes(cancel);
     add_no_progress(*app, options_.no_progress);
     add_examples(*app, "  objctl drain && systemctl stop objd\n  objctl drain --cancel\n");
     return app;

@@ -28,12 +28,16 @@ class Putting : public Subcommand {
     app.add_option("--replicas", options_.replicas, "Return when so many nodes keep it")
         ->transform(is_replica_count())
         ->type_name("N");
+    app.add_flag("--durable", options_.durable, "Return when each replica is in storage");
   }
 
   std::expected<PutOptions, std::string> checked_options() const {
     PutOptions options = options_;
     if (options.cache && options.replicas > 1) {
       return std::unexpected("--cache excludes --replicas above 1, which implies --keep");
+    }
+    if (options.cache && options.durable) {
+      return std::unexpected("--cache excludes --durable, which implies --keep");
     }
     options.ttl_ms = static_cast<uint64_t>(std::ceil(ttl_s_ * 1000));
     return options;

@@ -30,6 +30,7 @@ struct PutOptions {
   bool cache = false;
   bool exclusive = false;
   uint32_t replicas = 1;
+  bool durable = false;
   uint64_t ttl_ms = 0;  // 0: none
 };
 
@@ -143,6 +144,7 @@ struct PushOptions {
 struct DrainOptions {
   bool cancel = false;
   bool no_progress = false;
+  bool evict = false;
 };
 
 struct SpillOptions {

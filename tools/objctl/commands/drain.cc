@@ -96,12 +96,6 @@ void warn_after_drain(const Json& cluster) {
                     "objects; they get the missing ones when a node joins\n",
                     grouped(count)));
   }
-  if (const uint64_t count = drain_count(drain, "skipped_objects")) {
-    complain(
-        fmt::format("objctl: drain: skipped {} of the objects, whose records are damaged or "
-                    "whose ids another node put first\n",
-                    grouped(count)));
-  }
   if (runs_only_directory(cluster)) {
     complain(
         fmt::format("objctl: drain: this node runs the cluster's only directory. While it is "
@@ -140,7 +134,9 @@ Outcome<int> run(const DrainOptions& options, const GlobalOptions& global) {
     return kExitOk;
   }
   const Interruption interruption;
-  if (const int status = obj_drain_start(session.get())) return library_failure(status, kDrain);
+  const int status = options.evict ? obj_drain_start_with(session.get(), OBJ_DRAIN_EVICT)
+                                   : obj_drain_start(session.get());
+  if (status != OBJ_OK) return library_failure(status, kDrain);
   OBJCTL_DO(await_drain(session, options, global));
   return report_drained(session, global);
 }

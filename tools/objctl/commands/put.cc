@@ -98,15 +98,16 @@ uint64_t size_bytes_max(const Session& session) {
 }
 
 int32_t default_timeout_ms(const PutOptions& options, uint64_t size_bytes) {
-  if (options.replicas <= 1) return kTimeoutMs;
-  const uint64_t copy_ms = size_bytes / kSlowBytesPerMs * (options.replicas - 1);
+  const uint32_t transfers = options.replicas - 1 + (options.durable ? 1 : 0);
+  if (transfers == 0) return kTimeoutMs;
+  const uint64_t copy_ms = size_bytes / kSlowBytesPerMs * transfers;
   return static_cast<int32_t>(std::min<uint64_t>(kReplicasTimeoutMs + copy_ms, INT32_MAX));
 }
 
 obj_put_options library_options(const PutOptions& options) {
   obj_put_options how = OBJ_PUT_OPTIONS_INIT;
   how.flags = (options.keep ? OBJ_PUT_KEEP : 0) | (options.cache ? OBJ_PUT_CACHE : 0) |
-              (options.exclusive ? OBJ_PUT_EXCLUSIVE : 0);
+              (options.exclusive ? OBJ_PUT_EXCLUSIVE : 0) | (options.durable ? OBJ_PUT_DURABLE : 0);
   how.replicas = options.replicas;
   how.ttl_ms = options.ttl_ms;
   if (!options.name.empty()) how.name = options.name.c_str();

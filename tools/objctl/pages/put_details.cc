@@ -36,6 +36,7 @@ std::string options_text(const PutDetails& details) {
   std::vector<std::string> words;
   if (const char* const retention = retention_text(details.flags)) words.emplace_back(retention);
   if ((details.flags & OBJ_PUT_EXCLUSIVE) != 0) words.emplace_back("exclusive");
+  if ((details.flags & OBJ_PUT_DURABLE) != 0) words.emplace_back("durable");
   if (details.replicas > 1) words.push_back("replicas=" + std::to_string(details.replicas));
   if (details.ttl_ms > 0) words.push_back(fmt::format("ttl={}s", (details.ttl_ms + 999) / 1000));
   if (!details.scope.empty()) words.push_back("scope=" + quoted_name(details.scope));
@@ -46,6 +47,7 @@ void add_fields(const PutDetails& details, Json& fields) {
   add_text_field("name", details.name, fields);
   if (const char* const retention = retention_text(details.flags)) fields["retention"] = retention;
   if ((details.flags & OBJ_PUT_EXCLUSIVE) != 0) fields["exclusive"] = true;
+  if ((details.flags & OBJ_PUT_DURABLE) != 0) fields["durable"] = true;
   if (details.replicas > 1) fields["replicas"] = details.replicas;
   if (details.ttl_ms > 0) fields["ttl_s"] = static_cast<double>(details.ttl_ms) / 1000;
   add_text_field("scope", details.scope, fields);
