@@ -408,6 +408,20 @@ TEST_F(Deletes, reach_a_spill_directory_that_was_away) {
   EXPECT_EQ(read(1, 2), 22U);
 }
 
+TEST_F(Deletes, reach_storage_that_stays_away_over_several_starts) {
+  delete_while_the_holder_is_dead();
+  disks[2].is_away = true;
+  start_and_settle({2});
+  cluster.run_ms(5000);
+  restart_directory();
+  start_and_settle({1, 2});
+  cluster.run_ms(5000);
+  node(2).tier->come_back();
+  EXPECT_EQ(read(2, 1), 0U);
+  EXPECT_EQ(read(1, 2, 5000), 22U);
+  EXPECT_EQ(disks[2].records.size(), 1U);
+}
+
 TEST_F(Deletes, fail_if_the_directory_cannot_record_them_for_an_absent_node) {
   delete_while_the_holder_is_dead();
   cluster.decisions().write_failure = "the disk is full";

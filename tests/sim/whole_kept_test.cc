@@ -142,5 +142,29 @@ TEST(WholeKept, a_get_that_does_not_fit_beside_kept_objects_names_them) {
       << reader.answer(waiting)->detail;
 }
 
+// Claims yield when allocations have waited, and once more at their deadline.
+TEST(WholeKept, two_nodes_that_need_the_room_of_each_others_kept_object_lose_neither) {
+  constexpr size_t kLargeBytes = 10 * kObjectBytes;
+  WholeCluster cluster;
+  cluster.step_ns = 1'000'000;
+  for (const uint32_t number : {1U, 2U}) {
+    ASSERT_TRUE(cluster.start_node(number).put(whole_id(number), whole_content(number, kLargeBytes),
+                                               {.retention = Retention::kKeep}));
+  }
+  ASSERT_TRUE(cluster.settle());
+  std::map<uint32_t, uint32_t> gets;
+  for (const uint32_t number : {1U, 2U}) {
+    gets[number] = cluster.node(number).ask(op::Get{whole_id(3 - number), 5000, 0});
+  }
+  cluster.run_ms(5100);
+  for (const auto& [number, tag] : gets) {
+    const FakeClients::Answer* const answer = cluster.node(number).answer(tag);
+    ASSERT_NE(answer, nullptr);
+    EXPECT_NE(answer->completion.outcome, Outcome::kOk);
+    EXPECT_TRUE(answer->detail.contains("kept object")) << answer->detail;
+    EXPECT_TRUE(cluster.node(number).holds(whole_id(number)));
+  }
+}
+
 }  // namespace
 }  // namespace obj::sim::whole_kept_test

@@ -344,6 +344,20 @@ TEST_F(Replicas, a_damaged_record_is_replaced) {
   EXPECT_TRUE(settles_at(1, 2));
 }
 
+TEST_F(Replicas, a_damaged_record_that_nobody_reads_is_replaced_after_a_scrub) {
+  WholeNodeOptions scrubbing{.disk = &disks[2]};
+  scrubbing.storage.scrub.period_ns = 5'000'000'000;
+  cluster.start_node(1);
+  cluster.start_node(2, scrubbing);
+  ASSERT_EQ(put(1, 1, kept(2)), Outcome::kOk);
+  for (uint32_t id = 100; id < 116; id++) ASSERT_EQ(put(2, id), Outcome::kOk);
+  ASSERT_FALSE(node(2).store.look_up(whole_id(1)));
+  for (auto& [offset, record] : disks[2].records) record.is_damaged = record.copy.id == whole_id(1);
+  cluster.run_ms(12'000);
+  for (const auto& [offset, record] : disks[2].records) EXPECT_FALSE(record.is_damaged);
+  EXPECT_TRUE(settles_at(1, 2));
+}
+
 TEST(ReplicaRepair, a_delete_or_a_new_put_at_any_moment_leaves_no_old_copy) {
   for (uint32_t steps = 0; steps < 24; steps += 3) {
     Site site(steps);
