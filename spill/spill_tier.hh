@@ -212,6 +212,8 @@ class SpillTier {
   // Looks for what dead nodes left and this one must tell the others of, should nobody know it any
   // more. on_left_found() follows if there is any.
   virtual void look_for_left() {}
+  // True until that has ended, or has taken too long to wait for.
+  virtual bool is_looking_for_left() const { return false; }
 
   // file:///DIR/SEGMENT?offset=N&size=M or s3://BUCKET/KEY?offset=N&size=M. Empty: no such store.
   virtual std::string url(const SpillPlace& place) const = 0;

@@ -229,6 +229,11 @@ void TierChain::look_for_left() {
   for (const Entry& entry : entries_) entry.link.tier->look_for_left();
 }
 
+bool TierChain::is_looking_for_left() const {
+  return std::ranges::any_of(
+      entries_, [](const Entry& each) { return each.link.tier->is_looking_for_left(); });
+}
+
 std::string TierChain::url(const SpillPlace& place) const {
   const Entry* const entry = entry_of(place);
   return entry == nullptr ? "" : entry->link.tier->url(inside(place, entry->first_store));

@@ -48,6 +48,7 @@ class TierChain : public DrivenTier {
   bool pair(const SpillPlace& known, const SpillPlace& found) override;
   void remove_left(const LeftRecord& record) override;
   void look_for_left() override;
+  bool is_looking_for_left() const override;
   std::string url(const SpillPlace& place) const override;
   Result<SpillPlace> place(std::string_view url) const override;
   std::optional<SharedPlace> shared_place(const SpillPlace& place) const override;

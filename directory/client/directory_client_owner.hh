@@ -16,6 +16,9 @@ namespace obj::directory {
 // The caller's name for one request; it may be any number, also one that is in use.
 using RequestTag = uint64_t;
 
+// From next_of_inventory(): nothing now, but the inventory must not end yet. It is called again.
+inline constexpr size_t kInventoryPending = SIZE_MAX;
+
 // Called from the client's step() and on_message(). The on_...() functions may call anything of the
 // client but step() and the MessageHandler's functions.
 class DirectoryClientOwner {

@@ -7,12 +7,14 @@
 
 #include "base/check.hh"
 #include "base/log.hh"
+#include "directory/client/directory_client_owner.hh"
 
 namespace obj::directory {
 namespace {
 
 // How much of a batch is inventory while one runs: the rest is for fresh reports.
 constexpr size_t kInventoryChunk = wire::kReportsMax / 2;
+constexpr uint64_t kPendingPauseNs = 10'000'000;
 
 }  // namespace
 
@@ -49,6 +51,7 @@ uint64_t Replica::next_step_ns(bool may_take_stock) const {
   uint64_t next_ns = link_.next_step_ns();
   if (!link_.ready()) return next_ns;
   if (now_ns_ < settled_ns_) next_ns = std::min(next_ns, settled_ns_);
+  if (now_ns_ < list_again_ns_) next_ns = std::min(next_ns, list_again_ns_);
   if (report_in_flight_ || (inventory_ == Inventory::kOwed && !may_take_stock)) return next_ns;
   return is_due(may_take_stock) ? 0 : next_ns;
 }
@@ -66,6 +69,7 @@ bool Replica::is_up_to_date() const {
 
 bool Replica::is_due(bool may_take_stock) const {
   if (inventory_ == Inventory::kOwed) return may_take_stock;
+  if (inventory_ == Inventory::kListing) return now_ns_ >= list_again_ns_;
   return inventory_ != Inventory::kNone || reports_.waiting() >= wire::kReportsMax ||
          (reports_.waiting() > 0 && is_hurried_);
 }
@@ -106,6 +110,13 @@ void Replica::send_inventory() {
   std::vector<CopyReport>& batch = reports_.batch();
   batch.resize(kInventoryChunk);
   const size_t listed = list_copies_(inventory_cursor_, batch);
+  if (listed == kInventoryPending) {
+    batch.clear();
+    list_again_ns_ = now_ns_ + kPendingPauseNs;
+    if (reports_.waiting() == 0) return;
+    reports_.take(wire::kReportsMax);
+    return send_batch();
+  }
   OBJ_CHECK(listed <= kInventoryChunk);
   batch.resize(listed);
   if (listed > 0) {

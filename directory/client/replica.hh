@@ -135,6 +135,7 @@ class Replica {
   ReportQueue reports_;
   Inventory inventory_ = Inventory::kOwed;
   uint64_t inventory_cursor_ = 0;
+  uint64_t list_again_ns_ = 0;     // after kInventoryPending
   uint64_t listed_until_ = 0;      // see queue_overflow()
   uint64_t sequence_ = 0;          // of the last report
   bool report_in_flight_ = false;  // `sequence_` is not acknowledged yet

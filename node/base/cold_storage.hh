@@ -137,6 +137,8 @@ class ColdStorage {
   // The directory knows nothing any more, perhaps: RecordListener::on_left_found() follows if
   // dead nodes left records of which this node is to tell it.
   virtual void look_for_left() = 0;
+  // See SpillTier.
+  virtual bool is_looking_for_left() const { return false; }
 
   // Makes the primary `id` safe. kNotFound, kCancelled (deleted meanwhile), or storage's error.
   virtual void spill(const ObjectId& id, const DoneCallback& done) = 0;

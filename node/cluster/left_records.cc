@@ -16,6 +16,15 @@ void LeftRecords::on_found(const std::vector<LeftRecord>& records) {
   found_.insert(found_.end(), records.begin(), records.end());
 }
 
+size_t LeftRecords::take(std::span<directory::CopyReport> chunk) {
+  size_t count = 0;
+  for (; count < chunk.size() && !found_.empty(); found_.pop_back()) {
+    const auto& [copy, place] = found_.back();
+    chunk[count++] = directory::stored(copy.id, shape_of(copy), copy_of(place), place.writer());
+  }
+  return count;
+}
+
 void LeftRecords::step() {
   for (size_t said = 0; said < kAtOnce && !found_.empty() && directory_.may_report_much(); said++) {
     const auto& [copy, place] = found_.back();

@@ -3,7 +3,9 @@
 // shared storage, in the name of those.
 #pragma once
 
+#include <cstddef>
 #include <cstdint>
+#include <span>
 #include <vector>
 
 #include "directory/client/directory_client.hh"
@@ -18,8 +20,9 @@ class LeftRecords {
 
   // An inventory begins: they are looked for anew.
   void forget_found() { found_.clear(); }
-  // They are no part of the inventory, since finding them takes a while.
   void on_found(const std::vector<LeftRecord>& records);
+  // Moves some to the inventory, and returns how many. step() reports those that come too late.
+  size_t take(std::span<directory::CopyReport> chunk);
 
   bool is_idle() const { return found_.empty(); }
   void step();

@@ -128,7 +128,11 @@ size_t LocationReporter::next_in_storage(uint64_t& cursor, std::span<directory::
                                        directory::spilled_copy(object->copy.origin));
     }
   }
-  return count;
+  if (count == 0) count = orphans_.take(chunk);
+  // After the inventory, the directory would answer "not found" for the records of dead nodes.
+  const bool must_wait =
+      count == 0 && parts_.storage != nullptr && parts_.storage->is_looking_for_left();
+  return must_wait ? directory::kInventoryPending : count;
 }
 
 // ---- orders -------------------------------------------------------------------------------------

@@ -120,6 +120,7 @@ class Storage : public ColdStorage, public SpillCompletions, private StoreListen
   }
   void remove_left(const LeftRecord& record) override { tier_.remove_left(record); }
   void look_for_left() override { tier_.look_for_left(); }
+  bool is_looking_for_left() const override { return tier_.is_looking_for_left(); }
   void spill(const ObjectId& id, const DoneCallback& done) override { spiller_.request(id, done); }
   std::string why_hopeless(uint64_t now_ns) const override;
   std::string why_no_room() const override { return spiller_.why_no_room(); }

@@ -81,6 +81,7 @@ class LocalSpill : public DrivenTier {
   bool are_all_open() const override;
   void remove_left(const LeftRecord& record) override;
   void look_for_left() override;
+  bool is_looking_for_left() const override { return orphans_.is_looking(); }
   std::string url(const SpillPlace& place) const override;
   Result<SpillPlace> place(std::string_view url) const override;
   // Of a record with a second copy, whichever lies in a shared directory.
@@ -100,7 +101,7 @@ class LocalSpill : public DrivenTier {
     uint64_t backoff_ns = kReopenNs;
     std::string why_away{};  // at the last attempt to open it
   };
-  // Nobody waits for what it does.
+  // How often the results of that thread are collected.
   static constexpr uint64_t kOrphansEveryNs = 10'000'000;
   using Directories = std::vector<std::unique_ptr<SpillDirectory>>;
   // What a directory works with. It stays when the directory is lost.

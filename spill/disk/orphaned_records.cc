@@ -16,6 +16,7 @@ namespace {
 
 constexpr uint64_t kNsPerSecond = 1'000'000'000;
 constexpr uint64_t kClosePatienceNs = 10 * kNsPerSecond;
+constexpr uint64_t kLookPatienceNs = 30 * kNsPerSecond;
 
 constexpr std::chrono::milliseconds kPause{200};
 
@@ -131,7 +132,14 @@ void OrphanedRecords::remove(const SpillDirectoryOptions& directory, const LeftR
   ask(its_own, record);
 }
 
-void OrphanedRecords::look(const SpillDirectoryOptions& directory) { ask(directory, {}); }
+void OrphanedRecords::look(const SpillDirectoryOptions& directory) {
+  if (pending_looks_++ == 0) looking_since_ns_ = monotonic_ns();
+  ask(directory, {});
+}
+
+bool OrphanedRecords::is_looking() const {
+  return pending_looks_ > 0 && monotonic_ns() - looking_since_ns_ < kLookPatienceNs;
+}
 
 void OrphanedRecords::ask(const SpillDirectoryOptions& directory, const LeftRecord& record) {
   pending_++;
@@ -146,6 +154,7 @@ void OrphanedRecords::ask(const SpillDirectoryOptions& directory, const LeftReco
 OrphanedRecords::News OrphanedRecords::take_news() {
   const std::lock_guard lock(mutex_);
   pending_ -= std::exchange(done_, 0);
+  pending_looks_ -= std::exchange(done_looks_, 0);
   return std::exchange(news_, {});
 }
 
@@ -172,7 +181,8 @@ void OrphanedRecords::work() {
     lock.unlock();
     const SpillDirectoryOptions& directory = orders.front().directory;
     News news;
-    if (orders.front().record.place.store == 0) {
+    const bool is_look = orders.front().record.place.store == 0;
+    if (is_look) {
       news.found = find_all(open_disk_, directory);
     } else {
       std::vector<LeftRecord> records;
@@ -183,6 +193,7 @@ void OrphanedRecords::work() {
     std::ranges::move(news.found, std::back_inserter(news_.found));
     std::ranges::move(news.removed, std::back_inserter(news_.removed));
     done_ += orders.size();
+    if (is_look) done_looks_ += orders.size();
     // A node that comes back tries to have its lock every 50 ms.
     has_orders_.wait_for(lock, kPause, [this] { return is_ending_; });
   }

@@ -52,6 +52,8 @@ class OrphanedRecords {
   News take_news();
   // Something was asked for that take_news() has not seen the end of.
   bool is_busy() const { return pending_ > 0; }
+  // The same for look(), but only for half a minute: the server may never answer.
+  bool is_looking() const;
 
  private:
   struct Order {
@@ -68,6 +70,8 @@ class OrphanedRecords {
 
   // The asker's.
   size_t pending_ = 0;
+  size_t pending_looks_ = 0;
+  uint64_t looking_since_ns_ = 0;
   std::thread thread_;  // not before the first order
 
   // Shared, under the mutex.
@@ -76,6 +80,7 @@ class OrphanedRecords {
   std::deque<Order> orders_;
   News news_;
   size_t done_ = 0;  // orders, since the last take_news()
+  size_t done_looks_ = 0;
   bool is_ending_ = false;
 };
 

@@ -128,6 +128,7 @@ class FakeTier : public SpillTier {
   void remove_left(const LeftRecord& record) override { left_.push_back(record); }
   // It cannot tell who is dead, and tells of all: the directory believes it of dead ones only.
   void look_for_left() override { is_looking_ = disk_.mark != 0; }
+  bool is_looking_for_left() const override { return is_looking_; }
   std::string url(const SpillPlace& place) const override {
     return "file:///fake/0?offset=" + std::to_string(place.offset) +
            "&size=" + std::to_string(place.size);
@@ -171,7 +172,8 @@ class FakeTier : public SpillTier {
       });
       completions_->on_left_removed(record);
     }
-    if (std::exchange(is_looking_, false)) completions_->on_left_found(others_records());
+    if (!is_slow_to_look && std::exchange(is_looking_, false))
+      completions_->on_left_found(others_records());
     size_t done = 0;
     for (; done < count_max && !pending_.empty(); done++) {
       const size_t at = random ? (*random)() % pending_.size() : 0;
@@ -188,6 +190,7 @@ class FakeTier : public SpillTier {
   std::mt19937_64* random = nullptr;
   bool refuses_removals = false;
   bool has_bad_index = false;
+  bool is_slow_to_look = false;  // look_for_left() does not end meanwhile
   int removal_syncs = 0;
   int writes = 0;
   int write_batches = 0;

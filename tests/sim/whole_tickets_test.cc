@@ -138,6 +138,23 @@ TEST_F(WholeTickets, a_lookup_finds_the_shared_record_of_a_dead_node) {
   EXPECT_EQ(places(1, {1}), std::vector{Place::kSharedStorage});
 }
 
+TEST_F(WholeTickets, a_new_directory_calls_nothing_absent_before_a_dead_nodes_records_are_read) {
+  other_disk.mark = 5;
+  start(2, &other_disk);
+  start(3, &other_disk);
+  put_cold(2, 1);
+  ASSERT_TRUE(cluster.settle());
+  cluster.kill_node(2);
+  cluster.kill_directory();
+  node(3).tier->is_slow_to_look = true;
+  cluster.start_directory(0, {.rebuild_grace_ms = 100});
+  cluster.step_ns = 1'000'000;
+  cluster.run_ms(15'000);
+  EXPECT_EQ(places(1, {1, 2}, 50), (std::vector{Place::kUnknown, Place::kUnknown}));
+  node(3).tier->is_slow_to_look = false;
+  EXPECT_EQ(places(1, {1, 2}), (std::vector{Place::kSharedStorage, Place::kNowhere}));
+}
+
 TEST_F(WholeTickets, a_lookup_calls_nothing_absent_without_the_directory) {
   put(1, 1);
   put(2, 2);

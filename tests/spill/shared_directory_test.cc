@@ -181,7 +181,8 @@ TEST(SharedDirectory, of_each_dead_node_one_living_node_tells) {
   ASSERT_TRUE(four->write(4, 3000).has_value());
   for (LiveTier* const teller : {two.get(), four.get()}) {
     (**teller).look_for_left();
-    EXPECT_TRUE(teller->run_until([&] { return (**teller).due_ns() == kForeverNs; }));
+    EXPECT_TRUE((**teller).is_looking_for_left());
+    EXPECT_TRUE(teller->run_until([&] { return !(**teller).is_looking_for_left(); }));
     ASSERT_EQ(teller->probe().left_found.size(), 1U);
   }
   EXPECT_EQ(two->probe().left_found[0].copy, copy_of(1, 3000));
