@@ -2,6 +2,7 @@
 #include "node/node_core.hh"
 
 #include <algorithm>
+#include <functional>
 
 #include "node/cluster/locations.hh"
 
@@ -73,9 +74,20 @@ void NodeCore::attach(RemoteObjects& cluster, IoDriver& network) {
   network_ = &network;
   service_.set_cluster(cluster);
   service_.set_locator(cluster.locator());
+  service_.set_forgetter(std::bind_front(&Membership::forget, &cluster.membership()));
   ranges_.attach(cluster);
   lifetimes_->attach(cluster.directory(), cluster);
   service_.set_replicator(cluster.replication());
+}
+
+void NodeCore::load_returned_journal() {
+  LocalTombstones& tombstones = service_.tombstones();
+  tombstones.attach(*journal_, store_.clock());
+  for (const directory::Tombstone& each : tombstones.all()) {
+    service_.cluster_listeners().deletes.delete_up_to(each);
+  }
+  tombstones.release_all();
+  if (cluster_ != nullptr) cluster_->membership().review().load_doubts();
 }
 
 void NodeCore::step(uint64_t now_ns) {

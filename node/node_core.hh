@@ -58,6 +58,9 @@ class NodeCore {
   ClusterParts cluster_parts();
   void attach(RemoteObjects& cluster, IoDriver& network);
 
+  // The journal has read the tombstones and doubts of a spill directory that was away.
+  void load_returned_journal();
+
   // One iteration. Call it after each poll of the event sources, and by next_deadline_ns().
   void step(uint64_t now_ns);
   uint64_t next_deadline_ns();

@@ -2,6 +2,7 @@
 #include "node/base/local_tombstones.hh"
 
 #include <algorithm>
+#include <tuple>
 #include <utility>
 
 #include "base/clock.hh"
@@ -15,7 +16,13 @@ void LocalTombstones::attach(Journal& journal, VersionClock& clock) {
     ByteReader in(entry.value);
     const directory::Tombstone tombstone{in.id(), in.u64(), in.u64()};
     if (!in.is_complete() || !tombstone.is_valid()) continue;
-    kept_[tombstone.id] = {tombstone};
+    // The journals of two spill directories may each have one.
+    const auto [place, is_new] = kept_.try_emplace(tombstone.id, Kept{tombstone});
+    directory::Tombstone& kept = place->second.tombstone;
+    if (std::tie(tombstone.version, tombstone.spared) > std::tie(kept.version, kept.spared)) {
+      kept = tombstone;
+    }
+    if (!is_new) write(kept);
     clock.observe(tombstone.version);
   }
 }

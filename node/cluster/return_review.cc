@@ -2,19 +2,41 @@
 #include "node/cluster/return_review.hh"
 
 #include <algorithm>
-#include <span>
+#include <cstring>
+#include <tuple>
 #include <utility>
 
+#include "base/fields.hh"
 #include "base/log.hh"
 
 namespace obj {
+namespace {
+
+struct DoubtRecord {
+  Version up_to = 0;
+
+  static auto fields(auto& m) { return std::tie(m.up_to); }
+};
+
+ObjectId doubt_key() { return object_id_from_name("doubt"); }
+
+// A node can withhold two puts of one id, one in memory and one in storage.
+ObjectId unconfirmed_key(const directory::PutName& put) {
+  ObjectId key = put.id;
+  const uint64_t mixed = hash(put.id, put.version);
+  std::memcpy(key.bytes.data(), &mixed, sizeof mixed);
+  return key;
+}
+
+}  // namespace
 
 ReturnReview::ReturnReview(const ClusterParts& parts, Confirm confirm)
-    : parts_(parts), confirm_(std::move(confirm)) {
+    : parts_(parts), confirm_(std::move(confirm)), started_(parts.store.clock().now()) {
+  load_doubts();
   if (parts_.storage == nullptr) return;
   parts_.storage->set_screen([this](const SpillCopy& copy) {
     if (parts_.tombstones.covers(copy)) return Screening::kRemove;
-    if (may_release() && !is_suspect(copy.version)) return Screening::kServe;
+    if (may_release() && !is_doubted({copy.id, copy.version})) return Screening::kServe;
     pass_ns_ = 0;
     return Screening::kWithhold;
   });
@@ -26,173 +48,233 @@ void ReturnReview::set_policy(UnconfirmedPolicy policy) {
   if (std::exchange(policy_, policy) != policy) pass_ns_ = 0;
 }
 
+// No leader has heard of a put that this process made before it first joined, so no delete that the
+// node has missed was meant for it.
 void ReturnReview::on_heard(directory::Doubt doubt) {
-  if (doubt == directory::Doubt::kAll) suspect_to_ = parts_.store.clock().stamp();
-  has_heard_ = true;
+  const bool is_first = !std::exchange(has_heard_, true);
+  const bool doubts_all = doubt == directory::Doubt::kAll;
+  if (doubts_all) doubt_up_to(is_first ? started_ : parts_.store.clock().stamp());
+  if (doubt != directory::Doubt::kNone) list_served(doubts_all);
+  is_joining_ = true;
+  begin_pass();
+}
+
+// ---- doubts -------------------------------------------------------------------------------------
+
+void ReturnReview::load_doubts() {
+  if (parts_.journal == nullptr) return;
+  bool has_any = false;
+  for (const JournalEntry& entry : parts_.journal->load(JournalTable::kNode)) {
+    has_any = true;
+    if (entry.key == doubt_key()) {
+      if (const auto record = decode_record<DoubtRecord>(entry.value)) doubt_up_to(record->up_to);
+    } else if (const auto put = decode_record<PutName>(entry.value)) {
+      note_unconfirmed(*put);
+    }
+  }
+  if (!has_any) return;
+  if (has_heard_) list_served(true);
   pass_ns_ = 0;
 }
 
-uint64_t ReturnReview::withheld() const { return parts_.withheld_count(); }
-
-bool ReturnReview::is_suspect(Version version) const {
-  return policy_ != UnconfirmedPolicy::kServe && version <= suspect_to_;
+bool ReturnReview::is_doubted(const PutName& put) const {
+  if (policy_ == UnconfirmedPolicy::kServe) return false;
+  return (doubted_up_to_ != 0 && put.version <= doubted_up_to_) || unconfirmed_.contains(put);
 }
 
-// ---- a pass over all suspects -------------------------------------------------------------------
+bool ReturnReview::is_withheld(const PutName& put) const {
+  if (const auto held = parts_.store.withheld(put.id); held && held->version == put.version) {
+    return true;
+  }
+  if (parts_.storage == nullptr) return false;
+  const SpilledObject* const record = parts_.storage->withheld().find(put.id);
+  return record != nullptr && record->copy.version == put.version;
+}
 
-// The analyzer loses track of a std::function that is moved into another.
-// NOLINTBEGIN(clang-analyzer-cplusplus.NewDeleteLeaks)
+void ReturnReview::doubt_up_to(Version version) {
+  parts_.store.clock().observe(version);
+  doubted_up_to_ = std::max(doubted_up_to_, version);
+  if (parts_.journal == nullptr) return;
+  parts_.journal->put(JournalTable::kNode, doubt_key(),
+                      encode_record(DoubtRecord{doubted_up_to_}).bytes());
+  syncs_++;
+  parts_.journal->sync([this](const Result<void>&, const std::string&) { syncs_--; });
+}
+
+void ReturnReview::note_unconfirmed(const PutName& put) {
+  if (!unconfirmed_.insert(put).second || parts_.journal == nullptr) return;
+  parts_.journal->put(JournalTable::kNode, unconfirmed_key(put), encode_record(put).bytes());
+}
+
+// The bound would also cover the replicas that arrive later, so it gives way to the list of puts as
+// soon as that is complete. A put stays in the list for as long as its record could return.
+void ReturnReview::forget_doubts() {
+  const bool serves_all = policy_ == UnconfirmedPolicy::kServe;
+  const auto erase = [this](const ObjectId& key) {
+    if (parts_.journal != nullptr) parts_.journal->erase(JournalTable::kNode, key);
+  };
+  const bool has_seen_all = parts_.storage == nullptr || parts_.storage->are_all_open();
+  if (doubted_up_to_ != 0 && (serves_all || has_seen_all)) {
+    doubted_up_to_ = 0;
+    erase(doubt_key());
+  }
+  bool awaits_storage = false;
+  std::erase_if(unconfirmed_, [&](const PutName& put) {
+    if (!serves_all && is_withheld(put)) return false;
+    const bool may_return = !serves_all && parts_.tombstones.may_return(put.id);
+    if (!may_return) erase(unconfirmed_key(put));
+    awaits_storage = awaits_storage || may_return;
+    return !may_return;
+  });
+  if (awaits_storage && has_seen_all) parts_.tombstones.secure({}, [](bool) {});  // it syncs
+}
+
+// ---- a pass -------------------------------------------------------------------------------------
+
+// They are served until the answer comes, one round trip later. Pulls under way count too.
+void ReturnReview::list_served(bool with_doubted) {
+  for (uint32_t slot = 0; slot < parts_.store.slots_used(); slot++) {
+    const auto sight = parts_.store.look_at_slot(slot);
+    if (!sight) continue;
+    const PutName put{sight->placement.id, sight->placement.version};
+    const bool is_pulled = sight->placement.role == CopyRole::kSecondary;
+    if (is_pulled || (with_doubted && sight->sealed && is_doubted(put))) queue_.push_back(put);
+  }
+  if (!with_doubted || parts_.storage == nullptr) return;
+  for (const ObjectId& id : parts_.storage->list_cold()) {
+    const PutName put{id, parts_.storage->find(id)->copy.version};
+    if (is_doubted(put)) queue_.push_back(put);
+  }
+}
+
+void ReturnReview::begin_pass() {
+  is_in_pass_ = true;
+  pass_ns_ = kForeverNs;
+  if (policy_ == UnconfirmedPolicy::kServe && !unconfirmed_.empty()) {
+    log::warn("unconfirmed_objects_served", {{"note", "deleted objects may be among them"}});
+  }
+  for (const Placement& each : parts_.store.list_withheld(SIZE_MAX)) {
+    queue_.push_back({each.id, each.version});
+  }
+  if (parts_.storage == nullptr) return;
+  parts_.storage->withheld().for_each(
+      [this](const SpilledObject& each) { queue_.push_back({each.copy.id, each.copy.version}); });
+}
 
 void ReturnReview::step(uint64_t now_ns) {
   now_ns_ = now_ns;
   if (withheld() == 0) is_starting_ = false;
   if (next_deadline_ns() > now_ns) return;
   if (!is_in_pass_) begin_pass();
-  if (is_walking_) review_records();
-  for (; !in_memory_.empty() && in_flight_ < kLookupsMax; in_memory_.pop_back()) {
-    ask_others(in_memory_.back(), [this, put = in_memory_.back()](bool is_confirmed) {
-      if (!is_confirmed) unconfirmed_.push_back(put);
-    });
-  }
-  for (const Put& put : std::exchange(unconfirmed_, {})) set_aside(put);
-  if (!is_walking_ && in_memory_.empty() && in_flight_ == 0) end_pass();
+  for (size_t turn = requests_; turn < kRequestsMax && !queue_.empty(); turn++) ask_for_some();
+  if (queue_.empty() && requests_ == 0) end_pass();
 }
 
 uint64_t ReturnReview::next_deadline_ns() const {
-  if (!is_in_pass_) {
-    return may_release() ? pass_ns_ : kForeverNs;
-  }
-  const bool has_work = is_walking_ || !in_memory_.empty() || !unconfirmed_.empty();
-  return in_flight_ == 0 || (has_work && in_flight_ < kLookupsMax) ? 0 : kForeverNs;
+  if (!is_in_pass_) return may_release() ? pass_ns_ : kForeverNs;
+  return requests_ < (queue_.empty() ? 1 : kRequestsMax) ? 0 : kForeverNs;
 }
 
-void ReturnReview::begin_pass() {
-  is_in_pass_ = true;
-  has_unanswered_ = false;
-  pass_ns_ = kForeverNs;
-  if (suspect_to_ != 0 && policy_ == UnconfirmedPolicy::kServe) {
-    log::warn("unconfirmed_objects_served", {{"note", "deleted objects may be among them"}});
-    suspect_to_ = 0;
-  }
-  if (suspect_to_ != 0 && collected_to_ < suspect_to_) collect_suspects();
-  for (const Placement& each : parts_.store.list_withheld(SIZE_MAX)) {
-    review_record({each.id, each.version});
-  }
-  is_walking_ = parts_.storage != nullptr && withheld() > 0;
-  cursor_ = 0;
-}
-
-void ReturnReview::end_pass() {
-  is_in_pass_ = false;
-  if (has_unanswered_) collected_to_ = 0;
-  if (std::exchange(logged_dropped_, dropped_) != dropped_) {
-    log::error("unconfirmed_objects_dropped",
-               {{"objects", dropped_},
-                {"why", "tombstones have expired that this node missed while it was away"}});
-  }
-  if (withheld() > 0 && std::exchange(logged_withheld_, withheld()) != withheld()) {
-    log::error("unconfirmed_objects_withheld",
-               {{"objects", withheld()},
-                {"why", "tombstones have expired that this node missed while it was away"},
-                {"mend", "set unconfirmed_objects to serve or drop, and reload objd"}});
-  }
-  const bool is_all_seen =
-      !has_unanswered_ && !parts_.tombstones.is_storage_behind() && collected_to_ >= suspect_to_;
-  if (withheld() > 0 || (suspect_to_ != 0 && !is_all_seen)) {
-    pass_ns_ = std::min(pass_ns_, now_ns_ + kRepeatAfterNs);
-  } else if (suspect_to_ != 0) {
-    suspect_to_ = 0;
-  }
-}
-
-// For a node that was only frozen or cut off.
-void ReturnReview::collect_suspects() {
-  collected_to_ = suspect_to_;
-  std::vector<Placement> chunk(kRecordsAtOnce);
-  uint32_t slot = 0;
-  while (const size_t count = parts_.store.list_sealed(slot, chunk)) {
-    for (const Placement& each : std::span(chunk).first(count)) {
-      if (is_suspect(each.version)) in_memory_.push_back({each.id, each.version});
+// The analyzer loses track of a std::function that is moved into another.
+// NOLINTBEGIN(clang-analyzer-cplusplus.NewDeleteLeaks)
+void ReturnReview::ask_for_some() {
+  std::vector<PutName> puts;
+  for (size_t count = 0; count < directory::membership::kListMax && !queue_.empty(); count++) {
+    const PutName put = queue_.back();
+    queue_.pop_back();
+    if (is_withheld(put) && !is_doubted(put)) {
+      release(put);
+    } else {
+      puts.push_back(put);
     }
   }
-  if (parts_.storage == nullptr) return;
-  for (const ObjectId& id : parts_.storage->list_cold()) {
-    if (is_suspect(parts_.find_record(id)->copy.version)) parts_.storage->withhold(id);
-  }
-}
-
-void ReturnReview::review_records() {
-  std::vector<Put> puts;
-  cursor_ = parts_.storage->withheld().walk(cursor_, [&](const SpilledObject& object) {
-    if (puts.size() == kRecordsAtOnce) return false;
-    puts.push_back({object.copy.id, object.copy.version});
-    return true;
-  });
-  for (const Put& put : puts) review_record(put);
-  is_walking_ = cursor_ != 0;
-  is_starting_ = is_starting_ && is_walking_;
-}
-
-// ---- one object ---------------------------------------------------------------------------------
-
-void ReturnReview::review_record(const Put& put) {
-  if (!is_suspect(put.version)) return release(put);
-  ask_others(put, [this, put](bool is_confirmed) {
-    if (is_confirmed) return release(put);
-    if (policy_ != UnconfirmedPolicy::kDrop) return;
-    parts_.store.remove_withheld(put.id);
-    if (parts_.storage != nullptr) parts_.storage->remove_withheld(put.id);
-    parts_.admission.wake();
-    dropped_++;
+  if (puts.empty()) return;
+  requests_++;
+  confirm_(puts, [this, puts](const std::vector<uint8_t>* confirmed) {
+    requests_--;
+    const bool is_answered = confirmed != nullptr && confirmed->size() == puts.size();
+    for (size_t i = 0; i < puts.size(); i++) {
+      judge(puts[i], is_answered, is_answered && (*confirmed)[i] != 0);
+    }
   });
 }
 // NOLINTEND(clang-analyzer-cplusplus.NewDeleteLeaks)
 
-// Storage would give up the record for a pulled copy, or for a create that may yet be aborted.
-void ReturnReview::release(const Put& put) {
-  const auto sight = parts_.store.look_up(put.id);
-  if (sight && !sight->sealed && sight->placement.role == CopyRole::kPrimary) return;
-  if (sight && sight->placement.role == CopyRole::kSecondary &&
-      sight->placement.version == put.version) {
-    drop_from_memory(put.id);
+void ReturnReview::end_pass() {
+  constexpr const char* kWhy = "they may have been deleted while this node was away";
+  is_in_pass_ = is_joining_ = is_starting_ = false;
+  queue_.shrink_to_fit();
+  if (pass_ns_ == 0) return;  // this pass has not seen all
+  forget_doubts();
+  if (std::exchange(logged_dropped_, dropped_) != dropped_) {
+    log::error("unconfirmed_objects_dropped", {{"objects", dropped_}, {"why", kWhy}});
   }
-  if (parts_.storage != nullptr) parts_.storage->release_withheld(put.id);
+  const uint64_t count = unconfirmed_.empty() ? 0 : withheld();
+  if (std::exchange(logged_withheld_, count) != count && count > 0) {
+    log::error("unconfirmed_objects_withheld",
+               {{"objects", count},
+                {"why", kWhy},
+                {"mend", "set unconfirmed_objects to serve or drop, and reload objd"}});
+  }
+  const bool is_open = withheld() > 0 || doubted_up_to_ != 0 || !unconfirmed_.empty();
+  if (is_open) pass_ns_ = now_ns_ + kRepeatAfterNs;
+}
+
+// ---- one put ------------------------------------------------------------------------------------
+
+void ReturnReview::judge(const PutName& put, bool is_answered, bool is_confirmed) {
+  if (is_confirmed) {
+    if (unconfirmed_.erase(put) > 0 && parts_.journal != nullptr) {
+      parts_.journal->erase(JournalTable::kNode, unconfirmed_key(put));
+    }
+    return release(put);
+  }
+  withhold(put);
+  if (!is_withheld(put)) return;
+  note_unconfirmed(put);
+  if (!is_answered || policy_ != UnconfirmedPolicy::kDrop) return;
+  parts_.listeners.deletes.delete_up_to(directory::Tombstone::of_put(put.id, put.version));
+  dropped_++;
+}
+
+// A pulled copy of the id gives way. A later put on this node replaces the withheld one. An earlier
+// put, or a create that may yet be aborted, leaves it withheld until the next pass.
+void ReturnReview::release(const PutName& put) {
+  if (!is_withheld(put)) return;
+  const auto sight = parts_.store.look_up(put.id);
+  const SpilledObject* const record =
+      parts_.storage != nullptr ? parts_.storage->find(put.id) : nullptr;
+  const bool is_pulled = sight && sight->placement.role == CopyRole::kSecondary;
+  if (sight && !is_pulled && (!sight->sealed || sight->placement.version < put.version)) return;
+  if (record != nullptr && record->copy.version < put.version) return;
+  if (is_pulled) parts_.listeners.deletes.delete_here(put.id, DeleteListener::Scope::kMemoryOnly);
+  const auto held = parts_.store.withheld(put.id);
+  if (!held || held->version != put.version) return parts_.storage->release_withheld(put.id);
   if (const auto released = parts_.store.release_withheld(put.id)) {
     parts_.listeners.pulls.on_pulled(*released);
+  } else if (record != nullptr || (sight && !is_pulled)) {
+    parts_.store.remove_withheld(put.id);
   }
-  parts_.store.remove_withheld(put.id);  // a later put has its id
+  parts_.admission.wake();
 }
 
-// `done` is not called if the directory does not answer. The next pass asks again.
-void ReturnReview::ask_others(const Put& put, std::function<void(bool is_confirmed)> done) {
-  in_flight_++;
-  confirm_({{put.id, put.version}},
-           [this, done = std::move(done)](const std::vector<uint8_t>* answers) {
-             in_flight_--;
-             if (answers == nullptr) has_unanswered_ = true;
-             if (answers != nullptr) done(answers->front() != 0);
-           });
-}
-
-void ReturnReview::set_aside(const Put& put) {
-  if (!is_suspect(put.version)) return;
-  const SpilledObject* const record = parts_.find_record(put.id);
-  const bool has_record = record != nullptr && record->copy.version == put.version;
-  if (has_record) parts_.storage->withhold(put.id);
-  if (policy_ == UnconfirmedPolicy::kDrop) pass_ns_ = 0;
-  if (!is_in_memory(put)) return;
-  const bool is_primary = parts_.store.look_up(put.id)->placement.role == CopyRole::kPrimary;
-  if (is_primary && !has_record) parts_.store.withhold(put.id);
-  drop_from_memory(put.id);
-}
-
-bool ReturnReview::is_in_memory(const Put& put) const {
+// A pulled copy is dropped, and so is the copy in memory of a record.
+void ReturnReview::withhold(const PutName& put) {
   const auto sight = parts_.store.look_up(put.id);
-  return sight && sight->sealed && sight->placement.version == put.version;
-}
-
-void ReturnReview::drop_from_memory(const ObjectId& id) {
-  parts_.listeners.deletes.delete_here(id, DeleteListener::Scope::kMemoryOnly);
+  const bool is_in_memory = sight && sight->placement.version == put.version;
+  const SpilledObject* const record =
+      parts_.storage != nullptr ? parts_.storage->find(put.id) : nullptr;
+  if (record != nullptr && record->copy.version == put.version) {
+    parts_.storage->withhold(put.id);
+  } else if (!is_in_memory) {
+    return;
+  } else if (sight->sealed && sight->placement.role == CopyRole::kPrimary) {
+    parts_.store.withhold(put.id);
+  }
+  // It also makes the gets look again that wait for the record.
+  if (is_in_memory || !sight) {
+    parts_.listeners.deletes.delete_here(put.id, DeleteListener::Scope::kMemoryOnly);
+  }
 }
 
 }  // namespace obj

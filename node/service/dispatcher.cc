@@ -185,11 +185,8 @@ void Dispatcher::push(RequestId request, const op::Push& push) {
 }
 
 void Dispatcher::forget(RequestId request, const op::Forget& forget) {
-  if (context_.cluster == nullptr) {
-    return context_.answer(request, Outcome::kUnavailable, kNoClusterText);
-  }
-  (void)forget;
-  context_.answer(request, Outcome::kUnsupported);
+  if (!forgetter_) return context_.answer(request, Outcome::kUnavailable, kNoClusterText);
+  forgetter_(forget.node, context_.now_ns, context_.answer_when_done(request));
 }
 
 void Dispatcher::spill(RequestId request, const op::Spill& spill) {

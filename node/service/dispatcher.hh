@@ -4,8 +4,10 @@
 
 #include <cstddef>
 #include <cstdint>
+#include <functional>
 #include <optional>
 #include <span>
+#include <utility>
 #include <vector>
 
 #include "node/service/create_service.hh"
@@ -44,6 +46,9 @@ class Dispatcher {
   void set_cluster(ClusterClient& cluster) { context_.cluster = &cluster; }
   void set_locator(Locator& locator) { context_.locator = &locator; }
   void set_replicator(Replicator& replicator) { context_.replicator = &replicator; }
+  // Removes a dead member from the cluster.
+  using Forgetter = std::function<void(uint32_t node, uint64_t now_ns, DoneCallback done)>;
+  void set_forgetter(Forgetter forgetter) { forgetter_ = std::move(forgetter); }
   void set_ranges(RangeRequests& ranges) { ranges_ = &ranges; }
   void set_storage(ColdStorage& storage) {
     context_.storage = &storage;
@@ -109,6 +114,7 @@ class Dispatcher {
   PendingPuts pending_;
   CreateService creates_;
   std::optional<ScopedPuts> scoped_;
+  Forgetter forgetter_;  // empty: the node is alone
   DrainService drain_{context_};
   LookupService lookups_{context_};
   RangeRequests* ranges_ = nullptr;

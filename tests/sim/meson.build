@@ -41,6 +41,7 @@ gtest_programs += {
     'whole_ranges',
     'whole_replicas',
     'whole_reports',
+    'whole_returns',
     'whole_scopes',
     'whole_deletes',
     'whole_losses',
