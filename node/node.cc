@@ -25,6 +25,7 @@
 #include "node/journal/journal_path.hh"
 #include "node/mount_note.hh"
 #include "node/node_id.hh"
+#include "node/node_id_files.hh"
 #include "node/cluster/numa_host.hh"
 #include "node/status/listing_report.hh"
 #include "node/status/peer_report.hh"
@@ -141,11 +142,6 @@ std::optional<uint32_t> granted(uint32_t asked, uint32_t default_value, uint32_t
   return wanted;
 }
 
-DurableJournal open_journal(const NodeConfig& config, Reactor& reactor) {
-  const std::string path = journal_path(config, std::getenv("STATE_DIRECTORY"), mounts_of(config));
-  return {path, reactor, journal_lock_patience_ns(config, path), mounts_of(config)};
-}
-
 }  // namespace
 
 std::expected<std::unique_ptr<Node>, std::string> Node::start(const NodeConfig& config) {
@@ -193,7 +189,11 @@ std::expected<std::unique_ptr<Node>, std::string> Node::start(const NodeConfig& 
   if (!table) return std::unexpected(sentence("object table (objects_max)", table.error()));
 
   NodeConfig with_id = config;
-  with_id.cluster.node_id = *node_id;
+  std::optional<NodeIdFiles> id_files;
+  if (config.cluster.node_id == 0 && !config.cluster.is_alone()) {
+    id_files.emplace(config, machine_id(), std::getenv("STATE_DIRECTORY"), mounts_of(config));
+  }
+  with_id.cluster.node_id = id_files ? id_files->choose(*node_id) : *node_id;
   std::unique_ptr<Node> node(new Node(with_id, incarnation, std::move(*reactor), std::move(*socket),
                                       std::move(*arena), std::move(*table)));
   node->sessions_that_fit_ = *fitting;
@@ -210,6 +210,7 @@ std::expected<std::unique_ptr<Node>, std::string> Node::start(const NodeConfig& 
   }
   // After storage, whose lock is the better explanation where the journal lies in its directory.
   if (!node->journal_.why_refused().empty()) return std::unexpected(node->journal_.why_refused());
+  if (id_files) id_files->save(with_id.cluster.node_id);
   if (!config.cluster.is_alone()) {
     if (auto started = node->start_cluster(); !started) return std::unexpected(started.error());
     node->hear_of_deletes();
@@ -243,6 +244,8 @@ std::expected<void, std::string> Node::start_storage() {
   if (!storage) return std::unexpected(storage.error());
   storage_ = std::move(*storage);
   core_.attach(storage_->storage(), *storage_);
+  storage_->storage().set_before_found([this] { journal_.look_for_returned(); });
+  journal_.set_on_returned([this] { core_.load_returned_journal(); });
   return {};
 }
 
@@ -291,7 +294,8 @@ Node::Node(const NodeConfig& config, uint64_t incarnation, Reactor reactor, List
       table_(std::move(table)),
       table_pages_(pages_text(SystemFiles(), table_.file(), table_.segment())),
       sessions_(table_.header()),
-      journal_(open_journal(config, reactor_)),
+      journal_(journal_paths(config, std::getenv("STATE_DIRECTORY"), mounts_of(config)), reactor_,
+               mounts_of(config)),
       core_({.self = {config.cluster.is_alone() ? 0 : config.cluster.node_id, incarnation},
              .table = table_,
              .arena = arena_.bytes(),
@@ -358,9 +362,29 @@ void Node::run(const std::function<bool()>& may_drain) {
   if (storage_ && (writes_all || writes_kept))
     drain_storage(may_drain, writes_all ? Unsafe::kAll : Unsafe::kKept);
   if (!storage_ || !writes_all) tell_losses();
-  if (!cluster_) return;
-  cluster_->objects().membership().say_goodbye(!storage_);
+  if (cluster_) say_goodbye();
+}
+
+// A node whose kept objects end here stays a member, so that the leader reports their loss.
+void Node::say_goodbye() {
+  RemoteObjects& objects = cluster_->objects();
+  const bool is_drained =
+      objects.replication().drain_status().stage == DrainStatus::Stage::kDrained;
+  const Storage* const storage = storage_ ? &storage_->storage() : nullptr;
+  const bool has_stored =
+      storage != nullptr && (storage->spilled().totals().objects > 0 || storage->in_flight() > 0 ||
+                             storage->withheld().totals().objects > 0 || !storage->are_all_open());
+  const bool is_leaving = is_drained || (!has_stored && held_by_memory_alone().kept_objects == 0);
+  objects.membership().say_goodbye(is_leaving);
   turn_cluster(0);
+  if (!is_leaving) return;
+  turn_cluster_until(
+      [&] { return objects.membership().has_left() || !objects.directory().has_leader(); });
+  if (objects.membership().has_left()) return log::info("left_cluster");
+  log::info("leave_unconfirmed",
+            {{"note", "no leader has confirmed that this node has left"},
+             {"mend", "if it is gone for good, run `objctl forget " +
+                          std::to_string(config_.cluster.node_id) + "` on another node"}});
 }
 
 // What follows may take minutes, and clients must not wait for it. Their sessions stay, and with
@@ -411,7 +435,7 @@ Node::Unstored Node::held_by_memory_alone() const {
   for (const Placement& each : core_.store().list_withheld(SIZE_MAX)) {
     held.objects++;
     held.bytes += extent_bytes(each);
-    if (!storage_ && each.attributes.is_kept()) kept++;
+    if (each.attributes.is_kept()) kept++;
   }
   const Holding& being_spilled = core_.store().ledger().being_spilled;
   return {{held.objects - being_spilled.objects, held.bytes - being_spilled.bytes}, kept};

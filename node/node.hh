@@ -16,7 +16,7 @@
 #include "node/status/auditor.hh"
 #include "node/cluster/cluster.hh"
 #include "node/base/config.hh"
-#include "node/journal/durable_journal.hh"
+#include "node/journal/node_journal.hh"
 #include "node/loss_sockets.hh"
 #include "node/node_core.hh"
 #include "node/session/request_pump.hh"
@@ -72,6 +72,7 @@ class Node : private HelloHandler, private LineEvents {
   Unstored held_by_memory_alone() const;
   void tell_losses() const;
   void hear_of_deletes();
+  void say_goodbye();
   void drain_cluster();
   void turn_cluster(int sleep_ms_max);
   void turn_cluster_until(const std::function<bool()>& is_done);  // for 3 s at most
@@ -103,7 +104,7 @@ class Node : private HelloHandler, private LineEvents {
   std::string table_pages_;
   NumaPlan numa_;
   SessionSet sessions_;
-  DurableJournal journal_;
+  NodeJournal journal_;
   NodeCore core_;
   Auditor auditor_;
   RequestPump pump_;

@@ -169,11 +169,11 @@ Lists
 
 *unconfirmed_objects* = withhold | serve | drop
 	What this node does with objects that may have been deleted while it was away. After a restart, a node of
-	a cluster withholds its stored objects until it has heard of the deletes that it missed. If some of those
-	have expired, it goes on withholding the objects that no other node has, and logs
-	*unconfirmed_objects_withheld*. *serve* accepts them, deleted or not, and does not wait for a directory.
-	*drop* removes the objects that are withheld because deletes have expired. A reload applies a change; set
-	the key back afterwards. Default: withhold.
+	a cluster withholds its stored objects until the leader has told it the deletes that it missed. If it had
+	left or was forgotten, or if those deletes have expired, it withholds all objects that no other node has, in
+	memory too, and logs *unconfirmed_objects_withheld*. *serve* accepts them, deleted or not, and does not wait
+	for a leader. *drop* removes the objects that no other node has. A reload applies a change; set the key back
+	afterwards. Default: withhold.
 
 *node_loss_timeout_s* = _SECONDS_
 	For the directory that this objd runs: a node that is silent for this long is lost. Its replicas are
@@ -187,9 +187,11 @@ Lists
 
 *node_id* = _NUMBER_
 	The number of this node. It must be unique in the cluster and on shared storage, and the directory
-	refuses a number that a live node has. With 0, objd derives it from the address, or on a standalone node
-	from /etc/machine-id and *socket*. If that file is empty, as in containers, a standalone node needs an
-	explicit number to use shared folders and buckets. Default: 0.
+	refuses a number that a live node has. With 0, a node of a cluster chooses one at its first start and keeps
+	it in _objd.node_ beside its journal, also when its address changes. A copy of that file does not count. A
+	node with shared storage chooses by its address, so set the number if it gets the former address of
+	another node. A standalone node derives it from /etc/machine-id and *socket*. If /etc/machine-id is empty,
+	as in containers, it needs an explicit number to use shared folders and buckets. Default: 0.
 
 *net_devices* = _NAMES_
 	The devices that UCX may use, with commas. objd adds the interface of *listen*. The list must have those through
@@ -426,8 +428,9 @@ Lists
 	*journal_failed*, keeps running and tries again every second.
 
 	By default the journal is in the first local folder of *spill_directory*, or else in the first shared one,
-	named after *node_id*. At start, objd passes over folders that are missing, and prefers the one with the
-	newest journal. Without such folders, the systemd service keeps it in /var/lib/objd, and any other objd
+	named after *node_id*. At start, objd passes over folders that are missing, and merges the journals
+	of the others into the newest. With several folders, it keeps a spare journal where it would without any.
+	Without such folders, the systemd service keeps it in /var/lib/objd, and any other objd
 	beside its socket, with _.journal_ appended to the socket's name. If you change these settings, move the
 	file while objd is stopped.
 

@@ -30,8 +30,7 @@ std::string decisions_beside(const std::string& journal) {
 
 std::string journal_path(const NodeConfig& config, const char* service_folder,
                          const WhyAway& why_away) {
-  const std::string name = "/objd.journal";
-  if (!config.state_directory.empty()) return config.state_directory + name;
+  if (!config.state_directory.empty()) return journal_outside_storage(config, service_folder);
   // A spill directory may have been away, and another one have got a newer journal meanwhile.
   std::string best;
   std::tuple<bool, std::filesystem::file_time_type, bool, bool> best_rank;
@@ -46,7 +45,12 @@ std::string journal_path(const NodeConfig& config, const char* service_folder,
     best = path;
     best_rank = rank;
   }
-  if (!best.empty()) return best;
+  return best.empty() ? journal_outside_storage(config, service_folder) : best;
+}
+
+std::string journal_outside_storage(const NodeConfig& config, const char* service_folder) {
+  const std::string name = "/objd.journal";
+  if (!config.state_directory.empty()) return config.state_directory + name;
   // systemd removes the socket's folder when the service stops.
   if (service_folder != nullptr && config.socket_path == kMachineSocketPath) {
     const std::string folders = service_folder;
@@ -55,15 +59,27 @@ std::string journal_path(const NodeConfig& config, const char* service_folder,
   return config.socket_path + ".journal";
 }
 
-std::vector<std::string> decision_paths(const NodeConfig& config, const char* service_folder,
-                                        const WhyAway& why_away) {
-  std::vector<std::string> paths{decisions_beside(journal_path(config, service_folder, why_away))};
+JournalPaths journal_paths(const NodeConfig& config, const char* service_folder,
+                           const WhyAway& why_away) {
+  JournalPaths paths{.own = journal_path(config, service_folder, why_away)};
+  paths.lock_patience_ns = journal_lock_patience_ns(config, paths.own);
   if (!config.state_directory.empty()) return paths;
   for (const SpillPath& each : config.spill.directories) {
     if (each.is_bucket()) continue;
-    const std::string path = decisions_beside(journal_in(each, config));
-    if (path != paths.front()) paths.push_back(path);
+    const std::string path = journal_in(each, config);
+    if (path != paths.own) paths.others.push_back(path);
   }
+  const std::string outside = journal_outside_storage(config, service_folder);
+  const bool is_apart = outside != paths.own && std::ranges::count(paths.others, outside) == 0;
+  if (!paths.others.empty() && is_apart) paths.spare = outside;
+  return paths;
+}
+
+std::vector<std::string> decision_paths(const NodeConfig& config, const char* service_folder,
+                                        const WhyAway& why_away) {
+  const JournalPaths journals = journal_paths(config, service_folder, why_away);
+  std::vector<std::string> paths{decisions_beside(journals.own)};
+  for (const std::string& other : journals.others) paths.push_back(decisions_beside(other));
   return paths;
 }
 

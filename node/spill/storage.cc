@@ -316,6 +316,7 @@ void Storage::remove_superseded(const FoundRecord& record) {
 }
 
 void Storage::on_found(const FoundRecord& record) {
+  if (before_found_) before_found_();
   store_.clock().observe(record.copy.version);
   const Screening verdict = screen_ ? screen_(record.copy) : Screening::kServe;
   if (verdict == Screening::kRemove) return tier_.remove(record.place);

@@ -72,6 +72,11 @@ class Storage : public ColdStorage, public SpillCompletions, private StoreListen
   // 0: there is something to do now.
   uint64_t next_step_ns() const;
 
+  // Called before each record that turns up later is screened. It may remove objects.
+  void set_before_found(std::function<void()> before_found) {
+    before_found_ = std::move(before_found);
+  }
+
   // Begins to write all that could be lost. How many.
   size_t drain(Unsafe which = Unsafe::kAll) { return spiller_.request_all(which); }
   // While they are written, and step() is called no more.
@@ -194,6 +199,7 @@ class Storage : public ColdStorage, public SpillCompletions, private StoreListen
   SpilledObjects spilled_;
   SpilledObjects withheld_;
   std::function<Screening(const SpillCopy&)> screen_;  // may be empty
+  std::function<void()> before_found_;                 // the same
   // Whose records could not be read, while it is found out who else has them.
   std::unordered_set<ObjectId, SeededIdHash> unreadable_{16, SeededIdHash::random()};
   std::string logged_failure_;  // of a restore, the last one

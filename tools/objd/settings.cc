@@ -260,7 +260,7 @@ std::vector<Setting> cluster_settings_of(ClusterConfig& cluster) {
        true},
       {"secret_file", "file with the cluster's secret; empty: whoever reaches the port is let in",
        "", [&](const std::string& value) { return apply_secret_file(value, cluster); }},
-      {"node_id", "number of this node in the cluster; 0: drawn from its address", "0",
+      {"node_id", "number of this node in the cluster; 0: chosen once, and saved", "0",
        [&](const std::string& value) {
          return apply_number(value, 0, UINT32_MAX, cluster.node_id);
        }},

@@ -1,0 +1,157 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "node/journal/node_journal.hh"
+
+#include <algorithm>
+#include <filesystem>
+#include <system_error>
+#include <utility>
+
+#include "base/clock.hh"
+#include "base/log.hh"
+#include "node/journal/journal_file.hh"
+
+namespace obj {
+namespace {
+
+// A directory that returns with records is noticed at once. This is for one without.
+constexpr uint64_t kLookForJournalsNs = 10'000'000'000;
+
+// The tables that say which records must not be served. A stale entry there destroys nothing.
+bool guards_records(JournalTable table) {
+  return table == JournalTable::kTombstones || table == JournalTable::kNode;
+}
+
+JournalState take_state(Journal& journal) {
+  JournalState state;
+  for (uint8_t table = 0; table < kJournalTables; table++) {
+    for (JournalEntry& entry : journal.load(JournalTable{table})) {
+      state[{table, entry.key}] = std::move(entry.value);
+    }
+  }
+  return state;
+}
+
+}  // namespace
+
+NodeJournal::NodeJournal(const JournalPaths& paths, Reactor& reactor, WhyAway why_away)
+    : why_away_(std::move(why_away)), own_(paths.own, reactor, paths.lock_patience_ns, why_away_) {
+  if (!why_refused().empty()) return;
+  if (!paths.spare.empty()) spare_.emplace(paths.spare, reactor);
+  load_at_start(paths.others);
+}
+
+Result<void> NodeJournal::start() {
+  auto started = own_.start();
+  return started && spare_ ? spare_->start() : started;
+}
+
+// Nothing: its directory is away, or the file cannot be read.
+std::optional<JournalState> NodeJournal::read(const std::string& path) const {
+  std::error_code ignored;
+  if (!std::filesystem::is_directory(std::filesystem::path(path).parent_path(), ignored)) {
+    return std::nullopt;
+  }
+  JournalFile file(path, why_away_);
+  return file.load() ? std::optional(file.state()) : std::nullopt;
+}
+
+// Of two values of one key, the own file's counts, since that file is the newest. Only the owners
+// of the guarding tables can merge two values, so they load both.
+void NodeJournal::load_at_start(const std::vector<std::string>& others) {
+  JournalState state = take_state(own_);
+  const auto adopt = [&](const JournalState& other) {
+    for (const auto& [key, value] : other) {
+      if (key.first >= kJournalTables) continue;
+      const auto [known, is_new] = state.try_emplace(key, value);
+      if (is_new) own_.put(JournalTable{key.first}, key.second, value);
+      if (known->second != value && guards_records(JournalTable{key.first})) {
+        unloaded_.at(key.first).push_back({key.second, value});
+      }
+    }
+  };
+  const JournalState spared = spare_ ? take_state(*spare_) : JournalState{};
+  adopt(spared);
+  for (const std::string& path : others) {
+    const auto other = read(path);
+    if (!other) away_.push_back(path);
+    if (!other || other->empty()) continue;
+    adopt(*other);
+    merged_.push_back(path);
+  }
+  for (auto& [key, value] : state) {
+    const JournalTable table{key.first};
+    if (spare_ && guards_records(table) && !spared.contains(key)) {
+      spare_->put(table, key.second, value);
+    }
+    unloaded_.at(key.first).push_back({key.second, std::move(value)});
+  }
+}
+
+// The file stays, so that the next start merges its other tables too.
+void NodeJournal::look_for_returned() {
+  if (away_.empty() || std::exchange(has_looked_, true)) return;
+  const size_t returned = std::erase_if(away_, [this](const std::string& path) {
+    const auto state = read(path);
+    if (!state) return false;
+    for (const auto& [key, value] : *state) {
+      if (!guards_records(JournalTable{key.first})) continue;
+      unloaded_.at(key.first).push_back({key.second, value});
+    }
+    return true;
+  });
+  if (returned > 0 && on_returned_) on_returned_();
+}
+
+std::vector<JournalEntry> NodeJournal::load(JournalTable table) {
+  return std::exchange(unloaded_.at(static_cast<size_t>(table)), {});
+}
+
+void NodeJournal::put(JournalTable table, const ObjectId& key, std::span<const std::byte> value) {
+  own_.put(table, key, value);
+  if (spare_ && guards_records(table)) spare_->put(table, key, value);
+}
+
+void NodeJournal::erase(JournalTable table, const ObjectId& key) {
+  own_.erase(table, key);
+  if (spare_ && guards_records(table)) spare_->erase(table, key);
+}
+
+// A failure of the spare file is logged, and fails nothing.
+void NodeJournal::sync(DoneCallback done) {
+  if (!spare_) return own_.sync(std::move(done));
+  own_.sync([this, done = std::move(done)](const Result<void>& result, const std::string& why) {
+    spare_->sync(
+        [done, result, why](const Result<void>&, const std::string&) { done(result, why); });
+  });
+}
+
+void NodeJournal::step(uint64_t now_ns) {
+  if (!merged_.empty() || !away_.empty()) look_after_others(now_ns);
+  own_.step(now_ns);
+  if (spare_) spare_->step(now_ns);
+}
+
+// By the first step, the owners of the tables have written what they merged.
+[[gnu::noinline]] void NodeJournal::look_after_others(uint64_t now_ns) {
+  for (std::string& path : std::exchange(merged_, {})) {
+    own_.sync([path = std::move(path)](const Result<void>& result, const std::string&) {
+      std::error_code ignored;
+      if (result && std::filesystem::remove(path, ignored)) {
+        log::info("journal_merged", {{"file", path}});
+      }
+    });
+  }
+  if (now_ns >= look_ns_) {
+    look_ns_ = now_ns + kLookForJournalsNs;
+    look_for_returned();
+  }
+  has_looked_ = false;
+}
+
+uint64_t NodeJournal::next_deadline_ns() const {
+  if (!merged_.empty()) return 0;
+  return std::min({own_.next_deadline_ns(), spare_ ? spare_->next_deadline_ns() : kForeverNs,
+                   away_.empty() ? kForeverNs : look_ns_});
+}
+
+}  // namespace obj

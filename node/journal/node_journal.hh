@@ -1,0 +1,64 @@
+// SPDX-License-Identifier: Apache-2.0
+// node/journal/node_journal.hh -- the journal of a node whose spill directories may be away: see
+// "Several spill directories" in docs/internals/journal.md.
+#pragma once
+
+#include <array>
+#include <cstdint>
+#include <functional>
+#include <optional>
+#include <span>
+#include <string>
+#include <vector>
+
+#include "base/reactor.hh"
+#include "node/base/journal.hh"
+#include "node/journal/durable_journal.hh"
+#include "node/journal/journal_path.hh"
+#include "spill/why_away.hh"
+
+namespace obj {
+
+// Writes to one file. It takes over the entries of the files that earlier starts have written
+// elsewhere, and copies the tables that keep deleted objects away to a spare file.
+//
+// Lifetime: the reactor must outlive it.  Threads: the reactor thread.
+class NodeJournal : public Journal {
+ public:
+  // Reads the files; blocks.
+  NodeJournal(const JournalPaths& paths, Reactor& reactor, WhyAway why_away = never_away);
+
+  // These two are those of DurableJournal.
+  Result<void> start();
+  const std::string& why_refused() const { return own_.why_refused(); }
+
+  // Reads the journals of the directories that have returned; blocks. It looks at most once
+  // between two steps, and step() calls it now and then.
+  void look_for_returned();
+  // Called after such a journal was read: load() then returns its tombstones and doubts.
+  void set_on_returned(std::function<void()> on_returned) { on_returned_ = std::move(on_returned); }
+
+  std::vector<JournalEntry> load(JournalTable table) override;
+  void put(JournalTable table, const ObjectId& key, std::span<const std::byte> value) override;
+  void erase(JournalTable table, const ObjectId& key) override;
+  void sync(DoneCallback done) override;
+  void step(uint64_t now_ns) override;
+  uint64_t next_deadline_ns() const override;
+
+ private:
+  std::optional<JournalState> read(const std::string& path) const;
+  void load_at_start(const std::vector<std::string>& others);
+  void look_after_others(uint64_t now_ns);
+
+  const WhyAway why_away_;
+  DurableJournal own_;
+  std::optional<DurableJournal> spare_;
+  std::array<std::vector<JournalEntry>, kJournalTables> unloaded_;
+  std::vector<std::string> merged_;  // removed once their entries are durable in own_
+  std::vector<std::string> away_;
+  std::function<void()> on_returned_;
+  uint64_t look_ns_ = 0;
+  bool has_looked_ = false;
+};
+
+}  // namespace obj
