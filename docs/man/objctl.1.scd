@@ -227,6 +227,13 @@ These options may come before or after the command.
 	The command warns if too few nodes remain for all replicas of an object, and if this node runs the
 	cluster's only directory.
 
+*forget* _NODE_
+	Remove a dead node from the cluster, so that the leader stores no more deletes for it and does not count it
+	among the members. _NODE_ is its number in *nodes*. The command refuses a node that is alive or no member.
+	If the node returns, it joins again and withholds the objects that no other node has; see
+	_unconfirmed_objects_ in *objd.conf*(5). A node leaves by itself when it stops after a drain, or with
+	nothing in storage and no kept object.
+
 *spill* _ID_...|*--all* [*--no-progress*]
 	Write objects, or all objects in memory, to this node's storage now; objd also does this by itself when
 	memory runs short. The command returns when the objects are durable: they then survive a crash of objd
@@ -340,6 +347,8 @@ The text output is for people and may change. With *--json* each line of standar
 :  the report
 |  drain
 :  the drain part of the status report, and only_directory
+|  forget
+:  forgotten: the number of the node
 |  rm, pin, unpin, prefetch, push, spill, restore, scope
 :  nothing; *rm --prefix* prints deleted
 

@@ -112,6 +112,19 @@ class Drain : public Plain<DrainOptions> {
   }
 };
 
+class Forget : public Plain<ForgetOptions> {
+ public:
+  CLI::App* declare(CLI::App& root) override {
+    CLI::App* const app = root.add_subcommand("forget", "Remove a dead node from the cluster");
+    app->add_option("NODE", options_.node, "Number of the node, as `objctl nodes` shows it")
+        ->required()
+        ->check(is_node())
+        ->type_name("");
+    add_examples(*app, "  objctl forget 3\n");
+    return app;
+  }
+};
+
 class Spill : public Plain<SpillOptions> {
  public:
   CLI::App* declare(CLI::App& root) override {
@@ -253,6 +266,7 @@ std::vector<std::unique_ptr<Subcommand>> cluster_subcommands() {
   all.push_back(std::make_unique<Prefetch>());
   all.push_back(std::make_unique<Push>());
   all.push_back(std::make_unique<Drain>());
+  all.push_back(std::make_unique<Forget>());
   all.push_back(std::make_unique<Spill>());
   all.push_back(std::make_unique<Restore>());
   all.push_back(std::make_unique<SpillStatus>());

@@ -147,6 +147,10 @@ struct DrainOptions {
   bool evict = false;
 };
 
+struct ForgetOptions {
+  uint32_t node = 0;
+};
+
 struct SpillOptions {
   std::vector<ObjectName> objects;
   bool all = false;  // instead of `objects`
@@ -191,7 +195,7 @@ using Command =
                  MetricsOptions, NodesOptions, WhereOptions, TransfersOptions, PrefetchOptions,
                  PushOptions, DrainOptions, SpillOptions, RestoreOptions, SpillStatusOptions,
                  ScopesOptions, ScopeOptions, DoctorOptions, CompletionOptions, LookupOptions,
-                 TicketOptions, PutManyOptions, ReadRangesOptions>;
+                 TicketOptions, PutManyOptions, ReadRangesOptions, ForgetOptions>;
 
 struct Invocation {
   GlobalOptions global;
