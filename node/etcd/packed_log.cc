@@ -65,14 +65,17 @@ bool PackedLog::read(uint64_t number, std::string value) {
 std::vector<directory::Decision> PackedLog::entries() const {
   std::vector<directory::Decision> all;
   for (const Values::value_type& value : values_) {
-    const std::string live = std::string(kPackedFormat) + still_needed(value, false);
-    visit_records(live, [&](const PackedRecord& record, uint32_t /*offset*/, uint32_t /*size*/) {
-      if (record.table >= directory::kDecisionTables) return;
-      const auto bytes = std::as_bytes(std::span(record.value));
-      all.push_back({static_cast<directory::DecisionTable>(record.table),
-                     record.key,
-                     {bytes.begin(), bytes.end()}});
-    });
+    visit_records(value.second,
+                  [&](const PackedRecord& record, uint32_t offset, uint32_t /*size*/) {
+                    if (record.table >= directory::kDecisionTables) return;
+                    const Place* const live = find(record.table, record.key);
+                    if (live == nullptr || live->number != value.first || live->offset != offset)
+                      return;
+                    const auto bytes = std::as_bytes(std::span(record.value));
+                    all.push_back({static_cast<directory::DecisionTable>(record.table),
+                                   record.key,
+                                   {bytes.begin(), bytes.end()}});
+                  });
   }
   return all;
 }
@@ -144,14 +147,18 @@ PackedLog::Write PackedLog::rewrite_from(Values::const_iterator first) const {
 std::string PackedLog::still_needed(const Values::value_type& value, bool with_erasures) const {
   std::string needed;
   visit_records(value.second, [&](const PackedRecord& record, uint32_t offset, uint32_t size) {
-    const Table& table = tables_.at(record.table);
-    const auto live = table.find(record.key);
-    const bool is_needed =
-        live == table.end() ? with_erasures && record.value.empty()
-                            : live->second.number == value.first && live->second.offset == offset;
+    const Place* const live = find(record.table, record.key);
+    const bool is_needed = live == nullptr ? with_erasures && record.value.empty()
+                                           : live->number == value.first && live->offset == offset;
     if (is_needed) needed.append(value.second, offset, size);
   });
   return needed;
+}
+
+const PackedLog::Place* PackedLog::find(uint8_t table, const ObjectId& key) const {
+  const Table& places = tables_.at(table);
+  const auto found = places.find(key);
+  return found == places.end() ? nullptr : &found->second;
 }
 
 }  // namespace obj::etcd

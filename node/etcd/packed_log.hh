@@ -59,6 +59,7 @@ class PackedLog {
   std::optional<Write> cleaning() const;
   Write rewrite_from(Values::const_iterator first) const;
   std::string still_needed(const Values::value_type& value, bool with_erasures) const;
+  const Place* find(uint8_t table, const ObjectId& key) const;
 
   Values values_;
   std::map<uint8_t, Table> tables_;  // also those that only a later objd knows
