@@ -148,7 +148,9 @@ class Store(WithEtcd):
         before = probe.set(0, 1, 80)
         self.etcd.processes[hung].send_signal(signal.SIGSTOP)
         self.addCleanup(self.etcd.processes[hung].send_signal, signal.SIGCONT)
+        began = time.monotonic()
         probe.set(1, 1, 80)
+        self.assertLess(time.monotonic() - began, 4, "the commit waited for the hung member")
         wait_until(lambda: probe.ask()["until_ns"] > before["until_ns"] + 2.5e9)
         self.assertEqual(probe.ask()["term"], before["term"])
 
@@ -287,14 +289,35 @@ class Daemons(WithEtcd):
         directories, (holder, reader) = self.start_cluster()
         third = Node(self, 2, "--directory", ",".join(directories))
         wait_until(third.can_decide)
-        holder.put("deleted")
-        self.assertEqual(reader.get("deleted"), "deleted")
+        for name in "deleted", "kept":
+            holder.put(name)
+            self.assertEqual(reader.get(name), name)
         holder.process.send_signal(signal.SIGSTOP)
         wait_until(lambda: reader.run("rm", "name:deleted").returncode == 0)
         directories[self.etcd.leading_directory(self.prefix)].kill()
         wait_until(reader.can_decide)
         holder.process.send_signal(signal.SIGCONT)
         wait_until(holder.can_decide)
+        self.assertEqual(holder.get("kept"), "kept")
+        self.assertEqual(holder.get("deleted", timeout_ms=100), "")
+
+    def test_without_etcd_such_a_delete_outlives_a_restart_of_the_directory(self):
+        flags = ("--state-directory", self.enterContext(tempfile.TemporaryDirectory()))
+        directory = self.objdir(0, *flags)
+        holder, deleter = (Node(self, host, "--directory", f"{Hosts.address(0)}:7462")
+                           for host in HOSTS[1:])
+        wait_until(lambda: holder.can_decide() and deleter.can_decide())
+        for name in "deleted", "kept":
+            holder.put(name)
+            self.assertEqual(deleter.get(name), name)
+        holder.process.send_signal(signal.SIGSTOP)
+        wait_until(lambda: deleter.run("rm", "name:deleted").returncode == 0)
+        directory.kill()
+        directory.wait()
+        self.objdir(0, *flags)
+        holder.process.send_signal(signal.SIGCONT)
+        wait_until(holder.can_decide)
+        self.assertEqual(holder.get("kept"), "kept")
         self.assertEqual(holder.get("deleted", timeout_ms=100), "")
 
     def test_embedded_directories_use_etcd_too(self):

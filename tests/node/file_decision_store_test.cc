@@ -93,6 +93,7 @@ TEST_F(DecisionFile, begins_anew_when_a_lost_folder_is_no_longer_named) {
 TEST_F(DecisionFile, passes_over_a_missing_folder_at_the_first_start) {
   restart({away_, b_});
   expect_decisions(0);
+  decide(1);
 }
 
 TEST_F(DecisionFile, begins_another_epoch_when_a_disk_with_decisions_is_mounted_late) {
