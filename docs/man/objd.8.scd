@@ -44,6 +44,7 @@ Every key of *objd.conf*(5) is an option too, with dashes for underscores: *--so
 *--sessions-max*, *--client-requests-max*, *--client-pins-max*, *--scope-grace-period-s*,
 *--listen*, *--directory*,
 *--embedded-directory*, *--directory-listen*, *--node-loss-timeout-s*,
+*--etcd*, *--etcd-prefix*, *--etcd-ca-file*, *--etcd-cert-file*, *--etcd-key-file*,
 *--tombstone-retention-s*, *--unconfirmed-objects*,
 *--secret-file*, *--node-id*, *--net-devices*, *--same-host*,
 *--ucx-transports*, *--warm-connections*, *--failure-domain*, *--transport*,
