@@ -43,8 +43,9 @@ std::expected<void, std::string> check_tls_files(const EtcdOptions& options) {
                                   {"etcd_key_file", options.key_file}}) {
     if (path.empty() || ::access(path.c_str(), R_OK) == 0) continue;
     const std::string why = std::generic_category().message(errno);
-    return std::unexpected(std::string(key) + " '" + path + "' cannot be read: " + why +
-                           "; name a PEM file that this user may read");
+    std::string text = key;
+    text.append(" '").append(path).append("' cannot be read: ").append(why);
+    return std::unexpected(text + "; name a PEM file that this user may read");
   }
   return {};
 }
