@@ -254,7 +254,10 @@ TEST_F(Returns, the_doubt_covers_no_put_since_the_start_and_no_older_put_that_ar
   node(1).objects.membership().say_goodbye(true);
   cluster.run_ms(100);
   cluster.kill_node(1);
-  start();
+  cluster.kill_node(2);
+  cluster.start_directory();  // so that it does not know what node 2 held
+  cluster.start_node(2, options);
+  rejoin();
   EXPECT_EQ(read(2, 3), 33U);
   EXPECT_EQ(review().withheld(), 1U);
 }

@@ -188,7 +188,7 @@ class JournalAway(unittest.TestCase):
         return node
 
     def lose_spare_journal(self):
-        (self.node.folder / "objd.sock.journal").unlink()
+        (self.node.folder / "objd.sock.journal").unlink(missing_ok=True)
 
     def assert_deleted(self):
         wait_until(lambda: self.node.has("y"))
