@@ -320,12 +320,13 @@ an unsealed object, but it does wait for the transfer of an object that exists. 
 ends with OBJ_ETIMEOUT. A timeout of 0 asks only this node, as for *obj_get*().
 
 For both a lookup and such a get, OBJ_ENOTFOUND means that this node lacked the object, and that the directory knew of no
-copy at some moment during the call. An object can exist although the directory does not know of it:
+copy at some moment during the call. An object can exist although the directory does not know of it yet, because a put
+returns before its report has arrived. That usually takes less than a millisecond, but has no upper bound. A consumer that
+must find a new object gets it by ticket or without OBJ_GET_IF_EXISTS. A put with two or more replicas returns only when
+the directory knows of it.
 
-- A put returns before its report has reached the directory. That usually takes less than a millisecond, but has no
-  upper bound. A consumer that must find a new object gets it by ticket or without OBJ_GET_IF_EXISTS. A put with two or
-  more replicas returns only when the directory knows of it.
-- The directory hides the objects of a node that has been silent for a second, until that node returns.
+The objects of a silent node are not absent until that node is lost (*node_loss_timeout_s*). Meanwhile lookups, gets and
+reads of ranges wait, or fail with OBJ_ETIMEOUT or OBJ_EUNAVAILABLE, and the message names the node.
 
 # TICKETS
 
