@@ -20,6 +20,11 @@ bool add_once(std::vector<Value>& values, const Value& value) {
   return true;
 }
 
+// The deleting node has removed this put itself, for good.
+bool has_removed(const deletes::OwnCopy& own, const Tombstone& tombstone) {
+  return own.put != 0 && !own.may_return && tombstone.from == own.put;
+}
+
 }  // namespace
 
 // The table may be that of a standby, which has not heard of what absent members owe.
@@ -76,10 +81,20 @@ bool DeleteCoordinator::take(NodeId from, const deletes::Reader& reader) {
   if (last != nullptr && last->asker == from && !last->is_ordered &&
       last->request.id == reader.put.id) {
     add_once(last->readers, {reader.node, reader.put.version});
-  } else {
+  } else if (latest_.contains(reader.put.id) || is_news(reader)) {
     on_order(reader.node, {.tombstone = Tombstone::of_put(reader.put.id, reader.put.version)});
   }
   return true;
+}
+
+// Nodes that have read from each other name each other with each order, without end. An open delete
+// remembers its own orders.
+bool DeleteCoordinator::is_news(const deletes::Reader& reader) {
+  if (state_.now_ns() >= named_until_ns_) {
+    named_.clear();
+    named_until_ns_ = state_.now_ns() + kNamedNs;
+  }
+  return named_.emplace(reader.node, reader.put).second;
 }
 
 bool DeleteCoordinator::take(NodeId from, const deletes::Applied& applied) {
@@ -264,9 +279,8 @@ void DeleteCoordinator::remove_puts(Delete& open) {
 void DeleteCoordinator::give_order(Delete& open, NodeId node, const FreeOrder& order) {
   const Members::Entry* const entry = state_.members().find(node);
   if (entry == nullptr || !entry->is_linked()) return;
-  const deletes::OwnCopy& own = open.request.own;
-  const bool is_done = node == open.asker && order.writer == kNoNode && !own.may_return &&
-                       own.put != 0 && order.tombstone.from == own.put;
+  const bool is_done = node == open.asker && order.writer == kNoNode &&
+                       has_removed(open.request.own, order.tombstone);
   if (is_done || !add_once(open.orders, {node, order})) return;
   queues_.add(node, {order, entry->is_awaited() ? open.number : 0});
   if (entry->is_awaited()) open.awaited++;
@@ -277,6 +291,8 @@ void DeleteCoordinator::owe(Delete& open, NodeId node) {
   const Members::Entry* const entry = state_.members().find(node);
   if (entry == nullptr) return;
   const auto store = [&](const Tombstone& tombstone) {
+    // The asker gets no order for it, so nothing would settle it.
+    if (node == open.asker && has_removed(open.request.own, tombstone)) return;
     open.change = std::max(open.change, members_.owe(node, tombstone));
   };
   for (const Holding& each : open.holdings) {

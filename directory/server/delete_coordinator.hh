@@ -14,6 +14,7 @@
 #include <cstdint>
 #include <deque>
 #include <map>
+#include <set>
 #include <span>
 #include <unordered_map>
 #include <utility>
@@ -50,6 +51,8 @@ class DeleteCoordinator : public DirectoryService {
  private:
   // Deletes begun in one step: some milliseconds.
   static constexpr size_t kSlice = 4096;
+  // Much longer than an order and its acknowledgement take.
+  static constexpr uint64_t kNamedNs = 1'000'000'000;
 
   struct Holding {
     NodeId node;
@@ -78,6 +81,7 @@ class DeleteCoordinator : public DirectoryService {
   bool take(NodeId from, const deletes::Reader& reader);
   bool take(NodeId from, const deletes::Applied& applied);
 
+  bool is_news(const deletes::Reader& reader);
   Delete* find(uint64_t number);
   void start(Delete& open);
   bool is_known(const Delete& open);
@@ -103,6 +107,8 @@ class DeleteCoordinator : public DirectoryService {
   std::vector<uint64_t> repeating_;
   std::vector<uint64_t> ending_;
   bool is_behind_ = false;
+  std::set<std::pair<NodeId, PutName>> named_;  // ticket readers that were ordered without a delete
+  uint64_t named_until_ns_ = 0;
 };
 
 }  // namespace obj::directory

@@ -71,7 +71,8 @@ uint64_t MemberService::update(NodeId node, Change&& change) {
 // ---- for deletes --------------------------------------------------------------------------------
 
 bool MemberService::may_delete() {
-  if (expected_ > 0) return false;
+  // A store that was lost cannot say which members are still finding their way back.
+  if (expected_ > 0 || (has_lost_store_ && state_.is_in_grace())) return false;
   if (std::exchange(owes_round_, false)) needed_round_ = rounds_.want();
   return rounds_.has_passed(needed_round_);
 }
@@ -128,6 +129,7 @@ void MemberService::take(NodeId from, const membership::Hello& hello) {
     return state_.expel(from, "too many members; remove dead ones with objctl forget");
   }
   has_standby_ = has_standby_ || hello.has_standby;
+  if (hello.store != 0 && hello.store != state_.decisions().epoch()->store) has_lost_store_ = true;
   // It has left or was forgotten, so nobody knows which deletes it has missed.
   const bool was_removed = is_new && hello.store == state_.decisions().epoch()->store;
   const uint64_t change = update(from, [&](Members::Entry& entry) {

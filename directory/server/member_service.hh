@@ -136,6 +136,7 @@ class MemberService : public DirectoryService {
   uint64_t needed_round_ = 0;  // by the next delete
   uint64_t absence_change_ = 0;
   bool has_standby_ = false;
+  bool has_lost_store_ = false;      // a node was a member of another store
   uint64_t inherited_until_ns_ = 0;  // further journals of release 0.1 are waited for
   uint64_t clock_lead_ns_ = 0;       // of the version clock over the monotonic one
   uint64_t told_owed_ = 0;
