@@ -149,6 +149,10 @@ int obj_list_entries(obj_client* client, const char* prefix, uint32_t flags, obj
   return with(client, [&](Client& session) -> int {
     const auto selection = take_selection(flags);
     if (!selection) return selection.error();
+    if (*selection != obj::ListSelection::kAll) {
+      const Status status = session.require(obj::session::kFeatureUnsupported, "this selection");
+      if (status != OBJ_OK) return status;
+    }
     auto query = query_at(*cursor, prefix, capacity);
     if (query) query->selection = *selection;
     const auto page = fetch_page(session, std::move(query), flags);

@@ -5,13 +5,13 @@
 #include <cstdint>
 #include <optional>
 #include <span>
+#include <tuple>
 
-#include "base/byte_codec.hh"
+#include "base/fields.hh"
 #include "directory/location.hh"
 
 namespace obj::directory::wire {
 
-// kind u8, id, number u64, node u32.
 struct ClaimMessage {
   enum class Kind : uint8_t {
     kClaim,    // node: may it seal the id? `number` is a cookie
@@ -19,6 +19,7 @@ struct ClaimMessage {
     kGranted,  // these three answer a kClaim and echo its cookie
     kTaken,    // `node` holds the object
     kRetry,    // undecided; `node` is the reason, or 0 while the directory rebuilds
+    kLast = kRetry,
   };
 
   Kind kind = Kind::kClaim;
@@ -26,15 +27,10 @@ struct ClaimMessage {
   uint64_t number = 0;
   NodeId node = kNoNode;
 
-  ByteWriter encode() const {
-    ByteWriter out;
-    out.choice(kind).id(id).u64(number).u32(node);
-    return out;
-  }
+  static auto fields(auto& m) { return std::tie(m.kind, m.id, m.number, m.node); }
+  ByteWriter encode() const { return encode_record(*this); }
   static std::optional<ClaimMessage> decode(std::span<const std::byte> bytes) {
-    ByteReader in(bytes);
-    const ClaimMessage message{in.choice(Kind::kRetry), in.id(), in.u64(), in.u32()};
-    return in.is_complete() ? std::optional(message) : std::nullopt;
+    return decode_record<ClaimMessage>(bytes);
   }
 };
 

@@ -5,10 +5,10 @@
 #include <cstddef>
 #include <cstdint>
 #include <functional>
-#include <map>
 #include <span>
 
 #include "base/listing.hh"
+#include "base/open_requests.hh"
 #include "directory/client/directory_client.hh"
 #include "directory/client/topic_listener.hh"
 
@@ -31,7 +31,7 @@ class ClusterListing : private directory::TopicListener {
 
   bool is_idle() const { return pending_.empty(); }
   void step(uint64_t now_ns);
-  uint64_t next_step_ns() const;
+  uint64_t next_step_ns() const { return pending_.next_due_ns(); }
 
  private:
   static constexpr size_t kPendingMax = 1024;
@@ -45,22 +45,19 @@ class ClusterListing : private directory::TopicListener {
   struct Pending {
     ListQuery query;
     Done done;
-    uint64_t deadline_ns;
-    uint64_t send_at_ns;        // kForeverNs: it was sent
     uint64_t patient_until_ns;  // for this node's reports
     bool saw_rebuilding = false;
   };
 
   bool on_topic_message(size_t directory, std::span<const std::byte> message) override;
-  void on_directory_connected(size_t /*directory*/) override { send_all_again(); }
-  void on_directory_queried(size_t /*directory*/) override { send_all_again(); }
-  void send_all_again();
-  void send(uint64_t tag, Pending& pending);
+  void on_directory_connected(size_t /*directory*/) override { pending_.resend_all(); }
+  void on_directory_queried(size_t /*directory*/) override { pending_.resend_all(); }
+  // Returns when it is due again.
+  uint64_t send(uint64_t tag);
 
   directory::DirectoryClient& directory_;
   uint64_t now_ns_ = 0;
-  uint64_t last_tag_ = 0;
-  std::map<uint64_t, Pending> pending_;  // by tag, and so by deadline
+  OpenRequests<Pending> pending_;
 };
 
 }  // namespace obj

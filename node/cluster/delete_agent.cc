@@ -23,12 +23,11 @@ DeleteAgent::DeleteAgent(const ClusterParts& parts, directory::DirectoryClient& 
 Result<void> DeleteAgent::remove(const ObjectId& id, Version called, const deletes::OwnCopy& own,
                                  uint64_t now_ns, DoneCallback done) {
   if (open_.size() >= kOpenMax) return std::unexpected(Error{ErrorCode::kLimit, 0, "deletes"});
-  last_cookie_++;
-  open_[last_cookie_] = {
-      .request = {.cookie = last_cookie_, .id = id, .called = called, .own = own},
-      .deadline_ns = now_ns + kTimeoutNs,
-      .done = std::move(done)};
-  unsent_.insert(unsent_.end(), last_cookie_);
+  const uint64_t cookie = open_.next_tag();
+  open_.add({.request = {.cookie = cookie, .id = id, .called = called, .own = own},
+             .done = std::move(done)},
+            now_ns + kTimeoutNs);
+  unsent_.insert(unsent_.end(), cookie);
   has_mail_ = true;
   if (called != 0) directory_.begin_delete(id);
   return {};
@@ -38,8 +37,10 @@ void DeleteAgent::on_welcome() {
   connection_++;
   in_flight_ = 0;
   mail_.take();
-  refused_.clear();
-  for (const auto& [cookie, open] : open_) unsent_.insert(unsent_.end(), cookie);
+  open_.for_each([this](uint64_t cookie, const Open& /*open*/) {
+    open_.set_due(cookie, kForeverNs);
+    unsent_.insert(unsent_.end(), cookie);
+  });
   has_mail_ = true;
 }
 
@@ -48,9 +49,10 @@ void DeleteAgent::send() {
   if (!membership_.is_welcome()) return;
   for (; !unsent_.empty() && in_flight_ < deletes::kRequestsMax; in_flight_++) {
     Open& open = open_.at(unsent_.extract(unsent_.begin()).value());
+    const uint64_t deadline_ns = open_.deadline_ns(open.request.cookie);
     // A request that waits in a socket must not remove a put that follows its failure.
-    const uint64_t now_ns = std::min(parts_.store.clock().now_ns(), open.deadline_ns);
-    open.request.expires = membership_.leader_clock() + (open.deadline_ns - now_ns);
+    const uint64_t now_ns = std::min(parts_.store.clock().now_ns(), deadline_ns);
+    open.request.expires = membership_.leader_clock() + (deadline_ns - now_ns);
     mail_.add(open.request);
     name_readers({open.request.id, open.request.own.put});
   }
@@ -63,8 +65,8 @@ void DeleteAgent::take(const deletes::Answer& answer) {
   membership_.observe_leader(answer.clock);
   if (in_flight_ > 0) in_flight_--;
   has_mail_ = has_mail_ || !unsent_.empty();
-  const auto found = open_.find(answer.cookie);
-  if (found == open_.end()) return;
+  Open* const open = open_.find(answer.cookie);
+  if (open == nullptr) return;
   using enum deletes::Answer::Outcome;
   switch (answer.outcome) {
     case kDone: return finish(answer.cookie, {}, "");
@@ -76,43 +78,34 @@ void DeleteAgent::take(const deletes::Answer& answer) {
     case kExpired:
     case kMinority: break;
   }
-  found->second.is_minority = answer.outcome == kMinority;
-  refused_.push_back(answer.cookie);
-  repeat_ns_ = std::min(repeat_ns_, now_ns_ + (found->second.is_minority ? kRepeatAfterNs : 0));
+  open->is_minority = answer.outcome == kMinority;
+  open_.set_due(answer.cookie, now_ns_ + (open->is_minority ? kRepeatAfterNs : 0));
 }
 
 void DeleteAgent::finish(uint64_t cookie, const Result<void>& result, const std::string& why) {
-  const Open open = std::move(open_.extract(cookie).mapped());
+  const Open open = open_.take(cookie);
   unsent_.erase(cookie);
   if (open.request.called != 0) directory_.end_delete(open.request.id);
-  if (open_.empty()) {
-    refused_.clear();
-    repeat_ns_ = kForeverNs;
-  }
   open.done(result, why);
 }
 
 void DeleteAgent::step(uint64_t now_ns) {
   now_ns_ = now_ns;
   readers_.step(now_ns);
-  while (!open_.empty() && open_.begin()->second.deadline_ns <= now_ns) {
-    const std::string why = open_.begin()->second.is_minority && directory_.has_leader()
+  while (const auto due = open_.first_due(now_ns)) {
+    if (!due->is_late) {  // it was refused
+      open_.set_due(due->tag, kForeverNs);
+      unsent_.insert(due->tag);
+      has_mail_ = true;
+      continue;
+    }
+    const std::string why = open_.at(due->tag).is_minority && directory_.has_leader()
                                 ? "the leading directory hears fewer than half of the nodes; start "
                                   "them, or remove dead ones with `objctl forget`"
                                 : directory_.why_no_leader();
-    finish(open_.begin()->first, std::unexpected(Error{ErrorCode::kTimeout, 0, "delete"}),
+    finish(due->tag, std::unexpected(Error{ErrorCode::kTimeout, 0, "delete"}),
            "deleted here, but other nodes may keep copies: " + why);
   }
-  if (now_ns < repeat_ns_) return;
-  repeat_ns_ = kForeverNs;
-  for (const uint64_t cookie : std::exchange(refused_, {})) {
-    if (open_.contains(cookie)) unsent_.insert(cookie);
-  }
-  has_mail_ = true;
-}
-
-uint64_t DeleteAgent::next_deadline_ns() const {
-  return open_.empty() ? kForeverNs : std::min(repeat_ns_, open_.begin()->second.deadline_ns);
 }
 
 // ---- orders -------------------------------------------------------------------------------------

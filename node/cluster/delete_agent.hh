@@ -5,12 +5,12 @@
 
 #include <cstddef>
 #include <cstdint>
-#include <map>
 #include <set>
 #include <span>
 #include <utility>
 #include <vector>
 
+#include "base/open_requests.hh"
 #include "directory/client/directory_client.hh"
 #include "directory/delete_messages.hh"
 #include "directory/topic_batch.hh"
@@ -40,7 +40,7 @@ class DeleteAgent : private directory::TopicListener {
 
   bool is_idle() const { return open_.empty(); }
   void step(uint64_t now_ns);
-  uint64_t next_deadline_ns() const;
+  uint64_t next_deadline_ns() const { return open_.next_due_ns(); }
   // Sends the requests and acknowledgements that have gathered.
   void flush() {
     if (has_mail_) send();
@@ -56,7 +56,6 @@ class DeleteAgent : private directory::TopicListener {
 
   struct Open {
     directory::deletes::Request request;
-    uint64_t deadline_ns = 0;
     DoneCallback done;
     bool is_minority = false;  // as the leader has last said
   };
@@ -77,11 +76,8 @@ class DeleteAgent : private directory::TopicListener {
   TicketReaders readers_;
 
   uint64_t now_ns_ = 0;
-  std::map<uint64_t, Open> open_;  // by cookie, and so by deadline
-  uint64_t last_cookie_ = 0;
+  OpenRequests<Open> open_;
   std::set<uint64_t> unsent_;
-  std::vector<uint64_t> refused_;  // to be sent again at repeat_ns_
-  uint64_t repeat_ns_ = kForeverNs;
   size_t in_flight_ = 0;  // also those that have timed out
 
   uint64_t connection_ = 0;  // counts the welcomes

@@ -28,40 +28,29 @@ std::string why_undecided(const ClaimMessage& answer, const directory::Directory
 
 void ExclusivePuts::claim(const ObjectId& id, uint64_t deadline_ns, uint64_t now_ns,
                           ClaimCallback done) {
-  pending_[++last_cookie_] = {
-      .id = id,
-      .deadline_ns = std::max(deadline_ns, now_ns + DirectoryQueries::kTimeoutNs),
-      .done = std::move(done)};
-  set_timer(last_cookie_, 0);
-}
-
-void ExclusivePuts::set_timer(uint64_t cookie, uint64_t due_ns) {
-  Pending& pending = pending_.at(cookie);
-  timers_.erase({pending.due_ns, cookie});
-  pending.due_ns = std::min(due_ns, pending.deadline_ns);
-  timers_.emplace(pending.due_ns, cookie);
+  pending_.add({.id = id, .done = std::move(done)},
+               std::max(deadline_ns, now_ns + DirectoryQueries::kTimeoutNs), 0);
 }
 
 // step() acts on the answer, because only it knows the time.
 bool ExclusivePuts::on_topic_message(size_t /*directory*/, std::span<const std::byte> message) {
   const auto answer = ClaimMessage::decode(message);
   if (!answer || answer->kind < ClaimMessage::Kind::kGranted) return false;
-  const auto found = pending_.find(answer->number);
-  if (found == pending_.end()) return true;
-  Pending& pending = found->second;
+  if (pending_.find(answer->number) == nullptr) return true;
+  Pending& pending = pending_.at(answer->number);
   pending.answer = *answer;
   const bool is_decided = answer->kind != ClaimMessage::Kind::kRetry;
-  set_timer(answer->number, is_decided ? 0 : pending.asked_ns + pending.pause_ns);
+  pending_.set_due(answer->number, is_decided ? 0 : pending.asked_ns + pending.pause_ns);
   pending.pause_ns = std::min(2 * pending.pause_ns, kRetryLastNs);
   return true;
 }
 
 void ExclusivePuts::step(uint64_t now_ns) {
   now_ns_ = now_ns;
-  while (next_deadline_ns() <= now_ns) decide(timers_.begin()->second);
+  while (const auto due = pending_.first_due(now_ns)) decide(due->tag, due->is_late);
 }
 
-void ExclusivePuts::decide(uint64_t cookie) {
+void ExclusivePuts::decide(uint64_t cookie, bool is_late) {
   const Pending& pending = pending_.at(cookie);
   const ClaimMessage& answer = pending.answer;
   const bool is_granted = answer.kind == ClaimMessage::Kind::kGranted && answer.number == cookie;
@@ -73,7 +62,7 @@ void ExclusivePuts::decide(uint64_t cookie) {
     return finish(cookie, std::unexpected(Error{ErrorCode::kExists, 0, "exclusive put"}),
                   "node " + std::to_string(answer.node) + " has an object with this id");
   }
-  if (now_ns_ < pending.deadline_ns) return ask(cookie);
+  if (!is_late) return ask(pending_.retag(cookie));
   finish(cookie, std::unexpected(Error{ErrorCode::kTimeout, 0, "exclusive put"}),
          why_undecided(answer, directory_));
 }
@@ -81,29 +70,23 @@ void ExclusivePuts::decide(uint64_t cookie) {
 // Each request has a cookie of its own, so that the age of a grant is known. One that gets no
 // answer is repeated, which also covers a new connection or another directory.
 void ExclusivePuts::ask(uint64_t cookie) {
-  auto entry = pending_.extract(cookie);
-  timers_.erase({entry.mapped().due_ns, cookie});
-  entry.key() = ++last_cookie_;
-  entry.mapped().asked_ns = now_ns_;
-  entry.mapped().epoch = directory_.epoch();
-  const ClaimMessage request{.id = entry.mapped().id, .number = last_cookie_};
-  pending_.insert(std::move(entry));
+  Pending& pending = pending_.at(cookie);
+  pending.asked_ns = now_ns_;
+  pending.epoch = directory_.epoch();
+  const ClaimMessage request{.id = pending.id, .number = cookie};
   const bool is_sent =
       directory_.send_to_leader(directory::Topic::kClaims, request.encode().bytes());
-  set_timer(last_cookie_, now_ns_ + (is_sent ? kGrantNs : kRetryLastNs));
+  pending_.set_due(cookie, now_ns_ + (is_sent ? kGrantNs : kRetryLastNs));
 }
 
 void ExclusivePuts::finish(uint64_t cookie, const Result<void>& result, const std::string& why) {
-  const auto entry = pending_.extract(cookie);
-  const Pending& pending = entry.mapped();
-  timers_.erase({pending.due_ns, cookie});
+  const Pending pending = pending_.take(cookie);
   const ClaimMessage done{
       .kind = ClaimMessage::Kind::kDone, .id = pending.id, .number = pending.done(result, why)};
   // A put that was deleted while it waited may have a successor, whose claim this must not end.
-  const bool is_claimed_again =
-      done.number == 0 && std::ranges::any_of(pending_, [&](const auto& other) {
-        return other.second.id == pending.id;
-      });
+  const bool is_claimed_again = done.number == 0 && pending_.any_of([&](const Pending& other) {
+    return other.id == pending.id;
+  });
   const bool may_hold_claim = pending.answer.kind != ClaimMessage::Kind::kTaken;
   if (may_hold_claim && !is_claimed_again) {
     directory_.send_to_leader(directory::Topic::kClaims, done.encode().bytes());

@@ -4,12 +4,11 @@
 
 #include <cstddef>
 #include <cstdint>
-#include <map>
-#include <set>
 #include <span>
 #include <utility>
 #include <optional>
 
+#include "base/open_requests.hh"
 #include "directory/client/directory_client.hh"
 #include "directory/wire/claim_message.hh"
 #include "node/base/cluster_client.hh"
@@ -28,11 +27,9 @@ class ExclusivePuts : private directory::TopicListener {
   // See ClusterClient::claim().
   void claim(const ObjectId& id, uint64_t deadline_ns, uint64_t now_ns, ClaimCallback done);
 
-  bool is_idle() const { return timers_.empty(); }
+  bool is_idle() const { return pending_.empty(); }
   void step(uint64_t now_ns);
-  uint64_t next_deadline_ns() const {
-    return timers_.empty() ? kForeverNs : timers_.begin()->first;
-  }
+  uint64_t next_deadline_ns() const { return pending_.next_due_ns(); }
 
  private:
   static constexpr uint64_t kRetryFirstNs = 1'000'000;
@@ -42,9 +39,7 @@ class ExclusivePuts : private directory::TopicListener {
 
   struct Pending {
     ObjectId id;
-    uint64_t deadline_ns = 0;
     ClaimCallback done;
-    uint64_t due_ns = 0;                      // in timers_
     uint64_t asked_ns = 0;                    // the last time
     std::optional<directory::Epoch> epoch{};  // of the leader that was asked
     uint64_t pause_ns = kRetryFirstNs;
@@ -52,16 +47,13 @@ class ExclusivePuts : private directory::TopicListener {
   };
 
   bool on_topic_message(size_t directory, std::span<const std::byte> message) override;
-  void set_timer(uint64_t cookie, uint64_t due_ns);
-  void decide(uint64_t cookie);
+  void decide(uint64_t cookie, bool is_late);
   void ask(uint64_t cookie);
   void finish(uint64_t cookie, const Result<void>& result, const std::string& why);
 
   directory::DirectoryClient& directory_;
   uint64_t now_ns_ = 0;
-  uint64_t last_cookie_ = 0;
-  std::map<uint64_t, Pending> pending_;             // by the cookie of its last request
-  std::set<std::pair<uint64_t, uint64_t>> timers_;  // {due, cookie}
+  OpenRequests<Pending> pending_;
 };
 
 }  // namespace obj

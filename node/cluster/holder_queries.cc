@@ -134,15 +134,15 @@ void HolderQueries::send(uint32_t node) {
   Holder& holder = found->second;
   if (!holder.peer && !connect(node, holder)) return give_up(node);
   if (!holder.peer) return;
-  holder_wire::Message query{.cookie = last_number_, .holder = parts_.node.self};
+  peer_wire::HolderQuery query{.tag = last_number_, .reader = parts_.node.self.node};
   for (const ObjectId& id : holder.unsent) {
-    query.entries.push_back({id});
-    if (query.entries.size() < holder_wire::kEntriesMax && &id != &holder.unsent.back()) continue;
-    if (!parts_.transport.send(*holder.peer, holder_wire::encode(query).bytes())) {
+    query.ids.push_back(id);
+    if (query.ids.size() < peer_wire::kQueryIdsMax && &id != &holder.unsent.back()) continue;
+    if (!parts_.transport.send(*holder.peer, peer_wire::encode(query).bytes())) {
       parts_.transport.hang_up(*holder.peer);
       return give_up(node);
     }
-    query.entries.clear();
+    query.ids.clear();
   }
   holder.unsent.clear();
 }
@@ -181,8 +181,7 @@ void HolderQueries::give_up(uint32_t node) {
   }
 }
 
-void HolderQueries::on_peer_down(PeerId peer, const Error& why) {
-  parts_.others.on_peer_down(peer, why);
+void HolderQueries::on_peer_down(PeerId peer) {
   const auto holder =
       std::ranges::find_if(holders_, [peer](const auto& each) { return each.second.peer == peer; });
   if (holder == holders_.end()) return;
@@ -196,51 +195,40 @@ void HolderQueries::on_peer_down(PeerId peer, const Error& why) {
 
 // ---- messages -----------------------------------------------------------------------------------
 
-void HolderQueries::on_message(PeerId peer, std::span<const std::byte> bytes) {
-  if (!holder_wire::has_magic(bytes)) return parts_.others.on_message(peer, bytes);
-  auto message = holder_wire::decode(bytes);
-  if (!message) {
-    log::warn("holder_query_garbage", {{"peer", peer}});
-    return parts_.transport.hang_up(peer);
-  }
-  if (message->is_answer) return take(peer, *message);
-  answer(peer, std::move(*message));
-}
-
-void HolderQueries::answer(PeerId peer, holder_wire::Message query) {
-  holder_wire::Message answer{.is_answer = true,
-                              .cookie = query.cookie,
-                              .holder = parts_.node.self,
-                              .clock = parts_.node.store.clock().now(),
-                              .entries = std::move(query.entries)};
-  for (holder_wire::Entry& entry : answer.entries) {
-    auto held = parts_.copies.find_copy(entry.id);
+void HolderQueries::take(PeerId peer, const peer_wire::HolderQuery& query) {
+  peer_wire::HolderAnswer answer{query.tag, parts_.node.self, parts_.node.store.clock().now()};
+  for (const ObjectId& id : query.ids) {
+    auto& entry = answer.entries.emplace_back();
+    entry.id = id;
+    auto held = parts_.copies.find_copy(id);
     if (!held) continue;
-    entry = {entry.id, true, std::move(held->shape), held->copy};
-    parts_.deletes.on_ticket_read(query.holder.node, entry.id);
+    entry.held = {std::move(held->shape), held->copy};
+    parts_.deletes.on_ticket_read(query.reader, id);
   }
-  if (!parts_.transport.send(peer, holder_wire::encode(answer).bytes()))
+  if (!parts_.transport.send(peer, peer_wire::encode(std::move(answer)).bytes())) {
     parts_.transport.hang_up(peer);
+  }
 }
 
-void HolderQueries::take(PeerId peer, const holder_wire::Message& answer) {
+void HolderQueries::take(PeerId peer, const peer_wire::HolderAnswer& answer) {
   const auto holder = holders_.find(answer.holder.node);
   // Another node has taken over the holder's address.
   if (holder == holders_.end() || holder->second.peer != peer)
     return parts_.transport.hang_up(peer);
   parts_.node.store.clock().observe(answer.clock);
   parts_.queries.on_restarted(answer.holder);
-  for (const holder_wire::Entry& entry : answer.entries) take(answer, entry);
+  for (const auto& entry : answer.entries) take(answer, entry);
 }
 
-void HolderQueries::take(const holder_wire::Message& answer, const holder_wire::Entry& entry) {
+void HolderQueries::take(const peer_wire::HolderAnswer& answer,
+                         const peer_wire::HolderAnswer::Entry& entry) {
   const ObjectId& id = entry.id;
   Query* const query = find(id);
   if (query == nullptr || query->holder != answer.holder.node) return;
-  if (!entry.is_held) {
-    if (answer.cookie >= query->number) return end(id);
+  if (!entry.held) {
+    if (answer.tag >= query->number) return end(id);
     // This query may have come before the put, so it does not count for the later gets.
-    query->last_denied = answer.cookie;
+    query->last_denied = answer.tag;
     subscribe(id, *query);
     return events_.on_not_held(id);
   }
@@ -249,7 +237,7 @@ void HolderQueries::take(const holder_wire::Message& answer, const holder_wire::
   const bool is_behind = directory.is_absent(answer.holder.node) || directory.is_deleting(id);
   // Other nodes may want it too, and only the directory can place this one in their tree.
   const bool may_be_broadcast =
-      query->is_deferred && entry.shape.data_bytes >= directory::kBroadcastBytesMin;
+      query->is_deferred && entry.held->shape.data_bytes >= directory::kBroadcastBytesMin;
   if (is_behind || may_be_broadcast) {
     query->stage = Stage::kPutOff;
     subscribe(id, *query);
@@ -261,7 +249,7 @@ void HolderQueries::take(const holder_wire::Message& answer, const holder_wire::
   } else if (directory.known(id) != nullptr) {
     return;  // the directory has named all copies
   }
-  events_.on_held(id, {entry.shape, 1, {{answer.holder, entry.copy}}});
+  events_.on_held(id, {entry.held->shape, 1, {{answer.holder, entry.held->copy}}});
 }
 
 }  // namespace obj

@@ -9,7 +9,6 @@
 #include <functional>
 #include <map>
 #include <optional>
-#include <span>
 #include <vector>
 
 #include "base/clock.hh"
@@ -20,8 +19,8 @@
 #include "node/cluster/cluster_parts.hh"
 #include "node/cluster/delete_agent.hh"
 #include "node/cluster/directory_queries.hh"
-#include "node/cluster/holder_wire.hh"
 #include "node/cluster/location_reporter.hh"
+#include "node/cluster/peer_wire.hh"
 
 namespace obj {
 
@@ -29,15 +28,14 @@ namespace obj {
 // about the object come from that node.
 //
 // Lifetime: all of `Parts` must outlive it.  Threads: the reactor thread.
-class HolderQueries : public MessageHandler, private directory::SubscriptionGate {
+class HolderQueries : private directory::SubscriptionGate {
  public:
   // For so long, a query keeps its object's subscription back.
   static constexpr uint64_t kWithoutDirectoryNs = 20'000'000;
 
   struct Parts {
     const ClusterParts& node;
-    MessageTransport& transport;  // to other nodes; it calls this class
-    MessageHandler& others;       // hears of the transport's other messages, and of all its peers
+    MessageTransport& transport;  // to other nodes
     directory::DirectoryClient& directory;
     DirectoryQueries& queries;
     DeleteAgent& deletes;
@@ -68,9 +66,9 @@ class HolderQueries : public MessageHandler, private directory::SubscriptionGate
   }
   uint64_t next_step_ns() const { return due_ns_; }
 
-  void on_peer_up(PeerId peer, bool is_ours) override { parts_.others.on_peer_up(peer, is_ours); }
-  void on_message(PeerId peer, std::span<const std::byte> bytes) override;
-  void on_peer_down(PeerId peer, const Error& why) override;
+  void take(PeerId peer, const peer_wire::HolderQuery& query);
+  void take(PeerId peer, const peer_wire::HolderAnswer& answer);
+  void on_peer_down(PeerId peer);
 
  private:
   enum class Stage : uint8_t {
@@ -80,8 +78,8 @@ class HolderQueries : public MessageHandler, private directory::SubscriptionGate
   };
   struct Query {
     uint32_t holder = 0;
-    uint64_t number = 0;       // a message with at least this cookie was sent after the last ask()
-    uint64_t last_denied = 0;  // the cookie of its last answer, if that was a no
+    uint64_t number = 0;       // a message with at least this tag was sent after the last ask()
+    uint64_t last_denied = 0;  // the tag of its last answer, if that was a no
     uint64_t next_ask_ns = 0;
     Stage stage = Stage::kAsked;
     uint64_t defer_until_ns = 0;
@@ -115,9 +113,7 @@ class HolderQueries : public MessageHandler, private directory::SubscriptionGate
   void on_found(uint32_t node);
   void give_up(uint32_t node);
 
-  void answer(PeerId peer, holder_wire::Message query);
-  void take(PeerId peer, const holder_wire::Message& answer);
-  void take(const holder_wire::Message& answer, const holder_wire::Entry& entry);
+  void take(const peer_wire::HolderAnswer& answer, const peer_wire::HolderAnswer::Entry& entry);
 
   const Parts parts_;
   const Events events_;

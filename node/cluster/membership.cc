@@ -63,16 +63,13 @@ void Membership::step(uint64_t now_ns) {
     send(membership::Ping{puts_.last()});
   }
   if (now_ns >= save_ns()) save({record_.store, puts_.first()});
-  while (!asked_.empty() && asked_.begin()->second.deadline_ns <= now_ns) {
-    asked_.extract(asked_.begin()).mapped().done(nullptr);
-  }
+  while (const auto late = asked_.first_due(now_ns)) asked_.take(late->tag).done(nullptr);
 }
 
 uint64_t Membership::next_deadline_ns() const {
   if (stage_ == Stage::kReviewing && review_.is_ready()) return 0;
   return std::min({review_.next_deadline_ns(), holds_inventory_ ? hold_until_ns_ : kForeverNs,
-                   ping_ns(), save_ns(),
-                   asked_.empty() ? kForeverNs : asked_.begin()->second.deadline_ns});
+                   ping_ns(), save_ns(), asked_.next_due_ns()});
 }
 
 void Membership::send(const membership::ToLeader& message) {
@@ -119,7 +116,7 @@ void Membership::take(const membership::Welcome& welcome) {
   leader_clock_ = VersionClock(0, now_ns_);
   leader_clock_.observe(welcome.clock);
   directory_.forget_absences();
-  for (const auto& [cookie, question] : asked_) send(question.message);
+  asked_.for_each([this](uint64_t /*tag*/, const Question& question) { send(question.message); });
   events_.on_welcome();
 }
 
@@ -230,22 +227,22 @@ void Membership::take(const membership::Left& /*left*/) { has_left_ = true; }
 
 // ---- questions ----------------------------------------------------------------------------------
 
-// REQUIRES: the message has the cookie last_cookie_.
+// REQUIRES: the message has the cookie asked_.next_tag().
 void Membership::ask(const membership::ToLeader& message, uint64_t now_ns,
                      std::function<void(const membership::ToNode*)> done) {
-  asked_[last_cookie_] = {message, now_ns + kAnswerNs, std::move(done)};
+  asked_.add({message, std::move(done)}, now_ns + kAnswerNs);
   if (is_welcome()) send(message);
 }
 
 template <class Answer>
 void Membership::take(const Answer& answer) {
   const membership::ToNode message = answer;
-  if (auto question = asked_.extract(answer.cookie)) question.mapped().done(&message);
+  if (asked_.find(answer.cookie) != nullptr) asked_.take(answer.cookie).done(&message);
 }
 
 void Membership::confirm(std::vector<directory::PutName> puts, ReturnReview::Confirmed done) {
   const size_t count = puts.size();
-  ask(membership::Confirm{++last_cookie_, std::move(puts)}, now_ns_,
+  ask(membership::Confirm{asked_.next_tag(), std::move(puts)}, now_ns_,
       [count, done = std::move(done)](const membership::ToNode* message) {
         const auto* const answer = std::get_if<membership::Confirmed>(message);
         done(answer != nullptr && answer->answers.size() == count ? &answer->answers : nullptr);
@@ -272,7 +269,7 @@ void Membership::forget(directory::NodeId node, uint64_t now_ns, DoneCallback do
                     "the directory cannot store that: check its state_directory and its log");
     }
   };
-  ask(membership::Forget{++last_cookie_, node}, now_ns, std::move(tell));
+  ask(membership::Forget{asked_.next_tag(), node}, now_ns, std::move(tell));
 }
 
 }  // namespace obj

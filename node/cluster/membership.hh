@@ -6,11 +6,11 @@
 #include <cstddef>
 #include <cstdint>
 #include <functional>
-#include <map>
 #include <span>
 #include <tuple>
 #include <vector>
 
+#include "base/open_requests.hh"
 #include "directory/client/directory_client.hh"
 #include "directory/member_messages.hh"
 #include "node/base/done_callback.hh"
@@ -87,7 +87,6 @@ class Membership : private directory::TopicListener {
   // A Forget or a Confirm. `done` gets null if no answer comes.
   struct Question {
     directory::membership::ToLeader message;
-    uint64_t deadline_ns = 0;
     std::function<void(const directory::membership::ToNode*)> done;
   };
 
@@ -145,8 +144,7 @@ class Membership : private directory::TopicListener {
   bool holds_inventory_ = false;
   uint64_t hold_until_ns_ = kForeverNs;
   uint64_t owed_removals_ = 0;
-  std::map<uint64_t, Question> asked_;  // by cookie, and so by deadline
-  uint64_t last_cookie_ = 0;
+  OpenRequests<Question> asked_;
 };
 
 }  // namespace obj

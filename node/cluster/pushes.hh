@@ -4,28 +4,28 @@
 
 #include <cstddef>
 #include <cstdint>
-#include <deque>
 #include <functional>
-#include <map>
 #include <optional>
 #include <string>
 #include <unordered_map>
 #include <utility>
 
 #include "base/object_id.hh"
+#include "base/open_requests.hh"
 #include "base/result.hh"
 #include "fabric/message_transport.hh"
 #include "node/base/done_callback.hh"
+#include "node/cluster/peer_wire.hh"
 
 namespace obj {
 
 // Connections to other nodes stay once they were dialled. A push that is not answered in time, or
 // whose connection ends first, fails; the target may prefetch nevertheless.
 //
-// Lifetime: `transport` must outlive it and call it as its handler.
+// Lifetime: `transport` must outlive it.
 // Threads:  the reactor thread.
 // Limits:   kInFlightMax pushes at once.
-class Pushes : public MessageHandler {
+class Pushes {
  public:
   static constexpr size_t kInFlightMax = 4096;
 
@@ -39,36 +39,30 @@ class Pushes : public MessageHandler {
   Result<void> push(const ObjectId& id, const std::string& address, const DoneCallback& done,
                     uint64_t deadline_ns);
 
-  bool is_idle() const { return pending_.empty() && ended_.empty(); }
+  bool is_idle() const { return pending_.empty(); }
   // Tells what has ended.
   void step(uint64_t now_ns);
-  uint64_t next_step_ns() const;
+  uint64_t next_step_ns() const { return pending_.next_due_ns(); }
 
-  void on_peer_up(PeerId, bool) override {}
-  void on_message(PeerId peer, std::span<const std::byte> message) override;
-  void on_peer_down(PeerId peer, const Error& why) override;
+  void take(PeerId peer, const peer_wire::Push& push);
+  void take(PeerId peer, const peer_wire::Pushed& answer);
+  void on_peer_down(PeerId peer, const Error& why);
 
  private:
   struct Pending {
     DoneCallback done;
-    PeerId peer;
-    uint64_t deadline_ns;
-  };
-  struct Ended {
-    DoneCallback done;
-    Result<void> result;
-    std::string why;
+    std::optional<PeerId> peer;  // that may answer; nothing: the push has ended
+    Result<void> result = std::unexpected(Error{ErrorCode::kTimeout, 0, "push"});
+    std::string why = "the node did not answer in time";
   };
 
   std::optional<PeerId> peer_at(const std::string& address);
-  void end(uint64_t cookie, const Result<void>& result, std::string why);
+  void end(uint64_t tag, const Result<void>& result, std::string why);
 
   MessageTransport& transport_;
   OnAsked on_asked_;
-  uint64_t last_cookie_ = 0;
-  std::map<uint64_t, Pending> pending_;  // by cookie, so by age
+  OpenRequests<Pending> pending_;
   std::unordered_map<std::string, PeerId> peers_;
-  std::deque<Ended> ended_;
 };
 
 }  // namespace obj

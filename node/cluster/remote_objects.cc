@@ -43,10 +43,11 @@ RemoteObjects::RemoteObjects(const ClusterParts& parts, MessageTransport& to_dir
       driver_(parts, directory_, queries_, restores_, losses_,
               WarmUp(options.warm_connections, parts.self, options.seed, now_ns), options.pull,
               options.seed),
-      locator_({parts_, to_nodes, pushes_, directory_, queries_, deletes_, reporter_},
+      locator_({parts_, to_nodes, directory_, queries_, deletes_, reporter_},
                [this](const ObjectId& id, const directory::Located& located) {
                  driver_.on_locations(id, located, now_ns_);
                }),
+      peers_(to_nodes, pushes_, locator_.holders()),
       claims_(parts),
       records_(parts, &claims_),
       held_(parts.store, parts.pins, parts.leases, records_, parts.arena,

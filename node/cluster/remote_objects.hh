@@ -25,6 +25,7 @@
 #include "node/cluster/held_copies.hh"
 #include "node/cluster/location_reporter.hh"
 #include "node/cluster/loss_watch.hh"
+#include "node/cluster/peer_router.hh"
 #include "node/cluster/progress_responder.hh"
 #include "node/cluster/pull_driver.hh"
 #include "node/cluster/pushes.hh"
@@ -53,7 +54,7 @@ class RemoteObjects : public ClusterClient, private directory::DirectoryClientOw
 
   // Who the transports talk to.
   MessageHandler& directory_handler() { return directory_; }
-  MessageHandler& node_handler() { return locator_.holders(); }
+  MessageHandler& node_handler() { return peers_; }
   ReadCompletions& read_completions() { return driver_; }
   ReadSource& read_source() { return held_; }
   // The transport that calls read_completions(). Before the first step().
@@ -174,6 +175,7 @@ class RemoteObjects : public ClusterClient, private directory::DirectoryClientOw
   LossWatch losses_{directory_, loss_events()};
   PullDriver driver_;
   ClusterLocator locator_;
+  PeerRouter peers_;
   ClaimedCopies claims_;
   RecordServer records_;
   HeldCopies held_;

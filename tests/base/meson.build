@@ -17,6 +17,7 @@ gtest_programs += {
     'memory_file',
     'message_copy',
     'object_id',
+    'open_requests',
     'parse',
     'reactor',
     'result',

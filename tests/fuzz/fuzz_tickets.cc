@@ -1,15 +1,13 @@
 // SPDX-License-Identifier: Apache-2.0
-// tests/fuzz/fuzz_tickets.cc -- tickets as bytes and as text, and the messages to their holders.
+// tests/fuzz/fuzz_tickets.cc -- tickets as bytes and as text.
 // Whatever a decoder accepts encodes to the same bytes again.
 #include <algorithm>
 #include <cstddef>
 #include <cstdint>
-#include <span>
 #include <string_view>
 
 #include "base/check.hh"
 #include "client/api/ticket.hh"
-#include "node/cluster/holder_wire.hh"
 
 namespace {
 
@@ -30,10 +28,6 @@ extern "C" int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size_bytes) {
   check_ticket(ticket);
   if (const auto parsed = Ticket::parse({reinterpret_cast<const char*>(data), size_bytes})) {
     check_ticket(parsed->encode());
-  }
-  const auto bytes = std::as_bytes(std::span(data, size_bytes));
-  if (const auto message = obj::holder_wire::decode(bytes)) {
-    OBJ_CHECK(std::ranges::equal(obj::holder_wire::encode(*message).bytes(), bytes));
   }
   return 0;
 }

@@ -12,7 +12,7 @@ fuzzers = {
   'extents': store_dep,
   'journal': node_dep,
   'listing': base_dep,
-  'push': node_dep,
+  'peer_wire': node_dep,
   'requests': declare_dependency(dependencies: [node_dep, dependency('gtest')]),
   'rings': base_dep,
   's3': spill_s3_dep,
