@@ -74,9 +74,9 @@ DirectoryServer::DirectoryServer(MessageTransport& transport, const DirectoryOpt
     return scopes.has_freed(scope, put);
   });
   add_service<ClaimService>(Topic::kClaims, losses_->missing(), *deletes_);
-  add_service<NameService>(Topic::kNames, started, losses_->missing());
   add_service<ProgressService>(Topic::kProgress);
-  add_service<ReplicationService>(Topic::kReplicas, seed);
+  const auto& replicas = add_service<ReplicationService>(Topic::kReplicas, seed);
+  add_service<NameService>(Topic::kNames, started, losses_->missing(), replicas.reconciler());
   begin_epoch();
 }
 

@@ -10,23 +10,10 @@
 #include "directory/listed.hh"
 
 namespace obj::directory {
-namespace {
-
-// A record on shared storage is no node's replica.
-bool is_selected(const ListQuery& query, const Located& located) {
-  if (query.selection != ListSelection::kUnderReplicated) return true;
-  const auto replicas = std::ranges::count_if(located.copies, [](const Location& each) {
-    return each.copy.role == CopyRole::kPrimary && each.copy.state != CopyState::kShared;
-  });
-  const int wanted = located.shape.attributes->replicas;
-  return wanted > 1 && replicas < wanted;
-}
-
-}  // namespace
 
 NameService::NameService(DirectoryState& state, NodeChannel& nodes, uint64_t epoch,
-                         MissingObjects& missing)
-    : state_(state), nodes_(nodes), epoch_(epoch), missing_(missing) {
+                         MissingObjects& missing, const replication::Reconciler& reconciler)
+    : state_(state), nodes_(nodes), epoch_(epoch), missing_(missing), reconciler_(reconciler) {
   state_.add_observer(*this);
 }
 
@@ -81,6 +68,10 @@ ListPage NameService::page_of(const ListQuery& query) {
   return std::move(builder.page);
 }
 
+bool NameService::is_selected(const ListQuery& query, const ObjectId& id) const {
+  return query.selection != ListSelection::kUnderReplicated || reconciler_.is_under_replicated(id);
+}
+
 void NameService::add_named(const ListQuery& query, PageBuilder& builder) {
   const std::string prefix = query.prefix.value_or("");
   const std::string_view after = query.from.after;
@@ -95,7 +86,7 @@ void NameService::add_named(const ListQuery& query, PageBuilder& builder) {
     const ObjectId id = object_id_from_name(next.after);
     const Located located = state_.describe(id);
     if (located.shape.attributes->name != next.after) continue;
-    if (is_selected(query, located)) builder.add(listed_object(id, located));
+    if (is_selected(query, id)) builder.add(listed_object(id, located));
   }
   next.part = query.prefix ? ListPart::kEnd : ListPart::kSecond;
   next.position = 0;
@@ -112,7 +103,7 @@ void NameService::add_unnamed(const ListQuery& query, PageBuilder& builder) {
     for (const ObjectId& id : ids) {
       const Located located = state_.describe(id);
       if (located.copies.empty() || !located.shape.attributes->name.empty()) continue;
-      if (is_selected(query, located)) builder.add(listed_object(id, located));
+      if (is_selected(query, id)) builder.add(listed_object(id, located));
     }
     if (next.position == 0) {
       next.part = ListPart::kEnd;

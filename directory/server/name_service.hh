@@ -14,6 +14,7 @@
 #include "directory/server/directory_state.hh"
 #include "directory/server/missing_objects.hh"
 #include "directory/server/object_observer.hh"
+#include "directory/server/reconciler.hh"
 
 namespace obj::directory {
 
@@ -27,7 +28,8 @@ class NameService : public DirectoryService, private ObjectObserver {
  public:
   static constexpr uint32_t kVisitsMax = 2048;
 
-  NameService(DirectoryState& state, NodeChannel& nodes, uint64_t epoch, MissingObjects& missing);
+  NameService(DirectoryState& state, NodeChannel& nodes, uint64_t epoch, MissingObjects& missing,
+              const replication::Reconciler& reconciler);
 
   bool on_message(NodeId from, std::span<const std::byte> message) override;
   void step(uint64_t now_ns) override;
@@ -45,6 +47,7 @@ class NameService : public DirectoryService, private ObjectObserver {
 
   void on_copy_changed(const LocationChange& change, ChangeCause cause) override;
   ListPage page_of(const ListQuery& query);
+  bool is_selected(const ListQuery& query, const ObjectId& id) const;
   void add_named(const ListQuery& query, PageBuilder& builder);
   void add_unnamed(const ListQuery& query, PageBuilder& builder);
   void add_lost(const ListQuery& query, PageBuilder& builder);
@@ -53,6 +56,7 @@ class NameService : public DirectoryService, private ObjectObserver {
   NodeChannel& nodes_;
   const uint64_t epoch_;
   MissingObjects& missing_;
+  const replication::Reconciler& reconciler_;
   // Every name that the table shows, and those in doubtful_. They share the table's memory.
   std::set<AttributesRef, ByName> names_;
   std::deque<AttributesRef> doubtful_;  // a copy has gone, and it may have been the last

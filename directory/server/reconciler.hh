@@ -69,6 +69,11 @@ class Reconciler {
   uint64_t next_step_ns() const;
 
   const Summary& summary() const { return summary_; }
+  // Whether the summary counts it.
+  bool is_under_replicated(const ObjectId& id) const {
+    const auto found = jobs_.find(id);
+    return found != jobs_.end() && found->second.is_under_replicated;
+  }
   size_t jobs() const { return jobs_.size(); }
 
  private:

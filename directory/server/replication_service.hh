@@ -24,6 +24,8 @@ class ReplicationService : public DirectoryService,
  public:
   ReplicationService(DirectoryState& state, NodeChannel& channel, uint64_t seed);
 
+  const replication::Reconciler& reconciler() const { return reconciler_; }
+
   bool on_message(NodeId from, std::span<const std::byte> message) override;
   void on_connected(const NodeRef& node) override { on_disconnected(node.node); }
   void on_disconnected(NodeId node) override;
