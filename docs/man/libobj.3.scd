@@ -395,10 +395,10 @@ int obj_unpin(struct obj_client *client, const struct obj_id *id,
 
 After *obj_delete*(), no get finds the object, and its id can be created again. Existing views stay valid, and the memory is
 freed when the last one is released. Deleting an object that does not exist succeeds. In a cluster, this holds on every node
-when the call returns. The delete is then final, also if objd is killed or nodes restart. Only the clients of a node that is
-frozen or cut off can still read that node's copy, until it reconnects. A put that follows the call is kept, also if this
+when the call returns. The delete is then final, also if objd is killed or nodes restart. *obj.h* and the page
+"Object lifetimes" of the manual name the five exceptions. A put that follows the call is kept, also if this
 node makes it without waiting for *obj_delete_async*(). OBJ_EUNAVAILABLE means that the object is gone on this node, but
-the directory could not be reached or the delete could not be made durable.
+no leading directory could be reached or the delete could not be made durable.
 
 *obj_pin*() protects an object from eviction on behalf of a named owner. The pin outlives the client and lasts until
 *obj_unpin*() with the same name, or *obj_delete*(). An object in this node's storage is restored first, which may take 10 s.
