@@ -526,10 +526,20 @@ int obj_restore(struct obj_client *client, const struct obj_id *id, int32_t time
  * obj_delete() -- free an object.
  *
  * When it returns 0 the delete is final, also if objd is killed or nodes restart: nobody gets the
- * object, on any node of the cluster, and its id can be created again. Only the clients of a node
- * that is frozen or cut off can still read that node's copy, until it reconnects. It waits for the
- * other nodes, and for the disk if the object was in storage. OBJ_EUNAVAILABLE: the object is gone
- * on this node, but the directory could not be told, or the delete could not be made durable.
+ * object, on any node of the cluster, and its id can be created again. It waits for the nodes that
+ * have the object, and for the disk if the object was in storage. OBJ_EUNAVAILABLE: the object is
+ * gone on this node, but no leading directory was reached, or the delete could not be made durable.
+ *
+ * objd frees a kept object only for a delete, at the end of its TTL, or with its scope, and one of
+ * several exclusive puts succeeds. These promises have five exceptions:
+ *  1. A cut-off node's own clients can read what it holds.
+ *  2. A put that the leader has not heard of, on a cut-off node or as the second put of a known id,
+ *     may outlast a delete.
+ *  3. A job loses its scope if its nodes are all silent for the loss timeout and its grace period,
+ *     in a cluster that is otherwise healthy.
+ *  4. An exclusive put may supersede a put whose holders are all lost. The old one gives way if
+ *     they return.
+ *  5. A sole directory that loses its disk forgets the deletes that absent nodes have missed.
  *
  * Views that are held stay valid; the memory comes back when the last one is released. An object
  * under construction goes when its creator seals or aborts it. Deleting an object that does not
