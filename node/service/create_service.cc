@@ -14,14 +14,20 @@ using session::Outcome;
 
 namespace {
 
-// No directory knows a withheld object, so it would grant the id, and the put would replace the
-// earlier winner. True: the request is answered.
-bool refuse_exclusive_over_withheld(const ServiceContext& context, RequestId request,
-                                    const ObjectId& id, const AttributesRef& attributes) {
-  if (!attributes || !attributes->is_exclusive || !context.is_withheld(id)) return false;
+bool withholds_kept(const ServiceContext& context, const ObjectId& id) {
+  if (const auto held = context.store.withheld(id)) return held->attributes.is_kept();
+  return context.storage->withheld().find(id)->copy.attributes.is_kept();
+}
+
+// A put would replace the withheld object, which may be an earlier winner or a kept object that
+// nobody has deleted. True: the request is answered.
+bool refuse_over_withheld(const ServiceContext& context, RequestId request, const ObjectId& id,
+                          const AttributesRef& attributes) {
+  if (!context.is_withheld(id)) return false;
+  if (!attributes->is_exclusive && !withholds_kept(context, id)) return false;
   context.answer(request, Outcome::kUnavailable,
-                 "the exclusive put cannot be decided: this node withholds an object with this id "
-                 "until it knows whether that was deleted; try again, or delete the id");
+                 "the put cannot be decided: this node withholds an object with this id until it "
+                 "knows whether that was deleted; try again, or delete the id");
   return true;
 }
 
@@ -30,7 +36,7 @@ bool refuse_exclusive_over_withheld(const ServiceContext& context, RequestId req
 void CreateService::create(RequestId request, const op::Create& create) {
   context_.counters.creates++;
   if (refuse(request, create.attributes)) return;
-  if (refuse_exclusive_over_withheld(context_, request, create.id, create.attributes)) return;
+  if (refuse_over_withheld(context_, request, create.id, create.attributes)) return;
   const uint64_t now_ns = context_.now_ns;
   CreateSpec spec{create.id, create.data_bytes, create.metadata_bytes, request.session};
   spec.attributes = create.attributes;
@@ -94,7 +100,7 @@ void CreateService::on_admission(const CreateOutcome& outcome, uint64_t now_ns) 
 void CreateService::put(RequestId request, const op::PutInline& put,
                         std::span<const std::byte> staging) {
   if (refuse(request, put.attributes)) return;
-  if (refuse_exclusive_over_withheld(context_, request, put.id, put.attributes)) return;
+  if (refuse_over_withheld(context_, request, put.id, put.attributes)) return;
   if (context_.admission.waiting() > 0 || context_.store.is_clearing()) {
     return context_.answer(request, Outcome::kNoRoom);
   }
