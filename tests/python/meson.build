@@ -5,7 +5,7 @@ endif
 
 python_test_env = environment({'PYTHONPATH': meson.project_build_root() / 'python',
                                'PYTHONDONTWRITEBYTECODE': '1', 'PYTEST_DISABLE_PLUGIN_AUTOLOAD': '1'})
-foreach program : ['objd', 'objctl', 'objrun']
+foreach program : ['objd', 'objctl', 'objdir', 'objrun']
   python_test_env.prepend('PATH', meson.project_build_root() / 'tools' / program)
 endforeach
 
@@ -18,3 +18,7 @@ foreach name : ['values', 'pins', 'drafts', 'waiting', 'processes', 'daemon', 'c
     env: python_test_env, depends: [python_package, objd, objctl, objrun],
     suite: 'python', timeout: 240)
 endforeach
+
+# Its clients use the package. The tier `chaos` runs it for longer, and with other set-ups.
+test('cluster/chaos', package_python, args: [files('../cluster/chaos_test.py'), '--storage'],
+  env: python_test_env, depends: [python_package, objd, objdir], suite: 'cluster', timeout: 400)

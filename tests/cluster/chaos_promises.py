@@ -1,0 +1,262 @@
+# SPDX-License-Identifier: Apache-2.0
+"""The promises of docs/lifetimes.md, checked against the calls of real clients.
+
+The methods named exception_N are the only exemptions, and are numbered as on that page. No test
+here wipes a directory's disk, so exception 5 does not apply.
+
+A busy machine cuts nodes off too. The planned faults therefore excuse nothing: a node counts as cut
+off only from its last call that the leader answered before it lost a directory, to the next one.
+"""
+import bisect
+import collections
+import dataclasses
+import math
+
+NEVER = math.inf
+REPORT_S = 0.1  # a node reports a put to the directories well within this time
+
+
+@dataclasses.dataclass(eq=False)
+class Job:
+    """One session's membership in a scope of its own."""
+    scope: str
+    node: int
+    left_at: float = NEVER  # its session ended
+
+
+@dataclasses.dataclass(eq=False)
+class Call:
+    kind: str  # put, delete, end (of the job's scope), get, or audit: a get after a recovery
+    node: int
+    name: str = ""
+    job: Job | None = None
+    options: dict = dataclasses.field(default_factory=dict)
+    number: int = 0
+    begin: float = 0
+    end: float = NEVER
+    error: str = ""  # the name of the exception
+    text: str = ""
+    read: int | None = None  # the number of the put; -1: no put has these bytes
+
+    @property
+    def is_ok(self):
+        return self.end != NEVER and not self.error
+
+    @property
+    def is_refused(self):
+        """Other errors leave open what became of the call."""
+        return self.error in {"ExistsError", "UnavailableError", "StoreFullError"}
+
+    @property
+    def is_exclusive(self):
+        return self.options.get("exclusive", False)
+
+    @property
+    def replicas(self):
+        return self.options.get("replicas", 1)
+
+    def __str__(self):
+        answer = self.error or ("ok" if self.read is None else f"read #{self.read}")
+        return (f"{self.kind} #{self.number} of {self.name or self.job.scope} on node {self.node} "
+                f"{self.options or ''}: {answer} at {self.end % 1000:.3f} {self.text}")
+
+
+@dataclasses.dataclass
+class History:
+    nodes: int
+    loss_s: float
+    grace_s: float
+    calls: list = dataclasses.field(default_factory=list)
+    kills: list = dataclasses.field(default_factory=list)  # (from, until it ran again, node)
+    disconnects: list = dataclasses.field(default_factory=list)  # (time, node), from a directory
+    recoveries: list = dataclasses.field(default_factory=list)  # times
+    faults: list = dataclasses.field(default_factory=list)  # (time, text)
+
+    def text(self, name):
+        """The writes of the name, each change in what a node read, and all faults."""
+        lines = [*self.faults, *((time, f"  node {node} lost a directory")
+                                 for time, node in self.disconnects)]
+        last = {}
+        for call in self.calls:
+            if call.name != name and call.kind != "end":
+                continue
+            answer = call.kind, call.read, call.error
+            if call.kind == "put" or last.get(call.node) != answer:
+                lines.append((call.begin, f"    {call}"))
+            last[call.node] = answer
+        return "\n".join(f"{time % 1000:.3f} {line}" for time, line in sorted(lines))
+
+
+Violation = collections.namedtuple("Violation", "promise name what")
+
+BYTES = "reads give the bytes of a put"
+KEPT = "nothing is freed without a request"
+DELETED = "nothing deleted is read again"
+ONE_WINNER = "one exclusive put wins"
+
+
+class Promises:
+    def __init__(self, history):
+        self.history = history
+        self.puts = collections.defaultdict(list)  # by name
+        self.removals = collections.defaultdict(list)  # by name, or by job
+        self.by_number = {}
+        self.decided = [[] for _ in range(history.nodes)]  # the calls that the leader answered
+        for call in sorted(history.calls, key=lambda call: call.begin):
+            if call.kind == "put":
+                self.puts[call.name].append(call)
+                self.by_number[call.number] = call
+            elif call.kind in {"delete", "end"}:
+                self.removals[call.name or call.job].append(call)
+            if call.is_ok and (call.kind == "delete" or call.is_exclusive):
+                self.decided[call.node].append(call)
+        self.absences = [set() for _ in range(history.nodes)]
+        for time, node in [*history.disconnects, *((t, node) for t, _, node in history.kills)]:
+            before = [call.begin for call in self.decided[node] if call.end < time]
+            self.absences[node].add((max(before, default=0), self.contact_after(node, time)))
+
+    def violations(self):
+        found = []
+        for call in self.history.calls:
+            if call.kind == "put" and call.is_ok and call.is_exclusive:
+                found += self.check_one_winner(call)
+            elif call.kind in {"get", "audit"} and call.end != NEVER:
+                found += self.check_bytes(call) or [*self.check_kept(call),
+                                                    *self.check_not_deleted(call)]
+        return found
+
+    # ---- the promises
+
+    def check_bytes(self, get):
+        put = self.by_number.get(get.read)
+        is_right = get.read is None or (put and put.name == get.name)
+        return [] if is_right else [Violation(BYTES, get.name, f"{get}")]
+
+    def check_kept(self, get):
+        """A failed put is no request, so this also shows that it removes nothing else."""
+        if get.error in {"DisconnectedError", "TimedOutError"} and get.kind == "get":
+            return
+        for put in self.puts[get.name]:
+            if not put.is_ok or get.begin < put.end or get.read == put.number:
+                continue
+            # A node reads its own put. A replica may move, and other nodes may read a rival.
+            is_own = put.node == get.node and put.replicas == 1
+            if is_own and self.killed(put.begin, get.end) & {put.node}:
+                is_own = get.kind == "audit"
+            is_missed = is_own or (get.kind == "audit" and get.read is None)
+            if is_missed and self.must_exist(put, get.end):
+                yield Violation(KEPT, get.name, f"{get}\n    missed {put}")
+
+    def check_not_deleted(self, get):
+        put = self.by_number.get(get.read)
+        if not put or not (put.is_ok or put.is_refused):
+            return
+        for removal in self.removals_of(put):
+            if not removal.is_ok or removal.begin < put.end or get.begin < removal.end:
+                continue
+            if not self.exception_1(put, removal, get) and not self.exception_2(put, removal):
+                yield Violation(DELETED, get.name, f"{get}\n    after {removal}")
+                return
+
+    def check_one_winner(self, later):
+        def makes_room(first, second):
+            return first.begin < second.end and (
+                self.is_requested(first, second.end) or self.exception_4(first, second)
+                or self.may_have_died(first, second.end))
+
+        for earlier in self.puts[later.name]:
+            if earlier.is_ok and earlier.is_exclusive and earlier.end < later.end:
+                if not makes_room(earlier, later) and not makes_room(later, earlier):
+                    yield Violation(ONE_WINNER, later.name, f"{later}\n    after {earlier}")
+
+    # ---- the exceptions
+
+    def exception_1(self, put, removal, get):
+        """The reader's node has been cut off since the removal, and has not found it on disk."""
+        if put.node == get.node and get.node in self.killed(removal.end, get.begin):
+            return False
+        return any(begin <= removal.end and get.begin <= end
+                   for begin, end in self.absences[get.node])
+
+    def exception_2(self, put, removal):
+        """The leader had not heard of the put, and its node was cut off or it was a second one."""
+        if removal.kind != "delete" or self.heard_at(put) < removal.begin:
+            return False
+        if any(begin < removal.end and removal.begin < end
+               for begin, end in self.absences[put.node]):
+            return True
+        return any(other is not put and other.begin < removal.end
+                   and not self.is_gone(other, removal.begin) for other in self.puts[put.name])
+
+    def exception_3(self, job, time):
+        """The job's node was silent for the loss timeout and the grace period; others were not."""
+        for begin, end in self.absences[job.node]:
+            lost_at, last = begin + self.history.loss_s, min(end, time) - self.history.grace_s
+            heard = sum(self.contact_after(node, begin) < last and node != job.node
+                        and not any(b <= begin + 1 and last <= e for b, e in self.absences[node])
+                        for node in range(self.history.nodes))
+            if lost_at <= last and 2 * heard >= self.history.nodes:
+                return True
+        return False
+
+    def exception_4(self, old, put):
+        """All holders of `old` may have been lost or dead while the exclusive `put` was decided."""
+        lost = {node for node, absences in enumerate(self.absences) for begin, end in absences
+                if begin + self.history.loss_s <= min(end, put.end) and put.begin <= end}
+        if old.replicas == 1:
+            return put.is_exclusive and old.node in lost
+        return put.is_exclusive and len(lost) + self.kills(old, put.end) >= old.replicas
+
+    # ---- facts
+
+    def must_exist(self, put, time):
+        return not (self.is_requested(put, time) or self.may_have_died(put, time) or any(
+            other is not put and other.begin < time and not other.is_refused
+            and self.exception_4(put, other) for other in self.puts[put.name]))
+
+    def removals_of(self, put):
+        return self.removals[put.name] + self.removals[put.job]
+
+    def is_requested(self, put, time):
+        """Whether a delete, or the end of its scope, may have removed the put by then."""
+        if put.job and (put.job.left_at < time or self.exception_3(put.job, time)
+                        or put.node in self.killed(put.begin, time)):
+            return True
+        return any(removal.begin < time
+                   and (removal.kind == "end" or put.begin < self.acts_until(removal))
+                   for removal in self.removals_of(put))
+
+    def acts_until(self, removal):
+        """A delete without success may take effect until the cluster has recovered."""
+        if removal.is_ok:
+            return removal.end
+        return min((time for time in self.history.recoveries if time > removal.end), default=NEVER)
+
+    def is_gone(self, put, time):
+        return any(removal.is_ok and self.heard_at(put) < removal.begin and removal.end < time
+                   for removal in self.removals[put.name])
+
+    def killed(self, begin, end):
+        return {node for since, until, node in self.history.kills if since < end and begin < until}
+
+    def kills(self, put, time):
+        if put.options.get("durable"):
+            return 0
+        return sum(since < time and put.begin < until for since, until, _ in self.history.kills)
+
+    def may_have_died(self, put, time):
+        if put.replicas == 1:
+            return self.kills(put, time) > 0 and put.node in self.killed(put.begin, time)
+        return self.kills(put, time) >= put.replicas
+
+    def contact_after(self, node, time):
+        """When the leader answered the node's first call after `time`."""
+        calls = self.decided[node]
+        at = bisect.bisect_right(calls, time, key=lambda call: call.begin)
+        return calls[at].end if at < len(calls) else NEVER
+
+    def heard_at(self, put):
+        if put.is_ok and put.replicas > 1:
+            return put.end
+        # On a node that has stalled, the first call may overtake the report.
+        return self.contact_after(put.node, self.contact_after(put.node, put.end + REPORT_S))

@@ -1,0 +1,109 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Real daemons on hosts of a test's own, and the faults that can befall them."""
+import contextlib
+import datetime
+import pathlib
+import re
+import signal
+import subprocess
+import tempfile
+import time
+
+from etcd_members import EtcdMembers, Hosts
+
+LOSS_S = 3
+GRACE_S = 1
+NO_HOST = "02:00:00:00:00:01"  # a link address that nobody has
+
+
+class Site(contextlib.ExitStack):
+    """Hosts 0..nodes-1 run objd. The others run objdir, and with `has_etcd` a member of etcd."""
+
+    def __init__(self, nodes, directories, has_etcd, has_storage):
+        super().__init__()
+        self.nodes, self.hosts = range(nodes), range(nodes + directories)
+        self.directories = self.hosts[nodes:]
+        self.has_etcd, self.has_storage = has_etcd, has_storage
+        self.folder, self.etcd = None, None
+        self.processes = {}
+        self.dropping = set()
+
+    def open(self):
+        self.folder = pathlib.Path(self.enter_context(tempfile.TemporaryDirectory()))
+        Hosts(len(self.hosts))
+        if self.has_etcd:
+            self.etcd = self.enter_context(EtcdMembers(self.directories, self.folder))
+        self.callback(lambda: self.kill(*self.processes))
+        self.start(*reversed(self.hosts))
+
+    def socket(self, node):
+        return self.folder / f"{node}.sock"
+
+    def command(self, host):
+        disk = self.folder / f"disk{host}"
+        disk.mkdir(exist_ok=True)
+        if host in self.directories:
+            store = ["--etcd", self.etcd.setting] if self.etcd else ["--state-directory", disk]
+            return ["objdir", "--listen", f"{Hosts.address(host)}:7462", *store,
+                    "--node-loss-timeout-s", str(LOSS_S)]
+        directories = ",".join(f"{Hosts.address(each)}:7462" for each in self.directories)
+        return ["objd", "--socket", self.socket(host), "--node-id", str(host + 1),
+                "--listen", f"{Hosts.address(host)}:7461", "--directory", directories,
+                "--spill-directory" if self.has_storage else "--state-directory", disk,
+                "--object-store-memory", "64M", "--objects-max", "16384", "--huge-pages", "off",
+                "--same-host", "off", "--transport", "ucx"]
+
+    def start(self, *hosts):
+        for host in hosts:
+            with (self.folder / f"{host}.log").open("ab") as log:
+                self.processes[host] = subprocess.Popen(
+                    [*Hosts.on(host), *self.command(host), "--config", "/dev/null"],
+                    stdout=log, stderr=log)
+
+    def kill(self, *hosts):
+        for host in hosts:
+            self.processes[host].kill()
+        for host in hosts:
+            self.processes.pop(host).wait()
+
+    def pause(self, host):
+        self.processes[host].send_signal(signal.SIGSTOP)
+
+    def drop(self, links):
+        """Drops the packets of each (from, to), without telling either host."""
+        for source, target in set(links) - self.dropping:
+            self.neighbour(source, "replace", target, "lladdr", NO_HOST, "nud", "permanent")
+        self.dropping |= set(links)
+
+    @staticmethod
+    def neighbour(host, verb, other, *more):
+        subprocess.run(["ip", "-n", f"h{host}", "neighbour", verb, Hosts.address(other),
+                        "dev", "eth0", *more], check=True)
+
+    def heal(self):
+        for source, target in self.dropping:
+            self.neighbour(source, "delete", target)
+        self.dropping = set()
+        for process in self.processes.values():
+            process.send_signal(signal.SIGCONT)
+        self.start(*(host for host in self.hosts if host not in self.processes))
+
+    def leader(self):
+        """REQUIRES: the site is healthy."""
+        address = self.etcd and self.etcd.leading_directory()
+        return next((host for host in self.directories
+                     if address == f"{Hosts.address(host)}:7462"), self.directories[0])
+
+    def log(self, host):
+        return (self.folder / f"{host}.log").read_text(errors="replace")
+
+    def disconnects(self):
+        """When which node lost its connection to a directory."""
+        return [(datetime.datetime.fromisoformat(stamp).timestamp(), node) for node in self.nodes
+                for stamp in re.findall(r"^(\S+) \w+ event=directory_lost ", self.log(node), re.M)]
+
+    def crashes(self):
+        """The daemons that have ended by themselves."""
+        return [f"host {host} ended with status {process.returncode} at about {time.ctime()}:\n"
+                f"{self.log(host)[-2000:]}"
+                for host, process in self.processes.items() if process.poll() is not None]

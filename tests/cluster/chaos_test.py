@@ -1,0 +1,376 @@
+#!/usr/bin/env python3
+# SPDX-License-Identifier: Apache-2.0
+"""Real daemons keep their promises while processes and links fail at random.
+
+Clients on all nodes write the same names, and chaos_promises.py judges their calls. Before that,
+planted faults must make each check fire. OBJ_SEED fixes the faults and the clients' choices, but
+not the timing. objd and objdir must be on PATH.
+"""
+import argparse
+import collections
+import contextlib
+import hashlib
+import itertools
+import os
+import random
+import struct
+import sys
+import threading
+import time
+
+import chaos_promises
+import objd
+from chaos_promises import Call, History, Job, Promises, Violation
+from chaos_site import GRACE_S, LOSS_S, Site
+from etcd_members import enter_namespaces
+
+PATIENCE_S = 60  # for what must happen; only a failing test waits that long
+SERVICE = "service returns"
+NO_CRASH = "no daemon crashes"
+HEAD = struct.Struct("<I")
+
+# What the writers of a name do. Without deletes, nothing excuses a loss.
+Habit = collections.namedtuple("Habit", "exclusive scoped deletes")
+HABITS = [Habit(0, 0, True), Habit(0, 0, True), Habit(0, 0, False), Habit(1, 0, True),
+          Habit(1, 0, False), Habit(0, 1, False), Habit(0.3, 0.3, True)]
+
+
+def value_of(number):
+    """Mostly small, and sometimes larger than a chunk of a pull."""
+    block = hashlib.sha256(HEAD.pack(number)).digest()
+    return HEAD.pack(number) + block * (40_000 if number % 499 == 0 else 1 + number % 200)
+
+
+class Client:
+    """A session on one node. It records its calls, and connects again when its daemon has ended."""
+    numbers = itertools.count(1)
+
+    def __init__(self, site, history, node):
+        self.site, self.history, self.node = site, history, node
+        self.store = None
+        self.jobs = {}  # to their objd.Scope
+
+    def close(self):
+        for job in self.jobs:
+            job.left_at = time.time()
+        self.jobs = {}
+        if self.store is not None:
+            self.store.close()
+        self.store = None
+
+    def connected(self):
+        if self.store is None:
+            self.store = objd.connect(self.site.socket(self.node))
+        return self.store
+
+    def call(self, call, action):
+        try:
+            store = self.connected()
+        except objd.Error as error:
+            call.error = type(error).__name__
+            time.sleep(0.05)
+            return call
+        call.number, call.begin = next(self.numbers), time.time()
+        self.history.calls.append(call)
+        try:
+            action(store, call)
+        except objd.Error as error:
+            call.error, call.text = type(error).__name__, error.args[0][:150]
+        call.end = time.time()
+        if call.error == "DisconnectedError":
+            self.close()
+        return call
+
+    def put(self, name, job=None, tickets=None, **options):
+        def action(store, call):
+            store.put(name, value_of(call.number), timeout=2, scope=job and job.scope, **options)
+        call = self.call(Call("put", self.node, name, job, options), action)
+        if call.is_ok and tickets is not None:
+            with contextlib.suppress(objd.Error):
+                tickets[name] = self.store.ticket(name)
+        return call
+
+    def delete(self, name):
+        return self.call(Call("delete", self.node, name), lambda store, _: store.delete(name))
+
+    def get(self, name, ticket=None, kind="get", timeout=0.3):
+        def action(store, call):
+            data = bytes(store.get_buffer(ticket or name, timeout, if_exists=True))
+            number, = HEAD.unpack_from(data.ljust(HEAD.size))
+            call.read = number if data == value_of(number) else -1
+        return self.call(Call(kind, self.node, name), action)
+
+    def audit(self, name):
+        """A get that tries until it has the object, or is told that there is none."""
+        deadline = time.monotonic() + PATIENCE_S
+        while (call := self.get(name, timeout=2)).error and time.monotonic() < deadline:
+            if call.error in {"NotFoundError", "LostError"}:
+                break
+        call.kind = "audit"
+
+    def job(self):
+        """The job to put into, or None."""
+        if not self.jobs:
+            job = Job(f"job{next(self.numbers)}", self.node)
+            with contextlib.suppress(objd.Error):
+                self.jobs[job] = self.connected().scope(job.scope, grace=GRACE_S)
+        return next(iter(self.jobs), None)
+
+    def end_job(self):
+        if job := self.job():
+            scope = self.jobs.pop(job)
+            self.call(Call("end", self.node, job=job), lambda *_: scope.end())
+
+
+class Run(contextlib.ExitStack):
+    """Clients, faults and their history."""
+
+    def __init__(self, site, seed):
+        super().__init__()
+        self.site, self.seed, self.random = site, seed, random.Random(seed)
+        self.history = History(len(site.nodes), LOSS_S, GRACE_S)
+        self.auditors = [self.client(node) for node in site.nodes]
+        self.found = []
+        self.tickets = {}
+        self.stop = threading.Event()
+        self.began = time.monotonic()
+
+    def client(self, node):
+        return self.enter_context(contextlib.closing(Client(self.site, self.history, node)))
+
+    def violations(self):
+        self.history.disconnects = self.site.disconnects()
+        crashes = [Violation(NO_CRASH, None, text) for text in self.site.crashes()]
+        return crashes + self.found + Promises(self.history).violations()
+
+    def note(self, text):
+        self.history.faults.append((time.time(), text))
+        print(f"{time.time() % 1000:.3f} {text}", flush=True)
+
+    # ---- clients
+
+    def any_name(self, dice):
+        """Half of the calls follow another client's at once, to race with it or to test it."""
+        if dice.random() < 0.5 and "/" in (last := self.history.calls[-1].name):
+            return last
+        newest = int(3 * (time.monotonic() - self.began))
+        age = dice.randrange(2 if dice.random() < 0.7 else min(newest + 1, 45))
+        return f"{dice.randrange(len(HABITS))}/{newest - age}"
+
+    def replicate(self, client, dice):
+        """A put with a rival may wait for its whole timeout, so these have their own client."""
+        self.write(client, dice, dice.choice((2, 2, 3)))
+
+    def write(self, client, dice, replicas=1):
+        name = self.any_name(dice)
+        habit = HABITS[int(name.split("/")[0])]
+        if habit.deletes and dice.random() < 0.4:
+            client.delete(name)
+        elif dice.random() < 0.003:
+            client.end_job()
+        else:
+            options = {"replicas": replicas, "exclusive": dice.random() < habit.exclusive}
+            job = client.job() if dice.random() < habit.scoped else None
+            if client.put(name, job, self.tickets, **options).error == "ScopeEndedError":
+                client.end_job()
+
+    def read(self, client, dice):
+        name = self.any_name(dice)
+        client.get(name, self.tickets.get(name) if dice.random() < 0.4 else None)
+
+    def work(self, step, client, dice):
+        try:
+            while not self.stop.wait(0.01):
+                step(client, dice)
+        except Exception as error:
+            self.found.append(Violation("the test's clients work", None, repr(error)))
+            raise
+
+    # ---- faults
+
+    def around(self, side):
+        return [(inside, outside) for inside in side for outside in self.site.hosts
+                if outside not in side]
+
+    def inject(self, kind, leader):
+        """Returns the nodes that it has killed."""
+        site, node = self.site, self.random.choice(self.site.nodes)
+        host = node if self.random.random() < 0.6 else leader
+        side = [node, leader] if kind == "split" else [host]
+        self.note(f"{kind} {side}")
+        if kind == "kill" and host in site.processes:
+            site.kill(host)
+            return [host] if host in site.nodes else []
+        if kind == "pause" and host in site.processes:
+            site.pause(host)
+        if kind in {"mute", "isolate", "split"}:
+            site.drop(self.around(side))
+        if kind in {"deafen", "isolate", "split"}:
+            site.drop([link[::-1] for link in self.around(side)])
+        return []
+
+    def disturb(self, kinds, seconds):
+        began, leader = time.time(), self.site.leader()
+        killed = [node for kind in kinds for node in self.inject(kind, leader)]
+        time.sleep(seconds)
+        self.site.heal()
+        self.history.kills += [(began, time.time(), node) for node in killed]
+        self.note("healed")
+
+    def serves(self):
+        """Each node makes a replicated exclusive put, which the next one reads and deletes."""
+        for writer, reader in zip(self.auditors, self.auditors[1:] + self.auditors):
+            name = f"probe{next(Client.numbers)}"
+            if not (writer.put(name, exclusive=True, replicas=2).is_ok
+                    and reader.get(name, timeout=2).is_ok and reader.delete(name).is_ok):
+                return False
+        return True
+
+    def recover(self, patience_s=PATIENCE_S):
+        deadline = time.monotonic() + patience_s
+        while not self.serves():
+            if time.monotonic() > deadline or self.site.crashes():
+                last = next((call for call in reversed(self.history.calls)
+                             if call.name.startswith("probe")), Call("get", 0, "no call"))
+                self.found.append(Violation(SERVICE, last.name, f"{last}"))
+                return False
+            time.sleep(0.1)
+        self.history.recoveries.append(time.time())
+        self.note("recovered")
+        return True
+
+    def audit(self):
+        names = {call.name for call in self.history.calls if call.kind == "put" and call.is_ok}
+        for name, auditor in itertools.product(sorted(names), self.auditors):
+            auditor.audit(name)
+
+    def run(self, seconds):
+        threads = [threading.Thread(target=self.work, daemon=True, args=(
+            step, self.client(node), random.Random(f"{self.seed} {node} {number}")))
+            for node in self.site.nodes
+            for number, step in enumerate((self.write, self.replicate, self.replicate, self.read))]
+        if not self.recover():
+            return
+        for thread in threads:
+            thread.start()
+        # Even a short run has a kill, a pause, a partition, and a fault that outlasts all timeouts.
+        kinds = ["kill", "pause", "isolate", "mute", "deafen", "split"]
+        lengths = [0.3, 1.5, LOSS_S + GRACE_S + 2]
+        first = list(zip(kinds, self.random.sample(lengths, 3)))
+        deadline = time.monotonic() + seconds
+        is_serving = True
+        while is_serving and (first or time.monotonic() < deadline):
+            time.sleep(1)
+            if first:
+                kind, length = first.pop()
+                self.disturb([kind], length)
+            else:
+                count = self.random.choice((1, 1, 2))
+                self.disturb(self.random.choices(kinds, k=count), self.random.choice(lengths))
+            is_serving = self.recover()
+        self.stop.set()
+        for thread in threads:
+            thread.join(PATIENCE_S)
+        if any(thread.is_alive() for thread in threads):
+            self.found.append(Violation(SERVICE, None, "a call has no answer"))
+        elif is_serving and self.recover():
+            self.audit()
+
+
+# ---- planted faults: each does something else than what its history says
+
+
+def plant_wrong_bytes(run, name):
+    first, second = run.auditors[:2]
+    first.call(Call("put", 0, name),
+               lambda store, call: store.put(name, value_of(call.number)[:-1]))
+    second.get(name, timeout=2)
+
+
+def plant_loss(run, name):
+    if run.auditors[0].put(name, replicas=2).is_ok:
+        with contextlib.suppress(objd.Error):
+            run.auditors[1].connected().delete(name)
+        run.auditors[2].audit(name)
+
+
+def plant_idle_delete(run, name):
+    run.auditors[0].put(name)
+    run.auditors[1].call(Call("delete", 1, name), lambda *_: None)
+    run.auditors[2].get(name, timeout=2)
+
+
+def plant_two_winners(run, name):
+    run.auditors[0].put(name, exclusive=True)
+    run.auditors[1].call(Call("put", 1, name, options={"exclusive": True}),
+                         lambda store, call: store.put(name, value_of(call.number)))
+
+
+def plant_crash(run, _):
+    run.site.processes[0].kill()
+    run.site.processes[0].wait()
+
+
+def plant_outage(run, _):
+    run.recover(patience_s=0)
+
+
+def test_the_checks(site):
+    plants = {chaos_promises.BYTES: plant_wrong_bytes, chaos_promises.KEPT: plant_loss,
+              chaos_promises.DELETED: plant_idle_delete,
+              chaos_promises.ONE_WINNER: plant_two_winners,
+              NO_CRASH: plant_crash, SERVICE: plant_outage}
+    with Run(site, 0) as run:
+        if not run.recover():
+            sys.exit(f"the cluster does not start: {run.violations()}\n{site.log(0)}")
+        for promise, plant in plants.items():
+            deadline = time.monotonic() + PATIENCE_S
+            # An exception may apply by chance, on a machine that stalls.
+            while promise not in {each.promise for each in run.violations()}:
+                if time.monotonic() > deadline:
+                    sys.exit(f"a planted fault was not found: {promise}")
+                plant(run, f"planted{next(Client.numbers)}")
+            print(f"found the planted fault: {promise}")
+    site.kill(0)
+    site.heal()
+
+
+def test_the_daemons(site, seed, seconds):
+    with Run(site, seed) as run:
+        run.run(seconds)
+        violations = run.violations()
+    calls = collections.Counter(call.kind + ("" if call.is_ok else " failed")
+                                for call in run.history.calls)
+    print(dict(calls))
+    for violation in violations[:10]:
+        print(f"broken: {violation.promise}: {violation.what}")
+    if violations:
+        print(f"The history of the first:\n{run.history.text(violations[0].name)}")
+        for host in site.hosts:
+            print(f"The end of host {host}'s log:\n{site.log(host)[-3000:]}")
+        sys.exit(f"{len(violations)} violations with OBJ_SEED={seed}")
+    if min(calls[kind] for kind in ("put", "put failed", "delete", "get", "audit")) < 20:
+        sys.exit("the clients made too few calls to show anything")
+
+
+def main():
+    parser = argparse.ArgumentParser(description=__doc__)
+    parser.add_argument("--nodes", type=int, default=3)
+    parser.add_argument("--directories", type=int, default=1)
+    parser.add_argument("--etcd", action="store_true")
+    parser.add_argument("--storage", action="store_true")
+    parser.add_argument("--seconds", type=float, default=0,
+                        help="go on after the first three faults until this time has passed")
+    arguments = parser.parse_args()
+    enter_namespaces()
+    given = os.environ.get("OBJ_SEED", "2718281828")
+    seed = random.getrandbits(32) if given == "random" else int(given, 0)
+    print(f"OBJ_SEED={seed}")
+    with Site(arguments.nodes, arguments.directories, arguments.etcd, arguments.storage) as site:
+        site.open()
+        test_the_checks(site)
+        test_the_daemons(site, seed, arguments.seconds)
+
+
+if __name__ == "__main__":
+    main()

@@ -1,0 +1,178 @@
+// SPDX-License-Identifier: Apache-2.0
+// tests/sim/history.hh -- what happened in a run of whole nodes: the clients' calls, the faults,
+// and where each put was. tests/sim/promises.hh judges it.
+#pragma once
+
+#include <algorithm>
+#include <array>
+#include <cstdint>
+#include <cstdio>
+#include <deque>
+#include <map>
+#include <optional>
+#include <string>
+#include <utility>
+#include <vector>
+
+#include "base/attributes.hh"
+#include "client/session/layout.hh"
+
+namespace obj::sim::history {
+
+// Nanoseconds. The events between two steps count up from there, so that all have an order.
+using Time = uint64_t;
+inline constexpr Time kMs = 1'000'000;
+inline constexpr Time kNever = UINT64_MAX / 2;
+
+// A bit for each node number.
+using NodeSet = uint32_t;
+constexpr NodeSet only(uint32_t node) { return NodeSet{1} << node; }
+inline std::vector<uint32_t> nodes_in(NodeSet set) {
+  std::vector<uint32_t> nodes;
+  for (uint32_t node = 0; set >> node != 0; node++) {
+    if ((set & only(node)) != 0) nodes.push_back(node);
+  }
+  return nodes;
+}
+
+// The nodes that keep a put from `since` on: as a primary copy in memory, or as a record.
+struct Holders {
+  Time since = 0;
+  NodeSet nodes = 0;
+  NodeSet stored = 0;       // those with a record
+  bool is_by_kill = false;  // a fault made this change, not objd
+};
+
+struct Call {
+  enum class Kind : uint8_t { kPut, kDelete, kEndScope, kGet };
+
+  Kind kind = Kind::kPut;
+  uint32_t number = 0;  // its index; a put's bytes begin with it
+  uint32_t node = 0;
+  uint32_t name = 0;            // not for kEndScope
+  std::optional<size_t> job{};  // whose scope it puts into, or ends
+  Time begin = 0;
+  Time end = kNever;                          // when it was answered, or its node was killed
+  std::optional<session::Outcome> outcome{};  // nothing: there was no answer
+  std::string detail{};
+  // A removal without success may take effect until the cluster has recovered from its faults.
+  Time acts_until = kNever;
+
+  // A put.
+  Attributes attributes{};
+  Time heard_at = kNever;  // by then a leader has certainly had its report
+  std::vector<Holders> holders{};
+  NodeSet readers = 0;
+
+  // A get.
+  uint32_t ticket = 0;
+  bool must_find = false;          // the cluster has recovered, and the get has plenty of time
+  bool is_called_absent = false;   // it was told in time that no node has the object
+  std::optional<uint32_t> read{};  // the put whose bytes it got
+
+  bool is_ok() const { return outcome == session::Outcome::kOk; }
+  bool has_failed() const { return outcome && !is_ok(); }
+  Holders holders_at(Time time) const {
+    Holders found;
+    for (const Holders& each : holders) {
+      if (each.since <= time) found = each;
+    }
+    return found;
+  }
+};
+
+// A time in which a node had not joined the leader.
+struct Absence {
+  Time begin = 0;
+  Time end = kNever;
+  bool has_cause = false;  // a fault stood between the two, or the node was dead
+};
+
+// Sessions that have opened one scope.
+struct Job {
+  std::string scope;
+  NodeSet nodes = 0;
+  Time may_end_at = kNever;  // all members have died, or exception 3 applies
+};
+
+struct History {
+  Time loss_timeout = 0;
+  std::deque<Call> calls;
+  std::vector<Job> jobs;
+  std::map<uint32_t, std::vector<Absence>> absences;  // by node
+  std::map<uint32_t, std::vector<Time>> starts;       // by node
+  std::vector<Time> wipes;                            // of the sole directory's disk
+  std::vector<Time> recoveries;                       // from all faults before
+  std::vector<std::pair<Time, std::string>> faults;
+
+  // The calls that concern the name, and all faults: one line for each event, in order.
+  std::string text(std::optional<uint32_t> name) const;
+};
+
+inline std::string time_text(Time time) {
+  if (time == kNever) return "never";
+  std::array<char, 32> text{};
+  std::snprintf(text.data(), text.size(), "%.3f", static_cast<double>(time) / 1e9);
+  return text.data();
+}
+
+inline std::string nodes_text(NodeSet set) {
+  std::string text;
+  for (const uint32_t node : nodes_in(set))
+    text += (text.empty() ? "" : ",") + std::to_string(node);
+  return "{" + text + "}";
+}
+
+inline std::string call_text(const Call& call) {
+  constexpr std::array kKinds{"put", "delete", "end of scope", "get"};
+  return kKinds.at(static_cast<size_t>(call.kind)) + (" #" + std::to_string(call.number)) +
+         " on node " + std::to_string(call.node);
+}
+
+inline std::string options_text(const Call& call) {
+  std::string text;
+  if (call.attributes.is_exclusive) text += ", exclusive";
+  if (call.attributes.replicas > 1)
+    text += ", replicas " + std::to_string(call.attributes.replicas);
+  if (call.attributes.is_durable) text += ", durable";
+  if (call.job) text += ", job " + std::to_string(*call.job);
+  if (call.ticket != 0) text += ", ticket of node " + std::to_string(call.ticket);
+  return text;
+}
+
+inline std::string answer_text(const Call& call) {
+  if (!call.outcome) return "no answer";
+  if (call.read) return "read #" + std::to_string(*call.read);
+  if (call.is_ok()) return "ok";
+  return "outcome " + std::to_string(static_cast<int>(*call.outcome)) + " " + call.detail;
+}
+
+inline std::string History::text(std::optional<uint32_t> name) const {
+  std::vector<std::pair<Time, std::string>> lines = faults;
+  for (const auto& [node, periods] : absences) {
+    for (const Absence& each : periods) {
+      const std::string who = "  node " + std::to_string(node);
+      lines.emplace_back(each.begin, who + " is without the leader");
+      lines.emplace_back(each.end, who + " has joined the leader");
+    }
+  }
+  for (const Call& call : calls) {
+    if (call.kind != Call::Kind::kEndScope && call.name != name) continue;
+    const std::string who = "    " + call_text(call);
+    lines.emplace_back(call.begin, who + options_text(call));
+    lines.emplace_back(call.end, who + ": " + answer_text(call));
+    for (const Holders& each : call.holders) {
+      lines.emplace_back(each.since, "      #" + std::to_string(call.number) + " is kept by " +
+                                         nodes_text(each.nodes) + ", stored by " +
+                                         nodes_text(each.stored));
+    }
+  }
+  std::ranges::sort(lines);
+  std::string all;
+  for (const auto& [time, line] : lines) {
+    if (time != kNever) all += time_text(time) + " " + line + "\n";
+  }
+  return all;
+}
+
+}  // namespace obj::sim::history
