@@ -54,7 +54,8 @@ Every key of *objd.conf*(5) is an option too, with dashes for underscores: *--so
 *--pull-timeout-ms*, *--pull-bandwidth*, *--pull-bandwidth-get*, *--pull-bandwidth-wait*,
 *--pull-bandwidth-prefetch*, *--heartbeat-ms*, *--spill-directory*, *--s3-credentials-file*, *--object-spilling-threshold*,
 *--object-spilling-low-watermark*, *--min-spilling-size*, *--max-fused-object-count*,
-*--local-fs-capacity-threshold*, *--spill-compression*, *--spill-copies*, *--oom-grace-period-s*,
+*--local-fs-capacity-threshold*, *--spill-compression*, *--spill-copies*,
+*--spill-scrub-period-s*, *--oom-grace-period-s*,
 *--drain-to-disk*, *--fallback-directory*, *--fallback-capacity*, *--state-directory*, *--log-level*, *--log-file*.
 An option overrides the file, and the file overrides the default.
 
