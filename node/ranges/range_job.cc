@@ -243,7 +243,14 @@ RangeJob::Next RangeJob::pick_source(Entry& entry) {
     best_rank = rank;
   }
   if (best_rank < 0) {
-    if (!task.has_failed()) task.note_failure(RangeVerdict::kNotReady);
+    if (task.has_failed()) return Next::kDone;
+    // The verdict names an absent holder, so that the call fails as if it had tried that node.
+    const auto absent = std::ranges::find_if(located.shown(), [this](const auto& each) {
+      return sources_.cluster->directory().is_absent(each.node.node);
+    });
+    const bool has_absent = absent != located.shown().end();
+    if (has_absent) task.use(absent->node, absent->copy.slot, absent->copy.generation, 0);
+    task.note_failure(has_absent ? RangeVerdict::kUnreachable : RangeVerdict::kNotReady);
     return Next::kDone;
   }
   entry.tried = static_cast<uint8_t>(entry.tried | 1U << best);

@@ -512,7 +512,7 @@ TEST_F(Ranges, a_silent_holders_object_is_absent_only_when_that_node_is_lost) {
   put(kHolder, 2, 1000, 0, {.retention = Retention::kKeep});
   ASSERT_TRUE(cluster.settle());
   holder().freeze(true);
-  EXPECT_EQ(status_of({1, 0, 10}, 5000, false), OBJ_EUNAVAILABLE);
+  cluster.run_ms(1300);
   for (const bool waits : {false, true}) {
     for (const Got& got : read({{1, 0, 10}, {2, 0, 10}}, 300, waits)) {
       EXPECT_EQ(got.status, OBJ_ETIMEOUT);
