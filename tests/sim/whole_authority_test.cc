@@ -456,6 +456,17 @@ void run_seeds(uint32_t directories, bool is_elected) {
   EXPECT_GT(tally.reads, 100 * runs);
 }
 
+TEST(Standbys, decide_nothing_while_the_first_directory_is_dead) {
+  RecordedCluster site(1, {.directories = 3}, [] { return 0; });
+  site.set_faults({.dead = only(4)});
+  site.cluster.run_ms(8'000);
+  const Call& erased = site.erase(1, 1);
+  const Call& put = site.put({.node = 2, .name = 2, .attributes = {.is_exclusive = true}}, 2'000);
+  while (site.open_calls() > 0) site.step();
+  EXPECT_EQ(erased.outcome, session::Outcome::kUnavailable);
+  EXPECT_EQ(put.outcome, session::Outcome::kUnavailable);
+}
+
 TEST(Authority, keeps_its_promises_with_one_directory) { run_seeds(1, false); }
 TEST(Authority, keeps_its_promises_when_the_first_of_three_directories_leads) {
   run_seeds(3, false);
