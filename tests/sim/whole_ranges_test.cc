@@ -89,7 +89,7 @@ class Ranges : public ::testing::Test {
     std::vector<std::byte> payload = objects[id] = content(id, bytes);
     payload.resize(transfer_bytes(bytes, 0));
     return disk.records[disk.next_offset++] = {
-               .copy = {.id = whole_id(id), .origin = id, .data_bytes = bytes},
+               .copy = {.id = whole_id(id), .origin = id, .data_bytes = bytes, .version = id},
                .payload = std::move(payload),
                .writer = disk.mark != 0 ? kHolder : 0};
   }

@@ -97,6 +97,11 @@ class WholeTickets : public testing::Test {
     cluster.network.set_partition(address_of(number) + "/directory", "directory:1", is_cut);
   }
 
+  // Its reports wait, and the leader does not notice before the end of its lease.
+  void mute_towards_directory(uint32_t number) {
+    cluster.network.set_dropping(address_of(number), "directory:1", true);
+  }
+
   FakeTierDisk own_disk;
   FakeTierDisk other_disk;
   WholeCluster cluster{test_seed()};
@@ -320,7 +325,7 @@ TEST_F(WholeTickets, a_get_that_times_out_does_not_keep_an_earlier_one_from_its_
 
 TEST_F(WholeTickets, a_denial_from_before_the_put_does_not_fail_a_get_from_after_it) {
   constexpr GetHints kHints{.holder = 2, .if_exists = true};
-  cut_from_directory(2, true);
+  mute_towards_directory(2);
   node(2).freeze(true);
   node(1).ask(get(1, kHints));
   cluster.run_ms(50);
@@ -443,7 +448,7 @@ TEST_F(WholeTickets, a_wrong_holder_falls_back_to_the_directory) {
 }
 
 TEST_F(WholeTickets, a_ticket_finds_a_put_that_the_directory_has_not_heard_of) {
-  cut_from_directory(2, true);
+  mute_towards_directory(2);
   put(2, 1);
   EXPECT_EQ(ask(1, get(1, kIfExists)), Outcome::kNotFound);
   node(2).freeze(true);
