@@ -45,14 +45,15 @@ struct Ready {
   static auto fields(auto& m) { return std::tie(m.has_hidden_copies); }
 };
 
-// Answers Flush, behind the node's pending reports and subscriptions.
+// Answers Flush, behind the node's pending reports, subscriptions and removals from storage.
 struct Flushed {
   uint64_t round = 0;
 
   static auto fields(auto& m) { return std::tie(m.round); }
 };
 
-// The node has evicted a copy that others read by ticket, so it cannot name them to a delete.
+// The node has given up a copy that others read by ticket, or whose record may return after a
+// crash. A delete would not involve it.
 struct FlushWanted {
   static auto fields(auto& /*m*/) { return std::tie(); }
 };

@@ -10,6 +10,7 @@
 #include <functional>
 #include <map>
 #include <vector>
+#include <utility>
 
 #include "directory/tombstone.hh"
 #include "node/base/cold_storage.hh"
@@ -39,6 +40,12 @@ class LocalTombstones : private RecordListener {
   std::vector<directory::Tombstone> all() const;
   size_t size() const { return kept_.size(); }
 
+  // Removes the record of a deleted object. REQUIRES: storage is attached.
+  void remove_record(const ObjectId& id);
+  // `listener` hears of each record that goes for another reason, such as an eviction. Such a
+  // record can return after a crash too, and a later delete must wait for it.
+  void on_dropped(std::function<void()> listener) { on_dropped_ = std::move(listener); }
+  bool has_pending_removals() const { return last_removal_ > synced_removal_; }
   // Storage is removing a record, or a write, of this id.
   void note_removal(const ObjectId& id);
   bool is_removal_pending(const ObjectId& id) const {
@@ -74,7 +81,7 @@ class LocalTombstones : private RecordListener {
 
   // RecordListener.
   void on_recorded(const SpilledObject& object) override;
-  void on_forgotten(const SpilledObject& object) override { note_removal(object.copy.id); }
+  void on_forgotten(const SpilledObject& object) override;
   void on_left_removed(const LeftRecord& /*record*/) override {}
   void on_left_found(const std::vector<LeftRecord>& /*records*/) override {}
 
@@ -91,6 +98,8 @@ class LocalTombstones : private RecordListener {
 
   Journal* journal_ = nullptr;
   ColdStorage* storage_ = nullptr;
+  std::function<void()> on_dropped_;
+  bool is_deleting_ = false;
   uint64_t now_ns_ = 0;
   std::map<ObjectId, Kept> kept_;
   std::vector<ObjectId> released_;

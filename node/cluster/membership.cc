@@ -25,6 +25,7 @@ Membership::Membership(const ClusterParts& parts, directory::DirectoryClient& di
       had_records_(has_hidden_copies()),
       holds_inventory_(review_.is_starting()) {
   review_.set_policy(policy);
+  parts.tombstones.on_dropped([this] { want_flush(); });
   directory_.listen(directory::Topic::kMembers, *this);
   directory_.hold_inventory(holds_inventory_);
   if (parts.journal == nullptr) return;
@@ -89,6 +90,7 @@ bool Membership::on_topic_message(size_t /*directory*/, std::span<const std::byt
 
 void Membership::on_directory_queried(size_t /*directory*/) {
   stage_ = Stage::kAway;
+  connection_++;
   is_pinging_ = wants_flush_ = false;
   if (!directory_.has_leader() || is_stopping_) return;
   stage_ = Stage::kGreeting;
@@ -141,7 +143,7 @@ void Membership::take(const membership::Proceed& proceed) {
 }
 
 bool Membership::has_hidden_copies() const {
-  return review_.withheld() > 0 || (parts_.storage != nullptr && !parts_.storage->are_all_open());
+  return review_.withheld() > 0 || parts_.tombstones.is_storage_behind();
 }
 
 void Membership::send_ready() {
@@ -165,11 +167,20 @@ void Membership::take(const membership::Admitted& /*admitted*/) {
 // The leader does not count on the reports of a node that is still listing them.
 void Membership::take(const membership::Flush& flush) {
   wants_flush_ = false;
-  const membership::ToLeader flushed = membership::Flushed{flush.round};
   if (stage_ < Stage::kListing || (stage_ == Stage::kListing && directory_.is_listing())) {
-    return send(flushed);
+    return send(membership::Flushed{flush.round});
   }
+  if (!parts_.tombstones.has_pending_removals()) return send_flushed(flush.round);
+  parts_.tombstones.secure({}, [this, flush, connection = connection_](bool /*is_durable*/) {
+    if (connection == connection_) send_flushed(flush.round);
+  });
+}
+
+// If storage has not confirmed its removals, the leader must send this node every delete.
+void Membership::send_flushed(uint64_t round) {
+  if (has_hidden_copies() != told_hidden_) send_ready();
   events_.on_flush();
+  const membership::ToLeader flushed = membership::Flushed{round};
   directory_.send_after_reports(directory::Topic::kMembers, encode_message(flushed).bytes());
 }
 

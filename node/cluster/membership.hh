@@ -34,6 +34,7 @@ class Membership : private directory::TopicListener {
 
   Membership(const ClusterParts& parts, directory::DirectoryClient& directory,
              UnconfirmedPolicy policy, Events events);
+  ~Membership() override { parts_.tombstones.on_dropped(nullptr); }
 
   bool is_idle() const {
     return !holds_inventory_ && stage_ != Stage::kReviewing && puts_.empty() && asked_.empty() &&
@@ -108,6 +109,7 @@ class Membership : private directory::TopicListener {
 
   void greet();
   void send_ready();
+  void send_flushed(uint64_t round);
   bool has_hidden_copies() const;
   void ask(const directory::membership::ToLeader& message, uint64_t now_ns,
            std::function<void(const directory::membership::ToNode*)> done);
@@ -128,6 +130,7 @@ class Membership : private directory::TopicListener {
 
   uint64_t now_ns_ = 0;
   Stage stage_ = Stage::kAway;
+  uint64_t connection_ = 0;  // counts them
   size_t pages_sent_ = 0;
   // When the Hello left, and the leader's clock after it had arrived.
   uint64_t hello_ns_ = 0;

@@ -141,10 +141,6 @@ Reply ReplicaKeeper::release(const replication::Order& order) {
     parts_.store.withdraw(order.id);
   }
   if (parts_.find_record(order.id) != nullptr) parts_.storage->drop_record(order.id);
-  // Later deletes pass this node by, so the record must not return after a crash.
-  if (parts_.storage != nullptr) {
-    parts_.storage->sync_removals([](const Result<void>&, const std::string&) {});
-  }
   parts_.admission.wake();
   counters_.released++;
   return Reply::kDone;

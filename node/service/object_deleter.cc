@@ -9,7 +9,7 @@ void ObjectDeleter::delete_here(const ObjectId& id, Scope scope) {
     if (sight && sight->is_being_spilled) tombstones_.note_removal(id);
     context_.store.withdraw(id);
   }
-  if (scope != Scope::kMemoryOnly && context_.storage != nullptr) context_.storage->remove(id);
+  if (scope != Scope::kMemoryOnly && context_.storage != nullptr) tombstones_.remove_record(id);
   gets_.on_deleted(id);
   if (observer_) observer_(id);
   context_.admission.wake();

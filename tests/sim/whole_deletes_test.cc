@@ -287,6 +287,25 @@ TEST_F(Deletes, that_have_failed_do_not_remove_a_later_put) {
   EXPECT_EQ(read(1, 1), 11U);
 }
 
+// The new leader does not remember the delete, so only the disk can keep the record away.
+TEST_F(Deletes, make_the_removal_of_a_record_durable_that_a_node_had_given_up) {
+  start_and_settle({1, 2});
+  for (const bool has_other_holder : {false, true}) {
+    const uint32_t id = has_other_holder ? 2 : 1;
+    put_and_spill(2, id, 11);
+    if (has_other_holder) {
+      ASSERT_TRUE(put(1, id, 12));
+    }
+    node(2).store.withdraw(whole_id(id));
+    node(2).storage->drop_record(whole_id(id));
+    ASSERT_TRUE(cluster.settle());
+    ASSERT_TRUE(erase(1, id));
+    restart_directory();
+    start_and_settle({2});
+    EXPECT_EQ(read(2, id), 0U) << id;
+  }
+}
+
 TEST_F(Deletes, store_only_what_an_absent_member_held) {
   delete_while_the_holder_is_dead();
   cluster.run_ms(2000);
