@@ -153,8 +153,8 @@ inline constexpr size_t kAddressBytesMax = 255;
 
 struct NodeInfo {
   NodeRef node;
-  std::string address;                // "host:port" for other nodes: 1..255 printable bytes
-  uint64_t arena_bytes = 0;           // no copy lies beyond it
+  std::string address;       // "host:port" for other nodes: 1..255 printable bytes
+  uint64_t arena_bytes = 0;  // no copy lies beyond it
 
   static auto fields(auto& m) {
     return std::tie(m.node.node, m.node.incarnation, m.arena_bytes, m.address);

@@ -28,7 +28,7 @@ struct SessionLink {
   uint64_t page_bytes;  // of the arena
   UniqueFd fallback;    // the fallback file, or none
   uint64_t fallback_bytes;
-  uint32_t node;  // objd's number in its cluster, or 0
+  uint32_t node;      // objd's number in its cluster, or 0
   uint32_t features;  // objd's
 
   // Maps what the greeting brought, after checking that it is what the welcome says.
