@@ -137,8 +137,11 @@ void Membership::take(const membership::Proceed& proceed) {
   }
   save({epoch->store, record_.unconfirmed_from});
   directory::Doubt doubt = inherited_.is_doubted() ? directory::Doubt::kAll : proceed.doubt;
-  // A new process without records has only what its own clients have put, and pulled copies.
-  if (!had_records_ && !was_admitted_) doubt = std::min(doubt, directory::Doubt::kPulledCopies);
+  // A new process has pulled without knowing who is absent. If it had no records, all else that it
+  // holds was put by its own clients.
+  if (!was_admitted_ && (!had_records_ || doubt == directory::Doubt::kNone)) {
+    doubt = directory::Doubt::kPulledCopies;
+  }
   review_.on_heard(doubt);
 }
 
