@@ -67,10 +67,13 @@ Holdings::Outcome Holdings::apply_one(const Holder& holder, const CopyReport& re
   return Outcome::kTaken;
 }
 
-// Of what a node wrote to shared storage others may speak only when it is dead: it knows better.
+// Others may report what a node wrote to shared storage only when it is dead: it knows better. They
+// withdraw a record on the order of the leader, to which the writer may be dead although it is not
+// here.
 std::optional<Holder> Holdings::speaker(const Holder& holder, const CopyReport& report) {
   if (report.writer == kNoNode) return holder;
-  if (report.writer != holder.node && is_alive(report.writer)) return std::nullopt;
+  const bool is_foreign = report.writer != holder.node && report.kind == ReportKind::kHeld;
+  if (is_foreign && is_alive(report.writer)) return std::nullopt;
   return Holder{report.writer, writers_.tenure(report.writer), UINT64_MAX, true};
 }
 

@@ -131,7 +131,10 @@ void DeleteAgent::apply(const directory::FreeOrder& order) {
   const directory::Tombstone& tombstone = order.tombstone;
   parts_.listeners.deletes.delete_up_to(tombstone);
   name_readers({tombstone.id, tombstone.from});
-  if (order.writer == directory::kNoNode || parts_.storage == nullptr) return;
+  if (order.writer == directory::kNoNode) return;
+  // Standbys must not show the record either, also if this node cannot remove it.
+  directory_.withdraw_stored(tombstone.id, order.writer);
+  if (parts_.storage == nullptr) return;
   parts_.storage->remove_left(
       {{.id = tombstone.id, .origin = order.origin}, place_of(order.record, order.writer)});
 }

@@ -98,9 +98,18 @@ TEST(SharedStorage, of_a_dead_node_others_may_speak_and_of_a_living_one_only_its
   EXPECT_EQ(locations(directory, 5), Locations{location_of(record(5, 1))});
   directory.join(1, {record(6, 1)});
   EXPECT_EQ(directory.lookup(5).status, LookupStatus::kUnknown);
-  directory.report(2, {withdrawn(6, 1), record(7, 1)});
+  directory.report(2, {record(7, 1)});
   EXPECT_EQ(directory.lookup(6).copies_known, 1u);
   EXPECT_EQ(directory.lookup(7).status, LookupStatus::kUnknown);
+}
+
+// The leader has ordered it, to which the writer is dead.
+TEST(SharedStorage, another_node_may_withdraw_the_record_of_a_living_one) {
+  TestDirectory directory;
+  directory.join(1, {record(6, 1)});
+  directory.join(2);
+  directory.report(2, {withdrawn(6, 1)});
+  EXPECT_EQ(directory.lookup(6).copies_known, 0u);
 }
 
 TEST(SharedStorage, free_is_for_the_writer_to_carry_out) {
