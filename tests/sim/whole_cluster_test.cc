@@ -208,8 +208,8 @@ TEST_F(WithTwoDirectories, one_that_was_frozen_deletes_nothing_that_was_put_sinc
   put(1, 7, 5'000);
   cluster_.freeze_directory(true, 0);
   const uint32_t tag = cluster_.node(2).ask(op::Delete{whole_id(7)});
-  EXPECT_EQ(outcome(2, tag), Outcome::kOk) << "the second one carries it out";
-  EXPECT_FALSE(holds(1, 7));
+  EXPECT_EQ(outcome(2, tag), Outcome::kUnavailable) << "without etcd only the first one decides";
+  EXPECT_TRUE(holds(1, 7));
   ASSERT_TRUE(cluster_.node(3).put(whole_id(7), whole_content(7, 5'000, 1)));
   cluster_.run_ms(100);
   cluster_.freeze_directory(false, 0);
@@ -525,7 +525,9 @@ TEST_F(WholeClusterTest, a_push_brings_the_object_to_the_target_once) {
   for (int i = 0; i < 10; i++) tags.push_back(cluster_.node(1).ask(op::Push{whole_id(7), 2}));
   for (const uint32_t tag : tags) EXPECT_EQ(outcome(1, tag), Outcome::kOk);
   EXPECT_TRUE(cluster_.run_until([&] { return holds(2, 7); }));
+  cluster_.run_ms(100);
   EXPECT_EQ(cluster_.node(2).store.ledger().sealed.objects, 1u);
+  EXPECT_EQ(cluster_.node(2).objects.pulled_bytes(), 500u);
 }
 
 TEST_F(WholeClusterTest, a_push_to_a_node_that_is_not_there_fails_with_its_number) {

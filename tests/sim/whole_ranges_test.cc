@@ -456,7 +456,8 @@ class RangeBesideGet : public Ranges {
     cluster.node(kThird).objects.driver().manager().set_pull_bandwidth(kMiB, cluster.now_ns());
   }
   // `fault` runs after the range's first lane. No read of the range is in flight if `is_idle`.
-  void expect_same_end(const std::function<void()>& fault, bool is_idle, int status) {
+  void expect_same_end(const std::function<void()>& fault, bool is_idle, int status,
+                       double earlier_ms = 0) {
     WholeNode& getter = cluster.node(kThird);
     const uint32_t tag = getter.ask(op::Get{whole_id(1), kTimeoutMs, 0});
     uint64_t get_ended_ns = 0;
@@ -476,12 +477,14 @@ class RangeBesideGet : public Ranges {
     EXPECT_EQ(got.status, status);
     EXPECT_EQ(got.blamed_node, status == OBJ_EUNAVAILABLE ? kHolder : 0);
     EXPECT_EQ(outcome, status == OBJ_EUNAVAILABLE ? Outcome::kUnavailable : Outcome::kNotFound);
-    EXPECT_NEAR(static_cast<double>(ended_ns) / kMs, static_cast<double>(get_ended_ns) / kMs, 500);
+    EXPECT_NEAR(static_cast<double>(ended_ns) / kMs + earlier_ms,
+                static_cast<double>(get_ended_ns) / kMs, 500);
   }
 };
 
+// The range hears at once that the holder is absent. The running pull waits for its lease to end.
 TEST_F(RangeBesideGet, both_fail_when_the_holder_dies) {
-  expect_same_end([&] { cluster.kill_node(kHolder); }, false, OBJ_EUNAVAILABLE);
+  expect_same_end([&] { cluster.kill_node(kHolder); }, false, OBJ_EUNAVAILABLE, 1000);
 }
 
 TEST_F(RangeBesideGet, both_fail_when_the_holder_dies_between_two_reads) {

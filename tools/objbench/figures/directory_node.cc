@@ -57,7 +57,6 @@ Outcome<std::unique_ptr<DirectoryNode>> DirectoryNode::join(
   options.node = {.node = self,
                   .address = "127.0.0.1:1",
                   .arena_bytes = (kOffsets + 1) * kObjectBytes};  // the last has metadata too
-  options.cache_entries_max = 0;                                  // each lookup is asked
   DirectoryClientOwner& owner = *node;
   node->client_ = std::make_unique<DirectoryClient>(node->fabric_->transport(Service::kDirectory),
                                                     owner, options, 1, obj::monotonic_ns());
