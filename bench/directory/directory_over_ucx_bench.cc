@@ -63,7 +63,6 @@ struct Served {
     DirectoryClientOptions node;
     node.addresses = {directory->address()};
     node.node = {.node = {1, 1}, .address = "127.0.0.1:1", .arena_bytes = uint64_t{1} << 40};
-    node.cache_entries_max = 0;
     client = std::make_unique<DirectoryClient>(fabric->transport(Service::kDirectory), owner, node,
                                                1, monotonic_ns());
     fabric->attach(Service::kDirectory, *client);

@@ -22,7 +22,7 @@ class Audience : private DirectoryListener {
  public:
   Audience(uint32_t nodes, uint64_t size_bytes) : shape_{.data_bytes = size_bytes, .origin = 1} {
     for (NodeId node = 1; node <= nodes; node++) {
-      const NodeInfo info{{node, 1}, "node:" + std::to_string(node), 2 * kLargeBytes, {}};
+      const NodeInfo info{{node, 1}, "node:" + std::to_string(node), 2 * kLargeBytes};
       EXPECT_TRUE(state.register_node(node, info));
       EXPECT_TRUE(state.begin_inventory(node, 1));
       EXPECT_TRUE(state.end_inventory(node, 2));
@@ -46,7 +46,7 @@ class Audience : private DirectoryListener {
   }
   // The directory rebuilds while the inventory of this node is missing.
   void begin_rebuild(NodeId node) {
-    EXPECT_TRUE(state.register_node(node, {{node, 1}, "late", 2 * kLargeBytes, {}}));
+    EXPECT_TRUE(state.register_node(node, {{node, 1}, "late", 2 * kLargeBytes}));
     EXPECT_TRUE(state.begin_inventory(node, 1));
   }
   void end_rebuild(NodeId node) {
