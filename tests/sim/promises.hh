@@ -155,10 +155,16 @@ class Promises {
 
   // The reader's node has been cut off from the leader ever since the removal. That does not cover
   // a record that it found at a start since then: it knows that it may have missed removals.
+  // Or it is cut off now, and fetches from a holder that has been ever since.
   bool exception_1(const Call& put, const Call& removal, const Call& get) const {
-    const bool had_record = (put.holders_at(removal.end).stored & only(get.node)) != 0;
-    return is_cut_off(get.node, removal.end, get.begin) &&
-           !(had_record && has_restarted(get.node, removal.end, get.begin));
+    const Holders holders = put.holders_at(removal.end);
+    const auto may_serve = [&](uint32_t node) {
+      const bool had_record = (holders.stored & only(node)) != 0;
+      return is_cut_off(node, removal.end, get.begin) &&
+             !(had_record && has_restarted(node, removal.end, get.begin));
+    };
+    return may_serve(get.node) || (is_cut_off(get.node, get.begin, get.begin) &&
+                                   std::ranges::any_of(nodes_in(holders.nodes), may_serve));
   }
 
   // No leader had heard of the put, and its node was cut off or the leader knew another put.

@@ -527,7 +527,7 @@ TEST_F(WholeClusterTest, a_push_brings_the_object_to_the_target_once) {
   EXPECT_TRUE(cluster_.run_until([&] { return holds(2, 7); }));
   cluster_.run_ms(100);
   EXPECT_EQ(cluster_.node(2).store.ledger().sealed.objects, 1u);
-  EXPECT_EQ(cluster_.node(2).objects.pulled_bytes(), 500u);
+  EXPECT_EQ(cluster_.node(2).objects.pulled_bytes(), transfer_bytes(500, 0));
 }
 
 TEST_F(WholeClusterTest, a_push_to_a_node_that_is_not_there_fails_with_its_number) {

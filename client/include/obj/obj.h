@@ -532,7 +532,7 @@ int obj_restore(struct obj_client *client, const struct obj_id *id, int32_t time
  *
  * objd frees a kept object only for a delete, at the end of its TTL, or with its scope, and one of
  * several exclusive puts succeeds. These promises have five exceptions:
- *  1. A cut-off node's own clients can read what it holds.
+ *  1. A cut-off node's own clients can read what it holds, or fetches from another such node.
  *  2. A put that the leader has not heard of, on a cut-off node or as the second put of a known id,
  *     may outlast a delete.
  *  3. A job loses its scope if its nodes are all silent for the loss timeout and its grace period,
