@@ -20,7 +20,7 @@ cdef class PutOptions:
     cdef bytes scope
 
     def __cinit__(self, key, keep, bint cache, scope, ttl, bint exclusive, replicas,
-                  bint durable):
+                  bint durable=False):
         self.value = default_put_options
         self.set_retention(not cache if keep is None else keep, cache, replicas)
         if durable:

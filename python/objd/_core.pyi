@@ -52,7 +52,8 @@ class Reservation:
 @final
 class PutOptions:
     def __new__(cls, key: str | Id, keep: bool | None, cache: bool, scope: str | None,
-                ttl: float | None, exclusive: bool, replicas: int, durable: bool) -> PutOptions: ...
+                ttl: float | None, exclusive: bool, replicas: int,
+                durable: bool = False) -> PutOptions: ...
 
 class Client:
     def __init__(self, path: bytes | None, read_only: bool) -> None: ...
