@@ -101,7 +101,7 @@ TEST(TwoPuts, the_holder_of_the_put_that_is_not_shown_is_told) {
   TestDirectory directory;
   directory.join(1);
   directory.join(2);
-  const ObjectShape other{.data_bytes = 4096, .metadata_bytes = 16, .origin = 78};
+  const ObjectShape other{.data_bytes = 4096, .metadata_bytes = 16, .origin = 78, .version = 6};
   EXPECT_TRUE(directory.report(1, {sealed(5)}).conflicts.empty());
   const ReportOutcome outcome = directory.report(2, {sealed(5, 1, 1, other)});
   EXPECT_EQ(outcome.conflicts, std::vector<ObjectId>{id_of(5)});
@@ -112,7 +112,7 @@ TEST(TwoPuts, the_holder_of_the_put_that_is_not_shown_is_told) {
 
 TEST(TwoPuts, copies_of_each_put_are_never_mixed_in_one_answer) {
   TestDirectory directory;
-  const ObjectShape other{.data_bytes = 100, .metadata_bytes = 0, .origin = 78};
+  const ObjectShape other{.data_bytes = 100, .metadata_bytes = 0, .origin = 78, .version = 6};
   directory.join(1, {sealed(5)});
   directory.join(2, {sealed(5, 1, 1, other)});
   directory.join(3, {sealed(5, 1, 1, other)});
@@ -127,7 +127,7 @@ TEST(TwoPuts, copies_of_each_put_are_never_mixed_in_one_answer) {
 
 TEST(TwoPuts, subscriber_hears_of_the_second_put_only_when_it_comes_forward) {
   TestDirectory directory;
-  const ObjectShape other{.data_bytes = 100, .metadata_bytes = 0, .origin = 78};
+  const ObjectShape other{.data_bytes = 100, .metadata_bytes = 0, .origin = 78, .version = 6};
   directory.join(1);
   directory.join(2);
   directory.subscribe(9, 5);

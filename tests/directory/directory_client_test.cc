@@ -547,7 +547,7 @@ TEST(DirectoryClient, broken_directory_costs_the_connection_and_nothing_else) {
   std::erase_if(nonsense, [](const wire::Bytes& bytes) {
     const auto type = static_cast<Type>(wire::load<wire::Header>(bytes.data()).type);
     return type == Type::kChanges || type == Type::kPromoteOrders ||
-           type == Type::kTopic;  // may come at any time
+           type == Type::kClusterFeatures || type == Type::kTopic;  // may come at any time
   });
   nonsense.push_back(wire::Bytes(10));
   nonsense.push_back(wire::Bytes(100'000));
@@ -627,6 +627,7 @@ TEST(DirectoryClient, a_slow_second_directory_does_not_keep_the_first_from_the_i
   DirectoryClient client(transport, owner, options, 7, 0);
   uint64_t now_ns = 0;
   const auto step = [&] { client.step(now_ns += kMs); };
+  auto sent = transport.take_sent();
   const auto accept = [&](const std::string& address) {
     while (std::ranges::find(transport.dialled, address) == transport.dialled.end()) step();
     const auto at = std::ranges::find(transport.dialled, address);
@@ -641,7 +642,7 @@ TEST(DirectoryClient, a_slow_second_directory_does_not_keep_the_first_from_the_i
                                                .inventory_needed = true,
                                                .epoch = {address == "first:1" ? 1U : 0U, 1}}));
     step();
-    transport.take_sent();
+    sent = transport.take_sent();
     return peer;
   };
   const auto acknowledge = [&](PeerId peer, uint64_t sequence) {
@@ -659,13 +660,14 @@ TEST(DirectoryClient, a_slow_second_directory_does_not_keep_the_first_from_the_i
   acknowledge(second, 1);
   client.on_peer_down(before, {ErrorCode::kDisconnected, 0, "restarted"});
   const PeerId first = accept("first:1");
-  acknowledge(second, 2);  // the first of many batches
-  auto sent = transport.take_sent();
-  ASSERT_EQ(sent.size(), 1u);
-  EXPECT_EQ(sent[0].peer, first);
-  EXPECT_EQ(sent[0].type(), Type::kInventoryBegin);
+  ASSERT_FALSE(sent.empty());
+  EXPECT_EQ(sent.back().peer, first);
+  EXPECT_EQ(sent.back().type(), Type::kInventoryBegin);
+  // The node hung up on the second one when it turned to the leader.
+  const PeerId again = accept("second:1");
+  for (const auto& each : sent) EXPECT_NE(each.type(), Type::kInventoryBegin);
   // All of it; then the second one has its own, from the begin.
-  for (uint64_t sequence = 1; sent.back().peer == first; sequence++) {
+  for (uint64_t sequence = 1; sequence == 1 || sent.back().peer != again; sequence++) {
     ASSERT_LT(sequence, 100u);
     acknowledge(first, sequence);
     sent = transport.take_sent();

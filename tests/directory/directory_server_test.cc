@@ -90,7 +90,7 @@ TEST(DirectoryServer, acknowledges_reports_with_refusals_and_conflicts) {
   service.join(1);
   service.join(2);
   service.say_reports(1, 3, {sealed(5)});
-  const ObjectShape other{.data_bytes = 1, .metadata_bytes = 2, .origin = 3};
+  const ObjectShape other{.data_bytes = 1, .metadata_bytes = 2, .origin = 3, .version = 6};
   CopyReport beyond = sealed(6);
   beyond.copy.offset = UINT64_MAX;
   service.transport.take_sent();
