@@ -263,8 +263,8 @@ std::expected<void, std::string> Node::start_cluster() {
   return {};
 }
 
-// Clients are spared the first moments, in which this node's clock may be behind the cluster's and
-// its records are withheld.
+// Clients are spared the first moments, in which this node's clock may be behind the cluster's,
+// it does not know who is absent, and its records are withheld.
 void Node::hear_of_deletes() {
   constexpr uint64_t kGreetingNs = 1'000'000'000;
   directory::DirectoryClient& directory = cluster_->objects().directory();
@@ -274,7 +274,8 @@ void Node::hear_of_deletes() {
   const uint64_t greeted_ns = monotonic_ns() + kGreetingNs;
   turn_cluster_until([&] {
     if (has_records) return directory.caught_up() && !review.is_starting();
-    return directory.connected() || directory.trouble() || monotonic_ns() >= greeted_ns;
+    const bool is_away = !directory.connected() && directory.trouble();
+    return cluster_->objects().membership().is_welcome() || is_away || monotonic_ns() >= greeted_ns;
   });
   if (!review.is_waiting()) return;
   log::warn(
