@@ -587,14 +587,14 @@ void PullManager::on_node_down(SourceNode node, uint64_t now_ns) {
 // Partial copies are holders only as long as none is whole: they are being filled from elsewhere.
 inline void PullManager::note_holders(WantedObject& object, uint64_t now_ns) {
   const ObjectRecord& record = object.record;
-  const bool is_held = !record.sources.empty() || record.spilled_at.has_value();
+  const bool is_held = !record.sources.empty() || record.spilled_at || record.absent_holder;
   object.held_until_ns = is_held ? kForeverNs : std::min(object.held_until_ns, now_ns);
   const Source* const whole = whole_source(record);
   if (whole != nullptr) {
     object.last_holder = whole->node;
     object.holder_died = false;
-  } else if (record.spilled_at) {
-    object.last_holder = *record.spilled_at;
+  } else if (record.spilled_at || record.absent_holder) {
+    object.last_holder = record.spilled_at ? *record.spilled_at : *record.absent_holder;
     object.holder_died = false;
   } else if (!record.sources.empty() && object.last_holder == SourceNode{}) {
     object.last_holder = record.sources.front().node;
@@ -618,6 +618,7 @@ void PullManager::forget_node(WantedObject& object, SourceNode node, uint64_t no
                         record.spilled_at == node;
   if (was_last) object.last_holder = node;
   if (record.spilled_at == node) record.spilled_at.reset();
+  if (record.absent_holder == node) record.absent_holder.reset();
   // The directory may have taken the dead node's copies out before it told us of the death. Long
   // before, they were deleted.
   const bool was_deleted =

@@ -68,6 +68,8 @@ struct ObjectRecord {
   // pull's.
   std::optional<SourceNode> spilled_at{};
   std::vector<Source> sources{};  // copies of this shape, also partial ones
+  // There are no sources because this holder is absent from the cluster. It may return, or die.
+  std::optional<SourceNode> absent_holder{};
 
   bool is_to_be_had() const { return shape && !being_made && (!sources.empty() || spilled_at); }
 
@@ -77,12 +79,14 @@ struct ObjectRecord {
     being_made = false;
     spilled_at.reset();
     sources.clear();
+    absent_holder.reset();
   }
   void take(ObjectRecord& other) {
     shape = std::move(other.shape);
     being_made = other.being_made;
     spilled_at = other.spilled_at;
     sources.swap(other.sources);
+    absent_holder = other.absent_holder;
   }
 
   friend bool operator==(const ObjectRecord&, const ObjectRecord&) = default;

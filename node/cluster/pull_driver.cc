@@ -84,6 +84,7 @@ void PullDriver::on_locations(const ObjectId& id, const directory::Located& loca
   if (record.sources.empty() && !record.spilled_at && !before.empty()) {
     peers_.suspect(before.front().node, now_ns);
   }
+  if (const auto& absent = object->record.absent_holder) peers_.suspect(*absent, now_ns);
   claims_.on_located(id, record);
   manager_.on_located(*object, record, now_ns);
 }

@@ -45,9 +45,12 @@ void RemoteRestores::find_sources(const ObjectId& id, const directory::Located& 
   } else {
     fill_record(located, parts_.self, std::cref(reaches), record);
   }
-  if (!directory_.has_absent()) return;
+  record.absent_holder.reset();
+  if (!directory_.has_absent() || record.sources.empty()) return;
+  const SourceNode first = record.sources.front().node;
   std::erase_if(record.sources,
                 [this](const Source& each) { return directory_.is_absent(each.node.node); });
+  if (record.sources.empty()) record.absent_holder = first;
 }
 
 bool RemoteRestores::restore_here(const ObjectId& id) {
