@@ -268,13 +268,15 @@ TEST(ClusterFaults, with_two_directories_nothing_is_missed_while_one_is_away) {
   ASSERT_THAT(get(two.client, id_of("killed"), view, kSureMs), Gives(OBJ_OK));
   EXPECT_TRUE(data_of(view) == data);
   const obj_id deleted = id_of("deleted");
-  EXPECT_THAT(obj_delete(two.client.get(), &deleted), Gives(OBJ_OK));
-  EXPECT_THAT(get(two.client, deleted, view, kSureMs), Gives(OBJ_ENOTFOUND));
+  // Without etcd, only the first directory decides.
+  EXPECT_THAT(obj_delete(two.client.get(), &deleted), Gives(OBJ_EUNAVAILABLE));
 
   // The first one is back, knows all by itself, and the second freezes.
   directories[0] = std::make_unique<ObjdProcess>(
       Flags{"--listen", "127.0.0.1:0", "--directory-listen", addresses[0]});
   ASSERT_TRUE(wait_until([&] { return both_connected(one) && both_connected(two); }));
+  EXPECT_THAT(obj_delete(two.client.get(), &deleted), Gives(OBJ_OK));
+  EXPECT_THAT(get(one.client, deleted, view, kSureMs), Gives(OBJ_ENOTFOUND));
   ::kill(directories[1]->pid(), SIGSTOP);
   ASSERT_THAT(get(two.client, id_of("frozen"), view, kSureMs), Gives(OBJ_OK));
   EXPECT_TRUE(data_of(view) == data);
