@@ -44,6 +44,10 @@ DaemonLine::Heard DaemonWatch::sleep(uint64_t now_ns, uint64_t deadline_ns) {
   exchange_.announce_sleep(session::kClientSleepsOnRing);
   exchange_.sleep_on_ring(std::min(deadline_ns - now_ns, kSleepOnRingNs));
   if (exchange_.completions_waiting()) return DaemonLine::Heard::kBell;
+  // A caller that waits in slices shorter than that never gets to sleep on the line.
+  if (deadline_ns - now_ns <= kSleepOnRingNs && line_.is_hung_up()) {
+    return DaemonLine::Heard::kHangUp;
+  }
   exchange_.announce_sleep(session::kClientSleepsOnBell);
   if (exchange_.completions_waiting()) return DaemonLine::Heard::kBell;
   return line_.sleep(monotonic_ns(), deadline_ns);

@@ -90,6 +90,21 @@ TEST_F(FaultsTest, a_thread_that_only_waits_without_time_notices_the_death_too) 
   EXPECT_EQ(status, OBJ_EDISCONNECTED);
 }
 
+// So does obj_read_ranges, which looks for a cancellation every 50 ms.
+TEST_F(FaultsTest, a_thread_that_waits_in_short_slices_notices_the_death_too) {
+  const ClientHandle client = open_client(daemon_.path());
+  obj_request* request = nullptr;
+  obj_view view;
+  ASSERT_EQ(obj_get_async(client.get(), &id_, OBJ_FOREVER, &view, &request), OBJ_OK);
+  await_request(RequestOp::kGet);
+  daemon_.die();
+  int status = OBJ_ETIMEOUT;
+  for (int i = 0; i < 100 && status == OBJ_ETIMEOUT; i++) {
+    status = obj_wait_all(client.get(), &request, 1, 20, nullptr);
+  }
+  EXPECT_EQ(status, OBJ_EDISCONNECTED);
+}
+
 TEST_F(FaultsTest, after_the_death_calls_fail_at_once_and_releases_work) {
   const ClientHandle client = open_client(daemon_.path());
   ASSERT_EQ(put(client, id_, "bytes"), OBJ_OK);
