@@ -81,14 +81,20 @@ bool DeleteCoordinator::take(NodeId from, const deletes::Reader& reader) {
   if (last != nullptr && last->asker == from && !last->is_ordered &&
       last->request.id == reader.put.id) {
     add_once(last->readers, {reader.node, reader.put.version});
-  } else if (latest_.contains(reader.put.id) || is_news(reader)) {
+    return true;
+  }
+  const auto latest = latest_.find(reader.put.id);
+  const bool is_new = latest == latest_.end() ? is_news(reader)
+                                              : add_once(open_.at(latest->second).namings,
+                                                         {from, {reader.node, reader.put.version}});
+  if (is_new) {
     on_order(reader.node, {.tombstone = Tombstone::of_put(reader.put.id, reader.put.version)});
   }
   return true;
 }
 
 // Nodes that have read from each other name each other with each order, without end. An open delete
-// remembers its own orders.
+// remembers who has named whom.
 bool DeleteCoordinator::is_news(const deletes::Reader& reader) {
   if (state_.now_ns() >= named_until_ns_) {
     named_.clear();
@@ -110,10 +116,17 @@ bool DeleteCoordinator::take(NodeId from, const deletes::Applied& applied) {
   return true;
 }
 
+// A node that has removed its copy may have fetched it again by ticket, until its source removed
+// its own. So a named reader and a late report get an order even if the node has had one.
 void DeleteCoordinator::on_order(NodeId node, const FreeOrder& order) {
   const auto latest = latest_.find(order.tombstone.id);
-  if (latest != latest_.end()) return give_order(open_.at(latest->second), node, order);
-  if (queues_.find(node) != nullptr) queues_.add(node, {order});
+  if (latest == latest_.end()) {
+    if (queues_.find(node) != nullptr) queues_.add(node, {order});
+  } else if (is_removing_) {
+    give_order(open_.at(latest->second), node, order);
+  } else {
+    queue_order(open_.at(latest->second), node, order);
+  }
 }
 
 // The node repeats its requests, and the copies that were read from it show with the next flush.
@@ -270,9 +283,11 @@ void DeleteCoordinator::remove_puts(Delete& open) {
     const Members::Entry* const entry = state_.members().find(each.node);
     if (entry != nullptr && !entry->is_awaited()) owe(open, each.node);
   }
+  is_removing_ = true;
   for (const Version put : open.puts) {
     state_.delete_up_to(Tombstone::of_put(id, put), state_.peer_of(open.asker));
   }
+  is_removing_ = false;
   if (open.awaited == 0) ending_.push_back(open.number);
 }
 
@@ -281,7 +296,12 @@ void DeleteCoordinator::give_order(Delete& open, NodeId node, const FreeOrder& o
   if (entry == nullptr || !entry->is_linked()) return;
   const bool is_done = node == open.asker && order.writer == kNoNode &&
                        has_removed(open.request.own, order.tombstone);
-  if (is_done || !add_once(open.orders, {node, order})) return;
+  if (!is_done && add_once(open.orders, {node, order})) queue_order(open, node, order);
+}
+
+void DeleteCoordinator::queue_order(Delete& open, NodeId node, const FreeOrder& order) {
+  const Members::Entry* const entry = state_.members().find(node);
+  if (entry == nullptr || !entry->is_linked()) return;
   queues_.add(node, {order, entry->is_awaited() ? open.number : 0});
   if (entry->is_awaited()) open.awaited++;
 }

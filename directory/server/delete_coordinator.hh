@@ -71,6 +71,7 @@ class DeleteCoordinator : public DirectoryService {
     std::vector<Holding> holdings{};  // to be stored for a holder that does not confirm
     std::vector<Holding> readers{};   // by ticket
     std::vector<std::pair<NodeId, FreeOrder>> orders{};  // that have been given
+    std::vector<std::pair<NodeId, Holding>> namings{};   // of ticket readers, by their source
     Tombstone all{};     // for members whose copies are not all known; version 0: there is none
     size_t awaited = 0;  // orders
     bool is_repeating = false;  // it is in `repeating_`
@@ -89,6 +90,7 @@ class DeleteCoordinator : public DirectoryService {
   void remove_puts(Delete& open);
   void reach_irregular_members(Delete& open);
   void give_order(Delete& open, NodeId node, const FreeOrder& order);
+  void queue_order(Delete& open, NodeId node, const FreeOrder& order);
   void owe(Delete& open, NodeId node);
   void repeat(Delete& open);
   bool end(Delete& open);
@@ -107,6 +109,7 @@ class DeleteCoordinator : public DirectoryService {
   std::vector<uint64_t> repeating_;
   std::vector<uint64_t> ending_;
   bool is_behind_ = false;
+  bool is_removing_ = false;  // the table's orders answer a delete, and not a late report
   std::set<std::pair<NodeId, PutName>> named_;  // ticket readers that were ordered without a delete
   uint64_t named_until_ns_ = 0;
 };

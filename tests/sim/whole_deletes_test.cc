@@ -239,6 +239,29 @@ TEST_F(Deletes, reach_a_reader_that_came_by_ticket_and_has_reported_nothing) {
   }
 }
 
+// The reader removes its partial copy, and its get starts over while the holder still has the put.
+TEST_F(Deletes, reach_a_reader_whose_get_by_ticket_they_interrupt) {
+  start_and_settle({1, 2, 3});
+  uint32_t id = 0;
+  for (const uint32_t deleter : {3U, 1U}) {
+    for (int head_start = 0; head_start < 16; head_start++) {
+      ASSERT_TRUE(put(2, ++id, 11));
+      ASSERT_TRUE(cluster.settle());
+      cluster.step_ns = 20'000;
+      const uint32_t get = node(3).ask(
+          op::Get{.id = whole_id(id), .timeout_ms = 20, .pin_cell = 0, .hints = {.holder = 2}});
+      int steps = 0;
+      cluster.run_until([&] { return steps++ == head_start; });
+      ASSERT_TRUE(erase(deleter, id));
+      EXPECT_FALSE(node(3).holds(whole_id(id))) << deleter << " after " << head_start;
+      cluster.step_ns = 2'000'000;
+      if (await(3, get).completion.outcome == Outcome::kOk) node(3).release(0);
+      ASSERT_TRUE(cluster.settle());
+      EXPECT_FALSE(node(3).holds(whole_id(id))) << deleter << " after " << head_start;
+    }
+  }
+}
+
 TEST_F(Deletes, make_the_present_nodes_refuse_the_ticket_of_an_absent_holder) {
   start_and_settle({1, 2, 3});
   ASSERT_TRUE(put(2, 1, 11));
