@@ -39,12 +39,13 @@ void DeleteCoordinator::on_epoch() {
   is_behind_ = false;
   for (const auto& [member, owed] : state_.removals().owed()) {
     for (const auto& [key, tombstone] : owed) {
+      const ObjectId id = key.first;
       std::vector<Version> puts;
-      state_.for_each_put(tombstone.id, [&](NodeId holder, Version put, const Copy& copy) {
+      state_.for_each_put(id, [&](NodeId holder, Version put, const Copy& copy) {
         const bool is_record = copy.state == CopyState::kShared;
-        if (state_.removals().covers(holder, is_record, {key.first, put})) add_once(puts, put);
+        if (state_.removals().covers(holder, is_record, {id, put})) add_once(puts, put);
       });
-      for (const Version put : puts) state_.delete_up_to(Tombstone::of_put(tombstone.id, put));
+      for (const Version put : puts) state_.delete_up_to(Tombstone::of_put(id, put));
       state_.tell_of_delete(tombstone);
     }
   }

@@ -26,6 +26,7 @@ struct StoredEpoch {
 };
 
 JournalTable journal_table_of(directory::DecisionTable table) {
+  // NOLINTNEXTLINE(clang-analyzer-optin.core.EnumCastOutOfRange): kDecisions begins a range
   return static_cast<JournalTable>(static_cast<uint8_t>(JournalTable::kDecisions) +
                                    static_cast<uint8_t>(table));
 }

@@ -144,7 +144,8 @@ class _Rebuilder:
         with type(store)(store.socket) as writer, contextlib.suppress(ExistsError):
             if options["replicas"] > 1:
                 try:
-                    return writer.put(recipe.key, value, **{**options, "timeout": _NODES_SECONDS})
+                    brief: dict[str, Any] = {**options, "timeout": _NODES_SECONDS}
+                    return writer.put(recipe.key, value, **brief)
                 except UnavailableError as error:
                     _log.warning("the lost object is rebuilt with one copy: %s", error)
                     options["replicas"] = 1
