@@ -366,7 +366,7 @@ void Node::run(const std::function<bool()>& may_drain) {
   if (cluster_) say_goodbye();
 }
 
-// A node whose kept objects end here stays a member, so that the leader reports their loss.
+// Objects in memory end here, so the node cannot return with them. The leader reports their loss.
 void Node::say_goodbye() {
   RemoteObjects& objects = cluster_->objects();
   const bool is_drained =
@@ -375,7 +375,7 @@ void Node::say_goodbye() {
   const bool has_stored =
       storage != nullptr && (storage->spilled().totals().objects > 0 || storage->in_flight() > 0 ||
                              storage->withheld().totals().objects > 0 || !storage->are_all_open());
-  const bool is_leaving = is_drained || (!has_stored && held_by_memory_alone().kept_objects == 0);
+  const bool is_leaving = is_drained || !has_stored;
   objects.membership().say_goodbye(is_leaving);
   turn_cluster(0);
   if (!is_leaving) return;

@@ -47,6 +47,17 @@ def test_one_of_two_exclusive_puts_wins_and_both_nodes_read_it(cluster):
             assert head.get(key, DEADLINE) == other.get(key, DEADLINE) == expected
 
 
+def test_a_node_that_stops_with_objects_in_memory_leaves_and_they_are_lost(cluster):
+    head, start = cluster
+    with start(node_id=76) as stopped:
+        stopped.put("left/alone", 1)
+        wait_until(lambda: len(list(head.list(prefix="left/", cluster=True))) == 1)
+    with pytest.raises(objd.LostError, match="node 76"):
+        head.get("left/alone", DEADLINE)
+    assert 76 not in support.status(head)["cluster"]["absent_nodes"]
+    head.delete("left/alone")
+
+
 def test_a_lost_object_fails_gets_unless_its_scope_has_a_subscriber(cluster):
     head, start = cluster
     unnamed = objd.Id.random()
