@@ -124,7 +124,7 @@ class Members(unittest.TestCase):
     def test_a_node_leaves_if_it_is_drained_or_takes_nothing_with_it(self):
         for disks, has_object, is_drained, leaves in (
                 ("", False, False, True), ("a", False, False, True), ("a", True, True, True),
-                ("a", True, False, False), ("", True, False, False)):
+                ("a", True, False, False), ("", True, False, True)):
             with self.subTest(disks=disks, has_object=has_object, is_drained=is_drained):
                 node = self.member(disks)
                 number = self.join(node)
