@@ -20,6 +20,8 @@ constexpr timespec timespec_of(uint64_t span_ns) {
   return {static_cast<time_t>(span_ns / kNsPerS), static_cast<long>(span_ns % kNsPerS)};
 }
 
+constexpr uint64_t to_ns(uint32_t ms) { return uint64_t{ms} * 1'000'000; }
+
 // A deadline that never comes.
 inline constexpr uint64_t kForeverNs = UINT64_MAX;
 

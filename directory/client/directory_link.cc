@@ -4,15 +4,11 @@
 #include <algorithm>
 #include <utility>
 
+#include "base/clock.hh"
 #include "base/check.hh"
 #include "base/log.hh"
 
 namespace obj::directory {
-namespace {
-
-uint64_t to_ns(uint32_t ms) { return uint64_t{ms} * 1'000'000; }
-
-}  // namespace
 
 DirectoryLink::DirectoryLink(MessageTransport& transport, const std::string& address,
                              const LinkOptions& options, const NodeInfo& node, uint64_t seed,

@@ -48,7 +48,7 @@ ClaimMessage ClaimService::decide(NodeId claimant, const ObjectId& id) {
 
   Claim& claim = claims_[id];
   if (claim.node != kNoNode && claim.node != claimant) return {.kind = kRetry, .node = claim.node};
-  claim = {claimant, state_.now_ns() + uint64_t{state_.options().loss_timeout_ms} * 1'000'000};
+  claim = {claimant, state_.now_ns() + to_ns(state_.options().loss_timeout_ms)};
   endings_.push_back({id, claim.ends_ns});
   return {.kind = kGranted};
 }

@@ -124,7 +124,7 @@ uint32_t DirectoryServer::step(uint64_t now_ns) {
 uint64_t DirectoryServer::next_step_ns() const {
   if (busy_ || !unfinished_.empty() || !with_news_.empty() || !hung_up_on_.empty())
     return stepped_ns_;
-  uint64_t next_ns = stepped_ns_ + uint64_t{options_.lease_ms} * 1'000'000 / 4;
+  uint64_t next_ns = stepped_ns_ + to_ns(options_.lease_ms) / 4;
   next_ns = std::min(next_ns, state_.decisions().next_deadline_ns());
   for (const auto& service : services_) {
     if (service) next_ns = std::min(next_ns, service->next_deadline_ns());

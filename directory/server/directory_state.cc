@@ -88,7 +88,8 @@ Result<Registration> DirectoryState::register_node(PeerId peer, const NodeInfo& 
   const bool was_cut_off =
       node->stage == NodeStage::kDead && info.node.incarnation == node->info.node.incarnation;
   // So were others, then: the network was away and not the node, and they will come back, too.
-  if (was_cut_off && nodes_.has_died_with(*node, to_ns(options_.lease_ms))) {
+  if (was_cut_off && !node->is_set_aside() &&
+      nodes_.has_died_with(*node, to_ns(options_.lease_ms))) {
     grace_until_ns_ = now_ns_ + to_ns(options_.rebuild_grace_ms);
   }
   // Maybe of many, which could not reach us before.

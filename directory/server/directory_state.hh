@@ -12,6 +12,7 @@
 #include <utility>
 #include <vector>
 
+#include "base/clock.hh"
 #include "base/result.hh"
 #include "directory/server/directory_listener.hh"
 #include "directory/server/holdings.hh"
@@ -185,8 +186,6 @@ class DirectoryState {
   DirectoryCounts counts() const;
 
  private:
-  static uint64_t to_ns(uint32_t ms) { return uint64_t{ms} * 1'000'000; }
-
   Result<NodeEntry*> reporting_node(PeerId peer);
   void renew(NodeEntry& node);
   void expect_inventory(NodeEntry& node);

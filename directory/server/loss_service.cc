@@ -62,7 +62,7 @@ void LossService::on_epoch() {
 }
 
 void LossService::on_connected(const NodeRef& node) {
-  const uint64_t ends_ns = state_.now_ns() + uint64_t{state_.options().lease_ms} * 1'000'000;
+  const uint64_t ends_ns = state_.now_ns() + to_ns(state_.options().lease_ms);
   auto each = subscriptions_.lower_bound({node.node, 0});
   for (; each != subscriptions_.end() && each->first.first == node.node; ++each) {
     each->second.ends_ns = ends_ns;

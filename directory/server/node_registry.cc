@@ -14,10 +14,7 @@ bool is_incomplete(NodeStage stage) {
   return stage == NodeStage::kRegistered || stage == NodeStage::kTakingStock;
 }
 
-bool is_awaited(const NodeEntry& node) {
-  constexpr uint32_t kFailuresMax = 1;
-  return is_incomplete(node.stage) && node.failed_inventories <= kFailuresMax;
-}
+bool is_awaited(const NodeEntry& node) { return is_incomplete(node.stage) && !node.is_set_aside(); }
 
 }  // namespace
 

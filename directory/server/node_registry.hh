@@ -27,6 +27,9 @@ namespace obj::directory {
 enum class NodeStage : uint8_t { kDead, kRegistered, kTakingStock, kComplete };
 
 struct NodeEntry {
+  // Its inventories keep failing, so it must not keep the directory rebuilding.
+  bool is_set_aside() const { return failed_inventories > 1; }
+
   NodeInfo info;
   NodeLoad load;
   NodeStage stage = NodeStage::kDead;
@@ -72,8 +75,7 @@ class NodeRegistry {
   // False: it is alive or unknown.
   bool forget(NodeId id);
 
-  // Alive nodes that may hold copies that we have not heard of. One whose inventories keep failing
-  // is set aside, so that it does not keep the directory rebuilding.
+  // Alive nodes that may hold copies that we have not heard of, unless they are set aside.
   uint32_t incomplete() const { return incomplete_; }
   uint32_t alive() const { return alive_; }
 

@@ -24,9 +24,8 @@ class ScopeService : public DirectoryService, private ScopeNodes {
   void on_epoch() final {
     coordinator_.reset();
     if (!state_.decisions().epoch()) return;
-    ScopeCoordinator::Options options{
-        .loss_timeout_ns = uint64_t{state_.options().loss_timeout_ms} * 1'000'000,
-        .gap_max_ns = uint64_t{state_.options().lease_ms} * 1'000'000 / 2};
+    ScopeCoordinator::Options options{.loss_timeout_ns = to_ns(state_.options().loss_timeout_ms),
+                                      .gap_max_ns = to_ns(state_.options().lease_ms) / 2};
     for (const auto& [id, member] : state_.members().all()) options.members.push_back(id);
     coordinator_.emplace(static_cast<ScopeNodes&>(*this), state_.decisions(), state_.clock(),
                          options);

@@ -298,6 +298,24 @@ TEST(Rebuilding, node_that_never_completes_its_inventory_ends_as_dead) {
   EXPECT_EQ(directory.lookup(5).status, LookupStatus::kUnknown);
 }
 
+// Its link drops large frames, so its lease ends again and again, once together with a real death.
+TEST(Rebuilding, node_that_is_set_aside_begins_no_grace_period) {
+  TestDirectory directory({.rebuild_grace_ms = 3000});
+  directory.join(1);
+  directory.join(2);
+  for (const PeerId peer : {10U, 11U}) {
+    directory.enroll(peer, 3);
+    directory.begin_inventory(peer);
+    directory.wait_ms(2000, {1, 2});
+  }
+  directory.enroll(12, 3);
+  directory.begin_inventory(12);
+  EXPECT_EQ(directory.lookup(5).status, LookupStatus::kUnknown);
+  directory.wait_ms(1100, {1});
+  directory.enroll(13, 3);
+  EXPECT_EQ(directory.lookup(5).status, LookupStatus::kUnknown);
+}
+
 // It lists its copies to one directory after the other.
 TEST(Rebuilding, node_that_has_yet_to_begin_its_inventory_is_waited_for) {
   TestDirectory directory({.rebuild_grace_ms = 0, .inventory_stall_ms = 5000});
