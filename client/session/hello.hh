@@ -28,8 +28,9 @@ inline constexpr uint16_t kHelloReadOnly = 1;  // Hello::flags
 inline constexpr uint16_t kFeatureUnsupported = 2;  // an unknown request does not end the session
 inline constexpr uint16_t kFeatureDurablePuts = 4;  // and all other extensions of attributes
 inline constexpr uint16_t kFeatureEvictingDrain = 8;
+inline constexpr uint16_t kFeatureSilentRanges = 16;  // RangeVerdict::kSilent
 inline constexpr uint16_t kFeatures =
-    kFeatureUnsupported | kFeatureDurablePuts | kFeatureEvictingDrain;
+    kFeatureUnsupported | kFeatureDurablePuts | kFeatureEvictingDrain | kFeatureSilentRanges;
 inline constexpr uint32_t kNameBytes = 32;
 
 struct Hello {

@@ -42,11 +42,11 @@ enum class RangeVerdict : uint32_t {
   kUnreadable = 8,   // its storage does not answer, or cannot read it
   kDamaged = 9,      // all its records are damaged
   kNotHere = 10,     // the timeout was 0, so no other node was asked
-  kMissing = 11,     // it is lost, but a subscriber to losses may put it again
+  kMissing = 11,     // it has no copy, but it may be put again; see also kSilent
   kLost = 12,        // it is kept, and the directory has declared it lost
   kStalled = 13,     // its holder delivers nothing, or its address is unknown
   kHolderDied = 14,  // no node has the object, and the request's holder has ended
-  kSilent = 15,      // its last holder is silent, and may return with it
+  kSilent = 15,      // its last holder is silent; kMissing without kFeatureSilentRanges
 };
 
 // With kOk and kOutside, the first three fields identify the put.

@@ -5,6 +5,7 @@
 #include <array>
 #include <cstring>
 
+#include "client/session/hello.hh"
 #include "base/check.hh"
 #include "node/cluster/locations.hh"
 #include "node/cluster/remote_objects.hh"
@@ -26,10 +27,11 @@ void RangeSources::charge(uint32_t size_bytes) {
   paid_at_ns = scheduler.ready_at_ns(PullClass::kGet);
 }
 
-void RangeJob::begin(session::RangeLane& lane, uint32_t count, bool is_local) {
+void RangeJob::begin(session::RangeLane& lane, uint32_t count, bool is_local, uint16_t features) {
   lane_ = &lane;
   count_ = open_ = count;
   is_local_ = is_local;
+  may_say_silent_ = (features & session::kFeatureSilentRanges) != 0;
   if (entries_.size() < count) entries_.resize(count);
   for (uint32_t index = 0; index < count; index++) {
     Entry& entry = entries_[index];
@@ -191,7 +193,7 @@ void RangeJob::note_no_copy(Entry& entry) {
   }
   if (status != LookupStatus::kUnknown) {
     result.verdict = status == LookupStatus::kLost ? RangeVerdict::kLost : RangeVerdict::kMissing;
-    if (may_return(status)) result.verdict = RangeVerdict::kSilent;
+    if (may_return(status) && may_say_silent_) result.verdict = RangeVerdict::kSilent;
     result.holder = {entry.located.last_holder, 0};
     return;
   }

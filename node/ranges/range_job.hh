@@ -47,9 +47,9 @@ class RangeJob {
   RangeJob(RangeSources& sources, ReadCookie first_cookie)
       : sources_(sources), first_cookie_(first_cookie) {}
 
-  // `is_local`: only this node's memory and fallback file count.
+  // `is_local`: only this node's memory and fallback file count. `features`: of the client.
   // REQUIRES: !is_reading(), and `lane` stays mapped until that holds again.
-  void begin(session::RangeLane& lane, uint32_t count, bool is_local);
+  void begin(session::RangeLane& lane, uint32_t count, bool is_local, uint16_t features);
   // Posts the lookups, reads and checks that are due.
   void advance();
   bool has_work() const { return !ready_.empty(); }
@@ -108,6 +108,7 @@ class RangeJob {
   uint32_t open_ = 0;
   uint32_t in_flight_ = 0;
   bool is_local_ = false;
+  bool may_say_silent_ = false;
   bool has_progress_ = false;
   bool has_turn_ = false;            // during advance(): it may read from other nodes
   std::vector<uint32_t> ready_;      // entries that are kNew or kReady

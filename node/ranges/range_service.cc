@@ -16,14 +16,14 @@ void RangeService::attach(RemoteObjects& cluster) {
 
 // A client reuses a lane with an open request only when it has given up on that request.
 void RangeService::read(RequestId request, const op::ReadRanges& read, const SharedLanes& lanes,
-                        uint64_t now_ns) {
+                        uint16_t features, uint64_t now_ns) {
   if (!sources_) sources_ = std::make_unique<RangeSources>(parts_(), completions(), cluster_);
   is_active_ = true;
   sources_->now_ns = now_ns;
   Lane& lane = lane_for(request.session, read.lane);
   if (lane.open) answer(lane, session::Outcome::kCancelled);
   lane.memory = lanes;
-  lane.open = Open{request.tag, read.count, read.timeout_ms == 0,
+  lane.open = Open{request.tag, read.count, read.timeout_ms == 0, features,
                    deadline_after_ms(now_ns, read.timeout_ms)};
   advance(lane, now_ns);
 }
@@ -83,7 +83,7 @@ void RangeService::advance(Lane& lane, uint64_t now_ns) {
       return;
     }
     open.is_begun = true;
-    job.begin(lane.memory[lane.number], open.count, open.is_local);
+    job.begin(lane.memory[lane.number], open.count, open.is_local, open.features);
     lane.stalls_at_ns = now_ns + kStallNs;
   }
   job.advance();

@@ -35,7 +35,7 @@ class RangeService : public RangeRequests, private ReadCompletions {
   void attach(RemoteObjects& cluster);
 
   void read(RequestId request, const op::ReadRanges& read, const SharedLanes& lanes,
-            uint64_t now_ns) override;
+            uint16_t features, uint64_t now_ns) override;
   void cancel(RequestId request) override;
   void end_session(SessionId session) override;
 
@@ -53,6 +53,7 @@ class RangeService : public RangeRequests, private ReadCompletions {
     uint32_t tag;
     uint32_t count;
     bool is_local;
+    uint16_t features;  // of the client
     uint64_t deadline_ns;
     bool is_begun = false;
   };

@@ -100,7 +100,7 @@ void Dispatcher::handle(const Caller& caller, uint32_t tag, const Operation& ope
       [&](const op::Forget& args) { forget(request, args); },
       [&](const op::ReadRanges& args) {
         if (ranges_ == nullptr) return context_.answer(request, Outcome::kUnavailable);
-        ranges_->read(request, args, *caller.range_lanes, now_ns);
+        ranges_->read(request, args, *caller.range_lanes, caller.features, now_ns);
       },
       [&](const op::Spill& args) { spill(request, args); },
       [&](const op::OpenScope& args) { scoped_->members().open(request, args); },

@@ -21,7 +21,7 @@ class RangeRequests {
 
   // Answers the request once, now or later, unless its session ends first.
   virtual void read(RequestId request, const op::ReadRanges& read, const SharedLanes& lanes,
-                    uint64_t now_ns) = 0;
+                    uint16_t features, uint64_t now_ns) = 0;
   // Answers the request with kCancelled, if it is an open one of this service.
   virtual void cancel(RequestId request) = 0;
   virtual void end_session(SessionId session) = 0;

@@ -45,7 +45,8 @@ uint32_t RequestPump::serve(Session& session, uint32_t events_max, uint64_t now_
     return 1;
   }
   if (*available == 0 || sessions_.find(id) == nullptr) return 0;  // ended by another's request
-  const Caller caller{id, session.peer().read_only, session.staging(), &session.range_lanes()};
+  const Caller caller{id, session.peer().read_only, session.staging(), &session.range_lanes(),
+                      session.peer().features};
   uint32_t taken = 0;
   uint32_t call_begins_at = 0;
   while (taken <

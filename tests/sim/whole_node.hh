@@ -14,6 +14,7 @@
 #include <utility>
 #include <vector>
 
+#include "client/session/hello.hh"
 #include "node/node_core.hh"
 #include "store/object_table.hh"
 #include "store/shared/pin_cell.hh"
@@ -123,6 +124,7 @@ class WholeNode {
   }
 
   SourceNode self() const { return self_; }
+  void load_returned_journal() { core_.load_returned_journal(); }
   ClusterParts cluster_parts() { return core_.cluster_parts(); }
   void freeze(bool frozen) {
     frozen_ = frozen;
@@ -155,7 +157,8 @@ class WholeNode {
   // ---------------------------------------------------------------- Ends with answer(tag).
   uint32_t ask(const Operation& operation, SessionId session = 1) {
     const uint32_t tag = next_tag_++;
-    service.handle({session, false, staging_, &range_lanes}, tag, operation, now_ns_);
+    service.handle({session, false, staging_, &range_lanes, client_features}, tag, operation,
+                   now_ns_);
     return tag;
   }
   // Null: not yet.
@@ -250,6 +253,7 @@ class WholeNode {
   Lifetimes& lifetimes = core_.lifetimes();
   RangeService& ranges = core_.ranges();
   SharedLanes range_lanes;  // of the session that asks; null until a test makes them
+  uint16_t client_features = session::kFeatures;
   std::unique_ptr<FakeTier> tier;
   std::unique_ptr<Storage> storage;  // ends after `objects`, which watches it
   RemoteObjects objects;

@@ -525,6 +525,24 @@ TEST_F(Ranges, a_silent_holders_object_is_absent_only_when_that_node_is_lost) {
   EXPECT_EQ(status_of({1, 0, 10}, 20'000, false), OBJ_ENOTFOUND);
 }
 
+TEST_F(Ranges, a_client_of_the_first_release_hears_of_a_silent_holder_in_its_own_terms) {
+  start(kReader);
+  start(kHolder);
+  put(kHolder, 1, 1000);
+  put(kHolder, 2, 1000, 0, {.retention = Retention::kKeep});
+  ASSERT_TRUE(cluster.settle());
+  holder().freeze(true);
+  cluster.run_ms(1300);
+  for (const uint32_t id : {1U, 2U}) {
+    reader().client_features = session::kFeatures;
+    await(reader(), ask(id, 10, 300));
+    EXPECT_EQ(verdict(), RangeVerdict::kSilent);
+    reader().client_features = 0;
+    await(reader(), ask(id, 10, 300));
+    EXPECT_EQ(verdict(), RangeVerdict::kMissing);
+  }
+}
+
 TEST_F(Ranges, a_holder_that_dies_is_replaced_or_named) {
   start(kHolder);
   start(kThird);
