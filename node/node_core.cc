@@ -82,11 +82,10 @@ void NodeCore::attach(RemoteObjects& cluster, IoDriver& network) {
 
 void NodeCore::load_returned_journal() {
   LocalTombstones& tombstones = service_.tombstones();
-  tombstones.attach(*journal_, store_.clock());
-  for (const directory::Tombstone& each : tombstones.all()) {
+  for (const directory::Tombstone& each : tombstones.attach(*journal_, store_.clock())) {
     service_.cluster_listeners().deletes.delete_up_to(each);
+    tombstones.release(each);
   }
-  tombstones.release_all();
   if (cluster_ != nullptr) cluster_->membership().review().load_doubts();
 }
 

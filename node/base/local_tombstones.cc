@@ -10,8 +10,9 @@
 
 namespace obj {
 
-void LocalTombstones::attach(Journal& journal, VersionClock& clock) {
+std::vector<directory::Tombstone> LocalTombstones::attach(Journal& journal, VersionClock& clock) {
   journal_ = &journal;
+  std::vector<directory::Tombstone> loaded;
   for (const JournalEntry& entry : journal.load(JournalTable::kTombstones)) {
     ByteReader in(entry.value);
     const directory::Tombstone tombstone{in.id(), in.u64(), in.u64()};
@@ -24,7 +25,9 @@ void LocalTombstones::attach(Journal& journal, VersionClock& clock) {
     }
     if (!is_new) write(kept);
     clock.observe(tombstone.version);
+    loaded.push_back(tombstone);
   }
+  return loaded;
 }
 
 void LocalTombstones::attach(ColdStorage& storage) {

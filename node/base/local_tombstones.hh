@@ -25,8 +25,8 @@ namespace obj {
 // Threads:  the reactor thread.
 class LocalTombstones : private RecordListener {
  public:
-  // Loads the journal's tombstones, and has `clock` observe them.
-  void attach(Journal& journal, VersionClock& clock);
+  // Loads the journal's tombstones, has `clock` observe them, and returns those that it has loaded.
+  std::vector<directory::Tombstone> attach(Journal& journal, VersionClock& clock);
   // Removes the records that they cover, also those that are found later.
   void attach(ColdStorage& storage);
 

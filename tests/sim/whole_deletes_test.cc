@@ -170,7 +170,7 @@ TEST_F(Deletes, a_get_that_waits_for_no_put_ends_when_the_withheld_record_is_del
   const uint64_t begin_ns = cluster.now_ns();
   restart_directory();
   EXPECT_EQ(await(2, tag).completion.outcome, Outcome::kNotFound);
-  EXPECT_LT(cluster.now_ns() - begin_ns, 6'000'000'000u);
+  EXPECT_LT(cluster.now_ns() - begin_ns, 5'000'000'000u);
 }
 
 TEST_F(Deletes, a_lookup_does_not_know_whether_a_withheld_record_exists) {
@@ -218,6 +218,29 @@ TEST_F(Deletes, find_a_put_whose_report_is_still_on_its_node) {
   node(2).freeze(false);
   ASSERT_EQ(await(1, tag).completion.outcome, Outcome::kOk);
   EXPECT_FALSE(node(2).holds(whole_id(1)));
+}
+
+TEST_F(Deletes, reach_a_holder_that_is_late_for_a_restarted_directory) {
+  start_and_settle({1, 2});
+  ASSERT_TRUE(put(2, 1, 11));
+  ASSERT_TRUE(cluster.settle());
+  node(2).freeze(true);
+  restart_directory();
+  ASSERT_TRUE(erase(1, 1));
+  node(2).freeze(false);
+  EXPECT_TRUE(cluster.run_until([&] { return !node(2).holds(whole_id(1)); }, 5000));
+}
+
+// The leader hangs up on a node that sends more.
+TEST_F(Deletes, beyond_the_leaders_limit_wait_on_their_node) {
+  start_and_settle({1, 2});
+  node(2).freeze(true);  // the deletes stay open until it is absent
+  std::vector<uint32_t> tags;
+  for (uint32_t id = 1; id <= directory::deletes::kRequestsMax + 1'000; id++) {
+    tags.push_back(node(1).ask(op::Delete{whole_id(id)}));
+  }
+  EXPECT_FALSE(cluster.run_until([&] { return !node(1).objects.membership().is_admitted(); }, 500));
+  for (const uint32_t tag : tags) ASSERT_EQ(await(1, tag).completion.outcome, Outcome::kOk);
 }
 
 TEST_F(Deletes, reach_a_reader_that_came_by_ticket_and_has_reported_nothing) {
@@ -299,7 +322,7 @@ TEST_F(Deletes, remove_what_a_cut_off_node_put_before_them_and_nothing_that_it_p
   }
 }
 
-TEST_F(Deletes, that_have_failed_do_not_remove_a_later_put) {
+TEST_F(Deletes, that_have_failed_do_not_take_effect_later) {
   start_and_settle({1, 2});
   ASSERT_TRUE(put(2, 1, 11));
   ASSERT_TRUE(cluster.settle());
@@ -448,6 +471,20 @@ TEST_F(Deletes, reach_a_spill_directory_that_was_away) {
   node(2).tier->come_back();
   EXPECT_EQ(read(2, 1), 0U);
   EXPECT_EQ(read(1, 2), 22U);
+}
+
+// A put that follows a delete has a lower version if its node's clock was behind.
+TEST_F(Deletes, are_not_repeated_when_a_spill_directory_returns) {
+  disks[2].is_away = true;
+  start_and_settle({1, 2});
+  ASSERT_TRUE(put(2, 1, 11));
+  LocalTombstones& tombstones = node(2).service.tombstones();
+  const Version later = node(2).cluster_parts().store.clock().now() + kHourNs;
+  tombstones.secure({directory::Tombstone::of_put(whole_id(1), later)}, [](bool) {});
+  cluster.run_ms(5000);
+  ASSERT_EQ(tombstones.size(), 1U);
+  node(2).load_returned_journal();
+  EXPECT_EQ(read(2, 1), 11U);
 }
 
 TEST_F(Deletes, reach_storage_that_stays_away_over_several_starts) {
