@@ -89,6 +89,11 @@ class Decisions {
   // Whether that change and all before it are durable. True for 0.
   // REQUIRES: `change` is 0 or of this epoch.
   bool is_stored(uint64_t change) const { return store_.committed() >= change; }
+  // A sole directory whose disk has failed goes on. It fails only the requests that it cannot
+  // store.
+  bool is_stored_or_failing(uint64_t change) const {
+    return is_stored(change) || (!store_.is_elected() && !store_.trouble().empty());
+  }
 
  private:
   uint64_t add(Decision change) {

@@ -347,11 +347,9 @@ void DeleteCoordinator::repeat(Delete& open) {
 bool DeleteCoordinator::end(Delete& open) {
   if (open_.contains(open.earlier)) return false;
   const Decisions& decisions = state_.decisions();
-  const bool is_stored = decisions.is_stored(open.change);
-  if (!is_stored || !decisions.is_stored(members_.absence_change())) {
-    if (decisions.store().is_elected() || decisions.store().trouble().empty()) return false;
-  }
-  answer(open, is_stored ? DeleteOutcome::kDone : DeleteOutcome::kNotStored);
+  if (!decisions.is_stored_or_failing(std::max(open.change, members_.absence_change())))
+    return false;
+  answer(open, decisions.is_stored(open.change) ? DeleteOutcome::kDone : DeleteOutcome::kNotStored);
   return true;
 }
 

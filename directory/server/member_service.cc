@@ -4,23 +4,11 @@
 #include <algorithm>
 #include <variant>
 
+#include "base/clock.hh"
 #include "base/fields.hh"
 #include "base/log.hh"
 
 namespace obj::directory {
-namespace {
-
-constexpr uint64_t kMemberNsPerMs = 1'000'000;
-
-bool is_expected(const Members::Entry& entry) {
-  return !entry.is_linked() && !entry.record.is_absent;
-}
-
-bool is_joining(const Members::Entry& entry) {
-  return entry.is_awaited() && entry.stage < MemberStage::kClearing;
-}
-
-}  // namespace
 
 void MemberService::on_epoch() {
   members_ = {};
@@ -30,14 +18,12 @@ void MemberService::on_epoch() {
   pending_.clear();
   mail_.clear();
   replies_.clear();
-  expected_ = joining_ = 0;
   needed_round_ = absence_change_ = inherited_until_ns_ = told_owed_ = 0;
   for (const MemberRecord& record :
        state_.decisions().load<MemberRecord>(DecisionTable::kMembers)) {
     members_.change(record.node, [&](Members::Entry& entry) {
       entry.record = record;
       entry.absent_since_ns = state_.now_ns();
-      if (is_expected(entry)) expected_++;
     });
   }
   count_unaccounted();
@@ -51,11 +37,7 @@ uint64_t MemberService::update(NodeId node, Change&& change) {
   members_.change(node, [&](Members::Entry& entry) {
     const MemberRecord before = entry.record;
     if (is_new) entry.absent_since_ns = state_.now_ns();
-    if (!is_new && is_expected(entry)) expected_--;
-    if (is_joining(entry)) joining_--;
     change(entry);
-    if (is_expected(entry)) expected_++;
-    if (is_joining(entry)) joining_++;
     if (is_new || entry.record != before) {
       stored = state_.decisions().put(DecisionTable::kMembers, decision_key(node), entry.record);
     }
@@ -72,12 +54,12 @@ uint64_t MemberService::update(NodeId node, Change&& change) {
 
 bool MemberService::may_delete() {
   // A store that was lost cannot say which members are still finding their way back.
-  if (expected_ > 0 || (has_lost_store_ && state_.is_in_grace())) return false;
+  if (members_.is_any_expected() || (has_lost_store_ && state_.is_in_grace())) return false;
   if (std::exchange(owes_round_, false)) needed_round_ = rounds_.want();
   return rounds_.has_passed(needed_round_);
 }
 
-uint64_t MemberService::flush() { return joining_ > 0 ? 0 : rounds_.want(); }
+uint64_t MemberService::flush() { return members_.is_any_joining() ? 0 : rounds_.want(); }
 
 uint64_t MemberService::owe(NodeId node, const Tombstone& tombstone) {
   const Members::Entry* const entry = members_.find(node);
@@ -167,7 +149,7 @@ void MemberService::queue_missed_removals(NodeId node, Link& link) {
   }
   // It was silent before the leader noticed. Only the same process knows when it made its puts.
   const bool is_same = link.incarnation == state_.node(node).info.node.incarnation;
-  const uint64_t silence_ns = is_same ? 2 * kMemberNsPerMs * state_.options().lease_ms : 0;
+  const uint64_t silence_ns = is_same ? 2 * to_ns(state_.options().lease_ms) : 0;
   const uint64_t from_ns = entry.absent_since_ns - std::min(entry.absent_since_ns, silence_ns);
   link.may_have_missed = link.may_have_missed || removals_.forgotten_ns() > from_ns;
   for (const Removals::Recent& each : removals_.recent()) {
@@ -194,9 +176,10 @@ void MemberService::take(NodeId from, const membership::Ready& ready) {
 bool MemberService::advance(NodeId node, Link& link) {
   const Members::Entry& entry = *members_.find(node);
   const OrderQueues::Queue& queue = *queues_.find(node);
-  if (queue.applied < link.orders || !is_stored_or_failing(link.change)) return false;
+  if (queue.applied < link.orders || !state_.decisions().is_stored_or_failing(link.change))
+    return false;
   if (entry.stage == MemberStage::kOwing) {
-    if (link.has_records && expected_ > 0 && inherited_until_ns_ != 0) return false;
+    if (link.has_records && members_.is_any_expected() && inherited_until_ns_ != 0) return false;
     Doubt doubt = link.may_have_missed ? Doubt::kPulledCopies : Doubt::kNone;
     if (entry.record.is_written_off) doubt = Doubt::kAll;
     tell(node, membership::Proceed{doubt});
@@ -222,16 +205,10 @@ void MemberService::admit(NodeId node, Link& link) {
   tell(node, membership::Admitted{});
 }
 
-// A sole directory whose disk has failed goes on. It fails only the deletes that it cannot store.
-bool MemberService::is_stored_or_failing(uint64_t change) const {
-  const DecisionStore& store = state_.decisions().store();
-  return state_.decisions().is_stored(change) || (!store.is_elected() && !store.trouble().empty());
-}
-
 // Every such journal names all members, but only some have the tombstones.
 void MemberService::take(NodeId from, const membership::Inherited& page) {
   if (inherited_until_ns_ == 0) {
-    inherited_until_ns_ = state_.now_ns() + kMemberNsPerMs * state_.options().loss_timeout_ms;
+    inherited_until_ns_ = state_.now_ns() + to_ns(state_.options().loss_timeout_ms);
   }
   for (const membership::InheritedMember& member : page.members) {
     const Members::Entry* const known = members_.find(member.node);
@@ -361,7 +338,7 @@ void MemberService::step(uint64_t now_ns) {
   if (now_ns >= maintain_ns_) maintain();
   std::erase_if(pending_, [this](NodeId node) { return advance(node, links_.at(node)); });
   std::erase_if(replies_, [this](Reply& reply) {
-    if (!is_stored_or_failing(reply.change)) return false;
+    if (!state_.decisions().is_stored_or_failing(reply.change)) return false;
     auto* const forgotten = std::get_if<membership::Forgotten>(&reply.message);
     if (forgotten != nullptr && !state_.decisions().is_stored(reply.change)) {
       forgotten->outcome = membership::Forgotten::Outcome::kNotStored;
@@ -404,7 +381,7 @@ void MemberService::maintain() {
   }
   if (!is_inherited_owed) removals_.settle_all(kNoNode);
   // Long enough for a late report, and for a member whose silence has not been noticed yet.
-  const uint64_t keep_ns = 4 * kMemberNsPerMs * state_.options().lease_ms;
+  const uint64_t keep_ns = 4 * to_ns(state_.options().lease_ms);
   if (!is_any_absent) removals_.forget_before(now_ns - std::min(now_ns, keep_ns));
   if (std::exchange(told_owed_, removals_.owed_count()) != removals_.owed_count()) {
     tell_all(membership::Owed{told_owed_});
@@ -421,8 +398,8 @@ void MemberService::review(NodeId node, const Members::Entry& entry) {
     if (entry.record.owes_inherited && queues_.find(node)->items.empty()) {
       update(node, [](Members::Entry& changed) { changed.record.owes_inherited = false; });
     }
-  } else if (is_expected(entry)) {
-    const bool may_come = state_.is_alive(node) ? away_ns < kMemberNsPerMs * options.loss_timeout_ms
+  } else if (entry.is_expected()) {
+    const bool may_come = state_.is_alive(node) ? away_ns < to_ns(options.loss_timeout_ms)
                                                 : state_.is_in_grace() || state_.nodes_alive() == 0;
     if (may_come || now_ns < inherited_until_ns_) return;
     log::warn("member_absent", {{"node", node}, {"why", "it has not joined this leader"}});
@@ -430,7 +407,7 @@ void MemberService::review(NodeId node, const Members::Entry& entry) {
   } else if (!entry.record.is_lost && state_.is_lost(node) && members_.hears_majority()) {
     update(node, [](Members::Entry& changed) { changed.record.is_lost = true; });
   } else if (!entry.record.is_written_off && removals_.owed().contains(node) &&
-             away_ns / (1000 * kMemberNsPerMs) >= options.tombstone_retention_s) {
+             away_ns / to_ns(1000) >= options.tombstone_retention_s) {
     write_off(node, "it has been absent for tombstone_retention_s");
   }
 }
@@ -442,20 +419,20 @@ void MemberService::expel_if_stalled(NodeId node, Link& link) {
   if (!is_awaited || std::exchange(link.applied, queue.applied) != queue.applied) {
     link.moved_ns = state_.now_ns();
   }
-  if (state_.now_ns() - link.moved_ns >= kMemberNsPerMs * state_.options().inventory_stall_ms) {
+  if (state_.now_ns() - link.moved_ns >= to_ns(state_.options().inventory_stall_ms)) {
     state_.expel(node, "it does not acknowledge the leader's orders");
   }
 }
 
 // Members that may hold objects of which the leader has not heard.
 void MemberService::count_unaccounted() {
-  const uint64_t loss_ns = kMemberNsPerMs * state_.options().loss_timeout_ms;
+  const uint64_t loss_ns = to_ns(state_.options().loss_timeout_ms);
   const auto may_return = [&](NodeId node) {
     const Members::Entry& entry = *members_.find(node);
     return members_.holds_unknown(node) && entry.stage < MemberStage::kClearing &&
            !entry.record.is_lost && state_.now_ns() - entry.absent_since_ns < loss_ns;
   };
-  state_.set_awaits_members(expected_ + joining_ > 0 ||
+  state_.set_awaits_members(members_.is_any_expected() || members_.is_any_joining() ||
                             std::ranges::any_of(members_.irregular(), may_return));
 }
 

@@ -114,7 +114,6 @@ class MemberService : public DirectoryService {
   void review(NodeId node, const Members::Entry& entry);
   void expel_if_stalled(NodeId node, Link& link);
   void count_unaccounted();
-  bool is_stored_or_failing(uint64_t change) const;
   void tell(NodeId node, const membership::ToNode& message) { mail_[node].add(message); }
   void tell_all(const membership::ToNode& message);
 
@@ -130,9 +129,7 @@ class MemberService : public DirectoryService {
   std::map<NodeId, TopicBatch<membership::ToNode>> mail_;
   std::vector<Reply> replies_;
 
-  size_t expected_ = 0;      // members that an earlier epoch left present, and that have not joined
-  size_t joining_ = 0;       // members that deletes wait for, and that have not listed their copies
-  bool owes_round_ = false;  // before the next delete, and no earlier
+  bool owes_round_ = false;    // before the next delete, and no earlier
   uint64_t needed_round_ = 0;  // by the next delete
   uint64_t absence_change_ = 0;
   bool has_standby_ = false;

@@ -50,6 +50,10 @@ class Members {
     bool is_awaited() const {
       return is_linked() && (!record.is_absent || stage >= MemberStage::kClearing);
     }
+    // An earlier epoch left it present, and it has not joined.
+    bool is_expected() const { return !is_linked() && !record.is_absent; }
+    // Deletes wait for it, and it has not listed its copies.
+    bool is_joining() const { return is_awaited() && stage < MemberStage::kClearing; }
 
     MemberRecord record;
     MemberStage stage = MemberStage::kAway;
@@ -76,6 +80,8 @@ class Members {
   // Of the members that count. Both hold if there are none.
   bool hears_majority() const { return counted_ == 0 || 2 * heard_ > counted_; }
   bool hears_half() const { return 2 * heard_ >= counted_; }
+  bool is_any_expected() const { return expected_ > 0; }
+  bool is_any_joining() const { return joining_ > 0; }
 
   // Adds the member if it is new.
   template <class Change>
@@ -87,6 +93,8 @@ class Members {
     apply(entry);
     if (entry.is_linked()) heard_++;
     if (entry.is_linked() || !entry.record.is_lost) counted_++;
+    if (entry.is_expected()) expected_++;
+    if (entry.is_joining()) joining_++;
     if (entry.stage != MemberStage::kPresent || !entry.are_copies_known) irregular_.insert(node);
   }
   void erase(NodeId node) {
@@ -108,6 +116,8 @@ class Members {
   void uncount(const Entry& entry) {
     if (entry.is_linked()) heard_--;
     if (entry.is_linked() || !entry.record.is_lost) counted_--;
+    if (entry.is_expected()) expected_--;
+    if (entry.is_joining()) joining_--;
     irregular_.erase(entry.record.node);
   }
 
@@ -115,6 +125,8 @@ class Members {
   std::set<NodeId> irregular_;
   size_t heard_ = 0;
   size_t counted_ = 0;
+  size_t expected_ = 0;
+  size_t joining_ = 0;
 };
 
 }  // namespace obj::directory

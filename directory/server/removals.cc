@@ -83,15 +83,13 @@ uint64_t Removals::settle(NodeId member, const Tombstone& tombstone) {
   return decisions_.erase(DecisionTable::kRemovals, key_of(member, tombstone));
 }
 
-uint64_t Removals::settle_all(NodeId member) {
+void Removals::settle_all(NodeId member) {
   const auto owed = owed_.extract(member);
-  if (owed.empty()) return 0;
+  if (owed.empty()) return;
   owed_count_ -= owed.mapped().size();
-  uint64_t change = 0;
   for (const auto& [key, tombstone] : owed.mapped()) {
-    change = decisions_.erase(DecisionTable::kRemovals, key_of(member, tombstone));
+    decisions_.erase(DecisionTable::kRemovals, key_of(member, tombstone));
   }
-  return change;
 }
 
 }  // namespace obj::directory

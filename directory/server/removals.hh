@@ -55,9 +55,9 @@ class Removals {
 
   // `member` is kNoNode for what all members owe. Returns the number of the store's change.
   uint64_t owe(NodeId member, const Tombstone& tombstone);
-  // These two return the same, or 0 if nothing has changed. A tombstone that has risen stays.
+  // Returns the same, or 0 if nothing has changed. A tombstone that has risen stays.
   uint64_t settle(NodeId member, const Tombstone& tombstone);
-  uint64_t settle_all(NodeId member);
+  void settle_all(NodeId member);
   const std::map<NodeId, Owed>& owed() const { return owed_; }
   // Some member owes a removal of the id.
   bool is_owed(const ObjectId& id) const;

@@ -42,7 +42,7 @@ class ReplicationService : public DirectoryService,
   bool is_leading() const override { return state_.is_leading(); }
   bool is_rebuilding() const override { return state_.rebuilding(); }
   bool is_settled() const override { return state_.is_settled(); }
-  bool is_sweeping() const override { return state_.counts().retired_copies > 0; }
+  bool is_sweeping() const override { return state_.has_retired_copies(); }
   bool is_alive(NodeId node) const override;
   bool is_lost(NodeId node) const override;
   void send(NodeId node, const replication::ToNode& message) override;
