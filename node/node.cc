@@ -357,25 +357,27 @@ void Node::run(const std::function<bool()>& may_drain) {
   if (cluster_) drain_cluster();
   const bool writes_all = config_.spill.drain_to_disk == SpillConfig::Drain::kAll;
   // After a drain the other nodes have the kept objects.
-  const bool writes_kept = config_.spill.drain_to_disk == SpillConfig::Drain::kKept &&
-                           !(cluster_ && cluster_->objects().replication().drain_status().stage ==
-                                             DrainStatus::Stage::kDrained);
+  const bool writes_kept =
+      config_.spill.drain_to_disk == SpillConfig::Drain::kKept && !is_drained();
   if (storage_ && (writes_all || writes_kept))
     drain_storage(may_drain, writes_all ? Unsafe::kAll : Unsafe::kKept);
   if (!storage_ || !writes_all) tell_losses();
   if (cluster_) say_goodbye();
 }
 
+bool Node::is_drained() const {
+  return cluster_ &&
+         cluster_->objects().replication().drain_status().stage == DrainStatus::Stage::kDrained;
+}
+
 // Objects in memory end here, so the node cannot return with them. The leader reports their loss.
 void Node::say_goodbye() {
   RemoteObjects& objects = cluster_->objects();
-  const bool is_drained =
-      objects.replication().drain_status().stage == DrainStatus::Stage::kDrained;
   const Storage* const storage = storage_ ? &storage_->storage() : nullptr;
   const bool has_stored =
       storage != nullptr && (storage->spilled().totals().objects > 0 || storage->in_flight() > 0 ||
                              storage->withheld().totals().objects > 0 || !storage->are_all_open());
-  const bool is_leaving = is_drained || !has_stored;
+  const bool is_leaving = is_drained() || !has_stored;
   objects.membership().say_goodbye(is_leaving);
   turn_cluster(0);
   if (!is_leaving) return;

@@ -74,6 +74,7 @@ class Node : private HelloHandler, private LineEvents {
   void hear_of_deletes();
   void say_goodbye();
   void drain_cluster();
+  bool is_drained() const;
   void turn_cluster(int sleep_ms_max);
   void turn_cluster_until(const std::function<bool()>& is_done);  // for 3 s at most
 

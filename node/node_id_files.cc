@@ -6,16 +6,15 @@
 #include <unistd.h>
 
 #include <algorithm>
-#include <array>
 #include <cerrno>
 #include <charconv>
 #include <filesystem>
-#include <string_view>
 #include <system_error>
 #include <utility>
 
 #include "base/log.hh"
 #include "base/object_id.hh"
+#include "base/small_file.hh"
 #include "base/unique_fd.hh"
 #include "node/journal/journal_path.hh"
 
@@ -76,10 +75,8 @@ NodeIdFiles::NodeIdFiles(const NodeConfig& config, std::string machine, const ch
 // 0: none.
 uint32_t NodeIdFiles::read(const std::string& stem) const {
   const UniqueFd file(::open((stem + ".node").c_str(), kIdFileFlags));
-  std::array<char, 64> bytes{};
-  const ssize_t size = file.get() >= 0 ? ::read(file.get(), bytes.data(), bytes.size()) : 0;
-  if (size <= 0) return 0;
-  const std::string_view text(bytes.data(), static_cast<size_t>(size));
+  const std::string text = read_small_file(file.get()).value_or("");
+  if (text.empty()) return 0;
   uint32_t id = 0;
   std::from_chars(text.data(), text.data() + text.size(), id);
   return text == id_file_text(file, id, machine_) ? id : 0;

@@ -13,7 +13,7 @@ namespace obj::ucx {
 namespace {
 
 constexpr uint64_t kNsPerMs = 1'000'000;
-// Half of what an owner takes before it breaks off (ReadAnswererLimits::orders_max), so that even
+// Half of what an owner takes before it breaks off (AnswererLimits::orders_max), so that even
 // cancels beside them fit.
 constexpr uint32_t kAskedMax = 1 << 15;
 constexpr Error kUnknownNode{ErrorCode::kDisconnected, 0,

@@ -56,7 +56,7 @@ std::expected<std::unique_ptr<etcd::HttpGateway>, std::string> open_etcd_gateway
       options.ca_file,
       {.cert_file = options.cert_file, .key_file = options.key_file, .ignores_proxies = true});
   if (!transport) {
-    return std::unexpected("no client for etcd: " + log::Field("", transport.error()).value);
+    return std::unexpected("etcd: no HTTP client: " + log::Field("", transport.error()).value);
   }
   return std::make_unique<etcd::HttpGateway>(options.urls, std::move(*transport), patience);
 }
@@ -247,7 +247,7 @@ std::expected<std::unique_ptr<EtcdDecisionStore>, std::string> EtcdDecisionStore
                                                       options.prefix, name, random),
                             reactor));
   const auto watched = reactor.watch_edges(store->threads_->bell.get(), *store);
-  if (!watched) return std::unexpected("eventfd: " + log::Field("", watched.error()).value);
+  if (!watched) return std::unexpected("etcd: eventfd: " + log::Field("", watched.error()).value);
   store->is_watched_ = true;
   return store;
 }

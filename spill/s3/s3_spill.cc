@@ -179,12 +179,11 @@ void S3Spill::end_stock() {
                                {"keys", keys_.size()},
                                {"records", found_.size()},
                                {"damaged_packs", inventory_->damaged_packs()}});
-  is_all_read_ = inventory_->is_all_read();
-  inventory_.reset();
   why_not_ =
-      is_all_read_
+      inventory_->is_all_read()
           ? ""
           : "unreadable packs; repair or delete the keys that the log names, and restart objd";
+  inventory_.reset();
   is_open_ = true;
 }
 

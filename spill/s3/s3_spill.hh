@@ -74,7 +74,7 @@ class S3Spill : public DrivenTier {
   void remove(const SpillPlace& place) override;
   void sync_removals() override { remover_.sync(); }
   bool are_removals_synced() const override { return remover_.is_synced(); }
-  bool are_all_open() const override { return is_open_ && is_all_read_; }
+  bool are_all_open() const override { return is_open_ && why_not_.empty(); }
   // s3://BUCKET/PREFIX/KEY?offset=N&size=M. Of other nodes' records only the part of KEY that is
   // its number.
   std::string url(const SpillPlace& place) const override;
@@ -114,8 +114,7 @@ class S3Spill : public DrivenTier {
   S3Writer writer_;
   SpillCompletions* completions_ = nullptr;
 
-  bool is_open_ = false;  // its keys are known
-  bool is_all_read_ = true;
+  bool is_open_ = false;                    // its keys are known
   std::unique_ptr<S3Inventory> inventory_;  // while they are listed
   std::string why_not_;                     // the last time
   Backoff pause_{1'000'000'000, 30'000'000'000};
