@@ -134,8 +134,7 @@ Outcome<int> run(const DrainOptions& options, const GlobalOptions& global) {
     return kExitOk;
   }
   const Interruption interruption;
-  const int status = options.evict ? obj_drain_start_with(session.get(), OBJ_DRAIN_EVICT)
-                                   : obj_drain_start(session.get());
+  const int status = obj_drain_start_with(session.get(), options.evict ? OBJ_DRAIN_EVICT : 0);
   if (status != OBJ_OK) return library_failure(status, kDrain);
   OBJCTL_DO(await_drain(session, options, global));
   return report_drained(session, global);

@@ -9,10 +9,6 @@
 namespace objctl {
 namespace {
 
-std::string objects_text(uint64_t count, const char* kind = "") {
-  return fmt::format("{} {}{}", grouped(count), kind, count == 1 ? "object" : "objects");
-}
-
 Finding leader_finding(const ClusterFact& cluster) {
   constexpr const char* kEffect = "deletes, scopes, and exclusive and replicated puts fail";
   if (cluster.leader.empty()) {
@@ -34,7 +30,8 @@ Finding absence_finding(const ClusterFact& cluster) {
       fmt::runtime(cluster.nodes_absent == 1 ? "node {} is absent" : "nodes {} are absent"),
       cluster.absent_nodes);
   if (cluster.missing_objects > 0) {
-    says += ", with the last copy of " + objects_text(cluster.missing_objects, "kept ");
+    says += ", with the last copy of " +
+            counted(cluster.missing_objects, "kept object", "kept objects");
   }
   return {"nodes", Verdict::kWarning, says,
           "objctl forget NODE   # if it is gone for good; else start its objd"};
@@ -48,20 +45,23 @@ std::vector<Finding> check_cluster(const MachineFacts& facts) {
   std::vector<Finding> findings{leader_finding(cluster)};
   if (cluster.nodes_absent > 0) findings.push_back(absence_finding(cluster));
   if (cluster.lost_objects > 0) {
-    findings.push_back({"losses", Verdict::kProblem,
-                        "the cluster has lost " + objects_text(cluster.lost_objects, "kept "),
-                        "objctl ls --cluster --lost   # then put them again, or delete them"});
+    findings.push_back(
+        {"losses", Verdict::kProblem,
+         "the cluster has lost " + counted(cluster.lost_objects, "kept object", "kept objects"),
+         "objctl ls --cluster --lost   # then put them again, or delete them"});
   }
   if (cluster.under_replicated_objects > 0) {
     findings.push_back(
         {"replicas", Verdict::kWarning,
          fmt::format("replicas of {} are missing, and objd is repairing {}",
-                     objects_text(cluster.under_replicated_objects), grouped(cluster.repairs)),
+                     counted(cluster.under_replicated_objects, "object", "objects"),
+                     grouped(cluster.repairs)),
          "objctl ls --cluster --under-replicated   # if they stay: add a node, or make room"});
   }
   if (cluster.withheld_objects > 0) {
     findings.push_back({"withheld", Verdict::kWarning,
-                        "this node withholds " + objects_text(cluster.withheld_objects) +
+                        "this node withholds " +
+                            counted(cluster.withheld_objects, "object", "objects") +
                             " that may have been deleted while it was away",
                         "unconfirmed_objects = serve   # or drop, in objd.conf; then reload objd"});
   }

@@ -31,10 +31,6 @@ std::string share_text(const Json& part, const Json& whole) {
   return fmt::format("{:.0f}%", 100 * *part_bytes / *whole_bytes);
 }
 
-std::string counted(size_t count, const char* one, const char* many) {
-  return fmt::format("{} {}", grouped(count), count == 1 ? one : many);
-}
-
 std::string source_text(const Json& source) {
   const auto rate = as_number(field(source, "bytes_per_s"));
   const std::string node = as_text(field(source, "node"));

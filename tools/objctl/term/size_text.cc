@@ -43,4 +43,8 @@ std::string grouped(uint64_t count) {
   return text;
 }
 
+std::string counted(uint64_t count, const char* one, const char* many) {
+  return grouped(count) + " " + (count == 1 ? one : many);
+}
+
 }  // namespace objctl

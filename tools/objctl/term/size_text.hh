@@ -16,5 +16,7 @@ std::string human_rate(double bytes_per_s);
 
 // "1,048,576".
 std::string grouped(uint64_t count);
+// "1 node", "1,024 nodes".
+std::string counted(uint64_t count, const char* one, const char* many);
 
 }  // namespace objctl
