@@ -170,6 +170,8 @@ class Run(contextlib.ExitStack):
             client.end_job()
         else:
             options = {"replicas": replicas, "exclusive": dice.random() < habit.exclusive}
+            if self.site.has_storage and dice.random() < 0.25:
+                options["durable"] = True
             job = client.job() if dice.random() < habit.scoped else None
             if client.put(name, job, self.tickets, **options).error == "ScopeEndedError":
                 client.end_job()
@@ -362,7 +364,7 @@ def main():
     parser.add_argument("--seconds", type=float, default=0,
                         help="go on after the first three faults until this time has passed")
     arguments = parser.parse_args()
-    enter_namespaces()
+    enter_namespaces(needs_etcd=arguments.etcd)
     given = os.environ.get("OBJ_SEED", "2718281828")
     seed = random.getrandbits(32) if given == "random" else int(given, 0)
     print(f"OBJ_SEED={seed}")

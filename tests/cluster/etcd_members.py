@@ -17,12 +17,12 @@ import urllib.request
 SKIPPED = 77
 
 
-def enter_namespaces():
+def enter_namespaces(needs_etcd=True):
     """Runs this program again with its own network and mounts, or ends it as skipped."""
     if "OBJ_TEST_IS_UNSHARED" in os.environ:
         return
     unshare = ["unshare", "--net", "--mount"]
-    if shutil.which("etcd") is None:
+    if needs_etcd and shutil.which("etcd") is None:
         print("needs etcd: ci/setup installs it")
         sys.exit(SKIPPED)
     if subprocess.run([*unshare, "true"], check=False, capture_output=True).returncode != 0:

@@ -462,7 +462,10 @@ TEST(Standbys, decide_nothing_while_the_first_directory_is_dead) {
   site.cluster.run_ms(8'000);
   const Call& erased = site.erase(1, 1);
   const Call& put = site.put({.node = 2, .name = 2, .attributes = {.is_exclusive = true}}, 2'000);
-  while (site.open_calls() > 0) site.step();
+  for (int steps = 0; site.open_calls() > 0; steps++) {
+    ASSERT_LT(steps, 60'000);
+    site.step();
+  }
   EXPECT_EQ(erased.outcome, session::Outcome::kUnavailable);
   EXPECT_EQ(put.outcome, session::Outcome::kUnavailable);
 }

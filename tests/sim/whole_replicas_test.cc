@@ -269,7 +269,8 @@ TEST_F(Replicas, the_summary_is_partial_until_a_new_directory_has_counted) {
   cluster.start_node(2);
   cluster.run_ms(100);
   restart_directory();
-  while (holders(1).size() < 2 && !HasFailure()) {
+  for (int steps = 0; holders(1).size() < 2 && !HasFailure(); steps++) {
+    ASSERT_LT(steps, 60'000);
     EXPECT_NE(node(1).objects.replication().summary(), replication::Summary{});
     EXPECT_NE(node(2).objects.replication().summary(), replication::Summary{});
     cluster.step();

@@ -188,7 +188,7 @@ TEST(WholeScopes, a_slow_node_keeps_its_members_and_a_lost_one_does_not) {
   EXPECT_TRUE(world.holds(1, 1));
 
   world.node(2).freeze(true);
-  world.cluster.run_ms(kLossMs + 2'000);
+  world.cluster.run_ms(kLossMs + 1'500);
   EXPECT_TRUE(world.is_empty(1));
   world.node(2).freeze(false);
   world.cluster.run_ms(3'000);
