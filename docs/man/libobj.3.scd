@@ -171,7 +171,7 @@ the wait for other nodes; *obj_seal*() of the buffer may wait as long again. The
 	NULL means $OBJD_SCOPE, and an empty name means none.
 
 A scope or a TTL does not imply OBJ_PUT_KEEP. The calls return OBJ_EINVAL for an unknown flag, a value above its limit,
-an empty name, and OBJ_PUT_CACHE together with OBJ_PUT_KEEP or with more than one replica.
+an empty name, and OBJ_PUT_CACHE together with OBJ_PUT_KEEP, OBJ_PUT_DURABLE or more than one replica.
 
 # GETTING
 

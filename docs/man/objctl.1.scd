@@ -232,7 +232,7 @@ These options may come before or after the command.
 	among the members. _NODE_ is its number in *nodes*. The command refuses a node that is alive or no member.
 	If the node returns, it joins again and withholds the objects that no other node has; see
 	_unconfirmed_objects_ in *objd.conf*(5). A node leaves by itself when it stops after a drain, or with
-	nothing in storage and no kept object.
+	nothing in storage.
 
 *spill* _ID_...|*--all* [*--no-progress*]
 	Write objects, or all objects in memory, to this node's storage now; objd also does this by itself when

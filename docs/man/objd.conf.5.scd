@@ -423,7 +423,7 @@ Lists
 
 *state_directory* = _PATH_
 	An existing folder for the journal, _objd.journal_. This small file holds the state that must outlive a
-	restart, such as the deletes that an absent node has missed. objd creates it when there is something to
+	restart, such as the deletes that this node's storage has not confirmed. objd creates it when there is something to
 	store. Each objd needs its own folder, or does not start. If the journal cannot be written, objd logs
 	*journal_failed*, keeps running and tries again every second.
 
