@@ -41,10 +41,12 @@ std::optional<Error> contradiction(const SlotSighting& seen, const Source& sourc
 
 }  // namespace
 
-Pull::Pull(const ObjectId& id, const ObjectShape& shape, const PullOptions& options, uint64_t seed)
+Pull::Pull(const ObjectId& id, const ObjectShape& shape, const PullOptions& options, uint64_t seed,
+           FailedPaths* paths)
     : id_(id),
       shape_(shape),
       options_(options),
+      paths_(paths),
       chunks_(shape.transfer_bytes, options.object_chunk_size),
       jitter_(seed),
       restore_backoff_(ns(options.retry_least_ms), ns(options.retry_most_ms)),
@@ -332,22 +334,37 @@ void Pull::expect_sender(uint64_t now_ns) {
 // may share its link among many objects, or read a record, which is verified only at its end.
 bool Pull::waits_for_sender(const PullSource& source, uint64_t now_ns) {
   const bool is_sender = source.state == PullSource::State::kLive && !source.source.is_standby();
-  if (!is_sender || now_ns >= sender_until_ns_ || forsaken_ || !has_standby()) return false;
+  if (!is_sender || forsaken_ || !has_standby()) return false;
+  if (now_ns >= sender_until_ns_) {
+    if (paths_ != nullptr) paths_->on_idle_sender(source.source.node, now_ns);
+    return false;
+  }
   standby_at_ns_ = now_ns + ns(options_.standby_after_ms);
   hope_until_ns_ = kForeverNs;
   return true;
 }
 
+// It has senders, and each has failed an earlier pull.
+bool Pull::have_senders_failed() const {
+  bool has_sender = false;
+  for (const PullSource& entry : sources_) {
+    if (entry.state != PullSource::State::kLive || entry.source.is_standby()) continue;
+    if (!entry.is_avoided && !entry.is_idle_sender) return false;
+    has_sender = true;
+  }
+  return has_sender;
+}
+
 // Not while a sender could deliver a whole chunk, and the pull only waits for its turn.
 bool Pull::needs_standby(uint64_t now_ns) const {
-  if (now_ns < standby_at_ns_) return false;
+  if (now_ns < standby_at_ns_ && !have_senders_failed()) return false;
   const uint64_t missing_bytes = chunks_.missing_bytes();
   const uint64_t needed_bytes = shape_.transfer_bytes - missing_bytes +
                                 std::min<uint64_t>(missing_bytes, options_.object_chunk_size);
   return std::ranges::none_of(sources_, [&](const PullSource& entry) {
     return !entry.source.is_standby() && entry.state == PullSource::State::kLive &&
-           !entry.unreachable && entry.retry.failures() == 0 && entry.reads_in_flight == 0 &&
-           entry.source.ready_bytes >= needed_bytes;
+           !entry.unreachable && !entry.is_avoided && entry.retry.failures() == 0 &&
+           entry.reads_in_flight == 0 && entry.source.ready_bytes >= needed_bytes;
   });
 }
 
@@ -379,9 +396,11 @@ bool Pull::needs_pass(const PullSource& source) const {
 // holder must read all of its record to verify any of it.
 bool Pull::may_use(const PullSource& source, uint64_t now_ns) const {
   if (source.source.is_standby() && !needs_standby(now_ns)) return false;
+  if (source.is_avoided && has_sound_source(now_ns)) return false;
   if (!source.source.is_record()) return true;
   const auto merit = [](const PullSource& entry) {
-    return std::pair(!entry.unreachable, entry.unverified.count + entry.parts_in_flight);
+    return std::pair(!entry.unreachable && !entry.is_avoided,
+                     entry.unverified.count + entry.parts_in_flight);
   };
   const PullSource* best = nullptr;
   for (const PullSource& entry : sources_) {
@@ -390,7 +409,8 @@ bool Pull::may_use(const PullSource& source, uint64_t now_ns) const {
     if (!works) continue;
     if (entry.source.is_record()) {
       if (best == nullptr || merit(entry) > merit(*best)) best = &entry;
-    } else if (!entry.unreachable && entry.source.ready_bytes == shape_.transfer_bytes) {
+    } else if (!entry.unreachable && (!entry.is_avoided || source.is_avoided) &&
+               entry.source.ready_bytes == shape_.transfer_bytes) {
       return false;
     }
   }
@@ -431,6 +451,7 @@ void Pull::move_on(uint64_t now_ns, Actions& out) {
   seen_ns_ = now_ns;
   if (state_ == State::kDraining) end_drained(out);
   if (!running()) return;
+  review_paths(now_ns);
   lose_hope(now_ns, out);
   if (!running()) return;
   ask_for_memory(now_ns, out);
@@ -623,6 +644,24 @@ bool Pull::has_live_source() const {
   });
 }
 
+// The pull's choice of sources must change only with its events, after which its flows are offered.
+void Pull::review_paths(uint64_t now_ns) {
+  if (paths_ == nullptr) return;
+  for (PullSource& entry : sources_) {
+    entry.is_avoided = paths_->is_avoided(entry.source.node);
+    entry.is_idle_sender = paths_->is_idle_sender(entry.source.node, now_ns);
+  }
+}
+
+// Some source may deliver all of it, and has failed neither this pull nor an earlier one.
+bool Pull::has_sound_source(uint64_t now_ns) const {
+  return std::ranges::any_of(sources_, [&](const PullSource& entry) {
+    return entry.state == PullSource::State::kLive && !entry.is_avoided && !entry.parts_hurried &&
+           entry.retry.failures() == 0 && entry.source.ready_bytes == shape_.transfer_bytes &&
+           (!entry.source.is_standby() || needs_standby(now_ns));
+  });
+}
+
 bool Pull::has_standby() const {
   return std::ranges::any_of(sources_, [](const PullSource& entry) {
     return entry.state == PullSource::State::kLive && entry.source.is_standby();
@@ -700,9 +739,12 @@ void Pull::check_stalled(uint32_t index, uint64_t now_ns, Actions& out) {
     source.state = PullSource::State::kDead;
     chunks_.lose(source.unverified);
     chunks_.lose(source.under_check);
-  } else if (running()) {
-    note_failure(source, {ErrorCode::kTimeout, 0, "no progress"}, now_ns, out);
+    return;
   }
+  // The holder of a record may be waiting for its storage.
+  if (paths_ != nullptr && !source.source.is_record())
+    paths_->on_failed(source.source.node, now_ns);
+  if (running()) note_failure(source, {ErrorCode::kTimeout, 0, "no progress"}, now_ns, out);
 }
 
 void Pull::hurry_parts(uint32_t index, Actions& out) {

@@ -35,6 +35,7 @@
 #include "base/object_id.hh"
 #include "base/result.hh"
 #include "fabric/pull/chunk_map.hh"
+#include "fabric/pull/failed_paths.hh"
 #include "fabric/pull/pull_failure.hh"
 #include "fabric/pull/pull_options.hh"
 #include "fabric/pull/pull_source.hh"
@@ -98,8 +99,9 @@ class Pull {
   // Parts from here on are checks: kCheckPart + the source's index.
   static constexpr uint32_t kCheckPart = 1u << 31;
 
-  // `options` must outlive the pull. `seed`: for jitter.
-  Pull(const ObjectId& id, const ObjectShape& shape, const PullOptions& options, uint64_t seed);
+  // `options` and `paths`, which may be null, must outlive the pull. `seed`: for jitter.
+  Pull(const ObjectId& id, const ObjectShape& shape, const PullOptions& options, uint64_t seed,
+       FailedPaths* paths = nullptr);
 
   // ---- events; each appends to `out` what follows from it --------------------------------------
   // All present holders, also partial ones, and who could restore it. New holders are tried at
@@ -174,12 +176,15 @@ class Pull {
   void note_failure(PullSource& source, const Error& error, uint64_t now_ns, Actions& out);
   void check_stalled(uint32_t source, uint64_t now_ns, Actions& out);
   void hurry_parts(uint32_t source, Actions& out);
+  void review_paths(uint64_t now_ns);
+  bool has_sound_source(uint64_t now_ns) const;
 
   // Broadcasts.
   void join_broadcast(Actions& out);
   void expect_sender(uint64_t now_ns);
   bool waits_for_sender(const PullSource& source, uint64_t now_ns);
   bool has_standby() const;
+  bool have_senders_failed() const;
   bool needs_standby(uint64_t now_ns) const;
   uint64_t probe_delay_ns(PullSource& source, uint64_t now_ns);
   bool is_replaced(const PullSource& source) const;
@@ -223,6 +228,7 @@ class Pull {
   ObjectId id_;
   ObjectShape shape_;
   const PullOptions& options_;
+  FailedPaths* paths_;
 
   State state_ = State::kWaiting;
   State end_ = State::kCancelled;  // valid while Draining: how it will end

@@ -115,6 +115,7 @@ class PullManager final : private PullListener {
     runner_.scheduler().set_bandwidth(pull_class, bytes_per_s, now_ns);
   }
   ReadScheduler& scheduler() { return runner_.scheduler(); }
+  FailedPaths& failed_paths() { return runner_.failed_paths(); }
 
   // ---- answers to actions ----------------------------------------------------------------------
   // REQUIRES: not answered before. Ignored if the pull has ended: its Release follows.

@@ -46,6 +46,7 @@ PullRunner::PullRunner(const PullOptions& options, PullListener& listener,
       listener_(listener),
       actions_(actions),
       scheduler_(options),
+      failed_paths_(choice_seed_),
       single_ns_(uint64_t{std::clamp(options.pull_timeout_ms, 1U, std::max(1U, options.stall_ms))} *
                  1'000'000 / 4) {}
 
@@ -127,8 +128,11 @@ inline const Source* PullRunner::single_source(const WantedObject& object) const
   const std::vector<Source>& sources = object.record.sources;
   const uint32_t bytes_max = std::min(options_.small_bytes_max, options_.object_chunk_size);
   if (size_bytes == 0 || size_bytes > bytes_max || sources.empty()) return nullptr;
-  const size_t choice =
-      sources.size() == 1 ? 0 : SeededIdHash{choice_seed_}(object.id) % sources.size();
+  size_t choice = 0;
+  if (sources.size() > 1) {
+    choice = SeededIdHash{choice_seed_}(object.id) % sources.size();
+    if (failed_paths_.is_avoided(sources[choice].node)) return nullptr;
+  }
   const Source& source = sources[choice];
   const bool is_whole = source.ready_bytes >= size_bytes && !source.is_record();
   return is_whole && source.use == SourceUse::kAny ? &source : nullptr;
@@ -162,7 +166,8 @@ void PullRunner::end_single() {
 [[gnu::noinline]] Pull& PullRunner::expand(RunningPull& changed, uint64_t now_ns) {
   if (changed.pull != nullptr) return *changed.pull;
   const WantedObject& object = *changed.object;
-  changed.pull = std::make_unique<Pull>(object.id, changed.shape, options_, jitter_.next());
+  changed.pull =
+      std::make_unique<Pull>(object.id, changed.shape, options_, jitter_.next(), &failed_paths_);
   Pull& pull = *changed.pull;
   const uint64_t then_ns = std::min(changed.posted_ns, now_ns);
   pull.on_sources({&changed.source, 1}, std::nullopt, then_ns, pull_actions_);
@@ -192,8 +197,9 @@ void PullRunner::start(WantedObject& object, PullClass pull_class, uint64_t now_
     actions_.emplace_back(pull_action::Reserve{started.key, object.id, started.shape});
     return;
   }
-  started.pull = std::make_unique<Pull>(
-      object.id, started.shape, is_waited_for ? options_ : prefetch_options_, jitter_.next());
+  started.pull =
+      std::make_unique<Pull>(object.id, started.shape, is_waited_for ? options_ : prefetch_options_,
+                             jitter_.next(), &failed_paths_);
   on_record_changed(object.pull, now_ns);
 }
 

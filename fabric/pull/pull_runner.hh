@@ -93,6 +93,7 @@ class PullRunner {
   // The chunks of prefetches are the smallest.
   uint32_t chunk_bytes_min() const { return prefetch_options_.object_chunk_size; }
   ReadScheduler& scheduler() { return scheduler_; }
+  FailedPaths& failed_paths() { return failed_paths_; }
   bool has(PullKey key) const { return running_.find(key) != nullptr; }
   // Its only read is posted, and nothing has gone wrong so far. Any key.
   bool is_single_read(PullKey key) const {
@@ -138,6 +139,7 @@ class PullRunner {
   PullListener& listener_;
   std::vector<PullAction>& actions_;
   ReadScheduler scheduler_;
+  FailedPaths failed_paths_;
   RunningPulls running_;
   // Single reads have no timers. Those that take longer than `single_ns_` get a Pull, which has.
   const uint64_t single_ns_;

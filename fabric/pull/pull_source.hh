@@ -46,6 +46,8 @@ struct PullSource {
   uint64_t pass = 0;  // of a large record, once a check has named it
   State state = State::kLive;
   bool unreachable = false;      // its last read failed because the connection did
+  bool is_avoided = false;       // by FailedPaths, as of the pull's last event
+  bool is_idle_sender = false;   // the same
   bool parts_hurried = false;    // it stalled; completions are still due
   uint32_t parts_in_flight = 0;  // reads, and at most one check
   uint32_t reads_in_flight = 0;

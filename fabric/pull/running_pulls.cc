@@ -7,7 +7,7 @@ namespace obj {
 
 RunningPull& RunningPulls::add(WantedObject& object) {
   if (free_.empty()) {
-    OBJ_CHECK(slots_.size() < kPullsMax);  // the all-ones slot is kept for kNoPull
+    OBJ_CHECK(slots_.size() < kPullsMax);  // the last slots name reads without a pull
     free_.push_back(static_cast<uint32_t>(slots_.size()));
     slots_.emplace_back();
   }

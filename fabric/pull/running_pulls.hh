@@ -41,7 +41,7 @@ struct RunningPull {
 // Limits: kPullsMax at once, those included that only wait for a check to complete.
 class RunningPulls {
  public:
-  static constexpr uint32_t kPullsMax = (1u << kPullSlotBits) - 1;
+  static constexpr uint32_t kPullsMax = (1u << kPullSlotBits) - 3;
 
   // It has no Pull yet. REQUIRES: the object's shape is known.
   RunningPull& add(WantedObject& object);

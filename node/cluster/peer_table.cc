@@ -8,6 +8,11 @@
 namespace obj {
 
 void PeerTable::post(SourceNode node, const ReadPost& post) {
+  post_one(node, post);
+  if (!paths_.empty()) probe_paths();
+}
+
+inline void PeerTable::post_one(SourceNode node, const ReadPost& post) {
   const NodeBook::Known known = nodes_.known(node);
   if (known == NodeBook::Known::kKnown) return send(post);
   const auto* const address = queries_.address_of(node.node);
@@ -27,6 +32,32 @@ void PeerTable::cancel(SourceNode node, ReadCookie cookie) {
   const auto waiting = nodes_.take(node, cookie);
   if (!waiting) return reads_->hurry(cookie);
   fail({*waiting}, Error{ErrorCode::kCancelled, 0, "cancelled before it was posted"});
+}
+
+void PeerTable::on_failed(SourceNode node, const Error& error, uint64_t now_ns) {
+  if (error.code != ErrorCode::kDisconnected) return;
+  suspect(node, now_ns);
+  paths_.on_failed(node, now_ns);
+}
+
+// A probe checks a copy that does not exist, so any answer of the node will do.
+[[gnu::noinline]] void PeerTable::probe_paths() {
+  for (const SourceNode node : paths_.due_for_probe(now_ns_)) {
+    if (!probed_.emplace(node.node, node).second) continue;
+    post_one(node,
+             CheckOrder{.cookie = kProbes << 32 | node.node, .copy = {.node = node, .id = {}}});
+  }
+}
+
+void PeerTable::on_probed(ReadCookie cookie, const Result<SlotSighting>& result) {
+  const SourceNode node = probed_.extract(static_cast<uint32_t>(cookie)).mapped();
+  const ErrorCode code = result ? ErrorCode::kStale : result.error().code;
+  if (code == ErrorCode::kStale || code == ErrorCode::kNotFound || code == ErrorCode::kInvalid) {
+    paths_.on_answered(node);
+  } else if (paths_.is_avoided(node)) {
+    suspect(node, now_ns_);
+    paths_.on_failed(node, now_ns_);
+  }
 }
 
 [[gnu::noinline]] void PeerTable::run_timers(uint64_t now_ns) {
@@ -98,6 +129,7 @@ void PeerTable::on_listed(const Result<DirectoryQueries::Nodes>& nodes) {
 void PeerTable::forget_dead(SourceNode node) {
   fail(nodes_.forget(node), Error{ErrorCode::kDisconnected, 0, "the node is dead"});
   reads_->forget(node);
+  paths_.forget(node.node);
   on_dead_(node);
 }
 

@@ -42,8 +42,8 @@ PullDriver::PullDriver(const ClusterParts& parts, directory::DirectoryClient& di
       listeners_(parts.listeners),
       manager_(options, seed),
       peers_(
-          queries, *this, [this](SourceNode node) { manager_.on_node_down(node, now_ns_); },
-          std::move(warm_up)),
+          queries, *this, manager_.failed_paths(),
+          [this](SourceNode node) { manager_.on_node_down(node, now_ns_); }, std::move(warm_up)),
       claims_(parts.self, peers_, [this](const ObjectId& id) { return manager_.is_awaited(id); }),
       has_storage_(parts.storage != nullptr),
       pinned_(16, SeededIdHash{seed}) {
@@ -116,6 +116,7 @@ void PullDriver::on_read_arrived(ReadCookie cookie, ReadProof proof, ReadVia via
 
 void PullDriver::on_check_done(ReadCookie cookie, const Result<SlotSighting>& result) {
   if (cookie >> 32 == kDirectReads) return direct_reads_->on_check_done(cookie, result);
+  if (PeerTable::is_probe(cookie)) return peers_.on_probed(cookie, result);
   if (ClaimSender::owns(cookie)) {
     due_ns_ = 0;
     return claims_.on_reply(cookie, result);
@@ -203,8 +204,8 @@ void PullDriver::tell_completions() {
       node = part.node;
       via = done.via;
       size_bytes += part.size_bytes;
-    } else if (error->code == ErrorCode::kDisconnected) {
-      peers_.suspect(part.node, now_ns_);
+    } else {
+      peers_.on_failed(part.node, *error, now_ns_);
     }
   }
   count_run();

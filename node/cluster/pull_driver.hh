@@ -67,6 +67,7 @@ class PullDriver : public ReadCompletions, private AdmissionListener, private St
   void count_received(ReadVia via, uint32_t node, uint64_t size_bytes) {
     pulled_bytes_ += size_bytes;
     received_bytes_.add(via, node, size_bytes);
+    manager_.failed_paths().forget(node);
   }
 
   // ---- what is wanted: PullManager::request() and cancel() -------------------------------------

@@ -212,13 +212,15 @@ int RangeJob::rank_of(const directory::Location& location) const {
   const bool is_refused = location.copy.state != directory::CopyState::kShared &&
                           sources_.cluster->directory().is_absent(location.node.node);
   if (location.node.node == parts.self.node || is_refused) return -1;
+  const int penalty =
+      sources_.cluster->driver().peers().failed_paths().is_avoided(location.node) ? 3 : 0;
   switch (location.copy.state) {
-    case directory::CopyState::kSealed: return 0;
+    case directory::CopyState::kSealed: return penalty;
     case directory::CopyState::kShared: {
       const SharedPlace place = place_of(location.copy, location.node.node);
       return parts.storage != nullptr && parts.storage->reaches(place) ? 1 : -1;
     }
-    case directory::CopyState::kSpilled: return 2;
+    case directory::CopyState::kSpilled: return 2 + penalty;
     case directory::CopyState::kPartial: break;
   }
   return -1;
@@ -290,6 +292,7 @@ void RangeJob::post(uint32_t index, bool is_check) {
   ReadOrder order = entry.task.order(first_cookie_ + index, lane_->data);
   if (entry.source == Source::kOtherNode) {
     sources_.remote_reads++;
+    entry.posted_ns = sources_.now_ns;
     PeerTable& peers = sources_.cluster->driver().peers();
     if (!is_check) return peers.post(order.copy.node, order);
     return peers.post(order.copy.node, CheckOrder{order.cookie, order.copy});
@@ -309,8 +312,8 @@ bool RangeJob::take_completion(Entry& entry, const Error* error) {
   has_progress_ = true;
   if (entry.source == Source::kOtherNode) {
     sources_.remote_reads--;
-    if (error != nullptr && error->code == ErrorCode::kDisconnected) {
-      sources_.cluster->driver().peers().suspect(entry.task.copy().node, sources_.now_ns);
+    if (error != nullptr) {
+      sources_.cluster->driver().peers().on_failed(entry.task.copy().node, *error, sources_.now_ns);
     }
   }
   return entry.stage == Stage::kPosted;
@@ -335,7 +338,13 @@ void RangeJob::on_check_done(uint32_t index, const Result<SlotSighting>& result)
 void RangeJob::cancel_post(uint32_t index) {
   const Entry& entry = entries_[index];
   if (entry.source != Source::kOtherNode) return sources_.records.cancel(first_cookie_ + index);
-  sources_.cluster->driver().peers().cancel(entry.task.copy().node, first_cookie_ + index);
+  PeerTable& peers = sources_.cluster->driver().peers();
+  const RemoteCopy& copy = entry.task.copy();
+  // Calls with a short timeout would otherwise never see the path fail, and choose it each time.
+  if (!copy.is_record() && sources_.now_ns >= entry.posted_ns + kSilentPathNs) {
+    peers.failed_paths().on_failed(copy.node, sources_.now_ns);
+  }
+  peers.cancel(copy.node, first_cookie_ + index);
 }
 
 // ---- ends ---------------------------------------------------------------------------------------

@@ -69,6 +69,8 @@ class RangeJob {
   void on_check_done(uint32_t index, const Result<SlotSighting>& result);
 
  private:
+  static constexpr uint64_t kSilentPathNs = 50'000'000;
+
   using Next = RangeTask::Next;
   enum class Stage : uint8_t { kNew, kLocating, kReady, kPosted, kDone };
   enum class Source : uint8_t { kOwnRecord, kSharedRecord, kOtherNode };
@@ -78,7 +80,8 @@ class RangeJob {
     Next next = Next::kDone;  // while it is kReady
     Source source = Source::kOwnRecord;
     bool is_located = false;
-    uint8_t tried = 0;  // a bit for each copy in `located`
+    uint8_t tried = 0;       // a bit for each copy in `located`
+    uint64_t posted_ns = 0;  // of its last post to another node
     SpillPlace shared_place{};
     directory::Answer located{};
   };

@@ -40,6 +40,7 @@ gtest_programs += {
     'whole_kept',
     'whole_moves',
     'whole_names',
+    'whole_paths',
     'whole_ranges',
     'whole_replicas',
     'whole_reports',

@@ -109,7 +109,7 @@ class WholeBroadcast : public ::testing::Test {
     EXPECT_LE(sent_by(kHolder), bytes_ * 5 / 4);
   }
 
-  const ObjectId id_ = whole_id(1);
+  ObjectId id_ = whole_id(1);
   size_t bytes_ = kBytes;
   FakeTierDisk disk_;
   WholeCluster cluster_;
@@ -221,6 +221,42 @@ TEST_F(WholeBroadcast, readers_turn_to_the_holder_if_their_sender_only_answers) 
   limit(kMiddle, 1);
   gets_.erase(kMiddle);
   expect_all_get_it(20'000);
+}
+
+TEST_F(WholeBroadcast, a_reader_does_not_wait_again_for_a_sender_that_it_cannot_reach) {
+  cluster_.fabric.silent_steps_max = 1'500;  // 3 s
+  cluster_.fabric.dropping = {{3, 2}};
+  start();
+  for (uint32_t round = 0; round < 3; round++) {
+    put();
+    for (const uint32_t reader : {2U, 3U}) {
+      limit(reader, 4 * bytes_);
+      get(reader);
+      cluster_.run_ms(10);
+    }
+    expect_all_get_it(round == 0 ? 10'000 : 600);
+    cluster_.run_ms(4'000);
+    id_ = whole_id(10 + round);
+  }
+}
+
+TEST_F(WholeBroadcast, a_reader_does_not_wait_again_for_a_sender_that_only_answers) {
+  start();
+  for (uint32_t round = 0; round < 2; round++) {
+    put();
+    limit(2, 1);
+    get(2);
+    gets_.clear();
+    cluster_.run_ms(10);
+    get(3);
+    cluster_.run_ms(100);
+    cluster_.freeze_directory(true);  // or it would replace that sender
+    expect_all_get_it(round == 0 ? 20'000 : 500);
+    cluster_.freeze_directory(false);
+    limit(2, 0);
+    cluster_.run_ms(5'000);
+    id_ = whole_id(10);
+  }
 }
 
 TEST_F(WholeBroadcast, survives_the_death_of_a_node_in_the_middle) {

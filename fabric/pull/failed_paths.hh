@@ -1,0 +1,89 @@
+// SPDX-License-Identifier: Apache-2.0
+// fabric/pull/failed_paths.hh -- remembers across reads which nodes have failed to deliver. Pure.
+// See "Failed paths" in docs/internals/pull_manager.md.
+#pragma once
+
+#include <cstdint>
+#include <map>
+#include <vector>
+
+#include "base/backoff.hh"
+#include "base/jitter.hh"
+#include "fabric/source_node.hh"
+
+namespace obj {
+
+// It only orders the sources of a read. An object whose holders are all avoided is still read.
+//
+// Threads: the reactor thread.  Limits: one entry for each node number.
+class FailedPaths {
+ public:
+  static constexpr uint64_t kFirstProbeNs = 1'000'000'000;
+  static constexpr uint64_t kLongestProbeNs = 30'000'000'000;
+  static constexpr uint64_t kIdleSenderNs = 60'000'000'000;
+
+  explicit FailedPaths(uint64_t seed) : jitter_(seed) {}
+
+  // A read or a probe broke with its connection, or stalled. Reads that fail together count once.
+  void on_failed(SourceNode node, uint64_t now_ns) {
+    Path& path = path_to(node);
+    if (path.is_avoided && now_ns < path.probe_at_ns) return;
+    path.is_avoided = true;
+    path.probe_at_ns = now_ns + path.backoff.next(jitter_);
+  }
+  // The node has answered a probe. The backoff stays, since a path may carry only small messages.
+  void on_answered(SourceNode node) {
+    if (is_avoided(node)) paths_.at(node.node).is_avoided = false;
+  }
+  // A pull has waited in vain for this sender of a broadcast.
+  void on_idle_sender(SourceNode node, uint64_t now_ns) {
+    path_to(node).idle_until_ns = now_ns + kIdleSenderNs;
+  }
+  // The node has delivered bytes, or has died.
+  void forget(uint32_t number) {
+    if (!paths_.empty()) paths_.erase(number);
+  }
+
+  bool empty() const { return paths_.empty(); }
+  bool is_avoided(SourceNode node) const {
+    const Path* const path = find(node);
+    return path != nullptr && path->is_avoided;
+  }
+  bool is_idle_sender(SourceNode node, uint64_t now_ns) const {
+    const Path* const path = find(node);
+    return path != nullptr && now_ns < path->idle_until_ns;
+  }
+  // Each stays due until on_failed() or on_answered().
+  std::vector<SourceNode> due_for_probe(uint64_t now_ns) const {
+    std::vector<SourceNode> due;
+    for (const auto& [number, path] : paths_) {
+      if (path.is_avoided && now_ns >= path.probe_at_ns) due.push_back({number, path.incarnation});
+    }
+    return due;
+  }
+
+ private:
+  struct Path {
+    uint64_t incarnation = 0;
+    bool is_avoided = false;
+    uint64_t probe_at_ns = 0;
+    uint64_t idle_until_ns = 0;
+    Backoff backoff{kFirstProbeNs, kLongestProbeNs};
+  };
+
+  Path& path_to(SourceNode node) {
+    Path& path = paths_[node.node];
+    if (path.incarnation != node.incarnation) path = {.incarnation = node.incarnation};
+    return path;
+  }
+  const Path* find(SourceNode node) const {
+    const auto found = paths_.find(node.node);
+    const bool is_known = found != paths_.end() && found->second.incarnation == node.incarnation;
+    return is_known ? &found->second : nullptr;
+  }
+
+  std::map<uint32_t, Path> paths_;
+  Jitter jitter_;
+};
+
+}  // namespace obj
