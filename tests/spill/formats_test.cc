@@ -11,6 +11,7 @@
 #include <string>
 #include <vector>
 
+#include "spill/record_verifier.hh"
 #include "tests/spill/fake_tier.hh"
 #include "tests/spill/format_1/fixture.hh"
 #include "tests/spill/format_2/fixture.hh"
@@ -135,6 +136,29 @@ TEST_F(OldSegment, of_format_2_is_read_with_its_attributes) {
   const auto found = tier->take_found();
   format_2::expect_versions_and_attributes(found);
   EXPECT_EQ(read_all(tier, found), (std::set<uint64_t>{1, 2, 4, 5, 9}));
+}
+
+TEST_F(OldSegment, of_format_2_has_a_large_record_that_is_read_whole_and_in_pieces) {
+  place(format_1::files_of("disk", "FORMAT_2_LARGE_ARCHIVE").at(kSegment));
+  FakeTier tier(storage_);
+  const auto found = tier->take_found();
+  ASSERT_EQ(read_all(tier, found), std::set<uint64_t>{8});
+  constexpr uint64_t kPayloadBytes = 1'048'593;
+  RecordVerifier verifier;
+  for (const uint64_t offset : {kPieceBytes, uint64_t{0}}) {
+    const AlignedBuffer memory(std::min(kPieceBytes, kPayloadBytes - offset));
+    RangeSums sums;
+    const RangeOrder order{{offset, found[0].place, found[0].copy, memory.bytes()},
+                           kPayloadBytes,
+                           offset,
+                           false,
+                           &sums};
+    tier->read_ranges({&order, 1});
+    tier.run();
+    verifier.add(sums);
+  }
+  EXPECT_EQ(verifier.verdict(), RecordVerifier::Verdict::kIntact);
+  EXPECT_EQ(format_of(segment_in(storage_)), 2U);
 }
 
 // Release 0.1 must refuse the file: it would drop a record whose attributes have an extension.
