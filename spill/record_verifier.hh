@@ -15,13 +15,13 @@ namespace obj {
 
 constexpr uint64_t pieces_in(uint64_t bytes) { return (bytes + kPieceBytes - 1) / kPieceBytes; }
 
-// Whether `order` keeps the rules of RangeOrder.
-inline bool is_aligned(const RangeOrder& order) {
+// Whether `order` keeps the rules of RangeOrder, for a range that is cut at multiples of `unit`.
+inline bool is_aligned(const RangeOrder& order, uint64_t unit = kPieceBytes) {
   const uint64_t size_bytes = order.destination.size();
   if (order.is_whole()) return order.offset == 0;
   return order.sums != nullptr && size_bytes > 0 && size_bytes < order.payload_bytes &&
-         order.offset <= order.payload_bytes - size_bytes && order.offset % kPieceBytes == 0 &&
-         (order.is_last() || size_bytes % kPieceBytes == 0);
+         order.offset <= order.payload_bytes - size_bytes && order.offset % unit == 0 &&
+         (order.is_last() || size_bytes % unit == 0);
 }
 
 // Its verdict covers every range that was added, also those that were read twice.

@@ -60,11 +60,15 @@ class Segment {
   uint64_t number() const { return number_; }
   const SegmentShape& shape() const { return shape_; }
   SegmentHeader header() const;
-  // Raises its format to what a new record with these attributes needs. True: it has risen, and the
+  // Raises its format to what this entry, with these attributes, needs. True: it has risen, and the
   // header must be written.
-  bool upgrade(const AttributesRef& attributes = {}) {
-    const uint32_t needed = extensions_bytes(*attributes) > 0 ? SegmentHeader::kExtendedVersion
-                                                              : SegmentHeader::kVersion;
+  bool upgrade(const IndexEntry& entry, const AttributesRef& attributes = {}) {
+    const bool has_block_sums =
+        !is_attribute_entry(entry) &&
+        shape_of(entry.payload_bytes(), entry.size_bytes()).has_block_sums();
+    const uint32_t needed = has_block_sums || extensions_bytes(*attributes) > 0
+                                ? SegmentHeader::kExtendedVersion
+                                : SegmentHeader::kVersion;
     return std::exchange(shape_.format, std::max(shape_.format, needed)) < needed;
   }
 

@@ -114,7 +114,7 @@ bool is_zero(std::span<const std::byte> bytes) {
 bool belongs(const RecordHeader& header, const SpillCopy& what, uint64_t payload_bytes,
              uint64_t record_bytes) {
   const RecordShape shape = shape_of(payload_bytes, record_bytes);
-  const bool is_raw = record_bytes == raw_shape(payload_bytes).size_bytes();
+  const bool is_raw = is_raw_size(payload_bytes, record_bytes);
   if (!is_same_put(header.what(), what) || header.payload_bytes != payload_bytes) return false;
   if (header.layout != shape.layout || is_raw != (header.codec == SpillCodec::kNone)) return false;
   if (is_raw) return header.stored_bytes == payload_bytes;

@@ -6,6 +6,7 @@
 #include <cstddef>
 #include <cstdint>
 #include <cstring>
+#include <initializer_list>
 #include <optional>
 #include <span>
 #include <type_traits>
@@ -27,6 +28,9 @@ inline constexpr uint64_t kRecordAlign = 32;
 inline constexpr uint64_t kInPlaceMin = uint64_t{64} << 10;
 // Checksums and reads of bodies go by pieces of this size.
 inline constexpr uint64_t kPieceBytes = uint64_t{1} << 20;
+// A record in place with a payload of this size and more is written with a sum for each block.
+inline constexpr uint64_t kBlockSumsMin = uint64_t{128} << 10;
+inline constexpr uint64_t kBlockSumBytes = 8;
 // Packed records are written in runs of at most this size; so none is larger.
 inline constexpr uint64_t kFusedBytesMax = uint64_t{1} << 20;
 
@@ -40,7 +44,7 @@ enum class RecordLayout : uint8_t { kPacked = 1, kInPlace = 2 };
 struct SegmentHeader {
   static constexpr char kMagic[8] = {'O', 'B', 'J', 'S', 'P', 'I', 'L', '1'};
   static constexpr uint32_t kVersion = 2;  // 1 is read too
-  // Of a segment with an extension in its attributes, whose record release 0.1 would drop.
+  // Of a segment with block sums, or an extension in attributes. Release 0.1 would drop the record.
   static constexpr uint32_t kExtendedVersion = 3;
 
   char magic[8];
@@ -180,18 +184,21 @@ static_assert(std::is_trivially_copyable_v<RecordHeader>);
 // How the bytes of a record lie, all of it known from two sizes.
 struct RecordShape {
   RecordLayout layout = RecordLayout::kPacked;
-  uint64_t head_bytes = 0;  // header and tail, in place: whole blocks; packed: the record
-  uint64_t tail_bytes = 0;  // of the stored bytes, behind the header
-  uint64_t body_bytes = 0;  // whole blocks behind the head
+  uint64_t head_bytes = 0;   // header and tail, in place: whole blocks; packed: the record
+  uint64_t tail_bytes = 0;   // of the stored bytes, behind the header
+  uint64_t body_bytes = 0;   // whole blocks at the record's end
+  uint64_t table_bytes = 0;  // of block sums: whole blocks between head and body
 
-  constexpr uint64_t size_bytes() const { return head_bytes + body_bytes; }
+  constexpr bool has_block_sums() const { return table_bytes > 0; }
+  constexpr uint64_t body_offset() const { return head_bytes + table_bytes; }
+  constexpr uint64_t size_bytes() const { return body_offset() + body_bytes; }
 };
 
 constexpr uint64_t packed_bytes(uint64_t stored_bytes) {
   return round_up(sizeof(RecordHeader) + stored_bytes, kRecordAlign);
 }
-// Of a payload that is not compressed.
-constexpr RecordShape raw_shape(uint64_t payload_bytes) {
+// Of a payload that is not compressed, in a record without block sums.
+constexpr RecordShape plain_shape(uint64_t payload_bytes) {
   if (payload_bytes < kInPlaceMin) {
     return {RecordLayout::kPacked, packed_bytes(payload_bytes), payload_bytes, 0};
   }
@@ -199,11 +206,25 @@ constexpr RecordShape raw_shape(uint64_t payload_bytes) {
   return {RecordLayout::kInPlace, round_up(sizeof(RecordHeader) + tail_bytes, kSpillBlock),
           tail_bytes, payload_bytes - tail_bytes};
 }
-// Of a record of `record_bytes` that holds a payload of `payload_bytes`. A record that is smaller
-// than the raw one is compressed; compressed records are kept only if they are.
+// Of a payload that is not compressed, as objd writes it.
+constexpr RecordShape raw_shape(uint64_t payload_bytes) {
+  RecordShape shape = plain_shape(payload_bytes);
+  if (payload_bytes >= kBlockSumsMin) {
+    const uint64_t blocks = round_up(payload_bytes, kSpillBlock) / kSpillBlock;
+    shape.table_bytes = round_up(blocks * kBlockSumBytes, kSpillBlock);
+  }
+  return shape;
+}
+// A record of any other size is compressed; compressed records are kept only if they are smaller.
+constexpr bool is_raw_size(uint64_t payload_bytes, uint64_t record_bytes) {
+  return record_bytes == raw_shape(payload_bytes).size_bytes() ||
+         record_bytes == plain_shape(payload_bytes).size_bytes();
+}
+// Of a record of `record_bytes` that holds a payload of `payload_bytes`.
 constexpr RecordShape shape_of(uint64_t payload_bytes, uint64_t record_bytes) {
-  const RecordShape raw = raw_shape(payload_bytes);
-  if (record_bytes == raw.size_bytes()) return raw;
+  for (const RecordShape& shape : {raw_shape(payload_bytes), plain_shape(payload_bytes)}) {
+    if (record_bytes == shape.size_bytes()) return shape;
+  }
   return {RecordLayout::kPacked, record_bytes, 0, 0};
 }
 

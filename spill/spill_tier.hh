@@ -96,10 +96,14 @@ struct RangeSums {
   std::vector<uint64_t> sums;  // of the pieces that were read, from first_piece on
   // From the record's header. A read from offset 0 always has it.
   std::optional<uint64_t> record_checksum;
+  // What the record's block sums say of the bytes. They may be damaged themselves, so only the
+  // record's checksum shows damage.
+  enum class Blocks : uint8_t { kUnchecked, kIntact, kDiffer } blocks = Blocks::kUnchecked;
 };
 
 // A read of `destination.size()` bytes of a payload. The range begins at a multiple of kPieceBytes,
-// and ends at one or with the payload. The destination is aligned as for a restore.
+// and ends at one or with the payload. The destination is aligned as for a restore. Of a record
+// with block sums it may be cut at multiples of kSpillBlock, and then yields the sums of no pieces.
 struct RangeOrder : RestoreOrder {
   uint64_t payload_bytes = 0;
   uint64_t offset = 0;
@@ -182,6 +186,7 @@ class SpillTier {
   // Completes with on_restored(), so cookies must differ from those of restores. A range that is
   // the whole payload is verified like a restore; any other is not, and yields its sums.
   virtual void read_ranges(std::span<const RangeOrder> orders) = 0;
+  virtual bool has_block_sums(const SpillPlace&, uint64_t /*payload_bytes*/) const { return false; }
 
   // False: the server that has the record has not answered for a while. A restore would only wait
   // for that, with its memory; one that was not begun yet ends with kTimeout.

@@ -183,6 +183,12 @@ void TierChain::read_ranges(std::span<const RangeOrder> orders) {
   route(orders, &SpillTier::read_ranges);
 }
 
+bool TierChain::has_block_sums(const SpillPlace& place, uint64_t payload_bytes) const {
+  const Entry* const entry = entry_of(place);
+  return entry != nullptr &&
+         entry->link.tier->has_block_sums(inside(place, entry->first_store), payload_bytes);
+}
+
 bool TierChain::is_answering(const SpillPlace& place) const {
   const Entry* const entry = entry_of(place);
   return entry == nullptr || entry->link.tier->is_answering(inside(place, entry->first_store));

@@ -39,6 +39,7 @@ class TierChain : public DrivenTier {
   void write(std::span<const WriteOrder> orders) override;
   void restore(std::span<const RestoreOrder> orders) override;
   void read_ranges(std::span<const RangeOrder> orders) override;
+  bool has_block_sums(const SpillPlace& place, uint64_t payload_bytes) const override;
   bool is_answering(const SpillPlace& place) const override;
   void remove(const SpillPlace& place) override;
   bool may_removed_return() const override;

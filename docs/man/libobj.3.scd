@@ -242,8 +242,9 @@ The bytes are verified as those of a get are. All ranges of one id that a call r
 deleted and put again meanwhile, the call reads them all again. So read a header and its body in one call. Bytes from other
 nodes count against *pull_bandwidth* and *pull_bandwidth_get* of *objd.conf*(5).
 
-A range of a spilled object of up to 1 MiB makes its holder read the whole record. So does the first range of a larger
-one, because the checksum covers all of it. Further ranges within a minute cost the pieces of 1 MiB that they touch.
+A range of a spilled object of 128 KiB or more makes its holder read the range's blocks of 4 KiB, and one more. A smaller
+or compressed object is read whole. So is one in a bucket or of release 0.1, for its first range; further ranges within a
+minute cost the pieces of 1 MiB that they touch.
 
 _options_ is NULL, or starts from *OBJ_RANGE_OPTIONS_INIT*. With *OBJ_RANGE_NO_WAIT* in _flags_, an object that no node has
 is OBJ_ENOTFOUND at once, in all its ranges. If _is_cancelled_ is set, the calling thread runs it with _context_ about every

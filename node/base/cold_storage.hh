@@ -82,6 +82,8 @@ class ColdStorage {
   virtual void read_range(RangeRead read) = 0;
   // False: a read of the record would only wait for its server.
   virtual bool is_answering(const SpilledObject& object) const = 0;
+  // Whether read_range() takes a range that is cut at blocks, and verifies it.
+  virtual bool has_block_sums(const SpilledObject&) const { return false; }
   // The ranges of this record do not add up to its checksum.
   virtual void on_damage_found(const SpillCopy& copy) = 0;
 

@@ -40,6 +40,8 @@ class RecordPasses {
   bool add(const SpillCopy& copy, uint64_t number, const RangeSums& sums, uint64_t now_ns) {
     Pass& pass = current(copy, now_ns);
     if (pass.number != number || pass.is_damaged()) return false;
+    // Block sums have verified these bytes, so the pass need not begin for them.
+    if (sums.blocks == RangeSums::Blocks::kIntact && pass.verifier.is_empty()) return false;
     pass.verifier.add(sums);
     if (!pass.is_damaged()) return false;
     if (pass.is_second) {

@@ -34,11 +34,15 @@ RecordWindow::Range::From copy_for(const RecordPasses::Pass& pass) {
 RecordSource::Ticket RecordServer::request(const RecordRequest& request, Done done) {
   const Ticket ticket = ++last_number_;
   requests_.emplace(ticket, Request{request, std::move(done)});
-  Reader& reader = readers_[request.reader];
-  reader.queue.push_back(ticket);
-  if (!reader.position) reposition(request.reader);
+  enqueue(ticket, request.reader);
   has_news_ = true;
   return ticket;
+}
+
+void RecordServer::enqueue(Ticket ticket, uint32_t number) {
+  Reader& reader = readers_[number];
+  reader.queue.push_back(ticket);
+  if (!reader.position) reposition(number);
 }
 
 void RecordServer::release(Ticket ticket) {
@@ -61,8 +65,12 @@ void RecordServer::step(uint64_t now_ns) {
   for (const RecordWindow::BufferPtr& buffer : window_.step(now_ns)) {
     for (const Ticket ticket : std::exchange(buffer->waiting, {})) {
       if (const auto found = requests_.find(ticket); found != requests_.end())
-        finish(found->second);
+        finish(ticket, found->second);
     }
+  }
+  for (const Ticket ticket : std::exchange(repeats_, {})) {
+    if (const auto found = requests_.find(ticket); found != requests_.end())
+      enqueue(ticket, found->second.what.reader);
   }
   begin_waiting();
 }
@@ -135,7 +143,7 @@ bool RecordServer::begin(Ticket ticket, Request& request) {
   readers_.at(request.what.reader).held_bytes += request.charged_bytes;
   read_ahead(request, *range);
   if (request.buffer->result) {
-    finish(request);
+    finish(ticket, request);
   } else {
     request.buffer->waiting.push_back(ticket);
   }
@@ -172,10 +180,13 @@ Result<RecordServer::Range> RecordServer::range_of_read(const Request& request) 
       what.offset <= object.payload_bytes && what.size_bytes <= object.payload_bytes - what.offset;
   if (!is_inside || what.size_bytes > kRecordReadBytesMax) return std::unexpected(kNoSuchRecord);
   Range range{what.id, object.copy.origin};
-  range.offset = what.offset / kPieceBytes * kPieceBytes;
-  range.size_bytes =
-      std::min(round_up(what.offset + what.size_bytes, kPieceBytes), object.payload_bytes) -
-      range.offset;
+  const auto cut_at = [&](uint64_t unit) {
+    range.offset = what.offset / unit * unit;
+    range.size_bytes =
+        std::min(round_up(what.offset + what.size_bytes, unit), object.payload_bytes) -
+        range.offset;
+  };
+  cut_at(kPieceBytes);
   if (object.is_in_memory) {
     range.from = Range::From::kMemory;
   } else if (object.needs_pass()) {
@@ -183,7 +194,17 @@ Result<RecordServer::Range> RecordServer::range_of_read(const Request& request) 
     if (pass.is_damaged()) return std::unexpected(kRecordDamaged);
     range.from = copy_for(pass);
   }
+  if (reads_blocks(request, range)) cut_at(kSpillBlock);
   return range;
+}
+
+// Whether the request reads only its blocks, instead of the `pieces` around it.
+bool RecordServer::reads_blocks(const Request& request, const Range& pieces) const {
+  const RecordRequest& what = request.what;
+  const bool is_of_pull =
+      what.offset % kPullReadBytes == 0 && what.size_bytes % kPullReadBytes == 0;
+  return pieces.from == Range::From::kRecord && !is_of_pull && !request.needs_pieces &&
+         parts_.storage->has_block_sums(*parts_.find_record(what.id)) && !window_.contains(pieces);
 }
 
 // The reader got some chunks elsewhere, and the record's checksum needs those pieces too. Nothing:
@@ -211,6 +232,7 @@ void RecordServer::read_ahead(const Request& request, Range range) {
   const bool repeats =
       range.size_bytes == kPieceBytes || range.size_bytes == request.what.size_bytes;
   if (range.from == Range::From::kMemory || request.what.size_bytes == 0 || !repeats) return;
+  if (range.offset % kPieceBytes != 0 || range.size_bytes % kPieceBytes != 0) return;
   // A pull reads the start of each piece, and a small range mostly does not.
   if (request.what.offset - range.offset >= request.what.size_bytes) return;
   const uint64_t payload_bytes = request.object.payload_bytes;
@@ -224,11 +246,17 @@ void RecordServer::read_ahead(const Request& request, Range range) {
 
 // ---- replies ------------------------------------------------------------------------------------
 
-void RecordServer::finish(Request& request) {
+void RecordServer::finish(Ticket ticket, Request& request) {
   const RecordWindow::Buffer& buffer = *request.buffer;
   const RecordRequest& what = request.what;
   if (!*buffer.result) {
     request.done(std::unexpected(for_reader(buffer.result->error())));
+    return give_back(request);
+  }
+  // Only the record's checksum can tell whether the blocks or their sums are damaged.
+  if (buffer.sums.blocks == RangeSums::Blocks::kDiffer && buffer.sums.piece_count == 0) {
+    request.needs_pieces = has_news_ = true;
+    repeats_.push_back(ticket);
     return give_back(request);
   }
   const SpillCopy& copy = request.object.copy;

@@ -9,6 +9,7 @@
 #include <set>
 #include <tuple>
 #include <unordered_map>
+#include <vector>
 
 #include "fabric/record_source.hh"
 #include "node/cluster/claimed_copies.hh"
@@ -43,6 +44,8 @@ class RecordServer : public RecordSource {
  private:
   using Range = RecordWindow::Range;
   static constexpr uint64_t kReadAheadBytes = uint64_t{8} << 20;
+  // Reads that are cut at multiples of this are taken for a pull's, which goes on to the next.
+  static constexpr uint64_t kPullReadBytes = uint64_t{256} << 10;
 
   struct Object {
     SpillCopy copy;
@@ -58,6 +61,7 @@ class RecordServer : public RecordSource {
     Object object{};  // as it was when the request began
     RecordWindow::BufferPtr buffer{};
     uint64_t charged_bytes = 0;
+    bool needs_pieces = false;  // its blocks differed from their sums
   };
   using Position = std::tuple<uint64_t, uint64_t, uint32_t>;  // held bytes, arrival, reader
   struct Reader {
@@ -66,14 +70,16 @@ class RecordServer : public RecordSource {
     std::optional<Position> position;  // in `line_`
   };
 
+  void enqueue(Ticket ticket, uint32_t number);
   void reposition(uint32_t number);
   void begin_waiting();
   bool begin(Ticket ticket, Request& request);
   std::optional<Object> find(const RecordRequest& request) const;
   Result<Range> range_of_read(const Request& request);
+  bool reads_blocks(const Request& request, const Range& pieces) const;
   std::optional<Range> range_of_check(const Request& request);
   void read_ahead(const Request& request, Range range);
-  void finish(Request& request);
+  void finish(Ticket ticket, Request& request);
   void reply_to_check(Request& request);
   void give_back(Request& request);
 
@@ -83,6 +89,7 @@ class RecordServer : public RecordSource {
   RecordPasses passes_;
   std::unordered_map<Ticket, Request> requests_;
   std::unordered_map<uint32_t, Reader> readers_;  // that wait or hold something
+  std::vector<Ticket> repeats_;                   // to be queued again
   std::set<Position> line_;                       // the readers that may begin a request
   uint64_t last_number_ = 0;                      // of tickets and arrivals
   uint64_t now_ns_ = 0;                           // of the last step()

@@ -35,7 +35,7 @@ class RecordWindow {
   static constexpr uint64_t kBytes = uint64_t{32} << 20;
   static constexpr uint64_t kLateNs = 1'000'000'000;
 
-  // Whole pieces of one put's payload.
+  // Whole pieces of one put's payload, or whole blocks if its record has block sums.
   struct Range {
     enum class From : uint8_t { kMemory, kRecord, kSecondCopy };  // kMemory: or the fallback file
 
@@ -53,7 +53,7 @@ class RecordWindow {
 
     const Range range;
     const AlignedBuffer memory;
-    RangeSums sums;                      // of no pieces if the bytes are verified already
+    RangeSums sums;                      // of no pieces for a whole payload, and for blocks
     std::optional<Result<void>> result;  // nothing while it is read
     std::vector<uint64_t> waiting;       // the users' names for those who wait for the result
     uint32_t users = 0;
@@ -74,6 +74,7 @@ class RecordWindow {
   // REQUIRES: the object is where the range says, with that origin.
   Result<BufferPtr> acquire(const Range& range);
   void release(Buffer& buffer);
+  bool contains(const Range& range) const { return buffers_.contains(range); }
   // Begins to read a range of a record that will be asked for, if half of the window stays free.
   void read_ahead(const Range& range);
   // False: the record's store does not answer.

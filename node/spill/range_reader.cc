@@ -3,6 +3,7 @@
 
 #include <cerrno>
 
+#include "spill/segment_format.hh"
 #include "store/shared/slot.hh"
 
 namespace obj {
@@ -48,7 +49,7 @@ void RangeReader::on_read(SpillCookie cookie, const Result<void>& result) {
   if (result) {
     const RangeRead& what = read.what;
     const bool is_last = what.offset + what.destination.size() == payload_bytes_of(what.copy);
-    if (is_last) on_outcome_(what.copy, result);
+    if (is_last && what.offset % kPieceBytes == 0) on_outcome_(what.copy, result);
     return end(cookie, result);
   }
   const SpilledObject* const record = record_of(read);

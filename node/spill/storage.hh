@@ -90,6 +90,10 @@ class Storage : public ColdStorage, public SpillCompletions, private StoreListen
     spilled_.touch(read.copy.id);
     ranges_.read(std::move(read));
   }
+  bool has_block_sums(const SpilledObject& object) const override {
+    const SpillCopy& copy = object.copy;
+    return tier_.has_block_sums(object.place, transfer_bytes(copy.data_bytes, copy.metadata_bytes));
+  }
   bool is_answering(const SpilledObject& object) const override {
     return tier_.is_answering(object.place);
   }

@@ -157,7 +157,8 @@ void Committer::begin_commit() {
   for (const CommitGroup& group : commit_.groups) {
     Segment* const segment = segments.find(group.extent.segment);
     bool is_upgraded = false;
-    for (const CommitRecord& each : group.records) is_upgraded |= segment->upgrade(each.attributes);
+    for (const CommitRecord& each : group.records)
+      is_upgraded |= segment->upgrade(each.entry, each.attributes);
     if (is_upgraded) commit_.headers.push_back(segment->number());
     for (const CommitRecord& each : group.records) segment->publish(each.entry, each.attributes);
     segment->finish(group.extent.run, 0);

@@ -12,6 +12,7 @@
 #include "base/clock.hh"
 #include "base/log.hh"
 #include "spill/io/aligned_buffer.hh"
+#include "spill/block_sums.hh"
 #include "spill/checksum.hh"
 #include "spill/disk/record_check.hh"
 #include "spill/disk/segment_recovery.hh"
@@ -340,11 +341,11 @@ class DirectoryRecovery {
     for (uint64_t i = 0; i < pieces; i++) {
       const uint64_t at = i * kPieceBytes;
       const auto piece = buffer.bytes().first(std::min(kPieceBytes, shape.body_bytes - at));
-      OBJ_TRY(const uint64_t done, read(file, record.offset + shape.head_bytes + at, piece));
+      OBJ_TRY(const uint64_t done, read(file, record.offset + shape.body_offset() + at, piece));
       if (done < piece.size()) return 0;
-      sums.set(i, spill_checksum(piece));
+      sums.set(i, piece_sum(shape, piece));
     }
-    sums.set(pieces, spill_checksum(head.subspan(sizeof(RecordHeader), shape.tail_bytes)));
+    sums.set(pieces, piece_sum(shape, head.subspan(sizeof(RecordHeader), shape.tail_bytes)));
     return sums.total();
   }
 

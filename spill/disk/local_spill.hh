@@ -72,6 +72,9 @@ class LocalSpill : public DrivenTier {
   void write(std::span<const WriteOrder> orders) override { writer_.write(orders); }
   void restore(std::span<const RestoreOrder> orders) override { reader_.restore(orders); }
   void read_ranges(std::span<const RangeOrder> orders) override { reader_.read_ranges(orders); }
+  bool has_block_sums(const SpillPlace& place, uint64_t payload_bytes) const override {
+    return shape_of(payload_bytes, place.size).has_block_sums();
+  }
   bool is_answering(const SpillPlace& place) const override;
   bool pair(const SpillPlace& known, const SpillPlace& found) override;
   void remove(const SpillPlace& place) override;

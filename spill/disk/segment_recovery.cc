@@ -25,10 +25,10 @@ bool is_possible(const IndexEntry& entry, const SegmentShape& shape) {
   if (!could_hold(entry.payload_bytes(), entry.what())) return false;
   const uint64_t padding = entry.payload_bytes() - entry.data_bytes - entry.metadata_bytes;
   if (padding > IndexEntry::kPaddingMax) return false;
-  const RecordShape raw = raw_shape(entry.payload_bytes());
+  const RecordShape raw = plain_shape(entry.payload_bytes());
   if (entry.layout != shape_of(entry.payload_bytes(), entry.size_bytes()).layout) return false;
   if (entry.layout == RecordLayout::kInPlace && entry.offset() % kSpillBlock != 0) return false;
-  const bool is_raw = entry.size_bytes() == raw.size_bytes();
+  const bool is_raw = is_raw_size(entry.payload_bytes(), entry.size_bytes());
   if (is_raw != (entry.codec == SpillCodec::kNone)) return false;
   return is_raw ||
          (entry.size_bytes() < raw.size_bytes() && entry.size_bytes() > sizeof(RecordHeader) &&
@@ -125,7 +125,7 @@ bool IndexReading::take_attributes(const IndexEntry& record) {
   for (const Candidate& each : parts) entries.push_back(each.entry);
   const auto attributes = join_attributes(entries);
   if (!attributes || parts.front().is_used) return false;
-  found_.segment.upgrade(*attributes);
+  found_.segment.upgrade(record, *attributes);
   for (Candidate& each : parts) each.is_used = true;
   return true;
 }
@@ -175,7 +175,7 @@ void IndexReading::read_entry(uint32_t slot, IndexEntry entry) {
   }
   const bool is_part = is_attribute_entry(entry);
   found_.last_sequence = std::max(found_.last_sequence, entry.sequence);
-  if (is_part || !entry.is_format_1()) found_.segment.upgrade();
+  if (is_part || !entry.is_format_1()) found_.segment.upgrade(entry);
   if (is_part) return parts_.push_back({slot, entry});
   if (entry.offset() + entry.size_bytes() > file_bytes_) return lose(slot);
   candidates_.push_back({slot, entry});

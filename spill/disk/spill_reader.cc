@@ -7,6 +7,7 @@
 #include <utility>
 
 #include "base/check.hh"
+#include "spill/block_sums.hh"
 #include "spill/prefetch.hh"
 #include "spill/record_verifier.hh"
 
@@ -49,6 +50,9 @@ bool is_possible(const RangeOrder& order) {
   return order.is_whole() && place.size >= sizeof(RecordHeader) && place.size <= kFusedBytesMax;
 }
 
+// Block sums are tied to their record, so a range of blocks needs the head only for the tail.
+bool needs_head(const RangeOrder& order) { return is_aligned(order) || order.is_last(); }
+
 }  // namespace
 
 SpillReader::~SpillReader() { OBJ_CHECK(reads_.size() == free_.size()); }
@@ -64,7 +68,7 @@ void SpillReader::read_ranges(std::span<const RangeOrder> orders) {
 void SpillReader::add_job(const RangeOrder& order) {
   const bool is_small = order.is_whole() && order.payload_bytes < kInPlaceMin;
   OBJ_CHECK(is_small || reinterpret_cast<uintptr_t>(order.destination.data()) % kSpillBlock == 0);
-  OBJ_CHECK(is_aligned(order));
+  OBJ_CHECK(is_aligned(order, kSpillBlock));
   Job job{order};
   if (const auto second = order.prefers_second ? twins_.find(order.place) : std::nullopt) {
     job.order.place = *second;
@@ -255,7 +259,15 @@ bool SpillReader::start_packed(Lane& lane, Waiting::iterator first, DiskFile fil
 bool SpillReader::start_in_place(Lane& lane, Waiting::iterator at, DiskFile file) {
   const RangeOrder& order = at->second.order;
   const RecordShape shape = shape_of(order.payload_bytes, order.place.size);
-  const auto staged = directories_[order.place.store]->staging().take(shape.head_bytes);
+  uint64_t table_begin = 0;
+  uint64_t table_end = 0;
+  if (shape.has_block_sums() && !order.is_whole()) {
+    const uint64_t end = round_up(order.offset + order.destination.size(), kSpillBlock);
+    table_begin = BlockSums::entry_at(order.offset) / kSpillBlock * kSpillBlock;
+    table_end = round_up(BlockSums::entry_at(end), kSpillBlock);
+  }
+  const auto staged =
+      directories_[order.place.store]->staging().take(shape.head_bytes + table_end - table_begin);
   if (staged.empty()) return false;
   auto read = std::make_unique<Read>();
   read->store = order.place.store;
@@ -267,9 +279,17 @@ bool SpillReader::start_in_place(Lane& lane, Waiting::iterator at, DiskFile file
   read->body =
       order.destination.first(order.destination.size() - (order.is_last() ? shape.tail_bytes : 0));
   read->sums = PieceSums(pieces_in(read->body.size()) + (order.is_last() ? 1 : 0));
+  read->table = staged.subspan(shape.head_bytes);
+  read->table_begin = table_begin;
+  const bool reads_head = needs_head(order);
   take(lane, at, *read);
   const uint64_t index = add(std::move(read));
-  post_read(tag_of(index, kNoPiece), *reads_[index], reads_[index]->begin, staged);
+  const Read& begun = *reads_[index];
+  const uint64_t tag = tag_of(index, kNoPiece);
+  if (reads_head) post_read(tag, begun, begun.begin, staged.first(shape.head_bytes));
+  if (!begun.table.empty()) {
+    post_read(tag, begun, begun.begin + shape.head_bytes + table_begin, begun.table);
+  }
   lane.unposted = index;
   post_pieces(lane);
   return true;
@@ -279,7 +299,7 @@ void SpillReader::post_pieces(Lane& lane) {
   const uint64_t index = *lane.unposted;
   Read& read = *reads_[index];
   const uint64_t body_bytes = read.body.size();
-  const uint64_t begin = read.begin + read.shape.head_bytes + read.jobs[0].order.offset;
+  const uint64_t begin = read.begin + read.shape.body_offset() + read.jobs[0].order.offset;
   if (is_silent(read.store) && !read.error) read.error = directories_[read.store]->failure();
   while (!read.error && read.next_piece * kPieceBytes < body_bytes) {
     if (!may_post(read.store)) return;
@@ -320,10 +340,10 @@ void SpillReader::on_work_done(uint64_t tag, const Result<void>& result) {
   Read& read = *reads_[index];
   read.pending--;
   if (!result && !read.error) read.error = result.error();
-  if (piece != kNoPiece && !read.error) {
+  if (piece != kNoPiece && !read.error && read.table.empty()) {
     const uint64_t at = piece * kPieceBytes;
     const uint64_t bytes = std::min(kPieceBytes, read.body.size() - at);
-    read.sums.set(piece, spill_checksum(read.body.subspan(at, bytes)));
+    read.sums.set(piece, piece_sum(read.shape, read.body.subspan(at, bytes)));
   }
   if (read.pending == 0 && read.is_posted) end(index);
 }
@@ -370,27 +390,56 @@ Result<void> SpillReader::unpack(const Read& read, const RangeOrder& order) {
 Result<void> SpillReader::finish_in_place(Read& read) const {
   if (read.error) return std::unexpected(*read.error);
   const RangeOrder& order = read.jobs[0].order;
-  OBJ_TRY(const RecordHeader header, check_header(read.staged, expected_of(order)));
-  const auto tail = read.staged.subspan(sizeof header, read.shape.tail_bytes);
   if (order.is_last()) {
-    read.sums.set(read.next_piece, spill_checksum(tail));
+    const auto tail = read.staged.subspan(sizeof(RecordHeader), read.shape.tail_bytes);
+    read.sums.set(read.next_piece, piece_sum(read.shape, tail));
     std::memcpy(order.destination.data() + read.body.size(), tail.data(), tail.size());
   }
+  const RangeSums::Blocks blocks = check_blocks(read);
+  if (!is_aligned(order)) {
+    // A second copy may be an older record, which has no block sums.
+    const bool is_intact = blocks == RangeSums::Blocks::kIntact;
+    *order.sums = {.sums = {},
+                   .record_checksum = {},
+                   .blocks = is_intact ? blocks : RangeSums::Blocks::kDiffer};
+    return {};
+  }
+  OBJ_TRY(const RecordHeader header, check_header(read.staged, expected_of(order)));
   if (!order.is_whole()) {
     *order.sums = {.piece_count = pieces_in(read.shape.body_bytes) + 1,
                    .first_piece = order.offset / kPieceBytes,
                    .sums = read.sums.sums(),
-                   .record_checksum = header.payload_checksum};
+                   .record_checksum = header.payload_checksum,
+                   .blocks = blocks};
   } else if (read.sums.total() != header.payload_checksum) {
     return std::unexpected(damaged_payload());
   }
   return {};
 }
 
+// Also sums the pieces of the body, which had to wait for the table.
+RangeSums::Blocks SpillReader::check_blocks(Read& read) {
+  if (read.table.empty()) return RangeSums::Blocks::kUnchecked;
+  const RangeOrder& order = read.jobs[0].order;
+  const BlockSums sums(order.copy, order.payload_bytes, order.place.segment, order.place.offset);
+  bool is_intact = true;
+  const auto check = [&](uint64_t at, uint64_t size_bytes) {
+    const uint64_t entry_at = BlockSums::entry_at(order.offset + at) - read.table_begin;
+    return sums.check(order.destination.subspan(at, size_bytes), order.offset + at,
+                      read.table.data() + entry_at, is_intact);
+  };
+  const uint64_t body_bytes = read.body.size();
+  for (uint64_t at = 0; at < body_bytes; at += kPieceBytes) {
+    read.sums.set(at / kPieceBytes, check(at, std::min(kPieceBytes, body_bytes - at)));
+  }
+  check(body_bytes, order.destination.size() - body_bytes);
+  return is_intact ? RangeSums::Blocks::kIntact : RangeSums::Blocks::kDiffer;
+}
+
 void SpillReader::tell(const Job& job, const Result<void>& result) {
   const RangeOrder& order = job.order;
   const uint16_t store = order.place.store;
-  const bool counts = !result || order.is_last();  // a record counts once
+  const bool counts = !result || (order.is_last() && is_aligned(order));  // a record counts once
   if (counts && store < directories_.size() && directories_[store] != nullptr) {
     directories_[store]->on_restored(result, order.place.size);
   }

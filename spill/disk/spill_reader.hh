@@ -78,6 +78,8 @@ class SpillReader : public DiskTask {
     std::span<std::byte> body;  // the part of the destination that the body fills
     uint64_t next_piece = 0;    // of that
     PieceSums sums{0};
+    std::span<std::byte> table;  // the end of `staged`: the blocks with the sums of a range
+    uint64_t table_begin = 0;    // of those, in the record's table
   };
   // A segment of another node that nobody has read from yet, and who waits for it.
   struct Opening {
@@ -108,6 +110,7 @@ class SpillReader : public DiskTask {
   void end_packed(Read& read);
   Result<void> unpack(const Read& read, const RangeOrder& order);
   Result<void> finish_in_place(Read& read) const;
+  static RangeSums::Blocks check_blocks(Read& read);
   void add_job(const RangeOrder& order);
   void tell(const Job& job, const Result<void>& result);
   void wait(const Job& job);

@@ -9,14 +9,15 @@
 
 #include "base/check.hh"
 #include "base/log.hh"
+#include "spill/block_sums.hh"
 #include "spill/prefetch.hh"
 
 namespace obj {
 namespace {
 
-// A record in place is two writes, its head and its body: so 20 MiB are on their way at least, and
-// the disk has work while this thread sums the next ones.
-constexpr uint32_t kWriteDepth = 40;
+// A record of 1 MiB is three writes, its head, its block sums and its body: so 20 MiB are on their
+// way at least, and the disk has work while this thread sums the next ones.
+constexpr uint32_t kWriteDepth = 60;
 // Summing a piece takes about 65 us; others of the thread have a turn after so many.
 constexpr uint32_t kPiecesATurn = 8;
 // Bounds the retries of a record that keeps failing while others succeed.
@@ -279,6 +280,10 @@ bool SpillWriter::start_in_place(Queue& queue) {
   group->payload = order.payload;
   group->shape = shape;
   group->sums = PieceSums((shape.body_bytes + kPieceBytes - 1) / kPieceBytes + 1);
+  if (shape.has_block_sums()) {
+    const std::span<std::byte> table = group->table.emplace(shape.table_bytes).bytes();
+    std::ranges::fill(table.last(kSpillBlock), std::byte{});
+  }
   unposted_.push_back(add(std::move(group)));
   return true;
 }
@@ -315,17 +320,25 @@ bool SpillWriter::post_some(uint64_t index) {
   return false;
 }
 
+uint64_t SpillWriter::sum_piece(Group& group, std::span<const std::byte> piece, uint64_t offset) {
+  if (!group.table) return spill_checksum(piece);
+  const IndexEntry& entry = group.commit.records[0].entry;
+  const BlockSums sums(entry.what(), group.payload.size(), group.commit.extent.segment,
+                       entry.offset());
+  return sums.write(piece, offset, group.table->bytes().data() + BlockSums::entry_at(offset));
+}
+
 void SpillWriter::post_next_piece(uint64_t index, Group& group) {
   const uint64_t at = group.next_piece * kPieceBytes;
   const auto piece = group.payload.subspan(at, std::min(kPieceBytes, group.shape.body_bytes - at));
-  group.sums.set(group.next_piece++, spill_checksum(piece));
-  post_write(index, group, group.commit.extent.run.offset + group.shape.head_bytes + at,
+  group.sums.set(group.next_piece++, sum_piece(group, piece, at));
+  post_write(index, group, group.commit.extent.run.offset + group.shape.body_offset() + at,
              piece.data(), piece.size());
 }
 
 void SpillWriter::post_head(uint64_t index, Group& group) {
   const auto tail = group.payload.subspan(group.shape.body_bytes);
-  group.sums.set(group.next_piece, spill_checksum(tail));
+  group.sums.set(group.next_piece, sum_piece(group, tail, group.shape.body_bytes));
   RecordHeader header =
       header_of(group.commit.records[0].entry, group.commit.extent.segment, group.payload.size());
   header.payload_checksum = group.sums.total();
@@ -335,6 +348,9 @@ void SpillWriter::post_head(uint64_t index, Group& group) {
   std::memcpy(group.staged.data() + sizeof header, tail.data(), tail.size());
   post_write(index, group, group.commit.extent.run.offset, group.staged.data(),
              group.staged.size());
+  if (!group.table) return;
+  post_write(index, group, group.commit.extent.run.offset + group.shape.head_bytes,
+             group.table->bytes().data(), group.shape.table_bytes);
 }
 
 // ---- both

@@ -14,6 +14,7 @@
 #include "spill/compression.hh"
 #include "spill/disk/record_twins.hh"
 #include "spill/disk/spill_directory.hh"
+#include "spill/io/aligned_buffer.hh"
 
 namespace obj {
 
@@ -88,6 +89,7 @@ class SpillWriter : public DiskTask, public CommitListener {
     RecordHeader header{};
     uint64_t next_piece = 0;
     PieceSums sums{0};
+    std::optional<AlignedBuffer> table;  // of block sums; it may be larger than the staging
   };
   // What a write needs to begin.
   struct Need {
@@ -122,6 +124,7 @@ class SpillWriter : public DiskTask, public CommitListener {
   bool post_pieces();
   bool post_some(uint64_t index);
   void post_next_piece(uint64_t index, Group& group);
+  static uint64_t sum_piece(Group& group, std::span<const std::byte> piece, uint64_t offset);
   void post_head(uint64_t index, Group& group);
   void post_write(uint64_t index, Group& group, uint64_t offset, const std::byte* memory,
                   uint64_t size_bytes);

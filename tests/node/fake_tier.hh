@@ -33,6 +33,8 @@ struct FakeTierDisk {
     bool is_damaged = false;
     uint32_t writer = 0;
     bool has_second_copy = false;  // which is intact, and which only read_ranges() knows
+    bool has_block_sums = false;
+    bool are_block_sums_damaged = false;
   };
   std::map<uint64_t, Record> records;  // by offset
   // Removed ones that return with the next FakeTier of their writer: see has_lazy_removals.
@@ -98,11 +100,17 @@ class FakeTier : public SpillTier {
   void read_ranges(std::span<const RangeOrder> orders) override {
     range_batches++;
     for (const RangeOrder& order : orders) {
-      EXPECT_TRUE(is_aligned(order));
+      const bool has_sums = has_block_sums(order.place, order.payload_bytes);
+      EXPECT_TRUE(is_aligned(order, has_sums ? kSpillBlock : kPieceBytes));
+      range_bytes += order.destination.size();
       reads++;
       reading_[order.place.offset]++;
       pending_.push_back(order);
     }
+  }
+  bool has_block_sums(const SpillPlace& place, uint64_t) const override {
+    const auto found = disk_.records.find(place.offset);
+    return found != disk_.records.end() && found->second.has_block_sums;
   }
   void remove(const SpillPlace& place) override {
     if (place.segment >> 32 != writer_) return;
@@ -196,6 +204,7 @@ class FakeTier : public SpillTier {
   int write_batches = 0;
   int reads = 0;
   int range_batches = 0;
+  uint64_t range_bytes = 0;
 
  private:
   std::vector<LeftRecord> others_records() const {
@@ -252,9 +261,17 @@ class FakeTier : public SpillTier {
                       order.destination.begin());
     if (order.is_whole()) return {};
     if (is_damaged && order.offset == 0) order.destination[7] ^= std::byte{1};
-    *order.sums = {pieces_in(payload.size()), order.offset / kPieceBytes,
-                   sums_of(order.destination).sums(), std::nullopt};
-    if (order.offset == 0) order.sums->record_checksum = sums_of(payload).total();
+    *order.sums = {};
+    if (is_aligned(order)) {
+      *order.sums = {pieces_in(payload.size()), order.offset / kPieceBytes,
+                     sums_of(order.destination).sums(), std::nullopt};
+      if (order.offset == 0) order.sums->record_checksum = sums_of(payload).total();
+    }
+    if (found->second.has_block_sums) {
+      const bool differs =
+          (is_damaged && order.offset == 0) || found->second.are_block_sums_damaged;
+      order.sums->blocks = differs ? RangeSums::Blocks::kDiffer : RangeSums::Blocks::kIntact;
+    }
     return {};
   }
   static PieceSums sums_of(std::span<const std::byte> bytes) {

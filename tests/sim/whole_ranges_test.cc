@@ -308,6 +308,50 @@ TEST_F(Ranges, a_large_record_is_read_whole_once_and_then_piece_by_piece) {
   EXPECT_EQ(holder().tier->reads - before, 1U);
 }
 
+TEST_F(Ranges, of_a_record_with_block_sums_only_the_blocks_are_read) {
+  uint32_t id = 0;
+  for (const uint32_t node : {kHolder, kReader}) {
+    store(disks[node], ++id, 10 * kMiB + 5).has_block_sums = true;
+    store(disks[node], ++id, 512 * kKiB).has_block_sums = true;
+    start(node, 64 * kKiB, &disks[node]);
+  }
+  for (const uint32_t node : {kHolder, kReader}) {
+    const uint32_t large = 2 * node - 1;
+    expect_read({{large, kMiB, 4096}, {large, 3 * kMiB - 10, 20}, {large, 10 * kMiB, 5}});
+    expect_read({{large + 1, 300'000, 100}});
+    EXPECT_EQ(cluster.node(node).tier->range_bytes, 4 * 4096 + 5U);
+  }
+}
+
+TEST_F(Ranges, a_damaged_block_gives_no_bytes_and_other_blocks_do) {
+  uint32_t id = 0;
+  for (const uint32_t node : {kHolder, kReader}) {
+    for (const uint64_t bytes : {512 * kKiB, 10 * kMiB}) {
+      FakeTierDisk::Record& record = store(disks[node], ++id, bytes);
+      record.has_block_sums = record.is_damaged = true;
+    }
+    start(node, 64 * kKiB, &disks[node]);
+  }
+  for (; id > 0; id--) {
+    expect_read({{id, 9000, 10}});
+    EXPECT_EQ(status_of({id, 0, 10}), OBJ_EDAMAGED) << id;
+  }
+}
+
+TEST_F(Ranges, damaged_block_sums_or_a_damaged_first_copy_lose_nothing) {
+  uint32_t id = 0;
+  for (const uint32_t node : {kHolder, kReader}) {
+    for (const uint64_t bytes : {512 * kKiB, 10 * kMiB}) {
+      FakeTierDisk::Record& record = store(disks[node], ++id, bytes);
+      record.has_block_sums = record.are_block_sums_damaged = true;
+    }
+    FakeTierDisk::Record& record = store(disks[node], ++id, 10 * kMiB);
+    record.has_block_sums = record.is_damaged = record.has_second_copy = true;
+    start(node, 64 * kKiB, &disks[node]);
+  }
+  for (; id > 0; id--) expect_read({{id, 0, 10}, {id, 9000, 10}});
+}
+
 TEST_F(Ranges, damaged_records_give_no_bytes) {
   uint32_t id = 1;
   for (const uint32_t node : {kHolder, kReader}) {

@@ -11,10 +11,10 @@
 #include <string>
 #include <vector>
 
-#include "spill/record_verifier.hh"
 #include "tests/spill/fake_tier.hh"
 #include "tests/spill/format_1/fixture.hh"
 #include "tests/spill/format_2/fixture.hh"
+#include "tests/spill/range_probe.hh"
 
 namespace obj::formats_test {
 namespace {
@@ -144,6 +144,8 @@ TEST_F(OldSegment, of_format_2_has_a_large_record_that_is_read_whole_and_in_piec
   const auto found = tier->take_found();
   ASSERT_EQ(read_all(tier, found), std::set<uint64_t>{8});
   constexpr uint64_t kPayloadBytes = 1'048'593;
+  EXPECT_FALSE(tier->has_block_sums(found[0].place, kPayloadBytes));
+  const RangeProbe takes_completions(*tier.operator->(), nullptr);
   RecordVerifier verifier;
   for (const uint64_t offset : {kPieceBytes, uint64_t{0}}) {
     const AlignedBuffer memory(std::min(kPieceBytes, kPayloadBytes - offset));
@@ -154,9 +156,13 @@ TEST_F(OldSegment, of_format_2_has_a_large_record_that_is_read_whole_and_in_piec
                            false,
                            &sums};
     tier->read_ranges({&order, 1});
-    tier.run();
+    for (int turn = 0; turn < 100; turn++) {
+      tier.step();
+      tier.disk().progress(1);
+    }
     verifier.add(sums);
   }
+  tier->set_completions(tier.probe());
   EXPECT_EQ(verifier.verdict(), RecordVerifier::Verdict::kIntact);
   EXPECT_EQ(format_of(segment_in(storage_)), 2U);
 }
@@ -179,6 +185,17 @@ TEST_F(OldSegment, becomes_format_3_with_its_first_extension_and_stays_so) {
   }
   FakeTier tier(storage_);
   EXPECT_EQ(copies_of(tier->take_found()).at(durable.id), durable);
+  EXPECT_EQ(format_of(segment_in(storage_)), 3U);
+}
+
+TEST_F(OldSegment, becomes_format_3_with_its_first_block_sums) {
+  place(format_2::files_of("disk").at(kSegment));
+  FakeTier tier(storage_);
+  EXPECT_FALSE(tier->has_block_sums(*tier.write(3, kBlockSumsMin - 1), kBlockSumsMin - 1));
+  EXPECT_EQ(format_of(segment_in(storage_)), 2U);
+  const SpillPlace large = *tier.write(7, kBlockSumsMin);
+  ASSERT_EQ(large.segment, 1U);
+  EXPECT_TRUE(tier->has_block_sums(large, kBlockSumsMin));
   EXPECT_EQ(format_of(segment_in(storage_)), 3U);
 }
 

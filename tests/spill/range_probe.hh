@@ -29,6 +29,7 @@ class RangeProbe : public SpillCompletions {
     bool prefers_second = false;
     RecordVerifier verifier{};
     bool has_wrong_bytes = false;
+    RangeSums::Blocks blocks{};  // of the last read
   };
 
   Result<void> read(Record& record, uint64_t offset, uint64_t bytes_max) {
@@ -47,7 +48,8 @@ class RangeProbe : public SpillCompletions {
       turn_();
     }
     if (!*result_) return *result_;
-    if (!order.is_whole()) record.verifier.add(sums);
+    if (sums.piece_count > 0) record.verifier.add(sums);
+    record.blocks = sums.blocks;
     std::vector<std::byte> wanted(offset + memory.bytes().size());
     fill_payload(record.number, wanted);
     record.has_wrong_bytes |=
