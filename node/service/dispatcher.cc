@@ -160,7 +160,8 @@ uint64_t Dispatcher::extras_deadline_ns() const {
 void Dispatcher::cancel(SessionId session, const op::Cancel& cancel) {
   const RequestId target{session, cancel.target_tag};
   if (ranges_ != nullptr) ranges_->cancel(target);
-  if (gets_.cancel(target) || creates_.cancel(target) || (scoped_ && scoped_->cancel(target))) {
+  if (gets_.cancel(target) || creates_.cancel(target) || lookups_.cancel(target) ||
+      (scoped_ && scoped_->cancel(target))) {
     context_.answer(target, Outcome::kCancelled);
   }
 }

@@ -3,6 +3,7 @@
 
 #include <algorithm>
 #include <iterator>
+#include <utility>
 
 namespace obj {
 namespace {
@@ -31,6 +32,18 @@ LookupService::Batch& LookupService::batch_for(SessionId session, uint64_t deadl
   }
   batches_.push_back({session, deadline_ns});
   return batches_.back();
+}
+
+bool LookupService::cancel(RequestId request) {
+  for (auto batch = batches_.begin(); batch != batches_.end(); ++batch) {
+    if (batch->session != request.session) continue;
+    for (Request& each : batch->requests) {
+      if (each.tag != request.tag || std::exchange(each.is_cancelled, true)) continue;
+      if (std::ranges::all_of(batch->requests, &Request::is_cancelled)) discard(batch);
+      return true;
+    }
+  }
+  return false;
 }
 
 void LookupService::end_session(SessionId session) {
@@ -112,10 +125,11 @@ session::Presence LookupService::find_here(const ObjectId& id, session::Presence
 void LookupService::answer(const Batch& batch) {
   std::span<const session::Presence> rest = batch.found;
   for (const Request& request : batch.requests) {
-    context_.answers.set_results(batch.session, request.tag,
-                                 std::as_bytes(rest.first(request.count)));
-    context_.answer({batch.session, request.tag}, session::Outcome::kOk);
+    const auto results = std::as_bytes(rest.first(request.count));
     rest = rest.subspan(request.count);
+    if (request.is_cancelled) continue;
+    context_.answers.set_results(batch.session, request.tag, results);
+    context_.answer({batch.session, request.tag}, session::Outcome::kOk);
   }
 }
 

@@ -23,6 +23,8 @@ class LookupService {
   explicit LookupService(ServiceContext& context) : context_(context) {}
 
   void look_up(RequestId request, const op::Lookup& lookup);
+  // True: it was an open request of this service, and the caller must answer it.
+  bool cancel(RequestId request);
   void end_session(SessionId session);
 
   void advance() {
@@ -37,6 +39,7 @@ class LookupService {
   struct Request {
     uint32_t tag;
     size_t count;
+    bool is_cancelled = false;
   };
   // Consecutive requests of one session, which share their messages to the directory.
   struct Batch {
