@@ -140,13 +140,20 @@ OrStatus<obj_request*> start_wait(Client& client, const ObjectId& id, int32_t ti
   return start(client, order);
 }
 
-Status run_batch(Client& client, std::unique_ptr<Batch> batch) {
+Status run_batch(Client& client, std::unique_ptr<Batch> batch,
+                 const std::function<bool()>& is_cancelled) {
+  constexpr uint64_t kCancelCheckNs = 50'000'000;
   const auto started = client.progress().start_batch(batch);
   if (!started) {
     batch->stop(started.error());
     return batch->finish();
   }
-  client.progress().wait_all({&*started, 1}, kForeverNs);
+  const auto is_pending_at = [&](uint64_t deadline_ns) {
+    return client.progress().wait_all({&*started, 1}, deadline_ns) == Progress::Standing::kPending;
+  };
+  while (is_pending_at(is_cancelled ? monotonic_ns() + kCancelCheckNs : kForeverNs)) {
+    if (is_cancelled()) (void)client.progress().cancel(**started);
+  }
   return collect(client, **started);
 }
 

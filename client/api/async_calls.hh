@@ -3,6 +3,7 @@
 #pragma once
 
 #include <cstdint>
+#include <functional>
 #include <memory>
 #include <span>
 
@@ -28,8 +29,9 @@ OrStatus<obj_request*> start_spill(Client& client, const ObjectId& id);
 OrStatus<obj_request*> start_restore(Client& client, const ObjectId& id, int32_t timeout_ms);
 OrStatus<obj_request*> start_wait(Client& client, const ObjectId& id, int32_t timeout_ms);
 
-// Runs a batch to its end.
-[[nodiscard]] Status run_batch(Client& client, std::unique_ptr<Batch> batch);
+// Runs a batch to its end. `is_cancelled`, if there is one, is asked every 50 ms.
+[[nodiscard]] Status run_batch(Client& client, std::unique_ptr<Batch> batch,
+                               const std::function<bool()>& is_cancelled = nullptr);
 
 // obj_watch() and obj_collect().
 [[nodiscard]] Status watch(Client& client, obj_request& request, void* context);

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// client/api/c_api_ranges.cc -- the function of obj.h for byte ranges.
+// client/api/c_api_ranges.cc -- the functions of obj.h for byte ranges.
 #include <obj/obj.h>
 
 #include <span>
@@ -11,17 +11,20 @@
 namespace obj::client {
 namespace {
 
-OrStatus<obj_range_options> checked_range_options(const obj_range_options* given) {
+OrStatus<obj_range_options> checked_range_options(const char* name,
+                                                  const obj_range_options* given) {
   constexpr obj_range_options kDefaults = OBJ_RANGE_OPTIONS_INIT;
+  constexpr uint32_t kFlags = OBJ_RANGE_NO_WAIT | OBJ_RANGE_FROM_END | OBJ_RANGE_CLIP;
   if (given == nullptr) return kDefaults;
-  auto options =
-      known_part(*given, kDefaults, sizeof kDefaults, "obj_read_ranges", "OBJ_RANGE_OPTIONS_INIT");
-  if (!options || (options->flags & ~OBJ_RANGE_NO_WAIT) == 0) return options;
-  return std::unexpected(fail(OBJ_EINVAL, "obj_read_ranges: unknown flags %#x", options->flags));
+  auto options = known_part(*given, kDefaults, sizeof kDefaults, name, "OBJ_RANGE_OPTIONS_INIT");
+  if (!options || (options->flags & ~kFlags) == 0) return options;
+  return std::unexpected(fail(OBJ_EINVAL, "%s: unknown flags %#x", name, options->flags));
 }
 
-int checked_read_ranges(obj_client* client, std::span<obj_range> ranges, int32_t timeout_ms,
-                        const obj_range_options* given) {
+// Gives each range a status, and calls `read` with the options if they and the client are valid.
+template <class Read>
+int checked_read(const char* name, obj_client* client, std::span<obj_range> ranges,
+                 const obj_range_options* given, Read&& read) {
   const auto mark_all = [&](int status) {
     for (obj_range& range : ranges) {
       range.status = status;
@@ -29,14 +32,12 @@ int checked_read_ranges(obj_client* client, std::span<obj_range> ranges, int32_t
     }
     return status;
   };
-  if (client == nullptr) return mark_all(null_argument("obj_read_ranges"));
-  const auto options = checked_range_options(given);
+  if (client == nullptr) return mark_all(null_argument(name));
+  const auto options = checked_range_options(name, given);
   if (!options) return mark_all(options.error());
   if (!client->liveness().usable()) return mark_all(client->why_unusable());
   mark_all(OBJ_ENOMEM);  // stays so if this process runs out of memory
-  return with(client, [&](Client& session) {
-    return int{read_ranges(session, ranges, timeout_ms, *options)};
-  });
+  return read(*options);
 }
 
 }  // namespace
@@ -44,6 +45,35 @@ int checked_read_ranges(obj_client* client, std::span<obj_range> ranges, int32_t
 
 int obj_read_ranges(obj_client* client, obj_range* ranges, size_t count, int32_t timeout_ms,
                     const obj_range_options* options) {
-  if (ranges == nullptr && count > 0) return obj::client::null_argument("obj_read_ranges");
-  return obj::client::checked_read_ranges(client, {ranges, count}, timeout_ms, options);
+  using namespace obj::client;
+  constexpr const char* kName = "obj_read_ranges";
+  if (ranges == nullptr && count > 0) return null_argument(kName);
+  return checked_read(kName, client, {ranges, count}, options, [&](const obj_range_options& known) {
+    return with(client, [&](Client& session) {
+      return int{read_ranges(session, {ranges, count}, timeout_ms, known)};
+    });
+  });
+}
+
+int obj_read_ranges_async(obj_client* client, obj_range* ranges, size_t count, int32_t timeout_ms,
+                          const obj_range_options* options, obj_request** request) {
+  using namespace obj::client;
+  constexpr const char* kName = "obj_read_ranges_async";
+  if (request == nullptr || (ranges == nullptr && count > 0)) return null_argument(kName);
+  return checked_read(kName, client, {ranges, count}, options, [&](const obj_range_options& known) {
+    if (known.is_cancelled != nullptr) {
+      return int{
+          fail(OBJ_EINVAL, "%s: is_cancelled is for blocking calls; use obj_cancel()", kName)};
+    }
+    return start(client, request, [&](Client& session) {
+      return start_read_ranges(session, {ranges, count}, timeout_ms, known.flags);
+    });
+  });
+}
+
+uint64_t obj_range_bytes(const obj_range* range) {
+  if (range == nullptr || range->status != OBJ_OK) return 0;
+  // A negative offset succeeds only with OBJ_RANGE_FROM_END.
+  return obj::client::window_of(*range, range->object_bytes, OBJ_RANGE_FROM_END | OBJ_RANGE_CLIP)
+      ->size_bytes;
 }

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <bit>
 #include <cstring>
+#include <memory>
 #include <optional>
 #include <span>
 
@@ -59,7 +60,20 @@ int obj_lookup(obj_client* client, const obj_id* ids, size_t count, int32_t time
     return status;
   }
   return with_dead_or_alive(client, [&](Client& session) {
-    return look_up(session, {ids, count}, timeout_ms, {found, count});
+    return run_batch(session, std::make_unique<LookupBatch>(session, std::span(ids, count),
+                                                            timeout_ms, std::span(found, count)));
+  });
+}
+
+int obj_lookup_async(obj_client* client, const obj_id* ids, size_t count, int32_t timeout_ms,
+                     obj_presence* found, obj_request** request) {
+  if (any_null(client, request) || (count != 0 && any_null(ids, found))) {
+    return null_argument("obj_lookup_async");
+  }
+  return start(client, request, [&](Client& session) {
+    std::unique_ptr<Batch> batch = std::make_unique<LookupBatch>(
+        session, std::span(ids, count), timeout_ms, std::span(found, count));
+    return session.progress().start_batch(batch);
   });
 }
 

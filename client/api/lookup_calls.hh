@@ -1,19 +1,44 @@
 // SPDX-License-Identifier: Apache-2.0
-// client/api/lookup_calls.hh -- obj_lookup().
+// client/api/lookup_calls.hh -- one obj_lookup().
 #pragma once
-
-#include <cstdint>
-#include <span>
 
 #include <obj/obj.h>
 
+#include <cstddef>
+#include <cstdint>
+#include <optional>
+#include <span>
+#include <vector>
+
 #include "client/api/client.hh"
-#include "client/last_error.hh"
+#include "client/rpc/batch.hh"
 
 namespace obj::client {
 
-// `found`: one for each id.
-[[nodiscard]] Status look_up(Client& client, std::span<const obj_id> ids, int32_t timeout_ms,
-                             std::span<obj_presence> found);
+// Answers for the objects in this node's memory at once, and asks objd for the others.
+class LookupBatch final : public Batch {
+ public:
+  // `found`: one for each id.
+  LookupBatch(Client& client, std::span<const obj_id> ids, int32_t timeout_ms,
+              std::span<obj_presence> found);
+
+  bool has_more() const override { return started_ < misses_.size() && !is_stopped(); }
+  bool may_abandon() const override { return true; }
+  std::optional<size_t> next(const Room& room, Order& order) override;
+  void on_end(size_t entry, Operation& operation) override;
+  Status finish() override;
+
+ private:
+  // As many ids as objd has in flight to the directory.
+  static constexpr uint32_t kRequestsMax = 32;
+
+  const std::span<obj_presence> found_;
+  std::vector<size_t> misses_;              // indices in `found_`
+  std::vector<obj_id> ids_;                 // of those
+  std::vector<session::Presence> answers_;  // the same
+  size_t started_ = 0;
+  size_t answered_ = 0;
+  uint32_t silent_node_ = 0;  // has one of the objects
+};
 
 }  // namespace obj::client

@@ -19,9 +19,6 @@ constexpr uint32_t kPieceAlignment = 64;
 // A round that begins this close to the deadline may lack the time for a lookup.
 constexpr uint64_t kLastMomentNs = 100'000'000;
 
-// Such a range is asked for without its bytes, which tells the object's size.
-bool overflows(const obj_range& range) { return range.size_bytes > UINT64_MAX - range.offset; }
-
 // The object has a copy, which could not be read.
 bool is_fault(RangeVerdict verdict) {
   return verdict == RangeVerdict::kMoved || verdict == RangeVerdict::kUnreachable ||
@@ -60,7 +57,14 @@ void RangeBatch::add(obj_range& range) {
   }
   objects_.back().entry_count++;
   round_.push_back(entries_.size());
-  entries_.push_back({&range, objects_.size() - 1});
+  entries_.push_back({&range, objects_.size() - 1, first_window(range)});
+}
+
+// A range whose place is unknown, or overflows, is asked for without bytes, which tells the size.
+Window RangeBatch::first_window(const obj_range& range) const {
+  const bool overflows = range.size_bytes > UINT64_MAX - range.offset;
+  if (overflows || counts_from_end(range)) return {UINT64_MAX, 0};
+  return {range.offset, range.size_bytes};
 }
 
 void RangeBatch::skip_inactive() {
@@ -72,18 +76,32 @@ void RangeBatch::fill(session::RangeLane& lane, std::vector<Piece>& pieces) {
   for (uint32_t at = 0; has_unsent() && pieces.size() < session::kLaneRangesMax; skip_inactive()) {
     Entry& entry = entries_[round_[next_]];
     const obj_range& range = *entry.range;
-    const uint64_t left_bytes = overflows(range) ? 0 : range.size_bytes - entry.sent_bytes;
+    const Window& window = entry.window;
+    const uint64_t left_bytes = window.size_bytes - std::min(window.size_bytes, entry.sent_bytes);
     const uint32_t room_bytes = session::kLaneDataBytes - at;
     if (left_bytes > room_bytes && at > 0) break;
     const auto size_bytes = static_cast<uint32_t>(std::min<uint64_t>(left_bytes, room_bytes));
     session::RangeRequest& request = lane.requests[pieces.size()];
-    request = {{}, range.offset + entry.sent_bytes, size_bytes,
-               at, objects_[entry.object].holder,   0};
+    request = {{}, window.offset + entry.sent_bytes, size_bytes,
+               at, objects_[entry.object].holder,    0};
     std::memcpy(request.id, range.id.bytes, sizeof request.id);
-    pieces.push_back({round_[next_], entry.sent_bytes, size_bytes, at});
+    pieces.push_back({round_[next_], &range, entry.sent_bytes, size_bytes, at});
     entry.sent_bytes += size_bytes;
     at += (size_bytes + kPieceAlignment - 1) / kPieceAlignment * kPieceAlignment;
     if (size_bytes == left_bytes) next_++;
+  }
+}
+
+// Bytes that take() rejects are written again, or belong to a range that fails.
+void RangeBatch::copy(const session::RangeLane& lane, std::span<const Piece> pieces) const {
+  for (size_t i = 0; i < pieces.size(); i++) {
+    const Piece& piece = pieces[i];
+    const session::RangeResult result = lane.results[i];
+    if (result.verdict != RangeVerdict::kOk ||
+        !window_of(*piece.range, result.object_bytes, flags_))
+      continue;
+    std::copy_n(lane.data + piece.at, piece.size_bytes,
+                static_cast<std::byte*>(piece.range->buffer) + piece.begin);
   }
 }
 
@@ -99,7 +117,7 @@ void RangeBatch::take(const session::RangeLane* lane, std::span<const Piece> pie
     const session::RangeResult result = lane->results[i];
     note_holder(objects_[entry.object], result, now_ns);
     if (result.verdict == RangeVerdict::kOk || result.verdict == RangeVerdict::kOutside) {
-      take_bytes(entry, pieces[i], result, *lane);
+      take_bytes(entry, pieces[i], result);
     } else {
       take_failure(entry, {result.verdict, result.holder.node}, now_ns);
     }
@@ -120,8 +138,7 @@ void RangeBatch::note_holder(Object& object, const session::RangeResult& result,
   }
 }
 
-void RangeBatch::take_bytes(Entry& entry, const Piece& piece, const session::RangeResult& result,
-                            const session::RangeLane& lane) {
+void RangeBatch::take_bytes(Entry& entry, const Piece& piece, const session::RangeResult& result) {
   Object& object = objects_[entry.object];
   const Put put{result.object_bytes, result.version, result.origin};
   entry.failure = {};
@@ -130,18 +147,20 @@ void RangeBatch::take_bytes(Entry& entry, const Piece& piece, const session::Ran
   obj_range& range = *entry.range;
   range.object_bytes = result.object_bytes;
   range.status = OBJ_ETIMEOUT;
-  if (result.verdict == RangeVerdict::kOutside || !is_inside(range)) {
-    return conclude(entry, OBJ_ERANGE, true);
-  }
-  std::copy_n(lane.data + piece.at, piece.size_bytes,
-              static_cast<std::byte*>(range.buffer) + piece.begin);
-  entry.done_bytes += piece.size_bytes;
-  if (entry.done_bytes == range.size_bytes) conclude(entry, OBJ_OK, true);
+  const std::optional<Window> window = window_of(range, result.object_bytes, flags_);
+  if (!window) return conclude(entry, OBJ_ERANGE, true);
+  entry.window = *window;
+  if (result.verdict == RangeVerdict::kOk) entry.done_bytes += piece.size_bytes;
+  if (entry.done_bytes == window->size_bytes) return conclude(entry, OBJ_OK, true);
+  if (result.verdict == RangeVerdict::kOk) return;
+  has_learned_size_ = true;
+  conclude(entry, OBJ_ETIMEOUT, false);
 }
 
 void RangeBatch::start_again(Object& object) {
   object.put.reset();
   for (Entry& entry : entries_of(object)) {
+    entry.window = first_window(*entry.range);
     entry.done_bytes = 0;
     entry.failure = {};
     conclude(entry, OBJ_ETIMEOUT, false);
@@ -156,7 +175,7 @@ void RangeBatch::take_failure(Entry& entry, Failure failure, uint64_t now_ns) {
   const RangeVerdict verdict = failure.verdict;
   const bool is_cut_short = verdict == RangeVerdict::kLate || verdict == RangeVerdict::kNoDirectory;
   if (is_cut_short && is_last_moment_) return conclude(entry, entry.range->status, false);
-  if (waits_ || !has_no_copy(verdict)) {
+  if ((flags_ & OBJ_RANGE_NO_WAIT) == 0 || !has_no_copy(verdict)) {
     note_failure(entry, failure, now_ns);
     return judge(entry, now_ns);
   }

@@ -17,10 +17,29 @@
 
 namespace obj::client {
 
-// Whether the range lies within its `object_bytes`.
-inline bool is_inside(const obj_range& range) {
-  return range.offset <= range.object_bytes &&
-         range.size_bytes <= range.object_bytes - range.offset;
+// A part of an object's data.
+struct Window {
+  uint64_t offset;
+  uint64_t size_bytes;
+};
+
+inline bool counts_from_end(const obj_range& range, uint32_t flags) {
+  return (flags & OBJ_RANGE_FROM_END) != 0 && static_cast<int64_t>(range.offset) < 0;
+}
+
+// What the range reads of an object of this size, under the flags of obj_range_options. Nothing: it
+// is OBJ_ERANGE.
+inline std::optional<Window> window_of(const obj_range& range, uint64_t object_bytes,
+                                       uint32_t flags) {
+  const bool is_from_end = counts_from_end(range, flags);
+  if (!is_from_end && static_cast<int64_t>(range.offset) < 0) return std::nullopt;
+  const uint64_t distance = is_from_end ? -range.offset : range.offset;
+  const uint64_t inside = std::min(distance, object_bytes);
+  const uint64_t offset = is_from_end ? object_bytes - inside : inside;
+  const Window window{offset, std::min(range.size_bytes, object_bytes - offset)};
+  const bool is_clipped = inside < distance || window.size_bytes < range.size_bytes;
+  if (is_clipped && (flags & OBJ_RANGE_CLIP) == 0) return std::nullopt;
+  return window;
 }
 
 inline bool has_same_id(const obj_range& one, const obj_range& other) {
@@ -32,7 +51,8 @@ std::vector<obj_range*> grouped_by_id(std::span<obj_range> ranges);
 
 // A *round* asks once for all that is missing of each open range, in pieces that fit a lane. A
 // range whose piece fails waits for the next round and continues there. If a piece is from another
-// put than an earlier piece of its id, all ranges of that id start again.
+// put than an earlier piece of its id, all ranges of that id start again. A range that counts from
+// the end first asks for the object's size.
 class RangeBatch {
  public:
   // A range fails when its sources have delivered nothing for so long. Pulls have the same times.
@@ -46,6 +66,7 @@ class RangeBatch {
 
   struct Piece {
     size_t entry;
+    const obj_range* range;
     uint64_t begin;  // in the range
     uint32_t size_bytes;
     uint32_t at;  // in the lane's data
@@ -55,13 +76,14 @@ class RangeBatch {
     uint32_t node = 0;
   };
 
-  // `waits`: an object that no node has is asked for again.
-  RangeBatch(uint64_t now_ns, int32_t timeout_ms, bool waits)
-      : deadline_ns_(deadline_after_ms(now_ns, timeout_ms)),
-        is_local_(timeout_ms == 0),
-        waits_(waits) {}
+  // `is_local`: the timeout is 0. `flags`: of obj_range_options.
+  RangeBatch(uint64_t deadline_ns, bool is_local, uint32_t flags)
+      : deadline_ns_(deadline_ns), is_local_(is_local), flags_(flags) {}
 
   uint64_t deadline_ns() const { return deadline_ns_; }
+  bool counts_from_end(const obj_range& range) const {
+    return client::counts_from_end(range, flags_);
+  }
 
   // Before the first fill(). The range's status is OBJ_ETIMEOUT until more is known.
   // REQUIRES: the ranges of one id are added one after the other.
@@ -70,12 +92,16 @@ class RangeBatch {
   // Writes the next requests of this round to the lane, and their pieces to `pieces`.
   // REQUIRES: has_unsent().
   void fill(session::RangeLane& lane, std::vector<Piece>& pieces);
-  // Takes the daemon's results; a null `lane` means that it has read nothing.
+  // Copies what the lane has into the buffers. Any thread may do so, beside any other call.
+  void copy(const session::RangeLane& lane, std::span<const Piece> pieces) const;
+  // Takes the daemon's results after copy(); a null `lane` means that it has read nothing.
   // REQUIRES: lanes come back in the order in which they were filled.
   void take(const session::RangeLane* lane, std::span<const Piece> pieces, uint64_t now_ns);
   // Whether another round could change a status. These two REQUIRE that all lanes are back.
   bool has_open() const;
   void next_round(uint64_t now_ns);
+  // Some range has had to wait for the size of its object.
+  bool has_learned_size() const { return has_learned_size_; }
   // Ends the open ranges with this status.
   void fail_open(int status);
   // Of a range that was added and has failed.
@@ -101,6 +127,7 @@ class RangeBatch {
   struct Entry {
     obj_range* range;
     size_t object;
+    Window window;  // what it asks for
     State state = State::kActive;
     uint64_t sent_bytes = 0;
     uint64_t done_bytes = 0;
@@ -110,8 +137,8 @@ class RangeBatch {
   };
 
   static void note_holder(Object& object, const session::RangeResult& result, uint64_t now_ns);
-  void take_bytes(Entry& entry, const Piece& piece, const session::RangeResult& result,
-                  const session::RangeLane& lane);
+  Window first_window(const obj_range& range) const;
+  void take_bytes(Entry& entry, const Piece& piece, const session::RangeResult& result);
   void take_failure(Entry& entry, Failure failure, uint64_t now_ns);
   static void note_failure(Entry& entry, Failure failure, uint64_t now_ns);
   static void judge(Entry& entry, uint64_t now_ns);
@@ -124,12 +151,13 @@ class RangeBatch {
 
   const uint64_t deadline_ns_;
   const bool is_local_;
-  const bool waits_;
+  const uint32_t flags_;
   std::vector<Object> objects_;
   std::vector<Entry> entries_;
   std::vector<size_t> round_;  // entries
   size_t next_ = 0;            // in `round_`
   bool is_last_moment_ = false;
+  bool has_learned_size_ = false;
 };
 
 }  // namespace obj::client

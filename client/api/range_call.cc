@@ -2,22 +2,19 @@
 #include "client/api/range_call.hh"
 
 #include <algorithm>
-#include <chrono>
 #include <cinttypes>
-#include <optional>
+#include <functional>
+#include <memory>
 #include <string>
-#include <thread>
+#include <utility>
 
 #include "base/clock.hh"
-#include "client/api/blocking_run.hh"
+#include "client/api/async_calls.hh"
+#include "client/api/batch_results.hh"
 #include "client/api/get_calls.hh"
 
 namespace obj::client {
 namespace {
-
-constexpr uint64_t kCancelCheckNs = 50'000'000;
-constexpr uint64_t kFirstRetryNs = 1'000'000;
-constexpr uint64_t kLongestRetryNs = 32'000'000;
 
 bool lacks_buffer(const obj_range& range) {
   return range.buffer == nullptr && range.size_bytes > 0;
@@ -25,15 +22,16 @@ bool lacks_buffer(const obj_range& range) {
 
 // Copies the ranges of one id under one pin. False: the object is not in this node's memory, or no
 // pin cell is free.
-bool read_local_ranges(Client& client, std::span<obj_range* const> ranges) {
+bool read_local_ranges(Client& client, std::span<obj_range* const> ranges, uint32_t flags) {
   obj_view view;
   if (client.reader().try_view(id_of(ranges.front()->id), view) != LocalReader::Attempt::kViewed)
     return false;
   for (obj_range* const range : ranges) {
     range->object_bytes = view.data_bytes;
-    range->status = is_inside(*range) ? OBJ_OK : OBJ_ERANGE;
-    if (range->status != OBJ_OK) continue;
-    std::copy_n(static_cast<const std::byte*>(view.data) + range->offset, range->size_bytes,
+    const std::optional<Window> window = window_of(*range, view.data_bytes, flags);
+    range->status = window ? OBJ_OK : OBJ_ERANGE;
+    if (!window) continue;
+    std::copy_n(static_cast<const std::byte*>(view.data) + window->offset, window->size_bytes,
                 static_cast<std::byte*>(range->buffer));
   }
   client.reader().release(view);
@@ -65,23 +63,9 @@ std::string range_failure_text(RangeBatch::Failure failure) {
   }
 }
 
-Status report_ranges(const obj_range& first, size_t failed, size_t count, std::string why) {
-  if (lacks_buffer(first)) why = "its buffer is NULL";
-  if (first.status == OBJ_ERANGE) {
-    why = "the object has only " + std::to_string(first.object_bytes) + " bytes";
-  }
-  const std::string others = count == 1 ? ""
-                                        : std::to_string(failed) + " of " + std::to_string(count) +
-                                              " ranges failed, the first being ";
-  return fail(static_cast<Status>(first.status),
-              "%s%" PRIu64 " bytes at offset %" PRIu64 " of object %s: %s", others.c_str(),
-              first.size_bytes, first.offset, hex_text(id_of(first.id)).data(), why.c_str());
-}
-
-}  // namespace
-
-Status read_ranges(Client& client, std::span<obj_range> ranges, int32_t timeout_ms,
-                   const obj_range_options& options) {
+// The ranges that need the daemon, grouped by id.
+std::vector<obj_range*> read_what_is_local(Client& client, std::span<obj_range> ranges,
+                                           uint32_t flags) {
   std::vector<obj_range*> misses;
   std::vector<obj_range*> grouped = grouped_by_id(ranges);
   std::erase_if(grouped, [](obj_range* range) {
@@ -93,137 +77,143 @@ Status read_ranges(Client& client, std::span<obj_range> ranges, int32_t timeout_
     const auto end = std::find_if(begin + 1, grouped.end(), [&](const obj_range* range) {
       return !has_same_id(*range, **begin);
     });
-    if (!read_local_ranges(client, {begin, end})) misses.insert(misses.end(), begin, end);
+    if (!read_local_ranges(client, {begin, end}, flags)) misses.insert(misses.end(), begin, end);
     begin = end;
   }
-  std::optional<RangeCall> call;
-  if (!misses.empty()) call.emplace(client, timeout_ms, options).run(misses);
-  const auto has_failed = [](const obj_range& range) { return range.status != OBJ_OK; };
-  const auto first = std::ranges::find_if(ranges, has_failed);
-  if (first == ranges.end()) return OBJ_OK;
-  const auto failed = static_cast<size_t>(std::ranges::count_if(ranges, has_failed));
-  const bool is_explained = first->status == OBJ_ERANGE || lacks_buffer(*first);
-  return report_ranges(*first, failed, ranges.size(), is_explained ? "" : call->explain(*first));
+  return misses;
 }
 
-RangeCall::RangeCall(Client& client, int32_t timeout_ms, const obj_range_options& options)
-    : client_(client),
-      options_(options),
-      next_question_ns_(monotonic_ns() + kCancelCheckNs),
-      batch_(monotonic_ns(), timeout_ms, (options.flags & OBJ_RANGE_NO_WAIT) == 0),
-      deadline_ns_(batch_.deadline_ns()) {}
+bool has_failed(const obj_range& range) { return range.status != OBJ_OK; }
 
-RangeCall::~RangeCall() {
-  for (; received_ < sent_; received_++) {
-    Flight& flight = flights_[received_ % kLanesMax];
-    Progress& progress = client_.progress();
-    if (!progress.abandon(*flight.operation)) progress.recycle(*flight.operation);
-    client_.range_lanes().give_back(flight.lane, true);
+}  // namespace
+
+Status read_ranges(Client& client, std::span<obj_range> ranges, int32_t timeout_ms,
+                   const obj_range_options& options) {
+  const std::vector<obj_range*> misses = read_what_is_local(client, ranges, options.flags);
+  if (std::ranges::none_of(ranges, has_failed)) return OBJ_OK;
+  const auto is_cancelled = [&] { return options.is_cancelled(options.context) != 0; };
+  return run_batch(client,
+                   std::make_unique<RangeCall>(client, ranges, misses, timeout_ms, options.flags),
+                   options.is_cancelled != nullptr ? std::function<bool()>(is_cancelled) : nullptr);
+}
+
+OrStatus<obj_request*> start_read_ranges(Client& client, std::span<obj_range> ranges,
+                                         int32_t timeout_ms, uint32_t flags) {
+  const std::vector<obj_range*> misses = read_what_is_local(client, ranges, flags);
+  std::unique_ptr<Batch> call =
+      std::make_unique<RangeCall>(client, ranges, misses, timeout_ms, flags);
+  return client.progress().start_batch(call);
+}
+
+RangeCall::RangeCall(Client& client, std::span<obj_range> ranges,
+                     std::span<obj_range* const> misses, int32_t timeout_ms, uint32_t flags)
+    : Batch(deadline_after_ms(monotonic_ns(), timeout_ms)),
+      client_(client),
+      ranges_(ranges),
+      batch_(deadline_ns(), timeout_ms == 0, flags),
+      is_over_(misses.empty()) {
+  for (obj_range* const range : misses) batch_.add(*range);
+  for (Flight& flight : flights_) {
+    flight.pieces.reserve(std::min<size_t>(misses.size(), session::kLaneRangesMax));
   }
 }
 
-void RangeCall::run(std::span<obj_range* const> ranges) {
-  for (obj_range* const range : ranges) batch_.add(*range);
-  const auto ran = run_rounds();
-  if (ran) return;
-  interruption_ = ran.error();
-  batch_.fail_open(interruption_);
+std::optional<size_t> RangeCall::next(const Room&, Order& order) {
+  if (resumes_ns_ != kForeverNs && !begin_round()) return std::nullopt;
+  if (!batch_.has_unsent() || sent_ - received_ == kLanesMax) return std::nullopt;
+  RangeLanes& lanes = client_.range_lanes();
+  const std::optional<uint32_t> lane = lanes.take(claim_, sent_ > received_);
+  if (!lane) return std::nullopt;
+  Flight& flight = flight_of(sent_);
+  flight.lane = *lane;
+  flight.is_copied = flight.is_back = false;
+  batch_.fill(lanes[*lane], flight.pieces);
+  order.kind = Order::Kind::kReadRanges;
+  order.deadline_ns = deadline_ns();
+  order.lane = *lane;
+  order.count = static_cast<uint32_t>(flight.pieces.size());
+  order.data_bytes = flight.pieces.back().at + flight.pieces.back().size_bytes;
+  return sent_++;
+}
+
+// False: the pause goes on, or the deadline has come.
+bool RangeCall::begin_round() {
+  const uint64_t now_ns = monotonic_ns();
+  if (now_ns < resumes_ns_) return false;
+  is_over_ = now_ns >= deadline_ns() && resumes_ns_ != 0;
+  resumes_ns_ = kForeverNs;
+  if (!is_over_) batch_.next_round(now_ns);
+  return !is_over_;
+}
+
+void RangeCall::end_round(uint64_t now_ns) {
+  // A range that has only waited for its object's size goes on at once, even without time.
+  if (std::exchange(is_first_round_, false) && batch_.has_learned_size()) {
+    resumes_ns_ = 0;
+  } else if (now_ns < deadline_ns() && batch_.has_open()) {
+    resumes_ns_ = std::min(now_ns + pause_ns_, deadline_ns());
+    pause_ns_ = std::min(2 * pause_ns_, kLongestPauseNs);
+  }
+  is_over_ = resumes_ns_ == kForeverNs || !batch_.has_open();
+}
+
+void RangeCall::copy_results(size_t entry) {
+  Flight& flight = flight_of(entry);
+  batch_.copy(client_.range_lanes()[flight.lane], flight.pieces);
+  flight.is_copied = true;
+}
+
+void RangeCall::on_end(size_t entry, Operation& operation) {
+  if (is_stopped()) return;
+  Flight& ended = flight_of(entry);
+  ended.is_back = true;
+  ended.has_results = operation.succeeded();
+  ended.is_lane_busy = operation.answer().state == session::kLaneIsBusy;
+  if (ended.has_results && !ended.is_copied) copy_results(entry);
+  RangeLanes& lanes = client_.range_lanes();
+  const uint64_t now_ns = monotonic_ns();
+  for (; received_ < sent_ && flight_of(received_).is_back; received_++) {
+    const Flight& flight = flight_of(received_);
+    batch_.take(flight.has_results ? &lanes[flight.lane] : nullptr, flight.pieces, now_ns);
+    lanes.give_back(flight.lane, flight.is_lane_busy);
+  }
+  if (received_ == sent_ && !batch_.has_unsent()) end_round(now_ns);
+}
+
+bool RangeCall::release() {
+  RangeLanes& lanes = client_.range_lanes();
+  lanes.leave(claim_);
+  for (; received_ < sent_; received_++) lanes.give_back(flight_of(received_).lane, true);
+  return lanes.has_queue() && is_stopped();
+}
+
+Status RangeCall::finish() {
+  if (!is_over_) batch_.fail_open(stop_cause());
+  const auto first = std::ranges::find_if(ranges_, has_failed);
+  if (first == ranges_.end()) return OBJ_OK;
+  const std::string others =
+      ranges_.size() == 1 ? ""
+                          : std::to_string(std::ranges::count_if(ranges_, has_failed)) + " of " +
+                                std::to_string(ranges_.size()) + " ranges failed, the first being ";
+  const std::string offset = batch_.counts_from_end(*first)
+                                 ? std::to_string(static_cast<int64_t>(first->offset))
+                                 : std::to_string(first->offset);
+  return fail(static_cast<Status>(first->status),
+              "%s%" PRIu64 " bytes at offset %s of object %s: %s", others.c_str(),
+              first->size_bytes, offset.c_str(), hex_text(id_of(first->id)).data(),
+              explain(*first).c_str());
 }
 
 std::string RangeCall::explain(const obj_range& range) const {
-  return range.status == interruption_ ? last_error()
-                                       : range_failure_text(batch_.failure_of(range));
-}
-
-OrStatus<void> RangeCall::run_rounds() {
-  for (uint64_t pause_ns = kFirstRetryNs;; pause_ns = std::min(2 * pause_ns, kLongestRetryNs)) {
-    if (auto ran = run_round(); !ran) return ran;
-    if (!batch_.has_open()) return {};
-    const uint64_t retry_ns = std::min(monotonic_ns() + pause_ns, deadline_ns_);
-    if (auto slept = sleep_until(retry_ns); !slept) return slept;
-    const uint64_t now_ns = monotonic_ns();
-    if (now_ns >= deadline_ns_) return {};
-    batch_.next_round(now_ns);
+  if (lacks_buffer(range)) return "its buffer is NULL";
+  if (range.status == OBJ_ERANGE) {
+    return "the object has only " + std::to_string(range.object_bytes) + " bytes";
   }
-}
-
-OrStatus<void> RangeCall::run_round() {
-  while (batch_.has_unsent() || received_ < sent_) {
-    std::optional<uint32_t> lane;
-    if (received_ == sent_) {
-      const auto awaited = await_lane();
-      if (!awaited) return std::unexpected(awaited.error());
-      lane = *awaited;
-    } else if (batch_.has_unsent() && sent_ - received_ < kLanesMax) {
-      lane = client_.range_lanes().take({});
-    }
-    if (auto done = lane ? send(*lane) : receive(); !done) return done;
-  }
-  return {};
-}
-
-OrStatus<uint32_t> RangeCall::await_lane() {
-  const uint64_t until_ns = tags_by_ns(client_, deadline_ns_);
-  do {
-    const auto lane = client_.range_lanes().take(std::chrono::nanoseconds(kCancelCheckNs));
-    if (lane) return *lane;
-    if (const auto may = may_continue(); !may) return std::unexpected(may.error());
-  } while (monotonic_ns() < until_ns);
-  return std::unexpected(fail(OBJ_ELIMIT,
-                              "other threads use all %u range lanes of this client: give this "
-                              "thread a client of its own",
-                              client_.layout().range_lanes));
-}
-
-OrStatus<void> RangeCall::send(uint32_t lane) {
-  Flight& flight = flights_[sent_ % kLanesMax];
-  batch_.fill(client_.range_lanes()[lane], flight.pieces);
-  Order order{Order::Kind::kReadRanges};
-  order.deadline_ns = deadline_ns_;
-  order.lane = lane;
-  order.count = static_cast<uint32_t>(flight.pieces.size());
-  const auto admitted = client_.progress().admit(order, tags_by_ns(client_, deadline_ns_));
-  if (!admitted) {
-    client_.range_lanes().give_back(lane, false);
-    return std::unexpected(admitted.error());
-  }
-  flight.lane = lane;
-  flight.operation = admitted->operation;
-  sent_++;
-  client_.progress().post(*flight.operation, &flight.waiter, Progress::Send::kNow);
-  return {};
-}
-
-OrStatus<void> RangeCall::receive() {
-  Flight& flight = flights_[received_ % kLanesMax];
-  Progress& progress = client_.progress();
-  const uint64_t gives_up_ns = give_up_ns(client_, deadline_ns_);
-  while (!progress.wait(flight.waiter, monotonic_ns() + kCancelCheckNs)) {
-    if (auto may = may_continue(); !may) return may;
-    if (monotonic_ns() < gives_up_ns) continue;
-    return std::unexpected(fail(OBJ_ETIMEOUT, "objd does not answer (stopped or overloaded?)"));
-  }
-  const Operation& operation = *flight.operation;
-  if (operation.is_disconnected()) return std::unexpected(disconnected());
-  RangeLanes& lanes = client_.range_lanes();
-  batch_.take(operation.succeeded() ? &lanes[flight.lane] : nullptr, flight.pieces, monotonic_ns());
-  lanes.give_back(flight.lane, operation.answer().state == session::kLaneIsBusy);
-  progress.recycle(*flight.operation);
-  received_++;
-  return may_continue();
-}
-
-OrStatus<void> RangeCall::sleep_until(uint64_t until_ns) {
-  const uint64_t now_ns = monotonic_ns();
-  if (now_ns < until_ns) std::this_thread::sleep_for(std::chrono::nanoseconds(until_ns - now_ns));
-  return may_continue();
-}
-
-OrStatus<void> RangeCall::may_continue() {
-  if (options_.is_cancelled == nullptr || monotonic_ns() < next_question_ns_) return {};
-  next_question_ns_ = monotonic_ns() + kCancelCheckNs;
-  if (options_.is_cancelled(options_.context) == 0) return {};
-  return std::unexpected(fail(OBJ_ECANCELLED, "the call was cancelled"));
+  if (is_over_ || range.status != stop_cause()) return range_failure_text(batch_.failure_of(range));
+  if (stop_cause() == OBJ_ETIMEOUT) return "objd does not answer (stopped or overloaded?)";
+  if (stop_cause() != OBJ_ELIMIT) return text_of_stop(stop_cause());
+  return "other calls kept all " + std::to_string(client_.layout().range_lanes) +
+         " range lanes of this client, or all its requests: use a further client";
 }
 
 }  // namespace obj::client

@@ -8,59 +8,69 @@
 #include <array>
 #include <cstddef>
 #include <cstdint>
+#include <optional>
 #include <span>
 #include <string>
 #include <vector>
 
 #include "client/api/client.hh"
 #include "client/api/range_batch.hh"
+#include "client/rpc/batch.hh"
 
 namespace obj::client {
 
-// Threads: the caller's.
-class RangeCall {
+// Each operation is one lane. Between two rounds the call holds none.
+class RangeCall final : public Batch {
  public:
-  RangeCall(Client& client, int32_t timeout_ms, const obj_range_options& options);
-  RangeCall(const RangeCall&) = delete;
-  RangeCall& operator=(const RangeCall&) = delete;
-  ~RangeCall();
+  // `misses`: those of `ranges` that need the daemon, grouped by id. `flags`: of obj_range_options.
+  RangeCall(Client& client, std::span<obj_range> ranges, std::span<obj_range* const> misses,
+            int32_t timeout_ms, uint32_t flags);
 
-  // Asks the daemon for these ranges, and writes their statuses. REQUIRES: they are grouped by id.
-  void run(std::span<obj_range* const> ranges);
-  // Why one of them has failed.
-  std::string explain(const obj_range& range) const;
+  bool has_more() const override { return !is_over_ && !is_stopped(); }
+  uint64_t resumes_ns() const override { return resumes_ns_; }
+  bool may_abandon() const override { return true; }
+  std::optional<size_t> next(const Room& room, Order& order) override;
+  void copy_results(size_t entry) override;
+  void on_end(size_t entry, Operation& operation) override;
+  bool release() override;
+  Status finish() override;
 
  private:
   static constexpr size_t kLanesMax = 4;
+  static constexpr uint64_t kFirstPauseNs = 1'000'000;
+  static constexpr uint64_t kLongestPauseNs = 32'000'000;
 
   struct Flight {
     uint32_t lane = 0;
-    Operation* operation = nullptr;
-    Waiter waiter;
     std::vector<RangeBatch::Piece> pieces;
+    bool is_copied = false;
+    bool is_back = false;
+    bool has_results = false;
+    bool is_lane_busy = false;
   };
 
-  OrStatus<void> run_rounds();
-  OrStatus<void> run_round();
-  OrStatus<uint32_t> await_lane();
-  OrStatus<void> send(uint32_t lane);
-  OrStatus<void> receive();
-  OrStatus<void> sleep_until(uint64_t until_ns);
-  OrStatus<void> may_continue();
+  Flight& flight_of(size_t entry) { return flights_[entry % kLanesMax]; }
+  bool begin_round();
+  void end_round(uint64_t now_ns);
+  std::string explain(const obj_range& range) const;
 
   Client& client_;
-  const obj_range_options options_;
-  uint64_t next_question_ns_;  // to options_.is_cancelled
+  const std::span<obj_range> ranges_;
   RangeBatch batch_;
-  const uint64_t deadline_ns_;
+  RangeLanes::Claim claim_;
   std::array<Flight, kLanesMax> flights_;  // a ring
   size_t sent_ = 0;
   size_t received_ = 0;
-  Status interruption_ = OBJ_OK;  // what ended the call early; its sentence is recorded
+  bool is_over_ = false;
+  bool is_first_round_ = true;
+  uint64_t pause_ns_ = kFirstPauseNs;
+  uint64_t resumes_ns_ = kForeverNs;  // kForeverNs: a round is under way
 };
 
-// obj_read_ranges().
+// obj_read_ranges() and obj_read_ranges_async().
 Status read_ranges(Client& client, std::span<obj_range> ranges, int32_t timeout_ms,
                    const obj_range_options& options);
+OrStatus<obj_request*> start_read_ranges(Client& client, std::span<obj_range> ranges,
+                                         int32_t timeout_ms, uint32_t flags);
 
 }  // namespace obj::client

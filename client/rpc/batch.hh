@@ -17,8 +17,9 @@ struct Order;
 // Decides which operations to start, and keeps their results. BatchRunner starts them as tags
 // become free, so a batch may be longer than the ring.
 //
-// Threads: finish() runs in the thread that collects the request. All else runs in any thread under
-//          the lock of Progress, and must not throw or set the thread's error message.
+// Threads: finish() runs in the thread that collects the request. All else runs in any thread, and
+//          must not throw or set the thread's error message; all but copy_results() under the lock
+//          of Progress.
 class Batch {
  public:
   // What the session can spare now.
@@ -38,14 +39,22 @@ class Batch {
   virtual uint32_t tags_together() const { return 0; }
   // Whether its next operations may wait until the deadline for somebody's put.
   virtual bool may_wait_for_objects() const { return false; }
+  // When next() may return an operation although none has ended; kForeverNs if it has no timer.
+  virtual uint64_t resumes_ns() const { return kForeverNs; }
+  // Whether a cancel ends it at once, because its operations leave nothing behind at objd.
+  virtual bool may_abandon() const { return false; }
   // Fills in the next operation, which is then started, and returns its entry. Returns nothing if
   // that must wait for one that is in flight. REQUIRES: has_more().
   virtual std::optional<size_t> next(const Room& room, Order& order) = 0;
+  // The operation has brought so many bytes that they are copied without the lock.
+  virtual void copy_results(size_t /*entry*/) {}
   // The operation is Done, and may be moved from. This is not called for one that objd did not
   // answer in time.
   virtual void on_end(size_t entry, Operation& operation) = 0;
   // The long multi-get that it has begun at objd, or 0. Progress ends it when the batch ends.
   virtual uint32_t open_call() const { return 0; }
+  // It has ended. True: this has freed something that another batch waits for.
+  virtual bool release() { return false; }
   // Writes the remaining results and returns the request's status, with its message.
   [[nodiscard]] virtual Status finish() = 0;
 

@@ -39,6 +39,8 @@ Result<void> BatchRunner::feed(Batch& batch, uint64_t now_ns) {
   if (spare == 0 && exchange_.free_tags() > 0) due_ns_ = std::min(due_ns_, now_ns + kFeedAgainNs);
   const auto started = start_operations(batch, tags_for(batch, spare, now_ns), now_ns);
   if (started) exchange_.publish();
+  // One whose time has come waits for a tag.
+  if (batch.resumes_ns() > now_ns) due_ns_ = std::min(due_ns_, batch.resumes_ns());
   return started;
 }
 

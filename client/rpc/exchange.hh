@@ -85,6 +85,8 @@ class Exchange {
 
   uint32_t requests_max() const { return layout_.requests_max; }
   uint32_t free_tags() const { return static_cast<uint32_t>(free_tags_.size()); }
+  // Takes back the tag of an operation that has become Done without a completion.
+  void retire(Operation& operation);
 
  private:
   Result<void> push(const session::Request& request);
@@ -92,7 +94,6 @@ class Exchange {
                     std::vector<Operation*>& changed);
   bool pin_is_set(const Operation& operation) const;
   void give_up_staging(Operation& operation);
-  void retire(Operation& operation);
   void save_detail(Operation& operation) const;
   void save_results(const Operation& operation);
 

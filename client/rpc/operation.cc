@@ -69,7 +69,7 @@ bool can_be_kept_waiting(RequestOp op, const Order& order) {
   if (op == RequestOp::kPutInline || op == RequestOp::kSeal) return order.has_options;
   return op == RequestOp::kCreate || op == RequestOp::kGet || op == RequestOp::kWait ||
          op == RequestOp::kRestore || op == RequestOp::kCallWait || op == RequestOp::kPin ||
-         op == RequestOp::kReadRanges;
+         op == RequestOp::kReadRanges || op == RequestOp::kLookup;
 }
 
 bool is_known(Outcome outcome) { return outcome <= Outcome::kUnsupported; }
@@ -86,8 +86,8 @@ bool Order::fits_staging() const {
 }
 
 void Order::stage(std::byte* staging, std::byte* options_block) const {
-  if (options != nullptr)
-    std::memcpy(options_block, options, size_t{attributes_bytes} + scope_bytes);
+  const size_t options_bytes = size_t{attributes_bytes} + scope_bytes + lookups * sizeof(ObjectId);
+  if (options != nullptr) std::memcpy(options_block, options, options_bytes);
   if (staging == nullptr) return;
   if (data != nullptr) std::memcpy(staging, data, data_bytes);
   std::byte* end = staging;
@@ -224,6 +224,12 @@ Operation::Next Operation::on_completion(const Completion& completion, const Ext
     case RequestOp::kStat:
       if (is_ok && !is_state(completion.state)) return Next::kNonsense;
       return finish(completion);
+    case RequestOp::kReadRanges:
+      if (!is_ok || is_unwanted() || order_.data_bytes <= kQuickCopyBytes)
+        return finish(completion);
+      answer_ = completion;
+      state_ = State::kGranted;
+      return Next::kCopy;
     case RequestOp::kWait:
     case RequestOp::kDelete:
     case RequestOp::kPin:
@@ -232,7 +238,6 @@ Operation::Next Operation::on_completion(const Completion& completion, const Ext
     case RequestOp::kPush:
     case RequestOp::kForget:
     case RequestOp::kDrain:
-    case RequestOp::kReadRanges:
     case RequestOp::kSpill:
     case RequestOp::kOpenScope:
     case RequestOp::kCloseScope:
@@ -273,6 +278,7 @@ void Operation::fail_copy() {
 
 void Operation::copied() {
   OBJ_CHECK(state_ == State::kGranted || state_ == State::kCopying);
+  if (order_.kind == Order::Kind::kReadRanges) return void(finish(Outcome::kOk));
   post(is_unwanted() || has_failed_copy_ ? RequestOp::kAbort : RequestOp::kSeal);
 }
 

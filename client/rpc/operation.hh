@@ -11,6 +11,8 @@
 //                       +--- a put's Create was answered: kOk ------+    |
 //                       +--- any other answer, or the daemon is gone ----+
 //
+// A kReadRanges with many bytes also goes through Granted and Copying, and from there to Done.
+//
 // A create that is granted after its caller gave up, and a put that is granted after obj_cancel(),
 // are answered with Abort: nothing is left behind.
 #pragma once
@@ -72,7 +74,7 @@ struct Order {
   ObjectId id{};
   // Until when it is wanted: kPut, kCreate, kSeal, kGet, kWait, kPrefetch, kPin, kRestore.
   uint64_t deadline_ns = 0;
-  uint64_t data_bytes = 0;  // kPut, kCreate
+  uint64_t data_bytes = 0;  // kPut, kCreate; kReadRanges: of its lane
   uint32_t metadata_bytes = 0;
   const void* data = nullptr;      // kPut: the user's, borrowed until the operation is done
   std::span<const iovec> parts{};  // kPut: if there are any, they stand in for `data`
@@ -91,9 +93,9 @@ struct Order {
   uint32_t call = 0;              // kCall..., and kGet of a long multi-get: its number
   uint32_t member = 0;            // kGet: the object's place in that call
   GetHints hints{};               // kGet, kCallAdd
-  uint32_t lookups = 0;           // kLookup: its ids; `out` takes as many session::Presence
-  uint32_t node = 0;              // kPush, kForget
-  uint32_t lane = 0;              // kReadRanges
+  uint32_t lookups = 0;  // kLookup: ids at `options`; `out` takes as many session::Presence
+  uint32_t node = 0;     // kPush, kForget
+  uint32_t lane = 0;     // kReadRanges
   uint32_t count = 0;
   session::DrainAction drain{};                  // kDrain
   char owner[session::kOwnerBytesMax + 1] = {};  // kPin, kUnpin
@@ -114,6 +116,8 @@ class Operation {
   };
 
   static constexpr uint32_t kNone = UINT32_MAX;
+  // The bytes of a kReadRanges that are copied under the lock, in a few microseconds.
+  static constexpr uint64_t kQuickCopyBytes = 32 << 10;
 
   // A new life for a recycled operation. It is Idle.
   void reset(const Order& order);
@@ -138,7 +142,8 @@ class Operation {
   void begin_copy();
   // The bytes could not be brought there: nobody must see what was. REQUIRES: Copying.
   void fail_copy();
-  // Granted or Copying -> Posted: Seal, or Abort if nobody wants the object any more.
+  // Granted or Copying -> Posted: Seal, or Abort if nobody wants the object any more. A
+  // kReadRanges becomes Done.
   void copied();
 
   // The daemon is gone: -> Done.

@@ -149,8 +149,9 @@ OrStatus<void> Progress::wait_for_tags(Lock& lock, uint32_t count, uint64_t dead
       continue;
     }
     const bool is_ring_full = exchange_.free_tags() >= count;
-    take_turn(lock, parked,
-              is_ring_full ? std::min(now_ns + kRingFullNs, deadline_ns) : deadline_ns);
+    const uint64_t wakes_ns = is_ring_full ? now_ns + kRingFullNs : kForeverNs;
+    take_turn(lock, parked, std::min({wakes_ns, deadline_ns, batches_.due_ns()}));
+    if (!batches_.empty()) expire_batches();
   }
   hand_over();
   switch (tags) {
@@ -345,14 +346,18 @@ bool Progress::carry_idle_grant(Lock& lock) {
   return idle != nullptr;
 }
 
-// Brings a granted put's bytes into the arena, without the lock, and has it sealed.
+// Brings a granted put's bytes into the arena, without the lock, and has it sealed. Those of a
+// range lane go to the user's buffers.
 void Progress::carry(Lock& lock, Operation& operation, Send send) {
   operation.begin_copy();
   if (!operation.is_unwanted()) {
     const Order& order = operation.order();
     hand_over();  // this thread may have led until now, and copies for long
+    Batch* const reader = order.kind == Order::Kind::kReadRanges ? operation.batch : nullptr;
     lock.unlock();
-    const bool is_written = write_put(writer_, operation.place_offset(), order);
+    if (reader != nullptr) reader->copy_results(operation.entry);
+    const bool is_written =
+        reader != nullptr || write_put(writer_, operation.place_offset(), order);
     lock.lock();
     if (!is_written) operation.fail_copy();
   }
@@ -363,6 +368,13 @@ void Progress::carry(Lock& lock, Operation& operation, Send send) {
     return update_queue();
   }
   operation.copied();
+  if (operation.state() == Operation::State::kDone) {
+    exchange_.retire(operation);
+    followers_.wake_tag_seekers();
+    account_for(operation);
+    advance_batches();
+    return update_queue();
+  }
   const uint64_t now_ns = monotonic_ns();
   request_of(operation).renew(now_ns, timing_.grace_ns);
   check(exchange_.push_next(operation, now_ns));
@@ -494,6 +506,7 @@ bool Progress::cancel(obj_request& operation) {
   }
   if (operation.state() == Operation::State::kDone) return true;
   operation.own_batch->stop(OBJ_ECANCELLED);
+  if (operation.own_batch->may_abandon()) abandon_parts(*operation.own_batch);
   for (uint32_t tag = 0; tag < exchange_.requests_max(); tag++) {
     Operation* const part = exchange_.holder_of(tag);
     if (part != nullptr && part->batch == operation.own_batch.get()) give_up(*part, part->cancel());
@@ -537,16 +550,40 @@ void Progress::account_for_part(Operation& operation) {
 }
 
 void Progress::advance_batches() {
-  if (!is_dead_) check(batches_.feed_all(monotonic_ns()));
-  end_batches();
+  do {
+    if (!is_dead_) check(batches_.feed_all(monotonic_ns()));
+  } while (end_batches());
 }
 
-void Progress::end_batches() {
-  batches_.take_ended([this](const Batch& batch) {
+// True: other batches may go on now.
+bool Progress::end_batches() {
+  bool has_released = false;
+  batches_.take_ended([&](Batch& batch) {
+    has_released |= batch.release();
     if (batch.open_call() != 0) owe_call_end(batch.open_call());
     account_for(*batch.request);
   });
   send_call_ends();
+  return has_released;
+}
+
+// All but those that are being copied. REQUIRES: no part is a granted put.
+void Progress::abandon_parts(Batch& batch) {
+  for (uint32_t tag = 0; tag < exchange_.requests_max(); tag++) {
+    Operation* const part = exchange_.holder_of(tag);
+    if (part == nullptr || part->batch != &batch || part->state() == Operation::State::kCopying)
+      continue;
+    part->batch = nullptr;
+    batch.in_flight--;
+    if (part->state() == Operation::State::kPosted) {
+      leave_behind(*part);
+      continue;
+    }
+    part->copied();
+    exchange_.retire(*part);
+    slab_.recycle(*part);
+    followers_.wake_tag_seekers();
+  }
 }
 
 // Answers that nobody has read yet are no silence.
@@ -559,23 +596,14 @@ void Progress::expire_batches() {
 }
 
 void Progress::expire(Batch& batch, uint64_t now_ns) {
-  const auto part_at = [&](uint32_t tag) {
-    Operation* const part = exchange_.holder_of(tag);
-    return part != nullptr && part->batch == &batch ? part : nullptr;
-  };
   for (uint32_t tag = 0; tag < exchange_.requests_max(); tag++) {
-    const Operation* const part = part_at(tag);
-    if (part == nullptr || part->state() == Operation::State::kPosted) continue;
+    const Operation* const part = exchange_.holder_of(tag);
+    if (part == nullptr || part->batch != &batch || part->state() == Operation::State::kPosted)
+      continue;
     return batch.request->renew(now_ns + 1, timing_.grace_ns);  // objd waits for this client
   }
   batch.stop(batch.in_flight == 0 ? OBJ_ELIMIT : OBJ_ETIMEOUT);
-  for (uint32_t tag = 0; tag < exchange_.requests_max(); tag++) {
-    Operation* const part = part_at(tag);
-    if (part == nullptr) continue;
-    part->batch = nullptr;
-    batch.in_flight--;
-    leave_behind(*part);
-  }
+  abandon_parts(batch);
   if (!is_dead_) exchange_.publish();
   batch.is_given_up = true;
   batch.request->gives_up_ns = kForeverNs;

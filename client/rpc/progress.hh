@@ -157,7 +157,8 @@ class Progress {
   void carry_grants(Lock& lock, IsMine&& is_mine);
   void account_for_part(Operation& operation);
   void advance_batches();
-  void end_batches();
+  bool end_batches();
+  void abandon_parts(Batch& batch);
   void owe_call_end(uint32_t call) noexcept;
   void send_call_ends();
   void expire_batches();

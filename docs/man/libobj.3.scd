@@ -227,6 +227,7 @@ struct obj_range {
 int obj_read_ranges(struct obj_client *client, struct obj_range *ranges,
                     size_t count, int32_t timeout_ms,
                     const struct obj_range_options *options);
+uint64_t obj_range_bytes(const struct obj_range *range);
 ```
 
 *obj_read_ranges*() copies ranges of objects' data into the caller's buffers, from the memory or storage of any node.
@@ -249,6 +250,10 @@ minute cost the pieces of 1 MiB that they touch.
 _options_ is NULL, or starts from *OBJ_RANGE_OPTIONS_INIT*. With *OBJ_RANGE_NO_WAIT* in _flags_, an object that no node has
 is OBJ_ENOTFOUND at once, in all its ranges. If _is_cancelled_ is set, the calling thread runs it with _context_ about every
 50 ms; a result other than 0 ends the open ranges with OBJ_ECANCELLED.
+
+With *OBJ_RANGE_FROM_END*, an _offset_ that is negative as an _int64_t_ counts from the end of the object. With
+*OBJ_RANGE_CLIP*, a range begins at the start of its object at the earliest and stops at its end, instead of being
+OBJ_ERANGE. *obj_range_bytes*() returns how many bytes a range has read. Either kind of range may take a second round trip.
 
 # OTHER NODES
 
@@ -639,6 +644,13 @@ int obj_get_many_by_ticket_async(struct obj_client *client,
                                  size_t count, int32_t timeout_ms,
                                  uint32_t flags, struct obj_view *views,
                                  int *statuses, struct obj_request **request);
+int obj_lookup_async(struct obj_client *client, const struct obj_id *ids,
+                     size_t count, int32_t timeout_ms,
+                     struct obj_presence *found, struct obj_request **request);
+int obj_read_ranges_async(struct obj_client *client, struct obj_range *ranges,
+                          size_t count, int32_t timeout_ms,
+                          const struct obj_range_options *options,
+                          struct obj_request **request);
 int obj_wait_object_async(struct obj_client *client, const struct obj_id *id,
                           int32_t timeout_ms, struct obj_request **request);
 ```
@@ -662,6 +674,9 @@ Its status is what the blocking call returns. _statuses_ and _views_ are valid o
 in every case. These requests wait for their turn when _requests_max_ operations are in flight. If a batch makes no step for
 10 s after its timeout, its open entries get OBJ_ETIMEOUT, or OBJ_ELIMIT if it could start none. Until its timeout, a
 multi-get leaves the last 4 of _requests_max_ free, so that the client can put what it waits for.
+
+*obj_lookup_async*() and *obj_read_ranges_async*() follow the same rules, and *obj_cancel*() ends them at once, even if objd
+is stopped. Ranges of objects in this node's memory are copied before the call returns, and _is_cancelled_ must be NULL.
 
 *obj_wait_object_async*() is *obj_wait*() for one object. It pins nothing, and fails as *obj_get*() would.
 

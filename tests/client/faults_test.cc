@@ -105,6 +105,27 @@ TEST_F(FaultsTest, a_thread_that_waits_in_short_slices_notices_the_death_too) {
   EXPECT_EQ(status, OBJ_EDISCONNECTED);
 }
 
+TEST_F(FaultsTest, ranges_and_lookups_end_by_a_cancel_or_the_death_while_objd_is_silent) {
+  const ClientHandle client = open_client(daemon_.path());
+  daemon_.freeze();
+  for (const int cause : {OBJ_ECANCELLED, OBJ_EDISCONNECTED}) {
+    char byte = 0;
+    obj_range range{id_, 0, 1, &byte, 0, 0, 0};
+    obj_presence found{};
+    std::array<obj_request*, 2> requests{};
+    ASSERT_EQ(obj_read_ranges_async(client.get(), &range, 1, OBJ_FOREVER, nullptr, requests.data()),
+              OBJ_OK);
+    ASSERT_EQ(obj_lookup_async(client.get(), &id_, 1, OBJ_FOREVER, &found, &requests[1]), OBJ_OK);
+    if (cause == OBJ_EDISCONNECTED) daemon_.die();
+    for (obj_request* request : requests) {
+      if (cause == OBJ_ECANCELLED) obj_cancel(client.get(), request);
+      EXPECT_EQ(obj_wait_all(client.get(), &request, 1, 10'000, nullptr), cause);
+    }
+    EXPECT_EQ(range.status, cause);
+    EXPECT_EQ(found.status, cause);
+  }
+}
+
 TEST_F(FaultsTest, after_the_death_calls_fail_at_once_and_releases_work) {
   const ClientHandle client = open_client(daemon_.path());
   ASSERT_EQ(put(client, id_, "bytes"), OBJ_OK);

@@ -103,7 +103,8 @@ class Ranges : public ::testing::Test {
                         bool waits = true) {
     std::vector<Got> got(wanted.size());
     std::vector<obj_range> ranges(wanted.size());
-    RangeBatch batch(cluster.now_ns(), timeout_ms, waits);
+    RangeBatch batch(deadline_after_ms(cluster.now_ns(), timeout_ms), timeout_ms == 0,
+                     flags | (waits ? 0 : OBJ_RANGE_NO_WAIT));
     for (size_t i = 0; i < wanted.size(); i++) {
       got[i].bytes.resize(std::min(wanted[i].size_bytes, 16 * kMiB));
       ranges[i] = {{}, wanted[i].offset, wanted[i].size_bytes, got[i].bytes.data(), 0, 0, 0};
@@ -118,6 +119,7 @@ class Ranges : public ::testing::Test {
     for (size_t i = 0; i < wanted.size(); i++) {
       got[i].status = ranges[i].status;
       got[i].object_bytes = ranges[i].object_bytes;
+      if (ranges[i].status == OBJ_OK) got[i].bytes.resize(obj_range_bytes(&ranges[i]));
       got[i].blamed_node = batch.failure_of(ranges[i]).node;
     }
     return got;
@@ -142,6 +144,7 @@ class Ranges : public ::testing::Test {
       }
       const Flight& first = flights.front();
       const bool is_ok = await(reader(), first.tag).outcome == Outcome::kOk;
+      if (is_ok) batch.copy(reader().range_lanes[first.lane], first.pieces);
       batch.take(is_ok ? &reader().range_lanes[first.lane] : nullptr, first.pieces,
                  cluster.now_ns());
       flights.pop_front();
@@ -176,6 +179,7 @@ class Ranges : public ::testing::Test {
   WholeCluster cluster;
   std::map<uint32_t, std::vector<std::byte>> objects;
   std::function<void()> after_lane;
+  uint32_t flags = 0;  // of obj_range_options
 };
 
 TEST_F(Ranges, only_the_ranges_travel_and_no_copy_stays) {
@@ -271,6 +275,56 @@ TEST_F(Ranges, a_silent_directory_is_a_timeout_and_its_successor_answers) {
   cluster.start_directory();
   await(reader(), tag);
   expect_read({{1, 0, 10}});
+}
+
+TEST_F(Ranges, may_count_from_the_end_and_be_clipped) {
+  constexpr uint64_t kSize = 3 * kMiB + 5;
+  start(kHolder, 8 * kMiB);
+  start(kReader);
+  put(kHolder, 1, kSize);
+  ASSERT_TRUE(cluster.settle());
+  const auto expect = [&](Wanted wanted, uint64_t offset, uint64_t size_bytes) {
+    const Got got = read({wanted}).front();
+    ASSERT_EQ(got.status, OBJ_OK) << wanted.offset;
+    EXPECT_EQ(got.bytes.size(), size_bytes) << wanted.offset;
+    EXPECT_TRUE(got.is_part_of(objects.at(1), offset)) << wanted.offset;
+  };
+  const auto last = [](uint64_t bytes) { return -bytes; };
+  EXPECT_EQ(status_of({1, last(8), 8}), OBJ_ERANGE);
+  flags = OBJ_RANGE_FROM_END;
+  expect({1, last(8), 8}, kSize - 8, 8);
+  expect({1, last(kSize), 2 * kMiB}, 0, 2 * kMiB);
+  EXPECT_EQ(status_of({1, last(8), 9}), OBJ_ERANGE);
+  EXPECT_EQ(status_of({1, last(kSize + 1), 1}), OBJ_ERANGE);
+  flags = OBJ_RANGE_CLIP;
+  expect({1, 7, 10 * kMiB}, 7, kSize - 7);
+  expect({1, 5, 10 * kMiB}, 5, 3 * kMiB);
+  expect({1, kSize - 1, UINT64_MAX}, kSize - 1, 1);
+  expect({1, kSize + 1, 10}, kSize, 0);
+  EXPECT_EQ(status_of({1, last(8), 8}), OBJ_ERANGE);
+  flags = OBJ_RANGE_FROM_END | OBJ_RANGE_CLIP;
+  expect({1, last(8), 100}, kSize - 8, 8);
+  expect({1, last(2 * kSize), 100}, 0, 100);
+}
+
+TEST_F(Ranges, from_the_end_follow_a_new_put_of_another_size) {
+  start(kHolder, 8 * kMiB);
+  start(kReader);
+  put(kHolder, 1, 1000);
+  ASSERT_TRUE(cluster.settle());
+  flags = OBJ_RANGE_FROM_END | OBJ_RANGE_CLIP;
+  bool is_replaced = false;
+  after_lane = [&] {
+    if (std::exchange(is_replaced, true)) return;
+    await(holder(), holder().ask(op::Delete{whole_id(1)}));
+    put(kHolder, 1, 3000, 1);
+    cluster.settle();
+  };
+  const std::vector<Got> got = read({{1, -uint64_t{8}, 8}, {1, 0, 2000}});
+  ASSERT_EQ(got[0].bytes.size(), 8U);
+  ASSERT_EQ(got[1].bytes.size(), 2000U);
+  EXPECT_TRUE(got[0].is_part_of(objects.at(1), 2992));
+  EXPECT_TRUE(got[1].is_part_of(objects.at(1), 0));
 }
 
 TEST_F(Ranges, records_are_read_here_from_their_holder_and_from_shared_storage) {

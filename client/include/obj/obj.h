@@ -303,6 +303,11 @@ struct obj_range {
 /* obj_range_options.flags: an object that no node has is OBJ_ENOTFOUND at once. A silent node has
  * its objects until it is lost. */
 #define OBJ_RANGE_NO_WAIT 1u
+/* An offset that is negative as an int64_t counts from the end of the object. */
+#define OBJ_RANGE_FROM_END 2u
+/* A range is cut to its object instead of being OBJ_ERANGE: it begins within the object, and stops
+ * at its end. obj_range_bytes() tells how much was read. */
+#define OBJ_RANGE_CLIP 4u
 
 struct obj_range_options {
 	uint32_t struct_bytes;
@@ -331,6 +336,9 @@ struct obj_range_options {
  */
 int obj_read_ranges(struct obj_client *client, struct obj_range *ranges, size_t count,
 		    int32_t timeout_ms, const struct obj_range_options *options);
+
+/* The bytes at the start of the range's buffer that a read has filled; 0 if the range has failed. */
+uint64_t obj_range_bytes(const struct obj_range *range);
 
 /* Unpin. The view is emptied; releasing an emptied view is OBJ_EINVAL. Works after objd is gone. */
 int obj_release(struct obj_client *client, struct obj_view *view);
@@ -903,6 +911,17 @@ int obj_get_many_async(struct obj_client *client, const struct obj_id *ids, size
 int obj_get_many_by_ticket_async(struct obj_client *client, const struct obj_ticket *tickets,
 				 size_t count, int32_t timeout_ms, uint32_t flags,
 				 struct obj_view *views, int *statuses, struct obj_request **request);
+
+/*
+ * obj_lookup() and obj_read_ranges() as one request each, under the same rules. obj_cancel() ends
+ * them at once. Ranges of objects in this node's memory are copied before the call returns, and
+ * options->is_cancelled must be NULL.
+ */
+int obj_lookup_async(struct obj_client *client, const struct obj_id *ids, size_t count,
+		     int32_t timeout_ms, struct obj_presence *found, struct obj_request **request);
+int obj_read_ranges_async(struct obj_client *client, struct obj_range *ranges, size_t count,
+			  int32_t timeout_ms, const struct obj_range_options *options,
+			  struct obj_request **request);
 
 /* obj_wait() for one object. The request fails as obj_get() would, and pins nothing. */
 int obj_wait_object_async(struct obj_client *client, const struct obj_id *id, int32_t timeout_ms,
