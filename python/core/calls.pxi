@@ -1,7 +1,7 @@
 # python/core/calls.pxi -- batches, and the requests that an event loop awaits.
 
 cdef enum CallKind:
-    PUT_CALL, DELETE_CALL, GET_CALL, WAIT_CALL
+    PUT_CALL, DELETE_CALL, GET_CALL, WAIT_CALL, OTHER_CALL
 
 cdef enum:
     # Of a session's 4,096 requests, libobj gives so many to batches, and one more to each batch.
@@ -13,7 +13,6 @@ cdef enum:
     COLLECT_MAX = 256
 
 
-@cython.final
 @cython.no_gc
 cdef class Call(Request):
     """A request for several objects. The functions below prepare one."""
@@ -74,13 +73,17 @@ cdef class Call(Request):
         return 0
 
     cdef int end(self, Session session, int status, str message) except -1:
-        cdef const obj_id* ids = <obj_id*><char*>self.ids
-        cdef size_t index
-        cdef list results = []
         self.is_done = True
         self.status = status
         self.message = message
-        self.borrowed = None
+        borrowed, self.borrowed = self.borrowed, None
+        self.results = self.collect_results(session, borrowed)
+        return 0
+
+    cdef list collect_results(self, Session session, borrowed):
+        cdef const obj_id* ids = <obj_id*><char*>self.ids
+        cdef size_t index
+        cdef list results = []
         try:
             for index in range(0 if self.is_cancelled else self.count):
                 if self.views != NULL and self.views[index].data != NULL:
@@ -89,8 +92,7 @@ cdef class Call(Request):
                     results.append(self.statuses[index])
         finally:
             obj_release_many(session.client, self.views, self.pins())
-        self.results = results
-        return 0
+        return results
 
 
 cdef void* allocate(size_t count, size_t size) except NULL:
@@ -154,6 +156,32 @@ def get_call(tuple keys not None, timeout, bint if_exists):
 
 def wait_call(key, timeout):
     return new_call(WAIT_CALL, (key,), timeout)
+
+
+@cython.final
+@cython.no_gc
+cdef class LookupCall(Call):
+    """Its results are those of look_up()."""
+
+    cdef bytearray answers  # of struct obj_presence
+
+    def __init__(self, tuple keys not None, timeout):
+        self.kind = OTHER_CALL
+        self.count = len(keys)
+        self.timeout_ms = to_ms(timeout)
+        self.ids = to_ids(keys)
+        self.answers = bytearray(self.count * sizeof(obj_presence))
+
+    cdef int begin(self, Session session) except -1:
+        cdef int status = obj_lookup_async(session.client, <obj_id*><char*>self.ids, self.count,
+                                           self.timeout_ms, <obj_presence*><char*>self.answers,
+                                           &self.handle)
+        if status != OBJ_OK:
+            raise failure(status, None)
+        return 0
+
+    cdef list collect_results(self, Session session, borrowed):
+        return presences(<obj_presence*><char*>self.answers, self.count)
 
 
 def status_name(int status):

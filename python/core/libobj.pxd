@@ -25,6 +25,8 @@ cdef extern from "obj/obj.h" nogil:
         OBJ_TICKET_BYTES
         OBJ_TICKET_TEXT_BYTES
         OBJ_RANGE_NO_WAIT
+        OBJ_RANGE_FROM_END
+        OBJ_RANGE_CLIP
         OBJ_OK
         OBJ_ENOTFOUND
         OBJ_ETIMEOUT
@@ -135,6 +137,10 @@ cdef extern from "obj/obj.h" nogil:
     void obj_ticket_to_text(const obj_ticket*, char*)
     int obj_ticket_from_text(const char*, obj_ticket*)
     int obj_read_ranges(obj_client*, obj_range*, size_t, int32_t, const obj_range_options*)
+    int obj_read_ranges_async(obj_client*, obj_range*, size_t, int32_t, const obj_range_options*,
+                              obj_request**)
+    uint64_t obj_range_bytes(const obj_range*)
+    int obj_lookup_async(obj_client*, const obj_id*, size_t, int32_t, obj_presence*, obj_request**)
     int obj_release(obj_client*, obj_view*)
     int obj_release_many(obj_client*, obj_view*, size_t)
     int obj_contains(obj_client*, const obj_id*, int*)

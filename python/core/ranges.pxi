@@ -1,6 +1,9 @@
 # SPDX-License-Identifier: Apache-2.0
 # python/core/ranges.pxi -- reads of byte ranges.
 
+cdef enum:
+    RANGE_REQUESTS = 4  # that libobj has in flight for one call
+
 
 @cython.final
 @cython.internal
@@ -39,37 +42,72 @@ cdef object set_range_target(obj_range* entry, target):
     return owner
 
 
-def read_ranges(Client client not None, list ranges not None, timeout, bint waits):
+@cython.final
+@cython.no_gc
+cdef class RangeCall(Call):
     """Reads each (key, offset, size or buffer).
 
-    Returns a (status, size of the object, bytes or view) for each, and the message of the first
-    failure.
+    Its results are a (status, size of the object, bytes read, bytes or view) for each range.
     """
-    cdef int32_t timeout_ms = to_ms(timeout)
-    cdef size_t index, count = len(ranges)
-    cdef bytearray array = bytearray(count * sizeof(obj_range))
-    cdef obj_range* entries = <obj_range*><char*>array
-    cdef list owners = []
-    cdef int status
-    for index in range(count):
-        key, offset, target = ranges[index]
-        to_id(key, &entries[index].id)
-        entries[index].offset = offset
-        owners.append(set_range_target(&entries[index], target))
+
+    cdef bytearray array  # of struct obj_range
+
+    def __init__(self, list ranges not None, timeout, bint waits, bint clip):
+        cdef size_t index
+        self.kind = OTHER_CALL
+        self.count = len(ranges)
+        self.timeout_ms = to_ms(timeout)
+        self.flags = ((0 if waits else OBJ_RANGE_NO_WAIT)
+                      | (OBJ_RANGE_FROM_END | OBJ_RANGE_CLIP if clip else 0))
+        self.array = bytearray(self.count * sizeof(obj_range))
+        cdef obj_range* entries = <obj_range*><char*>self.array
+        cdef list owners = []
+        for index in range(self.count):
+            key, offset, target = ranges[index]
+            to_id(key, &entries[index].id)
+            entries[index].offset = <uint64_t><int64_t>offset
+            owners.append(set_range_target(&entries[index], target))
+        self.borrowed = owners
+
+    cdef size_t weight(self):
+        return RANGE_REQUESTS
+
+    cdef int begin(self, Session session) except -1:
+        cdef obj_range* entries = <obj_range*><char*>self.array
+        cdef obj_range_options options = default_range_options
+        cdef int status
+        options.flags = self.flags
+        with nogil:
+            status = obj_read_ranges_async(session.client, entries, self.count, self.timeout_ms,
+                                           &options, &self.handle)
+        if status != OBJ_OK:
+            raise failure(status, None)
+        return 0
+
+    cdef list collect_results(self, Session session, borrowed):
+        cdef const obj_range* entries = <obj_range*><char*>self.array
+        cdef size_t index
+        return [(entries[index].status, entries[index].object_bytes,
+                 obj_range_bytes(&entries[index]), borrowed[index])
+                for index in range(0 if self.is_cancelled else self.count)]
+
+
+def run_range_call(Client client not None, RangeCall call not None):
+    cdef obj_range* entries = <obj_range*><char*>call.array
     cdef RangeWatch watch = RangeWatch.__new__(RangeWatch)
     watch.client = client
     cdef obj_range_options options = default_range_options
-    options.flags = 0 if waits else OBJ_RANGE_NO_WAIT
+    options.flags = call.flags
     options.is_cancelled = is_read_interrupted
     options.context = <void*>watch
     cdef Session session = client.session()
+    cdef int status
     with nogil:
-        status = obj_read_ranges(session.client, entries, count, timeout_ms, &options)
+        status = obj_read_ranges(session.client, entries, call.count, call.timeout_ms, &options)
     message = "" if status == OBJ_OK else last_error()
     if watch.error is not None:
         error, watch.error = watch.error, None
         raise error
     if status != OBJ_OK:
         client._check_open()
-    return [(entries[index].status, entries[index].object_bytes, owners[index])
-            for index in range(count)], message
+    call.end(session, status, message)

@@ -84,7 +84,7 @@ def look_up(Client client not None, tuple keys not None, timeout):
     cdef int32_t timeout_ms = to_ms(timeout)
     cdef bytearray array = to_ids(keys)
     cdef const obj_id* ids = <obj_id*><char*>array
-    cdef size_t index, count = len(keys)
+    cdef size_t count = len(keys)
     cdef bytearray answers = bytearray(count * sizeof(obj_presence))
     cdef obj_presence* found = <obj_presence*><char*>answers
     cdef int status
@@ -93,5 +93,10 @@ def look_up(Client client not None, tuple keys not None, timeout):
         status = obj_lookup(session.client, ids, count, timeout_ms, found)
     if status != OBJ_OK and status != OBJ_ETIMEOUT:
         raise failure(status, None)
+    return presences(found, count)
+
+
+cdef list presences(const obj_presence* found, size_t count):
+    cdef size_t index
     return [(found[index].place, found[index].data_bytes, found[index].metadata_bytes)
             for index in range(count)]

@@ -2,9 +2,9 @@
 """The calls of a store as coroutines."""
 from collections.abc import Iterable
 from types import EllipsisType
-from typing import TYPE_CHECKING, Any, TypeVar
+from typing import TYPE_CHECKING, Any, TypeVar, cast
 
-from objd import _batches, _core, _encoding, _errors, _writes
+from objd import _batches, _core, _encoding, _errors, _lookup, _ranges, _writes
 from objd._core import ARRIVAL_SECONDS, SEARCH_SECONDS, SHARED_PINS_MAX, Id, Pin, Ticket
 
 if TYPE_CHECKING:
@@ -45,6 +45,37 @@ class AsyncStore:
         """Like Store.get_buffers()."""
         pins = await self._pin_all(_batches.several(keys), timeout, if_exists)
         return [pin.view() for pin in pins]
+
+    async def lookup(self, keys: Iterable[_GetKey],
+                     timeout: float | None = 10.0) -> list[_lookup.Presence]:
+        """Like Store.lookup()."""
+        call = _core.LookupCall(_batches.several(keys), timeout)
+        await self._store._readers.run(self._store, [call])
+        if call.status not in (_errors.OK, _errors.TIMEOUT):
+            raise _errors.from_status(call.status, call.message, None)
+        return _lookup.presences(call.take_results())
+
+    async def read_range(self, key: str | Id, offset: int, size: int | None,
+                         timeout: _Timeout = ..., *, if_exists: bool = False,
+                         clip: bool = False) -> bytes:
+        """Like Store.read_range()."""
+        parts = await self.read_ranges([(key, offset, size)], timeout, if_exists=if_exists,
+                                       clip=clip)
+        return cast(bytes, parts[0])
+
+    async def read_ranges(self, ranges: Iterable[tuple[str | Id, int, int | None]],
+                          timeout: _Timeout = ..., *, return_exceptions: bool = False,
+                          if_exists: bool = False, clip: bool = False) -> list[Any]:
+        """Like Store.read_ranges()."""
+        read = _ranges.Read(timeout, return_exceptions, if_exists, clip)
+        return await self._read(read.as_bytes(ranges))
+
+    async def read_ranges_into(self, ranges: Iterable[tuple[str | Id, int, Any]],
+                               timeout: _Timeout = ..., *, return_exceptions: bool = False,
+                               if_exists: bool = False, clip: bool = False) -> list[Any]:
+        """Like Store.read_ranges_into(). Do not use the buffers until it returns."""
+        read = _ranges.Read(timeout, return_exceptions, if_exists, clip)
+        return await self._read(read.into(ranges))
 
     async def put(self, key: str | Id, value: object, **options: Any) -> None:
         """Like Store.put(), but without `rebuild`. Do not change the value until it returns."""
@@ -92,6 +123,19 @@ class AsyncStore:
 
     def __repr__(self) -> str:
         return f"<objd.AsyncStore of {self._store!r}>"
+
+    async def _read(self, steps: _ranges.Steps) -> list[Any]:
+        import asyncio  # slow to import, and the caller already has
+
+        try:
+            while True:
+                step = next(steps)
+                if isinstance(step, _core.RangeCall):
+                    await self._store._readers.run(self._store, [step])
+                else:
+                    await asyncio.sleep(step)
+        except StopIteration as end:
+            return list(end.value)
 
     async def _write(self, batch: _writes.Batch, return_exceptions: bool) -> _writes.Outcomes:
         await self._store._readers.run(self._store, [batch.call])

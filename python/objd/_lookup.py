@@ -41,6 +41,10 @@ def lookup(client: Client, keys: tuple[str | Id | Ticket, ...],
     found: list[tuple[int, int, int]] = []
     for start in range(0, len(keys), _BATCH):
         found += _look_up_batch(client, keys[start:start + _BATCH], deadline)
+    return presences(found)
+
+
+def presences(found: list[tuple[int, int, int]]) -> list[Presence]:
     return [Presence(_PLACES[place], size, metadata) for place, size, metadata in found]
 
 

@@ -1,105 +1,157 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Reads byte ranges of objects, and turns their statuses into results and exceptions."""
+"""Reads byte ranges of objects, and turns their statuses into results and exceptions.
+
+A read is a generator that yields each call to make and each pause in seconds, so that the blocking
+store and `store.aio` share it.
+"""
+import dataclasses
 import operator
 import time
-from collections.abc import Iterable
+from collections.abc import Generator, Iterable
 from types import EllipsisType
-from typing import Any
+from typing import Any, NamedTuple
 
 from objd import _core, _errors
-from objd._core import ARRIVAL_SECONDS, SEARCH_SECONDS, Client, Id
+from objd._core import ARRIVAL_SECONDS, SEARCH_SECONDS, Client, Id, RangeCall
 
 Timeout = float | None | EllipsisType
+Steps = Generator[RangeCall | float, None, list[Any]]
 _Range = tuple[str | Id, int, Any]
 
 _SEARCH_PAUSE_SECONDS = 0.01
-_OFFSET_MAX = (1 << 64) - 1
+_OFFSET_MAX = (1 << 63) - 1  # beyond the end of any object
 
 
-def read_bytes(client: Client, ranges: Iterable[_Range], timeout: Timeout,
-               return_exceptions: bool, if_exists: bool) -> list[Any]:
-    wanted = [(key, _offset(offset), _count(size, "size")) for key, offset, size in ranges]
+class _Got(NamedTuple):
+    object_size: int
+    size: int
+    buffer: Any
+
+
+def run(client: Client, steps: Steps) -> list[Any]:
     try:
-        outcomes = _read(client, wanted, timeout, return_exceptions, if_exists)
-    except _errors.Error:
-        raise
-    except (MemoryError, OverflowError):
-        outcomes = _read_if_within(client, wanted, timeout, return_exceptions, if_exists)
-    return [each if isinstance(each, Exception) else each[1] for each in outcomes]
+        while True:
+            step = next(steps)
+            if isinstance(step, RangeCall):
+                _core.run_range_call(client, step)
+            else:
+                time.sleep(step)
+    except StopIteration as end:
+        return list(end.value)
 
 
-def read_into(client: Client, ranges: Iterable[_Range], timeout: Timeout,
-              return_exceptions: bool, if_exists: bool) -> list[Any]:
-    wanted = [(key, _offset(offset), memoryview(buffer)) for key, offset, buffer in ranges]
-    outcomes = _read(client, wanted, timeout, return_exceptions, if_exists)
-    return [each if isinstance(each, Exception) else each[0] for each in outcomes]
+@dataclasses.dataclass(frozen=True, slots=True)
+class Read:
+    """The options of one call."""
+
+    timeout: Timeout
+    return_exceptions: bool
+    if_exists: bool
+    clip: bool
+
+    def as_bytes(self, ranges: Iterable[_Range]) -> Steps:
+        wanted = [(key, self._offset(offset), self._size(size)) for key, offset, size in ranges]
+        try:
+            outcomes = yield from self._read(wanted)
+        except _errors.Error:
+            raise
+        except (MemoryError, OverflowError):
+            outcomes = yield from (self._read_clipped(wanted) if self.clip
+                                   else self._read_if_within(wanted))
+        return [each.buffer[:each.size] if isinstance(each, _Got) else each for each in outcomes]
+
+    def into(self, ranges: Iterable[_Range]) -> Steps:
+        outcomes = yield from self._read(
+            [(key, self._offset(offset), memoryview(buffer)) for key, offset, buffer in ranges])
+        return [each.object_size if isinstance(each, _Got) else each for each in outcomes]
+
+    def _offset(self, value: int) -> int:
+        value = int(operator.index(value))
+        if value < 0 and not self.clip:
+            raise ValueError(f"the offset of a range is negative: {value}; with clip=True it "
+                             "counts from the end")
+        return max(-_OFFSET_MAX, min(value, _OFFSET_MAX))
+
+    def _size(self, value: int | None) -> int:
+        if value is None and self.clip:
+            return _OFFSET_MAX  # no buffer is so large, so _read_clipped() takes it
+        if value is None:
+            raise TypeError("the size of a range is None; with clip=True it reads to the end")
+        value = int(operator.index(value))
+        if value < 0:
+            raise ValueError(f"the size of a range is negative: {value}")
+        return value
+
+    def _read(self, ranges: list[_Range]) -> Steps:
+        """Returns a _Got or an exception for each range."""
+        if not isinstance(self.timeout, EllipsisType):
+            outcomes = yield from self._attempt(ranges, self.timeout, not self.if_exists)
+        elif self.if_exists:
+            outcomes = yield from self._attempt(ranges, ARRIVAL_SECONDS, False)
+        else:
+            outcomes = yield from self._search(ranges)
+        if not self.return_exceptions:
+            for outcome in outcomes:
+                if isinstance(outcome, Exception):
+                    raise outcome
+        return outcomes
+
+    def _read_if_within(self, ranges: list[_Range]) -> Steps:
+        """Like _read(), but allocates only for the ranges that end within their objects."""
+        ends = yield from self._read([(key, self._offset(offset + size), 0)
+                                      for key, offset, size in ranges])
+        within = [each for each, end in zip(ranges, ends) if isinstance(end, _Got)]
+        outcomes = iter((yield from self._read(within)))
+        return [next(outcomes) if isinstance(end, _Got) else end for end in ends]
+
+    def _read_clipped(self, ranges: list[_Range]) -> Steps:
+        """Like _read(), but allocates only what the objects have. Repeats if one has grown."""
+        seen = yield from self._read([(key, 0, 0) for key, _, _ in ranges])
+        if not any(isinstance(each, _Got) for each in seen):
+            return seen
+        while True:
+            sizes = [_clipped_size(wanted, each) for wanted, each in zip(ranges, seen)]
+            seen = yield from self._read([(key, offset, size)
+                                          for (key, offset, _), size in zip(ranges, sizes)])
+            if all(_clipped_size(wanted, each) <= size
+                   for wanted, each, size in zip(ranges, seen, sizes)):
+                return seen
+
+    def _search(self, ranges: list[_Range]) -> Steps:
+        """Asks for missing objects a little longer, since the report of a put may be on its way."""
+        end = time.monotonic() + SEARCH_SECONDS
+        outcomes = yield from self._attempt(ranges, ARRIVAL_SECONDS, False)
+        while time.monotonic() < end:
+            missing = [index for index, each in enumerate(outcomes)
+                       if isinstance(each, _errors.NotFoundError)]
+            if not missing:
+                break
+            yield _SEARCH_PAUSE_SECONDS
+            again = yield from self._attempt([ranges[i] for i in missing], ARRIVAL_SECONDS, False)
+            for index, outcome in zip(missing, again):
+                outcomes[index] = outcome
+        return outcomes
+
+    def _attempt(self, ranges: list[_Range], timeout: float | None, waits: bool) -> Steps:
+        call = RangeCall(ranges, timeout, waits, self.clip)
+        yield call
+        message = call.message
+        waited = waits and (timeout is None or timeout > 0)
+        outcomes: list[Any] = []
+        for (key, offset, _), (status, *got) in zip(ranges, call.take_results()):
+            if status == _errors.OK:
+                outcomes.append(_Got(*got))
+                continue
+            # libobj describes only the first failure.
+            error = _errors.from_status(status, message or f"the range at {offset} was not read",
+                                        key, waited)
+            message = ""
+            if isinstance(error, _errors.RangeError):
+                error.object_size = got[0]
+            outcomes.append(error)
+        return outcomes
 
 
-def _count(value: int, name: str) -> int:
-    value = int(operator.index(value))
-    if value < 0:
-        raise ValueError(f"the {name} of a range is negative: {value}")
-    return value
-
-
-def _offset(value: int) -> int:
-    return min(_count(value, "offset"), _OFFSET_MAX)  # beyond the end of any object
-
-
-def _read(client: Client, ranges: list[_Range], timeout: Timeout,
-          return_exceptions: bool, if_exists: bool) -> list[Any]:
-    """Returns the object's size and the buffer, or an exception, for each range."""
-    if not isinstance(timeout, EllipsisType):
-        outcomes = _attempt(client, ranges, timeout, not if_exists)
-    elif if_exists:
-        outcomes = _attempt(client, ranges, ARRIVAL_SECONDS, False)
-    else:
-        outcomes = _search(client, ranges)
-    if not return_exceptions:
-        for outcome in outcomes:
-            if isinstance(outcome, Exception):
-                raise outcome
-    return outcomes
-
-
-def _read_if_within(client: Client, ranges: list[_Range], timeout: Timeout,
-                    return_exceptions: bool, if_exists: bool) -> list[Any]:
-    """Like _read(), but allocates only for the ranges that end within their objects."""
-    ends = _read(client, [(key, _offset(offset + size), 0) for key, offset, size in ranges],
-                 timeout, return_exceptions, if_exists)
-    within = [each for each, end in zip(ranges, ends) if not isinstance(end, Exception)]
-    outcomes = iter(_read(client, within, timeout, return_exceptions, if_exists))
-    return [end if isinstance(end, Exception) else next(outcomes) for end in ends]
-
-
-def _search(client: Client, ranges: list[_Range]) -> list[Any]:
-    """Asks for missing objects a little longer, since the report of a put may be on its way."""
-    end = time.monotonic() + SEARCH_SECONDS
-    outcomes = _attempt(client, ranges, ARRIVAL_SECONDS, False)
-    while time.monotonic() < end:
-        missing = [i for i, each in enumerate(outcomes) if isinstance(each, _errors.NotFoundError)]
-        if not missing:
-            break
-        time.sleep(_SEARCH_PAUSE_SECONDS)
-        again = _attempt(client, [ranges[i] for i in missing], ARRIVAL_SECONDS, False)
-        for index, outcome in zip(missing, again):
-            outcomes[index] = outcome
-    return outcomes
-
-
-def _attempt(client: Client, ranges: list[_Range], timeout: float | None, waits: bool) -> list[Any]:
-    results, message = _core.read_ranges(client, ranges, timeout, waits)
-    waited = waits and (timeout is None or timeout > 0)
-    outcomes: list[Any] = []
-    for (key, offset, _), (status, object_size, buffer) in zip(ranges, results):
-        if status == 0:
-            outcomes.append((object_size, buffer))
-            continue
-        # libobj describes only the first failure.
-        error = _errors.from_status(status, message or f"the range at {offset} was not read", key,
-                                    waited)
-        message = ""
-        if isinstance(error, _errors.RangeError):
-            error.object_size = object_size
-        outcomes.append(error)
-    return outcomes
+def _clipped_size(wanted: _Range, outcome: _Got | Exception) -> int:
+    _, offset, size = wanted
+    return len(range(outcome.object_size)[offset:][:size]) if isinstance(outcome, _Got) else 0

@@ -180,32 +180,37 @@ class Store(Client):
         """
         return make_ticket(self, key)
 
-    def read_range(self, key: Key, offset: int, size: int, timeout: _ranges.Timeout = ..., *,
-                   if_exists: bool = False) -> bytes:
+    def read_range(self, key: Key, offset: int, size: int | None, timeout: _ranges.Timeout = ...,
+                   *, if_exists: bool = False, clip: bool = False) -> bytes:
         """Returns `size` bytes of an object's data from `offset` on, wherever the object is.
 
         Only these bytes travel, and no copy stays on this node. Raises RangeError if the object
-        ends earlier. `timeout` and `if_exists` are as for get().
+        ends earlier. With `clip` the result is `data[offset:][:size]` instead, so the offset may be
+        negative and the size None. `timeout` and `if_exists` are as for get().
         """
-        return cast(bytes, self.read_ranges([(key, offset, size)], timeout, if_exists=if_exists)[0])
+        return cast(bytes, self.read_ranges([(key, offset, size)], timeout, if_exists=if_exists,
+                                            clip=clip)[0])
 
-    def read_ranges(self, ranges: Iterable[tuple[Key, int, int]], timeout: _ranges.Timeout = ...,
-                    *, return_exceptions: bool = False, if_exists: bool = False) -> list[Any]:
+    def read_ranges(self, ranges: Iterable[tuple[Key, int, int | None]],
+                    timeout: _ranges.Timeout = ..., *, return_exceptions: bool = False,
+                    if_exists: bool = False, clip: bool = False) -> list[Any]:
         """Like read_range() for each (key, offset, size), together and under one timeout.
 
         Raises for the first range that fails. With `return_exceptions`, each exception takes the
         place of its range in the result.
         """
-        return _ranges.read_bytes(self, ranges, timeout, return_exceptions, if_exists)
+        read = _ranges.Read(timeout, return_exceptions, if_exists, clip)
+        return _ranges.run(self, read.as_bytes(ranges))
 
     def read_ranges_into(self, ranges: Iterable[tuple[Key, int, Any]],
-                         timeout: _ranges.Timeout = ..., *,
-                         return_exceptions: bool = False, if_exists: bool = False) -> list[Any]:
+                         timeout: _ranges.Timeout = ..., *, return_exceptions: bool = False,
+                         if_exists: bool = False, clip: bool = False) -> list[Any]:
         """Like read_ranges(), but fills the writable buffer of each (key, offset, buffer).
 
-        Returns the size of each range's object.
+        Returns the size of each range's object, which also tells where a clipped range has ended.
         """
-        return _ranges.read_into(self, ranges, timeout, return_exceptions, if_exists)
+        read = _ranges.Read(timeout, return_exceptions, if_exists, clip)
+        return _ranges.run(self, read.into(ranges))
 
     def wait(self, keys: Iterable[_Key], count: int | None = None,
              timeout: float | None = None) -> tuple[list[_Key], list[_Key]]:

@@ -121,6 +121,90 @@ def test_more_threads_than_lanes_wait_and_read(nodes):
         reader.read_range("never", 0, 1, 1)
 
 
+CLIPPED = [(-8, 8), (-8, 100), (-3 * MIB, 2 * MIB), (-(1 << 70), 5), (len(LARGE) - 2, 10),
+           (len(LARGE) + 1, 10), (9 * MIB, 5 * MIB)]
+OPEN_ENDED = [(-8, None), (11 * MIB, None), (len(LARGE) + 1, None), (5, 1 << 64), (3, 2)]
+
+
+@pytest.mark.parametrize("spans", [CLIPPED, OPEN_ENDED])
+@pytest.mark.parametrize("node", [0, 1])
+def test_clipped_ranges_are_slices(nodes, node, spans):
+    ranges = [("large", offset, size) for offset, size in spans]
+    wanted = [LARGE[offset:][:size] for offset, size in spans]
+    assert nodes[node].read_ranges(ranges, clip=True) == wanted
+    assert asyncio.run(nodes[node].aio.read_ranges(ranges, clip=True)) == wanted
+
+
+def test_a_clipped_range_fills_only_the_start_of_its_buffer(nodes):
+    buffer = bytearray(b"." * 10)
+    assert nodes[1].read_ranges_into([("large", -4, buffer)], clip=True) == [len(LARGE)]
+    assert buffer == LARGE[-4:] + b"......"
+    missing, = nodes[1].read_ranges([("absent", 0, None)], clip=True, return_exceptions=True)
+    assert isinstance(missing, objd.NotFoundError)
+
+
+def test_more_tasks_than_lanes_wait_and_read(nodes):
+    holder, reader = nodes
+
+    async def main():
+        late = [asyncio.create_task(reader.aio.read_range("awaited", 1, 3, DEADLINE))
+                for _ in range(50)]
+        sizes = [4096, 3 * MIB] * 50
+        parts = await asyncio.gather(*(reader.aio.read_range("large", at, size, DEADLINE)
+                                       for at, size in enumerate(sizes)))
+        assert all(part == LARGE[at:at + sizes[at]] for at, part in enumerate(parts))
+        assert not any(task.done() for task in late)
+        holder.put("awaited", b"hello")
+        assert set(await asyncio.gather(*late)) == {b"ell"}
+        buffer = bytearray(5)
+        assert await reader.aio.read_ranges_into([("awaited", 0, buffer)]) == [5]
+        assert buffer == b"hello"
+        with pytest.raises(objd.RangeError):
+            await reader.aio.read_range("awaited", 4, 2)
+        with pytest.raises(objd.NotFoundError):
+            await reader.aio.read_range("absent", 0, 1)
+
+    asyncio.run(main())
+
+
+def test_cancelled_tasks_give_their_lanes_back_and_write_nothing_later():
+    buffers = [bytearray(2 * MIB) for _ in range(30)]
+
+    async def cancel_reads(store):
+        tasks = [asyncio.create_task(store.aio.read_ranges_into([("large", 0, buffer)], None))
+                 for buffer in buffers]
+        await asyncio.sleep(0.05)
+        for task in tasks:
+            task.cancel()
+        outcomes = await asyncio.gather(*tasks, return_exceptions=True)
+        assert all(isinstance(each, asyncio.CancelledError) for each in outcomes)
+
+    with cluster() as (_, reader):
+        with stopped(reader):
+            asyncio.run(cancel_reads(reader))
+        check_spans(reader)
+    assert not any(any(buffer) for buffer in buffers)
+
+
+def test_lookups_can_be_awaited_and_cancelled():
+    async def cancel_lookups(store):
+        for _ in range(200):  # more than the session has requests for, unless objd ends them
+            task = asyncio.create_task(store.aio.lookup(keys, None))
+            await asyncio.sleep(0)
+            task.cancel()
+            await asyncio.wait([task])
+
+    keys = [objd.Id.random() for _ in range(9000)]
+    with cluster() as (holder, reader):
+        found = asyncio.run(reader.aio.lookup([*keys, "large"]))
+        assert [each.place for each in found] == ["nowhere"] * 9000 + ["remote memory"]
+        assert found[-1].size == len(LARGE)
+        with stopped(holder):
+            assert asyncio.run(reader.aio.lookup(keys[:1], 0.1))[0].exists is None
+            asyncio.run(cancel_lookups(reader))
+            reader.put("after", b"")
+
+
 def test_close_interrupts_a_read(nodes):
     reader = objd.connect(nodes[1].socket)
     waiting = Background(lambda: reader.read_range("never", 0, 1, None))
