@@ -5,6 +5,7 @@
 #include <gtest/gtest.h>
 #include <obj/obj.h>
 
+#include <array>
 #include <cstring>
 #include <string>
 #include <thread>
