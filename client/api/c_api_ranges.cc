@@ -62,6 +62,7 @@ int obj_read_ranges_async(obj_client* client, obj_range* ranges, size_t count, i
   if (request == nullptr || (ranges == nullptr && count > 0)) return null_argument(kName);
   return checked_read(kName, client, {ranges, count}, options, [&](const obj_range_options& known) {
     if (known.is_cancelled != nullptr) {
+      for (obj_range& range : std::span(ranges, count)) range.status = OBJ_EINVAL;
       return int{
           fail(OBJ_EINVAL, "%s: is_cancelled is for blocking calls; use obj_cancel()", kName)};
     }

@@ -41,7 +41,8 @@ class Batch {
   virtual bool may_wait_for_objects() const { return false; }
   // When next() may return an operation although none has ended; kForeverNs if it has no timer.
   virtual uint64_t resumes_ns() const { return kForeverNs; }
-  // Whether a cancel ends it at once, because its operations leave nothing behind at objd.
+  // Whether a cancel ends it at once, because its operations leave nothing behind at objd. Such a
+  // batch also ends at its deadline if it can start nothing.
   virtual bool may_abandon() const { return false; }
   // Fills in the next operation, which is then started, and returns its entry. Returns nothing if
   // that must wait for one that is in flight. REQUIRES: has_more().
@@ -71,6 +72,7 @@ class Batch {
   uint32_t in_flight = 0;
   bool has_advanced = false;  // an operation made a step since the request's time was renewed
   bool is_given_up = false;
+  uint64_t blocked_since_ns = kForeverNs;  // with nothing in flight
 
  private:
   const uint64_t deadline_ns_;

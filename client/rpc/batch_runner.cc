@@ -10,6 +10,8 @@ namespace {
 
 // If tags are free but the ring is full of cancels, no completion announces that it has room again.
 constexpr uint64_t kFeedAgainNs = 1'000'000;
+// Even a call without time waits so long for a tag or a lane.
+constexpr uint64_t kBlockedLeastNs = 100'000'000;
 
 }  // namespace
 
@@ -39,9 +41,22 @@ Result<void> BatchRunner::feed(Batch& batch, uint64_t now_ns) {
   if (spare == 0 && exchange_.free_tags() > 0) due_ns_ = std::min(due_ns_, now_ns + kFeedAgainNs);
   const auto started = start_operations(batch, tags_for(batch, spare, now_ns), now_ns);
   if (started) exchange_.publish();
-  // One whose time has come waits for a tag.
-  if (batch.resumes_ns() > now_ns) due_ns_ = std::min(due_ns_, batch.resumes_ns());
+  if (batch.may_abandon()) watch_start(batch, now_ns);
   return started;
+}
+
+void BatchRunner::watch_start(Batch& batch, uint64_t now_ns) {
+  const uint64_t resumes_ns = batch.resumes_ns();
+  const bool is_pausing = resumes_ns != kForeverNs && now_ns < resumes_ns;
+  if (is_pausing) due_ns_ = std::min(due_ns_, resumes_ns);
+  if (is_pausing || batch.in_flight > 0 || !batch.has_more()) {
+    batch.blocked_since_ns = kForeverNs;
+    return;
+  }
+  batch.blocked_since_ns = std::min(batch.blocked_since_ns, now_ns);
+  const uint64_t ends_ns = std::max(batch.deadline_ns(), batch.blocked_since_ns + kBlockedLeastNs);
+  due_ns_ = std::min(due_ns_, ends_ns);
+  if (now_ns >= ends_ns) batch.stop(OBJ_ELIMIT);
 }
 
 uint32_t BatchRunner::tags_for(const Batch& batch, uint32_t spare, uint64_t now_ns) {

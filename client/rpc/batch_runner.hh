@@ -2,6 +2,7 @@
 // client/rpc/batch_runner.hh -- starts the operations of a client's batches as tags become free.
 #pragma once
 
+#include <algorithm>
 #include <cstdint>
 #include <vector>
 
@@ -27,6 +28,7 @@ class BatchRunner {
       : exchange_(exchange), slab_(slab), grace_ns_(grace_ns) {}
 
   bool empty() const { return batches_.empty(); }
+  bool may_abandon_any() const { return std::ranges::any_of(batches_, &Batch::may_abandon); }
   // Makes room for one add(). False: there is no memory.
   bool reserve() noexcept;
   void add(Batch& batch) { batches_.push_back(&batch); }
@@ -58,6 +60,7 @@ class BatchRunner {
 
  private:
   uint32_t tags_for(const Batch& batch, uint32_t spare, uint64_t now_ns);
+  void watch_start(Batch& batch, uint64_t now_ns);
   Result<void> start_operations(Batch& batch, uint32_t tags, uint64_t now_ns);
 
   Exchange& exchange_;

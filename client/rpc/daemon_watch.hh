@@ -3,6 +3,7 @@
 // sleeps.
 #pragma once
 
+#include <atomic>
 #include <cstdint>
 
 #include "base/adaptive_spin.hh"
@@ -12,21 +13,35 @@
 namespace obj::client {
 
 // Lifetime: `exchange` must outlive it.
-// Threads:  one at a time: the leader, without the lock that guards the exchange.
+// Threads:  one at a time: the leader, without the lock that guards the exchange. Any may call
+//          interrupt().
 class DaemonWatch {
  public:
+  // A word of memory wakes us sooner than a descriptor. But a daemon that dies does not touch it.
+  // Longer than the scheduler's tick: a timer that would be the CPU's next costs microseconds to
+  // set.
+  static constexpr uint64_t kSleepOnRingNs = 50'000'000;
+
   DaemonWatch(Exchange& exchange, DaemonLine line, uint64_t spin_ns)
       : exchange_(exchange), line_(line), spin_(spin_ns) {}
 
   // Until completions wait, the daemon hangs up, or `deadline_ns`; may end early with kNothing.
   DaemonLine::Heard await(uint64_t deadline_ns);
+  // Ends an await() whose deadline is within kSleepOnRingNs, or else the next one. If it is just
+  // going to sleep, it may still last until that deadline.
+  void interrupt();
 
  private:
+  bool has_news() const {
+    return exchange_.completions_waiting() || is_interrupted_.load(std::memory_order_relaxed);
+  }
+  DaemonLine::Heard poll_and_sleep(uint64_t deadline_ns);
   DaemonLine::Heard sleep(uint64_t now_ns, uint64_t deadline_ns);
 
   Exchange& exchange_;
   const DaemonLine line_;
   AdaptiveSpin spin_;
+  std::atomic<bool> is_interrupted_{false};
 };
 
 }  // namespace obj::client

@@ -6,6 +6,7 @@
 #include <span>
 #include <vector>
 
+#include "base/futex.hh"
 #include "base/result.hh"
 #include "base/spsc_ring.hh"
 #include "client/local/doorbell.hh"
@@ -82,6 +83,8 @@ class Exchange {
   }
   // After announce_sleep(kClientSleepsOnRing): until completions wait, or `span_ns`, or earlier.
   void sleep_on_ring(uint64_t span_ns) const { completions_.sleep_while_empty(span_ns); }
+  // Any thread may end that sleep.
+  void wake_from_ring() const { futex_wake(header_->completions.tail); }
 
   uint32_t requests_max() const { return layout_.requests_max; }
   uint32_t free_tags() const { return static_cast<uint32_t>(free_tags_.size()); }

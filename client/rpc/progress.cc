@@ -237,6 +237,10 @@ void Progress::take_turn(Lock& lock, Waiter& waiter, uint64_t deadline_ns) {
 void Progress::lead(Lock& lock, uint64_t deadline_ns) {
   is_led_ = true;
   if (queue_ != nullptr) exchange_.announce_wake();
+  // Such a batch can end without a completion, and only a short sleep can be interrupted.
+  if (batches_.may_abandon_any()) {
+    deadline_ns = std::min(deadline_ns, monotonic_ns() + DaemonWatch::kSleepOnRingNs);
+  }
   lock.unlock();
   const DaemonLine::Heard heard = watch_.await(deadline_ns);
   lock.lock();
@@ -373,6 +377,7 @@ void Progress::carry(Lock& lock, Operation& operation, Send send) {
     followers_.wake_tag_seekers();
     account_for(operation);
     advance_batches();
+    if (is_led_) watch_.interrupt();  // the leader may wait for this batch, or has its timer now
     return update_queue();
   }
   const uint64_t now_ns = monotonic_ns();
@@ -513,6 +518,7 @@ bool Progress::cancel(obj_request& operation) {
   }
   if (!is_dead_) exchange_.publish();
   advance_batches();
+  if (is_led_) watch_.interrupt();
   update_queue();
   return true;
 }
@@ -590,6 +596,7 @@ void Progress::abandon_parts(Batch& batch) {
 void Progress::expire_batches() {
   const uint64_t now_ns = monotonic_ns();
   if (now_ns < batches_.due_ns() || is_dead_ || exchange_.completions_waiting()) return;
+  advance_batches();  // one whose pause is over is not overdue
   while (Batch* const batch = batches_.find_overdue(now_ns)) expire(*batch, now_ns);
   advance_batches();
   update_queue();

@@ -6,7 +6,9 @@
 #include <obj/obj.h>
 
 #include <array>
+#include <chrono>
 #include <cstring>
+#include <span>
 #include <string>
 #include <thread>
 #include <vector>
@@ -125,6 +127,34 @@ TEST_F(FaultsTest, ranges_and_lookups_end_by_a_cancel_or_the_death_while_objd_is
     EXPECT_EQ(range.status, cause);
     EXPECT_EQ(found.status, cause);
   }
+}
+
+TEST_F(FaultsTest, a_cancel_wakes_the_thread_that_waits_for_ranges_while_objd_is_silent) {
+  const ClientHandle client = open_client(daemon_.path());
+  daemon_.freeze();
+  obj_range range{id_, 0, 0, nullptr, 0, 0, 0};
+  obj_request* request = nullptr;
+  ASSERT_EQ(obj_read_ranges_async(client.get(), &range, 1, OBJ_FOREVER, nullptr, &request), OBJ_OK);
+  const std::jthread canceller([&client, request] {
+    std::this_thread::sleep_for(std::chrono::milliseconds(150));
+    obj_cancel(client.get(), request);
+  });
+  EXPECT_EQ(obj_wait_all(client.get(), &request, 1, OBJ_FOREVER, nullptr), OBJ_ECANCELLED);
+}
+
+TEST_F(FaultsTest, a_read_that_gets_no_lane_ends_at_its_own_deadline) {
+  std::vector<obj_range> ranges(session::kRangeLanesMax + 1,
+                                obj_range{id_, 0, 0, nullptr, 0, 0, 0});
+  const ClientHandle client = open_impatient(daemon_.path(), 3'600'000);
+  daemon_.freeze();
+  for (obj_range& range : std::span(ranges).subspan(1)) {
+    obj_request* request = nullptr;
+    ASSERT_EQ(obj_read_ranges_async(client.get(), &range, 1, OBJ_FOREVER, nullptr, &request),
+              OBJ_OK);
+  }
+  EXPECT_EQ(obj_read_ranges(client.get(), ranges.data(), 1, 10, nullptr), OBJ_ELIMIT);
+  EXPECT_THAT(obj_last_error(), HasSubstr("range lanes"));
+  daemon_.die();
 }
 
 TEST_F(FaultsTest, after_the_death_calls_fail_at_once_and_releases_work) {
