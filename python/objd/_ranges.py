@@ -19,6 +19,7 @@ Steps = Generator[RangeCall | float, None, list[Any]]
 _Range = tuple[str | Id, int, Any]
 
 _SEARCH_PAUSE_SECONDS = 0.01
+_LAST_READ_SECONDS = 1.0
 _OFFSET_MAX = (1 << 63) - 1  # beyond the end of any object
 
 
@@ -106,16 +107,25 @@ class Read:
 
     def _read_clipped(self, ranges: list[_Range]) -> Steps:
         """Like _read(), but allocates only what the objects have. Repeats if one has grown."""
-        seen = yield from self._read([(key, 0, 0) for key, _, _ in ranges])
-        if not any(isinstance(each, _Got) for each in seen):
-            return seen
+        began = time.monotonic()
+        outcomes = yield from self._read([(key, 0, 0) for key, _, _ in ranges])
         while True:
-            sizes = [_clipped_size(wanted, each) for wanted, each in zip(ranges, seen)]
-            seen = yield from self._read([(key, offset, size)
-                                          for (key, offset, _), size in zip(ranges, sizes)])
-            if all(_clipped_size(wanted, each) <= size
-                   for wanted, each, size in zip(ranges, seen, sizes)):
-                return seen
+            sizes = {index: _clipped_size(ranges[index], each)
+                     for index, each in enumerate(outcomes) if isinstance(each, _Got)}
+            again = yield from self._after(time.monotonic() - began)._read(
+                [(*ranges[index][:2], size) for index, size in sizes.items()])
+            for index, outcome in zip(sizes, again):
+                outcomes[index] = outcome
+            if all(_clipped_size(ranges[index], outcomes[index]) <= size
+                   for index, size in sizes.items()):
+                return outcomes
+
+    def _after(self, seconds: float) -> "Read":
+        """The same with the time that is left, but enough for objects that are known to exist."""
+        if isinstance(self.timeout, EllipsisType) or not self.timeout:
+            return self
+        least = min(self.timeout, _LAST_READ_SECONDS)
+        return dataclasses.replace(self, timeout=max(self.timeout - seconds, least))
 
     def _search(self, ranges: list[_Range]) -> Steps:
         """Asks for missing objects a little longer, since the report of a put may be on its way."""
