@@ -27,6 +27,7 @@
 #include "spill/spill_tier.hh"
 #include "store/admission.hh"
 #include "store/object_store.hh"
+#include "store/shared/slot.hh"
 #include "store/store_listener.hh"
 
 namespace obj {
