@@ -60,6 +60,7 @@ inline session::Request take_request_from(FuzzInput& input, uint64_t arena_bytes
       request.ranges = {static_cast<int32_t>(input.pick({0, 1, 20, UINT32_MAX})), input.below(5),
                         static_cast<uint32_t>(input.pick({0, 1, 3, 256, 257}))};
       break;
+    case kForget:
     case kPush: request.push.node = input.below(3); break;
     case kOpenScope:
     case kCloseScope:
