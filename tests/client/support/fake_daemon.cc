@@ -65,8 +65,9 @@ void FakeDaemon::thaw() {
 }
 
 void FakeDaemon::die() {
-  const std::lock_guard lock(mutex_);
+  if (!freezer_.owns_lock()) freeze();
   session_ = UniqueFd(-1);
+  freezer_.unlock();
 }
 
 uint32_t FakeDaemon::seen(RequestOp op) const { return seen_[static_cast<size_t>(op)].load(); }
