@@ -11,6 +11,7 @@ import shutil
 import ssl
 import subprocess
 import sys
+import tempfile
 import time
 import urllib.request
 
@@ -103,6 +104,8 @@ class EtcdMembers:
         self.urls = {host: f"{scheme}://{Hosts.address(host)}:{port}" for host in hosts}
         self.setting = ",".join(self.urls.values())  # the value of --etcd
         self.processes = {}
+        # In the tmpfs of Hosts: on a busy disk, etcd's syncs take longer than the tests allow.
+        self.data = pathlib.Path(tempfile.mkdtemp(dir="/run"))
 
     def __enter__(self):
         try:
@@ -115,13 +118,14 @@ class EtcdMembers:
 
     def __exit__(self, *_):
         self.kill(*self.processes)
+        shutil.rmtree(self.data)
 
     def start(self, *hosts):
         peers = {host: f"http://{Hosts.address(host)}:{self.port + 1}" for host in self.urls}
         for host in hosts:
             name = f"etcd-{self.port}-{host}"
             command = [*Hosts.on(host), "etcd", "--name", f"m{host}",
-                       "--data-dir", self.folder / name,
+                       "--data-dir", self.data / name,
                        "--listen-client-urls", self.urls[host],
                        "--advertise-client-urls", self.urls[host],
                        "--listen-peer-urls", peers[host],
