@@ -100,7 +100,7 @@ class FakeClusterClient : public ClusterClient {
     return {};
   }
   Result<void> push(const ObjectId& id, uint32_t, uint64_t now_ns, DoneCallback done) override {
-    return remove({id}, now_ns, std::move(done));
+    return remove(id, 0, {}, now_ns, std::move(done));
   }
 
   static constexpr size_t kWantedMax = 8;
