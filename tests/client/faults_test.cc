@@ -140,6 +140,7 @@ TEST_F(FaultsTest, a_cancel_wakes_the_thread_that_waits_for_ranges_while_objd_is
     obj_cancel(client.get(), request);
   });
   EXPECT_EQ(obj_wait_all(client.get(), &request, 1, OBJ_FOREVER, nullptr), OBJ_ECANCELLED);
+  daemon_.die();
 }
 
 TEST_F(FaultsTest, a_read_that_gets_no_lane_ends_at_its_own_deadline) {
