@@ -344,12 +344,13 @@ bool Pull::waits_for_sender(const PullSource& source, uint64_t now_ns) {
   return true;
 }
 
-// It has senders, and each has failed an earlier pull.
+// It has senders, and each has failed an earlier pull. One that fails now is the directory's to
+// replace, which spares the holder.
 bool Pull::have_senders_failed() const {
   bool has_sender = false;
   for (const PullSource& entry : sources_) {
     if (entry.state != PullSource::State::kLive || entry.source.is_standby()) continue;
-    if (!entry.is_avoided && !entry.is_idle_sender) return false;
+    if (!entry.failed_earlier) return false;
     has_sender = true;
   }
   return has_sender;
@@ -611,6 +612,7 @@ bool Pull::merge_source(const Source& source) {
 
 void Pull::add_source(const Source& source) {
   PullSource entry(source, options_);
+  entry.failed_earlier = paths_ != nullptr;  // until review_paths() knows better
   entry.source.ready_bytes = std::min(source.ready_bytes, shape_.transfer_bytes);
   const auto empty = std::find_if(sources_.begin(), sources_.end(), [](const PullSource& other) {
     return other.state == PullSource::State::kEmpty;
@@ -649,7 +651,7 @@ void Pull::review_paths(uint64_t now_ns) {
   if (paths_ == nullptr) return;
   for (PullSource& entry : sources_) {
     entry.is_avoided = paths_->is_avoided(entry.source.node);
-    entry.is_idle_sender = paths_->is_idle_sender(entry.source.node, now_ns);
+    entry.failed_earlier &= entry.is_avoided || paths_->is_idle_sender(entry.source.node, now_ns);
   }
 }
 

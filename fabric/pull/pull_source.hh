@@ -47,7 +47,7 @@ struct PullSource {
   State state = State::kLive;
   bool unreachable = false;      // its last read failed because the connection did
   bool is_avoided = false;       // by FailedPaths, as of the pull's last event
-  bool is_idle_sender = false;   // the same
+  bool failed_earlier = false;   // avoided or an idle sender, ever since the pull has known it
   bool parts_hurried = false;    // it stalled; completions are still due
   uint32_t parts_in_flight = 0;  // reads, and at most one check
   uint32_t reads_in_flight = 0;

@@ -33,7 +33,7 @@ class WholeBroadcast : public ::testing::Test {
 
   void start(FakeTierDisk* holders_disk = nullptr) {
     for (uint32_t number = kHolder; number <= kLast; number++) {
-      WholeNodeOptions options{.arena_bytes = bytes_ * 3 / 2};
+      WholeNodeOptions options{.arena_bytes = bytes_ * objects_ + bytes_ / 2};
       options.pull.object_chunk_size = kChunkBytes;
       options.pull.first_window_bytes = 4 * kChunkBytes;
       options.disk = number == kHolder ? holders_disk : nullptr;
@@ -111,6 +111,7 @@ class WholeBroadcast : public ::testing::Test {
 
   ObjectId id_ = whole_id(1);
   size_t bytes_ = kBytes;
+  size_t objects_ = 1;  // that an arena holds
   FakeTierDisk disk_;
   WholeCluster cluster_;
   std::map<uint32_t, uint32_t> gets_;  // the tag of each reader
@@ -226,6 +227,7 @@ TEST_F(WholeBroadcast, readers_turn_to_the_holder_if_their_sender_only_answers) 
 TEST_F(WholeBroadcast, a_reader_does_not_wait_again_for_a_sender_that_it_cannot_reach) {
   cluster_.fabric.silent_steps_max = 1'500;  // 3 s
   cluster_.fabric.dropping = {{3, 2}};
+  objects_ = 3;
   start();
   for (uint32_t round = 0; round < 3; round++) {
     put();
@@ -241,6 +243,7 @@ TEST_F(WholeBroadcast, a_reader_does_not_wait_again_for_a_sender_that_it_cannot_
 }
 
 TEST_F(WholeBroadcast, a_reader_does_not_wait_again_for_a_sender_that_only_answers) {
+  objects_ = 3;
   start();
   for (uint32_t round = 0; round < 2; round++) {
     put();
