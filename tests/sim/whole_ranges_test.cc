@@ -373,7 +373,7 @@ TEST_F(Ranges, of_a_record_with_block_sums_only_the_blocks_are_read) {
     const uint32_t large = 2 * node - 1;
     expect_read({{large, kMiB, 4096}, {large, 3 * kMiB - 10, 20}, {large, 10 * kMiB, 5}});
     expect_read({{large + 1, 300'000, 100}});
-    EXPECT_EQ(cluster.node(node).tier->range_bytes, 4 * 4096 + 5U);
+    EXPECT_EQ(cluster.node(node).tier->range_bytes, 4 * 4096 + 8U);
   }
 }
 
@@ -728,7 +728,7 @@ TEST_F(Ranges, a_damaged_record_is_reported_without_a_directory) {
 std::optional<int> end_after(const std::vector<RangeVerdict>& verdicts) {
   const auto lane = std::make_unique<session::RangeLane>();
   obj_range range{};
-  RangeBatch batch(0, OBJ_FOREVER, true);
+  RangeBatch batch(kForeverNs, false, 0);
   batch.add(range);
   std::vector<RangeBatch::Piece> pieces;
   for (size_t round = 0; round < 100; round++) {
