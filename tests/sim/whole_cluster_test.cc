@@ -18,7 +18,9 @@ using session::Outcome;
 constexpr int32_t kPatienceMs = 20'000;
 #if defined(SIM_SANITIZED)
 constexpr uint32_t kReuseRounds = 15;
+constexpr std::clock_t kNoTime = 3 * CLOCKS_PER_SEC;
 #else
+constexpr std::clock_t kNoTime = CLOCKS_PER_SEC / 2;
 constexpr uint32_t kReuseRounds = 200;
 #endif
 
@@ -494,7 +496,7 @@ TEST_F(WholeClusterTest, what_is_wanted_and_not_there_costs_no_time) {
   cluster_.step_ns = 1'000'000;
   const std::clock_t begin = std::clock();
   cluster_.run_ms(10'000);
-  EXPECT_LT(std::clock() - begin, CLOCKS_PER_SEC / 2);
+  EXPECT_LT(std::clock() - begin, kNoTime);
 }
 
 TEST_F(WholeClusterTest, what_clients_view_is_looked_at_only_while_a_call_lacks_room) {
