@@ -127,13 +127,14 @@ void PendingPuts::check(const Name& name, Put& put) {
   if (put.stage == Stage::kWaiting && is_short && now_ns >= put.shortage_ends_ns) {
     return fail(name, put, put.outcome, put.why);
   }
+  if (put.stage == Stage::kRemoving || put.stage == Stage::kAnswered) remove_elsewhere(name, put);
   if (now_ns < put.deadline_ns) return;
   if (put.stage == Stage::kRemoving) {
     context_.answer(put.request, put.outcome,
                     put.why + "; other nodes may have copies until this one reaches the leader");
     put.stage = Stage::kAnswered;
   }
-  if (put.stage == Stage::kAnswered) return remove_elsewhere(name, put);
+  if (put.stage == Stage::kAnswered) return;
   const uint32_t replicas = put.sealed.attributes->replicas;
   if (replicas == 1) {
     return fail(name, put, Outcome::kTimeout,
@@ -150,6 +151,7 @@ void PendingPuts::fail(const Name& name, Put& put, Outcome outcome, std::string 
   put.stage = Stage::kRemoving;
   put.outcome = outcome;
   put.why = std::move(why);
+  put.deadline_ns = context_.now_ns + kRemovalPatienceNs;
   withdraw(put);
   deleter_.delete_up_to(directory::Tombstone::of_put(name.first, name.second));
   if (context_.cluster == nullptr) return finish(name);
@@ -158,7 +160,6 @@ void PendingPuts::fail(const Name& name, Put& put, Outcome outcome, std::string 
 
 // It is repeated until it succeeds, or the reconciler would repair the copies of a failed put.
 void PendingPuts::remove_elsewhere(const Name& name, Put& put) {
-  put.deadline_ns = context_.now_ns + kRemovalPatienceNs;
   if (put.is_removal_open) return;
   const auto done = [this, name](const Result<void>& result, const std::string&) {
     puts_.at(name).is_removal_open = false;

@@ -174,6 +174,18 @@ TEST_F(Replicas, a_failed_put_leaves_nothing_behind) {
   EXPECT_TRUE(is_nowhere(1) && is_nowhere(2) && is_nowhere(3));
 }
 
+// Else the reconciler would repair its copies when the node reaches the leader between two requests.
+TEST_F(Replicas, a_failed_put_asks_for_its_removal_without_a_pause) {
+  start(2);
+  cluster.kill_directory();
+  ASSERT_EQ(put(1, 1, kept(2)), Outcome::kUnavailable);
+  const DeleteAgent& deletes = node(1).objects.deletes();
+  for (int repeats = 0; repeats < 3; repeats++) {
+    if (!cluster.run_until([&] { return deletes.is_idle(); }, 6'000)) continue;
+    EXPECT_TRUE(cluster.run_until([&] { return !deletes.is_idle(); }, 200));
+  }
+}
+
 TEST_F(Replicas, a_failed_put_spares_an_earlier_put_of_its_id) {
   start(3);
   ASSERT_EQ(put(2, 1), Outcome::kOk);
