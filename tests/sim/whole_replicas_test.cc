@@ -174,7 +174,7 @@ TEST_F(Replicas, a_failed_put_leaves_nothing_behind) {
   EXPECT_TRUE(is_nowhere(1) && is_nowhere(2) && is_nowhere(3));
 }
 
-// Else the reconciler would repair its copies when the node reaches the leader between two requests.
+// Else the reconciler repairs its copies if the node reaches the leader between two requests.
 TEST_F(Replicas, a_failed_put_asks_for_its_removal_without_a_pause) {
   start(2);
   cluster.kill_directory();
