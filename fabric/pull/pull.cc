@@ -737,16 +737,19 @@ void Pull::check_stalled(uint32_t index, uint64_t now_ns, Actions& out) {
   if (!stalled) return;
   source.parts_hurried = true;
   hurry_parts(index, out);
+  // A replaced sender may only be slow, and the holder of a record may be waiting for its storage.
+  const bool is_silent =
+      !is_replaced(source) || now_ns >= source.quiet_since_ns + ns(options_.stall_ms);
+  if (paths_ != nullptr && is_silent && !source.source.is_record()) {
+    paths_->on_failed(source.source.node, now_ns);
+  }
   if (is_replaced(source)) {
     source.state = PullSource::State::kDead;
     chunks_.lose(source.unverified);
     chunks_.lose(source.under_check);
-    return;
+  } else if (running()) {
+    note_failure(source, {ErrorCode::kTimeout, 0, "no progress"}, now_ns, out);
   }
-  // The holder of a record may be waiting for its storage.
-  if (paths_ != nullptr && !source.source.is_record())
-    paths_->on_failed(source.source.node, now_ns);
-  if (running()) note_failure(source, {ErrorCode::kTimeout, 0, "no progress"}, now_ns, out);
 }
 
 void Pull::hurry_parts(uint32_t index, Actions& out) {
