@@ -17,6 +17,7 @@ base_lib = static_library('base',
   'reactor.cc',
   'size_text.cc',
   'streaming_copy.cc',
+  'timer_queue.cc',
   include_directories: project_root,
   cpp_args: hot_args,
   dependencies: [threads, xxhash],
@@ -25,6 +26,6 @@ base_lib = static_library('base',
 base_dep = declare_dependency(link_with: base_lib, include_directories: project_root,
   dependencies: [threads, xxhash])
 
-# Apart from base, so that libobj does not depend on spdlog.
-log_lib = static_library('log', 'log.cc', dependencies: [base_dep, spdlog])
+# Apart from base, so that libobj does not depend on spdlog, and starts no threads.
+log_lib = static_library('log', 'log.cc', 'worker_pool.cc', cpp_args: hot_args, dependencies: [base_dep, spdlog])
 log_dep = declare_dependency(link_with: log_lib, dependencies: [base_dep, spdlog])

@@ -188,6 +188,12 @@ std::expected<std::unique_ptr<Node>, std::string> Node::start(const NodeConfig& 
                                     .collapse = config.huge_pages != HugePages::kOff});
   if (!table) return std::unexpected(sentence("object table (objects_max)", table.error()));
 
+  auto workers = WorkerPool::create(config.workers);
+  if (!workers) return std::unexpected(sentence("workers", workers.error()));
+  if (const auto added = reactor->add(**workers); !added) {
+    return std::unexpected(sentence("reactor", added.error()));
+  }
+
   NodeConfig with_id = config;
   std::optional<NodeIdFiles> id_files;
   if (config.cluster.node_id == 0 && !config.cluster.is_alone()) {
@@ -195,7 +201,7 @@ std::expected<std::unique_ptr<Node>, std::string> Node::start(const NodeConfig& 
   }
   with_id.cluster.node_id = id_files ? id_files->choose(*node_id) : *node_id;
   std::unique_ptr<Node> node(new Node(with_id, incarnation, std::move(*reactor), std::move(*socket),
-                                      std::move(*arena), std::move(*table)));
+                                      std::move(*arena), std::move(*table), std::move(*workers)));
   node->sessions_that_fit_ = *fitting;
   log::info("table_ready", {{"objects_max", config.objects_max}, {"pages", node->table_pages_}});
   const auto watching = node->stop_bell_.start();
@@ -286,7 +292,7 @@ void Node::hear_of_deletes() {
 }
 
 Node::Node(const NodeConfig& config, uint64_t incarnation, Reactor reactor, ListeningSocket socket,
-           Arena arena, ObjectTable table)
+           Arena arena, ObjectTable table, std::unique_ptr<WorkerPool> workers)
     : config_(config),
       incarnation_(incarnation),
       started_ns_(monotonic_ns()),
@@ -294,6 +300,7 @@ Node::Node(const NodeConfig& config, uint64_t incarnation, Reactor reactor, List
       arena_(std::move(arena)),
       table_(std::move(table)),
       table_pages_(pages_text(SystemFiles(), table_.file(), table_.segment())),
+      workers_(std::move(workers)),
       sessions_(table_.header()),
       journal_(journal_paths(config, std::getenv("STATE_DIRECTORY"), mounts_of(config)), reactor_,
                mounts_of(config)),
@@ -303,6 +310,7 @@ Node::Node(const NodeConfig& config, uint64_t incarnation, Reactor reactor, List
              .reserve_bytes = arena_.reserve_bytes(),
              .clients = sessions_,
              .answers = sessions_,
+             .workers = *workers_,
              .clock = {wall_clock_ns(), monotonic_ns()},
              .journal = &journal_,
              .scope_grace_ms = uint64_t{config.scope_grace_period_s} * 1000}),

@@ -10,6 +10,7 @@
 #include <unordered_map>
 #include <vector>
 
+#include "base/worker_pool.hh"
 #include "base/mapping.hh"
 #include "base/reactor.hh"
 #include "node/session/acceptor.hh"
@@ -57,7 +58,7 @@ class Node : private HelloHandler, private LineEvents {
 
  private:
   Node(const NodeConfig& config, uint64_t incarnation, Reactor reactor, ListeningSocket socket,
-       Arena arena, ObjectTable table);
+       Arena arena, ObjectTable table, std::unique_ptr<WorkerPool> workers);
 
   std::expected<void, std::string> start_fallback();
   std::expected<void, std::string> start_storage();
@@ -104,6 +105,7 @@ class Node : private HelloHandler, private LineEvents {
   ObjectTable table_;
   std::string table_pages_;
   NumaPlan numa_;
+  std::unique_ptr<WorkerPool> workers_;
   SessionSet sessions_;
   NodeJournal journal_;
   NodeCore core_;

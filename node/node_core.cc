@@ -11,13 +11,14 @@ namespace obj {
 NodeCore::NodeCore(const Parts& parts)
     : self_(parts.self),
       arena_(parts.arena),
+      workers_(parts.workers),
       answers_(parts.answers),
       journal_(parts.journal),
       machine_clock_(parts.clock),
       readers_(parts.clients, pull_pins_, spill_pins_, leases_),
       store_(parts.table, arena_.size(), readers_, parts.reserve_bytes),
       admission_(store_),
-      service_(store_, admission_, readers_, answers_, arena_) {
+      service_(store_, admission_, readers_, answers_, arena_, timers_, workers_) {
   store_.set_origin_of([this](const Placement& placement) { return origin_of(placement); });
   store_.clock() = parts.clock;
   service_.set_ranges(ranges_);
@@ -42,6 +43,8 @@ StorageParts NodeCore::storage_parts() {
           .admission = admission_,
           .pins = spill_pins_,
           .arena = arena_,
+          .timers = timers_,
+          .workers = workers_,
           .listener = service_.restore_listener(),
           .origin_of = [this](const Placement& placement) { return origin_of(placement); },
           .fallback = fallback_};
@@ -61,6 +64,8 @@ ClusterParts NodeCore::cluster_parts() {
           .pins = pull_pins_,
           .leases = leases_,
           .arena = arena_,
+          .timers = timers_,
+          .workers = workers_,
           .listeners = service_.cluster_listeners(),
           .storage = storage_,
           .journal = journal_,
@@ -95,6 +100,7 @@ void NodeCore::step(uint64_t now_ns) {
   step_network(now_ns);
   ranges_.step(now_ns);
   if (tick_.take(now_ns) || !lifetimes_->is_idle()) lifetimes_->step(now_ns);
+  timers_.run(now_ns);
   service_.advance(now_ns);
   // The service may have admitted a restore, or left a create waiting for a spill.
   step_storage(now_ns);
@@ -118,6 +124,7 @@ void NodeCore::step_cluster(uint64_t now_ns) {
   step_network(now_ns);
   lifetimes_->step(now_ns);
   service_.tombstones().step(now_ns);
+  timers_.run(now_ns);
   if (cluster_ != nullptr) cluster_->flush();
 }
 
@@ -133,7 +140,8 @@ void NodeCore::step_network(uint64_t now_ns) {
 }
 
 uint64_t NodeCore::next_deadline_ns() {
-  uint64_t next_ns = std::min(service_.next_deadline_ns(), ranges_.next_deadline_ns());
+  uint64_t next_ns =
+      std::min({timers_.next_ns(), service_.next_deadline_ns(), ranges_.next_deadline_ns()});
   if (!lifetimes_->is_idle()) next_ns = std::min(next_ns, lifetimes_->next_deadline_ns());
   if (journal_ != nullptr) next_ns = std::min(next_ns, journal_->next_deadline_ns());
   if (cluster_ != nullptr) {

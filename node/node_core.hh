@@ -10,6 +10,8 @@
 #include <optional>
 #include <span>
 
+#include "base/timer_queue.hh"
+#include "base/workers.hh"
 #include "base/tick.hh"
 #include "fabric/source_node.hh"
 #include "node/base/all_readers.hh"
@@ -45,6 +47,7 @@ class NodeCore {
     uint64_t reserve_bytes;  // of the arena, kept for restores
     Readers& clients;
     Answers& answers;
+    Workers& workers;
     VersionClock clock{};              // as it starts
     Journal* journal = nullptr;        // null: nothing is stored
     uint64_t scope_grace_ms = 30'000;  // of a scope that names none
@@ -75,6 +78,7 @@ class NodeCore {
 
   ObjectStore& store() { return store_; }
   const ObjectStore& store() const { return store_; }
+  TimerQueue& timers() { return timers_; }
   Dispatcher& service() { return service_; }
   Lifetimes& lifetimes() { return *lifetimes_; }
   RangeService& ranges() { return ranges_; }
@@ -87,6 +91,8 @@ class NodeCore {
 
   const SourceNode self_;
   const std::span<std::byte> arena_;
+  TimerQueue timers_;
+  Workers& workers_;
   Answers& answers_;
   Journal* const journal_;
   const VersionClock machine_clock_;

@@ -10,6 +10,7 @@
 #include <string>
 #include <vector>
 
+#include "base/worker_pool.hh"
 #include "base/check.hh"
 #include "base/clock.hh"
 #include "bench/node/instant_adapter.hh"
@@ -61,6 +62,7 @@ class Daemon final : IoDriver {
                .reserve_bytes = 0,
                .clients = client_,
                .answers = client_,
+               .workers = *workers_,
                .clock = {kWallClockNs, kStartNs}}),
         objects_(core_.cluster_parts(), to_directory_, to_nodes_, options_of(self), kStartNs) {
     const auto open = [this](uint8_t, std::span<std::byte>, verbs::AdapterEvents& events) {
@@ -117,6 +119,7 @@ class Daemon final : IoDriver {
   LocalMessages to_nodes_;
   LocalMessages to_verbs_;
   CountingClient client_;
+  std::unique_ptr<WorkerPool> workers_ = WorkerPool::create(0).value();
   NodeCore core_;
   ReadRouter router_;
   RemoteObjects objects_;

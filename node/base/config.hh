@@ -121,6 +121,7 @@ struct NodeConfig {
   int32_t numa_node = kNumaAuto;  // or kNumaOff, or the number of a node
   uint32_t objects_max = 1u << 20;
   uint32_t poll_us = kPollUsDefault;
+  uint32_t workers = 1;  // threads for work on bytes, beside the core's
   uint32_t sessions_max = 1024;
   uint32_t client_requests_max = session::kRequestsMax;  // a power of two
   uint32_t client_pins_max = 4 * session::kPinsDefault;

@@ -7,6 +7,8 @@
 #include <map>
 #include <span>
 
+#include "base/timer_queue.hh"
+#include "base/workers.hh"
 #include "fabric/source_node.hh"
 #include "node/base/cluster_client.hh"
 #include "node/base/cold_storage.hh"
@@ -35,6 +37,8 @@ struct ClusterParts {
   DaemonPins& pins;
   ReadLeases& leases;  // that other nodes are given
   std::span<std::byte> arena;
+  TimerQueue& timers;
+  Workers& workers;
   ClusterListeners listeners;
   ColdStorage* storage;  // null: there is none
   Journal* journal;      // null: there is none

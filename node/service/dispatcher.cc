@@ -42,9 +42,9 @@ bool names_scope(const Operation& operation) {
 }  // namespace
 
 Dispatcher::Dispatcher(ObjectStore& store, Admission& admission, Readers& readers, Answers& answers,
-                       std::span<std::byte> arena)
+                       std::span<std::byte> arena, TimerQueue& timers, Workers& workers)
     : answers_(answers, store),
-      context_{store, admission, answers_},
+      context_{store, admission, answers_, timers, workers},
       prefetcher_(context_),
       gets_(context_, prefetcher_),
       deleter_(context_, gets_),

@@ -41,7 +41,7 @@ struct Caller {
 class Dispatcher {
  public:
   Dispatcher(ObjectStore& store, Admission& admission, Readers& readers, Answers& answers,
-             std::span<std::byte> arena);
+             std::span<std::byte> arena, TimerQueue& timers, Workers& workers);
 
   // The optional parts of a node. Set them before the first request.
   void set_cluster(ClusterClient& cluster) { context_.cluster = &cluster; }

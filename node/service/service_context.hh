@@ -6,6 +6,8 @@
 #include <functional>
 #include <string>
 
+#include "base/timer_queue.hh"
+#include "base/workers.hh"
 #include "node/base/cluster_client.hh"
 #include "node/base/cold_storage.hh"
 #include "node/base/locator.hh"
@@ -82,6 +84,8 @@ struct ServiceContext {
   ObjectStore& store;
   Admission& admission;
   Answers& answers;
+  TimerQueue& timers;
+  Workers& workers;
   ClusterClient* cluster = nullptr;  // null: the node is alone
   ColdStorage* storage = nullptr;    // null: nothing is spilled
   Replicator* replicator = nullptr;  // null: the node is alone

@@ -15,6 +15,8 @@
 #include <utility>
 #include <vector>
 
+#include "base/timer_queue.hh"
+#include "base/workers.hh"
 #include "base/seeded_id_hash.hh"
 #include "node/base/cold_storage.hh"
 #include "node/base/daemon_pins.hh"
@@ -51,6 +53,8 @@ struct StorageParts {
   Admission& admission;
   DaemonPins& pins;
   std::span<std::byte> arena;
+  TimerQueue& timers;
+  Workers& workers;
   RestoreListener& listener;
   // The put that a primary in memory stems from, as other nodes know it.
   std::function<uint32_t(const Placement&)> origin_of;

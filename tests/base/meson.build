@@ -25,8 +25,10 @@ gtest_programs += {
     'slab',
     'spsc_ring',
     'streaming_copy',
+    'timer_queue',
     'unique_fd',
     'version_clock',
+    'worker_pool',
   ],
   'dependencies': log_dep,
   'options': {'suite': 'unit'},
@@ -34,5 +36,6 @@ gtest_programs += {
     'log': with_threads,
     'reactor': with_threads,
     'spsc_ring': with_threads,
+    'worker_pool': with_threads,
   },
 }

@@ -15,6 +15,7 @@
 #include <utility>
 #include <vector>
 
+#include "tests/base/fake_workers.hh"
 #include "base/check.hh"
 #include "node/base/daemon_pins.hh"
 #include "node/ranges/range_service.hh"
@@ -123,7 +124,7 @@ class Play {
         options_(kLayout.requests_max * session::kOptionsBlockBytes),
         store_(table_, kArenaBytes, sessions_),
         admission_(store_),
-        service_(store_, admission_, sessions_, sessions_, arena_) {
+        service_(store_, admission_, sessions_, sessions_, arena_, timers_, workers_) {
     service_.set_ranges(ranges_);
     if (input_.below(2) == 1) service_.set_cluster(cluster_);
     if (input_.below(2) == 1) start_storage();
@@ -156,6 +157,8 @@ class Play {
                                   .admission = admission_,
                                   .pins = sessions_.spills,
                                   .arena = arena_,
+                                  .timers = timers_,
+                                  .workers = workers_,
                                   .listener = service_.restore_listener(),
                                   .origin_of = [](const Placement&) { return 1; }},
                      tier_, StorageOptions{});
@@ -171,6 +174,8 @@ class Play {
             .pins = sessions_.spills,
             .leases = leases_,
             .arena = arena_,
+            .timers = timers_,
+            .workers = workers_,
             .listeners = service_.cluster_listeners(),
             .storage = storage_ ? &*storage_ : nullptr,
             .journal = nullptr,
@@ -284,6 +289,8 @@ class Play {
   std::vector<std::byte> arena_;
   std::vector<std::byte> staging_;
   std::vector<std::byte> options_;
+  TimerQueue timers_;
+  FakeWorkers workers_;
   ObjectStore store_;
   Admission admission_;
   Dispatcher service_;

@@ -2,6 +2,7 @@
 // tests/node/request_pump_test.cc -- how many requests a client gets served in a turn.
 //
 // Real sessions and the real service; the test is the client, and the rest of the cluster.
+#include "tests/base/fake_workers.hh"
 #include "node/session/request_pump.hh"
 
 #include <gtest/gtest.h>
@@ -49,9 +50,11 @@ class RequestPumpTest : public ::testing::Test {
       ObjectTable::create({.slot_count = 64, .incarnation = 1, .arena_bytes = kArenaBytes}).value();
   std::vector<std::byte> arena_ = std::vector<std::byte>(kArenaBytes);
   SessionSet sessions_{table_.header()};
+  TimerQueue timers_;
+  FakeWorkers workers_;
   ObjectStore store_{table_, kArenaBytes, sessions_};
   Admission admission_{store_};
-  Dispatcher service_{store_, admission_, sessions_, sessions_, arena_};
+  Dispatcher service_{store_, admission_, sessions_, sessions_, arena_, timers_, workers_};
   FakeClusterClient cluster_;
   RequestPump pump_{table_.header(), sessions_, service_, [](SessionId) {}};
   Session& session_ = sessions_.admit(std::make_unique<Session>(

@@ -14,6 +14,7 @@
 #include <utility>
 #include <vector>
 
+#include "tests/base/fake_workers.hh"
 #include "client/session/hello.hh"
 #include "node/node_core.hh"
 #include "store/object_table.hh"
@@ -99,6 +100,7 @@ class WholeNode {
         to_directory_(network, address_of(self.node) + "/directory"),
         to_nodes_(network, address_of(self.node)),
         reads_(fabric, self),
+        workers(seed),
         journal(options.journal_disk),
         core_({.self = self,
                .table = table_,
@@ -106,6 +108,7 @@ class WholeNode {
                .reserve_bytes = options.reserve_bytes,
                .clients = clients,
                .answers = clients,
+               .workers = workers,
                .clock = {kWallClockStartNs + now_ns + static_cast<uint64_t>(options.clock_skew_ns),
                          now_ns},
                .journal = &journal,
@@ -149,6 +152,7 @@ class WholeNode {
     if (frozen_) return;
     now_ns_ = now_ns;
     if (tier) tier->complete(disk_completions_max);
+    workers.step();
     OBJ_CHECK(!core_.hides_deadline());
     core_.step(now_ns);
   }
@@ -242,6 +246,7 @@ class WholeNode {
 
  public:
   FakeClients clients;
+  FakeWorkers workers;
   FakeJournal journal;
 
  private:

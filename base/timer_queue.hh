@@ -1,0 +1,84 @@
+// SPDX-License-Identifier: Apache-2.0
+// base/timer_queue.hh -- the timers and the ready list of one loop. Pure: the caller has the clock.
+#pragma once
+
+#include <cstdint>
+#include <functional>
+#include <utility>
+#include <vector>
+
+#include "base/clock.hh"
+
+namespace obj {
+
+class Timer;
+
+// Lifetime: it must outlive its timers.  Threads: one.
+class TimerQueue {
+ public:
+  TimerQueue() = default;
+  TimerQueue(const TimerQueue&) = delete;
+  TimerQueue& operator=(const TimerQueue&) = delete;
+
+  // Fires the timers that are due, the earliest first; of equal ones, the one that was made first.
+  // A timer fires at most once in a run, so a part that wakes itself cannot starve the loop.
+  void run(uint64_t now_ns) {
+    if (next_ns() <= now_ns) fire(now_ns);
+  }
+  // When run() is due. 0: now. kForeverNs: no timer is set.
+  uint64_t next_ns() const { return heap_.empty() ? kForeverNs : heap_.front().due_ns; }
+
+ private:
+  friend class Timer;
+  struct Entry {
+    uint64_t due_ns;
+    Timer* timer;
+  };
+
+  void fire(uint64_t now_ns);
+  void schedule(Timer& timer, uint64_t due_ns);
+  void remove(Timer& timer);
+  void settle(size_t place, Entry entry);
+  static bool precedes(const Entry& a, const Entry& b);
+
+  std::vector<Entry> heap_;
+  std::vector<Timer*> postponed_;  // due again in the run in which they have fired
+  uint64_t made_ = 0;
+  uint64_t runs_ = 0;
+};
+
+// A part owns its timer, and sets it whenever it gains work or a deadline. It need not cancel a
+// deadline that has lost its purpose: a call for nothing is cheaper than the bookkeeping.
+class Timer {
+ public:
+  // The timer is not set when `on_due` is called. `on_due` may set it, but must not destroy it.
+  Timer(TimerQueue& queue, std::function<void(uint64_t now_ns)> on_due)
+      : queue_(queue), on_due_(std::move(on_due)), rank_(queue.made_++) {}
+  Timer(const Timer&) = delete;
+  Timer& operator=(const Timer&) = delete;
+  ~Timer() { cancel(); }
+
+  // It fires at that time, or earlier if it is set to an earlier one.
+  void fire_by(uint64_t due_ns) {
+    if (due_ns < due_ns_) queue_.schedule(*this, due_ns);
+  }
+  // It fires in this run if it has not yet, or else in the next, for which the loop does not sleep.
+  void wake() { fire_by(0); }
+  void cancel() {
+    if (is_set()) queue_.remove(*this);
+  }
+  bool is_set() const { return due_ns_ != kForeverNs; }
+
+ private:
+  friend class TimerQueue;
+  static constexpr size_t kNowhere = SIZE_MAX;
+
+  TimerQueue& queue_;
+  const std::function<void(uint64_t)> on_due_;
+  const uint64_t rank_;
+  uint64_t due_ns_ = kForeverNs;
+  uint64_t fired_in_run_ = 0;
+  size_t place_ = kNowhere;  // in the heap
+};
+
+}  // namespace obj
