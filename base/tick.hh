@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
-// base/tick.hh -- picks the turns of a busy loop on which idle parts do their housekeeping. Pure.
-// See "Idle parts" in docs/internals/polling.md.
+// base/tick.hh -- picks the iterations of a loop in which its parts do their housekeeping. Pure.
+// See "Timers" in docs/internals/polling.md.
 #pragma once
 
 #include <cstdint>

@@ -3,20 +3,34 @@
 
 namespace obj {
 
-void TimerQueue::fire(uint64_t now_ns) {
+void TimerQueue::fire() {
   runs_++;
-  while (!heap_.empty() && heap_.front().due_ns <= now_ns) {
-    const auto [due_ns, timer] = heap_.front();
-    remove(*timer);
-    if (std::exchange(timer->fired_in_run_, runs_) != runs_) {
-      timer->on_due_(now_ns);
-    } else {
-      timer->due_ns_ = 0;
-      postponed_.push_back(timer);
+  fire_due();
+  if (const size_t count = watching_.size(); count > 0) {
+    for (size_t i = 0; i < count; i++) {
+      Timer* const timer = std::exchange(watching_[i], nullptr);
+      if (timer == nullptr) continue;  // it was destroyed
+      timer->is_watching_ = false;
+      timer->on_due_(now_ns_);
     }
+    std::erase(watching_, nullptr);
+    fire_due();
   }
   for (Timer* const timer : postponed_) schedule(*timer, 0);
   postponed_.clear();
+}
+
+void TimerQueue::fire_due() {
+  while (!heap_.empty() && heap_.front().due_ns <= now_ns_) {
+    Timer& timer = *heap_.front().timer;
+    remove(timer);
+    if (std::exchange(timer.fired_in_run_, runs_) != runs_) {
+      timer.on_due_(now_ns_);
+    } else {
+      timer.due_ns_ = 0;
+      postponed_.push_back(&timer);
+    }
+  }
 }
 
 void TimerQueue::schedule(Timer& timer, uint64_t due_ns) {

@@ -319,7 +319,7 @@ Node::Node(const NodeConfig& config, uint64_t incarnation, Reactor reactor, List
               lines_.erase(session);
               if (loss_sockets_) loss_sockets_->end_session(session);
             }),
-      acceptor_(std::move(socket), reactor_, *this),
+      acceptor_(std::move(socket), reactor_, core_.timers(), *this),
       stop_bell_(reactor_) {}
 
 Node::~Node() {
@@ -351,9 +351,7 @@ void Node::reconfigure(const NodeConfig& config) {
 
 void Node::run(const std::function<bool()>& may_drain) {
   while (!stop_bell_.is_stopped()) {
-    const uint64_t now_ns =
-        reactor_.run_before(std::min(core_.next_deadline_ns(), acceptor_.next_deadline_ns()));
-    acceptor_.advance(now_ns);
+    const uint64_t now_ns = reactor_.run_before(core_.next_deadline_ns());
     core_.step(now_ns);
     if (core_.holds_reports() && !reactor_.polls_at(now_ns + directory::kPutPatience.quiet_ns)) {
       core_.send_held_reports();

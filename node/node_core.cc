@@ -22,7 +22,7 @@ NodeCore::NodeCore(const Parts& parts)
   store_.set_origin_of([this](const Placement& placement) { return origin_of(placement); });
   store_.clock() = parts.clock;
   service_.set_ranges(ranges_);
-  lifetimes_.emplace(store_, service_.cluster_listeners().deletes, journal_);
+  lifetimes_.emplace(store_, service_.cluster_listeners().deletes, journal_, timers_);
   service_.set_lifetimes(*lifetimes_, parts.scope_grace_ms);
   if (journal_ != nullptr) service_.tombstones().attach(*journal_, store_.clock());
   if (self_.node == 0) service_.tombstones().release_all();  // no other node needs them
@@ -99,7 +99,7 @@ void NodeCore::step(uint64_t now_ns) {
   step_storage(now_ns);
   step_network(now_ns);
   ranges_.step(now_ns);
-  if (tick_.take(now_ns) || !lifetimes_->is_idle()) lifetimes_->step(now_ns);
+  if (tick_.take(now_ns)) keep_house(now_ns);
   timers_.run(now_ns);
   service_.advance(now_ns);
   // The service may have admitted a restore, or left a create waiting for a spill.
@@ -122,14 +122,13 @@ void NodeCore::step_storage(uint64_t now_ns) {
 void NodeCore::step_cluster(uint64_t now_ns) {
   step_journal(now_ns);
   step_network(now_ns);
-  lifetimes_->step(now_ns);
-  service_.tombstones().step(now_ns);
+  if (tick_.take(now_ns)) keep_house(now_ns);
   timers_.run(now_ns);
   if (cluster_ != nullptr) cluster_->flush();
 }
 
 void NodeCore::step_journal(uint64_t now_ns) {
-  store_.clock().advance(now_ns);
+  service_.set_time(now_ns);
   if (journal_ != nullptr) journal_->step(now_ns);
 }
 
@@ -139,10 +138,15 @@ void NodeCore::step_network(uint64_t now_ns) {
   cluster_->step(now_ns);
 }
 
+[[gnu::noinline]] void NodeCore::keep_house(uint64_t now_ns) {
+  leases_.step(now_ns);
+  lifetimes_->keep_house();
+  if (cluster_ != nullptr) cluster_->keep_house(now_ns);
+}
+
 uint64_t NodeCore::next_deadline_ns() {
   uint64_t next_ns =
       std::min({timers_.next_ns(), service_.next_deadline_ns(), ranges_.next_deadline_ns()});
-  if (!lifetimes_->is_idle()) next_ns = std::min(next_ns, lifetimes_->next_deadline_ns());
   if (journal_ != nullptr) next_ns = std::min(next_ns, journal_->next_deadline_ns());
   if (cluster_ != nullptr) {
     next_ns = std::min({next_ns, network_->next_deadline_ns(), cluster_->next_step_ns()});
@@ -156,11 +160,6 @@ uint64_t NodeCore::next_deadline_ns() {
 void NodeCore::send_held_reports() {
   cluster_->directory().hurry_reports();
   cluster_->flush();
-}
-
-bool NodeCore::hides_deadline() const {
-  return (lifetimes_->is_idle() && lifetimes_->next_deadline_ns() != kForeverNs) ||
-         service_.hides_deadline() || (cluster_ != nullptr && cluster_->hides_deadline());
 }
 
 uint32_t NodeCore::origin_of(const Placement& placement) const {

@@ -67,14 +67,13 @@ class NodeCore {
   // One iteration. Call it after each poll of the event sources, and by next_deadline_ns().
   void step(uint64_t now_ns);
   uint64_t next_deadline_ns();
-  // Only the cluster's part of step(), for start-up and shutdown, when no client is served.
+  // Only the cluster's part of step() and the timers, for start-up and shutdown, when no client is
+  // served.
   void step_cluster(uint64_t now_ns);
   // The report of a put waits some microseconds for further puts. A driver whose sleep is not that
   // precise calls send_held_reports() before it sleeps.
   bool holds_reports() const { return cluster_ != nullptr && cluster_->directory().holds_put(); }
   void send_held_reports();
-  // For the simulator: a part is skipped as idle although it has a deadline.
-  bool hides_deadline() const;
 
   ObjectStore& store() { return store_; }
   const ObjectStore& store() const { return store_; }
@@ -87,6 +86,7 @@ class NodeCore {
   void step_journal(uint64_t now_ns);
   void step_storage(uint64_t now_ns);
   void step_network(uint64_t now_ns);
+  void keep_house(uint64_t now_ns);
   uint32_t origin_of(const Placement& placement) const;
 
   const SourceNode self_;

@@ -61,10 +61,6 @@ class ScopeCoordinator {
   // Decides, and announces what is stored.
   void step();
   uint64_t next_deadline_ns() const;
-  bool is_idle() const {
-    return timers_.empty() && outbox_.empty() && waiting_.empty() && with_mail_.empty() &&
-           kept_.empty() && recent_.empty();
-  }
 
   // Whether an end that is owed, kept or recent has freed the scope's put of that version.
   bool has_freed(ScopeId scope, Version put) const;

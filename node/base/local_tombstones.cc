@@ -76,6 +76,7 @@ void LocalTombstones::release(const directory::Tombstone& tombstone) {
   const auto found = kept_.find(tombstone.id);
   if (found == kept_.end() || found->second.tombstone.version > tombstone.version) return;
   if (!std::exchange(found->second.is_released, true)) released_.push_back(tombstone.id);
+  timer_.wake();
 }
 
 void LocalTombstones::release_all() {
@@ -134,6 +135,7 @@ bool LocalTombstones::may_return(const ObjectId& id) const {
 void LocalTombstones::secure(std::vector<directory::Tombstone> tombstones,
                              std::function<void(bool)> done) {
   waiters_.push_back({std::move(tombstones), std::move(done), last_removal_});
+  timer_.wake();
 }
 
 // Storage is behind, so the journal must do. Those that are kept already are the first in line.
@@ -143,7 +145,7 @@ void LocalTombstones::keep_waiting() {
     if (released_.size() + each->tombstones.size() > kReleasedMax || journal_ == nullptr) continue;
     for (const directory::Tombstone& tombstone : each->tombstones) keep(tombstone);
     each->write = ++last_write_;
-    each->since_ns = std::max<uint64_t>(now_ns_, 1);
+    each->since_ns = std::max<uint64_t>(timer_.now_ns(), 1);
     has_kept = true;
   }
   if (has_kept) sync_journal();
@@ -154,6 +156,7 @@ void LocalTombstones::sync_journal() {
   journal_->sync([this, write = last_write_](const Result<void>& result, const std::string&) {
     answered_write_ = std::max(answered_write_, write);
     if (result) synced_write_ = std::max(synced_write_, write);
+    timer_.wake();
   });
 }
 
@@ -173,8 +176,9 @@ void LocalTombstones::sync_storage() {
                               const Result<void>& result, const std::string&) {
     is_syncing_storage_ = false;
     is_storage_late_ = !result;
+    timer_.wake();
     if (!result) {
-      storage_retry_ns_ = now_ns_ + kStoragePatienceNs;
+      storage_retry_ns_ = timer_.now_ns() + kStoragePatienceNs;
       released_.insert(released_.end(), released.begin(), released.end());
       return;
     }
@@ -192,7 +196,6 @@ uint64_t LocalTombstones::due_ns(const Waiter& waiter) const {
 }
 
 void LocalTombstones::step(uint64_t now_ns) {
-  now_ns_ = now_ns;
   for (auto last = waiters_.rbegin(); last != waiters_.rend() && last->since_ns == 0; ++last) {
     last->since_ns = std::max<uint64_t>(now_ns, 1);
   }
@@ -209,12 +212,10 @@ void LocalTombstones::step(uint64_t now_ns) {
     waiters_.pop_front();
     done(is_durable);
   }
-}
-
-uint64_t LocalTombstones::next_deadline_ns() const {
-  const uint64_t sync_ns = wants_storage_sync() ? storage_retry_ns_ : kForeverNs;
-  if (waiters_.empty()) return sync_ns;
-  return waiters_.back().since_ns == 0 ? 0 : std::min(sync_ns, due_ns(waiters_.front()));
+  if (wants_storage_sync()) timer_.fire_by(storage_retry_ns_);
+  if (waiters_.empty() && released_.empty()) return;
+  timer_.watch();  // for a store that goes away or returns
+  timer_.fire_by(waiters_.empty() ? now_ns + kStoragePatienceNs : due_ns(waiters_.front()));
 }
 
 }  // namespace obj

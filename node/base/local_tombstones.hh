@@ -12,6 +12,7 @@
 #include <vector>
 #include <utility>
 
+#include "base/timer_queue.hh"
 #include "directory/tombstone.hh"
 #include "node/base/cold_storage.hh"
 #include "node/base/journal.hh"
@@ -25,12 +26,15 @@ namespace obj {
 // Threads:  the reactor thread.
 class LocalTombstones : private RecordListener {
  public:
+  explicit LocalTombstones(TimerQueue& timers)
+      : timer_(timers, [this](uint64_t now_ns) { step(now_ns); }) {}
+
   // Loads the journal's tombstones, has `clock` observe them, and returns those that it has loaded.
   std::vector<directory::Tombstone> attach(Journal& journal, VersionClock& clock);
   // Removes the records that they cover, also those that are found later.
   void attach(ColdStorage& storage);
 
-  // Calls `done` from a later step(), in the order of the calls. True: no record that they cover
+  // Calls `done` from its timer, in the order of the calls. True: no record that they cover
   // can return, since storage has confirmed all removals so far or the journal has the tombstones.
   void secure(std::vector<directory::Tombstone> tombstones, std::function<void(bool)> done);
   // Those from the journal stay until they are released.
@@ -55,11 +59,6 @@ class LocalTombstones : private RecordListener {
   bool is_storage_behind() const;
   // A record of this id could return after a crash.
   bool may_return(const ObjectId& id) const;
-  bool is_idle() const {
-    return waiters_.empty() && released_.empty() && !is_storage_late_ && !is_syncing_storage_;
-  }
-  void step(uint64_t now_ns);
-  uint64_t next_deadline_ns() const;
 
  private:
   // Of the tombstones that wait for storage.
@@ -89,6 +88,7 @@ class LocalTombstones : private RecordListener {
   bool are_all_stores_open() const { return storage_ == nullptr || storage_->are_all_open(); }
   void keep(const directory::Tombstone& tombstone);
   void write(const directory::Tombstone& tombstone);
+  void step(uint64_t now_ns);
   void keep_waiting();
   uint64_t due_ns(const Waiter& waiter) const;
   bool wants_storage_sync() const;
@@ -96,11 +96,11 @@ class LocalTombstones : private RecordListener {
   void sync_journal();
   void forget(const std::vector<ObjectId>& ids);
 
+  Timer timer_;
   Journal* journal_ = nullptr;
   ColdStorage* storage_ = nullptr;
   std::function<void()> on_dropped_;
   bool is_deleting_ = false;
-  uint64_t now_ns_ = 0;
   std::map<ObjectId, Kept> kept_;
   std::vector<ObjectId> released_;
   std::deque<Waiter> waiters_;

@@ -39,6 +39,7 @@ bool ClaimedCopies::on_claim(const RecordRequest& request, uint64_t now_ns) {
   entry.expires_ns = now_ns + kClaimNs;
   entry.is_of_lower_node = claim == ClaimKind::kByLowerNode;
   fit_pin(request.id, entry);
+  timer_.wake();
   return true;
 }
 
@@ -57,6 +58,9 @@ void ClaimedCopies::step(uint64_t now_ns) {
   const bool is_contested = !claims_.empty() && parts_.admission.waiting() > 0;
   waiting_since_ns_ = is_contested ? std::min(waiting_since_ns_, now_ns) : kForeverNs;
   set_level(level_at(now_ns));
+  if (claims_.empty()) return;
+  timer_.watch();  // for an allocation that begins to wait
+  timer_.fire_by(std::min(sweep_at_ns_, next_yield_ns()));
 }
 
 ClaimedCopies::Level ClaimedCopies::level_at(uint64_t now_ns) const {
@@ -67,13 +71,11 @@ ClaimedCopies::Level ClaimedCopies::level_at(uint64_t now_ns) const {
   return waited_ns >= kYieldNs ? Level::kOfLowerNodes : Level::kAll;
 }
 
-uint64_t ClaimedCopies::next_deadline_ns() const {
-  if (claims_.empty()) return kForeverNs;
-  if (parts_.admission.waiting() == 0 || level_ == Level::kNone) return sweep_at_ns_;
-  if (waiting_since_ns_ == kForeverNs) return 0;
+uint64_t ClaimedCopies::next_yield_ns() const {
+  if (waiting_since_ns_ == kForeverNs || level_ == Level::kNone) return kForeverNs;
   const uint64_t deadline_ns = parts_.admission.next_deadline_ns();
-  return std::min({sweep_at_ns_, deadline_ns - std::min(deadline_ns, kBeforeDeadlineNs),
-                   waiting_since_ns_ + (level_ == Level::kAll ? 1 : 2) * kYieldNs});
+  return std::min(deadline_ns - std::min(deadline_ns, kBeforeDeadlineNs),
+                  waiting_since_ns_ + (level_ == Level::kAll ? 1 : 2) * kYieldNs);
 }
 
 bool ClaimedCopies::set_level(Level level) {

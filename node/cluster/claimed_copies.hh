@@ -10,6 +10,7 @@
 #include <utility>
 
 #include "base/clock.hh"
+#include "base/timer_queue.hh"
 #include "fabric/record_source.hh"
 #include "node/cluster/cluster_parts.hh"
 
@@ -33,9 +34,6 @@ class ClaimedCopies : private StoreListener {
 
   // False: this node has storage, and so loses nothing by evicting.
   bool on_claim(const RecordRequest& request, uint64_t now_ns);
-  bool is_idle() const { return claims_.empty(); }
-  void step(uint64_t now_ns);
-  uint64_t next_deadline_ns() const;
 
  private:
   static constexpr uint64_t kBeforeDeadlineNs = 20'000'000;
@@ -53,6 +51,8 @@ class ClaimedCopies : private StoreListener {
   void on_sealed(const Placement&) override {}
   void on_gone(const Placement& placement, Departure why) override;
 
+  void step(uint64_t now_ns);
+  uint64_t next_yield_ns() const;
   Level level_at(uint64_t now_ns) const;
   // True: some pin was removed.
   bool set_level(Level level);
@@ -65,6 +65,7 @@ class ClaimedCopies : private StoreListener {
   Level level_ = Level::kAll;
   uint64_t waiting_since_ns_ = kForeverNs;  // of allocations, while there are claims
   uint64_t sweep_at_ns_ = 0;
+  Timer timer_{parts_.timers, [this](uint64_t now_ns) { step(now_ns); }};
 };
 
 }  // namespace obj

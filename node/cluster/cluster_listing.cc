@@ -9,7 +9,8 @@
 
 namespace obj {
 
-ClusterListing::ClusterListing(directory::DirectoryClient& directory) : directory_(directory) {
+ClusterListing::ClusterListing(directory::DirectoryClient& directory, TimerQueue& timers)
+    : directory_(directory), pending_(timers, std::bind_front(&ClusterListing::on_due, this)) {
   directory_.listen(directory::Topic::kNames, *this);
 }
 
@@ -22,28 +23,23 @@ void ClusterListing::list(const ListQuery& query, uint64_t now_ns, Done done) {
                is_new ? now_ns + kReportsNs : 0);
 }
 
-void ClusterListing::step(uint64_t now_ns) {
-  now_ns_ = now_ns;
-  while (const auto due = pending_.first_due(now_ns)) {
-    if (!due->is_late) {
-      pending_.set_due(due->tag, send(due->tag));
-      continue;
-    }
-    const Pending late = pending_.take(due->tag);
-    late.done(
-        {.error = late.saw_rebuilding
-                      ? "the directory is rebuilding its table from the nodes' reports, so a list "
-                        "would be incomplete: try again in a few seconds"
-                      : "the directory does not answer: `objctl doctor` checks the connection"});
-  }
+void ClusterListing::on_due(uint64_t tag, bool is_late) {
+  if (!is_late) return pending_.set_due(tag, send(tag));
+  const Pending late = pending_.take(tag);
+  late.done(
+      {.error = late.saw_rebuilding
+                    ? "the directory is rebuilding its table from the nodes' reports, so a list "
+                      "would be incomplete: try again in a few seconds"
+                    : "the directory does not answer: `objctl doctor` checks the connection"});
 }
 
 uint64_t ClusterListing::send(uint64_t tag) {
   const Pending& pending = pending_.at(tag);
-  if (now_ns_ < pending.patient_until_ns && !directory_.caught_up()) return now_ns_ + kReportsNs;
+  const uint64_t now_ns = pending_.now_ns();
+  if (now_ns < pending.patient_until_ns && !directory_.caught_up()) return now_ns + kReportsNs;
   const ByteWriter out = encode_record(directory::ListRequest{tag, pending.query});
   const bool is_sent = directory_.send_to_queried(directory::Topic::kNames, out.bytes());
-  return is_sent ? kForeverNs : now_ns_ + kRetryNs;
+  return is_sent ? kForeverNs : now_ns + kRetryNs;
 }
 
 bool ClusterListing::on_topic_message(size_t /*directory*/, std::span<const std::byte> message) {
@@ -55,7 +51,7 @@ bool ClusterListing::on_topic_message(size_t /*directory*/, std::span<const std:
   if (page.objects.size() > found->query.count_max) return false;
   if (is_rebuilding) {
     found->saw_rebuilding = true;
-    pending_.set_due(tag, now_ns_ + kRetryNs);
+    pending_.set_due(tag, pending_.now_ns() + kRetryNs);
     return true;
   }
   pending_.take(tag).done(std::move(page));

@@ -24,14 +24,10 @@ class ClusterListing : private directory::TopicListener {
   // libobj waits 10 s for its page.
   static constexpr uint64_t kTimeoutNs = 8'000'000'000;
 
-  explicit ClusterListing(directory::DirectoryClient& directory);
+  ClusterListing(directory::DirectoryClient& directory, TimerQueue& timers);
 
   // `done` is called once, now or later; a failure is a page with an error.
   void list(const ListQuery& query, uint64_t now_ns, Done done);
-
-  bool is_idle() const { return pending_.empty(); }
-  void step(uint64_t now_ns);
-  uint64_t next_step_ns() const { return pending_.next_due_ns(); }
 
  private:
   static constexpr size_t kPendingMax = 1024;
@@ -52,11 +48,11 @@ class ClusterListing : private directory::TopicListener {
   bool on_topic_message(size_t directory, std::span<const std::byte> message) override;
   void on_directory_connected(size_t /*directory*/) override { pending_.resend_all(); }
   void on_directory_queried(size_t /*directory*/) override { pending_.resend_all(); }
+  void on_due(uint64_t tag, bool is_late);
   // Returns when it is due again.
   uint64_t send(uint64_t tag);
 
   directory::DirectoryClient& directory_;
-  uint64_t now_ns_ = 0;
   OpenRequests<Pending> pending_;
 };
 

@@ -22,9 +22,9 @@ ClusterLocator::ClusterLocator(
 // ---- gets ---------------------------------------------------------------------------------------
 
 uint64_t ClusterLocator::follow(const ObjectId& id, GetHints hints, uint64_t deadline_ns,
-                                uint64_t now_ns) {
+                                uint64_t /*now_ns*/) {
   const uint64_t number = holders_.next_number();
-  if (hints.holder != 0 && hints.holder != self_) holders_.ask(id, hints.holder, now_ns);
+  if (hints.holder != 0 && hints.holder != self_) holders_.ask(id, hints.holder);
   // What an earlier get's subscription shows may be older than this get.
   if (hints.if_exists && directory_.is_subscribed(id)) confirm(id, deadline_ns);
   return number;

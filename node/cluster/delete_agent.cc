@@ -2,6 +2,7 @@
 #include "node/cluster/delete_agent.hh"
 
 #include <algorithm>
+#include <functional>
 #include <string>
 #include <variant>
 
@@ -14,7 +15,10 @@ namespace deletes = directory::deletes;
 
 DeleteAgent::DeleteAgent(const ClusterParts& parts, directory::DirectoryClient& directory,
                          Membership& membership)
-    : parts_(parts), directory_(directory), membership_(membership) {
+    : parts_(parts),
+      directory_(directory),
+      membership_(membership),
+      open_(parts.timers, std::bind_front(&DeleteAgent::on_due, this)) {
   directory_.listen(directory::Topic::kDeletes, *this);
 }
 
@@ -27,7 +31,6 @@ Result<void> DeleteAgent::remove(const ObjectId& id, Version called, const delet
   open_.add({.request = {.cookie = cookie, .id = id, .called = called, .own = own},
              .done = std::move(done)},
             now_ns + kTimeoutNs);
-  unsent_.insert(unsent_.end(), cookie);
   has_mail_ = true;
   if (called != 0) directory_.begin_delete(id);
   return {};
@@ -37,34 +40,43 @@ void DeleteAgent::on_welcome() {
   connection_++;
   in_flight_ = 0;
   mail_.take();
-  open_.for_each([this](uint64_t cookie, const Open& /*open*/) {
-    open_.set_due(cookie, kForeverNs);
-    unsent_.insert(unsent_.end(), cookie);
-  });
+  unsent_from_ = 0;
+  refused_.clear();
   has_mail_ = true;
 }
 
 void DeleteAgent::send() {
   has_mail_ = false;
   if (!membership_.is_welcome()) return;
-  for (; !unsent_.empty() && in_flight_ < deletes::kRequestsMax; in_flight_++) {
-    Open& open = open_.at(unsent_.extract(unsent_.begin()).value());
-    const uint64_t deadline_ns = open_.deadline_ns(open.request.cookie);
-    // A request that waits in a socket must not remove a put that follows its failure.
-    const uint64_t now_ns = std::min(parts_.store.clock().now_ns(), deadline_ns);
-    open.request.expires = membership_.leader_clock() + (deadline_ns - now_ns);
-    mail_.add(open.request);
-    name_readers({open.request.id, open.request.own.put});
+  while (!refused_.empty() && in_flight_ < deletes::kRequestsMax) {
+    send(refused_.extract(refused_.begin()).value());
+  }
+  while (in_flight_ < deletes::kRequestsMax) {
+    unsent_from_ = open_.first_from(unsent_from_);
+    if (unsent_from_ == open_.next_tag()) break;
+    send(unsent_from_++);
   }
   for (const ByteWriter& part : mail_.take()) {
     directory_.send_to_leader(directory::Topic::kDeletes, part.bytes());
   }
 }
 
+void DeleteAgent::send(uint64_t cookie) {
+  Open& open = open_.at(cookie);
+  const uint64_t deadline_ns = open_.deadline_ns(cookie);
+  open_.set_due(cookie, deadline_ns);  // the last leader may have refused it
+  // A request that waits in a socket must not remove a put that follows its failure.
+  const uint64_t now_ns = std::min(parts_.store.clock().now_ns(), deadline_ns);
+  open.request.expires = membership_.leader_clock() + (deadline_ns - now_ns);
+  mail_.add(open.request);
+  name_readers({open.request.id, open.request.own.put});
+  in_flight_++;
+}
+
 void DeleteAgent::take(const deletes::Answer& answer) {
   membership_.observe_leader(answer.clock);
   if (in_flight_ > 0) in_flight_--;
-  has_mail_ = has_mail_ || !unsent_.empty();
+  has_mail_ = has_mail_ || !refused_.empty() || unsent_from_ < open_.next_tag();
   Open* const open = open_.find(answer.cookie);
   if (open == nullptr) return;
   using enum deletes::Answer::Outcome;
@@ -79,33 +91,29 @@ void DeleteAgent::take(const deletes::Answer& answer) {
     case kMinority: break;
   }
   open->is_minority = answer.outcome == kMinority;
-  open_.set_due(answer.cookie, now_ns_ + (open->is_minority ? kRepeatAfterNs : 0));
+  open_.set_due(answer.cookie, open_.now_ns() + (open->is_minority ? kRepeatAfterNs : 0));
 }
 
 void DeleteAgent::finish(uint64_t cookie, const Result<void>& result, const std::string& why) {
   const Open open = open_.take(cookie);
-  unsent_.erase(cookie);
+  refused_.erase(cookie);
   if (open.request.called != 0) directory_.end_delete(open.request.id);
   open.done(result, why);
 }
 
-void DeleteAgent::step(uint64_t now_ns) {
-  now_ns_ = now_ns;
-  readers_.step(now_ns);
-  while (const auto due = open_.first_due(now_ns)) {
-    if (!due->is_late) {  // it was refused
-      open_.set_due(due->tag, kForeverNs);
-      unsent_.insert(due->tag);
-      has_mail_ = true;
-      continue;
-    }
-    const std::string why = open_.at(due->tag).is_minority && directory_.has_leader()
-                                ? "the leading directory hears fewer than half of the nodes; start "
-                                  "them, or remove dead ones with `objctl forget`"
-                                : directory_.why_no_leader();
-    finish(due->tag, std::unexpected(Error{ErrorCode::kTimeout, 0, "delete"}),
-           "deleted here, but other nodes may keep copies: " + why);
+void DeleteAgent::on_due(uint64_t cookie, bool is_late) {
+  if (!is_late) {  // it was refused
+    open_.set_due(cookie, kForeverNs);
+    if (cookie < unsent_from_) refused_.insert(cookie);
+    has_mail_ = true;
+    return;
   }
+  const std::string why = open_.at(cookie).is_minority && directory_.has_leader()
+                              ? "the leading directory hears fewer than half of the nodes; start "
+                                "them, or remove dead ones with `objctl forget`"
+                              : directory_.why_no_leader();
+  finish(cookie, std::unexpected(Error{ErrorCode::kTimeout, 0, "delete"}),
+         "deleted here, but other nodes may keep copies: " + why);
 }
 
 // ---- orders -------------------------------------------------------------------------------------

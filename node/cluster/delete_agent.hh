@@ -38,9 +38,8 @@ class DeleteAgent : private directory::TopicListener {
     if (!readers_.empty()) readers_.for_each(id, [this](uint32_t) { membership_.want_flush(); });
   }
 
-  bool is_idle() const { return open_.empty(); }
-  void step(uint64_t now_ns);
-  uint64_t next_deadline_ns() const { return open_.next_due_ns(); }
+  bool has_open() const { return !open_.empty(); }
+  void keep_house(uint64_t now_ns) { readers_.step(now_ns); }
   // Sends the requests and acknowledgements that have gathered.
   void flush() {
     if (has_mail_) send();
@@ -67,7 +66,9 @@ class DeleteAgent : private directory::TopicListener {
   void apply(const directory::FreeOrder& order);
   void acknowledge(std::vector<directory::Tombstone> applied);
   void name_readers(const directory::PutName& put);
+  void on_due(uint64_t cookie, bool is_late);
   void send();
+  void send(uint64_t cookie);
   void finish(uint64_t cookie, const Result<void>& result, const std::string& why);
 
   const ClusterParts parts_;
@@ -75,10 +76,10 @@ class DeleteAgent : private directory::TopicListener {
   Membership& membership_;
   TicketReaders readers_;
 
-  uint64_t now_ns_ = 0;
   OpenRequests<Open> open_;
-  std::set<uint64_t> unsent_;
-  size_t in_flight_ = 0;  // also those that have timed out
+  uint64_t unsent_from_ = 0;    // no cookie from this one on was sent to this leader
+  std::set<uint64_t> refused_;  // lower ones, to be sent again
+  size_t in_flight_ = 0;        // also those that have timed out
 
   uint64_t connection_ = 0;  // counts the welcomes
   size_t confirming_ = 0;    // batches of orders that wait for storage or the journal

@@ -77,6 +77,7 @@ void Drainer::start_over() {
   copied_ = 0;
   copied_before_ = UINT64_MAX;
   list_objects(true);
+  timer_.wake();
   check_at_ns_ = 0;
 }
 
@@ -107,6 +108,7 @@ void Drainer::on_answer(const replication::Answer& answer) {
 void Drainer::ask_with_likeness(Item& item) {
   item.is_hashed = true;
   digests_.compute(item.id, item.origin, [this, item](const std::optional<ObjectId>& digest) {
+    timer_.wake();
     const auto found = open_.find(item.id);
     if (!is_running() || found == open_.end() || found->second.origin != item.origin ||
         !found->second.is_hashed)
@@ -133,24 +135,24 @@ void Drainer::skip(const Item& item, Outcome outcome, const char* why) {
   skip_why_ = "object " + to_hex(item.id) + " cannot be handed on, because " + why;
 }
 
-void Drainer::step() {
-  if (is_running() && now_ns_ >= check_at_ns_) check();
+void Drainer::step(uint64_t now_ns) {
+  if (is_running() && now_ns >= check_at_ns_) check(now_ns);
   fill_window();
   if (is_running() && open_.empty() && status_.why.empty()) finish_if_empty();
   status_.is_taking_back = !is_running() && !open_.empty() && link_.is_connected();
+  if (is_running()) timer_.fire_by(check_at_ns_);
+  if (status_.is_taking_back) timer_.watch();  // for the connection to end
 }
 
-uint64_t Drainer::next_step_ns() const { return is_running() ? check_at_ns_ : kForeverNs; }
-
-void Drainer::check() {
-  check_at_ns_ = now_ns_ + ReconcilerLink::kCheckEveryNs;
+void Drainer::check(uint64_t now_ns) {
+  check_at_ns_ = now_ns + ReconcilerLink::kCheckEveryNs;
   status_.why.clear();
   for (auto next = open_.begin(); next != open_.end();) {
     const Item item = next++->second;
     if (is_gone(item)) close(item.id, false);
   }
-  if (link_.is_connected()) connected_ns_ = now_ns_;
-  if (now_ns_ >= connected_ns_ + kDisconnectedDrainNs) {
+  if (link_.is_connected()) connected_ns_ = now_ns;
+  if (now_ns >= connected_ns_ + kDisconnectedDrainNs) {
     stop(Outcome::kUnavailable, "the drain needs a leader, but " + link_.why_no_leader());
   }
 }
@@ -296,6 +298,7 @@ void Drainer::stop(Outcome outcome, std::string why) {
   status_.outcome = outcome;
   status_.why = std::move(why);
   take_back();
+  timer_.wake();
   if (outcome == Outcome::kCancelled) return log::info("drain_cancelled", {});
   log::warn("drain_failed", {{"why", status_.why}});
 }

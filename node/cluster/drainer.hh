@@ -11,23 +11,24 @@
 
 #include "base/flat_map.hh"
 #include "base/seeded_id_hash.hh"
+#include "base/timer_queue.hh"
 #include "node/base/replicator.hh"
 #include "node/cluster/put_digests.hh"
 #include "node/cluster/reconciler_link.hh"
 
 namespace obj {
 
-// Lifetime: the constructor's arguments must outlive it. `now_ns` is the time of the current step.
+// Lifetime: the constructor's arguments must outlive it. `timer` must call step().
 // Threads:  the reactor thread.
 // Limits:   about 100 bytes for each object while it runs.
 class Drainer {
  public:
-  Drainer(const ClusterParts& parts, ReconcilerLink& link, PutDigests& digests,
-          const uint64_t& now_ns, uint64_t seed)
+  Drainer(const ClusterParts& parts, ReconcilerLink& link, PutDigests& digests, Timer& timer,
+          uint64_t seed)
       : parts_(parts),
         link_(link),
         digests_(digests),
-        now_ns_(now_ns),
+        timer_(timer),
         listed_(0, SeededIdHash{seed}) {}
 
   // See Replicator.
@@ -38,9 +39,7 @@ class Drainer {
   void on_answer(const replication::Answer& answer);
   // What other nodes have confirmed may be gone, so a running drain asks for all objects again.
   void start_over();
-  bool is_idle() const { return !is_running() && open_.empty() && queue_.empty(); }
-  void step();
-  uint64_t next_step_ns() const;
+  void step(uint64_t now_ns);
 
  private:
   struct Item {
@@ -53,7 +52,7 @@ class Drainer {
   };
 
   bool is_running() const { return status_.stage == DrainStatus::Stage::kRunning; }
-  void check();
+  void check(uint64_t now_ns);
   void list_objects(bool with_secondaries);
   void add(const Item& item);
   void fill_window();
@@ -73,7 +72,7 @@ class Drainer {
   const ClusterParts parts_;
   ReconcilerLink& link_;
   PutDigests& digests_;
-  const uint64_t& now_ns_;
+  Timer& timer_;
   DrainStatus status_;
   bool may_evict_ = false;
   FlatMap<ObjectId, Item, SeededIdHash> listed_;

@@ -32,7 +32,7 @@ void ExclusivePuts::claim(const ObjectId& id, uint64_t deadline_ns, uint64_t now
                std::max(deadline_ns, now_ns + DirectoryQueries::kTimeoutNs), 0);
 }
 
-// step() acts on the answer, because only it knows the time.
+// decide() acts on the answer, because only it knows the time.
 bool ExclusivePuts::on_topic_message(size_t /*directory*/, std::span<const std::byte> message) {
   const auto answer = ClaimMessage::decode(message);
   if (!answer || answer->kind < ClaimMessage::Kind::kGranted) return false;
@@ -45,18 +45,13 @@ bool ExclusivePuts::on_topic_message(size_t /*directory*/, std::span<const std::
   return true;
 }
 
-void ExclusivePuts::step(uint64_t now_ns) {
-  now_ns_ = now_ns;
-  while (const auto due = pending_.first_due(now_ns)) decide(due->tag, due->is_late);
-}
-
 void ExclusivePuts::decide(uint64_t cookie, bool is_late) {
   const Pending& pending = pending_.at(cookie);
   const ClaimMessage& answer = pending.answer;
   const bool is_granted = answer.kind == ClaimMessage::Kind::kGranted && answer.number == cookie;
   // The next leader does not know of the grant, and waits only for the reports of sealed objects.
   const bool is_current =
-      now_ns_ - pending.asked_ns < kGrantNs && pending.epoch == directory_.epoch();
+      pending_.now_ns() - pending.asked_ns < kGrantNs && pending.epoch == directory_.epoch();
   if (is_granted && is_current) return finish(cookie, {}, "");
   if (answer.kind == ClaimMessage::Kind::kTaken) {
     return finish(cookie, std::unexpected(Error{ErrorCode::kExists, 0, "exclusive put"}),
@@ -71,12 +66,12 @@ void ExclusivePuts::decide(uint64_t cookie, bool is_late) {
 // answer is repeated, which also covers a new connection or another directory.
 void ExclusivePuts::ask(uint64_t cookie) {
   Pending& pending = pending_.at(cookie);
-  pending.asked_ns = now_ns_;
+  pending.asked_ns = pending_.now_ns();
   pending.epoch = directory_.epoch();
   const ClaimMessage request{.id = pending.id, .number = cookie};
   const bool is_sent =
       directory_.send_to_leader(directory::Topic::kClaims, request.encode().bytes());
-  pending_.set_due(cookie, now_ns_ + (is_sent ? kGrantNs : kRetryLastNs));
+  pending_.set_due(cookie, pending_.now_ns() + (is_sent ? kGrantNs : kRetryLastNs));
 }
 
 void ExclusivePuts::finish(uint64_t cookie, const Result<void>& result, const std::string& why) {

@@ -4,6 +4,7 @@
 
 #include <cstddef>
 #include <cstdint>
+#include <functional>
 #include <span>
 #include <utility>
 #include <optional>
@@ -20,16 +21,13 @@ namespace obj {
 // Lifetime: `directory` must outlive it.  Threads: the reactor thread.
 class ExclusivePuts : private directory::TopicListener {
  public:
-  explicit ExclusivePuts(directory::DirectoryClient& directory) : directory_(directory) {
+  ExclusivePuts(directory::DirectoryClient& directory, TimerQueue& timers)
+      : directory_(directory), pending_(timers, std::bind_front(&ExclusivePuts::decide, this)) {
     directory_.listen(directory::Topic::kClaims, *this);
   }
 
   // See ClusterClient::claim().
   void claim(const ObjectId& id, uint64_t deadline_ns, uint64_t now_ns, ClaimCallback done);
-
-  bool is_idle() const { return pending_.empty(); }
-  void step(uint64_t now_ns);
-  uint64_t next_deadline_ns() const { return pending_.next_due_ns(); }
 
  private:
   static constexpr uint64_t kRetryFirstNs = 1'000'000;
@@ -52,7 +50,6 @@ class ExclusivePuts : private directory::TopicListener {
   void finish(uint64_t cookie, const Result<void>& result, const std::string& why);
 
   directory::DirectoryClient& directory_;
-  uint64_t now_ns_ = 0;
   OpenRequests<Pending> pending_;
 };
 

@@ -14,12 +14,11 @@ HolderQueries::HolderQueries(const Parts& parts, Events events)
 
 // ---- queries ------------------------------------------------------------------------------------
 
-void HolderQueries::ask(const ObjectId& id, uint32_t holder, uint64_t now_ns) {
-  now_ns_ = now_ns;
+void HolderQueries::ask(const ObjectId& id, uint32_t holder) {
   parts_.directory.set_gate(this);
   Query& query = queries_[id];
   query.holder = holder;
-  if (!query.is_deferred) query.defer_until_ns = now_ns + kWithoutDirectoryNs;
+  if (!query.is_deferred) query.defer_until_ns = now_ns() + kWithoutDirectoryNs;
   enqueue(id, query);
 }
 
@@ -40,37 +39,36 @@ HolderQueries::Query* HolderQueries::find(const ObjectId& id) {
 
 void HolderQueries::enqueue(const ObjectId& id, Query& query) {
   query.number = next_number();
-  query.next_ask_ns = now_ns_ + kWithoutDirectoryNs;
+  query.next_ask_ns = now_ns() + kWithoutDirectoryNs;
   query.stage = Stage::kAsked;
   Holder& holder = holders_[query.holder];
   if (holder.unsent.empty()) sendable_.push_back(query.holder);
   holder.unsent.push_back(id);
+  timer_.wake();
   start_timer(id);
-  due_ns_ = 0;
 }
 
 void HolderQueries::start_timer(const ObjectId& id) {
-  timers_.push_back({id, now_ns_ + kWithoutDirectoryNs});
-  due_ns_ = std::min(due_ns_, timers_.back().due_ns);
+  deadlines_.push_back({id, now_ns() + kWithoutDirectoryNs});
+  timer_.fire_by(deadlines_.back().due_ns);
 }
 
 void HolderQueries::run_due() {
-  while (!timers_.empty() && timers_.front().due_ns <= now_ns_) {
-    const ObjectId id = timers_.front().id;
-    timers_.pop_front();
+  while (!deadlines_.empty() && deadlines_.front().due_ns <= now_ns()) {
+    const ObjectId id = deadlines_.front().id;
+    deadlines_.pop_front();
     on_timer(id);
   }
   for (const uint32_t node : std::exchange(sendable_, {})) send(node);
-  due_ns_ = timers_.empty() ? kForeverNs : timers_.front().due_ns;
-  if (!sendable_.empty()) due_ns_ = 0;
+  if (!deadlines_.empty()) timer_.fire_by(deadlines_.front().due_ns);
 }
 
 void HolderQueries::on_timer(const ObjectId& id) {
   Query* const query = find(id);
-  if (query == nullptr || now_ns_ < query->defer_until_ns) return;
+  if (query == nullptr || now_ns() < query->defer_until_ns) return;
   subscribe(id, *query);
   if (!parts_.directory.is_subscribed(id)) return erase(id);  // nobody wants it any more
-  if (query->stage == Stage::kPutOff && now_ns_ >= query->next_ask_ns) enqueue(id, *query);
+  if (query->stage == Stage::kPutOff && now_ns() >= query->next_ask_ns) enqueue(id, *query);
 }
 
 void HolderQueries::end(const ObjectId& id) {
@@ -85,8 +83,8 @@ void HolderQueries::erase(const ObjectId& id) {
   queries_.erase(id);
   if (!queries_.empty()) return;
   parts_.directory.set_gate(nullptr);
-  timers_.clear();
-  if (sendable_.empty()) due_ns_ = kForeverNs;
+  deadlines_.clear();
+  if (sendable_.empty()) timer_.cancel();
 }
 
 // ---- subscriptions ------------------------------------------------------------------------------
@@ -97,7 +95,7 @@ bool HolderQueries::defers(const ObjectId& id) {
   if (query == nullptr) return false;
   doubt(id);
   if (query->is_deferred) query->defer_until_ns = 0;
-  query->is_deferred = now_ns_ < query->defer_until_ns;
+  query->is_deferred = now_ns() < query->defer_until_ns;
   return query->is_deferred;
 }
 
@@ -119,10 +117,10 @@ void HolderQueries::subscribe(const ObjectId& id, Query& query) {
 
 // Each deferral has a timer.
 void HolderQueries::subscribe_all() {
-  for (const Timer& timer : timers_) {
-    Query* const query = find(timer.id);
+  for (const Deadline& each : deadlines_) {
+    Query* const query = find(each.id);
     if (query == nullptr || !query->is_deferred) continue;
-    subscribe(timer.id, *query);
+    subscribe(each.id, *query);
   }
 }
 
@@ -154,7 +152,7 @@ bool HolderQueries::connect(uint32_t node, Holder& holder) {
     if (dialled) holder.peer = *dialled;
     return dialled.has_value();
   }
-  const auto asked = parts_.queries.find_node(node, now_ns_ + DirectoryQueries::kTimeoutNs,
+  const auto asked = parts_.queries.find_node(node, now_ns() + DirectoryQueries::kTimeoutNs,
                                               [this, node](const auto&) { on_found(node); });
   holder.is_being_found = asked.has_value();
   return holder.is_being_found;
@@ -164,7 +162,7 @@ void HolderQueries::on_found(uint32_t node) {
   if (parts_.queries.address_of(node) == nullptr) return give_up(node);
   holders_[node].is_being_found = false;
   sendable_.push_back(node);
-  due_ns_ = 0;
+  timer_.wake();
 }
 
 void HolderQueries::give_up(uint32_t node) {
@@ -189,7 +187,7 @@ void HolderQueries::on_peer_down(PeerId peer) {
   give_up(node);
   // It may have died, or restarted at another address. DirectoryQueries notes the answer.
   const auto asked =
-      parts_.queries.find_node(node, now_ns_ + DirectoryQueries::kTimeoutNs, [](const auto&) {});
+      parts_.queries.find_node(node, now_ns() + DirectoryQueries::kTimeoutNs, [](const auto&) {});
   if (!asked) log::debug("node_question", {{"node", node}, {"", asked.error()}});
 }
 

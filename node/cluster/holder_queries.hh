@@ -14,6 +14,7 @@
 #include "base/clock.hh"
 #include "base/flat_map.hh"
 #include "base/seeded_id_hash.hh"
+#include "base/timer_queue.hh"
 #include "directory/client/directory_client.hh"
 #include "fabric/message_transport.hh"
 #include "node/cluster/cluster_parts.hh"
@@ -50,7 +51,7 @@ class HolderQueries : private directory::SubscriptionGate {
   HolderQueries(const Parts& parts, Events events);
   ~HolderQueries() override { parts_.directory.set_gate(nullptr); }
 
-  void ask(const ObjectId& id, uint32_t holder, uint64_t now_ns);
+  void ask(const ObjectId& id, uint32_t holder);
   // Numbers gets and questions in one sequence, which shows what began before a question was sent.
   uint64_t next_number() { return ++last_number_; }
   // For the gets up to this number, no holder has the object or may still say so.
@@ -59,12 +60,6 @@ class HolderQueries : private directory::SubscriptionGate {
   void doubt(const ObjectId& id);
   // Sends the subscriptions that were kept back.
   void subscribe_all();
-
-  void step(uint64_t now_ns) {
-    now_ns_ = now_ns;
-    if (due_ns_ <= now_ns) run_due();
-  }
-  uint64_t next_step_ns() const { return due_ns_; }
 
   void take(PeerId peer, const peer_wire::HolderQuery& query);
   void take(PeerId peer, const peer_wire::HolderAnswer& answer);
@@ -90,7 +85,7 @@ class HolderQueries : private directory::SubscriptionGate {
     bool is_being_found = false;
     std::vector<ObjectId> unsent;
   };
-  struct Timer {
+  struct Deadline {
     ObjectId id;
     uint64_t due_ns;
   };
@@ -99,6 +94,8 @@ class HolderQueries : private directory::SubscriptionGate {
   bool defers(const ObjectId& id) override;
   void on_unsubscribed(const ObjectId& id) override;
 
+  // Of the request or the step that is being handled.
+  uint64_t now_ns() const { return parts_.node.store.clock().now_ns(); }
   Query* find(const ObjectId& id);
   void enqueue(const ObjectId& id, Query& query);
   void start_timer(const ObjectId& id);
@@ -117,14 +114,13 @@ class HolderQueries : private directory::SubscriptionGate {
 
   const Parts parts_;
   const Events events_;
-  uint64_t now_ns_ = 0;
-  uint64_t due_ns_ = kForeverNs;
+  Timer timer_{parts_.node.timers, [this](uint64_t) { run_due(); }};
   uint64_t last_number_ = 0;
   bool is_subscribing_ = false;  // the gate is open
   FlatMap<ObjectId, Query, SeededIdHash> queries_{16, SeededIdHash::random()};
   std::map<uint32_t, Holder> holders_;
   std::vector<uint32_t> sendable_;  // holders with unsent ids
-  std::deque<Timer> timers_;        // the earliest first
+  std::deque<Deadline> deadlines_;  // the earliest first
 };
 
 }  // namespace obj

@@ -1,7 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "node/cluster/left_records.hh"
 
-#include "base/clock.hh"
 #include "node/cluster/locations.hh"
 
 namespace obj {
@@ -9,11 +8,14 @@ namespace {
 
 // There may be more than the client keeps.
 constexpr size_t kAtOnce = 1000;
+// How often it looks whether the directories take more.
+constexpr uint64_t kLeftRecordsLookNs = 100'000'000;
 
 }  // namespace
 
 void LeftRecords::on_found(const std::vector<LeftRecord>& records) {
   found_.insert(found_.end(), records.begin(), records.end());
+  timer_.wake();
 }
 
 size_t LeftRecords::take(std::span<directory::CopyReport> chunk) {
@@ -25,16 +27,15 @@ size_t LeftRecords::take(std::span<directory::CopyReport> chunk) {
   return count;
 }
 
-void LeftRecords::step() {
+void LeftRecords::report(uint64_t now_ns) {
   for (size_t said = 0; said < kAtOnce && !found_.empty() && directory_.may_report_much(); said++) {
     const auto& [copy, place] = found_.back();
     directory_.report_stored(copy.id, shape_of(copy), copy_of(place), place.writer());
     found_.pop_back();
   }
-}
-
-uint64_t LeftRecords::next_step_ns() const {
-  return !found_.empty() && directory_.may_report_much() ? 0 : kForeverNs;
+  if (found_.empty()) return;
+  timer_.watch();
+  timer_.fire_by(directory_.may_report_much() ? 0 : now_ns + kLeftRecordsLookNs);
 }
 
 }  // namespace obj

@@ -8,6 +8,7 @@
 #include <span>
 #include <vector>
 
+#include "base/timer_queue.hh"
 #include "directory/client/directory_client.hh"
 #include "spill/spill_tier.hh"
 
@@ -16,21 +17,20 @@ namespace obj {
 // Threads: the reactor thread.  Lifetime: `directory` outlives it.
 class LeftRecords {
  public:
-  explicit LeftRecords(directory::DirectoryClient& directory) : directory_(directory) {}
+  LeftRecords(directory::DirectoryClient& directory, TimerQueue& timers)
+      : directory_(directory), timer_(timers, [this](uint64_t now_ns) { report(now_ns); }) {}
 
   // An inventory begins: they are looked for anew.
   void forget_found() { found_.clear(); }
   void on_found(const std::vector<LeftRecord>& records);
-  // Moves some to the inventory, and returns how many. step() reports those that come too late.
+  // Moves some to the inventory, and returns how many. Its timer reports those that come too late.
   size_t take(std::span<directory::CopyReport> chunk);
 
-  bool is_idle() const { return found_.empty(); }
-  void step();
-  // 0: there is something to say now.
-  uint64_t next_step_ns() const;
-
  private:
+  void report(uint64_t now_ns);
+
   directory::DirectoryClient& directory_;
+  Timer timer_;
   std::vector<LeftRecord> found_;  // not reported yet
 };
 

@@ -13,7 +13,11 @@ constexpr uint64_t kStorageCursor = uint64_t{1} << 32;
 
 LocationReporter::LocationReporter(const ClusterParts& parts, directory::DirectoryClient& directory,
                                    UnconfirmedPuts& puts, DeleteAgent& deletes)
-    : parts_(parts), directory_(directory), puts_(puts), deletes_(deletes), orphans_(directory) {
+    : parts_(parts),
+      directory_(directory),
+      puts_(puts),
+      deletes_(deletes),
+      orphans_(directory, parts.timers) {
   parts_.store.add_listener(*this);
   if (parts_.storage != nullptr) parts_.storage->add_record_listener(*this);
 }

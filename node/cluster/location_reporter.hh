@@ -27,10 +27,6 @@ class LocationReporter : private StoreListener, private RecordListener {
                    UnconfirmedPuts& puts, DeleteAgent& deletes);
   ~LocationReporter() override;
 
-  bool is_idle() const { return orphans_.is_idle(); }
-  void step() { orphans_.step(); }
-  uint64_t next_deadline_ns() const { return orphans_.next_step_ns(); }
-
   // Also for a copy whose role has changed.
   void report_sealed(const Placement& placement);
   // This node's whole copy of the object, in memory or storage, as it is reported.

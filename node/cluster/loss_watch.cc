@@ -1,7 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "node/cluster/loss_watch.hh"
 
-#include <algorithm>
 #include <utility>
 #include <variant>
 
@@ -20,8 +19,10 @@ std::string explain_absence(directory::LookupStatus status, directory::NodeId la
   return where + "; put it again or delete it, and use replicas to outlive a node";
 }
 
-LossWatch::LossWatch(directory::DirectoryClient& directory, Events events)
-    : directory_(directory), events_(std::move(events)) {
+LossWatch::LossWatch(directory::DirectoryClient& directory, TimerQueue& timers, Events events)
+    : directory_(directory),
+      events_(std::move(events)),
+      timer_(timers, [this](uint64_t now_ns) { step(now_ns); }) {
   directory_.listen(directory::Topic::kLosses, *this);
 }
 
@@ -69,7 +70,7 @@ void LossWatch::take(const directory::wire::LossEvents& events) {
   if (found == subscriptions_.end()) return;
   std::deque<directory::Loss>& undelivered = found->second.undelivered;
   undelivered.insert(undelivered.end(), events.losses.begin(), events.losses.end());
-  deliver_ns_ = 0;
+  timer_.wake();
 }
 
 void LossWatch::take(const directory::wire::ObjectState& object) {
@@ -80,14 +81,14 @@ void LossWatch::take(const directory::wire::ObjectState& object) {
   } else {
     states_[id] = {state, node};
   }
-  if (state == LossState::kLost) failing_.push_back({id, now_ns_ + kConfirmNs});
+  if (state == LossState::kLost) confirm_later(id, timer_.now_ns());
   events_.on_changed(id);
 }
 
 void LossWatch::on_requested(std::span<const ObjectId> ids, uint64_t now_ns) {
   if (states_.empty()) return;
   for (const ObjectId& id : ids) {
-    if (is_lost(id)) failing_.push_back({id, now_ns + kConfirmNs});
+    if (is_lost(id)) confirm_later(id, now_ns);
   }
 }
 
@@ -109,22 +110,22 @@ std::string LossWatch::explain(const ObjectId& id) const {
   return explain_absence(status_of(state), node);
 }
 
+void LossWatch::confirm_later(const ObjectId& id, uint64_t now_ns) {
+  failing_.push_back({id, now_ns + kConfirmNs});
+  timer_.fire_by(failing_.front().due_ns);
+}
+
 void LossWatch::step(uint64_t now_ns) {
-  now_ns_ = now_ns;
   while (!failing_.empty() && failing_.front().due_ns <= now_ns) {
     const ObjectId id = failing_.front().id;
     failing_.pop_front();
     if (is_lost(id)) events_.on_lost(id, explain(id));
   }
-  if (deliver_ns_ <= now_ns) deliver();
+  if (!failing_.empty()) timer_.fire_by(failing_.front().due_ns);
+  deliver(now_ns);
 }
 
-uint64_t LossWatch::next_deadline_ns() const {
-  return failing_.empty() ? deliver_ns_ : std::min(deliver_ns_, failing_.front().due_ns);
-}
-
-void LossWatch::deliver() {
-  deliver_ns_ = kForeverNs;
+void LossWatch::deliver(uint64_t now_ns) {
   for (auto& [number, subscription] : subscriptions_) {
     auto& events = subscription.undelivered;
     if (events.empty()) continue;
@@ -132,7 +133,7 @@ void LossWatch::deliver() {
     if (events.empty()) {
       send(directory::wire::MoreLosses{number});
     } else {
-      deliver_ns_ = now_ns_ + kRedeliverNs;
+      timer_.fire_by(now_ns + kRedeliverNs);
     }
   }
 }

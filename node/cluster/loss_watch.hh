@@ -13,6 +13,7 @@
 #include <unordered_map>
 
 #include "base/seeded_id_hash.hh"
+#include "base/timer_queue.hh"
 #include "directory/client/directory_client.hh"
 #include "directory/wire/loss_message.hh"
 #include "node/cluster/cluster_health.hh"
@@ -36,7 +37,7 @@ class LossWatch : private directory::TopicListener {
   // False: it has no room now, and gets the same event again later. It must not call LossWatch.
   using Subscriber = std::function<bool(const directory::Loss&)>;
 
-  LossWatch(directory::DirectoryClient& directory, Events events);
+  LossWatch(directory::DirectoryClient& directory, TimerQueue& timers, Events events);
 
   // Begins with the objects that are lost already. After a reconnect it begins again.
   uint32_t subscribe(ScopeId scope, Subscriber subscriber);
@@ -58,10 +59,6 @@ class LossWatch : private directory::TopicListener {
   std::string explain(const ObjectId& id) const;
   bool is_lost(const ObjectId& id) const { return state_of(id) == directory::LossState::kLost; }
   ClusterHealth& health() { return health_; }
-
-  bool is_idle() const { return deliver_ns_ == kForeverNs && failing_.empty(); }
-  void step(uint64_t now_ns);
-  uint64_t next_deadline_ns() const;
 
  private:
   // A get fails only after this time, because the report of a new put may be on its way.
@@ -89,16 +86,17 @@ class LossWatch : private directory::TopicListener {
   void take(const directory::Health& health) { health_.on_health(health); }
   directory::LossState state_of(const ObjectId& id) const;
   void send(const directory::wire::LossRequest& request);
-  void deliver();
+  void confirm_later(const ObjectId& id, uint64_t now_ns);
+  void step(uint64_t now_ns);
+  void deliver(uint64_t now_ns);
 
   directory::DirectoryClient& directory_;
   const Events events_;
-  uint64_t now_ns_ = 0;
+  Timer timer_;
   std::unordered_map<ObjectId, State, SeededIdHash> states_{16, SeededIdHash::random()};
   std::deque<Failing> failing_;
   std::map<uint32_t, Subscription> subscriptions_;
   uint32_t last_number_ = 0;
-  uint64_t deliver_ns_ = kForeverNs;
   ClusterHealth health_;
 };
 

@@ -18,10 +18,10 @@ Membership::Membership(const ClusterParts& parts, directory::DirectoryClient& di
     : parts_(parts),
       directory_(directory),
       events_(std::move(events)),
+      timer_(parts.timers, [this](uint64_t now_ns) { step(now_ns); }),
       saved_clock_(parts.store.clock(), parts.machine_clock, parts.journal),
       inherited_(parts.journal, parts.tombstones, parts.self.node),
-      review_(parts, std::bind_front(&Membership::confirm, this)),
-      now_ns_(parts.store.clock().now_ns()),
+      review_(parts, timer_, std::bind_front(&Membership::confirm, this)),
       had_records_(has_hidden_copies()),
       holds_inventory_(review_.is_starting()) {
   review_.set_policy(policy);
@@ -36,11 +36,10 @@ Membership::Membership(const ClusterParts& parts, directory::DirectoryClient& di
   parts.store.clock().observe(record_.unconfirmed_from);
   puts_.add(record_.unconfirmed_from);
   puts_.add(parts.store.clock().now());
-  puts_.note_time(now_ns_);
+  puts_.note_time(parts.store.clock().now_ns());
 }
 
 void Membership::step(uint64_t now_ns) {
-  now_ns_ = now_ns;
   leader_clock_.advance(now_ns);
   saved_clock_.step(now_ns);
   review_.step(now_ns);
@@ -64,13 +63,7 @@ void Membership::step(uint64_t now_ns) {
     send(membership::Ping{puts_.last()});
   }
   if (now_ns >= save_ns()) save({record_.store, puts_.first()});
-  while (const auto late = asked_.first_due(now_ns)) asked_.take(late->tag).done(nullptr);
-}
-
-uint64_t Membership::next_deadline_ns() const {
-  if (stage_ == Stage::kReviewing && review_.is_ready()) return 0;
-  return std::min({review_.next_deadline_ns(), holds_inventory_ ? hold_until_ns_ : kForeverNs,
-                   ping_ns(), save_ns(), asked_.next_due_ns()});
+  timer_.fire_by(std::min({holds_inventory_ ? hold_until_ns_ : kForeverNs, ping_ns(), save_ns()}));
 }
 
 void Membership::send(const membership::ToLeader& message) {
@@ -83,6 +76,7 @@ bool Membership::on_topic_message(size_t /*directory*/, std::span<const std::byt
   for (const membership::ToNode& each : *batch) {
     std::visit([this](const auto& decoded) { take(decoded); }, each);
   }
+  timer_.wake();
   return true;
 }
 
@@ -91,6 +85,7 @@ bool Membership::on_topic_message(size_t /*directory*/, std::span<const std::byt
 void Membership::on_directory_queried(size_t /*directory*/) {
   stage_ = Stage::kAway;
   connection_++;
+  timer_.wake();
   is_pinging_ = wants_flush_ = false;
   if (!directory_.has_leader() || is_stopping_) return;
   stage_ = Stage::kGreeting;
@@ -115,7 +110,7 @@ void Membership::take(const membership::Welcome& welcome) {
   stage_ = Stage::kOwing;
   hello_clock_ = welcome.clock;
   // It runs on only from a time that was read after this message.
-  leader_clock_ = VersionClock(0, now_ns_);
+  leader_clock_ = VersionClock(0, parts_.store.clock().now_ns());
   leader_clock_.observe(welcome.clock);
   directory_.forget_absences();
   asked_.for_each([this](uint64_t /*tag*/, const Question& question) { send(question.message); });
@@ -165,6 +160,7 @@ void Membership::take(const membership::Admitted& /*admitted*/) {
   stage_ = Stage::kAdmitted;
   was_admitted_ = true;
   inherited_.erase();
+  events_.on_admitted();
 }
 
 // The leader does not count on the reports of a node that is still listing them.
@@ -235,6 +231,7 @@ void Membership::say_goodbye(bool is_leaving) {
   is_stopping_ = true;
   send(membership::Goodbye{is_leaving});
   stage_ = Stage::kAway;
+  timer_.wake();
 }
 
 void Membership::take(const membership::Left& /*left*/) { has_left_ = true; }
@@ -256,7 +253,7 @@ void Membership::take(const Answer& answer) {
 
 void Membership::confirm(std::vector<directory::PutName> puts, ReturnReview::Confirmed done) {
   const size_t count = puts.size();
-  ask(membership::Confirm{asked_.next_tag(), std::move(puts)}, now_ns_,
+  ask(membership::Confirm{asked_.next_tag(), std::move(puts)}, timer_.now_ns(),
       [count, done = std::move(done)](const membership::ToNode* message) {
         const auto* const answer = std::get_if<membership::Confirmed>(message);
         done(answer != nullptr && answer->answers.size() == count ? &answer->answers : nullptr);

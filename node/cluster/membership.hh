@@ -11,6 +11,7 @@
 #include <vector>
 
 #include "base/open_requests.hh"
+#include "base/timer_queue.hh"
 #include "directory/client/directory_client.hh"
 #include "directory/member_messages.hh"
 #include "node/base/done_callback.hh"
@@ -28,6 +29,8 @@ class Membership : private directory::TopicListener {
   struct Events {
     // A leader takes this node's requests from now on. Those of earlier connections are void.
     std::function<void()> on_welcome;
+    // is_admitted() has become true.
+    std::function<void()> on_admitted;
     // Pulls that go by a holder's answer must subscribe now.
     std::function<void()> on_flush;
   };
@@ -36,16 +39,14 @@ class Membership : private directory::TopicListener {
              UnconfirmedPolicy policy, Events events);
   ~Membership() override { parts_.tombstones.on_dropped(nullptr); }
 
-  bool is_idle() const {
-    return !holds_inventory_ && stage_ != Stage::kReviewing && puts_.empty() && asked_.empty() &&
-           review_.is_idle();
-  }
   // Call it in each step, with a time that was read after the clients' requests.
   void note_puts(uint64_t now_ns) {
-    if (puts_.has_new()) puts_.note_time(now_ns);
+    if (!puts_.has_new()) return;
+    if (puts_.empty()) timer_.wake();
+    puts_.note_time(now_ns);
   }
-  void step(uint64_t now_ns);
-  uint64_t next_deadline_ns() const;
+  // Call it on each tick. It follows the clocks, a lost leader, and storage that falls behind.
+  void keep_house() { timer_.wake(); }
 
   bool is_welcome() const { return directory_.has_leader() && stage_ >= Stage::kOwing; }
   bool is_admitted() const { return directory_.has_leader() && stage_ == Stage::kAdmitted; }
@@ -107,6 +108,7 @@ class Membership : private directory::TopicListener {
   template <class Answer>
   void take(const Answer& answer);
 
+  void step(uint64_t now_ns);
   void greet();
   void send_ready();
   void send_flushed(uint64_t round);
@@ -122,13 +124,13 @@ class Membership : private directory::TopicListener {
   const ClusterParts parts_;
   directory::DirectoryClient& directory_;
   const Events events_;
+  Timer timer_;
   SavedClock saved_clock_;
   InheritedJournal inherited_;
   ReturnReview review_;
   UnconfirmedPuts puts_;
   Record record_;
 
-  uint64_t now_ns_ = 0;
   Stage stage_ = Stage::kAway;
   uint64_t connection_ = 0;  // counts them
   size_t pages_sent_ = 0;
@@ -147,7 +149,8 @@ class Membership : private directory::TopicListener {
   bool holds_inventory_ = false;
   uint64_t hold_until_ns_ = kForeverNs;
   uint64_t owed_removals_ = 0;
-  OpenRequests<Question> asked_;
+  OpenRequests<Question> asked_{
+      parts_.timers, [this](uint64_t tag, bool /*is_late*/) { asked_.take(tag).done(nullptr); }};
 };
 
 }  // namespace obj

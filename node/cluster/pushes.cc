@@ -39,11 +39,9 @@ void Pushes::end(uint64_t tag, const Result<void>& result, std::string why) {
   pending_.set_due(tag, 0);
 }
 
-void Pushes::step(uint64_t now_ns) {
-  while (const auto due = pending_.first_due(now_ns)) {
-    const Pending ended = pending_.take(due->tag);
-    ended.done(ended.result, ended.why);
-  }
+void Pushes::tell(uint64_t tag) {
+  const Pending ended = pending_.take(tag);
+  ended.done(ended.result, ended.why);
 }
 
 void Pushes::take(PeerId peer, const peer_wire::Push& push) {

@@ -32,17 +32,14 @@ class Pushes {
   // Another node asks. False: it cannot be done now.
   using OnAsked = std::function<bool(const ObjectId& id)>;
 
-  Pushes(MessageTransport& transport, OnAsked on_asked)
-      : transport_(transport), on_asked_(std::move(on_asked)) {}
+  Pushes(MessageTransport& transport, TimerQueue& timers, OnAsked on_asked)
+      : transport_(transport),
+        on_asked_(std::move(on_asked)),
+        pending_(timers, [this](uint64_t tag, bool /*is_late*/) { tell(tag); }) {}
 
   // The node's address is known. kLimit.
   Result<void> push(const ObjectId& id, const std::string& address, const DoneCallback& done,
                     uint64_t deadline_ns);
-
-  bool is_idle() const { return pending_.empty(); }
-  // Tells what has ended.
-  void step(uint64_t now_ns);
-  uint64_t next_step_ns() const { return pending_.next_due_ns(); }
 
   void take(PeerId peer, const peer_wire::Push& push);
   void take(PeerId peer, const peer_wire::Pushed& answer);
@@ -58,6 +55,7 @@ class Pushes {
 
   std::optional<PeerId> peer_at(const std::string& address);
   void end(uint64_t tag, const Result<void>& result, std::string why);
+  void tell(uint64_t tag);
 
   MessageTransport& transport_;
   OnAsked on_asked_;

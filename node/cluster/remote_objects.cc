@@ -31,9 +31,10 @@ RemoteObjects::RemoteObjects(const ClusterParts& parts, MessageTransport& to_dir
       queries_(directory_),
       membership_(parts, directory_, options.unconfirmed,
                   {.on_welcome = [this] { deletes_.on_welcome(); },
+                   .on_admitted = [this] { replication_.on_admitted(); },
                    .on_flush = [this] { locator_.holders().subscribe_all(); }}),
       pushes_(
-          to_nodes,
+          to_nodes, parts.timers,
           [this](const ObjectId& id) { return parts_.listeners.prefetches.on_push(id, now_ns_); }),
       restores_(parts, directory_, queries_, now_ns_,
                 [this](const ObjectId& id, const directory::Located& located) {
@@ -72,55 +73,27 @@ LossWatch::Events RemoteObjects::loss_events() {
 void RemoteObjects::step(uint64_t now_ns) {
   now_ns_ = now_ns;
   membership_.note_puts(now_ns);
-  const bool is_tick = tick_.take(now_ns);
-  if (is_tick) {
-    parts_.leases.step(now_ns);
-    losses_.health().check(replication_.summary().under_replicated, now_ns);
-    const Ledger& ledger = parts_.store.ledger();
-    directory_.set_load({.used_bytes = ledger.capacity_bytes - ledger.free_bytes,
-                         .load = static_cast<uint32_t>(driver_.reads_in_flight())});
-  }
   directory_.advance(now_ns);
-  locator_.holders().step(now_ns);
-  const bool were_idle = std::exchange(were_services_idle_, false);
-  has_skipped_services_ = !is_tick && (were_idle || are_services_idle());
-  if (!has_skipped_services_) step_services();
+  records_.step(now_ns);
+  replication_.step();
   driver_.settle(now_ns);
-  if (is_tick || !claims_.is_idle()) claims_.step(now_ns);
 }
 
 uint64_t RemoteObjects::next_step_ns() {
-  const uint64_t next_ns = std::min(
-      {directory_.next_step_ns(), driver_.next_step_ns(), locator_.holders().next_step_ns()});
-  were_services_idle_ = are_services_idle();
-  if (were_services_idle_) return next_ns;
-  return has_skipped_services_ ? 0 : std::min(next_ns, services_deadline_ns());
+  uint64_t next_ns = directory_.next_step_ns();
+  next_ns = std::min(next_ns, records_.next_deadline_ns());
+  next_ns = std::min(next_ns, replication_.next_step_ns());
+  next_ns = std::min(next_ns, driver_.next_step_ns());
+  return next_ns;
 }
 
-bool RemoteObjects::are_services_idle() const {
-  return membership_.is_idle() && deletes_.is_idle() && reporter_.is_idle() &&
-         exclusive_puts_.is_idle() && losses_.is_idle() && listing_.is_idle() &&
-         pushes_.is_idle() && records_.is_idle() && replication_.is_idle() && claims_.is_idle();
-}
-
-void RemoteObjects::step_services() {
-  membership_.step(now_ns_);
-  deletes_.step(now_ns_);
-  reporter_.step();
-  exclusive_puts_.step(now_ns_);
-  losses_.step(now_ns_);
-  listing_.step(now_ns_);
-  pushes_.step(now_ns_);
-  records_.step(now_ns_);
-  replication_.step();
-}
-
-uint64_t RemoteObjects::services_deadline_ns() const {
-  return std::min({membership_.next_deadline_ns(), deletes_.next_deadline_ns(),
-                   reporter_.next_deadline_ns(), exclusive_puts_.next_deadline_ns(),
-                   losses_.next_deadline_ns(), listing_.next_step_ns(), pushes_.next_step_ns(),
-                   records_.next_deadline_ns(), replication_.next_step_ns(),
-                   claims_.next_deadline_ns()});
+void RemoteObjects::keep_house(uint64_t now_ns) {
+  membership_.keep_house();
+  deletes_.keep_house(now_ns);
+  losses_.health().check(replication_.summary().under_replicated, now_ns);
+  const Ledger& ledger = parts_.store.ledger();
+  directory_.set_load({.used_bytes = ledger.capacity_bytes - ledger.free_bytes,
+                       .load = static_cast<uint32_t>(driver_.reads_in_flight())});
 }
 
 Availability RemoteObjects::availability(const ObjectId& id) {

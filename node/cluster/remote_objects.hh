@@ -12,7 +12,6 @@
 #include <string>
 #include <utility>
 
-#include "base/tick.hh"
 #include "directory/client/directory_client.hh"
 #include "fabric/message_transport.hh"
 #include "fabric/pull/pull_options.hh"
@@ -63,6 +62,8 @@ class RemoteObjects : public ClusterClient, private directory::DirectoryClientOw
   // Time passes: sends, decides, acts. Call it after each progress() of the transports and each
   // batch of local requests, and at next_step_ns() at the latest.
   void step(uint64_t now_ns);
+  // Call it on each tick.
+  void keep_house(uint64_t now_ns);
   // Tells the directory what the turn has decided. Call it after each step(), once the clients have
   // their answers.
   void flush() {
@@ -72,10 +73,6 @@ class RemoteObjects : public ClusterClient, private directory::DirectoryClientOw
   }
   // 0: there is something to do now.
   uint64_t next_step_ns();
-  // For the simulator: a part is skipped as idle although it has a deadline.
-  bool hides_deadline() const {
-    return are_services_idle() && services_deadline_ns() != kForeverNs;
-  }
   // Cancels all pulls. The arena can be unmapped once reads_in_flight() is 0.
   void stop(uint64_t now_ns) { driver_.stop(now_ns); }
 
@@ -151,28 +148,19 @@ class RemoteObjects : public ClusterClient, private directory::DirectoryClientOw
 
   LossWatch::Events loss_events();
 
-  // The services are the parts that a plain get or put does not need.
-  bool are_services_idle() const;
-  void step_services();
-  uint64_t services_deadline_ns() const;
-
   const ClusterParts parts_;
   uint64_t now_ns_;  // of the last step()
-  // step() trusts what next_step_ns() found. A service that got work in between runs a turn later.
-  bool were_services_idle_ = false;
-  bool has_skipped_services_ = false;
-  Tick tick_;
   directory::DirectoryClient directory_;
   DirectoryQueries queries_;
-  ClusterListing listing_{directory_};
+  ClusterListing listing_{directory_, parts_.timers};
   Membership membership_;  // before all that look at the records, which it may withhold
   DeleteAgent deletes_{parts_, directory_, membership_};
   Pushes pushes_;
   RemoteRestores restores_;
   LocationReporter reporter_;
-  ExclusivePuts exclusive_puts_{directory_};
+  ExclusivePuts exclusive_puts_{directory_, parts_.timers};
   ProgressResponder progress_{parts_.store, directory_};
-  LossWatch losses_{directory_, loss_events()};
+  LossWatch losses_{directory_, parts_.timers, loss_events()};
   PullDriver driver_;
   ClusterLocator locator_;
   PeerRouter peers_;

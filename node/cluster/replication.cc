@@ -14,10 +14,11 @@ Replication::Replication(const Parts& parts, std::string failure_domain, uint64_
       membership_(parts.membership),
       now_ns_(parts.now_ns),
       failure_domain_(std::move(failure_domain)),
+      timer_(parts.node.timers, [this](uint64_t now_ns) { run(now_ns); }),
       digests_(parts.node, parts.now_ns),
       keeper_(parts.node, parts.pulls, *this, digests_, parts.report, parts.now_ns),
       puts_(parts.node.self, *this),
-      drainer_(parts.node, *this, digests_, parts.now_ns, seed) {
+      drainer_(parts.node, *this, digests_, timer_, seed) {
   directory_.listen(directory::Topic::kReplicas, *this);
   parts.pulls.set_replica_pulls(keeper_);
 }
@@ -26,6 +27,7 @@ bool Replication::on_topic_message(size_t directory, std::span<const std::byte> 
   const auto batch = decode_batch<replication::ToNode>(message);
   if (batch && directory == directory_.queried()) {
     inbox_.insert(inbox_.end(), batch->begin(), batch->end());
+    timer_.wake();
   }
   return batch.has_value();
 }
@@ -57,21 +59,26 @@ replication::Summary Replication::summary() const {
 }
 
 void Replication::step() {
-  if (is_connected() && std::exchange(is_new_session_, false)) start_session();
-  if (!listings_.empty() && !is_connected()) end_listings();
   keeper_.step();
-  for (const replication::ToNode& message : std::exchange(inbox_, {})) {
-    std::visit([this](const auto& each) { take(each); }, message);
-  }
   digests_.step();
-  drainer_.step();
-  follow_drain();
 }
 
 uint64_t Replication::next_step_ns() const {
-  const bool has_news = is_new_session_ ? is_connected() : must_tell_ || !outbox_.empty();
-  if (has_news || !inbox_.empty() || (!listings_.empty() && !is_connected())) return 0;
-  return std::min({keeper_.next_step_ns(), digests_.next_step_ns(), drainer_.next_step_ns()});
+  uint64_t next_ns = kForeverNs;
+  next_ns = std::min(next_ns, keeper_.next_step_ns());
+  next_ns = std::min(next_ns, digests_.next_step_ns());
+  return next_ns;
+}
+
+void Replication::run(uint64_t now_ns) {
+  if (is_connected() && std::exchange(is_new_session_, false)) start_session();
+  if (!listings_.empty() && !is_connected()) end_listings();
+  for (const replication::ToNode& message : std::exchange(inbox_, {})) {
+    std::visit([this](const auto& each) { take(each); }, message);
+  }
+  drainer_.step(now_ns);
+  follow_drain();
+  if (!listings_.empty()) timer_.watch();  // for the connection to end
 }
 
 // The leader forgets a node's requests and orders with its connection.
@@ -116,6 +123,7 @@ void Replication::follow_drain() {
 void Replication::list_members(std::function<void(const Members&)> done) {
   listings_.push_back(std::move(done));
   outbox_.emplace_back(replication::ListMembers{});
+  timer_.wake();
 }
 
 void Replication::take(const replication::MemberInfo& member) {

@@ -12,6 +12,7 @@
 #include <utility>
 #include <vector>
 
+#include "base/timer_queue.hh"
 #include "directory/client/directory_client.hh"
 #include "node/base/replicator.hh"
 #include "node/cluster/drainer.hh"
@@ -37,10 +38,7 @@ class Replication : public Replicator, private directory::TopicListener, private
 
   Replication(const Parts& parts, std::string failure_domain, uint64_t seed);
 
-  bool is_idle() const {
-    return !is_new_session_ && !must_tell_ && inbox_.empty() && outbox_.empty() &&
-           listings_.empty() && keeper_.is_idle() && digests_.is_idle() && drainer_.is_idle();
-  }
+  void on_admitted() { timer_.wake(); }
   // Call step() before the pull manager decides, and flush() at the end of the turn.
   void step();
   void flush();
@@ -83,6 +81,7 @@ class Replication : public Replicator, private directory::TopicListener, private
   void take(const replication::Summary& summary) { summary_ = summary; }
   void take(const replication::MemberInfo& member);
 
+  void run(uint64_t now_ns);
   void start_session();
   void end_listings();
   void follow_drain();
@@ -95,6 +94,7 @@ class Replication : public Replicator, private directory::TopicListener, private
   const Membership& membership_;
   const uint64_t& now_ns_;
   const std::string failure_domain_;
+  Timer timer_;
   PutDigests digests_;
   ReplicaKeeper keeper_;
   ReplicatedPuts puts_;
@@ -102,7 +102,7 @@ class Replication : public Replicator, private directory::TopicListener, private
   bool is_draining_ = false;
   bool is_stopping_ = false;
 
-  // Messages wait for step(), because a release order must be judged by the current time.
+  // Messages wait for the timer, because a release order must be judged by the current time.
   std::vector<replication::ToNode> inbox_;
   std::vector<replication::ToDirectory> outbox_;
   bool is_new_session_ = false;  // it starts when the leader has admitted this node

@@ -30,14 +30,17 @@ ObjectId unconfirmed_key(const directory::PutName& put) {
 
 }  // namespace
 
-ReturnReview::ReturnReview(const ClusterParts& parts, Confirm confirm)
-    : parts_(parts), confirm_(std::move(confirm)), started_(parts.store.clock().now()) {
+ReturnReview::ReturnReview(const ClusterParts& parts, Timer& timer, Confirm confirm)
+    : parts_(parts),
+      timer_(timer),
+      confirm_(std::move(confirm)),
+      started_(parts.store.clock().now()) {
   load_doubts();
   if (parts_.storage == nullptr) return;
   parts_.storage->set_screen([this](const SpillCopy& copy) {
     if (parts_.tombstones.covers(copy)) return Screening::kRemove;
     if (may_release() && !is_doubted({copy.id, copy.version})) return Screening::kServe;
-    pass_ns_ = 0;
+    want_pass();
     return Screening::kWithhold;
   });
   parts_.storage->withhold_all();
@@ -45,7 +48,7 @@ ReturnReview::ReturnReview(const ClusterParts& parts, Confirm confirm)
 }
 
 void ReturnReview::set_policy(UnconfirmedPolicy policy) {
-  if (std::exchange(policy_, policy) != policy) pass_ns_ = 0;
+  if (std::exchange(policy_, policy) != policy) want_pass();
 }
 
 // No leader has heard of a put that this process made before it first joined, so no delete that the
@@ -56,6 +59,7 @@ void ReturnReview::on_heard(directory::Doubt doubt) {
   if (doubts_all) doubt_up_to(is_first ? started_ : parts_.store.clock().stamp());
   if (doubt != directory::Doubt::kNone) list_served(doubts_all);
   is_joining_ = true;
+  timer_.wake();
   begin_pass();
 }
 
@@ -74,7 +78,7 @@ void ReturnReview::load_doubts() {
   }
   if (!has_any) return;
   if (has_heard_) list_served(true);
-  pass_ns_ = 0;
+  want_pass();
 }
 
 bool ReturnReview::is_doubted(const PutName& put) const {
@@ -98,7 +102,10 @@ void ReturnReview::doubt_up_to(Version version) {
   parts_.journal->put(JournalTable::kNode, doubt_key(),
                       encode_record(DoubtRecord{doubted_up_to_}).bytes());
   syncs_++;
-  parts_.journal->sync([this](const Result<void>&, const std::string&) { syncs_--; });
+  parts_.journal->sync([this](const Result<void>&, const std::string&) {
+    syncs_--;
+    timer_.wake();
+  });
 }
 
 void ReturnReview::note_unconfirmed(const PutName& put) {
@@ -147,6 +154,11 @@ void ReturnReview::list_served(bool with_doubted) {
   }
 }
 
+void ReturnReview::want_pass() {
+  pass_ns_ = 0;
+  timer_.wake();
+}
+
 void ReturnReview::begin_pass() {
   is_in_pass_ = true;
   pass_ns_ = kForeverNs;
@@ -162,15 +174,17 @@ void ReturnReview::begin_pass() {
 }
 
 void ReturnReview::step(uint64_t now_ns) {
-  now_ns_ = now_ns;
   if (withheld() == 0) is_starting_ = false;
-  if (next_deadline_ns() > now_ns) return;
-  if (!is_in_pass_) begin_pass();
-  for (size_t turn = requests_; turn < kRequestsMax && !queue_.empty(); turn++) ask_for_some();
-  if (queue_.empty() && requests_ == 0) end_pass();
+  if (due_ns() <= now_ns) {
+    if (!is_in_pass_) begin_pass();
+    for (size_t turn = requests_; turn < kRequestsMax && !queue_.empty(); turn++) ask_for_some();
+    if (queue_.empty() && requests_ == 0) end_pass();
+  }
+  timer_.fire_by(due_ns());
+  if (is_starting_) timer_.watch();  // for the last withheld record to go
 }
 
-uint64_t ReturnReview::next_deadline_ns() const {
+uint64_t ReturnReview::due_ns() const {
   if (!is_in_pass_) return may_release() ? pass_ns_ : kForeverNs;
   return requests_ < (queue_.empty() ? 1 : kRequestsMax) ? 0 : kForeverNs;
 }
@@ -192,6 +206,7 @@ void ReturnReview::ask_for_some() {
   requests_++;
   confirm_(puts, [this, puts](const std::vector<uint8_t>* confirmed) {
     requests_--;
+    timer_.wake();
     const bool is_answered = confirmed != nullptr && confirmed->size() == puts.size();
     for (size_t i = 0; i < puts.size(); i++) {
       judge(puts[i], is_answered, is_answered && (*confirmed)[i] != 0);
@@ -217,7 +232,7 @@ void ReturnReview::end_pass() {
                 {"mend", "set unconfirmed_objects to serve or drop, and reload objd"}});
   }
   const bool is_open = withheld() > 0 || doubted_up_to_ != 0 || !unconfirmed_.empty();
-  if (is_open) pass_ns_ = now_ns_ + kRepeatAfterNs;
+  if (is_open) pass_ns_ = timer_.now_ns() + kRepeatAfterNs;
 }
 
 // ---- one put ------------------------------------------------------------------------------------

@@ -10,6 +10,7 @@
 #include <vector>
 
 #include "base/clock.hh"
+#include "base/timer_queue.hh"
 #include "directory/member_messages.hh"
 #include "node/base/unconfirmed_policy.hh"
 #include "node/cluster/cluster_parts.hh"
@@ -26,7 +27,8 @@ class ReturnReview {
   using Confirmed = std::function<void(const std::vector<uint8_t>* confirmed)>;
   using Confirm = std::function<void(std::vector<directory::PutName>, Confirmed)>;
 
-  ReturnReview(const ClusterParts& parts, Confirm confirm);
+  // `timer` must call step(). It also fires when is_ready() or is_starting() has changed.
+  ReturnReview(const ClusterParts& parts, Timer& timer, Confirm confirm);
 
   void set_policy(UnconfirmedPolicy policy);
   // The node is joining, and has applied the removals that it owed.
@@ -45,9 +47,7 @@ class ReturnReview {
   // Unconfirmed objects that the policy has dropped since the start.
   uint64_t dropped() const { return dropped_; }
 
-  bool is_idle() const { return pass_ns_ == kForeverNs && !is_in_pass_ && !is_starting_; }
   void step(uint64_t now_ns);
-  uint64_t next_deadline_ns() const;
 
  private:
   using PutName = directory::PutName;
@@ -62,6 +62,8 @@ class ReturnReview {
   void note_unconfirmed(const PutName& put);
   void forget_doubts();
 
+  uint64_t due_ns() const;
+  void want_pass();
   void list_served(bool with_doubted);
   void begin_pass();
   void ask_for_some();
@@ -72,13 +74,13 @@ class ReturnReview {
   void withhold(const PutName& put);
 
   const ClusterParts parts_;
+  Timer& timer_;
   const Confirm confirm_;
   const Version started_;  // no record is newer
   UnconfirmedPolicy policy_ = UnconfirmedPolicy::kWithhold;
   bool has_heard_ = false;
   bool is_starting_ = false;
   bool is_joining_ = false;
-  uint64_t now_ns_ = 0;
 
   // The journal has both. The bound stands for puts that no pass has seen yet; 0: there are none.
   Version doubted_up_to_ = 0;

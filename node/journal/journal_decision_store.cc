@@ -33,8 +33,9 @@ JournalTable journal_table_of(directory::DecisionTable table) {
 
 }  // namespace
 
-JournalDecisionStore::JournalDecisionStore(Journal& journal, uint64_t random)
-    : journal_(journal), epoch_{.store = random | 1, .term = 1} {
+JournalDecisionStore::JournalDecisionStore(Journal& journal, uint64_t random,
+                                           std::function<void()> wake)
+    : journal_(journal), wake_(std::move(wake)), epoch_{.store = random | 1, .term = 1} {
   for (const JournalEntry& entry : journal_.load(JournalTable::kEpoch)) {
     const auto stored = decode_record<StoredEpoch>(entry.value);
     if (!stored) continue;
@@ -96,9 +97,10 @@ void JournalDecisionStore::put_epoch() {
 void JournalDecisionStore::start_sync() {
   retry_ns_ = kForeverNs;
   sync_ = std::make_shared<Sync>(Sync{.number = written_});
-  journal_.sync([sync = sync_](const Result<void>& result, const std::string& why) {
+  journal_.sync([sync = sync_, wake = wake_](const Result<void>& result, const std::string& why) {
     sync->has_ended = true;
     if (!result) sync->failure = why.empty() ? "the journal cannot be written" : why;
+    if (wake) wake();
   });
 }
 

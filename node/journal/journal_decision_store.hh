@@ -4,6 +4,7 @@
 #pragma once
 
 #include <cstdint>
+#include <functional>
 #include <memory>
 #include <optional>
 #include <string>
@@ -21,8 +22,9 @@ namespace obj {
 // Lifetime: `journal` must outlive it.  Threads: the journal's.
 class JournalDecisionStore : public directory::DecisionStore {
  public:
-  // `random` becomes the identity of a journal that has none.
-  JournalDecisionStore(Journal& journal, uint64_t random);
+  // `random` becomes the identity of a journal that has none. The journal calls `wake` when
+  // step() becomes due, also after this store has gone.
+  JournalDecisionStore(Journal& journal, uint64_t random, std::function<void()> wake = {});
 
   void step(uint64_t now_ns) override;
   uint64_t next_deadline_ns() const override;
@@ -46,6 +48,7 @@ class JournalDecisionStore : public directory::DecisionStore {
   void start_sync();
 
   Journal& journal_;
+  const std::function<void()> wake_;
   directory::Epoch epoch_;
   bool has_put_epoch_ = false;
   uint64_t written_ = 0;  // the number of the last commit

@@ -12,14 +12,10 @@ bool has_lifetime(const AttributesRef& attributes) {
 
 }  // namespace
 
-LifetimeIndex::LifetimeIndex(const VersionClock& clock, ScopeUses& uses, ScopeTable& table)
-    : clock_(clock), uses_(uses), table_(table) {
-  advance(clock_.now_ns());
-}
-
-void LifetimeIndex::advance(uint64_t now_ns) {
-  now_ns_ = now_ns;
-  ages_.read(clock_.now(), clock_.now_ns());
+LifetimeIndex::LifetimeIndex(const VersionClock& clock, ScopeUses& uses, ScopeTable& table,
+                             Timer& timer)
+    : clock_(clock), uses_(uses), table_(table), timer_(timer) {
+  read_clock();
 }
 
 // ---- copies come and go -------------------------------------------------------------------------
@@ -39,9 +35,10 @@ LifetimeIndex::Copies::iterator LifetimeIndex::find_or_add(const Object& object,
   Copy& copy = entry->second;
   copy.bytes = object.data_bytes + object.metadata_bytes;
   if (const uint64_t ttl_ns = object.attributes->ttl_ms * 1'000'000; ttl_ns != 0) {
-    ages_.read(clock_.now(), clock_.now_ns());
+    read_clock();
     copy.expires_ns = clock_.now_ns() + ttl_ns - std::min(ttl_ns, ages_.age_ns(key.version));
     by_expiry_.emplace(copy.expires_ns, key);
+    timer_.fire_by(copy.expires_ns);
   }
   if (key.scope == kNoScope) return entry;
   uses_.change(key.scope, [&](ScopeUses::Use& use) {
@@ -49,6 +46,7 @@ LifetimeIndex::Copies::iterator LifetimeIndex::find_or_add(const Object& object,
     use.newest = std::max(use.newest, key.version);
   });
   if (!table_.admit_copy(key.scope, key.version, arrival)) late_.emplace_back(key, false);
+  if (!late_.empty()) timer_.wake();
   return entry;
 }
 
@@ -133,8 +131,8 @@ void LifetimeIndex::on_leader() {
   }
 }
 
-std::optional<LifetimeIndex::Due> LifetimeIndex::take_due() {
-  if (!by_expiry_.empty() && by_expiry_.begin()->first <= now_ns_) {
+std::optional<LifetimeIndex::Due> LifetimeIndex::take_due(uint64_t now_ns) {
+  if (!by_expiry_.empty() && by_expiry_.begin()->first <= now_ns) {
     return take(copies_.find(by_expiry_.begin()->second), true);
   }
   while (!late_.empty()) {

@@ -13,6 +13,7 @@
 
 #include "base/age_clock.hh"
 #include "base/clock.hh"
+#include "base/timer_queue.hh"
 #include "node/base/cold_storage.hh"
 #include "node/scope/scope_table.hh"
 #include "node/scope/scope_uses.hh"
@@ -35,21 +36,21 @@ class LifetimeIndex : public StoreListener, public RecordListener {
     bool is_late_put;  // the end does not name it, so other nodes may keep their copies
   };
 
-  LifetimeIndex(const VersionClock& clock, ScopeUses& uses, ScopeTable& table);
+  // `timer` is set when a copy becomes due.
+  LifetimeIndex(const VersionClock& clock, ScopeUses& uses, ScopeTable& table, Timer& timer);
 
-  // Call it whenever the version clock has advanced.
-  void advance(uint64_t now_ns);
+  // Call it now and then, so that it knows when the version clock has jumped.
+  void read_clock() { ages_.read(clock_.now(), clock_.now_ns()); }
   // The copies that the end concerns become due. The table judges those that arrive later.
   void on_end(const ScopeTable::Ending& ending);
   // So do the readers' copies of scopes without a record. The node may have pulled them while it
   // had no leader, and is not owed the end of a scope that it never knew.
   void on_leader();
   // Forgets the next copy that is due, and the caller deletes it. Nothing: none is due.
-  std::optional<Due> take_due();
+  std::optional<Due> take_due(uint64_t now_ns);
 
   // Copies of ended scopes may be left.
   bool is_freeing() const { return !cutoffs_.empty() || !late_.empty(); }
-  bool is_idle() const { return !is_freeing() && by_expiry_.empty(); }
   uint64_t next_deadline_ns() const;
   size_t size() const { return copies_.size(); }
 
@@ -89,9 +90,9 @@ class LifetimeIndex : public StoreListener, public RecordListener {
   const VersionClock& clock_;
   ScopeUses& uses_;
   ScopeTable& table_;
+  Timer& timer_;
 
   AgeClock ages_;
-  uint64_t now_ns_ = 0;
   Copies copies_;
   std::map<uint32_t, Key> withheld_;  // by slot: those that are withheld in memory
   std::set<std::pair<uint64_t, Key>> by_expiry_;

@@ -6,12 +6,14 @@
 
 namespace obj {
 
-Lifetimes::Lifetimes(ObjectStore& store, DeleteListener& deleter, Journal* journal)
+Lifetimes::Lifetimes(ObjectStore& store, DeleteListener& deleter, Journal* journal,
+                     TimerQueue& timers)
     : store_(store),
       deleter_(deleter),
       journal_(journal),
-      table_(store.clock(), uses_, journal),
-      index_(store.clock(), uses_, table_) {
+      timer_(timers, [this](uint64_t now_ns) { step(now_ns); }),
+      table_(store.clock(), uses_, journal, timer_),
+      index_(store.clock(), uses_, table_, timer_) {
   store_.add_listener(index_);
   table_.add_listener([this](const ScopeTable::Ending& ending) { index_.on_end(ending); });
   // After the index has read the clock, since the stored versions may be ahead of it.
@@ -31,11 +33,14 @@ void Lifetimes::attach(directory::DirectoryClient& client, ClusterClient& cluste
   cluster_ = &cluster;
 }
 
+void Lifetimes::keep_house() {
+  if (!leader_ && !alone_) alone_.emplace(table_, store_.clock(), journal_, timer_);
+  index_.read_clock();
+}
+
 void Lifetimes::step(uint64_t now_ns) {
-  if (!leader_ && !alone_) alone_.emplace(table_, store_.clock(), journal_);
-  index_.advance(now_ns);
   for (uint32_t count = 0; count < kFreesMax; count++) {
-    const auto due = index_.take_due();
+    const auto due = index_.take_due(now_ns);
     if (!due) break;
     free(*due);
   }
@@ -43,13 +48,11 @@ void Lifetimes::step(uint64_t now_ns) {
   table_.step(now_ns, index_.is_freeing() || !late_puts_.empty() || removals_ > 0);
   if (alone_) alone_->step(now_ns);
   if (!lists_.empty()) answer_lists(now_ns);
-}
 
-uint64_t Lifetimes::next_deadline_ns() const {
-  return std::min({index_.next_deadline_ns(), table_.next_deadline_ns(),
-                   alone_ ? alone_->next_deadline_ns() : kForeverNs,
-                   late_puts_.empty() || removals_ == kRemovalsMax ? kForeverNs : remove_at_ns_,
-                   lists_.empty() ? kForeverNs : lists_.front().deadline_ns});
+  timer_.fire_by(std::min(index_.next_deadline_ns(), table_.next_deadline_ns()));
+  if (alone_) timer_.fire_by(alone_->next_deadline_ns());
+  if (!late_puts_.empty() && removals_ < kRemovalsMax) timer_.fire_by(remove_at_ns_);
+  if (!lists_.empty()) timer_.fire_by(lists_.front().deadline_ns);
 }
 
 void Lifetimes::free(const LifetimeIndex::Due& due) {
@@ -65,6 +68,7 @@ void Lifetimes::remove_late_puts(uint64_t now_ns) {
     const LifetimeIndex::Due put = late_puts_.front();
     auto done = [this, put](const Result<void>& result, const std::string& /*why*/) {
       removals_--;
+      timer_.wake();
       if (result) return;
       late_puts_.push_back(put);
       remove_at_ns_ = store_.clock().now_ns() + kRemoveAgainNs;

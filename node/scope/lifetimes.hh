@@ -11,6 +11,7 @@
 #include <string>
 #include <vector>
 
+#include "base/timer_queue.hh"
 #include "node/base/cluster_client.hh"
 #include "node/base/spilled_objects.hh"
 #include "node/scope/lifetime_index.hh"
@@ -38,21 +39,17 @@ class Lifetimes {
   static constexpr uint64_t kAnswerNs = 8'000'000'000;
 
   // `journal` may be null.
-  Lifetimes(ObjectStore& store, DeleteListener& deleter, Journal* journal);
+  Lifetimes(ObjectStore& store, DeleteListener& deleter, Journal* journal, TimerQueue& timers);
   ~Lifetimes();
 
-  // Both before the first step(). Without a directory client the node is alone.
+  // Both before the first keep_house(). Without a directory client the node is alone.
   void attach(ColdStorage& storage, const SpilledObjects& found);
   void attach(directory::DirectoryClient& client, ClusterClient& cluster);
 
-  bool is_idle() const {
-    return (leader_ || (alone_ && alone_->is_idle())) && index_.is_idle() && table_.is_idle() &&
-           lists_.empty() && late_puts_.empty();
-  }
-  void step(uint64_t now_ns);
-  uint64_t next_deadline_ns() const;
+  // Call it on each tick.
+  void keep_house();
 
-  // Calls `done` once, from a later step(), with the use of each scope in the whole cluster.
+  // Calls `done` once, from its timer, with the use of each scope in the whole cluster.
   void list(uint64_t now_ns, ListReader done);
   // Why a request has had no answer, as a sentence.
   std::string why_unanswered() const;
@@ -78,6 +75,7 @@ class Lifetimes {
     ListReader done;
   };
 
+  void step(uint64_t now_ns);
   void free(const LifetimeIndex::Due& due);
   void remove_late_puts(uint64_t now_ns);
   void answer_lists(uint64_t now_ns);
@@ -87,7 +85,8 @@ class Lifetimes {
   Journal* const journal_;
   ClusterClient* cluster_ = nullptr;
 
-  ScopeUses uses_;
+  Timer timer_;  // shared with all that follow
+  ScopeUses uses_{timer_};
   ScopeTable table_;
   LifetimeIndex index_;
   std::optional<ClusterScopeLeader> leader_;

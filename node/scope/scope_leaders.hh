@@ -10,6 +10,7 @@
 #include <optional>
 #include <span>
 
+#include "base/timer_queue.hh"
 #include "directory/client/directory_client.hh"
 #include "directory/server/scope_coordinator.hh"
 #include "node/journal/journal_decision_store.hh"
@@ -46,11 +47,12 @@ class ClusterScopeLeader : public ScopeLeader, private directory::TopicListener 
   directory::DirectoryClient& client_;
 };
 
-// Lifetime: the constructor's arguments must outlive it. `journal` may be null.
+// Lifetime: the constructor's arguments must outlive it. `journal` may be null, and
+// `timer` must call step().
 class OwnScopeLeader : public ScopeLeader, private directory::ScopeNodes {
  public:
-  OwnScopeLeader(ScopeTable& table, VersionClock& clock, Journal* journal)
-      : table_(table), store_(open_store(journal, clock.stamp())), decisions_(*store_) {
+  OwnScopeLeader(ScopeTable& table, VersionClock& clock, Journal* journal, Timer& timer)
+      : table_(table), store_(open_store(journal, clock.stamp(), timer)), decisions_(*store_) {
     decisions_.advance(clock.now_ns());
     coordinator_.emplace(static_cast<ScopeNodes&>(*this), decisions_, clock,
                          directory::ScopeCoordinator::Options{.members = {kSelf}});
@@ -66,18 +68,16 @@ class OwnScopeLeader : public ScopeLeader, private directory::ScopeNodes {
   uint64_t next_deadline_ns() const {
     return std::min(coordinator_->next_deadline_ns(), decisions_.next_deadline_ns());
   }
-  bool is_idle() const {
-    return coordinator_->is_idle() && decisions_.next_deadline_ns() == kForeverNs;
-  }
 
   void send(std::span<const std::byte> batch) final { coordinator_->on_message(kSelf, batch); }
 
  private:
   static constexpr directory::NodeId kSelf = 1;
 
-  static std::unique_ptr<directory::DecisionStore> open_store(Journal* journal, uint64_t identity) {
+  static std::unique_ptr<directory::DecisionStore> open_store(Journal* journal, uint64_t identity,
+                                                              Timer& timer) {
     if (journal == nullptr) return std::make_unique<directory::MemoryDecisionStore>(identity);
-    return std::make_unique<JournalDecisionStore>(*journal, identity);
+    return std::make_unique<JournalDecisionStore>(*journal, identity, [&timer] { timer.wake(); });
   }
 
   void send_to(directory::NodeId /*node*/, std::span<const std::byte> batch) final {

@@ -105,7 +105,7 @@ uint64_t ScopeTable::ask(Request request) {
   const uint64_t number = request.number = clock_.stamp();
   asked_.emplace(number, Asked{std::move(request)});
   unsent_.push_back(number);
-  has_work_ = true;
+  wake();
   return number;
 }
 
@@ -117,7 +117,7 @@ void ScopeTable::on_leader(ScopeLeader& leader, uint64_t store) {
   flush_ = 0;
   trouble_.clear();
   arriving_totals_.clear();
-  has_work_ = true;
+  wake();
   for (auto& [id, ended] : ends_) {
     ended.has_no_next_life = false;
     if (ended.is_imported) mail_.add(ended.end);
@@ -149,7 +149,7 @@ bool ScopeTable::on_message(std::span<const std::byte> batch) {
   for (const directory::ScopeMessage& message : *messages) {
     std::visit([this](const auto& each) { take(each); }, message);
   }
-  has_work_ = true;
+  wake();
   return true;
 }
 
@@ -264,6 +264,7 @@ void ScopeTable::sync_storage() {
   storage_->sync_removals([this, ends](const Result<void>& result, const std::string& /*why*/) {
     if (result) return sync_journal(ends);
     sync_at_ns_ = clock_.now_ns() + kStorageRetryNs;
+    timer_.fire_by(sync_at_ns_);
   });
 }
 
@@ -275,6 +276,7 @@ void ScopeTable::sync_journal(const Versions& ends) {
   }
   auto done = [this, ends](const Result<void>& result, const std::string& /*why*/) {
     sync_at_ns_ = result ? 0 : clock_.now_ns() + kStorageRetryNs;
+    timer_.fire_by(sync_at_ns_);
     if (!result) return;
     for (const auto& [id, version] : ends) {
       if (ends_.at(id).end.version == version && in_storage_.erase(id) > 0) acknowledge(id);

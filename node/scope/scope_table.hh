@@ -16,6 +16,7 @@
 #include <vector>
 
 #include "base/clock.hh"
+#include "base/timer_queue.hh"
 #include "base/version_clock.hh"
 #include "directory/scope_message.hh"
 #include "directory/topic_batch.hh"
@@ -57,9 +58,9 @@ class ScopeTable {
   };
   enum class Arrival : uint8_t { kInMemory, kFromStorage };
 
-  // `journal` may be null.
-  ScopeTable(VersionClock& clock, ScopeUses& uses, Journal* journal)
-      : clock_(clock), uses_(uses), journal_(journal) {}
+  // `journal` may be null. `timer` must call step().
+  ScopeTable(VersionClock& clock, ScopeUses& uses, Journal* journal, Timer& timer)
+      : clock_(clock), uses_(uses), journal_(journal), timer_(timer) {}
   // Reads the journal. Call it once, first.
   void load();
   void attach(ColdStorage& storage) { storage_ = &storage; }
@@ -99,9 +100,6 @@ class ScopeTable {
   // False: the batch is malformed.
   bool on_message(std::span<const std::byte> batch);
 
-  bool is_idle() const {
-    return !has_work_ && !uses_.has_changes() && ends_.empty() && flush_ == 0;
-  }
   // Sends what is due. `is_freeing`: copies of ended scopes are left.
   void step(uint64_t now_ns, bool is_freeing);
   uint64_t next_deadline_ns() const;
@@ -128,6 +126,10 @@ class ScopeTable {
     std::optional<Version> answer{};
   };
 
+  void wake() {
+    has_work_ = true;
+    timer_.wake();
+  }
   void load(const directory::StoredScope& stored);
   void write(const ObjectId& key, const directory::StoredScope& stored);
   void erase(const ObjectId& key);
@@ -150,6 +152,7 @@ class ScopeTable {
   VersionClock& clock_;
   ScopeUses& uses_;
   Journal* const journal_;
+  Timer& timer_;
   ColdStorage* storage_ = nullptr;
   ScopeLeader* leader_ = nullptr;
   uint64_t store_ = 0;

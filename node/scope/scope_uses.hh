@@ -8,6 +8,7 @@
 #include <utility>
 #include <vector>
 
+#include "base/timer_queue.hh"
 #include "directory/scope_message.hh"
 
 namespace obj {
@@ -15,6 +16,9 @@ namespace obj {
 class ScopeUses {
  public:
   using Use = directory::ScopeUse;
+
+  // `timer` is woken by the first change after take_changes(), and by an urgent one.
+  explicit ScopeUses(Timer& timer) : timer_(timer) {}
 
   Use of(ScopeId id) const {
     const auto found = uses_.find(id);
@@ -29,6 +33,7 @@ class ScopeUses {
     apply(use);
     if (use.copies == 0) use.newest = 0;
     is_urgent_ |= use.is_held() != was_held;
+    if (is_urgent_ || changed_.empty()) timer_.wake();
     changed_.insert(id);
     if (use.is_empty()) uses_.erase(id);
   }
@@ -44,6 +49,7 @@ class ScopeUses {
   }
 
  private:
+  Timer& timer_;
   std::map<ScopeId, Use> uses_;  // none is empty
   std::set<ScopeId> changed_;
   bool is_urgent_ = false;

@@ -214,12 +214,9 @@ void CreateService::advance() {
   }
   if (admission.waiting() > 0 && !admission.needs_turn()) handle_no_room();
   update_release_doorbell();
-}
-
-uint64_t CreateService::next_deadline_ns() const {
-  // There is more to evict or to move.
-  if (context_.admission.needs_turn() || context_.store.moving()) return context_.now_ns;
-  return std::min(context_.admission.next_deadline_ns(), rescan_at_ns_);
+  const bool has_more = admission.needs_turn() || context_.store.moving();  // to evict or to move
+  alarm_.cancel();
+  alarm_.fire_by(has_more ? now_ns : std::min(admission.next_deadline_ns(), rescan_at_ns_));
 }
 
 void CreateService::deliver_outcomes() {

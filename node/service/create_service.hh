@@ -9,6 +9,7 @@
 #include <vector>
 
 #include "base/clock.hh"
+#include "base/timer_queue.hh"
 #include "node/service/get_service.hh"
 #include "node/service/operation.hh"
 #include "node/service/pending_puts.hh"
@@ -46,15 +47,15 @@ class CreateService : private AdmissionListener {
   bool cancel(RequestId request);
   void end_session(SessionId session);
 
-  // Nothing waits for memory or for a release, and nothing moves.
-  bool is_idle() const {
+  // Something waits for memory or for a release, or moves. Every part that allocates or deletes can
+  // cause that, so Dispatcher looks in each iteration, and then calls advance().
+  bool has_pressure() const {
     const Admission& admission = context_.admission;
-    return rescan_at_ns_ == kForeverNs && admission.waiting() == 0 && !admission.needs_turn() &&
-           gets_.admission().waiting() == 0 && !context_.store.has_withdrawn() &&
-           !context_.store.moving();
+    return rescan_at_ns_ != kForeverNs || admission.waiting() > 0 || admission.needs_turn() ||
+           gets_.admission().waiting() > 0 || context_.store.has_withdrawn() ||
+           context_.store.moving();
   }
   void advance();
-  uint64_t next_deadline_ns() const;
 
  private:
   // While anything waits for views to be released, pins are scanned this often even if no client
@@ -79,6 +80,7 @@ class CreateService : private AdmissionListener {
   PendingPuts& pending_;
   Readers& readers_;
   const std::span<std::byte> arena_;
+  Timer alarm_{context_.timers, [](uint64_t) {}};  // it only ends the loop's sleep
 
   // Exclusive puts that wait for the directory, by their ticket's tag.
   struct Claim {

@@ -55,8 +55,7 @@ Dispatcher::Dispatcher(ObjectStore& store, Admission& admission, Readers& reader
 
 void Dispatcher::handle(const Caller& caller, uint32_t tag, const Operation& operation,
                         uint64_t now_ns) {
-  context_.now_ns = now_ns;
-  context_.store.clock().advance(now_ns);
+  set_time(now_ns);
   const RequestId request{caller.session, tag};
   // Gets come by the thousand and need neither the checks below nor the closures of `route`.
   if (const auto* const get = std::get_if<op::Get>(&operation)) return gets_.get(request, *get);
@@ -127,34 +126,17 @@ void Dispatcher::advance(uint64_t now_ns) {
   // These two read all pin cells, so they run once for all deletes and stats of the iteration.
   context_.store.reap_withdrawn();
   if (!stats_.empty()) answer_stats();
-  if (!deleter_.tombstones().is_idle()) deleter_.tombstones().step(now_ns);
   gets_.advance();
-  lookups_.advance();
   if (!prefetcher_.is_idle()) prefetcher_.advance();
-  if (scoped_ && !scoped_->is_idle()) scoped_->advance();
-  if (!creates_.is_idle()) creates_.advance();
-  if (!pending_.is_idle()) pending_.advance();
-  if (!drain_.is_idle()) drain_.advance();
+  if (creates_.has_pressure()) creates_.advance();
   if (!answers_.is_empty()) answers_.release();
   context_.cached_holders.clear();
 }
 
 uint64_t Dispatcher::next_deadline_ns() const {
-  if (!answers_.is_empty()) return context_.now_ns;
-  const uint64_t next_ns = std::min(
-      {gets_.next_deadline_ns(), creates_.next_deadline_ns(), lookups_.next_deadline_ns()});
-  return are_extras_idle() ? next_ns : std::min(next_ns, extras_deadline_ns());
-}
-
-bool Dispatcher::are_extras_idle() const {
-  return deleter_.tombstones().is_idle() && prefetcher_.is_idle() &&
-         (!scoped_ || scoped_->is_idle()) && pending_.is_idle() && drain_.is_idle();
-}
-
-uint64_t Dispatcher::extras_deadline_ns() const {
-  return std::min({deleter_.tombstones().next_deadline_ns(), prefetcher_.next_deadline_ns(),
-                   scoped_ ? scoped_->next_deadline_ns() : kForeverNs, pending_.next_deadline_ns(),
-                   drain_.next_deadline_ns()});
+  uint64_t next_ns = gets_.next_deadline_ns();
+  if (!prefetcher_.is_idle()) next_ns = std::min(next_ns, prefetcher_.next_deadline_ns());
+  return next_ns;
 }
 
 void Dispatcher::cancel(SessionId session, const op::Cancel& cancel) {

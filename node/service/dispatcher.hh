@@ -74,11 +74,14 @@ class Dispatcher {
   // A client rang the doorbell: it may have released a view.
   void on_bell() { context_.admission.wake(); }
 
-  // Runs what is due. Call it after each batch of requests, and at next_deadline_ns().
+  // Call it before the timers run.
+  void set_time(uint64_t now_ns) {
+    context_.now_ns = now_ns;
+    context_.store.clock().advance(now_ns);
+  }
+  // Does what a batch of requests or a run of the timers has left to do. Call it after each.
   void advance(uint64_t now_ns);
   uint64_t next_deadline_ns() const;
-  // For the simulator: a part is skipped as idle although it has a deadline.
-  bool hides_deadline() const { return are_extras_idle() && extras_deadline_ns() != kForeverNs; }
 
   const ServiceCounters& counters() const { return context_.counters; }
   uint64_t evicted_primaries() const { return gets_.evicted_primaries(); }
@@ -93,10 +96,6 @@ class Dispatcher {
     RequestId request;
     ObjectId id;
   };
-
-  // The extras are the parts that a plain get or put does not need.
-  bool are_extras_idle() const;
-  uint64_t extras_deadline_ns() const;
 
   void cancel(SessionId session, const op::Cancel& cancel);
   void unpin(RequestId request, const op::Unpin& unpin);

@@ -19,7 +19,8 @@ void DrainService::handle(RequestId request, const op::Drain& drain) {
                            std::string(kNoClusterText) + ", so no other node can take its objects");
   }
   if (drain.action == DrainAction::kWait) {
-    return waits_.push_back({request, deadline_after_ms(context_.now_ns, drain.timeout_ms)});
+    waits_.push_back({request, deadline_after_ms(context_.now_ns, drain.timeout_ms)});
+    return timer_.wake();
   }
   if (drain.action != DrainAction::kCancel) {
     replicator->start_drain(drain.action == DrainAction::kStartEvicting, context_.now_ns);
@@ -36,12 +37,9 @@ void DrainService::end_session(SessionId session) {
 
 void DrainService::advance() {
   std::erase_if(waits_, [this](const Wait& wait) { return answer(wait); });
-}
-
-uint64_t DrainService::next_deadline_ns() const {
-  uint64_t next_ns = kForeverNs;
-  for (const Wait& wait : waits_) next_ns = std::min(next_ns, wait.deadline_ns);
-  return next_ns;
+  for (const Wait& wait : waits_) {
+    timer_.fire_by(std::min(wait.deadline_ns, context_.now_ns + kLookEveryNs));
+  }
 }
 
 // False: it goes on waiting.

@@ -6,6 +6,7 @@
 #include <cstdint>
 #include <vector>
 
+#include "base/timer_queue.hh"
 #include "node/service/operation.hh"
 #include "node/service/service_context.hh"
 
@@ -18,20 +19,22 @@ class DrainService {
 
   void handle(RequestId request, const op::Drain& drain);
   void end_session(SessionId session);
-  bool is_idle() const { return waits_.empty(); }
-  void advance();
-  uint64_t next_deadline_ns() const;
 
  private:
+  // How soon a waiting client hears that the drain has ended.
+  static constexpr uint64_t kLookEveryNs = 10'000'000;
+
   struct Wait {
     RequestId request;
     uint64_t deadline_ns;
   };
 
+  void advance();
   bool answer(const Wait& wait) const;
 
   ServiceContext& context_;
   std::vector<Wait> waits_;
+  Timer timer_{context_.timers, [this](uint64_t) { advance(); }};
 };
 
 }  // namespace obj

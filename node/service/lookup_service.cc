@@ -20,7 +20,7 @@ void LookupService::look_up(RequestId request, const op::Lookup& lookup) {
   batch.requests.push_back({request.tag, lookup.ids.size()});
   batch.ids.insert(batch.ids.end(), lookup.ids.begin(), lookup.ids.end());
   batch.found.resize(batch.ids.size());
-  due_ns_ = context_.now_ns;
+  timer_.wake();
 }
 
 LookupService::Batch& LookupService::batch_for(SessionId session, uint64_t deadline_ns,
@@ -53,12 +53,11 @@ void LookupService::end_session(SessionId session) {
 }
 
 void LookupService::run_due() {
-  due_ns_ = kForeverNs;
   for (auto batch = batches_.begin(); batch != batches_.end();) {
     if (batch->ask_ns <= context_.now_ns) ask(batch);
     const bool is_open = batch->lookup != 0 || std::ranges::any_of(batch->found, is_place_unknown);
     if (is_open && context_.now_ns < batch->deadline_ns) {
-      due_ns_ = std::min({due_ns_, batch->ask_ns, batch->deadline_ns});
+      timer_.fire_by(std::min(batch->ask_ns, batch->deadline_ns));
       ++batch;
     } else {
       answer(*batch);
@@ -99,8 +98,7 @@ void LookupService::on_found(Batches::iterator batch, std::span<const session::P
     // The answers for objects with long names take several messages.
     const bool has_advanced = !std::ranges::all_of(found, is_place_unknown);
     batch->ask_ns = context_.now_ns + (has_advanced ? 1 : kAskAgainNs);
-    due_ns_ = std::min(due_ns_, batch->ask_ns);
-    return;
+    return timer_.fire_by(batch->ask_ns);
   }
   answer(*batch);
   discard(batch);
@@ -135,7 +133,7 @@ void LookupService::answer(const Batch& batch) {
 
 LookupService::Batches::iterator LookupService::discard(Batches::iterator batch) {
   if (batch->lookup != 0) context_.locator->cancel_lookup(batch->lookup);
-  if (batches_.size() == 1) due_ns_ = kForeverNs;
+  if (batches_.size() == 1) timer_.cancel();
   return batches_.erase(batch);
 }
 

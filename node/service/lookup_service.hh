@@ -9,6 +9,7 @@
 #include <vector>
 
 #include "base/clock.hh"
+#include "base/timer_queue.hh"
 #include "node/service/operation.hh"
 #include "node/service/service_context.hh"
 
@@ -26,11 +27,6 @@ class LookupService {
   // True: it was an open request of this service, and the caller must answer it.
   bool cancel(RequestId request);
   void end_session(SessionId session);
-
-  void advance() {
-    if (due_ns_ <= context_.now_ns) run_due();
-  }
-  uint64_t next_deadline_ns() const { return due_ns_; }
 
  private:
   // While the directory rebuilds, a holder is silent, or this node withholds a record.
@@ -63,7 +59,7 @@ class LookupService {
 
   ServiceContext& context_;
   Batches batches_;
-  uint64_t due_ns_ = kForeverNs;   // no batch needs attention before
+  Timer timer_{context_.timers, [this](uint64_t) { run_due(); }};
   std::vector<ObjectId> unknown_;  // scratch
 };
 

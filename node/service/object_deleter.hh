@@ -37,7 +37,7 @@ class ObjectDeleter : public DeleteListener {
 
   ServiceContext& context_;
   GetService& gets_;
-  LocalTombstones tombstones_;
+  LocalTombstones tombstones_{context_.timers};
   std::function<void(const ObjectId&)> observer_;
 };
 

@@ -27,7 +27,7 @@ PendingPuts::PendingPuts(ServiceContext& context, ObjectDeleter& deleter)
 // One durable copy needs no directory.
 void PendingPuts::add(RequestId request, const Placement& sealed, uint64_t deadline_ns) {
   const Name name(sealed.id, sealed.version);
-  if (puts_.empty()) check_at_ns_ = context_.now_ns + kPendingCheckNs;
+  timer_.fire_by(context_.now_ns + kPendingCheckNs);
   puts_.emplace(name, Put{.request = request,
                           .sealed = sealed,
                           .shortage_ends_ns = deadline_ns,
@@ -48,7 +48,7 @@ void PendingPuts::cancel(RequestId request) {
     const bool is_it = put.request.session == request.session && put.request.tag == request.tag;
     if (!is_it || put.stage != Stage::kWaiting) continue;
     put.stage = Stage::kCancelled;
-    check_at_ns_ = 0;
+    timer_.wake();
   }
 }
 
@@ -65,7 +65,7 @@ bool PendingPuts::is_here(const Name& name) const {
   return record != nullptr && record->version == name.second;
 }
 
-// The answer waits for advance(), because the caller may be walking over a scope's objects.
+// The answer waits for the timer, because the caller may be walking over a scope's objects.
 void PendingPuts::on_deleted(const ObjectId& id) {
   for (auto next = puts_.lower_bound({id, 0}); next != puts_.end() && next->first.first == id;
        ++next) {
@@ -106,13 +106,12 @@ void PendingPuts::on_news(const Name& name, const PutNews& news) {
   }
 }
 
-void PendingPuts::advance() {
-  if (context_.now_ns < check_at_ns_) return;
-  check_at_ns_ = context_.now_ns + kPendingCheckNs;
+void PendingPuts::check_all() {
   for (auto next = puts_.begin(); next != puts_.end();) {
     auto& [name, put] = *next++;
     check(Name(name), put);
   }
+  if (!puts_.empty()) timer_.fire_by(context_.now_ns + kPendingCheckNs);
 }
 
 void PendingPuts::check(const Name& name, Put& put) {

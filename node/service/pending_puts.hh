@@ -9,6 +9,7 @@
 #include <utility>
 
 #include "base/clock.hh"
+#include "base/timer_queue.hh"
 #include "node/service/object_deleter.hh"
 #include "node/service/service_context.hh"
 
@@ -32,10 +33,6 @@ class PendingPuts {
   void cancel(RequestId request);
   // The session's puts go on, but wait for no further node or room.
   void end_session(SessionId session);
-
-  bool is_idle() const { return puts_.empty(); }
-  void advance();
-  uint64_t next_deadline_ns() const { return puts_.empty() ? kForeverNs : check_at_ns_; }
 
  private:
   using Name = std::pair<ObjectId, Version>;
@@ -63,6 +60,7 @@ class PendingPuts {
   void on_deleted(const ObjectId& id);
   void on_stored(const Name& name, const Result<void>& result, const std::string& why);
   void on_news(const Name& name, const PutNews& news);
+  void check_all();
   void check(const Name& name, Put& put);
   void fail(const Name& name, Put& put, session::Outcome outcome, std::string why);
   void remove_elsewhere(const Name& name, Put& put);
@@ -72,7 +70,7 @@ class PendingPuts {
   ServiceContext& context_;
   ObjectDeleter& deleter_;
   std::map<Name, Put> puts_;
-  uint64_t check_at_ns_ = 0;
+  Timer timer_{context_.timers, [this](uint64_t) { check_all(); }};
 };
 
 }  // namespace obj

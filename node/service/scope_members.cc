@@ -106,14 +106,14 @@ void ScopeMembers::begin(Change change) {
     lifetimes_.uses().change(change.asked.id, [](auto& use) { use.holds++; });
   }
   changes_.push_back(std::move(change));
+  timer_.wake();
 }
 
 void ScopeMembers::advance() {
   drop_changes([this](Change& change) { return advance(change); });
-}
-
-uint64_t ScopeMembers::next_deadline_ns() const {
-  return changes_.empty() ? kForeverNs : changes_.front().deadline_ns;
+  if (changes_.empty()) return timer_.cancel();
+  timer_.watch();  // for the answers of the leader and of the journal
+  timer_.fire_by(changes_.front().deadline_ns);
 }
 
 bool ScopeMembers::advance(Change& change) {

@@ -15,6 +15,7 @@
 #include <string>
 #include <utility>
 
+#include "base/timer_queue.hh"
 #include "node/scope/lifetimes.hh"
 #include "node/service/operation.hh"
 #include "node/service/service_context.hh"
@@ -46,10 +47,6 @@ class ScopeMembers {
   bool cancel(RequestId request);
   void end_session(SessionId session);
 
-  bool is_idle() const { return changes_.empty(); }
-  void advance();
-  uint64_t next_deadline_ns() const;
-
   // "scope NAME", for messages.
   std::string describe(ScopeId scope) const;
 
@@ -65,6 +62,7 @@ class ScopeMembers {
   };
 
   void begin(Change change);
+  void advance();
   ScopeTable::Request opening(const op::OpenScope& open) const;
   // These return true when the change is over.
   bool advance(Change& change);
@@ -86,6 +84,7 @@ class ScopeMembers {
   std::list<Change> changes_;  // oldest first
   std::map<ScopeId, std::set<SessionId>> members_;
   std::set<std::pair<SessionId, ScopeId>> ended_;
+  Timer timer_{context_.timers, [this](uint64_t) { advance(); }};
 };
 
 }  // namespace obj

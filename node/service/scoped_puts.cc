@@ -107,6 +107,7 @@ void ScopedPuts::enqueue(const Waiting& waiting) {
   Queue& queue = queues_[scope];
   queue.waiting.push_back(waiting);
   queue.deadline_ns = std::min(queue.deadline_ns, waiting.deadline_ns);
+  timer_.wake();
 }
 
 // False: the create must wait.
@@ -144,10 +145,13 @@ bool ScopedPuts::pass_or_refuse(const Waiting& waiting, bool is_first) {
 }
 
 void ScopedPuts::advance() {
-  members_.advance();
   for (auto entry = queues_.begin(); entry != queues_.end();) {
     advance(entry->second);
     entry = entry->second.waiting.empty() ? queues_.erase(entry) : std::next(entry);
+  }
+  for (const auto& [scope, queue] : queues_) {
+    timer_.watch();
+    timer_.fire_by(std::min(queue.deadline_ns, context_.now_ns + kLookEveryNs));
   }
 }
 
@@ -163,19 +167,6 @@ void ScopedPuts::advance(Queue& queue) {
     if (!is_any_late) return;
     queue.deadline_ns = std::min(queue.deadline_ns, (waiting++)->deadline_ns);
   }
-}
-
-uint64_t ScopedPuts::next_deadline_ns() const {
-  uint64_t next_ns = members_.next_deadline_ns();
-  for (const auto& [scope, queue] : queues_) {
-    // Room may have come back after advance(), through an eviction.
-    const op::Create* const first = queue.waiting.empty() ? nullptr : &queue.waiting.front().create;
-    if (first == nullptr || fits(scope, quota_bytes_of(first->data_bytes, first->metadata_bytes))) {
-      return 0;
-    }
-    next_ns = std::min(next_ns, queue.deadline_ns);
-  }
-  return next_ns;
 }
 
 // ---- creates in progress ------------------------------------------------------------------------

@@ -14,6 +14,7 @@
 #include <string>
 #include <utility>
 
+#include "base/timer_queue.hh"
 #include "node/service/create_service.hh"
 #include "node/service/scope_members.hh"
 
@@ -39,11 +40,10 @@ class ScopedPuts : private AnswerObserver {
   bool cancel(RequestId request);
   void end_session(SessionId session);
 
-  bool is_idle() const { return queues_.empty() && members_.is_idle(); }
-  void advance();
-  uint64_t next_deadline_ns() const;
-
  private:
+  // An eviction can make room in a quota after the timers have run.
+  static constexpr uint64_t kLookEveryNs = 10'000'000;
+
   struct Waiting {
     RequestId request;
     op::Create create;
@@ -64,6 +64,7 @@ class ScopedPuts : private AnswerObserver {
   using Reservations = std::map<std::pair<SessionId, uint32_t>, Reservation>;
 
   void enqueue(const Waiting& waiting);
+  void advance();
   void advance(Queue& queue);
   bool pass_or_refuse(const Waiting& waiting, bool is_first);
   uint64_t quota_of(ScopeId scope) const;
@@ -85,6 +86,7 @@ class ScopedPuts : private AnswerObserver {
   Reservations admitting_;           // by tag
   Reservations unsealed_;            // by slot
   std::map<ScopeId, uint64_t> reserved_bytes_;
+  Timer timer_{context_.timers, [this](uint64_t) { advance(); }};
 };
 
 }  // namespace obj

@@ -56,8 +56,12 @@ Welcome refusal(WelcomeStatus status, const char* text) {
 
 }  // namespace
 
-Acceptor::Acceptor(ListeningSocket socket, Reactor& reactor, HelloHandler& handler)
-    : socket_(std::move(socket)), reactor_(reactor), handler_(handler) {}
+Acceptor::Acceptor(ListeningSocket socket, Reactor& reactor, TimerQueue& timers,
+                   HelloHandler& handler)
+    : socket_(std::move(socket)),
+      reactor_(reactor),
+      handler_(handler),
+      timer_(timers, [this](uint64_t now_ns) { close_silent(now_ns); }) {}
 
 Acceptor::~Acceptor() {
   while (!pending_.empty()) dismiss(*pending_.front());
@@ -95,6 +99,7 @@ void Acceptor::on_ready() {
     if (pending_.size() == kPendingMax) dismiss(*pending_.front());
     auto pending =
         std::make_unique<PendingConnection>(*this, std::move(socket), monotonic_ns() + kHelloNs);
+    timer_.fire_by(pending->deadline_ns_);
     if (reactor_.watch(pending->socket_.get(), *pending)) pending_.push_back(std::move(pending));
   }
 }
@@ -161,12 +166,14 @@ UniqueFd Acceptor::dismiss(PendingConnection& pending) {
     return candidate.get() == &pending;
   });
   closed_.splice(closed_.end(), pending_, place);
+  timer_.wake();
   return socket;
 }
 
 void Acceptor::close_silent(uint64_t now_ns) {
   closed_.clear();
   while (!pending_.empty() && pending_.front()->deadline_ns_ <= now_ns) dismiss(*pending_.front());
+  if (!pending_.empty()) timer_.fire_by(pending_.front()->deadline_ns_);
 }
 
 }  // namespace obj

@@ -14,6 +14,7 @@
 #include "base/event_source.hh"
 #include "base/reactor.hh"
 #include "base/spare_descriptor.hh"
+#include "base/timer_queue.hh"
 #include "base/unique_fd.hh"
 #include "client/session/hello.hh"
 #include "node/session/refusals.hh"
@@ -46,21 +47,13 @@ class HelloHandler {
 // Limits:   kPendingMax connections that have not said hello yet; the oldest goes first.
 class Acceptor : public FdHandler {
  public:
-  Acceptor(ListeningSocket socket, Reactor& reactor, HelloHandler& handler);
+  Acceptor(ListeningSocket socket, Reactor& reactor, TimerQueue& timers, HelloHandler& handler);
   ~Acceptor() override;
 
   Result<void> start();
   // Nobody else is let in. REQUIRES: start() succeeded.
   void close();
   void on_ready() override;  // somebody connects
-
-  // Closes connections that kept silent for too long.
-  void advance(uint64_t now_ns) {
-    if (!pending_.empty() || !closed_.empty()) close_silent(now_ns);
-  }
-  uint64_t next_deadline_ns() const {
-    return pending_.empty() ? kForeverNs : pending_.front()->deadline_ns_;
-  }
 
  private:
   static constexpr size_t kPendingMax = 64;
@@ -88,6 +81,7 @@ class Acceptor : public FdHandler {
   ListeningSocket socket_;
   Reactor& reactor_;
   HelloHandler& handler_;
+  Timer timer_;
   std::list<std::unique_ptr<PendingConnection>> pending_;  // oldest first
   std::list<std::unique_ptr<PendingConnection>> closed_;   // until their callback has returned
   bool accept_failed_ = false;                             // logged once per change

@@ -65,4 +65,29 @@ TEST(TimerQueue, a_woken_timer_fires_in_the_same_run_but_only_once) {
   EXPECT_EQ(queue.next_ns(), kForeverNs);
 }
 
+TEST(TimerQueue, a_watching_timer_fires_after_the_due_ones_and_keeps_no_loop_awake) {
+  TimerQueue queue;
+  std::vector<int> fired;
+  Timer woken(queue, [&](uint64_t) { fired.push_back(3); });
+  std::optional<Timer> watcher;
+  watcher.emplace(queue, [&](uint64_t) {
+    fired.push_back(2);
+    woken.wake();
+    watcher->watch();
+  });
+  Timer due(queue, [&](uint64_t) { fired.push_back(1); });
+  watcher->watch();
+  EXPECT_EQ(queue.next_ns(), kForeverNs);
+  due.fire_by(5);
+  queue.run(5);
+  EXPECT_THAT(std::exchange(fired, {}), testing::ElementsAre(1, 2, 3));
+  EXPECT_EQ(queue.next_ns(), kForeverNs);
+  queue.run(6);
+  EXPECT_THAT(std::exchange(fired, {}), testing::ElementsAre(2, 3));
+  watcher.reset();
+  queue.run(7);
+  EXPECT_THAT(fired, testing::IsEmpty());
+  EXPECT_EQ(queue.now_ns(), 7U);
+}
+
 }  // namespace obj::timer_queue_test

@@ -259,6 +259,8 @@ class Play {
     now_ns_ += ms * 1'000'000;
     if (storage_) storage_->step(now_ns_);
     ranges_.step(now_ns_);
+    service_.set_time(now_ns_);
+    timers_.run(now_ns_);
     service_.advance(now_ns_);
   }
 

@@ -21,6 +21,7 @@
 #include "store/object_table.hh"
 #include "store/shared/pin_cell.hh"
 #include "tests/base/colliding_ids.hh"
+#include "tests/base/fake_workers.hh"
 #include "tests/node/fake_cluster_client.hh"
 #include "tests/node/fake_storage.hh"
 
@@ -80,15 +81,23 @@ class DispatcherTest : public ::testing::Test {
         staging_(session::kStagingBlockBytes),
         store_(table_, arena_bytes, sessions_),
         admission_(store_),
-        service_(store_, admission_, sessions_, sessions_, arena_) {}
+        service_(store_, admission_, sessions_, sessions_, arena_, timers_, workers_) {}
 
+  void step() {
+    service_.set_time(now_ns_);
+    timers_.run(now_ns_);
+    service_.advance(now_ns_);
+  }
+  uint64_t next_deadline_ns() const {
+    return std::min(timers_.next_ns(), service_.next_deadline_ns());
+  }
   void ask(SessionId session, uint32_t tag, const Operation& operation, bool read_only = false) {
     service_.handle({session, read_only, staging_}, tag, operation, now_ns_);
-    service_.advance(now_ns_);
+    step();
   }
   void pass(uint64_t ns) {
     now_ns_ += ns;
-    service_.advance(now_ns_);
+    step();
   }
 
   // The oldest answer, which must be for this session and tag.
@@ -129,6 +138,8 @@ class DispatcherTest : public ::testing::Test {
   std::vector<std::byte> staging_;
   ObjectStore store_;
   Admission admission_;
+  TimerQueue timers_;
+  FakeWorkers workers_;
   Dispatcher service_;
   uint64_t now_ns_ = 1'000 * kMs;
 };
@@ -165,7 +176,7 @@ TEST_F(DispatcherTest, tells_absent_from_late_when_a_get_runs_out_of_time) {
   ask(2, 2, op::Get{id_of(2), 5, 1});
   pass(5 * kMs - 1);
   EXPECT_TRUE(silent());
-  EXPECT_EQ(service_.next_deadline_ns(), now_ns_ + 1);
+  EXPECT_EQ(next_deadline_ns(), now_ns_ + 1);
   pass(1);
   EXPECT_EQ(outcome(2, 1), Outcome::kTimeout);
   EXPECT_EQ(outcome(2, 2), Outcome::kNotFound);
@@ -196,7 +207,7 @@ TEST_F(DispatcherTest, notices_a_release_without_a_bell_within_10_ms) {
   view(1);
   ask(1, 1, op::Create{id_of(2), kArenaBytes - 8192, 0, -1});
   sessions_.pins.clear();
-  EXPECT_LE(service_.next_deadline_ns(), now_ns_ + 10 * kMs);
+  EXPECT_LE(next_deadline_ns(), now_ns_ + 10 * kMs);
   pass(10 * kMs);
   EXPECT_EQ(outcome(1, 1), Outcome::kOk);
 }
@@ -211,7 +222,7 @@ TEST_F(DispatcherTest, names_who_holds_the_memory_when_a_create_runs_out_of_time
   EXPECT_NE(failed.detail.find("60 KiB in 1 viewed by pid 108"), std::string::npos)
       << failed.detail;
   EXPECT_FALSE(sessions_.releases_wanted);
-  EXPECT_EQ(service_.next_deadline_ns(), kForeverNs);
+  EXPECT_EQ(next_deadline_ns(), kForeverNs);
 }
 
 TEST_F(DispatcherTest, keeps_creates_in_order_and_sends_small_puts_behind_them) {
@@ -391,11 +402,11 @@ TEST_F(DispatcherTest, gives_a_deleted_objects_memory_back_when_its_last_view_go
   pass(10 * kMs);
   EXPECT_EQ(store_.ledger().withdrawn.objects, 1u);
   sessions_.pins.clear();
-  EXPECT_LE(service_.next_deadline_ns(), now_ns_ + 10 * kMs);
+  EXPECT_LE(next_deadline_ns(), now_ns_ + 10 * kMs);
   pass(10 * kMs);
   EXPECT_EQ(store_.ledger().withdrawn.objects, 0u);
   EXPECT_EQ(store_.ledger().sealed.objects, 1u);
-  EXPECT_EQ(service_.next_deadline_ns(), kForeverNs);
+  EXPECT_EQ(next_deadline_ns(), kForeverNs);
 }
 
 TEST_F(DispatcherTest, gives_a_deleted_objects_memory_to_a_create_that_cannot_wait) {
@@ -458,7 +469,7 @@ TEST_F(DispatcherTest, keeps_prefetches_of_two_clients_apart) {
   // One client's requests end amid a call.
   service_.handle({1, false, staging_}, 1, op::Prefetch{id_of(1), 20, true}, now_ns_);
   service_.handle({2, false, staging_}, 1, op::Prefetch{id_of(2), -1, false}, now_ns_);
-  service_.advance(now_ns_);
+  step();
   EXPECT_EQ(cluster.bundles, (std::vector<std::vector<ObjectId>>{{id_of(1)}, {id_of(2)}}));
   pass(20 * kMs);
   EXPECT_EQ(cluster.cancelled, std::vector<BundleId>{1});
@@ -698,7 +709,7 @@ class PrefetchTest : public DispatcherTest {
       service_.handle({session, false, staging_}, i, one, now_ns_);
       EXPECT_EQ(outcome(session, i), Outcome::kOk);
     }
-    service_.advance(now_ns_);
+    step();
   }
   size_t wanted() const {
     size_t ids = 0;
@@ -715,7 +726,7 @@ TEST_F(PrefetchTest, wants_a_long_epoch_little_by_little_and_in_its_order) {
   EXPECT_EQ(wanted(), kWantedMax);
   for (BundleId bundle = 1; bundle <= cluster_.bundles.size(); bundle++) {
     pulls().on_bundle_done(bundle, now_ns_);
-    service_.advance(now_ns_);
+    step();
   }
   ASSERT_EQ(wanted(), 3 * kWantedMax);
   uint32_t next = 0;
@@ -731,7 +742,7 @@ TEST_F(PrefetchTest, clients_have_turns) {
   prefetch(2, 1'000'000, 10);
   const size_t before = cluster_.bundles.size();
   pulls().on_bundle_done(1, now_ns_);
-  service_.advance(now_ns_);
+  step();
   ASSERT_GT(cluster_.bundles.size(), before);
   EXPECT_EQ(cluster_.bundles[before].front(), numbered(1'000'000));
 }
@@ -743,7 +754,7 @@ TEST_F(PrefetchTest, objects_that_never_come_make_way_for_others_in_the_end) {
   prefetch(1, 1'000'000, 10);
   pass(ReadAhead::kPatienceNs - 1);
   EXPECT_EQ(wanted(), kWantedMax);
-  EXPECT_LE(service_.next_deadline_ns(), now_ns_ + 10 * kMs);
+  EXPECT_LE(next_deadline_ns(), now_ns_ + 10 * kMs);
   pass(1);
   EXPECT_EQ(cluster_.cancelled, std::vector<BundleId>{1});
   EXPECT_EQ(cluster_.bundles.back().front(), numbered(1'000'000));
@@ -835,13 +846,13 @@ class CrowdedServiceTest : public DispatcherTest {
 TEST_F(CrowdedServiceTest, serves_others_while_it_makes_room_for_a_huge_object) {
   ask(1, 1, op::Create{id_of(1), uint64_t{kObjects} * 64, 0, 0});
   EXPECT_TRUE(silent());
-  EXPECT_LE(service_.next_deadline_ns(), now_ns_);  // not to sleep now
+  EXPECT_LE(next_deadline_ns(), now_ns_);  // not to sleep now
   ask(2, 7, op::Stat{id_of(2)});
   EXPECT_EQ(outcome(2, 7), Outcome::kNotFound);
   EXPECT_TRUE(silent());
   pass(0);
   EXPECT_EQ(outcome(1, 1), Outcome::kOk);
-  EXPECT_GT(service_.next_deadline_ns(), now_ns_);
+  EXPECT_GT(next_deadline_ns(), now_ns_);
 }
 
 TEST_F(CrowdedServiceTest, evicts_no_more_in_a_turn_for_many_creates_than_for_one) {
@@ -861,7 +872,7 @@ TEST_F(CrowdedServiceTest, forgets_the_huge_object_of_a_session_that_ends) {
   service_.end_session(1);
   pass(0);
   EXPECT_TRUE(silent());
-  EXPECT_GT(service_.next_deadline_ns(), now_ns_);
+  EXPECT_GT(next_deadline_ns(), now_ns_);
   const uint64_t evicted = store_.counters().evicted.objects;
   pass(kMs);
   EXPECT_EQ(store_.counters().evicted.objects, evicted);

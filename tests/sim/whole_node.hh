@@ -153,7 +153,6 @@ class WholeNode {
     now_ns_ = now_ns;
     if (tier) tier->complete(disk_completions_max);
     workers.step();
-    OBJ_CHECK(!core_.hides_deadline());
     core_.step(now_ns);
   }
 

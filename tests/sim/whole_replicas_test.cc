@@ -181,8 +181,8 @@ TEST_F(Replicas, a_failed_put_asks_for_its_removal_without_a_pause) {
   ASSERT_EQ(put(1, 1, kept(2)), Outcome::kUnavailable);
   const DeleteAgent& deletes = node(1).objects.deletes();
   for (int repeats = 0; repeats < 3; repeats++) {
-    if (!cluster.run_until([&] { return deletes.is_idle(); }, 6'000)) continue;
-    EXPECT_TRUE(cluster.run_until([&] { return !deletes.is_idle(); }, 200));
+    if (!cluster.run_until([&] { return !deletes.has_open(); }, 6'000)) continue;
+    EXPECT_TRUE(cluster.run_until([&] { return deletes.has_open(); }, 200));
   }
 }
 

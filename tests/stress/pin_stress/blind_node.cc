@@ -16,6 +16,7 @@
 #include "store/arena.hh"
 #include "store/object_store.hh"
 #include "store/object_table.hh"
+#include "tests/base/fake_workers.hh"
 
 namespace obj {
 namespace {
@@ -43,16 +44,20 @@ class BlindNode : private HelloHandler, private LineEvents {
         readers_(sessions_),
         store_(table_, arena_.bytes().size(), readers_),
         admission_(store_),
-        service_(store_, admission_, readers_, sessions_, arena_.bytes()),
+        service_(store_, admission_, readers_, sessions_, arena_.bytes(), timers_, workers_),
         pump_(table_.header(), sessions_, service_, [this](SessionId id) { lines_.erase(id); }),
-        acceptor_(std::move(socket), reactor_, *this) {}
+        acceptor_(std::move(socket), reactor_, timers_, *this) {}
 
   bool start() { return reactor_.add(pump_).has_value() && acceptor_.start().has_value(); }
 
   void serve_for_ever() {
     while (true) {
       reactor_.run_once(1);
-      acceptor_.advance(monotonic_ns());
+      const uint64_t now_ns = monotonic_ns();
+      service_.set_time(now_ns);
+      timers_.run(now_ns);
+      service_.advance(now_ns);
+      sessions_.flush();
     }
   }
 
@@ -111,6 +116,8 @@ class BlindNode : private HelloHandler, private LineEvents {
   BlindReaders readers_;
   ObjectStore store_;
   Admission admission_;
+  TimerQueue timers_;
+  FakeWorkers workers_;
   Dispatcher service_;
   RequestPump pump_;
   Acceptor acceptor_;
