@@ -40,9 +40,13 @@ class FakeEndpoint : public MessageTransport {
 
   // REQUIRES: before the network's next step; it outlives the endpoint.
   void set_handler(MessageHandler& handler) { handler_ = &handler; }
-  MessageHandler& handler() { return *handler_; }
+  MessageHandler& handler() {
+    has_event = true;
+    return *handler_;
+  }
   const std::string& address() const { return address_; }
   uint64_t messages_sent = 0;
+  bool has_event = false;  // its handler was called; the owner resets it
   bool frozen = false;
   bool is_cut_off = false;  // it runs, but none of its connections lasts
 

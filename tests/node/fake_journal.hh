@@ -48,7 +48,8 @@ class FakeJournal : public Journal {
     }
   }
   uint64_t next_deadline_ns() const override {
-    return waiting_.empty() || is_stalled ? kForeverNs : 0;
+    const bool has_work = !waiting_.empty() || (!changes_.empty() && !is_failing);
+    return has_work && !is_stalled ? 0 : kForeverNs;
   }
 
   bool is_stalled = false;

@@ -76,6 +76,7 @@ class FakeReads : public ReadTransport {
   void post_read(const ReadOrder& order) override {
     FakeReads* const owner = fabric_.at(order.copy.node);
     if (order.is_part && fabric_.tells_leases && !fabric_.proves && owner != nullptr) {
+      owner->has_event = true;
       owner->source_->lease(order.copy.slot, order.copy.generation);
     }
     in_flight_.push_back({order, CheckOrder{}, false, steps(), 0, false});
@@ -103,6 +104,8 @@ class FakeReads : public ReadTransport {
   size_t in_flight() const { return in_flight_.size(); }
   bool is_connected(SourceNode node) const { return connected_.contains(node); }
 
+  bool has_event = false;  // another node has read from this one; the owner resets it
+
  private:
   struct Flight {
     ReadOrder read;
@@ -128,6 +131,7 @@ class FakeReads : public ReadTransport {
         !connected_.contains(flight.copy().node)) {
       return complete(flight, ErrorCode::kDisconnected);
     }
+    owner->has_event = true;
     if (flight.hurried) return complete(flight, ErrorCode::kCancelled);
     if (fabric_.dropping.contains({self_.node, owner->self_.node}) ||
         fabric_.dropping.contains({owner->self_.node, self_.node})) {
@@ -173,8 +177,10 @@ class FakeReads : public ReadTransport {
 
   void release_record(const Flight& flight) const {
     FakeReads* const owner = fabric_.at(flight.copy().node);
-    if (flight.reply != nullptr && owner != nullptr)
+    if (flight.reply != nullptr && owner != nullptr) {
+      owner->has_event = true;
       owner->source_->records()->release(flight.ticket);
+    }
   }
 
   // A piece of what is in the owner's arena at this moment.

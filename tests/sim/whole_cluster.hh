@@ -10,6 +10,7 @@
 #include <memory>
 #include <string>
 #include <vector>
+#include <cstdlib>
 #include <deque>
 
 #include "directory/server/directory_server.hh"
@@ -91,21 +92,22 @@ class WholeCluster {
     return directories_[index].server->state();
   }
 
-  void step() {
+  // The test may have changed a node or its fakes, so by default that counts as an event.
+  void step(bool is_event = true) {
     now_ns_ += step_ns;
     network.step();
     for (const Directory& each : directories_) {
       if (each.server && !each.endpoint->frozen) each.server->step(now_ns_);
     }
-    for (auto& [number, node] : nodes_) node->step(now_ns_);
+    for (auto& [number, node] : nodes_) node->step(now_ns_, nodes_sleep && !is_event);
     if (after_step) after_step();
   }
   // False: the time was over first.
   bool run_until(const std::function<bool()>& done, uint64_t limit_ms = 60'000) {
     const uint64_t until_ns = now_ns_ + limit_ms * 1'000'000;
-    while (now_ns_ < until_ns) {
+    for (bool is_first = true; now_ns_ < until_ns; is_first = false) {
       if (done()) return true;
-      step();
+      step(is_first || after_step != nullptr);
     }
     return done();
   }
@@ -127,6 +129,9 @@ class WholeCluster {
   uint64_t now_ns() const { return now_ns_; }
 
   uint64_t step_ns = 100'000;
+  // In run_until(), a node runs only after an event or at its deadline, so that a part that forgets
+  // to set its timer hangs.
+  bool nodes_sleep = std::getenv("OBJ_SIM_SLEEP") != nullptr;
   std::function<void()> after_step;
   directory::FakeNetwork network;
   FakeFabric fabric;

@@ -148,18 +148,26 @@ class WholeNode {
   // Reads of that life of a node need not wait for a connection.
   bool is_connected(SourceNode node) const { return reads_.is_connected(node); }
 
-  void step(uint64_t now_ns) {
+  // With `may_sleep`, the core runs only after an event or at its deadline, as in the daemon.
+  void step(uint64_t now_ns, bool may_sleep = false) {
     if (frozen_) return;
     now_ns_ = now_ns;
-    if (tier) tier->complete(disk_completions_max);
+    bool has_event = !workers.is_idle();
+    if (tier && tier->complete(disk_completions_max) > 0) has_event = true;
     workers.step();
-    core_.step(now_ns);
+    for (bool* const flag :
+         {&has_request_, &to_directory_.has_event, &to_nodes_.has_event, &reads_.has_event}) {
+      if (std::exchange(*flag, false)) has_event = true;
+    }
+    if (!may_sleep || has_event || core_.next_deadline_ns() <= now_ns) core_.step(now_ns);
   }
+  uint64_t next_deadline_ns() { return core_.next_deadline_ns(); }
 
   // ---- a client, by default of session 1
   // ---------------------------------------------------------------- Ends with answer(tag).
   uint32_t ask(const Operation& operation, SessionId session = 1) {
     const uint32_t tag = next_tag_++;
+    has_request_ = true;
     service.handle({session, false, staging_, &range_lanes, client_features}, tag, operation,
                    now_ns_);
     return tag;
@@ -208,6 +216,7 @@ class WholeNode {
   struct Network : IoDriver {
     explicit Network(FakeReads& with) : reads(with) {}
     void step(uint64_t now_ns) override { reads.step(now_ns); }
+    uint64_t next_deadline_ns() override { return reads.in_flight() > 0 ? 0 : kForeverNs; }
     FakeReads& reads;
   };
 
@@ -266,6 +275,7 @@ class WholeNode {
  private:
   uint64_t now_ns_ = 0;
   uint32_t next_tag_ = 1;
+  bool has_request_ = false;
   bool frozen_ = false;
 };
 
