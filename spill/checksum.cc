@@ -3,6 +3,10 @@
 
 #include <xxhash.h>
 
+#include <algorithm>
+
+#include "spill/segment_format.hh"
+
 namespace obj {
 #if defined(__x86_64__)
 // spill/checksum_avx2.cc, compiled for such processors.
@@ -29,6 +33,12 @@ Sum best_of_this_processor() {
 uint64_t spill_checksum(std::span<const std::byte> bytes, uint64_t seed) {
   static const Sum sum = best_of_this_processor();
   return sum(bytes.data(), bytes.size(), seed);
+}
+
+void PieceSums::sum(size_t piece, std::span<const std::byte> bytes) {
+  for (uint64_t at = 0; at < bytes.size(); at += kPieceBytes) {
+    set(piece++, spill_checksum(bytes.subspan(at, std::min(kPieceBytes, bytes.size() - at))));
+  }
 }
 
 uint64_t single_piece_total(std::span<const std::byte> stored) {

@@ -21,6 +21,8 @@ class PieceSums {
   // REQUIRES: pieces are numbered 0 to piece_count - 1; each is set once before total().
   explicit PieceSums(size_t piece_count) : sums_(piece_count) {}
   void set(size_t piece, uint64_t sum) { sums_[piece] = sum; }
+  // Sets the plain sums of the pieces in `bytes`, which begin with that piece.
+  void sum(size_t piece, std::span<const std::byte> bytes);
   const std::vector<uint64_t>& sums() const { return sums_; }
   uint64_t total() const { return spill_checksum(std::as_bytes(std::span(sums_))); }
 

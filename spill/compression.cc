@@ -43,6 +43,11 @@ struct Compression::Contexts {
   std::unique_ptr<ZSTD_DCtx, FreeDecompressor> decompressor{::ZSTD_createDCtx()};
 };
 
+Compression& Compression::of_this_thread() {
+  thread_local Compression compression;
+  return compression;
+}
+
 Compression::Compression() : contexts_(std::make_unique<Contexts>()) {}
 Compression::Compression(Compression&&) noexcept = default;
 Compression::~Compression() = default;

@@ -16,6 +16,8 @@ namespace obj {
 // Threads: one. Keeps the memory that zstd works in.
 class Compression {
  public:
+  static Compression& of_this_thread();
+
   Compression();
   Compression(Compression&&) noexcept;
   ~Compression();

@@ -111,6 +111,9 @@ struct RangeOrder : RestoreOrder {
   // Filled in by a successful read, unless is_whole(). It belongs to the tier, like the
   // destination.
   RangeSums* sums = nullptr;
+  // Another process can write the destination, so the record's checksum is not compared. Such a
+  // read has `sums` also if it is whole, and only their `blocks` have a meaning.
+  bool is_exposed = false;
 
   static RangeOrder whole(const RestoreOrder& order) { return {order, order.destination.size()}; }
   bool is_whole() const { return destination.size() == payload_bytes; }

@@ -56,15 +56,49 @@ void put_newest_first(std::vector<FoundRecord>& records) { std::ranges::sort(rec
 
 }  // namespace
 
+// One attempt to open a directory. A job that makes it may outlive the tier.
+struct LocalSpill::Opening {
+  Opening(const LocalSpillOptions& options, uint16_t store, DiskIo& own,
+          std::unique_ptr<DiskIo> other)
+      : companion(std::move(other)),
+        io(companion != nullptr ? *companion : own),
+        work(io),
+        files{.options = options.directories[store], .store = store, .io = io, .work = work},
+        ask_why_away(options.why_away) {}
+
+  // Blocks.
+  void run() {
+    why_away = ask_why_away(files.options.path);
+    if (!why_away.empty()) return;
+    recovered = recover_directory(files, findings);
+    if (recovered) (void)io.room(files.directory);  // the first answer is waited for
+  }
+
+  const std::unique_ptr<DiskIo> companion;
+  DiskIo& io;
+  DiskWork work;
+  SegmentFiles files;
+  const WhyAway ask_why_away;
+  std::string why_away;
+  SpillFindings findings;
+  Result<RecoveredDirectory> recovered =
+      std::unexpected(Error{ErrorCode::kSystem, ENODEV, "open of a spill directory"});
+};
+
 LocalSpill::LocalSpill(const LocalSpillOptions& options, std::unique_ptr<DiskIo> io)
     : options_(options),
       io_(std::move(io)),
       directories_(options.directories.size()),
       cleaners_(options.directories.size()),
       absences_(options.directories.size()),
-      writer_(options.writer, directories_, twins_),
-      reader_(directories_, twins_),
-      orphans_([] { return open_disk(DiskDriver::kThreads); }) {}
+      jobs_(options.workers.workers),
+      writer_(options.writer, directories_, twins_, jobs_),
+      reader_(directories_, twins_, jobs_),
+      orphans_([] { return open_disk(DiskDriver::kThreads); }, options.workers.workers) {
+  if (Workers* const workers = options.workers.workers) {
+    openings_ = workers->open(JobKind::kMayHang, static_cast<uint32_t>(directories_.size()));
+  }
+}
 
 LocalSpill::~LocalSpill() {
   for (const auto& means : means_) OBJ_CHECK(means->work.in_flight() == 0);
@@ -92,7 +126,10 @@ std::expected<std::unique_ptr<LocalSpill>, SpillRefusal> LocalSpill::open(
     }
     memory.push_back(staging->bytes());
     spill->means_.push_back(std::make_unique<Means>(DiskWork(*spill->io_), std::move(*staging)));
-    const auto opened = spill->open_directory(store, options.directories[store].lock_patience_ns);
+    Opening opening(options, store, *spill->io_, nullptr);
+    opening.findings = std::move(spill->findings_);  // they add up
+    opening.run();
+    const auto opened = spill->take_over(opening);
     has_any |= opened.has_value();
     if (opened) continue;
     const SpillDirectoryOptions& directory = options.directories[store];
@@ -109,16 +146,14 @@ std::expected<std::unique_ptr<LocalSpill>, SpillRefusal> LocalSpill::open(
   return spill;
 }
 
-Result<void> LocalSpill::open_directory(uint16_t store, uint64_t lock_patience_ns) {
+Result<void> LocalSpill::take_over(Opening& opening) {
+  const uint16_t store = opening.files.store;
   Means& means = *means_[store];
-  SpillDirectoryOptions options = options_.directories[store];
-  options.lock_patience_ns = lock_patience_ns;
-  absences_[store].why_away = options_.why_away(options.path);
-  if (!absences_[store].why_away.empty()) {
-    return std::unexpected(Error{ErrorCode::kSystem, ENODEV, "open of a spill directory"});
-  }
-  OBJ_TRY(directories_[store],
-          SpillDirectory::open(options, store, *io_, means.work, means.staging, findings_));
+  absences_[store].why_away = opening.why_away;
+  findings_ = std::move(opening.findings);
+  OBJ_TRY(RecoveredDirectory recovered, std::move(opening.recovered));
+  directories_[store] = std::make_unique<SpillDirectory>(
+      std::move(opening.files).hand_over(*io_, means.work), means.staging, std::move(recovered));
   cleaners_[store] = std::make_unique<Cleaner>(store, *directories_[store],
                                                std::bind_front(&LocalSpill::on_moved, this));
   return {};
@@ -140,7 +175,7 @@ void LocalSpill::look_after_directories(uint64_t now_ns) {
       lose(store);
       absence = {};
     }
-    if (directory != nullptr) continue;
+    if (directory != nullptr || absence.is_opening) continue;
     if (absence.retry_ns == 0) absence.retry_ns = now_ns + kReopenNs;
     if (now_ns < absence.retry_ns) continue;
     absence.backoff_ns = std::min(2 * absence.backoff_ns, kReopenNsMax);
@@ -163,9 +198,22 @@ void LocalSpill::lose(uint16_t store) {
 }
 
 void LocalSpill::reopen(uint16_t store) {
-  findings_ = {};
+  const auto opening = std::make_shared<Opening>(
+      options_, store, *io_, openings_ != nullptr ? io_->open_companion() : nullptr);
+  opening->files.options.lock_patience_ns = 0;  // the next attempt comes anyway
+  if (opening->companion == nullptr) {
+    opening->run();
+    return on_reopened(*opening);
+  }
+  absences_[store].is_opening = true;
+  openings_->post([opening] { opening->run(); }, [this, opening] { on_reopened(*opening); });
+}
+
+void LocalSpill::on_reopened(Opening& opening) {
+  const uint16_t store = opening.files.store;
+  absences_[store].is_opening = false;
   const std::string said = absences_[store].why_away;
-  if (!open_directory(store, 0)) {  // others wait for this thread
+  if (!take_over(opening)) {
     const std::string& why = absences_[store].why_away;
     if (why.empty() || why == said) return;
     return log::error("spill_directory_left_out",
@@ -257,20 +305,21 @@ bool LocalSpill::step(uint64_t now_ns) {
   const bool has_reads = reader_.step();
   for (const auto& means : means_) means->work.submit();
   if (orphans_.is_busy()) {
-    const OrphanedRecords::News news = orphans_.take_news();
+    const OrphanedRecords::News news = orphans_.step();
     for (const LeftRecord& record : news.removed) completions_->on_left_removed(record);
     if (!news.found.empty()) completions_->on_left_found(news.found);
-    orphans_due_ns_ = now_ns + kOrphansEveryNs;
   }
   return has_writes || has_reads;
 }
 
 uint64_t LocalSpill::due_ns() const {
-  uint64_t due_ns = orphans_.is_busy() ? orphans_due_ns_ : kForeverNs;
+  uint64_t due_ns = orphans_.has_work() ? 0 : kForeverNs;
   for (size_t store = 0; store < directories_.size(); store++) {
-    due_ns = directories_[store] == nullptr
-                 ? std::min(due_ns, absences_[store].retry_ns)
-                 : std::min({due_ns, directories_[store]->due_ns(), cleaners_[store]->due_ns()});
+    if (directories_[store] != nullptr) {
+      due_ns = std::min({due_ns, directories_[store]->due_ns(), cleaners_[store]->due_ns()});
+    } else if (!absences_[store].is_opening) {
+      due_ns = std::min(due_ns, absences_[store].retry_ns);
+    }
   }
   return due_ns;
 }
@@ -284,6 +333,7 @@ bool LocalSpill::is_idle() const {
 }
 
 bool LocalSpill::close(uint64_t deadline_ns) {
+  openings_.reset();
   for (const auto& cleaner : cleaners_) {
     if (cleaner != nullptr) cleaner->stop();
   }
@@ -296,6 +346,7 @@ bool LocalSpill::close(uint64_t deadline_ns) {
     is_in_time = now_ns < deadline_ns;
     step(now_ns);
     io_->progress(64);
+    options_.workers.deliver();
     if (is_in_time) continue;
     writer_.cancel_waiting();
     reader_.cancel_waiting();

@@ -21,6 +21,7 @@
 #include "spill/spill_tier.hh"
 #include "spill/disk/spill_writer.hh"
 #include "spill/disk/staging.hh"
+#include "spill/tier_jobs.hh"
 #include "spill/why_away.hh"
 
 namespace obj {
@@ -29,6 +30,7 @@ struct LocalSpillOptions {
   std::vector<SpillDirectoryOptions> directories;  // 1 to 65535; their order names the stores
   SpillWriterOptions writer;
   WhyAway why_away = never_away;
+  TierWorkers workers{};
 };
 
 // Why there is no tier: `sentence` names cause and mend, for people.
@@ -103,9 +105,9 @@ class LocalSpill : public DrivenTier {
     uint64_t retry_ns = 0;  // 0: not noticed yet
     uint64_t backoff_ns = kReopenNs;
     std::string why_away{};  // at the last attempt to open it
+    bool is_opening = false;
   };
-  // How often the results of that thread are collected.
-  static constexpr uint64_t kOrphansEveryNs = 10'000'000;
+  struct Opening;
   using Directories = std::vector<std::unique_ptr<SpillDirectory>>;
   // What a directory works with. It stays when the directory is lost.
   struct Means {
@@ -114,11 +116,12 @@ class LocalSpill : public DrivenTier {
   };
 
   LocalSpill(const LocalSpillOptions& options, std::unique_ptr<DiskIo> io);
-  Result<void> open_directory(uint16_t store, uint64_t lock_patience_ns);
+  Result<void> take_over(Opening& opening);
   void look_after_directories(uint64_t now_ns);
   void on_moved(const ObjectId& id, const SpillPlace& from, const SpillPlace& to);
   void lose(uint16_t store);
   void reopen(uint16_t store);
+  void on_reopened(Opening& opening);
   void match_copies();
   void drop_unread(std::vector<FoundRecord>& records);
   uint32_t mark_of(uint16_t store) const;
@@ -132,11 +135,12 @@ class LocalSpill : public DrivenTier {
   std::vector<Absence> absences_;                   // of those
 
   RecordTwins twins_;
+  TierJobs jobs_;
+  std::unique_ptr<JobQueue> openings_;  // null without workers
   SpillWriter writer_;
   SpillReader reader_;
   SpillFindings findings_;
   OrphanedRecords orphans_;
-  uint64_t orphans_due_ns_ = 0;  // when it is looked at again, while it is busy
   SpillCompletions* completions_ = nullptr;
 };
 

@@ -2,8 +2,9 @@
 #include "spill/disk/orphaned_records.hh"
 
 #include <algorithm>
-#include <iterator>
+#include <chrono>
 #include <memory>
+#include <thread>
 #include <unordered_map>
 #include <utility>
 
@@ -18,9 +19,10 @@ constexpr uint64_t kNsPerSecond = 1'000'000'000;
 constexpr uint64_t kClosePatienceNs = 10 * kNsPerSecond;
 constexpr uint64_t kLookPatienceNs = 30 * kNsPerSecond;
 
-constexpr std::chrono::milliseconds kPause{200};
+// Between two visits. A node that comes back tries to have its lock every 50 ms.
+constexpr uint64_t kVisitPauseNs = 200'000'000;
 
-// What this thread opens only reads indexes and removes.
+// What a visit opens only reads indexes and removes.
 class Nobody : public SpillCompletions {
  public:
   void on_written(SpillCookie, const Result<SpillPlace>&) override {}
@@ -116,46 +118,62 @@ std::vector<LeftRecord> find_all(const OrphanedRecords::OpenDisk& open_disk,
 
 }  // namespace
 
-OrphanedRecords::~OrphanedRecords() {
-  if (!thread_.joinable()) return;
-  {
-    const std::lock_guard lock(mutex_);
-    is_ending_ = true;
+struct OrphanedRecords::Visit {
+  bool is_look() const { return orders.front().record.place.store == 0; }
+  // Blocks.
+  void run() {
+    const uint64_t now_ns = monotonic_ns();
+    if (now_ns < begin_ns) std::this_thread::sleep_for(std::chrono::nanoseconds(begin_ns - now_ns));
+    const SpillDirectoryOptions& directory = orders.front().directory;
+    if (is_look()) {
+      news.found = find_all(open_disk, directory);
+      return;
+    }
+    std::vector<LeftRecord> records;
+    for (const Order& order : orders) records.push_back(order.record);
+    news.removed = remove_all(open_disk, directory, records);
   }
-  has_orders_.notify_one();
-  thread_.join();
-}
+
+  OpenDisk open_disk;
+  std::vector<Order> orders;
+  uint64_t begin_ns;
+  News news{};
+};
+
+OrphanedRecords::OrphanedRecords(OpenDisk open_disk, Workers* workers)
+    : open_disk_(std::move(open_disk)),
+      visits_(workers != nullptr ? workers->open(JobKind::kMayHang, 1) : nullptr) {}
 
 void OrphanedRecords::remove(const SpillDirectoryOptions& directory, const LeftRecord& record) {
   SpillDirectoryOptions its_own = directory;
   its_own.owner = record.place.writer();
-  ask(its_own, record);
+  orders_.push_back({its_own, record});
 }
 
 void OrphanedRecords::look(const SpillDirectoryOptions& directory) {
   if (pending_looks_++ == 0) looking_since_ns_ = monotonic_ns();
-  ask(directory, {});
+  orders_.push_back({directory, {}});
 }
 
 bool OrphanedRecords::is_looking() const {
   return pending_looks_ > 0 && monotonic_ns() - looking_since_ns_ < kLookPatienceNs;
 }
 
-void OrphanedRecords::ask(const SpillDirectoryOptions& directory, const LeftRecord& record) {
-  pending_++;
-  {
-    const std::lock_guard lock(mutex_);
-    orders_.push_back({directory, record});
+OrphanedRecords::News OrphanedRecords::step() {
+  if (visit_ == nullptr && !orders_.empty()) {
+    visit_ = std::make_shared<Visit>(Visit{open_disk_, take_orders(), paused_until_ns_});
+    if (visits_ != nullptr) {
+      visits_->post([visit = visit_] { visit->run(); }, [this] { has_visited_ = true; });
+    } else {
+      visit_->run();
+      has_visited_ = true;
+    }
   }
-  has_orders_.notify_one();
-  if (!thread_.joinable()) thread_ = std::thread([this] { work(); });
-}
-
-OrphanedRecords::News OrphanedRecords::take_news() {
-  const std::lock_guard lock(mutex_);
-  pending_ -= std::exchange(done_, 0);
-  pending_looks_ -= std::exchange(done_looks_, 0);
-  return std::exchange(news_, {});
+  if (!std::exchange(has_visited_, false)) return {};
+  const std::shared_ptr<Visit> visit = std::move(visit_);
+  if (visit->is_look()) pending_looks_ -= visit->orders.size();
+  paused_until_ns_ = monotonic_ns() + kVisitPauseNs;
+  return std::move(visit->news);
 }
 
 // The oldest one, with all that are about the same node's records: opening those reads indexes.
@@ -170,33 +188,6 @@ std::vector<OrphanedRecords::Order> OrphanedRecords::take_orders() {
   std::vector<Order> orders(same, orders_.end());
   orders_.erase(same, orders_.end());
   return orders;
-}
-
-void OrphanedRecords::work() {
-  std::unique_lock lock(mutex_);
-  for (;;) {
-    has_orders_.wait(lock, [this] { return is_ending_ || !orders_.empty(); });
-    if (is_ending_) return;
-    const std::vector<Order> orders = take_orders();
-    lock.unlock();
-    const SpillDirectoryOptions& directory = orders.front().directory;
-    News news;
-    const bool is_look = orders.front().record.place.store == 0;
-    if (is_look) {
-      news.found = find_all(open_disk_, directory);
-    } else {
-      std::vector<LeftRecord> records;
-      for (const Order& order : orders) records.push_back(order.record);
-      news.removed = remove_all(open_disk_, directory, records);
-    }
-    lock.lock();
-    std::ranges::move(news.found, std::back_inserter(news_.found));
-    std::ranges::move(news.removed, std::back_inserter(news_.removed));
-    done_ += orders.size();
-    if (is_look) done_looks_ += orders.size();
-    // A node that comes back tries to have its lock every 50 ms.
-    has_orders_.wait_for(lock, kPause, [this] { return is_ending_; });
-  }
 }
 
 }  // namespace obj

@@ -12,22 +12,23 @@
 // agree with another.
 #pragma once
 
-#include <condition_variable>
 #include <cstdint>
 #include <deque>
 #include <functional>
 #include <memory>
-#include <mutex>
-#include <thread>
 #include <utility>
 #include <vector>
 
+#include "base/workers.hh"
 #include "spill/disk/spill_directory.hh"
 #include "spill/spill_tier.hh"
 
 namespace obj {
 
-// Threads: one asks; a thread of its own does what blocks. The mutex guards the queues alone.
+// Each visit to a directory is a job. One that is under way at the end is left to itself, which is
+// as safe as a crash.
+//
+// Threads: one.
 class OrphanedRecords {
  public:
   struct News {
@@ -35,23 +36,22 @@ class OrphanedRecords {
     std::vector<LeftRecord> found;
   };
 
-  // For each visit to a directory one, which that thread uses alone.
+  // For each visit to a directory one, which its job uses alone.
   using OpenDisk = std::function<Result<std::unique_ptr<DiskIo>>()>;
 
-  explicit OrphanedRecords(OpenDisk open_disk) : open_disk_(std::move(open_disk)) {}
-  // Waits for what is under way; what still waits is not done.
-  ~OrphanedRecords();
-  OrphanedRecords(const OrphanedRecords&) = delete;
-  OrphanedRecords& operator=(const OrphanedRecords&) = delete;
+  // `workers`: null, and step() makes the visits itself.
+  OrphanedRecords(OpenDisk open_disk, Workers* workers);
 
   // `directory`: as this node has it.
   void remove(const SpillDirectoryOptions& directory, const LeftRecord& record);
   // All records for which this node speaks there.
   void look(const SpillDirectoryOptions& directory);
-  // Since the last call.
-  News take_news();
-  // Something was asked for that take_news() has not seen the end of.
-  bool is_busy() const { return pending_ > 0; }
+  // Begins the next visit. Returns what was done since the last call.
+  News step();
+  // Whether step() is due.
+  bool has_work() const { return visit_ != nullptr ? has_visited_ : !orders_.empty(); }
+  // Something was asked for that step() has not seen the end of.
+  bool is_busy() const { return visit_ != nullptr || !orders_.empty(); }
   // The same for look(), but only for half a minute: the server may never answer.
   bool is_looking() const;
 
@@ -61,27 +61,18 @@ class OrphanedRecords {
     LeftRecord record;                // of no place: look
   };
 
-  void ask(const SpillDirectoryOptions& directory, const LeftRecord& record);
-  void work();
+  struct Visit;
+
   std::vector<Order> take_orders();
 
-  // Fixed after construction.
-  OpenDisk open_disk_;
-
-  // The asker's.
-  size_t pending_ = 0;
+  const OpenDisk open_disk_;
+  const std::unique_ptr<JobQueue> visits_;
+  std::deque<Order> orders_;
+  std::shared_ptr<Visit> visit_;
+  bool has_visited_ = false;
+  uint64_t paused_until_ns_ = 0;
   size_t pending_looks_ = 0;
   uint64_t looking_since_ns_ = 0;
-  std::thread thread_;  // not before the first order
-
-  // Shared, under the mutex.
-  std::mutex mutex_;
-  std::condition_variable has_orders_;
-  std::deque<Order> orders_;
-  News news_;
-  size_t done_ = 0;  // orders, since the last take_news()
-  size_t done_looks_ = 0;
-  bool is_ending_ = false;
 };
 
 }  // namespace obj

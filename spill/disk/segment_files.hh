@@ -6,6 +6,7 @@
 #include <map>
 #include <optional>
 #include <string>
+#include <utility>
 
 #include "spill/io/disk_work.hh"
 #include "spill/segment_name.hh"
@@ -46,6 +47,15 @@ struct SegmentFiles {
   // Fails with ENOENT if the configured path no longer leads to `directory`.
   DiskOrder path_check() const {
     return {.kind = DiskOrder::Kind::kCheckName, .file = directory, .name = options.path.c_str()};
+  }
+  // The same files on the disk `to`. REQUIRES: `io` is that disk, or its companion.
+  SegmentFiles hand_over(DiskIo& to, DiskWork& its_work) && {
+    if (&to != &io) {
+      directory = to.adopt(io, directory);
+      if (lock) lock = to.adopt(io, *lock);
+      for (auto& [number, file] : open) file = to.adopt(io, file);
+    }
+    return {options, store, to, its_work, directory, lock, std::move(segments), std::move(open)};
   }
   // REQUIRES: no I/O is in flight.
   void close() {

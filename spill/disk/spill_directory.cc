@@ -10,16 +10,6 @@
 
 namespace obj {
 
-Result<std::unique_ptr<SpillDirectory>> SpillDirectory::open(const SpillDirectoryOptions& options,
-                                                             uint16_t store, DiskIo& io,
-                                                             DiskWork& work, Staging& staging,
-                                                             SpillFindings& findings) {
-  SegmentFiles files{.options = options, .store = store, .io = io, .work = work};
-  OBJ_TRY(RecoveredDirectory recovered, recover_directory(files, findings));
-  return std::unique_ptr<SpillDirectory>(
-      new SpillDirectory(std::move(files), staging, std::move(recovered)));
-}
-
 SpillDirectory::SpillDirectory(SegmentFiles files, Staging& staging, RecoveredDirectory recovered)
     : files_(std::move(files)),
       staging_(staging),

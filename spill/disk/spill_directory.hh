@@ -32,10 +32,8 @@ namespace obj {
 //   DiskHealth         suspends the directory after failures
 class SpillDirectory {
  public:
-  // Blocks, and fails, as recover_directory() does.
-  static Result<std::unique_ptr<SpillDirectory>> open(const SpillDirectoryOptions& options,
-                                                      uint16_t store, DiskIo& io, DiskWork& work,
-                                                      Staging& staging, SpillFindings& findings);
+  // Takes over what recover_directory() has opened and found.
+  SpillDirectory(SegmentFiles files, Staging& staging, RecoveredDirectory recovered);
   // REQUIRES: is_at_rest().
   ~SpillDirectory();
 
@@ -124,7 +122,6 @@ class SpillDirectory {
   void check_invariants() const { files_.segments.check_invariants(); }
 
  private:
-  SpillDirectory(SegmentFiles files, Staging& staging, RecoveredDirectory recovered);
   void on_commit(bool has_records, bool has_removals);
 
   SegmentFiles files_;

@@ -47,11 +47,15 @@ bool is_possible(const RangeOrder& order) {
   if (place.offset > kEndMax || place.size > kEndMax - place.offset) return false;
   const RecordShape shape = shape_of(order.payload_bytes, place.size);
   if (shape.layout == RecordLayout::kInPlace) return place.offset % kSpillBlock == 0;
-  return order.is_whole() && place.size >= sizeof(RecordHeader) && place.size <= kFusedBytesMax;
+  return order.is_whole() && !order.is_exposed && place.size >= sizeof(RecordHeader) &&
+         place.size <= kFusedBytesMax;
 }
 
+// Whether the read yields the sums of its pieces, and needs the record's checksum for them.
+bool has_pieces(const RangeOrder& order) { return is_aligned(order) && !order.is_exposed; }
+
 // Block sums are tied to their record, so a range of blocks needs the head only for the tail.
-bool needs_head(const RangeOrder& order) { return is_aligned(order) || order.is_last(); }
+bool needs_head(const RangeOrder& order) { return has_pieces(order) || order.is_last(); }
 
 }  // namespace
 
@@ -261,7 +265,7 @@ bool SpillReader::start_in_place(Lane& lane, Waiting::iterator at, DiskFile file
   const RecordShape shape = shape_of(order.payload_bytes, order.place.size);
   uint64_t table_begin = 0;
   uint64_t table_end = 0;
-  if (shape.has_block_sums() && !order.is_whole()) {
+  if (shape.has_block_sums() && (!order.is_whole() || order.is_exposed)) {
     const uint64_t end = round_up(order.offset + order.destination.size(), kSpillBlock);
     table_begin = BlockSums::entry_at(order.offset) / kSpillBlock * kSpillBlock;
     table_end = round_up(BlockSums::entry_at(end), kSpillBlock);
@@ -309,7 +313,7 @@ void SpillReader::post_pieces(Lane& lane) {
   }
   lane.unposted.reset();
   read.is_posted = true;
-  if (read.pending == 0) end(index);
+  if (read.pending == 0) verify(index);
 }
 
 void SpillReader::post_read(uint64_t tag, const Read& read, uint64_t offset,
@@ -338,57 +342,69 @@ void SpillReader::on_work_done(uint64_t tag, const Result<void>& result) {
   const uint64_t index = static_cast<uint32_t>(tag);
   const uint64_t piece = tag >> 32;
   Read& read = *reads_[index];
-  read.pending--;
   if (!result && !read.error) read.error = result.error();
-  if (piece != kNoPiece && !read.error && read.table.empty()) {
-    const uint64_t at = piece * kPieceBytes;
-    const uint64_t bytes = std::min(kPieceBytes, read.body.size() - at);
-    read.sums.set(piece, piece_sum(read.shape, read.body.subspan(at, bytes)));
+  if (piece == kNoPiece || read.error || !read.table.empty()) return on_part_done(index);
+  const uint64_t at = piece * kPieceBytes;
+  const auto bytes = read.body.subspan(at, std::min(kPieceBytes, read.body.size() - at));
+  jobs_.run(
+      bytes.size(), [&read, piece, bytes] { read.sums.set(piece, piece_sum(read.shape, bytes)); },
+      [this, index] { on_part_done(index); });
+}
+
+void SpillReader::on_part_done(uint64_t index) {
+  Read& read = *reads_[index];
+  if (--read.pending == 0 && read.is_posted) verify(index);
+}
+
+// All bytes are there, and the pieces of a body without a table are summed.
+void SpillReader::verify(uint64_t index) {
+  Read& read = *reads_[index];
+  if (read.error) return end(index);
+  uint64_t cost_bytes = 0;
+  for (const Job& job : read.jobs) {
+    const RangeOrder& order = job.order;
+    const bool is_raw = is_raw_size(order.payload_bytes, order.place.size);
+    cost_bytes += order.destination.size() * (is_raw ? 1 : TierJobs::kSlowWeight);
   }
-  if (read.pending == 0 && read.is_posted) end(index);
+  const auto check_all = [&read] {
+    for (const Job& job : read.jobs) {
+      read.results.push_back(read.is_in_place ? finish_in_place(read) : unpack(read, job.order));
+    }
+  };
+  const bool is_summed = read.is_in_place && read.table.empty();
+  jobs_.run(is_summed ? 0 : cost_bytes, check_all, [this, index] { end(index); });
 }
 
 void SpillReader::end(uint64_t index) {
   const std::unique_ptr<Read> read = std::move(reads_[index]);
   free_.push_back(index);
-  for (const Job& job : read->jobs) {
-    const SpillPlace& place = job.order.place;
-    SpillDirectory& directory = *directories_[place.store];
-    directory.unpin(place.segment, place.offset, place.size);
-  }
-  if (read->is_in_place) {
-    ended_.push_back({read->jobs[0], finish_in_place(*read)});
-  } else {
-    end_packed(*read);
-  }
-  directories_[read->store]->staging().give_back(read->staged);
-  for (const Ended& each : std::exchange(ended_, {})) tell(each.job, each.result);
-}
-
-void SpillReader::end_packed(Read& read) {
-  // One bad block, or the end of the file, must not cost its neighbours.
-  const bool tries_again = read.error && read.jobs.size() > 1;
-  for (Job& job : read.jobs) {
-    if (tries_again) {
+  SpillDirectory& directory = *directories_[read->store];
+  for (size_t i = 0; i < read->jobs.size(); i++) {
+    Job& job = read->jobs[i];
+    directory.unpin(job.order.place.segment, job.order.place.offset, job.order.place.size);
+    if (!read->error) {
+      ended_.push_back({job, read->results[i]});
+    } else if (read->jobs.size() == 1) {
+      ended_.push_back({job, std::unexpected(*read->error)});
+    } else {
+      // One bad block, or the end of the file, must not cost its neighbours.
       job.is_alone = true;
       wait(job);
-    } else if (read.error) {
-      ended_.push_back({job, std::unexpected(*read.error)});
-    } else {
-      ended_.push_back({job, unpack(read, job.order)});
     }
   }
+  directory.staging().give_back(read->staged);
+  for (const Ended& each : std::exchange(ended_, {})) tell(each.job, each.result);
 }
 
 Result<void> SpillReader::unpack(const Read& read, const RangeOrder& order) {
   const auto bytes = read.staged.subspan(order.place.offset - read.begin, order.place.size);
   prefetch(order.destination);
   OBJ_TRY(const PackedRecord record, check_packed(bytes, expected_of(order)));
-  return compression_.decompress(record.header.codec, record.stored, order.destination);
+  return Compression::of_this_thread().decompress(record.header.codec, record.stored,
+                                                  order.destination);
 }
 
-Result<void> SpillReader::finish_in_place(Read& read) const {
-  if (read.error) return std::unexpected(*read.error);
+Result<void> SpillReader::finish_in_place(Read& read) {
   const RangeOrder& order = read.jobs[0].order;
   if (order.is_last()) {
     const auto tail = read.staged.subspan(sizeof(RecordHeader), read.shape.tail_bytes);
@@ -396,7 +412,7 @@ Result<void> SpillReader::finish_in_place(Read& read) const {
     std::memcpy(order.destination.data() + read.body.size(), tail.data(), tail.size());
   }
   const RangeSums::Blocks blocks = check_blocks(read);
-  if (!is_aligned(order)) {
+  if (!has_pieces(order)) {
     // A second copy may be an older record, which has no block sums.
     const bool is_intact = blocks == RangeSums::Blocks::kIntact;
     *order.sums = {.sums = {},

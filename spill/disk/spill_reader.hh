@@ -16,19 +16,20 @@
 #include "spill/disk/record_check.hh"
 #include "spill/disk/record_twins.hh"
 #include "spill/disk/spill_directory.hh"
+#include "spill/tier_jobs.hh"
 
 namespace obj {
 
 // Reads in the order of the disk, as an elevator: up through what waits, then again from the start.
 // Small records come through staging, neighbours in one read; large ones straight to where they
 // belong. What is in flight is bounded for each directory, so that one that does not answer keeps
-// no other waiting; the rest waits here.
+// no other waiting; the rest waits here. Jobs verify and decompress the bytes.
 class SpillReader : public DiskTask {
  public:
   using Directories = std::vector<std::unique_ptr<SpillDirectory>>;  // null: not usable
 
-  SpillReader(Directories& directories, const RecordTwins& twins)
-      : directories_(directories), twins_(twins) {}
+  SpillReader(Directories& directories, const RecordTwins& twins, TierJobs& jobs)
+      : directories_(directories), twins_(twins), jobs_(jobs) {}
   ~SpillReader() override;
 
   void set_completions(SpillCompletions& completions) { completions_ = &completions; }
@@ -69,7 +70,8 @@ class SpillReader : public DiskTask {
     uint64_t begin = 0;  // of what is staged, in the segment
     std::span<std::byte> staged;
     std::vector<Job> jobs;
-    uint32_t pending = 0;
+    std::vector<Result<void>> results;  // of those, unless there is an `error`
+    uint32_t pending = 0;               // reads and sums
     bool is_posted = false;
     std::optional<Error> error;
     // In place:
@@ -106,10 +108,11 @@ class SpillReader : public DiskTask {
   void post_read(uint64_t tag, const Read& read, uint64_t offset, std::span<std::byte> memory);
   void take(Lane& lane, Waiting::iterator at, Read& read);
   uint64_t add(std::unique_ptr<Read> read);
+  void on_part_done(uint64_t index);
+  void verify(uint64_t index);
   void end(uint64_t index);
-  void end_packed(Read& read);
-  Result<void> unpack(const Read& read, const RangeOrder& order);
-  Result<void> finish_in_place(Read& read) const;
+  static Result<void> unpack(const Read& read, const RangeOrder& order);
+  static Result<void> finish_in_place(Read& read);
   static RangeSums::Blocks check_blocks(Read& read);
   void add_job(const RangeOrder& order);
   void tell(const Job& job, const Result<void>& result);
@@ -118,9 +121,9 @@ class SpillReader : public DiskTask {
   // Fixed after construction.
   Directories& directories_;
   const RecordTwins& twins_;
+  TierJobs& jobs_;
   SpillCompletions* completions_ = nullptr;
 
-  Compression compression_;
   std::map<uint16_t, Lane> lanes_;  // by store
   std::vector<std::unique_ptr<Read>> reads_;
   std::vector<uint64_t> free_;

@@ -16,10 +16,8 @@ namespace obj {
 namespace {
 
 // A record of 1 MiB is three writes, its head, its block sums and its body: so 20 MiB are on their
-// way at least, and the disk has work while this thread sums the next ones.
+// way at least, and the disk has work while the next ones are prepared.
 constexpr uint32_t kWriteDepth = 60;
-// Summing a piece takes about 65 us; others of the thread have a turn after so many.
-constexpr uint32_t kPiecesATurn = 8;
 // Bounds the retries of a record that keeps failing while others succeed.
 constexpr uint8_t kRecordRetriesMax = 8;
 // A run of free blocks shorter than this is left to those who need no more.
@@ -76,22 +74,20 @@ bool SpillWriter::step() {
     complete(each.cookie, each.copy, std::unexpected(each.error));
   }
   for (const Item& item : std::exchange(retries_, {})) enqueue(item);
-  bool has_more = post_pieces();
+  post_pieces();
   // In turns, so that none starves the others.
-  for (bool goes_on = true; goes_on && !has_more;) {
+  for (bool goes_on = true; goes_on;) {
     goes_on = false;
     for (auto& [avoided, queue] : queues_) {
       const bool has_packed = start_packed(queue);
-      // Compressing a run takes milliseconds: one a turn.
-      has_more |= has_packed && options_.codec != SpillCodec::kNone;
       goes_on |= start_in_place(queue) || has_packed;
     }
-    has_more |= post_pieces();
+    post_pieces();
     for (const auto& directory : directories_) {
       if (directory != nullptr) directory->work().submit_if_worth_it();
     }
   }
-  return has_more || !failed_.empty() || !retries_.empty();
+  return !failed_.empty() || !retries_.empty();
 }
 
 void SpillWriter::cancel_waiting() {
@@ -148,86 +144,101 @@ bool SpillWriter::start_packed(Queue& queue) {
   group->commit.listener = this;
   group->commit.extent = choice->extent;
   group->staged = choice->staged;
-  const uint64_t used = pack(queue, *group, records);
-  SpillDirectory& to = *directories_[choice->store];
-  to.return_slots(choice->extent, need.slots - group->commit.slots());
-  if (group->commit.records.empty()) {
-    to.staging().give_back(choice->staged);
-    groups_in_flight_--;
-    to.release(choice->extent);
-    return true;
-  }
-  group->is_posted = true;
+  const auto taken = queue.small.begin() + records;
+  group->items.assign(queue.small.begin(), taken);
+  queue.small.erase(queue.small.begin(), taken);
+  const uint64_t weight = options_.codec == SpillCodec::kNone ? 1 : TierJobs::kSlowWeight;
   const uint64_t index = add(std::move(group));
-  post_write(index, *groups_[index], choice->extent.run.offset, choice->staged.data(), used);
+  jobs_.run(
+      need.most_bytes * weight, [this, packing = groups_[index].get()] { pack(*packing); },
+      [this, index, reserved = need.slots] { post_packed(index, reserved); });
   return true;
 }
 
-// Puts the first waiting records into the staging, `records` or what fits. Returns the bytes.
-uint64_t SpillWriter::pack(Queue& queue, Group& group, uint32_t records) {
-  uint64_t used = 0;
-  for (uint32_t taken = 0; taken < records; taken++) {
-    const Item item = queue.small.front();
-    if (queue.small.size() > 1) prefetch(queue.small[1].order.payload);
-    const auto bytes = pack_one(group, item, used);
-    if (!bytes) break;
-    used += *bytes;
-    // It did not get smaller, and is too large to be packed as it is.
-    queue.small.pop_front();
-    if (*bytes == 0) {
-      queue.large.push_back(item);
-    } else {
-      want_copy(item, group.store);
+// A job. Puts the stored bytes of the group's items into its staging, as many as fit.
+void SpillWriter::pack(Group& group) const {
+  auto left = group.staged.first(std::min(group.commit.extent.run.size_bytes, group.staged.size()));
+  for (size_t i = 0; i < group.items.size(); i++) {
+    if (i + 1 < group.items.size()) prefetch(group.items[i + 1].order.payload);
+    const auto packed = pack_one(group.items[i].order.payload, left);
+    if (!packed) break;
+    group.packed.push_back(*packed);
+    if (!packed->belongs_in_place) left = left.subspan(packed_bytes(packed->stored_bytes));
+  }
+}
+
+// Nothing: `left` is too small.
+std::optional<SpillWriter::Packed> SpillWriter::pack_one(std::span<const std::byte> payload,
+                                                         std::span<std::byte> left) const {
+  if (left.size() <= sizeof(RecordHeader)) return std::nullopt;
+  const auto room = left.subspan(sizeof(RecordHeader));
+  // Only if it saves an eighth, rounded down so that the record is smaller than the raw one.
+  const uint64_t most = payload.size() - payload.size() / 8 - kRecordAlign;
+  if (is_worth_compressing(payload)) {
+    const uint64_t stored_bytes = Compression::of_this_thread().compress(
+        options_.codec, payload, room.first(std::min<uint64_t>(most, room.size())));
+    if (stored_bytes > 0) {
+      return Packed{stored_bytes, options_.codec, single_piece_total(room.first(stored_bytes))};
     }
+  }
+  if (payload.size() >= kInPlaceMin) {
+    return most <= room.size() ? std::optional(Packed{.belongs_in_place = true}) : std::nullopt;
+  }
+  if (packed_bytes(payload.size()) > left.size()) return std::nullopt;
+  // Summed where it lies: then the copy finds it in the cache.
+  const uint64_t checksum = single_piece_total(payload);
+  std::memcpy(room.data(), payload.data(), payload.size());
+  return Packed{payload.size(), SpillCodec::kNone, checksum};
+}
+
+// `slots`: of the index, as many as were reserved.
+void SpillWriter::post_packed(uint64_t index, uint32_t slots) {
+  Group& group = *groups_[index];
+  const std::vector<Item> items = std::exchange(group.items, {});
+  Queue& queue = queues_[items.front().avoid];
+  for (size_t i = items.size(); i > group.packed.size(); i--) queue.small.push_front(items[i - 1]);
+  uint64_t used = 0;
+  for (size_t i = 0; i < group.packed.size(); i++) {
+    const Packed& packed = group.packed[i];
+    if (packed.belongs_in_place) {
+      queue.large.push_back(items[i]);
+      continue;
+    }
+    add_record(group, items[i], packed, used);
+    used += packed_bytes(packed.stored_bytes);
+    want_copy(items[i], group.store);
+  }
+  SpillDirectory& to = *directories_[group.store];
+  to.return_slots(group.commit.extent, slots - group.commit.slots());
+  if (used == 0) {
+    to.staging().give_back(group.staged);
+    to.release(group.commit.extent);
+    groups_in_flight_--;
+    groups_[index].reset();
+    return free_groups_.push_back(index);
   }
   const uint64_t whole = round_up(used, kSpillBlock);
   std::memset(group.staged.data() + used, 0, whole - used);
-  return whole;
+  group.is_posted = true;
+  post_write(index, group, group.commit.extent.run.offset, group.staged.data(), whole);
 }
 
-// The size of the record; 0 if it belongs in place. Nothing: no room is left in the run.
-std::optional<uint64_t> SpillWriter::pack_one(Group& group, const Item& item, uint64_t used) {
-  const WriteOrder& order = item.order;
-  const SegmentRoom::Run& run = group.commit.extent.run;
-  const uint64_t payload_bytes = order.payload.size();
-  const uint64_t left = std::min(run.size_bytes, group.staged.size()) - used;
-  if (left <= sizeof(RecordHeader)) return std::nullopt;
-  std::byte* const at = group.staged.data() + used;
-  const auto room = std::span(at, left).subspan(sizeof(RecordHeader));
-  // Only if it saves an eighth, rounded down so that the record is smaller than the raw one.
-  const uint64_t most = payload_bytes - payload_bytes / 8 - kRecordAlign;
-  uint64_t stored_bytes = 0;
-  SpillCodec codec = SpillCodec::kNone;
-  if (is_worth_compressing(order.payload)) {
-    stored_bytes = compression_.compress(options_.codec, order.payload,
-                                         room.first(std::min<uint64_t>(most, room.size())));
-    if (stored_bytes > 0) codec = options_.codec;
-  }
-  if (stored_bytes == 0) {
-    if (payload_bytes >= kInPlaceMin)
-      return most <= room.size() ? std::optional(0UL) : std::nullopt;
-    if (packed_bytes(payload_bytes) > left) return std::nullopt;
-    stored_bytes = payload_bytes;
-  }
-  if (packed_bytes(stored_bytes) > left) return std::nullopt;
-
+// Completes the record that begins `used` bytes into the staging.
+void SpillWriter::add_record(Group& group, const Item& item, const Packed& packed, uint64_t used) {
+  const SpillExtent& extent = group.commit.extent;
+  const uint64_t stored_bytes = packed.stored_bytes;
   const RecordShape shape{RecordLayout::kPacked, packed_bytes(stored_bytes), stored_bytes, 0};
-  CommitRecord record = record_of(item, shape, *directories_[group.store], run.offset + used);
-  record.entry.codec = codec;
-  RecordHeader header = header_of(record.entry, group.commit.extent.segment, stored_bytes);
-  if (codec == SpillCodec::kNone) {
-    // Summed where it lies: then the copy finds it in the cache.
-    header.payload_checksum = single_piece_total(order.payload);
-    std::memcpy(room.data(), order.payload.data(), payload_bytes);
-  } else {
-    header.payload_checksum = single_piece_total(room.first(stored_bytes));
-  }
+  CommitRecord record =
+      record_of(item, shape, *directories_[group.store], extent.run.offset + used);
+  record.entry.codec = packed.codec;
+  RecordHeader header = header_of(record.entry, extent.segment, stored_bytes);
+  header.payload_checksum = packed.checksum;
   seal(header);
+  std::byte* const at = group.staged.data() + used;
   std::memcpy(at, &header, sizeof header);
   const uint64_t filled = sizeof header + stored_bytes;
   std::memset(at + filled, 0, shape.head_bytes - filled);
   group.commit.records.push_back(record);
-  return shape.head_bytes;
 }
 
 CommitRecord SpillWriter::record_of(const Item& item, const RecordShape& shape, SpillDirectory& to,
@@ -288,20 +299,15 @@ bool SpillWriter::start_in_place(Queue& queue) {
   return true;
 }
 
-// True if a turn's worth was done and there is more.
-bool SpillWriter::post_pieces() {
-  uint32_t pieces = 0;
-  // A piece for each directory in turn, but for those that have enough.
+// A piece for each directory in turn, but for those that have enough.
+void SpillWriter::post_pieces() {
   for (size_t passed_over = 0; passed_over < unposted_.size();) {
-    if (pieces == kPiecesATurn) return true;
     const uint64_t index = unposted_.front();
     unposted_.pop_front();
     const bool is_full = !has_place(groups_[index]->store);
     if (is_full || post_some(index)) unposted_.push_back(index);
     passed_over = is_full ? passed_over + 1 : 0;
-    pieces += is_full ? 0 : 1;
   }
-  return false;
 }
 
 // False: that was all of it.
@@ -311,34 +317,57 @@ bool SpillWriter::post_some(uint64_t index) {
     post_next_piece(index, group);
     if (group.next_piece * kPieceBytes < group.shape.body_bytes) return true;
   }
+  group.has_pieces = false;
+  end_body(index);
+  return false;
+}
+
+BlockSums SpillWriter::block_sums_of(const Group& group) {
+  const IndexEntry& entry = group.commit.records[0].entry;
+  return {entry.what(), group.payload.size(), group.commit.extent.segment, entry.offset()};
+}
+
+// Jobs run this for several pieces of a group at once. Each writes only its own sums.
+void SpillWriter::sum_piece(Group& group, const BlockSums& sums, uint64_t piece,
+                            std::span<const std::byte> bytes) {
+  if (!group.table) return group.sums.set(piece, spill_checksum(bytes));
+  const auto offset = static_cast<uint64_t>(bytes.data() - group.payload.data());
+  std::byte* const entries = group.table->bytes().data() + BlockSums::entry_at(offset);
+  group.sums.set(piece, sums.write(bytes, offset, entries));
+}
+
+// The disk and the job read the piece side by side.
+void SpillWriter::post_next_piece(uint64_t index, Group& group) {
+  const uint64_t piece = group.next_piece++;
+  const uint64_t at = piece * kPieceBytes;
+  const auto bytes = group.payload.subspan(at, std::min(kPieceBytes, group.shape.body_bytes - at));
+  post_write(index, group, group.commit.extent.run.offset + group.shape.body_offset() + at,
+             bytes.data(), bytes.size());
+  group.summing++;
+  jobs_.run(
+      bytes.size(),
+      [&group, sums = block_sums_of(group), piece, bytes] { sum_piece(group, sums, piece, bytes); },
+      [this, index] {
+        groups_[index]->summing--;
+        end_body(index);
+      });
+}
+
+// The head follows once all pieces are posted and summed.
+void SpillWriter::end_body(uint64_t index) {
+  Group& group = *groups_[index];
+  if (group.has_pieces || group.summing > 0) return;
   group.is_posted = true;
   if (!group.error) {
     post_head(index, group);
   } else if (group.pending == 0) {
     end(index);
   }
-  return false;
-}
-
-uint64_t SpillWriter::sum_piece(Group& group, std::span<const std::byte> piece, uint64_t offset) {
-  if (!group.table) return spill_checksum(piece);
-  const IndexEntry& entry = group.commit.records[0].entry;
-  const BlockSums sums(entry.what(), group.payload.size(), group.commit.extent.segment,
-                       entry.offset());
-  return sums.write(piece, offset, group.table->bytes().data() + BlockSums::entry_at(offset));
-}
-
-void SpillWriter::post_next_piece(uint64_t index, Group& group) {
-  const uint64_t at = group.next_piece * kPieceBytes;
-  const auto piece = group.payload.subspan(at, std::min(kPieceBytes, group.shape.body_bytes - at));
-  group.sums.set(group.next_piece++, sum_piece(group, piece, at));
-  post_write(index, group, group.commit.extent.run.offset + group.shape.body_offset() + at,
-             piece.data(), piece.size());
 }
 
 void SpillWriter::post_head(uint64_t index, Group& group) {
   const auto tail = group.payload.subspan(group.shape.body_bytes);
-  group.sums.set(group.next_piece, sum_piece(group, tail, group.shape.body_bytes));
+  sum_piece(group, block_sums_of(group), group.next_piece, tail);
   RecordHeader header =
       header_of(group.commit.records[0].entry, group.commit.extent.segment, group.payload.size());
   header.payload_checksum = group.sums.total();
@@ -403,7 +432,9 @@ void SpillWriter::tell_delayed(uint16_t store) const {
     for (const CommitRecord& each : group.records) completions_->on_delayed(each.cookie);
   };
   for (const auto& group : groups_) {
-    if (group != nullptr && group->store == store) tell(group->commit);
+    if (group == nullptr || group->store != store) continue;
+    tell(group->commit);
+    for (const Item& each : group->items) completions_->on_delayed(each.order.cookie);
   }
   for (const CommitGroup& group : directories_[store]->committing()) tell(group);
 }

@@ -10,11 +10,13 @@
 #include <unordered_map>
 #include <vector>
 
+#include "spill/block_sums.hh"
 #include "spill/checksum.hh"
 #include "spill/compression.hh"
 #include "spill/disk/record_twins.hh"
 #include "spill/disk/spill_directory.hh"
 #include "spill/io/aligned_buffer.hh"
+#include "spill/tier_jobs.hh"
 
 namespace obj {
 
@@ -27,13 +29,14 @@ struct SpillWriterOptions {
 // Packs small records into staging and writes a run of them at once; writes large ones from where
 // they lie. Each goes to the directory that has least in flight. That is bounded for each, so that
 // one that does not answer keeps no other from its work; what no directory can take waits here in
-// order.
+// order. Jobs pack, compress and sum the bytes.
 class SpillWriter : public DiskTask, public CommitListener {
  public:
   using Directories = std::vector<std::unique_ptr<SpillDirectory>>;  // null: not usable
 
-  SpillWriter(const SpillWriterOptions& options, Directories& directories, RecordTwins& twins)
-      : options_(options), directories_(directories), twins_(twins) {}
+  SpillWriter(const SpillWriterOptions& options, Directories& directories, RecordTwins& twins,
+              TierJobs& jobs)
+      : options_(options), directories_(directories), twins_(twins), jobs_(jobs) {}
   ~SpillWriter() override;
 
   void set_completions(SpillCompletions& completions) { completions_ = &completions; }
@@ -76,6 +79,13 @@ class SpillWriter : public DiskTask, public CommitListener {
     uint32_t pending = 1;
     std::optional<SpillPlace> places[2];
   };
+  // The stored bytes of an item, in the staging behind the room for its header.
+  struct Packed {
+    uint64_t stored_bytes = 0;
+    SpillCodec codec = SpillCodec::kNone;
+    uint64_t checksum = 0;
+    bool belongs_in_place = false;  // it did not get smaller, and is too large to be packed
+  };
   struct Group {
     CommitGroup commit;
     uint16_t store = 0;
@@ -83,11 +93,15 @@ class SpillWriter : public DiskTask, public CommitListener {
     uint32_t pending = 0;
     bool is_posted = false;  // all of it
     std::optional<Error> error;
+    // Packed, until it is posted:
+    std::vector<Item> items;
+    std::vector<Packed> packed;  // the first items, as many as fit
     // In place:
     std::span<const std::byte> payload;
     RecordShape shape;
-    RecordHeader header{};
     uint64_t next_piece = 0;
+    uint64_t summing = 0;    // pieces
+    bool has_pieces = true;  // that are yet to be posted
     PieceSums sums{0};
     std::optional<AlignedBuffer> table;  // of block sums; it may be larger than the staging
   };
@@ -113,18 +127,24 @@ class SpillWriter : public DiskTask, public CommitListener {
   std::optional<Choice> choose(const Item& item, const Need& need);
   // What to tell a write that no directory takes, or nothing while one may soon.
   std::optional<Error> hopeless(const Item& item, const Need& need, uint64_t record_bytes);
-  uint64_t pack(Queue& queue, Group& group, uint32_t records);
-  std::optional<uint64_t> pack_one(Group& group, const Item& item, uint64_t used);
+  void pack(Group& group) const;
+  std::optional<Packed> pack_one(std::span<const std::byte> payload,
+                                 std::span<std::byte> left) const;
+  void post_packed(uint64_t index, uint32_t slots);
+  void add_record(Group& group, const Item& item, const Packed& packed, uint64_t used);
   bool may_retry(uint16_t store, const CommitRecord& record, const Error& error) const;
   void want_copy(const Item& item, uint16_t store);
   void complete(SpillCookie cookie, uint8_t copy, const Result<SpillPlace>& place);
   bool is_worth_compressing(std::span<const std::byte> payload) const;
   CommitRecord record_of(const Item& item, const RecordShape& shape, SpillDirectory& to,
                          uint64_t offset) const;
-  bool post_pieces();
+  void post_pieces();
   bool post_some(uint64_t index);
   void post_next_piece(uint64_t index, Group& group);
-  static uint64_t sum_piece(Group& group, std::span<const std::byte> piece, uint64_t offset);
+  static BlockSums block_sums_of(const Group& group);
+  static void sum_piece(Group& group, const BlockSums& sums, uint64_t piece,
+                        std::span<const std::byte> bytes);
+  void end_body(uint64_t index);
   void post_head(uint64_t index, Group& group);
   void post_write(uint64_t index, Group& group, uint64_t offset, const std::byte* memory,
                   uint64_t size_bytes);
@@ -135,9 +155,9 @@ class SpillWriter : public DiskTask, public CommitListener {
   SpillWriterOptions options_;
   Directories& directories_;
   RecordTwins& twins_;
+  TierJobs& jobs_;
   SpillCompletions* completions_ = nullptr;
 
-  Compression compression_;
   // By the directory that they avoid: second copies that wait for one keep no others waiting.
   std::map<uint16_t, Queue> queues_;
   std::vector<std::unique_ptr<Group>> groups_;  // being written; by tag

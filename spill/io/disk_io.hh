@@ -6,6 +6,7 @@
 #include <cerrno>
 #include <cstddef>
 #include <cstdint>
+#include <memory>
 #include <span>
 #include <string>
 #include <vector>
@@ -103,6 +104,12 @@ class DiskIo : public EventSource {
   // The same for a segment, without blocking: a close may wait for a server, or free the blocks of
   // an unlinked file.
   virtual void close_in_background(DiskFile file) = 0;
+
+  // A disk on the same files, with which another thread makes the calls that block. Null: there is
+  // none.
+  virtual std::unique_ptr<DiskIo> open_companion() { return nullptr; }
+  // Takes over a file that the companion has opened, and returns its number here.
+  virtual DiskFile adopt(DiskIo& /*companion*/, DiskFile file) { return file; }
 
   // For starts: as an order, but waits for it. Returns bytes done.
   virtual Result<uint64_t> run_now(const DiskOrder& order) = 0;

@@ -15,16 +15,18 @@
 #include <atomic>
 #include <cerrno>
 #include <cstring>
-#include <system_error>
-#include <thread>
 #include <memory>
 #include <utility>
 
 #include "base/log.hh"
+#include "spill/io/thread_disk.hh"
 #include "spill/segment_format.hh"
 
 namespace obj {
 namespace {
+
+// Closes that wait for one server must leave threads for those of other directories.
+constexpr uint32_t kClosesAtOnce = 64;
 
 std::unexpected<Error> failed(const char* where) {
   return std::unexpected(disk_error(errno, where));
@@ -169,6 +171,9 @@ int open_segment(int directory, const char* name, DiskIo::Open how) {
   return ::openat(directory, name, flags & ~(O_EXCL | O_DIRECT), 0600);
 }
 
+PosixDisk::PosixDisk(std::unique_ptr<WorkerPool> pool)
+    : pool_(std::move(pool)), closes_(pool_->open(JobKind::kMayHang, kClosesAtOnce)) {}
+
 Result<DiskFile> PosixDisk::open_directory(const std::string& path) {
   UniqueFd fd(::open(path.c_str(), O_RDONLY | O_DIRECTORY | O_CLOEXEC));
   struct stat status{};
@@ -238,8 +243,20 @@ Result<void> PosixDisk::remove_file(DiskFile directory, const std::string& name)
 }
 
 Result<DiskRoom> PosixDisk::room(DiskFile directory) {
-  const auto ask = [fd = fd_of(directory)] { return room_of(fd); };
-  return rooms_.try_emplace(directory, ask).first->second.last();
+  const int fd = fd_of(directory);
+  auto known = rooms_.find(directory);
+  if (known == rooms_.end()) known = rooms_.emplace(directory, Room{room_of(fd)}).first;
+  Room& room = known->second;
+  if (std::exchange(room.is_asking, true)) return room.last;
+  if (room.queries == nullptr) room.queries = pool_->open(JobKind::kMayHang, 1);
+  // If the directory is closed meanwhile, nobody hears what the descriptor has answered.
+  const auto answer = std::make_shared<Result<DiskRoom>>();
+  room.queries->post([fd, answer] { *answer = room_of(fd); },
+                     [&room, answer] {
+                       room.last = *answer;
+                       room.is_asking = false;
+                     });
+  return room.last;
 }
 
 void PosixDisk::close_file(DiskFile file) {
@@ -251,12 +268,21 @@ void PosixDisk::close_file(DiskFile file) {
 
 void PosixDisk::close_in_background(DiskFile file) {
   UniqueFd fd = std::move(files_[file]);
-  close_file(file);  // first, so that the thread drops the last reference
-  try {
-    std::thread([](UniqueFd) {}, std::move(fd)).detach();
-  } catch (const std::system_error&) {
-    // No thread is to be had, and unwinding has closed the file here.
-  }
+  close_file(file);  // first, so that the job drops the last reference
+  closes_->post([fd = std::move(fd)]() mutable { fd = UniqueFd(-1); }, nullptr);
+}
+
+std::unique_ptr<DiskIo> PosixDisk::open_companion() {
+  auto disk = ThreadDisk::create();
+  return disk ? std::move(*disk) : nullptr;
+}
+
+DiskFile PosixDisk::adopt(DiskIo& companion, DiskFile file) {
+  auto& from = static_cast<PosixDisk&>(companion);
+  const DiskFile own = keep(std::move(from.files_[file]));
+  if (from.directories_.contains(file)) directories_[own] = from.directories_.at(file);
+  if (from.rooms_.contains(file)) rooms_.emplace(own, Room{from.rooms_.at(file).last});
+  return own;
 }
 
 Result<uint64_t> PosixDisk::run_now(const DiskOrder& order) {

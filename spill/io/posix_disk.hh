@@ -6,17 +6,21 @@
 
 #include <cstdint>
 #include <map>
+#include <memory>
 #include <string>
 #include <vector>
 
 #include "base/result.hh"
 #include "base/unique_fd.hh"
+#include "base/worker_pool.hh"
 #include "spill/io/disk_io.hh"
-#include "spill/io/room_watch.hh"
 
 namespace obj {
 
 // What each disk of real files does the same way. How reads and writes are done is its own.
+//
+// The calls that wait for a server are jobs of a pool that the disk owns, because a disk also runs
+// where no reactor does: at a start, at a stop, and inside a job.
 class PosixDisk : public DiskIo {
  public:
   Result<DiskFile> open_directory(const std::string& path) override;
@@ -31,8 +35,13 @@ class PosixDisk : public DiskIo {
   void close_file(DiskFile file) override;
   void close_in_background(DiskFile file) override;
   Result<uint64_t> run_now(const DiskOrder& order) override;
+  std::unique_ptr<DiskIo> open_companion() override;
+  DiskFile adopt(DiskIo& companion, DiskFile file) override;
 
  protected:
+  explicit PosixDisk(std::unique_ptr<WorkerPool> pool);
+  // The subclass's progress() must call this one's.
+  WorkerPool& pool() const { return *pool_; }
   // Whether that is what open_directory() found for `directory`.
   bool is_directory(DiskFile directory, const struct statx& status) const;
   int fd_of(DiskFile file) const { return files_[file].get(); }
@@ -40,9 +49,17 @@ class PosixDisk : public DiskIo {
   DiskFile keep(UniqueFd fd);
 
  private:
+  struct Room {
+    Result<DiskRoom> last;
+    std::unique_ptr<JobQueue> queries{};
+    bool is_asking = false;
+  };
+
+  const std::unique_ptr<WorkerPool> pool_;
+  const std::unique_ptr<JobQueue> closes_;
   std::vector<UniqueFd> files_;
   std::vector<DiskFile> unused_;
-  std::map<DiskFile, RoomWatch> rooms_;  // of directories that were asked for it
+  std::map<DiskFile, Room> rooms_;  // of directories that were asked for it
   std::map<DiskFile, struct stat> directories_;
 };
 

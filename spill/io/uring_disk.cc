@@ -21,9 +21,6 @@ namespace obj {
 namespace {
 
 constexpr uint64_t kSliceMax = uint64_t{1} << 30;
-// What comes from the disk is read once more for its checksum, 36 us a MiB. A virtual disk
-// completes all it has at once, and would have nothing to do until all of it had been looked at.
-constexpr uint64_t kReadBytesATurn = 1 << 20;
 // Calls that block wait in threads of the kernel, by default four a core: a server that does not
 // answer would have them all. A directory has fewer than 300 in flight. They are made when needed.
 constexpr unsigned kBlockedCallsMax = 1024;
@@ -51,7 +48,8 @@ std::vector<iovec> slices_of(std::span<const std::span<std::byte>> memory) {
 }  // namespace
 
 Result<std::unique_ptr<UringDisk>> UringDisk::create() {
-  std::unique_ptr<UringDisk> disk(new UringDisk());
+  OBJ_TRY(auto pool, WorkerPool::create(0));
+  std::unique_ptr<UringDisk> disk(new UringDisk(std::move(pool)));
   int result = 0;
   for (const uint32_t flags : kFlags) {
     io_uring_params params{};
@@ -114,6 +112,7 @@ void UringDisk::register_memory(std::span<const std::span<std::byte>> memory) {
 }
 
 uint32_t UringDisk::progress(uint32_t events_max) {
+  pool().progress(events_max);  // nobody waits for these jobs, so they need no doorbell
   std::array<io_uring_cqe*, 64> ready;
   struct Done {
     uint32_t slot;
@@ -127,12 +126,9 @@ uint32_t UringDisk::progress(uint32_t events_max) {
        calls++) {
     ::io_uring_get_events(&ring_);
   }
-  const uint32_t available = ::io_uring_peek_batch_cqe(&ring_, ready.data(), most);
-  uint32_t count = 0;
-  for (uint64_t read_bytes = 0; count < available && read_bytes < kReadBytesATurn; count++) {
-    const auto slot = static_cast<uint32_t>(ready[count]->user_data);
-    if (slots_[slot].kind == DiskOrder::Kind::kRead) read_bytes += slots_[slot].size_bytes;
-    done[count] = {slot, ready[count]->res};
+  const uint32_t count = ::io_uring_peek_batch_cqe(&ring_, ready.data(), most);
+  for (uint32_t i = 0; i < count; i++) {
+    done[i] = {static_cast<uint32_t>(ready[i]->user_data), ready[i]->res};
   }
   // Given back first: completions may post, and what they post completes later.
   ::io_uring_cq_advance(&ring_, count);
@@ -318,6 +314,9 @@ Result<DiskFile> UringDisk::lock(DiskFile directory, const std::string& name) {
 }
 Result<DiskFile> UringDisk::open_file(DiskFile directory, const std::string& name, Open how) {
   return registered(PosixDisk::open_file(directory, name, how));
+}
+DiskFile UringDisk::adopt(DiskIo& companion, DiskFile file) {
+  return *registered(PosixDisk::adopt(companion, file));
 }
 void UringDisk::close_file(DiskFile file) {
   register_file(file, -1);

@@ -10,6 +10,7 @@
 #include <memory>
 #include <span>
 #include <string>
+#include <utility>
 #include <vector>
 
 #include "base/unique_fd.hh"
@@ -44,6 +45,7 @@ class UringDisk : public PosixDisk {
   Result<DiskFile> open_directory(const std::string& path) override;
   Result<DiskFile> lock(DiskFile directory, const std::string& name) override;
   Result<DiskFile> open_file(DiskFile directory, const std::string& name, Open how) override;
+  DiskFile adopt(DiskIo& companion, DiskFile file) override;
   void close_file(DiskFile file) override;
 
   void post(const DiskOrder& order) override;
@@ -54,7 +56,7 @@ class UringDisk : public PosixDisk {
   static constexpr uint32_t kCompletionsMax = 1024;
   static constexpr uint32_t kFilesMax = 4096;
 
-  UringDisk() = default;
+  explicit UringDisk(std::unique_ptr<WorkerPool> pool) : PosixDisk(std::move(pool)) {}
   bool try_post(uint32_t slot);
   void prepare(io_uring_sqe& sqe, const DiskOrder& order, struct statx& status) const;
   int32_t finish(const DiskOrder& order, uint32_t slot, int32_t result);

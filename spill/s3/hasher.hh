@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// spill/s3/hasher.hh -- a hash computed piece by piece: a large body must not hold up the thread.
+// spill/s3/hasher.hh -- a hash of a body that lies in several pieces.
 #pragma once
 
 #include <cstddef>

@@ -10,6 +10,7 @@ curl_transport_dep = declare_dependency(link_with: curl_transport_lib, dependenc
 spill_s3_lib = static_library('spill_s3',
   'aws_file.cc',
   'aws_settings.cc',
+  'background_transport.cc',
   'documents.cc',
   'hasher.cc',
   'key_name.cc',

@@ -12,10 +12,8 @@
 namespace obj::s3 {
 namespace {
 
-// About a millisecond.
 constexpr uint64_t kSlowNs = 600'000'000'000;
 constexpr uint64_t kQuestionNs = 10'000'000'000;
-constexpr size_t kHashedAtOnce = size_t{1} << 20;
 // The log gets each distinct answer once in a period, and only so many: messages may all differ.
 constexpr uint64_t kLogPeriodNs = 600'000'000'000;
 constexpr size_t kLoggedAnswersMax = 16;
@@ -28,6 +26,12 @@ uint64_t bytes_moved(const S3Request& request) {
   return bytes;
 }
 
+std::vector<unsigned char> hash_of_body(const S3Request& request, Hasher::Algorithm algorithm) {
+  Hasher hasher(algorithm);
+  for (const auto& each : request.body) hasher.add(each);
+  return hasher.finish();
+}
+
 bool is_same(const Credentials& one, const Credentials& other) {
   return one.access_key == other.access_key && one.secret_key == other.secret_key &&
          one.session_token == other.session_token;
@@ -36,13 +40,14 @@ bool is_same(const Credentials& one, const Credentials& other) {
 }  // namespace
 
 S3Client::S3Client(Store store, Credentials credentials, KeyFile key_file, HttpTransport& transport,
-                   const S3ClientOptions& options)
+                   const S3ClientOptions& options, Workers* workers)
     : key_file_(std::move(key_file)),
       transport_(transport),
       options_(options),
       store_(std::move(store)),
       credentials_(std::move(credentials)),
-      random_(monotonic_ns() | 1) {
+      random_(monotonic_ns() | 1),
+      byte_jobs_(workers) {
   transport_.set_completions(*this);
 }
 
@@ -89,62 +94,51 @@ bool S3Client::step(uint64_t now_ns) {
     later_.erase(later_.begin());
     if (const Job* const job = find(cookie)) queue_of(*job).push_front(cookie);
   }
+  begin_some();
   // Who was told of an end may go on from there, and no event follows.
-  return begin_some() || !cuts.empty();
+  return !cuts.empty();
 }
 
-// True if there is more to do at once.
-bool S3Client::begin_some() {
+void S3Client::begin_some() {
   while (reads_in_flight_ + writes_in_flight_ < options_.in_flight_max) {
     const bool may_read = !reads_.empty() && reads_in_flight_ < options_.reads_in_flight_max;
-    const bool may_write = !writes_.empty() && writes_in_flight_ < options_.writes_in_flight_max;
-    if (!may_read && !may_write) return false;
+    const bool may_write =
+        !writes_.empty() && writes_in_flight_ + hashing_ < options_.writes_in_flight_max;
+    if (!may_read && !may_write) return;
     std::deque<Cookie>& queue = may_read ? reads_ : writes_;
     const Cookie cookie = queue.front();
-    Job* const job = find(cookie);
-    if (job != nullptr && !hash_some(*job)) return true;
     queue.pop_front();
-    if (job != nullptr) start(cookie, *job);
+    Job* const job = find(cookie);
+    if (job != nullptr && hash(cookie, *job)) start(cookie, *job);
   }
+}
+
+// True: the request has all hashes that it needs. Else it is queued again when it has them.
+bool S3Client::hash(Cookie cookie, Job& job) {
+  const bool needs_md5 = sends_md5_ && job.request.method == "PUT" && job.payload_md5.empty();
+  if (!job.payload_sha256.empty() && !needs_md5) return true;
+  const auto work = [&job, needs_md5] {
+    using enum Hasher::Algorithm;
+    if (job.payload_sha256.empty()) {
+      job.payload_sha256 = hex_digits(hash_of_body(job.request, kSha256));
+    }
+    if (needs_md5) job.payload_md5 = base64(hash_of_body(job.request, kMd5));
+  };
+  if (is_read(job) || !byte_jobs_.would_post(bytes_moved(job.request) * TierJobs::kSlowWeight)) {
+    work();
+    return true;
+  }
+  job.is_hashing = true;
+  hashing_++;
+  byte_jobs_.run(TierJobs::kPostedBytesMin, work, [this, cookie] { on_hashed(cookie); });
   return false;
 }
 
-// True once the job has all hashes that it needs.
-bool S3Client::hash_some(Job& job) const {
-  if (job.payload_sha256.empty()) {
-    const auto hash = advance(job, Hasher::Algorithm::kSha256);
-    if (!hash) return false;
-    job.payload_sha256 = hex_digits(*hash);
-  }
-  if (sends_md5_ && job.request.method == "PUT" && job.payload_md5.empty()) {
-    const auto hash = advance(job, Hasher::Algorithm::kMd5);
-    if (!hash) return false;
-    job.payload_md5 = base64(*hash);
-  }
-  return true;
-}
-
-// Hashes the next piece of the body. Returns the hash after the last piece.
-std::optional<std::vector<unsigned char>> S3Client::advance(Job& job, Hasher::Algorithm algorithm) {
-  if (!job.hashing) job.hashing.emplace(algorithm);
-  uint64_t skip = job.hashed_bytes;
-  size_t left = kHashedAtOnce;
-  for (const auto& each : job.request.body) {
-    if (skip >= each.size()) {
-      skip -= each.size();
-      continue;
-    }
-    const auto piece = each.subspan(skip, std::min<size_t>(left, each.size() - skip));
-    job.hashing->add(piece);
-    job.hashed_bytes += piece.size();
-    left -= piece.size();
-    skip = 0;
-    if (left == 0) return std::nullopt;
-  }
-  std::vector<unsigned char> hash = job.hashing->finish();
-  job.hashing.reset();
-  job.hashed_bytes = 0;
-  return hash;
+void S3Client::on_hashed(Cookie cookie) {
+  Job& job = *jobs_.at(cookie);
+  job.is_hashing = false;
+  hashing_--;
+  job.why_cut ? cut(cookie, job, *job.why_cut) : writes_.push_front(cookie);
 }
 
 void S3Client::start(Cookie cookie, Job& job) {
@@ -287,6 +281,10 @@ uint64_t S3Client::due_ns() const {
 }
 
 void S3Client::cut(Cookie cookie, Job& job, const Error& why) {
+  if (job.is_hashing) {
+    job.why_cut = why;
+    return;
+  }
   cuts_.push_back({cookie, why});
   job.is_cut = true;
   if (!std::exchange(job.is_in_flight, false)) return;

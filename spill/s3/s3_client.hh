@@ -22,6 +22,7 @@
 #include "spill/s3/signature.hh"
 #include "spill/s3/trouble.hh"
 #include "spill/s3/url.hh"
+#include "spill/tier_jobs.hh"
 
 namespace obj::s3 {
 
@@ -46,7 +47,7 @@ struct S3ClientOptions {
   uint64_t least_bytes_per_s = 100'000;
 };
 
-// Bodies are hashed for the signature where TLS does not guard them, a piece in each step. MD5 is
+// Bodies are hashed for the signature where TLS does not guard them, by jobs. MD5 is
 // slow, so bodies carry it only once the bucket has demanded it.
 //
 // Lifetime: transport and listeners must outlive it.
@@ -56,10 +57,12 @@ class S3Client : public AnswerSource, private HttpCompletions {
   // `key_file` is read again when the keys are refused. Unless the store's region is fixed, the
   // client changes to the region that the server asks for.
   S3Client(Store store, Credentials credentials, KeyFile key_file, HttpTransport& transport,
-           const S3ClientOptions& options);
+           const S3ClientOptions& options, Workers* workers = nullptr);
   ~S3Client() override;
 
   const Store& store() const { return store_; }
+  // For the other work on the bytes of this bucket.
+  TierJobs& byte_jobs() { return byte_jobs_; }
   // The text of an error that a request ended with, and the server's latest words for it.
   std::string describe(const Error& error) const;
 
@@ -93,8 +96,8 @@ class S3Client : public AnswerSource, private HttpCompletions {
     bool is_cut = false;  // ends with the next step()
     uint32_t tries = 0;
     uint32_t keys = 0;  // which credentials it was signed with
-    std::optional<Hasher> hashing;
-    uint64_t hashed_bytes = 0;
+    bool is_hashing = false;       // a job has its body and its hashes
+    std::optional<Error> why_cut;  // meanwhile
     std::string payload_sha256;
     std::string payload_md5;  // empty: not sent
   };
@@ -116,9 +119,9 @@ class S3Client : public AnswerSource, private HttpCompletions {
   bool can_add_md5(const Job& job);
   void note_answer(const Job& job, const Trouble& trouble);
   void note_versioning();
-  bool hash_some(Job& job) const;
-  static std::optional<std::vector<unsigned char>> advance(Job& job, Hasher::Algorithm algorithm);
-  bool begin_some();
+  bool hash(Cookie cookie, Job& job);
+  void on_hashed(Cookie cookie);
+  void begin_some();
   void start(Cookie cookie, Job& job);
   void cut(Cookie cookie, Job& job, const Error& why);
   void cut_all(const Error& why);
@@ -154,7 +157,9 @@ class S3Client : public AnswerSource, private HttpCompletions {
   Cookie last_cookie_ = 0;
   uint32_t reads_in_flight_ = 0;
   uint32_t writes_in_flight_ = 0;
+  uint32_t hashing_ = 0;  // writes
   uint64_t random_ = 0;  // state of a small generator
+  TierJobs byte_jobs_;
 };
 
 }  // namespace obj::s3

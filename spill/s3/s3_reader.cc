@@ -137,19 +137,31 @@ void S3Reader::post_packed(uint64_t index, Read& read) {
 void S3Reader::on_s3_done(uint64_t tag, const Result<HttpAnswer>& answer) {
   const auto index = static_cast<uint32_t>(tag);
   Read& read = *reads_.at(index);
-  read.pending--;
-  const Record& first = *read.records[0];
-  if (!answer && !read.error) read.error = answer.error();
-  if (answer && is_alone(first.order)) {
-    const auto destination = first.order.destination;
-    const uint64_t begin = (tag >> 32) * kRangeBytes;
-    const uint64_t end = std::min<uint64_t>(begin + kRangeBytes, destination.size());
-    for (uint64_t at = begin; at < end; at += kPieceBytes) {
-      const auto piece = destination.subspan(at, std::min(kPieceBytes, end - at));
-      read.sums.set(at / kPieceBytes, spill_checksum(piece));
-    }
+  if (!answer) {
+    if (!read.error) read.error = answer.error();
+    return on_part_done(index);
   }
-  if (read.pending > 0) return;
+  const uint64_t begin = (tag >> 32) * kRangeBytes;
+  client_.byte_jobs().run(
+      answer->into_bytes, [&read, begin] { sum(read, begin); },
+      [this, index] { on_part_done(index); });
+}
+
+// A job. Sums what one request has brought, from `begin` on of a record that is alone.
+void S3Reader::sum(Read& read, uint64_t begin) {
+  for (const auto& record : read.records) {
+    const auto bytes = record->order.destination.subspan(begin);
+    if (is_alone(record->order)) {
+      return read.sums.sum(begin / kPieceBytes, bytes.first(std::min(kRangeBytes, bytes.size())));
+    }
+    record->sum = single_piece_total(bytes);
+  }
+}
+
+void S3Reader::on_part_done(uint32_t index) {
+  Read& read = *reads_.at(index);
+  if (--read.pending > 0) return;
+  const Record& first = *read.records[0];
   std::unique_ptr<Read> ended = std::move(reads_.at(index));
   reads_.erase(index);
   const auto reading = reading_.find(first.order.place.segment);
@@ -181,8 +193,7 @@ Result<void> S3Reader::check(Read& read, const Record& record) const {
                         order.place.offset, sum);
   };
   if (order.is_whole()) {
-    return check_against(is_alone(order) ? read.sums.total()
-                                         : single_piece_total(order.destination));
+    return check_against(is_alone(order) ? read.sums.total() : record.sum);
   }
   *order.sums = {pieces_in(order.payload_bytes), order.offset / kPieceBytes, read.sums.sums(), {}};
   // Only the first range has the header. For the others, the key's name identifies the record.

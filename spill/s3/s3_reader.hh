@@ -45,6 +45,7 @@ class S3Reader : public S3Listener {
     RangeOrder order;
     RecordHeader header{};
     std::array<std::byte, kRecordAlign> padding{};  // behind it, if another one follows
+    uint64_t sum = 0;                               // of a packed one
   };
   // One record, or several that follow one another.
   struct Read {
@@ -64,6 +65,8 @@ class S3Reader : public S3Listener {
   void post(uint64_t index, Read& read);
   void post_alone(uint64_t index, Read& read);
   void post_packed(uint64_t index, Read& read);
+  static void sum(Read& read, uint64_t begin);
+  void on_part_done(uint32_t index);
   void end(std::unique_ptr<Read> read);
   Result<void> check(Read& read, const Record& record) const;
 

@@ -11,6 +11,7 @@
 #include "base/check.hh"
 #include "base/clock.hh"
 #include "base/log.hh"
+#include "spill/s3/background_transport.hh"
 #include "spill/s3/curl_transport.hh"
 #include "spill/store_mark.hh"
 
@@ -64,7 +65,11 @@ std::expected<std::unique_ptr<HttpTransport>, std::string> make_transport(
   const char* const ca_file = std::getenv("AWS_CA_BUNDLE");
   auto transport = CurlTransport::create(ca_file == nullptr ? "" : ca_file);
   if (!transport) return std::unexpected(sentence_of(options.url, transport.error()));
-  return std::move(*transport);
+  const Workers* const workers = options.workers.workers;
+  if (workers == nullptr || workers->count() == 0) return std::move(*transport);
+  auto background = BackgroundTransport::create(std::move(*transport));
+  if (!background) return std::unexpected(sentence_of(options.url, background.error()));
+  return std::move(*background);
 }
 
 }  // namespace
@@ -120,7 +125,7 @@ S3Spill::S3Spill(const S3SpillOptions& options, AwsSettings settings,
       mark_(mark_of(settings.store)),
       transport_(std::move(transport)),
       client_(std::move(settings.store), std::move(settings.credentials),
-              std::move(settings.key_file), *transport_, options.client),
+              std::move(settings.key_file), *transport_, options.client, options.workers.workers),
       server_(client_),
       lock_(client_, options.owner, options.identity),
       reader_(client_),
@@ -208,8 +213,11 @@ void S3Spill::look_again(uint64_t now_ns) {
 void S3Spill::turn(uint64_t deadline_ns) {
   const uint64_t now_ns = monotonic_ns();
   const bool has_more = step(now_ns);
-  if (transport_->progress(64) > 0 || has_more) return;
-  const uint64_t until_ns = std::min({this->due_ns(), deadline_ns, now_ns + 100'000'000});
+  const uint32_t jobs = is_closing_ ? options_.workers.deliver() : 0;
+  if (transport_->progress(64) + jobs > 0 || has_more || !transport_->arm()) return;
+  // The workers ring no bell here, so a close looks for their jobs often.
+  const uint64_t sleep_ns = is_closing_ ? 1'000'000 : 100'000'000;
+  const uint64_t until_ns = std::min({this->due_ns(), deadline_ns, now_ns + sleep_ns});
   pollfd bell{transport_->fd(), POLLIN, 0};
   if (until_ns > now_ns) ::poll(&bell, 1, static_cast<int>((until_ns - now_ns) / 1'000'000 + 1));
 }
@@ -268,6 +276,7 @@ bool S3Spill::close(uint64_t deadline_ns) {
     remover_.cancel_waiting();
     client_.cancel_all();
     step(monotonic_ns());
+    options_.workers.deliver();
   }
   return is_in_time;
 }

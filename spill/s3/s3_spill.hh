@@ -32,6 +32,7 @@ struct S3SpillOptions {
   uint32_t listing_keys_max = 1000;              // of one page
   S3ClientOptions client = {};
   S3WriterOptions writer = {};
+  TierWorkers workers = {};
 };
 
 // A bucket is shared storage: any node that has it configured restores from it.

@@ -14,7 +14,7 @@ namespace obj::s3 {
 namespace {
 
 // Less than a millisecond.
-constexpr uint64_t kPiecesAtOnce = 8;
+constexpr uint64_t kSummedInOneJob = 8 * kPieceBytes;
 constexpr uint64_t kPartsMax = 10'000;
 constexpr uint64_t kBackoffNsMin = 1'000'000'000;
 constexpr uint64_t kBackoffNsMax = 60'000'000'000;
@@ -66,12 +66,7 @@ bool S3Writer::step(uint64_t now_ns) {
          may_begin()) {
     start_alone();
   }
-  if (!summing_.empty() && sum_some(*uploads_.at(summing_.front()))) {
-    const SegmentNumber number = summing_.front();
-    summing_.pop_front();
-    send(number, *uploads_.at(number));
-  }
-  return !summing_.empty() || !failed_.empty();
+  return !failed_.empty();
 }
 
 void S3Writer::cancel_waiting() { end_waiting({ErrorCode::kCancelled, 0, "spill: closing"}); }
@@ -109,10 +104,14 @@ void S3Writer::start_pack() {
   }
   const SegmentNumber number = take_number();
   upload->name = {KeyKind::kPack, number, {}};
-  upload->front = encode_pack(number, payloads, upload->places);
   packs_in_flight_++;
   Upload& started = *uploads_.emplace(number, std::move(upload)).first->second;
-  send(number, started);
+  client_.byte_jobs().run(
+      bytes,
+      [&started, number, records = std::move(payloads)] {
+        started.front = encode_pack(number, records, started.places);
+      },
+      [this, &started, number] { send(number, started); });
 }
 
 void S3Writer::start_alone() {
@@ -126,26 +125,26 @@ void S3Writer::start_alone() {
   upload->front = encode_pack_front(number, {&record, 1}, upload->places);
   upload->payload = order.payload;
   upload->sums = PieceSums((order.payload.size() + kPieceBytes - 1) / kPieceBytes);
-  uploads_.emplace(number, std::move(upload));
-  summing_.push_back(number);
+  Upload& started = *uploads_.emplace(number, std::move(upload)).first->second;
+  const uint64_t size_bytes = order.payload.size();
+  started.pending = static_cast<uint32_t>(round_up(size_bytes, kSummedInOneJob) / kSummedInOneJob);
+  for (uint64_t at = 0; at < size_bytes; at += kSummedInOneJob) {
+    const auto part = order.payload.subspan(at, std::min(kSummedInOneJob, size_bytes - at));
+    client_.byte_jobs().run(
+        part.size(), [&started, at, part] { started.sums.sum(at / kPieceBytes, part); },
+        [this, &started, number] { on_summed(number, started); });
+  }
 }
 
-// True once the header is there.
-bool S3Writer::sum_some(Upload& upload) {
+void S3Writer::on_summed(SegmentNumber number, Upload& upload) {
+  if (--upload.pending > 0) return;
   const auto payload = upload.payload;
-  for (uint64_t i = 0; i < kPiecesAtOnce; i++) {
-    const uint64_t at = upload.summed_pieces * kPieceBytes;
-    if (at >= payload.size()) break;
-    const auto piece = payload.subspan(at, std::min(kPieceBytes, payload.size() - at));
-    upload.sums.set(upload.summed_pieces++, spill_checksum(piece));
-  }
-  if (upload.summed_pieces * kPieceBytes < payload.size()) return false;
   const uint64_t offset = upload.places[0].offset;
   const RecordHeader header = record_header(upload.orders[0].copy, payload.size(),
                                             upload.name.number, offset, upload.sums.total());
   upload.front.resize(offset + sizeof header);
   std::memcpy(upload.front.data() + offset, &header, sizeof header);
-  return true;
+  send(number, upload);
 }
 
 void S3Writer::send(SegmentNumber number, Upload& upload) {

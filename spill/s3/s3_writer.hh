@@ -72,12 +72,11 @@ class S3Writer : public S3Listener {
     std::vector<SpillPlace> places;
     std::vector<std::byte> front;  // a pack, or all that precedes a large payload
     std::span<const std::byte> payload;
-    uint64_t summed_pieces = 0;
     PieceSums sums{0};
     std::string upload_id;
     std::vector<uint64_t> parts;     // as the client numbers their requests
     std::vector<std::string> etags;  // one a part
-    uint32_t pending = 0;
+    uint32_t pending = 0;            // requests, and at first the jobs that sum it
     bool is_completing = false;
     std::vector<std::byte> found;  // where `front` should be, once the server forgot the upload
     bool is_in_doubt = false;      // it may come whatever the server said last
@@ -96,7 +95,7 @@ class S3Writer : public S3Listener {
   SegmentNumber number_of(uint64_t tag) const;
   void start_pack();
   void start_alone();
-  bool sum_some(Upload& upload);
+  void on_summed(SegmentNumber number, Upload& upload);
   void send(SegmentNumber number, Upload& upload);
   void send_parts(SegmentNumber number, Upload& upload);
   void complete_parts(SegmentNumber number, Upload& upload);
@@ -116,7 +115,6 @@ class S3Writer : public S3Listener {
   std::deque<WriteOrder> small_;
   std::deque<WriteOrder> large_;
   std::unordered_map<SegmentNumber, std::unique_ptr<Upload>> uploads_;
-  std::deque<SegmentNumber> summing_;
   std::vector<Failure> failed_;  // told at the next step
   uint32_t packs_in_flight_ = 0;
   uint32_t next_number_ = 1;

@@ -11,6 +11,7 @@
 #include <thread>
 #include <vector>
 
+#include "base/worker_pool.hh"
 #include "tests/spill/fake_tier.hh"
 
 namespace obj {
@@ -26,16 +27,20 @@ class Orphans : public testing::Test {
   }
 
   std::vector<LeftRecord> remove(decltype(FakeDisk::fault) fault) {
-    OrphanedRecords orphans([&]() -> Result<std::unique_ptr<DiskIo>> {
-      auto disk = std::make_unique<FakeDisk>(storage_, 1);
-      disk->fault = fault;
-      return disk;
-    });
+    const auto pool = WorkerPool::create(0).value();
+    OrphanedRecords orphans(
+        [&]() -> Result<std::unique_ptr<DiskIo>> {
+          auto disk = std::make_unique<FakeDisk>(storage_, 1);
+          disk->fault = fault;
+          return disk;
+        },
+        pool.get());
     orphans.remove(FakeTier::shared_options(2).directories[0], left_);
     std::vector<LeftRecord> removed;
     const uint64_t deadline_ns = monotonic_ns() + 20'000'000'000;
     while (orphans.is_busy() && monotonic_ns() < deadline_ns) {
-      std::ranges::copy(orphans.take_news().removed, std::back_inserter(removed));
+      pool->progress(1);
+      std::ranges::copy(orphans.step().removed, std::back_inserter(removed));
       std::this_thread::yield();
     }
     EXPECT_FALSE(orphans.is_busy());

@@ -14,6 +14,7 @@
 #include <string>
 #include <vector>
 
+#include "base/worker_pool.hh"
 #include "base/clock.hh"
 #include "spill/s3/s3_spill.hh"
 #include "tests/spill/s3/support/s3_server.hh"
@@ -47,6 +48,7 @@ class Bucket : public testing::Test {
     options.client.retry.tries_max = 3;
     options.writer.part_bytes = 5 * kMiB;
     options.listing_keys_max = page_keys_;
+    options.workers = {workers_.get(), workers_.get()};
     return options;
   }
   void open(uint32_t owner = 42) {
@@ -64,6 +66,7 @@ class Bucket : public testing::Test {
     while (!is_done() && monotonic_ns() < deadline_ns) {
       spill_->step(monotonic_ns());
       for (EventSource* const source : spill_->sources()) source->progress(64);
+      workers_->progress(64);
     }
     return is_done();
   }
@@ -107,6 +110,7 @@ class Bucket : public testing::Test {
   std::string prefix_;
   uint32_t page_keys_ = 1000;
   TierProbe probe_;
+  const std::unique_ptr<WorkerPool> workers_ = WorkerPool::create(2).value();
   std::unique_ptr<S3Spill> spill_;
 };
 

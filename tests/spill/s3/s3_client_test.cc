@@ -13,8 +13,10 @@
 #include <vector>
 
 #include "base/clock.hh"
+#include "spill/s3/background_transport.hh"
 #include "spill/s3/curl_transport.hh"
 #include "spill/s3/s3_remover.hh"
+#include "tests/base/fake_workers.hh"
 #include "tests/spill/s3/support/faulty_server.hh"
 #include "tests/spill/s3/support/scripted_server.hh"
 #include "tests/temp_dir.hh"
@@ -275,6 +277,48 @@ TEST(S3Client, never_writes_beyond_the_memory_that_it_was_given) {
   FaultyServer server({FaultyServer::answer("200 OK", std::string(100'000, 'x'))});
   const Asked asked(server);
   EXPECT_FALSE(asked.answer.has_value());
+}
+
+TEST(S3Client, gives_a_cancelled_body_back_only_after_the_job_that_hashes_it) {
+  SlowServer server;
+  FakeWorkers workers;
+  S3Client client(*parse_store("s3://bucket?endpoint=http://127.0.0.1:1"), {"key", "secret", ""},
+                  {}, server, {}, &workers);
+  Listener listener;
+  const std::vector<std::byte> body(100'000);
+  const uint64_t number = client.post({.method = "PUT", .key = "k", .body = {body}}, listener, 1);
+  client.step(1);
+  client.cancel(number);
+  client.step(2);
+  EXPECT_TRUE(listener.answers.empty());
+  workers.finish();
+  client.step(3);
+  ASSERT_EQ(listener.answers.size(), 1U);
+  EXPECT_EQ(listener.answers[0].error().code, ErrorCode::kCancelled);
+  EXPECT_TRUE(server.methods.empty());
+}
+
+TEST(BackgroundTransport, moves_bytes_by_itself_and_tells_nothing_of_a_cancelled_exchange) {
+  const FaultyServer server({kGood, kGood});
+  const auto transport = BackgroundTransport::create(CurlTransport::create("").value()).value();
+  S3Client client(*parse_store(server.url()), {"key", "secret", ""}, {}, *transport, {});
+  Listener listener;
+  std::array<std::byte, 8> bytes{};
+  const S3Request request{.method = "GET", .key = "k", .range = ByteRange{0, 8}, .into = {bytes}};
+  const uint64_t number = client.post(request, listener, 1);
+  client.step(monotonic_ns());
+  const uint64_t deadline_ns = monotonic_ns() + 60'000'000'000;
+  while (transport->bytes_moved() < kGood.size() && monotonic_ns() < deadline_ns) continue;
+  EXPECT_EQ(transport->bytes_moved(), kGood.size());
+  client.cancel(number);
+  client.post(request, listener, 2);
+  while (!client.is_idle() && monotonic_ns() < deadline_ns) {
+    client.step(monotonic_ns());
+    transport->progress(64);
+  }
+  ASSERT_EQ(listener.answers.size(), 2U);
+  EXPECT_EQ(listener.answers[0].error().code, ErrorCode::kCancelled);
+  EXPECT_TRUE(listener.answers[1].has_value());
 }
 
 }  // namespace
