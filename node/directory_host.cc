@@ -45,14 +45,15 @@ std::string cannot_listen(const std::string& address, const Error& error) {
 }
 
 std::expected<std::unique_ptr<directory::DecisionStore>, std::string> open_decision_store(
-    const DirectoryHostOptions& options, const std::string& address, Reactor& reactor) {
+    const DirectoryHostOptions& options, const std::string& address, Reactor& reactor,
+    Workers& workers) {
   if (options.etcd.is_wanted()) {
     return EtcdDecisionStore::start(options.etcd, address, secret_seed(), reactor);
   }
   if (options.decision_paths.empty()) {
     return std::make_unique<directory::MemoryDecisionStore>(secret_seed());
   }
-  return std::make_unique<FileDecisionStore>(options.decision_paths, secret_seed(), reactor,
+  return std::make_unique<FileDecisionStore>(options.decision_paths, secret_seed(), workers,
                                              options.why_away);
 }
 
@@ -68,9 +69,12 @@ std::expected<std::unique_ptr<DirectoryHost>, std::string> DirectoryHost::start(
   auto reactor = Reactor::create(uint64_t{options.poll_us} * 1000);
   if (!reactor) return std::unexpected(sentence("reactor", reactor.error()));
   auto loop = std::make_unique<Reactor>(std::move(*reactor));
-  OBJ_TRY(auto store, open_decision_store(options, (*fabric)->listen_address(), *loop));
-  std::unique_ptr<DirectoryHost> host(
-      new DirectoryHost(options, std::move(loop), std::move(*fabric), std::move(store)));
+  auto workers = WorkerPool::create(0);
+  const auto polled = workers ? loop->add(**workers) : std::unexpected(workers.error());
+  if (!polled) return std::unexpected(sentence("workers", polled.error()));
+  OBJ_TRY(auto store, open_decision_store(options, (*fabric)->listen_address(), *loop, **workers));
+  std::unique_ptr<DirectoryHost> host(new DirectoryHost(
+      options, std::move(loop), std::move(*workers), std::move(*fabric), std::move(store)));
   const auto added = host->reactor_->add(*host->fabric_);
   if (!added) return std::unexpected(sentence("reactor", added.error()));
   const auto watched = host->stop_bell_.start();
@@ -79,10 +83,11 @@ std::expected<std::unique_ptr<DirectoryHost>, std::string> DirectoryHost::start(
 }
 
 DirectoryHost::DirectoryHost(const DirectoryHostOptions& options, std::unique_ptr<Reactor> reactor,
-                             std::unique_ptr<UcxFabric> fabric,
+                             std::unique_ptr<WorkerPool> workers, std::unique_ptr<UcxFabric> fabric,
                              std::unique_ptr<directory::DecisionStore> store)
     : fabric_(std::move(fabric)),
       reactor_(std::move(reactor)),
+      workers_(std::move(workers)),
       store_(std::move(store)),
       server_(fabric_->transport(Service::kDirectory), options.directory, secret_seed(),
               epoch_now(), monotonic_ns(), store_.get()),

@@ -12,6 +12,7 @@
 #include <vector>
 
 #include "base/reactor.hh"
+#include "base/worker_pool.hh"
 #include "directory/server/decision_store.hh"
 #include "directory/server/directory_server.hh"
 #include "fabric/ucx/ucx_fabric.hh"
@@ -52,11 +53,13 @@ class DirectoryHost {
 
  private:
   DirectoryHost(const DirectoryHostOptions& options, std::unique_ptr<Reactor> reactor,
-                std::unique_ptr<UcxFabric> fabric, std::unique_ptr<directory::DecisionStore> store);
+                std::unique_ptr<WorkerPool> workers, std::unique_ptr<UcxFabric> fabric,
+                std::unique_ptr<directory::DecisionStore> store);
 
   // In the order of construction: the reactor polls the fabric, and the store wakes the reactor.
   std::unique_ptr<UcxFabric> fabric_;
   std::unique_ptr<Reactor> reactor_;
+  std::unique_ptr<WorkerPool> workers_;  // for the journal
   std::unique_ptr<directory::DecisionStore> store_;
   directory::DirectoryServer server_;
   StopBell stop_bell_;

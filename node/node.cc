@@ -206,8 +206,6 @@ std::expected<std::unique_ptr<Node>, std::string> Node::start(const NodeConfig& 
   log::info("table_ready", {{"objects_max", config.objects_max}, {"pages", node->table_pages_}});
   const auto watching = node->stop_bell_.start();
   if (!watching) return std::unexpected(sentence("eventfd", watching.error()));
-  const auto journaling = node->journal_.start();
-  if (!journaling) return std::unexpected(sentence("eventfd", journaling.error()));
   if (config.fallback.is_wanted()) {
     if (auto started = node->start_fallback(); !started) return std::unexpected(started.error());
   }
@@ -245,8 +243,9 @@ std::expected<void, std::string> Node::start_fallback() {
 }
 
 std::expected<void, std::string> Node::start_storage() {
-  auto storage = StorageHost::start(config_.spill, config_.cluster.node_id, core_.storage_parts(),
-                                    reactor_, mounts_of(config_), daemon_identity(config_));
+  auto storage =
+      StorageHost::start(config_.spill, config_.cluster.node_id, core_.storage_parts(), reactor_,
+                         *workers_, mounts_of(config_), daemon_identity(config_));
   if (!storage) return std::unexpected(storage.error());
   storage_ = std::move(*storage);
   core_.attach(storage_->storage(), *storage_);
@@ -302,7 +301,7 @@ Node::Node(const NodeConfig& config, uint64_t incarnation, Reactor reactor, List
       table_pages_(pages_text(SystemFiles(), table_.file(), table_.segment())),
       workers_(std::move(workers)),
       sessions_(table_.header()),
-      journal_(journal_paths(config, std::getenv("STATE_DIRECTORY"), mounts_of(config)), reactor_,
+      journal_(journal_paths(config, std::getenv("STATE_DIRECTORY"), mounts_of(config)), *workers_,
                mounts_of(config)),
       core_({.self = {config.cluster.is_alone() ? 0 : config.cluster.node_id, incarnation},
              .table = table_,

@@ -105,6 +105,7 @@ class Node : private HelloHandler, private LineEvents {
   ObjectTable table_;
   std::string table_pages_;
   NumaPlan numa_;
+  std::optional<FallbackFile> fallback_;  // nothing: there is none
   std::unique_ptr<WorkerPool> workers_;
   SessionSet sessions_;
   NodeJournal journal_;
@@ -113,7 +114,6 @@ class Node : private HelloHandler, private LineEvents {
   RequestPump pump_;
   Acceptor acceptor_;
   StopBell stop_bell_;
-  std::optional<FallbackFile> fallback_;  // nothing: there is none
   std::unique_ptr<StorageHost> storage_;  // null: there is none
   std::unique_ptr<Cluster> cluster_;
   std::optional<LossSockets> loss_sockets_;  // from the first subscription on

@@ -35,7 +35,7 @@ void NodeCore::attach(FallbackFile& file, uint64_t grace_ns) {
   const auto is_stored = [this](const Placement& placement) {
     return storage_ != nullptr && storage_->outlives(placement);
   };
-  fallback_mover_.emplace(file, store_, admission_, spill_pins_, arena_, is_stored);
+  fallback_mover_.emplace(file, store_, admission_, spill_pins_, arena_, workers_, is_stored);
 }
 
 StorageParts NodeCore::storage_parts() {

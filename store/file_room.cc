@@ -41,11 +41,15 @@ std::optional<FileRange> FileRoom::next_dirty(uint64_t bytes_max) const {
 }
 
 void FileRoom::cleaned(const FileRange& range) {
-  const auto first = dirty_.begin();
-  OBJ_CHECK(first != dirty_.end() && first->first == range.offset);
-  const uint64_t left_bytes = first->second - range.size_bytes;
-  dirty_.erase(first);
-  if (left_bytes > 0) dirty_.emplace(range.offset + range.size_bytes, left_bytes);
+  // Its neighbours may have become dirty while it was zeroed.
+  const auto after = dirty_.upper_bound(range.offset);
+  OBJ_CHECK(after != dirty_.begin());
+  const auto [offset, size_bytes] = *std::prev(after);
+  const uint64_t end = range.offset + range.size_bytes;
+  OBJ_CHECK(end <= offset + size_bytes);
+  dirty_.erase(offset);
+  if (offset < range.offset) dirty_.emplace(offset, range.offset - offset);
+  if (end < offset + size_bytes) dirty_.emplace(end, offset + size_bytes - end);
   dirty_bytes_ -= range.size_bytes;
   free_bytes_ += range.size_bytes;
   add(free_, range);

@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // bench/node/storage_bench.cc -- what spilling a small object costs the node, the disk left out.
+#include "base/worker_pool.hh"
 #include "node/spill/storage.hh"
 
 #include <cstdint>
@@ -79,12 +80,16 @@ void put_and_spill(benchmark::State& state) {
   Admission admission(store);
   std::vector<std::byte> arena(kArenaBytes);
   NoNews news;
+  TimerQueue timers;
+  const auto workers = WorkerPool::create(0).value();
   SpillCompletions* completions = nullptr;
   PromptTier tier(completions, static_cast<size_t>(state.range(0)));
   Storage storage({.store = store,
                    .admission = admission,
                    .pins = spills,
                    .arena = arena,
+                   .timers = timers,
+                   .workers = *workers,
                    .listener = news,
                    .origin_of = [](const Placement&) { return 1u; }},
                   tier, {.spiller = {.high = 0.01, .low = 0.01}, .restorer = {}});

@@ -62,6 +62,7 @@ struct RangeRead {
   // record of that put any more. kInvalid: it is damaged or missing. Others: it cannot be read now.
   std::function<void(const Result<void>&)> done;
   std::optional<SpillPlace> foreign_place{};  // nothing: it is this node's record
+  bool is_exposed = false;                    // see RangeOrder
 };
 
 // What becomes of a record that turns up after the start.

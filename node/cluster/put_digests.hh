@@ -6,6 +6,7 @@
 #include <cstdint>
 #include <deque>
 #include <functional>
+#include <memory>
 #include <optional>
 
 #include "base/clock.hh"
@@ -13,23 +14,20 @@
 
 namespace obj {
 
-// Works on one put at a time and on a slice of it in each step, and restores it if necessary.
+// Works on one put at a time, and restores it if necessary. The put is pinned while a job hashes a
+// part of it.
 //
-// Lifetime: the constructor's arguments must outlive it. `now_ns` is the time of the current step.
+// Lifetime: the constructor's arguments must outlive it.
 // Threads:  the reactor thread.
 class PutDigests {
  public:
   // Nothing: the put has gone, or its record cannot be restored.
   using Done = std::function<void(const std::optional<ObjectId>& digest)>;
 
-  PutDigests(const ClusterParts& parts, const uint64_t& now_ns) : parts_(parts), now_ns_(now_ns) {}
+  explicit PutDigests(const ClusterParts& parts);
 
   // Calls `done` from a later step.
   void compute(const ObjectId& id, uint32_t origin, Done done);
-
-  bool is_idle() const { return tasks_.empty(); }
-  void step();
-  uint64_t next_step_ns() const { return tasks_.empty() ? kForeverNs : step_at_ns_; }
 
  private:
   struct Task {
@@ -38,17 +36,21 @@ class PutDigests {
     Done done;
     ObjectId digest{};  // of the bytes so far
     uint64_t hashed_bytes = 0;
+    bool is_whole = false;
+    bool is_unreadable = false;
     uint64_t restored_at = UINT64_MAX;  // hashed_bytes at the last restore
     uint64_t give_up_ns = kForeverNs;
   };
 
-  bool hash_slice(Task& task, const Placement& object);
+  void step(uint64_t now_ns);
+  void hash(Task& task, const Placement& object);
+  bool hash_slice(Task& task, const Placement& object) const;
   void finish(std::optional<ObjectId> digest);
 
   const ClusterParts parts_;
-  const uint64_t& now_ns_;
   std::deque<Task> tasks_;
-  uint64_t step_at_ns_ = 0;
+  Timer timer_;  // not set while a job has the first task
+  const std::unique_ptr<JobQueue> jobs_;
 };
 
 }  // namespace obj

@@ -52,7 +52,6 @@ class RecordPasses {
     return false;
   }
 
-  bool is_idle() const { return passes_.empty(); }
   void step(uint64_t now_ns) {
     if (now_ns < sweep_at_ns_) return;
     sweep_at_ns_ = now_ns + kIdleNs;

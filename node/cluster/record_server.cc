@@ -35,7 +35,7 @@ RecordSource::Ticket RecordServer::request(const RecordRequest& request, Done do
   const Ticket ticket = ++last_number_;
   requests_.emplace(ticket, Request{request, std::move(done)});
   enqueue(ticket, request.reader);
-  has_news_ = true;
+  timer_.wake();
   return ticket;
 }
 
@@ -47,7 +47,7 @@ void RecordServer::enqueue(Ticket ticket, uint32_t number) {
 
 void RecordServer::release(Ticket ticket) {
   give_back(requests_.extract(ticket).mapped());
-  has_news_ |= !line_.empty();
+  timer_.wake();
 }
 
 void RecordServer::give_back(Request& request) {
@@ -60,7 +60,6 @@ void RecordServer::give_back(Request& request) {
 
 void RecordServer::step(uint64_t now_ns) {
   now_ns_ = now_ns;
-  has_news_ = false;
   passes_.step(now_ns);
   for (const RecordWindow::BufferPtr& buffer : window_.step(now_ns)) {
     for (const Ticket ticket : std::exchange(buffer->waiting, {})) {
@@ -73,10 +72,7 @@ void RecordServer::step(uint64_t now_ns) {
       enqueue(ticket, found->second.what.reader);
   }
   begin_waiting();
-}
-
-uint64_t RecordServer::next_deadline_ns() const {
-  return has_news_ ? 0 : std::min(window_.next_deadline_ns(), passes_.next_deadline_ns());
+  timer_.fire_by(std::min(window_.next_deadline_ns(), passes_.next_deadline_ns()));
 }
 
 // ---- whose request begins -----------------------------------------------------------------------
@@ -194,7 +190,7 @@ Result<RecordServer::Range> RecordServer::range_of_read(const Request& request) 
     if (pass.is_damaged()) return std::unexpected(kRecordDamaged);
     range.from = copy_for(pass);
   }
-  if (reads_blocks(request, range)) cut_at(kSpillBlock);
+  if (object.is_in_memory || reads_blocks(request, range)) cut_at(kSpillBlock);
   return range;
 }
 
@@ -249,14 +245,19 @@ void RecordServer::read_ahead(const Request& request, Range range) {
 void RecordServer::finish(Ticket ticket, Request& request) {
   const RecordWindow::Buffer& buffer = *request.buffer;
   const RecordRequest& what = request.what;
-  if (!*buffer.result) {
+  const bool has_moved = !*buffer.result && buffer.range.from == Range::From::kMemory &&
+                         buffer.result->error().code == ErrorCode::kStale;
+  if (!*buffer.result && !has_moved) {
     request.done(std::unexpected(for_reader(buffer.result->error())));
     return give_back(request);
   }
   // Only the record's checksum can tell whether the blocks or their sums are damaged.
-  if (buffer.sums.blocks == RangeSums::Blocks::kDiffer && buffer.sums.piece_count == 0) {
-    request.needs_pieces = has_news_ = true;
+  const bool differs =
+      buffer.sums.blocks == RangeSums::Blocks::kDiffer && buffer.sums.piece_count == 0;
+  if (has_moved || differs) {
+    request.needs_pieces |= differs;
     repeats_.push_back(ticket);
+    timer_.wake();
     return give_back(request);
   }
   const SpillCopy& copy = request.object.copy;

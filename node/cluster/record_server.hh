@@ -29,16 +29,14 @@ class RecordServer : public RecordSource {
 
   // `claims` may be null if no request is a claim.
   explicit RecordServer(const ClusterParts& parts, ClaimedCopies* claims = nullptr)
-      : parts_(parts), claims_(claims), window_(parts) {}
+      : parts_(parts),
+        claims_(claims),
+        timer_(parts.timers, [this](uint64_t now_ns) { step(now_ns); }),
+        window_(parts, timer_) {}
 
   Ticket request(const RecordRequest& request, Done done) override;
   void release(Ticket ticket) override;
 
-  bool is_idle() const {
-    return !has_news_ && requests_.empty() && window_.is_idle() && passes_.is_idle();
-  }
-  void step(uint64_t now_ns);
-  uint64_t next_deadline_ns() const;
   const RecordWindow& window() const { return window_; }
 
  private:
@@ -70,6 +68,7 @@ class RecordServer : public RecordSource {
     std::optional<Position> position;  // in `line_`
   };
 
+  void step(uint64_t now_ns);
   void enqueue(Ticket ticket, uint32_t number);
   void reposition(uint32_t number);
   void begin_waiting();
@@ -85,6 +84,7 @@ class RecordServer : public RecordSource {
 
   const ClusterParts parts_;
   ClaimedCopies* const claims_;
+  Timer timer_;
   RecordWindow window_;
   RecordPasses passes_;
   std::unordered_map<Ticket, Request> requests_;
@@ -93,7 +93,6 @@ class RecordServer : public RecordSource {
   std::set<Position> line_;                       // the readers that may begin a request
   uint64_t last_number_ = 0;                      // of tickets and arrivals
   uint64_t now_ns_ = 0;                           // of the last step()
-  bool has_news_ = false;
 };
 
 }  // namespace obj

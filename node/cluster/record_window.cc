@@ -9,8 +9,19 @@ namespace obj {
 namespace {
 
 constexpr Error kSilentStore{ErrorCode::kTimeout, 0, "storage does not answer"};
+constexpr uint32_t kFileReadsAtOnce = 4;
 
 }  // namespace
+
+RecordWindow::RecordWindow(const ClusterParts& parts, Timer& timer)
+    : parts_(parts),
+      finished_(std::make_shared<FinishedReads>(FinishedReads{&timer})),
+      file_reads_(parts.workers.open(JobKind::kBlocking, kFileReadsAtOnce)) {}
+
+void RecordWindow::FinishedReads::add(const BufferPtr& buffer, const Result<void>& result) {
+  reads.push_back({buffer, result});
+  if (timer != nullptr) timer->wake();
+}
 
 Result<RecordWindow::BufferPtr> RecordWindow::acquire(const Range& range) {
   BufferPtr buffer;
@@ -18,14 +29,21 @@ Result<RecordWindow::BufferPtr> RecordWindow::acquire(const Range& range) {
     buffer = found->second;
     clear_idle(*buffer);
   } else {
-    const bool is_in_memory = range.from == Range::From::kMemory;
+    const auto sight =
+        range.from == Range::From::kMemory ? parts_.store.look_up(range.id) : std::nullopt;
+    const bool is_in_file = sight && sight->placement.offset >= parts_.arena.size();
     const SpilledObject* const record = parts_.find_record(range.id);
-    if (!is_in_memory && !can_read(*record)) return std::unexpected(kSilentStore);
+    if (sight ? is_in_file && is_late(kFileStore) : !can_read(*record)) {
+      return std::unexpected(kSilentStore);
+    }
     if (!make_room(weight_of(range))) return nullptr;
     buffer = std::make_shared<Buffer>(range);
-    if (is_in_memory) {
-      buffer->result = copy_from_memory(*buffer);
-      if (!*buffer->result) return std::unexpected(buffer->result->error());
+    if (is_in_file) {
+      read_file(buffer, sight->placement);
+    } else if (sight) {
+      std::memcpy(buffer->memory.bytes().data(),
+                  parts_.arena.data() + sight->placement.offset + range.offset, range.size_bytes);
+      buffer->result.emplace();
     } else {
       read(buffer, *record);
     }
@@ -51,10 +69,13 @@ void RecordWindow::read_ahead(const Range& range) {
 }
 
 bool RecordWindow::can_read(const SpilledObject& record) const {
-  const auto store = stores_.find(record.place.store);
-  const bool is_late = store != stores_.end() && (now_ns_ < store->second.refuses_until_ns ||
-                                                  store->second.late_bytes >= kBytes);
-  return !is_late && parts_.storage->is_answering(record);
+  return !is_late(record.place.store) && parts_.storage->is_answering(record);
+}
+
+bool RecordWindow::is_late(uint16_t store) const {
+  const auto known = stores_.find(store);
+  return known != stores_.end() &&
+         (now_ns_ < known->second.refuses_until_ns || known->second.late_bytes >= kBytes);
 }
 
 // ---- room ---------------------------------------------------------------------------------------
@@ -97,19 +118,33 @@ void RecordWindow::clear_idle(Buffer& buffer) {
 
 // ---- reads --------------------------------------------------------------------------------------
 
-Result<void> RecordWindow::copy_from_memory(const Buffer& buffer) const {
-  const uint64_t at = parts_.store.look_up(buffer.range.id)->placement.offset + buffer.range.offset;
-  const std::span<std::byte> target = buffer.memory.bytes();
-  if (at >= parts_.arena.size()) return parts_.fallback->read(at - parts_.arena.size(), target);
-  std::memcpy(target.data(), parts_.arena.data() + at, target.size());
-  return {};
+void RecordWindow::begin_read(const BufferPtr& buffer, uint16_t number) {
+  buffer->store_ = number;
+  Store& store = stores_[number];
+  if (store.reading.empty()) store.quiet_since_ns = now_ns_;
+  store.reading.insert(buffer);
+}
+
+// An object's generation changes before its room in the file is reused, so the read needs no pin.
+void RecordWindow::read_file(const BufferPtr& buffer, const Placement& object) {
+  begin_read(buffer, kFileStore);
+  const uint64_t offset = object.offset - parts_.arena.size() + buffer->range.offset;
+  const auto result = std::make_shared<Result<void>>();
+  file_reads_->post(
+      [file = parts_.fallback, offset, buffer, result] {
+        *result = file->read(offset, buffer->memory.bytes());
+      },
+      [this, buffer, result, ref = object.ref] {
+        const auto sight = parts_.store.look_up(buffer->range.id);
+        if (!sight || sight->placement.ref != ref) {
+          *result = std::unexpected(Error{ErrorCode::kStale, 0, "it has left the fallback file"});
+        }
+        finished_->add(buffer, *result);
+      });
 }
 
 void RecordWindow::read(const BufferPtr& buffer, const SpilledObject& record) {
-  buffer->store_ = record.place.store;
-  Store& store = stores_[buffer->store_];
-  if (store.reading.empty()) store.quiet_since_ns = now_ns_;
-  store.reading.insert(buffer);
+  begin_read(buffer, record.place.store);
   parts_.storage->read_range(
       {.copy = record.copy,
        .offset = buffer->range.offset,
@@ -117,7 +152,7 @@ void RecordWindow::read(const BufferPtr& buffer, const SpilledObject& record) {
        .prefers_second = buffer->range.from == Range::From::kSecondCopy,
        .sums = &buffer->sums,
        .done = [finished = finished_,
-                buffer](const Result<void>& result) { finished->push_back({buffer, result}); },
+                buffer](const Result<void>& result) { finished->add(buffer, result); },
        .foreign_place =
            parts_.is_foreign(record.copy.id) ? std::optional(record.place) : std::nullopt});
 }
@@ -125,7 +160,7 @@ void RecordWindow::read(const BufferPtr& buffer, const SpilledObject& record) {
 std::vector<RecordWindow::BufferPtr> RecordWindow::step(uint64_t now_ns) {
   now_ns_ = now_ns;
   std::vector<BufferPtr> ended;
-  for (const Finished& finished : std::exchange(*finished_, {})) finish(finished, ended);
+  for (const Finished& finished : std::exchange(finished_->reads, {})) finish(finished, ended);
   for (auto& [number, store] : stores_) {
     if (!store.reading.empty() && now_ns >= store.late_at_ns()) give_up(store, ended);
   }
@@ -172,7 +207,6 @@ void RecordWindow::give_up(Store& store, std::vector<BufferPtr>& ended) {
 }
 
 uint64_t RecordWindow::next_deadline_ns() const {
-  if (!finished_->empty()) return 0;
   uint64_t next_ns = kForeverNs;
   for (const auto& [number, store] : stores_) {
     if (!store.reading.empty()) next_ns = std::min(next_ns, store.late_at_ns());

@@ -28,7 +28,9 @@ namespace obj {
 // completes, or until the tier has had the time to judge it. Nor does it get any while its late
 // reads hold kBytes, so they stay below twice that.
 //
-// Lifetime: the parts must outlive it. Storage keeps the buffers of its reads alive.
+// The fallback file counts as one more store, which jobs read.
+//
+// Lifetime: the parts and the timer must outlive it. Storage keeps the buffers of its reads alive.
 // Threads:  the reactor thread.
 class RecordWindow {
  public:
@@ -68,9 +70,14 @@ class RecordWindow {
   };
   using BufferPtr = std::shared_ptr<Buffer>;
 
-  explicit RecordWindow(const ClusterParts& parts) : parts_(parts) {}
+  // It wakes `timer` when a read has ended.
+  RecordWindow(const ClusterParts& parts, Timer& timer);
+  RecordWindow(const RecordWindow&) = delete;
+  RecordWindow& operator=(const RecordWindow&) = delete;
+  ~RecordWindow() { finished_->timer = nullptr; }
 
-  // Null: there is no room now. kTimeout: see can_read().
+  // Null: there is no room now. kTimeout: see can_read(). A buffer for the fallback file gets
+  // kStale if its object has moved during the read.
   // REQUIRES: the object is where the range says, with that origin.
   Result<BufferPtr> acquire(const Range& range);
   void release(Buffer& buffer);
@@ -80,7 +87,6 @@ class RecordWindow {
   // False: the record's store does not answer.
   bool can_read(const SpilledObject& record) const;
 
-  bool is_idle() const { return buffers_.empty() && finished_->empty(); }
   // Returns the buffers that got a result.
   std::vector<BufferPtr> step(uint64_t now_ns);
   uint64_t next_deadline_ns() const;
@@ -110,6 +116,14 @@ class RecordWindow {
     BufferPtr buffer;
     Result<void> result;
   };
+  struct FinishedReads {
+    void add(const BufferPtr& buffer, const Result<void>& result);
+
+    Timer* timer;  // null: the window has ended
+    std::vector<Finished> reads{};
+  };
+  // No place has this number.
+  static constexpr uint16_t kFileStore = UINT16_MAX;
 
   static uint64_t weight_of(const Range& range) { return round_up(range.size_bytes, kSpillBlock); }
   bool make_room(uint64_t size_bytes);
@@ -117,7 +131,9 @@ class RecordWindow {
   void drop(Buffer& buffer);
   void set_idle(Buffer& buffer);
   void clear_idle(Buffer& buffer);
-  Result<void> copy_from_memory(const Buffer& buffer) const;
+  bool is_late(uint16_t store) const;
+  void begin_read(const BufferPtr& buffer, uint16_t number);
+  void read_file(const BufferPtr& buffer, const Placement& object);
   void read(const BufferPtr& buffer, const SpilledObject& record);
   void finish(const Finished& finished, std::vector<BufferPtr>& ended);
   void give_up(Store& store, std::vector<BufferPtr>& ended);
@@ -132,8 +148,8 @@ class RecordWindow {
   uint64_t spent_bytes_ = 0;
   std::map<uint16_t, Store> stores_;
   // Shared with the callbacks, which storage may call after this class has ended.
-  const std::shared_ptr<std::vector<Finished>> finished_ =
-      std::make_shared<std::vector<Finished>>();
+  const std::shared_ptr<FinishedReads> finished_;
+  const std::unique_ptr<JobQueue> file_reads_;
 };
 
 }  // namespace obj

@@ -15,7 +15,7 @@ Replication::Replication(const Parts& parts, std::string failure_domain, uint64_
       now_ns_(parts.now_ns),
       failure_domain_(std::move(failure_domain)),
       timer_(parts.node.timers, [this](uint64_t now_ns) { run(now_ns); }),
-      digests_(parts.node, parts.now_ns),
+      digests_(parts.node),
       keeper_(parts.node, parts.pulls, *this, digests_, parts.report, parts.now_ns),
       puts_(parts.node.self, *this),
       drainer_(parts.node, *this, digests_, timer_, seed) {
@@ -60,13 +60,11 @@ replication::Summary Replication::summary() const {
 
 void Replication::step() {
   keeper_.step();
-  digests_.step();
 }
 
 uint64_t Replication::next_step_ns() const {
   uint64_t next_ns = kForeverNs;
   next_ns = std::min(next_ns, keeper_.next_step_ns());
-  next_ns = std::min(next_ns, digests_.next_step_ns());
   return next_ns;
 }
 

@@ -1,14 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "node/journal/durable_journal.hh"
 
-#include <sys/eventfd.h>
-
 #include <algorithm>
 #include <chrono>
-#include <condition_variable>
-#include <iterator>
-#include <mutex>
+#include <future>
 #include <optional>
+#include <thread>
 #include <utility>
 
 #include "base/check.hh"
@@ -17,62 +14,17 @@
 
 namespace obj {
 
-// The state that the reactor thread shares with the writing thread.
+// What the jobs work on.
 struct DurableJournal::Writer {
-  struct Outcome {
-    uint64_t batch = 0;  // the last one that was tried; a success covers all earlier ones
-    Result<void> result{};
-    std::string why{};
-    bool has_found_entries = false;
-  };
-
   explicit Writer(JournalFile opened) : file(std::move(opened)) {}
-  void run();
   Outcome write(uint64_t batch, std::vector<JournalChange> changes);
 
-  // The writing thread's, once it runs.
   JournalFile file;
   std::string logged_failure;
-
-  const UniqueFd bell{::eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK)};
-
-  // Under the mutex, which is never held during I/O.
-  std::mutex mutex;
-  std::condition_variable has_changed;
-  std::vector<JournalChange> queue;
-  uint64_t queued_batch = 0;
-  Outcome outcome;
-  bool is_stopping = false;
-  bool has_stopped = false;
 };
 
-void DurableJournal::Writer::run() {
-  constexpr std::chrono::seconds kRetryPause{1};
-  std::unique_lock lock(mutex);
-  const auto has_work = [this] { return is_stopping || queued_batch > outcome.batch; };
-  while (!has_stopped) {
-    if (outcome.result) {
-      has_changed.wait(lock, has_work);
-    } else {
-      has_changed.wait_for(lock, kRetryPause, has_work);
-    }
-    const bool is_last = is_stopping;
-    if (queued_batch > outcome.batch || !outcome.result) {
-      const uint64_t batch = queued_batch;
-      std::vector<JournalChange> changes = std::exchange(queue, {});
-      lock.unlock();
-      Outcome written = write(batch, std::move(changes));
-      lock.lock();
-      outcome = std::move(written);
-      ::eventfd_write(bell.get(), 1);
-    }
-    has_stopped = is_last;
-  }
-  has_changed.notify_all();
-}
-
-DurableJournal::Writer::Outcome DurableJournal::Writer::write(uint64_t batch,
-                                                              std::vector<JournalChange> changes) {
+DurableJournal::Outcome DurableJournal::Writer::write(uint64_t batch,
+                                                      std::vector<JournalChange> changes) {
   Outcome written{.batch = batch, .result = file.write(std::move(changes))};
   written.has_found_entries = written.result && file.has_found_entries();
   if (!written.result) written.why = file.describe(written.result.error());
@@ -85,11 +37,11 @@ DurableJournal::Writer::Outcome DurableJournal::Writer::write(uint64_t batch,
   return written;
 }
 
-DurableJournal::DurableJournal(const std::string& path, Reactor& reactor, uint64_t lock_patience_ns,
+DurableJournal::DurableJournal(const std::string& path, Workers& workers, uint64_t lock_patience_ns,
                                const WhyAway& why_away)
     : path_(path),
-      reactor_(reactor),
-      writer_(std::make_shared<Writer>(JournalFile(path, why_away))) {
+      writer_(std::make_shared<Writer>(JournalFile(path, why_away))),
+      writes_(workers.open(JobKind::kMayHang, 1)) {
   JournalFile& file = writer_->file;
   const uint64_t until_ns = monotonic_ns() + lock_patience_ns;
   Result<void> loaded = file.load();
@@ -109,10 +61,10 @@ DurableJournal::DurableJournal(const std::string& path, Reactor& reactor, uint64
   copy_entries();
 }
 
-DurableJournal::DurableJournal(JournalFile loaded, Reactor& reactor)
+DurableJournal::DurableJournal(JournalFile loaded, Workers& workers)
     : path_(loaded.path()),
-      reactor_(reactor),
-      writer_(std::make_shared<Writer>(std::move(loaded))) {
+      writer_(std::make_shared<Writer>(std::move(loaded))),
+      writes_(workers.open(JobKind::kMayHang, 1)) {
   copy_entries();
 }
 
@@ -124,22 +76,12 @@ void DurableJournal::copy_entries() {
 
 DurableJournal::~DurableJournal() {
   constexpr std::chrono::seconds kPatience{3};
-  if (is_watched_) reactor_.unwatch(writer_->bell.get(), *this);
-  if (!changes_.empty()) hand_over();
-  if (!thread_.joinable()) return;
-  std::unique_lock lock(writer_->mutex);
-  writer_->is_stopping = true;
-  writer_->has_changed.notify_all();
-  const bool has_stopped =
-      writer_->has_changed.wait_for(lock, kPatience, [this] { return writer_->has_stopped; });
-  lock.unlock();
-  has_stopped ? thread_.join() : thread_.detach();
-}
-
-Result<void> DurableJournal::start() {
-  auto watched = reactor_.watch_edges(writer_->bell.get(), *this);
-  is_watched_ = watched.has_value();
-  return watched;
+  if (!changes_.empty() || !outcome_.result) hand_over();
+  if (!is_writing()) return;
+  std::promise<void> written;
+  const std::future<void> all_written = written.get_future();
+  writes_->post([promise = std::move(written)]() mutable { promise.set_value(); }, nullptr);
+  all_written.wait_for(kPatience);
 }
 
 std::vector<JournalEntry> DurableJournal::load(JournalTable table) {
@@ -162,43 +104,46 @@ void DurableJournal::sync(DoneCallback done) {
 }
 
 void DurableJournal::step(uint64_t now_ns) {
-  if (!changes_.empty()) hand_over();
+  constexpr uint64_t kRetryPauseNs = 1'000'000'000;
+  if (retry_ns_ == 0) retry_ns_ = now_ns + kRetryPauseNs;
   if (!waiters_.empty()) answer_waiters(now_ns);
+  if (changes_.empty() ? now_ns >= retry_ns_ : !is_writing()) hand_over();
 }
 
 uint64_t DurableJournal::next_deadline_ns() const {
-  if (!changes_.empty()) return 0;
-  if (waiters_.empty()) return kForeverNs;
-  return std::min(waiters_.front().deadline_ns, waiters_.back().deadline_ns);
+  if (!changes_.empty() && !is_writing()) return 0;
+  if (waiters_.empty()) return retry_ns_;
+  if (waiters_.front().batch <= outcome_.batch) return 0;
+  return std::min({retry_ns_, waiters_.front().deadline_ns, waiters_.back().deadline_ns});
 }
 
 [[gnu::noinline]] void DurableJournal::hand_over() {
-  {
-    const std::lock_guard lock(writer_->mutex);
-    std::ranges::move(changes_, std::back_inserter(writer_->queue));
-    writer_->queued_batch = ++last_batch_;
-  }
-  changes_.clear();
-  writer_->has_changed.notify_all();
-  if (!thread_.joinable()) thread_ = std::thread([writer = writer_] { writer->run(); });
+  retry_ns_ = kForeverNs;
+  const auto written = std::make_shared<Outcome>();
+  writes_->post(
+      [writer = writer_, written, batch = ++last_batch_,
+       changes = std::exchange(changes_, {})]() mutable {
+        *written = writer->write(batch, std::move(changes));
+      },
+      [this, written] {
+        outcome_ = std::move(*written);
+        if (!outcome_.result) retry_ns_ = 0;
+      });
 }
 
 [[gnu::noinline]] void DurableJournal::answer_waiters(uint64_t now_ns) {
   for (auto at = waiters_.rbegin(); at != waiters_.rend() && at->deadline_ns == 0; ++at) {
     at->deadline_ns = now_ns + kTimeoutNs;
   }
-  std::unique_lock lock(writer_->mutex);
-  const Writer::Outcome outcome = writer_->outcome;
-  lock.unlock();
-  has_found_entries_ = outcome.has_found_entries;
+  has_found_entries_ = outcome_.has_found_entries;
   // A waiter that a callback adds has no deadline yet, and waits for the next step.
   while (!waiters_.empty() && waiters_.front().deadline_ns != 0) {
-    const bool has_ended = waiters_.front().batch <= outcome.batch;
+    const bool has_ended = waiters_.front().batch <= outcome_.batch;
     if (!has_ended && now_ns < waiters_.front().deadline_ns) return;
     const DoneCallback done = std::move(waiters_.front().done);
     waiters_.pop_front();
     if (has_ended) {
-      done(outcome.result, outcome.why);
+      done(outcome_.result, outcome_.why);
     } else {
       done(std::unexpected(Error{ErrorCode::kTimeout, 0, "journal"}),
            "the disk of the journal " + path_ + " does not answer");

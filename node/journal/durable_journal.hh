@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// node/journal/durable_journal.hh -- the Journal of a daemon: a file that a thread writes.
+// node/journal/durable_journal.hh -- the Journal of a daemon: a file that jobs write.
 #pragma once
 
 #include <array>
@@ -8,37 +8,35 @@
 #include <memory>
 #include <span>
 #include <string>
-#include <thread>
 #include <vector>
 
-#include "base/reactor.hh"
+#include "base/clock.hh"
+#include "base/workers.hh"
 #include "node/base/journal.hh"
 #include "node/journal/journal_file.hh"
 #include "spill/why_away.hh"
 
 namespace obj {
 
-// Group commit: step() hands the changes to the thread, which writes all that have gathered with
-// one sync. The thread starts with the first change. It repeats a failed write every second.
+// Group commit: step() hands all changes that have gathered to a job, which writes them with one
+// sync. One job runs at a time. A failed write is repeated every second.
 //
-// Lifetime: the reactor must outlive it.
+// Lifetime: the workers must outlive it.
 // Threads:  the reactor thread.
-class DurableJournal : public Journal, private FdHandler {
+class DurableJournal : public Journal {
  public:
   // sync() fails when the disk has not answered for this long.
   static constexpr uint64_t kTimeoutNs = 5'000'000'000;
 
   // Reads the file; blocks. A file that cannot be used is logged, and fails sync(). It waits up to
   // `lock_patience_ns` for another objd, such as the one that is being restarted, to let go of it.
-  DurableJournal(const std::string& path, Reactor& reactor, uint64_t lock_patience_ns = 0,
+  DurableJournal(const std::string& path, Workers& workers, uint64_t lock_patience_ns = 0,
                  const WhyAway& why_away = never_away);
   // Takes over a file that has been read.
-  DurableJournal(JournalFile loaded, Reactor& reactor);
+  DurableJournal(JournalFile loaded, Workers& workers);
   // Waits up to 3 s for the last changes to be written.
   ~DurableJournal() override;
 
-  // Lets the thread wake the reactor.
-  Result<void> start();
   // Not empty: another objd kept the file. The node must not start, since it lacks its tombstones.
   const std::string& why_refused() const { return why_refused_; }
   // As of the last sync(): the file has got entries that load() lacked.
@@ -53,28 +51,34 @@ class DurableJournal : public Journal, private FdHandler {
 
  private:
   struct Writer;
+  struct Outcome {
+    uint64_t batch = 0;  // the last one that was tried; a success covers all earlier ones
+    Result<void> result{};
+    std::string why{};
+    bool has_found_entries = false;
+  };
   struct Waiter {
     uint64_t batch = 0;
     uint64_t deadline_ns = 0;  // 0: no step() has seen it
     DoneCallback done;
   };
 
-  void on_ready() override {}  // step() follows
+  bool is_writing() const { return outcome_.batch < last_batch_; }
   void copy_entries();
   void hand_over();
   void answer_waiters(uint64_t now_ns);
 
   const std::string path_;
-  Reactor& reactor_;
   const std::shared_ptr<Writer> writer_;  // outlives this if the disk hangs
-  std::thread thread_;
-  bool is_watched_ = false;
+  const std::unique_ptr<JobQueue> writes_;
   std::string why_refused_;
   bool has_found_entries_ = false;
 
   std::array<std::vector<JournalEntry>, kJournalTables> at_start_;
   std::vector<JournalChange> changes_;  // for the next batch
   uint64_t last_batch_ = 0;             // batches are numbered from 1
+  Outcome outcome_;
+  uint64_t retry_ns_ = kForeverNs;  // 0: a write has failed, and no step() has seen it
   std::deque<Waiter> waiters_;
 };
 

@@ -12,10 +12,10 @@
 namespace obj {
 
 FileDecisionStore::FileDecisionStore(std::vector<std::string> places, uint64_t random,
-                                     Reactor& reactor, WhyAway why_away)
+                                     Workers& workers, WhyAway why_away)
     : places_(std::move(places)),
       random_(random),
-      reactor_(reactor),
+      workers_(workers),
       why_away_(std::move(why_away)) {
   try_to_open();
 }
@@ -59,11 +59,7 @@ std::expected<void, std::string> FileDecisionStore::open() {
   if (const auto read = file.load(); !read) return std::unexpected(file.describe(read.error()));
   // A link must never lead to a file that has not been made yet. A failure shows in later writes.
   if (!file.state().empty() || file.write({})) leave_links_to(path);
-  journal_.emplace(std::move(file), reactor_);
-  if (const auto started = journal_->start(); !started) {
-    journal_.reset();
-    return std::unexpected("eventfd: " + log::Field("", started.error()).value);
-  }
+  journal_.emplace(std::move(file), workers_);
   store_.emplace(*journal_, random_);
   log::info("decisions_opened", {{"file", path}});
   return {};

@@ -9,7 +9,7 @@
 #include <string>
 #include <vector>
 
-#include "base/reactor.hh"
+#include "base/workers.hh"
 #include "directory/server/decision_store.hh"
 #include "node/journal/durable_journal.hh"
 #include "node/journal/journal_decision_store.hh"
@@ -20,12 +20,12 @@ namespace obj {
 // It gives no lease while the file may exist and cannot be read, since the directory would act as
 // if nothing had been decided. It then tries again every second, and trouble() says why.
 //
-// Lifetime: the reactor must outlive it.  Threads: the reactor thread, which it blocks to open.
+// Lifetime: the workers must outlive it.  Threads: the reactor thread, which it blocks to open.
 class FileDecisionStore : public directory::DecisionStore {
  public:
   // `places`: the paths at which the file may be. A new one gets the first whose folder exists.
   // REQUIRES: there is at least one.
-  FileDecisionStore(std::vector<std::string> places, uint64_t random, Reactor& reactor,
+  FileDecisionStore(std::vector<std::string> places, uint64_t random, Workers& workers,
                     WhyAway why_away = never_away);
 
   void step(uint64_t now_ns) override;
@@ -48,7 +48,7 @@ class FileDecisionStore : public directory::DecisionStore {
 
   const std::vector<std::string> places_;
   const uint64_t random_;
-  Reactor& reactor_;
+  Workers& workers_;
   const WhyAway why_away_;
   std::optional<DurableJournal> journal_;
   std::optional<JournalDecisionStore> store_;

@@ -33,16 +33,11 @@ JournalState take_state(Journal& journal) {
 
 }  // namespace
 
-NodeJournal::NodeJournal(const JournalPaths& paths, Reactor& reactor, WhyAway why_away)
-    : why_away_(std::move(why_away)), own_(paths.own, reactor, paths.lock_patience_ns, why_away_) {
+NodeJournal::NodeJournal(const JournalPaths& paths, Workers& workers, WhyAway why_away)
+    : why_away_(std::move(why_away)), own_(paths.own, workers, paths.lock_patience_ns, why_away_) {
   if (!why_refused().empty()) return;
-  if (!paths.spare.empty()) spare_.emplace(paths.spare, reactor);
+  if (!paths.spare.empty()) spare_.emplace(paths.spare, workers);
   load_at_start(paths.others);
-}
-
-Result<void> NodeJournal::start() {
-  auto started = own_.start();
-  return started && spare_ ? spare_->start() : started;
 }
 
 // Nothing: its directory is away, or the file cannot be read.

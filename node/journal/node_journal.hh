@@ -11,7 +11,7 @@
 #include <string>
 #include <vector>
 
-#include "base/reactor.hh"
+#include "base/workers.hh"
 #include "node/base/journal.hh"
 #include "node/journal/durable_journal.hh"
 #include "node/journal/journal_path.hh"
@@ -22,14 +22,13 @@ namespace obj {
 // Writes to one file. It takes over the entries of the files that earlier starts have written
 // elsewhere, and copies the tables that keep deleted objects away to a spare file.
 //
-// Lifetime: the reactor must outlive it.  Threads: the reactor thread.
+// Lifetime: the workers must outlive it.  Threads: the reactor thread.
 class NodeJournal : public Journal {
  public:
   // Reads the files; blocks.
-  NodeJournal(const JournalPaths& paths, Reactor& reactor, WhyAway why_away = never_away);
+  NodeJournal(const JournalPaths& paths, Workers& workers, WhyAway why_away = never_away);
 
-  // These two are those of DurableJournal.
-  Result<void> start();
+  // See DurableJournal.
   const std::string& why_refused() const { return own_.why_refused(); }
 
   // Reads the journals of the directories that have returned; blocks. It looks at most once

@@ -63,7 +63,6 @@ void RangeService::stop() {
 
 void RangeService::advance(uint64_t now_ns) {
   sources_->now_ns = now_ns;
-  if (sources_->records.next_deadline_ns() <= now_ns) sources_->records.step(now_ns);
   std::erase_if(busy_, [&](Lane* lane) {
     if (lane->open) advance(*lane, now_ns);
     if (lane->open || lane->job.is_reading()) return false;
@@ -71,7 +70,7 @@ void RangeService::advance(uint64_t now_ns) {
     idle_.push_back(lane);
     return true;
   });
-  is_active_ = !busy_.empty() || sources_->records.is_active();
+  is_active_ = !busy_.empty();
 }
 
 void RangeService::advance(Lane& lane, uint64_t now_ns) {
@@ -112,7 +111,7 @@ void RangeService::drop_request(Lane& lane) {
 }
 
 uint64_t RangeService::next_event_ns() const {
-  uint64_t next_ns = sources_->records.next_deadline_ns();
+  uint64_t next_ns = kForeverNs;
   for (const Lane* const lane : busy_) {
     const RangeJob& job = lane->job;
     if (lane->open && lane->open->is_begun) {

@@ -1,54 +1,80 @@
 // SPDX-License-Identifier: Apache-2.0
-// node/ranges/record_reads.hh -- reads records from the storage that this node reaches, with the
-// orders and completions of a ReadTransport.
+// node/ranges/record_reads.hh -- reads records from the storage that this node reaches, and objects
+// from its fallback file, with the orders and completions of a ReadTransport.
 #pragma once
 
 #include <cstdint>
+#include <map>
 #include <optional>
 #include <unordered_map>
 #include <vector>
 
+#include "base/timer_queue.hh"
 #include "fabric/read_transport.hh"
 #include "node/cluster/cluster_parts.hh"
 #include "node/cluster/record_server.hh"
 
 namespace obj {
 
-// A RecordServer of its own does the reading, so a record is verified as it is for another node,
-// and local readers take nothing of the window that serves other nodes.
+// How the bytes of successful reads came to their destinations.
+struct RecordReadCounters {
+  uint64_t direct_bytes = 0;  // the disk wrote them there
+  uint64_t copied_bytes = 0;  // out of the window
+};
+
+// Whole blocks of a record with block sums go from the disk straight to an aligned destination. All
+// other reads, and direct ones that fail, go through a RecordServer of its own. So only private
+// memory decides that a record is damaged, and local readers take nothing of the window that serves
+// other nodes. See "Reads from this node's storage" in docs/internals/ranges.md.
 //
-// Lifetime: the constructor's arguments must outlive it.  Threads: the reactor thread.
+// Lifetime: the constructor's arguments must outlive it, and it must outlive storage's reads.
+// Threads:  the reactor thread.
 class RecordReads {
  public:
   RecordReads(const ClusterParts& parts, ReadCompletions& completions);
 
   // An order of no bytes is a check. `foreign`: the record, if another node wrote it to shared
-  // storage. Each order completes once, from step().
+  // storage. Each order completes once, from a timer; until then its destination may be written.
   void post(const ReadOrder& order, const SpilledObject* foreign);
-  // Makes the order fail at the next step(). Its destination is not written any more.
+  // Makes the order fail soon, or when the disk lets go of its destination.
   void cancel(ReadCookie cookie);
 
-  void step(uint64_t now_ns);
-  uint64_t next_deadline_ns() const { return ended_.empty() ? server_.next_deadline_ns() : 0; }
-  // False: nothing is due until the next post().
-  bool is_active() const { return !posted_.empty() || next_deadline_ns() != kForeverNs; }
+  const RecordReadCounters& counters() const { return counters_; }
 
  private:
   struct Posted {
     ReadOrder order;
     bool is_foreign = false;
-    std::optional<RecordSource::Ticket> ticket{};  // nothing: released
+    bool is_cancelled = false;
+    uint16_t store = 0;                            // of a direct read
+    RangeSums sums{};                              // the same
+    std::optional<RecordSource::Ticket> ticket{};  // nothing: not requested, or released
     std::optional<Result<SlotSighting>> result{};
   };
+  // The direct reads of one spill directory.
+  struct Disk {
+    uint32_t reads = 0;
+    std::optional<uint64_t> quiet_since_ns{};  // nothing: since the last step
+  };
 
-  void on_reply(ReadCookie cookie, const Result<RecordReply>& reply);
+  void step(uint64_t now_ns);
+  bool may_read_directly(const ReadOrder& order, uint64_t now_ns) const;
+  void read_directly(Posted& posted);
+  void on_direct_read(Posted& posted, const Result<void>& result);
+  void read_through_window(Posted& posted);
+  void end(Posted& posted, const Result<SlotSighting>& result);
   void complete(ReadCookie cookie);
 
   ReadCompletions& completions_;
   ForeignRecords foreign_;
+  const ClusterParts parts_;
   RecordServer server_;
+  Timer timer_;
   std::unordered_map<ReadCookie, Posted> posted_;
+  std::vector<ReadCookie> unstarted_;
   std::vector<ReadCookie> ended_;
+  std::map<uint16_t, Disk> disks_;
+  RecordReadCounters counters_;
 };
 
 }  // namespace obj

@@ -12,28 +12,26 @@
 namespace obj {
 
 FallbackMover::FallbackMover(FallbackFile& file, ObjectStore& store, const Admission& admission,
-                             DaemonPins& pins, std::span<std::byte> arena, IsStored is_stored)
+                             DaemonPins& pins, std::span<std::byte> arena, Workers& workers,
+                             IsStored is_stored)
     : file_(file),
       store_(store),
       admission_(admission),
       pins_(pins),
       arena_(arena),
-      is_stored_(std::move(is_stored)) {}
+      is_stored_(std::move(is_stored)),
+      jobs_(workers.open(JobKind::kBlocking, 2)) {}
 
 void FallbackMover::step(uint64_t now_ns) {
   next_step_ns_ = std::max(retry_at_ns_, now_ns);
   if (now_ns < retry_at_ns_) return;
   const bool is_used = store_.ledger().fallback.objects > 0;
   if (is_used && file_.whole_bytes() < file_.size_bytes()) return mend(now_ns);
-  const bool has_cleaned = clean(now_ns);
-  if (store_.moving()) return;  // one move at a time
-  if (move_) return go_on(now_ns);
-  if (has_cleaned) return;
-  const bool is_empty = store_.ledger().fallback.objects == 0;
-  next_step_ns_ = is_empty ? kForeverNs : look_at_ns_;
-  if (is_empty || now_ns < look_at_ns_) return;
-  if (begin_move(now_ns)) return go_on(now_ns);
-  next_step_ns_ = look_at_ns_;
+  clean(now_ns);
+  if (now_ns < retry_at_ns_ || store_.moving()) return;  // one move at a time
+  if (move_ && move_->is_read) return end_move(now_ns);
+  if (is_used && !move_ && now_ns >= look_at_ns_) begin_move(now_ns);
+  next_step_ns_ = is_used && !move_ ? look_at_ns_ : kForeverNs;
 }
 
 // A client has cut the file short. What lay there is lost: were it still here when somebody writes
@@ -57,23 +55,27 @@ void FallbackMover::mend(uint64_t now_ns) {
   retry_at_ns_ = next_step_ns_ = now_ns + kRetryNs;
 }
 
-// True: there was something, and there may be more.
-bool FallbackMover::clean(uint64_t now_ns) {
-  const auto range = store_.next_dirty(kCleanedBytes);
-  if (!range) return false;
-  if (const auto zeroed = file_.zero(*range); !zeroed) {
-    note_error(zeroed.error(), now_ns);
-  } else {
-    store_.cleaned(*range);
+void FallbackMover::clean(uint64_t now_ns) {
+  if (cleaning_ && !cleaning_->is_done) return;
+  if (const auto ended = std::exchange(cleaning_, std::nullopt)) {
+    if (!ended->zeroed) return note_error(ended->zeroed.error(), now_ns);
+    store_.cleaned(ended->range);
     is_failing_ = false;
   }
-  return true;
+  const auto range = store_.next_dirty(kCleanedBytes);
+  if (!range) return;
+  Cleaning& cleaning = cleaning_.emplace(Cleaning{*range});
+  jobs_->post([&file = file_, &cleaning] { cleaning.zeroed = file.zero(cleaning.range); },
+              [this] {
+                cleaning_->is_done = true;
+                next_step_ns_ = 0;
+              });
 }
 
 // Creates that wait are first in line for memory.
-bool FallbackMover::begin_move(uint64_t now_ns) {
+void FallbackMover::begin_move(uint64_t now_ns) {
   look_at_ns_ = now_ns + kLookEveryNs;
-  if (admission_.waiting() > 0) return false;
+  if (admission_.waiting() > 0) return;
   if (now_ns >= unreadable_until_ns_) unreadable_.clear();
   for (const Placement& from : store_.list_movable(kTriedMax + unreadable_.size())) {
     if (is_unreadable(from.ref)) continue;
@@ -82,34 +84,30 @@ bool FallbackMover::begin_move(uint64_t now_ns) {
       // Its room stays as it is until the copy is whole, whoever removes it.
       pins_.add(from.ref);
       const uint64_t size_bytes = transfer_bytes(from.data_bytes, from.metadata_bytes);
-      move_ = Move{from, copy->ref, arena_.subspan(copy->offset, size_bytes)};
-      return true;
+      Move& move = move_.emplace(Move{from, copy->ref, arena_.subspan(copy->offset, size_bytes)});
+      const uint64_t offset = from.offset - arena_.size();
+      return jobs_->post(
+          [&file = file_, &move, offset] { move.read = file.read(offset, move.target); },
+          [this] {
+            move_->is_read = true;
+            next_step_ns_ = 0;
+          });
     }
     if (store_.is_clearing()) {
       look_at_ns_ = now_ns;  // the arena makes room for it, a part at a time
-      return false;
+      return;
     }
   }
-  return false;
 }
 
-void FallbackMover::go_on(uint64_t now_ns) {
-  Move& move = *move_;
-  const uint64_t left_bytes = move.target.size() - move.copied_bytes;
-  const uint64_t slice_bytes = std::min(left_bytes, kCopiedBytes);
-  const auto read = file_.read(move.from.offset - arena_.size() + move.copied_bytes,
-                               move.target.subspan(move.copied_bytes, slice_bytes));
-  if (!read && read.error().code == ErrorCode::kNotFound) {
-    remove_lost(store_, move.from.ref);
-    return end_move();
+void FallbackMover::end_move(uint64_t now_ns) {
+  if (const Result<void> read = move_->read; read) {
+    is_failing_ = false;
+  } else if (read.error().code == ErrorCode::kNotFound) {
+    remove_lost(store_, move_->from.ref);
+  } else {
+    return give_up_move(read.error(), now_ns);
   }
-  if (!read) return give_up_move(read.error(), now_ns);
-  is_failing_ = false;
-  move.copied_bytes += slice_bytes;
-  if (move.copied_bytes == move.target.size()) end_move();
-}
-
-void FallbackMover::end_move() {
   const Move move = *std::exchange(move_, std::nullopt);
   pins_.remove(move.from.ref);
   if (!store_.end_move(move.from.ref, move.copy)) {

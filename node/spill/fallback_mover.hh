@@ -6,11 +6,13 @@
 #include <cstddef>
 #include <cstdint>
 #include <functional>
+#include <memory>
 #include <optional>
 #include <span>
 #include <unordered_map>
 
 #include "base/clock.hh"
+#include "base/workers.hh"
 #include "node/base/daemon_pins.hh"
 #include "store/admission.hh"
 #include "store/fallback_file.hh"
@@ -23,8 +25,7 @@ struct FallbackCounters {
   uint64_t vain_moves = 0;  // copied, but somebody came to read the object meanwhile
 };
 
-// A slice at a time, so that no turn of the reactor waits long for a disk. See "Leaving" in
-// docs/internals/fallback.md.
+// One job zeroes and one copies at a time. See "Leaving" in docs/internals/fallback.md.
 //
 // Lifetime: everything passed to the constructor must outlive it.
 // Threads:  the reactor thread.
@@ -33,7 +34,7 @@ class FallbackMover {
   // Whether storage has the object, whose bytes here are lost: Storage::outlives().
   using IsStored = std::function<bool(const Placement&)>;
   FallbackMover(FallbackFile& file, ObjectStore& store, const Admission& admission,
-                DaemonPins& pins, std::span<std::byte> arena, IsStored is_stored);
+                DaemonPins& pins, std::span<std::byte> arena, Workers& workers, IsStored is_stored);
 
   void step(uint64_t now_ns);
   uint64_t next_step_ns() const { return next_step_ns_; }
@@ -41,8 +42,7 @@ class FallbackMover {
   const FallbackCounters& counters() const { return counters_; }
 
  private:
-  static constexpr uint64_t kCleanedBytes = 8 << 20;  // of one step
-  static constexpr uint64_t kCopiedBytes = 4 << 20;
+  static constexpr uint64_t kCleanedBytes = 64 << 20;  // by one job: creates wait for that room
   static constexpr size_t kTriedMax = 16;  // objects that are offered to the arena at one look
   // Readers do not tell when they let go, nor does memory when it is there.
   static constexpr uint64_t kLookEveryNs = 20'000'000;
@@ -54,14 +54,19 @@ class FallbackMover {
     Placement from;
     ObjectRef copy;
     std::span<std::byte> target;
-    uint64_t copied_bytes = 0;
+    Result<void> read{};  // the job's, until is_read
+    bool is_read = false;
+  };
+  struct Cleaning {
+    FileRange range;
+    Result<void> zeroed{};  // the job's, until is_done
+    bool is_done = false;
   };
 
   void mend(uint64_t now_ns);
-  bool clean(uint64_t now_ns);
-  bool begin_move(uint64_t now_ns);
-  void go_on(uint64_t now_ns);
-  void end_move();
+  void clean(uint64_t now_ns);
+  void begin_move(uint64_t now_ns);
+  void end_move(uint64_t now_ns);
   void give_up_move(const Error& error, uint64_t now_ns);
   bool is_unreadable(ObjectRef ref) const;
   void note_error(const Error& error, uint64_t now_ns);
@@ -73,6 +78,7 @@ class FallbackMover {
   const std::span<std::byte> arena_;
   const IsStored is_stored_;
 
+  std::optional<Cleaning> cleaning_;
   std::optional<Move> move_;
   std::unordered_map<uint32_t, uint64_t> unreadable_;  // generations by slot
   uint64_t unreadable_until_ns_ = 0;
@@ -81,6 +87,7 @@ class FallbackMover {
   uint64_t retry_at_ns_ = 0;
   bool is_failing_ = false;
   FallbackCounters counters_;
+  const std::unique_ptr<JobQueue> jobs_;
 };
 
 }  // namespace obj

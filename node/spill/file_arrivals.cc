@@ -2,7 +2,6 @@
 #include "node/spill/file_arrivals.hh"
 
 #include <algorithm>
-#include <utility>
 
 namespace obj {
 
@@ -14,22 +13,34 @@ std::optional<SpillCookie> FileArrivals::begin_next() {
   if (wishes_.empty() || copy_) return std::nullopt;
   copy_.emplace(wishes_.front().size_bytes);
   is_read_ = false;
-  written_bytes_ = 0;
+  written_.reset();
   return wishes_.front().cookie;
 }
 
 std::optional<FileArrivals::Arrival> FileArrivals::write() {
-  if (!copy_ || !is_read_) return std::nullopt;
-  const Wish& wish = wishes_.front();
   // A client has cut the file short, and with it what was written: begin anew once it is mended.
-  if (file_->whole_bytes() < file_->size_bytes()) return std::nullopt;
-  if (std::exchange(mends_seen_, file_->mends()) != file_->mends()) written_bytes_ = 0;
-  const uint64_t slice_bytes = std::min(wish.size_bytes - written_bytes_, kWrittenBytes);
-  const auto written = file_->write(wish.offset + written_bytes_,
-                                    copy_->bytes().subspan(written_bytes_, slice_bytes));
-  written_bytes_ += slice_bytes;
-  if (written && written_bytes_ < wish.size_bytes) return std::nullopt;
-  return Arrival{wish.cookie, written};
+  if (!copy_ || !is_read_ || is_writing_ || is_cut()) return std::nullopt;
+  const Wish& wish = wishes_.front();
+  if (written_ && mends_seen_ == file_->mends()) return Arrival{wish.cookie, *written_};
+  mends_seen_ = file_->mends();
+  written_.reset();
+  is_writing_ = true;
+  writes_->post([this, offset = wish.offset] { write_copy(offset); },
+                [this] { is_writing_ = false; });
+  return std::nullopt;
+}
+
+// A job. A write behind a cut would hide the cut, so it looks for one now and then, and gives up.
+void FileArrivals::write_copy(uint64_t offset) {
+  constexpr uint64_t kUncheckedBytes = 4 << 20;
+  const std::span<const std::byte> bytes = copy_->bytes();
+  Result<void> written;
+  for (uint64_t at = 0; written && at < bytes.size(); at += kUncheckedBytes) {
+    if (is_cut()) return;
+    const auto part = bytes.subspan(at, std::min(kUncheckedBytes, bytes.size() - at));
+    written = file_->write(offset + at, part);
+  }
+  written_ = written;
 }
 
 void FileArrivals::end(SpillCookie cookie) {

@@ -5,11 +5,13 @@
 #include <cstddef>
 #include <cstdint>
 #include <deque>
+#include <memory>
 #include <span>
 #include <unordered_map>
 #include <vector>
 
 #include "base/result.hh"
+#include "base/workers.hh"
 #include "spill/io/aligned_buffer.hh"
 #include "spill/spill_tier.hh"
 #include "store/fallback_file.hh"
@@ -17,14 +19,13 @@
 namespace obj {
 
 // A tier reads a payload whenever it likes, and the file is no memory that would stay: any client
-// can cut it short.
+// can cut it short. So jobs copy it.
 //
-// Lifetime: `file` must outlive it.
+// Lifetime: `file` and `workers` must outlive it.
 // Threads:  the reactor thread.
-// Limits:   kReadBytes a step; kHeldBytes of copies, or one that is larger. The others wait.
+// Limits:   kHeldBytes of copies, or one that is larger. The others wait.
 class FileCopies {
  public:
-  static constexpr uint64_t kReadBytes = 4 << 20;
   static constexpr uint64_t kHeldBytes = 64 << 20;
 
   struct Outcome {
@@ -33,14 +34,15 @@ class FileCopies {
   };
 
   // `file`: null if there is none, and then nothing to copy.
-  explicit FileCopies(const FallbackFile* file) : file_(file) {}
+  FileCopies(const FallbackFile* file, Workers& workers)
+      : file_(file), reads_(workers.open(JobKind::kBlocking, 1)) {}
 
   // Wants the `size_bytes` at `offset` of the file. REQUIRES: no copy has this cookie.
   void begin(SpillCookie cookie, uint64_t offset, uint64_t size_bytes);
-  // Goes on reading. Those that are whole now, or failed.
+  // Begins the reads that there is room for. Returns those that are whole now, or failed.
   std::vector<Outcome> step();
   // Whether step() has something to do before the next end().
-  bool is_busy() const;
+  bool is_busy() const { return !outcomes_.empty() || may_begin(); }
   // It may be read for ever, and is not counted any more: others may be copied. No such copy: no
   // effect.
   void on_delayed(SpillCookie cookie);
@@ -52,15 +54,17 @@ class FileCopies {
     SpillCookie cookie;
     uint64_t offset;
     uint64_t size_bytes;
-    uint64_t read_bytes = 0;
   };
+
+  bool may_begin() const;
 
   const FallbackFile* file_;
   std::deque<Wish> wishes_;
-  // The first wish's among them, once begun.
   std::unordered_map<SpillCookie, AlignedBuffer> copies_;
   uint64_t held_bytes_ = 0;
   std::unordered_map<SpillCookie, AlignedBuffer> delayed_;
+  std::vector<Outcome> outcomes_;
+  const std::unique_ptr<JobQueue> reads_;  // last, so that it waits before the copies are freed
 };
 
 }  // namespace obj

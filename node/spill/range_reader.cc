@@ -37,7 +37,8 @@ void RangeReader::step() {
                       payload_bytes_of(what.copy),
                       what.offset,
                       what.prefers_second,
-                      what.sums});
+                      what.sums,
+                      what.is_exposed});
   }
   if (!orders.empty()) tier_.read_ranges(orders);
 }
@@ -57,7 +58,8 @@ void RangeReader::on_read(SpillCookie cookie, const Result<void>& result) {
   Error error = result.error();
   const bool may_pass = error.system_errno == EIO && !std::exchange(read.is_repeated, true);
   if (may_pass || record->place != read.place) return unposted_.push_back(cookie);
-  on_outcome_(read.what.copy, result);
+  // The fault may lie in memory that another process controls.
+  if (!read.what.is_exposed) on_outcome_(read.what.copy, result);
   if (error.code == ErrorCode::kNotFound) error.code = ErrorCode::kInvalid;
   end(cookie, std::unexpected(error));
 }

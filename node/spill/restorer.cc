@@ -13,8 +13,8 @@
 namespace obj {
 
 Restorer::Restorer(ObjectStore& store, Admission& admission, std::span<std::byte> arena,
-                   const FallbackFile* fallback, SpillTier& tier, SpilledObjects& spilled,
-                   const RestorerOptions& options, Events events)
+                   const FallbackFile* fallback, Workers& workers, SpillTier& tier,
+                   SpilledObjects& spilled, const RestorerOptions& options, Events events)
     : store_(store),
       admission_(admission),
       arena_(arena),
@@ -22,7 +22,7 @@ Restorer::Restorer(ObjectStore& store, Admission& admission, std::span<std::byte
       spilled_(spilled),
       options_(options),
       events_(std::move(events)),
-      arrivals_(fallback) {}
+      arrivals_(fallback, workers) {}
 
 void Restorer::want(const ObjectId& id, uint64_t deadline_ns, uint64_t now_ns) {
   const SpilledObject* const object = spilled_.find(id);

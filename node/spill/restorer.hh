@@ -68,7 +68,7 @@ class Restorer : private AdmissionListener {
 
   // `fallback`: the fallback file, or null.
   Restorer(ObjectStore& store, Admission& admission, std::span<std::byte> arena,
-           const FallbackFile* fallback, SpillTier& tier, SpilledObjects& spilled,
+           const FallbackFile* fallback, Workers& workers, SpillTier& tier, SpilledObjects& spilled,
            const RestorerOptions& options, Events events);
 
   // Has the record of `id` read, unless it is in memory or being read already. Events come from

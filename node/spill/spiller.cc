@@ -20,8 +20,9 @@ uint64_t share(uint64_t bytes, double part) {
 }  // namespace
 
 Spiller::Spiller(ObjectStore& store, Admission& admission, DaemonPins& pins,
-                 std::span<const std::byte> arena, const FallbackFile* fallback, SpillTier& tier,
-                 SpilledObjects& spilled, const SpillerOptions& options, Events events)
+                 std::span<const std::byte> arena, const FallbackFile* fallback, Workers& workers,
+                 SpillTier& tier, SpilledObjects& spilled, const SpillerOptions& options,
+                 Events events)
     : store_(store),
       admission_(admission),
       pins_(pins),
@@ -30,7 +31,7 @@ Spiller::Spiller(ObjectStore& store, Admission& admission, DaemonPins& pins,
       spilled_(spilled),
       options_(options),
       events_(std::move(events)),
-      copies_(fallback) {}
+      copies_(fallback, workers) {}
 
 // ---- when ---------------------------------------------------------------------------------------
 

@@ -63,8 +63,8 @@ class Spiller {
 
   // `fallback`: the fallback file, or null.
   Spiller(ObjectStore& store, Admission& admission, DaemonPins& pins,
-          std::span<const std::byte> arena, const FallbackFile* fallback, SpillTier& tier,
-          SpilledObjects& spilled, const SpillerOptions& options, Events events);
+          std::span<const std::byte> arena, const FallbackFile* fallback, Workers& workers,
+          SpillTier& tier, SpilledObjects& spilled, const SpillerOptions& options, Events events);
 
   // Chooses and writes what is due. `waiting`: the create that waits for memory, if one does.
   void step(const CreateSpec* waiting, uint64_t now_ns);

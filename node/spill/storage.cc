@@ -25,8 +25,8 @@ Storage::Storage(const StorageParts& parts, SpillTier& tier, const StorageOption
       listener_(parts.listener),
       grace_ns_(options.grace_ns),
       lacks_a_store_(options.lacks_a_store),
-      spiller_(parts.store, parts.admission, parts.pins, parts.arena, parts.fallback, tier,
-               spilled_, options.spiller,
+      spiller_(parts.store, parts.admission, parts.pins, parts.arena, parts.fallback, parts.workers,
+               tier, spilled_, options.spiller,
                {.origin_of = parts.origin_of,
                 .on_safe =
                     [this](const SpilledObject& object) {
@@ -35,7 +35,7 @@ Storage::Storage(const StorageParts& parts, SpillTier& tier, const StorageOption
                 .on_full = std::bind_front(&Storage::evict_cache, this),
                 .on_withheld_safe = std::bind_front(&Storage::add_withheld, this)}),
       restorer_(
-          parts.store, parts.admission, parts.arena, parts.fallback, tier, spilled_,
+          parts.store, parts.admission, parts.arena, parts.fallback, parts.workers, tier, spilled_,
           options.restorer,
           {.on_restored = [this](const Placement& placement) { listener_.on_restored(placement); },
            .on_failed = [this](const ObjectId& id, const SpillPlace& place,

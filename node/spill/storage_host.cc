@@ -66,6 +66,7 @@ StorageOptions storage_options(const SpillConfig& config) {
 
 // In the order of preference.
 struct OpenedTiers {
+  TierWorkers workers;  // for all of them
   std::vector<TierChain::Link> links;
   std::vector<SpillDirectoryStatus> left_out;
 };
@@ -75,6 +76,7 @@ std::expected<void, std::string> open_directories(const SpillConfig& config, uin
                                                   std::span<std::byte> arena, OpenedTiers& to) {
   LocalSpillOptions options = tier_options(config, node_id);
   options.why_away = why_away;
+  options.workers = to.workers;
   if (options.directories.empty()) return {};
   auto disk = open_disk(DiskDriver::kAuto);
   if (!disk) return std::unexpected("spill_directory: " + log::Field("", disk.error()).value);
@@ -112,6 +114,7 @@ std::expected<void, std::string> open_buckets(const SpillConfig& config, uint32_
     options.credentials_file = config.s3_credentials_file;
     options.owner = node_id;
     options.identity = identity;
+    options.workers = to.workers;
     if (config.directories.size() > 1) options.start_patience_ns = kBucketPatienceNs;
     auto tier = s3::S3Spill::open(options);
     if (tier)
@@ -134,8 +137,9 @@ std::unique_ptr<DrivenTier> join(std::vector<TierChain::Link> links) {
 
 std::expected<std::unique_ptr<StorageHost>, std::string> StorageHost::start(
     const SpillConfig& config, uint32_t node_id, const StorageParts& parts, Reactor& reactor,
-    const WhyAway& why_away, uint64_t identity) {
+    EventSource& jobs, const WhyAway& why_away, uint64_t identity) {
   OpenedTiers opened;
+  opened.workers = {&parts.workers, &jobs};
   if (auto done = open_directories(config, node_id, why_away, parts.arena, opened); !done) {
     return std::unexpected(done.error());
   }
@@ -144,7 +148,8 @@ std::expected<std::unique_ptr<StorageHost>, std::string> StorageHost::start(
   }
   StorageOptions options = storage_options(config);
   options.lacks_a_store = !opened.left_out.empty();
-  std::unique_ptr<StorageHost> host(new StorageHost(join(std::move(opened.links)), parts, options));
+  std::unique_ptr<StorageHost> host(
+      new StorageHost(join(std::move(opened.links)), parts, options, jobs));
   host->left_out_ = std::move(opened.left_out);
   const SpilledTotals found = host->storage_.spilled().totals();
   log::info("storage_ready", {{"directories", config.directories.size()},
@@ -160,8 +165,8 @@ std::expected<std::unique_ptr<StorageHost>, std::string> StorageHost::start(
 }
 
 StorageHost::StorageHost(std::unique_ptr<DrivenTier> tier, const StorageParts& parts,
-                         const StorageOptions& options)
-    : tier_(std::move(tier)), storage_(parts, *tier_, options) {
+                         const StorageOptions& options, EventSource& jobs)
+    : jobs_(jobs), tier_(std::move(tier)), storage_(parts, *tier_, options) {
   tier_->set_completions(storage_);
   for (const FoundRecord& record : tier_->take_found()) storage_.found(record);
 }
@@ -236,6 +241,7 @@ void StorageHost::finish_writes(DrainLimit& limit) {
     storage_.go_on_draining(monotonic_ns());
     tier_->step(monotonic_ns());
     for (EventSource* const source : tier_->sources()) source->progress(64);
+    jobs_.progress(64);
   }
 }
 

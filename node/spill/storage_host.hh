@@ -26,10 +26,11 @@ class StorageHost : public IoDriver {
  public:
   // Opens the directories and takes stock of what is in them. On failure: a sentence with cause and
   // mend. `node_id` names this node's records where other nodes write too, and `identity` tells
-  // this daemon from another with that id.
+  // this daemon from another with that id. `jobs` reports the jobs of the parts' workers while the
+  // node stops.
   static std::expected<std::unique_ptr<StorageHost>, std::string> start(
       const SpillConfig& config, uint32_t node_id, const StorageParts& parts, Reactor& reactor,
-      const WhyAway& why_away = never_away, uint64_t identity = 0);
+      EventSource& jobs, const WhyAway& why_away = never_away, uint64_t identity = 0);
   // Waits for what the disks have still to do.
   ~StorageHost() override;
 
@@ -49,9 +50,10 @@ class StorageHost : public IoDriver {
 
  private:
   StorageHost(std::unique_ptr<DrivenTier> tier, const StorageParts& parts,
-              const StorageOptions& options);
+              const StorageOptions& options, EventSource& jobs);
   void finish_writes(DrainLimit& limit);
 
+  EventSource& jobs_;
   std::unique_ptr<DrivenTier> tier_;
   std::vector<SpillDirectoryStatus> left_out_;
   Storage storage_;

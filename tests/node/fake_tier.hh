@@ -254,15 +254,16 @@ class FakeTier : public SpillTier {
     EXPECT_EQ(found->second.payload.size(), order.payload_bytes);
     const bool is_damaged =
         found->second.is_damaged && !(order.prefers_second && found->second.has_second_copy);
-    if (is_damaged && order.is_whole())
+    const bool is_checked_whole = order.is_whole() && !order.is_exposed;
+    if (is_damaged && is_checked_whole)
       return std::unexpected(Error{ErrorCode::kInvalid, 0, "fake"});
     const std::span<const std::byte> payload = found->second.payload;
     std::ranges::copy(payload.subspan(order.offset, order.destination.size()),
                       order.destination.begin());
-    if (order.is_whole()) return {};
+    if (is_checked_whole) return {};
     if (is_damaged && order.offset == 0) order.destination[7] ^= std::byte{1};
     *order.sums = {};
-    if (is_aligned(order)) {
+    if (is_aligned(order) && !order.is_exposed) {
       *order.sums = {pieces_in(payload.size()), order.offset / kPieceBytes,
                      sums_of(order.destination).sums(), std::nullopt};
       if (order.offset == 0) order.sums->record_checksum = sums_of(payload).total();

@@ -6,7 +6,10 @@
 #include <gtest/gtest.h>
 #include <unistd.h>
 
+#include <vector>
+
 #include "spill/io/aligned_buffer.hh"
+#include "tests/base/fake_workers.hh"
 #include "tests/store/test_store.hh"
 #include "tests/temp_dir.hh"
 
@@ -54,6 +57,7 @@ class FallbackMoverTest : public ::testing::Test {
   void run(uint64_t for_ns) {
     for (const uint64_t end_ns = now_ns + for_ns; now_ns < end_ns; now_ns += kSecond / 10) {
       mover.step(now_ns);
+      workers.step();
     }
   }
 
@@ -63,8 +67,11 @@ class FallbackMoverTest : public ::testing::Test {
   TestStore memory{64, kArenaBytes};
   Admission admission{memory.store};
   DaemonPins pins{kSpillSession};
-  FallbackMover mover{file, memory.store,  admission,
-                      pins, arena.bytes(), [](const Placement&) { return false; }};
+  FakeWorkers workers;
+  FallbackMover mover{
+      file, memory.store, admission, pins, arena.bytes(), workers, [](const Placement&) {
+        return false;
+      }};
   uint64_t now_ns = kSecond;
 };
 
@@ -83,6 +90,37 @@ TEST_F(FallbackMoverTest, moves_the_others_when_one_object_cannot_be_read) {
 
   run(60 * kSecond);
   EXPECT_TRUE(is_in_arena(1)) << "it is tried again";
+}
+
+TEST_F(FallbackMoverTest, leaves_its_memory_to_a_copy_of_an_object_that_is_deleted_meanwhile) {
+  put_in_file(1);
+  workers.is_stalled = true;
+  run(kSecond);
+  memory.store.remove(numbered_id(1));
+  run(kSecond);
+  EXPECT_EQ(memory.store.ledger().unsealed.objects, 1U);
+  workers.is_stalled = false;
+  run(2 * kSecond);
+  EXPECT_EQ(memory.store.ledger().unsealed.objects, 0U);
+  EXPECT_EQ(mover.counters().vain_moves, 1U);
+}
+
+TEST_F(FallbackMoverTest, zeroes_room_whose_neighbours_are_freed_meanwhile) {
+  workers.is_stalled = true;
+  memory.put(9, kArenaBytes);  // so that nothing moves
+  for (uint64_t number = 1; number <= 3; number++) put_in_file(number);
+  memory.store.remove(numbered_id(2));
+  run(kSecond);
+  memory.store.remove(numbered_id(1));
+  memory.store.remove(numbered_id(3));
+  const std::vector<std::byte> ones(3 * kGranule, std::byte{1});
+  ASSERT_TRUE(file.write(0, ones));
+  workers.is_stalled = false;
+  run(5 * kSecond);
+  EXPECT_FALSE(memory.store.next_dirty(kFileBytes).has_value());
+  std::vector<std::byte> bytes = ones;
+  ASSERT_TRUE(file.read(0, bytes));
+  EXPECT_EQ(bytes, std::vector<std::byte>(3 * kGranule));
 }
 
 TEST_F(FallbackMoverTest, moves_the_others_when_a_client_has_cut_the_file_short) {

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
-// Goal: what the tier has read lies in the fallback file where it should, one object at a time and
-// a bounded part of it in each turn. Method: a real file.
+// Goal: what the tier has read lies in the fallback file where it should, one object at a time.
+// Method: a real file.
 #include "node/spill/file_arrivals.hh"
 
 #include <gtest/gtest.h>
@@ -9,6 +9,7 @@
 #include <algorithm>
 #include <vector>
 
+#include "tests/base/fake_workers.hh"
 #include "tests/temp_dir.hh"
 
 namespace obj::file_arrivals_test {
@@ -18,8 +19,7 @@ constexpr uint64_t kMiB = uint64_t{1} << 20;
 
 class ArrivalsInFile : public testing::Test {
  protected:
-  // How many calls it took, the first of which has nothing to write.
-  int arrive(SpillCookie cookie, size_t size_bytes, std::byte content) {
+  void arrive(SpillCookie cookie, size_t size_bytes, std::byte content) {
     EXPECT_EQ(arrivals_.begin_next(), cookie);
     EXPECT_FALSE(arrivals_.is_busy());
     EXPECT_FALSE(arrivals_.begin_next()) << "one at a time";
@@ -27,15 +27,16 @@ class ArrivalsInFile : public testing::Test {
     EXPECT_EQ(arrivals_.copy().size(), size_bytes);
     std::ranges::fill(arrivals_.copy(), content);
     arrivals_.on_read();
-    for (int calls = 1;; calls++) {
-      EXPECT_TRUE(arrivals_.is_busy());
-      const auto arrival = arrivals_.write();
-      if (!arrival) continue;
-      EXPECT_EQ(arrival->cookie, cookie);
-      EXPECT_TRUE(arrival->result.has_value());
-      arrivals_.end(cookie);
-      return calls;
-    }
+    EXPECT_TRUE(arrivals_.is_busy());
+    EXPECT_FALSE(arrivals_.write()) << "a job writes it";
+    EXPECT_FALSE(arrivals_.is_busy());
+    workers_.finish();
+    EXPECT_TRUE(arrivals_.is_busy());
+    const auto arrival = arrivals_.write();
+    ASSERT_TRUE(arrival);
+    EXPECT_EQ(arrival->cookie, cookie);
+    EXPECT_TRUE(arrival->result.has_value());
+    arrivals_.end(cookie);
   }
   bool has(uint64_t offset, size_t size_bytes, std::byte content) {
     std::vector<std::byte> bytes(size_bytes);
@@ -44,15 +45,16 @@ class ArrivalsInFile : public testing::Test {
 
   TempDir directory_;
   FallbackFile file_ = FallbackFile::create(directory_.path(), 16 * kMiB).value();
-  FileArrivals arrivals_{&file_};
+  FakeWorkers workers_;
+  FileArrivals arrivals_{&file_, workers_};
 };
 
-TEST_F(ArrivalsInFile, come_one_after_the_other_in_slices) {
+TEST_F(ArrivalsInFile, come_one_after_the_other) {
   arrivals_.add(1, 4096, 10 * kMiB + 1);
   arrivals_.add(2, 0, 100);
   EXPECT_TRUE(arrivals_.is_busy());
-  EXPECT_EQ(arrive(1, 10 * kMiB + 1, std::byte{'a'}), 3);
-  EXPECT_EQ(arrive(2, 100, std::byte{'b'}), 1);
+  arrive(1, 10 * kMiB + 1, std::byte{'a'});
+  arrive(2, 100, std::byte{'b'});
   EXPECT_FALSE(arrivals_.is_busy());
   EXPECT_TRUE(has(4096, 10 * kMiB + 1, std::byte{'a'}));
   EXPECT_TRUE(has(0, 100, std::byte{'b'}));
@@ -65,7 +67,7 @@ TEST_F(ArrivalsInFile, make_way_when_they_are_not_wanted_any_more) {
   arrivals_.end(2);
   arrivals_.end(1);
   arrivals_.end(4);
-  EXPECT_EQ(arrive(3, 4096, std::byte{'c'}), 1);
+  arrive(3, 4096, std::byte{'c'});
   EXPECT_FALSE(arrivals_.is_busy());
   EXPECT_TRUE(has(4096, 8192, std::byte{0}));
 }
@@ -75,12 +77,14 @@ TEST_F(ArrivalsInFile, begin_anew_when_a_client_has_cut_off_what_was_written) {
   EXPECT_EQ(arrivals_.begin_next(), 1u);
   std::ranges::fill(arrivals_.copy(), std::byte{'a'});
   arrivals_.on_read();
-  EXPECT_FALSE(arrivals_.write()) << "there is more";
+  EXPECT_FALSE(arrivals_.write());
+  workers_.finish();
   ASSERT_EQ(::ftruncate(file_.read_write_file().get(), 0), 0);
   EXPECT_FALSE(arrivals_.write());
   EXPECT_EQ(file_.whole_bytes(), 0u) << "or nobody would see that it was cut";
   ASSERT_TRUE(file_.make_whole());
   EXPECT_FALSE(arrivals_.write());
+  workers_.finish();
   EXPECT_TRUE(arrivals_.write());
   EXPECT_TRUE(has(0, 6 * kMiB, std::byte{'a'}));
 }

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// Goal: what is copied out of the fallback file is what lies there, a bounded part of it at a time;
+// Goal: what is copied out of the fallback file is what lies there, a bounded amount at a time;
 // what was cut off is an error. Method: a real file, cut by who may write to it.
 #include "node/spill/file_copies.hh"
 
@@ -10,6 +10,7 @@
 #include <map>
 #include <vector>
 
+#include "tests/base/fake_workers.hh"
 #include "tests/temp_dir.hh"
 
 namespace obj::file_copies_test {
@@ -25,10 +26,9 @@ class CopiesOfFile : public testing::Test {
                        static_cast<off_t>(offset)),
               static_cast<ssize_t>(size_bytes));
   }
-  // Steps until there is nothing to do; how often.
-  int settle() {
-    int steps = 0;
-    for (; copies_.is_busy(); steps++) {
+  // Steps until there is nothing to do.
+  void settle() {
+    for (workers_.finish(); copies_.is_busy(); workers_.finish()) {
       for (const auto& [cookie, payload] : copies_.step()) {
         outcomes_[cookie] = payload ? payload->size() : 0;
         errors_[cookie] = payload ? std::nullopt : std::optional(payload.error().code);
@@ -38,26 +38,27 @@ class CopiesOfFile : public testing::Test {
         }
       }
     }
-    return steps;
   }
 
   TempDir directory_;
   FallbackFile file_ = FallbackFile::create(directory_.path(), 160 * kMiB).value();
-  FileCopies copies_{&file_};
+  FakeWorkers workers_;
+  FileCopies copies_{&file_, workers_};
   std::map<SpillCookie, uint64_t> outcomes_;
   std::map<SpillCookie, std::optional<ErrorCode>> errors_;
 };
 
-TEST_F(CopiesOfFile, small_ones_come_together_and_large_ones_in_slices) {
+TEST_F(CopiesOfFile, are_made_by_jobs) {
   fill(0, 4096, 'a');
   fill(4096, 4096, 'b');
   fill(8192, 10 * kMiB, 'c');
   copies_.begin(0, 0, 100);
   copies_.begin(1, 4096, 4096);
   copies_.begin(2, 8192, 10 * kMiB);
-  EXPECT_EQ(copies_.step().size(), 2u);
-  EXPECT_EQ(settle(), 2);
-  EXPECT_EQ(outcomes_, (std::map<SpillCookie, uint64_t>{{2, 10 * kMiB}}));
+  EXPECT_TRUE(copies_.step().empty());
+  EXPECT_FALSE(copies_.is_busy()) << "the loop may sleep";
+  settle();
+  EXPECT_EQ(outcomes_, (std::map<SpillCookie, uint64_t>{{0, 100}, {1, 4096}, {2, 10 * kMiB}}));
 }
 
 TEST_F(CopiesOfFile, wait_while_too_many_are_held_but_one_that_is_larger_comes_alone) {

@@ -12,6 +12,8 @@
 #include <vector>
 
 #include "directory/server/decisions.hh"
+#include "base/reactor.hh"
+#include "base/worker_pool.hh"
 #include "tests/temp_dir.hh"
 
 namespace obj::file_decision_store_test {
@@ -28,7 +30,7 @@ class DecisionFile : public testing::Test {
   void restart(const std::vector<std::string>& folders) {
     std::vector<std::string> places;
     for (const std::string& folder : folders) places.push_back(folder + "/objd.decisions");
-    store_.emplace(places, 41 + 2 * starts_++, reactor_);
+    store_.emplace(places, 41 + 2 * starts_++, *workers_);
   }
   // Returns when the commit is durable or the epoch has changed.
   void decide(uint64_t key) {
@@ -53,6 +55,8 @@ class DecisionFile : public testing::Test {
   const std::string b_ = root_.path() + "/b";
   const std::string away_ = root_.path() + "/away";
   Reactor reactor_ = Reactor::create().value();
+  std::unique_ptr<WorkerPool> workers_ = WorkerPool::create(0).value();
+  const Result<void> is_polled_ = reactor_.add(*workers_);
   uint64_t starts_ = 0;
   std::optional<FileDecisionStore> store_;
 };
@@ -112,7 +116,7 @@ TEST_F(DecisionFile, begins_another_epoch_when_a_disk_with_decisions_is_mounted_
 
 TEST_F(DecisionFile, is_not_shared_with_another_directory) {
   restart({a_});
-  const FileDecisionStore second({a_ + "/objd.decisions"}, 1, reactor_);
+  const FileDecisionStore second({a_ + "/objd.decisions"}, 1, *workers_);
   EXPECT_FALSE(second.lease());
   EXPECT_THAT(second.trouble(), HasSubstr("state_directory"));
 }

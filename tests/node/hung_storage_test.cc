@@ -12,6 +12,7 @@
 #include "node/spill/storage.hh"
 #include "spill/io/aligned_buffer.hh"
 #include "spill/disk/local_spill.hh"
+#include "tests/base/fake_workers.hh"
 #include "tests/spill/fake_disk.hh"
 #include "tests/store/test_store.hh"
 
@@ -106,6 +107,8 @@ class HungStorage : public testing::Test {
   TestStore memory_{1024, kArenaBytes};
   Admission admission_{memory_.store};
   DaemonPins pins_{kSpillSession};
+  TimerQueue timers_;
+  FakeWorkers workers_;
   FakeDisk* disk_ = nullptr;
   std::unique_ptr<LocalSpill> tier_ = open();
 
@@ -114,6 +117,8 @@ class HungStorage : public testing::Test {
                     .admission = admission_,
                     .pins = pins_,
                     .arena = arena_.bytes(),
+                    .timers = timers_,
+                    .workers = workers_,
                     .listener = news_,
                     .origin_of = [](const Placement& each) { return each.ref.slot + 1; }},
                    *tier_,

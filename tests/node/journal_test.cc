@@ -16,6 +16,8 @@
 
 #include "base/clock.hh"
 #include "base/default_socket.hh"
+#include "base/reactor.hh"
+#include "base/worker_pool.hh"
 #include "node/journal/durable_journal.hh"
 #include "node/journal/journal_file.hh"
 #include "node/journal/journal_path.hh"
@@ -44,8 +46,8 @@ std::string content_of(const std::string& path) {
 class RunningJournal {
  public:
   explicit RunningJournal(const std::string& path, uint64_t lock_patience_ns = 0)
-      : journal_(path, reactor_, lock_patience_ns) {
-    EXPECT_TRUE(journal_.start().has_value());
+      : journal_(path, *workers_, lock_patience_ns) {
+    EXPECT_TRUE(reactor_.add(*workers_).has_value());
   }
   DurableJournal* operator->() { return &journal_; }
 
@@ -76,6 +78,7 @@ class RunningJournal {
 
  private:
   Reactor reactor_ = Reactor::create().value();
+  std::unique_ptr<WorkerPool> workers_ = WorkerPool::create(0).value();
   DurableJournal journal_;
 };
 

@@ -7,6 +7,7 @@
 
 #include <filesystem>
 
+#include "base/worker_pool.hh"
 #include "base/clock.hh"
 #include "spill/io/aligned_buffer.hh"
 #include "tests/store/test_store.hh"
@@ -40,10 +41,12 @@ class StorageHostTest : public ::testing::Test {
                                        .admission = admission,
                                        .pins = pins,
                                        .arena = arena.bytes(),
+                                       .timers = timers,
+                                       .workers = *workers,
                                        .listener = news,
                                        .origin_of = [](const Placement&) { return 1; },
                                        .fallback = &fallback},
-                                      reactor);
+                                      reactor, *workers);
     ASSERT_TRUE(started.has_value()) << started.error();
     host = std::move(*started);
   }
@@ -63,6 +66,8 @@ class StorageHostTest : public ::testing::Test {
   Admission admission{memory.store};
   DaemonPins pins{kSpillSession};
   NoNews news;
+  TimerQueue timers;
+  std::unique_ptr<WorkerPool> workers = WorkerPool::create(2).value();
   Reactor reactor = std::move(*Reactor::create());
   std::unique_ptr<StorageHost> host;
 };
@@ -75,6 +80,15 @@ TEST_F(StorageHostTest, a_clean_end_loses_nothing_while_one_directory_works) {
   EXPECT_EQ(drain(), 0U);
   EXPECT_EQ(host->storage().spilled().totals().objects, 120U);
   EXPECT_GT(host->storage().spiller().counters().failed_writes, 0U) << "the case is not met";
+}
+
+TEST_F(StorageHostTest, a_clean_end_writes_what_jobs_sum_and_what_they_copy_from_the_file) {
+  memory.store.set_fallback(2 * kMiB);
+  memory.put(0, 5 * kMiB);
+  const auto in_file = memory.store.create_in_file({numbered_id(1), kMiB, 0, 1});
+  ASSERT_TRUE(in_file && memory.store.seal(in_file->ref, 1));
+  EXPECT_EQ(drain(), 0U);
+  EXPECT_EQ(host->storage().spilled().totals().objects, 2U);
 }
 
 TEST_F(StorageHostTest, a_bucket_whose_keys_are_missing_counts_as_away) {

@@ -11,6 +11,7 @@
 #include "node/spill/storage.hh"
 #include "spill/io/aligned_buffer.hh"
 #include "spill/disk/local_spill.hh"
+#include "tests/base/fake_workers.hh"
 #include "tests/spill/fake_disk.hh"
 #include "tests/store/test_store.hh"
 
@@ -94,12 +95,16 @@ class Life {
   Admission admission_{memory_.store};
   DaemonPins pins_{kSpillSession};
   NoNews news_;
+  TimerQueue timers_;
+  FakeWorkers workers_;
   FakeDisk* disk_ = nullptr;
   std::unique_ptr<LocalSpill> tier_;
   Storage storage_{{.store = memory_.store,
                     .admission = admission_,
                     .pins = pins_,
                     .arena = arena_.bytes(),
+                    .timers = timers_,
+                    .workers = workers_,
                     .listener = news_,
                     .origin_of = [this](const Placement& each) { return origin_of(each); }},
                    *tier_,

@@ -42,6 +42,7 @@ gtest_programs += {
     'whole_names',
     'whole_paths',
     'whole_ranges',
+    'whole_record_reads',
     'whole_replicas',
     'whole_reports',
     'whole_returns',

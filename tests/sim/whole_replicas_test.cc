@@ -432,7 +432,7 @@ TEST_F(Replicas, a_node_refuses_a_release_that_is_stale) {
   ASSERT_EQ(put(1, 1, kept(1)), Outcome::kOk);
   const ClusterParts parts = node(1).cluster_parts();
   const uint64_t now_ns = 10 * replication::kReleaseValidNs;
-  PutDigests digests(parts, now_ns);
+  PutDigests digests(parts);
   ReplicaKeeper keeper(
       parts, node(1).objects.driver(), link, digests, [](const Placement&) {}, now_ns);
   const uint32_t origin = held_origin(parts, whole_id(1)).value();

@@ -3,8 +3,12 @@
 #include <systemd/sd-daemon.h>
 #include <unistd.h>
 
+#include <chrono>
 #include <cinttypes>
+#include <cstdlib>
+#include <future>
 #include <iostream>
+#include <thread>
 
 #include "base/log.hh"
 #include "node/node.hh"
@@ -35,6 +39,35 @@ uint64_t start_seconds_max(uint64_t arena_bytes) {
 // While it drains objd asks several times a second, unless a disk keeps it waiting.
 constexpr uint64_t kDrainSilenceSecondsMax = 60;
 
+// A node that ends waits for the I/O that has its memory, which a lost server may never give back.
+// Only the end of the process frees that memory safely, so this ends the process at a deadline.
+class ExitDeadline {
+ public:
+  ExitDeadline() = default;
+  ExitDeadline(const ExitDeadline&) = delete;
+  ExitDeadline& operator=(const ExitDeadline&) = delete;
+  ~ExitDeadline() {
+    has_ended_.set_value();
+    if (thread_.joinable()) thread_.join();
+  }
+
+  void start() {
+    thread_ = std::thread([end = has_ended_.get_future()] {
+      if (end.wait_for(kPatience) == std::future_status::ready) return;
+      log::error("stop_cut_short", {{"cause", "storage does not answer"},
+                                    {"note", "what it has not confirmed ends with this process"}});
+      std::_Exit(1);
+    });
+  }
+
+ private:
+  // Longer than storage and the journals wait at their ends together.
+  static constexpr std::chrono::seconds kPatience{20};
+
+  std::promise<void> has_ended_;
+  std::thread thread_;
+};
+
 int run(const ObjdCommand& command, int argc, char** argv) {
   if (!log::open(command.log_level, command.log_file)) {
     std::cerr << "objd: cannot append to log_file '" << command.log_file << "'\n";
@@ -43,6 +76,7 @@ int run(const ObjdCommand& command, int argc, char** argv) {
   raise_open_files_limit();
   block_daemon_signals();  // UCX starts a thread
   ask_for_time(start_seconds_max(command.node.object_store_memory_bytes));
+  ExitDeadline exit_deadline;  // it outlives the node
   auto node = Node::start(command.node);
   if (!node) {
     log::error("start_failed", {{"reason", node.error()}});
@@ -71,6 +105,7 @@ int run(const ObjdCommand& command, int argc, char** argv) {
     return !signals.is_stopped_again();
   });
   log::info("stopped");
+  exit_deadline.start();
   return 0;
 }
 
