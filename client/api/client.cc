@@ -99,7 +99,8 @@ Status Client::why_unusable() const {
 }
 
 void Client::leave_in_child() {
-  for (UniqueFd* fd : {&link_.socket, &link_.bell_to_daemon, &link_.bell_to_client}) {
+  for (UniqueFd* fd :
+       {&link_.socket, &link_.bell_to_daemon, &link_.bell_to_client, &link_.arena_file}) {
     UniqueFd(-1) = std::move(*fd);
   }
   link_.arena = Mapping();

@@ -54,6 +54,8 @@ class Client {
   SealTerms& seal_terms() { return seal_terms_; }
   const TableView& table() const { return link_.table; }
   uint64_t arena_bytes() const { return link_.arena.bytes().size(); }
+  const std::byte* arena_start() const { return link_.arena.bytes().data(); }
+  int arena_file() const { return link_.arena_file.get(); }
   // Where buffers lie; empty if the client is read-only.
   std::span<std::byte> writable_arena() const { return link_.writable_arena.bytes(); }
   FallbackCopies& fallback() { return fallback_; }

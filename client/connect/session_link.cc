@@ -123,7 +123,8 @@ OrStatus<SessionLink> SessionLink::establish(Greeting greeting, bool read_only) 
                      std::move(greeting.fallback),
                      welcome.fallback_bytes,
                      welcome.node,
-                     welcome.features};
+                     welcome.features,
+                     std::move(fds[kFdArena])};
 }
 
 }  // namespace obj::client

@@ -30,6 +30,7 @@ struct SessionLink {
   uint64_t fallback_bytes;
   uint32_t node;      // objd's number in its cluster, or 0
   uint32_t features;  // objd's
+  UniqueFd arena_file;
 
   // Maps what the greeting brought, after checking that it is what the welcome says.
   // OBJ_EREFUSED: it is not; OBJ_ENOMEM, OBJ_ESYSTEM.

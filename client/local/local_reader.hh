@@ -85,6 +85,17 @@ class LocalReader {
     fill(view, cell, make_pin(slot, generation), offset, data_bytes, metadata_bytes);
   }
 
+  // Makes the view this client's. False if all pin cells are in use.
+  // REQUIRES: another client of the same daemon holds the view's pin.
+  bool repeat_pin(obj_view& view) {
+    const auto cell = pins_.take();
+    if (!cell) return false;
+    // Release; objd reads the cell after a request that this client sends later.
+    cells_[*cell].store(view.private_[0], std::memory_order_release);
+    view.private_[1] = uint64_t{client_serial_} << 32 | (uint64_t{*cell} + 1);
+    return true;
+  }
+
   // Clears the pin and empties the view. False, and nothing is changed, if the view is not one that
   // this client holds.
   bool release(obj_view& view) {

@@ -184,6 +184,12 @@ int obj_get_many(struct obj_client *client, const struct obj_id *ids,
 int obj_release(struct obj_client *client, struct obj_view *view);
 int obj_release_many(struct obj_client *client, struct obj_view *views,
                      size_t count);
+int obj_map_private(struct obj_client *client,
+                    const struct obj_view *view, void **data);
+void obj_unmap_private(void *data, uint64_t data_bytes);
+int obj_inherit(struct obj_client *client,
+                const struct obj_client *inherited,
+                struct obj_view *views, size_t count);
 int obj_contains(struct obj_client *client, const struct obj_id *id,
                  int *present);
 int obj_wait(struct obj_client *client, const struct obj_id *ids,
@@ -194,6 +200,14 @@ int obj_wait(struct obj_client *client, const struct obj_id *ids,
 *obj_get*() pins an object and returns a view of its bytes, which neither change nor move until *obj_release*().
 A view is read-only: a write to it raises SIGSEGV, and a system call that would write to it fails with EFAULT. Release
 views soon, because a viewed object cannot be evicted.
+
+*obj_map_private*() maps a view's data once more, writable and copy-on-write: a write changes neither the object nor
+another mapping. Call *obj_unmap_private*() before you release the view. For a view in hugetlb pages or in the fallback
+file the result is OBJ_EUNAVAILABLE; copy it instead.
+
+A forked child can read the views of its parent, but only the parent pins them. *obj_inherit*() pins them through a
+_client_ that the child has opened, with at least as many pins. The parent must hold the views until the call has
+returned. The child releases them through _client_, and closes _inherited_, the client that got them, only afterwards.
 
 *obj_get_many*() gets several objects under one timeout. Even if it returns an error, the caller must release the views
 that it did get. The list may have any length up to _pins_max_. The call holds no view while it waits, and objd loads

@@ -130,6 +130,39 @@ TEST_F(Fork, child_opens_a_client_of_its_own) {
   EXPECT_TRUE(is_at_rest(client_, 2));
 }
 
+TEST_F(Fork, child_inherits_the_pin_of_a_deleted_object) {
+  ASSERT_THAT(put(client_, id_, "bytes"), Gives(OBJ_OK));
+  obj_view view{};
+  ASSERT_THAT(get(client_, id_, view), Gives(OBJ_OK));
+  ASSERT_THAT(obj_delete(client_.get(), &id_), Gives(OBJ_OK));
+  Child child([&](TalkLine& line) {
+    const Client own = objd_.open();
+    line.say(obj_status_name(obj_inherit(own.get(), client_.get(), &view, 1)));
+    line.hear();
+    if (data_of(view) != "bytes") return 1;
+    return obj_release(own.get(), &view) == OBJ_OK ? 0 : 2;
+  });
+  EXPECT_EQ(child.line().hear(), obj_status_name(OBJ_OK));
+  ASSERT_THAT(obj_release(client_.get(), &view), Gives(OBJ_OK));
+  for (const char* name : {"a", "b", "c"}) {
+    ASSERT_THAT(put(client_, id_of(name), "other"), Gives(OBJ_OK));
+  }
+  child.line().say("read");
+  EXPECT_EQ(child.wait(), 0);
+}
+
+TEST_F(Fork, views_of_another_daemon_are_neither_inherited_nor_mapped) {
+  ASSERT_THAT(put(client_, id_, "bytes"), Gives(OBJ_OK));
+  obj_view view{};
+  ASSERT_THAT(get(client_, id_, view), Gives(OBJ_OK));
+  ObjdProcess other;
+  const Client stranger = other.open();
+  void* data = nullptr;
+  EXPECT_THAT(obj_inherit(stranger.get(), client_.get(), &view, 1), Gives(OBJ_EDISCONNECTED));
+  EXPECT_THAT(obj_map_private(stranger.get(), &view, &data), Gives(OBJ_EUNAVAILABLE));
+  EXPECT_THAT(obj_release(client_.get(), &view), Gives(OBJ_OK));
+}
+
 TEST_F(Fork, what_a_closed_client_held_comes_back_while_a_child_lives) {
   ASSERT_THAT(put(client_, id_, "bytes"), Gives(OBJ_OK));
   Client own = objd_.open();

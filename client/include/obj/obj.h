@@ -346,6 +346,23 @@ int obj_release(struct obj_client *client, struct obj_view *view);
 /* Release those of `count` views that are not empty. */
 int obj_release_many(struct obj_client *client, struct obj_view *views, size_t count);
 
+/* Map a view's data once more, writable and copy-on-write. Unmap it before the view is released.
+ * OBJ_EUNAVAILABLE if the view lies in hugetlb pages or in the fallback file: copy it instead. */
+int obj_map_private(struct obj_client *client, const struct obj_view *view, void **data);
+void obj_unmap_private(void *data, uint64_t data_bytes);
+
+/*
+ * obj_inherit() -- in a forked child, pin the parent's views through a client of the child's.
+ *
+ *   inherited  the client that got the views; it must stay open, for their memory is its mapping
+ *   views      the parent must hold them until this returns; empty ones are skipped
+ *
+ * The views are then released through `client`. OBJ_ELIMIT if that has too few pins, and
+ * OBJ_EDISCONNECTED if the daemon of the views has ended.
+ */
+int obj_inherit(struct obj_client *client, const struct obj_client *inherited,
+		struct obj_view *views, size_t count);
+
 /* 1 into *present if a sealed object with that id is on this node, in memory or storage, else 0.
  * Not a promise for later. */
 int obj_contains(struct obj_client *client, const struct obj_id *id, int *present);
