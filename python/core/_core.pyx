@@ -10,17 +10,21 @@ cimport cython
 from cpython.buffer cimport PyBuffer_FillInfo, PyBuffer_IsContiguous
 from cpython.bytes cimport PyBytes_FromStringAndSize
 from cpython.exc cimport PyErr_CheckSignals, PyErr_Clear
-from cpython.mem cimport PyMem_Free
+from cpython.mem cimport PyMem_Free, PyMem_Realloc
 from cpython.number cimport PyNumber_Index
+from cpython.pycapsule cimport PyCapsule_GetPointer, PyCapsule_IsValid
 from cpython.ref cimport Py_INCREF, PyObject
 from libc.math cimport ceil, isnan
 from libc.stdint cimport INT32_MAX, int32_t, int64_t, uint8_t, uint32_t, uint64_t, uintptr_t
-from libc.stdlib cimport getenv
+from libc.stdlib cimport free, getenv
 from libc.string cimport memcmp, memcpy, memset, strlen
+from posix.stdlib cimport posix_memalign
 
 from libobj cimport *
 
+import sys
 import time
+import weakref
 
 from objd import _errors
 
@@ -38,8 +42,10 @@ include "tickets.pxi"
 include "put_options.pxi"
 include "session.pxi"
 include "scopes.pxi"
-include "pin.pxi"
+include "exports.pxi"
 include "memory.pxi"
+include "pin.pxi"
+include "forks.pxi"
 include "reservation.pxi"
 include "client.pxi"
 include "calls.pxi"

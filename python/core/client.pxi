@@ -19,11 +19,13 @@ cdef class Client:
     cdef Session current  # None before the first call, after a fork and after close
     cdef bytes path
     cdef bint read_only
+    cdef bint shares  # whether it uses the process's session, and not one of its own
     cdef readonly bint closed
     cdef set scopes  # the names of those that the current session has opened or put into
 
-    def __init__(self, bytes path, bint read_only):
+    def __init__(self, bytes path, bint read_only, bint shares=False):
         self.path = path
+        self.shares = shares
         self.read_only = read_only
         self.scopes = set()
 
@@ -32,6 +34,9 @@ cdef class Client:
 
         The object stays pinned while anything refers to its memory. The rest is as for get().
         """
+        return view_of(self._pin(key, timeout, if_exists))
+
+    cpdef Pin _pin(self, key, timeout, bint if_exists):
         cdef obj_id value
         cdef int32_t timeout_ms = SEARCH_MS if timeout is Ellipsis else to_ms(timeout)
         cdef uint32_t flags = OBJ_GET_IF_EXISTS if if_exists else 0
@@ -48,9 +53,11 @@ cdef class Client:
             message = last_error()
             raise _errors.from_status(status, message, key,
                                       timeout is not Ellipsis and timeout_ms != 0 and not if_exists)
-        return PyMemoryView_FromObject(adopt_view(session, &value, &request.view))
+        return adopt_view(session, &value, &request.view)
 
     def _connect(self):
+        """Opens a session of its own."""
+        self.shares = False
         self.session()
 
     def _check_open(self):
@@ -62,12 +69,20 @@ cdef class Client:
         self.scopes = set()
 
     def _close(self):
-        cdef Session session = self.current
         self.closed = True
+        self.leave_session()
+
+    def _leave_if_shared(self):
+        if self.shares:
+            self.leave_session()
+
+    cdef int leave_session(self) except -1:
+        cdef Session session = self.current
         self.current = None
-        if session is not None and session.pin_count > 0:  # it outlives the store
-            for name in list(self.scopes):
-                close_scope(session, name)
+        while session is not None and self.scopes:
+            # A session that ends with the store leaves its scopes by itself.
+            leave_scope(session, self.scopes.pop(), self.shares or session.pin_count > 0)
+        return 0
 
     def _open_scope(self, name, int32_t lasting, int64_t grace_ms, int64_t quota_bytes):
         cdef bytes text = to_c_text(name, "the name of a scope")
@@ -78,14 +93,14 @@ cdef class Client:
         cdef int status = open_scope(self.session(), text, &options)
         if status != OBJ_OK:
             raise failure(status, None)
-        self.scopes.add(text)
+        self.note_member(text)
 
     def _close_scope(self, name):
         """Does not fail: a session that has ended is no member either."""
         cdef bytes text = to_c_text(name, "the name of a scope")
-        self.scopes.discard(text)
-        if self.current is not None:
-            close_scope(self.current, text)
+        if text in self.scopes:
+            self.scopes.remove(text)
+            leave_scope(self.current, text, True)
 
     def _end_scope(self, name):
         cdef int status = end_scope(self.session(), to_c_text(name, "the name of a scope"))
@@ -264,13 +279,19 @@ cdef class Client:
         if session is not None and session is not full:
             return session  # another thread was first
         self._check_open()
-        session = Session(self.path, self.read_only)
+        if self.shares:
+            session = shared_session(self.path, self.read_only, full)
+        else:
+            session = Session(self.path, self.read_only)
         self._check_open()
+        if self.current is not full and self.current is not None:
+            return self.current
         self.current = session
-        if full is not None:
-            for name in list(self.scopes):
-                if open_scope(session, name, NULL) == OBJ_OK:
-                    close_scope(full, name)
+        cdef list names = [] if full is None else list(self.scopes)
+        for name in names:
+            join_scope(session, name)
+        for name in names:
+            leave_scope(full, name, open_scope(session, name, NULL) == OBJ_OK)
         return session
 
     cdef int note_scope(self, PutOptions options) except -1:
@@ -279,7 +300,14 @@ cdef class Client:
         if name == NULL:
             name = getenv("OBJD_SCOPE")
         if name != NULL and name[0] != 0 and not self.read_only:
-            self.scopes.add(<bytes>name)
+            self.note_member(<bytes>name)
+        return 0
+
+    cdef int note_member(self, bytes name) except -1:
+        cdef Session session = self.session()
+        if name not in self.scopes:
+            self.scopes.add(name)
+            join_scope(session, name)
         return 0
 
     cdef int run_get(self, Session session, Request request, key, const obj_id* value,
@@ -363,8 +391,9 @@ cdef class Client:
         reservation.session = session
         reservation.buffer = request.buffer
         reservation.key = key
+        reservation.client = self
         if options.has_slow_seal():
-            reservation.waiter = self
+            reservation.is_slow = True
             reservation.timeout_ms = timeout_ms
         memcpy(reservation.buffer.metadata, <const char*>metadata, len(metadata))
         return reservation

@@ -31,6 +31,7 @@ cdef extern from "obj/obj.h" nogil:
         OBJ_ENOTFOUND
         OBJ_ETIMEOUT
         OBJ_ELIMIT
+        OBJ_EDISCONNECTED
 
     struct obj_client
     struct obj_request
@@ -143,6 +144,9 @@ cdef extern from "obj/obj.h" nogil:
     int obj_lookup_async(obj_client*, const obj_id*, size_t, int32_t, obj_presence*, obj_request**)
     int obj_release(obj_client*, obj_view*)
     int obj_release_many(obj_client*, obj_view*, size_t)
+    int obj_map_private(obj_client*, const obj_view*, void**)
+    void obj_unmap_private(void*, uint64_t)
+    int obj_inherit(obj_client*, const obj_client*, obj_view*, size_t)
     int obj_contains(obj_client*, const obj_id*, int*)
     int obj_wait(obj_client*, const obj_id*, size_t, size_t, int32_t, uint8_t*, size_t*)
     int obj_describe(obj_client*, const obj_id*, uint32_t, obj_entry*)

@@ -41,6 +41,7 @@ cdef int populate(char* data, size_t size) nogil:
 
 @cython.final
 @cython.internal
+@cython.no_gc
 cdef class Memory:
     """Exports writable bytes at an address that is valid while this object exists.
 
@@ -55,6 +56,7 @@ cdef class Memory:
     cdef char* data
     cdef size_t size
     cdef bint is_shared
+    cdef object pin  # of the sealed object, if the mapping shows that
 
     def __dealloc__(self):
         if self.mapping != NULL:

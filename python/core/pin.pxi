@@ -1,9 +1,12 @@
 # SPDX-License-Identifier: Apache-2.0
-# python/core/pin.pxi -- the owner of one view, and the list of all of them.
+# python/core/pin.pxi -- the owner of one view, and writable images of it.
 
-# All pins of the process, for fork(). The links are not references.
-cdef PyObject* newest_pin = NULL
-cdef list recorded_pins = None
+cdef enum:
+    ALIGNMENT = 64  # as in the arena
+    # A quarter of the default of vm.max_map_count, so that the program keeps enough mappings.
+    PRIVATE_MAPPINGS_MAX = 16384
+
+cdef Py_ssize_t private_mappings = 0
 
 
 @cython.final
@@ -16,86 +19,103 @@ cdef class Pin:
     """
 
     cdef Session session
-    cdef obj_view held
+    cdef Py_ssize_t index
     cdef obj_id value
-    cdef PyObject* newer
-    cdef PyObject* older
-    cdef object attached
+
+    def __init__(self):
+        raise TypeError("only a get makes a Pin")
 
     def __dealloc__(self):
-        global newest_pin
-        if self.session is None:
-            return
-        if self.older != NULL:
-            (<Pin>self.older).newer = self.newer
-        if self.newer != NULL:
-            (<Pin>self.newer).older = self.older
-        else:
-            newest_pin = self.older
-        self.session.pin_count -= 1
-        obj_release(self.session.client, &self.held)  # does nothing in a forked child
+        if self.session is not None:
+            release_or_postpone(self.session, self.index)
 
     def __getbuffer__(self, Py_buffer* buffer, int flags):
-        PyBuffer_FillInfo(buffer, self, <void*>self.held.data, self.held.data_bytes, True, flags)
+        cdef const obj_view* view = self.held()
+        PyBuffer_FillInfo(buffer, self, <void*>view.data, view.data_bytes, True, flags)
 
     @property
     def id(self):
         return wrap_id(&self.value)
 
-    @property
-    def socket(self):
-        return None if self.session is None else self.session.path
-
-    @property
-    def placement(self):
-        """Equal for two pins of one daemon only if they pin the same memory.
-
-        It is libobj's pin word, which holds the object's slot and generation.
-        """
-        return self.held.private_[0]
-
     def metadata(self, uint64_t size_max):
         """Returns a copy of the first bytes of the metadata."""
-        return PyBytes_FromStringAndSize(<const char*>self.held.metadata,
-                                         min(size_max, self.held.metadata_bytes))
+        cdef const obj_view* view = self.held()
+        return PyBytes_FromStringAndSize(<const char*>view.metadata,
+                                         min(size_max, view.metadata_bytes))
 
     def view(self):
-        return PyMemoryView_FromObject(self)
+        return view_of(self)
 
-    def attach(self, value):
-        """Keeps `value` alive as long as this pin."""
-        self.attached = (self.attached, value)
+    def private(self, size_t size):
+        """Returns a memoryview of the first `size` bytes, whose writes nobody else sees."""
+        global private_mappings
+        cdef obj_view view = self.held()[0]
+        cdef PrivateBytes result = PrivateBytes.__new__(PrivateBytes)
+        view.data_bytes = result.size = min(size, view.data_bytes)
+        if (result.size >= LARGE_BYTES and private_mappings < PRIVATE_MAPPINGS_MAX
+                and obj_map_private(self.session.client, &view, &result.data) == OBJ_OK):
+            result.pin = self
+            private_mappings += 1
+        elif posix_memalign(&result.data, ALIGNMENT, max(result.size, <size_t>1)) != 0:
+            raise MemoryError(f"this process has no room for a copy of {result.size} bytes")
+        else:
+            copy_bytes(result.data, view.data, result.size)
+        return view_of(result)
+
+    cdef const obj_view* held(self):
+        """The result is valid until other Python code runs."""
+        return &self.session.views[self.index]
+
+    cdef int show_in(self, Memory memory) except -1:
+        """Replaces the private pages of `memory`, which has the size of the data, by that data."""
+        cdef void* data = NULL
+        cdef size_t offset = memory.data - memory.mapping
+        if (obj_map_private(self.session.client, self.held(), &data) == OBJ_OK
+                and page_offset(data) == offset
+                and MAP_FAILED != mremap(<char*>data - offset, memory.mapping_size,
+                                         memory.mapping_size, MREMAP_MAYMOVE | MREMAP_FIXED,
+                                         memory.mapping)):
+            memory.pin = self
+        else:
+            obj_unmap_private(data, memory.size)
+            copy_bytes(memory.data, self.held().data, memory.size)
+        return 0
+
+
+@cython.final
+@cython.internal
+@cython.no_gc
+cdef class PrivateBytes:
+    """Exports a copy-on-write mapping of a pinned object, or a copy of its data."""
+
+    cdef void* data
+    cdef size_t size
+    cdef Pin pin  # None for a copy
+
+    def __dealloc__(self):
+        global private_mappings
+        if self.pin is None:
+            free(self.data)
+        else:
+            obj_unmap_private(self.data, self.size)
+            private_mappings -= 1
+
+    def __getbuffer__(self, Py_buffer* buffer, int flags):
+        PyBuffer_FillInfo(buffer, self, self.data, self.size, False, flags)
+
+
+cdef void copy_bytes(void* target, const void* source, size_t size):
+    if size < LARGE_BYTES:
+        memcpy(target, source, size)
+    else:
+        with nogil:
+            memcpy(target, source, size)
 
 
 cdef Pin adopt_view(Session session, const obj_id* value, obj_view* view):
     """Moves `view` into a new Pin."""
-    global newest_pin
     cdef Pin pin = Pin.__new__(Pin)
-    pin.session = session
     pin.value = value[0]
-    pin.held = view[0]
-    memset(view, 0, sizeof(obj_view))
-    session.pin_count += 1
-    pin.older = newest_pin
-    if newest_pin != NULL:
-        (<Pin>newest_pin).newer = <PyObject*>pin
-    newest_pin = <PyObject*>pin
-    if recorded_pins is not None:
-        recorded_pins.append(pin)
+    pin.index = session.keep_view(view)
+    pin.session = session
     return pin
-
-
-def record_pins():
-    """Starts a list of all pins, to which new ones are appended until take_recorded_pins()."""
-    global recorded_pins
-    recorded_pins = []
-    cdef PyObject* pin = newest_pin
-    while pin != NULL:
-        recorded_pins.append(<object>pin)
-        pin = (<Pin>pin).older
-
-
-def take_recorded_pins():
-    global recorded_pins
-    pins, recorded_pins = recorded_pins, None
-    return pins or []

@@ -12,7 +12,9 @@ cdef class Reservation:
     cdef obj_buffer buffer
     cdef Memory memory  # None if Python code has no access to the bytes
     cdef object key
-    cdef Client waiter  # None unless the seal waits for other nodes
+    cdef object given  # a weak reference to the memoryview of `memory`
+    cdef Client client
+    cdef bint is_slow  # whether the seal waits for other nodes
     cdef int32_t timeout_ms
 
     def __dealloc__(self):
@@ -20,20 +22,25 @@ cdef class Reservation:
 
     def view(self):
         self.check_open()
-        return PyMemoryView_FromObject(self.memory)
+        view = PyMemoryView_FromObject(self.memory)
+        self.given = weakref.ref(view)
+        return view
 
     def seal(self):
         cdef int status
         self.check_open()
         cdef Session session = self.session
+        cdef Memory emptied
         self.session = None
         try:
-            self.settle_memory()
+            emptied = self.settle_memory()
         except BaseException:
             self.session = session
             raise
         status = self.run_seal(session)
         if status == OBJ_OK:
+            if emptied is not None:
+                self.show_object(emptied)
             return
         error = failure(status, self.key)
         if self.buffer.data != NULL:
@@ -48,13 +55,14 @@ cdef class Reservation:
         """Cuts a forked child off from the object, even if the parent was about to seal it."""
         if self.memory is not None:
             self.memory.detach()
+            self.keep_for_tensors()
         self.session = None
 
     cdef int run_seal(self, Session session) except 1:
         """Seals in a way that Ctrl-C can interrupt, if the seal may take long."""
         cdef int status
         cdef Request request
-        if self.waiter is None:
+        if not self.is_slow:
             with nogil:
                 status = obj_seal(session.client, &self.buffer)
             return status
@@ -63,7 +71,7 @@ cdef class Reservation:
             status = obj_seal_async(session.client, &self.buffer, &request.handle)
         if status != OBJ_OK:
             return status
-        return self.waiter.finish(session, request, self.timeout_ms)
+        return self.client.finish(session, request, self.timeout_ms)
 
     cdef int check_open(self) except -1:
         if self.session is None:
@@ -72,17 +80,41 @@ cdef class Reservation:
                 "parent process", self.key)
         return 0
 
-    cdef int settle_memory(self) except -1:
-        """Leaves the bytes in the object, and Python code without a way to change them."""
+    cdef Memory settle_memory(self):
+        """Leaves the bytes in the object, and Python code without a way to change them.
+
+        Returns the memory if tensors may still read it and it has lost its content.
+        """
+        cdef Memory emptied = None
         if self.memory is None:
-            return 0
+            return None
         if not self.memory.is_shared:
             with nogil:
                 populate(<char*>self.buffer.data, self.memory.size)
                 memcpy(self.buffer.data, self.memory.data, self.memory.size)
         elif Py_REFCNT(<PyObject*>self.memory) > 1:
             self.memory.detach_with_copy()
+        if self.keep_for_tensors() and self.memory.is_shared:
+            if self.memory.detach():
+                emptied = self.memory
+            else:
+                self.memory.detach_with_copy()
         self.memory = None
+        return emptied
+
+    cdef bint keep_for_tensors(self) except -1:
+        view = None if self.given is None else self.given()
+        return view is not None and keep_for_tensors(view, self.memory)
+
+    cdef int show_object(self, Memory memory) except -1:
+        """Puts the sealed object where the draft was. That costs no copy if nothing reads it."""
+        cdef Pin pin
+        try:
+            pin = self.client._pin(self.key, 0, False)
+        except _errors.Error:
+            return 0  # it is gone already
+        if pin.held().data_bytes == memory.size:
+            pin.show_in(memory)
         return 0
 
     cdef int give_back(self) except -1:
@@ -94,6 +126,7 @@ cdef class Reservation:
             # Arrays can still write to these pages, so objd must never reuse them.
             Py_INCREF(session)
             return 0
+        self.keep_for_tensors()
         self.memory = None
         with nogil:
             obj_abort(session.client, &self.buffer)

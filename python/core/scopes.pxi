@@ -10,12 +10,21 @@ cdef int open_scope(Session session, bytes name, const obj_scope_options* option
     return status
 
 
-cdef int close_scope(Session session, bytes name):
+cdef int join_scope(Session session, bytes name) except -1:
+    session.members[name] = session.members.get(name, 0) + 1
+    return 0
+
+
+cdef int leave_scope(Session session, bytes name, bint tells_daemon) except -1:
+    """The session stays a member while another store that shares it is one."""
     cdef const char* text = name
-    cdef int status
-    with nogil:
-        status = obj_scope_close(session.client, text)
-    return status
+    others = session.members.pop(name, 1) - 1
+    if others > 0:
+        session.members[name] = others
+    elif tells_daemon:
+        with nogil:
+            obj_scope_close(session.client, text)
+    return 0
 
 
 cdef int end_scope(Session session, bytes name):

@@ -5,6 +5,17 @@ cdef enum:
     # A waiting thread takes the GIL this often, to run signal handlers and to notice close().
     SLICE_MS = 100
 
+cdef set sessions = set()  # a weak reference to each
+# The sessions of unpickled stores, by socket and read_only. They stay open between two tasks.
+cdef dict shared_sessions = {}
+
+
+cdef void* reallocate(void* memory, size_t size) except NULL:
+    memory = PyMem_Realloc(memory, size)
+    if memory == NULL:
+        raise MemoryError()
+    return memory
+
 
 cdef str last_error():
     cdef const char* message = obj_last_error()
@@ -46,7 +57,15 @@ cdef class Request:
 cdef class Session:
     cdef obj_client* client
     cdef bytes path
+    cdef uint32_t pins_max
+    # The views of its Pins, in one array so that a fork need not touch the Pins.
+    cdef obj_view* views
+    cdef uint32_t* unused  # the indices of the empty views, which are capacity - pin_count
+    cdef Py_ssize_t capacity
     cdef Py_ssize_t pin_count
+    cdef Session heir  # in a forked child, the session that pins the views
+    cdef dict members  # for the name of each scope, the number of stores that have joined it
+    cdef object __weakref__
     cdef list abandoned  # requests that were cancelled, and that objd has not answered yet
     cdef set calls  # those that tasks await
     cdef size_t load  # the requests that those may take at once
@@ -57,6 +76,8 @@ cdef class Session:
         cdef const char* socket = NULL
         cdef int status
         self.path = path
+        self.pins_max = pins_max
+        self.members = {}
         self.abandoned = []
         self.calls = set()
         if path is not None:
@@ -68,10 +89,47 @@ cdef class Session:
             status = obj_open(socket, &options, &self.client)
         if status != OBJ_OK:
             raise failure(status, None)
+        sessions.add(weakref.ref(self, sessions.discard))
 
     def __dealloc__(self):
+        PyMem_Free(self.views)
+        PyMem_Free(self.unused)
         with nogil:
             obj_close(self.client)
+
+    cdef Py_ssize_t keep_view(self, obj_view* view) except -1:
+        """Moves `view` into the array, and returns its index."""
+        if self.pin_count == self.capacity:
+            self.grow(max(2 * self.capacity, 16))
+        self.pin_count += 1
+        cdef Py_ssize_t index = self.unused[self.capacity - self.pin_count]
+        self.views[index] = view[0]
+        memset(view, 0, sizeof(obj_view))
+        return index
+
+    cdef int grow(self, Py_ssize_t capacity) except -1:
+        cdef Py_ssize_t index
+        self.views = <obj_view*>reallocate(self.views, capacity * sizeof(obj_view))
+        self.unused = <uint32_t*>reallocate(self.unused, capacity * sizeof(uint32_t))
+        memset(self.views + self.capacity, 0, (capacity - self.capacity) * sizeof(obj_view))
+        for index in range(capacity - self.capacity):
+            self.unused[index] = capacity - 1 - index
+        self.capacity = capacity
+        return 0
+
+    cdef void release_view(self, Py_ssize_t index):
+        obj_release(self.client if self.heir is None else self.heir.client, &self.views[index])
+        memset(&self.views[index], 0, sizeof(obj_view))
+        self.unused[self.capacity - self.pin_count] = index
+        self.pin_count -= 1
+
+    cdef bint has_daemon(self):
+        cdef obj_id nobody
+        cdef int status, present
+        obj_id_random(&nobody)
+        with nogil:
+            status = obj_contains(self.client, &nobody, &present)
+        return status != OBJ_EDISCONNECTED
 
     cdef int abandon(self, Request request) except -1:
         self.abandoned.append(request)
@@ -94,3 +152,23 @@ cdef class Session:
             if request.handle != NULL:
                 self.abandoned.append(request)
         return 0
+
+
+cdef Session shared_session(bytes path, bint read_only, Session full):
+    """Returns the process's session with this daemon, or a new one if that is `full` or dead."""
+    cdef Session session = shared_sessions.get((path, read_only))
+    if session is not None and session is not full and session.has_daemon():
+        return session
+    forget_ended_daemons()
+    cdef Session fresh = Session(path, read_only)
+    session = shared_sessions.get((path, read_only))  # another thread may have been first
+    if session is None or session is full:
+        session = shared_sessions[path, read_only] = fresh
+    return session
+
+
+def forget_ended_daemons():
+    """Drops their shared sessions, each of which keeps a whole arena in memory."""
+    for place, session in list(shared_sessions.items()):
+        if not (<Session>session).has_daemon() and shared_sessions.get(place) is session:
+            del shared_sessions[place]

@@ -4,7 +4,8 @@ from collections.abc import Iterable
 from types import EllipsisType
 from typing import TYPE_CHECKING, Any, TypeVar, cast
 
-from objd import _batches, _core, _encoding, _errors, _lookup, _ranges, _writes
+from objd import (
+    _awaiting, _batches, _core, _encoding, _errors, _filling, _lookup, _ranges, _writes)
 from objd._core import ARRIVAL_SECONDS, SEARCH_SECONDS, SHARED_PINS_MAX, Id, Pin, Ticket
 
 if TYPE_CHECKING:
@@ -25,9 +26,14 @@ class AsyncStore:
     def __init__(self, store: "Store") -> None:
         self._store = store
 
-    async def get(self, key: _GetKey, timeout: _Timeout = ..., *, if_exists: bool = False) -> Any:
+    async def get(self, key: _GetKey, *positional: _Timeout, timeout: _Timeout = ...,
+                  if_exists: bool = False, default: object = ..., writable: bool = False) -> Any:
         """Like Store.get(). It unpickles."""
-        return _encoding.decode((await self._pin_all((key,), timeout, if_exists))[0])
+        if positional:
+            timeout = _batches.timeout_of_get(positional, timeout)
+        values = await self.get_many((key,), timeout, if_exists=if_exists, default=default,
+                                     writable=writable)
+        return values[0]
 
     async def get_buffer(self, key: _GetKey, timeout: _Timeout = ..., *,
                          if_exists: bool = False) -> memoryview:
@@ -35,10 +41,22 @@ class AsyncStore:
         return (await self._pin_all((key,), timeout, if_exists))[0].view()
 
     async def get_many(self, keys: Iterable[_GetKey], timeout: _Timeout = ..., *,
-                       if_exists: bool = False) -> list[Any]:
+                       if_exists: bool = False, default: object = ..., writable: bool = False,
+                       return_exceptions: bool = False) -> list[Any]:
         """Like Store.get_many(). It unpickles."""
-        pins = await self._pin_all(_batches.several(keys), timeout, if_exists)
-        return [_encoding.decode(pin) for pin in pins]
+        kinds = _batches.tolerated(default, return_exceptions)
+        slots = await self._pin_some(_batches.several(keys), timeout, if_exists, kinds)
+        return _batches.values_of(slots, default, writable)
+
+    async def get_into(self, key: str | Id, target: Any, timeout: _Timeout = ..., *,
+                       if_exists: bool = False) -> int:
+        """Like Store.get_into(). Do not use the target until it returns."""
+        if not _filling.takes_value(target):
+            sizes: list[int] = await self.read_ranges_into([(key, 0, target)], timeout,
+                                                           if_exists=if_exists, clip=True)
+            _filling.check_fit(key, sizes[0], target)
+            return sizes[0]
+        return _filling.fill(target, (await self._pin_all((key,), timeout, if_exists))[0])
 
     async def get_buffers(self, keys: Iterable[_GetKey], timeout: _Timeout = ..., *,
                           if_exists: bool = False) -> list[memoryview]:
@@ -50,7 +68,7 @@ class AsyncStore:
                      timeout: float | None = 10.0) -> list[_lookup.Presence]:
         """Like Store.lookup()."""
         call = _core.LookupCall(_batches.several(keys), timeout)
-        await self._store._readers.run(self._store, [call])
+        await _awaiting.run(self._store, [call])
         if call.status not in (_errors.OK, _errors.TIMEOUT):
             raise _errors.from_status(call.status, call.message, None)
         return _lookup.presences(call.take_results())
@@ -77,20 +95,32 @@ class AsyncStore:
         read = _ranges.Read(timeout, return_exceptions, if_exists, clip)
         return await self._read(read.into(ranges))
 
-    async def put(self, key: str | Id, value: object, **options: Any) -> None:
+    async def put(self, key: str | Id, value: object, *, timeout: float | None = 10.0,
+                  keep: bool | None = None, cache: bool = False, scope: str | None = None,
+                  ttl: float | None = None, exclusive: bool = False, replicas: int = 1,
+                  durable: bool = False) -> None:
         """Like Store.put(), but without `rebuild`. Do not change the value until it returns."""
-        await self._write(_writes.puts([(key, value)], _encoding.encode, **options), False)
+        batch = _writes.puts([(key, value)], _encoding.encode, timeout, keep, cache, scope, ttl,
+                             exclusive, replicas, durable)
+        await self._write(batch, False)
 
     async def put_many(self, items: _writes.Items, *, return_exceptions: bool = False,
-                       **options: Any) -> _writes.Outcomes:
+                       timeout: float | None = 10.0, keep: bool | None = None, cache: bool = False,
+                       scope: str | None = None, ttl: float | None = None, exclusive: bool = False,
+                       replicas: int = 1, durable: bool = False) -> _writes.Outcomes:
         """Like Store.put_many()."""
-        batch = _writes.puts(items, _encoding.encode, **options)
+        batch = _writes.puts(items, _encoding.encode, timeout, keep, cache, scope, ttl, exclusive,
+                             replicas, durable)
         return await self._write(batch, return_exceptions)
 
     async def put_buffers(self, items: _writes.Items, *, return_exceptions: bool = False,
-                          **options: Any) -> _writes.Outcomes:
+                          timeout: float | None = 10.0, keep: bool | None = None,
+                          cache: bool = False, scope: str | None = None, ttl: float | None = None,
+                          exclusive: bool = False, replicas: int = 1,
+                          durable: bool = False) -> _writes.Outcomes:
         """Like Store.put_buffers()."""
-        batch = _writes.puts(items, _writes.concatenate, **options)
+        batch = _writes.puts(items, _writes.concatenate, timeout, keep, cache, scope, ttl,
+                             exclusive, replicas, durable)
         return await self._write(batch, return_exceptions)
 
     async def delete(self, key: str | Id) -> None:
@@ -112,7 +142,7 @@ class AsyncStore:
         if flags.count(1) < count:
             calls = {index: _core.wait_call(keys[index], deadline.left())
                      for index, flag in enumerate(flags) if not flag}
-            await self._store._readers.run(self._store, calls.values(), count - flags.count(1))
+            await _awaiting.run(self._store, calls.values(), count - flags.count(1))
             for index, call in calls.items():
                 flags[index] = call.is_done and call.status == _errors.OK
             for index, call in calls.items() if flags.count(1) < count else ():
@@ -131,29 +161,34 @@ class AsyncStore:
             while True:
                 step = next(steps)
                 if isinstance(step, _core.RangeCall):
-                    await self._store._readers.run(self._store, [step])
+                    await _awaiting.run(self._store, [step])
                 else:
                     await asyncio.sleep(step)
         except StopIteration as end:
             return list(end.value)
 
     async def _write(self, batch: _writes.Batch, return_exceptions: bool) -> _writes.Outcomes:
-        await self._store._readers.run(self._store, [batch.call])
+        await _awaiting.run(self._store, [batch.call])
         return batch.outcomes(return_exceptions)
 
     async def _pin_all(self, keys: tuple[_GetKey, ...], timeout: _Timeout,
                        if_exists: bool) -> list[Pin]:
         """Returns a pin for each key, or raises for the first that fails and keeps none."""
+        return cast(list[Pin], await self._pin_some(keys, timeout, if_exists, ()))
+
+    async def _pin_some(self, keys: tuple[_GetKey, ...], timeout: _Timeout, if_exists: bool,
+                        kinds: _batches.Tolerated) -> list[Pin | Exception]:
+        """Like _pin_all(), but an exception of these kinds takes the place of its pin."""
         self._store._check_open()
         must_exist = isinstance(timeout, EllipsisType)
         deadline = _batches.Deadline(ARRIVAL_SECONDS if isinstance(timeout, EllipsisType)
                                      else timeout)
-        pins: list[Pin] = []
+        pins: list[Pin | Exception] = []
         length = _batches.GET_BATCH
         try:
             while batch := keys[len(pins):len(pins) + length]:
                 try:
-                    pins += await self._pin_batch(batch, deadline, must_exist, if_exists)
+                    pins += await self._pin_batch(batch, deadline, must_exist, if_exists, kinds)
                 except _errors.RefusedError:
                     if len(batch) <= SHARED_PINS_MAX:
                         raise
@@ -164,22 +199,32 @@ class AsyncStore:
         return pins
 
     async def _pin_batch(self, keys: tuple[_GetKey, ...], deadline: _batches.Deadline,
-                         must_exist: bool, if_exists: bool) -> list[Pin]:
+                         must_exist: bool, if_exists: bool,
+                         kinds: _batches.Tolerated) -> list[Pin | Exception]:
         """`must_exist`: the get has no timeout, and searches as _batches.py describes."""
+        slots: list[_batches.Slot] = [_errors.OK] * len(keys)
         follows_search = False
-        while True:
-            is_search = must_exist and not follows_search
-            seconds = SEARCH_SECONDS if is_search else deadline.left()
-            call = _core.get_call(keys, seconds, if_exists or follows_search)
-            await self._store._readers.run(self._store, [call])
-            if call.status == _errors.OK:
-                return [pin for pin in call.take_results() if isinstance(pin, Pin)]
-            failed = [(key, status) for key, status in zip(keys, call.take_results())
-                      if isinstance(status, int)]
-            final = [(key, status) for key, status in failed if status != _errors.TIMEOUT
-                     and not (follows_search and status == _errors.NOT_FOUND)]
-            if final or not must_exist or (is_search and deadline.left() == 0):
-                key, status = (final or failed)[0]
+        try:
+            while asked := [index for index, slot in enumerate(slots) if isinstance(slot, int)]:
+                is_search = must_exist and not follows_search
+                seconds = SEARCH_SECONDS if is_search else deadline.left()
+                call = _core.get_call(tuple(keys[index] for index in asked), seconds,
+                                      if_exists or follows_search)
+                await _awaiting.run(self._store, [call])
+                _batches.store_results(slots, asked, call.take_results())
+                failed = {index: status for index in asked
+                          if isinstance(status := slots[index], int)}
+                final = [index for index, status in failed.items() if status != _errors.TIMEOUT
+                         and not (follows_search and status == _errors.NOT_FOUND)]
+                if not must_exist or (is_search and deadline.left() == 0):
+                    final += sorted(failed.keys() - final)
                 waited = seconds > 0 and not must_exist and not if_exists
-                raise _errors.from_status(status, call.message, key, waited)
-            follows_search = is_search
+                for index in final:
+                    error = _errors.from_status(failed[index], call.message, keys[index], waited)
+                    _batches.fail(slots, index, error, kinds)
+                if len(final) < len(failed):
+                    _batches.drop_pins(slots, asked)
+                follows_search = is_search
+            return [slot for slot in slots if not isinstance(slot, int)]
+        finally:
+            slots.clear()  # a traceback that is kept must not keep pins

@@ -24,7 +24,8 @@ _CANCEL_SECONDS = 0.1
 class _Group:
     """The calls that one task waits for. Only the thread of its loop uses it."""
 
-    def __init__(self, loop: "AbstractEventLoop", wanted: int) -> None:
+    def __init__(self, client: Client, loop: "AbstractEventLoop", wanted: int) -> None:
+        self.client = client
         self.loop = loop
         self.pending: dict[Call, _Reader] = {}
         self.wanted = wanted  # successes that are still missing
@@ -69,11 +70,12 @@ class _Reader:
             with self._lock:
                 _core.cancel_call(self._session, call)
 
-    def interrupt(self) -> None:
-        """Cancels all calls, and wakes their tasks at once."""
+    def interrupt(self, client: Client) -> None:
+        """Cancels the calls of one store, and wakes their tasks at once."""
         for call, group in self._groups.copy().items():
-            self.cancel(call)
-            _call_soon(group.loop, group.wake)
+            if group.client is client:
+                self.cancel(call)
+                _call_soon(group.loop, group.wake)
 
     def _collect(self, loop: "AbstractEventLoop") -> None:
         with self._lock:
@@ -101,53 +103,60 @@ def _call_soon(loop: "AbstractEventLoop", function: Callable[..., None],
         loop.call_soon_threadsafe(function, *arguments)
 
 
-class Readers:
-    """The readers of one store's sessions."""
+# Stores may share a session, so these belong to the process.
+_readers_lock = threading.RLock()
+_readers: "weakref.WeakValueDictionary[object, _Reader]" = weakref.WeakValueDictionary()
 
-    def __init__(self) -> None:
-        self._lock = threading.RLock()
-        self._by_session: weakref.WeakValueDictionary[object, _Reader] = (
-            weakref.WeakValueDictionary())
 
-    async def run(self, client: Client, calls: Iterable[Call], wanted: int = 1) -> None:
-        """Returns when `wanted` calls have succeeded or all have ended, and cancels the rest."""
-        import asyncio  # slow to import, and the caller already has
+def _forget_parents_readers() -> None:
+    global _readers_lock, _readers
+    _readers_lock, _readers = threading.RLock(), weakref.WeakValueDictionary()
 
-        group = _Group(asyncio.get_running_loop(), wanted)
-        started = []
-        try:
-            for call in calls:
-                session = _core.start_call(client, call)
-                started.append(call)
-                if call.is_done:
-                    group.on_end(call)
-                else:
-                    self._reader_of(session).watch(call, group)
-            client._check_open()  # another thread may have closed the store meanwhile
-            if group.pending and group.wanted > 0:
-                await group.sleep()
-                client._check_open()
-        except BaseException as error:
-            _cancel_pending(group)
-            for call in started:
-                call.take_results()  # a traceback that is kept must not keep pins
-            if group.pending and isinstance(error, asyncio.CancelledError):
-                await asyncio.wait([group.sleep()], timeout=_CANCEL_SECONDS)
-            raise
+
+os.register_at_fork(after_in_child=_forget_parents_readers)
+
+
+async def run(client: Client, calls: Iterable[Call], wanted: int = 1) -> None:
+    """Returns when `wanted` calls have succeeded or all have ended, and cancels the rest."""
+    import asyncio  # slow to import, and the caller already has
+
+    group = _Group(client, asyncio.get_running_loop(), wanted)
+    started = []
+    try:
+        for call in calls:
+            session = _core.start_call(client, call)
+            started.append(call)
+            if call.is_done:
+                group.on_end(call)
+            else:
+                _reader_of(session).watch(call, group)
+        client._check_open()  # another thread may have closed the store meanwhile
+        if group.pending and group.wanted > 0:
+            await group.sleep()
+            client._check_open()
+    except BaseException as error:
         _cancel_pending(group)
+        for call in started:
+            call.take_results()  # a traceback that is kept must not keep pins
+        if group.pending and isinstance(error, asyncio.CancelledError):
+            await asyncio.wait([group.sleep()], timeout=_CANCEL_SECONDS)
+        raise
+    _cancel_pending(group)
 
-    def interrupt(self) -> None:
-        with self._lock:
-            readers = list(self._by_session.values())
-        for reader in readers:
-            reader.interrupt()
 
-    def _reader_of(self, session: object) -> _Reader:
-        with self._lock:
-            reader = self._by_session.get(session)
-            if reader is None:
-                reader = self._by_session[session] = _Reader(session)
-            return reader
+def interrupt(client: Client) -> None:
+    with _readers_lock:
+        readers = list(_readers.values())
+    for reader in readers:
+        reader.interrupt(client)
+
+
+def _reader_of(session: object) -> _Reader:
+    with _readers_lock:
+        reader = _readers.get(session)
+        if reader is None:
+            reader = _readers[session] = _Reader(session)
+        return reader
 
 
 def _cancel_pending(group: _Group) -> None:

@@ -15,16 +15,21 @@ import math
 import operator
 import threading
 import time
+import warnings
 from collections.abc import Callable, Iterable
 from types import EllipsisType
-from typing import TypeVar
+from typing import Any, TypeVar, cast
 
-from objd import _errors
+from objd import _encoding, _errors
 from objd._core import ARRIVAL_SECONDS, SEARCH_SECONDS, SHARED_PINS_MAX, Client, Id, Pin, Ticket
 
 _Key = TypeVar("_Key", bound=str | Id | Ticket)
 _Result = TypeVar("_Result")
 _Keys = tuple[str | Id | Ticket, ...]
+_Timeout = float | None | EllipsisType
+# A pin, the status of the last attempt, or the failure that the caller tolerates.
+Slot = Pin | int | Exception
+Tolerated = tuple[type[Exception], ...]
 
 _CLOSE_CHECK_SECONDS = 0.1
 _ATTEMPT_SECONDS = 1.0
@@ -55,6 +60,47 @@ def wanted_of(keys: tuple[_Key, ...], count: int | None) -> int:
     return count
 
 
+def timeout_of_get(positional: tuple[_Timeout, ...], keyword: _Timeout) -> _Timeout:
+    if len(positional) > 1 or keyword is not ...:
+        raise TypeError("get() takes a key and one timeout; its other arguments are keywords")
+    if positional[0] is None:
+        warnings.warn("get(key, None) waits for ever, because the second argument is the timeout: "
+                      "pass default=None for a missing key, or timeout=None to wait",
+                      RuntimeWarning, stacklevel=3)
+    return positional[0]
+
+
+def tolerated(default: object, return_exceptions: bool) -> Tolerated:
+    if return_exceptions:
+        return (_errors.Error,)
+    return () if default is ... else (_errors.NotFoundError,)
+
+
+def values_of(slots: list[Pin | Exception], default: object, writable: bool) -> list[Any]:
+    has_default = default is not ...
+    return [_encoding.decode(slot, writable) if isinstance(slot, Pin)
+            else default if has_default and isinstance(slot, _errors.NotFoundError) else slot
+            for slot in slots]
+
+
+def fail(slots: list[Slot], index: int, error: Exception, kinds: Tolerated) -> None:
+    if not isinstance(error, kinds):
+        raise error
+    slots[index] = error
+
+
+def store_results(slots: list[Slot], indices: list[int], results: list[Pin | int]) -> None:
+    for index, result in zip(indices, results):
+        slots[index] = result
+
+
+def drop_pins(slots: list[Slot], indices: Iterable[int]) -> None:
+    """objd must see the whole batch to admit it together, and a call that waits holds no pins."""
+    for index in indices:
+        if not isinstance(slots[index], Exception):
+            slots[index] = _errors.OK
+
+
 def _attempt(client: Client, call: Callable[[float], _Result], seconds: float) -> _Result:
     if seconds == 0:
         return call(0)
@@ -69,10 +115,12 @@ def _attempt(client: Client, call: Callable[[float], _Result], seconds: float) -
             errors.append(error)
         done.set()
 
-    threading.Thread(target=run, args=(results,), name="objd wait", daemon=True).start()
+    thread = threading.Thread(target=run, args=(results,), name="objd wait", daemon=True)
+    thread.start()
     try:
         while not done.wait(_CLOSE_CHECK_SECONDS):
             client._check_open()
+        thread.join()  # a fork that follows must find no thread
         client._check_open()
         if errors:
             raise errors.pop()
@@ -81,52 +129,59 @@ def _attempt(client: Client, call: Callable[[float], _Result], seconds: float) -
         del results  # a traceback that is kept must not keep pins
 
 
-def pin_all(client: Client, keys: _Keys, timeout: float | None | EllipsisType,
-            if_exists: bool = False) -> list[Pin]:
+def pin_all(client: Client, keys: _Keys, timeout: _Timeout, if_exists: bool = False) -> list[Pin]:
     """Returns a pin for each key, or raises for the first that fails and keeps none."""
+    return cast(list[Pin], pin_some(client, keys, timeout, if_exists, ()))
+
+
+def pin_some(client: Client, keys: _Keys, timeout: _Timeout, if_exists: bool,
+             kinds: Tolerated) -> list[Pin | Exception]:
+    """Like pin_all(), but an exception of these kinds takes the place of its pin."""
     client._check_open()
     deadline = Deadline(ARRIVAL_SECONDS if isinstance(timeout, EllipsisType) else timeout)
-    slots: list[Pin | int] = [_errors.OK] * len(keys)
+    slots: list[Slot] = [_errors.OK] * len(keys)
     start, length = 0, GET_BATCH
     try:
         while batch := range(start, min(start + length, len(keys))):
             try:
                 _pin_batch(client, keys, slots, batch, deadline, timeout is ... or if_exists,
-                           if_exists)
+                           if_exists, kinds)
                 start = batch.stop
             except _errors.RefusedError:
                 if len(batch) <= SHARED_PINS_MAX:
                     raise
                 length = SHARED_PINS_MAX  # objd grants no session with so many pins
-        return [slot for slot in slots if isinstance(slot, Pin)]
+        return [slot for slot in slots if not isinstance(slot, int)]
     finally:
         slots.clear()  # a traceback that is kept must not keep pins
 
 
-def _pin_batch(client: Client, keys: _Keys, slots: list[Pin | int], batch: range,
-               deadline: Deadline, must_exist: bool, if_exists: bool) -> None:
+def _pin_batch(client: Client, keys: _Keys, slots: list[Slot], batch: range,
+               deadline: Deadline, must_exist: bool, if_exists: bool, kinds: Tolerated) -> None:
     seconds = 0.0  # the first attempt takes what is in memory, and needs no thread
     follows_search = False
     while True:
         message = _fill(client, keys, slots, batch, seconds, if_exists or follows_search)
         failed = {index: status for index in batch if isinstance(status := slots[index], int)}
-        if not failed:
-            return
-        for index, status in failed.items():
+        for index, status in list(failed.items()):
             is_missing = (status == _errors.NOT_FOUND and must_exist and seconds > 0
                           and not follows_search)
             if is_missing or status not in (_errors.OK, _errors.NOT_FOUND, _errors.TIMEOUT):
-                raise _errors.from_status(status, message, keys[index])
+                fail(slots, index, _errors.from_status(status, message, keys[index]), kinds)
+                del failed[index]
+        if not failed:
+            return
         if _errors.OK in failed.values():  # the session had no pins left, and was replaced
             seconds = min(seconds, deadline.left())
             continue
         left = deadline.left()
         if left == 0:
-            index, status = next(iter(failed.items()))
-            status = _errors.TIMEOUT if follows_search else status
-            raise _errors.from_status(status, message, keys[index], waited=seconds > 0)
-        # objd must see the whole batch to admit it together, and a call that waits holds no pins.
-        slots[batch.start:batch.stop] = [_errors.OK] * len(batch)
+            for index, status in failed.items():
+                status = _errors.TIMEOUT if follows_search else status
+                error = _errors.from_status(status, message, keys[index], waited=seconds > 0)
+                fail(slots, index, error, kinds)
+            return
+        drop_pins(slots, batch)
         if follows_search:
             seconds, follows_search = min(SEARCH_SECONDS, left), False
         elif seconds > 0 and _errors.NOT_FOUND in failed.values():
@@ -138,15 +193,14 @@ def _pin_batch(client: Client, keys: _Keys, slots: list[Pin | int], batch: range
             seconds = min(SEARCH_SECONDS if must_exist else _ATTEMPT_SECONDS, left)
 
 
-def _fill(client: Client, keys: _Keys, slots: list[Pin | int], batch: range,
+def _fill(client: Client, keys: _Keys, slots: list[Slot], batch: range,
           seconds: float, if_exists: bool) -> str:
     """Asks once for the slots that have no pin. Returns the message of the failures."""
     empty = [index for index in batch if isinstance(slots[index], int)]
     call = functools.partial(client._get_many, tuple(keys[index] for index in empty),
                              if_exists=if_exists)
     results, message = _attempt(client, call, seconds)
-    for index, result in zip(empty, results):
-        slots[index] = result
+    store_results(slots, empty, results)
     return message
 
 

@@ -13,6 +13,7 @@ import struct
 import sys
 from typing import Any
 
+from objd import _arrow, _tensors
 from objd._core import Id, Pin
 
 Part = bytes | bytearray | memoryview
@@ -20,7 +21,7 @@ Part = bytes | bytearray | memoryview
 _MAGIC = b"\x93objdpy\0"
 _HEADER = struct.Struct("<8s16sII")  # magic, id, kind, number of sizes that follow
 _SIZE_BYTES = 8
-_BYTES, _BYTEARRAY, _STR, _PICKLE = range(1, 5)
+_BYTES, _BYTEARRAY, _STR, _PICKLE, _TENSORS = range(1, 6)
 # libobj aligns the data to 64 bytes, which suits every dtype and every vector instruction.
 _ALIGNMENT = 64
 # A pickle up to this size goes into the metadata, so that the data of an array is only its
@@ -45,25 +46,25 @@ def encode(object_id: Id, value: object) -> tuple[list[Part], bytes]:
     if type(value) is memoryview:
         return [value if value.c_contiguous else value.tobytes()], b""
 
-    stream, segments = _pickle(value)
+    kind, stream, segments = _pickle(value)
     inline = b""
     if segments and len(stream) <= _INLINE_PICKLE_MAX:
         inline = bytes(stream)
     else:
         segments.append(stream)
     sizes = struct.pack(f"<{len(segments)}Q", *map(len, segments))
-    return _padded(segments), header(_PICKLE, len(segments)) + sizes + inline
+    return _padded(segments), header(kind, len(segments)) + sizes + inline
 
 
-def decode(pin: Pin) -> Any:
+def decode(pin: Pin, writable: bool = False) -> Any:
     """Returns the value that encode() was given, or a memoryview if the object is foreign."""
-    data = pin.view()
     header = pin.metadata(_HEADER.size)
     if len(header) < _HEADER.size:
-        return data
+        header = bytes(_HEADER.size)
     magic, object_id, kind, count = _HEADER.unpack(header)
     if magic != _MAGIC or object_id != bytes(pin.id):
-        return data
+        return pin.private(sys.maxsize) if writable else pin.view()
+    data = memoryview(pin)  # type: ignore[arg-type]
     if kind == _BYTES:
         return bytes(data)
     if kind == _BYTEARRAY:
@@ -72,12 +73,45 @@ def decode(pin: Pin) -> Any:
         return str(data, "utf-8", "surrogatepass")
 
     rest = pin.metadata(sys.maxsize)[_HEADER.size:]
-    segments = _split(data, rest, count) if kind == _PICKLE else []
-    if not segments:
+    places = _split(len(data), rest, count) if kind in (_PICKLE, _TENSORS) else []
+    if not places:
         raise pickle.UnpicklingError(f"object {pin.id} has a format that this version of objd does "
                                      "not know: upgrade it, or read the bytes with get_buffer()")
-    stream = rest[count * _SIZE_BYTES:] or segments.pop()
-    return pickle.loads(stream, buffers=segments)
+    stream = rest[count * _SIZE_BYTES:] or data[places.pop()]
+    if kind == _PICKLE and not (writable and places):
+        return pickle.loads(stream, buffers=[data[place] for place in places])
+
+    file = io.BytesIO(stream)
+    tensor_count, table = pickle.load(file) if kind == _TENSORS else (0, [])
+    # Tensors have no read-only flag, so they always get memory that may be written.
+    own = places if writable else places[:tensor_count]
+    private = pin.private(own[-1].stop) if own else data
+    segments = [private[place] for place in own] + [data[place] for place in places[len(own):]]
+    if writable:
+        file = io.BytesIO(_without_read_only_marks(file.read()))
+    unpickler = _Unpickler(file, buffers=segments[tensor_count:])
+    unpickler.loader = _tensors.Loader(table, segments)
+    return unpickler.load()
+
+
+class _Unpickler(pickle.Unpickler):
+    loader: _tensors.Loader
+
+    def find_class(self, module: str, name: str) -> Any:
+        found = super().find_class(module, name)
+        return self.loader.tensor if found is _tensors.tensor else found
+
+
+def _without_read_only_marks(stream: bytes) -> bytes:
+    """Pickle marks the buffers that were read-only at the put. Frames are optional, and go too."""
+    if pickle.NEXT_BUFFER + pickle.READONLY_BUFFER not in stream:
+        return stream
+    import pickletools  # slow to import, and seldom needed
+
+    starts = [(opcode.name, start) for opcode, _, start in pickletools.genops(stream)]
+    ends = [start for _, start in starts[1:]] + [len(stream)]
+    return b"".join(stream[start:end] for (name, start), end in zip(starts, ends)
+                    if name not in ("FRAME", "READONLY_BUFFER"))
 
 
 def _padded(segments: list[memoryview]) -> list[Part]:
@@ -87,30 +121,57 @@ def _padded(segments: list[memoryview]) -> list[Part]:
     return [*parts, segments[-1]]
 
 
-def _split(data: memoryview, table: bytes, count: int) -> list[memoryview]:
+def _split(data_size: int, table: bytes, count: int) -> list[slice]:
     """Undoes _padded(). Returns nothing if the sizes do not match the data."""
     if len(table) < count * _SIZE_BYTES:
         return []
-    segments = []
+    places = []
     end = 0
     for size in struct.unpack_from(f"<{count}Q", table):
         start = end + -end % _ALIGNMENT
         end = start + size
-        segments.append(data[start:end])
-    return segments if end == len(data) else []
+        places.append(slice(start, end))
+    return places if end == data_size else []
 
 
-def _pickle(value: object) -> tuple[memoryview, list[memoryview]]:
-    """Returns the stream and the out-of-band buffers."""
+class _Pickler(pickle.Pickler):
+    """Also reduces tensors and Arrow's arrays, which have too many types for a dispatch table."""
+
+    tensors: _tensors.Collector
+    tensor_kinds: tuple[type, ...]
+    trimmer: _arrow.Trimmer | None
+
+    def reducer_override(self, value: Any) -> Any:
+        if type(value) in copyreg.dispatch_table:
+            return NotImplemented
+        if isinstance(value, self.tensor_kinds):
+            return self.tensors.reduce(value)
+        if self.trimmer is not None and isinstance(value, self.trimmer.kinds):
+            return self.trimmer.reduce(value)
+        return NotImplemented
+
+
+def _pickle(value: object) -> tuple[int, memoryview, list[memoryview]]:
+    """Returns the kind, the stream and the segments."""
     stream = io.BytesIO()
     buffers: list[pickle.PickleBuffer] = []
-    pickler = pickle.Pickler(stream, protocol=5, buffer_callback=buffers.append)
-    # A program that has not imported NumPy has no arrays.
-    numpy = sys.modules.get("numpy")
+    # A program has only values of the libraries that it has imported.
+    numpy, torch, arrow = map(sys.modules.get, ("numpy", "torch", "pyarrow"))
+    pickler = (_Pickler if torch or arrow else pickle.Pickler)(stream, protocol=5,
+                                                               buffer_callback=buffers.append)
+    if isinstance(pickler, _Pickler):
+        pickler.tensors = _tensors.Collector()
+        pickler.tensor_kinds = (torch.Tensor,) if torch and hasattr(torch, "Tensor") else ()
+        pickler.trimmer = _arrow.Trimmer() if hasattr(arrow, "Array") else None
     reducers = {getattr(numpy, name): _reduce_array for name in _ARRAYS if hasattr(numpy, name)}
     pickler.dispatch_table = {**reducers, **copyreg.dispatch_table}
     pickler.dump(value)
-    return memoryview(stream.getvalue()), [buffer.raw() for buffer in buffers]
+    segments = [buffer.raw() for buffer in buffers]
+    if not isinstance(pickler, _Pickler) or not pickler.tensors.tensors:
+        return _PICKLE, memoryview(stream.getvalue()), segments
+    table, first = pickler.tensors.lay_out()
+    both = pickle.dumps((len(first), table), 5) + stream.getvalue()
+    return _TENSORS, memoryview(both), first + segments
 
 
 def _reduce_array(array: Any) -> Any:

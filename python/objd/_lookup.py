@@ -1,9 +1,10 @@
 # SPDX-License-Identifier: Apache-2.0
 """Looks up many objects at once. Ctrl-C takes effect between two attempts."""
 import dataclasses
+import time
 
 from objd._batches import Deadline
-from objd._core import Client, Id, Ticket, look_up
+from objd._core import SEARCH_SECONDS, Client, Id, Ticket, look_up
 from objd._errors import TimedOutError
 
 # By enum obj_place.
@@ -12,6 +13,8 @@ _PLACES = ("unknown", "nowhere", "creating", "local memory", "local storage", "r
 _BATCH = 16384
 _FIRST_ATTEMPT_SECONDS = 0.1
 _LONGEST_ATTEMPT_SECONDS = 1.0
+_ANSWER_SECONDS = 10.0
+_SEARCH_PAUSE_SECONDS = 0.01
 
 
 @dataclasses.dataclass(frozen=True, slots=True)
@@ -42,6 +45,16 @@ def lookup(client: Client, keys: tuple[str | Id | Ticket, ...],
     for start in range(0, len(keys), _BATCH):
         found += _look_up_batch(client, keys[start:start + _BATCH], deadline)
     return presences(found)
+
+
+def search(client: Client, key: str | Id) -> bool:
+    """Whether the object exists or is being created. The report of a put may be on its way."""
+    deadline = Deadline(SEARCH_SECONDS)
+    while lookup(client, (key,), _ANSWER_SECONDS)[0].place == "nowhere":
+        if deadline.left() == 0:
+            return False
+        time.sleep(_SEARCH_PAUSE_SECONDS)
+    return True
 
 
 def presences(found: list[tuple[int, int, int]]) -> list[Presence]:

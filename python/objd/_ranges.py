@@ -11,7 +11,7 @@ from collections.abc import Generator, Iterable
 from types import EllipsisType
 from typing import Any, NamedTuple
 
-from objd import _core, _errors
+from objd import _buffers, _core, _errors
 from objd._core import ARRIVAL_SECONDS, SEARCH_SECONDS, Client, Id, RangeCall
 
 Timeout = float | None | EllipsisType
@@ -62,8 +62,10 @@ class Read:
         return [each.buffer[:each.size] if isinstance(each, _Got) else each for each in outcomes]
 
     def into(self, ranges: Iterable[_Range]) -> Steps:
+        targets = _buffers.Targets()
         outcomes = yield from self._read(
-            [(key, self._offset(offset), memoryview(buffer)) for key, offset, buffer in ranges])
+            [(key, self._offset(offset), targets.add(buffer)) for key, offset, buffer in ranges])
+        targets.finish()
         return [each.object_size if isinstance(each, _Got) else each for each in outcomes]
 
     def _offset(self, value: int) -> int:

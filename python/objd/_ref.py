@@ -131,9 +131,9 @@ class Ref:
         """Whether dropping this reference frees the object."""
         return self._owner is _releaser
 
-    def get(self, timeout: float | None | EllipsisType = ...) -> Any:
+    def get(self, timeout: float | None | EllipsisType = ..., *, writable: bool = False) -> Any:
         """Like Store.get(). The value stays valid after the object is freed."""
-        return self._store.get(self._id, timeout)
+        return self._store.get(self._id, timeout=timeout, writable=writable)
 
     def get_buffer(self, timeout: float | None | EllipsisType = ...) -> memoryview:
         """Like Store.get_buffer()."""

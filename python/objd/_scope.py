@@ -2,6 +2,7 @@
 """A membership in a scope, which owns the objects that are put into it."""
 import math
 import operator
+from collections.abc import Callable
 from typing import TYPE_CHECKING, Any
 
 from objd._core import Id
@@ -43,25 +44,45 @@ class Scope:
         """The name by which processes on any node open the scope."""
         return self._name
 
-    def put(self, key: str | Id, value: object, **options: Any) -> None:
+    def put(self, key: str | Id, value: object, *, timeout: float | None = 10.0,
+            keep: bool | None = None, cache: bool = False, ttl: float | None = None,
+            exclusive: bool = False, replicas: int = 1, durable: bool = False,
+            rebuild: Callable[[], object] | None = None) -> None:
         """Like Store.put(), into this scope."""
         self._check_open()
-        self._store.put(key, value, scope=self._name, **options)
+        self._store.put(key, value, timeout=timeout, keep=keep, cache=cache, scope=self._name,
+                        ttl=ttl, exclusive=exclusive, replicas=replicas, durable=durable,
+                        rebuild=rebuild)
 
-    def put_many(self, items: Items, **options: Any) -> Outcomes:
+    def put_many(self, items: Items, *, return_exceptions: bool = False,
+                 timeout: float | None = 10.0, keep: bool | None = None, cache: bool = False,
+                 ttl: float | None = None, exclusive: bool = False, replicas: int = 1,
+                 durable: bool = False) -> Outcomes:
         """Like Store.put_many(), into this scope."""
         self._check_open()
-        return self._store.put_many(items, scope=self._name, **options)
+        return self._store.put_many(items, timeout=timeout, keep=keep, cache=cache,
+                                    scope=self._name, ttl=ttl, exclusive=exclusive,
+                                    replicas=replicas, durable=durable,
+                                    return_exceptions=return_exceptions)
 
-    def create(self, key: str | Id, size: int, **options: Any) -> Draft:
+    def create(self, key: str | Id, size: int, *, timeout: float | None = 10.0,
+               keep: bool | None = None, cache: bool = False, ttl: float | None = None,
+               exclusive: bool = False, replicas: int = 1, durable: bool = False) -> Draft:
         """Like Store.create(), in this scope."""
         self._check_open()
-        return self._store.create(key, size, scope=self._name, **options)
+        return self._store.create(key, size, timeout=timeout, keep=keep, cache=cache,
+                                  scope=self._name, ttl=ttl, exclusive=exclusive, replicas=replicas,
+                                  durable=durable)
 
-    def put_ref(self, value: object, **options: Any) -> Ref:
+    def put_ref(self, value: object, *, timeout: float | None = 10.0, keep: bool | None = None,
+                cache: bool = False, ttl: float | None = None, exclusive: bool = False,
+                replicas: int = 1, durable: bool = False,
+                rebuild: Callable[[], object] | None = None) -> Ref:
         """Like Store.put_ref(), into this scope."""
         self._check_open()
-        return self._store.put_ref(value, scope=self._name, **options)
+        return self._store.put_ref(value, timeout=timeout, keep=keep, cache=cache, scope=self._name,
+                                   ttl=ttl, exclusive=exclusive, replicas=replicas, durable=durable,
+                                   rebuild=rebuild)
 
     def end(self) -> None:
         """Frees the scope's objects on all nodes now, and closes it. Other members' puts fail."""

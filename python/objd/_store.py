@@ -7,14 +7,15 @@ from collections.abc import Callable, Iterable
 from types import EllipsisType
 from typing import Any, TypeVar, cast
 
-from objd import _batches, _encoding, _fork, _listing, _lookup, _ranges, _rebuild, _writes
+from objd import (
+    _awaiting, _batches, _core, _encoding, _filling, _fork, _listing, _lookup, _ranges, _rebuild,
+    _writes)
 from objd._async_store import AsyncStore
-from objd._awaiting import Readers
 from objd._batches import several as _several
-from objd._core import Client, Id, Pin, PutOptions, Ticket, describe, make_ticket, run_call
+from objd._core import Client, Id, PutOptions, Ticket, describe, make_ticket, run_call
 from objd._daemon import PrivateDaemon
 from objd._draft import Draft
-from objd._errors import TooLargeError
+from objd._errors import NotFoundError, TooLargeError
 from objd._listing import Entry
 from objd._lookup import Presence
 from objd._losses import Losses
@@ -30,17 +31,17 @@ class Store(Client):
     """A connection to the objd of this machine; connect() and start() return one.
 
     A key is a name or an Id. Timeouts are in seconds, and None means no limit. Threads may share a
-    store. A forked child and an unpickled copy connect again when they are first used.
+    store. A forked child and an unpickled copy connect again when they are first used. The
+    unpickled copies in a process share one session.
     """
 
     def __init__(self, socket: str | None = None, read_only: bool = False) -> None:
-        super().__init__(None if socket is None else os.fsencode(socket), read_only)
+        super().__init__(None if socket is None else os.fsencode(socket), read_only, True)
         self._socket = socket
         self._read_only = read_only
         self._daemon: PrivateDaemon | None = None
         self._drafts: set[weakref.ref[Draft]] = set()
         self._open_scopes: dict[str, set[int]] = {}  # the id() of each open Scope, by name
-        self._readers = Readers()
         _fork.register(self)
         _rebuild.register(self)
 
@@ -61,8 +62,8 @@ class Store(Client):
         """Stores a copy of `value`, waiting up to `timeout` for room and for other nodes.
 
         bytes, bytearray, str and memoryview are stored as they are. Anything else is pickled with
-        protocol 5, with its arrays out of band. Raises ExistsError if the key is taken, and
-        MemoryError if there is no room.
+        protocol 5, with its arrays and tensors out of band. Raises ExistsError if the key is taken,
+        and MemoryError if there is no room.
 
         The object is kept until it is deleted, its `scope` ends or `ttl` seconds have passed. With
         keep=False, a full node without storage may drop it; with cache=True, any full node may. Of
@@ -87,22 +88,31 @@ class Store(Client):
             _rebuild.remember(_rebuild.Recipe(key, rebuild, scope, others))
 
     def put_many(self, items: _writes.Items, *, return_exceptions: bool = False,
-                 **options: Any) -> _writes.Outcomes:
+                 timeout: float | None = 10.0, keep: bool | None = None, cache: bool = False,
+                 scope: str | None = None, ttl: float | None = None, exclusive: bool = False,
+                 replicas: int = 1, durable: bool = False) -> _writes.Outcomes:
         """Stores the values of a mapping, or of (key, value) pairs, as one batch.
 
         The options are those of put(), but for `rebuild`; one `timeout` covers the batch. All items
         are tried, and then the first failure is raised. With return_exceptions=True, the result has
         None or an exception for each item.
         """
-        return self._write(_writes.puts(items, _encoding.encode, **options), return_exceptions)
+        batch = _writes.puts(items, _encoding.encode, timeout, keep, cache, scope, ttl, exclusive,
+                             replicas, durable)
+        return self._write(batch, return_exceptions)
 
     def put_buffers(self, items: _writes.Items, *, return_exceptions: bool = False,
-                    **options: Any) -> _writes.Outcomes:
+                    timeout: float | None = 10.0, keep: bool | None = None, cache: bool = False,
+                    scope: str | None = None, ttl: float | None = None, exclusive: bool = False,
+                    replicas: int = 1, durable: bool = False) -> _writes.Outcomes:
         """Like put_many(), but each value is a list of contiguous buffers, which are concatenated.
 
-        They are copied once, straight into the store. get() returns such an object as a memoryview.
+        Tensors and DLPack objects are buffers too. They are copied once, straight into the store.
+        get() returns such an object as a memoryview.
         """
-        return self._write(_writes.puts(items, _writes.concatenate, **options), return_exceptions)
+        batch = _writes.puts(items, _writes.concatenate, timeout, keep, cache, scope, ttl,
+                             exclusive, replicas, durable)
+        return self._write(batch, return_exceptions)
 
     def create(self, key: Key, size: int, *, timeout: float | None = 10.0,
                keep: bool | None = None, cache: bool = False, scope: str | None = None,
@@ -120,13 +130,17 @@ class Store(Client):
         self._check_open()  # another thread may have closed the store meanwhile
         return draft
 
-    def put_ref(self, value: object, **options: Any) -> Ref:
+    def put_ref(self, value: object, *, timeout: float | None = 10.0, keep: bool | None = None,
+                cache: bool = False, scope: str | None = None, ttl: float | None = None,
+                exclusive: bool = False, replicas: int = 1, durable: bool = False,
+                rebuild: Callable[[], object] | None = None) -> Ref:
         """Like put() under a random id. The object is freed when this process drops the result."""
         self._check_open()
         reference = Ref(self, Id.random())
         if not self._read_only:
             reference._take_ownership()  # first, since an interrupted put may still take effect
-        self.put(reference.id, value, **options)
+        self.put(reference.id, value, timeout=timeout, keep=keep, cache=cache, scope=scope, ttl=ttl,
+                 exclusive=exclusive, replicas=replicas, durable=durable, rebuild=rebuild)
         return reference
 
     def scope(self, name: str, *, grace: float | None = None, lasting: bool | None = None,
@@ -138,9 +152,12 @@ class Store(Client):
         """
         return Scope(self, name, grace, lasting, quota)
 
-    def get(self, key: Key | Ticket, timeout: float | None | EllipsisType = ..., *,
-            if_exists: bool = False) -> Any:
-        """Returns the value that was put. Its arrays are read-only and are not copied.
+    def get(self, key: Key | Ticket, *positional: _ranges.Timeout, timeout: _ranges.Timeout = ...,
+            if_exists: bool = False, default: object = ..., writable: bool = False) -> Any:
+        """Returns the value that was put, or `default` instead of a KeyError.
+
+        Its arrays and tensors are not copied. Tensors are copy-on-write. Arrays are read-only, or
+        copy-on-write with `writable`. A second positional argument is the timeout.
 
         This unpickles, so whoever can write to the store can run code in this process. If you do
         not trust all writers, use get_buffer(). An object from C, objctl or create() is returned as
@@ -153,13 +170,42 @@ class Store(Client):
         With `if_exists`, it waits for no put: it raises KeyError as soon as the directory knows of
         no copy. The directory hears of a put shortly after the put; a ticket finds it at once.
         """
-        return _encoding.decode(cast(Pin, self.get_buffer(key, timeout, if_exists=if_exists).obj))
+        if positional:
+            timeout = _batches.timeout_of_get(positional, timeout)
+        try:
+            pin = self._pin(key, timeout, if_exists)
+        except NotFoundError:
+            if default is ...:
+                raise
+            return default
+        return _encoding.decode(pin, writable)
 
     def get_many(self, keys: Iterable[Key | Ticket], timeout: float | None | EllipsisType = ...,
-                 *, if_exists: bool = False) -> list[Any]:
-        """Returns the value of each key, under one timeout, or raises. Unpickles as get() does."""
-        return [_encoding.decode(pin)
-                for pin in _batches.pin_all(self, _several(keys), timeout, if_exists)]
+                 *, if_exists: bool = False, default: object = ..., writable: bool = False,
+                 return_exceptions: bool = False) -> list[Any]:
+        """Returns the value of each key, under one timeout, or raises. Unpickles as get() does.
+
+        `default` takes the place of each missing object. With `return_exceptions`, the exception
+        of each other object that could not be fetched takes its place.
+        """
+        kinds = _batches.tolerated(default, return_exceptions)
+        slots = _batches.pin_some(self, _several(keys), timeout, if_exists, kinds)
+        return _batches.values_of(slots, default, writable)
+
+    def get_into(self, key: Key, target: Any, timeout: _ranges.Timeout = ..., *,
+                 if_exists: bool = False) -> int:
+        """Copies an object into `target`, and returns the size of its data in bytes.
+
+        The target is a tensor, an array, or dicts and lists of them, such as a state dict. Each
+        takes the stored value of its place, which must have its shape and dtype; other entries are
+        replaced. That unpickles as get() does. Any other writable buffer takes the object's bytes.
+        """
+        if not _filling.takes_value(target):
+            size: int = self.read_ranges_into([(key, 0, target)], timeout, if_exists=if_exists,
+                                              clip=True)[0]
+            _filling.check_fit(key, size, target)
+            return size
+        return _filling.fill(target, self._pin(key, timeout, if_exists))
 
     def get_buffers(self, keys: Iterable[Key | Ticket], timeout: float | None | EllipsisType = ...,
                     *, if_exists: bool = False) -> list[memoryview]:
@@ -273,6 +319,22 @@ class Store(Client):
         """Ends a drain, also a complete one, so that the node takes puts again."""
         self._cancel_drain()
 
+    def __getitem__(self, key: Key | Ticket) -> Any:
+        return self.get(key)
+
+    def __setitem__(self, key: Key, value: object) -> None:
+        """Like put(), so it raises ExistsError if the key is taken."""
+        self.put(key, value)
+
+    def __delitem__(self, key: Key) -> None:
+        """Like delete(), but raises KeyError if no node had the object."""
+        existed = _lookup.search(self, key)
+        self.delete(key)
+        if not existed:
+            raise NotFoundError("no node has the object", key)
+
+    __iter__ = None  # or else Python would try the keys 0, 1, 2; list() has the real ones
+
     def __contains__(self, key: Key) -> bool:
         """Returns whether this node has the object, in memory or in storage."""
         return self._contains(key)
@@ -283,12 +345,16 @@ class Store(Client):
         Values that were read stay valid.
         """
         self._close()
-        self._readers.interrupt()
+        _awaiting.interrupt(self)
         for reference in self._drafts.copy():
             if (draft := reference()) is not None:
                 draft._discard()
         if self._daemon is not None:
             self._daemon.stop()
+            _core.forget_ended_daemons()
+
+    def __del__(self) -> None:
+        self._leave_if_shared()  # a session of its own ends, and its scopes with it
 
     def __enter__(self: _Store) -> _Store:
         self._check_open()
@@ -310,7 +376,6 @@ class Store(Client):
 
     def _after_fork(self) -> None:
         self._disconnect()
-        self._readers = Readers()
 
     # This is last, because it hides the built-in type from the annotations that follow it.
     def list(self, prefix: str | None = None, *, cluster: bool = False, after: str | None = None,

@@ -4,7 +4,7 @@ import dataclasses
 from collections.abc import Callable, Iterable, Mapping
 from typing import Any
 
-from objd import _core, _encoding, _errors, _rebuild
+from objd import _buffers, _core, _encoding, _errors, _rebuild
 from objd._core import Call, Id, PutOptions
 
 Items = Mapping[Any, Any] | Iterable[tuple[Any, Any]]
@@ -42,12 +42,12 @@ def concatenate(_: Id, buffers: Any) -> tuple[list[_encoding.Part], bytes]:
     """The encoder of put_buffers()."""
     if not isinstance(buffers, (list, tuple)):
         raise TypeError(f"the buffers of an object are a list, not {type(buffers).__name__}")
-    return list(buffers), b""
+    return [_buffers.source(buffer) for buffer in buffers], b""
 
 
-def puts(items: Items, encode: Encoder, *, timeout: float | None = 10.0, keep: bool | None = None,
-         cache: bool = False, scope: str | None = None, ttl: float | None = None,
-         exclusive: bool = False, replicas: int = 1, durable: bool = False) -> Batch:
+def puts(items: Items, encode: Encoder, timeout: float | None, keep: bool | None, cache: bool,
+         scope: str | None, ttl: float | None, exclusive: bool, replicas: int,
+         durable: bool) -> Batch:
     keys = []
     objects = []
     for key, value in items.items() if isinstance(items, Mapping) else items:

@@ -19,7 +19,7 @@ import objd
 import support
 from support import DEADLINE, MIB, Background, status, views
 
-WAITS = ["store.aio.get('late', None)", "store.aio.get_many(['filler', 'late'], None)",
+WAITS = ["store.aio.get('late', timeout=None)", "store.aio.get_many(['filler', 'late'], None)",
          "store.aio.wait(['late'])", "store.aio.put('b', bytes(20 << 20), timeout=None)"]
 
 
@@ -45,7 +45,7 @@ def fill(store):
 async def test_calls_wait_in_the_loop_and_need_no_thread(store):
     threads = threading.active_count()
     tasks = [await started(each) for each in (
-        store.aio.get("late", None), store.aio.get_many(["small", "late", "small"], None),
+        store.aio.get("late", timeout=None), store.aio.get_many(["small", "late", "small"], None),
         store.aio.wait(["never", "late"], 1))]
     assert threading.active_count() <= threads
     await store.aio.put("small", "text")
@@ -137,7 +137,7 @@ async def test_the_death_of_the_daemon_ends_all_tasks(store):
 @in_loop
 async def test_more_tasks_and_keys_than_a_session_has_requests(store):
     keys = [str(number) for number in range(4500)]
-    singles = asyncio.gather(*(store.aio.get(key, None) for key in keys))
+    singles = asyncio.gather(*(store.aio.get(key, timeout=None) for key in keys))
     together = await started(store.aio.get_many(keys * 2, None))
     store.put("blocking", 1)
     await store.aio.put_many({key: key for key in keys}, timeout=DEADLINE)
@@ -174,7 +174,7 @@ def test_loops_of_several_threads_share_a_store(store):
 
 def test_a_forked_child_awaits_by_itself_and_disturbs_nothing(store):
     loop = asyncio.new_event_loop()
-    task = loop.run_until_complete(started(store.aio.get("late", None)))
+    task = loop.run_until_complete(started(store.aio.get("late", timeout=None)))
 
     def child():
         task.get_coro().close()

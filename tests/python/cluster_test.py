@@ -34,6 +34,19 @@ def test_values_of_another_node(nodes):
     assert np.array_equal(a["x"], np.arange(MIB // 8)) and b == "text"
 
 
+@pytest.mark.parametrize("options", [{}, {"timeout": 2}, {"if_exists": True}])
+@pytest.mark.parametrize("is_awaited", [False, True])
+def test_a_miss_does_not_hold_up_the_objects_of_another_node(nodes, options, is_awaited):
+    first, second = nodes
+    keys = [objd.Id.random() for _ in range(3)]
+    first.put_many({keys[0]: 0, keys[2]: bytes(4 * MIB)})
+    wait_until(lambda: all(second.lookup(keys[::2])))
+    got = (second.aio if is_awaited else second).get_many(keys, default=None, **options)
+    assert (asyncio.run(got) if is_awaited else got) == [0, None, bytes(4 * MIB)]
+    del second[keys[0]], second[keys[2]]
+    assert keys[0] not in first
+
+
 def test_prefetch_and_wait_bring_objects(nodes):
     first, second = nodes
     second.prefetch(["prefetched"])
@@ -74,7 +87,8 @@ def test_awaited_gets_by_ticket_and_if_exists(nodes):
     got = asyncio.run(second.aio.get_many(tickets, DEADLINE, if_exists=True))
     assert got == [1, bytes(MIB)]
     with pytest.raises(KeyError) as raised:
-        asyncio.run(asyncio.wait_for(second.aio.get("nowhere", None, if_exists=True), DEADLINE))
+        asyncio.run(asyncio.wait_for(second.aio.get("nowhere", timeout=None, if_exists=True),
+                                     DEADLINE))
     assert not isinstance(raised.value, TimeoutError)
 
 

@@ -49,7 +49,7 @@ def test_a_node_alone_answers_for_itself(store):
     assert store.lookup([]) == []
     for key in ("absent", "open"):
         with pytest.raises(KeyError) as error:
-            store.get(key, None, if_exists=True)
+            store.get(key, timeout=None, if_exists=True)
         assert not isinstance(error.value, TimeoutError)
         with pytest.raises(KeyError):
             store.ticket(key)

@@ -10,7 +10,8 @@ import objd
 import support
 from support import MIB, Background, status, views
 
-CALLS = ["store.get('late', None)", "store.get_many(['late'], None)", "store.wait(['late'])"]
+CALLS = ["store.get('late', timeout=None)", "store.get_many(['late'], None)",
+         "store.wait(['late'])"]
 # With the arena pinned full.
 PUTS = ["store.put('b', bytes(20 << 20), timeout=None)",
         "store.create('b', 20 << 20, timeout=None)"]

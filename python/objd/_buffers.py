@@ -1,0 +1,72 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Gets at the bytes of what the buffer calls take: buffers, tensors and DLPack objects."""
+import sys
+from typing import Any
+
+from objd import _core, _tensors
+
+
+def is_tensor(value: object) -> bool:
+    torch = sys.modules.get("torch")  # a program that has not imported it has no tensors
+    return torch is not None and isinstance(value, torch.Tensor)
+
+
+def source(buffer: Any) -> memoryview:
+    """The bytes to store. A tensor is copied unless it is contiguous and in host memory."""
+    return _of_tensor(_on_host(buffer)) if is_tensor(buffer) else _of_other(buffer)
+
+
+class Targets:
+    """The destinations of one read. PyTorch copies into tensors that libobj cannot fill."""
+
+    def __init__(self) -> None:
+        self._staged: list[tuple[Any, Any]] = []
+
+    def add(self, buffer: Any) -> memoryview:
+        if not is_tensor(buffer):
+            return _of_other(buffer)
+        staged = _on_host(buffer)
+        if staged.data_ptr() != buffer.data_ptr():
+            self._staged.append((buffer, staged))
+        return _of_tensor(staged)
+
+    def finish(self) -> None:
+        for target, staged in self._staged:
+            copy_tensor(target, staged.view(target.dtype))
+
+
+def copy_tensor(target: Any, values: Any) -> None:
+    """REQUIRES: they have the same dtype."""
+    target, values = target.detach(), values.detach()
+    if all(_tensors.is_ordinary(each) and not each.is_conj() and not each.is_neg()
+           for each in (target, values)):
+        target, values = _tensors.as_integers(target), _tensors.as_integers(values)
+    target.copy_(values)
+
+
+def _on_host(tensor: Any) -> Any:
+    if not _tensors.is_ordinary(tensor):
+        raise TypeError("a sparse, quantized, nested, meta or distributed tensor is no buffer: "
+                        "pass a dense tensor, such as the result of to_dense() or to_local()")
+    if tensor.numel() > 0:
+        _tensors.span(tensor)
+    return _tensors.as_integers(_tensors.resolved(tensor)).cpu().contiguous()
+
+
+def _of_tensor(tensor: Any) -> memoryview:
+    size = tensor.numel() * tensor.element_size()
+    return _core.view_of(_core.Borrowed(tensor.data_ptr(), size, tensor))
+
+
+def _of_other(buffer: Any) -> memoryview:
+    try:
+        return memoryview(buffer)
+    except TypeError:
+        if not hasattr(buffer, "__dlpack__"):
+            raise TypeError("a buffer is a bytes-like object, a tensor or a DLPack object, not "
+                            f"{type(buffer).__name__}") from None
+    try:
+        capsule = buffer.__dlpack__(max_version=(1, 0))
+    except TypeError:  # it is older than that keyword
+        capsule = buffer.__dlpack__()
+    return _core.view_of(_core.borrow_dlpack(capsule))

@@ -1,0 +1,106 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Copies a value into the tensors and arrays that get_into() is given."""
+import functools
+import operator
+import sys
+from collections.abc import Callable, Iterator, Mapping, MutableMapping
+from typing import Any
+
+from objd import _buffers, _encoding, _errors
+from objd._core import Id, Pin
+
+_Step = Callable[[], object]
+
+
+def takes_value(target: object) -> bool:
+    """False for a plain buffer, which takes the object's bytes."""
+    return isinstance(target, (Mapping, list, tuple)) or _has_elements(target)
+
+
+def check_fit(key: str | Id, object_size: int, target: Any) -> None:
+    """For a plain buffer, after a clipped read."""
+    if object_size > (size := _buffers.source(target).nbytes):
+        error = _errors.RangeError(f"the object has {object_size} bytes, and the buffer only "
+                                   f"{size}", key)
+        error.object_size = object_size
+        raise error
+
+
+def fill(target: Any, pin: Pin) -> int:
+    """Returns the size of the data. Changes nothing if the value does not match the target."""
+    for step in list(_steps(target, _encoding.decode(pin), "the target")):
+        step()
+    return len(pin.view())
+
+
+def _is_array(value: object) -> bool:
+    numpy = sys.modules.get("numpy")
+    return numpy is not None and isinstance(value, numpy.ndarray)
+
+
+def _has_elements(value: object) -> bool:
+    return _buffers.is_tensor(value) or _is_array(value)
+
+
+def _has_targets(value: Any) -> bool:
+    if isinstance(value, (Mapping, list, tuple)):
+        return any(map(_has_targets, value.values() if isinstance(value, Mapping) else value))
+    return _has_elements(value)
+
+
+def _steps(target: Any, value: Any, path: str) -> Iterator[_Step]:
+    if _has_elements(target):
+        yield _copy(target, value, path)
+        return
+    if isinstance(target, Mapping):
+        if not isinstance(value, Mapping):
+            raise ValueError(f"{path} is a mapping, but the stored value is {_describe(value)}")
+        if missing := [name for name in target if name not in value]:
+            raise ValueError(f"{path} has {len(missing)} keys that the stored value lacks, such as "
+                             f"{missing[0]!r}")
+    elif not isinstance(value, (list, tuple)) or len(value) != len(target):
+        raise ValueError(f"{path} has {len(target)} items, but the stored value is "
+                         f"{_describe(value)}")
+    for name in target if isinstance(target, Mapping) else range(len(target)):
+        if _has_targets(target[name]):
+            yield from _steps(target[name], value[name], f"{path}[{name!r}]")
+        elif isinstance(target, (MutableMapping, list)):
+            yield functools.partial(operator.setitem, target, name, value[name])
+        else:
+            raise TypeError(f"{path}[{name!r}] cannot be replaced: use a list or a dict")
+
+
+def _copy(target: Any, value: Any, path: str) -> _Step:
+    is_tensor = _buffers.is_tensor(target)
+    if not is_tensor and not target.flags.writeable:
+        raise TypeError(f"{path} is read-only")
+    if is_tensor and target.is_meta:
+        raise TypeError(f"{path} is a meta tensor, which has no memory: call to_empty() first")
+    if isinstance(value, (bytes, bytearray, memoryview)) and len(value) == target.nbytes:
+        return functools.partial(_copy_bytes, target, value)
+    if (not (_buffers.is_tensor(value) if is_tensor else _is_array(value))
+            or (value.shape, value.dtype) != (target.shape, target.dtype)):
+        raise ValueError(f"{path} is {_describe(target)}, but the stored value is "
+                         f"{_describe(value)}")
+    if is_tensor:
+        return functools.partial(_buffers.copy_tensor, target, value)
+    return functools.partial(operator.setitem, target, ..., value)
+
+
+def _copy_bytes(target: Any, data: bytes | bytearray | memoryview) -> None:
+    if not data:
+        return
+    if _is_array(target):
+        target[...] = sys.modules["numpy"].frombuffer(data, target.dtype).reshape(target.shape)
+    else:
+        targets = _buffers.Targets()
+        targets.add(target)[:] = data
+        targets.finish()
+
+
+def _describe(value: Any) -> str:
+    kind = f"a {type(value).__name__}"
+    if _has_elements(value):
+        return f"{kind} of {value.dtype} with shape {tuple(value.shape)}"
+    has_length = isinstance(value, (list, tuple, bytes, bytearray, memoryview))
+    return f"{kind} of length {len(value)}" if has_length else kind

@@ -1,0 +1,185 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Stores the elements of PyTorch's tensors as raw memory, outside the pickle.
+
+The pickle has only the number of each tensor. A table says where its elements lie, so tensors that
+share memory can share a segment. PyTorch is imported only for a value that has tensors.
+"""
+import bisect
+import dataclasses
+import math
+import pickle
+from typing import Any
+
+from objd._core import Borrowed, view_of
+
+# dtype, shape, strides in elements, device, segment, offset in elements. Without elements, the
+# segment is None.
+Row = tuple[str, tuple[int, ...], tuple[int, ...], str, int | None, int]
+
+_INTEGERS = {1: "uint8", 2: "int16", 4: "int32", 8: "int64"}
+
+
+def tensor(number: int, requires_grad: bool) -> Any:
+    """Stands for Loader.tensor() in stored pickles, so it must keep its name."""
+    raise pickle.UnpicklingError("this pickle lacks its tensors: read the object with get()")
+
+
+def as_integers(values: Any) -> Any:
+    """The same bits in a dtype that PyTorch can copy; it has no kernels for some of the others."""
+    import torch
+
+    name = _INTEGERS.get(values.element_size())
+    return values if name is None else values.view(getattr(torch, name))
+
+
+def resolved(values: Any) -> Any:
+    """A plain tensor whose memory has the values; conj() and neg() may only have set a flag."""
+    import torch
+
+    if type(values) is not torch.Tensor:
+        values = values.as_subclass(torch.Tensor)
+    return values.detach().resolve_conj().resolve_neg()
+
+
+def is_ordinary(values: Any) -> bool:
+    """Whether a tensor is nothing but strided memory."""
+    import torch
+
+    return (type(values).__torch_dispatch__ is torch.Tensor.__torch_dispatch__
+            and values.layout is torch.strided and torch._C._has_storage(values)
+            and not (values.is_quantized or values.is_nested or values.is_meta))
+
+
+def span(values: Any) -> tuple[int, int]:
+    """Returns the first byte of a tensor with elements in its storage, and the end."""
+    steps = sum((size - 1) * stride for size, stride in zip(values.shape, values.stride()))
+    start = values.storage_offset() * values.element_size()
+    end = start + (steps + 1) * values.element_size()
+    if end > values.untyped_storage().nbytes():
+        raise ValueError("the storage of a tensor is smaller than the tensor: it was freed")
+    return start, end
+
+
+@dataclasses.dataclass
+class _Segment:
+    storage: Any
+    start: int
+    end: int
+    members: list[int]
+
+
+class Collector:
+    """Takes the tensors out of one pickle."""
+
+    def __init__(self) -> None:
+        self.tensors: list[Any] = []
+
+    def reduce(self, value: Any) -> Any:
+        """Leaves the other kinds to PyTorch, which takes most of them apart into ordinary ones."""
+        import torch
+
+        kind = type(value)
+        if (kind.__reduce_ex__ is not torch.Tensor.__reduce_ex__ or not is_ordinary(value)
+                or any(getattr(value, "names", ()))):
+            return NotImplemented
+        arguments = len(self.tensors), value.requires_grad
+        self.tensors.append(resolved(value))
+        state = torch._utils._get_obj_state(value)
+        if kind is torch.Tensor and not state:
+            return tensor, arguments
+        return torch._tensor._rebuild_from_type_v2, (tensor, kind, arguments, state)
+
+    def lay_out(self) -> tuple[list[Row], list[memoryview]]:
+        """Returns the table and the segments."""
+        stored = list(self.tensors)
+        by_storage: dict[tuple[Any, int, int], list[int]] = {}
+        for number, each in enumerate(stored):
+            if each.numel() > 0:
+                storage = each.untyped_storage()
+                place = each.device, storage.data_ptr(), storage.nbytes()
+                by_storage.setdefault(place, []).append(number)
+        segments = [segment for numbers in by_storage.values()
+                    for segment in _segments(stored, numbers)]
+        places: dict[int, tuple[int, int]] = {}
+        for index, segment in enumerate(segments):
+            segment.start -= segment.start % max(stored[n].element_size() for n in segment.members)
+            for number in segment.members:
+                skipped = segment.start // stored[number].element_size()
+                places[number] = index, stored[number].storage_offset() - skipped
+        table: list[Row] = []
+        for number, each in enumerate(self.tensors):
+            home, offset = places.get(number, (None, 0))
+            table.append((str(each.dtype).removeprefix("torch."), tuple(each.shape),
+                          stored[number].stride(), str(each.device), home, offset))
+        return table, [_bytes_of(segment) for segment in segments]
+
+
+def _segments(tensors: list[Any], numbers: list[int]) -> list[_Segment]:
+    """Covers the tensors of one storage. One with gaps is copied, unless others cover it."""
+    merged: list[_Segment] = []
+    with_gaps = []
+    for (start, end), number in sorted((span(tensors[number]), number) for number in numbers):
+        each = tensors[number]
+        if end - start > math.prod(_own_shape(each)) * each.element_size():
+            with_gaps.append((start, end, number))
+        elif merged and start < merged[-1].end:
+            merged[-1].end = max(merged[-1].end, end)
+            merged[-1].members.append(number)
+        else:
+            merged.append(_Segment(each.untyped_storage(), start, end, [number]))
+    copies: dict[tuple[Any, ...], _Segment] = {}
+    for start, end, number in with_gaps:
+        each = tensors[number]
+        before = bisect.bisect(merged, start, key=lambda segment: segment.start) - 1
+        view = start, each.element_size(), each.shape, each.stride()
+        if before >= 0 and end <= merged[before].end:
+            merged[before].members.append(number)
+        elif view in copies:
+            tensors[number] = tensors[copies[view].members[0]]
+            copies[view].members.append(number)
+        else:
+            copy = as_integers(each).as_strided(_own_shape(each), each.stride()).contiguous()
+            tensors[number] = copy.expand(each.shape)
+            copies[view] = _Segment(copy.untyped_storage(), *span(copy), [number])
+    return [*merged, *copies.values()]
+
+
+def _own_shape(values: Any) -> list[int]:
+    """The shape before an expand()."""
+    return [size if stride else 1 for size, stride in zip(values.shape, values.stride())]
+
+
+def _bytes_of(segment: _Segment) -> memoryview:
+    import torch
+
+    raw = torch.empty(0, dtype=torch.uint8, device=segment.storage.device)
+    raw = raw.set_(segment.storage, segment.start, (segment.end - segment.start,), (1,)).cpu()
+    return view_of(Borrowed(raw.data_ptr(), raw.numel(), raw))
+
+
+class Loader:
+    """Makes the tensors of one pickle from writable segments."""
+
+    def __init__(self, table: list[Row], segments: list[memoryview]) -> None:
+        self._table = table
+        self._segments = segments
+        self._storages: dict[int, Any] = {}
+
+    def tensor(self, number: int, requires_grad: bool) -> Any:
+        import torch
+
+        name, shape, strides, device, segment, offset = self._table[number]
+        dtype = getattr(torch, name, None)
+        if not isinstance(dtype, torch.dtype):
+            raise pickle.UnpicklingError(f"PyTorch {torch.__version__} has no dtype {name}: "
+                                         "upgrade it")
+        if segment is None:
+            made = torch.empty_strided(shape, strides, dtype=dtype, device=device)
+        else:
+            if segment not in self._storages:
+                # The storage keeps this memoryview, which nobody else can release.
+                raw = torch.frombuffer(self._segments[segment], dtype=torch.uint8)
+                self._storages[segment] = raw.to(device).untyped_storage()
+            made = torch.empty(0, dtype=dtype, device=device)
+            made.set_(self._storages[segment], offset, shape, strides)
+        return made.requires_grad_() if requires_grad else made

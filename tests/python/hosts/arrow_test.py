@@ -1,0 +1,54 @@
+# SPDX-License-Identifier: Apache-2.0
+"""A slice of Arrow data takes about its own size in the store."""
+import numpy as np
+import pandas as pd
+import pyarrow as pa
+import pytest
+
+import objd
+import support
+
+ROWS = 50_000
+NUMBERS = pa.array(np.arange(ROWS), mask=np.arange(ROWS) % 7 == 0)
+TEXTS = pa.array([f"a text of more than twelve bytes: {number}" for number in range(ROWS)])
+COLUMNS = {
+    "numbers": NUMBERS, "texts": TEXTS, "flags": pa.array(np.arange(ROWS) % 3 == 0),
+    "views": TEXTS.cast(pa.string_view()),
+    "lists": pa.ListArray.from_arrays(np.arange(ROWS + 1, dtype="i4"), TEXTS),
+    "structs": pa.StructArray.from_arrays([NUMBERS, TEXTS.cast(pa.string_view())], ["n", "t"]),
+    "codes": pa.array(np.arange(ROWS) % 5).dictionary_encode(),
+    "tensors": pa.FixedShapeTensorArray.from_numpy_ndarray(np.ones((ROWS, 2, 2)))}
+
+
+@pytest.fixture(scope="module")
+def round_trip():
+    def run(value):
+        key = objd.Id.random()
+        store.put(key, value, keep=False)
+        return store.get(key), store.get_buffer(key)
+
+    with support.start("64M") as store:
+        yield run
+
+
+@pytest.mark.parametrize("name", COLUMNS)
+@pytest.mark.parametrize("start", [0, 1003])
+def test_ten_rows_store_little(round_trip, name, start):
+    table = pa.table({name: COLUMNS[name]}).slice(start, 10)
+    for value in (table, table.to_batches()[0], table[name], table[name].chunk(0)):
+        got, raw = round_trip(value)
+        assert type(got) is type(value) and got.equals(value) and len(raw) < 2000
+
+
+def test_a_frame_of_arrow_columns_stores_its_rows(round_trip):
+    frame = pa.table({"t": TEXTS}).to_pandas(types_mapper=pd.ArrowDtype).iloc[5:15]
+    got, raw = round_trip(frame)
+    assert got.equals(frame) and len(raw) < 2000
+
+
+def test_batches_store_their_table_and_its_dictionary_once(round_trip):
+    whole = pa.table({"n": NUMBERS, "d": TEXTS.dictionary_encode()})
+    got, raw = round_trip(pa.Table.from_batches(whole.to_batches(2000)))
+    assert got.equals(whole) and len(raw) < 1.1 * whole.nbytes
+    address = got["n"].chunk(3).buffers()[1].address
+    assert 0 <= address - np.frombuffer(raw, "u1").ctypes.data < len(raw)
