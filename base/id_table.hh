@@ -70,6 +70,21 @@ class IdTable {
     }
   }
 
+  // for_each() in slices of about `count` records. The first starts at `cursor` 0, and each returns
+  // the cursor of the next, or 0 at the end. The table may change between slices: a record that
+  // stays in it is visited at least once.
+  template <class Visit>
+  size_t for_some(size_t cursor, size_t count, Visit visit) const {
+    constexpr size_t kBucketsPerRecord = 64;  // an empty bucket costs far less than a visit
+    for (size_t work = 0; cursor < buckets_.size(); cursor++, work++) {
+      if (work >= count * kBucketsPerRecord) return cursor;
+      for (T* record = buckets_[cursor]; record != nullptr; work += kBucketsPerRecord) {
+        visit(*std::exchange(record, record->link.next));
+      }
+    }
+    return 0;
+  }
+
  private:
   static constexpr size_t kBucketsMin = 16;
 

@@ -1,6 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// store/memory_budget.hh -- how much of the arena and the object table calls and prefetches can
-// use.
+// store/memory_budget.hh -- how much of the arena and the object table calls can use.
 #pragma once
 
 #include <algorithm>
@@ -55,13 +54,6 @@ class MemoryBudget {
   uint64_t counted_at_ns() const { return counted_at_ns_; }
   const Space& viewed() const { return viewed_; }
 
-  // What admitted calls may use of the room. Waits and prefetches share the rest.
-  void set_admitted_bytes(uint64_t bytes) { admitted_bytes_ = bytes; }
-  uint64_t admitted_bytes() const { return admitted_bytes_; }
-  uint64_t spare_bytes() const { return (room() - Space{admitted_bytes_, 0}).bytes; }
-  void set_waiting_calls(bool are_waiting) { has_waiting_calls_ = are_waiting; }
-  bool has_waiting_calls() const { return has_waiting_calls_; }
-
  private:
   // In bytes or in objects.
   uint64_t room_of(uint64_t Holding::* unit, uint64_t capacity, uint64_t viewed) const {
@@ -81,8 +73,6 @@ class MemoryBudget {
   Space viewed_;
   std::vector<uint32_t> viewed_slots_;  // ascending
   uint64_t counted_at_ns_ = 0;
-  uint64_t admitted_bytes_ = 0;
-  bool has_waiting_calls_ = false;
 };
 
 }  // namespace obj

@@ -1,9 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 pull_sources = files(
-  'activation.cc',
   'chunk_map.cc',
   'pull.cc',
-  'pull_budget.cc',
   'pull_failure.cc',
   'pull_manager.cc',
   'pull_runner.cc',
@@ -11,7 +9,6 @@ pull_sources = files(
   'read_scheduler.cc',
   'running_pulls.cc',
   'token_bucket.cc',
-  'wanted_objects.cc',
 )
 pull_lib = static_library('pull', pull_sources, cpp_args: hot_args,
   dependencies: base_dep)

@@ -2,12 +2,11 @@
 // fabric/pull/pull_action.hh -- what the pull manager asks its driver to do.
 #pragma once
 
+#include <cstddef>
 #include <cstdint>
 #include <variant>
-#include <vector>
 
 #include "base/object_id.hh"
-#include "fabric/pull/bundle_id.hh"
 #include "fabric/pull/pull_class.hh"
 #include "fabric/pull/pull_failure.hh"
 #include "fabric/pull/pull_timeline.hh"
@@ -37,18 +36,8 @@ namespace pull_action {
 // it changes, until Unsubscribe.
 struct Subscribe {
   ObjectId id;
-  bool is_absent = false;  // the requester has looked for it on this node
 };
 struct Unsubscribe {
-  ObjectId id;
-};
-
-// Keep the sealed object in memory. If it is gone already: on_local_gone().
-struct Pin {
-  ObjectId id;
-  bool is_ahead;  // only prefetches want it: its reader has yet to come
-};
-struct Unpin {
   ObjectId id;
 };
 
@@ -62,8 +51,7 @@ struct Reserve {
 struct Seal {
   PullKey pull;
   ObjectId id;
-  bool is_ahead;            // as in Pin
-  bool is_awaited = false;  // a request waits for it
+  bool is_awaited = false;  // a client waits for it, and it is no replica
   PullTimeline timeline{};
 };
 // The extent goes back, or the request for it is withdrawn; after that no answer to it may come.
@@ -112,36 +100,18 @@ struct ReportStale {
   Source source;
 };
 
-// Somebody waits for these objects, and they are not on their way: their holders should keep them.
-struct Claim {
-  std::vector<ObjectId> ids;
-};
-
-// All objects are here. Hand out pins now: carrying out the actions after this one may evict them.
-struct BundleDone {
-  BundleId bundle;
-};
-// None of its objects can be had: one failure for each. Larger than the arena: one for all.
-struct BundleFailed {
-  BundleId bundle;
-  std::vector<PullFailure> failures;
-};
-// These objects of the bundle can be had, and others cannot, or the other way round: they are a
-// bundle of their own now.
-struct BundleParted {
-  BundleId bundle;
-  BundleId part;
-  std::vector<ObjectId> ids;
+// So many wants have failed since the last advance(). For the log.
+struct Failed {
+  PullFailure first;
+  size_t wants;
 };
 
 }  // namespace pull_action
 
 using PullAction =
-    std::variant<pull_action::Subscribe, pull_action::Unsubscribe, pull_action::Pin,
-                 pull_action::Unpin, pull_action::Reserve, pull_action::Seal, pull_action::Release,
-                 pull_action::ShowReady, pull_action::PostRead, pull_action::PostCheck,
-                 pull_action::HurryPart, pull_action::AskRestore, pull_action::ReportStale,
-                 pull_action::Claim, pull_action::BundleDone, pull_action::BundleFailed,
-                 pull_action::BundleParted>;
+    std::variant<pull_action::Subscribe, pull_action::Unsubscribe, pull_action::Reserve,
+                 pull_action::Seal, pull_action::Release, pull_action::ShowReady,
+                 pull_action::PostRead, pull_action::PostCheck, pull_action::HurryPart,
+                 pull_action::AskRestore, pull_action::ReportStale, pull_action::Failed>;
 
 }  // namespace obj

@@ -35,13 +35,8 @@ struct PullOptions {
   // that arrives stands behind it, so it is far below max_bytes_in_flight; 8 MiB still fills 100
   // Gbit/s at a round trip of 0.6 ms.
   uint64_t prefetch_bytes_in_flight_max = 8ull << 20;
-  // What can be had waits so long for the rest of its bundle to be located. The directory answers
-  // within a millisecond; a part that is on its way too early costs little.
-  uint32_t parting_ms = 5;
   uint32_t small_bytes_max = 64u << 10;  // up to this size, an object takes a single read
   uint32_t starts_at_once = 64;          // pulls that begin at one time: see StartQueue
-  uint32_t ageing_ms = 1'000;            // passed over for so long, a bundle is passed no more
-  uint32_t bundles_passed_max = 64;      // looked at behind one that does not fit
 };
 
 }  // namespace obj

@@ -316,9 +316,10 @@ void PullRunner::on_record_changed(PullKey key, uint64_t now_ns) {
 inline void PullRunner::seal(RunningPull& sealed) {
   WantedObject& object = *sealed.object;
   object.sealing = true;
-  const bool ahead = is_ahead(object);
-  actions_.emplace_back(pull_action::Seal{sealed.key, object.id, ahead,
-                                          !ahead && object.wants != nullptr, object.timeline});
+  using enum Want::Purpose;
+  const bool is_awaited = object.is_wanted_for(kClient) && !object.is_wanted_for(kReplica) &&
+                          !object.is_wanted_for(kSparingReplica);
+  actions_.emplace_back(pull_action::Seal{sealed.key, object.id, is_awaited, object.timeline});
 }
 
 // Carries out what the pull decided and brings flows, timers and the tables in step with it.

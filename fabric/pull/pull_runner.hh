@@ -10,7 +10,7 @@
 #include <vector>
 
 #include "base/result.hh"
-#include "fabric/pull/bundle.hh"
+#include "fabric/pull/wanted_object.hh"
 #include "fabric/pull/pull_action.hh"
 #include "fabric/pull/pull_options.hh"
 #include "fabric/pull/read_scheduler.hh"

@@ -10,7 +10,7 @@
 #include <utility>
 #include <vector>
 
-#include "fabric/pull/bundle.hh"
+#include "fabric/pull/wanted_object.hh"
 #include "fabric/pull/pull.hh"
 #include "fabric/pull/read_scheduler.hh"
 

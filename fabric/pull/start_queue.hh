@@ -13,7 +13,7 @@
 
 namespace obj {
 
-// All pulls of a large bundle begun in one turn would keep the node from everything else, and the
+// All pulls of a large call begun in one turn would keep the node from everything else, and the
 // source would have nothing to do until the last one has its memory. A turn is told by its time.
 class StartQueue {
  public:

@@ -5,19 +5,17 @@
 
 #include <cstdint>
 #include <functional>
-#include <span>
 #include <string>
 #include <utility>
 
 #include "base/object_id.hh"
 #include "base/result.hh"
+#include "client/session/layout.hh"
+#include "directory/delete_messages.hh"
 #include "directory/tombstone.hh"
-#include "fabric/pull/bundle_id.hh"
-#include "fabric/pull/pull_class.hh"
-#include "fabric/pull/pull_failure.hh"
+#include "fabric/pull/want.hh"
 #include "node/base/done_callback.hh"
 #include "store/object_ref.hh"
-#include "directory/delete_messages.hh"
 
 namespace obj {
 
@@ -37,15 +35,15 @@ class ClusterClient {
  public:
   virtual ~ClusterClient() = default;
 
-  // Pulls all of `ids` (duplicates allowed) into this node's memory. Unless cancel() comes first,
-  // BundleListener hears once that the bundle is done or has failed, never from inside this call.
-  // A bundle of the class kGet only locates its objects, until set_pulling() starts it.
-  // kLimit: too many objects are requested. kDisconnected: the node is shutting down.
-  virtual Result<BundleId> request(PullClass pull_class, std::span<const ObjectId> ids,
-                                   uint64_t now_ns) = 0;
-  // These two have no effect on a bundle that has ended.
-  virtual void set_pulling(BundleId bundle, bool is_pulling) = 0;
-  virtual void cancel(BundleId bundle) = 0;
+  // These three are those of PullManager. kDisconnected: the node is shutting down.
+  virtual Result<uint64_t> want(Want& want, const ObjectId& id, uint64_t now_ns) = 0;
+  virtual void set_pulling(Want& want, bool is_pulling) = 0;
+  virtual void drop(Want& want) = 0;
+  // The object of a linked want is late, so its holder should keep it. False: its single read is
+  // posted, and nothing was done; that read may still fail.
+  virtual bool claim_copy(const Want& want, uint64_t now_ns) = 0;
+  // The call of CallListener::fetch_replica() has ended. kOk: the object is on this node.
+  virtual void on_replica_fetched(const ObjectId& id, session::Outcome outcome) = 0;
   virtual Availability availability(const ObjectId& id) = 0;
 
   // A sentence if the last copy of the object is missing or lost; otherwise empty.
@@ -71,38 +69,36 @@ class ClusterClient {
                             DoneCallback done) = 0;
 };
 
-class BundleListener {
+// The node's calls, as the cluster sees them.
+class CallListener {
  public:
-  virtual ~BundleListener() = default;
+  virtual ~CallListener() = default;
 
-  // An object of a kGet bundle can be had, and takes so much of the arena. 0: not any more.
-  virtual void on_located(const ObjectId& id, uint64_t arena_bytes) = 0;
+  virtual WantListener& wants() = 0;
+  // The batch of WantListener::on_located() calls is over, so calls may be admitted.
   virtual void on_located_batch(uint64_t now_ns) = 0;
   // A pulled copy was sealed on this node.
   virtual void on_pulled(const Placement& placement) = 0;
   // The batch of on_pulled() calls is over. Clients need not wait for the bookkeeping that follows.
   virtual void on_pulled_batch() = 0;
-  // All its objects have arrived.
-  virtual void on_bundle_done(BundleId bundle, uint64_t now_ns) = 0;
-  // None of its objects can be pulled. `failures` has one entry for each, or one for all.
-  virtual void on_bundle_failed(BundleId bundle, std::span<const PullFailure> failures,
-                                uint64_t now_ns) = 0;
-  // `ids` leave `bundle` and form the new bundle `part`: either only they are available yet, or
-  // they have failed.
-  virtual void on_bundle_split(BundleId bundle, BundleId part, std::span<const ObjectId> ids) = 0;
   // The last copy of a kept object is gone, and nobody is going to put it again.
   virtual void on_lost(const ObjectId& id, const std::string& why) = 0;
   // No node has the requested object. This holds for the gets whose number from Locator::follow()
   // is at most `last_get`. Never called from inside ClusterClient or Locator.
   virtual void on_nowhere(const ObjectId& id, uint64_t last_get) = 0;
+
+  // Some call waits for room, or for its turn.
+  virtual bool has_waiting_calls() const = 0;
+  // Starts a call that brings the object to this node. ClusterClient::on_replica_fetched() follows,
+  // never from inside this call, unless cancel_replica() comes first.
+  virtual void fetch_replica(const ObjectId& id, PullClass pull_class, Want::Purpose purpose) = 0;
+  virtual void cancel_replica(const ObjectId& id) = 0;
 };
 
 class PrefetchListener {
  public:
   virtual ~PrefetchListener() = default;
 
-  // This local copy belongs to a prefetch, and has not been read yet.
-  virtual void on_prefetched(ObjectRef copy) = 0;
   // Another node asks this one to prefetch the object. False: the prefetch queue is full.
   virtual bool on_push(const ObjectId& id, uint64_t now_ns) = 0;
 };
@@ -120,7 +116,7 @@ class DeleteListener {
 };
 
 struct ClusterListeners {
-  BundleListener& pulls;
+  CallListener& pulls;
   PrefetchListener& prefetches;
   DeleteListener& deletes;
 };

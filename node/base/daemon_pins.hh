@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
-// node/base/daemon_pins.hh -- copies that the daemon itself keeps in memory: those that bundles
-// wait to have together, and those that are on their way to other nodes or to storage.
+// node/base/daemon_pins.hh -- copies that the daemon itself keeps in memory: those that are on
+// their way to other nodes or to storage.
 //
 // They protect as a client's pin cells do, and are read by the same scan: one rule for evictions.
 #pragma once

@@ -24,7 +24,7 @@ class Locator {
   virtual ~Locator() = default;
 
   // A get is about to request the object from ClusterClient. The holder of its ticket is asked in
-  // place of the directory, and BundleListener::on_nowhere() follows if no node has the object.
+  // place of the directory, and CallListener::on_nowhere() follows if no node has the object.
   // Returns the number of the get. Later gets have higher numbers.
   virtual uint64_t follow(const ObjectId& id, GetHints hints, uint64_t deadline_ns,
                           uint64_t now_ns) = 0;

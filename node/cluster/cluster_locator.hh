@@ -42,7 +42,7 @@ class ClusterLocator : public Locator {
   session::Presence presence_of(const ObjectId& id, const directory::Answer& answer) const;
 
   const uint32_t self_;
-  BundleListener& gets_;
+  CallListener& gets_;
   directory::DirectoryClient& directory_;
   DirectoryQueries& queries_;
   HolderQueries holders_;

@@ -85,11 +85,8 @@ void LossWatch::take(const directory::wire::ObjectState& object) {
   events_.on_changed(id);
 }
 
-void LossWatch::on_requested(std::span<const ObjectId> ids, uint64_t now_ns) {
-  if (states_.empty()) return;
-  for (const ObjectId& id : ids) {
-    if (is_lost(id)) confirm_later(id, now_ns);
-  }
+void LossWatch::on_requested(const ObjectId& id, uint64_t now_ns) {
+  if (!states_.empty() && is_lost(id)) confirm_later(id, now_ns);
 }
 
 void LossWatch::forget(const ObjectId& id) {

@@ -43,8 +43,8 @@ class LossWatch : private directory::TopicListener {
   uint32_t subscribe(ScopeId scope, Subscriber subscriber);
   void unsubscribe(uint32_t number);
 
-  // The node has a new request for the objects; it has no more use for this one's locations.
-  void on_requested(std::span<const ObjectId> ids, uint64_t now_ns);
+  // The node has a new request for the object; it has no more use for its locations.
+  void on_requested(const ObjectId& id, uint64_t now_ns);
   void forget(const ObjectId& id);
   // The object is kept and missing or lost, so its pull waits for the directory's verdict.
   bool is_expected(const ObjectId& id) const {

@@ -39,40 +39,53 @@ PullDriver::PullDriver(const ClusterParts& parts, directory::DirectoryClient& di
       directory_(directory),
       restores_(restores),
       losses_(losses),
-      listeners_(parts.listeners),
-      manager_(options, seed),
+      calls_(parts.listeners.pulls),
+      manager_(options, calls_.wants(), seed),
       peers_(
           queries, *this, manager_.failed_paths(),
           [this](SourceNode node) { manager_.on_node_down(node, now_ns_); }, std::move(warm_up)),
-      claims_(parts.self, peers_, [this](const ObjectId& id) { return manager_.is_awaited(id); }),
-      has_storage_(parts.storage != nullptr),
-      pinned_(16, SeededIdHash{seed}) {
+      claims_(parts.self, peers_, [this](const ObjectId& id) { return is_awaited(id); }),
+      has_storage_(parts.storage != nullptr) {
   store_.add_listener(*this);
-  const uint64_t capacity_bytes = store_.ledger().capacity_bytes;
-  manager_.on_budget(capacity_bytes, capacity_bytes);
 }
 
-Result<BundleId> PullDriver::request(PullClass pull_class, std::span<const ObjectId> ids,
-                                     uint64_t now_ns) {
+// ---- what is wanted -----------------------------------------------------------------------------
+
+Result<uint64_t> PullDriver::want(Want& want, const ObjectId& id, uint64_t now_ns) {
   if (is_stopped_) {
     return std::unexpected(Error{ErrorCode::kDisconnected, 0, "this node is ending"});
   }
-  if (pull_class == PullClass::kGet) return manager_.request_controlled(ids, now_ns);
-  return manager_.request(pull_class, ids, now_ns);
+  losses_.on_requested(id, now_ns);
+  has_sparing_wants_ |= want.purpose == Want::Purpose::kSparingReplica;
+  return manager_.want(want, id, now_ns);
 }
 
-Result<BundleId> PullDriver::request_replica(const ObjectId& id, uint64_t now_ns) {
-  if (is_stopped_) {
-    return std::unexpected(Error{ErrorCode::kDisconnected, 0, "this node is ending"});
-  }
-  return manager_.request_replica(id, now_ns);
+bool PullDriver::claim_copy(const Want& want, uint64_t now_ns) {
+  const WantedObject& object = *want.object;
+  if (object.sealing || object.record.sources.empty()) return true;
+  if (manager_.is_single_read(object)) return false;
+  claims_.claim(object.id, object.record, now_ns);
+  due_ns_ = std::min(due_ns_, claims_.next_deadline_ns());
+  return true;
+}
+
+bool PullDriver::is_awaited(const ObjectId& id) const {
+  using enum Want::Purpose;
+  const WantedObject* const object = manager_.find_wanted(id);
+  return object != nullptr && (object->is_wanted_for(kClient) || object->is_wanted_for(kReplica) ||
+                               object->is_wanted_for(kSparingReplica));
+}
+
+bool PullDriver::spares_only_copies(const ObjectId& id) const {
+  const WantedObject* const object = has_sparing_wants_ ? manager_.find_wanted(id) : nullptr;
+  return object != nullptr && object->is_wanted_for(Want::Purpose::kSparingReplica);
 }
 
 // ---- what happened ------------------------------------------------------------------------------
 
 void PullDriver::on_locations(const ObjectId& id, const directory::Located& located,
                               uint64_t now_ns) {
-  WantedObject* const object = manager_.find_wanted(id);
+  WantedObject* const object = manager_.find_to_locate(id, now_ns);
   if (object == nullptr) return;
   const bool is_first = !object->record.shape && object->pull == kNoPull;
   ObjectRecord& record = is_first ? object->record : record_;
@@ -92,15 +105,7 @@ void PullDriver::on_locations(const ObjectId& id, const directory::Located& loca
 void PullDriver::on_sealed(const Placement& placement) {
   if (manager_.wanted_objects() == 0) return;
   claims_.end(placement.id);
-  manager_.on_local(placement.id, extent_bytes(placement), now_ns_);
-}
-
-void PullDriver::on_gone(const Placement& placement, Departure) {
-  if (manager_.find_wanted(placement.id) == nullptr) return;
-  unpin(placement.id);
-  manager_.on_local_gone(placement.id, now_ns_);
-  // Evicted to storage before the manager could pin it.
-  restores_.restore_here(placement.id);
+  manager_.on_local(placement.id);
 }
 
 void PullDriver::on_read_done(ReadCookie cookie, const Result<ReadProof>& result) {
@@ -133,7 +138,6 @@ void PullDriver::on_admission(const CreateOutcome& outcome, uint64_t now_ns) {
     copy->pull = kNoPull;
     return manager_.on_refused(pull, outcome.result.error(), now_ns);
   }
-  reserved_bytes_ += copy->extent_bytes;
   copy->ref = outcome.result->ref;
   manager_.on_granted(pull, outcome.result->offset, now_ns);
 }
@@ -145,8 +149,7 @@ void PullDriver::work() {
   bool is_due = now_ns_ >= due_ns_;
   if (is_due) run_timers();
   while (true) {
-    if (manager_.has_sizes()) tell_sizes();
-    if (follows_budget()) tell_budget();
+    if (manager_.take_located()) calls_.on_located_batch(now_ns_);
     if (std::exchange(is_due, false) || manager_.has_news()) {
       manager_.advance(now_ns_, actions_);
     } else if (manager_.has_actions()) {
@@ -158,7 +161,7 @@ void PullDriver::work() {
     for (const PullAction& action : actions_) carry_out(action);
     actions_.clear();
     if (std::exchange(has_pulled_, false)) {
-      listeners_.pulls.on_pulled_batch();
+      calls_.on_pulled_batch();
       count_latency();
     }
     if (!completions_.empty()) tell_completions();
@@ -167,20 +170,11 @@ void PullDriver::work() {
   if (manager_.running_pulls() > 0) due_ns_ = std::min(due_ns_, stalls_due_ns_);
 }
 
-uint64_t PullDriver::next_step_with_views_ns(uint64_t next_ns) {
-  MemoryBudget& budget = admission_.budget();
-  if (budget.spare_bytes() != spare_bytes_) return 0;
-  // A view that goes makes room, as does a prefetched object that was read, and nobody tells.
-  const bool looks_at_views = budget.viewed().slots > 0 || store_.unread_bytes() > 0;
-  return looks_at_views ? std::min(next_ns, budget.counted_at_ns() + kViewsEveryNs) : next_ns;
-}
-
 void PullDriver::run_timers() {
   claims_.step(now_ns_);
   if (now_ns_ < stalls_due_ns_ || manager_.running_pulls() == 0) return;
   stalls_due_ns_ = now_ns_ + kStallsEveryNs;
-  manager_.park_stalled(admission_.waiting() > 0 || admission_.budget().has_waiting_calls(),
-                        now_ns_);
+  manager_.park_stalled(admission_.waiting() > 0 || calls_.has_waiting_calls(), now_ns_);
 }
 
 // The reads of one turn mostly come from one node, so they are counted in runs.
@@ -226,48 +220,12 @@ CompletedPart PullDriver::tell_detail(ReadTicket ticket, const Detail& detail,
 }
 
 inline void PullDriver::carry_out(const PullAction& action) {
-  std::visit([this](const auto& each) { handle(each); }, action);
-}
-
-// The listener admits gets, and so may start their bundles.
-void PullDriver::tell_sizes() {
-  manager_.take_sizes(sizes_);
-  for (const auto& [id, bytes] : sizes_) listeners_.pulls.on_located(id, bytes);
-  sizes_.clear();
-  listeners_.pulls.on_located_batch(now_ns_);
-}
-
-// Waits and prefetches get what admitted calls leave.
-void PullDriver::tell_budget() {
-  MemoryBudget& budget = admission_.budget();
-  if (views_matter() && now_ns_ >= budget.counted_at_ns() + kViewsEveryNs)
-    budget.count_views(now_ns_);
-  spare_bytes_ = budget.spare_bytes();
-  manager_.on_budget(spare_bytes_, budget.capacity().bytes);
-  manager_.set_strict_limit(budget.admitted_bytes() > 0);
-  manager_.on_unread(store_.unread_bytes(), store_.room_for_copies() + reserved_bytes_);
-}
-
-// Without having used it, as find_sealed() would.
-std::optional<Placement> PullDriver::find_here(const ObjectId& id) const {
-  const auto sight = store_.look_up(id);
-  return sight && sight->sealed ? std::optional(sight->placement) : std::nullopt;
+  std::visit([this](const auto& each) { this->handle(each); }, action);
 }
 
 // ---- directory ----------------------------------------------------------------------------------
 
-void PullDriver::handle(const pull_action::Subscribe& action) {
-  if (!action.is_absent) look_here(action.id);
-  directory_.subscribe(action.id);
-}
-
-void PullDriver::look_here(const ObjectId& id) {
-  if (const auto placement = find_here(id)) {
-    manager_.on_local(id, extent_bytes(*placement), now_ns_);
-  } else {
-    restores_.restore_here(id);  // whatever the directory knows of it
-  }
-}
+void PullDriver::handle(const pull_action::Subscribe& action) { directory_.subscribe(action.id); }
 
 void PullDriver::handle(const pull_action::Unsubscribe& action) {
   directory_.unsubscribe(action.id);
@@ -283,33 +241,7 @@ void PullDriver::handle(const pull_action::AskRestore& action) {
   restores_.restore_shared(action.id);
 }
 
-void PullDriver::handle(const pull_action::Claim& action) {
-  for (const ObjectId& id : action.ids) {
-    const WantedObject* const object = manager_.find_wanted(id);
-    if (object != nullptr && !object->local) claims_.claim(id, object->record, now_ns_);
-  }
-}
-
 // ---- memory -------------------------------------------------------------------------------------
-
-void PullDriver::handle(const pull_action::Pin& action) {
-  const auto placement = find_here(action.id);
-  if (!placement) return manager_.on_local_gone(action.id, now_ns_);
-  pins_.add(placement->ref);
-  if (action.is_ahead) listeners_.prefetches.on_prefetched(placement->ref);
-  const bool is_new = pinned_.emplace(action.id, placement->ref).second;
-  OBJ_CHECK(is_new);
-}
-
-void PullDriver::handle(const pull_action::Unpin& action) { unpin(action.id); }
-
-// No effect if it was gone before it could be pinned, or since.
-void PullDriver::unpin(const ObjectId& id) {
-  const auto ref = extract(pinned_, id);
-  if (!ref) return;
-  pins_.remove(*ref);
-  admission_.wake();
-}
 
 PullDriver::Copy* PullDriver::find_copy(PullKey pull) {
   Copy& copy = copies_[slot_of_pull(pull)];
@@ -331,7 +263,6 @@ void PullDriver::handle(const pull_action::Reserve& action) {
   copy.spec.origin = shape.origin;
   copy.spec.version = shape.version;
   copy.spec.attributes = shape.attributes;
-  copy.extent_bytes = shape.extent_bytes;
   copy.ref.reset();
   copy.is_shown = false;
   const bool would_drop = !has_storage_ && store_.room_for_copies() < shape.extent_bytes;
@@ -345,7 +276,7 @@ void PullDriver::handle(const pull_action::Reserve& action) {
 }
 
 inline void PullDriver::submit(Copy& copy) {
-  copy.spec.spares_only_copies = replicas_->spares_only_copies(copy.spec.id);
+  copy.spec.spares_only_copies = spares_only_copies(copy.spec.id);
   const auto outcome = admission_.submit(copy.spec, {this, copy.pull}, now_ns_, kForeverNs);
   if (outcome) {
     on_admission(*outcome, now_ns_);
@@ -361,7 +292,7 @@ void PullDriver::resubmit_sparing() {
   for (const PullKey pull : std::exchange(sparing_, {})) {
     Copy* const copy = find_copy(pull);
     if (copy == nullptr || copy->ref) continue;
-    if (replicas_->spares_only_copies(copy->spec.id)) {
+    if (spares_only_copies(copy->spec.id)) {
       sparing_.push_back(pull);
     } else if (admission_.cancel({this, pull})) {
       submit(*copy);
@@ -374,24 +305,22 @@ void PullDriver::handle(const pull_action::Seal& action) {
   Copy& copy = copies_[slot_of_pull(action.pull)];
   OBJ_CHECK(copy.pull == action.pull && copy.ref);
   copy.pull = kNoPull;
-  reserved_bytes_ -= copy.extent_bytes;
   // If it was deleted meanwhile, seal() frees it, which must wait while another node reads it.
   if (pins_.size() > 0 && pins_.holds(*copy.ref) && !store_.look(*copy.ref)) {
     give_up(*copy.ref);
-    return manager_.on_seal_failed(action.id, now_ns_);
+    return manager_.on_seal_failed(action.id);
   }
   const auto sealed = store_.seal(*copy.ref, kPullSession);
   if (!sealed) {
     admission_.wake();
-    return manager_.on_seal_failed(action.id, now_ns_);
+    return manager_.on_seal_failed(action.id);
   }
-  if (action.is_ahead) listeners_.prefetches.on_prefetched(sealed->ref);
-  if (action.is_awaited && !replicas_->is_pulling(action.id)) {
+  if (action.is_awaited) {
     if (action.timeline != timeline_) count_latency();
     timeline_ = action.timeline;
     timeline_count_++;
   }
-  listeners_.pulls.on_pulled(*sealed);
+  calls_.on_pulled(*sealed);
   has_pulled_ = true;
 }
 
@@ -408,7 +337,6 @@ void PullDriver::handle(const pull_action::Release& action) {
     return;
   }
   const ObjectRef ref = *copy->ref;
-  reserved_bytes_ -= copy->extent_bytes;
   // One that was deleted was withdrawn then. By now another copy may have its id.
   if (copy->is_shown && store_.look(ref)) directory_.withdraw(action.id, ref.slot, ref.generation);
   give_up(ref);
@@ -474,20 +402,8 @@ void PullDriver::handle(const pull_action::HurryPart& action) {
 
 // ---- ends ---------------------------------------------------------------------------------------
 
-void PullDriver::handle(const pull_action::BundleDone& action) {
-  if (replicas_->on_bundle_ended(action.bundle, nullptr)) return;
-  listeners_.pulls.on_bundle_done(action.bundle, now_ns_);
-}
-
-void PullDriver::handle(const pull_action::BundleFailed& action) {
-  log::warn("pull_failed",
-            {{"why", to_text(action.failures.front())}, {"others", action.failures.size() - 1}});
-  if (replicas_->on_bundle_ended(action.bundle, &action.failures.front())) return;
-  listeners_.pulls.on_bundle_failed(action.bundle, action.failures, now_ns_);
-}
-
-void PullDriver::handle(const pull_action::BundleParted& action) {
-  listeners_.pulls.on_bundle_split(action.bundle, action.part, action.ids);
+void PullDriver::handle(const pull_action::Failed& action) {
+  log::warn("pull_failed", {{"why", to_text(action.first)}, {"others", action.wants - 1}});
 }
 
 void PullDriver::stop(uint64_t now_ns) {

@@ -9,14 +9,12 @@
 #include <algorithm>
 #include <cstddef>
 #include <cstdint>
-#include <deque>
 #include <optional>
 #include <span>
 #include <unordered_set>
 #include <variant>
 #include <vector>
 
-#include "base/seeded_id_hash.hh"
 #include "directory/client/directory_client.hh"
 #include "fabric/pull/pull_manager.hh"
 #include "fabric/read_transport.hh"
@@ -24,23 +22,10 @@
 #include "node/cluster/cluster_parts.hh"
 #include "node/cluster/loss_watch.hh"
 #include "node/cluster/peer_table.hh"
-#include "node/cluster/remote_restores.hh"
 #include "node/cluster/pull_metrics.hh"
-#include "base/flat_map.hh"
+#include "node/cluster/remote_restores.hh"
 
 namespace obj {
-
-// Requests the bundles that bring replicas, one object each. BundleListener does not hear of their
-// end.
-class ReplicaPulls {
- public:
-  virtual ~ReplicaPulls() = default;
-
-  // `failure` is null if the object is in memory. False: the bundle is not one of these.
-  virtual bool on_bundle_ended(BundleId bundle, const PullFailure* failure) = 0;
-  virtual bool is_pulling(const ObjectId& id) const = 0;
-  virtual bool spares_only_copies(const ObjectId& id) const = 0;
-};
 
 class PullDriver : public ReadCompletions, private AdmissionListener, private StoreListener {
  public:
@@ -52,9 +37,6 @@ class PullDriver : public ReadCompletions, private AdmissionListener, private St
 
   // The transport that tells this its completions. Before the first settle().
   void attach(ReadTransport& reads) { peers_.attach(reads); }
-
-  // Before the first settle().
-  void set_replica_pulls(ReplicaPulls& replicas) { replicas_ = &replicas; }
 
   PullManager& manager() { return manager_; }
 
@@ -70,11 +52,9 @@ class PullDriver : public ReadCompletions, private AdmissionListener, private St
     manager_.failed_paths().forget(node);
   }
 
-  // ---- what is wanted: PullManager::request() and cancel() -------------------------------------
-  Result<BundleId> request(PullClass pull_class, std::span<const ObjectId> ids, uint64_t now_ns);
-  Result<BundleId> request_replica(const ObjectId& id, uint64_t now_ns);
-  void set_pulling(BundleId bundle, bool is_pulling) { manager_.set_pulling(bundle, is_pulling); }
-  void cancel(BundleId bundle) { manager_.cancel(bundle); }
+  // ---- what is wanted: see ClusterClient -------------------------------------------------------
+  Result<uint64_t> want(Want& want, const ObjectId& id, uint64_t now_ns);
+  bool claim_copy(const Want& want, uint64_t now_ns);
 
   // ---- what happened ---------------------------------------------------------------------------
   void on_locations(const ObjectId& id, const directory::Located& located, uint64_t now_ns);
@@ -88,13 +68,12 @@ class PullDriver : public ReadCompletions, private AdmissionListener, private St
   void settle(uint64_t now_ns) {
     now_ns_ = now_ns;
     peers_.step(now_ns);
-    if (has_news() || now_ns >= due_ns_ || follows_budget() || !sparing_.empty()) work();
+    if (has_news() || now_ns >= due_ns_ || !sparing_.empty()) work();
   }
   // 0: settle() now.
   uint64_t next_step_ns() {
     if (has_news()) return 0;
-    const uint64_t next_ns = std::min(due_ns_, peers_.next_deadline_ns());
-    return views_matter() ? next_step_with_views_ns(next_ns) : next_ns;
+    return std::min(due_ns_, peers_.next_deadline_ns());
   }
 
   // Bytes that reads brought since the start, whether they were needed in the end or not.
@@ -108,8 +87,6 @@ class PullDriver : public ReadCompletions, private AdmissionListener, private St
   void stop(uint64_t now_ns);
 
  private:
-  // How often the clients' pins are read while a wait or prefetch lacks room.
-  static constexpr uint64_t kViewsEveryNs = 10'000'000;
   static constexpr uint64_t kStallsEveryNs = 250'000'000;
 
   // The copy that one pull fills.
@@ -120,7 +97,6 @@ class PullDriver : public ReadCompletions, private AdmissionListener, private St
                     .metadata_bytes = 0,
                     .creator = kPullSession,
                     .role = CopyRole::kSecondary};
-    uint64_t extent_bytes = 0;
     std::optional<ObjectRef> ref{};  // nothing while it waits in the admission queue
     bool is_shown = false;
   };
@@ -135,14 +111,12 @@ class PullDriver : public ReadCompletions, private AdmissionListener, private St
 
   void on_admission(const CreateOutcome& outcome, uint64_t now_ns) override;
   void on_sealed(const Placement& placement) override;
-  void on_gone(const Placement& placement, Departure why) override;
+  void on_gone(const Placement& /*placement*/, Departure /*why*/) override {}
   Copy* find_copy(PullKey pull);
   bool has_news() const {
     return manager_.has_news() || manager_.has_actions() || !completions_.empty();
   }
-  bool follows_budget() const { return manager_.needs_budget() || views_matter(); }
   [[gnu::noinline]] void work();
-  uint64_t next_step_with_views_ns(uint64_t next_ns);
   void count_latency();
   void run_timers();
   void tell_completions();
@@ -150,8 +124,6 @@ class PullDriver : public ReadCompletions, private AdmissionListener, private St
   void carry_out(const PullAction& action);
   void handle(const pull_action::Subscribe& action);
   void handle(const pull_action::Unsubscribe& action);
-  void handle(const pull_action::Pin& action);
-  void handle(const pull_action::Unpin& action);
   void handle(const pull_action::Reserve& action);
   void handle(const pull_action::Seal& action);
   void handle(const pull_action::Release& action);
@@ -161,26 +133,14 @@ class PullDriver : public ReadCompletions, private AdmissionListener, private St
   void handle(const pull_action::HurryPart& action);
   void handle(const pull_action::AskRestore& action);
   void handle(const pull_action::ReportStale& action);
-  void handle(const pull_action::Claim& action);
-  void handle(const pull_action::BundleDone& action);
-  void handle(const pull_action::BundleFailed& action);
-  void handle(const pull_action::BundleParted& action);
+  static void handle(const pull_action::Failed& action);
 
-  void unpin(const ObjectId& id);
+  bool is_awaited(const ObjectId& id) const;
+  bool spares_only_copies(const ObjectId& id) const;
   void submit(Copy& copy);
   void resubmit_sparing();
   void give_up(ObjectRef copy);
   void give_back(ObjectRef copy);
-  void look_here(const ObjectId& id);
-  void tell_sizes();
-  std::optional<Placement> find_here(const ObjectId& id) const;
-  void tell_budget();
-  // Views decide which bundle may start, and which has to make way. While all run, and all find
-  // memory, there is nothing to decide.
-  bool views_matter() const {
-    return (admission_.waiting() > 0 && manager_.wanted_objects() > 0) ||
-           (manager_.needs_budget() && manager_.activation().queued_bundles() > 0);
-  }
 
   ObjectStore& store_;
   Admission& admission_;
@@ -189,8 +149,7 @@ class PullDriver : public ReadCompletions, private AdmissionListener, private St
   directory::DirectoryClient& directory_;
   RemoteRestores& restores_;
   LossWatch& losses_;
-  const ClusterListeners listeners_;
-  ReplicaPulls* replicas_ = nullptr;
+  CallListener& calls_;
   ReadCompletions* direct_reads_ = nullptr;
 
   PullManager manager_;
@@ -198,15 +157,14 @@ class PullDriver : public ReadCompletions, private AdmissionListener, private St
   ClaimSender claims_;
   const bool has_storage_;
   uint64_t stalls_due_ns_ = 0;
-  uint64_t due_ns_ = kForeverNs;                       // the earliest timer, as of the last work()
-  FlatMap<ObjectId, ObjectRef, SeededIdHash> pinned_;  // for waits and prefetches
+  uint64_t due_ns_ = kForeverNs;  // the earliest timer, as of the last work()
   uint64_t now_ns_ = 0;
   bool has_pulled_ = false;  // by the actions that are being carried out
   bool is_stopped_ = false;
+  bool has_sparing_wants_ = false;  // at any time so far
 
   std::vector<Copy> copies_;      // by slot_of_pull()
   std::vector<PullKey> sparing_;  // their tickets wait, and may not drop only copies
-  uint64_t reserved_bytes_ = 0;
   // Given up, but on their way to other nodes still.
   std::unordered_set<uint64_t> lingering_;  // pin words
   size_t parts_in_flight_ = 0;
@@ -217,11 +175,9 @@ class PullDriver : public ReadCompletions, private AdmissionListener, private St
   PullTimeline timeline_;
   uint64_t timeline_count_ = 0;
   std::vector<Detail> details_;
-  std::vector<Completion> completions_;   // told to the manager at the next settle()
-  uint64_t spare_bytes_ = 0;              // as the manager was told
-  ObjectRecord record_;                   // scratch
-  std::vector<PullManager::Size> sizes_;  // scratch
-  std::vector<PullAction> actions_;       // scratch
+  std::vector<Completion> completions_;  // told to the manager at the next settle()
+  ObjectRecord record_;                  // scratch
+  std::vector<PullAction> actions_;      // scratch
 };
 
 }  // namespace obj

@@ -77,15 +77,17 @@ class RemoteObjects : public ClusterClient, private directory::DirectoryClientOw
   void stop(uint64_t now_ns) { driver_.stop(now_ns); }
 
   // ClusterClient.
-  Result<BundleId> request(PullClass pull_class, std::span<const ObjectId> ids,
-                           uint64_t now_ns) override {
-    losses_.on_requested(ids, now_ns);
-    return driver_.request(pull_class, ids, now_ns);
+  Result<uint64_t> want(Want& want, const ObjectId& id, uint64_t now_ns) override {
+    return driver_.want(want, id, now_ns);
   }
-  void set_pulling(BundleId bundle, bool is_pulling) override {
-    driver_.set_pulling(bundle, is_pulling);
+  void set_pulling(Want& want, bool is_pulling) override { pulls().set_pulling(want, is_pulling); }
+  void drop(Want& want) override { pulls().drop(want); }
+  bool claim_copy(const Want& want, uint64_t now_ns) override {
+    return driver_.claim_copy(want, now_ns);
   }
-  void cancel(BundleId bundle) override { driver_.cancel(bundle); }
+  void on_replica_fetched(const ObjectId& id, session::Outcome outcome) override {
+    replication_.on_fetched(id, outcome);
+  }
   Availability availability(const ObjectId& id) override;
   std::string explain_loss(const ObjectId& id) const override { return losses_.explain(id); }
   void claim(const ObjectId& id, uint64_t deadline_ns, uint64_t now_ns,

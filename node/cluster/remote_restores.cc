@@ -53,12 +53,6 @@ void RemoteRestores::find_sources(const ObjectId& id, const directory::Located& 
   if (record.sources.empty()) record.absent_holder = first;
 }
 
-bool RemoteRestores::restore_here(const ObjectId& id) {
-  if (parts_.find_record(id) == nullptr) return false;
-  parts_.storage->restore(id, now_ns_ + kRestoreTimeoutNs, now_ns_);
-  return true;
-}
-
 // Any record will do, since all are of one put.
 void RemoteRestores::restore_shared(const ObjectId& id) {
   const auto* const located = directory_.known(id);

@@ -31,8 +31,6 @@ class RemoteRestores : private RecordRecovery {
     find_sources(id, located, record);
     return record;
   }
-  // Restores this node's own record. False: it has none.
-  bool restore_here(const ObjectId& id);
   // Restores a record that another node wrote to shared storage.
   void restore_shared(const ObjectId& id);
 

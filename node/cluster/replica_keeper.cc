@@ -13,11 +13,10 @@ using replication::Reply;
 
 namespace {
 
-Reply reply_for(const PullFailure& failure) {
-  if (failure.is_damaged) return Reply::kDamaged;
-  const ErrorCode code = failure.error.code;
-  const bool is_full = code == ErrorCode::kOutOfMemory || code == ErrorCode::kTooLarge;
-  return is_full ? Reply::kNoRoom : Reply::kFailed;
+Reply reply_for(session::Outcome outcome) {
+  using enum session::Outcome;
+  if (outcome == kDamaged) return Reply::kDamaged;
+  return outcome == kOutOfMemory || outcome == kTooLarge ? Reply::kNoRoom : Reply::kFailed;
 }
 
 bool lasts_as_long(const AttributesRef& own, const replication::Likeness& other) {
@@ -37,7 +36,6 @@ ReplicaKeeper::ReplicaKeeper(const ClusterParts& parts, PullDriver& driver, Reco
       now_ns_(now_ns) {}
 
 void ReplicaKeeper::on_order(const replication::Order& order) {
-  // If the new order needs the object too, the pull manager goes on with the same pull.
   stop_pull(order.id);
   if (order.action == Action::kRelease) {
     reply(order, release(order));
@@ -52,26 +50,16 @@ void ReplicaKeeper::keep(const replication::Order& order) {
   if (order.action == Action::kConfirm || held_origin(parts_, order.id)) {
     return check_put(order, false);
   }
-  const auto bundle = order.action == Action::kKeepForPut
-                          ? driver_.request(PullClass::kWait, {&order.id, 1}, now_ns_)
-                          : driver_.request_replica(order.id, now_ns_);
-  if (!bundle) return reply(order, Reply::kFailed);
   if (pulls_.empty()) check_at_ns_ = now_ns_ + ReconcilerLink::kCheckEveryNs;
-  pulls_.emplace(order.id, Fetch{order, *bundle, now_ns_, now_ns_});
-  bundles_.emplace(*bundle, order.id);
+  pulls_.emplace(order.id, Fetch{order, now_ns_, now_ns_});
+  parts_.listeners.pulls.fetch_replica(
+      order.id, order.action == Action::kKeepForPut ? PullClass::kWait : PullClass::kPrefetch,
+      order.may_drop ? Want::Purpose::kReplica : Want::Purpose::kSparingReplica);
 }
 
-bool ReplicaKeeper::on_bundle_ended(BundleId bundle, const PullFailure* failure) {
-  const auto id = bundles_.extract(bundle);
-  if (id.empty()) return false;
-  const replication::Order order = pulls_.extract(id.mapped()).mapped().order;
-  failure == nullptr ? check_put(order, true) : reply(order, reply_for(*failure));
-  return true;
-}
-
-bool ReplicaKeeper::spares_only_copies(const ObjectId& id) const {
-  const auto found = pulls_.find(id);
-  return found != pulls_.end() && !found->second.order.may_drop;
+void ReplicaKeeper::on_fetched(const ObjectId& id, session::Outcome outcome) {
+  const replication::Order order = pulls_.extract(id).mapped().order;
+  outcome == session::Outcome::kOk ? check_put(order, true) : reply(order, reply_for(outcome));
 }
 
 // This node may have a put of its own, or the id was deleted and put again since the order.
@@ -199,9 +187,7 @@ bool ReplicaKeeper::has_stalled(Fetch& fetch, bool has_pulled) const {
 
 void ReplicaKeeper::stop_pull(const ObjectId& id) {
   const auto stopped = pulls_.extract(id);
-  if (stopped.empty()) return;
-  bundles_.erase(stopped.mapped().bundle);
-  driver_.cancel(stopped.mapped().bundle);
+  if (!stopped.empty()) parts_.listeners.pulls.cancel_replica(stopped.key());
 }
 
 void ReplicaKeeper::reply(const replication::Order& order, Reply reply) {

@@ -6,7 +6,6 @@
 #include <cstdint>
 #include <functional>
 #include <map>
-#include <unordered_map>
 
 #include "base/clock.hh"
 #include "node/cluster/pull_driver.hh"
@@ -26,7 +25,7 @@ struct ReplicaCounters {
 
 // Lifetime: the constructor's arguments must outlive it. `now_ns` is the time of the current step.
 // Threads:  the reactor thread.
-class ReplicaKeeper : public ReplicaPulls {
+class ReplicaKeeper {
  public:
   // Tells the directory of a copy whose role has changed.
   using Report = std::function<void(const Placement&)>;
@@ -35,6 +34,8 @@ class ReplicaKeeper : public ReplicaPulls {
                 PutDigests& digests, Report report, const uint64_t& now_ns);
 
   void on_order(const replication::Order& order);
+  // See ClusterClient::on_replica_fetched().
+  void on_fetched(const ObjectId& id, session::Outcome outcome);
   // A draining node ends its pulls and refuses to keep anything.
   void set_draining(bool is_draining);
   // Ends all orders without a reply.
@@ -46,17 +47,9 @@ class ReplicaKeeper : public ReplicaPulls {
 
   const ReplicaCounters& counters() const { return counters_; }
 
-  // ReplicaPulls.
-  bool on_bundle_ended(BundleId bundle, const PullFailure* failure) override;
-  bool is_pulling(const ObjectId& id) const override {
-    return !pulls_.empty() && pulls_.contains(id);
-  }
-  bool spares_only_copies(const ObjectId& id) const override;
-
  private:
   struct Fetch {
     replication::Order order;
-    BundleId bundle;
     uint64_t granted_ns;  // when it last had memory, or began
     uint64_t busy_ns;     // when it last had memory or a reason to lack it
   };
@@ -81,7 +74,6 @@ class ReplicaKeeper : public ReplicaPulls {
   const uint64_t& now_ns_;
   bool is_draining_ = false;
   std::map<ObjectId, Fetch> pulls_;
-  std::unordered_map<BundleId, ObjectId> bundles_;
   uint64_t check_at_ns_ = 0;
   uint64_t pulled_bytes_ = 0;  // at the last check
   uint64_t forgotten_ = 0;     // how often; work for an order that was forgotten sends no reply

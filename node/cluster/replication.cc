@@ -20,7 +20,6 @@ Replication::Replication(const Parts& parts, std::string failure_domain, uint64_
       puts_(parts.node.self, *this),
       drainer_(parts.node, *this, digests_, timer_, seed) {
   directory_.listen(directory::Topic::kReplicas, *this);
-  parts.pulls.set_replica_pulls(keeper_);
 }
 
 bool Replication::on_topic_message(size_t directory, std::span<const std::byte> message) {

@@ -55,6 +55,7 @@ class Replication : public Replicator, private directory::TopicListener, private
   void cancel_drain() override;
   const DrainStatus& drain_status() const override { return drainer_.status(); }
 
+  void on_fetched(const ObjectId& id, session::Outcome outcome) { keeper_.on_fetched(id, outcome); }
   // The node is shutting down, so it takes and confirms no copy any more.
   void stop() {
     is_stopping_ = true;

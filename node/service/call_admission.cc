@@ -5,7 +5,10 @@
 #include <iterator>
 #include <utility>
 
-#include "store/object_extent.hh"
+#include "base/flat_map.hh"
+#include "base/seeded_id_hash.hh"
+#include "fabric/pull/wanted_object.hh"
+#include "store/admission.hh"
 
 namespace obj {
 namespace {
@@ -18,12 +21,69 @@ void set_may_load(Call& call, bool may_load, std::vector<Call*>& changed) {
   if (std::exchange(call.may_load, may_load) != may_load) changed.push_back(&call);
 }
 
+// The upper bits of Call::turn.
+constexpr uint32_t kRankShift = 62;
+size_t rank_of(const Call& call) { return call.turn >> kRankShift; }
+
+uint64_t first_turn_of_rank(const Call& call) {
+  if (call.kind == Call::Kind::kPrefetch) return uint64_t{2} << kRankShift;
+  return call.members.front().pull_class == PullClass::kPrefetch ? uint64_t{1} << kRankShift : 0;
+}
+
+// An object that is being pulled for another call takes no more room.
+uint64_t background_need(const Call& call) {
+  const WantedObject* const object = call.members.front().object;
+  return object != nullptr && object->active_class() ? 0 : call.arena_bytes;
+}
+
 }  // namespace
+
+// Subtracts calls from the room, and counts each object once.
+//
+// Lifetime: one decision, during which the store does not change.
+class CallAdmission::RoomTally {
+ public:
+  struct Need {
+    Space tight;   // the extents alone
+    Space padded;  // with the rest of their last pages
+  };
+
+  explicit RoomTally(const CallRoom& room) : room_(room), left_(room.room()) {}
+
+  // Leaves out objects that are counted already, and those that take none of the room.
+  Need need_of(const Call& call) {
+    Need need;
+    members_seen_ += call.members.size();
+    for (const CallMember& member : call.members) {
+      if (member.arena_bytes == 0 || member.is_duplicate || counted_.contains(member.id)) continue;
+      if (member.state == CallMember::State::kInMemory && room_.is_outside_room(member.id))
+        continue;
+      need.tight = need.tight + Space{member.arena_bytes, 1};
+      need.padded = need.padded + Space{member.arena_bytes + padding_after(member.arena_bytes), 1};
+    }
+    return need;
+  }
+
+  void take(const Call& call, Space need) {
+    left_ = left_ - need;
+    for (const CallMember& member : call.members) counted_.emplace(member.id, true);
+  }
+
+  Space left() const { return left_; }
+  uint64_t members_seen() const { return members_seen_; }
+
+ private:
+  const CallRoom& room_;
+  Space left_;
+  FlatMap<ObjectId, bool, SeededIdHash> counted_{16, SeededIdHash::random()};
+  uint64_t members_seen_ = 0;
+};
 
 // ---- the lists ----------------------------------------------------------------------------------
 
 // A revocable call that becomes complete goes on loading, until the next plan has judged it.
 void CallAdmission::update(Call& call, uint64_t now_ns) {
+  if (call.is_background()) return update_background(call, now_ns);
   const Space charge = call.may_load ? call.size() : Space{};
   const bool was_complete = call.queue == Queue::kWaiting || call.queue == Queue::kAdmitted;
   if (call.missing() == 0 ? was_complete : call.queue == Queue::kRevocable) {
@@ -50,6 +110,7 @@ void CallAdmission::set_ready(Call& call) {
 
 void CallAdmission::remove(Call& call) {
   if (call.queue == Queue::kNone) return;
+  if (call.is_background()) return move_background(call, Queue::kNone);
   move(call, Queue::kNone);
   is_dirty_ = true;
 }
@@ -96,41 +157,39 @@ bool CallAdmission::is_resting(const Call& call, uint64_t now_ns) {
 
 // ---- planning -----------------------------------------------------------------------------------
 
-uint64_t CallAdmission::due_ns() const {
+uint64_t CallAdmission::due_ns(const Allocations& queue) const {
   const bool is_contested =
-      waiting() > 0 || (!list(Queue::kRevocable).calls.empty() && tickets_.waiting_creates() > 0);
-  if (is_dirty_ || (is_contested && tickets_.wakes() != wakes_seen_)) return 0;
+      waiting() > 0 || (!list(Queue::kRevocable).calls.empty() && queue.creates > 0);
+  if (is_dirty_ || (is_contested && queue.wakes != wakes_seen_)) return 0;
   if (!is_contested && list(Queue::kIncomplete).calls.empty()) return kForeverNs;
   return std::min(rested_at_ns_, planned_at_ns_ + kReplanNs);
 }
 
 void CallAdmission::plan(uint64_t now_ns, std::vector<Call*>& changed) {
-  if (waiting() > 0 || tickets_.waiting() > 0) pause_unserved(now_ns, changed);
-  tickets_.waiting() > 0 ? relieve_stall(now_ns, changed) : on_progress();
-  if (due_ns() <= now_ns) {
-    wakes_seen_ = tickets_.wakes();
+  const Allocations queue = room_.allocations();
+  if (waiting() > 0 || queue.waiting > 0) pause_unserved(now_ns, changed);
+  queue.waiting > 0 ? relieve_stall(now_ns, changed) : on_progress();
+  if (due_ns(queue) <= now_ns) {
+    wakes_seen_ = queue.wakes;
     planned_at_ns_ = now_ns;
     rested_at_ns_ = kForeverNs;
-    is_dirty_ = !plan_by_estimate(now_ns, changed);
+    is_background_dirty_ = true;
+    is_dirty_ = !plan_by_estimate(queue, now_ns, changed);
     if (is_dirty_ && now_ns >= exact_plan_at_ns_) plan_exactly(now_ns, changed);
   }
-  // The pins of a prefetch cannot move, and may be what an admitted call is stuck behind.
-  stops_prefetches_ = list(Queue::kAdmitted).charges.bytes > 0 && stalled_since_ns_ <= now_ns &&
-                      now_ns - stalled_since_ns_ < kStallNs;
-  const Space admitted = list(Queue::kAdmitted).charges + list(Queue::kReady).charges;
-  budget_.set_waiting_calls(waiting() > 0);
-  budget_.set_admitted_bytes(stops_prefetches_ ? budget_.capacity().bytes : admitted.bytes);
+  if (background_due_ns(queue) <= now_ns) plan_background(queue, now_ns, changed);
 }
 
 // Counts shared objects several times and delivered ones as still viewed, and so needs no scan of
 // the pins and no table. False: the estimate leaves some call without room.
-bool CallAdmission::plan_by_estimate(uint64_t now_ns, std::vector<Call*>& changed) {
+bool CallAdmission::plan_by_estimate(const Allocations& queue, uint64_t now_ns,
+                                     std::vector<Call*>& changed) {
   auto& waiting_calls = list(Queue::kWaiting).calls;
   auto& incomplete = list(Queue::kIncomplete).calls;
   const bool has_lent = !list(Queue::kRevocable).calls.empty();
   if (waiting_calls.empty() && incomplete.empty() && !has_lent) return true;
-  if (tickets_.is_load_stuck()) return false;  // there may be views that nobody has counted
-  const Space whole_room = budget_.room();
+  if (queue.is_load_stuck) return false;  // there may be views that nobody has counted
+  const Space whole_room = room_.room();
   const Space room = whole_room - delivered_ - waiting_create(whole_room);
   const auto fits = [&](const Call& call) {
     return (charges() - call.charge + call.size()).fits_into(room);
@@ -152,9 +211,10 @@ bool CallAdmission::plan_by_estimate(uint64_t now_ns, std::vector<Call*>& change
 [[gnu::noinline]] void CallAdmission::plan_exactly(uint64_t now_ns, std::vector<Call*>& changed) {
   // About four times the cost of an object, so that planning leaves most of the time to others.
   constexpr uint64_t kPauseNsPerObject = 200;
-  budget_.count_views(now_ns);
+  const uint64_t views = room_.count_views(now_ns);
+  views_counted_at_ns_ = now_ns;
   delivered_ = {};
-  RoomTally tally(store_, budget_);
+  RoomTally tally(room_);
   const auto count = [&](Queue queue) {
     for (Call& call : list(queue).calls) {
       const bool overflows = queue == Queue::kAdmitted && call.overflows;
@@ -172,7 +232,7 @@ bool CallAdmission::plan_by_estimate(uint64_t now_ns, std::vector<Call*>& change
   }
   lend_rest(tally, is_blocked ? room : waiting_create(room), now_ns, changed);
   is_dirty_ = false;
-  const uint64_t objects = tally.members_seen() + budget_.viewed().slots + waiting() / 8;
+  const uint64_t objects = tally.members_seen() + views + waiting() / 8;
   exact_plan_at_ns_ = now_ns + objects * kPauseNsPerObject;
 }
 
@@ -241,9 +301,8 @@ void CallAdmission::lend_rest(RoomTally& tally, Space kept, uint64_t now_ns,
 
 // The first waiting create has a claim on the room too, unless it waits for clients anyway.
 Space CallAdmission::waiting_create(Space room) const {
-  const CreateSpec* const create = tickets_.first_create();
-  if (create == nullptr) return {};
-  const uint64_t bytes = extent_bytes(create->data_bytes, create->metadata_bytes);
+  const uint64_t bytes = room_.first_create_bytes();
+  if (bytes == 0) return {};
   return Space{bytes, 1}.fits_into(room) ? Space{bytes + padding_after(bytes), 1} : Space{};
 }
 
@@ -258,8 +317,7 @@ bool CallAdmission::may_overflow(const Call& call, uint64_t now_ns) const {
     const bool counts = member.state == CallMember::State::kStored && !member.is_duplicate;
     stored_bytes += counts ? member.arena_bytes : 0;
   }
-  const Ledger& ledger = store_.ledger();
-  return stored_bytes <= ledger.reserve_capacity_bytes + ledger.fallback_capacity_bytes;
+  return stored_bytes <= room_.overflow_bytes();
 }
 
 // Admitted calls end by themselves, so a call that waits only for them lets nobody pass. Views may
@@ -278,8 +336,7 @@ bool CallAdmission::blocks_later_calls(const Call& call, bool waits_for_clients,
 
 bool CallAdmission::needs_unresponsive_storage(const Call& call) const {
   return call.stored() > 0 && std::ranges::any_of(call.members, [this](const CallMember& member) {
-           return member.state == CallMember::State::kStored &&
-                  context_.storage->is_unresponsive(member.id);
+           return member.state == CallMember::State::kStored && room_.is_unresponsive(member.id);
          });
 }
 
@@ -296,25 +353,20 @@ bool CallAdmission::needs_unresponsive_storage(const Call& call) const {
 
 // The budget knows nothing of gaps between views, or of storage that takes no writes. Calls that
 // fit by the budget can therefore each hold memory that the other needs.
-bool CallAdmission::is_stalled() const {
-  if (!tickets_.is_load_stuck() && !tickets_.is_create_stuck()) return false;
-  const uint64_t loading = store_.being_pulled().objects + store_.being_restored().objects;
-  return loading == 0 && !tickets_.needs_turn();
-}
-
 [[gnu::noinline]] void CallAdmission::relieve_stall(uint64_t now_ns, std::vector<Call*>& changed) {
-  if (!is_stalled()) return on_progress();
+  if (!room_.is_stalled()) return on_progress();
   stalled_since_ns_ = std::min(stalled_since_ns_, now_ns);
   if (now_ns - std::max(stalled_since_ns_, relieved_at_ns_) < kStallNs) return;
   relieved_at_ns_ = now_ns;
-  const bool holds = store_.held().objects > 0 || store_.ledger().reserve.objects > 0;
+  const bool holds = room_.has_holds();
   if (holds && !list(Queue::kRevocable).calls.empty()) {
     return pause(Queue::kRevocable, 0, now_ns, changed);
   }
-  if (!tickets_.is_load_stuck()) return;
+  const Allocations queue = room_.allocations();
+  if (!queue.is_load_stuck) return;
   if (holds && list(Queue::kAdmitted).calls.size() > 1) {
     pause(Queue::kAdmitted, 1, now_ns, changed);
-  } else if (waiting() > 0 || (holds && tickets_.waiting_creates() > 0)) {
+  } else if (waiting() > 0 || (holds && queue.creates > 0)) {
     pause(Queue::kAdmitted, 0, now_ns, changed);
   }
 }
@@ -336,6 +388,138 @@ void CallAdmission::pause(Call& call, uint64_t now_ns, std::vector<Call*>& chang
   move(call, call.missing() == 0 ? Queue::kWaiting : Queue::kIncomplete);
   set_may_load(call, false, changed);
   is_dirty_ = true;
+}
+
+// ---- background calls ---------------------------------------------------------------------------
+
+// A prefetch queues before it is located, so that it keeps its place in the order of reading.
+[[gnu::noinline]] void CallAdmission::update_background(Call& call, uint64_t now_ns) {
+  if (call.turn == 0) call.turn = first_turn_of_rank(call) + ++turns_;
+  const bool is_restore = call.stored() > 0;
+  if (call.missing() > 0 || (is_restore && !call.is_restore)) call.may_load = false;
+  Queue queue = call.may_load ? Queue::kRunning : Queue::kBehind;
+  if (call.missing() > 0 && call.kind != Call::Kind::kPrefetch) queue = Queue::kNone;
+  if (queue != call.queue) call.queued_at_ns = now_ns;
+  const bool is_free = call.queue == Queue::kRunning && call.charge.bytes == 0;
+  move_background(call, Queue::kNone);
+  call.is_restore = is_restore;
+  move_background(call, queue, call.may_load && !is_free ? call.arena_bytes : 0);
+}
+
+void CallAdmission::move_background(Call& call, Queue queue, uint64_t charge_bytes) {
+  const uint64_t restores = call.is_restore ? 1 : 0;
+  if (call.queue == Queue::kBehind) {
+    behind_.erase(behind_.iterator_to(call));
+    restores_behind_ -= restores;
+  } else if (call.queue == Queue::kRunning) {
+    running_.erase(running_.iterator_to(call));
+  }
+  const uint64_t added_bytes = charge_bytes - std::exchange(call.charge.bytes, charge_bytes);
+  running_bytes_[rank_of(call)] += added_bytes;
+  restoring_bytes_ += restores * added_bytes;
+  call.queue = queue;
+  if (queue == Queue::kBehind) {
+    behind_.insert(behind_.end(), call);
+    restores_behind_ += restores;
+  } else if (queue == Queue::kRunning) {
+    running_.insert(running_.end(), call);
+  }
+  is_background_dirty_ = true;
+}
+
+uint64_t CallAdmission::running_bytes(size_t last_rank) const {
+  uint64_t bytes = 0;
+  for (size_t rank = 0; rank <= last_rank; rank++) bytes += running_bytes_[rank];
+  return bytes;
+}
+
+// While no other call is admitted, one background call runs even if it does not fit: its load waits
+// in the store's queue, which evicts and spills for it.
+[[gnu::noinline]] void CallAdmission::plan_background(const Allocations& queue, uint64_t now_ns,
+                                                      std::vector<Call*>& changed) {
+  const bool is_contested = !behind_.empty() || queue.waiting > 0;
+  if (is_contested && now_ns - views_counted_at_ns_ >= kReplanNs) {
+    views_counted_at_ns_ = now_ns;
+    room_.count_views(now_ns);
+  }
+  background_wakes_ = queue.wakes;
+  background_at_ns_ = now_ns + kReplanNs;
+  const bool is_strict = admitted().bytes > 0;
+  // The load of an admitted call may be stuck behind that of a background call.
+  const bool gives_way =
+      is_strict && stalled_since_ns_ <= now_ns && now_ns - stalled_since_ns_ < kStallNs;
+  const uint64_t limit_bytes = gives_way ? 0 : spare_bytes();
+  while (running_bytes() > limit_bytes && running_.size() > (is_strict ? 0U : 1U)) {
+    stop_last(now_ns, changed);
+  }
+  start_background(limit_bytes, is_strict, now_ns, changed);
+  is_background_dirty_ = false;
+}
+
+void CallAdmission::start_background(uint64_t limit_bytes, bool is_strict, uint64_t now_ns,
+                                     std::vector<Call*>& changed) {
+  constexpr uint32_t kTurnCallsMax = 512;
+  constexpr uint64_t kLookupPollNs = 1'000'000;
+  if (std::exchange(looked_at_ns_, now_ns) != now_ns) looked_ = 0;
+  const auto look_again_at = [this](uint64_t at_ns) {
+    background_at_ns_ = std::min(background_at_ns_, at_ns);
+  };
+  uint32_t passed = 0;
+  for (auto next = behind_.begin(); next != behind_.end() && passed <= kPassedMax;) {
+    Call& call = *next++;
+    if (looked_ == kTurnCallsMax) return look_again_at(now_ns + 1);
+    if (now_ns < call.rests_until_ns) return look_again_at(call.rests_until_ns);
+    const bool is_aged = now_ns - call.queued_at_ns >= kAgeingNs;
+    if (call.missing() > 0) {
+      const bool is_due_soon = !is_aged && room_.is_being_located(call.members.front().id);
+      if (is_due_soon) return look_again_at(now_ns + kLookupPollNs);
+      move_background(call, Queue::kNone);
+      looked_++;
+      continue;
+    }
+    const uint64_t need_bytes = background_need(call);
+    if (must_hold_back(call, need_bytes, limit_bytes)) return;  // later ones are read later
+    const auto may_start = [&](size_t last_rank) {
+      const bool is_alone = running_.empty() || rank_of(*running_.begin()) > last_rank;
+      return running_bytes(last_rank) + need_bytes <= limit_bytes || (is_alone && !is_strict);
+    };
+    if (!may_start(rank_of(call))) {
+      if (is_aged) return;
+      passed++;
+      continue;
+    }
+    while (!may_start(kRanks - 1)) stop_last(now_ns, changed);
+    move_background(call, Queue::kRunning, need_bytes);
+    set_may_load(call, true, changed);
+    looked_++;
+  }
+}
+
+// A prefetch that pushed out unread objects would have them loaded again, and bring nothing sooner.
+bool CallAdmission::must_hold_back(const Call& call, uint64_t need_bytes,
+                                   uint64_t limit_bytes) const {
+  if (call.kind != Call::Kind::kPrefetch || need_bytes == 0) return false;
+  if (call.is_restore && restoring_bytes_ > 0 &&
+      restoring_bytes_ + need_bytes > room_.restoring_bytes_max()) {
+    return true;
+  }
+  const uint64_t unread_bytes = room_.unread_bytes();
+  // A quarter stays for what others read, and for gaps between objects of many sizes.
+  const uint64_t window_bytes = std::min(limit_bytes, room_.room_for_copies()) / 4 * 3;
+  return unread_bytes > 0 && running_bytes() + unread_bytes + need_bytes > window_bytes;
+}
+
+// The call keeps its turn. It loses what it has read in part, so a repair or a prefetch rests, for
+// twice as long each time.
+void CallAdmission::stop_last(uint64_t now_ns, std::vector<Call*>& changed) {
+  constexpr uint64_t kRestNs = 100'000;
+  constexpr uint8_t kDoublingsMax = 13;  // 0.8 s
+  Call& call = *running_.rbegin();
+  if (rank_of(call) > 0) call.rests_until_ns = now_ns + (kRestNs << call.stops);
+  if (call.stops < kDoublingsMax) call.stops++;
+  background_at_ns_ = std::min(background_at_ns_, std::max(call.rests_until_ns, now_ns + 1));
+  move_background(call, Queue::kBehind);
+  set_may_load(call, false, changed);
 }
 
 }  // namespace obj

@@ -2,12 +2,10 @@
 #include "node/service/call_loader.hh"
 
 #include <algorithm>
-#include <map>
-#include <unordered_set>
+#include <optional>
 #include <utility>
 
-#include "base/seeded_id_hash.hh"
-#include "node/service/room_tally.hh"
+#include "fabric/pull/pull_options.hh"
 #include "store/object_extent.hh"
 
 namespace obj {
@@ -15,23 +13,19 @@ namespace {
 
 using session::Outcome;
 
-// Adds an object of this size to the sums of the call, or with a `sign` of -1 takes it out of them.
-void count_bytes(Call& call, uint64_t arena_bytes, int64_t sign) {
-  if (arena_bytes == 0) return;
-  const auto factor = static_cast<uint64_t>(sign);
-  call.slots += static_cast<uint32_t>(factor);
-  call.arena_bytes += factor * arena_bytes;
-  call.padding_bytes += factor * padding_after(arena_bytes);
-  if (arena_bytes < ExtentAllocator::kPageAlign) call.small_bytes += factor * arena_bytes;
-}
-
-bool is_elsewhere(const CallMember& member) {
-  return member.state == CallMember::State::kMissing || member.state == CallMember::State::kRemote;
-}
-
-Outcome outcome_of_pull(const PullFailure& failure) {
+// Only a replica's requester is told of a lack of memory.
+Outcome outcome_of_pull(const Call& call, const PullFailure& failure) {
+  const ErrorCode code = failure.error.code;
   if (failure.is_damaged) return Outcome::kDamaged;
-  return failure.error.code == ErrorCode::kTooLarge ? Outcome::kTooLarge : Outcome::kUnavailable;
+  if (code == ErrorCode::kOutOfMemory && !call.has_client()) return Outcome::kOutOfMemory;
+  return code == ErrorCode::kTooLarge ? Outcome::kTooLarge : Outcome::kUnavailable;
+}
+
+// Only a client's request counts as a use of the object.
+std::optional<Placement> find_for(const Call& call, ObjectStore& store, const ObjectId& id) {
+  if (call.has_client()) return store.find_sealed(id);
+  const auto object = store.look_up(id);
+  return object && object->sealed ? std::optional(object->placement) : std::nullopt;
 }
 
 }  // namespace
@@ -40,45 +34,44 @@ Outcome outcome_of_pull(const PullFailure& failure) {
 
 inline void CallLoader::set_state(CallMember& member, State state, uint64_t arena_bytes) {
   Call& call = *member.call;
-  if ((state == State::kMissing) != (member.state == State::kMissing)) call.is_resized = true;
-  call.count(std::exchange(member.state, state))--;
-  call.count(state)++;
-  if (const uint64_t before = std::exchange(member.arena_bytes, arena_bytes);
-      before != arena_bytes) {
-    call.is_resized = true;
-    if (!member.is_duplicate) {
-      count_bytes(call, before, -1);
-      count_bytes(call, arena_bytes, 1);
-    }
-  }
-  // An object leaves its bundle when it arrives.
-  if (!is_elsewhere(member)) member.bundle = 0;
-  if (state == State::kMissing && member.bundle == 0) call.needs_bundle = true;
+  call.set_state(member, state, arena_bytes);
+  if (std::exchange(member.has_arrived, false)) call.arrivals--;
+  if (member.is_linked() && !member.is_elsewhere()) context_.cluster->drop(member);
+  if (state == State::kMissing && !member.is_linked()) call.needs_request = true;
   note_change(call);
 }
 
 void CallLoader::add(Call& call) {
   call.count(State::kMissing) = static_cast<uint32_t>(call.members.size());
   call.is_resized = true;
-  call.needs_bundle = true;
+  call.needs_request = true;
   note_change(call);
   for (CallMember& member : call.members) find_here(member);
-  context_.counters.restores += call.stored();
+  if (call.has_client()) context_.counters.restores += call.stored();
 }
 
 inline void CallLoader::find_here(CallMember& member) {
-  if (const auto found = context_.store.find_sealed(member.id)) return on_sealed(member, *found);
+  const auto found = find_for(*member.call, context_.store, member.id);
+  if (found) return on_sealed(member, *found);
   release_hold(member);
   const SpillCopy* const copy = context_.find_cold(member.id);
-  if (copy == nullptr && member.bundle != 0) return;  // the cluster says where it is
-  if (copy == nullptr && member.state == State::kMissing && member.call->needs_bundle) return;
+  if (copy == nullptr && member.is_linked()) return;  // the cluster says where it is
+  if (copy == nullptr && member.state == State::kMissing && member.call->needs_request) return;
   if (copy == nullptr) return set_state(member, State::kMissing, 0);
   set_state(member, State::kStored, extent_bytes(copy->data_bytes, copy->metadata_bytes));
 }
 
+// A background call whose object has gone to storage must be admitted for the restore.
 void CallLoader::look_again(CallMember& member) {
   find_here(member);
-  if (member.call->is_loading) load(member);
+  if (member.call->is_loading && !member.call->is_background()) load(member);
+}
+
+void CallLoader::find_arrivals(Call& call) {
+  call.arrivals = 0;
+  for (CallMember& member : call.members) {
+    if (std::exchange(member.has_arrived, false)) look_again(member);
+  }
 }
 
 void CallLoader::on_sealed(CallMember& member, const Placement& placement) {
@@ -91,11 +84,6 @@ void CallLoader::on_sealed(CallMember& member, const Placement& placement) {
   const bool is_last = call.missing() + call.remote() + call.stored() == 0;
   if (call.is_loading && !is_last && !member.is_held)
     member.is_held = context_.store.hold(member.ref);
-}
-
-void CallLoader::on_located(CallMember& member, uint64_t arena_bytes) {
-  if (member.bundle == 0 || member.call->kind == Call::Kind::kWait) return;
-  set_state(member, arena_bytes > 0 ? State::kRemote : State::kMissing, arena_bytes);
 }
 
 void CallLoader::fail(CallMember& member, Outcome outcome, const std::string& why) {
@@ -112,14 +100,21 @@ void CallLoader::fail(CallMember& member, Outcome outcome, const std::string& wh
 // A restore cannot be cancelled. Those of a stopped call bring objects that nothing holds.
 void CallLoader::follow_admission(Call& call) {
   if (std::exchange(call.is_loading, call.may_load) == call.may_load) return;
-  for (const BundleId bundle : call.bundles) context_.cluster->set_pulling(bundle, call.is_loading);
-  if (!call.is_loading) return release_holds(call);
-  for (CallMember& member : call.members) load(member);
+  for (CallMember& member : call.members) {
+    if (member.is_linked()) {
+      context_.cluster->set_pulling(member, call.is_loading);
+    } else {
+      call.is_loading ? load(member) : release_hold(member);
+    }
+  }
 }
 
 // The object may have left memory or storage while the call waited.
 inline void CallLoader::load(CallMember& member) {
-  if (is_elsewhere(member)) return;
+  if (member.is_elsewhere()) return;
+  if (member.state == State::kInMemory && member.call->is_background()) {
+    return note_change(*member.call);  // it has only waited for its turn
+  }
   if (member.state == State::kInMemory && !member.is_held) {
     member.is_held = context_.store.hold(member.ref);
     if (!member.is_held) find_here(member);
@@ -148,102 +143,90 @@ inline void CallLoader::release_hold(CallMember& member) {
   context_.admission.wake();
 }
 
-// ---- bundles ------------------------------------------------------------------------------------
+// ---- other nodes --------------------------------------------------------------------------------
 
-// Without a cluster, or while the node shuts down, the members wait for a local put.
+// Without a cluster, or while the node shuts down, a client's members wait for a local put.
 void CallLoader::request_missing(Call& call) {
-  if (!std::exchange(call.needs_bundle, false) || context_.cluster == nullptr) return;
-  const auto lacks_bundle = [](const CallMember& member) {
-    return member.state == State::kMissing && member.bundle == 0;
-  };
-  std::vector<ObjectId>& ids = missing_ids_;
-  ids.clear();
-  for (const CallMember& member : call.members) {
-    if (lacks_bundle(member)) ids.push_back(member.id);
-  }
-  if (ids.empty()) return;
-  const PullClass pull_class = call.kind == Call::Kind::kWait ? PullClass::kWait : PullClass::kGet;
-  const auto bundle = context_.cluster->request(pull_class, ids, context_.now_ns);
-  if (!bundle && bundle.error().code != ErrorCode::kLimit) return;
+  if (!std::exchange(call.needs_request, false)) return;
   for (CallMember& member : call.members) {
-    if (!lacks_bundle(member)) continue;
-    member.bundle = bundle.value_or(0);
-    if (bundle) continue;
-    context_.counters.remote_failures++;
-    fail(member, Outcome::kLimit, "too many objects of other nodes are wanted at once");
-  }
-  if (!bundle) return;
-  call.bundles.push_back(*bundle);
-  bundles_.emplace(*bundle, &call);
-  if (call.is_loading) context_.cluster->set_pulling(*bundle, true);
-}
-
-void CallLoader::end_bundles(Call& call, uint64_t keep_until_ns) {
-  if (call.bundles.empty()) return;
-  const bool keeps = keep_until_ns > context_.now_ns && is_worth_finishing(call);
-  for (const BundleId bundle : call.bundles) {
-    bundles_.erase(bundle);
-    if (!keeps || !prefetcher_.adopt(bundle, call.members.size(), keep_until_ns)) {
-      context_.cluster->cancel(bundle);
-    } else if (call.kind != Call::Kind::kWait) {
-      context_.cluster->set_pulling(bundle, true);
+    if (member.state != State::kMissing || member.is_linked()) continue;
+    const Result<uint64_t> bytes = context_.cluster != nullptr
+                                       ? context_.cluster->want(member, member.id, context_.now_ns)
+                                       : std::unexpected(Error{ErrorCode::kDisconnected});
+    if (bytes) {
+      if (*bytes > 0) on_located(member, *bytes);
+      if (call.is_loading) context_.cluster->set_pulling(member, true);
+    } else if (bytes.error().code == ErrorCode::kLimit || !call.has_client()) {
+      if (call.has_client()) context_.counters.remote_failures++;
+      fail(member, Outcome::kLimit, "too many objects of other nodes are wanted at once");
     }
   }
-  call.bundles.clear();
 }
 
-bool CallLoader::is_worth_finishing(const Call& call) {
-  if (!call.is_loading && call.size().bytes > context_.admission.budget().spare_bytes()) {
-    return false;
-  }
-  return std::ranges::any_of(call.members, [this](const CallMember& member) {
-    if (member.state == State::kInMemory) return false;
-    const Availability where = context_.cluster->availability(member.id);
-    return where == Availability::kInMemory || where == Availability::kSpilled;
-  });
-}
-
-Call* CallLoader::take_call(BundleId bundle) {
-  Call* const call = extract(bundles_, bundle).value_or(nullptr);
-  if (call != nullptr) std::erase(call->bundles, bundle);
-  return call;
-}
-
-void CallLoader::on_bundle_done(BundleId bundle) {
-  Call* const call = take_call(bundle);
-  if (call == nullptr) return;
-  for (CallMember& member : call->members) {
-    if (member.bundle != bundle) continue;
-    member.bundle = 0;
-    look_again(member);
-  }
-}
-
-void CallLoader::on_bundle_failed(BundleId bundle, std::span<const PullFailure> failures) {
-  Call* const call = take_call(bundle);
-  if (call == nullptr) return;
-  std::map<ObjectId, const PullFailure*> by_id;
-  for (const PullFailure& each : failures) by_id.emplace(each.object, &each);
-  for (CallMember& member : call->members) {
-    if (member.bundle != bundle) continue;
-    const auto found = by_id.find(member.id);
-    const PullFailure& why = found == by_id.end() ? failures.front() : *found->second;
-    context_.counters.remote_failures++;
-    fail(member, outcome_of_pull(why), to_text(why));
-  }
-}
-
-void CallLoader::on_bundle_split(BundleId bundle, BundleId part, std::span<const ObjectId> ids) {
-  const auto found = bundles_.find(bundle);
-  if (found == bundles_.end()) return context_.cluster->cancel(part);
-  Call& call = *found->second;
-  const std::unordered_set<ObjectId, SeededIdHash> leaving(ids.begin(), ids.end(), ids.size(),
-                                                           SeededIdHash::random());
+void CallLoader::drop_wants(Call& call) {
+  if (call.claim_hook.is_linked()) claims_.erase(claims_.iterator_to(call));
+  if (call.missing() + call.remote() == 0) return;
   for (CallMember& member : call.members) {
-    if (member.bundle == bundle && leaving.contains(member.id)) member.bundle = part;
+    if (member.is_linked()) context_.cluster->drop(member);
   }
-  call.bundles.push_back(part);
-  bundles_.emplace(part, &call);
+}
+
+void CallLoader::on_located(Want& want, uint64_t extent_bytes) {
+  auto& member = static_cast<CallMember&>(want);
+  Call& call = *member.call;
+  call.set_state(member, extent_bytes > 0 ? State::kRemote : State::kMissing, extent_bytes);
+  if (extent_bytes > 0) call.has_new_holders = call.has_progressed = true;
+  note_change(call);
+}
+
+// The store is in the middle of a seal, and on_sealed() normally follows.
+void CallLoader::on_arrived(Want& want) {
+  auto& member = static_cast<CallMember&>(want);
+  Call& call = *member.call;
+  member.has_arrived = call.has_progressed = true;
+  call.arrivals++;
+  note_change(call);
+}
+
+void CallLoader::on_failed(Want& want, const PullFailure& failure) {
+  auto& member = static_cast<CallMember&>(want);
+  if (member.call->has_client()) context_.counters.remote_failures++;
+  fail(member, outcome_of_pull(*member.call, failure), to_text(failure));
+}
+
+// ---- claims -------------------------------------------------------------------------------------
+
+void CallLoader::start_claim_timer(Call& call) {
+  constexpr uint64_t kDelayNs = 2'000'000;
+  constexpr uint64_t kDelayNsPerObject = 16'000;
+  call.has_new_holders = false;
+  if (call.claim_hook.is_linked() || call.kind == Call::Kind::kPrefetch) return;
+  call.has_progressed = false;
+  call.claim_at_ns =
+      context_.now_ns + kDelayNs + (call.missing() + call.remote()) * kDelayNsPerObject;
+  claims_.insert(claims_.end(), call);
+}
+
+// A claim costs as much as the read of a small object, so a call of small objects claims none while
+// it makes progress.
+void CallLoader::claim_overdue() {
+  while (next_claim_ns() <= context_.now_ns) {
+    Call& call = *claims_.begin();
+    claims_.erase(claims_.begin());
+    uint64_t wants = 0;
+    uint64_t bytes = 0;
+    for (const CallMember& member : call.members) {
+      wants += member.is_linked() ? 1U : 0U;
+      bytes += member.is_linked() ? member.arena_bytes : 0;
+    }
+    const bool is_patient = call.has_progressed && bytes <= wants * PullOptions{}.small_bytes_max;
+    bool looks_again = is_patient;
+    for (const CallMember& member : call.members) {
+      if (is_patient || !member.is_linked()) continue;
+      looks_again |= !context_.cluster->claim_copy(member, context_.now_ns);
+    }
+    if (looks_again) start_claim_timer(call);
+  }
 }
 
 // ---- changed calls ------------------------------------------------------------------------------

@@ -4,15 +4,12 @@
 #pragma once
 
 #include <cstdint>
-#include <span>
 #include <string>
 #include <utility>
 #include <vector>
 
-#include "base/flat_map.hh"
-#include "fabric/pull/pull_failure.hh"
+#include "fabric/pull/want.hh"
 #include "node/service/call.hh"
-#include "node/service/prefetcher.hh"
 #include "node/service/service_context.hh"
 
 namespace obj {
@@ -21,35 +18,42 @@ namespace obj {
 // the calls that have changed, and GetService decides what follows.
 //
 // Threads: the reactor thread.
-class CallLoader {
+class CallLoader final : public WantListener {
  public:
-  CallLoader(ServiceContext& context, Prefetcher& prefetcher)
-      : context_(context),
-        prefetcher_(prefetcher),
-        capacity_bytes_(context.store.ledger().capacity_bytes) {}
+  explicit CallLoader(ServiceContext& context)
+      : context_(context), capacity_bytes_(context.store.ledger().capacity_bytes) {}
 
   // Looks for the members of a new call on this node.
   void add(Call& call);
-  // Asks the cluster for the missing members that are in no bundle.
+  // Asks the cluster for the missing members whose wants are not linked.
   void request_missing(Call& call);
   // Starts or stops restores, pulls and holds, as `call.may_load` says.
   void follow_admission(Call& call);
   // Keeps the members that are in memory there.
   void hold_all(Call& call);
-  // Transfers that are under way go on until `keep_until_ns`.
-  void end_bundles(Call& call, uint64_t keep_until_ns);
+  // The cluster stops looking for the members.
+  void drop_wants(Call& call);
   void release_holds(Call& call);
 
+  // The members of a call are claimed at their holders if they do not arrive in time: see "Claims"
+  // in docs/internals/several_nodes.md.
+  void start_claim_timer(Call& call);
+  void claim_overdue();
+  uint64_t next_claim_ns() const {
+    return claims_.empty() ? kForeverNs : claims_.begin()->claim_at_ns;
+  }
+
+  // Looks for the members that the cluster has seen arrive, and on_sealed() has not.
+  void find_arrivals(Call& call);
   // Looks for the member on this node again.
   void look_again(CallMember& member);
   void on_sealed(CallMember& member, const Placement& placement);
-  // `arena_bytes` 0: no node has it any more.
-  void on_located(CallMember& member, uint64_t arena_bytes);
   void fail(CallMember& member, session::Outcome outcome, const std::string& why);
 
-  void on_bundle_done(BundleId bundle);
-  void on_bundle_failed(BundleId bundle, std::span<const PullFailure> failures);
-  void on_bundle_split(BundleId bundle, BundleId part, std::span<const ObjectId> ids);
+  // WantListener.
+  void on_located(Want& want, uint64_t extent_bytes) override;
+  void on_arrived(Want& want) override;
+  void on_failed(Want& want, const PullFailure& failure) override;
 
   // Null: that call is gone. REQUIRES: has_changed().
   Call* take_changed() {
@@ -62,6 +66,9 @@ class CallLoader {
     return call;
   }
   bool has_changed() const { return next_changed_ < changed_.size(); }
+  void note_change(Call& call) {
+    if (!std::exchange(call.is_changed, true)) changed_.push_back(&call);
+  }
   // The call is about to be destroyed.
   void forget(Call& call);
 
@@ -72,19 +79,12 @@ class CallLoader {
   void find_here(CallMember& member);
   void load(CallMember& member);
   void release_hold(CallMember& member);
-  void note_change(Call& call) {
-    if (!std::exchange(call.is_changed, true)) changed_.push_back(&call);
-  }
-  Call* take_call(BundleId bundle);
-  bool is_worth_finishing(const Call& call);
 
   ServiceContext& context_;
-  Prefetcher& prefetcher_;
   const uint64_t capacity_bytes_;  // of the arena
-  FlatMap<BundleId, Call*> bundles_;
+  CallOrder<&Call::claim_hook, &Call::claim_at_ns>::Set claims_;
   std::vector<Call*> changed_;  // null: forgotten
   size_t next_changed_ = 0;
-  std::vector<ObjectId> missing_ids_;  // scratch
 };
 
 }  // namespace obj

@@ -7,30 +7,54 @@
 
 namespace obj {
 
+namespace {
+
+size_t unawaited_count(Call::Kind kind) {
+  return kind == Call::Kind::kPrefetch || kind == Call::Kind::kLeftOver ? 1 : 0;
+}
+
+}  // namespace
+
 Call& CallTable::add(SessionId session, Call::Kind kind) {
-  if (spares_.empty()) spares_.emplace_back();
-  calls_.splice(calls_.end(), spares_, spares_.begin());
+  std::list<Call>& spares = spares_[kind >= Call::Kind::kWait ? 1 : 0];
+  if (spares.empty()) spares.emplace_back();
+  calls_.splice(calls_.end(), spares, spares.begin());
   Call& call = calls_.back();
   call.place = std::prev(calls_.end());
   call.session = session;
   call.kind = kind;
+  unawaited_ += unawaited_count(kind);
   return call;
 }
 
 void CallTable::erase(Call& call) {
-  if (spares_.size() >= kSparesMax || call.members.capacity() > kSpareMembersMax) {
+  unawaited_ -= unawaited_count(call.kind);
+  std::list<Call>& spares = spares_[call.is_background() ? 1 : 0];
+  if (spares.size() >= kSparesMax || call.members.capacity() > kSpareMembersMax) {
     calls_.erase(call.place);
     return;
   }
-  spares_.splice(spares_.begin(), calls_, call.place);
+  spares.splice(spares.begin(), calls_, call.place);
   std::vector<CallMember> members = std::move(call.members);
-  std::vector<BundleId> bundles = std::move(call.bundles);
   members.clear();
-  bundles.clear();
   std::destroy_at(&call);
   std::construct_at(&call);
   call.members = std::move(members);
-  call.bundles = std::move(bundles);
+}
+
+void CallTable::end_by(Call& call, uint64_t deadline_ns) {
+  if (call.deadline_ns <= deadline_ns) return;
+  if (call.deadline_ns != kForeverNs) by_deadline_.erase(call.by_deadline);
+  call.deadline_ns = deadline_ns;
+  call.by_deadline = by_deadline_.emplace(deadline_ns, &call);
+}
+
+std::vector<Call*> CallTable::oldest(Call::Kind kind, size_t count) {
+  std::vector<Call*> found;
+  for (auto next = calls_.begin(); next != calls_.end() && found.size() < count; ++next) {
+    if (next->kind == kind) found.push_back(&*next);
+  }
+  return found;
 }
 
 void CallTable::start(Call& call) {

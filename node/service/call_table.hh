@@ -2,6 +2,7 @@
 // node/service/call_table.hh -- owns the calls, and finds them by id, request and deadline. Pure.
 #pragma once
 
+#include <array>
 #include <cstddef>
 #include <cstdint>
 #include <list>
@@ -26,7 +27,13 @@ class CallTable {
   void stop(Call& call);
   // REQUIRES: it is stopped.
   void erase(Call& call);
+  // Moves the deadline of a started call, unless it is earlier.
+  void end_by(Call& call, uint64_t deadline_ns);
   bool is_empty() const { return calls_.empty(); }
+  // The oldest `count` calls of this kind, or fewer.
+  std::vector<Call*> oldest(Call::Kind kind, size_t count);
+  // The prefetches and left-over transfers.
+  size_t unawaited() const { return unawaited_; }
 
   // Null: the request does not wait.
   CallMember* find(SessionId session, uint32_t tag);
@@ -62,11 +69,14 @@ class CallTable {
   void unlink(CallMember& member);
 
   std::list<Call> calls_;
-  std::list<Call> spares_;  // as new, but for the capacity of their vectors
+  // As new, but for the capacity of `members`. Background calls, which have one member and may last
+  // long, have the second list.
+  std::array<std::list<Call>, 2> spares_;
   RequestTable<CallMember*> requests_;
   IdTable<CallMember> by_id_{SeededIdHash::random()};
   std::multimap<uint64_t, Call*> by_deadline_;
   size_t request_count_ = 0;
+  size_t unawaited_ = 0;
 };
 
 }  // namespace obj

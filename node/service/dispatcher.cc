@@ -45,8 +45,8 @@ Dispatcher::Dispatcher(ObjectStore& store, Admission& admission, Readers& reader
                        std::span<std::byte> arena, TimerQueue& timers, Workers& workers)
     : answers_(answers, store),
       context_{store, admission, answers_, timers, workers},
-      prefetcher_(context_),
-      gets_(context_, prefetcher_),
+      gets_(context_),
+      prefetcher_(context_, gets_),
       deleter_(context_, gets_),
       pending_(context_, deleter_),
       creates_(context_, gets_, pending_, readers, arena) {
@@ -127,17 +127,12 @@ void Dispatcher::advance(uint64_t now_ns) {
   context_.store.reap_withdrawn();
   if (!stats_.empty()) answer_stats();
   gets_.advance();
-  if (!prefetcher_.is_idle()) prefetcher_.advance();
   if (creates_.has_pressure()) creates_.advance();
   if (!answers_.is_empty()) answers_.release();
   context_.cached_holders.clear();
 }
 
-uint64_t Dispatcher::next_deadline_ns() const {
-  uint64_t next_ns = gets_.next_deadline_ns();
-  if (!prefetcher_.is_idle()) next_ns = std::min(next_ns, prefetcher_.next_deadline_ns());
-  return next_ns;
-}
+uint64_t Dispatcher::next_deadline_ns() const { return gets_.next_deadline_ns(); }
 
 void Dispatcher::cancel(SessionId session, const op::Cancel& cancel) {
   const RequestId target{session, cancel.target_tag};

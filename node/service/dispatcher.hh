@@ -108,8 +108,8 @@ class Dispatcher {
   HeldAnswers answers_;
   ServiceContext context_;
   // Each service calls only those above it.
-  Prefetcher prefetcher_;
   GetService gets_;
+  Prefetcher prefetcher_;
   ObjectDeleter deleter_;
   PendingPuts pending_;
   CreateService creates_;

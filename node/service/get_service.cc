@@ -76,7 +76,9 @@ void GetService::wait(RequestId request, const op::Wait& wait) {
   }
   if (context_.is_cold(wait.id)) return context_.answer(request, Outcome::kOk);
   if (wait.timeout_ms != 0) {
-    return start(add_single(request, Call::Kind::kWait, wait.id, wait.timeout_ms));
+    Call& call = add_single(request, Call::Kind::kWait, wait.id, wait.timeout_ms);
+    call.members.front().pull_class = PullClass::kWait;
+    return start(call);
   }
   const Miss miss = misses_.here(wait.id);
   context_.answer(request, miss.outcome, miss.why);
@@ -113,7 +115,7 @@ Call& GetService::add_single(RequestId request, Call::Kind kind, const ObjectId&
                              int32_t timeout_ms) {
   Call& call = calls_.add(request.session, kind);
   call.deadline_ns = deadline_after_ms(context_.now_ns, timeout_ms);
-  call.members.push_back({.id = id, .tag = request.tag});
+  call.members.emplace_back(id).tag = request.tag;
   return call;
 }
 
@@ -128,8 +130,10 @@ bool GetService::cancel(RequestId request) {
   } else if (call.requests > 0) {
     loader_.fail(*member, Outcome::kCancelled, {});
   } else {
-    const uint64_t keep_ns = call.kind == Call::Kind::kWait ? kKeepAfterWaitNs : 0;
-    discard(call, std::min(call.deadline_ns, context_.now_ns + keep_ns));
+    if (call.kind == Call::Kind::kWait) {
+      keep_transfers(call, std::min(call.deadline_ns, context_.now_ns + kKeepAfterWaitNs));
+    }
+    discard(call);
   }
   settle();
   return true;
@@ -157,7 +161,7 @@ void GetService::add_to_call(RequestId request, const op::CallAdd& add) {
   if (call->is_started || call->queue == Call::Queue::kReady) {
     return context_.answer(request, Outcome::kExists);
   }
-  call->members.push_back({.id = add.id, .hints = add.hints});
+  call->members.emplace_back(add.id).hints = add.hints;
   call->has_hints |= add.hints.any();
   ids++;
   context_.answer(request, Outcome::kOk);
@@ -206,6 +210,59 @@ GetService::LongGets::iterator GetService::discard(LongGets::iterator long_get) 
   return long_gets_.erase(long_get);
 }
 
+// ---- calls without a request --------------------------------------------------------------------
+
+// The call is started, and the next settle() goes on with it.
+Call& GetService::add_background(Call::Kind kind, const ObjectId& id, PullClass pull_class,
+                                 Want::Purpose purpose, uint64_t deadline_ns) {
+  Call& call = calls_.add(kPullSession, kind);
+  call.deadline_ns = deadline_ns;
+  CallMember& member = call.members.emplace_back(id);
+  member.pull_class = pull_class;
+  member.purpose = purpose;
+  calls_.start(call);
+  loader_.add(call);
+  return call;
+}
+
+void GetService::prefetch(const ObjectId& id, uint64_t deadline_ns) {
+  add_background(Call::Kind::kPrefetch, id, PullClass::kPrefetch, Want::Purpose::kPrefetch,
+                 deadline_ns);
+  settle();
+}
+
+void GetService::cancel_oldest_prefetches(size_t count) {
+  for (Call* const call : calls_.oldest(Call::Kind::kPrefetch, count)) discard(*call);
+}
+
+void GetService::fetch_replica(const ObjectId& id, PullClass pull_class, Want::Purpose purpose) {
+  add_background(Call::Kind::kReplica, id, pull_class, purpose, kForeverNs);
+}
+
+void GetService::cancel_replica(const ObjectId& id) {
+  Call* replica = nullptr;
+  calls_.for_each_member(id, [&](const CallMember& member) {
+    if (member.call->kind == Call::Kind::kReplica) replica = member.call;
+  });
+  if (replica != nullptr) discard(*replica);
+}
+
+// Each transfer becomes a call of its own. Its want is linked before the old one is dropped, so a
+// running pull goes on.
+void GetService::keep_transfers(const Call& call, uint64_t until_ns) {
+  const bool has_room =
+      call.is_loading || call.is_background() || call.size().bytes <= admission_.spare_bytes();
+  if (!has_room || until_ns <= context_.now_ns) return;
+  for (const CallMember& member : call.members) {
+    if (calls_.unawaited() >= kUnawaitedMax) return;
+    if (member.state != CallMember::State::kRemote || member.is_duplicate) continue;
+    Call& rest = add_background(Call::Kind::kLeftOver, member.id, member.pull_class,
+                                Want::Purpose::kClient, until_ns);
+    rest.may_load = rest.is_loading = call.is_loading;
+    loader_.request_missing(rest);
+  }
+}
+
 // ---- the life of a call -------------------------------------------------------------------------
 
 void GetService::start_arriving() {
@@ -221,14 +278,21 @@ void GetService::start(Call& call) {
 void GetService::advance_calls() {
   start_arriving();  // with the gets that have come, if its client stopped halfway
   settle();
-  while (Call* const call = calls_.first_expired(context_.now_ns)) expire(*call);
+  // The prefetches of a whole epoch share one deadline, so they end over several turns.
+  size_t unrequested_left = 1024;
+  while (Call* const call = calls_.first_expired(context_.now_ns)) {
+    if (!call->has_client() && unrequested_left-- == 0) break;
+    call->has_client() ? expire(*call) : discard(*call);
+  }
   if (loader_.has_changed() || admission_.needs_plan(context_.now_ns)) admit();
+  if (loader_.next_claim_ns() <= context_.now_ns) loader_.claim_overdue();
 }
 
 uint64_t GetService::next_call_deadline_ns() const {
   if (loader_.has_changed()) return context_.now_ns;
   return std::max(context_.now_ns,
-                  std::min(calls_.next_deadline_ns(), admission_.next_deadline_ns()));
+                  std::min({calls_.next_deadline_ns(), admission_.next_deadline_ns(),
+                            loader_.next_claim_ns()}));
 }
 
 [[gnu::noinline]] void GetService::admit() {
@@ -237,38 +301,50 @@ uint64_t GetService::next_call_deadline_ns() const {
     replanned_.clear();
     admission_.plan(context_.now_ns, replanned_);
     if (replanned_.empty()) return;
-    for (Call* const call : replanned_) loader_.follow_admission(*call);
+    for (Call* const call : replanned_) follow_admission(*call);
     settle();
   }
 }
 
+void GetService::follow_admission(Call& call) {
+  loader_.follow_admission(call);
+  if (call.is_restore && call.is_loading) calls_.end_by(call, context_.now_ns + kPrefetchRestoreNs);
+}
+
 void GetService::settle(Call& call) {
   if (!call.is_started) return;
-  const bool is_wait = call.kind == Call::Kind::kWait;
-  const uint32_t absent = call.missing() + call.remote() + (is_wait ? 0 : call.stored());
-  if (absent == 0) {
-    if (find_all(call)) finish(call, 0);
+  if (call.arrivals > 0) loader_.find_arrivals(call);
+  // Storage is good enough for all background calls but a prefetch. That also waits for its turn if
+  // its object is in memory, because the object may leave before its reader comes.
+  const bool is_prefetch = call.kind == Call::Kind::kPrefetch;
+  const bool needs_memory = is_prefetch || !call.is_background();
+  const bool awaits_turn =
+      is_prefetch && !call.is_loading && call.count(CallMember::State::kInMemory) > 0;
+  if (call.missing() + call.remote() + (needs_memory ? call.stored() : 0) == 0 && !awaits_turn) {
+    if (find_all(call)) finish(call);
     return;
   }
-  const bool is_resized = std::exchange(call.is_resized, false) && !is_wait;
+  const bool is_resized = std::exchange(call.is_resized, false);
   const bool may_not_fit =
       is_resized && !call.size().fits_into(context_.admission.budget().capacity());
   if (const auto miss = may_not_fit ? misses_.too_large(call) : std::nullopt) {
-    context_.counters.remote_failures += call.remote();
+    if (call.has_client()) context_.counters.remote_failures += call.remote();
     for (CallMember& member : call.members) {
       if (is_absent(member)) loader_.fail(member, miss->outcome, miss->why);
     }
     return;
   }
-  if (is_resized) admission_.update(call, context_.now_ns);
-  if (call.has_hints && call.needs_bundle) follow_hints(call);
+  if (is_resized || call.is_background()) admission_.update(call, context_.now_ns);
+  if (call.is_background()) follow_admission(call);
+  if (call.has_new_holders) loader_.start_claim_timer(call);
+  if (call.has_hints && call.needs_request) follow_hints(call);
   loader_.request_missing(call);
 }
 
 // REQUIRES: the cluster is asked for the same members next, before the driver's step.
 void GetService::follow_hints(Call& call) {
   for (CallMember& member : call.members) {
-    if (member.state != CallMember::State::kMissing || member.bundle != 0) continue;
+    if (member.state != CallMember::State::kMissing || member.is_linked()) continue;
     if (context_.locator == nullptr) {
       fail_if_not_waiting(member);
     } else if (member.hints.any()) {
@@ -299,7 +375,7 @@ bool GetService::find_all(Call& call) {
 [[gnu::noinline]] void GetService::expire(Call& call) {
   const bool lacks_room = !call.is_loading && call.kind != Call::Kind::kWait &&
                           (call.queue == Call::Queue::kWaiting || call.missing() > 0);
-  // Before the bundles end: only they keep the directory's answers at hand.
+  keep_transfers(call, context_.now_ns + kKeepAfterPollNs);
   for (CallMember& member : call.members) {
     if (member.state == CallMember::State::kFailed || peek_sealed(context_.store, member)) continue;
     Miss miss = misses_.at_deadline(member.id, lacks_room);
@@ -310,14 +386,15 @@ bool GetService::find_all(Call& call) {
     }
     loader_.fail(member, miss.outcome, miss.why);
   }
-  finish(call, context_.now_ns + kKeepAfterPollNs);
+  finish(call);
 }
 
-void GetService::finish(Call& call, uint64_t keep_until_ns) {
+void GetService::finish(Call& call) {
+  if (!call.has_client()) return finish_unrequested(call);
   if (call.kind == Call::Kind::kLongGet) {
     const uint32_t tag = call.members.front().tag;
     loader_.hold_all(call);
-    loader_.end_bundles(call, keep_until_ns);
+    loader_.drop_wants(call);
     calls_.stop(call);
     admission_.set_ready(call);
     if (tag != CallMember::kNoTag) context_.answer({call.session, tag}, Outcome::kOk);
@@ -327,7 +404,21 @@ void GetService::finish(Call& call, uint64_t keep_until_ns) {
     if (member.tag != CallMember::kNoTag) answer({call.session, member.tag}, member);
   }
   if (call.kind == Call::Kind::kGet) admission_.on_delivered(call.size(), context_.now_ns);
-  discard(call, keep_until_ns);
+  discard(call);
+}
+
+[[gnu::noinline]] void GetService::finish_unrequested(Call& call) {
+  const CallMember& member = call.members.front();
+  const bool has_failed = member.state == CallMember::State::kFailed;
+  if (call.kind == Call::Kind::kPrefetch) {
+    const auto copy = has_failed ? std::nullopt : peek_sealed(context_.store, member);
+    on_prefetch_ended_(copy ? &*copy : nullptr);
+  }
+  const bool is_replica = call.kind == Call::Kind::kReplica;
+  const ObjectId id = member.id;
+  const Outcome outcome = has_failed ? member.outcome : Outcome::kOk;
+  discard(call);
+  if (is_replica) context_.cluster->on_replica_fetched(id, outcome);
 }
 
 inline void GetService::answer(RequestId request, const CallMember& member) {
@@ -349,8 +440,8 @@ inline void GetService::answer(RequestId request, const CallMember& member) {
   context_.answer(request, *found);
 }
 
-void GetService::discard(Call& call, uint64_t keep_until_ns) {
-  loader_.end_bundles(call, keep_until_ns);
+void GetService::discard(Call& call) {
+  loader_.drop_wants(call);
   loader_.release_holds(call);
   loader_.forget(call);
   admission_.remove(call);
@@ -360,16 +451,23 @@ void GetService::discard(Call& call, uint64_t keep_until_ns) {
 
 // ---- events -------------------------------------------------------------------------------------
 
-bool GetService::on_sealed(const Placement& placement) {
-  bool is_wanted = false;
+// An object that another call waits for has had its reader. A prefetch would only bring it again,
+// or keep it for nobody.
+void GetService::on_sealed(const Placement& placement) {
+  bool has_prefetch = false;
+  bool has_reader = false;
   calls_.for_each_member(placement.id, [&](CallMember& member) {
     if (member.state == CallMember::State::kFailed) return;
-    is_wanted = true;
+    (member.purpose == Want::Purpose::kPrefetch ? has_prefetch : has_reader) = true;
     if (member.call->is_loading) admission_.on_progress();
     loader_.on_sealed(member, placement);
   });
-  if (is_wanted) settle();
-  return is_wanted;
+  if (has_prefetch && has_reader) {
+    calls_.for_each_member(placement.id, [this](CallMember& member) {
+      if (member.purpose == Want::Purpose::kPrefetch) loader_.fail(member, Outcome::kCancelled, {});
+    });
+  }
+  if (has_prefetch || has_reader) settle();
 }
 
 // A pin or a restore meant the deleted object, and so did a multi-get whose objects were all on
@@ -382,20 +480,17 @@ void GetService::on_deleted(const ObjectId& id) {
     if (!was_here || peek_sealed(context_.store, id)) return;
     const Call& call = *member.call;
     const bool is_single_get = call.kind == Call::Kind::kGet && call.members.size() == 1;
-    if (is_single_get || call.missing() + call.remote() > 0) return loader_.look_again(member);
+    if (is_single_get || call.is_background() || call.missing() + call.remote() > 0) {
+      return loader_.look_again(member);
+    }
     loader_.fail(member, Outcome::kNotFound, "it was deleted while the call waited");
   });
-}
-
-void GetService::on_restored(const Placement& placement) {
-  const bool is_prefetch = prefetcher_.on_restore_ended(placement.id);
-  if (!on_sealed(placement) && is_prefetch) prefetcher_.on_prefetched(placement.ref);
 }
 
 void GetService::on_lost(const ObjectId& id, const std::string& why) {
   if (context_.store.look_up(id)) return;  // a client of this node is putting it again
   calls_.for_each_member(id, [&](CallMember& member) {
-    if (member.state != CallMember::State::kMissing) return;
+    if (member.state != CallMember::State::kMissing || !member.call->has_client()) return;
     context_.counters.remote_failures++;
     loader_.fail(member, Outcome::kLost, why);
   });
@@ -412,12 +507,12 @@ void GetService::on_nowhere(const ObjectId& id, uint64_t last_get) {
 }
 
 void GetService::on_restore_failed(const ObjectId& id, const Error& error, const std::string& why) {
-  prefetcher_.on_restore_ended(id);
   // The restore ran until the latest deadline of its calls, so advance() ends them.
   if (error.code == ErrorCode::kOutOfMemory) return;
   calls_.for_each_member(id, [&](CallMember& member) {
-    if (!is_absent(member)) return;
-    context_.counters.restore_failures++;
+    // A pull that reads shared storage tries again, which only a client does not wait for.
+    if (!is_absent(member) || (member.is_linked() && !member.call->has_client())) return;
+    if (member.call->has_client()) context_.counters.restore_failures++;
     loader_.fail(member, outcome_of_restore(error), why);
   });
   settle();
@@ -444,34 +539,9 @@ void GetService::on_record_found(const ObjectId& id) {
   });
 }
 
-void GetService::on_located(const ObjectId& id, uint64_t arena_bytes) {
-  calls_.for_each_member(id, [&](CallMember& member) { loader_.on_located(member, arena_bytes); });
-}
-
 void GetService::on_located_batch(uint64_t now_ns) {
   context_.now_ns = now_ns;
   admit();
-}
-
-void GetService::on_bundle_done(BundleId bundle, uint64_t now_ns) {
-  context_.now_ns = now_ns;
-  if (prefetcher_.on_bundle_ended(bundle)) return;
-  loader_.on_bundle_done(bundle);
-  settle();
-}
-
-void GetService::on_bundle_failed(BundleId bundle, std::span<const PullFailure> failures,
-                                  uint64_t now_ns) {
-  context_.now_ns = now_ns;
-  if (prefetcher_.on_bundle_ended(bundle)) return;
-  loader_.on_bundle_failed(bundle, failures);
-  settle();
-}
-
-void GetService::on_bundle_split(BundleId bundle, BundleId part, std::span<const ObjectId> ids) {
-  if (!prefetcher_.on_bundle_split(bundle, part, ids.size())) {
-    loader_.on_bundle_split(bundle, part, ids);
-  }
 }
 
 }  // namespace obj

@@ -1,39 +1,42 @@
 // SPDX-License-Identifier: Apache-2.0
-// node/service/get_service.hh -- requests that wait for objects: get, wait, pin and restore.
+// node/service/get_service.hh -- requests that wait for objects: get, wait, pin and restore; and
+// the calls that no request waits for.
 #pragma once
 
 #include <cstddef>
 #include <cstdint>
+#include <functional>
 #include <map>
 #include <optional>
-#include <span>
 #include <string>
 #include <utility>
 #include <vector>
 
+#include "directory/limits.hh"
 #include "node/service/call_admission.hh"
 #include "node/service/call_loader.hh"
 #include "node/service/call_table.hh"
 #include "node/service/miss_reasons.hh"
+#include "node/service/node_room.hh"
 #include "node/service/operation.hh"
-#include "node/service/prefetcher.hh"
 #include "node/service/service_context.hh"
 
 namespace obj {
 
 // A request that cannot be answered at once becomes a Call, and the gets of a multi-get become one.
 // CallLoader finds the objects, CallAdmission decides when they may be loaded, and this class
-// answers when all of them are in memory or have failed, or at the deadline.
+// answers when all of them are in memory or have failed, or at the deadline. Prefetches and
+// replicas are calls too.
 //
 // Threads: the reactor thread.
-class GetService : public BundleListener, public RestoreListener {
+class GetService : public CallListener, public RestoreListener {
  public:
-  GetService(ServiceContext& context, Prefetcher& prefetcher)
-      : context_(context),
-        prefetcher_(prefetcher),
-        misses_(context),
-        loader_(context, prefetcher),
-        admission_(context) {}
+  // Of prefetches and left-over transfers. Each takes a directory subscription, which gets need
+  // too.
+  static constexpr size_t kUnawaitedMax = directory::kSubscriptionsMax / 2;
+
+  explicit GetService(ServiceContext& context)
+      : context_(context), misses_(context), room_(context), loader_(context), admission_(room_) {}
 
   void get(RequestId request, const op::Get& get);
   void wait(RequestId request, const op::Wait& wait);
@@ -47,33 +50,38 @@ class GetService : public BundleListener, public RestoreListener {
   bool cancel(RequestId request);
   void end_session(SessionId session);
 
+  // Hears that a prefetch has ended. `copy`: what it brought for a reader who has yet to come, or
+  // null. It must not call this class.
+  using PrefetchEnded = std::function<void(const Placement* copy)>;
+  void set_prefetch_listener(PrefetchEnded listener) { on_prefetch_ended_ = std::move(listener); }
+  void prefetch(const ObjectId& id, uint64_t deadline_ns);
+  void cancel_oldest_prefetches(size_t count);
+
   // Ends calls at their deadlines, and admits others.
   void advance() { is_idle() ? admission_.on_progress() : advance_calls(); }
   uint64_t next_deadline_ns() const { return is_idle() ? kForeverNs : next_call_deadline_ns(); }
   const CallTable& calls() const { return calls_; }
   const CallAdmission& admission() const { return admission_; }
 
-  // False: no call waits for the object.
-  bool on_sealed(const Placement& placement);
+  void on_sealed(const Placement& placement);
   void on_deleted(const ObjectId& id);
 
-  // BundleListener.
-  void on_located(const ObjectId& id, uint64_t arena_bytes) override;
+  // CallListener.
+  WantListener& wants() override { return loader_; }
   void on_located_batch(uint64_t now_ns) override;
   void on_pulled(const Placement& placement) override { on_sealed(placement); }
   void on_pulled_batch() override { context_.answers.flush(); }
-  void on_bundle_done(BundleId bundle, uint64_t now_ns) override;
-  void on_bundle_failed(BundleId bundle, std::span<const PullFailure> failures,
-                        uint64_t now_ns) override;
-  void on_bundle_split(BundleId bundle, BundleId part, std::span<const ObjectId> ids) override;
   void on_lost(const ObjectId& id, const std::string& why) override;
   void on_nowhere(const ObjectId& id, uint64_t last_get) override;
+  bool has_waiting_calls() const override { return admission_.waiting() + admission_.behind() > 0; }
+  void fetch_replica(const ObjectId& id, PullClass pull_class, Want::Purpose purpose) override;
+  void cancel_replica(const ObjectId& id) override;
 
   // Primary copies that were evicted without a record.
   uint64_t evicted_primaries() const { return misses_.evicted_primaries(); }
 
   // RestoreListener.
-  void on_restored(const Placement& placement) override;
+  void on_restored(const Placement& placement) override { on_sealed(placement); }
   void on_restore_failed(const ObjectId& id, const Error& error, const std::string& why) override;
   void on_record_dropped(const ObjectId& id) override;
   void on_withheld_gone(const ObjectId& id) override;
@@ -89,10 +97,14 @@ class GetService : public BundleListener, public RestoreListener {
   static constexpr uint64_t kKeepAfterPollNs = 1'000'000'000;
   // The same for the objects that obj_wait() no longer needed, but not beyond its deadline.
   static constexpr uint64_t kKeepAfterWaitNs = 10'000'000'000;
+  // Storage does not report every end of a restore, so a prefetch waits for one at most this long.
+  static constexpr uint64_t kPrefetchRestoreNs = 10'000'000'000;
 
   using LongGets = std::map<std::pair<SessionId, uint32_t>, Call*>;
 
   Call& add_single(RequestId request, Call::Kind kind, const ObjectId& id, int32_t timeout_ms);
+  Call& add_background(Call::Kind kind, const ObjectId& id, PullClass pull_class,
+                       Want::Purpose purpose, uint64_t deadline_ns);
   void start_local(RequestId request, const ObjectId& id, int32_t timeout_ms,
                    const std::string& owner);
   void poll(RequestId request, const ObjectId& id, uint32_t pin_cell);
@@ -109,19 +121,23 @@ class GetService : public BundleListener, public RestoreListener {
     }
   }
   void settle(Call& call);
+  void follow_admission(Call& call);
   void follow_hints(Call& call);
   void fail_if_not_waiting(CallMember& member);
   void admit();
   bool find_all(Call& call);
   void expire(Call& call);
-  void finish(Call& call, uint64_t keep_until_ns);
+  void keep_transfers(const Call& call, uint64_t until_ns);
+  void finish(Call& call);
+  void finish_unrequested(Call& call);
   void answer(RequestId request, const CallMember& member);
-  void discard(Call& call, uint64_t keep_until_ns = 0);
+  void discard(Call& call);
   LongGets::iterator discard(LongGets::iterator long_get);
 
   ServiceContext& context_;
-  Prefetcher& prefetcher_;
+  PrefetchEnded on_prefetch_ended_;
   MissReasons misses_;
+  NodeRoom room_;
   CallTable calls_;
   CallLoader loader_;
   CallAdmission admission_;

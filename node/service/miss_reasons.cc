@@ -5,7 +5,6 @@
 #include <utility>
 
 #include "base/size_text.hh"
-#include "node/service/room_tally.hh"
 #include "store/shared/slot.hh"
 
 namespace obj {

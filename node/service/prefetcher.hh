@@ -3,65 +3,42 @@
 // See "Prefetches" in docs/internals/pull_manager.md.
 #pragma once
 
-#include <cstddef>
 #include <cstdint>
 
-#include "directory/limits.hh"
+#include "base/timer_queue.hh"
+#include "node/service/get_service.hh"
 #include "node/service/operation.hh"
 #include "node/service/prefetch_queue.hh"
-#include "node/service/prefetches.hh"
 #include "node/service/read_ahead.hh"
-#include "node/service/restores_ahead.hh"
 #include "node/service/service_context.hh"
 
 namespace obj {
 
-// An id waits in the queue, is then pulled or restored, and counts as unread until a client reads
-// it.
+// An id waits in the queue, then becomes a call of GetService, and counts as unread from the end of
+// that call until a client reads it.
 //
-// Threads: the reactor thread.
+// Lifetime: the constructor's arguments must outlive it.  Threads: the reactor thread.
 class Prefetcher : public PrefetchListener {
  public:
-  explicit Prefetcher(ServiceContext& context) : context_(context), unread_(context.store) {}
+  Prefetcher(ServiceContext& context, GetService& gets);
 
   void prefetch(RequestId request, const op::Prefetch& prefetch);
-  // Keeps a bundle of `ids` objects running until `deadline_ns`, though no get waits for it any
-  // more. False: too many objects are being prefetched.
-  bool adopt(BundleId bundle, size_t ids, uint64_t deadline_ns);
   void end_session(SessionId session) { queue_.end_session(session); }
 
-  bool is_idle() const {
-    return queue_.is_empty() && bundles_.is_empty() && restores_.is_empty() && unread_.is_empty();
-  }
-  void advance();
-  uint64_t next_deadline_ns() const;
-
   // PrefetchListener.
-  void on_prefetched(ObjectRef copy) override { unread_.add(copy, context_.now_ns); }
   bool on_push(const ObjectId& id, uint64_t now_ns) override;
 
-  // GetService passes these on. False: the bundle or restore is not a prefetch.
-  bool on_bundle_ended(BundleId bundle);
-  bool on_bundle_split(BundleId bundle, BundleId part, size_t ids) {
-    return bundles_.part(bundle, part, ids);
-  }
-  bool on_restore_ended(const ObjectId& id) { return restores_.end(id); }
-
  private:
-  // Each id being pulled takes a directory subscription, and gets need those too.
-  static constexpr size_t kPulledIdsMax = directory::kSubscriptionsMax / 2;
-
-  bool may_pull_more();
-  void cancel(BundleId bundle);
-  bool start_restores();
-  bool may_restore(uint64_t bytes) const;
+  void step(uint64_t now_ns);
+  bool has_room_for_calls() const;
+  void on_ended(const Placement* copy);
 
   ServiceContext& context_;
+  GetService& gets_;
   PrefetchQueue queue_;
-  Prefetches bundles_;
-  uint64_t progress_at_ns_ = 0;  // when a bundle last began or ended
-  RestoresAhead restores_;
+  uint64_t progress_at_ns_ = 0;  // when a call last began or ended
   ReadAhead unread_;
+  Timer timer_;
 };
 
 }  // namespace obj

@@ -107,7 +107,7 @@ TEST(Threads, one_that_waits_for_long_does_not_hold_up_the_others) {
   waiter.join();
 }
 
-// The daemon brings what one call wants as one bundle, and tells it by the order of the requests.
+// The daemon brings what one call wants together, and tells it by the order of the requests.
 TEST(Threads, requests_of_multi_gets_do_not_mix) {
   constexpr size_t kObjects = 8;
   FakeDaemon daemon;

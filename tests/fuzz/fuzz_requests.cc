@@ -25,6 +25,7 @@
 #include "store/object_table.hh"
 #include "store/shared/pin_cell.hh"
 #include "tests/fuzz/fuzz_request_input.hh"
+#include "tests/node/fake_cluster_client.hh"
 #include "tests/node/fake_tier.hh"
 
 namespace {
@@ -79,19 +80,20 @@ class FakeSessions : public Readers, public Answers {
   bool may_be_gone = false;  // storage and the cluster also answer sessions that have ended
 };
 
-// Bundles, deletes and pushes that are under way.
-class FakeClusterClient : public ClusterClient {
+// Wants, deletes and pushes that are under way.
+class FuzzCluster : public FakeClusterClient {
  public:
-  Result<BundleId> request(PullClass, std::span<const ObjectId> ids, uint64_t) override {
-    OBJ_CHECK(!ids.empty());
-    if (wanted.size() >= kWantedMax) return std::unexpected(Error{ErrorCode::kLimit});
-    wanted.emplace(++last_bundle_, ids.front());
-    return last_bundle_;
+  using FakeClusterClient::FakeClusterClient;
+
+  Result<uint64_t> want(Want& want, const ObjectId& id, uint64_t now_ns) override {
+    is_full = wanted().size() >= kWantedMax;
+    return FakeClusterClient::want(want, id, now_ns);
   }
-  void set_pulling(BundleId bundle, bool) override { OBJ_CHECK(wanted.contains(bundle)); }
-  void cancel(BundleId bundle) override { OBJ_CHECK(wanted.erase(bundle) == 1); }
-  std::string explain_loss(const ObjectId&) const override { return ""; }
-  void claim(const ObjectId&, uint64_t, uint64_t, ClaimCallback) override {}
+  // The objects that are wanted now, the oldest first.
+  const std::vector<ObjectId>& wanted() {
+    std::erase_if(requested, [this](const ObjectId& id) { return !is_wanted(id); });
+    return requested;
+  }
   Availability availability(const ObjectId& id) override {
     return static_cast<Availability>(id.bytes[0] % 4);
   }
@@ -104,12 +106,8 @@ class FakeClusterClient : public ClusterClient {
     return remove(id, 0, {}, now_ns, std::move(done));
   }
 
-  static constexpr size_t kWantedMax = 8;
-  std::map<BundleId, ObjectId> wanted;  // with one of its ids
-  std::vector<DoneCallback> pending;    // deletes and pushes
-
- private:
-  BundleId last_bundle_ = 0;
+  static constexpr size_t kWantedMax = 32;
+  std::vector<DoneCallback> pending;  // deletes and pushes
 };
 
 class Play {
@@ -138,7 +136,7 @@ class Play {
     for (const SessionId id : ids_) end(id);
     advance(1'000);
     // What was prefetched is wanted until its time is over, perhaps for ever; nothing else is.
-    while (!cluster_.wanted.empty()) end_bundle();
+    while (!cluster_.wanted().empty()) end_want();
     while (storage_ && storage_->in_flight() > 0) {
       tier_.complete();
       advance(1'000);
@@ -203,7 +201,7 @@ class Play {
       case 5:
         sessions_.touches.push_back(static_cast<uint32_t>(input_.pick({0, 1, 2, 31, 32})));
         return;
-      case 12: return end_bundle();
+      case 12: return end_want();
       case 13: return answer_questions();
       case 14:
         if (storage_) tier_.complete(input_.below(4));
@@ -212,21 +210,15 @@ class Play {
     }
   }
 
-  void end_bundle() {
-    if (cluster_.wanted.empty()) return;
-    const auto [bundle, id] = *cluster_.wanted.begin();
-    if (input_.below(2) == 0 && !input_.is_empty()) {
-      BundleListener& pulls = service_.cluster_listeners().pulls;
-      pulls.on_located(id, input_.pick({0, 64, kArenaBytes / 2, 2 * kArenaBytes}));
-      return pulls.on_located_batch(now_ns_);
+  void end_want() {
+    if (cluster_.wanted().empty()) return;
+    const ObjectId id = cluster_.wanted().front();
+    if (!input_.is_empty() && input_.below(2) == 0) {
+      return cluster_.locate(id, input_.pick({0, 64, kArenaBytes / 2, 2 * kArenaBytes}), now_ns_);
     }
-    cluster_.wanted.erase(bundle);
-    if (input_.below(2) == 0)
-      return service_.cluster_listeners().pulls.on_bundle_done(bundle, now_ns_);
-    const bool is_too_large = input_.below(2) == 0;
-    const ErrorCode code = is_too_large ? ErrorCode::kTooLarge : ErrorCode::kDisconnected;
-    service_.cluster_listeners().pulls.on_bundle_failed(
-        bundle, std::vector<PullFailure>{{.error = {code}, .object = id}}, now_ns_);
+    if (!input_.is_empty() && input_.below(2) == 0) return cluster_.arrive(id);
+    cluster_.fail(id, input_.below(2) == 0 ? ErrorCode::kTooLarge : ErrorCode::kDisconnected);
+    service_.advance(now_ns_);
   }
 
   // Of sessions that may be gone by now.
@@ -298,7 +290,7 @@ class Play {
   Dispatcher service_;
   ReadLeases leases_;
   RangeService ranges_{sessions_, [this] { return range_parts(); }};
-  FakeClusterClient cluster_;
+  FuzzCluster cluster_{service_.cluster_listeners().pulls};
   FakeTierDisk disk_;
   FakeTier tier_{disk_};
   std::optional<Storage> storage_;

@@ -10,17 +10,16 @@
 
 #include <algorithm>
 #include <cstring>
-#include <ctime>
 #include <deque>
 #include <map>
 #include <memory>
+#include <set>
 #include <utility>
 #include <vector>
 
 #include "directory/limits.hh"
 #include "store/object_table.hh"
 #include "store/shared/pin_cell.hh"
-#include "tests/base/colliding_ids.hh"
 #include "tests/base/fake_workers.hh"
 #include "tests/node/fake_cluster_client.hh"
 #include "tests/node/fake_storage.hh"
@@ -113,7 +112,7 @@ class DispatcherTest : public ::testing::Test {
   Outcome outcome(SessionId session, uint32_t tag) {
     return answer(session, tag).completion.outcome;
   }
-  BundleListener& pulls() { return service_.cluster_listeners().pulls; }
+  CallListener& pulls() { return service_.cluster_listeners().pulls; }
   bool silent() const { return sessions_.answers.empty(); }
 
   static ObjectId id_of(uint8_t n) {
@@ -463,48 +462,6 @@ TEST_F(DispatcherTest, gives_a_create_the_memory_that_was_deleted_in_the_same_tu
   EXPECT_TRUE(store_.find_sealed(id_of(1)).has_value()) << "evicted in vain";
 }
 
-TEST_F(DispatcherTest, keeps_prefetches_of_two_clients_apart) {
-  FakeClusterClient cluster;
-  service_.set_cluster(cluster);
-  // One client's requests end amid a call.
-  service_.handle({1, false, staging_}, 1, op::Prefetch{id_of(1), 20, true}, now_ns_);
-  service_.handle({2, false, staging_}, 1, op::Prefetch{id_of(2), -1, false}, now_ns_);
-  step();
-  EXPECT_EQ(cluster.bundles, (std::vector<std::vector<ObjectId>>{{id_of(1)}, {id_of(2)}}));
-  pass(20 * kMs);
-  EXPECT_EQ(cluster.cancelled, std::vector<BundleId>{1});
-}
-
-TEST_F(DispatcherTest, brings_on_what_a_get_had_no_time_for) {
-  FakeClusterClient cluster;
-  service_.set_cluster(cluster);
-  cluster.where = Availability::kInMemory;
-  service_.handle({1, false, staging_}, 1, op::Get{id_of(1), 20, 0, false}, now_ns_);
-  pass(20 * kMs);
-  EXPECT_EQ(outcome(1, 1), Outcome::kTimeout);
-  EXPECT_TRUE(cluster.cancelled.empty());
-  // Who asks again in time has what was brought meanwhile.
-  service_.handle({1, false, staging_}, 2, op::Get{id_of(1), 20, 0, false}, now_ns_);
-  pass(1000 * kMs);
-  EXPECT_EQ(cluster.cancelled, std::vector<BundleId>{1});
-  pass(1000 * kMs);
-  EXPECT_EQ(cluster.cancelled, (std::vector<BundleId>{1, 2}));
-}
-
-TEST_F(DispatcherTest, brings_on_what_a_wait_left_over_and_nothing_that_was_cancelled) {
-  FakeClusterClient cluster;
-  service_.set_cluster(cluster);
-  cluster.where = Availability::kInMemory;
-  service_.handle({1, false, staging_}, 1, op::Wait{id_of(1), 300}, now_ns_);
-  service_.handle({1, false, staging_}, 2, op::Get{id_of(2), 300, 0, false}, now_ns_);
-  service_.handle({1, false, staging_}, 3, op::Cancel{1}, now_ns_);
-  service_.handle({1, false, staging_}, 4, op::Cancel{2}, now_ns_);
-  pass(0);
-  EXPECT_EQ(cluster.cancelled, std::vector<BundleId>{2});
-  pass(300 * kMs);
-  EXPECT_EQ(cluster.cancelled, (std::vector<BundleId>{2, 1}));
-}
-
 // Each object fills the arena, so each put evicts the object before it.
 class EvictedTest : public DispatcherTest {
  protected:
@@ -556,13 +513,13 @@ TEST_F(EvictedTest, only_the_last_evictions_are_remembered) {
   }
 }
 
-// Which requests wait in which bundle. A get's tag is also its object's number.
-class BundleTest : public DispatcherTest {
+// Calls for objects of other nodes. A get's tag is also its object's number.
+class RemoteCalls : public DispatcherTest {
  protected:
-  using Bundles = std::vector<BundleId>;
+  using Ids = std::vector<ObjectId>;
   using Tags = std::vector<uint32_t>;
 
-  BundleTest() { service_.set_cluster(cluster_); }
+  RemoteCalls() { service_.set_cluster(cluster_); }
 
   void multi_get(SessionId session, const std::vector<uint8_t>& ids) {
     for (const uint8_t id : ids) {
@@ -574,10 +531,16 @@ class BundleTest : public DispatcherTest {
     ask(session, 0, op::Cancel{tag});
     EXPECT_EQ(outcome(session, tag), Outcome::kCancelled);
   }
-  // Fails the bundle, and returns the requests that this answers.
-  Tags fail(BundleId bundle) {
-    pulls().on_bundle_failed(
-        bundle, std::vector<PullFailure>{{.error = {ErrorCode::kDisconnected}}}, now_ns_);
+  void locate(uint8_t id, uint64_t bytes = 128) { cluster_.locate(id_of(id), bytes, now_ns_); }
+  void pull(uint8_t id) {
+    put(id, 128);
+    cluster_.arrive(id_of(id));
+    pulls().on_pulled(store_.look_up(id_of(id))->placement);
+  }
+  // Fails the object, and returns the requests that this answers.
+  Tags fail(uint8_t id) {
+    cluster_.fail(id_of(id));
+    pass(0);
     Tags tags;
     for (const auto& each : std::exchange(sessions_.answers, {})) {
       EXPECT_EQ(each.completion.outcome, Outcome::kUnavailable);
@@ -586,86 +549,162 @@ class BundleTest : public DispatcherTest {
     return tags;
   }
 
-  FakeClusterClient cluster_;
+  FakeClusterClient cluster_{pulls()};
 };
 
-TEST_F(BundleTest, is_cancelled_when_its_last_request_leaves) {
+TEST_F(RemoteCalls, an_object_is_wanted_until_its_last_request_leaves) {
   multi_get(1, {10, 11});
-  ASSERT_EQ(cluster_.bundles.size(), 1u);
+  multi_get(2, {10});
   cancel(1, 10);
-  EXPECT_EQ(cluster_.cancelled, Bundles{});
+  EXPECT_EQ(cluster_.abandoned, Ids{});
   cancel(1, 11);
-  EXPECT_EQ(cluster_.cancelled, Bundles{1});
+  cancel(2, 10);
+  EXPECT_EQ(cluster_.abandoned, (Ids{id_of(11), id_of(10)}));
 }
 
-TEST_F(BundleTest, a_session_that_ends_cancels_only_its_own) {
+TEST_F(RemoteCalls, a_session_that_ends_cancels_only_its_own) {
   multi_get(1, {10, 11});
   multi_get(2, {10});
   multi_get(1, {12});
   service_.end_session(1);
-  EXPECT_EQ(cluster_.cancelled, (Bundles{1, 3}));
-  EXPECT_EQ(fail(2), Tags{10});
+  EXPECT_EQ(cluster_.abandoned, (Ids{id_of(11), id_of(12)}));
+  EXPECT_EQ(fail(10), Tags{10});
 }
 
-TEST_F(BundleTest, requests_follow_their_objects_into_a_split) {
+TEST_F(RemoteCalls, a_call_is_answered_as_a_whole) {
   multi_get(1, {10, 11, 12});
-  pulls().on_bundle_split(1, 8, std::vector{id_of(10), id_of(12)});
-  EXPECT_EQ(fail(8), Tags{}) << "a call is answered as a whole";
-  EXPECT_EQ(fail(1), (Tags{10, 11, 12}));
-  pulls().on_bundle_split(1, 9, std::vector{id_of(11)});
-  EXPECT_EQ(cluster_.cancelled, Bundles{9});
+  EXPECT_EQ(fail(10), Tags{});
+  EXPECT_EQ(fail(12), Tags{});
+  EXPECT_EQ(fail(11), (Tags{10, 11, 12}));
 }
 
-TEST_F(BundleTest, a_reused_tag_has_nothing_to_do_with_its_former_bundle) {
+TEST_F(RemoteCalls, a_reused_tag_has_nothing_to_do_with_its_former_call) {
   multi_get(1, {10, 11});
   cancel(1, 10);
   multi_get(1, {10});
-  EXPECT_EQ(fail(1), Tags{11});
-  EXPECT_EQ(fail(2), Tags{10});
+  EXPECT_EQ(fail(11), Tags{11});
+  EXPECT_EQ(fail(10), Tags{10});
 }
 
-// Compares CPU time, which load does not change.
-TEST_F(BundleTest, ids_that_were_made_to_collide_split_as_fast_as_others) {
-  constexpr uint32_t kCount = 10'000;
-  const auto cpu_time_of = [&](const std::vector<ObjectId>& ids, BundleId part) {
-    multi_get(1, {static_cast<uint8_t>(part)});
-    const std::clock_t start = std::clock();
-    pulls().on_bundle_split(cluster_.bundles.size(), part, ids);
-    const std::clock_t took = std::clock() - start;
-    return took;
-  };
-  std::vector<ObjectId> usual(kCount);
-  std::ranges::generate(usual, random_object_id);
-  EXPECT_LT(cpu_time_of(colliding_ids(kCount), 8), 10 * cpu_time_of(usual, 9));
-}
-
-TEST_F(BundleTest, requests_again_what_is_missing_when_it_is_done) {
+TEST_F(RemoteCalls, an_arrival_that_only_the_cluster_saw_is_looked_for_and_wanted_again_if_gone) {
   multi_get(1, {10, 11});
   put(10, 100);
-  pulls().on_bundle_done(1, now_ns_);
+  cluster_.arrive(id_of(10));
+  cluster_.arrive(id_of(11));
+  pass(0);
   EXPECT_TRUE(silent());
-  EXPECT_EQ(cluster_.bundles.back(), std::vector{id_of(11)});
+  EXPECT_EQ(cluster_.requested, (Ids{id_of(10), id_of(11), id_of(11)}));
+  pull(11);
+  EXPECT_EQ(outcome(1, 10), Outcome::kOk);
+  EXPECT_EQ(outcome(1, 11), Outcome::kOk);
 }
 
-TEST_F(BundleTest, pulls_once_all_sizes_are_known_and_fit_beside_admitted_calls) {
-  const auto locate = [this](uint8_t id) {
-    pulls().on_located(id_of(id), kArenaBytes / 2);
-    pulls().on_located_batch(now_ns_);
-  };
+TEST_F(RemoteCalls, pulls_once_all_sizes_are_known_and_fit_beside_admitted_calls) {
   multi_get(1, {10, 11});
   multi_get(2, {12});
+  locate(10, kArenaBytes / 2);
+  EXPECT_FALSE(cluster_.is_pulling(id_of(10)));
+  locate(11, kArenaBytes / 2);
+  locate(12, kArenaBytes / 2);
   multi_get(3, {11});
-  locate(10);
-  EXPECT_FALSE(cluster_.pulling[1]);
-  locate(11);
-  locate(12);
   pass(kMs);
-  EXPECT_TRUE(cluster_.pulling[1]);
-  EXPECT_FALSE(cluster_.pulling[2]);
-  EXPECT_TRUE(cluster_.pulling[3]) << "a shared object counts once";
+  EXPECT_TRUE(cluster_.is_pulling(id_of(10)));
+  EXPECT_FALSE(cluster_.is_pulling(id_of(12)));
+  EXPECT_EQ(service_.call_admission().waiting(), 1U) << "a shared object counts once";
   service_.end_session(1);
   pass(kMs);
-  EXPECT_TRUE(cluster_.pulling[2]);
+  EXPECT_TRUE(cluster_.is_pulling(id_of(12)));
+}
+
+TEST_F(RemoteCalls, prefetches_of_two_clients_keep_their_own_deadlines) {
+  // One client's requests end amid a call.
+  service_.handle({1, false, staging_}, 1, op::Prefetch{id_of(1), 20, true}, now_ns_);
+  ask(2, 1, op::Prefetch{id_of(2), -1, false});
+  pass(0);
+  EXPECT_EQ(cluster_.requested, (Ids{id_of(1), id_of(2)}));
+  pass(20 * kMs);
+  EXPECT_EQ(cluster_.abandoned, Ids{id_of(1)});
+}
+
+TEST_F(RemoteCalls, a_transfer_goes_on_for_a_second_after_its_get_timed_out) {
+  ask(1, 1, op::Get{id_of(1), 20, 0, false});
+  locate(1);
+  pass(20 * kMs);
+  EXPECT_EQ(outcome(1, 1), Outcome::kTimeout);
+  EXPECT_TRUE(cluster_.is_pulling(id_of(1)));
+  ask(1, 2, op::Get{id_of(1), 20, 0, false});
+  pass(1000 * kMs);
+  EXPECT_TRUE(cluster_.is_pulling(id_of(1)));
+  EXPECT_EQ(cluster_.abandoned, Ids{});
+  pass(1000 * kMs);
+  EXPECT_EQ(cluster_.abandoned, Ids{id_of(1)});
+}
+
+TEST_F(RemoteCalls, a_transfer_goes_on_after_a_cancelled_wait_but_not_after_a_cancelled_get) {
+  ask(1, 1, op::Wait{id_of(1), 300});
+  ask(1, 2, op::Get{id_of(2), 300, 0, false});
+  locate(1);
+  locate(2);
+  cancel(1, 1);
+  cancel(1, 2);
+  EXPECT_TRUE(cluster_.is_pulling(id_of(1)));
+  EXPECT_EQ(cluster_.abandoned, Ids{id_of(2)});
+  pass(300 * kMs);
+  EXPECT_EQ(cluster_.abandoned, (Ids{id_of(2), id_of(1)}));
+}
+
+TEST_F(RemoteCalls, only_the_object_that_exceeds_the_arena_fails_of_waits_prefetches_and_replicas) {
+  ask(1, 1, op::Prefetch{id_of(1), -1, true});
+  ask(1, 1, op::Prefetch{id_of(2), -1, false});
+  sessions_.answers.clear();
+  ask(1, 2, op::Wait{id_of(1), -1});
+  pulls().fetch_replica(id_of(1), PullClass::kWait, Want::Purpose::kReplica);
+  pass(0);
+  locate(1, 2 * kArenaBytes);
+  locate(2);
+  EXPECT_EQ(outcome(1, 2), Outcome::kTooLarge);
+  EXPECT_EQ(cluster_.replicas, (std::vector{std::pair(id_of(1), Outcome::kTooLarge)}));
+  EXPECT_EQ(cluster_.abandoned, Ids{id_of(1)});
+  EXPECT_TRUE(cluster_.is_pulling(id_of(2)));
+}
+
+TEST_F(RemoteCalls, what_waits_for_its_admission_is_claimed_and_a_prefetch_is_not) {
+  multi_get(1, {1, 2});
+  ask(2, 1, op::Prefetch{id_of(3), -1, false});
+  locate(1);
+  locate(3);
+  pass(kMs);
+  EXPECT_TRUE(cluster_.claimed.empty());
+  pass(2 * kMs);
+  EXPECT_EQ(cluster_.claimed, std::set{id_of(1)});
+  locate(2);
+  pass(3 * kMs);
+  EXPECT_EQ(cluster_.claimed, (std::set{id_of(1), id_of(2)}));
+}
+
+TEST_F(RemoteCalls, small_objects_are_claimed_only_once_they_stop_arriving) {
+  std::vector<uint8_t> ids;
+  for (uint8_t id = 1; id <= 20; id++) ids.push_back(id);
+  multi_get(1, ids);
+  for (const uint8_t id : ids) locate(id);
+  for (uint8_t id = 1; id <= 10; id++) {
+    pull(id);
+    pass(kMs);
+  }
+  EXPECT_TRUE(cluster_.claimed.empty());
+  for (int ms = 0; ms < 6; ms++) pass(kMs);
+  EXPECT_EQ(cluster_.claimed.size(), 10U);
+}
+
+TEST_F(RemoteCalls, a_single_read_is_claimed_only_after_it_has_failed) {
+  multi_get(1, {1});
+  cluster_.single_reads = {id_of(1)};
+  locate(1);
+  pass(10 * kMs);
+  EXPECT_TRUE(cluster_.claimed.empty());
+  cluster_.single_reads.clear();
+  pass(3 * kMs);
+  EXPECT_EQ(cluster_.claimed, std::set{id_of(1)});
 }
 
 TEST_F(DispatcherTest, a_long_get_holds_its_objects_until_it_ends) {
@@ -709,42 +748,87 @@ class PrefetchTest : public DispatcherTest {
       service_.handle({session, false, staging_}, i, one, now_ns_);
       EXPECT_EQ(outcome(session, i), Outcome::kOk);
     }
-    step();
+    run_turns();
   }
-  size_t wanted() const {
-    size_t ids = 0;
-    for (const auto& bundle : cluster_.bundles) ids += bundle.size();
-    return ids;
+  // Runs the turns in which the queue hands out its ids.
+  void run_turns() {
+    for (int turn = 0; turn < 1000 && next_deadline_ns() <= now_ns_ + 1; turn++) pass(1);
+  }
+  size_t wanted() const { return cluster_.requested.size(); }
+  ObjectRef bring(uint32_t number, uint64_t bytes) {
+    const auto created = store_.create({.id = numbered(number),
+                                        .data_bytes = bytes,
+                                        .metadata_bytes = 0,
+                                        .creator = kPullSession,
+                                        .role = CopyRole::kSecondary});
+    const Placement copy = store_.seal(created.value().ref, kPullSession).value();
+    cluster_.arrive(copy.id);
+    pulls().on_pulled(copy);
+    return copy.ref;
+  }
+  // Prefetches object 0, which nobody reads and which leaves later prefetches no turn.
+  ObjectRef fill_window() {
+    prefetch(1, 0, 1);
+    cluster_.locate(numbered(0), kArenaBytes / 4 * 3, now_ns_);
+    return bring(0, kArenaBytes / 4 * 3);
+  }
+  void read(ObjectRef copy) {
+    sessions_.touches = {copy.slot};
+    pass(10 * kMs);
   }
 
-  FakeClusterClient cluster_;
+  FakeClusterClient cluster_{pulls()};
 };
 
 TEST_F(PrefetchTest, wants_a_long_epoch_little_by_little_and_in_its_order) {
   service_.set_cluster(cluster_);
-  prefetch(1, 0, 3 * kWantedMax);
+  prefetch(1, 0, 2 * kWantedMax);
   EXPECT_EQ(wanted(), kWantedMax);
-  for (BundleId bundle = 1; bundle <= cluster_.bundles.size(); bundle++) {
-    pulls().on_bundle_done(bundle, now_ns_);
-    step();
-  }
-  ASSERT_EQ(wanted(), 3 * kWantedMax);
+  for (uint32_t number = 0; number < kWantedMax; number++) cluster_.fail(numbered(number));
+  run_turns();
+  ASSERT_EQ(wanted(), 2 * kWantedMax);
   uint32_t next = 0;
-  for (const auto& bundle : cluster_.bundles) {
-    for (const ObjectId& id : bundle) ASSERT_EQ(id, numbered(next++));
-  }
-  EXPECT_TRUE(cluster_.cancelled.empty());
+  for (const ObjectId& id : cluster_.requested) ASSERT_EQ(id, numbered(next++));
+  EXPECT_TRUE(cluster_.abandoned.empty());
 }
 
 TEST_F(PrefetchTest, clients_have_turns) {
   service_.set_cluster(cluster_);
   prefetch(1, 0, 2 * kWantedMax);
   prefetch(2, 1'000'000, 10);
-  const size_t before = cluster_.bundles.size();
-  pulls().on_bundle_done(1, now_ns_);
-  step();
-  ASSERT_GT(cluster_.bundles.size(), before);
-  EXPECT_EQ(cluster_.bundles[before].front(), numbered(1'000'000));
+  cluster_.fail(numbered(0));
+  run_turns();
+  ASSERT_GT(wanted(), kWantedMax);
+  EXPECT_EQ(cluster_.requested[kWantedMax], numbered(1'000'000));
+}
+
+// A get overtook the prefetch and was answered: nobody will read the object again.
+TEST_F(PrefetchTest, what_a_get_brought_is_not_prefetched_again) {
+  service_.set_cluster(cluster_);
+  const ObjectRef unread = fill_window();
+  prefetch(1, 1, 2);
+  for (const uint32_t number : {1U, 2U}) cluster_.locate(numbered(number), 4096, now_ns_);
+  EXPECT_FALSE(cluster_.is_pulling(numbered(1)));
+  ask(1, 7, op::Get{numbered(1), -1, 0});
+  bring(1, 4096);
+  EXPECT_EQ(outcome(1, 7), Outcome::kOk);
+  read(unread);
+  EXPECT_EQ(store_.unread_bytes(), 0U);
+  EXPECT_TRUE(cluster_.is_pulling(numbered(2)));
+}
+
+// What the last epoch left behind is not what this one has read.
+TEST_F(PrefetchTest, what_is_here_when_it_is_named_has_its_turn_and_is_fetched_if_it_has_left) {
+  service_.set_cluster(cluster_);
+  const ObjectRef unread = fill_window();
+  const ObjectRef staying = bring(1, 4096);
+  bring(2, 4096);
+  prefetch(1, 1, 2);
+  EXPECT_FALSE(store_.is_unread(staying));
+  store_.withdraw(numbered(2));
+  read(unread);
+  EXPECT_TRUE(store_.is_unread(staying));
+  EXPECT_TRUE(cluster_.is_wanted(numbered(2)));
 }
 
 // They take all that the directory lets this node ask for.
@@ -752,32 +836,28 @@ TEST_F(PrefetchTest, objects_that_never_come_make_way_for_others_in_the_end) {
   service_.set_cluster(cluster_);
   prefetch(1, 0, kWantedMax);
   prefetch(1, 1'000'000, 10);
-  pass(ReadAhead::kPatienceNs - 1);
+  pass(ReadAhead::kPatienceNs - 20 * kMs);
   EXPECT_EQ(wanted(), kWantedMax);
   EXPECT_LE(next_deadline_ns(), now_ns_ + 10 * kMs);
-  pass(1);
-  EXPECT_EQ(cluster_.cancelled, std::vector<BundleId>{1});
-  EXPECT_EQ(cluster_.bundles.back().front(), numbered(1'000'000));
+  pass(20 * kMs);
+  ASSERT_FALSE(cluster_.abandoned.empty());
+  EXPECT_EQ(cluster_.abandoned.front(), numbered(0));
+  EXPECT_LE(cluster_.abandoned.size(), 4096U);
+  EXPECT_TRUE(cluster_.is_wanted(numbered(1'000'000)));
 }
 
 // A training run was killed; another one pauses.
 TEST_F(PrefetchTest, what_is_left_of_a_client_that_ended_goes_when_nobody_reads_what_came) {
   service_.set_cluster(cluster_);
-  prefetch(1, 0, kWantedMax + 100);
+  fill_window();
+  prefetch(1, 1, kWantedMax + 100);
   prefetch(2, 1'000'000, 50);
   service_.end_session(1);
-  const auto created = store_.create({.id = numbered(0),
-                                      .data_bytes = 4096,
-                                      .metadata_bytes = 0,
-                                      .creator = kPullSession,
-                                      .role = CopyRole::kSecondary});
-  ASSERT_TRUE(created.has_value());
-  service_.cluster_listeners().prefetches.on_prefetched(
-      store_.seal(created->ref, kPullSession).value().ref);
   pass(ReadAhead::kPatienceNs);
   EXPECT_EQ(store_.unread_bytes(), 0u);
-  EXPECT_EQ(wanted(), kWantedMax + 50);
-  EXPECT_EQ(cluster_.bundles.back().front(), numbered(1'000'000));
+  run_turns();
+  EXPECT_EQ(wanted(), 1 + kWantedMax + 50);
+  EXPECT_EQ(cluster_.requested.back(), numbered(1'000'049));
 }
 
 TEST_F(PrefetchTest, what_storage_has_comes_as_fast_as_others_are_read) {

@@ -3,6 +3,7 @@ gtest_programs += {
   'folder': 'node',
   'tests': [
     'auditor',
+    'call_admission',
     'directory_host',
     'dispatcher',
     'fallback_mover',

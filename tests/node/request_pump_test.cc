@@ -7,6 +7,7 @@
 
 #include <gtest/gtest.h>
 
+#include <set>
 #include <vector>
 
 #include "store/object_table.hh"
@@ -41,6 +42,14 @@ class RequestPumpTest : public ::testing::Test {
     }
     header.requests.tail.store(count);
   }
+  // All gets name the same id, so the calls are the distinct owners of its wants.
+  size_t calls() const {
+    std::set<const Call*> found;
+    for (const Want* want = cluster_.wants_of({}); want != nullptr; want = want->next_want) {
+      found.insert(static_cast<const CallMember*>(want)->call);
+    }
+    return found.size();
+  }
   template <class T>
   T* at(uint64_t offset) {
     return reinterpret_cast<T*>(client_.bytes().data() + offset);
@@ -55,7 +64,7 @@ class RequestPumpTest : public ::testing::Test {
   ObjectStore store_{table_, kArenaBytes, sessions_};
   Admission admission_{store_};
   Dispatcher service_{store_, admission_, sessions_, sessions_, arena_, timers_, workers_};
-  FakeClusterClient cluster_;
+  FakeClusterClient cluster_{service_.cluster_listeners().pulls};
   RequestPump pump_{table_.header(), sessions_, service_, [](SessionId) {}};
   Session& session_ = sessions_.admit(std::make_unique<Session>(
       Session::create(sessions_.next_id(), Peer{1, 2, false, "test"}, kLayout).value()));
@@ -67,8 +76,8 @@ class RequestPumpTest : public ::testing::Test {
 TEST_F(RequestPumpTest, takes_a_multi_get_as_a_whole) {
   get_many(1000);
   pump_.progress(kEventsMax);
-  ASSERT_EQ(cluster_.bundles.size(), 1u);
-  EXPECT_EQ(cluster_.bundles[0].size(), 1000u);
+  ASSERT_EQ(cluster_.requested.size(), 1000u);
+  EXPECT_EQ(calls(), 1u);
 }
 
 TEST_F(RequestPumpTest, the_end_of_a_session_is_an_event_though_nobody_asks) {
@@ -82,8 +91,8 @@ TEST_F(RequestPumpTest, does_not_let_one_call_take_the_turn_for_ever) {
   get_many(8192);
   EXPECT_EQ(pump_.progress(kEventsMax), RequestPump::kCallMax);
   pump_.progress(kEventsMax);
-  ASSERT_EQ(cluster_.bundles.size(), 2u);
-  EXPECT_EQ(cluster_.bundles[1].size(), kLayout.requests_max - RequestPump::kCallMax);
+  ASSERT_EQ(cluster_.requested.size(), kLayout.requests_max);
+  EXPECT_EQ(calls(), 2u);
 }
 
 }  // namespace

@@ -2,13 +2,14 @@
 # The cluster in one thread: see "The simulator" in docs/internals/pull_manager.md.
 sim_lib = static_library('sim',
   'random_run.cc',
+  'sim_calls.cc',
   'sim_cluster.cc',
   'sim_directory.cc',
   'sim_fabric.cc',
   'sim_node.cc',
   'sim_store.cc',
-  dependencies: [pull_dep, directory_dep])
-sim_dep = declare_dependency(link_with: sim_lib, dependencies: [pull_dep, directory_dep])
+  dependencies: node_dep)
+sim_dep = declare_dependency(link_with: sim_lib, dependencies: node_dep)
 
 sim_size_dep = declare_dependency(compile_args: is_sanitized ? '-DSIM_SANITIZED' : [])
 

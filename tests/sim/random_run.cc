@@ -61,7 +61,7 @@ class RandomRun {
     const auto has_ended = [this] { return all_ended(); };
     if (!cluster_.run_until(has_ended, kEndNs, kLookNs)) {
       // Another put's copies, of another size, may have become the object since that was looked at.
-      cancel_what_does_not_fit();
+      cancel_what_cannot_end();
     }
     if (!cluster_.run_until(has_ended, kEndNs, kLookNs)) {
       cluster_.violation().note("ends: " + what_has_not_ended());
@@ -115,9 +115,9 @@ class RandomRun {
   }
 
   void cancel_one(SimNode& node) {
-    for (const auto& [bundle, outcome] : node.outcomes()) {
+    for (const auto& [request, outcome] : node.outcomes()) {
       if (outcome.ended_ns != 0 || jitter_.next() % 3 != 0) continue;
-      return node.cancel(bundle);
+      return node.cancel(request);
     }
   }
 
@@ -177,28 +177,16 @@ class RandomRun {
     }
   }
 
-  // A bundle with an object that is nowhere, or that needs memory which primaries hold, waits until
-  // its requester has had enough.
+  // A request with an object that is nowhere, or that needs memory which primaries hold, waits
+  // until its requester has had enough.
   void cancel_what_cannot_end() {
     for (uint32_t number = 0; number < cluster_.nodes(); number++) {
       SimNode& node = cluster_.node(number);
       const auto outcomes = node.outcomes();
-      for (const auto& [bundle, outcome] : outcomes) {
+      for (const auto& [request, outcome] : outcomes) {
         const std::set<ObjectId> ids(outcome.ids.begin(), outcome.ids.end());
-        if (!can_end(node, ids, cluster_.directory())) node.cancel(bundle);
+        if (!can_end(node, ids, cluster_.directory())) node.cancel(request);
       }
-    }
-  }
-
-  // The last bundle that runs is never stopped, also if what others hold leaves it too little: then
-  // it waits for them, or until its requester has had enough.
-  void cancel_what_does_not_fit() {
-    for (uint32_t number = 0; number < cluster_.nodes(); number++) {
-      SimNode& node = cluster_.node(number);
-      const PullBudget& budget = node.manager().budget();
-      if (budget.held_bytes() <= budget.limit_bytes()) continue;
-      const auto outcomes = node.outcomes();
-      for (const auto& [bundle, outcome] : outcomes) node.cancel(bundle);
     }
   }
 
@@ -218,7 +206,7 @@ class RandomRun {
 
   bool all_ended() {
     for (uint32_t number = 0; number < cluster_.nodes(); number++) {
-      for (const auto& [bundle, outcome] : cluster_.node(number).outcomes()) {
+      for (const auto& [request, outcome] : cluster_.node(number).outcomes()) {
         if (outcome.ended_ns == 0) return false;
       }
     }
@@ -228,19 +216,15 @@ class RandomRun {
     std::string text = "not at an end:";
     for (uint32_t number = 0; number < cluster_.nodes(); number++) {
       SimNode& node = cluster_.node(number);
-      for (const auto& [bundle, outcome] : node.outcomes()) {
+      for (const auto& [request, outcome] : node.outcomes()) {
         if (outcome.ended_ns != 0) continue;
         text += "\n  node " + std::to_string(number) + " " + to_string(outcome.pull_class) + " of";
         for (const ObjectId& id : outcome.ids) {
           text.append(" ").append(std::to_string(id.bytes[0])).append(node.has(id) ? "(here)" : "");
         }
       }
-      const PullBudget& budget = node.manager().budget();
-      text += "\n  node " + std::to_string(number) + " holds " +
-              std::to_string(budget.held_bytes()) + " of " + std::to_string(budget.limit_bytes()) +
-              " for pulls, " + std::to_string(node.manager().activation().active_bundles()) +
-              " bundles run, " + std::to_string(node.manager().activation().queued_bundles()) +
-              " wait";
+      text += "\n  node " + std::to_string(number) + " has room for " +
+              std::to_string(node.store().pull_limit_bytes());
       for (const TransferDescription& transfer : node.manager().transfers(cluster_.now_ns())) {
         text += "\n  node " + std::to_string(number) + " pulls " +
                 std::to_string(transfer.id.bytes[0]) + ", waits for " + transfer.waits_for;
@@ -258,13 +242,13 @@ class RandomRun {
   RunResult result() {
     RunResult result{.violation = cluster_.violation().text()};
     for (uint32_t number = 0; number < cluster_.nodes(); number++) {
-      result.bundles_done += cluster_.node(number).bundles_done();
-      result.bundles_failed += cluster_.node(number).bundles_failed();
+      result.requests_done += cluster_.node(number).requests_done();
+      result.requests_failed += cluster_.node(number).requests_failed();
     }
     result.reads_posted = cluster_.fabric().reads_posted();
     result.events = cluster_.queue().events_run();
-    note(result.bundles_done);
-    note(result.bundles_failed);
+    note(result.requests_done);
+    note(result.requests_failed);
     note(result.reads_posted);
     note(cluster_.now_ns());
     result.digest = digest_;

@@ -10,8 +10,8 @@ namespace obj::sim {
 
 struct RunResult {
   std::optional<std::string> violation{};  // the first broken invariant, by its name
-  uint64_t bundles_done = 0;
-  uint64_t bundles_failed = 0;
+  uint64_t requests_done = 0;
+  uint64_t requests_failed = 0;
   uint64_t reads_posted = 0;
   uint64_t events = 0;
   uint64_t digest = 0;  // of all that happened: equal for equal seeds

@@ -52,7 +52,7 @@ TEST(SimScale, a_thousand_nodes_exchange_their_objects) {
   }
   const auto all_done = [&] {
     for (uint32_t number = 0; number < kNodes; number++) {
-      if (cluster.node(number).bundles_done() == 0) return false;
+      if (cluster.node(number).requests_done() == 0) return false;
     }
     return true;
   };

@@ -23,12 +23,12 @@ int main(int argc, char** argv) {
       std::printf("seed %" PRIu64 ": %s\n", seed, result.violation->c_str());
       return 1;
     }
-    done += result.bundles_done;
-    failed += result.bundles_failed;
+    done += result.requests_done;
+    failed += result.requests_failed;
     reads += result.reads_posted;
     events += result.events;
   }
-  std::printf("%" PRIu64 " seeds, %" PRIu64 " bundles done, %" PRIu64 " failed, %" PRIu64
+  std::printf("%" PRIu64 " seeds, %" PRIu64 " requests done, %" PRIu64 " failed, %" PRIu64
               " reads, %" PRIu64 " events\n",
               last - first + 1, done, failed, reads, events);
   return 0;

@@ -16,8 +16,8 @@ TEST(SimSeeds, no_invariant_breaks_in_the_normal_run) {
   for (uint64_t seed = 1; seed <= kNormalRunSeeds; seed++) {
     const RunResult result = run_at_random(seed);
     ASSERT_FALSE(result.violation) << "seed " << seed << ": " << *result.violation;
-    done += result.bundles_done;
-    failed += result.bundles_failed;
+    done += result.requests_done;
+    failed += result.requests_failed;
   }
   // It is no proof of anything if nothing, or nothing bad, ever happened.
   EXPECT_GT(done, kNormalRunSeeds);

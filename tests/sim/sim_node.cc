@@ -41,16 +41,14 @@ void SimNode::start(uint64_t incarnation, uint64_t seed) {
   // A slot's generation in a new life may well equal one of an earlier life.
   store_ = std::make_unique<SimStore>(
       options_.capacity_bytes, 1,
-      SimStore::Hooks{.on_free =
-                          [this](uint64_t offset, uint64_t size_bytes) {
-                            fabric_.on_memory_freed(number_, offset, size_bytes);
-                          },
-                      .on_evicted =
-                          [this](const SimObject& object) {
-                            directory_.withdraw(object.id, self());
-                            manager_->on_local_gone(object.id, queue_.now_ns());
-                          }});
-  manager_ = std::make_unique<PullManager>(options_.pull, seed);
+      SimStore::Hooks{
+          .on_free =
+              [this](uint64_t offset, uint64_t size_bytes) {
+                fabric_.on_memory_freed(number_, offset, size_bytes);
+              },
+          .on_evicted =
+              [this](const SimObject& object) { directory_.withdraw(object.id, self()); }});
+  calls_ = std::make_unique<SimCalls>(options_.pull, seed, *store_, queue_, results_, violation_);
   fabric_.port(number_).self = self();
   fabric_.port(number_).store = store_.get();
   settle();
@@ -60,13 +58,12 @@ void SimNode::kill() {
   fabric_.port(number_).store = nullptr;
   fabric_.port(number_).died_at_ns = queue_.now_ns();
   fabric_.on_reader_died(number_);
-  manager_.reset();
+  calls_.reset();
   store_.reset();
   waiting_.clear();
   subscribed_.clear();
   posted_.clear();
-  sources_told_.clear();
-  outcomes_.clear();
+  results_.outcomes.clear();
 }
 
 // ---- clients ------------------------------------------------------------------------------------
@@ -84,19 +81,14 @@ bool SimNode::put(const ObjectId& id, const ObjectShape& shape) {
   return true;
 }
 
-BundleId SimNode::request(PullClass pull_class, const std::vector<ObjectId>& ids) {
-  const BundleId bundle = *manager_->request(pull_class, ids, queue_.now_ns());
-  outcomes_[bundle] = {.ids = ids, .pull_class = pull_class, .started_ns = queue_.now_ns()};
+RequestNumber SimNode::request(PullClass pull_class, const std::vector<ObjectId>& ids) {
+  const RequestNumber number = calls_->request(pull_class, ids);
   settle();
-  return bundle;
+  return number;
 }
 
-void SimNode::cancel(BundleId bundle) {
-  Outcome& outcome = outcomes_.at(bundle);
-  if (outcome.ended_ns != 0) return;
-  outcome.ended_ns = queue_.now_ns();
-  outcome.cancelled = true;
-  manager_->cancel(bundle);
+void SimNode::cancel(RequestNumber request) {
+  calls_->cancel(request);
   settle();
 }
 
@@ -125,14 +117,14 @@ bool SimNode::keep(const ObjectId& id) {
 bool SimNode::drop(const ObjectId& id) {
   SimObject* const object = store_->find(id);
   const bool may_go =
-      object != nullptr && object->sealed && !object->pulls_pin && object->client_pins == 0;
+      object != nullptr && object->sealed && object->holds == 0 && object->client_pins == 0;
   if (may_go) store_->destroy(*object);
   settle();
   return may_go;
 }
 
 void SimNode::set_bandwidth(uint64_t bytes_per_s) {
-  manager_->set_pull_bandwidth(bytes_per_s, queue_.now_ns());
+  manager().set_pull_bandwidth(bytes_per_s, queue_.now_ns());
   settle();
 }
 
@@ -141,25 +133,25 @@ void SimNode::set_bandwidth(uint64_t bytes_per_s) {
 void SimNode::on_record(const ObjectId& id, const ObjectRecord& record) {
   if (!subscribed_.contains(id)) return;
   retries_.on_news(queue_.now_ns());
-  manager_->on_located(id, record, queue_.now_ns());
+  manager().on_located(id, record, queue_.now_ns());
   settle();
 }
 
 void SimNode::on_node_down(SourceNode node) {
   retries_.on_news(queue_.now_ns());
-  manager_->on_node_down(node, queue_.now_ns());
+  manager().on_node_down(node, queue_.now_ns());
   settle();
 }
 
 void SimNode::on_read_done(ReadTicket ticket, const Result<ReadProof>& result) {
   note_done(ticket, result ? std::nullopt : std::optional(result.error().code));
-  manager_->on_read_done(ticket, result, queue_.now_ns());
+  manager().on_read_done(ticket, result, queue_.now_ns());
   settle();
 }
 
 void SimNode::on_check_done(ReadTicket ticket, const Result<SlotSighting>& result) {
   note_done(ticket, result ? std::nullopt : std::optional(result.error().code));
-  manager_->on_check_done(ticket, result, queue_.now_ns());
+  manager().on_check_done(ticket, result, queue_.now_ns());
   settle();
 }
 
@@ -190,27 +182,23 @@ void SimNode::settle() {
   do {
     actions.clear();
     grant_waiting();
-    tell_budget();
-    manager_->advance(queue_.now_ns(), actions);
+    calls_->advance(waiting_.size());
+    manager().advance(queue_.now_ns(), actions);
     for (const PullAction& action : actions) carry_out(action);
-  } while (!actions.empty());
+  } while (!actions.empty() || calls_->has_changed());
   settling_ = false;
-  manager_->check_invariants();
-  check_budget();
+  manager().check_invariants();
   check_store();
   wake_at_deadline();
 }
 
 void SimNode::tell_local(const SimObject& object) {
-  manager_->on_local(object.id, object.shape.extent_bytes, queue_.now_ns());
-}
-
-void SimNode::tell_budget() {
-  manager_->on_budget(store_->pull_limit_bytes(), store_->capacity_bytes());
+  manager().on_local(object.id);
+  calls_->on_sealed(object.id);
 }
 
 void SimNode::wake_at_deadline() {
-  const uint64_t deadline_ns = manager_->next_deadline_ns();
+  const uint64_t deadline_ns = std::min(manager().next_deadline_ns(), calls_->next_deadline_ns());
   if (deadline_ns >= wake_ns_) return;
   wake_ns_ = deadline_ns;
   queue_.at(deadline_ns, [this, deadline_ns] {
@@ -227,28 +215,11 @@ void SimNode::carry_out(const PullAction& action) {
 void SimNode::handle(const pull_action::Subscribe& action) {
   subscribed_.insert(action.id);
   directory_.subscribe(number_, action.id);
-  const SimObject* const object = store_->find(action.id);
-  if (object == nullptr || !object->sealed) return;
-  tell_local(*object);
 }
 
 void SimNode::handle(const pull_action::Unsubscribe& action) {
   if (subscribed_.erase(action.id) == 0) violation_.note("subscriptions: ended twice");
   directory_.unsubscribe(number_, action.id);
-}
-
-void SimNode::handle(const pull_action::Pin& action) {
-  SimObject* const object = store_->find(action.id);
-  if (object == nullptr || !object->sealed) {
-    return manager_->on_local_gone(action.id, queue_.now_ns());
-  }
-  if (std::exchange(object->pulls_pin, true)) violation_.note("pins: pinned twice");
-}
-
-void SimNode::handle(const pull_action::Unpin& action) {
-  SimObject* const object = store_->find(action.id);
-  const bool was_pinned = object != nullptr && std::exchange(object->pulls_pin, false);
-  if (!was_pinned) violation_.note("pins: unpinned without a pin");
 }
 
 void SimNode::handle(const pull_action::Reserve& action) { waiting_.push_back(action); }
@@ -262,9 +233,9 @@ void SimNode::grant_waiting() {
     waiting_.pop_front();
     if (created) {
       (*created)->of_pull = true;
-      manager_->on_granted(front.pull, (*created)->offset, queue_.now_ns());
+      manager().on_granted(front.pull, (*created)->offset, queue_.now_ns());
     } else {
-      manager_->on_refused(front.pull, created.error(), queue_.now_ns());
+      manager().on_refused(front.pull, created.error(), queue_.now_ns());
     }
   }
 }
@@ -313,46 +284,6 @@ void SimNode::handle(const pull_action::HurryPart& action) {
   fabric_.hurry(number_, action.ticket);
 }
 
-void SimNode::handle(const pull_action::BundleDone& action) {
-  Outcome& outcome = outcomes_.at(action.bundle);
-  if (outcome.ended_ns != 0) violation_.note("ends: a bundle ended twice");
-  outcome.ended_ns = queue_.now_ns();
-  bundles_done_++;
-  for (const ObjectId& id : outcome.ids) {
-    const SimObject* const object = store_->find(id);
-    const bool is_here = object != nullptr && object->sealed;
-    if (!is_here && outcome.pull_class == PullClass::kPrefetch) continue;  // it was, and left
-    if (!is_here) {
-      violation_.note("done: an object of the bundle is not here");
-    } else {
-      check_right(*object, object->shape.transfer_bytes, "wrong bytes: in a bundle that is done");
-    }
-  }
-}
-
-void SimNode::handle(const pull_action::BundleFailed& action) {
-  Outcome& outcome = outcomes_.at(action.bundle);
-  if (outcome.ended_ns != 0) violation_.note("ends: a bundle ended twice");
-  outcome.ended_ns = queue_.now_ns();
-  outcome.failure = action.failures.front();
-  bundles_failed_++;
-  for (const PullFailure& each : action.failures) {
-    if (std::ranges::find(outcome.ids, each.object) != outcome.ids.end()) continue;
-    violation_.note("failure: it names an object that is not of the bundle");
-  }
-}
-
-void SimNode::handle(const pull_action::BundleParted& action) {
-  Outcome& rest = outcomes_.at(action.bundle);
-  if (rest.ended_ns != 0) violation_.note("parts: of a bundle that has ended");
-  Outcome& part = outcomes_[action.part];
-  part = rest;
-  part.ids = action.ids;
-  std::erase_if(rest.ids, [&](const ObjectId& id) {
-    return std::ranges::find(action.ids, id) != action.ids.end();
-  });
-}
-
 void SimNode::report(const SimObject& object) {
   directory_.report(object.id, object.shape, store_->source_of(object, self()));
 }
@@ -367,30 +298,20 @@ void SimNode::check_right(const SimObject& object, uint64_t bytes, const char* w
                   std::to_string(number_) + " at " + std::to_string(queue_.now_ns()));
 }
 
-// Active bundles want no more than the limit, or there is only one.
-void SimNode::check_budget() {
-  const bool fits = manager_->budget().active_bytes() <= manager_->budget().limit_bytes();
-  if (fits || manager_->activation().active_bundles() <= 1) return;
-  violation_.note("budget: more is active than fits");
-}
-
 void SimNode::check_store() {
   if (store_->used_bytes() > store_->capacity_bytes()) violation_.note("budget: arena overfull");
-  if (store_->reserved_by_pulls_bytes() > manager_->budget().held_bytes()) {
-    violation_.note("ledger: the store has reserved more for pulls than they account for");
-  }
-  if (manager_->in_flight_bytes() > options_.pull.max_bytes_in_flight) {
+  if (manager().in_flight_bytes() > options_.pull.max_bytes_in_flight) {
     violation_.note("window: more bytes in flight than allowed");
   }
 }
 
 bool SimNode::is_idle() const {
   if (!is_up()) return true;
-  const bool leaked = manager_->wanted_objects() > 0 || manager_->running_pulls() > 0 ||
-                      manager_->budget().held_bytes() > 0 || !subscribed_.empty() ||
+  const bool leaked = calls_->manager().wanted_objects() > 0 ||
+                      calls_->manager().running_pulls() > 0 || !subscribed_.empty() ||
                       store_->reserved_by_pulls_bytes() > 0 || !posted_.empty();
-  const bool pinned = std::ranges::any_of(store_->objects(), &SimObject::pulls_pin);
-  return !leaked && !pinned && waiting_.empty();
+  const bool is_held = std::ranges::any_of(store_->objects(), &SimObject::holds);
+  return !leaked && !is_held && waiting_.empty();
 }
 
 }  // namespace obj::sim

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
-// tests/sim/sim_node.hh -- one node: the real PullManager, driven as the daemon will drive it, on a
-// fake store, fabric and directory. Checks the invariants of its node after every step.
+// tests/sim/sim_node.hh -- one node: the real PullManager and CallAdmission on a fake store, fabric
+// and directory. Checks the invariants of its node after every step.
 #pragma once
 
 #include <cstdint>
@@ -14,6 +14,7 @@
 #include "fabric/pull/pull_manager.hh"
 #include "tests/sim/event_queue.hh"
 #include "tests/sim/retry_watch.hh"
+#include "tests/sim/sim_calls.hh"
 #include "tests/sim/sim_fabric.hh"
 #include "tests/sim/sim_store.hh"
 #include "tests/sim/violation.hh"
@@ -37,14 +38,7 @@ struct NodeOptions {
 
 class SimNode {
  public:
-  struct Outcome {
-    std::vector<ObjectId> ids;
-    PullClass pull_class = PullClass::kGet;
-    uint64_t started_ns = 0;
-    uint64_t ended_ns = 0;  // 0: not yet
-    bool cancelled = false;
-    std::optional<PullFailure> failure{};
-  };
+  using Outcome = SimCalls::Outcome;
 
   SimNode(uint32_t number, const NodeOptions& options, EventQueue& queue, SimFabric& fabric,
           DirectoryLink& directory, Violation& violation);
@@ -52,8 +46,8 @@ class SimNode {
   // ---- what clients do -------------------------------------------------------------------------
   // False if there is no room, or an object of that id is here.
   bool put(const ObjectId& id, const ObjectShape& shape);
-  BundleId request(PullClass pull_class, const std::vector<ObjectId>& ids);
-  void cancel(BundleId bundle);
+  RequestNumber request(PullClass pull_class, const std::vector<ObjectId>& ids);
+  void cancel(RequestNumber request);
   bool pin(const ObjectId& id);  // false if it is not here
   void unpin(const ObjectId& id);
   // Makes the copy a primary. False: none is sealed here.
@@ -68,15 +62,15 @@ class SimNode {
   void on_record(const ObjectId& id, const ObjectRecord& record);
   void on_node_down(SourceNode node);
 
-  bool is_up() const { return manager_ != nullptr; }
+  bool is_up() const { return calls_ != nullptr; }
   SourceNode self() const { return {number_, incarnation_}; }
   SimStore& store() { return *store_; }
-  PullManager& manager() { return *manager_; }
+  PullManager& manager() { return calls_->manager(); }
   bool has(const ObjectId& id) { return is_up() && store_->find(id) && store_->find(id)->sealed; }
-  // Of this life, or of all.
-  const std::map<BundleId, Outcome>& outcomes() const { return outcomes_; }
-  uint64_t bundles_done() const { return bundles_done_; }
-  uint64_t bundles_failed() const { return bundles_failed_; }
+  // The outcomes are those of this life, and the counts those of all lives.
+  const std::map<RequestNumber, Outcome>& outcomes() const { return results_.outcomes; }
+  uint64_t requests_done() const { return results_.done; }
+  uint64_t requests_failed() const { return results_.failed; }
   bool is_idle() const;
 
  private:
@@ -84,8 +78,6 @@ class SimNode {
   void carry_out(const PullAction& action);
   void handle(const pull_action::Subscribe& action);
   void handle(const pull_action::Unsubscribe& action);
-  void handle(const pull_action::Pin& action);
-  void handle(const pull_action::Unpin& action);
   void handle(const pull_action::Reserve& action);
   void handle(const pull_action::Seal& action);
   void handle(const pull_action::Release& action);
@@ -95,10 +87,7 @@ class SimNode {
   void handle(const pull_action::HurryPart& action);
   void handle(const pull_action::AskRestore&) {}
   void handle(const pull_action::ReportStale&) {}
-  void handle(const pull_action::Claim&) {}
-  void handle(const pull_action::BundleDone& action);
-  void handle(const pull_action::BundleFailed& action);
-  void handle(const pull_action::BundleParted& action);
+  void handle(const pull_action::Failed& /*action*/) {}
 
   void grant_waiting();
   void report(const SimObject& object);
@@ -106,12 +95,10 @@ class SimNode {
   void note_done(ReadTicket ticket, std::optional<ErrorCode> error);
   void note_pull_over(const ObjectId& id);
   void tell_local(const SimObject& object);
-  void tell_budget();
   void wake_at_deadline();
   void on_read_done(ReadTicket ticket, const Result<ReadProof>& result);
   void on_check_done(ReadTicket ticket, const Result<SlotSighting>& result);
   void check_right(const SimObject& object, uint64_t bytes, const char* when, uint64_t from = 0);
-  void check_budget();
   void check_store();
 
   const uint32_t number_;
@@ -124,7 +111,7 @@ class SimNode {
 
   uint64_t incarnation_ = 0;
   std::unique_ptr<SimStore> store_;  // null while the node is down
-  std::unique_ptr<PullManager> manager_;
+  std::unique_ptr<SimCalls> calls_;
   std::deque<pull_action::Reserve> waiting_;  // for memory, in order
   std::set<ObjectId> subscribed_;
   struct Posted {
@@ -134,11 +121,8 @@ class SimNode {
     bool pull_is_over = false;
   };
   std::map<uint64_t, Posted> posted_;  // by ticket
-  std::map<ObjectId, size_t> sources_told_;
-  std::map<BundleId, Outcome> outcomes_;
+  SimCalls::Results results_;
   uint64_t wake_ns_ = kForeverNs;
-  uint64_t bundles_done_ = 0;
-  uint64_t bundles_failed_ = 0;
   bool settling_ = false;
 };
 

@@ -28,15 +28,15 @@ struct SimObject {
   uint64_t ready_bytes = 0;
   bool is_shown = false;
   bool sealed = false;
-  bool primary = false;    // never evicted to make room
-  bool of_pull = false;    // unsealed, and reserved by the pull manager
-  bool pulls_pin = false;  // pinned by the pull manager
+  bool primary = false;  // never evicted to make room
+  bool of_pull = false;  // unsealed, and reserved by the pull manager
+  uint32_t holds = 0;    // by calls
   uint32_t client_pins = 0;
   uint64_t last_use = 0;
 
   // It would stay even if pulls let go of it.
   bool others_hold() const { return !of_pull && (!sealed || primary || client_pins > 0); }
-  bool evictable() const { return sealed && !pulls_pin && !others_hold(); }
+  bool evictable() const { return sealed && holds == 0 && !others_hold(); }
 };
 
 class SimStore {
@@ -65,7 +65,7 @@ class SimStore {
 
   uint64_t capacity_bytes() const { return capacity_bytes_; }
   uint64_t used_bytes() const;
-  // What pulls may hold in all: PullManager::on_budget().
+  // What calls may use in all: CallRoom::room().
   uint64_t pull_limit_bytes() const;
   uint64_t reserved_by_pulls_bytes() const;
   Source source_of(const SimObject& object, SourceNode node) const;

@@ -90,7 +90,7 @@ TEST_F(WholeClusterTest, nodes_are_connected_before_anything_is_read_and_let_go_
   get_and_check(2, 7);
 }
 
-TEST_F(WholeClusterTest, a_client_has_its_answer_before_its_bundle_is_taken_apart) {
+TEST_F(WholeClusterTest, a_client_has_its_answer_before_its_call_is_taken_apart) {
   start(2);
   put(1, 7, 10'000);
   auto& reader = cluster_.node(2);
@@ -235,7 +235,7 @@ TEST_F(WholeClusterTest, many_gets_of_one_object_are_one_transfer) {
   EXPECT_EQ(cluster_.node(2).store.ledger().sealed.objects, 1u);
 }
 
-TEST_F(WholeClusterTest, a_multi_get_is_one_bundle) {
+TEST_F(WholeClusterTest, a_multi_get_is_one_call) {
   start(2);
   std::vector<uint32_t> tags;
   for (uint32_t id = 0; id < 10; id++) put(1, id, 500);
@@ -619,36 +619,36 @@ TEST_F(WholeClusterTest, a_remote_get_that_lacks_memory_says_who_holds_it) {
   EXPECT_NE(detail(2, tag).find("viewed by 1"), std::string::npos) << detail(2, tag);
 }
 
-TEST_F(WholeClusterTest, ten_bundles_run_to_the_end_where_one_and_a_half_fit) {
+TEST_F(WholeClusterTest, ten_calls_run_to_the_end_where_one_and_a_half_fit) {
   WholeNodeOptions large;
   large.arena_bytes = 1024 * 1024;
   cluster_.start_node(1, large);
   cluster_.start_node(2, {.arena_bytes = 60 * 1024, .slots = 256, .pull = {}});
   ASSERT_TRUE(cluster_.settle());
-  constexpr uint32_t kBundles = 10;
+  constexpr uint32_t kCalls = 10;
   constexpr uint32_t kEach = 10;
-  for (uint32_t id = 0; id < kBundles * kEach; id++) put(1, id, 4'096);
-  std::vector<std::vector<uint32_t>> tags(kBundles);
-  std::vector<uint32_t> first_cell(kBundles);
-  for (uint32_t bundle = 0; bundle < kBundles; bundle++) {
-    first_cell[bundle] = next_cell_;
+  for (uint32_t id = 0; id < kCalls * kEach; id++) put(1, id, 4'096);
+  std::vector<std::vector<uint32_t>> tags(kCalls);
+  std::vector<uint32_t> first_cell(kCalls);
+  for (uint32_t call = 0; call < kCalls; call++) {
+    first_cell[call] = next_cell_;
     for (uint32_t i = 0; i < kEach; i++) {
-      tags[bundle].push_back(get(2, bundle * kEach + i, kPatienceMs, i + 1 < kEach));
+      tags[call].push_back(get(2, call * kEach + i, kPatienceMs, i + 1 < kEach));
     }
   }
   std::set<uint32_t> released;
   EXPECT_TRUE(cluster_.run_until([&] {
-    for (uint32_t bundle = 0; bundle < kBundles; bundle++) {
+    for (uint32_t call = 0; call < kCalls; call++) {
       const bool all = std::ranges::all_of(
-          tags[bundle], [&](uint32_t tag) { return cluster_.node(2).answer(tag) != nullptr; });
-      if (!all || !released.insert(bundle).second) continue;
+          tags[call], [&](uint32_t tag) { return cluster_.node(2).answer(tag) != nullptr; });
+      if (!all || !released.insert(call).second) continue;
       for (uint32_t i = 0; i < kEach; i++) {
-        EXPECT_EQ(outcome(2, tags[bundle][i]), Outcome::kOk);
-        EXPECT_TRUE(is_content(2, tags[bundle][i], bundle * kEach + i));
-        cluster_.node(2).release(first_cell[bundle] + i);
+        EXPECT_EQ(outcome(2, tags[call][i]), Outcome::kOk);
+        EXPECT_TRUE(is_content(2, tags[call][i], call * kEach + i));
+        cluster_.node(2).release(first_cell[call] + i);
       }
     }
-    return released.size() == kBundles;
+    return released.size() == kCalls;
   }));
 }
 
@@ -714,8 +714,8 @@ TEST_F(WholeClusterTest, a_node_that_a_new_directory_does_not_know_yet_is_not_ta
   EXPECT_EQ(outcome(2, tag), Outcome::kOk);
 }
 
-// The other object of the call is at a node that is stopped for a moment, so the bundle waits.
-TEST_F(WholeClusterTest, what_a_bundle_has_pinned_can_be_deleted_and_put_again) {
+// The other object of the call is at a node that is stopped for a moment, so the call waits.
+TEST_F(WholeClusterTest, what_a_call_has_pinned_can_be_deleted_and_put_again) {
   start(3);
   put(1, 7, 20'000);
   put(3, 8, 500);
@@ -749,7 +749,7 @@ TEST_F(WholeClusterTest, a_get_cancelled_as_its_last_read_completes_leaves_nothi
   cluster_.run_ms(10);
   EXPECT_TRUE(holds(2, 7)) << "then it was cancelled too early";
   EXPECT_EQ(cluster_.node(2).objects.pulls().wanted_objects(), 0u);
-  EXPECT_EQ(cluster_.node(2).objects.pulls().budget().held_bytes(), 0u);
+  EXPECT_EQ(cluster_.node(2).store.ledger().unsealed.objects, 0u);
 }
 
 TEST_F(WholeClusterTest, a_node_that_ends_reads_no_more_of_what_it_was_pulling) {

@@ -7,6 +7,7 @@
 
 #include <algorithm>
 #include <cstdint>
+#include <deque>
 #include <map>
 #include <optional>
 #include <set>
@@ -39,7 +40,10 @@ inline ObjectRecord held_by(std::vector<uint32_t> nodes, uint64_t bytes) {
   return record;
 }
 
-class ManualDriver {
+// Numbers the sets of wants that a test makes, from 0.
+using CallNumber = size_t;
+
+class ManualDriver : private WantListener {
  public:
   static PullOptions small_options() {
     PullOptions options;
@@ -52,19 +56,34 @@ class ManualDriver {
     return options;
   }
 
-  explicit ManualDriver(PullOptions options = small_options()) : manager(options, 1) {
-    manager.on_budget(1u << 30, 1u << 30);
-  }
+  explicit ManualDriver(PullOptions options = small_options()) : manager(options, *this, 1) {}
 
-  BundleId request(PullClass pull_class, std::vector<uint32_t> objects) {
-    std::vector<ObjectId> ids;
-    for (const uint32_t n : objects) ids.push_back(id_of(n));
-    return *manager.request(pull_class, ids, now_ns);
+  CallNumber request(PullClass pull_class, const std::vector<uint32_t>& objects,
+                     bool is_pulling = true) {
+    const CallNumber call = calls_++;
+    for (const uint32_t n : objects) {
+      Member& member = members_.emplace_back();
+      member.pull_class = pull_class;
+      member.call = call;
+      member.id = id_of(n);
+      extents[member.id] = manager.want(member, member.id, now_ns).value();
+      manager.set_pulling(member, is_pulling);
+    }
+    return call;
   }
-  BundleId get(std::vector<uint32_t> objects) { return request(PullClass::kGet, objects); }
-  BundleId wait(std::vector<uint32_t> objects) { return request(PullClass::kWait, objects); }
-  BundleId prefetch(std::vector<uint32_t> objects) {
+  CallNumber get(const std::vector<uint32_t>& objects) { return request(PullClass::kGet, objects); }
+  CallNumber prefetch(const std::vector<uint32_t>& objects) {
     return request(PullClass::kPrefetch, objects);
+  }
+  void set_pulling(CallNumber call, bool is_pulling) {
+    for (Member& member : members_) {
+      if (member.call == call && member.is_linked()) manager.set_pulling(member, is_pulling);
+    }
+  }
+  void cancel(CallNumber call) {
+    for (Member& member : members_) {
+      if (member.call == call && member.is_linked()) manager.drop(member);
+    }
   }
   void located(uint32_t object, const ObjectRecord& record) {
     manager.on_located(id_of(object), record, now_ns);
@@ -128,19 +147,20 @@ class ManualDriver {
     return found;
   }
   bool is_active(uint32_t object) const { return reserved.contains(id_of(object)); }
-  bool is_done(BundleId bundle) const { return done.contains(bundle); }
-  const PullFailure* failure_of(BundleId bundle) const {
-    const auto found = failed.find(bundle);
+  bool is_done(CallNumber call) const {
+    return std::ranges::all_of(
+        members_, [&](const Member& member) { return member.call != call || member.has_arrived; });
+  }
+  const PullFailure* failure_of(CallNumber call) const {
+    const auto found = failed.find(call);
     return found == failed.end() ? nullptr : &found->second.front();
   }
   // Nothing is left over.
   void expect_idle() const {
     EXPECT_EQ(manager.wanted_objects(), 0u);
     EXPECT_EQ(manager.running_pulls(), 0u);
-    EXPECT_EQ(manager.budget().held_bytes(), 0u);
     EXPECT_EQ(manager.in_flight_bytes(), 0u);
     EXPECT_TRUE(subscribed.empty());
-    EXPECT_TRUE(pinned.empty());
     EXPECT_TRUE(reserved.empty());
   }
 
@@ -150,21 +170,36 @@ class ManualDriver {
   std::vector<pull_action::PostRead> reads;    // posted, not completed
   std::vector<pull_action::PostCheck> checks;  // posted, not completed
   std::set<ObjectId> subscribed;
-  std::set<ObjectId> pinned;
-  std::set<ObjectId> pinned_ahead;       // at some time
   std::map<ObjectId, PullKey> reserved;  // neither sealed nor released
   std::set<ObjectId> sealed;
-  std::set<ObjectId> claimed;
-  std::set<BundleId> done;
-  std::map<BundleId, std::vector<PullFailure>> failed;
-  std::vector<BundleId> order_of_ends;
-  std::multimap<BundleId, BundleId> parts;  // by what they were parted from
+  std::map<ObjectId, uint64_t> extents;  // as the manager has last said
+  std::map<CallNumber, std::vector<PullFailure>> failed;
+  std::vector<CallNumber> order_of_ends;  // one entry for each want
   uint64_t reads_posted = 0;
   uint64_t restores_asked = 0;
   uint64_t releases = 0;
   std::vector<pull_action::HurryPart> hurried;
 
  private:
+  struct Member : Want {
+    CallNumber call = 0;
+    ObjectId id;
+    bool has_arrived = false;
+  };
+
+  void on_located(Want& want, uint64_t extent_bytes) override {
+    extents[static_cast<Member&>(want).id] = extent_bytes;
+  }
+  void on_arrived(Want& want) override {
+    auto& member = static_cast<Member&>(want);
+    EXPECT_FALSE(std::exchange(member.has_arrived, true)) << "reported twice";
+    order_of_ends.push_back(member.call);
+  }
+  void on_failed(Want& want, const PullFailure& failure) override {
+    failed[static_cast<Member&>(want).call].push_back(failure);
+    order_of_ends.push_back(static_cast<Member&>(want).call);
+  }
+
   static SlotSighting truth(const pull_action::PostCheck& check) {
     return {.id = check.id,
             .generation = check.source.generation,
@@ -189,11 +224,6 @@ class ManualDriver {
   void handle(const pull_action::Unsubscribe& action) {
     EXPECT_EQ(subscribed.erase(action.id), 1u) << "not subscribed";
   }
-  void handle(const pull_action::Pin& action) {
-    EXPECT_TRUE(pinned.insert(action.id).second);
-    if (action.is_ahead) pinned_ahead.insert(action.id);
-  }
-  void handle(const pull_action::Unpin& action) { EXPECT_EQ(pinned.erase(action.id), 1u); }
   void handle(const pull_action::Reserve& action) {
     EXPECT_TRUE(reserved.emplace(action.id, action.pull).second) << "memory asked for twice";
     manager.on_granted(action.pull, 0, now_ns);
@@ -201,7 +231,7 @@ class ManualDriver {
   void handle(const pull_action::Seal& action) {
     EXPECT_EQ(reserved.erase(action.id), 1u);
     sealed.insert(action.id);
-    manager.on_local(action.id, 64, now_ns);
+    manager.on_local(action.id);
   }
   void handle(const pull_action::Release& action) {
     EXPECT_EQ(reserved.erase(action.id), 1u);
@@ -217,20 +247,10 @@ class ManualDriver {
   void handle(const pull_action::HurryPart& action) { hurried.push_back(action); }
   void handle(const pull_action::AskRestore&) { restores_asked++; }
   void handle(const pull_action::ReportStale&) {}
-  void handle(const pull_action::Claim& action) {
-    claimed.insert(action.ids.begin(), action.ids.end());
-  }
-  void handle(const pull_action::BundleDone& action) {
-    EXPECT_TRUE(done.insert(action.bundle).second) << "reported twice";
-    order_of_ends.push_back(action.bundle);
-  }
-  void handle(const pull_action::BundleFailed& action) {
-    EXPECT_TRUE(failed.emplace(action.bundle, action.failures).second) << "reported twice";
-    order_of_ends.push_back(action.bundle);
-  }
-  void handle(const pull_action::BundleParted& action) {
-    parts.emplace(action.bundle, action.part);
-  }
+  void handle(const pull_action::Failed&) {}
+
+  std::deque<Member> members_;
+  CallNumber calls_ = 0;
 };
 
 }  // namespace obj

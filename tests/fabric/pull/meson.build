@@ -2,7 +2,6 @@
 gtest_programs += {
   'folder': 'fabric/pull',
   'tests': [
-    'activation',
     'chunk_map',
     'deficit_ring',
     'pull',
@@ -13,7 +12,6 @@ gtest_programs += {
     'running_pulls',
     'single_read',
     'token_bucket',
-    'wanted_objects',
   ],
   'dependencies': pull_dep,
   'options': {'suite': 'unit'},

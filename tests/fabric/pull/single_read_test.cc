@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // tests/fabric/pull/single_read_test.cc -- small objects take one read, and a whole Pull when that
-// read meets trouble; and which objects are claimed.
+// read meets trouble.
 #include <gtest/gtest.h>
 
 #include <numeric>
@@ -20,21 +20,21 @@ std::vector<uint32_t> numbers(uint32_t count) {
   return all;
 }
 
-BundleId get_held(ManualDriver& driver, const std::vector<uint32_t>& objects,
-                  const ObjectRecord& record) {
-  const BundleId bundle = driver.get(objects);
+CallNumber get_held(ManualDriver& driver, const std::vector<uint32_t>& objects,
+                    const ObjectRecord& record) {
+  const CallNumber call = driver.get(objects);
   for (const uint32_t object : objects) driver.located(object, record);
   driver.pass(1000);
-  return bundle;
+  return call;
 }
 
 TEST(SingleRead, a_proven_read_is_sealed_without_a_check) {
   ManualDriver driver;
-  const BundleId bundle = get_held(driver, {1}, held_by({5}, 100));
+  const CallNumber call = get_held(driver, {1}, held_by({5}, 100));
   ASSERT_EQ(driver.reads.size(), 1U);
   driver.complete(PostRead(driver.reads[0]), ReadProof::kSameGeneration);
   driver.advance();
-  EXPECT_TRUE(driver.is_done(bundle));
+  EXPECT_TRUE(driver.is_done(call));
   EXPECT_TRUE(driver.checks.empty());
   EXPECT_EQ(driver.manager.next_deadline_ns(), kForeverNs);
   driver.expect_idle();
@@ -42,27 +42,27 @@ TEST(SingleRead, a_proven_read_is_sealed_without_a_check) {
 
 TEST(SingleRead, a_read_without_proof_is_checked_and_not_repeated) {
   ManualDriver driver;
-  const BundleId bundle = get_held(driver, {1}, held_by({5}, 100));
+  const CallNumber call = get_held(driver, {1}, held_by({5}, 100));
   driver.complete(PostRead(driver.reads.at(0)));
   driver.advance();
   EXPECT_TRUE(driver.sealed.empty());
   EXPECT_EQ(driver.checks.size(), 1U);
   driver.finish();
-  EXPECT_TRUE(driver.is_done(bundle));
+  EXPECT_TRUE(driver.is_done(call));
   EXPECT_EQ(driver.reads_posted, 1U);
   driver.expect_idle();
 }
 
 TEST(SingleRead, after_a_failure_another_holder_serves_into_the_same_memory) {
   ManualDriver driver;
-  const BundleId bundle = get_held(driver, {1}, held_by({5, 6}, 100));
+  const CallNumber call = get_held(driver, {1}, held_by({5, 6}, 100));
   const PostRead first = driver.reads.at(0);
   driver.complete(first, kBroken);
   driver.advance();
   ASSERT_EQ(driver.reads.size(), 1U);
   EXPECT_NE(driver.reads[0].source.node, first.source.node);
   driver.finish();
-  EXPECT_TRUE(driver.is_done(bundle));
+  EXPECT_TRUE(driver.is_done(call));
   EXPECT_EQ(driver.releases, 0U);
 }
 
@@ -100,12 +100,12 @@ TEST(SingleRead, it_passes_a_large_pull_that_fills_the_window_of_its_source) {
 
 TEST(SingleRead, a_silent_holder_gets_a_bounded_number_and_delays_no_other) {
   ManualDriver driver(PullOptions{});
-  const BundleId bundle = get_held(driver, numbers(500), held_by({5}, 64 << 10));
+  const CallNumber call = get_held(driver, numbers(500), held_by({5}, 64 << 10));
   EXPECT_LE(driver.manager.in_flight_bytes(), 6U << 20);
   get_held(driver, {1000}, held_by({6}, 100));
   EXPECT_EQ(driver.reads_of(1000).size(), 1U);
   driver.finish();
-  EXPECT_TRUE(driver.is_done(bundle));
+  EXPECT_TRUE(driver.is_done(call));
   driver.expect_idle();
 }
 
@@ -134,9 +134,9 @@ TEST(SingleRead, a_standby_is_left_to_the_rules_of_a_pull) {
   ManualDriver driver;
   ObjectRecord record = held_by({5}, 100);
   record.sources[0].use = SourceUse::kStandby;
-  const BundleId bundle = get_held(driver, {1}, record);
+  const CallNumber call = get_held(driver, {1}, record);
   EXPECT_TRUE(driver.reads.empty());
-  driver.manager.cancel(bundle);
+  driver.cancel(call);
   driver.advance();
   driver.expect_idle();
 }
@@ -163,70 +163,17 @@ TEST(SingleRead, is_not_sealed_after_a_delete_or_another_put) {
   }
 }
 
-TEST(SingleRead, only_bundles_that_the_manager_starts_need_a_budget) {
-  ManualDriver driver;
-  ASSERT_TRUE(driver.manager.request_controlled(std::vector{id_of(1)}, driver.now_ns));
-  EXPECT_FALSE(driver.manager.needs_budget());
-  const BundleId locating = driver.prefetch({2});
-  EXPECT_TRUE(driver.manager.needs_budget());
-  driver.manager.cancel(locating);
-  EXPECT_FALSE(driver.manager.needs_budget());
-}
-
-// ---- claims -------------------------------------------------------------------------------------
-
-TEST(Claims, what_waits_for_its_admission_is_claimed_and_a_prefetch_is_not) {
-  ManualDriver driver;
-  ASSERT_TRUE(driver.manager.request_controlled(std::vector{id_of(1), id_of(2)}, driver.now_ns));
-  driver.prefetch({3});
-  for (const uint32_t object : {1U, 3U}) driver.located(object, held_by({5}, 100));
-  driver.pass(kMs);
-  EXPECT_TRUE(driver.claimed.empty());
-  driver.pass(2 * kMs);
-  EXPECT_EQ(driver.claimed, std::set{id_of(1)});
-  driver.located(2, held_by({5}, 100));
-  driver.pass(3 * kMs);
-  EXPECT_EQ(driver.claimed, (std::set{id_of(1), id_of(2)}));
-}
-
-TEST(Claims, small_objects_are_claimed_only_once_they_stop_arriving) {
-  PullOptions options = ManualDriver::small_options();
-  options.max_bytes_in_flight = 1000;  // one read at a time
-  ManualDriver driver(options);
-  get_held(driver, numbers(20), held_by({5}, 1000));
-  for (int i = 0; i < 10; i++) {
-    driver.complete(PostRead(driver.reads.at(0)), ReadProof::kSameGeneration);
-    driver.pass(kMs);
-  }
-  EXPECT_TRUE(driver.claimed.empty());
-  driver.pass(5 * kMs);
-  EXPECT_EQ(driver.claimed.size(), 10U);
-}
-
-TEST(Claims, a_call_is_not_claimed_while_its_small_objects_arrive) {
-  ManualDriver driver;
-  std::vector<ObjectId> ids;
-  for (const uint32_t object : numbers(20)) ids.push_back(id_of(object));
-  ASSERT_TRUE(driver.manager.request_controlled(ids, driver.now_ns));
-  for (const uint32_t object : numbers(20)) driver.located(object, held_by({5}, 100));
-  for (const uint32_t object : numbers(10)) {
-    driver.manager.on_local(id_of(object), 128, driver.now_ns);
-    driver.pass(kMs);
-  }
-  EXPECT_TRUE(driver.claimed.empty());
-  driver.pass(5 * kMs);
-  EXPECT_EQ(driver.claimed.size(), 10U);
-}
-
-TEST(Claims, a_single_read_is_claimed_only_after_it_has_failed) {
+TEST(SingleRead, is_one_only_until_it_fails) {
   ManualDriver driver;
   get_held(driver, {1}, held_by({5}, 100));
   get_held(driver, {2}, held_by({5}, 100'000));
-  driver.pass(10 * kMs);
-  EXPECT_EQ(driver.claimed, std::set{id_of(2)});
+  const auto is_single = [&](uint32_t object) {
+    return driver.manager.is_single_read(*driver.manager.find_wanted(id_of(object)));
+  };
+  EXPECT_TRUE(is_single(1));
+  EXPECT_FALSE(is_single(2));
   driver.complete(driver.reads_of(1).at(0), kBroken);
-  driver.pass(3 * kMs);
-  EXPECT_EQ(driver.claimed, (std::set{id_of(1), id_of(2)}));
+  EXPECT_FALSE(is_single(1));
 }
 
 }  // namespace
