@@ -74,13 +74,11 @@ void RemoteObjects::step(uint64_t now_ns) {
   now_ns_ = now_ns;
   membership_.note_puts(now_ns);
   directory_.advance(now_ns);
-  replication_.step();
   driver_.settle(now_ns);
 }
 
 uint64_t RemoteObjects::next_step_ns() {
   uint64_t next_ns = directory_.next_step_ns();
-  next_ns = std::min(next_ns, replication_.next_step_ns());
   next_ns = std::min(next_ns, driver_.next_step_ns());
   return next_ns;
 }

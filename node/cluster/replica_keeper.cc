@@ -33,7 +33,8 @@ ReplicaKeeper::ReplicaKeeper(const ClusterParts& parts, PullDriver& driver, Reco
       link_(link),
       digests_(digests),
       report_(std::move(report)),
-      now_ns_(now_ns) {}
+      now_ns_(now_ns),
+      check_timer_(parts.timers, [this](uint64_t /*now_ns*/) { check_pulls(); }) {}
 
 void ReplicaKeeper::on_order(const replication::Order& order) {
   stop_pull(order.id);
@@ -50,7 +51,7 @@ void ReplicaKeeper::keep(const replication::Order& order) {
   if (order.action == Action::kConfirm || held_origin(parts_, order.id)) {
     return check_put(order, false);
   }
-  if (pulls_.empty()) check_at_ns_ = now_ns_ + ReconcilerLink::kCheckEveryNs;
+  check_timer_.fire_by(now_ns_ + ReconcilerLink::kCheckEveryNs);
   pulls_.emplace(order.id, Fetch{order, now_ns_, now_ns_});
   parts_.listeners.pulls.fetch_replica(
       order.id, order.action == Action::kKeepForPut ? PullClass::kWait : PullClass::kPrefetch,
@@ -156,9 +157,9 @@ void ReplicaKeeper::forget_orders() {
   while (!pulls_.empty()) stop_pull(pulls_.begin()->first);
 }
 
-void ReplicaKeeper::step() {
-  if (now_ns_ < next_step_ns()) return;
-  check_at_ns_ = now_ns_ + ReconcilerLink::kCheckEveryNs;
+void ReplicaKeeper::check_pulls() {
+  if (pulls_.empty()) return;
+  check_timer_.fire_by(now_ns_ + ReconcilerLink::kCheckEveryNs);
   const bool has_pulled =
       driver_.pulled_bytes() != std::exchange(pulled_bytes_, driver_.pulled_bytes());
   std::vector<replication::Order> stalled;

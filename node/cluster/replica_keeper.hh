@@ -7,7 +7,7 @@
 #include <functional>
 #include <map>
 
-#include "base/clock.hh"
+#include "base/timer_queue.hh"
 #include "node/cluster/pull_driver.hh"
 #include "node/cluster/put_digests.hh"
 #include "node/cluster/reconciler_link.hh"
@@ -41,10 +41,6 @@ class ReplicaKeeper {
   // Ends all orders without a reply.
   void forget_orders();
 
-  bool is_idle() const { return pulls_.empty(); }
-  void step();
-  uint64_t next_step_ns() const { return pulls_.empty() ? kForeverNs : check_at_ns_; }
-
   const ReplicaCounters& counters() const { return counters_; }
 
  private:
@@ -61,6 +57,7 @@ class ReplicaKeeper {
   void settle_promotion(const replication::Order& order, bool is_stored);
   replication::Reply release(const replication::Order& order);
   replication::Reply demote(ObjectRef ref);
+  void check_pulls();
   bool has_stalled(Fetch& fetch, bool has_pulled) const;
   void stop_pull(const ObjectId& id);
   void reply(const replication::Order& order, replication::Reply reply);
@@ -74,7 +71,7 @@ class ReplicaKeeper {
   const uint64_t& now_ns_;
   bool is_draining_ = false;
   std::map<ObjectId, Fetch> pulls_;
-  uint64_t check_at_ns_ = 0;
+  Timer check_timer_;
   uint64_t pulled_bytes_ = 0;  // at the last check
   uint64_t forgotten_ = 0;     // how often; work for an order that was forgotten sends no reply
   ReplicaCounters counters_;

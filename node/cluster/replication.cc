@@ -57,16 +57,6 @@ replication::Summary Replication::summary() const {
   return summary;
 }
 
-void Replication::step() {
-  keeper_.step();
-}
-
-uint64_t Replication::next_step_ns() const {
-  uint64_t next_ns = kForeverNs;
-  next_ns = std::min(next_ns, keeper_.next_step_ns());
-  return next_ns;
-}
-
 void Replication::run(uint64_t now_ns) {
   if (is_connected() && std::exchange(is_new_session_, false)) start_session();
   if (!listings_.empty() && !is_connected()) end_listings();

@@ -39,10 +39,8 @@ class Replication : public Replicator, private directory::TopicListener, private
   Replication(const Parts& parts, std::string failure_domain, uint64_t seed);
 
   void on_admitted() { timer_.wake(); }
-  // Call step() before the pull manager decides, and flush() at the end of the turn.
-  void step();
+  // Call it at the end of each turn.
   void flush();
-  uint64_t next_step_ns() const;
 
   // Replicator.
   void set_version_apart() override;
