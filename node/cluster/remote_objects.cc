@@ -78,9 +78,7 @@ void RemoteObjects::step(uint64_t now_ns) {
 }
 
 uint64_t RemoteObjects::next_step_ns() {
-  uint64_t next_ns = directory_.next_step_ns();
-  next_ns = std::min(next_ns, driver_.next_step_ns());
-  return next_ns;
+  return std::min(directory_.next_step_ns(), driver_.next_step_ns());
 }
 
 void RemoteObjects::keep_house(uint64_t now_ns) {
