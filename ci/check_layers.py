@@ -86,7 +86,7 @@ ONLY_IN = {
     r"infiniband/": ["fabric/verbs", "tests/fabric/verbs"],
     r"rdma/": ["fabric/verbs", "tests/fabric/verbs"],
     r"uc[pst]/": ["fabric/ucx"],
-    r"openssl/": ["fabric/ucx", "node/etcd", "spill/s3"],
+    r"openssl/": ["fabric/ucx", "node/etcd", "spill/s3", "tools/objrun/meeting_key.cc"],
     r"curl/": ["spill/s3"],
     r"pugixml": ["spill/s3"],
     r"numa(if)?\.h": ["store/numa_policy.hh", "node/cluster/numa_host.cc", "tests"],

@@ -13,12 +13,13 @@ objrun - run a program with an object store that belongs to its job
 
 *srun* ... *objrun* [_OPTION_]... _PROGRAM_ [_ARGUMENT_]...
 
+*torchrun* ... --no-python *objrun* [_OPTION_]... _PROGRAM_ [_ARGUMENT_]...
+
 # DESCRIPTION
 
 *objrun* starts one *objd*(8) on each host of a job, joins the daemons into a cluster, sets OBJD_SOCKET and
-runs _PROGRAM_. It needs no root and reads no configuration file. It works under Open MPI's mpirun, MPICH's
-mpiexec, Slurm's srun, and by itself. Each launch is a job with a store of its own; under Slurm that is
-each step. A command typed in the shell of *srun --pty* is a job of one rank.
+runs _PROGRAM_. It needs no root and reads no configuration file. It works by itself, and under the launchers
+that LAUNCHERS describes. Each launch is a job with a store of its own.
 
 No program starts before the daemons of all hosts are ready. The daemons run until the job's last rank on any
 host has ended. Then they stop, and their objects are gone. If a rank's script calls objrun twice, the second
@@ -49,8 +50,8 @@ Options end at _PROGRAM_. Give all ranks the same ones: on each host, the first 
 
 *--join* _NAME_
 	Run _PROGRAM_ with the store of the job _NAME_, and wait for that job if it has not started yet. On one
-	of the job's hosts the program uses the daemon there. On another host objrun adds a daemon to the
-	cluster. All daemons stay until this program has ended too, unless Slurm ends their step.
+	of the job's hosts the program uses the daemon there. On another host, or with a private /tmp, objrun adds
+	a daemon to the cluster. All daemons stay until this program has ended too, unless Slurm ends their step.
 
 *--attach*
 	Start nothing, check that the machine's daemon answers, and run _PROGRAM_ with it. That daemon is the
@@ -60,6 +61,22 @@ Options end at _PROGRAM_. Give all ranks the same ones: on each host, the first 
 *--rendezvous* _FOLDER_
 	A folder that all hosts share, in which they find each other. NFS will do. Default: $OBJRUN_RENDEZVOUS,
 	else ~/.cache. A job on one host needs it only for programs that join from other hosts.
+
+*--coordinator* _HOST_:_PORT_
+	Where the hosts meet if they share no folder, as the pods of Kubernetes. _HOST_ is one of the job's
+	hosts, by a name or address that the host itself has; a load balancer's will not do. The name may resolve
+	late. _PORT_ must be free there, so it cannot be torchrun's own. Write an IPv6 address in brackets. The
+	daemons use the network of _HOST_ unless *--interface* is given. See SECURITY.
+
+*--rank* _N_ | _VARIABLE_, *--ranks* _N_ | _VARIABLE_
+	This process's rank, from 0, and the number of the job's ranks: as numbers, or as the names of variables
+	that hold them. With *--rank*, objrun ignores what any launcher says, and needs *--job* or *--coordinator*
+	to tell the job from others. *--ranks 1* gives a process a store of its own under any launcher.
+
+*--local-ranks* _N_ | _VARIABLE_
+	How many ranks are on this host. If neither this option nor the launcher says so, objrun counts them as
+	they come. No program starts then until every rank has called objrun, and the default arena is that of
+	one rank, or under Flux of an average host.
 
 *--interface* _NAME_ | _SUBNET_
 	The network that the daemons use, such as _ib0_ or _10.1.0.0/16_. By default the first host to arrive
@@ -79,6 +96,40 @@ Options end at _PROGRAM_. Give all ranks the same ones: on each host, the first 
 
 *-h*, *--help*
 	Print help, and exit.
+
+# LAUNCHERS
+
+objrun reads the variables of the first launcher in this list that has set them, since an inner launcher passes
+on those of an outer one.
+
+torchrun
+	RANK, WORLD_SIZE and LOCAL_WORLD_SIZE. TORCHELASTIC_RUN_ID, MASTER_ADDR and MASTER_PORT name the job, so
+	all hosts must spell MASTER_ADDR alike unless *--coordinator* is given. Restarted workers get a new store.
+
+Open MPI
+	OMPI_COMM_WORLD_RANK and its companions.
+
+MPICH and Intel MPI
+	PMI_RANK, PMI_SIZE and MPI_LOCALNRANKS.
+
+Flux
+	FLUX_TASK_RANK, FLUX_JOB_SIZE and FLUX_JOB_NNODES. On several hosts the ranks are counted.
+
+HPE PALS
+	PALS_RANKID, PALS_LOCAL_SIZE and PMI_SIZE. Where PALS does not set the last, give *--ranks*.
+
+Slurm
+	Each step of srun is a job, also a heterogeneous one. A command typed in the shell of *srun --pty* is a
+	job of one rank.
+
+Others that set RANK and WORLD_SIZE
+	As torchrun. Without MASTER_PORT they need *--job* or *--coordinator*. These variables also count inside
+	the only task of a job of Slurm or Flux.
+
+Any other launcher needs *--rank* and *--ranks*. objrun fails and says so if it sees the rank variable of PMI,
+PMIx, MVAPICH, jsrun, aprun, poe, Horovod, PaddlePaddle, SkyPilot or AWS Batch. It also fails if it is a job of one
+rank whose _PROGRAM_ is torchrun, accelerate or deepspeed for several hosts. In an indexed job of Kubernetes, whose
+pods may be independent, it warns. A launcher that leaves no such sign, such as a loop over ssh, cannot be noticed.
 
 # THE JOB'S SCOPE
 
@@ -102,10 +153,13 @@ apart. objrun ends as the program does: with its exit status, or by the same sig
 
 On each host a supervisor named objrun-host owns the daemon. It is in a session of its own.
 
-Slurm kills what is left of a step on a host when the tasks there have ended. Under srun and MPICH, objrun
-therefore stays after its program has succeeded, until the job is over. After a failure it exits at once, so
-that the launcher can react. If all tasks of a host fail, Slurm may kill that host's daemon early. Slurm also
-sends SIGTERM and SIGINT to the daemons, which then stop; they ignore SIGUSR1 and SIGUSR2.
+Schedulers and container runtimes kill what is left on a host when their tasks there have ended. Under any
+launcher but Open MPI, objrun therefore stays after its program has succeeded, until the job is over. After a
+failure it exits at once, so that the launcher can react. If all tasks of a host fail, Slurm may kill that host's
+daemon early.
+
+With proctrack/cgroup, Slurm signals only the tasks, unless *SignalChildrenProcesses* is set in cgroup.conf.
+Then the daemons get the signals too. They stop at SIGTERM and SIGINT, and ignore SIGUSR1 and SIGUSR2.
 
 No daemon outlives its job:
 
@@ -124,6 +178,10 @@ than that timeout, and then fails.
 Each job has a new random secret. It is only in files of mode 0600, in folders of mode 0700. Only the job's
 user can connect to the daemons' sockets. A job on several hosts, or with a name, opens TCP ports that the
 system chooses. Its traffic is not encrypted, so use a network that strangers cannot reach.
+
+With *--coordinator* the hosts derive the job's secret from OBJRUN_SECRET, which never crosses the network.
+*Without that variable, anyone who reaches the port while the job starts can join it as one of its hosts.* The port
+closes when the programs start. It stays open for *--join* only if the job has a name and OBJRUN_SECRET.
 
 # EXIT STATUS
 
@@ -152,8 +210,12 @@ That of _PROGRAM_, or:
 *OBJRUN_RENDEZVOUS*
 	The default rendezvous folder.
 
+*OBJRUN_SECRET*
+	With *--coordinator*: at least 16 characters that all hosts of the job have, and nobody else.
+
 *TMPDIR*
-	Holds the socket's folder. If it is too long for a socket, objrun uses /tmp or /dev/shm.
+	Holds the socket's folder, so the ranks of a host must see the same one. If it is too long for a socket,
+	objrun uses /tmp or /dev/shm.
 
 *PATH*
 	Searched for _PROGRAM_, and for objd if there is none beside objrun.
@@ -174,6 +236,8 @@ $TMPDIR/objrun-_UID_-\*/
 objrun ./app
 mpirun -n 64 objrun --memory 16G ./app
 srun objrun --spill /local/scratch --set spill_compression=lz4 ./app
+torchrun --nproc-per-node 8 --no-python objrun python3 train.py
+objrun --rank JOB_COMPLETION_INDEX --ranks 4 --coordinator worker-0:7700 ./app
 
 mpirun -n 64 objrun --job heat ./simulation &
 objrun --join heat ./analysis

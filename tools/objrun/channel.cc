@@ -164,14 +164,21 @@ Endpoint local_endpoint(int socket) {
   return numeric_endpoint(reinterpret_cast<const sockaddr*>(&address));
 }
 
-Outcome<obj::UniqueFd> listen_on_address(const std::string& address) {
-  OBJ_TRY(const AddressList own, parse_endpoint({address, "0"}));
+Outcome<std::optional<obj::UniqueFd>> listen_on_endpoint(const Endpoint& endpoint) {
+  OBJ_TRY(const AddressList own, parse_endpoint(endpoint));
   obj::UniqueFd socket = stream_socket(own->ai_family);
+  const bool is_chosen = endpoint.port != "0";
+  // The connections of the port's previous job may still be in TIME_WAIT.
+  if (socket.get() >= 0 && is_chosen) set_option(socket.get(), SOL_SOCKET, SO_REUSEADDR, 1);
   if (socket.get() < 0 || ::bind(socket.get(), own->ai_addr, own->ai_addrlen) != 0 ||
       ::listen(socket.get(), SOMAXCONN) != 0) {
-    return system_failure("cannot listen on " + address);
+    if (errno == EADDRINUSE) return std::nullopt;
+    const int cause = errno;
+    return system_failure(
+        "cannot listen on " + endpoint.address + (is_chosen ? " port " + endpoint.port : ""),
+        cause);
   }
-  return socket;
+  return std::optional(std::move(socket));
 }
 
 Outcome<Channel> connect_to_endpoint(const Endpoint& endpoint, uint64_t deadline_ns) {

@@ -47,8 +47,8 @@ struct Endpoint {
 Endpoint numeric_endpoint(const sockaddr* address);
 Endpoint local_endpoint(int socket);
 
-// Listens on a free port. Listening sockets do not block.
-Outcome<obj::UniqueFd> listen_on_address(const std::string& address);
+// Port 0 is any free one. Empty if the port is taken. Listening sockets do not block.
+Outcome<std::optional<obj::UniqueFd>> listen_on_endpoint(const Endpoint& endpoint);
 Outcome<Channel> connect_to_endpoint(const Endpoint& endpoint, uint64_t deadline_ns);
 
 // Names in the abstract namespace: only one process can hold one, and it ends with that process.

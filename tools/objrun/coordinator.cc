@@ -13,6 +13,7 @@ bool Coordinator::on_message(PeerId peer, const Message& message) {
     on_ready(peer, message.field(0));
   } else if (phase_ == Phase::kForming) {
     if (message.verb == "fail") end_with(message);
+    if (message.verb == "more" && count_arrivals(found->second, 1)) run_if_ready();
   } else if (message.verb == "busy") {
     found->second.is_idle = false;
     deliveries_.push_back({peer, {"go"}});
@@ -60,17 +61,31 @@ bool Coordinator::admit(PeerId peer, const Message& hello) {
   if (hello.verb != "hello" || hello.field(0) != terms_.token) return false;
   const uint32_t ranks = hello.number(3);
   if (phase_ != (ranks == 0 ? Phase::kRunning : Phase::kForming)) return false;
-  members_[peer] = {hello.field(1), hello.number(2), ranks, ++nodes_};
-  arrived_ranks_ += ranks;
+  if (ranks == 0 && !terms_.admits_guests) return false;
+  const auto twin = std::ranges::find(members_, hello.number(2),
+                                      [](const auto& entry) { return entry.second.rank; });
+  const bool has_twin = ranks != 0 && twin != members_.end();
+  Member& member = members_[peer] = {hello.field(1), hello.number(2), ++nodes_};
   deliveries_.push_back({peer, {"welcome"}});
-  if (arrived_ranks_ > terms_.ranks) {
+  if (!terms_.salt.empty()) deliveries_.back().message.fields.push_back(terms_.salt);
+  if (has_twin) {
     end_with({"fail",
-              {"more ranks arrived than the job has, the last on host " + hello.field(1) +
-               "; a host's ranks must share one network namespace and one host name"}});
-  } else if (nodes_ == 1 || !directory_.empty()) {
+              {"hosts " + twin->second.host + " and " + member.host + " both have rank " +
+               hello.field(2) + "; give each process its own rank, and each job its own name"}});
+  } else if (count_arrivals(member, ranks) && (nodes_ == 1 || !directory_.empty())) {
     start(peer);
   }
   return true;
+}
+
+// False if that has ended the job.
+bool Coordinator::count_arrivals(const Member& member, uint32_t ranks) {
+  arrived_ranks_ += ranks;
+  if (arrived_ranks_ <= terms_.ranks) return true;
+  end_with({"fail",
+            {"more ranks arrived than the job has, the last on host " + member.host +
+             "; a host's ranks must share one network namespace and one host name"}});
+  return false;
 }
 
 void Coordinator::on_ready(PeerId peer, const std::string& directory) {
@@ -83,8 +98,14 @@ void Coordinator::on_ready(PeerId peer, const std::string& directory) {
       if (other != peer) start(other);
     }
   }
-  ready_ranks_ += member.ranks;
-  if (ready_ranks_ < terms_.ranks) return;
+  run_if_ready();
+}
+
+void Coordinator::run_if_ready() {
+  if (arrived_ranks_ < terms_.ranks ||
+      !std::ranges::all_of(members_, [](const auto& entry) { return entry.second.is_ready; })) {
+    return;
+  }
   phase_ = Phase::kRunning;
   for (const auto& [each, ready] : members_) deliveries_.push_back({each, {"go"}});
 }

@@ -23,6 +23,8 @@ class Coordinator {
     std::string token;
     uint64_t arrival_deadline_ns;  // for each host's hello
     uint64_t ready_deadline_ns;    // for each host's daemon
+    std::string salt = {};         // of the daemons' secret, if the hosts derive that
+    bool admits_guests = true;
   };
 
   explicit Coordinator(Terms terms) : terms_(std::move(terms)) {}
@@ -40,14 +42,15 @@ class Coordinator {
   struct Member {
     std::string host;
     uint32_t rank = 0;
-    uint32_t ranks = 0;  // 0: a guest
     uint32_t node_id = 0;
     bool is_ready = false;
     bool is_idle = false;
   };
 
   bool admit(PeerId peer, const Message& hello);
+  bool count_arrivals(const Member& member, uint32_t ranks);
   void on_ready(PeerId peer, const std::string& directory);
+  void run_if_ready();
   void stop_if_idle();
   void end_with(const Message& message);
   void start(PeerId peer);
@@ -57,7 +60,6 @@ class Coordinator {
   std::map<PeerId, Member> members_;
   uint32_t nodes_ = 0;
   uint64_t arrived_ranks_ = 0;
-  uint64_t ready_ranks_ = 0;
   std::string directory_;
   std::vector<Delivery> deliveries_;
 };

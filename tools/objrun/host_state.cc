@@ -34,6 +34,11 @@ void HostState::on_rank(PeerId wrapper, const std::string& job_id, uint32_t rank
     deliveries_.push_back({wrapper, {"later"}});
   } else {
     wrappers_[wrapper] = {.rank = rank};
+    arrived_ranks_.insert(rank);
+    if (!has_started_ && arrived_ranks_.size() > terms_.local_ranks) {
+      terms_.local_ranks++;
+      deliveries_.push_back({kCoordinator, {"more"}});
+    }
   }
 }
 

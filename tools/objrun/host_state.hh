@@ -24,7 +24,7 @@ class HostState {
     std::string job_id;
     std::string host;
     std::string socket;
-    uint32_t local_ranks;  // 0: only guests come
+    uint32_t local_ranks;  // as told to the coordinator; 0: only guests come
     // How long a host without running ranks waits for those that have not come. They may be
     // started without objrun, and never come.
     uint64_t late_rank_wait_ns;
@@ -65,6 +65,7 @@ class HostState {
 
   Terms terms_;
   std::map<PeerId, Wrapper> wrappers_;
+  std::set<uint32_t> arrived_ranks_;
   std::set<uint32_t> started_ranks_;
   uint64_t last_active_ns_ = 0;
   bool has_lost_wrapper_ = false;

@@ -14,7 +14,19 @@ namespace objrun {
 
 using Environment = std::map<std::string, std::string>;
 
-enum class LauncherKind { kNone, kOpenMpi, kHydra, kSlurm };
+// kOther: the options, or RANK and WORLD_SIZE alone, describe the job.
+enum class LauncherKind { kNone, kTorchrun, kOpenMpi, kHydra, kFlux, kPals, kSlurm, kOther };
+
+// What the command line says about the job. An empty text says nothing.
+struct JobOptions {
+  // Each is a number, or the name of a variable that holds one.
+  std::string rank = {};
+  std::string ranks = {};
+  std::string local_ranks = {};
+
+  std::string coordinator_host = {};
+  std::string coordinator_port = {};
+};
 
 struct Job {
   LauncherKind launcher = LauncherKind::kNone;
@@ -23,13 +35,15 @@ struct Job {
   std::string slot;  // tells two launcher daemons of the job apart that share a host name
   uint32_t rank = 0;
   uint32_t ranks = 1;
-  uint32_t local_ranks = 1;        // on this host
+  uint32_t local_ranks = 1;        // on this host, at least: further ones are counted as they come
+  uint32_t ranks_per_host = 1;     // an estimate, where the launcher gives no better local_ranks
   std::vector<std::string> hosts;  // all of them, if the environment lists them
 
-  // Slurm kills what is left of a step on a host when the tasks there have ended, and Hydra's
-  // proxy, which may be such a task, ends with its ranks. Open MPI's daemons stay for the job.
+  // Schedulers and container runtimes kill what is left on a host when their tasks there have
+  // ended, and a launcher's agent, which may be such a task, ends with its ranks. Only Open MPI's
+  // daemons are known to stay for the job.
   bool ranks_must_linger() const {
-    return launcher == LauncherKind::kSlurm || launcher == LauncherKind::kHydra;
+    return launcher != LauncherKind::kNone && launcher != LauncherKind::kOpenMpi;
   }
 };
 
@@ -40,9 +54,13 @@ LauncherKind launcher_kind(const Environment& environment);
 std::string launcher_mark(const Environment& environment);
 
 // `launcher_command`: the arguments of the launcher's process on this host. Only they identify a
-// job of Hydra.
+// job of MPICH. Fails rather than take a rank of an unknown launcher for a job of its own.
 Outcome<Job> identify_job(const Environment& environment, const std::string& host_name,
-                          const std::vector<std::string>& launcher_command);
+                          const std::vector<std::string>& launcher_command,
+                          const JobOptions& options = {});
+
+// Whether `command` runs torchrun or the like for several hosts, so that it is only part of a job.
+bool launches_part_of_job(const std::vector<std::string>& command, const Environment& environment);
 
 // The memory that Slurm grants the job on this host, enforced or not. 0: no limit is known.
 uint64_t granted_memory_bytes(const Environment& environment);

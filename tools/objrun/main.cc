@@ -11,6 +11,7 @@
 #include "base/unique_fd.hh"
 #include "tools/objrun/job_scope.hh"
 #include "tools/objrun/launch.hh"
+#include "tools/objrun/meeting_key.hh"
 #include "tools/objrun/wrapper.hh"
 #include "tools/standard_descriptors.hh"
 
@@ -31,9 +32,38 @@ Environment job_environment() {
   Environment environment = current_environment();
   if (launcher_kind(environment) == LauncherKind::kSlurm && ::getpgrp() != ::getsid(0) &&
       obj::UniqueFd(::open("/dev/tty", O_RDONLY | O_CLOEXEC)).get() >= 0) {
-    for (const char* name : {"SLURM_STEP_ID", "PMI_RANK", "PMIX_RANK"}) environment.erase(name);
+    for (const char* name :
+         {"SLURM_STEP_ID", "PMI_RANK", "PMIX_RANK", "PALS_RANKID", "ALPS_APP_PE"}) {
+      environment.erase(name);
+    }
   }
   return environment;
+}
+
+// Nothing says that this process is a rank, but there are signs of a larger job.
+Outcome<void> check_solitude(const Options& options, const Environment& environment,
+                             const Job& job) {
+  if (options.mode != Options::Mode::kRun || !options.job.ranks.empty()) return {};
+  if (launches_part_of_job(options.command, environment)) {
+    return std::unexpected(
+        "this command is one host's part of a job, and each host would get a separate store; put "
+        "objrun after the launcher, as in 'torchrun --no-python objrun python3 train.py', or "
+        "number "
+        "the hosts with --rank and --ranks");
+  }
+  if (job.launcher != LauncherKind::kNone) return {};
+  if (options.has_coordinator() && options.name.empty()) {
+    return std::unexpected(
+        "--coordinator is for several hosts, but no launcher names other ranks; give --rank and "
+        "--ranks, or --ranks 1");
+  }
+  // The pods of an indexed job of Kubernetes may well be independent.
+  if (environment.contains("JOB_COMPLETION_INDEX")) {
+    complain(
+        "this pod gets a store of its own; give --rank JOB_COMPLETION_INDEX and --ranks to share "
+        "one, or --ranks 1 to keep it");
+  }
+  return {};
 }
 
 Outcome<Launch> describe_launch(const Options& options) {
@@ -41,11 +71,16 @@ Outcome<Launch> describe_launch(const Options& options) {
   const auto launcher = LauncherProcess::find(launcher_mark(environment));
   char host[256] = "";
   ::gethostname(host, sizeof host - 1);
-  OBJ_TRY(Job job, identify_job(environment, host, launcher.command()));
-  if (job.ranks == 1) job.id = obj::to_hex(obj::random_object_id());
+  OBJ_TRY(Job job, identify_job(environment, host, launcher.command(), options.job));
+  if (job.ranks == 1) {
+    job.id = obj::to_hex(obj::random_object_id());
+    const auto checked = check_solitude(options, environment, job);
+    if (!checked) return std::unexpected(checked.error());
+  }
   if (job.id.empty()) job.id = options.name;
   if (job.id.empty()) {
-    return std::unexpected("the launcher does not say which job this is; name it with --job");
+    return std::unexpected(
+        "the launcher does not say which job this is; name it with --job, or give --coordinator");
   }
   job.id = digest(job.id);
   return Launch{options, job, launcher};
@@ -95,6 +130,13 @@ std::string run_attached(const Options& options) {
 // Returns only on failure.
 std::string run(const Options& options) {
   if (options.mode == Options::Mode::kAttach) return run_attached(options);
+  if (options.has_coordinator()) {
+    const auto key = MeetingKey::from_environment();
+    if (!key) return key.error();
+    if (options.mode == Options::Mode::kJoin && !key->is_secret()) {
+      return "--join with --coordinator needs OBJRUN_SECRET, here and in the job";
+    }
+  }
   const auto launch = describe_launch(options);
   if (!launch) return launch.error();
   export_rank(launch->job);

@@ -1,9 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "tools/objrun/membership.hh"
 
-#include <sys/random.h>
+#include <algorithm>
 
 #include "base/clock.hh"
+#include "tools/objrun/meeting_key.hh"
 #include "tools/objrun/network.hh"
 
 namespace objrun {
@@ -12,27 +13,24 @@ namespace {
 constexpr uint64_t kHelloWaitNs = 30'000'000'000;
 constexpr uint64_t kRefreshNs = 3600'000'000'000;
 constexpr useconds_t kEntryPauseUs = 50'000;
-
-Outcome<std::string> random_secret() {
-  std::string secret;
-  unsigned char bytes[32];
-  if (::getentropy(bytes, sizeof bytes) != 0) return system_failure("getentropy");
-  for (const unsigned char byte : bytes) {
-    secret += "0123456789abcdef"[byte >> 4];
-    secret += "0123456789abcdef"[byte & 15];
-  }
-  return secret;
-}
+constexpr const char* kNoAnswer = "no answer";
+constexpr useconds_t kMeetingPauseUs = 200'000;
+// A host that is not up yet may drop connections instead of refusing them.
+constexpr int32_t kMeetingConnectMs = 3000;
 
 }  // namespace
 
-Outcome<bool> Membership::establish(uint64_t ready_deadline_ns) {
+Outcome<bool> Membership::establish(uint64_t ready_deadline_ns,
+                                    const std::function<bool()>& is_wanted) {
   const Options& options = launch_.options;
   const uint64_t deadline_ns = obj::monotonic_ns() + options.timeout_ns();
   // A job on one host needs the network and the folder only for guests from other hosts.
-  const bool is_alone = !launch_.is_guest() && launch_.job.local_ranks == launch_.job.ranks &&
-                        (options.name.empty() || !Rendezvous::is_available(options.rendezvous));
-  if (is_alone) return lead(deadline_ns, ready_deadline_ns);
+  const bool is_one_host = !launch_.is_guest() && launch_.job.local_ranks == launch_.job.ranks;
+  if (is_one_host && options.name.empty()) return lead(deadline_ns, ready_deadline_ns);
+  if (options.has_coordinator()) return meet(deadline_ns, ready_deadline_ns, is_wanted);
+  if (is_one_host && !Rendezvous::is_available(options.rendezvous)) {
+    return lead(deadline_ns, ready_deadline_ns);
+  }
   OBJ_TRY(rendezvous_, Rendezvous::open(options.rendezvous));
   OBJ_TRY(address_, choose_address(host_addresses(options.interface.empty()), options.interface));
   if (!launch_.is_guest()) return elect(deadline_ns, ready_deadline_ns);
@@ -41,9 +39,10 @@ Outcome<bool> Membership::establish(uint64_t ready_deadline_ns) {
 }
 
 Outcome<bool> Membership::elect(uint64_t deadline_ns, uint64_t ready_deadline_ns) {
-  OBJ_TRY(obj::UniqueFd listener, listen_on_address(address_));
+  OBJ_TRY(auto listener, listen_on_endpoint({address_, "0"}));
+  if (!listener) return std::unexpected("no port is free on " + address_);
   invitation_.host = launch_.job.host;
-  invitation_.coordinator = local_endpoint(listener.get());
+  invitation_.coordinator = local_endpoint(listener->get());
   OBJ_TRY(invitation_.token, random_secret());
   OBJ_TRY(invitation_.secret, random_secret());
   uint32_t number = 0;
@@ -51,7 +50,7 @@ Outcome<bool> Membership::elect(uint64_t deadline_ns, uint64_t ready_deadline_ns
     OBJ_TRY(const bool is_first, rendezvous_->claim(entry_name(number), invitation_));
     if (is_first) {
       entries_ = number + 1;
-      listener_ = std::move(listener);
+      listener_ = std::move(*listener);
       rendezvous_->remove_expired();
       return lead(deadline_ns, ready_deadline_ns);
     }
@@ -67,6 +66,64 @@ Outcome<bool> Membership::elect(uint64_t deadline_ns, uint64_t ready_deadline_ns
                          "; remove it, or choose another --rendezvous");
 }
 
+Outcome<bool> Membership::meet(uint64_t deadline_ns, uint64_t ready_deadline_ns,
+                               const std::function<bool()>& is_wanted) {
+  const Options& options = launch_.options;
+  OBJ_TRY(const MeetingKey key, MeetingKey::from_environment());
+  OBJ_TRY(invitation_.token, key.token(options.name.empty() ? launch_.job.id : options.name));
+  refuses_guests_ = options.name.empty() || !key.is_secret();
+  if (!options.interface.empty()) {
+    OBJ_TRY(address_, choose_address(host_addresses(false), options.interface));
+  }
+  while (true) {
+    OBJ_TRY(const bool has_met, try_to_meet(deadline_ns, ready_deadline_ns));
+    if (has_met) break;
+    ::usleep(kMeetingPauseUs);
+    // A guest's wrapper tries again, since it may find a supervisor of the job on its own host.
+    if (launch_.is_guest() || !is_wanted()) return false;
+    if (obj::monotonic_ns() >= deadline_ns) {
+      return std::unexpected("cannot join the coordinator at " + options.job.coordinator_host +
+                             " port " + options.job.coordinator_port + " within " +
+                             std::to_string(options.timeout_s) + " s: " + failed_attempt_);
+    }
+  }
+  failed_attempt_.clear();
+  OBJ_TRY(invitation_.secret, key.secret(salt_));
+  return true;
+}
+
+Outcome<bool> Membership::try_to_meet(uint64_t deadline_ns, uint64_t ready_deadline_ns) {
+  const JobOptions& named = launch_.options.job;
+  // A pod's name may resolve only some time after it has started.
+  const auto resolved = resolve_host(named.coordinator_host);
+  if (!resolved) {
+    failed_attempt_ = "its name does not resolve (" + resolved.error() + ")";
+    return false;
+  }
+  const auto place = find_meeting_place(named.coordinator_host, *resolved, host_addresses(false));
+  if (!place.listen_address.empty() && !launch_.is_guest()) {
+    OBJ_TRY(auto listener, listen_on_endpoint({place.listen_address, named.coordinator_port}));
+    if (listener) {
+      listener_ = std::move(*listener);
+      if (address_.empty()) address_ = place.addresses.front();
+      OBJ_TRY(salt_, random_secret());
+      return lead(deadline_ns, ready_deadline_ns);
+    }
+  }
+  return std::ranges::any_of(place.addresses, [&](const std::string& address) {
+    invitation_.coordinator = {address, named.coordinator_port};
+    const uint64_t soon_ns = obj::deadline_after_ms(obj::monotonic_ns(), kMeetingConnectMs);
+    const auto entered = enter(invitation_, soon_ns, deadline_ns);
+    if (entered) return true;
+    failed_attempt_ =
+        entered.error() == kNoAnswer
+            ? "it does not admit this host. Another job or program has that port, or the hosts "
+              "differ in OBJRUN_SECRET, --job or --ranks"
+            : entered.error() + ". It must be one of the job's hosts, and have that address itself";
+    return false;
+  });
+}
+
 // The leading host is a member like any other, over a pair of sockets.
 Outcome<bool> Membership::lead(uint64_t deadline_ns, uint64_t ready_deadline_ns) {
   int pair[2];
@@ -75,25 +132,33 @@ Outcome<bool> Membership::lead(uint64_t deadline_ns, uint64_t ready_deadline_ns)
   }
   upstream_.emplace(obj::UniqueFd(pair[0]));
   peers_.emplace(++last_peer_, Peer{Channel(obj::UniqueFd(pair[1])), 0});
-  coordinator_.emplace(
-      Coordinator::Terms{launch_.job.ranks, invitation_.token, deadline_ns, ready_deadline_ns});
+  coordinator_.emplace(Coordinator::Terms{launch_.job.ranks, invitation_.token, deadline_ns,
+                                          ready_deadline_ns, salt_, !refuses_guests_});
   coordinator_->on_message(last_peer_, hello(invitation_.token));
   return true;
 }
 
+Outcome<void> Membership::enter(const Invitation& invitation, uint64_t connect_deadline_ns,
+                                uint64_t deadline_ns) {
+  OBJ_TRY(Channel channel, connect_to_endpoint(invitation.coordinator, connect_deadline_ns));
+  channel.send(hello(invitation.token));
+  const auto answer = channel.receive(deadline_ns);
+  if (!answer || answer->verb != "welcome") return std::unexpected(kNoAnswer);
+  // The address from which the leader was reached is on a network that both have.
+  if (launch_.options.interface.empty()) address_ = local_endpoint(channel.fd()).address;
+  upstream_ = std::move(channel);
+  salt_ = answer->field(0);
+  return {};
+}
+
 bool Membership::follow(const Invitation& invitation, uint64_t deadline_ns) {
-  auto channel = connect_to_endpoint(invitation.coordinator, deadline_ns);
-  if (channel) channel->send(hello(invitation.token));
-  if (!channel || channel->receive(deadline_ns) != Message{"welcome"}) {
+  if (const auto entered = enter(invitation, deadline_ns, deadline_ns); !entered) {
     failed_attempt_ = "cannot reach host " + invitation.host + " at " +
                       invitation.coordinator.address + " port " + invitation.coordinator.port +
-                      " (" + (channel ? "no answer" : channel.error()) +
+                      " (" + entered.error() +
                       "); choose a network that all hosts share with --interface";
     return false;
   }
-  // The address from which the leader was reached is on a network that both have.
-  if (launch_.options.interface.empty()) address_ = local_endpoint(channel->fd()).address;
-  upstream_ = std::move(*channel);
   invitation_ = invitation;
   failed_attempt_.clear();
   return true;
@@ -137,6 +202,9 @@ void Membership::serve(uint64_t now_ns) {
     }
   }
   coordinator_->on_time(now_ns);
+  if (refuses_guests_ && coordinator_->phase() != Coordinator::Phase::kForming) {
+    listener_ = obj::UniqueFd(-1);
+  }
   // Before any rank hears of it: a script's next objrun must not find this one's entries.
   update_entries(now_ns);
   for (const Delivery& delivery : coordinator_->take_deliveries()) {

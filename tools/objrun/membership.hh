@@ -1,10 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
 // tools/objrun/membership.hh -- connects a supervisor to its job's coordinator, and runs that
-// coordinator on the host that arrives first.
+// coordinator on the host that leads.
 #pragma once
 
 #include <poll.h>
 
+#include <functional>
 #include <map>
 #include <optional>
 #include <string>
@@ -19,7 +20,8 @@ namespace objrun {
 
 // The host that creates the entry JOB.0 in the rendezvous folder leads. If that entry leads nowhere
 // it is stale, and the hosts compete for JOB.1: removing it would race with its replacement. The
-// entries are removed as soon as the job has started.
+// entries are removed as soon as the job has started. With --coordinator there is no folder: the
+// supervisor that can listen on that address and port leads.
 // Lifetime: the Launch must outlive it.
 class Membership {
  public:
@@ -28,8 +30,8 @@ class Membership {
   ~Membership() { withdraw(); }
 
   // Blocks until this host leads or is admitted, at most for the timeout. False: the job that a
-  // guest host wanted to join is gone.
-  Outcome<bool> establish(uint64_t ready_deadline_ns);
+  // guest host wanted to join is not there, or `is_wanted` has said that no rank waits any more.
+  Outcome<bool> establish(uint64_t ready_deadline_ns, const std::function<bool()>& is_wanted);
 
   // The rest REQUIRES that establish() returned true.
   Channel& coordinator() { return *upstream_; }
@@ -51,7 +53,13 @@ class Membership {
   };
 
   Outcome<bool> elect(uint64_t deadline_ns, uint64_t ready_deadline_ns);
+  Outcome<bool> meet(uint64_t deadline_ns, uint64_t ready_deadline_ns,
+                     const std::function<bool()>& is_wanted);
+  Outcome<bool> try_to_meet(uint64_t deadline_ns, uint64_t ready_deadline_ns);
   Outcome<bool> lead(uint64_t deadline_ns, uint64_t ready_deadline_ns);
+  // The error is why the coordinator has not admitted this host.
+  Outcome<void> enter(const Invitation& invitation, uint64_t connect_deadline_ns,
+                      uint64_t deadline_ns);
   bool follow(const Invitation& invitation, uint64_t deadline_ns);
   Message hello(const std::string& token) const;
   std::string entry_name(uint32_t number) const;
@@ -61,6 +69,7 @@ class Membership {
   const Launch& launch_;
   std::optional<Rendezvous> rendezvous_;
   Invitation invitation_;
+  std::string salt_;  // of the daemons' secret, with --coordinator
   std::string address_;
   std::string failed_attempt_;
   std::optional<Channel> upstream_;
@@ -72,6 +81,7 @@ class Membership {
   PeerId last_peer_ = 0;
   uint32_t entries_ = 0;  // JOB.0 up to this host's own, until they are removed
   bool invites_guests_ = false;
+  bool refuses_guests_ = false;  // the token is no secret, or no guest could know it
   uint64_t refreshed_ns_ = 0;
 };
 

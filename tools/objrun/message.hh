@@ -2,7 +2,7 @@
 // tools/objrun/message.hh -- what wrappers, supervisors and the coordinator say to each other.
 //
 // Each rank's objrun process is a wrapper. Each host has one supervisor, which owns the daemon.
-// The supervisor that arrives first also runs the job's coordinator.
+// The supervisor that arrives first, or that --coordinator names, also runs the job's coordinator.
 //
 //   wrapper to supervisor
 //     rank JOB RANK              a rank of the launch JOB wants the store
@@ -16,11 +16,12 @@
 //     fail [TEXT], missing ...   the job cannot start; without TEXT another wrapper has said why
 //   supervisor to coordinator
 //     hello TOKEN HOST RANK LOCAL_RANKS     RANK is any of the host's; a guest host has 0 ranks
+//     more                       one more rank has come than this host has reported
 //     ready DIRECTORY            the daemon serves, and uses this directory
 //     idle | busy                no rank runs or is expected here; one has come after all
 //     fail TEXT
 //   coordinator to supervisor
-//     welcome
+//     welcome [SALT]             with --coordinator the daemons' secret is derived from SALT
 //     start NODE_ID DIRECTORY    start the daemon; without DIRECTORY it runs the directory itself
 //     go                         all hosts are ready; also the answer to busy
 //     wait                       the answer to idle while another host is busy

@@ -99,16 +99,18 @@ std::vector<std::string> absent_hosts(const Launch& launch, const Message& missi
 }
 
 std::string describe_missing(const Message& missing, const std::vector<std::string>& absent,
-                             uint32_t timeout_s) {
+                             const Options& options) {
   const std::vector<std::string> arrived = obj::split_list(missing.field(1));
   std::string text = absent.empty() ? "the hosts of " + missing.field(0) + " of the job's ranks"
                                     : host_names(absent);
-  text += " did not arrive within " + std::to_string(timeout_s) + " s; only " +
+  text += " did not arrive within " + std::to_string(options.timeout_s) + " s; only " +
           host_names(arrived) + " did.\n  ";
   if (!missing.field(3).empty()) return text + "This host " + missing.field(3) + ".";
-  text +=
-      "Every host must run objrun and see the same rendezvous folder (--rendezvous, by default "
-      "~/.cache). --timeout waits longer.";
+  text += options.has_coordinator()
+              ? "Every rank must run objrun with the same --coordinator and OBJRUN_SECRET."
+              : "Every host must run objrun and see the same rendezvous folder (--rendezvous, by "
+                "default ~/.cache), or be given --coordinator.";
+  text += " --timeout waits longer.";
   return absent.empty() ? text + " With --hosts, this message names the missing hosts." : text;
 }
 

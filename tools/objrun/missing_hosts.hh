@@ -18,6 +18,6 @@ std::vector<std::string> absent_hosts(const Launch& launch, const Message& missi
 
 // `missing` may have a further field: this host's failed attempt to reach another. Pure.
 std::string describe_missing(const Message& missing, const std::vector<std::string>& absent,
-                             uint32_t timeout_s);
+                             const Options& options);
 
 }  // namespace objrun

@@ -56,14 +56,10 @@ auto preference(const HostAddress& own) {
 
 void mark_host_name(std::vector<HostAddress>& addresses) {
   char name[256] = "";
-  addrinfo* found = nullptr;
   if (::gethostname(name, sizeof name - 1) != 0) return;
-  if (::getaddrinfo(name, nullptr, nullptr, &found) != 0) return;
-  for (const addrinfo* entry = found; entry != nullptr; entry = entry->ai_next) {
-    const std::string address = numeric_endpoint(entry->ai_addr).address;
+  for (const std::string& address : resolve_host(name).value_or(std::vector<std::string>{})) {
     for (HostAddress& own : addresses) own.has_host_name |= own.address == address;
   }
-  ::freeaddrinfo(found);
 }
 
 }  // namespace
@@ -100,6 +96,37 @@ std::vector<HostAddress> host_addresses(bool resolves) {
   ::freeifaddrs(list);
   if (resolves && networks.size() > 1) mark_host_name(addresses);
   return addresses;
+}
+
+Outcome<std::vector<std::string>> resolve_host(const std::string& host) {
+  addrinfo hints{};
+  hints.ai_socktype = SOCK_STREAM;
+  addrinfo* found = nullptr;
+  if (const int cause = ::getaddrinfo(host.c_str(), nullptr, &hints, &found); cause != 0) {
+    return std::unexpected(::gai_strerror(cause));
+  }
+  std::vector<std::string> addresses;
+  for (const int family : {AF_INET, AF_INET6}) {
+    for (const addrinfo* entry = found; entry != nullptr; entry = entry->ai_next) {
+      if (entry->ai_family == family) addresses.push_back(numeric_endpoint(entry->ai_addr).address);
+    }
+  }
+  ::freeaddrinfo(found);
+  return addresses;
+}
+
+MeetingPlace find_meeting_place(const std::string& host, const std::vector<std::string>& resolved,
+                                const std::vector<HostAddress>& own) {
+  for (const std::string& address : resolved) {
+    if (is_loopback({"", address})) {
+      if (host == address || host == "localhost") return {{address}, address};
+      // Debian maps a host's own name to 127.0.1.1, while the others know its real address.
+      const std::string best = choose_address(own, "").value_or(address);
+      return {{best}, best.contains(':') ? "::" : "0.0.0.0"};
+    }
+    if (std::ranges::count(own, address, &HostAddress::address) > 0) return {{address}, address};
+  }
+  return {resolved, ""};
 }
 
 }  // namespace objrun

@@ -26,4 +26,17 @@ Outcome<std::string> choose_address(const std::vector<HostAddress>& addresses,
 // if `resolves` and there are several networks.
 std::vector<HostAddress> host_addresses(bool resolves);
 
+// The numeric addresses of a name or address, IPv4 first. Asks a name server.
+Outcome<std::vector<std::string>> resolve_host(const std::string& host);
+
+// Where the host that --coordinator names is to be found.
+struct MeetingPlace {
+  std::vector<std::string> addresses;  // to connect to; only one if it is this host
+  std::string listen_address;          // empty: it is another host
+};
+
+// `resolved` are the addresses of `host`, and `own` those of this host. Pure.
+MeetingPlace find_meeting_place(const std::string& host, const std::vector<std::string>& resolved,
+                                const std::vector<HostAddress>& own);
+
 }  // namespace objrun

@@ -4,7 +4,6 @@
 #include <algorithm>
 
 #include "base/parse.hh"
-#include "tools/objrun/job.hh"
 
 namespace objrun {
 namespace {
@@ -36,8 +35,28 @@ bool is_job_name(const std::string& name) {
          });
 }
 
+Outcome<void> set_coordinator(const std::string& value, JobOptions& job) {
+  const size_t colon = value.rfind(':');
+  std::string host = value.substr(0, colon);
+  const bool has_brackets = host.starts_with('[') && host.ends_with(']');
+  if (has_brackets) host = host.substr(1, host.size() - 2);
+  const uint64_t port = obj::parse_count(value.substr(colon + 1)).value_or(0);
+  const bool is_wildcard = host == "0.0.0.0" || host == "::";
+  if (colon == value.npos || host.empty() || (host.contains(':') && !has_brackets) || is_wildcard ||
+      port == 0 || port > UINT16_MAX) {
+    return std::unexpected(
+        "--coordinator takes one of the job's hosts and a free port there, such as node1:7700 or "
+        "[fd00::1]:7700, not '" +
+        value + "'");
+  }
+  job.coordinator_host = host;
+  job.coordinator_port = std::to_string(port);
+  return {};
+}
+
 Outcome<void> apply_option(const std::string& flag, const std::string& value, Options& options) {
   if (flag == "--memory") return add_setting("object_store_memory", value, options);
+  if (flag == "--coordinator") return set_coordinator(value, options.job);
   if (flag == "--set") {
     const size_t equals = value.find('=');
     if (equals == value.npos) return std::unexpected("--set needs KEY=VALUE, not '" + value + "'");
@@ -51,6 +70,12 @@ Outcome<void> apply_option(const std::string& flag, const std::string& value, Op
     options.spill_folders.push_back(value);
   } else if (flag == "--rendezvous") {
     options.rendezvous = value;
+  } else if (flag == "--rank") {
+    options.job.rank = value;
+  } else if (flag == "--ranks") {
+    options.job.ranks = value;
+  } else if (flag == "--local-ranks") {
+    options.job.local_ranks = value;
   } else if (flag == "--interface") {
     options.interface = value;
   } else if (flag == "--hosts") {
@@ -84,9 +109,9 @@ std::unexpected<std::string> unknown_option(const std::string& flag,
 }  // namespace
 
 Outcome<Options> parse_options(const std::vector<std::string>& words) {
-  const std::vector<std::string> flags{"--memory", "--spill",     "--set",
-                                       "--job",    "--join",      "--rendezvous",
-                                       "--hosts",  "--interface", "--timeout"};
+  const std::vector<std::string> flags{
+      "--memory",    "--spill",   "--set",         "--job",  "--join",  "--rendezvous", "--hosts",
+      "--interface", "--timeout", "--coordinator", "--rank", "--ranks", "--local-ranks"};
   Options options;
   bool attaches = false;
   std::string last_flag;
@@ -119,6 +144,12 @@ Outcome<Options> parse_options(const std::vector<std::string>& words) {
   if (attaches && !last_flag.empty()) {
     return std::unexpected("--attach starts no daemon, so it cannot be used with " + last_flag);
   }
+  if (!options.job.rank.empty() && options.job.ranks.empty()) {
+    return std::unexpected("--rank needs --ranks, the number of the job's ranks");
+  }
+  if (options.has_coordinator() && !options.rendezvous.empty()) {
+    return std::unexpected("give --coordinator or --rendezvous, not both");
+  }
   if (attaches) options.mode = Options::Mode::kAttach;
   options.command.assign(word, words.end());
   if (options.command.empty()) return std::unexpected("name a program to run; see objrun --help");
@@ -127,7 +158,7 @@ Outcome<Options> parse_options(const std::vector<std::string>& words) {
 
 const char* help_text() {
   return R"(Runs a program with an object store that belongs to its job: one objd on each host.
-Usage: [mpirun ... | srun ...] objrun [OPTIONS] PROGRAM [ARGUMENTS...]
+Usage: [mpirun ... | srun ... | torchrun --no-python ...] objrun [OPTIONS] PROGRAM [ARGUMENTS...]
 
 Options:
   --memory SIZE|N%     arena on each host (default: 30% of the job's memory limit;
@@ -138,6 +169,13 @@ Options:
   --join NAME          use the store of the running job NAME
   --attach             start nothing, and use the machine's own objd
   --rendezvous FOLDER  a folder that all hosts share (default: ~/.cache)
+  --coordinator HOST:PORT
+                       where the hosts meet if they share no folder. Anyone who reaches
+                       it can join a job that is starting, unless OBJRUN_SECRET is set
+  --rank N|VARIABLE    under an unknown launcher: this process's rank, from 0
+  --ranks N|VARIABLE   the number of the job's ranks
+  --local-ranks N|VARIABLE
+                       how many of them are on this host (default: they are counted)
   --interface NAME     the network to use: an interface, or a subnet such as 10.1.0.0/16
   --hosts LIST         the job's hosts, to name a missing one if the launcher does not
   --timeout SECONDS    how long to wait for the other hosts (default: 60)
@@ -148,6 +186,8 @@ Examples:
   objrun ./app
   mpirun -n 64 objrun --memory 16G ./app
   srun objrun --spill /local/scratch ./app
+  torchrun --nproc-per-node 8 --no-python objrun python3 train.py
+  objrun --rank JOB_COMPLETION_INDEX --ranks 4 --coordinator worker-0:7700 ./app
 )";
 }
 

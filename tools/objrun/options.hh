@@ -7,6 +7,7 @@
 #include <string>
 #include <vector>
 
+#include "tools/objrun/job.hh"
 #include "tools/objrun/outcome.hh"
 
 namespace objrun {
@@ -18,12 +19,14 @@ struct Options {
   std::string name;                             // of --job or --join
   std::map<std::string, std::string> settings;  // objd's keys, with underscores
   std::vector<std::string> spill_folders;
+  JobOptions job;
   std::string rendezvous;
   std::string interface;
   std::vector<std::string> hosts;
   uint32_t timeout_s = 60;
   std::vector<std::string> command;
 
+  bool has_coordinator() const { return !job.coordinator_host.empty(); }
   uint64_t timeout_ns() const { return uint64_t{timeout_s} * 1'000'000'000; }
 };
 

@@ -11,7 +11,7 @@
 
 namespace objrun {
 
-// The launcher's process on this host: mpirun, orted, slurmstepd or hydra_pmi_proxy.
+// The launcher's process on this host: mpirun, orted, slurmstepd, torchrun and the like.
 class LauncherProcess {
  public:
   // The nearest ancestor whose environment lacks `mark`, so shells in between are passed over.

@@ -84,8 +84,12 @@ class Supervisor {
     const uint64_t ready_deadline_ns = obj::monotonic_ns() + start_span_ns;
     // Later than the coordinator's, whose message says more.
     start_deadline_ns_ = ready_deadline_ns + kFarewellNs;
-    const Outcome<bool> is_member =
-        folder_ ? membership_.establish(ready_deadline_ns) : std::unexpected(folder_.error());
+    const auto is_wanted = [&] {
+      serve_wrappers(0);
+      return !wrappers_.empty();
+    };
+    const Outcome<bool> is_member = folder_ ? membership_.establish(ready_deadline_ns, is_wanted)
+                                            : std::unexpected(folder_.error());
     if (!is_member) {
       serve_wrappers(obj::monotonic_ns() + kFarewellNs / 10);
       state_.on_trouble(is_member.error());
@@ -180,7 +184,7 @@ class Supervisor {
   Outcome<void> start_daemon(const Message& order) {
     DaemonPlan plan{.settings = launch_.options.settings,
                     .memory = memory_,
-                    .local_ranks = launch_.job.local_ranks,
+                    .local_ranks = std::max(launch_.job.local_ranks, launch_.job.ranks_per_host),
                     .socket = path_of("objd.sock"),
                     .spill_folders = {},
                     .node_id = order.number(0),

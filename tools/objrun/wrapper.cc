@@ -2,6 +2,7 @@
 #include "tools/objrun/wrapper.hh"
 
 #include <poll.h>
+#include <sys/stat.h>
 
 #include <cstdlib>
 #include <filesystem>
@@ -36,18 +37,34 @@ std::string supervisor_name(const Launch& launch) {
          digest(job.host + "\n" + (name.empty() ? job.id + "\n" + job.slot : name));
 }
 
+// Guests share a daemon only if they see the same files.
+std::string guest_suffix() {
+  struct stat mounts{};
+  ::stat("/proc/self/ns/mnt", &mounts);
+  return "-guest-" + std::to_string(mounts.st_ino);
+}
+
+// Only the coordinator's answer can tell, if there is no folder.
+bool may_job_be_running(const Options& options) {
+  if (options.has_coordinator()) return true;
+  const auto folder = Rendezvous::open(options.rendezvous);
+  return folder && folder->read(Rendezvous::entry_for_guests(options.name));
+}
+
 // Connects to the host's supervisor, and starts it if there is none. Empty: try again.
-Outcome<std::optional<Channel>> reach_supervisor(const Launch& launch) {
+// `is_apart`: this guest cannot use the job's own daemon on this host.
+Outcome<std::optional<Channel>> reach_supervisor(const Launch& launch, bool is_apart) {
   std::string name = supervisor_name(launch);
   if (launch.is_guest()) {
     // The entry appears when all hosts of the job have a supervisor. So it is read first: if it is
     // there and this host has no supervisor, the host is not one of the job's.
-    const auto folder = Rendezvous::open(launch.options.rendezvous);
-    const bool is_running =
-        folder && folder->read(Rendezvous::entry_for_guests(launch.options.name));
-    OBJ_TRY(auto local, connect_to_name(name));
-    if (local || !is_running) return local;
-    name += "-guest";
+    const bool is_running = may_job_be_running(launch.options);
+    if (!is_apart) {
+      OBJ_TRY(auto local, connect_to_name(name));
+      if (local) return local;
+    }
+    if (!is_running) return std::nullopt;
+    name += guest_suffix();
   }
   OBJ_TRY(auto listener, listen_on_name(name));
   // Connected before it starts, the supervisor notices if this process is killed at any moment.
@@ -77,7 +94,7 @@ Outcome<std::string> ask_for_store(const Launch& launch, Channel& supervisor,
     if (answer->verb != "fail" && answer->verb != "missing") continue;
     // Printed while the connection is open: the host's other ranks exit when it closes.
     if (answer->verb == "missing") {
-      complain(describe_missing(*answer, absent_hosts(launch, *answer), launch.options.timeout_s));
+      complain(describe_missing(*answer, absent_hosts(launch, *answer), launch.options));
     } else if (!answer->fields.empty()) {
       complain(answer->field(0));
     }
@@ -87,11 +104,11 @@ Outcome<std::string> ask_for_store(const Launch& launch, Channel& supervisor,
   return "";
 }
 
-Outcome<Admission> await_store(const Launch& launch) {
+Outcome<Admission> await_store(const Launch& launch, bool is_apart) {
   uint64_t deadline_ns = obj::monotonic_ns() + launch.options.timeout_ns();
   while (obj::monotonic_ns() < deadline_ns) {
     if (launch.launcher.has_ended()) return std::unexpected(kLauncherEnded);
-    OBJ_TRY(auto supervisor, reach_supervisor(launch));
+    OBJ_TRY(auto supervisor, reach_supervisor(launch, is_apart));
     if (supervisor) {
       OBJ_TRY(std::string socket, ask_for_store(launch, *supervisor, deadline_ns));
       if (!socket.empty()) return Admission{std::move(*supervisor), std::move(socket)};
@@ -103,12 +120,28 @@ Outcome<Admission> await_store(const Launch& launch) {
     return std::unexpected("the supervisor on host " + launch.job.host + " did not answer" +
                            waited);
   }
+  const std::string text = "no job named '" + launch.options.name + "' was reached" + waited +
+                           "; start it with --job " + launch.options.name;
+  if (launch.options.has_coordinator()) {
+    return std::unexpected(text + ", and with the same --coordinator and OBJRUN_SECRET");
+  }
   const auto folder = Rendezvous::open(launch.options.rendezvous);
   return std::unexpected(
-      "no job named '" + launch.options.name + "' was reached" + waited + "; start it with --job " +
-      launch.options.name + ". From another host" +
+      text + ". From another host or container" +
       (folder ? ", its network must be reachable and " + folder->path() + " must be shared"
               : ": " + folder.error()));
+}
+
+// A process that reaches the supervisor's abstract socket may still have a /tmp of its own.
+Outcome<Admission> await_visible_store(const Launch& launch) {
+  OBJ_TRY(Admission admission, await_store(launch, false));
+  const std::string folder = std::filesystem::path(admission.socket).parent_path();
+  if (::access(folder.c_str(), F_OK) == 0) return admission;
+  // The first admission keeps the job's store until the second is there.
+  if (launch.is_guest()) return await_store(launch, true);
+  return std::unexpected("host " + launch.job.host + ": rank " + std::to_string(launch.job.rank) +
+                         " cannot see the store's folder " + folder +
+                         "; set TMPDIR to a folder that the host's ranks share");
 }
 
 void await_news(const Program& program, const Channel& supervisor) {
@@ -162,7 +195,7 @@ void remove_leftovers(const Launch& launch, const std::filesystem::path& socket)
 }  // namespace
 
 std::string run_wrapped(const Launch& launch) {
-  auto admission = await_store(launch);
+  auto admission = await_visible_store(launch);
   if (!admission) return admission.error();
   Channel& supervisor = admission->supervisor;
   ::setenv("OBJD_SOCKET", admission->socket.c_str(), 1);

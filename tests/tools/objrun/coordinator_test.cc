@@ -65,6 +65,27 @@ TEST_F(CoordinatorTest, gives_daemons_longer_and_names_the_slow_one) {
   EXPECT_TRUE(coordinator_.take_deliveries().at(0).message.field(0).contains("in time on b;"));
 }
 
+TEST_F(CoordinatorTest, counts_ranks_that_come_after_their_host_is_ready) {
+  tell(1, {"hello", {"token", "a", "0", "1"}});
+  tell(2, {"hello", {"token", "b", "3", "1"}});
+  tell(2, {"more"});
+  tell(1, {"ready", {"a:1"}});
+  EXPECT_EQ(tell(2, {"ready"}), Deliveries{});
+  EXPECT_EQ(tell(2, {"more"}), (Deliveries{{1, {"go"}}, {2, {"go"}}}));
+}
+
+TEST_F(CoordinatorTest, refuses_one_rank_on_two_hosts) {
+  tell(1, {"hello", {"token", "a", "0", "2"}});
+  const Message last = tell(2, {"hello", {"token", "b", "0", "2"}}).back().message;
+  EXPECT_TRUE(last.field(0).contains("hosts a and b both have rank 0"));
+}
+
+TEST_F(CoordinatorTest, admits_no_guest_if_its_terms_say_so) {
+  coordinator_ = Coordinator({4, "token", 100, 200, "salt", false});
+  form();
+  EXPECT_FALSE(coordinator_.on_message(3, {"hello", {"token", "c", "0", "0"}}));
+}
+
 TEST_F(CoordinatorTest, ignores_a_wrong_token) {
   EXPECT_FALSE(coordinator_.on_message(1, {"hello", {"other", "a", "0", "2"}}));
   EXPECT_FALSE(coordinator_.on_message(1, {"fail"}));

@@ -8,7 +8,7 @@ gtest_programs += {
 
 # MPI is not sanitized, and the guide's programs could not link a libobj that is.
 if not is_sanitized
-  foreach name : ['alone', 'mpirun', 'hosts', 'guide']
+  foreach name : ['alone', 'mpirun', 'hosts', 'launchers', 'guide']
     test('tools/objrun/' + name, find_program('python3'),
       args: ['-B', files(name + '_test.py'), meson.project_build_root()],
       depends: [objrun, objd, objctl, mpi_examples], suite: 'tools', timeout: 400)

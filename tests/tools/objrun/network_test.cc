@@ -26,4 +26,16 @@ TEST(Address, follows_the_option) {
   EXPECT_FALSE(choose_address(worst_first(), "10.0.0.0/200"));
 }
 
+TEST(MeetingPlace, is_here_only_if_the_host_has_the_address) {
+  const auto place = [](const char* host, const std::vector<std::string>& resolved) {
+    const MeetingPlace found = find_meeting_place(host, resolved, worst_first());
+    return found.addresses.back() + " " + found.listen_address;
+  };
+  EXPECT_EQ(place("other", {"10.1.0.2", "fd00::2"}), "fd00::2 ");
+  EXPECT_EQ(place("own", {"10.1.0.1", "fd00::1"}), "10.1.0.1 10.1.0.1");
+  EXPECT_EQ(place("localhost", {"127.0.0.1"}), "127.0.0.1 127.0.0.1");
+  EXPECT_EQ(place("127.0.0.2", {"127.0.0.2"}), "127.0.0.2 127.0.0.2");
+  EXPECT_EQ(place("own", {"127.0.1.1"}), "10.9.0.1 0.0.0.0");
+}
+
 }  // namespace objrun::network_test

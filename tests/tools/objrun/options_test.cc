@@ -15,6 +15,12 @@ TEST(Options, end_at_the_program) {
   EXPECT_THAT(parse_options({"--", "-x"}).value().command, testing::ElementsAre("-x"));
 }
 
+TEST(Options, take_an_ipv6_coordinator_in_brackets) {
+  const JobOptions job = parse_options({"--coordinator=[fd00::1]:7700", "a"}).value().job;
+  EXPECT_EQ(job.coordinator_host, "fd00::1");
+  EXPECT_EQ(job.coordinator_port, "7700");
+}
+
 TEST(Options, that_are_wrong_are_named) {
   const std::vector<std::pair<std::vector<std::string>, std::string>> cases{
       {{}, "name a program"},
@@ -27,6 +33,12 @@ TEST(Options, that_are_wrong_are_named) {
       {{"--job", "../a", "a"}, "letters"},
       {{"--job", "a", "--join", "b", "a"}, "only once"},
       {{"--spill", "s3://b", "a"}, "spill_directory"},
+      {{"--rank", "0", "a"}, "--rank needs --ranks"},
+      {{"--coordinator", "7700", "a"}, "--coordinator takes"},
+      {{"--coordinator", "n1:65536", "a"}, "--coordinator takes"},
+      {{"--coordinator", "fd00::1", "a"}, "--coordinator takes"},
+      {{"--coordinator", "0.0.0.0:1", "a"}, "--coordinator takes"},
+      {{"--coordinator", "n1:1", "--rendezvous", "b", "a"}, "not both"},
       {{"--timeout", "0", "a"}, "--timeout must"}};
   for (const auto& [words, message] : cases) {
     const auto options = parse_options(words);
