@@ -43,6 +43,7 @@ test_packages=(
   xz-utils            # unpacks the fixture of storage format 1
   python3             # the driver of ci/test and the checks
   python3-pytest python3-pandas python3-mpi4py  # tests of the Python package
+  cmake gfortran      # build the examples in C++ and Fortran from installed files
   ccache              # what one clone has compiled serves the next
   git                 # which files are the project's
   systemd procps      # systemd-analyze, which checks the units; kill, which they call

@@ -82,10 +82,24 @@ endif
 # it would not look anyway.
 meson.add_install_script('sh', '-c', 'test "$(id -u)" -ne 0 || /sbin/ldconfig', skip_if_destdir: true)
 
-install_headers('include/obj/obj.h', subdir: 'obj')
+# A compiled Fortran module fits only one compiler, so users compile its source.
+install_headers('include/obj/obj.h', 'include/obj/obj.hh', 'include/obj/obj.F90',
+  'include/obj/obj_arrays.inc', subdir: 'obj')
+
+prefix = get_option('prefix')
+foreach name : ['obj-config.cmake', 'obj-config-version.cmake']
+  configure_file(input: 'cmake' / name + '.in', output: name,
+    configuration: {'version': meson.project_version(), 'libdir': prefix / get_option('libdir'),
+                    'includedir': prefix / get_option('includedir')},
+    install_dir: get_option('libdir') / 'cmake' / 'obj', install_tag: 'devel')
+endforeach
+
+# The loader does not search a prefix in a home folder.
+library_search = prefix in ['/usr', '/usr/local'] ? [] : ['-Wl,-rpath,${libdir}']
 # Nothing but the library itself: what libobj is made of is linked into it.
 import('pkgconfig').generate(
   name: 'obj',
   filebase: 'obj',
   description: 'Client library of objd, a shared-memory object store',
-  libraries: ['-L${libdir}', '-lobj'])
+  variables: {'fortran_source': '${includedir}/obj/obj.F90'},
+  libraries: ['-L${libdir}', library_search, '-lobj'])

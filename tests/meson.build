@@ -28,7 +28,7 @@ gtest_programs = []
 with_threads = {'suite': ['unit', 'threads']}
 
 folders = ['base', 'meta', 'store', 'client', 'fabric', 'directory', 'spill', 'node', 'sim', 'loopback', 'cluster', 'verbs',
-           'tools', 'fault', 'stress', 'rxe', 'fuzz', 'python', 'debian', 'bench']
+           'tools', 'languages', 'fault', 'stress', 'rxe', 'fuzz', 'python', 'debian', 'bench']
 foreach folder : folders
   subdir(folder)
 endforeach

@@ -19,7 +19,8 @@ an object in place, without a copy. If the object is local, a get also sends no 
 An object has a 16-byte id, data, and metadata, which is a second range of the user's bytes. It is visible only
 when it is complete: from its seal until it is deleted or evicted.
 
-This page is an overview. The header has the full contract of each call.
+This page is an overview. The header has the full contract of each call. _obj/obj.hh_ wraps the calls for C++17,
+and _obj/obj.F90_ is a module for Fortran. In CMake, *find_package(obj)* defines obj::obj, obj::cxx and obj::fortran.
 
 # CONVENTIONS
 

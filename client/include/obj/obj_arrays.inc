@@ -1,0 +1,109 @@
+! SPDX-License-Identifier: Apache-2.0
+! client/include/obj/obj_arrays.inc -- the procedures of obj.F90 for arrays of one type, ELEMENT.
+
+  subroutine TYPED_PUT(store, name, array, options, timeout_ms, stat, errmsg)
+    type(obj_client), intent(in) :: store
+    character(*), intent(in) :: name
+    ELEMENT, intent(in), contiguous, target :: array(..)
+    type(obj_put_options), intent(in), optional :: options
+    integer, intent(in), optional :: timeout_ms
+    integer, intent(out), optional :: stat
+    character(*), intent(inout), optional :: errmsg
+    type(c_ptr) :: address
+
+    address = c_null_ptr
+    if (size(array, kind=i64) > 0) address = c_loc(array)
+    call finish(store_array(store, name, TYPE_NAME, storage_size(array) / 8, shape(array, i64), &
+                            address, options, timeout_ms), 'obj_put ' // name, stat, errmsg)
+  end subroutine
+
+  subroutine TYPED_CREATE(store, name, shape, array, draft, options, timeout_ms, stat, errmsg)
+    type(obj_client), intent(in) :: store
+    character(*), intent(in) :: name
+    class(*), intent(in) :: shape(:)
+    ELEMENT, pointer, intent(inout) :: array(..)
+    type(obj_draft), intent(out) :: draft
+    type(obj_put_options), intent(in), optional :: options
+    integer, intent(in), optional :: timeout_ms
+    integer, intent(out), optional :: stat
+    character(*), intent(inout), optional :: errmsg
+    ELEMENT :: sample
+    type(outcome) :: ended
+
+    ended = check_shape(extents_of(shape), rank(array))
+    if (ended%status == OBJ_OK) then
+      ended = store_array(store, name, TYPE_NAME, storage_size(sample) / 8, extents_of(shape), &
+                          c_null_ptr, options, timeout_ms, draft)
+    end if
+    if (ended%status == OBJ_OK) call TYPED_POINT(array, draft%bytes%data, extents_of(shape))
+    call finish(ended, 'obj_create ' // name, stat, errmsg)
+  end subroutine
+
+  subroutine TYPED_GET(store, name, array, view, shape, flags, timeout_ms, stat, errmsg)
+    type(obj_client), intent(in) :: store
+    character(*), intent(in) :: name
+    ELEMENT, pointer, intent(inout) :: array(..)
+    type(obj_view), intent(out) :: view
+    class(*), intent(in), optional :: shape(:)
+    integer, intent(in), optional :: flags, timeout_ms
+    integer, intent(out), optional :: stat
+    character(*), intent(inout), optional :: errmsg
+    ELEMENT :: sample
+    integer(i64), allocatable :: extents(:)
+    type(outcome) :: ended
+
+    ended = view_array(store, name, TYPE_NAME, storage_size(sample) / 8, rank(array), view, &
+                       extents, shape, flags, timeout_ms)
+    if (ended%status == OBJ_OK) call TYPED_POINT(array, view%bytes%data, extents)
+    call finish(ended, 'obj_get ' // name, stat, errmsg)
+  end subroutine
+
+  subroutine TYPED_READ(store, name, first, array, timeout_ms, stat, errmsg)
+    type(obj_client), intent(in) :: store
+    character(*), intent(in) :: name
+    class(*), intent(in) :: first
+    ELEMENT, intent(inout), contiguous, target :: array(..)
+    integer, intent(in), optional :: timeout_ms
+    integer, intent(out), optional :: stat
+    character(*), intent(inout), optional :: errmsg
+    type(c_ptr) :: address
+
+    address = c_null_ptr
+    if (size(array, kind=i64) > 0) address = c_loc(array)
+    call finish(read_elements(store, name, storage_size(array) / 8, first, size(array, kind=i64), &
+                              address, timeout_ms), 'obj_read ' // name, stat, errmsg)
+  end subroutine
+
+  ! REQUIRES: check_shape() has accepted the extents for this array.
+  subroutine TYPED_POINT(array, address, extents)
+    ELEMENT, pointer, intent(inout) :: array(..)
+    type(c_ptr), intent(in) :: address
+    integer(i64), intent(in) :: extents(:)
+
+    select rank (array)
+    rank (0)
+      call c_f_pointer(address, array)
+    rank (1)
+      call c_f_pointer(address, array, extents(1:1))
+    rank (2)
+      call c_f_pointer(address, array, extents(1:2))
+    rank (3)
+      call c_f_pointer(address, array, extents(1:3))
+    rank (4)
+      call c_f_pointer(address, array, extents(1:4))
+    rank (5)
+      call c_f_pointer(address, array, extents(1:5))
+    rank (6)
+      call c_f_pointer(address, array, extents(1:6))
+    rank (7)
+      call c_f_pointer(address, array, extents(1:7))
+    end select
+  end subroutine
+
+#undef ELEMENT
+#undef TYPE_NAME
+#undef TYPED_PUT
+#undef TYPED_CREATE
+#undef TYPED_GET
+#undef TYPED_READ
+#undef TYPED_POINT

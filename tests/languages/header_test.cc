@@ -1,0 +1,137 @@
+// SPDX-License-Identifier: Apache-2.0
+// obj.hh as a user's program sees it, against the daemon of the objrun that runs this program.
+#include <gtest/gtest.h>
+
+#include <array>
+#include <chrono>
+#include <numeric>
+#include <obj/obj.hh>
+#include <span>
+#include <string>
+#include <type_traits>
+#include <utility>
+#include <vector>
+
+namespace header_test {
+
+using namespace std::chrono_literals;
+
+static_assert(!std::is_copy_constructible_v<obj::View<int>>);
+static_assert(std::is_nothrow_move_constructible_v<obj::Draft<int>>);
+static_assert(std::is_convertible_v<obj::View<int>&, obj::Span<const int>>);
+static_assert(!std::is_convertible_v<obj::View<int>&, obj::Span<int>>);
+static_assert(!std::is_convertible_v<obj::View<int>, obj::Span<const int>>);
+static_assert(!std::is_convertible_v<const obj::View<int>, obj::Span<const int>>);
+static_assert(std::is_convertible_v<obj::Span<int>, std::span<int>>);
+static_assert(obj::Timeout(1us).ms() == 1 && obj::Timeout(1.5s).ms() == 1500);
+static_assert(obj::Timeout(-1ms).ms() == 0 && obj::kForever.ms() == OBJ_FOREVER);
+
+template <class Call>
+int status_of(const Call& call) {
+  try {
+    static_cast<void>(call());
+  } catch (const obj::Error& error) {
+    EXPECT_STRNE(error.what(), "");
+    return error.status();
+  }
+  return OBJ_OK;
+}
+
+class Header : public testing::Test {
+ protected:
+  Header() { store_.put(id_, numbers_); }
+
+  uint32_t pins() const {
+    obj_info info{};
+    obj::check(obj_stat(store_.handle(), &id_.raw(), &info));
+    return info.views;
+  }
+
+  const obj::Client store_;
+  const obj::Id id_ = obj::Id::random();
+  const std::vector<int32_t> numbers_{1, 2, 3, 4, 5};
+};
+
+TEST_F(Header, a_view_holds_one_pin_wherever_it_moves) {
+  obj::View<int32_t> view = store_.get<int32_t>(id_);
+  EXPECT_EQ(std::vector(view.begin(), view.end()), numbers_);
+  obj::View<int32_t> other = store_.get<int32_t>(store_.ticket(id_));
+  EXPECT_EQ(other.data(), view.data());
+  EXPECT_EQ(pins(), 2U);
+  other = std::move(view);
+  EXPECT_EQ(pins(), 1U);
+  {
+    const obj::View<int32_t> last = std::move(other);
+  }
+  EXPECT_EQ(pins(), 0U);
+}
+
+TEST_F(Header, a_view_outlives_its_client) {
+  obj::View<int32_t> view = obj::Client().get<int32_t>(id_);
+  EXPECT_EQ(view.span().subspan(3, 2)[1], 5);
+  EXPECT_EQ(status_of([&] { return view.span().subspan(3, 3); }), OBJ_ERANGE);
+  view.reset();
+  EXPECT_FALSE(view);
+  EXPECT_EQ(pins(), 0U);
+}
+
+TEST_F(Header, a_get_that_throws_leaves_no_pin) {
+  EXPECT_EQ(status_of([&] { return store_.get<int64_t>(id_); }), OBJ_EINVAL);
+  EXPECT_EQ(status_of([&] { return store_.get_many<int64_t>({id_, id_}); }), OBJ_EINVAL);
+  EXPECT_EQ(status_of([&] { return store_.get_many({id_, "absent"}, 0s); }), OBJ_ENOTFOUND);
+  EXPECT_EQ(pins(), 0U);
+  EXPECT_EQ(store_.get_many<int32_t>({id_, id_}).at(1)[4], 5);
+  EXPECT_TRUE(store_.get_many({}).empty());
+}
+
+TEST_F(Header, a_draft_is_aborted_unless_it_is_sealed) {
+  static_cast<void>(store_.create<double>("draft", 3));
+  obj::Draft<double> draft = store_.create<double>("draft", 3, {.metadata = "unit=m"});
+  std::iota(draft.begin(), draft.end(), 0.5);
+  EXPECT_FALSE(store_.contains("draft"));
+  EXPECT_FALSE(store_.get_if_exists("absent"));
+  draft.seal();
+  EXPECT_EQ(status_of([&] { draft.seal(); }), OBJ_EINVAL);
+  const auto view = store_.get_if_exists<double>("draft").value();
+  EXPECT_EQ(view[2], 2.5);
+  EXPECT_EQ(view.metadata(), "unit=m");
+  EXPECT_EQ(status_of([&] { return store_.create<double>("huge", size_t{1} << 61); }), OBJ_EINVAL);
+}
+
+TEST_F(Header, a_draft_that_was_deleted_is_used_up_by_its_seal) {
+  obj::Draft<> draft = store_.create("deleted", 3);
+  store_.remove("deleted");
+  EXPECT_EQ(status_of([&] { draft.seal(); }), OBJ_ENOTFOUND);
+  EXPECT_FALSE(draft);
+}
+
+TEST_F(Header, a_put_stores_its_name_and_options) {
+  const obj::Id id = "text";
+  store_.put(id, "abc", {.flags = OBJ_PUT_KEEP, .ttl = 1h, .scope = "other"});
+  EXPECT_EQ(store_.get<char>(obj::Id::from_hex(id.hex())).size(), 3U);
+  obj_entry entry{};
+  obj::check(obj_describe(store_.handle(), &id.raw(), 0, &entry));
+  EXPECT_STREQ(entry.name, "text");
+  EXPECT_STREQ(entry.scope, "other");
+  EXPECT_EQ(entry.flags, OBJ_PUT_KEEP);
+  EXPECT_GT(entry.ttl_ms, 3'000'000U);
+  EXPECT_EQ(status_of([&] { store_.put(id, numbers_); }), OBJ_EEXISTS);
+  store_.prefetch({id});
+  store_.remove(id);
+  EXPECT_FALSE(store_.contains(id));
+  EXPECT_EQ(status_of([] { return obj::Id(std::string("a\0b", 3)); }), OBJ_EINVAL);
+}
+
+TEST_F(Header, ranges_count_elements) {
+  std::array<int32_t, 2> pair{};
+  store_.read(id_, 3, pair);
+  EXPECT_EQ(pair, (std::array{4, 5}));
+  const obj::Span<int32_t> both = pair;
+  std::vector ranges{obj::range(id_, 5, both.subspan(0, 1)),
+                     obj::range(id_, 0, both.subspan(1, 1))};
+  EXPECT_EQ(status_of([&] { store_.read_ranges(ranges); }), OBJ_ERANGE);
+  EXPECT_EQ(ranges[1].status, OBJ_OK);
+  EXPECT_EQ(pair[1], 1);
+}
+
+}  // namespace header_test
