@@ -302,11 +302,14 @@ Long runs of *put*, *get*, *spill* and *restore* show a progress bar if standard
 # LISTS
 
 The _LIST_ of *put-many* and *read-ranges* is a text file, or *-* for standard input. Tabs separate the fields of a line.
-In a line without a tab, blanks do. There is no quoting, and objctl ignores blanks around a field, empty lines, and lines
-that begin with #. If the list is unreadable or has a malformed line, objctl does nothing and exits with 2.
+In a line without a tab, blanks do. Names are compared byte for byte. There is no quoting, and objctl ignores blanks around a field, empty lines, and lines
+that begin with #. After an entry, a comment begins with # and a blank, where the next field would begin. A field that
+only resembles a comment, such as #old, must name a file that exists. Lines end in LF, CR LF or CR. A list has at most
+256 MiB. If the list is unreadable or has a malformed line, objctl does nothing and exits with 2.
 
 A batch is not atomic. objctl reports each entry that fails, processes the others, and then exits with 1. It holds about
-64 MiB of the batch in its own memory at a time, or more for a larger entry. The timeout applies to each such part.
+64 MiB or 16,384 files of the batch in its own memory at a time, or more for a larger entry. The timeout applies to each
+such part.
 
 # OUTPUT
 

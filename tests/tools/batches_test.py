@@ -2,7 +2,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """`objctl put-many` and `objctl read-ranges` on two nodes.
 
-Usage: batches_test.py OBJD OBJCTL
+Usage: batches_test.py OBJD OBJCTL [CLASS]
 """
 import json
 import os
@@ -61,6 +61,43 @@ class Batches(unittest.TestCase):
             self.assertEqual(self.ctl(self.holder, command, "empty").returncode, 0)
         self.assertEqual(self.holder.run("ls", "--quiet"), b"")
 
+    def test_any_line_end_ends_a_comment(self):
+        for number, end in enumerate(("\r", "\r\r\n", "\x85", "\u2028")):
+            put = self.ctl(self.holder, "put-many", "-", text=f"# shards{end}name:{number} a{end}")
+            self.assertEqual((put.returncode, len(put.stdout.split())), (0, 1), end)
+            read = self.ctl(self.holder, "read-ranges", "-", text=f"#{end}{end}name:0 1{end}")
+            self.assertIn(b"line 3", read.stderr)
+
+    def test_a_comment_may_follow_an_entry_and_is_never_taken_for_a_file(self):
+        for name in ("#a#", "b # c"):
+            (self.folder / name).write_bytes(b"xy")
+        put = self.ctl(self.holder, "put-many", "-", "--json", text=(
+            "name:1 a # empty\nname:2 a\t## a\nname:3\tb c\t#\nname:4 a #a#\nname:5 # 6\tb # c\n"))
+        self.assertEqual(fields(put.stdout, "data_bytes"), [(5,), (5,), (5,), (7,), (2,)])
+        for command, line in (("put-many", "name:x a #note"), ("put-many", "name:x\ta # note"),
+                              ("read-ranges", "name:1\t0:1\tout # note")):
+            refused = self.ctl(self.holder, command, "-", text=line)
+            self.assertEqual((refused.returncode, b"comment" in refused.stderr), (2, True), line)
+        self.ctl(self.holder, "read-ranges", "-", text="name:1 0:2 out # the head")
+        self.assertEqual((self.folder / "out").read_bytes(), b"01")
+
+    def test_a_long_field_is_not_echoed(self):
+        long = "x" * MIB
+        for command in ("put-many", "read-ranges"):
+            for line in (long, f"name:{long} 0:1 a", f"name:x 0:1 {long}"):
+                refused = self.ctl(self.holder, command, "-", text=line)
+                self.assertEqual(refused.returncode, 2)
+                self.assertLess(len(refused.stderr), 300)
+
+    def test_a_list_with_more_entries_than_one_part(self):
+        put = self.ctl(self.holder, "put-many", "-",
+                       text=f"name:x {'empty ' * 16_384} a\nname:y a\nname:x a\n")
+        self.assertEqual((put.returncode, len(put.stdout.split())), (1, 2))
+        lines = "".join(f"name:x 9:1 {number}\n" for number in range(16_384))
+        read = self.ctl(self.holder, "read-ranges", "-", text=lines + "name:y 1:2 out")
+        self.assertEqual(len(read.stderr.splitlines()), 16_384)
+        self.assertEqual((self.folder / "out").read_bytes(), b"12")
+
     def test_each_range_has_its_own_result(self):
         reader = Node(self, OBJD, OBJCTL, first=self.holder)
         self.ctl(self.holder, "put-many", "-", text="name:x\ta\tb c\n")
@@ -94,6 +131,22 @@ class Batches(unittest.TestCase):
         self.assertEqual(self.ctl(self.holder, "read-ranges", "-", text=lines).returncode, 0)
         for count in range(11):
             self.assertTrue((self.folder / f"out{count}").read_bytes() == LARGE, count)
+
+
+class Memory(unittest.TestCase):
+    """Needs no daemon, and a build without sanitizers."""
+
+    def check_with_100_mib(self, text):
+        path = new_folder(self) / "list"
+        path.write_text(text)
+        return subprocess.run(["prlimit", f"--as={100 * MIB}", OBJCTL, "put-many", path],
+                              capture_output=True).stderr
+
+    def test_a_long_list_needs_little_more_memory_than_its_text(self):
+        self.assertIn(b"line 500001", self.check_with_100_mib("name:x a\n" * 500_000 + "y"))
+
+    def test_a_lack_of_memory_is_an_error_and_no_crash(self):
+        self.assertIn(b"out of memory", self.check_with_100_mib("name:x" + " a" * 5_000_000))
 
 
 if __name__ == "__main__":

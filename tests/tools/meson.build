@@ -34,7 +34,10 @@ test('tools/doctor_firewall', python, args: [files('doctor_peer_test.py'), objd,
   suite: 'tools', timeout: 180)
 test('tools/put_options', python, args: [files('put_options_test.py'), objd, objctl], suite: 'tools', timeout: 180)
 test('tools/returns', python, args: [files('returns_test.py'), objd, objctl], suite: 'tools', timeout: 300)
-test('tools/batches', python, args: [files('batches_test.py'), objd, objctl], suite: 'tools', timeout: 180)
+test('tools/batches', python, args: [files('batches_test.py'), objd, objctl, 'Batches'], suite: 'tools', timeout: 180)
+if not is_sanitized
+  test('tools/batches_memory', python, args: [files('batches_test.py'), objd, objctl, 'Memory'], suite: 'tools', timeout: 180)
+endif
 test('tools/losses', python, args: [files('losses_test.py'), objd, objctl], suite: 'tools', timeout: 180)
 test('tools/get_metrics', python, args: [files('get_metrics_test.py'), objd, objctl], suite: 'tools', timeout: 180)
 if httplib.found()

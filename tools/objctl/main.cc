@@ -1,12 +1,14 @@
 // SPDX-License-Identifier: Apache-2.0
 // tools/objctl/main.cc -- the operator's tool.
+#include <new>
+
 #include "tools/objctl/cli/command_line.hh"
 #include "tools/objctl/commands/commands.hh"
 #include "tools/objctl/io/descriptor.hh"
 #include "tools/objctl/io/interruption.hh"
 #include "tools/standard_descriptors.hh"
 
-int main(int argc, char** argv) {
+int main(int argc, char** argv) try {
   using namespace objctl;
   obj::occupy_standard_descriptors();
   const auto invocation = parse_command_line({argv + 1, argv + argc});
@@ -18,4 +20,8 @@ int main(int argc, char** argv) {
   const int exit_code = carry_out(*invocation);
   Interruption::die_if_noted();
   return exit_code;
+} catch (const std::bad_alloc&) {
+  return objctl::report({OBJ_ENOMEM, "this process",
+                         "out of memory: raise its limit (ulimit -v), or give it less at a time"},
+                        {});
 }

@@ -6,8 +6,8 @@
 #include <csignal>
 #include <cstddef>
 #include <cstdint>
-#include <span>
 #include <string>
+#include <string_view>
 #include <utility>
 #include <vector>
 
@@ -21,29 +21,31 @@ namespace objctl {
 namespace {
 
 struct LoadedObject {
-  const ObjectName* object = nullptr;
+  ObjectName object;
   std::string name;  // empty: none
   std::vector<std::vector<std::byte>> files;
   std::vector<iovec> parts;  // of `files`
   uint64_t size_bytes = 0;
 };
 
-Outcome<std::vector<ListLine>> objects_listed_in(const std::string& path) {
-  OBJCTL_TRY(std::vector<ListLine> lines, read_list(path));
-  for (const ListLine& line : lines) {
+Outcome<BatchList> objects_listed_in(const std::string& path) {
+  OBJCTL_TRY(BatchList list, BatchList::read(path));
+  OBJCTL_DO(list.for_each([&](const ListLine& line) -> Outcome<void> {
     if (line.fields.empty()) {
-      return std::unexpected(Failure{OBJ_EINVAL, line.place, "a FILE must follow the id"});
+      return list.malformed(line.number, "a FILE must follow the id, after a tab or a blank");
     }
     if (name_in(line.object).size() > OBJ_NAME_BYTES_MAX) {
-      return std::unexpected(Failure{OBJ_EINVAL, line.place, "a name has at most 1024 bytes"});
+      return list.malformed(line.number, "a name has at most 1024 bytes");
     }
-  }
-  return lines;
+    return {};
+  }));
+  return list;
 }
 
 Outcome<LoadedObject> load_object(const ListLine& line, uint64_t limit_bytes) {
-  LoadedObject loaded{&line.object, std::string(name_in(line.object)), {}, {}, 0};
-  for (const std::string& path : line.fields) {
+  LoadedObject loaded{line.object, std::string(name_in(line.object)), {}, {}, 0};
+  for (const std::string_view field : line.fields) {
+    const std::string path(field);
     OBJCTL_TRY(Input input, Input::open(path));
     OBJCTL_TRY(std::vector<std::byte> bytes, input.read_all(limit_bytes));
     loaded.size_bytes += bytes.size();
@@ -66,31 +68,35 @@ class BatchWriter {
       : session_(session), options_(options), metadata_(std::move(metadata)), global_(global) {}
 
   // Returns the worst exit code of the entries.
-  Outcome<int> write(std::span<const ListLine> lines) {
+  Outcome<int> write(const BatchList& list) {
     const uint64_t limit_bytes = size_bytes_max(session_);
-    for (const ListLine& line : lines) {
-      Outcome<LoadedObject> loaded = load_object(line, limit_bytes);
-      if (!loaded.has_value()) {
-        const Failure& why = loaded.error();
-        fail({why.status, "put " + line.object.spelling, why.what + ": " + why.cause});
-        continue;
-      }
-      held_bytes_ += loaded->size_bytes;
-      held_.push_back(std::move(*loaded));
-      if (held_bytes_ >= kBatchBytes) OBJCTL_DO(flush());
-    }
+    OBJCTL_DO(list.for_each([&](const ListLine& line) { return add(line, limit_bytes); }));
     OBJCTL_DO(flush());
     return worst_;
   }
 
  private:
+  Outcome<void> add(const ListLine& line, uint64_t limit_bytes) {
+    Outcome<LoadedObject> loaded = load_object(line, limit_bytes);
+    if (!loaded.has_value()) {
+      const Failure& why = loaded.error();
+      fail({why.status, "put " + line.object.spelling, why.what + ": " + why.cause});
+      return {};
+    }
+    held_bytes_ += loaded->size_bytes;
+    held_files_ += loaded->files.size();
+    held_.push_back(std::move(*loaded));
+    if (held_bytes_ >= kBatchBytes || held_files_ >= kBatchEntries) return flush();
+    return {};
+  }
+
   std::vector<int> put_held() const {
     std::vector<obj_put_options> options(held_.size(), library_options(options_));
     std::vector<obj_put_entry> entries;
     for (size_t i = 0; i < held_.size(); i++) {
       const LoadedObject& loaded = held_[i];
       if (!loaded.name.empty()) options[i].name = loaded.name.c_str();
-      entries.push_back({&loaded.object->id, loaded.parts.data(), loaded.parts.size(),
+      entries.push_back({&loaded.object.id, loaded.parts.data(), loaded.parts.size(),
                          metadata_.data(), metadata_.size(), &options[i]});
     }
     std::vector<int> statuses(entries.size());
@@ -109,18 +115,19 @@ class BatchWriter {
         stored += line_of(held_[i]);
         continue;
       }
-      const Failure failure = entry_failure(statuses[i], "put " + held_[i].object->spelling,
+      const Failure failure = entry_failure(statuses[i], "put " + held_[i].object.spelling,
                                             std::exchange(is_first, false));
       if (failure.status == OBJ_EDISCONNECTED) return std::unexpected(failure);
       fail(failure);
     }
     held_.clear();
     held_bytes_ = 0;
+    held_files_ = 0;
     return print(stored);
   }
 
   std::string line_of(const LoadedObject& loaded) const {
-    const std::string id = id_text(loaded.object->id);
+    const std::string id = id_text(loaded.object.id);
     if (!global_.json) return id + "\n";
     return json_line(
         {{"id", id}, {"data_bytes", loaded.size_bytes}, {"metadata_bytes", metadata_.size()}});
@@ -134,22 +141,23 @@ class BatchWriter {
   const GlobalOptions& global_;
   std::vector<LoadedObject> held_;
   uint64_t held_bytes_ = 0;
+  size_t held_files_ = 0;
   int worst_ = kExitOk;
 };
 
 }  // namespace
 
 Outcome<int> run(const PutManyOptions& options, const GlobalOptions& global) {
-  const Outcome<std::vector<ListLine>> lines = objects_listed_in(options.list);
-  if (!lines.has_value()) {
-    report(lines.error(), global);
+  const Outcome<BatchList> list = objects_listed_in(options.list);
+  if (!list.has_value()) {
+    report(list.error(), global);
     return kExitUsage;
   }
   OBJCTL_TRY(std::string metadata, metadata_of(options.each));
   OBJCTL_TRY(const Session session,
              Session::open(global, Session::Access::kWrite, Session::kDaemonDefault));
   std::signal(SIGPIPE, SIG_IGN);  // a reader that leaves ends the batch with an error
-  return BatchWriter(session, options.each, std::move(metadata), global).write(*lines);
+  return BatchWriter(session, options.each, std::move(metadata), global).write(*list);
 }
 
 }  // namespace objctl

@@ -1,11 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
 // tools/objctl/commands/read_ranges.cc -- `objctl read-ranges`: ranges of many objects into files.
 #include <algorithm>
+#include <array>
 #include <cstddef>
 #include <cstdint>
 #include <filesystem>
 #include <optional>
-#include <set>
 #include <span>
 #include <string>
 #include <system_error>
@@ -41,24 +41,34 @@ std::string canonical_name(const std::string& file) {
   return error ? file : path.string();
 }
 
-Outcome<std::vector<ListedRange>> ranges_listed_in(const std::string& path) {
-  OBJCTL_TRY(const std::vector<ListLine> lines, read_list(path));
-  std::vector<ListedRange> ranges;
-  std::set<std::string> files;
-  for (const ListLine& line : lines) {
-    const auto wanted = line.fields.size() == 2 ? byte_range_from(line.fields[0]) : std::nullopt;
-    if (!wanted) {
-      return std::unexpected(Failure{OBJ_EINVAL, line.place,
-                                     "write ID OFFSET:LENGTH FILE, as in `name:a 1M:4K part.bin`, "
-                                     "with tabs between them if one has blanks"});
-    }
-    if (!files.insert(canonical_name(line.fields[1])).second) {
-      return std::unexpected(
-          Failure{OBJ_EINVAL, line.place, "an earlier range has this FILE: give each its own"});
-    }
-    ranges.push_back({line.object, *wanted, line.fields[1]});
+Outcome<ListedRange> range_of(const BatchList& list, const ListLine& line) {
+  const auto wanted =
+      line.fields.size() == 2 ? byte_range_from(std::string(line.fields[0])) : std::nullopt;
+  if (!wanted) {
+    return list.malformed(line.number,
+                          "write ID OFFSET:LENGTH FILE, as in `name:a 1M:4K part.bin`, with tabs "
+                          "between them if one has blanks");
   }
-  return ranges;
+  return ListedRange{line.object, *wanted, std::string(line.fields[1])};
+}
+
+Outcome<BatchList> ranges_listed_in(const std::string& path) {
+  OBJCTL_TRY(BatchList list, BatchList::read(path));
+  // A digest of each file's name, and its line: a set of the names would take far more memory.
+  using Digest = std::array<uint8_t, OBJ_ID_BYTES>;
+  std::vector<std::pair<Digest, size_t>> files;
+  OBJCTL_DO(list.for_each([&](const ListLine& line) -> Outcome<void> {
+    OBJCTL_TRY(const ListedRange listed, range_of(list, line));
+    obj_id digest;
+    obj_id_from_name(canonical_name(listed.file).c_str(), &digest);
+    files.emplace_back(std::to_array(digest.bytes), line.number);
+    return {};
+  }));
+  std::ranges::sort(files);
+  const auto twin = std::ranges::adjacent_find(files, {}, &std::pair<Digest, size_t>::first);
+  if (twin == files.end()) return list;
+  return list.malformed((twin + 1)->second, "the range of line " + std::to_string(twin->second) +
+                                                " has this FILE too: give each its own");
 }
 
 Outcome<void> save_range(const ListedRange& listed, const obj_range& range) {
@@ -80,18 +90,29 @@ class BatchReader {
       : session_(session), waits_for_puts_(global.timeout_ms && !if_exists), global_(global) {}
 
   // Returns the worst exit code of the entries.
-  Outcome<int> read(std::span<ListedRange> list) {
-    OBJCTL_DO(measure(list));
-    for (ListedRange& listed : list) {
-      if (listed.has_failed) continue;
-      if (const Outcome<void> held = hold(listed); !held) fail(listed, held.error());
-      if (held_bytes_ >= kBatchBytes) OBJCTL_DO(flush());
-    }
-    OBJCTL_DO(flush());
+  Outcome<int> read(const BatchList& list) {
+    std::vector<ListedRange> part;
+    OBJCTL_DO(list.for_each([&](const ListLine& line) -> Outcome<void> {
+      OBJCTL_TRY(ListedRange listed, range_of(list, line));
+      part.push_back(std::move(listed));
+      if (part.size() < kBatchEntries) return {};
+      return read_part(std::exchange(part, {}));
+    }));
+    OBJCTL_DO(read_part(std::move(part)));
     return worst_;
   }
 
  private:
+  Outcome<void> read_part(std::vector<ListedRange> part) {
+    OBJCTL_DO(measure(part));
+    for (ListedRange& listed : part) {
+      if (listed.has_failed) continue;
+      if (const Outcome<void> held = hold(listed); !held) fail(listed, held.error());
+      if (held_bytes_ >= kBatchBytes) OBJCTL_DO(flush());
+    }
+    return flush();
+  }
+
   // An open or very long range needs the object's size before it gets a buffer.
   Outcome<void> measure(std::span<ListedRange> list) {
     for (ListedRange& listed : list) {
@@ -184,7 +205,7 @@ class BatchReader {
 }  // namespace
 
 Outcome<int> run(const ReadRangesOptions& options, const GlobalOptions& global) {
-  Outcome<std::vector<ListedRange>> list = ranges_listed_in(options.list);
+  const Outcome<BatchList> list = ranges_listed_in(options.list);
   if (!list.has_value()) {
     report(list.error(), global);
     return kExitUsage;
