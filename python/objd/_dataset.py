@@ -1,0 +1,74 @@
+# SPDX-License-Identifier: Apache-2.0
+"""A data set for PyTorch whose samples are objects."""
+import operator
+import uuid
+from collections.abc import Iterable, Sequence
+from typing import Any
+
+import torch
+
+from objd._batches import Deadline
+from objd._errors import ExistsError, NotFoundInTimeError
+from objd._store import Store
+
+_LOAD_BATCH = 256
+_POLL_SECONDS = 0.5  # how soon a waiting process notices that the loading one has died
+
+
+class Dataset(torch.utils.data.Dataset):
+    """The samples under `name`. One process of the cluster copies them from `source`, once.
+
+    The others wait up to `timeout` for it, and one of them takes over if it dies. Without a source
+    the process only waits. Samples are copy-on-write, so transforms may work in place.
+    """
+
+    def __init__(self, store: Store, name: str, source: Sequence[Any] | None = None, *,
+                 replicas: int = 1, timeout: float | None = 3600.0) -> None:
+        self._store = store
+        self._name = name
+        deadline = Deadline(timeout)
+        seconds = 0.0
+        while (length := store.get(f"{name}/length", timeout=seconds, default=None)) is None:
+            if source is not None and self._try_to_load(source, replicas):
+                continue
+            if deadline.left() == 0:
+                raise NotFoundInTimeError("no process has loaded this data set in time", name)
+            seconds = _POLL_SECONDS
+        self._length: int = length
+
+    def __len__(self) -> int:
+        return self._length
+
+    def __getitem__(self, index: int) -> Any:
+        return self._store.get(self._key(index), writable=True)
+
+    def __getitems__(self, indices: Iterable[int]) -> list[Any]:
+        return self._store.get_many(map(self._key, indices), writable=True)
+
+    def prefetch(self, indices: Iterable[int]) -> None:
+        """Starts to bring these samples to this node, in order, and returns at once."""
+        self._store.prefetch(map(self._key, indices))
+
+    def _key(self, index: int) -> str:
+        if not -self._length <= (index := operator.index(index)) < self._length:
+            raise IndexError(f"the data set {self._name!r} has {self._length} samples, and none "
+                             f"at {index}")
+        return f"{self._name}/samples/{index % self._length}"
+
+    def _try_to_load(self, source: Sequence[Any], replicas: int) -> bool:
+        """Returns False if another process loads. The claim ends with its scope, and so with us."""
+        store, name = self._store, self._name
+        with store.scope(f"dataset-{uuid.uuid4().hex}", grace=0) as claim:
+            try:
+                claim.put(f"{name}/loader", b"", exclusive=True)
+            except ExistsError:
+                return False
+            if store.get(f"{name}/length", default=None) is not None:
+                return True
+            store.delete_prefix(f"{name}/samples/")  # of a load that failed
+            for start in range(0, len(source), _LOAD_BATCH):
+                indices = range(start, min(start + _LOAD_BATCH, len(source)))
+                store.put_many({f"{name}/samples/{index}": source[index] for index in indices},
+                               replicas=replicas, timeout=60)
+            store.put(f"{name}/length", len(source), replicas=replicas, exclusive=True)
+        return True

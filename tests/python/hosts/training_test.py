@@ -1,0 +1,123 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Checkpoints and data sets with the real PyTorch, the example under torchrun, and the guide."""
+import contextlib
+import os
+import pathlib
+import re
+import signal
+import socket
+import subprocess
+import sys
+
+import pytest
+import torch
+import torch.distributed.checkpoint as dcp
+
+import support
+from objd.torch import CheckpointReader, CheckpointWriter, Dataset
+from support import MIB, Background
+
+pytestmark = pytest.mark.filterwarnings("ignore:torch.distributed is")
+SOURCE = pathlib.Path(__file__).resolve().parents[3]
+
+
+def torchrun(*arguments):
+    with socket.create_server(("127.0.0.1", 0)) as probe:
+        port = probe.getsockname()[1]
+    command = [sys.executable, "-m", "torch.distributed.run", "--nproc-per-node=2",
+               "--master-addr=127.0.0.1", f"--master-port={port}", *arguments]
+    return subprocess.check_output(command, text=True, timeout=240,
+                                   env={**os.environ, "GLOO_SOCKET_IFNAME": "lo"})
+
+
+def loaded(store, **options):
+    state = {"w": torch.zeros(2, 3).t(), "step": -1, "none": torch.zeros(0, 2)}
+    dcp.load(state, storage_reader=CheckpointReader(store, "run", **options))
+    assert torch.equal(state["w"], torch.arange(6.0).view(3, 2) + state["step"])
+    return state["step"]
+
+
+def save(store, step, **more):
+    state = {"w": torch.arange(6).view(3, 2).bfloat16() + step, "step": step,
+             "none": torch.zeros(0, 2), **more}
+    dcp.save(state, storage_writer=CheckpointWriter(store, "run"))
+
+
+def test_the_last_checkpoints_stay_and_a_failed_save_leaves_nothing(store):
+    assert not CheckpointReader(store, "run").exists()
+    for step in range(4):
+        save(store, step)
+    names = [entry.name for entry in store.list()]
+    with pytest.raises(dcp.CheckpointException, match="TooLarge"):
+        save(store, 4, large=torch.zeros(10 * MIB))
+    assert [entry.name for entry in store.list()] == names and len(names) == 8
+    assert (loaded(store), loaded(store, back=1)) == (3, 2)
+
+
+def test_rows_are_loaded_as_columns(store, tmp_path):
+    (tmp_path / "ranks.py").write_text("""if True:
+        import sys, objd, objd.torch, torch, torch.distributed.checkpoint as dcp
+        from torch.distributed.tensor import Shard, distribute_tensor, init_device_mesh
+        mesh, store = init_device_mesh("cpu", (2,)), objd.connect(sys.argv[1])
+        whole = torch.arange(35.0).view(5, 7)
+        dcp.save({"w": distribute_tensor(whole, mesh, [Shard(0)])},
+                 storage_writer=objd.torch.CheckpointWriter(store, "run"))
+        state = {"w": distribute_tensor(0 * whole, mesh, [Shard(1)])}
+        dcp.load(state, storage_reader=objd.torch.CheckpointReader(store, "run"))
+        assert torch.equal(state["w"].full_tensor(), whole)
+        torch.distributed.destroy_process_group()
+    """)
+    torchrun(tmp_path / "ranks.py", store.socket)
+    state = {"w": torch.zeros(5, 7)}
+    dcp.load(state, storage_reader=CheckpointReader(store, "run"))
+    assert torch.equal(state["w"], torch.arange(35.0).view(5, 7))
+
+
+def test_the_example_resumes_after_the_loss_of_a_node():
+    example = SOURCE / "examples/python/training.py"
+    with socket.create_server(("127.0.0.1", 0)) as probe:
+        directory = f"127.0.0.1:{probe.getsockname()[1]}"
+    options = {"listen": "127.0.0.1:0", "transport": "ucx", "net_devices": "lo"}
+    with contextlib.ExitStack() as stack:
+        head = stack.enter_context(support.start(directory_listen=directory, **options))
+        lost, other = (stack.enter_context(support.start(directory=directory, **options))
+                       for _ in range(2))
+        undisturbed = torchrun(example, "--name=undisturbed", head.socket)
+        torchrun(example, "--steps=3", "--replicas=2", lost.socket, other.socket)
+        os.kill(support.status(lost)["pid"], signal.SIGKILL)
+        resumed = torchrun(example, "--replicas=2", head.socket, other.socket)
+    assert resumed == undisturbed.replace("step 0", "step 3") != undisturbed
+
+
+class Counted(list):
+    reads = 0
+    fails_at = None
+
+    def __getitem__(self, index):
+        self.reads += 1
+        if index == self.fails_at:
+            raise OSError("the disk has failed")
+        return super().__getitem__(index)
+
+
+def test_a_data_set_is_loaded_once_also_after_a_failed_load(store):
+    source = Counted(torch.full((4,), number) for number in range(600))
+    source.fails_at = 300
+    with pytest.raises(OSError, match="disk"):
+        Dataset(store, "set", source)
+    with pytest.raises(TimeoutError):
+        Dataset(store, "set", timeout=0)
+    source.reads, source.fails_at = 0, None
+    makers = [Background(lambda: Dataset(store, "set", source)) for _ in range(3)]
+    samples = [maker.result() for maker in makers]
+    assert source.reads == 600 and [len(each) for each in samples] == [600] * 3
+    assert samples[0][-1].add_(1)[0] == 600 and samples[1].__getitems__([599, 2])[0][0] == 599
+    with pytest.raises(IndexError):
+        samples[0][600]
+
+
+def test_the_code_of_the_guide_runs():
+    guide = (SOURCE / "docs/guide/training.md").read_text()
+    blocks = re.findall(r"^```python\n(.*?)^```$", guide, re.DOTALL | re.MULTILINE)
+    assert blocks
+    subprocess.run([sys.executable, "-c", "\n".join(blocks)], check=True, timeout=240)
