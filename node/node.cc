@@ -313,9 +313,11 @@ Node::Node(const NodeConfig& config, uint64_t incarnation, Reactor reactor, List
              .clock = {wall_clock_ns(), monotonic_ns()},
              .journal = &journal_,
              .scope_grace_ms = uint64_t{config.scope_grace_period_s} * 1000}),
+      buffers_(core_.buffers(), reactor_, *workers_, config.registered_bytes_max),
       pump_(table_.header(), sessions_, core_.service(),
             [this](SessionId session) {
               lines_.erase(session);
+              buffers_.end_session(session);
               if (loss_sockets_) loss_sockets_->end_session(session);
             }),
       acceptor_(std::move(socket), reactor_, core_.timers(), *this),
@@ -326,6 +328,7 @@ Node::~Node() {
   lines_.clear();
   loss_sockets_.reset();
   welcoming_.clear();
+  buffers_.set_cards(nullptr);
   cluster_.reset();
   storage_.reset();
   give_back_memory();
@@ -555,6 +558,7 @@ void Node::on_welcomed(SessionId id, Arrival arrival) {
   auto node = welcoming_.extract(id);
   Session& session = sessions_.admit(std::move(node.mapped()));
   session.close_segment_file();
+  buffers_.add_lanes(id, session.range_lanes(), session.layout().range_lanes);
   LineEvents& events = *this;
   auto line =
       std::make_unique<SessionLine>(id, std::move(arrival.socket), std::move(arrival.process),
@@ -582,13 +586,17 @@ void Node::on_line_status(SessionId session, const session::StatusQuery& query) 
       const StatusSources sources{config_,          arena_,    table_pages_,    core_.store(),
                                   table_.header(),  sessions_, core_.service(), cluster_.get(),
                                   storage_.get(),   auditor_,  started_ns_,     numa_,
-                                  core_.lifetimes()};
+                                  core_.lifetimes(), buffers_.totals()};
       return answer(status_report(sources, query.topic == StatusTopic::kStatusAudit, now_ns));
     }
     case StatusTopic::kTransfers: return answer(transfers_report(cluster_.get(), now_ns));
     case StatusTopic::kNodes: return report_nodes(cluster_.get(), now_ns, answer);
     case StatusTopic::kScopes: return report_scopes(core_.lifetimes(), now_ns, answer);
     case StatusTopic::kLosses: return subscribe_to_losses(session, query);
+    case StatusTopic::kRegisterBuffer: return register_buffer(session, query);
+    case StatusTopic::kUnregisterBuffer:
+      return lines_.at(session)->answer_with(
+          buffers_.remove(session, session::argument_of<uint32_t>(query)));
     case StatusTopic::kWhere:
       return report_locations(cluster_.get(), object_of(query), now_ns, answer);
     case StatusTopic::kRecordUrl:
@@ -600,7 +608,17 @@ void Node::on_line_status(SessionId session, const session::StatusQuery& query) 
 
 // A subscription to losses counts as a session.
 bool Node::has_descriptors_left() const {
-  return sessions_.size() + (loss_sockets_ ? loss_sockets_->size() : 0) < sessions_that_fit_;
+  const size_t others =
+      (loss_sockets_ ? loss_sockets_->size() : 0) + buffers_.descriptors() / Session::kDescriptors;
+  return sessions_.size() + others < sessions_that_fit_;
+}
+
+void Node::register_buffer(SessionId session, const session::StatusQuery& query) {
+  SessionLine& line = *lines_.at(session);
+  if (!has_descriptors_left()) {
+    return line.answer_with(std::unexpected(Error{ErrorCode::kLimit, EMFILE, "buffer"}));
+  }
+  line.answer_with(buffers_.add(session, session::argument_of<session::BufferExtent>(query)));
 }
 
 void Node::subscribe_to_losses(SessionId session, const session::StatusQuery& query) {

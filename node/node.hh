@@ -17,6 +17,7 @@
 #include "node/status/auditor.hh"
 #include "node/cluster/cluster.hh"
 #include "node/base/config.hh"
+#include "node/buffer_service.hh"
 #include "node/journal/node_journal.hh"
 #include "node/loss_sockets.hh"
 #include "node/node_core.hh"
@@ -93,6 +94,7 @@ class Node : private HelloHandler, private LineEvents {
   void on_line_list(SessionId session, const ListQuery& query) override;
   bool has_descriptors_left() const;
   void subscribe_to_losses(SessionId session, const session::StatusQuery& query);
+  void register_buffer(SessionId session, const session::StatusQuery& query);
   void answer_status(SessionId session, const std::string& text);
 
   // In the order of construction: what comes later uses what comes first.
@@ -110,6 +112,7 @@ class Node : private HelloHandler, private LineEvents {
   SessionSet sessions_;
   NodeJournal journal_;
   NodeCore core_;
+  BufferService buffers_;
   Auditor auditor_;
   RequestPump pump_;
   Acceptor acceptor_;

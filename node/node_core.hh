@@ -15,6 +15,7 @@
 #include "base/tick.hh"
 #include "fabric/source_node.hh"
 #include "node/base/all_readers.hh"
+#include "node/base/buffer_table.hh"
 #include "node/base/daemon_pins.hh"
 #include "node/base/io_driver.hh"
 #include "node/base/journal.hh"
@@ -78,6 +79,7 @@ class NodeCore {
   ObjectStore& store() { return store_; }
   const ObjectStore& store() const { return store_; }
   TimerQueue& timers() { return timers_; }
+  BufferTable& buffers() { return buffers_; }
   Dispatcher& service() { return service_; }
   Lifetimes& lifetimes() { return *lifetimes_; }
   RangeService& ranges() { return ranges_; }
@@ -99,6 +101,7 @@ class NodeCore {
   DaemonPins pull_pins_;
   DaemonPins spill_pins_{kSpillSession};
   ReadLeases leases_;
+  BufferTable buffers_;
   AllReaders readers_;
   ObjectStore store_;
   Admission admission_;

@@ -18,6 +18,7 @@
 #include "client/local/local_reader.hh"
 #include "client/connect/open_request.hh"
 #include "client/local/pin_pool.hh"
+#include "client/local/registered_buffers.hh"
 #include "client/rpc/progress.hh"
 #include "client/connect/session_link.hh"
 #include "client/connect/status_channel.hh"
@@ -51,6 +52,7 @@ class Client {
   Progress& progress() { return progress_; }
   StatusChannel& status_channel() { return status_channel_; }
   RangeLanes& range_lanes() { return range_lanes_; }
+  RegisteredBuffers& buffers() { return buffers_; }
   SealTerms& seal_terms() { return seal_terms_; }
   const TableView& table() const { return link_.table; }
   uint64_t arena_bytes() const { return link_.arena.bytes().size(); }
@@ -80,6 +82,7 @@ class Client {
   uint32_t serial_;
   Doorbell doorbell_;
 
+  RegisteredBuffers buffers_;
   PinPool pins_;
   LocalReader reader_;
   FallbackCopies fallback_;

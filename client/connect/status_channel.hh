@@ -23,6 +23,8 @@ class StatusChannel {
  public:
   StatusChannel(int socket, uint64_t patience_ns) : socket_(socket), patience_ns_(patience_ns) {}
 
+  uint64_t patience_ns() const { return patience_ns_; }
+
   // Copies up to `capacity` bytes, NUL included, of the JSON text. OBJ_ETIMEOUT if the daemon does
   // not answer within the patience, OBJ_EDISCONNECTED, OBJ_ESYSTEM.
   [[nodiscard]] Status query(const session::StatusQuery& query, char* text, size_t capacity,
@@ -32,7 +34,7 @@ class StatusChannel {
   [[nodiscard]] Status query(const session::PeerQuery& query, char* text, size_t capacity,
                              size_t& needed_bytes);
 
-  // The client's end of a subscription's socket. OBJ_ELIMIT if objd has no descriptor left.
+  // The client's end of the socket that objd answers with. OBJ_ELIMIT if objd has no descriptor left.
   [[nodiscard]] OrStatus<UniqueFd> subscribe(const session::StatusQuery& query);
 
   // A part of what is in the daemon's storage, from `cursor` on, which it moves. How many.

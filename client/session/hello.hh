@@ -11,6 +11,7 @@
 #pragma once
 
 #include <cstdint>
+#include <cstring>
 #include <type_traits>
 
 namespace obj::session {
@@ -29,8 +30,10 @@ inline constexpr uint16_t kFeatureUnsupported = 2;  // an unknown request does n
 inline constexpr uint16_t kFeatureDurablePuts = 4;  // and all other extensions of attributes
 inline constexpr uint16_t kFeatureEvictingDrain = 8;
 inline constexpr uint16_t kFeatureSilentRanges = 16;  // RangeVerdict::kSilent
-inline constexpr uint16_t kFeatures =
-    kFeatureUnsupported | kFeatureDurablePuts | kFeatureEvictingDrain | kFeatureSilentRanges;
+inline constexpr uint16_t kFeatureBuffers = 32;       // registered buffers, and ranges into them
+inline constexpr uint16_t kFeatures = kFeatureUnsupported | kFeatureDurablePuts |
+                                      kFeatureEvictingDrain | kFeatureSilentRanges |
+                                      kFeatureBuffers;
 inline constexpr uint32_t kNameBytes = 32;
 
 struct Hello {
@@ -85,10 +88,13 @@ enum class StatusTopic : uint32_t {
   kRecordUrl = 6,    // where the object `id` lies in this node's storage: a URL, not JSON
   kScopes = 13,      // of the cluster
   kLosses = 19,      // a socket for LossPackets, not JSON; `id` begins with the ScopeId
+  // Each is answered with a socket that brings one BufferReply.
+  kRegisterBuffer = 20,    // `id` is a BufferExtent; the client sends a BufferFile on the socket
+  kUnregisterBuffer = 21,  // `id` begins with the buffer's number
 };
 constexpr bool is_known(StatusTopic topic) {
   return topic <= StatusTopic::kRecordUrl || topic == StatusTopic::kScopes ||
-         topic == StatusTopic::kLosses;
+         (topic >= StatusTopic::kLosses && topic <= StatusTopic::kUnregisterBuffer);
 }
 
 struct StatusQuery {
@@ -97,6 +103,48 @@ struct StatusQuery {
   uint8_t id[16];     // 8: kWhere, kRecordUrl; kStored: a StoredFrom; else zero
 };
 static_assert(sizeof(StatusQuery) == 24);
+
+// For the topics whose `id` begins with an argument.
+template <class Argument>
+StatusQuery query_with(StatusTopic topic, const Argument& argument) {
+  StatusQuery query{kStatusMagic, topic, {}};
+  static_assert(sizeof argument <= sizeof query.id);
+  std::memcpy(query.id, &argument, sizeof argument);
+  return query;
+}
+template <class Argument>
+Argument argument_of(const StatusQuery& query) {
+  Argument argument{};
+  static_assert(sizeof argument <= sizeof query.id);
+  std::memcpy(&argument, query.id, sizeof argument);
+  return argument;
+}
+
+// The part of a file that is a registered buffer. See docs/internals/buffers.md.
+struct BufferExtent {
+  uint64_t offset;      // 0
+  uint64_t size_bytes;  // 8
+
+  constexpr bool is_valid() const {
+    constexpr uint64_t kBytesMax = uint64_t{1} << 50;
+    return size_bytes > 0 && size_bytes <= kBytesMax && offset <= kBytesMax;
+  }
+};
+
+// Comes with the file's descriptor.
+struct BufferFile {
+  uint32_t flags;  // 0: unknown ones are ignored
+};
+inline constexpr uint32_t kSealBuffer = 1;  // objd seals the file when it has mapped it
+
+enum class BufferStatus : uint32_t { kOk, kInvalid, kLimit, kSystem };
+
+struct BufferReply {
+  BufferStatus status;  // 0
+  uint32_t number;      // 4: of the buffer that was registered
+  char text[248];       // 8: why it was refused, NUL-terminated
+};
+static_assert(sizeof(BufferReply) == 256);
 
 // Asks objd to test its path to another node.
 struct PeerQuery {

@@ -270,6 +270,35 @@ With *OBJ_RANGE_FROM_END*, an _offset_ that is negative as an _int64_t_ counts f
 *OBJ_RANGE_CLIP*, a range begins at the start of its object at the earliest and stops at its end, instead of being
 OBJ_ERANGE. *obj_range_bytes*() returns how many bytes a range has read. Either kind of range may take a second round trip.
 
+# REGISTERED BUFFERS
+
+```
+int obj_alloc(struct obj_client *client, uint64_t size_bytes, void **memory);
+int obj_free(struct obj_client *client, void *memory);
+int obj_register(struct obj_client *client, void *memory,
+                 uint64_t size_bytes, int fd, uint64_t offset);
+int obj_unregister(struct obj_client *client, void *memory);
+```
+
+A registered buffer is shared memory that objd maps and registers with its RDMA ports. If the _buffer_ of a range lies wholly
+in one, bytes from other nodes arrive there without a copy. libobj finds the buffer by its address. Registering takes time in
+proportion to the size, so keep a few large buffers. A buffer belongs to one client, which may be read-only.
+
+*obj_alloc*() allocates a buffer of zeros that is aligned to a page. A forked child shares it with its parent.
+
+*obj_register*() registers _size_bytes_ of the file _fd_, from _offset_ on. The file is a memfd or lies in /dev/shm or
+hugetlbfs, and is open for reading and writing. The caller has that part mapped at _memory_, shared and writable, and must keep
+the mapping until it has unregistered the buffer. The call allocates all pages and keeps their content; _fd_ may be closed
+afterwards. Anything else is OBJ_EINVAL, and so is memory that overlaps another buffer. Do not shrink the file or punch a hole
+anywhere in it: reads into the buffer then fail until it is registered again.
+
+Both calls return OBJ_ELIMIT if the node's buffers would exceed *registered_memory_max* (*objd.conf*(5)) or number more than
+16384, OBJ_ENOMEM if the pages cannot be had, and OBJ_EREFUSED if objd is of release 0.1.
+
+*obj_free*() and *obj_unregister*() take the start of a buffer, and return when objd and its ports have let go of it. They
+return OBJ_EINVAL and change nothing while a read into the buffer has not ended. After any other error the buffer is gone, but
+objd may count it until the client closes. They work after objd is gone. *obj_close*() frees and unregisters all buffers.
+
 # OTHER NODES
 
 ```
@@ -762,7 +791,7 @@ The descriptor becomes readable in these cases, and now and then without a cause
 	The client belongs to the parent process.
 
 *OBJ_ELIMIT*
-	A limit of the client's options is reached; the message names it.
+	A limit of the client's options or of objd's settings is reached; the message names it.
 
 *OBJ_EREFUSED*
 	objd refused the session: version, limits or permission.

@@ -419,6 +419,10 @@ add new ones.
 	that failed because no other node could supply the object. spills counts explicit spill requests, and
 	restores counts gets and restores of objects that were only in storage.
 
+*buffers*: count, bytes, bytes_max, refusals
+	The registered buffers of all clients, their size, and its limit, *registered_memory_max*. refusals counts
+	the buffers that were refused because of a limit.
+
 *scopes*: live, records, members, objects, bytes, freed_objects, freed_bytes, expired_objects, expired_bytes
 	live counts the cluster's scopes, and records also the ended ones that this node is still freeing. members, objects
 	(primary copies) and bytes are this node's part of them. freed_... and expired_... count the copies that

@@ -112,6 +112,11 @@ Lists
 	scans the views of all clients whenever it needs memory. It therefore also limits their sum, to
 	_sessions_max_ times 16384 or to this value, whichever is more. Default: 65536.
 
+*registered_memory_max* = _SIZE_ | _PERCENT_%
+	The limit on the registered buffers of all clients together (*obj_alloc*() and *obj_register*() in
+	*libobj*(3)). The clients own this memory, and objd maps it and locks it for its RDMA ports. 0 refuses
+	all buffers. Default: 50%.
+
 *scope_grace_period_s* = _SECONDS_
 	How long a scope's objects stay after its last member has gone, up to a year. It applies to the scopes
 	that are started on this node without a grace period of their own. Default: 30.

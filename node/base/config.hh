@@ -125,6 +125,7 @@ struct NodeConfig {
   uint32_t sessions_max = 1024;
   uint32_t client_requests_max = session::kRequestsMax;  // a power of two
   uint32_t client_pins_max = 4 * session::kPinsDefault;
+  uint64_t registered_bytes_max = uint64_t{1} << 30;  // of all clients' registered buffers
   uint32_t scope_grace_period_s = 30;
   ClusterConfig cluster;
   SpillConfig spill;

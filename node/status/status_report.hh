@@ -7,6 +7,7 @@
 
 #include "node/status/auditor.hh"
 #include "node/cluster/cluster.hh"
+#include "node/base/buffer_table.hh"
 #include "node/base/config.hh"
 #include "node/service/dispatcher.hh"
 #include "node/session/session_set.hh"
@@ -31,6 +32,7 @@ struct StatusSources {
   uint64_t started_ns;
   const NumaPlan& numa;
   const Lifetimes& lifetimes;
+  const BufferTotals& buffers;
 };
 
 // `audit`: with the ledger recounted, not always just now (Auditor).

@@ -46,8 +46,7 @@ std::string comma_hint(const std::string& text) {
   return text.contains(',') ? "; write a decimal point, not a comma" : "";
 }
 
-Problem apply_memory(const std::string& text, NodeConfig& node) {
-  uint64_t bytes = 0;
+Problem apply_share_or_size(const std::string& text, uint64_t& bytes) {
   if (trimmed(text).ends_with('%')) {
     const double share = share_in(text).value_or(0);
     if (!(share >= 0.01 && share <= 0.95)) return "must be 1% to 95%, or a size" + comma_hint(text);
@@ -58,6 +57,12 @@ Problem apply_memory(const std::string& text, NodeConfig& node) {
     if (!size) return size.error();
     bytes = *size;
   }
+  return {};
+}
+
+Problem apply_memory(const std::string& text, NodeConfig& node) {
+  uint64_t bytes = 0;
+  if (Problem problem = apply_share_or_size(text, bytes)) return problem;
   bytes -= bytes % kArenaGranule;
   if (bytes == 0) return "must be at least 2 MiB; a number without a unit means bytes";
   node.object_store_memory_bytes = bytes;
@@ -499,6 +504,11 @@ std::vector<Setting> settings_of(ObjdCommand& command) {
       {"client_pins_max", "views at once that one client may ask for", "65536",
        [&](const std::string& value) {
          return apply_number(value, 1, session::kPinsMax, node.client_pins_max);
+       }},
+      {"registered_memory_max", "size of all clients' registered buffers: 8G, or 50% of memory",
+       "50%",
+       [&](const std::string& value) {
+         return apply_share_or_size(value, node.registered_bytes_max);
        }},
       {"scope_grace_period_s", "how long a scope outlives its last member, unless it says so", "30",
        [&](const std::string& value) {

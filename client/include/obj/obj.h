@@ -340,6 +340,38 @@ int obj_read_ranges(struct obj_client *client, struct obj_range *ranges, size_t 
 /* The bytes at the start of the range's buffer that a read has filled; 0 if the range has failed. */
 uint64_t obj_range_bytes(const struct obj_range *range);
 
+/*
+ * obj_alloc() -- a registered buffer: `size_bytes` of zeroed memory, aligned to a page, that objd
+ * and its RDMA cards write to directly.
+ *
+ * obj_read_ranges() of this client copies no byte of a remote range that lies wholly in one such
+ * buffer. Registering is slow, so keep a few large buffers. A forked child shares the memory.
+ * OBJ_ELIMIT if the node's buffers would exceed registered_memory_max; OBJ_EREFUSED if objd is of
+ * an earlier release.
+ */
+int obj_alloc(struct obj_client *client, uint64_t size_bytes, void **memory);
+
+/*
+ * obj_register() -- the same for memory of the caller's own, whose content stays.
+ *
+ *   memory  where `size_bytes` of the file are mapped from `offset` on, shared and writable
+ *   fd      a memfd, or a file in /dev/shm or hugetlbfs, open for reading and writing; it may be
+ *           closed afterwards
+ *
+ * Keep the mapping until obj_unregister(). Reads into the buffer fail once the file has been shrunk
+ * or has had a hole punched. OBJ_EINVAL also if the memory overlaps another registered buffer.
+ */
+int obj_register(struct obj_client *client, void *memory, uint64_t size_bytes, int fd,
+		 uint64_t offset);
+
+/*
+ * Free a buffer of obj_alloc(), or unregister one of obj_register(); obj_close() does so for all.
+ * OBJ_EINVAL, and no effect, if `memory` is not its start or a read into it has not ended. After any
+ * other error the buffer is gone, and objd may count it until obj_close(). Work after objd is gone.
+ */
+int obj_free(struct obj_client *client, void *memory);
+int obj_unregister(struct obj_client *client, void *memory);
+
 /* Unpin. The view is emptied; releasing an emptied view is OBJ_EINVAL. Works after objd is gone. */
 int obj_release(struct obj_client *client, struct obj_view *view);
 

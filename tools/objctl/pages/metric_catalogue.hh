@@ -105,6 +105,13 @@ constexpr std::array<FieldMetric, 23> kCounterMetrics = {{
     {"restore_failures", "objd_restore_failures_total", "Those of them that failed."},
 }};
 
+constexpr std::array<FieldMetric, 4> kBufferMetrics = {{
+    {"count", "objd_registered_buffers", "Registered buffers of all clients."},
+    {"bytes", "objd_registered_bytes", "Their size."},
+    {"bytes_max", "objd_registered_max_bytes", "Its limit, registered_memory_max."},
+    {"refusals", "objd_registered_refusals_total", "Buffers that were refused because of a limit."},
+}};
+
 constexpr std::array<FieldMetric, 9> kScopeMetrics = {{
     {"live", "objd_scopes_live", "Scopes of the cluster that have not ended."},
     {"records", "objd_scopes_records", "Live scopes, and ended ones still being freed."},

@@ -175,6 +175,7 @@ std::string metrics_page(const Json& status, const Json& nodes, bool omits_holde
   add_blockers(page, field(status, "blockers"));
   add_fields(page, field(status, "waiting"), kWaitingMetrics);
   add_fields(page, field(status, "counters"), kCounterMetrics);
+  add_fields(page, field(status, "buffers"), kBufferMetrics);
   add_fields(page, field(status, "scopes"), kScopeMetrics);
   add_get_latency(page, status);
   add_sessions(page, field(status, "sessions"));

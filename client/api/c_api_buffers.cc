@@ -1,0 +1,235 @@
+// SPDX-License-Identifier: Apache-2.0
+// client/api/c_api_buffers.cc -- the functions of obj.h for registered buffers.
+#include <fcntl.h>
+#include <obj/obj.h>
+#include <sys/mman.h>
+#include <sys/socket.h>
+#include <sys/stat.h>
+
+#include <cerrno>
+#include <cstring>
+#include <fstream>
+#include <limits>
+#include <locale>
+#include <span>
+#include <string>
+#include <utility>
+
+#include "base/clock.hh"
+#include "base/mapping.hh"
+#include "base/memory_file.hh"
+#include "base/packet.hh"
+#include "client/api/c_boundary.hh"
+#include "client/session/hello.hh"
+
+namespace obj::client {
+namespace {
+
+using session::BufferExtent;
+using session::BufferReply;
+using session::BufferStatus;
+using session::StatusTopic;
+
+// objd has this long for each byte to map and pin it. Hardware needs less than a nanosecond.
+constexpr uint64_t kRegisterNsPerByte = 30;
+
+struct CallerFile {
+  int fd;
+  BufferExtent extent;
+  void* memory;  // where the caller has it mapped
+};
+
+OrStatus<uint32_t> number_in(const BufferReply& reply) {
+  if (reply.status == BufferStatus::kOk) return reply.number;
+  Status status = OBJ_ESYSTEM;
+  if (reply.status == BufferStatus::kInvalid) status = OBJ_EINVAL;
+  if (reply.status == BufferStatus::kLimit) status = OBJ_ELIMIT;
+  return std::unexpected(fail(status, "%.*s", static_cast<int>(sizeof reply.text), reply.text));
+}
+
+OrStatus<uint32_t> await_buffer_reply(Client& client, const UniqueFd& socket, uint64_t size_bytes) {
+  const uint64_t deadline_ns =
+      monotonic_ns() + client.status_channel().patience_ns() + size_bytes * kRegisterNsPerByte;
+  BufferReply reply{};
+  auto packet = receive_packet(socket.get(), &reply, sizeof reply, deadline_ns);
+  if (!packet && packet.error().code == ErrorCode::kTimeout) {
+    // From here on objd cannot reply, and so it undoes a registration. A reply may have come first.
+    ::shutdown(socket.get(), SHUT_RDWR);
+    packet = receive_packet(socket.get(), &reply, sizeof reply, 0);
+    if (!packet) {
+      return std::unexpected(
+          fail(OBJ_ETIMEOUT, "objd does not answer about a buffer: it is stopped or overloaded"));
+    }
+  }
+  if (!packet) return std::unexpected(disconnected());
+  if (packet->size_bytes != sizeof reply) {
+    return std::unexpected(fail(OBJ_ESYSTEM, "objd's reply about a buffer is malformed"));
+  }
+  return number_in(reply);
+}
+
+// This process allocates the pages, so that its cgroup pays for them.
+OrStatus<void> allocate_pages(const CallerFile& file) {
+  const uint64_t lead_bytes =
+      reinterpret_cast<uintptr_t>(file.memory) % page_bytes(PageSize::kSystem);
+  if (::madvise(static_cast<std::byte*>(file.memory) - lead_bytes,
+                lead_bytes + file.extent.size_bytes, MADV_POPULATE_WRITE) == 0) {
+    return {};
+  }
+  // Linux 5.14 brought that advice.
+  if (errno == EINVAL) {
+    ::fallocate(file.fd, FALLOC_FL_KEEP_SIZE, static_cast<off_t>(file.extent.offset),
+                static_cast<off_t>(file.extent.size_bytes));
+    return {};
+  }
+  return std::unexpected(
+      fail(OBJ_ENOMEM, "no pages for the buffer: memory, /dev/shm or the huge page pool is full"));
+}
+
+OrStatus<uint32_t> send_file(Client& client, const CallerFile& file, uint32_t flags) {
+  const auto socket = client.status_channel().subscribe(
+      session::query_with(StatusTopic::kRegisterBuffer, file.extent));
+  if (!socket) return std::unexpected(socket.error());
+  // A refusal because of the limit is there already, and spares allocating the pages.
+  BufferReply refusal{};
+  if (::recv(socket->get(), &refusal, sizeof refusal, MSG_DONTWAIT) > 0) return number_in(refusal);
+  if (const auto paged = allocate_pages(file); !paged) return std::unexpected(paged.error());
+  const session::BufferFile packet{flags};
+  const auto sent = send_packet(socket->get(), std::as_bytes(std::span(&packet, 1)), {&file.fd, 1});
+  if (sent) return await_buffer_reply(client, *socket, file.extent.size_bytes);
+  if (sent.error().system_errno == EPIPE) return std::unexpected(disconnected());
+  return std::unexpected(fail(OBJ_ESYSTEM, "the buffer's descriptor cannot be sent to objd: %s",
+                              std::strerror(sent.error().system_errno)));
+}
+
+// `allocated` is the mapping of obj_alloc(), or empty.
+Status register_file(Client& client, const CallerFile& file, Mapping allocated) {
+  const auto reserved = client.buffers().reserve(file.memory, file.extent.size_bytes);
+  if (!reserved) return reserved.error();
+  const auto number = send_file(client, file, allocated.bytes().empty() ? 0 : session::kSealBuffer);
+  if (!number) {
+    client.buffers().cancel(file.memory);
+    return number.error();
+  }
+  client.buffers().confirm(file.memory, *number, std::move(allocated));
+  return OBJ_OK;
+}
+
+// With any other mapping, reads would succeed and the caller would not see their bytes. Without
+// /proc the caller is believed.
+bool is_mapped_as_stated(const CallerFile& file, uint64_t inode) {
+  std::ifstream maps("/proc/self/maps");
+  if (!maps) return true;
+  const auto first = reinterpret_cast<uintptr_t>(file.memory);
+  uint64_t next = first;
+  uint64_t start = 0;
+  uint64_t end = 0;
+  uint64_t offset = 0;
+  uint64_t mapped_inode = 0;
+  char dash = 0;
+  std::string access;
+  std::string device;
+  maps.imbue(std::locale::classic());
+  while (maps >> std::hex >> start >> dash >> end >> access >> offset >> device >> std::dec >>
+         mapped_inode) {
+    maps.ignore(std::numeric_limits<std::streamsize>::max(), '\n');
+    if (end <= next) continue;
+    if (start > next || mapped_inode != inode || !access.starts_with("rw") ||
+        !access.ends_with('s') || offset + (next - start) != file.extent.offset + (next - first)) {
+      return false;
+    }
+    next = end;
+    if (next - first >= file.extent.size_bytes) return true;
+  }
+  return false;
+}
+
+Status register_own(Client& client, const CallerFile& file) {
+  if (const Status status = client.require(session::kFeatureBuffers, "obj_register()")) {
+    return status;
+  }
+  struct stat status{};
+  if (::fcntl(file.fd, F_GET_SEALS) < 0 || ::fstat(file.fd, &status) != 0) {
+    return fail(OBJ_EINVAL,
+                "obj_register: descriptor %d is no shared memory: use a memfd, /dev/shm or "
+                "hugetlbfs",
+                file.fd);
+  }
+  if (!file.extent.is_valid() ||
+      std::cmp_less(status.st_size, file.extent.offset + file.extent.size_bytes)) {
+    return fail(OBJ_EINVAL, "obj_register: the buffer is empty, or goes beyond its file's end");
+  }
+  if (!is_mapped_as_stated(file, status.st_ino)) {
+    return fail(OBJ_EINVAL,
+                "obj_register: %p is not where that part of the file is mapped with MAP_SHARED, "
+                "PROT_READ and PROT_WRITE",
+                file.memory);
+  }
+  return register_file(client, file, Mapping());
+}
+
+Status allocate_buffer(Client& client, uint64_t size_bytes, void*& memory) {
+  if (const Status status = client.require(session::kFeatureBuffers, "obj_alloc()")) return status;
+  const BufferExtent extent{0, size_bytes};
+  if (!extent.is_valid()) return fail(OBJ_EINVAL, "obj_alloc: the size must be 1 byte to 1 PiB");
+  const auto failed = [](const Error& error) {
+    return fail(error.code == ErrorCode::kOutOfMemory ? OBJ_ENOMEM : OBJ_ESYSTEM,
+                "obj_alloc: %s: %s", error.where, std::strerror(error.system_errno));
+  };
+  const uint64_t page = page_bytes(PageSize::kSystem);
+  const uint64_t file_bytes = (size_bytes + page - 1) / page * page;
+  const auto file = create_memory_file("objd-buffer", file_bytes, PageSize::kSystem);
+  if (!file) return failed(file.error());
+  auto mapping = Mapping::map(file->get(), file_bytes, Mapping::Access::kReadWrite, page);
+  if (!mapping) return failed(mapping.error());
+  void* const start = mapping->bytes().data();
+  ::madvise(start, file_bytes, MADV_HUGEPAGE);
+  const Status status = register_file(client, {file->get(), extent, start}, std::move(*mapping));
+  if (status == OBJ_OK) memory = start;
+  return status;
+}
+
+Status unregister_buffer(Client& client, const void* memory, bool is_allocated) {
+  const auto buffer = client.buffers().take(memory, is_allocated);
+  if (!buffer) return buffer.error();
+  const auto socket = client.status_channel().subscribe(
+      session::query_with(StatusTopic::kUnregisterBuffer, buffer->number));
+  const auto done = socket ? await_buffer_reply(client, *socket, buffer->size_bytes)
+                           : std::unexpected(socket.error());
+  return done || done.error() == OBJ_EDISCONNECTED ? OBJ_OK : done.error();
+}
+
+}  // namespace
+}  // namespace obj::client
+
+using obj::client::any_null;
+using obj::client::Client;
+using obj::client::null_argument;
+
+int obj_alloc(obj_client* client, uint64_t size_bytes, void** memory) {
+  if (any_null(client, memory)) return null_argument("obj_alloc");
+  return obj::client::with(client, [&](Client& session) -> int {
+    return obj::client::allocate_buffer(session, size_bytes, *memory);
+  });
+}
+
+int obj_free(obj_client* client, void* memory) {
+  if (any_null(client, memory)) return null_argument("obj_free");
+  return obj::client::with_dead_or_alive(client, [&](Client& session) -> int {
+    return obj::client::unregister_buffer(session, memory, true);
+  });
+}
+
+int obj_register(obj_client* client, void* memory, uint64_t size_bytes, int fd, uint64_t offset) {
+  if (any_null(client, memory)) return null_argument("obj_register");
+  return obj::client::with(client, [&](Client& session) -> int {
+    return obj::client::register_own(session, {fd, {offset, size_bytes}, memory});
+  });
+}
+
+int obj_unregister(obj_client* client, void* memory) {
+  if (any_null(client, memory)) return null_argument("obj_unregister");
+  return obj::client::with_dead_or_alive(client, [&](Client& session) -> int {
+    return obj::client::unregister_buffer(session, memory, false);
+  });
+}

@@ -1,0 +1,62 @@
+// SPDX-License-Identifier: Apache-2.0
+// client/local/registered_buffers.hh -- the registered buffers of one client, by address.
+//
+// See docs/internals/buffers.md.
+#pragma once
+
+#include <atomic>
+#include <cstddef>
+#include <cstdint>
+#include <map>
+#include <memory>
+#include <mutex>
+#include <optional>
+
+#include "base/mapping.hh"
+#include "client/last_error.hh"
+
+namespace obj::client {
+
+// A place in a registered buffer. While it exists, the buffer cannot be freed or unregistered.
+struct BufferUse {
+  uint32_t number = 0;  // objd's for the buffer; never 0
+  uint64_t offset = 0;  // from the buffer's start
+  std::shared_ptr<const void> hold{};
+};
+
+// Threads: any.
+class RegisteredBuffers {
+ public:
+  struct Buffer {
+    uint64_t size_bytes = 0;
+    uint32_t number = 0;  // 0 until objd has registered it
+    Mapping allocated{};  // empty if the memory is the caller's own
+  };
+
+  // Nothing unless all of the bytes lie in one buffer.
+  std::optional<BufferUse> use(const void* address, size_t size_bytes) {
+    // Relaxed: a thread that reads into a buffer has synchronised with its registration.
+    if (is_empty_.load(std::memory_order_relaxed)) return std::nullopt;
+    return find(address, size_bytes);
+  }
+
+  // Claims the addresses for a registration. OBJ_EINVAL if they overlap another buffer.
+  OrStatus<void> reserve(const void* address, uint64_t size_bytes);
+  // Each ends a reservation.
+  void confirm(const void* address, uint32_t number, Mapping allocated);
+  void cancel(const void* address);
+
+  // Removes the buffer that starts there. OBJ_EINVAL if there is none of that kind, or it is in
+  // use.
+  OrStatus<Buffer> take(const void* address, bool is_allocated);
+
+ private:
+  std::optional<BufferUse> find(const void* address, size_t size_bytes);
+  void erase(uintptr_t start);
+
+  std::atomic<bool> is_empty_ = true;
+  std::mutex mutex_;
+  std::map<uintptr_t, std::shared_ptr<Buffer>> buffers_;  // guarded by mutex_
+};
+
+}  // namespace obj::client

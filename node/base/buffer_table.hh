@@ -1,0 +1,73 @@
+// SPDX-License-Identifier: Apache-2.0
+// node/base/buffer_table.hh -- the registered buffers of all sessions, by number. Pure.
+//
+// See docs/internals/buffers.md.
+#pragma once
+
+#include <cstddef>
+#include <cstdint>
+#include <map>
+#include <memory>
+#include <span>
+#include <utility>
+
+#include "store/object_ref.hh"
+
+namespace obj {
+
+// Memory of a client that reads may write to. This class is plain memory, as the simulator has it;
+// the daemon's is a ClientMemory.
+//
+// Threads: the core's thread, which must also drop the last reference. Any thread may write
+// bytes().
+class RegisteredBuffer {
+ public:
+  explicit RegisteredBuffer(std::span<std::byte> bytes) : bytes_(bytes) {}
+  RegisteredBuffer(const RegisteredBuffer&) = delete;
+  RegisteredBuffer& operator=(const RegisteredBuffer&) = delete;
+  virtual ~RegisteredBuffer() = default;
+
+  std::span<std::byte> bytes() const { return bytes_; }
+  // False, and then for good: the client has taken pages away, so it may not see what was written.
+  // It may cost a system call.
+  virtual bool is_intact() const { return true; }
+
+ private:
+  const std::span<std::byte> bytes_;
+};
+
+// A buffer stays mapped, registered and counted for as long as anybody holds it.
+//
+// Threads: the core's thread.
+class BufferTable {
+ public:
+  // Its number, which is never 0.
+  uint32_t add(SessionId session, std::shared_ptr<RegisteredBuffer> buffer) {
+    last_number_++;
+    while (last_number_ == 0 || buffers_.contains({session, last_number_})) last_number_++;
+    buffers_[{session, last_number_}] = std::move(buffer);
+    return last_number_;
+  }
+  // Null if the session has no such buffer.
+  std::shared_ptr<RegisteredBuffer> find(SessionId session, uint32_t number) const {
+    const auto found = buffers_.find({session, number});
+    return found == buffers_.end() ? nullptr : found->second;
+  }
+  void remove(SessionId session, uint32_t number) { buffers_.erase({session, number}); }
+  void end_session(SessionId session) {
+    buffers_.erase(buffers_.lower_bound({session, 0}), buffers_.upper_bound({session, UINT32_MAX}));
+  }
+
+ private:
+  std::map<std::pair<SessionId, uint32_t>, std::shared_ptr<RegisteredBuffer>> buffers_;
+  uint32_t last_number_ = 0;
+};
+
+// Of all sessions, from the request to register a buffer until it is unmapped.
+struct BufferTotals {
+  uint64_t buffers = 0;
+  uint64_t bytes = 0;
+  uint64_t refusals = 0;  // since the start, because of a limit
+};
+
+}  // namespace obj

@@ -1,0 +1,56 @@
+// SPDX-License-Identifier: Apache-2.0
+// node/client_memory.hh -- a client's shared-memory file, mapped so that the client cannot kill
+// objd by shrinking it. See docs/internals/buffers.md.
+#pragma once
+
+#include <cstddef>
+#include <cstdint>
+#include <expected>
+#include <memory>
+#include <span>
+#include <string>
+
+#include "base/unique_fd.hh"
+#include "client/session/hello.hh"
+#include "node/base/buffer_table.hh"
+
+namespace obj {
+
+struct BufferRefusal {
+  session::BufferStatus status;
+  std::string text;  // cause and fix
+};
+
+// The first one installs a handler of SIGBUS for the process. A fault in the mapping puts private
+// memory in its place, and the access goes on there. All other faults go to the handler before it.
+//
+// Threads: map() and the destructor block, and may run on any thread.
+class ClientMemory final : public RegisteredBuffer {
+ public:
+  // In one process. Each is a mapping, and vm.max_map_count is 65,530 by default.
+  static constexpr size_t kCountMax = 16'384;
+
+  // `seals`: nobody can take pages from the file afterwards, if its seals allow that.
+  // REQUIRES: extent.is_valid().
+  static std::expected<std::unique_ptr<ClientMemory>, BufferRefusal> map(
+      UniqueFd file, const session::BufferExtent& extent, bool seals);
+  ~ClientMemory() override;
+
+  bool is_intact() const override;
+  bool has_descriptor() const { return file_.get() >= 0; }
+
+  struct Guard;
+
+ private:
+  ClientMemory(std::span<std::byte> bytes, std::span<std::byte> pages, Guard& guard)
+      : RegisteredBuffer(bytes), pages_(pages), guard_(guard) {}
+
+  const std::span<std::byte> pages_;  // the whole mapping
+  Guard& guard_;
+  // What the file must still have. A sealed file cannot lose it, and is closed.
+  UniqueFd file_{-1};
+  uint64_t end_offset_ = 0;
+  int64_t blocks_ = 0;
+};
+
+}  // namespace obj
