@@ -67,7 +67,11 @@ class BufferTable {
 struct BufferTotals {
   uint64_t buffers = 0;
   uint64_t bytes = 0;
-  uint64_t refusals = 0;  // since the start, because of a limit
+  // Since the start. See DestinationCounters for the bytes.
+  uint64_t refusals = 0;  // because of a limit
+  uint64_t direct_bytes = 0;
+  uint64_t staged_bytes = 0;
+  uint64_t bypassed_bytes = 0;
 };
 
 }  // namespace obj

@@ -29,7 +29,6 @@ using session::BufferStatus;
 using session::StatusTopic;
 using testing::HasSubstr;
 
-constexpr int32_t kReadMs = 30'000;
 constexpr size_t kMiB = size_t{1} << 20;
 constexpr size_t kBytes = 6 * kMiB;
 
