@@ -302,6 +302,13 @@ objects that the reader's node does not have. A baseline from *ucx_perftest* run
 	fetches 4 KiB from the third over TCP. Baseline of cold: the same plus one round trip of 64-byte active
 	messages, which is twice what *ucx_perftest -t ucp_am_lat* prints. Targets: ratio at most 1.3, and at most 1.6.
 
+*ucx_tcp_registered_8m*, *ucx_tcp_registered_128k*
+	GB/s of one *obj_read_ranges*() of 32 objects of 8 MiB, or of 128 objects of 128 KiB, into a buffer of
+	*obj_alloc*(). Baseline: a multi-get of the same objects. Target: ratio at least 1.
+
+*ucx_tcp_ranges_8m*, *ucx_tcp_ranges_128k*
+	The same into ordinary memory. Target: ratio at least 0.8.
+
 *pull_rate_limit_error*
 	The deviation of pulls from their pull_bandwidth over 5 s: %. Target: at most 5.
 
@@ -378,6 +385,10 @@ baselines from Debian's perftest run on the same device while no node runs.
 *verbs_multi_get_4k*
 	Objects a second, 1,000 of 4 KiB in one call. Baseline: reads a second of *ib_read_bw*, 128 of 4 KiB in
 	flight. Target: ratio at least 0.5.
+
+*verbs_registered_8m*, *verbs_registered_128k*
+	MB/s of the reads of ucx_tcp_registered_8m and ucx_tcp_registered_128k. The note says how many bytes a CPU
+	copied. Baseline: *ib_read_bw* with 16 reads of 1 MiB, or of 128 KiB, in flight. Target: ratio at least 0.95.
 
 *verbs_source_cpu*
 	CPU time of the source's threads during gets of 256 MiB: % of the elapsed time. Baseline: the same

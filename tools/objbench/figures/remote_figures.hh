@@ -19,6 +19,12 @@ Outcome<Measurement> measure_tcp_multi_get_4k(const Surroundings& surroundings);
 Outcome<Measurement> measure_tcp_get_4k_cached(const Surroundings& surroundings);
 Outcome<Measurement> measure_tcp_get_4k_cold(const Surroundings& surroundings);
 
+// range_figures.cc
+Outcome<Measurement> measure_tcp_ranges_8m(const Surroundings& surroundings);
+Outcome<Measurement> measure_tcp_ranges_128k(const Surroundings& surroundings);
+Outcome<Measurement> measure_tcp_registered_8m(const Surroundings& surroundings);
+Outcome<Measurement> measure_tcp_registered_128k(const Surroundings& surroundings);
+
 // lookup_figure.cc
 Outcome<Measurement> measure_lookup_128(const Surroundings& surroundings);
 
@@ -28,6 +34,8 @@ Outcome<Measurement> measure_verbs_get_4k_cached(const Surroundings& surrounding
 Outcome<Measurement> measure_verbs_get_4k_cold(const Surroundings& surroundings);
 Outcome<Measurement> measure_verbs_multi_get_4k(const Surroundings& surroundings);
 Outcome<Measurement> measure_verbs_source_cpu(const Surroundings& surroundings);
+Outcome<Measurement> measure_verbs_registered_8m(const Surroundings& surroundings);
+Outcome<Measurement> measure_verbs_registered_128k(const Surroundings& surroundings);
 
 // broadcast_figures.cc
 Outcome<Measurement> measure_broadcast_holder_bytes(const Surroundings& surroundings);

@@ -13,7 +13,8 @@ constexpr size_t kWarmUpGets = 200;
 constexpr int32_t kRemoteTimeoutMs = 60'000;
 
 // us of one multi-get of all of them. Checks them, untimed.
-Outcome<double> timed_get_many_us(const Client& reader, std::span<const obj_id> ids) {
+Outcome<double> timed_get_many_us(const Client& reader, std::span<const obj_id> ids,
+                                  size_t size_bytes = kSmallGetBytes) {
   std::vector<obj_view> views(ids.size());
   std::vector<int> statuses(ids.size());
   const uint64_t started_ns = obj::monotonic_ns();
@@ -21,9 +22,32 @@ Outcome<double> timed_get_many_us(const Client& reader, std::span<const obj_id> 
                                      views.data(), statuses.data()),
                         "obj_get_many"));
   const double elapsed_us = static_cast<double>(obj::monotonic_ns() - started_ns) / 1e3;
-  for (size_t i = 0; i < ids.size(); i++) OBJBENCH_DO(is_whole(views[i], ids[i], kSmallGetBytes));
+  for (size_t i = 0; i < ids.size(); i++) OBJBENCH_DO(is_whole(views[i], ids[i], size_bytes));
   OBJBENCH_DO(
       succeeded(obj_release_many(reader.get(), views.data(), views.size()), "obj_release_many"));
+  return elapsed_us;
+}
+
+// The same for one read of ranges into `buffer`.
+Outcome<double> timed_ranges_us(const Client& reader, std::span<const obj_id> ids,
+                                size_t size_bytes, std::byte* buffer) {
+  std::vector<obj_range> ranges(ids.size());
+  for (size_t i = 0; i < ids.size(); i++) {
+    ranges[i].id = ids[i];
+    ranges[i].size_bytes = size_bytes;
+    ranges[i].buffer = buffer + i * size_bytes;
+  }
+  const uint64_t started_ns = obj::monotonic_ns();
+  OBJBENCH_DO(succeeded(
+      obj_read_ranges(reader.get(), ranges.data(), ranges.size(), kRemoteTimeoutMs, nullptr),
+      "obj_read_ranges"));
+  const double elapsed_us = static_cast<double>(obj::monotonic_ns() - started_ns) / 1e3;
+  for (const obj_range& range : ranges) {
+    obj_view view{};
+    view.data = range.buffer;
+    view.data_bytes = range.object_bytes;
+    OBJBENCH_DO(is_whole(view, range.id, size_bytes));
+  }
   return elapsed_us;
 }
 
@@ -70,6 +94,31 @@ Outcome<std::vector<double>> small_multi_get_rates(const RemoteStage& stage, siz
     OBJBENCH_DO(remove_all(stage.source, ids));
   }
   return rates;
+}
+
+Outcome<BatchSpeeds> range_speeds(const RemoteStage& stage, const RangeShape& shape,
+                                  RangeBuffer kind) {
+  std::vector<std::byte> ordinary(kind == RangeBuffer::kOrdinary ? shape.total_bytes() : 0);
+  void* memory = ordinary.data();
+  // The reader's client frees it when it closes.
+  if (kind == RangeBuffer::kRegistered) {
+    OBJBENCH_DO(
+        succeeded(obj_alloc(stage.reader.get(), shape.total_bytes(), &memory), "obj_alloc"));
+  }
+  const auto bytes = static_cast<double>(shape.total_bytes());
+  BatchSpeeds speeds;
+  for (uint32_t round = 0; round <= shape.rounds; round++) {
+    const std::vector<obj_id> ids = random_ids(shape.objects);
+    OBJBENCH_DO(store_reported(stage.source, ids, shape.object_bytes));
+    OBJBENCH_TRY(const double ranges_us, timed_ranges_us(stage.reader, ids, shape.object_bytes,
+                                                         static_cast<std::byte*>(memory)));
+    OBJBENCH_TRY(const double get_us, timed_get_many_us(stage.reader, ids, shape.object_bytes));
+    OBJBENCH_DO(remove_all(stage.source, ids));
+    if (round == 0) continue;
+    speeds.ranges.push_back(bytes / (ranges_us / 1e6));
+    speeds.gets.push_back(bytes / (get_us / 1e6));
+  }
+  return speeds;
 }
 
 }  // namespace objbench

@@ -24,4 +24,27 @@ Outcome<std::vector<double>> small_get_latencies_us(const RemoteStage& stage, Lo
 Outcome<std::vector<double>> small_multi_get_rates(const RemoteStage& stage, size_t objects,
                                                    uint32_t rounds);
 
+// One call reads so many whole objects.
+struct RangeShape {
+  size_t objects;
+  size_t object_bytes;
+  uint32_t rounds;
+
+  uint64_t total_bytes() const { return uint64_t{objects} * object_bytes; }
+};
+inline constexpr RangeShape kLargeRanges{32, size_t{8} << 20, 7};
+inline constexpr RangeShape kSmallRanges{128, size_t{128} << 10, 31};
+
+enum class RangeBuffer : uint8_t { kOrdinary, kRegistered };
+
+// bytes/s of each round, after one that is not counted.
+struct BatchSpeeds {
+  std::vector<double> ranges;
+  std::vector<double> gets;
+};
+
+// Each round reads fresh objects as ranges into one buffer, and then with a multi-get.
+Outcome<BatchSpeeds> range_speeds(const RemoteStage& stage, const RangeShape& shape,
+                                  RangeBuffer kind);
+
 }  // namespace objbench

@@ -147,7 +147,41 @@ Outcome<Measurement> small_verbs_get(const Surroundings& surroundings, Locations
   return figure;
 }
 
+Outcome<Measurement> registered_ranges(const Surroundings& surroundings, const RangeShape& shape) {
+  OBJBENCH_TRY(const RdmaDevice device, find_rdma_device(surroundings.rdma_device));
+  const auto read = [&](const RemoteStage& stage) -> Outcome<Measurement> {
+    OBJBENCH_TRY(const BatchSpeeds speeds, range_speeds(stage, shape, RangeBuffer::kRegistered));
+    OBJBENCH_TRY(const nlohmann::json status, stage.reader.status());
+    const auto direct_bytes = status.at("buffers").at("rdma_direct_bytes").get<uint64_t>();
+    const uint64_t all_bytes = (shape.rounds + 1) * shape.total_bytes();
+    return Measurement{
+        median(speeds.ranges) / 1e6,
+        {},
+        shape.rounds,
+        fmt::format("{}; {} bytes copied; a get: {:.0f}", range_text(speeds.ranges, 1e6, device),
+                    all_bytes - std::min(direct_bytes, all_bytes), median(speeds.gets) / 1e6)};
+  };
+  const uint64_t read_bytes = std::min<uint64_t>(shape.object_bytes, kVerbsChunkBytes);
+  // Smaller arenas than for a pull, so that the buffer fits into the guest too.
+  const RemoteStageOptions options = stage_options(device, shape.total_bytes() * 5 / 8, "verbs");
+  return beside_ib_read_bw(
+      {.device = device,
+       .size_bytes = read_bytes,
+       .depth = kPullDepth,
+       .iterations = kPullReads * kVerbsChunkBytes / read_bytes},
+      [&] { return on_remote_stage(surroundings, options, read); },
+      [](const IbBandwidth& reads) { return reads.bytes_per_second / 1e6; });
+}
+
 }  // namespace
+
+Outcome<Measurement> measure_verbs_registered_8m(const Surroundings& surroundings) {
+  return registered_ranges(surroundings, kLargeRanges);
+}
+
+Outcome<Measurement> measure_verbs_registered_128k(const Surroundings& surroundings) {
+  return registered_ranges(surroundings, kSmallRanges);
+}
 
 Outcome<Measurement> measure_verbs_pull_64m(const Surroundings& surroundings) {
   OBJBENCH_TRY(const RdmaDevice device, find_rdma_device(surroundings.rdma_device));
