@@ -208,5 +208,139 @@ TEST(Buffers, can_be_freed_when_objd_is_gone) {
   EXPECT_THAT(obj_alloc(client.get(), 1, &memory), Gives(OBJ_EDISCONNECTED));
 }
 
+// ---- reads --------------------------------------------------------------------------------------
+
+constexpr int32_t kReadMs = 30'000;
+
+obj_range range_of(const char* name, void* buffer, size_t size_bytes = kBytes, size_t offset = 0) {
+  obj_range range{};
+  range.id = id_of(name);
+  range.offset = offset;
+  range.size_bytes = size_bytes;
+  range.buffer = buffer;
+  return range;
+}
+
+int read_into(const Client& client, void* buffer) {
+  obj_range range = range_of("a", buffer);
+  return obj_read_ranges(client.get(), &range, 1, kReadMs, nullptr);
+}
+
+// The first node has the object "a", and the second reads it. Over TCP the kernel writes to the
+// buffer, and between daemons of one host a thread of objd does.
+class BufferReads : public testing::TestWithParam<const char*> {
+ protected:
+  BufferReads() {
+    EXPECT_THAT(put(cluster[0].client, id_of("a"), data), Gives(OBJ_OK));
+    expect_service();
+  }
+
+  bool has_data(const void* memory) const { return std::memcmp(memory, data.data(), kBytes) == 0; }
+  // Another client of the reading node is served.
+  void expect_service() {
+    const Client other = cluster[1].objd->open();
+    void* const memory = allocate(other, kBytes);
+    ASSERT_THAT(read_into(other, memory), Gives(OBJ_OK));
+    EXPECT_TRUE(has_data(memory));
+    EXPECT_THAT(obj_free(other.get(), memory), Gives(OBJ_OK));
+  }
+  // Returns when the first bytes have arrived. The bandwidth limit holds the others back.
+  static obj_request* begin_read(const Client& client, obj_range& range) {
+    obj_request* request = nullptr;
+    EXPECT_THAT(obj_read_ranges_async(client.get(), &range, 1, kReadMs, nullptr, &request),
+                Gives(OBJ_OK));
+    const auto* const first = static_cast<const volatile uint64_t*>(range.buffer);
+    EXPECT_TRUE(wait_until([&] {
+      int is_done = 0;
+      obj_test(client.get(), &request, &is_done, nullptr);
+      return *first != 0;
+    }));
+    return request;
+  }
+  int end_of(obj_request* request) const {
+    int status = OBJ_OK;
+    obj_wait_all(reader.get(), &request, 1, 2 * kReadMs, &status);
+    return status;
+  }
+
+  const std::string data = pattern(kBytes, 1);
+  TestCluster cluster{2, {"--same-host", GetParam(), "--pull-bandwidth", "8M"}};
+  const Client& reader = cluster[1].client;
+};
+
+INSTANTIATE_TEST_SUITE_P(SameHost, BufferReads, testing::Values("off", "auto"));
+
+TEST_P(BufferReads, fill_their_part_of_a_file_and_nothing_beside_it) {
+  constexpr size_t kOffset = 5001;
+  const OwnFile own(kBytes + 2 * kOffset);
+  ASSERT_THAT(obj_register(reader.get(), own.bytes + kOffset, kBytes, own.file.get(), kOffset),
+              Gives(OBJ_OK));
+  ASSERT_THAT(read_into(reader, own.bytes + kOffset), Gives(OBJ_OK));
+  const std::string margin(kOffset, '\0');
+  EXPECT_TRUE(std::string_view(own.bytes, own.size_bytes) == margin + data + margin);
+  // This range leaves the buffer, so it goes through the lanes.
+  ASSERT_THAT(read_into(reader, own.bytes + kOffset + 1), Gives(OBJ_OK));
+  EXPECT_TRUE(has_data(own.bytes + kOffset + 1));
+}
+
+TEST_P(BufferReads, keep_their_buffer_from_being_freed) {
+  obj_range range = range_of("a", allocate(reader, kBytes));
+  obj_request* const request = begin_read(reader, range);
+  EXPECT_THAT(obj_free(reader.get(), range.buffer), Gives(OBJ_EINVAL));
+  EXPECT_THAT(obj_last_error(), HasSubstr("in use"));
+  ASSERT_THAT(end_of(request), Gives(OBJ_OK));
+  EXPECT_TRUE(has_data(range.buffer));
+  EXPECT_NE(::madvise(range.buffer, kMiB, MADV_REMOVE), 0);
+  EXPECT_THAT(obj_free(reader.get(), range.buffer), Gives(OBJ_OK));
+}
+
+TEST_P(BufferReads, fail_if_the_file_shrinks_and_work_when_it_is_registered_again) {
+  const OwnFile own;
+  ASSERT_THAT(own.register_with(reader), Gives(OBJ_OK));
+  obj_range range = range_of("a", own.bytes);
+  obj_request* const request = begin_read(reader, range);
+  ASSERT_EQ(::ftruncate(own.file.get(), 0), 0);
+  EXPECT_THAT(end_of(request), Gives(OBJ_EINVAL));
+  expect_service();
+  ASSERT_EQ(::ftruncate(own.file.get(), kBytes), 0);
+  EXPECT_THAT(read_into(reader, own.bytes), Gives(OBJ_EINVAL));
+  ASSERT_THAT(obj_unregister(reader.get(), own.bytes), Gives(OBJ_OK));
+  ASSERT_THAT(own.register_with(reader), Gives(OBJ_OK));
+  ASSERT_THAT(read_into(reader, own.bytes), Gives(OBJ_OK));
+  EXPECT_TRUE(has_data(own.bytes));
+}
+
+TEST_P(BufferReads, fail_if_bytes_that_have_arrived_are_punched_out) {
+  const OwnFile own;
+  ASSERT_THAT(own.register_with(reader), Gives(OBJ_OK));
+  obj_range range = range_of("a", own.bytes);
+  obj_request* const request = begin_read(reader, range);
+  ASSERT_EQ(::fallocate(own.file.get(), FALLOC_FL_PUNCH_HOLE | FALLOC_FL_KEEP_SIZE, 0, 4096), 0);
+  EXPECT_THAT(end_of(request), Gives(OBJ_EINVAL));
+  expect_service();
+}
+
+TEST_P(BufferReads, of_a_client_that_dies_end_and_give_its_buffer_back) {
+  Child child([&](TalkLine& line) {
+    const Client client = cluster[1].objd->open();
+    obj_range range = range_of("a", allocate(client, kBytes));
+    begin_read(client, range);
+    line.say("reading");
+    return static_cast<int>(line.hear().size());
+  });
+  ASSERT_EQ(child.line().hear(), "reading");
+  EXPECT_EQ(child.kill(), -SIGKILL);
+  EXPECT_TRUE(has_none_soon(reader));
+  expect_service();
+}
+
+TEST_P(BufferReads, do_not_keep_objd_from_stopping) {
+  obj_range range = range_of("a", allocate(reader, kBytes));
+  obj_request* const request = begin_read(reader, range);
+  EXPECT_EQ(cluster[1].objd->terminate(), 0);
+  EXPECT_THAT(end_of(request), Gives(OBJ_EDISCONNECTED));
+  EXPECT_THAT(obj_free(reader.get(), range.buffer), Gives(OBJ_OK));
+}
+
 }  // namespace
 }  // namespace obj::buffers_test

@@ -1,17 +1,23 @@
 // SPDX-License-Identifier: Apache-2.0
-// tests/fuzz/fuzz_socket.cc -- packets on the daemon's socket: hello, status queries, nonsense.
+// tests/fuzz/fuzz_socket.cc -- packets on the daemon's socket: hello, status queries, buffers,
+// nonsense.
 //
 // A whole node in this thread; each input is one connection. Its packets are sent one by one, and
 // the node gets its turns between them.
+#include <fcntl.h>
+#include <sys/mman.h>
 #include <sys/socket.h>
 #include <sys/un.h>
 #include <unistd.h>
 
 #include <cstdlib>
 #include <filesystem>
+#include <span>
+#include <vector>
 
 #include "base/check.hh"
 #include "base/log.hh"
+#include "base/packet.hh"
 #include "client/session/hello.hh"
 #include "node/node.hh"
 #include "tests/fuzz/fuzz_input.hh"
@@ -59,8 +65,37 @@ struct Daemon {
   std::unique_ptr<Node> node_;
 };
 
+// A query about a buffer, and then a packet on the socket that answers it.
+void send_buffer(FuzzInput& input, const UniqueFd& socket, Daemon& daemon) {
+  constexpr off_t kFileBytes = 1 << 16;
+  const auto number = [&input] {
+    return input.below(4) == 0 ? input.take<uint64_t>() : input.take<uint16_t>();
+  };
+  const auto topic = input.below(3) == 0 ? session::StatusTopic::kUnregisterBuffer
+                                         : session::StatusTopic::kRegisterBuffer;
+  const auto query = session::query_with(topic, session::BufferExtent{number(), number()});
+  session::StatusReply reply{};
+  while (receive_packet(socket.get(), &reply, sizeof reply, 0)) continue;
+  if (!obj::send_packet(socket.get(), std::as_bytes(std::span(&query, 1)), {})) return;
+  daemon.turn();
+  const auto answer = receive_packet(socket.get(), &reply, sizeof reply, 0);
+  if (!answer || answer->fds.empty()) return;
+  const UniqueFd file(::memfd_create("fuzz", MFD_CLOEXEC | MFD_ALLOW_SEALING));
+  OBJ_CHECK(::fallocate(file.get(), 0, 0, kFileBytes) == 0);
+  const std::vector<int> files(input.below(3), input.below(8) == 0 ? socket.get() : file.get());
+  const auto bytes = input.take_bytes(input.below(2) == 0 ? sizeof(session::BufferFile) : 9);
+  if (!obj::send_packet(answer->fds.front().get(), std::as_bytes(std::span(bytes)), files)) return;
+  daemon.turn();
+  // While a job maps it. This fails if objd has sealed it.
+  if (input.below(4) == 0 && ::ftruncate(file.get(), input.take<uint16_t>()) != 0) return;
+  // Otherwise the client gives up.
+  if (input.below(2) == 0) return;
+  session::BufferReply done{};
+  while (::recv(answer->fds.front().get(), &done, sizeof done, 0) < 0) daemon.turn();
+}
+
 // Nearly right or arbitrary.
-void send_packet(FuzzInput& input, const UniqueFd& socket) {
+void send_packet(FuzzInput& input, const UniqueFd& socket, Daemon& daemon) {
   const auto send = [&](const void* bytes, size_t size_bytes) {
     [[maybe_unused]] const ssize_t sent =
         ::send(socket.get(), bytes, size_bytes, MSG_NOSIGNAL | MSG_DONTWAIT);
@@ -88,6 +123,7 @@ void send_packet(FuzzInput& input, const UniqueFd& socket) {
                   packet);
       return send(packet.bytes().data(), packet.size());
     }
+    case 3: return send_buffer(input, socket, daemon);
     default: {
       const auto bytes = input.take_bytes(input.below(128));
       return send(bytes.data(), bytes.size());
@@ -104,7 +140,7 @@ extern "C" int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size_bytes) {
     const UniqueFd socket = daemon.connect();
     daemon.turn();
     while (!input.is_empty()) {
-      send_packet(input, socket);
+      send_packet(input, socket, daemon);
       daemon.turn();
     }
   }

@@ -4,6 +4,7 @@ gtest_programs += {
   'tests': [
     'auditor',
     'call_admission',
+    'client_memory',
     'directory_host',
     'dispatcher',
     'fallback_mover',
@@ -39,6 +40,7 @@ gtest_programs += {
   'dependencies': node_dep,
   'options': {'suite': 'unit', 'timeout': 120},
   'options_of': {
+    'client_memory': with_threads,
     'journal': with_threads,
     'session': with_threads,
   },
