@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "fabric/read_router.hh"
 
+#include <algorithm>
 #include <utility>
 
 #include "base/check.hh"
@@ -59,6 +60,11 @@ void ReadRouter::connect_lazily(SourceNode node, size_t route) {
 // A transport ignores a cookie that it does not know.
 void ReadRouter::hurry(ReadCookie cookie) {
   for (const ReadRoute& route : routes_) route.transport->hurry(cookie);
+}
+
+void ReadRouter::pass_on(const ReadTransport& from, const ReadOrder& order) {
+  const auto route = std::ranges::find(routes_, &from, &ReadRoute::transport);
+  choose(order.copy, static_cast<size_t>(route - routes_.begin()) + 1).post_read(order);
 }
 
 bool ReadRouter::take_over(const ReadOrder& order, const Error& why) {

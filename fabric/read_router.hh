@@ -50,6 +50,10 @@ class ReadRouter final : public ReadTransport, public ReadFailover {
   void post_check(const CheckOrder& order) override;
   void hurry(ReadCookie cookie) override;
 
+  // Posts a read that this transport has given back to the routes after it.
+  // REQUIRES: it is a route, and not the last.
+  void pass_on(const ReadTransport& from, const ReadOrder& order);
+
   // ReadFailover.
   bool take_over(const ReadOrder& order, const Error& why) override;
   bool take_over(const CheckOrder& order, const Error& why) override;

@@ -80,6 +80,15 @@ BufferService::~BufferService() {
   }
 }
 
+BufferTotals BufferService::totals() const {
+  BufferTotals all = totals_;
+  if (cards_ == nullptr) return all;
+  all.direct_bytes = cards_->counters().direct_bytes;
+  all.staged_bytes = cards_->counters().staged_bytes;
+  all.bypassed_bytes = cards_->counters().bypassed_bytes;
+  return all;
+}
+
 // Empty if no limit is in the way.
 std::string BufferService::why_refused(const session::BufferExtent& extent) const {
   if (totals_.buffers >= ClientMemory::kCountMax) {

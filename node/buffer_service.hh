@@ -47,7 +47,7 @@ class BufferService {
   void add_lanes(SessionId session, std::shared_ptr<session::RangeLane[]> lanes, uint32_t count);
   void end_session(SessionId session);
 
-  const BufferTotals& totals() const { return totals_; }
+  BufferTotals totals() const;
   // That requests and buffers hold.
   size_t descriptors() const { return descriptors_; }
 

@@ -265,6 +265,7 @@ std::expected<void, std::string> Node::start_cluster() {
   if (!cluster) return std::unexpected(cluster.error());
   cluster_ = std::move(*cluster);
   core_.attach(cluster_->objects(), *cluster_);
+  buffers_.set_cards(cluster_->open_destinations(*workers_));
   return {};
 }
 
@@ -583,10 +584,10 @@ void Node::on_line_status(SessionId session, const session::StatusQuery& query) 
   switch (query.topic) {
     case StatusTopic::kStatus:
     case StatusTopic::kStatusAudit: {
-      const StatusSources sources{config_,          arena_,    table_pages_,    core_.store(),
-                                  table_.header(),  sessions_, core_.service(), cluster_.get(),
-                                  storage_.get(),   auditor_,  started_ns_,     numa_,
-                                  core_.lifetimes(), buffers_.totals()};
+      const StatusSources sources{
+          config_,     arena_,          table_pages_,      core_.store(),    table_.header(),
+          sessions_,   core_.service(), cluster_.get(),    storage_.get(),   auditor_,
+          started_ns_, numa_,           core_.lifetimes(), buffers_.totals()};
       return answer(status_report(sources, query.topic == StatusTopic::kStatusAudit, now_ns));
     }
     case StatusTopic::kTransfers: return answer(transfers_report(cluster_.get(), now_ns));

@@ -24,6 +24,7 @@ class InstantAdapter final : public verbs::Adapter {
 
   const verbs::AdapterFacts& facts() const override { return facts_; }
   const verbs::NodeMemory& memory() const override { return memory_; }
+  verbs::Registrar registrar() const override { return {}; }
   Result<std::unique_ptr<verbs::ReadingQueue>> make_reading(const verbs::GidEntry&) override {
     return std::unique_ptr<verbs::ReadingQueue>(new Queue(signalled_));
   }

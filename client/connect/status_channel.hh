@@ -34,7 +34,8 @@ class StatusChannel {
   [[nodiscard]] Status query(const session::PeerQuery& query, char* text, size_t capacity,
                              size_t& needed_bytes);
 
-  // The client's end of the socket that objd answers with. OBJ_ELIMIT if objd has no descriptor left.
+  // The client's end of the socket that objd answers with. OBJ_ELIMIT if objd has no descriptor
+  // left.
   [[nodiscard]] OrStatus<UniqueFd> subscribe(const session::StatusQuery& query);
 
   // A part of what is in the daemon's storage, from `cursor` on, which it moves. How many.

@@ -7,11 +7,13 @@
 #include <atomic>
 #include <cstddef>
 #include <cstdint>
+#include <functional>
 #include <memory>
 #include <optional>
 #include <span>
 #include <string>
 #include <tuple>
+#include <utility>
 #include <vector>
 
 #include "base/reactor.hh"
@@ -38,13 +40,30 @@ struct QueueAddress {
   friend bool operator==(const QueueAddress&, const QueueAddress&) = default;
 };
 
+// Further memory that READs of one adapter may write, until this is destroyed or the adapter
+// closes. The destructor blocks, and may run on any thread.
+class LocalRegion {
+ public:
+  explicit LocalRegion(MemoryLayout layout) : layout_(std::move(layout)) {}
+  virtual ~LocalRegion() = default;
+  // With the keys for local writes.
+  const MemoryLayout& layout() const { return layout_; }
+
+ private:
+  const MemoryLayout layout_;
+};
+
+// Blocks, and may be called on any thread, also when its adapter is closed or destroyed.
+using Registrar = std::function<Result<std::unique_ptr<LocalRegion>>(std::span<std::byte>)>;
+
 // One READ. Completions come in the order of posting, and a signalled one stands for all before it.
 struct ReadWork {
   uint64_t tag = 0;
   uint64_t remote_address = 0;
   uint32_t key = 0;
   uint32_t size_bytes = 0;
-  std::byte* local = nullptr;  // in the arena or the scratch memory of the adapter
+  std::byte* local = nullptr;
+  const LocalRegion* region = nullptr;  // of `local`; null: the adapter's arena or scratch memory
   bool is_signalled = false;
   // Neither this nor a later work starts before all earlier ones have completed.
   // REQUIRES: AdapterFacts::has_fences.
@@ -126,6 +145,7 @@ class Adapter {
   virtual const AdapterFacts& facts() const = 0;
   // Ours, as this adapter lets others read it.
   virtual const NodeMemory& memory() const = 0;
+  virtual Registrar registrar() const = 0;
 
   // `gid`: one of facts().gids. kLimit: the device has no more queues.
   virtual Result<std::unique_ptr<ReadingQueue>> make_reading(const GidEntry& gid) = 0;

@@ -9,8 +9,7 @@ namespace obj::verbs {
 
 Result<Cells> Cells::create(uint32_t count) {
   const uint64_t page = page_bytes(PageSize::kSystem);
-  const uint64_t bytes =
-      (uint64_t{count} * kSlotBytes + BouncePages::kBytes + kSinkBytes + page - 1) / page * page;
+  const uint64_t bytes = (uint64_t{count} * kSlotBytes + kSinkBytes + page - 1) / page * page;
   OBJ_TRY(const UniqueFd file, create_memory_file("objd-checks", bytes, PageSize::kSystem));
   OBJ_TRY(Mapping mapping, Mapping::map(file.get(), bytes, Mapping::Access::kReadWrite, page));
   return Cells(std::move(mapping), count);

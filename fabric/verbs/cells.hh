@@ -9,7 +9,6 @@
 
 #include "base/mapping.hh"
 #include "base/result.hh"
-#include "fabric/verbs/bounce_pages.hh"
 #include "fabric/verbs/shared_table.hh"
 
 namespace obj::verbs {
@@ -25,7 +24,6 @@ class Cells {
   // Where the reads of rail tests go. Nobody looks at these bytes, so tests may share them.
   static constexpr uint32_t kSinkBytes = 256 << 10;
   std::byte* sink() const { return memory().last(kSinkBytes).data(); }
-  std::byte* bounce() const { return sink() - BouncePages::kBytes; }
   // REQUIRES: free() > 0.
   uint32_t take() {
     const uint32_t cell = free_.back();

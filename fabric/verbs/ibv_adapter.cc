@@ -77,7 +77,7 @@ class IbvAdapter::Reading final : public ReadingQueue {
     }
     for (size_t i = 0; i < works.size(); i++) {
       const ReadWork& work = works[i];
-      const auto key = adapter_.local_key(work.local);
+      const auto key = adapter_.local_key(work);
       OBJ_CHECK(key.has_value());
       pieces_[i] = {reinterpret_cast<uintptr_t>(work.local), work.size_bytes, *key};
       ibv_send_wr& request = requests_[i];
@@ -152,10 +152,19 @@ std::shared_ptr<QueuePairs::Pair> IbvAdapter::new_pair(const GidEntry& gid, uint
                         .works_max = works_max});
 }
 
-std::optional<uint32_t> IbvAdapter::local_key(const std::byte* address) const {
+std::optional<uint32_t> IbvAdapter::local_key(const ReadWork& work) const {
+  const std::byte* const address = work.local;
+  if (work.region != nullptr) {
+    const MemoryLayout& layout = work.region->layout();
+    return layout.key_at(reinterpret_cast<uintptr_t>(address) - layout.address);
+  }
   if (arena_->holds(address)) return arena_->local_key(address);
   if (scratch_->holds(address)) return scratch_->local_key(address);
   return std::nullopt;
+}
+
+Registrar IbvAdapter::registrar() const {
+  return [regions = regions_](std::span<std::byte> memory) { return regions->add(memory); };
 }
 
 // ---- completions --------------------------------------------------------------------------------
@@ -318,6 +327,8 @@ Result<void> IbvAdapter::register_all(const AdapterMemory& memory, uint64_t piec
   OBJ_TRY(table_, Registration::create(*domain_, table, IBV_ACCESS_REMOTE_READ, piece_bytes_max));
   OBJ_TRY(scratch_,
           Registration::create(*domain_, memory.scratch, IBV_ACCESS_LOCAL_WRITE, piece_bytes_max));
+  regions_ =
+      std::make_shared<LocalRegions>(*domain_, access & ~IBV_ACCESS_REMOTE_READ, piece_bytes_max);
   memory_ = {arena_->layout(), table_->layout()};
   return {};
 }
@@ -333,11 +344,12 @@ void IbvAdapter::leave() {
 void IbvAdapter::close() {
   if (context_ == nullptr) return;
   if (pairs_) pairs_->wait();
+  const bool are_regions_safe = regions_ == nullptr || regions_->close();
   if (pairs_ && pairs_->has_undestroyed()) {
     // Without a registration the device cannot write, whatever its queue pairs still want to do.
     const bool is_arena_safe = arena_->deregister();
     const bool is_scratch_safe = scratch_->deregister();
-    if ((is_arena_safe && is_scratch_safe) || is_removed()) {
+    if ((is_arena_safe && is_scratch_safe && are_regions_safe) || is_removed()) {
       pairs_->release_undestroyed();
     } else {
       log::error("verbs_memory_held",

@@ -17,6 +17,7 @@
 #include "fabric/verbs/adapter.hh"
 #include "fabric/verbs/completion_queues.hh"
 #include "fabric/verbs/handles.hh"
+#include "fabric/verbs/local_regions.hh"
 #include "fabric/verbs/port_choice.hh"
 #include "fabric/verbs/queue_pairs.hh"
 #include "fabric/verbs/registration.hh"
@@ -61,6 +62,7 @@ class IbvAdapter final : public Adapter, FdHandler {
   // Adapter.
   const AdapterFacts& facts() const override { return facts_; }
   const NodeMemory& memory() const override { return memory_; }
+  Registrar registrar() const override;
   Result<std::unique_ptr<ReadingQueue>> make_reading(const GidEntry& gid) override;
   Result<std::unique_ptr<ServingQueue>> make_serving(const GidEntry& gid,
                                                      const QueueAddress& partner) override;
@@ -92,7 +94,7 @@ class IbvAdapter final : public Adapter, FdHandler {
                                              CompletionQueues::Queue& completions,
                                              uint32_t works_max);
   // Nothing: the address is not in memory that is registered.
-  std::optional<uint32_t> local_key(const std::byte* address) const;
+  std::optional<uint32_t> local_key(const ReadWork& work) const;
 
   // As the port was last seen.
   AdapterFacts facts_;
@@ -115,6 +117,7 @@ class IbvAdapter final : public Adapter, FdHandler {
   std::optional<Registration> arena_;
   std::optional<Registration> table_;
   std::optional<Registration> scratch_;
+  std::shared_ptr<LocalRegions> regions_;
   std::unique_ptr<CompletionQueues> completions_;
   std::optional<QueuePairs> pairs_;
 

@@ -13,6 +13,7 @@
 
 namespace obj::verbs {
 
+struct Destination;
 struct Lane;
 struct Link;
 
@@ -22,23 +23,29 @@ struct Operation {
     kProvenRead,  // data and its check
     kCheck,
     kProbe,
-    kTest
+    kTest,
+    kStripe  // a part of the data of another operation
   };
   static constexpr uint32_t kNoCell = UINT32_MAX;
 
   // A ReadTransport call made it, so it has a cookie.
-  bool has_poster() const { return kind != Kind::kProbe && kind != Kind::kTest; }
+  bool has_poster() const { return kind <= Kind::kCheck; }
+  // Its next READs include object bytes.
+  bool needs_data() const { return kind != Kind::kCheck && !is_striped; }
 
   ReadOrder order;  // of a check: without size and destination; of a probe: unused
   Kind kind = Kind::kPart;
   bool is_used = false;
   bool is_ending = false;            // its lane has let go of it, and its completion is on the way
+  bool is_striped = false;           // stripes read its data
   uint32_t cell = kNoCell;           // where the slot's line goes, from when that READ is posted
   Link* link = nullptr;              // whom it is asked of
   Lane* lane = nullptr;              // null: it waits for a lane
   uint64_t hurry_ns = 0;             // it must end by then; 0: no hurry
   std::optional<Error> error{};      // if it is the one that broke its lane
-  std::optional<uint32_t> bounce{};  // where in the bounce buffer its data arrives
+  Destination* destination = nullptr;  // null: the arena, or it has not been looked up
+  uint32_t stripes = 0;                // that have not ended
+  OperationIndex whole = 0;            // of a stripe
 };
 
 // Limits: none of its own; what is posted is bounded by the poster.
@@ -83,6 +90,18 @@ class Operations {
     const auto found = by_cookie_.find(cookie);
     if (found == by_cookie_.end()) return std::nullopt;
     return found->second;
+  }
+
+  // Only a cancel needs this, too.
+  std::vector<OperationIndex> stripes_of(OperationIndex whole) const {
+    std::vector<OperationIndex> stripes;
+    for (OperationIndex i = 0; i < all_.size(); i++) {
+      const Operation& each = all_[i];
+      if (each.is_used && each.kind == Operation::Kind::kStripe && each.whole == whole) {
+        stripes.push_back(i);
+      }
+    }
+    return stripes;
   }
 
  private:

@@ -44,6 +44,7 @@ void ReadWindow::post(const Work& work, bool is_fenced, std::vector<ReadWork>& b
                    .key = work.key,
                    .size_bytes = work.size_bytes,
                    .local = work.local,
+                   .region = work.region,
                    .is_signalled = is_signalled,
                    .is_fenced = is_fenced});
   posted_.push_back({work.size_bytes, work.operation, is_last, is_fenced});

@@ -44,6 +44,7 @@ class ReadWindow {
     uint32_t key = 0;
     uint32_t size_bytes = 0;
     std::byte* local = nullptr;  // null for a check: the caller of take_batch() gives it one
+    const LocalRegion* region = nullptr;
     OperationIndex operation = 0;
     Role role = Role::kLastData;
   };

@@ -3,7 +3,6 @@
 
 #include <algorithm>
 #include <array>
-#include <cstring>
 #include <utility>
 
 #include "base/check.hh"
@@ -20,6 +19,8 @@ constexpr Error kOutside{ErrorCode::kInvalid, 0,
 constexpr Error kOtherCopy{ErrorCode::kStale, 0,
                            "verbs: the owner's slot shows another copy, or too few bytes"};
 constexpr Error kNoLane{ErrorCode::kDisconnected, 0, "verbs: the path broke while the read waited"};
+constexpr Error kUnregistered{ErrorCode::kInvalid, 0,
+                              "verbs: the destination is not registered with every port"};
 constexpr Error kHurried{ErrorCode::kCancelled, 0, "verbs: hurried"};
 constexpr Error kHurryBroke{ErrorCode::kTimeout, 0,
                             "verbs: a read that was hurried did not end; queue pair broken off"};
@@ -28,12 +29,14 @@ constexpr Error kHurryBroke{ErrorCode::kTimeout, 0,
 // more than a fast link has in flight.
 constexpr uint32_t kSmallReadBytesMax = 64 << 10;
 constexpr uint64_t kSmallLaneFullBytes = 1 << 20;
+// As the default chunk of a pull, which cuts its reads into the arena by itself.
+constexpr uint32_t kStripeBytes = 1 << 20;
 
 using Kind = Operation::Kind;
 using Role = ReadWindow::Role;
 
 uint32_t bytes_of(const Operation& operation) {
-  return operation.kind == Kind::kCheck ? kSlotBytes : operation.order.size_bytes;
+  return operation.needs_data() ? operation.order.size_bytes : kSlotBytes;
 }
 
 // A location is a claim: what is not in the memory that the owner told costs no queue pair.
@@ -145,18 +148,15 @@ void Reader::post_test(Lane& lane, uint32_t bytes_max, TestDone done) {
 void Reader::assign(Link& link, OperationIndex index) {
   Operation& operation = operations_.at(index);
   const ReadOrder& order = operation.order;
-  const bool has_check = operation.kind != Kind::kPart;
-  const bool has_data = operation.kind != Kind::kCheck;
+  const bool has_check = operation.kind != Kind::kPart && operation.kind != Kind::kStripe;
+  const bool has_data = operation.needs_data();
   const uint32_t size_bytes = bytes_of(operation);
   Lane& lane = has_check && size_bytes <= kSmallReadBytesMax ? lane_for_small(link)
                                                              : lane_for_large(link, size_bytes);
   if ((has_data && !has_range(lane, order)) || (has_check && !has_slot(lane, order.copy.slot))) {
     return end_early(index, kOutside);
   }
-  const bool lacks_bounce = has_data && !is_in_arena(order.destination) && !operation.bounce;
-  if (lacks_bounce && (!unbounced_.empty() || !take_bounce(index))) {
-    return unbounced_.push_back(index);
-  }
+  if (has_data && !is_in_arena(order.destination) && !prepare_destination(link, index)) return;
   if (has_data) add_data(lane, index, order, has_check ? Role::kData : Role::kLastData);
   if (has_check) add_line(lane, index, slot_offset(lane, order.copy.slot));
   mark_dirty(lane);
@@ -169,20 +169,54 @@ bool Reader::is_in_arena(const std::byte* address) const {
          arena_.size();
 }
 
-bool Reader::take_bounce(OperationIndex index) {
+// True if the read can be posted as it is. Otherwise this has taken care of it.
+bool Reader::prepare_destination(Link& link, OperationIndex index) {
   Operation& operation = operations_.at(index);
-  OBJ_CHECK(operation.order.size_bytes <= BouncePages::kBytes);
-  operation.bounce = bounce_.take(operation.order.size_bytes);
-  return operation.bounce.has_value();
+  const ReadOrder order = operation.order;
+  if (operation.destination == nullptr) {
+    operation.destination = destinations_.hold({order.destination, order.size_bytes});
+  }
+  const Destination* const destination = operation.destination;
+  if (destination != nullptr && destination->state == Destination::State::kRegistering) {
+    registering_.push_back(index);
+  } else if (destination != nullptr && destinations_.is_reachable(*destination)) {
+    if (order.size_bytes <= kStripeBytes) return true;
+    assign_stripes(link, index);
+  } else if (bypass_) {
+    destinations_.count_bypassed(order.size_bytes);
+    remove(index);
+    bypass_(order);
+  } else {
+    end_early(index, kUnregistered);
+  }
+  return false;
 }
 
-void Reader::assign_unbounced() {
-  may_bounce_ = false;
-  while (!unbounced_.empty() && take_bounce(unbounced_.front())) {
-    const OperationIndex index = unbounced_.front();
-    unbounced_.pop_front();
+void Reader::assign_registered() {
+  has_settled_ = false;
+  for (const OperationIndex index : std::exchange(registering_, {})) {
     Link& link = *operations_.at(index).link;
     link.has_lane_up() ? assign(link, index) : end_early(index, kNoLane);
+  }
+}
+
+// The check of the whole follows when the last stripe has arrived.
+void Reader::assign_stripes(Link& link, OperationIndex whole) {
+  operations_.at(whole).is_striped = true;
+  ReadOrder rest = operations_.at(whole).order;
+  while (rest.size_bytes > 0) {
+    const uint32_t size_bytes = std::min(rest.size_bytes, kStripeBytes);
+    const OperationIndex index = operations_.add(Kind::kStripe, rest);
+    Operation& stripe = operations_.at(index);
+    stripe.order.size_bytes = size_bytes;
+    stripe.link = &link;
+    stripe.whole = whole;
+    link.operations++;
+    operations_.at(whole).stripes++;
+    assign(link, index);
+    rest.object_offset += size_bytes;
+    rest.destination += size_bytes;
+    rest.size_bytes -= size_bytes;
   }
 }
 
@@ -223,24 +257,24 @@ Lane& Reader::lane_for_large(const Link& link, uint32_t size_bytes) const {
 void Reader::add_data(Lane& lane, OperationIndex index, const ReadOrder& order, Role last) {
   const Adapter& adapter = *parts_.rails[lane.rail].adapter;
   const MemoryLayout& remote = lane.memory->arena;
-  const MemoryLayout& own = adapter.memory().arena;
-  const std::optional<uint32_t> bounce = operations_.at(index).bounce;
-  std::byte* const local = bounce ? parts_.cells.bounce() + *bounce : order.destination;
-  const uint64_t from = bounce ? static_cast<uint64_t>(local - parts_.cells.memory().data())
-                               : reinterpret_cast<uintptr_t>(local) - own.address;
-  OBJ_CHECK(bounce || own.holds(from, order.size_bytes));
-  const uint64_t own_piece_bytes = bounce ? kPieceAlignBytes : own.piece_bytes;
+  const Destination* const outside = operations_.at(index).destination;
+  const LocalRegion* const region =
+      outside != nullptr ? outside->regions[lane.rail].get() : nullptr;
+  const MemoryLayout& own = region != nullptr ? region->layout() : adapter.memory().arena;
+  const uint64_t from = reinterpret_cast<uintptr_t>(order.destination) - own.address;
+  OBJ_CHECK(own.holds(from, order.size_bytes));
   const uint64_t start = order.copy.offset + order.object_offset;
   const uint32_t part_max = adapter.facts().read_bytes_max;
   for (uint64_t done = 0; done < order.size_bytes;) {
-    const Part part = next_part(from, own_piece_bytes, start, remote.piece_bytes, order.size_bytes,
+    const Part part = next_part(from, own.piece_bytes, start, remote.piece_bytes, order.size_bytes,
                                 done, part_max);
     done += part.size_bytes;
     const uint64_t at = start + part.done_bytes;
     lane.window->add({.remote_address = remote.address + at,
                       .key = remote.key_at(at),
                       .size_bytes = part.size_bytes,
-                      .local = local + part.done_bytes,
+                      .local = order.destination + part.done_bytes,
+                      .region = region,
                       .operation = index,
                       .role = done == order.size_bytes ? last : Role::kData});
   }
@@ -254,7 +288,7 @@ void Reader::mark_dirty(Lane& lane) {
 
 uint32_t Reader::work() {
   uint32_t done = links_.work();
-  if (may_bounce_) assign_unbounced();
+  if (has_settled_) assign_registered();
   if (!starved_.empty() && parts_.cells.free() > 0) {
     dirty_.insert(dirty_.begin(), starved_.begin(), starved_.end());
     starved_.clear();
@@ -332,9 +366,8 @@ void Reader::on_arrived(OperationIndex index) {
     case Kind::kProvenRead: {
       const bool is_part = operation.kind == Kind::kPart;
       const bool is_stale = !is_part && !shows_copy(operation);
-      if (operation.bounce && !is_stale) {
-        std::memcpy(operation.order.destination, parts_.cells.bounce() + *operation.bounce,
-                    operation.order.size_bytes);
+      if (operation.destination != nullptr && !is_stale) {
+        destinations_.count_arrived(*operation.destination, operation.order.size_bytes);
       }
       leave_lane(operation, true);
       remove(index);
@@ -348,6 +381,7 @@ void Reader::on_arrived(OperationIndex index) {
       remove(index);
       return parts_.completions.on_check_done(cookie, seen);
     }
+    case Kind::kStripe: return on_stripe_ended(index, std::nullopt);
     case Kind::kProbe:
       links_.on_probed(*operation.lane, parts_.cells.line(operation.cell));
       return remove(index);
@@ -359,8 +393,22 @@ void Reader::on_arrived(OperationIndex index) {
   }
 }
 
+void Reader::on_stripe_ended(OperationIndex index, const std::optional<Error>& error) {
+  const OperationIndex whole = operations_.at(index).whole;
+  leave_lane(operations_.at(index), !error);
+  remove(index);
+  Operation& operation = operations_.at(whole);
+  if (!operation.error) operation.error = error;
+  if (--operation.stripes > 0) return;
+  if (operation.error) return end_early(whole, *operation.error);
+  if (operation.kind == Kind::kPart) return on_arrived(whole);
+  if (operation.hurry_ns != 0) return end_early(whole, kHurried);
+  operation.link->has_lane_up() ? assign(*operation.link, whole) : end_early(whole, kNoLane);
+}
+
 void Reader::on_failed(OperationIndex index, const Error& why) {
   const Operation operation = operations_.at(index);
+  if (operation.kind == Kind::kStripe) return on_stripe_ended(index, why);
   if (operation.has_poster()) leave_lane(operations_.at(index), false);
   remove(index);
   if (operation.kind == Kind::kTest) tests_.extract(index).mapped()(std::unexpected(why));
@@ -391,10 +439,7 @@ void Reader::leave_lane(Operation& operation, bool is_good) {
 void Reader::remove(OperationIndex index) {
   const Operation& operation = operations_.at(index);
   if (operation.cell != Operation::kNoCell) parts_.cells.give_back(operation.cell);
-  if (operation.bounce) {
-    bounce_.give_back(*operation.bounce, operation.order.size_bytes);
-    may_bounce_ = !unbounced_.empty();
-  }
+  if (operation.destination != nullptr) destinations_.let_go(*operation.destination);
   Link* const link = operation.link;
   if (link != nullptr && --link->operations == 0 && link->is_forgotten) links_.touch();
   operations_.remove(index);
@@ -433,21 +478,28 @@ void Reader::hurry(ReadCookie cookie) {
   if (operation.hurry_ns != 0) return;
   operation.hurry_ns = now_ns_ + hurry_ns_;
   if (operation.is_ending) return;
-  if (operation.lane == nullptr) {
-    if (std::erase(operation.link->waiting, index) + std::erase(unbounced_, index) > 0) {
+  // Most reads end by themselves in a moment, and breaking the lane off would cost the others.
+  if (operation.stripes > 0) {
+    for (const OperationIndex stripe : operations_.stripes_of(index)) withdraw(stripe);
+  } else if (operation.lane == nullptr) {
+    if (std::erase(operation.link->waiting, index) + std::erase(registering_, index) > 0) {
       end_early(index, kHurried);
     }
-    may_bounce_ = !unbounced_.empty();
+    return;
+  } else if (withdraw(index)) {
     return;
   }
-  Lane& lane = *operation.lane;
-  if (!lane.window) return;
-  // Most reads end by themselves in a moment, and breaking the lane off would cost the others.
-  if (lane.window->withdraw(index)) {
-    mark_dirty(lane);
-    return end_early(index, kHurried);
-  }
   hurried_.push_back({cookie, operation.hurry_ns});
+}
+
+// False if the card has a part of it.
+bool Reader::withdraw(OperationIndex index) {
+  const Operation& operation = operations_.at(index);
+  if (operation.is_ending || !operation.lane->window) return true;
+  if (!operation.lane->window->withdraw(index)) return false;
+  mark_dirty(*operation.lane);
+  end_early(index, kHurried);
+  return true;
 }
 
 void Reader::check_hurried() {
@@ -459,7 +511,12 @@ void Reader::check_hurried() {
     // The cookie may be in use again for another read.
     if (operation.hurry_ns != one.until_ns || operation.is_ending) return true;
     operation.error = kHurried;
-    links_.break_lane(*operation.lane, kHurryBroke);
+    const std::vector<OperationIndex> posted =
+        operation.stripes > 0 ? operations_.stripes_of(*found) : std::vector{*found};
+    for (const OperationIndex index : posted) {
+      const Operation& each = operations_.at(index);
+      if (!each.is_ending) links_.break_lane(*each.lane, kHurryBroke);
+    }
     return true;
   });
 }

@@ -4,17 +4,18 @@
 #pragma once
 
 #include <cstdint>
-#include <deque>
 #include <functional>
 #include <map>
 #include <optional>
 #include <span>
 #include <string>
+#include <utility>
 #include <vector>
 
 #include "fabric/read_failover.hh"
 #include "fabric/read_transport.hh"
 #include "fabric/verbs/cells.hh"
+#include "fabric/verbs/destinations.hh"
 #include "fabric/verbs/links.hh"
 
 namespace obj::verbs {
@@ -51,13 +52,17 @@ class Reader final : public ReadTransport, LinkListener {
   // Is offered the reads and checks that break with their path. Without one they fail.
   void set_failover(ReadFailover& failover) { failover_ = &failover; }
 
+  // Gets the reads whose destination the cards cannot reach. Without one they fail.
+  void set_bypass(std::function<void(const ReadOrder&)> bypass) { bypass_ = std::move(bypass); }
+
+  Destinations& destinations() { return destinations_; }
   Links& links() { return links_; }
   void on_work_done(uint64_t tag, const Result<void>& result);
 
   // Posts what was assigned, tells what completed meanwhile. Returns how much.
   uint32_t work();
   bool has_work() const {
-    return may_bounce_ || !dirty_.empty() || !early_.empty() ||
+    return has_settled_ || !dirty_.empty() || !early_.empty() ||
            (!starved_.empty() && parts_.cells.free() > 0);
   }
   void step(uint64_t now_ns);
@@ -98,8 +103,10 @@ class Reader final : public ReadTransport, LinkListener {
   void post(Operation::Kind kind, const ReadOrder& order);
   void assign(Link& link, OperationIndex index);
   bool is_in_arena(const std::byte* address) const;
-  bool take_bounce(OperationIndex index);
-  void assign_unbounced();
+  bool prepare_destination(Link& link, OperationIndex index);
+  void assign_registered();
+  void assign_stripes(Link& link, OperationIndex whole);
+  void on_stripe_ended(OperationIndex index, const std::optional<Error>& error);
   Lane& lane_for_small(const Link& link) const;
   Lane& lane_for_large(const Link& link, uint32_t size_bytes) const;
   void add_data(Lane& lane, OperationIndex index, const ReadOrder& order, ReadWindow::Role last);
@@ -113,22 +120,24 @@ class Reader final : public ReadTransport, LinkListener {
   void remove(OperationIndex index);
   void end_early(OperationIndex index, const Error& why);
   void end_released();
+  bool withdraw(OperationIndex index);
   void check_hurried();
 
   ReaderParts parts_;
   ReadFailover* failover_ = nullptr;
+  std::function<void(const ReadOrder&)> bypass_;
   const uint64_t hurry_ns_;
   const std::span<const std::byte> arena_ = parts_.table.arena();
   uint64_t now_ns_ = 0;  // of the last step
+  Destinations destinations_{parts_.rails, [this] { has_settled_ = true; }};
   Links links_;
 
   Operations operations_;
   std::map<OperationIndex, TestDone> tests_;
   std::vector<Early> early_;
   std::vector<Dropped> dropped_;
-  BouncePages bounce_;
-  std::deque<OperationIndex> unbounced_;  // reads that wait for pages of it
-  bool may_bounce_ = false;               // the first of them may fit
+  std::vector<OperationIndex> registering_;  // reads that wait for their destination
+  bool has_settled_ = false;                 // some of them may go on
   std::vector<Hurried> hurried_;          // earliest first
   std::vector<uint32_t> dirty_;           // serials of lanes with something to post
   std::vector<uint32_t> starved_;         // and of those whose checks wait for a free cell

@@ -89,4 +89,10 @@ MemoryLayout Registration::layout() const {
   return layout;
 }
 
+MemoryLayout Registration::local_layout() const {
+  MemoryLayout local = layout();
+  for (size_t i = 0; i < pieces_.size(); i++) local.keys[i] = pieces_[i]->lkey;
+  return local;
+}
+
 }  // namespace obj::verbs

@@ -21,7 +21,7 @@ class Registration {
  public:
   // `access`: IBV_ACCESS_ flags. `piece_bytes_max`: what the device takes; smaller in tests.
   // kOutOfMemory (the limit of locked memory, mostly) or kSystem; then nothing stays registered.
-  // REQUIRES: `memory` is not empty and starts on a page; it and `domain` outlive the result.
+  // REQUIRES: `memory` is not empty; it and `domain` outlive the result.
   static Result<Registration> create(ibv_pd& domain, std::span<std::byte> memory, int access,
                                      uint64_t piece_bytes_max);
 
@@ -30,6 +30,8 @@ class Registration {
 
   // As others read it.
   MemoryLayout layout() const;
+  // As our reads write it.
+  MemoryLayout local_layout() const;
   bool holds(const std::byte* address) const {
     return address >= memory_.data() && address < memory_.data() + memory_.size();
   }

@@ -34,8 +34,7 @@ verbs::PortWishes wishes_of(const VerbsReadsOptions& options,
 std::optional<std::string> shortage(const verbs::SharedTable& table,
                                     const VerbsReadsOptions& options, size_t ports) {
   const uint64_t scratch_bytes = uint64_t{options.checks_max} * verbs::kSlotBytes +
-                                 verbs::BouncePages::kBytes + verbs::Cells::kSinkBytes +
-                                 verbs::CompletionQueues::kBytesMax;
+                                 verbs::Cells::kSinkBytes + verbs::CompletionQueues::kBytesMax;
   const uint64_t bytes = table.arena().size() + table.table().size() + scratch_bytes;
   return verbs::locked_memory_shortage(verbs::LockedMemory::read(), bytes, ports);
 }
@@ -281,6 +280,7 @@ void VerbsReads::regain_rail(uint8_t index, std::unique_ptr<Adapter> adapter) {
   if (!woken) return lose_rail(index, woken.error());
   rail.why_closed.clear();
   log::info("verbs_port_back", {{"port", rail.name}});
+  reader_->destinations().on_rail_back(index);
   reader_->links().on_rail_back(index);
 }
 

@@ -74,6 +74,7 @@ class VerbsReads final : public EventSource, public MessageHandler {
   Result<void> add_to(Reactor& reactor);
 
   ReadTransport& transport() { return *reader_; }
+  verbs::Reader& reader() { return *reader_; }
   const verbs::Reader& reader() const { return *reader_; }
   const verbs::ReadOwner& owner() const { return *owner_; }
   // The ports, each with its address and settings, or with why it is not usable.

@@ -221,6 +221,10 @@ bool Cluster::has_directory() const { return impl_->directory_thread_ != nullptr
 std::string Cluster::transport_text() const { return impl_->between_hosts_->text(); }
 SameHostCounts Cluster::same_host() const { return impl_->same_host_.counts(); }
 std::vector<ReadPath> Cluster::read_paths() const { return impl_->between_hosts_->paths(); }
+
+DestinationRegistry* Cluster::open_destinations(Workers& workers) {
+  return impl_->between_hosts_->open_destinations(workers);
+}
 verbs::Downgrades Cluster::downgrades() const { return impl_->between_hosts_->downgrades(); }
 
 }  // namespace obj

@@ -66,6 +66,7 @@ class Cluster : public IoDriver {
   std::string transport_text() const;
   SameHostCounts same_host() const;
   std::vector<ReadPath> read_paths() const;
+  DestinationRegistry* open_destinations(Workers& workers);  // see DataPlane
   verbs::Downgrades downgrades() const;  // see DataPlane
 
  private:

@@ -157,6 +157,16 @@ Result<void> DataPlane::add_to(Reactor& reactor) {
 
 UcxReads& DataPlane::ucx_reads() { return impl_->ucx_; }
 
+DestinationRegistry* DataPlane::open_destinations(Workers& workers) {
+  if (impl_->verbs_ == nullptr) return nullptr;
+  verbs::Reader& reader = impl_->verbs_->reader();
+  reader.set_bypass([&router = impl_->router_, &reader](const ReadOrder& order) {
+    router.pass_on(reader, order);
+  });
+  reader.destinations().start(workers);
+  return &reader.destinations();
+}
+
 void DataPlane::flush() {
   if (impl_->verbs_ != nullptr) impl_->verbs_->flush();
   impl_->ucx_.flush();

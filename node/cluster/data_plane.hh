@@ -12,6 +12,7 @@
 
 #include "base/reactor.hh"
 #include "base/result.hh"
+#include "fabric/destination_registry.hh"
 #include "fabric/read_router.hh"
 #include "fabric/read_source.hh"
 #include "fabric/read_transport.hh"
@@ -24,6 +25,7 @@
 namespace obj {
 
 class UcxReads;
+class Workers;
 
 // The parts that it works on.
 struct DataPlaneParts {
@@ -61,6 +63,8 @@ class DataPlane {
   // After the fabric.
   Result<void> add_to(Reactor& reactor);
   UcxReads& ucx_reads();
+  // Once. Null without verbs. `workers` must outlive this.
+  DestinationRegistry* open_destinations(Workers& workers);
   // Sends what was posted. Reads that cannot be sent complete.
   void flush();
   void step(uint64_t now_ns);

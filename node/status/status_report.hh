@@ -32,7 +32,7 @@ struct StatusSources {
   uint64_t started_ns;
   const NumaPlan& numa;
   const Lifetimes& lifetimes;
-  const BufferTotals& buffers;
+  BufferTotals buffers;
 };
 
 // `audit`: with the ledger recounted, not always just now (Auditor).

@@ -53,7 +53,6 @@ TEST(VerbsCluster, reads_over_verbs_by_itself_where_a_port_is_there) {
   EXPECT_GE(traffic.at("verbs").at("received_bytes"), 3'000'000) << traffic;
 }
 
-// Together they are larger than the bounce buffer, so some wait for its pages.
 TEST(VerbsCluster, reads_ranges_over_verbs_and_keeps_no_copy) {
   TestCluster cluster(2, {"--transport", "verbs"});
   const std::string data = pattern(6'000'000, 3);
@@ -76,8 +75,29 @@ TEST(VerbsCluster, reads_ranges_over_verbs_and_keeps_no_copy) {
   }
   const auto traffic = cluster[1].cluster().at("traffic");
   EXPECT_EQ(traffic.at("verbs").at("received_bytes"), 5'501'002) << traffic;
+  const auto ways = status_of(cluster[1].client).at("buffers");
+  EXPECT_EQ(ways.at("rdma_staged_bytes"), 5'501'002) << ways;
+  EXPECT_EQ(ways.at("rdma_bypassed_bytes"), 0) << ways;
   obj_view view{};
   EXPECT_NE(get(cluster[1].client, id_of("a"), view, 0), OBJ_OK);
+}
+
+TEST(VerbsCluster, copies_no_byte_of_a_read_into_a_registered_buffer) {
+  TestCluster cluster(2, {"--transport", "verbs"});
+  const std::string data = pattern(9'000'001, 3);
+  ASSERT_THAT(put(cluster[0].client, id_of("a"), data), Gives(OBJ_OK));
+  obj_client* const reader = cluster[1].client.get();
+  obj_range range{};
+  range.id = id_of("a");
+  range.size_bytes = data.size();
+  ASSERT_THAT(obj_alloc(reader, data.size(), &range.buffer), Gives(OBJ_OK));
+  ASSERT_THAT(obj_read_ranges(reader, &range, 1, kPatienceMs, nullptr), Gives(OBJ_OK));
+  EXPECT_TRUE(std::string_view(static_cast<char*>(range.buffer), data.size()) == data);
+  const auto ways = status_of(cluster[1].client).at("buffers");
+  EXPECT_EQ(ways.at("rdma_direct_bytes"), data.size()) << ways;
+  EXPECT_EQ(ways.at("rdma_staged_bytes"), 0) << ways;
+  EXPECT_EQ(ways.at("rdma_bypassed_bytes"), 0) << ways;
+  EXPECT_THAT(obj_free(reader, range.buffer), Gives(OBJ_OK));
 }
 
 ProgramEnd doctor_peer(const ClusterNode& node, const ClusterNode& peer) {

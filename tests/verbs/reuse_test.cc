@@ -77,7 +77,7 @@ struct Tally {
 
 class ReuseRun {
  public:
-  explicit ReuseRun(uint32_t object_bytes) : bytes_(object_bytes) {
+  ReuseRun(uint32_t object_bytes, bool has_buffer) : bytes_(object_bytes) {
     VerbsPeer::Options options;
     options.arena_bytes = 2 * object_bytes;
     owner_.emplace(kOwner, options);
@@ -86,12 +86,17 @@ class ReuseRun {
     EXPECT_TRUE(run_until({&*owner_, &*reader_},
                           [&] { return reader_->path().state == verbs::PathState::kUp; }));
     recycler_.emplace(owner_->table, object_bytes);
+    if (!has_buffer) return;
+    buffer_ = test_memory(object_bytes);
+    reader_->reads->reader().destinations().add(buffer_.bytes(), [] {});
+    reader_->workers.finish();
   }
 
   void round(When when, uint64_t delay, Tally& tally) {
     const ObjectRef ref = recycler_->current();
     const std::byte content = recycler_->content();
-    const auto landing = reader_->landing().first(bytes_);
+    const auto landing =
+        buffer_.bytes().empty() ? reader_->landing().first(bytes_) : buffer_.bytes();
     reader_->completions.clear();
     const uint32_t part = bytes_ / kReads;
     for (uint32_t i = 0; i < kReads; i++) {
@@ -156,14 +161,16 @@ class ReuseRun {
   }
 
   const uint32_t bytes_;
+  Mapping buffer_;  // a registered one; empty: reads go to the arena
   std::optional<VerbsPeer> owner_;
   std::optional<VerbsPeer> reader_;
   std::optional<Recycler> recycler_;
 };
 
-void run(When when, uint64_t rounds, uint64_t delay_max, Tally& tally) {
+void run(When when, uint64_t rounds, uint64_t delay_max, Tally& tally, uint32_t buffer_bytes = 0) {
   std::mt19937_64 random(test_seed());
-  ReuseRun run(when == When::kBeforeCheck ? kShortBytes : kLongBytes);
+  const uint32_t arena_bytes = when == When::kBeforeCheck ? kShortBytes : kLongBytes;
+  ReuseRun run(buffer_bytes > 0 ? buffer_bytes : arena_bytes, buffer_bytes > 0);
   for (uint64_t i = 0; i < rounds && !testing::Test::HasFatalFailure(); i++) {
     run.round(when, random() % delay_max, tally);
   }
@@ -197,6 +204,18 @@ TEST(Reuse, under_reads_with_fenced_checks_shows_no_wrong_byte) {
   EXPECT_EQ(tally.verified_wrong, 0u);
   EXPECT_GT(tally.verified, rounds * kReads * 3 / 10);
   EXPECT_GT(tally.arrived_wrong, 0u) << "the negative control: the check had nothing to catch";
+}
+
+// The reads of the larger object are striped, and their checks follow their last stripes.
+TEST(Reuse, under_reads_into_a_registered_buffer_shows_no_wrong_byte) {
+  const uint64_t rounds = is_emulated() ? 24 : 150;
+  for (const uint32_t object_bytes : {kLongBytes, 2 * kLongBytes}) {
+    Tally tally;
+    run(When::kInFlightProven, rounds, 12, tally, object_bytes);
+    EXPECT_EQ(tally.verified_wrong, 0u);
+    EXPECT_GT(tally.verified, rounds * kReads * 2 / 10);
+    EXPECT_GT(tally.arrived_wrong, 0u) << "the negative control: the check had nothing to catch";
+  }
 }
 
 TEST(Reuse, between_data_and_check_is_noticed_every_time) {

@@ -19,6 +19,7 @@
 #include "fabric/verbs/device_list.hh"
 #include "fabric/verbs/port_choice.hh"
 #include "fabric/verbs/verbs_reads.hh"
+#include "tests/base/fake_workers.hh"
 #include "tests/fabric/verbs/test_table.hh"
 
 namespace obj {
@@ -55,6 +56,7 @@ class LyingAdapter : public verbs::Adapter {
   }
   const verbs::AdapterFacts& facts() const override { return real_->facts(); }
   const verbs::NodeMemory& memory() const override { return memory_; }
+  verbs::Registrar registrar() const override { return real_->registrar(); }
   Result<std::unique_ptr<verbs::ReadingQueue>> make_reading(const verbs::GidEntry& gid) override {
     return real_->make_reading(gid);
   }
@@ -118,6 +120,7 @@ struct VerbsPeer {
         [this](PeerId peer) { return fabric->identity(peer); }, table, completions);
     if (!made) ADD_FAILURE() << made.error();
     reads = std::move(*made);
+    reads->reader().destinations().start(workers);
     fabric->attach(Service::kVerbs, *reads);
     auto loop = Reactor::create();
     EXPECT_TRUE(loop.has_value());
@@ -160,6 +163,7 @@ struct VerbsPeer {
     transport().post_read(order(owner, cookie, offset, destination));
   }
   void turn(int sleep_ms = 0) {
+    workers.step();
     reactor->run_once(sleep_ms);
     const uint64_t now_ns = monotonic_ns();
     fabric->step(now_ns);
@@ -171,6 +175,7 @@ struct VerbsPeer {
   }
 
   SourceNode node;
+  FakeWorkers workers;
   TestTable table;
   VerbsCompletions completions;
   std::optional<Reactor> reactor;

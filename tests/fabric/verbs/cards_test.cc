@@ -5,11 +5,13 @@
 #include <gtest/gtest.h>
 #include <net/if.h>
 
+#include <cstring>
 #include <thread>
 
 #include "fabric/verbs/device_list.hh"
 #include "fabric/verbs/fences.hh"
 #include "fabric/verbs/verbs_reads.hh"
+#include "tests/base/fake_workers.hh"
 #include "tests/fabric/verbs/fake_adapter.hh"
 #include "tests/fabric/verbs/fake_libibverbs.hh"
 #include "tests/fabric/verbs/test_table.hh"
@@ -58,7 +60,8 @@ void add_gpu_server(Host& host) {
 // ---- nodes --------------------------------------------------------------------------------------
 
 struct Node final : ReadCompletions {
-  explicit Node(uint32_t number) : self{number, number}, table(self), messages(self) {
+  Node(uint32_t number, uint64_t arena_bytes)
+      : self{number, number}, table(self, arena_bytes), messages(self) {
     options.address = "127.0.0.1:7000";
     // Threads do the connecting, in real time, while a test may skip ahead.
     options.reader.lane.connect_ns = options.reader.dial_ns = 1'000'000 * kSecondNs;
@@ -70,6 +73,7 @@ struct Node final : ReadCompletions {
         options, messages, [this](PeerId peer) { return messages.identity(peer); }, table, *this);
     if (!made) return made.error();
     reads = std::move(*made);
+    reads->reader().destinations().start(workers);
     messages.attach(*reads);
     EXPECT_TRUE(reads->add_to(reactor));
     return "";
@@ -83,6 +87,7 @@ struct Node final : ReadCompletions {
   SourceNode self;
   Host host;
   VerbsReadsOptions options;
+  FakeWorkers workers;
   TestTable table;
   FakeMessages messages;
   std::map<ReadCookie, bool> results;
@@ -98,7 +103,9 @@ class Cards : public testing::Test {
     fake_ibv::select(nullptr);
   }
 
-  Node& add_node() { return nodes.emplace_back(static_cast<uint32_t>(nodes.size() + 1)); }
+  Node& add_node(uint64_t arena_bytes = 1 << 20) {
+    return nodes.emplace_back(static_cast<uint32_t>(nodes.size() + 1), arena_bytes);
+  }
   void both(const std::function<void(Node&)>& prepare) {
     prepare(owner);
     prepare(reader);
@@ -125,6 +132,7 @@ class Cards : public testing::Test {
       now_ns += turn_ns;
       for (Node& node : nodes) {
         if (node.reads == nullptr) continue;
+        node.workers.step();
         node.messages.deliver();
         node.reactor.run_once(0);
         node.reads->step(now_ns);
@@ -432,6 +440,43 @@ TEST_F(Cards, sixteen_of_them_all_carry_reads) {
   for (int i = 0; i < 16; i++) post(owner);
   ASSERT_TRUE(run_until([&] { return reader.results.size() == 16; }));
   for (const Card& card : reader.host.cards) EXPECT_GE(now(card).bytes_read, kReadBytes);
+}
+
+TEST_F(Cards, all_write_into_a_registered_buffer_also_after_one_was_opened_anew) {
+  constexpr uint32_t kBytes = 4 << 20;
+  Node& large = add_node(kBytes);
+  for (Node* node : {&reader, &large}) {
+    for (int i = 0; i < 4; i++) node->host.add({"mlx5_" + std::to_string(i), {infiniband_port(i)}});
+    node->options.devices = "all";
+  }
+  ASSERT_EQ(large.try_start(), "");
+  reader.options.adapter.piece_bytes_max = 2 << 20;
+  ASSERT_EQ(reader.try_start(), "");
+  connect(large);
+  std::vector<std::byte> buffer(kBytes + 1);
+  Destinations& destinations = reader.reads->reader().destinations();
+  destinations.add(buffer, [] {});
+  const auto read_all = [&] {
+    ASSERT_TRUE(has_lanes_up(5));
+    reader.workers.finish();
+    std::ranges::fill(buffer, std::byte{0});
+    reader.reads->transport().post_read({.cookie = ++last_cookie,
+                                         .copy = {.node = large.self, .id = {}},
+                                         .size_bytes = kBytes,
+                                         .destination = &buffer[1],
+                                         .is_part = true});
+    ASSERT_TRUE(ends(last_cookie) && reader.results.at(last_cookie));
+    EXPECT_EQ(std::memcmp(&buffer[1], large.table.arena().data(), kBytes), 0);
+  };
+  read_all();
+  for (const Card& card : reader.host.cards) {
+    EXPECT_GE(now(card).bytes_read, kBytes / 4);
+    EXPECT_EQ(now(card).region_flags.back() & IBV_ACCESS_REMOTE_READ, 0U);
+  }
+  fake_ibv::raise_event(reader.host[2], IBV_EVENT_CQ_ERR);
+  ASSERT_TRUE(run_until([&] { return now(reader.host[2]).opens == 2; }));
+  read_all();
+  EXPECT_EQ(destinations.counters().direct_bytes, 2 * kBytes);
 }
 
 TEST_F(Cards, are_tested_rail_by_rail_with_the_settings_to_look_at) {

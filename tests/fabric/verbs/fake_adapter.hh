@@ -5,8 +5,8 @@
 // Fault model: a work completes late, in order, and writes its bytes any time before that, also
 // before earlier works unless a fence is between them; it fails, and everything after it with it; a
 // queue cannot be made, connected or posted to, or is connected late; a destroyed one is released
-// late, and writes until then; a device is lost; a peer goes down at any moment, with what was sent
-// to it.
+// late, and writes until then; a device is lost, or refuses memory; a peer goes down at any moment,
+// with what was sent to it.
 #pragma once
 
 #include <gtest/gtest.h>
@@ -40,6 +40,8 @@ struct FakeWire {
   bool ignores_fences = false;                              // as they do
   std::function<void()> after_work{};                       // the owner's turn, between two READs
   std::vector<std::vector<ReadWork>>* doorbells = nullptr;  // notes what is posted
+  bool refuses_memory = false;
+  std::map<const LocalRegion*, const Adapter*> regions{};  // living ones
   uint32_t last_queue_number = 0;
   std::set<uint32_t> serving{};  // queue numbers of living ones
 
@@ -68,6 +70,14 @@ class FakeAdapter final : public Adapter {
 
   const AdapterFacts& facts() const override { return facts_; }
   const NodeMemory& memory() const override { return memory_; }
+  Registrar registrar() const override {
+    return
+        [&wire = wire_, this](std::span<std::byte> bytes) -> Result<std::unique_ptr<LocalRegion>> {
+          if (wire.refuses_memory)
+            return std::unexpected(Error{ErrorCode::kOutOfMemory, 0, "fake"});
+          return std::unique_ptr<LocalRegion>(new Region(wire, this, bytes));
+        };
+  }
   Result<std::unique_ptr<ReadingQueue>> make_reading(const GidEntry& gid) override {
     if (is_lost || wire_.happens(wire_.fail_calls)) return std::unexpected(failure());
     return std::unique_ptr<ReadingQueue>(new Reading(*this, address(gid)));
@@ -107,6 +117,18 @@ class FakeAdapter final : public Adapter {
 
  private:
   static constexpr uint64_t kPiece = 50'000;  // not aligned to anything
+
+  class Region final : public LocalRegion {
+   public:
+    Region(FakeWire& wire, const Adapter* adapter, std::span<std::byte> bytes)
+        : LocalRegion(layout_of(bytes)), wire_(wire) {
+      wire_.regions[this] = adapter;
+    }
+    ~Region() override { wire_.regions.erase(this); }
+
+   private:
+    FakeWire& wire_;
+  };
 
   class Serving final : public ServingQueue {
    public:
@@ -192,8 +214,17 @@ class FakeAdapter final : public Adapter {
       }
       return count;
     }
+    void expect_registered(const ReadWork& work) const {
+      ASSERT_TRUE(adapter_.wire_.regions.contains(work.region));
+      EXPECT_EQ(adapter_.wire_.regions.at(work.region), &adapter_);
+      const MemoryLayout& own = work.region->layout();
+      const uint64_t offset = reinterpret_cast<uintptr_t>(work.local) - own.address;
+      EXPECT_TRUE(own.holds(offset, work.size_bytes));
+      EXPECT_EQ(offset / own.piece_bytes, (offset + work.size_bytes - 1) / own.piece_bytes);
+    }
     void copy(const ReadWork& work) {
       if (!copied_.insert(work.tag).second) return;
+      if (work.region != nullptr) expect_registered(work);
       std::memcpy(work.local, reinterpret_cast<const void*>(work.remote_address), work.size_bytes);
       if (adapter_.wire_.after_work) adapter_.wire_.after_work();
     }

@@ -10,6 +10,7 @@
 #include <span>
 
 #include "fabric/verbs/verbs_reads.hh"
+#include "tests/base/fake_workers.hh"
 #include "tests/fabric/told_leases.hh"
 #include "tests/fabric/verbs/fake_adapter.hh"
 #include "tests/fabric/verbs/test_table.hh"
@@ -36,8 +37,8 @@ class OnceCompletions : public ReadCompletions {
 
 struct FakeNode {
   FakeNode(FakeWire& wire, SourceNode self, const ReaderOptions& options = {},
-           uint32_t checks_max = 1024)
-      : table(self), messages(self) {
+           uint32_t checks_max = 1024, uint64_t arena_bytes = 1 << 20)
+      : table(self, arena_bytes), messages(self) {
     const auto open = [this, &wire](uint8_t, std::span<std::byte>,
                                     AdapterEvents& events) -> OpenedAdapter {
       if (!has_device) return std::unexpected("test");
@@ -49,10 +50,12 @@ struct FakeNode {
         {.devices = {}, .address = {}, .reader = options, .checks_max = checks_max}, Rails(1), open,
         messages, [this](PeerId peer) { return messages.identity(peer); }, table, completions);
     reads = std::move(*made);
+    destinations().start(workers);
     reads->attach(leases);
     messages.attach(*reads);
   }
   ReadTransport& transport() { return reads->transport(); }
+  Destinations& destinations() const { return reads->reader().destinations(); }
   std::span<std::byte> landing() { return table.arena().subspan(table.arena().size() / 2); }
   // Bytes of the arena, with no check.
   void read(ReadCookie cookie, uint64_t offset, std::span<std::byte> destination) {
@@ -65,6 +68,7 @@ struct FakeNode {
   }
   void turn(uint64_t now_ns) {
     messages.deliver();
+    workers.step();
     adapter().carry_out();
     reads->progress(64);
     reads->step(now_ns);
@@ -72,6 +76,7 @@ struct FakeNode {
   FakeAdapter& adapter() const { return *newest; }
   PathState path() const { return *reads->reader().path_state(kOwner); }
 
+  FakeWorkers workers;
   TestTable table;
   OnceCompletions completions;
   ToldLeases leases;

@@ -4,6 +4,7 @@ gtest_programs += {
   'folder': 'fabric/verbs',
   'tests': [
     'cards',
+    'destinations',
     'exchange_wire',
     'gid',
     'lane_state',

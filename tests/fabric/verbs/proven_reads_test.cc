@@ -47,7 +47,13 @@ struct TwoNodes {
             .data_bytes = kObjectBytes};
   }
   std::span<std::byte> destination(ReadCookie cookie) {
-    return reader.landing().subspan(cookie * kObjectBytes, kObjectBytes);
+    return (buffer.empty() ? reader.landing() : std::span(buffer))
+        .subspan(cookie * kObjectBytes, kObjectBytes);
+  }
+  // From now on reads go to a registered buffer.
+  void add_buffer() {
+    buffer.resize(kObjectBytes * 16);
+    reader.destinations().add(buffer, [] {});
   }
   void fill_extent(std::byte content) const {
     std::ranges::fill(owner.table.arena().first(kObjectBytes), content);
@@ -64,6 +70,7 @@ struct TwoNodes {
 
   FakeWire wire;
   uint64_t now_ns = 0;
+  std::vector<std::byte> buffer;
   FakeNode owner{wire, kOwner};
   FakeNode reader;
 };
@@ -96,28 +103,6 @@ TEST(ProvenReads, are_stale_unless_the_slot_shows_all_that_the_order_says) {
   EXPECT_EQ(range.destination[0], arena_byte(kObjectBytes - 7));
 }
 
-TEST(ProvenReads, reach_memory_outside_the_arena_through_the_bounce_buffer) {
-  constexpr ReadCookie kReads = 3000;  // of a page each, and the buffer has 1024
-  TwoNodes nodes;
-  const ObjectRef ref = nodes.owner.table.add({}, 0, kObjectBytes);
-  std::vector<std::byte> outside(2 * kReads);
-  for (ReadCookie i = 0; i < kReads; i++) {
-    ReadOrder order = nodes.order(0, ref);
-    order.cookie = i;
-    order.object_offset = i % 1000;
-    order.size_bytes = 2;
-    order.destination = &outside[2 * i];
-    nodes.reader.transport().post_read(order);
-  }
-  nodes.reader.transport().hurry(kReads - 1);
-  ASSERT_TRUE(nodes.completes(kReads));
-  EXPECT_EQ(nodes.outcome(kReads - 1), to_string(ErrorCode::kCancelled));
-  for (ReadCookie i = 0; i + 1 < kReads; i++) {
-    ASSERT_EQ(nodes.outcome(i), "proven") << i;
-    ASSERT_EQ(outside[2 * i + 1], arena_byte(i % 1000 + 1)) << i;
-  }
-}
-
 struct ReuseTally {
   uint32_t proven = 0;
   uint32_t proven_wrong = 0;
@@ -125,9 +110,10 @@ struct ReuseTally {
 };
 
 // The owner gives the extent to another object between any two READs.
-ReuseTally read_under_reuse(const FakeWire& devices) {
+ReuseTally read_under_reuse(const FakeWire& devices, bool has_buffer = false) {
   constexpr ReadCookie kReads = 6;
   TwoNodes nodes(devices);
+  if (has_buffer) nodes.add_buffer();
   ObjectRef ref = nodes.owner.table.add({}, 0, kObjectBytes);
   const auto content = [&] { return static_cast<std::byte>(ref.generation); };
   nodes.fill_extent(content());
@@ -165,6 +151,14 @@ TEST(ProvenReads, bring_no_byte_of_reused_memory_with_fences_or_without) {
 // The negative control of the test above.
 TEST(ProvenReads, bring_wrong_bytes_from_a_device_that_claims_fences_and_ignores_them) {
   EXPECT_GT(read_under_reuse({.ignores_fences = true}).proven_wrong, 0u);
+}
+
+TEST(ProvenReads, into_a_registered_buffer_bring_wrong_bytes_only_if_fences_are_ignored) {
+  const ReuseTally tally = read_under_reuse({}, true);
+  EXPECT_EQ(tally.proven_wrong, 0U);
+  EXPECT_GT(tally.proven, 400U);
+  EXPECT_GT(tally.stale, 400U);
+  EXPECT_GT(read_under_reuse({.ignores_fences = true}, true).proven_wrong, 0U);
 }
 
 TEST(ProvenReads, of_one_turn_share_a_doorbell_and_a_fence) {
