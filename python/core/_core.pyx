@@ -14,10 +14,11 @@ from cpython.mem cimport PyMem_Free, PyMem_Realloc
 from cpython.number cimport PyNumber_Index
 from cpython.pycapsule cimport PyCapsule_GetPointer, PyCapsule_IsValid
 from cpython.ref cimport Py_INCREF, PyObject
+from libc.errno cimport errno
 from libc.math cimport ceil, isnan
 from libc.stdint cimport INT32_MAX, int32_t, int64_t, uint8_t, uint32_t, uint64_t, uintptr_t
 from libc.stdlib cimport free, getenv
-from libc.string cimport memcmp, memcpy, memset, strlen
+from libc.string cimport memcmp, memcpy, memset, strerror, strlen
 from posix.stdlib cimport posix_memalign
 
 from libobj cimport *
@@ -51,3 +52,4 @@ include "client.pxi"
 include "calls.pxi"
 include "listing.pxi"
 include "ranges.pxi"
+include "registered.pxi"

@@ -205,7 +205,10 @@ def run_call(Client client not None, Call call not None):
 
 
 cdef Session session_with_room(Client client, Call call):
-    cdef Session session = client.session()
+    cdef Session session = client.range_session()
+    if isinstance(call, RangeCall) and session.load + call.weight() <= BATCH_REQUESTS:
+        return session
+    session = client.session()
     if call.pins() > SHARED_PINS_MAX:
         return Session(client.path, client.read_only, call.pins())
     cdef size_t pins = session.pin_count + session.awaited_pins + call.pins()

@@ -17,6 +17,7 @@ ARRIVAL_SECONDS = ARRIVAL_MS / 1000.0
 @cython.no_gc
 cdef class Client:
     cdef Session current  # None before the first call, after a fork and after close
+    cdef object buffer_session  # a weak reference to the one that has the registered buffers
     cdef bytes path
     cdef bint read_only
     cdef bint shares  # whether it uses the process's session, and not one of its own
@@ -65,6 +66,7 @@ cdef class Client:
             raise _errors.ClosedError("the store is closed")
 
     def _disconnect(self):
+        self.buffer_session = None
         self.current = None
         self.scopes = set()
 
@@ -272,6 +274,11 @@ cdef class Client:
         if self.current is None:
             return self.replace_session(None)
         return self.current
+
+    cdef Session range_session(self):
+        """Buffers are registered with one session, which reads ranges also after it is replaced."""
+        cdef Session session = None if self.buffer_session is None else self.buffer_session()
+        return self.session() if session is None or self.closed else session
 
     cdef Session replace_session(self, Session full):
         """Continues with a new session. The full one ends with its last pin."""

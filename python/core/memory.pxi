@@ -8,7 +8,7 @@ cdef extern from "<sys/mman.h>" nogil:
     #endif
     """
     enum:
-        PROT_READ, PROT_WRITE, MAP_PRIVATE, MAP_ANONYMOUS, MAP_FIXED, MAP_NORESERVE
+        PROT_READ, PROT_WRITE, MAP_SHARED, MAP_PRIVATE, MAP_ANONYMOUS, MAP_FIXED, MAP_NORESERVE
         MREMAP_MAYMOVE, MREMAP_FIXED, MADV_POPULATE_WRITE
     void* MAP_FAILED
     void* mmap(void*, size_t, int, int, int, long)

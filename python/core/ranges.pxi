@@ -100,7 +100,7 @@ def run_range_call(Client client not None, RangeCall call not None):
     options.flags = call.flags
     options.is_cancelled = is_read_interrupted
     options.context = <void*>watch
-    cdef Session session = client.session()
+    cdef Session session = client.range_session()
     cdef int status
     with nogil:
         status = obj_read_ranges(session.client, entries, call.count, call.timeout_ms, &options)

@@ -9,7 +9,7 @@ from typing import Any, TypeVar, cast
 
 from objd import (
     _awaiting, _batches, _core, _encoding, _filling, _fork, _listing, _lookup, _ranges, _rebuild,
-    _writes)
+    _registered, _writes)
 from objd._async_store import AsyncStore
 from objd._batches import several as _several
 from objd._core import Client, Id, PutOptions, Ticket, describe, make_ticket, run_call
@@ -257,6 +257,22 @@ class Store(Client):
         """
         read = _ranges.Read(timeout, return_exceptions, if_exists, clip)
         return _ranges.run(self, read.into(ranges))
+
+    def allocate(self, size: int) -> memoryview:
+        """Returns `size` zeroed bytes into which this store reads remote ranges without a copy.
+
+        The memory is freed when nothing refers to it. Registering is slow, so keep a few large
+        buffers and slice them. Raises LimitError beyond the node's registered_memory_max.
+        """
+        return _registered.allocate(self, size)
+
+    def register(self, file: int | _registered.File, size: int | None = None,
+                 offset: int = 0) -> memoryview:
+        """Like allocate(), but maps the caller's memfd, or file in /dev/shm or hugetlbfs.
+
+        The default size is the rest of the file. Its content stays, and it may be closed.
+        """
+        return _registered.register(self, file, size, offset)
 
     def wait(self, keys: Iterable[_Key], count: int | None = None,
              timeout: float | None = None) -> tuple[list[_Key], list[_Key]]:

@@ -29,8 +29,8 @@ python_package = [package_python.extension_module('_core', python_core_source,
 foreach name : ['__init__.py', '_batches.py', '_core.pyi', '_daemon.py', '_draft.py', '_encoding.py',
                 '_errors.py', '_fork.py', '_listing.py', '_ref.py', '_scope.py', '_losses.py', '_rebuild.py',
                 '_async_store.py', '_awaiting.py', '_ranges.py', '_writes.py', '_lookup.py',
-                '_arrow.py', '_buffers.py', '_filling.py', '_tensors.py',
                 '_checkpoint.py', '_dataset.py', 'torch.py',
+                '_arrow.py', '_buffers.py', '_filling.py', '_registered.py', '_tensors.py',
                 '_store.py', 'py.typed']
   python_package += import('fs').copyfile(name, install: true, install_dir: package_dir,
     install_tag: 'python-runtime')

@@ -11,7 +11,7 @@ endforeach
 
 foreach name : ['values', 'pins', 'drafts', 'waiting', 'processes', 'daemon', 'cluster', 'scopes', 'manual',
                 'options', 'batches', 'awaiting', 'ranges', 'tickets',
-                'losses', 'durable', 'habits', 'sharing', 'filling']
+                'losses', 'durable', 'habits', 'sharing', 'filling', 'registered']
   test('python/' + name, package_python,
     args: ['-m', 'pytest', '-q', '-p', 'no:cacheprovider', '-W', 'error::pytest.PytestWarning',
            files(name + '_test.py')],
