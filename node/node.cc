@@ -43,6 +43,9 @@ using session::Hello;
 using session::Welcome;
 using session::WelcomeStatus;
 
+// For each thing that a start or a stop waits for.
+constexpr uint64_t kStopPatienceNs = 3'000'000'000;
+
 // Also the node's incarnation: a later start has a larger one, on which the directory insists.
 uint64_t wall_clock_ns() {
   const auto since_epoch = std::chrono::system_clock::now().time_since_epoch();
@@ -361,6 +364,7 @@ void Node::run(const std::function<bool()>& may_drain) {
     }
     if (loss_sockets_) loss_sockets_->reap();
   }
+  end_range_reads();
   end_connections();
   if (cluster_) cluster_->objects().replication().stop();
   if (cluster_) drain_cluster();
@@ -397,6 +401,16 @@ void Node::say_goodbye() {
             {{"note", "no leader has confirmed that this node has left"},
              {"mend", "if it is gone for good, run `objctl forget " +
                           std::to_string(config_.cluster.node_id) + "` on another node"}});
+}
+
+// A client's call ends with its connection, and nothing may be written to its buffers afterwards.
+void Node::end_range_reads() {
+  core_.ranges().stop();
+  const uint64_t until_ns = monotonic_ns() + kStopPatienceNs;
+  for (uint64_t now_ns = 0; core_.ranges().fills_buffers() && now_ns < until_ns;) {
+    now_ns = reactor_.run_before(std::min(core_.next_deadline_ns(), until_ns));
+    core_.step(now_ns);
+  }
 }
 
 // What follows may take minutes, and clients must not wait for it. Their sessions stay, and with
@@ -477,16 +491,14 @@ void Node::turn_cluster(int sleep_ms_max) {
 }
 
 void Node::turn_cluster_until(const std::function<bool()>& is_done) {
-  constexpr uint64_t kPatienceNs = 3'000'000'000;
   constexpr int kTurnMs = 10;
-  const uint64_t until_ns = monotonic_ns() + kPatienceNs;
+  const uint64_t until_ns = monotonic_ns() + kStopPatienceNs;
   while (!is_done() && monotonic_ns() < until_ns) turn_cluster(kTurnMs);
 }
 
 // The memory of posted reads is not ours to unmap before they completed.
 void Node::drain_cluster() {
   cluster_->objects().stop(monotonic_ns());
-  core_.ranges().stop();
   const auto in_flight = [this] {
     return cluster_->objects().reads_in_flight() + core_.ranges().remote_reads_in_flight();
   };

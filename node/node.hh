@@ -64,6 +64,7 @@ class Node : private HelloHandler, private LineEvents {
   std::expected<void, std::string> start_fallback();
   std::expected<void, std::string> start_storage();
   std::expected<void, std::string> start_cluster();
+  void end_range_reads();
   void end_connections();
   void give_back_memory();
   void drain_storage(const std::function<bool()>& may_drain, Unsafe which);

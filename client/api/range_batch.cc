@@ -19,15 +19,31 @@ constexpr uint32_t kPieceAlignment = 64;
 // A round that begins this close to the deadline may lack the time for a lookup.
 constexpr uint64_t kLastMomentNs = 100'000'000;
 
-// The object has a copy, which could not be read.
-bool is_fault(RangeVerdict verdict) {
-  return verdict == RangeVerdict::kMoved || verdict == RangeVerdict::kUnreachable ||
-         verdict == RangeVerdict::kStalled || verdict == RangeVerdict::kUnreadable;
-}
-
 bool has_no_copy(RangeVerdict verdict) {
   return verdict == RangeVerdict::kAbsent || verdict == RangeVerdict::kHolderDied ||
          verdict == RangeVerdict::kMissing || verdict == RangeVerdict::kLost;
+}
+
+int status_of(RangeVerdict verdict, bool is_final) {
+  if (!is_final) {
+    const bool is_absent = verdict == RangeVerdict::kAbsent || verdict == RangeVerdict::kHolderDied;
+    return is_absent ? OBJ_ENOTFOUND : OBJ_ETIMEOUT;
+  }
+  if (verdict == RangeVerdict::kBadBuffer) return OBJ_EINVAL;
+  if (verdict == RangeVerdict::kDamaged) return OBJ_EDAMAGED;
+  return verdict == RangeVerdict::kLost ? OBJ_ELOST : OBJ_EUNAVAILABLE;
+}
+
+// An objd of release 0.1 does not judge, so a range whose holder has failed gets no second attempt.
+session::RangeFailure unjudged_failure(const session::RangeResult& result) {
+  using enum RangeVerdict;
+  const RangeVerdict verdict = result.verdict;
+  const bool is_final = verdict == kDamaged || verdict == kLost || verdict == kHolderDied ||
+                        verdict == kUnreachable || verdict == kStalled || verdict == kUnreadable;
+  const uint32_t flags = is_final              ? session::kRangeIsFinal
+                         : verdict == kMissing ? session::kRangeForgetsHolder
+                                               : 0;
+  return {0, 0, flags, verdict, result.holder};
 }
 
 }  // namespace
@@ -50,14 +66,14 @@ std::vector<obj_range*> grouped_by_id(std::span<obj_range> ranges) {
   return grouped;
 }
 
-void RangeBatch::add(obj_range& range) {
+void RangeBatch::add(obj_range& range, BufferPlace place) {
   range.status = OBJ_ETIMEOUT;
   if (entries_.empty() || !has_same_id(*entries_.back().range, range)) {
     objects_.push_back({entries_.size()});
   }
   objects_.back().entry_count++;
   round_.push_back(entries_.size());
-  entries_.push_back({&range, objects_.size() - 1, first_window(range)});
+  entries_.push_back({&range, objects_.size() - 1, first_window(range), place});
 }
 
 // A range whose place is unknown, or overflows, is asked for without bytes, which tells the size.
@@ -71,25 +87,36 @@ void RangeBatch::skip_inactive() {
   while (has_unsent() && entries_[round_[next_]].state != State::kActive) next_++;
 }
 
-void RangeBatch::fill(session::RangeLane& lane, std::vector<Piece>& pieces) {
+uint32_t RangeBatch::fill(session::RangeLane& lane, std::vector<Piece>& pieces) {
   pieces.clear();
-  for (uint32_t at = 0; has_unsent() && pieces.size() < session::kLaneRangesMax; skip_inactive()) {
+  uint32_t at = 0;
+  uint64_t direct_bytes = 0;
+  for (; has_unsent() && pieces.size() < session::kLaneRangesMax; skip_inactive()) {
     Entry& entry = entries_[round_[next_]];
     const obj_range& range = *entry.range;
     const Window& window = entry.window;
+    const bool is_direct = entry.place.number != 0;
     const uint64_t left_bytes = window.size_bytes - std::min(window.size_bytes, entry.sent_bytes);
-    const uint32_t room_bytes = session::kLaneDataBytes - at;
-    if (left_bytes > room_bytes && at > 0) break;
+    const uint32_t room_bytes = session::kLaneDataBytes - (is_direct ? 0 : at);
+    if (is_direct ? direct_bytes >= kDirectBytesMax : left_bytes > room_bytes && at > 0) break;
     const auto size_bytes = static_cast<uint32_t>(std::min<uint64_t>(left_bytes, room_bytes));
     session::RangeRequest& request = lane.requests[pieces.size()];
     request = {{}, window.offset + entry.sent_bytes, size_bytes,
                at, objects_[entry.object].holder,    0};
     std::memcpy(request.id, range.id.bytes, sizeof request.id);
-    pieces.push_back({round_[next_], &range, entry.sent_bytes, size_bytes, at});
+    lane.results[pieces.size()] = std::bit_cast<session::RangeResult>(entry.failure);
+    pieces.push_back({round_[next_], &range, entry.sent_bytes, size_bytes, at, is_direct});
+    if (is_direct) {
+      request.at = entry.place.number;
+      request.in_buffer = session::kInBuffer | (entry.place.offset + entry.sent_bytes);
+      direct_bytes += size_bytes;
+    } else {
+      at += (size_bytes + kPieceAlignment - 1) / kPieceAlignment * kPieceAlignment;
+    }
     entry.sent_bytes += size_bytes;
-    at += (size_bytes + kPieceAlignment - 1) / kPieceAlignment * kPieceAlignment;
     if (size_bytes == left_bytes) next_++;
   }
+  return at;
 }
 
 // Bytes that take() rejects are written again, or belong to a range that fails.
@@ -97,7 +124,7 @@ void RangeBatch::copy(const session::RangeLane& lane, std::span<const Piece> pie
   for (size_t i = 0; i < pieces.size(); i++) {
     const Piece& piece = pieces[i];
     const session::RangeResult result = lane.results[i];
-    if (result.verdict != RangeVerdict::kOk ||
+    if (piece.is_direct || result.verdict != RangeVerdict::kOk ||
         !window_of(*piece.range, result.object_bytes, flags_))
       continue;
     std::copy_n(lane.data + piece.at, piece.size_bytes,
@@ -105,37 +132,24 @@ void RangeBatch::copy(const session::RangeLane& lane, std::span<const Piece> pie
   }
 }
 
-void RangeBatch::take(const session::RangeLane* lane, std::span<const Piece> pieces,
-                      uint64_t now_ns) {
+void RangeBatch::take(const session::RangeLane* lane, std::span<const Piece> pieces) {
   for (size_t i = 0; i < pieces.size(); i++) {
     Entry& entry = entries_[pieces[i].entry];
     if (entry.state != State::kActive) continue;
     if (lane == nullptr) {
-      take_failure(entry, {}, now_ns);
+      conclude(entry, is_last_moment_ ? entry.range->status : OBJ_ETIMEOUT, false);
       continue;
     }
     const session::RangeResult result = lane->results[i];
-    note_holder(objects_[entry.object], result, now_ns);
-    if (result.verdict == RangeVerdict::kOk || result.verdict == RangeVerdict::kOutside) {
+    if (result.holder.node != 0) objects_[entry.object].holder = result.holder;
+    if (session::names_put(result.verdict)) {
       take_bytes(entry, pieces[i], result);
     } else {
-      take_failure(entry, {result.verdict, result.holder.node}, now_ns);
+      take_failure(entry, is_judged_ ? std::bit_cast<session::RangeFailure>(result)
+                                     : unjudged_failure(result));
     }
   }
   skip_inactive();
-}
-
-void RangeBatch::note_holder(Object& object, const session::RangeResult& result, uint64_t now_ns) {
-  if (result.verdict == RangeVerdict::kAbsent) {
-    if (object.absent_since_ns == 0) object.absent_since_ns = now_ns;
-    if (now_ns - object.absent_since_ns >= kDeathIsToldNs) object.holder = {};
-  } else if (result.verdict == RangeVerdict::kMissing || result.verdict == RangeVerdict::kLost ||
-             result.verdict == RangeVerdict::kSilent) {
-    object.holder = {};  // the directory judges that holder
-  } else if (result.holder.node != 0) {
-    object.holder = result.holder;
-    object.absent_since_ns = 0;
-  }
 }
 
 void RangeBatch::take_bytes(Entry& entry, const Piece& piece, const session::RangeResult& result) {
@@ -167,7 +181,9 @@ void RangeBatch::start_again(Object& object) {
   }
 }
 
-void RangeBatch::take_failure(Entry& entry, Failure failure, uint64_t now_ns) {
+void RangeBatch::take_failure(Entry& entry, session::RangeFailure failure) {
+  Object& object = objects_[entry.object];
+  if ((failure.flags & session::kRangeForgetsHolder) != 0) object.holder = {};
   // A request that is sent at the call's deadline has a timeout of 0 too.
   if (failure.verdict == RangeVerdict::kNotHere) {
     failure.verdict = is_local_ ? RangeVerdict::kAbsent : RangeVerdict::kLate;
@@ -176,42 +192,15 @@ void RangeBatch::take_failure(Entry& entry, Failure failure, uint64_t now_ns) {
   const bool is_cut_short = verdict == RangeVerdict::kLate || verdict == RangeVerdict::kNoDirectory;
   if (is_cut_short && is_last_moment_) return conclude(entry, entry.range->status, false);
   if ((flags_ & OBJ_RANGE_NO_WAIT) == 0 || !has_no_copy(verdict)) {
-    note_failure(entry, failure, now_ns);
-    return judge(entry, now_ns);
+    const bool is_final = (failure.flags & session::kRangeIsFinal) != 0;
+    entry.failure = failure;
+    return conclude(entry, status_of(verdict, is_final), is_final);
   }
   // All of them, so that a caller who repeats only the missing ranges does not mix two puts.
-  for (Entry& each : entries_of(objects_[entry.object])) {
+  for (Entry& each : entries_of(object)) {
     each.failure = failure;
     conclude(each, OBJ_ENOTFOUND, true);
   }
-}
-
-// A verdict that does not show the object to be back leaves the failure of its source in place.
-void RangeBatch::note_failure(Entry& entry, Failure failure, uint64_t now_ns) {
-  using enum RangeVerdict;
-  const RangeVerdict before = entry.failure.verdict;
-  const RangeVerdict verdict = failure.verdict;
-  const bool was_cut_off = (is_fault(before) && before != kMoved) || before == kHolderDied;
-  if (was_cut_off && (verdict == kNotReady || verdict == kNoDirectory)) return;
-  if (verdict != before) entry.verdict_since_ns = now_ns;
-  if (was_cut_off && verdict == kLate) return;
-  if (!is_fault(before)) entry.faults_since_ns = now_ns;
-  entry.failure = failure;
-}
-
-void RangeBatch::judge(Entry& entry, uint64_t now_ns) {
-  using enum RangeVerdict;
-  const RangeVerdict verdict = entry.failure.verdict;
-  const uint64_t lasted_ns = now_ns - entry.verdict_since_ns;
-  if (verdict == kDamaged) return conclude(entry, OBJ_EDAMAGED, true);
-  if (verdict == kLost && lasted_ns >= kConfirmLossNs) return conclude(entry, OBJ_ELOST, true);
-  const bool has_no_source = verdict == kUnreachable || verdict == kHolderDied;
-  if ((has_no_source && lasted_ns >= kNoSourceGraceNs) ||
-      (is_fault(verdict) && now_ns - entry.faults_since_ns >= kGiveUpNs)) {
-    return conclude(entry, OBJ_EUNAVAILABLE, true);
-  }
-  const bool is_absent = verdict == kAbsent || verdict == kHolderDied;
-  conclude(entry, is_absent ? OBJ_ENOTFOUND : OBJ_ETIMEOUT, false);
 }
 
 void RangeBatch::conclude(Entry& entry, int status, bool is_final) {
@@ -246,7 +235,9 @@ void RangeBatch::fail_open(int status) {
 }
 
 RangeBatch::Failure RangeBatch::failure_of(const obj_range& range) const {
-  return std::ranges::find(entries_, &range, &Entry::range)->failure;
+  const auto entry = std::ranges::find(entries_, &range, &Entry::range);
+  if (entry == entries_.end()) return {};
+  return {entry->failure.verdict, entry->failure.holder.node};
 }
 
 }  // namespace obj::client

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // client/api/range_batch.hh -- the ranges of one obj_read_ranges() that need the daemon: how they
-// are cut into lanes, joined again, and retried. Pure. See docs/internals/ranges.md.
+// are cut into lanes and joined again. Pure. See docs/internals/ranges.md.
 #pragma once
 
 #include <obj/obj.h>
@@ -49,36 +49,38 @@ inline bool has_same_id(const obj_range& one, const obj_range& other) {
 // The ranges in their order, except that each follows the earlier ones of its id directly.
 std::vector<obj_range*> grouped_by_id(std::span<obj_range> ranges);
 
+// Where a range's destination lies in a registered buffer.
+struct BufferPlace {
+  uint32_t number = 0;  // 0: in none
+  uint64_t offset = 0;
+};
+
 // A *round* asks once for all that is missing of each open range, in pieces that fit a lane. A
-// range whose piece fails waits for the next round and continues there. If a piece is from another
-// put than an earlier piece of its id, all ranges of that id start again. A range that counts from
-// the end first asks for the object's size.
+// range whose piece fails continues in the next round, unless objd calls the failure final. If a
+// piece is from another put than an earlier piece of its id, all ranges of that id start again. A
+// range that counts from the end first asks for the object's size.
 class RangeBatch {
  public:
-  // A range fails when its sources have delivered nothing for so long. Pulls have the same times.
-  static constexpr uint64_t kGiveUpNs = 30'000'000'000;
-  // The same if all its holders are dead or unreachable.
-  static constexpr uint64_t kNoSourceGraceNs = 1'500'000'000;
-  // An object whose holder outlives it by so long was deleted or evicted.
-  static constexpr uint64_t kDeathIsToldNs = 5'000'000'000;
-  // A range of a lost object fails after this time, in which the report of a new put can arrive.
-  static constexpr uint64_t kConfirmLossNs = 50'000'000;
+  // A lane names so many bytes in registered buffers at most.
+  static constexpr uint64_t kDirectBytesMax = 16 << 20;
 
   struct Piece {
     size_t entry;
     const obj_range* range;
     uint64_t begin;  // in the range
     uint32_t size_bytes;
-    uint32_t at;  // in the lane's data
+    uint32_t at;     // in the lane's data
+    bool is_direct;  // objd writes it to the range's buffer
   };
   struct Failure {
     session::RangeVerdict verdict = session::RangeVerdict::kLate;
     uint32_t node = 0;
   };
 
-  // `is_local`: the timeout is 0. `flags`: of obj_range_options.
-  RangeBatch(uint64_t deadline_ns, bool is_local, uint32_t flags)
-      : deadline_ns_(deadline_ns), is_local_(is_local), flags_(flags) {}
+  // `is_local`: the timeout is 0. `flags`: of obj_range_options. `is_judged`: objd has
+  // kFeatureJudgedRanges.
+  RangeBatch(uint64_t deadline_ns, bool is_local, uint32_t flags, bool is_judged = true)
+      : deadline_ns_(deadline_ns), is_local_(is_local), is_judged_(is_judged), flags_(flags) {}
 
   uint64_t deadline_ns() const { return deadline_ns_; }
   bool counts_from_end(const obj_range& range) const {
@@ -87,16 +89,16 @@ class RangeBatch {
 
   // Before the first fill(). The range's status is OBJ_ETIMEOUT until more is known.
   // REQUIRES: the ranges of one id are added one after the other.
-  void add(obj_range& range);
+  void add(obj_range& range, BufferPlace place = {});
   bool has_unsent() const { return next_ < round_.size(); }
   // Writes the next requests of this round to the lane, and their pieces to `pieces`.
-  // REQUIRES: has_unsent().
-  void fill(session::RangeLane& lane, std::vector<Piece>& pieces);
+  // Returns how much of the lane's data they use. REQUIRES: has_unsent().
+  uint32_t fill(session::RangeLane& lane, std::vector<Piece>& pieces);
   // Copies what the lane has into the buffers. Any thread may do so, beside any other call.
   void copy(const session::RangeLane& lane, std::span<const Piece> pieces) const;
   // Takes the daemon's results after copy(); a null `lane` means that it has read nothing.
   // REQUIRES: lanes come back in the order in which they were filled.
-  void take(const session::RangeLane* lane, std::span<const Piece> pieces, uint64_t now_ns);
+  void take(const session::RangeLane* lane, std::span<const Piece> pieces);
   // Whether another round could change a status. These two REQUIRE that all lanes are back.
   bool has_open() const;
   void next_round(uint64_t now_ns);
@@ -104,7 +106,7 @@ class RangeBatch {
   bool has_learned_size() const { return has_learned_size_; }
   // Ends the open ranges with this status.
   void fail_open(int status);
-  // Of a range that was added and has failed.
+  // Of a range that has failed.
   Failure failure_of(const obj_range& range) const;
 
  private:
@@ -122,26 +124,21 @@ class RangeBatch {
     size_t entry_count = 0;
     std::optional<Put> put{};       // of all bytes and sizes that its ranges have got
     session::RangeHolder holder{};  // where it was found last
-    uint64_t absent_since_ns = 0;   // 0: it has not been absent since then
   };
   struct Entry {
     obj_range* range;
     size_t object;
     Window window;  // what it asks for
+    BufferPlace place;
     State state = State::kActive;
     uint64_t sent_bytes = 0;
     uint64_t done_bytes = 0;
-    Failure failure{};
-    uint64_t verdict_since_ns = 0;  // of `failure`
-    uint64_t faults_since_ns = 0;   // while `failure` is a fault: when the first in a row came
+    session::RangeFailure failure{};
   };
 
-  static void note_holder(Object& object, const session::RangeResult& result, uint64_t now_ns);
   Window first_window(const obj_range& range) const;
   void take_bytes(Entry& entry, const Piece& piece, const session::RangeResult& result);
-  void take_failure(Entry& entry, Failure failure, uint64_t now_ns);
-  static void note_failure(Entry& entry, Failure failure, uint64_t now_ns);
-  static void judge(Entry& entry, uint64_t now_ns);
+  void take_failure(Entry& entry, session::RangeFailure failure);
   static void conclude(Entry& entry, int status, bool is_final);
   void start_again(Object& object);
   std::span<Entry> entries_of(const Object& object) {
@@ -151,6 +148,7 @@ class RangeBatch {
 
   const uint64_t deadline_ns_;
   const bool is_local_;
+  const bool is_judged_;
   const uint32_t flags_;
   std::vector<Object> objects_;
   std::vector<Entry> entries_;

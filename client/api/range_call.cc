@@ -52,6 +52,7 @@ std::string range_failure_text(RangeBatch::Failure failure) {
     case kHolderDied: return "its last holder, " + holder + ", has died or stopped";
     case kUnreadable: return "the storage of " + holder + " does not answer or cannot read it";
     case kDamaged: return "its record in storage is damaged, as read by " + holder;
+    case kBadBuffer: return "its registered buffer has lost pages, or objd does not know it";
     case kSilent: return "its last copy was on " + holder + ", which may still return with it";
     case kMissing:
       return "its last copy was on " + holder + "; it has not returned, nor was it put again";
@@ -63,21 +64,53 @@ std::string range_failure_text(RangeBatch::Failure failure) {
   }
 }
 
-// The ranges that need the daemon, grouped by id.
-std::vector<obj_range*> read_what_is_local(Client& client, std::span<obj_range> ranges,
-                                           uint32_t flags) {
-  std::vector<obj_range*> misses;
+std::vector<BufferUse> find_buffers(Client& client, std::span<const obj_range> ranges) {
+  std::vector<BufferUse> uses;
+  for (size_t i = 0; i < ranges.size(); i++) {
+    if (ranges[i].size_bytes == 0) continue;
+    auto use = client.buffers().use(ranges[i].buffer, ranges[i].size_bytes);
+    if (!use) continue;
+    uses.resize(ranges.size());
+    uses[i] = std::move(*use);
+  }
+  return uses;
+}
+
+// Reads into a registered buffer run side by side, so two of them must not share a byte.
+void refuse_overlaps(std::span<obj_range> ranges, std::span<const BufferUse> uses) {
+  const auto start_of = [](const obj_range* range) {
+    return reinterpret_cast<uintptr_t>(range->buffer);
+  };
+  const auto end_of = [&](const obj_range* range) { return start_of(range) + range->size_bytes; };
+  std::vector<obj_range*> direct;
+  for (size_t i = 0; i < uses.size(); i++) {
+    if (uses[i].number != 0) direct.push_back(&ranges[i]);
+  }
+  std::ranges::sort(direct, {}, start_of);
+  obj_range* furthest = nullptr;
+  for (obj_range* const range : direct) {
+    if (furthest != nullptr && start_of(range) < end_of(furthest)) {
+      furthest->status = range->status = OBJ_EINVAL;
+    }
+    if (furthest == nullptr || end_of(range) > end_of(furthest)) furthest = range;
+  }
+}
+
+RangeMisses read_what_is_local(Client& client, std::span<obj_range> ranges, uint32_t flags) {
+  RangeMisses misses{{}, find_buffers(client, ranges)};
+  refuse_overlaps(ranges, misses.uses);
   std::vector<obj_range*> grouped = grouped_by_id(ranges);
   std::erase_if(grouped, [](obj_range* range) {
-    if (!lacks_buffer(*range)) return false;
-    range->status = OBJ_EINVAL;
-    return true;
+    if (lacks_buffer(*range)) range->status = OBJ_EINVAL;
+    return range->status == OBJ_EINVAL;
   });
   for (auto begin = grouped.begin(); begin != grouped.end();) {
     const auto end = std::find_if(begin + 1, grouped.end(), [&](const obj_range* range) {
       return !has_same_id(*range, **begin);
     });
-    if (!read_local_ranges(client, {begin, end}, flags)) misses.insert(misses.end(), begin, end);
+    if (!read_local_ranges(client, {begin, end}, flags)) {
+      misses.ranges.insert(misses.ranges.end(), begin, end);
+    }
     begin = end;
   }
   return misses;
@@ -89,32 +122,42 @@ bool has_failed(const obj_range& range) { return range.status != OBJ_OK; }
 
 Status read_ranges(Client& client, std::span<obj_range> ranges, int32_t timeout_ms,
                    const obj_range_options& options) {
-  const std::vector<obj_range*> misses = read_what_is_local(client, ranges, options.flags);
+  RangeMisses misses = read_what_is_local(client, ranges, options.flags);
   if (std::ranges::none_of(ranges, has_failed)) return OBJ_OK;
   const auto is_cancelled = [&] { return options.is_cancelled(options.context) != 0; };
-  return run_batch(client,
-                   std::make_unique<RangeCall>(client, ranges, misses, timeout_ms, options.flags),
-                   options.is_cancelled != nullptr ? std::function<bool()>(is_cancelled) : nullptr);
+  return run_batch(
+      client,
+      std::make_unique<RangeCall>(client, ranges, std::move(misses), timeout_ms, options.flags),
+      options.is_cancelled != nullptr ? std::function<bool()>(is_cancelled) : nullptr);
 }
 
 OrStatus<obj_request*> start_read_ranges(Client& client, std::span<obj_range> ranges,
                                          int32_t timeout_ms, uint32_t flags) {
-  const std::vector<obj_range*> misses = read_what_is_local(client, ranges, flags);
+  RangeMisses misses = read_what_is_local(client, ranges, flags);
   std::unique_ptr<Batch> call =
-      std::make_unique<RangeCall>(client, ranges, misses, timeout_ms, flags);
+      std::make_unique<RangeCall>(client, ranges, std::move(misses), timeout_ms, flags);
   return client.progress().start_batch(call);
 }
 
-RangeCall::RangeCall(Client& client, std::span<obj_range> ranges,
-                     std::span<obj_range* const> misses, int32_t timeout_ms, uint32_t flags)
+RangeCall::RangeCall(Client& client, std::span<obj_range> ranges, RangeMisses misses,
+                     int32_t timeout_ms, uint32_t flags)
     : Batch(deadline_after_ms(monotonic_ns(), timeout_ms)),
       client_(client),
       ranges_(ranges),
-      batch_(deadline_ns(), timeout_ms == 0, flags),
-      is_over_(misses.empty()) {
-  for (obj_range* const range : misses) batch_.add(*range);
+      uses_(std::move(misses.uses)),
+      batch_(deadline_ns(), timeout_ms == 0, flags, client.has(session::kFeatureJudgedRanges)),
+      is_over_(misses.ranges.empty()) {
+  for (obj_range* const range : misses.ranges) {
+    const BufferUse* const use =
+        uses_.empty() ? nullptr : &uses_[static_cast<size_t>(range - ranges.data())];
+    batch_.add(*range, use != nullptr ? BufferPlace{use->number, use->offset} : BufferPlace{});
+  }
+  // next() must not allocate, and a long range in a buffer is several pieces of one lane.
+  const size_t direct_pieces =
+      uses_.empty() ? 0 : RangeBatch::kDirectBytesMax / session::kLaneDataBytes;
   for (Flight& flight : flights_) {
-    flight.pieces.reserve(std::min<size_t>(misses.size(), session::kLaneRangesMax));
+    flight.pieces.reserve(
+        std::min<size_t>(misses.ranges.size() + direct_pieces, session::kLaneRangesMax));
   }
 }
 
@@ -127,12 +170,12 @@ std::optional<size_t> RangeCall::next(const Room&, Order& order) {
   Flight& flight = flight_of(sent_);
   flight.lane = *lane;
   flight.is_copied = flight.is_back = false;
-  batch_.fill(lanes[*lane], flight.pieces);
+  order.data_bytes = batch_.fill(lanes[*lane], flight.pieces);
   order.kind = Order::Kind::kReadRanges;
   order.deadline_ns = deadline_ns();
   order.lane = *lane;
   order.count = static_cast<uint32_t>(flight.pieces.size());
-  order.data_bytes = flight.pieces.back().at + flight.pieces.back().size_bytes;
+  order.fills_buffer = std::ranges::any_of(flight.pieces, &RangeBatch::Piece::is_direct);
   return sent_++;
 }
 
@@ -164,6 +207,7 @@ void RangeCall::copy_results(size_t entry) {
 }
 
 void RangeCall::on_end(size_t entry, Operation& operation) {
+  is_unfenced_ |= operation.order().fills_buffer && operation.is_disconnected();
   if (is_stopped()) return;
   Flight& ended = flight_of(entry);
   ended.is_back = true;
@@ -171,13 +215,12 @@ void RangeCall::on_end(size_t entry, Operation& operation) {
   ended.is_lane_busy = operation.answer().state == session::kLaneIsBusy;
   if (ended.has_results && !ended.is_copied) copy_results(entry);
   RangeLanes& lanes = client_.range_lanes();
-  const uint64_t now_ns = monotonic_ns();
   for (; received_ < sent_ && flight_of(received_).is_back; received_++) {
     const Flight& flight = flight_of(received_);
-    batch_.take(flight.has_results ? &lanes[flight.lane] : nullptr, flight.pieces, now_ns);
+    batch_.take(flight.has_results ? &lanes[flight.lane] : nullptr, flight.pieces);
     lanes.give_back(flight.lane, flight.is_lane_busy);
   }
-  if (received_ == sent_ && !batch_.has_unsent()) end_round(now_ns);
+  if (received_ == sent_ && !batch_.has_unsent()) end_round(monotonic_ns());
 }
 
 bool RangeCall::release() {
@@ -188,6 +231,8 @@ bool RangeCall::release() {
 }
 
 Status RangeCall::finish() {
+  if (is_unfenced_) client_.progress().await_daemon_exit();
+  uses_.clear();
   if (!is_over_) batch_.fail_open(stop_cause());
   const auto first = std::ranges::find_if(ranges_, has_failed);
   if (first == ranges_.end()) return OBJ_OK;
@@ -206,6 +251,10 @@ Status RangeCall::finish() {
 
 std::string RangeCall::explain(const obj_range& range) const {
   if (lacks_buffer(range)) return "its buffer is NULL";
+  if (range.status == OBJ_EINVAL &&
+      batch_.failure_of(range).verdict != session::RangeVerdict::kBadBuffer) {
+    return "its part of a registered buffer overlaps that of another range; give each its own";
+  }
   if (range.status == OBJ_ERANGE) {
     return "the object has only " + std::to_string(range.object_bytes) + " bytes";
   }

@@ -8,6 +8,7 @@
 #include <array>
 #include <cstddef>
 #include <cstdint>
+#include <memory>
 #include <optional>
 #include <span>
 #include <string>
@@ -19,12 +20,18 @@
 
 namespace obj::client {
 
+// What is left of a call after the ranges of local objects have been copied.
+struct RangeMisses {
+  std::vector<obj_range*> ranges;  // grouped by id
+  std::vector<BufferUse> uses;     // of all ranges, in their order; empty if none is in a buffer
+};
+
 // Each operation is one lane. Between two rounds the call holds none.
 class RangeCall final : public Batch {
  public:
-  // `misses`: those of `ranges` that need the daemon, grouped by id. `flags`: of obj_range_options.
-  RangeCall(Client& client, std::span<obj_range> ranges, std::span<obj_range* const> misses,
-            int32_t timeout_ms, uint32_t flags);
+  // `flags`: of obj_range_options.
+  RangeCall(Client& client, std::span<obj_range> ranges, RangeMisses misses, int32_t timeout_ms,
+            uint32_t flags);
 
   bool has_more() const override { return !is_over_ && !is_stopped(); }
   uint64_t resumes_ns() const override { return resumes_ns_; }
@@ -56,11 +63,13 @@ class RangeCall final : public Batch {
 
   Client& client_;
   const std::span<obj_range> ranges_;
+  std::vector<BufferUse> uses_;
   RangeBatch batch_;
   RangeLanes::Claim claim_;
   std::array<Flight, kLanesMax> flights_;  // a ring
   size_t sent_ = 0;
   size_t received_ = 0;
+  bool is_unfenced_ = false;  // objd has gone while it was filling a registered buffer
   bool is_over_ = false;
   bool is_first_round_ = true;
   uint64_t pause_ns_ = kFirstPauseNs;

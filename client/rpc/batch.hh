@@ -42,7 +42,8 @@ class Batch {
   // When next() may return an operation although none has ended; kForeverNs if it has no timer.
   virtual uint64_t resumes_ns() const { return kForeverNs; }
   // Whether a cancel ends it at once, because its operations leave nothing behind at objd. Such a
-  // batch also ends at its deadline if it can start nothing.
+  // batch also ends at its deadline if it can start nothing. It still waits for the operations that
+  // fill a registered buffer.
   virtual bool may_abandon() const { return false; }
   // Fills in the next operation, which is then started, and returns its entry. Returns nothing if
   // that must wait for one that is in flight. REQUIRES: has_more().

@@ -3,9 +3,13 @@
 
 #include <poll.h>
 #include <sys/socket.h>
+#include <sys/syscall.h>
 #include <unistd.h>
 
+#include <cerrno>
+
 #include "base/clock.hh"
+#include "base/unique_fd.hh"
 
 namespace obj::client {
 namespace {
@@ -46,6 +50,22 @@ void DaemonLine::take_leave() const {
     pollfd fd{socket_, POLLRDHUP, 0};
     const timespec timeout = timespec_of(until_ns - now_ns);
     ::ppoll(&fd, 1, &timeout, nullptr);
+  }
+}
+
+// If the process cannot be named, as from another PID namespace, the whole second passes.
+void DaemonLine::await_exit() const {
+  constexpr uint64_t kPatienceNs = 1'000'000'000;
+  ucred daemon{};
+  socklen_t size = sizeof daemon;
+  ::getsockopt(socket_, SOL_SOCKET, SO_PEERCRED, &daemon, &size);
+  const UniqueFd process(static_cast<int>(::syscall(SYS_pidfd_open, daemon.pid, 0)));
+  if (process.get() < 0 && errno == ESRCH) return;
+  const uint64_t until_ns = monotonic_ns() + kPatienceNs;
+  for (uint64_t now_ns = 0; (now_ns = monotonic_ns()) < until_ns;) {
+    pollfd fd{process.get(), POLLIN, 0};
+    const timespec timeout = timespec_of(until_ns - now_ns);
+    if (::ppoll(&fd, 1, &timeout, nullptr) > 0) return;
   }
 }
 

@@ -30,6 +30,8 @@ class DaemonLine {
   // The same, and returns when the daemon has let go of what was the session's; after a second if
   // it does not.
   void take_leave() const;
+  // Returns when the daemon's process has ended; after a second if it does not.
+  void await_exit() const;
 
  private:
   int socket_;

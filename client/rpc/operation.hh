@@ -97,6 +97,8 @@ struct Order {
   uint32_t node = 0;     // kPush, kForget
   uint32_t lane = 0;     // kReadRanges
   uint32_t count = 0;
+  bool fills_buffer =
+      false;  // kReadRanges: objd writes the user's memory, so it is never abandoned
   session::DrainAction drain{};                  // kDrain
   char owner[session::kOwnerBytesMax + 1] = {};  // kPin, kUnpin
   session::Request::Scope scope{};               // of the three scope orders

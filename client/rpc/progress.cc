@@ -43,6 +43,10 @@ Operation& request_of(Operation& operation) {
   return operation.batch != nullptr ? *operation.batch->request : operation;
 }
 
+bool is_filling_buffer(const Operation& operation) {
+  return operation.order().fills_buffer && operation.state() == Operation::State::kPosted;
+}
+
 bool write_put(ArenaWriter& writer, uint64_t offset, const Order& order) {
   if (!order.parts.empty()) {
     return writer.write(offset, order.parts, order.metadata, order.metadata_bytes);
@@ -412,10 +416,27 @@ void Progress::die() {
 }
 
 void Progress::end() {
-  const std::lock_guard lock(mutex_);
+  Lock lock(mutex_);
+  Waiter parked;
+  parked.wants_tag = true;
+  while (!is_dead_ && cancel_buffer_reads()) take_turn(lock, parked, kForeverNs);
   if (is_dead_) return;
   line_.take_leave();
   hear_out_and_die();
+}
+
+// False: objd has none left.
+bool Progress::cancel_buffer_reads() {
+  bool has_any = false;
+  for (uint32_t tag = 0; tag < exchange_.requests_max(); tag++) {
+    Operation* const part = exchange_.holder_of(tag);
+    if (part == nullptr || !is_filling_buffer(*part)) continue;
+    part->batch->stop(OBJ_EDISCONNECTED);
+    give_up(*part, part->cancel());
+    has_any = true;
+  }
+  if (has_any && !is_dead_) exchange_.publish();
+  return has_any && !is_dead_;
 }
 
 // ---- asynchronous operations -------------------------------------------------------------------
@@ -573,12 +594,17 @@ bool Progress::end_batches() {
   return has_released;
 }
 
-// All but those that are being copied. REQUIRES: no part is a granted put.
+// All but those that are being copied, or that objd is filling a buffer for.
+// REQUIRES: no part is a granted put.
 void Progress::abandon_parts(Batch& batch) {
   for (uint32_t tag = 0; tag < exchange_.requests_max(); tag++) {
     Operation* const part = exchange_.holder_of(tag);
     if (part == nullptr || part->batch != &batch || part->state() == Operation::State::kCopying)
       continue;
+    if (is_filling_buffer(*part)) {
+      give_up(*part, part->cancel());
+      continue;
+    }
     part->batch = nullptr;
     batch.in_flight--;
     if (part->state() == Operation::State::kPosted) {

@@ -125,8 +125,11 @@ class Progress {
   // result.
   [[nodiscard]] bool abandon(Operation& operation);
 
-  // The end of the session, discovered or wanted elsewhere; for the daemon too, at once.
+  // The end of the session, discovered or wanted elsewhere; for the daemon too, as soon as it has
+  // stopped filling registered buffers.
   void end();
+  // The cards and workers of a dead daemon can write until its process is gone. Without the lock.
+  void await_daemon_exit() const { line_.await_exit(); }
 
   uint64_t grace_ns() const { return timing_.grace_ns; }
 
@@ -159,6 +162,7 @@ class Progress {
   void advance_batches();
   bool end_batches();
   void abandon_parts(Batch& batch);
+  bool cancel_buffer_reads();
   void owe_call_end(uint32_t call) noexcept;
   void send_call_ends();
   void expire_batches();

@@ -31,9 +31,10 @@ inline constexpr uint16_t kFeatureDurablePuts = 4;  // and all other extensions 
 inline constexpr uint16_t kFeatureEvictingDrain = 8;
 inline constexpr uint16_t kFeatureSilentRanges = 16;  // RangeVerdict::kSilent
 inline constexpr uint16_t kFeatureBuffers = 32;       // registered buffers, and ranges into them
+inline constexpr uint16_t kFeatureJudgedRanges = 64;  // RangeFailure
 inline constexpr uint16_t kFeatures = kFeatureUnsupported | kFeatureDurablePuts |
                                       kFeatureEvictingDrain | kFeatureSilentRanges |
-                                      kFeatureBuffers;
+                                      kFeatureBuffers | kFeatureJudgedRanges;
 inline constexpr uint32_t kNameBytes = 32;
 
 struct Hello {

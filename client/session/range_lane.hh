@@ -24,10 +24,11 @@ struct RangeRequest {
   uint8_t id[16];       // 0
   uint64_t offset;      // 16: in the object's data
   uint32_t size_bytes;  // 24: 0 asks only for the object's size
-  uint32_t at;          // 28: where the bytes go in RangeLane::data
-  RangeHolder holder;   // 32: where the call last found the object
-  uint64_t reserved;    // 40
+  uint32_t at;         // 28: where the bytes go in RangeLane::data, or a registered buffer's number
+  RangeHolder holder;  // 32: where the call last found the object
+  uint64_t in_buffer;  // 40: 0, or kInBuffer plus where the bytes go in that buffer
 };
+inline constexpr uint64_t kInBuffer = uint64_t{1} << 63;
 static_assert(sizeof(RangeRequest) == 48);
 
 enum class RangeVerdict : uint32_t {
@@ -47,9 +48,14 @@ enum class RangeVerdict : uint32_t {
   kStalled = 13,     // its holder delivers nothing, or its address is unknown
   kHolderDied = 14,  // no node has the object, and the request's holder has ended
   kSilent = 15,      // its last holder is silent; kMissing without kFeatureSilentRanges
+  kBadBuffer = 16,   // its registered buffer is unknown, too small or has shrunk
 };
 
-// With kOk and kOutside, the first three fields identify the put.
+constexpr bool names_put(RangeVerdict verdict) {
+  return verdict == RangeVerdict::kOk || verdict == RangeVerdict::kOutside;
+}
+
+// If the verdict names_put(), the first three fields identify it.
 struct RangeResult {
   uint64_t object_bytes;  // 0
   uint64_t version;       // 8
@@ -59,7 +65,22 @@ struct RangeResult {
 };
 static_assert(sizeof(RangeResult) == 32);
 
-// The client writes `requests`, and the daemon writes the rest.
+// With kFeatureJudgedRanges, what a RangeResult is after all other verdicts. The client sends it
+// back with the range's next attempt, so that objd keeps nothing for a call between two requests.
+struct RangeFailure {
+  uint64_t verdict_since_ns;  // 0: by objd's clock
+  uint64_t faults_since_ns;   // 8: the first of the failed reads in a row
+  uint32_t flags;             // 16
+  RangeVerdict verdict;       // 20: kOk before the first failure
+  RangeHolder holder;         // 24
+};
+static_assert(sizeof(RangeFailure) == sizeof(RangeResult));
+
+inline constexpr uint32_t kRangeIsFinal = 1;        // it gets no further attempt
+inline constexpr uint32_t kRangeForgetsHolder = 2;  // further requests of its id name no holder
+
+// The client writes `requests`, and each range's last failure to `results`. The daemon writes
+// `results` and `data`.
 struct RangeLane {
   RangeRequest requests[kLaneRangesMax];
   RangeResult results[kLaneRangesMax];
@@ -68,7 +89,7 @@ struct RangeLane {
 static_assert(sizeof(RangeLane) % 4096 == 0 && std::is_trivially_copyable_v<RangeLane>);
 
 // Completion::state of a kReadRanges: reads of failed ranges may still write to the lane, and the
-// next request on it waits for them.
+// next request on it waits for them. A request with a registered buffer is answered after them.
 inline constexpr uint16_t kLaneIsBusy = 1;
 
 }  // namespace obj::session

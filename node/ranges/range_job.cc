@@ -3,12 +3,14 @@
 
 #include <algorithm>
 #include <array>
+#include <bit>
 #include <cstring>
 
 #include "client/session/hello.hh"
 #include "base/check.hh"
 #include "node/cluster/locations.hh"
 #include "node/cluster/remote_objects.hh"
+#include "node/ranges/range_judge.hh"
 
 namespace obj {
 
@@ -27,11 +29,13 @@ void RangeSources::charge(uint32_t size_bytes) {
   paid_at_ns = scheduler.ready_at_ns(PullClass::kGet);
 }
 
-void RangeJob::begin(session::RangeLane& lane, uint32_t count, bool is_local, uint16_t features) {
+void RangeJob::begin(SessionId session, session::RangeLane& lane, uint32_t count, bool is_local,
+                     uint16_t features) {
   lane_ = &lane;
   count_ = open_ = count;
   is_local_ = is_local;
-  may_say_silent_ = (features & session::kFeatureSilentRanges) != 0;
+  features_ = features;
+  buffers_.clear();
   if (entries_.size() < count) entries_.resize(count);
   for (uint32_t index = 0; index < count; index++) {
     Entry& entry = entries_[index];
@@ -39,8 +43,35 @@ void RangeJob::begin(session::RangeLane& lane, uint32_t count, bool is_local, ui
     entry.stage = Stage::kNew;
     entry.is_located = false;
     entry.tried = 0;
-    ready_.push_back(index);
+    if (find_destination(session, entry)) {
+      ready_.push_back(index);
+    } else {
+      close(entry);
+    }
   }
+}
+
+// False: the verdict says why there is none.
+bool RangeJob::find_destination(SessionId session, Entry& entry) {
+  const session::RangeRequest& request = entry.task.request();
+  std::span<std::byte> memory = lane_->data;
+  uint64_t at = request.at;
+  entry.buffer = nullptr;
+  if (request.in_buffer != 0) {
+    if (buffers_.empty() || buffers_.back().first != request.at) {
+      buffers_.emplace_back(request.at, sources_.buffers.find(session, request.at));
+    }
+    entry.buffer = buffers_.back().second.get();
+    memory = entry.buffer != nullptr ? entry.buffer->bytes() : std::span<std::byte>();
+    at = request.in_buffer & ~session::kInBuffer;
+  }
+  if (request.size_bytes > session::kLaneDataBytes || at + request.size_bytes > memory.size()) {
+    entry.task.result().verdict =
+        request.in_buffer != 0 ? RangeVerdict::kBadBuffer : RangeVerdict::kOutside;
+    return false;
+  }
+  entry.destination = memory.data() + at;
+  return true;
 }
 
 void RangeJob::advance() {
@@ -51,6 +82,7 @@ void RangeJob::advance() {
     has_progress_ = true;
   }
   if (ready_.empty()) return;
+  turn_bytes_ = copied_bytes_ = 0;
   advancing_.swap(ready_);
   for (const uint32_t index : advancing_) {
     if (entries_[index].stage == Stage::kNew) {
@@ -83,12 +115,8 @@ void RangeJob::look_here(uint32_t index) {
   RangeTask& task = entry.task;
   const ClusterParts& parts = sources_.parts;
   const ObjectId& id = task.copy().id;
-  if (uint64_t{task.request().at} + task.request().size_bytes > session::kLaneDataBytes) {
-    task.result().verdict = RangeVerdict::kOutside;
-    return close(entry);
-  }
   if (const auto sight = parts.store.look_up(id)) {
-    if (sight->placement.is_moving) return ready_.push_back(index);
+    if (sight->placement.is_moving || copied_bytes_ >= kTurnBytes) return ready_.push_back(index);
     if (sight->sealed) return copy_from_memory(entry, *parts.store.find_sealed(id));
     task.result().verdict = RangeVerdict::kNotReady;
   }
@@ -117,7 +145,8 @@ void RangeJob::copy_from_memory(Entry& entry, const Placement& placement) {
                     shape_of(placement, parts.self).origin, placement.version)) {
     return;
   }
-  const std::span target(lane_->data + task.request().at, task.request().size_bytes);
+  const std::span target(entry.destination, task.request().size_bytes);
+  copied_bytes_ += task.request().size_bytes;
   const uint64_t from = placement.offset + task.request().offset;
   task.result().verdict = RangeVerdict::kOk;
   if (from < parts.arena.size()) {
@@ -193,7 +222,9 @@ void RangeJob::note_no_copy(Entry& entry) {
   }
   if (status != LookupStatus::kUnknown) {
     result.verdict = status == LookupStatus::kLost ? RangeVerdict::kLost : RangeVerdict::kMissing;
-    if (may_return(status) && may_say_silent_) result.verdict = RangeVerdict::kSilent;
+    if (may_return(status) && (features_ & session::kFeatureSilentRanges) != 0) {
+      result.verdict = RangeVerdict::kSilent;
+    }
     result.holder = {entry.located.last_holder, 0};
     return;
   }
@@ -240,9 +271,13 @@ RangeJob::Next RangeJob::pick_source(Entry& entry) {
   }
   uint32_t best = 0;
   int best_rank = -1;
-  for (uint32_t i = 0; i < located.copies_shown && best_rank != 0; i++) {
+  // The pieces of a long range take turns among the copies in memory. They stay with one record,
+  // because its holder may have to read all of it to verify any piece.
+  const uint64_t piece = task.request().offset / session::kLaneDataBytes;
+  for (uint32_t turn = 0; turn < located.copies_shown && best_rank != 0; turn++) {
+    const auto i = static_cast<uint32_t>((piece + turn) % located.copies_shown);
     const int rank = (entry.tried >> i & 1) != 0 ? -1 : rank_of(located.copies[i]);
-    if (rank < 0 || (best_rank >= 0 && rank >= best_rank)) continue;
+    if (rank < 0 || (best_rank >= 0 && std::pair(rank, i) > std::pair(best_rank, best))) continue;
     best = i;
     best_rank = rank;
   }
@@ -281,6 +316,8 @@ void RangeJob::carry_out(uint32_t index, Next next) {
     entry.next = next;
     if (!has_turn_) return throttled_.push_back(index);
     sources_.charge(entry.task.request().size_bytes);
+    turn_bytes_ += entry.task.request().size_bytes;
+    if (turn_bytes_ >= kTurnBytes) has_turn_ = sources_.next_turn_ns() <= sources_.now_ns;
   }
   post(index, next == Next::kPostCheck);
 }
@@ -289,7 +326,7 @@ void RangeJob::post(uint32_t index, bool is_check) {
   Entry& entry = entries_[index];
   entry.stage = Stage::kPosted;
   in_flight_++;
-  ReadOrder order = entry.task.order(first_cookie_ + index, lane_->data);
+  ReadOrder order = entry.task.order(first_cookie_ + index, entry.destination);
   if (entry.source == Source::kOtherNode) {
     sources_.remote_reads++;
     entry.posted_ns = sources_.now_ns;
@@ -360,7 +397,7 @@ void RangeJob::give_up_waiting() {
   }
 }
 
-void RangeJob::finish() {
+void RangeJob::stop() {
   cancel_lookups();
   ready_.clear();
   throttled_.clear();
@@ -373,7 +410,26 @@ void RangeJob::finish() {
       close(entry);
       if (stage == Stage::kPosted) cancel_post(index);
     }
-    lane_->results[index] = entry.task.result();
+  }
+}
+
+void RangeJob::write_results() {
+  // Asking may take a system call, so each buffer is asked once.
+  std::vector<const RegisteredBuffer*> broken;
+  for (const auto& [number, buffer] : buffers_) {
+    if (buffer != nullptr && !buffer->is_intact()) broken.push_back(buffer.get());
+  }
+  for (uint32_t index = 0; index < count_; index++) {
+    Entry& entry = entries_[index];
+    session::RangeResult result = entry.task.result();
+    if (std::ranges::find(broken, entry.buffer) != broken.end()) {
+      result.verdict = RangeVerdict::kBadBuffer;
+    }
+    if (!session::names_put(result.verdict) && (features_ & session::kFeatureJudgedRanges) != 0) {
+      const auto before = std::bit_cast<session::RangeFailure>(lane_->results[index]);
+      result = std::bit_cast<session::RangeResult>(judge_range(before, result, sources_.now_ns));
+    }
+    lane_->results[index] = result;
   }
 }
 

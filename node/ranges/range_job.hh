@@ -1,16 +1,18 @@
 // SPDX-License-Identifier: Apache-2.0
 // node/ranges/range_job.hh -- one kReadRanges request: finds each range's object and reads it into
-// the lane. See docs/internals/ranges.md.
+// the lane or a registered buffer. See docs/internals/ranges.md.
 #pragma once
 
 #include <cstddef>
 #include <cstdint>
 #include <span>
+#include <memory>
 #include <utility>
 #include <vector>
 
 #include "client/session/range_lane.hh"
 #include "directory/client/batch_lookups.hh"
+#include "node/base/buffer_table.hh"
 #include "node/cluster/cluster_parts.hh"
 #include "node/ranges/range_task.hh"
 #include "node/ranges/record_reads.hh"
@@ -20,8 +22,9 @@ namespace obj {
 class RemoteObjects;
 
 struct RangeSources {
-  RangeSources(const ClusterParts& of, ReadCompletions& completions, RemoteObjects* others)
-      : parts(of), records(of, completions), cluster(others) {}
+  RangeSources(const ClusterParts& of, const BufferTable& registered, ReadCompletions& completions,
+               RemoteObjects* others)
+      : parts(of), buffers(registered), records(of, completions), cluster(others) {}
 
   // When a job may post its next reads from other nodes; 0 if no bandwidth limit is set.
   uint64_t next_turn_ns() const;
@@ -29,6 +32,7 @@ struct RangeSources {
   void charge(uint32_t size_bytes);
 
   const ClusterParts parts;
+  const BufferTable& buffers;
   RecordReads records;
   RemoteObjects* cluster;   // null: the node is alone
   size_t remote_reads = 0;  // in flight
@@ -37,8 +41,8 @@ struct RangeSources {
 };
 
 // Tries each copy of an object once: in this node's memory, in its storage, in other nodes' memory,
-// on shared storage, and in other nodes' storage. The client asks again for what has failed. A job
-// is reused, and then allocates nothing for a range.
+// on shared storage, and in other nodes' storage. The client asks again for what is not final. A
+// job is reused, and then allocates nothing for a range.
 //
 // Threads: the reactor thread.
 class RangeJob {
@@ -49,7 +53,8 @@ class RangeJob {
 
   // `is_local`: only this node's memory and fallback file count. `features`: of the client.
   // REQUIRES: !is_reading(), and `lane` stays mapped until that holds again.
-  void begin(session::RangeLane& lane, uint32_t count, bool is_local, uint16_t features);
+  void begin(SessionId session, session::RangeLane& lane, uint32_t count, bool is_local,
+             uint16_t features);
   // Posts the lookups, reads and checks that are due.
   void advance();
   bool has_work() const { return !ready_.empty(); }
@@ -58,9 +63,15 @@ class RangeJob {
   bool is_done() const { return open_ == 0; }
   // Gives up on the sources and lookups that it waits for, so that other sources get their turn.
   void give_up_waiting();
-  // Writes the results to the lane, with a cause for each open range, and cancels its reads.
-  void finish();
-  // A transport still owns a part of the lane.
+  // Gives each open range a cause, and cancels its reads.
+  void stop();
+  // Writes the results to the lane. REQUIRES: stop() was called, and !fills_buffer().
+  void write_results();
+  // A transport may still write to a registered buffer.
+  bool fills_buffer() const { return is_reading() && !buffers_.empty(); }
+  // REQUIRES: !is_reading().
+  void release_buffers() { buffers_.clear(); }
+  // A transport still owns a destination.
   bool is_reading() const { return in_flight_ > 0; }
   // Whether anything has arrived, or has got its turn, since the last call.
   bool take_progress() { return std::exchange(has_progress_, false); }
@@ -71,11 +82,16 @@ class RangeJob {
  private:
   static constexpr uint64_t kSilentPathNs = 50'000'000;
 
+  // A job copies this much from the arena in one step, and under a bandwidth limit posts this much.
+  static constexpr uint32_t kTurnBytes = session::kLaneDataBytes;
+
   using Next = RangeTask::Next;
   enum class Stage : uint8_t { kNew, kLocating, kReady, kPosted, kDone };
   enum class Source : uint8_t { kOwnRecord, kSharedRecord, kOtherNode };
   struct Entry {
     RangeTask task;
+    std::byte* destination = nullptr;
+    const RegisteredBuffer* buffer = nullptr;  // that holds the destination; null: the lane does
     Stage stage = Stage::kDone;
     Next next = Next::kDone;  // while it is kReady
     Source source = Source::kOwnRecord;
@@ -87,6 +103,7 @@ class RangeJob {
   };
   static_assert(directory::kCopiesShownMax <= 8);
 
+  bool find_destination(SessionId session, Entry& entry);
   void look_here(uint32_t index);
   void copy_from_memory(Entry& entry, const Placement& placement);
   void locate(uint32_t index);
@@ -111,9 +128,13 @@ class RangeJob {
   uint32_t open_ = 0;
   uint32_t in_flight_ = 0;
   bool is_local_ = false;
-  bool may_say_silent_ = false;
+  uint16_t features_ = 0;  // of the client
   bool has_progress_ = false;
-  bool has_turn_ = false;            // during advance(): it may read from other nodes
+  bool has_turn_ = false;    // during advance(): it may read from other nodes
+  uint32_t turn_bytes_ = 0;  // during advance(): posted to other nodes since the last look at that
+  uint32_t copied_bytes_ = 0;  // during advance()
+  std::vector<std::pair<uint32_t, std::shared_ptr<RegisteredBuffer>>>
+      buffers_;                      // with their numbers
   std::vector<uint32_t> ready_;      // entries that are kNew or kReady
   std::vector<uint32_t> throttled_;  // entries that are kReady for a read from another node
   std::vector<uint32_t> advancing_;  // scratch

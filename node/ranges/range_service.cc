@@ -17,7 +17,8 @@ void RangeService::attach(RemoteObjects& cluster) {
 // A client reuses a lane with an open request only when it has given up on that request.
 void RangeService::read(RequestId request, const op::ReadRanges& read, const SharedLanes& lanes,
                         uint16_t features, uint64_t now_ns) {
-  if (!sources_) sources_ = std::make_unique<RangeSources>(parts_(), completions(), cluster_);
+  if (!sources_)
+    sources_ = std::make_unique<RangeSources>(parts_(), buffers_, completions(), cluster_);
   is_active_ = true;
   sources_->now_ns = now_ns;
   Lane& lane = lane_for(request.session, read.lane);
@@ -46,7 +47,7 @@ RangeService::Lane& RangeService::lane_for(SessionId session, uint32_t number) {
 void RangeService::cancel(RequestId request) {
   for (Lane* const lane : busy_) {
     if (lane->session == request.session && lane->open && lane->open->tag == request.tag) {
-      return answer(*lane, session::Outcome::kCancelled);
+      return end(*lane, session::Outcome::kCancelled);
     }
   }
 }
@@ -58,7 +59,16 @@ void RangeService::end_session(SessionId session) {
 }
 
 void RangeService::stop() {
-  for (Lane* const lane : busy_) drop_request(*lane);
+  is_stopped_ = true;
+  for (Lane* const lane : busy_) {
+    if (lane->open) end(*lane, session::Outcome::kUnavailable);
+  }
+}
+
+bool RangeService::fills_buffers() const {
+  return std::ranges::any_of(busy_, [](const Lane* lane) {
+    return lane->job.fills_buffer() || (lane->open && lane->open->outcome);
+  });
 }
 
 void RangeService::advance(uint64_t now_ns) {
@@ -67,6 +77,7 @@ void RangeService::advance(uint64_t now_ns) {
     if (lane->open) advance(*lane, now_ns);
     if (lane->open || lane->job.is_reading()) return false;
     lane->memory = nullptr;
+    lane->job.release_buffers();
     idle_.push_back(lane);
     return true;
   });
@@ -76,24 +87,38 @@ void RangeService::advance(uint64_t now_ns) {
 void RangeService::advance(Lane& lane, uint64_t now_ns) {
   Open& open = *lane.open;
   RangeJob& job = lane.job;
+  if (open.outcome || is_stopped_) {
+    return end(lane, open.outcome.value_or(session::Outcome::kUnavailable));
+  }
   if (!open.is_begun) {
     if (job.is_reading()) {
       if (now_ns >= open.deadline_ns) answer(lane, session::Outcome::kTimeout);
       return;
     }
     open.is_begun = true;
-    job.begin(lane.memory[lane.number], open.count, open.is_local, open.features);
+    job.begin(lane.session, lane.memory[lane.number], open.count, open.is_local, open.features);
     lane.stalls_at_ns = now_ns + kStallNs;
   }
   job.advance();
   // A local request waits only for an object that is being moved in memory.
   if (job.is_done() || (now_ns >= open.deadline_ns && !open.is_local)) {
-    return answer(lane, session::Outcome::kOk);
+    return end(lane, session::Outcome::kOk);
   }
   if (job.take_progress()) lane.stalls_at_ns = now_ns + kStallNs;
   if (now_ns < lane.stalls_at_ns) return;
   lane.stalls_at_ns = now_ns + kStallNs;
   job.give_up_waiting();
+}
+
+void RangeService::end(Lane& lane, session::Outcome outcome) {
+  Open& open = *lane.open;
+  if (open.is_begun) {
+    if (!open.outcome) lane.job.stop();
+    open.outcome = outcome;
+    if (lane.job.fills_buffer()) return;
+    if (outcome == session::Outcome::kOk) lane.job.write_results();
+  }
+  answer(lane, outcome);
 }
 
 void RangeService::answer(Lane& lane, session::Outcome outcome) {
@@ -106,7 +131,7 @@ void RangeService::answer(Lane& lane, session::Outcome outcome) {
 }
 
 void RangeService::drop_request(Lane& lane) {
-  if (lane.open && lane.open->is_begun) lane.job.finish();
+  if (lane.open && lane.open->is_begun && !lane.open->outcome) lane.job.stop();
   lane.open.reset();
 }
 
@@ -114,6 +139,10 @@ uint64_t RangeService::next_event_ns() const {
   uint64_t next_ns = kForeverNs;
   for (const Lane* const lane : busy_) {
     const RangeJob& job = lane->job;
+    if (lane->open && lane->open->outcome) {
+      if (!job.is_reading()) return 0;
+      continue;
+    }
     if (lane->open && lane->open->is_begun) {
       if (job.has_work() || job.is_done()) return 0;
       next_ns = std::min(next_ns, lane->stalls_at_ns);

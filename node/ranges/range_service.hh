@@ -19,18 +19,19 @@
 namespace obj {
 
 // A request is answered at its deadline, also if a transport still owns a part of its lane. The
-// lane then stays mapped, and its next request waits, until those reads have completed.
+// lane then stays mapped, and its next request waits, until those reads have completed. A request
+// that reads into a registered buffer is itself answered only then.
 //
-// Lifetime: `answers` must outlive it. The cluster and the parts must live until the last call.
-// Threads:  the reactor thread.
+// Lifetime: `answers` and `buffers` must outlive it. The cluster and the parts must live until the
+// last call. Threads:  the reactor thread.
 class RangeService : public RangeRequests, private ReadCompletions {
  public:
   // If nothing arrives for a request for so long, it tries its next sources.
   static constexpr uint64_t kStallNs = 10'000'000'000;
 
   // `parts` is called at the first request.
-  RangeService(Answers& answers, std::function<ClusterParts()> parts)
-      : answers_(answers), parts_(std::move(parts)) {}
+  RangeService(Answers& answers, const BufferTable& buffers, std::function<ClusterParts()> parts)
+      : answers_(answers), buffers_(buffers), parts_(std::move(parts)) {}
   // Before the first request.
   void attach(RemoteObjects& cluster);
 
@@ -44,8 +45,9 @@ class RangeService : public RangeRequests, private ReadCompletions {
   }
   uint64_t next_deadline_ns() const { return is_active_ ? next_event_ns() : kForeverNs; }
 
-  // Drops all requests without an answer, and cancels their reads.
+  // Ends all requests, and those that come later, with kUnavailable.
   void stop();
+  bool fills_buffers() const;
   size_t remote_reads_in_flight() const { return sources_ ? sources_->remote_reads : 0; }
 
  private:
@@ -56,6 +58,7 @@ class RangeService : public RangeRequests, private ReadCompletions {
     uint16_t features;  // of the client
     uint64_t deadline_ns;
     bool is_begun = false;
+    std::optional<session::Outcome> outcome{};  // it has ended, and waits for its reads
   };
   struct Lane {
     Lane(RangeSources& sources, ReadCookie first_cookie) : job(sources, first_cookie) {}
@@ -71,6 +74,7 @@ class RangeService : public RangeRequests, private ReadCompletions {
   Lane& lane_for(SessionId session, uint32_t number);
   void advance(uint64_t now_ns);
   void advance(Lane& lane, uint64_t now_ns);
+  void end(Lane& lane, session::Outcome outcome);
   void answer(Lane& lane, session::Outcome outcome);
   static void drop_request(Lane& lane);
   uint64_t next_event_ns() const;
@@ -83,6 +87,7 @@ class RangeService : public RangeRequests, private ReadCompletions {
   RangeJob& job_of(ReadCookie cookie);
 
   Answers& answers_;
+  const BufferTable& buffers_;
   const std::function<ClusterParts()> parts_;
   RemoteObjects* cluster_ = nullptr;
   std::unique_ptr<RangeSources> sources_;
@@ -90,6 +95,7 @@ class RangeService : public RangeRequests, private ReadCompletions {
   std::vector<Lane*> busy_;                   // with a request, or with reads in flight
   std::vector<Lane*> idle_;
   bool is_active_ = false;
+  bool is_stopped_ = false;
 };
 
 }  // namespace obj

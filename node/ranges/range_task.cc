@@ -47,12 +47,12 @@ bool RangeTask::needs_pass() const {
          transfer_bytes(result_.object_bytes, metadata_bytes_) > kVerifiedRecordBytes;
 }
 
-ReadOrder RangeTask::order(ReadCookie cookie, std::byte* lane_data) const {
+ReadOrder RangeTask::order(ReadCookie cookie, std::byte* destination) const {
   return {.cookie = cookie,
           .copy = copy_,
           .object_offset = request_.offset,
           .size_bytes = request_.size_bytes,
-          .destination = lane_data + request_.at,
+          .destination = destination,
           .data_bytes = result_.object_bytes,
           .metadata_bytes = metadata_bytes_};
 }

@@ -34,7 +34,7 @@ class RangeTask {
   // The current source has failed. The most hopeful failure among the sources is the verdict.
   void note_failure(session::RangeVerdict why);
 
-  ReadOrder order(ReadCookie cookie, std::byte* lane_data) const;
+  ReadOrder order(ReadCookie cookie, std::byte* destination) const;
   const RemoteCopy& copy() const { return copy_; }
   const session::RangeRequest& request() const { return request_; }
   session::RangeResult& result() { return result_; }

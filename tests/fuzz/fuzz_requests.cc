@@ -289,7 +289,8 @@ class Play {
   Admission admission_;
   Dispatcher service_;
   ReadLeases leases_;
-  RangeService ranges_{sessions_, [this] { return range_parts(); }};
+  BufferTable buffers_;
+  RangeService ranges_{sessions_, buffers_, [this] { return range_parts(); }};
   FuzzCluster cluster_{service_.cluster_listeners().pulls};
   FakeTierDisk disk_;
   FakeTier tier_{disk_};

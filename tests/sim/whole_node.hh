@@ -265,6 +265,7 @@ class WholeNode {
   Dispatcher& service = core_.service();
   Lifetimes& lifetimes = core_.lifetimes();
   RangeService& ranges = core_.ranges();
+  BufferTable& buffers = core_.buffers();
   SharedLanes range_lanes;  // of the session that asks; null until a test makes them
   uint16_t client_features = session::kFeatures;
   std::unique_ptr<FakeTier> tier;

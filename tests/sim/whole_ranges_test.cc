@@ -16,6 +16,7 @@
 #include <vector>
 
 #include "client/api/range_batch.hh"
+#include "node/ranges/range_judge.hh"
 #include "store/shared/slot.hh"
 #include "tests/seed.hh"
 #include "tests/sim/whole_cluster.hh"
@@ -98,6 +99,11 @@ class Ranges : public ::testing::Test {
     return node.answer(tag) != nullptr ? node.answer(tag)->completion : session::Completion{};
   }
 
+  virtual bool is_registered() const { return false; }
+  uint32_t register_buffer(std::span<std::byte> bytes) {
+    return reader().buffers.add(1, std::make_shared<RegisteredBuffer>(bytes));
+  }
+
   // What obj_read_ranges() does, on the simulator's clock.
   std::vector<Got> read(const std::vector<Wanted>& wanted, int32_t timeout_ms = 5000,
                         bool waits = true) {
@@ -110,7 +116,11 @@ class Ranges : public ::testing::Test {
       ranges[i] = {{}, wanted[i].offset, wanted[i].size_bytes, got[i].bytes.data(), 0, 0, 0};
       std::memcpy(ranges[i].id.bytes, whole_id(wanted[i].id).bytes.data(), OBJ_ID_BYTES);
     }
-    for (obj_range* const range : client::grouped_by_id(ranges)) batch.add(*range);
+    for (obj_range* const range : client::grouped_by_id(ranges)) {
+      const std::span bytes(got[static_cast<size_t>(range - ranges.data())].bytes);
+      const bool is_direct = is_registered() && !bytes.empty() && bytes.size() == range->size_bytes;
+      batch.add(*range, {is_direct ? register_buffer(bytes) : 0, 0});
+    }
     for (run_round(batch); batch.has_open(); run_round(batch)) {
       cluster.run_ms(4);
       if (cluster.now_ns() >= batch.deadline_ns()) break;
@@ -145,8 +155,7 @@ class Ranges : public ::testing::Test {
       const Flight& first = flights.front();
       const bool is_ok = await(reader(), first.tag).outcome == Outcome::kOk;
       if (is_ok) batch.copy(reader().range_lanes[first.lane], first.pieces);
-      batch.take(is_ok ? &reader().range_lanes[first.lane] : nullptr, first.pieces,
-                 cluster.now_ns());
+      batch.take(is_ok ? &reader().range_lanes[first.lane] : nullptr, first.pieces);
       flights.pop_front();
       if (after_lane) after_lane();
     }
@@ -163,9 +172,11 @@ class Ranges : public ::testing::Test {
     return read({wanted}, timeout_ms, waits).front().status;
   }
   // One request of one range, as a client may write it.
-  uint32_t ask(uint32_t id, uint32_t size_bytes, int32_t timeout_ms, uint32_t at = 0) {
+  uint32_t ask(uint32_t id, uint32_t size_bytes, int32_t timeout_ms, uint32_t at = 0,
+               uint64_t in_buffer = 0) {
     session::RangeRequest& request = reader().range_lanes[0].requests[0];
-    request = {{}, 0, size_bytes, at, {}, 0};
+    request = {{}, 0, size_bytes, at, {}, in_buffer};
+    reader().range_lanes[0].results[0] = {};
     std::memcpy(request.id, whole_id(id).bytes.data(), sizeof request.id);
     return reader().ask(op::ReadRanges{0, 1, timeout_ms});
   }
@@ -594,8 +605,6 @@ TEST_F(RangeBesideGet, both_wait_for_a_new_put_after_a_delete) {
 }
 
 TEST_F(Ranges, a_holder_that_only_the_directory_reaches_costs_as_much_as_for_a_get) {
-  static_assert(RangeBatch::kNoSourceGraceNs == PullOptions{}.no_source_grace_ms * kMs);
-  static_assert(RangeBatch::kGiveUpNs == PullOptions{}.give_up_ms * kMs);
   start(kHolder);
   start(kReader);
   put(kHolder, 1, 1000);
@@ -734,8 +743,11 @@ std::optional<int> end_after(const std::vector<RangeVerdict>& verdicts) {
   for (size_t round = 0; round < 100; round++) {
     const uint64_t now_ns = (round + 1) * 1000 * kMs;
     batch.fill(*lane, pieces);
-    lane->results[0].verdict = verdicts[std::min(round, verdicts.size() - 1)];
-    batch.take(lane.get(), pieces, now_ns);
+    session::RangeResult attempt{};
+    attempt.verdict = verdicts[std::min(round, verdicts.size() - 1)];
+    lane->results[0] = std::bit_cast<session::RangeResult>(
+        judge_range(std::bit_cast<session::RangeFailure>(lane->results[0]), attempt, now_ns));
+    batch.take(lane.get(), pieces);
     if (!batch.has_open()) return range.status;
     batch.next_round(now_ns);
   }
@@ -815,8 +827,137 @@ TEST_F(Ranges, a_request_waits_for_the_reads_of_the_one_that_it_replaces) {
   EXPECT_EQ(await(reader(), third).outcome, Outcome::kCancelled);
 }
 
+class RegisteredRanges : public Ranges {
+ protected:
+  bool is_registered() const override { return true; }
+  void expect_untouched_lanes() {
+    for (uint32_t lane = 0; lane < kLanes; lane++) {
+      EXPECT_TRUE(std::ranges::all_of(reader().range_lanes[lane].data,
+                                      [](std::byte each) { return each == std::byte{0}; }));
+    }
+  }
+};
+
+TEST_F(RegisteredRanges, land_in_the_buffer_from_all_places_without_passing_a_lane) {
+  store(disks[kReader], 3, 3 * kMiB + 5);
+  store(disks[kHolder], 4, 2 * kMiB + 5);
+  start(kHolder, 16 * kMiB, &disks[kHolder]);
+  start(kReader, 4 * kMiB, &disks[kReader]);
+  put(kHolder, 1, 10 * kMiB);
+  put(kReader, 2, 3 * kMiB);
+  ASSERT_TRUE(cluster.settle());
+  for (const bool proves : {true, false}) {
+    cluster.fabric.proves = proves;
+    expect_read({{1, 3, 9 * kMiB},
+                 {2, 1, 3 * kMiB - 1},
+                 {3, 2, 3 * kMiB},
+                 {4, 0, 2 * kMiB + 5},
+                 {1, 0, 10 * kMiB},
+                 {1, 77, 1}});
+  }
+  expect_untouched_lanes();
+}
+
+TEST_F(RegisteredRanges, a_long_range_is_read_from_all_holders) {
+  start(kHolder, 8 * kMiB);
+  start(kThird, 8 * kMiB);
+  start(kReader);
+  put(kHolder, 1, 6 * kMiB);
+  await(cluster.node(kThird), cluster.node(kThird).ask(op::Get{whole_id(1), 5000, 0}));
+  ASSERT_TRUE(cluster.settle());
+  expect_read({{1, 0, 6 * kMiB}});
+  const auto& received = reader().objects.received_bytes().by_holder(ReadVia::kVerbs);
+  ASSERT_EQ(received.size(), 2U);
+  EXPECT_EQ(received.at(kHolder), 3 * kMiB);
+  EXPECT_EQ(received.at(kThird), 3 * kMiB);
+}
+
+TEST_F(RegisteredRanges, keep_to_the_bandwidth_limit) {
+  start(kHolder, 16 * kMiB);
+  start(kReader);
+  put(kHolder, 1, 8 * kMiB);
+  ASSERT_TRUE(cluster.settle());
+  reader().objects.driver().manager().set_pull_bandwidth(10 * kMiB, cluster.now_ns());
+  const uint64_t begin_ns = cluster.now_ns();
+  expect_read({{1, 0, 8 * kMiB}});
+  EXPECT_NEAR(static_cast<double>(cluster.now_ns() - begin_ns) / kMs, 710, 30);
+}
+
+TEST_F(RegisteredRanges, a_request_outlasts_its_deadline_a_cancel_or_a_stop_until_its_reads_end) {
+  start(kHolder);
+  start(kReader);
+  put(kHolder, 1, 1000);
+  ASSERT_TRUE(cluster.settle());
+  holder().freeze_reads(true);
+  std::vector<std::byte> bytes(1000);
+  const uint32_t number = register_buffer(bytes);
+  for (const Outcome outcome : {Outcome::kOk, Outcome::kCancelled, Outcome::kUnavailable}) {
+    const uint32_t tag =
+        ask(1, 1000, outcome == Outcome::kOk ? 40 : -1, number, session::kInBuffer);
+    cluster.run_ms(30);
+    ASSERT_EQ(reader().ranges.remote_reads_in_flight(), 1U);
+    if (outcome == Outcome::kCancelled) reader().ask(op::Cancel{tag});
+    if (outcome == Outcome::kUnavailable) reader().ranges.stop();
+    ASSERT_EQ(reader().answer(tag), nullptr);
+    EXPECT_TRUE(reader().ranges.fills_buffers());
+    const session::Completion completion = await(reader(), tag);
+    EXPECT_EQ(completion.outcome, outcome);
+    EXPECT_NE(completion.state, session::kLaneIsBusy);
+    EXPECT_EQ(reader().ranges.remote_reads_in_flight(), 0U);
+    EXPECT_FALSE(reader().ranges.fills_buffers());
+  }
+}
+
+TEST_F(RegisteredRanges, a_buffer_outlives_its_session_until_its_reads_end) {
+  start(kHolder);
+  start(kReader);
+  put(kHolder, 1, 1000);
+  ASSERT_TRUE(cluster.settle());
+  holder().freeze_reads(true);
+  std::vector<std::byte> bytes(1000);
+  const uint32_t number = register_buffer(bytes);
+  const std::weak_ptr<RegisteredBuffer> buffer = reader().buffers.find(1, number);
+  ask(1, 1000, -1, number, session::kInBuffer);
+  cluster.run_ms(30);
+  reader().buffers.end_session(1);
+  reader().service.end_session(1);
+  EXPECT_FALSE(buffer.expired());
+  EXPECT_TRUE(cluster.run_until([&] { return buffer.expired(); }, 100));
+  EXPECT_EQ(reader().ranges.remote_reads_in_flight(), 0U);
+}
+
+TEST_F(RegisteredRanges, a_buffer_that_is_unknown_foreign_short_or_broken_fails_the_range) {
+  struct Broken : RegisteredBuffer {
+    using RegisteredBuffer::RegisteredBuffer;
+    bool is_intact() const override { return false; }
+  };
+  start(kReader);
+  put(kReader, 1, 1000);
+  std::vector<std::byte> bytes(1000);
+  const auto verdict_with = [&](uint32_t number, uint64_t offset) {
+    await(reader(), ask(1, 100, 100, number, session::kInBuffer | offset));
+    return verdict();
+  };
+  const uint32_t own = register_buffer(bytes);
+  const uint32_t foreign = reader().buffers.add(2, std::make_shared<RegisteredBuffer>(bytes));
+  EXPECT_EQ(verdict_with(own + 100, 0), RangeVerdict::kBadBuffer);
+  EXPECT_EQ(verdict_with(foreign, 0), RangeVerdict::kBadBuffer);
+  EXPECT_EQ(verdict_with(own, 901), RangeVerdict::kBadBuffer);
+  EXPECT_EQ(verdict_with(own, UINT64_MAX), RangeVerdict::kBadBuffer);
+  EXPECT_EQ(bytes, std::vector<std::byte>(1000));
+  EXPECT_EQ(verdict_with(own, 900), RangeVerdict::kOk);
+  EXPECT_EQ(verdict_with(reader().buffers.add(1, std::make_shared<Broken>(bytes)), 0),
+            RangeVerdict::kBadBuffer);
+}
+
+class ReusedRanges : public Ranges, public ::testing::WithParamInterface<bool> {
+ protected:
+  bool is_registered() const override { return GetParam(); }
+};
+INSTANTIATE_TEST_SUITE_P(Buffers, ReusedRanges, ::testing::Bool());
+
 // The holder deletes, puts again, spills and evicts all the time, and reads prove nothing.
-TEST_F(Ranges, bytes_are_of_one_put_while_the_holder_reuses_its_memory) {
+TEST_P(ReusedRanges, bytes_are_of_one_put_while_the_holder_reuses_its_memory) {
   constexpr uint32_t kIds = 6;
   constexpr uint64_t kBytes = 20'000;
   std::mt19937_64 random(test_seed());
