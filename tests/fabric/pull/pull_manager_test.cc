@@ -629,12 +629,15 @@ TEST(PullManager, an_object_that_is_withdrawn_everywhere_is_waited_for) {
   driver.located(1, held_by({5}, 3000));
   driver.advance();
   driver.located(1, {.shape = shape_of(3000)});
+  EXPECT_EQ(driver.extents[id_of(1)], 0U);
+  driver.set_pulling(call, false);  // as the admission does with a wait that has no size
   driver.advance();
   driver.complete_posted();
   driver.pass(60'000 * kMs);
   EXPECT_EQ(driver.failure_of(call), nullptr);
   EXPECT_TRUE(driver.reserved.empty());
   driver.located(1, held_by({6}, 3000));
+  driver.set_pulling(call, true);
   driver.finish();
   EXPECT_TRUE(driver.is_done(call));
 }
