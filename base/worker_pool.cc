@@ -9,6 +9,7 @@
 #include <atomic>
 #include <cerrno>
 #include <condition_variable>
+#include <csignal>
 #include <deque>
 #include <list>
 #include <mutex>
@@ -38,6 +39,24 @@ struct QueueState {
   // The core's thread alone. `done` stays here, so that no other thread destroys what it holds.
   std::deque<JobQueue::Call> dones{};
   uint64_t first_number = 0;
+};
+
+// A thread inherits the mask of the one that starts it. Signals are for the core, where they end a
+// sleep; in a job they would only interrupt a call. Faults go to the thread that causes them.
+class SignalsBlocked {
+ public:
+  SignalsBlocked() {
+    sigset_t blocked;
+    ::sigfillset(&blocked);
+    for (const int fault : {SIGBUS, SIGFPE, SIGILL, SIGSEGV, SIGSYS}) ::sigdelset(&blocked, fault);
+    ::pthread_sigmask(SIG_BLOCK, &blocked, &before_);
+  }
+  SignalsBlocked(const SignalsBlocked&) = delete;
+  SignalsBlocked& operator=(const SignalsBlocked&) = delete;
+  ~SignalsBlocked() { ::pthread_sigmask(SIG_SETMASK, &before_, nullptr); }
+
+ private:
+  sigset_t before_{};
 };
 
 }  // namespace
@@ -78,7 +97,7 @@ class WorkerPool::Shared : public std::enable_shared_from_this<Shared> {
   void add_thread(Crew& crew);
   void serve(Crew& crew, Thread& self);
   void run_first(Crew& crew, Lock& lock, Thread* self);
-  void announce();
+  void announce(Lock& lock);
 
   std::mutex mutex_;
   // Guarded by mutex_.
@@ -90,7 +109,7 @@ class WorkerPool::Shared : public std::enable_shared_from_this<Shared> {
 };
 
 void WorkerPool::Shared::post(PostedJob job) {
-  const Lock lock(mutex_);
+  Lock lock(mutex_);
   QueueState& queue = *job.queue;
   if (queue.released >= queue.parallel_max) return queue.waiting.push_back(std::move(job));
   Crew& crew = crew_of(queue);
@@ -98,7 +117,8 @@ void WorkerPool::Shared::post(PostedJob job) {
   if (crew.jobs.size() > crew.idle && (&crew == &blocking_ || crew.threads.size() < count)) {
     add_thread(crew);
   }
-  if (crew.threads.empty()) announce();
+  if (crew.threads.empty()) return announce(lock);
+  lock.unlock();
   crew.has_job.notify_one();
 }
 
@@ -108,6 +128,7 @@ void WorkerPool::Shared::release(PostedJob job) {
 }
 
 void WorkerPool::Shared::add_thread(Crew& crew) {
+  const SignalsBlocked blocked;
   Thread& thread = crew.threads.emplace_back();
   try {
     thread.handle =
@@ -127,7 +148,8 @@ void WorkerPool::Shared::serve(Crew& crew, Thread& self) {
     crew.idle--;
     run_first(crew, lock, &self);
     crew.idle++;
-    announce();
+    announce(lock);
+    lock.lock();
   }
 }
 
@@ -149,8 +171,10 @@ void WorkerPool::Shared::run_first(Crew& crew, Lock& lock, Thread* self) {
   has_ended_.notify_all();
 }
 
-void WorkerPool::Shared::announce() {
+// It gives up the lock first, because the core needs that as soon as it wakes.
+void WorkerPool::Shared::announce(Lock& lock) {
   has_news = true;
+  lock.unlock();
   if (is_armed.exchange(false)) ::eventfd_write(bell.get(), 1);
 }
 

@@ -73,7 +73,7 @@ struct Node {
     auto created = UcxFabric::create({.listen = listen, .self = self});
     OBJ_CHECK(created.has_value());
     fabric = std::move(*created);
-    reads = std::make_unique<UcxReads>(*fabric, arena, counter);
+    reads = std::make_unique<UcxReads>(*fabric, arena, counter, timers);
     fabric->attach(Service::kNode, counter);
     OBJ_CHECK(reactor.add(*fabric).has_value() && reactor.add(*reads).has_value());
   }
@@ -82,11 +82,12 @@ struct Node {
     reactor.run_once(50);
     const uint64_t now_ns = monotonic_ns();
     fabric->step(now_ns);
-    reads->step(now_ns);
+    timers.run(now_ns);
   }
 
   Arena arena;
   Counter counter;
+  TimerQueue timers;
   std::unique_ptr<UcxReads> reads;
   std::unique_ptr<UcxFabric> fabric;
   Reactor reactor = *Reactor::create(50'000);

@@ -370,8 +370,9 @@ fields error (that message) and status (the name of a status of *libobj*(3), suc
 The fields of *status --json*. Sizes are in bytes. Other versions may lack fields or
 add new ones.
 
-*version*, *pid*, *uptime_s*, *incarnation*, *socket*
-	The daemon. The incarnation has 16 hex digits and changes at each start.
+*version*, *pid*, *uptime_s*, *incarnation*, *socket*, *workers*
+	The daemon. The incarnation has 16 hex digits and changes at each start. workers is the number in
+	force, also if the setting is auto.
 
 *arena*: capacity_bytes, free_bytes, largest_free_bytes, pages, small_page_bytes, numa, numa_warning, populate_s
 	The memory for objects, without the reserve (see *ledger*). largest_free_bytes is the largest object
@@ -479,6 +480,10 @@ add new ones.
 	describe the outstanding reads, and pulled_bytes is the total since start. same_host has neighbours
 	(daemons on this machine whose memory this one reads), readers (those that read its memory) and
 	read_bytes.
+
+*cluster.payload*: core_bytes, worker_bytes
+	The object bytes that the core's thread and the workers have moved: sent and received over TCP in reads
+	above 8 KiB, or copied from daemons on this machine.
 
 *cluster.traffic*: shm, ucx, verbs
 	Object bytes by transport: shm between daemons on one host, ucx over TCP or whatever else UCX uses,

@@ -96,6 +96,15 @@ Lists
 	apart than this, and hardly at all while a compute-bound program shares its CPU. The setting also
 	applies to an embedded directory. Default: 200.
 
+*workers* = *auto* | _COUNT_
+	How many threads may move bytes beside the core, which is the thread that serves requests. They send and
+	receive large reads over TCP, and copy from daemons on the same host. They start when they are first
+	needed, and sleep while they have no work. With 0 the core does this work itself. At most 256.
+
+	*auto* is the number of CPUs that objd may use, up to 8, and 0 if that is one CPU. The affinity mask and
+	the CPU quota of objd's control group count. Calls that wait for a device or a server get threads of
+	their own, whatever this setting is. Default: auto.
+
 *sessions_max* = _COUNT_
 	The maximum number of connected clients. Default: 1024.
 

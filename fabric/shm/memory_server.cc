@@ -106,6 +106,7 @@ void MemoryServer::on_connect() {
     if (connections_.size() >= kConnectionsMax || !is_of_our_user(socket.get())) continue;
     Connection& connection = connections_.emplace_back(*this, std::move(socket));
     if (!reactor_.watch(connection.socket_.get(), connection)) connections_.pop_back();
+    timer_.wake();
   }
 }
 
@@ -142,24 +143,16 @@ void MemoryServer::drop(Connection& connection) {
   reactor_.unwatch(connection.socket_.get(), connection);
   connection.socket_ = UniqueFd(-1);
   connection.is_gone_ = true;
+  timer_.wake();
 }
 
-void MemoryServer::step(uint64_t now_ns) {
+void MemoryServer::on_due(uint64_t now_ns) {
   for (Connection& connection : connections_) {
     if (connection.is_reader_ || connection.is_gone_) continue;
     if (connection.until_ns_ == 0) connection.until_ns_ = now_ns + kClaimNs;
-    if (now_ns >= connection.until_ns_) drop(connection);
+    now_ns >= connection.until_ns_ ? drop(connection) : timer_.fire_by(connection.until_ns_);
   }
   std::erase_if(connections_, [](const Connection& connection) { return connection.is_gone_; });
-}
-
-uint64_t MemoryServer::next_step_ns() const {
-  uint64_t next_ns = kForeverNs;
-  for (const Connection& connection : connections_) {
-    if (connection.is_gone_) return 0;
-    if (!connection.is_reader_) next_ns = std::min(next_ns, connection.until_ns_);
-  }
-  return next_ns;
 }
 
 size_t MemoryServer::readers() const {

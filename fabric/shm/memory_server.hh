@@ -13,6 +13,7 @@
 #include "base/reactor.hh"
 #include "base/result.hh"
 #include "base/spare_descriptor.hh"
+#include "base/timer_queue.hh"
 #include "base/unique_fd.hh"
 #include "fabric/message_transport.hh"
 #include "fabric/read_source.hh"
@@ -32,13 +33,16 @@ struct OwnMemory {
 // it that the other is gone, and the reader then unmaps our memory.
 //
 // Threads:  the reactor thread.
-// Lifetime: the reactor and the descriptors outlive it.
+// Lifetime: the reactor, the timers and the descriptors outlive it.
 // Limits:   kConnectionsMax daemons; one that does not say its key within kClaimNs is dropped.
 class MemoryServer {
  public:
   // `source` is told what readers say that they are in the middle of.
-  MemoryServer(const OwnMemory& memory, ReadSource& source, Reactor& reactor)
-      : memory_(memory), source_(source), reactor_(reactor) {}
+  MemoryServer(const OwnMemory& memory, ReadSource& source, Reactor& reactor, TimerQueue& timers)
+      : memory_(memory),
+        source_(source),
+        reactor_(reactor),
+        timer_(timers, [this](uint64_t now_ns) { on_due(now_ns); }) {}
   ~MemoryServer();
   MemoryServer(const MemoryServer&) = delete;
   MemoryServer& operator=(const MemoryServer&) = delete;
@@ -51,10 +55,6 @@ class MemoryServer {
   // The connection is down: its key is void.
   void void_key(PeerId peer) { keys_.erase(peer); }
 
-  // Time passed. Needed at next_step_ns(), harmless at any time.
-  void step(uint64_t now_ns);
-  uint64_t next_step_ns() const;
-  bool has_connections() const { return !connections_.empty(); }
   size_t readers() const;
 
  private:
@@ -77,9 +77,9 @@ class MemoryServer {
 
     MemoryServer& server_;
     UniqueFd socket_;
-    uint64_t until_ns_ = 0;   // for its key; 0: from the next step on
+    uint64_t until_ns_ = 0;   // for its key; 0: the timer will set it
     bool is_reader_ = false;  // was given the memory
-    bool is_gone_ = false;    // freed in the next step
+    bool is_gone_ = false;    // the timer frees it
   };
 
   void on_connect();
@@ -88,6 +88,7 @@ class MemoryServer {
   bool grant(const Connection& connection);
   bool take_key(const same_host::Key& key);
   void drop(Connection& connection);
+  void on_due(uint64_t now_ns);
 
   // Fixed after open().
   OwnMemory memory_;
@@ -96,6 +97,7 @@ class MemoryServer {
   same_host::SocketName name_{};
   UniqueFd socket_{-1};
   SpareDescriptor spare_;
+  Timer timer_;
 
   Listener listener_{*this};
   std::unordered_map<PeerId, same_host::Key> keys_;

@@ -2,6 +2,7 @@
 shm_lib = static_library('shm',
   'host_mark.cc',
   'memory_server.cc',
+  'neighbour_copies.cc',
   'neighbour_memory.cc',
   'same_host_reads.cc',
   cpp_args: hot_args,

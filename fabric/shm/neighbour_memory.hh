@@ -18,7 +18,7 @@ namespace obj {
 // See "Reading without a pin" in docs/internals/same_host.md. The owner may be stopped or dead:
 // the memory stays until this is destroyed.
 //
-// Threads: any one at a time.
+// Threads: any.
 class NeighbourMemory {
  public:
   // kInvalid: not memory files whose size is fixed (a shrinking one would kill us with SIGBUS), or

@@ -22,11 +22,6 @@ using same_host::Claim;
 using same_host::Grant;
 using same_host::Verdict;
 
-constexpr Error kNoMemory{ErrorCode::kDisconnected, 0,
-                          "same host: the memory of this node is not mapped (any more)"};
-constexpr Error kHurried{ErrorCode::kCancelled, 0, "same host: cancelled"};
-constexpr Error kMovedOn{ErrorCode::kStale, 0,
-                         "same host: the owner gave the memory to another object meanwhile"};
 constexpr Error kOtherNode{ErrorCode::kStale, 0, "same host: another node answers there"};
 constexpr Error kNoAnswer{ErrorCode::kTimeout, 0, "same host: no answer"};
 constexpr Error kNonsense{ErrorCode::kInvalid, 0, "same host: not what was asked"};
@@ -39,8 +34,14 @@ constexpr Error kHungUp{ErrorCode::kDisconnected, 0, "same host: the owner hung 
 SameHostReads::SameHostReads(const Parts& parts, const SameHostOptions& options)
     : parts_(parts),
       options_(options),
-      server_(parts.memory, parts.source, parts.reactor),
-      jitter_(options.seed) {}
+      server_(parts.memory, parts.source, parts.reactor, parts.timers),
+      jitter_(options.seed),
+      timer_(parts.timers, [this](uint64_t now_ns) { on_due(now_ns); }),
+      copies_({.memory_of = [this](SourceNode node) { return memory_of(node); },
+               .completions = parts.completions,
+               .reactor = parts.reactor,
+               .timers = parts.timers,
+               .workers = parts.workers}) {}
 
 SameHostReads::~SameHostReads() {
   for (auto& [node, neighbour] : neighbours_) close_socket(neighbour);
@@ -78,6 +79,7 @@ void SameHostReads::ask(Neighbour& neighbour) {
   neighbour.state_ = Neighbour::State::kAsking;
   neighbour.peer_ = *peer;
   neighbour.next_ns_ = 0;
+  timer_.wake();
 }
 
 void SameHostReads::on_peer_up(PeerId peer, bool is_ours) {
@@ -162,14 +164,14 @@ void SameHostReads::on_socket(Neighbour& neighbour) {
   log::info("same_host_memory", {{"node", neighbour.node_.node}});
 }
 
-Result<std::unique_ptr<const NeighbourMemory>> SameHostReads::receive_grant(
+Result<std::shared_ptr<const NeighbourMemory>> SameHostReads::receive_grant(
     const Neighbour& neighbour) {
   OBJ_TRY(const auto grant, same_host::receive<Grant>(neighbour.socket_.get()));
   const std::vector<UniqueFd>& fds = grant.second;
   if (fds.size() != same_host::kGrantFds) return std::unexpected(kNonsense);
   OBJ_TRY(NeighbourMemory memory,
           NeighbourMemory::map(fds[0], fds[1], neighbour.node_.incarnation));
-  return std::make_unique<const NeighbourMemory>(std::move(memory));
+  return std::make_shared<const NeighbourMemory>(std::move(memory));
 }
 
 void SameHostReads::give_up(Neighbour& neighbour, const Error& why) {
@@ -182,7 +184,8 @@ void SameHostReads::retry_later(Neighbour& neighbour, const Error& why) {
   if (neighbour.backoff_.failures() >= kTriesMax) return give_up(neighbour, why);
   let_go(neighbour);
   neighbour.state_ = Neighbour::State::kWaiting;
-  neighbour.next_ns_ = now_ns_ + neighbour.backoff_.next(jitter_);
+  neighbour.next_ns_ = 0;
+  timer_.wake();
 }
 
 void SameHostReads::hang_up(Neighbour& neighbour) {
@@ -194,7 +197,7 @@ void SameHostReads::hang_up(Neighbour& neighbour) {
 void SameHostReads::let_go(Neighbour& neighbour) {
   hang_up(neighbour);
   close_socket(neighbour);
-  neighbour.memory_.reset();
+  copies_.unmap(std::move(neighbour.memory_));
 }
 
 void SameHostReads::close_socket(Neighbour& neighbour) {
@@ -216,17 +219,19 @@ size_t SameHostReads::neighbours() const {
 
 // ---- reading -----------------------------------------------------------------------------------
 
-const NeighbourMemory* SameHostReads::memory_of(SourceNode node) const {
+const std::shared_ptr<const NeighbourMemory>& SameHostReads::memory_of(SourceNode node) const {
+  static const std::shared_ptr<const NeighbourMemory> none;
   const auto found = neighbours_.find(node);
-  return found != neighbours_.end() ? found->second.memory_.get() : nullptr;
+  return found != neighbours_.end() ? found->second.memory_ : none;
 }
 
 void SameHostReads::post_read(const ReadOrder& order) {
-  jobs_.push_back({.post = order});
+  copies_.post(order);
+  if (!order.is_part) return;
   const auto found = neighbours_.find(order.copy.node);
   if (found == neighbours_.end() || found->second.memory_ == nullptr) return;
   Neighbour& neighbour = found->second;
-  neighbour.leases_.on_read(order, now_ns_);
+  neighbour.leases_.on_read(order, monotonic_ns());
   for (const LeasedCopy& copy : neighbour.leases_.take()) {
     const same_host::Reading reading{copy.slot, copy.generation};
     // An owner that is stopped takes no more at some time; its objects are read all the same.
@@ -235,114 +240,23 @@ void SameHostReads::post_read(const ReadOrder& order) {
   }
 }
 
-void SameHostReads::hurry(ReadCookie cookie) {
-  const auto found =
-      std::ranges::find_if(jobs_, [&](const Job& job) { return cookie_of(job.post) == cookie; });
-  if (found != jobs_.end()) found->is_hurried = true;
-}
-
-[[gnu::noinline]] uint32_t SameHostReads::run_jobs(uint32_t events_max) {
-  uint64_t budget_bytes = kTurnBytes;
-  uint32_t done = 0;
-  for (size_t left = jobs_.size(); left > 0 && done < events_max && budget_bytes > 0; left--) {
-    Job job = std::move(jobs_.front());
-    jobs_.pop_front();
-    if (advance(job, budget_bytes)) {
-      done++;
-    } else if (job.settled_by_ns != 0) {
-      jobs_.push_back(std::move(job));  // others need not wait for it
-    } else {
-      jobs_.push_front(std::move(job));
-    }
-  }
-  return budget_bytes < kTurnBytes ? std::max(done, 1u) : done;
-}
-
-// True: completed.
-bool SameHostReads::advance(Job& job, uint64_t& budget_bytes) {
-  const auto* const read = std::get_if<ReadOrder>(&job.post);
-  const RemoteCopy& copy = read != nullptr ? read->copy : std::get<CheckOrder>(job.post).copy;
-  const NeighbourMemory* const memory = memory_of(copy.node);
-  if (memory == nullptr || job.is_hurried) {
-    fail(job, job.is_hurried ? kHurried : kNoMemory);
-    return true;
-  }
-  if (read != nullptr) return advance_read(*memory, *read, job, budget_bytes);
-  parts_.completions.on_check_done(cookie_of(job.post), memory->look(copy));
-  return true;
-}
-
-bool SameHostReads::advance_read(const NeighbourMemory& memory, const ReadOrder& order, Job& job,
-                                 uint64_t& budget_bytes) {
-  if (job.done_bytes == 0) {
-    const auto allowed = memory.may_read(order);
-    if (!allowed) {
-      fail(job, allowed.error());
-      return true;
-    }
-  }
-  const uint64_t size_bytes = std::min(order.size_bytes - job.done_bytes, budget_bytes);
-  memory.copy(order, job.done_bytes, size_bytes);
-  job.done_bytes += size_bytes;
-  budget_bytes -= size_bytes;
-  if (job.done_bytes < order.size_bytes) return false;
-
-  using Still = NeighbourMemory::Still;
-  const Still still = memory.still(order.copy);
-  if (still == Still::kUnsettled) {
-    // Evicted or deleted: it comes back at once, or never.
-    const uint64_t now_ns = monotonic_ns();
-    if (job.settled_by_ns == 0) job.settled_by_ns = now_ns + kUnsettledNs;
-    if (now_ns < job.settled_by_ns) return false;
-  }
-  if (still == Still::kSame) {
-    read_bytes_ += order.size_bytes;
-    parts_.completions.on_read_arrived(order.cookie, ReadProof::kSameGeneration,
-                                       ReadVia::kSharedMemory);
-  } else {
-    fail(job, kMovedOn);
-  }
-  return true;
-}
-
-void SameHostReads::fail(const Job& job, const Error& why) {
-  if (std::holds_alternative<ReadOrder>(job.post)) {
-    parts_.completions.on_read_done(cookie_of(job.post), std::unexpected(why));
-  } else {
-    parts_.completions.on_check_done(cookie_of(job.post), std::unexpected(why));
-  }
-}
-
 // ---- time --------------------------------------------------------------------------------------
 
-[[gnu::noinline]] void SameHostReads::run_timers(uint64_t now_ns) {
-  server_.step(now_ns);
+void SameHostReads::on_due(uint64_t now_ns) {
   for (auto& [node, neighbour] : neighbours_) {
-    switch (neighbour.state_) {
-      case Neighbour::State::kIdle:
-      case Neighbour::State::kMapped:
-      case Neighbour::State::kFar: break;
-      case Neighbour::State::kWaiting:
-        if (now_ns >= neighbour.next_ns_) ask(neighbour);
-        break;
-      case Neighbour::State::kAsking:
-      case Neighbour::State::kClaiming:
-        if (neighbour.next_ns_ == 0) neighbour.next_ns_ = now_ns + kExchangeNs;
-        if (now_ns >= neighbour.next_ns_) retry_later(neighbour, kNoAnswer);
-        break;
+    const bool is_waiting = neighbour.state_ == Neighbour::State::kWaiting;
+    if (!is_waiting && !is_connecting(node)) continue;
+    if (neighbour.next_ns_ == 0) {
+      neighbour.next_ns_ = now_ns + (is_waiting ? neighbour.backoff_.next(jitter_) : kExchangeNs);
+    }
+    if (now_ns < neighbour.next_ns_) {
+      timer_.fire_by(neighbour.next_ns_);
+    } else if (is_waiting) {
+      ask(neighbour);
+    } else {
+      retry_later(neighbour, kNoAnswer);
     }
   }
-}
-
-[[gnu::noinline]] uint64_t SameHostReads::next_timer_ns() const {
-  uint64_t next_ns = server_.next_step_ns();
-  for (const auto& [node, neighbour] : neighbours_) {
-    const bool is_timed = neighbour.state_ == Neighbour::State::kWaiting ||
-                          neighbour.state_ == Neighbour::State::kAsking ||
-                          neighbour.state_ == Neighbour::State::kClaiming;
-    if (is_timed) next_ns = std::min(next_ns, neighbour.next_ns_);
-  }
-  return next_ns;
 }
 
 }  // namespace obj

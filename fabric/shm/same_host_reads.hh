@@ -13,7 +13,6 @@
 #pragma once
 
 #include <cstdint>
-#include <deque>
 #include <functional>
 #include <map>
 #include <memory>
@@ -25,12 +24,15 @@
 #include "base/event_source.hh"
 #include "base/jitter.hh"
 #include "base/reactor.hh"
+#include "base/timer_queue.hh"
 #include "base/unique_fd.hh"
+#include "base/workers.hh"
 #include "fabric/lease_notices.hh"
 #include "fabric/message_transport.hh"
 #include "fabric/read_transport.hh"
 #include "fabric/node_book.hh"
 #include "fabric/shm/memory_server.hh"
+#include "fabric/shm/neighbour_copies.hh"
 #include "fabric/shm/neighbour_memory.hh"
 #include "fabric/shm/same_host_counts.hh"
 #include "fabric/shm/same_host_wire.hh"
@@ -47,7 +49,7 @@ struct SameHostOptions {
 //
 // Threads:  the reactor thread.
 // Lifetime: all parts outlive it, but `messages`, which its destructor does not use.
-// Reactor:  add it, and call step().
+// Reactor:  add it.
 class SameHostReads final : public ReadTransport, public EventSource, public MessageHandler {
  public:
   struct Parts {
@@ -57,6 +59,8 @@ class SameHostReads final : public ReadTransport, public EventSource, public Mes
     ReadSource& source;  // is told what neighbours read here
     OwnMemory memory;
     Reactor& reactor;
+    TimerQueue& timers;
+    Workers& workers;
   };
   SameHostReads(const Parts& parts, const SameHostOptions& options);
   ~SameHostReads() override;
@@ -68,8 +72,8 @@ class SameHostReads final : public ReadTransport, public EventSource, public Mes
   void connect(SourceNode node, const std::string& address) override;
   void forget(SourceNode node) override;
   void post_read(const ReadOrder& order) override;
-  void post_check(const CheckOrder& order) override { jobs_.push_back({.post = order}); }
-  void hurry(ReadCookie cookie) override;
+  void post_check(const CheckOrder& order) override { copies_.post(order); }
+  void hurry(ReadCookie cookie) override { copies_.hurry(cookie); }
 
   // Reads of this node can be posted now. It becomes true some time after connect(), or never, and
   // false again when the node is lost. Other posts complete with kDisconnected.
@@ -85,18 +89,12 @@ class SameHostReads final : public ReadTransport, public EventSource, public Mes
   // EventSource. Its sockets are watched one by one.
   int fd() const override { return -1; }
   uint32_t progress(uint32_t events_max) override {
-    return jobs_.empty() ? 0 : run_jobs(events_max);
+    return copies_.is_idle() ? 0 : copies_.run(events_max);
   }
-  [[nodiscard]] bool arm() override { return jobs_.empty(); }
+  [[nodiscard]] bool arm() override { return copies_.is_idle(); }
 
-  // Time passed: retries, deadlines. Needed at next_step_ns(), harmless at any time.
-  void step(uint64_t now_ns) {
-    now_ns_ = now_ns;
-    if (!is_alone()) run_timers(now_ns);
-  }
-  uint64_t next_step_ns() const { return is_alone() ? kForeverNs : next_timer_ns(); }
-
-  SameHostCounts counts() const { return {neighbours(), readers(), read_bytes_}; }
+  SameHostCounts counts() const { return {neighbours(), readers(), copies_.read_bytes()}; }
+  const PayloadCounts& payload() const { return copies_.payload(); }
   size_t neighbours() const;                            // whose memory we read
   size_t readers() const { return server_.readers(); }  // who read ours
 
@@ -106,10 +104,6 @@ class SameHostReads final : public ReadTransport, public EventSource, public Mes
   void on_peer_down(PeerId peer, const Error& why) override;
 
  private:
-  // Copied between two looks at all else, 0.2 ms at 10 GB/s. Each look finds the caches cold.
-  static constexpr uint64_t kTurnBytes = 2 << 20;
-  // A copy that is about to go is gone, or stays after all, within one turn of its owner.
-  static constexpr uint64_t kUnsettledNs = 10'000'000;
   static constexpr uint64_t kExchangeNs = 3'000'000'000;
   static constexpr uint32_t kTriesMax = 8;
   static constexpr uint64_t kRetryLeastNs = 1'000'000'000;
@@ -127,18 +121,13 @@ class SameHostReads final : public ReadTransport, public EventSource, public Mes
     const SourceNode node_;
     std::string address_;
     State state_ = State::kIdle;
-    PeerId peer_ = 0;       // Asking, Claiming
-    UniqueFd socket_{-1};   // Claiming, Mapped; watched
-    uint64_t next_ns_ = 0;  // Waiting: of the retry; Asking, Claiming: of giving up, 0: not set
-    LeaseNotices leases_;   // Mapped
+    PeerId peer_ = 0;      // Asking, Claiming
+    UniqueFd socket_{-1};  // Claiming, Mapped; watched
+    // Waiting: of the retry. Asking, Claiming: of giving up. 0: the timer will set it.
+    uint64_t next_ns_ = 0;
+    LeaseNotices leases_;  // Mapped
     Backoff backoff_{kRetryLeastNs, kRetryMostNs};
-    std::unique_ptr<const NeighbourMemory> memory_;  // Mapped
-  };
-  struct Job {
-    ReadPost post;
-    uint64_t done_bytes = 0;
-    uint64_t settled_by_ns = 0;  // 0: nothing unsettled was seen
-    bool is_hurried = false;
+    std::shared_ptr<const NeighbourMemory> memory_;  // Mapped
   };
 
   // The exchange.
@@ -147,24 +136,15 @@ class SameHostReads final : public ReadTransport, public EventSource, public Mes
   void on_answer(Neighbour& neighbour, std::span<const std::byte> message);
   void claim(Neighbour& neighbour, const same_host::Answer& answer);
   void on_socket(Neighbour& neighbour);
-  Result<std::unique_ptr<const NeighbourMemory>> receive_grant(const Neighbour& neighbour);
+  Result<std::shared_ptr<const NeighbourMemory>> receive_grant(const Neighbour& neighbour);
   void retry_later(Neighbour& neighbour, const Error& why);
   void give_up(Neighbour& neighbour, const Error& why);
   void hang_up(Neighbour& neighbour);
   void let_go(Neighbour& neighbour);
   void close_socket(Neighbour& neighbour);
   Neighbour* neighbour_of(PeerId peer);
-
-  // Copying.
-  const NeighbourMemory* memory_of(SourceNode node) const;
-  bool is_alone() const { return neighbours_.empty() && !server_.has_connections(); }
-  void run_timers(uint64_t now_ns);
-  uint64_t next_timer_ns() const;
-  uint32_t run_jobs(uint32_t events_max);
-  bool advance(Job& job, uint64_t& budget_bytes);
-  bool advance_read(const NeighbourMemory& memory, const ReadOrder& order, Job& job,
-                    uint64_t& budget_bytes);
-  void fail(const Job& job, const Error& why);
+  void on_due(uint64_t now_ns);
+  const std::shared_ptr<const NeighbourMemory>& memory_of(SourceNode node) const;
 
   // Fixed after start().
   Parts parts_;
@@ -174,10 +154,9 @@ class SameHostReads final : public ReadTransport, public EventSource, public Mes
 
   MemoryServer server_;
   Jitter jitter_;
-  uint64_t now_ns_ = 0;  // of the last step
   std::map<SourceNode, Neighbour> neighbours_;
-  std::deque<Job> jobs_;     // in the order posted
-  uint64_t read_bytes_ = 0;  // of reads that were good
+  Timer timer_;
+  NeighbourCopies copies_;
 };
 
 }  // namespace obj

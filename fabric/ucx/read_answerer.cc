@@ -14,8 +14,6 @@ namespace {
 // kLargeBytes goes through UCX while more than kPassedBytes of larger ones wait there.
 constexpr uint64_t kLargeBytes = 128 << 10;
 constexpr uint64_t kPassedBytes = 512 << 10;
-// From here on a copy costs more than a receipt whose round trip is hidden: docs/internals/ucx.md.
-constexpr uint64_t kLentBytes = 256 << 10;
 
 AnswerKind answer_of(const Error& record_error) {
   if (record_error.code == ErrorCode::kStale) return AnswerKind::kStale;
@@ -194,10 +192,12 @@ void ReadAnswerer::send_bulk(PeerId peer, Reader& reader, const OrderRecord& ord
   const uint64_t token = ++last_token_;
   const bool is_large = data.size() >= kLargeBytes;
   const bool passes = !is_large && reader.large_bytes > kPassedBytes;
-  if (!passes && streams_ != nullptr && streams_->is_attached(peer)) {
+  if (!passes && streams_ != nullptr && streams_->streams_to(peer) > 0) {
     const bool has_company = order.object_offset > 0 || reader.bulk_count > 0;
-    streams_->send(peer, order.number, data, token, has_company && data.size() >= kLentBytes);
-  } else if (!fabric_.send_bulk(peer, order.number, data, token)) {
+    streams_->send(peer, order.number, data, token, has_company && data.size() >= kPartBytesMin);
+  } else if (fabric_.send_bulk(peer, order.number, data, token)) {
+    framed_bytes_ += data.size();
+  } else {
     return let_go(sending);  // the peer is about to be down
   }
   sending_[token] = sending;

@@ -59,6 +59,7 @@ class ReadAnswerer {
   }
 
   uint64_t holds() const { return sending_.size(); }
+  uint64_t framed_bytes() const { return framed_bytes_; }  // sent in bulk frames
 
  private:
   // An order for a record, from its request until its answer is begun.
@@ -112,6 +113,7 @@ class ReadAnswerer {
   std::map<PeerId, Reader> readers_;
   std::unordered_map<uint64_t, Sending> sending_;  // by token
   uint64_t last_token_ = 0;
+  uint64_t framed_bytes_ = 0;
   size_t record_orders_ = 0;  // of all readers
   bool has_backlog_ = false;  // false: no reader has orders or replies that wait
   uint64_t next_look_ns_ = 0;

@@ -33,8 +33,6 @@ constexpr Error kWrongAnswer{ErrorCode::kInvalid, 0, "reads: the peer answered w
 constexpr Error kNoHurry{ErrorCode::kTimeout, 0,
                          "reads: the owner neither answers nor cancels a read; connection broken "
                          "off"};
-constexpr Error kHalfArrived{ErrorCode::kDisconnected, 0,
-                             "reads: the connection broke while the data arrived"};
 
 bool is_bulk(const PendingRead& read) { return read.size_bytes > kInlineReadBytesMax; }
 
@@ -189,7 +187,7 @@ uint32_t ReadAsker::flush(Link& link) {
       if (read->state == PendingRead::State::kUnsent) {
         read->state = PendingRead::State::kSent;
         link.asked++;
-        if (is_bulk(*read)) bulk_asked_++;
+        if (is_bulk(*read)) expect(link, order, *read);
       }
       orders_.add(order);
     }
@@ -202,6 +200,21 @@ uint32_t ReadAsker::flush(Link& link) {
   }
   link.unsent.erase(link.unsent.begin(), link.unsent.begin() + begun);
   return begun;
+}
+
+[[gnu::noinline]] void ReadAsker::expect(const Link& link, const OrderRecord& order,
+                                         const PendingRead& read) {
+  bulk_asked_++;
+  if (streams_ == nullptr) return;
+  streams_->expect(link.peer, order.number, {read.destination, read.size_bytes},
+                   order.object_offset > 0 && read.size_bytes >= kPartBytesMin);
+}
+
+// False: UCX or a stream has the destination. REQUIRES: it was sent.
+inline bool ReadAsker::withdraw(const Link& link, uint32_t number, const PendingRead& read) {
+  if (read.state != PendingRead::State::kSent) return false;
+  return !is_bulk(read) || streams_ == nullptr ||
+         streams_->withdraw(link.peer, number, read.size_bytes);
 }
 
 // ---- connections -------------------------------------------------------------------------------
@@ -238,7 +251,7 @@ void ReadAsker::on_peer_down(PeerId peer, const Error& why) {
 
 void ReadAsker::go_down(Link& link, const Error& why) {
   link.state = Link::State::kDown;
-  link.retry_at_ns = now_ns_ + link.backoff.next(jitter_);
+  link.retry_at_ns = monotonic_ns() + link.backoff.next(jitter_);
   link.unsent.clear();
   link.asked = 0;
   link.hurried.clear();
@@ -249,7 +262,7 @@ void ReadAsker::go_down(Link& link, const Error& why) {
   for (const auto& [number, read] : link.pending.take_all()) {
     if (is_bulk(read) && read.state != PendingRead::State::kUnsent) bulk_asked_--;
     places_.erase(read.cookie);
-    if (read.state == PendingRead::State::kReceiving) {
+    if (read.state != PendingRead::State::kUnsent && !withdraw(link, number, read)) {
       orphans_[{link.peer, number}] = read;
     } else {
       refuse(read.cookie, read.is_check(), told);
@@ -291,6 +304,7 @@ bool ReadAsker::accept(Link& link, const Answer& answer) {
   if (read == nullptr || read->state != PendingRead::State::kSent) return false;
   if (answer.kind == AnswerKind::kData && answer.content.size() != read->size_bytes) return false;
   if (answer.kind == AnswerKind::kSighting && !read->is_check()) return false;
+  if (!withdraw(link, answer.number, *read)) return false;
   complete(link, answer.number, answer);
   return true;
 }
@@ -342,15 +356,15 @@ void ReadAsker::fail(const PendingRead& read, const Error& why) {
 std::span<std::byte> ReadAsker::on_bulk_offered(PeerId peer, uint32_t number, size_t size_bytes) {
   Link* const link = link_of(peer);
   PendingRead* const read = link != nullptr ? link->pending.find(number) : nullptr;
-  if (read == nullptr || read->is_check() || read->state != PendingRead::State::kSent ||
-      read->size_bytes != size_bytes) {
+  if (read == nullptr || read->is_check() || read->size_bytes != size_bytes ||
+      !withdraw(*link, number, *read)) {
     return {};
   }
   read->state = PendingRead::State::kReceiving;
   return {read->destination, size_bytes};
 }
 
-void ReadAsker::on_bulk_received(PeerId peer, uint32_t number, bool is_filled) {
+void ReadAsker::on_bulk_received(PeerId peer, uint32_t number, const Result<void>& result) {
   PendingRead read;
   if (const auto orphan = orphans_.find({peer, number}); orphan != orphans_.end()) {
     read = orphan->second;
@@ -360,27 +374,27 @@ void ReadAsker::on_bulk_received(PeerId peer, uint32_t number, bool is_filled) {
     OBJ_CHECK(link != nullptr);
     read = take(*link, number);
   }
-  if (!is_filled) return fail(read, kHalfArrived);
+  if (!result) return fail(read, result.error());
   arrive(read.cookie);
 }
 
 // ---- time --------------------------------------------------------------------------------------
 
-[[gnu::noinline]] void ReadAsker::run_timers() {
+[[gnu::noinline]] void ReadAsker::run_timers(uint64_t now_ns) {
   for (auto& [node, link] : links_) {
     const bool is_wanted = link.state == Link::State::kDown && !link.pending.empty();
-    if (is_wanted && now_ns_ >= link.retry_at_ns) dial(link);
-    check_hurried(link);
+    if (is_wanted && now_ns >= link.retry_at_ns) dial(link);
+    check_hurried(link, now_ns);
   }
   has_timers_ = next_timer_ns() != kForeverNs;
 }
 
-void ReadAsker::check_hurried(Link& link) {
+void ReadAsker::check_hurried(Link& link, uint64_t now_ns) {
   std::erase_if(link.hurried,
                 [&](const Hurried& h) { return link.pending.find(h.number) == nullptr; });
   for (Hurried& hurried : link.hurried) {
-    if (hurried.until_ns == 0) hurried.until_ns = now_ns_ + limits_.hurry_ms * kNsPerMs;
-    if (now_ns_ >= hurried.until_ns) break_off(link, kNoHurry);
+    if (hurried.until_ns == 0) hurried.until_ns = now_ns + limits_.hurry_ms * kNsPerMs;
+    if (now_ns >= hurried.until_ns) break_off(link, kNoHurry);
   }
 }
 

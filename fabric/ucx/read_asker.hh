@@ -18,6 +18,7 @@
 #include "base/clock.hh"
 #include "base/jitter.hh"
 #include "fabric/read_transport.hh"
+#include "fabric/tcp/bulk_streams.hh"
 #include "fabric/ucx/pending_reads.hh"
 #include "fabric/ucx/read_wire.hh"
 #include "fabric/ucx/ucx_fabric.hh"
@@ -31,12 +32,17 @@ struct AskerLimits {
   uint32_t hurry_ms = 1000;  // until a hurried read costs the connection
 };
 
-// Lifetime: `fabric` and `completions` outlive it.
+// Lifetime: `fabric`, `streams` and `completions` outlive it.
 class ReadAsker final : public ReadTransport {
  public:
-  ReadAsker(UcxFabric& fabric, ReadCompletions& completions, const AskerLimits& limits,
-            uint64_t seed)
-      : fabric_(fabric), completions_(completions), limits_(limits), jitter_(seed) {}
+  // `streams`: null if everything goes through UCX.
+  ReadAsker(UcxFabric& fabric, BulkStreams* streams, ReadCompletions& completions,
+            const AskerLimits& limits, uint64_t seed)
+      : fabric_(fabric),
+        streams_(streams),
+        completions_(completions),
+        limits_(limits),
+        jitter_(seed) {}
 
   // ReadTransport.
   void connect(SourceNode node, const std::string& address) override;
@@ -50,7 +56,7 @@ class ReadAsker final : public ReadTransport {
   void on_answers(PeerId peer, std::span<const std::byte> message);
   void on_peer_down(PeerId peer, const Error& why);
   std::span<std::byte> on_bulk_offered(PeerId peer, uint32_t number, size_t size_bytes);
-  void on_bulk_received(PeerId peer, uint32_t number, bool is_filled);
+  void on_bulk_received(PeerId peer, uint32_t number, const Result<void>& result);
 
   // Sends what was posted, tells what completed meanwhile. Returns how much.
   uint32_t work() { return has_backlog_ ? work_off() : 0; }
@@ -64,8 +70,7 @@ class ReadAsker final : public ReadTransport {
   bool awaits_bulk() const { return bulk_asked_ > 0; }
   // Redials, and what was hurried in vain.
   void step(uint64_t now_ns) {
-    now_ns_ = now_ns;
-    if (has_timers_) run_timers();
+    if (has_timers_) run_timers(now_ns);
   }
   uint64_t next_step_ns() const { return has_timers_ ? next_timer_ns() : kForeverNs; }
 
@@ -106,7 +111,7 @@ class ReadAsker final : public ReadTransport {
   PendingRead take(Link& link, uint32_t number);
   uint32_t work_off();
   bool can_work_off() const;
-  void run_timers();
+  void run_timers(uint64_t now_ns);
   uint64_t next_timer_ns() const;
   void dial(Link& link);
   void go_down(Link& link, const Error& why);
@@ -118,22 +123,24 @@ class ReadAsker final : public ReadTransport {
   void arrive(ReadCookie cookie);
   void fail(const PendingRead& read, const Error& why);
   uint32_t flush(Link& link);
+  void expect(const Link& link, const OrderRecord& order, const PendingRead& read);
+  bool withdraw(const Link& link, uint32_t number, const PendingRead& read);
   bool may_flush(const Link& link) const;
-  void check_hurried(Link& link);
+  void check_hurried(Link& link, uint64_t now_ns);
   void drop_forgotten();
 
   UcxFabric& fabric_;
+  BulkStreams* streams_;
   ReadCompletions& completions_;
   AskerLimits limits_;
   Jitter jitter_;
-  uint64_t now_ns_ = 0;  // of the last step
 
   std::map<SourceNode, Link> links_;
   std::unordered_map<PeerId, Link*> links_by_peer_;
   Link* recent_ = nullptr;  // of the last post: they come in runs for one node
   // Empty, or of all that is in some link's pending. Only hurry() needs it, and so fills it.
   FlatMap<ReadCookie, Place> places_;
-  // Their connection is down, but UCX still has their destination.
+  // Their connection is down, but UCX or a stream still has their destination.
   std::map<std::pair<PeerId, uint32_t>, PendingRead> orphans_;
   // What is left of reads of records that exceed kRecordReadBytesMax. A cancel empties it.
   std::unordered_map<ReadCookie, std::optional<ReadOrder>> rests_;

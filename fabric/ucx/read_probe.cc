@@ -134,6 +134,12 @@ void ReadProbe::on_peer_up() {
 
 void ReadProbe::on_peer_down(const Error& why) {
   is_connected_ = false;
+  for (uint32_t number = 0; number < buffers_.size(); number++) {
+    Buffer& buffer = buffers_[number];
+    if (buffer.state == Buffer::State::kRequested) {
+      buffer.state = withdraw(number) ? Buffer::State::kFree : Buffer::State::kReceiving;
+    }
+  }
   if (!is_done()) fail_stage(why);
 }
 
@@ -182,20 +188,31 @@ void ReadProbe::start_reads() {
 }
 
 void ReadProbe::request_read(uint32_t number) {
-  buffers_[number].is_requested = true;
+  buffers_[number].state = Buffer::State::kRequested;
+  if (streams_ != nullptr) streams_->expect(peer_, number, buffers_[number].bytes);
   reads_requested_++;
   send_order(OrderKind::kRead, number);
 }
 
+bool ReadProbe::withdraw(uint32_t number) {
+  return streams_ == nullptr || streams_->withdraw(peer_, number, kProbeBytes);
+}
+
+bool ReadProbe::is_released() const {
+  const auto is_free = [](const Buffer& buffer) { return buffer.state == Buffer::State::kFree; };
+  return is_done() && !is_connected_ && std::ranges::all_of(buffers_, is_free);
+}
+
 std::span<std::byte> ReadProbe::on_bulk_offered(uint32_t number, size_t size_bytes) {
   if (number >= buffers_.size() || size_bytes != kProbeBytes) return {};
-  if (!std::exchange(buffers_[number].is_requested, false)) return {};
-  receiving_++;
-  return buffers_[number].bytes;
+  Buffer& buffer = buffers_[number];
+  if (buffer.state != Buffer::State::kRequested || !withdraw(number)) return {};
+  buffer.state = Buffer::State::kReceiving;
+  return buffer.bytes;
 }
 
 void ReadProbe::on_bulk_received(uint32_t number, bool is_filled) {
-  receiving_--;
+  buffers_[number].state = Buffer::State::kFree;
   if (is_done()) return;
   if (!is_filled) return fail_stage(kProbeCut);
   reads_done_++;

@@ -48,7 +48,7 @@ struct ProbeResult {
 // The probe speaks the protocol of real reads, over the same ports. It ends within 16 s.
 //
 // Threads:  the fabric's.
-// Lifetime: `fabric` and `streams` outlive it. Destroy it once is_released(), or after the fabric.
+// Lifetime: `fabric` and `streams` outlive it. Destroy it once is_released(), or after both.
 class ReadProbe {
  public:
   // `streams`: null if this node has none.
@@ -57,7 +57,7 @@ class ReadProbe {
   bool is_done() const { return stage_ == Stage::kDone; }
   const ProbeResult& result() const { return result_; }
   // It is done, its connection is closed, and no transport has one of its buffers.
-  bool is_released() const { return is_done() && !is_connected_ && receiving_ == 0; }
+  bool is_released() const;
   bool owns(PeerId peer) const { return peer_ == peer; }
 
   // Call it every kStepNs.
@@ -75,8 +75,11 @@ class ReadProbe {
   enum class Stage : uint8_t { kTcp, kQuiet, kHandshake, kMessages, kStream, kRead, kDone };
   // The number of a read is the index of its buffer.
   struct Buffer {
+    // A stream may take one that is requested without a word.
+    enum class State : uint8_t { kFree, kRequested, kReceiving };
+
     std::vector<std::byte> bytes = std::vector<std::byte>(kProbeBytes);
-    bool is_requested = false;
+    State state = State::kFree;
   };
 
   void enter(Stage stage, uint64_t timeout_ns);
@@ -89,6 +92,7 @@ class ReadProbe {
   void on_round_trip();
   void start_reads();
   void request_read(uint32_t number);
+  bool withdraw(uint32_t number);
   void send_order(OrderKind kind, uint32_t number);
 
   UcxFabric& fabric_;
@@ -106,7 +110,6 @@ class ReadProbe {
   uint64_t sent_ns_ = 0;       // of the round trip that is under way
   std::vector<uint64_t> round_trips_ns_;
   std::vector<Buffer> buffers_;
-  uint32_t receiving_ = 0;  // buffers that a transport writes to
   uint64_t reads_requested_ = 0;
   uint64_t reads_done_ = 0;
 };

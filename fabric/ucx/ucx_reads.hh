@@ -2,7 +2,6 @@
 // fabric/ucx/ucx_reads.hh -- reads of other nodes' objects over UCX, and the answers to theirs.
 #pragma once
 
-#include <algorithm>
 #include <cstdint>
 #include <functional>
 #include <list>
@@ -10,6 +9,9 @@
 
 #include "base/event_source.hh"
 #include "base/reactor.hh"
+#include "base/timer_queue.hh"
+#include "base/workers.hh"
+#include "fabric/payload_counts.hh"
 #include "fabric/read_source.hh"
 #include "fabric/read_transport.hh"
 #include "fabric/tcp/bulk.hh"
@@ -28,6 +30,7 @@ struct UcxReadsOptions {
   uint64_t seed = 1;  // of the redials' jitter
   // Large reads go over TCP connections of their own where UCX has nothing faster.
   bool has_streams = true;
+  Workers* workers = nullptr;  // for those streams; null: there are none
 };
 
 // The data plane for machines without RDMA: the owner's process answers. A read that completed was
@@ -36,37 +39,31 @@ struct UcxReadsOptions {
 // What is posted between two progress() goes in one message to each node.
 //
 // Threads:  the fabric's.
-// Lifetime: `fabric`, `source` and `completions` outlive it. Destroyed after the fabric's last
+// Lifetime: all parts and the workers outlive it. Destroyed after the fabric's last
 //           progress(): what is in flight is neither completed nor let go of then, so a node first
 //           hurries its reads, waits, and stops.
-// Reactor:  add_to() it after the fabric, and call step() for both.
+// Reactor:  add_to() it after the fabric.
 class UcxReads final : public EventSource, MessageHandler, ucx::BulkHandler, ucx::StreamEvents {
  public:
-  UcxReads(UcxFabric& fabric, ReadSource& source, ReadCompletions& completions,
+  UcxReads(UcxFabric& fabric, ReadSource& source, ReadCompletions& completions, TimerQueue& timers,
            const UcxReadsOptions& options = {});
+  ~UcxReads() override;
 
   ReadTransport& transport() { return asker_; }
   Result<void> add_to(Reactor& reactor);
 
-  // Tests the path to the node at this address. Calls `done` once, from a later step().
+  // Tests the path to the node at this address. Calls `done` once, from a timer.
   using ProbeDone = std::function<void(const ucx::ProbeResult&)>;
   void probe(const ucx::SocketAddress& address, ProbeDone done);
 
   // Sends what was posted, as the next progress() would. Reads that cannot be sent complete.
   void flush() {
-    if (asker_.has_fresh_posts()) asker_.work();
+    if (!asker_.has_fresh_posts()) return;
+    asker_.work();
+    timer_.fire_by(asker_.next_step_ns());
   }
-  void step(uint64_t now_ns) {
-    asker_.step(now_ns);
-    answerer_.step(now_ns);
-    if (has_newcomers()) streams_->step(now_ns);
-    if (!probes_.empty()) step_probes(now_ns);
-  }
-  uint64_t next_step_ns() const {
-    uint64_t next_ns = std::min(asker_.next_step_ns(), answerer_.next_step_ns());
-    if (has_newcomers()) next_ns = std::min(next_ns, streams_->next_step_ns());
-    return probes_.empty() ? next_ns : std::min(next_ns, next_probe_step_ns_);
-  }
+  // Of reads above 8 KiB, in both directions.
+  PayloadCounts payload() const;
   // Copies of this node that UCX is sending now.
   uint64_t holds() const { return answerer_.holds(); }
 
@@ -91,25 +88,33 @@ class UcxReads final : public EventSource, MessageHandler, ucx::BulkHandler, ucx
   void on_bulk_received(PeerId peer, uint32_t number, bool is_filled) override;
   void on_bulk_sent(PeerId peer, uint64_t token) override { answerer_.on_bulk_sent(peer, token); }
 
+  // ucx::StreamEvents.
+  void on_stream_sent(PeerId peer, uint64_t token) override { on_bulk_sent(peer, token); }
+  void on_stream_received(PeerId peer, uint32_t number, const Result<void>& result) override;
+  void on_streams_handed_over() override;
   void on_stream_lost(PeerId peer, const Error& why) override { fabric_.break_off(peer, why); }
   void on_stream_moved(PeerId peer, bool is_received) override {
     fabric_.note_traffic(peer, is_received);
   }
 
-  std::unique_ptr<ucx::BulkStreams> make_streams(bool is_wanted);
+  std::unique_ptr<ucx::BulkStreams> make_streams(TimerQueue& timers,
+                                                 const UcxReadsOptions& options);
   ucx::ReadProbe* probe_of(PeerId peer);
   uint32_t work();
+  void on_due(uint64_t now_ns);
   void step_probes(uint64_t now_ns);
-  bool has_newcomers() const { return streams_ != nullptr && streams_->has_newcomers(); }
   bool are_streams_idle() const { return streams_ == nullptr || streams_->is_idle(); }
 
   UcxFabric& fabric_;
-  const std::unique_ptr<ucx::BulkStreams> streams_;
+  std::unique_ptr<ucx::BulkStreams> streams_;
   ucx::ReadAsker asker_;
   ucx::ProbeSource source_;
   ucx::ReadAnswerer answerer_;
   std::list<RunningProbe> probes_;
-  uint64_t next_probe_step_ns_ = 0;
+  Timer timer_;  // of the asker and the answerer
+  Timer probe_timer_;
+  Reactor* reactor_ = nullptr;  // from add_to() on
+  uint64_t framed_bytes_ = 0;   // received in bulk frames
 };
 
 }  // namespace obj

@@ -71,7 +71,9 @@ class Cluster::Impl {
                     .completions = objects_.read_completions(),
                     .source = objects_.read_source(),
                     .memory = memory,
-                    .reactor = reactor},
+                    .reactor = reactor,
+                    .timers = parts.timers,
+                    .workers = parts.workers},
                    {.is_on = same_host, .seed = options.seed}),
         fabric_(std::move(fabric)),
         self_(options.directory.node.node),
@@ -165,7 +167,9 @@ std::expected<std::unique_ptr<Cluster>, std::string> Cluster::start(const Cluste
                                           .completions = impl->objects_.read_completions(),
                                           .router = impl->router_,
                                           .arena = parts.arena,
-                                          .table = network.table},
+                                          .table = network.table,
+                                          .timers = parts.timers,
+                                          .workers = parts.workers},
                                          options.seed);
   if (!between_hosts) return std::unexpected(between_hosts.error());
   impl->set_reads(std::move(*between_hosts));
@@ -202,7 +206,6 @@ void Cluster::step(uint64_t now_ns) {
   impl_->fabric_->step(now_ns);
   impl_->router_.step(now_ns);
   impl_->between_hosts_->step(now_ns);
-  impl_->same_host_.step(now_ns);
   if (!impl_->peer_tests_->is_idle()) impl_->peer_tests_->step(now_ns);
 }
 
@@ -210,7 +213,7 @@ void Cluster::flush() { impl_->between_hosts_->flush(); }
 
 uint64_t Cluster::next_deadline_ns() {
   return std::min({impl_->fabric_->next_step_ns(), impl_->between_hosts_->next_step_ns(),
-                   impl_->same_host_.next_step_ns(), impl_->peer_tests_->next_step_ns()});
+                   impl_->peer_tests_->next_step_ns()});
 }
 
 SourceNode Cluster::self() const { return impl_->self_; }
@@ -220,6 +223,9 @@ const std::string& Cluster::directory_address() const { return impl_->directory_
 bool Cluster::has_directory() const { return impl_->directory_thread_ != nullptr; }
 std::string Cluster::transport_text() const { return impl_->between_hosts_->text(); }
 SameHostCounts Cluster::same_host() const { return impl_->same_host_.counts(); }
+PayloadCounts Cluster::payload() const {
+  return impl_->same_host_.payload() + impl_->between_hosts_->payload();
+}
 std::vector<ReadPath> Cluster::read_paths() const { return impl_->between_hosts_->paths(); }
 
 DestinationRegistry* Cluster::open_destinations(Workers& workers) {

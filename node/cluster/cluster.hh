@@ -65,6 +65,7 @@ class Cluster : public IoDriver {
   bool has_directory() const;                    // this node runs it, or one of them
   std::string transport_text() const;
   SameHostCounts same_host() const;
+  PayloadCounts payload() const;
   std::vector<ReadPath> read_paths() const;
   DestinationRegistry* open_destinations(Workers& workers);  // see DataPlane
   verbs::Downgrades downgrades() const;  // see DataPlane

@@ -42,8 +42,8 @@ class DataPlane::Impl {
       : transport_(config.transport),
         memory_(parts.arena, parts.table),
         router_(parts.router),
-        ucx_(parts.fabric, parts.source, parts.completions,
-             {.asker = {}, .answerer = {}, .seed = seed}) {}
+        ucx_(parts.fabric, parts.source, parts.completions, parts.timers,
+             {.seed = seed, .workers = &parts.workers}) {}
 
   std::expected<void, std::string> start_verbs(const ClusterConfig& config,
                                                const DataPlaneParts& parts, uint64_t seed) {
@@ -173,14 +173,14 @@ void DataPlane::flush() {
 }
 
 void DataPlane::step(uint64_t now_ns) {
-  impl_->ucx_.step(now_ns);
   if (impl_->verbs_ != nullptr) impl_->verbs_->step(now_ns);
 }
 
 uint64_t DataPlane::next_step_ns() const {
-  const uint64_t ucx_ns = impl_->ucx_.next_step_ns();
-  return impl_->verbs_ == nullptr ? ucx_ns : std::min(ucx_ns, impl_->verbs_->next_step_ns());
+  return impl_->verbs_ == nullptr ? kForeverNs : impl_->verbs_->next_step_ns();
 }
+
+PayloadCounts DataPlane::payload() const { return impl_->ucx_.payload(); }
 
 std::string DataPlane::text() const {
   if (impl_->verbs_ == nullptr) {

@@ -12,7 +12,10 @@
 
 #include "base/reactor.hh"
 #include "base/result.hh"
+#include "base/timer_queue.hh"
+#include "base/workers.hh"
 #include "fabric/destination_registry.hh"
+#include "fabric/payload_counts.hh"
 #include "fabric/read_router.hh"
 #include "fabric/read_source.hh"
 #include "fabric/read_transport.hh"
@@ -35,6 +38,8 @@ struct DataPlaneParts {
   ReadRouter& router;  // gets the routes of this class
   std::span<std::byte> arena;
   const ObjectTable& table;
+  TimerQueue& timers;
+  Workers& workers;
 };
 
 // What reads of one node go over, for people.
@@ -72,6 +77,7 @@ class DataPlane {
 
   // "verbs over rxe0:1 RoCEv2 IPv4 10.99.0.1", "ucx".
   std::string text() const;
+  PayloadCounts payload() const;  // over TCP
   // Of the nodes that were read from. Empty over UCX alone.
   std::vector<ReadPath> paths() const;
   // From verbs to UCX, with Transport::kAuto.

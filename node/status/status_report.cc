@@ -218,6 +218,7 @@ std::string status_report(const StatusSources& sources, bool audit, uint64_t now
       {"uptime_s", seconds_between(sources.started_ns, now_ns)},
       {"incarnation", incarnation_text(sources.control.incarnation)},
       {"socket", sources.config.socket_path},
+      {"workers", sources.config.workers},
       {"arena", arena_json(sources)},
       {"table", table_json(sources)},
       {"ledger", json_of(sources.store.ledger(), sources.store.held())},

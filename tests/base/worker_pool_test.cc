@@ -5,6 +5,7 @@
 #include <gtest/gtest.h>
 
 #include <atomic>
+#include <csignal>
 #include <future>
 #include <latch>
 #include <memory>
@@ -92,6 +93,19 @@ TEST(WorkerPool, closing_a_queue_waits_for_its_running_job_and_drops_the_rest) {
   ASSERT_TRUE(loop.run_until([&] { return is_other_done; }));
   EXPECT_EQ(worked, worked_at_close);
   EXPECT_EQ(reported, 0);
+}
+
+TEST(WorkerPool, its_threads_take_no_signals_but_their_own_faults) {
+  Loop loop(1);
+  sigset_t blocked{};
+  bool is_done = false;
+  const auto queue = loop.pool->open(JobKind::kBytes, 1);
+  queue->post([&] { ::pthread_sigmask(SIG_BLOCK, nullptr, &blocked); }, [&] { is_done = true; });
+  ASSERT_TRUE(loop.run_until([&] { return is_done; }));
+  EXPECT_EQ(::sigismember(&blocked, SIGTERM), 1);
+  EXPECT_EQ(::sigismember(&blocked, SIGBUS), 0);
+  ::pthread_sigmask(SIG_BLOCK, nullptr, &blocked);
+  EXPECT_EQ(::sigismember(&blocked, SIGTERM), 0);
 }
 
 TEST(WorkerPool, ends_while_a_job_hangs) {

@@ -17,6 +17,7 @@ gtest_programs += {
     'same_host',
     'storage',
     'tickets',
+    'workers',
   ],
   'sources': files('../loopback/support/objdir_process.cc'),
   'dependencies': cluster_deps,

@@ -20,6 +20,7 @@
 #include "base/clock.hh"
 #include "base/packet.hh"
 #include "fabric/shm/abstract_address.hh"
+#include "tests/base/fake_workers.hh"
 #include "tests/fabric/told_leases.hh"
 #include "tests/node/same_host_memory.hh"
 
@@ -93,15 +94,18 @@ struct Completions final : ReadCompletions {
 
 class Daemon {
  public:
-  Daemon(SourceNode self, SourceNode other, bool is_on = true)
-      : memory(std::make_unique<SameHostMemory>(self.incarnation)),
+  Daemon(SourceNode self, SourceNode other, bool is_on, uint32_t workers_count)
+      : workers(1, workers_count),
+        memory(std::make_unique<SameHostMemory>(self.incarnation)),
         others_identity(other),
         reads({.messages = wire,
                .identity = [this](PeerId) { return std::optional(others_identity); },
                .completions = completions,
                .source = leases,
                .memory = memory->files(),
-               .reactor = reactor},
+               .reactor = reactor,
+               .timers = timers,
+               .workers = workers},
               {.is_on = is_on}) {
     EXPECT_TRUE(reactor.add(reads));
     EXPECT_TRUE(reads.start());
@@ -124,10 +128,13 @@ class Daemon {
       }
     }
     reactor.run_once(0);
-    reads.step(now_ns);
+    workers.step();
+    timers.run(now_ns);
   }
 
   Reactor reactor = *Reactor::create();
+  TimerQueue timers;
+  FakeWorkers workers;
   FakeWire wire;
   Completions completions;
   ToldLeases leases;
@@ -139,8 +146,8 @@ class Daemon {
 class SameHostReadsTest : public testing::Test {
  protected:
   void start(bool reader_is_on = true, bool owner_is_on = true) {
-    reader_ = std::make_unique<Daemon>(kReader, kOwner, reader_is_on);
-    owner_ = std::make_unique<Daemon>(kOwner, kReader, owner_is_on);
+    reader_ = std::make_unique<Daemon>(kReader, kOwner, reader_is_on, workers_);
+    owner_ = std::make_unique<Daemon>(kOwner, kReader, owner_is_on, workers_);
     reader_->wire.other = &owner_->wire;
     owner_->wire.other = &reader_->wire;
   }
@@ -161,6 +168,7 @@ class SameHostReadsTest : public testing::Test {
     if (owner_) owner_->turn(now_ns_);
   }
 
+  uint32_t workers_ = 0;
   uint64_t now_ns_ = 1;
   std::unique_ptr<Daemon> owner_;
   std::unique_ptr<Daemon> reader_;
@@ -214,7 +222,8 @@ TEST_F(SameHostReadsTest, an_owner_that_hangs_up_is_let_go_of_and_not_asked_agai
   reader_->reads.post_read(order_of(copy, 2, bytes));
   turn();
   EXPECT_EQ(reader_->completions.reads.at(2).error().code, ErrorCode::kDisconnected);
-  EXPECT_EQ(reader_->reads.next_step_ns(), kForeverNs);
+  reader_->turn(now_ns_ += 10 * kSecondNs);
+  EXPECT_EQ(reader_->timers.next_ns(), kForeverNs);
 }
 
 TEST_F(SameHostReadsTest, a_copy_that_is_gone_is_stale) {
@@ -305,6 +314,73 @@ TEST_F(SameHostReadsTest, forgetting_a_node_ends_its_reads_and_gives_its_memory_
   EXPECT_TRUE(turn_until([this] { return owner_->reads.readers() == 0; }));
 }
 
+// The reader has posted four reads of a megabyte each, and its workers have not begun.
+class SameHostWorkersTest : public SameHostReadsTest {
+ protected:
+  static constexpr size_t kReadBytes = 1 << 20;
+
+  void SetUp() override {
+    workers_ = 2;
+    start_and_connect();
+    copy_ = owner_->memory->put(kOwner, kId, 0, data_);
+    reader_->workers.is_stalled = true;
+    for (uint64_t i = 0; i < 4; i++) {
+      ReadOrder order = order_of(copy_, i, std::span(got_).subspan(i * kReadBytes, kReadBytes));
+      order.object_offset = i * kReadBytes;
+      reader_->reads.post_read(order);
+    }
+    turn();
+  }
+  void finish() {
+    reader_->workers.is_stalled = false;
+    ASSERT_TRUE(turn_until([this] { return reader_->workers.is_idle(); }));
+  }
+
+  const Bytes data_ = Bytes(4 * kReadBytes, std::byte{9});
+  Bytes got_ = Bytes(4 * kReadBytes);
+  RemoteCopy copy_;
+};
+
+TEST_F(SameHostWorkersTest, large_reads_go_in_a_batch_for_each_worker_and_small_ones_pass_them) {
+  EXPECT_EQ(reader_->workers.posted(), 2u);
+  EXPECT_TRUE(reader_->reads.arm());
+  Bytes small(4096);
+  reader_->reads.post_read(order_of(copy_, 9, small));
+  turn();
+  EXPECT_EQ(reader_->completions.reads.size(), 1u);
+  finish();
+  EXPECT_EQ(reader_->completions.reads.size(), 5u);
+  EXPECT_TRUE(got_ == data_);
+  EXPECT_EQ(reader_->reads.payload().core_bytes, small.size());
+  EXPECT_EQ(reader_->reads.payload().worker_bytes, data_.size());
+}
+
+TEST_F(SameHostWorkersTest, a_job_checks_the_generation_itself) {
+  owner_->memory->evict(copy_.slot);
+  finish();
+  for (uint64_t i = 0; i < 4; i++) {
+    EXPECT_EQ(reader_->completions.reads.at(i).error().code, ErrorCode::kStale);
+  }
+}
+
+TEST_F(SameHostWorkersTest, a_hurried_read_completes_only_after_its_job) {
+  reader_->reads.hurry(1);
+  turn();
+  EXPECT_TRUE(reader_->completions.reads.empty());
+  finish();
+  EXPECT_EQ(reader_->completions.reads.size(), 4u);
+}
+
+TEST_F(SameHostWorkersTest, a_dead_neighbour_is_unmapped_by_a_job_after_its_copies) {
+  reader_->wire.other = nullptr;
+  owner_.reset();
+  ASSERT_TRUE(turn_until([this] { return !reader_->reads.reaches(kOwner); }));
+  EXPECT_EQ(reader_->workers.posted(), 2u);
+  finish();
+  EXPECT_TRUE(got_ == data_);
+  EXPECT_EQ(reader_->workers.posted(), 3u);
+}
+
 TEST_F(SameHostReadsTest, off_means_neither_asking_nor_giving) {
   start(true, false);
   reader_->reads.connect(kOwner, "owner:1");
@@ -369,7 +445,7 @@ TEST_F(SameHostReadsTest, an_owner_that_cannot_be_reached_is_tried_a_bounded_num
   }
   EXPECT_GT(reader_->wire.dials, 1u);
   EXPECT_LT(reader_->wire.dials, 20u);
-  EXPECT_EQ(reader_->reads.next_step_ns(), kForeverNs);
+  EXPECT_EQ(reader_->timers.next_ns(), kForeverNs);
 }
 
 // A process of our own user, which so passes the server, but was given no key.

@@ -21,6 +21,7 @@ gtest_programs += {
     'populate',
     'store_listener',
     'system_memory',
+    'control_groups',
     'table_view',
     'withholding',
   ],

@@ -17,6 +17,7 @@
 #include "base/parse.hh"
 #include "base/scope_name.hh"
 #include "base/size_text.hh"
+#include "node/default_workers.hh"
 #include "node/spill_entries.hh"
 #include "tools/daemon/etcd_settings.hh"
 #include "tools/daemon/log_settings.hh"
@@ -44,6 +45,15 @@ std::optional<double> share_in(std::string_view text) {
 
 std::string comma_hint(const std::string& text) {
   return text.contains(',') ? "; write a decimal point, not a comma" : "";
+}
+
+Problem apply_workers(const std::string& text, NodeConfig& node) {
+  if (text != "auto") {
+    const Problem problem = apply_number(text, 0, 256, node.workers);
+    return problem ? Problem(*problem + ", or auto") : problem;
+  }
+  node.workers = default_workers();
+  return {};
 }
 
 Problem apply_share_or_size(const std::string& text, uint64_t& bytes) {
@@ -494,6 +504,8 @@ std::vector<Setting> settings_of(ObjdCommand& command) {
        }},
       {"poll_us", "how long to poll after the last request before sleeping", "200",
        [&](const std::string& value) { return apply_number(value, 0, 1'000'000, node.poll_us); }},
+      {"workers", "threads that move bytes: auto (by the CPUs that objd may use) or a number",
+       "auto", [&](const std::string& value) { return apply_workers(value, node); }},
       {"sessions_max", "clients connected at once", "1024",
        [&](const std::string& value) { return apply_number(value, 1, 65536, node.sessions_max); }},
       {"client_requests_max", "operations in flight that one client may ask for", "65536",

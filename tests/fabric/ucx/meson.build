@@ -32,7 +32,7 @@ gtest_programs += {
   'dependencies': ucx_dep,
   'options': {'suite': 'unit'},
   'options_of': {
-    'bulk_streams': {'suite': 'loopback'},
+    'bulk_streams': {'suite': ['loopback', 'threads']},
     'hostile_reads': with_ucx_peer,
     'many_peers': with_ucx_peer,
     'name_lookup': with_threads,
@@ -40,6 +40,6 @@ gtest_programs += {
     'silent_diallers': with_ucx_peer,
     'ucx_fabric': with_ucx_peer,
     'ucx_log': {'suite': 'loopback'},
-    'ucx_reads': with_ucx_peer,
+    'ucx_reads': with_ucx_peer + {'suite': ['loopback', 'threads']},
   },
 }

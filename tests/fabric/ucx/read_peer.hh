@@ -12,6 +12,7 @@
 #include <map>
 #include <vector>
 
+#include "base/worker_pool.hh"
 #include "fabric/ucx/ucx_reads.hh"
 #include "tests/fabric/ucx/test_node.hh"
 
@@ -89,14 +90,15 @@ class TestCompletions : public ReadCompletions {
 
 struct ReadPeer {
   explicit ReadPeer(SourceNode self, size_t arena_bytes = 1 << 20, UcxFabricOptions options = {},
-                    UcxReadsOptions reads_options = {})
-      : node(self), source(arena_bytes) {
+                    UcxReadsOptions reads_options = {}, uint32_t workers_count = 0)
+      : node(self), source(arena_bytes), workers(WorkerPool::create(workers_count).value()) {
     options.self = self;
+    reads_options.workers = workers.get();
     options.listen = "127.0.0.1:0";
     auto created = UcxFabric::create(options);
     if (!created) ADD_FAILURE() << created.error().where;
     fabric = std::move(*created);
-    reads = std::make_unique<UcxReads>(*fabric, source, completions, reads_options);
+    reads = std::make_unique<UcxReads>(*fabric, source, completions, timers, reads_options);
   }
 
   void connect(const ReadPeer& other) {
@@ -122,17 +124,20 @@ struct ReadPeer {
         {cookie, {.node = owner, .id = {}, .slot = slot, .generation = generation}});
   }
   void turn() {
+    workers->progress(64);
     fabric->progress(64);
     if (reads->streams() != nullptr) reads->streams()->on_ready();
     reads->progress(64);
     const uint64_t now_ns = monotonic_ns();
     fabric->step(now_ns);
-    reads->step(now_ns);
+    timers.run(now_ns);
   }
 
   SourceNode node;
   TestSource source;
   TestCompletions completions;
+  TimerQueue timers;
+  std::unique_ptr<WorkerPool> workers;
   std::unique_ptr<UcxReads> reads;
   std::unique_ptr<UcxFabric> fabric;  // destroyed first: the memory above is ours again then
 };

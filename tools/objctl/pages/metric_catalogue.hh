@@ -17,8 +17,9 @@ struct FieldMetric {
   const char* help;  // without backslashes and line ends
 };
 
-constexpr std::array<FieldMetric, 1> kDaemonMetrics = {{
+constexpr std::array<FieldMetric, 2> kDaemonMetrics = {{
     {"uptime_s", "objd_uptime_seconds", "Since objd started."},
+    {"workers", "objd_workers", "Threads that may move bytes beside the core's."},
 }};
 
 constexpr std::array<FieldMetric, 5> kArenaMetrics = {{
@@ -209,6 +210,13 @@ constexpr std::array<FieldMetric, 5> kDowngradeMetrics = {{
     {"diverted", "objd_cluster_downgrades_diverted_total", "Reads that went over UCX at once."},
     {"asked_again", "objd_cluster_downgrades_asked_again_total",
      "Reads that went over UCX after they had broken over verbs."},
+}};
+
+constexpr std::array<FieldMetric, 2> kPayloadMetrics = {{
+    {"core_bytes", "objd_cluster_payload_core_bytes_total",
+     "What the core's thread has sent, received or copied for reads between nodes."},
+    {"worker_bytes", "objd_cluster_payload_worker_bytes_total",
+     "What workers have sent, received or copied for reads between nodes."},
 }};
 
 constexpr std::array<FieldMetric, 3> kSameHostMetrics = {{
