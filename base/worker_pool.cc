@@ -8,11 +8,13 @@
 #include <algorithm>
 #include <atomic>
 #include <cerrno>
+#include <chrono>
 #include <condition_variable>
 #include <csignal>
 #include <deque>
 #include <list>
 #include <mutex>
+#include <optional>
 #include <system_error>
 #include <thread>
 #include <utility>
@@ -22,12 +24,15 @@
 namespace obj {
 namespace {
 
+// A burst of blocking calls may start hundreds of threads.
+constexpr std::chrono::seconds kBlockingThreadLinger{2};
+
 struct QueueState;
 
 struct PostedJob {
   std::shared_ptr<QueueState> queue;
   JobQueue::Call work;
-  uint64_t number;
+  std::optional<uint64_t> number;  // of its `done`, if it has one
 };
 
 struct QueueState {
@@ -143,11 +148,20 @@ void WorkerPool::Shared::serve(Crew& crew, Thread& self) {
   ::pthread_setname_np(::pthread_self(), &crew == &bytes_ ? "objd-worker" : "objd-blocking");
   Lock lock(mutex_);
   while (true) {
-    crew.has_job.wait(lock, [&] { return is_stopped_ || !crew.jobs.empty(); });
+    const auto is_wanted = [&] { return is_stopped_ || !crew.jobs.empty(); };
+    if (&crew == &bytes_) {
+      crew.has_job.wait(lock, is_wanted);
+    } else if (!crew.has_job.wait_for(lock, kBlockingThreadLinger, is_wanted)) {
+      crew.idle--;
+      self.handle.detach();
+      crew.threads.remove_if([&self](const Thread& thread) { return &thread == &self; });
+      return;
+    }
     if (is_stopped_) return;
     crew.idle--;
     run_first(crew, lock, &self);
     crew.idle++;
+    if (ended_.empty()) continue;
     announce(lock);
     lock.lock();
   }
@@ -167,7 +181,7 @@ void WorkerPool::Shared::run_first(Crew& crew, Lock& lock, Thread* self) {
     release(std::move(queue.waiting.front()));
     queue.waiting.pop_front();
   }
-  ended_.push_back(std::move(job));
+  if (job.number) ended_.push_back(std::move(job));
   has_ended_.notify_all();
 }
 
@@ -208,7 +222,7 @@ uint32_t WorkerPool::Shared::deliver(uint32_t jobs_max) {
     ended_.pop_front();
     QueueState& queue = *job.queue;
     if (queue.dones.empty()) continue;  // it is closed
-    JobQueue::Call done = std::exchange(queue.dones[job.number - queue.first_number], nullptr);
+    JobQueue::Call done = std::exchange(queue.dones[*job.number - queue.first_number], nullptr);
     for (; !queue.dones.empty() && !queue.dones.front(); queue.first_number++) {
       queue.dones.pop_front();
     }
@@ -246,8 +260,9 @@ class WorkerPool::Queue final : public JobQueue {
   ~Queue() override { shared_.close(*state_); }
 
   void post(Call work, Call done) override {
+    if (!done) return shared_.post({state_, std::move(work), std::nullopt});
     const uint64_t number = state_->first_number + state_->dones.size();
-    state_->dones.push_back(done ? std::move(done) : Call([] {}));
+    state_->dones.push_back(std::move(done));
     shared_.post({state_, std::move(work), number});
   }
 

@@ -12,7 +12,7 @@
 namespace obj {
 
 // Starts a thread when a job finds none idle. If the system refuses one, the job waits for a thread
-// that exists, or runs on the core's thread if there is none.
+// that exists, or runs on the core's thread if there is none. Idle threads for blocking calls end.
 //
 // Add it to the reactor, whose progress() calls the jobs' `done`.
 class WorkerPool final : public Workers, public EventSource {

@@ -24,7 +24,8 @@ class JobQueue {
   virtual ~JobQueue() = default;
 
   // `done` is called once, after `work`, between two steps of the core and never from inside this
-  // call. It may post further jobs, or destroy this queue.
+  // call. It may post further jobs, or destroy this queue. It may be null. A queue whose jobs have
+  // no `done` may be opened, posted to and destroyed on any thread.
   virtual void post(Call work, Call done) = 0;
 };
 

@@ -70,7 +70,7 @@ class Daemon final : IoDriver {
     };
     verbs_ = VerbsReads::create_over(
                  {.devices = {}, .address = {}}, verbs::Rails(1), open, to_verbs_,
-                 [other](PeerId) { return other; }, memory_, objects_.read_completions())
+                 [other](PeerId) { return other; }, memory_, objects_.read_completions(), *workers_)
                  .value();
     router_.add({.transport = &verbs_->transport()});
     objects_.attach(router_);

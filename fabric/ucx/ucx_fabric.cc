@@ -53,7 +53,15 @@ UcxFabric::UcxFabric(const UcxFabricOptions& options)
       transports_{ServiceTransport(*this, Service::kDirectory),
                   ServiceTransport(*this, Service::kNode), ServiceTransport(*this, Service::kReads),
                   ServiceTransport(*this, Service::kVerbs),
-                  ServiceTransport(*this, Service::kSameHost)} {}
+                  ServiceTransport(*this, Service::kSameHost)},
+      names_(options.workers) {
+  if (options.timers == nullptr) return;
+  timer_.emplace(*options.timers, [this](uint64_t now_ns) {
+    step(now_ns);
+    timer_->fire_by(next_step_ns());
+  });
+  timer_->wake();
+}
 
 Result<std::unique_ptr<UcxFabric>> UcxFabric::create(const UcxFabricOptions& options) {
   OBJ_CHECK(options.heartbeat_period_ms > 0 && options.heartbeat_misses > 0);
@@ -152,7 +160,10 @@ ucx::Connection* UcxFabric::find(PeerId peer) const {
 }
 
 ucx::Connection& UcxFabric::add_connection() {
-  if (!has_connections()) next_tick_ns_ = 0;
+  if (!has_connections()) {
+    next_tick_ns_ = 0;
+    if (timer_) timer_->wake();
+  }
   const PeerId id = ++last_peer_;
   ucx::ConnectionEvents& events = *this;
   auto connection = std::make_unique<ucx::Connection>(id, limits_, events);

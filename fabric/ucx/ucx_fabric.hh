@@ -15,6 +15,8 @@
 #include "base/event_source.hh"
 #include "base/log.hh"
 #include "base/result.hh"
+#include "base/timer_queue.hh"
+#include "base/workers.hh"
 #include "fabric/message_transport.hh"
 #include "fabric/pull/source.hh"
 #include "fabric/tcp/bulk.hh"
@@ -40,6 +42,9 @@ struct UcxFabricOptions {
   // process may open. Dials to the directory are let through beyond it.
   uint32_t peers_max = 10'000;
   ucx::TransportChoice transport{};
+  // These two outlive the fabric.
+  TimerQueue* timers = nullptr;  // null: the caller calls step()
+  Workers* workers = nullptr;    // for host names; null: a pool of its own
 };
 
 // Peers are told apart by service: each service's handler hears of its own connections only.
@@ -181,6 +186,7 @@ class UcxFabric final : public EventSource, ucx::FrameSink, ucx::ConnectionEvent
   std::vector<PeerId> doomed_;
   std::vector<BulkEvent> bulk_events_;
   ucx::NameLookup names_;
+  std::optional<Timer> timer_;
   PeerId last_peer_ = 0;
   uint64_t next_tick_ns_ = 0;
   std::vector<PeerId> ticking_;  // those that still have to hear of the last tick

@@ -266,9 +266,9 @@ void IbvAdapter::look_at_port() {
 
 std::expected<std::unique_ptr<IbvAdapter>, std::string> IbvAdapter::open(
     const ChosenPort& chosen, const AdapterMemory& memory, const AdapterOptions& options,
-    AdapterEvents& events) {
+    AdapterEvents& events, Workers& workers) {
   std::unique_ptr<IbvAdapter> adapter(new IbvAdapter(chosen, options, events));
-  const auto started = adapter->start(memory);
+  const auto started = adapter->start(memory, workers);
   if (started) return adapter;
   const std::string port = "RDMA port " + chosen.name() + ": ";
   if (!adapter->facts_.obstacle.empty()) return std::unexpected(port + adapter->facts_.obstacle);
@@ -281,7 +281,7 @@ std::expected<std::unique_ptr<IbvAdapter>, std::string> IbvAdapter::open(
   return std::unexpected(sentence);
 }
 
-Result<void> IbvAdapter::start(const AdapterMemory& memory) {
+Result<void> IbvAdapter::start(const AdapterMemory& memory, Workers& workers) {
   OBJ_TRY(context_, open_device(chosen_.device));
   ibv_device_attr device{};
   if (const int error = ::ibv_query_device(context_.get(), &device)) {
@@ -309,7 +309,7 @@ Result<void> IbvAdapter::start(const AdapterMemory& memory) {
   if (!registered) return registered;
 
   OBJ_TRY(completions_, CompletionQueues::create(*context_, completions_max));
-  if (pairs_.emplace(*domain_).fd() < 0) {
+  if (pairs_.emplace(*domain_, workers).fd() < 0) {
     return std::unexpected(Error{ErrorCode::kSystem, errno, "eventfd"});
   }
   const auto quiet = make_nonblocking(completions_->fd());

@@ -52,11 +52,12 @@ struct AdapterMemory {
 class IbvAdapter final : public Adapter, FdHandler {
  public:
   // Registers the memory, which takes seconds for hundreds of gigabytes. On failure: a sentence
-  // with cause and mend. `events` outlives the adapter.
+  // with cause and mend. `events` and `workers` outlive the adapter.
   static std::expected<std::unique_ptr<IbvAdapter>, std::string> open(const ChosenPort& chosen,
                                                                       const AdapterMemory& memory,
                                                                       const AdapterOptions& options,
-                                                                      AdapterEvents& events);
+                                                                      AdapterEvents& events,
+                                                                      Workers& workers);
   ~IbvAdapter() override;
 
   // Adapter.
@@ -79,7 +80,7 @@ class IbvAdapter final : public Adapter, FdHandler {
 
   IbvAdapter(ChosenPort chosen, const AdapterOptions& options, AdapterEvents& events)
       : chosen_(std::move(chosen)), options_(options), events_(events) {}
-  Result<void> start(const AdapterMemory& memory);
+  Result<void> start(const AdapterMemory& memory, Workers& workers);
   Result<void> register_all(const AdapterMemory& memory, uint64_t piece_bytes_max);
 
   // The device has an event: of the port, of a queue, or its own end.

@@ -22,7 +22,6 @@ verbs_lib = static_library('verbs',
   'reader.cc',
   'registration.cc',
   'status.cc',
-  'thread_pool.cc',
   'verbs_reads.cc',
   'verbs_refusal.cc',
   dependencies: [base_dep, log_dep, pull_dep, ibverbs, rdmacm])

@@ -17,6 +17,11 @@ namespace {
 
 constexpr uint8_t kHopsMax = 64;
 constexpr uint8_t kReceiverNotReadyTimer = 12;  // 0.64 ms; only SENDs would need it
+constexpr uint32_t kCommandsAtOnce = 4;         // the card's firmware serializes them anyway
+constexpr uint32_t kConnectsAtOnce = 512;       // these only wait
+
+// A job may hold the last reference to its pair, and its thread then destroys the pair itself.
+thread_local bool is_in_pair_job = false;
 
 ibv_mtu mtu_code(uint32_t bytes) {
   switch (bytes) {
@@ -104,15 +109,25 @@ Result<void> ready_to_send(const QueuePairs::Pair& pair, uint8_t reads_max) {
 
 }  // namespace
 
-QueuePairs::QueuePairs(ibv_pd& domain)
-    : domain_(domain), doorbell_(::eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK)) {}
+QueuePairs::QueuePairs(ibv_pd& domain, Workers& workers)
+    : domain_(domain),
+      doorbell_(::eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK)),
+      commands_(workers.open(JobKind::kBlocking, kCommandsAtOnce)),
+      connects_(workers.open(JobKind::kBlocking, kConnectsAtOnce)) {}
 
 std::shared_ptr<QueuePairs::Pair> QueuePairs::adopt(Pair pair) {
-  return {new Pair(std::move(pair)), [this](const Pair* dropped) {
-            const auto call = [this, last = *dropped] { destroy(last); };
-            delete dropped;
-            if (!commands_.run(call)) call();
-          }};
+  return {new Pair(std::move(pair)), [this](const Pair* dropped) { drop(dropped); }};
+}
+
+// The job owns the pair, so the pair is destroyed also if wait() drops the job.
+void QueuePairs::drop(const Pair* pair) {
+  const auto end = [this](const Pair* last) {
+    destroy(*last);
+    delete last;
+  };
+  std::unique_ptr<const Pair, decltype(end)> owned(pair, end);
+  if (is_in_pair_job || commands_ == nullptr) return;
+  commands_->post([own = std::move(owned)]() mutable { own.reset(); }, nullptr);
 }
 
 QueuePairs::Outcome QueuePairs::make_reading(const std::shared_ptr<Pair>& pair) {
@@ -149,19 +164,22 @@ QueuePairs::Outcome QueuePairs::start(const std::shared_ptr<Pair>& pair, const S
 
 void QueuePairs::run(const std::weak_ptr<Pair>& pair, const Step& make, const Step& connect,
                      const Promise& promise) {
-  const auto finish = [this, promise](const Result<void>& result) {
-    promise->set_value(result);
-    ring();
-  };
-  // NOLINTNEXTLINE(clang-analyzer-cplusplus.NewDeleteLeaks): it loses track inside std::function
-  const auto started = (make ? commands_ : connects_).run([=, this] {
+  const auto work = [=, this] {
     const std::shared_ptr<Pair> own = pair.lock();
     if (own == nullptr) return;
     const Result<void> result = make ? make(*own) : connect(*own);
     if (result && make && connect) return run(pair, nullptr, connect, promise);
-    finish(result);
-  });
-  if (!started) finish(started);
+    promise->set_value(result);
+    ring();
+  };
+  JobQueue& queue = make ? *commands_ : *connects_;
+  queue.post(
+      [work] {
+        is_in_pair_job = true;
+        work();
+        is_in_pair_job = false;
+      },
+      nullptr);
 }
 
 void QueuePairs::destroy(const Pair& pair) {
@@ -192,11 +210,10 @@ void QueuePairs::release_undestroyed() {
   ring();
 }
 
-// Each pool adds calls to the other: a connection after the making, a destruction after that.
+// In this order, because a job that has made a pair posts its connection.
 void QueuePairs::wait() {
-  commands_.wait();
-  connects_.wait();
-  commands_.wait();
+  commands_.reset();
+  connects_.reset();
 }
 
 void QueuePairs::on_ready() {

@@ -15,9 +15,9 @@
 #include "base/event_source.hh"
 #include "base/result.hh"
 #include "base/unique_fd.hh"
+#include "base/workers.hh"
 #include "fabric/verbs/adapter.hh"
 #include "fabric/verbs/completion_queues.hh"
-#include "fabric/verbs/thread_pool.hh"
 
 namespace obj::verbs {
 
@@ -52,8 +52,8 @@ class QueuePairs final : public FdHandler {
   // Until it is ready, another thread uses the pair. It may be dropped at any time.
   using Outcome = std::future<Result<void>>;
 
-  // `domain` outlives it.
-  explicit QueuePairs(ibv_pd& domain);
+  // `domain` and `workers` outlive it.
+  QueuePairs(ibv_pd& domain, Workers& workers);
   ~QueuePairs() override { wait(); }
 
   std::shared_ptr<Pair> adopt(Pair pair);
@@ -68,7 +68,8 @@ class QueuePairs final : public FdHandler {
 
   // The device failed to destroy a queue pair, which may therefore still write.
   bool has_undestroyed() const { return has_undestroyed_.load(std::memory_order_relaxed); }
-  // Waits for what is under way.
+  // Waits for what is under way, and destroys the pairs that wait for it. REQUIRES: all pairs are
+  // dropped, and no more are made.
   void wait();
   // Releases those pairs too. REQUIRES: the device cannot reach our memory any more.
   void release_undestroyed();
@@ -81,6 +82,7 @@ class QueuePairs final : public FdHandler {
   Outcome start(const std::shared_ptr<Pair>& pair, const Step& make, const Step& connect);
   void run(const std::weak_ptr<Pair>& pair, const Step& make, const Step& connect,
            const Promise& promise);
+  void drop(const Pair* pair);
   void destroy(const Pair& pair);
   void ring() const;
 
@@ -89,9 +91,9 @@ class QueuePairs final : public FdHandler {
   std::atomic<bool> has_undestroyed_ = false;  // relaxed: mutex_ orders the list
   std::mutex mutex_;
   std::vector<std::shared_ptr<std::atomic<bool>>> undestroyed_;  // guarded by mutex_
-  // Two pools, so that partners that do not answer delay no destruction.
-  ThreadPool commands_{4};    // the card's firmware serializes them anyway
-  ThreadPool connects_{512};  // these only wait
+  // Two queues, so that partners that do not answer delay no destruction. Null after wait().
+  std::unique_ptr<JobQueue> commands_;
+  std::unique_ptr<JobQueue> connects_;
 };
 
 }  // namespace obj::verbs

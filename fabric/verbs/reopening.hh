@@ -15,30 +15,27 @@
 #include "base/clock.hh"
 #include "base/jitter.hh"
 #include "base/log.hh"
+#include "base/workers.hh"
 #include "fabric/verbs/adapter.hh"
-#include "fabric/verbs/own_thread.hh"
 
 namespace obj::verbs {
 
 using OpenedAdapter = std::expected<std::unique_ptr<Adapter>, std::string>;
 
-// Each attempt, and each closing, has a thread of its own: registering hundreds of gigabytes takes
-// seconds, in which the reactor's would be silent, and the node dead to others.
+// Each attempt, and each closing, is a blocking job: registering hundreds of gigabytes takes
+// seconds, in which the reactor would be silent, and the node dead to others.
 //
 // Threads:  the reactor thread; what is passed to step() is called on others.
 // Lifetime: destruction waits for an attempt under way.
 class Reopening {
  public:
-  explicit Reopening(uint64_t seed) : jitter_(seed) {}
+  Reopening(Workers& workers, uint64_t seed)
+      : jitter_(seed), queue_(workers.open(JobKind::kBlocking, 1)) {}
 
   // `close` gives the port back. It takes as long as opening, and comes before that.
   // REQUIRES: not lost already.
   void on_lost(uint64_t now_ns, const std::function<void()>& close) {
-    if (auto closing = call_on_own_thread(close)) {
-      closing_ = std::move(*closing);
-    } else {
-      close();
-    }
+    queue_->post(close, nullptr);
     // One that comes and goes is tried less and less often, too.
     if (now_ns - regained_ns_ > kMostNs) backoff_.reset();
     next_ns_ = now_ns + backoff_.next(jitter_);
@@ -51,7 +48,7 @@ class Reopening {
   // one.
   std::unique_ptr<Adapter> step(uint64_t now_ns, const std::function<OpenedAdapter()>& open) {
     if (!attempt_.valid()) {
-      if (now_ns >= next_ns_ && has_closed()) begin(now_ns, open);
+      if (now_ns >= next_ns_) begin(open);
       return nullptr;
     }
     if (attempt_.wait_for(std::chrono::seconds(0)) != std::future_status::ready) return nullptr;
@@ -73,18 +70,13 @@ class Reopening {
   const std::string& last_error() const { return last_error_; }
 
  private:
-  bool has_closed() const {
-    return !closing_.valid() ||
-           closing_.wait_for(std::chrono::seconds(0)) == std::future_status::ready;
-  }
-
   static constexpr uint64_t kLeastNs = 1'000'000'000;
   static constexpr uint64_t kMostNs = 60'000'000'000;
 
-  void begin(uint64_t now_ns, const std::function<OpenedAdapter()>& open) {
-    auto attempt = call_on_own_thread(open);
-    if (!attempt) return put_off(now_ns, {"why", attempt.error()});
-    attempt_ = std::move(*attempt);
+  void begin(const std::function<OpenedAdapter()>& open) {
+    std::packaged_task<OpenedAdapter()> attempt(open);
+    attempt_ = attempt.get_future();
+    queue_->post(std::move(attempt), nullptr);
   }
   void put_off(uint64_t now_ns, const log::Field& why) {
     log::debug("verbs_port_still_lost", {why});
@@ -96,8 +88,8 @@ class Reopening {
   uint64_t regained_ns_ = 0;
   uint64_t next_ns_ = kForeverNs;
   std::string last_error_;
-  std::future<void> closing_;
   std::future<OpenedAdapter> attempt_;
+  std::unique_ptr<JobQueue> queue_;  // last, since it waits for the job that runs
 };
 
 }  // namespace obj::verbs

@@ -41,11 +41,12 @@ std::optional<std::string> shortage(const verbs::SharedTable& table,
 
 }  // namespace
 
-VerbsReads::VerbsReads(MessageTransport& messages, verbs::Cells cells, OpenRail open, uint64_t seed)
+VerbsReads::VerbsReads(MessageTransport& messages, verbs::Cells cells, OpenRail open,
+                       Workers& workers, uint64_t seed)
     : messages_(messages), cells_(std::move(cells)), open_(std::move(open)) {
   for (uint8_t i = 0; i < verbs::kPortsMax; i++) {
     events_.push_back(std::make_unique<RailEvents>(*this, i));
-    reopenings_.emplace_back(seed + i);
+    reopenings_.emplace_back(workers, seed + i);
   }
 }
 
@@ -67,7 +68,7 @@ std::vector<std::string> VerbsReads::chosen_devices(const VerbsReadsOptions& opt
 
 std::expected<std::unique_ptr<VerbsReads>, std::string> VerbsReads::create(
     const VerbsReadsOptions& options, MessageTransport& messages, verbs::IdentityOf identity,
-    const verbs::SharedTable& table, ReadCompletions& completions) {
+    const verbs::SharedTable& table, ReadCompletions& completions, Workers& workers) {
   const std::vector<verbs::DeviceInfo> devices = verbs::list_devices();
   const verbs::PortWishes wishes = wishes_of(options, devices);
   const auto ports = verbs::choose_ports(devices, wishes);
@@ -82,27 +83,28 @@ std::expected<std::unique_ptr<VerbsReads>, std::string> VerbsReads::create(
   verbs::raise_locked_memory_limit();
   const auto usable = static_cast<size_t>(std::ranges::count_if(rails, &verbs::Rail::is_open));
   const std::string too_little = shortage(table, options, usable).value_or("");
-  const auto open = [&table, too_little, ports = *ports, adapter = options.adapter](
+  const auto open = [&table, &workers, too_little, ports = *ports, adapter = options.adapter](
                         uint8_t rail, std::span<std::byte> scratch,
                         AdapterEvents& events) -> verbs::OpenedAdapter {
     const auto port = verbs::choose_again(verbs::list_devices(), ports[rail]);
     if (!port) return std::unexpected(port.error());
     return verbs::IbvAdapter::open(*port, {table.arena(), table.table(), scratch, too_little},
-                                   adapter, events);
+                                   adapter, events, workers);
   };
   auto reads = create_over(options, std::move(rails), open, messages, std::move(identity), table,
-                           completions);
+                           completions, workers);
   if (reads) (*reads)->why_ports_ = ports->front().why;
   return reads;
 }
 
 std::expected<std::unique_ptr<VerbsReads>, std::string> VerbsReads::create_over(
     const VerbsReadsOptions& options, verbs::Rails rails, OpenRail open, MessageTransport& messages,
-    verbs::IdentityOf identity, const verbs::SharedTable& table, ReadCompletions& completions) {
+    verbs::IdentityOf identity, const verbs::SharedTable& table, ReadCompletions& completions,
+    Workers& workers) {
   auto cells = verbs::Cells::create(options.checks_max);
   if (!cells) return std::unexpected("memory for checks: " + log::Field("", cells.error()).value);
   std::unique_ptr<VerbsReads> reads(
-      new VerbsReads(messages, std::move(*cells), std::move(open), options.seed));
+      new VerbsReads(messages, std::move(*cells), std::move(open), workers, options.seed));
   reads->rails_ = std::move(rails);
   std::string failure;
   for (uint8_t i = 0; i < reads->rails_.size(); i++) {

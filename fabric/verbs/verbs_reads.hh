@@ -47,7 +47,7 @@ struct VerbsReadsOptions {
 //           memory of reads in flight is its poster's again; they are not completed.
 class VerbsReads final : public EventSource, public MessageHandler {
  public:
-  // Opens a port, at the start and when it was lost: then on a thread of its own. Where tests put
+  // Opens a port, at the start and when it was lost: then in a blocking job. Where tests put
   // their own adapters.
   using OpenRail = std::function<verbs::OpenedAdapter(uint8_t rail, std::span<std::byte> scratch,
                                                       verbs::AdapterEvents& events)>;
@@ -57,14 +57,14 @@ class VerbsReads final : public EventSource, public MessageHandler {
   // has_port() may be false. On failure: a sentence with cause and mend.
   static std::expected<std::unique_ptr<VerbsReads>, std::string> create(
       const VerbsReadsOptions& options, MessageTransport& messages, verbs::IdentityOf identity,
-      const verbs::SharedTable& table, ReadCompletions& completions);
+      const verbs::SharedTable& table, ReadCompletions& completions, Workers& workers);
   // The devices of the ports that create() would choose now, without spares.
   static std::vector<std::string> chosen_devices(const VerbsReadsOptions& options);
   // With adapters of the caller's making. A rail whose `why_closed` is set is opened later.
   static std::expected<std::unique_ptr<VerbsReads>, std::string> create_over(
       const VerbsReadsOptions& options, verbs::Rails rails, OpenRail open,
       MessageTransport& messages, verbs::IdentityOf identity, const verbs::SharedTable& table,
-      ReadCompletions& completions);
+      ReadCompletions& completions, Workers& workers);
   ~VerbsReads() override;
 
   // Is told what others say that they read here. Without it nobody is.
@@ -116,7 +116,8 @@ class VerbsReads final : public EventSource, public MessageHandler {
     uint8_t rail_;
   };
 
-  VerbsReads(MessageTransport& messages, verbs::Cells cells, OpenRail open, uint64_t seed);
+  VerbsReads(MessageTransport& messages, verbs::Cells cells, OpenRail open, Workers& workers,
+             uint64_t seed);
   void on_exchange(PeerId peer, const verbs::ExchangeMessage& message);
   void on_reading(const verbs::Reading& reading);
   void on_other_version(PeerId peer);
@@ -142,7 +143,7 @@ class VerbsReads final : public EventSource, public MessageHandler {
   std::unique_ptr<verbs::ReadOwner> owner_;  // these two have queues of the rails' adapters
   std::unique_ptr<verbs::Reader> reader_;
   std::unique_ptr<verbs::RailTester> tester_;
-  std::vector<verbs::Reopening> reopenings_;  // one a rail; last, for it waits for its threads
+  std::vector<verbs::Reopening> reopenings_;  // one a rail; last, for it waits for its jobs
 };
 
 }  // namespace obj

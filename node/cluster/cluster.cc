@@ -85,10 +85,10 @@ class Cluster::Impl {
                  .reaches = [this](SourceNode node) { return same_host_.reaches(node); }});
   }
 
-  void set_reads(std::unique_ptr<DataPlane> between_hosts) {
+  void set_reads(std::unique_ptr<DataPlane> between_hosts, TimerQueue& timers) {
     between_hosts_ = std::move(between_hosts);
     objects_.attach(router_);
-    peer_tests_.emplace(self_, *between_hosts_, same_host_, router_);
+    peer_tests_.emplace(self_, *between_hosts_, same_host_, router_, timers);
   }
 
   void set_pull_bandwidth(const PullBandwidth& bandwidth) {
@@ -142,6 +142,8 @@ std::expected<std::unique_ptr<Cluster>, std::string> Cluster::start(const Cluste
   UcxFabricOptions own = fabric_options(config);
   own.listen = config.listen;
   own.self = self;
+  own.timers = &parts.timers;
+  own.workers = &parts.workers;
   auto fabric = UcxFabric::create(own);
   if (!fabric) {
     return std::unexpected(sentence("cannot listen on " + config.listen, fabric.error()));
@@ -172,7 +174,7 @@ std::expected<std::unique_ptr<Cluster>, std::string> Cluster::start(const Cluste
                                           .workers = parts.workers},
                                          options.seed);
   if (!between_hosts) return std::unexpected(between_hosts.error());
-  impl->set_reads(std::move(*between_hosts));
+  impl->set_reads(std::move(*between_hosts), parts.timers);
   auto added = reactor.add(*impl->fabric_);
   if (added) added = impl->between_hosts_->add_to(reactor);
   if (added) added = reactor.add(impl->same_host_);
@@ -202,19 +204,9 @@ Cluster::~Cluster() = default;
 RemoteObjects& Cluster::objects() { return impl_->objects_; }
 PeerTests& Cluster::peer_tests() { return *impl_->peer_tests_; }
 
-void Cluster::step(uint64_t now_ns) {
-  impl_->fabric_->step(now_ns);
-  impl_->router_.step(now_ns);
-  impl_->between_hosts_->step(now_ns);
-  if (!impl_->peer_tests_->is_idle()) impl_->peer_tests_->step(now_ns);
-}
+void Cluster::step(uint64_t now_ns) { impl_->between_hosts_->set_time(now_ns); }
 
 void Cluster::flush() { impl_->between_hosts_->flush(); }
-
-uint64_t Cluster::next_deadline_ns() {
-  return std::min({impl_->fabric_->next_step_ns(), impl_->between_hosts_->next_step_ns(),
-                   impl_->peer_tests_->next_step_ns()});
-}
 
 SourceNode Cluster::self() const { return impl_->self_; }
 const std::string& Cluster::address() const { return impl_->fabric_->listen_address(); }

@@ -53,7 +53,6 @@ class Cluster : public IoDriver {
   // IoDriver.
   void step(uint64_t now_ns) override;
   void flush() override;
-  uint64_t next_deadline_ns() override;
 
   void set_pull_bandwidth(const PullBandwidth& bandwidth);
 

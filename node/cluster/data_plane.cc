@@ -43,7 +43,8 @@ class DataPlane::Impl {
         memory_(parts.arena, parts.table),
         router_(parts.router),
         ucx_(parts.fabric, parts.source, parts.completions, parts.timers,
-             {.seed = seed, .workers = &parts.workers}) {}
+             {.seed = seed, .workers = &parts.workers}),
+        verbs_timer_(parts.timers, [](uint64_t) {}) {}
 
   std::expected<void, std::string> start_verbs(const ClusterConfig& config,
                                                const DataPlaneParts& parts, uint64_t seed) {
@@ -51,7 +52,8 @@ class DataPlane::Impl {
     UcxFabric& fabric = parts.fabric;
     auto verbs = VerbsReads::create(
         verbs_options(config, fabric.listen_address(), seed), fabric.transport(Service::kVerbs),
-        [&fabric](PeerId peer) { return fabric.identity(peer); }, memory_, parts.completions);
+        [&fabric](PeerId peer) { return fabric.identity(peer); }, memory_, parts.completions,
+        parts.workers);
     if (!verbs) return std::unexpected(verbs.error());
     if (!(*verbs)->has_port()) {
       const std::string why = "no usable RDMA port yet: " + (*verbs)->ports_text();
@@ -109,6 +111,7 @@ class DataPlane::Impl {
   ReadableMemory memory_;
   ReadRouter& router_;
   UcxReads ucx_;
+  Timer verbs_timer_;                      // only ends the sleep; set_time() does the rest
   std::unique_ptr<VerbsReads> verbs_;      // null: not used
   std::unique_ptr<VerbsRefusal> refusal_;  // then
   std::string why_not_;
@@ -168,16 +171,17 @@ DestinationRegistry* DataPlane::open_destinations(Workers& workers) {
 }
 
 void DataPlane::flush() {
-  if (impl_->verbs_ != nullptr) impl_->verbs_->flush();
+  if (impl_->verbs_ != nullptr) {
+    impl_->verbs_->flush();
+    impl_->verbs_timer_.fire_by(impl_->verbs_->next_step_ns());
+  }
   impl_->ucx_.flush();
 }
 
-void DataPlane::step(uint64_t now_ns) {
-  if (impl_->verbs_ != nullptr) impl_->verbs_->step(now_ns);
-}
-
-uint64_t DataPlane::next_step_ns() const {
-  return impl_->verbs_ == nullptr ? kForeverNs : impl_->verbs_->next_step_ns();
+void DataPlane::set_time(uint64_t now_ns) {
+  if (impl_->verbs_ == nullptr) return;
+  impl_->router_.step(now_ns);
+  impl_->verbs_->step(now_ns);
 }
 
 PayloadCounts DataPlane::payload() const { return impl_->ucx_.payload(); }

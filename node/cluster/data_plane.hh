@@ -72,8 +72,8 @@ class DataPlane {
   DestinationRegistry* open_destinations(Workers& workers);
   // Sends what was posted. Reads that cannot be sent complete.
   void flush();
-  void step(uint64_t now_ns);
-  uint64_t next_step_ns() const;
+  // In each iteration: verbs stamps its reads with this time, and checks its deadlines by it.
+  void set_time(uint64_t now_ns);
 
   // "verbs over rxe0:1 RoCEv2 IPv4 10.99.0.1", "ucx".
   std::string text() const;

@@ -22,6 +22,7 @@ Result<void> PeerTests::start(const std::string& address, Done done) {
   }
   const auto test = std::make_shared<Test>(Test{.address = address, .done = std::move(done)});
   running_.push_back(test);
+  timer_.wake();
   data_plane_.ucx_reads().probe(*where, [test](const ucx::ProbeResult& result) {
     test->result.tcp = result;
     test->is_probed = true;
@@ -29,8 +30,7 @@ Result<void> PeerTests::start(const std::string& address, Done done) {
   return {};
 }
 
-[[gnu::noinline]] void PeerTests::step(uint64_t now_ns) {
-  next_step_ns_ = now_ns + ucx::ReadProbe::kStepNs;
+void PeerTests::on_due(uint64_t now_ns) {
   for (size_t i = 0; i < running_.size();) {
     const std::shared_ptr<Test> test = running_[i];
     if (!advance(test)) {
@@ -41,9 +41,8 @@ Result<void> PeerTests::start(const std::string& address, Done done) {
     if (test->connected) disconnect(*test->connected);
     test->done(test->result);
   }
+  if (!running_.empty()) timer_.fire_by(now_ns + ucx::ReadProbe::kStepNs);
 }
-
-uint64_t PeerTests::next_step_ns() const { return running_.empty() ? kForeverNs : next_step_ns_; }
 
 // Returns true when the test has ended.
 bool PeerTests::advance(const std::shared_ptr<Test>& test) {

@@ -11,6 +11,7 @@
 #include <vector>
 
 #include "base/result.hh"
+#include "base/timer_queue.hh"
 #include "fabric/read_router.hh"
 #include "fabric/shm/same_host_reads.hh"
 #include "fabric/ucx/read_probe.hh"
@@ -37,15 +38,15 @@ class PeerTests {
   static constexpr size_t kRunningMax = 16;
 
   PeerTests(SourceNode self, DataPlane& data_plane, SameHostReads& same_host,
-            const ReadRouter& routes)
-      : self_(self), data_plane_(data_plane), same_host_(same_host), routes_(routes) {}
+            const ReadRouter& routes, TimerQueue& timers)
+      : self_(self),
+        data_plane_(data_plane),
+        same_host_(same_host),
+        routes_(routes),
+        timer_(timers, [this](uint64_t now_ns) { on_due(now_ns); }) {}
 
-  // Calls `done` once, from a later step(). kInvalid: `address` is no numeric HOST:PORT. kLimit.
+  // Calls `done` once, from a timer. kInvalid: `address` is no numeric HOST:PORT. kLimit.
   Result<void> start(const std::string& address, Done done);
-
-  bool is_idle() const { return running_.empty(); }
-  void step(uint64_t now_ns);
-  uint64_t next_step_ns() const;
 
  private:
   // Shared with the callbacks of the transports.
@@ -58,6 +59,7 @@ class PeerTests {
     bool has_rails = false;
   };
 
+  void on_due(uint64_t now_ns);
   bool advance(const std::shared_ptr<Test>& test);
   void disconnect(SourceNode node);
 
@@ -66,7 +68,7 @@ class PeerTests {
   SameHostReads& same_host_;
   const ReadRouter& routes_;
   std::vector<std::shared_ptr<Test>> running_;
-  uint64_t next_step_ns_ = 0;
+  Timer timer_;
 };
 
 }  // namespace obj

@@ -3,6 +3,7 @@
 #include "base/worker_pool.hh"
 
 #include <gtest/gtest.h>
+#include <pthread.h>
 
 #include <atomic>
 #include <csignal>
@@ -106,6 +107,35 @@ TEST(WorkerPool, its_threads_take_no_signals_but_their_own_faults) {
   EXPECT_EQ(::sigismember(&blocked, SIGBUS), 0);
   ::pthread_sigmask(SIG_BLOCK, nullptr, &blocked);
   EXPECT_EQ(::sigismember(&blocked, SIGTERM), 0);
+}
+
+TEST(WorkerPool, runs_a_job_on_the_core_if_no_thread_can_be_started) {
+  Loop loop(1);
+  // No thread can have a stack that is larger than the address space.
+  pthread_attr_t usual;
+  pthread_attr_t huge;
+  ::pthread_getattr_default_np(&usual);
+  ::pthread_attr_init(&huge);
+  ::pthread_attr_setstacksize(&huge, size_t{1} << 60);
+  ASSERT_EQ(::pthread_setattr_default_np(&huge), 0);
+  std::thread::id ran_on;
+  bool is_done = false;
+  const auto queue = loop.pool->open(JobKind::kBlocking, 1);
+  queue->post([&] { ran_on = std::this_thread::get_id(); }, [&] { is_done = true; });
+  EXPECT_EQ(::pthread_setattr_default_np(&usual), 0);
+  ::pthread_attr_destroy(&huge);
+  ::pthread_attr_destroy(&usual);
+  ASSERT_TRUE(loop.run_until([&] { return is_done; }));
+  EXPECT_EQ(ran_on, std::this_thread::get_id());
+}
+
+TEST(WorkerPool, a_job_without_done_may_post_another_and_its_idle_thread_ends) {
+  Loop loop(0);
+  std::promise<void> thread_end;
+  const auto queue = loop.pool->open(JobKind::kBlocking, 1);
+  queue->post([&] { queue->post([&] { thread_end.set_value_at_thread_exit(); }, nullptr); },
+              nullptr);
+  EXPECT_EQ(thread_end.get_future().wait_for(std::chrono::seconds(20)), std::future_status::ready);
 }
 
 TEST(WorkerPool, ends_while_a_job_hangs) {

@@ -20,6 +20,7 @@
 #include "fabric/verbs/port_choice.hh"
 #include "fabric/verbs/verbs_reads.hh"
 #include "tests/base/fake_workers.hh"
+#include "tests/base/shared_workers.hh"
 #include "tests/fabric/verbs/test_table.hh"
 
 namespace obj {
@@ -117,7 +118,8 @@ struct VerbsPeer {
     };
     auto made = VerbsReads::create_over(
         options.verbs, verbs::Rails(1), open, fabric->transport(Service::kVerbs),
-        [this](PeerId peer) { return fabric->identity(peer); }, table, completions);
+        [this](PeerId peer) { return fabric->identity(peer); }, table, completions,
+        shared_workers());
     if (!made) ADD_FAILURE() << made.error();
     reads = std::move(*made);
     reads->reader().destinations().start(workers);
@@ -136,7 +138,8 @@ struct VerbsPeer {
     const auto ports = verbs::choose_ports(verbs::list_devices(),
                                            {.devices = options.verbs.devices, .address = {}});
     if (!ports) return std::unexpected(ports.error());
-    auto opened = verbs::IbvAdapter::open(ports->front(), memory, options.verbs.adapter, events);
+    auto opened = verbs::IbvAdapter::open(ports->front(), memory, options.verbs.adapter, events,
+                                          shared_workers());
     if (!opened || !options.lies_about_keys) return opened;
     return std::make_unique<LyingAdapter>(std::move(*opened));
   }

@@ -10,6 +10,7 @@
 
 #include "fabric/verbs/device_list.hh"
 #include "fabric/verbs/ibv_adapter.hh"
+#include "tests/base/shared_workers.hh"
 #include "tests/cluster/cluster.hh"
 #include "tests/cluster/slow_pull.hh"
 #include "tests/fabric/verbs/test_table.hh"
@@ -37,7 +38,7 @@ TEST(Wire, whose_far_end_is_silent_does_not_hold_the_reactor_thread_up) {
   const auto port = verbs::choose_ports(verbs::list_devices(), {.devices = "rxa", .address = {}});
   ASSERT_TRUE(port.has_value()) << port.error();
   auto adapter = verbs::IbvAdapter::open(
-      port->front(), {table.arena(), table.table(), scratch.bytes()}, {}, events);
+      port->front(), {table.arena(), table.table(), scratch.bytes()}, {}, events, shared_workers());
   ASSERT_TRUE(adapter.has_value()) << adapter.error();
   const auto& gids = (*adapter)->facts().gids;
   const auto gid =

@@ -12,6 +12,7 @@
 #include "fabric/verbs/fences.hh"
 #include "fabric/verbs/verbs_reads.hh"
 #include "tests/base/fake_workers.hh"
+#include "tests/base/shared_workers.hh"
 #include "tests/fabric/verbs/fake_adapter.hh"
 #include "tests/fabric/verbs/fake_libibverbs.hh"
 #include "tests/fabric/verbs/test_table.hh"
@@ -70,7 +71,8 @@ struct Node final : ReadCompletions {
   std::string try_start() {
     fake_ibv::select(&host);
     auto made = VerbsReads::create(
-        options, messages, [this](PeerId peer) { return messages.identity(peer); }, table, *this);
+        options, messages, [this](PeerId peer) { return messages.identity(peer); }, table, *this,
+        shared_workers());
     if (!made) return made.error();
     reads = std::move(*made);
     reads->reader().destinations().start(workers);

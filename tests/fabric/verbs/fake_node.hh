@@ -11,6 +11,7 @@
 
 #include "fabric/verbs/verbs_reads.hh"
 #include "tests/base/fake_workers.hh"
+#include "tests/base/shared_workers.hh"
 #include "tests/fabric/told_leases.hh"
 #include "tests/fabric/verbs/fake_adapter.hh"
 #include "tests/fabric/verbs/test_table.hh"
@@ -48,7 +49,8 @@ struct FakeNode {
     };
     auto made = VerbsReads::create_over(
         {.devices = {}, .address = {}, .reader = options, .checks_max = checks_max}, Rails(1), open,
-        messages, [this](PeerId peer) { return messages.identity(peer); }, table, completions);
+        messages, [this](PeerId peer) { return messages.identity(peer); }, table, completions,
+        shared_workers());
     reads = std::move(*made);
     destinations().start(workers);
     reads->attach(leases);

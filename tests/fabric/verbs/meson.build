@@ -14,7 +14,6 @@ gtest_programs += {
     'proven_reads',
     'read_window',
     'reopening',
-    'thread_pool',
     'verbs_reads',
   ],
   'sources': files('fake_libibverbs.cc'),
@@ -22,6 +21,6 @@ gtest_programs += {
   'options': {'suite': 'unit'},
   'options_of': {
     'cards': with_threads + {'timeout': 300},
-    'thread_pool': with_threads,
+    'reopening': with_threads,
   },
 }
