@@ -596,10 +596,12 @@ void Node::on_line_status(SessionId session, const session::StatusQuery& query) 
   switch (query.topic) {
     case StatusTopic::kStatus:
     case StatusTopic::kStatusAudit: {
-      const StatusSources sources{
-          config_,     arena_,          table_pages_,      core_.store(),    table_.header(),
-          sessions_,   core_.service(), cluster_.get(),    storage_.get(),   auditor_,
-          started_ns_, numa_,           core_.lifetimes(), buffers_.totals()};
+      BufferTotals buffers = buffers_.totals();
+      buffers.disk_direct_bytes = core_.ranges().record_counters().direct_bytes;
+      const StatusSources sources{config_,           arena_,    table_pages_,    core_.store(),
+                                  table_.header(),   sessions_, core_.service(), cluster_.get(),
+                                  storage_.get(),    auditor_,  started_ns_,     numa_,
+                                  core_.lifetimes(), buffers};
       return answer(status_report(sources, query.topic == StatusTopic::kStatusAudit, now_ns));
     }
     case StatusTopic::kTransfers: return answer(transfers_report(cluster_.get(), now_ns));

@@ -98,7 +98,6 @@ void NodeCore::step(uint64_t now_ns) {
   step_journal(now_ns);
   step_storage(now_ns);
   step_network(now_ns);
-  ranges_.step(now_ns);
   if (tick_.take(now_ns)) keep_house(now_ns);
   timers_.run(now_ns);
   service_.advance(now_ns);
@@ -145,8 +144,7 @@ void NodeCore::step_network(uint64_t now_ns) {
 }
 
 uint64_t NodeCore::next_deadline_ns() {
-  uint64_t next_ns =
-      std::min({timers_.next_ns(), service_.next_deadline_ns(), ranges_.next_deadline_ns()});
+  uint64_t next_ns = std::min(timers_.next_ns(), service_.next_deadline_ns());
   if (journal_ != nullptr) next_ns = std::min(next_ns, journal_->next_deadline_ns());
   if (cluster_ != nullptr) {
     next_ns = std::min({next_ns, network_->next_deadline_ns(), cluster_->next_step_ns()});

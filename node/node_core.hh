@@ -106,7 +106,7 @@ class NodeCore {
   ObjectStore store_;
   Admission admission_;
   Dispatcher service_;
-  RangeService ranges_{answers_, buffers_, [this] { return cluster_parts(); }};
+  RangeService ranges_{answers_, buffers_, timers_, [this] { return cluster_parts(); }};
   std::optional<Lifetimes> lifetimes_;  // made once the version clock is set
 
   Tick tick_;

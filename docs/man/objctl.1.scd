@@ -420,9 +420,10 @@ add new ones.
 	that failed because no other node could supply the object. spills counts explicit spill requests, and
 	restores counts gets and restores of objects that were only in storage.
 
-*buffers*: count, bytes, bytes_max, refusals, rdma_direct_bytes, rdma_staged_bytes, rdma_bypassed_bytes
+*buffers*: count, bytes, bytes_max, refusals, disk_direct_bytes, rdma_direct_bytes, rdma_staged_bytes, rdma_bypassed_bytes
 	The registered buffers of all clients, their size, and its limit, *registered_memory_max*. refusals counts
 	the buffers that were refused because of a limit. The others count the bytes of ranges by their way:
+	disk_direct_bytes came by direct I/O from this node's disks, without a copy in objd.
 	rdma_direct_bytes came by RDMA into a registered buffer, without a copy. rdma_staged_bytes came by RDMA into
 	the session's memory, and the client copied them once. rdma_bypassed_bytes took another transport, because
 	a port had not registered their destination; the usual cause is the limit of locked memory.

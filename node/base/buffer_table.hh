@@ -72,6 +72,7 @@ struct BufferTotals {
   uint64_t direct_bytes = 0;
   uint64_t staged_bytes = 0;
   uint64_t bypassed_bytes = 0;
+  uint64_t disk_direct_bytes = 0;  // of ranges that a disk wrote to their destinations
 };
 
 }  // namespace obj

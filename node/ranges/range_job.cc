@@ -117,7 +117,7 @@ void RangeJob::look_here(uint32_t index) {
   const ObjectId& id = task.copy().id;
   if (const auto sight = parts.store.look_up(id)) {
     if (sight->placement.is_moving || copied_bytes_ >= kTurnBytes) return ready_.push_back(index);
-    if (sight->sealed) return copy_from_memory(entry, *parts.store.find_sealed(id));
+    if (sight->sealed) return copy_from_memory(index, *parts.store.find_sealed(id));
     task.result().verdict = RangeVerdict::kNotReady;
   }
   const SpilledObject* const record = parts.find_record(id);
@@ -137,23 +137,24 @@ void RangeJob::look_here(uint32_t index) {
   carry_out(index, task.use({}, kRecordSlot, copy.origin, 0));
 }
 
-void RangeJob::copy_from_memory(Entry& entry, const Placement& placement) {
-  close(entry);
+void RangeJob::copy_from_memory(uint32_t index, const Placement& placement) {
+  Entry& entry = entries_[index];
   const ClusterParts& parts = sources_.parts;
   RangeTask& task = entry.task;
-  if (!task.set_put(placement.data_bytes, placement.metadata_bytes,
-                    shape_of(placement, parts.self).origin, placement.version)) {
-    return;
+  const uint32_t origin = shape_of(placement, parts.self).origin;
+  if (!task.set_put(placement.data_bytes, placement.metadata_bytes, origin, placement.version)) {
+    return close(entry);
   }
-  const std::span target(entry.destination, task.request().size_bytes);
-  copied_bytes_ += task.request().size_bytes;
-  const uint64_t from = placement.offset + task.request().offset;
+  if (placement.offset >= parts.arena.size()) {  // in the fallback file
+    entry.source = Source::kOwnRecord;
+    return carry_out(index, task.use({}, kRecordSlot, origin, 0));
+  }
+  const session::RangeRequest& request = task.request();
+  std::memcpy(entry.destination, &parts.arena[placement.offset + request.offset],
+              request.size_bytes);
+  copied_bytes_ += request.size_bytes;
   task.result().verdict = RangeVerdict::kOk;
-  if (from < parts.arena.size()) {
-    std::memcpy(target.data(), parts.arena.data() + from, target.size());
-  } else if (!parts.fallback->read(from - parts.arena.size(), target)) {
-    task.note_failure(RangeVerdict::kUnreadable);
-  }
+  close(entry);
 }
 
 // ---- the directory ------------------------------------------------------------------------------
@@ -186,6 +187,7 @@ void RangeJob::send_lookups() {
 }
 
 void RangeJob::on_located(std::span<const uint32_t> indices, directory::wire::Answers answers) {
+  sources_.timer.wake();
   has_progress_ = true;
   const directory::DirectoryClient& client = sources_.cluster->directory();
   for (const uint32_t index : indices) {
@@ -350,7 +352,8 @@ bool RangeJob::take_completion(Entry& entry, const Error* error) {
   if (entry.source == Source::kOtherNode) {
     sources_.remote_reads--;
     if (error != nullptr) {
-      sources_.cluster->driver().peers().on_failed(entry.task.copy().node, *error, sources_.now_ns);
+      sources_.cluster->driver().peers().on_failed(
+          entry.task.copy().node, *error, std::max(sources_.now_ns, sources_.timer.now_ns()));
     }
   }
   return entry.stage == Stage::kPosted;

@@ -22,9 +22,9 @@ namespace obj {
 class RemoteObjects;
 
 struct RangeSources {
-  RangeSources(const ClusterParts& of, const BufferTable& registered, ReadCompletions& completions,
-               RemoteObjects* others)
-      : parts(of), buffers(registered), records(of, completions), cluster(others) {}
+  RangeSources(const ClusterParts& of, const BufferTable& registered, Timer& steps,
+               ReadCompletions& completions, RemoteObjects* others)
+      : parts(of), buffers(registered), timer(steps), records(of, completions), cluster(others) {}
 
   // When a job may post its next reads from other nodes; 0 if no bandwidth limit is set.
   uint64_t next_turn_ns() const;
@@ -33,6 +33,7 @@ struct RangeSources {
 
   const ClusterParts parts;
   const BufferTable& buffers;
+  Timer& timer;  // advances the jobs
   RecordReads records;
   RemoteObjects* cluster;   // null: the node is alone
   size_t remote_reads = 0;  // in flight
@@ -105,7 +106,7 @@ class RangeJob {
 
   bool find_destination(SessionId session, Entry& entry);
   void look_here(uint32_t index);
-  void copy_from_memory(Entry& entry, const Placement& placement);
+  void copy_from_memory(uint32_t index, const Placement& placement);
   void locate(uint32_t index);
   void send_lookups();
   void on_located(std::span<const uint32_t> indices, directory::wire::Answers answers);

@@ -18,8 +18,8 @@ void RangeService::attach(RemoteObjects& cluster) {
 void RangeService::read(RequestId request, const op::ReadRanges& read, const SharedLanes& lanes,
                         uint16_t features, uint64_t now_ns) {
   if (!sources_)
-    sources_ = std::make_unique<RangeSources>(parts_(), buffers_, completions(), cluster_);
-  is_active_ = true;
+    sources_ = std::make_unique<RangeSources>(parts_(), buffers_, timer_, completions(), cluster_);
+  timer_.wake();
   sources_->now_ns = now_ns;
   Lane& lane = lane_for(request.session, read.lane);
   if (lane.open) answer(lane, session::Outcome::kCancelled);
@@ -47,6 +47,7 @@ RangeService::Lane& RangeService::lane_for(SessionId session, uint32_t number) {
 void RangeService::cancel(RequestId request) {
   for (Lane* const lane : busy_) {
     if (lane->session == request.session && lane->open && lane->open->tag == request.tag) {
+      timer_.wake();
       return end(*lane, session::Outcome::kCancelled);
     }
   }
@@ -54,12 +55,15 @@ void RangeService::cancel(RequestId request) {
 
 void RangeService::end_session(SessionId session) {
   for (Lane* const lane : busy_) {
-    if (lane->session == session) drop_request(*lane);
+    if (lane->session != session) continue;
+    drop_request(*lane);
+    timer_.wake();
   }
 }
 
 void RangeService::stop() {
   is_stopped_ = true;
+  if (!busy_.empty()) timer_.wake();
   for (Lane* const lane : busy_) {
     if (lane->open) end(*lane, session::Outcome::kUnavailable);
   }
@@ -81,7 +85,7 @@ void RangeService::advance(uint64_t now_ns) {
     idle_.push_back(lane);
     return true;
   });
-  is_active_ = !busy_.empty();
+  timer_.fire_by(next_event_ns());
 }
 
 void RangeService::advance(Lane& lane, uint64_t now_ns) {
@@ -100,7 +104,8 @@ void RangeService::advance(Lane& lane, uint64_t now_ns) {
     lane.stalls_at_ns = now_ns + kStallNs;
   }
   job.advance();
-  // A local request waits only for an object that is being moved in memory.
+  // A local request waits only for an object that is being moved in memory, or is in the fallback
+  // file.
   if (job.is_done() || (now_ns >= open.deadline_ns && !open.is_local)) {
     return end(lane, session::Outcome::kOk);
   }
@@ -136,6 +141,7 @@ void RangeService::drop_request(Lane& lane) {
 }
 
 uint64_t RangeService::next_event_ns() const {
+  constexpr uint64_t kLimitCheckNs = 50'000'000;  // the bandwidth limit may be raised meanwhile
   uint64_t next_ns = kForeverNs;
   for (const Lane* const lane : busy_) {
     const RangeJob& job = lane->job;
@@ -146,16 +152,21 @@ uint64_t RangeService::next_event_ns() const {
     if (lane->open && lane->open->is_begun) {
       if (job.has_work() || job.is_done()) return 0;
       next_ns = std::min(next_ns, lane->stalls_at_ns);
-      if (job.is_throttled()) next_ns = std::min(next_ns, sources_->next_turn_ns());
+      if (job.is_throttled())
+        next_ns = std::min({next_ns, sources_->next_turn_ns(), sources_->now_ns + kLimitCheckNs});
     } else if (!job.is_reading()) {
       return 0;
     }
-    if (lane->open) next_ns = std::min(next_ns, lane->open->deadline_ns);
+    if (lane->open && !(lane->open->is_begun && lane->open->is_local)) {
+      next_ns = std::min(next_ns, lane->open->deadline_ns);
+    }
   }
   return next_ns;
 }
 
+// For a completion, after which the job has work.
 RangeJob& RangeService::job_of(ReadCookie cookie) {
+  timer_.wake();
   return lanes_[static_cast<uint32_t>(cookie) / kLaneRangesMax]->job;
 }
 

@@ -22,16 +22,21 @@ namespace obj {
 // lane then stays mapped, and its next request waits, until those reads have completed. A request
 // that reads into a registered buffer is itself answered only then.
 //
-// Lifetime: `answers` and `buffers` must outlive it. The cluster and the parts must live until the
-// last call. Threads:  the reactor thread.
+// Lifetime: The constructor's arguments must outlive it. The cluster and the parts must live until
+// the last call. Threads:  the reactor thread.
 class RangeService : public RangeRequests, private ReadCompletions {
  public:
   // If nothing arrives for a request for so long, it tries its next sources.
   static constexpr uint64_t kStallNs = 10'000'000'000;
 
   // `parts` is called at the first request.
-  RangeService(Answers& answers, const BufferTable& buffers, std::function<ClusterParts()> parts)
-      : answers_(answers), buffers_(buffers), parts_(std::move(parts)) {}
+  RangeService(Answers& answers, const BufferTable& buffers, TimerQueue& timers,
+               std::function<ClusterParts()> parts)
+      : answers_(answers),
+        buffers_(buffers),
+        parts_(std::move(parts)),
+        timer_(timers, [this](uint64_t now_ns) { advance(now_ns); }) {}
+
   // Before the first request.
   void attach(RemoteObjects& cluster);
 
@@ -40,14 +45,12 @@ class RangeService : public RangeRequests, private ReadCompletions {
   void cancel(RequestId request) override;
   void end_session(SessionId session) override;
 
-  void step(uint64_t now_ns) {
-    if (is_active_) advance(now_ns);
-  }
-  uint64_t next_deadline_ns() const { return is_active_ ? next_event_ns() : kForeverNs; }
-
   // Ends all requests, and those that come later, with kUnavailable.
   void stop();
   bool fills_buffers() const;
+  RecordReadCounters record_counters() const {
+    return sources_ ? sources_->records.counters() : RecordReadCounters{};
+  }
   size_t remote_reads_in_flight() const { return sources_ ? sources_->remote_reads : 0; }
 
  private:
@@ -89,12 +92,12 @@ class RangeService : public RangeRequests, private ReadCompletions {
   Answers& answers_;
   const BufferTable& buffers_;
   const std::function<ClusterParts()> parts_;
+  Timer timer_;
   RemoteObjects* cluster_ = nullptr;
   std::unique_ptr<RangeSources> sources_;
   std::vector<std::unique_ptr<Lane>> lanes_;  // by the number in their cookies
   std::vector<Lane*> busy_;                   // with a request, or with reads in flight
   std::vector<Lane*> idle_;
-  bool is_active_ = false;
   bool is_stopped_ = false;
 };
 

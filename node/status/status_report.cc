@@ -231,6 +231,7 @@ std::string status_report(const StatusSources& sources, bool audit, uint64_t now
         {"bytes", sources.buffers.bytes},
         {"bytes_max", sources.config.registered_bytes_max},
         {"refusals", sources.buffers.refusals},
+        {"disk_direct_bytes", sources.buffers.disk_direct_bytes},
         {"rdma_direct_bytes", sources.buffers.direct_bytes},
         {"rdma_staged_bytes", sources.buffers.staged_bytes},
         {"rdma_bypassed_bytes", sources.buffers.bypassed_bytes}}},

@@ -250,7 +250,6 @@ class Play {
   void advance(uint64_t ms) {
     now_ns_ += ms * 1'000'000;
     if (storage_) storage_->step(now_ns_);
-    ranges_.step(now_ns_);
     service_.set_time(now_ns_);
     timers_.run(now_ns_);
     service_.advance(now_ns_);
@@ -290,7 +289,7 @@ class Play {
   Dispatcher service_;
   ReadLeases leases_;
   BufferTable buffers_;
-  RangeService ranges_{sessions_, buffers_, [this] { return range_parts(); }};
+  RangeService ranges_{sessions_, buffers_, timers_, [this] { return range_parts(); }};
   FuzzCluster cluster_{service_.cluster_listeners().pulls};
   FakeTierDisk disk_;
   FakeTier tier_{disk_};

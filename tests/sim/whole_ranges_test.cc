@@ -535,7 +535,6 @@ TEST_F(LimitedRanges, a_wait_for_tokens_is_no_stall_and_ends_with_the_limit) {
   cluster.run_ms(500);
   ASSERT_EQ(reader().answer(tag), nullptr);
   pulls().set_pull_bandwidth(0, cluster.now_ns());
-  EXPECT_EQ(reader().ranges.next_deadline_ns(), 0U);
   EXPECT_TRUE(cluster.run_until([&] { return reader().answer(tag) != nullptr; }, 200));
   EXPECT_EQ(verdict(), RangeVerdict::kOk);
 }
@@ -799,12 +798,10 @@ TEST_F(Ranges, a_lane_stays_mapped_until_its_reads_have_completed) {
   cluster.run_ms(50);
   const std::weak_ptr<session::RangeLane[]> lanes = std::exchange(reader().range_lanes, nullptr);
   reader().service.end_session(1);
-  reader().ranges.step(cluster.now_ns());
   EXPECT_FALSE(lanes.expired());
   EXPECT_TRUE(cluster.run_until([&] { return lanes.expired(); }, 100));
   EXPECT_EQ(reader().ranges.remote_reads_in_flight(), 0U);
   EXPECT_EQ(reader().answer(tag), nullptr);
-  EXPECT_EQ(reader().ranges.next_deadline_ns(), kForeverNs);
 }
 
 TEST_F(Ranges, a_request_waits_for_the_reads_of_the_one_that_it_replaces) {
