@@ -594,16 +594,10 @@ void Node::on_line_status(SessionId session, const session::StatusQuery& query) 
   const uint64_t now_ns = monotonic_ns();
   const auto answer = [this, session](const std::string& text) { answer_status(session, text); };
   switch (query.topic) {
-    case StatusTopic::kStatus:
-    case StatusTopic::kStatusAudit: {
-      BufferTotals buffers = buffers_.totals();
-      buffers.disk_direct_bytes = core_.ranges().record_counters().direct_bytes;
-      const StatusSources sources{config_,           arena_,    table_pages_,    core_.store(),
-                                  table_.header(),   sessions_, core_.service(), cluster_.get(),
-                                  storage_.get(),    auditor_,  started_ns_,     numa_,
-                                  core_.lifetimes(), buffers};
-      return answer(status_report(sources, query.topic == StatusTopic::kStatusAudit, now_ns));
-    }
+    case StatusTopic::kStatus: return report_status(session, nullptr);
+    case StatusTopic::kStatusAudit:
+      return auditor_.audit(
+          [this, session](const Auditor::Finding& finding) { report_status(session, &finding); });
     case StatusTopic::kTransfers: return answer(transfers_report(cluster_.get(), now_ns));
     case StatusTopic::kNodes: return report_nodes(cluster_.get(), now_ns, answer);
     case StatusTopic::kScopes: return report_scopes(core_.lifetimes(), now_ns, answer);
@@ -667,6 +661,16 @@ void Node::on_line_list(SessionId session, const ListQuery& query) {
     write_page(page, out);
     answer_status(session, {reinterpret_cast<const char*>(out.bytes().data()), out.size()});
   });
+}
+
+void Node::report_status(SessionId session, const Auditor::Finding* audit) {
+  BufferTotals buffers = buffers_.totals();
+  buffers.disk_direct_bytes = core_.ranges().record_counters().direct_bytes;
+  const StatusSources sources{config_,         arena_,      table_pages_,    core_.store(),
+                              table_.header(), sessions_,   core_.service(), cluster_.get(),
+                              storage_.get(),  started_ns_, numa_,           core_.lifetimes(),
+                              buffers};
+  answer_status(session, status_report(sources, audit, monotonic_ns()));
 }
 
 // It may have gone while the directory was asked.

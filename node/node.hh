@@ -96,6 +96,7 @@ class Node : private HelloHandler, private LineEvents {
   bool has_descriptors_left() const;
   void subscribe_to_losses(SessionId session, const session::StatusQuery& query);
   void register_buffer(SessionId session, const session::StatusQuery& query);
+  void report_status(SessionId session, const Auditor::Finding* audit);
   void answer_status(SessionId session, const std::string& text);
 
   // In the order of construction: what comes later uses what comes first.
@@ -114,7 +115,7 @@ class Node : private HelloHandler, private LineEvents {
   NodeJournal journal_;
   NodeCore core_;
   BufferService buffers_;
-  Auditor auditor_;
+  Auditor auditor_{core_.store(), core_.timers()};
   RequestPump pump_;
   Acceptor acceptor_;
   StopBell stop_bell_;

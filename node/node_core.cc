@@ -20,6 +20,7 @@ NodeCore::NodeCore(const Parts& parts)
       admission_(store_),
       service_(store_, admission_, readers_, answers_, arena_, timers_, workers_) {
   store_.set_origin_of([this](const Placement& placement) { return origin_of(placement); });
+  store_.set_workers(workers_, [this] { admission_.wake(); });
   store_.clock() = parts.clock;
   service_.set_ranges(ranges_);
   lifetimes_.emplace(store_, service_.cluster_listeners().deletes, journal_, timers_);

@@ -24,20 +24,24 @@ bool lacks_memory(const Result<Placement>& result) {
 
 std::optional<CreateOutcome> Admission::submit(const CreateSpec& spec, CreateTicket ticket,
                                                uint64_t now_ns, uint64_t deadline_ns) {
-  const bool is_tried = is_next(spec, now_ns);
+  const bool is_tried = !resumed_ && is_next(spec, now_ns);
   if ((is_tried || may_pass_first(now_ns)) && !has_just_failed(spec, now_ns)) {
     const uint32_t evictions_max = evictions_left(now_ns);
     Result<Placement> result = is_tried ? create_first(spec, evictions_max, now_ns)
                                         : store_.create(spec, evictions_max, Search::kQuick);
     if (!lacks_memory(result)) return std::make_optional<CreateOutcome>(ticket, std::move(result));
-    const bool is_clearing = store_.is_clearing();
-    if (is_tried) needs_turn_ = is_clearing;
-    if (!is_clearing) last_failure_ = {now_ns, bytes_of(spec), spec.creator, store_.ledger()};
+    if (store_.is_clearing()) {
+      too_large_bytes_ = UINT64_MAX;
+      note_clearing(append(spec, ticket, now_ns, deadline_ns),
+                    !is_tried && &queue_of(spec) == &creates_);
+      return std::nullopt;
+    }
+    last_failure_ = {now_ns, bytes_of(spec), spec.creator, store_.ledger()};
   } else if (const auto admissible = store_.admissible(spec); !admissible) {
     // Others wait: this one may not pass them, but need not wait for an answer that is known.
     return CreateOutcome{ticket, std::unexpected(admissible.error())};
   }
-  const bool may_wait = deadline_ns > now_ns || needs_turn_;
+  const bool may_wait = deadline_ns > now_ns || needs_turn_ || is_looking_at_restore_;
   if (!may_wait && is_tried && last_resort_ && last_resort_()) {
     last_failure_ = {};
     return submit(spec, ticket, now_ns, deadline_ns);
@@ -45,6 +49,13 @@ std::optional<CreateOutcome> Admission::submit(const CreateSpec& spec, CreateTic
   if (!may_wait) return CreateOutcome{ticket, std::unexpected(kNoRoom)};
   append(spec, ticket, now_ns, deadline_ns);
   return std::nullopt;
+}
+
+// A load may interrupt evictions and moves for the first create, because their results remain.
+void Admission::note_clearing(Queue::iterator waiting, bool is_passing) {
+  needs_turn_ = true;
+  const bool is_behind_loads = !restores_.empty() && waiting != restores_.begin();
+  if (is_passing || is_behind_loads || store_.is_searching()) resumed_ = {waiting, is_passing};
 }
 
 // To find that out reads all clients' pins: once a turn, not for each create that a client asks for
@@ -63,42 +74,76 @@ uint32_t Admission::evictions_left(uint64_t now_ns) {
          static_cast<uint32_t>(std::min<uint64_t>(evicted - evicted_before_, kEvictionsMax));
 }
 
-// A thorough search may take so long that nobody else would be served, were it made at each try.
-// Room that storage makes is found without.
+// A thorough search may take so long that it would never cease, were it made at each try. Room that
+// storage makes is found without.
 Result<Placement> Admission::create_first(const CreateSpec& spec, uint32_t evictions_max,
                                           uint64_t now_ns) {
   Result<Placement> result = store_.create(spec, evictions_max, Search::kQuick);
-  if (lacks_memory(result) && !store_.is_clearing() && now_ns >= search_again_ns_) {
-    search_again_ns_ = now_ns + kLookEveryNs;
+  if (result) return result;
+  if (lacks_memory(result) && !store_.is_clearing() && !is_thorough_ &&
+      now_ns >= search_again_ns_) {
+    is_thorough_ = true;
     result = store_.create(spec, evictions_max, Search::kThorough);
   }
+  if (is_thorough_) search_again_ns_ = now_ns + kLookEveryNs;
+  is_thorough_ = is_thorough_ && store_.is_clearing();
   return result;
 }
 
 void Admission::retry(uint64_t now_ns, std::vector<CreateOutcome>& outcomes) {
   fail_late(now_ns, outcomes);
   needs_turn_ = false;
-  is_restore_stuck_ = false;
-  uint64_t left = kEvictionsMax;
-  while (waiting() > 0) {
-    const uint64_t evicted_before = store_.work_spent();
-    const auto next = front_queue().begin();
-    Result<Placement> result = create_first(next->spec, static_cast<uint32_t>(left), now_ns);
-    needs_turn_ = store_.is_clearing();
-    if (lacks_memory(result)) {
-      const bool was_restore = !is_turn_of_creates();
-      if (was_restore && !needs_turn_ && use_reserve(outcomes)) continue;
-      if (was_restore && !needs_turn_) look_at_first_restore(now_ns);
-      if (was_restore && is_restore_stuck_ && advance_smallest_load()) continue;
-      if (was_restore && is_turn_of_creates()) continue;
-      if (!was_restore && !needs_turn_) pass_first(now_ns, outcomes);
-      break;
-    }
-    outcomes.push_back({next->ticket, std::move(result)});
-    erase(next);
-    left -= std::min(left, store_.work_spent() - evicted_before);
+  is_looking_at_restore_ = is_looking_at_create_ = false;
+  work_before_ = store_.work_spent();
+  if (resumed_ && resumed_->is_passing) {
+    pass_first(std::exchange(resumed_, std::nullopt)->waiting, now_ns, outcomes);
+  } else {
+    serve_in_order(now_ns, outcomes);
   }
   fail_late(now_ns, outcomes);
+}
+
+uint32_t Admission::work_left() const {
+  const uint64_t spent = store_.work_spent() - work_before_;
+  return kEvictionsMax - static_cast<uint32_t>(std::min<uint64_t>(spent, kEvictionsMax));
+}
+
+void Admission::serve_in_order(uint64_t now_ns, std::vector<CreateOutcome>& outcomes) {
+  if (!resumed_) is_restore_stuck_ = false;
+  while (waiting() > 0) {
+    const auto resumed = std::exchange(resumed_, std::nullopt);
+    const auto next = resumed ? resumed->waiting : front_queue().begin();
+    Result<Placement> result = create_first(next->spec, work_left(), now_ns);
+    if (!lacks_memory(result)) {
+      outcomes.push_back({next->ticket, std::move(result)});
+      erase(next);
+      if (resumed) is_restore_stuck_ = false;  // it was not tried in this turn
+      continue;
+    }
+    if (store_.is_clearing()) return note_clearing(next, false);
+    if (&queue_of(next->spec) == &restores_) {
+      if (use_reserve(outcomes)) continue;
+      look_at_first_restore(now_ns);
+      if (is_restore_stuck_ && advance_smallest_load()) continue;
+      if (!is_turn_of_creates()) return;
+    } else if (next->by_deadline->first <= now_ns) {
+      needs_turn_ = give_up(next, outcomes);
+      return;
+    } else if (is_turn_of_creates()) {
+      return begin_passing(now_ns, outcomes);
+    }
+  }
+}
+
+// The first create is past its deadline, and its room cannot be made. Those that came without time
+// meanwhile have their try next, in another turn because each try may read all pins. True: there
+// is one to make.
+bool Admission::give_up(Queue::iterator late, std::vector<CreateOutcome>& outcomes) {
+  const bool had_no_time = late->by_deadline->first <= late->since_ns;
+  if (had_no_time && last_resort_ && last_resort_()) return true;
+  outcomes.push_back({late->ticket, std::unexpected(kNoRoom)});
+  erase(late);
+  return waiting() > 0;
 }
 
 // The first load may wait for the views of a client that needs a later one first.
@@ -107,7 +152,7 @@ bool Admission::advance_smallest_load() {
       restores_, {}, [](const Waiting& load) { return bytes_of(load.spec); });
   if (smallest == restores_.begin()) return false;
   restores_.splice(restores_.begin(), restores_, smallest);
-  is_restore_stuck_ = false;
+  is_restore_stuck_ = is_restore_hopeless_ = false;
   look_at_restore_ns_ = 0;
   return true;
 }
@@ -156,28 +201,37 @@ bool Admission::is_time_to_pass(uint64_t waited_ns) {
 // Whether storage could make room for it, which would be slow to find out each time.
 void Admission::look_at_first_create(uint64_t now_ns) {
   if (now_ns < look_again_ns_) return;
+  const std::optional<bool> could_fit =
+      can_spill_ ? store_.could_fit(creates_.front().spec, kEvictionsMax) : false;
+  is_looking_at_create_ = !could_fit.has_value();
+  if (is_looking_at_create_) return;
   look_again_ns_ = now_ns + kLookEveryNs;
-  is_create_stuck_ = !can_spill_ || !store_.could_fit(creates_.front().spec);
+  is_create_stuck_ = !*could_fit;
 }
 
-void Admission::pass_first(uint64_t now_ns, std::vector<CreateOutcome>& outcomes) {
-  constexpr int kTriedMax = 16;
+void Admission::begin_passing(uint64_t now_ns, std::vector<CreateOutcome>& outcomes) {
   look_at_first_create(now_ns);
-  if (!may_pass_first(now_ns)) return;
-  int tried = 0;
-  uint64_t too_large_bytes = UINT64_MAX;  // the smallest for which there was no room
-  for (auto next = std::next(creates_.begin()); next != creates_.end() && tried < kTriedMax;) {
+  too_large_bytes_ = UINT64_MAX;
+  if (may_pass_first(now_ns)) pass_first(std::next(creates_.begin()), now_ns, outcomes);
+}
+
+void Admission::pass_first(Queue::iterator next, uint64_t now_ns,
+                           std::vector<CreateOutcome>& outcomes) {
+  constexpr int kFailedMax = 16;
+  for (int failed = 0; next != creates_.end() && failed < kFailedMax;) {
     const Queue::iterator waiting = next++;
     const uint64_t bytes = bytes_of(waiting->spec);
-    if (bytes >= too_large_bytes) continue;
-    tried++;
-    Result<Placement> result = store_.create(waiting->spec, kEvictionsMax, Search::kQuick);
+    if (bytes >= too_large_bytes_) continue;
+    Result<Placement> result = store_.create(waiting->spec, work_left(), Search::kQuick);
+    if (store_.is_clearing()) return note_clearing(waiting, true);
     if (lacks_memory(result)) {
-      too_large_bytes = bytes;
-      continue;
+      too_large_bytes_ = bytes;
+      failed++;
+    } else {
+      outcomes.push_back({waiting->ticket, std::move(result)});
+      erase(waiting);
     }
-    outcomes.push_back({waiting->ticket, std::move(result)});
-    erase(waiting);
+    if (!may_pass_first(now_ns)) return;
   }
 }
 
@@ -186,18 +240,23 @@ void Admission::look_at_first_restore(uint64_t now_ns) {
   const CreateSpec& first = restores_.front().spec;
   const bool fits_now = store_.largest_free_bytes() >= bytes_of(first);
   if (can_spill_ && !fits_now && now_ns >= look_at_restore_ns_) {
-    is_restore_hopeless_ = !store_.could_fit(first);
-    look_at_restore_ns_ = store_.is_search_slow() ? now_ns + kLookEveryNs : now_ns;
+    const std::optional<bool> could_fit = store_.could_fit(first, kEvictionsMax);
+    is_looking_at_restore_ = !could_fit.has_value();
+    if (could_fit) {
+      is_restore_hopeless_ = !*could_fit;
+      look_at_restore_ns_ = store_.is_search_slow() ? now_ns + kLookEveryNs : now_ns;
+    }
   }
   is_restore_stuck_ = !fits_now && (!can_spill_ || is_restore_hopeless_);
 }
 
-// While room is being made, the front has waited for nobody but us, and so has a create that came
-// without time to wait.
+// While room is being made, the one that it is for has waited for nobody but us, and so has a
+// create that came without time to wait.
 void Admission::fail_late(uint64_t now_ns, std::vector<CreateOutcome>& outcomes) {
   for (auto next = by_deadline_.begin(); next != by_deadline_.end() && next->first <= now_ns;) {
     const Queue::iterator late = (next++)->second;
-    if (needs_turn_ && (is_front(late) || late->by_deadline->first <= late->since_ns)) continue;
+    const bool had_no_time = late->by_deadline->first <= late->since_ns;
+    if (is_served(late) || (had_no_time && (needs_turn_ || is_looking_at_restore_))) continue;
     outcomes.push_back({late->ticket, std::unexpected(kNoRoom)});
     erase(late);
   }
@@ -208,7 +267,7 @@ void Admission::fail_late(uint64_t now_ns, std::vector<CreateOutcome>& outcomes)
 void Admission::restore_to_file(uint64_t since_ns, std::vector<CreateOutcome>& outcomes) {
   for (auto next = restores_.begin(); next != restores_.end();) {
     const Queue::iterator waiting = next++;
-    if (needs_turn_ && is_front(waiting)) return;  // its room is being made
+    if (is_served(waiting)) return;  // its room is being made
     const bool is_hopeless = !can_spill_ && is_restore_stuck_ && waiting == restores_.begin();
     if (waiting->since_ns > since_ns && !is_hopeless) continue;
     const CreateSpec& spec = waiting->spec;
@@ -228,7 +287,7 @@ void Admission::use_fallback(uint64_t since_ns, std::vector<CreateOutcome>& outc
   restore_to_file(since_ns, outcomes);
   for (auto next = creates_.begin(); next != creates_.end() && next->since_ns <= since_ns;) {
     const Queue::iterator waiting = next++;
-    if (needs_turn_ && is_front(waiting)) return;  // its room is being made
+    if (is_served(waiting)) return;  // its room is being made
     Result<Placement> result = store_.create_in_file(waiting->spec);
     if (lacks_memory(result)) return;
     if (!result && result.error().code == ErrorCode::kTooLarge) continue;
@@ -259,35 +318,49 @@ void Admission::cancel_session(SessionId session) {
 }
 
 uint64_t Admission::next_deadline_ns() const {
+  if (is_looking_at_restore_ || is_looking_at_create_) return 0;
   return by_deadline_.empty() ? kForeverNs : by_deadline_.begin()->first;
 }
 
-void Admission::append(const CreateSpec& spec, CreateTicket ticket, uint64_t now_ns,
-                       uint64_t deadline_ns) {
+Admission::Queue::iterator Admission::append(const CreateSpec& spec, CreateTicket ticket,
+                                             uint64_t now_ns, uint64_t deadline_ns) {
   Queue& queue = queue_of(spec);
   const auto waiting = queue.insert(queue.end(), Waiting{spec, ticket, now_ns, {}});
   waiting->by_deadline = by_deadline_.emplace(deadline_ns, waiting);
   OBJ_CHECK(by_ticket_.emplace(ticket, waiting).second);
+  return waiting;
 }
 
 Admission::Queue::iterator Admission::erase(Queue::iterator waiting) {
   by_ticket_.erase(waiting->ticket);
   by_deadline_.erase(waiting->by_deadline);
+  is_thorough_ = false;
   // A plan of the front's is not the next one's.
-  if (is_front(waiting)) needs_turn_ = needs_turn_ && this->waiting() > 1;
+  if (is_served(waiting)) {
+    if (store_.is_searching()) store_.stop_clearing();
+    resumed_.reset();
+    needs_turn_ = this->waiting() > 1;
+  }
   Queue& queue = queue_of(waiting->spec);
   if (&queue == &restores_ && waiting == restores_.begin()) {
-    is_restore_stuck_ = false;
+    is_restore_stuck_ = is_restore_hopeless_ = is_looking_at_restore_ = false;
     look_at_restore_ns_ = 0;
   }
   if (&queue == &creates_ && waiting == creates_.begin()) {
-    is_create_stuck_ = false;
+    if (resumed_)
+      resumed_->is_passing = resumed_->is_passing && resumed_->waiting != std::next(waiting);
+    is_create_stuck_ = is_looking_at_create_ = false;
     look_again_ns_ = 0;
   }
   return queue.erase(waiting);
 }
 
 bool Admission::is_front(Queue::iterator waiting) { return waiting == front_queue().begin(); }
+
+// Whether room is being made for it.
+bool Admission::is_served(Queue::iterator waiting) {
+  return needs_turn_ && (resumed_ ? resumed_->waiting == waiting : is_front(waiting));
+}
 
 const CreateSpec* Admission::front() const {
   const Queue& queue = is_turn_of_creates() ? creates_ : restores_;

@@ -55,7 +55,7 @@ class AdmissionListener {
 //
 // One turn evicts a bounded number of objects, so that others are served meanwhile: a create that
 // needs the memory of a million small objects waits at the front while they go, a part at each
-// retry(), whatever its deadline.
+// retry(), whatever its deadline. So it does during a long search for room, which nothing passes.
 //
 // Lifetime: the store must outlive it.  Threads: the reactor thread.
 class Admission {
@@ -120,7 +120,8 @@ class Admission {
   bool is_create_stuck() const { return is_create_stuck_ && !creates_.empty(); }
   // Whether others may pass a request that has waited this long for memory that clients hold.
   static bool is_time_to_pass(uint64_t waited_ns);
-  // The earliest deadline among those that wait, or kForeverNs.
+  // When retry() is due: at the earliest deadline among those that wait, or kForeverNs. 0 during
+  // a search that tells whether spills would help.
   uint64_t next_deadline_ns() const;
 
   // Of one retry(), and of all submit() with the same `now_ns`: 0.6 ms at most (0.15 us each; Xeon,
@@ -159,13 +160,20 @@ class Admission {
   bool is_next(const CreateSpec& spec, uint64_t now_ns);
   bool may_pass_first(uint64_t now_ns) const;
   void look_at_first_create(uint64_t now_ns);
-  void pass_first(uint64_t now_ns, std::vector<CreateOutcome>& outcomes);
+  void serve_in_order(uint64_t now_ns, std::vector<CreateOutcome>& outcomes);
+  bool give_up(Queue::iterator late, std::vector<CreateOutcome>& outcomes);
+  void begin_passing(uint64_t now_ns, std::vector<CreateOutcome>& outcomes);
+  void pass_first(Queue::iterator next, uint64_t now_ns, std::vector<CreateOutcome>& outcomes);
+  void note_clearing(Queue::iterator waiting, bool is_passing);
+  uint32_t work_left() const;
   void look_at_first_restore(uint64_t now_ns);
   bool advance_smallest_load();
   bool use_reserve(std::vector<CreateOutcome>& outcomes);
   void restore_to_file(uint64_t since_ns, std::vector<CreateOutcome>& outcomes);
   bool is_front(Queue::iterator waiting);
-  void append(const CreateSpec& spec, CreateTicket ticket, uint64_t now_ns, uint64_t deadline_ns);
+  bool is_served(Queue::iterator waiting);
+  Queue::iterator append(const CreateSpec& spec, CreateTicket ticket, uint64_t now_ns,
+                         uint64_t deadline_ns);
   Queue::iterator erase(Queue::iterator waiting);
   void fail_late(uint64_t now_ns, std::vector<CreateOutcome>& outcomes);
 
@@ -178,6 +186,19 @@ class Admission {
   std::unordered_map<CreateTicket, Queue::iterator, TicketHash> by_ticket_;
   ByDeadline by_deadline_;
   bool needs_turn_ = false;
+  // The one that retry() goes on with before all others, since a try of theirs would void what the
+  // store has found for it.
+  struct Resumed {
+    Queue::iterator waiting;
+    bool is_passing;
+  };
+  std::optional<Resumed> resumed_;
+  uint64_t too_large_bytes_ = 0;  // the smallest that found no room since begin_passing()
+  uint64_t work_before_ = 0;      // when this retry() began
+  bool is_thorough_ = false;      // the search for the first one is
+  // ObjectStore::could_fit() has not answered yet.
+  bool is_looking_at_restore_ = false;
+  bool is_looking_at_create_ = false;
   bool is_woken_ = false;
   uint64_t wakes_ = 0;
   // When last looked at: no room can be made for the first load, whatever is spilled.

@@ -8,6 +8,14 @@
 
 namespace obj {
 
+void ArenaMover::set_workers(Workers& workers, std::function<void()> on_copied) {
+  if (workers.count() == 0) return;
+  jobs_.emplace(workers, [this, on_end = std::move(on_copied)](uint64_t ready_bytes) {
+    inventory_.show_ready(inventory_.moving()->slot, ready_bytes);
+    if (!is_copying()) on_end();
+  });
+}
+
 bool ArenaMover::move_to_other_hole(ObjectEntry& entry, WorkBudget& budget) {
   if (!inventory_.extents().move_to_other_hole(entry)) return false;
   start(entry, budget);
@@ -28,13 +36,24 @@ void ArenaMover::start(const ObjectEntry& entry, WorkBudget& budget) {
   moved_.objects++;
   moved_.bytes += entry.size_bytes;
   inventory_.begin_move(slot, origin_of(from));
-  if (copy_slice(slot, budget)) inventory_.end_move();
+  const uint64_t size_bytes = inventory_.table().transfer_bytes(slot);
+  if (jobs_ && size_bytes > kUnpostedBytesMax && !arena_.empty() && !budget.is_unlimited()) {
+    jobs_->start(arena_.data() + entry.offset, arena_.data() + from_offset_, size_bytes);
+    posted_units_ += size_bytes / WorkBudget::kUnitBytes;
+  } else if (copy_slice(slot, budget)) {
+    inventory_.end_move();
+  }
   inventory_.announce_move(from);
 }
 
 void ArenaMover::advance(WorkBudget& budget) {
   const auto moving = inventory_.moving();
-  if (!moving || budget.left() == 0 || !copy_slice(moving->slot, budget)) return;
+  if (!moving || budget.left() == 0) return;
+  if (is_copying()) {
+    if (!budget.is_unlimited()) return;
+    inventory_.show_ready(moving->slot, jobs_->stop());
+  }
+  if (!copy_slice(moving->slot, budget)) return;
   const Placement partial = inventory_.placement(moving->slot);
   inventory_.end_move();
   inventory_.announce_move(partial);

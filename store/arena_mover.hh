@@ -5,10 +5,12 @@
 #include <cstddef>
 #include <cstdint>
 #include <functional>
+#include <optional>
 #include <span>
 #include <utility>
 
 #include "store/inventory.hh"
+#include "store/move_jobs.hh"
 #include "store/work_budget.hh"
 
 namespace obj {
@@ -25,6 +27,8 @@ class ArenaMover {
   explicit ArenaMover(Inventory& inventory) : inventory_(inventory) {}
 
   void set_arena(std::span<std::byte> arena) { arena_ = arena; }
+  // See ObjectStore::set_workers().
+  void set_workers(Workers& workers, std::function<void()> on_copied);
   void set_origin_of(OriginOf origin_of) { origin_of_ = std::move(origin_of); }
   // The origin that the object keeps when its generation changes.
   uint32_t origin_of(const Placement& placement) const {
@@ -36,14 +40,20 @@ class ArenaMover {
   bool move_to_other_hole(ObjectEntry& entry, WorkBudget& budget);
   bool slide_down(ObjectEntry& entry, WorkBudget& budget);
 
-  // Copies the next slice of the running move, if there is one.
+  // Copies the next slice of the running move, if there is one, or ends the move that workers have
+  // copied. With an unlimited budget it takes the move back from them, and finishes it.
   void advance(WorkBudget& budget);
+  bool is_copying() const { return jobs_ && jobs_->is_running(); }
 
   const Holding& moved() const { return moved_; }
+  // What the moves on workers would have taken from the budgets.
+  uint64_t posted_units() const { return posted_units_; }
 
  private:
   // An object up to this size always moves within one call.
   static constexpr uint64_t kSliceBytesMin = uint64_t{256} << 10;
+  // Up to this size the copy costs the core about as much as the way to a worker and back.
+  static constexpr uint64_t kUnpostedBytesMax = uint64_t{1} << 20;
 
   void start(const ObjectEntry& entry, WorkBudget& budget);
   bool copy_slice(uint32_t slot, WorkBudget& budget);
@@ -53,6 +63,8 @@ class ArenaMover {
   OriginOf origin_of_;
   uint64_t from_offset_ = 0;  // of the running move
   Holding moved_;
+  uint64_t posted_units_ = 0;
+  std::optional<MoveJobs> jobs_;  // nothing: the core copies
 };
 
 }  // namespace obj

@@ -2,8 +2,7 @@
 #include "store/clearing.hh"
 
 #include <algorithm>
-
-#include "base/check.hh"
+#include <utility>
 
 namespace obj {
 namespace {
@@ -12,39 +11,80 @@ constexpr uint64_t kMustStay = UINT64_MAX;
 
 }  // namespace
 
-void Clearing::restart(Worth worth) {
-  worth_ = worth;
-  last_hemmed_in_ = nullptr;
-  hemmed_in_ = 0;
-  vain_steps_ = 0;
+void Plan::add(const Inventory& inventory, const ObjectEntry& entry) {
+  objects.push_back(inventory.ref_of(entry));
 }
 
-bool Clearing::near_coldest(uint64_t size_bytes, Victims& victims) {
+ObjectEntry* Plan::pop(Inventory& inventory, WorkBudget& budget) {
+  while (!objects.empty()) {
+    const ObjectRef ref = objects.front();
+    objects.pop_front();
+    if (inventory.holds(ref)) {
+      ObjectEntry& entry = inventory.entry(ref.slot);
+      if (entry.end() > start && entry.offset < end) return &entry;
+    }
+    if (!budget.look()) break;
+  }
+  return nullptr;
+}
+
+void Plan::clear() {
+  if (!objects.empty()) objects.clear();
+  start = 0;
+  end = UINT64_MAX;
+}
+
+void Clearing::restart(Worth worth) {
+  worth_ = worth;
+  hemmed_in_slot_.reset();
+  hemmed_in_ = 0;
+  vain_steps_ = 0;
+  held_seeds_ = 0;
+  ends_.reset();
+  long_stretch_.clear();
+}
+
+Room Clearing::near_coldest(uint64_t size_bytes, Victims& victims, WorkBudget& budget) {
   const uint32_t hemmed_in_max = worth_ == Worth::kClean ? kHemmedInCleanMax : kHemmedInMax;
   while (hemmed_in_ < hemmed_in_max && vain_steps_ < kVainStepsMax) {
-    ObjectEntry* const seed = next_seed();
-    if (seed == nullptr) return false;
-    if (grow(*seed, size_bytes, victims)) return true;
-    vain_steps_ += static_cast<uint32_t>(victims.size());
+    Room room = Room::kNone;
+    if (is_growing()) {
+      room = go_on(size_bytes, victims, budget);
+      if (room == Room::kUnfinished && !is_growing()) continue;
+    } else if (ObjectEntry* const seed = next_seed(budget)) {
+      room = around(*seed, size_bytes, victims, budget);
+    } else {
+      return held_seeds_ > 0 ? Room::kUnfinished : Room::kNone;
+    }
+    if (room != Room::kNone) return room;
     hemmed_in_++;
-    last_hemmed_in_ = seed;
-    victims.clear();
+    hemmed_in_slot_ = seed_slot_;
   }
-  return false;
+  return Room::kNone;
 }
 
 // The coldest object after those that were hemmed in and that no reader is known to hold.
-ObjectEntry* Clearing::next_seed() {
+ObjectEntry* Clearing::next_seed(WorkBudget& budget) {
   Recency& recency = inventory_.recency();
   // Those that are held go to the warm end, where we may meet them again: hence the count.
-  for (size_t left = recency.size(worth_); left > 0 && vain_steps_ < kVainStepsMax; left--) {
-    ObjectEntry* const seed = last_hemmed_in_ != nullptr ? recency.next_warmer(*last_hemmed_in_)
-                                                         : recency.coldest(worth_);
+  for (uint64_t held = std::exchange(held_seeds_, 0);
+       held < recency.size(worth_) && vain_steps_ < kVainStepsMax; held++) {
+    ObjectEntry* const seed = hemmed_in_slot_ ? after_hemmed_in() : recency.coldest(worth_);
     if (seed == nullptr || !is_held(*seed)) return seed;
     recency.touch(*seed);
     if (seed->is_unread) vain_steps_++;  // there may be a million
+    if (budget.look()) continue;
+    held_seeds_ = held + 1;
+    break;
   }
   return nullptr;
+}
+
+// That object may have left its list since the last call.
+ObjectEntry* Clearing::after_hemmed_in() {
+  ObjectEntry* const entry = inventory_.in_recency(*hemmed_in_slot_, worth_);
+  Recency& recency = inventory_.recency();
+  return entry != nullptr ? recency.next_warmer(*entry) : recency.coldest(worth_);
 }
 
 // What it costs to have this neighbour in the stretch: nothing if it is free, or is being evicted
@@ -60,19 +100,43 @@ uint64_t Clearing::cost_of(Extent* neighbour) const {
   return is_going ? 0 : entry.used_at;
 }
 
-// False if objects that must stay are in the way on both sides. Either way `victims` has those
-// looked at.
-bool Clearing::grow(ObjectEntry& seed, uint64_t size_bytes, Victims& victims) {
-  ExtentAllocator& extents = inventory_.extents();
+Room Clearing::around(ObjectEntry& seed, uint64_t size_bytes, Victims& victims,
+                      WorkBudget& budget) {
+  seed_slot_ = inventory_.slot_of(seed);
   victims.push_back(&seed);
-  Extent* first = &seed;
-  Extent* last = &seed;
+  return grow(&seed, &seed, size_bytes, victims, budget);
+}
+
+Room Clearing::go_on(uint64_t size_bytes, Victims& victims, WorkBudget& budget) {
+  const Ends ends = *std::exchange(ends_, std::nullopt);
+  if (!inventory_.holds(ends.lowest) || !inventory_.holds(ends.highest)) {
+    // Nothing says where the stretch ended, so the next call begins another.
+    long_stretch_.clear();
+    return Room::kUnfinished;
+  }
+  return grow(&inventory_.entry(ends.lowest.slot), &inventory_.entry(ends.highest.slot), size_bytes,
+              victims, budget);
+}
+
+// kNone: objects that must stay are in the way on both sides.
+Room Clearing::grow(Extent* first, Extent* last, uint64_t size_bytes, Victims& victims,
+                    WorkBudget& budget) {
+  ExtentAllocator& extents = inventory_.extents();
   while (!ExtentAllocator::fits_between(first->offset, last->end(), size_bytes)) {
     Extent* const before = extents.before(*first);
     Extent* const after = extents.after(*last);
     const uint64_t cost_before = cost_of(before);
     const uint64_t cost_after = cost_of(after);
-    if (cost_before == kMustStay && cost_after == kMustStay) return false;
+    if (cost_before == kMustStay && cost_after == kMustStay) {
+      vain_steps_ += victims.size() + long_stretch_.objects.size();
+      victims.clear();
+      long_stretch_.clear();
+      return Room::kNone;
+    }
+    if (!budget.look()) {
+      pause(*first, *last, victims);
+      return Room::kUnfinished;
+    }
     const bool goes_up = cost_after <= cost_before;
     Extent* const next = goes_up ? after : before;
     (goes_up ? last : first) = next;
@@ -80,93 +144,39 @@ bool Clearing::grow(ObjectEntry& seed, uint64_t size_bytes, Victims& victims) {
     if (is_object) victims.push_back(static_cast<ObjectEntry*>(next));
   }
   spare_outside(ExtentAllocator::aligned(first->offset, size_bytes), size_bytes, victims);
-  return true;
+  return Room::kThere;
+}
+
+// Two holes are never neighbours, and a hole at an end costs nothing to take again.
+void Clearing::pause(Extent& first, Extent& last, Victims& victims) {
+  ExtentAllocator& extents = inventory_.extents();
+  const auto ref_of = [this](Extent* extent) {
+    return inventory_.ref_of(*static_cast<ObjectEntry*>(extent));
+  };
+  ends_ = {.lowest = ref_of(first.is_free ? extents.after(first) : &first),
+           .highest = ref_of(last.is_free ? extents.before(last) : &last)};
+  add_to_long_stretch(victims);
+}
+
+void Clearing::add_to_long_stretch(Victims& victims) {
+  for (const ObjectEntry* const entry : victims) long_stretch_.add(inventory_, *entry);
+  victims.clear();
 }
 
 // A stretch grows until there is a place of the right alignment in it. What lies beside that place
 // may stay after all, even if it is what the stretch started at.
 void Clearing::spare_outside(uint64_t start, uint64_t size_bytes, Victims& victims) {
   const uint64_t end = start + ExtentAllocator::extent_bytes(size_bytes);
+  if (!long_stretch_.is_empty()) {
+    long_stretch_.start = start;
+    long_stretch_.end = end;
+    return add_to_long_stretch(victims);
+  }
   const auto is_outside = [=](const ObjectEntry* entry) {
     return entry->end() <= start || entry->offset >= end;
   };
   // If all are, the place itself is being evicted already; the caller still counts on a victim.
   if (!std::ranges::all_of(victims, is_outside)) std::erase_if(victims, is_outside);
-}
-
-bool Clearing::anywhere(uint64_t size_bytes, Victims& victims) {
-  restart(Worth::kOnlyCopy);
-  collect_gaps(size_bytes);
-  ObjectEntry* const seed = seed_in_gaps();
-  if (seed == nullptr) return false;
-  OBJ_CHECK(grow(*seed, size_bytes, victims));  // a gap is large enough, and all in it can go
-  return true;
-}
-
-void Clearing::collect_gaps(uint64_t size_bytes) {
-  staying_.clear();
-  const auto add = [this](Extent& extent) {
-    staying_.push_back({extent.offset, extent.end(), &extent});
-  };
-  const auto add_all = [&](const auto& entries) {
-    for (const ObjectEntry& entry : entries) {
-      if (!entry.is_apart()) add(inventory_.entry(inventory_.slot_of(entry)));
-    }
-  };
-  for (const auto& [session, creator] : inventory_.unsealed().creators()) add_all(creator.entries);
-  add_all(inventory_.owner_pinned());
-  add_all(inventory_.kept());
-  add_all(inventory_.withdrawn());
-  add_all(inventory_.withheld());
-  for (const uint32_t slot : pins_.slots()) add(inventory_.entry(slot));
-  std::ranges::sort(staying_, {}, &Staying::start);
-
-  gaps_.clear();
-  ExtentAllocator& extents = inventory_.extents();
-  uint64_t start = 0;
-  Extent* before = nullptr;
-  const auto add_gap = [&](uint64_t end) {
-    if (!ExtentAllocator::fits_between(start, end, size_bytes)) return;
-    gaps_.push_back({start, end, before == nullptr ? extents.first() : extents.after(*before)});
-  };
-  for (const Staying& staying : staying_) {
-    add_gap(staying.start);
-    start = staying.end;
-    before = staying.extent;
-  }
-  add_gap(extents.capacity_bytes());
-}
-
-const Clearing::Gap* Clearing::gap_around(uint64_t offset) const {
-  const auto after = std::ranges::upper_bound(gaps_, offset, {}, &Gap::start);
-  if (after == gaps_.begin()) return nullptr;
-  const Gap& gap = *std::prev(after);
-  return offset < gap.end ? &gap : nullptr;
-}
-
-ObjectEntry* Clearing::cold_seed_in_gaps(Worth worth) {
-  Recency& recency = inventory_.recency();
-  ObjectEntry* seed = recency.coldest(worth);
-  for (uint32_t i = 0; i < kColdestMax && seed != nullptr; i++) {
-    if (gap_around(seed->offset) != nullptr) return seed;
-    seed = recency.next_warmer(*seed);
-  }
-  return nullptr;
-}
-
-// One of the coldest objects if it lies in a gap, else any object that does.
-ObjectEntry* Clearing::seed_in_gaps() {
-  if (gaps_.empty()) return nullptr;
-  for (const Worth worth : {Worth::kClean, Worth::kOnlyCopy}) {
-    if (ObjectEntry* const seed = cold_seed_in_gaps(worth)) return seed;
-  }
-  for (const Gap& gap : gaps_) {
-    // Neighbours are never both free, so a gap that is not free as a whole has an object here.
-    Extent* at = gap.first;
-    if (at->is_free) at = inventory_.extents().after(*at);
-    if (at != nullptr && at->offset < gap.end) return static_cast<ObjectEntry*>(at);
-  }
-  return nullptr;
 }
 
 }  // namespace obj

@@ -3,13 +3,29 @@
 #pragma once
 
 #include <cstdint>
+#include <deque>
 #include <optional>
 #include <vector>
 
 #include "store/inventory.hh"
 #include "store/known_pins.hh"
+#include "store/work_budget.hh"
 
 namespace obj {
+
+// Objects of a stretch that is too long for one call. Anything may have happened to them since.
+struct Plan {
+  std::deque<ObjectRef> objects;
+  // Those that lie outside this range may stay.
+  uint64_t start = 0;
+  uint64_t end = UINT64_MAX;
+
+  bool is_empty() const { return objects.empty(); }
+  void add(const Inventory& inventory, const ObjectEntry& entry);
+  // Takes out the next that is still there. Null: there is none, or the budget is cut.
+  ObjectEntry* pop(Inventory& inventory, WorkBudget& budget);
+  void clear();
+};
 
 // Evicting the least recently used objects one after the other makes holes all over the arena, and
 // a large object fits in none of them until others are moved. Objects that are clean, or will be
@@ -29,23 +45,29 @@ class Clearing {
   // What else must stay from now on; null: nothing.  Lifetime: until the next call.
   void spare(const KnownPins* leased) { spared_ = leased; }
 
-  // Whether what nobody has read yet must stay, too. REQUIRES: not while anywhere() is called.
+  // Whether what nobody has read yet must stay, too.
   void spare_unread(bool spares_unread) { spares_unread_ = spares_unread; }
 
   // Starts the search at the coldest object of this worth anew. Among kClean, all others must stay;
   // among kOnlyCopy, a stretch may take both, and also what is being spilled already.
   void restart(Worth worth);
 
-  // A stretch around the coldest object that has room around it. False, and no victims, if none of
-  // the coldest few has; there may still be one elsewhere.
-  // Repeated calls find further stretches, if begin_eviction() was called for the victims of the
-  // last.
-  bool near_coldest(uint64_t size_bytes, Victims& victims);
+  // A stretch around the coldest object that has room around it, in `victims`; or in long_stretch()
+  // if it took several calls. kNone: none of the coldest few has; there may still be one elsewhere.
+  // kUnfinished: the next call goes on, and the store may change before that.
+  // After kThere, it finds a further stretch, if begin_eviction() was called for the victims.
+  // REQUIRES: `victims` is empty.
+  Room near_coldest(uint64_t size_bytes, Victims& victims, WorkBudget& budget);
 
-  // The same, but false only if nothing fits anywhere, whatever is evicted of whichever worth.
-  // Costs O(n log n) in the number of objects that must stay.
-  // REQUIRES: the KnownPins are of Going::kAll, and nothing is spared.
-  bool anywhere(uint64_t size_bytes, Victims& victims);
+  // The same around one given object, and around the last one again while is_growing().
+  Room around(ObjectEntry& seed, uint64_t size_bytes, Victims& victims, WorkBudget& budget);
+  Room go_on(uint64_t size_bytes, Victims& victims, WorkBudget& budget);
+  bool is_growing() const { return ends_.has_value(); }
+
+  // The caller may take it.
+  Plan& long_stretch() { return long_stretch_; }
+
+  bool must_stay(const ObjectEntry& entry) const { return !pins_.may_go(entry) || is_held(entry); }
 
  private:
   // How many cold objects may be hemmed in, and how many neighbours be looked at in vain, before
@@ -53,46 +75,37 @@ class Clearing {
   static constexpr uint32_t kHemmedInMax = 16;
   static constexpr uint32_t kHemmedInCleanMax = 64;  // by others, too
   static constexpr uint32_t kVainStepsMax = 4096;
-  // anywhere() prefers a stretch around one of so many of the coldest.
-  static constexpr uint32_t kColdestMax = 1024;
 
-  // Copied, so that a million are sorted without a look at any of them.
-  struct Staying {
-    uint64_t start;
-    uint64_t end;
-    Extent* extent;
-  };
-  // A stretch between two extents that must stay, or the arena's ends.
-  struct Gap {
-    uint64_t start;
-    uint64_t end;
-    Extent* first;  // that lies in it
+  // The outermost objects of a stretch whose growth has paused.
+  struct Ends {
+    ObjectRef lowest;
+    ObjectRef highest;
   };
 
   bool is_held(const ObjectEntry& entry) const {
     return pins_.contains(entry) || (spared_ != nullptr && spared_->contains(entry)) ||
            (spares_unread_ && entry.is_unread);
   }
-  bool must_stay(const ObjectEntry& entry) const { return !pins_.may_go(entry) || is_held(entry); }
-  ObjectEntry* next_seed();
-  bool grow(ObjectEntry& seed, uint64_t size_bytes, Victims& victims);
-  static void spare_outside(uint64_t start, uint64_t size_bytes, Victims& victims);
+  ObjectEntry* next_seed(WorkBudget& budget);
+  ObjectEntry* after_hemmed_in();
+  Room grow(Extent* first, Extent* last, uint64_t size_bytes, Victims& victims, WorkBudget& budget);
+  void pause(Extent& first, Extent& last, Victims& victims);
+  void add_to_long_stretch(Victims& victims);
+  void spare_outside(uint64_t start, uint64_t size_bytes, Victims& victims);
   uint64_t cost_of(Extent* neighbour) const;
-  void collect_gaps(uint64_t size_bytes);
-  const Gap* gap_around(uint64_t offset) const;
-  ObjectEntry* seed_in_gaps();
-  ObjectEntry* cold_seed_in_gaps(Worth worth);
 
   Inventory& inventory_;
   const KnownPins& pins_;
   const KnownPins* spared_ = nullptr;
   bool spares_unread_ = false;
   Worth worth_ = Worth::kOnlyCopy;
-  ObjectEntry* last_hemmed_in_ = nullptr;  // the search goes on after it
+  uint32_t seed_slot_ = 0;                  // of the last stretch
+  std::optional<uint32_t> hemmed_in_slot_;  // the search goes on after it
   uint32_t hemmed_in_ = 0;
-  uint32_t vain_steps_ = 0;
-  std::vector<Staying> staying_;  // scratch of collect_gaps()
-  std::vector<Gap> gaps_;         // ascending; those that are large enough
+  uint64_t vain_steps_ = 0;
+  uint64_t held_seeds_ = 0;  // that next_seed() has passed before it paused
+  std::optional<Ends> ends_;
+  Plan long_stretch_;
 };
 
 }  // namespace obj

@@ -3,6 +3,7 @@
 #pragma once
 
 #include <cstdint>
+#include <optional>
 #include <vector>
 
 #include "store/clearing.hh"
@@ -10,6 +11,7 @@
 #include "store/known_pins.hh"
 #include "store/pin_scan.hh"
 #include "store/readers.hh"
+#include "store/recency_walk.hh"
 #include "store/work_budget.hh"
 
 namespace obj {
@@ -21,7 +23,7 @@ namespace obj {
 // an only copy is not lost so that a reader need not begin again.
 //
 // A call ends: each round frees objects, or finds that readers came to hold all that were chosen,
-// which it takes so often and no more. It costs O(objects freed + pins).
+// which it takes so often and no more. It costs O(budget + pins).
 //
 // Lifetime: all must outlive it.  Threads: the reactor thread.
 class Eviction {
@@ -39,14 +41,16 @@ class Eviction {
   // Evicts clean objects until the table has a free slot and the arena a hole of this size.
   //
   // kNone: no range around the coldest clean objects can be cleared; then little or nothing was
-  // evicted in vain. kUnfinished: the next call with this size goes on with the same range, unless
-  // somebody came to hold a part of it; then another is chosen. Known hole: the range itself is
-  // chosen in one go, which looks at each object in it once.
+  // evicted in vain. kUnfinished: the next call with this size goes on with the same search or
+  // range, unless somebody came to hold a part of it; then another is chosen.
   Room clear_range(uint64_t size_bytes, WorkBudget& budget);
 
   // Evicts one batch of the coldest objects of this worth, and returns their bytes with padding.
-  // 0: no such object can go.
-  uint64_t evict_coldest(Worth worth, const Coldest& wanted, WorkBudget& budget);
+  // 0: no such object can go. Nothing: the search goes on in the next call.
+  std::optional<uint64_t> evict_coldest(Worth worth, const Coldest& wanted, WorkBudget& budget);
+
+  // The next calls begin their searches anew.
+  void stop_searches();
 
   // Learns what readers have used meanwhile. The functions above do so first.
   void drain_touches();
@@ -68,19 +72,37 @@ class Eviction {
   // What a batch of evict_coldest() leaves alone, in the order in which that is tried.
   enum class Spared : uint8_t { kUnreadAndLeased, kLeased, kNothing };
 
+  // How clear_range() looks for a range. It tries again and spares less, and then with care.
+  struct RangeSearch {
+    bool is_careful;  // it has asked for the pins first
+    bool spares_unread;
+    bool spares_leases;
+    uint64_t allocated_bytes;  // Inventory's total; a new object voids the search
+  };
+  // What a paused walk of evict_coldest() is for.
+  struct Purpose {
+    Worth worth = Worth::kClean;
+    uint64_t start = 0;
+    uint64_t end = 0;
+    uint64_t allocated_bytes = 0;
+
+    friend bool operator==(const Purpose&, const Purpose&) = default;
+  };
+
   void learn_pins();
   bool may_fit(uint64_t size_bytes) const;
-  bool choose_victims(uint64_t size_bytes);
-  bool choose_from_cold_end(uint64_t stretch_bytes);
-  void take_cold_ranges(uint64_t stretch_bytes);
-  void take_coldest(Worth worth, const Coldest& wanted, Spared spared, WorkBudget& budget);
+  bool choose_victims(uint64_t size_bytes, WorkBudget& budget);
+  bool begin_search(bool is_careful, uint64_t size_bytes);
+  bool spare_less(uint64_t size_bytes);
+  void restart_clearing();
+  Room take_cold_ranges(uint64_t stretch_bytes, WorkBudget& budget);
+  Room choose_coldest(Worth worth, const Coldest& wanted, WorkBudget& budget);
+  bool take_coldest(Worth worth, const Coldest& wanted, WorkBudget& budget);
+  void end_walk();
   Holding ahead_max() const;
-  template <class Choose>
-  bool sparing_leases(Choose choose);
   void take_in_hand(const Clearing::Victims& stretch);
   void take_in_hand(ObjectEntry& entry);
-  bool take_planned();
-  void forget_plan();
+  void take_planned(WorkBudget& budget);
   bool evict_victims();
 
   Inventory& inventory_;
@@ -104,11 +126,14 @@ class Eviction {
   std::vector<uint32_t> victims_;  // slots, Evicting
   uint64_t victim_bytes_ = 0;
 
-  // The rest of a stretch that was too long for one call, from next_planned_ on. Anything may have
-  // happened to these objects since.
-  std::vector<ObjectRef> planned_;
-  size_t next_planned_ = 0;
+  std::optional<RangeSearch> search_;  // nothing: none is under way
+  Plan planned_;
   uint64_t planned_for_bytes_ = 0;
+
+  RecencyWalk walk_;
+  Purpose walk_purpose_;
+  Spared spared_ = Spared::kUnreadAndLeased;
+  size_t leased_passed_ = 0;
 
   std::vector<uint32_t> pinned_;   // scratch
   Clearing::Victims stretch_;      // scratch

@@ -4,174 +4,202 @@
 #include <algorithm>
 #include <functional>
 #include <iterator>
-#include <numeric>
-#include <set>
 
 namespace obj {
 
-void Gaps::learn(bool after_spills) {
-  collect_fixed(after_spills);
-  steps_ += fixed_.size();
-  fixed_clean_ = {};
-  fixed_evictable_ = {};
-  gaps_.clear();
-  gap_bytes_ = 0;
-  largest_ = {};
-  ObjectEntry* before = nullptr;
-  for (const auto& [start, entry] : fixed_) {
-    const auto count_in = [entry](Holding& holding) {
-      holding.objects++;
-      holding.bytes += entry->size_bytes;
-    };
-    if (is_going(*entry, Going::kClean)) count_in(fixed_clean_);
-    if (is_going(*entry, Going::kAll)) count_in(fixed_evictable_);
-    add_gap(before, start);
-    before = entry;
-  }
-  add_gap(before, inventory_.extents().capacity_bytes());
+void Gaps::forget() { stage_ = Stage::kForgotten; }
+
+void Gaps::forget_all() {
+  forget();
+  may_keep_ = false;
 }
 
-void Gaps::collect_fixed(bool after_spills) {
-  fixed_.clear();
-  const auto add = [this](uint32_t slot) {
-    ObjectEntry& entry = inventory_.entry(slot);
-    if (!entry.is_apart()) fixed_.push_back({entry.offset, &entry});
-  };
-  const auto add_all = [&](const PlaceList& entries) {
-    for (const ObjectEntry& entry : entries) add(inventory_.slot_of(entry));
-  };
-  for (const auto& [session, creator] : inventory_.unsealed().creators()) add_all(creator.entries);
-  add_all(inventory_.withdrawn());
-  if (!after_spills || !inventory_.keeps_only_copies()) add_all(inventory_.withheld());
-  pins_.for_each([&](SessionId, uint32_t slot) { add(slot); });
-  leases_.learn();
-  leases_.for_each_resting(add);
-  const PlaceList& being_spilled = inventory_.recency().entries(Worth::kBeingSpilled);
-  if (!after_spills) add_all(being_spilled);
-  if (!after_spills && inventory_.ledger().being_spilled.objects > being_spilled.size()) {
-    for (const ObjectEntry& entry : inventory_.owner_pinned()) {
-      if (entry.safety == Safety::kBeingSpilled) add(inventory_.slot_of(entry));
+bool Gaps::learn(WorkBudget& budget, Fixed fixed) {
+  if (stage_ == Stage::kForgotten) begin(fixed, budget);
+  if (stage_ == Stage::kPins && add_pinned(budget)) stage_ = Stage::kSlots;
+  if (stage_ == Stage::kSlots && add_by_slot(budget)) stage_ = Stage::kOrder;
+  if (stage_ == Stage::kOrder && order(budget)) stage_ = Stage::kComplete;
+  return stage_ == Stage::kComplete;
+}
+
+void Gaps::begin(Fixed fixed, WorkBudget& budget) {
+  number_++;
+  read_pins(fixed);
+  if (may_keep_ && fixed == fixed_ && ledger_ == inventory_.ledger() &&
+      allocated_bytes_ == inventory_.allocated_bytes() && new_words_ == words_) {
+    stage_ = Stage::kComplete;
+    return;
+  }
+  stage_ = Stage::kPins;
+  may_keep_ = false;
+  fixed_ = fixed;
+  words_.swap(new_words_);
+  ledger_ = inventory_.ledger();
+  allocated_bytes_ = inventory_.allocated_bytes();
+  free_bytes_ = inventory_.extents().free_bytes();
+  padding_bytes_ = inventory_.extents().footprint().padding_bytes();
+  const Recency& recency = inventory_.recency();
+  clean_ = evictable_ = {recency.size(Worth::kClean), recency.bytes(Worth::kClean)};
+  for (const Worth worth : {Worth::kOnlyCopy, Worth::kBeingSpilled}) {
+    evictable_.objects += recency.size(worth);
+    evictable_.bytes += recency.bytes(worth);
+  }
+  next_word_ = next_slot_ = 0;
+  next_gap_ = largest_ = {};
+  fixed_clean_ = fixed_evictable_ = {};
+  fixed_objects_ = gap_bytes_ = largest_paged_bytes_ = 0;
+
+  const std::vector<const PlaceList*> listed = lists();
+  size_t count = 0;
+  for (const PlaceList* list : listed) count += list->size();
+  // A vector that grew later would be copied in one slice.
+  heap_.clear();
+  heap_.reserve(count + words_.size());
+  gaps_.clear();
+  gaps_.reserve(count + words_.size() + 1);
+  const bool is_short = count <= kListedMax;
+  slots_end_ = is_short ? 0 : inventory_.table().first_unused();
+  if (!is_short) return;
+  budget.look(count);
+  for (const PlaceList* list : listed) {
+    for (const ObjectEntry& entry : *list) {
+      if (is_fixed(entry)) add(inventory_.slot_of(entry));
     }
   }
-  std::ranges::sort(fixed_, {}, &Fixed::start);
-  fixed_.erase(std::ranges::unique(fixed_, {}, &Fixed::start).begin(), fixed_.end());
 }
 
-void Gaps::add_gap(ObjectEntry* before, uint64_t end) {
-  ExtentAllocator& extents = inventory_.extents();
-  const uint64_t start = before != nullptr ? before->end() : 0;
-  if (start == end) return;
-  gaps_.push_back({start, end, before != nullptr ? extents.after(*before) : extents.first()});
-  gap_bytes_ += end - start;
-  if (end - start > largest_bytes()) largest_ = gaps_.back();
+void Gaps::read_pins(Fixed fixed) {
+  new_words_.clear();
+  pins_.append_words(new_words_);
+  if (fixed == Fixed::kUnspillable) return;
+  leases_.learn();
+  leases_.for_each_resting([this](uint32_t slot) {
+    new_words_.push_back(make_pin(slot, inventory_.table().generation(slot)));
+  });
 }
 
-Holding Gaps::going(Going going) const {
-  const Recency& recency = inventory_.recency();
-  Holding all{recency.size(Worth::kClean), recency.bytes(Worth::kClean)};
-  if (going == Going::kAll) {
-    all.objects += recency.size(Worth::kOnlyCopy) + recency.size(Worth::kBeingSpilled);
-    all.bytes += recency.bytes(Worth::kOnlyCopy) + recency.bytes(Worth::kBeingSpilled);
+// They have all objects of which is_fixed() is true.
+std::vector<const PlaceList*> Gaps::lists() const {
+  std::vector<const PlaceList*> lists{&inventory_.withdrawn(), &inventory_.withheld()};
+  for (const auto& [session, creator] : inventory_.unsealed().creators()) {
+    lists.push_back(&creator.entries);
   }
+  if (fixed_ == Fixed::kUnspillable) {
+    lists.push_back(&inventory_.owner_pinned());
+    lists.push_back(&inventory_.kept());
+  } else if (fixed_ == Fixed::kNow) {
+    const PlaceList& being_spilled = inventory_.recency().entries(Worth::kBeingSpilled);
+    lists.push_back(&being_spilled);
+    if (ledger_.being_spilled.objects > being_spilled.size()) {
+      lists.push_back(&inventory_.owner_pinned());
+    }
+  }
+  return lists;
+}
+
+// Whoever reads it or not.
+bool Gaps::is_fixed(const ObjectEntry& entry) const {
+  if (entry.place == Place::kUnsealed || entry.place == Place::kWithdrawn) return true;
+  if (entry.place == Place::kWithheld) {
+    return fixed_ != Fixed::kAfterSpills || !inventory_.keeps_only_copies();
+  }
+  if (fixed_ == Fixed::kUnspillable) return entry.place != Place::kEvictable;
+  return fixed_ == Fixed::kNow && entry.safety == Safety::kBeingSpilled;
+}
+
+void Gaps::add(uint32_t slot) {
+  const ObjectEntry& entry = inventory_.entry(slot);
+  if (entry.is_apart()) return;
+  heap_.push_back({.start = entry.offset,
+                   .end = entry.end(),
+                   .slot = slot,
+                   .is_evictable = is_going(entry, Going::kAll),
+                   .is_clean = is_going(entry, Going::kClean)});
+  std::ranges::push_heap(heap_, std::greater(), &Object::start);
+}
+
+bool Gaps::add_pinned(WorkBudget& budget) {
+  for (; next_word_ < words_.size(); next_word_++) {
+    if (!budget.look()) return false;
+    const uint64_t word = words_[next_word_];
+    if (inventory_.is_pin_of(word, pin_slot(word))) add(pin_slot(word));
+  }
+  return true;
+}
+
+bool Gaps::add_by_slot(WorkBudget& budget) {
+  for (; next_slot_ < slots_end_; next_slot_++) {
+    if (next_slot_ % WorkBudget::kSlotsALook == 0 && !budget.look()) return false;
+    if (inventory_.table().state(next_slot_) == SlotState::kFree) continue;
+    if (!is_fixed(inventory_.entry(next_slot_))) continue;
+    if (!budget.look()) return false;
+    add(next_slot_);
+  }
+  return true;
+}
+
+bool Gaps::order(WorkBudget& budget) {
+  while (!heap_.empty()) {
+    // A large heap is deep, and does not fit into the cache.
+    if (!budget.look(heap_.size() > WorkBudget::kLooksMax ? 2 : 1)) return false;
+    std::ranges::pop_heap(heap_, std::greater(), &Object::start);
+    const Object object = heap_.back();
+    heap_.pop_back();
+    if (object.end <= next_gap_.start) continue;  // it has several pins
+    const auto count_in = [&object](Holding& holding) {
+      holding.objects++;
+      holding.bytes += object.end - object.start;
+    };
+    fixed_objects_++;
+    if (object.is_clean) count_in(fixed_clean_);
+    if (object.is_evictable) count_in(fixed_evictable_);
+    add_gap(object.start);
+    next_gap_ = {.start = object.end, .end = 0, .slot_before = object.slot};
+  }
+  add_gap(inventory_.extents().capacity_bytes());
+  may_keep_ = slots_end_ > 0 || words_.size() > kListedMax;
+  return true;
+}
+
+void Gaps::add_gap(uint64_t end) {
+  if (end <= next_gap_.start) return;
+  next_gap_.end = end;
+  gaps_.push_back(next_gap_);
+  gap_bytes_ += end - next_gap_.start;
+  if (end - next_gap_.start > largest_bytes()) largest_ = next_gap_;
+  const uint64_t first_page = ExtentAllocator::aligned(next_gap_.start, Footprint::kPageBytes);
+  largest_paged_bytes_ = std::max(largest_paged_bytes_, end - std::min(first_page, end));
+}
+
+// An object may have changed between the first slice and the one that found it.
+Holding Gaps::going(Going going) const {
+  const Holding& all = going == Going::kAll ? evictable_ : clean_;
   const Holding& fixed = going == Going::kAll ? fixed_evictable_ : fixed_clean_;
-  return {all.objects - fixed.objects, all.bytes - fixed.bytes};
+  return {all.objects - std::min(fixed.objects, all.objects),
+          all.bytes - std::min(fixed.bytes, all.bytes)};
+}
+
+uint64_t Gaps::staying_bytes_max(Going going) const {
+  const uint64_t bytes = gap_bytes_ - std::min(unheld_bytes(going), gap_bytes_);
+  return bytes + std::min(bytes, padding_bytes_);
 }
 
 bool Gaps::has_one_for(uint64_t extent_bytes) const {
-  return std::ranges::any_of(gaps_, [extent_bytes](const Gap& gap) {
-    return ExtentAllocator::fits_between(gap.start, gap.end, extent_bytes);
-  });
+  const bool is_paged = extent_bytes >= Footprint::kPageBytes;
+  return extent_bytes <= (is_paged ? largest_paged_bytes_ : largest_bytes());
 }
 
-Gaps::Gap Gaps::around(const Extent& hole) const {
-  return *std::prev(std::ranges::upper_bound(gaps_, hole.offset, {}, &Gap::start));
+const Gaps::Gap* Gaps::around(uint64_t offset) const {
+  const auto after = std::ranges::upper_bound(gaps_, offset, {}, &Gap::start);
+  if (after == gaps_.begin() || offset >= std::prev(after)->end) return nullptr;
+  return &*std::prev(after);
 }
 
-// What the movable objects that stay take in all gaps together, with their padding.
-uint64_t Gaps::staying_bytes_max(Going going) const {
-  const ExtentAllocator& extents = inventory_.extents();
-  const uint64_t bytes = gap_bytes_ - extents.free_bytes() - this->going(going).bytes;
-  return bytes + std::min(bytes, extents.footprint().padding_bytes());
-}
-
-bool Gaps::can_make_room(uint64_t extent_bytes, Going going) {
-  if (inventory_.extents().free_bytes() + this->going(going).bytes < extent_bytes) return false;
-  if (!has_one_for(extent_bytes)) return false;
-  // Some gap has at least the average room.
-  const uint64_t room_bytes = gap_bytes_ - std::min(staying_bytes_max(going), gap_bytes_);
-  if (room_bytes / gaps_.size() >= extent_bytes + Footprint::kPageBytes) return true;
-  return choose(extent_bytes, going).gap.has_value();
-}
-
-Gaps::Choice Gaps::choose(uint64_t extent_bytes, Going going) {
-  const uint64_t sure_bytes = largest_bytes() - std::min(staying_bytes_max(going), largest_bytes());
-  if (ExtentAllocator::fits_between(largest_.start, largest_.start + sure_bytes, extent_bytes)) {
-    return {largest_, sure_bytes};
-  }
-  measure_loads(going);
-  std::vector<size_t> candidates(gaps_.size());
-  std::iota(candidates.begin(), candidates.end(), size_t{0});
-  std::erase_if(candidates, [&](size_t gap) {
-    return !ExtentAllocator::fits_between(gaps_[gap].start, gaps_[gap].end, extent_bytes);
-  });
-  std::ranges::sort(candidates, std::greater(),
-                    [&](size_t gap) { return room_in(gap, extent_bytes); });
-  candidates.resize(std::min(candidates.size(), kCandidatesMax));
-  uint64_t best_bytes = 0;
-  for (const size_t gap : candidates) {
-    const uint64_t room_bytes = room_after_moves(gap, extent_bytes);
-    if (room_bytes >= extent_bytes) return {gaps_[gap], room_bytes};
-    best_bytes = std::max(best_bytes, room_bytes);
-  }
-  return {std::nullopt, best_bytes};
-}
-
-void Gaps::measure_loads(Going going) {
-  loads_.clear();
-  staying_.clear();
-  for (const Gap& gap : gaps_) {
-    Load load{.footprint = {}, .first = staying_.size(), .count = 0};
-    for (Extent* at = gap.first; at != nullptr && at->offset < gap.end;
-         at = inventory_.extents().after(*at)) {
-      steps_++;
-      if (at->is_free || is_going(static_cast<ObjectEntry&>(*at), going)) continue;
-      load.footprint.add(at->size_bytes);
-      load.count++;
-      staying_.push_back(at->size_bytes);
-    }
-    loads_.push_back(load);
-  }
-}
-
-uint64_t Gaps::room_in(size_t gap, uint64_t extent_bytes) const {
-  return loads_[gap].footprint.room_in(gaps_[gap].start, gaps_[gap].end, extent_bytes);
-}
-
-// Plans moves from this gap to the others, the largest object first and by best fit, until the
-// extent fits.
-uint64_t Gaps::room_after_moves(size_t gap, uint64_t extent_bytes) {
-  Footprint footprint = loads_[gap].footprint;
-  const auto room = [&] {
-    return footprint.room_in(gaps_[gap].start, gaps_[gap].end, extent_bytes);
-  };
-  if (room() >= extent_bytes || gaps_.size() == 1) return room();
-  std::multiset<uint64_t> holes;
-  for (size_t other = 0; other < gaps_.size(); other++) {
-    const uint64_t hole_bytes = room_in(other, ExtentAllocator::kAlign);
-    if (other != gap && hole_bytes > 0) holes.insert(hole_bytes);
-  }
-  const auto sizes = std::span(staying_).subspan(loads_[gap].first, loads_[gap].count);
-  std::ranges::sort(sizes, std::greater());
-  for (const uint64_t size_bytes : sizes) {
-    const auto hole = holes.lower_bound(size_bytes);
-    if (hole == holes.end()) continue;
-    auto rest = holes.extract(hole);
-    rest.value() -= std::min(Footprint::padded(size_bytes), rest.value());
-    holes.insert(std::move(rest));
-    footprint.remove(size_bytes);
-    if (room() >= extent_bytes) break;
-  }
-  return room();
+Extent* Gaps::first_in(const Gap& gap) {
+  if (gap.start == 0) return inventory_.extents().first();
+  if (inventory_.table().state(gap.slot_before) == SlotState::kFree) return nullptr;
+  ObjectEntry& before = inventory_.entry(gap.slot_before);
+  return before.end() == gap.start ? inventory_.extents().after(before) : nullptr;
 }
 
 }  // namespace obj

@@ -28,9 +28,6 @@ inline void add_to(Holding& holding, uint64_t bytes) {
   holding.bytes -= bytes;
 }
 
-// Of arena and table: give_up_cache() walks a list, so it takes at least this part at once.
-constexpr uint32_t kCacheGivenUpShare = 16;
-
 bool is_unspilled_cache(const ObjectEntry& entry) {
   return entry.retention == Retention::kCache && entry.place == Place::kEvictable &&
          entry.worth() == Worth::kOnlyCopy;
@@ -82,11 +79,15 @@ Safety Inventory::safety_of_only_copy(const ObjectEntry& entry) const {
 [[gnu::always_inline]] inline void Inventory::count(const ObjectEntry& entry) {
   const uint64_t bytes = entry.size_bytes;
   for_each_account(ledger_, entry, [bytes](Holding& account) { add_to(account, bytes); });
+  if (recounted_slots_ > 0) [[unlikely]]
+    correct_recount(entry, true);
 }
 
 [[gnu::always_inline]] inline void Inventory::uncount(const ObjectEntry& entry) {
   const uint64_t bytes = entry.size_bytes;
   for_each_account(ledger_, entry, [bytes](Holding& account) { take_from(account, bytes); });
+  if (recounted_slots_ > 0) [[unlikely]]
+    correct_recount(entry, false);
 }
 
 [[gnu::always_inline]] inline void Inventory::enter_evictable(ObjectEntry& entry) {
@@ -241,15 +242,24 @@ Placement Inventory::seal(uint32_t slot) {
   return sealed;
 }
 
+[[gnu::noinline]] void Inventory::change_place(ObjectEntry& entry, Place place) {
+  leave(entry);
+  enter(entry, place);
+}
+
 // Each get of a call takes this way and the way back, so they change only the lines that differ.
 void Inventory::keep_for_owner(uint32_t slot) {
   ObjectEntry& entry = entries_[slot];
+  if (recounted_slots_ > 0) [[unlikely]]
+    return change_place(entry, Place::kOwnerPinned);
   if (entry.place == Place::kKept) {
     take_from(ledger_.kept_in_place, entry.size_bytes);
     leave_kept(entry);
   } else {
     OBJ_CHECK(entry.place == Place::kEvictable);
-    leave_evictable(entry);
+    if (is_unspilled_cache(entry)) unspilled_cache_--;
+    if (entry.is_unread) forget_reader(entry);
+    recency_.remove(entry);
   }
   entry.place = Place::kOwnerPinned;
   add_to(ledger_.owner_pinned, entry.size_bytes);
@@ -259,7 +269,10 @@ void Inventory::keep_for_owner(uint32_t slot) {
 void Inventory::release_from_owner(uint32_t slot) {
   ObjectEntry& entry = entries_[slot];
   OBJ_CHECK(entry.place == Place::kOwnerPinned);
-  take_from(ledger_.owner_pinned, entry.size_bytes);
+  if (recounted_slots_ > 0) [[unlikely]]
+    return change_place(entry, entry.sealed_place());
+  ledger_.owner_pinned.objects--;
+  ledger_.owner_pinned.bytes -= entry.size_bytes;
   owner_pinned_.erase(owner_pinned_.iterator_to(entry));
   if (entry.safety == Safety::kKept) {
     entry.place = Place::kKept;
@@ -319,22 +332,6 @@ void Inventory::set_role(uint32_t slot, CopyRole role, Retention retention) {
   enter(entry, place == Place::kOwnerPinned ? place : entry.sealed_place());
   if (!is_new_role) return;
   for (StoreListener* const listener : listeners_) listener->on_role_changed(placement(slot));
-}
-
-bool Inventory::give_up_cache(uint64_t size_bytes) {
-  const uint64_t bytes_max = std::max(size_bytes, ledger_.capacity_bytes / kCacheGivenUpShare);
-  const uint64_t objects_min = std::max(table_.slot_count() / kCacheGivenUpShare, 1u);
-  Holding given;
-  ObjectEntry* next = recency_.coldest(Worth::kOnlyCopy);
-  while (next != nullptr && unspilled_cache_ > 0 && given.bytes < bytes_max &&
-         (given.bytes < size_bytes || given.objects < objects_min)) {
-    ObjectEntry& entry = *next;
-    next = recency_.next_warmer(entry);
-    if (entry.retention != Retention::kCache) continue;
-    set_safety(slot_of(entry), Safety::kExpendable);
-    add_to(given, entry.size_bytes);
-  }
-  return given.objects > 0;
 }
 
 void Inventory::expect_reader(uint32_t slot) {
@@ -453,20 +450,43 @@ void Inventory::discard(std::span<const uint32_t> slots) {
 
 Ledger Inventory::recount() const {
   Ledger ledger;
-  ledger.capacity_bytes = extents_.capacity_bytes();
-  ledger.free_bytes = ledger.capacity_bytes;
-  ledger.reserve_capacity_bytes = reserve_.capacity_bytes();
-  ledger.fallback_capacity_bytes = file_room_.capacity_bytes();
-  for (uint32_t slot = 0; slot < table_.first_unused(); slot++) {
+  recount_slots(0, table_.first_unused(), ledger);
+  return with_capacities(ledger);
+}
+
+std::optional<Ledger> Inventory::recount_slice(uint32_t slots_max) {
+  const uint32_t first = recounted_slots_;
+  recounted_slots_ += std::min(slots_max, table_.first_unused() - first);
+  recount_slots(first, recounted_slots_, recounted_);
+  if (recounted_slots_ < table_.first_unused()) return std::nullopt;
+  recounted_slots_ = 0;
+  return with_capacities(std::exchange(recounted_, {}));
+}
+
+void Inventory::recount_slots(uint32_t first, uint32_t end, Ledger& ledger) const {
+  for (uint32_t slot = first; slot < end; slot++) {
     if (table_.state(slot) == SlotState::kFree) continue;
     const ObjectEntry& entry = entries_[slot];
-    const auto add = [&](Holding& account) {
-      account.objects++;
-      account.bytes += entry.size_bytes;
-    };
-    for_each_account(ledger, entry, add);
-    if (!entry.is_apart()) ledger.free_bytes -= entry.size_bytes;
+    for_each_account(ledger, entry, [&](Holding& account) { add_to(account, entry.size_bytes); });
   }
+}
+
+// Unchecked, because a wrong count is what an audit is to report.
+[[gnu::noinline]] void Inventory::correct_recount(const ObjectEntry& entry, bool is_added) {
+  if (slot_of(entry) >= recounted_slots_) return;
+  for_each_account(recounted_, entry, [&](Holding& account) {
+    if (is_added) return add_to(account, entry.size_bytes);
+    account.objects--;
+    account.bytes -= entry.size_bytes;
+  });
+}
+
+Ledger Inventory::with_capacities(Ledger ledger) const {
+  ledger.capacity_bytes = extents_.capacity_bytes();
+  ledger.free_bytes = ledger.capacity_bytes - ledger.unsealed.bytes - ledger.sealed.bytes -
+                      ledger.withdrawn.bytes - ledger.withheld.bytes;
+  ledger.reserve_capacity_bytes = reserve_.capacity_bytes();
+  ledger.fallback_capacity_bytes = file_room_.capacity_bytes();
   return ledger;
 }
 

@@ -26,8 +26,7 @@ namespace obj {
 template <class Change>
 [[gnu::always_inline]] inline void for_each_account(Ledger& ledger, const ObjectEntry& entry,
                                                     Change change) {
-  if (entry.is_in_file) return change(ledger.fallback);
-  if (entry.is_in_reserve) return change(ledger.reserve);
+  if (entry.is_apart()) return change(entry.is_in_file ? ledger.fallback : ledger.reserve);
   if (entry.place == Place::kUnsealed) return change(ledger.unsealed);
   if (entry.place >= Place::kWithdrawn) {
     if (entry.place == Place::kWithdrawn) return change(ledger.withdrawn);
@@ -92,9 +91,8 @@ class Inventory {
   // From now on kept and cache objects are ordinary only copies, which storage takes.
   // REQUIRES: there are none yet.
   void expect_storage() { has_storage_ = true; }
-  // Makes the coldest cache objects that wait for storage expendable: at least `size_bytes` of
-  // them, if there are so many. False: there are none.
-  bool give_up_cache(uint64_t size_bytes);
+  // Whether an evictable cache object waits for storage.
+  bool has_unspilled_cache() const { return unspilled_cache_ > 0; }
   // Sealed, or withheld: what is known of its bytes elsewhere. It becomes the warmest; or, if
   // it was spilled because it was in the way, the coldest, so that it is found to be gone first.
   void set_safety(uint32_t slot, Safety safety);
@@ -108,6 +106,16 @@ class Inventory {
   ObjectEntry& entry(uint32_t slot) { return entries_[slot]; }
   const ObjectEntry& entry(uint32_t slot) const { return entries_[slot]; }
   uint32_t slot_of(const ObjectEntry& entry) const { return entries_.slot_of(entry); }
+  ObjectRef ref_of(const ObjectEntry& entry) const {
+    return {slot_of(entry), table_.generation(slot_of(entry))};
+  }
+  // The object in `slot`, if there is one and it is in the recency list of this worth.
+  ObjectEntry* in_recency(uint32_t slot, Worth worth) {
+    if (table_.state(slot) == SlotState::kFree) return nullptr;
+    ObjectEntry& found = entries_[slot];
+    const bool is_listed = found.place == Place::kEvictable && Recency::contains(found);
+    return is_listed && found.worth() == worth ? &found : nullptr;
+  }
   // REQUIRES: the slot is not Free.
   Placement placement(uint32_t slot) const {
     return table_.placement(slot, entries_[slot].role, puts_[slot].version, puts_[slot].attributes);
@@ -245,6 +253,8 @@ class Inventory {
 
   // The ledger, counted anew. O(slots).
   Ledger recount() const;
+  // The same, `slots_max` at a time. The count follows the changes of the slots that it has passed.
+  std::optional<Ledger> recount_slice(uint32_t slots_max);
   // Aborts if table, entries, lists, extents and ledger contradict one another. Slow.
   // REQUIRES: no object is between begin_eviction() or stop_pins() and what must follow.
   void check_invariants() const;
@@ -270,6 +280,10 @@ class Inventory {
   Safety safety_of_only_copy(const ObjectEntry& entry) const;
   void count(const ObjectEntry& entry);
   void uncount(const ObjectEntry& entry);
+  void correct_recount(const ObjectEntry& entry, bool is_added);
+  void recount_slots(uint32_t first, uint32_t end, Ledger& ledger) const;
+  Ledger with_capacities(Ledger ledger) const;
+  void change_place(ObjectEntry& entry, Place place);
   void enter_evictable(ObjectEntry& entry);
   void leave_evictable(ObjectEntry& entry);
   void enter_kept(ObjectEntry& entry);
@@ -297,11 +311,13 @@ class Inventory {
   PlaceList in_file_;
   PlaceList in_reserve_;
   Ledger ledger_;
+  uint32_t recounted_slots_ = 0;  // 0: recount_slice() is not under way
+  Ledger recounted_;              // of these slots
   Holding held_;
   std::vector<StoreListener*> listeners_;
   bool keeps_only_copies_ = false;
   bool has_storage_ = false;
-  uint64_t unspilled_cache_ = 0;  // objects that give_up_cache() could take
+  uint64_t unspilled_cache_ = 0;
   uint64_t unread_bytes_ = 0;
   uint64_t allocated_bytes_ = 0;
   std::vector<Extent*> freed_;  // scratch of discard()

@@ -8,15 +8,17 @@
 #include "base/check.hh"
 #include "store/arena_mover.hh"
 #include "store/blockers.hh"
-#include "store/clearing.hh"
+#include "store/cache_sacrifice.hh"
 #include "store/file_residents.hh"
 #include "store/inventory.hh"
-#include "store/known_pins.hh"
+#include "store/leased_moves.hh"
 #include "store/object_table.hh"
 #include "store/owner_pins.hh"
 #include "store/pin_scan.hh"
+#include "store/reaper.hh"
 #include "store/reserve_residents.hh"
 #include "store/room_maker.hh"
+#include "store/spill_choice.hh"
 
 namespace obj {
 namespace {
@@ -41,9 +43,13 @@ struct ObjectStore::Parts {
       : inventory(table, arena_bytes, reserve_bytes),
         pins(inventory, readers),
         mover(inventory),
-        room(inventory, pins, readers, mover),
-        unspillable(inventory, Going::kAll),
-        spill_choice(inventory, unspillable),
+        leases(inventory, readers),
+        reaper(inventory, pins),
+        room(inventory, pins, readers, mover, leases),
+        cache(inventory),
+        spill_choice(inventory, pins, leases),
+        create_outlook(inventory, pins, leases),
+        load_outlook(inventory, pins, leases),
         residents(inventory, pins, owner_pins, room),
         reserve(inventory, pins, owner_pins) {}
 
@@ -52,25 +58,32 @@ struct ObjectStore::Parts {
     if (inventory.entry(slot).place == Place::kOwnerPinned) inventory.release_from_owner(slot);
   }
 
+  Room find_room(const CreateSpec& spec, uint64_t size_bytes, Search search, WorkBudget& budget);
+  Room drop_withheld(uint64_t size_bytes, WorkBudget& budget);
+  void remove_withheld(const ObjectId& id);
+
   Inventory inventory;
   OwnerPins owner_pins;
   PinScan pins;
   ArenaMover mover;
+  LeasedMoves leases;
+  Reaper reaper;
   RoomMaker room;
+  CacheSacrifice cache;
   const TakenIds* taken = nullptr;  // null: none
-  KnownPins unspillable;            // of choose_unsafe()
-  Clearing spill_choice;
+  SpillChoice spill_choice;
+  SpillOutlook create_outlook;
+  SpillOutlook load_outlook;
   FileResidents residents;
   ReserveResidents reserve;
   uint64_t kept_in_file_bytes = 0;  // at its end, for kSpillSession
   bool is_clearing = false;
+  bool is_searching = false;  // says nothing unless is_clearing
+  bool is_search_slow = false;
   bool is_storage_failing = false;
   bool expects_spills = false;
-  bool has_unscanned = false;             // something was withdrawn since the last reap()
   std::map<ObjectId, uint32_t> withheld;  // their slots
   StoreCounters counters;
-  std::vector<uint32_t> withdrawn;     // scratch of reap()
-  std::vector<uint32_t> still_pinned;  // scratch of reap()
 };
 
 ObjectStore::ObjectStore(ObjectTable& table, uint64_t arena_bytes, Readers& readers,
@@ -80,10 +93,12 @@ ObjectStore::~ObjectStore() = default;
 
 // The copy may be of an object that has been deleted: a node that only pulls is not a holder, so
 // the delete did not wait for it. The memory comes back when the pull or restore ends.
+// The same goes for what a dead client has left, and the reaper has not come to yet.
 bool ObjectStore::displace_copy(uint32_t slot, const CreateSpec& spec) {
   const ObjectEntry& entry = parts_->inventory.entry(slot);
   const bool is_loading = entry.place == Place::kUnsealed && entry.role == CopyRole::kSecondary;
-  if (!is_loading || spec.creator > kClientSessionMax) return false;
+  const bool is_left = parts_->reaper.has_ended(entry.creator);
+  if (!is_left && (!is_loading || spec.creator > kClientSessionMax)) return false;
   parts_->inventory.unlink(slot);
   return true;
 }
@@ -118,55 +133,89 @@ Result<Placement> ObjectStore::create(const CreateSpec& spec, uint32_t work_max,
 
 bool ObjectStore::make_room(const CreateSpec& spec, uint64_t size_bytes, uint32_t work_max,
                             Search search) {
-  // What is deleted goes before what is not; nobody says when its last reader let go.
-  if (reap() > 0 && parts_->inventory.has_room(size_bytes)) return true;
-  const RoomMaker::Request request{
-      .extent_bytes = ExtentAllocator::extent_bytes(size_bytes),
-      .may_drop = !parts_->inventory.keeps_only_copies() && !spec.spares_only_copies,
-      .may_spill = parts_->expects_spills && !spec.is_urgent,
-      .search = search};
-  if (request.may_drop && !parts_->withheld.empty() && drop_withheld(size_bytes)) return true;
+  // Short searches are free, so that a turn with many creates in a small store never runs out.
+  constexpr uint64_t kFreeLooks = 256;
   WorkBudget budget(work_max);
-  Room room = parts_->room.make_room(request, budget);
-  while (room == Room::kNone && parts_->is_storage_failing &&
-         parts_->inventory.give_up_cache(size_bytes)) {
-    room = parts_->room.make_room(request, budget);
-  }
-  parts_->counters.work += budget.spent();
+  const Room room = parts_->find_room(spec, size_bytes, search, budget);
+  parts_->counters.work += budget.spent() + budget.looks() - std::min(budget.looks(), kFreeLooks);
+  parts_->counters.looks += budget.looks();
   parts_->is_clearing = room == Room::kUnfinished;
+  parts_->is_searching = budget.is_cut();
   return room == Room::kThere;
 }
 
+Room ObjectStore::Parts::find_room(const CreateSpec& spec, uint64_t size_bytes, Search search,
+                                   WorkBudget& budget) {
+  // What is deleted goes before what is not; nobody says when its last reader let go.
+  do {
+    if (reaper.reap() > 0 && inventory.has_room(size_bytes)) return Room::kThere;
+  } while (reaper.is_due() && budget.is_unlimited());
+  if (reaper.is_due()) return Room::kUnfinished;
+  const RoomMaker::Request request{
+      .extent_bytes = ExtentAllocator::extent_bytes(size_bytes),
+      .may_drop = !inventory.keeps_only_copies() && !spec.spares_only_copies,
+      .may_spill = expects_spills && !spec.is_urgent,
+      .search = search};
+  Room found =
+      request.may_drop && !withheld.empty() ? drop_withheld(size_bytes, budget) : Room::kNone;
+  if (found != Room::kNone) return found;
+  if (!is_storage_failing) cache.stop();
+  if (!cache.is_paused()) found = room.make_room(request, budget);
+  while (found == Room::kNone && is_storage_failing) {
+    const Room given = cache.give_up(size_bytes, budget);
+    if (given != Room::kThere) return given;
+    found = room.make_room(request, budget);
+  }
+  return found;
+}
+
 // Otherwise a cache that a returning node withholds would keep its memory until an operator acts.
-// True: there is room now.
-bool ObjectStore::drop_withheld(uint64_t size_bytes) {
+Room ObjectStore::Parts::drop_withheld(uint64_t size_bytes, WorkBudget& budget) {
   constexpr size_t kBatchMax = 256;
-  Inventory& inventory = parts_->inventory;
   while (!inventory.has_room(size_bytes)) {
     std::vector<ObjectId> ids;
     uint64_t bytes = 0;
     for (const ObjectEntry& entry : inventory.withheld()) {
       if (entry.is_kept() || bytes > size_bytes || ids.size() == kBatchMax) break;
       const uint32_t slot = inventory.slot_of(entry);
-      if (entry.is_apart() || parts_->owner_pins.count(slot) > 0) continue;
+      if (entry.is_apart() || owner_pins.count(slot) > 0) continue;
       ids.push_back(inventory.placement(slot).id);
       bytes += entry.size_bytes;
     }
-    if (ids.empty()) return false;
+    if (ids.empty()) return Room::kNone;
+    if (!budget.look(2 * ids.size())) return Room::kUnfinished;
     for (const ObjectId& id : ids) remove_withheld(id);
-    reap();
+    reaper.reap();
   }
-  return true;
+  return Room::kThere;
 }
 
-bool ObjectStore::could_fit(const CreateSpec& spec) {
+bool ObjectStore::is_searching() const { return parts_->is_clearing && parts_->is_searching; }
+
+void ObjectStore::stop_clearing() {
+  parts_->is_clearing = false;
+  parts_->room.stop_searches();
+  parts_->cache.stop();
+}
+
+std::optional<bool> ObjectStore::could_fit(const CreateSpec& spec, uint32_t work_max) {
   reap_withdrawn();
+  SpillOutlook& outlook =
+      spec.creator > kClientSessionMax ? parts_->load_outlook : parts_->create_outlook;
   const uint64_t size_bytes = transfer_bytes(spec.data_bytes, spec.metadata_bytes);
-  if (parts_->inventory.extents().fits(size_bytes)) return true;  // only a slot is missing
-  return parts_->room.could_fit(ExtentAllocator::extent_bytes(size_bytes));
+  if (parts_->inventory.extents().fits(size_bytes)) {
+    outlook.stop();
+    return true;  // only a slot is missing
+  }
+  WorkBudget budget(work_max);
+  const std::optional<bool> fits =
+      outlook.could_fit(ExtentAllocator::extent_bytes(size_bytes), budget);
+  parts_->counters.looks += budget.looks();
+  parts_->is_search_slow = outlook.was_slow();
+  return fits;
 }
 
-bool ObjectStore::is_search_slow() const { return parts_->room.is_search_slow(); }
+bool ObjectStore::is_search_slow() const { return parts_->is_search_slow; }
 
 bool ObjectStore::could_fit_in_reserve(uint64_t size_bytes) const {
   return ExtentAllocator::extent_bytes(size_bytes) <= ledger().reserve_capacity_bytes;
@@ -387,43 +436,23 @@ void ObjectStore::keep_only_copies(const TakenIds& taken) {
 
 void ObjectStore::set_storage_failing(bool is_failing) { parts_->is_storage_failing = is_failing; }
 
-void ObjectStore::choose_unsafe(uint64_t size_bytes, uint64_t bytes_max, size_t count_max,
-                                std::vector<Placement>& out) {
+bool ObjectStore::choose_unsafe(uint64_t size_bytes, uint64_t bytes_max, size_t count_max,
+                                std::vector<Placement>& out, uint32_t work_max) {
+  const SpillChoice::Batch batch{.bytes_max = bytes_max, .count_max = count_max, .out = out};
+  WorkBudget budget(work_max);
+  Room room = Room::kNone;
   if (parts_->inventory.recency().size(Worth::kOnlyCopy) == 0) {
-    if (size_bytes > 0) parts_->residents.choose_unsafe(size_bytes, count_max, out);
-    return;
+    parts_->spill_choice.stop();
+  } else if (size_bytes == 0) {
+    parts_->spill_choice.take_coldest(batch);
+  } else {
+    room = parts_->spill_choice.take_for(size_bytes, batch, budget);
   }
-  parts_->unspillable.learn(parts_->pins);
-  uint64_t bytes = 0;
-  const auto take = [&](const ObjectEntry& entry) {
-    if (count_max == 0 || (bytes > 0 && entry.size_bytes > bytes_max - bytes)) return false;
-    out.push_back(parts_->inventory.placement(parts_->inventory.slot_of(entry)));
-    bytes += std::min(entry.size_bytes, bytes_max);
-    count_max--;
-    return true;
-  };
-  if (size_bytes > 0) {
-    Clearing::Victims stretch;
-    parts_->spill_choice.restart(Worth::kOnlyCopy);
-    const bool found = parts_->spill_choice.near_coldest(size_bytes, stretch) ||
-                       parts_->spill_choice.anywhere(size_bytes, stretch);
-    if (!found && !parts_->room.could_fit(ExtentAllocator::extent_bytes(size_bytes))) {
-      return parts_->residents.choose_unsafe(size_bytes, count_max, out);
-    }
-    // Pinned objects cut every range short, but they can move once the coldest have left.
-    if (!found) return choose_unsafe(0, std::min(size_bytes, bytes_max), count_max, out);
-    for (ObjectEntry* const entry : stretch) {
-      if (entry->worth() != Worth::kOnlyCopy) continue;
-      if (!take(*entry)) return;
-      entry->is_in_the_way = true;
-    }
-    return;
+  parts_->counters.looks += budget.looks();
+  if (room == Room::kNone && size_bytes > 0) {
+    parts_->residents.choose_unsafe(size_bytes, count_max, out);
   }
-  Recency& recency = parts_->inventory.recency();
-  ObjectEntry* entry = recency.coldest(Worth::kOnlyCopy);
-  for (; entry != nullptr; entry = recency.next_warmer(*entry)) {
-    if (!parts_->unspillable.contains(*entry) && !take(*entry)) return;
-  }
+  return room != Room::kUnfinished;
 }
 
 bool ObjectStore::is_there(ObjectRef ref) const {
@@ -488,11 +517,11 @@ void ObjectStore::withdraw(const ObjectId& id) {
   if (!slot) return;
   stop_readers(*slot);
   parts_->inventory.withdraw(*slot);
-  parts_->has_unscanned = true;
+  parts_->reaper.on_withdrawn();
 }
 
 void ObjectStore::reap_withdrawn() {
-  if (parts_->has_unscanned) reap();
+  if (parts_->reaper.is_due()) reap();
 }
 
 void ObjectStore::remove_all() {
@@ -506,6 +535,7 @@ void ObjectStore::remove_all() {
     parts_->inventory.withdraw(slot);
   }
   reap();
+  while (parts_->reaper.is_due()) reap();
 }
 
 void ObjectStore::withhold(const ObjectId& id) {
@@ -535,13 +565,15 @@ std::optional<Placement> ObjectStore::release_withheld(const ObjectId& id) {
   return inventory.placement(slot);
 }
 
-void ObjectStore::remove_withheld(const ObjectId& id) {
-  const auto found = parts_->withheld.extract(id);
+void ObjectStore::Parts::remove_withheld(const ObjectId& id) {
+  const auto found = withheld.extract(id);
   if (found.empty()) return;
-  parts_->owner_pins.remove_all(found.mapped(), parts_->inventory.entry(found.mapped()).size_bytes);
-  parts_->inventory.withdraw_withheld(found.mapped());
-  parts_->has_unscanned = true;
+  owner_pins.remove_all(found.mapped(), inventory.entry(found.mapped()).size_bytes);
+  inventory.withdraw_withheld(found.mapped());
+  reaper.on_withdrawn();
 }
+
+void ObjectStore::remove_withheld(const ObjectId& id) { parts_->remove_withheld(id); }
 
 std::optional<Placement> ObjectStore::withheld(const ObjectId& id) const {
   const auto found = parts_->withheld.find(id);
@@ -633,29 +665,6 @@ const Holding& ObjectStore::being_restored() const {
   return parts_->inventory.unsealed().restored();
 }
 
-uint32_t ObjectStore::end_session(SessionId session) {
-  uint32_t aborted = 0;
-  while (const ObjectEntry* entry = parts_->inventory.unsealed().first_of(session)) {
-    parts_->inventory.discard(parts_->inventory.slot_of(*entry));
-    aborted++;
-  }
-  parts_->inventory.unsealed().forget(session);
-  return aborted;
-}
-
-uint32_t ObjectStore::reap() {
-  parts_->has_unscanned = false;
-  if (parts_->inventory.withdrawn().empty()) return 0;
-  parts_->withdrawn.clear();
-  parts_->still_pinned.clear();
-  for (const ObjectEntry& entry : parts_->inventory.withdrawn()) {
-    parts_->withdrawn.push_back(parts_->inventory.slot_of(entry));
-  }
-  parts_->pins.split(parts_->withdrawn, parts_->still_pinned);
-  parts_->inventory.discard(parts_->withdrawn);
-  return static_cast<uint32_t>(parts_->withdrawn.size());
-}
-
 const StoreCounters& ObjectStore::counters() const {
   parts_->counters.evicted = parts_->room.evicted();
   parts_->counters.moved = parts_->mover.moved();
@@ -691,6 +700,9 @@ Result<void> ObjectStore::admissible(const CreateSpec& spec) {
 
 VersionClock& ObjectStore::clock() { return parts_->inventory.clock(); }
 void ObjectStore::set_arena(std::span<std::byte> arena) { parts_->mover.set_arena(arena); }
+void ObjectStore::set_workers(Workers& workers, std::function<void()> on_copied) {
+  parts_->mover.set_workers(workers, std::move(on_copied));
+}
 void ObjectStore::set_origin_of(std::function<uint32_t(const Placement&)> origin_of) {
   parts_->mover.set_origin_of(std::move(origin_of));
 }
@@ -699,6 +711,7 @@ void ObjectStore::advance_move(uint32_t work_max) {
   WorkBudget budget(work_max);
   parts_->mover.advance(budget);
 }
+bool ObjectStore::is_copying() const { return parts_->mover.is_copying(); }
 void ObjectStore::expect_spills(bool are_expected) { parts_->expects_spills = are_expected; }
 Fragmentation ObjectStore::fragmentation() { return parts_->room.fragmentation(); }
 uint64_t ObjectStore::work_spent() const { return parts_->counters.work; }
@@ -722,9 +735,14 @@ std::vector<Placement> ObjectStore::list_movable(size_t count_max) {
 bool ObjectStore::end_move(ObjectRef from, ObjectRef copy) {
   return parts_->residents.end_move(from, copy, parts_->mover);
 }
-bool ObjectStore::has_withdrawn() const { return !parts_->inventory.withdrawn().empty(); }
+uint32_t ObjectStore::end_session(SessionId session) { return parts_->reaper.end_session(session); }
+uint32_t ObjectStore::reap() { return parts_->reaper.reap(); }
+bool ObjectStore::has_withdrawn() const { return parts_->reaper.has_work(); }
 const Ledger& ObjectStore::ledger() const { return parts_->inventory.ledger(); }
 Ledger ObjectStore::recount() const { return parts_->inventory.recount(); }
+std::optional<Ledger> ObjectStore::recount_slice() {
+  return parts_->inventory.recount_slice(WorkBudget::kLooksMax * WorkBudget::kSlotsALook);
+}
 uint32_t ObjectStore::slot_count() const { return parts_->inventory.table().slot_count(); }
 
 uint32_t ObjectStore::arena_slot_count() const {

@@ -35,12 +35,14 @@
 namespace obj {
 
 class ObjectTable;
+class Workers;
 
 // Counted since the start.
 struct StoreCounters {
   Holding evicted;
   Holding moved;           // within the arena
   uint64_t work = 0;       // what create() spent on making room: see store/work_budget.hh
+  uint64_t looks = 0;      // of all searches: see there too
   uint64_t pin_scans = 0;  // batches for which all pin cells were read
 };
 
@@ -61,7 +63,7 @@ struct CreateSpec {
 // Whether create() repeats a slow search for room that has failed before.
 enum class Search : uint8_t {
   kQuick,     // only if the arena has more to offer than it had then
-  kThorough,  // always, which takes 0.1 s among a million objects
+  kThorough,  // always, which takes many calls among a million objects
 };
 
 // Ids that are taken though nothing in memory has them.
@@ -109,6 +111,9 @@ class ObjectStore {
 
   // The bytes that moves copy. Without them, only offsets change. It must outlive the store.
   void set_arena(std::span<std::byte> arena);
+  // From now on workers copy large moves. `on_copied` is called between two steps, when
+  // is_copying() has become false. `workers` must outlive the store.
+  void set_workers(Workers& workers, std::function<void()> on_copied);
   // Computes the origin of a put, which its object keeps when a move changes its generation.
   void set_origin_of(std::function<uint32_t(const Placement&)> origin_of);
 
@@ -129,6 +134,10 @@ class ObjectStore {
                            Search search = Search::kThorough);
   // Whether the last create() stopped at its work_max.
   bool is_clearing() const;
+  // Whether it stopped in the middle of a search, which any other create() would void.
+  bool is_searching() const;
+  // Nobody will repeat that create(), so the next one must not trust what it has found.
+  void stop_clearing();
 
   // The object that create() has left in the middle of a move. It is sealed and can be pinned at
   // its new place, but its bytes may be read only up to Sight::ready_bytes. No create() succeeds
@@ -136,6 +145,8 @@ class ObjectStore {
   std::optional<ObjectRef> moving() const;
   // Continues that move, also when no create() waits for it any more.
   void advance_move(uint32_t work_max = UINT32_MAX);
+  // Whether that move waits for workers, so that a call with a `work_max` achieves nothing.
+  bool is_copying() const;
   // Whether storage works and will make room soon, so that costly moves are better avoided.
   void expect_spills(bool are_expected);
 
@@ -143,9 +154,10 @@ class ObjectStore {
   Result<void> admissible(const CreateSpec& spec);
 
   // Whether create() would find room, were all gone that nobody holds: the only copies too, once
-  // they are safe elsewhere.
-  bool could_fit(const CreateSpec& spec);
-  // Whether so many objects must stay that a search everywhere, as that one, takes milliseconds.
+  // they are safe elsewhere. Nothing: the search goes on in the next call with this size. One for
+  // a client and one for a load can be under way together.
+  std::optional<bool> could_fit(const CreateSpec& spec, uint32_t work_max = UINT32_MAX);
+  // Whether the last of these searches looked at thousands of objects.
   bool is_search_slow() const;
 
   // Makes a Creating object visible to every reader. kStale if `ref` is gone or was removed
@@ -267,8 +279,9 @@ class ObjectStore {
   // that an object of `size_bytes` fits, or else (0) the coldest. At least one if there is one, and
   // then as many as `bytes_max` and `count_max` allow. Where nothing in the arena helps, those in
   // the fallback file. Appends to `out`. What is chosen for a size goes first once it is safe.
-  void choose_unsafe(uint64_t size_bytes, uint64_t bytes_max, size_t count_max,
-                     std::vector<Placement>& out);
+  // False: the search goes on in the next call with this size.
+  bool choose_unsafe(uint64_t size_bytes, uint64_t bytes_max, size_t count_max,
+                     std::vector<Placement>& out, uint32_t work_max = UINT32_MAX);
 
   // As create(), but in the part of the arena that is kept for what comes back from storage.
   // Unheld objects there go first. kTooLarge: it never fits there. REQUIRES: it leaves memory
@@ -307,7 +320,7 @@ class ObjectStore {
   bool set_safety(ObjectRef ref, Safety safety);
 
   // Aborts what `session` has not sealed; returns how many. Its pin cells must no longer be seen by
-  // Readers.
+  // Readers. Beyond a few thousand, the rest go with the next calls of reap().
   uint32_t end_session(SessionId session);
 
   // Makes a sealed secondary copy a primary, and tells where it is. Nothing: it is gone, removed,
@@ -322,6 +335,7 @@ class ObjectStore {
 
   // Takes back withdrawn objects that nobody reads any more; returns how many. Call it when a
   // client rang after a release, when a session ended, and now and then while has_withdrawn().
+  // One call frees a few thousand objects at most, and leaves the rest to reap_withdrawn().
   uint32_t reap();
   // The same if withdraw() was called since; one look at who reads them, however many they are.
   void reap_withdrawn();
@@ -330,6 +344,9 @@ class ObjectStore {
   // The counters, kept as things happen, and the same counted anew from the table (for audits).
   const Ledger& ledger() const;
   Ledger recount() const;
+  // The same in slices, between which the store may change. The call that ends the count returns
+  // it, as of that call.
+  std::optional<Ledger> recount_slice();
 
   const StoreCounters& counters() const;
   // StoreCounters::work alone.
@@ -342,7 +359,8 @@ class ObjectStore {
   // The largest single extent that is free now.
   uint64_t largest_free_bytes() const;
 
-  // Reads all pins, so it is for error messages.
+  // Reads all pins, so it is for error messages. Where thousands of objects cannot move, it tells
+  // what the search of a create() has found, if that failed and nothing was created since.
   Fragmentation fragmentation();
 
   // Tells `use` of each piece of the arena that no object has.
@@ -364,7 +382,6 @@ class ObjectStore {
   // How long the object is, unless it could not be created even in an empty arena.
   Result<uint64_t> admissible_bytes(const CreateSpec& spec);
   bool make_room(const CreateSpec& spec, uint64_t size_bytes, uint32_t work_max, Search search);
-  bool drop_withheld(uint64_t size_bytes);
   bool displace_copy(uint32_t slot, const CreateSpec& spec);
   // Whether `ref` is unsealed and of `session`.
   Result<void> check_creator(ObjectRef ref, SessionId session) const;

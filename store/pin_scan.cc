@@ -16,6 +16,13 @@ void PinScan::collect() {
   scans_++;
 }
 
+void PinScan::append_words(std::vector<uint64_t>& words) {
+  collect();
+  for (const HeldPin& pin : pins_) {
+    if (!names_nothing(pin.word)) words.push_back(pin.word);
+  }
+}
+
 uint32_t PinScan::count(ObjectRef ref) {
   collect();
   const uint64_t word = make_pin(ref.slot, ref.generation);

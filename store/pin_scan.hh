@@ -53,6 +53,9 @@ class PinScan {
     }
   }
 
+  // Appends the words of all pins, unchecked but for naming a slot.
+  void append_words(std::vector<uint64_t>& words);
+
   // Calls function(slot) for every copy that a reader elsewhere is in the middle of. Costs no look
   // at the pins.
   template <class Function>

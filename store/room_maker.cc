@@ -54,21 +54,26 @@ std::optional<Window> window_around(ExtentAllocator& extents, Extent& hole, cons
 
 }  // namespace
 
-RoomMaker::RoomMaker(Inventory& inventory, PinScan& pins, Readers& readers, ArenaMover& mover)
+RoomMaker::RoomMaker(Inventory& inventory, PinScan& pins, Readers& readers, ArenaMover& mover,
+                     LeasedMoves& leases)
     : inventory_(inventory),
       mover_(mover),
       eviction_(inventory, pins, readers),
-      leases_(inventory, readers),
+      leases_(leases),
       gaps_(inventory, pins, leases_),
+      choice_(inventory, gaps_),
+      explained_(inventory, pins, leases_),
       compaction_(inventory, pins, mover, leases_) {}
 
 Room RoomMaker::make_room(const Request& request, WorkBudget& budget) {
-  const uint64_t spent_before = budget.spent();
-  const uint64_t evicted_before = evicted().objects;
-  const uint64_t steps_before = gaps_.steps();
+  const auto units = [&] {
+    return budget.spent() - evicted().objects + fixed_steps_ + choice_.steps() +
+           mover_.posted_units();
+  };
+  const uint64_t units_before = units();
+  found_.reset();
   const Room room = find_room(request, budget);
-  const uint64_t steps = gaps_.steps() - steps_before;
-  add_move_debt(budget.spent() - spent_before - (evicted().objects - evicted_before) + steps);
+  add_move_debt(units() - units_before);
   was_stuck_ = room == Room::kNone;
   if (attempt_) attempt_->free_bytes = inventory_.extents().free_bytes();
   return room;
@@ -86,10 +91,20 @@ Room RoomMaker::find_room(const Request& request, WorkBudget& budget) {
     if (room != Room::kNone) return room;
     if (!begin_attempt(request)) return Room::kNone;
   }
-  const Room room = run_attempt(budget);
+  Room room = attempt_->step == Step::kCheck ? check(budget) : Room::kThere;
+  if (room == Room::kThere) room = run_attempt(budget);
   if (room != Room::kUnfinished) attempt_.reset();
   if (room == Room::kThere) failure_.reset();
+  if (room == Room::kNone) {
+    found_ = fragmentation_of(gaps_);
+    found_allocated_bytes_ = inventory_.allocated_bytes();
+  }
   return room;
+}
+
+void RoomMaker::stop_searches() {
+  attempt_.reset();
+  eviction_.stop_searches();
 }
 
 // An allocation in between shows that the attempt's caller was served or has given up.
@@ -112,7 +127,8 @@ Room RoomMaker::evict_without_search(const Request& request, WorkBudget& budget)
   const bool lacks_bytes = extents.usable_bytes(bytes) + 2 * recency.bytes(Worth::kClean) < bytes;
   if (recency.size(Worth::kOnlyCopy) == 0 || !(lacks_slot_only || lacks_bytes)) return Room::kNone;
   if (budget.left() == 0) return Room::kUnfinished;
-  eviction_.evict_coldest(Worth::kOnlyCopy, {.object_bytes_min = lacks_bytes ? bytes : 0}, budget);
+  const Eviction::Coldest wanted{.object_bytes_min = lacks_bytes ? bytes : 0};
+  if (!eviction_.evict_coldest(Worth::kOnlyCopy, wanted, budget)) return Room::kUnfinished;
   return inventory_.has_room(bytes) ? Room::kThere : Room::kNone;
 }
 
@@ -129,77 +145,119 @@ bool RoomMaker::begin_attempt(const Request& request) {
       extents.usable_bytes(bytes) + clean_bytes < extents.capacity_bytes() / kSpillRatio;
   if (request.may_spill && only_bytes > 0 && is_dear && inventory_.has_slot()) return false;
 
-  const uint64_t steps_before = gaps_.steps();
   leases_.begin_create();
-  gaps_.learn();
-  const Going going = going_for(request);
-  const Failure state{bytes, unheld_bytes(going), gaps_.fixed_objects()};
-  const bool is_no_better = failure_ && bytes >= failure_->extent_bytes &&
-                            state.usable_bytes <= failure_->usable_bytes &&
-                            state.fixed_objects == failure_->fixed_objects;
-  if (request.search == Search::kQuick && is_no_better) return false;
-  const bool gets_slot = inventory_.has_slot() || gaps_.going(going).objects > 0;
-  const bool is_possible = gets_slot && gaps_.can_make_room(bytes, going);
-  is_search_slow_ = gaps_.steps() - steps_before > kQuickSteps;
-  if (!is_possible) {
-    if (is_search_slow_) failure_ = state;
-    return false;
-  }
+  gaps_.forget();
+  if (request.search == Search::kThorough) gaps_.forget_all();
   attempt_ = Attempt{.request = request,
                      .allocated_bytes = inventory_.allocated_bytes(),
                      .free_bytes = extents.free_bytes(),
-                     .held_clean_bytes = clean_bytes - gaps_.going(Going::kClean).bytes};
+                     .choice_steps = choice_.steps()};
   return true;
+}
+
+// kThere: the attempt may begin. Nothing is evicted or moved for one that cannot succeed.
+Room RoomMaker::check(WorkBudget& budget) {
+  Attempt& attempt = *attempt_;
+  const uint64_t bytes = attempt.request.extent_bytes;
+  const Going going = going_for(attempt.request);
+  const uint64_t looks_before = budget.looks();
+  if (!learn_gaps(budget)) return Room::kUnfinished;
+  const Failure now = state();
+  const bool is_no_better = failure_ && bytes >= failure_->extent_bytes &&
+                            now.usable_bytes <= failure_->usable_bytes &&
+                            now.fixed_objects == failure_->fixed_objects;
+  if (attempt.request.search == Search::kQuick && is_no_better) return Room::kNone;
+  const bool gets_slot = inventory_.has_slot() || gaps_.going(going).objects > 0;
+  const std::optional<bool> is_possible =
+      gets_slot ? choice_.can_make_room(bytes, going, budget) : false;
+  attempt.looks += budget.looks() - looks_before;
+  if (!is_possible) return Room::kUnfinished;
+  if (!*is_possible) {
+    const uint64_t steps = gaps_.fixed_objects() + choice_.steps() - attempt.choice_steps;
+    if (std::max(steps, attempt.looks) > kQuickSteps) failure_ = now;
+    return Room::kNone;
+  }
+  attempt.held_clean_bytes = gaps_.fixed_clean_bytes();
+  go_to(Step::kEvict);
+  return Room::kThere;
 }
 
 Room RoomMaker::run_attempt(WorkBudget& budget) {
   Attempt& attempt = *attempt_;
   const uint64_t bytes = attempt.request.extent_bytes;
-  while (attempt.extra.bytes > 0 || !inventory_.has_room(bytes)) {
-    if (budget.left() == 0 || inventory_.moving()) return Room::kUnfinished;
-    bool goes_on = true;
+  while (attempt.step != Step::kFailed &&
+         (attempt.extra.bytes > 0 || !inventory_.has_room(bytes))) {
+    if (budget.left() == 0 || budget.is_cut() || inventory_.moving()) return Room::kUnfinished;
     if (attempt.step == Step::kEvict) {
-      goes_on = evict(budget);
+      evict(budget);
     } else if (!inventory_.has_slot()) {
-      attempt.step = Step::kEvict;
+      go_to(Step::kEvict);
     } else if (compaction_.run(budget) == Room::kNone) {
-      goes_on = start_next_pass();
+      start_next_pass(budget);
     }
-    if (goes_on) continue;
-    if (inventory_.has_room(bytes)) break;
-    gaps_.learn();
-    failure_ = {bytes, unheld_bytes(going_for(attempt.request)), gaps_.fixed_objects()};
-    return Room::kNone;
   }
-  return Room::kThere;
+  if (inventory_.has_room(bytes)) return Room::kThere;
+  if (!learn_gaps(budget)) return Room::kUnfinished;
+  failure_ = state();
+  return Room::kNone;
 }
 
-// Evicts one batch, or starts the round's first pass if nothing more must go. False: the attempt
-// has failed.
-bool RoomMaker::evict(WorkBudget& budget) {
+bool RoomMaker::learn_gaps(WorkBudget& budget) {
+  if (!gaps_.learn(budget)) return false;
+  if (std::exchange(counted_gaps_, gaps_.number()) != gaps_.number()) {
+    fixed_steps_ += gaps_.fixed_objects();
+  }
+  return true;
+}
+
+RoomMaker::Failure RoomMaker::state() const {
+  const Request& request = attempt_->request;
+  return {request.extent_bytes, gaps_.unheld_bytes(going_for(request)), gaps_.fixed_objects()};
+}
+
+// Each step learns the gaps anew.
+void RoomMaker::go_to(Step step) {
+  attempt_->step = step;
+  attempt_->is_dropping = false;
+  gaps_.forget();
+}
+
+// Evicts one batch, or starts the round's first pass if nothing more must go.
+void RoomMaker::evict(WorkBudget& budget) {
   Attempt& attempt = *attempt_;
   const uint64_t lacking = lacking_bytes();
-  if (lacking == 0 && attempt.extra.bytes == 0) return start_near_largest_hole();
-  const Eviction::Coldest wanted =
-      lacking > 0 ? Eviction::Coldest{.bytes = lacking} : attempt.extra;
-  uint64_t gained_bytes = eviction_.evict_coldest(Worth::kClean, wanted, budget);
-  if (gained_bytes == 0 && attempt.request.may_drop) {
-    gained_bytes = eviction_.evict_coldest(Worth::kOnlyCopy, wanted, budget);
-    if (!std::exchange(attempt.has_dropped, true) && move_debt_bytes_ > move_allowance()) {
-      attempt.extra = {.bytes = inventory_.extents().capacity_bytes() / kSpillRatio};
-    }
+  if (lacking == 0 && attempt.extra.bytes == 0) return start_near_largest_hole(budget);
+  gaps_.forget();
+  const std::optional<uint64_t> gained_bytes =
+      evict_batch(lacking > 0 ? Eviction::Coldest{.bytes = lacking} : attempt.extra, budget);
+  if (!gained_bytes) return;
+  if (*gained_bytes > 0) {
+    attempt.extra.bytes -= std::min(*gained_bytes, attempt.extra.bytes);
+    return;
   }
-  if (gained_bytes > 0) {
-    attempt.extra.bytes -= std::min(gained_bytes, attempt.extra.bytes);
-    return true;
-  }
-  if (lacking > 0) return false;
+  if (lacking > 0) return go_to(Step::kFailed);
   // If the chosen gap has nothing more to give, objects must leave it for holes elsewhere.
   const bool was_everywhere = attempt.extra.end == UINT64_MAX;
   const bool has_gained = attempt.extra.bytes < attempt.last_extra_bytes;
   attempt.extra = {.bytes = was_everywhere || has_gained ? 0 : attempt.extra.bytes};
   if (was_everywhere && !has_gained) attempt.last_extra_bytes = UINT64_MAX;  // the last round
-  return true;
+}
+
+// Clean objects if there are any, else only copies. Nothing: the search has paused.
+std::optional<uint64_t> RoomMaker::evict_batch(const Eviction::Coldest& wanted,
+                                               WorkBudget& budget) {
+  Attempt& attempt = *attempt_;
+  if (!attempt.is_dropping) {
+    const auto clean_bytes = eviction_.evict_coldest(Worth::kClean, wanted, budget);
+    if (clean_bytes != uint64_t{0} || !attempt.request.may_drop) return clean_bytes;
+  }
+  const auto dropped_bytes = eviction_.evict_coldest(Worth::kOnlyCopy, wanted, budget);
+  attempt.is_dropping = budget.is_cut();
+  if (dropped_bytes && !std::exchange(attempt.has_dropped, true) &&
+      move_debt_bytes_ > move_allowance()) {
+    attempt.extra = {.bytes = inventory_.extents().capacity_bytes() / kSpillRatio};
+  }
+  return dropped_bytes;
 }
 
 // What must be evicted from anywhere, because the passes could not gain it. They evict clean
@@ -214,80 +272,76 @@ uint64_t RoomMaker::lacking_bytes() const {
   return std::max(request.extent_bytes - std::min(usable_bytes, request.extent_bytes), slot_bytes);
 }
 
-bool RoomMaker::start_near_largest_hole() {
+void RoomMaker::start_near_largest_hole(WorkBudget& budget) {
   ExtentAllocator& extents = inventory_.extents();
   const uint64_t bytes = attempt_->request.extent_bytes;
-  gaps_.learn();
-  attempt_->is_disturbed = false;
-  Extent* const hole = extents.largest_hole();
-  if (hole == nullptr) return start_chosen_gap(Step::kChosenGap);
-  const Gaps::Gap gap = gaps_.around(*hole);
-  const auto window = window_around(extents, *hole, gap, bytes);
+  if (gaps_.is_forgotten()) attempt_->is_disturbed = false;
+  if (!learn_gaps(budget)) return;
+  Extent* const hole = choice_.has_begun() ? nullptr : extents.largest_hole();
+  const Gaps::Gap* const gap = hole != nullptr ? gaps_.around(hole->offset) : nullptr;
+  if (gap == nullptr) return start_chosen_gap(Step::kChosenGap, budget);
+  const auto window = window_around(extents, *hole, *gap, bytes);
   Extent* const first = window ? window->first : hole;
-  if (!ExtentAllocator::fits_between(first->offset, gap.end, bytes)) {
-    return start_chosen_gap(Step::kChosenGap);
+  if (!ExtentAllocator::fits_between(first->offset, gap->end, bytes)) {
+    return start_chosen_gap(Step::kChosenGap, budget);
   }
   // Moves to other holes copy at most as many bytes as the new object has.
   const bool slides = window && window->used_bytes <= bytes;
-  attempt_->step = Step::kNearLargestHole;
-  compaction_.start(first, {.size_bytes = bytes, .end = gap.end, .uses_other_holes = !slides});
-  return true;
+  compaction_.start(first, {.size_bytes = bytes, .end = gap->end, .uses_other_holes = !slides});
+  go_to(Step::kNearLargestHole);
 }
 
-// REQUIRES: gaps_ is up to date.
-bool RoomMaker::start_chosen_gap(Step step) {
+// REQUIRES: the gaps are learnt.
+void RoomMaker::start_chosen_gap(Step step, WorkBudget& budget) {
   const uint64_t bytes = attempt_->request.extent_bytes;
-  const Gaps::Choice choice = gaps_.choose(bytes, Going::kClean);
-  if (!choice.gap) return start_next_round(choice.room_bytes);
-  attempt_->step = step;
-  compaction_.start(choice.gap->first, {.size_bytes = bytes,
-                                        .end = choice.gap->end,
-                                        .uses_other_holes = true,
-                                        .evicts_wanted = step == Step::kChosenGapAgain});
-  return true;
+  const auto choice = choice_.choose(bytes, Going::kClean, budget);
+  if (!choice) return;
+  if (!choice->gap) return start_next_round(choice->room_bytes, budget);
+  Extent* const first = gaps_.first_in(*choice->gap);
+  if (first == nullptr) return go_to(Step::kEvict);
+  compaction_.start(first, {.size_bytes = bytes,
+                            .end = choice->gap->end,
+                            .uses_other_holes = true,
+                            .evicts_wanted = step == Step::kChosenGapAgain});
+  go_to(step);
 }
 
-bool RoomMaker::start_next_pass() {
+void RoomMaker::start_next_pass(WorkBudget& budget) {
   Attempt& attempt = *attempt_;
   ExtentAllocator& extents = inventory_.extents();
-  if (compaction_.has_lost_its_place()) {
-    attempt.step = Step::kEvict;
-    return true;
-  }
+  if (compaction_.has_lost_its_place()) return go_to(Step::kEvict);
   if (attempt.step == Step::kChosenGap) {
-    attempt.step = Step::kWholeArena;
     compaction_.start(extents.first(), {.size_bytes = attempt.request.extent_bytes,
                                         .end = extents.capacity_bytes(),
                                         .evicts_wanted = true});
-    return true;
+    return go_to(Step::kWholeArena);
   }
-  gaps_.learn();
-  if (attempt.step == Step::kNearLargestHole) return start_chosen_gap(Step::kChosenGap);
-  if (attempt.step == Step::kWholeArena) return start_chosen_gap(Step::kChosenGapAgain);
+  if (!learn_gaps(budget)) return;
+  if (attempt.step == Step::kNearLargestHole) return start_chosen_gap(Step::kChosenGap, budget);
+  if (attempt.step == Step::kWholeArena) return start_chosen_gap(Step::kChosenGapAgain, budget);
   attempt.is_disturbed = attempt.is_disturbed || compaction_.was_blocked();
-  return start_next_round(extents.largest_free_bytes());
+  start_next_round(extents.largest_free_bytes(), budget);
 }
 
 // Moves alone leave only `room_bytes`, because of alignment or because views split the arena.
-// REQUIRES: gaps_ is up to date.
-bool RoomMaker::start_next_round(uint64_t room_bytes) {
+// REQUIRES: the gaps are learnt.
+void RoomMaker::start_next_round(uint64_t room_bytes, WorkBudget& budget) {
   Attempt& attempt = *attempt_;
-  attempt.step = Step::kEvict;
-  if (attempt.is_disturbed && attempt.retries++ < kRetriesMax) return true;
-  if (!attempt.request.may_drop || attempt.last_extra_bytes == UINT64_MAX) return false;
+  if (attempt.is_disturbed && attempt.retries++ < kRetriesMax) return go_to(Step::kEvict);
+  if (!attempt.request.may_drop || attempt.last_extra_bytes == UINT64_MAX) {
+    return go_to(Step::kFailed);
+  }
   const uint64_t bytes = attempt.request.extent_bytes;
-  const auto gap = gaps_.choose(bytes, Going::kAll).gap;
-  if (!gap) return false;
+  const auto choice = choice_.choose(bytes, Going::kAll, budget);
+  if (!choice) return;
+  const std::optional<Gaps::Gap>& gap = choice->gap;
+  if (!gap) return go_to(Step::kFailed);
   // Doubling bounds the number of rounds.
   const uint64_t missing_bytes = bytes - std::min(room_bytes, bytes - 1);
   attempt.last_extra_bytes = std::min(std::max(missing_bytes, 2 * attempt.last_extra_bytes),
                                       inventory_.extents().capacity_bytes());
   attempt.extra = {.bytes = attempt.last_extra_bytes, .start = gap->start, .end = gap->end};
-  return true;
-}
-
-uint64_t RoomMaker::unheld_bytes(Going going) const {
-  return inventory_.extents().free_bytes() + gaps_.going(going).bytes;
+  go_to(Step::kEvict);
 }
 
 void RoomMaker::add_move_debt(uint64_t units) {
@@ -303,18 +357,16 @@ uint64_t RoomMaker::move_allowance() const {
   return std::max(2 * inventory_.extents().capacity_bytes(), kMoveAllowanceMin);
 }
 
-bool RoomMaker::could_fit(uint64_t extent_bytes) {
-  const uint64_t steps_before = gaps_.steps();
-  gaps_.learn(true);
-  const bool fits = gaps_.can_make_room(extent_bytes, Going::kAll);
-  is_search_slow_ = gaps_.steps() - steps_before > kQuickSteps;
-  return fits;
+Fragmentation RoomMaker::fragmentation() {
+  const bool has_found = found_ && found_allocated_bytes_ == inventory_.allocated_bytes();
+  WorkBudget budget(has_found ? 0 : UINT32_MAX);
+  explained_.forget();
+  return explained_.learn(budget) ? fragmentation_of(explained_) : *found_;
 }
 
-Fragmentation RoomMaker::fragmentation() {
-  gaps_.learn();
+Fragmentation RoomMaker::fragmentation_of(const Gaps& gaps) const {
   const Going going = inventory_.keeps_only_copies() ? Going::kClean : Going::kAll;
-  return {.unheld_bytes = unheld_bytes(going), .largest_gap_bytes = gaps_.largest_bytes()};
+  return {.unheld_bytes = gaps.unheld_bytes(going), .largest_gap_bytes = gaps.largest_bytes()};
 }
 
 Holding RoomMaker::evicted() const {

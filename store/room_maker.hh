@@ -8,6 +8,7 @@
 #include "store/arena_mover.hh"
 #include "store/compaction.hh"
 #include "store/eviction.hh"
+#include "store/gap_choice.hh"
 #include "store/gaps.hh"
 #include "store/inventory.hh"
 #include "store/leased_moves.hh"
@@ -30,16 +31,16 @@ class RoomMaker {
   // A search among more objects than this takes over half a millisecond.
   static constexpr uint64_t kQuickSteps = 4096;
 
-  RoomMaker(Inventory& inventory, PinScan& pins, Readers& readers, ArenaMover& mover);
+  RoomMaker(Inventory& inventory, PinScan& pins, Readers& readers, ArenaMover& mover,
+            LeasedMoves& leases);
 
   // Works until the table has a free slot and the arena a hole of this size, or the budget is
   // spent. After kUnfinished, the next call with the same size continues.
   Room make_room(const Request& request, WorkBudget& budget);
 
-  // Whether there would be room if all only copies that nobody holds were spilled.
-  bool could_fit(uint64_t extent_bytes);
-  // Whether the last search was not a quick one.
-  bool is_search_slow() const { return is_search_slow_; }
+  // The next call begins its searches anew.
+  void stop_searches();
+
   // How views and unsealed objects split the arena.
   Fragmentation fragmentation();
 
@@ -56,25 +57,31 @@ class RoomMaker {
   static constexpr uint64_t kMoveAllowanceMin = uint64_t{256} << 20;
   static constexpr uint32_t kRetriesMax = 3;
 
-  // A round runs these in order, until the object fits.
+  // A round runs those from kEvict to kChosenGapAgain in order, until the object fits. A step that
+  // needs to search changes nothing before it has all its answers, so it can simply run again.
   enum class Step : uint8_t {
+    kCheck,  // whether the attempt can succeed
     kEvict,
     kNearLargestHole,  // a pass from near the largest hole to the end of its gap
     kChosenGap,        // a pass over the gap that Gaps chooses
     kWholeArena,       // a pass that joins the holes of each gap
     kChosenGapAgain,
+    kFailed,  // it remains to note what it had to work with
   };
   struct Attempt {
     Request request;
     uint64_t allocated_bytes;  // Inventory's total at the start
     uint64_t free_bytes;       // at the end of the last call
-    uint64_t held_clean_bytes;
-    Step step = Step::kEvict;
+    uint64_t choice_steps;     // GapChoice's total at the start
+    uint64_t held_clean_bytes = 0;
+    uint64_t looks = 0;  // of kCheck
+    Step step = Step::kCheck;
     Eviction::Coldest extra{};      // to evict beyond the lacking bytes
     uint64_t last_extra_bytes = 0;  // of the last round
     uint32_t retries = 0;
     bool is_disturbed = false;  // a view or a delete has outdated this round's plan
     bool has_dropped = false;
+    bool is_dropping = false;  // the search among the only copies has paused
   };
   // What the last search that was slow and failed had to work with.
   struct Failure {
@@ -87,28 +94,39 @@ class RoomMaker {
   Room evict_without_search(const Request& request, WorkBudget& budget);
   bool begin_attempt(const Request& request);
   bool can_resume(const Request& request) const;
+  Room check(WorkBudget& budget);
   Room run_attempt(WorkBudget& budget);
-  bool evict(WorkBudget& budget);
+  bool learn_gaps(WorkBudget& budget);
+  Failure state() const;
+  void evict(WorkBudget& budget);
+  std::optional<uint64_t> evict_batch(const Eviction::Coldest& wanted, WorkBudget& budget);
   uint64_t lacking_bytes() const;
-  bool start_near_largest_hole();
-  bool start_chosen_gap(Step step);
-  bool start_next_pass();
-  bool start_next_round(uint64_t room_bytes);
-  uint64_t unheld_bytes(Going going) const;
+  void start_near_largest_hole(WorkBudget& budget);
+  void start_chosen_gap(Step step, WorkBudget& budget);
+  void start_next_pass(WorkBudget& budget);
+  void start_next_round(uint64_t room_bytes, WorkBudget& budget);
+  void go_to(Step step);
+  Fragmentation fragmentation_of(const Gaps& gaps) const;
   void add_move_debt(uint64_t units);
   uint64_t move_allowance() const;
 
   Inventory& inventory_;
   ArenaMover& mover_;
   Eviction eviction_;
-  LeasedMoves leases_;
+  LeasedMoves& leases_;
   Gaps gaps_;
+  GapChoice choice_;
+  Gaps explained_;  // of fragmentation(), which may come in the middle of a search
   Compaction compaction_;
 
   std::optional<Attempt> attempt_;
   std::optional<Failure> failure_;
   bool was_stuck_ = false;  // the last call found no room
-  bool is_search_slow_ = false;
+  // What the last call has found if it failed after a search, with Inventory's total then.
+  std::optional<Fragmentation> found_;
+  uint64_t found_allocated_bytes_ = 0;
+  uint64_t counted_gaps_ = 0;     // the last snapshot in fixed_steps_
+  uint64_t fixed_steps_ = 0;      // the fixed objects of all snapshots
   uint64_t move_debt_bytes_ = 0;  // work beyond kMoveRatio
   uint64_t credited_bytes_ = 0;   // Inventory::allocated_bytes() when the debt was last reduced
 };

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-foreach name : ['extent_allocator', 'object_table', 'object_store', 'eviction']
+foreach name : ['extent_allocator', 'object_table', 'object_store', 'eviction', 'longest_step']
   executable('bench_store_' + name, name + '_bench.cc',
     dependencies: [bench_deps, store_dep],
     build_by_default: true)

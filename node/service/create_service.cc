@@ -200,22 +200,24 @@ void CreateService::advance() {
   const uint64_t now_ns = context_.now_ns;
   update_release_doorbell();
   // A waiting ticket continues the move itself.
-  if (context_.store.moving() && !admission.needs_turn()) {
+  if (context_.store.moving() && !context_.store.is_copying() && !admission.needs_turn()) {
     context_.store.advance_move(Admission::kEvictionsMax);
     admission.wake();
   }
   const bool is_woken = admission.take_wake();
   const bool is_scan_due = rescan_at_ns_ != kForeverNs && (is_woken || now_ns >= rescan_at_ns_);
   if (is_scan_due || admission.next_deadline_ns() <= now_ns || admission.needs_turn()) {
-    context_.store.reap();
+    const bool has_freed = context_.store.reap() > 0;
     admission.retry(now_ns, outcomes_);
     deliver_outcomes();
-    rescan_at_ns_ = now_ns + kRescanNs;
+    rescan_at_ns_ = has_freed ? now_ns : now_ns + kRescanNs;  // there may be more
   }
   if (admission.waiting() > 0 && !admission.needs_turn()) handle_no_room();
   update_release_doorbell();
   const bool has_more = admission.needs_turn() || context_.store.moving();  // to evict or to move
   alarm_.cancel();
+  // The workers' report starts a step. Deadlines can wait for it as long as for a scan.
+  if (context_.store.is_copying()) return alarm_.fire_by(now_ns + kRescanNs);
   alarm_.fire_by(has_more ? now_ns : std::min(admission.next_deadline_ns(), rescan_at_ns_));
 }
 

@@ -86,8 +86,11 @@ void Spiller::relieve_create(const CreateSpec& waiting, uint64_t now_ns) {
   if (for_creates_in_flight_ > 0 || !may_look(now_ns, create_look_at_ns_)) return;
   const uint64_t wanted_bytes = transfer_bytes(waiting.data_bytes, waiting.metadata_bytes);
   chosen_.clear();
-  store_.choose_unsafe(std::max<uint64_t>(wanted_bytes, 1), UINT64_MAX, options_.batch_objects_max,
-                       chosen_);
+  if (!store_.choose_unsafe(std::max<uint64_t>(wanted_bytes, 1), UINT64_MAX,
+                            options_.batch_objects_max, chosen_, Admission::kEvictionsMax)) {
+    next_step_ns_ = now_ns;  // the search goes on
+    return;
+  }
   begin(chosen_, true);
   waits_for_readers_ = chosen_.empty();
   note_look(now_ns, create_look_at_ns_);

@@ -5,14 +5,21 @@
 
 namespace obj {
 
-const Auditor::Finding& Auditor::audit(const ObjectStore& store) {
-  const uint64_t begin_ns = clock_();
-  if (last_ && begin_ns < rests_until_ns_) return *last_;
-  const Ledger recount = store.recount();
-  last_ = Finding{recount, recount == store.ledger(), begin_ns};
+void Auditor::audit(Done done) {
+  const uint64_t now_ns = clock_();
+  if (last_ && now_ns < rests_until_ns_) return done(*last_);
+  waiting_.push_back(std::move(done));
+  if (waiting_.size() == 1) count_slice(now_ns);
+}
+
+void Auditor::count_slice(uint64_t begin_ns) {
+  const std::optional<Ledger> recount = store_.recount_slice();
   const uint64_t end_ns = clock_();
-  rests_until_ns_ = end_ns + std::min(kRestPerWork * (end_ns - begin_ns), kRestNsMax);
-  return *last_;
+  work_ns_ += end_ns - begin_ns;
+  if (!recount) return timer_.wake();
+  last_ = Finding{*recount, *recount == store_.ledger(), begin_ns};
+  rests_until_ns_ = end_ns + std::min(kRestPerWork * std::exchange(work_ns_, 0), kRestNsMax);
+  for (const Done& done : std::exchange(waiting_, {})) done(*last_);
 }
 
 }  // namespace obj

@@ -71,8 +71,7 @@ double seconds_between(uint64_t from_ns, uint64_t to_ns) {
   return static_cast<double>(to_ns - std::min(from_ns, to_ns)) / 1e9;
 }
 
-Json audit_json(const StatusSources& sources, uint64_t now_ns) {
-  const Auditor::Finding& finding = sources.auditor.audit(sources.store);
+Json audit_json(const StatusSources& sources, const Auditor::Finding& finding, uint64_t now_ns) {
   Json counted = json_of(finding.recount, sources.store.held());
   counted["capacity_bytes"] = finding.recount.capacity_bytes;
   counted["free_bytes"] = finding.recount.free_bytes;
@@ -210,7 +209,8 @@ Json config_json(const NodeConfig& config) {
 
 }  // namespace
 
-std::string status_report(const StatusSources& sources, bool audit, uint64_t now_ns) {
+std::string status_report(const StatusSources& sources, const Auditor::Finding* audit,
+                          uint64_t now_ns) {
   const std::vector<Blocker> blockers = sources.store.blockers(UINT32_MAX);
   Json report{
       {"version", OBJD_VERSION},
@@ -245,7 +245,7 @@ std::string status_report(const StatusSources& sources, bool audit, uint64_t now
   if (sources.storage != nullptr) {
     report["storage"] = Json::parse(storage_report(*sources.storage));
   }
-  if (audit) report["audit"] = audit_json(sources, now_ns);
+  if (audit != nullptr) report["audit"] = audit_json(sources, *audit, now_ns);
   // Names and paths may hold any bytes; a broken one must not cost the report.
   return report.dump(-1, ' ', false, Json::error_handler_t::replace);
 }

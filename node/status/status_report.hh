@@ -28,15 +28,15 @@ struct StatusSources {
   const Dispatcher& service;
   Cluster* cluster;      // null: the node is alone
   StorageHost* storage;  // null: there is none
-  Auditor& auditor;
   uint64_t started_ns;
   const NumaPlan& numa;
   const Lifetimes& lifetimes;
   BufferTotals buffers;
 };
 
-// `audit`: with the ledger recounted, not always just now (Auditor).
+// `audit`: null if none was asked for.
 // The fields are listed in docs/man/objctl.1.scd.
-std::string status_report(const StatusSources& sources, bool audit, uint64_t now_ns);
+std::string status_report(const StatusSources& sources, const Auditor::Finding* audit,
+                          uint64_t now_ns);
 
 }  // namespace obj

@@ -12,6 +12,7 @@ gtest_programs += {
     'file_room',
     'huge_page_pool',
     'intrusive',
+    'move_jobs',
     'object_store',
     'object_store_random',
     'object_table',
@@ -19,6 +20,7 @@ gtest_programs += {
     'retention',
     'owner_pins',
     'populate',
+    'slices',
     'store_listener',
     'system_memory',
     'control_groups',
@@ -28,6 +30,7 @@ gtest_programs += {
   'dependencies': store_dep,
   'options': {'suite': 'unit', 'timeout': 120},
   'options_of': {
+    'move_jobs': with_threads,
     'object_table': with_threads,
     'populate': with_threads,
   },
