@@ -345,7 +345,9 @@ uint64_t obj_range_bytes(const struct obj_range *range);
  * and its RDMA cards write to directly.
  *
  * obj_read_ranges() of this client copies no byte of a remote range that lies wholly in one such
- * buffer. Registering is slow, so keep a few large buffers. A forked child shares the memory.
+ * buffer. Two such ranges of one call that overlap are OBJ_EINVAL. The call outlasts its timeout,
+ * obj_cancel() and obj_close() until objd has ended its reads, so that nothing is written later.
+ * Registering is slow, so keep a few large buffers. A forked child shares the memory.
  * OBJ_ELIMIT if the node's buffers would exceed registered_memory_max; OBJ_EREFUSED if objd is of
  * an earlier release.
  */
