@@ -27,7 +27,7 @@ gtest_programs += {
     'table_view',
     'withholding',
   ],
-  'dependencies': store_dep,
+  'dependencies': [store_dep, log_dep],
   'options': {'suite': 'unit', 'timeout': 120},
   'options_of': {
     'move_jobs': with_threads,

@@ -99,7 +99,8 @@ TEST(Slices, a_long_clean_range_is_the_one_that_a_single_call_chooses) {
   whole.shuffle_uses();
   sliced.shuffle_uses();
   ASSERT_TRUE(whole.create(kNew, 20'000 * kKiB));
-  sliced.between = [&](int call) { EXPECT_EQ(sliced.disturbed() == 0, call < 5) << call; };
+  // The first slice shows that the range is long, and the search begins again with the pins known.
+  sliced.between = [&](int call) { EXPECT_EQ(sliced.disturbed() == 0, call < 6) << call; };
   EXPECT_GT(sliced.create_in_slices(20'000 * kKiB), 8);
   EXPECT_EQ(sliced.present(), whole.present());
   EXPECT_TRUE(sliced.is_consistent());
