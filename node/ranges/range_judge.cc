@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "node/ranges/range_judge.hh"
 
-#include "fabric/pull/pull_kPull.hh"
+#include "fabric/pull/pull_options.hh"
 
 namespace obj {
 namespace {
@@ -49,7 +49,7 @@ session::RangeFailure judge_range(const session::RangeFailure& before,
   const bool is_final = verdict == kDamaged || verdict == kBadBuffer ||
                         (verdict == kLost && lasted_ms >= kConfirmLossMs) ||
                         (has_no_source && lasted_ms >= kPull.no_source_grace_ms) ||
-                        (is_read_fault(verdict) && faults_ms >= options.give_up_ms);
+                        (is_read_fault(verdict) && faults_ms >= kPull.give_up_ms);
   // The directory itself judges the holder of an object that is missing, lost or silent.
   const bool is_holder_past = verdict == kMissing || verdict == kLost || verdict == kSilent ||
                               (verdict == kAbsent && lasted_ms >= kDeathIsToldMs);
