@@ -78,7 +78,8 @@ uint32_t Admission::evictions_left(uint64_t now_ns) {
 // storage makes is found without.
 Result<Placement> Admission::create_first(const CreateSpec& spec, uint32_t evictions_max,
                                           uint64_t now_ns) {
-  Result<Placement> result = store_.create(spec, evictions_max, Search::kQuick);
+  const Search search = is_thorough_ ? Search::kThorough : Search::kQuick;
+  Result<Placement> result = store_.create(spec, evictions_max, search);
   if (result) return result;
   if (lacks_memory(result) && !store_.is_clearing() && !is_thorough_ &&
       now_ns >= search_again_ns_) {
