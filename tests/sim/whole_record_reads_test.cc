@@ -17,7 +17,7 @@
 #include "tests/sim/whole_cluster.hh"
 #include "tests/temp_dir.hh"
 
-namespace obj::whole_record_reads_test {
+namespace obj::sim::whole_record_reads_test {
 namespace {
 
 constexpr uint32_t kBlock = 4096;
@@ -149,4 +149,4 @@ TEST_F(OwnRecords, a_job_reads_the_fallback_file_and_its_bytes_count_only_if_the
 }
 
 }  // namespace
-}  // namespace obj::whole_record_reads_test
+}  // namespace obj::sim::whole_record_reads_test
