@@ -36,13 +36,13 @@ struct Operation {
   ReadOrder order;  // of a check: without size and destination; of a probe: unused
   Kind kind = Kind::kPart;
   bool is_used = false;
-  bool is_ending = false;            // its lane has let go of it, and its completion is on the way
-  bool is_striped = false;           // stripes read its data
-  uint32_t cell = kNoCell;           // where the slot's line goes, from when that READ is posted
-  Link* link = nullptr;              // whom it is asked of
-  Lane* lane = nullptr;              // null: it waits for a lane
-  uint64_t hurry_ns = 0;             // it must end by then; 0: no hurry
-  std::optional<Error> error{};      // if it is the one that broke its lane
+  bool is_ending = false;        // its lane has let go of it, and its completion is on the way
+  bool is_striped = false;       // stripes read its data
+  uint32_t cell = kNoCell;       // where the slot's line goes, from when that READ is posted
+  Link* link = nullptr;          // whom it is asked of
+  Lane* lane = nullptr;          // null: it waits for a lane
+  uint64_t hurry_ns = 0;         // it must end by then; 0: no hurry
+  std::optional<Error> error{};  // if it is the one that broke its lane
   Destination* destination = nullptr;  // null: the arena, or it has not been looked up
   uint32_t stripes = 0;                // that have not ended
   OperationIndex whole = 0;            // of a stripe

@@ -138,9 +138,9 @@ class Reader final : public ReadTransport, LinkListener {
   std::vector<Dropped> dropped_;
   std::vector<OperationIndex> registering_;  // reads that wait for their destination
   bool has_settled_ = false;                 // some of them may go on
-  std::vector<Hurried> hurried_;          // earliest first
-  std::vector<uint32_t> dirty_;           // serials of lanes with something to post
-  std::vector<uint32_t> starved_;         // and of those whose checks wait for a free cell
+  std::vector<Hurried> hurried_;             // earliest first
+  std::vector<uint32_t> dirty_;              // serials of lanes with something to post
+  std::vector<uint32_t> starved_;            // and of those whose checks wait for a free cell
 
   std::vector<ReadWork> batch_;        // scratch
   std::vector<OperationIndex> ended_;  // scratch

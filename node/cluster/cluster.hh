@@ -67,7 +67,7 @@ class Cluster : public IoDriver {
   PayloadCounts payload() const;
   std::vector<ReadPath> read_paths() const;
   DestinationRegistry* open_destinations(Workers& workers);  // see DataPlane
-  verbs::Downgrades downgrades() const;  // see DataPlane
+  verbs::Downgrades downgrades() const;                      // see DataPlane
 
  private:
   class Impl;

@@ -95,7 +95,7 @@ class S3Client : public AnswerSource, private HttpCompletions {
     bool is_in_doubt = false;
     bool is_cut = false;  // ends with the next step()
     uint32_t tries = 0;
-    uint32_t keys = 0;  // which credentials it was signed with
+    uint32_t keys = 0;             // which credentials it was signed with
     bool is_hashing = false;       // a job has its body and its hashes
     std::optional<Error> why_cut;  // meanwhile
     std::string payload_sha256;
@@ -158,7 +158,7 @@ class S3Client : public AnswerSource, private HttpCompletions {
   uint32_t reads_in_flight_ = 0;
   uint32_t writes_in_flight_ = 0;
   uint32_t hashing_ = 0;  // writes
-  uint64_t random_ = 0;  // state of a small generator
+  uint64_t random_ = 0;   // state of a small generator
   TierJobs byte_jobs_;
 };
 
