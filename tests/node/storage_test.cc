@@ -13,6 +13,7 @@
 #include <set>
 #include <vector>
 
+#include "tests/base/fake_workers.hh"
 #include "tests/node/fake_tier.hh"
 #include "tests/seed.hh"
 #include "tests/store/test_store.hh"
@@ -85,6 +86,8 @@ struct SpillingStore {
                  .admission = admission,
                  .pins = pins,
                  .arena = arena,
+                 .timers = timers,
+                 .workers = workers,
                  .listener = news,
                  .origin_of = [this](const Placement& placement) { return origin(placement); },
                  .fallback = file},
@@ -127,6 +130,7 @@ struct SpillingStore {
   void step(uint64_t by_ns = 0) {
     now_ns += by_ns;
     storage.step(now_ns);
+    workers.finish();
     store.reap();
     std::vector<CreateOutcome> outcomes;
     admission.retry(now_ns, outcomes);
@@ -142,6 +146,7 @@ struct SpillingStore {
       }
     }
     storage.step(now_ns);
+    workers.finish();
   }
   // Until nothing more happens, also after a while: readers do not tell when they let go, so that
   // what they held is looked for again every 10 ms.
@@ -201,6 +206,8 @@ struct SpillingStore {
   FakeTier tier;
   const FallbackFile* fallback;
   News news;
+  TimerQueue timers;
+  FakeWorkers workers;
   Storage storage;
   std::vector<CreateOutcome> created;
   uint64_t now_ns = kSecond;
