@@ -78,6 +78,26 @@ class OpenTest : public testing::Test {
 
 TEST_F(OpenTest, opens_and_closes) { EXPECT_EQ(open_with(welcome(), fds()), OBJ_OK); }
 
+TEST_F(OpenTest, asks_a_daemon_of_the_first_release_for_no_buffer) {
+  std::thread daemon([&] {
+    const UniqueFd socket = listener_.accept();
+    session::Hello hello{};
+    EXPECT_EQ(::recv(socket.get(), &hello, sizeof hello, 0), ssize_t{sizeof hello});
+    Welcome old = welcome();
+    old.features = 0;
+    send_packet(socket.get(), &old, sizeof old, fds());
+    EXPECT_EQ(::recv(socket.get(), &hello, sizeof hello, 0), 0) << "a query would end the session";
+  });
+  obj_client* client = nullptr;
+  EXPECT_EQ(obj_open(listener_.path().c_str(), nullptr, &client), OBJ_OK);
+  void* memory = nullptr;
+  EXPECT_EQ(obj_alloc(client, 1, &memory), OBJ_EREFUSED);
+  EXPECT_THAT(obj_last_error(), HasSubstr("obj_alloc()"));
+  EXPECT_EQ(obj_register(client, &memory, 1, 0, 0), OBJ_EREFUSED);
+  obj_close(client);
+  daemon.join();
+}
+
 TEST_F(OpenTest, says_who_is_missing_when_nothing_listens) {
   EXPECT_EQ(open_at("/nonexistent/objd.sock"), OBJ_EDISCONNECTED);
   EXPECT_THAT(obj_last_error(), HasSubstr("/nonexistent/objd.sock"));

@@ -70,6 +70,13 @@ TEST_F(ReadRouterTest, takes_the_first_route_that_reaches_the_node_at_that_momen
   EXPECT_EQ(reads.downgrades().count, 0u);
 }
 
+TEST_F(ReadRouterTest, gives_a_read_that_a_transport_passes_on_to_the_next_without_a_downgrade) {
+  reads.pass_on(verbs, {.cookie = 1, .copy = {kNode, {}}});
+  EXPECT_EQ(ucx.posted, Cookies{1});
+  EXPECT_EQ(ucx.connects, 1);
+  EXPECT_EQ(reads.downgrades().count, 0u);
+}
+
 TEST_F(ReadRouterTest, records_take_the_route_that_carries_them_which_is_no_downgrade) {
   is_near = true;
   reads.post_read({.cookie = 1, .copy = {kNode, {}, kRecordSlot}});
