@@ -7,6 +7,17 @@
 #include "node/cluster/locations.hh"
 
 namespace obj {
+namespace {
+
+// The review may release a withheld copy of an ended scope after the timer of Lifetimes has fired.
+// The copy must go before the next request can read it.
+void run_timers(TimerQueue& timers, Lifetimes& lifetimes, RemoteObjects* cluster, uint64_t now_ns) {
+  const uint64_t withheld = cluster != nullptr ? cluster->membership().review().withheld() : 0;
+  timers.run(now_ns);
+  if (withheld > 0 && lifetimes.index().is_freeing()) timers.run(now_ns);
+}
+
+}  // namespace
 
 NodeCore::NodeCore(const Parts& parts)
     : self_(parts.self),
@@ -100,7 +111,7 @@ void NodeCore::step(uint64_t now_ns) {
   step_storage(now_ns);
   step_network(now_ns);
   if (tick_.take(now_ns)) keep_house(now_ns);
-  timers_.run(now_ns);
+  run_timers(timers_, *lifetimes_, cluster_, now_ns);
   service_.advance(now_ns);
   // The service may have admitted a restore, or left a create waiting for a spill.
   step_storage(now_ns);
@@ -123,7 +134,7 @@ void NodeCore::step_cluster(uint64_t now_ns) {
   step_journal(now_ns);
   step_network(now_ns);
   if (tick_.take(now_ns)) keep_house(now_ns);
-  timers_.run(now_ns);
+  run_timers(timers_, *lifetimes_, cluster_, now_ns);
   if (cluster_ != nullptr) cluster_->flush();
 }
 
