@@ -96,15 +96,17 @@ Result<void> FallbackFile::zero(const FileRange& range) const {
   }
   // tmpfs and others cannot, or the call was interrupted: plain zeros do as well.
   static constexpr std::array<std::byte, 256 << 10> kZeros{};
-  for (uint64_t done = 0; done < range.size_bytes;) {
-    const size_t piece_bytes = std::min<uint64_t>(kZeros.size(), range.size_bytes - done);
-    const ssize_t written = ::pwrite(read_write_file_.get(), kZeros.data(), piece_bytes,
-                                     static_cast<off_t>(range.offset + done));
+  for (uint64_t at = range.offset;;) {
+    // A write behind a client's cut would hide the cut, and make_whole() zeroes that part.
+    const uint64_t end = std::min(range.offset + range.size_bytes, whole_bytes());
+    if (at >= end) return {};
+    const size_t piece_bytes = std::min<uint64_t>(kZeros.size(), end - at);
+    const ssize_t written =
+        ::pwrite(read_write_file_.get(), kZeros.data(), piece_bytes, static_cast<off_t>(at));
     if (written < 0 && errno == EINTR) continue;
     if (written <= 0) return std::unexpected(Error{ErrorCode::kSystem, errno, "pwrite"});
-    done += static_cast<uint64_t>(written);
+    at += static_cast<uint64_t>(written);
   }
-  return {};
 }
 
 uint64_t FallbackFile::whole_bytes() const {

@@ -133,6 +133,19 @@ TEST_F(FallbackMoverTest, moves_the_others_when_a_client_has_cut_the_file_short)
   EXPECT_EQ(file.whole_bytes(), kFileBytes);
 }
 
+// tmpfs cannot zero a range, so the zeros are written.
+TEST(FallbackZeroing, does_not_hide_that_a_client_has_cut_the_file_short) {
+  const FallbackFile file = FallbackFile::create("/dev/shm", 4 * kGranule).value();
+  std::vector<std::byte> bytes(2 * kGranule, std::byte{1});
+  ASSERT_TRUE(file.write(0, bytes));
+  ASSERT_EQ(::ftruncate(file.read_write_file().get(), 2 * kGranule), 0);
+  EXPECT_TRUE(file.zero({3 * kGranule, kGranule}));
+  EXPECT_TRUE(file.zero({0, 3 * kGranule}));
+  EXPECT_EQ(file.whole_bytes(), 2 * kGranule);
+  ASSERT_TRUE(file.read(0, bytes));
+  EXPECT_EQ(bytes, std::vector<std::byte>(2 * kGranule));
+}
+
 TEST_F(FallbackMoverTest, moves_the_others_when_owners_keep_many_that_storage_has) {
   for (uint64_t number = 1; number <= 20; number++) {
     put_in_file(number);
