@@ -28,7 +28,11 @@ void FallbackMover::step(uint64_t now_ns) {
   const bool is_used = store_.ledger().fallback.objects > 0;
   if (is_used && file_.whole_bytes() < file_.size_bytes()) return mend(now_ns);
   clean(now_ns);
-  if (now_ns < retry_at_ns_ || store_.moving()) return;  // one move at a time
+  if (now_ns < retry_at_ns_) return;
+  if (store_.moving()) {  // one move at a time, and the core may sleep while workers do that one
+    next_step_ns_ = now_ns + kLookEveryNs;
+    return;
+  }
   if (move_ && move_->is_read) return end_move(now_ns);
   if (is_used && !move_ && now_ns >= look_at_ns_) begin_move(now_ns);
   next_step_ns_ = is_used && !move_ ? look_at_ns_ : kForeverNs;
