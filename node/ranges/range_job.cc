@@ -393,7 +393,14 @@ void RangeJob::give_up_waiting() {
   cancel_lookups();
   for (uint32_t index = 0; index < count_; index++) {
     Entry& entry = entries_[index];
-    if (entry.stage == Stage::kPosted) cancel_post(index);
+    if (entry.stage == Stage::kPosted) {
+      cancel_post(index);
+      if (entry.source == Source::kOtherNode) continue;
+      // A silent disk keeps the destination of a direct read, so the client must ask again, in
+      // another lane.
+      entry.task.note_failure(RangeVerdict::kUnreadable);
+      close(entry);
+    }
     if (entry.stage != Stage::kLocating) continue;
     if (!entry.task.has_failed()) entry.task.note_failure(RangeVerdict::kNoDirectory);
     close(entry);

@@ -17,6 +17,7 @@
 
 #include "client/api/range_batch.hh"
 #include "node/ranges/range_judge.hh"
+#include "spill/io/aligned_buffer.hh"
 #include "store/shared/slot.hh"
 #include "tests/seed.hh"
 #include "tests/sim/whole_cluster.hh"
@@ -425,6 +426,23 @@ TEST_F(Ranges, damaged_records_give_no_bytes) {
     start(node, 64 * kKiB, &disks[node]);
   }
   while (--id > 0) EXPECT_EQ(status_of({id, 9000, 10}), OBJ_EDAMAGED) << id;
+}
+
+TEST_F(Ranges, a_request_without_a_deadline_leaves_its_lane_to_a_silent_disk) {
+  store(disks[kReader], 1, 512 * kKiB).has_block_sums = true;
+  start(kReader, 64 * kKiB, &disks[kReader]);
+  // Aligned as in a session's segment, so that the disk reads into it.
+  const auto memory = std::make_shared<AlignedBuffer>(sizeof(session::RangeLane));
+  reader().range_lanes = {memory, new (memory->bytes().data()) session::RangeLane{}};
+  reader().disk_completions_max = 0;
+  const uint32_t tag = ask(1, 4096, -1);
+  cluster.run_ms(RangeService::kStallNs / kMs + 100);
+  ASSERT_NE(reader().answer(tag), nullptr);
+  EXPECT_EQ(reader().answer(tag)->completion.state, session::kLaneIsBusy);
+  EXPECT_EQ(verdict(), RangeVerdict::kUnreadable);
+  reader().disk_completions_max = 8;
+  EXPECT_EQ(await(reader(), ask(1, 4096, -1)).state, 0);
+  EXPECT_EQ(verdict(), RangeVerdict::kOk);
 }
 
 TEST_F(Ranges, another_node_replaces_a_damaged_record) {
