@@ -112,8 +112,8 @@ A cluster's directory has its own unit, objdir.service; see *objdir*(8).
 
 *1*
 	objd could not start. The reason is on standard error and in the log. Commonly another objd uses the
-	socket, or there is not enough memory for the arena. Also: storage did not answer for 20 s while objd
-	stopped.
+	socket, or there is not enough memory for the arena. Also: storage did not answer while objd stopped,
+	for 20 s and one more for each GiB of the arena.
 
 *2*
 	The options or the configuration file are wrong.

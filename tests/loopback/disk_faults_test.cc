@@ -21,6 +21,7 @@
 
 #include <array>
 #include <cerrno>
+#include <csignal>
 #include <cstddef>
 #include <filesystem>
 #include <functional>
@@ -410,6 +411,31 @@ TEST_F(DiskFaults, one_of_two_disks_that_does_not_answer_costs_only_itself) {
   run_apart([] {
     forbid_io_uring();
     expect_to_go_on_without_one_disk("threads");
+  });
+}
+
+bool has_main_thread_ended(pid_t pid) {
+  std::ifstream stat("/proc/" + std::to_string(pid) + "/stat");
+  std::string line;
+  return std::getline(stat, line) && line.contains(") Z ");
+}
+
+// The kernel lets the thread that writes end only after the thaw.
+TEST_F(DiskFaults, a_stop_gives_up_on_a_disk_that_does_not_answer) {
+  run_apart([] {
+    forbid_io_uring();
+    const FreezableDisk disk;
+    ObjdProcess objd({"--spill-directory", disk.path()});
+    const Client client = objd.open();
+    expect_storage_works(client);
+    disk.freeze();
+    for (uint64_t i = 100; i < 116; i++) (void)put(client, numbered(i), pattern(kMiB, i), {}, 100);
+    EXPECT_TRUE(wait_until(
+        [&] { return status_of(client)["storage"]["directories"][0]["working"] == false; }));
+    EXPECT_EQ(::kill(objd.pid(), SIGTERM), 0);
+    EXPECT_TRUE(wait_until([&] { return has_main_thread_ended(objd.pid()); }, 60'000));
+    disk.thaw();
+    EXPECT_EQ(objd.terminate(), 1);
   });
 }
 

@@ -51,9 +51,11 @@ class ExitDeadline {
     if (thread_.joinable()) thread_.join();
   }
 
-  void start() {
-    thread_ = std::thread([end = has_ended_.get_future()] {
-      if (end.wait_for(kPatience) == std::future_status::ready) return;
+  // The end also frees the arena, which is faster than 1 GiB a second.
+  void start(uint64_t arena_bytes) {
+    const auto patience = kPatience + std::chrono::seconds(arena_bytes >> 30);
+    thread_ = std::thread([patience, end = has_ended_.get_future()] {
+      if (end.wait_for(patience) == std::future_status::ready) return;
       log::error("stop_cut_short", {{"cause", "storage does not answer"},
                                     {"note", "what it has not confirmed ends with this process"}});
       std::_Exit(1);
@@ -105,7 +107,7 @@ int run(const ObjdCommand& command, int argc, char** argv) {
     return !signals.is_stopped_again();
   });
   log::info("stopped");
-  exit_deadline.start();
+  exit_deadline.start(command.node.object_store_memory_bytes);
   return 0;
 }
 
