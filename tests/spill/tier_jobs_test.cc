@@ -3,9 +3,17 @@
 //
 // Method: a disk in memory with workers that a test stalls or reorders; then files and threads.
 #include <gtest/gtest.h>
+#include <linux/filter.h>
+#include <linux/seccomp.h>
+#include <poll.h>
+#include <sys/prctl.h>
+#include <sys/syscall.h>
+#include <unistd.h>
 
 #include <algorithm>
+#include <array>
 #include <atomic>
+#include <cstddef>
 #include <functional>
 #include <map>
 #include <memory>
@@ -13,6 +21,7 @@
 #include <thread>
 #include <vector>
 
+#include "base/unique_fd.hh"
 #include "base/worker_pool.hh"
 #include "spill/io/open_disk.hh"
 #include "tests/base/fake_workers.hh"
@@ -213,6 +222,41 @@ TEST(TierOnFiles, hears_from_a_job_how_much_room_is_left) {
     disk->progress(1);
   }
   EXPECT_NE(disk->room(directory)->available_bytes, first);
+}
+
+// fstatfs() hangs in this thread and in those that it starts, until the result is closed. The
+// result is readable once a call hangs.
+UniqueFd hang_queries_for_room() {
+  std::array<sock_filter, 4> program{{
+      BPF_STMT(BPF_LD | BPF_W | BPF_ABS, offsetof(seccomp_data, nr)),
+      BPF_JUMP(BPF_JMP | BPF_JEQ | BPF_K, __NR_fstatfs, 0, 1),
+      BPF_STMT(BPF_RET | BPF_K, SECCOMP_RET_USER_NOTIF),
+      BPF_STMT(BPF_RET | BPF_K, SECCOMP_RET_ALLOW),
+  }};
+  const sock_fprog filter{program.size(), program.data()};
+  EXPECT_EQ(::prctl(PR_SET_NO_NEW_PRIVS, 1, 0, 0, 0), 0);
+  return UniqueFd(static_cast<int>(
+      ::syscall(SYS_seccomp, SECCOMP_SET_MODE_FILTER, SECCOMP_FILTER_FLAG_NEW_LISTENER, &filter)));
+}
+
+TEST(TierOnFiles, tells_the_last_room_and_ends_while_the_server_does_not_answer) {
+  const TempDir folder;
+  auto disk = open_disk(DiskDriver::kAuto).value();
+  // The first answer comes through the companion, so that `disk` has started no thread yet.
+  const auto companion = disk->open_companion();
+  const DiskFile opened = companion->open_directory(folder.path()).value();
+  const uint64_t first = companion->room(opened)->available_bytes;
+  const DiskFile directory = disk->adopt(*companion, opened);
+  std::thread([&] {
+    const UniqueFd server = hang_queries_for_room();
+    ASSERT_GE(server.get(), 0);
+    EXPECT_EQ(disk->room(directory)->available_bytes, first);
+    pollfd asked{server.get(), POLLIN, 0};
+    EXPECT_EQ(::poll(&asked, 1, 20'000), 1);
+    disk->progress(1);
+    EXPECT_EQ(disk->room(directory)->available_bytes, first);
+    disk.reset();
+  }).join();
 }
 
 }  // namespace
