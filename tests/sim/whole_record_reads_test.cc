@@ -22,6 +22,7 @@ namespace {
 
 constexpr uint32_t kBlock = 4096;
 constexpr uint32_t kBytes = 64 * kBlock + 8;
+constexpr uint64_t kArenaBytes = 1 << 20;  // the fallback file takes no object that is larger
 
 class OwnRecords : public testing::Test, private ReadCompletions {
  protected:
@@ -34,7 +35,7 @@ class OwnRecords : public testing::Test, private ReadCompletions {
                .has_block_sums = true};
   }
   void start() {
-    node_ = &cluster_.start_node(1, {.arena_bytes = 1 << 16, .slots = 64, .disk = &disk_});
+    node_ = &cluster_.start_node(1, {.arena_bytes = kArenaBytes, .slots = 64, .disk = &disk_});
     ASSERT_TRUE(cluster_.settle());
     ClusterParts parts = node_->cluster_parts();
     parts.fallback = &file_;
@@ -66,7 +67,7 @@ class OwnRecords : public testing::Test, private ReadCompletions {
   void put_in_file() {
     node_->store.set_fallback(file_.size_bytes());
     const auto created = node_->store.create_in_file({whole_id(1), kBytes, 0, 1});
-    ASSERT_TRUE(created && file_.write(created->offset - (1 << 16), content_));
+    ASSERT_TRUE(created && file_.write(created->offset - kArenaBytes, content_));
     origin_ =
         shape_of(node_->store.seal(created->ref, 1).value(), node_->cluster_parts().self).origin;
   }
