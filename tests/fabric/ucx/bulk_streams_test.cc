@@ -11,6 +11,7 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
+#include <cstring>
 #include <latch>
 #include <map>
 #include <random>
@@ -173,7 +174,7 @@ TEST_P(AnyThreadTest, every_byte_arrives_where_it_is_wanted) {
   EXPECT_GT(owner.went, 0u);
   for (const auto& [number, got] : reader.destinations) {
     ASSERT_TRUE(reader.received.at(number));
-    ASSERT_TRUE(std::ranges::equal(got, std::span(content).first(got.size()))) << number;
+    ASSERT_EQ(std::memcmp(got.data(), content.data(), got.size()), 0) << number;
   }
 }
 
