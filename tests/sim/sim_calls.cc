@@ -124,17 +124,17 @@ uint64_t SimCalls::next_deadline_ns() const {
 
 // True: the call has ended.
 bool SimCalls::settle(Call& call) {
-  for (CallMember& member : call.members) {
-    const bool may_be_gone = member.state == MemberState::kInMemory && !member.is_held;
-    if (may_be_gone && call.missing() + call.remote() == 0) find(member);
-  }
+  call.is_changed = false;
   for (CallMember& member : call.members) {
     if (call.arena_bytes <= store_.capacity_bytes() || !member.is_elsewhere()) continue;
     fail(member, {.error = {ErrorCode::kTooLarge},
                   .object = member.id,
                   .capacity_bytes = store_.capacity_bytes()});
   }
-  call.is_changed = false;
+  for (CallMember& member : call.members) {
+    const bool may_be_gone = member.state == MemberState::kInMemory && !member.is_held;
+    if (may_be_gone && call.missing() + call.remote() == 0) find(member);
+  }
   if (call.missing() + call.remote() == 0) {
     finish(call);
     return true;
