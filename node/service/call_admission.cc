@@ -3,6 +3,7 @@
 
 #include <algorithm>
 #include <iterator>
+#include <optional>
 #include <utility>
 
 #include "base/flat_map.hh"
@@ -30,10 +31,12 @@ uint64_t first_turn_of_rank(const Call& call) {
   return call.members.front().pull_class == PullClass::kPrefetch ? uint64_t{1} << kRankShift : 0;
 }
 
-// An object that is being pulled for another call takes no more room.
-uint64_t background_need(const Call& call) {
-  const WantedObject* const object = call.members.front().object;
-  return object != nullptr && object->active_class() ? 0 : call.arena_bytes;
+// Its object is being pulled for another call, and at least as urgently.
+bool is_served_by_another(const Call& call) {
+  const CallMember& member = call.members.front();
+  if (!member.is_linked()) return false;
+  const std::optional<PullClass> active = member.object->active_class();
+  return active && *active <= member.pull_class;
 }
 
 }  // namespace
@@ -400,10 +403,9 @@ void CallAdmission::pause(Call& call, uint64_t now_ns, std::vector<Call*>& chang
   Queue queue = call.may_load ? Queue::kRunning : Queue::kBehind;
   if (call.missing() > 0 && call.kind != Call::Kind::kPrefetch) queue = Queue::kNone;
   if (queue != call.queue) call.queued_at_ns = now_ns;
-  const bool is_free = call.queue == Queue::kRunning && call.charge.bytes == 0;
   move_background(call, Queue::kNone);
   call.is_restore = is_restore;
-  move_background(call, queue, call.may_load && !is_free ? call.arena_bytes : 0);
+  move_background(call, queue, call.may_load ? call.arena_bytes : 0);
 }
 
 void CallAdmission::move_background(Call& call, Queue queue, uint64_t charge_bytes) {
@@ -477,7 +479,8 @@ void CallAdmission::start_background(uint64_t limit_bytes, bool is_strict, uint6
       looked_++;
       continue;
     }
-    const uint64_t need_bytes = background_need(call);
+    if (is_served_by_another(call)) continue;  // it needs room only if that call stops
+    const uint64_t need_bytes = call.arena_bytes;
     if (must_hold_back(call, need_bytes, limit_bytes)) return;  // later ones are read later
     const auto may_start = [&](size_t last_rank) {
       const bool is_alone = running_.empty() || rank_of(*running_.begin()) > last_rank;

@@ -616,6 +616,22 @@ TEST_F(RemoteCalls, pulls_once_all_sizes_are_known_and_fit_beside_admitted_calls
   EXPECT_TRUE(cluster_.is_pulling(id_of(12)));
 }
 
+TEST_F(RemoteCalls, a_wait_that_shares_a_pull_takes_no_room_until_the_other_call_has_left) {
+  ask(1, 1, op::Wait{id_of(1), -1});
+  locate(1, kArenaBytes / 4 * 3);
+  ask(2, 1, op::Wait{id_of(1), -1});
+  pass(2000 * kMs);
+  ask(3, 1, op::Wait{id_of(2), -1});
+  locate(2);
+  EXPECT_TRUE(cluster_.is_pulling(id_of(2)));
+  service_.end_session(1);
+  pass(0);
+  EXPECT_TRUE(cluster_.is_pulling(id_of(1)));
+  multi_get(4, {3});
+  locate(3, kArenaBytes / 2);
+  EXPECT_FALSE(cluster_.is_pulling(id_of(1))) << "the get needs its room";
+}
+
 TEST_F(RemoteCalls, prefetches_of_two_clients_keep_their_own_deadlines) {
   // One client's requests end amid a call.
   service_.handle({1, false, staging_}, 1, op::Prefetch{id_of(1), 20, true}, now_ns_);
