@@ -7,6 +7,18 @@
 #include "base/log.hh"
 
 namespace obj::directory {
+namespace {
+
+// A member that runs finds a new leader within this time: a node redials every 2 s at least.
+constexpr uint64_t kMembersConnectNs = 3'000'000'000;
+
+// Whether a member that no fault has cut off may not have connected to this leader yet.
+bool expects_member(const auto& nodes, const ScopeNodes& cluster, uint64_t awake_ns) {
+  return awake_ns < kMembersConnectNs && cluster.is_rebuilding() &&
+         std::ranges::any_of(nodes, [](const auto& each) { return each.second.incarnation == 0; });
+}
+
+}  // namespace
 
 ScopeCoordinator::ScopeCoordinator(ScopeNodes& nodes, Decisions& decisions, VersionClock& clock,
                                    const Options& options)
@@ -242,7 +254,8 @@ void ScopeCoordinator::end_by_hand(NodeId from, const ScopeRequest& request) {
     if (record.is_adopted) end.kept_until = now + (record.is_lasting() ? kLastingKeptNs : kKeptNs);
   }
   store(end);
-  waiting_.push_back({from, {request.number, now}, false, post_flush()});
+  const uint64_t flush = expects_member(nodes_, cluster_, awake_ns_) ? 0 : post_flush();
+  waiting_.push_back({from, {request.number, now}, false, flush});
 }
 
 // ---- decisions ----------------------------------------------------------------------------------
@@ -461,7 +474,10 @@ void ScopeCoordinator::answer_waiting() {
     if (node.is_connected) flushed = std::min(flushed, node.flushed);
   }
   for (WaitingAnswer& waiting : waiting_) {
-    if (waiting.flush == 0 && !cluster_.is_rebuilding()) waiting.flush = post_flush();
+    if (waiting.flush != 0) continue;
+    const bool is_early =
+        waiting.is_list ? cluster_.is_rebuilding() : expects_member(nodes_, cluster_, awake_ns_);
+    if (!is_early) waiting.flush = post_flush();
   }
   std::erase_if(waiting_, [&](const WaitingAnswer& waiting) {
     const auto node = nodes_.find(waiting.to);
