@@ -582,7 +582,17 @@ bool DirectoryClient::take(const wire::Changes& message) {
     const LocationChange change = message.changes[i];
     // A copy that we have just pulled may be the last one.
     if (change.kind == ChangeKind::kRemoved) hurry_reports();
-    const Located* const news = subscriptions_.apply(change);
+    const Located* news = subscriptions_.apply(change);
+    // The removal of a put's last copy may uncover another put. The id is not absent in between.
+    if (news != nullptr && news->copies.empty() && i + 1 < message.changes.size()) {
+      const LocationChange next = message.changes[i + 1];
+      if (next.id == change.id && next.kind == ChangeKind::kAdded && !next.first) {
+        i++;
+        const bool is_news = subscriptions_.apply(next) != nullptr;
+        owner_.on_locations(change.id, {});
+        news = is_news ? subscriptions_.located(change.id) : nullptr;
+      }
+    }
     if (news == nullptr || (is_deleting(change.id) && !news->copies.empty())) continue;
     owner_.on_locations(change.id, *news);
   }
