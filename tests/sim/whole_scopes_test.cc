@@ -510,6 +510,35 @@ TEST(WholeScopes, a_lasting_scope_survives_everything_and_its_end_reaches_a_node
   EXPECT_TRUE(world.is_empty(2));
 }
 
+TEST(WholeScopes, an_end_at_a_new_leader_waits_for_a_member_that_is_slow_to_redial) {
+  World world;
+  ASSERT_EQ(world.put({1}, 1, {"job"}), Outcome::kOk);
+  world.partition(1, 0);
+  world.restart_directory();
+  const uint32_t tag = world.ask({3}, op::EndScope{scope_id_of("job")});
+  world.cluster.run_ms(700);
+  EXPECT_EQ(world.answer({3}, tag), nullptr);
+  world.partition(1, 0, false);
+  EXPECT_EQ(world.await({3}, tag).completion.outcome, Outcome::kOk);
+  EXPECT_FALSE(world.holds(1, 1));
+}
+
+TEST(WholeScopes, a_get_finds_the_put_that_a_dead_copy_of_an_ended_scope_has_hidden) {
+  World world;
+  ASSERT_EQ(world.put({2}, 1, {"job"}), Outcome::kOk);
+  world.cluster.run_ms(100);
+  ASSERT_EQ(world.put({1}, 1, {}), Outcome::kOk);
+  world.cluster.run_ms(100);
+  world.cluster.kill_node(2);
+  ASSERT_EQ(world.end({3}, "job"), Outcome::kOk);
+  const uint32_t tag = world.ask(
+      {3},
+      op::Get{.id = whole_id(1), .timeout_ms = 5'000, .pin_cell = 0, .hints = {.if_exists = true}});
+  world.cluster.run_ms(100);
+  world.start(2);
+  EXPECT_EQ(world.await({3}, tag).completion.outcome, Outcome::kOk);
+}
+
 TEST(WholeScopes, a_new_store_learns_of_a_lasting_scope_that_has_no_objects) {
   World world(1);
   ASSERT_EQ(world.call({1}, op::OpenScope{.name = "models", .is_lasting = true}), Outcome::kOk);
