@@ -106,16 +106,18 @@ constexpr std::array<FieldMetric, 23> kCounterMetrics = {{
     {"restore_failures", "objd_restore_failures_total", "Those of them that failed."},
 }};
 
-constexpr std::array<FieldMetric, 7> kBufferMetrics = {{
-    {"count", "objd_registered_buffers", "Registered buffers of all clients."},
-    {"bytes", "objd_registered_bytes", "Their size."},
-    {"bytes_max", "objd_registered_max_bytes", "Its limit, registered_memory_max."},
-    {"refusals", "objd_registered_refusals_total", "Buffers that were refused because of a limit."},
-    {"rdma_direct_bytes", "objd_rdma_direct_bytes_total",
+constexpr std::array<FieldMetric, 8> kBufferMetrics = {{
+    {"count", "objd_buffers", "Registered buffers of all clients."},
+    {"bytes", "objd_buffers_bytes", "Their size."},
+    {"bytes_max", "objd_buffers_bytes_max", "Its limit, registered_memory_max."},
+    {"refusals", "objd_buffers_refusals_total", "Buffers that were refused because of a limit."},
+    {"disk_direct_bytes", "objd_buffers_disk_direct_bytes_total",
+     "Bytes of ranges that a disk of this node wrote to their destinations."},
+    {"rdma_direct_bytes", "objd_buffers_rdma_direct_bytes_total",
      "Bytes of ranges that RDMA wrote into registered buffers. No CPU copies them."},
-    {"rdma_staged_bytes", "objd_rdma_staged_bytes_total",
+    {"rdma_staged_bytes", "objd_buffers_rdma_staged_bytes_total",
      "Bytes of ranges that RDMA wrote into a session's memory. The client copies them once."},
-    {"rdma_bypassed_bytes", "objd_rdma_bypassed_bytes_total",
+    {"rdma_bypassed_bytes", "objd_buffers_rdma_bypassed_bytes_total",
      "Bytes of ranges that took another transport, because a port lacked their destination."},
 }};
 
