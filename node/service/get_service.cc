@@ -410,15 +410,14 @@ void GetService::finish(Call& call) {
 [[gnu::noinline]] void GetService::finish_unrequested(Call& call) {
   const CallMember& member = call.members.front();
   const bool has_failed = member.state == CallMember::State::kFailed;
-  if (call.kind == Call::Kind::kPrefetch) {
-    const auto copy = has_failed ? std::nullopt : peek_sealed(context_.store, member);
-    on_prefetch_ended_(copy ? &*copy : nullptr);
-  }
-  const bool is_replica = call.kind == Call::Kind::kReplica;
+  const Call::Kind kind = call.kind;
+  const std::optional<Placement> copy =
+      has_failed ? std::nullopt : peek_sealed(context_.store, member);
   const ObjectId id = member.id;
   const Outcome outcome = has_failed ? member.outcome : Outcome::kOk;
   discard(call);
-  if (is_replica) context_.cluster->on_replica_fetched(id, outcome);
+  if (kind == Call::Kind::kPrefetch) on_prefetch_ended_(copy ? &*copy : nullptr);
+  if (kind == Call::Kind::kReplica) context_.cluster->on_replica_fetched(id, outcome);
 }
 
 inline void GetService::answer(RequestId request, const CallMember& member) {

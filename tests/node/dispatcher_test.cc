@@ -643,6 +643,7 @@ TEST_F(RemoteCalls, prefetches_of_two_clients_keep_their_own_deadlines) {
 }
 
 TEST_F(RemoteCalls, a_transfer_goes_on_for_a_second_after_its_get_timed_out) {
+  cluster_.where = Availability::kInMemory;
   ask(1, 1, op::Get{id_of(1), 20, 0, false});
   locate(1);
   pass(20 * kMs);
