@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "tests/sim/random_run.hh"
 
+#include <algorithm>
 #include <array>
 #include <set>
 #include <vector>
@@ -199,7 +200,9 @@ class RandomRun {
       const SimObject* const here = node.store().find(id);
       if (here != nullptr && here->primary) continue;
       if (!directory.has_whole_copy(id)) return false;
-      need_bytes += directory.extent_bytes(id);
+      // A copy on this node may be of another put, and a get keeps that one.
+      need_bytes +=
+          std::max(directory.extent_bytes(id), here != nullptr ? here->shape.extent_bytes : 0);
     }
     return need_bytes <= node.store().capacity_bytes();
   }
