@@ -41,6 +41,7 @@ clients are not affected. Without *spill_directory*, all objects are lost when o
 
 Every key of *objd.conf*(5) is an option too, with dashes for underscores: *--socket*, *--socket-mode*,
 *--object-store-memory*, *--huge-pages*, *--huge-pages-reserve*, *--numa-node*, *--objects-max*, *--poll-us*,
+*--workers*, *--registered-memory-max*,
 *--sessions-max*, *--client-requests-max*, *--client-pins-max*, *--scope-grace-period-s*,
 *--listen*, *--directory*,
 *--embedded-directory*, *--directory-listen*, *--node-loss-timeout-s*,
