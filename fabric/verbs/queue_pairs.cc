@@ -179,7 +179,7 @@ void QueuePairs::run(const std::weak_ptr<Pair>& pair, const Step& make, const St
         work();
         is_in_pair_job = false;
       },
-      nullptr);
+      nullptr);  // NOLINT(clang-analyzer-cplusplus.NewDeleteLeaks): the job owns the closure
 }
 
 void QueuePairs::destroy(const Pair& pair) {
