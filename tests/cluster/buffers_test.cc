@@ -95,7 +95,7 @@ TEST(Buffers, beyond_the_limit_are_refused_with_its_name) {
   void* second = nullptr;
   EXPECT_THAT(obj_alloc(other.get(), 2 * kMiB + 1, &second), Gives(OBJ_ELIMIT));
   EXPECT_THAT(obj_last_error(), HasSubstr("registered_memory_max"));
-  EXPECT_THAT(obj_alloc(other.get(), uint64_t{1} << 40, &second), Gives(OBJ_ELIMIT));
+  EXPECT_THAT(obj_alloc(other.get(), uint64_t{1} << 34, &second), Gives(OBJ_ELIMIT));
   EXPECT_EQ(registered(client, "refusals"), 2U);
   EXPECT_THAT(obj_free(client.get(), first), Gives(OBJ_OK));
   EXPECT_THAT(obj_alloc(other.get(), 8 * kMiB, &second), Gives(OBJ_OK));
