@@ -140,6 +140,7 @@ void NodeCore::step_cluster(uint64_t now_ns) {
 
 void NodeCore::step_journal(uint64_t now_ns) {
   service_.set_time(now_ns);
+  store_.set_time(now_ns);
   if (journal_ != nullptr) journal_->step(now_ns);
 }
 

@@ -97,7 +97,7 @@ uint64_t Clearing::cost_of(Extent* neighbour) const {
   if (worth_ == Worth::kClean && entry.worth() != worth_) return kMustStay;
   // What is on its way to storage will be as good as free.
   const bool is_going = !Recency::contains(entry) || entry.worth() == Worth::kBeingSpilled;
-  return is_going ? 0 : entry.used_at;
+  return is_going ? 0 : Recency::rank(entry);
 }
 
 Room Clearing::around(ObjectEntry& seed, uint64_t size_bytes, Victims& victims,

@@ -88,7 +88,7 @@ std::vector<const PlaceList*> Gaps::lists() const {
     lists.push_back(&inventory_.owner_pinned());
     lists.push_back(&inventory_.kept());
   } else if (fixed_ == Fixed::kNow) {
-    const PlaceList& being_spilled = inventory_.recency().entries(Worth::kBeingSpilled);
+    const PlaceList& being_spilled = inventory_.recency().entries(Tier::kBeingSpilled);
     lists.push_back(&being_spilled);
     if (ledger_.being_spilled.objects > being_spilled.size()) {
       lists.push_back(&inventory_.owner_pinned());

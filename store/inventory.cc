@@ -65,6 +65,7 @@ Safety Inventory::safety_of_only_copy(const ObjectEntry& entry) const {
 
 // Not inlined: their map would cost every other object a large stack frame.
 [[gnu::noinline]] void Inventory::enter_kept(ObjectEntry& entry) {
+  entry.used_at = recency_.next_stamp();
   kept_.push_back(entry);
   add_to(kept_by_scope_[attributes(slot_of(entry))->scope], entry.size_bytes);
 }
@@ -117,6 +118,15 @@ void Inventory::enter(ObjectEntry& entry, Place place) {
     case Place::kInFile: in_file_.push_back(entry); return;
     case Place::kInReserve: in_reserve_.push_back(entry); return;
   }
+}
+
+// For a change that is not a use.
+void Inventory::enter_with_its_age(ObjectEntry& entry, Place place) {
+  if (place != Place::kEvictable) return enter(entry, place);
+  entry.place = place;
+  count(entry);
+  if (is_unspilled_cache(entry)) unspilled_cache_++;
+  recency_.add_by_stamp(entry);
 }
 
 void Inventory::leave(ObjectEntry& entry) {
@@ -184,6 +194,7 @@ std::optional<ObjectRef> Inventory::add_to_file(const CreateSpec& spec, uint64_t
                                     .origin = spec.origin});
   OBJ_CHECK(ref.slot == slot);
   entry.creator = spec.creator;
+  entry.used_at = recency_.now();
   entry.role = spec.role;
   entry.retention = spec.attributes ? spec.attributes->retention : Retention::kDefault;
   entry.safety = spec.safety == Safety::kOnlyCopy ? safety_of_only_copy(entry) : spec.safety;
@@ -306,7 +317,8 @@ void Inventory::set_safety(uint32_t slot, Safety safety) {
   OBJ_CHECK(place != Place::kUnsealed && place != Place::kWithdrawn);
   leave(entry);
   entry.safety = safety;
-  enter(entry, place);
+  if (safety == Safety::kOnlyCopy) entry.used_at = recency_.next_stamp();
+  enter_with_its_age(entry, place);
   if (safety == Safety::kBeingSpilled) return;
   const bool made_way = entry.is_in_the_way && safety == Safety::kSpilled;
   entry.is_in_the_way = false;
@@ -329,7 +341,7 @@ void Inventory::set_role(uint32_t slot, CopyRole role, Retention retention) {
   entry.role = role;
   entry.retention = retention;
   if (!has_record) entry.safety = safety_of_only_copy(entry);
-  enter(entry, place == Place::kOwnerPinned ? place : entry.sealed_place());
+  enter_with_its_age(entry, place == Place::kOwnerPinned ? place : entry.sealed_place());
   if (!is_new_role) return;
   for (StoreListener* const listener : listeners_) listener->on_role_changed(placement(slot));
 }
@@ -347,7 +359,18 @@ void Inventory::forget_reader(ObjectEntry& entry) {
   unread_bytes_ -= entry.size_bytes;
 }
 
+void Inventory::set_used_at(ObjectEntry& entry, uint64_t stamp) {
+  const bool is_listed = entry.place == Place::kEvictable;
+  if (is_listed) recency_.remove(entry);
+  entry.used_at = stamp;
+  if (is_listed) recency_.add_by_stamp(entry);
+}
+
 void Inventory::use(ObjectEntry& entry) {
+  if (entry.place == Place::kKept) {
+    entry.used_at = recency_.next_stamp();
+    kept_.splice(kept_.end(), kept_, kept_.iterator_to(entry));
+  }
   if (entry.place != Place::kEvictable) return;
   if (!entry.is_unread) return recency_.touch(entry);
   forget_reader(entry);
@@ -550,19 +573,14 @@ void Inventory::check_entry(uint32_t slot) const {
 void Inventory::check_lists() const {
   uint64_t evictable_bytes = 0;
   uint64_t unread_bytes = 0;
-  for (const Worth worth : {Worth::kClean, Worth::kOnlyCopy, Worth::kBeingSpilled}) {
-    uint64_t used_at = 0;
-    uint64_t worth_bytes = 0;
-    for (const ObjectEntry& entry : recency_.entries(worth)) {
-      OBJ_CHECK(entry.place == Place::kEvictable);
-      OBJ_CHECK(entry.worth() == worth);
-      OBJ_CHECK(entry.used_at > used_at);
-      worth_bytes += entry.size_bytes;
+  uint64_t unspilled_cache = 0;
+  recency_.check_invariants();
+  for (size_t tier = 0; tier < kTiers; tier++) {
+    for (const ObjectEntry& entry : recency_.entries(static_cast<Tier>(tier))) {
+      evictable_bytes += entry.size_bytes;
       unread_bytes += entry.is_unread ? entry.size_bytes : 0;
-      used_at = entry.used_at;
+      unspilled_cache += is_unspilled_cache(entry) ? 1 : 0;
     }
-    OBJ_CHECK(worth_bytes == recency_.bytes(worth));
-    evictable_bytes += worth_bytes;
   }
   OBJ_CHECK(unread_bytes == unread_bytes_);
   OBJ_CHECK(evictable_bytes + ledger_.owner_pinned.bytes + ledger_.kept_in_place.bytes ==
@@ -580,9 +598,7 @@ void Inventory::check_lists() const {
   uint64_t kept_bytes = 0;
   for (const auto& [scope, held] : kept_by_scope_) kept_bytes += held.bytes;
   OBJ_CHECK(kept_bytes == ledger_.kept_in_place.bytes);
-  OBJ_CHECK(std::cmp_equal(
-      unspilled_cache_,
-      std::ranges::count_if(recency_.entries(Worth::kOnlyCopy), is_unspilled_cache)));
+  OBJ_CHECK(unspilled_cache == unspilled_cache_);
   Holding unsealed;
   for (const auto& [session, creator] : unsealed_.creators()) {
     OBJ_CHECK(creator.entries.size() == creator.held.objects);

@@ -65,6 +65,7 @@ class Inventory {
   // Those that may be dropped come first, and those whose safety has changed last.
   const PlaceList& withheld() const { return withheld_; }
   const PlaceList& owner_pinned() const { return owner_pinned_; }
+  // Those that were used last, or became kept last, come last.
   const PlaceList& kept() const { return kept_; }
   // The same objects, summed up.
   const std::map<ScopeId, Holding>& kept_by_scope() const { return kept_by_scope_; }
@@ -93,13 +94,14 @@ class Inventory {
   void expect_storage() { has_storage_ = true; }
   // Whether an evictable cache object waits for storage.
   bool has_unspilled_cache() const { return unspilled_cache_ > 0; }
-  // Sealed, or withheld: what is known of its bytes elsewhere. It becomes the warmest; or, if
-  // it was spilled because it was in the way, the coldest, so that it is found to be gone first.
+  // Sealed, or withheld: what is known of its bytes elsewhere. It keeps its age, with two
+  // exceptions. If it was spilled because it was in the way, it becomes the coldest, so that it is
+  // found to be gone first. If storage did not take it, the warmest, so that others are tried.
   void set_safety(uint32_t slot, Safety safety);
   // The same of a secondary copy, which is a primary from now on: nobody else has one.
   void promote(uint32_t slot);
   // Sealed and in the index. An only copy takes the safety that suits its new role and retention;
-  // another primary must stay one.
+  // another primary must stay one. It keeps its age.
   void set_role(uint32_t slot, CopyRole role, Retention retention);
 
   // REQUIRES: the slot is not Free.
@@ -175,6 +177,8 @@ class Inventory {
   // A reader uses it. That makes it the warmest; but the coldest if he is the one that was
   // expected: most of what is brought ahead is read once. Not evictable: no effect.
   void use(ObjectEntry& entry);
+  // Gives a sealed object that stamp, and the place in the order that goes with it.
+  void set_used_at(ObjectEntry& entry, uint64_t stamp);
 
   // REQUIRES: as ObjectTable::show_ready(); in the index.
   void show_ready(uint32_t slot, uint64_t ready_bytes) {
@@ -285,6 +289,7 @@ class Inventory {
   Ledger with_capacities(Ledger ledger) const;
   void change_place(ObjectEntry& entry, Place place);
   void enter_evictable(ObjectEntry& entry);
+  void enter_with_its_age(ObjectEntry& entry, Place place);
   void leave_evictable(ObjectEntry& entry);
   void enter_kept(ObjectEntry& entry);
   void leave_kept(ObjectEntry& entry);

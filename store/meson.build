@@ -7,7 +7,7 @@ table_view_lib = static_library('table_view',
   gnu_symbol_visibility: 'hidden')
 table_view_dep = declare_dependency(link_with: table_view_lib, dependencies: base_dep)
 
-# The daemon's side: the node's memory. Header-only: intrusive, object_entry, recency, unsealed, ledger.
+# The daemon's side: the node's memory. Header-only: intrusive, object_entry, unsealed, ledger.
 store_lib = static_library('store',
   'admission.cc',
   'arena.cc',
@@ -34,6 +34,7 @@ store_lib = static_library('store',
   'pin_scan.cc',
   'populate.cc',
   'reaper.cc',
+  'recency.cc',
   'reserve_residents.cc',
   'room_maker.cc',
   'shared_memory.cc',

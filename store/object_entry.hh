@@ -39,11 +39,13 @@ struct ObjectEntry : Extent {
   bool is_indexed : 1 = true;
   bool is_unread : 1 = false;  // brought for a reader who has yet to come
   bool is_shown : 1 = false;   // others were told of it before it was sealed
+  bool is_mark : 1 = false;    // see Recency
   SessionId creator = 0;
   ListHook place_hook;   // the one list that `place` names
   uint64_t used_at = 0;  // how warm it is: see Recency
 
-  Worth worth() const { return worth_of(role, safety); }
+  Tier tier() const { return tier_of(role, safety); }
+  Worth worth() const { return worth_of(tier()); }
   bool is_kept() const { return role == CopyRole::kPrimary && retention == Retention::kKeep; }
   // Its bytes are nowhere else, and not on their way to storage.
   bool is_only_copy() const {

@@ -2,6 +2,7 @@
 // store/object_ref.hh -- names for one object's place and for who made it.
 #pragma once
 
+#include <array>
 #include <cstddef>
 #include <cstdint>
 
@@ -29,7 +30,7 @@ inline constexpr SessionId kDaemonSession = UINT32_MAX - 1;
 inline constexpr SessionId kSpillSession = UINT32_MAX - 2;
 inline constexpr SessionId kClientSessionMax = UINT32_MAX - 3;
 
-// Whether the bytes of a primary are anywhere but in memory. Secondary copies have no use for it.
+// Whether the bytes of a primary are anywhere but in memory.
 enum class Safety : uint8_t {
   kOnlyCopy,
   kBeingSpilled,
@@ -37,17 +38,35 @@ enum class Safety : uint8_t {
   // Only copies that storage will not take. The store chooses these two itself.
   kKept,        // it must stay
   kExpendable,  // a cache object: it may go
+  // Of a secondary copy on a node without storage, if the store ranks it apart: see Tier.
+  kNewCopy,
+  kWantedCopy,
 };
 
 // What losing an object from memory costs, and so in which order objects leave it: nothing, since
 // another node or a spill record has it, or it is expendable (kClean); or the object (kOnlyCopy),
 // which is why it is being spilled first where there is storage (kBeingSpilled).
 enum class Worth : uint8_t { kClean, kOnlyCopy, kBeingSpilled };
-inline constexpr size_t kWorths = 3;
-constexpr Worth worth_of(CopyRole role, Safety safety) {
-  if (role == CopyRole::kSecondary || safety == Safety::kSpilled) return Worth::kClean;
-  if (safety == Safety::kExpendable) return Worth::kClean;
-  return safety == Safety::kBeingSpilled ? Worth::kBeingSpilled : Worth::kOnlyCopy;
+
+// The parts of the worths, in the order in which objects leave.
+enum class Tier : uint8_t {
+  kNewCopy,  // Worth::kClean: a copy that was used once, on a node that holds cache objects
+  kClean,
+  kOnlyCopy,
+  kWantedCopy,  // Worth::kOnlyCopy: a copy that had to be pulled again soon after its eviction
+  kBeingSpilled,
+};
+inline constexpr size_t kTiers = 5;
+inline constexpr std::array kTierOfSafety{Tier::kOnlyCopy,  Tier::kBeingSpilled, Tier::kClean,
+                                          Tier::kOnlyCopy,  Tier::kClean,        Tier::kNewCopy,
+                                          Tier::kWantedCopy};
+constexpr Tier tier_of(CopyRole role, Safety safety) {
+  if (role == CopyRole::kSecondary && safety < Safety::kNewCopy) return Tier::kClean;
+  return kTierOfSafety[static_cast<size_t>(safety)];
+}
+constexpr Worth worth_of(Tier tier) {
+  if (tier <= Tier::kClean) return Worth::kClean;
+  return tier == Tier::kBeingSpilled ? Worth::kBeingSpilled : Worth::kOnlyCopy;
 }
 
 // Where an object lies in the arena.

@@ -327,6 +327,26 @@ std::optional<Placement> ObjectStore::find_sealed(const ObjectId& id) {
   return parts_->inventory.placement(*slot);
 }
 
+void ObjectStore::set_time(uint64_t now_ns) { parts_->inventory.recency().set_time(now_ns); }
+
+std::optional<uint64_t> ObjectStore::age_ns(ObjectRef ref) const {
+  const Inventory& inventory = parts_->inventory;
+  if (!inventory.has_sealed(ref)) return std::nullopt;
+  const ObjectEntry& entry = inventory.entry(ref.slot);
+  return entry.place == Place::kOwnerPinned ? 0 : inventory.recency().age_ns(entry);
+}
+
+void ObjectStore::set_age(ObjectRef ref, uint64_t age_ns) {
+  Inventory& inventory = parts_->inventory;
+  if (!inventory.has_sealed(ref)) return;
+  inventory.set_used_at(inventory.entry(ref.slot), inventory.recency().stamp_of_age(age_ns));
+}
+
+void ObjectStore::use(ObjectRef ref) {
+  Inventory& inventory = parts_->inventory;
+  if (inventory.has_sealed(ref)) inventory.use(inventory.entry(ref.slot));
+}
+
 void ObjectStore::expect_reader(ObjectRef ref) {
   if (!is_there(ref)) return;
   const ObjectEntry& entry = parts_->inventory.entry(ref.slot);

@@ -178,6 +178,17 @@ class ObjectStore {
   // The sealed object `id`; counts as a use for eviction. Nothing if it is absent or unsealed.
   std::optional<Placement> find_sealed(const ObjectId& id);
 
+  // The store has no clock. Its owner tells it the time, from which the ages of objects follow.
+  void set_time(uint64_t now_ns);
+  // How long ago the sealed object was last used, as far as learn_uses() has found out. 0 while an
+  // owner pins it or a call holds it. Nothing: it is gone or unsealed.
+  std::optional<uint64_t> age_ns(ObjectRef ref) const;
+  // Puts it where an object that was last used so long ago belongs in the order of eviction.
+  // Gone or unsealed: no effect. O(log n).
+  void set_age(ObjectRef ref, uint64_t age_ns);
+  // Counts a use of the sealed object. Gone or unsealed: no effect.
+  void use(ObjectRef ref);
+
   // `ref` was brought here for a reader who has yet to come. It leaves after other objects that are
   // safe elsewhere until he came, and before them then. Gone, an only copy, or pinned by an owner:
   // no effect.

@@ -2,70 +2,134 @@
 // store/recency.hh -- the evictable objects, from the coldest to the warmest.
 #pragma once
 
+#include <algorithm>
 #include <array>
 #include <cstdint>
+#include <set>
+#include <utility>
 
 #include "store/object_entry.hh"
 
 namespace obj {
 
-// Least recently used first, and what is clean colder than anything else. Uses come in late and
-// with gaps (clients log them, the daemon drains the logs before it evicts), which is as exact as
-// the choice of a victim needs to be.
+// Each tier is a list by the time of the last use, and the tiers of a worth follow each other. See
+// "The order of eviction" in docs/internals/memory.md.
+//
+// ObjectEntry::used_at is a *stamp*: the time of set_time() plus a constant, raised where necessary
+// so that each use has a later stamp than the one before.
 class Recency {
  public:
+  // REQUIRES: now_ns < 2^61.
+  void set_time(uint64_t now_ns) { now_ = std::max(now_, kOrigin + now_ns); }
+  uint64_t now() const { return now_; }
+  // The stamp of a use that happens now, and of one that happened `age_ns` ago.
+  uint64_t next_stamp() { return ++now_; }
+  uint64_t stamp_of_age(uint64_t age_ns) const { return now_ - std::min(age_ns, kAgeMaxNs); }
+  uint64_t age_ns(const ObjectEntry& entry) const {
+    return std::min(now_ - entry.used_at, kAgeMaxNs);
+  }
+  // Says which of any two objects leaves first. Above 0 and below UINT64_MAX.
+  static uint64_t rank(const ObjectEntry& entry) {
+    return uint64_t{index(std::min(entry.tier(), Tier::kWantedCopy))} << kStampBits | entry.used_at;
+  }
+
   void add_warmest(ObjectEntry& entry) {
-    const Worth worth = entry.worth();
-    entry.used_at = next_use(worth);
-    list(worth).push_back(entry);
-    bytes_[index(worth)] += entry.size_bytes;
+    Order& order = order_of(entry);
+    entry.used_at = next_stamp();
+    order.entries.push_back(entry);
+    order.bytes += entry.size_bytes;
+    count_step(order, entry);
   }
+  // Adds it where its used_at belongs, before others with that stamp. O(log n).
+  void add_by_stamp(ObjectEntry& entry);
   void remove(ObjectEntry& entry) {
-    const Worth worth = entry.worth();
-    list(worth).erase(list(worth).iterator_to(entry));
-    bytes_[index(worth)] -= entry.size_bytes;
+    Order& order = order_of(entry);
+    if (entry.is_mark) [[unlikely]]
+      unmark(order, entry);
+    order.entries.erase(order.entries.iterator_to(entry));
+    order.bytes -= entry.size_bytes;
   }
-  // Makes it the warmest of its worth. REQUIRES: it is here.
+  // Makes it the warmest of its tier. REQUIRES: it is here.
   void touch(ObjectEntry& entry) {
-    entry.used_at = next_use(entry.worth());
-    PlaceList& entries = list(entry.worth());
-    entries.splice(entries.end(), entries, entries.iterator_to(entry));
+    Order& order = order_of(entry);
+    if (entry.is_mark) [[unlikely]]
+      unmark(order, entry);
+    entry.used_at = next_stamp();
+    order.entries.splice(order.entries.end(), order.entries, order.entries.iterator_to(entry));
+    count_step(order, entry);
   }
-  // Makes it the coldest of what is clean. REQUIRES: it is here, and clean.
-  void make_coldest(ObjectEntry& entry) {
-    entry.used_at = --coldest_use_;
-    PlaceList& entries = list(Worth::kClean);
-    entries.splice(entries.begin(), entries, entries.iterator_to(entry));
-  }
+  // Makes it the coldest of its tier. REQUIRES: it is here.
+  void make_coldest(ObjectEntry& entry);
   // Whether it is here. REQUIRES: entry.place is kEvictable.
   static bool contains(const ObjectEntry& entry) { return entry.place_hook.is_linked(); }
 
-  // Null if there is none of this worth. REQUIRES of next_warmer(): `entry` is here.
-  ObjectEntry* coldest(Worth worth) { return list(worth).empty() ? nullptr : &list(worth).front(); }
+  // Null if there is none. REQUIRES of next_warmer(): `entry` is here.
+  ObjectEntry* coldest(Tier tier) {
+    PlaceList& entries = orders_[index(tier)].entries;
+    return entries.empty() ? nullptr : &entries.front();
+  }
+  ObjectEntry* coldest(Worth worth) {
+    ObjectEntry* const entry = coldest(first_tier(worth));
+    return entry != nullptr ? entry : coldest(last_tier(worth));
+  }
+  // Of the same worth.
   ObjectEntry* next_warmer(ObjectEntry& entry) {
-    PlaceList& entries = list(entry.worth());
+    PlaceList& entries = order_of(entry).entries;
     const auto next = std::next(entries.iterator_to(entry));
-    return next == entries.end() ? nullptr : &*next;
+    if (next != entries.end()) return &*next;
+    const Tier last = last_tier(entry.worth());
+    return entry.tier() == last ? nullptr : coldest(last);
   }
 
-  size_t size(Worth worth) const { return entries(worth).size(); }
-  uint64_t bytes(Worth worth) const { return bytes_[index(worth)]; }
-  const PlaceList& entries(Worth worth) const { return lists_[index(worth)]; }
+  size_t size(Worth worth) const {
+    const size_t first = entries(first_tier(worth)).size();
+    return worth == Worth::kBeingSpilled ? first : first + entries(last_tier(worth)).size();
+  }
+  uint64_t bytes(Worth worth) const {
+    const uint64_t first = bytes(first_tier(worth));
+    return worth == Worth::kBeingSpilled ? first : first + bytes(last_tier(worth));
+  }
+  uint64_t bytes(Tier tier) const { return orders_[index(tier)].bytes; }
+  const PlaceList& entries(Tier tier) const { return orders_[index(tier)].entries; }
+
+  // Aborts if a list is out of order, or its bytes or marks are wrong.
+  void check_invariants() const;
 
  private:
-  // Added to the uses of what is not clean, so that used_at alone says which of two objects is
-  // colder.
-  static constexpr uint64_t kHeadStart = uint64_t{1} << 63;
-  static constexpr uint64_t kFirstUse = uint64_t{1} << 62;
+  // A list, and a tree of a few of its entries, the *marks*, from which add_by_stamp() walks.
+  struct Order {
+    PlaceList entries;
+    uint64_t bytes = 0;
+    uint32_t steps = 0;  // uses so far
+    std::set<std::pair<uint64_t, ObjectEntry*>> marks;
+  };
 
-  static constexpr size_t index(Worth worth) { return static_cast<size_t>(worth); }
-  PlaceList& list(Worth worth) { return lists_[index(worth)]; }
-  uint64_t next_use(Worth worth) { return ++uses_ + (worth == Worth::kClean ? 0 : kHeadStart); }
+  static constexpr uint32_t kStampBits = 62;
+  static constexpr uint64_t kOrigin = uint64_t{1} << 60;
+  static constexpr uint64_t kAgeMaxNs = kOrigin / 4;  // nine years
+  // A mark costs about 300 instructions, so a use pays about one.
+  static constexpr uint32_t kUsesAMark = 256;
 
-  std::array<PlaceList, kWorths> lists_;
-  std::array<uint64_t, kWorths> bytes_{};
-  uint64_t uses_ = kFirstUse;
-  uint64_t coldest_use_ = kFirstUse;
+  static constexpr size_t index(Tier tier) { return static_cast<size_t>(tier); }
+  static constexpr Tier first_tier(Worth worth) {
+    if (worth == Worth::kBeingSpilled) return Tier::kBeingSpilled;
+    return worth == Worth::kClean ? Tier::kNewCopy : Tier::kOnlyCopy;
+  }
+  static constexpr Tier last_tier(Worth worth) {
+    if (worth == Worth::kBeingSpilled) return Tier::kBeingSpilled;
+    return worth == Worth::kClean ? Tier::kClean : Tier::kWantedCopy;
+  }
+  Order& order_of(const ObjectEntry& entry) { return orders_[index(entry.tier())]; }
+  static void count_step(Order& order, ObjectEntry& entry) {
+    if (++order.steps % kUsesAMark == 0) [[unlikely]]
+      mark(order, entry);
+  }
+  static void mark(Order& order, ObjectEntry& entry);
+  static void unmark(Order& order, ObjectEntry& entry);
+
+  std::array<Order, kTiers> orders_;
+  uint64_t now_ = kOrigin;
+  uint64_t coldest_stamp_ = kOrigin / 2;  // older than any age
 };
 
 }  // namespace obj

@@ -33,7 +33,7 @@ class RecencyWalk {
  private:
   struct Pause {
     uint32_t slot;
-    uint64_t used_at;  // no two uses have the same
+    uint64_t used_at;  // each use raises it
   };
 
   std::vector<Pause> pauses_;
