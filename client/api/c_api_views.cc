@@ -84,11 +84,8 @@ int obj_inherit(obj_client* client, const obj_client* inherited, obj_view* views
     if (!is_same_file(session.arena_file(), inherited->arena_file())) {
       return fail(OBJ_EDISCONNECTED, "obj_inherit: the two clients are not of the same objd");
     }
-    for (obj_view& view : std::span(views, count)) {
-      // A view of the fallback file is a copy, which needs no pin.
-      if (lies_in_arena(*inherited, view) && !session.reader().repeat_pin(view)) {
-        return fail(OBJ_ELIMIT, "obj_inherit: open the client with the pins_max of the parent's");
-      }
+    if (!session.reader().inherit(inherited->reader(), std::span(views, count))) {
+      return fail(OBJ_ELIMIT, "obj_inherit: open a new client, with the pins_max of the parent's");
     }
     // See "Forks" in docs/internals/pin_protocol.md. No object has this id, so objd is asked.
     obj_id nobody{};

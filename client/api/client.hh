@@ -48,6 +48,7 @@ class Client {
   void leave_in_child();
 
   LocalReader& reader() { return reader_; }
+  const LocalReader& reader() const { return reader_; }
   PinPool& pins() { return pins_; }
   Progress& progress() { return progress_; }
   StatusChannel& status_channel() { return status_channel_; }

@@ -3,8 +3,10 @@
 // message.
 #pragma once
 
+#include <algorithm>
 #include <atomic>
 #include <cstdint>
+#include <optional>
 #include <span>
 
 #include <obj/obj.h>
@@ -85,14 +87,26 @@ class LocalReader {
     fill(view, cell, make_pin(slot, generation), offset, data_bytes, metadata_bytes);
   }
 
-  // Makes the view this client's. False if all pin cells are in use.
-  // REQUIRES: another client of the same daemon holds the view's pin.
-  bool repeat_pin(obj_view& view) {
-    const auto cell = pins_.take();
-    if (!cell) return false;
-    // Release; objd reads the cell after a request that this client sends later.
-    cells_[*cell].store(view.private_[0], std::memory_order_release);
-    view.private_[1] = uint64_t{client_serial_} << 32 | (uint64_t{*cell} + 1);
+  // Makes the views of `parent` this client's. It takes over the parent's serial and the numbers of
+  // its cells, so that a forked child writes to no view, which would copy their pages. False, and
+  // nothing is changed, if this client has used cells or has too few.
+  // REQUIRES: `parent` is of the same daemon, and holds the pins; no other thread uses this client.
+  bool inherit(const LocalReader& parent, std::span<const obj_view> views) {
+    uint32_t count = 0;
+    for (const obj_view& view : views) {
+      if (const auto cell = parent.cell_of(view)) count = std::max(count, *cell + 1);
+    }
+    if (!pins_.take_first(count)) return false;
+    client_serial_ = parent.client_serial_;
+    for (const obj_view& view : views) {
+      if (const auto cell = parent.cell_of(view)) {
+        // Release; objd reads the cell after a request that this client sends later.
+        cells_[*cell].store(view.private_[0], std::memory_order_release);
+      }
+    }
+    for (uint32_t cell = 0; cell < count; cell++) {
+      if (pin_word(cell) == 0) pins_.give(cell);
+    }
     return true;
   }
 
@@ -121,6 +135,13 @@ class LocalReader {
   uint64_t pin_word(uint32_t cell) const { return cells_[cell].load(std::memory_order_acquire); }
 
  private:
+  // Nothing for an empty view, another client's, or a copy from the fallback file.
+  std::optional<uint32_t> cell_of(const obj_view& view) const {
+    const auto cell = static_cast<uint32_t>(view.private_[1]) - 1;
+    if (view.private_[1] >> 32 != client_serial_ || cell >= cells_.size()) return std::nullopt;
+    return cell;
+  }
+
   void fill(obj_view& view, uint32_t cell, uint64_t word, uint64_t offset, uint64_t data_bytes,
             uint32_t metadata_bytes) const {
     view.data = arena_ + offset;
@@ -131,7 +152,7 @@ class LocalReader {
     view.private_[1] = uint64_t{client_serial_} << 32 | (uint64_t{cell} + 1);
   }
 
-  // Fixed after construction.
+  // Fixed after construction, but for inherit().
   TableView table_;
   const std::byte* arena_;
   ExtentBounds bounds_;

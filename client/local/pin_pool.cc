@@ -201,6 +201,15 @@ PinPool::PinPool(uint32_t cells_max, std::atomic<uint32_t>& cells_used, ForkEpoc
 
 PinPool::~PinPool() { shared_->close(); }
 
+bool PinPool::take_first(uint32_t count) {
+  const std::lock_guard lock(shared_->mutex);
+  if (shared_->fresh != 0 || count > shared_->cells_max) return false;
+  shared_->fresh = count;
+  // seq_cst, as in take_from_pool().
+  shared_->cells_used->store(count, std::memory_order_seq_cst);
+  return true;
+}
+
 std::optional<uint32_t> PinPool::take_slowly() {
   Magazine* const magazine = own_magazine(shared_);
   if (magazine == nullptr) return shared_->take_one();

@@ -46,6 +46,9 @@ class PinPool {
     return std::nullopt;
   }
 
+  // Takes the cells below `count`. False if there are fewer, or if a cell was ever taken.
+  [[nodiscard]] bool take_first(uint32_t count);
+
   // REQUIRES: the cell was taken, and is 0.
   void give(uint32_t cell) {
     if (recent_magazine.pool_serial == serial_ && !recent_magazine.magazine->full()) [[likely]] {

@@ -207,7 +207,7 @@ another mapping. Call *obj_unmap_private*() before you release the view. For a v
 file the result is OBJ_EUNAVAILABLE; copy it instead.
 
 A forked child can read the views of its parent, but only the parent pins them. *obj_inherit*() pins them through a
-_client_ that the child has opened, with at least as many pins. The parent must hold the views until the call has
+_client_ that the child has just opened, with at least as many pins. The parent must hold the views until the call has
 returned. The child releases them through _client_, and closes _inherited_, the client that got them, only afterwards.
 
 *obj_get_many*() gets several objects under one timeout. Even if it returns an error, the caller must release the views

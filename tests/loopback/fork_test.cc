@@ -4,6 +4,7 @@
 #include <signal.h>
 #include <unistd.h>
 
+#include <array>
 #include <cstring>
 #include <functional>
 #include <map>
@@ -149,6 +150,30 @@ TEST_F(Fork, child_inherits_the_pin_of_a_deleted_object) {
   }
   child.line().say("read");
   EXPECT_EQ(child.wait(), 0);
+}
+
+TEST_F(Fork, only_a_new_client_inherits_and_it_leaves_the_views_unwritten) {
+  ASSERT_THAT(put(client_, id_, "bytes"), Gives(OBJ_OK));
+  std::array<obj_view, 3> views{};
+  for (obj_view& view : views) ASSERT_THAT(get(client_, id_, view), Gives(OBJ_OK));
+  ASSERT_THAT(obj_release(client_.get(), views.data()), Gives(OBJ_OK));
+  Child child([&](TalkLine&) {
+    const auto before = views;
+    const Client own = objd_.open();
+    if (obj_inherit(own.get(), client_.get(), views.data(), views.size()) != OBJ_OK) return 1;
+    if (std::memcmp(before.data(), views.data(), sizeof views) != 0) return 2;
+    std::array<obj_view, 3> more{};
+    for (obj_view& view : more) {
+      if (get(own, id_, view) != OBJ_OK) return 3;
+    }
+    if (obj_inherit(own.get(), client_.get(), views.data(), views.size()) != OBJ_ELIMIT) return 4;
+    for (obj_view* view : {more.data(), &more[1], &more[2], &views[1], &views[2]}) {
+      if (obj_release(own.get(), view) != OBJ_OK) return 5;
+    }
+    return 0;
+  });
+  EXPECT_EQ(child.wait(), 0);
+  EXPECT_THAT(obj_release_many(client_.get(), views.data(), views.size()), Gives(OBJ_OK));
 }
 
 TEST_F(Fork, views_of_another_daemon_are_neither_inherited_nor_mapped) {

@@ -391,8 +391,8 @@ void obj_unmap_private(void *data, uint64_t data_bytes);
  *   inherited  the client that got the views; it must stay open, for their memory is its mapping
  *   views      the parent must hold them until this returns; empty ones are skipped
  *
- * The views are then released through `client`. OBJ_ELIMIT if that has too few pins, and
- * OBJ_EDISCONNECTED if the daemon of the views has ended.
+ * The views are then released through `client`. OBJ_ELIMIT if that has too few pins or has used
+ * some, and OBJ_EDISCONNECTED if the daemon of the views has ended.
  */
 int obj_inherit(struct obj_client *client, const struct obj_client *inherited,
 		struct obj_view *views, size_t count);
