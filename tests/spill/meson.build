@@ -2,6 +2,7 @@
 formats_env = {
   'FORMAT_1_ARCHIVE': meson.current_source_dir() / 'format_1/written.tar.xz',
   'FORMAT_2_ARCHIVE': meson.current_source_dir() / 'format_2/written.tar.xz',
+  'FORMAT_2_LARGE_KEYS_ARCHIVE': meson.current_source_dir() / 'format_2/large_keys.tar.xz',
   'FORMAT_2_LARGE_ARCHIVE': meson.current_source_dir() / 'format_2/large.tar.xz',
 }
 
