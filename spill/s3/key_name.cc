@@ -10,6 +10,7 @@ namespace {
 
 constexpr std::string_view kAloneEnd = ".obj";
 constexpr std::string_view kLargeEnd = ".obj2";
+constexpr std::string_view kSummedEnd = ".obj3";
 constexpr std::string_view kPackEnd = ".pack";
 constexpr std::string_view kGoneEnd = ".gone";
 constexpr size_t kIdLetters = 32;
@@ -90,10 +91,10 @@ std::string number_text(SegmentNumber number) {
   return owner_prefix(owner_of(number)) + hex(static_cast<uint32_t>(number), 8);
 }
 
-KeyName name_for_large(SegmentNumber number, const SpillCopy& copy) {
+KeyName name_for_large(SegmentNumber number, const SpillCopy& copy, KeyKind kind) {
   if (encoded_bytes(copy.attributes) > kNamedAttributesBytesMax)
     return {KeyKind::kPack, number, {}};
-  return {KeyKind::kLarge, number, copy};
+  return {kind, number, copy};
 }
 
 std::string to_text(const KeyName& name) {
@@ -107,7 +108,7 @@ std::string to_text(const KeyName& name) {
   if (name.kind == KeyKind::kAlone) return text.append(kAloneEnd);
   text += '-' + hex(copy.version, 16);
   if (copy.attributes) text += '-' + attributes_text(copy.attributes);
-  return text.append(kLargeEnd);
+  return text.append(name.kind == KeyKind::kSummed ? kSummedEnd : kLargeEnd);
 }
 
 std::optional<KeyName> parse_key_name(std::string_view text) {
@@ -125,7 +126,7 @@ std::optional<KeyName> parse_key_name(std::string_view text) {
   } else if (!take_copy(rest, name.copy)) {
     return std::nullopt;
   } else if (rest != kAloneEnd) {
-    name.kind = KeyKind::kLarge;
+    name.kind = rest.ends_with(kSummedEnd) ? KeyKind::kSummed : KeyKind::kLarge;
     if (!take(rest, 16, name.copy.version) || !take_attributes(rest, name.copy.attributes)) {
       return std::nullopt;
     }

@@ -13,10 +13,11 @@
 namespace obj::s3 {
 
 enum class KeyKind : uint8_t {
-  kAlone,  // format 1: one record, which the name describes
-  kLarge,  // a pack of one large record, which the name describes with version and attributes
-  kPack,   // records with an index
-  kGone,   // which records of the pack of that number were removed
+  kAlone,   // format 1: one record, which the name describes
+  kLarge,   // a pack of one large record, which the name describes with version and attributes
+  kSummed,  // the same, and the record has block sums
+  kPack,    // records with an index
+  kGone,    // which records of the pack of that number were removed
 };
 
 // The generation of a kGone key which says that the whole key of its number was removed.
@@ -27,14 +28,15 @@ inline constexpr int64_t kLateRequestSeconds = 15 * 60;
 struct KeyName {
   KeyKind kind = KeyKind::kAlone;
   SegmentNumber number = 0;
-  SpillCopy copy;           // kAlone, kLarge
+  SpillCopy copy;           // kAlone, kLarge, kSummed
   uint32_t generation = 0;  // kGone; a pack's marks are the union of all generations
 
   friend bool operator==(const KeyName&, const KeyName&) = default;
 };
 
-// Of a new key for one large record: kLarge, or kPack if the attributes make that name too long.
-KeyName name_for_large(SegmentNumber number, const SpillCopy& copy);
+// Of the key of one large record: `kind`, or kPack if the attributes make that name too long.
+KeyName name_for_large(SegmentNumber number, const SpillCopy& copy,
+                       KeyKind kind = KeyKind::kSummed);
 
 std::string to_text(const KeyName& name);
 // Only what to_text() makes.

@@ -49,21 +49,30 @@ IndexEntry entry_of(const PackedPayload& each, SegmentNumber number, uint32_t sl
   entry.layout = RecordLayout::kPacked;
   entry.describe(each.copy, each.payload.size());
   entry.offset_units = static_cast<uint32_t>(offset / kRecordAlign);
-  entry.size_units = static_cast<uint32_t>(packed_bytes(each.payload.size()) / kRecordAlign);
+  entry.size_units = static_cast<uint32_t>(record_bytes_of(each.payload.size()) / kRecordAlign);
   seal(entry, number, slot);
   return entry;
 }
 
-// A large record is the only one of its key, which ends without padding.
+// The index has only the lower bits of a large record's size.
+uint64_t record_bytes_in(const IndexEntry& entry) {
+  const uint64_t without_table = packed_bytes(entry.payload_bytes());
+  const bool is_without = entry.size_units == static_cast<uint32_t>(without_table / kRecordAlign);
+  return is_without ? without_table : record_bytes_of(entry.payload_bytes());
+}
+
+// A large record is the only one of its key. Without block sums, that ends without padding.
 bool is_inside(const IndexEntry& entry, const PackHead& head, uint64_t pack_bytes) {
   const uint64_t payload_bytes = entry.payload_bytes();
   const bool is_large = payload_bytes >= kAloneMin;
   if (is_large && (head.version == 1 || head.records > 1)) return false;
   if (payload_bytes > pack_bytes || entry.offset() > pack_bytes) return false;
-  const uint64_t used = is_large ? sizeof(RecordHeader) + payload_bytes : entry.size_bytes();
+  const uint64_t size_bytes = record_bytes_in(entry);
+  const bool is_cut = is_large && size_bytes == packed_bytes(payload_bytes);
+  const uint64_t used = is_cut ? sizeof(RecordHeader) + payload_bytes : size_bytes;
   return entry.offset() >= index_end(head.records) + head.attributes_bytes &&
          used <= pack_bytes - entry.offset() &&
-         entry.size_units == static_cast<uint32_t>(packed_bytes(payload_bytes) / kRecordAlign) &&
+         entry.size_units == static_cast<uint32_t>(size_bytes / kRecordAlign) &&
          could_hold(payload_bytes, entry.what());
 }
 
@@ -120,7 +129,7 @@ std::vector<std::byte> encode_pack_front(SegmentNumber number,
   for (uint32_t slot = 0; slot < records; slot++) {
     const IndexEntry entry = entry_of(payloads[slot], number, slot, offset);
     std::memcpy(front.data() + index_end(slot), &entry, sizeof entry);
-    places.push_back({0, number, offset, packed_bytes(payloads[slot].payload.size())});
+    places.push_back({0, number, offset, record_bytes_of(payloads[slot].payload.size())});
     offset += places.back().size;
   }
   return front;
@@ -173,7 +182,7 @@ Result<std::vector<FoundRecord>> decode_pack_index(std::span<const std::byte> fr
     entry.sequence = written + slot;
     records.push_back(
         {entry.what(entry.has_attributes() ? read_attributes(attributes) : AttributesRef{}),
-         {0, number, entry.offset(), packed_bytes(entry.payload_bytes())},
+         {0, number, entry.offset(), record_bytes_in(entry)},
          entry.sequence});
   }
   if (!attributes.is_complete()) return damaged("S3: the attributes in a pack are damaged");

@@ -10,6 +10,7 @@
 #include <vector>
 
 #include "base/result.hh"
+#include "spill/block_sums.hh"
 #include "spill/segment_format.hh"
 #include "spill/segment_name.hh"
 
@@ -19,6 +20,22 @@ namespace obj::s3 {
 // what another one wrote tells by it what the key is called.
 inline constexpr uint64_t kAloneMin = uint64_t{1} << 20;
 inline constexpr uint32_t kPackRecordsMax = 4096;
+
+// What follows the padding of a new large record: its block sums, and zeros.
+constexpr uint64_t table_bytes_of(uint64_t payload_bytes) {
+  if (payload_bytes < kAloneMin) return 0;
+  return round_up(BlockSums::entry_at(round_up(payload_bytes, kSpillBlock)), kRecordAlign);
+}
+// Of a new record. A large one of format 1 or 2 is smaller by its table.
+constexpr uint64_t record_bytes_of(uint64_t payload_bytes) {
+  return packed_bytes(payload_bytes) + table_bytes_of(payload_bytes);
+}
+constexpr bool is_record_size(uint64_t size_bytes, uint64_t payload_bytes) {
+  return size_bytes == packed_bytes(payload_bytes) || size_bytes == record_bytes_of(payload_bytes);
+}
+constexpr bool has_table(const SpillPlace& place, uint64_t payload_bytes) {
+  return payload_bytes >= kAloneMin && place.size == record_bytes_of(payload_bytes);
+}
 
 struct PackHead {
   static constexpr char kMagic[8] = {'O', 'B', 'J', 'P', 'A', 'C', 'K', '1'};

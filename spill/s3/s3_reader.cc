@@ -21,7 +21,18 @@ bool is_alone(const RangeOrder& order) { return order.payload_bytes >= kAloneMin
 
 // A place may come from another node.
 bool is_possible(const RangeOrder& order) {
-  return order.place.size == packed_bytes(order.payload_bytes);
+  return is_record_size(order.place.size, order.payload_bytes);
+}
+
+// Whether the read goes into the record's checksum. Otherwise only block sums can verify it.
+bool yields_pieces(const RangeOrder& order) { return is_aligned(order) && !order.is_exposed; }
+
+std::string key_of_alone(const RangeOrder& order) {
+  const SpillPlace& place = order.place;
+  // Only in format 1 does the record begin the key.
+  if (place.offset == 0) return to_text({KeyKind::kAlone, place.segment, order.copy});
+  const KeyKind kind = has_table(place, order.payload_bytes) ? KeyKind::kSummed : KeyKind::kLarge;
+  return to_text(name_for_large(place.segment, order.copy, kind));
 }
 
 std::span<std::byte> bytes_of(RecordHeader& header) {
@@ -41,7 +52,8 @@ void S3Reader::read_ranges(std::span<const RangeOrder> orders) {
 }
 
 void S3Reader::add(const RangeOrder& order) {
-  OBJ_CHECK(is_aligned(order));
+  const bool has_blocks = has_table(order.place, order.payload_bytes);
+  OBJ_CHECK(is_aligned(order, has_blocks ? kSpillBlock : kPieceBytes));
   if (is_possible(order)) {
     waiting_.emplace(Position{order.place.segment, order.place.offset, order.cookie}, order);
   } else {
@@ -96,14 +108,21 @@ void S3Reader::post_alone(uint64_t index, Read& read) {
   Record& record = *read.records[0];
   const auto destination = record.order.destination;
   const SpillPlace& place = record.order.place;
-  // Only in format 1 does the record begin the key.
-  const KeyName name = place.offset == 0
-                           ? KeyName{KeyKind::kAlone, place.segment, record.order.copy}
-                           : name_for_large(place.segment, record.order.copy);
+  const RangeOrder& order = record.order;
+  const std::string key = key_of_alone(order);
   read.sums = PieceSums(pieces_in(destination.size()));
+  if (has_table(place, order.payload_bytes) && (!order.is_whole() || order.is_exposed)) {
+    read.table.resize(BlockSums::entry_at(round_up(destination.size(), kSpillBlock)));
+    read.differs.resize(round_up(destination.size(), kRangeBytes) / kRangeBytes);
+    const uint64_t table_at = place.offset + packed_bytes(order.payload_bytes);
+    S3Request request{.method = "GET", .key = key, .into = {read.table}};
+    request.range = ByteRange{table_at + BlockSums::entry_at(order.offset), read.table.size()};
+    read.pending++;
+    client_.post(std::move(request), *this, index);
+  }
   for (uint64_t at = 0; at < destination.size(); at += kRangeBytes) {
     const auto part = destination.subspan(at, std::min(kRangeBytes, destination.size() - at));
-    S3Request request{.method = "GET", .key = to_text(name)};
+    S3Request request{.method = "GET", .key = key};
     if (record.order.offset + at == 0) {
       request.into = {bytes_of(record.header), part};
       request.range = ByteRange{place.offset, sizeof(RecordHeader) + part.size()};
@@ -141,20 +160,44 @@ void S3Reader::on_s3_done(uint64_t tag, const Result<HttpAnswer>& answer) {
     if (!read.error) read.error = answer.error();
     return on_part_done(index);
   }
-  const uint64_t begin = (tag >> 32) * kRangeBytes;
+  if (read.table.empty()) {
+    return start_sums(index, read, (tag >> 32) * kRangeBytes, answer->into_bytes);
+  }
+  if (read.pending > 1 || read.error) return on_part_done(index);
+  // The bytes and their block sums have all come.
+  const uint64_t size_bytes = read.records[0]->order.destination.size();
+  read.pending = static_cast<uint32_t>(read.differs.size());
+  for (uint64_t at = 0; at < size_bytes; at += kRangeBytes) {
+    start_sums(index, read, at, std::min(kRangeBytes, size_bytes - at));
+  }
+}
+
+void S3Reader::start_sums(uint32_t index, Read& read, uint64_t begin, uint64_t size_bytes) {
   client_.byte_jobs().run(
-      answer->into_bytes, [&read, begin] { sum(read, begin); },
-      [this, index] { on_part_done(index); });
+      size_bytes, [&read, begin] { sum(read, begin); }, [this, index] { on_part_done(index); });
 }
 
 // A job. Sums what one request has brought, from `begin` on of a record that is alone.
 void S3Reader::sum(Read& read, uint64_t begin) {
   for (const auto& record : read.records) {
     const auto bytes = record->order.destination.subspan(begin);
-    if (is_alone(record->order)) {
-      return read.sums.sum(begin / kPieceBytes, bytes.first(std::min(kRangeBytes, bytes.size())));
+    const RangeOrder& order = record->order;
+    if (!is_alone(order)) {
+      record->sum = single_piece_total(bytes);
+      continue;
     }
-    record->sum = single_piece_total(bytes);
+    const auto part = bytes.first(std::min(kRangeBytes, bytes.size()));
+    if (yields_pieces(order)) read.sums.sum(begin / kPieceBytes, part);
+    if (read.table.empty()) return;
+    const BlockSums blocks(order.copy, order.payload_bytes, order.place.segment,
+                           order.place.offset);
+    bool is_intact = true;
+    for (uint64_t at = 0; at < part.size(); at += kPieceBytes) {
+      blocks.check(part.subspan(at, std::min(kPieceBytes, part.size() - at)),
+                   order.offset + begin + at, &read.table[BlockSums::entry_at(begin + at)],
+                   is_intact);
+    }
+    read.differs[begin / kRangeBytes] = is_intact ? 0 : 1;
   }
 }
 
@@ -174,7 +217,8 @@ void S3Reader::end(std::unique_ptr<Read> read) {
     const Result<void> result =
         read->error ? Result<void>(std::unexpected(*read->error)) : check(*read, *record);
     if (result) {
-      const uint64_t records = record->order.is_last() ? 1 : 0;  // a record counts once
+      // A record counts once.
+      const uint64_t records = record->order.is_last() && is_aligned(record->order) ? 1 : 0;
       counts_.records_restored += records;
       counts_.bytes_restored += records * record->order.place.size;
     } else if (result.error().code == ErrorCode::kInvalid) {
@@ -192,10 +236,18 @@ Result<void> S3Reader::check(Read& read, const Record& record) const {
     return check_record(record.header, order.copy, order.payload_bytes, order.place.segment,
                         order.place.offset, sum);
   };
+  using enum RangeSums::Blocks;
+  const bool is_intact = std::ranges::count(read.differs, 1) == 0;
+  const RangeSums::Blocks blocks = read.table.empty() ? kUnchecked : is_intact ? kIntact : kDiffer;
+  if (!yields_pieces(order)) {
+    *order.sums = {.sums = {}, .record_checksum = {}, .blocks = blocks};
+    return {};
+  }
   if (order.is_whole()) {
     return check_against(is_alone(order) ? read.sums.total() : record.sum);
   }
-  *order.sums = {pieces_in(order.payload_bytes), order.offset / kPieceBytes, read.sums.sums(), {}};
+  *order.sums = {
+      pieces_in(order.payload_bytes), order.offset / kPieceBytes, read.sums.sums(), {}, blocks};
   // Only the first range has the header. For the others, the key's name identifies the record.
   if (order.offset > 0) return {};
   order.sums->record_checksum = record.header.payload_checksum;

@@ -51,6 +51,9 @@ class S3Reader : public S3Listener {
   struct Read {
     std::vector<std::unique_ptr<Record>> records;
     PieceSums sums{0};  // of a record that is alone
+    // The block sums of a range of it, and for each request of bytes whether they differ.
+    std::vector<std::byte> table;
+    std::vector<uint8_t> differs;
     uint32_t pending = 0;
     std::optional<Error> error;
   };
@@ -65,6 +68,7 @@ class S3Reader : public S3Listener {
   void post(uint64_t index, Read& read);
   void post_alone(uint64_t index, Read& read);
   void post_packed(uint64_t index, Read& read);
+  void start_sums(uint32_t index, Read& read, uint64_t begin, uint64_t size_bytes);
   static void sum(Read& read, uint64_t begin);
   void on_part_done(uint32_t index);
   void end(std::unique_ptr<Read> read);

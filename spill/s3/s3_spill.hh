@@ -70,6 +70,9 @@ class S3Spill : public DrivenTier {
   void write(std::span<const WriteOrder> orders) override;
   void restore(std::span<const RestoreOrder> orders) override { reader_.restore(orders); }
   void read_ranges(std::span<const RangeOrder> orders) override { reader_.read_ranges(orders); }
+  bool has_block_sums(const SpillPlace& place, uint64_t payload_bytes) const override {
+    return has_table(place, payload_bytes);
+  }
   bool is_answering(const SpillPlace&) const override { return !server_.is_silent(); }
   // Of this node's own records only.
   void remove(const SpillPlace& place) override;

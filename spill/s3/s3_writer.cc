@@ -13,7 +13,7 @@
 namespace obj::s3 {
 namespace {
 
-// Less than a millisecond.
+// About a millisecond.
 constexpr uint64_t kSummedInOneJob = 8 * kPieceBytes;
 constexpr uint64_t kPartsMax = 10'000;
 constexpr uint64_t kBackoffNsMin = 1'000'000'000;
@@ -24,12 +24,12 @@ constexpr uint64_t tag_of(SegmentNumber number, uint64_t part) {
   return part << 32 | static_cast<uint32_t>(number);
 }
 
-// Bytes [begin, begin + size) of `front` and what follows it.
-std::vector<std::span<const std::byte>> slice(std::span<const std::byte> front,
-                                              std::span<const std::byte> payload, uint64_t begin,
-                                              uint64_t size) {
+}  // namespace
+
+std::vector<std::span<const std::byte>> S3Writer::Upload::slice(uint64_t begin,
+                                                                uint64_t size) const {
   std::vector<std::span<const std::byte>> spans;
-  for (const auto part : {front, payload}) {
+  for (const auto part : {std::span(front), payload, std::span(back)}) {
     if (begin >= part.size()) {
       begin -= part.size();
       continue;
@@ -42,7 +42,15 @@ std::vector<std::span<const std::byte>> slice(std::span<const std::byte> front,
   return spans;
 }
 
-}  // namespace
+void S3Writer::Upload::sum(uint64_t begin, uint64_t size) {
+  sums.sum(begin / kPieceBytes, payload.subspan(begin, size));
+  const BlockSums blocks(orders[0].copy, payload.size(), name.number, places[0].offset);
+  const auto table = std::span(back).last(table_bytes_of(payload.size()));
+  for (uint64_t at = begin; at < begin + size; at += kPieceBytes) {
+    const auto piece = payload.subspan(at, std::min(kPieceBytes, payload.size() - at));
+    blocks.write(piece, at, &table[BlockSums::entry_at(at)]);
+  }
+}
 
 S3Writer::~S3Writer() { OBJ_CHECK(uploads_.empty()); }
 
@@ -124,14 +132,15 @@ void S3Writer::start_alone() {
   const PackedPayload record{order.copy, order.payload};
   upload->front = encode_pack_front(number, {&record, 1}, upload->places);
   upload->payload = order.payload;
+  upload->back.resize(upload->places[0].size - sizeof(RecordHeader) - order.payload.size());
   upload->sums = PieceSums((order.payload.size() + kPieceBytes - 1) / kPieceBytes);
   Upload& started = *uploads_.emplace(number, std::move(upload)).first->second;
   const uint64_t size_bytes = order.payload.size();
   started.pending = static_cast<uint32_t>(round_up(size_bytes, kSummedInOneJob) / kSummedInOneJob);
   for (uint64_t at = 0; at < size_bytes; at += kSummedInOneJob) {
-    const auto part = order.payload.subspan(at, std::min(kSummedInOneJob, size_bytes - at));
+    const uint64_t part_bytes = std::min(kSummedInOneJob, size_bytes - at);
     client_.byte_jobs().run(
-        part.size(), [&started, at, part] { started.sums.sum(at / kPieceBytes, part); },
+        part_bytes, [&started, at, part_bytes] { started.sum(at, part_bytes); },
         [this, &started, number] { on_summed(number, started); });
   }
 }
@@ -153,7 +162,7 @@ void S3Writer::send(SegmentNumber number, Upload& upload) {
     request.method = "POST";
     request.query["uploads"] = "";
   } else {
-    request.body = slice(upload.front, upload.payload, 0, upload.size_bytes());
+    request.body = upload.slice(0, upload.size_bytes());
   }
   upload.pending = 1;
   client_.post(std::move(request), *this, tag_of(number, 0));
@@ -171,7 +180,7 @@ void S3Writer::send_parts(SegmentNumber number, Upload& upload) {
     const uint64_t begin = part * part_bytes;
     S3Request request{.method = "PUT", .key = to_text(upload.name)};
     request.query = {{"partNumber", std::to_string(part + 1)}, {"uploadId", upload.upload_id}};
-    request.body = slice(upload.front, upload.payload, begin, part_bytes);
+    request.body = upload.slice(begin, part_bytes);
     upload.parts.push_back(client_.post(std::move(request), *this, tag_of(number, part + 1)));
   }
 }

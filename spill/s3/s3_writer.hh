@@ -72,6 +72,7 @@ class S3Writer : public S3Listener {
     std::vector<SpillPlace> places;
     std::vector<std::byte> front;  // a pack, or all that precedes a large payload
     std::span<const std::byte> payload;
+    std::vector<std::byte> back;  // what follows it: padding and block sums
     PieceSums sums{0};
     std::string upload_id;
     std::vector<uint64_t> parts;     // as the client numbers their requests
@@ -83,7 +84,11 @@ class S3Writer : public S3Listener {
     std::optional<Error> error;
 
     bool is_large() const { return !payload.empty(); }
-    uint64_t size_bytes() const { return front.size() + payload.size(); }
+    uint64_t size_bytes() const { return front.size() + payload.size() + back.size(); }
+    // Bytes [begin, begin + size) of the key.
+    std::vector<std::span<const std::byte>> slice(uint64_t begin, uint64_t size) const;
+    // A job. Sums `size` bytes of the payload, which begin with a piece.
+    void sum(uint64_t begin, uint64_t size);
   };
   struct Failure {
     SpillCookie cookie;

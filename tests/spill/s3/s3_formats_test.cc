@@ -127,6 +127,23 @@ TEST(OldKeys, of_format_2_are_read_with_their_attributes) {
   EXPECT_EQ(node.read_old(found), (std::set<uint64_t>{1, 2, 4, 5, 9}));
 }
 
+TEST(OldKeys, of_format_2_with_one_large_record_are_read_without_block_sums) {
+  const Keys all = format_1::files_of("bucket", "FORMAT_2_LARGE_KEYS_ARCHIVE");
+  ASSERT_EQ(all.size(), 2U);
+  for (const auto& key : all) {
+    Keys keys{key};
+    {
+      BucketUser node(keys);
+      const auto found = node->take_found();
+      ASSERT_EQ(found.size(), 1U) << key.first;
+      EXPECT_FALSE(node->has_block_sums(found[0].place, 1'048'593));
+      EXPECT_EQ(node.read_old(found), std::set<uint64_t>{8});
+      node->remove(found[0].place);
+    }
+    EXPECT_TRUE(keys.empty());
+  }
+}
+
 TEST(OldKeys, are_read_whole_and_get_versions_from_the_listing) {
   Keys keys = format_1::files_of("bucket");
   BucketUser node(keys);
@@ -196,7 +213,7 @@ TEST(NewKeys, have_names_of_at_most_255_letters) {
   for (size_t letters = 0; letters < 100; letters++) {
     copy.attributes = AttributesRef({.ttl_ms = 1, .name = std::string(letters, '\xfb')});
     const KeyName name = name_for_large(5, copy);
-    EXPECT_EQ(name.kind, letters <= 90 ? KeyKind::kLarge : KeyKind::kPack);
+    EXPECT_EQ(name.kind, letters <= 90 ? KeyKind::kSummed : KeyKind::kPack);
     EXPECT_LE(to_text(name).size(), 255U);
     EXPECT_EQ(parse_key_name(to_text(name)), name);
   }

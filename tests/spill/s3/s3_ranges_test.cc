@@ -119,7 +119,7 @@ TEST_F(S3Ranges, add_up_to_the_record_and_fetch_each_byte_once) {
     bucket_->served_bytes = 0;
     EXPECT_EQ(ranges_->verify(record), Verdict::kIntact) << bytes;
     EXPECT_FALSE(record.has_wrong_bytes) << bytes;
-    EXPECT_LT(bucket_->served_bytes, bytes + kSpillBlock);
+    EXPECT_LT(bucket_->served_bytes, bytes + table_bytes_of(bytes) + kSpillBlock);
   }
 }
 
@@ -127,6 +127,38 @@ TEST_F(S3Ranges, show_damage) {
   RangeProbe::Record record = write(1, kPayloadBytes);
   bucket_->keys.begin()->second[2 * kPieceBytes] ^= std::byte{1};
   EXPECT_EQ(ranges_->verify(record), Verdict::kDamaged);
+}
+
+TEST_F(S3Ranges, of_blocks_fetch_little_more_than_themselves) {
+  RangeProbe::Record record = write(1, kPayloadBytes);
+  ASSERT_TRUE(spill_->has_block_sums(record.place, kPayloadBytes));
+  const uint64_t tail = kPayloadBytes / kSpillBlock * kSpillBlock;
+  for (const uint64_t offset : {uint64_t{0}, kPieceBytes - kSpillBlock, tail - kSpillBlock, tail}) {
+    bucket_->served_bytes = 0;
+    EXPECT_TRUE(ranges_->read(record, offset, 2 * kSpillBlock).has_value());
+    EXPECT_EQ(record.blocks, RangeSums::Blocks::kIntact) << offset;
+    EXPECT_LT(bucket_->served_bytes, 2 * kSpillBlock + 256);
+  }
+  EXPECT_FALSE(record.has_wrong_bytes);
+}
+
+TEST_F(S3Ranges, of_blocks_show_damage_of_their_own_bytes_only) {
+  RangeProbe::Record record = write(1, kPayloadBytes);
+  const uint64_t damaged = 2 * kPieceBytes + kSpillBlock;
+  bucket_->keys.begin()->second[record.place.offset + sizeof(RecordHeader) + damaged] ^=
+      std::byte{1};
+  EXPECT_TRUE(ranges_->read(record, damaged - kSpillBlock, kSpillBlock).has_value());
+  EXPECT_EQ(record.blocks, RangeSums::Blocks::kIntact);
+  EXPECT_TRUE(ranges_->read(record, kSpillBlock, 3 * kPieceBytes).has_value());
+  EXPECT_EQ(record.blocks, RangeSums::Blocks::kDiffer);
+}
+
+TEST_F(S3Ranges, a_damaged_table_loses_nothing) {
+  RangeProbe::Record record = write(1, kPayloadBytes);
+  bucket_->keys.begin()->second[record.place.offset + packed_bytes(kPayloadBytes)] ^= std::byte{1};
+  EXPECT_TRUE(ranges_->read(record, 0, kSpillBlock).has_value());
+  EXPECT_EQ(record.blocks, RangeSums::Blocks::kDiffer);
+  EXPECT_EQ(ranges_->verify(record), Verdict::kIntact);
 }
 
 TEST_F(S3Ranges, a_record_in_a_pack_is_verified_by_the_tier) {

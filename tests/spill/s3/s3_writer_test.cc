@@ -97,7 +97,7 @@ TEST_F(Writes, that_may_have_come_after_all_are_removed) {
 }
 
 TEST_F(Writes, are_not_durable_after_a_200_without_the_result) {
-  for (const char* const call : {".pack", "uploads=", "partNumber=2", ".obj2?uploadId="}) {
+  for (const char* const call : {".pack", "uploads=", "partNumber=2", ".obj3?uploadId="}) {
     answers_ = [&](const HttpRequest& request) {
       const bool is_hit = request.method != "DELETE" && request.url.contains(call);
       return is_hit ? ScriptedServer::answer(200, " \n") : ScriptedServer::success(request);
