@@ -9,6 +9,7 @@
 #include "base/flat_map.hh"
 #include "base/object_id.hh"
 #include "base/seeded_id_hash.hh"
+#include "base/streaming_copy.hh"
 
 namespace obj::client {
 namespace {
@@ -124,11 +125,11 @@ void RangeBatch::copy(const session::RangeLane& lane, std::span<const Piece> pie
   for (size_t i = 0; i < pieces.size(); i++) {
     const Piece& piece = pieces[i];
     const session::RangeResult result = lane.results[i];
-    if (piece.is_direct || result.verdict != RangeVerdict::kOk ||
+    if (piece.is_direct || piece.size_bytes == 0 || result.verdict != RangeVerdict::kOk ||
         !window_of(*piece.range, result.object_bytes, flags_))
       continue;
-    std::copy_n(lane.data + piece.at, piece.size_bytes,
-                static_cast<std::byte*>(piece.range->buffer) + piece.begin);
+    streaming_copy(static_cast<std::byte*>(piece.range->buffer) + piece.begin, lane.data + piece.at,
+                   piece.size_bytes);
   }
 }
 
