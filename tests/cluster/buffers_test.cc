@@ -321,6 +321,10 @@ TEST_P(BufferReads, fail_if_bytes_that_have_arrived_are_punched_out) {
 }
 
 TEST_P(BufferReads, of_a_client_that_dies_end_and_give_its_buffer_back) {
+  // User-Mode Linux 6.1 leaves the pages of MADV_DONTFORK mappings in a child, where they show
+  // through the child's next mappings. So no session is open at the fork.
+  cluster[0].client.reset();
+  cluster[1].client.reset();
   Child child([&](TalkLine& line) {
     const Client client = cluster[1].objd->open();
     obj_range range = range_of("a", allocate(client, kBytes));
@@ -330,7 +334,7 @@ TEST_P(BufferReads, of_a_client_that_dies_end_and_give_its_buffer_back) {
   });
   ASSERT_EQ(child.line().hear(), "reading");
   EXPECT_EQ(child.kill(), -SIGKILL);
-  EXPECT_TRUE(has_none_soon(reader));
+  EXPECT_TRUE(has_none_soon(cluster[1].objd->open()));
   expect_service();
 }
 

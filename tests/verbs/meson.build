@@ -17,6 +17,7 @@ verbs_test = executable('verbs_test',
   dependencies: verbs_deps)
 foreach name, options : {
   'cluster': {},
+  'cluster_buffer_fences': over_verbs + {'args': '--file=cluster/buffer_fences'},
   'cluster_buffers': over_verbs + {'args': '--file=cluster/buffers'},
   'cluster_faults': over_verbs + {'args': '--file=cluster/faults'},
   'cluster_remote_get': over_verbs + {'args': '--file=cluster/remote_get'},
