@@ -1,6 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "base/attributes.hh"
 
+#include <array>
+
 #include "base/check.hh"
 #include "base/object_id.hh"
 
@@ -8,6 +10,7 @@ namespace obj {
 namespace {
 
 constexpr uint8_t kDurableExtension = 1 | kRequiredExtension;
+constexpr uint8_t kOwnerExtension = 2;
 
 std::string_view characters_of(std::span<const std::byte> bytes) {
   return {reinterpret_cast<const char*>(bytes.data()), bytes.size()};
@@ -18,12 +21,16 @@ bool read_extensions(std::span<const std::byte> bytes, Attributes& attributes) {
   for (int previous = 0; in.left() > 0;) {
     const auto rest = bytes.last(in.left());
     const uint8_t tag = in.u8();
-    const size_t value_bytes = in.raw(in.u8()).size();
+    const auto value = in.raw(in.u8());
+    const size_t value_bytes = value.size();
     const int number = tag % kRequiredExtension;
     if (in.has_failed() || number <= std::exchange(previous, number)) return false;
     if (tag == kDurableExtension && value_bytes == 0) {
       attributes.is_durable = true;
-    } else if (tag >= kRequiredExtension || number == kDurableExtension % kRequiredExtension) {
+    } else if (tag == kOwnerExtension && value_bytes == sizeof(UserId)) {
+      attributes.owner = ByteReader(value).u32();
+      if (attributes.owner == kNoUser) return false;
+    } else if (tag >= kRequiredExtension || number <= kOwnerExtension) {
       return false;
     } else {
       attributes.unknown_extensions += characters_of(rest.first(kExtensionHeadBytes + value_bytes));
@@ -51,6 +58,24 @@ bool Attributes::is_valid() const {
 AttributesRef::AttributesRef(Attributes attributes)
     : shared_(attributes == defaults() ? nullptr : new Shared{.value = std::move(attributes)}) {}
 
+// The table keeps a reference to each of its entries for good.
+AttributesRef AttributesRef::of_owner(UserId owner) {
+  if (owner == kNoUser) return {};
+  static std::array<std::atomic<Shared*>, 251> by_owner{};
+  std::atomic<Shared*>& entry = by_owner.at(owner % by_owner.size());
+  AttributesRef result;
+  // Pairs with the exchange below.
+  Shared* known = entry.load(std::memory_order_acquire);
+  if (known != nullptr && known->value.owner == owner) {
+    result.shared_ = known;
+  } else {
+    result = AttributesRef({.owner = owner});
+    if (known != nullptr || !entry.compare_exchange_strong(known, result.shared_)) return result;
+  }
+  result.shared_->references.fetch_add(1, std::memory_order_relaxed);
+  return result;
+}
+
 const Attributes& AttributesRef::defaults() {
   static const Attributes kDefaults;
   return kDefaults;
@@ -65,6 +90,7 @@ AttributesRef without_extensions(const AttributesRef& attributes) {
   if (extensions_bytes(*attributes) == 0) return attributes;
   Attributes released = *attributes;
   released.is_durable = false;
+  released.owner = kNoUser;
   released.unknown_extensions.clear();
   return AttributesRef(std::move(released));
 }
@@ -76,12 +102,14 @@ void encode_attributes(const AttributesRef& attributes, ByteWriter& out) {
   out.u8(static_cast<uint8_t>(extensions_bytes(*attributes)));
   out.u64(attributes->scope).u64(attributes->ttl_ms);
   if (attributes->is_durable) out.u8(kDurableExtension).u8(0);
+  if (attributes->owner != kNoUser)
+    out.u8(kOwnerExtension).u8(sizeof(UserId)).u32(attributes->owner);
   out.raw(std::as_bytes(std::span(attributes->unknown_extensions)));
   out.raw(std::as_bytes(std::span(attributes->name)));
 }
 
-std::optional<AttributesRef> decode_attributes(std::span<const std::byte> bytes) {
-  if (bytes.empty()) return AttributesRef{};
+std::optional<AttributesRef> decode_attributes(std::span<const std::byte> bytes, UserId owner) {
+  if (bytes.empty()) return AttributesRef::of_owner(owner);
   ByteReader in(bytes);
   Attributes attributes;
   attributes.retention = in.choice(Retention::kCache);
@@ -92,7 +120,11 @@ std::optional<AttributesRef> decode_attributes(std::span<const std::byte> bytes)
   attributes.ttl_ms = in.u64();
   if (!read_extensions(in.raw(extension_bytes), attributes) || in.has_failed()) return std::nullopt;
   attributes.name = characters_of(in.raw(in.left()));
-  if (!attributes.is_valid() || attributes == Attributes{}) return std::nullopt;
+  if (attributes == Attributes{}) return std::nullopt;
+  if (owner != kNoUser) attributes.owner = owner;
+  if (!attributes.is_valid()) return std::nullopt;
+  if (attributes == Attributes{.owner = attributes.owner})
+    return AttributesRef::of_owner(attributes.owner);
   return AttributesRef(std::move(attributes));
 }
 

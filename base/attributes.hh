@@ -11,6 +11,7 @@
 #include <string_view>
 #include <utility>
 
+#include "base/access.hh"
 #include "base/byte_codec.hh"
 
 namespace obj {
@@ -40,6 +41,7 @@ struct Attributes {
   uint64_t ttl_ms = 0;      // the object expires this long after its version; 0: never
   std::string name{};       // empty: none
   bool is_durable = false;  // each replica is in storage; only with kKeep
+  UserId owner = kNoUser;   // who made the put; its node says so, and not the client
   // The encoded extensions of a later release, which every copy carries along unchanged.
   std::string unknown_extensions{};
 
@@ -54,6 +56,8 @@ class AttributesRef {
   AttributesRef() = default;
   // Empty if `attributes` are the defaults.
   explicit AttributesRef(Attributes attributes);
+  // Those of a plain put with an owner. A user's plain puts share one allocation.
+  static AttributesRef of_owner(UserId owner);
   AttributesRef(const AttributesRef& other) : shared_(other.shared_) {
     if (shared_ != nullptr) shared_->references.fetch_add(1, std::memory_order_relaxed);
   }
@@ -102,19 +106,23 @@ class AttributesRef {
 // their bit kRequiredExtension. A reader refuses attributes with an unknown tag that has this bit.
 //
 //   tag 1, required   durable; no value
+//   tag 2             the owner, u32
 //
 // Empty attributes take no bytes, and every value has exactly one encoding. Release 0.1 reads and
 // writes those without extensions.
 inline constexpr uint8_t kRequiredExtension = 0x80;
 inline constexpr size_t kAttributesFixedBytes = 20;
 inline constexpr size_t kExtensionHeadBytes = 2;
+inline constexpr size_t kOwnerExtensionBytes = kExtensionHeadBytes + sizeof(UserId);
 // What the options block of a session has left beside the longest name and scope.
 inline constexpr size_t kExtensionsBytesMax = 108;
 inline constexpr size_t kAttributesBytesMax =
     kAttributesFixedBytes + kExtensionsBytesMax + kNameBytesMax;
 
 inline size_t extensions_bytes(const Attributes& attributes) {
-  return (attributes.is_durable ? kExtensionHeadBytes : 0) + attributes.unknown_extensions.size();
+  return (attributes.is_durable ? kExtensionHeadBytes : 0) +
+         (attributes.owner != kNoUser ? kOwnerExtensionBytes : 0) +
+         attributes.unknown_extensions.size();
 }
 inline size_t encoded_bytes(const AttributesRef& attributes) {
   if (!attributes) return 0;
@@ -124,8 +132,10 @@ inline size_t encoded_bytes(const AttributesRef& attributes) {
 AttributesRef without_extensions(const AttributesRef& attributes);
 // Appends encoded_bytes() bytes. REQUIRES: is_valid().
 void encode_attributes(const AttributesRef& attributes, ByteWriter& out);
-// Nothing: no valid attributes have these bytes.
-std::optional<AttributesRef> decode_attributes(std::span<const std::byte> bytes);
+// Nothing: no valid attributes have these bytes. `owner` replaces the one that they name, unless it
+// is kNoUser.
+std::optional<AttributesRef> decode_attributes(std::span<const std::byte> bytes,
+                                               UserId owner = kNoUser);
 
 // The same behind their length as u16, for use among other fields.
 void write_attributes(const AttributesRef& attributes, ByteWriter& out);

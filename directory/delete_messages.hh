@@ -8,6 +8,7 @@
 #include <variant>
 #include <vector>
 
+#include "base/access.hh"
 #include "directory/location.hh"
 #include "directory/tombstone.hh"
 
@@ -23,8 +24,9 @@ struct OwnCopy {
   Version put = 0;  // 0: nothing
   bool is_primary = false;
   bool may_return = false;  // its storage has not confirmed the removal yet
+  Access deleter{};         // the client; a leader without kFeatureOwners ignores it
 
-  static auto fields(auto& m) { return std::tie(m.put, m.is_primary, m.may_return); }
+  static auto fields(auto& m) { return std::tie(m.put, m.is_primary, m.may_return, m.deleter); }
 };
 
 struct Request {
@@ -70,14 +72,16 @@ struct Answer {
     kExpired,    // nothing was done
     kMinority,   // the same; the leader hears fewer than half of the members
     kNotStored,  // a member is absent, and the decision store cannot take the removal
-    kLast = kNotStored,
+    kNotOwner,   // only the node's own put was removed; sent only for a deleter that is limited
+    kLast = kNotOwner,
   };
 
   uint64_t cookie = 0;
   Outcome outcome = Outcome::kDone;
   Version clock = 0;  // the leader's
+  UserId owner = kNoUser;  // with kNotOwner
 
-  static auto fields(auto& m) { return std::tie(m.cookie, m.outcome, m.clock); }
+  static auto fields(auto& m) { return std::tie(m.cookie, m.outcome, m.clock, m.owner); }
 };
 
 using ToNode = std::variant<FreeOrder, Answer>;

@@ -49,10 +49,11 @@ struct ScopeRequest {
   std::optional<uint64_t> grace_ms{};
   std::optional<bool> is_lasting{};
   std::optional<uint64_t> quota_bytes{};
+  Access access{};  // of the client, also for an end
 
   static auto fields(auto& m) {
     return std::tie(m.number, m.kind, m.id, m.as_of, m.name, m.default_grace_ms, m.grace_ms,
-                    m.is_lasting, m.quota_bytes);
+                    m.is_lasting, m.quota_bytes, m.access);
   }
   bool is_valid() const {
     return (id != kNoScope || kind == Kind::kList) && name.size() <= kScopeNameBytesMax &&
@@ -63,8 +64,9 @@ struct ScopeRequest {
 struct ScopeAnswer {
   uint64_t number = 0;
   Version version = 0;  // a life that began later is not the one that the request met
+  UserId refused_for = kNoUser;  // the scope is this user's, and nothing was done
 
-  static auto fields(auto& m) { return std::tie(m.number, m.version); }
+  static auto fields(auto& m) { return std::tie(m.number, m.version, m.refused_for); }
 };
 
 // A node returns it behind its reports, when it has freed the copies of the ends before it.

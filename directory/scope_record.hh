@@ -71,10 +71,11 @@ struct ScopeRecord {
   ScopeSetting grace_ms{};
   ScopeSetting lasting{};
   ScopeSetting quota_bytes{};
+  UserId owner = kNoUser;  // who started this life
 
   static auto fields(auto& m) {
     return std::tie(m.id, m.name, m.born, m.store, m.is_adopted, m.default_grace_ms, m.grace_ms,
-                    m.lasting, m.quota_bytes);
+                    m.lasting, m.quota_bytes, m.owner);
   }
   bool is_valid() const;
   friend bool operator==(const ScopeRecord&, const ScopeRecord&) = default;

@@ -324,7 +324,7 @@ Node::Node(const NodeConfig& config, uint64_t incarnation, Reactor reactor, List
               buffers_.end_session(session);
               if (loss_sockets_) loss_sockets_->end_session(session);
             }),
-      acceptor_(std::move(socket), reactor_, core_.timers(), *this),
+      acceptor_(std::move(socket), reactor_, core_.timers(), *this, config.access),
       stop_bell_(reactor_) {}
 
 Node::~Node() {

@@ -6,10 +6,19 @@
 #include "base/check.hh"
 
 namespace obj {
+namespace {
+
+constexpr std::string_view kGuestMark = " of user ";
+
+}  // namespace
+
+std::string OwnerPins::name_of_guest(std::string_view owner, UserId user) {
+  return std::string(owner).append(kGuestMark).append(std::to_string(user));
+}
 
 Result<void> OwnerPins::add(uint32_t slot, uint64_t bytes, std::string_view owner) {
   OBJ_CHECK(!owner.empty());
-  OBJ_CHECK(owner.size() <= kOwnerBytesMax);
+  OBJ_CHECK(owner.size() <= kOwnerBytesMax || owner.contains(kGuestMark));
   const Owner known = holdings_.find(owner);
   const auto here = by_slot_.find(slot);
   if (here != by_slot_.end()) {
@@ -31,10 +40,17 @@ Result<void> OwnerPins::add(uint32_t slot, uint64_t bytes, std::string_view owne
 
 Result<void> OwnerPins::remove(uint32_t slot, uint64_t bytes, std::string_view owner) {
   const Error not_owner{ErrorCode::kNotOwner, 0, "unpin"};
-  const Owner known = holdings_.find(owner);
   const auto here = by_slot_.find(slot);
-  if (known == holdings_.end() || here == by_slot_.end()) return std::unexpected(not_owner);
-  if (std::erase(here->second, known) == 0) return std::unexpected(not_owner);
+  if (here == by_slot_.end()) return std::unexpected(not_owner);
+  auto pin = std::ranges::find(here->second, holdings_.find(owner));
+  if (pin == here->second.end()) {
+    const std::string guest = std::string(owner).append(kGuestMark);
+    pin = std::ranges::find_if(here->second,
+                               [&](Owner each) { return each->first.starts_with(guest); });
+  }
+  if (pin == here->second.end()) return std::unexpected(not_owner);
+  const Owner known = *pin;
+  here->second.erase(pin);
   if (here->second.empty()) by_slot_.erase(here);
   take_off(known, bytes);
   return {};

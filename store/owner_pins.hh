@@ -9,6 +9,7 @@
 #include <unordered_map>
 #include <vector>
 
+#include "base/access.hh"
 #include "base/result.hh"
 #include "store/ledger.hh"
 
@@ -23,10 +24,14 @@ class OwnerPins {
   static constexpr size_t kOwnersPerObjectMax = 64;
   static constexpr size_t kOwnerBytesMax = 31;
 
+  // The name of a pin that `user` sets as `owner` on an object that this user may not change.
+  static std::string name_of_guest(std::string_view owner, UserId user);
+
   // The owner keeps the object in `slot`, `bytes` long; once, however often it is called.
-  // kLimit.  REQUIRES: owner is 1..kOwnerBytesMax bytes.
+  // kLimit.  REQUIRES: owner is 1..kOwnerBytesMax bytes, or the name of a guest.
   Result<void> add(uint32_t slot, uint64_t bytes, std::string_view owner);
-  // kNotOwner if the owner does not keep it.
+  // Without a pin of that name it removes one that a guest has set as `owner`. kNotOwner: there is
+  // neither.
   Result<void> remove(uint32_t slot, uint64_t bytes, std::string_view owner);
 
   // Takes all pins off an object.

@@ -132,7 +132,8 @@ Status report(const Operation& operation) {
                   "first, or use another id",
                   id);
     case OBJ_ETOOLARGE: return report_too_large(order, id, detail);
-    case OBJ_ENOTOWNER: return report_not_owner(order, id);
+    case OBJ_ENOTOWNER:
+      return detail != nullptr ? fail(status, "%s", detail) : report_not_owner(order, id);
     case OBJ_EREADONLY:
       return fail(status, "this client is read-only: open one without OBJ_READ_ONLY");
     case OBJ_ECANCELLED: return fail(status, "the operation on object %s was cancelled", id);

@@ -182,6 +182,10 @@ class DirectoryClient : public MessageHandler {
   bool is_listing() const { return !connected() || asked_->is_listing(); }
   // The queried directory leads.
   bool has_leader() const { return connected() && leads(*asked_); }
+  // For what concerns only this node and the leader.
+  uint64_t leader_features() const {
+    return has_leader() ? asked_->link().directory_features() : 0;
+  }
   std::optional<Epoch> epoch() const {
     return has_leader() ? std::optional(asked_->epoch()) : std::nullopt;
   }

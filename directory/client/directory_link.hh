@@ -60,6 +60,7 @@ class DirectoryLink {
   bool on_registered(const wire::Registered& answer, uint64_t now_ns);
   void on_cluster_features(uint64_t features) { cluster_features_ = features; }
   // Those that all nodes and this directory have.
+  uint64_t directory_features() const { return ready() ? common_.features : 0; }
   uint64_t cluster_features() const { return ready() ? cluster_features_ & common_.features : 0; }
   void on_down(const Error& why, uint64_t now_ns);
 

@@ -197,10 +197,23 @@ bool DeleteCoordinator::is_known(const Delete& open) {
   return has_primary;
 }
 
+UserId DeleteCoordinator::foreign_owner(const ObjectId& id, const Access& access) {
+  if (access.may_administer()) return kNoUser;
+  const MissingObjects::Entry* const missing = missing_->find(id);
+  if (missing != nullptr && !access.may_change(missing->attributes->owner))
+    return missing->attributes->owner;
+  return state_.foreign_owner(id, access);
+}
+
 void DeleteCoordinator::decide(Delete& open) {
   const deletes::Request& request = open.request;
   if (state_.clock().now() >= request.expires) return answer(open, DeleteOutcome::kExpired);
   if (members_.is_minority()) return answer(open, DeleteOutcome::kMinority);
+  open.refused_for = foreign_owner(request.id, request.own.deleter);
+  if (open.refused_for != kNoUser) {
+    if (request.own.put == 0) return answer(open, DeleteOutcome::kDone);
+    open.request.called = 0;  // the node has removed its own put, whose copies must follow
+  }
   open.is_ordered = true;
   open.earlier = std::exchange(latest_[request.id], open.number);
   // An earlier delete may have failed because the store had not taken this yet.
@@ -354,8 +367,11 @@ bool DeleteCoordinator::end(Delete& open) {
 }
 
 void DeleteCoordinator::answer(Delete& open, DeleteOutcome outcome) {
+  if (outcome == DeleteOutcome::kDone && open.refused_for != kNoUser)
+    outcome = DeleteOutcome::kNotOwner;
   if (open.asker != kNoNode) {
-    queues_.answer(open.asker, {open.request.cookie, outcome, state_.clock().now()});
+    queues_.answer(open.asker,
+                   {open.request.cookie, outcome, state_.clock().now(), open.refused_for});
     open_of_.at(open.asker)--;
   }
   const ObjectId id = open.request.id;

@@ -26,6 +26,7 @@
 #include "directory/server/directory_service.hh"
 #include "directory/server/directory_state.hh"
 #include "directory/server/member_service.hh"
+#include "directory/server/missing_objects.hh"
 
 namespace obj::directory {
 
@@ -34,6 +35,12 @@ class DeleteCoordinator : public DirectoryService {
  public:
   DeleteCoordinator(DirectoryState& state, MemberService& members)
       : state_(state), members_(members), queues_(members.queues()) {}
+
+  // Call it before the first message.
+  void set_missing(MissingObjects& missing) { missing_ = &missing; }
+  // The owner of a put of the id that `access` may not change, also if its holder is silent or
+  // lost. kNoUser: there is none.
+  UserId foreign_owner(const ObjectId& id, const Access& access);
 
   // The table wants the node to carry out this order.
   void on_order(NodeId node, const FreeOrder& order);
@@ -76,6 +83,7 @@ class DeleteCoordinator : public DirectoryService {
     size_t awaited = 0;  // orders
     bool is_repeating = false;  // it is in `repeating_`
     uint64_t change = 0;        // of the store that must be durable
+    UserId refused_for = kNoUser;  // an owner whose put stays
   };
 
   bool take(NodeId from, const deletes::Request& request);
@@ -99,6 +107,7 @@ class DeleteCoordinator : public DirectoryService {
   DirectoryState& state_;
   MemberService& members_;
   OrderQueues& queues_;
+  MissingObjects* missing_ = nullptr;
 
   std::unordered_map<uint64_t, Delete> open_;  // by number
   uint64_t last_number_ = 0;

@@ -73,6 +73,7 @@ DirectoryServer::DirectoryServer(MessageTransport& transport, const DirectoryOpt
   losses_ = &add_service<LossService>(Topic::kLosses, [&scopes](ScopeId scope, Version put) {
     return scopes.has_freed(scope, put);
   });
+  deletes_->set_missing(losses_->missing());
   add_service<ClaimService>(Topic::kClaims, losses_->missing(), *deletes_);
   add_service<ProgressService>(Topic::kProgress);
   const auto& replicas = add_service<ReplicationService>(Topic::kReplicas, seed);

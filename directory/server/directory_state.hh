@@ -133,6 +133,9 @@ class DirectoryState {
   void for_each_put(const ObjectId& id, Visit&& visit) {
     holdings_.for_each_put(id, visit);
   }
+  UserId foreign_owner(const ObjectId& id, const Access& access) {
+    return holdings_.foreign_owner(id, access);
+  }
   // Its lease has not expired.
   bool is_alive(NodeId id) const;
   uint32_t nodes_alive() const { return nodes_.alive(); }

@@ -438,6 +438,17 @@ void Holdings::tell_outranked(ObjectRecord& record, const Located& put) {
   }
 }
 
+UserId Holdings::foreign_owner(const ObjectId& id, const Access& access) {
+  const uint32_t number = objects_.find(id, objects_.hash_of(id));
+  UserId owner = kNoUser;
+  if (number == 0) return owner;
+  copies_.for_each(objects_[number], [&](const CopyEntry& entry, const ObjectShape& shape) {
+    if (!entry.freeing() && !access.may_change(shape.attributes->owner))
+      owner = shape.attributes->owner;
+  });
+  return owner;
+}
+
 // ---- notifications ------------------------------------------------------------------------------
 
 void Holdings::tell_all(ObjectRecord& record, ChangeKind kind, const ObjectShape& shape,

@@ -131,6 +131,9 @@ class Holdings {
     erase_if_unused(number);
   }
 
+  // The owner of a put of the id that `access` may not change; kNoUser if there is none.
+  UserId foreign_owner(const ObjectId& id, const Access& access);
+
   // Only the leader promotes copies. True at first.
   void set_leading(bool is_leading);
   // Whether there may be copies that nobody has told of yet; true at first. When that is over, the

@@ -18,6 +18,12 @@ bool expects_member(const auto& nodes, const ScopeNodes& cluster, uint64_t awake
          std::ranges::any_of(nodes, [](const auto& each) { return each.second.incarnation == 0; });
 }
 
+bool would_change(const ScopeRequest& request, const ScopeRecord& record) {
+  return request.grace_ms.value_or(record.grace_period_ms()) != record.grace_period_ms() ||
+         request.is_lasting.value_or(record.is_lasting()) != record.is_lasting() ||
+         request.quota_bytes.value_or(record.quota()) != record.quota();
+}
+
 }  // namespace
 
 ScopeCoordinator::ScopeCoordinator(ScopeNodes& nodes, Decisions& decisions, VersionClock& clock,
@@ -220,7 +226,11 @@ void ScopeCoordinator::open(NodeId from, const ScopeRequest& request) {
       scope.record.value_or(ScopeRecord{.id = request.id,
                                         .born = now,
                                         .store = store_,
-                                        .default_grace_ms = request.default_grace_ms});
+                                        .default_grace_ms = request.default_grace_ms,
+                                        .owner = request.access.user()});
+  if (!request.access.may_change(record.owner) && would_change(request, record)) {
+    return mail(from, ScopeAnswer{request.number, now, record.owner});
+  }
   record.name = request.name;
   const auto set = [now](ScopeSetting& setting, std::optional<uint64_t> value) {
     if (value && (setting.version == 0 || setting.value != *value)) setting = {now, *value};
@@ -250,6 +260,8 @@ void ScopeCoordinator::end_by_hand(NodeId from, const ScopeRequest& request) {
   const auto scope = scopes_.find(request.id);
   if (scope != scopes_.end() && scope->second.record && scope->second.record->is_ended_by(end)) {
     const ScopeRecord& record = *scope->second.record;
+    if (!request.access.may_change(record.owner))
+      return mail(from, ScopeAnswer{request.number, now, record.owner});
     end.version = clock_.stamp();
     if (record.is_adopted) end.kept_until = now + (record.is_lasting() ? kLastingKeptNs : kKeptNs);
   }

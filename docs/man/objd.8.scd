@@ -40,6 +40,7 @@ clients are not affected. Without *spill_directory*, all objects are lost when o
 	Print help, and exit.
 
 Every key of *objd.conf*(5) is an option too, with dashes for underscores: *--socket*, *--socket-mode*,
+*--access*, *--admin-group*,
 *--object-store-memory*, *--huge-pages*, *--huge-pages-reserve*, *--numa-node*, *--objects-max*, *--poll-us*,
 *--workers*, *--registered-memory-max*,
 *--sessions-max*, *--client-requests-max*, *--client-pins-max*, *--scope-grace-period-s*,

@@ -59,6 +59,17 @@ Lists
 	The octal mode of the socket file. Users who may write to it may connect. Its group is that of objd.
 	Default: 0660.
 
+*access* = *all* | *owner*
+	With *all*, every client may do everything. With *owner*, only the user who made an object or scope, or an
+	administrator, may delete, replace or unpin the object, or change or end the scope. Only an administrator may
+	drain, forget or restart a node. Everybody may still read all objects. Each node applies its own setting to
+	its clients. The rule prevents mistakes, but stops no attacker. Default: all; a new installation of the Debian
+	package sets owner.
+
+*admin_group* = _GROUP_
+	The name or number of a group whose members are administrators, as root and the user of objd always are.
+	Default: none.
+
 *object_store_memory* = _SIZE_ | _N_%
 	The size of the arena, in bytes or as a share of the machine's memory (or of the control group's limit,
 	if that is less). objd rounds it to whole pages and allocates it at start, and refuses to start if the

@@ -31,6 +31,14 @@ enum class Availability : uint8_t {
 // Hears whether an exclusive put may be sealed. Returns the version that it sealed, or 0.
 using ClaimCallback = std::function<Version(const Result<void>&, const std::string& why)>;
 
+// The error with which the leader refuses to change an object of that owner.
+inline Error refusal_for(UserId owner) {
+  return {ErrorCode::kNotOwner, static_cast<int>(owner), "access"};
+}
+inline UserId owner_in_refusal(const Error& error) {
+  return static_cast<UserId>(error.system_errno);
+}
+
 class ClusterClient {
  public:
   virtual ~ClusterClient() = default;
@@ -55,7 +63,7 @@ class ClusterClient {
                      ClaimCallback done) = 0;
 
   // Has every other holder delete the object, except this node's puts after `called`. `own` is what
-  // this node has deleted. On kLimit, `done` is not called.
+  // this node has deleted. On kLimit, `done` is not called. `done` may get refusal_for().
   virtual Result<void> remove(const ObjectId& id, Version called,
                               const directory::deletes::OwnCopy& own, uint64_t now_ns,
                               DoneCallback done) = 0;

@@ -7,6 +7,7 @@
 #include <string>
 #include <vector>
 
+#include "base/access.hh"
 #include "base/adaptive_spin.hh"
 #include "client/session/layout.hh"
 #include "directory/replication_messages.hh"
@@ -115,6 +116,7 @@ struct FallbackConfig {
 struct NodeConfig {
   std::string socket_path;
   uint32_t socket_mode = 0660;
+  AccessPolicy access;
   uint64_t object_store_memory_bytes = 0;  // a multiple of 2 MiB; 0: 30% of usable memory
   HugePages huge_pages = HugePages::kAuto;
   bool huge_pages_reserve = false;

@@ -7,6 +7,7 @@
 #include <variant>
 
 #include "base/fields.hh"
+#include "directory/wire/layout.hh"
 #include "node/cluster/locations.hh"
 
 namespace obj {
@@ -63,6 +64,10 @@ void DeleteAgent::send() {
 
 void DeleteAgent::send(uint64_t cookie) {
   Open& open = open_.at(cookie);
+  const deletes::OwnCopy& own = open.request.own;
+  open.needs_owners = !own.deleter.may_administer() && own.put == 0 && directory_.has_leader() &&
+                      (directory_.leader_features() & directory::wire::kFeatureOwners) == 0;
+  if (open.needs_owners) return open_.set_due(cookie, open_.now_ns());
   const uint64_t deadline_ns = open_.deadline_ns(cookie);
   open_.set_due(cookie, deadline_ns);  // the last leader may have refused it
   // A request that waits in a socket must not remove a put that follows its failure.
@@ -87,6 +92,7 @@ void DeleteAgent::take(const deletes::Answer& answer) {
                     "deleted, but a node is absent and the directory cannot record the delete for "
                     "it: look for journal_failed in the directory's log, and check its "
                     "state_directory");
+    case kNotOwner: return finish(answer.cookie, std::unexpected(refusal_for(answer.owner)), "");
     case kExpired:
     case kMinority: break;
   }
@@ -102,6 +108,12 @@ void DeleteAgent::finish(uint64_t cookie, const Result<void>& result, const std:
 }
 
 void DeleteAgent::on_due(uint64_t cookie, bool is_late) {
+  if (open_.at(cookie).needs_owners) {
+    return finish(
+        cookie, std::unexpected(Error{ErrorCode::kVersion, 0, "delete"}),
+        "not deleted: access = owner needs the feature \"owners\", which the leading directory "
+        "lacks; upgrade it, or delete on a node that has the object");
+  }
   if (!is_late) {  // it was refused
     open_.set_due(cookie, kForeverNs);
     if (cookie < unsent_from_) refused_.insert(cookie);

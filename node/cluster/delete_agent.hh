@@ -57,6 +57,7 @@ class DeleteAgent : private directory::TopicListener {
     directory::deletes::Request request;
     DoneCallback done;
     bool is_minority = false;  // as the leader has last said
+    bool needs_owners = false;  // the leader cannot say whose the object is
   };
 
   // TopicListener.

@@ -211,6 +211,7 @@ void ScopeTable::take(const directory::ScopeAnswer& answer) {
   }
   if (request.kind == Request::Kind::kList) totals_ = std::move(totals);
   asked->second.answer = answer.version;
+  asked->second.refused_for = answer.refused_for;
 }
 
 void ScopeTable::step(uint64_t now_ns, bool is_freeing) {

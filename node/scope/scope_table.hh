@@ -89,6 +89,8 @@ class ScopeTable {
   uint64_t ask(Request request);
   // ScopeAnswer::version. Nothing: not yet.
   std::optional<Version> answer(uint64_t number) const { return asked_.at(number).answer; }
+  // ScopeAnswer::refused_for.
+  UserId refused_for(uint64_t number) const { return asked_.at(number).refused_for; }
   void drop(uint64_t number) { asked_.erase(number); }
   // Why the leader has stored nothing since. Empty: it has not said.
   const std::string& trouble() const { return trouble_; }
@@ -124,6 +126,7 @@ class ScopeTable {
   struct Asked {
     Request request;
     std::optional<Version> answer{};
+    UserId refused_for = kNoUser;
   };
 
   void wake() {

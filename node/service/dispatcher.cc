@@ -4,6 +4,7 @@
 #include <algorithm>
 #include <variant>
 
+#include "store/owner_pins.hh"
 #include "store/shared/slot.hh"
 
 namespace obj {
@@ -86,25 +87,25 @@ void Dispatcher::handle(const Caller& caller, uint32_t tag, const Operation& ope
       [&](const op::CallWait& args) { gets_.wait_for_call(request, args); },
       [&](const op::CallEnd& args) { gets_.end_call(request, args); },
       [&](const op::Wait& args) { gets_.wait(request, args); },
-      [&](const op::Pin& args) { gets_.pin(request, args); },
+      [&](const op::Pin& args) { pin(request, args, caller.access); },
       [&](const op::Restore& args) { gets_.restore(request, args); },
       [&](const op::Prefetch& args) { prefetcher_.prefetch(request, args); },
-      [&](const op::Delete& args) { deleter_.delete_everywhere(request, args.id); },
+      [&](const op::Delete& args) { deleter_.delete_everywhere(request, args.id, caller.access); },
       [&](const op::Stat& args) { stats_.push_back({request, args.id}); },
       [&](const op::Lookup& args) { lookups_.look_up(request, args); },
       [&](const op::Cancel& args) { cancel(request.session, args); },
-      [&](const op::Unpin& args) { unpin(request, args); },
+      [&](const op::Unpin& args) { unpin(request, args, caller.access); },
       [&](const op::Push& args) { push(request, args); },
-      [&](const op::Drain& args) { drain_.handle(request, args); },
-      [&](const op::Forget& args) { forget(request, args); },
+      [&](const op::Drain& args) { drain_.handle(request, args, caller.access); },
+      [&](const op::Forget& args) { forget(request, args, caller.access); },
       [&](const op::ReadRanges& args) {
         if (ranges_ == nullptr) return context_.answer(request, Outcome::kUnavailable);
         ranges_->read(request, args, *caller.range_lanes, caller.features, now_ns);
       },
       [&](const op::Spill& args) { spill(request, args); },
-      [&](const op::OpenScope& args) { scoped_->members().open(request, args); },
+      [&](const op::OpenScope& args) { scoped_->members().open(request, args, caller.access); },
       [&](const op::CloseScope& args) { scoped_->members().close(request, args.scope); },
-      [&](const op::EndScope& args) { scoped_->members().end(request, args.scope); },
+      [&](const op::EndScope& args) { scoped_->members().end(request, args.scope, caller.access); },
       [&](const op::Unsupported&) { context_.answer(request, Outcome::kUnsupported); },
   };
   std::visit(route, operation);
@@ -143,8 +144,22 @@ void Dispatcher::cancel(SessionId session, const op::Cancel& cancel) {
   }
 }
 
-void Dispatcher::unpin(RequestId request, const op::Unpin& unpin) {
+// A pin on another user's object carries the user in its name, so that this user can remove it and
+// no other pin.
+void Dispatcher::pin(RequestId request, op::Pin pin, const Access& access) {
+  if (!access.may_change(context_.attributes_of(pin.id)->owner)) {
+    pin.owner = OwnerPins::name_of_guest(pin.owner, access.user());
+  }
+  gets_.pin(request, pin);
+}
+
+void Dispatcher::unpin(RequestId request, const op::Unpin& unpin, const Access& access) {
   context_.admission.wake();
+  if (!access.may_administer() &&
+      context_.store.unpin(unpin.id, OwnerPins::name_of_guest(unpin.owner, access.user()))) {
+    return context_.answer(request, Outcome::kOk);
+  }
+  if (!context_.permits(request, access, "unpin", unpin.id)) return;
   // A pinned object stays in memory, so an object that is only in storage has no pin.
   if (!context_.store.find_sealed(unpin.id) && context_.is_cold(unpin.id)) {
     return context_.answer(request, Outcome::kNotOwner);
@@ -162,7 +177,9 @@ void Dispatcher::push(RequestId request, const op::Push& push) {
   if (!started) context_.answer(request, Outcome::kLimit);
 }
 
-void Dispatcher::forget(RequestId request, const op::Forget& forget) {
+void Dispatcher::forget(RequestId request, const op::Forget& forget, const Access& access) {
+  if (!context_.permits_command(request, access, "forget", "node " + std::to_string(forget.node)))
+    return;
   if (!forgetter_) return context_.answer(request, Outcome::kUnavailable, kNoClusterText);
   forgetter_(forget.node, context_.now_ns, context_.answer_when_done(request));
 }

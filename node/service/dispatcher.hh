@@ -31,6 +31,7 @@ struct Caller {
   std::span<const std::byte> staging;  // the session's staging blocks, which the client can write
   const SharedLanes* range_lanes = nullptr;
   uint16_t features = 0;  // of its libobj
+  Access access{};
 };
 
 // Owns the services, and itself answers the requests that need none: stat, unpin, push and spill.
@@ -98,9 +99,10 @@ class Dispatcher {
   };
 
   void cancel(SessionId session, const op::Cancel& cancel);
-  void unpin(RequestId request, const op::Unpin& unpin);
+  void pin(RequestId request, op::Pin pin, const Access& access);
+  void unpin(RequestId request, const op::Unpin& unpin, const Access& access);
   void push(RequestId request, const op::Push& push);
-  void forget(RequestId request, const op::Forget& forget);
+  void forget(RequestId request, const op::Forget& forget, const Access& access);
   void spill(RequestId request, const op::Spill& spill);
   void answer_stats();
   void answer_stat(const PendingStat& stat, const std::optional<ObjectDescription>& description);

@@ -11,7 +11,10 @@ namespace obj {
 using session::DrainAction;
 using session::Outcome;
 
-void DrainService::handle(RequestId request, const op::Drain& drain) {
+void DrainService::handle(RequestId request, const op::Drain& drain, const Access& access) {
+  const char* const verb = drain.action == DrainAction::kCancel ? "cancel the drain of" : "drain";
+  if (drain.action != DrainAction::kWait && !context_.permits_command(request, access, verb))
+    return;
   Replicator* const replicator = context_.replicator;
   if (replicator == nullptr) {
     if (drain.action == DrainAction::kCancel) return context_.answer(request, Outcome::kOk);

@@ -17,7 +17,7 @@ class DrainService {
  public:
   explicit DrainService(ServiceContext& context) : context_(context) {}
 
-  void handle(RequestId request, const op::Drain& drain);
+  void handle(RequestId request, const op::Drain& drain, const Access& access);
   void end_session(SessionId session);
 
  private:

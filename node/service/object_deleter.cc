@@ -53,7 +53,8 @@ directory::deletes::OwnCopy ObjectDeleter::own_copy(const ObjectId& id) const {
           .is_primary = sight->sealed && sight->placement.role == CopyRole::kPrimary};
 }
 
-void ObjectDeleter::delete_everywhere(RequestId request, const ObjectId& id) {
+void ObjectDeleter::delete_everywhere(RequestId request, const ObjectId& id, const Access& access) {
+  if (!context_.permits(request, access, "delete", id)) return;
   context_.counters.deletes++;
   const directory::Tombstone tombstone{id, context_.store.clock().stamp()};
   const bool has_storage = context_.storage != nullptr;
@@ -63,10 +64,22 @@ void ObjectDeleter::delete_everywhere(RequestId request, const ObjectId& id) {
   if (context_.is_withheld(id)) delete_up_to(tombstone);
   if (context_.cluster == nullptr) return answer_alone(request, tombstone, was_in_memory);
   own.may_return = tombstones_.may_return(id);
+  own.deleter = access;
   if (!context_.cluster->remove(id, tombstone.version, own, context_.now_ns,
-                                context_.answer_when_done(request))) {
+                                answer_of_leader(request, id, access))) {
     context_.answer(request, session::Outcome::kLimit);
   }
+}
+
+DoneCallback ObjectDeleter::answer_of_leader(RequestId request, const ObjectId& id,
+                                             const Access& access) {
+  if (access.may_administer()) return context_.answer_when_done(request);
+  return [this, request, id, access](const Result<void>& result, const std::string& why) {
+    if (result || result.error().code != ErrorCode::kNotOwner)
+      return context_.answer_when_done(request)(result, why);
+    context_.refuse(request, access,
+                    {"delete", "object " + to_hex(id), owner_in_refusal(result.error())});
+  };
 }
 
 // An object that memory had, and storage has not, must stay deletable while the disk is broken.

@@ -21,7 +21,7 @@ class ObjectDeleter : public DeleteListener {
   void delete_up_to(const directory::Tombstone& tombstone) override;
 
   // Answers when the delete is final: see docs/internals/deletes.md.
-  void delete_everywhere(RequestId request, const ObjectId& id);
+  void delete_everywhere(RequestId request, const ObjectId& id, const Access& access = {});
 
   // Hears of each id after its copy here was deleted.
   void set_observer(std::function<void(const ObjectId&)> observer) {
@@ -33,6 +33,7 @@ class ObjectDeleter : public DeleteListener {
 
  private:
   directory::deletes::OwnCopy own_copy(const ObjectId& id) const;
+  DoneCallback answer_of_leader(RequestId request, const ObjectId& id, const Access& access);
   void answer_alone(RequestId request, const directory::Tombstone& tombstone, bool was_in_memory);
 
   ServiceContext& context_;

@@ -32,15 +32,20 @@ ObjectRef ref_of(const Request& request) {
 
 // Adds the request's options to `put`, which is a Create or a PutInline.
 template <class Put>
-Result<Operation> add_options(Put put, const Request& request, std::span<const std::byte> blocks) {
+Result<Operation> add_options(Put put, const Request& request, std::span<const std::byte> blocks,
+                              Access access) {
   const size_t attributes_bytes = request.create.attributes_bytes;
   const size_t size_bytes = attributes_bytes + request.create.scope_bytes;
-  if (size_bytes == 0) return put;
+  if (size_bytes == 0) {
+    if (access.owns_plain_puts()) put.attributes = AttributesRef::of_owner(access.user());
+    return put;
+  }
   const size_t start = size_t{request.tag} * session::kOptionsBlockBytes;
   if (size_bytes > session::kOptionsBlockBytes || start >= blocks.size()) return invalid("options");
   std::array<char, session::kOptionsBlockBytes> copy;
   std::memcpy(copy.data(), blocks.data() + start, size_bytes);
-  auto attributes = decode_attributes(std::as_bytes(std::span(copy).first(attributes_bytes)));
+  auto attributes =
+      decode_attributes(std::as_bytes(std::span(copy).first(attributes_bytes)), access.user());
   if (!attributes) return invalid("attributes");
   put.attributes = std::move(*attributes);
   const std::string& name = put.attributes->name;
@@ -55,7 +60,7 @@ Result<Operation> add_options(Put put, const Request& request, std::span<const s
 }
 
 Result<Operation> decode_put_inline(const Request& request, const Layout& layout,
-                                    std::span<const std::byte> options) {
+                                    std::span<const std::byte> options, Access access) {
   const auto& put = request.create;
   if (put.staging_block >= layout.staging_blocks) return invalid("staging_block");
   if (put.data_bytes > session::kStagingBlockBytes) return invalid("data_bytes");
@@ -65,7 +70,7 @@ Result<Operation> decode_put_inline(const Request& request, const Layout& layout
   }
   return add_options(op::PutInline{id_of(request), static_cast<uint32_t>(put.data_bytes),
                                    put.metadata_bytes, put.staging_block, put.timeout_ms},
-                     request, options);
+                     request, options, access);
 }
 
 Result<Operation> decode_open_scope(const Request& request, std::span<const std::byte> blocks) {
@@ -108,7 +113,7 @@ std::string owner_of(const Request& request) {
 }  // namespace
 
 Result<Operation> decode(const Request& request, const Layout& layout,
-                         std::span<const std::byte> options) {
+                         std::span<const std::byte> options, Access access) {
   const bool may_have_more = request.op == RequestOp::kGet || request.op == RequestOp::kPrefetch;
   const bool more = may_have_more && request.flags == session::kMore;
   if (request.tag >= layout.requests_max) return invalid("tag");
@@ -122,8 +127,8 @@ Result<Operation> decode(const Request& request, const Layout& layout,
     case RequestOp::kCreate:
       return add_options(op::Create{id, request.create.data_bytes, request.create.metadata_bytes,
                                     request.create.timeout_ms},
-                         request, options);
-    case RequestOp::kPutInline: return decode_put_inline(request, layout, options);
+                         request, options, access);
+    case RequestOp::kPutInline: return decode_put_inline(request, layout, options, access);
     case RequestOp::kSeal: return op::Seal{ref_of(request), request.object.timeout_ms};
     case RequestOp::kAbort: return op::Abort{ref_of(request)};
     case RequestOp::kGet:

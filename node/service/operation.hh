@@ -147,8 +147,9 @@ using Operation = std::variant<op::Create, op::PutInline, op::Seal, op::Abort, o
 
 // Checks a request against the session's layout. `request` is a private copy: the client can change
 // the original at any time. kInvalid, `where` naming the field, is a breach of the protocol.
-// `options`: the session's options blocks, which the client can also change.
+// `options`: the session's options blocks, which the client can also change. `access` gives puts
+// their owner.
 Result<Operation> decode(const session::Request& request, const session::Layout& layout,
-                         std::span<const std::byte> options = {});
+                         std::span<const std::byte> options = {}, Access access = {});
 
 }  // namespace obj

@@ -32,8 +32,8 @@ std::string ScopeMembers::describe(ScopeId scope) const { return "scope " + tabl
 
 // ---- requests -----------------------------------------------------------------------------------
 
-void ScopeMembers::open(RequestId request, const op::OpenScope& open) {
-  const ScopeTable::Request asked = opening(open);
+void ScopeMembers::open(RequestId request, const op::OpenScope& open, const Access& access) {
+  const ScopeTable::Request asked = opening(open, access);
   ended_.erase({request.session, asked.id});
   if (is_only_joining(asked) && join_at_once(request.session, asked.id) == Membership::kMember) {
     return context_.answer(request, Outcome::kOk);
@@ -47,8 +47,9 @@ void ScopeMembers::close(RequestId request, ScopeId scope) {
   context_.answer(request, Outcome::kOk);
 }
 
-void ScopeMembers::end(RequestId request, ScopeId scope) {
-  begin({.request = request, .asked = {.kind = ScopeTable::Request::Kind::kEnd, .id = scope}});
+void ScopeMembers::end(RequestId request, ScopeId scope, const Access& access) {
+  begin({.request = request,
+         .asked = {.kind = ScopeTable::Request::Kind::kEnd, .id = scope, .access = access}});
 }
 
 ScopeMembers::Membership ScopeMembers::join_at_once(SessionId session, ScopeId scope) {
@@ -59,17 +60,28 @@ ScopeMembers::Membership ScopeMembers::join_at_once(SessionId session, ScopeId s
   return Membership::kMember;
 }
 
-void ScopeMembers::join(RequestId request, const std::string& name, std::function<void()> then) {
-  begin({.request = request, .asked = opening({.name = name}), .then = std::move(then)});
+void ScopeMembers::join(RequestId request, const std::string& name, UserId user,
+                        std::function<void()> then) {
+  begin({.request = request,
+         .asked = opening({.name = name}, Access({}, user)),
+         .then = std::move(then)});
 }
 
-ScopeTable::Request ScopeMembers::opening(const op::OpenScope& open) const {
+ScopeTable::Request ScopeMembers::opening(const op::OpenScope& open, const Access& access) const {
   return {.id = scope_id_of(open.name),
           .name = open.name,
           .default_grace_ms = default_grace_ms_,
           .grace_ms = open.grace_ms,
           .is_lasting = open.is_lasting,
-          .quota_bytes = open.quota_bytes};
+          .quota_bytes = open.quota_bytes,
+          .access = access};
+}
+
+Deed ScopeMembers::deed_of(const Change& change) const {
+  const bool is_open = is_scope_open(change.asked);
+  return {is_open ? "change" : "end",
+          is_open ? "scope " + change.asked.name : describe(change.asked.id),
+          table_.refused_for(change.number)};
 }
 
 template <class Predicate>
@@ -118,7 +130,13 @@ void ScopeMembers::advance() {
 
 bool ScopeMembers::advance(Change& change) {
   const std::optional<Version> answer = table_.answer(change.number);
+  const Access& access = change.asked.access;
+  if (answer && table_.refused_for(change.number) != kNoUser) {
+    context_.refuse(change.request, access, deed_of(change));
+    return true;
+  }
   if (answer && !is_scope_open(change.asked)) {
+    context_.access_log.write(access.user(), deed_of(change), true, context_.now_ns);
     context_.answer(change.request, Outcome::kOk);
     return true;
   }
@@ -147,6 +165,10 @@ bool ScopeMembers::finish_open(Change& change, Version answer) {
     if (!(*change.stored)->empty()) return fail(change, **change.stored);
   }
   add(change.request.session, record->id);
+  if (const Access& access = change.asked.access;
+      access.is_checked() && !is_only_joining(change.asked)) {
+    context_.access_log.write(access.user(), deed_of(change), true, context_.now_ns);
+  }
   if (change.then) {
     change.then();
   } else {

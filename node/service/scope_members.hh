@@ -33,15 +33,15 @@ class ScopeMembers {
                std::function<void(ScopeId)> on_ended);
 
   // These three answer the request.
-  void open(RequestId request, const op::OpenScope& open);
+  void open(RequestId request, const op::OpenScope& open, const Access& access);
   void close(RequestId request, ScopeId scope);
-  void end(RequestId request, ScopeId scope);
+  void end(RequestId request, ScopeId scope, const Access& access);
 
   // Makes the session a member if that needs no leader: the node has another member, or the
   // scope is lasting.
   Membership join_at_once(SessionId session, ScopeId scope);
   // Opens the scope for a put. Calls `then` on success, and answers the request on failure.
-  void join(RequestId request, const std::string& name, std::function<void()> then);
+  void join(RequestId request, const std::string& name, UserId user, std::function<void()> then);
 
   // Does not answer. False: `request` does not wait here.
   bool cancel(RequestId request);
@@ -63,7 +63,8 @@ class ScopeMembers {
 
   void begin(Change change);
   void advance();
-  ScopeTable::Request opening(const op::OpenScope& open) const;
+  ScopeTable::Request opening(const op::OpenScope& open, const Access& access) const;
+  Deed deed_of(const Change& change) const;
   // These return true when the change is over.
   bool advance(Change& change);
   bool finish_open(Change& change, Version answer);

@@ -39,7 +39,8 @@ void ScopedPuts::create(RequestId request, const op::Create& create) {
     case ScopeMembers::Membership::kMember: return enqueue(waiting);
     case ScopeMembers::Membership::kEnded: return refuse_ended(request, create.scope_name);
     case ScopeMembers::Membership::kNone:
-      return members_.join(request, create.scope_name, [this, waiting] { enqueue(waiting); });
+      return members_.join(request, create.scope_name, create.attributes->owner,
+                           [this, waiting] { enqueue(waiting); });
   }
 }
 

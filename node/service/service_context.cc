@@ -95,6 +95,55 @@ DoneCallback ServiceContext::answer_when_done(RequestId request) const {
   };
 }
 
+bool ServiceContext::permits(RequestId request, const Access& access, const Deed& deed) {
+  const bool is_allowed = access.may_change(deed.owner);
+  if (!is_allowed) {
+    refuse(request, access, deed);
+  } else if (access.is_checked()) {
+    access_log.write(access.user(), deed, true, now_ns);
+  }
+  return is_allowed;
+}
+
+bool ServiceContext::permits(RequestId request, const Access& access, const char* verb,
+                             const ObjectId& id) {
+  if (!access.is_checked()) return true;
+  const AttributesRef attributes = attributes_of(id);
+  const std::string name = attributes->name.empty() ? to_hex(id) : attributes->name;
+  return permits(request, access, {verb, "object " + name, attributes->owner});
+}
+
+bool ServiceContext::permits_command(RequestId request, const Access& access, const char* verb,
+                                     const std::string& target) {
+  const Deed deed{verb, target};
+  if (!access.may_administer()) {
+    refuse(request, access, deed);
+    return false;
+  }
+  access_log.write(access.user(), deed, true, now_ns);
+  return true;
+}
+
+void ServiceContext::refuse(RequestId request, const Access& access, const Deed& deed) {
+  constexpr size_t kTargetBytesMax = 512;  // so that the reason fits into a detail slot
+  access_log.write(access.user(), deed, false, now_ns);
+  const std::string who =
+      deed.owner == kNoUser ? "" : "its owner (user " + std::to_string(deed.owner) + ") or ";
+  answer(request, Outcome::kNotOwner,
+         "user " + std::to_string(access.user()) + " may not " + deed.verb + " " +
+             deed.target.substr(0, kTargetBytesMax) + ": with access = owner, only " + who +
+             "an administrator may");
+}
+
+AttributesRef ServiceContext::attributes_of(const ObjectId& id) const {
+  if (const auto sight = store.look_up(id)) return sight->placement.attributes;
+  if (const auto held = store.withheld(id)) return held->attributes;
+  if (storage == nullptr) return {};
+  const SpilledObject* record = storage->find(id);
+  if (record == nullptr) record = storage->withheld().find(id);
+  return record != nullptr ? record->copy.attributes : AttributesRef{};
+}
+
 const SpillCopy* ServiceContext::find_cold(const ObjectId& id) const {
   const SpilledObject* const object = storage != nullptr ? storage->find(id) : nullptr;
   return object != nullptr && !object->in_memory ? &object->copy : nullptr;

@@ -12,6 +12,7 @@
 #include "node/base/cold_storage.hh"
 #include "node/base/locator.hh"
 #include "node/base/replicator.hh"
+#include "node/service/access_log.hh"
 #include "node/service/answers.hh"
 #include "store/admission.hh"
 #include "store/object_store.hh"
@@ -62,6 +63,18 @@ struct ServiceContext {
   // A callback that answers the request with kOk or kUnavailable.
   DoneCallback answer_when_done(RequestId request) const;
 
+  // These three apply the rule, and log. False: they have answered the request with a refusal.
+  bool permits(RequestId request, const Access& access, const Deed& deed);
+  // For this node's copy of the object, in any state. Other nodes' copies are the leader's matter.
+  bool permits(RequestId request, const Access& access, const char* verb, const ObjectId& id);
+  // For what only an administrator may do.
+  bool permits_command(RequestId request, const Access& access, const char* verb,
+                       const std::string& target = "this node");
+  // Logs and answers what the rule, here or at the leader, has forbidden.
+  void refuse(RequestId request, const Access& access, const Deed& deed);
+  // Of this node's copy; empty if there is none.
+  AttributesRef attributes_of(const ObjectId& id) const;
+
   // The record of an object that is in storage and not (yet) sealed in memory. Null otherwise.
   const SpillCopy* find_cold(const ObjectId& id) const;
   // This node has the object, but does not know yet whether it was deleted.
@@ -96,6 +109,7 @@ struct ServiceContext {
   Fragmentation cached_fragmentation{};                 // made with cached_holders
   std::function<std::string(ScopeId)> name_of_scope{};  // empty on a node without scopes
   AnswerObserver* observer = nullptr;  // null unless a create in a scope is unanswered
+  AccessLog access_log{};
 };
 
 }  // namespace obj

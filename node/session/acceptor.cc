@@ -12,6 +12,7 @@
 #include "base/clock.hh"
 #include "base/log.hh"
 #include "base/packet.hh"
+#include "node/session/peer_access.hh"
 
 namespace obj {
 namespace {
@@ -57,10 +58,11 @@ Welcome refusal(WelcomeStatus status, const char* text) {
 }  // namespace
 
 Acceptor::Acceptor(ListeningSocket socket, Reactor& reactor, TimerQueue& timers,
-                   HelloHandler& handler)
+                   HelloHandler& handler, const AccessPolicy& policy)
     : socket_(std::move(socket)),
       reactor_(reactor),
       handler_(handler),
+      policy_(policy),
       timer_(timers, [this](uint64_t now_ns) { close_silent(now_ns); }) {}
 
 Acceptor::~Acceptor() {
@@ -145,8 +147,9 @@ void Acceptor::greet(UniqueFd socket, const Hello& hello) {
   socklen_t size = sizeof credentials;
   if (::getsockopt(socket.get(), SOL_SOCKET, SO_PEERCRED, &credentials, &size) != 0) return;
   const bool read_only = (hello.flags & session::kHelloReadOnly) != 0;
-  const Peer peer{credentials.pid, credentials.uid, read_only, printable_name(hello.name),
-                  hello.flags};
+  const Peer peer{credentials.pid, credentials.uid,
+                  read_only,       printable_name(hello.name),
+                  hello.flags,     access_of(socket.get(), policy_)};
   UniqueFd process = open_process(socket.get(), credentials.pid);
 
   Welcome welcome = refusal(WelcomeStatus::kAccepted, "");

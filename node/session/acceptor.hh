@@ -47,7 +47,8 @@ class HelloHandler {
 // Limits:   kPendingMax connections that have not said hello yet; the oldest goes first.
 class Acceptor : public FdHandler {
  public:
-  Acceptor(ListeningSocket socket, Reactor& reactor, TimerQueue& timers, HelloHandler& handler);
+  Acceptor(ListeningSocket socket, Reactor& reactor, TimerQueue& timers, HelloHandler& handler,
+           const AccessPolicy& policy = {});
   ~Acceptor() override;
 
   Result<void> start();
@@ -81,6 +82,7 @@ class Acceptor : public FdHandler {
   ListeningSocket socket_;
   Reactor& reactor_;
   HelloHandler& handler_;
+  const AccessPolicy policy_;
   Timer timer_;
   std::list<std::unique_ptr<PendingConnection>> pending_;  // oldest first
   std::list<std::unique_ptr<PendingConnection>> closed_;   // until their callback has returned

@@ -45,8 +45,12 @@ uint32_t RequestPump::serve(Session& session, uint32_t events_max, uint64_t now_
     return 1;
   }
   if (*available == 0 || sessions_.find(id) == nullptr) return 0;  // ended by another's request
-  const Caller caller{id, session.peer().read_only, session.staging(), &session.range_lanes(),
-                      session.peer().features};
+  const Caller caller{id,
+                      session.peer().read_only,
+                      session.staging(),
+                      &session.range_lanes(),
+                      session.peer().features,
+                      session.peer().access};
   uint32_t taken = 0;
   uint32_t call_begins_at = 0;
   while (taken <
@@ -57,7 +61,7 @@ uint32_t RequestPump::serve(Session& session, uint32_t events_max, uint64_t now_
       sessions_.end(id, request.error().where, true);
       return taken;
     }
-    const auto operation = decode(*request, session.layout(), session.options());
+    const auto operation = decode(*request, session.layout(), session.options(), caller.access);
     if (!operation) {
       sessions_.end(id, std::string("bad request: ") + operation.error().where, true);
       return taken;

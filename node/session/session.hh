@@ -11,6 +11,7 @@
 #include <string>
 #include <vector>
 
+#include "base/access.hh"
 #include "base/clock.hh"
 #include "base/mapping.hh"
 #include "base/result.hh"
@@ -28,6 +29,7 @@ struct Peer {
   bool read_only;
   std::string name;
   uint16_t features = 0;  // of its libobj
+  Access access{};
 };
 
 // Memory and rings of one session. It decides nothing and knows no object: it moves requests and

@@ -128,6 +128,11 @@ std::string SessionSet::describe(SessionId session) const {
   const auto found = sessions_.find(session);
   if (found == sessions_.end()) return "session " + std::to_string(session);
   const Peer& peer = found->second.session->peer();
+  // The kernel names no process outside the daemon's PID namespace.
+  if (peer.pid == 0) {
+    return "a process of user " + std::to_string(peer.uid) + " in another PID namespace (" +
+           peer.name + ")";
+  }
   return "pid " + std::to_string(peer.pid) + " (" + peer.name + ")";
 }
 

@@ -30,10 +30,12 @@ ScopeJson scope_json(const ScopeTable& table, const ScopeUses::Use& use) {
                  {"copies", use.copies},
                  {"lasting", record != nullptr && record->is_lasting()},
                  {"grace_s", nullptr},
-                 {"quota_bytes", nullptr}};
+                 {"quota_bytes", nullptr},
+                 {"owner", nullptr}};
   if (record == nullptr) return json;
   json["grace_s"] = static_cast<double>(record->grace_period_ms()) / 1e3;
   if (record->quota() != 0) json["quota_bytes"] = record->quota();
+  if (record->owner != kNoUser) json["owner"] = record->owner;
   return json;
 }
 

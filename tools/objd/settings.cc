@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "tools/objd/settings.hh"
 
+#include <grp.h>
 #include <unistd.h>
 
 #include <algorithm>
@@ -97,6 +98,24 @@ Problem apply_mode(const std::string& typed, NodeConfig& node) {
     return "must be an octal file mode such as 0660";
   }
   node.socket_mode = mode;
+  return {};
+}
+
+Problem apply_access(const std::string& text, AccessPolicy& access) {
+  access.daemon_user = ::geteuid();
+  return apply_choice(text, {{"all", false}, {"owner", true}}, access.is_for_owners);
+}
+
+Problem apply_admin_group(const std::string& typed, AccessPolicy& access) {
+  const std::string text(trimmed(typed));
+  if (text.empty()) return {};
+  uint32_t number = 0;
+  if (const group* const found = ::getgrnam(text.c_str())) {
+    number = found->gr_gid;
+  } else if (apply_number(text, 0, UINT32_MAX - 1, number)) {
+    return "names no group; create it, or give its number";
+  }
+  access.admin_group = number;
   return {};
 }
 
@@ -489,6 +508,10 @@ std::vector<Setting> settings_of(ObjdCommand& command) {
        std::getenv("OBJD_SOCKET") != nullptr ? "environment OBJD_SOCKET" : "default"},
       {"socket_mode", "file mode of the socket, octal: who may connect", "0660",
        [&](const std::string& value) { return apply_mode(value, node); }},
+      {"access", "who may delete objects and end scopes: all, or owner (and administrators)", "all",
+       [&](const std::string& value) { return apply_access(value, node.access); }},
+      {"admin_group", "with access = owner: a group of administrators, beside root and objd's user",
+       "", [&](const std::string& value) { return apply_admin_group(value, node.access); }},
       {"object_store_memory", "size of the arena: bytes, 8G, or 30% of memory", "30%",
        [&](const std::string& value) { return apply_memory(value, node); }},
       {"huge_pages", "auto, off, transparent, 2M or 1G", "auto",

@@ -71,7 +71,7 @@ enum obj_error {
 	OBJ_EREFUSED = -11,     /* objd refused the session: version, limits or permission */
 	OBJ_ETOOLARGE = -12,    /* can never fit in this node's arena */
 	OBJ_ECANCELLED = -13,   /* ended by obj_cancel() */
-	OBJ_ENOTOWNER = -14,    /* not the creator, no pin by that owner, or the scope has ended */
+	OBJ_ENOTOWNER = -14,    /* another user's, not the creator, no such pin, or the scope has ended */
 	OBJ_EUNAVAILABLE = -15, /* other nodes or storage are needed and cannot be reached, or failed */
 	OBJ_EDAMAGED = -16,     /* it was spilled to storage, and its record there is damaged or gone */
 	OBJ_ELOST = -17,        /* the last copy of a kept object is gone; the message names its node */
