@@ -2,14 +2,17 @@
 """References that free their objects.
 
 The garbage collector may run a finalizer in any thread and under any lock. So a reference only
-puts its id into a SimpleQueue, which is reentrant. One thread takes the ids from there and deletes
-the objects, over connections of its own.
+queues its id and signals through a SimpleQueue, which is reentrant. One thread deletes the objects,
+over connections of its own. It runs only while it has work, and ends before a fork.
 """
+import _thread
 import atexit
+import collections
 import itertools
 import os
 import queue
 import threading
+import time
 from types import EllipsisType
 from typing import TYPE_CHECKING, Any
 
@@ -20,61 +23,103 @@ if TYPE_CHECKING:
     from objd._store import Store
 
 _BATCH_MAX = 1024
-# The thread closes its connections after this idle time, and then repeats failed deletes.
+# After this idle time the thread repeats failed deletes, or ends.
 _IDLE_SECONDS = 1.0
 _ATTEMPTS_MAX = 60
 _EXIT_SECONDS = 3.0
+_FORK_SECONDS = 1.0
+_FORK_PAUSE_SECONDS = 0.0005
 
 
 class _Releaser:
     """Deletes the objects that one process owns."""
 
     def __init__(self) -> None:
-        self.dropped: queue.SimpleQueue[Id | threading.Event] = queue.SimpleQueue()
+        self._pid = os.getpid()
         self._sockets: dict[Id, str | None] = {}  # of all objects that are not deleted yet
-        self._thread: threading.Thread | None = None
-        self._start_lock = threading.Lock()
-        # Only the thread uses these.
+        self._dropped: collections.deque[Id | threading.Event] = collections.deque()
+        self._signals: queue.SimpleQueue[None] = queue.SimpleQueue()
+        self._running = threading.Lock()  # held for the thread
+        self._task = ""  # the thread's folder in /proc
+        self._is_paused = False
+        # Only the thread changes these.
         self._clients: dict[str | None, Client] = {}
         self._attempts: dict[Id, int] = {}
 
     def own(self, key: Id, socket: str | None) -> None:
-        with self._start_lock:
-            if self._thread is None:
-                thread = threading.Thread(target=self._run, name="objd references", daemon=True)
-                thread.start()
-                self._thread = thread
         self._sockets[key] = socket
+
+    def release(self, key: Id) -> None:
+        if key in self._sockets and os.getpid() == self._pid:
+            self._dropped.append(key)
+            self._wake()
 
     def release_all(self) -> None:
         """Waits only briefly, so that a silent daemon does not hold up the exit."""
         if not self._sockets:
             return
-        for key in self._sockets.copy():
-            self.dropped.put(key)
         done = threading.Event()
-        self.dropped.put(done)
+        self._dropped.extend([*self._sockets.copy(), done])
+        self._wake()
+        if self._running.acquire(blocking=False):  # Python 3.12.0 starts no thread at the exit
+            while self._dropped:
+                self._delete_batch()
         done.wait(_EXIT_SECONDS)
 
-    def _run(self) -> None:
-        while True:
+    def pause(self) -> None:
+        """Waits until the kernel has ended the thread, since Python warns of a fork beside it."""
+        self._is_paused = True
+        if self._running.locked():
+            self._signals.put(None)
+        end = time.monotonic() + _FORK_SECONDS
+        while (self._running.locked() or os.path.exists(self._task)) and time.monotonic() < end:
+            time.sleep(_FORK_PAUSE_SECONDS)
+        self._task = ""
+
+    def resume(self) -> None:
+        self._is_paused = False
+        self._wake()
+
+    def _wake(self) -> None:
+        """Uses no threading.Thread, whose start takes locks that a finalizer's thread may hold."""
+        if self._is_paused or not (self._dropped or self._attempts):
+            return
+        self._signals.put(None)
+        if self._running.acquire(blocking=False):
             try:
-                is_busy = self._clients or self._attempts
-                batch = [self.dropped.get(timeout=_IDLE_SECONDS if is_busy else None)]
-            except queue.Empty:
-                self._clients.clear()
-                batch = list(itertools.islice(self._attempts, _BATCH_MAX))
-            while len(batch) < _BATCH_MAX and not self.dropped.empty():
-                batch.append(self.dropped.get())
-            by_socket: dict[str | None, set[Id]] = {}
-            for key in batch:
-                if isinstance(key, Id) and key in self._sockets:
-                    by_socket.setdefault(self._sockets[key], set()).add(key)
-            for socket, keys in by_socket.items():
-                self._delete(socket, keys)
-            for event in batch:
-                if isinstance(event, threading.Event):
-                    event.set()
+                _thread.start_new_thread(self._run, ())
+            except RuntimeError:  # the next reference or the exit tries again
+                self._running.release()
+
+    def _run(self) -> None:
+        self._task = f"/proc/self/task/{threading.get_native_id()}"
+        try:
+            while self._await_work():
+                self._delete_batch()
+        finally:
+            self._clients.clear()
+            self._running.release()
+        self._wake()
+
+    def _await_work(self) -> bool:
+        try:
+            while not self._dropped and not self._is_paused:
+                self._signals.get(timeout=_IDLE_SECONDS)
+        except queue.Empty:
+            self._dropped.extend(itertools.islice(self._attempts, _BATCH_MAX))
+        return bool(self._dropped)
+
+    def _delete_batch(self) -> None:
+        batch = [self._dropped.popleft() for _ in range(min(len(self._dropped), _BATCH_MAX))]
+        by_socket: dict[str | None, set[Id]] = {}
+        for key in batch:
+            if isinstance(key, Id) and key in self._sockets:
+                by_socket.setdefault(self._sockets[key], set()).add(key)
+        for socket, keys in by_socket.items():
+            self._delete(socket, keys)
+        for event in batch:
+            if isinstance(event, threading.Event):
+                event.set()
 
     def _delete(self, socket: str | None, keys: set[Id]) -> None:
         if socket not in self._clients:
@@ -99,12 +144,13 @@ _releaser = _Releaser()
 
 
 def _forget_parents_objects() -> None:
-    """Inherited references keep the parent's queue, which no thread of the child reads."""
+    """Inherited references keep the parent's releaser, which does nothing in the child."""
     global _releaser
     _releaser = _Releaser()
 
 
-os.register_at_fork(after_in_child=_forget_parents_objects)
+os.register_at_fork(before=lambda: _releaser.pause(), after_in_parent=lambda: _releaser.resume(),
+                    after_in_child=_forget_parents_objects)
 atexit.register(lambda: _releaser.release_all())
 
 
@@ -141,7 +187,7 @@ class Ref:
 
     def __del__(self) -> None:
         if self._owner is not None:
-            self._owner.dropped.put(self._id)
+            self._owner.release(self._id)
 
     def __copy__(self) -> "Ref":
         return self

@@ -99,6 +99,48 @@ def test_a_fork_starts_no_thread_and_leaves_the_values_shared(store):
         assert views(store, "a") == 2 * len(held)
 
 
+def test_a_fork_finds_no_thread_of_the_references(store):
+    """It counts as Python 3.12 does for its warning. The hook runs after those of objd."""
+    source = """
+        import os, sys, time
+        count = lambda: print(len(os.listdir("/proc/self/task")))
+        os.register_at_fork(before=count)
+        import objd
+        store = objd.connect(sys.argv[1])
+        kept = store.put_ref(b"x")
+        count()
+        for _ in range(20):
+            key = store.put_ref(b"x").id
+            if os.fork() == 0:
+                del kept
+                os._exit(0)
+            count()
+            os.wait()
+            while key in store:
+                time.sleep(0.01)
+        print(kept.get())
+    """
+    with support.script(source, store.socket) as process:
+        assert process.communicate(timeout=DEADLINE)[0].split() == ["1"] * 41 + ["b'x'"]
+
+
+def test_a_fork_copies_no_page_of_the_views(store):
+    source = """
+        import os, resource, sys, objd
+        store = objd.connect(sys.argv[1])
+        for count in (1, 60000):
+            held = store.get_buffers(["a"] * count)
+            if os.fork() == 0:
+                print(resource.getrusage(resource.RUSAGE_SELF).ru_minflt * resource.getpagesize())
+                os._exit(0)
+            os.wait()
+    """
+    store.put("a", b"x")
+    with support.script(source, store.socket) as process:
+        one, many = map(int, process.communicate(timeout=DEADLINE)[0].split())
+    assert (many - one) / 60000 < 24  # a pin has 8 bytes, and a view 48
+
+
 def test_a_child_keeps_a_deleted_object_after_its_parent_is_killed(store):
     store.put("a", b"\1" * MIB)
     source = """
