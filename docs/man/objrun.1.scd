@@ -159,7 +159,8 @@ failure it exits at once, so that the launcher can react. If all tasks of a host
 daemon early.
 
 With proctrack/cgroup, Slurm signals only the tasks, unless *SignalChildrenProcesses* is set in cgroup.conf.
-Then the daemons get the signals too. They stop at SIGTERM and SIGINT, and ignore SIGUSR1 and SIGUSR2.
+Then the supervisors and daemons get the signals too. Once the job has started they outlast SIGTERM, SIGINT, SIGUSR1
+and SIGUSR2, so a program can still use its store in the grace time of a preemption.
 
 No daemon outlives its job:
 

@@ -78,7 +78,19 @@ class DaemonSignals : public FdHandler {
   // The next signal that has come; 0: none.
   uint32_t take() const {
     signalfd_siginfo signal;
-    return ::read(fd_.get(), &signal, sizeof signal) == sizeof signal ? signal.ssi_signo : 0;
+    while (::read(fd_.get(), &signal, sizeof signal) == sizeof signal) {
+      const bool is_from_parent = static_cast<pid_t>(signal.ssi_pid) == ::getppid();
+      if (is_from_parent || signal.ssi_signo == SIGHUP || !is_sigterm_ignored())
+        return signal.ssi_signo;
+    }
+    return 0;
+  }
+
+  // A parent that starts the daemon so decides alone when it stops. objrun does: a scheduler sends
+  // SIGTERM to all processes of a job that still has time to write a checkpoint.
+  static bool is_sigterm_ignored() {
+    struct sigaction action{};
+    return ::sigaction(SIGTERM, nullptr, &action) == 0 && action.sa_handler == SIG_IGN;
   }
 
   void handle(uint32_t signal) {

@@ -86,8 +86,9 @@ Outcome<void> Daemon::start(const std::vector<std::string>& arguments,
   ::dup2(log.get(), STDOUT_FILENO);
   ::dup2(log.get(), STDERR_FILENO);
   ::unsetenv("NOTIFY_SOCKET");
-  // Slurm sends the signals that are meant for the program to every process of the step.
-  for (const int signal : {SIGUSR1, SIGUSR2, SIGALRM, SIGQUIT}) ::signal(signal, SIG_IGN);
+  // Slurm sends the signals that are meant for the program to every process of the step. objd
+  // then takes SIGTERM and SIGINT from this process only.
+  for (const int signal : {SIGUSR1, SIGUSR2, SIGALRM, SIGQUIT, SIGTERM}) ::signal(signal, SIG_IGN);
   sigset_t none;
   ::sigemptyset(&none);
   ::sigprocmask(SIG_SETMASK, &none, nullptr);

@@ -148,6 +148,11 @@ class Supervisor {
     signalfd_siginfo signal{};
     while (::read(signals_.get(), &signal, sizeof signal) == sizeof signal) {
       if (signal.ssi_signo != SIGTERM) continue;
+      // Ranks may have a grace time in which they save their work. The store ends with them.
+      if (state_.has_started()) {
+        state_.on_launcher_ended();
+        continue;
+      }
       is_terminated_ = true;
       state_.on_trouble("the job's store is stopped by SIGTERM");
     }

@@ -8,6 +8,7 @@ import select
 import signal
 import subprocess
 import sys
+import time
 
 import jobs
 from jobs import SMALL, wait_until
@@ -115,7 +116,9 @@ class Alone(jobs.JobTest):
         job = self.start(f"objrun {SMALL} {self.script('put a b; touch ready; await go; get a')}")
         self.await_files("ready")
         for name in ("objd", "objrun-host"):
-            self.kill(name, signal.SIGUSR1)
+            for number in (signal.SIGUSR1, signal.SIGINT, signal.SIGTERM):
+                self.kill(name, number)
+        time.sleep(0.5)  # a store that obeys them has ended by now
         self.touch("go")
         self.assertEqual(self.finish(job), "b\n")
 
