@@ -561,7 +561,7 @@ the directory does not answer.
 *scopes*: scopes
 	Each of scopes has name, id, state, members, objects (primary copies, so each replica counts), bytes (their
 	data and metadata), copies (readers' copies too), lasting, grace_s (null if the scope is unknown) and
-	quota_bytes (null: none).
+	quota_bytes (null: none), and owner (the number of the user who started it; null: none).
 
 *transfers*: transfers, wanted_objects, in_flight_bytes
 	Each of transfers has id, class, bytes (the total), done_bytes (received and verified), waits_for (empty

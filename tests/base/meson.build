@@ -2,6 +2,7 @@
 gtest_programs += {
   'folder': 'base',
   'tests': [
+    'access',
     'adaptive_spin',
     'attributes',
     'backoff',

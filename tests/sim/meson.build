@@ -41,6 +41,7 @@ gtest_programs += {
     'whole_kept',
     'whole_moves',
     'whole_names',
+    'whole_owners',
     'whole_paths',
     'whole_ranges',
     'whole_record_reads',

@@ -12,6 +12,7 @@
 #include "tools/objctl/io/status_report.hh"
 #include "tools/objctl/term/columns.hh"
 #include "tools/objctl/term/size_text.hh"
+#include "tools/objctl/term/user_text.hh"
 
 namespace objctl {
 namespace {
@@ -34,14 +35,17 @@ std::string scopes_page(const Json& report) {
                  {"OBJECTS", kRight},
                  {"BYTES", kRight},
                  {"QUOTA", kRight},
-                 {"GRACE", kRight}});
+                 {"GRACE", kRight},
+                 {"OWNER", kLeft}});
   for (const Json& scope : field(report, "scopes")) {
     const auto grace_s = as_number(field(scope, "grace_s"));
+    const auto owner = as_count(field(scope, "owner"));
     const bool has_grace = grace_s && as_flag(field(scope, "lasting")) != true;
     table.add({as_text(field(scope, "name")), as_text(field(scope, "state")),
                scope_count_cell(field(scope, "members")), scope_count_cell(field(scope, "objects")),
                scope_size_cell(field(scope, "bytes")), scope_size_cell(field(scope, "quota_bytes")),
-               has_grace ? fmt::format("{} s", *grace_s) : "-"});
+               has_grace ? fmt::format("{} s", *grace_s) : "-",
+               owner ? user_text(static_cast<uint32_t>(*owner)) : "-"});
   }
   return table.empty() ? "no scopes\n" : table.text();
 }

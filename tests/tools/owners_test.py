@@ -1,0 +1,83 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Real users against real daemons with access = owner. The users are numbers, so it needs root.
+
+Usage: owners_test.py OBJD OBJCTL [TEST...]
+"""
+import json
+import os
+import subprocess
+import sys
+import unittest
+
+from loopback_nodes import Node, new_folder
+
+OBJD, OBJCTL = sys.argv[1:3]
+ALICE, BOB, CAROL, ADMINS = 61901, 61902, 61903, 61999
+# The users may not be allowed into the folder of the build.
+SEARCH = ["--inh-caps=+dac_read_search", "--ambient-caps=+dac_read_search"]
+
+
+class Owners(unittest.TestCase):
+    def start(self, first=None, access="owner"):
+        log = new_folder(self) / "log"
+        node = Node(self, OBJD, OBJCTL, "--access", access, "--admin-group", str(ADMINS),
+                    "--socket-mode", "0666", "--log-file", log, first=first)
+        node.log = log
+        return node
+
+    def call(self, user, node, *words):
+        group = ADMINS if user == CAROL else user
+        return subprocess.run(
+            ["setpriv", f"--reuid={user}", f"--regid={user}", f"--groups={group}", *SEARCH,
+             *node.objctl, "--timeout", "60000", *words], input="x", text=True, capture_output=True)
+
+    def does(self, user, node, *words):
+        done = self.call(user, node, *words)
+        self.assertEqual(done.returncode, 0, done.stderr)
+        return done.stdout
+
+    def may_not(self, user, node, *words):
+        done = self.call(user, node, *words)
+        self.assertNotEqual(done.returncode, 0)
+        self.assertIn(f"user {user} may not", done.stderr)
+
+    def test_another_user_is_refused_on_every_node_and_logged(self):
+        one = self.start()
+        two = self.start(one)
+        self.does(ALICE, one, "put", "-", "--name", "a", "--keep", "--scope", "train")
+        self.does(ALICE, one, "pin", "name:a", "--owner", "job")
+        self.may_not(BOB, one, "unpin", "name:a", "--owner", "job")
+        for node in one, two:
+            self.may_not(BOB, node, "rm", "name:a")
+            self.may_not(BOB, node, "scope", "end", "train")
+            self.may_not(BOB, node, "scope", "set", "train", "--lasting")
+            self.may_not(BOB, node, "drain")
+            self.may_not(BOB, node, "forget", "77")
+            for action in "delete", "end", "change", "drain", "forget":
+                self.assertIn(f"command_refused user={BOB} action={action}", node.log.read_text())
+        self.assertEqual(self.does(BOB, two, "get", "name:a", "-"), "x")
+        self.does(CAROL, two, "rm", "name:a")
+        self.does(ALICE, two, "scope", "end", "train")
+
+    def test_a_stored_object_keeps_its_owner(self):
+        node = self.start()
+        self.does(ALICE, node, "put", "-", "--name", "a", "--keep")
+        node.stop()
+        node.start()
+        self.may_not(BOB, node, "rm", "name:a")
+        self.does(ALICE, node, "rm", "name:a")
+
+    def test_by_default_owners_are_shown_and_everybody_may_delete(self):
+        one = self.start(access="all")
+        two = self.start(one, access="all")
+        self.does(ALICE, one, "put", "-", "--name", "a", "--scope", "train")
+        self.assertEqual(json.loads(two.run("scopes", "--json"))["scopes"][0]["owner"], ALICE)
+        self.assertIn(str(ALICE), two.run("scopes").decode())
+        self.does(BOB, two, "rm", "name:a")
+
+
+if __name__ == "__main__":
+    if os.geteuid() != 0:
+        print("only root can become another user")
+        sys.exit(77)
+    unittest.main(argv=[sys.argv[0], *sys.argv[3:]])
