@@ -98,7 +98,7 @@ ONLY_IN = {
     r"nlohmann/": ["node", "tools", "tests"],
     r"httplib\.h": ["tools/objctl/exporter"],
     r"CLI/": ["tools"],
-    r"systemd/": ["tools/objd", "tools/objdir"],
+    r"systemd/": ["tools/daemon", "tools/objd", "tools/objdir"],
     r"benchmark/": ["bench"],
     r"(gtest|gmock)/": ["tests"],
 }

@@ -69,6 +69,8 @@ uml_packages=(linux-source-6.1 make bc flex bison xz-utils patch)
 sanitizer_packages=(libclang-rt-19-dev)
 # To build the Debian packages, check them, and install them in a chroot.
 debs_packages=(build-essential debhelper dh-python lintian debootstrap)
+# To boot such a system, and test the units in it.
+systemd_packages=(debootstrap systemd-container)
 # To build the Python wheel with pip, and to install it.
 wheel_packages=(python3-mesonpy python3-pip python3-venv patchelf git)
 

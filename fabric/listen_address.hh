@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// fabric/listen_address.hh -- names that seem to lead here from other machines, and do not.
+// fabric/listen_address.hh -- why an address cannot be listened on, found out without UCX.
 #pragma once
 
 #include <optional>
@@ -13,5 +13,9 @@ namespace obj {
 // address at all: that shows when somebody listens on it. Looks names up, which takes as long as
 // that does.
 std::optional<std::string> hidden_loopback(const std::string& address);
+
+// Why this machine does not have `address` (HOST:PORT) yet: the name is unknown, no interface has
+// the address, or that interface is down. Empty: it has it, or waiting would not help. Blocks.
+std::string why_address_is_late(const std::string& address);
 
 }  // namespace obj

@@ -24,6 +24,8 @@ etcd_dep = declare_dependency(link_with: etcd_lib, dependencies: etcd_parts)
 
 directory_host_lib = static_library('directory_host',
   'directory_host.cc',
+  'late_parts.cc',
+  'mount_note.cc',
   dependencies: [base_dep, log_dep, directory_dep, listen_address_dep, ucx_dep, journal_dep, etcd_dep])
 directory_host_dep = declare_dependency(link_with: directory_host_lib,
   dependencies: [base_dep, log_dep, directory_dep, listen_address_dep, ucx_dep, journal_dep, etcd_dep])
@@ -72,7 +74,6 @@ node_lib = static_library('node',
   'journal/journal_path.cc',
   'journal/node_journal.cc',
   'loss_sockets.cc',
-  'mount_note.cc',
   'node.cc',
   'node_core.cc',
   'node_id.cc',

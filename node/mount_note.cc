@@ -2,11 +2,14 @@
 #include "node/mount_note.hh"
 
 #include <fcntl.h>
+#include <mntent.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include <array>
 #include <filesystem>
 #include <fstream>
+#include <memory>
 #include <string_view>
 #include <system_error>
 #include <vector>
@@ -74,8 +77,30 @@ std::string bare_mount_sentence(const std::string& mount, const std::string& not
 
 }  // namespace
 
+std::string check_fstab(const std::string& folder) {
+  const auto close = [](FILE* file) { ::endmntent(file); };
+  const std::unique_ptr<FILE, decltype(close)> table(::setmntent("/etc/fstab", "re"));
+  std::error_code ignored;
+  const std::string real = std::filesystem::weakly_canonical(folder, ignored).string() + '/';
+  mntent entry{};
+  std::array<char, 4096> line{};
+  while (table && ::getmntent_r(table.get(), &entry, line.data(), line.size()) != nullptr) {
+    // By the text alone: resolving the paths of other entries could hang on a dead server.
+    std::string mount = std::filesystem::path(entry.mnt_dir).lexically_normal();
+    if (mount.ends_with('/')) mount.pop_back();
+    const bool is_above = real.starts_with(mount + '/') || (folder + '/').starts_with(mount + '/');
+    if (mount.empty() || !is_above) continue;
+    if (std::filesystem::weakly_canonical(mount, ignored).string().size() >
+        mount_point_of(folder).size()) {
+      return "the file system at " + mount + " is away: mount it, or remove it from /etc/fstab";
+    }
+  }
+  return "";
+}
+
 std::string check_mount(const NodeConfig& config, const char* service_folder,
                         const std::string& folder) {
+  if (std::string why = check_fstab(folder); !why.empty()) return why;
   std::error_code error;
   const std::string real = std::filesystem::weakly_canonical(folder, error).string() + '/';
   const std::string mount = mount_point_of(folder);

@@ -8,10 +8,14 @@
 
 namespace obj {
 
-// Notes where the file system of `folder` is mounted, in a file on another file system: in
-// state_directory, in `service_folder` (systemd's $STATE_DIRECTORY, or null), or beside the socket.
-// If an earlier note names a mount point that is bare now, it returns a sentence with cause and
-// fix, and keeps that note. Otherwise it returns nothing. Blocks.
+// A sentence with cause and fix if /etc/fstab has a file system for `folder` that is not mounted.
+// Otherwise empty. Blocks.
+std::string check_fstab(const std::string& folder);
+
+// Begins with check_fstab(). Notes where the file system of `folder` is mounted, in a file on
+// another file system: in state_directory, in `service_folder` (systemd's $STATE_DIRECTORY, or
+// null), or beside the socket. If an earlier note names a mount point that is bare now, it returns
+// a sentence with cause and fix, and keeps that note. Otherwise it returns nothing. Blocks.
 std::string check_mount(const NodeConfig& config, const char* service_folder,
                         const std::string& folder);
 

@@ -378,6 +378,14 @@ void Node::run(const std::function<bool()>& may_drain) {
   if (cluster_) say_goodbye();
 }
 
+std::string Node::trouble() const {
+  if (!cluster_) return "";
+  const directory::DirectoryClient& directory = cluster_->objects().directory();
+  const std::optional<Error>& trouble = directory.trouble();
+  if (directory.connected() || !trouble) return "";
+  return sentence("not connected to the directory", *trouble);
+}
+
 bool Node::is_drained() const {
   return cluster_ &&
          cluster_->objects().replication().drain_status().stage == DrainStatus::Stage::kDrained;

@@ -53,6 +53,9 @@ class Node : private HelloHandler, private LineEvents {
   void reconfigure(const NodeConfig& config);
 
   Reactor& reactor() { return reactor_; }
+  TimerQueue& timers() { return core_.timers(); }
+  // Why this node is cut off from its cluster, as a sentence. Empty: it is not.
+  std::string trouble() const;
   const NodeConfig& config() const { return config_; }
   // Null: this node is alone.
   const Cluster* cluster() const { return cluster_.get(); }

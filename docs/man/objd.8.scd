@@ -7,7 +7,7 @@ objd - object store of one node, in shared memory
 
 # SYNOPSIS
 
-*objd* [*--config* _FILE_] [*--print-config*] [*--KEY* _VALUE_]...
+*objd* [*--config* _FILE_] [*--print-config* | *--check-config*] [*--KEY* _VALUE_]...
 
 # DESCRIPTION
 
@@ -32,6 +32,9 @@ clients are not affected. Without *spill_directory*, all objects are lost when o
 
 *--print-config*
 	Print the effective value and the source of each setting, and exit.
+
+*--check-config*
+	Say what is wrong with the configuration, if anything, and exit.
 
 *--version*
 	Print the version, and exit.
@@ -58,13 +61,14 @@ Every key of *objd.conf*(5) is an option too, with dashes for underscores: *--so
 *--object-spilling-low-watermark*, *--min-spilling-size*, *--max-fused-object-count*,
 *--local-fs-capacity-threshold*, *--spill-compression*, *--spill-copies*,
 *--spill-scrub-period-s*, *--oom-grace-period-s*,
-*--drain-to-disk*, *--fallback-directory*, *--fallback-capacity*, *--state-directory*, *--log-level*, *--log-file*.
+*--drain-to-disk*, *--fallback-directory*, *--fallback-capacity*, *--state-directory*, *--start-wait-s*,
+*--log-level*, *--log-file*.
 An option overrides the file, and the file overrides the default.
 
 # SOCKET
 
-objd listens on a Unix socket of type SOCK_SEQPACKET. Every user who may write to the socket file is a full
-client: there are no rights on single objects. Clients that open a read-only session receive memory that they
+objd listens on a Unix socket of type SOCK_SEQPACKET. Every user who may write to the socket file can read
+all objects; *access* in *objd.conf*(5) says who may delete them. Clients that open a read-only session receive memory that they
 cannot write.
 
 Before Linux 6.16, any client can block objd indefinitely by sending it a network socket that takes long to
@@ -87,7 +91,16 @@ objd may connect; *socket_mode* = 0666 admits all users.
 ```
 
 The service reads /etc/objd/objd.conf. The user objd must be able to read *secret_file* and to write to each
-*spill_directory*, for example below /var/lib/objd. *systemctl reload objd* sends SIGHUP.
+*spill_directory*, for example below /var/lib/objd. *systemctl reload objd* sends SIGHUP, and fails if
+the file has an error.
+
+The start waits for a late host name, address or mount; see *start_wait_s* in *objd.conf*(5). After any failure but
+a wrong configuration, systemd starts objd again every five seconds. /run/objd stays when objd stops, so containers
+can keep it mounted.
+
+*systemctl status objd* has a line "Status:" while something is wrong: what the start waits for, why the node is not
+connected to its directory (such as a wrong secret), why the last reload failed, or which changed keys need a restart.
+Log lines reach the journal with their priority, so *journalctl -u objd -p warning* shows the warnings and errors.
 
 *huge_pages_reserve* needs root. Either set vm.nr_overcommit_hugepages with *sysctl*(8) instead, or set User=root
 and CapabilityBoundingSet=CAP_NET_ADMIN CAP_DAC_OVERRIDE with *systemctl edit objd*.
@@ -100,7 +113,8 @@ A cluster's directory has its own unit, objdir.service; see *objdir*(8).
 	Shut down cleanly, with exit status 0. objd stops accepting clients, disconnects the connected ones, and
 	releases its socket and shared memory. It also writes the kept objects, or what *drain_to_disk* says, to
 	storage, which can take minutes. A second signal, at least one second later, ends the drain, and
-	the log says how many objects are lost.
+	the log says how many objects are lost. An objd that was started with SIGTERM ignored takes both signals
+	from its parent only.
 
 *SIGHUP*
 	Reopen *log_file*. To rotate the log, rename the file and then send the signal. objd also reads the

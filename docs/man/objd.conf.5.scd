@@ -464,6 +464,13 @@ Lists
 	symbolic link to it. If the file's folder is away at start, the directory logs *decisions_unavailable* and
 	does not lead until the folder is back.
 
+*start_wait_s* = _SECONDS_
+	How long the start waits for what a booting machine may get late: the host name, address and link of *listen* and
+	*directory_listen*, and the mounts of *state_directory*, *fallback_directory* and at least one *spill_directory*.
+	objd knows of a mount from /etc/fstab, or because it has used the folder on that mount before; it never writes
+	to such a mount point while that is bare. It logs the cause as start_waits, and exits with status 1 when the time
+	is over. Default: 120.
+
 *log_level* = debug | info | warn | error
 	The lowest level that is logged. Default: info.
 

@@ -7,7 +7,7 @@ objdir - directory of a cluster: which node holds which object
 
 # SYNOPSIS
 
-*objdir* [*--config* _FILE_] [*--print-config*] [*--KEY* _VALUE_]...
+*objdir* [*--config* _FILE_] [*--print-config* | *--check-config*] [*--KEY* _VALUE_]...
 
 # DESCRIPTION
 
@@ -35,6 +35,9 @@ A stale location is harmless, because a reader verifies each copy at its holder.
 *--print-config*
 	Print the effective value and the source of each setting, and exit. The output is a valid
 	configuration file.
+
+*--check-config*
+	Say what is wrong with the configuration, if anything, and exit.
 
 *--version*
 	Print the version, and exit.
@@ -104,6 +107,10 @@ the file, and the file overrides the default.
 *--poll-us* _US_
 	How long to poll after the last message before sleeping. Default 200.
 
+*--start-wait-s* _SECONDS_
+	How long the start waits for the name or address of *listen*, or for the mount of *state_directory* that
+	/etc/fstab names. Default 120.
+
 *--log-level* _LEVEL_, *--log-file* _FILE_
 	As for *objd*(8).
 
@@ -113,7 +120,8 @@ the file, and the file overrides the default.
 	Shut down cleanly, with exit status 0.
 
 *SIGHUP*
-	Reopen *log_file*, for log rotation. The configuration is not read again.
+	Reopen *log_file*, for log rotation. No setting changes, but objdir reads the configuration again and reports
+	an error or a changed key, in its log and in *systemctl status*.
 
 # READINESS
 

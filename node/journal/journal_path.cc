@@ -51,7 +51,7 @@ std::string journal_path(const NodeConfig& config, const char* service_folder,
 std::string journal_outside_storage(const NodeConfig& config, const char* service_folder) {
   const std::string name = "/objd.journal";
   if (!config.state_directory.empty()) return config.state_directory + name;
-  // systemd removes the socket's folder when the service stops.
+  // The socket's folder does not outlast a reboot.
   if (service_folder != nullptr && config.socket_path == kMachineSocketPath) {
     const std::string folders = service_folder;
     return folders.substr(0, folders.find(':')) + name;

@@ -12,16 +12,11 @@ guide=docs/guide/admin.md
 
 # Makes the system $scratch/one, with the packages' dependencies in apt's cache.
 bootstrap() {
-  local root=$scratch/one mirror
-  mirror=$(apt-get indextargets --format '$(REPO_URI)' 'Codename: bookworm' 'Label: Debian' | sed -n 1p)
-  debootstrap --variant=minbase --include=curl bookworm "$root" "$mirror" | tail -n 1
-  printf '%s\n' 'APT::Get::Assume-Yes "true";' 'APT::Install-Recommends "false";' 'quiet "2";' \
-    'Dpkg::Use-Pty "false";' 'Dpkg::Options:: "--force-unsafe-io";' > "$root/etc/apt/apt.conf.d/test"
+  local root=$scratch/one
+  tests/debian/make_root.sh "$root" curl
   mkdir "$root/packages"
   cp "$debs"/*.deb "$root/packages"
-  chroot "$root" sh -c 'apt-get update && apt-get install --download-only /packages/*.deb'
-  chroot "$root" useradd alice
-  chroot "$root" useradd bob
+  chroot "$root" sh -c 'apt-get install --download-only /packages/*.deb'
 
   # Maintainer scripts act as under systemd, but only objd's services may run.
   mkdir -p "$root/run/systemd/system"
@@ -119,6 +114,7 @@ connect_systems
 check install follow Install
 [ "$failed" -eq 0 ]
 check secret_is_private on both "$has_private_secret"
+check new_installation_has_access_owner on both 'objd --print-config | grep -x "access = .owner."'
 check secret_is_random on two '! cmp -s /etc/objd/secret /mnt/etc/objd/secret'
 check nothing_starts on both '[ -z "$(find /run /etc/systemd/system -name "objd*")" ]'
 check commented_examples_are_valid on one 'for program in objd objdir; do
@@ -142,6 +138,7 @@ assert objd.connect().get_buffer(\"first\") == open(\"/usr/bin/objd\", \"rb\").r
 check doctor follow 'Check it'
 check metrics follow Metrics
 
+on two "sed -i '/^access/d' /etc/objd/objd.conf"  # the upgrade must not add it
 on both 'sha256sum /etc/objd/* /etc/default/objd-metrics /run/objd.pid > /tmp/kept; cp /run/objd-metrics.pid /tmp'
 make_next_version
 check upgrade on both "$(sed -n '/^## Upgrade/,/^## /s/^    both# \(apt-get.*\)/\1/p' "$guide")

@@ -285,6 +285,7 @@ TEST_F(DiskFaults, a_start_refuses_a_bare_mount_point_until_it_has_a_disk_or_the
     }
     std::vector<std::string> argv{"/usr/bin/timeout", "10"};
     argv.insert(argv.end(), objd.argv().begin(), objd.argv().end());
+    argv.insert(argv.end(), {"--start-wait-s", "0"});
     const ProgramEnd end = run_program(argv);
     EXPECT_THAT(end.output, testing::HasSubstr("the file system at " + disk.path() + " is away"));
     EXPECT_TRUE(std::filesystem::is_empty(disk.path()));

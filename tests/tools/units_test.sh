@@ -17,7 +17,7 @@ units=()
 while [ $# -gt 0 ]; do
   unit=$folder/$(basename "$1")
   # Where it will be installed nothing may be yet.
-  sed "s|^ExecStart=[^ ]*/$(basename "$2")\b|ExecStart=$2|" "$1" > "$unit"
+  sed "s|^\(Exec[A-Za-z]*\)=[^ ]*/$(basename "$2")\b|\1=$2|" "$1" > "$unit"
   grep -qwF "ExecStart=$2" "$unit"
   units+=("$unit")
   shift 2

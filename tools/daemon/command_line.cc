@@ -80,7 +80,7 @@ Problem read_file(const std::string& path, bool is_asked_for, Values& values) {
 
 CommandLine exit_with(const Program& program, const std::string& problem) {
   std::cerr << program.name << ": " << problem << "\n";
-  return {.what = CommandLine::What::kExit, .exit_code = 2, .shown = {}};
+  return {.what = CommandLine::What::kExit, .exit_code = 2, .shown = {}, .problem = problem};
 }
 
 std::string place_of(const Value& value) {
@@ -114,6 +114,9 @@ CommandLine read_command_line(const Program& program, std::span<const Setting> s
       "--config", config_path, "configuration file (default: " + program.default_config_file + ")");
   app.add_flag("--print-config", is_print_config,
                "print each value and where it came from, and exit");
+  bool is_check_config = false;
+  app.add_flag("--check-config", is_check_config,
+               "say what is wrong with the configuration, if anything, and exit");
   std::map<std::string, std::string> flags;
   for (const Setting& setting : settings) {
     const std::string help = setting.help + " (default: " + setting.default_value + ")";
@@ -149,6 +152,7 @@ CommandLine read_command_line(const Program& program, std::span<const Setting> s
   if (line.what == CommandLine::What::kRun && is_print_config) {
     line.what = CommandLine::What::kPrintConfig;
   }
+  if (is_check_config) line.what = CommandLine::What::kExit;
   return line;
 }
 

@@ -26,6 +26,7 @@ struct CommandLine {
   What what = What::kRun;
   int exit_code = 0;  // of kExit: help and version were printed, or an error was
   std::vector<ShownSetting> shown;
+  std::string problem{};  // of kExit: what is wrong with the file or a value
 };
 
 // Reads defaults, then the configuration file, then the flags; the later wins; and applies each

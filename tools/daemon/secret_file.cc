@@ -28,8 +28,15 @@ std::unexpected<std::string> not_ours_alone(const std::string& what, const std::
 std::unexpected<std::string> cannot_be_read(const std::string& path) {
   const int problem = errno;
   const std::string what = "cannot be read: " + std::string(std::strerror(problem));
-  if (problem == EACCES) return not_ours_alone(what, path);
-  return std::unexpected(what);
+  if (problem != EACCES) return std::unexpected(what);
+  // Taking the file from the service's user would break the service.
+  struct stat about{};
+  if (::stat(path.c_str(), &about) == 0 && about.st_uid != 0 && about.st_uid != ::geteuid()) {
+    return std::unexpected(
+        what + "; it belongs to user " + std::to_string(about.st_uid) +
+        ": run the daemon as that user, or start one of your own with --config /dev/null");
+  }
+  return not_ours_alone(what, path);
 }
 
 // A line that makes the folder, too, and a file that only its owner reads.

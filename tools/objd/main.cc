@@ -10,11 +10,15 @@
 #include <iostream>
 #include <thread>
 
+#include "base/clock.hh"
 #include "base/log.hh"
+#include "node/late_parts.hh"
 #include "node/node.hh"
 #include "tools/daemon/daemon_signals.hh"
 #include "tools/daemon/log_settings.hh"
 #include "tools/daemon/open_files.hh"
+#include "tools/daemon/service_status.hh"
+#include "tools/daemon/start_wait.hh"
 #include "tools/objd/reload.hh"
 #include "tools/objd/settings.hh"
 #include "tools/standard_descriptors.hh"
@@ -70,6 +74,24 @@ class ExitDeadline {
   std::thread thread_;
 };
 
+// Shows in systemctl status why the node is cut off from its cluster.
+class TroubleWatch {
+ public:
+  TroubleWatch(Node& node, ServiceStatus& status)
+      : timer_(node.timers(), [this, &node, &status](uint64_t now_ns) {
+          status.set_trouble(node.trouble());
+          timer_.fire_by(now_ns + kLookEveryNs);
+        }) {
+    if (node.cluster() != nullptr && std::getenv("NOTIFY_SOCKET") != nullptr)
+      timer_.fire_by(monotonic_ns());
+  }
+
+ private:
+  static constexpr uint64_t kLookEveryNs = 1'000'000'000;
+
+  Timer timer_;
+};
+
 int run(const ObjdCommand& command, int argc, char** argv) {
   if (!log::open(command.log_level, command.log_file)) {
     std::cerr << "objd: cannot append to log_file '" << command.log_file << "'\n";
@@ -77,6 +99,8 @@ int run(const ObjdCommand& command, int argc, char** argv) {
   }
   raise_open_files_limit();
   block_daemon_signals();  // UCX starts a thread
+  const auto why_not = [&] { return why_too_early(command.node); };
+  if (const auto end = wait_until_ready("objd", command.start_wait_s, why_not)) return *end;
   ask_for_time(start_seconds_max(command.node.object_store_memory_bytes));
   ExitDeadline exit_deadline;  // it outlives the node
   auto node = Node::start(command.node);
@@ -85,11 +109,13 @@ int run(const ObjdCommand& command, int argc, char** argv) {
     std::cerr << "objd: " << node.error() << "\n";
     return 1;
   }
+  ServiceStatus status;
+  TroubleWatch trouble_watch(**node, status);
   log::Level level = command.log_level;
   const auto on_hang_up = [&] {
     reopen_log(level, command.log_file);
     const ObjdCommand changed = read_command_line(argc, argv);
-    if (reload(changed, **node)) level = changed.log_level;
+    if (reload(changed, **node, status)) level = changed.log_level;
   };
   const auto on_stop = [&] {
     ::sd_notify(0, "STOPPING=1");

@@ -5,15 +5,15 @@
 
 namespace obj {
 
-bool reload(const ObjdCommand& changed, Node& node) {
+bool reload(const ObjdCommand& changed, Node& node, ServiceStatus& status) {
   if (changed.what != ObjdCommand::What::kRun) {
-    log::error("reload_failed", {{"mend",
-                                  "objd --print-config with the same options says what is "
-                                  "wrong; nothing was changed"}});
+    log::error("reload_failed", {{"reason", changed.problem}, {"note", "nothing was changed"}});
+    status.set_reload("reload failed: " + changed.problem);
     return false;
   }
   NodeConfig next = changed.node;
   const std::vector<ShownSetting>& present = node.config().shown;
+  std::string unchanged;
   for (size_t i = 0; i < next.shown.size(); i++) {
     ShownSetting& setting = next.shown[i];
     if (setting.value == present[i].value) continue;
@@ -21,11 +21,13 @@ bool reload(const ObjdCommand& changed, Node& node) {
       log::info("setting_changed", {{"key", setting.key}, {"value", setting.value}});
     } else {
       log::warn("setting_needs_restart", {{"key", setting.key}, {"value", setting.value}});
+      unchanged += (unchanged.empty() ? "a restart is needed to change " : ", ") + setting.key;
       setting = present[i];
     }
   }
   log::set_level(changed.log_level);
   node.reconfigure(next);
+  status.set_reload(unchanged);
   log::info("reloaded");
   return true;
 }

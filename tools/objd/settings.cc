@@ -24,6 +24,7 @@
 #include "tools/daemon/log_settings.hh"
 #include "tools/daemon/secret_file.hh"
 #include "tools/daemon/setting.hh"
+#include "tools/daemon/start_wait.hh"
 #include "tools/daemon/ucx_settings.hh"
 #include "tools/objd/rdma_values.hh"
 
@@ -561,6 +562,7 @@ std::vector<Setting> settings_of(ObjdCommand& command) {
                    node.state_directory = value;
                    return {};
                  }});
+  all.push_back(start_wait_setting(command.start_wait_s));
   all.push_back(log_level_setting(command.log_level));
   all.push_back(log_file_setting(command.log_file));
   return all;
@@ -582,6 +584,7 @@ ObjdCommand read_command_line(int argc, char** argv) {
   const CommandLine line = read_command_line(objd, settings_of(command), argc, argv);
   command.what = line.what;
   command.exit_code = line.exit_code;
+  command.problem = line.problem;
   command.node.shown = line.shown;
   return command;
 }

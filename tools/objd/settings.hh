@@ -15,7 +15,9 @@ struct ObjdCommand {
   using What = CommandLine::What;
   What what = What::kRun;
   int exit_code = 0;  // of kExit: help and version were printed, or an error was
+  std::string problem;  // of kExit
   NodeConfig node;
+  uint32_t start_wait_s = 0;
   log::Level log_level = log::Level::kInfo;
   std::string log_file;
 };

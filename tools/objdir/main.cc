@@ -7,22 +7,43 @@
 
 #include "base/log.hh"
 #include "node/directory_host.hh"
+#include "node/late_parts.hh"
 #include "tools/daemon/daemon_signals.hh"
 #include "tools/daemon/log_settings.hh"
 #include "tools/daemon/open_files.hh"
+#include "tools/daemon/service_status.hh"
+#include "tools/daemon/start_wait.hh"
 #include "tools/objdir/settings.hh"
 #include "tools/standard_descriptors.hh"
 
 namespace obj {
 namespace {
 
-int run(const ObjdirCommand& command) {
+// No setting changes while objdir runs, so a reload says what the next start would do.
+void check_changes(const CommandLine& present, const CommandLine& changed, ServiceStatus& status) {
+  if (changed.what != CommandLine::What::kRun) {
+    log::error("reload_failed", {{"reason", changed.problem}, {"note", "nothing was changed"}});
+    return status.set_reload("reload failed: " + changed.problem);
+  }
+  std::string unchanged;
+  for (size_t i = 0; i < changed.shown.size(); i++) {
+    const ShownSetting& setting = changed.shown[i];
+    if (setting.value == present.shown[i].value) continue;
+    log::warn("setting_needs_restart", {{"key", setting.key}, {"value", setting.value}});
+    unchanged += (unchanged.empty() ? "a restart is needed to change " : ", ") + setting.key;
+  }
+  status.set_reload(unchanged);
+}
+
+int run(const ObjdirCommand& command, int argc, char** argv) {
   if (!log::open(command.log_level, command.log_file)) {
     std::cerr << "objdir: cannot append to log_file '" << command.log_file << "'\n";
     return 1;
   }
   raise_open_files_limit();  // each node takes a few
   block_daemon_signals();    // UCX starts a thread
+  const auto why_not = [&] { return why_too_early(command.host); };
+  if (const auto end = wait_until_ready("objdir", command.start_wait_s, why_not)) return *end;
   auto host = DirectoryHost::start(command.host);
   // Without etcd, a store that gives no lease at once cannot read its file.
   if (host && !(*host)->store().is_elected() && !(*host)->store().lease()) {
@@ -38,8 +59,12 @@ int run(const ObjdirCommand& command) {
               {{"note", "a restart forgets the deletes that absent nodes have missed"},
                {"mend", "set state_directory, or `etcd` if there are several directories"}});
   }
-  DaemonSignals signals((*host)->reactor(), [&] { (*host)->stop(); },
-                        [&] { reopen_log(command.log_level, command.log_file); });
+  ServiceStatus status;
+  const auto on_hang_up = [&] {
+    reopen_log(command.log_level, command.log_file);
+    check_changes(command.line, read_objdir_command_line(argc, argv).line, status);
+  };
+  DaemonSignals signals((*host)->reactor(), [&] { (*host)->stop(); }, on_hang_up);
   if (const auto started = signals.start(); !started) {
     log::error("start_failed", {{"error", started.error()}});
     return 1;
@@ -60,7 +85,7 @@ int main(int argc, char** argv) {
   obj::ignore_signals_of_writes();
   const obj::ObjdirCommand command = obj::read_objdir_command_line(argc, argv);
   switch (command.line.what) {
-    case obj::CommandLine::What::kRun: return obj::run(command);
+    case obj::CommandLine::What::kRun: return obj::run(command, argc, argv);
     case obj::CommandLine::What::kPrintConfig:
       std::cout << obj::print_config(command.line.shown);
       return obj::status_after_printing("objdir", 0);

@@ -11,6 +11,7 @@
 #include "tools/daemon/log_settings.hh"
 #include "tools/daemon/secret_file.hh"
 #include "tools/daemon/setting.hh"
+#include "tools/daemon/start_wait.hh"
 #include "tools/daemon/ucx_settings.hh"
 
 namespace obj {
@@ -85,6 +86,7 @@ std::vector<Setting> settings_of(ObjdirCommand& command) {
       state_directory_setting(command.host),
   };
   std::ranges::move(etcd_settings_of(command.host.etcd), std::back_inserter(all));
+  all.push_back(start_wait_setting(command.start_wait_s));
   all.push_back(log_level_setting(command.log_level));
   all.push_back(log_file_setting(command.log_file));
   return all;

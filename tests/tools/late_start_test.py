@@ -1,0 +1,128 @@
+# SPDX-License-Identifier: Apache-2.0
+"""The daemons wait for a late host name, address, link or mount, and tell systemd what is wrong.
+
+It runs in network and mount namespaces of its own, with its own hosts file and fstab.
+Usage: late_start_test.py OBJD OBJDIR [TEST...]
+"""
+import os
+import pathlib
+import signal
+import socket
+import subprocess
+import sys
+import tempfile
+import unittest
+
+from loopback_nodes import new_folder, spawn
+
+OBJD, OBJDIR = sys.argv[1:3]
+
+
+def shell(text):
+    subprocess.run(["sh", "-ec", text], check=True)
+
+
+class Daemon:
+    def __init__(self, case, program, *lines):
+        self.folder = new_folder(case)
+        self.config = self.folder / "conf"
+        if program == OBJD:
+            lines += (f"socket = {self.folder}/s", "object_store_memory = 8M", "objects_max = 64")
+        self.config.write_text("\n".join(lines) + "\n")
+        self.notices = case.enterContext(socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM))
+        self.notices.bind(f"{self.folder}/notify")
+        self.notices.settimeout(60)
+        self.process = spawn(case, [program, "--config", self.config],
+                             env={**os.environ, "NOTIFY_SOCKET": f"{self.folder}/notify"})
+
+    def says(self, text):
+        """Waits for a notice with this text. A daemon that is ready does not wait any more."""
+        while text not in (notice := self.notices.recv(4096).decode()):
+            assert notice != "READY=1", f"ready before it said '{text}'"
+
+    def reload(self, line):
+        self.config.write_text(self.config.read_text() + line + "\n")
+        self.process.send_signal(signal.SIGHUP)
+
+
+class LateStart(unittest.TestCase):
+    def setUp(self):
+        pathlib.Path("/etc/hosts").write_text("127.0.0.1 localhost\n")
+        pathlib.Path("/etc/fstab").write_text("")
+
+    def test_both_wait_for_their_name_then_their_address_then_its_link(self):
+        shell("ip link add late0 type veth peer name late1; ip link set late0 up")
+        daemons = [Daemon(self, OBJD, "listen = late:7461"),
+                   Daemon(self, OBJDIR, "listen = late:7710")]
+        for cause, cure in (("host name late is unknown", "echo 10.77.0.9 late >> /etc/hosts"),
+                            ("no interface has", "ip address add 10.77.0.9/24 dev late0"),
+                            ("late0 of late:", "ip link set late1 up")):
+            for daemon in daemons:
+                daemon.says(cause)
+            shell(cure)
+        for daemon in daemons:
+            daemon.says("READY=1")
+
+    def test_no_folder_is_used_while_its_mount_point_is_bare(self):
+        for program, key in ((OBJD, "spill_directory"), (OBJD, "fallback_directory"),
+                             (OBJD, "state_directory"), (OBJDIR, "state_directory")):
+            disk = new_folder(self)
+            pathlib.Path("/etc/fstab").write_text(f"none {disk}/ tmpfs defaults 0 0\n")
+            daemon = Daemon(self, program, f"{key} = {disk}")
+            daemon.says(f"the file system at {disk} is away")
+            self.assertEqual(os.listdir(disk), [])
+            shell(f"mount {disk}")
+            self.addCleanup(shell, f"umount --lazy {disk}")
+            daemon.says("READY=1")
+
+    def test_the_wait_ends_at_a_signal_or_after_start_wait_s(self):
+        stopped = Daemon(self, OBJD, "listen = 10.78.0.1:7461")
+        stopped.says("STATUS=waiting")
+        stopped.process.terminate()
+        self.assertEqual(stopped.process.wait(60), 0)
+        impatient = Daemon(self, OBJD, "listen = 10.78.0.1:7461", "start_wait_s = 0")
+        self.assertEqual(impatient.process.wait(60), 1)
+
+    def test_the_status_names_a_reload_that_failed_or_needs_a_restart(self):
+        for program in OBJD, OBJDIR:
+            daemon = Daemon(self, program)
+            daemon.says("READY=1")
+            check = [program, "--config", daemon.config, "--check-config"]
+            daemon.reload("poll_us = 7")
+            daemon.says("STATUS=a restart is needed to change poll_us")
+            self.assertEqual(subprocess.check_output(check), b"")
+            daemon.reload("lsten = x")
+            daemon.says("unknown key 'lsten'")
+            self.assertEqual(subprocess.run(check).returncode, 2)
+
+    def test_the_status_names_a_wrong_secret(self):
+        secret = new_folder(self) / "secret"
+        secret.touch(0o600)
+        secret.write_text("one secret")
+        Daemon(self, OBJDIR, "listen = 127.0.0.1:7720", f"secret_file = {secret}").says("READY=1")
+        secret.write_text("another secret")
+        node = Daemon(self, OBJD, "listen = 127.0.0.1:0", "directory = 127.0.0.1:7720",
+                      f"secret_file = {secret}")
+        node.says("READY=1")
+        node.says("another cluster secret")
+
+
+def main():
+    if "LATE_START_APART" not in os.environ:
+        if subprocess.run(["unshare", "--net", "--mount", "true"]).returncode != 0:
+            print("needs network and mount namespaces")
+            sys.exit(77)
+        os.environ["LATE_START_APART"] = "1"
+        os.execvp("unshare", ["unshare", "--net", "--mount", sys.executable, *sys.argv])
+    with tempfile.TemporaryDirectory() as etc:
+        pathlib.Path(etc, "nsswitch.conf").write_text("hosts: files\n")
+        shell(f"cp -L /etc/passwd /etc/group /etc/ld.so.cache {etc}; mount --bind {etc} /etc;"
+              "mount -t sysfs none /sys; ip link set lo up")
+        try:
+            unittest.main(argv=[sys.argv[0], *sys.argv[3:]])
+        finally:
+            shell("umount --lazy /etc")
+
+
+if __name__ == "__main__":
+    main()
