@@ -18,6 +18,7 @@ std::string_view characters_of(std::span<const std::byte> bytes) {
 
 bool read_extensions(std::span<const std::byte> bytes, Attributes& attributes) {
   ByteReader in(bytes);
+  std::string unknown;
   for (int previous = 0; in.left() > 0;) {
     const auto rest = bytes.last(in.left());
     const uint8_t tag = in.u8();
@@ -33,9 +34,10 @@ bool read_extensions(std::span<const std::byte> bytes, Attributes& attributes) {
     } else if (tag >= kRequiredExtension || number <= kOwnerExtension) {
       return false;
     } else {
-      attributes.unknown_extensions += characters_of(rest.first(kExtensionHeadBytes + value_bytes));
+      unknown += characters_of(rest.first(kExtensionHeadBytes + value_bytes));
     }
   }
+  attributes.unknown_extensions = RareBytes(std::move(unknown));
   return true;
 }
 
@@ -91,7 +93,7 @@ AttributesRef without_extensions(const AttributesRef& attributes) {
   Attributes released = *attributes;
   released.is_durable = false;
   released.owner = kNoUser;
-  released.unknown_extensions.clear();
+  released.unknown_extensions = {};
   return AttributesRef(std::move(released));
 }
 
@@ -104,7 +106,7 @@ void encode_attributes(const AttributesRef& attributes, ByteWriter& out) {
   if (attributes->is_durable) out.u8(kDurableExtension).u8(0);
   if (attributes->owner != kNoUser)
     out.u8(kOwnerExtension).u8(sizeof(UserId)).u32(attributes->owner);
-  out.raw(std::as_bytes(std::span(attributes->unknown_extensions)));
+  out.raw(std::as_bytes(std::span(attributes->unknown_extensions.view())));
   out.raw(std::as_bytes(std::span(attributes->name)));
 }
 

@@ -5,6 +5,7 @@
 #include <atomic>
 #include <cstddef>
 #include <cstdint>
+#include <memory>
 #include <optional>
 #include <span>
 #include <string>
@@ -33,17 +34,41 @@ inline constexpr ScopeId kNoScope = 0;
 // Never kNoScope.
 ScopeId scope_id_of(std::string_view name);
 
+// Bytes that nearly all objects lack, in one pointer.
+class RareBytes {
+ public:
+  RareBytes() = default;
+  explicit RareBytes(std::string bytes)
+      : bytes_(bytes.empty() ? nullptr : std::make_unique<std::string>(std::move(bytes))) {}
+  RareBytes(const RareBytes& other) : RareBytes(std::string(other.view())) {}
+  RareBytes(RareBytes&&) = default;
+  RareBytes& operator=(RareBytes other) noexcept {
+    bytes_ = std::move(other.bytes_);
+    return *this;
+  }
+
+  std::string_view view() const { return bytes_ ? std::string_view(*bytes_) : std::string_view(); }
+  size_t size() const { return view().size(); }
+  friend bool operator==(const RareBytes& left, const RareBytes& right) {
+    return left.view() == right.view();
+  }
+
+ private:
+  std::unique_ptr<std::string> bytes_;
+};
+
+// Every named object pays for each byte here, on its node and in the directory.
 struct Attributes {
   Retention retention = Retention::kDefault;
   bool is_exclusive = false;
-  uint8_t replicas = 1;  // 1..kReplicasMax; more than 1 only with kKeep
+  uint8_t replicas = 1;    // 1..kReplicasMax; more than 1 only with kKeep
+  UserId owner = kNoUser;  // who made the put; its node says so, and not the client
   ScopeId scope = kNoScope;
-  uint64_t ttl_ms = 0;      // the object expires this long after its version; 0: never
-  std::string name{};       // empty: none
-  bool is_durable = false;  // each replica is in storage; only with kKeep
-  UserId owner = kNoUser;   // who made the put; its node says so, and not the client
+  uint64_t ttl_ms = 0;  // the object expires this long after its version; 0: never
+  std::string name{};   // empty: none
   // The encoded extensions of a later release, which every copy carries along unchanged.
-  std::string unknown_extensions{};
+  RareBytes unknown_extensions{};
+  bool is_durable = false;  // each replica is in storage; only with kKeep
 
   bool is_valid() const;
   friend bool operator==(const Attributes&, const Attributes&) = default;
@@ -87,7 +112,7 @@ class AttributesRef {
 
  private:
   struct Shared {
-    const Attributes value;
+    [[no_unique_address]] const Attributes value;  // the count lies in its padding
     std::atomic<uint32_t> references{1};
   };
 
