@@ -69,8 +69,10 @@ void write_query(const ListQuery& query, ByteWriter& out) {
   if (query.prefix) out.text(*query.prefix);
   write_cursor(query.from, out);
   out.u32(query.count_max);
-  // Release 0.1 has no such field.
-  if (query.selection != ListSelection::kAll) out.choice(query.selection);
+  // Release 0.1 has no such fields.
+  if (query.selection == ListSelection::kAll && query.delimiter.empty()) return;
+  out.choice(query.selection);
+  if (!query.delimiter.empty()) out.text(query.delimiter);
 }
 
 ListQuery read_query(ByteReader& in) {
@@ -83,7 +85,9 @@ ListQuery read_query(ByteReader& in) {
   if (query.count_max == 0) in.fail();
   if (in.left() == 0) return query;
   query.selection = in.choice(ListSelection::kLast);
-  if (query.selection == ListSelection::kAll) in.fail();
+  const bool has_delimiter = in.left() > 0;
+  if (has_delimiter) query.delimiter = in.text(kNameBytesMax);
+  if (has_delimiter ? query.delimiter.empty() : query.selection == ListSelection::kAll) in.fail();
   return query;
 }
 

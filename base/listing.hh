@@ -19,8 +19,7 @@
 
 namespace obj {
 
-// A list has two parts. A node lists its memory and then its storage; a directory lists the named
-// objects and then the others.
+// A list has two parts: the named objects by ascending name, and then the others.
 enum class ListPart : uint8_t { kFirst, kSecond, kEnd, kLast = kEnd };
 
 // Only a directory lists anything but kAll.
@@ -44,15 +43,23 @@ struct ListQuery {
   ListCursor from{};
   uint32_t count_max = 1;  // not 0
   ListSelection selection = ListSelection::kAll;
+  // Not empty: the names that have it behind the prefix are listed as their common prefixes.
+  std::string delimiter{};
 
-  static auto fields(auto& m) { return std::tie(m.prefix, m.from, m.count_max, m.selection); }
-  bool is_valid() const { return count_max > 0 && (!prefix || prefix->size() <= kNameBytesMax); }
+  static auto fields(auto& m) {
+    return std::tie(m.prefix, m.from, m.count_max, m.selection, m.delimiter);
+  }
+  bool is_valid() const {
+    return count_max > 0 && (!prefix || prefix->size() <= kNameBytesMax) &&
+           delimiter.size() <= kNameBytesMax;
+  }
   // Whether the list has an object of this name, which is empty for an unnamed one.
   bool admits(const std::string& name) const;
   friend bool operator==(const ListQuery&, const ListQuery&) = default;
 };
 
-enum class ListedState : uint8_t { kCreating, kSealed, kSpilled, kLost, kLast = kLost };
+// Only the answer to a query with a delimiter has kPrefix.
+enum class ListedState : uint8_t { kCreating, kSealed, kSpilled, kLost, kPrefix, kLast = kPrefix };
 
 struct ListedObject {
   ObjectId id;
@@ -102,7 +109,7 @@ class PageBuilder {
   size_t bytes_ = 0;
 };
 
-inline constexpr size_t kListQueryBytesMax = 64 + 2 * kNameBytesMax;
+inline constexpr size_t kListQueryBytesMax = 64 + 3 * kNameBytesMax;
 
 // The readers take untrusted bytes, and report a fault through `in`.
 void write_query(const ListQuery& query, ByteWriter& out);

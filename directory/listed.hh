@@ -23,9 +23,12 @@ struct ListRequest {
 struct ListAnswer {
   uint64_t tag = 0;
   bool is_rebuilding = false;
-  ListPage page{};  // empty while the directory rebuilds
+  ListPage page{};                // empty while the directory rebuilds
+  bool knows_delimiters = false;  // an older directory ignores ListQuery::delimiter
 
-  static auto fields(auto& m) { return std::tie(m.tag, m.is_rebuilding, m.page); }
+  static auto fields(auto& m) {
+    return std::tie(m.tag, m.is_rebuilding, m.page, m.knows_delimiters);
+  }
 };
 
 // REQUIRES: `located` has copies.

@@ -43,6 +43,7 @@ void Inventory::prefetch(uint32_t slot) const {
 Inventory::Inventory(ObjectTable& table, uint64_t arena_bytes, uint64_t reserve_bytes)
     : table_(table),
       entries_(table.slot_count()),
+      names_(table.slot_count()),
       extents_(arena_bytes - reserve_bytes),
       reserve_(reserve_bytes, reserve_bytes == 0 ? 0 : arena_bytes - reserve_bytes),
       reserve_slots_(reserve_bytes == 0 ? 0 : table.slot_count() / kReserveSlotsShare) {
@@ -202,7 +203,10 @@ std::optional<ObjectRef> Inventory::add_to_file(const CreateSpec& spec, uint64_t
   Put& put = puts_[slot];  // discard() left it without attributes and holds
   put.version = spec.version;
   put.moves = 0;
-  if (spec.attributes) put.attributes = spec.attributes;
+  if (spec.attributes) {
+    put.attributes = spec.attributes;
+    spec.creator > kClientSessionMax ? names_.defer(slot) : names_.add(spec.attributes);
+  }
   clock_.observe(spec.version);
   entry.place = Place::kUnsealed;
   count(entry);
@@ -455,7 +459,7 @@ void Inventory::discard(std::span<const uint32_t> slots) {
     table_.release(slot);
     leave(entry);
     OBJ_CHECK(!is_held(slot));
-    puts_[slot].attributes = {};
+    if (puts_[slot].attributes) names_.remove(slot, std::exchange(puts_[slot].attributes, {}));
     if (entry.is_in_file) {
       give_back_room(entry);
     } else if (entry.is_in_reserve) {

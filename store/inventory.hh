@@ -17,6 +17,7 @@
 #include "store/object_store.hh"
 #include "store/object_table.hh"
 #include "store/recency.hh"
+#include "store/slot_names.hh"
 #include "store/store_listener.hh"
 #include "store/unsealed.hh"
 
@@ -76,6 +77,7 @@ class Inventory {
   const FileRoom& file_room() const { return file_room_; }
   // REQUIRES: the object is in the fallback file.
   FileRange file_range(uint32_t slot) const { return range_of(entries_[slot]); }
+  SlotNames& names() { return names_; }
   const Ledger& ledger() const { return ledger_; }
   VersionClock& clock() { return clock_; }
   void add_listener(StoreListener& listener) { listeners_.push_back(&listener); }
@@ -301,6 +303,7 @@ class Inventory {
   ObjectTable& table_;
   EntryArray entries_;     // before all that links them
   std::vector<Put> puts_;  // by slot; reserved for all, but only those that were used take memory
+  SlotNames names_;
   VersionClock clock_;
   ExtentAllocator extents_;
   ExtentAllocator reserve_;

@@ -421,6 +421,15 @@ std::optional<Sight> ObjectStore::look_at_slot(uint32_t slot) const {
 
 uint32_t ObjectStore::slots_used() const { return parts_->inventory.table().first_unused(); }
 
+const NameIndex& ObjectStore::names() const { return parts_->inventory.names().index(); }
+
+bool ObjectStore::complete_names() {
+  constexpr uint32_t kNamesMax = 2048;
+  Inventory& inventory = parts_->inventory;
+  return inventory.names().catch_up(kNamesMax,
+                                    [&](uint32_t slot) { return inventory.attributes(slot); });
+}
+
 inline Sight ObjectStore::sight(uint32_t slot) const {
   const ObjectEntry& entry = parts_->inventory.entry(slot);
   return {.placement = parts_->inventory.placement(slot),

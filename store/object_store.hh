@@ -34,6 +34,7 @@
 
 namespace obj {
 
+class NameIndex;
 class ObjectTable;
 class Workers;
 
@@ -265,6 +266,10 @@ class ObjectStore {
   // The same by slot. No object is in a slot from slots_used() on.
   std::optional<Sight> look_at_slot(uint32_t slot) const;
   uint32_t slots_used() const;
+  // The names of the objects in all slots, also of deleted and withheld ones. Pulled and restored
+  // copies may be missing until complete_names() returns true. One call adds a few thousand.
+  const NameIndex& names() const;
+  bool complete_names();
 
   // For a walk over all sealed objects: those in the slots from `slot_cursor` on, as many as `out`
   // holds; moves the cursor behind them. 0: the walk is over. Begin with a cursor of 0. Every

@@ -5,6 +5,7 @@
 #include <bit>
 #include <cstring>
 #include <memory>
+#include <span>
 #include <string>
 #include <utility>
 #include <vector>
@@ -28,6 +29,7 @@ void copy_terminated(const std::string& text, char (&to)[Size]) {
 uint32_t public_state(ListedState state) {
   if (state == ListedState::kCreating) return OBJ_STATE_CREATING;
   if (state == ListedState::kLost) return OBJ_STATE_LOST;
+  if (state == ListedState::kPrefix) return OBJ_STATE_PREFIX;
   return state == ListedState::kSealed ? OBJ_STATE_SEALED : OBJ_STATE_SPILLED;
 }
 
@@ -57,6 +59,12 @@ void fill_entry(const ListedObject& object, Version now, obj_entry& entry) {
   entry.ttl_ms = ttl_left_ms(object, now);
   copy_terminated(object.scope_name, entry.scope);
   copy_terminated(attributes->name, entry.name);
+}
+
+void fill_entry(const ListedObject& object, Version now, obj_item& item) {
+  fill_entry(object, now, item.entry);
+  item.version = object.version;
+  std::ranges::fill(item.reserved, 0);
 }
 
 // A cursor's private words: {part, position}, and the epoch.
@@ -123,22 +131,76 @@ Status delete_page(Client& client, const char* prefix, obj_cursor& cursor, uint6
   return status;
 }
 
+// `Entry` is obj_entry or obj_item.
+template <class Entry>
+Status describe_entry(Client& client, const obj_id& id, uint32_t flags, Entry& entry) {
+  const auto page = fetch_page(client, ListQuery{.id = id_of(id)}, flags);
+  if (!page) return page.error();
+  if (page->objects.empty()) {
+    return fail(OBJ_ENOTFOUND, "object %s is %s", hex_text(id_of(id)).data(),
+                flags == OBJ_CLUSTER ? "on no node" : "not on this node");
+  }
+  fill_entry(page->objects.front(), page->now, entry);
+  return OBJ_OK;
+}
+
+Status add_delimiter(Client& client, const char* delimiter, ListQuery& query) {
+  if (delimiter == nullptr) return OBJ_OK;
+  query.delimiter = delimiter;
+  if (query.delimiter.empty() || query.delimiter.size() > kNameBytesMax) {
+    return fail(OBJ_EINVAL, "the delimiter has %zu bytes, and must have 1 to %zu",
+                query.delimiter.size(), kNameBytesMax);
+  }
+  if (query.selection == ListSelection::kLost) {
+    return fail(OBJ_EINVAL, "lost objects are listed in no order, and so without a delimiter");
+  }
+  return client.require(session::kFeatureDelimiter, "a list with a delimiter");
+}
+
+// What the caller of a listing passes with each page.
+struct ListArguments {
+  const char* prefix;
+  const char* delimiter;
+  uint32_t flags;
+};
+
+template <class Entry>
+Status list_page(Client& client, ListArguments arguments, obj_cursor& cursor,
+                 std::span<Entry> entries, size_t& count) {
+  const auto selection = take_selection(arguments.flags);
+  if (!selection) return selection.error();
+  if (*selection != ListSelection::kAll) {
+    const Status status = client.require(session::kFeatureUnsupported, "this selection");
+    if (status != OBJ_OK) return status;
+  }
+  auto query = query_at(cursor, arguments.prefix, entries.size());
+  if (!query) return query.error();
+  query->selection = *selection;
+  const Status status = add_delimiter(client, arguments.delimiter, *query);
+  if (status != OBJ_OK) return status;
+  const auto page = fetch_page(client, std::move(query), arguments.flags);
+  if (!page) return page.error();
+  count = page->objects.size();
+  for (size_t i = 0; i < count; i++) fill_entry(page->objects[i], page->now, entries[i]);
+  move_cursor(cursor, *page);
+  return OBJ_OK;
+}
+
 }  // namespace
 }  // namespace obj::client
 
 int obj_describe(obj_client* client, const obj_id* id, uint32_t flags, obj_entry* entry) {
   using namespace obj::client;
   if (any_null(client, id, entry)) return null_argument("obj_describe");
-  return with(client, [&](Client& session) -> int {
-    const auto page = fetch_page(session, obj::ListQuery{.id = id_of(*id)}, flags);
-    if (!page) return page.error();
-    if (page->objects.empty()) {
-      return fail(OBJ_ENOTFOUND, "object %s is %s", obj::hex_text(id_of(*id)).data(),
-                  flags == OBJ_CLUSTER ? "on no node" : "not on this node");
-    }
-    fill_entry(page->objects.front(), page->now, *entry);
-    return OBJ_OK;
-  });
+  return with(client,
+              [&](Client& session) -> int { return describe_entry(session, *id, flags, *entry); });
+}
+
+int obj_describe_item(obj_client* client, const obj_id* id, uint32_t flags, obj_item* item) {
+  using namespace obj::client;
+  if (any_null(client, id, item)) return null_argument("obj_describe_item");
+  return with(client,
+              [&](Client& session) -> int { return describe_entry(session, *id, flags, *item); });
 }
 
 int obj_list_entries(obj_client* client, const char* prefix, uint32_t flags, obj_cursor* cursor,
@@ -147,20 +209,19 @@ int obj_list_entries(obj_client* client, const char* prefix, uint32_t flags, obj
   if (any_null(client, cursor, entries, count)) return null_argument("obj_list_entries");
   if (capacity == 0) return fail(OBJ_EINVAL, "obj_list_entries: the capacity is 0");
   return with(client, [&](Client& session) -> int {
-    const auto selection = take_selection(flags);
-    if (!selection) return selection.error();
-    if (*selection != obj::ListSelection::kAll) {
-      const Status status = session.require(obj::session::kFeatureUnsupported, "this selection");
-      if (status != OBJ_OK) return status;
-    }
-    auto query = query_at(*cursor, prefix, capacity);
-    if (query) query->selection = *selection;
-    const auto page = fetch_page(session, std::move(query), flags);
-    if (!page) return page.error();
-    *count = page->objects.size();
-    for (size_t i = 0; i < *count; i++) fill_entry(page->objects[i], page->now, entries[i]);
-    move_cursor(*cursor, *page);
-    return OBJ_OK;
+    return list_page(session, {prefix, nullptr, flags}, *cursor, std::span(entries, capacity),
+                     *count);
+  });
+}
+
+int obj_list_items(obj_client* client, const char* prefix, const char* delimiter, uint32_t flags,
+                   obj_cursor* cursor, obj_item* items, size_t capacity, size_t* count) {
+  using namespace obj::client;
+  if (any_null(client, cursor, items, count)) return null_argument("obj_list_items");
+  if (capacity == 0) return fail(OBJ_EINVAL, "obj_list_items: the capacity is 0");
+  return with(client, [&](Client& session) -> int {
+    return list_page(session, {prefix, delimiter, flags}, *cursor, std::span(items, capacity),
+                     *count);
   });
 }
 

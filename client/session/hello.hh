@@ -29,12 +29,13 @@ inline constexpr uint16_t kHelloReadOnly = 1;  // Hello::flags
 inline constexpr uint16_t kFeatureUnsupported = 2;  // an unknown request does not end the session
 inline constexpr uint16_t kFeatureDurablePuts = 4;  // and all other extensions of attributes
 inline constexpr uint16_t kFeatureEvictingDrain = 8;
-inline constexpr uint16_t kFeatureSilentRanges = 16;  // RangeVerdict::kSilent
-inline constexpr uint16_t kFeatureBuffers = 32;       // registered buffers, and ranges into them
-inline constexpr uint16_t kFeatureJudgedRanges = 64;  // RangeFailure
-inline constexpr uint16_t kFeatures = kFeatureUnsupported | kFeatureDurablePuts |
-                                      kFeatureEvictingDrain | kFeatureSilentRanges |
-                                      kFeatureBuffers | kFeatureJudgedRanges;
+inline constexpr uint16_t kFeatureSilentRanges = 16;   // RangeVerdict::kSilent
+inline constexpr uint16_t kFeatureBuffers = 32;        // registered buffers, and ranges into them
+inline constexpr uint16_t kFeatureJudgedRanges = 64;   // RangeFailure
+inline constexpr uint16_t kFeatureDelimiter = 0x4000;  // ListQuery::delimiter
+inline constexpr uint16_t kFeatures = kFeatureDelimiter | kFeatureUnsupported |
+                                      kFeatureDurablePuts | kFeatureEvictingDrain |
+                                      kFeatureSilentRanges | kFeatureBuffers | kFeatureJudgedRanges;
 inline constexpr uint32_t kNameBytes = 32;
 
 struct Hello {

@@ -2,11 +2,13 @@
 #include "directory/server/name_service.hh"
 
 #include <algorithm>
+#include <optional>
 #include <string>
 #include <utility>
 #include <vector>
 
 #include "base/fields.hh"
+#include "base/name_pages.hh"
 #include "directory/listed.hh"
 
 namespace obj::directory {
@@ -22,7 +24,7 @@ void NameService::on_copy_changed(const LocationChange& change, ChangeCause /*ca
   if (attributes->name.empty()) return;
   if (change.kind == ChangeKind::kRemoved) {
     doubtful_.push_back(attributes);
-  } else {
+  } else if (!names_.contains(attributes->name)) {
     names_.insert(attributes);
   }
 }
@@ -39,7 +41,8 @@ void NameService::step(uint64_t /*now_ns*/) {
 bool NameService::on_message(NodeId from, std::span<const std::byte> message) {
   const auto request = decode_record<ListRequest>(message);
   if (!request) return false;
-  ListAnswer answer{.tag = request->tag, .is_rebuilding = state_.rebuilding()};
+  ListAnswer answer{
+      .tag = request->tag, .is_rebuilding = state_.rebuilding(), .knows_delimiters = true};
   if (!answer.is_rebuilding) answer.page = page_of(request->query);
   nodes_.send(from, Topic::kNames, encode_record(answer).bytes());
   return true;
@@ -63,7 +66,7 @@ ListPage NameService::page_of(const ListQuery& query) {
     return std::move(builder.page);
   }
   builder.page.is_ordered = true;
-  if (from.part == ListPart::kFirst) add_named(query, builder);
+  if (from.part == ListPart::kFirst) add_names(query, builder);
   if (builder.page.next.part == ListPart::kSecond) add_unnamed(query, builder);
   return std::move(builder.page);
 }
@@ -72,24 +75,15 @@ bool NameService::is_selected(const ListQuery& query, const ObjectId& id) const 
   return query.selection != ListSelection::kUnderReplicated || reconciler_.is_under_replicated(id);
 }
 
-void NameService::add_named(const ListQuery& query, PageBuilder& builder) {
-  const std::string prefix = query.prefix.value_or("");
-  const std::string_view after = query.from.after;
-  ListCursor& next = builder.page.next;
-  auto entry =
-      after < prefix ? names_.lower_bound(std::string_view(prefix)) : names_.upper_bound(after);
-  // describe() may add names, but only step() erases them.
-  for (uint32_t visits = 0; entry != names_.end() && (*entry)->name.starts_with(prefix);
-       ++entry, visits++) {
-    if (builder.room() == 0 || visits == kVisitsMax) return;
-    next.after = (*entry)->name;
-    const ObjectId id = object_id_from_name(next.after);
+void NameService::add_names(const ListQuery& query, PageBuilder& builder) {
+  const auto find = [&](const std::string& name) -> std::optional<ListedObject> {
+    const ObjectId id = object_id_from_name(name);
     const Located located = state_.describe(id);
-    if (located.shape.attributes->name != next.after) continue;
-    if (is_selected(query, id)) builder.add(listed_object(id, located));
-  }
-  next.part = query.prefix ? ListPart::kEnd : ListPart::kSecond;
-  next.position = 0;
+    if (located.shape.attributes->name != name || !is_selected(query, id)) return std::nullopt;
+    return listed_object(id, located);
+  };
+  NameIndex::Walk walk(names_);
+  add_named({&walk, 1}, query, find, builder);
 }
 
 void NameService::add_unnamed(const ListQuery& query, PageBuilder& builder) {

@@ -5,11 +5,10 @@
 #include <cstddef>
 #include <cstdint>
 #include <deque>
-#include <set>
 #include <span>
-#include <string_view>
 
 #include "base/listing.hh"
+#include "base/name_index.hh"
 #include "directory/server/directory_service.hh"
 #include "directory/server/directory_state.hh"
 #include "directory/server/missing_objects.hh"
@@ -22,7 +21,7 @@ namespace obj::directory {
 // listing: the cursor comes with each query.
 //
 // Threads: the directory's reactor thread.
-// Limits:  48 bytes for each name. A step, and each part of a page, visits at most kVisitsMax
+// Limits:  16 bytes for each name. A step, and each part of a page, visits at most kVisitsMax
 // objects.
 class NameService : public DirectoryService, private ObjectObserver {
  public:
@@ -38,17 +37,10 @@ class NameService : public DirectoryService, private ObjectObserver {
   }
 
  private:
-  struct ByName {
-    using is_transparent = void;
-    static std::string_view name(const AttributesRef& attributes) { return attributes->name; }
-    static std::string_view name(std::string_view text) { return text; }
-    bool operator()(const auto& left, const auto& right) const { return name(left) < name(right); }
-  };
-
   void on_copy_changed(const LocationChange& change, ChangeCause cause) override;
   ListPage page_of(const ListQuery& query);
   bool is_selected(const ListQuery& query, const ObjectId& id) const;
-  void add_named(const ListQuery& query, PageBuilder& builder);
+  void add_names(const ListQuery& query, PageBuilder& builder);
   void add_unnamed(const ListQuery& query, PageBuilder& builder);
   void add_lost(const ListQuery& query, PageBuilder& builder);
 
@@ -58,7 +50,7 @@ class NameService : public DirectoryService, private ObjectObserver {
   MissingObjects& missing_;
   const replication::Reconciler& reconciler_;
   // Every name that the table shows, and those in doubtful_. They share the table's memory.
-  std::set<AttributesRef, ByName> names_;
+  NameIndex names_;
   std::deque<AttributesRef> doubtful_;  // a copy has gone, and it may have been the last
 };
 

@@ -582,13 +582,19 @@ int obj_list_entries(struct obj_client *client, const char *prefix,
                      uint32_t flags, struct obj_cursor *cursor,
                      struct obj_entry *entries, size_t capacity,
                      size_t *count);
+int obj_describe_item(struct obj_client *client, const struct obj_id *id,
+                      uint32_t flags, struct obj_item *item);
+int obj_list_items(struct obj_client *client, const char *prefix,
+                   const char *delimiter, uint32_t flags,
+                   struct obj_cursor *cursor, struct obj_item *items,
+                   size_t capacity, size_t *count);
 int obj_delete_prefix(struct obj_client *client, const char *prefix,
                       uint32_t flags, struct obj_cursor *cursor,
                       uint64_t *deleted);
 ```
 
 A *struct obj_entry* has an object's *struct obj_info*, its name, and the options of its put, with the TTL that is left.
-A name may have any bytes but NUL, so escape it before you show it. The first two calls ask this node. With the flag
+A name may have any bytes but NUL, so escape it before you show it. The first four calls ask this node. With the flag
 OBJ_CLUSTER they ask the directory, unless the node is alone.
 
 *obj_describe*() returns one object. *obj_list_entries*() returns a page of the objects whose name begins with _prefix_;
@@ -599,10 +605,25 @@ With OBJ_CLUSTER, the flag OBJ_LIST_LOST lists the kept objects that have no cop
 OBJ_STATE_LOST, and _last_node_ is the node of their last copy. OBJ_LIST_UNDER_REPLICATED lists only the objects that
 fewer nodes keep than their puts asked for.
 
-The directory lists named objects by ascending name, and then the unnamed ones; the cursor's field _ordered_ is then set.
-A node lists in no order, and may repeat an object that it spills meanwhile. To skip all names up to one, copy that name
-into the cursor's field _after_ before the first call. A listing waits up to 8 s for a directory that is rebuilding or
-does not answer, and then fails with OBJ_EUNAVAILABLE.
+Named objects come by ascending name, and then the unnamed ones; the cursor's field _ordered_ is then set. The cost of a
+page of names does not depend on how many other objects there are. A node may repeat an unnamed object that it spills
+meanwhile. To skip all names up to one, copy that name into the cursor's field _after_ before the first call. A listing
+waits up to 8 s for a directory that is rebuilding or does not answer, and then fails with OBJ_EUNAVAILABLE.
+
+*obj_describe_item*() and *obj_list_items*() return a *struct obj_item*, which has an _entry_ and the _version_ of its
+put. With a _delimiter_ that is not NULL, the names that have it behind _prefix_ are listed as their common prefix, which
+ends with that delimiter. Such an item stands in the order of the names, and has the state OBJ_STATE_PREFIX and size 0. It
+is left out unless it is greater than _after_. A delimiter excludes unnamed objects and OBJ_LIST_LOST.
+
+```
+struct obj_cursor cursor = {0};
+struct obj_item items[16];
+size_t count;
+while (!cursor.done && obj_list_items(client, "run-7/", "/", 0, &cursor,
+                                      items, 16, &count) == OBJ_OK)
+        for (size_t i = 0; i < count; i++)
+                visit(&items[i]);
+```
 
 *obj_delete_prefix*() deletes the objects of the whole cluster whose name begins with _prefix_, and counts them in
 _deleted_. With a cursor, each call deletes one page. An empty prefix needs the flag OBJ_ALL_NAMES. The call is not

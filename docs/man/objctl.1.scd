@@ -104,13 +104,13 @@ These options may come before or after the command.
 	An object that no node has fails at once, and the others may take 60 s. With *--timeout* and without
 	*--if-exists*, objctl also waits for puts. See LISTS.
 
-*ls* [_PREFIX_] [*--cluster* [*--lost*|*--under-replicated*]] [*--prefix* _TEXT_] [*--after* _NAME_] [*-l*|*--long*] [*-b*|*--bytes*] [*-q*|*--quiet*] [*--state* _STATE_,...] [*--min-size* _SIZE_] [*--sort* _KEY_] [*-r*|*--reverse*] [*--limit* _COUNT_]
+*ls* [_PREFIX_] [*--cluster* [*--lost*|*--under-replicated*]] [*--prefix* _TEXT_] [*--after* _NAME_] [*--delimiter* _TEXT_] [*-l*|*--long*] [*-b*|*--bytes*] [*-q*|*--quiet*] [*--state* _STATE_,...] [*--min-size* _SIZE_] [*--sort* _KEY_] [*-r*|*--reverse*] [*--limit* _COUNT_]
 	List the objects in this node's memory and storage, with their names and the options of their puts; ttl
 	is the time that is left. _PREFIX_ selects ids that begin with these hex digits, and *--prefix* selects
 	names that begin with _TEXT_. Objects that appear or disappear meanwhile may or may not be listed.
 
 	*--cluster* lists the objects of all nodes, each once, with the number of nodes that have it. Named objects
-	come first; unnamed ones follow, unless *--prefix* or *--after* is given. objctl fetches and prints them page
+	come first; unnamed ones follow, unless *--prefix* or *--after* is given. objctl fetches and prints names page
 	by page. It waits up to 8 s for a directory that is rebuilding, and then fails rather than print a part of
 	the list. A node that is alone lists its own objects.
 
@@ -121,14 +121,17 @@ These options may come before or after the command.
 	*--after* leaves out the names up to _NAME_. To read a long list in parts, combine it with *--limit*, and
 	pass the last name of one part to the next.
 
+	*--delimiter* shows the names that have _TEXT_ behind the prefix as one row for each common prefix, like the
+	folders of a file system. Such a row has the state *prefix* and no id, and *--quiet* leaves it out.
+
 	*--long* shows all fields, including views and pins, which takes one request to objd for each object.
 	*--bytes* shows exact sizes, and *--quiet* only ids.
 
 	_STATE_ is *creating* (not yet sealed), *sealed*, *evicting* (leaving memory), or *spilled* (only in
 	storage). _SIZE_ is a number of bytes, optionally with K, M, G, T or P, which are powers of 1024: 64M,
 	1.5GiB. _KEY_ is *id*, *name*, *size*, *state*, or *none*, which is fastest because listing can
-	stop at the limit. The default is *name* with *--cluster*, *--prefix* or *--after*, and otherwise *id*.
-	Names are compared byte by byte.
+	stop at the limit. The default is *name* with *--cluster*, *--prefix*, *--after* or *--delimiter*, and
+	otherwise *id*. Names are compared byte by byte.
 
 *stat* _ID_...
 	Show each object's name, state, sizes, options, number of views and owner pins, and the URL of its record in this
@@ -357,7 +360,7 @@ The text output is for people and may change. With *--json* each line of standar
 
 *ls*, *stat* and *where* add these fields for an object that has them: name, retention ("keep" or "cache"), exclusive,
 durable, replicas, ttl_s (what is left) and scope. A name is always a string. If it is not UTF-8, the string has U+FFFD for the
-invalid bytes, and name_hex has all its bytes; scope_hex works alike.
+invalid bytes, and name_hex has all its bytes; scope_hex works alike. *ls* also has the version of each sealed put.
 
 In text output, a name with blanks is in single quotes. One with quotes, backslashes, control characters or invalid
 UTF-8 is written as $'...' with escapes, which bash reads back.

@@ -35,6 +35,7 @@ void SpilledObjects::add(const SpilledObject& object) {
   const uint32_t number = records_.allocate();
   records_[number] = {object, true};
   index_.insert(hash_of_id, number);
+  names_.insert(object.copy.attributes);
   link_cache(number, object.in_memory);  // a start adds the newest records first
   totals_.objects++;
   totals_.bytes += object.place.size;
@@ -55,6 +56,7 @@ void SpilledObjects::erase(const ObjectId& id) {
   unlink_cache(number);
   gone.is_used = false;
   index_.erase(hash_of_id, number);
+  names_.erase(gone.object.copy.attributes);
   records_.release(number);
 }
 

@@ -8,6 +8,7 @@
 #include <cstdint>
 
 #include "base/id_index.hh"
+#include "base/name_index.hh"
 #include "base/object_id.hh"
 #include "base/slab.hh"
 #include "spill/spill_tier.hh"
@@ -68,6 +69,7 @@ class SpilledObjects : public TakenIds {
   // Its record was moved. REQUIRES: there is one.
   void moved(const ObjectId& id, const SpillPlace& place) { at(id).place = place; }
 
+  const NameIndex& names() const { return names_; }
   const SpilledTotals& totals() const { return totals_; }
   // The same, counted anew.
   SpilledTotals recount() const;
@@ -120,6 +122,7 @@ class SpilledObjects : public TakenIds {
   const uint64_t seed_;  // drawn at random: ids come from users, who may want them to collide
   Slab<Record, 4096> records_;
   IdIndex index_;
+  NameIndex names_;
   SpilledTotals totals_;
   uint64_t largest_bytes_ = 0;
   std::array<CacheList, 2> cache_;  // the cold ones, and those in memory

@@ -45,7 +45,7 @@ uint64_t ClusterListing::send(uint64_t tag) {
 bool ClusterListing::on_topic_message(size_t /*directory*/, std::span<const std::byte> message) {
   auto answer = decode_record<directory::ListAnswer>(message);
   if (!answer) return false;
-  auto& [tag, is_rebuilding, page] = *answer;
+  auto& [tag, is_rebuilding, page, knows_delimiters] = *answer;
   Pending* const found = pending_.find(tag);
   if (found == nullptr) return true;  // it timed out, or was sent twice
   if (page.objects.size() > found->query.count_max) return false;
@@ -53,6 +53,9 @@ bool ClusterListing::on_topic_message(size_t /*directory*/, std::span<const std:
     found->saw_rebuilding = true;
     pending_.set_due(tag, pending_.now_ns() + kRetryNs);
     return true;
+  }
+  if (!knows_delimiters && !found->query.delimiter.empty()) {
+    page = {.error = "the directory is too old to list with a delimiter: upgrade it"};
   }
   pending_.take(tag).done(std::move(page));
   return true;

@@ -2,9 +2,12 @@
 #include "node/status/listing_report.hh"
 
 #include <optional>
+#include <string>
 #include <utility>
+#include <vector>
 
 #include "base/log.hh"
+#include "base/name_pages.hh"
 #include "directory/listed.hh"
 
 namespace obj {
@@ -12,6 +15,8 @@ namespace {
 
 // For one page, so that the daemon is not away from its other clients for long.
 constexpr uint32_t kListingVisitsMax = 8192;
+// ListCursor::epoch among the unnamed objects: the slots are done, and the position is a record's.
+constexpr uint64_t kAmongRecords = 1;
 
 ListedObject listed_from(const Sight& sight) {
   const Placement& placement = sight.placement;
@@ -42,27 +47,38 @@ std::optional<ListedObject> find_listed(const ListingSources& sources, const Obj
                       .attributes = record->copy.attributes};
 }
 
+void list_names(const ListingSources& sources, const ListQuery& query, PageBuilder& builder) {
+  if (!sources.store.complete_names()) return;  // an empty page, and the client asks again
+  std::vector<NameIndex::Walk> indexes{NameIndex::Walk(sources.store.names())};
+  if (sources.spilled != nullptr) indexes.emplace_back(sources.spilled->names());
+  const auto find = [&](const std::string& name) {
+    auto object = find_listed(sources, object_id_from_name(name));
+    if (object && object->attributes->name != name) object.reset();
+    return object;
+  };
+  add_named(indexes, query, find, builder);
+}
+
 // An object with a record is left to list_records(): the record stays in its place, while a
 // restore could put the object into a slot that was passed already.
-void list_slots(const ListingSources& sources, const ListQuery& query, PageBuilder& builder) {
+void list_slots(const ListingSources& sources, PageBuilder& builder) {
   ListCursor& next = builder.page.next;
   for (uint32_t visits = 0; next.position < sources.store.slots_used(); visits++) {
     if (builder.room() == 0 || visits == kListingVisitsMax) return;
     const auto sight = sources.store.look_at_slot(next.position++);
-    if (!sight || !query.admits(sight->placement.attributes->name)) continue;
+    if (!sight || !sight->placement.attributes->name.empty()) continue;
     if (find_record(sources, sight->placement.id) == nullptr) builder.add(listed_from(*sight));
   }
-  next.part = ListPart::kSecond;
+  next.epoch = kAmongRecords;
   next.position = 0;
 }
 
-void list_records(const ListingSources& sources, const ListQuery& query, PageBuilder& builder) {
+void list_records(const ListingSources& sources, PageBuilder& builder) {
   ListCursor& next = builder.page.next;
   uint32_t visits = 0;
   const auto visit = [&](const SpilledObject& record) {
     if (builder.room() == 0 || visits++ == kListingVisitsMax) return false;
-    if (query.admits(record.copy.attributes->name))
-      builder.add(*find_listed(sources, record.copy.id));
+    if (record.copy.attributes->name.empty()) builder.add(*find_listed(sources, record.copy.id));
     return true;
   };
   const uint64_t position =
@@ -82,8 +98,11 @@ ListPage page_of_node(const ListingSources& sources, const ListQuery& query) {
   // A node that is alone has no replicas, and no other node to lose.
   if (query.selection != ListSelection::kAll) return page_of_one({});
   PageBuilder builder(query);
-  if (builder.page.next.part == ListPart::kFirst) list_slots(sources, query, builder);
-  if (builder.page.next.part == ListPart::kSecond) list_records(sources, query, builder);
+  builder.page.is_ordered = true;
+  const ListCursor& next = builder.page.next;
+  if (next.part == ListPart::kFirst) list_names(sources, query, builder);
+  if (next.part == ListPart::kSecond && next.epoch != kAmongRecords) list_slots(sources, builder);
+  if (next.part == ListPart::kSecond && next.epoch == kAmongRecords) list_records(sources, builder);
   return std::move(builder.page);
 }
 

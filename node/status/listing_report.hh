@@ -20,8 +20,8 @@ struct ListingSources {
   RemoteObjects* cluster;         // null: the node is alone, and is the whole cluster
 };
 
-// `done` is called once, now or later. A node lists every object that it has all the while; one
-// that is spilled meanwhile may be listed twice.
+// `done` is called once, now or later. A node lists every object that it has all the while; an
+// unnamed one that is spilled meanwhile may be listed twice.
 void report_listing(const ListingSources& sources, const ListQuery& query, uint64_t now_ns,
                     const ClusterListing::Done& done);
 

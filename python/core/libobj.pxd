@@ -21,6 +21,7 @@ cdef extern from "obj/obj.h" nogil:
         OBJ_DRAIN_EVICT
         OBJ_CLUSTER
         OBJ_ALL_NAMES
+        OBJ_STATE_PREFIX
         OBJ_GET_IF_EXISTS
         OBJ_TICKET_BYTES
         OBJ_TICKET_TEXT_BYTES
@@ -73,6 +74,10 @@ cdef extern from "obj/obj.h" nogil:
         uint64_t ttl_ms
         char scope[256]
         char name[1025]
+
+    struct obj_item:
+        obj_entry entry
+        uint64_t version
 
     struct obj_cursor:
         uint32_t done
@@ -153,9 +158,9 @@ cdef extern from "obj/obj.h" nogil:
     int obj_unregister(obj_client*, void*)
     int obj_contains(obj_client*, const obj_id*, int*)
     int obj_wait(obj_client*, const obj_id*, size_t, size_t, int32_t, uint8_t*, size_t*)
-    int obj_describe(obj_client*, const obj_id*, uint32_t, obj_entry*)
-    int obj_list_entries(obj_client*, const char*, uint32_t, obj_cursor*, obj_entry*, size_t,
-                         size_t*)
+    int obj_describe_item(obj_client*, const obj_id*, uint32_t, obj_item*)
+    int obj_list_items(obj_client*, const char*, const char*, uint32_t, obj_cursor*, obj_item*,
+                       size_t, size_t*)
     int obj_delete_prefix(obj_client*, const char*, uint32_t, obj_cursor*, uint64_t*)
     int obj_subscribe_losses(obj_client*, const char*, int*)
     int obj_read_loss(int, obj_loss*)

@@ -9,28 +9,31 @@ cdef object from_c_text(const char* text):
     return text.decode("utf-8", "surrogateescape") if text[0] != 0 else None
 
 
-cdef tuple entry_fields(const obj_entry* entry):
+cdef tuple entry_fields(const obj_item* item):
     """Returns the fields of an objd.Entry."""
+    cdef const obj_entry* entry = &item.entry
     return (wrap_id(&entry.info.id), from_c_text(entry.name), entry.info.data_bytes,
-            (None, "creating", "sealed", "evicting", "spilled")[entry.info.state], entry.copies,
+            (None, "creating", "sealed", "evicting", "spilled", "lost", "prefix")[entry.info.state],
+            entry.copies,
             (entry.flags & OBJ_PUT_KEEP) != 0, (entry.flags & OBJ_PUT_CACHE) != 0,
             from_c_text(entry.scope), entry.ttl_ms / 1000.0 if entry.ttl_ms != 0 else None,
             (entry.flags & OBJ_PUT_EXCLUSIVE) != 0, entry.replicas,
-            (entry.flags & OBJ_PUT_DURABLE) != 0)
+            (entry.flags & OBJ_PUT_DURABLE) != 0, item.version,
+            entry.info.state == OBJ_STATE_PREFIX)
 
 
 def describe(Client client not None, key, bint cluster):
     cdef obj_id value
-    cdef obj_entry entry
+    cdef obj_item item
     cdef int status
     cdef uint32_t flags = OBJ_CLUSTER if cluster else 0
     to_id(key, &value)
     cdef Session session = client.session()
     with nogil:
-        status = obj_describe(session.client, &value, flags, &entry)
+        status = obj_describe_item(session.client, &value, flags, &item)
     if status != OBJ_OK:
         raise failure(status, key)
-    return entry_fields(&entry)
+    return entry_fields(&item)
 
 
 @cython.final
@@ -40,15 +43,17 @@ cdef class Pages:
 
     cdef Client client
     cdef bytes prefix  # None: all objects
+    cdef bytes delimiter  # None: none
     cdef obj_cursor cursor
 
-    def __cinit__(self, Client client not None, prefix, after):
+    def __cinit__(self, Client client not None, prefix, after, delimiter=None):
         cdef bytes first = b"" if after is None else to_c_text(after, "a name")
         if len(first) > OBJ_NAME_BYTES_MAX:
             raise ValueError(f"after has {len(first)} bytes, more than any name")
         memcpy(self.cursor.after, <const char*>first, len(first))
         self.client = client
         self.prefix = None if prefix is None else to_c_text(prefix, "a prefix")
+        self.delimiter = None if delimiter is None else to_c_text(delimiter, "a delimiter")
 
     @property
     def done(self):
@@ -58,22 +63,27 @@ cdef class Pages:
     def ordered(self):
         return self.cursor.ordered != 0
 
-    def list_next(self, bint cluster):
-        cdef bytearray page = bytearray(PAGE_ENTRIES * sizeof(obj_entry))
-        cdef obj_entry* entries = <obj_entry*><char*>page
+    def list_next(self, bint cluster, limit=None):
+        """Returns the next page, which has at most `limit` entries and may be empty."""
+        cdef size_t capacity = PAGE_ENTRIES if limit is None or limit > PAGE_ENTRIES else limit
+        cdef bytearray page = bytearray(capacity * sizeof(obj_item))
+        cdef obj_item* items = <obj_item*><char*>page
         cdef const char* prefix = NULL
+        cdef const char* delimiter = NULL
         cdef uint32_t flags = OBJ_CLUSTER if cluster else 0
         cdef size_t index, count = 0
         cdef int status
         if self.prefix is not None:
             prefix = self.prefix
+        if self.delimiter is not None:
+            delimiter = self.delimiter
         cdef Session session = self.client.session()
         with nogil:
-            status = obj_list_entries(session.client, prefix, flags, &self.cursor, entries,
-                                      PAGE_ENTRIES, &count)
+            status = obj_list_items(session.client, prefix, delimiter, flags, &self.cursor, items,
+                                    capacity, &count)
         if status != OBJ_OK:
             raise failure(status, None)
-        return [entry_fields(&entries[index]) for index in range(count)]
+        return [entry_fields(&items[index]) for index in range(count)]
 
     def delete_next(self):
         """Returns how many objects it deleted."""

@@ -1,11 +1,11 @@
 # SPDX-License-Identifier: Apache-2.0
 """The calls of a store as coroutines."""
-from collections.abc import Iterable
+from collections.abc import AsyncIterator, Iterable
 from types import EllipsisType
 from typing import TYPE_CHECKING, Any, TypeVar, cast
 
 from objd import (
-    _awaiting, _batches, _core, _encoding, _errors, _filling, _lookup, _ranges, _writes)
+    _awaiting, _batches, _core, _encoding, _errors, _filling, _listing, _lookup, _ranges, _writes)
 from objd._core import ARRIVAL_SECONDS, SEARCH_SECONDS, SHARED_PINS_MAX, Id, Pin, Ticket
 
 if TYPE_CHECKING:
@@ -228,3 +228,18 @@ class AsyncStore:
             return [slot for slot in slots if not isinstance(slot, int)]
         finally:
             slots.clear()  # a traceback that is kept must not keep pins
+
+    def iter(self, prefix: str | None = None, *, cluster: bool = False, after: str | None = None,
+             delimiter: str | None = None) -> AsyncIterator[_listing.Entry]:
+        """Like Store.iter(), for `async for`. The loop's executor fetches each page."""
+        return _listing.Listing(self._store, prefix, cluster, after, delimiter).async_entries()
+
+    # This is last, because it hides the built-in type from the annotations that follow it.
+    async def list(self, prefix: str | None = None, *, cluster: bool = False,
+                   after: str | None = None, limit: int | None = None,
+                   delimiter: str | None = None) -> list[_listing.Entry]:
+        """Like Store.list(). It runs in the loop's executor, to its end even if it is cancelled."""
+        import asyncio  # slow to import, and the caller already has
+
+        listing = _listing.Listing(self._store, prefix, cluster, after, delimiter)
+        return await asyncio.to_thread(listing.take, limit)

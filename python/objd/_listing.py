@@ -2,18 +2,19 @@
 """Lists and deletes objects by name. Ctrl-C takes effect between two pages."""
 import dataclasses
 import operator
+from collections.abc import AsyncIterator, Iterator
 
 from objd._core import Client, Id, Pages
 
 
 @dataclasses.dataclass(frozen=True, slots=True)
 class Entry:
-    """An object, with the options of its put."""
+    """An object, with the options of its put; or a common prefix of names."""
 
     id: Id
     name: str | None
     size: int  # of the data, in bytes
-    state: str  # "creating", "sealed" or "spilled"
+    state: str  # "creating", "sealed", "spilled" or "prefix"
     copies: int  # nodes that have it; 1 unless the cluster was asked
     keep: bool
     cache: bool
@@ -22,17 +23,54 @@ class Entry:
     exclusive: bool
     replicas: int
     durable: bool = False
+    version: int = dataclasses.field(default=0, compare=False)  # of its put
+    is_prefix: bool = False
 
 
-def list_entries(client: Client, prefix: str | None, cluster: bool, after: str | None,
-                 limit: int | None) -> list[Entry]:
-    if limit is not None and operator.index(limit) < 0:
-        raise ValueError(f"the limit is negative: {limit}")
-    pages = Pages(client, "" if prefix is None and after is not None else prefix, after)
-    found: dict[Id, Entry] = {}  # a node lists an object twice if it spills it meanwhile
-    while not pages.done and not (pages.ordered and limit is not None and len(found) >= limit):
-        found.update((fields[0], Entry(*fields)) for fields in pages.list_next(cluster))
-    return sorted(found.values(), key=_position)[:limit]
+class Listing:
+    """One pass over a list. It belongs to one thread at a time."""
+
+    def __init__(self, client: Client, prefix: str | None, cluster: bool, after: str | None,
+                 delimiter: str | None) -> None:
+        if delimiter == "":
+            raise ValueError("the delimiter is empty: pass None for a list without one")
+        self._pages = Pages(client, "" if prefix is None and after is not None else prefix, after,
+                            delimiter)
+        self._cluster = cluster
+
+    def take(self, limit: int | None) -> list[Entry]:
+        """Returns the first `limit` entries, or all."""
+        if limit is not None and operator.index(limit) < 0:
+            raise ValueError(f"the limit is negative: {limit}")
+        found: dict[Id, Entry] = {}  # a node lists an unnamed object twice if it spills it meanwhile
+        while not self._pages.done and len(found) != limit:
+            left = None if limit is None else limit - len(found)
+            found.update((entry.id, entry) for entry in self._page(left))
+            if not self._pages.ordered:  # an older objd: the first names may be on any page
+                found.update((entry.id, entry) for entry in self._rest())
+        return sorted(found.values(), key=_position)[:limit]
+
+    def entries(self) -> Iterator[Entry]:
+        while not self._pages.done:
+            yield from self._sorted_page()
+
+    async def async_entries(self) -> AsyncIterator[Entry]:
+        import asyncio  # slow to import, and the caller already has
+
+        while not self._pages.done:
+            for entry in await asyncio.to_thread(self._sorted_page):
+                yield entry
+
+    def _page(self, limit: int | None = None) -> list[Entry]:
+        return [Entry(*fields) for fields in self._pages.list_next(self._cluster, limit)]
+
+    def _rest(self) -> Iterator[Entry]:
+        while not self._pages.done:
+            yield from self._page()
+
+    def _sorted_page(self) -> list[Entry]:
+        page = self._page()
+        return page if self._pages.ordered else sorted([*page, *self._rest()], key=_position)
 
 
 def _position(entry: Entry) -> tuple[bool, bytes]:

@@ -3,7 +3,7 @@
 import operator
 import os
 import weakref
-from collections.abc import Callable, Iterable
+from collections.abc import Callable, Iterable, Iterator
 from types import EllipsisType
 from typing import Any, TypeVar, cast
 
@@ -393,15 +393,21 @@ class Store(Client):
     def _after_fork(self) -> None:
         self._disconnect()
 
+    def iter(self, prefix: str | None = None, *, cluster: bool = False, after: str | None = None,
+             delimiter: str | None = None) -> Iterator[Entry]:
+        """Yields the entries of list(), and holds one page of them at a time."""
+        return _listing.Listing(self, prefix, cluster, after, delimiter).entries()
+
     # This is last, because it hides the built-in type from the annotations that follow it.
     def list(self, prefix: str | None = None, *, cluster: bool = False, after: str | None = None,
-             limit: int | None = None) -> list[Entry]:
+             limit: int | None = None, delimiter: str | None = None) -> list[Entry]:
         """Returns the objects of this node, or of all nodes, sorted by name.
 
         Only names that begin with `prefix` and sort after `after` are listed. Without both, the
-        unnamed objects follow the named ones.
+        unnamed objects follow the named ones. Names that have `delimiter` behind the prefix are
+        listed as their common prefix, which is one entry with `is_prefix`.
         """
-        return _listing.list_entries(self, prefix, cluster, after, limit)
+        return _listing.Listing(self, prefix, cluster, after, delimiter).take(limit)
 
 
 def connect(socket: str | os.PathLike[str] | None = None, *, read_only: bool = False) -> Store:

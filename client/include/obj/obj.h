@@ -690,6 +690,7 @@ enum obj_state {
 	OBJ_STATE_EVICTING = 3, /* being evicted, this very moment */
 	OBJ_STATE_SPILLED = 4,  /* sealed, in storage and not in memory: see obj_list_stored() */
 	OBJ_STATE_LOST = 5,     /* kept, and its last copy is gone: only with OBJ_LIST_LOST */
+	OBJ_STATE_PREFIX = 6,   /* no object, but a common prefix: only from obj_list_items() */
 };
 
 struct obj_info {
@@ -777,13 +778,38 @@ int obj_describe(struct obj_client *client, const struct obj_id *id, uint32_t fl
  *   cursor   in/out; call again with the same prefix and flags until cursor->done
  *   entries  out: up to `capacity` entries, which is at least 1;  count: out, may be 0 in any page
  *
- * An object that exists all the while is listed; twice only if this node spills it meanwhile. Others
- * may or may not be. OBJ_EUNAVAILABLE if the directory does not answer or is still rebuilding after
- * 8 s, or was replaced among the unnamed objects; only then must the listing start again.
+ * An object that exists all the while is listed; twice only if it has no name and this node spills
+ * it meanwhile. Others may or may not be. OBJ_EUNAVAILABLE if the directory does not answer or is
+ * still rebuilding after 8 s, or was replaced among the unnamed objects; only then must the listing
+ * start again.
  */
 int obj_list_entries(struct obj_client *client, const char *prefix, uint32_t flags,
 		     struct obj_cursor *cursor, struct obj_entry *entries, size_t capacity,
 		     size_t *count);
+
+/* An entry with the version of its put. */
+struct obj_item {
+	struct obj_entry entry;
+	uint64_t version;       /* 0 for a common prefix, and for a put that is not sealed yet */
+	uint64_t reserved[3];   /* zero */
+};
+
+/* obj_describe() with the version. */
+int obj_describe_item(struct obj_client *client, const struct obj_id *id, uint32_t flags,
+		      struct obj_item *item);
+
+/*
+ * obj_list_items() -- obj_list_entries() with versions and a delimiter.
+ *
+ *   delimiter  NULL: none. Else not empty, and not with OBJ_LIST_LOST; only named objects are listed
+ *
+ * Names that have the delimiter behind `prefix` are listed as their common prefix, which ends with
+ * that delimiter: one item in the order of the names, with the state OBJ_STATE_PREFIX. A common
+ * prefix that is not greater than cursor->after is left out.
+ */
+int obj_list_items(struct obj_client *client, const char *prefix, const char *delimiter,
+		   uint32_t flags, struct obj_cursor *cursor, struct obj_item *items, size_t capacity,
+		   size_t *count);
 
 /*
  * obj_delete_prefix() -- obj_delete() of each object in the cluster whose name begins with `prefix`.

@@ -315,15 +315,18 @@ int obj_describe(obj_client*, const obj_id* id, uint32_t, obj_entry* entry) {
 }
 
 // One object a call, too; those in storage last.
-int obj_list_entries(obj_client*, const char*, uint32_t, obj_cursor* cursor, obj_entry* entries,
-                     size_t, size_t* count) {
+int obj_list_items(obj_client*, const char*, const char*, uint32_t, obj_cursor* cursor,
+                   obj_item* items, size_t, size_t* count) {
   if (const int status = planned("obj_list")) return status;
   std::vector<obj_entry> all;
   for (const auto& [id, object] : store().objects) all.push_back(entry_of(id, object));
   for (const obj_info& info : store().stored) all.emplace_back().info = info;
   uint64_t& next = cursor->private_[0];
   *count = 0;
-  if (next < all.size()) entries[(*count)++] = all[next++];
+  if (next < all.size()) {
+    items[*count] = {};
+    items[(*count)++].entry = all[next++];
+  }
   cursor->done = next >= all.size() ? 1 : 0;
   return OBJ_OK;
 }

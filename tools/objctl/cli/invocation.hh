@@ -67,6 +67,7 @@ struct LsOptions {
   std::optional<std::string> name_prefix{};
   std::string after{};  // only greater names
   bool is_under_replicated = false;
+  std::optional<std::string> delimiter{};
 };
 
 struct StatOptions {

@@ -35,6 +35,11 @@ class Ls : public Subcommand {
     app->add_option("--after", options_.after, "Only names that sort after this one")
         ->check(fits_name())
         ->type_name("NAME");
+    app->add_option("--delimiter", options_.delimiter,
+                    "One row for all names that agree up to this text, as for a folder")
+        ->check(fits_name())
+        ->excludes("--lost")
+        ->type_name("TEXT");
     app->add_flag("-l,--long", columns.is_long, "All that is known, with pins and views");
     app->add_flag("-b,--bytes", columns.exact_sizes, "Exact sizes");
     app->add_flag("-q,--quiet", columns.ids_only, "Only the ids");
@@ -58,6 +63,7 @@ class Ls : public Subcommand {
     add_examples(*app,
                  "  objctl ls --sort size --reverse --limit 20\n"
                  "  objctl ls --cluster --prefix run-7/ --limit 100\n"
+                 "  objctl ls --prefix run-7/ --delimiter /\n"
                  "  objctl ls --cluster --lost\n"
                  "  objctl ls --quiet --state sealed --min-size 1G | xargs -r objctl rm\n");
     return app;
@@ -65,7 +71,8 @@ class Ls : public Subcommand {
 
   Converted command() const override {
     LsOptions options = options_;
-    if (prefix_given_->count() > 0 || !options.after.empty()) options.name_prefix = name_prefix_;
+    if (prefix_given_->count() > 0 || !options.after.empty() || options.delimiter)
+      options.name_prefix = name_prefix_;
     const bool is_about_names = options.name_prefix || options.columns.is_cluster;
     const Key usual = is_about_names ? Key::kName : Key::kId;
     options.order.key = key_.empty() ? usual : kKeys.at(key_);

@@ -35,9 +35,12 @@ class Lister {
     const bool is_by_name = order.key == ListingOrder::Key::kName && !order.is_reversed;
     do {
       OBJCTL_DO(fetch(cursor));
-      if (cursor.ordered != 0 && (is_any_order || is_by_name)) {
-        if (!found_.empty()) OBJCTL_DO(show());
-      } else if (is_any_order && found_.size() >= left_) {
+      const bool comes_in_order = is_any_order || (is_by_name && cursor.ordered != 0);
+      if (!comes_in_order || found_.empty()) continue;
+      // A node may repeat an unnamed object.
+      if (cursor.ordered != 0 && !found_.back().put.name.empty()) {
+        OBJCTL_DO(show());
+      } else if (found_.size() >= left_) {
         drop_repeated(found_);
         if (found_.size() >= left_) break;
       }
@@ -55,20 +58,23 @@ class Lister {
 
   Outcome<void> fetch(obj_cursor& cursor) {
     size_t count = 0;
-    const int status = obj_list_entries(
-        session_.get(), options_.name_prefix ? options_.name_prefix->c_str() : nullptr, flags(),
-        &cursor, page_.data(), page_.size(), &count);
+    const int status = obj_list_items(
+        session_.get(), options_.name_prefix ? options_.name_prefix->c_str() : nullptr,
+        options_.delimiter ? options_.delimiter->c_str() : nullptr, flags(), &cursor, page_.data(),
+        page_.size(), &count);
     if (status != OBJ_OK) return library_failure(status, "ls");
-    for (const obj_entry& entry : std::span(page_).first(count)) {
+    for (const obj_item& item : std::span(page_).first(count)) {
+      const obj_entry& entry = item.entry;
       if (!options_.filter.admits(entry.info)) continue;
-      found_.push_back({entry.info, details_of(entry), entry.copies, entry.last_node});
+      found_.push_back(
+          {entry.info, details_of(entry), entry.copies, entry.last_node, item.version});
     }
     return {};
   }
 
   // Fills in what a listing does not know. False if the object is gone by now.
   Outcome<bool> complete(obj_info& info) const {
-    if (!columns_.is_long || columns_.is_cluster) return true;
+    if (!columns_.is_long || columns_.is_cluster || info.state == OBJ_STATE_PREFIX) return true;
     const obj_id id = info.id;
     const int status = obj_stat(session_.get(), &id, &info);
     if (status == OBJ_ENOTFOUND) return false;
@@ -109,7 +115,7 @@ class Lister {
   ListingColumns columns_;
   uint64_t left_;  // of the limit
   bool has_header_ = false;
-  std::vector<obj_entry> page_ = std::vector<obj_entry>(kPageEntries);
+  std::vector<obj_item> page_ = std::vector<obj_item>(kPageEntries);
   std::vector<Listed> found_;  // not printed yet
 };
 

@@ -61,6 +61,7 @@ std::string state_text(uint32_t state) {
     case OBJ_STATE_EVICTING: return "evicting";
     case OBJ_STATE_SPILLED: return "spilled";
     case OBJ_STATE_LOST: return "lost";
+    case OBJ_STATE_PREFIX: return "prefix";
     default: return std::to_string(state);
   }
 }
@@ -105,8 +106,9 @@ std::string listing_header(ListingColumns columns) {
 }
 
 std::string listing_row(const Listed& info, ListingColumns columns) {
-  const std::string id = id_text(info.id);
-  if (columns.ids_only) return id + "\n";
+  const bool is_prefix = info.state == OBJ_STATE_PREFIX;
+  const std::string id = is_prefix ? "-" : id_text(info.id);
+  if (columns.ids_only) return is_prefix ? "" : id + "\n";
   const std::string size = human_size(info.data_bytes, "");
   const std::string state = state_text(info.state);
   std::string row = columns.exact_sizes ? fmt::format(kExactRow, id, info.data_bytes, state)
@@ -134,6 +136,7 @@ Json listing_fields(const Listed& info, ListingColumns columns) {
   } else {
     fields["generation"] = info.generation;
   }
+  if (info.version != 0) fields["version"] = info.version;
   if (columns.is_lost) fields["last_node"] = info.last_node;
   if (columns.is_long && !columns.is_cluster) {
     fields["views"] = info.views;

@@ -19,6 +19,7 @@ struct Listed : obj_info {
   PutDetails put{};
   uint32_t copies = 1;
   uint32_t last_node = 0;  // of a lost object
+  uint64_t version = 0;
 };
 
 struct ListingFilter {
