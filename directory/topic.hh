@@ -18,8 +18,9 @@ enum class Topic : uint8_t {
   kLosses = 5,
   kProgress = 6,
   kMembers = 7,
+  kRoom = 8,
 };
-inline constexpr size_t kTopics = 8;
+inline constexpr size_t kTopics = 9;
 
 // Nodes and standbys ignore each other's messages of these topics.
 inline constexpr bool needs_leader(Topic topic) {

@@ -154,6 +154,8 @@ std::expected<std::unique_ptr<Node>, std::string> Node::start(const NodeConfig& 
   const auto fitting = sessions_that_fit(config);
   if (!fitting) return std::unexpected(fitting.error());
   if (auto checked = check_folders(config); !checked) return std::unexpected(checked.error());
+  if (auto checked = ProcessMemory::check(config); !checked)
+    return std::unexpected(checked.error());
   // The socket first: it is what tells that another daemon is here, before we take its memory.
   auto socket = ListeningSocket::listen(config.socket_path, config.socket_mode,
                                         socket_folder(config.socket_path));
@@ -182,6 +184,9 @@ std::expected<std::unique_ptr<Node>, std::string> Node::start(const NodeConfig& 
     return std::unexpected(sentence("arena", sealed.error()));
   }
 
+  auto memory = ProcessMemory::open(config, *arena);
+  if (!memory) return std::unexpected(memory.error());
+
   const uint64_t incarnation = wall_clock_ns();
   auto table = ObjectTable::create({.slot_count = config.objects_max,
                                     .incarnation = incarnation,
@@ -206,6 +211,8 @@ std::expected<std::unique_ptr<Node>, std::string> Node::start(const NodeConfig& 
   std::unique_ptr<Node> node(new Node(with_id, incarnation, std::move(*reactor), std::move(*socket),
                                       std::move(*arena), std::move(*table), std::move(*workers)));
   node->sessions_that_fit_ = *fitting;
+  node->memory_ = std::move(*memory);
+  node->core_.service().governor().set_limit(node->memory_->limit());
   log::info("table_ready", {{"objects_max", config.objects_max}, {"pages", node->table_pages_}});
   const auto watching = node->stop_bell_.start();
   if (!watching) return std::unexpected(sentence("eventfd", watching.error()));
@@ -260,9 +267,12 @@ std::expected<void, std::string> Node::start_storage() {
 std::expected<void, std::string> Node::start_cluster() {
   const OwnMemory memory{table_.file().get(), arena_.read_only_file().get(), incarnation_};
   const NetworkParts network{
-      table_, memory, config_.poll_us,
+      table_,
+      memory,
+      config_.poll_us,
       decision_paths(config_, std::getenv("STATE_DIRECTORY"), mounts_of(config_)),
-      mounts_of(config_)};
+      mounts_of(config_),
+      &memory_->limit()};
   auto cluster =
       Cluster::start(config_.cluster, incarnation_, core_.cluster_parts(), network, reactor_);
   if (!cluster) return std::unexpected(cluster.error());

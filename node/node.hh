@@ -21,6 +21,7 @@
 #include "node/journal/node_journal.hh"
 #include "node/loss_sockets.hh"
 #include "node/node_core.hh"
+#include "node/process_memory.hh"
 #include "node/session/request_pump.hh"
 #include "node/session/session_line.hh"
 #include "node/session/session_set.hh"
@@ -109,6 +110,7 @@ class Node : private HelloHandler, private LineEvents {
   uint64_t sessions_that_fit_ = 0;  // under the limit of open files
   Reactor reactor_;
   Arena arena_;
+  std::unique_ptr<ProcessMemory> memory_;
   ObjectTable table_;
   std::string table_pages_;
   NumaPlan numa_;

@@ -92,6 +92,8 @@ void NodeCore::attach(RemoteObjects& cluster, IoDriver& network) {
   service_.set_cluster(cluster);
   service_.set_locator(cluster.locator());
   service_.set_forgetter(std::bind_front(&Membership::forget, &cluster.membership()));
+  cluster.directory_room().set_listener(
+      std::bind_front(&MemoryGovernor::on_notice, &service_.governor()));
   ranges_.attach(cluster);
   lifetimes_->attach(cluster.directory(), cluster);
   service_.set_replicator(cluster.replication());
@@ -153,6 +155,7 @@ void NodeCore::step_network(uint64_t now_ns) {
 [[gnu::noinline]] void NodeCore::keep_house(uint64_t now_ns) {
   leases_.step(now_ns);
   lifetimes_->keep_house();
+  service_.governor().keep_house();
   if (cluster_ != nullptr) cluster_->keep_house(now_ns);
 }
 

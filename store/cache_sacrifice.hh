@@ -18,11 +18,12 @@ class CacheSacrifice {
   explicit CacheSacrifice(Inventory& inventory) : inventory_(inventory) {}
 
   // Makes the coldest of them expendable: at least `size_bytes`, if there are so many. kNone: there
-  // are none. kUnfinished: the next call goes on.
-  Room give_up(uint64_t size_bytes, WorkBudget& budget) {
+  // are none. kUnfinished: the next call goes on. It stops at `count_max`.
+  Room give_up(uint64_t size_bytes, WorkBudget& budget, uint64_t count_max = UINT64_MAX) {
     ObjectEntry* next = walk_.resume(inventory_, Worth::kOnlyCopy);
     const ObjectEntry* passed = nullptr;
-    while (next != nullptr && inventory_.has_unspilled_cache() && !is_enough(size_bytes)) {
+    while (next != nullptr && inventory_.has_unspilled_cache() && !is_enough(size_bytes) &&
+           given_.objects < count_max) {
       if (!budget.look()) {
         if (passed != nullptr) walk_.pause_after(inventory_, *passed);
         is_paused_ = true;

@@ -49,6 +49,10 @@ class MemoryBudget {
   // Whether the object takes none of the room: it is fixed, or in the reserve or the fallback file.
   bool is_outside_room(const Sight& object) const;
 
+  // False: the node is at its memory limit, and keeps no further object for other nodes.
+  bool takes_objects() const { return takes_objects_; }
+  void set_takes_objects(bool takes) { takes_objects_ = takes; }
+
   // Reads all pin cells, since clients take and release views without a message.
   void count_views(uint64_t now_ns);
   uint64_t counted_at_ns() const { return counted_at_ns_; }
@@ -73,6 +77,7 @@ class MemoryBudget {
   Space viewed_;
   std::vector<uint32_t> viewed_slots_;  // ascending
   uint64_t counted_at_ns_ = 0;
+  bool takes_objects_ = true;
 };
 
 }  // namespace obj

@@ -190,6 +190,22 @@ Room ObjectStore::Parts::drop_withheld(uint64_t size_bytes, WorkBudget& budget) 
   return Room::kThere;
 }
 
+uint64_t ObjectStore::evict_coldest(uint32_t count) {
+  Parts& parts = *parts_;
+  WorkBudget budget(count);
+  uint64_t evicted = parts.room.evict_coldest(Worth::kClean, budget);
+  if (evicted > 0) return evicted;
+  if (!parts.inventory.keeps_only_copies())
+    return parts.room.evict_coldest(Worth::kOnlyCopy, budget);
+  WorkBudget search(UINT32_MAX);
+  if (parts.cache.give_up(0, search, count) == Room::kThere) {
+    evicted = parts.room.evict_coldest(Worth::kClean, budget);
+  }
+  return evicted;
+}
+
+bool ObjectStore::has_unspilled_cache() const { return parts_->inventory.has_unspilled_cache(); }
+
 bool ObjectStore::is_searching() const { return parts_->is_clearing && parts_->is_searching; }
 
 void ObjectStore::stop_clearing() {
@@ -773,6 +789,10 @@ std::optional<Ledger> ObjectStore::recount_slice() {
   return parts_->inventory.recount_slice(WorkBudget::kLooksMax * WorkBudget::kSlotsALook);
 }
 uint32_t ObjectStore::slot_count() const { return parts_->inventory.table().slot_count(); }
+
+uint32_t ObjectStore::slots_taken() const {
+  return slot_count() - parts_->inventory.table().free_slots();
+}
 
 uint32_t ObjectStore::arena_slot_count() const {
   return slot_count() - parts_->inventory.reserve_slots();

@@ -151,6 +151,12 @@ class ObjectStore {
   // Whether storage works and will make room soon, so that costly moves are better avoided.
   void expect_spills(bool are_expected);
 
+  // Evicts about so many of the coldest objects that may be dropped, and returns their number:
+  // clean ones if there are any, else only copies, but with storage only those of cache objects.
+  // REQUIRES: nothing is moving().
+  uint64_t evict_coldest(uint32_t count);
+  bool has_unspilled_cache() const;
+
   // Whether create() could succeed in an empty arena: Ok, or its kExists, kTooLarge, kLimit.
   Result<void> admissible(const CreateSpec& spec);
 
@@ -368,6 +374,7 @@ class ObjectStore {
   // StoreCounters::work alone.
   uint64_t work_spent() const;
   uint32_t slot_count() const;
+  uint32_t slots_taken() const;
   // Those that are not kept for the reserve.
   uint32_t arena_slot_count() const;
   // No more objects now, however small.

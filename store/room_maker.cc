@@ -102,6 +102,12 @@ Room RoomMaker::find_room(const Request& request, WorkBudget& budget) {
   return room;
 }
 
+uint64_t RoomMaker::evict_coldest(Worth worth, WorkBudget& budget) {
+  const uint64_t before = eviction_.evicted().objects;
+  (void)eviction_.evict_coldest(worth, {}, budget);
+  return eviction_.evicted().objects - before;
+}
+
 void RoomMaker::stop_searches() {
   attempt_.reset();
   eviction_.stop_searches();

@@ -38,6 +38,9 @@ class RoomMaker {
   // spent. After kUnfinished, the next call with the same size continues.
   Room make_room(const Request& request, WorkBudget& budget);
 
+  // Evicts one batch of this worth, for the sake of no new object. Returns how many.
+  uint64_t evict_coldest(Worth worth, WorkBudget& budget);
+
   // The next call begins its searches anew.
   void stop_searches();
 

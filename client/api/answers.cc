@@ -44,14 +44,21 @@ Status report_not_found(const Order& order, const char* id, const char* detail) 
               order.kind == Order::Kind::kPin ? ": get it, and pin it while you view it" : "");
 }
 
+const char* mend_of_no_memory(const session::Completion& answer, uint64_t bytes) {
+  if (answer.state == session::kFullTable) return "delete objects, or raise objects_max";
+  if (answer.state == session::kFullMemoryLimit) return "delete objects, or raise memory_limit";
+  const bool is_split = bytes > answer.offset && bytes <= answer.data_bytes;
+  return is_split ? "release those views or seal those objects, so that objd can move them"
+                  : "release views, delete objects, or give objd more room";
+}
+
 Status report_no_memory(const Operation& operation, const char* id, const char* detail) {
   const Order& order = operation.order();
   const uint64_t bytes = extent_bytes(order.data_bytes, order.metadata_bytes).value_or(UINT64_MAX);
-  const bool is_split = bytes > operation.answer().offset && bytes <= operation.answer().data_bytes;
+  const char* const usual = operation.answer().state == 0 ? "the arena is full of objects in use"
+                                                          : "objd has as many objects as it can";
   return fail(OBJ_ENOMEM, "no room in time for object %s of %" PRIu64 " bytes: %s; %s", id, bytes,
-              detail != nullptr ? detail : "the arena is full of objects in use",
-              is_split ? "release those views or seal those objects, so that objd can move them"
-                       : "release views, delete objects, or give objd more room");
+              detail != nullptr ? detail : usual, mend_of_no_memory(operation.answer(), bytes));
 }
 
 Status report_too_large(const Order& order, const char* id, const char* detail) {

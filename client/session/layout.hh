@@ -192,11 +192,15 @@ enum class Outcome : uint16_t {
 // Completion.state of an object that is in storage and not in memory: no SlotState has it.
 inline constexpr uint16_t kStateSpilled = 4;
 
+// Completion::state of kOutOfMemory: what is full. 0: the arena, or objd does not say.
+inline constexpr uint16_t kFullTable = 1;
+inline constexpr uint16_t kFullMemoryLimit = 2;
+
 // Daemon to client, 64 bytes. Fields that an answer does not use are zero.
 struct Completion {
   uint32_t tag;             // 0
   Outcome outcome;          // 4
-  uint16_t state;           // 6: kStat: SlotState, or kStateSpilled
+  uint16_t state;           // 6: kStat: SlotState, or kStateSpilled; kOutOfMemory: see above
   uint64_t generation;      // 8
   uint64_t offset;          // 16: of the data in the arena; kOutOfMemory: the largest gap
   uint64_t data_bytes;      // 24: kOutOfMemory: the free and evictable bytes

@@ -10,6 +10,7 @@
 #include "directory/server/name_service.hh"
 #include "directory/server/progress_service.hh"
 #include "directory/server/replication_service.hh"
+#include "directory/server/room_service.hh"
 #include "directory/server/scope_service.hh"
 #include "directory/server/delete_coordinator.hh"
 #include "directory/server/member_service.hh"
@@ -76,6 +77,7 @@ DirectoryServer::DirectoryServer(MessageTransport& transport, const DirectoryOpt
   deletes_->set_missing(losses_->missing());
   add_service<ClaimService>(Topic::kClaims, losses_->missing(), *deletes_);
   add_service<ProgressService>(Topic::kProgress);
+  if (options.memory_limit != nullptr) add_service<RoomService>(Topic::kRoom);
   const auto& replicas = add_service<ReplicationService>(Topic::kReplicas, seed);
   add_service<NameService>(Topic::kNames, started, losses_->missing(), replicas.reconciler());
   begin_epoch();

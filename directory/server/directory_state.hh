@@ -22,6 +22,10 @@
 #include "directory/server/node_registry.hh"
 #include "directory/server/decisions.hh"
 
+namespace obj {
+class MemoryLimit;
+}  // namespace obj
+
 namespace obj::directory {
 
 struct DirectoryOptions {
@@ -41,6 +45,7 @@ struct DirectoryOptions {
   uint32_t subscriptions_per_peer_max = kSubscriptionsMax;
   // The nodes' usual object_chunk_size. It decides which objects get a tree, and of what shape.
   uint32_t chunk_bytes = kBroadcastBytesMin / BroadcastTree::kChunksMin;
+  MemoryLimit* memory_limit = nullptr;  // of the process; null: there is none
 };
 
 // What a node learns when it registers.
@@ -99,6 +104,12 @@ class DirectoryState {
                         size_t from, uint32_t work_max, ReportOutcome& outcome);
 
   // ---- anybody ---------------------------------------------------------------------------------
+  uint32_t objects() const { return holdings_.objects(); }
+  // False: reports of objects that the table does not have are refused.
+  void set_takes_objects(bool takes) {
+    holdings_.set_objects_max(takes ? options().objects_max : 0);
+  }
+
   // answers[i] for ids[i]. REQUIRES: answers.size() >= ids.size().
   void lookup(std::span<const ObjectId> ids, std::span<Answer> answers);
   // What is known comes as events before this returns. kLimit.

@@ -146,6 +146,7 @@ class Holdings {
   // millions behind, and a peer with 16 MiB unread is hung up on; this is an eighth of that.
   static constexpr uint32_t kPromotionsMax = 1 << 16;
 
+  void set_objects_max(uint32_t objects_max) { objects_max_ = objects_max; }
   uint32_t objects() const { return objects_.size(); }
   uint32_t subscriptions() const { return subscriptions_.size(); }
   uint32_t snapshots_owed() const { return subscriptions_.snapshots_owed(); }

@@ -279,6 +279,10 @@ pool, so they show what a user without root gets.
 *local_evict*
 	Evicting one object, when 100,000 make room: us. Target: at most 1 us.
 
+*list_first_page*
+	The first page of 256 names, on a node that is alone and has a million: us, p50. Baseline: the same among
+	1,000 names. Target: ratio at most 2.
+
 *idle_cpu*
 	The idle daemon's CPU use: % of a core. Target: below 1.
 

@@ -388,6 +388,11 @@ add new ones.
 	The object table. bytes_per_object is the shared memory that each entry takes, and pages has the same
 	values as for the arena.
 
+*memory*: limit_bytes, used_bytes, evicted_objects, refused_puts
+	The *memory_limit*, and what counts against it. With storage, that includes a reserve for the records of
+	objects that are not spilled yet. Evictions begin before the limit is reached. The two counters are for the
+	limits of this node and of its directories.
+
 *ledger*: unsealed, sealed, owner_pinned, kept, secondary, being_spilled, spilled, withdrawn, withheld, each with objects and bytes
 	The use of the arena's memory. unsealed, sealed, withdrawn (deleted but still viewed), withheld and the free
 	memory add up to the capacity. Five accounts are parts of sealed: owner_pinned; kept (never dropped, though

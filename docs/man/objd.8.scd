@@ -45,7 +45,7 @@ clients are not affected. Without *spill_directory*, all objects are lost when o
 Every key of *objd.conf*(5) is an option too, with dashes for underscores: *--socket*, *--socket-mode*,
 *--access*, *--admin-group*,
 *--object-store-memory*, *--huge-pages*, *--huge-pages-reserve*, *--numa-node*, *--objects-max*, *--poll-us*,
-*--workers*, *--registered-memory-max*,
+*--memory-limit*, *--workers*, *--registered-memory-max*,
 *--sessions-max*, *--client-requests-max*, *--client-pins-max*, *--scope-grace-period-s*,
 *--listen*, *--directory*,
 *--embedded-directory*, *--directory-listen*, *--node-loss-timeout-s*,
@@ -59,7 +59,7 @@ Every key of *objd.conf*(5) is an option too, with dashes for underscores: *--so
 *--pull-timeout-ms*, *--pull-bandwidth*, *--pull-bandwidth-get*, *--pull-bandwidth-wait*,
 *--pull-bandwidth-prefetch*, *--heartbeat-ms*, *--spill-directory*, *--s3-credentials-file*, *--object-spilling-threshold*,
 *--object-spilling-low-watermark*, *--min-spilling-size*, *--max-fused-object-count*,
-*--local-fs-capacity-threshold*, *--spill-compression*, *--spill-copies*,
+*--local-fs-capacity-threshold*, *--spill-capacity*, *--spill-compression*, *--spill-copies*,
 *--spill-scrub-period-s*, *--oom-grace-period-s*,
 *--drain-to-disk*, *--fallback-directory*, *--fallback-capacity*, *--state-directory*, *--start-wait-s*,
 *--log-level*, *--log-file*.

@@ -70,9 +70,20 @@ Lists
 	The name or number of a group whose members are administrators, as root and the user of objd always are.
 	Default: none.
 
+*memory_limit* = auto | _SIZE_ | _N_%
+	The limit on all memory of objd: the arena, the object table, names, the records of spilled objects, and
+	a directory that it runs. Near the limit objd evicts the coldest objects that it may drop, and the records of
+	cache objects. If there are none, puts fail with OBJ_ENOMEM and a message that names this key. Gets and
+	deletes go on, and no kept object is dropped. The limit of a node that runs a directory has the same effect
+	on all nodes. objd refuses to start unless the limit leaves 32 MiB beside arena and table.
+
+	*auto* is the limit of objd's control group, or else the machine's memory; like that limit, it does not
+	count an arena from the kernel's pool of huge pages. The segments and registered buffers of clients do not
+	count. Default: auto.
+
 *object_store_memory* = _SIZE_ | _N_%
-	The size of the arena, in bytes or as a share of the machine's memory (or of the control group's limit,
-	if that is less). objd rounds it to whole pages and allocates it at start, and refuses to start if the
+	The size of the arena, in bytes or as a share of the machine's memory (or of the control group's limit
+	or *memory_limit*, if that is less). objd rounds it to whole pages and allocates it at start, and refuses to start if the
 	memory is not available. With storage, objd takes a sixteenth more, at most 256 MiB, as a reserve for
 	restores. Default: 30%.
 
@@ -99,7 +110,7 @@ Lists
 
 *objects_max* = _COUNT_
 	The capacity of the object table, at most 10000000. Each entry takes up to 128 bytes of memory, used or
-	not. Default: 1048576.
+	not. Default: 1048576, or one for each 384 bytes that the arena leaves of *memory_limit*, if that is less.
 
 *poll_us* = _MICROSECONDS_
 	How long objd polls for further requests before it sleeps; 0 sleeps at once. A polling objd answers in a
@@ -405,6 +416,12 @@ Lists
 
 	A few seconds after objects are deleted, objd returns their disk space to the file system, except for 256 MiB in
 	each spill directory. Above this threshold it returns those too.
+
+*spill_capacity* = _SIZE_
+	The most disk space that the segments of all spill directories take, in equal shares of at least 16 MiB.
+	Buckets, the journal and the fallback file do not count. At the limit objd evicts the records of cache
+	objects, the coldest first. If there are none, objects stay in memory, and a put that finds no room there fails
+	with a message that names this key. If the files are larger already, objd adds none. Default: 0, no limit.
 
 *spill_compression* = none | lz4 | zstd
 	objd compresses objects below 1 MiB if that saves an eighth of their size. This costs CPU time, and

@@ -76,6 +76,10 @@ class ColdStorage {
   // The record of this id, whether the object is in memory too or not. Null: there is none. Valid
   // until the next call of anything here.
   virtual const SpilledObject* find(const ObjectId& id) const = 0;
+  // All records that are not withheld.
+  virtual const SpilledObjects& spilled() const = 0;
+  // Evicts the records of the coldest cache objects that are not in memory. Returns how many.
+  virtual uint64_t evict_cold_cache(uint64_t count_max) = 0;
   // Whether that record is in a spill directory or bucket that does not answer.
   virtual bool is_unresponsive(const ObjectId&) const { return false; }
 

@@ -94,6 +94,7 @@ struct SpillConfig {
   uint64_t min_spilling_size = 1 << 20;  // less is not written before somebody waits
   uint32_t max_fused_object_count = 2000;
   double capacity_threshold = 0.95;  // of a file system: fuller than this, nothing is written
+  uint64_t capacity_bytes = 0;       // of all spill directories together; 0: no limit
   SpillCodec compression = SpillCodec::kNone;
   uint32_t copies = 1;                       // 2: a second one in another directory
   uint32_t scrub_period_s = 14 * 24 * 3600;  // 0: never
@@ -118,6 +119,7 @@ struct NodeConfig {
   uint32_t socket_mode = 0660;
   AccessPolicy access;
   uint64_t object_store_memory_bytes = 0;  // a multiple of 2 MiB; 0: 30% of usable memory
+  uint64_t memory_limit_bytes = 0;         // 0: the control group's, or the machine's memory
   HugePages huge_pages = HugePages::kAuto;
   bool huge_pages_reserve = false;
   int32_t numa_node = kNumaAuto;  // or kNumaOff, or the number of a node

@@ -124,6 +124,7 @@ std::expected<std::unique_ptr<Cluster>, std::string> Cluster::start(const Cluste
     host.fabric.listen = directory_listen(config);
     host.directory.loss_timeout_ms = config.loss_timeout_ms;
     host.directory.tombstone_retention_s = config.tombstone_retention_s;
+    host.directory.memory_limit = network.memory_limit;
     host.poll_us = network.poll_us;
     host.etcd = config.etcd;
     host.decision_paths = network.decision_paths;

@@ -32,6 +32,7 @@ struct NetworkParts {
   uint32_t poll_us;                         // of the reactor, and so of an embedded directory
   std::vector<std::string> decision_paths;  // where that directory may keep its decisions
   WhyAway why_away;                         // of their folders
+  MemoryLimit* memory_limit = nullptr;      // of the process, and so of that directory
 };
 
 // Lifetime: all parts and the reactor must outlive it.

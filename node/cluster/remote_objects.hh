@@ -20,6 +20,7 @@
 #include "node/cluster/cluster_parts.hh"
 #include "node/cluster/delete_agent.hh"
 #include "node/cluster/directory_queries.hh"
+#include "node/cluster/directory_room.hh"
 #include "node/cluster/exclusive_puts.hh"
 #include "node/cluster/held_copies.hh"
 #include "node/cluster/location_reporter.hh"
@@ -111,6 +112,7 @@ class RemoteObjects : public ClusterClient, private directory::DirectoryClientOw
   Replication& replication() { return replication_; }
   directory::DirectoryClient& directory() { return directory_; }
   ClusterListing& listing() { return listing_; }
+  DirectoryRoom& directory_room() { return directory_room_; }
   size_t reads_in_flight() const { return driver_.reads_in_flight(); }
   uint64_t pulled_bytes() const { return driver_.pulled_bytes(); }
   const ReceivedBytes& received_bytes() const { return driver_.received_bytes(); }
@@ -155,6 +157,7 @@ class RemoteObjects : public ClusterClient, private directory::DirectoryClientOw
   directory::DirectoryClient directory_;
   DirectoryQueries queries_;
   ClusterListing listing_{directory_, parts_.timers};
+  DirectoryRoom directory_room_{directory_};
   Membership membership_;  // before all that look at the records, which it may withhold
   DeleteAgent deletes_{parts_, directory_, membership_};
   Pushes pushes_;

@@ -51,6 +51,7 @@ void ReplicaKeeper::keep(const replication::Order& order) {
   if (order.action == Action::kConfirm || held_origin(parts_, order.id)) {
     return check_put(order, false);
   }
+  if (!parts_.admission.budget().takes_objects()) return reply(order, Reply::kNoRoom);
   check_timer_.fire_by(now_ns_ + ReconcilerLink::kCheckEveryNs);
   pulls_.emplace(order.id, Fetch{order, now_ns_, now_ns_});
   parts_.listeners.pulls.fetch_replica(

@@ -134,14 +134,18 @@ replication::NodeState Replication::state() const {
   const uint64_t fixed_bytes =
       ledger.secondary.bytes + ledger.owner_pinned.bytes + ledger.kept_in_place.bytes;
   const uint64_t droppable_bytes = ledger.sealed.bytes - std::min(ledger.sealed.bytes, fixed_bytes);
-  return {.domain = failure_domain_,
-          .is_draining = is_draining_,
-          .capacity_bytes = ledger.capacity_bytes,
-          .free_bytes = parts_.store.room_for_copies(),
-          .droppable_bytes = has_storage ? 0 : droppable_bytes,
-          .storage_bytes = has_storage ? parts_.storage->room_bytes() : 0,
-          .stamp_ns = told_.stamp_ns,
-          .has_storage = has_storage};
+  replication::NodeState state{.domain = failure_domain_,
+                               .is_draining = is_draining_,
+                               .capacity_bytes = ledger.capacity_bytes,
+                               .free_bytes = parts_.store.room_for_copies(),
+                               .droppable_bytes = has_storage ? 0 : droppable_bytes,
+                               .storage_bytes = has_storage ? parts_.storage->room_bytes() : 0,
+                               .stamp_ns = told_.stamp_ns,
+                               .has_storage = has_storage};
+  if (!parts_.admission.budget().takes_objects()) {
+    state.free_bytes = state.droppable_bytes = state.storage_bytes = 0;
+  }
+  return state;
 }
 
 // A large change of free memory is news at once. Others wait, and need no timer, because heartbeats
@@ -153,6 +157,7 @@ bool Replication::is_state_due() {
     compare_at_ns_ = now_ns_ + kCompareEveryNs;
     return state() != told_;
   }
+  if (!parts_.admission.budget().takes_objects()) return false;
   const uint64_t free_bytes = parts_.store.room_for_copies();
   const auto [less, more] = std::minmax(free_bytes, told_.free_bytes);
   return more - less > told_.capacity_bytes / kLargeShare;

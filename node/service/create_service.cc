@@ -37,6 +37,7 @@ void CreateService::create(RequestId request, const op::Create& create) {
   context_.counters.creates++;
   if (refuse(request, create.attributes)) return;
   if (refuse_over_withheld(context_, request, create.id, create.attributes)) return;
+  if (refuse_at_limit(request, create.id)) return;
   const uint64_t now_ns = context_.now_ns;
   CreateSpec spec{create.id, create.data_bytes, create.metadata_bytes, request.session};
   spec.attributes = create.attributes;
@@ -68,6 +69,15 @@ bool CreateService::refuse(RequestId request, const AttributesRef& attributes) {
   return true;
 }
 
+// It does not wait: what clients can release is not what fills the limit.
+bool CreateService::refuse_at_limit(RequestId request, const ObjectId& id) {
+  if (governor_.admits(id)) return false;
+  context_.counters.out_of_memory++;
+  context_.answer(request, Outcome::kOutOfMemory, governor_.why_refused(),
+                  session::kFullMemoryLimit);
+  return true;
+}
+
 CreateTicket CreateService::ticket_of(RequestId request) {
   return {this, uint64_t{request.session} << 32 | request.tag};
 }
@@ -92,7 +102,8 @@ void CreateService::on_admission(const CreateOutcome& outcome, uint64_t now_ns) 
     const uint64_t capacity_bytes = context_.store.ledger().capacity_bytes;
     detail = "the arena has " + size_text(capacity_bytes) + " (object_store_memory)";
   }
-  context_.answer(request, outcome_of(error), detail);
+  context_.answer(request, outcome_of(error), detail,
+                  context_.store.is_table_full() ? session::kFullTable : 0);
 }
 
 // An inline put must not overtake waiting creates, and it cannot wait, because its bytes are in the
@@ -104,6 +115,7 @@ void CreateService::put(RequestId request, const op::PutInline& put,
   if (context_.admission.waiting() > 0 || context_.store.is_clearing()) {
     return context_.answer(request, Outcome::kNoRoom);
   }
+  if (refuse_at_limit(request, put.id)) return;
   CreateSpec spec{put.id, put.data_bytes, put.metadata_bytes, request.session};
   spec.attributes = put.attributes;
   const auto created = context_.store.create(spec, Admission::kEvictionsMax, Search::kQuick);

@@ -11,6 +11,7 @@
 #include "base/clock.hh"
 #include "base/timer_queue.hh"
 #include "node/service/get_service.hh"
+#include "node/service/memory_governor.hh"
 #include "node/service/operation.hh"
 #include "node/service/pending_puts.hh"
 #include "node/service/service_context.hh"
@@ -57,6 +58,9 @@ class CreateService : private AdmissionListener {
   }
   void advance();
 
+  MemoryGovernor& governor() { return governor_; }
+  const MemoryGovernor& governor() const { return governor_; }
+
  private:
   // While anything waits for views to be released, pins are scanned this often even if no client
   // rings, because a client can misbehave. See docs/internals/pin_protocol.md.
@@ -68,6 +72,7 @@ class CreateService : private AdmissionListener {
   // Returns the object's version, or 0 if the seal failed.
   Version publish(const FilledPut& put);
   // True: this node cannot take such a put, and the request is answered.
+  bool refuse_at_limit(RequestId request, const ObjectId& id);
   bool refuse(RequestId request, const AttributesRef& attributes);
   void on_admission(const CreateOutcome& outcome, uint64_t now_ns) override;
   CreateTicket ticket_of(RequestId request);
@@ -76,6 +81,7 @@ class CreateService : private AdmissionListener {
   void update_release_doorbell();
 
   ServiceContext& context_;
+  MemoryGovernor governor_{context_};
   GetService& gets_;
   PendingPuts& pending_;
   Readers& readers_;

@@ -64,6 +64,8 @@ class Dispatcher {
   }
   ClusterListeners cluster_listeners() { return {gets_, prefetcher_, deleter_}; }
   LocalTombstones& tombstones() { return deleter_.tombstones(); }
+  MemoryGovernor& governor() { return creates_.governor(); }
+  const MemoryGovernor& governor() const { return creates_.governor(); }
   RestoreListener& restore_listener() { return gets_; }
 
   // Carries out one checked request. Every operation but Cancel gets exactly one completion, now or

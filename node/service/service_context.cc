@@ -67,7 +67,8 @@ session::Completion completion_of(uint32_t tag, const Placement& placement) {
   return completion;
 }
 
-void ServiceContext::answer(RequestId request, Outcome outcome, const std::string& detail) const {
+void ServiceContext::answer(RequestId request, Outcome outcome, const std::string& detail,
+                            uint16_t what_is_full) const {
   if (observer != nullptr) observer->on_answer(request, nullptr);
   session::Completion completion{};
   completion.tag = request.tag;
@@ -77,6 +78,7 @@ void ServiceContext::answer(RequestId request, Outcome outcome, const std::strin
     completion.offset = cached_fragmentation.largest_gap_bytes;
     completion.data_bytes = cached_fragmentation.unheld_bytes;
   }
+  if (outcome == Outcome::kOutOfMemory) completion.state = what_is_full;
   answers.complete(request.session, completion, detail);
 }
 
@@ -158,13 +160,15 @@ const std::string& ServiceContext::memory_holders() {
   std::string& text = cached_holders;
   if (!text.empty()) return text;
   const Ledger& ledger = store.ledger();
-  text = size_text(ledger.free_bytes) + " of " + size_text(ledger.capacity_bytes) + " free";
+  if (store.is_table_full()) {
+    text = "the table is full of objects (raise objects_max); ";
+  }
+  text += size_text(ledger.free_bytes) + " of " + size_text(ledger.capacity_bytes) + " free";
   cached_fragmentation = store.fragmentation();
   if (cached_fragmentation.largest_gap_bytes < cached_fragmentation.unheld_bytes) {
     text += "; objects in use split the arena, and the largest gap between them has " +
             size_text(cached_fragmentation.largest_gap_bytes);
   }
-  if (store.is_table_full()) text += "; the table is full of objects (raise objects_max)";
   if (ledger.fallback_capacity_bytes > 0) {
     text += "; " + size_text(ledger.fallback.bytes) + " of " +
             size_text(ledger.fallback_capacity_bytes) + " in use in the fallback file";

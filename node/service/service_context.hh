@@ -57,7 +57,8 @@ session::Completion completion_of(uint32_t tag, const Placement& placement);
 
 // Threads: the reactor thread.
 struct ServiceContext {
-  void answer(RequestId request, session::Outcome outcome, const std::string& detail = {}) const;
+  void answer(RequestId request, session::Outcome outcome, const std::string& detail = {},
+              uint16_t what_is_full = 0) const;
   void answer(RequestId request, const Result<void>& store_result) const;
   void answer(RequestId request, const Placement& placement) const;
   // A callback that answers the request with kOk or kUnavailable.

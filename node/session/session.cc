@@ -131,7 +131,10 @@ void Session::publish_completions() {
       ::send(bell_to_client_rope_.get(), "", 1, MSG_DONTWAIT | MSG_NOSIGNAL);
 }
 
+// A batch may fail many times for one cause, and must not overwrite the text of its first failure.
 uint32_t Session::store_detail(const std::string& text) {
+  if (text == last_detail_) return details_written_;
+  last_detail_ = text;
   details_written_++;
   if (details_written_ == 0) details_written_++;  // 0 means "no text"
   const uint32_t index = details_written_ % session::kDetailSlots;

@@ -121,6 +121,7 @@ class Session {
   // Owned by the reactor thread.
   std::vector<uint8_t> tag_is_open_;  // bytes: bits take longer
   uint32_t open_count_ = 0;
+  std::string last_detail_;
   uint32_t details_written_ = 0;
   uint32_t touches_read_[session::kTouchLanes] = {};
 };

@@ -6,6 +6,7 @@
 
 #include "base/check.hh"
 #include "base/log.hh"
+#include "base/size_text.hh"
 #include "node/spill/lost_object.hh"
 #include "store/object_extent.hh"
 #include "store/shared/slot.hh"
@@ -15,6 +16,12 @@ namespace {
 
 uint64_t share(uint64_t bytes, double part) {
   return static_cast<uint64_t>(static_cast<double>(bytes) * part);
+}
+
+std::string capacity_text(uint64_t capacity_bytes) {
+  if (capacity_bytes == 0) return {};
+  return " (spill_capacity is " + size_text(capacity_bytes) +
+         ": raise it, unless the file system is what is full)";
 }
 
 }  // namespace
@@ -407,9 +414,10 @@ void Spiller::note_error(const Error& error, uint64_t now_ns) {
   counters_.failed_writes++;
   failed_up_to_ = last_number_;
   retry_at_ns_ = now_ns + options_.retry_ns;
-  last_error_ = error.code == ErrorCode::kLimit
-                    ? "the storage of spilled objects is full"
-                    : "the storage of spilled objects fails: " + log::Field("", error).value;
+  last_error_ =
+      error.code == ErrorCode::kLimit
+          ? "the storage of spilled objects is full" + capacity_text(options_.capacity_bytes)
+          : "the storage of spilled objects fails: " + log::Field("", error).value;
   if (failing_since_ns_ != kForeverNs) return;
   failing_since_ns_ = now_ns;
   log::warn("spill_fails",

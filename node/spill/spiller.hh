@@ -35,6 +35,7 @@ struct SpillerOptions {
   size_t batch_objects_max = 2000;     // of one round
   uint64_t in_flight_bytes_max = 256 << 20;
   uint64_t retry_ns = 1'000'000'000;  // after an error of storage
+  uint64_t capacity_bytes = 0;        // spill_capacity, for messages; 0: it is not set
 };
 
 struct SpillCounters {

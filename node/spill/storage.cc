@@ -157,6 +157,19 @@ uint64_t Storage::evict_cache(const SpillCopy& waiting, uint64_t bytes) {
   return freed;
 }
 
+uint64_t Storage::evict_cold_cache(uint64_t count_max) {
+  const auto is_wanted = [this](const SpilledObject& each) {
+    return restorer_.is_wanted(each.copy.id);
+  };
+  uint64_t count = 0;
+  for (; count < count_max; count++) {
+    const SpilledObject* const record = spilled_.coldest_cache(false, is_wanted);
+    if (record == nullptr) break;
+    evict_record(*record);
+  }
+  return count;
+}
+
 void Storage::evict_record(const SpilledObject& record) {
   const ObjectId id = record.copy.id;
   const auto resident = record.in_memory ? std::optional(record.ref) : std::nullopt;

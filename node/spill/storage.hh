@@ -91,6 +91,8 @@ class Storage : public ColdStorage, public SpillCompletions, private StoreListen
 
   // ColdStorage.
   const SpilledObject* find(const ObjectId& id) const override { return spilled_.find(id); }
+  const SpilledObjects& spilled() const override { return spilled_; }
+  uint64_t evict_cold_cache(uint64_t count_max) override;
   void read_range(RangeRead read) override {
     spilled_.touch(read.copy.id);
     ranges_.read(std::move(read));
@@ -166,7 +168,6 @@ class Storage : public ColdStorage, public SpillCompletions, private StoreListen
   bool outlives(const Placement& placement);
 
   // For people, and for whoever waits for the end.
-  const SpilledObjects& spilled() const { return spilled_; }
   const Spiller& spiller() const { return spiller_; }
   const Restorer& restorer() const { return restorer_; }
   // The records of cache objects that made room for others.

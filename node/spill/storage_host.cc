@@ -31,6 +31,9 @@ constexpr std::chrono::milliseconds kDrainPause{50};
 constexpr uint64_t kDrainStuckNs = 90 * kNsPerSecond;
 // Every stop writes the kept objects, and a full disk must not hold each one up for long.
 constexpr uint64_t kKeptStuckNs = 5 * kNsPerSecond;
+// Within spill_capacity. Small and large records need segments of their own, and the cleaner one to
+// move records to.
+constexpr uint64_t kSegmentsMin = 8;
 
 LocalSpillOptions tier_options(const SpillConfig& config, uint32_t node_id) {
   LocalSpillOptions options;
@@ -44,6 +47,13 @@ LocalSpillOptions tier_options(const SpillConfig& config, uint32_t node_id) {
     directory.capacity_threshold = config.capacity_threshold;
     options.directories.push_back(directory);
   }
+  for (SpillDirectoryOptions& directory : options.directories) {
+    if (config.capacity_bytes == 0) break;
+    directory.capacity_bytes = config.capacity_bytes / options.directories.size();
+    const uint64_t share_bytes =
+        directory.capacity_bytes / kSegmentsMin / kSpillBlock * kSpillBlock;
+    directory.segment_bytes = std::min(directory.segment_bytes, share_bytes);
+  }
   options.writer.fused_objects_max = config.max_fused_object_count;
   options.writer.codec = config.compression;
   options.writer.copies = config.copies;
@@ -56,6 +66,7 @@ StorageOptions storage_options(const SpillConfig& config) {
   options.spiller.low = config.low_watermark;
   options.spiller.batch_bytes_min = config.min_spilling_size;
   options.spiller.batch_objects_max = config.max_fused_object_count;
+  options.spiller.capacity_bytes = config.capacity_bytes;
   options.grace_ns = config.oom_grace_period_s * kNsPerSecond;
   // Buckets come last. Their servers scrub them, and reading them costs money.
   options.scrub.period_ns = config.scrub_period_s * kNsPerSecond;

@@ -54,6 +54,14 @@ Json arena_json(const StatusSources& sources) {
           {"populate_s", sources.arena.populate_seconds()}};
 }
 
+Json memory_json(const MemoryGovernor& governor) {
+  const MemoryLimit* const limit = governor.limit();
+  return {{"limit_bytes", limit != nullptr ? limit->limit_bytes() : 0},
+          {"used_bytes", limit != nullptr ? limit->used_bytes() : 0},
+          {"evicted_objects", governor.counters().evicted_objects},
+          {"refused_puts", governor.counters().refused_puts}};
+}
+
 Json table_json(const StatusSources& sources) {
   const Ledger& ledger = sources.store.ledger();
   const ControlHeader& control = sources.control;
@@ -221,6 +229,7 @@ std::string status_report(const StatusSources& sources, const Auditor::Finding* 
       {"workers", sources.config.workers},
       {"arena", arena_json(sources)},
       {"table", table_json(sources)},
+      {"memory", memory_json(sources.service.governor())},
       {"ledger", json_of(sources.store.ledger(), sources.store.held())},
       {"blockers", blockers_json(sources, blockers)},
       {"waiting",

@@ -58,11 +58,12 @@ Problem apply_workers(const std::string& text, NodeConfig& node) {
   return {};
 }
 
-Problem apply_share_or_size(const std::string& text, uint64_t& bytes) {
+Problem apply_share_or_size(const std::string& text, uint64_t& bytes,
+                            uint64_t whole_bytes = usable_memory_bytes()) {
   if (trimmed(text).ends_with('%')) {
     const double share = share_in(text).value_or(0);
     if (!(share >= 0.01 && share <= 0.95)) return "must be 1% to 95%, or a size" + comma_hint(text);
-    const uint64_t percent_bytes = usable_memory_bytes() / 100;
+    const uint64_t percent_bytes = whole_bytes / 100;
     bytes = percent_bytes * static_cast<uint64_t>(std::lround(share * 10'000)) / 100;
   } else {
     const auto size = parse_size(text);
@@ -72,9 +73,38 @@ Problem apply_share_or_size(const std::string& text, uint64_t& bytes) {
   return {};
 }
 
+Problem apply_memory_limit(const std::string& text, NodeConfig& node) {
+  node.memory_limit_bytes = 0;
+  if (trimmed(text) == "auto") return {};
+  if (Problem problem = apply_share_or_size(text, node.memory_limit_bytes))
+    return *problem + "; or write auto";
+  if (node.memory_limit_bytes == 0) return "must be auto, or a size above 0";
+  return {};
+}
+
+// REQUIRES: memory_limit has been applied.
+uint64_t limited_memory_bytes(const NodeConfig& node) {
+  const uint64_t usable_bytes = usable_memory_bytes();
+  return node.memory_limit_bytes == 0 ? usable_bytes
+                                      : std::min(node.memory_limit_bytes, usable_bytes);
+}
+
+// The table takes at most a fifth of what the arena leaves. An arena beyond the limit is on pages
+// that the limit does not count.
+std::string fitted_objects_max(const NodeConfig& node) {
+  constexpr uint64_t kBytesPerObject = 384;
+  constexpr uint64_t kObjectsMin = 1024;
+  const uint64_t limit_bytes = limited_memory_bytes(node);
+  const uint64_t arena_bytes = node.object_store_memory_bytes;
+  const uint64_t left_bytes = arena_bytes < limit_bytes ? limit_bytes - arena_bytes : limit_bytes;
+  return std::to_string(
+      std::clamp<uint64_t>(left_bytes / kBytesPerObject, kObjectsMin, NodeConfig().objects_max));
+}
+
 Problem apply_memory(const std::string& text, NodeConfig& node) {
   uint64_t bytes = 0;
-  if (Problem problem = apply_share_or_size(text, bytes)) return problem;
+  if (Problem problem = apply_share_or_size(text, bytes, limited_memory_bytes(node)))
+    return problem;
   bytes -= bytes % kArenaGranule;
   if (bytes == 0) return "must be at least 2 MiB; a number without a unit means bytes";
   node.object_store_memory_bytes = bytes;
@@ -411,6 +441,19 @@ std::string fitted_low_watermark(const SpillConfig& spill) {
 }
 
 // REQUIRES: the directories have been applied.
+Problem apply_spill_capacity(const std::string& text, SpillConfig& spill) {
+  constexpr uint64_t kDirectoryBytesMin = uint64_t{16} << 20;
+  if (Problem problem = apply_size(text, 0, uint64_t{1} << 60, spill.capacity_bytes))
+    return problem;
+  const auto folders = std::ranges::count(spill.directories, false, &SpillPath::is_bucket);
+  if (spill.capacity_bytes == 0) return {};
+  if (folders == 0 && spill.is_wanted())
+    return "does not apply to buckets, and spill_directory names no folder";
+  if (spill.capacity_bytes >= static_cast<uint64_t>(folders) * kDirectoryBytesMin) return {};
+  return "must be 0, or at least " + size_text(kDirectoryBytesMin) + " for each spill directory";
+}
+
+// REQUIRES: the directories have been applied.
 Problem apply_drain(const std::string& text, SpillConfig& spill) {
   spill.drain_to_disk = SpillConfig::Drain::kKept;
   if (text == "kept") return {};
@@ -451,6 +494,8 @@ std::vector<Setting> spill_settings_of(SpillConfig& spill) {
       {"local_fs_capacity_threshold",
        "share of a file system beyond which nothing is spilled to it", "0.95",
        [&](const std::string& value) { return apply_share(value, spill.capacity_threshold); }},
+      {"spill_capacity", "disk space of all spill directories together; 0: no limit", "0",
+       [&](const std::string& value) { return apply_spill_capacity(value, spill); }},
       {"spill_compression", "none, lz4 or zstd: objects below 1 MiB that get smaller by it", "none",
        [&](const std::string& value) { return apply_choice(value, kCodecs, spill.compression); }},
       {"spill_copies", "2: each object in two of the directories", "1",
@@ -513,6 +558,8 @@ std::vector<Setting> settings_of(ObjdCommand& command) {
        [&](const std::string& value) { return apply_access(value, node.access); }},
       {"admin_group", "with access = owner: a group of administrators, beside root and objd's user",
        "", [&](const std::string& value) { return apply_admin_group(value, node.access); }},
+      {"memory_limit", "all memory of objd, with the arena: 8G, or auto (the control group's)",
+       "auto", [&](const std::string& value) { return apply_memory_limit(value, node); }},
       {"object_store_memory", "size of the arena: bytes, 8G, or 30% of memory", "30%",
        [&](const std::string& value) { return apply_memory(value, node); }},
       {"huge_pages", "auto, off, transparent, 2M or 1G", "auto",
@@ -525,7 +572,8 @@ std::vector<Setting> settings_of(ObjdCommand& command) {
       {"objects_max", "objects that the table holds, up to 10000000", "1048576",
        [&](const std::string& value) {
          return apply_number(value, 16, 10'000'000, node.objects_max);
-       }},
+       },
+       "default", false, [&] { return fitted_objects_max(node); }},
       {"poll_us", "how long to poll after the last request before sleeping", "200",
        [&](const std::string& value) { return apply_number(value, 0, 1'000'000, node.poll_us); }},
       {"workers", "threads that move bytes: auto (by the CPUs that objd may use) or a number",

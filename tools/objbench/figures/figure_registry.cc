@@ -59,6 +59,8 @@ constexpr Figure kFigures[] = {
     {"local_delete", "delete of a 1 KiB object", "us", kLower, "", at_most(3), measure_delete, ""},
     {"local_evict", "evicting one object, when 100,000 make room", "us", kLower, "", at_most(1),
      measure_evict, ""},
+    {"list_first_page", "first page of a list among a million names", "us", kLower,
+     "among 1,000 names", ratio_at_most(2), measure_list_first_page, ""},
     {"idle_cpu", "the daemon's CPU when nothing happens, of a core", "%", kLower, "", below(1),
      measure_idle_cpu, ""},
 

@@ -29,5 +29,6 @@ Outcome<Measurement> measure_evict(const Surroundings& surroundings);
 
 // idle_figure.cc
 Outcome<Measurement> measure_idle_cpu(const Surroundings& surroundings);
+Outcome<Measurement> measure_list_first_page(const Surroundings& surroundings);
 
 }  // namespace objbench

@@ -38,6 +38,14 @@ constexpr std::array<FieldMetric, 3> kTableMetrics = {{
      "Memory of the table for each object that it can hold."},
 }};
 
+constexpr std::array<FieldMetric, 4> kMemoryMetrics = {{
+    {"limit_bytes", "objd_memory_limit_bytes", "The limit on all memory of objd."},
+    {"used_bytes", "objd_memory_used_bytes", "Memory that counts against that limit."},
+    {"evicted_objects", "objd_memory_evicted_objects_total",
+     "Objects and records evicted for the memory limit of this node or a directory."},
+    {"refused_puts", "objd_memory_refused_puts_total", "Puts refused for such a limit."},
+}};
+
 // Each object is in one of them.
 constexpr std::array<const char*, 6> kLedgerAccounts = {"unsealed", "sealed",  "withdrawn",
                                                         "withheld", "reserve", "fallback"};

@@ -172,6 +172,7 @@ std::string metrics_page(const Json& status, const Json& nodes, bool omits_holde
   add_fields(page, status, kDaemonMetrics);
   add_fields(page, field(status, "arena"), kArenaMetrics);
   add_fields(page, field(status, "table"), kTableMetrics);
+  add_fields(page, field(status, "memory"), kMemoryMetrics);
   add_ledger(page, field(status, "ledger"));
   add_blockers(page, field(status, "blockers"));
   add_fields(page, field(status, "waiting"), kWaitingMetrics);

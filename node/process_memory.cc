@@ -1,0 +1,83 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "node/process_memory.hh"
+
+#include <fcntl.h>
+#include <malloc.h>
+#include <unistd.h>
+
+#include <algorithm>
+#include <array>
+#include <cerrno>
+#include <charconv>
+#include <cstring>
+
+#include "base/size_text.hh"
+#include "store/object_table.hh"
+
+namespace obj {
+namespace {
+
+// The resident code of objd and its libraries.
+constexpr uint64_t kProgramBytes = uint64_t{16} << 20;
+// Page tables take 8 bytes for each page of 4 KiB.
+constexpr uint64_t kPageTableShare = 512;
+
+// Nothing of it grows with the objects.
+std::expected<uint64_t, std::string> fixed_bytes_of(const NodeConfig& config, uint64_t limit_bytes,
+                                                    uint64_t arena_bytes) {
+  const uint64_t table_bytes = ObjectTable::segment_bytes_for(config.objects_max);
+  const uint64_t own_bytes = kProgramBytes + arena_bytes / kPageTableShare;
+  const uint64_t fixed_bytes = arena_bytes + table_bytes + own_bytes;
+  if (fixed_bytes + MemoryLimit::kRoomBytesMin <= limit_bytes) return fixed_bytes;
+  const bool is_set = config.memory_limit_bytes > 0;
+  return std::unexpected("memory_limit is " + size_text(limit_bytes) +
+                         (is_set ? "" : " (that of the control group or the machine)") +
+                         ", but the arena needs " + size_text(arena_bytes) + ", the object table " +
+                         size_text(table_bytes) + " and objd itself at least " +
+                         size_text(own_bytes + MemoryLimit::kRoomBytesMin) +
+                         ": raise the limit, or lower object_store_memory or objects_max");
+}
+
+}  // namespace
+
+std::expected<void, std::string> ProcessMemory::check(const NodeConfig& config) {
+  if (config.memory_limit_bytes == 0) return {};
+  const auto fixed =
+      fixed_bytes_of(config, config.memory_limit_bytes, config.object_store_memory_bytes);
+  if (!fixed) return std::unexpected(fixed.error());
+  return {};
+}
+
+std::expected<std::unique_ptr<ProcessMemory>, std::string> ProcessMemory::open(
+    const NodeConfig& config, const Arena& arena) {
+  const bool is_set = config.memory_limit_bytes > 0;
+  const uint64_t limit_bytes = is_set ? config.memory_limit_bytes : usable_memory_bytes();
+  // A control group's limit of memory does not count pages of the kernel's pool.
+  const bool is_counted = is_set || arena.page_size() == PageSize::kSystem;
+  const auto fixed = fixed_bytes_of(config, limit_bytes, is_counted ? arena.bytes().size() : 0);
+  if (!fixed) return std::unexpected(fixed.error());
+  UniqueFd statm(::open("/proc/self/statm", O_RDONLY | O_CLOEXEC));
+  if (statm.get() < 0) {
+    return std::unexpected(std::string("memory_limit needs /proc/self/statm: ") +
+                           std::strerror(errno) + "; mount /proc");
+  }
+  return std::make_unique<ProcessMemory>(std::move(statm), limit_bytes, *fixed);
+}
+
+// The file begins with three numbers of pages: mapped, resident, and resident with a file.
+uint64_t ProcessMemory::private_bytes() {
+  std::array<char, 128> text{};
+  const ssize_t length = ::pread(statm_.get(), text.data(), text.size(), 0);
+  const char* const end = text.data() + std::max<ssize_t>(length, 0);
+  const char* next = text.data();
+  std::array<uint64_t, 3> pages{};
+  for (uint64_t& number : pages) {
+    next = std::from_chars(next, end, number).ptr;
+    if (next != end) next++;
+  }
+  return (pages[1] - std::min(pages[1], pages[2])) * static_cast<uint64_t>(::getpagesize());
+}
+
+void ProcessMemory::trim() { ::malloc_trim(0); }
+
+}  // namespace obj

@@ -1,0 +1,40 @@
+// SPDX-License-Identifier: Apache-2.0
+// node/process_memory.hh -- the daemon's memory as the kernel counts it, and its limit.
+#pragma once
+
+#include <cstdint>
+#include <expected>
+#include <memory>
+#include <string>
+#include <utility>
+
+#include "base/memory_limit.hh"
+#include "base/unique_fd.hh"
+#include "node/base/config.hh"
+
+namespace obj {
+
+// Clients' buffers and neighbours' arenas are mapped here too, and their owners pay for them. So it
+// counts anonymous memory, and adds the arena, the table and the program.
+class ProcessMemory : private MemoryGauge {
+ public:
+  // Whether a limit that was set leaves room. It takes no memory.
+  static std::expected<void, std::string> check(const NodeConfig& config);
+  // On failure: a sentence with cause and mend.
+  static std::expected<std::unique_ptr<ProcessMemory>, std::string> open(const NodeConfig& config,
+                                                                         const Arena& arena);
+
+  ProcessMemory(UniqueFd statm, uint64_t limit_bytes, uint64_t fixed_bytes)
+      : statm_(std::move(statm)), limit_(*this, limit_bytes, fixed_bytes) {}
+
+  [[nodiscard]] MemoryLimit& limit() { return limit_; }
+
+ private:
+  uint64_t private_bytes() override;
+  void trim() override;
+
+  UniqueFd statm_;
+  MemoryLimit limit_;
+};
+
+}  // namespace obj
