@@ -197,14 +197,20 @@ uint64_t ObjectStore::evict_coldest(uint32_t count) {
   if (evicted > 0) return evicted;
   if (!parts.inventory.keeps_only_copies())
     return parts.room.evict_coldest(Worth::kOnlyCopy, budget);
+  // The search passes over all colder only copies, so it serves several calls.
+  constexpr uint64_t kGivenUpMax = 4096;
   WorkBudget search(UINT32_MAX);
-  if (parts.cache.give_up(0, search, count) == Room::kThere) {
+  if (parts.cache.give_up(0, search, kGivenUpMax) == Room::kThere) {
     evicted = parts.room.evict_coldest(Worth::kClean, budget);
   }
   return evicted;
 }
 
-bool ObjectStore::has_unspilled_cache() const { return parts_->inventory.has_unspilled_cache(); }
+bool ObjectStore::has_unrecorded_droppable() const {
+  const Inventory& inventory = parts_->inventory;
+  return inventory.has_unspilled_cache() || ledger().secondary.objects > 0 ||
+         inventory.recency().size(Worth::kClean) > ledger().spilled.objects;
+}
 
 bool ObjectStore::is_searching() const { return parts_->is_clearing && parts_->is_searching; }
 

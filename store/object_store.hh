@@ -155,7 +155,8 @@ class ObjectStore {
   // clean ones if there are any, else only copies, but with storage only those of cache objects.
   // REQUIRES: nothing is moving().
   uint64_t evict_coldest(uint32_t count);
-  bool has_unspilled_cache() const;
+  // With storage: whether it has secondary copies, or cache objects without a record.
+  bool has_unrecorded_droppable() const;
 
   // Whether create() could succeed in an empty arena: Ok, or its kExists, kTooLarge, kLimit.
   Result<void> admissible(const CreateSpec& spec);

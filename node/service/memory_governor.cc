@@ -92,8 +92,8 @@ bool MemoryGovernor::evict() {
   ColdStorage* const storage = context_.storage;
   uint64_t evicted = storage != nullptr ? storage->evict_cold_cache(kGovernorBatch) : 0;
   // Other objects with a record would leave memory and gain nothing.
-  const bool is_worth_it = storage == nullptr || store.ledger().secondary.objects > 0 ||
-                           storage->spilled().cache_bytes(true) > 0 || store.has_unspilled_cache();
+  const bool is_worth_it = storage == nullptr || storage->spilled().cache_bytes(true) > 0 ||
+                           store.has_unrecorded_droppable();
   if (evicted == 0 && is_worth_it) {
     if (store.moving()) return true;  // it ends within a few steps
     evicted = store.evict_coldest(kGovernorBatch);

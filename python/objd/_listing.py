@@ -42,7 +42,7 @@ class Listing:
         """Returns the first `limit` entries, or all."""
         if limit is not None and operator.index(limit) < 0:
             raise ValueError(f"the limit is negative: {limit}")
-        found: dict[Id, Entry] = {}  # a node lists an unnamed object twice if it spills it meanwhile
+        found: dict[Id, Entry] = {}  # a node may list an unnamed object twice
         while not self._pages.done and len(found) != limit:
             left = None if limit is None else limit - len(found)
             found.update((entry.id, entry) for entry in self._page(left))

@@ -44,6 +44,8 @@ class FakeColdStorage : public ColdStorage {
   void remove_left(const LeftRecord&) override {}
   void look_for_left() override {}
   bool are_all_open() const override { return true; }
+  const SpilledObjects& spilled() const override { return none_; }
+  uint64_t evict_cold_cache(uint64_t) override { return 0; }
   const SpilledObjects& withheld() const override { return none_; }
   void withhold(const ObjectId&) override {}
   void withhold_all() override {}

@@ -9,7 +9,8 @@ foreach program : ['objd', 'objctl', 'objdir', 'objrun']
   python_test_env.prepend('PATH', meson.project_build_root() / 'tools' / program)
 endforeach
 
-foreach name : ['values', 'pins', 'drafts', 'waiting', 'processes', 'daemon', 'cluster', 'scopes', 'manual',
+foreach name : ['limits', 'listing',
+                'values', 'pins', 'drafts', 'waiting', 'processes', 'daemon', 'cluster', 'scopes', 'manual',
                 'options', 'batches', 'awaiting', 'ranges', 'tickets',
                 'losses', 'durable', 'habits', 'sharing', 'filling', 'registered']
   test('python/' + name, package_python,

@@ -39,6 +39,7 @@ gtest_programs += {
     'whole_cluster_random',
     'whole_counts',
     'whole_kept',
+    'whole_limit',
     'whole_moves',
     'whole_names',
     'whole_owners',

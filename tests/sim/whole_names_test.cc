@@ -154,6 +154,32 @@ TEST_F(WholeNames, a_position_among_unnamed_objects_is_refused_by_another_direct
   EXPECT_TRUE(page(query).error.contains("list again"));
 }
 
+TEST_F(WholeNames, node_and_directory_fold_names_at_a_delimiter) {
+  for (const char* name : {"a", "d/1", "d/2", "d/e/3", "f/4"}) put(1, name);
+  ASSERT_TRUE(cluster_.node(1).put(whole_id(1), {}));
+  for (const bool is_cluster : {false, true}) {
+    EXPECT_EQ(list({.is_cluster = is_cluster, .delimiter = "/"}), (Names{"a", "d/", "f/"}));
+    EXPECT_EQ(list({.is_cluster = is_cluster, .prefix = "d/", .delimiter = "/"}),
+              (Names{"d/1", "d/2", "d/e/"}));
+  }
+}
+
+TEST_F(WholeNames, a_pulled_copy_enters_the_index_only_when_its_node_lists) {
+  WholeNode& reader = cluster_.node(1);
+  for (const char* name : {"gone", "pulled"}) {
+    put(2, name);
+    const uint32_t get = reader.ask(op::Get{object_id_from_name(name), 10'000, 0});
+    ASSERT_TRUE(cluster_.run_until([&] { return reader.answer(get) != nullptr; }));
+    reader.release(0);
+  }
+  reader.store.remove(object_id_from_name("gone"));
+  EXPECT_EQ(reader.store.names().size(), 0U);
+  EXPECT_EQ(list({}), Names{"pulled"});
+  EXPECT_EQ(reader.store.names().size(), 1U);
+  reader.store.remove(object_id_from_name("pulled"));
+  EXPECT_EQ(reader.store.names().size(), 0U);
+}
+
 TEST_F(WholeNames, a_node_lists_its_memory_and_its_storage_once) {
   FakeTierDisk disk;
   WholeNode& node = cluster_.start_node(4, {.slots = 16, .disk = &disk});
@@ -165,9 +191,7 @@ TEST_F(WholeNames, a_node_lists_its_memory_and_its_storage_once) {
     cluster_.run_ms(20);
   }
   EXPECT_GT(node.storage->spilled().totals().only_objects, 0u);
-  Names listed = list({.count_max = 3}, 4);
-  std::ranges::sort(listed);
-  EXPECT_EQ(listed, expected);
+  EXPECT_EQ(list({.count_max = 3}, 4), expected);
   EXPECT_EQ(list({.prefix = "2", .from = {.after = "28"}}, 4), Names{"29"});
   cluster_.kill_node(4);
 }

@@ -1,0 +1,142 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Real daemons at memory_limit, objects_max and spill_capacity, judged by the kernel's counts."""
+import itertools
+import json
+import subprocess
+
+import pytest
+
+import objd
+import support
+from support import MIB
+
+BATCH = 500
+
+
+def name(number):
+    return str(number).rjust(1000, "k")
+
+
+def limited(limit=96, **settings):
+    return support.start("8M", memory_limit=f"{limit}M", **settings)
+
+
+def on_disk(folder):
+    return {"spill_directory": str(folder), "local_fs_capacity_threshold": 1}
+
+
+def anonymous_and_shared_mib(store):
+    """The program's code is left out: its size depends on the build, and the kernel can drop it."""
+    with open(f"/proc/{support.status(store)['pid']}/status") as lines:
+        return sum(int(line.split()[1]) for line in lines
+                   if line.startswith(("RssAnon", "RssShmem"))) >> 10
+
+
+def put_batch(store, first, **options):
+    return store.put_buffers({name(number): [b"x"] for number in range(first, first + BATCH)},
+                             timeout=support.DEADLINE, **options)
+
+
+def fill_with_kept(store):
+    """Returns the numbers that were stored, and the first error."""
+    for first in range(0, 200_000, BATCH):
+        outcomes = put_batch(store, first, keep=True, return_exceptions=True)
+        if any(outcomes):
+            last = [first + index for index, error in enumerate(outcomes) if error is None]
+            return [*range(first), *last], next(filter(None, outcomes))
+    raise AssertionError("no put was refused")
+
+
+@pytest.mark.parametrize("has_storage", [False, True])
+def test_cache_objects_make_way_and_kept_ones_stay(tmp_path, has_storage):
+    with limited(**(on_disk(tmp_path) if has_storage else {})) as store:
+        store.put("kept", 1)
+        for first in range(0, 70_000, BATCH):
+            put_batch(store, first, cache=True)
+        assert anonymous_and_shared_mib(store) <= 80
+        assert store.get("kept") == 1
+        assert all(name(number) in store for number in range(65_000, 70_000))
+        assert name(0) not in store
+        assert support.status(store)["memory"]["evicted_objects"] > 0
+
+
+def test_kept_puts_are_refused_with_the_cause_and_survive_a_restart(tmp_path):
+    with limited(**on_disk(tmp_path)) as store:
+        stored, error = fill_with_kept(store)
+        assert isinstance(error, objd.StoreFullError) and "memory_limit of 96" in str(error)
+        assert len(stored) > 5000
+    with limited(**on_disk(tmp_path)) as store:
+        assert sum(1 for _ in store.iter()) == len(stored)
+        assert bytes(store.get_buffer(name(0))) == b"x"
+        assert anonymous_and_shared_mib(store) <= 80
+        store.delete_many(map(name, stored[::2]))
+        store.put("one more", 1)
+
+
+def test_a_node_refuses_puts_that_the_directory_of_another_has_no_room_for():
+    with limited(128, listen="127.0.0.1:0") as host:
+        directory = support.status(host)["cluster"]["directory"]
+        with objd.start("16M", objects_max=250_000, huge_pages="off", listen="127.0.0.1:0",
+                        directory=directory) as writer:
+            support.wait_until(lambda: len(support.objctl(host, "nodes").splitlines()) > 2)
+            stored, error = fill_with_kept(writer)
+            assert "directory is at its memory_limit" in str(error)
+            assert bytes(host.get_buffer(name(stored[-1]), timeout=support.DEADLINE)) == b"x"
+            assert anonymous_and_shared_mib(host) <= 112
+
+
+def test_a_limit_that_leaves_no_room_is_refused_at_the_start():
+    with pytest.raises(objd.Error, match="memory_limit is 64.*lower object_store_memory"):
+        support.start("48M", memory_limit="64M")
+
+
+def configured(*flags):
+    return subprocess.run(["objd", "--config", "/dev/null", "--print-config", *flags],
+                          capture_output=True, text=True, timeout=support.DEADLINE)
+
+
+def test_the_defaults_follow_the_limit():
+    assert "524288" in configured("--memory-limit=256M", "--object-store-memory=64M").stdout
+    with objd.start("30%", memory_limit="100M", huge_pages="off") as store:
+        report = json.loads(support.objctl(store, "status", "--json"))
+    assert report["arena"]["capacity_bytes"] == 30 * MIB
+    assert report["memory"]["limit_bytes"] == 100 * MIB > report["memory"]["used_bytes"] > 30 * MIB
+
+
+@pytest.mark.parametrize("flags, cause", [
+    (["--memory-limit=0"], "must be auto"),
+    (["--memory-limit=much"], "or write auto"),
+    (["--spill-directory=/a,/b", "--spill-capacity=20M"], "for each spill directory"),
+])
+def test_bad_limits_are_refused(flags, cause):
+    assert cause in configured(*flags).stderr
+
+
+@pytest.mark.parametrize("timeout", [0, 0.2])
+def test_every_put_call_blames_a_full_table(timeout):
+    with objd.start("8M", objects_max=64, huge_pages="off") as store:
+        for call in (lambda: store.put_many({str(key): 1 for key in range(300)}, timeout=timeout),
+                     lambda: store.put_buffers({f"b{key}": [bytes(5000)] for key in range(300)},
+                                               timeout=timeout),
+                     lambda: store.put("one", 1, timeout=timeout),
+                     lambda: store.create("draft", 1, timeout=timeout)):
+            with pytest.raises(objd.StoreFullError, match="table is full.*raise objects_max$"):
+                call()
+
+
+def disk_mib(folder):
+    return sum(path.stat().st_size for path in folder.rglob("*") if path.is_file()) / MIB
+
+
+def test_spill_capacity_evicts_cache_records_and_then_refuses_puts(tmp_path):
+    with support.start("16M", spill_capacity="32M", **on_disk(tmp_path)) as store:
+        for number in range(200):
+            store.put(f"cache/{number}", bytes(MIB // 2), cache=True, timeout=support.DEADLINE)
+        assert "cache/0" not in store and "cache/150" in store
+        assert disk_mib(tmp_path) < 32.1
+        store.put("large", bytes(10 * MIB), durable=True, timeout=support.DEADLINE)
+        with pytest.raises(objd.StoreFullError, match="spill_capacity is 32"):
+            for number in itertools.count():
+                store.put(f"kept/{number}", bytes([number]) * MIB, timeout=support.DEADLINE)
+        assert number > 25 and disk_mib(tmp_path) < 32.1
+        assert store.get("kept/0") == bytes(MIB)
