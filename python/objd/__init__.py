@@ -12,7 +12,8 @@ from objd._core import Id, Ticket
 from objd._draft import Draft
 from objd._errors import (
     ClosedError, DamagedError, DisconnectedError, Error, ExistsError, LimitError, LostError,
-    NotFoundError, NotFoundInTimeError, ReadOnlyError, RefusedError, ScopeEndedError, StartError,
+    NotFoundError, NotFoundInTimeError, NotOwnerError, ReadOnlyError, RefusedError,
+    ScopeEndedError, StartError,
     RangeError, StoreFullError, SystemCallError, TimedOutError, TooLargeError, UnavailableError)
 from objd._listing import Entry
 from objd._lookup import Presence
@@ -28,7 +29,7 @@ __all__ = [
     "ClosedError", "DamagedError", "DisconnectedError", "Draft", "Error", "ExistsError", "Id",
     "Key", "LimitError", "NotFoundError", "NotFoundInTimeError", "ReadOnlyError", "RefusedError",
     "StartError", "Store", "StoreFullError", "SystemCallError", "TimedOutError", "TooLargeError",
-    "UnavailableError", "Entry", "Ref", "Scope", "ScopeEndedError",
+    "UnavailableError", "Entry", "Ref", "Scope", "ScopeEndedError", "NotOwnerError",
     "Loss", "Losses", "LostError", "Presence", "RangeError", "Ticket", "connect", "start"]
 
 # Tracebacks and pickles then show the public names.

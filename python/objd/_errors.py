@@ -58,6 +58,10 @@ class ReadOnlyError(Error, PermissionError):
     """The store was opened with read_only=True."""
 
 
+class NotOwnerError(Error, PermissionError):
+    """The node has access = owner, and only the owner or an administrator may do that."""
+
+
 class ClosedError(Error, ValueError):
     """The store is closed, or the draft was sealed or aborted."""
 
@@ -123,6 +127,9 @@ def from_status(status: int, message: str, key: object, waited: bool = False) ->
     if status == NOT_FOUND and waited:
         return NotFoundInTimeError(message, key)
     kind = _BY_STATUS.get(status, Error)
+    # libobj has one status for both.
+    if kind is ScopeEndedError and "with access = owner" in message:
+        kind = NotOwnerError
     if kind is ReadOnlyError:
         message = "the store is read-only: connect without read_only=True"
     return kind(message, key)
