@@ -64,12 +64,17 @@ void fill_entry(const ListedObject& object, Version now, obj_entry& entry) {
 void fill_entry(const ListedObject& object, Version now, obj_item& item) {
   fill_entry(object, now, item.entry);
   item.version = object.version;
+  item.has_owner = object.attributes->owner != kNoUser ? 1 : 0;
+  item.owner = item.has_owner != 0 ? object.attributes->owner : 0;
   std::ranges::fill(item.reserved, 0);
 }
 
-// A cursor's private words: {part, position}, and the epoch.
+// A delete by prefix has left another user's object on an earlier page.
+constexpr uint64_t kCursorLeftForeign = uint64_t{1} << 63;
+
+// A cursor's private words: {kCursorLeftForeign, part, position}, and the epoch.
 OrStatus<ListQuery> query_at(const obj_cursor& cursor, const char* prefix, size_t capacity) {
-  const uint64_t part = cursor.private_[0] >> 32;
+  const uint64_t part = (cursor.private_[0] & ~kCursorLeftForeign) >> 32;
   const size_t after_bytes = ::strnlen(cursor.after, sizeof cursor.after);
   if (part > static_cast<uint64_t>(ListPart::kEnd) || after_bytes == sizeof cursor.after) {
     return std::unexpected(fail(OBJ_EINVAL, "the cursor is damaged: start from all zeros"));
@@ -118,7 +123,8 @@ OrStatus<ListPage> fetch_page(Client& client, OrStatus<ListQuery> query, uint32_
   return page;
 }
 
-// After a failure the cursor is where it was, so that the call can be repeated.
+// After a failure the cursor is where it was, so that the call can be repeated. Objects of other
+// users are passed over, and fail the last page.
 Status delete_page(Client& client, const char* prefix, obj_cursor& cursor, uint64_t& deleted) {
   const auto page = fetch_page(client, query_at(cursor, prefix, kDeletePageObjects), OBJ_CLUSTER);
   if (!page) return page.error();
@@ -127,8 +133,16 @@ Status delete_page(Client& client, const char* prefix, obj_cursor& cursor, uint6
   std::vector<int> statuses(ids.size());
   const Status status = run_batch(client, std::make_unique<DeleteBatch>(ids, statuses));
   deleted += static_cast<uint64_t>(std::ranges::count(statuses, int{OBJ_OK}));
-  if (status == OBJ_OK) move_cursor(cursor, *page);
-  return status;
+  const auto is_final = [](int each) { return each == OBJ_OK || each == OBJ_ENOTOWNER; };
+  if (status != OBJ_OK && (status != OBJ_ENOTOWNER || !std::ranges::all_of(statuses, is_final)))
+    return status;
+  const bool has_left = status != OBJ_OK || (cursor.private_[0] & kCursorLeftForeign) != 0;
+  move_cursor(cursor, *page);
+  if (has_left) cursor.private_[0] |= kCursorLeftForeign;
+  if (!has_left || cursor.done == 0) return OBJ_OK;
+  return fail(OBJ_ENOTOWNER,
+              "objects of other users stay: with access = owner, only their owners or an "
+              "administrator may delete them");
 }
 
 // `Entry` is obj_entry or obj_item.

@@ -611,7 +611,8 @@ meanwhile. To skip all names up to one, copy that name into the cursor's field _
 waits up to 8 s for a directory that is rebuilding or does not answer, and then fails with OBJ_EUNAVAILABLE.
 
 *obj_describe_item*() and *obj_list_items*() return a *struct obj_item*, which has an _entry_ and the _version_ of its
-put. With a _delimiter_ that is not NULL, the names that have it behind _prefix_ are listed as their common prefix, which
+put. If _has_owner_ is 1, _owner_ is the id of the user who made the put.
+With a _delimiter_ that is not NULL, the names that have it behind _prefix_ are listed as their common prefix, which
 ends with that delimiter. Such an item stands in the order of the names, and has the state OBJ_STATE_PREFIX and size 0. It
 is left out unless it is greater than _after_. A delimiter excludes unnamed objects and OBJ_LIST_LOST.
 
@@ -627,7 +628,8 @@ while (!cursor.done && obj_list_items(client, "run-7/", "/", 0, &cursor,
 
 *obj_delete_prefix*() deletes the objects of the whole cluster whose name begins with _prefix_, and counts them in
 _deleted_. With a cursor, each call deletes one page. An empty prefix needs the flag OBJ_ALL_NAMES. The call is not
-atomic, so an object that is put meanwhile may stay.
+atomic, so an object that is put meanwhile may stay. It passes over objects that the user may not delete, and returns
+OBJ_ENOTOWNER at the end.
 
 # NON-BLOCKING CALLS
 
@@ -825,7 +827,8 @@ The descriptor becomes readable in these cases, and now and then without a cause
 
 *OBJ_ENOTOWNER*
 	The client did not create the object, that owner has no pin on it, or the put's scope has ended while
-	the client was a member.
+	the client was a member. With *access* = owner (*objd.conf*(5)) also: the object or scope is another user's,
+	or the call needs an administrator.
 
 *OBJ_EUNAVAILABLE*
 	Other nodes or storage are needed and cannot be reached, or failed; the message names node and cause.

@@ -105,7 +105,7 @@ These options may come before or after the command.
 	*--if-exists*, objctl also waits for puts. See LISTS.
 
 *ls* [_PREFIX_] [*--cluster* [*--lost*|*--under-replicated*]] [*--prefix* _TEXT_] [*--after* _NAME_] [*--delimiter* _TEXT_] [*-l*|*--long*] [*-b*|*--bytes*] [*-q*|*--quiet*] [*--state* _STATE_,...] [*--min-size* _SIZE_] [*--sort* _KEY_] [*-r*|*--reverse*] [*--limit* _COUNT_]
-	List the objects in this node's memory and storage, with their names and the options of their puts; ttl
+	List the objects in this node's memory and storage, with their names, owners and the options of their puts; ttl
 	is the time that is left. _PREFIX_ selects ids that begin with these hex digits, and *--prefix* selects
 	names that begin with _TEXT_. Objects that appear or disappear meanwhile may or may not be listed.
 
@@ -358,7 +358,8 @@ The text output is for people and may change. With *--json* each line of standar
 |  rm, pin, unpin, prefetch, push, spill, restore, scope
 :  nothing; *rm --prefix* prints deleted
 
-*ls*, *stat* and *where* add these fields for an object that has them: name, retention ("keep" or "cache"), exclusive,
+*ls*, *stat* and *where* add these fields for an object that has them: owner (a user id), owner_name,
+name, retention ("keep" or "cache"), exclusive,
 durable, replicas, ttl_s (what is left) and scope. A name is always a string. If it is not UTF-8, the string has U+FFFD for the
 invalid bytes, and name_hex has all its bytes; scope_hex works alike. *ls* also has the version of each sealed put.
 

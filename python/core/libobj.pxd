@@ -78,6 +78,8 @@ cdef extern from "obj/obj.h" nogil:
     struct obj_item:
         obj_entry entry
         uint64_t version
+        uint32_t has_owner
+        uint32_t owner
 
     struct obj_cursor:
         uint32_t done

@@ -19,7 +19,7 @@ cdef tuple entry_fields(const obj_item* item):
             from_c_text(entry.scope), entry.ttl_ms / 1000.0 if entry.ttl_ms != 0 else None,
             (entry.flags & OBJ_PUT_EXCLUSIVE) != 0, entry.replicas,
             (entry.flags & OBJ_PUT_DURABLE) != 0, item.version,
-            entry.info.state == OBJ_STATE_PREFIX)
+            entry.info.state == OBJ_STATE_PREFIX, item.owner if item.has_owner != 0 else None)
 
 
 def describe(Client client not None, key, bint cluster):

@@ -25,6 +25,7 @@ class Entry:
     durable: bool = False
     version: int = dataclasses.field(default=0, compare=False)  # of its put
     is_prefix: bool = False
+    owner: int | None = dataclasses.field(default=None, compare=False)  # a user id
 
 
 class Listing:

@@ -1,5 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 """The options of put() and create()."""
+import os
 import pytest
 
 import objd
@@ -75,6 +76,7 @@ def test_objects_are_listed_by_name_with_their_options(store, cluster):
     entry = store.describe("007", cluster=cluster)
     assert (entry.name, entry.size, entry.keep, entry.cache) == ("007", 5, False, True)
     assert 3000 < entry.ttl <= 3600
+    assert entry.owner == os.geteuid()
     assert store.describe(unnamed) == objd.Entry(unnamed, None, 0, "sealed", 1, True, False, None,
                                                  None, False, 1)
     with pytest.raises(KeyError):

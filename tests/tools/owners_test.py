@@ -25,11 +25,12 @@ class Owners(unittest.TestCase):
         node.log = log
         return node
 
-    def call(self, user, node, *words):
+    def call(self, user, node, *words, data="x"):
         group = ADMINS if user == CAROL else user
         return subprocess.run(
             ["setpriv", f"--reuid={user}", f"--regid={user}", f"--groups={group}", *SEARCH,
-             *node.objctl, "--timeout", "60000", *words], input="x", text=True, capture_output=True)
+             *node.objctl, "--timeout", "60000", *words], input=data, text=True,
+            capture_output=True)
 
     def does(self, user, node, *words):
         done = self.call(user, node, *words)
@@ -59,6 +60,16 @@ class Owners(unittest.TestCase):
         self.does(CAROL, two, "rm", "name:a")
         self.does(ALICE, two, "scope", "end", "train")
 
+    def test_a_delete_by_prefix_passes_over_another_users_objects(self):
+        node = self.start()
+        self.does(ALICE, node, "put", "-", "--name", "p/0")
+        batch = "".join(f"name:p/{number} {node.log}\n" for number in range(1, 300))
+        self.assertEqual(self.call(BOB, node, "put-many", "-", data=batch).returncode, 0)
+        done = self.call(BOB, node, "rm", "--prefix", "p/")
+        self.assertEqual((done.returncode, done.stdout), (1, "deleted 299 objects\n"))
+        self.assertIn("objects of other users stay", done.stderr)
+        self.assertEqual(json.loads(node.run("ls", "--json"))["name"], "p/0")
+
     def test_a_stored_object_keeps_its_owner(self):
         node = self.start()
         self.does(ALICE, node, "put", "-", "--name", "a", "--keep")
@@ -71,6 +82,9 @@ class Owners(unittest.TestCase):
         one = self.start(access="all")
         two = self.start(one, access="all")
         self.does(ALICE, one, "put", "-", "--name", "a", "--scope", "train")
+        for node, *words in (one, "ls"), (two, "ls", "--cluster"), (one, "stat", "name:a"):
+            self.assertEqual(json.loads(node.run(*words, "--json"))["owner"], ALICE)
+            self.assertIn(f"owner={ALICE}", node.run(*words).decode())
         self.assertEqual(json.loads(two.run("scopes", "--json"))["scopes"][0]["owner"], ALICE)
         self.assertIn(str(ALICE), two.run("scopes").decode())
         self.does(BOB, two, "rm", "name:a")

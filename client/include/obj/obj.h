@@ -787,14 +787,16 @@ int obj_list_entries(struct obj_client *client, const char *prefix, uint32_t fla
 		     struct obj_cursor *cursor, struct obj_entry *entries, size_t capacity,
 		     size_t *count);
 
-/* An entry with the version of its put. */
+/* An entry with the version and the owner of its put. */
 struct obj_item {
 	struct obj_entry entry;
 	uint64_t version;       /* 0 for a common prefix, and for a put that is not sealed yet */
-	uint64_t reserved[3];   /* zero */
+	uint32_t has_owner;     /* 0: the object records none */
+	uint32_t owner;         /* the id of the user who made the put */
+	uint64_t reserved[2];   /* zero */
 };
 
-/* obj_describe() with the version. */
+/* obj_describe() with the version and the owner. */
 int obj_describe_item(struct obj_client *client, const struct obj_id *id, uint32_t flags,
 		      struct obj_item *item);
 

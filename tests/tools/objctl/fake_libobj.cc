@@ -307,10 +307,11 @@ static obj_entry entry_of(const std::string& id, const Object& object) {
   return entry;
 }
 
-int obj_describe(obj_client*, const obj_id* id, uint32_t, obj_entry* entry) {
+int obj_describe_item(obj_client*, const obj_id* id, uint32_t, obj_item* item) {
   const auto found = store().objects.find(key(*id));
   if (found == store().objects.end()) return fail(OBJ_ENOTFOUND, "no object has that id");
-  *entry = entry_of(found->first, found->second);
+  *item = {};
+  item->entry = entry_of(found->first, found->second);
   return OBJ_OK;
 }
 

@@ -66,8 +66,7 @@ class Lister {
     for (const obj_item& item : std::span(page_).first(count)) {
       const obj_entry& entry = item.entry;
       if (!options_.filter.admits(entry.info)) continue;
-      found_.push_back(
-          {entry.info, details_of(entry), entry.copies, entry.last_node, item.version});
+      found_.push_back({entry.info, details_of(item), entry.copies, entry.last_node, item.version});
     }
     return {};
   }

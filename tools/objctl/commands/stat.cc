@@ -34,12 +34,12 @@ std::string page_of(const Listed& info, const std::string& url) {
 
 Outcome<std::string> describe(const Session& session, const ObjectName& object, bool as_json) {
   Listed info = {};
-  obj_entry entry;
+  obj_item item;
   const std::string what = "stat " + object.spelling;
   int status = obj_stat(session.get(), &object.id, &info);
-  if (status == OBJ_OK) status = obj_describe(session.get(), &object.id, 0, &entry);
+  if (status == OBJ_OK) status = obj_describe_item(session.get(), &object.id, 0, &item);
   if (status != OBJ_OK) return library_failure(status, what);
-  info.put = details_of(entry);
+  info.put = details_of(item);
   OBJCTL_TRY(const std::string url, session.record_url(object.id, what));
   if (!as_json) return page_of(info, url);
   Json fields = listing_fields(info, {.is_long = true});

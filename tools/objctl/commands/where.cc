@@ -13,9 +13,9 @@ namespace {
 
 // Empty if the object has gone since it was located.
 PutDetails details_in_cluster(const Session& session, const obj_id& id) {
-  obj_entry entry;
-  return obj_describe(session.get(), &id, OBJ_CLUSTER, &entry) == OBJ_OK ? details_of(entry)
-                                                                         : PutDetails{};
+  obj_item item;
+  return obj_describe_item(session.get(), &id, OBJ_CLUSTER, &item) == OBJ_OK ? details_of(item)
+                                                                             : PutDetails{};
 }
 
 std::string where_text(const ObjectName& object, Json report, const PutDetails& details,

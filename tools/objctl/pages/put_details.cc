@@ -6,6 +6,7 @@
 #include <vector>
 
 #include "tools/objctl/term/printable.hh"
+#include "tools/objctl/term/user_text.hh"
 
 namespace objctl {
 namespace {
@@ -28,8 +29,11 @@ void add_text_field(const std::string& key, const std::string& text, Json& field
 
 }  // namespace
 
-PutDetails details_of(const obj_entry& entry) {
-  return {entry.flags, entry.replicas, entry.ttl_ms, entry.scope, entry.name};
+PutDetails details_of(const obj_item& item) {
+  const obj_entry& entry = item.entry;
+  return {entry.flags,  entry.replicas,
+          entry.ttl_ms, entry.scope,
+          entry.name,   item.has_owner != 0 ? std::optional(item.owner) : std::nullopt};
 }
 
 std::string options_text(const PutDetails& details) {
@@ -40,6 +44,7 @@ std::string options_text(const PutDetails& details) {
   if (details.replicas > 1) words.push_back("replicas=" + std::to_string(details.replicas));
   if (details.ttl_ms > 0) words.push_back(fmt::format("ttl={}s", (details.ttl_ms + 999) / 1000));
   if (!details.scope.empty()) words.push_back("scope=" + quoted_name(details.scope));
+  if (details.owner) words.push_back("owner=" + user_text(*details.owner));
   return fmt::format("{}", fmt::join(words, ","));
 }
 
@@ -51,6 +56,9 @@ void add_fields(const PutDetails& details, Json& fields) {
   if (details.replicas > 1) fields["replicas"] = details.replicas;
   if (details.ttl_ms > 0) fields["ttl_s"] = static_cast<double>(details.ttl_ms) / 1000;
   add_text_field("scope", details.scope, fields);
+  if (!details.owner) return;
+  fields["owner"] = *details.owner;
+  fields["owner_name"] = user_text(*details.owner);
 }
 
 }  // namespace objctl
