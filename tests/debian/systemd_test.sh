@@ -118,7 +118,7 @@ a_wrong_configuration_stays_failed_and_is_an_error_in_the_journal() {
 
 install_stage
 systemd-nspawn --quiet --boot --directory "$root" --private-network --register=no --keep-unit \
-  --link-journal=no --resolv-conf=off --console=passive &
+  --link-journal=no --resolv-conf=off --console=passive > /dev/null &
 container=$!
 trap 'kill "$container"; wait "$container" || true' EXIT
 eventually 'systemctl is-system-running | grep -xE "running|degraded"'

@@ -71,6 +71,7 @@ struct WholeNodeOptions {
   PullOptions pull{};
   uint32_t warm_connections = 0;
   std::vector<std::string> directories = {"directory:1"};
+  uint64_t withheld_features = 0;  // of the directory's protocol, as if one side were older
   // Its storage, which outlives it; null: it has none.
   FakeTierDisk* disk = nullptr;
   StorageOptions storage{};
@@ -237,6 +238,7 @@ class WholeNode {
     result.seed = seed;
     result.unconfirmed = options.unconfirmed;
     result.directory.addresses = options.directories;
+    result.directory.link.protocol.features &= ~options.withheld_features;
     result.directory.node = {
         .node = self, .address = address_of(self.node), .arena_bytes = options.arena_bytes};
     return result;

@@ -11,6 +11,7 @@
 #include "base/fields.hh"
 #include "directory/delete_messages.hh"
 #include "directory/scope_message.hh"
+#include "directory/wire/layout.hh"
 #include "node/service/access_log.hh"
 #include "tests/hex.hh"
 #include "tests/sim/whole_cluster.hh"
@@ -34,8 +35,9 @@ class Owners : public testing::Test {
     EXPECT_TRUE(cluster.settle());
   }
 
-  void start(uint32_t number) {
+  void start(uint32_t number, uint64_t withheld_features = 0) {
     WholeNodeOptions options;
+    options.withheld_features = withheld_features;
     options.disk = &disks[number];
     options.journal_disk = &journals[number];
     cluster.start_node(number, options);
@@ -116,6 +118,18 @@ TEST_F(Owners, an_object_in_storage_keeps_its_owner_while_its_node_is_away_and_a
   ASSERT_TRUE(cluster.settle());
   EXPECT_EQ(remove(kBob, 3, 7), Outcome::kNotOwner);
   EXPECT_EQ(fetch(3, 7), Outcome::kOk);
+}
+
+TEST_F(Owners, without_the_feature_a_user_deletes_only_what_the_node_can_check) {
+  start(4, directory::wire::kFeatureOwners);
+  ASSERT_TRUE(cluster.settle());
+  put(kAlice, 1, 1);
+  put(kAlice, 4, 2);
+  EXPECT_EQ(remove(kAlice, 4, 1), Outcome::kUnavailable);
+  EXPECT_THAT(last.detail, HasSubstr("the feature \"owners\""));
+  EXPECT_TRUE(holds(1, 1));
+  EXPECT_EQ(remove(kAlice, 4, 2), Outcome::kOk);
+  EXPECT_EQ(remove(kRoot, 4, 1), Outcome::kOk);
 }
 
 TEST_F(Owners, a_user_removes_the_own_pin_of_anothers_object_and_no_other) {
