@@ -9,32 +9,21 @@ import argparse
 import json
 import os
 import pathlib
-import platform
 import shutil
-import socket
 import subprocess
 import sys
 import tempfile
 
+import isolation
 import processes
 import report
 from work import PLANS, ComparisonError, Times
 
 HERE = pathlib.Path(__file__).resolve().parent
 PEERS = {"ray": "Ray", "redis": "Redis", "mpi": "Open MPI"}
-OUTER_NETWORK = "OBJD_COMPARE_OUTER_NETWORK"
-# A process namespace ends every daemon with this script. The host name spares DNS lookups.
-UNSHARE = ["unshare", "--net", "--uts", "--pid", "--fork", "--kill-child", "--mount-proc"]
 MPIRUN = ["mpirun.openmpi", "--allow-run-as-root", "--oversubscribe", "--bind-to", "none",
           "--mca", "pml", "ob1", "--mca", "btl", "tcp,self", "--mca", "osc", "^sm,ucx",
           "--mca", "btl_tcp_if_include", "lo", "--mca", "oob_tcp_if_include", "lo"]
-RAY_ENVIRONMENT = {
-    "RAY_USAGE_STATS_ENABLED": "0",
-    "RAY_ENABLE_WINDOWS_OR_OSX_CLUSTER": "0",  # uses loopback, and probes for no other address
-    "RAY_preallocate_plasma_memory": "1",  # as objd populates its arena
-    "RAY_ACCEL_ENV_VAR_OVERRIDE_ON_ZERO": "0",  # this and the next silence notices
-    "GRPC_VERBOSITY": "ERROR",
-}
 
 
 def absolute(path: str) -> str:
@@ -71,20 +60,6 @@ def check_arguments(arguments: argparse.Namespace) -> None:
         raise ComparisonError(f"cannot write {arguments.plot}; name another file with --plot")
 
 
-def enter_namespaces() -> None:
-    """Starts this script again in new namespaces, and returns only there."""
-    network = os.readlink("/proc/self/ns/net")
-    if os.environ.get(OUTER_NETWORK, network) == network:
-        unshare = UNSHARE + ([] if os.geteuid() == 0 else ["--map-root-user"])
-        if subprocess.run([*unshare, "true"]).returncode != 0:
-            raise ComparisonError("cannot make a network namespace; allow user namespaces, or "
-                                  "run as root")
-        os.execvpe("unshare", [*unshare, sys.executable, "-B", *sys.argv],
-                   {**os.environ, OUTER_NETWORK: network})
-    socket.sethostname("localhost")
-    subprocess.run(["ip", "link", "set", "lo", "up"], check=True)
-
-
 def can_import(python: str, modules: str) -> bool:
     return shutil.which(python) is not None and subprocess.run(
         [python, "-c", f"import {modules}"], stderr=subprocess.DEVNULL).returncode == 0
@@ -118,13 +93,6 @@ def measure(system: str, arguments: argparse.Namespace) -> tuple[str, Times]:
     return version, times
 
 
-def machine_text() -> str:
-    lines = pathlib.Path("/proc/cpuinfo").read_text().splitlines()
-    models = [line.partition(":")[2].strip() for line in lines if line.startswith("model name")]
-    return (f"{len(os.sched_getaffinity(0))} CPUs ({(models or [platform.machine()])[0]}), "
-            f"Linux {platform.release()}, Python {platform.python_version()}, TCP on loopback.")
-
-
 def compare(arguments: argparse.Namespace) -> None:
     results: report.Results = {}
     versions = []
@@ -135,7 +103,7 @@ def compare(arguments: argparse.Namespace) -> None:
         if not reason:
             version, results[name] = measure(system, arguments)
             versions.append(f"{name} {version}")
-    captions = [machine_text(), ", ".join(versions) + "."]
+    captions = [report.machine_text(), ", ".join(versions) + "."]
     if arguments.plan == "quick":
         captions.append("This is a quick run: its times are not measurements.")
     print(*captions, "", report.table(results), sep="\n", end="")
@@ -147,12 +115,11 @@ def main() -> None:
     check_arguments(arguments)
     os.environ["PATH"] = f"{arguments.build}/tools/objd:{os.environ['PATH']}:/usr/sbin:/sbin"
     sys.path.insert(1, f"{arguments.build}/python")  # the ids of objd pass through this process
-    enter_namespaces()
+    isolation.enter_namespaces()
     # Ray's sockets need a short path.
     with tempfile.TemporaryDirectory(prefix="peers-", dir="/tmp") as folder:
         os.chdir(folder)
-        os.environ.update(RAY_ENVIRONMENT, TMPDIR=folder, RAY_TMPDIR=folder,
-                          PYTHONDONTWRITEBYTECODE="1",
+        os.environ.update(TMPDIR=folder, RAY_TMPDIR=folder, PYTHONDONTWRITEBYTECODE="1",
                           PYTHONPATH=f"{HERE}:{arguments.build}/python")
         compare(arguments)
 

@@ -1,6 +1,9 @@
 # SPDX-License-Identifier: Apache-2.0
 """Shows the times of all systems as a Markdown table and as an SVG plot."""
 import math
+import os
+import pathlib
+import platform
 from xml.sax.saxutils import escape
 
 from work import Times
@@ -17,7 +20,7 @@ _MARKS = {
 _WIDTH, _LEFT, _RIGHT, _TOP, _ROW = 800, 225, 765, 66, 28
 
 
-def _rounded(value: float, digits: int) -> str:
+def rounded(value: float, digits: int) -> str:
     value = float(f"{value:.{digits}g}")
     return f"{value:,.0f}" if value >= 1000 else f"{value:g}"
 
@@ -26,8 +29,15 @@ def time_text(seconds: float) -> str:
     seconds = float(f"{seconds:.3g}")
     for unit, scale in (("s", 1.0), ("ms", 1e-3), ("us", 1e-6)):
         if seconds >= scale:
-            return f"{_rounded(seconds / scale, 3)} {unit}"
-    return f"{_rounded(seconds / 1e-9, 3)} ns"
+            return f"{rounded(seconds / scale, 3)} {unit}"
+    return f"{rounded(seconds / 1e-9, 3)} ns"
+
+
+def machine_text() -> str:
+    lines = pathlib.Path("/proc/cpuinfo").read_text().splitlines()
+    models = [line.partition(":")[2].strip() for line in lines if line.startswith("model name")]
+    return (f"{len(os.sched_getaffinity(0))} CPUs ({(models or [platform.machine()])[0]}), "
+            f"Linux {platform.release()}, Python {platform.python_version()}, TCP on loopback.")
 
 
 def _rows(results: Results) -> list[str]:
@@ -42,12 +52,12 @@ def table(results: Results) -> str:
         cells = [f"**{time_text(time)}**" if time == min(times) else time_text(time)
                  for time in times]
         for index in range(1, len(times)):
-            cells[index] += f" ({_rounded(times[index] / times[0], 2)}x)"
+            cells[index] += f" ({rounded(times[index] / times[0], 2)}x)"
         lines.append(f"| {row} | {' | '.join(cells)} |")
     return "\n".join(lines) + "\n"
 
 
-def _text(x: float, y: float, words: str, anchor: str = "start", size: int = 13) -> str:
+def label(x: float, y: float, words: str, anchor: str = "start", size: int = 13) -> str:
     return (f'<text x="{x:.1f}" y="{y}" text-anchor="{anchor}" font-size="{size}">'
             f"{escape(words)}</text>")
 
@@ -80,19 +90,19 @@ def plot(results: Results, captions: list[str]) -> str:
     parts = [f'<svg xmlns="http://www.w3.org/2000/svg" width="{_WIDTH}" height="{height}" '
              f'viewBox="0 0 {_WIDTH} {height}" font-family="sans-serif" fill="#222">',
              f'<rect width="{_WIDTH}" height="{height}" fill="#fff"/>', *_bands(rows),
-             _text(12, 24, "Time of one operation from Python (further left is faster)", size=15)]
+             label(12, 24, "Time of one operation from Python (further left is faster)", size=15)]
     for power in range(low, high + 1):
         parts += [f'<path d="M{x_of(power):.1f} {_TOP}V{bottom}" stroke="#ccc"/>',
-                  _text(x_of(power), bottom + 16, time_text(10.0 ** power), "middle")]
+                  label(x_of(power), bottom + 16, time_text(10.0 ** power), "middle")]
     for index, system in enumerate(results):
         x = _LEFT + 100 * index
-        parts += [_mark(system, x, _TOP - 16), _text(x + 12, _TOP - 12, system)]
+        parts += [_mark(system, x, _TOP - 16), label(x + 12, _TOP - 12, system)]
     for index, row in enumerate(rows):
         y = _TOP + index * _ROW + _ROW // 2
-        parts.append(_text(12, y + 4, row))
+        parts.append(label(12, y + 4, row))
         # Each system is a little lower than the one before, so that equal times stay visible.
         parts += [_mark(system, x_of(math.log10(times[row])), y + 4 * place - 6)
                   for place, (system, times) in enumerate(results.items())]
-    parts += [_text(12, bottom + 40 + 16 * index, caption, size=11)
+    parts += [label(12, bottom + 40 + 16 * index, caption, size=11)
               for index, caption in enumerate(captions)]
     return "\n".join([*parts, "</svg>\n"])

@@ -8,9 +8,9 @@ from typing import Any
 
 import numpy
 import ray
-import ray.cluster_utils
 import ray.experimental
 
+from isolation import start_ray
 from work import KIB, PLANS, Data, Node, Plan, Run, Worker
 
 # A get copies bytes. It does not copy an array, but unpickles it, which costs more below this size.
@@ -47,18 +47,7 @@ class RayNode(Node):
 
 class Actors:
     def __init__(self, plan: Plan) -> None:
-        # The API server asks cloud metadata services where it runs, also with usage statistics
-        # off. Objects do not need it.
-        if not hasattr(ray._private.node.Node, "start_api_server"):
-            sys.exit(f"cannot turn off the API server of Ray {ray.__version__}; use Ray 2.54")
-        ray._private.node.Node.start_api_server = lambda *_, **__: None
-        self._cluster = ray.cluster_utils.Cluster()
-        for rank in range(plan.nodes):
-            self._cluster.add_node(
-                num_cpus=1, resources={f"node{rank}": 1}, object_store_memory=plan.memory_bytes,
-                node_ip_address="127.0.0.1", include_dashboard=False, no_monitor=True,
-                include_log_monitor=False)
-        ray.init(self._cluster.address, logging_level="error", log_to_driver=False)
+        self._cluster = start_ray([{}] * plan.nodes, plan.memory_bytes)
         actor = ray.remote(Worker)
         self._actors = [actor.options(resources={f"node{rank}": 1}).remote(RayNode(), plan)
                         for rank in range(plan.nodes)]
