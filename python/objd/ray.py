@@ -1,0 +1,119 @@
+# SPDX-License-Identifier: Apache-2.0
+"""A backend for Ray Direct Transport. Only this module imports Ray.
+
+The tensors of a result are one object, and Ray passes its ticket on. Each process puts into a scope
+of its own, because Ray frees nothing of an actor that has died.
+"""
+import contextlib
+import logging
+import os
+import threading
+import uuid
+from collections.abc import Iterator
+from typing import Any
+
+from ray.experimental import (
+    CommunicatorMetadata, TensorTransportManager, TensorTransportMetadata,
+    register_tensor_transport)
+
+from objd._core import Ticket
+from objd._errors import DisconnectedError, Error, ScopeEndedError
+from objd._store import Store, connect
+
+__all__ = ["Transport", "register"]
+
+_GRACE_SECONDS = 5.0
+
+_log = logging.getLogger("objd")
+
+
+def register() -> None:
+    """Makes tensor_transport="objd" known. Call it before defining an actor class that uses it."""
+    with contextlib.suppress(ValueError):  # it is known already
+        register_tensor_transport("objd", ["cpu", "cuda"], Transport)
+
+
+class _Stored(TensorTransportMetadata):
+    def __init__(self, tensors: list[Any], outcome: Ticket | Error) -> None:
+        super().__init__([(each.shape, each.dtype) for each in tensors],
+                         tensors[0].device if tensors else None)
+        self.outcome = outcome
+
+
+class Transport(TensorTransportManager):
+    """Ray makes one in each process. It connects as connect() does, when it first moves tensors."""
+
+    def __init__(self) -> None:
+        self._lock = threading.Lock()
+        self._store: Store | None = None
+        self._scope = f"ray-{uuid.uuid4().hex}"
+        self._has_scope = False
+        # Ray gives a transfer up after this time.
+        self._timeout = int(os.environ.get("RAY_rdt_fetch_fail_timeout_milliseconds", 60000)) / 1000
+
+    def tensor_transport_backend(self) -> str:
+        return "OBJD"
+
+    @staticmethod
+    def is_one_sided() -> bool:
+        return True
+
+    @staticmethod
+    def can_abort_transport() -> bool:
+        return True  # or else Ray kills both actors after a failed transfer
+
+    def abort_transport(self, obj_id: str, communicator_metadata: object) -> None:
+        """A get ends by its own timeout, and involves no other actor."""
+
+    def actor_has_tensor_transport(self, actor: object) -> bool:
+        return True
+
+    def get_communicator_metadata(self, src_actor: object, dst_actor: object,
+                                  backend: str | None = None) -> Any:
+        return CommunicatorMetadata()
+
+    def extract_tensor_transport_metadata(self, obj_id: str, gpu_object: list[Any]) -> _Stored:
+        """A failure goes to the receivers, which would otherwise wait for this metadata."""
+        key = f"ray/{obj_id}/{uuid.uuid4().hex}"  # a task that is run again has the same id
+        try:
+            with self._connected() as store:
+                if not self._has_scope:
+                    store.scope(self._scope, grace=_GRACE_SECONDS)
+                    self._has_scope = True
+                store.put(key, list(gpu_object), scope=self._scope, timeout=self._timeout / 2)
+                return _Stored(gpu_object, store.ticket(key))
+        except Error as error:
+            return _Stored(gpu_object, error.with_traceback(None))
+
+    def send_multiple_tensors(self, *_: object) -> None:
+        raise NotImplementedError("the transport is one-sided, so only the receiver acts")
+
+    def recv_multiple_tensors(self, obj_id: str, stored: _Stored, _: object) -> list[Any]:
+        if isinstance(stored.outcome, Error):
+            raise stored.outcome
+        with self._connected() as store:
+            tensors = store.get(stored.outcome, timeout=self._timeout, if_exists=True)
+        # Ray fails on two tensors of a result that begin at one address, such as tied weights.
+        first: dict[int, Any] = {}
+        return [each if first.setdefault(each.data_ptr(), each) is each else each.clone()
+                for each in tensors]
+
+    def garbage_collect(self, obj_id: str, stored: _Stored) -> None:
+        if isinstance(stored.outcome, Ticket):
+            try:
+                with self._connected() as store:
+                    store.delete(stored.outcome.id)
+            except Error as error:  # Ray would keep its own tensors after an exception
+                _log.warning("a result of Ray stays until its actor ends: %s", str(error))
+
+    @contextlib.contextmanager
+    def _connected(self) -> Iterator[Store]:
+        with self._lock:
+            if self._store is None:
+                self._store, self._has_scope = connect(), False
+            store = self._store
+        try:
+            yield store
+        except (DisconnectedError, ScopeEndedError):
+            self._store = None  # the next call starts afresh
+            raise

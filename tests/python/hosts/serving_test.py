@@ -1,0 +1,47 @@
+# SPDX-License-Identifier: Apache-2.0
+"""A real model gives the same tokens from another node's pages as from its own prefill."""
+import pathlib
+import re
+import runpy
+import subprocess
+import sys
+import types
+
+import torch
+
+from cluster_test import nodes  # noqa: F401
+from objd.kv import PrefixCache, page_keys
+from support import DEADLINE, wait_until
+
+EXAMPLE = pathlib.Path(__file__).resolve().parents[3] / "examples/python/prefix_cache.py"
+example = types.SimpleNamespace(**runpy.run_path(str(EXAMPLE)))
+torch.set_num_threads(1)
+
+
+def test_the_tokens_depend_on_the_pages_and_not_on_where_they_are_from(nodes,  # noqa: F811
+                                                                       tmp_path):
+    prompt = example.make_prompt(4 * 64 + 5)
+    keys, other = page_keys(prompt, 64), prompt[:150] + prompt[:100]
+    with PrefixCache("test", nodes[0].socket, lookup_timeout=DEADLINE) as near, \
+            PrefixCache("test", nodes[1].socket, lookup_timeout=DEADLINE) as far, \
+            PrefixCache("test", tmp_path / "no daemon") as away:
+        first, second, alone = map(example.Engine, (near, far, away))
+        right = alone.answer(prompt).tokens
+        assert len(set(right)) > 8 and first.answer(prompt)[:2] == (right, 0)
+        wait_until(lambda: all(far.exists(keys).result()))
+        assert second.answer(prompt)[:2] == (right, 256) and not nodes[1].list("kv/")
+        assert second.answer(other)[:2] == (alone.answer(other).tokens, 128)
+
+        # The control: with a wrong page the model must say something else.
+        size = nodes[0].list("kv/test/")[0].size
+        assert near.delete(keys[1:2]).result() == near.write(keys[1:2], [bytes(size)]).result()
+        wait_until(lambda: all(far.exists(keys).result()))
+        spoilt = second.answer(prompt)
+        assert spoilt.cached_tokens == 256 and spoilt.tokens != right
+
+
+def test_the_example_runs(nodes):  # noqa: F811
+    output = subprocess.check_output([sys.executable, EXAMPLE, *(node.socket for node in nodes)],
+                                     text=True, timeout=240)
+    first, second = re.findall(r"^(\d+) of .* ms: (.*)", output, re.MULTILINE)
+    assert (first[0], second) == ("0", ("2048", first[1]))

@@ -1,0 +1,200 @@
+# SPDX-License-Identifier: Apache-2.0
+"""The prefix cache: pages travel between nodes, and whatever goes wrong is a miss."""
+import mmap
+import os
+import pathlib
+import re
+import signal
+import subprocess
+import sys
+import uuid
+
+import numpy as np
+import pytest
+
+import objd.kv
+import support
+from cluster_test import nodes  # noqa: F401
+from objd.kv import PrefixCache, leading_hits, page_keys
+from support import DEADLINE, MIB, Child, wait_until
+
+PAGE = 128 << 10
+PAGES = [np.random.default_rng(seed).bytes(PAGE) for seed in range(4)]
+KEYS = ["a", "b", "c", "d"]
+PATIENT = {"timeout": DEADLINE, "lookup_timeout": DEADLINE}
+
+
+@pytest.fixture
+def caches(nodes):  # noqa: F811
+    name = uuid.uuid4().hex
+    with PrefixCache(name, nodes[0].socket, **PATIENT) as writer, \
+            PrefixCache(name, nodes[1].socket, **PATIENT) as reader:
+        assert writer.write(KEYS, PAGES).result() == [True] * 4
+        wait_until(lambda: all(reader.exists(KEYS).result()))
+        yield writer, reader
+
+
+def slots(memory):
+    return [memoryview(memory)[start:start + PAGE] for start in range(0, len(memory), PAGE)]
+
+
+def test_a_key_depends_on_its_whole_prefix():
+    keys = page_keys([1, 2, 3, 4, 5, 6, 7], 2)
+    assert len(set(keys)) == 3 and page_keys(np.array([1, 2, 3, 4]), 2) == keys[:2]
+    assert not set(keys) & set(page_keys([0, 2, 3, 4, 5, 6], 2) + page_keys([1, 2, 3, 4], 4))
+    assert [leading_hits(each) for each in ([], [False, True], [True, True, False, True])] \
+        == [0, 0, 2]
+
+
+@pytest.mark.parametrize("is_registered", [False, True])
+def test_another_node_reads_pages_in_parts_and_keeps_no_copy(nodes, caches,  # noqa: F811
+                                                             is_registered):
+    reader = caches[1]
+    memory = reader.allocate(4 * PAGE) if is_registered else memoryview(bytearray(4 * PAGE))
+    pages = slots(memory)
+    parts = [[page[100:], page[:100]] for page in pages]
+    assert reader.exists(["a", "none", "d"]).result() == [True, False, True]
+    assert reader.read(["a", "none", "c", "d"], parts).result() == [True, False, True, True]
+    for index in (0, 2, 3):
+        assert b"".join(parts[index]) == PAGES[index]
+    assert reader.errors == 0 and not nodes[1].list("kv/")
+    # libobj refuses ranges that overlap only if objd itself would write them.
+    assert reader.read(["a", "b"], [pages[0]] * 2).result() == [not is_registered] * 2
+
+
+def test_a_page_is_stored_once_until_it_is_deleted(nodes, caches):  # noqa: F811
+    writer, reader = caches
+    assert reader.write(KEYS, PAGES).result() == [True] * 4 and not nodes[1].list("kv/")
+    assert reader.delete(["b", "none"]).result() == [True, True]
+    assert writer.exists(KEYS).result() == [True, False, True, True]
+    assert reader.clear() and writer.exists(KEYS).result() == [False] * 4
+
+
+def test_namespaces_are_apart_and_outlive_the_jobs_scope(store, monkeypatch):
+    monkeypatch.setenv("OBJD_SCOPE", "job")
+    with PrefixCache("org", store.socket, **PATIENT) as outer, \
+            PrefixCache("org/model", store.socket, **PATIENT) as inner:
+        assert inner.write(["a", "a"], [b"1", b"1"]).result() == [True, True]
+        assert outer.exists(["a", "model/a"]).result() == [False, False] and outer.clear()
+    assert [(entry.cache, bool(entry.scope)) for entry in store.list()] == [(True, False)]
+
+
+def test_a_full_node_takes_new_pages(store):
+    with PrefixCache("model", store.socket, **PATIENT) as cache:
+        for number in range(48):
+            assert cache.write([str(number)], [bytes(MIB)]).result() == [True]
+        assert cache.exists(["0", "47"]).result() == [False, True]
+        assert cache.write(["huge", "small"], [bytes(40 * MIB), b"1"]).result() == [False, True]
+
+
+def test_bad_calls_are_misses_with_one_warning(caches, caplog):
+    reader = caches[1]
+    assert reader.read(KEYS[:3], [bytearray(PAGE - 1), bytearray(PAGE + 1), []]).result() \
+        == [False] * 3
+    for call in (lambda: reader.read(["a"], [PAGES[0]]), lambda: reader.read(["a"], []),
+                 lambda: reader.write(["e"], [None]), lambda: reader.exists(["\0"]),
+                 lambda: reader.write(["e" * 2000], [b"1"]),
+                 lambda: reader.read(["a"], (1 / 0 for _ in range(1)))):
+        assert call().result() == [False]
+    assert reader.errors == 7 and len(caplog.records) == 1 and "namespace" in caplog.text
+    assert reader.exists([]).result() == reader.read([], []).result() == []
+    assert reader.read(["a"], [bytearray(PAGE)]).result() == [True]
+
+
+def test_the_cache_comes_back_with_its_daemon_and_registers_again(tmp_path):
+    path = tmp_path / "objd.sock"
+    with PrefixCache("model", path, timeout=5) as cache:
+        pages = slots(cache.allocate(4 * PAGE))
+        for _ in range(2):
+            for hits in (cache.exists(KEYS), cache.write(KEYS, PAGES), cache.read(KEYS, pages),
+                         cache.delete(KEYS)):
+                assert hits.result(DEADLINE) == [False] * 4
+            assert not cache.clear()
+            with support.start(socket=path) as store:
+                wait_until(lambda: all(cache.write(KEYS, PAGES).result()))
+                wait_until(lambda: support.status(store)["buffers"]["bytes"] == 4 * PAGE)
+                assert cache.read(KEYS, pages[::-1]).result() == [True] * 4
+                assert pages == PAGES[::-1]
+                pages[0][:] = bytes(PAGE)
+                os.kill(support.status(store)["pid"], signal.SIGKILL)
+
+
+def test_a_restart_between_two_calls_also_registers_again(tmp_path):
+    path = tmp_path / "objd.sock"
+    with PrefixCache("model", path, **PATIENT) as cache:
+        cache.allocate(PAGE)
+        for _ in range(2):
+            with support.start(socket=path) as store:
+                wait_until(lambda: all(cache.write(KEYS, PAGES).result()))
+                wait_until(lambda: support.status(store)["buffers"]["bytes"] == PAGE)
+
+
+def test_a_stopped_daemon_is_a_miss():
+    with support.start() as store, PrefixCache("model", store.socket, lookup_timeout=0.1) as cache:
+        wait_until(lambda: cache.write(["a"], [b"1"]).result() == [True])
+        pid = support.status(store)["pid"]
+        os.kill(pid, signal.SIGSTOP)
+        try:
+            calls = [cache.exists(["b"]), cache.write(["b"], [b"2"])]
+            assert [hits.result(8) for hits in calls] == [[False]] * 2
+        finally:
+            os.kill(pid, signal.SIGCONT)
+        wait_until(lambda: cache.write(["b"], [b"2"]).result() == [True])
+
+
+def test_memory_that_objd_refuses_is_filled_with_a_copy(caplog):
+    with support.start(registered_memory_max=0) as store, \
+            PrefixCache("model", store.socket, **PATIENT) as cache:
+        pages = slots(cache.allocate(4 * PAGE))
+        assert all(cache.write(KEYS, PAGES).result() + cache.read(KEYS, pages).result())
+    assert pages == PAGES and "registered_memory_max" in caplog.text
+
+
+def test_memory_that_does_not_map_the_file_is_refused(store):
+    with open(os.memfd_create("pool"), "r+b") as file, PrefixCache("m", store.socket) as cache:
+        file.truncate(2 * PAGE)
+        for memory in (bytearray(PAGE), mmap.mmap(file.fileno(), PAGE, mmap.MAP_PRIVATE),
+                       mmap.mmap(file.fileno(), PAGE, offset=PAGE)):
+            with pytest.raises(ValueError, match="shared, writable mapping"):
+                cache.register(file, memory)
+        assert file.read() == bytes(2 * PAGE)
+
+
+def test_close_waits_for_calls_and_later_ones_miss(caches):
+    reader = caches[1]
+    pages = slots(reader.allocate(4 * PAGE))
+    calls = [reader.read([key], [page]) for key, page in zip(KEYS, pages)]
+    assert not calls[-1].cancel()
+    reader.close()
+    assert [hits.result(0) for hits in calls] == [[True]] * 4 and pages == PAGES
+    assert reader.exists(["a"]).result(0) == [False]
+
+
+def test_a_forked_child_misses_instead_of_waiting(caches):
+    def child():
+        assert caches[1].exists(["a"]).result(0) == [False]
+        caches[1].close()
+        yield
+
+    with Child(child) as forked:
+        forked.step()
+    assert caches[1].exists(["a"]).result() == [True]
+
+
+def test_no_engine_is_imported_and_an_open_cache_lets_the_process_end(store):
+    source = ("import objd.kv, sys; objd.kv.PrefixCache('m', sys.argv[1]).write(['a'], [b'1']); "
+              "print({'torch', 'numpy', 'sglang', 'lmcache', 'ray'} & sys.modules.keys())")
+    output = subprocess.check_output([sys.executable, "-c", source, store.socket], timeout=DEADLINE)
+    assert output == b"set()\n"
+
+
+def test_the_code_of_the_guide_runs_and_the_reference_is_whole():
+    docs = pathlib.Path(__file__).resolve().parents[2] / "docs"
+    blocks = re.findall(r"^```python\n(.*?)^```$", (docs / "guide/serving.md").read_text(),
+                        re.DOTALL | re.MULTILINE)
+    code = "\n".join(block for block in blocks if "objd.ray" not in block)
+    assert "PrefixCache" in code
+    subprocess.run([sys.executable, "-c", code], check=True, timeout=120)
+    reference = (docs / "reference/serving.md").read_text()
+    names = objd.kv.__all__ + dir(PrefixCache) + dir(objd.kv.LMCacheConnector)
+    assert [name for name in names if name[0] != "_" and name not in reference] == []
