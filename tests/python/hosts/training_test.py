@@ -14,6 +14,7 @@ import torch
 import torch.distributed.checkpoint as dcp
 
 import support
+from cluster_test import nodes  # noqa: F401
 from objd.torch import CheckpointReader, CheckpointWriter, Dataset
 from support import MIB, Background
 
@@ -121,3 +122,14 @@ def test_the_code_of_the_guide_runs():
     blocks = re.findall(r"^```python\n(.*?)^```$", guide, re.DOTALL | re.MULTILINE)
     assert blocks
     subprocess.run([sys.executable, "-c", "\n".join(blocks)], check=True, timeout=240)
+
+
+def test_the_checkpoint_of_the_readme_is_on_two_nodes(nodes, monkeypatch):  # noqa: F811
+    [code] = re.findall(r"^```python\n(.*?)^```$", (SOURCE / "README.md").read_text(),
+                        re.DOTALL | re.MULTILINE)
+    monkeypatch.setenv("OBJD_SOCKET", nodes[0].socket)
+    model, other = torch.nn.Linear(8, 8), torch.nn.Linear(8, 8)
+    exec(code, {"model": model})
+    assert len(code.splitlines()) == 5 and len(nodes[1].list("run-7/")) == 3
+    dcp.load(other.state_dict(), storage_reader=CheckpointReader(nodes[1], "run-7"))
+    assert torch.equal(other.weight, model.weight)
