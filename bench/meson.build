@@ -7,7 +7,7 @@ endif
 
 bench_deps = [dependency('benchmark'), base_dep]
 
-folders = ['base', 'store', 'client', 'fabric', 'directory', 'spill', 'node', 'mpi']
+folders = ['base', 'store', 'client', 'fabric', 'directory', 'spill', 'node', 'mpi', 'adapters']
 foreach folder : folders
   subdir(folder)
 endforeach

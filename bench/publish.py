@@ -14,7 +14,7 @@ import sys
 
 ROOT = pathlib.Path(__file__).resolve().parent.parent
 PAGE, README, PLOT = ROOT / "docs/performance.md", ROOT / "README.md", ROOT / "docs" / "peers.svg"
-TABLES = ["figures", "verbs", "peers", "instructions"]
+TABLES = ["figures", "verbs", "peers", "instructions", "adapters"]
 HEADLINES = {
     "local_get_hit_10k": "local get and release, 1 KiB",
     "local_put_1k_awake": "local put, 1 KiB",
@@ -75,6 +75,11 @@ def measure(table: str, arguments: argparse.Namespace) -> str:
     if table == "peers":
         return output(ROOT / "bench/peers/compare.py", "--build", arguments.build, "--plot", PLOT,
                       "--ray-python", arguments.ray_python)
+    if table == "adapters":
+        plot = PAGE.with_name("adapters.svg")
+        text = output(arguments.hosts_python, ROOT / "bench/adapters/measure.py", "--build",
+                      arguments.build, "--plot", plot)
+        return f"![The speed-ups of the table below]({plot.name})\n\n{text}"
     tools = f"{arguments.build}/tools"
     return output("env", f"PATH={tools}/objd:{tools}/objdir:{os.environ['PATH']}",
                   f"PYTHONPATH={arguments.build}/python", ROOT / "bench/python/instructions.py")
@@ -85,7 +90,7 @@ def publish(table: str, text: str) -> None:
     if table == "peers":
         picture = f"![The times of the table below]({PLOT.relative_to(ROOT)})"
         fill(README, table, f"{picture}\n\n{text}")
-    elif table != "instructions":
+    elif table in ("figures", "verbs"):
         fill(README, "headlines", headlines(PAGE.read_text()))
 
 
@@ -95,6 +100,8 @@ def main() -> None:
     parser.add_argument("--build", default=str(ROOT / "build"), metavar="FOLDER")
     parser.add_argument("--repeat", type=int, default=3, help="runs of each figure (default: 3)")
     parser.add_argument("--ray-python", default=sys.executable, metavar="PROGRAM")
+    parser.add_argument("--hosts-python", default=sys.executable, metavar="PROGRAM",
+                        help="a Python that has the hosts of the adapters")
     arguments = parser.parse_args()
     arguments.build = os.path.abspath(arguments.build)
     for table in arguments.tables:
