@@ -40,6 +40,7 @@ void Clearing::restart(Worth worth) {
   hemmed_in_ = 0;
   vain_steps_ = 0;
   held_seeds_ = 0;
+  held_new_copies_ = 0;
   ends_.reset();
   long_stretch_.clear();
 }
@@ -69,8 +70,14 @@ ObjectEntry* Clearing::next_seed(WorkBudget& budget) {
   // Those that are held go to the warm end, where we may meet them again: hence the count.
   for (uint64_t held = std::exchange(held_seeds_, 0);
        held < recency.size(worth_) && vain_steps_ < kVainStepsMax; held++) {
-    ObjectEntry* const seed = hemmed_in_slot_ ? after_hemmed_in() : recency.coldest(worth_);
+    ObjectEntry* seed = hemmed_in_slot_ ? after_hemmed_in() : recency.coldest(worth_);
+    // New copies stay in their tier, so the search leaves it when it has passed all of them.
+    if (seed != nullptr && seed->tier() == Tier::kNewCopy &&
+        held_new_copies_ >= recency.entries(Tier::kNewCopy).size()) {
+      seed = recency.coldest(Tier::kClean);
+    }
     if (seed == nullptr || !is_held(*seed)) return seed;
+    if (seed->tier() == Tier::kNewCopy) held_new_copies_++;
     recency.touch(*seed);
     if (seed->is_unread) vain_steps_++;  // there may be a million
     if (budget.look()) continue;

@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "base/check.hh"
+#include "store/shared/pin_cell.hh"
 
 namespace obj {
 
@@ -127,7 +128,9 @@ bool Eviction::take_coldest(Worth worth, const Coldest& wanted, WorkBudget& budg
   const bool bounds_leases = worth == Worth::kOnlyCopy && spared_ != Spared::kNothing;
   uint64_t bytes = 0;
   for (ObjectEntry* next = walk_.resume(inventory_, worth); next != nullptr;) {
-    ObjectEntry& entry = *std::exchange(next, recency.next_warmer(*next));
+    ObjectEntry* const copy = recency.copy_before(*next);
+    const bool is_copy_first = copy != nullptr && !must_stay(*copy);
+    ObjectEntry& entry = is_copy_first ? *copy : *std::exchange(next, recency.next_warmer(*next));
     const bool is_leased = bounds_leases && all_leased_.contains(entry);
     if (is_leased && ++leased_passed_ > recency.size(worth) / 2) break;
     if (must_stay(entry)) {
@@ -159,9 +162,10 @@ void Eviction::drain_touches() {
   const ObjectTable& table = inventory_.table();
   const size_t first = touches_.size() - std::min(touches_.size(), kTouchesMax);
   for (size_t i = first; i < touches_.size(); i++) {
-    const uint32_t slot = touches_[i];
+    const uint32_t slot = touches_[i] & ~kTouchIsRefresh;
     if (slot >= table.first_unused() || table.state(slot) != SlotState::kSealed) continue;
-    inventory_.use(inventory_.entry(slot));
+    ObjectEntry& entry = inventory_.entry(slot);
+    slot == touches_[i] ? inventory_.use(entry) : inventory_.refresh(entry);
   }
 }
 

@@ -199,6 +199,8 @@ std::optional<ObjectRef> Inventory::add_to_file(const CreateSpec& spec, uint64_t
   entry.role = spec.role;
   entry.retention = spec.attributes ? spec.attributes->retention : Retention::kDefault;
   entry.safety = spec.safety == Safety::kOnlyCopy ? safety_of_only_copy(entry) : spec.safety;
+  if (entry.safety == Safety::kExpendable) has_had_cache_ = ranks_copies_ = true;
+  if (ranks_copies_ && spec.role == CopyRole::kSecondary) rank_new_copy(spec, entry);
   if (slot == puts_.size()) puts_.emplace_back();
   Put& put = puts_[slot];  // discard() left it without attributes and holds
   put.version = spec.version;
@@ -345,6 +347,7 @@ void Inventory::set_role(uint32_t slot, CopyRole role, Retention retention) {
   entry.role = role;
   entry.retention = retention;
   if (!has_record) entry.safety = safety_of_only_copy(entry);
+  if (entry.safety == Safety::kExpendable) has_had_cache_ = ranks_copies_ = true;
   enter_with_its_age(entry, place == Place::kOwnerPinned ? place : entry.sealed_place());
   if (!is_new_role) return;
   for (StoreListener* const listener : listeners_) listener->on_role_changed(placement(slot));
@@ -352,7 +355,9 @@ void Inventory::set_role(uint32_t slot, CopyRole role, Retention retention) {
 
 void Inventory::expect_reader(uint32_t slot) {
   ObjectEntry& entry = entries_[slot];
-  OBJ_CHECK(entry.place == Place::kEvictable && entry.worth() == Worth::kClean);
+  OBJ_CHECK(entry.place == Place::kEvictable);
+  if (entry.safety >= Safety::kNewCopy) end_special_rank(entry);
+  OBJ_CHECK(entry.worth() == Worth::kClean);
   if (entry.is_unread) return;
   entry.is_unread = true;
   unread_bytes_ += entry.size_bytes;
@@ -371,15 +376,57 @@ void Inventory::set_used_at(ObjectEntry& entry, uint64_t stamp) {
 }
 
 void Inventory::use(ObjectEntry& entry) {
-  if (entry.place == Place::kKept) {
-    entry.used_at = recency_.next_stamp();
-    kept_.splice(kept_.end(), kept_, kept_.iterator_to(entry));
-  }
-  if (entry.place != Place::kEvictable) return;
-  if (!entry.is_unread) return recency_.touch(entry);
+  if (!entry.is_unread) return refresh(entry);
   forget_reader(entry);
   recency_.make_coldest(entry);
 }
+
+void Inventory::refresh(ObjectEntry& entry) {
+  if (entry.place == Place::kEvictable) {
+    recency_.touch(entry);
+    if (entry.safety == Safety::kNewCopy) end_special_rank(entry);
+  } else if (entry.place == Place::kKept) {
+    entry.used_at = recency_.next_stamp();
+    kept_.splice(kept_.end(), kept_, kept_.iterator_to(entry));
+  }
+}
+
+// ---- the ranks of copies: "The order of eviction" in docs/internals/memory.md -------------------
+
+[[gnu::noinline]] void Inventory::rank_new_copy(const CreateSpec& spec, ObjectEntry& entry) const {
+  if (has_storage_ || entry.is_apart()) return;
+  const uint64_t since = allocated_bytes_ - std::min(allocated_bytes_, ledger_.capacity_bytes);
+  if (!evicted_copies_.has_since(spec.id, since)) {
+    if (has_had_cache_) entry.safety = Safety::kNewCopy;
+  } else if (!spec.spares_only_copies && !recency_.entries(Tier::kOnlyCopy).empty()) {
+    entry.safety = Safety::kWantedCopy;
+  }
+}
+
+// Among copies alone the order is plain LRU, and nothing needs to be remembered.
+void Inventory::remember_copy(uint32_t slot) {
+  if (has_storage_ || (!has_had_cache_ && recency_.entries(Tier::kOnlyCopy).empty())) return;
+  evicted_copies_.add(table_.placement(slot).id, allocated_bytes_);
+  ranks_copies_ = true;
+}
+
+// REQUIRES: it is a secondary copy in the recency list.
+[[gnu::noinline]] void Inventory::end_special_rank(ObjectEntry& entry) {
+  if (is_unspilled_cache(entry)) unspilled_cache_--;
+  recency_.remove(entry);
+  entry.safety = Safety::kOnlyCopy;
+  recency_.add_by_stamp(entry);
+}
+
+void Inventory::cool_copies(uint64_t stamp, uint32_t count_max) {
+  for (uint32_t count = 0; count < count_max; count++) {
+    ObjectEntry* const copy = recency_.coldest(Tier::kWantedCopy);
+    if (copy == nullptr || copy->used_at > stamp) return;
+    end_special_rank(*copy);
+  }
+}
+
+// ---- leaving ------------------------------------------------------------------------------------
 
 void Inventory::stop_pins(uint32_t slot) {
   ObjectEntry& entry = entries_[slot];
@@ -454,6 +501,7 @@ void Inventory::discard(std::span<const uint32_t> slots) {
     ObjectEntry& entry = entries_[slot];
     const bool is_unsealed = entry.place == Place::kUnsealed;
     if (entry.is_indexed) {
+      if (entry.role == CopyRole::kSecondary && !is_unsealed) remember_copy(slot);
       leave_index(slot, entry, is_unsealed ? Departure::kAborted : Departure::kEvicted);
     }
     table_.release(slot);

@@ -10,6 +10,7 @@
 #include <span>
 #include <vector>
 
+#include "store/evicted_copies.hh"
 #include "store/extent_allocator.hh"
 #include "store/file_room.hh"
 #include "store/ledger.hh"
@@ -179,6 +180,10 @@ class Inventory {
   // A reader uses it. That makes it the warmest; but the coldest if he is the one that was
   // expected: most of what is brought ahead is read once. Not evictable: no effect.
   void use(ObjectEntry& entry);
+  // Somebody has asked for it without reading it here. That makes it the warmest.
+  void refresh(ObjectEntry& entry);
+  // The wanted copies that were not used since that stamp become ordinary ones, at most so many.
+  void cool_copies(uint64_t stamp, uint32_t count_max);
   // Gives a sealed object that stamp, and the place in the order that goes with it.
   void set_used_at(ObjectEntry& entry, uint64_t stamp);
 
@@ -284,6 +289,9 @@ class Inventory {
   }
   void give_back_room(const ObjectEntry& entry);
   Safety safety_of_only_copy(const ObjectEntry& entry) const;
+  void rank_new_copy(const CreateSpec& spec, ObjectEntry& entry) const;
+  void end_special_rank(ObjectEntry& entry);
+  void remember_copy(uint32_t slot);
   void count(const ObjectEntry& entry);
   void uncount(const ObjectEntry& entry);
   void correct_recount(const ObjectEntry& entry, bool is_added);
@@ -325,6 +333,9 @@ class Inventory {
   std::vector<StoreListener*> listeners_;
   bool keeps_only_copies_ = false;
   bool has_storage_ = false;
+  bool has_had_cache_ = false;  // a cache primary, without storage
+  bool ranks_copies_ = false;   // that, or evicted_copies_ is in use
+  EvictedCopies evicted_copies_;
   uint64_t unspilled_cache_ = 0;
   uint64_t unread_bytes_ = 0;
   uint64_t allocated_bytes_ = 0;

@@ -2,6 +2,7 @@
 #include "store/object_store.hh"
 
 #include <algorithm>
+#include <array>
 #include <map>
 #include <utility>
 
@@ -58,6 +59,8 @@ struct ObjectStore::Parts {
     if (inventory.entry(slot).place == Place::kOwnerPinned) inventory.release_from_owner(slot);
   }
 
+  std::unexpected<Error> refuse_repeated(uint32_t slot, const CreateSpec& spec);
+  void catch_up_on_uses();
   Room find_room(const CreateSpec& spec, uint64_t size_bytes, Search search, WorkBudget& budget);
   Room drop_withheld(uint64_t size_bytes, WorkBudget& budget);
   void remove_withheld(const ObjectId& id);
@@ -77,6 +80,9 @@ struct ObjectStore::Parts {
   FileResidents residents;
   ReserveResidents reserve;
   uint64_t kept_in_file_bytes = 0;  // at its end, for kSpillSession
+  uint64_t catch_up_at_bytes = 0;   // of Inventory::allocated_bytes(), as is the next
+  uint64_t next_turnover_bytes = 0;
+  std::array<uint64_t, 2> turnover_stamps{};  // of the last two turnovers, the earlier first
   bool is_clearing = false;
   bool is_searching = false;  // says nothing unless is_clearing
   bool is_search_slow = false;
@@ -103,11 +109,33 @@ bool ObjectStore::displace_copy(uint32_t slot, const CreateSpec& spec) {
   return true;
 }
 
+// A client that puts an object again still wants it.
+[[gnu::noinline]] std::unexpected<Error> ObjectStore::Parts::refuse_repeated(
+    uint32_t slot, const CreateSpec& spec) {
+  if (spec.creator <= kClientSessionMax) inventory.refresh(inventory.entry(slot));
+  return failure(ErrorCode::kExists, "create");
+}
+
+// A use gets its stamp when the store learns of it. While nothing is evicted, this keeps old uses
+// from counting as later than new puts. A *turnover* is the allocation of one arena of bytes.
+[[gnu::noinline]] void ObjectStore::Parts::catch_up_on_uses() {
+  constexpr uint64_t kTimesATurnover = 16;
+  const uint64_t allocated_bytes = inventory.allocated_bytes();
+  const uint64_t capacity_bytes = inventory.ledger().capacity_bytes;
+  catch_up_at_bytes = allocated_bytes + capacity_bytes / kTimesATurnover;
+  room.drain_touches();
+  if (allocated_bytes >= next_turnover_bytes) {
+    next_turnover_bytes = allocated_bytes + capacity_bytes;
+    turnover_stamps = {turnover_stamps[1], inventory.recency().now()};
+  }
+  inventory.cool_copies(turnover_stamps[0], WorkBudget::kLooksMax);
+}
+
 // How long the object is, unless it could not be created even in an empty arena.
 [[gnu::always_inline]] inline Result<uint64_t> ObjectStore::admissible_bytes(
     const CreateSpec& spec) {
   const auto [slot, has_room] = parts_->inventory.table().chain_of(spec.id);
-  if (slot && !displace_copy(*slot, spec)) return failure(ErrorCode::kExists, "create");
+  if (slot && !displace_copy(*slot, spec)) return parts_->refuse_repeated(*slot, spec);
   const bool is_taken =
       parts_->taken != nullptr && spec.creator != kSpillSession && parts_->taken->is_taken(spec.id);
   if (is_taken) return failure(ErrorCode::kExists, "create");
@@ -127,6 +155,7 @@ Result<Placement> ObjectStore::create(const CreateSpec& spec, uint32_t work_max,
   if (!parts_->inventory.has_room(size_bytes) && !make_room(spec, size_bytes, work_max, search)) {
     return failure(ErrorCode::kOutOfMemory, "create");
   }
+  if (parts_->inventory.allocated_bytes() >= parts_->catch_up_at_bytes) parts_->catch_up_on_uses();
   const ObjectRef ref = parts_->inventory.add(spec, size_bytes);
   return parts_->inventory.placement(ref.slot);
 }
@@ -364,15 +393,26 @@ void ObjectStore::set_age(ObjectRef ref, uint64_t age_ns) {
   inventory.set_used_at(inventory.entry(ref.slot), inventory.recency().stamp_of_age(age_ns));
 }
 
-void ObjectStore::use(ObjectRef ref) {
+void ObjectStore::refresh(ObjectRef ref) {
   Inventory& inventory = parts_->inventory;
-  if (inventory.has_sealed(ref)) inventory.use(inventory.entry(ref.slot));
+  if (inventory.has_sealed(ref)) inventory.refresh(inventory.entry(ref.slot));
+}
+
+uint64_t ObjectStore::begin_batch() { return parts_->inventory.recency().begin_batch(); }
+
+void ObjectStore::refresh(const ObjectId& id, uint64_t stamp) {
+  const auto slot = sealed_slot(id);
+  if (!slot) return;
+  ObjectEntry& entry = parts_->inventory.entry(*slot);
+  parts_->inventory.refresh(entry);
+  parts_->inventory.set_used_at(entry, stamp);
 }
 
 void ObjectStore::expect_reader(ObjectRef ref) {
   if (!is_there(ref)) return;
   const ObjectEntry& entry = parts_->inventory.entry(ref.slot);
-  const bool can_leave = entry.place == Place::kEvictable && entry.worth() == Worth::kClean;
+  const bool is_safe = entry.role == CopyRole::kSecondary || entry.worth() == Worth::kClean;
+  const bool can_leave = entry.place == Place::kEvictable && is_safe;
   if (can_leave) parts_->inventory.expect_reader(ref.slot);
 }
 

@@ -194,8 +194,13 @@ class ObjectStore {
   // Puts it where an object that was last used so long ago belongs in the order of eviction.
   // Gone or unsealed: no effect. O(log n).
   void set_age(ObjectRef ref, uint64_t age_ns);
-  // Counts a use of the sealed object. Gone or unsealed: no effect.
-  void use(ObjectRef ref);
+  // Makes the sealed object the warmest, for a use that is not a read by a local client. Gone or
+  // unsealed: no effect.
+  void refresh(ObjectRef ref);
+  // The same for a batch, whose later entries must leave first. Its first entry has the stamp that
+  // begin_batch() returns, and each further one has one less.
+  uint64_t begin_batch();
+  void refresh(const ObjectId& id, uint64_t stamp);
 
   // `ref` was brought here for a reader who has yet to come. It leaves after other objects that are
   // safe elsewhere until he came, and before them then. Gone, an only copy, or pinned by an owner:

@@ -27,6 +27,7 @@ class Readers {
   virtual void collect_pins(std::vector<HeldPin>& pins) = 0;
 
   // Appends slots that clients used since the last call, oldest first, as claimed (unchecked).
+  // Some have the bit kTouchIsRefresh.
   virtual void collect_touches(std::vector<uint32_t>& slots) = 0;
 
   // Appends pin words of copies that readers elsewhere are in the middle of, as they said: to be

@@ -24,6 +24,8 @@ class Recency {
   uint64_t now() const { return now_; }
   // The stamp of a use that happens now, and of one that happened `age_ns` ago.
   uint64_t next_stamp() { return ++now_; }
+  // The same for the first use of a batch. The stamps just below it are free for the later uses.
+  uint64_t begin_batch() { return now_ += kBatchStamps; }
   uint64_t stamp_of_age(uint64_t age_ns) const { return now_ - std::min(age_ns, kAgeMaxNs); }
   uint64_t age_ns(const ObjectEntry& entry) const {
     return std::min(now_ - entry.used_at, kAgeMaxNs);
@@ -81,6 +83,14 @@ class Recency {
     return entry.tier() == last ? nullptr : coldest(last);
   }
 
+  // The wanted copy that must leave before this only copy, if there is one. A copy stays only
+  // beside objects that are more than twice as old.
+  ObjectEntry* copy_before(const ObjectEntry& only_copy) {
+    ObjectEntry* const copy = coldest(Tier::kWantedCopy);
+    if (copy == nullptr || only_copy.tier() != Tier::kOnlyCopy) return nullptr;
+    return age_ns(only_copy) > 2 * age_ns(*copy) ? nullptr : copy;
+  }
+
   size_t size(Worth worth) const {
     const size_t first = entries(first_tier(worth)).size();
     return worth == Worth::kBeingSpilled ? first : first + entries(last_tier(worth)).size();
@@ -107,6 +117,7 @@ class Recency {
   static constexpr uint32_t kStampBits = 62;
   static constexpr uint64_t kOrigin = uint64_t{1} << 60;
   static constexpr uint64_t kAgeMaxNs = kOrigin / 4;  // nine years
+  static constexpr uint64_t kBatchStamps = 1024;      // a microsecond
   // A mark costs about 300 instructions, so a use pays about one.
   static constexpr uint32_t kUsesAMark = 256;
 

@@ -39,6 +39,13 @@ std::span<T> part_of(const SessionLink& link, uint64_t offset, size_t count) {
   return {reinterpret_cast<T*>(link.segment.bytes().data() + offset), count};
 }
 
+TouchLog touch_log_of(const SessionLink& link) {
+  const size_t long_rings = (link.features & session::kFeatureUses) != 0 ? session::kTouchLanes : 0;
+  return TouchLog(
+      part_of<session::TouchLane>(link, link.layout.touches_offset, session::kTouchLanes),
+      part_of<session::LongTouchRing>(link, link.layout.long_touches_offset, long_rings));
+}
+
 }  // namespace
 
 OrStatus<std::unique_ptr<obj_client>> Client::open(const OpenRequest& request) {
@@ -64,9 +71,7 @@ Client::Client(ForkEpoch epoch, SessionLink link, const OpenRequest& request)
       pins_(link_.layout.pins_max, header_of(link_).pin_cells_used, epoch),
       reader_(link_.table, link_.arena.bytes(),
               part_of<PinCell>(link_, link_.layout.pins_offset, link_.layout.pins_max), pins_,
-              TouchLog(part_of<session::TouchLane>(link_, link_.layout.touches_offset,
-                                                   session::kTouchLanes)),
-              doorbell_, serial_),
+              touch_log_of(link_), doorbell_, serial_),
       fallback_(std::move(link_.fallback), link_.arena.bytes().size()),
       writer_(link_.writable_arena.bytes(), link_.page_bytes, &fallback_),
       range_lanes_(

@@ -33,15 +33,20 @@ LookupBatch::LookupBatch(Client& client, std::span<const obj_id> ids, int32_t ti
   misses_.reserve(ids.size());
   ids_.reserve(ids.size());
   const bool is_served = client.table().is_served();
-  for (size_t i = 0; i < ids.size(); i++) {
+  // From the end, because what is noted first leaves first.
+  for (size_t i = ids.size(); i-- > 0;) {
     const auto seen = client.table().find_sealed(id_of(ids[i]));
     if (seen && is_served) {
       found[i] = {OBJ_OK, OBJ_PLACE_LOCAL_MEMORY, seen->data_bytes, seen->metadata_bytes};
+      client.reader().touches().note_refresh(seen->slot);
     } else {
       misses_.push_back(i);
       ids_.push_back(ids[i]);
     }
   }
+  std::ranges::reverse(misses_);
+  std::ranges::reverse(ids_);
+  if (misses_.size() > 1) number_ = next_batch_number();
   answers_.resize(misses_.size());
 }
 
@@ -49,6 +54,7 @@ std::optional<size_t> LookupBatch::next(const Room&, Order& order) {
   if (in_flight == kRequestsMax) return std::nullopt;
   order.kind = Order::Kind::kLookup;
   order.deadline_ns = deadline_ns();
+  order.batch = number_;
   order.lookups =
       static_cast<uint32_t>(std::min<size_t>(ids_.size() - started_, session::kLookupIdsMax));
   order.options = std::as_bytes(std::span(ids_).subspan(started_)).data();

@@ -36,6 +36,7 @@ class LookupBatch final : public Batch {
   std::vector<size_t> misses_;              // indices in `found_`
   std::vector<obj_id> ids_;                 // of those
   std::vector<session::Presence> answers_;  // the same
+  uint32_t number_ = 0;                     // see Order::batch
   size_t started_ = 0;
   size_t answered_ = 0;
   uint32_t silent_node_ = 0;  // has one of the objects

@@ -3,7 +3,6 @@
 
 #include <algorithm>
 #include <array>
-#include <atomic>
 #include <bit>
 #include <cstring>
 #include <memory>
@@ -19,12 +18,6 @@ namespace {
 
 constexpr int kNoResultYet = 1;
 
-// Not 0, and different for all long calls that are open at one time.
-uint32_t next_call_number() {
-  static std::atomic<uint32_t> last{0};
-  return last.fetch_add(2, std::memory_order_relaxed) + 1;
-}
-
 std::optional<Ticket> target_of(const GetMany& call, size_t index) {
   if (call.tickets.empty()) return Ticket{id_of(call.ids[index])};
   return Ticket::decode(std::bit_cast<Ticket::Bytes>(call.tickets[index]));
@@ -34,12 +27,13 @@ std::optional<Ticket> target_of(const GetMany& call, size_t index) {
 bool view_all(Client& client, const GetMany& call) {
   for (size_t i = 0; i < call.views.size(); i++) {
     const auto target = target_of(call, i);
-    if (!target ||
-        client.reader().try_view(target->id, call.views[i]) != LocalReader::Attempt::kViewed) {
+    if (!target || client.reader().try_view<false>(target->id, call.views[i]) !=
+                       LocalReader::Attempt::kViewed) {
       (void)release_many(client, call.views.first(i));
       return false;
     }
   }
+  client.reader().note_uses(call.views);
   return true;
 }
 
@@ -104,9 +98,13 @@ MultiGet::MultiGet(Client& client, const GetMany& call, Caller caller)
       if (client_.reader().release(views_[i])) add_member(i);
     }
   }
+  client_.reader().note_uses(views_);
+  const auto hits = std::ssize(members_);
   for (size_t i = 0; i < views_.size(); i++) {
     if (statuses_[i] == OBJ_ENOTFOUND) add_member(i);
   }
+  // objd counts the uses in the order of the members.
+  if (hits > 0) std::ranges::sort(members_, {}, &Member::index);
   if (members_.empty()) step_ = Step::kOver;
 }
 
@@ -116,7 +114,7 @@ bool MultiGet::view_hits() {
   for (size_t i = 0; i < views_.size(); i++) {
     statuses_[i] = OBJ_EINVAL;
     if (!targets_[i]) continue;
-    switch (client_.reader().try_view(targets_[i]->id, views_[i])) {
+    switch (client_.reader().try_view<false>(targets_[i]->id, views_[i])) {
       case LocalReader::Attempt::kViewed: statuses_[i] = OBJ_OK; break;
       case LocalReader::Attempt::kNoCell:
         statuses_[i] = OBJ_ELIMIT;
@@ -153,7 +151,7 @@ void MultiGet::choose_form(const Room& room) {
   const bool is_short =
       is_poll_ || members_.size() <= std::min(room.tags, session::kMoreRequestsMax);
   step_ = is_short ? Step::kGet : Step::kAdd;
-  call_ = is_short ? 0 : next_call_number();
+  call_ = is_short ? 0 : next_batch_number();
   note_time();
 }
 

@@ -4,6 +4,7 @@
 #include <algorithm>
 #include <array>
 #include <bit>
+#include <ranges>
 #include <tuple>
 
 #include "client/api/put_calls.hh"
@@ -37,9 +38,10 @@ uint64_t unsealed_bytes_of(const Order& order) { return order.data_bytes + order
 
 }  // namespace
 
-PutBatch::PutBatch(const Client& client, std::span<const obj_put_entry> entries, int32_t timeout_ms,
+PutBatch::PutBatch(Client& client, std::span<const obj_put_entry> entries, int32_t timeout_ms,
                    std::span<int> statuses)
     : Batch(deadline_after_ms(monotonic_ns(), timeout_ms)),
+      client_(client),
       entries_(entries),
       unsealed_bytes_max_(client.arena_bytes() / kUnsealedShare),
       unsealed_max_(client.table().slot_count() / kUnsealedShare),
@@ -126,8 +128,30 @@ std::optional<size_t> PutBatch::next(const Room& room, Order& order) {
   order.has_options = put.attributes_bytes + put.scope_bytes > 0;
   if (order.has_options) order.options = options_.data() + put.options_offset;
   unsealed_bytes_ += unsealed_bytes_of(order);
+  started_bytes_ += unsealed_bytes_of(order);
   started_++;
+  keep_head();
   return put.entry;
+}
+
+// Makes the first `count` puts the warmest objects, the earlier ones most of all.
+void PutBatch::refresh(size_t count) {
+  if (!client_.liveness().is_own()) return;
+  for (const Put& put : std::views::reverse(std::span(puts_).first(count))) {
+    const auto seen = client_.table().find_sealed(put.id);
+    if (seen) client_.reader().touches().note_refresh(seen->slot);
+  }
+}
+
+// A batch that is larger than the arena would otherwise evict its own beginning.
+void PutBatch::keep_head() {
+  const uint64_t arena_bytes = client_.arena_bytes();
+  if (started_bytes_ <= arena_bytes / 2) {
+    head_ = started_;
+  } else if (started_bytes_ - refreshed_at_bytes_ >= arena_bytes / 4) {
+    refreshed_at_bytes_ = started_bytes_;
+    refresh(head_);
+  }
 }
 
 void PutBatch::on_end(size_t entry, Operation& operation) {
@@ -136,6 +160,7 @@ void PutBatch::on_end(size_t entry, Operation& operation) {
 }
 
 Status PutBatch::finish() {
+  if (started_ > 1) refresh(started_);
   results_.close(stop_cause());
   for (const auto& [entry, first] : duplicates_) {
     if (results_.status(first) != OBJ_OK) results_.set(entry, results_.status(first));

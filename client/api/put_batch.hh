@@ -24,7 +24,7 @@ namespace obj::client {
 class PutBatch final : public Batch {
  public:
   // Checks the entries, and gives the bad ones their statuses.
-  PutBatch(const Client& client, std::span<const obj_put_entry> entries, int32_t timeout_ms,
+  PutBatch(Client& client, std::span<const obj_put_entry> entries, int32_t timeout_ms,
            std::span<int> statuses);
 
   bool has_more() const override { return started_ < puts_.size() && !is_stopped(); }
@@ -46,7 +46,10 @@ class PutBatch final : public Batch {
   Status add(const Client& client, size_t entry);
   Status add_options(const Client& client, const obj_put_entry& given, Put& put);
   void set_duplicates_aside();
+  void refresh(size_t count);
+  void keep_head();
 
+  Client& client_;
   const std::span<const obj_put_entry> entries_;
   const uint64_t unsealed_bytes_max_;
   const uint32_t unsealed_max_;
@@ -56,6 +59,9 @@ class PutBatch final : public Batch {
   std::vector<std::pair<size_t, size_t>> duplicates_;  // an entry, and the first with its id
   size_t started_ = 0;
   uint64_t unsealed_bytes_ = 0;
+  uint64_t started_bytes_ = 0;
+  size_t head_ = 0;                  // the first puts, which fill half of the arena
+  uint64_t refreshed_at_bytes_ = 0;  // `started_bytes_` when they were refreshed last
 };
 
 }  // namespace obj::client

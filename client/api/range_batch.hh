@@ -90,6 +90,7 @@ class RangeBatch {
   // Before the first fill(). The range's status is OBJ_ETIMEOUT until more is known.
   // REQUIRES: the ranges of one id are added one after the other.
   void add(obj_range& range, BufferPlace place = {});
+  size_t object_count() const { return objects_.size(); }
   bool has_unsent() const { return next_ < round_.size(); }
   // Writes the next requests of this round to the lane, and their pieces to `pieces`.
   // Returns how much of the lane's data they use. REQUIRES: has_unsent().

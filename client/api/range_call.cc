@@ -5,6 +5,7 @@
 #include <cinttypes>
 #include <functional>
 #include <memory>
+#include <ranges>
 #include <string>
 #include <utility>
 
@@ -20,12 +21,13 @@ bool lacks_buffer(const obj_range& range) {
   return range.buffer == nullptr && range.size_bytes > 0;
 }
 
-// Copies the ranges of one id under one pin. False: the object is not in this node's memory, or no
-// pin cell is free.
-bool read_local_ranges(Client& client, std::span<obj_range* const> ranges, uint32_t flags) {
+// Copies the ranges of one id under one pin. Nothing: the object is not in this node's memory, or
+// no pin cell is free. Else it returns the object's slot.
+std::optional<uint32_t> read_local_ranges(Client& client, std::span<obj_range* const> ranges,
+                                          uint32_t flags) {
   obj_view view;
-  if (client.reader().try_view(id_of(ranges.front()->id), view) != LocalReader::Attempt::kViewed)
-    return false;
+  const auto attempt = client.reader().try_view<false>(id_of(ranges.front()->id), view);
+  if (attempt != LocalReader::Attempt::kViewed) return std::nullopt;
   for (obj_range* const range : ranges) {
     range->object_bytes = view.data_bytes;
     const std::optional<Window> window = window_of(*range, view.data_bytes, flags);
@@ -34,8 +36,9 @@ bool read_local_ranges(Client& client, std::span<obj_range* const> ranges, uint3
     std::copy_n(static_cast<const std::byte*>(view.data) + window->offset, window->size_bytes,
                 static_cast<std::byte*>(range->buffer));
   }
+  const uint32_t slot = LocalReader::slot_of(view);
   client.reader().release(view);
-  return true;
+  return slot;
 }
 
 std::string range_failure_text(RangeBatch::Failure failure) {
@@ -104,15 +107,25 @@ RangeMisses read_what_is_local(Client& client, std::span<obj_range> ranges, uint
     if (lacks_buffer(*range)) range->status = OBJ_EINVAL;
     return range->status == OBJ_EINVAL;
   });
+  std::vector<uint32_t> later_slots;
+  std::optional<uint32_t> first_slot;  // apart, so that one object costs no allocation
   for (auto begin = grouped.begin(); begin != grouped.end();) {
     const auto end = std::find_if(begin + 1, grouped.end(), [&](const obj_range* range) {
       return !has_same_id(*range, **begin);
     });
-    if (!read_local_ranges(client, {begin, end}, flags)) {
+    const std::optional<uint32_t> slot = read_local_ranges(client, {begin, end}, flags);
+    if (!slot) {
       misses.ranges.insert(misses.ranges.end(), begin, end);
+    } else if (first_slot) {
+      later_slots.push_back(*slot);
+    } else {
+      first_slot = slot;
     }
     begin = end;
   }
+  TouchLog& touches = client.reader().touches();
+  for (const uint32_t slot : std::views::reverse(later_slots)) touches.note(slot);
+  if (first_slot) touches.note(*first_slot);
   return misses;
 }
 
@@ -152,6 +165,7 @@ RangeCall::RangeCall(Client& client, std::span<obj_range> ranges, RangeMisses mi
         uses_.empty() ? nullptr : &uses_[static_cast<size_t>(range - ranges.data())];
     batch_.add(*range, use != nullptr ? BufferPlace{use->number, use->offset} : BufferPlace{});
   }
+  if (batch_.object_count() > 1) number_ = next_batch_number();
   // next() must not allocate, and a long range in a buffer is several pieces of one lane.
   const size_t direct_pieces =
       uses_.empty() ? 0 : RangeBatch::kDirectBytesMax / session::kLaneDataBytes;
@@ -174,6 +188,7 @@ std::optional<size_t> RangeCall::next(const Room&, Order& order) {
   order.kind = Order::Kind::kReadRanges;
   order.deadline_ns = deadline_ns();
   order.lane = *lane;
+  order.batch = number_;
   order.count = static_cast<uint32_t>(flight.pieces.size());
   order.fills_buffer = std::ranges::any_of(flight.pieces, &RangeBatch::Piece::is_direct);
   return sent_++;

@@ -71,6 +71,7 @@ class RangeCall final : public Batch {
   size_t received_ = 0;
   bool is_unfenced_ = false;  // objd has gone while it was filling a registered buffer
   bool is_over_ = false;
+  uint32_t number_ = 0;  // see Order::batch
   bool is_first_round_ = true;
   uint64_t pause_ns_ = kFirstPauseNs;
   uint64_t resumes_ns_ = kForeverNs;  // kForeverNs: a round is under way

@@ -38,7 +38,11 @@ OrStatus<Layout> layout_of(const Welcome& welcome) {
   }
   if (welcome.pins_max == 0 || welcome.pins_max > session::kPinsMax)
     return does_not_fit("pins_max");
-  return Layout::of(welcome.requests_max, welcome.pins_max);
+  Layout layout = Layout::of(welcome.requests_max, welcome.pins_max);
+  if ((welcome.features & session::kFeatureUses) == 0) {
+    layout.segment_bytes = layout.long_touches_offset;
+  }
+  return layout;
 }
 
 // Beyond the end of its file a mapping ends the process with SIGBUS, so size comes before mapping.

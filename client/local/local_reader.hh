@@ -7,6 +7,7 @@
 #include <atomic>
 #include <cstdint>
 #include <optional>
+#include <ranges>
 #include <span>
 
 #include <obj/obj.h>
@@ -36,15 +37,17 @@ class LocalReader {
         bounds_{arena.size(), table.slot_count()},
         cells_(cells),
         pins_(pins),
-        touches_(touches),
         doorbell_(doorbell),
-        client_serial_(client_serial) {}
+        client_serial_(client_serial),
+        touches_(touches) {}
 
   enum class Attempt : uint8_t { kViewed, kAskDaemon, kNoCell };
 
   // kViewed: `view` is pinned and filled in. kAskDaemon: not found here, or just leaving; or there
   // is no daemon any more, which asking will tell.
   // kNoCell: it is there, but all pin cells are in use.
+  // Without `is_noted`, the caller notes the use, in the order that suits its batch.
+  template <bool is_noted = true>
   Attempt try_view(const ObjectId& id, obj_view& view) {
     // In a large table the head is in no cache. What does not need it is done while it comes.
     const uint32_t head = table_.head_of(id);
@@ -68,8 +71,19 @@ class LocalReader {
       return Attempt::kAskDaemon;
     }
     fill(view, *cell, word, seen->offset, seen->data_bytes, seen->metadata_bytes);
-    touches_.note(seen->slot);
+    if constexpr (is_noted) touches_.note(seen->slot);
     return Attempt::kViewed;
+  }
+
+  // REQUIRES: try_view() has filled the view.
+  static uint32_t slot_of(const obj_view& view) { return pin_slot(view.private_[0]); }
+  // Of a batch, the entries that are noted first leave first.
+  TouchLog& touches() { return touches_; }
+  // Notes the uses of these views, which try_view() has filled or left empty.
+  void note_uses(std::span<const obj_view> views) {
+    for (const obj_view& view : std::views::reverse(views)) {
+      if (view.private_[0] != 0) touches_.note(slot_of(view));
+    }
   }
 
   // Whether there still is an objd behind the table.
@@ -158,9 +172,9 @@ class LocalReader {
   ExtentBounds bounds_;
   std::span<PinCell> cells_;
   PinPool& pins_;
-  TouchLog touches_;
   Doorbell doorbell_;
   uint32_t client_serial_;
+  TouchLog touches_;
 };
 
 }  // namespace obj::client

@@ -2,6 +2,7 @@
 // client/rpc/batch.hh -- a request that consists of many operations.
 #pragma once
 
+#include <atomic>
 #include <cstddef>
 #include <cstdint>
 #include <optional>
@@ -13,6 +14,12 @@ namespace obj::client {
 
 class Operation;
 struct Order;
+
+// Not 0, and different for all batches that are open at one time.
+inline uint32_t next_batch_number() {
+  static std::atomic<uint32_t> last{0};
+  return last.fetch_add(2, std::memory_order_relaxed) + 1;
+}
 
 // Decides which operations to start, and keeps their results. BatchRunner starts them as tags
 // become free, so a batch may be longer than the ring.

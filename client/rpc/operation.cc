@@ -168,10 +168,11 @@ Request Operation::request(uint64_t now_ns) const {
       request.get.if_exists = order_.hints.if_exists ? 1 : 0;
       break;
     case RequestOp::kLookup:
-      request.lookup = {remaining_ms(order_.deadline_ns, now_ns), order_.lookups};
+      request.lookup = {remaining_ms(order_.deadline_ns, now_ns), order_.lookups, order_.batch};
       break;
     case RequestOp::kReadRanges:
-      request.ranges = {remaining_ms(order_.deadline_ns, now_ns), order_.lane, order_.count};
+      request.ranges = {remaining_ms(order_.deadline_ns, now_ns), order_.lane, order_.count,
+                        order_.batch};
       break;
     case RequestOp::kForget:
     case RequestOp::kPush: request.push.node = order_.node; break;

@@ -33,7 +33,8 @@ inline constexpr uint16_t kFeatureSilentRanges = 16;   // RangeVerdict::kSilent
 inline constexpr uint16_t kFeatureBuffers = 32;        // registered buffers, and ranges into them
 inline constexpr uint16_t kFeatureJudgedRanges = 64;   // RangeFailure
 inline constexpr uint16_t kFeatureDelimiter = 0x4000;  // ListQuery::delimiter
-inline constexpr uint16_t kFeatures = kFeatureDelimiter | kFeatureUnsupported |
+inline constexpr uint16_t kFeatureUses = 0x400;        // touches are in the LongTouchRings
+inline constexpr uint16_t kFeatures = kFeatureUses | kFeatureDelimiter | kFeatureUnsupported |
                                       kFeatureDurablePuts | kFeatureEvictingDrain |
                                       kFeatureSilentRanges | kFeatureBuffers | kFeatureJudgedRanges;
 inline constexpr uint32_t kNameBytes = 32;

@@ -27,6 +27,7 @@ inline constexpr uint32_t kStagingBlockBytes = 4096;
 inline constexpr uint32_t kOptionsBlockBytes = 1408;
 inline constexpr uint32_t kTouchLanes = 16;
 inline constexpr uint32_t kTouchesPerLane = 256;
+inline constexpr uint32_t kTouchesPerLongRing = 65536;
 inline constexpr uint32_t kDetailSlots = 16;
 inline constexpr uint32_t kDetailBytes = 1024;
 inline constexpr uint32_t kOwnerBytesMax = 31;
@@ -122,6 +123,7 @@ struct Request {
   struct Lookup {
     int32_t timeout_ms;  // 24
     uint32_t count;      // 28: 1..kLookupIdsMax
+    uint32_t batch;      // 32: the same for all requests of a call with several objects; else 0
   };
   struct Pin {
     char owner[kOwnerBytesMax + 1];  // 24: NUL-terminated, 1..31 bytes
@@ -145,6 +147,7 @@ struct Request {
     int32_t timeout_ms;  // 24: 0: only from this node's memory and fallback file
     uint32_t lane;       // 28
     uint32_t count;      // 32: of the lane's requests
+    uint32_t batch;      // 36: as that of Lookup
   };
   struct Cancel {
     uint32_t target_tag;  // 24
@@ -223,6 +226,11 @@ struct TouchLane {
 };
 static_assert(sizeof(TouchLane) == 64 + 4 * kTouchesPerLane);
 
+// Takes the place of a lane's `slot_plus_1` if both sides have kFeatureUses.
+struct LongTouchRing {
+  std::atomic<uint32_t> slot_plus_1[kTouchesPerLongRing];
+};
+
 // Why an operation failed, as a sentence. Text `n` (from 1, never 0) lies in slot n % kDetailSlots
 // until text n + kDetailSlots replaces it; `number` tells whether it still is the one meant.
 struct DetailSlot {
@@ -258,7 +266,7 @@ struct Layout {
   uint32_t staging_blocks;  // min(requests_max, kStagingBlocksMax)
   uint32_t range_lanes;     // min(requests_max / 4, kRangeLanesMax)
   uint64_t requests_offset, completions_offset, staging_offset, touches_offset, details_offset,
-      pins_offset, options_offset, ranges_offset, segment_bytes;
+      pins_offset, options_offset, ranges_offset, long_touches_offset, segment_bytes;
 
   // REQUIRES: both in range.
   static constexpr Layout of(uint32_t requests_max, uint32_t pins_max) {
@@ -282,6 +290,7 @@ struct Layout {
     layout.options_offset = take(uint64_t{requests_max} * kOptionsBlockBytes);
     layout.range_lanes = requests_max / 4 < kRangeLanesMax ? requests_max / 4 : kRangeLanesMax;
     layout.ranges_offset = take(layout.range_lanes * sizeof(RangeLane));
+    layout.long_touches_offset = take(kTouchLanes * sizeof(LongTouchRing));
     layout.segment_bytes = end;
     return layout;
   }

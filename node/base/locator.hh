@@ -14,6 +14,12 @@
 
 namespace obj {
 
+// Names a client's batch among those of all sessions. 0: its call has one object.
+constexpr uint64_t batch_of(uint32_t session, uint32_t number) {
+  constexpr unsigned kNumberBits = 32;
+  return number == 0 ? 0 : uint64_t{session} << kNumberBits | number;
+}
+
 class Locator {
  public:
   static constexpr size_t kIdsMax = 128;
@@ -31,7 +37,8 @@ class Locator {
 
   // Asks the directory about 1 to kIdsMax ids in one message, and returns a number above 0 for
   // cancel_lookup(). It has no deadline. `found` is called at most once, and must not call Locator.
-  virtual uint64_t look_up(std::span<const ObjectId> ids, Found found) = 0;
+  // The holders count the objects as used, in the `batch` of batch_of().
+  virtual uint64_t look_up(std::span<const ObjectId> ids, uint64_t batch, Found found) = 0;
   virtual void cancel_lookup(uint64_t number) = 0;
 };
 

@@ -10,12 +10,13 @@ namespace obj {
 static_assert(Locator::kIdsMax <= directory::wire::kLookupIdsMax);
 
 ClusterLocator::ClusterLocator(
-    const HolderQueries::Parts& parts,
+    const HolderQueries::Parts& parts, UseNotices& uses,
     std::function<void(const ObjectId&, const directory::Located&)> on_held)
     : self_(parts.node.self.node),
       gets_(parts.node.listeners.pulls),
       directory_(parts.directory),
       queries_(parts.queries),
+      uses_(uses),
       holders_(parts, {.on_held = std::move(on_held),
                        .on_not_held = [this](const ObjectId& id) { tell_if_nowhere(id); }}) {}
 
@@ -72,17 +73,29 @@ void ClusterLocator::tell_nowhere(const ObjectId& id, uint64_t last_get) {
 
 // ---- lookups ------------------------------------------------------------------------------------
 
-uint64_t ClusterLocator::look_up(std::span<const ObjectId> ids, Found found) {
-  auto on_answers = [this, asked = std::vector(ids.begin(), ids.end()),
+uint64_t ClusterLocator::look_up(std::span<const ObjectId> ids, uint64_t batch, Found found) {
+  auto on_answers = [this, batch, asked = std::vector(ids.begin(), ids.end()),
                      found = std::move(found)](directory::wire::Answers answers) {
     found_.clear();
     directory::Answer answer;
     for (const ObjectId& id : asked) {
       found_.push_back(answers.next(answer) ? presence_of(id, answer) : session::Presence{});
+      if (found_.back().place == session::Place::kRemoteMemory) note_use(id, answer, batch);
     }
+    uses_.hurry();
     found(found_);
   };
   return directory_.lookup_batch(ids, std::move(on_answers));
+}
+
+// One copy is enough to keep the promise. A primary is the last to leave its node.
+void ClusterLocator::note_use(const ObjectId& id, const directory::Answer& answer, uint64_t batch) {
+  const directory::Location* kept = nullptr;
+  for (const directory::Location& each : answer.shown()) {
+    if (each.copy.state != directory::CopyState::kSealed || each.node.node == self_) continue;
+    if (kept == nullptr || each.copy.role > kept->copy.role) kept = &each;
+  }
+  if (kept != nullptr) uses_.note(kept->node.node, id, batch);
 }
 
 // The nearest copy counts. This node's own is out of date, because the caller has looked for it.

@@ -11,6 +11,7 @@
 #include "base/seeded_id_hash.hh"
 #include "node/base/locator.hh"
 #include "node/cluster/holder_queries.hh"
+#include "node/cluster/use_notices.hh"
 
 namespace obj {
 
@@ -21,7 +22,7 @@ namespace obj {
 class ClusterLocator : public Locator {
  public:
   // `on_held`: the holder of a ticket has named its copy.
-  ClusterLocator(const HolderQueries::Parts& parts,
+  ClusterLocator(const HolderQueries::Parts& parts, UseNotices& uses,
                  std::function<void(const ObjectId&, const directory::Located&)> on_held);
 
   HolderQueries& holders() { return holders_; }
@@ -30,7 +31,7 @@ class ClusterLocator : public Locator {
 
   uint64_t follow(const ObjectId& id, GetHints hints, uint64_t deadline_ns,
                   uint64_t now_ns) override;
-  uint64_t look_up(std::span<const ObjectId> ids, Found found) override;
+  uint64_t look_up(std::span<const ObjectId> ids, uint64_t batch, Found found) override;
   void cancel_lookup(uint64_t number) override { directory_.cancel_batch(number); }
 
  private:
@@ -39,12 +40,14 @@ class ClusterLocator : public Locator {
                     const Result<directory::Located>& located);
   void tell_if_nowhere(const ObjectId& id);
   void tell_nowhere(const ObjectId& id, uint64_t last_get);
+  void note_use(const ObjectId& id, const directory::Answer& answer, uint64_t batch);
   session::Presence presence_of(const ObjectId& id, const directory::Answer& answer) const;
 
   const uint32_t self_;
   CallListener& gets_;
   directory::DirectoryClient& directory_;
   DirectoryQueries& queries_;
+  UseNotices& uses_;
   HolderQueries holders_;
   // The ids that confirm() has in flight. A value above 0 is the deadline of the gets that began
   // since, which need another lookup.

@@ -11,14 +11,15 @@
 #include "node/cluster/holder_queries.hh"
 #include "node/cluster/peer_wire.hh"
 #include "node/cluster/pushes.hh"
+#include "node/cluster/use_notices.hh"
 
 namespace obj {
 
 // Lifetime: the constructor's arguments must outlive it.  Threads: the reactor thread.
 class PeerRouter : public MessageHandler {
  public:
-  PeerRouter(MessageTransport& transport, Pushes& pushes, HolderQueries& holders)
-      : transport_(transport), pushes_(pushes), holders_(holders) {}
+  PeerRouter(MessageTransport& transport, Pushes& pushes, HolderQueries& holders, UseNotices& uses)
+      : transport_(transport), pushes_(pushes), holders_(holders), uses_(uses) {}
 
   void on_peer_up(PeerId /*peer*/, bool /*is_ours*/) override {}
   void on_message(PeerId peer, std::span<const std::byte> bytes) override {
@@ -30,6 +31,8 @@ class PeerRouter : public MessageHandler {
     const auto pass_on = [&](const auto& message) {
       if constexpr (requires { pushes_.take(peer, message); }) {
         pushes_.take(peer, message);
+      } else if constexpr (requires { uses_.take(peer, message); }) {
+        uses_.take(peer, message);
       } else {
         holders_.take(peer, message);
       }
@@ -39,12 +42,14 @@ class PeerRouter : public MessageHandler {
   void on_peer_down(PeerId peer, const Error& why) override {
     pushes_.on_peer_down(peer, why);
     holders_.on_peer_down(peer);
+    uses_.on_peer_down(peer);
   }
 
  private:
   MessageTransport& transport_;
   Pushes& pushes_;
   HolderQueries& holders_;
+  UseNotices& uses_;
 };
 
 }  // namespace obj

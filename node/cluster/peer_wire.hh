@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
-// node/cluster/peer_wire.hh -- the messages of Service::kNode: pushes, and queries to the holder
-// that a ticket names. Each answer repeats the tag of its request.
+// node/cluster/peer_wire.hh -- the messages of Service::kNode: pushes, queries to the holder that
+// a ticket names, and notices of uses. Each answer repeats the tag of its request.
 #pragma once
 
 #include <cstddef>
@@ -75,7 +75,23 @@ struct HolderAnswer {
   }
 };
 
-using Message = std::variant<Push, Pushed, HolderQuery, HolderAnswer>;
+inline constexpr size_t kNoticeUsesMax = 2048;  // about 40 KiB
+
+// The sender has used these objects of the receiver. It has no answer, and needs
+// directory::wire::kFeatureUses.
+struct UseNotice {
+  struct Use {
+    ObjectId id{};
+    bool follows = false;  // it is the next of the same batch as the sender's last use
+    static auto fields(auto& m) { return std::tie(m.id, m.follows); }
+  };
+
+  std::vector<Use> uses{};
+  static auto fields(auto& m) { return std::tie(m.uses); }
+  bool is_valid() const { return uses.size() <= kNoticeUsesMax; }
+};
+
+using Message = std::variant<Push, Pushed, HolderQuery, HolderAnswer, UseNotice>;
 
 inline ByteWriter encode(const Message& message) { return encode_message(message); }
 

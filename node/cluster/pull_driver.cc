@@ -7,6 +7,7 @@
 
 #include "base/check.hh"
 #include "base/log.hh"
+#include "node/base/locator.hh"
 #include "node/cluster/locations.hh"
 #include "store/object_extent.hh"
 #include "store/shared/slot.hh"
@@ -31,7 +32,7 @@ RemoteCopy copy_of(const ObjectId& id, const Source& source) {
 
 PullDriver::PullDriver(const ClusterParts& parts, directory::DirectoryClient& directory,
                        DirectoryQueries& queries, RemoteRestores& restores, LossWatch& losses,
-                       WarmUp warm_up, const PullOptions& options, uint64_t seed)
+                       UseNotices& uses, WarmUp warm_up, const PullOptions& options, uint64_t seed)
     : store_(parts.store),
       admission_(parts.admission),
       pins_(parts.pins),
@@ -39,6 +40,7 @@ PullDriver::PullDriver(const ClusterParts& parts, directory::DirectoryClient& di
       directory_(directory),
       restores_(restores),
       losses_(losses),
+      uses_(uses),
       calls_(parts.listeners.pulls),
       manager_(options, calls_.wants(), seed),
       peers_(
@@ -166,6 +168,7 @@ void PullDriver::work() {
     }
     if (!completions_.empty()) tell_completions();
   }
+  if (batch_uses_ > 0 && manager_.running_pulls() == 0) end_use_batch();
   due_ns_ = std::min(manager_.next_deadline_ns(), claims_.next_deadline_ns());
   if (manager_.running_pulls() > 0) due_ns_ = std::min(due_ns_, stalls_due_ns_);
 }
@@ -198,6 +201,7 @@ void PullDriver::tell_completions() {
       node = part.node;
       via = done.via;
       size_bytes += part.size_bytes;
+      if (via != ReadVia::kUcx || has_pulled_cache_) note_use(ticket.pull, part, via);
     } else {
       peers_.on_failed(part.node, *error, now_ns_);
     }
@@ -206,6 +210,30 @@ void PullDriver::tell_completions() {
   parts_in_flight_ -= completions_.size();
   completions_.clear();
   details_.clear();
+}
+
+// The holder sees a two-sided read. It is told all the same of a batch of cache objects, whose
+// order it cannot see.
+[[gnu::noinline]] void PullDriver::note_use(PullKey pull, const CompletedPart& part, ReadVia via) {
+  constexpr uint64_t kBatchNsMax = 100'000'000;
+  const Copy* const copy = find_copy(pull);
+  if (copy == nullptr || part.size_bytes == 0) return;
+  const bool is_in_batch = batch_uses_ > 0 || manager_.wanted_objects() > 1;
+  const bool is_cache = copy->spec.attributes.is_cache();
+  if (via == ReadVia::kUcx && !(is_cache && is_in_batch)) return;
+  const WantedObject* const object = manager_.find_wanted(copy->spec.id);
+  if (object == nullptr || !(object->is_wanted_for(Want::Purpose::kClient) ||
+                             object->is_wanted_for(Want::Purpose::kPrefetch))) {
+    return;
+  }
+  if (batch_uses_ > 0 && now_ns_ - batch_begun_ns_ > kBatchNsMax) end_use_batch();
+  if (batch_uses_++ == 0) batch_begun_ns_ = now_ns_;
+  uses_.note(part.node.node, copy->spec.id, batch_of(kPullSession, use_batch_));
+}
+
+void PullDriver::end_use_batch() {
+  use_batch_++;
+  if (std::exchange(batch_uses_, 0) > 1) uses_.hurry();
 }
 
 CompletedPart PullDriver::tell_detail(ReadTicket ticket, const Detail& detail,
@@ -263,6 +291,7 @@ void PullDriver::handle(const pull_action::Reserve& action) {
   copy.spec.origin = shape.origin;
   copy.spec.version = shape.version;
   copy.spec.attributes = shape.attributes;
+  if (shape.attributes.is_cache()) has_pulled_cache_ = true;
   copy.ref.reset();
   copy.is_shown = false;
   const bool would_drop = !has_storage_ && store_.room_for_copies() < shape.extent_bytes;

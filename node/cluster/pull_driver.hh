@@ -24,6 +24,7 @@
 #include "node/cluster/peer_table.hh"
 #include "node/cluster/pull_metrics.hh"
 #include "node/cluster/remote_restores.hh"
+#include "node/cluster/use_notices.hh"
 
 namespace obj {
 
@@ -31,8 +32,8 @@ class PullDriver : public ReadCompletions, private AdmissionListener, private St
  public:
   // The listeners in `parts` are called from settle().
   PullDriver(const ClusterParts& parts, directory::DirectoryClient& directory,
-             DirectoryQueries& queries, RemoteRestores& restores, LossWatch& losses, WarmUp warm_up,
-             const PullOptions& options, uint64_t seed);
+             DirectoryQueries& queries, RemoteRestores& restores, LossWatch& losses,
+             UseNotices& uses, WarmUp warm_up, const PullOptions& options, uint64_t seed);
   ~PullDriver() override { store_.remove_listener(*this); }
 
   // The transport that tells this its completions. Before the first settle().
@@ -120,6 +121,8 @@ class PullDriver : public ReadCompletions, private AdmissionListener, private St
   void count_latency();
   void run_timers();
   void tell_completions();
+  void note_use(PullKey pull, const CompletedPart& part, ReadVia via);
+  void end_use_batch();
   CompletedPart tell_detail(ReadTicket ticket, const Detail& detail, const Error*& error);
   void carry_out(const PullAction& action);
   void handle(const pull_action::Subscribe& action);
@@ -149,6 +152,7 @@ class PullDriver : public ReadCompletions, private AdmissionListener, private St
   directory::DirectoryClient& directory_;
   RemoteRestores& restores_;
   LossWatch& losses_;
+  UseNotices& uses_;
   CallListener& calls_;
   ReadCompletions* direct_reads_ = nullptr;
 
@@ -162,6 +166,11 @@ class PullDriver : public ReadCompletions, private AdmissionListener, private St
   bool has_pulled_ = false;  // by the actions that are being carried out
   bool is_stopped_ = false;
   bool has_sparing_wants_ = false;  // at any time so far
+  bool has_pulled_cache_ = false;   // the same
+  // Pulls that overlap in time count as one batch of uses.
+  uint32_t use_batch_ = 1;
+  uint32_t batch_uses_ = 0;
+  uint64_t batch_begun_ns_ = 0;
 
   std::vector<Copy> copies_;      // by slot_of_pull()
   std::vector<PullKey> sparing_;  // their tickets wait, and may not drop only copies

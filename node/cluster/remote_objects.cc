@@ -36,19 +36,20 @@ RemoteObjects::RemoteObjects(const ClusterParts& parts, MessageTransport& to_dir
       pushes_(
           to_nodes, parts.timers,
           [this](const ObjectId& id) { return parts_.listeners.prefetches.on_push(id, now_ns_); }),
+      uses_(parts, to_nodes, directory_, queries_),
       restores_(parts, directory_, queries_, now_ns_,
                 [this](const ObjectId& id, const directory::Located& located) {
                   driver_.on_locations(id, located, now_ns_);
                 }),
       reporter_(parts, directory_, membership_.puts(), deletes_),
-      driver_(parts, directory_, queries_, restores_, losses_,
+      driver_(parts, directory_, queries_, restores_, losses_, uses_,
               WarmUp(options.warm_connections, parts.self, options.seed, now_ns), options.pull,
               options.seed),
-      locator_({parts_, to_nodes, directory_, queries_, deletes_, reporter_},
+      locator_({parts_, to_nodes, directory_, queries_, deletes_, reporter_}, uses_,
                [this](const ObjectId& id, const directory::Located& located) {
                  driver_.on_locations(id, located, now_ns_);
                }),
-      peers_(to_nodes, pushes_, locator_.holders()),
+      peers_(to_nodes, pushes_, locator_.holders(), uses_),
       claims_(parts),
       records_(parts, &claims_),
       held_(parts.store, parts.pins, parts.leases, records_, parts.arena,

@@ -102,6 +102,7 @@ class RemoteObjects : public ClusterClient, private directory::DirectoryClientOw
   Result<void> push(const ObjectId& id, uint32_t node, uint64_t now_ns, DoneCallback done) override;
 
   Locator& locator() { return locator_; }
+  UseNotices& uses() { return uses_; }
 
   // ---- for operators ---------------------------------------------------------------------------
   Membership& membership() { return membership_; }
@@ -161,6 +162,7 @@ class RemoteObjects : public ClusterClient, private directory::DirectoryClientOw
   Membership membership_;  // before all that look at the records, which it may withhold
   DeleteAgent deletes_{parts_, directory_, membership_};
   Pushes pushes_;
+  UseNotices uses_;
   RemoteRestores restores_;
   LocationReporter reporter_;
   ExclusivePuts exclusive_puts_{directory_, parts_.timers};

@@ -43,6 +43,7 @@ void RangeJob::begin(SessionId session, session::RangeLane& lane, uint32_t count
     entry.stage = Stage::kNew;
     entry.is_located = false;
     entry.tried = 0;
+    entry.via.reset();
     if (find_destination(session, entry)) {
       ready_.push_back(index);
     } else {
@@ -362,6 +363,7 @@ bool RangeJob::take_completion(Entry& entry, const Error* error) {
 void RangeJob::on_read_done(uint32_t index, const Result<ReadProof>& result, ReadVia via) {
   Entry& entry = entries_[index];
   if (result && entry.source == Source::kOtherNode) {
+    entry.via = via;
     sources_.cluster->driver().count_received(via, entry.task.copy().node.node,
                                               entry.task.request().size_bytes);
   }
@@ -421,6 +423,18 @@ void RangeJob::stop() {
       if (stage == Stage::kPosted) cancel_post(index);
     }
   }
+}
+
+// The holder sees a two-sided read, but not its place in a batch.
+void RangeJob::note_uses(uint64_t batch) {
+  if (sources_.cluster == nullptr) return;
+  UseNotices& uses = sources_.cluster->uses();
+  for (Entry& entry : std::span(entries_).first(count_)) {
+    const bool is_news = entry.via && (entry.via != ReadVia::kUcx || batch != 0);
+    const RemoteCopy& copy = entry.task.copy();
+    if (is_news && !copy.is_record()) uses.note(copy.node.node, copy.id, batch);
+  }
+  if (batch != 0) uses.hurry();
 }
 
 void RangeJob::write_results() {

@@ -5,6 +5,7 @@
 
 #include <cstddef>
 #include <cstdint>
+#include <optional>
 #include <span>
 #include <memory>
 #include <utility>
@@ -68,6 +69,8 @@ class RangeJob {
   void stop();
   // Writes the results to the lane. REQUIRES: stop() was called, and !fills_buffer().
   void write_results();
+  // Tells the holders of the objects that it has read. `batch`: see batch_of().
+  void note_uses(uint64_t batch);
   // A transport may still write to a registered buffer.
   bool fills_buffer() const { return is_reading() && !buffers_.empty(); }
   // REQUIRES: !is_reading().
@@ -97,6 +100,7 @@ class RangeJob {
     Next next = Next::kDone;  // while it is kReady
     Source source = Source::kOwnRecord;
     bool is_located = false;
+    std::optional<ReadVia> via{};  // that brought bytes from another node
     uint8_t tried = 0;       // a bit for each copy in `located`
     uint64_t posted_ns = 0;  // of its last post to another node
     SpillPlace shared_place{};

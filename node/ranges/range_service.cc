@@ -3,6 +3,7 @@
 
 #include <algorithm>
 
+#include "node/base/locator.hh"
 #include "node/cluster/remote_objects.hh"
 
 namespace obj {
@@ -24,8 +25,12 @@ void RangeService::read(RequestId request, const op::ReadRanges& read, const Sha
   Lane& lane = lane_for(request.session, read.lane);
   if (lane.open) answer(lane, session::Outcome::kCancelled);
   lane.memory = lanes;
-  lane.open = Open{request.tag, read.count, read.timeout_ms == 0, features,
-                   deadline_after_ms(now_ns, read.timeout_ms)};
+  lane.open = Open{request.tag,
+                   read.count,
+                   read.timeout_ms == 0,
+                   features,
+                   deadline_after_ms(now_ns, read.timeout_ms),
+                   batch_of(request.session, read.batch)};
   advance(lane, now_ns);
 }
 
@@ -121,7 +126,10 @@ void RangeService::end(Lane& lane, session::Outcome outcome) {
     if (!open.outcome) lane.job.stop();
     open.outcome = outcome;
     if (lane.job.fills_buffer()) return;
-    if (outcome == session::Outcome::kOk) lane.job.write_results();
+    if (outcome == session::Outcome::kOk) {
+      lane.job.write_results();
+      lane.job.note_uses(open.batch);
+    }
   }
   answer(lane, outcome);
 }

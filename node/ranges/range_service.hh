@@ -60,6 +60,7 @@ class RangeService : public RangeRequests, private ReadCompletions {
     bool is_local;
     uint16_t features;  // of the client
     uint64_t deadline_ns;
+    uint64_t batch;  // see batch_of()
     bool is_begun = false;
     std::optional<session::Outcome> outcome{};  // it has ended, and waits for its reads
   };

@@ -3,6 +3,7 @@
 
 #include <algorithm>
 #include <optional>
+#include <ranges>
 #include <utility>
 
 #include "fabric/pull/pull_options.hh"
@@ -46,7 +47,7 @@ void CallLoader::add(Call& call) {
   call.is_resized = true;
   call.needs_request = true;
   note_change(call);
-  for (CallMember& member : call.members) find_here(member);
+  for (CallMember& member : std::views::reverse(call.members)) find_here(member);
   if (call.has_client()) context_.counters.restores += call.stored();
 }
 
@@ -133,8 +134,9 @@ void CallLoader::hold_all(Call& call) {
   }
 }
 
+// Each becomes the warmest, so the later members will leave first.
 void CallLoader::release_holds(Call& call) {
-  for (CallMember& member : call.members) release_hold(member);
+  for (CallMember& member : std::views::reverse(call.members)) release_hold(member);
 }
 
 inline void CallLoader::release_hold(CallMember& member) {

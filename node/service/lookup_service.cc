@@ -18,6 +18,7 @@ void LookupService::look_up(RequestId request, const op::Lookup& lookup) {
   const uint64_t deadline_ns = deadline_after_ms(context_.now_ns, lookup.timeout_ms);
   Batch& batch = batch_for(request.session, deadline_ns, lookup.ids.size());
   batch.requests.push_back({request.tag, lookup.ids.size()});
+  batch.call = lookup.batch;
   batch.ids.insert(batch.ids.end(), lookup.ids.begin(), lookup.ids.end());
   batch.found.resize(batch.ids.size());
   timer_.wake();
@@ -80,7 +81,7 @@ void LookupService::ask(Batches::iterator batch) {
   if (is_alone || unknown_.empty() || batch->deadline_ns <= context_.now_ns) return;
   batch->ask_ns = kForeverNs;
   batch->lookup = context_.locator->look_up(
-      unknown_,
+      unknown_, batch_of(batch->session, batch->call),
       [this, batch](std::span<const session::Presence> found) { on_found(batch, found); });
 }
 
@@ -109,6 +110,7 @@ session::Presence LookupService::find_here(const ObjectId& id, session::Presence
   using session::Place;
   const auto sight = context_.store.look_up(id);
   if (sight && sight->sealed) {
+    context_.store.refresh(sight->placement.ref);
     return {sight->placement.data_bytes, sight->placement.metadata_bytes, Place::kLocalMemory};
   }
   if (const SpillCopy* const copy = context_.find_cold(id)) {

@@ -46,6 +46,7 @@ class LookupService {
     std::vector<session::Presence> found{};  // for each id
     uint64_t ask_ns = 0;                     // 0: not asked yet; kForeverNs: an answer is awaited
     uint64_t lookup = 0;                     // the Locator's number for that answer
+    uint32_t call = 0;                       // op::Lookup::batch of its last request
   };
   using Batches = std::list<Batch>;
 

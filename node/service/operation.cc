@@ -96,7 +96,7 @@ Result<Operation> decode_lookup(const Request& request, std::span<const std::byt
   if (count == 0 || count > session::kLookupIdsMax || start >= blocks.size()) {
     return invalid("count");
   }
-  op::Lookup lookup{std::vector<ObjectId>(count), request.lookup.timeout_ms};
+  op::Lookup lookup{std::vector<ObjectId>(count), request.lookup.timeout_ms, request.lookup.batch};
   std::memcpy(static_cast<void*>(lookup.ids.data()), blocks.data() + start,
               count * sizeof(ObjectId));
   return lookup;
@@ -173,7 +173,8 @@ Result<Operation> decode(const Request& request, const Layout& layout,
     case RequestOp::kReadRanges:
       if (request.ranges.lane >= layout.range_lanes) return invalid("lane");
       if (request.ranges.count > session::kLaneRangesMax) return invalid("count");
-      return op::ReadRanges{request.ranges.lane, request.ranges.count, request.ranges.timeout_ms};
+      return op::ReadRanges{request.ranges.lane, request.ranges.count, request.ranges.timeout_ms,
+                            request.ranges.batch};
     case RequestOp::kSpill: return op::Spill{id};
     case RequestOp::kRestore: return op::Restore{id, request.get.timeout_ms};
     case RequestOp::kOpenScope: return decode_open_scope(request, options);

@@ -89,6 +89,7 @@ struct Stat {
 struct Lookup {
   std::vector<ObjectId> ids;  // 1..kLookupIdsMax
   int32_t timeout_ms;
+  uint32_t batch = 0;  // see session::Request
 };
 struct Cancel {
   uint32_t target_tag;
@@ -113,6 +114,7 @@ struct ReadRanges {
   uint32_t lane;
   uint32_t count;
   int32_t timeout_ms;
+  uint32_t batch = 0;
 };
 struct Spill {
   ObjectId id;

@@ -6,10 +6,12 @@
 #include <unistd.h>
 
 #include <algorithm>
+#include <utility>
 #include <cerrno>
 #include <cstring>
 
 #include "base/check.hh"
+#include "client/session/hello.hh"
 #include "base/memory_file.hh"
 #include "store/shared/pin_cell.hh"
 
@@ -172,18 +174,26 @@ void Session::collect_pins(uint32_t slot_count, std::vector<HeldPin>& pins) cons
   }
 }
 
-void Session::collect_touches(std::vector<uint32_t>& slots) {
-  auto* const lanes = at<const session::TouchLane>(layout_.touches_offset);
+uint32_t Session::collect_touches(std::vector<uint32_t>& slots, uint32_t extra_max) {
+  using session::kTouchesPerLane;
+  const auto* const lanes = at<const session::TouchLane>(layout_.touches_offset);
+  const auto* const long_rings = at<const session::LongTouchRing>(layout_.long_touches_offset);
+  const bool is_long = (peer_.features & session::kFeatureUses) != 0;
+  const uint32_t length = is_long ? session::kTouchesPerLongRing : kTouchesPerLane;
+  uint32_t extra = 0;
   for (uint32_t lane = 0; lane < session::kTouchLanes; lane++) {
     const uint32_t written = lanes[lane].written.load(std::memory_order_acquire);
-    const uint32_t fresh = std::min(written - touches_read_[lane], session::kTouchesPerLane);
+    const uint32_t unread = written - std::exchange(touches_read_[lane], written);
+    if (unread == 0) continue;
+    const uint32_t fresh = std::min({unread, length, kTouchesPerLane + extra_max - extra});
+    extra += fresh - std::min(fresh, kTouchesPerLane);
+    const auto* const ring = is_long ? long_rings[lane].slot_plus_1 : lanes[lane].slot_plus_1;
     for (uint32_t n = written - fresh; n != written; n++) {
-      const uint32_t entry =
-          lanes[lane].slot_plus_1[n % session::kTouchesPerLane].load(std::memory_order_relaxed);
+      const uint32_t entry = ring[n & (length - 1)].load(std::memory_order_relaxed);
       if (entry != 0) slots.push_back(entry - 1);
     }
-    touches_read_[lane] = written;
   }
+  return extra;
 }
 
 }  // namespace obj

@@ -86,7 +86,9 @@ class Session {
   // Leaves out what names none of `slot_count` slots: a client can fill all its cells with
   // nonsense.
   void collect_pins(uint32_t slot_count, std::vector<HeldPin>& pins) const;
-  void collect_touches(std::vector<uint32_t>& slots);
+  // Appends the latest touches: kTouchesPerLane of each lane, and up to `extra_max` more in all.
+  // Returns how many more it took. Earlier ones are dropped.
+  uint32_t collect_touches(std::vector<uint32_t>& slots, uint32_t extra_max = 0);
 
   uint32_t open_operations() const { return open_count_; }
 

@@ -8,6 +8,7 @@
 #include <algorithm>
 
 #include "base/check.hh"
+#include "base/clock.hh"
 #include "base/log.hh"
 
 namespace obj {
@@ -43,6 +44,7 @@ void SessionSet::end(SessionId session, const std::string& reason, bool is_breac
   recent_ = nullptr;
   ending_.push_back(session);
   std::erase(polled_, found->second.session.get());
+  keep_touches(*found->second.session);
   ended_count_++;
   if (is_breach) breaches_++;
   const Peer& peer = found->second.session->peer();
@@ -94,7 +96,29 @@ uint64_t SessionSet::pin_cells() const {
 }
 
 void SessionSet::collect_touches(std::vector<uint32_t>& slots) {
-  for (Session* session : polled_) session->collect_touches(slots);
+  slots.insert(slots.end(), left_touches_.begin(), left_touches_.end());
+  left_touches_.clear();
+  earn_touches();
+  for (Session* session : polled_)
+    extra_touches_ -= session->collect_touches(slots, extra_touches_);
+}
+
+// A touch costs up to 100 ns. At one a microsecond, busy readers take a tenth of the core at most.
+void SessionSet::earn_touches() {
+  constexpr uint64_t kNsATouch = 1000;
+  const uint64_t earned = (monotonic_ns() - earned_ns_) / kNsATouch;
+  earned_ns_ += earned * kNsATouch;
+  extra_touches_ = static_cast<uint32_t>(
+      std::min<uint64_t>(extra_touches_ + earned, session::kTouchesPerLongRing));
+}
+
+void SessionSet::keep_touches(Session& ending) {
+  constexpr std::ptrdiff_t kKept = session::kTouchesPerLongRing;
+  earn_touches();
+  extra_touches_ -= ending.collect_touches(left_touches_, extra_touches_);
+  if (std::ssize(left_touches_) > 2 * kKept) {
+    left_touches_.erase(left_touches_.begin(), left_touches_.end() - kKept);
+  }
 }
 
 void SessionSet::want_releases(bool wanted) {

@@ -73,6 +73,8 @@ class SessionSet : public Readers, public Answers {
     return session == recent_id_ ? recent_ : look_up(session);
   }
   Member* look_up(SessionId session);
+  void earn_touches();
+  void keep_touches(Session& ending);
 
   ControlHeader& control_;
   std::unordered_map<SessionId, Member> sessions_;
@@ -81,6 +83,9 @@ class SessionSet : public Readers, public Answers {
   std::vector<SessionId> ending_;
   SessionId recent_id_ = 0;  // of a session that is not ending, or 0
   Member* recent_ = nullptr;
+  std::vector<uint32_t> left_touches_;  // of sessions that have ended
+  uint32_t extra_touches_ = 0;          // that may be taken now: see earn_touches()
+  uint64_t earned_ns_ = 0;
   SessionId last_id_ = 0;
   uint64_t opened_ = 0;
   uint64_t ended_count_ = 0;

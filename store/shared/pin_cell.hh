@@ -29,4 +29,8 @@ constexpr bool pin_is_of(uint64_t word, uint32_t slot, uint64_t generation) {
   return word == make_pin(slot, generation);
 }
 
+// A *touch* is the slot of an object that a client has used. With this bit, the client has only
+// found the object, and may read it later.
+inline constexpr uint32_t kTouchIsRefresh = uint32_t{1} << 31;
+
 }  // namespace obj
