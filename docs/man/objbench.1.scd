@@ -10,6 +10,7 @@ objbench - measure the object store on this machine
 *objbench* *local* [_OPTION_...]++
 *objbench* *remote* [_OPTION_...]++
 *objbench* *shuffle* [_OPTION_...]++
+*objbench* *cache* [_FILE_] [_OPTION_...]++
 *objbench* *spill* [_OPTION_...]++
 *objbench* *figures* [_NAME_...] [*--json*|*--markdown*] [*--repeat* _N_] [*--list*] [*--objd* _PATH_] [*--rdma-device* _DEVICE_]++
 *objbench* *--help*|*--version*
@@ -22,13 +23,15 @@ objbench - measure the object store on this machine
 
 *objbench shuffle* runs an all-to-all between the clients of a cluster, checks every byte, and reports the rate.
 
+*objbench cache* replays requests for blocks on a cluster, and compares its hit rate with that of one ideal cache.
+
 *objbench spill* writes objects of several sizes to storage, reads them back, and reports rates and CPU time.
 
 *objbench figures* measures named figures, each beside a baseline of the same run, and says whether each
 reaches its target. Ratios carry over to other machines better than absolute numbers do.
 
 All commands describe the machine, start private daemons in a temporary folder, and clean up afterwards. They
-refuse to report from a debug or sanitizer build; *shuffle* runs there, and reports no times.
+refuse to report from a debug or sanitizer build; *shuffle* and *cache* run there, and report no times.
 
 *--help* after a command shows that command's options.
 
@@ -171,6 +174,59 @@ message that names the client.
 *--json*
 	Print one JSON object a line for each ratio: ratio, nodes, clients, memory_bytes, objects, checked_bytes,
 	map_seconds, reduce_seconds and bytes_per_second. The last three are null in a debug or sanitizer build.
+
+# CACHE
+
+objbench uses a private cluster without storage as a language model's server uses its KV cache. A request is a list of
+blocks, and a block is of use only with all before it. For each request, one node looks up the blocks, reads the leading
+hits with *obj_read_ranges*, checks every byte, and puts the missing blocks as cache objects. The requests run one after
+the other.
+
+The *hit rate* is the share of all blocks that were read. Beside it stands that of one LRU cache with the memory of all
+nodes, which evicts the later blocks of a request first. The bytes between nodes are those of remote hits, and those
+that nodes have handed to each other.
+
+_FILE_ is UTF-8 text with one request on each line, in one of three forms:
+
+```
+0 1 2 3
+[0, 1, 2, 3]
+{"hash_ids": [0, 1, 2, 3]}
+```
+
+Block numbers go from 0 to 2^64 - 1. In the first form, spaces, tabs, commas or semicolons separate them, and # begins a
+comment. The third form is that of Mooncake's traces; objbench ignores its other members. Empty lines are skipped.
+
+Without _FILE_, objbench makes up conversations. Each begins with one of eight system prompts and grows by 1 to 12
+blocks in a turn. Recent conversations go on more often than old ones.
+
+*--requests* _COUNT_
+	Replay only the first so many. Default: all of _FILE_, or 4000.
+
+*--seed* _NUMBER_
+	Equal seeds give equal conversations. Default: 1.
+
+*--nodes* _COUNT_
+	Number of nodes, on the loopback interface. Default: 4.
+
+*--writers* _COUNT_
+	The nodes that take the requests in turn. The others only lend their memory. Default: 1.
+
+*--memory* _SIZE_
+	Arena size of each node, a multiple of 2M. Default: 16M.
+
+*--size* _SIZE_
+	Size of a block, a multiple of 4K. Default: 16K.
+
+*--transports* _LIST_
+	As for *remote*. Default: tcp.
+
+*--objd* _PATH_
+	The daemon to start. Default: the one beside objbench.
+
+*--json*
+	Print one JSON object: nodes, writers, memory_bytes, block_bytes, requests, blocks, hits, ideal_hits, hit_rate,
+	ideal_hit_rate, ratio, moved_bytes and remote_read_bytes. The ratio is null if the ideal cache has no hit.
 
 # SPILL
 
@@ -447,7 +503,7 @@ free. Objects are put without being filled and are viewed in place, so no copy i
 	The load failed, or standard output is closed or full.
 
 *2*
-	The arguments are wrong.
+	The arguments are wrong, or the file of *cache* is.
 
 # EXAMPLES
 
@@ -457,6 +513,7 @@ $ objbench local --op put --size 64K --in-flight 16 --seconds 10
 $ objbench local --op mixed --zipf --socket /run/objd/objd.sock
 $ objbench remote --spawn 3 --sources 2 --size 64M --compare
 $ objbench shuffle --nodes 4 --memory 256M --ratio 0.5,2
+$ objbench cache requests.jsonl --nodes 4 --writers 4
 $ objbench spill --directory /mnt/nvme --size 4K,1M --compare
 ```
 

@@ -12,6 +12,7 @@
 #include "tools/objbench/harness/command_output.hh"
 #include "tools/objbench/figures/figures_command.hh"
 #include "tools/objbench/figures/first_put.hh"
+#include "tools/objbench/load/cache_command.hh"
 #include "tools/objbench/load/local_command.hh"
 #include "tools/objbench/load/remote_command.hh"
 #include "tools/objbench/load/shuffle_command.hh"
@@ -34,9 +35,11 @@ constexpr const char* kExamples =
     "  objbench remote --transport verbs --size 4K --in-flight 1 --compare\n"
     "  objbench remote --socket /run/a.sock --socket /run/b.sock --size 4K --in-flight 64\n"
     "  objbench shuffle --nodes 4 --memory 256M --ratio 0.5,2\n"
+    "  objbench cache requests.jsonl --nodes 4 --writers 4\n"
     "  objbench spill --directory /mnt/nvme --size 4K,1M --compare\n";
 
 struct Arguments {
+  CacheOptions cache;
   FiguresOptions figures;
   LocalOptions local;
   RemoteOptions remote;
@@ -208,6 +211,34 @@ void add_shuffle(CLI::App& app, ShuffleOptions& options) {
   command->add_flag("--json", options.as_json, "one JSON object a ratio; the machine on stderr");
 }
 
+void add_cache(CLI::App& app, CacheOptions& options) {
+  CLI::App* const command = app.add_subcommand(
+      "cache", "Replay requests for blocks, and compare the hit rate with that of one ideal LRU");
+  auto* const file = command->add_option(
+      "FILE", options.file, "a request on each line, as block numbers; none: a synthetic chat");
+  command
+      ->add_option("--requests", options.requests,
+                   "how many to replay (default: all of FILE, or 4000)")
+      ->check(CLI::Range(1, 1'000'000));
+  command->add_option("--seed", options.seed, "of the synthetic chat")
+      ->excludes(file)
+      ->capture_default_str();
+  command->add_option("--nodes", options.nodes, "nodes of the cluster")
+      ->check(CLI::Range(1, 64))
+      ->capture_default_str();
+  command->add_option("--writers", options.writers, "nodes that take the requests in turn")
+      ->check(CLI::Range(1, 64))
+      ->capture_default_str();
+  command->add_option("--memory", options.memory_bytes, "arena of each node (default: 16M)")
+      ->transform(obj::size_argument());
+  command->add_option("--size", options.block_bytes, "of a block (default: 16K)")
+      ->transform(obj::size_argument());
+  command->add_option("--transports", options.transports, "UCX_TLS of the nodes: tcp or tcp,shm")
+      ->capture_default_str();
+  command->add_option("--objd", options.objd, "the daemon to start (default: beside objbench)");
+  command->add_flag("--json", options.as_json, "the report as one JSON object");
+}
+
 void add_spill(CLI::App& app, SpillOptions& options) {
   CLI::App* const command = app.add_subcommand(
       "spill", "Write objects to storage and read them back, in order and at random");
@@ -277,6 +308,7 @@ struct End {
 };
 
 int run_command(const CLI::App& command, const Arguments& arguments, Supervisor& supervisor) {
+  if (command.get_name() == "cache") return run_cache(arguments.cache, supervisor);
   if (command.get_name() == "figures") return run_figures(arguments.figures, supervisor);
   if (command.get_name() == "remote") return run_remote(arguments.remote, supervisor);
   if (command.get_name() == "shuffle") return run_shuffle(arguments.shuffle, supervisor);
@@ -300,6 +332,7 @@ int run(int argc, char** argv) {
   const CLI::App* const local = add_local(app, arguments);
   add_remote(app, arguments.remote);
   add_shuffle(app, arguments.shuffle);
+  add_cache(app, arguments.cache);
   add_spill(app, arguments.spill);
   const CLI::App* const first_put = add_first_put(app, arguments);
   try {  // CLI11 reports by throwing; that ends here

@@ -99,12 +99,34 @@ class Arguments(unittest.TestCase):
                  ["remote", "--socket", "a", "--spawn", "2"], ["remote", "--readers", "0"],
                  ["spill", "--size", "4K,x"], ["spill", "--copies", "3"], ["spill", "--compression", "zip"],
                  ["shuffle", "--ratio", "0"], ["shuffle", "--ratio", "1,nan"], ["shuffle", "--memory", "3M"],
-                 ["shuffle", "--nodes", "64", "--clients", "5"], ["what"], [])
+                 ["shuffle", "--nodes", "64", "--clients", "5"], ["cache", "--writers", "5"],
+                 ["cache", "--size", "1000"], ["cache", "--size", "0"], ["cache", "--memory", "3M"],
+                 ["cache", "no/such/file"], ["cache", "/"], ["cache", __file__], ["what"], [])
         with Scratch() as scratch:
             for arguments in wrong:
                 done = scratch.run(*arguments)
                 self.assertEqual((done.returncode, done.out), (2, ""), arguments)
                 self.assertNotEqual(done.err, "", arguments)
+
+
+class Cache(unittest.TestCase):
+    def test_counts_the_leading_hits_of_a_file_and_leaves_nothing(self):
+        with tempfile.NamedTemporaryFile("w") as trace, Scratch() as scratch:
+            trace.write("1 2 3\n1 2 4 5\n9 2 3\n1 2 4 5 6\n")
+            trace.flush()
+            done = scratch.run("cache", trace.name, "--nodes", "1", "--memory", "2M")
+            self.assertEqual(done.returncode, 0, done.err)
+            self.assertEqual((scratch.left(), scratch.daemon()), ([], None))
+        self.assertRegex(done.out, r"hit rate +0.400 \(6 blocks\)\none ideal LRU +0.400 \(6 blocks\)")
+
+    def test_hits_on_another_node_count_as_bytes_between_nodes(self):
+        with Scratch() as scratch:
+            done = scratch.run("cache", "--nodes", "2", "--writers", "2", "--requests", "60", "--json")
+        self.assertEqual(done.returncode, 0, done.err)
+        report = json.loads(done.out)
+        self.assertGreater(report["ratio"], 0.5)
+        self.assertGreater(report["remote_read_bytes"], 0)
+        self.assertGreaterEqual(report["moved_bytes"], report["remote_read_bytes"])
 
 
 class Shuffle(unittest.TestCase):

@@ -3,6 +3,7 @@ gtest_programs += {
   'folder': 'tools/objbench',
   'tests': [
     'access_order',
+    'cache_trace',
     'cpu_place',
     'figure',
     'figure_output',
