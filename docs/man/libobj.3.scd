@@ -351,7 +351,8 @@ int obj_get_with_async(struct obj_client *client, const struct obj_id *id,
 ```
 
 *obj_lookup*() says whether objects exist anywhere in the cluster, and how large they are. It moves and pins nothing, and
-waits for no put. The list may have any length and may repeat ids. Up to 2,048 ids take one round trip to the directory,
+waits for no put. An object that it finds counts as used, so it is not the next to be evicted.
+The list may have any length and may repeat ids. Up to 2,048 ids take one round trip to the directory,
 or a few if their names have more than about 400 bytes.
 
 Each entry of _found_ has the sizes, the _place_ of the nearest copy, and a _status_:

@@ -184,7 +184,7 @@ These options may come before or after the command.
 
 *where* _ID_...
 	Show the name and options of the objects, and each copy with its node, role and state. The *primary* copy is the one that its node
-	keeps. *secondary* copies were fetched by gets and are evicted first. A *partial* copy is still being
+	keeps. *secondary* copies were fetched by gets and are usually evicted first. A *partial* copy is still being
 	fetched, and already serves other nodes. The exit status is 1 if one of the objects is on no node.
 	An object is *missing* while the node of its last copy is silent, and a kept one is *lost* after that.
 
@@ -398,7 +398,7 @@ add new ones.
 	The use of the arena's memory. unsealed, sealed, withdrawn (deleted but still viewed), withheld and the free
 	memory add up to the capacity. Five accounts are parts of sealed: owner_pinned; kept (never dropped, though
 	storage may take them); secondary (copies from
-	other nodes, which are evicted first); being_spilled; and spilled (durable in storage, so they can be
+	other nodes, which are usually evicted first); being_spilled; and spilled (durable in storage, so they can be
 	evicted).
 
 	Two accounts are separate. reserve is the objects in the part of the arena that only restores use, whose

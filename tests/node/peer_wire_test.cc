@@ -33,6 +33,8 @@ void expect_golden(const Message& message, const std::string& golden) {
 
 TEST(PeerWire, golden_bytes_of_each_message) {
   expect_golden(Push{7, id_number(1)}, "001800070000000000000001000000000000000000000000000000");
+  expect_golden(UseNotice{{{id_number(1), true}}},
+                "041500010011000100000000000000000000000000000001");
   expect_golden(Pushed{7, true}, "010900070000000000000001");
   expect_golden(HolderQuery{7, 3, {id_number(1)}},
                 "021e000700000000000000030000000100010000000000000000000000000000"

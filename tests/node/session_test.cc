@@ -12,6 +12,7 @@
 #include <cstring>
 #include <thread>
 
+#include "client/session/hello.hh"
 #include "base/clock.hh"
 #include "base/futex.hh"
 
@@ -196,6 +197,28 @@ TEST_F(SessionTest, reads_each_touch_once_and_the_latest_of_an_overrun) {
   session_.collect_touches(slots);
   ASSERT_EQ(slots.size(), session::kTouchesPerLane);
   EXPECT_EQ(slots.back(), 999u);
+}
+
+TEST(Session, takes_the_latest_touches_of_a_long_ring_as_far_as_it_may) {
+  constexpr Layout kLayout = Layout::of(16, 64);
+  Session session =
+      Session::create(7, Peer{1, 2, false, "test", session::kFeatureUses}, kLayout).value();
+  const Mapping client = Mapping::map(session.segment_file().get(), kLayout.segment_bytes,
+                                      Mapping::Access::kReadWrite, 4096)
+                             .value();
+  auto& lane = *reinterpret_cast<session::TouchLane*>(&client.bytes()[kLayout.touches_offset]);
+  auto& ring =
+      *reinterpret_cast<session::LongTouchRing*>(&client.bytes()[kLayout.long_touches_offset]);
+  for (uint32_t slot = 0; slot < 5000; slot++) ring.slot_plus_1[slot].store(slot + 1);
+  lane.written.store(2000);
+  std::vector<uint32_t> slots;
+  EXPECT_EQ(session.collect_touches(slots, 10'000), 2000 - session::kTouchesPerLane);
+  EXPECT_EQ(slots.size(), 2000u);
+  slots.clear();
+  lane.written.store(5000);
+  EXPECT_EQ(session.collect_touches(slots, 100), 100u);
+  ASSERT_EQ(slots.size(), session::kTouchesPerLane + 100);
+  EXPECT_EQ(slots.back(), 4999u);
 }
 
 TEST_F(SessionTest, rings_only_a_client_that_sleeps) {

@@ -11,7 +11,7 @@ endforeach
 
 foreach name : ['limits', 'listing',
                 'values', 'pins', 'drafts', 'waiting', 'processes', 'daemon', 'cluster', 'scopes', 'manual',
-                'options', 'batches', 'awaiting', 'ranges', 'tickets', 'kv', 'kv_engines',
+                'recency', 'options', 'batches', 'awaiting', 'ranges', 'tickets', 'kv', 'kv_engines',
                 'losses', 'durable', 'habits', 'sharing', 'filling', 'registered']
   test('python/' + name, package_python,
     args: ['-m', 'pytest', '-q', '-p', 'no:cacheprovider', '-W', 'error::pytest.PytestWarning',

@@ -20,6 +20,7 @@ gtest_programs += {
     'retention',
     'owner_pins',
     'populate',
+    'recency',
     'slices',
     'store_listener',
     'system_memory',
