@@ -33,7 +33,8 @@ inline void store_barrier() {
 #if defined(__x86_64__)
   _mm_sfence();
 #elif defined(__aarch64__)
-  asm volatile("dmb ishst" ::: "memory");
+  // The outer shareable domain includes the RDMA cards that read the table.
+  asm volatile("dmb oshst" ::: "memory");
 #else
   std::atomic_thread_fence(std::memory_order_seq_cst);
 #endif

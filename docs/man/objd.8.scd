@@ -54,7 +54,7 @@ Every key of *objd.conf*(5) is an option too, with dashes for underscores: *--so
 *--secret-file*, *--node-id*, *--net-devices*, *--same-host*,
 *--ucx-transports*, *--warm-connections*, *--failure-domain*, *--transport*,
 *--rdma-device*, *--rdma-address*, *--rdma-pkey*, *--rdma-service-level*, *--rdma-traffic-class*,
-*--rdma-relaxed-ordering*, *--rdma-lanes*, *--rdma-timeout*, *--rdma-retries*,
+*--rdma-relaxed-ordering*, *--rdma-lanes*, *--rdma-timeout*, *--rdma-retries*, *--rdma-mtu*,
 *--object-chunk-size*, *--max-bytes-in-flight*,
 *--pull-timeout-ms*, *--pull-bandwidth*, *--pull-bandwidth-get*, *--pull-bandwidth-wait*,
 *--pull-bandwidth-prefetch*, *--heartbeat-ms*, *--spill-directory*, *--s3-credentials-file*, *--object-spilling-threshold*,

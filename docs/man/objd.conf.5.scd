@@ -268,8 +268,9 @@ Lists
 *rdma_device* = _PORTS_
 	The RDMA ports for verbs: _mlx5_0_, _mlx5_0:1_, up to 16 with commas, or *all*. objd registers its
 	memory with each, and pairs ports of the same name on two nodes. It uses a port that is down at the
-	start as soon as it is up. Empty: the fastest port; among equals InfiniBand, then the port with the
-	address of *listen*. Default: empty.
+	start, or whose device is absent, as soon as it is up. *all* means the cards that are there at the start,
+	or else the first that comes. Empty: the fastest port; among equals InfiniBand, then the port with the
+	address of *listen*, then the lowest PCI address. Default: empty.
 
 *rdma_address* = _SUBNET_
 	objd uses only RoCE addresses in this subnet, such as _10.1.0.0/16_, and prefers a port that has one.
@@ -293,6 +294,11 @@ Lists
 *rdma_lanes* = _COUNT_
 	How many queue pairs this node opens to each node that it reads from, 1 to 16. Each port gets at least
 	one. The node opens one more for small reads. Default: 2.
+
+*rdma_mtu* = _BYTES_
+	The largest RDMA packet: 256, 512, 1024, 2048 or 4096. With *auto*, each queue pair starts at the MTU of
+	its ports, and halves it while full packets are lost. Each step takes about 2 s and logs
+	*verbs_mtu_lowered*; the setting saves them. Default: auto.
 
 *rdma_timeout* = _EXPONENT_
 	A queue pair resends after 4.096 us times two to this power, 8 to 22. Default: 16, which is 0.27 s.

@@ -8,6 +8,8 @@
 #include <cstring>
 #include <fstream>
 #include <memory>
+#include <string_view>
+#include <utility>
 
 #include "base/parse.hh"
 #include "fabric/verbs/own_addresses.hh"
@@ -18,6 +20,9 @@ namespace {
 
 constexpr int kGidsMax = 256;  // of a port: an address handle has eight bits for the index
 constexpr uint32_t kAmazonVendor = 0x1d0f;
+// As sysfs writes them. All of NVIDIA's (Mellanox's) network cards have RDMA.
+constexpr std::string_view kInfinibandClass = "0x0207";
+constexpr std::string_view kNvidiaVendor = "0x15b3";
 
 struct ListDeleter {
   void operator()(ibv_device** list) const { ::ibv_free_device_list(list); }
@@ -147,6 +152,13 @@ DeviceFamily family_of(const ibv_device& device, uint32_t vendor) {
   return vendor == kAmazonVendor ? DeviceFamily::kEfa : DeviceFamily::kOther;
 }
 
+// Such as "0000:3b:00.0"; empty for a software device.
+std::string bus_address_of(const ibv_device& device) {
+  std::error_code error;
+  return std::filesystem::read_symlink(std::string(device.ibdev_path) + "/device", error)
+      .filename();
+}
+
 DeviceInfo device_of(ibv_device& device, const OwnAddresses& own) {
   DeviceInfo info;
   info.name = ::ibv_get_device_name(&device);
@@ -180,8 +192,29 @@ std::vector<DeviceInfo> list_devices() {
   const DeviceListHandle list = get_list(count);
   std::vector<DeviceInfo> devices;
   const OwnAddresses own = count > 0 ? own_addresses() : OwnAddresses();
-  for (int i = 0; i < count; i++) devices.push_back(device_of(*list.get()[i], own));
+  // libibverbs promises no order, and equal hosts must choose the same among equal cards.
+  std::vector<ibv_device*> sorted(list.get(), list.get() + count);
+  std::ranges::sort(sorted, {}, [](ibv_device* device) {
+    return std::pair(bus_address_of(*device), std::string(::ibv_get_device_name(device)));
+  });
+  devices.reserve(sorted.size());
+  for (ibv_device* const device : sorted) devices.push_back(device_of(*device, own));
   return devices;
+}
+
+bool may_get_device(const std::filesystem::path& sysfs) {
+  std::error_code error;
+  if (std::filesystem::exists(sysfs / "class/infiniband_verbs", error)) return true;
+  std::filesystem::directory_iterator each(sysfs / "bus/pci/devices", error);
+  for (; !error && each != std::filesystem::directory_iterator(); each.increment(error)) {
+    std::string kind;
+    std::string vendor;
+    std::ifstream(each->path() / "class") >> kind;
+    std::ifstream(each->path() / "vendor") >> vendor;
+    const bool is_network = kind.starts_with("0x02");
+    if (kind.starts_with(kInfinibandClass) || (is_network && vendor == kNvidiaVendor)) return true;
+  }
+  return false;
 }
 
 PortInfo describe_port(ibv_context& context, uint8_t number) {

@@ -2,6 +2,7 @@
 // fabric/verbs/device_list.hh -- the RDMA devices of this machine.
 #pragma once
 
+#include <filesystem>
 #include <vector>
 
 #include "base/result.hh"
@@ -11,8 +12,12 @@
 namespace obj::verbs {
 
 // All of them, also those that cannot be used (DeviceInfo::problem). Empty: there is none, or the
-// kernel has no RDMA.
+// kernel has no RDMA. They are sorted by PCI address, and then by name.
 std::vector<DeviceInfo> list_devices();
+
+// Whether a machine without devices has an RDMA card or the kernel's part of verbs, so that a
+// device may yet come.
+bool may_get_device(const std::filesystem::path& sysfs = "/sys");
 
 // One port of an open device, as it is now.
 PortInfo describe_port(ibv_context& context, uint8_t number);

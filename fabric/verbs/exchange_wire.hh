@@ -94,7 +94,17 @@ struct Reading {
   friend bool operator==(const Reading&, const Reading&) = default;
 };
 
-using ExchangeMessage = std::variant<Offer, Answer, Refusal, Reading>;
+// The owner asks for these lanes to be offered anew. Not answered.
+struct Recall {
+  uint32_t lanes = 0;    // a bit for each index
+  bool is_lost = false;  // their port is down; otherwise a better one is back
+
+  static auto fields(auto& m) { return std::tie(m.lanes, m.is_lost); }
+  bool is_valid() const { return lanes >> kLanesMax == 0; }
+  friend bool operator==(const Recall&, const Recall&) = default;
+};
+
+using ExchangeMessage = std::variant<Offer, Answer, Refusal, Reading, Recall>;
 
 // REQUIRES: counts within the limits above. A reason that is longer than kReasonBytesMax or not
 // printable is cut or replaced.

@@ -250,7 +250,7 @@ void IbvAdapter::look_at_port() {
   facts_.obstacle = obstacle(port, wishes);
   if (!facts_.obstacle.empty()) return;
   lid_ = port.lid;
-  mtu_bytes_ = port.mtu_bytes;
+  mtu_bytes_ = std::min(port.mtu_bytes, options_.mtu_bytes_max);
   facts_.gids = ranked(port.gids, wishes.address, wishes.within);
   facts_.read_bytes_max = std::min(port.message_bytes_max, uint32_t{1} << 30);
   traffic_class_ = options_.traffic_class.value_or(port.traffic_class.value_or(0));

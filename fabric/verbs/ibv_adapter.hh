@@ -33,6 +33,7 @@ struct AdapterOptions {
   // Seven would mean for ever on soft-RoCE. A dead peer is noticed sooner, by heartbeats.
   uint8_t timeout_exponent = 16;
   uint8_t retries = 6;
+  uint32_t mtu_bytes_max = 4096;
   // Of RoCEv2: DSCP << 2 | ECN. Empty: the one that is set for the port, else 0.
   std::optional<uint8_t> traffic_class{};
   uint8_t service_level = 0;              // on RoCE, the Ethernet priority

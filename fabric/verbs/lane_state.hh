@@ -3,7 +3,7 @@
 //
 //           queue pair made   offer sent    owner connected    probe brought the right bytes
 //     Idle ----> Creating --------> Offered ---------> Probing -------------------> Up
-//      ^            | error, late      | refused, late    | error, late             | error
+//      ^            | error, late      | refused          | error, late             | error
 //      |            |                  '------------------+                         |
 //      |<-----------|--- a GID is left to try ------------+ none is left            v
 //      |            '-------------------------------------'------------------> Broken
@@ -12,6 +12,9 @@
 // A port may have several GIDs, and which of them lead to the owner only a probe tells: each is
 // tried, best first, before the lane is called broken. The next round asks for another port of the
 // owner. What worked is kept for as long as the connection for messages lasts.
+//
+// A late answer says nothing about an address: the owner's card may be busy with the queue pairs of
+// a thousand readers. The lane waits for as long as the connection lives, but no read waits for it.
 #pragma once
 
 #include <algorithm>
@@ -25,7 +28,7 @@
 namespace obj::verbs {
 
 struct LaneTimes {
-  uint64_t connect_ns = 2'000'000'000;  // to make a queue pair; from the offer to the probe's bytes
+  uint64_t connect_ns = 2'000'000'000;  // for each of: a queue pair, the answer, the probes
   uint64_t retry_least_ns = 50'000'000;
   uint64_t retry_most_ns = 10'000'000'000;
 };
@@ -67,9 +70,16 @@ class LaneState {
     deadline_ns_ = now_ns + times_.connect_ns;
   }
   // REQUIRES: kOffered.
-  void on_connected() {
+  void on_connected(uint64_t now_ns) {
     OBJ_CHECK(state_ == State::kOffered);
     state_ = State::kProbing;
+    deadline_ns_ = now_ns + times_.connect_ns;
+  }
+  // REQUIRES: kOffered.
+  void on_answer_late() {
+    OBJ_CHECK(state_ == State::kOffered);
+    was_broken_ = true;
+    deadline_ns_ = kForeverNs;
   }
   // REQUIRES: kProbing.
   void on_probed() {
@@ -92,6 +102,10 @@ class LaneState {
       }
       rounds_++;
     }
+    back_off(now_ns, jitter);
+  }
+  // A failure that is not the address's fault: the next attempt is the same.
+  void back_off(uint64_t now_ns, Jitter& jitter) {
     tried_ = 0;
     state_ = State::kBroken;
     was_broken_ = true;
@@ -105,6 +119,11 @@ class LaneState {
     rounds_ = 0;
     was_broken_ = false;
     deadline_ns_ = kForeverNs;
+  }
+  // The owner has a better port for it. Reads may wait for the new attempt.
+  void ask_for_best() {
+    state_ = State::kIdle;
+    tried_ = rounds_ = 0;
   }
   // The port has other GIDs now. A lane that is up stays so.
   void on_port_changed(uint32_t candidates) {
@@ -122,7 +141,7 @@ class LaneState {
   void hasten(uint64_t at_ns) {
     if (state_ == State::kBroken) deadline_ns_ = std::min(deadline_ns_, at_ns);
   }
-  // Time passed. True: it is overdue, so on_failed() is due.
+  // Time passed. True: it is overdue, so on_answer_late() or on_failed() is due.
   bool tick(uint64_t now_ns) {
     if (now_ns < next_ns()) return false;
     if (state_ == State::kBroken) {

@@ -2,6 +2,7 @@
 // fabric/verbs/link.hh -- what a reader keeps of one owner: the connection for messages, the lanes.
 #pragma once
 
+#include <algorithm>
 #include <cstdint>
 #include <deque>
 #include <memory>
@@ -26,6 +27,9 @@ struct Lane {
   Lane(Link& link_, uint8_t index_, uint8_t rail_, uint32_t candidates, const LaneTimes& times)
       : link(link_), index(index_), rail(rail_), state(candidates, times) {}
 
+  // Of its queue pair. REQUIRES: the owner has answered.
+  uint32_t mtu_bytes() const { return std::min(owner.mtu_bytes, queue->address().mtu_bytes); }
+
   Link& link;
   const uint8_t index;
   const uint8_t rail;
@@ -41,6 +45,9 @@ struct Lane {
   std::shared_ptr<const NodeMemory> memory{};  // the owner's, as told in the answer
   TableShape table{};                          // where the slots are in it
   bool is_dirty = false;                       // listed for posting
+  bool has_short_probe = false;                // it came, and the probe of full packets is due
+  uint32_t mtu_bytes_max = UINT32_MAX;         // less once larger packets were lost
+  uint64_t recalled_ns = kForeverNs;           // the latest time for offering it anew
   std::string tried{};  // candidates in vain, since it was last up, for people
 };
 

@@ -14,8 +14,10 @@ namespace {
 constexpr Error kOtherNode{ErrorCode::kStale, 0,
                            "verbs: another node, or a later start of it, answers at this address"};
 constexpr Error kDialTimeout{ErrorCode::kTimeout, 0, "verbs: the node does not answer the dial"};
-constexpr Error kLaneTimeout{ErrorCode::kTimeout, 0,
-                             "verbs: no answer to the offer, or the probe read brought nothing"};
+constexpr Error kLaneTimeout{ErrorCode::kTimeout, 0, "verbs: the probe read brought nothing"};
+constexpr Error kLateAnswer{ErrorCode::kTimeout, 0, "verbs: no answer to the offer yet"};
+constexpr Error kOwnerPortLost{ErrorCode::kDisconnected, 0, "verbs: the owner's port went down"};
+constexpr Error kRecalled{ErrorCode::kCancelled, 0, "verbs: the owner has a better port"};
 constexpr Error kWrongMemory{ErrorCode::kInvalid, 0,
                              "verbs: the probe read shows memory of another process"};
 constexpr Error kOtherLayout{ErrorCode::kVersion, 0,
@@ -29,7 +31,18 @@ constexpr Error kIdle{ErrorCode::kCancelled, 0, "verbs: the link was idle"};
 constexpr Error kSlowDevice{ErrorCode::kTimeout, 0, "verbs: the device made no queue pair in time"};
 constexpr Error kRefused{ErrorCode::kDisconnected, 0, "verbs: the owner refuses"};
 
+constexpr uint32_t kMtuBytesMin = 256;
+// A recalled lane works, so it is replaced in a pause of its reads, unless none comes in this time.
+constexpr uint64_t kRecallWaitNs = 30'000'000'000;
+constexpr uint64_t kRecallLookNs = 10'000'000;
+
 std::string text_of(const Error& error) { return log::Field("", error).value; }
+
+// A lane that never comes up is tried for ever; each cause is told once.
+void note_attempt(Lane& lane, const Error& why) {
+  const std::string attempt = lane.over + ": " + text_of(why);
+  if (!lane.tried.contains(attempt)) lane.tried += (lane.tried.empty() ? "" : "; ") + attempt;
+}
 
 PathReport report_of(const Link& link) {
   PathReport report{.node = link.node, .text = link.trouble};
@@ -210,8 +223,23 @@ void Links::go_down(Link& link, const Error& why, const std::string& trouble) {
     drop_queue(*lane, why);
     lane->state.start_over();
     lane->tried.clear();
+    lane->mtu_bytes_max = UINT32_MAX;
   }
   settle(link);
+}
+
+void Links::on_recall(PeerId peer, const Recall& recall) {
+  Link* const link = link_of(peer);
+  if (link == nullptr) return;
+  for (const auto& lane : link->lanes) {
+    if ((recall.lanes >> lane->index & 1) == 0 || lane->queue == nullptr) continue;
+    if (!recall.is_lost) {
+      lane->recalled_ns = now_ns_ + kRecallWaitNs;
+    } else if (lane->memory != nullptr) {  // otherwise the recall is for its last queue pair
+      lose_port(*lane, kOwnerPortLost);
+    }
+  }
+  settle(*link);
 }
 
 void Links::on_garbage(PeerId peer, const Error& what) {
@@ -261,8 +289,10 @@ void Links::offer_lanes(Link& link) {
     if (!is_creating(lane)) continue;
     lane->state.on_offered(now_ns_);
     lane->offer_number = offer.number;
+    QueueAddress address = lane->queue->address();
+    address.mtu_bytes = std::min(address.mtu_bytes, lane->mtu_bytes_max);
     offer.lanes.push_back({.index = lane->index,
-                           .reader = lane->queue->address(),
+                           .reader = address,
                            .rail_id = rail_id(rails_[lane->rail].name),
                            .choice = lane->state.choice()});
   }
@@ -303,13 +333,14 @@ void Links::connect_lane(Lane& lane, const AnsweredLane& answered, const Answer&
                         {ErrorCode::kSystem, 0, "verbs: the owner could not make a queue pair"});
   }
   if (answered.owner.kind != lane.queue->address().kind) return break_lane(lane, kOtherKind);
-  const auto connected = lane.queue->connect(answered.owner);
+  lane.owner = answered.owner;
+  lane.owner.mtu_bytes = std::min(lane.owner.mtu_bytes, lane.mtu_bytes_max);
+  const auto connected = lane.queue->connect(lane.owner);
   if (!connected) return break_lane(lane, connected.error());
   pending_.push_back(lane.serial);
-  lane.owner = answered.owner;
   lane.memory = std::make_shared<const NodeMemory>(answer.memories[answered.memory]);
   lane.table = answer.table;
-  lane.state.on_connected();
+  lane.state.on_connected(now_ns_);
 }
 
 uint32_t Links::take_outcomes() {
@@ -340,9 +371,15 @@ bool Links::take_outcome(Lane& lane) {
 }
 
 // The start of the owner's table names the process that it belongs to.
-void Links::on_probed(Lane& lane, Line line) {
+bool Links::on_short_probe(Lane& lane, Line line) {
+  lane.has_short_probe = table_.is_start_of(line, lane.link.node);
+  if (!lane.has_short_probe) break_lane(lane, kWrongMemory);
+  return lane.has_short_probe;
+}
+
+void Links::on_probed(Lane& lane) {
   Link& link = lane.link;
-  if (!table_.is_start_of(line, link.node)) return break_lane(lane, kWrongMemory);
+  lane.has_short_probe = false;
   lane.state.on_probed();
   lane.tried.clear();
   link.backoff.reset();
@@ -354,7 +391,8 @@ void Links::drop_queue(Lane& lane, const Error& why) {
   lanes_by_serial_.erase(lane.serial);
   QueueReleased released = lane.queue->released();
   lane.queue.reset();
-  lane.is_created = lane.is_dirty = false;
+  lane.is_created = lane.is_dirty = lane.has_short_probe = false;
+  lane.recalled_ns = kForeverNs;
   lane.memory.reset();
   listener_.on_queue_dropped(lane, std::move(released), why);
   lane.window.reset();
@@ -366,18 +404,38 @@ void Links::break_lane(Lane& lane, const Error& why) {
         "verbs_lane_broken",
         {{"node", lane.link.node.node}, {"lane", lane.index}, {"over", lane.over}, {"error", why}});
   }
-  // A lane that never comes up is tried for ever; each cause is told once.
-  const std::string attempt = lane.over + ": " + text_of(why);
-  if (!lane.tried.contains(attempt)) lane.tried += (lane.tried.empty() ? "" : "; ") + attempt;
+  note_attempt(lane, why);
+  const bool keeps_address = lower_mtu(lane) || why.code == ErrorCode::kLimit;
   drop_queue(lane, why);
-  if (lane.state.state() != LaneState::State::kBroken) lane.state.on_failed(now_ns_, jitter_);
+  if (keeps_address) {
+    lane.state.back_off(now_ns_, jitter_);
+  } else if (lane.state.state() != LaneState::State::kBroken) {
+    lane.state.on_failed(now_ns_, jitter_);
+  }
   touch();
+}
+
+bool Links::lower_mtu(Lane& lane) {
+  if (!lane.has_short_probe) return false;
+  const uint32_t lost_bytes = lane.mtu_bytes();
+  lane.mtu_bytes_max = lost_bytes > kMtuBytesMin ? lost_bytes / 2 : UINT32_MAX;
+  if (lost_bytes == kMtuBytesMin) return false;
+  log::warn("verbs_mtu_lowered", {{"node", lane.link.node.node},
+                                  {"over", lane.over},
+                                  {"lost_bytes", lost_bytes},
+                                  {"mend", "raise the MTU of the switches, or set rdma_mtu"}});
+  return true;
+}
+
+void Links::lose_port(Lane& lane, const Error& why) {
+  lane.has_short_probe = false;  // its packets were not too large
+  break_lane(lane, why);
 }
 
 void Links::on_rail_lost(uint8_t rail, const Error& why) {
   for (auto& [node, link] : links_) {
     for (const auto& lane : link.lanes) {
-      if (lane->rail == rail && lane->queue != nullptr) break_lane(*lane, why);
+      if (lane->rail == rail && lane->queue != nullptr) lose_port(*lane, why);
     }
     settle(link);
   }
@@ -482,6 +540,20 @@ void Links::dial_due() {
   }
 }
 
+void Links::step(Lane& lane) {
+  if (lane.recalled_ns != kForeverNs && lane.state.is_up() &&
+      (lane.window->empty() || now_ns_ >= lane.recalled_ns)) {
+    drop_queue(lane, kRecalled);
+    return lane.state.ask_for_best();
+  }
+  if (!lane.state.tick(now_ns_)) return;
+  if (lane.state.state() != LaneState::State::kOffered) {
+    return break_lane(lane, lane.is_created ? kLaneTimeout : kSlowDevice);
+  }
+  note_attempt(lane, kLateAnswer);
+  lane.state.on_answer_late();
+}
+
 void Links::step(uint64_t now_ns) {
   now_ns_ = now_ns;
   if (now_ns < next_pass_ns_) return;
@@ -490,11 +562,7 @@ void Links::step(uint64_t now_ns) {
   for (auto& [node, link] : links_) {
     switch (link.state) {
       case Link::State::kUp:
-        for (const auto& lane : link.lanes) {
-          if (lane->state.tick(now_ns)) {
-            break_lane(*lane, lane->is_created ? kLaneTimeout : kSlowDevice);
-          }
-        }
+        for (const auto& lane : link.lanes) step(*lane);
         settle(link);
         break;
       case Link::State::kDialling:
@@ -514,6 +582,9 @@ void Links::step(uint64_t now_ns) {
     if (link.state != Link::State::kUp) continue;
     for (const auto& lane : link.lanes) {
       next_pass_ns_ = std::min(next_pass_ns_, lane->state.next_ns());
+      if (lane->recalled_ns != kForeverNs) {
+        next_pass_ns_ = std::min(next_pass_ns_, now_ns + kRecallLookNs);
+      }
     }
   }
 }

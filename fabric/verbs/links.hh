@@ -50,7 +50,8 @@ class LinkListener {
  public:
   virtual ~LinkListener() = default;
 
-  // The lane can carry a probe. Links::on_probed() must follow, unless the lane breaks first.
+  // The lane can carry its probes. Links::on_short_probe() and on_probed() must follow, unless the
+  // lane breaks first.
   virtual void on_lane_connected(Lane& lane) = 0;
   // The lane's queue pair is being destroyed; its window is still there.
   virtual void on_queue_dropped(Lane& lane, QueueReleased released, const Error& why) = 0;
@@ -84,7 +85,9 @@ class Links {
   void hasten(Link& link);
   // Tries at once whatever of the link is not up, so that it is undecided until that has ended.
   void retry(Link& link);
-  void on_probed(Lane& lane, Line line);
+  // False: the line is not the owner's, and the lane is broken.
+  bool on_short_probe(Lane& lane, Line line);
+  void on_probed(Lane& lane);
   void break_lane(Lane& lane, const Error& why);
   // Something may be due: the next step() looks at all links.
   void touch() { next_pass_ns_ = 0; }
@@ -93,6 +96,7 @@ class Links {
   void on_peer_up(PeerId peer);
   void on_answer(PeerId peer, const Answer& answer);
   void on_refusal(PeerId peer, const Refusal& refusal);
+  void on_recall(PeerId peer, const Recall& recall);
   void on_garbage(PeerId peer, const Error& what);
   void on_peer_down(PeerId peer, const Error& why);
   bool knows(PeerId peer) const { return links_by_peer_.contains(peer); }
@@ -124,6 +128,10 @@ class Links {
   // False: its queue pair is still being made or connected.
   bool take_outcome(Lane& lane);
   void drop_queue(Lane& lane, const Error& why);
+  // False: the lane has not failed for the size of its packets.
+  static bool lower_mtu(Lane& lane);
+  void lose_port(Lane& lane, const Error& why);
+  void step(Lane& lane);
   // What follows from the states as they are.
   void settle(Link& link);
   void tell_up(Link& link);

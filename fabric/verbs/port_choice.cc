@@ -111,6 +111,20 @@ std::string all_of(std::span<const DeviceInfo> devices, const PortWishes& wishes
   return text;
 }
 
+constexpr std::string_view kAnyCard = "all";
+
+// Drivers load in the background, so a card may come after objd.
+ChosenPort absent_port(const std::string& name, std::span<const DeviceInfo> devices,
+                       const PortWishes& wishes) {
+  return {.device = name,
+          .obstacle = "no usable port of that name; " + all_of(devices, wishes),
+          .wishes = wishes};
+}
+
+bool is_called(const Candidate& candidate, std::string_view name) {
+  return name == kAnyCard || name == candidate.device->name || name == name_of(candidate);
+}
+
 // Null: there is none. `ports` are ranked.
 const Candidate* spare_for_best(std::span<const Candidate> ports, const PortWishes& wishes) {
   const auto first_other = [&](const auto& is_good) -> const Candidate* {
@@ -211,6 +225,7 @@ std::expected<std::vector<ChosenPort>, std::string> choose_ports(
     std::span<const DeviceInfo> devices, const PortWishes& wishes) {
   const std::vector<Candidate> ports = ranked_ports(devices, wishes);
   if (wishes.devices.empty()) {
+    if (devices.empty()) return std::vector{absent_port(std::string(kAnyCard), devices, wishes)};
     if (ports.empty()) return std::unexpected("no usable RDMA port; " + all_of(devices, wishes));
     return default_ports(ports, wishes);
   }
@@ -218,15 +233,19 @@ std::expected<std::vector<ChosenPort>, std::string> choose_ports(
   for (const std::string& name : split_list(wishes.devices)) {
     bool is_there = false;
     for (const Candidate& candidate : ports) {
-      const bool is_meant =
-          name == "all" || name == candidate.device->name || name == name_of(candidate);
-      if (!is_meant) continue;
+      if (!is_called(candidate, name)) continue;
       is_there = true;
       if (std::ranges::count(result, name_of(candidate), &ChosenPort::name) == 0) {
         result.push_back(chosen(candidate, wishes));
       }
     }
-    if (!is_there) {
+    const std::string device = name.substr(0, name.find(':'));
+    const bool is_absent = name == kAnyCard
+                               ? devices.empty()
+                               : std::ranges::count(devices, device, &DeviceInfo::name) == 0;
+    if (is_absent) {
+      result.push_back(absent_port(name, devices, wishes));
+    } else if (!is_there) {
       return std::unexpected("rdma_device = " + name + ": no usable port of that name; " +
                              all_of(devices, wishes));
     }
@@ -247,10 +266,10 @@ std::expected<ChosenPort, std::string> choose_again(std::span<const DeviceInfo> 
   const PortWishes& wishes = port.wishes;
   const bool is_replaceable = wishes.devices.empty() && !port.is_spare;
   std::optional<ChosenPort> other;
-  std::string why = "the device is gone";
+  std::string why = port.is_absent() ? all_of(devices, wishes) : "the device is gone";
   for (const Candidate& candidate : ranked_ports(devices, wishes)) {
     ChosenPort now = chosen(candidate, wishes);
-    if (now.name() == port.name()) {
+    if (is_called(candidate, port.name())) {
       if (now.obstacle.empty()) return now;
       why = now.obstacle;
     } else if (is_replaceable && !other && now.obstacle.empty() &&
@@ -265,6 +284,7 @@ std::expected<ChosenPort, std::string> choose_again(std::span<const DeviceInfo> 
 std::optional<std::string> faster_port_unused(std::span<const DeviceInfo> devices,
                                               std::span<const ChosenPort> chosen) {
   const ChosenPort& best = *std::ranges::max_element(chosen, {}, &ChosenPort::bits_per_s);
+  if (best.is_absent()) return std::nullopt;
   for (const Candidate& candidate : ranked_ports(devices, {})) {
     if (!is_ready(candidate, {}) || link_speed(candidate) <= best.bits_per_s) continue;
     return name_of(candidate) + " has " + gbit_text(link_speed(candidate)) +

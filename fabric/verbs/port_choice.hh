@@ -44,16 +44,18 @@ struct ChosenPort {
   uint64_t bits_per_s = 0;  // its own; without a link, the least that a replacement must have
   PortWishes wishes{};      // that it was chosen by
 
-  std::string name() const { return device + ":" + std::to_string(port); }
+  // Its device was not there. `device` is then what rdma_device calls it.
+  bool is_absent() const { return port == 0; }
+  std::string name() const { return is_absent() ? device : device + ":" + std::to_string(port); }
 };
 
 inline constexpr size_t kPortsMax = 16;
 
-// The ports to use, including those that may become usable later: ports that are down, or lack an
-// address or the partition. Without named devices: the fastest port, InfiniBand before RoCE and
-// then the one with the address; and a spare: the port with the address, which all nodes are likely
-// to reach, or else a port that is ready while the fastest is not. On failure: a sentence that
-// names each candidate with what is wrong with it. No device at all is a failure too.
+// The ports to use, including those that may become usable later: ports that are down, lack an
+// address or the partition, or whose device is absent. Without named devices: the fastest port,
+// InfiniBand before RoCE and then the one with the address; and a spare: the port with the address,
+// which all nodes are likely to reach, or else a port that is ready while the fastest is not. On
+// failure: a sentence that names each candidate with what is wrong with it.
 std::expected<std::vector<ChosenPort>, std::string> choose_ports(
     std::span<const DeviceInfo> devices, const PortWishes& wishes);
 

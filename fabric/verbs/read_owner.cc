@@ -5,7 +5,6 @@
 
 #include "base/clock.hh"
 #include "base/log.hh"
-#include "fabric/verbs/port_match.hh"
 
 namespace obj::verbs {
 namespace {
@@ -122,15 +121,19 @@ void ReadOwner::send(PeerId peer, const std::vector<std::byte>& message) {
   if (!messages_.send(peer, message)) messages_.hang_up(peer);
 }
 
+std::vector<OwnerPort> ReadOwner::ports() const {
+  std::vector<OwnerPort> all;
+  for (const Rail& rail : rails_) {
+    all.push_back({rail.adapter == nullptr ? nullptr : &rail.adapter->facts(), rail.is_usable()});
+  }
+  return all;
+}
+
 AnsweredLane ReadOwner::connect(Reader& reader, const OfferedLane& lane,
                                 std::span<const std::optional<uint8_t>> memory_of_rail) {
   Serving& serving = reader.lanes[lane.index];
   serving.queue.reset();  // of the reader's earlier queue pair, which is no more
-  std::vector<OwnerPort> ports;
-  for (const Rail& rail : rails_) {
-    ports.push_back({rail.adapter == nullptr ? nullptr : &rail.adapter->facts(), rail.is_usable()});
-  }
-  const auto matched = match_port(ports, lane);
+  const auto matched = match_port(ports(), lane);
   AnsweredLane answer{.index = lane.index, .verdict = LaneVerdict::kNoSuchKind, .owner = {}};
   if (!matched) return answer;
   auto queue = rails_[matched->port].adapter->make_serving(matched->gid, lane.reader);
@@ -138,7 +141,8 @@ AnsweredLane ReadOwner::connect(Reader& reader, const OfferedLane& lane,
     answer.verdict = verdict_of(queue.error());
     return answer;
   }
-  serving = {matched->port, std::move(*queue)};
+  serving = {matched->port, std::move(*queue), lane};
+  serving.best.choice = 0;
   answer.verdict = LaneVerdict::kConnected;  // unless decide() finds that it is not
   answer.memory = *memory_of_rail[matched->port];
   return answer;
@@ -155,14 +159,27 @@ void ReadOwner::step(uint64_t now_ns) {
 
 void ReadOwner::on_rail_lost(uint8_t rail) {
   for (auto& [peer, reader] : readers_) {
-    bool is_affected = false;
+    Recall recall{.is_lost = true};
     for (Serving& serving : reader.lanes) {
       if (serving.rail != rail || serving.queue == nullptr) continue;
       serving.queue.reset();
-      is_affected = true;
+      recall.lanes |= 1U << serving.best.index;
     }
     // Otherwise the reader would find out by a read that waits for all its retries.
-    if (is_affected) messages_.hang_up(peer);
+    if (recall.lanes != 0) send(peer, encode(recall));
+  }
+}
+
+void ReadOwner::on_rail_back(uint8_t rail) {
+  const std::vector<OwnerPort> all = ports();
+  for (const auto& [peer, reader] : readers_) {
+    Recall recall;
+    for (const Serving& serving : reader.lanes) {
+      if (serving.rail == rail || serving.queue == nullptr) continue;
+      const auto best = match_port(all, serving.best);
+      if (best && best->port == rail) recall.lanes |= 1U << serving.best.index;
+    }
+    if (recall.lanes != 0) send(peer, encode(recall));
   }
 }
 

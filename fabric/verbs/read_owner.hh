@@ -17,6 +17,7 @@
 
 #include "fabric/message_transport.hh"
 #include "fabric/verbs/exchange_wire.hh"
+#include "fabric/verbs/port_match.hh"
 #include "fabric/verbs/rails.hh"
 #include "fabric/verbs/shared_table.hh"
 
@@ -58,8 +59,10 @@ class ReadOwner {
   bool has_work() const { return !due_.empty(); }
   // Now and then: hangs up on who never offered anything.
   void step(uint64_t now_ns);
-  // This rail is lost or down: lets go of its queues, and makes their readers connect anew.
+  // This rail is lost or down: lets go of its queues, and recalls their lanes.
   void on_rail_lost(uint8_t rail);
+  // Recalls the lanes that other rails have served in its place.
+  void on_rail_back(uint8_t rail);
 
   size_t readers() const { return readers_.size(); }
   size_t queues() const;
@@ -68,6 +71,7 @@ class ReadOwner {
   struct Serving {
     uint8_t rail = 0;
     std::unique_ptr<ServingQueue> queue{};
+    OfferedLane best{};  // the offer, had it asked for the best port
   };
   struct Reader {
     std::array<Serving, kLanesMax> lanes{};
@@ -93,6 +97,7 @@ class ReadOwner {
   static bool decide(Reader& reader, AnsweredLane& lane);
   void end_offer(PeerId peer);
   void send(PeerId peer, const std::vector<std::byte>& message);
+  std::vector<OwnerPort> ports() const;
   AnsweredLane connect(Reader& reader, const OfferedLane& lane,
                        std::span<const std::optional<uint8_t>> memory_of_rail);
 

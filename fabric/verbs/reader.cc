@@ -127,21 +127,32 @@ void Reader::on_lane_connected(Lane& lane) {
   mark_dirty(lane);
 }
 
+// One switch with a smaller MTU than the ports lets the first probe pass, and no object.
+void Reader::probe_full_packets(Lane& lane) {
+  const OperationIndex index = read_into_sink(lane, Kind::kProbe, 2 * lane.mtu_bytes());
+  operations_.at(index).lane = &lane;
+}
+
 void Reader::post_test(Lane& lane, uint32_t bytes_max, TestDone done) {
+  const OperationIndex index = read_into_sink(lane, Kind::kTest, bytes_max);
+  operations_.at(index).link = &lane.link;
+  lane.link.operations++;
+  tests_[index] = std::move(done);
+}
+
+OperationIndex Reader::read_into_sink(Lane& lane, Kind kind, uint32_t bytes_max) {
   const MemoryLayout& remote = lane.memory->arena;
   const auto size_bytes = static_cast<uint32_t>(
       std::min<uint64_t>({bytes_max, Cells::kSinkBytes, remote.size_bytes, remote.piece_bytes,
                           parts_.rails[lane.rail].adapter->facts().read_bytes_max}));
-  const OperationIndex index = operations_.add(Kind::kTest, {.copy = {}, .size_bytes = size_bytes});
-  operations_.at(index).link = &lane.link;
-  lane.link.operations++;
-  tests_[index] = std::move(done);
+  const OperationIndex index = operations_.add(kind, {.copy = {}, .size_bytes = size_bytes});
   lane.window->add({.remote_address = remote.address,
                     .key = remote.key_at(0),
                     .size_bytes = size_bytes,
                     .local = parts_.cells.sink(),
                     .operation = index});
   mark_dirty(lane);
+  return index;
 }
 
 // REQUIRES: a lane is up.
@@ -382,9 +393,15 @@ void Reader::on_arrived(OperationIndex index) {
       return parts_.completions.on_check_done(cookie, seen);
     }
     case Kind::kStripe: return on_stripe_ended(index, std::nullopt);
-    case Kind::kProbe:
-      links_.on_probed(*operation.lane, parts_.cells.line(operation.cell));
+    case Kind::kProbe: {
+      Lane& lane = *operation.lane;
+      if (lane.has_short_probe) {
+        links_.on_probed(lane);
+      } else if (links_.on_short_probe(lane, parts_.cells.line(operation.cell))) {
+        probe_full_packets(lane);
+      }
       return remove(index);
+    }
     case Kind::kTest: {
       const uint32_t size_bytes = operation.order.size_bytes;
       remove(index);

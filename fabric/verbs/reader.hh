@@ -101,6 +101,9 @@ class Reader final : public ReadTransport, LinkListener {
   void on_link_failed(Link& link, const Error& why) override;
 
   void post(Operation::Kind kind, const ReadOrder& order);
+  void probe_full_packets(Lane& lane);
+  // Reads the start of the owner's arena, and keeps nothing of it.
+  OperationIndex read_into_sink(Lane& lane, Operation::Kind kind, uint32_t bytes_max);
   void assign(Link& link, OperationIndex index);
   bool is_in_arena(const std::byte* address) const;
   bool prepare_destination(Link& link, OperationIndex index);

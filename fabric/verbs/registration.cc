@@ -21,6 +21,7 @@ uint32_t threads_for(uint64_t size_bytes) {
 }
 
 // ibv_reg_mr_iova2() drops optional flags on kernels that lack them; some drivers refuse them.
+// Other cards have no strict ordering, and refuse a registration without the flag.
 ibv_mr* register_piece(ibv_pd& domain, std::span<std::byte> memory, int access) {
   const auto attempt = [&](int flags) {
     return ::ibv_reg_mr_iova2(&domain, memory.data(), memory.size(),
@@ -28,9 +29,9 @@ ibv_mr* register_piece(ibv_pd& domain, std::span<std::byte> memory, int access) 
                               static_cast<unsigned>(flags));
   };
   ibv_mr* const region = attempt(access);
-  const int required = access & ~IBV_ACCESS_RELAXED_ORDERING;
-  if (region != nullptr || required == access || errno == ENOMEM) return region;
-  return attempt(required);
+  const bool is_relaxed = (access & IBV_ACCESS_RELAXED_ORDERING) != 0;
+  if (region != nullptr || (is_relaxed ? errno == ENOMEM : errno != EOPNOTSUPP)) return region;
+  return attempt(access ^ IBV_ACCESS_RELAXED_ORDERING);
 }
 
 }  // namespace

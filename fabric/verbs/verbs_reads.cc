@@ -61,7 +61,7 @@ std::vector<std::string> VerbsReads::chosen_devices(const VerbsReadsOptions& opt
   const auto best = rank(std::ranges::max(*ports, {}, rank));
   std::vector<std::string> names;
   for (const verbs::ChosenPort& port : *ports) {
-    if (rank(port) == best) names.push_back(port.device);
+    if (rank(port) == best && !port.is_absent()) names.push_back(port.device);
   }
   return names;
 }
@@ -229,6 +229,9 @@ void VerbsReads::on_exchange(PeerId peer, const verbs::ExchangeMessage& message)
   if (const auto* const answer = std::get_if<verbs::Answer>(&message)) {
     return reader_->links().on_answer(peer, *answer);
   }
+  if (const auto* const recall = std::get_if<verbs::Recall>(&message)) {
+    return reader_->links().on_recall(peer, *recall);
+  }
   reader_->links().on_refusal(peer, std::get<verbs::Refusal>(message));
 }
 
@@ -259,7 +262,10 @@ void VerbsReads::on_garbage(PeerId peer) {
 
 // A port that is down keeps its registrations, so it carries reads again as soon as it is up.
 void VerbsReads::on_port_changed(uint8_t rail) {
-  if (rails_[rail].is_usable()) return reader_->links().on_rail_back(rail);
+  if (rails_[rail].is_usable()) {
+    owner_->on_rail_back(rail);
+    return reader_->links().on_rail_back(rail);
+  }
   owner_->on_rail_lost(rail);
   reader_->links().on_rail_lost(rail, {ErrorCode::kDisconnected, 0, "verbs: the port went down"});
 }
@@ -282,6 +288,7 @@ void VerbsReads::regain_rail(uint8_t index, std::unique_ptr<Adapter> adapter) {
   if (!woken) return lose_rail(index, woken.error());
   rail.why_closed.clear();
   log::info("verbs_port_back", {{"port", rail.name}});
+  owner_->on_rail_back(index);
   reader_->destinations().on_rail_back(index);
   reader_->links().on_rail_back(index);
 }

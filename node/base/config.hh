@@ -64,6 +64,7 @@ struct ClusterConfig {
   uint32_t rdma_lanes = 2;
   uint32_t rdma_timeout = 16;  // 4.096 us times two to this power
   uint32_t rdma_retries = 6;
+  uint32_t rdma_mtu = 4096;
   PullOptions pull;
   static constexpr size_t kDomainBytesMax = replication::kDomainBytesMax;
   std::string failure_domain;  // empty: the node is a domain of its own

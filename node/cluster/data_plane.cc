@@ -28,10 +28,15 @@ VerbsReadsOptions verbs_options(const ClusterConfig& config, const std::string& 
   options.adapter.has_relaxed_ordering = config.rdma_relaxed_ordering;
   options.adapter.timeout_exponent = static_cast<uint8_t>(config.rdma_timeout);
   options.adapter.retries = static_cast<uint8_t>(config.rdma_retries);
+  options.adapter.mtu_bytes_max = config.rdma_mtu;
   options.reader.lanes = config.rdma_lanes;
   options.reader.hurry_ns = verbs::hurry_ns_for(options.adapter.timeout_exponent);
   options.seed = seed;
   return options;
+}
+
+bool expects_devices(const ClusterConfig& config) {
+  return !config.rdma_device.empty() || verbs::may_get_device() || !verbs::list_devices().empty();
 }
 
 }  // namespace
@@ -50,6 +55,9 @@ class DataPlane::Impl {
                                                const DataPlaneParts& parts, uint64_t seed) {
     const bool may_fall_back = transport_ == Transport::kAuto;
     UcxFabric& fabric = parts.fabric;
+    if (!expects_devices(config)) {
+      return std::unexpected("no usable RDMA port; this machine has no RDMA device");
+    }
     auto verbs = VerbsReads::create(
         verbs_options(config, fabric.listen_address(), seed), fabric.transport(Service::kVerbs),
         [&fabric](PeerId peer) { return fabric.identity(peer); }, memory_, parts.completions,
@@ -126,8 +134,7 @@ std::expected<std::unique_ptr<DataPlane>, std::string> DataPlane::create(
     impl->why_not_.clear();
   } else if (const auto started = impl->start_verbs(config, parts, seed); !started) {
     const std::string& why = started.error();
-    const bool has_devices = !config.rdma_device.empty() || !verbs::list_devices().empty();
-    const auto level = without_verbs(config.transport, has_devices, why);
+    const auto level = without_verbs(config.transport, expects_devices(config), why);
     if (!level) return std::unexpected(level.error());
     if (*level == log::Level::kWarn) {
       impl->note_downgrade(why);

@@ -372,6 +372,14 @@ std::vector<Setting> cluster_settings_of(ClusterConfig& cluster) {
        [&](const std::string& value) { return apply_number(value, 8, 22, cluster.rdma_timeout); }},
       {"rdma_retries", "how often a queue pair resends before it fails", "6",
        [&](const std::string& value) { return apply_number(value, 0, 7, cluster.rdma_retries); }},
+      {"rdma_mtu", "the largest packet: 256, 512, 1024, 2048 or 4096; auto: what the path carries",
+       "auto",
+       [&](const std::string& value) {
+         static const std::map<std::string, uint32_t> kMtus{{"auto", 4096}, {"256", 256},
+                                                            {"512", 512},   {"1024", 1024},
+                                                            {"2048", 2048}, {"4096", 4096}};
+         return apply_choice(value, kMtus, cluster.rdma_mtu);
+       }},
       {"object_chunk_size", "how much of an object one read brings", "1M",
        [&](const std::string& value) { return apply_chunk_size(value, cluster.pull); }},
       {"max_bytes_in_flight", "bytes that reads of other nodes may have under way", "256M",

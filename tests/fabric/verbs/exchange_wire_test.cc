@@ -48,6 +48,8 @@ TEST(ExchangeWire, reads_a_later_release_that_still_has_our_version) {
 }
 
 TEST(ExchangeWire, golden_messages_of_version_4) {
+  EXPECT_EQ(decoded<Recall>(from_hex("0c000400040000000000000000000405000500010001")),
+            (Recall{.lanes = 0x10005, .is_lost = true}));
   EXPECT_EQ(
       decoded<Offer>(from_hex("0c00040004000000000000000000005a00030000000200280000200000000000"
                               "000000000000ffff0a63000102000011000000efcdab00001000001000000000"

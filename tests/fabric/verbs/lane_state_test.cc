@@ -20,7 +20,7 @@ struct TestLane : LaneState {
   }
   void come_up(uint64_t now_ns) {
     on_offered(now_ns);
-    on_connected();
+    on_connected(now_ns);
     on_probed();
   }
   void fail(uint64_t now_ns) { on_failed(now_ns, jitter); }
@@ -35,7 +35,7 @@ TEST(LaneState, tries_every_gid_at_once_before_it_is_broken) {
     EXPECT_EQ(lane.candidate(), candidate);
     EXPECT_TRUE(lane.is_undecided());
     lane.on_offered(0);
-    if (candidate == 1) lane.on_connected();
+    if (candidate == 1) lane.on_connected(0);
     lane.fail(0);
   }
   EXPECT_EQ(lane.state(), State::kBroken);
@@ -78,8 +78,12 @@ TEST(LaneState, is_overdue_when_no_probe_comes) {
   EXPECT_FALSE(lane.tick(1000 + 99 * kMs));
   EXPECT_EQ(lane.next_ns(), 1000 + 100 * kMs);
   EXPECT_TRUE(lane.tick(1000 + 100 * kMs));
-  lane.on_connected();
-  EXPECT_TRUE(lane.tick(1000 + 100 * kMs)) << "connected only, the bytes are what counts";
+  lane.on_answer_late();
+  EXPECT_FALSE(lane.is_undecided()) << "no read waits for it";
+  EXPECT_FALSE(lane.tick(900 * kMs));
+  lane.on_connected(900 * kMs);
+  EXPECT_FALSE(lane.tick(999 * kMs));
+  EXPECT_TRUE(lane.tick(1000 * kMs)) << "connected only, the bytes are what counts";
   lane.on_probed();
   EXPECT_FALSE(lane.tick(kForeverNs - 1));
 }

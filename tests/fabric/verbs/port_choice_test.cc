@@ -124,8 +124,10 @@ TEST(PortChoice, names_every_candidate_with_what_is_wrong) {
     EXPECT_THAT(none.error(), HasSubstr(part));
   }
   const auto unknown = choose_ports(devices, {.devices = "mlx5_9", .address = {}});
-  EXPECT_THAT(unknown.error(), HasSubstr("rdma_device = mlx5_9"));
-  EXPECT_THAT(choose_ports({}, {}).error(), HasSubstr("no RDMA device"));
+  EXPECT_EQ(unknown.value().at(0).name(), "mlx5_9") << "its driver may load later";
+  EXPECT_THAT(unknown.value().at(0).obstacle, HasSubstr("candidates: "));
+  EXPECT_THAT(choose_ports(devices, {"mlx5_0:7", {}}).error(), HasSubstr("rdma_device = mlx5_0:7"));
+  EXPECT_THAT(choose_ports({}, {}).value().at(0).obstacle, HasSubstr("no RDMA device"));
 }
 
 TEST(PortChoice, refuses_more_ports_than_can_be_used) {
