@@ -11,6 +11,12 @@ project('objd', 'c', 'cpp',
 add_project_arguments('-std=c++23', '-Wconversion', '-Wsign-conversion', '-Wshadow',
   '-Wold-style-cast', '-Wnon-virtual-dtor', '-Wundef', '-fvisibility-inlines-hidden', language: 'cpp')
 cpp = meson.get_compiler('cpp')
+if not cpp.compiles('#include <expected>\nstd::expected<int, int> value;', args: '-std=c++2b',
+    name: 'std::expected')
+  error('objd needs GCC 12 or Clang 19, or a later one, with the C++ library of GCC 12 or later. This is '
+    + cpp.get_id() + ' ' + cpp.version() + '. Name another compiler with CXX, such as that of '
+    + 'gcc-toolset-13 on RHEL, of g++-12 on Ubuntu 22.04, or of conda-forge\'s gxx.')
+endif
 # GCC 12's library uses in stable_sort() what it deprecates, which Clang takes for our doing.
 if cpp.get_id() == 'clang'
   add_project_arguments('-Wno-deprecated-declarations', language: 'cpp')

@@ -9,6 +9,7 @@
 #include <utility>
 
 #include "base/check.hh"
+#include "base/memory_file.hh"
 
 namespace obj {
 namespace {
@@ -26,8 +27,10 @@ Result<Mapping> Mapping::map(int fd, uint64_t size_bytes, Access access, uint64_
   OBJ_CHECK(size_bytes > 0);
   OBJ_CHECK(std::has_single_bit(align_bytes));
   // Reserve address space with room to align in, then put the file over the aligned part.
-  const uint64_t align = std::max(align_bytes, kAlignMin);
-  void* reserved = ::mmap(nullptr, size_bytes + align, PROT_NONE,
+  const uint64_t huge_bytes = transparent_page_bytes();
+  const uint64_t align = std::max(align_bytes, size_bytes >= huge_bytes ? huge_bytes : kAlignMin);
+  const uint64_t mapped_bytes = whole_pages(size_bytes, PageSize::kSystem);
+  void* reserved = ::mmap(nullptr, mapped_bytes + align, PROT_NONE,
                           MAP_PRIVATE | MAP_ANONYMOUS | MAP_NORESERVE, -1, 0);
   if (reserved == MAP_FAILED) return map_error("mmap");
   auto* const first = static_cast<std::byte*>(reserved);
@@ -35,19 +38,19 @@ Result<Mapping> Mapping::map(int fd, uint64_t size_bytes, Access access, uint64_
   auto* const start = first + (address - reinterpret_cast<uintptr_t>(first));
 
   const int protection = access == Access::kReadWrite ? PROT_READ | PROT_WRITE : PROT_READ;
-  if (::mmap(start, size_bytes, protection, MAP_SHARED | MAP_FIXED, fd, 0) == MAP_FAILED) {
+  if (::mmap(start, mapped_bytes, protection, MAP_SHARED | MAP_FIXED, fd, 0) == MAP_FAILED) {
     const auto error = map_error("mmap");
-    ::munmap(reserved, size_bytes + align);
+    ::munmap(reserved, mapped_bytes + align);
     return error;
   }
-  const auto mapped_end = start + size_bytes;
-  const auto reserved_end = first + size_bytes + align;
+  const auto mapped_end = start + mapped_bytes;
+  const auto reserved_end = first + mapped_bytes + align;
   if (start > first) ::munmap(first, static_cast<size_t>(start - first));
   if (reserved_end > mapped_end) {
     ::munmap(mapped_end, static_cast<size_t>(reserved_end - mapped_end));
   }
   // Arenas are most of a machine's memory: nobody wants them in a core file. Advice, so may fail.
-  ::madvise(start, size_bytes, MADV_DONTDUMP);
+  ::madvise(start, mapped_bytes, MADV_DONTDUMP);
   return Mapping(start, size_bytes);
 }
 
@@ -62,7 +65,7 @@ Mapping& Mapping::operator=(Mapping&& other) noexcept {
 }
 
 Mapping::~Mapping() {
-  if (start_ != nullptr) ::munmap(start_, size_bytes_);
+  if (start_ != nullptr) ::munmap(start_, whole_pages(size_bytes_, PageSize::kSystem));
 }
 
 }  // namespace obj

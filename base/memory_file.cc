@@ -6,10 +6,13 @@
 #include <sys/mman.h>
 #include <sys/stat.h>
 
+#include <bit>
 #include <cerrno>
 #include <cstdio>
+#include <fstream>
 
 #include "base/check.hh"
+#include "base/kernel.hh"
 
 namespace obj {
 namespace {
@@ -39,9 +42,22 @@ uint64_t page_bytes(PageSize page_size) {
   check_failed(__FILE__, __LINE__, "page size");
 }
 
+uint64_t whole_pages(uint64_t size_bytes, PageSize page_size) {
+  const uint64_t page = page_bytes(page_size);
+  return (size_bytes + page - 1) / page * page;
+}
+
+uint64_t transparent_page_bytes() {
+  constexpr uint64_t kUsual = uint64_t{2} << 20;
+  if (page_bytes(PageSize::kSystem) == 4096) return kUsual;
+  uint64_t size_bytes = 0;
+  std::ifstream("/sys/kernel/mm/transparent_hugepage/hpage_pmd_size") >> size_bytes;
+  return std::has_single_bit(size_bytes) ? size_bytes : kUsual;
+}
+
 Result<UniqueFd> create_memory_file(const char* name, uint64_t size_bytes, PageSize page_size) {
   OBJ_CHECK(size_bytes > 0);
-  OBJ_CHECK(size_bytes % page_bytes(page_size) == 0);
+  size_bytes = whole_pages(size_bytes, page_size);
   UniqueFd file(::memfd_create(name, MFD_CLOEXEC | MFD_ALLOW_SEALING | huge_flags(page_size)));
   if (file.get() < 0) return system_error("memfd_create");
   if (::ftruncate(file.get(), static_cast<off_t>(size_bytes)) != 0) {

@@ -15,6 +15,7 @@
 #include <system_error>
 #include <utility>
 
+#include "base/kernel.hh"
 #include "base/memory_file.hh"
 
 namespace obj {

@@ -14,6 +14,7 @@
 #include <system_error>
 #include <vector>
 
+#include "base/kernel.hh"
 #include "base/object_id.hh"
 #include "base/unique_fd.hh"
 

@@ -5,7 +5,8 @@ wanted = get_option('python').require(get_option('b_sanitize') == 'none',
   error_message: 'a Python without a sanitizer cannot load a module with one')
 # The Python that runs Meson, unless a native file names another.
 package_python = import('python').find_installation(required: wanted)
-cython = find_program('cython3', 'cython', required: wanted)
+# The environment's own comes first: Debian's cython3 is too old for a later Python.
+cython = find_program('cython', 'cython3', required: wanted)
 if not package_python.found() or not cython.found()
   subdir_done()
 endif

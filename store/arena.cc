@@ -157,10 +157,10 @@ Result<Arena> Arena::create_of(PageKind kind, uint64_t size_bytes, const ArenaOp
   arena.pages_text_ = text_of(kind);
   const bool is_hugetlb = arena.page_size_ != PageSize::kSystem;
   const bool collapse = kind == PageKind::kTransparent;
-  const uint64_t whole_pages = rounded_up(
+  const uint64_t file_bytes = rounded_up(
       size_bytes, collapse && options.is_for_rdma ? kSizeUnit : page_bytes(arena.page_size_));
   const PageRequest request{options.numa_nodes, collapse};
-  OBJ_TRY(SharedMemory memory, SharedMemory::create("objd-arena", whole_pages, kind, request));
+  OBJ_TRY(SharedMemory memory, SharedMemory::create("objd-arena", file_bytes, kind, request));
   arena.mbind_errno_ = memory.mbind_errno;
   OBJ_TRY(arena.read_only_file_, reopen_read_only(memory.file));
   arena.read_write_file_ = std::move(memory.file);
@@ -179,7 +179,7 @@ void Arena::note_small_pages(PageKind kind, const ArenaOptions& options) {
   if (options.is_for_rdma) {
     if (small_page_bytes_ == 0) return;
     const std::string pool =
-        "sysctl -w vm.nr_hugepages=" + std::to_string(bytes().size() / kSizeUnit + 1);
+        HugePagePool::command(PageSize::kHuge2M, "nr_hugepages", bytes().size() / kSizeUnit + 1);
     notes_.push_back("pages=4K reason=small_pages_slow_down_rdma small_bytes=" +
                      std::to_string(small_page_bytes_) + " of=" + std::to_string(bytes().size()) +
                      " mend=huge_pages = auto, and " + pool);

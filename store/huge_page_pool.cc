@@ -16,13 +16,20 @@ std::string chosen_word(const std::string& text) {
   return text.substr(open + 1, close - open - 1);
 }
 
+std::string folder_of(PageSize page_size) {
+  const std::string kilobytes = std::to_string(page_bytes(page_size) / 1024);
+  return "/sys/kernel/mm/hugepages/hugepages-" + kilobytes + "kB/";
+}
+
 }  // namespace
 
+std::string HugePagePool::command(PageSize page_size, const char* counter, uint64_t pages) {
+  return "echo " + std::to_string(pages) + " > " + folder_of(page_size) + counter;
+}
+
 HugePagePool::HugePagePool(const SystemFiles& files, PageSize page_size)
-    : files_(files), page_size_(page_size) {
+    : files_(files), page_size_(page_size), folder_(folder_of(page_size)) {
   OBJ_CHECK(page_size != PageSize::kSystem);
-  const std::string kilobytes = std::to_string(page_bytes(page_size) / 1024);
-  folder_ = "/sys/kernel/mm/hugepages/hugepages-" + kilobytes + "kB/";
   read();
 }
 
@@ -51,13 +58,13 @@ bool HugePagePool::allow(uint64_t pages) {
 }
 
 std::string HugePagePool::mend(uint64_t pages) const {
-  const std::string number = std::to_string(overcommit_for(pages));
-  if (page_size_ == PageSize::kHuge2M) return "sysctl vm.nr_overcommit_hugepages=" + number;
+  if (page_size_ == PageSize::kHuge2M) {
+    return command(page_size_, "nr_overcommit_hugepages", overcommit_for(pages));
+  }
   // Whole free gigabytes are rare once a machine has run for a while; this sets them aside now or
   // says at once that it cannot.
   const uint64_t present = files_.read_number(folder_ + "nr_hugepages").value_or(0);
-  return "echo " + std::to_string(present + pages - std::min(set_aside_, pages)) + " > " + folder_ +
-         "nr_hugepages";
+  return command(page_size_, "nr_hugepages", present + pages - std::min(set_aside_, pages));
 }
 
 bool transparent_huge_pages_offered(const SystemFiles& files) {

@@ -30,6 +30,10 @@ class HugePagePool {
   // The shell line with which an operator makes `pages` suffice.
   std::string mend(uint64_t pages) const;
 
+  // The command that sets a counter of the pool. It is no sysctl, because those count pages of the
+  // default size, which may be 512 MiB or 1 GiB.
+  static std::string command(PageSize page_size, const char* counter, uint64_t pages);
+
  private:
   void read();
   uint64_t overcommit_for(uint64_t pages) const;

@@ -15,6 +15,7 @@
 #define BOOST_INTRUSIVE_SAFE_HOOK_DEFAULT_ASSERT(condition) OBJ_CHECK(condition)
 #define BOOST_INTRUSIVE_SAFE_HOOK_DESTRUCTOR_ASSERT(condition) OBJ_CHECK(condition)
 
+#include <boost/assert.hpp>
 #include <boost/intrusive/list.hpp>
 #include <boost/intrusive/set.hpp>
 

@@ -5,6 +5,8 @@
 
 #include <algorithm>
 
+#include "base/kernel.hh"
+
 namespace obj {
 
 EntryArray::EntryArray(uint32_t slot_count)

@@ -39,11 +39,6 @@ Result<uint64_t> random_seed() {
   return std::unexpected(Error{ErrorCode::kSystem, errno, "getrandom"});
 }
 
-uint64_t whole_pages(uint64_t size_bytes, PageSize page_size) {
-  const uint64_t page = page_bytes(page_size);
-  return (size_bytes + page - 1) / page * page;
-}
-
 Result<SharedMemory> huge_memory(uint64_t segment_bytes, bool reserve) {
   constexpr PageSize kPages = PageSize::kHuge2M;
   const uint64_t size_bytes = whole_pages(segment_bytes, kPages);
@@ -84,8 +79,13 @@ Result<ObjectTable> ObjectTable::create(const ObjectTableOptions& options) {
   ObjectTable table;
   table.lay_out(memory->mapping.bytes(), options, seed);
   const auto sealed = forbid_new_writers(memory->file);
-  if (!sealed) return std::unexpected(sealed.error());
-  table.file_ = std::move(memory->file);
+  if (sealed) {
+    table.file_ = std::move(memory->file);
+  } else if (sealed.error().system_errno == EINVAL) {
+    OBJ_TRY(table.file_, reopen_read_only(memory->file));
+  } else {
+    return std::unexpected(sealed.error());
+  }
   table.mapping_ = std::move(memory->mapping);
   return table;
 }

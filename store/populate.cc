@@ -11,6 +11,9 @@
 #include <thread>
 #include <vector>
 
+#include "base/kernel.hh"
+#include "base/memory_file.hh"
+
 namespace obj {
 namespace {
 
@@ -43,20 +46,19 @@ int populate_slice(std::byte* start, size_t size_bytes) {
 // The kernel interleaves small pages by their index, so huge page i starts from a small page whose
 // index is i modulo the number of nodes.
 void collapse(std::span<std::byte> memory, size_t start, size_t size_bytes, size_t nodes) {
-  constexpr int kMadviseCollapse = 25;  // MADV_COLLAPSE, which glibc 2.36 lacks
-  constexpr size_t kHugeBytes = size_t{2} << 20;
+  const size_t huge_bytes = transparent_page_bytes();
   constexpr int kTries = 3;  // EAGAIN: the kernel still holds a small page
   const auto page_bytes = static_cast<size_t>(::getpagesize());
-  const size_t whole_bytes = size_bytes / kHugeBytes * kHugeBytes;
-  for (size_t at = start; at < start + whole_bytes; at += kHugeBytes) {
-    const size_t first = (at / kHugeBytes + nodes - at / page_bytes % nodes) % nodes;
-    if (populate_slice(memory.data() + at + first * page_bytes % kHugeBytes, page_bytes) != 0)
+  const size_t whole_bytes = size_bytes / huge_bytes * huge_bytes;
+  for (size_t at = start; at < start + whole_bytes; at += huge_bytes) {
+    const size_t first = (at / huge_bytes + nodes - at / page_bytes % nodes) % nodes;
+    if (populate_slice(memory.data() + at + first * page_bytes % huge_bytes, page_bytes) != 0)
       return;
   }
   // One call for the slice, because each call waits for all CPUs. The kernel stops at the first
   // huge page that it cannot get, so fragmented memory costs one failed compaction a slice.
   for (int tries = 0; tries < kTries; tries++) {
-    if (::madvise(memory.data() + start, whole_bytes, kMadviseCollapse) == 0) return;
+    if (::madvise(memory.data() + start, whole_bytes, MADV_COLLAPSE) == 0) return;
     if (errno != EAGAIN) return;
   }
 }
@@ -68,9 +70,9 @@ class Work {
 
   void run() {
     while (first_errno_.load() == 0) {
-      const size_t start = next_.fetch_add(kSliceBytes);
+      const size_t start = next_.fetch_add(slice_bytes_);
       if (start >= memory_.size()) return;
-      const size_t size_bytes = std::min(kSliceBytes, memory_.size() - start);
+      const size_t size_bytes = std::min(slice_bytes_, memory_.size() - start);
       if (options_.collapse) collapse(memory_, start, size_bytes, options_.interleaved_nodes);
       const int failed = populate_slice(memory_.data() + start, size_bytes);
       if (failed != 0) first_errno_.store(failed);
@@ -82,6 +84,7 @@ class Work {
  private:
   std::span<std::byte> memory_;
   PopulateOptions options_;
+  const size_t slice_bytes_ = std::max<size_t>(kSliceBytes, transparent_page_bytes());
   std::atomic<size_t> next_ = 0;
   std::atomic<int> first_errno_ = 0;
 };

@@ -16,6 +16,7 @@
 #include <utility>
 
 #include "base/clock.hh"
+#include "base/kernel.hh"
 #include "base/mapping.hh"
 #include "base/memory_file.hh"
 #include "base/packet.hh"

@@ -10,6 +10,7 @@
 #include <cstring>
 #include <utility>
 
+#include "base/kernel.hh"
 #include "client/local/page_use.hh"
 
 namespace obj::client {

@@ -6,6 +6,7 @@
 #include <algorithm>
 #include <cstring>
 
+#include "base/kernel.hh"
 #include "base/streaming_copy.hh"
 #include "client/local/page_use.hh"
 #include "store/shared/slot.hh"

@@ -9,6 +9,7 @@
 #include <cerrno>
 
 #include "base/clock.hh"
+#include "base/kernel.hh"
 #include "base/unique_fd.hh"
 
 namespace obj::client {
@@ -59,7 +60,7 @@ void DaemonLine::await_exit() const {
   ucred daemon{};
   socklen_t size = sizeof daemon;
   ::getsockopt(socket_, SOL_SOCKET, SO_PEERCRED, &daemon, &size);
-  const UniqueFd process(static_cast<int>(::syscall(SYS_pidfd_open, daemon.pid, 0)));
+  const UniqueFd process = open_process(daemon.pid);
   if (process.get() < 0 && errno == ESRCH) return;
   const uint64_t until_ns = monotonic_ns() + kPatienceNs;
   for (uint64_t now_ns = 0; (now_ns = monotonic_ns()) < until_ns;) {

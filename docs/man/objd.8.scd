@@ -102,7 +102,7 @@ can keep it mounted.
 connected to its directory (such as a wrong secret), why the last reload failed, or which changed keys need a restart.
 Log lines reach the journal with their priority, so *journalctl -u objd -p warning* shows the warnings and errors.
 
-*huge_pages_reserve* needs root. Either set vm.nr_overcommit_hugepages with *sysctl*(8) instead, or set User=root
+*huge_pages_reserve* needs root. Either run the command that objd logs instead, or set User=root
 and CapabilityBoundingSet=CAP_NET_ADMIN CAP_DAC_OVERRIDE with *systemctl edit objd*.
 
 A cluster's directory has its own unit, objdir.service; see *objdir*(8).

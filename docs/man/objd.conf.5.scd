@@ -89,7 +89,7 @@ Lists
 
 *huge_pages* = auto | off | transparent | 2M | 1G
 	The arena's page size. Huge pages speed up access by processes, disks and network cards. *2M* and *1G*
-	come from the kernel's pool (vm.nr_hugepages). *transparent* needs no pool, and from Linux 6.1 on no setting
+	come from the kernel's pool (/sys/kernel/mm/hugepages). *transparent* needs no pool, and from Linux 6.1 on no setting
 	and no privilege. *auto* takes the best available kind. It avoids the pool if *socket_mode* admits all
 	users, because a writing client can damage such pages in a way that kills objd and other clients. *off*
 	keeps the arena on 4 KiB pages. Default: auto.
@@ -98,7 +98,7 @@ Lists
 	fix. *auto* warns only with verbs, of any small page. *objctl status* shows what the arena got.
 
 *huge_pages_reserve* = true | false
-	Whether objd may enlarge the kernel's pool of huge pages itself (vm.nr_overcommit_hugepages); this
+	Whether objd may enlarge the kernel's pool of huge pages itself (nr_overcommit_hugepages); this
 	needs root. Default: false.
 
 *numa_node* = auto | off | _NUMBER_

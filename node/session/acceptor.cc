@@ -10,6 +10,7 @@
 #include <utility>
 
 #include "base/clock.hh"
+#include "base/kernel.hh"
 #include "base/log.hh"
 #include "base/packet.hh"
 #include "node/session/peer_access.hh"
@@ -32,7 +33,7 @@ UniqueFd open_process(int socket, int32_t pid) {
   int pidfd = -1;
   socklen_t size = sizeof pidfd;
   if (::getsockopt(socket, SOL_SOCKET, SO_PEERPIDFD, &pidfd, &size) == 0) return UniqueFd(pidfd);
-  return UniqueFd(static_cast<int>(::syscall(SYS_pidfd_open, pid, 0)));
+  return open_process(pid);
 }
 
 // Of a session's socket: some dozen replies.

@@ -165,8 +165,12 @@ TEST(MemoryFile, page_sizes_are_what_their_names_say) {
   EXPECT_EQ(page_bytes(PageSize::kHuge1G), uint64_t{1} << 30);
 }
 
-TEST(MemoryFileDeathTest, refuses_a_size_that_is_no_whole_number_of_pages) {
-  EXPECT_DEATH((void)create_memory_file("x", 100, PageSize::kSystem), "CHECK failed");
+TEST(MemoryFile, has_whole_pages) {
+  const UniqueFd file = create_memory_file("x", 100, PageSize::kSystem).value();
+  EXPECT_EQ(::lseek(file.get(), 0, SEEK_END), ::getpagesize());
+}
+
+TEST(MemoryFileDeathTest, refuses_an_empty_file) {
   EXPECT_DEATH((void)create_memory_file("x", 0, PageSize::kSystem), "CHECK failed");
 }
 

@@ -3,7 +3,9 @@ if not has_python_package
   subdir_done()
 endif
 
-python_test_env = environment({'PYTHONPATH': meson.project_build_root() / 'python',
+other_kernel = shared_module('other_kernel', 'other_kernel.c')
+python_test_env = environment({'OTHER_KERNEL': other_kernel.full_path(),
+                               'PYTHONPATH': meson.project_build_root() / 'python',
                                'PYTHONDONTWRITEBYTECODE': '1', 'PYTEST_DISABLE_PLUGIN_AUTOLOAD': '1'})
 foreach program : ['objd', 'objctl', 'objdir', 'objrun']
   python_test_env.prepend('PATH', meson.project_build_root() / 'tools' / program)
@@ -19,6 +21,11 @@ foreach name : ['limits', 'listing',
     env: python_test_env, depends: [python_package, objd, objctl, objrun],
     suite: 'python', timeout: 240)
 endforeach
+
+test('python/kernels', package_python,
+  args: ['-m', 'pytest', '-q', '-p', 'no:cacheprovider', files('kernels_test.py')],
+  env: python_test_env, depends: [python_package, objd, objctl, objrun, other_kernel],
+  suite: 'python', timeout: 400)
 
 # Its clients use the package. The tier `chaos` runs it for longer, and with other set-ups.
 test('cluster/chaos', package_python, args: [files('../cluster/chaos_test.py'), '--storage'],

@@ -227,10 +227,12 @@ TEST(Arena, falls_back_loudly_when_huge_pages_are_too_few) {
   const auto arena = Arena::create(options_in(system, 8 * kMiB, HugePages::k2M));
   ASSERT_TRUE(arena.has_value());
   EXPECT_EQ(arena->pages_text(), "4K");
-  EXPECT_THAT(arena->notes(),
-              ElementsAre(AllOf(HasSubstr("pages=hugetlb-2M"), HasSubstr("needed=4"),
-                                HasSubstr("mend=sysctl vm.nr_overcommit_hugepages=3")),
-                          AllOf(HasSubstr("pages=transparent"), HasSubstr("mend=echo advise >"))));
+  EXPECT_THAT(
+      arena->notes(),
+      ElementsAre(
+          AllOf(HasSubstr("pages=hugetlb-2M"), HasSubstr("needed=4"),
+                HasSubstr("mend=echo 3 > /sys/kernel/mm/hugepages/hugepages-2048kB/nr_over")),
+          AllOf(HasSubstr("pages=transparent"), HasSubstr("mend=echo advise >"))));
   EXPECT_THAT(Arena::create(options_in(system, 8 * kMiB, HugePages::kAuto))->notes(),
               ElementsAre());
 }

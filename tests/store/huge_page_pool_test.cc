@@ -55,7 +55,7 @@ TEST(HugePagePool, names_the_line_that_mends_it) {
   system.set_huge_pages(10, 3, 8, 5);
   const SystemFiles files = system.files();
   EXPECT_EQ(HugePagePool(files, PageSize::kHuge2M).mend(20),
-            "sysctl vm.nr_overcommit_hugepages=18");
+            "echo 18 > /sys/kernel/mm/hugepages/hugepages-2048kB/nr_overcommit_hugepages");
   EXPECT_EQ(HugePagePool(files, PageSize::kHuge1G).mend(3),
             "echo 3 > /sys/kernel/mm/hugepages/hugepages-1048576kB/nr_hugepages");
 }

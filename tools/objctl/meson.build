@@ -109,8 +109,8 @@ objctl = executable('objctl', 'main.cc',
   install_rpath: beside_library,
   install: true)
 
-# `objctl metrics --listen`. It implements httplib::Stream, which changes between minor versions.
-httplib = dependency('cpp-httplib', version: ['>= 0.11.4', '< 0.12'], required: get_option('exporter'))
+# `objctl metrics --listen`.
+httplib = dependency('cpp-httplib', version: '>= 0.11.4', required: get_option('exporter'))
 if httplib.found()
   objctl_exporter = executable('objctl-exporter',
     'exporter/http_server.cc',

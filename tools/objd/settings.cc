@@ -572,7 +572,7 @@ std::vector<Setting> settings_of(ObjdCommand& command) {
        [&](const std::string& value) { return apply_memory(value, node); }},
       {"huge_pages", "auto, off, transparent, 2M or 1G", "auto",
        [&](const std::string& value) { return apply_choice(value, kHugePages, node.huge_pages); }},
-      {"huge_pages_reserve", "raise vm.nr_overcommit_hugepages if the pool is too small", "false",
+      {"huge_pages_reserve", "raise nr_overcommit_hugepages if the pool is too small", "false",
        [&](const std::string& value) { return apply_bool(value, node.huge_pages_reserve); }},
       {"numa_node",
        "NUMA node of the arena and the reactor: auto (the RDMA ports'), off or a number", "auto",

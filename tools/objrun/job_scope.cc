@@ -12,6 +12,7 @@
 #include <cstdlib>
 #include <memory>
 
+#include "base/kernel.hh"
 #include "base/unique_fd.hh"
 #include "tools/objrun/process.hh"
 
@@ -45,7 +46,9 @@ bool has_lost_daemon(const Outcome<ScopeMember>& member) {
   return !member || obj_stat(member->get(), &any, &info) == OBJ_EDISCONNECTED;
 }
 
-[[noreturn]] void hold_scope(const char* socket, const std::string& name, int process, int answer) {
+// `process` is negative before Linux 5.3; then it asks for `pid` once a second.
+[[noreturn]] void hold_scope(const char* socket, const std::string& name, pid_t pid, int process,
+                             int answer) {
   for (const int fd : {STDIN_FILENO, STDOUT_FILENO, STDERR_FILENO}) redirect_to_null(fd);
   close_other_descriptors({process, answer});
   set_process_title("objrun-scope");
@@ -55,6 +58,7 @@ bool has_lost_daemon(const Outcome<ScopeMember>& member) {
   ::close(answer);
   pollfd ended{process, POLLIN, 0};
   while (::poll(&ended, 1, kScopeCheckMs) <= 0) {
+    if (process < 0 && ::kill(pid, 0) != 0 && errno == ESRCH) break;
     if (has_lost_daemon(member)) member = join_scope(socket, name, nullptr);
   }
   ::_exit(0);
@@ -76,8 +80,8 @@ Outcome<void> create_own_store_scope(const std::string& socket) {
 }
 
 Outcome<void> hold_scope_until_exit(const char* socket, const std::string& name) {
-  const obj::UniqueFd process(static_cast<int>(::syscall(SYS_pidfd_open, ::getpid(), 0)));
-  if (process.get() < 0) return system_failure("pidfd_open");
+  const pid_t pid = ::getpid();
+  const obj::UniqueFd process = obj::open_process(pid);
   int ends[2];
   if (::pipe2(ends, O_CLOEXEC) != 0) return system_failure("pipe");
   const obj::UniqueFd reader(ends[0]);
@@ -90,7 +94,7 @@ Outcome<void> hold_scope_until_exit(const char* socket, const std::string& name)
     sigset_t all;
     ::sigfillset(&all);
     ::sigprocmask(SIG_SETMASK, &all, nullptr);
-    if (::fork() == 0) hold_scope(socket, name, process.get(), writer.get());
+    if (::fork() == 0) hold_scope(socket, name, pid, process.get(), writer.get());
     ::_exit(0);
   }
   writer = obj::UniqueFd(-1);

@@ -128,7 +128,7 @@ TEST(Examination, says_what_the_running_arena_is_made_of) {
   expect(check_huge_pages(facts), Verdict::kOk, "transparent", "");
   facts.arena_pages = "4K";
   expect(check_huge_pages(facts), Verdict::kWarning, "4 KiB pages",
-         "sysctl -w vm.nr_overcommit_hugepages=2048");
+         "echo 2048 > /sys/kernel/mm/hugepages/hugepages-2048kB/nr_overcommit_hugepages");
 }
 
 TEST(Examination, counts_the_huge_pages_that_a_planned_arena_would_get) {
@@ -138,7 +138,7 @@ TEST(Examination, counts_the_huge_pages_that_a_planned_arena_would_get) {
   expect(check_huge_pages(facts), Verdict::kOk, "2,048", "");
   facts.huge_pages_overcommit = 1047;
   expect(check_huge_pages(facts), Verdict::kWarning, "2,047 huge pages",
-         "sysctl -w vm.nr_overcommit_hugepages=2048");
+         "echo 2048 > /sys/kernel/mm/hugepages/hugepages-2048kB/nr_overcommit_hugepages");
   facts.gets_transparent_pages = true;
   expect(check_huge_pages(facts), Verdict::kOk, "transparent", "");
 }

@@ -9,9 +9,13 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
+#include <algorithm>
 #include <cerrno>
 #include <cstdlib>
 #include <utility>
+
+#include "base/clock.hh"
+#include "base/kernel.hh"
 
 namespace objbench {
 namespace {
@@ -48,11 +52,8 @@ Outcome<ChildProcess> ChildProcess::fork(const std::function<int()>& body) {
     end_with(parent);
     ::_exit(body());  // neither flushes the parent's buffers nor runs its destructors
   }
-  // Not glibc's pidfd_open(): version 2.36 declares it without extern "C".
-  obj::UniqueFd pidfd(static_cast<int>(::syscall(SYS_pidfd_open, pid, 0)));
-  ChildProcess child(pid, std::move(pidfd));
-  if (child.pidfd() < 0) return system_failure("pidfd_open");
-  return child;
+  obj::UniqueFd pidfd = obj::open_process(pid);
+  return ChildProcess(pid, std::move(pidfd));
 }
 
 Outcome<ChildProcess> ChildProcess::execute(const Program& program) {
@@ -72,11 +73,17 @@ ChildProcess::~ChildProcess() {
 
 bool ChildProcess::wait(int timeout_ms) {
   if (wait_status_) return true;
-  pollfd ended{pidfd_.get(), POLLIN, 0};
-  int count = ::poll(&ended, 1, timeout_ms);
-  while (count < 0 && errno == EINTR) count = ::poll(&ended, 1, timeout_ms);
+  const uint64_t deadline_ns = obj::deadline_after_ms(obj::monotonic_ns(), timeout_ms);
+  // Before Linux 5.3 there is no descriptor to wait for.
+  const uint64_t pause_ns = pidfd_.get() >= 0 ? 1'000'000'000 : 1'000'000;
   int status = 0;
-  if (count <= 0 || ::waitpid(pid_, &status, WNOHANG) != pid_) return false;
+  while (::waitpid(pid_, &status, WNOHANG) != pid_) {
+    const uint64_t now_ns = obj::monotonic_ns();
+    if (now_ns >= deadline_ns) return false;
+    pollfd ended{pidfd_.get(), POLLIN, 0};
+    const timespec pause = obj::timespec_of(std::min(pause_ns, deadline_ns - now_ns));
+    ::ppoll(&ended, 1, &pause, nullptr);
+  }
   wait_status_ = status;
   return true;
 }

@@ -42,7 +42,7 @@ Outcome<void> Readiness::wait(ChildProcess& daemon, int timeout_ms) const {
   const uint64_t deadline_ns = obj::deadline_after_ms(obj::monotonic_ns(), timeout_ms);
   for (uint64_t now_ns = obj::monotonic_ns(); now_ns < deadline_ns; now_ns = obj::monotonic_ns()) {
     pollfd events[]{{socket_.get(), POLLIN, 0}, {daemon.pidfd(), POLLIN, 0}};
-    const int count = ::poll(events, 2, static_cast<int>((deadline_ns - now_ns) / 1'000'000 + 1));
+    const int count = ::poll(events, 2, 100);  // an old kernel has no pidfd to end it
     if (count < 0 && errno != EINTR) return system_failure("poll");
     if (take_ready()) return {};
     if (daemon.wait(0)) return std::unexpected("objd " + daemon.fate());

@@ -24,8 +24,10 @@ uint64_t huge_pages_for(uint64_t size_bytes) {
 }
 
 std::string reserve_line(const MachineFacts& facts) {
-  return fmt::format("sysctl -w vm.nr_overcommit_hugepages={}   # then restart objd",
-                     huge_pages_for(facts.arena_bytes));
+  return fmt::format(
+      "echo {} > /sys/kernel/mm/hugepages/hugepages-2048kB/nr_overcommit_hugepages"
+      "   # then restart objd",
+      huge_pages_for(facts.arena_bytes));
 }
 
 Finding huge_pages_of_running(const MachineFacts& facts) {

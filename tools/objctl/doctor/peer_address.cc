@@ -2,6 +2,7 @@
 #include "tools/objctl/doctor/peer_address.hh"
 
 #include <fmt/format.h>
+#include <fmt/ranges.h>
 #include <netdb.h>
 
 #include <algorithm>

@@ -29,29 +29,34 @@ constexpr size_t kThreadsMax = 4 * kConnectionsMax;
 constexpr int kAcceptRetryMs = 100;
 
 // A non-blocking socket with one deadline for the whole request and one for the whole response.
+// It has the methods of all versions of cpp-httplib, so none can say `override`.
+// NOLINTBEGIN(modernize-use-override,readability-convert-member-functions-to-static)
 class BoundedStream final : public httplib::Stream {
  public:
   explicit BoundedStream(int fd) : fd_(fd), deadline_ns_(new_deadline_ns()) {}
 
-  bool is_readable() const override { return wait_for(POLLIN); }
-  bool is_writable() const override { return true; }  // write() waits
+  bool is_readable() const { return wait_for(POLLIN); }
+  bool is_writable() const { return true; }  // write() waits
+  bool wait_readable() const { return is_readable(); }
+  bool wait_writable() const { return true; }
+  time_t duration() const { return 0; }  // only a client asks
 
-  ssize_t read(char* bytes, size_t size) override {
+  ssize_t read(char* bytes, size_t size) {
     if (left_bytes_ == 0 || !wait_for(POLLIN)) return -1;
     const ssize_t received = ::recv(fd_, bytes, std::min(size, left_bytes_), 0);
     if (received > 0) left_bytes_ -= static_cast<size_t>(received);
     return received;
   }
 
-  ssize_t write(const char* bytes, size_t size) override {
+  ssize_t write(const char* bytes, size_t size) {
     if (!std::exchange(is_responding_, true)) deadline_ns_ = new_deadline_ns();
     return wait_for(POLLOUT) ? ::send(fd_, bytes, size, MSG_NOSIGNAL) : -1;
   }
 
   // No handler looks at the addresses.
-  void get_remote_ip_and_port(std::string&, int&) const override {}
-  void get_local_ip_and_port(std::string&, int&) const override {}
-  socket_t socket() const override { return fd_; }
+  void get_remote_ip_and_port(std::string&, int&) const {}
+  void get_local_ip_and_port(std::string&, int&) const {}
+  socket_t socket() const { return fd_; }
 
  private:
   static uint64_t new_deadline_ns() {
@@ -71,6 +76,7 @@ class BoundedStream final : public httplib::Stream {
   size_t left_bytes_ = kRequestBytesMax;
   bool is_responding_ = false;
 };
+// NOLINTEND(modernize-use-override,readability-convert-member-functions-to-static)
 
 class Responder final : private httplib::Server {
  public:
@@ -86,11 +92,20 @@ class Responder final : private httplib::Server {
     BoundedStream stream(fd);
     bool is_closed = false;
     // Every scrape is a new page, so a range of it has no use.
-    process_request(stream, true, is_closed,
-                    [](httplib::Request& request) { request.ranges.clear(); });
+    process(stream, is_closed, [](httplib::Request& request) { request.ranges.clear(); });
   }
 
  private:
+  // Later versions also take the addresses.
+  template <class Stream, class Prepare>
+  void process(Stream& stream, bool& is_closed, const Prepare& prepare) {
+    if constexpr (requires { this->process_request(stream, true, is_closed, prepare); }) {
+      process_request(stream, true, is_closed, prepare);
+    } else {
+      process_request(stream, "", 0, "", 0, true, is_closed, prepare);
+    }
+  }
+
   void route(const httplib::Request& request, httplib::Response& response) const {
     if (request.method != "GET" && request.method != "HEAD") {
       response.status = 405;

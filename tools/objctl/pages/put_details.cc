@@ -2,6 +2,7 @@
 #include "tools/objctl/pages/put_details.hh"
 
 #include <fmt/format.h>
+#include <fmt/ranges.h>
 
 #include <vector>
 
