@@ -98,7 +98,6 @@ ONLY_IN = {
     r"nlohmann/": ["node", "tools", "tests"],
     r"httplib\.h": ["tools/objctl/exporter"],
     r"CLI/": ["tools"],
-    r"systemd/": ["tools/daemon", "tools/objd", "tools/objdir"],
     r"benchmark/": ["bench"],
     r"(gtest|gmock)/": ["tests"],
 }

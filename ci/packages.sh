@@ -12,7 +12,6 @@ build_packages=(
   libmimalloc-dev     # the daemons' malloc
   robin-map-dev       # hash tables of what is in flight
   libspdlog-dev       # log lines
-  libsystemd-dev      # readiness notice to systemd
   libcurl4-openssl-dev  # storage in S3; requests to etcd
   libpugixml-dev      # the XML answers of S3
   libssl-dev          # HMAC of the fabric's handshake and of requests to S3

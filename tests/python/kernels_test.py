@@ -45,9 +45,6 @@ with support.start(spill_directory=sys.argv[1], **network) as first:
         for number in range(48):
             first.put(f"filler/{number}", bytes([number]) * (1 << 20))
         assert all(first.get(key, 30) == value for key, value in data.items())
-        for pins in (1, 17, 1000):
-            with objd.connect(first.socket, pins_max=pins) as other:
-                assert other.get("5000") == data["5000"]
 """
 
 

@@ -1,10 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "tools/daemon/service_status.hh"
 
-#include <systemd/sd-daemon.h>
-
 #include <algorithm>
 #include <utility>
+
+#include "tools/daemon/manager_notice.hh"
 
 namespace obj {
 
@@ -15,7 +15,7 @@ void ServiceStatus::change(std::string& part, const std::string& text) {
   line.resize(std::min(line.size(), kBytesMax));
   // A line end would begin another assignment, and systemd ignores text that is not UTF-8.
   std::ranges::replace_if(line, [](char each) { return each < ' ' || each > '~'; }, '?');
-  ::sd_notifyf(0, "STATUS=%s", line.c_str());
+  notify_manager("STATUS=" + line);
 }
 
 }  // namespace obj

@@ -2,7 +2,6 @@
 #include "tools/daemon/start_wait.hh"
 
 #include <signal.h>
-#include <systemd/sd-daemon.h>
 
 #include <iostream>
 #include <utility>
@@ -10,6 +9,7 @@
 #include "base/clock.hh"
 #include "base/log.hh"
 #include "tools/daemon/daemon_signals.hh"
+#include "tools/daemon/manager_notice.hh"
 #include "tools/daemon/service_status.hh"
 
 namespace obj {
@@ -38,7 +38,7 @@ std::optional<int> wait_until_ready(const char* program, uint32_t seconds,
       log::warn("start_waits", {{"reason", why}, {"start_wait_s", seconds}});
     }
     status.set_trouble("waiting: " + why);
-    ::sd_notify(0, "EXTEND_TIMEOUT_USEC=90000000");  // a name server may take that long
+    notify_manager("EXTEND_TIMEOUT_USEC=90000000");  // a name server may take that long
     if (const int signal = ::sigtimedwait(&stops, nullptr, &kPause); signal > 0) {
       log::info("stopping", {{"signal", signal}});
       return 0;

@@ -1,6 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
 // tools/objd/main.cc -- the daemon: configuration, signals, readiness; node/ does the work.
-#include <systemd/sd-daemon.h>
 #include <unistd.h>
 
 #include <chrono>
@@ -16,6 +15,7 @@
 #include "node/node.hh"
 #include "tools/daemon/daemon_signals.hh"
 #include "tools/daemon/log_settings.hh"
+#include "tools/daemon/manager_notice.hh"
 #include "tools/daemon/open_files.hh"
 #include "tools/daemon/service_status.hh"
 #include "tools/daemon/start_wait.hh"
@@ -29,7 +29,7 @@ namespace {
 // systemd kills a daemon whose start or end takes longer than its unit allows, unless it asks for
 // more time.
 void ask_for_time(uint64_t seconds) {
-  ::sd_notifyf(0, "EXTEND_TIMEOUT_USEC=%" PRIu64, seconds * 1'000'000);
+  notify_manager("EXTEND_TIMEOUT_USEC=" + std::to_string(seconds * 1'000'000));
 }
 
 // Most of a start is filling the arena, which is done at gigabytes a second, or at less where
@@ -118,7 +118,7 @@ int run(const ObjdCommand& command, int argc, char** argv) {
     if (reload(changed, **node, status)) level = changed.log_level;
   };
   const auto on_stop = [&] {
-    ::sd_notify(0, "STOPPING=1");
+    notify_manager("STOPPING=1");
     (*node)->stop();
   };
   DaemonSignals signals((*node)->reactor(), on_stop, on_hang_up);
@@ -127,7 +127,7 @@ int run(const ObjdCommand& command, int argc, char** argv) {
     return 1;
   }
   log::info("ready", {{"socket", command.node.socket_path}, {"pid", ::getpid()}});
-  ::sd_notify(0, "READY=1");
+  notify_manager("READY=1");
   (*node)->run([&] {
     ask_for_time(kDrainSilenceSecondsMax);
     return !signals.is_stopped_again();

@@ -1,6 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
 // tools/objdir/main.cc -- the directory as a process: configuration, signals, readiness.
-#include <systemd/sd-daemon.h>
 #include <unistd.h>
 
 #include <iostream>
@@ -10,6 +9,7 @@
 #include "node/late_parts.hh"
 #include "tools/daemon/daemon_signals.hh"
 #include "tools/daemon/log_settings.hh"
+#include "tools/daemon/manager_notice.hh"
 #include "tools/daemon/open_files.hh"
 #include "tools/daemon/service_status.hh"
 #include "tools/daemon/start_wait.hh"
@@ -70,9 +70,9 @@ int run(const ObjdirCommand& command, int argc, char** argv) {
     return 1;
   }
   log::info("ready", {{"listen", (*host)->address()}, {"pid", ::getpid()}});
-  ::sd_notify(0, "READY=1");
+  notify_manager("READY=1");
   (*host)->run();
-  ::sd_notify(0, "STOPPING=1");
+  notify_manager("STOPPING=1");
   log::info("stopped");
   return 0;
 }
