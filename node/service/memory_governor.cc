@@ -29,8 +29,10 @@ MemoryGovernor::MemoryGovernor(ServiceContext& context)
     : context_(context), timer_(context.timers, [this](uint64_t) { keep_house(); }) {}
 
 uint64_t MemoryGovernor::objects() const {
-  const uint64_t stored =
-      context_.storage != nullptr ? context_.storage->spilled().totals().only_objects : 0;
+  const ColdStorage* const storage = context_.storage;
+  const uint64_t stored = storage == nullptr ? 0
+                                             : storage->spilled().totals().only_objects +
+                                                   storage->withheld().totals().objects;
   return context_.store.slots_taken() + stored + context_.admission.waiting_creates();
 }
 
