@@ -5,6 +5,7 @@
 #include <bit>
 
 #include "base/check.hh"
+#include "store/extent_allocator.hh"
 #include "store/shared/slot.hh"
 
 namespace obj {
@@ -41,6 +42,8 @@ std::optional<CreateOutcome> Admission::submit(const CreateSpec& spec, CreateTic
     // Others wait: this one may not pass them, but need not wait for an answer that is known.
     return CreateOutcome{ticket, std::unexpected(admissible.error())};
   }
+  // Those before it may wait only for other nodes, and stop doing so in the next turn.
+  if (spares_primaries_ && !is_tried && deadline_ns <= now_ns) needs_turn_ = true;
   const bool may_wait = deadline_ns > now_ns || needs_turn_ || is_looking_at_restore_;
   if (!may_wait && is_tried && last_resort_ && last_resort_()) {
     last_failure_ = {};
@@ -92,7 +95,10 @@ Result<Placement> Admission::create_first(const CreateSpec& spec, uint32_t evict
 }
 
 void Admission::retry(uint64_t now_ns, std::vector<CreateOutcome>& outcomes) {
-  fail_late(now_ns, outcomes);
+  // No create fails that would have succeeded by dropping objects.
+  const bool drops = spares_primaries_ && is_hurried(now_ns);
+  if (drops) store_.spare_primaries(false);
+  if (!drops) fail_late(now_ns, outcomes);
   needs_turn_ = false;
   is_looking_at_restore_ = is_looking_at_create_ = false;
   work_before_ = store_.work_spent();
@@ -102,6 +108,31 @@ void Admission::retry(uint64_t now_ns, std::vector<CreateOutcome>& outcomes) {
     serve_in_order(now_ns, outcomes);
   }
   fail_late(now_ns, outcomes);
+  if (drops) store_.spare_primaries(true);
+}
+
+bool Admission::is_hurried(uint64_t now_ns) const {
+  if (by_deadline_.empty()) return false;
+  const auto& [deadline_ns, waiting] = *by_deadline_.begin();
+  return deadline_ns <= now_ns || now_ns - waiting->since_ns >= deadline_ns - now_ns;
+}
+
+Admission::Demand Admission::demand() const {
+  constexpr size_t kLooksMax = 1024;
+  Demand demand;
+  for (const Queue* const queue : {&creates_, &restores_}) {
+    for (const Waiting& each : *queue) {
+      if (demand.all.slots == kLooksMax) break;
+      const Space size{Footprint::padded(ExtentAllocator::extent_bytes(bytes_of(each.spec))), 1};
+      demand.all = demand.all + size;
+      if (&each.spec == first_create()) {
+        demand.first = size;
+      } else if (queue == &creates_ && each.spec.attributes.is_kept()) {
+        demand.kept_behind = demand.kept_behind + size;
+      }
+    }
+  }
+  return demand;
 }
 
 uint32_t Admission::work_left() const {

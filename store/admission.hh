@@ -86,6 +86,22 @@ class Admission {
   // Called before a create that cannot wait is refused. True: it has freed memory, so try again.
   void set_last_resort(std::function<bool()> last_resort) { last_resort_ = std::move(last_resort); }
 
+  // See ObjectStore::spare_primaries(). It does not hold while is_hurried().
+  void spare_primaries(bool are_spared) {
+    spares_primaries_ = are_spared;
+    store_.spare_primaries(are_spared);
+  }
+  bool spares_primaries() const { return spares_primaries_; }
+  // Whether the create with the earliest deadline has spent half of its time.
+  bool is_hurried(uint64_t now_ns) const;
+  // What waits, with padding, as far as the first thousand creates and loads go.
+  struct Demand {
+    Space all;
+    Space first;        // the first create
+    Space kept_behind;  // the other creates of kept objects
+  };
+  Demand demand() const;
+
   // Asks the driver for a retry(): memory may be free or evictable now, or the queue has a new
   // front.
   void wake() {
@@ -212,6 +228,7 @@ class Admission {
   uint64_t turn_ns_ = 0;          // of the last submit()
   uint64_t evicted_before_ = 0;   // objects, when that turn began
   bool can_spill_ = true;
+  bool spares_primaries_ = false;
   // The last submit() for which there was no room, and none was being made.
   struct Failure {
     uint64_t at_ns = kForeverNs;

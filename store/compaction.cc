@@ -59,6 +59,7 @@ bool Compaction::can_move(const ObjectEntry& entry) const {
 
 bool Compaction::is_evicted(const ObjectEntry& entry) const {
   if (entry.place != Place::kEvictable || entry.worth() != Worth::kClean) return false;
+  if (spares_cache_ && entry.safety == Safety::kExpendable) return false;
   return pass_.evicts_wanted || !(entry.is_unread || leases_.is_leased(inventory_.slot_of(entry)));
 }
 

@@ -36,6 +36,8 @@ class Compaction {
   void start(Extent* first, const Pass& pass);
   // kNone: the pass is over.
   Room run(WorkBudget& budget);
+  // Whether passes move the only copies of cache objects instead of evicting them.
+  void spare_cache(bool is_spared) { spares_cache_ = is_spared; }
 
   // Whether the pass has met an object that cannot move.
   bool was_blocked() const { return was_blocked_; }
@@ -69,6 +71,7 @@ class Compaction {
   Pass pass_;
   std::optional<ObjectRef> next_;  // nothing: the pass is over
   size_t batch_max_ = kFirstBatch;
+  bool spares_cache_ = false;
   bool was_blocked_ = false;
   bool has_lost_its_place_ = false;
   std::vector<uint32_t> batch_;   // slots that are Evicting and have no pin, by address

@@ -143,6 +143,7 @@ bool Eviction::take_coldest(Worth worth, const Coldest& wanted, WorkBudget& budg
     const bool is_ahead = bytes <= ahead.bytes && victims_.size() < ahead.objects;
     const bool is_taken = (is_needed || is_ahead) && victims_.size() < budget.left();
     if (entry.size_bytes < wanted.object_bytes_min || !(victims_.empty() || is_taken)) break;
+    if (wanted.ends_at_cache && entry.safety == Safety::kExpendable) break;
     take_in_hand(entry);
   }
   return true;

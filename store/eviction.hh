@@ -34,6 +34,7 @@ class Eviction {
     uint64_t start = 0;
     uint64_t end = UINT64_MAX;
     uint64_t object_bytes_min = 0;  // a smaller object ends the batch
+    bool ends_at_cache = false;     // and so does the only copy of a cache object
   };
 
   Eviction(Inventory& inventory, PinScan& pins, Readers& readers);

@@ -95,6 +95,7 @@ class Inventory {
   // From now on kept and cache objects are ordinary only copies, which storage takes.
   // REQUIRES: there are none yet.
   void expect_storage() { has_storage_ = true; }
+  bool has_had_cache() const { return has_had_cache_; }
   // Whether an evictable cache object waits for storage.
   bool has_unspilled_cache() const { return unspilled_cache_ > 0; }
   // Sealed, or withheld: what is known of its bytes elsewhere. It keeps its age, with two

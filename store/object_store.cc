@@ -88,6 +88,7 @@ struct ObjectStore::Parts {
   bool is_search_slow = false;
   bool is_storage_failing = false;
   bool expects_spills = false;
+  bool spares_primaries = false;
   std::map<ObjectId, uint32_t> withheld;  // their slots
   StoreCounters counters;
 };
@@ -180,17 +181,19 @@ Room ObjectStore::Parts::find_room(const CreateSpec& spec, uint64_t size_bytes, 
     if (reaper.reap() > 0 && inventory.has_room(size_bytes)) return Room::kThere;
   } while (reaper.is_due() && budget.is_unlimited());
   if (reaper.is_due()) return Room::kUnfinished;
+  const bool spares = spares_primaries && !spec.is_urgent;
   const RoomMaker::Request request{
       .extent_bytes = ExtentAllocator::extent_bytes(size_bytes),
-      .may_drop = !inventory.keeps_only_copies() && !spec.spares_only_copies,
+      .may_drop = !inventory.keeps_only_copies() && !spec.spares_only_copies && !spares,
       .may_spill = expects_spills && !spec.is_urgent,
-      .search = search};
+      .search = search,
+      .spares_cache = spares && inventory.has_had_cache()};
   Room found =
       request.may_drop && !withheld.empty() ? drop_withheld(size_bytes, budget) : Room::kNone;
   if (found != Room::kNone) return found;
-  if (!is_storage_failing) cache.stop();
+  if (!is_storage_failing || spares) cache.stop();
   if (!cache.is_paused()) found = room.make_room(request, budget);
-  while (found == Room::kNone && is_storage_failing) {
+  while (found == Room::kNone && is_storage_failing && !spares) {
     const Room given = cache.give_up(size_bytes, budget);
     if (given != Room::kThere) return given;
     found = room.make_room(request, budget);
@@ -526,6 +529,27 @@ void ObjectStore::keep_only_copies(const TakenIds& taken) {
 }
 
 void ObjectStore::set_storage_failing(bool is_failing) { parts_->is_storage_failing = is_failing; }
+
+bool ObjectStore::is_storage_failing() const { return parts_->is_storage_failing; }
+
+void ObjectStore::spare_primaries(bool are_spared) { parts_->spares_primaries = are_spared; }
+
+void ObjectStore::visit_coldest(Shelf shelf, uint64_t count_max, const ColdVisitor& visit) {
+  learn_uses();
+  visit_shelf(parts_->inventory, parts_->pins, shelf, count_max, visit);
+}
+
+SpareRoom ObjectStore::spare_room() {
+  learn_uses();
+  return count_spare(parts_->inventory);
+}
+
+Holding ObjectStore::free_room(uint64_t size_bytes) const {
+  return count_free(parts_->inventory, size_bytes);
+}
+
+bool ObjectStore::has_had_cache() const { return parts_->inventory.has_had_cache(); }
+uint64_t ObjectStore::allocated_bytes() const { return parts_->inventory.allocated_bytes(); }
 
 bool ObjectStore::choose_unsafe(uint64_t size_bytes, uint64_t bytes_max, size_t count_max,
                                 std::vector<Placement>& out, uint32_t work_max) {

@@ -26,6 +26,7 @@
 #include "base/object_id.hh"
 #include "base/result.hh"
 #include "base/version_clock.hh"
+#include "store/cold_objects.hh"
 #include "store/file_room.hh"
 #include "store/ledger.hh"
 #include "store/object_ref.hh"
@@ -56,7 +57,7 @@ struct CreateSpec {
   uint32_t origin = 0;                // the put that this will be a copy of; 0: a put of its own
   Safety safety = Safety::kOnlyCopy;  // kSpilled: it comes from its spill record
   bool spares_only_copies = false;    // fail rather than drop an only copy
-  bool is_urgent = false;             // it cannot wait for a spill, so move objects at any cost
+  bool is_urgent = false;             // it cannot wait for a spill or for another node
   Version version = 0;  // of that put; a client's object gets its own when it is sealed
   AttributesRef attributes{};
 };
@@ -296,12 +297,25 @@ class ObjectStore {
   void add_listener(StoreListener& listener);
   void remove_listener(StoreListener& listener);
 
+  // ---- pooled memory: docs/internals/pool.md ----------------------------------------------------
+  // While set, a create that is not urgent fails rather than drop a primary, also a cache object.
+  void spare_primaries(bool are_spared);
+  // These two learn the uses first. See store/cold_objects.hh.
+  void visit_coldest(Shelf shelf, uint64_t count_max, const ColdVisitor& visit);
+  SpareRoom spare_room();
+  Holding free_room(uint64_t size_bytes) const;
+  // Whether it has had a cache object that storage would not take.
+  bool has_had_cache() const;
+  // It grows with each new object.
+  uint64_t allocated_bytes() const;
+
   // ---- storage ---------------------------------------------------------------------------------
   // From now on a primary leaves memory only when it is safe elsewhere, or removed. `taken` must
   // outlive the store.
   void keep_only_copies(const TakenIds& taken);
   // While storage is full or fails, a create that finds no room drops cache objects.
   void set_storage_failing(bool is_failing);
+  bool is_storage_failing() const;
 
   // Primaries that are only copies, and that no reader holds: those that should be made safe so
   // that an object of `size_bytes` fits, or else (0) the coldest. At least one if there is one, and

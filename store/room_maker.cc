@@ -117,6 +117,7 @@ void RoomMaker::stop_searches() {
 bool RoomMaker::can_resume(const Request& request) const {
   return attempt_ && attempt_->request.extent_bytes == request.extent_bytes &&
          attempt_->request.may_drop == request.may_drop &&
+         attempt_->request.spares_cache == request.spares_cache &&
          attempt_->allocated_bytes == inventory_.allocated_bytes();
 }
 
@@ -124,6 +125,7 @@ bool RoomMaker::can_resume(const Request& request) const {
 // without storage whose coldest object is as large as the new one.
 Room RoomMaker::evict_without_search(const Request& request, WorkBudget& budget) {
   const uint64_t bytes = request.extent_bytes;
+  if (request.spares_cache) return evict_copies(bytes, budget);
   const Room room = eviction_.clear_range(bytes, budget);
   if (room != Room::kNone || !request.may_drop || was_stuck_) return room;
   ExtentAllocator& extents = inventory_.extents();
@@ -138,7 +140,28 @@ Room RoomMaker::evict_without_search(const Request& request, WorkBudget& budget)
   return inventory_.has_room(bytes) ? Room::kThere : Room::kNone;
 }
 
+// Evicts the clean objects that are colder than the first cache object.
+Room RoomMaker::evict_copies(uint64_t extent_bytes, WorkBudget& budget) {
+  while (!inventory_.has_room(extent_bytes) && !is_worth_joining(extent_bytes)) {
+    if (budget.left() == 0 || budget.is_cut()) return Room::kUnfinished;
+    const auto bytes = eviction_.evict_coldest(
+        Worth::kClean, {.bytes = extent_bytes, .ends_at_cache = true}, budget);
+    if (!bytes) return Room::kUnfinished;
+    if (*bytes == 0) return Room::kNone;
+  }
+  return inventory_.has_room(extent_bytes) ? Room::kThere : Room::kNone;
+}
+
+// While clean objects can leave, waiting for that is cheaper than joining the last few holes.
+bool RoomMaker::is_worth_joining(uint64_t extent_bytes) const {
+  const ExtentAllocator& extents = inventory_.extents();
+  const bool has_clean = inventory_.recency().size(Worth::kClean) > 0;
+  const uint64_t slack_bytes = has_clean ? extents.capacity_bytes() / (2 * kSpillRatio) : 0;
+  return inventory_.has_slot() && extents.usable_bytes(extent_bytes) >= extent_bytes + slack_bytes;
+}
+
 bool RoomMaker::begin_attempt(const Request& request) {
+  if (request.spares_cache && !is_worth_joining(request.extent_bytes)) return false;
   const ExtentAllocator& extents = inventory_.extents();
   const Recency& recency = inventory_.recency();
   const uint64_t bytes = request.extent_bytes;
@@ -152,6 +175,7 @@ bool RoomMaker::begin_attempt(const Request& request) {
   if (request.may_spill && only_bytes > 0 && is_dear && inventory_.has_slot()) return false;
 
   leases_.begin_create();
+  compaction_.spare_cache(request.spares_cache);
   gaps_.forget();
   if (request.search == Search::kThorough) gaps_.forget_all();
   attempt_ = Attempt{.request = request,

@@ -27,6 +27,7 @@ class RoomMaker {
     bool may_drop = false;   // only copies
     bool may_spill = false;  // storage will make room soon, and the caller can wait for that
     Search search = Search::kThorough;
+    bool spares_cache = false;  // cache objects are leaving for other nodes, so none may be evicted
   };
   // A search among more objects than this takes over half a millisecond.
   static constexpr uint64_t kQuickSteps = 4096;
@@ -95,6 +96,8 @@ class RoomMaker {
 
   Room find_room(const Request& request, WorkBudget& budget);
   Room evict_without_search(const Request& request, WorkBudget& budget);
+  Room evict_copies(uint64_t extent_bytes, WorkBudget& budget);
+  bool is_worth_joining(uint64_t extent_bytes) const;
   bool begin_attempt(const Request& request);
   bool can_resume(const Request& request) const;
   Room check(WorkBudget& budget);
