@@ -15,6 +15,7 @@
 #include "base/object_id.hh"
 #include "directory/location.hh"
 #include "directory/topic.hh"
+#include "directory/vacancy.hh"
 
 namespace obj::replication {
 
@@ -144,7 +145,18 @@ struct ListMembers {
   static auto fields(auto&) { return std::tie(); }
 };
 
-using ToDirectory = std::variant<NodeState, Request, OrderEnded, ListMembers>;
+// A full node asks that its primary copy move to another node. It gets an order to release the
+// copy, or Declined.
+struct Offer {
+  ObjectId id;
+  uint32_t origin = 0;
+  Guest guest{};
+
+  static auto fields(auto& m) { return std::tie(m.id, m.origin, m.guest); }
+};
+
+// A Vacancy follows the NodeState of a node that takes guests.
+using ToDirectory = std::variant<NodeState, Request, OrderEnded, ListMembers, Vacancy, Offer>;
 
 // ---- from the reconciler ------------------------------------------------------------------------
 
@@ -203,6 +215,23 @@ struct MemberInfo {
   static auto fields(auto& m) { return std::tie(m.node, m.domain, m.is_draining); }
 };
 
-using ToNode = std::variant<Order, Answer, HeirLost, Summary, MemberInfo>;
+// An order to keep a copy, which the node refuses if the guest does not fit.
+struct GuestOrder {
+  Order order{};
+  Guest guest{};
+
+  static auto fields(auto& m) { return std::tie(m.order, m.guest); }
+};
+
+struct Declined {
+  ObjectId id;
+  uint32_t origin = 0;
+  Vacancy vacancy{};        // the best of the other nodes
+  bool has_failed = false;  // a node had room, and could not fetch the object
+
+  static auto fields(auto& m) { return std::tie(m.id, m.origin, m.vacancy, m.has_failed); }
+};
+
+using ToNode = std::variant<Order, Answer, HeirLost, Summary, MemberInfo, GuestOrder, Declined>;
 
 }  // namespace obj::replication

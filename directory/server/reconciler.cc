@@ -25,6 +25,8 @@ constexpr uint64_t kReportSoonNs = 5'000'000;
 constexpr uint64_t kRefusalNs = 10'000'000'000;
 // An heir that cannot release its copy in this time, for example a pinned record, keeps it.
 constexpr uint64_t kTakeBackNs = 5'000'000'000;
+// A host that takes longer for a guest is the last choice for kRefusalNs.
+constexpr uint64_t kSlowHostNs = 500'000'000;
 constexpr uint64_t kSummaryEveryNs = 250'000'000;
 
 }  // namespace
@@ -38,6 +40,7 @@ void Reconciler::on_message(NodeId from, const ToDirectory& message) {
 void Reconciler::take(NodeId from, const NodeState& state) {
   Member& member = members_[from];
   member.state = state;
+  member.vacancy.reset();
   if (!state.is_draining) member.heirs.clear();
   if (!std::exchange(member.is_connected, true)) untold_.push_back(from);
 }
@@ -45,10 +48,25 @@ void Reconciler::take(NodeId from, const NodeState& state) {
 void Reconciler::take(NodeId from, const Request& request) {
   Job& job = job_of(request.id);
   std::erase_if(job.waiters, [&](const Waiter& waiter) {
-    return waiter.node == from && waiter.is_put() == (request.purpose == Purpose::kPut) &&
+    return waiter.node == from && !waiter.guest &&
+           waiter.is_put() == (request.purpose == Purpose::kPut) &&
            waiter.request.origin == request.origin;
   });
   if (!request.is_withdrawn) job.waiters.push_back({from, request, ++last_number_});
+  make_ready(job);
+}
+
+void Reconciler::take(NodeId from, const Vacancy& vacancy) {
+  Member& member = members_[from];
+  member.vacancy = vacancy;
+  member.vacancy_ns = now_ns_;
+}
+
+void Reconciler::take(NodeId from, const Offer& offer) {
+  Job& job = job_of(offer.id);
+  std::erase_if(job.waiters, [&](const Waiter& each) { return each.node == from && each.guest; });
+  const Request request{.id = offer.id, .origin = offer.origin, .purpose = Purpose::kDrain};
+  job.waiters.push_back({from, request, ++last_number_, kForeverNs, offer.guest});
   make_ready(job);
 }
 
@@ -59,6 +77,7 @@ void Reconciler::take(NodeId from, const OrderEnded& ended) {
   const auto order = std::ranges::find(job.orders, ended.number, &SentOrder::number);
   if (order == job.orders.end() || order->node != from) return;
   end_promise(*order);
+  if (order->guest_since_ns != kForeverNs) wake_crowded();
   if (ended.reply == Reply::kDone) {
     order->done_ns = now_ns_;
   } else {
@@ -195,6 +214,7 @@ void Reconciler::run(const ObjectId& id, Queue from) {
 void Reconciler::reconcile(Job& job) {
   const std::optional<PutView> put = host_.describe(job.id);
   forget_outdated(job, put);
+  decline_misplaced(job, put);
   answer_strangers(job, put);
   if (!put) {
     job.short_since_ns = kForeverNs;
@@ -221,6 +241,8 @@ void Reconciler::reconcile(Job& job) {
     } else {
       drop_orders(job);
     }
+  } else if (const std::optional<Guest> guest = waiter->guest) {
+    hand_on(job, *put, Waiter(*waiter), *guest);
   } else if (waiter->is_take_back()) {
     take_back(job, *put, Waiter(*waiter));
   } else {
@@ -244,7 +266,7 @@ void Reconciler::forget_outdated(Job& job, const std::optional<PutView>& put) {
   });
   // The drain was cancelled.
   std::erase_if(job.waiters, [&](const Waiter& waiter) {
-    return !waiter.is_put() && !waiter.is_take_back() && takes_copies(waiter.node);
+    return !waiter.is_put() && !waiter.is_take_back() && !waiter.guest && takes_copies(waiter.node);
   });
   drop_orders(job, [&](const SentOrder& order) {
     const bool is_unreported = order.is_done() && now_ns_ > order.done_ns + kReportNs &&
@@ -473,6 +495,107 @@ void Reconciler::take_back(Job& job, const PutView& put, const Waiter& waiter) {
   if (!has(put.primaries, waiter.node)) return finish(job, {.id = job.id});
   trim(job, put);
   if (job.orders.empty()) finish(job, {.id = job.id});
+}
+
+// ---- pooled memory ------------------------------------------------------------------------------
+
+// An offer gives way to puts and drains, and does not wait for its put to show.
+void Reconciler::decline_misplaced(Job& job, const std::optional<PutView>& put) {
+  const bool has_others =
+      std::ranges::any_of(job.waiters, [](const Waiter& each) { return !each.guest; });
+  for (size_t at = job.waiters.size(); at > 0; at--) {
+    const Waiter waiter = job.waiters[at - 1];
+    const bool is_served = put && can_serve(waiter, *put) && takes_copies(waiter.node);
+    if (waiter.guest && (has_others || !is_served)) decline(job, waiter);
+  }
+}
+
+void Reconciler::decline(Job& job, const Waiter& waiter) {
+  const bool is_served = job.served == waiter.number;
+  host_.send(waiter.node,
+             Declined{job.id, waiter.request.origin, best_vacancy(members_, waiter.node, now_ns_),
+                      is_served && refuser(job, Reply::kFailed) != kNoNode});
+  std::erase_if(job.waiters, [&](const Waiter& each) { return each.number == waiter.number; });
+  if (is_served) drop_orders(job);
+  if (!job.waiters.empty()) make_ready(job);
+}
+
+// The giver's copy is a surplus once a host and the other replicas have confirmed theirs. It is
+// released by the rule of trim(). After an order that came too late, they confirm again.
+void Reconciler::hand_on(Job& job, const PutView& put, const Waiter& waiter, const Guest& guest) {
+  if (std::exchange(job.served, waiter.number) != waiter.number) {
+    drop_orders(job);
+    job.refusals.clear();
+    job.surplus = kNoNode;
+    job.terms = {.must_keep = guest.is_kept};
+  }
+  if (!job.orders.empty() && job.orders.front().action == Action::kRelease) {
+    if (!job.orders.front().is_done()) return;
+    job.orders.clear();
+    std::erase_if(job.waiters, [&](const Waiter& each) { return each.number == waiter.number; });
+    if (!job.waiters.empty()) make_ready(job);
+    return;
+  }
+  if (job.orders.empty()) job.surplus_stamp_ns = members_.at(waiter.node).state.stamp_ns;
+  if (!has(put.primaries, waiter.node) || !order_keepers(job, put, waiter.node, guest)) {
+    return decline(job, waiter);
+  }
+  bool is_secured = job.orders.size() == put.replicas;
+  for (const SentOrder& order : job.orders) {
+    // A host may drop an object that is not kept before the table shows it.
+    const bool is_dropped =
+        !guest.is_kept && order.is_done() && now_ns_ >= order.done_ns + kReportSoonNs;
+    is_secured = is_secured && (is_dropped || is_confirmed(order, put));
+    if (!order.is_done() && now_ns_ - std::min(now_ns_, order.guest_since_ns) > kSlowHostNs) {
+      members_.at(order.node).slow_until_ns = now_ns_ + kRefusalNs;
+    }
+  }
+  if (!is_secured) return;
+  job.orders.assign(1, {waiter.node, 0, Action::kRelease, false, 0});
+  send_order(job, job.orders.front());
+}
+
+// False: there are not enough nodes. A primary that an earlier move has left behind counts.
+bool Reconciler::order_keepers(Job& job, const PutView& put, NodeId giver, const Guest& guest) {
+  if (job.orders.size() >= put.replicas) return true;
+  Wish wish = wish_for(job, put);
+  wish.excluded.push_back(giver);
+  for (const NodeId node : put.primaries) {
+    if (wish.chosen.size() == put.replicas) return true;
+    if (!takes_copies(node) || has(wish.chosen, node) || has(wish.excluded, node)) continue;
+    if (!put.is_managed() && !members_.at(node).vacancy) continue;
+    job.orders.push_back({node, 0, Action::kConfirm, false, 0});
+    send_order(job, job.orders.back());
+    wish.chosen.push_back(node);
+  }
+  if (wish.chosen.size() + 1 != put.replicas) return wish.chosen.size() == put.replicas;
+  const std::optional<Host> host = choose_host(members_, wish, giver, guest, now_ns_);
+  if (!host) return false;
+  if (host->is_crowded) {
+    if (enter(job, kCrowded)) crowded_.push_back(job.id);
+    return true;
+  }
+  members_.at(host->node).promised_bytes += guest.bytes;
+  const Order order{.id = job.id,
+                    .origin = job.origin,
+                    .number = ++last_number_,
+                    .action = Action::kKeepForRepair,
+                    .may_drop = !guest.is_cache};
+  job.orders.push_back(
+      {host->node, order.number, order.action, order.may_drop, guest.bytes, kForeverNs, now_ns_});
+  host_.send(host->node, GuestOrder{order, guest});
+  return true;
+}
+
+// Two for each guest that has arrived, so that the queue shrinks. The periodic check has the rest.
+void Reconciler::wake_crowded() {
+  for (int woken = 0; woken < 2 && !crowded_.empty(); crowded_.pop_front()) {
+    const auto found = jobs_.find(crowded_.front());
+    if (found == jobs_.end()) continue;
+    found->second.queues &= static_cast<uint8_t>(~kCrowded);
+    make_ready(found->second);
+    woken++;
+  }
 }
 
 // ---- background ---------------------------------------------------------------------------------

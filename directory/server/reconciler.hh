@@ -1,9 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 // directory/server/reconciler.hh -- keeps each object at its number of kept copies. Pure.
 //
-// It serves replicated puts and drains, repairs objects whose holders are lost, and releases
-// surplus copies. It stores nothing about an object that has its number of copies. See
-// docs/internals/replicas.md.
+// It serves replicated puts, drains and the offers of full nodes, repairs objects whose holders are
+// lost, and releases surplus copies. It stores nothing about an object that has its number of
+// copies. See docs/internals/replicas.md.
 #pragma once
 
 #include <cstddef>
@@ -84,6 +84,7 @@ class Reconciler {
     bool may_drop;
     uint64_t promised_bytes;
     uint64_t done_ns = kForeverNs;
+    uint64_t guest_since_ns = kForeverNs;  // kForeverNs: it is no GuestOrder
 
     bool is_done() const { return done_ns != kForeverNs; }
   };
@@ -92,6 +93,7 @@ class Reconciler {
     Request request;
     uint64_t number;
     uint64_t since_ns = kForeverNs;  // when its patience began
+    std::optional<Guest> guest{};    // of an offer, whose request is like that of a drain
 
     bool is_put() const { return request.purpose == Purpose::kPut; }
     bool is_take_back() const { return request.purpose == Purpose::kTakeBack; }
@@ -102,7 +104,14 @@ class Reconciler {
     uint64_t at_ns;
   };
   // A job is in each queue at most once.
-  enum Queue : uint8_t { kReady = 1, kBacklog = 2, kWaiting = 4, kParked = 8, kReporting = 16 };
+  enum Queue : uint8_t {
+    kReady = 1,
+    kBacklog = 2,
+    kWaiting = 4,
+    kParked = 8,
+    kReporting = 16,
+    kCrowded = 32
+  };
   struct Due {
     ObjectId id;
     uint64_t at_ns;
@@ -136,6 +145,8 @@ class Reconciler {
   void take(NodeId from, const Request& request);
   void take(NodeId from, const OrderEnded& ended);
   void take(NodeId from, const ListMembers& list);
+  void take(NodeId from, const Vacancy& vacancy);
+  void take(NodeId from, const Offer& offer);
 
   Job& job_of(const ObjectId& id);
   static bool enter(Job& job, Queue queue);
@@ -160,6 +171,12 @@ class Reconciler {
   template <class Matches>
   void answer(Job& job, const Answer& answer, Matches matches);
   void finish(Job& job, const Answer& answer);
+
+  void decline_misplaced(Job& job, const std::optional<PutView>& put);
+  void decline(Job& job, const Waiter& waiter);
+  void hand_on(Job& job, const PutView& put, const Waiter& waiter, const Guest& guest);
+  bool order_keepers(Job& job, const PutView& put, NodeId giver, const Guest& guest);
+  void wake_crowded();
 
   void repair(Job& job, const PutView& put);
   void trim(Job& job, const PutView& put);
@@ -188,6 +205,7 @@ class Reconciler {
   std::unordered_map<ObjectId, Job, SeededIdHash> jobs_;
   std::deque<ObjectId> ready_;
   std::deque<ObjectId> backlog_;  // wait for room among the background jobs
+  std::deque<ObjectId> crowded_;  // wait until other guests have arrived
   std::deque<Due> waiting_;       // with waiters or orders
   std::deque<Due> reporting_;     // their replies have overtaken their reports
   std::deque<Due> parked_;        // wait for time to pass, or for nodes

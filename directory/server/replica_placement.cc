@@ -35,6 +35,23 @@ int64_t rank_of(NodeId node, uint32_t origin) {
   return static_cast<uint32_t>((node ^ origin) * 0x9e3779b1U);
 }
 
+Vacancy vacancy_of(const Member& member, uint64_t now_ns) {
+  if (!member.vacancy || !member.takes_copies()) return {};
+  return aged(*member.vacancy, now_ns - std::min(now_ns, member.vacancy_ns));
+}
+
+// A vacancy names only the coldest object, so guests displace a small part of a node at a time.
+bool is_crowded(const Member& member, const Vacancy& vacancy, const Guest& guest, Fit fit) {
+  constexpr uint64_t kDisplacedShare = 8;
+  uint64_t room_bytes =
+      fit == Fit::kFree ? vacancy.free_bytes : member.state.capacity_bytes / kDisplacedShare;
+  if (guest.is_kept) {
+    room_bytes = std::min(room_bytes, guest.is_rescued ? vacancy.rescue_bytes : vacancy.kept_bytes);
+  }
+  return member.promised_bytes > 0 &&
+         capped(member.promised_bytes) + capped(guest.bytes) > capped(room_bytes);
+}
+
 }  // namespace
 
 std::optional<Target> choose_target(const Members& members, const Wish& wish) {
@@ -65,6 +82,38 @@ bool may_find_room(const Members& members, const Wish& wish) {
     return is_candidate(each.first, each.second, wish) &&
            has_room(each.second.state, wish, 0, wish.may_drop);
   });
+}
+
+std::optional<Host> choose_host(const Members& members, const Wish& wish, NodeId giver,
+                                const Guest& guest, uint64_t now_ns) {
+  const bool needs_domain = is_new_domain(members, members.at(giver), wish);
+  std::optional<Host> best;
+  std::tuple<bool, Fit, bool, bool, int64_t> best_merit;
+  for (const auto& [node, member] : members) {
+    if (!is_candidate(node, member, wish) || has(wish.put.primaries, node)) continue;
+    const Vacancy vacancy = vacancy_of(member, now_ns);
+    const Fit fit = fit_of(vacancy, guest);
+    if (!member.vacancy || fit == Fit::kNone) continue;
+    if (needs_domain && !is_new_domain(members, member, wish)) continue;
+    const bool must_wait = is_crowded(member, vacancy, guest, fit);
+    const bool is_free = fit == Fit::kFree;
+    const std::tuple merit(now_ns >= member.slow_until_ns, fit, is_free && !must_wait,
+                           wish.put.is_at(node),
+                           is_free ? capped(vacancy.free_bytes) - capped(member.promised_bytes)
+                                   : capped(victim_age_ns(vacancy, guest)));
+    if (best && merit <= best_merit) continue;
+    best = Host{node, must_wait};
+    best_merit = merit;
+  }
+  return best;
+}
+
+Vacancy best_vacancy(const Members& members, NodeId giver, uint64_t now_ns) {
+  Vacancy best;
+  for (const auto& [node, member] : members) {
+    if (node != giver) best = best_of(best, vacancy_of(member, now_ns));
+  }
+  return best;
 }
 
 size_t count_takers(const Members& members, bool with_storage) {

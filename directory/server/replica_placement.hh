@@ -42,6 +42,10 @@ struct Member {
   uint64_t promised_bytes = 0;  // of the copies that it was ordered to fetch
   std::set<NodeId> heirs;       // while it drains: the nodes that confirmed its objects
 
+  std::optional<Vacancy> vacancy{};  // nothing: it takes no guests
+  uint64_t vacancy_ns = 0;           // when it said so
+  uint64_t slow_until_ns = 0;        // it was slow to fetch a guest
+
   bool takes_copies() const { return is_connected && !state.is_draining; }
 };
 using Members = std::map<NodeId, Member>;
@@ -71,6 +75,19 @@ std::optional<Target> choose_target(const Members& members, const Wish& wish);
 
 // Whether a node might have room once the copies that it is fetching have arrived or failed.
 bool may_find_room(const Members& members, const Wish& wish);
+
+struct Host {
+  NodeId node;
+  bool is_crowded;  // the guest must wait until others have arrived there
+};
+
+// Where the giver's copy can go, beside those of `wish.chosen`, without leaving fewer failure
+// domains. Prefers, in this order: a node that is not slow, free memory, a secondary copy, and the
+// most free memory or else the coldest objects.
+std::optional<Host> choose_host(const Members& members, const Wish& wish, NodeId giver,
+                                const Guest& guest, uint64_t now_ns);
+// Of all nodes but the giver.
+Vacancy best_vacancy(const Members& members, NodeId giver, uint64_t now_ns);
 
 size_t count_takers(const Members& members, bool with_storage);
 

@@ -13,6 +13,7 @@ gtest_programs += {
     'pending_answers',
     'promotion',
     'reconciler',
+    'vacancy',
     'report_queue',
     'scope_record',
     'send_timer',
