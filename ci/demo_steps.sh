@@ -79,6 +79,23 @@ several_nodes() {
   show objctl --socket node3/objd.sock where name:part.bin || true
 }
 
+# fill_from_one_node ARENA_MIB: puts one and a half arenas of kept objects on the first node of several_nodes.
+fill_from_one_node() {
+  local count=12 part_mib=$(($1 / 8)) number
+  note "Node 1 takes $count kept files of $part_mib MiB, which is more than its memory. It hands the least recently"
+  note "used ones to the other nodes, so no put fails."
+  head -c "${part_mib}M" /dev/urandom > "$scratch/piece.bin"
+  for number in $(seq "$count"); do
+    objctl --socket "${node_sockets[0]}" --timeout 30000 put --no-progress --keep --name "piece/$number" \
+      "$scratch/piece.bin" > /dev/null
+  done
+  show objctl --socket node1/objd.sock nodes
+  show objctl --socket node1/objd.sock where name:piece/1
+  objctl --socket "${node_sockets[0]}" get --no-progress --timeout 30000 name:piece/1 "$scratch/piece.1"
+  cmp "$scratch/piece.bin" "$scratch/piece.1"
+  show objctl --socket node1/objd.sock rm --prefix piece/
+}
+
 # outlive_a_node: kills the third node of several_nodes, after it has put an object with two replicas.
 outlive_a_node() {
   note "Node 3 puts a file with two replicas. The put returns when a second node keeps it."

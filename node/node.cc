@@ -374,6 +374,7 @@ void Node::run(const std::function<bool()>& may_drain) {
     }
     if (loss_sockets_) loss_sockets_->reap();
   }
+  if (cluster_) hand_on_guests(may_drain);
   end_range_reads();
   end_connections();
   if (cluster_) cluster_->objects().replication().stop();
@@ -394,6 +395,20 @@ std::string Node::trouble() const {
   const std::optional<Error>& trouble = directory.trouble();
   if (directory.connected() || !trouble) return "";
   return sentence("not connected to the directory", *trouble);
+}
+
+// Other nodes must still be able to read the table, so clients are served meanwhile too.
+void Node::hand_on_guests(const std::function<bool()>& may_go_on) {
+  Replication& replication = cluster_->objects().replication();
+  replication.hand_on_guests();
+  if (!replication.giver().is_handing_on()) return;
+  const uint64_t given_before = replication.giver().counters().given.objects;
+  while (replication.giver().is_handing_on() && may_go_on()) {
+    core_.step(reactor_.run_before(core_.next_deadline_ns()));
+  }
+  log::info("guests_handed_on",
+            {{"objects", replication.giver().counters().given.objects - given_before},
+             {"left", replication.host().guests().objects}});
 }
 
 bool Node::is_drained() const {

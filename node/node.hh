@@ -80,6 +80,7 @@ class Node : private HelloHandler, private LineEvents {
   void tell_losses() const;
   void hear_of_deletes();
   void say_goodbye();
+  void hand_on_guests(const std::function<bool()>& may_go_on);
   void drain_cluster();
   bool is_drained() const;
   void turn_cluster(int sleep_ms_max);

@@ -97,6 +97,10 @@ void NodeCore::attach(RemoteObjects& cluster, IoDriver& network) {
   ranges_.attach(cluster);
   lifetimes_->attach(cluster.directory(), cluster);
   service_.set_replicator(cluster.replication());
+  cluster.replication().set_scopes([this](ScopeId scope) {
+    const ScopeTable::Record* const record = lifetimes_->table().find(scope);
+    return ScopeRoom{record != nullptr ? record->quota() : 0, lifetimes_->uses().of(scope).bytes};
+  });
 }
 
 void NodeCore::load_returned_journal() {

@@ -388,6 +388,10 @@ objects that the reader's node does not have. A baseline from *ucx_perftest* run
 	The time until all eight have it: ms, p50. Baseline: the get of one node. All nodes share the
 	machine's cores. Target: ratio at most 8.
 
+*pooled_puts_1m*
+	Cache puts of 1 MiB on a full node, which hands one object to an empty node over TCP for each: GB/s.
+	Baseline: gets of such objects by that node, 16 at a time. Target: ratio at least 0.7.
+
 *replicated_put_64m*
 	Put of 64 MiB with two replicas, over TCP: ms, p50. Baseline: a plain put and then a get on the other
 	node. Target: ratio at most 1.3.

@@ -484,7 +484,11 @@ add new ones.
 	replicas has under_replicated_objects and the repairs in progress, both for the whole cluster. The
 	former is null while the node has no leader, or the leader is still counting. It also has
 	this node's totals of copies: taken_for_puts, taken_for_repairs, taken_for_drains, refused, and released
-	as surplus.
+	as surplus or after a move.
+
+	pool has takes_guests, and guest_objects and guest_bytes: what full nodes have handed to this one and
+	is in its memory. Its totals are given_objects, given_bytes, taken_objects, taken_bytes,
+	declined_objects (offered, and taken by no node) and stalls (no node fetched what was offered).
 
 	pulls is the number of objects being fetched, out of wanted_objects. in_flight_bytes and reads_in_flight
 	describe the outstanding reads, and pulled_bytes is the total since start. same_host has neighbours

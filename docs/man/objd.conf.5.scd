@@ -265,6 +265,14 @@ Lists
 	of an object go to different domains as far as there are any with room. At most 63 bytes. Default:
 	empty, which makes this node a domain of its own.
 
+*pool* = *on* | *give* | *off*
+	With *on*, a node that lacks room hands its least recently used objects to nodes with free memory or
+	with colder objects, and takes theirs. Cache objects move ahead of need and before they are spilled,
+	plain ones instead of being dropped, and kept ones only for a put or get that would fail. An object
+	that has moved depends on its new node. Kept objects of other nodes leave a quarter of the arena to
+	this node's clients, and objd hands them on when it stops. With *give* a node takes none, which suits
+	one that may vanish. With *off* it neither gives nor takes. Default: on.
+
 *rdma_device* = _PORTS_
 	The RDMA ports for verbs: _mlx5_0_, _mlx5_0:1_, up to 16 with commas, or *all*. objd registers its
 	memory with each, and pairs ports of the same name on two nodes. It uses a port that is down at the

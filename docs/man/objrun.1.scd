@@ -51,7 +51,8 @@ Options end at _PROGRAM_. Give all ranks the same ones: on each host, the first 
 *--join* _NAME_
 	Run _PROGRAM_ with the store of the job _NAME_, and wait for that job if it has not started yet. On one
 	of the job's hosts the program uses the daemon there. On another host, or with a private /tmp, objrun adds
-	a daemon to the cluster. All daemons stay until this program has ended too, unless Slurm ends their step.
+	a daemon to the cluster, which takes no objects from full nodes (pool = give).
+	All daemons stay until this program has ended too, unless Slurm ends their step.
 
 *--attach*
 	Start nothing, check that the machine's daemon answers, and run _PROGRAM_ with it. That daemon is the

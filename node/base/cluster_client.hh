@@ -5,6 +5,7 @@
 
 #include <cstdint>
 #include <functional>
+#include <optional>
 #include <string>
 #include <utility>
 
@@ -15,6 +16,7 @@
 #include "directory/tombstone.hh"
 #include "fabric/pull/want.hh"
 #include "node/base/done_callback.hh"
+#include "store/memory_budget.hh"
 #include "store/object_ref.hh"
 
 namespace obj {
@@ -77,6 +79,12 @@ class ClusterClient {
                             DoneCallback done) = 0;
 };
 
+// The first get that waits for memory which no other call will free.
+struct BlockedCall {
+  ObjectId id{};  // of its first object
+  Space need{};   // nothing: calls wait only for each other
+};
+
 // The node's calls, as the cluster sees them.
 class CallListener {
  public:
@@ -97,6 +105,8 @@ class CallListener {
 
   // Some call waits for room, or for its turn.
   virtual bool has_waiting_calls() const = 0;
+  // Nothing: no get waits for room.
+  virtual std::optional<BlockedCall> blocked_call() const = 0;
   // Starts a call that brings the object to this node. ClusterClient::on_replica_fetched() follows,
   // never from inside this call, unless cancel_replica() comes first.
   virtual void fetch_replica(const ObjectId& id, PullClass pull_class, Want::Purpose purpose) = 0;

@@ -133,6 +133,9 @@ class ColdStorage {
   virtual void remove_withheld(const ObjectId& id) = 0;
   virtual void set_screen(std::function<Screening(const SpillCopy&)> screen) = 0;
 
+  // An object for which it returns true is leaving for another node, and is not written to make
+  // room. It is asked again each time.
+  virtual void set_diversion(const std::function<bool(const Placement&)>& /*diverts*/) {}
   // Other nodes keep the object, so its record goes, and waiting gets pull it from them.
   virtual void drop_record(const ObjectId& id) = 0;
   // What storage can still take; 0 while it fails.

@@ -16,6 +16,7 @@
 #include "fabric/verbs/gid.hh"
 #include "node/base/etcd_options.hh"
 #include "node/base/numa_plan.hh"
+#include "node/base/pool_mode.hh"
 #include "node/base/unconfirmed_policy.hh"
 #include "spill/segment_format.hh"
 #include "store/arena.hh"
@@ -68,6 +69,7 @@ struct ClusterConfig {
   PullOptions pull;
   static constexpr size_t kDomainBytesMax = replication::kDomainBytesMax;
   std::string failure_domain;  // empty: the node is a domain of its own
+  PoolMode pool = PoolMode::kOn;
   PullBandwidth pull_bandwidth;
   bool same_host = true;           // daemons on one host read from each other's memory
   uint32_t warm_connections = 64;  // nodes that are connected to before a read needs it

@@ -48,6 +48,9 @@ class Replicator {
   // A sentence, or empty if this node reaches the leader.
   virtual std::string why_no_leader() const = 0;
 
+  // Why other nodes make no room for a put, as a clause. Empty: they are not the cause.
+  virtual std::string why_no_help() const { return ""; }
+
   // A drain that runs goes on, and may evict from now on if that is asked for. A drained node
   // checks all its objects again.
   virtual void start_drain(bool may_evict, uint64_t now_ns) = 0;

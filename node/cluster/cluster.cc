@@ -154,6 +154,7 @@ std::expected<std::unique_ptr<Cluster>, std::string> Cluster::start(const Cluste
   options.pull = config.pull;
   options.warm_connections = config.warm_connections;
   options.failure_domain = config.failure_domain;
+  options.pool = config.pool;
   options.seed = random_number();
   options.unconfirmed = config.unconfirmed;
   options.directory.addresses = config.directories;

@@ -71,6 +71,14 @@ bool PullDriver::claim_copy(const Want& want, uint64_t now_ns) {
   return true;
 }
 
+void PullDriver::set_displacing(const ObjectId& id, bool is_displacing) {
+  if (is_displacing) {
+    displacing_.insert(id);
+  } else {
+    displacing_.erase(id);
+  }
+}
+
 bool PullDriver::is_awaited(const ObjectId& id) const {
   using enum Want::Purpose;
   const WantedObject* const object = manager_.find_wanted(id);
@@ -306,6 +314,7 @@ void PullDriver::handle(const pull_action::Reserve& action) {
 
 inline void PullDriver::submit(Copy& copy) {
   copy.spec.spares_only_copies = spares_only_copies(copy.spec.id);
+  copy.spec.is_urgent = !displacing_.empty() && displacing_.contains(copy.spec.id);
   const auto outcome = admission_.submit(copy.spec, {this, copy.pull}, now_ns_, kForeverNs);
   if (outcome) {
     on_admission(*outcome, now_ns_);

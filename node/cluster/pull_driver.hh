@@ -10,6 +10,7 @@
 #include <cstddef>
 #include <cstdint>
 #include <optional>
+#include <set>
 #include <span>
 #include <unordered_set>
 #include <variant>
@@ -56,6 +57,9 @@ class PullDriver : public ReadCompletions, private AdmissionListener, private St
   // ---- what is wanted: see ClusterClient -------------------------------------------------------
   Result<uint64_t> want(Want& want, const ObjectId& id, uint64_t now_ns);
   bool claim_copy(const Want& want, uint64_t now_ns);
+
+  // While set, the pull of the id drops objects for its room instead of waiting for them to move.
+  void set_displacing(const ObjectId& id, bool is_displacing);
 
   // ---- what happened ---------------------------------------------------------------------------
   void on_locations(const ObjectId& id, const directory::Located& located, uint64_t now_ns);
@@ -174,6 +178,7 @@ class PullDriver : public ReadCompletions, private AdmissionListener, private St
 
   std::vector<Copy> copies_;      // by slot_of_pull()
   std::vector<PullKey> sparing_;  // their tickets wait, and may not drop only copies
+  std::set<ObjectId> displacing_;
   // Given up, but on their way to other nodes still.
   std::unordered_set<uint64_t> lingering_;  // pin words
   size_t parts_in_flight_ = 0;

@@ -22,6 +22,8 @@ class ReconcilerLink {
   // The message is lost if the connection is down or ends first.
   virtual void send(const replication::ToDirectory& message) = 0;
   virtual bool is_connected() const = 0;
+  // It is connected, and all members know the messages of pooled memory.
+  virtual bool has_pool() const { return false; }
   // A sentence, or empty if is_connected().
   virtual std::string why_no_leader() const = 0;
 };

@@ -54,9 +54,9 @@ RemoteObjects::RemoteObjects(const ClusterParts& parts, MessageTransport& to_dir
       records_(parts, &claims_),
       held_(parts.store, parts.pins, parts.leases, records_, parts.arena,
             [this](ObjectRef ref) { driver_.on_unheld(ref); }),
-      replication_({parts, directory_, membership_, driver_,
+      replication_({parts, directory_, membership_, driver_, deletes_,
                     [this](const Placement& copy) { reporter_.report_sealed(copy); }, now_ns_},
-                   options.failure_domain, options.seed) {}
+                   options.failure_domain, options.pool, options.seed) {}
 
 LossWatch::Events RemoteObjects::loss_events() {
   return {.on_changed =

@@ -43,6 +43,7 @@ struct RemoteOptions {
   uint32_t warm_connections = 0;  // see WarmUp
   uint64_t seed = 0;              // random and secret
   std::string failure_domain;
+  PoolMode pool = PoolMode::kOff;
 };
 
 // Threads: the reactor thread.

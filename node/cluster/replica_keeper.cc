@@ -1,10 +1,13 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "node/cluster/replica_keeper.hh"
 
+#include <algorithm>
 #include <optional>
 #include <string>
 #include <utility>
 #include <vector>
+
+#include "store/object_extent.hh"
 
 namespace obj {
 
@@ -39,10 +42,44 @@ ReplicaKeeper::ReplicaKeeper(const ClusterParts& parts, PullDriver& driver, Reco
 void ReplicaKeeper::on_order(const replication::Order& order) {
   stop_pull(order.id);
   if (order.action == Action::kRelease) {
-    reply(order, release(order));
+    const auto sight = parts_.store.look_up(order.id);
+    const bool is_here = sight && held_origin(parts_, order.id) == order.origin;
+    const Reply outcome = release(order);
+    if (outcome == Reply::kDone && on_released_) {
+      on_released_(order.id, is_here ? extent_bytes(sight->placement) : 0);
+    }
+    reply(order, outcome);
   } else if (order.action != Action::kCancel) {
     keep(order);
   }
+}
+
+void ReplicaKeeper::on_order(const replication::GuestOrder& order, PoolHost& host) {
+  const Fetch fetch{order.order, now_ns_, now_ns_, &host, order.guest, now_ns_};
+  stop_pull(fetch.order.id);
+  const replication::Fit fit = is_draining_ ? replication::Fit::kNone : host.fit(order.guest);
+  if (fit == replication::Fit::kNone) {
+    return link_.send(replication::OrderEnded{fetch.order.id, fetch.order.number, Reply::kNoRoom});
+  }
+  if (held_origin(parts_, fetch.order.id)) return take_guest(fetch);
+  driver_.set_displacing(fetch.order.id, fit == replication::Fit::kDisplacing);
+  start_pull(fetch);
+}
+
+// A copy that was here before the order keeps its own age if that is lower.
+void ReplicaKeeper::take_guest(const Fetch& fetch) {
+  const replication::Order& order = fetch.order;
+  const auto sight = parts_.store.look_up(order.id);
+  if (!sight || !sight->sealed || held_origin(parts_, order.id) != order.origin) {
+    return reply(order, Reply::kOtherPut);
+  }
+  replication::Guest guest = fetch.guest;
+  const uint64_t pulled_ns = now_ns_ - fetch.ordered_ns;
+  const uint64_t own_age_ns = parts_.store.age_ns(sight->placement.ref).value_or(0);
+  guest.age_ns = fetch.is_pulled ? guest.age_ns + pulled_ns : std::min(guest.age_ns, own_age_ns);
+  const std::optional<Placement> primary = fetch.host->take(sight->placement, guest);
+  if (primary) report_(*primary);
+  reply(order, primary ? Reply::kDone : Reply::kNoRoom);
 }
 
 void ReplicaKeeper::keep(const replication::Order& order) {
@@ -52,16 +89,23 @@ void ReplicaKeeper::keep(const replication::Order& order) {
     return check_put(order, false);
   }
   if (!parts_.admission.budget().takes_objects()) return reply(order, Reply::kNoRoom);
+  start_pull({order, now_ns_, now_ns_});
+}
+
+void ReplicaKeeper::start_pull(const Fetch& fetch) {
+  const replication::Order& order = fetch.order;
   check_timer_.fire_by(now_ns_ + ReconcilerLink::kCheckEveryNs);
-  pulls_.emplace(order.id, Fetch{order, now_ns_, now_ns_});
+  pulls_.emplace(order.id, fetch).first->second.is_pulled = true;
   parts_.listeners.pulls.fetch_replica(
       order.id, order.action == Action::kKeepForPut ? PullClass::kWait : PullClass::kPrefetch,
       order.may_drop ? Want::Purpose::kReplica : Want::Purpose::kSparingReplica);
 }
 
 void ReplicaKeeper::on_fetched(const ObjectId& id, session::Outcome outcome) {
-  const replication::Order order = pulls_.extract(id).mapped().order;
-  outcome == session::Outcome::kOk ? check_put(order, true) : reply(order, reply_for(outcome));
+  const Fetch fetch = pulls_.extract(id).mapped();
+  driver_.set_displacing(fetch.order.id, false);
+  if (outcome != session::Outcome::kOk) return reply(fetch.order, reply_for(outcome));
+  fetch.host != nullptr ? take_guest(fetch) : check_put(fetch.order, true);
 }
 
 // This node may have a put of its own, or the id was deleted and put again since the order.
@@ -127,6 +171,7 @@ Reply ReplicaKeeper::release(const replication::Order& order) {
   if (now_ns_ - order.stamp_ns >= replication::kReleaseValidNs) return Reply::kNotNow;
   if (held_origin(parts_, order.id) != order.origin) return Reply::kDone;
   if (const auto sight = parts_.store.look_up(order.id); sight && sight->sealed) {
+    if (sight->is_being_spilled) return Reply::kNotNow;  // its record must go with it
     if (sight->owner_pinned || sight->is_held) return demote(sight->placement.ref);
     parts_.store.withdraw(order.id);
   }
@@ -189,7 +234,9 @@ bool ReplicaKeeper::has_stalled(Fetch& fetch, bool has_pulled) const {
 
 void ReplicaKeeper::stop_pull(const ObjectId& id) {
   const auto stopped = pulls_.extract(id);
-  if (!stopped.empty()) parts_.listeners.pulls.cancel_replica(stopped.key());
+  if (stopped.empty()) return;
+  driver_.set_displacing(stopped.key(), false);
+  parts_.listeners.pulls.cancel_replica(stopped.key());
 }
 
 void ReplicaKeeper::reply(const replication::Order& order, Reply reply) {

@@ -6,8 +6,11 @@
 #include <cstdint>
 #include <functional>
 #include <map>
+#include <optional>
+#include <utility>
 
 #include "base/timer_queue.hh"
+#include "node/cluster/pool_host.hh"
 #include "node/cluster/pull_driver.hh"
 #include "node/cluster/put_digests.hh"
 #include "node/cluster/reconciler_link.hh"
@@ -33,7 +36,14 @@ class ReplicaKeeper {
   ReplicaKeeper(const ClusterParts& parts, PullDriver& driver, ReconcilerLink& link,
                 PutDigests& digests, Report report, const uint64_t& now_ns);
 
+  // Hears of each release order that leaves no primary here, with the memory that the copy had.
+  using Released = std::function<void(const ObjectId& id, uint64_t bytes)>;
+  void set_on_released(Released on_released) { on_released_ = std::move(on_released); }
+
   void on_order(const replication::Order& order);
+  // `host` must outlive the order.
+  void on_order(const replication::GuestOrder& order, PoolHost& host);
+  bool is_fetching() const { return !pulls_.empty(); }
   // See ClusterClient::on_replica_fetched().
   void on_fetched(const ObjectId& id, session::Outcome outcome);
   // A draining node ends its pulls and refuses to keep anything.
@@ -46,11 +56,17 @@ class ReplicaKeeper {
  private:
   struct Fetch {
     replication::Order order;
-    uint64_t granted_ns;  // when it last had memory, or began
-    uint64_t busy_ns;     // when it last had memory or a reason to lack it
+    uint64_t granted_ns;       // when it last had memory, or began
+    uint64_t busy_ns;          // when it last had memory or a reason to lack it
+    PoolHost* host = nullptr;  // null: it is no guest
+    replication::Guest guest{};
+    uint64_t ordered_ns = 0;
+    bool is_pulled = false;
   };
 
   void keep(const replication::Order& order);
+  void start_pull(const Fetch& fetch);
+  void take_guest(const Fetch& fetch);
   void check_put(const replication::Order& order, bool is_fetched);
   void keep_here(const replication::Order& order, bool is_fetched);
   void store(const replication::Order& order, bool is_unreported);
@@ -68,6 +84,7 @@ class ReplicaKeeper {
   ReconcilerLink& link_;
   PutDigests& digests_;
   const Report report_;
+  Released on_released_;  // may be empty
   const uint64_t& now_ns_;
   bool is_draining_ = false;
   std::map<ObjectId, Fetch> pulls_;

@@ -8,7 +8,8 @@
 
 namespace obj {
 
-Replication::Replication(const Parts& parts, std::string failure_domain, uint64_t seed)
+Replication::Replication(const Parts& parts, std::string failure_domain, PoolMode pool,
+                         uint64_t seed)
     : parts_(parts.node),
       directory_(parts.directory),
       membership_(parts.membership),
@@ -18,7 +19,17 @@ Replication::Replication(const Parts& parts, std::string failure_domain, uint64_
       digests_(parts.node),
       keeper_(parts.node, parts.pulls, *this, digests_, parts.report, parts.now_ns),
       puts_(parts.node.self, *this),
-      drainer_(parts.node, *this, digests_, timer_, seed) {
+      drainer_(parts.node, *this, digests_, timer_, seed),
+      pool_{.node = parts.node,
+            .now_ns = parts.now_ns,
+            .is_deleting = [this](const ObjectId& id) { return directory_.is_deleting(id); },
+            .room_of = [](ScopeId /*scope*/) { return ScopeRoom{}; }},
+      host_(pool_, pool == PoolMode::kOn),
+      giver_(pool_, *this, host_, pool != PoolMode::kOff) {
+  keeper_.set_on_released([this, &deletes = parts.deletes](const ObjectId& id, uint64_t bytes) {
+    deletes.on_evicted(id);  // this node can no longer name who has read it by ticket
+    giver_.on_released(id, bytes);
+  });
   directory_.listen(directory::Topic::kReplicas, *this);
 }
 
@@ -76,6 +87,7 @@ void Replication::start_session() {
   must_tell_ = true;
   puts_.on_reconnected();
   drainer_.start_over();
+  giver_.start_over();
 }
 
 void Replication::take(const replication::Answer& answer) {
@@ -103,6 +115,19 @@ void Replication::follow_drain() {
   if (std::exchange(is_draining_, is_draining) == is_draining) return;
   keeper_.set_draining(is_draining);
   must_tell_ = true;
+}
+
+// ---- pooled memory ------------------------------------------------------------------------------
+
+bool Replication::has_pool() const {
+  return is_connected() && !is_new_session_ &&
+         (directory_.cluster_features() & directory::wire::kFeaturePool) != 0;
+}
+
+void Replication::hand_on_guests() {
+  host_.close();
+  must_tell_ = true;
+  giver_.hand_on_guests();
 }
 
 // ---- members ------------------------------------------------------------------------------------
@@ -155,7 +180,7 @@ bool Replication::is_state_due() {
   constexpr uint64_t kLargeShare = 16;
   if (now_ns_ >= compare_at_ns_) {
     compare_at_ns_ = now_ns_ + kCompareEveryNs;
-    return state() != told_;
+    return state() != told_ || has_vacancy() != told_vacancy_;
   }
   if (!parts_.admission.budget().takes_objects()) return false;
   const uint64_t free_bytes = parts_.store.room_for_copies();
@@ -164,6 +189,7 @@ bool Replication::is_state_due() {
 }
 
 void Replication::flush() {
+  giver_.step(keeper_.is_fetching());
   if (is_new_session_) {
     outbox_.clear();  // start_session() repeats what is open
     return;
@@ -179,10 +205,12 @@ void Replication::flush() {
   }
   told_ = state();
   told_.stamp_ns = now_ns_;
+  told_vacancy_ = has_vacancy();
   auto next = outbox_.begin();
   do {
     ByteWriter batch;
     write_message(batch, replication::ToDirectory(told_));
+    if (told_vacancy_) write_message(batch, replication::ToDirectory(host_.vacancy()));
     for (; next != outbox_.end() && batch.size() < replication::kBatchBytes; ++next) {
       write_message(batch, *next);
     }

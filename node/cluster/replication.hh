@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // node/cluster/replication.hh -- a node's side of the replication topic. It routes the reconciler's
-// messages to the keeper, the replicated puts and the drainer, and reports the node's room.
+// messages to the keeper, the replicated puts, the drainer and the pool, and reports the node's
+// room.
 #pragma once
 
 #include <cstddef>
@@ -14,9 +15,13 @@
 
 #include "base/timer_queue.hh"
 #include "directory/client/directory_client.hh"
+#include "node/base/pool_mode.hh"
 #include "node/base/replicator.hh"
+#include "node/cluster/delete_agent.hh"
 #include "node/cluster/drainer.hh"
 #include "node/cluster/membership.hh"
+#include "node/cluster/pool_giver.hh"
+#include "node/cluster/pool_host.hh"
 #include "node/cluster/put_digests.hh"
 #include "node/cluster/replica_keeper.hh"
 #include "node/cluster/replicated_puts.hh"
@@ -31,12 +36,13 @@ class Replication : public Replicator, private directory::TopicListener, private
     directory::DirectoryClient& directory;
     const Membership& membership;
     PullDriver& pulls;
+    DeleteAgent& deletes;
     ReplicaKeeper::Report report;
     const uint64_t& now_ns;  // the time of the current step
   };
   using Members = std::vector<replication::MemberInfo>;
 
-  Replication(const Parts& parts, std::string failure_domain, uint64_t seed);
+  Replication(const Parts& parts, std::string failure_domain, PoolMode pool, uint64_t seed);
 
   void on_admitted() { timer_.wake(); }
   // Call it at the end of each turn.
@@ -49,6 +55,7 @@ class Replication : public Replicator, private directory::TopicListener, private
   }
   void withdraw(const Placement& object) override { puts_.withdraw(object); }
   std::string why_no_leader() const override;
+  std::string why_no_help() const override { return giver_.why_no_help(); }
   void start_drain(bool may_evict, uint64_t now_ns) override;
   void cancel_drain() override;
   const DrainStatus& drain_status() const override { return drainer_.status(); }
@@ -59,6 +66,13 @@ class Replication : public Replicator, private directory::TopicListener, private
     is_stopping_ = true;
     follow_drain();
   }
+
+  // Before the first step.
+  void set_scopes(std::function<ScopeRoom(ScopeId)> room_of) { pool_.room_of = std::move(room_of); }
+  // The node is about to stop. It takes no more guests, and offers those that it has.
+  void hand_on_guests();
+  const PoolGiver& giver() const { return giver_; }
+  const PoolHost& host() const { return host_; }
 
   // ---- for operators ---------------------------------------------------------------------------
   const std::string& failure_domain() const { return failure_domain_; }
@@ -73,8 +87,11 @@ class Replication : public Replicator, private directory::TopicListener, private
   void on_directory_queried(size_t directory) override;
   void send(const replication::ToDirectory& message) override { outbox_.push_back(message); }
   bool is_connected() const override { return membership_.is_admitted(); }
+  bool has_pool() const override;
 
   void take(const replication::Order& order) { keeper_.on_order(order); }
+  void take(const replication::GuestOrder& order) { keeper_.on_order(order, host_); }
+  void take(const replication::Declined& declined) { giver_.on_declined(declined); }
   void take(const replication::Answer& answer);
   void take(const replication::HeirLost&) { drainer_.start_over(); }
   void take(const replication::Summary& summary) { summary_ = summary; }
@@ -87,6 +104,7 @@ class Replication : public Replicator, private directory::TopicListener, private
   replication::NodeState state() const;
   bool is_state_due();
   void send_state();
+  bool has_vacancy() const { return host_.takes_guests() && has_pool(); }
 
   const ClusterParts parts_;
   directory::DirectoryClient& directory_;
@@ -98,6 +116,9 @@ class Replication : public Replicator, private directory::TopicListener, private
   ReplicaKeeper keeper_;
   ReplicatedPuts puts_;
   Drainer drainer_;
+  PoolParts pool_;
+  PoolHost host_;
+  PoolGiver giver_;
   bool is_draining_ = false;
   bool is_stopping_ = false;
 
@@ -106,6 +127,7 @@ class Replication : public Replicator, private directory::TopicListener, private
   std::vector<replication::ToDirectory> outbox_;
   bool is_new_session_ = false;  // it starts when the leader has admitted this node
   bool must_tell_ = false;
+  bool told_vacancy_ = false;
   replication::NodeState told_;
   uint64_t compare_at_ns_ = 0;
   replication::Summary summary_{.is_partial = true};

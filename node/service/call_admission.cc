@@ -244,6 +244,7 @@ bool CallAdmission::admit_waiting(RoomTally& tally, Space room, uint64_t now_ns,
                                   std::vector<Call*>& changed) {
   auto& calls = list(Queue::kWaiting).calls;
   const Space create = waiting_create(room);
+  blocked_ = {};
   uint32_t passed = 0;
   for (auto next = calls.begin(); next != calls.end();) {
     Call& call = *next++;
@@ -252,6 +253,9 @@ bool CallAdmission::admit_waiting(RoomTally& tally, Space room, uint64_t now_ns,
     const bool is_alone = list(Queue::kAdmitted).charges == Space{};
     const bool fits = (is_alone ? need.tight : need.padded + create).fits_into(tally.left());
     const bool waits_for_clients = !need.tight.fits_into(room);
+    if (waits_for_clients && blocked_.need == Space{}) {
+      blocked_ = {call.members.front().id, need.padded};
+    }
     call.overflows = !fits && waits_for_clients && may_overflow(call, now_ns);
     if (fits) {
       tally.take(call, need.padded);

@@ -7,8 +7,10 @@
 #include <array>
 #include <cstddef>
 #include <cstdint>
+#include <optional>
 #include <vector>
 
+#include "node/base/cluster_client.hh"
 #include "node/service/call.hh"
 #include "node/service/call_room.hh"
 
@@ -54,6 +56,10 @@ class CallAdmission {
 
   // Calls that wait for room, without background calls.
   size_t waiting() const { return list(Queue::kWaiting).calls.size(); }
+  // As of the last plan.
+  std::optional<BlockedCall> blocked() const {
+    return waiting() > 0 ? std::optional(blocked_) : std::nullopt;
+  }
   // Background calls that wait for their turn, and the restores among them.
   size_t behind() const { return behind_.size(); }
   size_t restores_behind() const { return restores_behind_; }
@@ -126,6 +132,7 @@ class CallAdmission {
 
   Space delivered_;  // since the last exact plan; clients may still view all of it
   uint64_t delivered_at_ns_ = 0;
+  BlockedCall blocked_;
   bool is_dirty_ = false;
   uint64_t wakes_seen_ = 0;
   uint64_t planned_at_ns_ = 0;

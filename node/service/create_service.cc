@@ -98,6 +98,9 @@ void CreateService::on_admission(const CreateOutcome& outcome, uint64_t now_ns) 
     if (context_.storage != nullptr) detail = context_.storage->why_hopeless(now_ns);
     if (!detail.empty()) detail += "; ";
     detail += context_.memory_holders();
+    const std::string pool =
+        context_.replicator != nullptr ? context_.replicator->why_no_help() : "";
+    if (!pool.empty()) detail += "; " + pool;
   } else if (error.code == ErrorCode::kTooLarge) {
     const uint64_t capacity_bytes = context_.store.ledger().capacity_bytes;
     detail = "the arena has " + size_text(capacity_bytes) + " (object_store_memory)";

@@ -74,6 +74,7 @@ class GetService : public CallListener, public RestoreListener {
   void on_lost(const ObjectId& id, const std::string& why) override;
   void on_nowhere(const ObjectId& id, uint64_t last_get) override;
   bool has_waiting_calls() const override { return admission_.waiting() + admission_.behind() > 0; }
+  std::optional<BlockedCall> blocked_call() const override { return admission_.blocked(); }
   void fetch_replica(const ObjectId& id, PullClass pull_class, Want::Purpose purpose) override;
   void cancel_replica(const ObjectId& id) override;
 

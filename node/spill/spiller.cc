@@ -98,14 +98,16 @@ void Spiller::relieve_create(const CreateSpec& waiting, uint64_t now_ns) {
     next_step_ns_ = now_ns;  // the search goes on
     return;
   }
-  begin(chosen_, true);
+  begin_chosen(true);
   waits_for_readers_ = chosen_.empty();
   note_look(now_ns, create_look_at_ns_);
 }
 
 void Spiller::note_look(uint64_t now_ns, uint64_t& look_at_ns) {
-  if (chosen_.empty()) look_at_ns = now_ns + kLookEveryNs;
-  next_step_ns_ = std::min(next_step_ns_, now_ns + kLookEveryNs);
+  constexpr uint64_t kMoveNs = 500'000;  // about what another node takes to fetch a batch
+  const uint64_t next_ns = now_ns + (has_diverted_ ? kMoveNs : kLookEveryNs);
+  if (chosen_.empty()) look_at_ns = next_ns;
+  next_step_ns_ = std::min(next_step_ns_, next_ns);
 }
 
 // Choosing reads everybody's pins: after a look in vain the next one waits a little. Readers do not
@@ -134,7 +136,7 @@ void Spiller::relieve_watermark(uint64_t now_ns) {
   chosen_.clear();
   store_.choose_unsafe(0, std::min(excess_bytes, options_.in_flight_bytes_max - bytes_in_flight_),
                        options_.batch_objects_max, chosen_);
-  begin(chosen_, false);
+  begin_chosen(false);
   note_look(now_ns, look_at_ns_);
 }
 
@@ -150,7 +152,7 @@ void Spiller::relieve_table(uint64_t now_ns) {
   chosen_.clear();
   store_.choose_unsafe(0, options_.in_flight_bytes_max - bytes_in_flight_,
                        std::min<uint64_t>(unsafe - low_slots, options_.batch_objects_max), chosen_);
-  begin(chosen_, false);
+  begin_chosen(false);
   note_look(now_ns, look_at_ns_);
 }
 
@@ -173,8 +175,9 @@ std::string Spiller::why_stuck() const {
 
 // ---- what ---------------------------------------------------------------------------------------
 
-void Spiller::begin(std::span<const Placement> placements, bool is_for_create) {
-  for (const Placement& placement : placements) begin(placement, is_for_create);
+void Spiller::begin_chosen(bool is_for_create) {
+  has_diverted_ = diverts_ && std::erase_if(chosen_, std::cref(diverts_)) > 0;
+  for (const Placement& placement : chosen_) begin(placement, is_for_create);
 }
 
 // Its memory is the tier's from here on: it is not evicted while it is being spilled, and

@@ -15,6 +15,7 @@
 #include <set>
 #include <span>
 #include <string>
+#include <utility>
 #include <vector>
 
 #include "base/clock.hh"
@@ -71,6 +72,11 @@ class Spiller {
   void step(const CreateSpec* waiting, uint64_t now_ns);
   // When step() has something to do though nothing happened.
   uint64_t next_step_ns() const { return next_step_ns_; }
+
+  // See ColdStorage.
+  void set_diversion(std::function<bool(const Placement&)> diverts) {
+    diverts_ = std::move(diverts);
+  }
 
   // Asked for by name: written whoever reads it. `done` is called at the next step() at the
   // earliest: Ok once it is durable; kNotFound, kCancelled (removed meanwhile), or what storage
@@ -158,7 +164,7 @@ class Spiller {
   // The write of this object that is in flight, or null. Valid until the next begin().
   Write* find_write(ObjectRef ref);
   Write& begin(const Placement& placement, bool is_for_create);
-  void begin(std::span<const Placement> placements, bool is_for_create);
+  void begin_chosen(bool is_for_create);
   void post();
   bool wait_for_room(SpillCookie cookie, uint64_t now_ns);
   void repeat_writes(uint64_t now_ns);
@@ -177,6 +183,8 @@ class Spiller {
   SpilledObjects& spilled_;
   const SpillerOptions options_;
   const Events events_;
+  std::function<bool(const Placement&)> diverts_;  // may be empty
+  bool has_diverted_ = false;                      // some of the last choice
 
   std::vector<Write> writes_;
   std::vector<uint32_t> free_writes_;

@@ -144,6 +144,9 @@ class Storage : public ColdStorage, public SpillCompletions, private StoreListen
   void remove_record_listener(RecordListener& listener) override {
     std::erase(watchers_, &listener);
   }
+  void set_diversion(const std::function<bool(const Placement&)>& diverts) override {
+    spiller_.set_diversion(diverts);
+  }
   void set_recovery(RecordRecovery* recovery) override { recovery_ = recovery; }
   std::vector<ObjectId> list_cold() const override;
   std::vector<ObjectId> list_shared() const override;

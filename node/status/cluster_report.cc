@@ -88,6 +88,20 @@ Json replicas_json(const Replication& replication) {
           {"released", counters.released}};
 }
 
+Json pool_json(const Replication& replication) {
+  const GiverCounters& giver = replication.giver().counters();
+  const PoolHost& host = replication.host();
+  return {{"takes_guests", host.takes_guests()},
+          {"guest_objects", host.guests().objects},
+          {"guest_bytes", host.guests().bytes},
+          {"given_objects", giver.given.objects},
+          {"given_bytes", giver.given.bytes},
+          {"taken_objects", host.taken().objects},
+          {"taken_bytes", host.taken().bytes},
+          {"declined_objects", giver.declined},
+          {"stalls", giver.stalls}};
+}
+
 Json leader_json(const directory::DirectoryClient& directory) {
   const std::optional<directory::Epoch> epoch = directory.epoch();
   if (!epoch) return {};
@@ -290,6 +304,7 @@ std::string cluster_summary(Cluster& cluster, uint64_t now_ns) {
        {"draining", replication.drain_status().stage != DrainStatus::Stage::kOff},
        {"drain", json_of(replication.drain_status())},
        {"replicas", replicas_json(replication)},
+       {"pool", pool_json(replication)},
        {"tombstones", objects.deletes().tombstones()},
        {"withheld_objects", objects.membership().review().withheld()},
        {"unconfirmed_dropped", objects.membership().review().dropped()},

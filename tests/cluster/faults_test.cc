@@ -146,7 +146,7 @@ TEST(ClusterFaults, a_reader_that_was_frozen_goes_on_and_sees_right_bytes) {
 // memory with others, again and again. Some gets are done before, some never; no other answer
 // counts.
 TEST(ClusterFaults, no_wrong_byte_when_memory_is_reused_under_a_puller_that_stands_still) {
-  TestCluster cluster(1, {"--object-store-memory", "8M"});
+  TestCluster cluster(1, {"--object-store-memory", "8M", "--pool", "off"});
   // Slow enough to be stopped in the middle.
   ClusterNode& reader = cluster.add({"--object-chunk-size", "64K", "--pull-bandwidth", "20M"});
   constexpr int32_t kGetMs = 1'000;

@@ -13,6 +13,7 @@ gtest_programs += {
     'buffer_fences',
     'buffers',
     'faults',
+    'pool',
     'remote_get',
     'replicas',
     's3',

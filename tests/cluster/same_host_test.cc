@@ -135,7 +135,7 @@ TEST(SameHost, an_owner_killed_in_the_middle_is_replaced_by_another_holder) {
 
 // The reader's own reads of an object go on while its owner evicts everything again and again.
 TEST(SameHost, objects_that_are_evicted_while_they_are_read_are_whole_or_not_there) {
-  TestCluster cluster(2, {"--same-host", "auto", "--object-store-memory", "64M"});
+  TestCluster cluster(2, {"--same-host", "auto", "--object-store-memory", "64M", "--pool", "off"});
   introduce(cluster[1], cluster[0]);
   constexpr uint32_t kObjects = 60;
   constexpr size_t kBytes = 4'000'000;  // a dozen fit

@@ -97,6 +97,7 @@ struct Job {
 
 struct History {
   Time loss_timeout = 0;
+  bool is_pooled = false;
   std::deque<Call> calls;
   std::vector<Job> jobs;
   std::map<uint32_t, std::vector<Absence>> absences;  // by node

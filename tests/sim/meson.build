@@ -44,6 +44,7 @@ gtest_programs += {
     'whole_names',
     'whole_owners',
     'whole_paths',
+    'whole_pool',
     'whole_ranges',
     'whole_recency',
     'whole_record_reads',

@@ -223,10 +223,14 @@ class Promises {
     });
   }
 
-  // Faults have destroyed all of its copies by then.
-  static bool is_killed(const Call& put, Time time) {
-    return std::ranges::any_of(put.holders, [time](const Holders& each) {
-      return each.since <= time && each.is_by_kill && each.nodes == 0;
+  // Faults have destroyed all of its copies by then. A copy that is being moved is released on the
+  // word of its host, which holds for a second.
+  bool is_killed(const Call& put, Time time) const {
+    constexpr Time kRelease = 1'100 * kMs;
+    return std::ranges::any_of(put.holders, [&](const Holders& each) {
+      if (each.since > time || each.nodes != 0) return false;
+      return each.is_by_kill ||
+             (history_.is_pooled && kills(put, each.since - kRelease, each.since) > 0);
     });
   }
   static int kills(const Call& put, Time from, Time to) {

@@ -30,6 +30,7 @@ struct Shape {
   uint32_t directories = 1;
   bool is_elected = false;
   NodeSet with_storage = 0;
+  bool is_pooled = false;
 };
 
 // What is broken. The sets have a bit for each host.
@@ -67,6 +68,7 @@ class RecordedCluster {
     cluster.step_ns = kStep;
     cluster.network.silent_steps_max = cluster.fabric.silent_steps_max = 900 * kMs / kStep;
     history.loss_timeout = kLossMs * kMs;
+    history.is_pooled = shape.is_pooled;
     for (uint32_t host = 1; host <= hosts(); host++) {
       if (!is_node(host)) cluster.kill_directory(directory_of(host));
       start(host);
@@ -289,7 +291,8 @@ class RecordedCluster {
                         .disk = (shape_.with_storage & only(host)) != 0 ? &node.disk : nullptr,
                         .journal_disk = &node.journal,
                         .clock_skew_ns = skew_ns_(),
-                        .scope_grace_ms = kGraceMs});
+                        .scope_grace_ms = kGraceMs,
+                        .pool = shape_.is_pooled ? PoolMode::kOn : PoolMode::kOff});
   }
   void kill(uint32_t host) {
     if (!is_node(host)) return cluster.kill_directory(directory_of(host));

@@ -59,13 +59,14 @@ struct Tally {
   int failed_puts = 0;
   int deletes = 0;
   int reads = 0;
+  int moves = 0;
 };
 
 class RandomRun {
  public:
-  RandomRun(uint64_t seed, uint32_t directories, bool is_elected)
+  RandomRun(uint64_t seed, uint32_t directories, bool is_elected, bool is_pooled)
       : random_(seed),
-        shape_(any_shape(directories, is_elected)),
+        shape_(any_shape(directories, is_elected, is_pooled)),
         site_(seed, shape_, [this] { return (static_cast<int64_t>(below(3)) - 1) * kHourNs; }) {
     site_.cluster.fabric.proves = chance(50);
     const Time commit_delay = std::array<Time, 3>{0, 20 * kMs, 150 * kMs}[below(3)];
@@ -102,7 +103,8 @@ class RandomRun {
     const std::optional<uint32_t> leader = site_.leader();
     return leader && chance(70) ? *leader : shape_.nodes + 1 + below(shape_.directories);
   }
-  Shape any_shape(uint32_t directories, bool is_elected) {
+  Shape any_shape(uint32_t directories, bool is_elected, bool is_pooled) {
+    if (is_pooled) return {3 + below(3), directories, is_elected, 2 * below(4), true};
     const std::array<NodeSet, 3> storage{0, 0b111110, 2 * below(32)};
     return {3 + below(3), directories, is_elected, storage.at(below(3))};
   }
@@ -147,6 +149,20 @@ class RandomRun {
       }
       for (uint32_t steps = chance(50) ? 0 : below(6); steps > 0; steps--) site_.step();
     }
+  }
+
+  // A create of a whole arena makes the kept objects of a node move away. The next call aborts it.
+  void squeeze(bool is_over) {
+    constexpr SessionId kSqueezer = 50;
+    const SessionId last = kSqueezer + 1000 * squeezes_++;
+    for (uint32_t node = 1; node <= shape_.nodes; node++) {
+      if (site_.cluster.has(node)) site_.cluster.node(node).service.end_session(last);
+    }
+    const uint32_t node = any_node();
+    if (is_over || !site_.takes_calls(node)) return;
+    const op::Create create{whole_id(UINT32_MAX - squeezes_), WholeNodeOptions().arena_bytes, 0,
+                            90};
+    site_.cluster.node(node).ask(create, last + 1000);
   }
 
   void put(uint32_t node, uint32_t name) {
@@ -293,12 +309,14 @@ class RandomRun {
     is_working_ = true;
     while (site_.now() < until || std::ranges::count(is_active, true) > 0) {
       if (site_.now() > ends_job_at) end_job();
+      if (shape_.is_pooled) squeeze(chance(50));
       burst();
       // A fault meets the burst's messages on their way.
       for (uint32_t steps = below(8); steps > 0; steps--) site_.step();
       update_faults(episodes, is_active);
       run_for(below(120) * kMs);
     }
+    if (shape_.is_pooled) squeeze(true);
     is_working_ = false;
   }
 
@@ -422,6 +440,7 @@ class RandomRun {
   std::map<uint32_t, uint32_t> last_writer_;
   const Call* last_end_ = nullptr;  // of this round's job
   bool is_working_ = false;
+  uint32_t squeezes_ = 0;
   std::vector<Violation> found_;
 };
 
@@ -430,10 +449,18 @@ void count(const History& history, Tally& tally) {
     if (call.kind == Call::Kind::kPut) (call.is_ok() ? tally.puts : tally.failed_puts)++;
     if (call.kind == Call::Kind::kDelete && call.is_ok()) tally.deletes++;
     if (call.read) tally.reads++;
+    tally.moves += std::ranges::any_of(call.holders,
+                                       [&](const Holders& each) {
+                                         return call.attributes.replicas == 1 && !each.is_by_kill &&
+                                                each.nodes != 0 &&
+                                                (each.nodes & only(call.node)) == 0;
+                                       })
+                       ? 1
+                       : 0;
   }
 }
 
-void run_seeds(uint32_t directories, bool is_elected) {
+void run_seeds(uint32_t directories, bool is_elected, bool is_pooled = false) {
   log::open(log::Level::kError, "/dev/null");
   const char* const given = std::getenv("OBJ_SIM_RUNS");
   const int runs = given != nullptr ? static_cast<int>(std::strtol(given, nullptr, 10)) : 12;
@@ -441,7 +468,7 @@ void run_seeds(uint32_t directories, bool is_elected) {
   Tally tally;
   for (int done = 0; done < runs; done++, seed++) {
     SCOPED_TRACE("OBJ_SEED=" + std::to_string(seed));
-    RandomRun run(seed, directories, is_elected);
+    RandomRun run(seed, directories, is_elected, is_pooled);
     const std::vector<Violation> violations = run.run();
     std::string all;
     for (const Violation& each : violations)
@@ -454,6 +481,7 @@ void run_seeds(uint32_t directories, bool is_elected) {
   EXPECT_GT(tally.failed_puts, 10 * runs);
   EXPECT_GT(tally.deletes, 50 * runs);
   EXPECT_GT(tally.reads, 100 * runs);
+  EXPECT_GE(tally.moves, is_pooled ? 20 * runs : 0);
 }
 
 TEST(Standbys, decide_nothing_while_the_first_directory_is_dead) {
@@ -475,6 +503,7 @@ TEST(Authority, keeps_its_promises_when_the_first_of_three_directories_leads) {
   run_seeds(3, false);
 }
 TEST(Authority, keeps_its_promises_when_three_directories_elect_the_leader) { run_seeds(3, true); }
+TEST(Authority, keeps_its_promises_while_full_nodes_move_objects) { run_seeds(3, true, true); }
 
 }  // namespace
 }  // namespace obj::sim::history::whole_authority_test

@@ -80,6 +80,7 @@ struct WholeNodeOptions {
   int64_t clock_skew_ns = 0;  // of its wall clock
   uint64_t scope_grace_ms = 30'000;
   std::string failure_domain{};
+  PoolMode pool = PoolMode::kOff;
 };
 
 // The wall clock when the simulator's monotonic clock shows 0.
@@ -235,6 +236,7 @@ class WholeNode {
     result.pull = options.pull;
     result.warm_connections = options.warm_connections;
     result.failure_domain = options.failure_domain;
+    result.pool = options.pool;
     result.seed = seed;
     result.unconfirmed = options.unconfirmed;
     result.directory.addresses = options.directories;

@@ -339,6 +339,12 @@ std::vector<Setting> cluster_settings_of(ClusterConfig& cluster) {
        }},
       {"failure_domain", "rack or zone; replicas go to different ones; empty: this node alone", "",
        [&](const std::string& value) { return apply_domain(value, cluster.failure_domain); }},
+      {"pool", "on: a full node hands cold objects to others; give: it takes none itself; off",
+       "on",
+       [&](const std::string& value) {
+         using enum PoolMode;
+         return apply_choice(value, {{"on", kOn}, {"give", kGive}, {"off", kOff}}, cluster.pool);
+       }},
       {"warm_connections", "nodes that are connected to before anything is read from them; 0: none",
        "64",
        [&](const std::string& value) {

@@ -76,6 +76,9 @@ Outcome<std::vector<std::string>> daemon_arguments(const DaemonPlan& plan) {
     const std::string any_port =
         (plan.address.contains(':') ? "[" + plan.address + "]" : plan.address) + ":0";
     settings["listen"] = any_port;
+    if (plan.is_visitor && (!settings.contains("pool") || settings["pool"] == "on")) {
+      settings["pool"] = "give";
+    }
     settings["secret_file"] = plan.secret_file;
     if (plan.directory.empty()) {
       settings["directory_listen"] = any_port;

@@ -27,6 +27,7 @@ struct DaemonPlan {
   std::string address;    // to listen on, without a port; empty: the daemon is alone
   std::string directory;  // HOST:PORT; empty: this daemon runs it
   std::string secret_file;
+  bool is_visitor = false;  // of --join, so it may end long before the job
 };
 
 // Fails if the user's arena is no size, or does not fit into the job's memory limit.

@@ -195,7 +195,8 @@ class Supervisor {
                     .node_id = order.number(0),
                     .address = membership_.address(),
                     .directory = order.field(1),
-                    .secret_file = path_of("secret")};
+                    .secret_file = path_of("secret"),
+                    .is_visitor = launch_.is_guest()};
     for (const std::string& parent : launch_.options.spill_folders) {
       OBJ_TRY(ScratchFolder folder, ScratchFolder::create(parent, launch_.job.host));
       plan.spill_folders.push_back(folder.path());

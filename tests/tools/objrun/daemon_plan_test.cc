@@ -63,4 +63,14 @@ TEST(DaemonPlan, listens_only_with_an_address) {
   EXPECT_EQ(value_of(plan, "--secret-file"), "/s");
 }
 
+TEST(DaemonPlan, a_daemon_that_joins_takes_no_objects_of_full_nodes) {
+  DaemonPlan plan = limited_to(10);
+  plan.address = "fd00::1";
+  EXPECT_EQ(value_of(plan, "--pool"), "absent");
+  plan.is_visitor = true;
+  EXPECT_EQ(value_of(plan, "--pool"), "give");
+  plan.settings["pool"] = "off";
+  EXPECT_EQ(value_of(plan, "--pool"), "off");
+}
+
 }  // namespace objrun::daemon_plan_test

@@ -95,6 +95,8 @@ constexpr Figure kFigures[] = {
     {"broadcast_64m", "until 8 nodes have 64 MiB that they get at once", "ms", kLower,
      "the get of one node", ratio_at_most(8), measure_broadcast_64m, ""},
 
+    {"pooled_puts_1m", "cache puts of 1 MiB on a full node beside an empty one", "GB/s", kHigher,
+     "pull of such objects", ratio_at_least(0.7), measure_pooled_puts_1m, ""},
     {"replicated_put_64m", "put of 64 MiB with two replicas", "ms", kLower, "a put plus a pull",
      ratio_at_most(1.3), measure_replicated_put_64m, ""},
     {"repair_1g", "restoring the replicas of 1 GiB", "s", kLower, kRawTcp, ratio_at_most(2),

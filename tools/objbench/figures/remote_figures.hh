@@ -28,6 +28,9 @@ Outcome<Measurement> measure_tcp_registered_128k(const Surroundings& surrounding
 // lookup_figure.cc
 Outcome<Measurement> measure_lookup_128(const Surroundings& surroundings);
 
+// pool_figure.cc
+Outcome<Measurement> measure_pooled_puts_1m(const Surroundings& surroundings);
+
 // verbs_figures.cc
 Outcome<Measurement> measure_verbs_pull_64m(const Surroundings& surroundings);
 Outcome<Measurement> measure_verbs_get_4k_cached(const Surroundings& surroundings);

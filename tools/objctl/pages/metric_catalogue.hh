@@ -174,6 +174,22 @@ constexpr std::array<FieldMetric, 7> kReplicaMetrics = {{
     {"released", "objd_cluster_replicas_released_total", "Surplus copies that it gave up."},
 }};
 
+constexpr std::array<FieldMetric, 9> kPoolMetrics = {{
+    {"takes_guests", "objd_cluster_pool_takes_guests",
+     "1 if this node takes objects from full nodes, else 0."},
+    {"guest_objects", "objd_cluster_pool_guest_objects", "Such objects that are in its memory."},
+    {"guest_bytes", "objd_cluster_pool_guest_bytes", "Their memory."},
+    {"given_objects", "objd_cluster_pool_given_objects_total",
+     "Objects that it handed to other nodes for lack of room, or at its stop."},
+    {"given_bytes", "objd_cluster_pool_given_bytes_total", "Their memory."},
+    {"taken_objects", "objd_cluster_pool_taken_objects_total", "Objects that it took."},
+    {"taken_bytes", "objd_cluster_pool_taken_bytes_total", "Their memory."},
+    {"declined_objects", "objd_cluster_pool_declined_objects_total",
+     "Objects that it offered, and that no node took."},
+    {"stalls", "objd_cluster_pool_stalls_total",
+     "Times that it stopped waiting because no node fetched what it offered."},
+}};
+
 constexpr std::array<FieldMetric, 13> kClusterMetrics = {{
     {"draining", "objd_cluster_draining", "1 if this node is draining or drained, else 0."},
     {"address_guarded", "objd_cluster_address_guarded",

@@ -137,6 +137,7 @@ void add_cluster(Exposition& page, const Json& cluster, bool omits_holders) {
   }};
   add_directories(page, field(cluster, "directories"), "address", kStates);
   add_fields(page, field(cluster, "replicas"), kReplicaMetrics);
+  add_fields(page, field(cluster, "pool"), kPoolMetrics);
   add_fields(page, field(cluster, "downgrades"), kDowngradeMetrics);
   add_fields(page, field(cluster, "payload"), kPayloadMetrics);
   add_fields(page, field(cluster, "same_host"), kSameHostMetrics);

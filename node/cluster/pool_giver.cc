@@ -1,0 +1,346 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "node/cluster/pool_giver.hh"
+
+#include <algorithm>
+#include <utility>
+
+#include "base/log.hh"
+#include "store/footprint.hh"
+#include "store/object_extent.hh"
+
+namespace obj {
+namespace {
+
+// Open offers. They keep a network busy, and a look at all of them takes about 30 us.
+constexpr size_t kOffersMax = 512;
+constexpr uint64_t kOfferedBytesMax = uint64_t{64} << 20;
+constexpr size_t kColdLooksMax = 4 * kOffersMax;
+// Clients release views without a word, so a plan is repeated this often while anything waits.
+constexpr uint64_t kGiverReplanNs = 10'000'000;
+// After a look that found no cache object to offer.
+constexpr uint64_t kLookAheadNs = 1'000'000;
+// A move that is slower than 100 MB/s does not count as progress.
+constexpr uint64_t kPatienceNsEachByte = 10;
+// Kept objects leave this much beyond the need, so that small puts do not each wait for a move.
+constexpr uint64_t kKeptAheadShare = 128;
+constexpr uint64_t kKeptAheadBytesMax = uint64_t{256} << 10;
+
+uint64_t memory_of(const Placement& object) { return Footprint::padded(extent_bytes(object)); }
+
+Space space_of(const Holding& holding) { return {holding.bytes, holding.objects}; }
+
+Space part_of(Space whole, uint64_t share) { return {whole.bytes / share, whole.slots / share}; }
+
+}  // namespace
+
+PoolGiver::PoolGiver(const PoolParts& parts, ReconcilerLink& link, const PoolHost& host, bool is_on)
+    : parts_(parts),
+      link_(link),
+      host_(host),
+      is_on_(is_on),
+      timer_(parts.node.timers, [this](uint64_t /*now_ns*/) { is_due_ = true; }) {
+  if (!is_on_ || parts_.node.storage == nullptr) return;
+  parts_.node.storage->set_diversion([this](const Placement& object) { return divert(object); });
+}
+
+PoolGiver::~PoolGiver() {
+  if (!is_on_) return;
+  parts_.node.admission.spare_primaries(false);
+  if (parts_.node.storage != nullptr) parts_.node.storage->set_diversion(nullptr);
+}
+
+// ---- events -------------------------------------------------------------------------------------
+
+void PoolGiver::on_released(const ObjectId& id, uint64_t bytes) {
+  const auto found = open_.find(id);
+  if (found == open_.end()) return;
+  close(found);
+  if (bytes == 0) return;
+  counters_.given.objects++;
+  counters_.given.bytes += bytes;
+  progress_ns_ = parts_.now_ns;
+  rest_until_ns_ = 0;
+}
+
+void PoolGiver::on_declined(const replication::Declined& declined) {
+  const auto found = open_.find(declined.id);
+  if (found == open_.end() || found->second.origin != declined.origin) return;
+  close(found);
+  if (held_origin(parts_.node, declined.id) != declined.origin) return;
+  counters_.declined++;
+  if (!vacancy_) refused_since_ns_ = parts_.now_ns;
+  vacancy_ = declined.vacancy;
+  vacancy_ns_ = parts_.now_ns;
+  refused_.insert(declined.id);
+  if (declined.has_failed) rest();
+}
+
+void PoolGiver::close(std::map<ObjectId, OpenOffer>::iterator offer) {
+  leaving_ = leaving_ - Space{offer->second.bytes, 1};
+  if (offer->second.is_kept) leaving_kept_ = leaving_kept_ - Space{offer->second.bytes, 1};
+  open_.erase(offer);
+  is_due_ = true;
+}
+
+void PoolGiver::start_over() {
+  open_.clear();
+  leaving_ = leaving_kept_ = {};
+  if (rescue_) rescue_.emplace(Rescue{});
+  is_due_ = true;
+}
+
+void PoolGiver::hand_on_guests() {
+  if (!is_on_ || host_.guests().objects == 0) return;
+  rescue_.emplace(Rescue{});
+  vacancy_.reset();
+  refused_.clear();
+  rest_until_ns_ = 0;
+  progress_ns_ = parts_.now_ns;
+  timer_.wake();
+}
+
+std::string PoolGiver::why_no_help() const {
+  if (!is_on_ || parts_.now_ns >= needed_until_ns_) return "";
+  if (!link_.is_connected()) return "no object can move to another node: " + link_.why_no_leader();
+  if (!link_.has_pool()) return "no object can move to another node until all run this release";
+  if (is_resting()) return "the node that was to take objects does not fetch them (see its log)";
+  return open_.empty() ? "no other node has room for this node's objects"
+                       : "objects are still moving to other nodes";
+}
+
+// ---- the plan -----------------------------------------------------------------------------------
+
+void PoolGiver::plan(bool is_taking) {
+  ObjectStore& store = parts_.node.store;
+  const uint64_t allocated_bytes = store.allocated_bytes();
+  const bool has_allocated = std::exchange(allocated_bytes_, allocated_bytes) != allocated_bytes;
+  wants_headroom_ = wants_headroom_ || (has_allocated && !is_taking && store.has_had_cache());
+  if (vacancy_ && parts_.now_ns >= refused_since_ns_ + kRefusalNs) {
+    vacancy_.reset();
+    refused_.clear();
+  }
+  if (!open_.empty()) check_progress();
+  if (rescue_) rescue_guests();
+
+  const Admission::Demand demand = parts_.node.admission.demand();
+  const std::optional<BlockedCall> call = parts_.node.listeners.pulls.blocked_call();
+  if (is_spilling()) {
+    set_waiting(false);
+  } else if (demand.all.slots > 0 || (wants_headroom_ && parts_.now_ns >= look_ahead_ns_)) {
+    set_waiting(give_droppable(demand) && !is_resting());
+  } else if (!vacancy_ && !is_resting() && link_.has_pool()) {
+    set_waiting(true);
+  }
+  if (demand.all.slots > 0 || call) {
+    give_kept(demand, call);
+    timer_.fire_by(parts_.now_ns + kGiverReplanNs);
+  } else {
+    blocked_.reset();
+  }
+  if (vacancy_) timer_.fire_by(refused_since_ns_ + kRefusalNs);
+  if (is_resting()) timer_.fire_by(rest_until_ns_);
+  is_due_ = false;
+  mark_ = mark();
+}
+
+void PoolGiver::set_waiting(bool do_allocations_wait) {
+  Admission& admission = parts_.node.admission;
+  if (admission.spares_primaries() == do_allocations_wait) return;
+  admission.spare_primaries(do_allocations_wait);
+  if (do_allocations_wait || admission.waiting() == 0) return;
+  admission.wake();
+  timer_.wake();  // for the turn in which they try again
+}
+
+void PoolGiver::check_progress() {
+  if (!link_.has_pool()) return start_over();
+  timer_.fire_by(parts_.now_ns + ReconcilerLink::kCheckEveryNs);
+  if (has_waited(kPatienceNs)) rest();
+}
+
+bool PoolGiver::has_waited(uint64_t patience_ns) const {
+  return parts_.now_ns >= progress_ns_ + patience_ns + leaving_.bytes * kPatienceNsEachByte;
+}
+
+void PoolGiver::rest() {
+  if (is_resting()) return;
+  rest_until_ns_ = parts_.now_ns + kRestNs;
+  counters_.stalls++;
+  log::warn("pool_stalled", {{"note", "no node fetches the objects that this full node offers"},
+                             {"mend", "look for pull_failed in the other nodes' logs"}});
+}
+
+// The spiller then chooses what leaves memory, and calls divert().
+bool PoolGiver::is_spilling() const {
+  return parts_.node.storage != nullptr && !parts_.node.store.is_storage_failing();
+}
+
+bool PoolGiver::has_file_room(uint64_t bytes) const {
+  const Ledger& ledger = parts_.node.store.ledger();
+  return ledger.fallback.bytes + bytes <= ledger.fallback_capacity_bytes;
+}
+
+// Offers the primaries among the objects that eviction would take next: cache objects until the
+// headroom is free, and others only for allocations that wait. False: waiting is of no use.
+bool PoolGiver::give_droppable(const Admission::Demand& demand) {
+  ObjectStore& store = parts_.node.store;
+  const Admission& admission = parts_.node.admission;
+  const bool is_awaited = demand.all.slots > 0;
+  const Space headroom = part_of(parts_.node.admission.budget().capacity(), kPoolHeadroomShare);
+  const Space free = space_of(store.free_room(Footprint::kPageBytes));
+  Choice choice{.for_cache = demand.all + headroom, .gained = free + leaving_};
+  // With storage they are never dropped, so they move only for a put that would fail.
+  if (is_awaited && (parts_.node.storage == nullptr || !has_file_room(demand.first.bytes))) {
+    choice.for_others = demand.all + part_of(headroom, 2);
+  }
+  if (open_.size() > kOffersMax / 2) return true;
+  if (is_awaited || !choice.for_cache.fits_into(choice.gained)) {
+    store.visit_coldest(Shelf::kEvictable, kColdLooksMax,
+                        [&](const ColdObject& cold) { return choose(cold, choice); });
+  }
+  wants_headroom_ = wants_headroom_ && choice.last == Fate::kLater;
+  if (!open_.empty()) return true;
+  if (choice.has_victim)
+    look_ahead_ns_ = parts_.now_ns + (choice.last ? kLookAheadNs : kGiverReplanNs);
+  // Allocations have had their try, so what is free or could be evicted has not been enough.
+  const bool is_stuck =
+      is_awaited && !admission.needs_turn() && (choice.has_victim || demand.all.fits_into(free));
+  return !choice.last && !is_stuck && link_.has_pool();
+}
+
+// False: that is enough.
+bool PoolGiver::choose(const ColdObject& cold, Choice& choice) {
+  const Placement& object = cold.placement;
+  if (cold.is_pinned || open_.contains(object.id)) return true;
+  choice.has_victim = true;
+  const bool is_other = cold.is_only_copy && !object.attributes.is_cache();
+  if ((is_other ? choice.for_others : choice.for_cache).fits_into(choice.gained)) return false;
+  choice.gained = choice.gained + Space{memory_of(object), 1};
+  if (!cold.is_only_copy) return true;
+  choice.last = offer(object, guest_of(object));
+  return choice.last == Fate::kLeaving || refused_.contains(object.id);
+}
+
+// Only as many leave as the waiting puts need, or the first get that cannot be admitted.
+void PoolGiver::give_kept(const Admission::Demand& demand, const std::optional<BlockedCall>& call) {
+  ObjectStore& store = parts_.node.store;
+  const Holding& kept = store.ledger().kept_in_place;
+  const CreateSpec* const create = parts_.node.admission.first_create();
+  const bool is_for_create = create != nullptr && !has_file_room(demand.first.bytes);
+  const BlockedCall first =
+      is_for_create ? BlockedCall{create->id, demand.first} : call.value_or(BlockedCall{});
+  if (kept.objects == 0 || first.need == Space{}) return blocked_.reset();
+  const Space room = room_beside_kept(first.id);
+  const Space padding{store.ledger().free_bytes - store.free_room(first.need.bytes).bytes, 0};
+  Space gained = room - padding;
+  const bool is_hopeless = !first.need.fits_into(room + Space{kept.bytes, kept.objects});
+  if (is_hopeless || first.need.fits_into(gained)) return;
+  gained = gained + leaving_kept_;
+
+  const Space need = first.need + (is_for_create ? demand.kept_behind : Space{});
+  const uint64_t ahead_bytes =
+      std::min(store.ledger().capacity_bytes / kKeptAheadShare, kKeptAheadBytesMax);
+  store.visit_coldest(Shelf::kKept, kColdLooksMax, [&](const ColdObject& cold) {
+    const Placement& object = cold.placement;
+    const Space after = gained + Space{memory_of(object), 1};
+    if (need.fits_into(gained) && after.bytes > need.bytes + ahead_bytes) return false;
+    if (cold.is_pinned || open_.contains(object.id)) return true;
+    const Fate fate = offer(object, guest_of(object));
+    if (fate != Fate::kLeaving) return fate == Fate::kUnwanted;
+    gained = after;
+    return true;
+  });
+}
+
+// What the blocked put or get can have without a move of kept objects.
+Space PoolGiver::room_beside_kept(const ObjectId& first) {
+  const ObjectStore& store = parts_.node.store;
+  MemoryBudget& budget = parts_.node.admission.budget();
+  if (std::exchange(blocked_, first) != first) blocked_since_ns_ = parts_.now_ns;
+  const bool is_overdue = parts_.now_ns >= blocked_since_ns_ + kKeptGraceNs;
+  if (is_overdue && parts_.now_ns >= budget.counted_at_ns() + kGiverReplanNs) {
+    budget.count_views(parts_.now_ns);
+    viewed_until_ns_ = parts_.now_ns + kPatienceNs;
+  }
+  if (is_overdue) return budget.room();
+  const Space pinned = space_of(store.ledger().owner_pinned) - space_of(store.held());
+  // Views that have outlasted one grace period are not waited for by each put.
+  const Space viewed = parts_.now_ns < viewed_until_ns_ ? budget.viewed() : Space{};
+  return budget.capacity() - space_of(store.ledger().kept_in_place) - pinned - viewed;
+}
+
+// True: the spiller must leave the object to another node's free memory.
+bool PoolGiver::divert(const Placement& object) {
+  if (!object.attributes.is_cache() || is_resting() ||
+      parts_.node.admission.is_hurried(parts_.now_ns)) {
+    return false;
+  }
+  replication::Guest guest = guest_of(object);
+  guest.has_disk = true;
+  is_due_ = true;
+  return offer(object, guest) != Fate::kUnwanted;
+}
+
+void PoolGiver::rescue_guests() {
+  const ObjectStore& store = parts_.node.store;
+  if (!rescue_ || !link_.has_pool() || has_waited(kRestNs)) return rescue_.reset();
+  Rescue& rescue = *rescue_;
+  for (; rescue.slot < store.slots_used(); rescue.slot++) {
+    const auto sight = host_.is_guest(rescue.slot) ? store.look_at_slot(rescue.slot) : std::nullopt;
+    if (!sight || sight->is_kept != rescue.is_of_kept) continue;
+    replication::Guest guest = guest_of(sight->placement);
+    guest.is_kept = sight->is_kept;
+    guest.is_rescued = true;
+    if (offer(sight->placement, guest) == Fate::kLater) return;
+  }
+  if (!open_.empty()) return;
+  if (!rescue.is_of_kept) return rescue_.reset();
+  rescue = {.is_of_kept = false};
+  timer_.wake();
+}
+
+// ---- offers -------------------------------------------------------------------------------------
+
+// A node with storage never drops a plain object, so its host must not either.
+replication::Guest PoolGiver::guest_of(const Placement& object) const {
+  const ObjectStore& store = parts_.node.store;
+  const auto sight = store.look(object.ref);
+  const bool is_cache = object.attributes.is_cache();
+  const bool is_kept = (sight && sight->is_kept) || (parts_.node.storage != nullptr && !is_cache);
+  const ScopeId scope = object.attributes->scope;
+  return {.bytes = memory_of(object),
+          .age_ns = store.age_ns(object.ref).value_or(0),
+          .is_kept = is_kept,
+          .is_cache = is_cache && !is_kept,
+          .scope = scope,
+          .quota_bytes = scope != kNoScope ? parts_.room_of(scope).quota_bytes : 0};
+}
+
+PoolGiver::Fate PoolGiver::offer(const Placement& object, const replication::Guest& guest) {
+  if (open_.contains(object.id)) return Fate::kLeaving;
+  const bool may_fit = !vacancy_ || fit_of(aged(*vacancy_, parts_.now_ns - vacancy_ns_), guest) !=
+                                        replication::Fit::kNone;
+  const bool is_stored = object.attributes.is_durable() || parts_.node.find_record(object.id);
+  needed_until_ns_ = parts_.now_ns + kPatienceNs;
+  if (!may_fit || is_stored || !link_.has_pool() || refused_.contains(object.id) ||
+      parts_.is_deleting(object.id)) {
+    return Fate::kUnwanted;
+  }
+  if (!has_window(guest.bytes)) return Fate::kLater;
+  if (open_.empty()) progress_ns_ = parts_.now_ns;
+  const uint32_t origin = shape_of(object, parts_.node.self).origin;
+  open_.emplace(object.id, OpenOffer{origin, guest.bytes, guest.is_kept});
+  leaving_ = leaving_ + Space{guest.bytes, 1};
+  if (guest.is_kept) leaving_kept_ = leaving_kept_ + Space{guest.bytes, 1};
+  link_.send(replication::Offer{object.id, origin, guest});
+  timer_.fire_by(parts_.now_ns + ReconcilerLink::kCheckEveryNs);
+  return Fate::kLeaving;
+}
+
+bool PoolGiver::has_window(uint64_t bytes) const {
+  // Two large objects, so that one is read while the other is settled.
+  return open_.size() < 2 ||
+         (open_.size() < kOffersMax && leaving_.bytes + bytes <= kOfferedBytesMax);
+}
+
+}  // namespace obj

@@ -1,0 +1,84 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "node/cluster/pool_host.hh"
+
+#include <algorithm>
+
+#include "store/object_extent.hh"
+
+namespace obj {
+namespace {
+
+// Kept guests leave this part of the arena to the node's own clients.
+constexpr uint64_t kOwnClientsShare = 4;
+
+uint64_t bytes_beyond(uint64_t bytes, uint64_t limit) { return bytes - std::min(bytes, limit); }
+
+}  // namespace
+
+replication::Vacancy PoolHost::vacancy() const {
+  ObjectStore& store = parts_.node.store;
+  if (!takes_guests_ || !parts_.node.admission.budget().takes_objects()) return {};
+  const Ledger& ledger = store.ledger();
+  const SpareRoom spare = store.spare_room();
+  const uint64_t own_bytes = ledger.capacity_bytes / kOwnClientsShare;
+  const bool has_slots = spare.free.objects > store.arena_slot_count() / kPoolHeadroomShare;
+  const uint64_t free_bytes = has_slots ? spare.free.bytes + spare.new_copy_bytes : 0;
+  // Guests stay below the spiller's default threshold, or they would fill this node's disk.
+  if (parts_.node.storage != nullptr) {
+    const uint64_t bytes = bytes_beyond(free_bytes, own_bytes);
+    return {.free_bytes = bytes, .kept_bytes = bytes, .rescue_bytes = free_bytes};
+  }
+  const uint64_t fixed_objects = ledger.kept_in_place.objects + ledger.owner_pinned.objects;
+  const uint64_t own_slots = store.arena_slot_count() / kOwnClientsShare;
+  const uint64_t room_bytes =
+      spare.free.bytes + spare.new_copy_bytes + spare.clean.bytes + spare.only_copies.bytes;
+  const bool has_kept_slots = fixed_objects + own_slots < store.arena_slot_count();
+  return {.free_bytes = bytes_beyond(free_bytes, ledger.capacity_bytes / kPoolHeadroomShare),
+          .kept_bytes = has_kept_slots ? bytes_beyond(room_bytes, own_bytes) : 0,
+          .rescue_bytes = room_bytes,
+          .clean = {spare.clean.bytes, spare.clean.age_ns},
+          .plain = {spare.only_copies.bytes, spare.only_copies.age_ns}};
+}
+
+replication::Fit PoolHost::fit(const replication::Guest& guest) const {
+  return is_within_quota(guest, 1) ? fit_of(vacancy(), guest) : replication::Fit::kNone;
+}
+
+bool PoolHost::is_within_quota(const replication::Guest& guest, uint64_t bytes) const {
+  return guest.quota_bytes == 0 ||
+         parts_.room_of(guest.scope).used_bytes + bytes <= guest.quota_bytes;
+}
+
+std::optional<Placement> PoolHost::take(const Placement& copy, const replication::Guest& guest) {
+  ObjectStore& store = parts_.node.store;
+  // The leader has made it one, because the giver's copy has gone.
+  if (copy.role == CopyRole::kPrimary) return guest.is_kept ? store.keep(copy.ref) : copy;
+  if (!takes_guests_ || parts_.is_deleting(copy.id) ||
+      !is_within_quota(guest, copy.data_bytes + copy.metadata_bytes)) {
+    return std::nullopt;
+  }
+  auto primary = guest.is_kept ? store.keep(copy.ref) : store.promote(copy.ref);
+  if (!primary) return std::nullopt;
+  store.set_age(copy.ref, guest.age_ns);
+  if (is_guest_.empty()) store.add_listener(*this);
+  is_guest_.resize(std::max<size_t>(is_guest_.size(), store.slots_used()));
+  is_guest_[copy.ref.slot] = true;
+  for (Holding* const count : {&guests_, &taken_}) {
+    count->objects++;
+    count->bytes += extent_bytes(copy);
+  }
+  return primary;
+}
+
+void PoolHost::on_role_changed(const Placement& placement) {
+  if (placement.role == CopyRole::kSecondary) on_gone(placement, Departure::kRemoved);
+}
+
+void PoolHost::on_gone(const Placement& placement, Departure /*why*/) {
+  if (!is_guest(placement.ref.slot)) return;
+  is_guest_[placement.ref.slot] = false;
+  guests_.objects--;
+  guests_.bytes -= extent_bytes(placement);
+}
+
+}  // namespace obj

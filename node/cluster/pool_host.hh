@@ -1,0 +1,57 @@
+// SPDX-License-Identifier: Apache-2.0
+// node/cluster/pool_host.hh -- decides which objects of other nodes this node takes, and knows its
+// guests. Pure. See docs/internals/pool.md.
+#pragma once
+
+#include <cstdint>
+#include <optional>
+#include <vector>
+
+#include "directory/vacancy.hh"
+#include "node/cluster/pool_parts.hh"
+#include "store/store_listener.hh"
+
+namespace obj {
+
+// A guest is a primary copy that came by pooling, for as long as it is in memory.
+//
+// Lifetime: `parts` must outlive it.  Threads: the reactor thread.
+class PoolHost : private StoreListener {
+ public:
+  PoolHost(const PoolParts& parts, bool takes_guests)
+      : parts_(parts), takes_guests_(takes_guests) {}
+  PoolHost(const PoolHost&) = delete;
+  PoolHost& operator=(const PoolHost&) = delete;
+  ~PoolHost() override { parts_.node.store.remove_listener(*this); }
+
+  [[nodiscard]] bool takes_guests() const { return takes_guests_; }
+  void close() { takes_guests_ = false; }
+
+  [[nodiscard]] replication::Vacancy vacancy() const;
+  // Whether the node should pull the guest.
+  [[nodiscard]] replication::Fit fit(const replication::Guest& guest) const;
+  // Makes the sealed copy a primary of the guest's age. Nothing: the node cannot take it any more.
+  [[nodiscard]] std::optional<Placement> take(const Placement& copy,
+                                              const replication::Guest& guest);
+
+  [[nodiscard]] bool is_guest(uint32_t slot) const {
+    return slot < is_guest_.size() && is_guest_[slot];
+  }
+  [[nodiscard]] const Holding& guests() const { return guests_; }
+  // Since the start.
+  [[nodiscard]] const Holding& taken() const { return taken_; }
+
+ private:
+  void on_sealed(const Placement& /*placement*/) override {}
+  void on_role_changed(const Placement& placement) override;
+  void on_gone(const Placement& placement, Departure why) override;
+  [[nodiscard]] bool is_within_quota(const replication::Guest& guest, uint64_t bytes) const;
+
+  const PoolParts& parts_;
+  bool takes_guests_;
+  std::vector<bool> is_guest_;  // by slot
+  Holding guests_;
+  Holding taken_;
+};
+
+}  // namespace obj

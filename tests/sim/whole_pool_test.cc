@@ -1,0 +1,489 @@
+// SPDX-License-Identifier: Apache-2.0
+// tests/sim/whole_pool_test.cc -- full nodes hand objects to other nodes, on whole nodes.
+//
+// The tests named Faults break a move at each of its steps. sim/whole_authority moves kept objects
+// among all other calls and faults.
+#include <gtest/gtest.h>
+
+#include <algorithm>
+#include <cerrno>
+#include <cstdint>
+#include <functional>
+#include <list>
+#include <map>
+#include <random>
+#include <set>
+#include <string>
+#include <vector>
+
+#include "base/log.hh"
+#include "tests/seed.hh"
+#include "tests/sim/whole_cluster.hh"
+
+namespace obj::sim::whole_pool_test {
+namespace {
+
+using Nodes = std::set<uint32_t>;
+using session::Outcome;
+using testing::IsSubstring;
+
+constexpr size_t kBytes = 4096;
+constexpr uint32_t kRoom = 32;  // objects in an arena, of which 2 are the headroom
+constexpr uint32_t kNodesMax = 4;
+constexpr uint64_t kMs = 1'000'000;
+const Attributes kKept{.retention = Retention::kKeep};
+const Attributes kCache{.retention = Retention::kCache};
+const Attributes kPlain{};
+
+WholeNodeOptions pooled(uint32_t objects = kRoom, PoolMode mode = PoolMode::kOn) {
+  return {.arena_bytes = objects * kBytes, .slots = 1024, .pool = mode};
+}
+
+class Site {
+ public:
+  explicit Site(uint64_t seed = 1) : cluster(seed) {
+    log::open(log::Level::kError, "/dev/null");
+    cluster.step_ns = kMs;
+    cluster.nodes_sleep = true;
+    cluster.start_directory(0, {.rebuild_grace_ms = 0, .loss_timeout_ms = 3000});
+  }
+
+  void start(const std::vector<WholeNodeOptions>& nodes) {
+    for (const WholeNodeOptions& options : nodes) cluster.start_node(++started_, options);
+    EXPECT_TRUE(cluster.settle());
+    cluster.run_ms(500);
+  }
+  WholeNode& node(uint32_t number) { return cluster.node(number); }
+  Replication& pool(uint32_t number) { return node(number).objects.replication(); }
+  uint64_t given(uint32_t number) { return pool(number).giver().counters().given.objects; }
+  uint64_t guests(uint32_t number) { return pool(number).host().guests().objects; }
+
+  uint32_t begin_create(uint32_t number, uint32_t id, const Attributes& attributes,
+                        size_t bytes = kBytes) {
+    return node(number).ask(op::Create{whole_id(id), bytes, 0, timeout_ms,
+                                       AttributesRef(attributes),
+                                       attributes.scope != kNoScope ? "job" : ""});
+  }
+  FakeClients::Answer end_put(uint32_t number, uint32_t id, uint32_t tag) {
+    FakeClients::Answer created = await(number, tag);
+    const session::Completion& at = created.completion;
+    if (at.outcome != Outcome::kOk) return created;
+    node(number).fill(at.offset, whole_content(id, at.data_bytes));
+    return await(number, node(number).ask(op::Seal{{at.slot, at.generation}, timeout_ms}));
+  }
+  FakeClients::Answer put(uint32_t number, uint32_t id, const Attributes& attributes,
+                          size_t bytes = kBytes) {
+    return end_put(number, id, begin_create(number, id, attributes, bytes));
+  }
+  // Puts the ids from `first` on until one fails, and returns how many succeeded.
+  uint32_t fill(uint32_t number, uint32_t first, uint32_t count, const Attributes& attributes) {
+    for (uint32_t done = 0; done < count; done++) {
+      if (put(number, first + done, attributes).completion.outcome != Outcome::kOk) return done;
+      cluster.step();
+    }
+    return count;
+  }
+  bool reads(uint32_t number, uint32_t id) {
+    const auto answer = await(number, node(number).ask(op::Get{whole_id(id), 10'000, 0, false}));
+    const bool is_right = answer.completion.outcome == Outcome::kOk &&
+                          std::ranges::equal(node(number).bytes(answer),
+                                             whole_content(id, answer.completion.data_bytes));
+    node(number).release(0);
+    return is_right;
+  }
+  FakeClients::Answer await(uint32_t number, uint32_t tag) {
+    if (cluster.run_until([&] { return node(number).answer(tag) != nullptr; })) {
+      return *node(number).answer(tag);
+    }
+    ADD_FAILURE() << "a request never ended";
+    FakeClients::Answer none{};
+    none.completion.outcome = Outcome::kTimeout;
+    return none;
+  }
+
+  // The nodes with a primary copy in memory.
+  Nodes holders(uint32_t id) {
+    Nodes nodes;
+    for (uint32_t number = 1; number <= kNodesMax; number++) {
+      const auto sight =
+          cluster.has(number) ? node(number).store.look_up(whole_id(id)) : std::nullopt;
+      if (sight && sight->sealed && sight->placement.role == CopyRole::kPrimary) {
+        nodes.insert(number);
+      }
+    }
+    return nodes;
+  }
+  uint32_t present(uint32_t first, uint32_t count) {
+    uint32_t found = 0;
+    for (uint32_t id = first; id < first + count; id++) found += holders(id).empty() ? 0U : 1U;
+    return found;
+  }
+  uint64_t ms_for(const std::function<void()>& action) const {
+    const uint64_t began_ns = cluster.now_ns();
+    action();
+    return (cluster.now_ns() - began_ns) / kMs;
+  }
+
+  FakeTierDisk disk;
+  WholeCluster cluster;
+  int32_t timeout_ms = 5000;
+
+ private:
+  uint32_t started_ = 0;
+};
+
+class Pool : public testing::Test, protected Site {};
+class AnyRetention : public testing::TestWithParam<Attributes>, protected Site {};
+INSTANTIATE_TEST_SUITE_P(Pool, AnyRetention, testing::Values(kKept, kCache, kPlain));
+
+TEST_P(AnyRetention, one_node_fills_the_cluster_and_reads_it_back) {
+  start({pooled(), pooled(128), pooled(128)});
+  constexpr uint32_t kCount = 200;
+  ASSERT_EQ(fill(1, 0, kCount, GetParam()), kCount);
+  for (uint32_t id = 0; id < kCount; id++) ASSERT_TRUE(reads(1, id)) << id;
+  cluster.run_ms(500);
+  for (uint32_t id = 0; id < kCount; id++) EXPECT_EQ(holders(id).size(), 1U) << id;
+  EXPECT_EQ(given(1), guests(2) + guests(3));
+  EXPECT_EQ(given(2) + given(3), 0U);
+  EXPECT_EQ(node(2).store.ledger().kept.objects, GetParam() == kKept ? guests(2) : 0);
+}
+
+TEST_P(AnyRetention, a_batch_larger_than_the_arena_loses_nothing) {
+  start({pooled(), pooled(128)});
+  std::vector<uint32_t> tags;
+  for (uint32_t id = 0; id < 2 * kRoom; id++) tags.push_back(begin_create(1, id, GetParam()));
+  cluster.run_ms(300);
+  for (uint32_t id = 0; id < 2 * kRoom; id++) {
+    ASSERT_EQ(end_put(1, id, tags[id]).completion.outcome, Outcome::kOk) << id;
+  }
+  EXPECT_EQ(present(0, 2 * kRoom), 2 * kRoom);
+}
+
+TEST_P(AnyRetention, objects_of_many_sizes_are_not_dropped_for_a_hole) {
+  start({pooled(64), pooled(1024)});
+  std::mt19937_64 random(test_seed());
+  constexpr uint32_t kCount = 150;
+  for (uint32_t id = 0; id < kCount; id++) {
+    const size_t bytes = 1 + random() % (id % 5 == 0 ? 12 * kBytes : 2 * kBytes);
+    ASSERT_EQ(put(1, id, GetParam(), bytes).completion.outcome, Outcome::kOk) << id;
+    ASSERT_TRUE(reads(1, id - static_cast<uint32_t>(random() % std::min(id + 1, 20U)))) << id;
+  }
+  EXPECT_EQ(present(0, kCount), kCount);
+  node(1).store.check_invariants();
+}
+
+TEST_P(AnyRetention, a_full_table_counts_as_a_full_node) {
+  WholeNodeOptions small = pooled(128);
+  small.slots = kRoom;
+  start({small, pooled(128)});
+  ASSERT_EQ(fill(1, 0, 2 * kRoom, GetParam()), 2 * kRoom);
+  EXPECT_EQ(present(0, 2 * kRoom), 2 * kRoom);
+}
+
+TEST_P(AnyRetention, a_node_that_stops_hands_its_guests_on) {
+  start({pooled(), pooled(128)});
+  ASSERT_EQ(fill(1, 0, 2 * kRoom, GetParam()), 2 * kRoom);
+  ASSERT_EQ(fill(2, 1000, 1, GetParam()), 1U);
+  start({pooled(128)});
+  pool(2).hand_on_guests();
+  ASSERT_TRUE(cluster.run_until([&] { return !pool(2).giver().is_handing_on(); }, 1000));
+  EXPECT_EQ(holders(1000), Nodes{2});
+  cluster.kill_node(2);
+  EXPECT_EQ(present(0, 2 * kRoom), 2 * kRoom);
+}
+
+TEST_F(Pool, only_cache_objects_move_ahead_of_need) {
+  start({pooled(), pooled(), pooled(), pooled(128)});
+  ASSERT_EQ(fill(1, 100, kRoom, kKept), kRoom);
+  ASSERT_EQ(fill(2, 200, kRoom, kPlain), kRoom);
+  ASSERT_EQ(fill(3, 300, kRoom, kCache), kRoom);
+  cluster.run_ms(1000);
+  EXPECT_EQ(given(1) + given(2), 0U);
+  EXPECT_EQ(given(3), 2U);
+  EXPECT_EQ(holders(300), Nodes{4});
+}
+
+TEST_F(Pool, the_kept_object_that_was_used_least_recently_moves_and_no_other) {
+  start({pooled(), pooled()});
+  ASSERT_EQ(fill(1, 0, kRoom, kKept), kRoom);
+  ASSERT_TRUE(reads(1, 0));
+  ASSERT_EQ(fill(1, kRoom, 1, kKept), 1U);
+  cluster.run_ms(1000);
+  EXPECT_EQ(holders(1), Nodes{2});
+  EXPECT_EQ(given(1), 1U);
+}
+
+TEST_F(Pool, kept_objects_stay_while_others_can_leave_or_the_put_cannot_fit) {
+  start({pooled(), pooled(128)});
+  ASSERT_EQ(fill(1, 0, kRoom - 4, kKept), kRoom - 4);
+  ASSERT_EQ(fill(1, 100, kRoom, kCache), kRoom);
+  ASSERT_EQ(await(1, begin_create(1, 200, kKept, 2 * kBytes)).completion.outcome, Outcome::kOk);
+  timeout_ms = 500;
+  EXPECT_EQ(put(1, 201, kKept, (kRoom - 1) * kBytes).completion.outcome, Outcome::kOutOfMemory);
+  EXPECT_EQ(node(1).store.ledger().kept.objects, kRoom - 4);
+}
+
+TEST_F(Pool, kept_guests_leave_a_quarter_and_the_put_that_fails_says_why) {
+  start({pooled(), pooled()});
+  timeout_ms = 500;
+  EXPECT_EQ(fill(1, 0, 100, kKept), kRoom + kRoom * 3 / 4);
+  EXPECT_PRED_FORMAT2(IsSubstring, "no other node has room", put(1, 100, kKept).detail);
+  timeout_ms = 0;
+  EXPECT_EQ(fill(2, 200, 100, kKept), kRoom / 4);
+}
+
+TEST_F(Pool, a_node_with_pool_off_neither_gives_nor_takes_and_one_with_give_takes_none) {
+  start({pooled(kRoom, PoolMode::kOff), pooled(kRoom, PoolMode::kGive), pooled()});
+  timeout_ms = 500;
+  EXPECT_EQ(fill(3, 300, 100, kKept), kRoom);
+  for (uint32_t id = 300; id < 300 + kRoom; id++) await(3, node(3).ask(op::Delete{whole_id(id)}));
+  EXPECT_EQ(fill(1, 100, 100, kKept), kRoom);
+  EXPECT_EQ(fill(2, 200, kRoom + 4, kKept), kRoom + 4);
+  EXPECT_EQ(guests(3), 4U);
+}
+
+TEST_F(Pool, a_node_that_joins_adds_its_memory) {
+  start({pooled()});
+  ASSERT_EQ(fill(1, 0, 2 * kRoom, kCache), 2 * kRoom);
+  EXPECT_EQ(present(0, 2 * kRoom), kRoom);
+  start({pooled(128)});
+  ASSERT_EQ(fill(1, 2 * kRoom, 2 * kRoom, kCache), 2 * kRoom);
+  EXPECT_EQ(present(kRoom, 3 * kRoom), 3 * kRoom);
+}
+
+TEST_F(Pool, when_all_is_full_the_coldest_go_and_nothing_circles) {
+  start({pooled(), pooled(), pooled()});
+  constexpr uint32_t kCount = 10 * kRoom;
+  ASSERT_EQ(fill(1, 0, kCount, kCache), kCount);
+  cluster.run_ms(5000);
+  EXPECT_EQ(present(0, kCount - 4 * kRoom), 0U);
+  EXPECT_EQ(present(kCount - 2 * kRoom, 2 * kRoom), 2 * kRoom);
+  EXPECT_LE(given(1), kCount);
+  EXPECT_EQ(given(2) + given(3), 0U);
+}
+
+TEST_F(Pool, a_guest_displaces_nothing_that_is_warmer) {
+  start({pooled(), pooled()});
+  ASSERT_EQ(fill(1, 0, kRoom - 2, kCache), kRoom - 2);
+  cluster.run_ms(10'000);
+  ASSERT_EQ(fill(2, 100, kRoom - 2, kCache), kRoom - 2);
+  ASSERT_EQ(fill(1, 200, kRoom / 2, kCache), kRoom / 2);
+  EXPECT_EQ(present(100, kRoom - 2), kRoom - 2);
+  EXPECT_EQ(given(1), 0U);
+}
+
+TEST_F(Pool, a_cache_object_displaces_no_plain_one) {
+  start({pooled(), pooled()});
+  ASSERT_EQ(fill(2, 100, kRoom, kPlain), kRoom);
+  cluster.run_ms(10'000);
+  ASSERT_EQ(fill(1, 0, 2 * kRoom, kCache), 2 * kRoom);
+  EXPECT_EQ(present(100, kRoom), kRoom);
+}
+
+TEST_F(Pool, cache_objects_go_to_free_memory_before_the_disk_and_others_do_not) {
+  WholeNodeOptions with_disk = pooled();
+  with_disk.disk = &disk;
+  start({with_disk, pooled(128)});
+  ASSERT_EQ(fill(1, 0, 3 * kRoom, kCache), 3 * kRoom);
+  EXPECT_EQ(present(0, 3 * kRoom), 3 * kRoom);
+  EXPECT_TRUE(disk.records.empty());
+  ASSERT_EQ(fill(1, 100, 3 * kRoom, kCache), 3 * kRoom);
+  ASSERT_EQ(fill(1, 200, 2 * kRoom, kKept), 2 * kRoom);
+  EXPECT_EQ(present(0, 3 * kRoom), 3 * kRoom);
+  EXPECT_EQ(node(2).store.ledger().kept.objects, 0U);
+  for (uint32_t id = 100; id < 100 + 3 * kRoom; id++) {
+    EXPECT_TRUE(node(1).holds(whole_id(id)) || node(2).holds(whole_id(id))) << id;
+  }
+}
+
+TEST_F(Pool, a_guest_keeps_its_ttl_its_scope_and_the_quota) {
+  start({pooled(8), pooled(128)});
+  const op::OpenScope open{.name = "job", .quota_bytes = 12 * kBytes};
+  ASSERT_EQ(await(1, node(1).ask(open)).completion.outcome, Outcome::kOk);
+  ASSERT_EQ(fill(1, 100, 1, {.retention = Retention::kKeep, .ttl_ms = 5000}), 1U);
+  const Version version = node(1).store.look_up(whole_id(100)).value().placement.version;
+  timeout_ms = 500;
+  EXPECT_EQ(fill(1, 0, 100, {.retention = Retention::kKeep, .scope = scope_id_of("job")}), 8U + 12);
+  EXPECT_EQ(node(2).store.look_up(whole_id(100)).value().placement.version, version);
+  cluster.run_ms(5000);
+  EXPECT_EQ(guests(2), 12U);
+  await(1, node(1).ask(op::EndScope{scope_id_of("job")}));
+  cluster.run_ms(100);
+  EXPECT_EQ(node(2).store.ledger().sealed.objects, 0U);
+}
+
+TEST_F(Pool, a_replica_moves_only_to_a_node_and_a_domain_without_one) {
+  const auto in = [](const char* domain, uint32_t objects) {
+    WholeNodeOptions options = pooled(objects);
+    options.failure_domain = domain;
+    return options;
+  };
+  start({in("a", 4), in("b", 256)});
+  ASSERT_EQ(fill(1, 0, 4, {.retention = Retention::kKeep, .replicas = 2}), 4U);
+  start({in("b", 256)});
+  timeout_ms = 500;
+  EXPECT_EQ(fill(1, 100, 1, kKept), 0U);
+  start({in("a", 16)});
+  ASSERT_EQ(put(1, 100, kKept, 4 * kBytes).completion.outcome, Outcome::kOk);
+  cluster.run_ms(1000);
+  for (uint32_t id = 0; id < 4; id++) EXPECT_EQ(holders(id), (Nodes{2, 4})) << id;
+}
+
+TEST_F(Pool, a_put_without_time_drops_rather_than_waits_behind_others) {
+  start({pooled(), pooled(128)});
+  ASSERT_EQ(fill(1, 0, kRoom, kPlain), kRoom);
+  node(1).freeze_reads(true);
+  const uint32_t patient = begin_create(1, 100, kPlain);
+  cluster.run_ms(10);
+  ASSERT_EQ(node(1).answer(patient), nullptr);
+  timeout_ms = 0;
+  EXPECT_LE(ms_for([&] { EXPECT_EQ(fill(1, 101, 1, kPlain), 1U); }), 5U);
+}
+
+TEST_F(Pool, a_host_that_hangs_delays_droppable_puts_once) {
+  start({pooled(), pooled(128)});
+  node(2).freeze_reads(true);
+  EXPECT_LE(ms_for([&] { EXPECT_EQ(fill(1, 0, 4 * kRoom, kCache), 4 * kRoom); }), 1500U);
+  EXPECT_EQ(pool(1).giver().counters().stalls, 1U);
+}
+
+TEST_F(Pool, a_put_waits_for_a_host_for_half_of_its_time) {
+  start({pooled(), pooled(128)});
+  ASSERT_EQ(fill(1, 0, kRoom, kPlain), kRoom);
+  node(2).freeze(true);
+  timeout_ms = 400;
+  EXPECT_LE(ms_for([&] { EXPECT_EQ(fill(1, 100, 1, kPlain), 1U); }), 250U);
+}
+
+TEST_F(Pool, a_kept_put_fails_in_time_and_names_the_host_that_hangs) {
+  start({pooled(), pooled(128)});
+  ASSERT_EQ(fill(1, 0, kRoom, kKept), kRoom);
+  node(2).freeze_reads(true);
+  timeout_ms = 1500;
+  FakeClients::Answer answer{};
+  EXPECT_LE(ms_for([&] { answer = put(1, 100, kKept); }), 1520U);
+  EXPECT_EQ(answer.completion.outcome, Outcome::kOutOfMemory);
+  EXPECT_PRED_FORMAT2(IsSubstring, "kept objects", answer.detail);
+  EXPECT_PRED_FORMAT2(IsSubstring, "does not fetch them", answer.detail);
+  EXPECT_EQ(present(0, kRoom), kRoom);
+}
+
+TEST_F(Pool, puts_do_not_wait_without_a_leader) {
+  start({pooled(), pooled(128)});
+  cluster.kill_directory();
+  cluster.run_ms(100);
+  EXPECT_LE(ms_for([&] { EXPECT_EQ(fill(1, 0, 2 * kRoom, kCache), 2 * kRoom); }), 4 * kRoom);
+}
+
+// ---- faults -------------------------------------------------------------------------------------
+
+// Node 1 has kept object 0 alone, and a create makes it move to node 2. Node 3 is the second
+// choice. `fault` gets a new site for each step of that move.
+void at_each_step(const std::function<void(Site&)>& fault) {
+  bool has_moved = false;
+  for (int steps = 0; !has_moved; steps++) {
+    SCOPED_TRACE("after " + std::to_string(steps) + " steps");
+    ASSERT_LT(steps, 100);
+    Site site;
+    site.start({pooled(1), pooled(64), pooled(32)});
+    ASSERT_EQ(site.fill(1, 0, 1, kKept), 1U);
+    site.cluster.run_ms(20);
+    site.timeout_ms = 20'000;
+    site.begin_create(1, 1, kKept);
+    site.cluster.run_ms(static_cast<uint64_t>(steps));
+    has_moved = site.holders(0) == Nodes{2};
+    site.cluster.step_ns = 5 * kMs;
+    fault(site);
+  }
+}
+
+TEST(Faults, a_host_that_dies_before_it_has_the_object_costs_nothing) {
+  at_each_step([](Site& site) {
+    if (site.holders(0).contains(2)) return;
+    site.cluster.kill_node(2);
+    site.cluster.run_ms(3000);
+    EXPECT_EQ(site.holders(0), Nodes{3});
+    EXPECT_TRUE(site.reads(3, 0));
+  });
+}
+
+TEST(Faults, a_giver_that_dies_leaves_the_object_with_the_host_or_lost) {
+  at_each_step([](Site& site) {
+    const bool has_arrived = site.holders(0).contains(2);
+    site.cluster.kill_node(1);
+    site.cluster.run_ms(6000);
+    if (has_arrived || !site.holders(0).empty()) {
+      EXPECT_TRUE(site.reads(3, 0));
+      return;
+    }
+    const uint32_t tag = site.node(3).ask(op::Get{whole_id(0), 1000, 0, false});
+    EXPECT_EQ(site.await(3, tag).completion.outcome, Outcome::kLost);
+    EXPECT_EQ(site.node(2).store.ledger().unsealed.objects, 0U);
+  });
+}
+
+TEST(Faults, a_giver_that_was_paused_keeps_the_object_if_its_host_has_died) {
+  at_each_step([](Site& site) {
+    if (!site.holders(0).contains(1)) return;
+    site.node(1).freeze(true);
+    site.cluster.run_ms(100);
+    site.cluster.kill_node(2);
+    site.cluster.run_ms(1500);
+    site.node(1).freeze(false);
+    site.cluster.run_ms(3000);
+    EXPECT_TRUE(site.reads(3, 0));
+  });
+}
+
+TEST(Faults, a_move_ends_with_one_copy_after_the_leader_has_restarted) {
+  at_each_step([](Site& site) {
+    site.cluster.start_directory(0, {.rebuild_grace_ms = 500});
+    site.cluster.run_ms(3000);
+    EXPECT_EQ(site.holders(0).size(), 1U);
+    EXPECT_FALSE(site.holders(0).contains(1));
+  });
+}
+
+TEST(Faults, a_delete_on_any_node_is_final) {
+  for (const uint32_t deleter : {1U, 2U, 3U}) {
+    at_each_step([deleter](Site& site) {
+      const uint32_t tag = site.node(deleter).ask(op::Delete{whole_id(0)});
+      ASSERT_EQ(site.await(deleter, tag).completion.outcome, Outcome::kOk);
+      for (int step = 0; step < 60; step++) {
+        for (const uint32_t each : {1U, 2U, 3U}) ASSERT_FALSE(site.node(each).holds(whole_id(0)));
+        site.cluster.step();
+      }
+    });
+  }
+}
+
+// ---- the hit rate -------------------------------------------------------------------------------
+
+// The hits of four nodes over those of one LRU of their size. A hit counts as a use at its holder.
+double share_of_ideal_hits(uint32_t writers) {
+  constexpr uint32_t kEach = 64;
+  constexpr int kRequests = 3000;
+  Site site;
+  site.start({pooled(kEach), pooled(kEach), pooled(kEach), pooled(kEach)});
+  std::mt19937_64 random(test_seed());
+  std::list<uint32_t> ideal;
+  int ideal_hits = 0;
+  int hits = 0;
+  for (int request = 0; request < kRequests; request++) {
+    const auto id = static_cast<uint32_t>(random() % (1 + random() % (16 * uint64_t{kEach})));
+    ideal_hits += static_cast<int>(ideal.remove(id));
+    ideal.push_front(id);
+    if (ideal.size() > size_t{kNodesMax} * kEach) ideal.pop_back();
+    const Nodes holders = site.holders(id);
+    for (const uint32_t holder : holders) site.node(holder).store.find_sealed(whole_id(id));
+    hits += holders.empty() ? 0 : 1;
+    if (holders.empty()) site.fill(1 + static_cast<uint32_t>(random() % writers), id, 1, kCache);
+  }
+  return static_cast<double>(hits) / ideal_hits;
+}
+
+TEST(HitRate, one_writer_gets_nine_tenths_of_the_ideal) { EXPECT_GE(share_of_ideal_hits(1), 0.9); }
+TEST(HitRate, four_writers_do_too) { EXPECT_GE(share_of_ideal_hits(4), 0.9); }
+
+}  // namespace
+}  // namespace obj::sim::whole_pool_test
