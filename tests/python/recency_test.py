@@ -90,7 +90,7 @@ def test_uses_on_another_node_count(way, same_host):
     with socket.create_server(("127.0.0.1", 0)) as probe:
         directory = f"127.0.0.1:{probe.getsockname()[1]}"
     options = {"listen": "127.0.0.1:0", "transport": "ucx", "net_devices": "lo",
-               "same_host": same_host}
+               "same_host": same_host, "pool": "off"}
     with contextlib.ExitStack() as stack:
         holder = stack.enter_context(support.start("8M", directory_listen=directory, **options))
         reader = stack.enter_context(support.start("8M", directory=directory, **options))

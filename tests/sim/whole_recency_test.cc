@@ -188,5 +188,29 @@ TEST(RemoteUses, share_their_messages) {
   EXPECT_LT(nodes.at(1).messages_to_nodes() - before, kRoom / 4);
 }
 
+// The hits of four nodes over those of one LRU cache of their size.
+double share_of_ideal(uint32_t writers, PoolMode pool) {
+  constexpr uint32_t kNodes = 4;
+  const objbench::CacheTrace trace = objbench::chat_trace(600, 1);
+  WholeNodeOptions options;
+  options.pool = pool;
+  Nodes nodes(kNodes, options);
+  const uint64_t hits = objbench::replay_cache_trace(trace, writers, nodes).value();
+  const uint64_t ideal = objbench::ideal_hits(trace, uint64_t{kNodes} * kRoom);
+  return static_cast<double>(hits) / static_cast<double>(ideal);
+}
+
+TEST(HitRate, with_one_writer_is_nine_tenths_of_the_ideal) {
+  EXPECT_GE(share_of_ideal(1, PoolMode::kOn), 0.9);
+}
+
+TEST(HitRate, with_four_writers_is_nine_tenths_of_the_ideal) {
+  EXPECT_GE(share_of_ideal(4, PoolMode::kOn), 0.9);
+}
+
+TEST(HitRate, with_one_writer_needs_the_memory_of_the_others) {
+  EXPECT_LT(share_of_ideal(1, PoolMode::kOff), 0.7);
+}
+
 }  // namespace
 }  // namespace obj::sim::whole_recency_test
