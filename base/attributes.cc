@@ -11,6 +11,7 @@ namespace {
 
 constexpr uint8_t kDurableExtension = 1 | kRequiredExtension;
 constexpr uint8_t kOwnerExtension = 2;
+constexpr uint8_t kReplacingExtension = 3;
 
 std::string_view characters_of(std::span<const std::byte> bytes) {
   return {reinterpret_cast<const char*>(bytes.data()), bytes.size()};
@@ -31,7 +32,9 @@ bool read_extensions(std::span<const std::byte> bytes, Attributes& attributes) {
     } else if (tag == kOwnerExtension && value_bytes == sizeof(UserId)) {
       attributes.owner = ByteReader(value).u32();
       if (attributes.owner == kNoUser) return false;
-    } else if (tag >= kRequiredExtension || number <= kOwnerExtension) {
+    } else if (tag == kReplacingExtension && value_bytes == 0) {
+      attributes.is_replacing = true;
+    } else if (tag >= kRequiredExtension || number <= kReplacingExtension) {
       return false;
     } else {
       unknown += characters_of(rest.first(kExtensionHeadBytes + value_bytes));
@@ -92,6 +95,7 @@ AttributesRef without_extensions(const AttributesRef& attributes) {
   if (extensions_bytes(*attributes) == 0) return attributes;
   Attributes released = *attributes;
   released.is_durable = false;
+  released.is_replacing = false;
   released.owner = kNoUser;
   released.unknown_extensions = {};
   return AttributesRef(std::move(released));
@@ -106,6 +110,7 @@ void encode_attributes(const AttributesRef& attributes, ByteWriter& out) {
   if (attributes->is_durable) out.u8(kDurableExtension).u8(0);
   if (attributes->owner != kNoUser)
     out.u8(kOwnerExtension).u8(sizeof(UserId)).u32(attributes->owner);
+  if (attributes->is_replacing) out.u8(kReplacingExtension).u8(0);
   out.raw(std::as_bytes(std::span(attributes->unknown_extensions.view())));
   out.raw(std::as_bytes(std::span(attributes->name)));
 }

@@ -68,7 +68,8 @@ struct Attributes {
   std::string name{};   // empty: none
   // The encoded extensions of a later release, which every copy carries along unchanged.
   RareBytes unknown_extensions{};
-  bool is_durable = false;  // each replica is in storage; only with kKeep
+  bool is_durable = false;    // each replica is in storage; only with kKeep
+  bool is_replacing = false;  // it supersedes all older puts of its id
 
   bool is_valid() const;
   friend bool operator==(const Attributes&, const Attributes&) = default;
@@ -102,6 +103,7 @@ class AttributesRef {
     return shared_ != nullptr && shared_->value.retention == Retention::kKeep;
   }
   bool is_durable() const { return shared_ != nullptr && shared_->value.is_durable; }
+  bool is_replacing() const { return shared_ != nullptr && shared_->value.is_replacing; }
   bool is_cache() const {
     return shared_ != nullptr && shared_->value.retention == Retention::kCache;
   }
@@ -132,6 +134,7 @@ class AttributesRef {
 //
 //   tag 1, required   durable; no value
 //   tag 2             the owner, u32
+//   tag 3             replacing; no value
 //
 // Empty attributes take no bytes, and every value has exactly one encoding. Release 0.1 reads and
 // writes those without extensions.
@@ -146,6 +149,7 @@ inline constexpr size_t kAttributesBytesMax =
 
 inline size_t extensions_bytes(const Attributes& attributes) {
   return (attributes.is_durable ? kExtensionHeadBytes : 0) +
+         (attributes.is_replacing ? kExtensionHeadBytes : 0) +
          (attributes.owner != kNoUser ? kOwnerExtensionBytes : 0) +
          attributes.unknown_extensions.size();
 }

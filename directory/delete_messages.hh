@@ -17,6 +17,16 @@ namespace obj::directory::deletes {
 // A node sends no more requests before it has answers.
 inline constexpr size_t kRequestsMax = 16'384;
 
+// How a replace has ended. From the leader it precedes each order that belongs to that replace,
+// and is not acknowledged itself.
+struct Verdict {
+  PutName put{};           // the replacing one; version 0: there is no replace
+  bool is_undone = false;  // it goes, and the older puts stay; otherwise they go
+
+  bool is_valid() const { return put.version != 0 && put.version <= VersionClock::kObservedMax; }
+  static auto fields(auto& m) { return std::tie(m.put, m.is_undone); }
+};
+
 // ---- from a node --------------------------------------------------------------------------------
 
 // What the deleting node held, and has removed.
@@ -62,7 +72,21 @@ struct Applied {
   static auto fields(auto& m) { return std::tie(m.count, m.is_durable); }
 };
 
-using ToLeader = std::variant<Request, Reader, Applied>;
+// The request of a replace, which follows the report of its put. `called` is the version before
+// that put, or 0 if it is undone. It needs kFeatureReplace.
+struct ReplaceEnded {
+  Request request{};
+  Verdict verdict{};
+  bool has_replicas = false;  // so any member may have set an older put aside
+
+  bool is_valid() const {
+    return verdict.put.id == request.id &&
+           request.called == (verdict.is_undone ? 0 : verdict.put.version - 1);
+  }
+  static auto fields(auto& m) { return std::tie(m.request, m.verdict, m.has_replicas); }
+};
+
+using ToLeader = std::variant<Request, Reader, Applied, ReplaceEnded>;
 
 // ---- from the leader ----------------------------------------------------------------------------
 
@@ -78,12 +102,12 @@ struct Answer {
 
   uint64_t cookie = 0;
   Outcome outcome = Outcome::kDone;
-  Version clock = 0;  // the leader's
+  Version clock = 0;       // the leader's
   UserId owner = kNoUser;  // with kNotOwner
 
   static auto fields(auto& m) { return std::tie(m.cookie, m.outcome, m.clock, m.owner); }
 };
 
-using ToNode = std::variant<FreeOrder, Answer>;
+using ToNode = std::variant<FreeOrder, Answer, Verdict>;
 
 }  // namespace obj::directory::deletes

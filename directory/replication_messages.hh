@@ -169,9 +169,11 @@ struct Order {
   bool may_drop = false;  // the pull may drop only copies that are not kept, as a put would
   uint64_t stamp_ns = 0;  // kRelease: a stamp that the node sent before the others confirmed
   Terms terms{};
+  Version replacing = 0;  // of the put, if older ones give way to it
 
   static auto fields(auto& m) {
-    return std::tie(m.id, m.origin, m.number, m.action, m.may_drop, m.stamp_ns, m.terms);
+    return std::tie(m.id, m.origin, m.number, m.action, m.may_drop, m.stamp_ns, m.terms,
+                    m.replacing);
   }
 };
 

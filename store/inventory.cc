@@ -213,6 +213,10 @@ std::optional<ObjectRef> Inventory::add_to_file(const CreateSpec& spec, uint64_t
   entry.place = Place::kUnsealed;
   count(entry);
   unsealed_.add(entry);
+  if (spec.is_staged()) [[unlikely]] {
+    unlink(slot);
+    entry.is_staged = true;
+  }
   return ref;
 }
 
@@ -304,6 +308,14 @@ void Inventory::release_from_owner(uint32_t slot) {
 void Inventory::unlink(uint32_t slot) {
   OBJ_CHECK(entries_[slot].is_indexed);
   leave_index(slot, entries_[slot], Departure::kRemoved);
+}
+
+void Inventory::link_staged(uint32_t slot) {
+  ObjectEntry& entry = entries_[slot];
+  OBJ_CHECK(entry.is_staged);
+  entry.is_staged = false;
+  entry.is_indexed = true;
+  table_.link(slot);
 }
 
 void Inventory::leave_index(uint32_t slot, ObjectEntry& entry, Departure why) {

@@ -216,6 +216,8 @@ class Inventory {
 
   // Takes it out of the index; nobody finds it any more.
   void unlink(uint32_t slot);
+  // REQUIRES: it is staged, its id is free, and the chain of that has room.
+  void link_staged(uint32_t slot);
   // Evictable and unlinked -> Evicting, and in no list: scan the pins, then withdraw() or discard()
   // it.
   void stop_pins(uint32_t slot);

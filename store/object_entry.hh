@@ -40,6 +40,7 @@ struct ObjectEntry : Extent {
   bool is_unread : 1 = false;  // brought for a reader who has yet to come
   bool is_shown : 1 = false;   // others were told of it before it was sealed
   bool is_mark : 1 = false;    // see Recency
+  bool is_staged : 1 = false;  // a replacing put, which enters the index right before its seal
   SessionId creator = 0;
   ListHook place_hook;   // the one list that `place` names
   uint64_t used_at = 0;  // how warm it is: see Recency

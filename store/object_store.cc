@@ -136,10 +136,16 @@ bool ObjectStore::displace_copy(uint32_t slot, const CreateSpec& spec) {
 [[gnu::always_inline]] inline Result<uint64_t> ObjectStore::admissible_bytes(
     const CreateSpec& spec) {
   const auto [slot, has_room] = parts_->inventory.table().chain_of(spec.id);
-  if (slot && !displace_copy(*slot, spec)) return parts_->refuse_repeated(*slot, spec);
+  if (slot && spec.is_staged()) {
+    if (!parts_->inventory.table().has_room_for(spec.id)) {
+      return failure(ErrorCode::kLimit, "index chain");
+    }
+  } else if (slot && !displace_copy(*slot, spec)) {
+    return parts_->refuse_repeated(*slot, spec);
+  }
   const bool is_taken =
       parts_->taken != nullptr && spec.creator != kSpillSession && parts_->taken->is_taken(spec.id);
-  if (is_taken) return failure(ErrorCode::kExists, "create");
+  if (is_taken && !spec.is_staged()) return failure(ErrorCode::kExists, "create");
   // Before anything is added to it: a client may ask for 2^64 - 1 bytes.
   const uint64_t capacity_bytes = parts_->inventory.extents().capacity_bytes();
   if (spec.data_bytes > capacity_bytes) return failure(ErrorCode::kTooLarge, "create");
@@ -344,6 +350,23 @@ bool ObjectStore::is_exclusive(ObjectRef ref, SessionId session) const {
          parts_->inventory.entry(ref.slot).is_indexed;
 }
 
+std::optional<Placement> ObjectStore::staged(ObjectRef ref, SessionId session) const {
+  const Inventory& inventory = parts_->inventory;
+  if (!check_creator(ref, session) || !inventory.entry(ref.slot).is_staged) return std::nullopt;
+  return inventory.placement(ref.slot);
+}
+
+bool ObjectStore::can_link(const ObjectId& id) const {
+  const auto [slot, has_room] = parts_->inventory.table().chain_of(id);
+  return slot.has_value() || has_room;
+}
+
+void ObjectStore::link_staged(ObjectRef ref) { parts_->inventory.link_staged(ref.slot); }
+
+void ObjectStore::remove_staged(ObjectRef ref) {
+  if (parts_->inventory.holds(ref)) parts_->inventory.entry(ref.slot).is_staged = false;
+}
+
 Result<void> ObjectStore::show_ready(ObjectRef ref, SessionId session, uint64_t ready_bytes) {
   const auto allowed = check_creator(ref, session);
   if (!allowed) return allowed;
@@ -361,7 +384,8 @@ Result<void> ObjectStore::show_ready(ObjectRef ref, SessionId session, uint64_t 
 Result<void> ObjectStore::abort(ObjectRef ref, SessionId session) {
   const auto allowed = check_creator(ref, session);
   if (!allowed) return allowed;
-  const bool was_removed = !parts_->inventory.entry(ref.slot).is_indexed;
+  const ObjectEntry& entry = parts_->inventory.entry(ref.slot);
+  const bool was_removed = !entry.is_indexed && !entry.is_staged;
   parts_->inventory.discard(ref.slot);
   if (was_removed) return failure(ErrorCode::kStale, "abort");
   return {};

@@ -60,6 +60,11 @@ struct CreateSpec {
   bool is_urgent = false;             // it cannot wait for a spill or for another node
   Version version = 0;  // of that put; a client's object gets its own when it is sealed
   AttributesRef attributes{};
+
+  // A client's replacing put is filled beside the object that has its id.
+  [[nodiscard]] bool is_staged() const {
+    return attributes.is_replacing() && creator <= kClientSessionMax;
+  }
 };
 
 // Whether create() repeats a slow search for room that has failed before.
@@ -180,6 +185,16 @@ class ObjectStore {
 
   // Whether seal() would succeed, and the object is an exclusive put.
   bool is_exclusive(ObjectRef ref, SessionId session) const;
+
+  // The unsealed replacing put `ref` of `session`, which no other call finds, and which only
+  // abort() takes. Nothing: `ref` is something else.
+  std::optional<Placement> staged(ObjectRef ref, SessionId session) const;
+  // Whether link_staged() would find room in the index, once the id is free.
+  bool can_link(const ObjectId& id) const;
+  // Makes it an ordinary unsealed object. REQUIRES: staged(), can_link(), and its id is free.
+  void link_staged(ObjectRef ref);
+  // Makes it an object that was removed before its seal. Anything else: no effect.
+  void remove_staged(ObjectRef ref);
 
   // Gives a Creating object's memory back. Errors as seal().
   Result<void> abort(ObjectRef ref, SessionId session);

@@ -136,7 +136,7 @@ Status report(const Operation& operation) {
     case OBJ_EEXISTS:
       return fail(status,
                   "object %s exists, sealed or being created: objects are written once; delete it "
-                  "first, or use another id",
+                  "first, replace it, or use another id",
                   id);
     case OBJ_ETOOLARGE: return report_too_large(order, id, detail);
     case OBJ_ENOTOWNER:

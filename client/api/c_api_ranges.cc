@@ -2,6 +2,7 @@
 // client/api/c_api_ranges.cc -- the functions of obj.h for byte ranges.
 #include <obj/obj.h>
 
+#include <cstddef>
 #include <span>
 
 #include "client/api/c_boundary.hh"
@@ -16,7 +17,8 @@ OrStatus<obj_range_options> checked_range_options(const char* name,
   constexpr obj_range_options kDefaults = OBJ_RANGE_OPTIONS_INIT;
   constexpr uint32_t kFlags = OBJ_RANGE_NO_WAIT | OBJ_RANGE_FROM_END | OBJ_RANGE_CLIP;
   if (given == nullptr) return kDefaults;
-  auto options = known_part(*given, kDefaults, sizeof kDefaults, name, "OBJ_RANGE_OPTIONS_INIT");
+  constexpr size_t kFirstBytes = offsetof(obj_range_options, if_versions);
+  auto options = known_part(*given, kDefaults, kFirstBytes, name, "OBJ_RANGE_OPTIONS_INIT");
   if (!options || (options->flags & ~kFlags) == 0) return options;
   return std::unexpected(fail(OBJ_EINVAL, "%s: unknown flags %#x", name, options->flags));
 }
@@ -67,7 +69,7 @@ int obj_read_ranges_async(obj_client* client, obj_range* ranges, size_t count, i
           fail(OBJ_EINVAL, "%s: is_cancelled is for blocking calls; use obj_cancel()", kName)};
     }
     return start(client, request, [&](Client& session) {
-      return start_read_ranges(session, {ranges, count}, timeout_ms, known.flags);
+      return start_read_ranges(session, {ranges, count}, timeout_ms, known);
     });
   });
 }

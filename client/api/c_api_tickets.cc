@@ -77,6 +77,42 @@ int obj_lookup_async(obj_client* client, const obj_id* ids, size_t count, int32_
   });
 }
 
+int obj_lookup_versions(obj_client* client, const obj_id* ids, size_t count, int32_t timeout_ms,
+                        obj_presence* found, uint64_t* versions) {
+  if (client == nullptr || (count != 0 && any_null(ids, found, versions))) {
+    return null_argument("obj_lookup_versions");
+  }
+  bool has_begun = false;
+  const int status = with(client, [&](Client& session) -> int {
+    const Status known = session.require(obj::session::kFeatureReplace, "a lookup of versions");
+    if (known != OBJ_OK) return known;
+    auto batch = std::make_unique<LookupBatch>(session, std::span(ids, count), timeout_ms,
+                                               std::span(found, count), std::span(versions, count));
+    has_begun = true;
+    return run_batch(session, std::move(batch));
+  });
+  if (has_begun) return status;
+  std::fill_n(found, count, obj_presence{status, OBJ_PLACE_UNKNOWN, 0, 0});
+  std::fill_n(versions, count, uint64_t{0});
+  return status;
+}
+
+int obj_lookup_versions_async(obj_client* client, const obj_id* ids, size_t count,
+                              int32_t timeout_ms, obj_presence* found, uint64_t* versions,
+                              obj_request** request) {
+  if (any_null(client, request) || (count != 0 && any_null(ids, found, versions))) {
+    return null_argument("obj_lookup_versions_async");
+  }
+  return start(client, request, [&](Client& session) -> OrStatus<obj_request*> {
+    const Status known = session.require(obj::session::kFeatureReplace, "a lookup of versions");
+    if (known != OBJ_OK) return std::unexpected(known);
+    std::unique_ptr<Batch> batch =
+        std::make_unique<LookupBatch>(session, std::span(ids, count), timeout_ms,
+                                      std::span(found, count), std::span(versions, count));
+    return session.progress().start_batch(batch);
+  });
+}
+
 int obj_get_with(obj_client* client, const obj_id* id, int32_t timeout_ms, uint32_t flags,
                  obj_view* view) {
   if (any_null(client, id, view)) return null_argument("obj_get_with");

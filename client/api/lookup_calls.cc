@@ -27,8 +27,9 @@ obj_presence presence_from(const session::Presence& found) {
 }  // namespace
 
 LookupBatch::LookupBatch(Client& client, std::span<const obj_id> ids, int32_t timeout_ms,
-                         std::span<obj_presence> found)
-    : Batch(deadline_after_ms(monotonic_ns(), timeout_ms)), found_(found) {
+                         std::span<obj_presence> found, std::span<uint64_t> versions)
+    : Batch(deadline_after_ms(monotonic_ns(), timeout_ms)), found_(found), versions_(versions) {
+  std::ranges::fill(versions, uint64_t{0});
   std::ranges::fill(found, obj_presence{OBJ_ENOMEM, OBJ_PLACE_UNKNOWN, 0, 0});
   misses_.reserve(ids.size());
   ids_.reserve(ids.size());
@@ -36,7 +37,7 @@ LookupBatch::LookupBatch(Client& client, std::span<const obj_id> ids, int32_t ti
   // From the end, because what is noted first leaves first.
   for (size_t i = ids.size(); i-- > 0;) {
     const auto seen = client.table().find_sealed(id_of(ids[i]));
-    if (seen && is_served) {
+    if (seen && is_served && versions.empty()) {
       found[i] = {OBJ_OK, OBJ_PLACE_LOCAL_MEMORY, seen->data_bytes, seen->metadata_bytes};
       client.reader().touches().note_refresh(seen->slot);
     } else {
@@ -47,7 +48,7 @@ LookupBatch::LookupBatch(Client& client, std::span<const obj_id> ids, int32_t ti
   std::ranges::reverse(misses_);
   std::ranges::reverse(ids_);
   if (misses_.size() > 1) number_ = next_batch_number();
-  answers_.resize(misses_.size());
+  versions.empty() ? answers_.resize(misses_.size()) : versioned_.resize(misses_.size());
 }
 
 std::optional<size_t> LookupBatch::next(const Room&, Order& order) {
@@ -55,17 +56,20 @@ std::optional<size_t> LookupBatch::next(const Room&, Order& order) {
   order.kind = Order::Kind::kLookup;
   order.deadline_ns = deadline_ns();
   order.batch = number_;
-  order.lookups =
-      static_cast<uint32_t>(std::min<size_t>(ids_.size() - started_, session::kLookupIdsMax));
+  order.with_versions = !versions_.empty();
+  order.lookups = static_cast<uint32_t>(
+      std::min<size_t>(ids_.size() - started_, order.with_versions ? session::kVersionedLookupIdsMax
+                                                                   : session::kLookupIdsMax));
   order.options = std::as_bytes(std::span(ids_).subspan(started_)).data();
-  order.out = &answers_[started_];
+  order.out = order.with_versions ? static_cast<void*>(&versioned_[started_]) : &answers_[started_];
   return std::exchange(started_, started_ + order.lookups);
 }
 
 void LookupBatch::on_end(size_t entry, Operation& operation) {
   if (!operation.succeeded()) return stop(status_of(operation));
   for (size_t i = entry; i < entry + operation.order().lookups; i++) {
-    const session::Presence& answer = answers_[i];
+    const session::Presence& answer = versions_.empty() ? answers_[i] : versioned_[i].presence;
+    if (!versions_.empty()) versions_[i] = versioned_[i].version;
     found_[misses_[i]] = presence_from(answer);
     if (answer.place == session::Place::kUnknown && answer.metadata_bytes != 0) {
       silent_node_ = answer.metadata_bytes;

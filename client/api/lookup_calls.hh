@@ -18,9 +18,9 @@ namespace obj::client {
 // Answers for the objects in this node's memory at once, and asks objd for the others.
 class LookupBatch final : public Batch {
  public:
-  // `found`: one for each id.
+  // `found`: one for each id. So is `versions`, unless it is empty; only objd knows those.
   LookupBatch(Client& client, std::span<const obj_id> ids, int32_t timeout_ms,
-              std::span<obj_presence> found);
+              std::span<obj_presence> found, std::span<uint64_t> versions = {});
 
   bool has_more() const override { return started_ < misses_.size() && !is_stopped(); }
   bool may_abandon() const override { return true; }
@@ -33,10 +33,12 @@ class LookupBatch final : public Batch {
   static constexpr uint32_t kRequestsMax = 32;
 
   const std::span<obj_presence> found_;
-  std::vector<size_t> misses_;              // indices in `found_`
-  std::vector<obj_id> ids_;                 // of those
-  std::vector<session::Presence> answers_;  // the same
-  uint32_t number_ = 0;                     // see Order::batch
+  const std::span<uint64_t> versions_;
+  std::vector<size_t> misses_;                         // indices in `found_`
+  std::vector<obj_id> ids_;                            // of those
+  std::vector<session::Presence> answers_;             // the same
+  std::vector<session::VersionedPresence> versioned_;  // in their place, with `versions_`
+  uint32_t number_ = 0;                                // see Order::batch
   size_t started_ = 0;
   size_t answered_ = 0;
   uint32_t silent_node_ = 0;  // has one of the objects

@@ -82,6 +82,8 @@ Status PutBatch::add_options(const Client& client, const obj_put_entry& given, P
   put.id = encoded->id;
   put.options_offset = options_.size();
   put.attributes_bytes = encoded->attributes_bytes;
+  put.terms = encoded->terms;
+  put.always_replaces = encoded->always_replaces;
   put.scope_bytes = static_cast<uint16_t>(block.size() - put.attributes_bytes);
   options_.insert(options_.end(), block.begin(), block.end());
   return OBJ_OK;
@@ -89,22 +91,26 @@ Status PutBatch::add_options(const Client& client, const obj_put_entry& given, P
 
 // objd would let any of them win, since a small put that finds no room falls behind later ones.
 void PutBatch::set_duplicates_aside() {
-  using Key = std::tuple<uint64_t, uint64_t, size_t>;
+  using Key = std::tuple<uint64_t, uint64_t, size_t, bool>;
   std::vector<Key> keys;
   keys.reserve(puts_.size());
   for (const Put& put : puts_) {
     const auto words = std::bit_cast<std::array<uint64_t, 2>>(put.id);
-    keys.emplace_back(words[0], words[1], put.entry);
+    keys.emplace_back(words[0], words[1], put.entry, put.always_replaces);
   }
   std::ranges::sort(keys);
-  for (size_t first = 0, i = 1; i < keys.size(); i++) {
-    const auto [high, low, entry] = keys[i];
-    if (high != std::get<0>(keys[first]) || low != std::get<1>(keys[first])) {
-      first = i;
-      continue;
+  for (auto first = keys.begin(); first != keys.end();) {
+    const auto end = std::find_if(first, keys.end(), [&](const Key& key) {
+      return std::get<0>(key) != std::get<0>(*first) || std::get<1>(key) != std::get<1>(*first);
+    });
+    const bool last_wins = std::all_of(first, end, [](const Key& key) { return std::get<3>(key); });
+    const size_t winner = std::get<2>(last_wins ? *(end - 1) : *first);
+    for (; first != end; ++first) {
+      const size_t entry = std::get<2>(*first);
+      if (entry == winner) continue;
+      duplicates_.emplace_back(entry, winner);
+      results_.set(entry, last_wins ? OBJ_OK : OBJ_EEXISTS);
     }
-    duplicates_.emplace_back(entry, std::get<2>(keys[first]));
-    results_.set(entry, OBJ_EEXISTS);
   }
   std::erase_if(puts_, [this](const Put& put) { return !results_.is_open(put.entry); });
 }
@@ -125,7 +131,8 @@ std::optional<size_t> PutBatch::next(const Room& room, Order& order) {
   order.metadata = given.metadata;
   order.attributes_bytes = put.attributes_bytes;
   order.scope_bytes = put.scope_bytes;
-  order.has_options = put.attributes_bytes + put.scope_bytes > 0;
+  order.terms = put.terms;
+  order.has_options = put.attributes_bytes + put.scope_bytes > 0 || put.terms.flags != 0;
   if (order.has_options) order.options = options_.data() + put.options_offset;
   unsealed_bytes_ += unsealed_bytes_of(order);
   started_bytes_ += unsealed_bytes_of(order);

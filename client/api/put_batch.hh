@@ -41,6 +41,8 @@ class PutBatch final : public Batch {
     size_t options_offset;  // in options_
     uint16_t attributes_bytes;
     uint16_t scope_bytes;
+    session::PutTerms terms;
+    bool always_replaces;
   };
 
   Status add(const Client& client, size_t entry);

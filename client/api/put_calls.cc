@@ -25,7 +25,9 @@ OrStatus<Order> order_of(Order::Kind kind, const Client& client, const NewObject
   order.metadata_bytes = static_cast<uint32_t>(object.metadata_bytes);
   order.data = object.data;
   order.metadata = object.metadata;
-  if (object.options == nullptr || object.options->block.size() == 0) return order;
+  if (object.options == nullptr) return order;
+  order.terms = object.options->terms;
+  if (object.options->block.size() == 0 && order.terms.flags == 0) return order;
   order.options = object.options->block.bytes().data();
   order.attributes_bytes = object.options->attributes_bytes;
   order.scope_bytes = static_cast<uint16_t>(object.options->block.size() - order.attributes_bytes);
@@ -70,6 +72,7 @@ OrStatus<Order> buffer_order(Client& client, Order::Kind kind, const obj_buffer&
   order.generation = buffer.private_[0];
   if (const auto terms = client.seal_terms().find(order.slot)) {
     order.id = terms->id;
+    order.terms = terms->put;
     order.has_options = true;
     if (kind == Order::Kind::kSeal) {
       order.deadline_ns = deadline_after_ms(monotonic_ns(), terms->timeout_ms);
@@ -99,9 +102,12 @@ Status fill_buffer(Client& client, const Operation& operation, obj_buffer& buffe
   buffer.metadata_bytes = order.metadata_bytes;
   buffer.private_[0] = operation.answer().generation;
   buffer.private_[1] = uint64_t{client.serial()} << 32 | (uint64_t{operation.answer().slot} + 1);
-  if (order.has_options)
-    client.seal_terms().add(operation.answer().slot, {order.id, order.timeout_ms});
-  return OBJ_OK;
+  if (!order.has_options) return OBJ_OK;
+  const bool is_noted =
+      client.seal_terms().add(operation.answer().slot, {order.id, order.timeout_ms, order.terms});
+  if (is_noted || order.terms.flags == 0) return OBJ_OK;
+  close_buffer(client, buffer);
+  return fail(OBJ_ENOMEM, "this process has no memory left for the options of the seal");
 }
 
 Status put(Client& client, const NewObject& object, int32_t timeout_ms) {

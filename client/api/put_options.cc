@@ -26,9 +26,29 @@ static_assert(kAttributesBytesMax + kScopeNameBytesMax <= session::kOptionsBlock
 
 constexpr size_t kFirstPutOptionsBytes = offsetof(obj_put_options, scope) + sizeof(const char*);
 
+constexpr uint32_t kReplacingFlags = OBJ_PUT_REPLACE | OBJ_PUT_IF_VERSION;
+
+Status check_replace(const Client& client, const obj_put_options& options) {
+  if (options.if_version != 0 && (options.flags & OBJ_PUT_IF_VERSION) == 0) {
+    return fail(OBJ_EINVAL, "put options: if_version needs the flag OBJ_PUT_IF_VERSION");
+  }
+  if ((options.flags & kReplacingFlags) != 0 && (options.flags & OBJ_PUT_EXCLUSIVE) != 0) {
+    return fail(OBJ_EINVAL, "put options: replace and exclusive exclude each other: choose one");
+  }
+  if ((options.flags & (kReplacingFlags | OBJ_PUT_VISIBLE)) == 0) return OBJ_OK;
+  return client.require(session::kFeatureReplace, "a replacing or visible put");
+}
+
+session::PutTerms terms_of_put(const obj_put_options& options) {
+  using session::PutTerms;
+  return {options.if_version,
+          ((options.flags & OBJ_PUT_VISIBLE) != 0 ? PutTerms::kVisible : 0) |
+              ((options.flags & OBJ_PUT_IF_VERSION) != 0 ? PutTerms::kIfVersion : 0)};
+}
+
 Status check_lifetime(const obj_put_options& options) {
-  constexpr uint32_t kKnownFlags =
-      OBJ_PUT_KEEP | OBJ_PUT_CACHE | OBJ_PUT_EXCLUSIVE | OBJ_PUT_DURABLE;
+  constexpr uint32_t kKnownFlags = OBJ_PUT_KEEP | OBJ_PUT_CACHE | OBJ_PUT_EXCLUSIVE |
+                                   OBJ_PUT_DURABLE | kReplacingFlags | OBJ_PUT_VISIBLE;
   if ((options.flags & ~kKnownFlags) != 0) {
     return fail(OBJ_EINVAL, "put options: unknown flags 0x%x", options.flags & ~kKnownFlags);
   }
@@ -97,6 +117,7 @@ AttributesRef attributes_of_put(const obj_put_options& options, std::string_view
   }
   if ((options.flags & OBJ_PUT_CACHE) != 0) attributes.retention = Retention::kCache;
   attributes.is_exclusive = (options.flags & OBJ_PUT_EXCLUSIVE) != 0;
+  attributes.is_replacing = (options.flags & kReplacingFlags) != 0;
   attributes.scope = scope.empty() ? kNoScope : scope_id_of(scope);
   attributes.ttl_ms = options.ttl_ms;
   if (options.name != nullptr) attributes.name = options.name;
@@ -113,6 +134,8 @@ OrStatus<EncodedOptions> encode_options(const Client& client, const obj_put_opti
   if (!known) return std::unexpected(known.error());
   if (const Status status = check_lifetime(*known); status != OBJ_OK)
     return std::unexpected(status);
+  if (const Status status = check_replace(client, *known); status != OBJ_OK)
+    return std::unexpected(status);
   if ((known->flags & OBJ_PUT_DURABLE) != 0) {
     const Status status = client.require(session::kFeatureDurablePuts, "a durable put");
     if (status != OBJ_OK) return std::unexpected(status);
@@ -122,7 +145,9 @@ OrStatus<EncodedOptions> encode_options(const Client& client, const obj_put_opti
   const auto scope = scope_of_put(known->scope);
   if (!scope) return std::unexpected(scope.error());
 
-  EncodedOptions encoded{.id = *id};
+  EncodedOptions encoded{.id = *id,
+                         .terms = terms_of_put(*known),
+                         .always_replaces = (known->flags & kReplacingFlags) == OBJ_PUT_REPLACE};
   encode_attributes(attributes_of_put(*known, *scope), encoded.block);
   encoded.attributes_bytes = static_cast<uint16_t>(encoded.block.size());
   encoded.block.raw(std::as_bytes(std::span(*scope)));

@@ -9,6 +9,7 @@
 #include "base/byte_codec.hh"
 #include "base/object_id.hh"
 #include "client/last_error.hh"
+#include "client/session/layout.hh"
 
 namespace obj::client {
 
@@ -18,6 +19,8 @@ struct EncodedOptions {
   ObjectId id;
   ByteWriter block{};  // what goes into the options block; empty for a plain put
   uint16_t attributes_bytes = 0;
+  session::PutTerms terms{};
+  bool always_replaces = false;
 };
 
 // Both may be null; without `given_id` the id is that of the name. OBJ_EINVAL, OBJ_EREFUSED.

@@ -67,14 +67,14 @@ std::vector<obj_range*> grouped_by_id(std::span<obj_range> ranges) {
   return grouped;
 }
 
-void RangeBatch::add(obj_range& range, BufferPlace place) {
+void RangeBatch::add(obj_range& range, BufferPlace place, uint64_t if_version) {
   range.status = OBJ_ETIMEOUT;
   if (entries_.empty() || !has_same_id(*entries_.back().range, range)) {
     objects_.push_back({entries_.size()});
   }
   objects_.back().entry_count++;
   round_.push_back(entries_.size());
-  entries_.push_back({&range, objects_.size() - 1, first_window(range), place});
+  entries_.push_back({&range, objects_.size() - 1, first_window(range), place, if_version});
 }
 
 // A range whose place is unknown, or overflows, is asked for without bytes, which tells the size.
@@ -159,6 +159,9 @@ void RangeBatch::take_bytes(Entry& entry, const Piece& piece, const session::Ran
   entry.failure = {};
   if (object.put.value_or(put) != put) return start_again(object);
   object.put = put;
+  if (entry.if_version != 0 && entry.if_version != put.version) {
+    return conclude(entry, OBJ_EEXISTS, true);
+  }
   obj_range& range = *entry.range;
   range.object_bytes = result.object_bytes;
   range.status = OBJ_ETIMEOUT;

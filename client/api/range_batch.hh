@@ -89,7 +89,7 @@ class RangeBatch {
 
   // Before the first fill(). The range's status is OBJ_ETIMEOUT until more is known.
   // REQUIRES: the ranges of one id are added one after the other.
-  void add(obj_range& range, BufferPlace place = {});
+  void add(obj_range& range, BufferPlace place = {}, uint64_t if_version = 0);
   size_t object_count() const { return objects_.size(); }
   bool has_unsent() const { return next_ < round_.size(); }
   // Writes the next requests of this round to the lane, and their pieces to `pieces`.
@@ -131,6 +131,7 @@ class RangeBatch {
     size_t object;
     Window window;  // what it asks for
     BufferPlace place;
+    uint64_t if_version;  // 0: any
     State state = State::kActive;
     uint64_t sent_bytes = 0;
     uint64_t done_bytes = 0;

@@ -99,7 +99,15 @@ void refuse_overlaps(std::span<obj_range> ranges, std::span<const BufferUse> use
   }
 }
 
-RangeMisses read_what_is_local(Client& client, std::span<obj_range> ranges, uint32_t flags) {
+// 0: any.
+uint64_t version_for(const obj_range* range, std::span<const obj_range> ranges,
+                     const obj_range_options& options) {
+  return options.if_versions != nullptr ? options.if_versions[range - ranges.data()] : 0;
+}
+
+// Only objd knows an object's version.
+RangeMisses read_what_is_local(Client& client, std::span<obj_range> ranges,
+                               const obj_range_options& options) {
   RangeMisses misses{{}, find_buffers(client, ranges)};
   refuse_overlaps(ranges, misses.uses);
   std::vector<obj_range*> grouped = grouped_by_id(ranges);
@@ -113,7 +121,11 @@ RangeMisses read_what_is_local(Client& client, std::span<obj_range> ranges, uint
     const auto end = std::find_if(begin + 1, grouped.end(), [&](const obj_range* range) {
       return !has_same_id(*range, **begin);
     });
-    const std::optional<uint32_t> slot = read_local_ranges(client, {begin, end}, flags);
+    const bool names_version = std::any_of(begin, end, [&](const obj_range* range) {
+      return version_for(range, ranges, options) != 0;
+    });
+    const std::optional<uint32_t> slot =
+        names_version ? std::nullopt : read_local_ranges(client, {begin, end}, options.flags);
     if (!slot) {
       misses.ranges.insert(misses.ranges.end(), begin, end);
     } else if (first_slot) {
@@ -135,35 +147,36 @@ bool has_failed(const obj_range& range) { return range.status != OBJ_OK; }
 
 Status read_ranges(Client& client, std::span<obj_range> ranges, int32_t timeout_ms,
                    const obj_range_options& options) {
-  RangeMisses misses = read_what_is_local(client, ranges, options.flags);
+  RangeMisses misses = read_what_is_local(client, ranges, options);
   if (std::ranges::none_of(ranges, has_failed)) return OBJ_OK;
   const auto is_cancelled = [&] { return options.is_cancelled(options.context) != 0; };
   return run_batch(
-      client,
-      std::make_unique<RangeCall>(client, ranges, std::move(misses), timeout_ms, options.flags),
+      client, std::make_unique<RangeCall>(client, ranges, std::move(misses), timeout_ms, options),
       options.is_cancelled != nullptr ? std::function<bool()>(is_cancelled) : nullptr);
 }
 
 OrStatus<obj_request*> start_read_ranges(Client& client, std::span<obj_range> ranges,
-                                         int32_t timeout_ms, uint32_t flags) {
-  RangeMisses misses = read_what_is_local(client, ranges, flags);
+                                         int32_t timeout_ms, const obj_range_options& options) {
+  RangeMisses misses = read_what_is_local(client, ranges, options);
   std::unique_ptr<Batch> call =
-      std::make_unique<RangeCall>(client, ranges, std::move(misses), timeout_ms, flags);
+      std::make_unique<RangeCall>(client, ranges, std::move(misses), timeout_ms, options);
   return client.progress().start_batch(call);
 }
 
 RangeCall::RangeCall(Client& client, std::span<obj_range> ranges, RangeMisses misses,
-                     int32_t timeout_ms, uint32_t flags)
+                     int32_t timeout_ms, const obj_range_options& options)
     : Batch(deadline_after_ms(monotonic_ns(), timeout_ms)),
       client_(client),
       ranges_(ranges),
       uses_(std::move(misses.uses)),
-      batch_(deadline_ns(), timeout_ms == 0, flags, client.has(session::kFeatureJudgedRanges)),
+      batch_(deadline_ns(), timeout_ms == 0, options.flags,
+             client.has(session::kFeatureJudgedRanges)),
       is_over_(misses.ranges.empty()) {
   for (obj_range* const range : misses.ranges) {
     const BufferUse* const use =
         uses_.empty() ? nullptr : &uses_[static_cast<size_t>(range - ranges.data())];
-    batch_.add(*range, use != nullptr ? BufferPlace{use->number, use->offset} : BufferPlace{});
+    batch_.add(*range, use != nullptr ? BufferPlace{use->number, use->offset} : BufferPlace{},
+               version_for(range, ranges, options));
   }
   if (batch_.object_count() > 1) number_ = next_batch_number();
   // next() must not allocate, and a long range in a buffer is several pieces of one lane.
@@ -270,6 +283,7 @@ std::string RangeCall::explain(const obj_range& range) const {
       batch_.failure_of(range).verdict != session::RangeVerdict::kBadBuffer) {
     return "its part of a registered buffer overlaps that of another range; give each its own";
   }
+  if (range.status == OBJ_EEXISTS) return "the object has another version: it was replaced";
   if (range.status == OBJ_ERANGE) {
     return "the object has only " + std::to_string(range.object_bytes) + " bytes";
   }

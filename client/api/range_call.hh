@@ -29,9 +29,8 @@ struct RangeMisses {
 // Each operation is one lane. Between two rounds the call holds none.
 class RangeCall final : public Batch {
  public:
-  // `flags`: of obj_range_options.
   RangeCall(Client& client, std::span<obj_range> ranges, RangeMisses misses, int32_t timeout_ms,
-            uint32_t flags);
+            const obj_range_options& options);
 
   bool has_more() const override { return !is_over_ && !is_stopped(); }
   uint64_t resumes_ns() const override { return resumes_ns_; }
@@ -81,6 +80,6 @@ class RangeCall final : public Batch {
 Status read_ranges(Client& client, std::span<obj_range> ranges, int32_t timeout_ms,
                    const obj_range_options& options);
 OrStatus<obj_request*> start_read_ranges(Client& client, std::span<obj_range> ranges,
-                                         int32_t timeout_ms, uint32_t flags);
+                                         int32_t timeout_ms, const obj_range_options& options);
 
 }  // namespace obj::client

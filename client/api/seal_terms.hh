@@ -9,6 +9,7 @@
 #include <unordered_map>
 
 #include "base/object_id.hh"
+#include "client/session/layout.hh"
 
 namespace obj::client {
 
@@ -21,15 +22,17 @@ class SealTerms {
   struct Terms {
     ObjectId id;
     int32_t timeout_ms;
+    session::PutTerms put{};
   };
 
-  // Does not fail: if this process has no memory left, the seal gets a timeout of 0.
-  void add(uint32_t slot, const Terms& terms) noexcept {
+  // False: this process has no memory left, and the seal gets a timeout of 0.
+  bool add(uint32_t slot, const Terms& terms) noexcept {
     const std::lock_guard lock(mutex_);
     try {
       by_slot_.insert_or_assign(slot, terms);
+      return true;
     } catch (const std::bad_alloc&) {
-      return;
+      return false;
     }
   }
 

@@ -186,7 +186,9 @@ void Exchange::save_detail(Operation& operation) const {
 void Exchange::save_results(const Operation& operation) {
   if (!operation.succeeded() || operation.is_abandoned()) return;
   const Order& order = operation.order();
-  std::memcpy(order.out, options(operation), order.lookups * sizeof(session::Presence));
+  const size_t each_bytes =
+      order.with_versions ? sizeof(session::VersionedPresence) : sizeof(session::Presence);
+  std::memcpy(order.out, options(operation), order.lookups * each_bytes);
 }
 
 void Exchange::disconnect(std::vector<Operation*>& changed) {

@@ -143,6 +143,7 @@ Request Operation::request(uint64_t now_ns) const {
       request.create.staging_block = posted_ == RequestOp::kPutInline ? staging_block_ : 0;
       request.create.attributes_bytes = order_.attributes_bytes;
       request.create.scope_bytes = order_.scope_bytes;
+      if (posted_ == RequestOp::kPutInline) request.put.terms = order_.terms;
       break;
     case RequestOp::kSeal:
     case RequestOp::kAbort: {
@@ -150,6 +151,7 @@ Request Operation::request(uint64_t now_ns) const {
       request.object.slot = is_own ? answer_.slot : order_.slot;
       request.object.generation = is_own ? answer_.generation : order_.generation;
       request.object.timeout_ms = order_.has_options ? remaining_ms(order_.deadline_ns, now_ns) : 0;
+      if (posted_ == RequestOp::kSeal) request.put.terms = order_.terms;
       break;
     }
     case RequestOp::kGet:
@@ -168,7 +170,8 @@ Request Operation::request(uint64_t now_ns) const {
       request.get.if_exists = order_.hints.if_exists ? 1 : 0;
       break;
     case RequestOp::kLookup:
-      request.lookup = {remaining_ms(order_.deadline_ns, now_ns), order_.lookups, order_.batch};
+      request.lookup = {remaining_ms(order_.deadline_ns, now_ns), order_.lookups, order_.batch,
+                        order_.with_versions ? 1U : 0U};
       break;
     case RequestOp::kReadRanges:
       request.ranges = {remaining_ms(order_.deadline_ns, now_ns), order_.lane, order_.count,

@@ -83,9 +83,10 @@ struct Order {
   const std::byte* options = nullptr;
   uint16_t attributes_bytes = 0;
   uint16_t scope_bytes = 0;
-  bool has_options = false;  // kPut, kCreate, kSeal: the daemon may answer late
-  int32_t timeout_ms = 0;    // kCreate: for its seal
-  uint32_t slot = 0;         // kSeal, kAbort
+  session::PutTerms terms{};  // kPut, kCreate, kSeal
+  bool has_options = false;   // kPut, kCreate, kSeal: the daemon may answer late
+  int32_t timeout_ms = 0;     // kCreate: for its seal
+  uint32_t slot = 0;          // kSeal, kAbort
   uint64_t generation = 0;
   uint64_t turn_ns = kForeverNs;  // kWait: ends so long after it was asked, if deadline_ns is later
   uint32_t pin_cell = 0;          // kGet: held by the operation
@@ -93,9 +94,10 @@ struct Order {
   uint32_t call = 0;              // kCall..., and kGet of a long multi-get: its number
   uint32_t member = 0;            // kGet: the object's place in that call
   GetHints hints{};               // kGet, kCallAdd
-  uint32_t lookups = 0;  // kLookup: ids at `options`; `out` takes as many session::Presence
-  uint32_t node = 0;     // kPush, kForget
-  uint32_t lane = 0;     // kReadRanges
+  uint32_t lookups = 0;        // kLookup: ids at `options`; `out` takes as many session::Presence
+  bool with_versions = false;  // kLookup: session::VersionedPresence instead
+  uint32_t node = 0;           // kPush, kForget
+  uint32_t lane = 0;           // kReadRanges
   uint32_t count = 0;
   uint32_t batch = 0;  // kLookup, kReadRanges: the number of a call with several objects
   bool fills_buffer =

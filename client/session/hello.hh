@@ -32,11 +32,12 @@ inline constexpr uint16_t kFeatureEvictingDrain = 8;
 inline constexpr uint16_t kFeatureSilentRanges = 16;   // RangeVerdict::kSilent
 inline constexpr uint16_t kFeatureBuffers = 32;        // registered buffers, and ranges into them
 inline constexpr uint16_t kFeatureJudgedRanges = 64;   // RangeFailure
+inline constexpr uint16_t kFeatureReplace = 0x200;     // also PutTerms and VersionedPresence
 inline constexpr uint16_t kFeatureDelimiter = 0x4000;  // ListQuery::delimiter
 inline constexpr uint16_t kFeatureUses = 0x400;        // touches are in the LongTouchRings
-inline constexpr uint16_t kFeatures = kFeatureUses | kFeatureDelimiter | kFeatureUnsupported |
-                                      kFeatureDurablePuts | kFeatureEvictingDrain |
-                                      kFeatureSilentRanges | kFeatureBuffers | kFeatureJudgedRanges;
+inline constexpr uint16_t kFeatures =
+    kFeatureReplace | kFeatureUses | kFeatureDelimiter | kFeatureUnsupported | kFeatureDurablePuts |
+    kFeatureEvictingDrain | kFeatureSilentRanges | kFeatureBuffers | kFeatureJudgedRanges;
 inline constexpr uint32_t kNameBytes = 32;
 
 struct Hello {

@@ -8,6 +8,7 @@
 #include <atomic>
 #include <cstddef>
 #include <cstdint>
+#include <optional>
 #include <type_traits>
 
 #include "base/spsc_ring.hh"
@@ -97,6 +98,29 @@ struct Presence {
 };
 static_assert(sizeof(Presence) == 16 && kLookupIdsMax * sizeof(Presence) <= kOptionsBlockBytes);
 
+// The same, for a kLookup that asks for versions. Four such requests fill a message.
+struct VersionedPresence {
+  Presence presence{};   // 0
+  uint64_t version = 0;  // 16: 0 unless the object exists
+};
+inline constexpr uint32_t kVersionedLookupIdsMax = 32;
+static_assert(kVersionedLookupIdsMax * sizeof(VersionedPresence) <= kOptionsBlockBytes);
+
+// What a put asks of its seal. Unlike its attributes, the object does not keep it.
+struct PutTerms {
+  static constexpr uint64_t kVisible = 1;    // it is answered when a lookup on any node finds it
+  static constexpr uint64_t kIfVersion = 2;  // of a replacing put
+
+  [[nodiscard]] bool is_visible() const { return (flags & kVisible) != 0; }
+  // The version that the object must have; 0: there must be none.
+  [[nodiscard]] std::optional<uint64_t> condition() const {
+    return (flags & kIfVersion) != 0 ? std::optional(if_version) : std::nullopt;
+  }
+
+  uint64_t if_version;  // 0
+  uint64_t flags;       // 8
+};
+
 // Client to daemon, 64 bytes. Fields that an operation does not use are zero.
 struct Request {
   struct Create {
@@ -112,6 +136,10 @@ struct Request {
     uint32_t slot;        // 32
     int32_t timeout_ms;   // 36: kSeal: for other nodes, if the options need them
   };
+  struct Put {
+    uint8_t create_or_object[24];  // 24
+    PutTerms terms;                // 48
+  };
   struct Get {
     int32_t timeout_ms;  // 24
     uint32_t pin_cell;   // 28: kGet: a cell that the client holds and that is 0
@@ -121,9 +149,10 @@ struct Request {
     uint32_t if_exists;  // 44: kGet, kCallAdd: 1: do not wait for a put
   };
   struct Lookup {
-    int32_t timeout_ms;  // 24
-    uint32_t count;      // 28: 1..kLookupIdsMax
-    uint32_t batch;      // 32: the same for all requests of a call with several objects; else 0
+    int32_t timeout_ms;      // 24
+    uint32_t count;          // 28: 1..kLookupIdsMax
+    uint32_t batch;          // 32: the same for all requests of a call with several objects; else 0
+    uint32_t with_versions;  // 36: 1: a VersionedPresence replaces each id
   };
   struct Pin {
     char owner[kOwnerBytesMax + 1];  // 24: NUL-terminated, 1..31 bytes
@@ -160,6 +189,7 @@ struct Request {
   union {           // 24
     Create create;  // kCreate, kPutInline
     Object object;  // kSeal, kAbort
+    Put put;        // kPutInline, kSeal
     Get get;        // kGet, kWait, kPrefetch, kRestore, kCall...
     Push push;      // kPush, kForget
     Cancel cancel;

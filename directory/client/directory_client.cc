@@ -56,6 +56,7 @@ void DirectoryClient::review() {
   holds_leaving_ = false;
   send_subscriptions();
   send_waiting();
+  if (!confirming_.empty()) confirm_reports();
   send_questions();
   pick_replica();  // a full transport costs the connection
   review_ns_ = next_review_ns();
@@ -154,6 +155,7 @@ void DirectoryClient::pick_replica() {
     stop_asking();
   }
   asked_ = best;
+  for (Confirming& each : confirming_) each.reported = asked_->reported();
   holds_reports_ = has_leader() && listeners_.at(static_cast<size_t>(Topic::kMembers)) != nullptr;
   subscriptions_.tell_all_again();
   tell_listeners(&TopicListener::on_directory_queried, *asked_);
@@ -223,6 +225,20 @@ void DirectoryClient::send_waiting() {
          asked_->has_sent(after_reports_.front().reported)) {
     send_to_leader(after_reports_.front().topic, after_reports_.front().message);
     after_reports_.pop_front();
+  }
+}
+
+void DirectoryClient::when_reported(std::function<void()> done) {
+  confirming_.push_back({asked_ != nullptr ? asked_->reported() : 0, std::move(done)});
+  hurry_reports();
+}
+
+void DirectoryClient::confirm_reports() {
+  while (!confirming_.empty() && has_leader() && !holds_reports_ &&
+         asked_->has_acknowledged(confirming_.front().reported)) {
+    news_.emplace_back(
+        [done = std::move(confirming_.front().done)](DirectoryClientOwner&) { done(); });
+    confirming_.pop_front();
   }
 }
 
@@ -583,7 +599,7 @@ bool DirectoryClient::take(const wire::Changes& message) {
     // A copy that we have just pulled may be the last one.
     if (change.kind == ChangeKind::kRemoved) hurry_reports();
     const Located* news = subscriptions_.apply(change);
-    // The removal of a put's last copy may uncover another put. The id is not absent in between.
+    // A directory without kFeatureReplace tells of a put's removal before the put that it uncovers.
     if (news != nullptr && news->copies.empty() && i + 1 < message.changes.size()) {
       const LocationChange next = message.changes[i + 1];
       if (next.id == change.id && next.kind == ChangeKind::kAdded && !next.first) {

@@ -114,6 +114,8 @@ class DirectoryClient : public MessageHandler {
   }
   // The reports that wait go with the next flush().
   void hurry_reports();
+  // Calls `done` when a leader has applied all reports so far, and never from inside this call.
+  void when_reported(std::function<void()> done);
   // The report of a put waits for further puts, until next_step_ns().
   bool holds_put() const { return report_timer_.has(kPutPatience); }
   void set_load(const NodeLoad& load) { load_ = load; }
@@ -186,6 +188,10 @@ class DirectoryClient : public MessageHandler {
   uint64_t leader_features() const {
     return has_leader() ? asked_->link().directory_features() : 0;
   }
+  // There is a leader, and it is of a release without this feature.
+  bool leader_lacks(uint64_t feature) const {
+    return has_leader() && (leader_features() & feature) == 0;
+  }
   std::optional<Epoch> epoch() const {
     return has_leader() ? std::optional(asked_->epoch()) : std::nullopt;
   }
@@ -249,6 +255,7 @@ class DirectoryClient : public MessageHandler {
 
   void send_due();
   void send_waiting();
+  void confirm_reports();
   void send_subscriptions();
   void send_questions();
   template <class Questions, class Encode>
@@ -308,6 +315,11 @@ class DirectoryClient : public MessageHandler {
     uint64_t reported;  // that must have gone before it
   };
   std::deque<Waiting> after_reports_;
+  struct Confirming {
+    uint64_t reported;  // as the queried directory counts them
+    std::function<void()> done;
+  };
+  std::deque<Confirming> confirming_;
   SendTimer report_timer_;
   bool has_new_put_ = false;      // it is queued, and flush() is yet to set the timer
   uint64_t stream_until_ns_ = 0;  // a put before this time is part of a stream

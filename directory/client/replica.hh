@@ -97,6 +97,9 @@ class Replica {
   // Counts the reports so far, for has_sent().
   uint64_t reported() const { return reports_.put_so_far(); }
   bool has_sent(uint64_t reported) const { return reports_.taken() >= reported; }
+  bool has_acknowledged(uint64_t reported) const {
+    return inventory_ == Inventory::kNone && has_sent(reported + reports_.in_flight().size());
+  }
 
   // Each returns false if the message cannot be: a broken directory.
   bool take(const wire::Registered& message);

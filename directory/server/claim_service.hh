@@ -1,17 +1,23 @@
 // SPDX-License-Identifier: Apache-2.0
-// directory/server/claim_service.hh -- lets one of several exclusive puts of an id be sealed.
+// directory/server/claim_service.hh -- lets one exclusive or replacing put of an id be sealed at a
+// time.
 //
 // A node claims the id before it seals. The claim stands in for the object until its copy is
-// reported. Other claimants retry meanwhile, so a loser can read the winner's object at once.
+// reported. Other claimants retry meanwhile, so a loser can read the winner's object at once. The
+// claim of a replacing put lasts until its node has said how the replace has ended, and such claims
+// queue.
 #pragma once
 
 #include <cstdint>
 #include <deque>
+#include <optional>
 #include <span>
 #include <unordered_map>
+#include <vector>
 
 #include "base/seeded_id_hash.hh"
 #include "directory/server/directory_service.hh"
+#include "directory/server/member_service.hh"
 #include "directory/server/missing_objects.hh"
 #include "directory/wire/claim_message.hh"
 #include "directory/server/delete_coordinator.hh"
@@ -22,17 +28,32 @@ namespace obj::directory {
 class ClaimService : public DirectoryService, private ObjectObserver {
  public:
   ClaimService(DirectoryState& state, NodeChannel& nodes, MissingObjects& missing,
-               DeleteCoordinator& deletes);
+               MemberService& members, DeleteCoordinator& deletes);
 
   bool on_message(NodeId from, std::span<const std::byte> message) override;
   void on_epoch() override;
   void step(uint64_t now_ns) override;
+  uint64_t next_deadline_ns() const override {
+    return queue_.empty() ? kForeverNs : queue_.front().until_ns;
+  }
 
  private:
+  // A node uses no grant that is twice as old.
+  static constexpr uint64_t kQueueNs = 250'000'000;
+
   struct Claim {
     NodeId node = kNoNode;
     uint64_t ends_ns = 0;  // by then its node has reported the object, or is lost
     Version sealed = 0;    // 0: not yet
+    bool is_replacing = false;
+    std::optional<PeerId> peer{};  // the connection on which it was granted
+  };
+  // The claim of a replacing put, before its answer.
+  struct Queued {
+    NodeId node;
+    wire::ClaimMessage request;
+    uint64_t until_ns;
+    uint64_t round = 0;  // the flush that it waits for; 0: none
   };
   struct Ending {
     ObjectId id;
@@ -41,15 +62,24 @@ class ClaimService : public DirectoryService, private ObjectObserver {
 
   void on_copy_changed(const LocationChange& change, ChangeCause cause) override;
   wire::ClaimMessage decide(NodeId claimant, const ObjectId& id);
-  NodeId silent_holder(const ObjectId& id) const;
+  wire::ClaimMessage judge_replace(Queued& queued);
+  wire::ClaimMessage compare(const ObjectId& id, Version wanted);
+  bool has_all_reports(Queued& queued);
+  NodeId rival_of(const Queued& queued);
+  wire::ClaimMessage grant(NodeId claimant, const ObjectId& id, bool is_replacing);
+  NodeId silent_holder(const ObjectId& id, Version shown = 0) const;
+  void answer(NodeId node, const wire::ClaimMessage& request, wire::ClaimMessage message);
+  void serve_queue();
   void on_done(NodeId claimant, const ObjectId& id, Version sealed);
 
   DirectoryState& state_;
   NodeChannel& nodes_;
   MissingObjects& missing_;
+  MemberService& members_;
   DeleteCoordinator& deletes_;
   std::unordered_map<ObjectId, Claim, SeededIdHash> claims_{16, SeededIdHash::random()};
   std::deque<Ending> endings_;  // the earliest first; some are outdated
+  std::vector<Queued> queue_;   // the same
 };
 
 }  // namespace obj::directory

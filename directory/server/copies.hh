@@ -15,12 +15,20 @@
 namespace obj::directory {
 
 // Which of two puts of one id is the object, in every directory. Of plain puts it is the older one.
-// An exclusive put was granted while no other put could be read, so it supersedes all before it.
+// An exclusive or replacing put was granted by the leader, and supersedes all before it.
 inline bool outranks(const ObjectShape& put, const ObjectShape& other) {
-  const bool is_exclusive = put.attributes->is_exclusive;
-  if (is_exclusive != other.attributes->is_exclusive) return is_exclusive;
+  const auto was_granted = [](const ObjectShape& shape) {
+    return shape.attributes->is_exclusive || shape.attributes->is_replacing;
+  };
+  const bool is_granted = was_granted(put);
+  if (is_granted != was_granted(other)) return is_granted;
   if (put.version == other.version) return put.origin < other.origin;
-  return (put.version > other.version) == is_exclusive;
+  return (put.version > other.version) == is_granted;
+}
+
+// `older` is about to be removed for `put`.
+inline bool replaces(const ObjectShape& put, Version older) {
+  return put.attributes.is_replacing() && older < put.version;
 }
 
 // Threads: the reactor thread.

@@ -77,6 +77,25 @@ bool DeleteCoordinator::take(NodeId from, const deletes::Request& request) {
   return true;
 }
 
+bool DeleteCoordinator::take(NodeId from, const deletes::ReplaceEnded& ended) {
+  if (!take(from, ended.request)) return false;
+  Delete& open = open_.at(last_number_);
+  open.verdict = ended.verdict;
+  open.reaches_all = ended.has_replicas;
+  return true;
+}
+
+void DeleteCoordinator::complete_replace(const PutName& put, bool has_replicas) {
+  last_number_++;
+  open_[last_number_] = {
+      .number = last_number_,
+      .request = {.id = put.id, .called = put.version - 1, .expires = VersionClock::kObservedMax},
+      .verdict = {.put = put},
+      .reaches_all = has_replicas};
+  arrived_.push_back(last_number_);
+  is_behind_ = true;
+}
+
 bool DeleteCoordinator::take(NodeId from, const deletes::Reader& reader) {
   Delete* const last = find(last_number_);
   if (last != nullptr && last->asker == from && !last->is_ordered &&
@@ -187,10 +206,10 @@ void DeleteCoordinator::start(Delete& open) {
   flushing_.push_back(open.number);
 }
 
-// A pulled copy may be reported before the put itself.
+// A pulled copy may be reported before the put itself. A replace has had its flush with its claim.
 bool DeleteCoordinator::is_known(const Delete& open) {
   const deletes::Request& request = open.request;
-  bool has_primary = request.called == 0 || request.own.is_primary;
+  bool has_primary = request.called == 0 || request.own.is_primary || open.verdict.put.version != 0;
   state_.for_each_put(request.id, [&](NodeId holder, Version /*put*/, const Copy& copy) {
     has_primary = has_primary || (holder != open.asker && copy.role == CopyRole::kPrimary);
   });
@@ -219,20 +238,8 @@ void DeleteCoordinator::decide(Delete& open) {
   // An earlier delete may have failed because the store had not taken this yet.
   if (state_.removals().is_owed(request.id)) open.change = state_.removals().last_change();
 
-  if (request.own.put != 0) open.puts.push_back(request.own.put);
-  if (request.called != 0) {
-    open.all = {.id = request.id, .version = state_.clock().stamp()};
-    // A client may put the id again without waiting for its delete.
-    state_.for_each_put(request.id, [&](NodeId holder, Version put, const Copy& copy) {
-      if (holder == open.asker && put > request.called && put != request.own.put &&
-          copy.role == CopyRole::kPrimary) {
-        open.all.spared = put;
-      }
-    });
-    state_.for_each_put(request.id, [&](NodeId /*holder*/, Version put, const Copy& /*copy*/) {
-      if (put != open.all.spared) add_once(open.puts, put);
-    });
-  }
+  name_puts(open);
+  if (open.reaches_all) reach_all_members(open);
   reach_irregular_members(open);
   for (const Version put : open.puts) {
     state_.removals().remember(Tombstone::of_put(request.id, put), kNoNode, state_.now_ns());
@@ -251,6 +258,37 @@ void DeleteCoordinator::decide(Delete& open) {
   remove_puts(open);
 }
 
+void DeleteCoordinator::name_puts(Delete& open) {
+  const deletes::Request& request = open.request;
+  if (request.own.put != 0) open.puts.push_back(request.own.put);
+  if (request.called == 0) return;
+  if (open.verdict.put.version != 0) {
+    open.all = {.id = request.id, .version = request.called};
+  } else {
+    open.all = {.id = request.id, .version = state_.clock().stamp()};
+    // A client may put the id again without waiting for its delete.
+    state_.for_each_put(request.id, [&](NodeId holder, Version put, const Copy& copy) {
+      if (holder == open.asker && put > request.called && put != request.own.put &&
+          copy.role == CopyRole::kPrimary) {
+        open.all.spared = put;
+      }
+    });
+  }
+  state_.for_each_put(request.id, [&](NodeId /*holder*/, Version put, const Copy& /*copy*/) {
+    if (!open.spares(put)) add_once(open.puts, put);
+  });
+}
+
+// A node that has set an older put aside for a replica shows neither of the two for a while.
+void DeleteCoordinator::reach_all_members(Delete& open) {
+  const PutName& put = open.verdict.put;
+  const Tombstone tombstone =
+      open.verdict.is_undone ? Tombstone::of_put(put.id, put.version) : open.all;
+  for (const auto& [node, entry] : state_.members().all()) {
+    if (node != open.asker) give_order(open, node, {.tombstone = tombstone});
+  }
+}
+
 // The table does not show all that these members hold.
 void DeleteCoordinator::reach_irregular_members(Delete& open) {
   const ObjectId& id = open.request.id;
@@ -260,7 +298,7 @@ void DeleteCoordinator::reach_irregular_members(Delete& open) {
   for (const NodeId node : irregular) {
     const std::optional<Version> put = members.take_held(node, id);
     if (put.value_or(0) == 0) continue;
-    if (open.all.version != 0 ? *put == open.all.spared : *put != open.request.own.put) {
+    if (open.spares(*put)) {
       members.note_held(node, id, *put);
       continue;
     }
@@ -316,7 +354,7 @@ void DeleteCoordinator::give_order(Delete& open, NodeId node, const FreeOrder& o
 void DeleteCoordinator::queue_order(Delete& open, NodeId node, const FreeOrder& order) {
   const Members::Entry* const entry = state_.members().find(node);
   if (entry == nullptr || !entry->is_linked()) return;
-  queues_.add(node, {order, entry->is_awaited() ? open.number : 0});
+  queues_.add(node, {order, entry->is_awaited() ? open.number : 0, open.verdict});
   if (entry->is_awaited()) open.awaited++;
 }
 
@@ -332,7 +370,7 @@ void DeleteCoordinator::owe(Delete& open, NodeId node) {
   for (const Holding& each : open.holdings) {
     if (each.node == node) store(Tombstone::of_put(open.request.id, each.put));
   }
-  if (entry->are_copies_known) return;
+  if (entry->are_copies_known && !open.reaches_all) return;
   Tombstone all = open.all;
   if (node == open.asker) all.version = std::min(all.version, open.request.called);
   store(all.version != 0 ? all : Tombstone::of_put(open.request.id, open.request.own.put));

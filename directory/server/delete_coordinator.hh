@@ -40,7 +40,6 @@ class DeleteCoordinator : public DirectoryService {
   void set_missing(MissingObjects& missing) { missing_ = &missing; }
   // The owner of a put of the id that `access` may not change, also if its holder is silent or
   // lost. kNoUser: there is none.
-  UserId foreign_owner(const ObjectId& id, const Access& access);
 
   // The table wants the node to carry out this order.
   void on_order(NodeId node, const FreeOrder& order);
@@ -48,6 +47,10 @@ class DeleteCoordinator : public DirectoryService {
   void on_unlinked(NodeId node, const std::deque<OrderQueues::Item>& unapplied);
   // An exclusive put has won. Older puts of the id give way on members that could not show them.
   void supersede(const PutName& winner);
+  // The owner of a put of the id that this client may not remove; kNoUser: there is none.
+  UserId foreign_owner(const ObjectId& id, const Access& access);
+  // Removes the puts that are older than this replacing one, for a node that has not asked for it.
+  void complete_replace(const PutName& put, bool has_replicas);
 
   // DirectoryService.
   bool on_message(NodeId from, std::span<const std::byte> message) override;
@@ -68,11 +71,18 @@ class DeleteCoordinator : public DirectoryService {
     friend bool operator==(const Holding&, const Holding&) = default;
   };
   struct Delete {
+    [[nodiscard]] bool spares(Version put) const {
+      if (all.version == 0) return put != request.own.put;
+      return verdict.put.version != 0 ? put > all.version : put == all.spared;
+    }
+
     uint64_t number = 0;
     NodeId asker = kNoNode;  // kNoNode: it has disconnected
     deletes::Request request;
-    uint64_t round = 0;    // the flush that it waits for; 0: none
-    uint64_t earlier = 0;  // a delete of the same id that must end first
+    deletes::Verdict verdict{};  // of a replace
+    bool reaches_all = false;    // members
+    uint64_t round = 0;          // the flush that it waits for; 0: none
+    uint64_t earlier = 0;        // a delete of the same id that must end first
     bool is_ordered = false;
     std::vector<Version> puts{};
     std::vector<Holding> holdings{};  // to be stored for a holder that does not confirm
@@ -81,20 +91,23 @@ class DeleteCoordinator : public DirectoryService {
     std::vector<std::pair<NodeId, Holding>> namings{};   // of ticket readers, by their source
     Tombstone all{};     // for members whose copies are not all known; version 0: there is none
     size_t awaited = 0;  // orders
-    bool is_repeating = false;  // it is in `repeating_`
-    uint64_t change = 0;        // of the store that must be durable
+    bool is_repeating = false;     // it is in `repeating_`
+    uint64_t change = 0;           // of the store that must be durable
     UserId refused_for = kNoUser;  // an owner whose put stays
   };
 
   bool take(NodeId from, const deletes::Request& request);
   bool take(NodeId from, const deletes::Reader& reader);
   bool take(NodeId from, const deletes::Applied& applied);
+  bool take(NodeId from, const deletes::ReplaceEnded& ended);
 
   bool is_news(const deletes::Reader& reader);
   Delete* find(uint64_t number);
   void start(Delete& open);
   bool is_known(const Delete& open);
   void decide(Delete& open);
+  void name_puts(Delete& open);
+  void reach_all_members(Delete& open);
   void remove_puts(Delete& open);
   void reach_irregular_members(Delete& open);
   void give_order(Delete& open, NodeId node, const FreeOrder& order);

@@ -75,7 +75,7 @@ DirectoryServer::DirectoryServer(MessageTransport& transport, const DirectoryOpt
     return scopes.has_freed(scope, put);
   });
   deletes_->set_missing(losses_->missing());
-  add_service<ClaimService>(Topic::kClaims, losses_->missing(), *deletes_);
+  add_service<ClaimService>(Topic::kClaims, losses_->missing(), members, *deletes_);
   add_service<ProgressService>(Topic::kProgress);
   if (options.memory_limit != nullptr) add_service<RoomService>(Topic::kRoom);
   const auto& replicas = add_service<ReplicationService>(Topic::kReplicas, seed);

@@ -30,6 +30,12 @@ bool lies_in_arena(const CopyReport& report, uint64_t arena_bytes) {
   return true;
 }
 
+// A replace is no conflict.
+Holdings::Outcome outcome_of_hidden(const ObjectRecord& record, const CopyReport& report) {
+  return replaces(record.shape(), report.shape.version) ? Holdings::Outcome::kTaken
+                                                        : Holdings::Outcome::kConflict;
+}
+
 }  // namespace
 
 Holdings::Holdings(uint64_t seed, uint32_t objects_max, uint32_t subscriptions_per_peer_max,
@@ -106,8 +112,13 @@ Holdings::Outcome Holdings::hold_in(const Holder& holder, const CopyReport& repo
   // What was freed stays so, also if its holder moved it before the order could reach it.
   const bool was_freed = own.found && copies_.entry(record, own).freeing() &&
                          copies_.shape(record, own) == report.shape;
-  if (own.found) erase_copy(record, own);
-  return hold_new(holder, report, record, was_freed);
+  if (!own.found) return hold_new(holder, report, record, was_freed);
+  const bool is_postponing = copies_.is_shown(record, own) && postpone_removals(record);
+  const bool is_replaced = replaces(report.shape, copies_.shape(record, own).version);
+  erase_copy(record, own, is_replaced ? ChangeCause::kOutranked : ChangeCause::kReport);
+  const Outcome outcome = hold_new(holder, report, record, was_freed);
+  if (is_postponing) tell_postponed(record);
+  return outcome;
 }
 
 // The report is about the generation that we know.
@@ -136,7 +147,7 @@ Holdings::Outcome Holdings::hold_same(const Holder& holder, const CopyReport& re
     return Outcome::kTaken;
   }
   if (entry.promoting() && in_new_inventory) order_promotion(record, entry);
-  if (!copies_.is_shown(record, own)) return Outcome::kConflict;
+  if (!copies_.is_shown(record, own)) return outcome_of_hidden(record, report);
   if (known != report.copy) {
     tell_all(record, ChangeKind::kChanged, report.shape, location(entry));
   }
@@ -166,7 +177,7 @@ Holdings::Outcome Holdings::hold_new(const Holder& holder, const CopyReport& rep
     if (is_first) Copies::hold_back(record, true);
     choose_put(record);
     const bool is_shown = Copies::shows_any(record) && record.origin == report.shape.origin;
-    return is_shown ? Outcome::kTaken : Outcome::kConflict;
+    return is_shown ? Outcome::kTaken : outcome_of_hidden(record, report);
   }
   tell_all(record, ChangeKind::kAdded, report.shape, location(entry));
   return Outcome::kTaken;
@@ -241,6 +252,8 @@ void Holdings::erase_copy(ObjectRecord& record, Copies::Position position, Chang
   const CopyEntry entry = copies_.entry(record, position);
   const ObjectShape shape = copies_.shape(record, position);
   const Location gone = location(entry);
+  const bool is_postponing =
+      was_shown && would_uncover(record, position) && postpone_removals(record);
   copies_.erase(record, position);
   tenures_.discount(entry);
   if (was_shown && cause == ChangeCause::kRetired && entry.is_kept() && missing_ != nullptr) {
@@ -248,6 +261,7 @@ void Holdings::erase_copy(ObjectRecord& record, Copies::Position position, Chang
   }
   if (was_shown) tell_all(record, ChangeKind::kRemoved, shape, gone, cause);
   if (record.first.is_held_back()) choose_put(record);
+  if (is_postponing) tell_postponed(record);
 }
 
 // Its node may still have it, and return.
@@ -306,6 +320,11 @@ uint32_t Holdings::free(const Tombstone& tombstone, std::optional<PeerId> asker)
   settle(record);
   const bool hides_shown = Copies::shows_any(record) && tombstone.covers(record.version);
   const bool was_broadcast = hides_shown && broadcasts_.end(record.id);
+  bool uncovers = false;
+  copies_.for_each(record, [&](const CopyEntry& entry, const ObjectShape& shape) {
+    uncovers = uncovers || (!entry.freeing() && !tombstone.covers(shape.version));
+  });
+  const bool is_postponing = hides_shown && uncovers && postpone_removals(record);
   if (hides_shown) {
     copies_.for_each_shown(record, [&](const CopyEntry& entry) {
       tell_all(record, ChangeKind::kRemoved, record.shape(), location(entry), ChangeCause::kDelete);
@@ -330,6 +349,7 @@ uint32_t Holdings::free(const Tombstone& tombstone, std::optional<PeerId> asker)
       tell_all(record, ChangeKind::kAdded, record.shape(), location(entry));
     });
   }
+  if (is_postponing) tell_postponed(record);
   erase_if_unused(number);
   return covered;
 }
@@ -449,6 +469,38 @@ UserId Holdings::foreign_owner(const ObjectId& id, const Access& access) {
   return owner;
 }
 
+// The copy is the last one of the shown put, and there is another put.
+bool Holdings::would_uncover(ObjectRecord& record, Copies::Position position) {
+  if (position.more != 0 || record.more == 0 || record.watches == 0) return false;
+  size_t shown = 0;
+  size_t live = 0;
+  copies_.for_each_shown(record, [&](const CopyEntry&) { shown++; });
+  copies_.for_each(record, [&](const CopyEntry& entry, const ObjectShape&) {
+    live += entry.freeing() ? 0U : 1U;
+  });
+  return shown == 1 && live > 1;
+}
+
+// Subscribers must hear of the next put before they hear that the shown one is gone. The two
+// changes may travel in different messages, and a get would end with "not found" between them.
+// True: the caller must call tell_postponed(). REQUIRES: the shown put has not changed yet.
+bool Holdings::postpone_removals(ObjectRecord& record) {
+  if (record.watches == 0 || is_postponing_) return false;
+  if (broadcasts_.end(record.id)) tell_copies_to_all(record);
+  is_postponing_ = true;
+  return true;
+}
+
+void Holdings::tell_postponed(ObjectRecord& record) {
+  is_postponing_ = false;
+  for (const LocationChange& change : std::exchange(postponed_, {})) {
+    subscriptions_.for_each(record, [&](PeerId peer) {
+      listener_.on_change(peer, change);
+      work_++;
+    });
+  }
+}
+
 // ---- notifications ------------------------------------------------------------------------------
 
 void Holdings::tell_all(ObjectRecord& record, ChangeKind kind, const ObjectShape& shape,
@@ -461,6 +513,7 @@ void Holdings::tell_all(ObjectRecord& record, ChangeKind kind, const ObjectShape
   } else if (plain_observer_ != nullptr) {
     plain_observer_->on_copy_changed(change, cause);
   }
+  if (is_postponing_ && kind == ChangeKind::kRemoved) return postponed_.push_back(change);
   const bool is_broadcast = is_large && tell_broadcast(record, change);
   subscriptions_.for_each(record, [&](PeerId peer) {
     if (!is_broadcast || nodes_.find_by_peer(peer) == nullptr) listener_.on_change(peer, change);

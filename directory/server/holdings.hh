@@ -199,6 +199,9 @@ class Holdings {
 
   void choose_put(ObjectRecord& record);
   void tell_outranked(ObjectRecord& record, const Located& put);
+  bool would_uncover(ObjectRecord& record, Copies::Position position);
+  bool postpone_removals(ObjectRecord& record);
+  void tell_postponed(ObjectRecord& record);
 
   void answer(uint32_t number, LookupStatus missing, Answer& answer);
   void show_copies(ObjectRecord& record, Answer& answer);
@@ -244,6 +247,10 @@ class Holdings {
   bool is_leading_ = true;
   bool lacks_primaries_ = false;   // puts without one were seen meanwhile
   TenureNumber heir_ = kNoTenure;  // of the last promotion
+
+  // While one put gives way to another: see postpone_removals().
+  bool is_postponing_ = false;
+  std::vector<LocationChange> postponed_;
 
   uint32_t work_ = 0;      // changes told and reports handled since apply() or sweep() began
   uint32_t rotation_ = 0;  // which of many copies the next answer shows

@@ -23,6 +23,7 @@ class OrderQueues {
   struct Item {
     FreeOrder order;
     uint64_t waiter = 0;  // the number of the delete that waits for it; 0: none
+    deletes::Verdict verdict{};
   };
   struct Queue {
     bool has_unsent() const { return items.size() > sent; }
@@ -70,7 +71,9 @@ class OrderQueues {
       if (found == queues_.end()) continue;
       Queue& queue = found->second;
       for (; queue.sent < std::min(queue.items.size(), kWindow); queue.sent++) {
-        queue.batch.add(queue.items[queue.sent].order);
+        const Item& item = queue.items[queue.sent];
+        if (item.verdict.put.version != 0) queue.batch.add(item.verdict);
+        queue.batch.add(item.order);
       }
       for (const ByteWriter& part : queue.batch.take()) {
         channel_.send(node, Topic::kDeletes, part.bytes());

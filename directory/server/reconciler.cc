@@ -259,6 +259,7 @@ void Reconciler::forget_outdated(Job& job, const std::optional<PutView>& put) {
     job.heirs.clear();
     job.served = 0;
     job.origin = put ? put->origin : 0;
+    job.replacing = put ? put->replacing : 0;
   }
   // A holder that is back has reported its copy once the directory is not rebuilding.
   std::erase_if(job.absent, [&](NodeId node) {
@@ -696,7 +697,7 @@ void Reconciler::send_order(const Job& job, SentOrder& order) {
   Terms terms = job.terms;
   terms.must_store &= has_storage(order.node);
   host_.send(order.node, Order{job.id, job.origin, order.number, order.action, order.may_drop,
-                               job.surplus_stamp_ns, terms});
+                               job.surplus_stamp_ns, terms, job.replacing});
 }
 
 void Reconciler::end_promise(SentOrder& order) {

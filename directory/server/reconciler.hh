@@ -129,6 +129,7 @@ class Reconciler {
     // The orders serve one waiter at a time, and have its terms. 0: none.
     uint64_t served = 0;
     Terms terms;
+    Version replacing = 0;  // see PutView
     NodeId surplus = directory::kNoNode;
     uint64_t surplus_stamp_ns = 0;
     uint64_t short_since_ns = kForeverNs;

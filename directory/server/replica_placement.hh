@@ -29,6 +29,7 @@ struct PutView {
   std::vector<NodeId> rivals{};  // have another put of the id
   bool is_durable = false;
   bool has_uncounted = false;  // a node that is not admitted yet has a copy too
+  Version replacing = 0;       // its version, if it is a replacing put
 
   // Whether the reconciler hears of its copies, and keeps their number.
   bool is_managed() const { return replicas > 1 || is_durable; }

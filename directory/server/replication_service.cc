@@ -74,8 +74,11 @@ std::optional<replication::PutView> ReplicationService::describe(const ObjectId&
   put.bytes = located.shape.data_bytes + located.shape.metadata_bytes;
   put.replicas = located.shape.attributes->replicas;
   put.is_durable = located.shape.attributes.is_durable();
+  if (located.shape.attributes.is_replacing()) put.replacing = located.shape.version;
   // Two plain puts can have one version, so a rival is any holder that is not shown.
-  state_.for_each_put(id, [&](NodeId node, Version, const Copy&) { put.rivals.push_back(node); });
+  state_.for_each_put(id, [&](NodeId node, Version version, const Copy&) {
+    if (version >= put.replacing) put.rivals.push_back(node);
+  });
   for (const auto& [node, copy] : located.copies) {
     std::erase(put.rivals, node.node);
     if (is_being_pulled(copy) || copy.state == CopyState::kShared) continue;

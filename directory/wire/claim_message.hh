@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
-// directory/wire/claim_message.hh -- the messages of Topic::kClaims, which decide exclusive puts.
+// directory/wire/claim_message.hh -- the messages of Topic::kClaims, which decide exclusive and
+// replacing puts.
 #pragma once
 
 #include <cstdint>
@@ -7,6 +8,7 @@
 #include <span>
 #include <tuple>
 
+#include "base/access.hh"
 #include "base/fields.hh"
 #include "directory/location.hh"
 
@@ -14,20 +16,29 @@ namespace obj::directory::wire {
 
 struct ClaimMessage {
   enum class Kind : uint8_t {
-    kClaim,    // node: may it seal the id? `number` is a cookie
-    kDone,     // node: `number` is the version that it sealed, or 0 if it gave up
-    kGranted,  // these three answer a kClaim and echo its cookie
-    kTaken,    // `node` holds the object
-    kRetry,    // undecided; `node` is the reason, or 0 while the directory rebuilds
-    kLast = kRetry,
+    kClaim,     // node: may it seal the id? `number` is a cookie
+    kDone,      // node: `number` is the version that it sealed, or 0 if it gave up
+    kGranted,   // these answer a kClaim and echo its cookie
+    kTaken,     // `node` holds the object, or it does not have the version of the claim
+    kRetry,     // undecided; `node` is the reason, or 0 while the directory rebuilds
+    kNotOwner,  // only for a replace
+    kLast = kNotOwner,
   };
 
   Kind kind = Kind::kClaim;
   ObjectId id{};
   uint64_t number = 0;
   NodeId node = kNoNode;
+  bool is_replacing = false;  // kClaim; needs kFeatureReplace
+  // With that, the version that the object must have, or 0 if there must be none. In kTaken, the
+  // one that it has.
+  std::optional<Version> version{};
+  Access access{};         // kClaim of a replace: its client's
+  UserId owner = kNoUser;  // kNotOwner
 
-  static auto fields(auto& m) { return std::tie(m.kind, m.id, m.number, m.node); }
+  static auto fields(auto& m) {
+    return std::tie(m.kind, m.id, m.number, m.node, m.is_replacing, m.version, m.access, m.owner);
+  }
   ByteWriter encode() const { return encode_record(*this); }
   static std::optional<ClaimMessage> decode(std::span<const std::byte> bytes) {
     return decode_record<ClaimMessage>(bytes);

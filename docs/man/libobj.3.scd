@@ -157,6 +157,15 @@ the wait for other nodes; *obj_seal*() of the buffer may wait as long again. The
 	id with OBJ_PUT_EXCLUSIVE in the cluster, one succeeds. With OBJ_PUT_DURABLE, which implies OBJ_PUT_KEEP, the put
 	returns when each replica is in storage; a node without storage refuses it with OBJ_EUNAVAILABLE.
 
+	With OBJ_PUT_REPLACE, the put takes the place of the object with its id. Readers on all nodes get the old object or
+	the new one, and only the new one once the put has returned. Views of the old one stay valid, and both need memory
+	until the seal. A replace that fails leaves the old object, unless its message says that it is replaced. With
+	OBJ_PUT_VISIBLE, the put returns when a lookup on any node finds it, as replacing, exclusive and replicated puts do.
+
+*if_version*
+	With the flag OBJ_PUT_IF_VERSION, the put replaces only this version (see *obj_lookup_versions*()), and 0 asks that
+	there is no object. Otherwise the put or its seal fails with OBJ_EEXISTS.
+
 *replicas*
 	The put returns when this many nodes keep the object, up to OBJ_REPLICAS_MAX. More than 1 implies OBJ_PUT_KEEP.
 	The put waits for missing nodes and for room until its timeout. Copies that are under way get at least 6 s.
@@ -254,6 +263,9 @@ object is OBJ_ERANGE. With OBJ_OK and OBJ_ERANGE, _object_bytes_ is the object's
 A range of some bytes with a NULL _buffer_ is OBJ_EINVAL. The timeout and the other statuses are those of *obj_get*(). The
 buffer of a failed range may have been written, but no buffer is written after the call.
 
+The option _if_versions_ has one entry for each range: the version that its object must have, or 0 for any. A range of
+another version is OBJ_EEXISTS. objd reads such a range also if its object is in this node's arena.
+
 The bytes are verified as those of a get are. All ranges of one id that a call reads are from one put: if the object is
 deleted and put again meanwhile, the call reads them all again. So read a header and its body in one call. Bytes from other
 nodes count against *pull_bandwidth* and *pull_bandwidth_get* of *objd.conf*(5).
@@ -340,6 +352,9 @@ is alive or no member, or if no leader answers.
 ```
 int obj_lookup(struct obj_client *client, const struct obj_id *ids,
                size_t count, int32_t timeout_ms, struct obj_presence *found);
+int obj_lookup_versions(struct obj_client *client, const struct obj_id *ids,
+                        size_t count, int32_t timeout_ms,
+                        struct obj_presence *found, uint64_t *versions);
 int obj_get_with(struct obj_client *client, const struct obj_id *id,
                  int32_t timeout_ms, uint32_t flags, struct obj_view *view);
 int obj_get_many_with(struct obj_client *client, const struct obj_id *ids,
@@ -354,6 +369,9 @@ int obj_get_with_async(struct obj_client *client, const struct obj_id *id,
 waits for no put. An object that it finds counts as used, so it is not the next to be evicted.
 The list may have any length and may repeat ids. Up to 2,048 ids take one round trip to the directory,
 or a few if their names have more than about 400 bytes.
+
+*obj_lookup_versions*() also writes each object's version, or 0 unless it exists. A version names one put, is the same on all
+nodes, and is only good for comparing for equality. This call asks objd also for the objects in local memory.
 
 Each entry of _found_ has the sizes, the _place_ of the nearest copy, and a _status_:
 
@@ -715,6 +733,10 @@ int obj_get_many_by_ticket_async(struct obj_client *client,
 int obj_lookup_async(struct obj_client *client, const struct obj_id *ids,
                      size_t count, int32_t timeout_ms,
                      struct obj_presence *found, struct obj_request **request);
+int obj_lookup_versions_async(struct obj_client *client,
+                              const struct obj_id *ids, size_t count,
+                              int32_t timeout_ms, struct obj_presence *found,
+                              uint64_t *versions, struct obj_request **request);
 int obj_read_ranges_async(struct obj_client *client, struct obj_range *ranges,
                           size_t count, int32_t timeout_ms,
                           const struct obj_range_options *options,
@@ -743,7 +765,8 @@ in every case. These requests wait for their turn when _requests_max_ operations
 10 s after its timeout, its open entries get OBJ_ETIMEOUT, or OBJ_ELIMIT if it could start none. Until its timeout, a
 multi-get leaves the last 4 of _requests_max_ free, so that the client can put what it waits for.
 
-*obj_lookup_async*() and *obj_read_ranges_async*() follow the same rules, and *obj_cancel*() ends them at once, even if objd
+*obj_lookup_async*(), *obj_lookup_versions_async*() and *obj_read_ranges_async*() follow the same rules,
+and *obj_cancel*() ends them at once, even if objd
 is stopped. Ranges of objects in this node's memory are copied before the call returns, and _is_cancelled_ must be NULL.
 
 *obj_wait_object_async*() is *obj_wait*() for one object. It pins nothing, and fails as *obj_get*() would.

@@ -47,15 +47,20 @@ These options may come before or after the command.
 
 # COMMANDS
 
-*put* _FILE_ [*--id* _ID_ | *--name* _NAME_] [*--metadata* _TEXT_|@_FILE_] [*--keep*|*--cache*] [*--scope* _NAME_] [*--ttl* _SECONDS_] [*--exclusive*] [*--replicas* _N_] [*--durable*] [*--no-progress*]
+*put* _FILE_ [*--id* _ID_ | *--name* _NAME_] [*--metadata* _TEXT_|@_FILE_] [*--keep*|*--cache*] [*--scope* _NAME_] [*--ttl* _SECONDS_] [*--exclusive*] [*--replicas* _N_] [*--durable*] [*--replace*] [*--if-version* _VERSION_] [*--visible*] [*--no-progress*]
 	Store the content of _FILE_ as an object and print its id, which is random by default. objctl reads a
 	regular file directly into the store's memory. It buffers other input (*-* for standard input, pipes,
 	devices) first, because an object's size must be known in advance. The object becomes visible only when
 	it is complete, and a failed put leaves nothing behind.
 
-	The put fails if the file shrinks meanwhile. If the file grows, objctl stores its original length. An
-	existing object is not replaced. Without *--exclusive*, objd does not ask other nodes whether they have
-	the id; if two nodes put the same id, each reads its own object.
+	The put fails if the file shrinks meanwhile. If the file grows, objctl stores its original length. A
+	plain put fails if this node has the id, and does not ask other nodes; if two nodes put the same id, each
+	reads its own object.
+
+	With *--replace*, the object takes the place of the one with its id on all nodes. Readers get the old one or
+	the new one, and after the put only the new one. *--if-version* replaces only that version, which *lookup --json*
+	prints, and 0 succeeds only if there is no object. With *--visible*, the put returns when a lookup on any
+	node finds it, as replacing, exclusive and replicated puts always do.
 
 	A name of up to 1024 bytes is stored with the object. With a longer one, objctl warns and stores the object
 	without its name.
@@ -91,10 +96,10 @@ These options may come before or after the command.
 	*--metadata* writes the metadata instead of the data. *--sync* returns only when the file and its name
 	are on disk.
 
-*put-many* _LIST_ [*--metadata* _TEXT_|@_FILE_] [*--keep*|*--cache*] [*--scope* _NAME_] [*--ttl* _SECONDS_] [*--exclusive*] [*--replicas* _N_] [*--durable*]
+*put-many* _LIST_ [*--metadata* _TEXT_|@_FILE_] [*--keep*|*--cache*] [*--scope* _NAME_] [*--ttl* _SECONDS_] [*--exclusive*] [*--replicas* _N_] [*--durable*] [*--replace*] [*--visible*]
 	Store a batch of objects, and print the ids of those that were stored. Each line of _LIST_ is _ID_ _FILE_...,
 	and the object's data is the concatenation of these files. The options are those of *put*, and apply to every
-	object. If an id repeats, its later lines fail. See LISTS.
+	object. If an id repeats, its later lines fail; with *--replace* the last one counts. See LISTS.
 
 *read-ranges* _LIST_ [*--if-exists*]
 	Read byte ranges of many objects in one batch, as *get --range* does for one object. Each line of _LIST_ is
@@ -565,9 +570,10 @@ the directory does not answer.
 	writer) and url (null if this node does not reach it). If no node has the object, copies_known is 0 and
 	the sizes are absent. If it is missing or lost, there are also state ("missing" or "lost"), last_node and note.
 
-*lookup*: id, present, place, data_bytes, metadata_bytes
+*lookup*: id, present, place, data_bytes, metadata_bytes, version
 	present is null if it is unknown. place is "local memory", "local storage", "remote memory", "remote storage",
-	"shared storage", "nowhere", "creating" or "unknown".
+	"shared storage", "nowhere", "creating" or "unknown". version is 0 unless the object is present. It has up
+	to 63 bits, which a JSON reader that uses floating point rounds.
 
 *ticket*: id, ticket
 

@@ -30,7 +30,23 @@ enum class Availability : uint8_t {
   kSilent,   // its last holder is silent, and may return with it
 };
 
-// Hears whether an exclusive put may be sealed. Returns the version that it sealed, or 0.
+// Of an exclusive put, or else of a replacing one.
+struct PutClaim {
+  ObjectId id;
+  bool is_replacing = false;
+  std::optional<Version> if_version{};  // that the object must have; 0: there must be none
+  Access access{};                      // of the client that replaces
+};
+
+// Why a compare-and-set has failed.
+inline std::string mismatch_text(Version found, Version wanted) {
+  if (found == 0)
+    return "it does not exist, and the put asked for version " + std::to_string(wanted);
+  return "it has version " + std::to_string(found) + ", and the put asked " +
+         (wanted == 0 ? "that it does not exist" : "for version " + std::to_string(wanted));
+}
+
+// Hears whether the put may be sealed. Returns the version that it sealed, or 0.
 using ClaimCallback = std::function<Version(const Result<void>&, const std::string& why)>;
 
 // The error with which the leader refuses to change an object of that owner.
@@ -59,10 +75,16 @@ class ClusterClient {
   // A sentence if the last copy of the object is missing or lost; otherwise empty.
   virtual std::string explain_loss(const ObjectId& id) const = 0;
 
-  // Asks for the right to seal an exclusive put. `done` is called once, never from inside this
-  // call. kExists: another node has the id. kTimeout: undecided by the deadline, or after 5 s.
-  virtual void claim(const ObjectId& id, uint64_t deadline_ns, uint64_t now_ns,
+  // Asks for the right to seal a put. `done` is called once, never from inside this call. kExists:
+  // another node has the id, or it has another version. kTimeout: undecided by the deadline, or
+  // after 5 s. kVersion: the leader is too old. It may also get refusal_for().
+  virtual void claim(const PutClaim& put, uint64_t deadline_ns, uint64_t now_ns,
                      ClaimCallback done) = 0;
+  // Calls `done` when the leader shows this node's puts so far, never from inside this call.
+  virtual void when_visible(std::function<void()> done) = 0;
+  // Has the other nodes carry out the verdict on a replace. On kLimit, `done` is not called.
+  virtual Result<void> end_replace(const directory::deletes::ReplaceEnded& ended, uint64_t now_ns,
+                                   DoneCallback done) = 0;
 
   // Has every other holder delete the object, except this node's puts after `called`. `own` is what
   // this node has deleted. On kLimit, `done` is not called. `done` may get refusal_for().
@@ -131,6 +153,12 @@ class DeleteListener {
   virtual void delete_here(const ObjectId& id, Scope scope) = 0;
   // Deletes what the tombstone covers here: in memory, in storage, or on its way.
   virtual void delete_up_to(const directory::Tombstone& tombstone) = 0;
+
+  // Frees the id for a replica of this replacing put, if an older put has it.
+  virtual void set_aside(const directory::PutName& successor) = 0;
+  virtual bool has_set_aside(const ObjectId& id) const = 0;
+  // Deletes the older puts, or else the replacing one, and brings back what was set aside for it.
+  virtual void end_replace(const directory::deletes::Verdict& verdict) = 0;
 };
 
 struct ClusterListeners {

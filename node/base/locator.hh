@@ -25,7 +25,7 @@ class Locator {
   static constexpr size_t kIdsMax = 128;
   // One entry for each id, in order. Place::kUnknown: the directory is rebuilding, or the holder is
   // silent.
-  using Found = std::function<void(std::span<const session::Presence>)>;
+  using Found = std::function<void(std::span<const session::VersionedPresence>)>;
 
   virtual ~Locator() = default;
 

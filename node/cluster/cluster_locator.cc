@@ -79,8 +79,10 @@ uint64_t ClusterLocator::look_up(std::span<const ObjectId> ids, uint64_t batch, 
     found_.clear();
     directory::Answer answer;
     for (const ObjectId& id : asked) {
-      found_.push_back(answers.next(answer) ? presence_of(id, answer) : session::Presence{});
-      if (found_.back().place == session::Place::kRemoteMemory) note_use(id, answer, batch);
+      const auto presence = answers.next(answer) ? presence_of(id, answer) : session::Presence{};
+      const bool exists = presence.place > session::Place::kCreating;
+      found_.push_back({presence, exists ? answer.shape.version : 0});
+      if (presence.place == session::Place::kRemoteMemory) note_use(id, answer, batch);
     }
     uses_.hurry();
     found(found_);

@@ -52,7 +52,7 @@ class ClusterLocator : public Locator {
   // The ids that confirm() has in flight. A value above 0 is the deadline of the gets that began
   // since, which need another lookup.
   FlatMap<ObjectId, uint64_t, SeededIdHash> confirming_{16, SeededIdHash::random()};
-  std::vector<session::Presence> found_;  // scratch
+  std::vector<session::VersionedPresence> found_;  // scratch
 };
 
 }  // namespace obj

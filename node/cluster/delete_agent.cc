@@ -37,6 +37,19 @@ Result<void> DeleteAgent::remove(const ObjectId& id, Version called, const delet
   return {};
 }
 
+Result<void> DeleteAgent::end_replace(const deletes::ReplaceEnded& ended, uint64_t now_ns,
+                                      DoneCallback done) {
+  if (open_.size() >= kOpenMax) return std::unexpected(Error{ErrorCode::kLimit, 0, "deletes"});
+  Open open{.request = ended.request,
+            .done = std::move(done),
+            .verdict = ended.verdict,
+            .has_replicas = ended.has_replicas};
+  open.request.cookie = open_.next_tag();
+  open_.add(std::move(open), now_ns + kTimeoutNs);
+  has_mail_ = true;
+  return {};
+}
+
 void DeleteAgent::on_welcome() {
   connection_++;
   in_flight_ = 0;
@@ -60,6 +73,9 @@ void DeleteAgent::send() {
   for (const ByteWriter& part : mail_.take()) {
     directory_.send_to_leader(directory::Topic::kDeletes, part.bytes());
   }
+  for (const ByteWriter& part : replaces_.take()) {
+    directory_.send_after_reports(directory::Topic::kDeletes, part.bytes());
+  }
 }
 
 void DeleteAgent::send(uint64_t cookie) {
@@ -73,8 +89,15 @@ void DeleteAgent::send(uint64_t cookie) {
   // A request that waits in a socket must not remove a put that follows its failure.
   const uint64_t now_ns = std::min(parts_.store.clock().now_ns(), deadline_ns);
   open.request.expires = membership_.leader_clock() + (deadline_ns - now_ns);
-  mail_.add(open.request);
-  name_readers({open.request.id, open.request.own.put});
+  Mail& mail = open.is_replace() ? replaces_ : mail_;
+  if (!open.is_replace()) {
+    mail.add(open.request);
+  } else if (directory_.leader_lacks(directory::wire::kFeatureReplace)) {
+    return;  // it would skip the request
+  } else {
+    mail.add(deletes::ReplaceEnded{open.request, open.verdict, open.has_replicas});
+  }
+  name_readers({open.request.id, open.request.own.put}, mail);
   in_flight_++;
 }
 
@@ -103,7 +126,7 @@ void DeleteAgent::take(const deletes::Answer& answer) {
 void DeleteAgent::finish(uint64_t cookie, const Result<void>& result, const std::string& why) {
   const Open open = open_.take(cookie);
   refused_.erase(cookie);
-  if (open.request.called != 0) directory_.end_delete(open.request.id);
+  if (open.request.called != 0 && !open.is_replace()) directory_.end_delete(open.request.id);
   open.done(result, why);
 }
 
@@ -125,7 +148,8 @@ void DeleteAgent::on_due(uint64_t cookie, bool is_late) {
                                 "them, or remove dead ones with `objctl forget`"
                               : directory_.why_no_leader();
   finish(cookie, std::unexpected(Error{ErrorCode::kTimeout, 0, "delete"}),
-         "deleted here, but other nodes may keep copies: " + why);
+         open_.at(cookie).is_replace() ? why
+                                       : "deleted here, but other nodes may keep copies: " + why);
 }
 
 // ---- orders -------------------------------------------------------------------------------------
@@ -136,6 +160,9 @@ bool DeleteAgent::on_topic_message(size_t /*directory*/, std::span<const std::by
   std::vector<directory::Tombstone> applied;
   for (const deletes::ToNode& each : *batch) {
     if (const auto* const answer = std::get_if<deletes::Answer>(&each)) take(*answer);
+    if (const auto* const verdict = std::get_if<deletes::Verdict>(&each)) {
+      parts_.listeners.deletes.end_replace(*verdict);
+    }
     if (!std::holds_alternative<directory::FreeOrder>(each)) continue;
     directory::FreeOrder order = std::get<directory::FreeOrder>(each);
     order.tombstone = membership_.narrow(order.tombstone);
@@ -150,7 +177,12 @@ bool DeleteAgent::on_topic_message(size_t /*directory*/, std::span<const std::by
 void DeleteAgent::apply(const directory::FreeOrder& order) {
   const directory::Tombstone& tombstone = order.tombstone;
   parts_.listeners.deletes.delete_up_to(tombstone);
-  name_readers({tombstone.id, tombstone.from});
+  name_readers({tombstone.id, tombstone.from}, mail_);
+  // This node may be about to read another node's record of the put.
+  if (parts_.storage != nullptr && parts_.find_record(tombstone.id) == nullptr &&
+      directory_.is_subscribed(tombstone.id)) {
+    parts_.storage->remove(tombstone.id);
+  }
   if (order.writer == directory::kNoNode) return;
   // Standbys must not show the record either, also if this node cannot remove it.
   directory_.withdraw_stored(tombstone.id, order.writer);
@@ -159,9 +191,9 @@ void DeleteAgent::apply(const directory::FreeOrder& order) {
       {{.id = tombstone.id, .origin = order.origin}, place_of(order.record, order.writer)});
 }
 
-void DeleteAgent::name_readers(const directory::PutName& put) {
+void DeleteAgent::name_readers(const directory::PutName& put, Mail& mail) {
   if (put.version == 0) return;
-  readers_.for_each(put.id, [&](uint32_t node) { mail_.add(deletes::Reader{put, node}); });
+  readers_.for_each(put.id, [&](uint32_t node) { mail.add(deletes::Reader{put, node}); });
 }
 
 // Storage that cannot confirm the removals leaves them to the journal.

@@ -30,6 +30,9 @@ class DeleteAgent : private directory::TopicListener {
   // See ClusterClient::remove(). `called` is 0 if only the put of `own` is to go.
   Result<void> remove(const ObjectId& id, Version called, const directory::deletes::OwnCopy& own,
                       uint64_t now_ns, DoneCallback done);
+  // See ClusterClient::end_replace().
+  Result<void> end_replace(const directory::deletes::ReplaceEnded& ended, uint64_t now_ns,
+                           DoneCallback done);
   // Open requests go to the new leader.
   void on_welcome();
 
@@ -49,6 +52,8 @@ class DeleteAgent : private directory::TopicListener {
   size_t tombstones() const { return parts_.tombstones.size() + membership_.owed_removals(); }
 
  private:
+  using Mail = directory::TopicBatch<directory::deletes::ToLeader>;
+
   static constexpr uint64_t kTimeoutNs = 5'000'000'000;
   static constexpr uint64_t kRepeatAfterNs = 100'000'000;
   static constexpr size_t kOpenMax = size_t{1} << 20;
@@ -56,8 +61,12 @@ class DeleteAgent : private directory::TopicListener {
   struct Open {
     directory::deletes::Request request;
     DoneCallback done;
-    bool is_minority = false;  // as the leader has last said
-    bool needs_owners = false;  // the leader cannot say whose the object is
+    bool is_minority = false;               // as the leader has last said
+    bool needs_owners = false;              // the leader cannot say whose the object is
+    directory::deletes::Verdict verdict{};  // these two: of a replace
+    bool has_replicas = false;
+
+    [[nodiscard]] bool is_replace() const { return verdict.put.version != 0; }
   };
 
   // TopicListener.
@@ -66,7 +75,7 @@ class DeleteAgent : private directory::TopicListener {
   void take(const directory::deletes::Answer& answer);
   void apply(const directory::FreeOrder& order);
   void acknowledge(std::vector<directory::Tombstone> applied);
-  void name_readers(const directory::PutName& put);
+  void name_readers(const directory::PutName& put, Mail& mail);
   void on_due(uint64_t cookie, bool is_late);
   void send();
   void send(uint64_t cookie);
@@ -84,7 +93,8 @@ class DeleteAgent : private directory::TopicListener {
 
   uint64_t connection_ = 0;  // counts the welcomes
   size_t confirming_ = 0;    // batches of orders that wait for storage or the journal
-  directory::TopicBatch<directory::deletes::ToLeader> mail_;
+  Mail mail_;
+  Mail replaces_;  // they follow the reports of their puts
   bool has_mail_ = false;
 };
 

@@ -12,8 +12,10 @@ using directory::wire::ClaimMessage;
 
 namespace {
 
-std::string why_undecided(const ClaimMessage& answer, const directory::DirectoryClient& directory) {
-  const std::string what = "the exclusive put could not be decided in time, and stored nothing: ";
+std::string why_undecided(const PutClaim& put, const ClaimMessage& answer,
+                          const directory::DirectoryClient& directory) {
+  const std::string what = std::string(put.is_replacing ? "the replace" : "the exclusive put") +
+                           " could not be decided in time, and stored nothing: ";
   if (answer.kind != ClaimMessage::Kind::kRetry || !directory.has_leader()) {
     return what + directory.why_no_leader();
   }
@@ -21,14 +23,15 @@ std::string why_undecided(const ClaimMessage& answer, const directory::Directory
     return what + "the directory has not heard from all nodes yet; try again";
   }
   return what + "node " + std::to_string(answer.node) +
+         (put.is_replacing ? " is replacing it, or" : "") +
          " may have the object and is silent; try again after node_loss_timeout_s";
 }
 
 }  // namespace
 
-void ExclusivePuts::claim(const ObjectId& id, uint64_t deadline_ns, uint64_t now_ns,
+void ExclusivePuts::claim(const PutClaim& put, uint64_t deadline_ns, uint64_t now_ns,
                           ClaimCallback done) {
-  pending_.add({.id = id, .done = std::move(done)},
+  pending_.add({.put = put, .done = std::move(done)},
                std::max(deadline_ns, now_ns + DirectoryQueries::kTimeoutNs), 0);
 }
 
@@ -55,11 +58,20 @@ void ExclusivePuts::decide(uint64_t cookie, bool is_late) {
   if (is_granted && is_current) return finish(cookie, {}, "");
   if (answer.kind == ClaimMessage::Kind::kTaken) {
     return finish(cookie, std::unexpected(Error{ErrorCode::kExists, 0, "exclusive put"}),
-                  "node " + std::to_string(answer.node) + " has an object with this id");
+                  answer.version
+                      ? mismatch_text(*answer.version, pending.put.if_version.value_or(0))
+                      : "node " + std::to_string(answer.node) + " has an object with this id");
+  }
+  if (answer.kind == ClaimMessage::Kind::kNotOwner) {
+    return finish(cookie, std::unexpected(refusal_for(answer.owner)), "");
+  }
+  if (pending.put.is_replacing && directory_.leader_lacks(directory::wire::kFeatureReplace)) {
+    return finish(cookie, std::unexpected(Error{ErrorCode::kVersion, 0, "replace"}),
+                  "the leading directory is of a release that cannot replace objects: upgrade it");
   }
   if (!is_late) return ask(pending_.retag(cookie));
   finish(cookie, std::unexpected(Error{ErrorCode::kTimeout, 0, "exclusive put"}),
-         why_undecided(answer, directory_));
+         why_undecided(pending.put, answer, directory_));
 }
 
 // Each request has a cookie of its own, so that the age of a grant is known. One that gets no
@@ -68,7 +80,11 @@ void ExclusivePuts::ask(uint64_t cookie) {
   Pending& pending = pending_.at(cookie);
   pending.asked_ns = pending_.now_ns();
   pending.epoch = directory_.epoch();
-  const ClaimMessage request{.id = pending.id, .number = cookie};
+  const ClaimMessage request{.id = pending.put.id,
+                             .number = cookie,
+                             .is_replacing = pending.put.is_replacing,
+                             .version = pending.put.if_version,
+                             .access = pending.put.access};
   const bool is_sent =
       directory_.send_to_leader(directory::Topic::kClaims, request.encode().bytes());
   pending_.set_due(cookie, pending_.now_ns() + (is_sent ? kGrantNs : kRetryLastNs));
@@ -77,10 +93,10 @@ void ExclusivePuts::ask(uint64_t cookie) {
 void ExclusivePuts::finish(uint64_t cookie, const Result<void>& result, const std::string& why) {
   const Pending pending = pending_.take(cookie);
   const ClaimMessage done{
-      .kind = ClaimMessage::Kind::kDone, .id = pending.id, .number = pending.done(result, why)};
+      .kind = ClaimMessage::Kind::kDone, .id = pending.put.id, .number = pending.done(result, why)};
   // A put that was deleted while it waited may have a successor, whose claim this must not end.
   const bool is_claimed_again = done.number == 0 && pending_.any_of([&](const Pending& other) {
-    return other.id == pending.id;
+    return other.put.id == pending.put.id;
   });
   const bool may_hold_claim = pending.answer.kind != ClaimMessage::Kind::kTaken;
   if (may_hold_claim && !is_claimed_again) {

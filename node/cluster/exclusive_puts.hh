@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
-// node/cluster/exclusive_puts.hh -- asks the directory whether an exclusive put may be sealed.
+// node/cluster/exclusive_puts.hh -- asks the leader whether an exclusive or replacing put may be
+// sealed.
 #pragma once
 
 #include <cstddef>
@@ -27,7 +28,7 @@ class ExclusivePuts : private directory::TopicListener {
   }
 
   // See ClusterClient::claim().
-  void claim(const ObjectId& id, uint64_t deadline_ns, uint64_t now_ns, ClaimCallback done);
+  void claim(const PutClaim& put, uint64_t deadline_ns, uint64_t now_ns, ClaimCallback done);
 
  private:
   static constexpr uint64_t kRetryFirstNs = 1'000'000;
@@ -36,7 +37,7 @@ class ExclusivePuts : private directory::TopicListener {
   static constexpr uint64_t kGrantNs = 500'000'000;
 
   struct Pending {
-    ObjectId id;
+    PutClaim put;
     ClaimCallback done;
     uint64_t asked_ns = 0;                    // the last time
     std::optional<directory::Epoch> epoch{};  // of the leader that was asked

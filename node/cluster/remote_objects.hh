@@ -92,9 +92,16 @@ class RemoteObjects : public ClusterClient, private directory::DirectoryClientOw
   }
   Availability availability(const ObjectId& id) override;
   std::string explain_loss(const ObjectId& id) const override { return losses_.explain(id); }
-  void claim(const ObjectId& id, uint64_t deadline_ns, uint64_t now_ns,
+  void claim(const PutClaim& put, uint64_t deadline_ns, uint64_t now_ns,
              ClaimCallback done) override {
-    exclusive_puts_.claim(id, deadline_ns, now_ns, std::move(done));
+    exclusive_puts_.claim(put, deadline_ns, now_ns, std::move(done));
+  }
+  void when_visible(std::function<void()> done) override {
+    directory_.when_reported(std::move(done));
+  }
+  Result<void> end_replace(const directory::deletes::ReplaceEnded& ended, uint64_t now_ns,
+                           DoneCallback done) override {
+    return deletes_.end_replace(ended, now_ns, std::move(done));
   }
   Result<void> remove(const ObjectId& id, Version called, const directory::deletes::OwnCopy& own,
                       uint64_t now_ns, DoneCallback done) override {

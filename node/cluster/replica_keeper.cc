@@ -85,6 +85,9 @@ void ReplicaKeeper::take_guest(const Fetch& fetch) {
 void ReplicaKeeper::keep(const replication::Order& order) {
   if (is_draining_) return reply(order, Reply::kNotNow);
   if (order.terms.must_store && parts_.storage == nullptr) return reply(order, Reply::kFailed);
+  if (order.replacing != 0 && order.action != Action::kConfirm) {
+    parts_.listeners.deletes.set_aside({order.id, order.replacing});
+  }
   if (order.action == Action::kConfirm || held_origin(parts_, order.id)) {
     return check_put(order, false);
   }

@@ -255,7 +255,7 @@ void ReturnReview::judge(const PutName& put, bool is_answered, bool is_confirmed
 // A pulled copy of the id gives way. A later put on this node replaces the withheld one. An earlier
 // put, or a create that may yet be aborted, leaves it withheld until the next pass.
 void ReturnReview::release(const PutName& put) {
-  if (!is_withheld(put)) return;
+  if (!is_withheld(put) || parts_.listeners.deletes.has_set_aside(put.id)) return;
   const auto sight = parts_.store.look_up(put.id);
   const SpilledObject* const record =
       parts_.storage != nullptr ? parts_.storage->find(put.id) : nullptr;

@@ -23,7 +23,7 @@ bool withholds_kept(const ServiceContext& context, const ObjectId& id) {
 // nobody has deleted. True: the request is answered.
 bool refuse_over_withheld(const ServiceContext& context, RequestId request, const ObjectId& id,
                           const AttributesRef& attributes) {
-  if (!context.is_withheld(id)) return false;
+  if (!context.is_withheld(id) || attributes.is_replacing()) return false;
   if (!attributes->is_exclusive && !withholds_kept(context, id)) return false;
   context.answer(request, Outcome::kUnavailable,
                  "the put cannot be decided: this node withholds an object with this id until it "
@@ -55,7 +55,8 @@ bool CreateService::refuse(RequestId request, const AttributesRef& attributes) {
     return true;
   }
   if (!attributes) return false;
-  may_have_pending_ |= context_.replicator != nullptr && PendingPuts::must_wait(attributes);
+  may_have_pending_ |= pending_.must_wait(attributes, {});
+  may_have_staged_ |= attributes->is_replacing;
   if (attributes->is_durable && context_.storage == nullptr) {
     context_.answer(request, Outcome::kUnavailable,
                     "a durable put needs storage, and this node has none: set spill_directory, or "
@@ -130,17 +131,23 @@ void CreateService::put(RequestId request, const op::PutInline& put,
   std::memcpy(arena_.data() + created->offset, staging.data() + block_start,
               metadata_offset(put.data_bytes) + put.metadata_bytes);
   context_.counters.puts++;
-  commit({request, created->ref, deadline_after_ms(context_.now_ns, put.timeout_ms)});
+  commit({request, created->ref, deadline_after_ms(context_.now_ns, put.timeout_ms), put.terms,
+          put.access});
 }
 
 void CreateService::seal(RequestId request, const op::Seal& seal) {
   context_.counters.seals++;
   // The object becomes evictable or, if it was deleted meanwhile, its memory comes back.
   context_.admission.wake();
-  commit({request, seal.ref, deadline_after_ms(context_.now_ns, seal.timeout_ms)});
+  commit({request, seal.ref, deadline_after_ms(context_.now_ns, seal.timeout_ms), seal.terms,
+          seal.access});
 }
 
 void CreateService::commit(const FilledPut& put) {
+  if (may_have_staged_) {
+    const auto staged = context_.store.staged(put.ref, put.request.session);
+    if (staged) return replacer_.add(put, staged->id);
+  }
   const bool needs_claim =
       context_.cluster != nullptr && context_.store.is_exclusive(put.ref, put.request.session);
   if (!needs_claim) {
@@ -150,7 +157,7 @@ void CreateService::commit(const FilledPut& put) {
   const uint64_t number = ++last_claim_;
   claiming_[ticket_of(put.request).tag] = {number, put.ref};
   context_.cluster->claim(
-      context_.store.look(put.ref)->placement.id, put.deadline_ns, context_.now_ns,
+      {.id = context_.store.look(put.ref)->placement.id}, put.deadline_ns, context_.now_ns,
       [this, put, number](const Result<void>& claim, const std::string& why) -> Version {
         const auto found = claiming_.find(ticket_of(put.request).tag);
         if (found == claiming_.end() || found->second.number != number) return 0;
@@ -165,9 +172,9 @@ void CreateService::commit(const FilledPut& put) {
 }
 
 Version CreateService::publish(const FilledPut& put) {
-  if (may_have_pending_) {
+  if ((may_have_pending_ || put.terms.is_visible()) && context_.replicator != nullptr) {
     const auto sight = context_.store.look(put.ref);
-    if (sight && PendingPuts::must_wait(sight->placement.attributes)) {
+    if (sight && pending_.must_wait(sight->placement.attributes, put.terms)) {
       context_.replicator->set_version_apart();
     }
   }
@@ -177,8 +184,8 @@ Version CreateService::publish(const FilledPut& put) {
     return 0;
   }
   gets_.on_sealed(*sealed);
-  if (PendingPuts::must_wait(sealed->attributes)) {
-    pending_.add(put.request, *sealed, put.deadline_ns);
+  if (pending_.must_wait(sealed->attributes, put.terms)) {
+    pending_.add(put, *sealed);
   } else {
     context_.answer(put.request, *sealed);
   }
@@ -195,7 +202,7 @@ bool CreateService::cancel(RequestId request) {
   pending_.cancel(request);
   if (const auto claim = claiming_.extract(ticket_of(request).tag)) {
     (void)context_.store.abort(claim.mapped().ref, request.session);
-  } else if (!context_.admission.cancel(ticket_of(request))) {
+  } else if (!replacer_.cancel(request) && !context_.admission.cancel(ticket_of(request))) {
     return false;
   }
   context_.admission.wake();  // the creates behind it may fit
@@ -205,6 +212,7 @@ bool CreateService::cancel(RequestId request) {
 void CreateService::end_session(SessionId session) {
   std::erase_if(claiming_, [&](const auto& each) { return each.first >> 32 == session; });
   pending_.end_session(session);
+  replacer_.end_session(session);
   context_.admission.cancel_session(session);
   context_.store.end_session(session);
   context_.admission.wake();

@@ -14,16 +14,10 @@
 #include "node/service/memory_governor.hh"
 #include "node/service/operation.hh"
 #include "node/service/pending_puts.hh"
+#include "node/service/replacer.hh"
 #include "node/service/service_context.hh"
 
 namespace obj {
-
-// A put whose bytes are in place, and whose request is not answered yet.
-struct FilledPut {
-  RequestId request;
-  ObjectRef ref;         // unsealed; that of a seal comes from the client, and is not checked yet
-  uint64_t deadline_ns;  // for other nodes; libobj waits 10 s longer
-};
 
 // The one class that reacts to memory pressure. It retries the admission queue, sends tickets to
 // the fallback file, and fails them when storage cannot make room. It hands each outcome to the
@@ -32,9 +26,14 @@ struct FilledPut {
 // Threads: the reactor thread.
 class CreateService : private AdmissionListener {
  public:
-  CreateService(ServiceContext& context, GetService& gets, PendingPuts& pending, Readers& readers,
-                std::span<std::byte> arena)
-      : context_(context), gets_(gets), pending_(pending), readers_(readers), arena_(arena) {}
+  CreateService(ServiceContext& context, GetService& gets, PendingPuts& pending, Replacer& replacer,
+                Readers& readers, std::span<std::byte> arena)
+      : context_(context),
+        gets_(gets),
+        pending_(pending),
+        replacer_(replacer),
+        readers_(readers),
+        arena_(arena) {}
 
   // There is a fallback file, and a create goes there after it has waited so long.
   void set_fallback_grace(uint64_t grace_ns) { fallback_grace_ns_ = grace_ns; }
@@ -84,6 +83,7 @@ class CreateService : private AdmissionListener {
   MemoryGovernor governor_{context_};
   GetService& gets_;
   PendingPuts& pending_;
+  Replacer& replacer_;
   Readers& readers_;
   const std::span<std::byte> arena_;
   Timer alarm_{context_.timers, [](uint64_t) {}};  // it only ends the loop's sleep
@@ -95,7 +95,9 @@ class CreateService : private AdmissionListener {
   };
   std::map<uint64_t, Claim> claiming_;
   uint64_t last_claim_ = 0;
-  bool may_have_pending_ = false;  // until such a put comes, a seal saves a look at its object
+  // Until such a put comes, a seal saves a look at its object.
+  bool may_have_pending_ = false;
+  bool may_have_staged_ = false;
 
   bool releases_wanted_ = false;             // what clients were told last
   uint64_t rescan_at_ns_ = kForeverNs;       // kForeverNs: nothing waits for a release

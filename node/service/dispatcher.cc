@@ -50,7 +50,7 @@ Dispatcher::Dispatcher(ObjectStore& store, Admission& admission, Readers& reader
       prefetcher_(context_, gets_),
       deleter_(context_, gets_),
       pending_(context_, deleter_),
-      creates_(context_, gets_, pending_, readers, arena) {
+      creates_(context_, gets_, pending_, replacer_, readers, arena) {
   store.set_arena(arena);
 }
 

@@ -116,6 +116,7 @@ class Dispatcher {
   Prefetcher prefetcher_;
   ObjectDeleter deleter_;
   PendingPuts pending_;
+  Replacer replacer_{context_, gets_, deleter_, pending_};
   CreateService creates_;
   std::optional<ScopedPuts> scoped_;
   Forgetter forgetter_;  // empty: the node is alone

@@ -187,6 +187,15 @@ void GetService::take_view(RequestId request, const op::Get& get) {
   }
   CallMember& member = found->second->members[get.member];
   member.pin_cell = get.pin_cell;
+  // Another node's put may have replaced the object since the call became ready.
+  if (has_seen_replace_ && member.state == CallMember::State::kInMemory &&
+      !peek_sealed(context_.store, member)) [[unlikely]] {
+    constexpr int32_t kFetchAgainMs = 5000;
+    return this->get(request, {.id = member.id,
+                               .timeout_ms = kFetchAgainMs,
+                               .pin_cell = get.pin_cell,
+                               .hints = {.if_exists = true}});
+  }
   answer(request, member);
 }
 
@@ -471,7 +480,8 @@ void GetService::on_sealed(const Placement& placement) {
 
 // A pin or a restore meant the deleted object, and so did a multi-get whose objects were all on
 // this node. Other gets go on waiting, for another put of the id.
-void GetService::on_deleted(const ObjectId& id) {
+void GetService::on_deleted(const ObjectId& id, bool is_replaced) {
+  has_seen_replace_ = has_seen_replace_ || is_replaced;
   misses_.on_deleted(id);
   calls_.for_each_member(id, [&](CallMember& member) {
     const bool was_here =
@@ -479,7 +489,9 @@ void GetService::on_deleted(const ObjectId& id) {
     if (!was_here || peek_sealed(context_.store, id)) return;
     const Call& call = *member.call;
     const bool is_single_get = call.kind == Call::Kind::kGet && call.members.size() == 1;
-    if (is_single_get || call.is_background() || call.missing() + call.remote() > 0) {
+    const bool is_any_get = call.kind == Call::Kind::kGet || call.kind == Call::Kind::kLongGet;
+    if (is_single_get || (is_replaced && is_any_get) || call.is_background() ||
+        call.missing() + call.remote() > 0) {
       return loader_.look_again(member);
     }
     loader_.fail(member, Outcome::kNotFound, "it was deleted while the call waited");

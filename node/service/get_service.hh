@@ -64,7 +64,8 @@ class GetService : public CallListener, public RestoreListener {
   const CallAdmission& admission() const { return admission_; }
 
   void on_sealed(const Placement& placement);
-  void on_deleted(const ObjectId& id);
+  // `is_replaced`: another put of the id takes its place, here or on another node.
+  void on_deleted(const ObjectId& id, bool is_replaced);
 
   // CallListener.
   WantListener& wants() override { return loader_; }
@@ -146,6 +147,7 @@ class GetService : public CallListener, public RestoreListener {
   LongGets long_gets_;                    // by session and the client's number
   std::map<SessionId, size_t> long_ids_;  // the members of each session's long gets
   std::vector<Call*> replanned_;          // scratch
+  bool has_seen_replace_ = false;
 };
 
 }  // namespace obj

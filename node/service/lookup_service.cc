@@ -2,14 +2,15 @@
 #include "node/service/lookup_service.hh"
 
 #include <algorithm>
+#include <array>
 #include <iterator>
 #include <utility>
 
 namespace obj {
 namespace {
 
-bool is_place_unknown(const session::Presence& presence) {
-  return presence.place == session::Place::kUnknown;
+bool is_place_unknown(const session::VersionedPresence& found) {
+  return found.presence.place == session::Place::kUnknown;
 }
 
 }  // namespace
@@ -17,7 +18,7 @@ bool is_place_unknown(const session::Presence& presence) {
 void LookupService::look_up(RequestId request, const op::Lookup& lookup) {
   const uint64_t deadline_ns = deadline_after_ms(context_.now_ns, lookup.timeout_ms);
   Batch& batch = batch_for(request.session, deadline_ns, lookup.ids.size());
-  batch.requests.push_back({request.tag, lookup.ids.size()});
+  batch.requests.push_back({request.tag, lookup.ids.size(), lookup.with_versions});
   batch.call = lookup.batch;
   batch.ids.insert(batch.ids.end(), lookup.ids.begin(), lookup.ids.end());
   batch.found.resize(batch.ids.size());
@@ -71,27 +72,30 @@ void LookupService::ask(Batches::iterator batch) {
   const bool is_alone = context_.locator == nullptr;
   unknown_.clear();
   for (size_t i = 0; i < batch->ids.size(); i++) {
-    session::Presence& presence = batch->found[i];
-    if (!is_place_unknown(presence)) continue;
-    if (is_alone) presence.place = session::Place::kNowhere;
-    presence = find_here(batch->ids[i], presence);
-    if (is_place_unknown(presence)) unknown_.push_back(batch->ids[i]);
+    session::VersionedPresence& found = batch->found[i];
+    if (!is_place_unknown(found)) continue;
+    if (is_alone) found.presence.place = session::Place::kNowhere;
+    found = find_here(batch->ids[i], found);
+    if (is_place_unknown(found)) unknown_.push_back(batch->ids[i]);
   }
   batch->ask_ns = context_.now_ns + kAskAgainNs;
   if (is_alone || unknown_.empty() || batch->deadline_ns <= context_.now_ns) return;
   batch->ask_ns = kForeverNs;
   batch->lookup = context_.locator->look_up(
       unknown_, batch_of(batch->session, batch->call),
-      [this, batch](std::span<const session::Presence> found) { on_found(batch, found); });
+      [this, batch](std::span<const session::VersionedPresence> found) { on_found(batch, found); });
 }
 
-void LookupService::on_found(Batches::iterator batch, std::span<const session::Presence> found) {
+void LookupService::on_found(Batches::iterator batch,
+                             std::span<const session::VersionedPresence> found) {
+  // The next get returns this node's copy, so a version must be that of this copy.
+  const bool prefers_own = std::ranges::any_of(batch->requests, &Request::with_versions);
   auto next = found.begin();
   for (size_t i = 0; i < batch->ids.size(); i++) {
     if (!is_place_unknown(batch->found[i])) continue;
     // The directory may not know yet what this node has got meanwhile.
-    const bool is_nowhere = next->place == session::Place::kNowhere;
-    batch->found[i] = is_nowhere ? find_here(batch->ids[i], *next) : *next;
+    const bool is_nowhere = next->presence.place == session::Place::kNowhere;
+    batch->found[i] = is_nowhere || prefers_own ? find_here(batch->ids[i], *next) : *next;
     ++next;
   }
   batch->lookup = 0;
@@ -106,28 +110,35 @@ void LookupService::on_found(Batches::iterator batch, std::span<const session::P
 }
 
 // `elsewhere`: what is known of the other nodes.
-session::Presence LookupService::find_here(const ObjectId& id, session::Presence elsewhere) const {
+session::VersionedPresence LookupService::find_here(const ObjectId& id,
+                                                    session::VersionedPresence elsewhere) const {
   using session::Place;
   const auto sight = context_.store.look_up(id);
   if (sight && sight->sealed) {
     context_.store.refresh(sight->placement.ref);
-    return {sight->placement.data_bytes, sight->placement.metadata_bytes, Place::kLocalMemory};
+    const Placement& here = sight->placement;
+    return {{here.data_bytes, here.metadata_bytes, Place::kLocalMemory}, here.version};
   }
   if (const SpillCopy* const copy = context_.find_cold(id)) {
-    return {copy->data_bytes, copy->metadata_bytes, Place::kLocalStorage};
+    return {{copy->data_bytes, copy->metadata_bytes, Place::kLocalStorage}, copy->version};
   }
-  if (elsewhere.place != Place::kNowhere) return elsewhere;
+  if (elsewhere.presence.place != Place::kNowhere) return elsewhere;
   if (context_.is_withheld(id)) return {};
   if (!sight) return elsewhere;
-  return {sight->placement.data_bytes, sight->placement.metadata_bytes, Place::kCreating};
+  return {{sight->placement.data_bytes, sight->placement.metadata_bytes, Place::kCreating}};
 }
 
 void LookupService::answer(const Batch& batch) {
-  std::span<const session::Presence> rest = batch.found;
+  std::span<const session::VersionedPresence> rest = batch.found;
   for (const Request& request : batch.requests) {
-    const auto results = std::as_bytes(rest.first(request.count));
+    const auto found = rest.first(request.count);
     rest = rest.subspan(request.count);
     if (request.is_cancelled) continue;
+    std::array<session::Presence, session::kLookupIdsMax> plain;
+    std::ranges::transform(found, plain.begin(), &session::VersionedPresence::presence);
+    const std::span<const std::byte> results =
+        request.with_versions ? std::as_bytes(found)
+                              : std::as_bytes(std::span(plain).first(found.size()));
     context_.answers.set_results(batch.session, request.tag, results);
     context_.answer({batch.session, request.tag}, session::Outcome::kOk);
   }

@@ -35,6 +35,7 @@ class LookupService {
   struct Request {
     uint32_t tag;
     size_t count;
+    bool with_versions;
     bool is_cancelled = false;
   };
   // Consecutive requests of one session, which share their messages to the directory.
@@ -43,18 +44,19 @@ class LookupService {
     uint64_t deadline_ns;
     std::vector<Request> requests{};
     std::vector<ObjectId> ids{};
-    std::vector<session::Presence> found{};  // for each id
-    uint64_t ask_ns = 0;                     // 0: not asked yet; kForeverNs: an answer is awaited
-    uint64_t lookup = 0;                     // the Locator's number for that answer
-    uint32_t call = 0;                       // op::Lookup::batch of its last request
+    std::vector<session::VersionedPresence> found{};  // for each id
+    uint64_t ask_ns = 0;  // 0: not asked yet; kForeverNs: an answer is awaited
+    uint64_t lookup = 0;  // the Locator's number for that answer
+    uint32_t call = 0;    // op::Lookup::batch of its last request
   };
   using Batches = std::list<Batch>;
 
   Batch& batch_for(SessionId session, uint64_t deadline_ns, size_t count);
   void run_due();
   void ask(Batches::iterator batch);
-  void on_found(Batches::iterator batch, std::span<const session::Presence> found);
-  session::Presence find_here(const ObjectId& id, session::Presence elsewhere) const;
+  void on_found(Batches::iterator batch, std::span<const session::VersionedPresence> found);
+  session::VersionedPresence find_here(const ObjectId& id,
+                                       session::VersionedPresence elsewhere) const;
   void answer(const Batch& batch);
   Batches::iterator discard(Batches::iterator batch);
 

@@ -3,19 +3,27 @@
 
 namespace obj {
 
-void ObjectDeleter::delete_here(const ObjectId& id, Scope scope) {
+void ObjectDeleter::delete_here(const ObjectId& id, Scope scope) { remove_copy(id, scope, false); }
+
+void ObjectDeleter::delete_up_to(const directory::Tombstone& tombstone) {
+  remove_up_to(tombstone, false);
+}
+
+// The put that was set aside for a deleted one must not come back.
+void ObjectDeleter::remove_copy(const ObjectId& id, Scope scope, bool is_replaced) {
+  if (!is_replaced && scope != Scope::kMemoryOnly) aside_.remove(id);
   if (scope != Scope::kStorageOnly) {
     const auto sight = context_.storage != nullptr ? context_.store.look_up(id) : std::nullopt;
     if (sight && sight->is_being_spilled) tombstones_.note_removal(id);
     context_.store.withdraw(id);
   }
   if (scope != Scope::kMemoryOnly && context_.storage != nullptr) tombstones_.remove_record(id);
-  gets_.on_deleted(id);
+  gets_.on_deleted(id, is_replaced);
   if (observer_) observer_(id);
   context_.admission.wake();
 }
 
-void ObjectDeleter::delete_up_to(const directory::Tombstone& tombstone) {
+void ObjectDeleter::remove_up_to(const directory::Tombstone& tombstone, bool is_replaced) {
   const ObjectId& id = tombstone.id;
   ColdStorage* const storage = context_.storage;
   const SpilledObject* const withheld = storage != nullptr ? storage->withheld().find(id) : nullptr;
@@ -36,12 +44,42 @@ void ObjectDeleter::delete_up_to(const directory::Tombstone& tombstone) {
   const SpilledObject* const record = storage != nullptr ? storage->find(id) : nullptr;
   const bool is_in_storage = record != nullptr && tombstone.covers(record->copy.version);
   if (is_in_memory) {
-    delete_here(id,
-                record == nullptr || is_in_storage ? Scope::kMemoryAndStorage : Scope::kMemoryOnly);
+    remove_copy(id,
+                record == nullptr || is_in_storage ? Scope::kMemoryAndStorage : Scope::kMemoryOnly,
+                is_replaced);
   } else if (is_in_storage) {
-    delete_here(id, Scope::kStorageOnly);
+    remove_copy(id, Scope::kStorageOnly, is_replaced);
   }
 }
+
+// ---- replaces -----------------------------------------------------------------------------------
+
+void ObjectDeleter::make_way(const ObjectId& id) {
+  remove_copy(id, Scope::kMemoryAndStorage, true);
+}
+
+void ObjectDeleter::set_aside(const directory::PutName& successor, uint64_t until_ns) {
+  const directory::deletes::OwnCopy own = own_copy(successor.id);
+  if (own.put == 0 || own.put >= successor.version) return;
+  if (own.is_primary) aside_.add(successor, until_ns);
+  make_way(successor.id);
+}
+
+void ObjectDeleter::end_replace(const directory::deletes::Verdict& verdict) {
+  const auto& [id, version] = verdict.put;
+  const Version successor = aside_.successor(id);
+  if (!verdict.is_undone) {
+    if (successor <= version) aside_.remove(id);
+    return remove_up_to({.id = id, .version = version - 1}, true);
+  }
+  remove_up_to(directory::Tombstone::of_put(id, version), true);
+  if (successor != version) return;
+  if (own_copy(id).put > version) return aside_.remove(id);  // a later put has taken the id
+  make_way(id);  // a pull may have brought the older put from another node
+  aside_.restore(id);
+}
+
+// ---- deletes ------------------------------------------------------------------------------------
 
 directory::deletes::OwnCopy ObjectDeleter::own_copy(const ObjectId& id) const {
   const SpilledObject* const record =
@@ -62,7 +100,9 @@ void ObjectDeleter::delete_everywhere(RequestId request, const ObjectId& id, con
   directory::deletes::OwnCopy own = own_copy(id);
   delete_here(id, Scope::kMemoryAndStorage);
   if (context_.is_withheld(id)) delete_up_to(tombstone);
-  if (context_.cluster == nullptr) return answer_alone(request, tombstone, was_in_memory);
+  if (context_.cluster == nullptr) {
+    return secure(tombstone, was_in_memory, context_.answer_when_done(request));
+  }
   own.may_return = tombstones_.may_return(id);
   own.deleter = access;
   if (!context_.cluster->remove(id, tombstone.version, own, context_.now_ns,
@@ -83,16 +123,16 @@ DoneCallback ObjectDeleter::answer_of_leader(RequestId request, const ObjectId& 
 }
 
 // An object that memory had, and storage has not, must stay deletable while the disk is broken.
-void ObjectDeleter::answer_alone(RequestId request, const directory::Tombstone& tombstone,
-                                 bool was_in_memory) {
-  if (!tombstones_.may_return(tombstone.id)) return context_.answer(request, session::Outcome::kOk);
+void ObjectDeleter::secure(const directory::Tombstone& tombstone, bool was_in_memory,
+                           const DoneCallback& done) {
+  if (!tombstones_.may_return(tombstone.id)) return done({}, "");
   const bool needs_journal = !was_in_memory || tombstones_.is_removal_pending(tombstone.id);
-  tombstones_.secure({tombstone}, [this, request, needs_journal](bool is_durable) {
-    if (is_durable || !needs_journal) return context_.answer(request, session::Outcome::kOk);
-    context_.answer(request, session::Outcome::kUnavailable,
-                    "deleted, but it may return after a restart: storage has not confirmed the "
-                    "removal, and the journal cannot record it; repair spill_directory, or move "
-                    "state_directory to a working disk");
+  tombstones_.secure({tombstone}, [done, needs_journal](bool is_durable) {
+    if (is_durable || !needs_journal) return done({}, "");
+    done(std::unexpected(Error{ErrorCode::kSystem, 0, "removal"}),
+         "deleted, but it may return after a restart: storage has not confirmed the removal, and "
+         "the journal cannot record it; repair spill_directory, or move state_directory to a "
+         "working disk");
   });
 }
 

@@ -68,8 +68,13 @@ Result<Operation> decode_put_inline(const Request& request, const Layout& layout
   if (put.metadata_bytes > session::kStagingBlockBytes - metadata_start) {
     return invalid("metadata_bytes");
   }
-  return add_options(op::PutInline{id_of(request), static_cast<uint32_t>(put.data_bytes),
-                                   put.metadata_bytes, put.staging_block, put.timeout_ms},
+  return add_options(op::PutInline{.id = id_of(request),
+                                   .data_bytes = static_cast<uint32_t>(put.data_bytes),
+                                   .metadata_bytes = put.metadata_bytes,
+                                   .staging_block = put.staging_block,
+                                   .timeout_ms = put.timeout_ms,
+                                   .terms = request.put.terms,
+                                   .access = access},
                      request, options, access);
 }
 
@@ -93,10 +98,12 @@ GetHints hints_of(const Request& request) {
 Result<Operation> decode_lookup(const Request& request, std::span<const std::byte> blocks) {
   const uint32_t count = request.lookup.count;
   const size_t start = size_t{request.tag} * session::kOptionsBlockBytes;
-  if (count == 0 || count > session::kLookupIdsMax || start >= blocks.size()) {
-    return invalid("count");
-  }
-  op::Lookup lookup{std::vector<ObjectId>(count), request.lookup.timeout_ms, request.lookup.batch};
+  const bool with_versions = request.lookup.with_versions != 0;
+  const uint32_t count_max =
+      with_versions ? session::kVersionedLookupIdsMax : session::kLookupIdsMax;
+  if (count == 0 || count > count_max || start >= blocks.size()) return invalid("count");
+  op::Lookup lookup{std::vector<ObjectId>(count), request.lookup.timeout_ms, request.lookup.batch,
+                    with_versions};
   std::memcpy(static_cast<void*>(lookup.ids.data()), blocks.data() + start,
               count * sizeof(ObjectId));
   return lookup;
@@ -129,7 +136,8 @@ Result<Operation> decode(const Request& request, const Layout& layout,
                                     request.create.timeout_ms},
                          request, options, access);
     case RequestOp::kPutInline: return decode_put_inline(request, layout, options, access);
-    case RequestOp::kSeal: return op::Seal{ref_of(request), request.object.timeout_ms};
+    case RequestOp::kSeal:
+      return op::Seal{ref_of(request), request.object.timeout_ms, request.put.terms, access};
     case RequestOp::kAbort: return op::Abort{ref_of(request)};
     case RequestOp::kGet:
       if (request.get.pin_cell >= layout.pins_max) return invalid("pin_cell");

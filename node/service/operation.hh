@@ -37,10 +37,14 @@ struct PutInline {
   int32_t timeout_ms = 0;  // for other nodes; it never waits for room
   AttributesRef attributes{};
   std::string scope_name{};
+  session::PutTerms terms{};
+  Access access{};  // for a replace
 };
 struct Seal {
   ObjectRef ref;
   int32_t timeout_ms = 0;  // for other nodes
+  session::PutTerms terms{};
+  Access access{};  // for a replace
 };
 struct Abort {
   ObjectRef ref;
@@ -90,6 +94,7 @@ struct Lookup {
   std::vector<ObjectId> ids;  // 1..kLookupIdsMax
   int32_t timeout_ms;
   uint32_t batch = 0;  // see session::Request
+  bool with_versions = false;
 };
 struct Cancel {
   uint32_t target_tag;

@@ -25,22 +25,60 @@ PendingPuts::PendingPuts(ServiceContext& context, ObjectDeleter& deleter)
 }
 
 // One durable copy needs no directory.
-void PendingPuts::add(RequestId request, const Placement& sealed, uint64_t deadline_ns) {
+void PendingPuts::add(const FilledPut& filled, const Placement& sealed,
+                      const directory::deletes::OwnCopy& replaced) {
   const Name name(sealed.id, sealed.version);
+  const AttributesRef& attributes = sealed.attributes;
+  // The reconciler and the removal of the replaced puts both wait for the report themselves.
+  const bool awaits_report = (filled.terms.is_visible() || attributes->is_exclusive) &&
+                             context_.cluster != nullptr && attributes->replicas == 1 &&
+                             !attributes->is_replacing;
   timer_.fire_by(context_.now_ns + kPendingCheckNs);
-  puts_.emplace(name, Put{.request = request,
-                          .sealed = sealed,
-                          .shortage_ends_ns = deadline_ns,
-                          .deadline_ns = std::max(deadline_ns, context_.now_ns + kLeastNs)});
-  if (sealed.attributes->replicas > 1) {
+  Put& put = puts_[name] = {.request = filled.request,
+                            .sealed = sealed,
+                            .shortage_ends_ns = filled.deadline_ns,
+                            .deadline_ns = std::max(filled.deadline_ns, context_.now_ns + kLeastNs),
+                            .awaits_report = awaits_report,
+                            .replaced = replaced};
+  if (attributes->replicas > 1) {
     context_.replicator->replicate(sealed,
                                    [this, name](const PutNews& news) { on_news(name, news); });
-  } else {
+  } else if (attributes->is_durable) {
     context_.storage->spill(sealed.id,
                             [this, name](const Result<void>& result, const std::string& why) {
                               on_stored(name, result, why);
                             });
+  } else {
+    awaits_report ? await_report(name, put) : succeed(name, put);
   }
+}
+
+// An object that is not kept may have been evicted by then, as after any put.
+void PendingPuts::await_report(const Name& name, Put& put) {
+  put.is_reporting = true;
+  context_.cluster->when_visible([this, name] {
+    const auto found = puts_.find(name);
+    if (found != puts_.end() && found->second.stage == Stage::kWaiting)
+      succeed(name, found->second);
+  });
+}
+
+// From here on a replace stands, whatever becomes of its answer.
+void PendingPuts::succeed(const Name& name, Put& put) {
+  put.outcome = Outcome::kOk;
+  if (!put.sealed.attributes.is_replacing()) return finish(name);
+  put.stage = Stage::kRemoving;
+  put.deadline_ns = std::max(put.deadline_ns, context_.now_ns + kRemovalPatienceNs);
+  deleter_.end_replace({.put = {name.first, name.second}});
+  if (context_.cluster != nullptr) return remove_elsewhere(name, put);
+  put.is_removal_open = true;
+  deleter_.secure({name.first, name.second - 1}, put.replaced.put != 0,
+                  [this, name](const Result<void>& result, const std::string& why) {
+                    Put& ended = puts_.at(name);
+                    if (!result) ended.outcome = Outcome::kUnavailable;
+                    if (!result) ended.why = "it is replaced, and the old value is " + why;
+                    finish(name);
+                  });
 }
 
 void PendingPuts::cancel(RequestId request) {
@@ -70,7 +108,8 @@ void PendingPuts::on_deleted(const ObjectId& id) {
   for (auto next = puts_.lower_bound({id, 0}); next != puts_.end() && next->first.first == id;
        ++next) {
     Put& put = next->second;
-    if (put.stage == Stage::kWaiting && !is_here(next->first) && !context_.is_withheld(id)) {
+    const bool is_withheld = context_.is_withheld(id) && !deleter_.has_set_aside(id);
+    if (put.stage == Stage::kWaiting && !is_here(next->first) && !is_withheld) {
       put.stage = Stage::kDeleted;
     }
   }
@@ -101,8 +140,7 @@ void PendingPuts::on_news(const Name& name, const PutNews& news) {
   } else if (!is_here(name)) {
     fail(name, put, Outcome::kUnavailable, "this node lost its copy during the put (see its log)");
   } else {
-    put.outcome = Outcome::kOk;
-    finish(name);
+    put.awaits_report ? await_report(name, put) : succeed(name, put);
   }
 }
 
@@ -119,22 +157,39 @@ void PendingPuts::check(const Name& name, Put& put) {
   if (put.stage == Stage::kCancelled) return fail(name, put, Outcome::kCancelled, "");
   if (put.stage == Stage::kDeleted) {
     withdraw(put);
-    put.outcome = Outcome::kOk;
-    return finish(name);
+    return succeed(name, put);
   }
   const bool is_short = put.short_at_ns != 0 && now_ns < put.short_at_ns + kShortageValidNs;
   if (put.stage == Stage::kWaiting && is_short && now_ns >= put.shortage_ends_ns) {
     return fail(name, put, put.outcome, put.why);
   }
-  if (put.stage == Stage::kRemoving || put.stage == Stage::kAnswered) remove_elsewhere(name, put);
-  if (now_ns < put.deadline_ns) return;
-  if (put.stage == Stage::kRemoving) {
-    context_.answer(put.request, put.outcome,
-                    put.why + "; other nodes may have copies until this one reaches the leader");
-    put.stage = Stage::kAnswered;
+  if (put.stage == Stage::kWaiting) {
+    if (now_ns >= put.deadline_ns) time_out(name, put);
+    return;
   }
-  if (put.stage == Stage::kAnswered) return;
+  remove_elsewhere(name, put);
+  if (now_ns < put.deadline_ns || put.stage == Stage::kAnswered || context_.cluster == nullptr) {
+    return;
+  }
+  put.stage = Stage::kAnswered;
+  if (put.outcome == Outcome::kOk) {
+    return answer(put, Outcome::kUnavailable,
+                  "it is replaced on this node, but other nodes may read the old value until this "
+                  "one reaches the leader: see `objctl doctor`");
+  }
+  answer(put, put.outcome,
+         put.why + "; other nodes may have copies until this one reaches the leader");
+}
+
+void PendingPuts::time_out(const Name& name, Put& put) {
   const uint32_t replicas = put.sealed.attributes->replicas;
+  if (put.is_reporting) {
+    const std::string why =
+        context_.replicator != nullptr ? context_.replicator->why_no_leader() : "";
+    return fail(name, put, Outcome::kUnavailable,
+                "other nodes cannot find it, because " +
+                    (why.empty() ? "the leader has not confirmed its report" : why));
+  }
   if (replicas == 1) {
     return fail(name, put, Outcome::kTimeout,
                 "storage has not written it yet: allow more time, or see `objctl spill-status`");
@@ -152,7 +207,11 @@ void PendingPuts::fail(const Name& name, Put& put, Outcome outcome, std::string 
   put.why = std::move(why);
   put.deadline_ns = context_.now_ns + kRemovalPatienceNs;
   withdraw(put);
-  deleter_.delete_up_to(directory::Tombstone::of_put(name.first, name.second));
+  if (put.sealed.attributes.is_replacing()) {
+    deleter_.end_replace({.put = {name.first, name.second}, .is_undone = true});
+  } else {
+    deleter_.delete_up_to(directory::Tombstone::of_put(name.first, name.second));
+  }
   if (context_.cluster == nullptr) return finish(name);
   remove_elsewhere(name, put);
 }
@@ -164,10 +223,19 @@ void PendingPuts::remove_elsewhere(const Name& name, Put& put) {
     puts_.at(name).is_removal_open = false;
     if (result) finish(name);
   };
-  put.is_removal_open = true;
-  if (!context_.cluster->remove_put(name.first, name.second, context_.now_ns, done)) {
-    put.is_removal_open = false;
+  const auto& [id, version] = name;
+  if (!put.sealed.attributes.is_replacing()) {
+    put.is_removal_open =
+        context_.cluster->remove_put(id, version, context_.now_ns, done).has_value();
+    return;
   }
+  directory::deletes::ReplaceEnded ended{
+      .request = {.id = id, .called = version - 1, .own = put.replaced},
+      .verdict = {.put = {id, version}, .is_undone = put.outcome != Outcome::kOk},
+      .has_replicas = put.sealed.attributes->replicas > 1};
+  ended.request.own.may_return = deleter_.tombstones().may_return(id);
+  if (ended.verdict.is_undone) ended.request = {.id = id, .own = {version, true, true}};
+  put.is_removal_open = context_.cluster->end_replace(ended, context_.now_ns, done).has_value();
 }
 
 void PendingPuts::withdraw(const Put& put) {
@@ -177,8 +245,16 @@ void PendingPuts::withdraw(const Put& put) {
 void PendingPuts::finish(const Name& name) {
   const auto ended = puts_.extract(name);
   const Put& put = ended.mapped();
-  if (put.outcome == Outcome::kOk) return context_.answer(put.request, put.sealed);
-  if (put.stage != Stage::kAnswered) context_.answer(put.request, put.outcome, put.why);
+  if (put.stage != Stage::kAnswered) answer(put, put.outcome, put.why);
+}
+
+void PendingPuts::answer(const Put& put, Outcome outcome, const std::string& why) {
+  if (outcome == Outcome::kOk) {
+    context_.answer(put.request, put.sealed);
+  } else {
+    context_.answer(put.request, outcome, why);
+  }
+  if (put.sealed.attributes.is_replacing()) on_replace_answered_(put.sealed.id);
 }
 
 }  // namespace obj

@@ -1,9 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
-// node/service/pending_puts.hh -- holds the answer to a replicated or durable put until its copies
-// are confirmed, and removes the put if it fails. See docs/internals/replicas.md.
+// node/service/pending_puts.hh -- holds the answer to a sealed put until its copies are confirmed,
+// other nodes find it, and the puts that it replaces are gone. It removes a put that fails. See
+// docs/internals/replicas.md and replace.md.
 #pragma once
 
 #include <cstdint>
+#include <functional>
 #include <map>
 #include <string>
 #include <utility>
@@ -15,6 +17,15 @@
 
 namespace obj {
 
+// A put whose bytes are in place, and whose request is not answered yet.
+struct FilledPut {
+  RequestId request;
+  ObjectRef ref;         // unsealed; that of a seal comes from the client, and is not checked yet
+  uint64_t deadline_ns;  // for other nodes; libobj waits 10 s longer
+  session::PutTerms terms{};
+  Access access{};
+};
+
 // Threads: the reactor thread.
 class PendingPuts {
  public:
@@ -24,11 +35,23 @@ class PendingPuts {
 
   PendingPuts(ServiceContext& context, ObjectDeleter& deleter);
 
-  static bool must_wait(const AttributesRef& attributes) {
+  // It needs other nodes or storage after its seal.
+  static bool may_fail(const AttributesRef& attributes) {
     return attributes && (attributes->replicas > 1 || attributes->is_durable);
   }
-  // REQUIRES: must_wait(), and the node has the cluster or the storage that the put needs.
-  void add(RequestId request, const Placement& sealed, uint64_t deadline_ns);
+  // Of a put that replaces nothing.
+  [[nodiscard]] bool must_wait(const AttributesRef& attributes, session::PutTerms terms) const {
+    const bool is_visible = terms.is_visible() || (attributes && attributes->is_exclusive);
+    return may_fail(attributes) || (is_visible && context_.cluster != nullptr);
+  }
+  // `replaced`: what this node had of the id. REQUIRES: must_wait() or it is a replacing put, and
+  // the node has the cluster or the storage that the put needs.
+  void add(const FilledPut& filled, const Placement& sealed,
+           const directory::deletes::OwnCopy& replaced = {});
+  // `listener` hears of the answer to each replacing put, perhaps from inside add().
+  void on_replace_answered(std::function<void(const ObjectId&)> listener) {
+    on_replace_answered_ = std::move(listener);
+  }
   // The put answers by itself, once it is removed. Unknown request: no effect.
   void cancel(RequestId request);
   // The session's puts go on, but wait for no further node or room.
@@ -40,7 +63,7 @@ class PendingPuts {
     kWaiting,
     kCancelled,
     kDeleted,
-    kRemoving,  // it has failed, and the answer waits for the other nodes
+    kRemoving,  // the answer waits until other nodes have removed it, or the puts that it replaces
     kAnswered,  // the same, but it could not wait any longer
   };
   struct Put {
@@ -54,6 +77,9 @@ class PendingPuts {
     std::string why{};
     uint64_t short_at_ns = 0;
     bool is_removal_open = false;
+    bool awaits_report = false;  // for other nodes to find it, once it is stored
+    bool is_reporting = false;
+    directory::deletes::OwnCopy replaced{};
   };
 
   bool is_here(const Name& name) const;
@@ -62,14 +88,19 @@ class PendingPuts {
   void on_news(const Name& name, const PutNews& news);
   void check_all();
   void check(const Name& name, Put& put);
+  void time_out(const Name& name, Put& put);
+  void await_report(const Name& name, Put& put);
+  void succeed(const Name& name, Put& put);
   void fail(const Name& name, Put& put, session::Outcome outcome, std::string why);
   void remove_elsewhere(const Name& name, Put& put);
   void withdraw(const Put& put);
   void finish(const Name& name);
+  void answer(const Put& put, session::Outcome outcome, const std::string& why);
 
   ServiceContext& context_;
   ObjectDeleter& deleter_;
   std::map<Name, Put> puts_;
+  std::function<void(const ObjectId&)> on_replace_answered_;
   Timer timer_{context_.timers, [this](uint64_t) { check_all(); }};
 };
 

@@ -133,7 +133,8 @@ bool ScopedPuts::pass_or_refuse(const Waiting& waiting, bool is_first) {
     creates_.create(waiting.request, create);
     return true;
   }
-  if (context_.store.look_up(create.id) || context_.is_cold(create.id)) {
+  const bool exists = context_.store.look_up(create.id) || context_.is_cold(create.id);
+  if (exists && !create.attributes.is_replacing()) {
     context_.answer(waiting.request, Outcome::kExists);
     return true;
   }
@@ -220,9 +221,9 @@ void ScopedPuts::on_ended(ScopeId scope) {
       ++entry;
       continue;
     }
-    if (context_.store.look({entry->first.second, entry->second.generation})) {
-      context_.store.withdraw(entry->second.id);
-    }
+    const ObjectRef ref{entry->first.second, entry->second.generation};
+    if (context_.store.look(ref)) context_.store.withdraw(entry->second.id);
+    context_.store.remove_staged(ref);
     entry = release(unsealed_, entry);
   }
 }

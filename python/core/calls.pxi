@@ -164,6 +164,7 @@ cdef class LookupCall(Call):
     """Its results are those of look_up()."""
 
     cdef bytearray answers  # of struct obj_presence
+    cdef bytearray versions  # of uint64_t
 
     def __init__(self, tuple keys not None, timeout):
         self.kind = OTHER_CALL
@@ -171,17 +172,24 @@ cdef class LookupCall(Call):
         self.timeout_ms = to_ms(timeout)
         self.ids = to_ids(keys)
         self.answers = bytearray(self.count * sizeof(obj_presence))
+        self.versions = bytearray(self.count * sizeof(uint64_t))
 
     cdef int begin(self, Session session) except -1:
-        cdef int status = obj_lookup_async(session.client, <obj_id*><char*>self.ids, self.count,
-                                           self.timeout_ms, <obj_presence*><char*>self.answers,
-                                           &self.handle)
+        cdef const obj_id* ids = <obj_id*><char*>self.ids
+        cdef obj_presence* found = <obj_presence*><char*>self.answers
+        cdef int status = obj_lookup_versions_async(session.client, ids, self.count,
+                                                    self.timeout_ms, found,
+                                                    <uint64_t*><char*>self.versions, &self.handle)
+        if status == OBJ_EREFUSED:
+            status = obj_lookup_async(session.client, ids, self.count, self.timeout_ms, found,
+                                      &self.handle)
         if status != OBJ_OK:
             raise failure(status, None)
         return 0
 
     cdef list collect_results(self, Session session, borrowed):
-        return presences(<obj_presence*><char*>self.answers, self.count)
+        return presences(<obj_presence*><char*>self.answers, <uint64_t*><char*>self.versions,
+                         self.count)
 
 
 def status_name(int status):

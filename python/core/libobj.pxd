@@ -18,6 +18,9 @@ cdef extern from "obj/obj.h" nogil:
         OBJ_PUT_CACHE
         OBJ_PUT_EXCLUSIVE
         OBJ_PUT_DURABLE
+        OBJ_PUT_REPLACE
+        OBJ_PUT_VISIBLE
+        OBJ_PUT_IF_VERSION
         OBJ_DRAIN_EVICT
         OBJ_CLUSTER
         OBJ_ALL_NAMES
@@ -32,6 +35,7 @@ cdef extern from "obj/obj.h" nogil:
         OBJ_ENOTFOUND
         OBJ_ETIMEOUT
         OBJ_ELIMIT
+        OBJ_EREFUSED
         OBJ_EDISCONNECTED
 
     struct obj_client
@@ -102,6 +106,7 @@ cdef extern from "obj/obj.h" nogil:
         uint64_t ttl_ms
         const char* name
         const char* scope
+        uint64_t if_version
 
     const obj_put_options default_put_options "(struct obj_put_options)OBJ_PUT_OPTIONS_INIT"
 
@@ -117,6 +122,7 @@ cdef extern from "obj/obj.h" nogil:
         uint32_t flags
         int (*is_cancelled)(void*) noexcept nogil
         void* context
+        const uint64_t* if_versions
 
     const obj_range_options default_range_options "(struct obj_range_options)OBJ_RANGE_OPTIONS_INIT"
 
@@ -140,6 +146,9 @@ cdef extern from "obj/obj.h" nogil:
     int obj_get_many_by_ticket(obj_client*, const obj_ticket*, size_t, int32_t, uint32_t, obj_view*,
                                int*)
     int obj_lookup(obj_client*, const obj_id*, size_t, int32_t, obj_presence*)
+    int obj_lookup_versions(obj_client*, const obj_id*, size_t, int32_t, obj_presence*, uint64_t*)
+    int obj_lookup_versions_async(obj_client*, const obj_id*, size_t, int32_t, obj_presence*,
+                                  uint64_t*, obj_request**)
     int obj_ticket_make(obj_client*, const obj_id*, obj_ticket*)
     int obj_ticket_id(const obj_ticket*, obj_id*)
     void obj_ticket_to_text(const obj_ticket*, char*)

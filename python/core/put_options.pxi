@@ -12,6 +12,13 @@ cdef bytes to_c_text(text, str what):
     return str.encode(text, "utf-8", "surrogateescape")
 
 
+cdef uint64_t to_version(version) except? 0:
+    version = PyNumber_Index(version)
+    if version < 0 or version.bit_length() > 64:
+        raise ValueError(f"if_version is {version}: pass the version of a lookup or an entry, or 0")
+    return version
+
+
 @cython.final
 @cython.no_gc
 cdef class PutOptions:
@@ -20,7 +27,7 @@ cdef class PutOptions:
     cdef bytes scope
 
     def __cinit__(self, key, keep, bint cache, scope, ttl, bint exclusive, replicas,
-                  bint durable=False):
+                  bint durable=False, bint replace=False, bint visible=False, if_version=None):
         self.value = default_put_options
         self.set_retention(not cache if keep is None else keep, cache, replicas)
         if durable:
@@ -30,6 +37,16 @@ cdef class PutOptions:
             self.value.flags |= OBJ_PUT_DURABLE
         if exclusive:
             self.value.flags |= OBJ_PUT_EXCLUSIVE
+        if exclusive and (replace or if_version is not None):
+            raise ValueError("an exclusive put replaces nothing: drop exclusive=True, or replace "
+                             "and if_version")
+        if replace:
+            self.value.flags |= OBJ_PUT_REPLACE
+        if visible:
+            self.value.flags |= OBJ_PUT_VISIBLE
+        if if_version is not None:
+            self.value.flags |= OBJ_PUT_IF_VERSION
+            self.value.if_version = to_version(if_version)
         if ttl is not None:
             if not 0 < ttl <= TTL_SECONDS_MAX:
                 raise ValueError(f"ttl is {ttl}: pass seconds above 0 and up to 100 years, or None")
@@ -65,4 +82,4 @@ cdef class PutOptions:
     cdef bint has_slow_seal(self):
         """Whether the seal waits for other nodes or for storage."""
         return (self.value.replicas > 1
-                or (self.value.flags & (OBJ_PUT_EXCLUSIVE | OBJ_PUT_DURABLE)) != 0)
+                or (self.value.flags & ~(OBJ_PUT_KEEP | OBJ_PUT_CACHE)) != 0)

@@ -45,12 +45,13 @@ cdef object set_range_target(obj_range* entry, target):
 @cython.final
 @cython.no_gc
 cdef class RangeCall(Call):
-    """Reads each (key, offset, size or buffer).
+    """Reads each (key, offset, size or buffer, version or None).
 
     Its results are a (status, size of the object, bytes read, bytes or view) for each range.
     """
 
     cdef bytearray array  # of struct obj_range
+    cdef bytearray versions  # of uint64_t
 
     def __init__(self, list ranges not None, timeout, bint waits, bint clip):
         cdef size_t index
@@ -62,8 +63,14 @@ cdef class RangeCall(Call):
         self.array = bytearray(self.count * sizeof(obj_range))
         cdef obj_range* entries = <obj_range*><char*>self.array
         cdef list owners = []
+        self.versions = bytearray(self.count * sizeof(uint64_t))
+        cdef uint64_t* versions = <uint64_t*><char*>self.versions
         for index in range(self.count):
-            key, offset, target = ranges[index]
+            key, offset, target, version = ranges[index]
+            if version is not None:
+                versions[index] = to_version(version)
+                if versions[index] == 0:  # for libobj 0 is any version, and no object has this one
+                    versions[index] = ~<uint64_t>0
             to_id(key, &entries[index].id)
             entries[index].offset = <uint64_t><int64_t>offset
             owners.append(set_range_target(&entries[index], target))
@@ -77,6 +84,7 @@ cdef class RangeCall(Call):
         cdef obj_range_options options = default_range_options
         cdef int status
         options.flags = self.flags
+        options.if_versions = <const uint64_t*><char*>self.versions
         with nogil:
             status = obj_read_ranges_async(session.client, entries, self.count, self.timeout_ms,
                                            &options, &self.handle)
@@ -98,6 +106,7 @@ def run_range_call(Client client not None, RangeCall call not None):
     watch.client = client
     cdef obj_range_options options = default_range_options
     options.flags = call.flags
+    options.if_versions = <const uint64_t*><char*>call.versions
     options.is_cancelled = is_read_interrupted
     options.context = <void*>watch
     cdef Session session = client.range_session()

@@ -80,23 +80,30 @@ def make_ticket(Client client not None, key):
 
 
 def look_up(Client client not None, tuple keys not None, timeout):
-    """Returns the enum obj_place and the two sizes for each key. Does not run signal handlers."""
+    """Returns the enum obj_place, the two sizes and the version for each key.
+
+    It does not run signal handlers. An objd that knows no versions gives 0 for each.
+    """
     cdef int32_t timeout_ms = to_ms(timeout)
     cdef bytearray array = to_ids(keys)
     cdef const obj_id* ids = <obj_id*><char*>array
     cdef size_t count = len(keys)
     cdef bytearray answers = bytearray(count * sizeof(obj_presence))
     cdef obj_presence* found = <obj_presence*><char*>answers
+    cdef bytearray numbers = bytearray(count * sizeof(uint64_t))
+    cdef uint64_t* versions = <uint64_t*><char*>numbers
     cdef int status
     cdef Session session = client.session()
     with nogil:
-        status = obj_lookup(session.client, ids, count, timeout_ms, found)
+        status = obj_lookup_versions(session.client, ids, count, timeout_ms, found, versions)
+        if status == OBJ_EREFUSED:
+            status = obj_lookup(session.client, ids, count, timeout_ms, found)
     if status != OBJ_OK and status != OBJ_ETIMEOUT:
         raise failure(status, None)
-    return presences(found, count)
+    return presences(found, versions, count)
 
 
-cdef list presences(const obj_presence* found, size_t count):
+cdef list presences(const obj_presence* found, const uint64_t* versions, size_t count):
     cdef size_t index
-    return [(found[index].place, found[index].data_bytes, found[index].metadata_bytes)
-            for index in range(count)]
+    return [(found[index].place, found[index].data_bytes, found[index].metadata_bytes,
+             versions[index]) for index in range(count)]

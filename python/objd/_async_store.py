@@ -75,52 +75,57 @@ class AsyncStore:
 
     async def read_range(self, key: str | Id, offset: int, size: int | None,
                          timeout: _Timeout = ..., *, if_exists: bool = False,
-                         clip: bool = False) -> bytes:
+                         clip: bool = False, if_version: int | None = None) -> bytes:
         """Like Store.read_range()."""
         parts = await self.read_ranges([(key, offset, size)], timeout, if_exists=if_exists,
-                                       clip=clip)
+                                       clip=clip, if_version=if_version)
         return cast(bytes, parts[0])
 
     async def read_ranges(self, ranges: Iterable[tuple[str | Id, int, int | None]],
                           timeout: _Timeout = ..., *, return_exceptions: bool = False,
-                          if_exists: bool = False, clip: bool = False) -> list[Any]:
+                          if_exists: bool = False, clip: bool = False,
+                          if_version: _ranges.Versions = None) -> list[Any]:
         """Like Store.read_ranges()."""
-        read = _ranges.Read(timeout, return_exceptions, if_exists, clip)
+        read = _ranges.Read(timeout, return_exceptions, if_exists, clip, if_version)
         return await self._read(read.as_bytes(ranges))
 
     async def read_ranges_into(self, ranges: Iterable[tuple[str | Id, int, Any]],
                                timeout: _Timeout = ..., *, return_exceptions: bool = False,
-                               if_exists: bool = False, clip: bool = False) -> list[Any]:
+                               if_exists: bool = False, clip: bool = False,
+                               if_version: _ranges.Versions = None) -> list[Any]:
         """Like Store.read_ranges_into(). Do not use the buffers until it returns."""
-        read = _ranges.Read(timeout, return_exceptions, if_exists, clip)
+        read = _ranges.Read(timeout, return_exceptions, if_exists, clip, if_version)
         return await self._read(read.into(ranges))
 
     async def put(self, key: str | Id, value: object, *, timeout: float | None = 10.0,
                   keep: bool | None = None, cache: bool = False, scope: str | None = None,
                   ttl: float | None = None, exclusive: bool = False, replicas: int = 1,
-                  durable: bool = False) -> None:
+                  durable: bool = False, replace: bool = False, visible: bool = False,
+                  if_version: int | None = None) -> None:
         """Like Store.put(), but without `rebuild`. Do not change the value until it returns."""
         batch = _writes.puts([(key, value)], _encoding.encode, timeout, keep, cache, scope, ttl,
-                             exclusive, replicas, durable)
+                             exclusive, replicas, durable, replace, visible, if_version)
         await self._write(batch, False)
 
     async def put_many(self, items: _writes.Items, *, return_exceptions: bool = False,
                        timeout: float | None = 10.0, keep: bool | None = None, cache: bool = False,
                        scope: str | None = None, ttl: float | None = None, exclusive: bool = False,
-                       replicas: int = 1, durable: bool = False) -> _writes.Outcomes:
+                       replicas: int = 1, durable: bool = False,
+                       replace: bool = False, visible: bool = False) -> _writes.Outcomes:
         """Like Store.put_many()."""
         batch = _writes.puts(items, _encoding.encode, timeout, keep, cache, scope, ttl, exclusive,
-                             replicas, durable)
+                             replicas, durable, replace, visible)
         return await self._write(batch, return_exceptions)
 
     async def put_buffers(self, items: _writes.Items, *, return_exceptions: bool = False,
                           timeout: float | None = 10.0, keep: bool | None = None,
                           cache: bool = False, scope: str | None = None, ttl: float | None = None,
                           exclusive: bool = False, replicas: int = 1,
-                          durable: bool = False) -> _writes.Outcomes:
+                          durable: bool = False, replace: bool = False,
+                          visible: bool = False) -> _writes.Outcomes:
         """Like Store.put_buffers()."""
         batch = _writes.puts(items, _writes.concatenate, timeout, keep, cache, scope, ttl,
-                             exclusive, replicas, durable)
+                             exclusive, replicas, durable, replace, visible)
         return await self._write(batch, return_exceptions)
 
     async def delete(self, key: str | Id) -> None:

@@ -43,7 +43,7 @@ class TooLargeError(StoreFullError):
 
 
 class ExistsError(Error, FileExistsError):
-    """The key is taken. Objects are written once."""
+    """The key is taken, or its object has another version than the call has named."""
 
 
 class DisconnectedError(Error, ConnectionError):

@@ -24,6 +24,7 @@ class Presence:
     place: str
     size: int  # of the data, in bytes
     metadata_size: int
+    version: int = 0  # names the put; 0 unless the object exists
 
     @property
     def exists(self) -> bool | None:
@@ -41,7 +42,7 @@ def lookup(client: Client, keys: tuple[str | Id | Ticket, ...],
            timeout: float | None) -> list[Presence]:
     client._check_open()
     deadline = Deadline(timeout)
-    found: list[tuple[int, int, int]] = []
+    found: list[tuple[int, int, int, int]] = []
     for start in range(0, len(keys), _BATCH):
         found += _look_up_batch(client, keys[start:start + _BATCH], deadline)
     return presences(found)
@@ -57,12 +58,12 @@ def search(client: Client, key: str | Id) -> bool:
     return True
 
 
-def presences(found: list[tuple[int, int, int]]) -> list[Presence]:
-    return [Presence(_PLACES[place], size, metadata) for place, size, metadata in found]
+def presences(found: list[tuple[int, int, int, int]]) -> list[Presence]:
+    return [Presence(_PLACES[place], *numbers) for place, *numbers in found]
 
 
 def _look_up_batch(client: Client, keys: tuple[str | Id | Ticket, ...],
-                   deadline: Deadline) -> list[tuple[int, int, int]]:
+                   deadline: Deadline) -> list[tuple[int, int, int, int]]:
     seconds = _FIRST_ATTEMPT_SECONDS
     found = look_up(client, keys, min(seconds, deadline.left()))
     while unknown := [index for index, each in enumerate(found) if each[0] == 0]:

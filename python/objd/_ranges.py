@@ -16,7 +16,9 @@ from objd._core import ARRIVAL_SECONDS, SEARCH_SECONDS, Client, Id, RangeCall
 
 Timeout = float | None | EllipsisType
 Steps = Generator[RangeCall | float, None, list[Any]]
-_Range = tuple[str | Id, int, Any]
+Versions = int | Iterable[int | None] | None
+_Given = tuple[str | Id, int, Any]
+_Range = tuple[str | Id, int, Any, int | None]  # with the version that it must have
 
 _SEARCH_PAUSE_SECONDS = 0.01
 _LAST_READ_SECONDS = 1.0
@@ -49,9 +51,11 @@ class Read:
     return_exceptions: bool
     if_exists: bool
     clip: bool
+    if_version: Versions = None
 
-    def as_bytes(self, ranges: Iterable[_Range]) -> Steps:
-        wanted = [(key, self._offset(offset), self._size(size)) for key, offset, size in ranges]
+    def as_bytes(self, ranges: Iterable[_Given]) -> Steps:
+        wanted = self._with_versions(
+            [(key, self._offset(offset), self._size(size)) for key, offset, size in ranges])
         try:
             outcomes = yield from self._read(wanted)
         except _errors.Error:
@@ -61,12 +65,21 @@ class Read:
                                    else self._read_if_within(wanted))
         return [each.buffer[:each.size] if isinstance(each, _Got) else each for each in outcomes]
 
-    def into(self, ranges: Iterable[_Range]) -> Steps:
+    def into(self, ranges: Iterable[_Given]) -> Steps:
         targets = _buffers.Targets()
-        outcomes = yield from self._read(
-            [(key, self._offset(offset), targets.add(buffer)) for key, offset, buffer in ranges])
+        outcomes = yield from self._read(self._with_versions(
+            [(key, self._offset(offset), targets.add(buffer)) for key, offset, buffer in ranges]))
         targets.finish()
         return [each.object_size if isinstance(each, _Got) else each for each in outcomes]
+
+    def _with_versions(self, ranges: list[_Given]) -> list[_Range]:
+        if self.if_version is None or not isinstance(self.if_version, Iterable):
+            return [(*each, self.if_version) for each in ranges]
+        versions = list(self.if_version)
+        if len(versions) != len(ranges):
+            raise ValueError(f"if_version has {len(versions)} entries for {len(ranges)} ranges: "
+                             "pass one for each range, or a single int")
+        return [(*each, version) for each, version in zip(ranges, versions)]
 
     def _offset(self, value: int) -> int:
         value = int(operator.index(value))
@@ -101,8 +114,8 @@ class Read:
 
     def _read_if_within(self, ranges: list[_Range]) -> Steps:
         """Like _read(), but allocates only for the ranges that end within their objects."""
-        ends = yield from self._read([(key, self._offset(offset + size), 0)
-                                      for key, offset, size in ranges])
+        ends = yield from self._read([(key, self._offset(offset + size), 0, version)
+                                      for key, offset, size, version in ranges])
         within = [each for each, end in zip(ranges, ends) if isinstance(end, _Got)]
         outcomes = iter((yield from self._read(within)))
         return [next(outcomes) if isinstance(end, _Got) else end for end in ends]
@@ -110,12 +123,12 @@ class Read:
     def _read_clipped(self, ranges: list[_Range]) -> Steps:
         """Like _read(), but allocates only what the objects have. Repeats if one has grown."""
         began = time.monotonic()
-        outcomes = yield from self._read([(key, 0, 0) for key, _, _ in ranges])
+        outcomes = yield from self._read([(key, 0, 0, version) for key, _, _, version in ranges])
         while True:
             sizes = {index: _clipped_size(ranges[index], each)
                      for index, each in enumerate(outcomes) if isinstance(each, _Got)}
             again = yield from self._after(time.monotonic() - began)._read(
-                [(*ranges[index][:2], size) for index, size in sizes.items()])
+                [(*ranges[index][:2], size, ranges[index][3]) for index, size in sizes.items()])
             for index, outcome in zip(sizes, again):
                 outcomes[index] = outcome
             if all(_clipped_size(ranges[index], outcomes[index]) <= size
@@ -150,7 +163,7 @@ class Read:
         message = call.message
         waited = waits and (timeout is None or timeout > 0)
         outcomes: list[Any] = []
-        for (key, offset, _), (status, *got) in zip(ranges, call.take_results()):
+        for (key, offset, _, _), (status, *got) in zip(ranges, call.take_results()):
             if status == _errors.OK:
                 outcomes.append(_Got(*got))
                 continue
@@ -165,5 +178,5 @@ class Read:
 
 
 def _clipped_size(wanted: _Range, outcome: _Got | Exception) -> int:
-    _, offset, size = wanted
+    _, offset, size, _ = wanted
     return len(range(outcome.object_size)[offset:][:size]) if isinstance(outcome, _Got) else 0

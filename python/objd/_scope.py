@@ -47,42 +47,46 @@ class Scope:
     def put(self, key: str | Id, value: object, *, timeout: float | None = 10.0,
             keep: bool | None = None, cache: bool = False, ttl: float | None = None,
             exclusive: bool = False, replicas: int = 1, durable: bool = False,
+            replace: bool = False, visible: bool = False, if_version: int | None = None,
             rebuild: Callable[[], object] | None = None) -> None:
         """Like Store.put(), into this scope."""
         self._check_open()
         self._store.put(key, value, timeout=timeout, keep=keep, cache=cache, scope=self._name,
                         ttl=ttl, exclusive=exclusive, replicas=replicas, durable=durable,
-                        rebuild=rebuild)
+                        replace=replace, visible=visible, if_version=if_version, rebuild=rebuild)
 
     def put_many(self, items: Items, *, return_exceptions: bool = False,
                  timeout: float | None = 10.0, keep: bool | None = None, cache: bool = False,
                  ttl: float | None = None, exclusive: bool = False, replicas: int = 1,
-                 durable: bool = False) -> Outcomes:
+                 durable: bool = False, replace: bool = False, visible: bool = False) -> Outcomes:
         """Like Store.put_many(), into this scope."""
         self._check_open()
         return self._store.put_many(items, timeout=timeout, keep=keep, cache=cache,
                                     scope=self._name, ttl=ttl, exclusive=exclusive,
-                                    replicas=replicas, durable=durable,
-                                    return_exceptions=return_exceptions)
+                                    replicas=replicas, durable=durable, replace=replace,
+                                    visible=visible, return_exceptions=return_exceptions)
 
     def create(self, key: str | Id, size: int, *, timeout: float | None = 10.0,
                keep: bool | None = None, cache: bool = False, ttl: float | None = None,
-               exclusive: bool = False, replicas: int = 1, durable: bool = False) -> Draft:
+               exclusive: bool = False, replicas: int = 1, durable: bool = False,
+               replace: bool = False, visible: bool = False,
+               if_version: int | None = None) -> Draft:
         """Like Store.create(), in this scope."""
         self._check_open()
         return self._store.create(key, size, timeout=timeout, keep=keep, cache=cache,
                                   scope=self._name, ttl=ttl, exclusive=exclusive, replicas=replicas,
-                                  durable=durable)
+                                  durable=durable, replace=replace, visible=visible,
+                                  if_version=if_version)
 
     def put_ref(self, value: object, *, timeout: float | None = 10.0, keep: bool | None = None,
                 cache: bool = False, ttl: float | None = None, exclusive: bool = False,
-                replicas: int = 1, durable: bool = False,
+                replicas: int = 1, durable: bool = False, visible: bool = False,
                 rebuild: Callable[[], object] | None = None) -> Ref:
         """Like Store.put_ref(), into this scope."""
         self._check_open()
         return self._store.put_ref(value, timeout=timeout, keep=keep, cache=cache, scope=self._name,
                                    ttl=ttl, exclusive=exclusive, replicas=replicas, durable=durable,
-                                   rebuild=rebuild)
+                                   visible=visible, rebuild=rebuild)
 
     def end(self) -> None:
         """Frees the scope's objects on all nodes now, and closes it. Other members' puts fail."""

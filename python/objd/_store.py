@@ -58,7 +58,8 @@ class Store(Client):
     def put(self, key: Key, value: object, *, timeout: float | None = 10.0,
             keep: bool | None = None, cache: bool = False, scope: str | None = None,
             ttl: float | None = None, exclusive: bool = False, replicas: int = 1,
-            durable: bool = False, rebuild: Callable[[], object] | None = None) -> None:
+            durable: bool = False, replace: bool = False, visible: bool = False,
+            if_version: int | None = None, rebuild: Callable[[], object] | None = None) -> None:
         """Stores a copy of `value`, waiting up to `timeout` for room and for other nodes.
 
         bytes, bytearray, str and memoryview are stored as they are. Anything else is pickled with
@@ -70,10 +71,16 @@ class Store(Client):
         several `exclusive` puts of a key in the cluster, one succeeds. The call returns when
         `replicas` nodes hold the object; with durable=True, when each has it in storage.
 
+        With replace=True it takes the place of the key's object on all nodes, and readers get the
+        old value or the new one. `if_version` replaces only that version, and 0 only a key that
+        does not exist; otherwise it raises ExistsError. With visible=True the call returns when a
+        lookup on any node finds the object, as replacing, exclusive and replicated puts always do.
+
         If the last copy is lost, a thread of this process calls `rebuild()` and puts the result,
         and gets wait for that. The process needs an open store of a running daemon for it.
         """
-        options = PutOptions(key, keep, cache, scope, ttl, exclusive, replicas, durable)
+        options = PutOptions(key, keep, cache, scope, ttl, exclusive, replicas, durable, replace,
+                             visible, if_version)
         if rebuild is not None and not callable(rebuild):
             raise TypeError(f"rebuild is a function, not {type(rebuild).__name__}")
         if rebuild is not None and (cache or keep is False):
@@ -90,36 +97,40 @@ class Store(Client):
     def put_many(self, items: _writes.Items, *, return_exceptions: bool = False,
                  timeout: float | None = 10.0, keep: bool | None = None, cache: bool = False,
                  scope: str | None = None, ttl: float | None = None, exclusive: bool = False,
-                 replicas: int = 1, durable: bool = False) -> _writes.Outcomes:
+                 replicas: int = 1, durable: bool = False,
+                 replace: bool = False, visible: bool = False) -> _writes.Outcomes:
         """Stores the values of a mapping, or of (key, value) pairs, as one batch.
 
-        The options are those of put(), but for `rebuild`; one `timeout` covers the batch. All items
-        are tried, and then the first failure is raised. With return_exceptions=True, the result has
-        None or an exception for each item.
+        The options are those of put(), but for `rebuild` and `if_version`; one `timeout` covers the
+        batch. All items are tried, and then the first failure is raised. With
+        return_exceptions=True, the result has None or an exception for each item.
         """
         batch = _writes.puts(items, _encoding.encode, timeout, keep, cache, scope, ttl, exclusive,
-                             replicas, durable)
+                             replicas, durable, replace, visible)
         return self._write(batch, return_exceptions)
 
     def put_buffers(self, items: _writes.Items, *, return_exceptions: bool = False,
                     timeout: float | None = 10.0, keep: bool | None = None, cache: bool = False,
                     scope: str | None = None, ttl: float | None = None, exclusive: bool = False,
-                    replicas: int = 1, durable: bool = False) -> _writes.Outcomes:
+                    replicas: int = 1, durable: bool = False,
+                    replace: bool = False, visible: bool = False) -> _writes.Outcomes:
         """Like put_many(), but each value is a list of contiguous buffers, which are concatenated.
 
         Tensors and DLPack objects are buffers too. They are copied once, straight into the store.
         get() returns such an object as a memoryview.
         """
         batch = _writes.puts(items, _writes.concatenate, timeout, keep, cache, scope, ttl,
-                             exclusive, replicas, durable)
+                             exclusive, replicas, durable, replace, visible)
         return self._write(batch, return_exceptions)
 
     def create(self, key: Key, size: int, *, timeout: float | None = 10.0,
                keep: bool | None = None, cache: bool = False, scope: str | None = None,
                ttl: float | None = None, exclusive: bool = False, replicas: int = 1,
-               durable: bool = False) -> Draft:
+               durable: bool = False, replace: bool = False, visible: bool = False,
+               if_version: int | None = None) -> Draft:
         """Reserves an object of `size` bytes, to be filled in place. The rest is as for put()."""
-        options = PutOptions(key, keep, cache, scope, ttl, exclusive, replicas, durable)
+        options = PutOptions(key, keep, cache, scope, ttl, exclusive, replicas, durable, replace,
+                             visible, if_version)
         size = operator.index(size)
         if size < 0:
             raise ValueError(f"the size is negative: {size}")
@@ -133,14 +144,15 @@ class Store(Client):
     def put_ref(self, value: object, *, timeout: float | None = 10.0, keep: bool | None = None,
                 cache: bool = False, scope: str | None = None, ttl: float | None = None,
                 exclusive: bool = False, replicas: int = 1, durable: bool = False,
-                rebuild: Callable[[], object] | None = None) -> Ref:
+                visible: bool = False, rebuild: Callable[[], object] | None = None) -> Ref:
         """Like put() under a random id. The object is freed when this process drops the result."""
         self._check_open()
         reference = Ref(self, Id.random())
         if not self._read_only:
             reference._take_ownership()  # first, since an interrupted put may still take effect
         self.put(reference.id, value, timeout=timeout, keep=keep, cache=cache, scope=scope, ttl=ttl,
-                 exclusive=exclusive, replicas=replicas, durable=durable, rebuild=rebuild)
+                 exclusive=exclusive, replicas=replicas, durable=durable, visible=visible,
+                 rebuild=rebuild)
         return reference
 
     def scope(self, name: str, *, grace: float | None = None, lasting: bool | None = None,
@@ -215,7 +227,8 @@ class Store(Client):
     def lookup(self, keys: Iterable[Key | Ticket], timeout: float | None = 10.0) -> list[Presence]:
         """Returns for each key whether and where its object exists in the cluster, and its size.
 
-        It moves no data and waits for no put. `timeout` is for the directory's answer.
+        Each answer also has the object's `version`. It moves no data and waits for no put.
+        `timeout` is for the directory's answer.
         """
         return _lookup.lookup(self, _several(keys), timeout)
 
@@ -227,35 +240,40 @@ class Store(Client):
         return make_ticket(self, key)
 
     def read_range(self, key: Key, offset: int, size: int | None, timeout: _ranges.Timeout = ...,
-                   *, if_exists: bool = False, clip: bool = False) -> bytes:
+                   *, if_exists: bool = False, clip: bool = False,
+                   if_version: int | None = None) -> bytes:
         """Returns `size` bytes of an object's data from `offset` on, wherever the object is.
 
         Only these bytes travel, and no copy stays on this node. Raises RangeError if the object
         ends earlier. With `clip` the result is `data[offset:][:size]` instead, so the offset may be
-        negative and the size None. `timeout` and `if_exists` are as for get().
+        negative and the size None. `timeout` and `if_exists` are as for get(). Raises ExistsError
+        if the object has another version than `if_version`.
         """
         return cast(bytes, self.read_ranges([(key, offset, size)], timeout, if_exists=if_exists,
-                                            clip=clip)[0])
+                                            clip=clip, if_version=if_version)[0])
 
     def read_ranges(self, ranges: Iterable[tuple[Key, int, int | None]],
                     timeout: _ranges.Timeout = ..., *, return_exceptions: bool = False,
-                    if_exists: bool = False, clip: bool = False) -> list[Any]:
+                    if_exists: bool = False, clip: bool = False,
+                    if_version: _ranges.Versions = None) -> list[Any]:
         """Like read_range() for each (key, offset, size), together and under one timeout.
 
         Raises for the first range that fails. With `return_exceptions`, each exception takes the
-        place of its range in the result.
+        place of its range in the result. `if_version` is one version, or has one for each range.
+        All ranges of one key are from one put.
         """
-        read = _ranges.Read(timeout, return_exceptions, if_exists, clip)
+        read = _ranges.Read(timeout, return_exceptions, if_exists, clip, if_version)
         return _ranges.run(self, read.as_bytes(ranges))
 
     def read_ranges_into(self, ranges: Iterable[tuple[Key, int, Any]],
                          timeout: _ranges.Timeout = ..., *, return_exceptions: bool = False,
-                         if_exists: bool = False, clip: bool = False) -> list[Any]:
+                         if_exists: bool = False, clip: bool = False,
+                         if_version: _ranges.Versions = None) -> list[Any]:
         """Like read_ranges(), but fills the writable buffer of each (key, offset, buffer).
 
         Returns the size of each range's object, which also tells where a clipped range has ended.
         """
-        read = _ranges.Read(timeout, return_exceptions, if_exists, clip)
+        read = _ranges.Read(timeout, return_exceptions, if_exists, clip, if_version)
         return _ranges.run(self, read.into(ranges))
 
     def allocate(self, size: int) -> memoryview:
@@ -339,8 +357,8 @@ class Store(Client):
         return self.get(key)
 
     def __setitem__(self, key: Key, value: object) -> None:
-        """Like put(), so it raises ExistsError if the key is taken."""
-        self.put(key, value)
+        """Like put() with replace=True."""
+        self.put(key, value, replace=True)
 
     def __delitem__(self, key: Key) -> None:
         """Like delete(), but raises KeyError if no node had the object."""

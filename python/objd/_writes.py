@@ -47,11 +47,13 @@ def concatenate(_: Id, buffers: Any) -> tuple[list[_encoding.Part], bytes]:
 
 def puts(items: Items, encode: Encoder, timeout: float | None, keep: bool | None, cache: bool,
          scope: str | None, ttl: float | None, exclusive: bool, replicas: int,
-         durable: bool) -> Batch:
+         durable: bool, replace: bool = False, visible: bool = False,
+         if_version: int | None = None) -> Batch:
     keys = []
     objects = []
     for key, value in items.items() if isinstance(items, Mapping) else items:
-        options = PutOptions(key, keep, cache, scope, ttl, exclusive, replicas, durable)
+        options = PutOptions(key, keep, cache, scope, ttl, exclusive, replicas, durable, replace,
+                             visible, if_version)
         keys.append(key)
         objects.append((*encode(Id.from_name(key), value), options))
     return Batch(tuple(keys), _core.put_call(tuple(keys), objects, timeout), True)

@@ -76,6 +76,16 @@ TEST(Attributes, carry_durability_and_unknown_extensions_unchanged) {
   EXPECT_EQ(without_extensions(decoded), sample());
 }
 
+TEST(Attributes, golden_bytes_of_a_replacing_put) {
+  Attributes attributes = *sample();
+  attributes.is_replacing = true;
+  const AttributesRef replacing(attributes);
+  EXPECT_EQ(bytes_of(replacing), extended({3, 0}));
+  EXPECT_EQ(decode_attributes(extended({3, 0})), replacing);
+  EXPECT_EQ(without_extensions(replacing), sample());
+  EXPECT_FALSE(decode_attributes(extended({3, 1, 0})));
+}
+
 TEST(Attributes, with_a_required_unknown_or_malformed_extension_are_refused) {
   std::vector<uint8_t> too_long(kExtensionsBytesMax + 1);
   too_long[0] = 5;

@@ -40,6 +40,29 @@ TEST(Free, hides_the_object_at_once_and_ends_it_when_the_holders_say_so) {
   EXPECT_EQ(directory.state.counts().objects, 0u);
 }
 
+// The changes may travel in different messages, and a get must not end between them.
+TEST(Free, subscribers_hear_of_the_next_put_before_the_end_of_the_shown_one) {
+  ObjectShape later = kShape;
+  later.origin++;
+  later.version++;
+  const CopyReport next = sealed(5, 2, 2, later);
+  enum class Way : uint8_t { kFreed, kWithdrawn, kExchanged };
+  for (const Way way : {Way::kFreed, Way::kWithdrawn, Way::kExchanged}) {
+    TestDirectory directory;
+    directory.join(1, {sealed(5)});
+    const NodeId heir = way == Way::kExchanged ? 1 : 2;
+    if (heir == 2) directory.join(2, {next});
+    directory.subscribe(9, 5);
+    directory.take_told();
+    if (way == Way::kFreed) {
+      directory.state.delete_up_to(Tombstone::of_put(id_of(5), kShape.version));
+    } else {
+      directory.report(1, {way == Way::kWithdrawn ? gone(5) : next});
+    }
+    EXPECT_EQ(directory.take_told(), (Tolds{added(9, heir, next), lost(9, 1, sealed(5))}));
+  }
+}
+
 TEST(Free, of_what_nobody_holds_is_a_success_without_holders) {
   TestDirectory directory;
   directory.join(1, {sealed(5)});

@@ -7,6 +7,8 @@
 #include <iterator>
 #include <string_view>
 
+#include "directory/delete_messages.hh"
+#include "directory/wire/claim_message.hh"
 #include "directory/wire/messages.hh"
 #include "tests/directory/wire_samples.hh"
 #include "tests/hex.hh"
@@ -215,6 +217,24 @@ TEST(Wire, skips_the_extensions_of_every_message_unless_one_is_required) {
     EXPECT_EQ(refusal(with(plain, "05 0000  86 0000")), ErrorCode::kVersion);
     EXPECT_EQ(refusal(with(plain, "05 0200 ab")), ErrorCode::kInvalid);
   }
+}
+
+TEST(Wire, golden_bytes_of_a_replace) {
+  const std::string id(32, '0');
+  const ClaimMessage claim{.number = 1, .is_replacing = true, .version = 2};
+  EXPECT_EQ(to_hex(claim.encode().bytes()),
+            to_hex(from_hex("3200 00" + id + "0100000000000000 00000000 01 01 0200000000000000" +
+                            "0500 ffffffff 00 ffffffff")));
+  const deletes::Verdict verdict{.put = {{}, 5}};
+  const std::string verdict_bytes = "1b00 1800" + id + "0500000000000000 00";
+  EXPECT_EQ(to_hex(encode_message(deletes::ToNode(verdict)).bytes()),
+            to_hex(from_hex("02" + verdict_bytes)));
+  const deletes::ReplaceEnded ended{{1, {}, 4, 9, {3, true, false}}, verdict, true};
+  EXPECT_EQ(to_hex(encode_message(deletes::ToLeader(ended)).bytes()),
+            to_hex(from_hex(
+                "03 5b00 3b00 0100000000000000" + id +
+                "0400000000000000 0900000000000000 1100 0300000000000000 01 00 0500 ffffffff 00" +
+                verdict_bytes + "01")));
 }
 
 TEST(Wire, golden_bytes_of_a_registration_are_read_whatever_version_the_header_has) {

@@ -51,7 +51,8 @@ inline session::Request take_request_from(FuzzInput& input, uint64_t arena_bytes
       request.get.if_exists = request.tag / 2 % 2;
       break;
     case kLookup:
-      request.lookup = {static_cast<int32_t>(input.pick({0, 20, UINT32_MAX})), input.below(66)};
+      request.lookup = {static_cast<int32_t>(input.pick({0, 20, UINT32_MAX})), input.below(66), 0,
+                        0};
       break;
     case kPin:
     case kUnpin: request.pin.owner[0] = static_cast<char>(input.below(4)); break;

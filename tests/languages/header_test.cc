@@ -122,6 +122,20 @@ TEST_F(Header, a_put_stores_its_name_and_options) {
   EXPECT_EQ(status_of([] { return obj::Id(std::string("a\0b", 3)); }), OBJ_EINVAL);
 }
 
+TEST_F(Header, a_put_replaces_a_version) {
+  const obj::Id id("changing");
+  EXPECT_EQ(store_.version(id), 0U);
+  store_.put(id, "a", {.flags = OBJ_PUT_REPLACE | OBJ_PUT_VISIBLE});
+  const uint64_t first = store_.version(id);
+  store_.put(id, "b", {.if_version = first});
+  EXPECT_EQ(status_of([&] { store_.put(id, "c", {.if_version = first}); }), OBJ_EEXISTS);
+  std::array<char, 1> letter{};
+  std::vector ranges{obj::range(id, 0, letter)};
+  EXPECT_EQ(status_of([&] { store_.read_version(ranges, first); }), OBJ_EEXISTS);
+  store_.read_version(ranges, store_.version(id));
+  EXPECT_EQ(letter[0], 'b');
+}
+
 TEST_F(Header, ranges_count_elements) {
   std::array<int32_t, 2> pair{};
   store_.read(id_, 3, pair);

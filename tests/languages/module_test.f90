@@ -178,9 +178,15 @@ contains
   subroutine reports_failures()
     integer(int32), pointer :: flat(:)
     type(obj_client) :: other
+    type(obj_put_options) :: once
 
     call obj_put(store, 'numbers', numbers, stat=stat, errmsg=message)
     call expect_failure(OBJ_EEXISTS, 'obj_put numbers: ')
+    once%flags = OBJ_PUT_IF_VERSION
+    once%if_version = obj_version_of(store, 'numbers')
+    call obj_put(store, 'numbers', numbers, options=once)
+    call obj_put(store, 'numbers', numbers, options=once, stat=stat, errmsg=message)
+    call expect_failure(OBJ_EEXISTS, 'it has version')
     call obj_get(store, 'absent', flat, view, timeout_ms=0, stat=stat)
     call expect(stat == OBJ_ENOTFOUND, 'a get that does not wait')
     call obj_get(store, 'absent', flat, view, flags=OBJ_GET_IF_EXISTS, timeout_ms=OBJ_FOREVER, &

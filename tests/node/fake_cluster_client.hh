@@ -62,7 +62,12 @@ class FakeClusterClient : public ClusterClient {
     replicas.emplace_back(id, outcome);
   }
   std::string explain_loss(const ObjectId&) const override { return ""; }
-  void claim(const ObjectId&, uint64_t, uint64_t, ClaimCallback) override {}
+  void claim(const PutClaim&, uint64_t, uint64_t, ClaimCallback) override {}
+  void when_visible(std::function<void()>) override {}
+  Result<void> end_replace(const directory::deletes::ReplaceEnded&, uint64_t,
+                           DoneCallback) override {
+    return {};
+  }
   Availability availability(const ObjectId&) override { return where; }
   Result<void> remove(const ObjectId&, Version, const directory::deletes::OwnCopy&, uint64_t,
                       DoneCallback) override {

@@ -8,7 +8,6 @@ import warnings
 import numpy as np
 import pytest
 
-import objd
 from support import MIB, views
 
 TIMEOUTS = pytest.mark.parametrize("options", [{}, {"timeout": 0}, {"timeout": 0.05},
@@ -25,8 +24,8 @@ def call(request, store):
 def test_items(store):
     store["a"] = [1]
     assert store["a"] == [1]
-    with pytest.raises(objd.ExistsError):
-        store["a"] = 2
+    store["a"] = 2
+    assert store["a"] == 2
     del store["a"]
     with pytest.raises(KeyError, match="'a'"):
         store["a"]

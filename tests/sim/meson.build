@@ -49,6 +49,7 @@ gtest_programs += {
     'whole_recency',
     'whole_record_reads',
     'whole_replicas',
+    'whole_replace',
     'whole_reports',
     'whole_returns',
     'whole_scopes',

@@ -84,6 +84,23 @@ TEST_F(Owners, another_users_delete_changes_nothing_on_any_node) {
   EXPECT_EQ(fetch(3, 7), Outcome::kOk);
 }
 
+TEST_F(Owners, only_the_owner_replaces_from_any_node) {
+  const auto replace = [this](UserId user, uint32_t number) {
+    const AttributesRef attributes({.owner = user, .is_replacing = true});
+    EXPECT_EQ(call(user, number, op::Create{whole_id(7), 1, 0, 0, attributes}), Outcome::kOk);
+    const ObjectRef ref{last.completion.slot, last.completion.generation};
+    return call(user, number, op::Seal{.ref = ref, .access = Access(kPolicy, user)});
+  };
+  put(kAlice, 1, 7);
+  for (uint32_t number = 1; number <= 2; number++) {
+    EXPECT_EQ(replace(kBob, number), Outcome::kNotOwner) << number;
+    EXPECT_THAT(last.detail, HasSubstr("its owner (user 1001)"));
+  }
+  EXPECT_TRUE(holds(1, 7) && !holds(2, 7));
+  EXPECT_EQ(replace(kAlice, 2), Outcome::kOk);
+  EXPECT_TRUE(!holds(1, 7) && holds(2, 7));
+}
+
 TEST_F(Owners, owner_and_administrator_delete_from_any_node_and_all_delete_what_has_no_owner) {
   put(kAlice, 1, 1);
   put(kAlice, 1, 2);

@@ -11,7 +11,7 @@ module obj
   private
 
   public :: obj_open, obj_close, obj_put, obj_create, obj_seal, obj_abort, obj_get, obj_release
-  public :: obj_read, obj_contains, obj_delete
+  public :: obj_read, obj_contains, obj_version_of, obj_delete
 
   ! As in obj.h.
   integer, parameter, public :: OBJ_OK = 0, OBJ_ENOTFOUND = -1, OBJ_ETIMEOUT = -2, &
@@ -20,7 +20,7 @@ module obj
     OBJ_ETOOLARGE = -12, OBJ_ECANCELLED = -13, OBJ_ENOTOWNER = -14, OBJ_EUNAVAILABLE = -15, &
     OBJ_EDAMAGED = -16, OBJ_ELOST = -17, OBJ_ERANGE = -18
   integer, parameter, public :: OBJ_PUT_KEEP = 1, OBJ_PUT_CACHE = 2, OBJ_PUT_EXCLUSIVE = 4, &
-    OBJ_PUT_DURABLE = 8
+    OBJ_PUT_DURABLE = 8, OBJ_PUT_REPLACE = 16, OBJ_PUT_VISIBLE = 32, OBJ_PUT_IF_VERSION = 64
   integer, parameter, public :: OBJ_GET_IF_EXISTS = 1
   integer, parameter, public :: OBJ_FOREVER = -1
 
@@ -52,6 +52,14 @@ module obj
     integer(i64) :: ttl_ms = 0
     type(c_ptr) :: name = c_null_ptr
     type(c_ptr) :: scope = c_null_ptr
+    integer(i64) :: if_version = 0
+  end type
+
+  type, bind(c) :: c_presence
+    integer(c_int32_t) :: status = 0
+    integer(c_int32_t) :: place = 0
+    integer(i64) :: data_bytes = 0
+    integer(i64) :: metadata_bytes = 0
   end type
 
   type, bind(c) :: c_range
@@ -89,6 +97,7 @@ module obj
     integer :: replicas = 1
     integer(i64) :: ttl_ms = 0
     character(:), allocatable :: scope  ! not allocated: $OBJD_SCOPE; blank: none
+    integer(i64) :: if_version = 0      ! with OBJ_PUT_IF_VERSION
   end type
 
   ! How a call has ended, until finish() tells the caller.
@@ -185,6 +194,16 @@ module obj
       integer(c_size_t), value :: count
       integer(c_int32_t), value :: timeout_ms
     end function
+    integer(c_int) function c_lookup_versions(client, ids, count, timeout_ms, found, versions) &
+        bind(c, name='obj_lookup_versions')
+      import
+      type(c_ptr), value :: client
+      type(c_id), intent(in) :: ids
+      integer(c_size_t), value :: count
+      integer(c_int32_t), value :: timeout_ms
+      type(c_presence), intent(inout) :: found
+      integer(i64), intent(inout) :: versions
+    end function
     integer(c_int) function c_contains(client, id, found) bind(c, name='obj_contains')
       import
       type(c_ptr), value :: client
@@ -258,6 +277,22 @@ contains
     call finish(of_call(c_contains(store%handle, id_of(name), found)), 'obj_contains ' // name, &
                 stat, errmsg)
     obj_contains = found /= 0
+  end function
+
+  ! 0: no node has the object.
+  integer(i64) function obj_version_of(store, name, timeout_ms, stat, errmsg) result(version)
+    type(obj_client), intent(in) :: store
+    character(*), intent(in) :: name
+    integer, intent(in), optional :: timeout_ms
+    integer, intent(out), optional :: stat
+    character(*), intent(inout), optional :: errmsg
+    type(c_presence) :: found
+    integer(c_int) :: status
+
+    version = 0
+    status = c_lookup_versions(store%handle, id_of(name), 1_c_size_t, time_limit(timeout_ms), &
+                               found, version)
+    call finish(of_call(status), 'obj_version_of ' // name, stat, errmsg)
   end function
 
   subroutine obj_delete(store, name, stat, errmsg)
@@ -356,6 +391,7 @@ contains
       raw%flags = int(options%flags, c_int32_t)
       raw%replicas = int(options%replicas, c_int32_t)
       raw%ttl_ms = options%ttl_ms
+      raw%if_version = options%if_version
       if (allocated(options%scope)) then
         c_scope = c_text(options%scope)
         raw%scope = c_loc(c_scope)

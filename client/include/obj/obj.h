@@ -223,6 +223,9 @@ int obj_abort(struct obj_client *client, struct obj_buffer *buffer);
 #define OBJ_PUT_CACHE 2u     /* dropped before other objects, and from storage when that is full */
 #define OBJ_PUT_EXCLUSIVE 4u /* of several such puts of one id in the cluster, one succeeds */
 #define OBJ_PUT_DURABLE 8u   /* each replica is in storage when the put returns; implies KEEP */
+#define OBJ_PUT_REPLACE 16u  /* it takes the place of the object with its id, on all nodes */
+#define OBJ_PUT_VISIBLE 32u  /* it returns when a lookup on any node finds it */
+#define OBJ_PUT_IF_VERSION 64u /* REPLACE, but only the version `if_version`; else OBJ_EEXISTS */
 
 struct obj_put_options {
 	uint32_t struct_bytes;  /* set by OBJ_PUT_OPTIONS_INIT */
@@ -232,8 +235,9 @@ struct obj_put_options {
 	uint64_t ttl_ms;        /* it is freed so long after its seal, at most 100 years; 0: never */
 	const char *name;       /* stored with it; the id is obj_id_from_name() of it. NULL: none */
 	const char *scope;      /* the scope that owns it; "": none; NULL: $OBJD_SCOPE, if that is set */
+	uint64_t if_version;    /* with OBJ_PUT_IF_VERSION; 0: the object must not exist */
 };
-#define OBJ_PUT_OPTIONS_INIT { sizeof(struct obj_put_options), 0, 0, 0, 0, NULL, NULL }
+#define OBJ_PUT_OPTIONS_INIT { sizeof(struct obj_put_options), 0, 0, 0, 0, NULL, NULL, 0 }
 
 /*
  * obj_put_with(), obj_create_with() -- obj_put() and obj_create() with options.
@@ -249,6 +253,11 @@ struct obj_put_options {
  * A put with replicas or OBJ_PUT_DURABLE succeeds only when all its copies are confirmed. If it
  * fails, it removes its own copies and no other put of that id. A node without storage refuses a
  * durable put with OBJ_EUNAVAILABLE, and holds no replica of one.
+ *
+ * During a put with OBJ_PUT_REPLACE, readers on all nodes get the old object or the new one, and
+ * after it only the new one. Views of the old one stay valid. Both need memory until the seal. A
+ * replace that fails leaves the old object, unless its message says that it is replaced. It excludes
+ * OBJ_PUT_EXCLUSIVE. Replacing, exclusive and replicated puts are visible without OBJ_PUT_VISIBLE.
  */
 int obj_put_with(struct obj_client *client, const struct obj_id *id, const void *data,
 		 uint64_t data_bytes, const void *metadata, uint64_t metadata_bytes,
@@ -316,8 +325,11 @@ struct obj_range_options {
 	 * the ranges that are not complete with OBJ_ECANCELLED. */
 	int (*is_cancelled)(void *context);
 	void *context;
+	/* If not NULL, one for each range: the version that its object must have, or 0 for any. A
+	 * range of another version is OBJ_EEXISTS. It is copied by the call. */
+	const uint64_t *if_versions;
 };
-#define OBJ_RANGE_OPTIONS_INIT { sizeof(struct obj_range_options), 0, NULL, NULL }
+#define OBJ_RANGE_OPTIONS_INIT { sizeof(struct obj_range_options), 0, NULL, NULL, NULL }
 
 /*
  * obj_read_ranges() -- copy byte ranges of objects into the caller's buffers, under one timeout.
@@ -506,6 +518,16 @@ struct obj_presence {
  */
 int obj_lookup(struct obj_client *client, const struct obj_id *ids, size_t count,
 	       int32_t timeout_ms, struct obj_presence *found);
+
+/*
+ * obj_lookup_versions() -- obj_lookup(), and each object's version. It always asks objd.
+ *
+ *   versions  out: count entries; 0 unless the object exists
+ *
+ * A version names one put of an id, and is the same on all nodes. Compare it only for equality.
+ */
+int obj_lookup_versions(struct obj_client *client, const struct obj_id *ids, size_t count,
+			int32_t timeout_ms, struct obj_presence *found, uint64_t *versions);
 
 /*
  * Return OBJ_ENOTFOUND as soon as the directory says that no node has the object, instead of waiting
@@ -958,7 +980,8 @@ struct obj_put_entry {
  * 0 if all were put; else the first non-zero status, all written. It is not atomic: each object
  * appears as it is sealed, in any order, and a bad entry fails alone. A batch may be larger than
  * requests_max and than the arena. Of several entries with one id the first valid one is put, and
- * the others get OBJ_EEXISTS, or its status if it fails.
+ * the others get OBJ_EEXISTS, or its status if it fails. If all of them have OBJ_PUT_REPLACE and no
+ * condition, the last one is put, and all get its status.
  */
 int obj_put_many(struct obj_client *client, const struct obj_put_entry *entries, size_t count,
 		 int32_t timeout_ms, int *statuses);
@@ -998,6 +1021,9 @@ int obj_get_many_by_ticket_async(struct obj_client *client, const struct obj_tic
  */
 int obj_lookup_async(struct obj_client *client, const struct obj_id *ids, size_t count,
 		     int32_t timeout_ms, struct obj_presence *found, struct obj_request **request);
+int obj_lookup_versions_async(struct obj_client *client, const struct obj_id *ids, size_t count,
+			      int32_t timeout_ms, struct obj_presence *found, uint64_t *versions,
+			      struct obj_request **request);
 int obj_read_ranges_async(struct obj_client *client, struct obj_range *ranges, size_t count,
 			  int32_t timeout_ms, const struct obj_range_options *options,
 			  struct obj_request **request);

@@ -169,6 +169,7 @@ struct PutOptions {
   std::optional<std::string> scope{};  // not set: $OBJD_SCOPE; empty: none
   std::string metadata{};              // any bytes
   Timeout timeout = kDefaultTimeout;
+  std::optional<uint64_t> if_version{};  // set: it replaces only that version; 0: no object
 };
 
 namespace detail {
@@ -400,6 +401,23 @@ class Client {
     check(obj_read_ranges(handle(), ranges.data(), ranges.size(), timeout.ms(), nullptr));
   }
 
+  // The same, but all objects must have this version. Otherwise the status is OBJ_EEXISTS.
+  void read_version(Span<obj_range> ranges, uint64_t version,
+                    Timeout timeout = kDefaultTimeout) const {
+    const std::vector<uint64_t> versions(ranges.size(), version != 0 ? version : UINT64_MAX);
+    obj_range_options options = OBJ_RANGE_OPTIONS_INIT;
+    options.if_versions = versions.data();
+    check(obj_read_ranges(handle(), ranges.data(), ranges.size(), timeout.ms(), &options));
+  }
+
+  // obj_lookup_versions() of one object. 0: no node has it.
+  [[nodiscard]] uint64_t version(const Id& id, Timeout timeout = kDefaultTimeout) const {
+    obj_presence found{};
+    uint64_t number = 0;
+    check(obj_lookup_versions(handle(), &id.raw(), 1, timeout.ms(), &found, &number));
+    return number;
+  }
+
   // obj_prefetch().
   void prefetch(const std::vector<Id>& ids, Timeout wanted_for = kDefaultTimeout) const {
     check(obj_prefetch(handle(), raw_ids(ids).data(), ids.size(), wanted_for.ms()));
@@ -425,7 +443,8 @@ class Client {
  private:
   static obj_put_options raw_options(const Id& id, const PutOptions& options) {
     obj_put_options raw = OBJ_PUT_OPTIONS_INIT;
-    raw.flags = options.flags;
+    raw.flags = options.flags | (options.if_version ? OBJ_PUT_IF_VERSION : 0);
+    raw.if_version = options.if_version.value_or(0);
     raw.replicas = options.replicas;
     raw.ttl_ms = static_cast<uint64_t>(options.ttl.count());  // a negative one is above the limit
     if (!id.name().empty()) raw.name = id.name().c_str();

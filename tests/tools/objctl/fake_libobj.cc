@@ -218,6 +218,9 @@ int obj_get_with(obj_client* client, const obj_id* id, int32_t timeout_ms, uint3
 
 // tests/python and tests/tools run the commands that need these, with real daemons.
 int obj_lookup(obj_client*, const obj_id*, size_t, int32_t, obj_presence*) { return OBJ_EINVAL; }
+int obj_lookup_versions(obj_client*, const obj_id*, size_t, int32_t, obj_presence*, uint64_t*) {
+  return OBJ_EINVAL;
+}
 int obj_read_ranges(obj_client*, obj_range*, size_t, int32_t, const obj_range_options*) {
   return OBJ_EINVAL;
 }

@@ -105,6 +105,8 @@ constexpr Figure kFigures[] = {
      "an exclusive put", ratio_at_most(1.2), measure_delete_only_copy, ""},
     {"delete_32_nodes", "the same delete among 32 nodes", "us", kLower, "among 3 nodes",
      ratio_at_most(2), measure_delete_32_nodes, ""},
+    {"replace_4k", "replace of 4 KiB, with a copy on one other node", "us", kLower,
+     "an exclusive put", ratio_at_most(2), measure_replace_4k, ""},
     {"node_bytes_plain", "a node's memory for each plain object", "bytes", kLower, "", at_most(200),
      measure_node_bytes_plain, ""},
     {"node_bytes_named", "the same with options and a name", "bytes", kLower, "", at_most(500),

@@ -24,6 +24,7 @@ constexpr uint32_t kReplicaRounds = 15;
 constexpr uint32_t kRepairedObjects = 16;
 constexpr uint32_t kCountedObjects = 250'000;
 constexpr size_t kDeletedObjects = 1000;
+constexpr size_t kReplaces = 1000;
 constexpr int32_t kReplicaMs = 60'000;
 
 double seconds_since(uint64_t start_ns) {
@@ -151,6 +152,35 @@ Outcome<Measurement> time_deletes(const Surroundings& surroundings, uint32_t nod
                      fmt::format("p50; p99 {:.1f} us", percentile(deletes_us, 0.99))};
 }
 
+// The last node replaces one object, which the second reads before each replace. The yardstick is
+// an exclusive put of the same size.
+Outcome<Measurement> time_replaces(const PrivateCluster& cluster) {
+  OBJBENCH_TRY(const Client reader, Client::open(cluster.sockets()[1]));
+  OBJBENCH_TRY(const Client writer, Client::open(cluster.sockets().back()));
+  const std::vector<std::byte> data(4096, std::byte{0x5a});
+  const std::vector<obj_id> ids = random_ids(kReplaces);
+  obj_put_options options = OBJ_PUT_OPTIONS_INIT;
+  options.flags = OBJ_PUT_EXCLUSIVE;
+  std::vector<double> puts_us;
+  for (const obj_id& id : ids) {
+    const uint64_t start_ns = obj::monotonic_ns();
+    OBJBENCH_DO(put_with(writer, id, data, options));
+    puts_us.push_back(seconds_since(start_ns) * 1e6);
+  }
+  options.flags = OBJ_PUT_REPLACE;
+  std::vector<double> replaces_us;
+  for (size_t round = 0; round < kReplaces; round++) {
+    obj_view view = {};
+    OBJBENCH_DO(succeeded(obj_get(reader.get(), ids.data(), kReplicaMs, &view), "obj_get"));
+    OBJBENCH_DO(succeeded(obj_release(reader.get(), &view), "obj_release"));
+    const uint64_t start_ns = obj::monotonic_ns();
+    OBJBENCH_DO(put_with(writer, ids.front(), data, options));
+    replaces_us.push_back(seconds_since(start_ns) * 1e6);
+  }
+  return Measurement{median(replaces_us), median(puts_us), kReplaces,
+                     fmt::format("p50; p99 {:.1f} us", percentile(replaces_us, 0.99))};
+}
+
 // ---- memory -------------------------------------------------------------------------------------
 
 // The arena and the object table are shared memory, and so are not counted.
@@ -233,6 +263,16 @@ Outcome<Measurement> measure_delete_32_nodes(const Surroundings& surroundings) {
   OBJBENCH_TRY(Measurement many, time_deletes(surroundings, 32));
   many.yardstick = few.value;
   return many;
+}
+
+Outcome<Measurement> measure_replace_4k(const Surroundings& surroundings) {
+  OBJBENCH_TRY(const PrivateCluster cluster,
+               PrivateCluster::start({.binary = surroundings.objd,
+                                      .directory = surroundings.directory,
+                                      .nodes = 3,
+                                      .memory_bytes = uint64_t{16} << 20,
+                                      .objects_max = 2 * kReplaces}));
+  return time_replaces(cluster);
 }
 
 Outcome<Measurement> measure_node_bytes_plain(const Surroundings& surroundings) {

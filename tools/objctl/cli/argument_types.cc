@@ -98,6 +98,17 @@ CLI::Validator is_replica_count() {
       "");
 }
 
+CLI::Validator is_version() {
+  return CLI::Validator(
+      [](std::string& text) {
+        const auto version = obj::parse_count(text);
+        if (!version) return "`" + text + "` is no version: `objctl lookup --json` prints one";
+        text = std::to_string(*version);
+        return std::string();
+      },
+      "");
+}
+
 CLI::Validator is_address() {
   return CLI::Validator(
       [](std::string& text) {

@@ -35,6 +35,7 @@ CLI::Validator fits_name();
 CLI::Validator is_duration();
 // 1..OBJ_REPLICAS_MAX. For transform(): it removes leading zeros, which CLI11 takes for octal.
 CLI::Validator is_replica_count();
+CLI::Validator is_version();
 // HOST:PORT or [V6]:PORT. With transform() it also removes the blanks around an item of a list.
 CLI::Validator is_address();
 // Text that is not empty.

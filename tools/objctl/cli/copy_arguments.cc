@@ -29,6 +29,8 @@ class Putting : public Subcommand {
         ->transform(is_replica_count())
         ->type_name("N");
     app.add_flag("--durable", options_.durable, "Return when each replica is in storage");
+    app.add_flag("--replace", options_.replace, "Take the place of the object with this id");
+    app.add_flag("--visible", options_.visible, "Return when a lookup on any node finds it");
   }
 
   std::expected<PutOptions, std::string> checked_options() const {
@@ -38,6 +40,9 @@ class Putting : public Subcommand {
     }
     if (options.cache && options.durable) {
       return std::unexpected("--cache excludes --durable, which implies --keep");
+    }
+    if (options.exclusive && (options.replace || options.if_version)) {
+      return std::unexpected("--exclusive excludes --replace and --if-version");
     }
     options.ttl_ms = static_cast<uint64_t>(std::ceil(ttl_s_ * 1000));
     return options;
@@ -65,6 +70,10 @@ class Put : public Putting {
         ->type_name("NAME")
         ->excludes(id);
     declare_options(*app);
+    app->add_option("--if-version", options_.if_version,
+                    "Replace only this version; 0: only if there is no object")
+        ->transform(is_version())
+        ->type_name("VERSION");
     add_no_progress(*app, options_.no_progress);
     add_examples(*app,
                  "  objctl put model.bin --name model-7 --keep\n"

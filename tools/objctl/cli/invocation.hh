@@ -32,6 +32,9 @@ struct PutOptions {
   uint32_t replicas = 1;
   bool durable = false;
   uint64_t ttl_ms = 0;  // 0: none
+  bool replace = false;
+  bool visible = false;
+  std::optional<uint64_t> if_version{};  // 0: there must be no object
 };
 
 struct PutManyOptions {

@@ -16,7 +16,8 @@ namespace {
 constexpr int32_t kLookupTimeoutMs = 10'000;
 constexpr size_t kLookupOperations = 64;
 
-std::string presence_line(const ObjectName& object, const obj_presence& found, bool as_json) {
+std::string presence_line(const ObjectName& object, const obj_presence& found, uint64_t version,
+                          bool as_json) {
   constexpr std::array<const char*, 8> kPlaces = {
       "unknown",       "nowhere",       "creating",       "local memory",
       "local storage", "remote memory", "remote storage", "shared storage"};
@@ -28,7 +29,8 @@ std::string presence_line(const ObjectName& object, const obj_presence& found, b
                       {"present", is_known ? Json(is_present) : Json()},
                       {"place", place},
                       {"data_bytes", found.data_bytes},
-                      {"metadata_bytes", found.metadata_bytes}});
+                      {"metadata_bytes", found.metadata_bytes},
+                      {"version", version}});
   }
   if (!is_present) return id_text(object.id) + (is_known ? "  absent\n" : "  unknown\n");
   return id_text(object.id) + "  present  " + std::to_string(found.data_bytes) + "  " + place +
@@ -44,12 +46,17 @@ Outcome<int> run(const LookupOptions& options, const GlobalOptions& global) {
   ids.reserve(options.objects.size());
   for (const ObjectName& object : options.objects) ids.push_back(object.id);
   std::vector<obj_presence> found(ids.size());
-  const int status = obj_lookup(session.get(), ids.data(), ids.size(),
-                                global.timeout_ms.value_or(kLookupTimeoutMs), found.data());
+  std::vector<uint64_t> versions(ids.size());
+  const int32_t timeout_ms = global.timeout_ms.value_or(kLookupTimeoutMs);
+  int status = obj_lookup_versions(session.get(), ids.data(), ids.size(), timeout_ms, found.data(),
+                                   versions.data());
+  if (status == OBJ_EREFUSED) {  // this objd knows no versions
+    status = obj_lookup(session.get(), ids.data(), ids.size(), timeout_ms, found.data());
+  }
   bool are_all_present = true;
   for (size_t i = 0; i < ids.size(); i++) {
     are_all_present = are_all_present && found[i].status == OBJ_OK;
-    OBJCTL_DO(print(presence_line(options.objects[i], found[i], global.json)));
+    OBJCTL_DO(print(presence_line(options.objects[i], found[i], versions[i], global.json)));
   }
   if (status != OBJ_OK) return library_failure(status, "lookup");
   return are_all_present ? kExitOk : kExitFailed;

@@ -107,7 +107,11 @@ int32_t default_timeout_ms(const PutOptions& options, uint64_t size_bytes) {
 obj_put_options library_options(const PutOptions& options) {
   obj_put_options how = OBJ_PUT_OPTIONS_INIT;
   how.flags = (options.keep ? OBJ_PUT_KEEP : 0) | (options.cache ? OBJ_PUT_CACHE : 0) |
-              (options.exclusive ? OBJ_PUT_EXCLUSIVE : 0) | (options.durable ? OBJ_PUT_DURABLE : 0);
+              (options.exclusive ? OBJ_PUT_EXCLUSIVE : 0) |
+              (options.durable ? OBJ_PUT_DURABLE : 0) | (options.replace ? OBJ_PUT_REPLACE : 0) |
+              (options.visible ? OBJ_PUT_VISIBLE : 0) |
+              (options.if_version ? OBJ_PUT_IF_VERSION : 0);
+  how.if_version = options.if_version.value_or(0);
   how.replicas = options.replicas;
   how.ttl_ms = options.ttl_ms;
   if (!options.name.empty()) how.name = options.name.c_str();
@@ -151,7 +155,8 @@ Outcome<int> run(const PutOptions& options, const GlobalOptions& global) {
                                                       {"seconds", took.count()}})
                                          : id + "\n");
   if (printed) return kExitOk;
-  obj_delete(session.get(), &object.id);  // nobody would know its name
+  // Nobody would know its name. The old value of a replace is gone, so the new one stays.
+  if (!options.replace && !options.if_version) obj_delete(session.get(), &object.id);
   return std::unexpected(printed.error());
 }
 
