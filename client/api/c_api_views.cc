@@ -27,6 +27,19 @@ size_t offset_in_page(const void* address) {
   return reinterpret_cast<uintptr_t>(address) % static_cast<size_t>(::sysconf(_SC_PAGESIZE));
 }
 
+// A free address with the offset of `page` in a huge page, as a hint for mmap(). Only at such an
+// address does one fault map a whole huge page of the arena.
+void* address_like(const void* page, size_t size_bytes) {
+  constexpr size_t kHugePageBytes = size_t{2} << 20;
+  if (size_bytes < kHugePageBytes) return nullptr;
+  void* const room = ::mmap(nullptr, size_bytes + kHugePageBytes, PROT_NONE,
+                            MAP_PRIVATE | MAP_ANONYMOUS | MAP_NORESERVE, -1, 0);
+  if (room == MAP_FAILED) return nullptr;
+  ::munmap(room, size_bytes + kHugePageBytes);
+  const uintptr_t distance = reinterpret_cast<uintptr_t>(page) - reinterpret_cast<uintptr_t>(room);
+  return static_cast<std::byte*>(room) + distance % kHugePageBytes;
+}
+
 // A write to a private hugetlb page ends the process with SIGBUS if the pool is empty.
 bool has_ordinary_pages(int file) {
   struct statfs found{};
@@ -59,9 +72,9 @@ int obj_map_private(obj_client* client, const obj_view* view, void** data) {
     }
     const size_t lead = offset_in_page(view->data);
     const auto* const page = static_cast<const std::byte*>(view->data) - lead;
-    void* const start =
-        ::mmap(nullptr, lead + view->data_bytes, PROT_READ | PROT_WRITE,
-               MAP_PRIVATE | MAP_NORESERVE, session.arena_file(), page - session.arena_start());
+    void* const start = ::mmap(address_like(page, lead + view->data_bytes), lead + view->data_bytes,
+                               PROT_READ | PROT_WRITE, MAP_PRIVATE | MAP_NORESERVE,
+                               session.arena_file(), page - session.arena_start());
     if (start == MAP_FAILED) {
       return fail(OBJ_ENOMEM, "obj_map_private: mmap: %s", std::strerror(errno));
     }

@@ -41,6 +41,16 @@ def test_a_large_writable_array_is_no_copy_and_pins_its_object(store):
     assert views(store, "a") == 0
 
 
+def test_a_writable_array_lies_on_huge_pages_as_its_object_does():
+    with objd.start("32M", huge_pages="transparent") as store:
+        store.put_many({str(number): np.ones(5 * MIB + 9000, "u1") for number in range(3)})
+        for key in "012":
+            shared, private = store.get(key), store.get(key, writable=True)
+            assert (private.ctypes.data - shared.ctypes.data) % (2 * MIB) == 0 and private.all()
+            private[3 * MIB] = 0
+            assert shared.all() and private.sum() == len(private) - 1
+
+
 def test_frames_and_foreign_objects_can_be_writable(store):
     store.put("frame", pd.DataFrame({"x": [1.0, None] * 20000}))
     frame = store.get("frame", writable=True)
