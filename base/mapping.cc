@@ -54,6 +54,21 @@ Result<Mapping> Mapping::map(int fd, uint64_t size_bytes, Access access, uint64_
   return Mapping(start, size_bytes);
 }
 
+// The zeros are mapped elsewhere first, because a MAP_FIXED that fails may leave a hole.
+bool Mapping::replace_by_zeros(Access access) const {
+  if (start_ == nullptr) return true;
+  const int protection = access == Access::kReadWrite ? PROT_READ | PROT_WRITE : PROT_READ;
+  void* const zeros =
+      ::mmap(nullptr, size_bytes_, protection, MAP_PRIVATE | MAP_ANONYMOUS | MAP_NORESERVE, -1, 0);
+  if (zeros == MAP_FAILED) return false;
+  ::madvise(zeros, size_bytes_, MADV_DONTDUMP);
+  if (::mremap(zeros, size_bytes_, size_bytes_, MREMAP_MAYMOVE | MREMAP_FIXED, start_) == start_) {
+    return true;
+  }
+  ::munmap(zeros, size_bytes_);
+  return false;
+}
+
 Mapping::Mapping(Mapping&& other) noexcept
     : start_(std::exchange(other.start_, nullptr)),
       size_bytes_(std::exchange(other.size_bytes_, 0)) {}

@@ -29,6 +29,10 @@ class Mapping {
   // Empty for nothing. Writable only with kReadWrite.
   std::span<std::byte> bytes() const { return {start_, size_bytes_}; }
 
+  // Puts private zeros in the file's place, in one step for all threads. False: nothing has
+  // changed.
+  bool replace_by_zeros(Access access) const;
+
  private:
   Mapping(std::byte* start, size_t size_bytes) : start_(start), size_bytes_(size_bytes) {}
 

@@ -44,7 +44,7 @@ Status fail(Status status, const char* format, ...) {
 
 Status disconnected() {
   return fail(OBJ_EDISCONNECTED,
-              "objd is gone: close this client and open a new one when objd is back");
+              "objd is gone: this client reconnects at its next call, once objd is back");
 }
 
 Status report_unsupported(const char* what) {

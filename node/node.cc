@@ -225,6 +225,7 @@ std::expected<std::unique_ptr<Node>, std::string> Node::start(const NodeConfig& 
   // After storage, whose lock is the better explanation where the journal lies in its directory.
   if (!node->journal_.why_refused().empty()) return std::unexpected(node->journal_.why_refused());
   if (id_files) id_files->save(with_id.cluster.node_id);
+  node->scope_users_.load();
   if (!config.cluster.is_alone()) {
     if (auto started = node->start_cluster(); !started) return std::unexpected(started.error());
     node->hear_of_deletes();
@@ -580,6 +581,7 @@ std::vector<int> Node::on_hello(const Hello& hello, const Peer& peer, Welcome& w
     refuse(welcome, WelcomeStatus::kSystem, why_no_session(session.error()));
     return {};
   }
+  session->set_client_name({incarnation_, session->id()});
   welcome.session_id = session->id();
   welcome.pins_max = *pins;
   welcome.requests_max = *requests;
@@ -639,6 +641,10 @@ void Node::on_line_status(SessionId session, const session::StatusQuery& query) 
     case StatusTopic::kUnregisterBuffer:
       return lines_.at(session)->answer_with(
           buffers_.remove(session, session::argument_of<uint32_t>(query)));
+    case StatusTopic::kResume:
+      scope_users_.resume(*sessions_.peek(session),
+                          session::argument_of<session::ClientName>(query));
+      return answer("");
     case StatusTopic::kWhere:
       return report_locations(cluster_.get(), object_of(query), now_ns, answer);
     case StatusTopic::kRecordUrl:

@@ -22,6 +22,7 @@
 #include "node/loss_sockets.hh"
 #include "node/node_core.hh"
 #include "node/process_memory.hh"
+#include "node/restart/scope_users.hh"
 #include "node/session/request_pump.hh"
 #include "node/session/session_line.hh"
 #include "node/session/session_set.hh"
@@ -121,6 +122,7 @@ class Node : private HelloHandler, private LineEvents {
   NodeJournal journal_;
   NodeCore core_;
   BufferService buffers_;
+  ScopeUsers scope_users_{journal_, core_.service().scope_members(), sessions_, reactor_};
   Auditor auditor_{core_.store(), core_.timers()};
   RequestPump pump_;
   Acceptor acceptor_;

@@ -41,11 +41,14 @@ void obj_close(obj_client* client) {
   if (client == nullptr) return;
   if (client->liveness().is_own()) {
     // A forked child may hold a copy of the socket, so that closing ours alone would end nothing.
-    client->progress().end();
+    client->sessions.latest().progress().end();
     delete client;
   } else {
     // Its locks may be held by threads that this process does not have, so it is not destroyed.
-    client->leave_in_child();
+    client->sessions.find([](Client& each) {
+      each.leave_in_child();
+      return false;
+    });
   }
 }
 
@@ -95,11 +98,14 @@ int obj_create_with(obj_client* client, const obj_id* id, uint64_t data_bytes,
 }
 
 static int end_buffer(obj_client* client, Order::Kind kind, obj_buffer* buffer) {
-  const int status = with(
-      client, [&](Client& session) { return obj::client::end_buffer(session, kind, *buffer); });
-  // With objd its objects under construction are gone.
-  if (status == OBJ_EDISCONNECTED) *buffer = obj_buffer{};
-  return status;
+  return with_dead_or_alive(session_of(client, *buffer), [&](Client& session) {
+    const Status status = session.liveness().usable()
+                              ? obj::client::end_buffer(session, kind, *buffer)
+                              : session.why_unusable();
+    // With objd its objects under construction are gone.
+    if (status == OBJ_EDISCONNECTED) close_buffer(session, *buffer);
+    return status;
+  });
 }
 
 int obj_seal(obj_client* client, obj_buffer* buffer) {
@@ -114,32 +120,52 @@ int obj_abort(obj_client* client, obj_buffer* buffer) {
 
 // ---- get ---------------------------------------------------------------------------------------
 
+[[gnu::noinline]] static int get_after_miss(obj_client* client, const obj_id* id,
+                                            int32_t timeout_ms, obj_view* view) {
+  return with(client,
+              [&](Client& session) { return obj::client::get(session, *id, timeout_ms, *view); });
+}
+
 // All in one piece. With so few instructions the CPU reaches the next get while this one waits for
 // memory.
 [[gnu::flatten]] int obj_get(obj_client* client, const obj_id* id, int32_t timeout_ms,
                              obj_view* view) {
   if (any_null(client, id, view)) [[unlikely]]
     return null_argument("obj_get");
-  return with(client,
-              [&](Client& session) { return obj::client::get(session, *id, timeout_ms, *view); });
+  try {
+    if (client->liveness().usable() &&
+        client->reader().try_view(id_of(*id), *view) == LocalReader::Attempt::kViewed) [[likely]]
+      return OBJ_OK;
+  } catch (const std::bad_alloc&) {
+    return out_of_memory();
+  }
+  return get_after_miss(client, id, timeout_ms, view);
 }
 
-int obj_release(obj_client* client, obj_view* view) {
-  if (any_null(client, view)) [[unlikely]]
-    return null_argument("obj_release");
-  return with_dead_or_alive(client, [&](Client& session) -> int {
-    if (session.reader().release(*view)) [[likely]]
-      return OBJ_OK;
-    if (obj::client::release_in_file(session, *view)) return OBJ_OK;
+[[gnu::noinline]] static int release_slowly(obj_client* client, obj_view* view) {
+  return with_dead_or_alive(session_of(client, *view), [&](Client& session) -> int {
+    if (session.reader().release(*view) || release_in_file(session, *view)) return OBJ_OK;
     return fail(OBJ_EINVAL,
                 "obj_release: the view is empty, released already, or another client's");
   });
 }
 
+int obj_release(obj_client* client, obj_view* view) {
+  if (any_null(client, view)) [[unlikely]]
+    return null_argument("obj_release");
+  if (client->liveness().usable() && client->reader().release(*view)) [[likely]]
+    return OBJ_OK;
+  return release_slowly(client, view);
+}
+
 int obj_release_many(obj_client* client, obj_view* views, size_t count) {
   if (client == nullptr || lacks_bytes(views, count)) return null_argument("obj_release_many");
+  Client& latest = client->sessions.latest();
+  for (obj_view& view : std::span(views, client->sessions.has_reconnected() ? count : 0)) {
+    if (&session_of(client, view) != &latest) release_slowly(client, &view);
+  }
   return with_dead_or_alive(
-      client, [&](Client& session) { return obj::client::release_many(session, {views, count}); });
+      latest, [&](Client& session) { return obj::client::release_many(session, {views, count}); });
 }
 
 int obj_contains(obj_client* client, const obj_id* id, int* present) {
@@ -270,8 +296,11 @@ int obj_list(obj_client* client, uint64_t* cursor, obj_info* infos, size_t capac
     if (*cursor > session.table().slot_count()) {
       return fail(OBJ_EINVAL, "obj_list: the cursor is not one that obj_list() returned");
     }
+    uint64_t next = *cursor;
+    const size_t listed = obj::client::list_objects(session.table(), next, {infos, capacity});
     if (!session.table().is_served()) return disconnected();
-    *count = obj::client::list_objects(session.table(), *cursor, {infos, capacity});
+    *cursor = next;
+    *count = listed;
     return OBJ_OK;
   });
 }

@@ -79,11 +79,15 @@ int run_multi_get(const char* name, obj_client* client, const Key* keys, size_t 
   if (client == nullptr || (count != 0 && any_null(keys, views, statuses))) {
     return null_argument(name);
   }
-  try {
-    return get_many(*client, get_many_of(keys, count, timeout_ms, flags, views, statuses));
-  } catch (const std::bad_alloc&) {
-    return out_of_memory();
+  const OrStatus<Client*> current = current_session(client);
+  if (!current) {
+    std::fill_n(views, count, obj_view{});
+    std::fill_n(statuses, count, current.error());
+    return current.error();
   }
+  return with_dead_or_alive(**current, [&](Client& session) {
+    return get_many(session, get_many_of(keys, count, timeout_ms, flags, views, statuses));
+  });
 }
 
 }  // namespace
@@ -177,8 +181,8 @@ int obj_wait_object_async(obj_client* client, const obj_id* id, int32_t timeout_
 int obj_completion_fd(obj_client* client, int* fd) {
   using namespace obj::client;
   if (any_null(client, fd)) return null_argument("obj_completion_fd");
-  return with_dead_or_alive(client, [&](Client& session) -> int {
-    const auto made = session.progress().completion_fd();
+  return with_dead_or_alive(*client, [&](Client&) -> int {
+    const auto made = client->sessions.completion_fd();
     if (!made) return made.error();
     *fd = *made;
     return OBJ_OK;
@@ -188,7 +192,7 @@ int obj_completion_fd(obj_client* client, int* fd) {
 int obj_watch(obj_client* client, obj_request* request, void* context) {
   using namespace obj::client;
   if (any_null(client, request)) return null_argument("obj_watch");
-  return with_dead_or_alive(client,
+  return with_dead_or_alive(session_of(client, request),
                             [&](Client& session) { return watch(session, *request, context); });
 }
 
@@ -197,7 +201,14 @@ int obj_collect(obj_client* client, obj_completion* completions, size_t capacity
   if (any_null(client, completions, count)) return null_argument("obj_collect");
   if (capacity == 0) return fail(OBJ_EINVAL, "obj_collect: the capacity is 0");
   *count = 0;
-  return with_dead_or_alive(client, [&](Client& session) {
+  const auto collect = [&](Client& session) {
     return collect_watched(session, {completions, capacity}, *count);
-  });
+  };
+  Client& latest = client->sessions.latest();
+  const auto reports_earlier = [&](Client& each) {
+    if (&each == &latest || !each.liveness().is_own() || each.progress().is_spent()) return false;
+    return with_dead_or_alive(each, collect) == OBJ_OK && *count > 0;
+  };
+  if (client->sessions.find(reports_earlier) != nullptr) return OBJ_OK;
+  return with_dead_or_alive(latest, collect);
 }

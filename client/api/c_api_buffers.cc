@@ -200,6 +200,15 @@ Status unregister_buffer(Client& client, const void* memory, bool is_allocated) 
   return done || done.error() == OBJ_EDISCONNECTED ? OBJ_OK : done.error();
 }
 
+int unregister_in_any(obj_client* client, const void* memory, bool is_allocated) {
+  if (!client->liveness().is_own()) return client->why_unusable();
+  Client* const owner =
+      client->sessions.find([&](Client& each) { return each.buffers().has(memory); });
+  return with_dead_or_alive(owner != nullptr ? *owner : *client, [&](Client& session) -> int {
+    return unregister_buffer(session, memory, is_allocated);
+  });
+}
+
 }  // namespace
 }  // namespace obj::client
 
@@ -216,9 +225,7 @@ int obj_alloc(obj_client* client, uint64_t size_bytes, void** memory) {
 
 int obj_free(obj_client* client, void* memory) {
   if (any_null(client, memory)) return null_argument("obj_free");
-  return obj::client::with_dead_or_alive(client, [&](Client& session) -> int {
-    return obj::client::unregister_buffer(session, memory, true);
-  });
+  return obj::client::unregister_in_any(client, memory, true);
 }
 
 int obj_register(obj_client* client, void* memory, uint64_t size_bytes, int fd, uint64_t offset) {
@@ -230,7 +237,5 @@ int obj_register(obj_client* client, void* memory, uint64_t size_bytes, int fd, 
 
 int obj_unregister(obj_client* client, void* memory) {
   if (any_null(client, memory)) return null_argument("obj_unregister");
-  return obj::client::with_dead_or_alive(client, [&](Client& session) -> int {
-    return obj::client::unregister_buffer(session, memory, false);
-  });
+  return obj::client::unregister_in_any(client, memory, false);
 }

@@ -37,7 +37,7 @@ int checked_read(const char* name, obj_client* client, std::span<obj_range> rang
   if (client == nullptr) return mark_all(null_argument(name));
   const auto options = checked_range_options(name, given);
   if (!options) return mark_all(options.error());
-  if (!client->liveness().usable()) return mark_all(client->why_unusable());
+  if (const auto current = current_session(client); !current) return mark_all(current.error());
   mark_all(OBJ_ENOMEM);  // stays so if this process runs out of memory
   return read(*options);
 }

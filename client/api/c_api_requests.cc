@@ -3,6 +3,10 @@
 
 #include "client/api/c_boundary.hh"
 
+#include <algorithm>
+#include <span>
+#include <vector>
+
 #include "client/api/async_calls.hh"
 
 using obj::client::any_null;
@@ -12,6 +16,7 @@ using obj::client::lacks_bytes;
 using obj::client::new_object;
 using obj::client::NewObject;
 using obj::client::null_argument;
+using obj::client::session_of;
 using obj::client::start;
 using obj::client::with_dead_or_alive;
 using obj::client::with_options;
@@ -70,8 +75,13 @@ int obj_create_with_async(obj_client* client, const obj_id* id, uint64_t data_by
 
 int obj_seal_async(obj_client* client, obj_buffer* buffer, obj_request** request) {
   if (any_null(client, buffer, request)) return null_argument("obj_seal_async");
-  return start(client, request,
-               [&](Client& session) { return obj::client::start_seal(session, *buffer); });
+  return with_dead_or_alive(session_of(client, *buffer), [&](Client& session) -> int {
+    if (!session.liveness().usable()) return session.why_unusable();
+    const auto started = obj::client::start_seal(session, *buffer);
+    if (!started) return started.error();
+    *request = *started;
+    return OBJ_OK;
+  });
 }
 
 int obj_get_async(obj_client* client, const obj_id* id, int32_t timeout_ms, obj_view* view,
@@ -104,16 +114,45 @@ int obj_restore_async(obj_client* client, const obj_id* id, int32_t timeout_ms,
 
 int obj_test(obj_client* client, obj_request** request, int* done, int* status) {
   if (any_null(client, request, done)) return null_argument("obj_test");
-  return with_dead_or_alive(
-      client, [&](Client& session) { return obj::client::test(session, *request, *done, status); });
+  return with_dead_or_alive(session_of(client, *request), [&](Client& session) {
+    return obj::client::test(session, *request, *done, status);
+  });
 }
 
+// Calls `wait` with the requests of one session, and null in the places of the others.
+template <class Wait>
+static int wait_in(obj_client* client, Client& session, std::span<obj_request*> requests,
+                   Wait wait) {
+  return with_dead_or_alive(session, [&](Client&) -> int {
+    if (!client->sessions.has_reconnected()) return wait(session, requests);
+    std::vector<obj_request*> own(requests.size());
+    const auto is_own = [&](size_t i) { return &session_of(client, requests[i]) == &session; };
+    for (size_t i = 0; i < own.size(); i++) own[i] = is_own(i) ? requests[i] : nullptr;
+    const int status = wait(session, own);
+    for (size_t i = 0; i < own.size(); i++) requests[i] = is_own(i) ? own[i] : requests[i];
+    return status;
+  });
+}
+
+// The requests of earlier sessions have ended. They stay while one of the latest is pending, so
+// that OBJ_ETIMEOUT hides no failure.
 int obj_wait_all(obj_client* client, obj_request** requests, size_t count, int32_t timeout_ms,
                  int* statuses) {
   if (client == nullptr || lacks_bytes(requests, count)) return null_argument("obj_wait_all");
-  return with_dead_or_alive(client, [&](Client& session) {
-    return obj::client::wait_all(session, {requests, count}, timeout_ms, statuses);
+  int result = OBJ_OK;
+  client->sessions.find([&](Client& each) {
+    bool is_pending = false;
+    const auto wait = [&](Client& session, std::span<obj_request*> own) {
+      const int status = obj::client::wait_all(session, own, timeout_ms, statuses);
+      is_pending =
+          std::ranges::any_of(own, [](const obj_request* left) { return left != nullptr; });
+      return status;
+    };
+    const int status = wait_in(client, each, {requests, count}, wait);
+    if (status != OBJ_OK) result = status;
+    return is_pending;
   });
+  return result;
 }
 
 int obj_wait_any(obj_client* client, obj_request** requests, size_t count, int32_t timeout_ms,
@@ -121,13 +160,21 @@ int obj_wait_any(obj_client* client, obj_request** requests, size_t count, int32
   if (any_null(client, index) || lacks_bytes(requests, count)) {
     return null_argument("obj_wait_any");
   }
-  return with_dead_or_alive(client, [&](Client& session) {
-    return obj::client::wait_any(session, {requests, count}, timeout_ms, *index, status);
-  });
+  Client* const latest = &client->sessions.latest();
+  Client* oldest = latest;
+  for (const obj_request* each :
+       std::span(requests, client->sessions.has_reconnected() ? count : 0)) {
+    if (oldest == latest && each != nullptr) oldest = &session_of(client, each);
+  }
+  return wait_in(client, *oldest, {requests, count},
+                 [&](Client& session, std::span<obj_request*> own) {
+                   return obj::client::wait_any(session, own, timeout_ms, *index, status);
+                 });
 }
 
 int obj_cancel(obj_client* client, obj_request* request) {
   if (any_null(client, request)) return null_argument("obj_cancel");
-  return with_dead_or_alive(
-      client, [&](Client& session) { return obj::client::cancel(session, *request); });
+  return with_dead_or_alive(session_of(client, request), [&](Client& session) {
+    return obj::client::cancel(session, *request);
+  });
 }

@@ -54,12 +54,13 @@ using namespace obj::client;
 int obj_lookup(obj_client* client, const obj_id* ids, size_t count, int32_t timeout_ms,
                obj_presence* found) {
   if (client == nullptr || (count != 0 && any_null(ids, found))) return null_argument("obj_lookup");
-  if (!client->liveness().usable()) {
-    const int status = client->why_unusable();
+  const OrStatus<Client*> current = current_session(client);
+  if (!current) {
+    const int status = current.error();
     std::fill_n(found, count, obj_presence{status, OBJ_PLACE_UNKNOWN, 0, 0});
     return status;
   }
-  return with_dead_or_alive(client, [&](Client& session) {
+  return with_dead_or_alive(**current, [&](Client& session) {
     return run_batch(session, std::make_unique<LookupBatch>(session, std::span(ids, count),
                                                             timeout_ms, std::span(found, count)));
   });

@@ -63,7 +63,8 @@ bool lies_in_arena(const Client& client, const obj_view& view) {
 
 int obj_map_private(obj_client* client, const obj_view* view, void** data) {
   if (any_null(client, view, data)) return null_argument("obj_map_private");
-  return obj::client::with_dead_or_alive(client, [&](Client& session) -> int {
+  Client& owner = obj::client::session_of(client, *view);
+  return obj::client::with_dead_or_alive(owner, [&](Client& session) -> int {
     if (view->data_bytes == 0) return fail(OBJ_EINVAL, "obj_map_private: the view has no data");
     if (!lies_in_arena(session, *view) || !has_ordinary_pages(session.arena_file())) {
       return fail(OBJ_EUNAVAILABLE,
@@ -94,10 +95,11 @@ int obj_inherit(obj_client* client, const obj_client* inherited, obj_view* views
     return null_argument("obj_inherit");
   }
   return obj::client::with(client, [&](Client& session) -> int {
-    if (!is_same_file(session.arena_file(), inherited->arena_file())) {
+    const Client& parent = inherited->sessions.latest();
+    if (!is_same_file(session.arena_file(), parent.arena_file())) {
       return fail(OBJ_EDISCONNECTED, "obj_inherit: the two clients are not of the same objd");
     }
-    if (!session.reader().inherit(inherited->reader(), std::span(views, count))) {
+    if (!session.reader().inherit(parent.reader(), std::span(views, count))) {
       return fail(OBJ_ELIMIT, "obj_inherit: open a new client, with the pins_max of the parent's");
     }
     // See "Forks" in docs/internals/pin_protocol.md. No object has this id, so objd is asked.

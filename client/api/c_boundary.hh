@@ -25,28 +25,49 @@ bool any_null(const Pointers*... pointers) {
   return (... || (pointers == nullptr));
 }
 
-// Calls `call` with the client, if that may be used at all.
+// The session for a new call. It reconnects if the daemon is gone.
+inline OrStatus<Client*> current_session(obj_client* client) {
+  Client& latest = client->sessions.latest();
+  if (latest.is_current()) [[likely]]
+    return &latest;
+  return client->sessions.recover();
+}
+
+// Calls `call` with a session, also after its daemon is gone; a fork is all that stands in its way.
 template <class Call>
-int with(obj_client* client, Call&& call) {
-  if (!client->liveness().usable()) [[unlikely]]
-    return client->why_unusable();
+int with_dead_or_alive(Client& session, Call&& call) {
+  if (!session.liveness().is_own()) [[unlikely]]
+    return session.why_unusable();
   try {
-    return call(*client);
+    const int status = call(session);
+    if (!session.liveness().usable()) [[unlikely]]
+      session.let_go();
+    return status;
   } catch (const std::bad_alloc&) {
     return out_of_memory();
   }
 }
 
-// The same for calls that are useful after objd is gone; a fork is all that stands in their way.
+// Calls `call` with the client's current session, if it has one.
 template <class Call>
-int with_dead_or_alive(obj_client* client, Call&& call) {
-  if (!client->liveness().is_own()) [[unlikely]]
-    return client->why_unusable();
-  try {
-    return call(*client);
-  } catch (const std::bad_alloc&) {
-    return out_of_memory();
-  }
+int with(obj_client* client, Call&& call) {
+  const OrStatus<Client*> session = current_session(client);
+  if (!session) [[unlikely]]
+    return session.error();
+  return with_dead_or_alive(**session, call);
+}
+
+// The session that has made it.
+inline Client& session_of(obj_client* client, const obj_buffer& buffer) {
+  return client->sessions.owner_of(static_cast<uint32_t>(buffer.private_[1] >> 32));
+}
+inline Client& session_of(obj_client* client, const obj_view& view) {
+  return client->sessions.owner_of(static_cast<uint32_t>(view.private_[1] >> 32));
+}
+inline Client& session_of(obj_client* client, const obj_request* request) {
+  // In a forked child the request may be gone.
+  const bool is_known = request != nullptr && client->liveness().is_own();
+  return client->sessions.owner_of(is_known ? request->client_serial : 0);
 }
 
 // The same for a call that starts a request.

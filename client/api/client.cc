@@ -6,6 +6,7 @@
 #include <sys/syscall.h>
 #include <unistd.h>
 
+#include <algorithm>
 #include <atomic>
 #include <cstring>
 #include <utility>
@@ -55,12 +56,16 @@ OrStatus<std::unique_ptr<obj_client>> Client::open(const OpenRequest& request) {
     return std::unexpected(fail(OBJ_ESYSTEM, "obj_open: %s: %s", epoch.error().where,
                                 std::strerror(epoch.error().system_errno)));
   }
-  auto greeting = shake_hands(request);
-  if (!greeting) return std::unexpected(greeting.error());
-  auto link = SessionLink::establish(std::move(*greeting), request.read_only);
+  auto link = connect(request);
   if (!link) return std::unexpected(link.error());
   register_for_membarrier();
   return std::make_unique<obj_client>(*epoch, std::move(*link), request);
+}
+
+OrStatus<SessionLink> Client::connect(const OpenRequest& request) {
+  auto greeting = shake_hands(request);
+  if (!greeting) return std::unexpected(greeting.error());
+  return SessionLink::establish(std::move(*greeting), request.read_only);
 }
 
 Client::Client(ForkEpoch epoch, SessionLink link, const OpenRequest& request)
@@ -100,8 +105,25 @@ Status Client::why_unusable() const {
     return fail(OBJ_EFORKED,
                 "this client was opened by the parent process: open one in the child after fork()");
   }
-  return fail(OBJ_EDISCONNECTED,
-              "objd is gone: close this client and open a new one when objd is back");
+  return disconnected();
+}
+
+// Other threads may be amid a call, so the addresses stay valid. The table goes first: a thread
+// that has pinned in it has stored its cell by then, and no later pin succeeds.
+void Client::let_go() {
+  using enum Mapping::Access;
+  const std::lock_guard lock(let_go_mutex_);
+  if (holds_ == Holds::kNothing || link_.table.is_served()) return;
+  if (holds_ == Holds::kAll && !link_.control.replace_by_zeros(kReadOnly)) return;
+  holds_ = Holds::kArena;
+  const uint32_t used = std::min(header_of(link_).pin_cells_used.load(), link_.layout.pins_max);
+  while (clear_cells_ < used && reader_.pin_word(clear_cells_) == 0) clear_cells_++;
+  if (clear_cells_ < used || open_buffers_.load(std::memory_order_relaxed) > 0) return;
+  if (!link_.arena.replace_by_zeros(kReadOnly)) return;
+  if (!link_.writable_arena.replace_by_zeros(kReadWrite)) return;
+  link_.arena_file = UniqueFd(-1);
+  fallback_.replace_file(link_.socket.get());
+  holds_ = Holds::kNothing;
 }
 
 void Client::leave_in_child() {

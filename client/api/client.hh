@@ -2,13 +2,18 @@
 // client/api/client.hh -- one open session: its parts, in the order in which they need each other.
 #pragma once
 
+#include <atomic>
 #include <cstdint>
 #include <memory>
+#include <mutex>
+#include <string>
+#include <utility>
 
 #include <obj/obj.h>
 
 #include "client/api/range_lanes.hh"
 #include "client/api/seal_terms.hh"
+#include "client/api/session_chain.hh"
 #include "client/local/arena_writer.hh"
 #include "client/rpc/exchange.hh"
 #include "client/local/extent_bounds.hh"
@@ -35,6 +40,8 @@ class Client {
  public:
   // Connects to the daemon. Statuses as obj_open().
   static OrStatus<std::unique_ptr<obj_client>> open(const OpenRequest& request);
+  // The same for a session alone.
+  static OrStatus<SessionLink> connect(const OpenRequest& request);
   Client(ForkEpoch epoch, SessionLink link, const OpenRequest& request);
   Client(const Client&) = delete;
   Client& operator=(const Client&) = delete;
@@ -46,6 +53,16 @@ class Client {
   // holder may not exist here), and touches nothing of the parent's. The object is left as it is,
   // unusable.
   void leave_in_child();
+
+  // Whether it is usable, and its table is that of a daemon that runs.
+  bool is_current() const { return liveness_.usable() && link_.table.is_served(); }
+  // If its daemon is gone, it gives up that daemon's memory, once no view or buffer points into it.
+  // REQUIRES: the session has ended, and this is no forked child.
+  void let_go();
+  // Of the buffers of obj_create() that the user holds.
+  void count_buffers(int64_t change) { open_buffers_.fetch_add(change, std::memory_order_relaxed); }
+  const session::ClientName& name() const { return link_.name; }
+  const std::string& socket_path() const { return link_.socket_path; }
 
   LocalReader& reader() { return reader_; }
   const LocalReader& reader() const { return reader_; }
@@ -73,9 +90,6 @@ class Client {
   // Not 0, and no other client's of this process; in views and buffers.
   uint32_t serial() const { return serial_; }
 
- protected:
-  ~Client() = default;
-
  private:
   // Fixed after construction.
   Liveness liveness_;
@@ -94,11 +108,22 @@ class Client {
   Progress progress_;
   StatusChannel status_channel_;
   SealTerms seal_terms_;
+
+  std::atomic<int64_t> open_buffers_ = 0;
+  std::mutex let_go_mutex_;
+  // Guarded by it.
+  enum class Holds : uint8_t { kAll, kArena, kNothing };
+  Holds holds_ = Holds::kAll;
+  uint32_t clear_cells_ = 0;  // the pin cells below it are clear for good
 };
 
 }  // namespace obj::client
 
-// The handle of obj.h is the client.
+// The handle of obj.h is the client's first session, so that the hit path follows no pointer.
 struct obj_client final : obj::client::Client {
-  using Client::Client;
+  obj_client(obj::client::ForkEpoch epoch, obj::client::SessionLink link,
+             const obj::client::OpenRequest& request)
+      : Client(epoch, std::move(link), request), sessions(*this, request) {}
+
+  obj::client::SessionChain sessions;
 };

@@ -83,7 +83,10 @@ Status save_buffer(Client& client, const obj_buffer& buffer) {
 }
 
 void close_buffer(Client& client, obj_buffer& buffer) {
-  if (const auto key = key_of(client, buffer)) client.fallback().drop(*key, buffer.data);
+  if (buffer.private_[1] >> 32 == client.serial()) {
+    if (const auto key = key_of(client, buffer)) client.fallback().drop(*key, buffer.data);
+    client.count_buffers(-1);
+  }
   buffer = obj_buffer{};
 }
 

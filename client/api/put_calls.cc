@@ -96,6 +96,7 @@ Status fill_buffer(Client& client, const Operation& operation, obj_buffer& buffe
   } else {
     start += operation.place_offset();
   }
+  client.count_buffers(1);
   buffer.data = start;
   buffer.metadata = start + metadata_offset(order.data_bytes);
   buffer.data_bytes = order.data_bytes;

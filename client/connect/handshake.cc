@@ -192,6 +192,7 @@ OrStatus<Greeting> shake_hands(const OpenRequest& given) {
   Greeting greeting{welcome,
                     std::move(*socket),
                     {UniqueFd(-1), UniqueFd(-1), UniqueFd(-1), UniqueFd(-1), UniqueFd(-1)}};
+  greeting.socket_path = request.socket_path;
   if (packet->fds.size() > session::kFdFallback) {
     greeting.fallback = std::move(packet->fds[session::kFdFallback]);
     packet->fds.pop_back();

@@ -3,6 +3,7 @@
 #pragma once
 
 #include <array>
+#include <string>
 
 #include "base/unique_fd.hh"
 #include "client/last_error.hh"
@@ -16,6 +17,7 @@ struct Greeting {
   UniqueFd socket;
   std::array<UniqueFd, session::kWelcomeFdCount> fds;  // by session::WelcomeFd
   UniqueFd fallback = UniqueFd(-1);                    // none if fallback_bytes is 0
+  std::string socket_path{};                           // that was chosen
 };
 
 // Connects, to the machine's objd if there is no socket of the user's own, and says hello. On

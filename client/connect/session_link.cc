@@ -128,7 +128,9 @@ OrStatus<SessionLink> SessionLink::establish(Greeting greeting, bool read_only) 
                      welcome.fallback_bytes,
                      welcome.node,
                      welcome.features,
-                     std::move(fds[kFdArena])};
+                     std::move(fds[kFdArena]),
+                     {welcome.incarnation, welcome.session_id},
+                     std::move(greeting.socket_path)};
 }
 
 }  // namespace obj::client

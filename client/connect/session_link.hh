@@ -3,6 +3,7 @@
 #pragma once
 
 #include <cstdint>
+#include <string>
 
 #include "base/mapping.hh"
 #include "base/unique_fd.hh"
@@ -31,6 +32,8 @@ struct SessionLink {
   uint32_t node;      // objd's number in its cluster, or 0
   uint32_t features;  // objd's
   UniqueFd arena_file;
+  session::ClientName name{};
+  std::string socket_path{};
 
   // Maps what the greeting brought, after checking that it is what the welcome says.
   // OBJ_EREFUSED: it is not; OBJ_ENOMEM, OBJ_ESYSTEM.

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "client/local/fallback_copies.hh"
 
+#include <fcntl.h>
 #include <sys/mman.h>
 #include <unistd.h>
 
@@ -88,6 +89,10 @@ Result<void> FallbackCopies::write(uint64_t offset, const void* data, uint64_t s
     size_bytes -= static_cast<uint64_t>(written);
   }
   return {};
+}
+
+void FallbackCopies::replace_file(int other) const {
+  if (file_.get() >= 0) ::dup3(other, file_.get(), O_CLOEXEC);
 }
 
 void FallbackCopies::leave_in_child() {

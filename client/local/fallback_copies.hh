@@ -48,6 +48,9 @@ class FallbackCopies {
   // Brings a user's bytes into the file. kSystem.
   Result<void> write(uint64_t offset, const void* data, uint64_t size_bytes) const;
 
+  // Lets go of the file. Its descriptor becomes a copy of `other`, since a put may still write.
+  void replace_file(int other) const;
+
   // In a forked child: gives up what it inherited, unless another thread was at it during the fork.
   void leave_in_child();
 

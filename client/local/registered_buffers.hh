@@ -46,6 +46,11 @@ class RegisteredBuffers {
   void confirm(const void* address, uint32_t number, Mapping allocated);
   void cancel(const void* address);
 
+  // Whether a buffer starts there.
+  bool has(const void* address) {
+    const std::lock_guard lock(mutex_);
+    return buffers_.contains(reinterpret_cast<uintptr_t>(address));
+  }
   // Removes the buffer that starts there. OBJ_EINVAL if there is none of that kind, or it is in
   // use.
   OrStatus<Buffer> take(const void* address, bool is_allocated);

@@ -50,6 +50,12 @@ void CompletionQueue::close_descriptors() {
   for (UniqueFd* const each : {&epoll_, &signal_, &timer_}) *each = UniqueFd(-1);
 }
 
+void CompletionQueue::stop_listening() {
+  for (const int each : {timer_.get(), line_.bell(), line_.socket()}) {
+    ::epoll_ctl(fd(), EPOLL_CTL_DEL, each, nullptr);
+  }
+}
+
 void CompletionQueue::add(Operation& operation, void* context) {
   pending_.push_back(&operation);
   operation.is_watched = true;

@@ -29,6 +29,10 @@ class CompletionQueue {
   // In a forked child, without the lock.
   void close_descriptors();
 
+  // Nothing is heard of objd any more, so only requests that are Done make it readable.
+  void stop_listening();
+  bool is_idle() const { return pending_.empty() && first_done_ == nullptr && !is_signalled_; }
+
   // May throw bad_alloc, and has then changed nothing.
   void add(Operation& operation, void* context);
   // A watched operation became Done or Granted.

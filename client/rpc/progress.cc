@@ -649,6 +649,7 @@ OrStatus<void> Progress::open_queue() {
   auto opened = CompletionQueue::open(line_);
   if (!opened) return std::unexpected(opened.error());
   queue_ = std::move(*opened);
+  if (is_superseded_) queue_->stop_listening();
   update_queue();
   return {};
 }
@@ -686,7 +687,20 @@ void Progress::arm_queue() {
 }
 
 void Progress::update_queue() {
-  if (queue_ != nullptr) queue_->update(is_dead_, std::min(idle_grant_ns_, batches_.due_ns()));
+  if (queue_ == nullptr) return;
+  queue_->update(is_dead_ && !is_superseded_, std::min(idle_grant_ns_, batches_.due_ns()));
+}
+
+void Progress::supersede() {
+  const std::lock_guard lock(mutex_);
+  is_superseded_ = true;
+  if (queue_ != nullptr) queue_->stop_listening();
+  update_queue();
+}
+
+bool Progress::is_spent() {
+  const std::lock_guard lock(mutex_);
+  return is_superseded_ && (queue_ == nullptr || queue_->is_idle());
 }
 
 void Progress::begin_collect() {

@@ -115,6 +115,10 @@ class Progress {
   std::optional<Completed> take_completed();
   // False: objd is gone, and no watched request is left to wait for.
   bool end_collect();
+  // A later session has taken over, so the end of this one no longer makes the descriptor readable.
+  void supersede();
+  // Whether it is superseded, and has no watched request to report.
+  bool is_spent();
   // In a forked child, without the lock.
   void leave_in_child();
 
@@ -195,6 +199,7 @@ class Progress {
   Followers followers_;
   bool is_led_ = false;
   bool is_dead_ = false;
+  bool is_superseded_ = false;
   uint32_t fruitless_tests_ = 0;
   std::vector<uint32_t> calls_to_end_;  // their kCallEnd waits for a tag
   uint32_t abandoned_ = 0;              // operations that still hold their tags

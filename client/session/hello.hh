@@ -32,12 +32,14 @@ inline constexpr uint16_t kFeatureEvictingDrain = 8;
 inline constexpr uint16_t kFeatureSilentRanges = 16;   // RangeVerdict::kSilent
 inline constexpr uint16_t kFeatureBuffers = 32;        // registered buffers, and ranges into them
 inline constexpr uint16_t kFeatureJudgedRanges = 64;   // RangeFailure
+inline constexpr uint16_t kFeatureResume = 128;        // StatusTopic::kResume
 inline constexpr uint16_t kFeatureReplace = 0x200;     // also PutTerms and VersionedPresence
 inline constexpr uint16_t kFeatureDelimiter = 0x4000;  // ListQuery::delimiter
 inline constexpr uint16_t kFeatureUses = 0x400;        // touches are in the LongTouchRings
-inline constexpr uint16_t kFeatures =
-    kFeatureReplace | kFeatureUses | kFeatureDelimiter | kFeatureUnsupported | kFeatureDurablePuts |
-    kFeatureEvictingDrain | kFeatureSilentRanges | kFeatureBuffers | kFeatureJudgedRanges;
+inline constexpr uint16_t kFeatures = kFeatureReplace | kFeatureUses | kFeatureDelimiter |
+                                      kFeatureUnsupported | kFeatureDurablePuts |
+                                      kFeatureEvictingDrain | kFeatureSilentRanges |
+                                      kFeatureBuffers | kFeatureJudgedRanges | kFeatureResume;
 inline constexpr uint32_t kNameBytes = 32;
 
 struct Hello {
@@ -95,10 +97,11 @@ enum class StatusTopic : uint32_t {
   // Each is answered with a socket that brings one BufferReply.
   kRegisterBuffer = 20,    // `id` is a BufferExtent; the client sends a BufferFile on the socket
   kUnregisterBuffer = 21,  // `id` begins with the buffer's number
+  kResume = 22,  // `id` is the ClientName of a client that has reconnected; the answer is empty
 };
 constexpr bool is_known(StatusTopic topic) {
   return topic <= StatusTopic::kRecordUrl || topic == StatusTopic::kScopes ||
-         (topic >= StatusTopic::kLosses && topic <= StatusTopic::kUnregisterBuffer);
+         (topic >= StatusTopic::kLosses && topic <= StatusTopic::kResume);
 }
 
 struct StatusQuery {
@@ -123,6 +126,14 @@ Argument argument_of(const StatusQuery& query) {
   std::memcpy(&argument, query.id, sizeof argument);
   return argument;
 }
+
+// Names a client in all its sessions, by the welcome of the first.
+struct ClientName {
+  uint64_t incarnation;  // 0
+  uint64_t session_id;   // 8
+
+  friend bool operator==(const ClientName&, const ClientName&) = default;
+};
 
 // The part of a file that is a registered buffer. See docs/internals/buffers.md.
 struct BufferExtent {

@@ -21,6 +21,7 @@ enum class JournalTable : uint8_t {
   kNode = 4,  // this node's own state
   kClock = 5,
   kMembership = 6,
+  kScopeUsers = 7,
   kEpoch = 8,      // of the decision store
   kDecisions = 9,  // the first of those from here on: one for each DecisionTable
 };

@@ -63,6 +63,8 @@ class Dispatcher {
     context_.name_of_scope = [&lifetimes](ScopeId id) { return lifetimes.table().name_of(id); };
   }
   ClusterListeners cluster_listeners() { return {gets_, prefetcher_, deleter_}; }
+  // REQUIRES: set_lifetimes().
+  ScopeMembers& scope_members() { return scoped_->members(); }
   LocalTombstones& tombstones() { return deleter_.tombstones(); }
   MemoryGovernor& governor() { return creates_.governor(); }
   const MemoryGovernor& governor() const { return creates_.governor(); }

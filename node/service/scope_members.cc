@@ -55,7 +55,9 @@ void ScopeMembers::end(RequestId request, ScopeId scope, const Access& access) {
 ScopeMembers::Membership ScopeMembers::join_at_once(SessionId session, ScopeId scope) {
   if (ended_.contains({session, scope})) return Membership::kEnded;
   const auto found = members_.find(scope);
-  if (found == members_.end() && !table_.is_lasting(scope)) return Membership::kNone;
+  // A member from before a restart may be of a scope that has ended since.
+  const bool is_open = found != members_.end() && table_.find(scope) != nullptr;
+  if (!is_open && !table_.is_lasting(scope)) return Membership::kNone;
   if (found == members_.end() || !found->second.contains(session)) add(session, scope);
   return Membership::kMember;
 }
@@ -192,6 +194,7 @@ void ScopeMembers::add(SessionId session, ScopeId scope) {
   ended_.erase({session, scope});
   if (members_[scope].insert(session).second) {
     lifetimes_.uses().change(scope, [](auto& use) { use.members++; });
+    if (observer_) observer_(session, scope, true);
   }
 }
 
@@ -200,6 +203,7 @@ void ScopeMembers::remove(SessionId session, ScopeId scope) {
   if (found == members_.end() || found->second.erase(session) == 0) return;
   if (found->second.empty()) members_.erase(found);
   lifetimes_.uses().change(scope, [](auto& use) { use.members--; });
+  if (observer_) observer_(session, scope, false);
 }
 
 void ScopeMembers::end_members(ScopeId scope) {

@@ -47,6 +47,12 @@ class ScopeMembers {
   bool cancel(RequestId request);
   void end_session(SessionId session);
 
+  // Makes it a member at once, because it was one before a restart.
+  void add(SessionId session, ScopeId scope);
+  // Hears of each member that comes or goes.
+  using Observer = std::function<void(SessionId session, ScopeId scope, bool is_member)>;
+  void set_observer(Observer observer) { observer_ = std::move(observer); }
+
   // "scope NAME", for messages.
   std::string describe(ScopeId scope) const;
 
@@ -72,7 +78,6 @@ class ScopeMembers {
   template <class Predicate>
   size_t drop_changes(Predicate is_dropped);
 
-  void add(SessionId session, ScopeId scope);
   void remove(SessionId session, ScopeId scope);
   void end_members(ScopeId scope);
 
@@ -81,6 +86,7 @@ class ScopeMembers {
   ScopeTable& table_;
   const uint64_t default_grace_ms_;
   const std::function<void(ScopeId)> on_ended_;
+  Observer observer_;  // may be empty
 
   std::list<Change> changes_;  // oldest first
   std::map<ScopeId, std::set<SessionId>> members_;

@@ -17,6 +17,7 @@
 #include "base/result.hh"
 #include "base/spsc_ring.hh"
 #include "base/unique_fd.hh"
+#include "client/session/hello.hh"
 #include "client/session/layout.hh"
 #include "store/readers.hh"
 
@@ -48,6 +49,9 @@ class Session {
   SessionId id() const { return id_; }
   const Peer& peer() const { return peer_; }
   uint64_t opened_ns() const { return opened_ns_; }
+  // Of its client, which may have had earlier sessions.
+  const session::ClientName& client_name() const { return client_name_; }
+  void set_client_name(const session::ClientName& name) { client_name_ = name; }
   const session::Layout& layout() const { return layout_; }
   // For the welcome; none after it.
   const UniqueFd& segment_file() const { return segment_file_; }
@@ -121,6 +125,7 @@ class Session {
   RingProducer<session::Completion> completions_;
 
   // Owned by the reactor thread.
+  session::ClientName client_name_{};
   std::vector<uint8_t> tag_is_open_;  // bytes: bits take longer
   uint32_t open_count_ = 0;
   std::string last_detail_;

@@ -64,6 +64,11 @@ void SessionSet::forget_ended(std::vector<SessionId>& ended) {
   ending_.clear();
 }
 
+Session* SessionSet::peek(SessionId session) const {
+  const auto found = sessions_.find(session);
+  return found == sessions_.end() ? nullptr : found->second.session.get();
+}
+
 SessionSet::Member* SessionSet::look_up(SessionId session) {
   const auto found = sessions_.find(session);
   if (found == sessions_.end() || found->second.is_ending) return nullptr;

@@ -38,6 +38,8 @@ class SessionSet : public Readers, public Answers {
     Member* const member = find_open(session);
     return member != nullptr ? member->session.get() : nullptr;
   }
+  // The same, also while it is answered nothing.
+  Session* peek(SessionId session) const;
   const std::vector<Session*>& all() const { return polled_; }
   size_t size() const { return sessions_.size(); }
   // Of all of them: what each scan of the pins has to read, at worst.

@@ -14,9 +14,11 @@
  *               it must be the last call on its client. Views, buffers and requests may move
  *               between threads; two threads must not use the same one at once. Getting and
  *               releasing an object that is in this node's memory takes no lock.
- *   Restarts    A client belongs to one life of objd. When that is over every call returns
- *               OBJ_EDISCONNECTED; views that are held stay readable until they are released. Close
- *               the client then: it keeps memory of that objd, all of it if objd was killed.
+ *   Restarts    `objctl restart` only makes calls wait. After a stop or a crash of objd, calls return
+ *               OBJ_EDISCONNECTED, and the first call that finds a new objd reconnects. Views of the
+ *               old one stay readable until they are released; its buffers and requests fail. The
+ *               client keeps the old objd's memory until a call has noticed its end and no view or
+ *               buffer points into it.
  *   Signals     The library starts no threads and installs no signal handlers.
  *   fork()      In the child every call on a client opened by the parent returns OBJ_EFORKED and
  *               changes nothing of the parent's; bytes of views that the parent holds stay readable
@@ -61,7 +63,7 @@ enum obj_error {
 	OBJ_ENOTFOUND = -1,     /* no sealed object with that id, and the time given ran out */
 	OBJ_ETIMEOUT = -2,      /* the time given ran out while the object was on its way */
 	OBJ_ENOMEM = -3,        /* no room in time; obj_last_error() names who holds the memory */
-	OBJ_EDISCONNECTED = -4, /* objd is gone; only release and obj_close() are useful now */
+	OBJ_EDISCONNECTED = -4, /* objd is gone; a later call reconnects if it is back */
 	OBJ_EINVAL = -5,        /* an argument breaks the contract written at the function */
 	OBJ_ESYSTEM = -6,       /* a system call failed; see obj_last_error() */
 	OBJ_EEXISTS = -7,       /* an object of that id exists on this node, sealed or being created */

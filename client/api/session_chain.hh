@@ -1,0 +1,67 @@
+// SPDX-License-Identifier: Apache-2.0
+// client/api/session_chain.hh -- the sessions of one client: a new one for each daemon that it has
+// reconnected to. See "Reconnecting" in docs/internals/restart.md.
+#pragma once
+
+#include <atomic>
+#include <cstdint>
+#include <memory>
+
+#include "client/connect/open_request.hh"
+#include "client/connect/timed_mutex.hh"
+#include "client/last_error.hh"
+
+namespace obj::client {
+
+class Client;
+
+// A session that has ended stays until the client is closed, because views, buffers and requests
+// name it, and other threads may be inside it.
+//
+// Threads: any, but construction and destruction. In a forked child only find() and latest().
+class SessionChain {
+ public:
+  SessionChain(Client& first, OpenRequest request);
+  ~SessionChain();
+  SessionChain(const SessionChain&) = delete;
+  SessionChain& operator=(const SessionChain&) = delete;
+
+  // Acquire; pairs with the release in reconnect().
+  Client& latest() const { return *newest_.load(std::memory_order_acquire)->session; }
+  bool has_reconnected() const { return newest_.load(std::memory_order_relaxed) != &first_; }
+  // The newest session for which `is_it` holds, or null.
+  template <class Predicate>
+  Client* find(Predicate is_it) const {
+    const Link* link = newest_.load(std::memory_order_acquire);
+    while (link != nullptr && !is_it(*link->session)) link = link->older;
+    return link != nullptr ? link->session : nullptr;
+  }
+  // The session with this serial, or else the latest.
+  Client& owner_of(uint32_t serial) const;
+
+  // The session for a call that has found the latest one not current. OBJ_EFORKED,
+  // OBJ_EDISCONNECTED, OBJ_ENOMEM.
+  [[gnu::cold]] OrStatus<Client*> recover();
+
+  // The first session's, which is also readable for the later ones. OBJ_ESYSTEM.
+  OrStatus<int> completion_fd();
+
+ private:
+  struct Link {
+    Client* session;
+    const Link* older;
+  };
+
+  OrStatus<Client*> reconnect(Client& ended);
+  OrStatus<void> relay_completions(Client& later) const;
+  uint64_t lock_deadline_ns() const;
+
+  OpenRequest request_;
+  const Link first_;
+  std::atomic<const Link*> newest_{&first_};  // those but the first are owned, with their sessions
+
+  TimedMutex mutex_;
+  std::atomic<int> completion_fd_ = -1;  // stored under mutex_
+};
+
+}  // namespace obj::client
