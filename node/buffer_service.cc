@@ -95,7 +95,7 @@ std::string BufferService::why_refused(const session::BufferExtent& extent) cons
     return "this node has " + std::to_string(totals_.buffers) +
            " registered buffers, which is its limit: use fewer and larger ones";
   }
-  if (extent.size_bytes <= bytes_max_ - totals_.bytes) return {};
+  if (totals_.bytes + extent.size_bytes <= bytes_max_) return {};
   return "a buffer of " + size_text(extent.size_bytes) + " exceeds this node's limit of " +
          size_text(bytes_max_) + ", of which " + size_text(totals_.bytes) +
          " is in use: free other buffers, or raise registered_memory_max";
@@ -154,8 +154,21 @@ void BufferService::finish(Request& request) {
   requests_.remove_if([&request](const Request& each) { return &each == &request; });
 }
 
+void BufferService::adopt(SessionId session, uint32_t number,
+                          std::unique_ptr<ClientMemory> memory) {
+  const std::span<std::byte> bytes = memory->bytes();
+  totals_.buffers++;
+  totals_.bytes += bytes.size();
+  if (cards_ == nullptr) return table_.add(session, number, share(std::move(memory)));
+  adoptions_++;
+  cards_->add(bytes, [this, session, number, held = std::move(memory)]() mutable {
+    adoptions_--;
+    table_.add(session, number, share(std::move(held)));
+  });
+}
+
 std::shared_ptr<RegisteredBuffer> BufferService::share(std::unique_ptr<ClientMemory> memory) {
-  if (memory->has_descriptor()) descriptors_++;
+  descriptors_++;
   return std::shared_ptr<ClientMemory>(memory.release(),
                                        [self = std::weak_ptr(self_)](ClientMemory* unused) {
                                          std::unique_ptr<ClientMemory> owned(unused);
@@ -187,7 +200,7 @@ void BufferService::release(std::unique_ptr<ClientMemory> memory) {
 void BufferService::unmap(std::unique_ptr<ClientMemory> memory) {
   auto removal = removals_.extract(memory.get());
   UniqueFd waiter = removal.empty() ? UniqueFd(-1) : std::move(removal.mapped());
-  const size_t closed = (memory->has_descriptor() ? 1U : 0U) + (removal.empty() ? 0U : 1U);
+  const size_t closed = removal.empty() ? 1 : 2;
   auto done = [this, closed, size_bytes = memory->bytes().size(), socket = std::move(waiter)] {
     descriptors_ -= closed;
     discharge(size_bytes);

@@ -143,7 +143,7 @@ std::expected<uint64_t, BufferRefusal> check_shared_file(int file,
 }  // namespace
 
 std::expected<std::unique_ptr<ClientMemory>, BufferRefusal> ClientMemory::map(
-    UniqueFd file, const session::BufferExtent& extent, bool seals) {
+    UniqueFd file, const session::BufferExtent& extent, bool seals, bool populates) {
   const auto page = check_shared_file(file.get(), extent);
   if (!page) return std::unexpected(page.error());
   const uint64_t lead_bytes = extent.offset % *page;
@@ -161,10 +161,11 @@ std::expected<std::unique_ptr<ClientMemory>, BufferRefusal> ClientMemory::map(
       new ClientMemory(pages.subspan(lead_bytes, extent.size_bytes), pages, *guard));
   ::madvise(start, size_bytes, MADV_DONTDUMP);
   ::madvise(start, size_bytes, MADV_HUGEPAGE);
-  const bool is_sealed = seals && ::fcntl(file.get(), F_ADD_SEALS, F_SEAL_SHRINK) == 0 &&
-                         forbid_new_writers(file).has_value();
-  if (const int error = advise_in_slices(pages, MADV_POPULATE_WRITE)) return failed_mapping(error);
-  if (is_sealed) return memory;
+  // Not against writers: the daemon's successor must map it again.
+  if (seals) ::fcntl(file.get(), F_ADD_SEALS, F_SEAL_SHRINK | F_SEAL_SEAL);
+  memory->is_sealed_ = seals && (::fcntl(file.get(), F_GET_SEALS) & F_SEAL_SHRINK) != 0;
+  const int error = populates ? advise_in_slices(pages, MADV_POPULATE_WRITE) : 0;
+  if (error != 0) return failed_mapping(error);
   struct stat status{};
   if (::fstat(file.get(), &status) != 0) return failed_mapping(errno);
   memory->file_ = std::move(file);
@@ -183,8 +184,8 @@ ClientMemory::~ClientMemory() {
 // A card goes on writing to pages that the file has lost, and nothing faults.
 bool ClientMemory::is_intact() const {
   struct stat status{};
-  if (has_descriptor() && (::fstat(file_.get(), &status) != 0 || status.st_blocks < blocks_ ||
-                           std::cmp_less(status.st_size, end_offset_))) {
+  if (!is_sealed_ && (::fstat(file_.get(), &status) != 0 || status.st_blocks < blocks_ ||
+                      std::cmp_less(status.st_size, end_offset_))) {
     guard_.is_broken = true;
   }
   return !guard_.is_broken;

@@ -30,14 +30,16 @@ class ClientMemory final : public RegisteredBuffer {
   // In one process. Each is a mapping, and vm.max_map_count is 65,530 by default.
   static constexpr size_t kCountMax = 16'384;
 
-  // `seals`: nobody can take pages from the file afterwards, if its seals allow that.
-  // REQUIRES: extent.is_valid().
+  // `seals`: the file is libobj's own, and nobody can shrink it afterwards. Without `populates` the
+  // pages are mapped as they are touched. REQUIRES: extent.is_valid().
   static std::expected<std::unique_ptr<ClientMemory>, BufferRefusal> map(
-      UniqueFd file, const session::BufferExtent& extent, bool seals);
+      UniqueFd file, const session::BufferExtent& extent, bool seals, bool populates = true);
   ~ClientMemory() override;
 
   bool is_intact() const override;
-  bool has_descriptor() const { return file_.get() >= 0; }
+  const UniqueFd& file() const { return file_; }
+  session::BufferExtent extent() const { return {end_offset_ - bytes().size(), bytes().size()}; }
+  bool is_sealed() const { return is_sealed_; }
 
   struct Guard;
 
@@ -47,8 +49,9 @@ class ClientMemory final : public RegisteredBuffer {
 
   const std::span<std::byte> pages_;  // the whole mapping
   Guard& guard_;
-  // What the file must still have. A sealed file cannot lose it, and is closed.
   UniqueFd file_{-1};
+  bool is_sealed_ = false;
+  // What the file must still have. A sealed one is not asked.
   uint64_t end_offset_ = 0;
   int64_t blocks_ = 0;
 };

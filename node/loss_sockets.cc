@@ -35,17 +35,34 @@ Result<UniqueFd> LossSockets::open(SessionId session, ScopeId scope) {
     return std::unexpected(Error{ErrorCode::kSystem, errno, "socketpair"});
   }
   UniqueFd clients_end(ends[1]);
-  Subscription& subscription = subscriptions_.emplace_back(*this, session, UniqueFd(ends[0]));
   refuse_descriptors(ends[0]);
-  if (const auto watched = reactor_.watch(ends[0], subscription); !watched) {
+  if (const auto added = add(session, scope, UniqueFd(ends[0])); !added) {
+    return std::unexpected(added.error());
+  }
+  return clients_end;
+}
+
+Result<void> LossSockets::add(SessionId session, ScopeId scope, UniqueFd socket) {
+  const int fd = socket.get();
+  Subscription& subscription = subscriptions_.emplace_back(*this, session, std::move(socket));
+  subscription.scope = scope;
+  if (const auto watched = reactor_.watch(fd, subscription); !watched) {
     subscriptions_.pop_back();
-    return std::unexpected(watched.error());
+    return watched;
   }
   if (losses_ != nullptr) {
     subscription.number = losses_->subscribe(
-        scope, [socket = ends[0]](const directory::Loss& loss) { return send_loss(socket, loss); });
+        scope, [fd](const directory::Loss& loss) { return send_loss(fd, loss); });
   }
-  return clients_end;
+  return {};
+}
+
+void LossSockets::release(const std::function<void(SessionId, ScopeId, UniqueFd)>& take) {
+  for (Subscription& subscription : subscriptions_) {
+    if (subscription.has_ended) continue;
+    end(subscription);
+    take(subscription.session, subscription.scope, std::move(subscription.socket));
+  }
 }
 
 void LossSockets::end_session(SessionId session) {

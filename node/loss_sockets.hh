@@ -4,6 +4,7 @@
 
 #include <cstddef>
 #include <cstdint>
+#include <functional>
 #include <list>
 #include <utility>
 
@@ -30,6 +31,10 @@ class LossSockets {
 
   // The client's end. kSystem.
   Result<UniqueFd> open(SessionId session, ScopeId scope);
+  // The same with the daemon's end of a pair that exists.
+  Result<void> add(SessionId session, ScopeId scope, UniqueFd socket);
+  // Ends all subscriptions, and gives their sockets away.
+  void release(const std::function<void(SessionId, ScopeId, UniqueFd)>& take);
   void end_session(SessionId session);
   // Frees what has ended. Call it outside the reactor's callbacks.
   void reap();
@@ -44,6 +49,7 @@ class LossSockets {
     LossSockets& owner;
     SessionId session;
     UniqueFd socket;
+    ScopeId scope = kNoScope;
     uint32_t number = 0;  // LossWatch's
     bool has_ended = false;
   };

@@ -15,6 +15,7 @@
 #include <functional>
 #include <optional>
 #include <span>
+#include <tuple>
 #include <vector>
 
 #include "base/clock.hh"
@@ -27,6 +28,7 @@
 #include "node/node_id.hh"
 #include "node/node_id_files.hh"
 #include "node/cluster/numa_host.hh"
+#include "node/restart/handover.hh"
 #include "node/status/listing_report.hh"
 #include "node/status/peer_report.hh"
 #include "node/status/scope_report.hh"
@@ -138,6 +140,38 @@ std::expected<void, std::string> check_folders(const NodeConfig& config) {
   return found;
 }
 
+std::expected<Arena, std::string> open_arena(const NodeConfig& config, const NumaPlan& numa,
+                                             bool is_for_rdma, Inheritance* inheritance) {
+  if (inheritance != nullptr) return inheritance->take_arena();
+  auto arena = Arena::create({.size_bytes = config.object_store_memory_bytes,
+                              .has_reserve = config.spill.is_wanted(),
+                              .huge_pages = config.huge_pages,
+                              .reserve_huge_pages = config.huge_pages_reserve,
+                              .is_open_to_all = (config.socket_mode & S_IWOTH) != 0,
+                              .is_for_rdma = is_for_rdma,
+                              .numa_nodes = numa.memory_nodes});
+  if (!arena) return std::unexpected(arena.error().sentence);
+  for (const std::string& note : arena->notes()) log::warn("arena_note", {{"note", note}});
+  log::info("arena_ready", {{"size", size_text(arena->bytes().size())},
+                            {"pages", arena->pages_text()},
+                            {"populate_s", arena->populate_seconds()}});
+  if (const auto sealed = forbid_more_seals(arena->read_write_file()); !sealed) {
+    return std::unexpected(sentence("arena", sealed.error()));
+  }
+  return std::move(*arena);
+}
+
+Result<ObjectTable> open_table(const NodeConfig& config, const Arena& arena,
+                               const Inheritance* inheritance) {
+  const ObjectTableOptions options{.slot_count = config.objects_max,
+                                   .incarnation = wall_clock_ns(),
+                                   .arena_bytes = arena.bytes().size(),
+                                   .page_size = arena.page_size(),
+                                   .reserve_huge_pages = config.huge_pages_reserve,
+                                   .collapse = config.huge_pages != HugePages::kOff};
+  return ObjectTable::create(inheritance != nullptr ? inheritance->fit(options) : options);
+}
+
 // What the client asked for, or the default; nothing if it is more than may be had.
 std::optional<uint32_t> granted(uint32_t asked, uint32_t default_value, uint32_t most) {
   const uint32_t wanted = asked == 0 ? std::min(default_value, most) : asked;
@@ -147,7 +181,20 @@ std::optional<uint32_t> granted(uint32_t asked, uint32_t default_value, uint32_t
 
 }  // namespace
 
-std::expected<std::unique_ptr<Node>, std::string> Node::start(const NodeConfig& config) {
+std::expected<void, std::string> Node::check(const NodeConfig& config) {
+  if (const auto id = node_id_for(config, machine_id()); !id) return std::unexpected(id.error());
+  if (const auto fitting = sessions_that_fit(config); !fitting) {
+    return std::unexpected(fitting.error());
+  }
+  const auto numa =
+      plan_numa(config.numa_node, {}, read_numa_host(), config.object_store_memory_bytes);
+  if (!numa) return std::unexpected(numa.error());
+  if (auto checked = check_folders(config); !checked) return checked;
+  return ProcessMemory::check(config);
+}
+
+std::expected<std::unique_ptr<Node>, std::string> Node::start(const NodeConfig& config,
+                                                              Inheritance* inheritance) {
   const auto node_id = node_id_for(config, machine_id());
   if (!node_id) return std::unexpected(node_id.error());
   // What is cheap to find wrong, before minutes go into filling the memory.
@@ -157,8 +204,10 @@ std::expected<std::unique_ptr<Node>, std::string> Node::start(const NodeConfig& 
   if (auto checked = ProcessMemory::check(config); !checked)
     return std::unexpected(checked.error());
   // The socket first: it is what tells that another daemon is here, before we take its memory.
-  auto socket = ListeningSocket::listen(config.socket_path, config.socket_mode,
-                                        socket_folder(config.socket_path));
+  auto socket = inheritance != nullptr
+                    ? inheritance->take_socket(config)
+                    : ListeningSocket::listen(config.socket_path, config.socket_mode,
+                                              socket_folder(config.socket_path));
   if (!socket) return std::unexpected(socket.error());
   auto reactor = Reactor::create(uint64_t{config.poll_us} * 1000);
   if (!reactor) return std::unexpected(sentence("reactor", reactor.error()));
@@ -167,34 +216,14 @@ std::expected<std::unique_ptr<Node>, std::string> Node::start(const NodeConfig& 
   auto numa = plan_numa(config.numa_node, numa_nodes_of(rdma_devices, SystemFiles()),
                         read_numa_host(), config.object_store_memory_bytes);
   if (!numa) return std::unexpected(numa.error());
-  auto arena = Arena::create({.size_bytes = config.object_store_memory_bytes,
-                              .has_reserve = config.spill.is_wanted(),
-                              .huge_pages = config.huge_pages,
-                              .reserve_huge_pages = config.huge_pages_reserve,
-                              .is_open_to_all = (config.socket_mode & S_IWOTH) != 0,
-                              .is_for_rdma = !rdma_devices.empty(),
-                              .numa_nodes = numa->memory_nodes});
-  if (!arena) return std::unexpected(arena.error().sentence);
-  for (const std::string& note : arena->notes()) log::warn("arena_note", {{"note", note}});
-  log::info("arena_ready", {{"size", size_text(arena->bytes().size())},
-                            {"pages", arena->pages_text()},
-                            {"populate_s", arena->populate_seconds()}});
-
-  if (const auto sealed = forbid_more_seals(arena->read_write_file()); !sealed) {
-    return std::unexpected(sentence("arena", sealed.error()));
-  }
-
+  auto arena = open_arena(config, *numa, !rdma_devices.empty(), inheritance);
+  if (!arena) return std::unexpected(arena.error());
   auto memory = ProcessMemory::open(config, *arena);
   if (!memory) return std::unexpected(memory.error());
 
-  const uint64_t incarnation = wall_clock_ns();
-  auto table = ObjectTable::create({.slot_count = config.objects_max,
-                                    .incarnation = incarnation,
-                                    .arena_bytes = arena->bytes().size(),
-                                    .page_size = arena->page_size(),
-                                    .reserve_huge_pages = config.huge_pages_reserve,
-                                    .collapse = config.huge_pages != HugePages::kOff});
+  auto table = open_table(config, *arena, inheritance);
   if (!table) return std::unexpected(sentence("object table (objects_max)", table.error()));
+  const uint64_t incarnation = table->header().incarnation;
 
   auto workers = WorkerPool::create(config.workers);
   if (!workers) return std::unexpected(sentence("workers", workers.error()));
@@ -217,7 +246,8 @@ std::expected<std::unique_ptr<Node>, std::string> Node::start(const NodeConfig& 
   const auto watching = node->stop_bell_.start();
   if (!watching) return std::unexpected(sentence("eventfd", watching.error()));
   if (config.fallback.is_wanted()) {
-    if (auto started = node->start_fallback(); !started) return std::unexpected(started.error());
+    if (auto started = node->start_fallback(inheritance); !started)
+      return std::unexpected(started.error());
   }
   if (config.spill.is_wanted()) {
     if (auto started = node->start_storage(); !started) return std::unexpected(started.error());
@@ -225,10 +255,13 @@ std::expected<std::unique_ptr<Node>, std::string> Node::start(const NodeConfig& 
   // After storage, whose lock is the better explanation where the journal lies in its directory.
   if (!node->journal_.why_refused().empty()) return std::unexpected(node->journal_.why_refused());
   if (id_files) id_files->save(with_id.cluster.node_id);
+  if (inheritance != nullptr) {
+    if (auto adopted = node->adopt(*inheritance); !adopted) return std::unexpected(adopted.error());
+  }
   node->scope_users_.load();
   if (!config.cluster.is_alone()) {
-    if (auto started = node->start_cluster(); !started) return std::unexpected(started.error());
-    node->hear_of_deletes();
+    if (auto started = node->start_cluster(inheritance); !started)
+      return std::unexpected(started.error());
   }
   const auto added = node->reactor_.add(node->pump_);
   if (!added) return std::unexpected(sentence("reactor", added.error()));
@@ -237,14 +270,17 @@ std::expected<std::unique_ptr<Node>, std::string> Node::start(const NodeConfig& 
   // Last, so that filling and registering the memory could use all CPUs.
   node->numa_ = std::move(*numa);
   finish_numa_placement(node->numa_, node->arena_.mbind_errno());
+  if (inheritance != nullptr) node->resume(*inheritance);
   return node;
 }
 
-std::expected<void, std::string> Node::start_fallback() {
+std::expected<void, std::string> Node::start_fallback(Inheritance* inheritance) {
   constexpr uint64_t kNsPerSecond = 1'000'000'000;
   const uint64_t wanted_bytes = config_.fallback.capacity_bytes;
-  auto file = FallbackFile::create(config_.fallback.directory,
-                                   wanted_bytes > 0 ? wanted_bytes : arena_.bytes().size());
+  auto file = inheritance != nullptr
+                  ? inheritance->take_fallback()
+                  : FallbackFile::create(config_.fallback.directory,
+                                         wanted_bytes > 0 ? wanted_bytes : arena_.bytes().size());
   if (!file) return std::unexpected(file.error());
   fallback_ = std::move(*file);
   log::info("fallback_ready", {{"directory", config_.fallback.directory},
@@ -265,7 +301,7 @@ std::expected<void, std::string> Node::start_storage() {
   return {};
 }
 
-std::expected<void, std::string> Node::start_cluster() {
+std::expected<void, std::string> Node::start_cluster(const Inheritance* inheritance) {
   const OwnMemory memory{table_.file().get(), arena_.read_only_file().get(), incarnation_};
   const NetworkParts network{
       table_,
@@ -280,12 +316,16 @@ std::expected<void, std::string> Node::start_cluster() {
   cluster_ = std::move(*cluster);
   core_.attach(cluster_->objects(), *cluster_);
   buffers_.set_cards(cluster_->open_destinations(*workers_));
+  if (inheritance != nullptr) {
+    adopt_guests(cluster_->objects().replication().host(), core_.store(), *inheritance);
+  }
+  hear_of_deletes(inheritance != nullptr);
   return {};
 }
 
 // Clients are spared the first moments, in which this node's clock may be behind the cluster's,
 // it does not know who is absent, and its records are withheld.
-void Node::hear_of_deletes() {
+void Node::hear_of_deletes(bool has_taken_over) {
   constexpr uint64_t kGreetingNs = 1'000'000'000;
   directory::DirectoryClient& directory = cluster_->objects().directory();
   const ReturnReview& review = cluster_->objects().membership().review();
@@ -293,8 +333,12 @@ void Node::hear_of_deletes() {
       review.is_starting() || (storage_ && storage_->storage().spilled().totals().objects > 0);
   const uint64_t greeted_ns = monotonic_ns() + kGreetingNs;
   turn_cluster_until([&] {
-    if (has_records) return directory.caught_up() && !review.is_starting();
     const bool is_away = !directory.connected() && directory.trouble();
+    // Clients are waiting, so the inventory follows later.
+    if (has_taken_over) {
+      return is_away || (cluster_->objects().membership().is_up_to_date() && !review.is_starting());
+    }
+    if (has_records) return directory.caught_up() && !review.is_starting();
     return cluster_->objects().membership().is_welcome() || is_away || monotonic_ns() >= greeted_ns;
   });
   if (!review.is_waiting()) return;
@@ -352,7 +396,7 @@ Node::~Node() {
 // Clients have the arena mapped for as long as they like, and the next objd needs its memory. What
 // they view stays.
 void Node::give_back_memory() {
-  if (sessions_.size() == 0) return;
+  if (sessions_.size() == 0 || !knows_all_views_) return;
   core_.store().remove_all();
   core_.store().visit_free(
       [this](uint64_t offset, uint64_t size_bytes) { arena_.give_back(offset, size_bytes); });
@@ -374,6 +418,8 @@ void Node::run(const std::function<bool()>& may_drain) {
       core_.send_held_reports();
     }
     if (loss_sockets_) loss_sockets_->reap();
+    if (restart_.is_due()) [[unlikely]]
+      hand_over();
   }
   if (cluster_) hand_on_guests(may_drain);
   end_range_reads();
@@ -412,6 +458,151 @@ void Node::hand_on_guests(const std::function<bool()>& may_go_on) {
              {"left", replication.host().guests().objects}});
 }
 
+// ---- a restart ----------------------------------------------------------------------------------
+
+HandoverParts Node::handover_parts() {
+  return {table_, core_, sessions_, lines_, buffers_, config_.access};
+}
+
+void Node::begin_restart(SessionId session) {
+  const Peer& peer = sessions_.peek(session)->peer();
+  SessionLine& line = *lines_.at(session);
+  if (peer.read_only || !core_.service().permits_restart(peer.access)) {
+    return line.answer_with(
+        Restart::refusal(session::RestartStatus::kNotAllowed,
+                         "only an administrator may restart this node (access, admin_group)"));
+  }
+  line.answer_with(restart_.begin(config_));
+}
+
+void Node::hand_over() {
+  const uint64_t paused_ns = monotonic_ns();
+  pump_.set_paused(true);
+  std::string obstacle = settle();
+  Bequest bequest;
+  if (bequest.has_failed()) obstacle = "objd has no memory or no descriptor left for a manifest";
+  if (!obstacle.empty()) {
+    pump_.set_paused(false);
+    return restart_.cancel(obstacle);
+  }
+  const manifest::File reply = bequest.leave(restart_.commit());
+  log::info("handing_over", {{"sessions", sessions_.size()}});
+  close_for_handover(bequest);
+  const SavedStore store = save_node(handover_parts(), bequest);
+  manifest::Daemon daemon = saved_daemon();
+  daemon.paused_ns = paused_ns;
+  daemon.reply = reply;
+  daemon.store = store;
+  bequest.add(daemon);
+  bequest.finish();
+  restart_.successor().become(bequest.file().get());
+}
+
+// Waits for the requests that cannot be repeated. Why there can be no handover; empty: there can.
+std::string Node::settle() {
+  constexpr uint64_t kLookEveryNs = 1'000'000;
+  if (core_.service().is_draining()) {
+    return "this node is draining: stop it, or end the drain with `objctl drain --cancel`";
+  }
+  const uint64_t until_ns = monotonic_ns() + kStopPatienceNs;
+  while (!stop_bell_.is_stopped()) {
+    const std::string why = why_busy(handover_parts());
+    if (why.empty()) return {};
+    if (monotonic_ns() >= until_ns) return why + ": try again when that has ended";
+    step_before(monotonic_ns() + kLookEveryNs);
+  }
+  return "it is being stopped";
+}
+
+// The node says no goodbye, so the cluster waits for its objects as for those of a silent node.
+void Node::close_for_handover(Bequest& bequest) {
+  table_.begin_handover();
+  for (UniqueFd& socket : acceptor_.pause()) {
+    bequest.add(manifest::Connection{bequest.leave(std::move(socket))});
+  }
+  loss_sockets().release([&](SessionId session, ScopeId scope, UniqueFd socket) {
+    bequest.add(manifest::LossSocket{session, scope, bequest.leave(std::move(socket))});
+  });
+  loss_sockets_.reset();
+  freeze_sessions(handover_parts(), bequest);
+  if (cluster_) {
+    cluster_->objects().replication().stop();
+    drain_cluster();
+    cluster_->objects().membership().prepare_handover();
+  }
+  const auto is_synced = std::make_shared<bool>(false);
+  journal_.sync([is_synced](const Result<void>&, const std::string&) { *is_synced = true; });
+  turn_cluster(0);
+  turn_cluster_until([&] { return *is_synced; });
+  core_.store().advance_move();  // while those who follow a move are there
+  if (cluster_) save_guests(cluster_->objects().replication().host(), core_.store(), bequest);
+  buffers_.set_cards(nullptr);
+  cluster_.reset();
+  storage_.reset();
+}
+
+manifest::Daemon Node::saved_daemon() {
+  const auto memory_of = [](const auto& part, uint64_t size_bytes) {
+    return manifest::Memory{Bequest::leave(part.read_write_file().get()),
+                            Bequest::leave(part.read_only_file().get()), size_bytes};
+  };
+  return {
+      .incarnation = incarnation_,
+      .node_id = config_.cluster.node_id,
+      .clock = core_.store().clock().now(),
+      .saved_ns = monotonic_ns(),
+      .last_session = sessions_.next_id(),
+      .listener = Bequest::leave(acceptor_.socket().fd()),
+      .lock = Bequest::leave(acceptor_.socket().lock_fd()),
+      .arena = memory_of(arena_, arena_.bytes().size()),
+      .reserve_bytes = arena_.reserve_bytes(),
+      .page_bytes = page_bytes(arena_.page_size()),
+      .pages_text = arena_.pages_text(),
+      .small_page_bytes = arena_.small_page_bytes(),
+      .fallback = fallback_ ? memory_of(*fallback_, fallback_->size_bytes()) : manifest::Memory{},
+      .slot_count = table_.slot_count(),
+      .hash_seed = table_.header().hash_seed,
+      .is_table_in_pool = table_pages_.starts_with("hugetlb")};
+}
+
+std::expected<void, std::string> Node::adopt(Inheritance& inheritance) {
+  knows_all_views_ = false;
+  auto adopted = adopt_node(handover_parts(), inheritance,
+                            storage_ ? &storage_->storage() : nullptr, config_.cluster.is_alone());
+  knows_all_views_ = adopted.has_value();
+  return adopted;
+}
+
+void Node::resume(Inheritance& inheritance) {
+  adopt_buffers(handover_parts(), inheritance);
+  while (buffers_.is_busy()) turn_cluster(1);
+  thaw_sessions(handover_parts(), inheritance, [this](Session& session, Arrival arrival) {
+    connect(session, std::move(arrival));
+  });
+  for (const auto& saved : inheritance.reader().all<manifest::LossSocket>()) {
+    if (sessions_.find(saved.session) == nullptr) continue;
+    // If it fails, the client sees its subscription end.
+    std::ignore = loss_sockets().add(saved.session, saved.scope, inheritance.take(saved.socket));
+  }
+  for (const auto& saved : inheritance.reader().all<manifest::Connection>()) {
+    acceptor_.add(inheritance.take(saved.socket));
+  }
+  core_.step(monotonic_ns());
+  restart_.map_arena();
+  constexpr double kNsPerSecond = 1e9;
+  const auto paused_ns = static_cast<double>(monotonic_ns() - inheritance.daemon().paused_ns);
+  log::info("took_over", {{"objects", core_.store().ledger().sealed.objects},
+                          {"sessions", sessions_.size()},
+                          {"pause_s", paused_ns / kNsPerSecond}});
+  send_restart_reply(inheritance.take(inheritance.daemon().reply), session::RestartStatus::kDone);
+}
+
+// ---- a stop -------------------------------------------------------------------------------------
+
+void Node::step_before(uint64_t deadline_ns) {
+  core_.step(reactor_.run_before(std::min(core_.next_deadline_ns(), deadline_ns)));
+}
+
 bool Node::is_drained() const {
   return cluster_ &&
          cluster_->objects().replication().drain_status().stage == DrainStatus::Stage::kDrained;
@@ -441,10 +632,7 @@ void Node::say_goodbye() {
 void Node::end_range_reads() {
   core_.ranges().stop();
   const uint64_t until_ns = monotonic_ns() + kStopPatienceNs;
-  for (uint64_t now_ns = 0; core_.ranges().fills_buffers() && now_ns < until_ns;) {
-    now_ns = reactor_.run_before(std::min(core_.next_deadline_ns(), until_ns));
-    core_.step(now_ns);
-  }
+  while (core_.ranges().fills_buffers() && monotonic_ns() < until_ns) step_before(until_ns);
 }
 
 // What follows may take minutes, and clients must not wait for it. Their sessions stay, and with
@@ -605,7 +793,12 @@ std::vector<int> Node::on_hello(const Hello& hello, const Peer& peer, Welcome& w
 void Node::on_welcomed(SessionId id, Arrival arrival) {
   auto node = welcoming_.extract(id);
   Session& session = sessions_.admit(std::move(node.mapped()));
-  session.close_segment_file();
+  session.close_clients_end();
+  connect(session, std::move(arrival));
+}
+
+void Node::connect(Session& session, Arrival arrival) {
+  const SessionId id = session.id();
   buffers_.add_lanes(id, session.range_lanes(), session.layout().range_lanes);
   LineEvents& events = *this;
   auto line =
@@ -645,6 +838,8 @@ void Node::on_line_status(SessionId session, const session::StatusQuery& query) 
       scope_users_.resume(*sessions_.peek(session),
                           session::argument_of<session::ClientName>(query));
       return answer("");
+    case StatusTopic::kRestart: return begin_restart(session);
+    case StatusTopic::kControlSegment: return lines_.at(session)->answer_with(table_.file().get());
     case StatusTopic::kWhere:
       return report_locations(cluster_.get(), object_of(query), now_ns, answer);
     case StatusTopic::kRecordUrl:
@@ -669,16 +864,19 @@ void Node::register_buffer(SessionId session, const session::StatusQuery& query)
   line.answer_with(buffers_.add(session, session::argument_of<session::BufferExtent>(query)));
 }
 
+LossSockets& Node::loss_sockets() {
+  if (loss_sockets_) return *loss_sockets_;
+  return loss_sockets_.emplace(reactor_, cluster_ ? &cluster_->objects().losses() : nullptr);
+}
+
 void Node::subscribe_to_losses(SessionId session, const session::StatusQuery& query) {
   SessionLine& line = *lines_.at(session);
   if (!has_descriptors_left()) {
     return line.answer_with(std::unexpected(Error{ErrorCode::kLimit, EMFILE, "loss events"}));
   }
-  if (!loss_sockets_)
-    loss_sockets_.emplace(reactor_, cluster_ ? &cluster_->objects().losses() : nullptr);
   ScopeId scope = kNoScope;
   std::memcpy(&scope, query.id, sizeof scope);
-  line.answer_with(loss_sockets_->open(session, scope));
+  line.answer_with(loss_sockets().open(session, scope));
 }
 
 void Node::on_line_peer_test(SessionId session, const std::string& address) {

@@ -22,6 +22,7 @@
 #include "node/loss_sockets.hh"
 #include "node/node_core.hh"
 #include "node/process_memory.hh"
+#include "node/restart/restart.hh"
 #include "node/restart/scope_users.hh"
 #include "node/session/request_pump.hh"
 #include "node/session/session_line.hh"
@@ -34,13 +35,24 @@
 
 namespace obj {
 
+class Bequest;
+class Inheritance;
+struct HandoverParts;
+namespace manifest {
+struct Daemon;
+}  // namespace manifest
+
 // Threads: start(), run() and the destructor on one thread, which is the reactor thread. stop() on
 //          it only; request_stop() from any thread or signal handler.
 class Node : private HelloHandler, private LineEvents {
  public:
   // Takes the memory, listens. When it returns, clients can connect (and wait until run()).
   // On failure: a sentence with cause and mend.
-  static std::expected<std::unique_ptr<Node>, std::string> start(const NodeConfig& config);
+  // With an inheritance it takes over the objects and clients of the daemon before it.
+  static std::expected<std::unique_ptr<Node>, std::string> start(
+      const NodeConfig& config, Inheritance* inheritance = nullptr);
+  // What start() can find wrong without taking anything.
+  static std::expected<void, std::string> check(const NodeConfig& config);
   ~Node() override;
 
   // Serves until stop() or request_stop(), and then ends all connections. With drain_to_disk it
@@ -54,6 +66,7 @@ class Node : private HelloHandler, private LineEvents {
   // Everything else stays as it is.
   void reconfigure(const NodeConfig& config);
 
+  Restart& restart() { return restart_; }
   Reactor& reactor() { return reactor_; }
   TimerQueue& timers() { return core_.timers(); }
   // Why this node is cut off from its cluster, as a sentence. Empty: it is not.
@@ -66,9 +79,21 @@ class Node : private HelloHandler, private LineEvents {
   Node(const NodeConfig& config, uint64_t incarnation, Reactor reactor, ListeningSocket socket,
        Arena arena, ObjectTable table, std::unique_ptr<WorkerPool> workers);
 
-  std::expected<void, std::string> start_fallback();
+  std::expected<void, std::string> start_fallback(Inheritance* inheritance);
   std::expected<void, std::string> start_storage();
-  std::expected<void, std::string> start_cluster();
+  std::expected<void, std::string> start_cluster(const Inheritance* inheritance);
+  void step_before(uint64_t deadline_ns);
+
+  // A restart: docs/internals/restart.md.
+  HandoverParts handover_parts();
+  void begin_restart(SessionId session);
+  void hand_over();  // returns only if it is refused
+  std::string settle();
+  void close_for_handover(Bequest& bequest);
+  manifest::Daemon saved_daemon();
+  std::expected<void, std::string> adopt(Inheritance& inheritance);
+  void resume(Inheritance& inheritance);
+
   void end_range_reads();
   void end_connections();
   void give_back_memory();
@@ -79,7 +104,7 @@ class Node : private HelloHandler, private LineEvents {
   };
   Unstored held_by_memory_alone() const;
   void tell_losses() const;
-  void hear_of_deletes();
+  void hear_of_deletes(bool has_taken_over);
   void say_goodbye();
   void hand_on_guests(const std::function<bool()>& may_go_on);
   void drain_cluster();
@@ -92,6 +117,7 @@ class Node : private HelloHandler, private LineEvents {
                             session::Welcome& welcome) override;
   void on_welcomed(SessionId session, Arrival arrival) override;
   void on_not_welcomed(SessionId session) override;
+  void connect(Session& session, Arrival arrival);
 
   // LineEvents.
   void on_line_end(SessionId session, const std::string& reason, bool is_breach) override;
@@ -100,6 +126,7 @@ class Node : private HelloHandler, private LineEvents {
   void on_line_peer_test(SessionId session, const std::string& address) override;
   void on_line_list(SessionId session, const ListQuery& query) override;
   bool has_descriptors_left() const;
+  LossSockets& loss_sockets();
   void subscribe_to_losses(SessionId session, const session::StatusQuery& query);
   void register_buffer(SessionId session, const session::StatusQuery& query);
   void report_status(SessionId session, const Auditor::Finding* audit);
@@ -127,6 +154,8 @@ class Node : private HelloHandler, private LineEvents {
   RequestPump pump_;
   Acceptor acceptor_;
   StopBell stop_bell_;
+  Restart restart_{*workers_, arena_.bytes()};
+  bool knows_all_views_ = true;           // false: a takeover is under way, or has failed
   std::unique_ptr<StorageHost> storage_;  // null: there is none
   std::unique_ptr<Cluster> cluster_;
   std::optional<LossSockets> loss_sockets_;  // from the first subscription on

@@ -76,6 +76,8 @@ class NodeCore {
   bool holds_reports() const { return cluster_ != nullptr && cluster_->directory().holds_put(); }
   void send_held_reports();
 
+  uint32_t origin_of(const Placement& placement) const;
+
   ObjectStore& store() { return store_; }
   const ObjectStore& store() const { return store_; }
   TimerQueue& timers() { return timers_; }
@@ -89,7 +91,6 @@ class NodeCore {
   void step_storage(uint64_t now_ns);
   void step_network(uint64_t now_ns);
   void keep_house(uint64_t now_ns);
-  uint32_t origin_of(const Placement& placement) const;
 
   const SourceNode self_;
   const std::span<std::byte> arena_;

@@ -2,6 +2,7 @@
 #include "store/arena.hh"
 
 #include <fcntl.h>
+#include <sys/mman.h>
 
 #include <algorithm>
 #include <optional>
@@ -167,6 +168,20 @@ Result<Arena> Arena::create_of(PageKind kind, uint64_t size_bytes, const ArenaOp
   arena.mapping_ = std::move(memory.mapping);
   arena.populate_seconds_ = static_cast<double>(monotonic_ns() - started_ns) / 1e9;
   if (!is_hugetlb) arena.note_small_pages(kind, options);
+  return arena;
+}
+
+Result<Arena> Arena::adopt(UniqueFd read_write, UniqueFd read_only, const Shape& shape) {
+  Arena arena;
+  OBJ_TRY(arena.mapping_, Mapping::map(read_write.get(), shape.size_bytes,
+                                       Mapping::Access::kReadWrite, page_bytes(shape.page_size)));
+  ::madvise(arena.bytes().data(), shape.size_bytes, MADV_HUGEPAGE);
+  arena.read_write_file_ = std::move(read_write);
+  arena.read_only_file_ = std::move(read_only);
+  arena.reserve_bytes_ = shape.reserve_bytes;
+  arena.page_size_ = shape.page_size;
+  arena.pages_text_ = shape.pages_text;
+  arena.small_page_bytes_ = shape.small_page_bytes;
   return arena;
 }
 

@@ -51,6 +51,17 @@ class Arena {
   // Refuses before anything is populated if the memory is not there.
   static std::expected<Arena, ArenaRefusal> create(const ArenaOptions& options);
 
+  // What create() has found out about its pages.
+  struct Shape {
+    uint64_t size_bytes;
+    uint64_t reserve_bytes;
+    PageSize page_size;
+    std::string pages_text;
+    uint64_t small_page_bytes;
+  };
+  // The arena of a predecessor, with its bytes. Its pages are mapped as they are touched.
+  static Result<Arena> adopt(UniqueFd read_write, UniqueFd read_only, const Shape& shape);
+
   std::span<std::byte> bytes() const { return mapping_.bytes(); }
   // Gives the whole pages there back to the system, for all that have them mapped. What is read
   // there afterwards is zeros.

@@ -61,6 +61,20 @@ bool ExtentAllocator::allocate(uint64_t size_bytes, Extent& extent) {
   return true;
 }
 
+bool ExtentAllocator::allocate_at(uint64_t offset, uint64_t size_bytes, Extent& extent) {
+  if (by_address_.empty() || !by_address_.back().is_free) return false;
+  auto& last = static_cast<FreeExtent&>(by_address_.back());
+  if (offset < last.offset || offset % kAlign != 0 ||
+      !fits_between(offset, last.end(), size_bytes) || aligned(offset, size_bytes) != offset) {
+    return false;
+  }
+  extent.offset = offset;
+  extent.size_bytes = extent_bytes(size_bytes);
+  extent.is_free = false;
+  cut(last, extent);
+  return true;
+}
+
 bool ExtentAllocator::move_to_other_hole(Extent& extent) {
   for (Extent* const neighbour : {before(extent), after(extent)}) {
     if (neighbour != nullptr && neighbour->is_free) set_aside(static_cast<FreeExtent&>(*neighbour));

@@ -65,6 +65,8 @@ class ExtentAllocator {
 
   // False if no free extent holds it. REQUIRES: `extent` is not in use.
   bool allocate(uint64_t size_bytes, Extent& extent);
+  // The same at this offset. False: it is misaligned, or not behind all used extents.
+  bool allocate_at(uint64_t offset, uint64_t size_bytes, Extent& extent);
   // Whether allocate() would succeed.
   bool fits(uint64_t size_bytes);
 

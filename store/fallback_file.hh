@@ -30,6 +30,12 @@ class FallbackFile {
   static std::expected<FallbackFile, std::string> create(const std::string& directory,
                                                          uint64_t size_bytes);
 
+  // Of a file that create() has made, perhaps in a predecessor.
+  FallbackFile(UniqueFd read_write, UniqueFd read_only, uint64_t size_bytes)
+      : read_write_file_(std::move(read_write)),
+        read_only_file_(std::move(read_only)),
+        size_bytes_(size_bytes) {}
+
   // From now on the range holds zeros; its blocks stay. kSystem: it is as it was, or in part.
   Result<void> zero(const FileRange& range) const;
   // Fills `target` from `offset` on. kSystem; kNotFound: a client has cut it off.
@@ -49,11 +55,6 @@ class FallbackFile {
   const UniqueFd& read_only_file() const { return read_only_file_; }
 
  private:
-  FallbackFile(UniqueFd read_write, UniqueFd read_only, uint64_t size_bytes)
-      : read_write_file_(std::move(read_write)),
-        read_only_file_(std::move(read_only)),
-        size_bytes_(size_bytes) {}
-
   UniqueFd read_write_file_;
   UniqueFd read_only_file_;
   uint64_t size_bytes_;

@@ -29,6 +29,26 @@ std::optional<FileRange> FileRoom::allocate(uint64_t size_bytes, uint64_t end) {
   return FileRange{offset, wanted_bytes};
 }
 
+bool FileRoom::allocate_at(const FileRange& range) {
+  const auto after = free_.upper_bound(range.offset);
+  if (after == free_.begin() || range.offset % kGranuleBytes != 0) return false;
+  const auto [offset, size_bytes] = *std::prev(after);
+  const uint64_t lead_bytes = range.offset - offset;
+  if (lead_bytes > size_bytes || range.size_bytes > size_bytes - lead_bytes) return false;
+  free_.erase(offset);
+  if (lead_bytes > 0) free_.emplace(offset, lead_bytes);
+  const uint64_t rest_bytes = size_bytes - lead_bytes - range.size_bytes;
+  if (rest_bytes > 0) free_.emplace(range.offset + range.size_bytes, rest_bytes);
+  free_bytes_ -= range.size_bytes;
+  return true;
+}
+
+void FileRoom::soil() {
+  for (const auto& [offset, size_bytes] : free_) give_back({offset, size_bytes});
+  free_.clear();
+  free_bytes_ = 0;
+}
+
 void FileRoom::give_back(const FileRange& range) {
   add(dirty_, range);
   dirty_bytes_ += range.size_bytes;

@@ -34,6 +34,10 @@ class FileRoom {
 
   // Clean room of range_bytes(size_bytes) that ends at `end` at the latest, or nothing.
   std::optional<FileRange> allocate(uint64_t size_bytes, uint64_t end = UINT64_MAX);
+  // The same at this offset. False: that room is not free.
+  bool allocate_at(const FileRange& range);
+  // All free room is dirty from now on.
+  void soil();
   // REQUIRES: allocated here, and not given back yet.
   void give_back(const FileRange& range);
 

@@ -220,6 +220,47 @@ std::optional<ObjectRef> Inventory::add_to_file(const CreateSpec& spec, uint64_t
   return ref;
 }
 
+void Inventory::begin_adoption(uint32_t slots_used, uint64_t free_generation) {
+  table_.begin_adoption(slots_used, free_generation);
+  puts_.resize(slots_used);
+}
+
+bool Inventory::adopt(const CreateSpec& spec, ObjectRef ref, uint64_t offset, bool is_kept) {
+  const uint64_t size_bytes = transfer_bytes(spec.data_bytes, spec.metadata_bytes);
+  ObjectEntry& entry = entries_.create(ref.slot);
+  entry.is_in_file = offset >= arena_bytes();
+  entry.is_in_reserve = !entry.is_in_file && offset >= extents_.capacity_bytes();
+  if (entry.is_in_file) {
+    entry.offset = offset;
+    entry.size_bytes = FileRoom::range_bytes(size_bytes);
+    if (!file_room_.allocate_at(range_of(entry))) return false;
+  } else if (!(entry.is_in_reserve ? reserve_ : extents_).allocate_at(offset, size_bytes, entry)) {
+    return false;
+  }
+  ledger_.free_bytes = extents_.free_bytes();
+  table_.steer(ref);
+  enlist(spec, ref.slot);
+  if (is_kept) {
+    entry.retention = Retention::kKeep;
+    entry.safety = safety_of_only_copy(entry);
+  }
+  return true;
+}
+
+void Inventory::withdraw_adopted(uint32_t slot) {
+  ObjectEntry& entry = entries_[slot];
+  leave(entry);
+  entry.creator = 0;
+  table_.seal(slot);
+  table_.begin_eviction(slot);
+  enter(entry, Place::kWithdrawn);
+}
+
+void Inventory::end_adoption(bool is_file_used) {
+  table_.end_adoption();
+  if (is_file_used) file_room_.soil();
+}
+
 ObjectRef Inventory::add_copy(const CreateSpec& spec, uint64_t size_bytes) {
   const ObjectRef ref = add(spec, size_bytes);
   unlink(ref.slot);

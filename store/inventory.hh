@@ -172,6 +172,14 @@ class Inventory {
   // REQUIRES: as ObjectTable::begin_move(); no reader holds the object.
   void move_to_arena(uint32_t slot, uint32_t copy_slot, uint32_t origin);
 
+  // Taking over the objects of a predecessor: see store/succession.hh.
+  void begin_adoption(uint32_t slots_used, uint64_t free_generation);
+  // As add(), with this slot, generation and offset. False: that place is not to be had.
+  bool adopt(const CreateSpec& spec, ObjectRef ref, uint64_t offset, bool is_kept);
+  // Unsealed and unlinked -> withdrawn.
+  void withdraw_adopted(uint32_t slot);
+  void end_adoption(bool is_file_used);
+
   // A reader is expected. Until he comes it counts in unread_bytes(), as long as it is evictable.
   // REQUIRES: it is evictable, and safe elsewhere.
   void expect_reader(uint32_t slot);

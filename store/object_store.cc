@@ -20,6 +20,7 @@
 #include "store/reserve_residents.hh"
 #include "store/room_maker.hh"
 #include "store/spill_choice.hh"
+#include "store/succession.hh"
 
 namespace obj {
 namespace {
@@ -904,6 +905,15 @@ void ObjectStore::visit_free(const UseFree& use) {
       if (extent->is_free) use(extent->offset, extent->size_bytes);
     }
   }
+}
+
+SavedStore ObjectStore::save(const std::function<void(SavedObject&)>& visit) {
+  advance_move();
+  return save_objects(parts_->inventory, parts_->owner_pins, visit);
+}
+
+Adoption ObjectStore::adopt(const SavedStore& saved) {
+  return {parts_->inventory, parts_->owner_pins, parts_->withheld, saved};
 }
 
 std::vector<Blocker> ObjectStore::blockers(uint32_t entries_max) {

@@ -36,8 +36,11 @@
 namespace obj {
 
 class NameIndex;
+class Adoption;
 class ObjectTable;
 class Workers;
+struct SavedObject;
+struct SavedStore;
 
 // Counted since the start.
 struct StoreCounters {
@@ -430,6 +433,10 @@ class ObjectStore {
   std::vector<Blocker> blockers(uint32_t entries_max);
   // The objects that could be evicted, did clients not view them; each once, by ascending slot.
   std::vector<Placement> viewed();
+
+  // For a restart: see store/succession.hh. save() ends a move first.
+  SavedStore save(const std::function<void(SavedObject&)>& visit);
+  Adoption adopt(const SavedStore& saved);
 
   // Aborts the process if any internal structure contradicts another. For tests; slow.
   void check_invariants() const;

@@ -77,7 +77,7 @@ Result<ObjectTable> ObjectTable::create(const ObjectTableOptions& options) {
   if (!memory) return std::unexpected(memory.error());
 
   ObjectTable table;
-  table.lay_out(memory->mapping.bytes(), options, seed);
+  table.lay_out(memory->mapping.bytes(), options, options.hash_seed.value_or(seed));
   const auto sealed = forbid_new_writers(memory->file);
   if (sealed) {
     table.file_ = std::move(memory->file);
@@ -121,6 +121,44 @@ void ObjectTable::lay_out(std::span<std::byte> segment, const ObjectTableOptions
   // Address space only, until slots are freed; so that release() never calls malloc.
   free_.reserve(options.slot_count);
   lifeline_ = header_->lifeline.take();
+}
+
+void ObjectTable::begin_handover() {
+  header_->is_handed_over.store(1);
+  retire();
+}
+
+// A client that has not yet mapped the new table must ring for every request.
+void ObjectTable::end_handover() {
+  header_->daemon_sleeps.store(1);
+  header_->releases_wanted.store(0);
+  for (uint32_t slot = 0; slot < first_unused_; slot++) {
+    slots_[slot].control.store(make_control(SlotState::kFree, generation(slot) + 1),
+                               std::memory_order_release);
+  }
+  // A read-modify-write, so that these stores precede every later scan of the pins.
+  header_->is_handed_over.exchange(1);
+  store_barrier();
+}
+
+void ObjectTable::begin_adoption(uint32_t slots_used, uint64_t generation) {
+  OBJ_CHECK(first_unused_ == 0 && slots_used <= slot_count());
+  first_unused_ = slots_used;
+  for (uint32_t slot = 0; slot < slots_used; slot++) {
+    slots_[slot].control.store(make_control(SlotState::kFree, generation), kOwn);
+    slots_[slot].is_unlinked.store(1, kOwn);
+  }
+}
+
+void ObjectTable::steer(ObjectRef ref) {
+  slots_[ref.slot].control.store(make_control(SlotState::kFree, ref.generation), kOwn);
+  free_.push_back(ref.slot);
+}
+
+void ObjectTable::end_adoption() {
+  for (uint32_t slot = first_unused_; slot-- > 0;) {
+    if (state(slot) == SlotState::kFree) free_.push_back(slot);
+  }
 }
 
 bool ObjectTable::has_room_for(const ObjectId& id) const {

@@ -28,8 +28,9 @@ struct ObjectTableOptions {
   uint64_t incarnation = 0;
   uint64_t arena_bytes = 0;
   PageSize page_size = PageSize::kSystem;  // falls back to kSystem if huge pages cannot be had
-  bool reserve_huge_pages = false;  // raise the kernel's limit of huge pages if it is too low
-  bool collapse = false;            // as in PopulateOptions, where the pages are kSystem
+  bool reserve_huge_pages = false;      // raise the kernel's limit of huge pages if it is too low
+  bool collapse = false;                // as in PopulateOptions, where the pages are kSystem
+  std::optional<uint64_t> hash_seed{};  // nothing: a random one
 };
 
 // Where a new object lies and what it is called.
@@ -77,6 +78,17 @@ class ObjectTable {
 
   // From now on readers find that the daemon is gone, as when it dies.
   void retire() { lifeline_.reset(); }
+
+  // A handover (docs/internals/restart.md). From the first call on, clients wait for the successor.
+  // After the second no reader can pin or verify any slot, and nothing more may be called.
+  void begin_handover();
+  void end_handover();
+
+  // For the successor's new table. So many slots count as used, and as free in that generation.
+  void begin_adoption(uint32_t slots_used, uint64_t generation);
+  // The next add() returns `ref`. REQUIRES: its slot is one of those, and Free.
+  void steer(ObjectRef ref);
+  void end_adoption();
 
   ControlHeader& header() { return *header_; }
   const ControlHeader& header() const { return *header_; }

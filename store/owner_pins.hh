@@ -46,6 +46,12 @@ class OwnerPins {
     const auto here = by_slot_.find(slot);
     return here == by_slot_.end() ? 0 : static_cast<uint32_t>(here->second.size());
   }
+  std::vector<std::string> owners_of(uint32_t slot) const {
+    std::vector<std::string> names;
+    if (count(slot) == 0) return names;
+    for (const Owner& owner : by_slot_.at(slot)) names.push_back(owner->first);
+    return names;
+  }
   // Each owner and what it keeps.
   const std::map<std::string, Holding, std::less<>>& holdings() const { return holdings_; }
 

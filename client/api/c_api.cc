@@ -217,6 +217,11 @@ int obj_forget_node(obj_client* client, uint32_t node) {
   return with(client, [&](Client& session) { return obj::client::forget_node(session, node); });
 }
 
+int obj_restart(obj_client* client, int32_t timeout_ms) {
+  if (client == nullptr) return null_argument("obj_restart");
+  return with(client, [&](Client& session) { return obj::client::restart(session, timeout_ms); });
+}
+
 int obj_drain_start(obj_client* client) {
   return client == nullptr ? null_argument("obj_drain_start") : obj_drain_start_with(client, 0);
 }
@@ -292,17 +297,25 @@ int obj_list(obj_client* client, uint64_t* cursor, obj_info* infos, size_t capac
              size_t* count) {
   if (any_null(client, cursor, count) || lacks_bytes(infos, capacity))
     return null_argument("obj_list");
-  return with(client, [&](Client& session) -> int {
+  constexpr int kTableIsOld = 1;  // a restart has emptied it meanwhile
+  const auto list = [&](Client& session) -> int {
     if (*cursor > session.table().slot_count()) {
       return fail(OBJ_EINVAL, "obj_list: the cursor is not one that obj_list() returned");
     }
+    const uint64_t incarnation = session.table().header().incarnation;
     uint64_t next = *cursor;
     const size_t listed = obj::client::list_objects(session.table(), next, {infos, capacity});
-    if (!session.table().is_served()) return disconnected();
+    if (!session.table().is_served() || session.table().header().incarnation != incarnation) {
+      return kTableIsOld;
+    }
     *cursor = next;
     *count = listed;
     return OBJ_OK;
-  });
+  };
+  int status = with(client, list);
+  if (status == kTableIsOld) status = with(client, list);
+  if (status != kTableIsOld) return status;
+  return fail(OBJ_ETIMEOUT, "obj_list: objd is restarting: try again");
 }
 
 // Who hears on the socket that objd is gone lets the others of the session know.

@@ -108,6 +108,15 @@ Status Client::why_unusable() const {
   return disconnected();
 }
 
+bool Client::follow_handover() {
+  if (!liveness_.usable() || !link_.table.has_daemon()) return false;
+  const auto file =
+      status_channel_.subscribe({session::kStatusMagic, session::StatusTopic::kControlSegment, {}});
+  if (!file) return file.error() != OBJ_EDISCONNECTED;
+  link_.replace_table(*file);
+  return true;
+}
+
 // Other threads may be amid a call, so the addresses stay valid. The table goes first: a thread
 // that has pinned in it has stored its cell by then, and no later pin succeeds.
 void Client::let_go() {

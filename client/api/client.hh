@@ -56,6 +56,9 @@ class Client {
 
   // Whether it is usable, and its table is that of a daemon that runs.
   bool is_current() const { return liveness_.usable() && link_.table.is_served(); }
+  // Maps the table of the daemon's successor in the place of the old one. False: there is none. The
+  // session also works if only the mapping fails, but then every get is a request.
+  [[nodiscard]] bool follow_handover();
   // If its daemon is gone, it gives up that daemon's memory, once no view or buffer points into it.
   // REQUIRES: the session has ended, and this is no forked child.
   void let_go();

@@ -5,6 +5,7 @@
 #include <vector>
 
 #include "base/clock.hh"
+#include "base/packet.hh"
 #include "client/api/answers.hh"
 #include "client/api/blocking_run.hh"
 #include "client/api/get_calls.hh"
@@ -88,6 +89,34 @@ Status drain(Client& client, session::DrainAction action, int32_t timeout_ms) {
   order.deadline_ns = deadline_after_ms(monotonic_ns(), timeout_ms);
   const auto finished = run(client, order);
   return finished ? OBJ_OK : finished.error();
+}
+
+Status restart(Client& client, int32_t timeout_ms) {
+  if (client.is_read_only()) {
+    return fail(OBJ_EREADONLY, "this client is read-only: open one without OBJ_READ_ONLY");
+  }
+  if (!client.has(session::kFeatureHandover)) {
+    return fail(OBJ_EREFUSED,
+                "the running objd is too old to hand its objects over: stop it and start it");
+  }
+  const uint64_t deadline_ns = deadline_after_ms(monotonic_ns(), timeout_ms);
+  const auto socket = client.status_channel().subscribe(
+      {session::kStatusMagic, session::StatusTopic::kRestart, {}});
+  if (!socket) return socket.error();
+  session::RestartReply reply{};
+  const auto packet = receive_packet(socket->get(), &reply, sizeof reply, deadline_ns);
+  if (!packet && packet.error().code == ErrorCode::kTimeout) {
+    return fail(OBJ_ETIMEOUT, "the restart has not ended yet, and goes on: see objd's log");
+  }
+  if (!packet) {
+    return fail(
+        OBJ_EDISCONNECTED,
+        "the handover has failed, and objd has lost what only its memory held: see its log");
+  }
+  if (reply.status == session::RestartStatus::kDone) return OBJ_OK;
+  return fail(
+      reply.status == session::RestartStatus::kNotAllowed ? OBJ_ENOTOWNER : OBJ_EUNAVAILABLE,
+      "objd goes on as it was: %.*s", static_cast<int>(sizeof reply.text), reply.text);
 }
 
 }  // namespace obj::client

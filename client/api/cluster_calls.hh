@@ -17,6 +17,8 @@ namespace obj::client {
 
 [[nodiscard]] Status push(Client& client, const ObjectId& id, uint32_t node);
 [[nodiscard]] Status forget_node(Client& client, uint32_t node);
+
+[[nodiscard]] Status restart(Client& client, int32_t timeout_ms);
 Status drain(Client& client, session::DrainAction action, int32_t timeout_ms);
 
 }  // namespace obj::client

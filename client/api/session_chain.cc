@@ -67,7 +67,7 @@ OrStatus<Client*> SessionChain::recover() {
   }
   const std::lock_guard lock(mutex_, std::adopt_lock);
   Client& last = latest();
-  if (last.is_current()) return &last;
+  if (last.is_current() || last.follow_handover()) return &last;
   if (last.table().is_served()) {
     return std::unexpected(fail(OBJ_EDISCONNECTED,
                                 "objd is gone for this client, whose session has ended on an "

@@ -7,7 +7,11 @@
 #include <bit>
 #include <cerrno>
 #include <cstring>
+#include <span>
+#include <tuple>
 #include <utility>
+
+#include "base/memory_file.hh"
 
 namespace obj::client {
 namespace {
@@ -131,6 +135,30 @@ OrStatus<SessionLink> SessionLink::establish(Greeting greeting, bool read_only) 
                      std::move(fds[kFdArena]),
                      {welcome.incarnation, welcome.session_id},
                      std::move(greeting.socket_path)};
+}
+
+void SessionLink::replace_table(const UniqueFd& file) const {
+  const std::span<std::byte> place = control.bytes();
+  const ControlHeader& known = table.header();
+  const uint64_t used_bytes = known.slots_offset + uint64_t{known.slot_count} * sizeof(Slot);
+  // A larger file has larger pages, and its mapping would reach beyond the place.
+  struct stat status{};
+  if (::fstat(file.get(), &status) != 0 || std::cmp_less(status.st_size, used_bytes) ||
+      std::cmp_greater(status.st_size, whole_pages(place.size(), PageSize::kSystem))) {
+    return;
+  }
+  const auto trial = Mapping::map(file.get(), place.size(), Mapping::Access::kReadOnly, 1);
+  if (!trial) return;
+  const auto next = TableView::over(trial->bytes());
+  const auto shape_of = [](const ControlHeader& header) {
+    return std::tie(header.slot_count, header.bucket_count, header.heads_offset,
+                    header.slots_offset, header.hash_seed);
+  };
+  if (!next || shape_of(next->header()) != shape_of(known)) return;
+  if (::mmap(place.data(), place.size(), PROT_READ, MAP_SHARED | MAP_FIXED, file.get(), 0) !=
+      MAP_FAILED) {
+    ::madvise(place.data(), place.size(), MADV_DONTDUMP);
+  }
 }
 
 }  // namespace obj::client

@@ -38,6 +38,10 @@ struct SessionLink {
   // Maps what the greeting brought, after checking that it is what the welcome says.
   // OBJ_EREFUSED: it is not; OBJ_ENOMEM, OBJ_ESYSTEM.
   static OrStatus<SessionLink> establish(Greeting greeting, bool read_only);
+
+  // Maps that control segment over the present one, if `table` describes it too. Other threads may
+  // read meanwhile.
+  void replace_table(const UniqueFd& file) const;
 };
 
 }  // namespace obj::client

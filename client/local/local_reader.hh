@@ -87,7 +87,7 @@ class LocalReader {
   }
 
   // Whether there still is an objd behind the table.
-  bool is_served() const { return table_.is_served(); }
+  bool has_daemon() const { return table_.has_daemon(); }
 
   // Whether a sealed object of that id is in the table; false may be wrong.
   bool sees(const ObjectId& id) const {

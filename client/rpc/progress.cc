@@ -463,7 +463,7 @@ bool Progress::is_collectable(const obj_request& operation) const {
 
 void Progress::look_for_death() {
   const bool may_have_hung_up = ++fruitless_tests_ % kTestsPerDeathCheck == 0;
-  if (reader_.is_served() && !(may_have_hung_up && line_.is_hung_up())) return;
+  if (reader_.has_daemon() && !(may_have_hung_up && line_.is_hung_up())) return;
   hear_out_and_die();
 }
 

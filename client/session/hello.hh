@@ -33,13 +33,14 @@ inline constexpr uint16_t kFeatureSilentRanges = 16;   // RangeVerdict::kSilent
 inline constexpr uint16_t kFeatureBuffers = 32;        // registered buffers, and ranges into them
 inline constexpr uint16_t kFeatureJudgedRanges = 64;   // RangeFailure
 inline constexpr uint16_t kFeatureResume = 128;        // StatusTopic::kResume
+inline constexpr uint16_t kFeatureHandover = 256;      // the session outlasts `objctl restart`
 inline constexpr uint16_t kFeatureReplace = 0x200;     // also PutTerms and VersionedPresence
 inline constexpr uint16_t kFeatureDelimiter = 0x4000;  // ListQuery::delimiter
 inline constexpr uint16_t kFeatureUses = 0x400;        // touches are in the LongTouchRings
-inline constexpr uint16_t kFeatures = kFeatureReplace | kFeatureUses | kFeatureDelimiter |
-                                      kFeatureUnsupported | kFeatureDurablePuts |
-                                      kFeatureEvictingDrain | kFeatureSilentRanges |
-                                      kFeatureBuffers | kFeatureJudgedRanges | kFeatureResume;
+inline constexpr uint16_t kFeatures =
+    kFeatureReplace | kFeatureUses | kFeatureDelimiter | kFeatureUnsupported | kFeatureDurablePuts |
+    kFeatureEvictingDrain | kFeatureSilentRanges | kFeatureBuffers | kFeatureJudgedRanges |
+    kFeatureResume | kFeatureHandover;
 inline constexpr uint32_t kNameBytes = 32;
 
 struct Hello {
@@ -97,11 +98,13 @@ enum class StatusTopic : uint32_t {
   // Each is answered with a socket that brings one BufferReply.
   kRegisterBuffer = 20,    // `id` is a BufferExtent; the client sends a BufferFile on the socket
   kUnregisterBuffer = 21,  // `id` begins with the buffer's number
-  kResume = 22,  // `id` is the ClientName of a client that has reconnected; the answer is empty
+  kResume = 22,   // `id` is the ClientName of a client that has reconnected; the answer is empty
+  kRestart = 23,  // answered with a socket that brings one RestartReply
+  kControlSegment = 24,  // answered with that descriptor
 };
 constexpr bool is_known(StatusTopic topic) {
   return topic <= StatusTopic::kRecordUrl || topic == StatusTopic::kScopes ||
-         (topic >= StatusTopic::kLosses && topic <= StatusTopic::kResume);
+         (topic >= StatusTopic::kLosses && topic <= StatusTopic::kControlSegment);
 }
 
 struct StatusQuery {
@@ -160,6 +163,15 @@ struct BufferReply {
   char text[248];       // 8: why it was refused, NUL-terminated
 };
 static_assert(sizeof(BufferReply) == 256);
+
+enum class RestartStatus : uint32_t { kDone, kRefused, kNotAllowed };
+
+// From the new daemon if it is done, and else from the old one, which goes on.
+struct RestartReply {
+  RestartStatus status;  // 0
+  char text[1020];       // 4: why not, NUL-terminated
+};
+static_assert(sizeof(RestartReply) == 1024);
 
 // Asks objd to test its path to another node.
 struct PeerQuery {

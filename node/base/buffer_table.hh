@@ -48,6 +48,12 @@ class BufferTable {
     buffers_[{session, last_number_}] = std::move(buffer);
     return last_number_;
   }
+  // With the number that a predecessor has given it.
+  void add(SessionId session, uint32_t number, std::shared_ptr<RegisteredBuffer> buffer) {
+    buffers_[{session, number}] = std::move(buffer);
+  }
+  using Buffers = std::map<std::pair<SessionId, uint32_t>, std::shared_ptr<RegisteredBuffer>>;
+  const Buffers& all() const { return buffers_; }  // by session and number
   // Null if the session has no such buffer.
   std::shared_ptr<RegisteredBuffer> find(SessionId session, uint32_t number) const {
     const auto found = buffers_.find({session, number});
@@ -59,7 +65,7 @@ class BufferTable {
   }
 
  private:
-  std::map<std::pair<SessionId, uint32_t>, std::shared_ptr<RegisteredBuffer>> buffers_;
+  Buffers buffers_;
   uint32_t last_number_ = 0;
 };
 

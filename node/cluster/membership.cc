@@ -22,7 +22,7 @@ Membership::Membership(const ClusterParts& parts, directory::DirectoryClient& di
       saved_clock_(parts.store.clock(), parts.machine_clock, parts.journal),
       inherited_(parts.journal, parts.tombstones, parts.self.node),
       review_(parts, timer_, std::bind_front(&Membership::confirm, this)),
-      had_records_(has_hidden_copies()),
+      had_records_(has_hidden_copies() || parts.store.slots_used() > 0),
       holds_inventory_(review_.is_starting()) {
   review_.set_policy(policy);
   parts.tombstones.on_dropped([this] { want_flush(); });
@@ -232,6 +232,11 @@ void Membership::say_goodbye(bool is_leaving) {
   send(membership::Goodbye{is_leaving});
   stage_ = Stage::kAway;
   timer_.wake();
+}
+
+void Membership::prepare_handover() {
+  note_puts(parts_.store.clock().now_ns());
+  if (!puts_.empty()) save({record_.store, puts_.first()});
 }
 
 void Membership::take(const membership::Left& /*left*/) { has_left_ = true; }

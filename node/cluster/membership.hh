@@ -50,6 +50,8 @@ class Membership : private directory::TopicListener {
 
   bool is_welcome() const { return directory_.has_leader() && stage_ >= Stage::kOwing; }
   bool is_admitted() const { return directory_.has_leader() && stage_ == Stage::kAdmitted; }
+  // It has applied the removals that it had missed.
+  bool is_up_to_date() const { return directory_.has_leader() && stage_ >= Stage::kReviewing; }
   // The leader's clock shows at least this.
   Version leader_clock() const { return leader_clock_.now(); }
   void observe_leader(Version clock) { leader_clock_.observe(clock); }
@@ -61,6 +63,8 @@ class Membership : private directory::TopicListener {
 
   // The node serves nobody any more. One that leaves is no member afterwards.
   void say_goodbye(bool is_leaving);
+  // A successor takes over the objects in memory, and must know which puts are unconfirmed.
+  void prepare_handover();
   bool has_left() const { return has_left_; }
   // Removes a dead member. `done` is called once, never from inside this call.
   void forget(directory::NodeId node, uint64_t now_ns, DoneCallback done);
@@ -143,7 +147,7 @@ class Membership : private directory::TopicListener {
   bool wants_flush_ = false;
 
   bool was_admitted_ = false;  // since the start
-  bool had_records_ = false;   // at the start
+  bool had_records_ = false;   // at the start, or objects of a predecessor
   bool is_stopping_ = false;
   bool has_left_ = false;
   bool holds_inventory_ = false;

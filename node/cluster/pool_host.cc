@@ -60,14 +60,19 @@ std::optional<Placement> PoolHost::take(const Placement& copy, const replication
   auto primary = guest.is_kept ? store.keep(copy.ref) : store.promote(copy.ref);
   if (!primary) return std::nullopt;
   store.set_age(copy.ref, guest.age_ns);
+  add_guest(copy);
+  taken_.objects++;
+  taken_.bytes += extent_bytes(copy);
+  return primary;
+}
+
+void PoolHost::add_guest(const Placement& guest) {
+  ObjectStore& store = parts_.node.store;
   if (is_guest_.empty()) store.add_listener(*this);
   is_guest_.resize(std::max<size_t>(is_guest_.size(), store.slots_used()));
-  is_guest_[copy.ref.slot] = true;
-  for (Holding* const count : {&guests_, &taken_}) {
-    count->objects++;
-    count->bytes += extent_bytes(copy);
-  }
-  return primary;
+  is_guest_[guest.ref.slot] = true;
+  guests_.objects++;
+  guests_.bytes += extent_bytes(guest);
 }
 
 void PoolHost::on_role_changed(const Placement& placement) {

@@ -34,6 +34,8 @@ class PoolHost : private StoreListener {
   [[nodiscard]] std::optional<Placement> take(const Placement& copy,
                                               const replication::Guest& guest);
 
+  // Counts a primary as a guest.
+  void add_guest(const Placement& guest);
   [[nodiscard]] bool is_guest(uint32_t slot) const {
     return slot < is_guest_.size() && is_guest_[slot];
   }

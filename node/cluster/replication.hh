@@ -72,6 +72,7 @@ class Replication : public Replicator, private directory::TopicListener, private
   // The node is about to stop. It takes no more guests, and offers those that it has.
   void hand_on_guests();
   const PoolGiver& giver() const { return giver_; }
+  PoolHost& host() { return host_; }
   const PoolHost& host() const { return host_; }
 
   // ---- for operators ---------------------------------------------------------------------------

@@ -1,9 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "node/restart/scope_users.hh"
 
-#include <sys/syscall.h>
-#include <unistd.h>
-
 #include <algorithm>
 #include <fstream>
 #include <sstream>
@@ -12,6 +9,7 @@
 #include <utility>
 
 #include "base/fields.hh"
+#include "base/kernel.hh"
 #include "base/object_id.hh"
 
 namespace obj {
@@ -84,7 +82,7 @@ ScopeUsers::User* ScopeUsers::find(const Identity& identity) {
 // process.
 ScopeUsers::User* ScopeUsers::add_absent(const Identity& identity) {
   if (identity.boot != boot_) return nullptr;
-  UniqueFd process(static_cast<int>(::syscall(SYS_pidfd_open, identity.pid, 0)));
+  UniqueFd process = open_process(identity.pid);
   if (process.get() < 0 || start_ticks_of(identity.pid) != identity.start_ticks) return nullptr;
   const SessionId id = sessions_.next_id();
   User& user = users_.try_emplace(id, *this, id, identity).first->second;

@@ -63,6 +63,10 @@ class ScopeTable {
       : clock_(clock), uses_(uses), journal_(journal), timer_(timer) {}
   // Reads the journal. Call it once, first.
   void load();
+  // A record that the predecessor of this process has heard.
+  void adopt(const Record& record) {
+    lives_.try_emplace(record.id, Life{.record = record}).first->second.was_heard = true;
+  }
   void attach(ColdStorage& storage) { storage_ = &storage; }
   void add_listener(std::function<void(const Ending&)> listener) {
     listeners_.push_back(std::move(listener));

@@ -55,8 +55,7 @@ bool CreateService::refuse(RequestId request, const AttributesRef& attributes) {
     return true;
   }
   if (!attributes) return false;
-  may_have_pending_ |= pending_.must_wait(attributes, {});
-  may_have_staged_ |= attributes->is_replacing;
+  expect_seal(attributes);
   if (attributes->is_durable && context_.storage == nullptr) {
     context_.answer(request, Outcome::kUnavailable,
                     "a durable put needs storage, and this node has none: set spill_directory, or "

@@ -41,6 +41,11 @@ class CreateService : private AdmissionListener {
   void create(RequestId request, const op::Create& create);
   void put(RequestId request, const op::PutInline& put, std::span<const std::byte> staging);
   void seal(RequestId request, const op::Seal& seal);
+  // An object with these attributes has been created.
+  void expect_seal(const AttributesRef& attributes) {
+    may_have_pending_ |= pending_.must_wait(attributes, {});
+    may_have_staged_ |= attributes->is_replacing;
+  }
   void abort(RequestId request, const op::Abort& abort);
   // Does not answer. False: `request` is not a waiting create. A put that waits for its copies
   // answers by itself, once they are removed.

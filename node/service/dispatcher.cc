@@ -122,6 +122,12 @@ void Dispatcher::end_session(SessionId session) {
   if (ranges_ != nullptr) ranges_->end_session(session);
 }
 
+bool Dispatcher::permits_restart(const Access& access) {
+  context_.access_log.write(access.user(), {"restart", "this node"}, access.may_administer(),
+                            context_.now_ns);
+  return access.may_administer();
+}
+
 void Dispatcher::advance(uint64_t now_ns) {
   context_.now_ns = now_ns;
   // These two read all pin cells, so they run once for all deletes and stats of the iteration.

@@ -76,6 +76,13 @@ class Dispatcher {
   void handle(const Caller& caller, uint32_t tag, const Operation& operation, uint64_t now_ns);
   // REQUIRES: Readers no longer shows the session's pins.
   void end_session(SessionId session);
+  // The session has created the object under a predecessor, and may seal it.
+  void adopt_unsealed(SessionId session, const Placement& placement) {
+    creates_.expect_seal(placement.attributes);
+    if (placement.attributes->scope != kNoScope) scoped_->adopt_unsealed(session, placement);
+  }
+  // It logs the answer.
+  bool permits_restart(const Access& access);
   // A client rang the doorbell: it may have released a view.
   void on_bell() { context_.admission.wake(); }
 
@@ -93,6 +100,8 @@ class Dispatcher {
   std::string scope_text(ScopeId scope) const { return context_.scope_text(scope); }
   size_t waiting_creates() const { return context_.admission.waiting(); }
   const CallAdmission& call_admission() const { return gets_.admission(); }
+  const GetService::LongGets& long_gets() const { return gets_.long_gets(); }
+  bool is_draining() const { return context_.is_draining(); }
   size_t waiting_gets() const { return gets_.calls().requests(); }
   size_t waiting_gets(SessionId session) const { return gets_.calls().requests(session); }
 

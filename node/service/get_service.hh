@@ -61,6 +61,8 @@ class GetService : public CallListener, public RestoreListener {
   void advance() { is_idle() ? admission_.on_progress() : advance_calls(); }
   uint64_t next_deadline_ns() const { return is_idle() ? kForeverNs : next_call_deadline_ns(); }
   const CallTable& calls() const { return calls_; }
+  using LongGets = std::map<std::pair<SessionId, uint32_t>, Call*>;
+  const LongGets& long_gets() const { return long_gets_; }
   const CallAdmission& admission() const { return admission_; }
 
   void on_sealed(const Placement& placement);
@@ -101,8 +103,6 @@ class GetService : public CallListener, public RestoreListener {
   static constexpr uint64_t kKeepAfterWaitNs = 10'000'000'000;
   // Storage does not report every end of a restore, so a prefetch waits for one at most this long.
   static constexpr uint64_t kPrefetchRestoreNs = 10'000'000'000;
-
-  using LongGets = std::map<std::pair<SessionId, uint32_t>, Call*>;
 
   Call& add_single(RequestId request, Call::Kind kind, const ObjectId& id, int32_t timeout_ms);
   Call& add_background(Call::Kind kind, const ObjectId& id, PullClass pull_class,

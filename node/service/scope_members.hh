@@ -49,6 +49,10 @@ class ScopeMembers {
 
   // Makes it a member at once, because it was one before a restart.
   void add(SessionId session, ScopeId scope);
+  // The same for a session whose scope has ended under it.
+  void add_ended(SessionId session, ScopeId scope) { ended_.insert({session, scope}); }
+  const std::map<ScopeId, std::set<SessionId>>& members() const { return members_; }
+  const std::set<std::pair<SessionId, ScopeId>>& ended() const { return ended_; }
   // Hears of each member that comes or goes.
   using Observer = std::function<void(SessionId session, ScopeId scope, bool is_member)>;
   void set_observer(Observer observer) { observer_ = std::move(observer); }

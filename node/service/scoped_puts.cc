@@ -186,6 +186,14 @@ void ScopedPuts::on_answer(RequestId request, const Placement* placement) {
   if (admitting_.empty()) context_.observer = nullptr;
 }
 
+void ScopedPuts::adopt_unsealed(SessionId session, const Placement& placement) {
+  const ScopeId scope = placement.attributes->scope;
+  const uint64_t bytes = quota_bytes_of(placement.data_bytes, placement.metadata_bytes);
+  unsealed_[{session, placement.ref.slot}] = {scope, bytes, placement.id, placement.ref.generation};
+  reserved_bytes_[scope] += bytes;
+  lifetimes_.uses().change(scope, [](auto& use) { use.holds++; });
+}
+
 void ScopedPuts::release_unsealed(SessionId session, ObjectRef ref) {
   const auto entry = unsealed_.find({session, ref.slot});
   if (entry != unsealed_.end() && entry->second.generation == ref.generation) {

@@ -32,6 +32,8 @@ class ScopedPuts : private AnswerObserver {
   // REQUIRES: the put has a scope.
   void create(RequestId request, const op::Create& create);
   void put(RequestId request, const op::PutInline& put, std::span<const std::byte> staging);
+  // Counts an object that the session has created under a predecessor.
+  void adopt_unsealed(SessionId session, const Placement& placement);
   // The client seals or aborts the object.
   void on_filled(SessionId session, ObjectRef ref) {
     if (!unsealed_.empty()) release_unsealed(session, ref);

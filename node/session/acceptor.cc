@@ -81,9 +81,15 @@ void Acceptor::send_refusal(int socket, const Welcome& welcome) {
 Result<void> Acceptor::start() { return reactor_.watch(socket_.fd(), *this); }
 
 void Acceptor::close() {
-  reactor_.unwatch(socket_.fd(), *this);
+  pause();
   socket_.close();
-  while (!pending_.empty()) dismiss(*pending_.front());
+}
+
+std::vector<UniqueFd> Acceptor::pause() {
+  reactor_.unwatch(socket_.fd(), *this);
+  std::vector<UniqueFd> silent;
+  while (!pending_.empty()) silent.push_back(dismiss(*pending_.front()));
+  return silent;
 }
 
 void Acceptor::on_ready() {
@@ -99,12 +105,16 @@ void Acceptor::on_ready() {
     accept_failed_ = false;
     // Replies hold files of memory until they are read: few may wait.
     ::setsockopt(socket.get(), SOL_SOCKET, SO_SNDBUF, &kSendBytes, sizeof kSendBytes);
-    if (pending_.size() == kPendingMax) dismiss(*pending_.front());
-    auto pending =
-        std::make_unique<PendingConnection>(*this, std::move(socket), monotonic_ns() + kHelloNs);
-    timer_.fire_by(pending->deadline_ns_);
-    if (reactor_.watch(pending->socket_.get(), *pending)) pending_.push_back(std::move(pending));
+    add(std::move(socket));
   }
+}
+
+void Acceptor::add(UniqueFd socket) {
+  if (pending_.size() == kPendingMax) dismiss(*pending_.front());
+  auto pending =
+      std::make_unique<PendingConnection>(*this, std::move(socket), monotonic_ns() + kHelloNs);
+  timer_.fire_by(pending->deadline_ns_);
+  if (reactor_.watch(pending->socket_.get(), *pending)) pending_.push_back(std::move(pending));
 }
 
 // There is no descriptor left for who connects, most likely.

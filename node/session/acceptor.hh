@@ -9,6 +9,7 @@
 #include <list>
 #include <memory>
 #include <string>
+#include <vector>
 
 #include "base/clock.hh"
 #include "base/event_source.hh"
@@ -54,6 +55,11 @@ class Acceptor : public FdHandler {
   Result<void> start();
   // Nobody else is let in. REQUIRES: start() succeeded.
   void close();
+  // The same, but the socket goes on listening. Returns the connections that have not said hello.
+  std::vector<UniqueFd> pause();
+  // Waits for the hello of such a connection.
+  void add(UniqueFd socket);
+  const ListeningSocket& socket() const { return socket_; }
   void on_ready() override;  // somebody connects
 
  private:

@@ -23,6 +23,7 @@ uint32_t RequestPump::progress(uint32_t events_max) {
   uint32_t handled = bury_ended();
   const uint64_t now_ns = monotonic_ns();
   turn_ = sessions_.all();
+  if (is_paused_) turn_.clear();
   for (Session* session : turn_) handled += serve(*session, events_max, now_ns);
   bury_ended();
   service_.advance(now_ns);
@@ -56,7 +57,7 @@ uint32_t RequestPump::serve(Session& session, uint32_t events_max, uint64_t now_
   while (taken <
          std::min(*available, call_begins_at < taken ? call_begins_at + kCallMax : events_max)) {
     taken++;
-    const auto request = session.take_request();
+    const auto request = session.take_request(now_ns);
     if (!request) {
       sessions_.end(id, request.error().where, true);
       return taken;

@@ -26,6 +26,9 @@ class RequestPump : public EventSource {
   RequestPump(ControlHeader& control, SessionSet& sessions, Dispatcher& service,
               std::function<void(SessionId)> on_gone);
 
+  // While it is paused, requests stay in their rings.
+  void set_paused(bool is_paused) { is_paused_ = is_paused; }
+
   int fd() const override { return -1; }  // each session has a bell of its own
   uint32_t progress(uint32_t events_max) override;
   bool arm() override;
@@ -43,6 +46,7 @@ class RequestPump : public EventSource {
   SessionSet& sessions_;
   Dispatcher& service_;
   std::function<void(SessionId)> on_gone_;
+  bool is_paused_ = false;
   std::vector<Session*> turn_;     // scratch: sessions may end while we go through them
   std::vector<SessionId> buried_;  // scratch
 };

@@ -70,6 +70,21 @@ Result<Session> Session::create(SessionId id, Peer peer, const Layout& layout) {
                  std::move(bell_to_daemon), std::move(to_client.bell), std::move(to_client.rope));
 }
 
+Result<Session> Session::adopt(SessionId id, Peer peer, const Layout& layout, Files files,
+                               uint32_t details_written) {
+  OBJ_TRY(Mapping segment,
+          Mapping::map(files.segment.get(), layout.segment_bytes, Mapping::Access::kReadWrite,
+                       page_bytes(PageSize::kSystem)));
+  Session session(id, std::move(peer), layout, std::move(files.segment), std::move(segment),
+                  std::move(files.bell_to_daemon), UniqueFd(-1),
+                  std::move(files.bell_to_client_rope));
+  session.details_written_ = details_written;
+  std::vector<uint32_t> counted;  // by the predecessor
+  session.collect_touches(counted, 0);
+  return session;
+}
+
+// The rings begin where the segment says. Any position is as safe as 0.
 Session::Session(SessionId id, Peer peer, const Layout& layout, UniqueFd segment_file,
                  Mapping segment, UniqueFd bell_to_daemon, UniqueFd bell_to_client,
                  UniqueFd bell_to_client_rope)
@@ -83,27 +98,45 @@ Session::Session(SessionId id, Peer peer, const Layout& layout, UniqueFd segment
       bell_to_client_rope_(std::move(bell_to_client_rope)),
       header_(at<session::SegmentHeader>(0)),
       range_lanes_(segment_, at<session::RangeLane>(layout.ranges_offset)),
-      requests_(header_->requests, {at<Request>(layout.requests_offset), layout.request_slots}),
+      requests_(header_->requests, {at<Request>(layout.requests_offset), layout.request_slots},
+                header_->requests.head.load()),
       completions_(header_->completions,
-                   {at<Completion>(layout.completions_offset), layout.requests_max}),
-      tag_is_open_(layout.requests_max, 0) {}
+                   {at<Completion>(layout.completions_offset), layout.requests_max},
+                   header_->completions.tail.load()),
+      tag_is_open_(layout.requests_max, 0),
+      by_tag_(std::make_unique_for_overwrite<OpenRequest[]>(layout.requests_max)) {}
 
 std::span<const std::byte> Session::staging() const {
   return segment_->bytes().subspan(layout_.staging_offset,
                                    uint64_t{layout_.staging_blocks} * session::kStagingBlockBytes);
 }
 
-Result<Request> Session::take_request() {
+[[gnu::flatten]] Result<Request> Session::take_request(uint64_t now_ns) {
   const Request request = requests_.take();
   if (request.op == RequestOp::kCancel) return request;  // its tag opens nothing
+  if (const auto opened = open(request, now_ns); !opened) return std::unexpected(opened.error());
+  return request;
+}
+
+Result<void> Session::open(const Request& request, uint64_t taken_ns) {
   if (request.tag >= layout_.requests_max) return breach("tag");
   if (tag_is_open_[request.tag] != 0) return breach("tag already in flight");
   OBJ_TRY(const uint32_t room, completions_.room());
   // Every open operation ends with one completion, so room for all of them is room for good.
   if (open_count_ >= room) return breach("more operations in flight than requests_max");
   tag_is_open_[request.tag] = 1;
+  by_tag_[request.tag] = {request, taken_ns, taken_++};
   open_count_++;
-  return request;
+  return {};
+}
+
+std::vector<Session::OpenRequest> Session::open_requests() const {
+  std::vector<OpenRequest> all;
+  for (uint32_t tag = 0; all.size() < open_count_; tag++) {
+    if (tag_is_open_[tag] != 0) all.push_back(by_tag_[tag]);
+  }
+  std::ranges::sort(all, {}, &OpenRequest::number);
+  return all;
 }
 
 Result<void> Session::push(const Completion& completion, const std::string& detail) {

@@ -46,6 +46,15 @@ class Session {
   // REQUIRES: layout comes from Layout::of with numbers in range.
   static Result<Session> create(SessionId id, Peer peer, const session::Layout& layout);
 
+  // What a predecessor's create() has made, and its client still uses.
+  struct Files {
+    UniqueFd segment;
+    UniqueFd bell_to_daemon;
+    UniqueFd bell_to_client_rope;
+  };
+  static Result<Session> adopt(SessionId id, Peer peer, const session::Layout& layout, Files files,
+                               uint32_t details_written);
+
   SessionId id() const { return id_; }
   const Peer& peer() const { return peer_; }
   uint64_t opened_ns() const { return opened_ns_; }
@@ -53,13 +62,13 @@ class Session {
   const session::ClientName& client_name() const { return client_name_; }
   void set_client_name(const session::ClientName& name) { client_name_ = name; }
   const session::Layout& layout() const { return layout_; }
-  // For the welcome; none after it.
   const UniqueFd& segment_file() const { return segment_file_; }
-  // The client has the segment.
-  void close_segment_file() { segment_file_ = UniqueFd(-1); }
   const UniqueFd& bell_to_daemon() const { return bell_to_daemon_; }
-  // The end that the client hears.
+  // The end that the client hears. For the welcome; none after it.
   const UniqueFd& bell_to_client() const { return bell_to_client_; }
+  void close_clients_end() { bell_to_client_ = UniqueFd(-1); }
+  const UniqueFd& bell_to_client_rope() const { return bell_to_client_rope_; }
+  uint32_t details_written() const { return details_written_; }
   std::span<const std::byte> staging() const;
   std::span<const std::byte> options() const {
     return segment_->bytes().subspan(layout_.options_offset,
@@ -73,7 +82,16 @@ class Session {
   // Takes one, and marks its tag as open. kInvalid: a tag that is out of range or open already, or
   // more operations in flight than the completion ring holds.
   // REQUIRES: requests_available() said so.
-  Result<session::Request> take_request();
+  Result<session::Request> take_request(uint64_t now_ns = 0);
+  // The same for a request that a predecessor has taken.
+  Result<void> open(const session::Request& request, uint64_t taken_ns);
+  struct OpenRequest {
+    session::Request request;
+    uint64_t taken_ns;
+    uint64_t number;  // counts the session's requests
+  };
+  // Oldest first.
+  std::vector<OpenRequest> open_requests() const;
   // Lets the client reuse the requests taken.
   void publish_requests_taken() { requests_.publish(); }
 
@@ -126,7 +144,9 @@ class Session {
 
   // Owned by the reactor thread.
   session::ClientName client_name_{};
-  std::vector<uint8_t> tag_is_open_;  // bytes: bits take longer
+  std::vector<uint8_t> tag_is_open_;       // bytes: bits take longer
+  std::unique_ptr<OpenRequest[]> by_tag_;  // of the open tags; touched only as they are used
+  uint64_t taken_ = 0;
   uint32_t open_count_ = 0;
   std::string last_detail_;
   uint32_t details_written_ = 0;

@@ -3,6 +3,7 @@
 
 #include <sys/socket.h>
 
+#include <algorithm>
 #include <array>
 #include <cerrno>
 #include <cstring>
@@ -56,11 +57,17 @@ void SessionLine::on_socket() {
   const ssize_t size = ::recv(socket_.get(), bytes.data(), bytes.size(), MSG_DONTWAIT | MSG_TRUNC);
   if (size < 0 && (errno == EAGAIN || errno == EINTR)) return;
   if (size <= 0) return end("closed", false);
-  session::PeerQuery packet;
-  std::memcpy(&packet, bytes.data(), sizeof packet);
-  if (packet.magic == session::kListMagic && std::cmp_less_equal(size, bytes.size())) {
-    return on_list_query(std::span(bytes).first(static_cast<size_t>(size)));
-  }
+  if (std::cmp_greater(size, bytes.size())) return end("bad packet on the socket", true);
+  on_query(std::span(bytes).first(static_cast<size_t>(size)));
+}
+
+void SessionLine::on_query(std::span<const std::byte> bytes) {
+  const size_t size = bytes.size();
+  open_query_.resize(size);
+  std::memcpy(open_query_.data(), bytes.data(), size);
+  session::PeerQuery packet{};
+  std::memcpy(&packet, bytes.data(), std::min(size, sizeof packet));
+  if (packet.magic == session::kListMagic) return on_list_query(bytes);
   if (size == sizeof packet && packet.magic == session::kPeerMagic) {
     const size_t length = ::strnlen(packet.address, sizeof packet.address);
     return events_.on_line_peer_test(session_, std::string(packet.address, length));
@@ -93,11 +100,16 @@ void SessionLine::answer_status(const std::string& text) {
 }
 
 void SessionLine::answer_with(const Result<UniqueFd>& file, uint64_t text_bytes) {
-  StatusReply reply{session::kStatusMagic, 0, text_bytes};
-  if (!file) reply = {session::kStatusMagic, static_cast<uint32_t>(file.error().system_errno), 0};
-  const int fd = file ? file->get() : -1;
-  const std::span<const int> fds(&fd, file ? 1 : 0);
-  if (!send_packet(socket_.get(), std::as_bytes(std::span(&reply, 1)), fds)) {
+  if (!file) {
+    return reply({session::kStatusMagic, static_cast<uint32_t>(file.error().system_errno), 0}, {});
+  }
+  const int fd = file->get();
+  reply({session::kStatusMagic, 0, text_bytes}, {&fd, 1});
+}
+
+void SessionLine::reply(const StatusReply& packet, std::span<const int> fds) {
+  open_query_.clear();
+  if (!send_packet(socket_.get(), std::as_bytes(std::span(&packet, 1)), fds)) {
     end("does not read its socket", true);
   }
 }

@@ -4,9 +4,11 @@
 #pragma once
 
 #include <cstddef>
+#include <cstdint>
 #include <functional>
 #include <span>
 #include <string>
+#include <vector>
 
 #include "base/event_source.hh"
 #include "base/listing.hh"
@@ -50,10 +52,20 @@ class SessionLine {
   // kSystem: one of the descriptors cannot be watched.
   Result<void> start();
 
+  // It hears nothing more, and its descriptors stay open.
+  void unwatch_all();
+  const UniqueFd& socket() const { return socket_; }
+  const UniqueFd& process() const { return process_; }
+  // The packet of the query that has no answer yet; empty: none.
+  const std::vector<uint8_t>& open_query() const { return open_query_; }
+  // Handles a packet as if it had just arrived. May end the session.
+  void on_query(std::span<const std::byte> bytes);
+
   // The JSON text for the query that was asked last. May end the session.
   void answer_status(const std::string& text);
   // The same for a query that is answered with a descriptor.
   void answer_with(const Result<UniqueFd>& file, uint64_t text_bytes = 0);
+  void answer_with(int fd) { reply({session::kStatusMagic, 0, 0}, {&fd, 1}); }
 
  private:
   // One descriptor's turn, bound to a member function.
@@ -71,10 +83,10 @@ class SessionLine {
 
   void on_socket();
   void on_list_query(std::span<const std::byte> bytes);
+  void reply(const session::StatusReply& packet, std::span<const int> fds);
   void on_process_end();
   void on_bell();
   void end(const std::string& reason, bool is_breach);
-  void unwatch_all();
 
   SessionId session_;
   UniqueFd socket_;
@@ -84,6 +96,7 @@ class SessionLine {
   Watch socket_watch_;
   Watch process_watch_;
   Watch bell_watch_;
+  std::vector<uint8_t> open_query_;
 };
 
 }  // namespace obj

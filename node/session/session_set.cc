@@ -6,6 +6,7 @@
 #include <unistd.h>
 
 #include <algorithm>
+#include <utility>
 
 #include "base/check.hh"
 #include "base/clock.hh"
@@ -34,6 +35,24 @@ Session& SessionSet::admit(std::unique_ptr<Session> session) {
                               {"name", peer.name},
                               {"read_only", peer.read_only}});
   return admitted;
+}
+
+void SessionSet::set_muted(SessionId session, bool is_muted) {
+  Member& member = sessions_.at(session);
+  if (std::exchange(member.is_muted, is_muted) == is_muted) return;
+  recent_id_ = 0;
+  recent_ = nullptr;
+  std::erase(polled_, member.session.get());
+  if (!is_muted) polled_.push_back(member.session.get());
+}
+
+std::vector<Session*> SessionSet::living() const {
+  std::vector<Session*> found;
+  for (const auto& [id, member] : sessions_) {
+    if (!member.is_ending) found.push_back(member.session.get());
+  }
+  std::ranges::sort(found, {}, &Session::id);
+  return found;
 }
 
 void SessionSet::end(SessionId session, const std::string& reason, bool is_breach) {
@@ -71,7 +90,7 @@ Session* SessionSet::peek(SessionId session) const {
 
 SessionSet::Member* SessionSet::look_up(SessionId session) {
   const auto found = sessions_.find(session);
-  if (found == sessions_.end() || found->second.is_ending) return nullptr;
+  if (found == sessions_.end() || found->second.is_ending || found->second.is_muted) return nullptr;
   recent_id_ = session;
   recent_ = &found->second;
   return recent_;

@@ -23,6 +23,14 @@ class SessionSet : public Readers, public Answers {
   // Takes a session in. REQUIRES: its id is new.
   Session& admit(std::unique_ptr<Session> session);
   SessionId next_id();
+  // All ids up to it are taken.
+  void skip_ids(SessionId last) { last_id_ = last; }
+
+  // A muted session keeps its pins and objects, but find() and all() do not show it, and its
+  // answers are dropped. REQUIRES: it is here, and not ending.
+  void set_muted(SessionId session, bool is_muted);
+  // Also the muted ones, without those that are ending.
+  std::vector<Session*> living() const;
 
   // From now on the session is answered nothing; forget_ended() removes it. `reason` is logged,
   // once. `is_breach`: the client broke the protocol. Ending twice, or a session that is gone: no
@@ -67,6 +75,7 @@ class SessionSet : public Readers, public Answers {
   struct Member {
     std::unique_ptr<Session> session;
     bool is_ending = false;
+    bool is_muted = false;
     bool is_dirty = false;  // has completions to publish
   };
 

@@ -27,6 +27,9 @@ class ListeningSocket {
   static std::expected<ListeningSocket, std::string> listen(const std::string& path, uint32_t mode,
                                                             Folder whose = Folder::kAny);
 
+  // Of descriptors that listen() has made, perhaps in a predecessor.
+  ListeningSocket(std::string path, UniqueFd lock, UniqueFd socket)
+      : path_(std::move(path)), lock_(std::move(lock)), socket_(std::move(socket)) {}
   ListeningSocket(ListeningSocket&&) = default;
   ListeningSocket& operator=(ListeningSocket&&) = default;
   ~ListeningSocket();
@@ -35,12 +38,10 @@ class ListeningSocket {
   void close();
 
   int fd() const { return socket_.get(); }
+  int lock_fd() const { return lock_.get(); }
   const std::string& path() const { return path_; }
 
  private:
-  ListeningSocket(std::string path, UniqueFd lock, UniqueFd socket)
-      : path_(std::move(path)), lock_(std::move(lock)), socket_(std::move(socket)) {}
-
   std::string path_;
   UniqueFd lock_;  // closed after the socket's file is removed
   UniqueFd socket_;

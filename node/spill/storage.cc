@@ -69,6 +69,21 @@ void Storage::add_found(const FoundRecord& record, SpilledObjects& to) {
   tier_.remove(record.place);
 }
 
+void Storage::pair_with_memory(bool will_withhold) {
+  for (const ObjectId& id : list_cold()) {
+    const auto sight = store_.look_up(id);
+    if (!sight || sight->placement.role == CopyRole::kSecondary) continue;
+    const SpillCopy& copy = spilled_.find(id)->copy;
+    const Placement& placement = sight->placement;
+    if (sight->sealed && copy.version == placement.version && copy.origin == placement.origin) {
+      spilled_.came_to_memory(id, placement.ref);
+      store_.set_safety(placement.ref, Safety::kSpilled);
+    } else if (!will_withhold) {
+      forget(id);
+    }
+  }
+}
+
 void Storage::step(uint64_t now_ns) {
   now_ns_ = now_ns;
   admission_.set_can_spill(!spiller_.is_failing());

@@ -71,6 +71,10 @@ class Storage : public ColdStorage, public SpillCompletions, private StoreListen
   // others are removed: tiers name the newest first. Before the first step().
   void found(const FoundRecord& record);
 
+  // The store has taken over objects that found() has records of. A record of another put than
+  // memory has is removed, unless it is about to be withheld. Before the first step().
+  void pair_with_memory(bool will_withhold);
+
   // Decides and acts. Call it after each progress() of the tier and each batch of requests, and at
   // next_step_ns() at the latest.
   void step(uint64_t now_ns);

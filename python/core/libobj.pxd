@@ -182,6 +182,7 @@ cdef extern from "obj/obj.h" nogil:
     int obj_drain_start_with(obj_client*, uint32_t)
     int obj_drain_wait(obj_client*, int32_t)
     int obj_drain_cancel(obj_client*)
+    int obj_restart(obj_client*, int32_t)
 
     int obj_put_with_async(obj_client*, const obj_id*, const void*, uint64_t, const void*, uint64_t,
                            int32_t, const obj_put_options*, obj_request**)

@@ -43,10 +43,14 @@ struct ControlHeader {
   // Not held: the daemon is gone, and what the table shows with it. On the line above, which every
   // release reads anyway.
   Lifeline lifeline;  // 136
+
+  // 1, before the lifeline is dropped: a successor serves the same sessions, with a new table.
+  alignas(64) std::atomic<uint32_t> is_handed_over;  // 192
 };
 static_assert(offsetof(ControlHeader, daemon_sleeps) == 64);
 static_assert(offsetof(ControlHeader, releases_wanted) == 128);
 static_assert(offsetof(ControlHeader, lifeline) == 136 && sizeof(Lifeline) <= 56);
+static_assert(offsetof(ControlHeader, is_handed_over) == 192);
 static_assert(sizeof(ControlHeader) <= kControlHeaderBytes);
 static_assert(std::is_standard_layout_v<ControlHeader>);
 

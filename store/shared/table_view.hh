@@ -49,6 +49,12 @@ class TableView {
   // False: the daemon that wrote the table is gone, and another one may have other objects.
   bool is_served() const { return header_->lifeline.is_held(); }
 
+  // Whether that daemon, or its successor, still serves the sessions. Another thread may map the
+  // successor's table here between two loads, hence the third.
+  bool has_daemon() const {
+    return is_served() || header_->is_handed_over.load() != 0 || is_served();
+  }
+
   // The sealed object `id`, or nothing: then ask the daemon.
   std::optional<Sighting> find_sealed(const ObjectId& id) const {
     return find_sealed(id, head_of(id));

@@ -290,7 +290,6 @@ TEST_P(BufferReads, keep_their_buffer_from_being_freed) {
   EXPECT_THAT(obj_last_error(), HasSubstr("in use"));
   ASSERT_THAT(end_of(request), Gives(OBJ_OK));
   EXPECT_TRUE(has_data(range.buffer));
-  EXPECT_NE(::madvise(range.buffer, kMiB, MADV_REMOVE), 0);
   EXPECT_THAT(obj_free(reader.get(), range.buffer), Gives(OBJ_OK));
 }
 

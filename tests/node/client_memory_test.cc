@@ -56,11 +56,13 @@ TEST(ClientMemory, is_broken_for_good_by_a_hole_that_nobody_touches) {
   EXPECT_FALSE(mapped.memory->is_intact());
 }
 
-TEST(ClientMemory, that_is_sealed_cannot_lose_pages) {
+TEST(ClientMemory, that_is_sealed_cannot_shrink_and_can_be_mapped_by_a_successor) {
   const MappedFile mapped(true);
-  EXPECT_NE(mapped.punch(), 0);
   EXPECT_NE(::ftruncate(mapped.file.get(), 0), 0);
-  EXPECT_FALSE(mapped.memory->has_descriptor());
+  const auto again = ClientMemory::map(UniqueFd(::dup(mapped.memory->file().get())),
+                                       mapped.memory->extent(), true, false);
+  ASSERT_TRUE(again.has_value());
+  EXPECT_TRUE((*again)->is_sealed());
   EXPECT_TRUE(mapped.memory->is_intact());
 }
 

@@ -7,7 +7,11 @@
 #include <cstdlib>
 #include <future>
 #include <iostream>
+#include <memory>
+#include <span>
+#include <string_view>
 #include <thread>
+#include <utility>
 
 #include "base/clock.hh"
 #include "base/log.hh"
@@ -21,6 +25,7 @@
 #include "tools/daemon/start_wait.hh"
 #include "tools/objd/reload.hh"
 #include "tools/objd/settings.hh"
+#include "tools/objd/takeover.hh"
 #include "tools/standard_descriptors.hh"
 
 namespace obj {
@@ -92,18 +97,24 @@ class TroubleWatch {
   Timer timer_;
 };
 
-int run(const ObjdCommand& command, int argc, char** argv) {
+int run(const ObjdCommand& command, int argc, char** argv,
+        std::unique_ptr<Inheritance> inheritance) {
+  const auto successor = std::make_shared<const Successor>(std::span(argv, argv + argc));
   if (!log::open(command.log_level, command.log_file)) {
     std::cerr << "objd: cannot append to log_file '" << command.log_file << "'\n";
     return 1;
   }
   raise_open_files_limit();
-  block_daemon_signals();  // UCX starts a thread
-  const auto why_not = [&] { return why_too_early(command.node); };
-  if (const auto end = wait_until_ready("objd", command.start_wait_s, why_not)) return *end;
-  ask_for_time(start_seconds_max(command.node.object_store_memory_bytes));
+  block_daemon_signals();      // UCX starts a thread
   ExitDeadline exit_deadline;  // it outlives the node
-  auto node = Node::start(command.node);
+  std::expected<std::unique_ptr<Node>, std::string> node;
+  if (inheritance) node = take_over(command.node, std::move(inheritance));
+  if (*node == nullptr) {
+    const auto why_not = [&] { return why_too_early(command.node); };
+    if (const auto end = wait_until_ready("objd", command.start_wait_s, why_not)) return *end;
+    ask_for_time(start_seconds_max(command.node.object_store_memory_bytes));
+    node = Node::start(command.node);
+  }
   if (!node) {
     log::error("start_failed", {{"reason", node.error()}});
     std::cerr << "objd: " << node.error() << "\n";
@@ -111,6 +122,10 @@ int run(const ObjdCommand& command, int argc, char** argv) {
   }
   ServiceStatus status;
   TroubleWatch trouble_watch(**node, status);
+  (*node)->restart().enable(successor, [&] {
+    notify_manager("RELOADING=1");
+    exit_deadline.start(command.node.object_store_memory_bytes);
+  });
   log::Level level = command.log_level;
   const auto on_hang_up = [&] {
     reopen_log(level, command.log_file);
@@ -143,9 +158,13 @@ int run(const ObjdCommand& command, int argc, char** argv) {
 int main(int argc, char** argv) {
   obj::occupy_standard_descriptors();
   obj::ignore_signals_of_writes();
-  const obj::ObjdCommand command = obj::read_command_line(argc, argv);
+  auto inheritance = obj::Inheritance::receive();
+  const bool is_check = argc > 1 && std::string_view(argv[argc - 1]) == obj::kCheckRestartFlag;
+  const obj::ObjdCommand command = obj::read_command_line(is_check ? argc - 1 : argc, argv);
   switch (command.what) {
-    case obj::ObjdCommand::What::kRun: return obj::run(command, argc, argv);
+    case obj::ObjdCommand::What::kRun:
+      if (is_check) return obj::check_restart(command);
+      return obj::run(command, argc, argv, std::move(inheritance));
     case obj::ObjdCommand::What::kPrintConfig:
       std::cout << obj::print_config(command.node.shown);
       return obj::status_after_printing("objd", 0);

@@ -487,6 +487,14 @@ int obj_drain_cancel(struct obj_client *client);
  */
 int obj_forget_node(struct obj_client *client, uint32_t node);
 
+/*
+ * obj_restart() -- replace objd by the installed program, which takes over objects and clients.
+ *
+ * OBJ_EUNAVAILABLE or OBJ_ENOTOWNER: objd goes on as it was, and the message says why.
+ * OBJ_EDISCONNECTED: the handover failed, which is like a crash. After OBJ_ETIMEOUT it goes on.
+ */
+int obj_restart(struct obj_client *client, int32_t timeout_ms);
+
 /* ---- lookups and tickets -------------------------------------------------------------------- */
 
 /* Where the nearest copy of an object is. */

@@ -393,6 +393,7 @@ int obj_push(obj_client*, const obj_id* id, uint32_t node) {
 int obj_drain_start(obj_client*) { return planned("obj_drain_start"); }
 int obj_drain_start_with(obj_client*, uint32_t) { return planned("obj_drain_start_with"); }
 int obj_drain_wait(obj_client*, int32_t) { return planned("obj_drain_wait"); }
+int obj_restart(obj_client*, int32_t) { return planned("obj_restart"); }
 int obj_forget_node(obj_client*, uint32_t) { return planned("obj_forget_node"); }
 int obj_drain_cancel(obj_client*) { return planned("obj_drain_cancel"); }
 

@@ -112,6 +112,16 @@ class Drain : public Plain<DrainOptions> {
   }
 };
 
+class Restart : public Plain<RestartOptions> {
+ public:
+  CLI::App* declare(CLI::App& root) override {
+    CLI::App* const app = root.add_subcommand(
+        "restart", "Replace objd by the installed program, keeping its objects and clients");
+    add_examples(*app, "  objctl restart\n");
+    return app;
+  }
+};
+
 class Forget : public Plain<ForgetOptions> {
  public:
   CLI::App* declare(CLI::App& root) override {
@@ -267,6 +277,7 @@ std::vector<std::unique_ptr<Subcommand>> cluster_subcommands() {
   all.push_back(std::make_unique<Push>());
   all.push_back(std::make_unique<Drain>());
   all.push_back(std::make_unique<Forget>());
+  all.push_back(std::make_unique<Restart>());
   all.push_back(std::make_unique<Spill>());
   all.push_back(std::make_unique<Restore>());
   all.push_back(std::make_unique<SpillStatus>());

@@ -155,6 +155,8 @@ struct ForgetOptions {
   uint32_t node = 0;
 };
 
+struct RestartOptions {};
+
 struct SpillOptions {
   std::vector<ObjectName> objects;
   bool all = false;  // instead of `objects`
@@ -199,7 +201,7 @@ using Command =
                  MetricsOptions, NodesOptions, WhereOptions, TransfersOptions, PrefetchOptions,
                  PushOptions, DrainOptions, SpillOptions, RestoreOptions, SpillStatusOptions,
                  ScopesOptions, ScopeOptions, DoctorOptions, CompletionOptions, LookupOptions,
-                 TicketOptions, PutManyOptions, ReadRangesOptions, ForgetOptions>;
+                 TicketOptions, PutManyOptions, ReadRangesOptions, ForgetOptions, RestartOptions>;
 
 struct Invocation {
   GlobalOptions global;

@@ -33,6 +33,7 @@ Outcome<int> run(const PrefetchOptions& options, const GlobalOptions& global);
 Outcome<int> run(const PushOptions& options, const GlobalOptions& global);
 Outcome<int> run(const DrainOptions& options, const GlobalOptions& global);
 Outcome<int> run(const ForgetOptions& options, const GlobalOptions& global);
+Outcome<int> run(const RestartOptions& options, const GlobalOptions& global);
 Outcome<int> run(const SpillOptions& options, const GlobalOptions& global);
 Outcome<int> run(const RestoreOptions& options, const GlobalOptions& global);
 Outcome<int> run(const SpillStatusOptions& options, const GlobalOptions& global);

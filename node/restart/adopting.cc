@@ -1,0 +1,191 @@
+// SPDX-License-Identifier: Apache-2.0
+// node/restart/adopting.cc -- the new daemon's part of node/restart/handover.hh.
+#include "node/restart/handover.hh"
+
+#include <algorithm>
+#include <bit>
+#include <span>
+#include <utility>
+#include <variant>
+#include <vector>
+
+#include "base/clock.hh"
+#include "base/log.hh"
+#include "node/client_memory.hh"
+#include "node/session/peer_access.hh"
+#include "store/succession.hh"
+
+namespace obj {
+namespace {
+
+// Without a session its pins would not count, and its client would read bytes that change.
+std::expected<void, std::string> adopt_session(const HandoverParts& parts, Inheritance& inheritance,
+                                               const manifest::Session& saved) {
+  const std::string failed = "the session of pid " + std::to_string(saved.pid) + " cannot go on: ";
+  if (!std::has_single_bit(saved.requests_max) || saved.requests_max > session::kRequestsMax ||
+      saved.pins_max == 0 || saved.pins_max > session::kPinsMax || saved.id == 0 ||
+      parts.sessions.peek(saved.id) != nullptr) {
+    return std::unexpected(failed + "its numbers are impossible");
+  }
+  auto session =
+      Session::adopt(saved.id,
+                     {saved.pid, saved.uid, saved.read_only, saved.name, saved.features,
+                      access_of(saved.socket.fd, parts.access)},
+                     session::Layout::of(saved.requests_max, saved.pins_max),
+                     {inheritance.take(saved.segment), inheritance.take(saved.bell_to_daemon),
+                      inheritance.take(saved.bell_to_client)},
+                     saved.details_written);
+  if (!session) return std::unexpected(failed + log::Field("", session.error()).value);
+  session->set_client_name({saved.first_incarnation, saved.first_id});
+  parts.sessions.admit(std::make_unique<Session>(std::move(*session)));
+  parts.sessions.set_muted(saved.id, true);
+  return {};
+}
+
+bool adopt_store(const HandoverParts& parts, const Inheritance& inheritance, Storage* storage,
+                 bool is_alone) {
+  using enum SavedObject::State;
+  ObjectStore& store = parts.core.store();
+  Adoption adoption = store.adopt(inheritance.daemon().store);
+  std::vector<ObjectId> unstored;  // of durable puts
+  const bool is_whole = inheritance.reader().read_objects([&](const SavedObject& object) {
+    const bool is_unsealed = object.state == kUnsealed || object.state == kDeletedUnsealed;
+    if (is_unsealed && parts.sessions.peek(object.creator) == nullptr) return true;
+    if (!adoption.add(object)) return false;
+    if (object.state == kUnsealed)
+      parts.core.service().adopt_unsealed(object.creator, placement_of(object));
+    const bool is_owed =
+        object.attributes.is_durable() && object.state == kSealed && !object.is_secondary;
+    if (is_owed && storage != nullptr && storage->find(object.id) == nullptr) {
+      unstored.push_back(object.id);
+    }
+    return true;
+  });
+  if (!is_whole) return false;
+  adoption.finish(inheritance.daemon().saved_ns);
+  if (storage == nullptr) return true;
+  storage->pair_with_memory(!is_alone);
+  for (const ObjectId& id : unstored)
+    storage->spill(id, [](const Result<void>&, const std::string&) {});
+  return true;
+}
+
+Caller caller_of_adopted(const Session& session) {
+  return {session.id(),           session.peer().read_only, session.staging(),
+          &session.range_lanes(), session.peer().features,  session.peer().access};
+}
+
+// The session is muted, so these requests need no tag.
+void repeat_call_id(const HandoverParts& parts, const Session& session,
+                    const manifest::CallId& saved) {
+  Dispatcher& service = parts.core.service();
+  const Caller caller = caller_of_adopted(session);
+  const uint64_t now_ns = monotonic_ns();
+  const op::CallAdd add{
+      saved.call, saved.id, session.layout().pins_max, {saved.holder, saved.if_exists}};
+  service.handle(caller, 0, add, now_ns);
+  if (!saved.ends_call) return;
+  service.handle(caller, 0, op::CallWait{saved.call, 0}, now_ns);
+  service.advance(now_ns);
+  service.handle(caller, 0, op::Cancel{0}, now_ns);
+}
+
+// A timeout of 0 would make it a poll, which is another request.
+void shorten_timeout(Operation& operation, uint64_t waited_ns) {
+  constexpr uint64_t kNsPerMs = 1'000'000;
+  const auto waited_ms = static_cast<int32_t>(std::min<uint64_t>(waited_ns / kNsPerMs, INT32_MAX));
+  std::visit(
+      [waited_ms](auto& each) {
+        if constexpr (requires { each.timeout_ms; }) {
+          if (each.timeout_ms > 0) each.timeout_ms = std::max(each.timeout_ms - waited_ms, 1);
+        }
+      },
+      operation);
+}
+
+void repeat_request(const HandoverParts& parts, Session& session, const manifest::Request& saved) {
+  const auto request = std::bit_cast<session::Request>(saved.bytes);
+  auto operation = decode(request, session.layout(), session.options(), session.peer().access);
+  if (!operation || !session.open(request, saved.taken_ns)) {
+    return parts.sessions.end(session.id(), "bad request across a restart", true);
+  }
+  const uint64_t now_ns = monotonic_ns();
+  shorten_timeout(*operation, now_ns - std::min(now_ns, saved.taken_ns));
+  parts.core.service().handle(caller_of_adopted(session), request.tag, *operation, now_ns);
+}
+
+}  // namespace
+
+std::expected<void, std::string> adopt_node(const HandoverParts& parts, Inheritance& inheritance,
+                                            Storage* storage, bool is_alone) {
+  const manifest::Reader& reader = inheritance.reader();
+  parts.core.store().clock().observe(inheritance.daemon().clock);
+  parts.sessions.skip_ids(inheritance.daemon().last_session);
+  for (const manifest::Session& saved : reader.all<manifest::Session>()) {
+    if (auto adopted = adopt_session(parts, inheritance, saved); !adopted) return adopted;
+  }
+  for (const manifest::Scope& saved : reader.all<manifest::Scope>()) {
+    parts.core.lifetimes().table().adopt(saved.record);
+  }
+  if (!adopt_store(parts, inheritance, storage, is_alone)) {
+    return std::unexpected("the manifest of the old objd has an object that cannot be");
+  }
+  ScopeMembers& members = parts.core.service().scope_members();
+  for (const manifest::ScopeUse& use : reader.all<manifest::ScopeUse>()) {
+    if (parts.sessions.peek(use.session) == nullptr) continue;
+    use.has_ended ? members.add_ended(use.session, use.scope) : members.add(use.session, use.scope);
+  }
+  return {};
+}
+
+void adopt_guests(PoolHost& host, const ObjectStore& store, const Inheritance& inheritance) {
+  for (const manifest::Guests& guests : inheritance.reader().all<manifest::Guests>()) {
+    for (const uint32_t slot : guests.slots) {
+      const auto sight = slot < store.slots_used() ? store.look_at_slot(slot) : std::nullopt;
+      if (sight && sight->sealed) host.add_guest(sight->placement);
+    }
+  }
+}
+
+// Reads into a buffer that is left out fail, as they do for a broken one.
+void adopt_buffers(const HandoverParts& parts, Inheritance& inheritance) {
+  for (const manifest::Buffer& saved : inheritance.reader().all<manifest::Buffer>()) {
+    const session::BufferExtent extent{saved.offset, saved.size_bytes};
+    if (parts.sessions.peek(saved.session) == nullptr || !extent.is_valid()) continue;
+    auto memory = ClientMemory::map(inheritance.take(saved.file), extent, saved.is_sealed, false);
+    if (memory) {
+      parts.buffers.adopt(saved.session, saved.number, std::move(*memory));
+    } else {
+      log::warn("buffer_not_adopted",
+                {{"client", parts.sessions.describe(saved.session)}, {"why", memory.error().text}});
+    }
+  }
+}
+
+void thaw_sessions(const HandoverParts& parts, Inheritance& inheritance,
+                   const std::function<void(Session&, Arrival)>& connect) {
+  const manifest::Reader& reader = inheritance.reader();
+  for (const manifest::CallId& saved : reader.all<manifest::CallId>()) {
+    const Session* const session = parts.sessions.peek(saved.session);
+    if (session != nullptr && (session->peer().features & session::kFeatureHandover) != 0) {
+      repeat_call_id(parts, *session, saved);
+    }
+  }
+  const auto sessions = reader.all<manifest::Session>();
+  for (const manifest::Session& saved : sessions) {
+    Arrival arrival{inheritance.take(saved.socket), inheritance.take(saved.process)};
+    parts.sessions.set_muted(saved.id, arrival.socket.get() < 0);
+    connect(*parts.sessions.peek(saved.id), std::move(arrival));
+  }
+  for (const manifest::Request& saved : reader.all<manifest::Request>()) {
+    if (Session* const session = parts.sessions.find(saved.session)) {
+      repeat_request(parts, *session, saved);
+    }
+  }
+  for (const manifest::Session& saved : sessions) {
+    if (saved.open_query.empty() || parts.sessions.find(saved.id) == nullptr) continue;
+    parts.lines.at(saved.id)->on_query(std::as_bytes(std::span(saved.open_query)));
+  }
+}
+
+}  // namespace obj

@@ -1,0 +1,64 @@
+// SPDX-License-Identifier: Apache-2.0
+// node/restart/inheritance.hh -- the manifest and the descriptors that a daemon has from its
+// predecessor. What nobody takes is closed with it.
+#pragma once
+
+#include <expected>
+#include <map>
+#include <memory>
+#include <optional>
+#include <string>
+#include <vector>
+
+#include "base/mapping.hh"
+#include "base/unique_fd.hh"
+#include "node/base/config.hh"
+#include "node/restart/manifest.hh"
+#include "node/session/socket_path.hh"
+#include "store/arena.hh"
+#include "store/fallback_file.hh"
+#include "store/object_table.hh"
+
+namespace obj {
+
+// Its value is the manifest's descriptor, and then those that the first daemon had from its parent.
+inline constexpr const char* kHandoverVariable = "OBJD_HANDOVER";
+
+// Those above the standard three that stay open in an exec.
+std::vector<int> inheritable_descriptors();
+
+// A manifest in a file.
+struct MappedManifest {
+  Mapping mapping;
+  manifest::Reader reader;
+
+  static std::expected<MappedManifest, std::string> read(int fd);
+};
+
+class Inheritance {
+ public:
+  // Null: this process has no predecessor. Call it before anything opens a file or starts a thread.
+  static std::unique_ptr<Inheritance> receive();
+
+  // Reads the manifest. All that follows requires its success.
+  std::expected<void, std::string> open();
+  [[nodiscard]] const manifest::Reader& reader() const { return manifest_.reader; }
+  [[nodiscard]] const manifest::Daemon& daemon() const { return daemon_; }
+
+  // None if that descriptor is not open, or is another file.
+  UniqueFd take(const manifest::File& file);
+  // `config`, with the sizes and the identity that the predecessor has chosen.
+  [[nodiscard]] NodeConfig fit(NodeConfig config) const;
+  [[nodiscard]] ObjectTableOptions fit(ObjectTableOptions options) const;
+  std::expected<ListeningSocket, std::string> take_socket(const NodeConfig& config);
+  std::expected<Arena, std::string> take_arena();
+  std::expected<FallbackFile, std::string> take_fallback();
+
+ private:
+  int manifest_fd_ = -1;
+  std::map<int, UniqueFd> files_;
+  MappedManifest manifest_;
+  manifest::Daemon daemon_;
+};
+
+}  // namespace obj

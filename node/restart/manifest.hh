@@ -1,0 +1,240 @@
+// SPDX-License-Identifier: Apache-2.0
+// node/restart/manifest.hh -- what a daemon tells its successor. See docs/internals/restart.md.
+//
+// Later releases read it, so it grows as base/fields.hh says: append fields and messages.
+#pragma once
+
+#include <array>
+#include <cstddef>
+#include <cstdint>
+#include <expected>
+#include <functional>
+#include <span>
+#include <string>
+#include <tuple>
+#include <variant>
+#include <vector>
+
+#include "base/byte_codec.hh"
+#include "base/fields.hh"
+#include "directory/scope_record.hh"
+#include "store/saved_object.hh"
+
+namespace obj::manifest {
+
+// An inherited descriptor.
+struct File {
+  int32_t fd = -1;  // -1: none
+  uint64_t inode = 0;
+
+  static auto fields(auto& m) { return std::tie(m.fd, m.inode); }
+};
+
+struct Setting {
+  std::string key{};
+  std::string value{};
+  bool is_default = false;
+
+  static auto fields(auto& m) { return std::tie(m.key, m.value, m.is_default); }
+};
+
+// The only message of the check that precedes a restart.
+struct Settings {
+  std::vector<Setting> fixed{};  // those that a restart cannot change
+  bool has_storage = false;
+
+  static auto fields(auto& m) { return std::tie(m.fixed, m.has_storage); }
+};
+
+struct Memory {
+  File read_write{};
+  File read_only{};
+  uint64_t size_bytes = 0;
+
+  static auto fields(auto& m) { return std::tie(m.read_write, m.read_only, m.size_bytes); }
+};
+
+struct Daemon {
+  uint64_t incarnation = 0;
+  uint32_t node_id = 0;
+  Version clock = 0;
+  uint64_t paused_ns = 0;  // these two are monotonic times
+  uint64_t saved_ns = 0;
+  SessionId last_session = 0;
+  File listener{};
+  File lock{};
+  File reply{};  // the socket for the session::RestartReply
+  Memory arena{};
+  uint64_t reserve_bytes = 0;
+  uint64_t page_bytes = 0;
+  std::string pages_text{};
+  uint64_t small_page_bytes = 0;
+  Memory fallback{};
+  uint32_t slot_count = 0;
+  uint64_t hash_seed = 0;
+  bool is_table_in_pool = false;  // it has hugetlb pages
+  SavedStore store{};
+
+  static auto fields(auto& m) {
+    return std::tie(m.incarnation, m.node_id, m.clock, m.paused_ns, m.saved_ns, m.last_session,
+                    m.listener, m.lock, m.reply, m.arena, m.reserve_bytes, m.page_bytes,
+                    m.pages_text, m.small_page_bytes, m.fallback, m.slot_count, m.hash_seed,
+                    m.is_table_in_pool, m.store);
+  }
+};
+
+struct Session {
+  SessionId id = 0;
+  int32_t pid = 0;
+  uint32_t uid = 0;
+  bool read_only = false;
+  std::string name{};
+  uint16_t features = 0;
+  uint64_t first_incarnation = 0;  // these two: session::ClientName
+  uint64_t first_id = 0;
+  uint32_t requests_max = 0;
+  uint32_t pins_max = 0;
+  uint32_t details_written = 0;
+  File segment{};
+  File bell_to_daemon{};
+  File bell_to_client{};
+  File socket{};  // none: the session is detached, and only its pins and unsealed objects count
+  File process{};
+  std::vector<uint8_t> open_query{};
+
+  static auto fields(auto& m) {
+    return std::tie(m.id, m.pid, m.uid, m.read_only, m.name, m.features, m.first_incarnation,
+                    m.first_id, m.requests_max, m.pins_max, m.details_written, m.segment,
+                    m.bell_to_daemon, m.bell_to_client, m.socket, m.process, m.open_query);
+  }
+};
+
+// One that has no answer yet. Those of a session are in their order.
+struct Request {
+  static constexpr size_t kBytes = 64;
+
+  SessionId session = 0;
+  uint64_t taken_ns = 0;
+  std::array<uint8_t, kBytes> bytes{};
+
+  static auto fields(auto& m) { return std::tie(m.session, m.taken_ns, m.bytes); }
+};
+
+// One id of a long multi-get. Those of a call are in their order.
+struct CallId {
+  SessionId session = 0;
+  uint32_t call = 0;
+  ObjectId id{};
+  uint32_t holder = 0;
+  bool if_exists = false;
+  bool ends_call = false;  // it is the last, and the client is taking the views
+
+  static auto fields(auto& m) {
+    return std::tie(m.session, m.call, m.id, m.holder, m.if_exists, m.ends_call);
+  }
+};
+
+struct Scope {
+  directory::ScopeRecord record{};
+
+  static auto fields(auto& m) { return std::tie(m.record); }
+};
+
+struct ScopeUse {
+  SessionId session = 0;
+  ScopeId scope = kNoScope;
+  bool has_ended = false;
+
+  static auto fields(auto& m) { return std::tie(m.session, m.scope, m.has_ended); }
+};
+
+struct Buffer {
+  SessionId session = 0;
+  uint32_t number = 0;
+  File file{};
+  uint64_t offset = 0;
+  uint64_t size_bytes = 0;
+  bool is_sealed = false;
+
+  static auto fields(auto& m) {
+    return std::tie(m.session, m.number, m.file, m.offset, m.size_bytes, m.is_sealed);
+  }
+};
+
+struct LossSocket {
+  SessionId session = 0;
+  ScopeId scope = kNoScope;
+  File socket{};
+
+  static auto fields(auto& m) { return std::tie(m.session, m.scope, m.socket); }
+};
+
+// One that has not said hello.
+struct Connection {
+  File socket{};
+
+  static auto fields(auto& m) { return std::tie(m.socket); }
+};
+
+// Some of the objects that the node holds for the pool.
+struct Guests {
+  std::vector<uint32_t> slots{};
+
+  static auto fields(auto& m) { return std::tie(m.slots); }
+};
+
+using Message = std::variant<Settings, Daemon, Session, Request, CallId, Scope, ScopeUse, Buffer,
+                             LossSocket, Connection, Guests>;
+
+// The bytes are the magic, the version as u64, and frames: a kind as u32, the length as u32, a
+// checksum as u64, and the body. Each checksum covers all that came before.
+inline constexpr uint64_t kMagic = 0x494e414d444a424f;  // "OBJDMANI"
+// It rises only if an older reader would misunderstand the bytes.
+inline constexpr uint64_t kVersion = 1;
+enum class Frame : uint32_t { kMessages = 0, kObjects = 1, kEnd = 2 };
+
+// Pure: it gives its bytes away in pieces.
+class Writer {
+ public:
+  using Sink = std::function<void(std::span<const std::byte>)>;
+
+  explicit Writer(Sink sink);
+
+  void add(const Message& message);
+  void add(const SavedObject& object);
+  void finish();
+
+ private:
+  void begin(Frame kind);
+  void flush();
+
+  const Sink sink_;
+  ByteWriter body_;
+  Frame kind_ = Frame::kMessages;
+  uint64_t checksum_ = kVersion;
+};
+
+// Lifetime: the bytes must outlive it.
+class Reader {
+ public:
+  // It has checked all bytes when it returns. On failure: what is wrong with them.
+  static std::expected<Reader, std::string> open(std::span<const std::byte> bytes);
+
+  // The messages of one kind, in their order.
+  template <class Kind>
+  [[nodiscard]] std::vector<Kind> all() const {
+    std::vector<Kind> found;
+    for (const Message& each : messages_) {
+      if (const Kind* const message = std::get_if<Kind>(&each)) found.push_back(*message);
+    }
+    return found;
+  }
+  // False: an object is malformed, or `take` has refused one.
+  [[nodiscard]] bool read_objects(const std::function<bool(const SavedObject&)>& take) const;
+
+ private:
+  std::vector<Message> messages_;
+  std::vector<std::span<const std::byte>> objects_;
+};
+
+}  // namespace obj::manifest

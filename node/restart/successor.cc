@@ -1,0 +1,129 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "node/restart/successor.hh"
+
+#include <fcntl.h>
+#include <poll.h>
+#include <spawn.h>
+#include <sys/auxv.h>
+#include <sys/wait.h>
+#include <unistd.h>
+
+#include <array>
+#include <cerrno>
+#include <csignal>
+#include <cstdlib>
+#include <filesystem>
+#include <system_error>
+
+#include "base/clock.hh"
+#include "base/log.hh"
+#include "base/unique_fd.hh"
+#include "node/restart/bequest.hh"
+#include "node/restart/inheritance.hh"
+
+namespace obj {
+namespace {
+
+constexpr const char* kRunningProgram = "/proc/self/exe";
+constexpr uint64_t kCheckPatienceNs = 30'000'000'000;
+constexpr size_t kCheckOutputBytesMax = 4096;
+
+// As it was named in the exec, so that a symbolic link may lead to another release by now.
+std::string program_path() {
+  std::error_code error;
+  // NOLINTNEXTLINE(performance-no-int-to-ptr): the kernel passes the address as a number.
+  const std::string named = reinterpret_cast<const char*>(::getauxval(AT_EXECFN));
+  if (named != kRunningProgram) return std::filesystem::absolute(named, error);
+  const std::string target = std::filesystem::read_symlink(kRunningProgram, error);
+  return target.substr(0, target.rfind(" (deleted)"));
+}
+
+std::vector<char*> c_array_of(std::vector<std::string>& words) {
+  std::vector<char*> array;
+  array.reserve(words.size() + 1);
+  for (std::string& word : words) array.push_back(word.data());
+  array.push_back(nullptr);
+  return array;
+}
+
+// Until the end of the file. False: the deadline came first.
+bool read_check_output(const UniqueFd& pipe, uint64_t deadline_ns, std::string& text) {
+  for (uint64_t now_ns = monotonic_ns(); now_ns < deadline_ns; now_ns = monotonic_ns()) {
+    pollfd readable{pipe.get(), POLLIN, 0};
+    const timespec timeout = timespec_of(deadline_ns - now_ns);
+    if (::ppoll(&readable, 1, &timeout, nullptr) <= 0) continue;
+    std::array<char, kCheckOutputBytesMax> bytes{};
+    const ssize_t size = ::read(pipe.get(), bytes.data(), bytes.size());
+    if (size <= 0) return true;
+    text.append(bytes.data(), static_cast<size_t>(size));
+    if (text.size() > kCheckOutputBytesMax) text.erase(0, text.size() - kCheckOutputBytesMax);
+  }
+  return false;
+}
+
+std::string text_of_wait_status(int status) {
+  if (WIFSIGNALED(status)) return "signal " + std::to_string(WTERMSIG(status));
+  return "exit status " + std::to_string(WEXITSTATUS(status));
+}
+
+}  // namespace
+
+Successor::Successor(std::span<char* const> arguments)
+    : program_(program_path()),
+      arguments_(arguments.begin(), arguments.end()),
+      foreign_(inheritable_descriptors()) {
+  ::sched_getaffinity(0, sizeof cpus_, &cpus_);
+}
+
+std::string Successor::check(int manifest_fd) const {
+  const auto cannot_run = [this](int error) {
+    return program_ + " cannot be run: " + std::generic_category().message(error);
+  };
+  std::array<int, 2> ends{};
+  if (::pipe2(ends.data(), O_CLOEXEC) != 0) return cannot_run(errno);
+  const UniqueFd output(ends[0]);
+  std::vector<std::string> words = arguments_;
+  words.emplace_back(kCheckRestartFlag);
+  posix_spawn_file_actions_t actions;
+  ::posix_spawn_file_actions_init(&actions);
+  ::posix_spawn_file_actions_adddup2(&actions, manifest_fd, STDIN_FILENO);
+  ::posix_spawn_file_actions_adddup2(&actions, ends[1], STDOUT_FILENO);
+  ::posix_spawn_file_actions_adddup2(&actions, ends[1], STDERR_FILENO);
+  pid_t child = 0;
+  const int error =
+      ::posix_spawn(&child, program_.c_str(), &actions, nullptr, c_array_of(words).data(), environ);
+  ::posix_spawn_file_actions_destroy(&actions);
+  ::close(ends[1]);
+  if (error != 0) return cannot_run(error);
+
+  std::string text;
+  const bool has_ended = read_check_output(output, monotonic_ns() + kCheckPatienceNs, text);
+  if (!has_ended) ::kill(child, SIGKILL);
+  int status = 0;
+  while (::waitpid(child, &status, 0) < 0 && errno == EINTR) {
+  }
+  if (!has_ended) return program_ + " did not finish its check within 30 s";
+  if (status == 0 && text.contains(kCanTakeOver)) return {};
+  text.erase(text.find_last_not_of('\n') + 1);
+  return program_ + " cannot take over (" + text_of_wait_status(status) +
+         "): " + (text.empty() ? "it did not say why; is it objd?" : text);
+}
+
+// Other threads still run, so the environment is copied, not changed.
+void Successor::become(int manifest_fd) const {
+  std::string variable = std::string(kHandoverVariable) + '=';
+  variable += std::to_string(Bequest::leave(manifest_fd).fd);
+  for (const int fd : foreign_) variable += ' ' + std::to_string(fd);
+  std::vector<std::string> environment{variable};
+  for (char* const* each = environ; *each != nullptr; each++) environment.emplace_back(*each);
+  std::vector<std::string> words = arguments_;
+  ::sched_setaffinity(0, sizeof cpus_, &cpus_);
+  for (const char* const program : {program_.c_str(), kRunningProgram}) {
+    ::execve(program, c_array_of(words).data(), c_array_of(environment).data());
+    const Error error{ErrorCode::kSystem, errno, "execve"};
+    log::error("exec_failed", {{"program", program}, {"error", error}});
+  }
+  std::_Exit(1);
+}
+
+}  // namespace obj

@@ -1,0 +1,52 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "tools/objd/takeover.hh"
+
+#include <unistd.h>
+
+#include <iostream>
+#include <string>
+#include <utility>
+
+#include "base/log.hh"
+#include "node/restart/fixed_settings.hh"
+#include "node/restart/successor.hh"
+#include "node/late_parts.hh"
+
+namespace obj {
+namespace {
+
+std::string why_check_fails(const ObjdCommand& command) {
+  const auto sample = MappedManifest::read(STDIN_FILENO);
+  if (!sample) return sample.error();
+  for (const manifest::Settings& running : sample->reader.all<manifest::Settings>()) {
+    if (std::string why = why_no_takeover(running, command.node); !why.empty()) return why;
+  }
+  if (!log::open(log::Level::kError, command.log_file)) {
+    return "cannot append to log_file '" + command.log_file + "'";
+  }
+  if (std::string why = why_too_early(command.node); !why.empty()) return why;
+  const auto checked = Node::check(command.node);
+  return checked ? "" : checked.error();
+}
+
+}  // namespace
+
+int check_restart(const ObjdCommand& command) {
+  const std::string why = why_check_fails(command);
+  std::cout << (why.empty() ? kCanTakeOver : why) << '\n';
+  return why.empty() ? 0 : 1;
+}
+
+std::unique_ptr<Node> take_over(const NodeConfig& config,
+                                std::unique_ptr<Inheritance> inheritance) {
+  const auto opened = inheritance->open();
+  auto node = opened ? Node::start(inheritance->fit(config), inheritance.get())
+                     : std::unexpected(opened.error());
+  if (node) return std::move(*node);
+  log::error("takeover_failed",
+             {{"reason", node.error()},
+              {"note", "objd starts from its storage; what only memory held is lost"}});
+  return nullptr;
+}
+
+}  // namespace obj

@@ -1,0 +1,19 @@
+// SPDX-License-Identifier: Apache-2.0
+// tools/objd/takeover.hh -- the two things that a restart asks of the installed objd.
+#pragma once
+
+#include <memory>
+
+#include "node/node.hh"
+#include "node/restart/inheritance.hh"
+#include "tools/objd/settings.hh"
+
+namespace obj {
+
+// For kCheckRestartFlag. Returns the exit status.
+int check_restart(const ObjdCommand& command);
+
+// Null: the takeover has failed, which is logged, and the inheritance is closed.
+std::unique_ptr<Node> take_over(const NodeConfig& config, std::unique_ptr<Inheritance> inheritance);
+
+}  // namespace obj
