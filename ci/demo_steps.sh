@@ -96,6 +96,15 @@ fill_from_one_node() {
   show objctl --socket node1/objd.sock rm --prefix piece/
 }
 
+# restart_under_a_reader BUILD: restarts the first node of several_nodes while a program reads from it.
+restart_under_a_reader() {
+  note "A program on node 1 holds a view and reads in a loop. Meanwhile the node is restarted, as for an upgrade:"
+  cp ci/demo_restart.py "$scratch"
+  PYTHONPATH=$1/python show /usr/bin/python3 -B demo_restart.py node1/objd.sock
+  grep event=took_over "$scratch/node1/objd.log" | sed 's/^/       /' || true
+  wait_for_nodes objctl
+}
+
 # outlive_a_node: kills the third node of several_nodes, after it has put an object with two replicas.
 outlive_a_node() {
   note "Node 3 puts a file with two replicas. The put returns when a second node keeps it."

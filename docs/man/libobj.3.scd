@@ -109,6 +109,22 @@ wrote and read it.
 *obj_close*() releases all views, aborts unsealed objects and cancels requests. The bytes of views are
 unmapped.
 
+# RESTARTS
+
+During *objctl restart* calls wait, and nothing else changes for a client.
+
+After a stop or a crash of objd, calls return OBJ_EDISCONNECTED. Each new call tries the client's socket again, and the
+first one that finds a daemon reconnects. If that daemon is still starting, the call waits as long as *obj_open*() would.
+
+- Views stay readable until they are released.
+- Requests that had not completed, and the seals of earlier buffers, end with OBJ_EDISCONNECTED. A put or delete among
+  them may have happened.
+- The client stays a member of its scopes while its process lives, also before it has reconnected.
+- The completion descriptor stays the same. Subscriptions to losses end.
+- Registered buffers remain valid destinations, but reads are copied into them until they are registered again.
+
+A client keeps the old daemon's memory until a call has noticed its end, and no view or buffer points into it.
+
 # PUTTING
 
 ```
@@ -323,6 +339,7 @@ int obj_drain_start_with(struct obj_client *client, uint32_t flags);
 int obj_drain_wait(struct obj_client *client, int32_t timeout_ms);
 int obj_drain_cancel(struct obj_client *client);
 int obj_forget_node(struct obj_client *client, uint32_t node);
+int obj_restart(struct obj_client *client, int32_t timeout_ms);
 ```
 
 *obj_prefetch*() fetches objects from other nodes or from this node's storage in the background, at a lower priority
@@ -346,6 +363,10 @@ OBJ_ECANCELLED, nothing is lost, the other nodes release their new copies, and t
 
 *obj_forget_node*() removes a dead node from the cluster, as *objctl forget* does. It returns OBJ_EUNAVAILABLE if that node
 is alive or no member, or if no leader answers.
+
+*obj_restart*() replaces objd by the installed program, as *objctl restart* does. After OBJ_EUNAVAILABLE or OBJ_ENOTOWNER
+objd goes on as it was, and the message says why. OBJ_EDISCONNECTED means that the handover has failed, which is like a
+crash. After OBJ_ETIMEOUT the restart goes on.
 
 # LOOKUPS
 
@@ -802,7 +823,7 @@ The descriptor becomes readable in these cases, and now and then without a cause
 - A watched request is complete, also if it needed no message, or another thread has read objd's answer.
 - A watched request needs the process for its next step.
 - objd has not answered for 10 s after a watched request's timeout. The request ends with OBJ_ETIMEOUT.
-- objd is gone. The descriptor then stays readable, and *obj_collect*() returns OBJ_EDISCONNECTED once it has reported all
+- objd is gone. The descriptor stays readable until a call reconnects, and *obj_collect*() returns OBJ_EDISCONNECTED once it has reported all
   requests.
 
 # STATUSES
@@ -820,7 +841,7 @@ The descriptor becomes readable in these cases, and now and then without a cause
 	No memory became free before the timeout; the message names who holds the memory.
 
 *OBJ_EDISCONNECTED*
-	objd has ended or was not running. Only release and close are still useful.
+	objd has ended or was not running. A later call reconnects if it is back; see RESTARTS.
 
 *OBJ_EINVAL*
 	An argument violates the function's contract.

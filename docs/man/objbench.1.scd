@@ -342,6 +342,10 @@ pool, so they show what a user without root gets.
 *idle_cpu*
 	The idle daemon's CPU use: % of a core. Target: below 1.
 
+*restart_pause*, *restart_pause_1g*
+	The longest call of a reader during *objctl restart*, on a node alone with a million objects in 8 GiB and in
+	1 GiB: s. Target: at most 0.5 s.
+
 The following figures start two nodes on the loopback interface, over TCP unless stated otherwise. Gets are of
 objects that the reader's node does not have. A baseline from *ucx_perftest* runs after the nodes have stopped.
 

@@ -230,10 +230,24 @@ These options may come before or after the command.
 	The command fails if the other nodes lack room or storage, if a record is damaged, or if another node has put
 	different bytes under an object's id. The message names the object. Nothing is lost, the other nodes release the
 	copies that they took, and the node takes puts again.
-	*--cancel*, Ctrl-C and the end of *--timeout* also end the drain. So does a restart of objd.
+	*--cancel*, Ctrl-C and the end of *--timeout* also end the drain. So does a stop of objd.
 
 	The command warns if too few nodes remain for all replicas of an object, and if this node runs the
 	cluster's only directory.
+
+*restart*
+	Replace the daemon by the installed program, in the same process and with the same arguments. The new program
+	reads the configuration again. Objects, scopes, pins, unsealed objects and registered buffers stay, and views
+	stay valid. Calls wait and then go on. Counters begin at 0. A program with libobj 0.1 gets OBJ_EDISCONNECTED,
+	and keeps its views.
+
+	The command fails, and the old daemon goes on, if the new program or its configuration is bad, if the node is
+	draining, or if a put or delete still waits for storage or other nodes after 3 s. It also fails for a change of
+	_socket_, _object_store_memory_, _huge_pages_, _objects_max_, _fallback_directory_, _fallback_capacity_,
+	_node_id_, _listen_, _directory_listen_, _embedded_directory_, _transport_, _rdma_device_ or _state_directory_,
+	and if the node would get its first _spill_directory_ or lose its last. These need a stop and a start.
+
+	If the handover itself fails, objd logs takeover_failed and starts from its storage, as after a crash.
 
 *forget* _NODE_
 	Remove a dead node from the cluster, so that the leader stores no more deletes for it and does not count it
@@ -358,6 +372,8 @@ The text output is for people and may change. With *--json* each line of standar
 :  the report
 |  drain
 :  the drain part of the status report, and only_directory
+|  restart
+:  restarted: true
 |  forget
 :  forgotten: the number of the node
 |  rm, pin, unpin, prefetch, push, spill, restore, scope

@@ -144,6 +144,7 @@ make_next_version
 check upgrade on both "$(sed -n '/^## Upgrade/,/^## /s/^    both# \(apt-get.*\)/\1/p' "$guide")
   dpkg-query -W objd | grep +next"
 check upgrade_keeps_configuration_secret_and_daemon on both "sha256sum -c /tmp/kept; $has_private_secret; objctl ls"
+check upgrade_runs_the_new_program on both '! readlink /proc/$(cat /run/objd.pid)/exe | grep deleted'
 check upgrade_restarts_the_exporter on both '! cmp -s /run/objd-metrics.pid /tmp/objd-metrics.pid'
 on two 'rm -f copy'
 check restart follow Upgrade

@@ -34,6 +34,7 @@ gtest_programs += {
     'owner_pins',
     'put_options',
     'read_only',
+    'restart',
     's3',
     'status',
     'storage',

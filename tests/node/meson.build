@@ -13,6 +13,7 @@ gtest_programs += {
     'hung_storage',
     'journal',
     'listen_address',
+    'manifest',
     'neighbour_memory',
     'node_id',
     'numa_plan',

@@ -23,6 +23,7 @@ gtest_programs += {
     'recency',
     'slices',
     'store_listener',
+    'succession',
     'system_memory',
     'control_groups',
     'table_view',

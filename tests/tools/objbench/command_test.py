@@ -23,7 +23,7 @@ DEADLINE_S = 120
 FIGURES = """
     local_get_hit_10k local_get_hit_1m local_get_hit_2_clients local_put_1k_awake local_put_1k_asleep
     local_put_1k_listening local_put_1k_64_in_flight local_put_64m local_put_64m_first local_put_1g
-    local_delete local_evict list_first_page idle_cpu
+    local_delete local_evict list_first_page idle_cpu restart_pause restart_pause_1g
     ucx_tcp_pull_64m ucx_tcp_pull_1g ucx_shm_pull_64m ucx_tcp_multi_get_4k ucx_tcp_get_4k_cached
     ucx_tcp_get_4k_cold ucx_tcp_registered_8m
     ucx_tcp_registered_128k ucx_tcp_ranges_8m ucx_tcp_ranges_128k

@@ -63,6 +63,10 @@ constexpr Figure kFigures[] = {
      "among 1,000 names", ratio_at_most(2), measure_list_first_page, ""},
     {"idle_cpu", "the daemon's CPU when nothing happens, of a core", "%", kLower, "", below(1),
      measure_idle_cpu, ""},
+    {"restart_pause", "longest call in a restart with a million objects in 8 GiB", "s", kLower, "",
+     at_most(0.5), measure_restart_pause, ""},
+    {"restart_pause_1g", "the same in 1 GiB", "s", kLower, "", at_most(0.5),
+     measure_restart_pause_1g, ""},
 
     {"ucx_tcp_pull_64m", "pull of 64 MiB over UCX, TCP", "GB/s", kHigher, kRawTcp,
      ratio_at_least(1), measure_tcp_pull_64m, ""},

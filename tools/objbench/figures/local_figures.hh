@@ -27,6 +27,10 @@ Outcome<Measurement> measure_put_1g(const Surroundings& surroundings);
 Outcome<Measurement> measure_delete(const Surroundings& surroundings);
 Outcome<Measurement> measure_evict(const Surroundings& surroundings);
 
+// restart_figure.cc
+Outcome<Measurement> measure_restart_pause(const Surroundings& surroundings);
+Outcome<Measurement> measure_restart_pause_1g(const Surroundings& surroundings);
+
 // idle_figure.cc
 Outcome<Measurement> measure_idle_cpu(const Surroundings& surroundings);
 Outcome<Measurement> measure_list_first_page(const Surroundings& surroundings);

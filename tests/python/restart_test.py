@@ -1,0 +1,386 @@
+# SPDX-License-Identifier: Apache-2.0
+"""`objctl restart`, stops and crashes under running clients, also with a bad program or handover.
+
+Each daemon is started through a symbolic link, which a test can point at another program."""
+import asyncio
+import contextlib
+import json
+import pathlib
+import random
+import re
+import shutil
+import signal
+import socket
+import subprocess
+import threading
+import time
+
+import pytest
+
+import objd
+import support
+from support import DEADLINE, MIB, Background, wait_until
+
+OBJD = shutil.which("objd")
+GUIDE = pathlib.Path(__file__).parents[2] / "docs" / "guide" / "admin.md"
+
+
+def content(key, size=MIB // 4):
+    return random.Random(key).randbytes(size)
+
+
+def free_address():
+    with socket.create_server(("127.0.0.1", 0)) as probe:
+        return f"127.0.0.1:{probe.getsockname()[1]}"
+
+
+class Daemon:
+    def __init__(self, folder, has_storage=False, **settings):
+        self.folder, self.socket = folder, str(folder / "objd.sock")
+        (folder / "spill").mkdir(parents=True)
+        self.settings = {"socket": self.socket, "object_store_memory": "16M", "objects_max": 4096,
+                         "huge_pages": "off", "local_fs_capacity_threshold": 1, **settings}
+        if has_storage:
+            self.settings["spill_directory"] = folder / "spill"
+        self.program = folder / "objd"
+        self.start()
+
+    def configure(self, **changes):
+        lines = [f"{key} = {value}\n" for key, value in (self.settings | changes).items()]
+        (self.folder / "conf").write_text("".join(lines))
+
+    def install(self, script):
+        """The next program is a shell script, in which $fd is the manifest during a handover."""
+        self.program.unlink()
+        self.program.write_text(f'#!/bin/bash\nfd=${{OBJD_HANDOVER%% *}}\n{script}\n'
+                                f'exec {OBJD} "$@"\n')
+        self.program.chmod(0o755)
+
+    def start(self):
+        self.configure()
+        self.program.unlink(missing_ok=True)
+        self.program.symlink_to(OBJD)
+        with open(self.folder / "log", "ab") as log:
+            self.process = subprocess.Popen([self.program, "--config", self.folder / "conf"],
+                                            stderr=log)
+        self.wait_until_ready()
+
+    def wait_until_ready(self):
+        wait_until(lambda: self.process.poll() is not None or self.call("status").returncode == 0)
+        assert self.process.poll() is None, self.log()
+
+    def stop(self, how=signal.SIGKILL):
+        self.process.send_signal(how)
+        self.process.wait(DEADLINE)
+
+    def call(self, *arguments):
+        return subprocess.run(["objctl", "--socket", self.socket, *arguments], cwd=self.folder,
+                              capture_output=True, text=True, timeout=2 * DEADLINE)
+
+    def report(self, *arguments):
+        return json.loads(self.call("--json", *arguments).stdout)
+
+    def restart(self):
+        done = self.call("restart")
+        assert done.returncode == 0, done.stderr + self.log()
+
+    def log(self):
+        return (self.folder / "log").read_text()
+
+
+@pytest.fixture
+def start(tmp_path):
+    daemons = []
+
+    def start_one(*arguments, **settings):
+        daemons.append(Daemon(tmp_path / str(len(daemons)), *arguments, **settings))
+        return daemons[-1]
+
+    yield start_one
+    for daemon in daemons:
+        daemon.stop()
+        print(daemon.log())
+
+
+def start_cluster(start, count=2, **settings):
+    directory = free_address()
+    common = {"transport": "ucx", "net_devices": "lo", **settings}
+    first = start(listen=free_address(), directory_listen=directory, **common)
+    return [first] + [start(listen=free_address(), directory=directory, **common)
+                      for _ in range(count - 1)]
+
+
+@pytest.mark.parametrize("has_storage", [False, True])
+def test_a_restart_keeps_all_that_a_client_has(start, has_storage):
+    daemon = start(has_storage, scope_grace_period_s=0)
+    with objd.connect(daemon.socket) as store:
+        scope = store.scope("job")
+        scope.put_many({key: content(key) for key in "abc"})
+        store.put("ttl", 1, ttl=3600)
+        assert daemon.call("pin", "name:a", "--owner", "me").returncode == 0
+        assert not has_storage or daemon.call("spill", "name:b").returncode == 0
+        view, draft, buffer = store.get_buffer("c"), scope.create("d", 4), store.allocate(MIB)
+        losses, entries = store.losses(), store.list()
+        daemon.configure(poll_us=7)
+        daemon.restart()
+
+        assert [(each.name, each.version, each.scope) for each in store.list()] == [
+            (each.name, each.version, each.scope) for each in entries]
+        status = daemon.report("status", "--audit")
+        assert status["pid"] == daemon.process.pid and status["buffers"]["bytes"] == MIB
+        assert daemon.report("stat", "name:a")["owner_pins"] == 1
+        assert losses.read() is None
+        draft.data[:] = b"data"
+        draft.seal()
+        store.get_into("b", buffer[:MIB // 4])
+        assert buffer[:MIB // 4] == content("b")
+        store.delete("c")
+        support.churn(store)
+        assert view == content("c") and store.get_buffer("d") == b"data"
+        assert store.get_many(["a", "b"], DEADLINE) == [content("a"), content("b")]
+        scope.close()
+        wait_until(lambda: not any(store.lookup(list("abd"))))
+
+
+def test_a_restart_keeps_the_fallback_file(start, tmp_path):
+    daemon = start(object_store_memory="4M", fallback_directory=tmp_path, oom_grace_period_s=0)
+    keys = [str(number) for number in range(24)]
+    with objd.connect(daemon.socket) as store:
+        for key in keys:
+            store.put(key, content(key))
+        store.delete(keys.pop(20))
+        daemon.restart()
+        keys.append("later")
+        store.put("later", content("later"))
+        assert [store.get(key, DEADLINE) == content(key) for key in keys] == [True] * len(keys)
+
+
+@contextlib.contextmanager
+def load(*workers):
+    """Runs each worker in a loop, and fails if one does."""
+    stop = threading.Event()
+
+    def repeat(worker):
+        rounds = 0
+        while not stop.is_set() or rounds == 0:
+            worker(rounds)
+            rounds += 1
+        return rounds
+
+    threads = [Background(lambda worker=worker: repeat(worker)) for worker in workers]
+    try:
+        yield
+    finally:
+        stop.set()
+    for thread in threads:
+        assert isinstance(thread.result(), int), repr(thread.outcome)
+
+
+def exchange(writer, reader, name, size, **options):
+    def one(number):
+        key = f"{name}/{number}"
+        writer.put(key, content(key, size), timeout=DEADLINE, **options)
+        assert reader.get(key, DEADLINE) == content(key, size)
+        assert reader.read_range(key, 1, 50, DEADLINE) == content(key, size)[1:51]
+        writer.delete(key)
+        assert not any(reader.lookup([key], DEADLINE))
+    return one
+
+
+def test_no_call_fails_during_restarts(start):
+    daemon = start(True)
+    with objd.connect(daemon.socket) as store:
+        waiting = Background(lambda: asyncio.run(store.aio.get("late", timeout=None)))
+        with load(exchange(store, store, "small", 100), exchange(store, store, "large", MIB),
+                  exchange(store, store, "durable", 100, durable=True), lambda _: store.list()):
+            for _ in range(5):
+                daemon.restart()
+        store.put("late", 1)
+        assert waiting.result() == 1
+
+
+@pytest.mark.parametrize("same_host", ["auto", "off"])
+def test_the_upgrade_of_the_guide_works_on_a_loaded_cluster(start, same_host):
+    section = GUIDE.read_text().split("\n## Upgrade\n")[1].split("\n##")[0]
+    commands = [line.split() for line in re.findall(r"^    \w+# objctl (.*)", section, re.M)]
+    assert ["restart"] in commands
+    nodes = start_cluster(start, same_host=same_host)
+    with objd.connect(nodes[0].socket) as one, objd.connect(nodes[1].socket) as two:
+        one.put("first", b"first")
+        two.put("second", b"second")
+        with load(exchange(one, two, "there", MIB // 4), exchange(two, one, "back", 100),
+                  exchange(two, one, "twice", 100, replicas=2)):
+            for node in nodes:
+                node.install("")
+                for command in commands:
+                    done = node.call("--timeout", "30000", *command)
+                    assert done.returncode == 0, done.stderr
+        assert one.get("second", DEADLINE) == b"second"
+        assert (nodes[1].folder / "copy").read_bytes() == b"first"
+
+
+def test_a_delete_during_the_pause_reaches_the_successor(start):
+    first, second = start_cluster(start)
+    with objd.connect(first.socket) as one, objd.connect(second.socket) as two:
+        two.put_many({"deleted": 1, "kept": 2})
+        assert one.get("deleted", DEADLINE) == 1
+        paused, resumed = second.folder / "paused", second.folder / "resumed"
+        second.install(f'[ -z "$fd" ] || {{ touch {paused}; '
+                       f'until [ -e {resumed} ]; do sleep 0.02; done; }}')
+        restart = Background(second.restart)
+        wait_until(paused.exists)
+        one.delete("deleted")
+        resumed.touch()
+        assert restart.result() is None
+        assert "deleted" not in two and one.get("kept", DEADLINE) == 2
+
+
+@pytest.mark.parametrize("script, changes, words", [
+    ("exit 0", {}, "is it objd"),
+    ("kill -SEGV $$", {}, "signal 11"),
+    (None, {}, "No such file"),
+    ("", {"poll_us": "many"}, "poll_us"),
+    ("", {"object_store_memory": "32M"}, "cannot change object_store_memory"),
+    ("", {"spill_directory": "/nowhere"}, "spill_directory"),
+    ("", {"log_file": "/nowhere/log"}, "log_file"),
+])
+def test_a_bad_program_or_configuration_is_refused(start, script, changes, words):
+    daemon = start()
+    with objd.connect(daemon.socket) as store:
+        store.put("a", 1)
+        daemon.program.unlink() if script is None else daemon.install(script)
+        daemon.configure(**changes)
+        refused = daemon.call("restart")
+        assert refused.returncode != 0 and words in refused.stderr
+        store.put("b", 2)
+        assert store.get("a") == 1
+
+
+def test_a_put_that_cannot_end_refuses_the_restart(start):
+    daemon = start_cluster(start, 1)[0]
+    with objd.connect(daemon.socket) as store:
+        put = Background(lambda: store.put("a", 1, replicas=2, timeout=None))
+        wait_until(lambda: "a" in store)
+        assert "a put of pid" in daemon.call("restart").stderr
+        store.delete("a")
+        put.result()
+        daemon.restart()
+
+
+def test_a_program_that_vanishes_after_its_check_leaves_the_old_one(start):
+    daemon = start()
+    with objd.connect(daemon.socket) as store:
+        store.put("a", 1)
+        daemon.install(f"rm {daemon.program}")
+        daemon.restart()
+        assert store.get("a") == 1
+
+
+def check_clean_start(store, view):
+    """What storage had is back, and the view of the lost arena is unchanged."""
+    assert store.get("stored", DEADLINE) == content("stored")
+    support.churn(store)
+    assert view == content("viewed")
+
+
+def fill_for_failure(store):
+    store.put("stored", content("stored"), durable=True)
+    store.put("viewed", content("viewed"))
+    return store.get_buffer("viewed")
+
+
+@pytest.mark.parametrize("damage", [
+    "printf xyz | dd of=/proc/self/fd/$fd bs=1 seek=60 conv=notrunc",
+    "truncate -s -1 /proc/self/fd/$fd",
+    "truncate -s 0 /proc/self/fd/$fd",
+    "export OBJD_HANDOVER=nonsense",
+    *(f'for each in /proc/$$/fd/*; do readlink $each | grep -q {name} '
+      '&& eval "exec ${each##*/}< /dev/null"; done' for name in ("objd-arena", "objd-session")),
+])
+def test_a_damaged_handover_ends_in_a_clean_start(start, damage):
+    daemon = start(True)
+    with objd.connect(daemon.socket) as store:
+        view = fill_for_failure(store)
+        daemon.install(f'if [ -n "$fd" ]; then {damage}; fi')
+        failed = daemon.call("restart")
+        assert failed.returncode != 0 and "the handover has failed" in failed.stderr
+        daemon.wait_until_ready()
+        assert "viewed" not in store
+        check_clean_start(store, view)
+
+
+@pytest.mark.parametrize("step", ["check", "exec", *range(6)])
+def test_a_kill_during_the_handover_ends_in_a_clean_start(start, step):
+    daemon = start(True)
+    with objd.connect(daemon.socket) as store:
+        view = fill_for_failure(store)
+        if step == "check":
+            daemon.install("kill -KILL $PPID")
+        elif step == "exec":
+            daemon.install('[ -z "$fd" ] || kill -KILL $$')
+        restart = Background(lambda: daemon.call("restart"))
+        if isinstance(step, int):  # from the freeze on, at growing distances
+            deadline = time.monotonic() + DEADLINE
+            while "handing_over" not in daemon.log():
+                assert time.monotonic() < deadline
+            time.sleep(0.002 * (3 ** step - 1) / 2)
+            daemon.stop()
+        restart.result()
+        daemon.process.wait(DEADLINE)
+        with pytest.raises(objd.DisconnectedError):
+            store.get("viewed")
+        daemon.start()
+        check_clean_start(store, view)
+
+
+@pytest.mark.parametrize("how", [signal.SIGTERM, signal.SIGKILL])
+def test_a_store_works_again_at_its_first_call(start, how):
+    daemon = start()
+    with objd.connect(daemon.socket) as store:
+        for number in range(3):
+            store.put("a", number)
+            assert asyncio.run(store.aio.get("a")) == number
+            daemon.stop(how)
+            daemon.start()
+            assert "a" not in store
+            waiting = Background(lambda: asyncio.run(store.aio.get("b", timeout=DEADLINE)))
+            store.put("b", number)
+            assert waiting.result() == number
+
+
+JOB = """
+    import sys, objd
+    store = objd.connect(sys.argv[1])
+    scope = store.scope("job")
+    scope.put("result", 1, durable=True)
+    print()
+    input()
+    assert store.get("result") == 1
+    scope.close()
+    print()
+    input()
+"""
+
+
+@pytest.mark.parametrize("end", ["dies", "leaves"])
+@pytest.mark.parametrize("how", [signal.SIGTERM, signal.SIGKILL])
+def test_an_idle_job_keeps_its_scope_until_it_ends(start, how, end):
+    daemon = start(True, scope_grace_period_s=1)
+    with support.script(JOB, daemon.socket) as job:
+        job.stdout.readline()
+        for _ in range(2):
+            daemon.stop(how)
+            daemon.start()
+        daemon.restart()
+        with objd.connect(daemon.socket) as witness:
+            with witness.scope("clock") as later:  # it ends after the job's would have
+                later.put("tick", 1)
+            wait_until(lambda: "tick" not in witness)
+            assert all(witness.lookup(["result"]))
+            if end == "dies":
+                job.kill()
+            else:
+                job.stdin.write("\n")
+                job.stdin.flush()
+                assert job.stdout.readline() == "\n"
+            wait_until(lambda: not any(witness.lookup(["result"])))
