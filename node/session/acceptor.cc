@@ -33,7 +33,7 @@ UniqueFd open_process(int socket, int32_t pid) {
   int pidfd = -1;
   socklen_t size = sizeof pidfd;
   if (::getsockopt(socket, SOL_SOCKET, SO_PEERPIDFD, &pidfd, &size) == 0) return UniqueFd(pidfd);
-  return open_process(pid);
+  return obj::open_process(pid);
 }
 
 // Of a session's socket: some dozen replies.
