@@ -7,6 +7,8 @@ import logging
 import os
 from typing import Any
 
+from objd._errors import Error
+from objd._losses import Losses
 from objd._store import Store, connect
 
 _MFD_CLOEXEC = 1
@@ -56,9 +58,25 @@ class Session:
     def __init__(self, store: Store) -> None:
         self.store = store
         self._registered: list[tuple[int, memoryview]] = []
+        self._watch: Losses | None = None
+
+    def has_ended(self) -> bool:
+        """Whether the daemon that has the pools is gone. libobj would go on without them."""
+        try:
+            if self._watch is not None:
+                self._watch.read()
+        except Error:
+            return True
+        return False
+
+    def __del__(self) -> None:
+        if self._watch is not None:
+            self._watch.close()
 
     def register(self, pool: Pool) -> None:
         try:
+            if self._watch is None:  # no object has this scope, so the only event is the end
+                self._watch = self.store.losses("objd-kv-watch")
             self._registered.append((pool.start, self.store.register(pool.file, len(pool.memory))))
         except Exception as error:
             _log.warning("reads into %d bytes of the prefix cache's memory take a copy, because "
@@ -85,6 +103,8 @@ class Link:
         self._opening = self._thread.submit(self._open)
 
     async def session(self, timeout: float) -> Session:
+        if self._session is not None and self._session.has_ended():
+            self._session = None
         if self._session is None and self._opening.done():
             self._opening = self._thread.submit(self._open)
         if self._session is None:

@@ -18,6 +18,7 @@ import select
 import sys
 import types
 import uuid
+import weakref
 
 import numpy as np
 import pytest
@@ -127,10 +128,11 @@ class HostPool:
         self.allocator = types.SimpleNamespace()
         memory = bytearray(parts * SLOTS * TOKENS * 256)
         if is_shared:
-            self.file = open(os.memfd_create("pool"), "r+b")
-            self.file.truncate(len(memory))
-            memory = mmap.mmap(self.file.fileno(), 0)
-            self.allocator = types.SimpleNamespace(fds=[self.file.fileno()], mms=[memory])
+            file = os.memfd_create("pool")
+            weakref.finalize(self, os.close, file)
+            os.ftruncate(file, len(memory))
+            memory = mmap.mmap(file, 0)
+            self.allocator = types.SimpleNamespace(fds=[file], mms=[memory])
         self.slots = np.frombuffer(memory, "u1").reshape(parts, SLOTS, -1)
         if seed is not None:
             self.slots[:] = np.random.default_rng(seed).integers(256, size=self.slots.shape)

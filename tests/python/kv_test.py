@@ -5,6 +5,7 @@ import os
 import pathlib
 import re
 import signal
+import socket
 import subprocess
 import sys
 import uuid
@@ -119,13 +120,13 @@ def test_the_cache_comes_back_with_its_daemon_and_registers_again(tmp_path):
                 os.kill(support.status(store)["pid"], signal.SIGKILL)
 
 
-def test_a_restart_between_two_calls_also_registers_again(tmp_path):
+def test_a_restart_between_two_calls_costs_no_miss_and_registers_again(tmp_path):
     path = tmp_path / "objd.sock"
     with PrefixCache("model", path, **PATIENT) as cache:
         cache.allocate(PAGE)
         for _ in range(2):
             with support.start(socket=path) as store:
-                wait_until(lambda: all(cache.write(KEYS, PAGES).result()))
+                assert all(cache.write(KEYS, PAGES).result())
                 wait_until(lambda: support.status(store)["buffers"]["bytes"] == PAGE)
 
 
@@ -140,6 +141,18 @@ def test_a_stopped_daemon_is_a_miss():
         finally:
             os.kill(pid, signal.SIGCONT)
         wait_until(lambda: cache.write(["b"], [b"2"]).result() == [True])
+
+
+def test_a_silent_directory_is_a_miss_and_local_pages_still_work():
+    with socket.create_server(("127.0.0.1", 0)) as silent, \
+            support.start(directory=f"127.0.0.1:{silent.getsockname()[1]}", listen="127.0.0.1:0",
+                          transport="ucx", net_devices="lo") as store, \
+            PrefixCache("model", store.socket, lookup_timeout=0.5) as cache:
+        pages = slots(cache.allocate(PAGE))
+        assert support.status(store)["buffers"]["bytes"] == PAGE
+        assert cache.exists(["a"]).result() == [False] and cache.errors == 1
+        wait_until(lambda: cache.write(["a"], PAGES[:1]).result() == [True])
+        assert cache.read(["a"], pages).result() == [True] and pages == PAGES[:1]
 
 
 def test_memory_that_objd_refuses_is_filled_with_a_copy(caplog):
