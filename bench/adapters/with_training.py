@@ -1,5 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 """Checkpoints of two ranks beside PyTorch's own files, and a data set beside numpy.memmap."""
+import functools
 import multiprocessing
 import time
 import warnings
@@ -25,7 +26,7 @@ def rows(bench: Bench) -> Iterator[Row]:
     yield from run_rank(bench, 0)
     other.join()
     check(other.exitcode == 0, "the second rank")
-    yield dataset_row(bench)
+    yield from dataset_rows(bench)
 
 
 def run_rank(bench: Bench, rank: int) -> list[Row]:
@@ -69,17 +70,32 @@ def checkpoint_rows(bench: Bench, rank: int) -> Iterator[Row]:
     yield load_row("checkpoint load, rows as columns, two nodes", own, 1, None)
 
 
-def dataset_row(bench: Bench) -> Row:
-    count = 2 * BATCH if bench.is_quick else 128 * BATCH
+class Pairs:
+    def __init__(self, samples: Any) -> None:
+        self._samples = samples
+
+    def __len__(self) -> int:
+        return len(self._samples)
+
+    def __getitem__(self, index: int) -> tuple[Any, int]:
+        return torch.from_numpy(self._samples[index]), index % 10
+
+
+def dataset_rows(bench: Bench) -> Iterator[Row]:
+    count = 2 * BATCH if bench.is_quick else 64 * BATCH
     mapped: Any = numpy.memmap(bench.folder / "samples", "u1", "w+", shape=(count, SAMPLE_BYTES))
     mapped[:] = (numpy.arange(count) % 251)[:, None]
     plain = numpy.asarray(mapped)  # the subclass would slow each access down
-    samples = objd.torch.Dataset(bench.store, "samples", list(plain))
     total = int(plain[:, -1].sum())
 
     def epoch(source: Any) -> None:
         loader = torch.utils.data.DataLoader(source, BATCH, shuffle=True)
-        check(sum(int(batch[:, -1].sum()) for batch in loader) == total, "an epoch")
+        batches = (batch[0] if isinstance(batch, list) else batch for batch in loader)
+        check(sum(int(batch[:, -1].sum()) for batch in batches) == total, "an epoch")
 
-    return bench.compare(f"Dataset epoch, CPU time for {count:,} x 4 KiB", lambda: epoch(samples),
-                         "numpy.memmap", lambda: epoch(plain), aim=1 / 1.3, clock=time.process_time)
+    pairs: Any = Pairs(plain)
+    for kind, source, aim in (("arrays", plain, 1 / 1.3), ("labelled tensors", pairs, None)):
+        samples = objd.torch.Dataset(bench.store, kind, source)
+        yield bench.compare(f"Dataset, CPU time for {count:,} {kind} of 4 KiB",
+                            functools.partial(epoch, samples), "numpy.memmap",
+                            functools.partial(epoch, source), aim=aim, clock=time.process_time)

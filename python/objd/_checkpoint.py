@@ -20,7 +20,7 @@ from torch.distributed.checkpoint.planner import LoadItemType, WriteItemType
 from torch.distributed.checkpoint.storage import WriteResult
 
 from objd import _buffers
-from objd._errors import Error, LostError, NotFoundError
+from objd._errors import Error, LostError, NotFoundError, TimedOutError
 from objd._listing import Entry
 from objd._store import Store
 
@@ -200,15 +200,22 @@ class CheckpointReader(_Named, StorageReader):
                     and part.dtype == target.dtype:
                 direct.append((item, (key, offset, target)))
             elif target.numel() > 0:
-                steps = sum((size - 1) * step for size, step in zip(part.shape, part.stride()))
-                staged = torch.empty(steps + 1, dtype=part.dtype, device="cpu")
-                self._store.read_ranges_into([(key, offset, staged)], self._timeout, if_exists=True)
-                target.copy_(staged.as_strided(part.shape, part.stride()))
+                target.copy_(self._span(key, offset, part).as_strided(part.shape, part.stride()))
                 planner.commit_tensor(item, target)
         self._store.read_ranges_into([each for _, each in direct], self._timeout, if_exists=True)
         for item, (_, _, target) in direct:
             planner.commit_tensor(item, target)
         return _finished(None)
+
+    def _span(self, key: str, offset: int, part: Any) -> Any:
+        """Returns the elements from the part's first to its last. A local shard is not copied."""
+        count = 1 + sum((size - 1) * step for size, step in zip(part.shape, part.stride()))
+        with contextlib.suppress(NotFoundError, TimedOutError):
+            shard = self._store.get(key, timeout=0, writable=True)
+            return torch.frombuffer(shard, dtype=part.dtype, count=count, offset=offset)
+        staged = torch.empty(count, dtype=part.dtype, device="cpu")
+        self._store.read_ranges_into([(key, offset, staged)], self._timeout, if_exists=True)
+        return staged
 
     def _part_of_shard(self, item: Any) -> Any:
         """Returns a meta tensor with the offset and strides of the wanted elements."""

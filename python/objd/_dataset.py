@@ -7,6 +7,7 @@ from typing import Any
 
 import torch
 
+from objd import _batches, _encoding
 from objd._batches import Deadline
 from objd._errors import ExistsError, NotFoundInTimeError
 from objd._store import Store
@@ -43,11 +44,17 @@ class Dataset(torch.utils.data.Dataset):
         return self._store.get(self._key(index), writable=True)
 
     def __getitems__(self, indices: Iterable[int]) -> list[Any]:
-        return self._store.get_many(map(self._key, indices), writable=True)
+        pins = _batches.pin_all(self._store, self._keys(indices), ...)
+        return _encoding.decode_alike(pins) if pins else []
 
     def prefetch(self, indices: Iterable[int]) -> None:
         """Starts to bring these samples to this node, in order, and returns at once."""
-        self._store.prefetch(map(self._key, indices))
+        self._store.prefetch(self._keys(indices))
+
+    def _keys(self, indices: Iterable[int]) -> tuple[str, ...]:
+        prefix, length = f"{self._name}/samples/", self._length
+        return tuple([f"{prefix}{index}" if type(index) is int and 0 <= index < length
+                      else self._key(index) for index in indices])
 
     def _key(self, index: int) -> str:
         if not -self._length <= (index := operator.index(index)) < self._length:

@@ -20,6 +20,8 @@ Part = bytes | bytearray | memoryview
 
 _MAGIC = b"\x93objdpy\0"
 _HEADER = struct.Struct("<8s16sII")  # magic, id, kind, number of sizes that follow
+_DESCRIPTION = 24  # where the metadata goes on after the id
+_COPIED_MAX = 65536  # as in Pin.private()
 _SIZE_BYTES = 8
 _BYTES, _BYTEARRAY, _STR, _PICKLE, _TENSORS = range(1, 6)
 # libobj aligns the data to 64 bytes, which suits every dtype and every vector instruction.
@@ -33,16 +35,14 @@ _ARRAYS = ("ndarray", "matrix", "memmap", "recarray")
 
 def encode(object_id: Id, value: object) -> tuple[list[Part], bytes]:
     """Returns the parts of the data, and the metadata."""
-    def header(kind: int, count: int = 0) -> bytes:
-        return _HEADER.pack(_MAGIC, bytes(object_id), kind, count)
-
+    raw_id = object_id.__bytes__()
     # Subclasses are pickled, so that they keep their type.
     if type(value) is bytes:
-        return [value], header(_BYTES)
+        return [value], _HEADER.pack(_MAGIC, raw_id, _BYTES, 0)
     if type(value) is bytearray:
-        return [value], header(_BYTEARRAY)
+        return [value], _HEADER.pack(_MAGIC, raw_id, _BYTEARRAY, 0)
     if type(value) is str:
-        return [value.encode("utf-8", "surrogatepass")], header(_STR)
+        return [value.encode("utf-8", "surrogatepass")], _HEADER.pack(_MAGIC, raw_id, _STR, 0)
     if type(value) is memoryview:
         return [value if value.c_contiguous else value.tobytes()], b""
 
@@ -53,7 +53,7 @@ def encode(object_id: Id, value: object) -> tuple[list[Part], bytes]:
     else:
         segments.append(stream)
     sizes = struct.pack(f"<{len(segments)}Q", *map(len, segments))
-    return _padded(segments), header(kind, len(segments)) + sizes + inline
+    return _padded(segments), _HEADER.pack(_MAGIC, raw_id, kind, len(segments)) + sizes + inline
 
 
 def decode(pin: Pin, writable: bool = False) -> Any:
@@ -92,6 +92,33 @@ def decode(pin: Pin, writable: bool = False) -> Any:
     unpickler = _Unpickler(file, buffers=segments[tensor_count:])
     unpickler.loader = _tensors.Loader(table, segments)
     return unpickler.load()
+
+
+def decode_alike(pins: list[Pin]) -> list[Any]:
+    """Like decode(writable=True) of each, but unpickles small arrays or tensors of one type once.
+
+    Those become the rows of one copy. REQUIRES: there is a pin.
+    """
+    first = decode(pins[0], True)
+    description = pins[0].metadata(sys.maxsize)[_DESCRIPTION:]
+    if not (_is_all_data(first, len(pins[0].view()))
+            and all([pin.metadata(sys.maxsize)[_DESCRIPTION:] == description for pin in pins])):
+        return [first, *(decode(pin, True) for pin in pins[1:])]
+    data = bytearray().join(pins)  # type: ignore[arg-type]
+    library = sys.modules[type(first).__module__]
+    return list(library.frombuffer(data, dtype=first.dtype).reshape(len(pins), *first.shape))
+
+
+def _is_all_data(value: Any, size: int) -> bool:
+    """Whether it is a plain array or tensor, whose elements are all `size` bytes of its object."""
+    if type(value) is getattr(sys.modules.get("numpy"), "ndarray", None):
+        is_plain = value.flags.c_contiguous and not value.dtype.hasobject
+    elif type(value) is getattr(sys.modules.get("torch"), "Tensor", None):
+        is_plain = (_tensors.is_ordinary(value) and value.is_cpu and value.is_contiguous()
+                    and not value.requires_grad and not vars(value))
+    else:
+        return False
+    return bool(is_plain and value.ndim > 0 and 0 < size == value.nbytes < _COPIED_MAX)
 
 
 class _Unpickler(pickle.Unpickler):

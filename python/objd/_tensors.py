@@ -163,7 +163,7 @@ class Loader:
     def __init__(self, table: list[Row], segments: list[memoryview]) -> None:
         self._table = table
         self._segments = segments
-        self._storages: dict[int, Any] = {}
+        self._bases: dict[int, Any] = {}  # for each segment, a tensor that has its storage
 
     def tensor(self, number: int, requires_grad: bool) -> Any:
         import torch
@@ -175,11 +175,15 @@ class Loader:
                                          "upgrade it")
         if segment is None:
             made = torch.empty_strided(shape, strides, dtype=dtype, device=device)
+        elif (segment not in self._bases and device == "cpu"
+              and len(self._segments[segment]) % dtype.itemsize == 0):
+            # The storage keeps this memoryview, which nobody else can release.
+            made = self._bases[segment] = torch.frombuffer(self._segments[segment], dtype=dtype)
+            made.as_strided_(shape, strides, offset)
         else:
-            if segment not in self._storages:
-                # The storage keeps this memoryview, which nobody else can release.
+            if segment not in self._bases:
                 raw = torch.frombuffer(self._segments[segment], dtype=torch.uint8)
-                self._storages[segment] = raw.to(device).untyped_storage()
+                self._bases[segment] = raw.to(device)
             made = torch.empty(0, dtype=dtype, device=device)
-            made.set_(self._storages[segment], offset, shape, strides)
+            made.set_(self._bases[segment].untyped_storage(), offset, shape, strides)
         return made.requires_grad_() if requires_grad else made

@@ -9,6 +9,7 @@ import socket
 import subprocess
 import sys
 
+import numpy as np
 import pytest
 import torch
 import torch.distributed.checkpoint as dcp
@@ -74,6 +75,16 @@ def test_rows_are_loaded_as_columns(store, tmp_path):
     assert torch.equal(state["w"], torch.arange(35.0).view(5, 7))
 
 
+def test_a_part_with_gaps_is_loaded_from_another_node_without_leaving_a_shard(nodes):  # noqa: F811
+    whole = torch.arange(60_000.0).view(300, 200)
+    dcp.save({"w": whole}, storage_writer=CheckpointWriter(nodes[0], "gaps"))
+    for node in nodes:
+        state = {"w": torch.zeros(200, 300).t()}
+        dcp.load(state, storage_reader=CheckpointReader(node, "gaps"))
+        assert torch.equal(state["w"], whole)
+    assert not nodes[1].list("gaps/shards/")
+
+
 def test_the_example_resumes_after_the_loss_of_a_node():
     example = SOURCE / "examples/python/training.py"
     with socket.create_server(("127.0.0.1", 0)) as probe:
@@ -115,6 +126,27 @@ def test_a_data_set_is_loaded_once_also_after_a_failed_load(store):
     assert samples[0][-1].add_(1)[0] == 600 and samples[1].__getitems__([599, 2])[0][0] == 599
     with pytest.raises(IndexError):
         samples[0][600]
+
+
+@pytest.mark.parametrize("make", [
+    lambda number: np.full((2, 3), number, ">i2"),
+    lambda number: np.arange(6).reshape(2, 3).T + number,
+    lambda number: np.full(4, number, "u4" if number % 2 else "f4"),
+    lambda number: np.array(number),
+    lambda number: torch.full((2, 3), number).bfloat16(),
+    lambda number: torch.arange(6).view(2, 3).t() + number,
+    lambda number: torch.full((4,), float(number), requires_grad=True),
+    lambda number: torch.full((number,), number)])
+def test_a_batch_has_the_samples_that_were_put(store, make):
+    samples = Dataset(store, "set", [make(number) for number in range(5)])
+    assert samples.__getitems__([]) == []
+    for _ in range(2):
+        for number, got in zip([3, 4, 3, 0], samples.__getitems__([3, -1, np.int64(3), 0]),
+                               strict=True):
+            assert repr(got) == repr(make(number))
+            (got.detach() if torch.is_tensor(got) else got)[...] = 99
+    with pytest.raises(IndexError):
+        samples.__getitems__([0, 5])
 
 
 def test_the_code_of_the_guide_runs():
