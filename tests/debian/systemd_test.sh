@@ -21,7 +21,7 @@ install_stage() {
   cp -r "$stage/." "$root"
   chroot "$root" sh -c 'ldconfig && systemd-sysusers && usermod -aG objd alice && usermod -aG objd bob'
   install -D -m 644 -t "$root/etc/objd" debian/config/objd.conf debian/config/objdir.conf
-  echo 'a secret' | chroot "$root" install -m 600 -o objd /dev/stdin /etc/objd/secret
+  chroot "$root" sh -c 'umask 077; echo a secret > /etc/objd/secret; chown objd /etc/objd/secret'
   printf '%s\n' 'object_store_memory = 64M' 'objects_max = 1024' 'listen = node:7461' 'node_id = 1' \
     'directory = 10.0.0.1:7710' 'spill_directory = /srv/disk' 'local_fs_capacity_threshold = 1' >> "$root/etc/objd/objd.conf"
   echo 'listen = 10.0.0.1:7710' >> "$root/etc/objd/objdir.conf"
@@ -82,6 +82,12 @@ the_sockets_folder_survives_a_restart() {
     eventually 'objctl --socket /mnt/volume/objd.sock get name:a - | grep data'
 }
 
+objctl_restart_keeps_the_unit_active() {
+  inside 'pid=$(systemctl show --value -p MainPID objd); echo data | objctl put - --name memory
+    objctl restart; objctl get name:memory - | grep data
+    [ "$(systemctl show --value -p MainPID objd)" = "$pid" ]' && eventually 'systemctl is-active objd | grep -x active'
+}
+
 a_failed_reload_shows() {
   local unit
   for unit in objd objdir; do
@@ -111,9 +117,8 @@ starts_again_after_a_crash() {
 }
 
 a_wrong_configuration_stays_failed_and_is_an_error_in_the_journal() {
-  inside 'echo "lsten = x" >> /etc/objd/objd.conf; journalctl --sync; journalctl -n 0 --cursor-file /tmp/cursor > /dev/null
-    ! systemctl restart objd' && eventually 'systemctl is-failed objd' &&
-    eventually 'journalctl -t objd -p err --after-cursor "$(cat /tmp/cursor)" | grep lsten'
+  inside 'echo "sokket = x" >> /etc/objd/objd.conf; ! systemctl restart objd' &&
+    eventually 'systemctl is-failed objd' && eventually 'journalctl -t objd -p err | grep sokket'
 }
 
 install_stage
@@ -128,6 +133,7 @@ if [ "$failed" -eq 0 ]; then
   check warnings_have_their_priority
   check users_cannot_delete_each_others_objects
   check the_sockets_folder_survives_a_restart
+  check objctl_restart_keeps_the_unit_active
   check a_failed_reload_shows
   check a_wrong_secret_shows
   check starts_again_after_any_number_of_failures

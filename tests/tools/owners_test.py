@@ -52,11 +52,13 @@ class Owners(unittest.TestCase):
             self.may_not(BOB, node, "rm", "name:a")
             self.may_not(BOB, node, "scope", "end", "train")
             self.may_not(BOB, node, "scope", "set", "train", "--lasting")
+            self.may_not(BOB, node, "put", "-", "--name", "a", "--replace")
             self.may_not(BOB, node, "drain")
             self.may_not(BOB, node, "forget", "77")
-            for action in "delete", "end", "change", "drain", "forget":
+            for action in "delete", "replace", "end", "change", "drain", "forget":
                 self.assertIn(f"command_refused user={BOB} action={action}", node.log.read_text())
         self.assertEqual(self.does(BOB, two, "get", "name:a", "-"), "x")
+        self.does(ALICE, two, "put", "-", "--name", "a", "--replace")
         self.does(CAROL, two, "rm", "name:a")
         self.does(ALICE, two, "scope", "end", "train")
 
@@ -69,6 +71,18 @@ class Owners(unittest.TestCase):
         self.assertEqual((done.returncode, done.stdout), (1, "deleted 299 objects\n"))
         self.assertIn("objects of other users stay", done.stderr)
         self.assertEqual(json.loads(node.run("ls", "--json"))["name"], "p/0")
+
+    def test_only_an_administrator_restarts_and_the_rule_outlives_that(self):
+        node = self.start()
+        longest = "p" * 31
+        self.does(ALICE, node, "put", "-", "--name", "a", "--scope", "train")
+        self.does(BOB, node, "pin", "name:a", "--owner", longest)
+        self.assertIn("only an administrator", self.call(ALICE, node, "restart").stderr)
+        self.assertIn(f"command_refused user={ALICE} action=restart", node.log.read_text())
+        self.does(CAROL, node, "restart")
+        self.may_not(BOB, node, "rm", "name:a")
+        self.may_not(BOB, node, "scope", "end", "train")
+        self.does(BOB, node, "unpin", "name:a", "--owner", longest)
 
     def test_a_stored_object_keeps_its_owner(self):
         node = self.start()
