@@ -73,7 +73,9 @@ def measure(arguments: argparse.Namespace) -> str:
             continue
         print(f"{part}: measuring", file=sys.stderr)
         with started(arguments) as bench:
-            rows += importlib.import_module(f"with_{part}").rows(bench)
+            for row in importlib.import_module(f"with_{part}").rows(bench):
+                print(f"  {row.work}: {row.speed_up:.2f} x {row.baseline}", file=sys.stderr)
+                rows.append(row)
     if not rows:
         raise RuntimeError("nothing was measured; use a Python that has the hosts")
     captions = [report.machine_text(), ", ".join(map(" ".join, versions.items())) + "."]
