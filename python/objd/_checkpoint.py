@@ -10,7 +10,6 @@ import dataclasses
 import io
 import operator
 import os
-import time
 import uuid
 from typing import Any
 
@@ -26,8 +25,10 @@ from objd._store import Store
 
 # Shards that are not contiguous are copied, so one batch must not hold all of them.
 _BATCH_BYTES = 256 << 20
-_REPORT_SECONDS = 5.0  # for the directory to hear of the other ranks' puts
-_PAUSE_SECONDS = 0.01
+
+
+def _new_scope() -> str:
+    return f"checkpoint-{uuid.uuid4().hex}"
 
 
 def _finished(value: object) -> Any:
@@ -77,7 +78,10 @@ class CheckpointWriter(_Named, StorageWriter):
         self._replicas = replicas
         self._durable = durable
         self._grace = grace
-        self._scope = ""  # of the running save; only the coordinator has it
+
+    def delete(self) -> None:
+        """Frees all checkpoints of this name."""
+        self._free(self._commits())
 
     def set_up_storage_writer(self, is_coordinator: bool, *args: Any, **kwargs: Any) -> None:
         if not kwargs.get("use_collectives", True):
@@ -87,8 +91,8 @@ class CheckpointWriter(_Named, StorageWriter):
         return plan
 
     def prepare_global_plan(self, plans: list[Any]) -> list[Any]:
-        self._scope = f"checkpoint-{uuid.uuid4().hex}"
-        return [dataclasses.replace(plan, storage_data=(self._scope, rank))
+        scope = _new_scope()
+        return [dataclasses.replace(plan, storage_data=(scope, rank))
                 for rank, plan in enumerate(plans)]
 
     def write_data(self, plan: Any, planner: Any) -> Any:
@@ -103,19 +107,25 @@ class CheckpointWriter(_Named, StorageWriter):
 
     def finish(self, metadata: Any, results: list[list[Any]]) -> None:
         metadata.storage_data = {each.index: each.storage_data for part in results for each in part}
-        with self._store.scope(self._scope, grace=self._grace) as scope:
+        keys = list(metadata.storage_data.values())
+        # The writer keeps no state of a save, since asynchronous ones may overlap.
+        name = keys[0].split("/")[-3] if keys else _new_scope()
+        with self._store.scope(name, grace=self._grace) as scope:
             try:
-                self._check_shards(list(metadata.storage_data.values()))
+                self._check_shards(keys)
                 earlier = self._commits()
                 number = earlier[-1][0] + 1 if earlier else 0
-                scope.put(f"{self._name}/commits/{number:012}-{self._scope}", metadata,
+                scope.put(f"{self._name}/commits/{number:012}-{name}", metadata, visible=True,
                           timeout=self._timeout, replicas=self._replicas, durable=self._durable)
-                self._store.scope(self._scope, lasting=True).close()
+                self._store.scope(name, lasting=True).close()
             except BaseException:
                 with contextlib.suppress(Error):
                     scope.end()
                 raise
-        for _, entry in earlier[:max(len(earlier) + 1 - self._keep, 0)]:
+        self._free(earlier[:max(len(earlier) + 1 - self._keep, 0)])
+
+    def _free(self, commits: list[tuple[int, Entry]]) -> None:
+        for _, entry in commits:
             if entry.scope:
                 self._store.scope(entry.scope).end()
 
@@ -131,18 +141,16 @@ class CheckpointWriter(_Named, StorageWriter):
             batch[key] = [data]
             batch_bytes += data.nbytes
             if batch_bytes >= _BATCH_BYTES or number == len(items) - 1:
-                self._store.put_buffers(batch, scope=scope, timeout=self._timeout,
+                self._store.put_buffers(batch, scope=scope, timeout=self._timeout, visible=True,
                                         replicas=self._replicas, durable=self._durable)
                 batch, batch_bytes = {}, 0
         return results
 
     def _check_shards(self, keys: list[str]) -> None:
-        end = time.monotonic() + _REPORT_SECONDS
-        while keys := [key for key, found in zip(keys, self._store.lookup(keys)) if not found]:
-            if time.monotonic() > end:
+        for key, found in zip(keys, self._store.lookup(keys)):
+            if not found:
                 raise LostError("this shard is gone, so the save was given up: its node failed, or "
-                                "a rank was later than `grace`", keys[0])
-            time.sleep(_PAUSE_SECONDS)
+                                "a rank was later than `grace`", key)
 
 
 class CheckpointReader(_Named, StorageReader):

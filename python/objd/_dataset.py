@@ -35,6 +35,9 @@ class Dataset(torch.utils.data.Dataset):
             if deadline.left() == 0:
                 raise NotFoundInTimeError("no process has loaded this data set in time", name)
             seconds = _POLL_SECONDS
+        if source is not None and len(source) != length:
+            raise ValueError(f"the data set {name!r} has {length} samples, but the source has "
+                             f"{len(source)}: use another name, or delete the prefix '{name}/'")
         self._length: int = length
 
     def __len__(self) -> int:

@@ -1,5 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 """Checkpoints and data sets with the real PyTorch, the example under torchrun, and the guide."""
+import collections
 import contextlib
 import os
 import pathlib
@@ -54,6 +55,20 @@ def test_the_last_checkpoints_stay_and_a_failed_save_leaves_nothing(store):
         save(store, 4, large=torch.zeros(10 * MIB))
     assert [entry.name for entry in store.list()] == names and len(names) == 8
     assert (loaded(store), loaded(store, back=1)) == (3, 2)
+
+
+def test_saves_of_one_writer_may_overlap_and_delete_frees_them(store):
+    writer = CheckpointWriter(store, "run", keep=3)
+
+    class Interrupted(dcp.DefaultSavePlanner):
+        def finish_plan(self, plan):
+            dcp.save({"w": torch.zeros(2)}, storage_writer=writer)
+            return super().finish_plan(plan)
+
+    dcp.save({"w": torch.ones(2)}, storage_writer=writer, planner=Interrupted())
+    assert sorted(collections.Counter(entry.scope for entry in store.list()).values()) == [2, 2]
+    writer.delete()
+    assert store.list() == [] and b"lasting" not in support.objctl(store, "scopes")
 
 
 def test_rows_are_loaded_as_columns(store, tmp_path):
@@ -126,6 +141,8 @@ def test_a_data_set_is_loaded_once_also_after_a_failed_load(store):
     assert samples[0][-1].add_(1)[0] == 600 and samples[1].__getitems__([599, 2])[0][0] == 599
     with pytest.raises(IndexError):
         samples[0][600]
+    with pytest.raises(ValueError, match="600 samples, but the source has 3"):
+        Dataset(store, "set", source[:3])
 
 
 @pytest.mark.parametrize("make", [
