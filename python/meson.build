@@ -19,3 +19,6 @@ has_python_package = true
 
 subdir('core')
 subdir('objd')
+if not is_wheel
+  subdir('objd.dist-info')
+endif

@@ -79,5 +79,6 @@ def test_a_positional_none_is_the_timeout_and_warns(store, call):
 
 
 def test_the_package_imports_no_optional_library():
-    source = "import objd, sys; print({'torch', 'pyarrow', 'numpy'} & sys.modules.keys())"
+    hosts = {"torch", "pyarrow", "numpy", "fsspec", "zarr"}
+    source = f"import objd, sys; print({hosts} & sys.modules.keys())"
     assert subprocess.check_output([sys.executable, "-c", source]) == b"set()\n"

@@ -1,0 +1,358 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Files as objects, for the adapters of fsspec and Zarr.
+
+A small file is the object of its name. A large one is a scope of its own, with unnamed parts and a
+manifest under the file's name. The scope becomes lasting just before the manifest is put, so objd
+itself frees the parts of a writer that dies. Each put of a name is a compare-and-set, so exactly
+one process replaces a manifest, and that process ends its scope.
+"""
+import contextlib
+import dataclasses
+import enum
+import errno
+import io
+import mmap
+import operator
+import os
+import struct
+import time
+import uuid
+from typing import Any
+
+from objd._batches import Deadline
+from objd._core import Id
+from objd._errors import Error, ExistsError, LostError, NotFoundError, ScopeEndedError
+from objd._listing import Entry
+from objd._scope import Scope
+from objd._store import Store
+
+PART_BYTES = 8 << 20
+MAGIC = b"\x93objdfs\0"
+# The magic number, the size of the file and of a part, and the state.
+MANIFEST = struct.Struct("<8sQQQ")
+_SCOPE_PREFIX = "objd-file-"
+_RETRY_SECONDS = 0.001
+
+
+class State(enum.IntEnum):
+    WHOLE = 0
+    LEAVING = 1  # a rename has taken the parts over
+    REMOVED = 2  # it stands for no file, until its scope ends
+
+
+def os_error(number: int, name: str) -> OSError:
+    return OSError(number, os.strerror(number), name)
+
+
+def stale(name: str) -> OSError:
+    return OSError(errno.ESTALE, "the file was replaced or removed while it was open", name)
+
+
+def raise_if_lost(error: NotFoundError) -> None:
+    """A read that waits for no put calls a lost object absent, and only its message differs."""
+    if "its last copy was on" in error.args[0]:
+        raise LostError(error.args[0], error.key) from None
+
+
+def has_parts(entry: Entry) -> bool:
+    return (entry.scope or "").startswith(_SCOPE_PREFIX)
+
+
+def _bytes_of(data: Any) -> memoryview:
+    view = memoryview(data)
+    return view.cast("B") if view.c_contiguous and view.nbytes else memoryview(view.tobytes())
+
+
+def _part(scope: str, number: int) -> Id:
+    return Id.from_name(f"{scope}/{number}")
+
+
+@dataclasses.dataclass(frozen=True, slots=True)
+class Version:
+    """One version of a file."""
+
+    name: str
+    number: int
+    size: int
+    scope: str = ""  # of the parts, if it has any
+    part_size: int = 0
+    state: int = State.WHOLE
+
+    def manifest(self) -> memoryview:
+        return memoryview(MANIFEST.pack(MAGIC, self.size, self.part_size, self.state))
+
+
+@dataclasses.dataclass(frozen=True, slots=True)
+class Files:
+    """The files of a cluster, and the options with which they are written."""
+
+    store: Store
+    replicas: int = 1
+    durable: bool = False
+    timeout: float | None = 60.0
+    part_size: int = PART_BYTES
+    grace: float = 30.0
+
+    def __post_init__(self) -> None:
+        if not isinstance(self.store, Store):
+            raise TypeError(f"store is an objd.Store, not {type(self.store).__name__}")
+        if operator.index(self.part_size) < 1:
+            raise ValueError(f"part_size is {self.part_size}: pass a positive number of bytes")
+
+    def put_options(self, scope: str = "") -> dict[str, Any]:
+        return {"scope": scope, "replicas": self.replicas, "durable": self.durable,
+                "timeout": self.timeout}
+
+    def find(self, name: str) -> Version | None:
+        found = self._current(name)
+        return None if found is None or found.state == State.REMOVED else found
+
+    def need(self, name: str) -> Version:
+        """Raises LostError for a lost file, which Zarr must not take for an unwritten chunk."""
+        if (found := self.find(name)) is not None:
+            return found
+        if name:
+            try:
+                self.store.read_range(name, 0, 0, self.timeout, if_exists=True)
+            except NotFoundError as error:
+                raise_if_lost(error)
+        raise os_error(errno.ENOENT, name)
+
+    def read_into(self, file: Version, offset: int, buffer: memoryview) -> None:
+        """REQUIRES: the range ends within the file."""
+        ranges: list[tuple[str | Id, int, memoryview]] = []
+        while buffer:
+            if file.scope:
+                number, start = divmod(offset, file.part_size)
+                ranges.append((_part(file.scope, number), start, buffer[:file.part_size - start]))
+            else:
+                ranges.append((file.name, offset, buffer))
+            size = len(ranges[-1][2])
+            offset, buffer = offset + size, buffer[size:]
+        try:
+            self.store.read_ranges_into(ranges, self.timeout, if_exists=True,
+                                        if_version=None if file.scope else file.number)
+        except (ExistsError, NotFoundError):
+            if self.find(file.name) == file:
+                raise LostError("a part of this file is gone", file.name) from None
+            raise stale(file.name) from None
+
+    def read(self, file: Version, start: int | None, end: int | None) -> bytes:
+        """Returns `data[start:end]`."""
+        wanted = range(file.size)[start:end]
+        result = io.BytesIO(bytes(len(wanted)))  # it hands its bytes out without a copy
+        self.read_into(file, wanted.start, result.getbuffer())
+        return result.getvalue()
+
+    def read_newest(self, name: str, start: int | None, end: int | None) -> bytes:
+        while True:
+            try:
+                return self.read(self.need(name), start, end)
+            except OSError as error:
+                if error.errno != errno.ESTALE:
+                    raise
+
+    def write(self, name: str, data: Any, if_version: int | None = None) -> None:
+        with Upload(self, name, if_version) as upload:
+            upload.write(data, is_whole=True)
+
+    def copy(self, file: Version, target: str) -> None:
+        with Upload(self, target) as upload:
+            upload.copy(file)
+
+    def publish(self, name: str, data: memoryview, scope: str,
+                if_version: int | None = None) -> None:
+        """Puts a small file or a manifest, and frees the parts of the file that it replaces."""
+        deadline = Deadline(self.timeout)
+        while True:
+            old = self._current(name)
+            number = 0 if old is None else old.number
+            if if_version not in (None, 0 if old and old.state == State.REMOVED else number):
+                raise os_error(errno.EEXIST, name) if if_version == 0 else stale(name)
+            try:
+                self.store.put(name, data, if_version=number, **self.put_options(scope))
+                break
+            except ExistsError:
+                if deadline.left() == 0:
+                    raise
+                time.sleep(_RETRY_SECONDS)  # the other put may be unsealed
+        if old is not None and old.scope not in ("", scope) and old.state != State.LEAVING:
+            self._end(old.scope)
+
+    def remove(self, name: str) -> bool:
+        """Returns False if there is no such file."""
+        try:
+            while (file := self.need(name)).scope:
+                if self._unlink(file, with_parts=file.state == State.WHOLE):
+                    return True
+        except FileNotFoundError:
+            return False
+        except LostError:
+            pass
+        self.store.delete(name)
+        return True
+
+    def remove_all(self, prefix: str) -> int:
+        large = [str(entry.name) for entry in self.store.iter(prefix, cluster=True)
+                 if has_parts(entry)]
+        return sum(map(self.remove, large)) + self.store.delete_prefix(prefix)
+
+    def move(self, source: str, target: str) -> None:
+        """The source first gives up its parts, so that two names never own them."""
+        while (file := self.need(source)).scope and file.state == State.WHOLE:
+            if self._mark(file, State.LEAVING):
+                self._move_manifest(file, target)
+                return
+        self.copy(file, target)
+        self._unlink(file, with_parts=False)
+
+    def new_scope(self) -> Scope:
+        return self.store.scope(_SCOPE_PREFIX + uuid.uuid4().hex, grace=self.grace)
+
+    def is_in(self, name: str, scope: str) -> bool:
+        return (entry := self._describe(name)) is not None and entry.scope == scope
+
+    def _move_manifest(self, file: Version, target: str) -> None:
+        with self.store.scope(file.scope):
+            try:
+                self.publish(target, file.manifest(), file.scope)
+            except BaseException:
+                with contextlib.suppress(Error):
+                    if not self.is_in(target, file.scope):
+                        self._give_back(file)
+                raise
+        if (left := self.find(file.name)) is not None and left.scope == file.scope:
+            self._unlink(left, with_parts=False)
+
+    def _give_back(self, file: Version) -> None:
+        left = self.find(file.name)
+        if left is None or left.scope != file.scope or not self._mark(left, State.WHOLE):
+            self._end(file.scope)
+
+    def _unlink(self, file: Version, with_parts: bool) -> bool:
+        """Returns False if the file has changed. Unlike a delete, it spares a later put."""
+        with self.store.scope(file.scope) if with_parts else self.new_scope() as scope:
+            is_marked = self._mark(dataclasses.replace(file, scope=scope.name), State.REMOVED)
+            if is_marked or not with_parts:
+                scope.end()
+        return is_marked
+
+    def _mark(self, file: Version, state: State) -> bool:
+        """Returns False if the file has changed."""
+        manifest = dataclasses.replace(file, state=state).manifest()
+        with self.store.scope(file.scope), contextlib.suppress(ExistsError, ScopeEndedError):
+            self.store.put(file.name, manifest, if_version=file.number,
+                           **self.put_options(file.scope))
+            return True
+        return False
+
+    def _end(self, scope: str) -> None:
+        self.store._end_scope(scope)
+
+    def _current(self, name: str) -> Version | None:
+        while (entry := self._describe(name)) is not None:
+            if not has_parts(entry):
+                return Version(name, entry.version, entry.size)
+            with contextlib.suppress(ExistsError, NotFoundError):  # replaced meanwhile
+                data = self.store.read_range(name, 0, MANIFEST.size, self.timeout, if_exists=True,
+                                             if_version=entry.version)
+                magic, size, part_size, state = MANIFEST.unpack(data)
+                if magic != MAGIC:
+                    raise OSError(errno.EINVAL, "this objd does not know the file's format", name)
+                return Version(name, entry.version, size, str(entry.scope), part_size, state)
+        return None
+
+    def _describe(self, name: str) -> Entry | None:
+        with contextlib.suppress(NotFoundError):
+            if name and (entry := self.store.describe(name, cluster=True)).state != "creating":
+                return entry
+        return None
+
+
+class Upload:
+    """A file that is being written. It holds at most one part in the memory of the process.
+
+    With `if_version`, the commit fails unless the file has that version; 0 stands for no file. As a
+    context manager it commits, or discards after an exception.
+    """
+
+    def __init__(self, files: Files, name: str, if_version: int | None = None) -> None:
+        if not name:
+            raise os_error(errno.EISDIR, "/")
+        self._files = files
+        self._name = name
+        self._if_version = if_version
+        self._scope: Scope | None = None
+        self._parts = 0
+        self._size = 0
+        self._buffer: mmap.mmap | None = None  # for the beginning of the next part
+        self._tail = memoryview(b"")  # or the last part, in the caller's memory
+
+    def write(self, data: Any, is_whole: bool = False) -> int:
+        """`is_whole`: it is the whole file, and stays unchanged until the commit."""
+        view = _bytes_of(data)
+        size = len(view)
+        while len(view) > (room := (self._parts + 1) * self._files.part_size - self._size):
+            self._put_part(view[:room])
+            self._size += room
+            view = view[room:]
+        if is_whole:
+            self._tail = view
+        else:
+            if self._buffer is None:
+                self._buffer = mmap.mmap(-1, self._files.part_size, mmap.MAP_PRIVATE)
+            self._buffer.write(view)
+        self._size += len(view)
+        return size
+
+    def copy(self, file: Version) -> None:
+        step = self._files.part_size
+        for start in range(0, file.size, step):
+            self.write(self._files.read(file, start, start + step))
+
+    def commit(self) -> None:
+        if self._scope is None:
+            self._files.publish(self._name, self._pending() or self._tail, "", self._if_version)
+            return
+        files, scope = self._files, self._scope.name
+        self._put_part(self._tail)
+        files.store.scope(scope, lasting=True).close()
+        if not all(files.store.lookup(_part(scope, number) for number in range(self._parts))):
+            raise LostError("a part is gone, so the file was not written", self._name)
+        manifest = Version(self._name, 0, self._size, scope, files.part_size).manifest()
+        files.publish(self._name, manifest, scope, self._if_version)
+        self._scope.close()
+        self._scope = None
+
+    def discard(self) -> None:
+        """Frees the parts, unless a commit that failed has taken effect all the same."""
+        self._buffer = None
+        scope, self._scope = self._scope, None
+        if scope is not None:
+            with contextlib.closing(scope), contextlib.suppress(Error):
+                if not self._files.is_in(self._name, scope.name):
+                    scope.end()
+
+    def __enter__(self) -> "Upload":
+        return self
+
+    def __exit__(self, kind: type[BaseException] | None, *_: object) -> None:
+        try:
+            if kind is None:
+                self.commit()
+        finally:
+            self.discard()
+
+    def _pending(self) -> memoryview:
+        buffer = self._buffer
+        return memoryview(b"") if buffer is None else memoryview(buffer)[:buffer.tell()]
+
+    def _put_part(self, rest: memoryview) -> None:
+        files = self._files
+        if self._scope is None:
+            self._scope = files.new_scope()
+        files.store.put_buffers({_part(self._scope.name, self._parts): [self._pending(), rest]},
+                                visible=True, **files.put_options(self._scope.name))
+        self._parts += 1
+        if self._buffer is not None:
+            self._buffer.seek(0)

@@ -1,0 +1,270 @@
+# SPDX-License-Identifier: Apache-2.0
+"""The protocol objd:// for fsspec, and so for pandas, Arrow and xarray."""
+import errno
+import os
+from collections.abc import Callable, Iterator
+from typing import Any
+
+import fsspec
+from fsspec.spec import AbstractBufferedFile, AbstractFileSystem
+
+from objd._files import PART_BYTES, Files, Upload, Version, has_parts, os_error, stale
+from objd._store import Store
+
+__all__ = ["FileSystem"]
+
+_READ_AHEAD_BYTES = 256 << 10
+
+
+def _file_info(file: Version) -> dict[str, Any]:
+    return {"name": file.name, "type": "file", "size": file.size, "version": file.number}
+
+
+def _directory_info(name: str) -> dict[str, Any]:
+    return {"name": name, "type": "directory", "size": 0}
+
+
+def _raise_unless_missing(error: OSError) -> None:
+    if not isinstance(error, FileNotFoundError):
+        raise error
+
+
+class FileSystem(AbstractFileSystem):
+    """The named objects of a cluster as files. `socket` is as for connect().
+
+    `replicas`, `durable` and `timeout` are as for put(). A file above `part_size` is stored in
+    parts, which are freed `grace` seconds after a writer has died.
+    """
+
+    protocol = "objd"
+    cachable = False  # instances share the process's session, so a new one is cheap
+    blocksize = PART_BYTES
+
+    def __init__(self, socket: str | os.PathLike[str] | None = None, *, replicas: int = 1,
+                 durable: bool = False, timeout: float | None = 60.0, part_size: int = PART_BYTES,
+                 grace: float = 30.0, **options: Any) -> None:
+        super().__init__(**options)
+        if socket is None:
+            socket = os.environ.get("OBJD_SOCKET") or None
+        store = Store(None if socket is None else os.path.abspath(socket))
+        self._files = Files(store, replicas, durable, timeout, part_size, grace)
+
+    @classmethod
+    def _strip_protocol(cls, path: Any) -> Any:
+        stripped = super()._strip_protocol(path)
+        return stripped.lstrip("/") if isinstance(stripped, str) else stripped
+
+    def info(self, path: str, **_: Any) -> dict[str, Any]:
+        path = self._strip_protocol(path)
+        if (file := self._files.find(path)) is not None:
+            return _file_info(file)
+        if not path or self._files.store.list(path + "/", cluster=True, limit=1):
+            return _directory_info(path)
+        raise os_error(errno.ENOENT, path)
+
+    def ls(self, path: str, detail: bool = True, **_: Any) -> list[Any]:
+        path = self._strip_protocol(path)
+        prefix = path and path + "/"
+        entries = self._files.store.list(prefix, cluster=True, delimiter="/")
+        found = [self.info(path)] if path and not entries else []
+        for entry in entries:
+            name = str(entry.name)
+            if name.rstrip("/") == path or (not entry.is_prefix and entry.state == "creating"):
+                continue
+            if entry.is_prefix:
+                found.append(_directory_info(name.removesuffix("/")))
+            elif not has_parts(entry):
+                found.append(_file_info(Version(name, entry.version, entry.size)))
+            elif (file := self._files.find(name)) is not None:
+                found.append(_file_info(file))
+        return found if detail else [each["name"] for each in found]
+
+    # fsspec's own versions of these four take a daemon that does not answer for a missing file.
+    def exists(self, path: str, **_: Any) -> bool:
+        return self._type(path) is not None
+
+    def isdir(self, path: str) -> bool:
+        return self._type(path) == "directory"
+
+    def isfile(self, path: str) -> bool:
+        return self._type(path) == "file"
+
+    def walk(self, path: str, maxdepth: int | None = None, topdown: bool = True,
+             on_error: str | Callable[[OSError], object] = _raise_unless_missing,
+             **options: Any) -> Iterator[Any]:
+        yield from super().walk(path, maxdepth, topdown, on_error, **options)
+
+    def mkdir(self, path: str, create_parents: bool = True, **_: Any) -> None:
+        self.makedirs(path)
+
+    def makedirs(self, path: str, exist_ok: bool = False) -> None:
+        """An empty object whose name ends in a slash keeps a directory that has no files."""
+        path = self._strip_protocol(path)
+        if (kind := self._type(path)) is None:
+            self._files.write(path + "/", b"")
+        elif kind == "file" or not exist_ok:
+            raise os_error(errno.EEXIST, path)
+
+    def rmdir(self, path: str) -> None:
+        path = self._strip_protocol(path)
+        if self.ls(path):
+            raise os_error(errno.ENOTDIR if self.isfile(path) else errno.ENOTEMPTY, path)
+        self._files.remove(path + "/")
+
+    def rm_file(self, path: str) -> None:
+        if not self._files.remove(self._strip_protocol(path)):
+            self.rmdir(path)
+
+    def rm(self, path: Any, recursive: bool = False, maxdepth: int | None = None) -> None:
+        if not recursive or maxdepth is not None:
+            for each in reversed(self.expand_path(path, recursive=recursive, maxdepth=maxdepth)):
+                if not (recursive and self.isdir(each)):
+                    self.rm_file(each)
+                elif not self.ls(each):
+                    self.rmdir(each)
+            return
+        paths = self.expand_path(path)
+        if "" in paths:
+            raise ValueError("the root has every named object of the cluster: name a directory")
+        if not sum(self._files.remove(each) + self._files.remove_all(each + "/") for each in paths):
+            raise os_error(errno.ENOENT, paths[0])
+
+    def cat_file(self, path: str, start: int | None = None, end: int | None = None,
+                 **_: Any) -> bytes:
+        return self._files.read_newest(self._strip_protocol(path), start, end)
+
+    def pipe_file(self, path: str, value: Any, mode: str = "overwrite", **_: Any) -> None:
+        if self._intrans:
+            with self.open(path, "xb" if mode == "create" else "wb") as file:
+                file.write(value)
+        else:
+            self._files.write(self._strip_protocol(path), value, 0 if mode == "create" else None)
+
+    def cp_file(self, path1: str, path2: str, is_move: bool = False, **_: Any) -> None:
+        source, target = self._strip_protocol(path1), self._strip_protocol(path2)
+        if source == target:
+            return
+        if self.isdir(source):
+            if is_move and target.startswith(source and source + "/"):
+                raise OSError(errno.EINVAL, "a directory cannot move into itself", source)
+            self.makedirs(target, exist_ok=True)
+            if is_move:
+                self._files.remove(source + "/")
+        elif is_move:
+            self._files.move(source, target)
+        else:
+            self._files.copy(self._files.need(source), target)
+
+    def mv(self, path1: Any, path2: Any, recursive: bool = True, maxdepth: int | None = None,
+           **_: Any) -> None:
+        """Renames each file. The parts of a large one stay where they are."""
+        if self._strip_protocol(path1) == self._strip_protocol(path2):
+            return
+        if not recursive and isinstance(path1, str) and self.isdir(path1):
+            raise os_error(errno.EISDIR, path1)
+        self.copy(path1, path2, recursive, maxdepth, on_error="raise", is_move=True)
+
+    def _open(self, path: str, mode: str = "rb", block_size: int | None = None,
+              autocommit: bool = True, **options: Any) -> AbstractBufferedFile:
+        if mode == "rb":
+            return _Reader(self, path, block_size or _READ_AHEAD_BYTES, **options)
+        return _Writer(self, path, mode, autocommit)
+
+    def _type(self, path: str) -> str | None:
+        try:
+            return str(self.info(path)["type"])
+        except FileNotFoundError:
+            return None
+
+
+class _Reader(AbstractBufferedFile):
+    """Reads one version of a file. An unpickled copy gets that version among its options."""
+
+    loc: int
+
+    def __init__(self, system: FileSystem, path: str, block_size: int, version: int | None = None,
+                 **options: Any) -> None:
+        self._files = system._files
+        self._file = self._files.need(path)
+        if version not in (None, self._file.number):
+            raise stale(path)
+        self.details = _file_info(self._file)
+        options["size"] = self._file.size
+        super().__init__(system, path, "rb", block_size, version=self._file.number, **options)
+
+    def read(self, length: int | None = -1) -> bytes:
+        end = self.size if length is None or length < 0 else min(self.loc + length, self.size)
+        if self.closed or end - self.loc < self.blocksize:
+            return bytes(super().read(max(end - self.loc, 0)))
+        data = self._fetch_range(self.loc, end)  # the cache would only copy it
+        self.loc = end
+        return data
+
+    def readinto(self, buffer: Any) -> int:
+        target = memoryview(buffer).cast("B")[:max(self.size - self.loc, 0)]
+        if self.closed or len(target) < self.blocksize:
+            return int(super().readinto(target))
+        self._files.read_into(self._file, self.loc, target)
+        self.loc += len(target)
+        return len(target)
+
+    def _fetch_range(self, start: int, end: int) -> bytes:
+        return self._files.read(self._file, start, end)
+
+
+class _Writer(AbstractBufferedFile):
+    """Readers see the file when it is closed. An exception discards it."""
+
+    def __init__(self, system: FileSystem, path: str, mode: str, autocommit: bool) -> None:
+        files = system._files
+        old = files.find(path) if mode in ("ab", "xb") else None
+        if old is not None and mode == "xb":
+            raise os_error(errno.EEXIST, path)
+        version = None if mode == "wb" else 0 if old is None else old.number
+        self._upload: Upload | None = Upload(files, path, version)
+        self._pid = os.getpid()
+        super().__init__(system, path, mode, autocommit=autocommit)
+        if old is not None:
+            self._attempt(Upload.copy, old)
+            self.loc = old.size
+
+    def write(self, data: Any) -> int:
+        size: int = self._attempt(Upload.write, memoryview(data))
+        self.loc += size
+        return size
+
+    def flush(self, force: bool = False) -> None:
+        """Does nothing, since a part is stored as soon as it is full."""
+
+    def close(self) -> None:
+        self.closed = True
+        if self.autocommit:
+            self.commit()
+
+    def commit(self) -> None:
+        upload, self._upload, self.closed = self._upload, None, True
+        if upload is not None and self._pid == os.getpid():
+            with upload:
+                pass
+
+    def discard(self) -> None:
+        upload, self._upload, self.closed = self._upload, None, True
+        if upload is not None and self._pid == os.getpid():
+            upload.discard()
+
+    def __exit__(self, kind: type[BaseException] | None, *_: object) -> None:
+        if kind is not None:
+            self.discard()
+        self.close()
+
+    def _attempt(self, step: Callable[[Upload, Any], Any], argument: object) -> Any:
+        if self.closed or self._upload is None:
+            raise ValueError("the file is closed, or an earlier write to it has failed")
+        try:
+            return step(self._upload, argument)
+        except BaseException:
+            self.discard()
+            raise
+
+
+fsspec.register_implementation(FileSystem.protocol, FileSystem, clobber=True)

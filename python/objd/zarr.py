@@ -1,0 +1,163 @@
+# SPDX-License-Identifier: Apache-2.0
+"""A store for Zarr 3. Its keys are the files that objd.fsspec shows below the prefix."""
+import asyncio
+import contextlib
+import copy
+from collections.abc import AsyncIterator, Iterable
+from typing import Any
+
+import zarr.abc.store
+from zarr.abc.store import OffsetByteRequest, RangeByteRequest, SuffixByteRequest
+from zarr.core.buffer import default_buffer_prototype
+
+from objd import _store
+from objd._errors import ExistsError, NotFoundError
+from objd._files import MAGIC, MANIFEST, Files, raise_if_lost
+
+__all__ = ["Store"]
+
+
+def _span(request: Any) -> tuple[int, int | None]:
+    """Returns the offset and the size for a clipped range read."""
+    if request is None:
+        return 0, None
+    if isinstance(request, RangeByteRequest):
+        return request.start, max(request.end - request.start, 0)
+    if isinstance(request, OffsetByteRequest):
+        return request.offset, None
+    if isinstance(request, SuffixByteRequest):
+        return -request.suffix, request.suffix
+    raise TypeError(f"Unexpected byte_range, got {request!r}: pass a request of zarr.abc.store")
+
+
+def _directory(prefix: str) -> str:
+    return prefix.strip("/") and prefix.strip("/") + "/"
+
+
+class Store(zarr.abc.store.Store):
+    """The keys below `prefix`. `replicas`, `durable` and `timeout` are as for put().
+
+    A value is one object, and is read without a copy. Only what objd.fsspec has stored in parts
+    needs a thread.
+    """
+
+    supports_writes = supports_deletes = supports_listing = True
+    supports_partial_writes = False
+
+    def __init__(self, store: _store.Store, prefix: str, *, read_only: bool = False,
+                 replicas: int = 1, durable: bool = False, timeout: float | None = 60.0) -> None:
+        super().__init__(read_only=read_only)
+        if not isinstance(prefix, str) or not _directory(prefix):
+            raise ValueError(f"the prefix is {prefix!r}: pass a name, since Zarr may delete all "
+                             "that is below it")
+        self._files = Files(store, replicas, durable, timeout)
+        self._root = _directory(prefix)
+
+    def with_read_only(self, read_only: bool = False) -> "Store":
+        other = copy.copy(self)
+        zarr.abc.store.Store.__init__(other, read_only=read_only)
+        return other
+
+    def __eq__(self, other: object) -> bool:
+        return (isinstance(other, Store) and self._root == other._root
+                and self._files.store.socket == other._files.store.socket)
+
+    def __repr__(self) -> str:
+        return f"<objd.zarr.Store {self._root[:-1]!r}>"
+
+    async def get(self, key: str, prototype: Any = None, byte_range: Any = None) -> Any:
+        name, aio, timeout = self._root + key, self._files.store.aio, self._files.timeout
+        await self._ensure_open()
+        try:
+            if byte_range is None:
+                head = data = await aio.get_buffer(name, timeout, if_exists=True)
+            else:
+                head, data = await aio.read_ranges(
+                    [(name, 0, len(MAGIC)), (name, *_span(byte_range))], timeout, if_exists=True,
+                    clip=True)
+        except NotFoundError as error:
+            raise_if_lost(error)
+            return None
+        if head[:len(MAGIC)] == MAGIC:
+            return await asyncio.to_thread(self.get_sync, key, prototype=prototype,
+                                           byte_range=byte_range)
+        return (prototype or default_buffer_prototype()).buffer.from_bytes(data)
+
+    def get_sync(self, key: str, *, prototype: Any = None, byte_range: Any = None) -> Any:
+        offset, size = _span(byte_range)
+        end = None if size is None or offset < 0 else offset + size
+        try:
+            data = self._files.read_newest(self._root + key, offset, end)
+        except FileNotFoundError:
+            return None
+        return (prototype or default_buffer_prototype()).buffer.from_bytes(data)
+
+    async def get_partial_values(self, prototype: Any,
+                                 key_ranges: Iterable[tuple[str, Any]]) -> list[Any]:
+        reads = [self.get(key, prototype, part) for key, part in key_ranges]
+        return [*await asyncio.gather(*reads)]
+
+    async def exists(self, key: str) -> bool:
+        return bool(await self._look_up(key))
+
+    async def getsize(self, key: str) -> int:
+        if (found := await self._look_up(key)) and found.size != MANIFEST.size:
+            return int(found.size)
+        return (await asyncio.to_thread(self._files.need, self._root + key)).size
+
+    async def set(self, key: str, value: Any) -> None:
+        self._check_writable()
+        await self._ensure_open()
+        found = await self._look_up(key)
+        is_plain = not found or found.size != MANIFEST.size
+        if not (is_plain and await self._put(key, value, found.version if found else 0)):
+            await asyncio.to_thread(self.set_sync, key, value)
+
+    def set_sync(self, key: str, value: Any) -> None:
+        self._check_writable()
+        self._files.publish(self._root + key, memoryview(value.as_numpy_array()), "")
+
+    async def set_if_not_exists(self, key: str, value: Any) -> None:
+        self._check_writable()
+        await self._put(key, value, 0)
+
+    async def delete(self, key: str) -> None:
+        self._check_writable()
+        if (await self._look_up(key)).size == MANIFEST.size:
+            await asyncio.to_thread(self.delete_sync, key)
+        else:
+            await self._files.store.aio.delete(self._root + key)
+
+    def delete_sync(self, key: str) -> None:
+        self._check_writable()
+        self._files.remove(self._root + key)
+
+    async def delete_dir(self, prefix: str) -> None:
+        self._check_writable()
+        await asyncio.to_thread(self._files.remove_all, self._root + _directory(prefix))
+
+    async def list_prefix(self, prefix: str) -> AsyncIterator[str]:
+        async for entry in self._files.store.aio.iter(self._root + prefix, cluster=True):
+            if entry.state != "creating" and not str(entry.name).endswith("/"):
+                yield str(entry.name)[len(self._root):]
+
+    async def list_dir(self, prefix: str) -> AsyncIterator[str]:
+        prefix = self._root + _directory(prefix)
+        async for entry in self._files.store.aio.iter(prefix, cluster=True, delimiter="/"):
+            if entry.name != prefix and (entry.is_prefix or entry.state != "creating"):
+                yield str(entry.name)[len(prefix):].removesuffix("/")
+
+    async def _look_up(self, key: str) -> Any:
+        return (await self._files.store.aio.lookup([self._root + key], self._files.timeout))[0]
+
+    async def _put(self, key: str, value: Any, version: int) -> bool:
+        """Returns False if the key has another version."""
+        with contextlib.suppress(ExistsError):
+            await self._files.store.aio.put(self._root + key, memoryview(value.as_numpy_array()),
+                                            if_version=version, **self._files.put_options())
+            return True
+        return False
+
+    # This is last, because it hides the built-in type from the annotations that follow it.
+    def list(self) -> AsyncIterator[str]:
+        return self.list_prefix("")

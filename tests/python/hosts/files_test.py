@@ -1,0 +1,311 @@
+# SPDX-License-Identifier: Apache-2.0
+"""objd:// under fsspec's own suite, the races that it misses, parts, and the hosts by URL."""
+import errno
+import os
+import pathlib
+import pickle
+import random
+import re
+import signal
+import subprocess
+import sys
+
+import pandas as pd
+import pyarrow as pa
+import pyarrow.dataset
+import pyarrow.parquet
+import pytest
+from fsspec.tests import abstract
+
+import objd
+import support
+from clusters import parts, scopes, two_nodes
+from objd.fsspec import FileSystem
+from support import DEADLINE, MIB, Background, wait_until
+
+PART = 1000
+SIZES = pytest.mark.parametrize("size", [PART, 3 * PART + 1], ids=["small", "large"])
+
+
+def files_of(store, **options):
+    return FileSystem(store.socket, part_size=PART, **options)
+
+
+class Fixtures(abstract.AbstractFixtures):
+    @pytest.fixture
+    def fs(self, node):
+        return FileSystem(node.socket, part_size=3)
+
+    @pytest.fixture
+    def fs_path(self):
+        return "top"
+
+
+class TestSuite(abstract.AbstractCopyTests, abstract.AbstractGetTests, abstract.AbstractPutTests,
+                abstract.AbstractPipeTests, abstract.AbstractOpenTests, Fixtures):
+    pass
+
+
+@pytest.mark.parametrize("size", [0, 1, PART - 1, PART, PART + 1, 2 * PART, 5 * PART + 7])
+def test_any_write_and_any_read_agree_with_bytes(node, size):
+    fs, choose = files_of(node), random.Random(size)
+    data = choose.randbytes(size)
+    with fs.open("f", "wb") as file:
+        while file.tell() < size:
+            piece = bytearray(data[file.tell():][:choose.choice([0, 1, 300, PART, 2500])])
+            assert file.write(piece) == len(piece)
+            piece[:] = bytes(len(piece))
+    assert len(parts(node)) == (0 if size <= PART else -(-size // PART))
+    assert fs.ls("") == [fs.info("objd:///f")] and fs.size("f") == size
+    with fs.open("f", block_size=500) as file:
+        for _ in range(30):
+            start, end = (choose.randint(-size - 2, size + 2) for _ in range(2))
+            assert fs.cat_file("f", start, end) == data[start:end]
+            start, buffer = abs(start), bytearray(abs(end))
+            file.seek(start)
+            assert file.read(len(buffer)) == data[start:][:len(buffer)]
+            file.seek(start)
+            count = file.readinto(buffer)
+            assert buffer[:count] == data[start:][:len(buffer)] and file.tell() == start + count
+    with fs.open("f", "ab") as file:
+        file.write(b"more")
+    fs.copy("f", "g")
+    fs.rm("f")
+    assert fs.cat("g") == data + b"more"
+    fs.rm_file("g")
+    assert node.list(cluster=True) == []
+
+
+def test_an_overwrite_leaves_no_gap_and_no_parts(nodes):
+    near, far = map(files_of, nodes)
+    values = [bytes([number]) * size for number, size in enumerate([10, 3500, 2500, 900])]
+    near.pipe_file("d/f", values[0])
+    writers = [Background(lambda fs=fs: [fs.pipe_file("d/f", each) for each in values * 15])
+               for fs in (near, far)]
+    seen = set()
+    while any(each.is_alive() for each in writers):
+        for fs in (near, far):
+            seen.add(fs.cat_file("d/f"))
+            assert fs.isfile("d/f") and fs.ls("d", detail=False) == ["d/f"]
+    assert [each.result() for each in writers] == [[None] * 60] * 2
+    assert 1 < len(seen) and seen <= set(values)
+    assert near.cat("d/f") == far.cat("d/f") == values[-1] and not parts(nodes[0])
+
+
+@SIZES
+def test_another_node_sees_a_finished_change_at_once(nodes, size):
+    near, far = map(files_of, nodes)
+    for number in range(40):
+        data = bytes([number]) * size
+        near.pipe_file(f"d/{number}", data)
+        assert far.cat_file(f"d/{number}") == data
+        near.mv(f"d/{number}", "d/last")
+        assert far.ls("d", detail=False) == ["d/last"] and far.cat_file("d/last") == data
+        near, far = far, near
+
+
+@SIZES
+@pytest.mark.parametrize("change", ["overwrite", "remove", "remove and write"])
+def test_an_open_file_never_mixes_two_versions(nodes, size, change):
+    near, far = map(files_of, nodes)
+    near.pipe_file("f", b"a" * size)
+    with far.open("f", cache_type="none") as file:
+        assert file.read(10) == b"a" * 10
+        pickled = pickle.dumps(file)
+        assert pickle.loads(pickled).read() == b"a" * (size - 10)
+        if "remove" in change:
+            near.rm("f")
+        if "write" in change:
+            near.pipe_file("f", b"b" * size)
+        with pytest.raises(OSError) as caught:
+            file.read()
+        assert caught.value.errno == errno.ESTALE
+    with pytest.raises(OSError):
+        pickle.loads(pickled)
+
+
+@SIZES
+def test_one_of_two_creations_or_appends_succeeds(nodes, size):
+    for mode, error, content in (("xb", "exists", b"a" * size), ("ab", "replaced", b"aa" * size)):
+        first, second = (files_of(each).open("f", mode) for each in nodes)
+        first.write(b"a" * size)
+        second.write(b"b" * size)
+        first.close()
+        with pytest.raises(OSError, match=error):
+            second.close()
+        assert files_of(nodes[1]).cat("f") == content and len(scopes(nodes[0])) <= 1
+
+
+def test_a_rename_moves_only_the_manifest(store):
+    fs = FileSystem(store.socket, part_size=MIB)
+    data = random.randbytes(20 * MIB)  # the store has no room for two
+    fs.pipe({"a/big.tmp": data, "a/sub/small": b"x"})
+    before = parts(store)
+    fs.pipe_file("a/big", bytes(2 * MIB))
+    with fs.open("a/big.tmp") as file:
+        fs.mv("a/big.tmp", "a/big")
+        fs.mkdir("a/empty")
+        fs.mv("a", "b")
+        assert file.read() == data
+    assert fs.find("", withdirs=True) == ["b", "b/big", "b/empty", "b/sub", "b/sub/small"]
+    assert parts(store) == before and fs.cat("b/big") == data
+    fs.mv("b/big", "objd://b/big")
+    fs.mv("b/big", "b/")
+    with pytest.raises(OSError, match="into itself"):
+        fs.mv("b", "b/sub")
+    with pytest.raises(ValueError, match="1024"):
+        fs.mv("b/big", "x" * 2000)
+    assert fs.cat("b/big") == data
+    fs.rm("b", recursive=True)
+    assert store.list() == []
+
+
+@SIZES
+def test_a_rename_beside_an_overwrite_of_its_source_loses_neither(nodes, size):
+    near, far = map(files_of, nodes)
+    old, new = b"a" * size, b"b" * size
+    for _ in range(30):
+        near.pipe_file("d/source", old)
+        writer = Background(lambda: far.pipe_file("d/source", new))
+        near.mv("d/source", "d/target")
+        assert writer.result() is None
+        assert near.cat("d/*") in ({"d/source": new, "d/target": old}, {"d/target": new})
+        near.rm("d", recursive=True)
+        assert not parts(nodes[0])
+
+
+def test_a_failed_write_leaves_the_old_file_and_no_parts(store):
+    fs = FileSystem(store.socket, part_size=MIB, timeout=0.1)
+    fs.pipe_file("f", b"old")
+    with pytest.raises(ZeroDivisionError), fs.open("f", "wb") as file:
+        file.write(bytes(3 * MIB))
+        assert len(parts(store)) == 2 and fs.cat("f") == b"old"
+        raise ZeroDivisionError
+    with fs.open("f", "wb") as file:
+        with pytest.raises(MemoryError):
+            file.write(bytes(40 * MIB))
+        with pytest.raises(ValueError, match="failed"):
+            file.write(b"x")
+    with pytest.raises(ZeroDivisionError), fs.transaction:
+        fs.pipe_file("f", bytes(3 * MIB))
+        raise ZeroDivisionError
+    assert fs.cat("f") == b"old" and len(store.list()) == 1
+    with fs.transaction:
+        fs.pipe_file("f", b"new")
+        assert fs.cat("f") == b"old"
+    assert fs.cat("f") == b"new"
+
+
+def test_a_killed_writer_leaves_its_finished_files_and_no_other_parts(store, monkeypatch):
+    source = """
+        import sys, objd.fsspec
+        fs = objd.fsspec.FileSystem(sys.argv[1], part_size=1000, grace=0)
+        fs.pipe({"large": bytes(1500), "small": b"x"})
+        file = fs.open("large", "wb")
+        print(file.write(bytes(5500)))
+        input()
+    """
+    monkeypatch.setenv("OBJD_SCOPE", "job")
+    with support.script(source, store.socket) as writer:
+        assert writer.stdout.readline() == "5500\n" and len(parts(store)) == 7
+    wait_until(lambda: len(parts(store)) == 2)
+    store.scope("job").end()
+    assert files_of(store).cat("*") == {"large": bytes(1500), "small": b"x"}
+
+
+def test_a_missing_part_is_an_error_for_the_writer_and_the_reader(store):
+    fs = files_of(store)
+    with pytest.raises(objd.LostError), fs.open("f", "wb") as file:
+        file.write(bytes(3 * PART))
+        store.delete(parts(store).pop())
+    assert store.list() == []
+    fs.pipe_file("f", bytes(3 * PART))
+    store.delete(parts(store).pop())
+    with pytest.raises(objd.LostError):
+        fs.cat_file("f")
+
+
+def test_a_large_file_streams_in_bounded_memory():
+    source = """
+        import sys, objd.fsspec
+        def private():
+            return int(open("/proc/self/status").read().split("RssAnon:")[1].split()[0]) >> 10
+        fs, block = objd.fsspec.FileSystem(sys.argv[1]), bytes(range(256)) * 4096
+        before, most = private(), 0
+        with fs.open("f", "wb") as file:
+            for _ in range(100):
+                file.write(block)
+                most = max(most, private())
+        with fs.open("f") as file:
+            for _ in range(100):
+                assert file.read(len(block)) == block
+                most = max(most, private())
+        print(most - before)
+    """
+    with support.start("128M") as store, support.script(source, store.socket) as process:
+        assert int(process.communicate(timeout=4 * DEADLINE)[0]) < 16
+
+
+def test_directories_and_errors(node):
+    fs = files_of(node)
+    fs.mkdir("a/empty")
+    fs.pipe({"a/b/c": b"", "a/d": bytes(2 * PART)})
+    node.put("a/plain", b"of put()", visible=True)
+    assert fs.cat("a/plain") == b"of put()" and fs.ls("a/empty") == []
+    assert fs.du("a") == 2 * PART + 8 and fs.ls("a/d", detail=False) == ["a/d"]
+    for call in (fs.ls, fs.info, fs.open, fs.cat_file, fs.rm, fs.rmdir,
+                 lambda path: fs.rm(path, recursive=True), lambda path: fs.mv(path, "x")):
+        with pytest.raises(FileNotFoundError):
+            call("a/missing")
+    for call, path in ((fs.mkdir, "a"), (fs.rmdir, "a"), (fs.rm, "a"), (fs.rmdir, "a/d")):
+        with pytest.raises(OSError):
+            call(path)
+    with pytest.raises(ValueError, match="root"):
+        fs.rm("objd://", recursive=True)
+    fs.rm("a", recursive=True, maxdepth=1)
+    assert [entry.name for entry in node.list(cluster=True)] == ["a/b/c"]
+
+
+def test_a_daemon_that_is_gone_is_no_missing_file(tmp_path):
+    fs = FileSystem(tmp_path / "no.sock")
+    for call in (fs.exists, fs.isdir, fs.isfile, fs.find):
+        with pytest.raises(ConnectionError):
+            call("f")
+
+
+def test_a_file_with_replicas_survives_its_node():
+    with two_nodes() as (first, second):
+        files_of(second, replicas=2).pipe({"large.tmp": bytes(3 * PART), "small": b"x"})
+        files_of(second, replicas=2).mv("large.tmp", "large")
+        os.kill(support.status(second)["pid"], signal.SIGKILL)
+        assert files_of(first).cat(["large", "small"]) == {"large": bytes(3 * PART), "small": b"x"}
+
+
+def test_pandas_and_arrow_by_url(nodes, monkeypatch):
+    near, far = ({"socket": each.socket, "part_size": 4096} for each in nodes)
+    frame = pd.DataFrame({"key": [0, 1] * 1000, "value": range(2000)})
+    frame.to_parquet("objd://t/frame.parquet", storage_options=near)
+    assert pd.read_parquet("objd://t/frame.parquet", storage_options=far).equals(frame)
+    frame.to_csv("objd://t/frame.csv.gz", index=False, storage_options=near)
+    assert pd.read_csv("objd://t/frame.csv.gz", storage_options=far).equals(frame)
+
+    table = pa.Table.from_pandas(frame)
+    pyarrow.dataset.write_dataset(table, "t/set", format="parquet", partitioning=["key"],
+                                  filesystem=FileSystem(**near))
+    found = pyarrow.dataset.dataset("t/set", filesystem=FileSystem(**far)).to_table()
+    assert sorted(found["value"].to_pylist()) == list(range(2000))
+    monkeypatch.setenv("OBJD_SOCKET", nodes[1].socket)
+    assert pyarrow.parquet.read_table("fsspec+objd://t/frame.parquet").equals(table)
+
+
+def test_fsspec_finds_the_protocol_without_an_import(store):
+    source = "import fsspec, sys; fsspec.filesystem('objd', socket=sys.argv[1]).pipe('f', b'x')"
+    subprocess.run([sys.executable, "-c", source, store.socket], check=True, timeout=DEADLINE)
+    assert store.get("f") == b"x"
+
+
+def test_the_code_of_the_guide_runs():
+    guide = (pathlib.Path(__file__).resolve().parents[3] / "docs/guide/files.md").read_text()
+    blocks = re.findall(r"^```python\n(.*?)^```$", guide, re.DOTALL | re.MULTILINE)
+    assert blocks
+    subprocess.run([sys.executable, "-c", "\n".join(blocks)], check=True, timeout=240)

@@ -1,0 +1,132 @@
+# SPDX-License-Identifier: Apache-2.0
+"""The store under Zarr's own suite, the races that it misses, and xarray."""
+import asyncio
+import os
+import signal
+
+import numpy as np
+import pytest
+import xarray
+import zarr
+from zarr.core.buffer import cpu
+from zarr.testing import store as suite
+
+import objd
+import support
+from clusters import parts, two_nodes
+from objd.fsspec import FileSystem
+from objd.zarr import Store
+from support import Background, wait_until
+
+pytestmark = pytest.mark.filterwarnings("ignore:Consolidated metadata")
+
+
+class TestSuite(suite.StoreTests):
+    store_cls = Store
+    buffer_cls = cpu.Buffer
+
+    @pytest.fixture
+    def store_kwargs(self, node):
+        self.node = node
+        return {"store": node, "prefix": "z"}
+
+    async def set(self, store, key, value):
+        self.node.put(f"z/{key}", value.to_bytes(), replace=True)
+
+    async def get(self, store, key):
+        return self.buffer_cls.from_bytes(self.node.get_buffer(f"z/{key}"))
+
+    def test_store_repr(self, store):
+        assert repr(store) == "<objd.zarr.Store 'z'>"
+
+    def test_store_supports_writes(self, store):
+        assert store.supports_writes
+
+    def test_store_supports_listing(self, store):
+        assert store.supports_listing
+
+
+def arrays_on(nodes, **options):
+    near = zarr.create_array(Store(nodes[0], "a"), dtype="i4", fill_value=0, **options)
+    return near, zarr.open_array(Store(nodes[1], "a"), mode="r+")
+
+
+@pytest.mark.parametrize("shards", [None, (64,)])
+def test_an_overwritten_chunk_never_reads_as_the_fill_value(nodes, shards):
+    arrays = arrays_on(nodes, shape=(64,), chunks=(8 if shards else 64,), shards=shards,
+                       compressors=None)
+    arrays[0][:] = 1
+    writers = [Background(lambda each=each: [each.__setitem__(..., n) for n in range(1, 101)])
+               for each in arrays]
+    seen = set()
+    while any(each.is_alive() for each in writers):
+        seen |= {tuple(set(each[:8].tolist())) for each in arrays}
+    assert [each.result() for each in writers] == [[None] * 100] * 2
+    assert 1 < len(seen) and seen <= {(number,) for number in range(1, 101)}
+
+
+def test_another_node_sees_a_finished_write_at_once(nodes):
+    near, far = (Store(each, "a") for each in nodes)
+
+    async def main():
+        for number in range(200):
+            for text in (b"new", b"again"):
+                await near.set(str(number), cpu.Buffer.from_bytes(text))
+                assert (await far.get(str(number))).to_bytes() == text
+        await near.delete("0")
+        assert await far.get("0") is None
+
+    asyncio.run(main())
+
+
+def test_a_lost_chunk_is_an_error_and_not_the_fill_value():
+    with two_nodes(node_loss_timeout_s=2) as (first, second):
+        near, far = arrays_on((first, second), shape=(4,), chunks=(4,))
+        by_url = zarr.open_array("objd://a", storage_options={"socket": first.socket})
+        far[:] = 1
+        os.kill(support.status(second)["pid"], signal.SIGKILL)
+        wait_until(lambda: b"a/c/0" in support.objctl(first, "ls", "--cluster", "--lost"))
+        for array in (near, by_url):
+            with pytest.raises(objd.LostError):
+                array[:]
+        near[:] = 2
+        assert (by_url[:] == 2).all()
+
+
+def test_values_that_fsspec_has_stored_in_parts(node):
+    data = np.arange(1, 3001)
+    options = {"socket": node.socket, "part_size": 1000}
+    zarr.create_array("objd://a", data=data, chunks=(100,), shards=(1000,), compressors=None,
+                      storage_options=options)
+    store = Store(node, "/a/")
+    array = zarr.open_array(store, mode="r+")
+    assert (array[:] == data).all() and array[1234] == 1235
+    assert array.nbytes_stored() == FileSystem(**options).du("a") and len(parts(node)) == 27
+    array[:1000] = 7
+    array[1000:2000] = 0
+    assert len(parts(node)) == 9
+    asyncio.run(store.clear())
+    assert node.list(cluster=True) == []
+
+
+def test_a_value_that_looks_like_a_manifest_is_none(node):
+    FileSystem(node.socket, part_size=10).pipe_file("f", bytes(100))
+    manifest, store = bytes(node.get_buffer("f")), Store(node, "a")
+    asyncio.run(store.set("key", cpu.Buffer.from_bytes(manifest)))
+    assert asyncio.run(store.get("key")).to_bytes() == manifest
+
+
+def test_bad_arguments_are_refused(store):
+    with pytest.raises(ValueError, match="prefix"):
+        Store(store, "/")
+    with pytest.raises(TypeError, match="objd.Store"):
+        Store(store.socket, "a")
+
+
+def test_xarray_by_store_and_by_url(nodes):
+    near, far = ({"socket": each.socket} for each in nodes)
+    table = xarray.Dataset({"v": (("x", "y"), np.arange(12.0).reshape(3, 4))}, {"x": [1, 2, 3]})
+    table.to_zarr(Store(nodes[0], "set"))
+    assert xarray.open_zarr("objd://set", storage_options=far, chunks=None).equals(table)
+    (2 * table).to_zarr("objd://set", mode="w", storage_options=near)
+    assert xarray.open_zarr(Store(nodes[1], "set"), chunks=None).equals(2 * table)
