@@ -526,6 +526,9 @@ void Node::close_for_handover(Bequest& bequest) {
   loss_sockets_.reset();
   freeze_sessions(handover_parts(), bequest);
   if (cluster_) {
+    const bool has_only_directory = config_.cluster.directories.empty();
+    bequest.add(manifest::Addresses{cluster_->address(),
+                                    has_only_directory ? cluster_->directory_address() : ""});
     cluster_->objects().replication().stop();
     drain_cluster();
     cluster_->objects().membership().prepare_handover();

@@ -23,6 +23,11 @@ std::string lacks_descriptor(const char* what) {
   return std::string("the descriptor of ") + what + " did not arrive";
 }
 
+// Both are HOST:PORT.
+std::string with_port_of(const std::string& address, const std::string& bound) {
+  return address.substr(0, address.rfind(':') + 1) + bound.substr(bound.rfind(':') + 1);
+}
+
 }  // namespace
 
 std::vector<int> inheritable_descriptors() {
@@ -94,7 +99,16 @@ UniqueFd Inheritance::take(const manifest::File& file) {
 
 NodeConfig Inheritance::fit(NodeConfig config) const {
   config.objects_max = daemon_.slot_count;
-  config.cluster.node_id = daemon_.node_id;
+  ClusterConfig& cluster = config.cluster;
+  cluster.node_id = daemon_.node_id;
+  for (const manifest::Addresses& bound : reader().all<manifest::Addresses>()) {
+    const std::string directory =
+        cluster.directory_listen.empty() ? cluster.listen : cluster.directory_listen;
+    if (directory.ends_with(":0") && cluster.directories.empty() && !bound.directory.empty()) {
+      cluster.directory_listen = with_port_of(directory, bound.directory);
+    }
+    if (cluster.listen.ends_with(":0")) cluster.listen = with_port_of(cluster.listen, bound.node);
+  }
   return config;
 }
 

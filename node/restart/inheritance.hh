@@ -47,7 +47,7 @@ class Inheritance {
 
   // None if that descriptor is not open, or is another file.
   UniqueFd take(const manifest::File& file);
-  // `config`, with the sizes and the identity that the predecessor has chosen.
+  // `config`, with the sizes, ports and identity that the predecessor has chosen.
   [[nodiscard]] NodeConfig fit(NodeConfig config) const;
   [[nodiscard]] ObjectTableOptions fit(ObjectTableOptions options) const;
   std::expected<ListeningSocket, std::string> take_socket(const NodeConfig& config);

@@ -183,8 +183,16 @@ struct Guests {
   static auto fields(auto& m) { return std::tie(m.slots); }
 };
 
+// Where the node listens, as HOST:PORT. The configuration may leave the ports to the kernel.
+struct Addresses {
+  std::string node{};
+  std::string directory{};  // empty: it runs none, or one of a list
+
+  static auto fields(auto& m) { return std::tie(m.node, m.directory); }
+};
+
 using Message = std::variant<Settings, Daemon, Session, Request, CallId, Scope, ScopeUse, Buffer,
-                             LossSocket, Connection, Guests>;
+                             LossSocket, Connection, Guests, Addresses>;
 
 // The bytes are the magic, the version as u64, and frames: a kind as u32, the length as u32, a
 // checksum as u64, and the body. Each checksum covers all that came before.

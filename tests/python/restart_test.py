@@ -10,7 +10,6 @@ import random
 import re
 import shutil
 import signal
-import socket
 import subprocess
 import threading
 import time
@@ -27,11 +26,6 @@ GUIDE = pathlib.Path(__file__).parents[2] / "docs" / "guide" / "admin.md"
 
 def content(key, size=MIB // 4):
     return random.Random(key).randbytes(size)
-
-
-def free_address():
-    with socket.create_server(("127.0.0.1", 0)) as probe:
-        return f"127.0.0.1:{probe.getsockname()[1]}"
 
 
 class Daemon:
@@ -103,11 +97,11 @@ def start(tmp_path):
 
 
 def start_cluster(start, count=2, **settings):
-    directory = free_address()
-    common = {"transport": "ucx", "net_devices": "lo", **settings}
-    first = start(listen=free_address(), directory_listen=directory, **common)
-    return [first] + [start(listen=free_address(), directory=directory, **common)
-                      for _ in range(count - 1)]
+    """The kernel chooses the ports, which a restart must keep."""
+    common = {"listen": "127.0.0.1:0", "net_devices": "lo", **settings}
+    first = start(**common)
+    directory = first.report("status")["cluster"]["directory"]
+    return [first] + [start(directory=directory, **common) for _ in range(count - 1)]
 
 
 @pytest.mark.parametrize("has_storage", [False, True])
