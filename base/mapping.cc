@@ -2,6 +2,8 @@
 #include "base/mapping.hh"
 
 #include <sys/mman.h>
+#include <sys/syscall.h>
+#include <unistd.h>
 
 #include <algorithm>
 #include <bit>
@@ -62,9 +64,10 @@ bool Mapping::replace_by_zeros(Access access) const {
       ::mmap(nullptr, size_bytes_, protection, MAP_PRIVATE | MAP_ANONYMOUS | MAP_NORESERVE, -1, 0);
   if (zeros == MAP_FAILED) return false;
   ::madvise(zeros, size_bytes_, MADV_DONTDUMP);
-  if (::mremap(zeros, size_bytes_, size_bytes_, MREMAP_MAYMOVE | MREMAP_FIXED, start_) == start_) {
-    return true;
-  }
+  // Not mremap(): UCX, which MPI programs load, replaces that function and drops the address.
+  const long moved = ::syscall(SYS_mremap, zeros, size_bytes_, size_bytes_,
+                               MREMAP_MAYMOVE | MREMAP_FIXED, start_);
+  if (moved != -1) return true;
   ::munmap(zeros, size_bytes_);
   return false;
 }

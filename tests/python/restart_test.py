@@ -235,8 +235,8 @@ def test_a_delete_during_the_pause_reaches_the_successor(start):
     (None, {}, "No such file"),
     ("", {"poll_us": "many"}, "poll_us"),
     ("", {"object_store_memory": "32M"}, "cannot change object_store_memory"),
-    ("", {"spill_directory": "/nowhere"}, "spill_directory"),
-    ("", {"log_file": "/nowhere/log"}, "log_file"),
+    ("", {"spill_directory": "/dev/null/spill"}, "spill_directory"),
+    ("", {"log_file": "/dev/null/log"}, "log_file"),
 ])
 def test_a_bad_program_or_configuration_is_refused(start, script, changes, words):
     daemon = start()
