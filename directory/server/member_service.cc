@@ -364,6 +364,7 @@ void MemberService::step(uint64_t now_ns) {
 }
 
 uint64_t MemberService::next_deadline_ns() const {
+  if (!state_.is_leading()) return kForeverNs;
   if (!mail_.empty() || queues_.has_work()) return 0;
   const bool waits = !members_.irregular().empty() || !pending_.empty();
   return std::min(rounds_.next_deadline_ns(), waits ? maintain_ns_ : kForeverNs);

@@ -8,6 +8,7 @@
 #include <set>
 
 #include "directory/member_messages.hh"
+#include "tests/directory/fake_decision_store.hh"
 #include "tests/directory/scripted_transport.hh"
 #include "tests/directory/test_directory.hh"
 
@@ -18,8 +19,9 @@ using wire::Type;
 
 class Service {
  public:
-  explicit Service(const DirectoryOptions& options = {.rebuild_grace_ms = 0})
-      : server(transport, options, 42, 1234, 0) {}
+  explicit Service(const DirectoryOptions& options = {.rebuild_grace_ms = 0},
+                   DecisionStore* store = nullptr)
+      : server(transport, options, 42, 1234, 0, store) {}
 
   void say(PeerId peer, std::span<const std::byte> bytes) {
     server.on_message(peer, wire::copy(bytes));
@@ -320,6 +322,28 @@ TEST(DirectoryServer, every_subscriber_hears_all_of_a_batch_done_in_slices) {
   while (crowd.server.step(crowd.now_ns) > 0) {
   }
   EXPECT_EQ(crowd.changes_sent(), 20'000u);
+}
+
+TEST(DirectoryServer, that_has_members_on_record_and_does_not_lead_sleeps) {
+  FakeDecisionService disk(1);
+  const auto settle = [](Service& service) {
+    for (int i = 0; i < 10; i++) service.server.step(service.now_ns += 1'000'000);
+  };
+  {
+    const auto store = disk.open();
+    Service first({.rebuild_grace_ms = 0}, store.get());
+    first.join(1);
+    settle(first);
+    const ByteWriter body = encode_message(membership::ToLeader(membership::Hello{}));
+    first.say(1, wire::encode_topic(first.writer, {Topic::kMembers, body.bytes()}));
+    settle(first);
+  }
+  ASSERT_GT(disk.entries(DecisionTable::kMembers), 0U);
+  const auto store = disk.open();
+  Service second({.rebuild_grace_ms = 0}, store.get());
+  settle(second);
+  ASSERT_FALSE(second.server.state().is_leading());
+  EXPECT_GT(second.server.next_step_ns(), second.now_ns);
 }
 
 TEST(DirectoryServer, peer_that_sends_on_without_waiting_is_bounded) {
