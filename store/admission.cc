@@ -114,7 +114,8 @@ void Admission::retry(uint64_t now_ns, std::vector<CreateOutcome>& outcomes) {
 bool Admission::is_hurried(uint64_t now_ns) const {
   if (by_deadline_.empty()) return false;
   const auto& [deadline_ns, waiting] = *by_deadline_.begin();
-  return deadline_ns <= now_ns || now_ns - waiting->since_ns >= deadline_ns - now_ns;
+  const uint64_t waited_ns = now_ns - std::min(now_ns, waiting->since_ns);
+  return deadline_ns <= now_ns || waited_ns >= deadline_ns - now_ns;
 }
 
 Admission::Demand Admission::demand() const {
