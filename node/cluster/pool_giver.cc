@@ -29,6 +29,30 @@ uint64_t memory_of(const Placement& object) { return Footprint::padded(extent_by
 
 Space space_of(const Holding& holding) { return {holding.bytes, holding.objects}; }
 
+Space need_of(const CreateSpec& spec) {
+  return {Footprint::padded(extent_bytes(spec.data_bytes, spec.metadata_bytes)), 1};
+}
+
+// The first allocation has had its try, and fails only because the holes cannot be joined well
+// enough. What is free is then of no use to it, but more room would be.
+bool lacks_hole(const ClusterParts& node) {
+  const CreateSpec* const front = node.admission.front();
+  if (front == nullptr || node.admission.needs_turn()) return false;
+  const Fragmentation found = node.store.fragmentation();
+  return extent_bytes(front->data_bytes, front->metadata_bytes) <=
+         std::min(found.unheld_bytes, found.largest_gap_bytes);
+}
+
+// A load counts only if it is for a client.
+BlockedCall first_blocked(const Admission& admission, const std::optional<BlockedCall>& call,
+                          bool is_taking) {
+  const CreateSpec* const front = admission.front();
+  if (front != nullptr && front != admission.first_create() && !is_taking) {
+    return {front->id, need_of(*front)};
+  }
+  return call.value_or(BlockedCall{});
+}
+
 Space part_of(Space whole, uint64_t share) { return {whole.bytes / share, whole.slots / share}; }
 
 }  // namespace
@@ -100,7 +124,7 @@ void PoolGiver::hand_on_guests() {
 }
 
 std::string PoolGiver::why_no_help() const {
-  if (!is_on_ || parts_.now_ns >= needed_until_ns_) return "";
+  if (open_.empty() && parts_.now_ns >= needed_until_ns_) return "";
   if (!link_.is_connected()) return "no object can move to another node: " + link_.why_no_leader();
   if (!link_.has_pool()) return "no object can move to another node until all run this release";
   if (is_resting()) return "the node that was to take objects does not fetch them (see its log)";
@@ -132,7 +156,7 @@ void PoolGiver::plan(bool is_taking) {
     set_waiting(true);
   }
   if (demand.all.slots > 0 || call) {
-    give_kept(demand, call);
+    give_kept(demand, first_blocked(parts_.node.admission, call, is_taking));
     timer_.fire_by(parts_.now_ns + kGiverReplanNs);
   } else {
     blocked_.reset();
@@ -194,9 +218,13 @@ bool PoolGiver::give_droppable(const Admission::Demand& demand) {
     choice.for_others = demand.all + part_of(headroom, 2);
   }
   if (open_.size() > kOffersMax / 2) return true;
+  const ColdVisitor visit = [&](const ColdObject& cold) { return choose(cold, choice); };
   if (is_awaited || !choice.for_cache.fits_into(choice.gained)) {
-    store.visit_coldest(Shelf::kEvictable, kColdLooksMax,
-                        [&](const ColdObject& cold) { return choose(cold, choice); });
+    store.visit_coldest(Shelf::kEvictable, kColdLooksMax, visit);
+  }
+  if (open_.empty() && !choice.last && choice.has_victim && lacks_hole(parts_.node)) {
+    choice.gained.bytes = 0;
+    store.visit_coldest(Shelf::kEvictable, kColdLooksMax, visit);
   }
   wants_headroom_ = wants_headroom_ && choice.last == Fate::kLater;
   if (!open_.empty()) return true;
@@ -230,11 +258,15 @@ void PoolGiver::give_kept(const Admission::Demand& demand, const std::optional<B
   const BlockedCall first =
       is_for_create ? BlockedCall{create->id, demand.first} : call.value_or(BlockedCall{});
   if (kept.objects == 0 || first.need == Space{}) return blocked_.reset();
-  const Space room = room_beside_kept(first.id);
   const Space padding{store.ledger().free_bytes - store.free_room(first.need.bytes).bytes, 0};
-  Space gained = room - padding;
-  const bool is_hopeless = !first.need.fits_into(room + Space{kept.bytes, kept.objects});
-  if (is_hopeless || first.need.fits_into(gained)) return;
+  Space gained = room_beside_kept(first.id) - padding;
+  if (!first.need.fits_into(parts_.node.admission.budget().room() + space_of(kept))) return;
+  if (first.need.fits_into(gained)) {
+    const bool is_overdue = parts_.now_ns >= blocked_since_ns_ + kKeptGraceNs;
+    if (!is_overdue || !open_.empty() || !lacks_hole(parts_.node)) return;
+    blocked_since_ns_ = parts_.now_ns;
+    gained.bytes = 0;
+  }
   gained = gained + leaving_kept_;
 
   const Space need = first.need + (is_for_create ? demand.kept_behind : Space{});
