@@ -138,6 +138,7 @@ bool ObjectStore::displace_copy(uint32_t slot, const CreateSpec& spec) {
     const CreateSpec& spec) {
   const auto [slot, has_room] = parts_->inventory.table().chain_of(spec.id);
   if (slot && spec.is_staged()) {
+    parts_->inventory.refresh(parts_->inventory.entry(*slot));  // so that it is not evicted for it
     if (!parts_->inventory.table().has_room_for(spec.id)) {
       return failure(ErrorCode::kLimit, "index chain");
     }

@@ -11,6 +11,7 @@ ClaimService::ClaimService(DirectoryState& state, NodeChannel& nodes, MissingObj
                            MemberService& members, DeleteCoordinator& deletes)
     : state_(state), nodes_(nodes), missing_(missing), members_(members), deletes_(deletes) {
   state_.add_observer(*this);
+  deletes_.set_hold_up([this](const ObjectId& id) { return awaits_conditional_put(id); });
   // An object that is deleted at once may never be reported.
   state_.add_delete_observer([this](const Tombstone& tombstone) {
     const auto found = claims_.find(tombstone.id);
@@ -100,7 +101,22 @@ ClaimMessage ClaimService::judge_replace(Queued& queued) {
     const ClaimMessage compared = compare(id, *wanted);
     if (compared.kind != kGranted) return compared;
   }
-  return grant(queued.node, id, true);
+  const ClaimMessage granted = grant(queued.node, id, true);
+  claims_.at(id).has_condition = queued.request.version.value_or(0) != 0;
+  return granted;
+}
+
+// The condition has held, so the put precedes a delete that comes now, which must remove it too.
+bool ClaimService::awaits_conditional_put(const ObjectId& id) {
+  const auto found = claims_.find(id);
+  if (found == claims_.end()) return false;
+  const Claim claim = found->second;
+  if (!claim.has_condition || state_.peer_of(claim.node) != claim.peer) return false;
+  bool is_reported = false;
+  state_.for_each_put(id, [&](NodeId /*holder*/, Version put, const Copy& /*copy*/) {
+    is_reported = is_reported || put == claim.sealed;
+  });
+  return !is_reported;
 }
 
 // As for a delete, a flush finds a put that has returned and whose report is still on its node.

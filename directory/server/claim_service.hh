@@ -47,6 +47,7 @@ class ClaimService : public DirectoryService, private ObjectObserver {
     Version sealed = 0;    // 0: not yet
     bool is_replacing = false;
     std::optional<PeerId> peer{};  // the connection on which it was granted
+    bool has_condition = false;
   };
   // The claim of a replacing put, before its answer.
   struct Queued {
@@ -65,6 +66,7 @@ class ClaimService : public DirectoryService, private ObjectObserver {
   wire::ClaimMessage judge_replace(Queued& queued);
   wire::ClaimMessage compare(const ObjectId& id, Version wanted);
   bool has_all_reports(Queued& queued);
+  bool awaits_conditional_put(const ObjectId& id);
   NodeId rival_of(const Queued& queued);
   wire::ClaimMessage grant(NodeId claimant, const ObjectId& id, bool is_replacing);
   NodeId silent_holder(const ObjectId& id, Version shown = 0) const;

@@ -35,6 +35,7 @@ void DeleteCoordinator::on_epoch() {
   arrived_.clear();
   flushing_.clear();
   repeating_.clear();
+  held_up_.clear();
   ending_.clear();
   is_behind_ = false;
   for (const auto& [member, owed] : state_.removals().owed()) {
@@ -172,12 +173,16 @@ void DeleteCoordinator::on_unlinked(NodeId node, const std::deque<OrderQueues::I
 void DeleteCoordinator::step(uint64_t /*now_ns*/) {
   is_behind_ = false;
   if (open_.empty()) return;
-  const bool has_work = !arrived_.empty() || !flushing_.empty() || !repeating_.empty();
+  const bool has_work =
+      !arrived_.empty() || !flushing_.empty() || !repeating_.empty() || !held_up_.empty();
   if (has_work && members_.may_delete()) {
     for (const uint64_t number : std::exchange(repeating_, {})) {
       Delete& open = open_.at(number);
       open.is_repeating = false;
       remove_puts(open);
+    }
+    for (const uint64_t number : std::exchange(held_up_, {})) {
+      if (Delete* const open = find(number)) decide(*open);
     }
     size_t count = 0;
     for (; !flushing_.empty() && count < kSlice; count++, flushing_.pop_front()) {
@@ -228,6 +233,8 @@ void DeleteCoordinator::decide(Delete& open) {
   const deletes::Request& request = open.request;
   if (state_.clock().now() >= request.expires) return answer(open, DeleteOutcome::kExpired);
   if (members_.is_minority()) return answer(open, DeleteOutcome::kMinority);
+  const bool is_delete = request.called != 0 && open.verdict.put.version == 0;
+  if (is_delete && holds_up_ && holds_up_(request.id)) return held_up_.push_back(open.number);
   open.refused_for = foreign_owner(request.id, request.own.deleter);
   if (open.refused_for != kNoUser) {
     if (request.own.put == 0) return answer(open, DeleteOutcome::kDone);

@@ -13,6 +13,7 @@
 #include <cstddef>
 #include <cstdint>
 #include <deque>
+#include <functional>
 #include <map>
 #include <set>
 #include <span>
@@ -49,6 +50,10 @@ class DeleteCoordinator : public DirectoryService {
   void supersede(const PutName& winner);
   // The owner of a put of the id that this client may not remove; kNoUser: there is none.
   UserId foreign_owner(const ObjectId& id, const Access& access);
+  // A delete waits while `holds_up` is true of its id.
+  void set_hold_up(std::function<bool(const ObjectId&)> holds_up) {
+    holds_up_ = std::move(holds_up);
+  }
   // Removes the puts that are older than this replacing one, for a node that has not asked for it.
   void complete_replace(const PutName& put, bool has_replicas);
 
@@ -129,6 +134,8 @@ class DeleteCoordinator : public DirectoryService {
   std::deque<uint64_t> arrived_;
   std::deque<uint64_t> flushing_;
   std::vector<uint64_t> repeating_;
+  std::function<bool(const ObjectId&)> holds_up_;
+  std::vector<uint64_t> held_up_;
   std::vector<uint64_t> ending_;
   bool is_behind_ = false;
   bool is_removing_ = false;  // the table's orders answer a delete, and not a late report

@@ -494,6 +494,12 @@ bool Holdings::postpone_removals(ObjectRecord& record) {
 void Holdings::tell_postponed(ObjectRecord& record) {
   is_postponing_ = false;
   for (const LocationChange& change : std::exchange(postponed_, {})) {
+    // Room on storage is reused, and a subscriber knows a copy by its location.
+    bool is_reused = false;
+    copies_.for_each_shown(record, [&](const CopyEntry& entry) {
+      is_reused = is_reused || location(entry) == change.location;
+    });
+    if (is_reused) continue;
     subscriptions_.for_each(record, [&](PeerId peer) {
       listener_.on_change(peer, change);
       work_++;

@@ -55,6 +55,12 @@ void ExclusivePuts::decide(uint64_t cookie, bool is_late) {
   // The next leader does not know of the grant, and waits only for the reports of sealed objects.
   const bool is_current =
       pending_.now_ns() - pending.asked_ns < kGrantNs && pending.epoch == directory_.epoch();
+  // A delete spares the later puts of its own node, so it comes first.
+  if (is_granted && pending.put.if_version.value_or(0) != 0 &&
+      directory_.is_deleting(pending.put.id)) {
+    return finish(cookie, std::unexpected(Error{ErrorCode::kExists, 0, "replace"}),
+                  "a client of this node is deleting it");
+  }
   if (is_granted && is_current) return finish(cookie, {}, "");
   if (answer.kind == ClaimMessage::Kind::kTaken) {
     return finish(cookie, std::unexpected(Error{ErrorCode::kExists, 0, "exclusive put"}),

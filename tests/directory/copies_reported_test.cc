@@ -137,7 +137,7 @@ TEST(TwoPuts, subscriber_hears_of_the_second_put_only_when_it_comes_forward) {
   EXPECT_EQ(directory.take_told(), Tolds{added(9, 1, sealed(5))});
   directory.report(1, {gone(5)});
   EXPECT_EQ(directory.take_told(),
-            (Tolds{lost(9, 1, sealed(5)), added(9, 2, sealed(5, 1, 1, other))}));
+            (Tolds{added(9, 2, sealed(5, 1, 1, other)), lost(9, 1, sealed(5))}));
 }
 
 TEST(TwoPuts, the_lowest_version_is_shown_in_any_order_of_reports_and_removals) {

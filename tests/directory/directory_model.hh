@@ -5,6 +5,7 @@
 #include <algorithm>
 #include <cstdint>
 #include <map>
+#include <optional>
 #include <set>
 #include <utility>
 #include <vector>
@@ -118,7 +119,12 @@ class ModelReplica {
     const NodeId node = change.location.node.node;
     switch (change.kind) {
       case ChangeKind::kAdded:
-        EXPECT_FALSE(copies_.contains(node)) << "told twice of node " << node;
+        // A node's next put is told before the end of its last one.
+        if (copies_.contains(node)) {
+          EXPECT_NE(copies_[node].shape, change.shape) << "told twice of node " << node;
+          EXPECT_FALSE(leaving_.has_value());
+          leaving_ = copies_[node];
+        }
         copies_[node] = change;
         break;
       case ChangeKind::kChanged:
@@ -126,12 +132,22 @@ class ModelReplica {
         EXPECT_NE(copies_[node].location, change.location) << "a change that is none";
         copies_[node] = change;
         break;
-      case ChangeKind::kRemoved: EXPECT_EQ(copies_.erase(node), 1u); break;
+      case ChangeKind::kRemoved:
+        if (leaving_ && leaving_->location == change.location && leaving_->shape == change.shape) {
+          leaving_.reset();
+        } else {
+          EXPECT_EQ(copies_.erase(node), 1u);
+        }
+        break;
       case ChangeKind::kNothing: EXPECT_TRUE(copies_.empty()); break;
     }
   }
 
   void expect_equal(const std::map<NodeId, DirectoryModel::Entry>& expected) const {
+    // The end of a copy is not told if the next put lies in its place.
+    ASSERT_TRUE(!leaving_ ||
+                leaving_->location == copies_.at(leaving_->location.node.node).location);
+    leaving_.reset();
     ASSERT_EQ(copies_.size(), expected.size());
     for (const auto& [node, entry] : expected) {
       ASSERT_TRUE(copies_.contains(node));
@@ -142,6 +158,7 @@ class ModelReplica {
 
  private:
   std::map<NodeId, LocationChange> copies_;
+  mutable std::optional<LocationChange> leaving_;
 };
 
 }  // namespace obj::directory

@@ -169,7 +169,7 @@ TEST(Free, spares_a_later_put_which_then_comes_forward) {
   EXPECT_EQ(directory.free(5), 1U);
   EXPECT_EQ(directory.take_orders(), (Orders{order(1, 5), order(9, 5)})) << "9 may be pulling it";
   EXPECT_EQ(directory.take_told(),
-            (Tolds{lost(9, 1, sealed(5)), added(9, 2, sealed(5, 2, 20, kLaterShape))}));
+            (Tolds{added(9, 2, sealed(5, 2, 20, kLaterShape)), lost(9, 1, sealed(5))}));
   EXPECT_EQ(directory.holders(5), Holders{2});
 }
 

@@ -182,8 +182,9 @@ TEST_F(Replace, a_condition_is_compared_with_the_version_in_the_cluster) {
   EXPECT_EQ(put(2, 2, replacing(), only_version(0)), Outcome::kExists);
   const Version first = version(2);
   ASSERT_EQ(put(2, 3, replacing(), only_version(first)), Outcome::kOk);
+  const Version second = version(1);
   EXPECT_EQ(put(1, 4, replacing(), only_version(first)), Outcome::kExists);
-  EXPECT_NE(why.find(std::to_string(version(1))), std::string::npos) << why;
+  EXPECT_NE(why.find(std::to_string(second)), std::string::npos) << why;
   expect_everywhere(3);
   EXPECT_EQ(node(1).store.ledger().unsealed.objects, 0U);
 }
@@ -276,6 +277,31 @@ TEST_F(Replace, a_delete_during_it_does_not_bring_the_old_value_back) {
   ASSERT_EQ(await(2, node(2).ask(op::Delete{whole_id(1)})), Outcome::kOk);
   await(1, tag);
   expect_everywhere(0);
+}
+
+// Either the put comes first and is deleted, or the delete comes first and the condition fails.
+TEST_F(Replace, a_conditional_one_never_outlasts_a_delete_of_its_version) {
+  start_and_settle({1, 2});
+  for (uint32_t round = 0; round < 16; round++) {
+    ASSERT_EQ(put(2, 1), Outcome::kOk);
+    const uint32_t deleter = 1 + round % 2;
+    const uint32_t tag = start_put(node(1), 1, 2, replacing(), only_version(version(1)));
+    for (uint32_t step = 0; step < round / 2; step++) cluster.step();
+    ASSERT_EQ(await(deleter, node(deleter).ask(op::Delete{whole_id(1)})), Outcome::kOk);
+    await(1, tag);
+    SCOPED_TRACE(round);
+    expect_everywhere(0);
+  }
+}
+
+TEST_F(Replace, its_room_is_not_made_by_evicting_the_old_value) {
+  options[1].disk = nullptr;
+  start_and_settle({1});
+  const std::vector<std::byte> quarter(options[1].arena_bytes / 4);
+  for (uint32_t id = 1; id <= 4; id++) ASSERT_TRUE(node(1).put(whole_id(id), quarter));
+  const op::Create create{whole_id(1), quarter.size(), 0, kTimeoutMs, AttributesRef(replacing())};
+  ASSERT_EQ(await(1, node(1).ask(create)), Outcome::kOk);
+  EXPECT_TRUE(node(1).holds(whole_id(1)));
 }
 
 TEST_F(Replace, those_of_one_node_take_effect_in_their_order) {
