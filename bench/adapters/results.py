@@ -5,7 +5,7 @@ import math
 from report import label, rounded, time_text
 from timing import Row
 
-_WIDTH, _LEFT, _RIGHT, _TOP, _ROW = 900, 500, 850, 44, 22
+_WIDTH, _LEFT, _RIGHT, _TOP, _ROW = 960, 560, 910, 44, 22
 _FASTER, _SLOWER = "#0072b2", "#d55e00"
 
 

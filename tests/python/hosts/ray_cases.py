@@ -17,6 +17,7 @@ if __name__ == "__main__":
     isolation.enter_namespaces()
     with tempfile.TemporaryDirectory(prefix="ray-", dir="/tmp") as folder:  # for short sockets
         os.environ.update(RAY_TMPDIR=folder, PYTHONPATH=f"{HERE}:{os.environ['PYTHONPATH']}")
+        os.environ["RAY_worker_niceness"] = "0"  # or else a busy machine starves the actors
         sys.exit(pytest.main(["-q", "-p", "no:cacheprovider", __file__, *sys.argv[1:]]))
 
 import ray  # noqa: E402
