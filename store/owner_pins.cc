@@ -16,9 +16,12 @@ std::string OwnerPins::name_of_guest(std::string_view owner, UserId user) {
   return std::string(owner).append(kGuestMark).append(std::to_string(user));
 }
 
+bool OwnerPins::is_name(std::string_view owner) {
+  return !owner.empty() && (owner.size() <= kOwnerBytesMax || owner.contains(kGuestMark));
+}
+
 Result<void> OwnerPins::add(uint32_t slot, uint64_t bytes, std::string_view owner) {
-  OBJ_CHECK(!owner.empty());
-  OBJ_CHECK(owner.size() <= kOwnerBytesMax || owner.contains(kGuestMark));
+  OBJ_CHECK(is_name(owner));
   const Owner known = holdings_.find(owner);
   const auto here = by_slot_.find(slot);
   if (here != by_slot_.end()) {

@@ -26,9 +26,11 @@ class OwnerPins {
 
   // The name of a pin that `user` sets as `owner` on an object that this user may not change.
   static std::string name_of_guest(std::string_view owner, UserId user);
+  // 1..kOwnerBytesMax bytes, or the name of a guest.
+  static bool is_name(std::string_view owner);
 
   // The owner keeps the object in `slot`, `bytes` long; once, however often it is called.
-  // kLimit.  REQUIRES: owner is 1..kOwnerBytesMax bytes, or the name of a guest.
+  // kLimit.  REQUIRES: is_name(owner).
   Result<void> add(uint32_t slot, uint64_t bytes, std::string_view owner);
   // Without a pin of that name it removes one that a guest has set as `owner`. kNotOwner: there is
   // neither.

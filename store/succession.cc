@@ -91,8 +91,7 @@ bool Adoption::add(const SavedObject& object) {
   if (!inventory_.adopt(spec, {slot, object.generation}, object.offset, object.is_kept))
     return false;
   for (const std::string& owner : object.owners) {
-    const bool is_name = !owner.empty() && (owner.size() <= OwnerPins::kOwnerBytesMax ||
-                                            owner.contains(" of user "));  // name_of_guest()
+    const bool is_name = OwnerPins::is_name(owner);
     if (!is_name || !owner_pins_.add(slot, inventory_.entry(slot).size_bytes, owner)) return false;
   }
   if (object.state == kSealed) to_seal_.emplace_back(object.age_ns, slot);
