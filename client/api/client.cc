@@ -113,7 +113,9 @@ bool Client::follow_handover() {
   const auto file =
       status_channel_.subscribe({session::kStatusMagic, session::StatusTopic::kControlSegment, {}});
   if (!file) return file.error() != OBJ_EDISCONNECTED;
-  link_.replace_table(*file);
+  // The session may have ended meanwhile, and a table without its arena would give views of zeros.
+  const std::lock_guard lock(let_go_mutex_);
+  if (holds_ == Holds::kAll) link_.replace_table(*file);
   return true;
 }
 
