@@ -14,6 +14,9 @@
 #include "base/size_text.hh"
 #include "store/object_table.hh"
 
+// Null in a program without mimalloc, such as a sanitizer build.
+extern "C" [[gnu::weak]] void mi_collect(bool force);
+
 namespace obj {
 namespace {
 
@@ -78,6 +81,10 @@ uint64_t ProcessMemory::private_bytes() {
   return (pages[1] - std::min(pages[1], pages[2])) * static_cast<uint64_t>(::getpagesize());
 }
 
-void ProcessMemory::trim() { ::malloc_trim(0); }
+// mimalloc trims the heap of the calling thread. The core and the directory each call this.
+void ProcessMemory::trim() {
+  if (mi_collect != nullptr) return mi_collect(true);
+  ::malloc_trim(0);
+}
 
 }  // namespace obj
