@@ -13,6 +13,9 @@ constexpr uint64_t kMarginBytesMin = uint64_t{8} << 20;
 constexpr uint64_t kMarginBytesMax = uint64_t{1} << 30;
 // So few objects are not what fills the memory.
 constexpr uint64_t kFittedMin = 4096;
+// So many more may come above the mark, so that nobody is refused while others drop what they can.
+constexpr uint64_t kSlackShare = 16;
+constexpr uint64_t kSlackObjectsMax = 1 << 18;
 // The next measurement comes before the room can be used up at a byte a nanosecond, or by objects
 // with the longest names.
 constexpr uint64_t kMeasureNsMin = 1'000'000;
@@ -54,8 +57,8 @@ void Headroom::measure(uint64_t objects, uint64_t now_ns) {
   if (fitted_ == 0) fitted_ = std::max(objects, kFittedMin);
   const uint64_t ceiling = limit_->ceiling_bytes();
   high_from_ = fitted_ * (ceiling - std::min(used, ceiling)) / (ceiling - mark);
-  // Later, so that nobody is refused while others still drop what they can.
-  full_from_ = high_from_ + high_from_ / 3;
+  // It does not fall before the ceiling, so that each object that goes makes room for another.
+  full_from_ = used >= ceiling ? 0 : fitted_ + std::min(fitted_ / kSlackShare, kSlackObjectsMax);
 }
 
 }  // namespace obj

@@ -21,6 +21,7 @@
 #include "base/clock.hh"
 #include "base/default_socket.hh"
 #include "base/log.hh"
+#include "base/name_index.hh"
 #include "base/size_text.hh"
 #include "node/status/cluster_report.hh"
 #include "node/journal/journal_path.hh"
@@ -170,6 +171,19 @@ Result<ObjectTable> open_table(const NodeConfig& config, const Arena& arena,
                                    .reserve_huge_pages = config.huge_pages_reserve,
                                    .collapse = config.huge_pages != HugePages::kOff};
   return ObjectTable::create(inheritance != nullptr ? inheritance->fit(options) : options);
+}
+
+// A handover holds a manifest with all names, and two tables. Empty: they fit.
+std::string why_no_handover(const MemoryLimit& limit, const ObjectStore& store,
+                            uint64_t table_bytes) {
+  constexpr uint64_t kManifestEntryBytes = 128;
+  const uint64_t name_bytes =
+      store.names().name_bytes() / std::max<uint64_t>(store.names().size(), 1);
+  const uint64_t peak_bytes =
+      limit.used_bytes() + table_bytes + store.slots_taken() * (kManifestEntryBytes + name_bytes);
+  if (peak_bytes <= limit.limit_bytes()) return {};
+  return "the handover needs " + size_text(peak_bytes) + ", and memory_limit is " +
+         size_text(limit.limit_bytes()) + ": delete objects, or drain the node and stop it";
 }
 
 // What the client asked for, or the default; nothing if it is more than may be had.
@@ -472,6 +486,9 @@ void Node::begin_restart(SessionId session) {
         Restart::refusal(session::RestartStatus::kNotAllowed,
                          "only an administrator may restart this node (access, admin_group)"));
   }
+  const std::string why = why_no_handover(memory_->limit(), core_.store(), table_.segment_bytes());
+  if (!why.empty())
+    return line.answer_with(Restart::refusal(session::RestartStatus::kRefused, why));
   line.answer_with(restart_.begin(config_));
 }
 

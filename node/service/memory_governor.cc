@@ -22,6 +22,10 @@ constexpr uint64_t kLimitLogEveryNs = 60'000'000'000;
 constexpr uint64_t kReservedForRecord = 256;
 constexpr uint64_t kReservedForWrite = 512;
 constexpr uint64_t kReservedForStart = 128;
+// The tables of a new segment for small records, and the cleaner's buffers. Few objects need
+// neither.
+constexpr uint64_t kReservedForSegment = uint64_t{24} << 20;
+constexpr uint64_t kSegmentShareOfObject = 4096;
 
 }  // namespace
 
@@ -46,7 +50,8 @@ uint64_t MemoryGovernor::reserved_bytes() const {
   const uint64_t name_bytes = names.name_bytes() / std::max<uint64_t>(names.size(), 1);
   return unspilled * kReservedForRecord + std::min(unspilled, names.size()) * name_bytes * 3 / 2 +
          std::min(unspilled, ledger.kept.objects) * kReservedForWrite +
-         (unspilled + context_.storage->spilled().totals().objects) * kReservedForStart;
+         (unspilled + context_.storage->spilled().totals().objects) * kReservedForStart +
+         std::min(objects() * kSegmentShareOfObject, kReservedForSegment);
 }
 
 void MemoryGovernor::measure_if_due(uint64_t objects) {

@@ -138,6 +138,12 @@ bool SpaceReclaimer::refill_for_write(uint64_t least_bytes) {
   return true;
 }
 
+bool SpaceReclaimer::unlink_for_write(uint64_t bytes) {
+  if (files_.options.capacity_bytes == UINT64_MAX || bytes < files_.options.segment_bytes / 2)
+    return false;
+  return !may_begin_pass() || unlink_segments(bytes) > 0;
+}
+
 // The largest holes come first.
 bool SpaceReclaimer::refill(uint64_t least_bytes, uint64_t total_bytes_max) {
   if (now_ns_ < refill_paused_until_ns_) return false;

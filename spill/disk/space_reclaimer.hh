@@ -32,6 +32,9 @@ class SpaceReclaimer : public DiskTask {
   // Begins to allocate holes of at least `least_bytes` again, for a writer that found no space.
   // Returns false if there is none, or the file system has no space for one.
   bool refill_for_write(uint64_t least_bytes);
+  // Unlinks empty segments, so that the capacity has room for the segment of a large record. True:
+  // ask for room again when the I/O in flight has ended.
+  bool unlink_for_write(uint64_t bytes);
   bool is_refilling() const { return refills_in_flight_ > 0; }
   uint64_t hole_bytes() const { return hole_bytes_; }
 

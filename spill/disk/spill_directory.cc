@@ -49,6 +49,7 @@ SpillDirectory::Hope SpillDirectory::want_room(RecordLayout layout, uint64_t byt
   const auto shape = allocator_.plan(layout, bytes, record_bytes);
   if (!shape) {
     if (is_being_cleaned_ || reclaimer_.has_io_in_flight()) return Hope::kSoon;
+    if (reclaimer_.unlink_for_write(bytes)) return Hope::kSoon;
     // Smaller holes may be adjacent, and large enough together.
     if (reclaimer_.refill_for_write(0)) return Hope::kSoon;
     allocator_.report_full();

@@ -58,14 +58,17 @@ TEST_F(HeadroomTest, larger_objects_take_the_place_of_small_ones_within_the_limi
   cache(400'000, 200);
   cache(200'000, 2000);
   EXPECT_LT(limit_.used_bytes(), limit_.ceiling_bytes());
-  EXPECT_GT(live_bytes_, 46 * kMiB);
+  EXPECT_GT(live_bytes_, 40 * kMiB);
 }
 
 TEST_F(HeadroomTest, a_full_table_takes_objects_again_although_the_gauge_stays) {
   while (pressure() != Pressure::kFull) add(400);
   EXPECT_LT(limit_.used_bytes(), limit_.ceiling_bytes());
   EXPECT_FALSE(headroom_.is_at_ceiling());
-  for (int count = 0; count < 1000; count++) drop();
+  now_ns_ += 10'000'000;
+  EXPECT_EQ(pressure(), Pressure::kFull);
+  drop();
+  live_bytes_ += kMiB;
   now_ns_ += 10'000'000;
   EXPECT_EQ(pressure(), Pressure::kHigh);
 }

@@ -49,28 +49,28 @@ def fill_with_kept(store):
 
 @pytest.mark.parametrize("has_storage", [False, True])
 def test_cache_objects_make_way_and_kept_ones_stay(tmp_path, has_storage):
-    with limited(**(on_disk(tmp_path) if has_storage else {})) as store:
+    with limited(128, **(on_disk(tmp_path) if has_storage else {})) as store:
         store.put("kept", 1)
-        for first in range(0, 70_000, BATCH):
+        for first in range(0, 90_000, BATCH):
             put_batch(store, first, cache=True)
-        assert anonymous_and_shared_mib(store) <= 80
+        assert anonymous_and_shared_mib(store) <= 112
         assert store.get("kept") == 1
-        assert all(name(number) in store for number in range(65_000, 70_000))
+        assert all(name(number) in store for number in range(85_000, 90_000))
         assert name(0) not in store
         assert support.status(store)["memory"]["evicted_objects"] > 0
 
 
 def test_kept_puts_are_refused_with_the_cause_and_survive_a_restart(tmp_path):
-    with limited(**on_disk(tmp_path)) as store:
+    with limited(128, **on_disk(tmp_path)) as store:
         stored, error = fill_with_kept(store)
-        assert isinstance(error, objd.StoreFullError) and "memory_limit of 96" in str(error)
+        assert isinstance(error, objd.StoreFullError) and "memory_limit of 128" in str(error)
         assert len(stored) > 5000
-    with limited(**on_disk(tmp_path)) as store:
+    with limited(128, **on_disk(tmp_path)) as store:
         assert sum(1 for _ in store.iter()) == len(stored)
         assert bytes(store.get_buffer(name(0))) == b"x"
-        assert anonymous_and_shared_mib(store) <= 80
         store.delete_many(map(name, stored[::2]))
         store.put("one more", 1)
+        assert anonymous_and_shared_mib(store) <= 112
 
 
 def test_a_node_refuses_puts_that_the_directory_of_another_has_no_room_for():
@@ -83,6 +83,15 @@ def test_a_node_refuses_puts_that_the_directory_of_another_has_no_room_for():
             assert "directory is at its memory_limit" in str(error)
             assert bytes(host.get_buffer(name(stored[-1]), timeout=support.DEADLINE)) == b"x"
             assert anonymous_and_shared_mib(host) <= 112
+
+
+def test_a_restart_that_would_pass_the_limit_is_refused():
+    with limited() as store:
+        fill_with_kept(store)
+        done = subprocess.run(["objctl", "--socket", store.socket, "restart"], capture_output=True,
+                              text=True, timeout=support.DEADLINE)
+        assert done.returncode != 0 and "memory_limit is 96" in done.stderr
+        assert name(0) in store
 
 
 def test_a_limit_that_leaves_no_room_is_refused_at_the_start():

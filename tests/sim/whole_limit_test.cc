@@ -32,12 +32,13 @@ class WholeLimit : public testing::Test {
     EXPECT_TRUE(cluster_.settle());
     return node;
   }
+  MemoryLimit& limit_of(const WholeNode& node) { return node.storage ? storage_limit_ : limit_; }
   void limit(WholeNode& node) {
     gauge_.live_bytes = [&node] {
       const uint64_t stored = node.storage ? node.storage->spilled().totals().only_objects : 0;
       return (node.store.slots_taken() + stored) * kObjectBytes;
     };
-    node.service.governor().set_limit(limit_);
+    node.service.governor().set_limit(limit_of(node));
   }
   void limit_directory() {
     gauge_.live_bytes = [this] { return cluster_.directory_state().objects() * kObjectBytes; };
@@ -72,7 +73,7 @@ class WholeLimit : public testing::Test {
     limit(node);
     ASSERT_EQ(fill(node, 0, 1000, Retention::kKeep), 1000U) << last_.detail;
     ASSERT_EQ(fill(node, 1000, 12'000, Retention::kCache), 12'000U) << last_.detail;
-    EXPECT_LE(limit_.used_bytes(), kLimitBytes);
+    EXPECT_LE(limit_of(node).used_bytes(), limit_of(node).limit_bytes());
     EXPECT_EQ(held(node, 0, 1000), 1000U);
     EXPECT_EQ(held(node, 1000, 4000), 0U);
     EXPECT_EQ(held(node, 9000, 12'000), 3000U);
@@ -81,6 +82,7 @@ class WholeLimit : public testing::Test {
 
   FakeGauge gauge_;
   MemoryLimit limit_{gauge_, kLimitBytes, 0};
+  MemoryLimit storage_limit_{gauge_, kLimitBytes + (24 << 20), 0};  // with the reserve
   FakeTierDisk disk_;
   WholeCluster cluster_;
   FakeClients::Answer last_;
@@ -96,7 +98,7 @@ TEST_F(WholeLimit, stored_objects_stay_and_can_be_read_while_puts_are_refused) {
   const uint32_t count = fill(node, 0, kMost, Retention::kDefault);
   EXPECT_EQ(last_.completion.outcome, Outcome::kOutOfMemory);
   EXPECT_EQ(last_.completion.state, session::kFullMemoryLimit);
-  EXPECT_TRUE(last_.detail.contains("memory_limit of 32")) << last_.detail;
+  EXPECT_TRUE(last_.detail.contains("memory_limit of 56")) << last_.detail;
   EXPECT_GT(count, kFitting * 3 / 4);
   EXPECT_EQ(put(node, 0, Retention::kDefault).completion.outcome, Outcome::kExists);
   EXPECT_EQ(await(node, op::Get{whole_id(0), 1000, 0}).completion.outcome, Outcome::kOk);
