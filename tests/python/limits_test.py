@@ -138,14 +138,15 @@ def disk_mib(folder):
 
 
 def test_spill_capacity_evicts_cache_records_and_then_refuses_puts(tmp_path):
+    half = bytes(range(256)) * 2048  # of a MiB, so that a restore fits into the reserve
     with support.start("16M", spill_capacity="32M", **on_disk(tmp_path)) as store:
         for number in range(200):
-            store.put(f"cache/{number}", bytes(MIB // 2), cache=True, timeout=support.DEADLINE)
+            store.put(f"cache/{number}", half, cache=True, timeout=support.DEADLINE)
         assert "cache/0" not in store and "cache/150" in store
         assert disk_mib(tmp_path) < 32.1
         store.put("large", bytes(10 * MIB), durable=True, timeout=support.DEADLINE)
         with pytest.raises(objd.StoreFullError, match="spill_capacity is 32"):
             for number in itertools.count():
-                store.put(f"kept/{number}", bytes([number]) * MIB, timeout=support.DEADLINE)
-        assert number > 25 and disk_mib(tmp_path) < 32.1
-        assert store.get("kept/0") == bytes(MIB)
+                store.put(f"kept/{number}", half, timeout=support.DEADLINE)
+        assert number > 50 and disk_mib(tmp_path) < 32.1
+        assert store.get("kept/0") == half
