@@ -17,10 +17,10 @@ constexpr uint64_t kFittedMin = 4096;
 constexpr uint64_t kSlackShare = 16;
 constexpr uint64_t kSlackObjectsMax = 1 << 18;
 // The next measurement comes before the room can be used up at a byte a nanosecond, or by objects
-// with the longest names.
+// with the longest names and their reserve.
 constexpr uint64_t kMeasureNsMin = 1'000'000;
 constexpr uint64_t kMeasureNsMax = 1'000'000'000;
-constexpr uint64_t kBookkeepingBytesMax = 4096;
+constexpr uint64_t kBookkeepingBytesMax = 16384;
 constexpr uint64_t kMeasureObjectsMin = 256;
 constexpr uint64_t kTrimEveryNs = 1'000'000'000;
 
