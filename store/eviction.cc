@@ -6,6 +6,7 @@
 
 #include "base/check.hh"
 #include "store/shared/pin_cell.hh"
+#include "store/shared/put_touch.hh"
 
 namespace obj {
 
@@ -162,11 +163,16 @@ void Eviction::drain_touches() {
   readers_.collect_touches(touches_);
   const ObjectTable& table = inventory_.table();
   const size_t first = touches_.size() - std::min(touches_.size(), kTouchesMax);
-  for (size_t i = first; i < touches_.size(); i++) {
-    const uint32_t slot = touches_[i] & ~kTouchIsRefresh;
-    if (slot >= table.first_unused() || table.state(slot) != SlotState::kSealed) continue;
+  const auto count = [&](uint32_t touch) {
+    const uint32_t slot = touch & ~(kTouchIsRefresh | kTouchIsPut);
+    if (slot >= table.first_unused() || table.state(slot) != SlotState::kSealed) return;
     ObjectEntry& entry = inventory_.entry(slot);
-    slot == touches_[i] ? inventory_.use(entry) : inventory_.refresh(entry);
+    slot == touch ? inventory_.use(entry) : inventory_.refresh(entry);
+  };
+  for (const uint32_t kind : {kTouchIsPut, uint32_t{0}}) {
+    for (size_t i = first; i < touches_.size(); i++) {
+      if ((touches_[i] & kTouchIsPut) == kind) count(touches_[i]);
+    }
   }
 }
 

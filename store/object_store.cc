@@ -62,6 +62,7 @@ struct ObjectStore::Parts {
 
   std::unexpected<Error> refuse_repeated(uint32_t slot, const CreateSpec& spec);
   void catch_up_on_uses();
+  void learn_earlier_uses();
   Room find_room(const CreateSpec& spec, uint64_t size_bytes, Search search, WorkBudget& budget);
   Room drop_withheld(uint64_t size_bytes, WorkBudget& budget);
   void remove_withheld(const ObjectId& id);
@@ -83,6 +84,7 @@ struct ObjectStore::Parts {
   uint64_t kept_in_file_bytes = 0;  // at its end, for kSpillSession
   uint64_t catch_up_at_bytes = 0;   // of Inventory::allocated_bytes(), as is the next
   uint64_t next_turnover_bytes = 0;
+  uint64_t next_learning_stamp = 0;           // of learn_earlier_uses()
   std::array<uint64_t, 2> turnover_stamps{};  // of the last two turnovers, the earlier first
   bool is_clearing = false;
   bool is_searching = false;  // says nothing unless is_clearing
@@ -114,8 +116,20 @@ bool ObjectStore::displace_copy(uint32_t slot, const CreateSpec& spec) {
 // A client that puts an object again still wants it.
 [[gnu::noinline]] std::unexpected<Error> ObjectStore::Parts::refuse_repeated(
     uint32_t slot, const CreateSpec& spec) {
-  if (spec.creator <= kClientSessionMax) inventory.refresh(inventory.entry(slot));
+  if (spec.creator <= kClientSessionMax) {
+    learn_earlier_uses();
+    inventory.refresh(inventory.entry(slot));
+  }
   return failure(ErrorCode::kExists, "create");
+}
+
+// Before a use that objd sees itself, or the touches that wait in the logs would count as later.
+// Reading the logs of a hundred sessions takes a few microseconds, hence the pause.
+void ObjectStore::Parts::learn_earlier_uses() {
+  constexpr uint64_t kPauseNs = 100'000;
+  if (inventory.recency().now() < next_learning_stamp) return;
+  room.drain_touches();
+  next_learning_stamp = inventory.recency().now() + kPauseNs;
 }
 
 // A use gets its stamp when the store learns of it. While nothing is evicted, this keeps old uses
@@ -424,10 +438,14 @@ void ObjectStore::set_age(ObjectRef ref, uint64_t age_ns) {
 
 void ObjectStore::refresh(ObjectRef ref) {
   Inventory& inventory = parts_->inventory;
+  parts_->learn_earlier_uses();
   if (inventory.has_sealed(ref)) inventory.refresh(inventory.entry(ref.slot));
 }
 
-uint64_t ObjectStore::begin_batch() { return parts_->inventory.recency().begin_batch(); }
+uint64_t ObjectStore::begin_batch() {
+  parts_->learn_earlier_uses();
+  return parts_->inventory.recency().begin_batch();
+}
 
 void ObjectStore::refresh(const ObjectId& id, uint64_t stamp) {
   const auto slot = sealed_slot(id);

@@ -28,7 +28,10 @@ obj_presence presence_from(const session::Presence& found) {
 
 LookupBatch::LookupBatch(Client& client, std::span<const obj_id> ids, int32_t timeout_ms,
                          std::span<obj_presence> found, std::span<uint64_t> versions)
-    : Batch(deadline_after_ms(monotonic_ns(), timeout_ms)), found_(found), versions_(versions) {
+    : Batch(deadline_after_ms(monotonic_ns(), timeout_ms)),
+      client_(client),
+      found_(found),
+      versions_(versions) {
   std::ranges::fill(versions, uint64_t{0});
   std::ranges::fill(found, obj_presence{OBJ_ENOMEM, OBJ_PLACE_UNKNOWN, 0, 0});
   misses_.reserve(ids.size());
@@ -78,7 +81,18 @@ void LookupBatch::on_end(size_t entry, Operation& operation) {
   }
 }
 
+// For the local objects that objd was asked about. It has counted them in the opposite order.
+void LookupBatch::note_local_hits() {
+  if (ids_.size() < 2 || !client_.liveness().is_own()) return;
+  for (size_t i = ids_.size(); i-- > 0;) {
+    if (found_[misses_[i]].place != OBJ_PLACE_LOCAL_MEMORY) continue;
+    const auto seen = client_.table().find_sealed(id_of(ids_[i]));
+    if (seen) client_.reader().touches().note_refresh(seen->slot);
+  }
+}
+
 Status LookupBatch::finish() {
+  note_local_hits();
   if (answered_ < misses_.size()) {
     for (obj_presence& each : found_) {
       if (each.status == OBJ_ENOMEM) each.status = stop_cause();

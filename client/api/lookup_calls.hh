@@ -32,6 +32,9 @@ class LookupBatch final : public Batch {
   // As many ids as objd has in flight to the directory.
   static constexpr uint32_t kRequestsMax = 32;
 
+  void note_local_hits();
+
+  Client& client_;
   const std::span<obj_presence> found_;
   const std::span<uint64_t> versions_;
   std::vector<size_t> misses_;                         // indices in `found_`

@@ -9,6 +9,7 @@
 
 #include "client/api/put_calls.hh"
 #include "client/api/put_options.hh"
+#include "store/shared/put_touch.hh"
 
 namespace obj::client {
 namespace {
@@ -146,7 +147,7 @@ void PutBatch::refresh(size_t count) {
   if (!client_.liveness().is_own()) return;
   for (const Put& put : std::views::reverse(std::span(puts_).first(count))) {
     const auto seen = client_.table().find_sealed(put.id);
-    if (seen) client_.reader().touches().note_refresh(seen->slot);
+    if (seen) client_.reader().touches().note_refresh(seen->slot | kTouchIsPut);
   }
 }
 

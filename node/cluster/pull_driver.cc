@@ -209,7 +209,7 @@ void PullDriver::tell_completions() {
       node = part.node;
       via = done.via;
       size_bytes += part.size_bytes;
-      if (via != ReadVia::kUcx || has_pulled_cache_) note_use(ticket.pull, part, via);
+      if (via != ReadVia::kUcx && part.size_bytes > 0) note_use(ticket.pull, part, via);
     } else {
       peers_.on_failed(part.node, *error, now_ns_);
     }
@@ -220,15 +220,14 @@ void PullDriver::tell_completions() {
   details_.clear();
 }
 
-// The holder sees a two-sided read. It is told all the same of a batch of cache objects, whose
-// order it cannot see.
+// A cache object is noted when its read is posted, with ReadVia::kUcx whatever will carry it: the
+// holder cannot see the order of a batch, and reads end in any order. Another object is noted when
+// a one-sided read has ended.
 [[gnu::noinline]] void PullDriver::note_use(PullKey pull, const CompletedPart& part, ReadVia via) {
   constexpr uint64_t kBatchNsMax = 100'000'000;
   const Copy* const copy = find_copy(pull);
-  if (copy == nullptr || part.size_bytes == 0) return;
-  const bool is_in_batch = batch_uses_ > 0 || manager_.wanted_objects() > 1;
-  const bool is_cache = copy->spec.attributes.is_cache();
-  if (via == ReadVia::kUcx && !(is_cache && is_in_batch)) return;
+  if (copy == nullptr) return;
+  if (copy->spec.attributes.is_cache() != (via == ReadVia::kUcx)) return;
   const WantedObject* const object = manager_.find_wanted(copy->spec.id);
   if (object == nullptr || !(object->is_wanted_for(Want::Purpose::kClient) ||
                              object->is_wanted_for(Want::Purpose::kPrefetch))) {
@@ -416,6 +415,9 @@ void PullDriver::handle(const pull_action::ShowReady& action) {
 void PullDriver::handle(const pull_action::PostRead& action) {
   const CreateSpec& spec = copies_[slot_of_pull(action.ticket.pull)].spec;
   const bool is_part = action.size_bytes < transfer_bytes(spec.data_bytes, spec.metadata_bytes);
+  if (has_pulled_cache_) {
+    note_use(action.ticket.pull, {action.source.node, action.size_bytes}, ReadVia::kUcx);
+  }
   parts_in_flight_++;
   peers_.post(action.source.node,
               ReadOrder{.cookie = cookie_of(action.ticket),

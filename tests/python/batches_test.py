@@ -76,7 +76,7 @@ def test_a_batch_larger_than_the_arena_evicts_its_own_objects_without_waiting(st
     zeros = memoryview(bytes(20 * MIB))
     store.put_buffers({str(n): [zeros[:size]] for n, size in enumerate(sizes)}, cache=True,
                       timeout=0)
-    assert "42" in store and "0" not in store
+    assert "42" in store and "41" in store and "40" not in store
 
 
 def test_a_batch_larger_than_the_arena_is_spilled(tmp_path):

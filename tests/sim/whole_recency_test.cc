@@ -155,13 +155,7 @@ TEST_P(RemoteUse, of_one_object_makes_it_the_warmest) {
 
 TEST_P(RemoteUse, of_a_batch_keeps_its_head_longest) {
   use(blocks_from(0, 96));
-  const std::vector<uint64_t> left = left_after(kRoom - 40);
-  if (GetParam() != Way::kGet) {
-    EXPECT_EQ(left, blocks_from(0, 40));
-    return;
-  }
-  // Pulls count in the order in which they end.
-  EXPECT_GE(std::ranges::count_if(left, [](uint64_t block) { return block < 48; }), 32);
+  EXPECT_EQ(left_after(kRoom - 40), blocks_from(0, 40));
 }
 
 TEST_P(RemoteUse, is_told_again_after_the_holder_has_restarted) {

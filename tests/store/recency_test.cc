@@ -10,6 +10,7 @@
 #include <vector>
 
 #include "store/shared/pin_cell.hh"
+#include "store/shared/put_touch.hh"
 #include "tests/seed.hh"
 #include "tests/store/test_store.hh"
 
@@ -134,6 +135,25 @@ TEST(Recency, does_not_count_an_old_read_as_later_than_new_puts) {
   node.fill(32);
   for (int i = 0; i < 3; i++) node.own(node.fresh++);
   EXPECT_FALSE(node.has(kFresh - 1));
+}
+
+TEST(Recency, does_not_count_the_touches_of_a_put_batch_as_later_than_other_uses) {
+  Node node(4);
+  const std::vector<ObjectRef> refs = node.fill(4);
+  const auto end_put_batch = [&] {
+    for (const size_t i : {3U, 2U, 1U, 0U}) {
+      node.readers.touches.push_back(refs[i].slot | kTouchIsRefresh | kTouchIsPut);
+    }
+  };
+  end_put_batch();
+  node.store.refresh(refs[3]);  // another node reads it
+  node.own(node.fresh++);
+  EXPECT_FALSE(node.has(2));
+  node.readers.touches.push_back(refs[3].slot);  // of a session whose log is read first
+  end_put_batch();
+  node.own(node.fresh++);
+  node.own(node.fresh++);
+  EXPECT_TRUE(node.has(3));
 }
 
 TEST(Recency, does_not_take_a_lookup_for_the_read_of_a_prefetched_object) {
