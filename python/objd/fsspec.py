@@ -9,6 +9,7 @@ import fsspec
 from fsspec.spec import AbstractBufferedFile, AbstractFileSystem
 
 from objd._files import PART_BYTES, Files, Upload, Version, has_parts, os_error, stale
+from objd._listing import Entry
 from objd._store import Store
 
 __all__ = ["FileSystem"]
@@ -68,16 +69,29 @@ class FileSystem(AbstractFileSystem):
         entries = self._files.store.list(prefix, cluster=True, delimiter="/")
         found = [self.info(path)] if path and not entries else []
         for entry in entries:
-            name = str(entry.name)
-            if name.rstrip("/") == path or (not entry.is_prefix and entry.state == "creating"):
+            if (name := str(entry.name)).rstrip("/") == path:
                 continue
             if entry.is_prefix:
                 found.append(_directory_info(name.removesuffix("/")))
-            elif not has_parts(entry):
-                found.append(_file_info(Version(name, entry.version, entry.size)))
-            elif (file := self._files.find(name)) is not None:
+            elif (file := self._file_of(entry)) is not None:
                 found.append(_file_info(file))
         return found if detail else [each["name"] for each in found]
+
+    def find(self, path: str, maxdepth: int | None = None, withdirs: bool = False,
+             detail: bool = False, **options: Any) -> Any:
+        """Lists a whole tree at once, since each listing waits for the reports of other nodes."""
+        path = self._strip_protocol(path)
+        if maxdepth is not None or self._files.find(path) is not None:
+            return super().find(path, maxdepth, withdirs, detail, **options)
+        found = {}
+        for entry in self._files.store.iter(path and path + "/", cluster=True):
+            parent, _, last = str(entry.name).rpartition("/")
+            if last and (file := self._file_of(entry)) is not None:
+                found[file.name] = _file_info(file)
+            while withdirs and parent and len(parent) >= len(path) and parent not in found:
+                found[parent] = _directory_info(parent)
+                parent = parent.rpartition("/")[0]
+        return dict(sorted(found.items())) if detail else sorted(found)
 
     # fsspec's own versions of these four take a daemon that does not answer for a missing file.
     def exists(self, path: str, **_: Any) -> bool:
@@ -100,10 +114,10 @@ class FileSystem(AbstractFileSystem):
     def makedirs(self, path: str, exist_ok: bool = False) -> None:
         """An empty object whose name ends in a slash keeps a directory that has no files."""
         path = self._strip_protocol(path)
-        if (kind := self._type(path)) is None:
-            self._files.write(path + "/", b"")
-        elif kind == "file" or not exist_ok:
+        if self._files.find(path) is not None or (not exist_ok and self.exists(path)):
             raise os_error(errno.EEXIST, path)
+        if path and self._files.find(path + "/") is None:
+            self._files.write(path + "/", b"")
 
     def rmdir(self, path: str) -> None:
         path = self._strip_protocol(path)
@@ -169,6 +183,13 @@ class FileSystem(AbstractFileSystem):
         if mode == "rb":
             return _Reader(self, path, block_size or _READ_AHEAD_BYTES, **options)
         return _Writer(self, path, mode, autocommit)
+
+    def _file_of(self, entry: Entry) -> Version | None:
+        if entry.state == "creating":
+            return None
+        if has_parts(entry):
+            return self._files.find(str(entry.name))
+        return Version(str(entry.name), entry.version, entry.size)
 
     def _type(self, path: str) -> str | None:
         try:

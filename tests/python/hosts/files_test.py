@@ -252,6 +252,9 @@ def test_directories_and_errors(node):
     fs.pipe({"a/b/c": b"", "a/d": bytes(2 * PART)})
     node.put("a/plain", b"of put()", visible=True)
     assert fs.cat("a/plain") == b"of put()" and fs.ls("a/empty") == []
+    for path in ("", "a", "a/b", "a/d", "a/empty", "a/missing"):
+        for withdirs in (False, True):
+            assert fs.find(path, None, withdirs, True) == fs.find(path, 9, withdirs, True)
     assert fs.du("a") == 2 * PART + 8 and fs.ls("a/d", detail=False) == ["a/d"]
     for call in (fs.ls, fs.info, fs.open, fs.cat_file, fs.rm, fs.rmdir,
                  lambda path: fs.rm(path, recursive=True), lambda path: fs.mv(path, "x")):
