@@ -194,8 +194,8 @@ _FILE_ is UTF-8 text with one request on each line, in one of three forms:
 {"hash_ids": [0, 1, 2, 3]}
 ```
 
-Block numbers go from 0 to 2^64 - 1. In the first form, spaces, tabs, commas or semicolons separate them, and # begins a
-comment. The third form is that of Mooncake's traces; objbench ignores its other members. Empty lines are skipped.
+Block numbers go from 0 to 2^64 - 1. In the first form, spaces, tabs, commas or semicolons separate them, and # with a
+space begins a comment. The third form is that of Mooncake's traces; objbench ignores its other members. Empty lines are skipped.
 
 Without _FILE_, objbench makes up conversations. Each begins with one of eight system prompts and grows by 1 to 12
 blocks in a turn. Recent conversations go on more often than old ones.

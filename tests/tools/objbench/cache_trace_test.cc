@@ -35,6 +35,7 @@ TEST(CacheTrace, that_is_malformed_is_refused_with_line_and_cause) {
       {"a,b\n1,2\n", "line 1: 'a' is not a block number"},
       {"1\r\n\r\n2 -3\r\n", "line 3: '-3'"},
       {"1.5", "'1.5'"},
+      {"1,#N/A,3", "'#N/A'"},
       {"1e3", "'1e3'"},
       {"\"1,234\"", "'\"1'"},
       {"18446744073709551616", "'18446744073709551616'"},

@@ -26,7 +26,7 @@ std::unexpected<std::string> not_a_block(std::string_view word) {
   std::ranges::replace_if(shown, [](char each) { return each < ' ' || each > '~'; }, '?');
   return std::unexpected(fmt::format(
       "'{}' is not a block number: write whole numbers from 0 to 2^64 - 1 in digits, and begin a "
-      "title or header with #",
+      "title or header with # and a space",
       shown));
 }
 
@@ -57,6 +57,7 @@ Outcome<CacheRequest> parse_plain_request(std::string_view line) {
     const size_t end = line.find_first_of(kSeparators, start);
     std::string_view word = line.substr(start, end - start);
     start = line.find_first_not_of(kSeparators, end);
+    if (word == "#") break;  // only alone, since a spreadsheet writes errors such as #N/A
     if (word.size() > 1 && word.front() == '"' && word.back() == '"') {
       word = word.substr(1, word.size() - 2);
     }
@@ -72,7 +73,7 @@ Outcome<CacheRequest> parse_plain_request(std::string_view line) {
 Outcome<CacheRequest> parse_request_line(std::string_view line) {
   line.remove_prefix(std::min(line.find_first_not_of(kTraceBlanks), line.size()));
   if (line.starts_with('{') || line.starts_with('[')) return parse_json_request(line);
-  return parse_plain_request(line.substr(0, line.find('#')));
+  return parse_plain_request(line);
 }
 
 // Removes the first line from `text`, and returns it without its end.
