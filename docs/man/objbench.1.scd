@@ -216,7 +216,7 @@ blocks in a turn. Recent conversations go on more often than old ones.
 	Arena size of each node, a multiple of 2M. Default: 16M.
 
 *--size* _SIZE_
-	Size of a block, a multiple of 4K. Default: 16K.
+	Size of a block, a multiple of 4K. Default: 64K.
 
 *--transports* _LIST_
 	As for *remote*. Default: tcp.

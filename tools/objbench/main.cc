@@ -231,7 +231,7 @@ void add_cache(CLI::App& app, CacheOptions& options) {
       ->capture_default_str();
   command->add_option("--memory", options.memory_bytes, "arena of each node (default: 16M)")
       ->transform(obj::size_argument());
-  command->add_option("--size", options.block_bytes, "of a block (default: 16K)")
+  command->add_option("--size", options.block_bytes, "of a block (default: 64K)")
       ->transform(obj::size_argument());
   command->add_option("--transports", options.transports, "UCX_TLS of the nodes: tcp or tcp,shm")
       ->capture_default_str();

@@ -68,7 +68,7 @@ TEST(CacheTrace, of_a_chat_follows_from_its_seed_and_rewards_more_memory) {
   EXPECT_EQ(trace, chat_trace(4000, 1));
   EXPECT_NE(trace, chat_trace(4000, 2));
   // One node of objbench's four must miss the mark of 0.9.
-  EXPECT_LT(ideal_hits(trace, 1024) * 10, ideal_hits(trace, 4096) * 8);
+  EXPECT_LT(ideal_hits(trace, 256) * 10, ideal_hits(trace, 1024) * 8);
 }
 
 }  // namespace

@@ -19,7 +19,7 @@ struct CacheOptions {
   uint32_t nodes = 4;
   uint32_t writers = 1;
   uint64_t memory_bytes = 16 << 20;  // of each node
-  uint64_t block_bytes = 16 << 10;
+  uint64_t block_bytes = 64 << 10;
   std::string transports = "tcp";  // UCX_TLS
   std::string objd;                // empty: find one
   bool as_json = false;
