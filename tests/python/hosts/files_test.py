@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """objd:// under fsspec's own suite, the races that it misses, parts, and the hosts by URL."""
 import errno
+import itertools
 import os
 import pathlib
 import pickle
@@ -160,18 +161,45 @@ def test_a_rename_moves_only_the_manifest(store):
     assert store.list() == []
 
 
-@SIZES
-def test_a_rename_beside_an_overwrite_of_its_source_loses_neither(nodes, size):
+@pytest.mark.parametrize("size, step", [(PART, 1), (PART, 2), *((3 * PART, n) for n in (1, 2, 3))])
+def test_a_rename_beside_an_overwrite_of_its_source_loses_neither(nodes, monkeypatch, size, step):
     near, far = map(files_of, nodes)
     old, new = b"a" * size, b"b" * size
-    for _ in range(30):
-        near.pipe_file("d/source", old)
-        writer = Background(lambda: far.pipe_file("d/source", new))
-        near.mv("d/source", "d/target")
-        assert writer.result() is None
-        assert near.cat("d/*") in ({"d/source": new, "d/target": old}, {"d/target": new})
-        near.rm("d", recursive=True)
-        assert not parts(nodes[0])
+    near.pipe_file("d/source", old)
+    put, puts = objd.Store.put, itertools.count(1)
+
+    def overwrite_and_put(*arguments, **options):
+        if next(puts) == step:
+            far.pipe_file("d/source", new)
+        put(*arguments, **options)
+
+    monkeypatch.setattr(objd.Store, "put", overwrite_and_put)
+    near.mv("d/source", "d/target")
+    assert near.cat("d/*") in ({"d/source": new, "d/target": old}, {"d/target": new})
+    near.rm("d", recursive=True)
+    assert not parts(nodes[0])
+
+
+@pytest.mark.parametrize("step", [1, 2, 3])
+def test_a_killed_rename_leaves_a_whole_target_also_without_its_source(store, step):
+    source = """
+        import itertools, os, sys, objd.fsspec
+        put, puts = objd.Store.put, itertools.count(1)
+        def put_and_die(*arguments, **options):
+            put(*arguments, **options)
+            if next(puts) == int(sys.argv[2]):
+                os._exit(7)
+        objd.Store.put = put_and_die
+        objd.fsspec.FileSystem(sys.argv[1]).mv("source", "target")
+    """
+    fs, old, new = files_of(store), b"a" * 3 * PART, b"b" * 3 * PART
+    fs.pipe({"source": new, "target": old})
+    with support.script(source, store.socket, str(step)) as process:
+        assert process.wait(DEADLINE) == 7
+    if step < 3:
+        assert fs.cat("source") == new
+        fs.rm("source")
+    assert fs.cat("*") == {"target": old if step == 1 else new}
 
 
 def test_a_failed_write_leaves_the_old_file_and_no_parts(store):
