@@ -170,10 +170,11 @@ struct Order {
   uint64_t stamp_ns = 0;  // kRelease: a stamp that the node sent before the others confirmed
   Terms terms{};
   Version replacing = 0;  // of the put, if older ones give way to it
+  uint64_t bytes = 0;     // that the new copy takes
 
   static auto fields(auto& m) {
     return std::tie(m.id, m.origin, m.number, m.action, m.may_drop, m.stamp_ns, m.terms,
-                    m.replacing);
+                    m.replacing, m.bytes);
   }
 };
 

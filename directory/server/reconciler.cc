@@ -697,7 +697,7 @@ void Reconciler::send_order(const Job& job, SentOrder& order) {
   Terms terms = job.terms;
   terms.must_store &= has_storage(order.node);
   host_.send(order.node, Order{job.id, job.origin, order.number, order.action, order.may_drop,
-                               job.surplus_stamp_ns, terms, job.replacing});
+                               job.surplus_stamp_ns, terms, job.replacing, order.promised_bytes});
 }
 
 void Reconciler::end_promise(SentOrder& order) {

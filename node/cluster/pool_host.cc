@@ -10,8 +10,14 @@ namespace {
 
 // Kept guests leave this part of the arena to the node's own clients.
 constexpr uint64_t kOwnClientsShare = 4;
+// Bounds the time of one search among the node's own objects.
+constexpr uint64_t kGuestLooksMax = 1 << 16;
 
 uint64_t bytes_beyond(uint64_t bytes, uint64_t limit) { return bytes - std::min(bytes, limit); }
+
+uint64_t plain_bytes_of(const Placement& guest) {
+  return guest.attributes->retention == Retention::kDefault ? extent_bytes(guest) : 0;
+}
 
 }  // namespace
 
@@ -66,6 +72,22 @@ std::optional<Placement> PoolHost::take(const Placement& copy, const replication
   return primary;
 }
 
+void PoolHost::give_way(uint64_t bytes) {
+  ObjectStore& store = parts_.node.store;
+  uint64_t room_bytes = store.room_for_copies();
+  if (room_bytes >= bytes || plain_guest_bytes_ == 0 || parts_.node.storage != nullptr) return;
+  std::vector<ObjectId> victims;
+  store.visit_coldest(Shelf::kEvictable, kGuestLooksMax, [&](const ColdObject& cold) {
+    const Placement& each = cold.placement;
+    if (cold.is_pinned || !is_guest(each.ref.slot) || plain_bytes_of(each) == 0) return true;
+    victims.push_back(each.id);
+    room_bytes += plain_bytes_of(each);
+    return room_bytes < bytes;
+  });
+  for (const ObjectId& id : victims) store.withdraw(id);
+  store.reap_withdrawn();
+}
+
 void PoolHost::add_guest(const Placement& guest) {
   ObjectStore& store = parts_.node.store;
   if (is_guest_.empty()) store.add_listener(*this);
@@ -73,6 +95,7 @@ void PoolHost::add_guest(const Placement& guest) {
   is_guest_[guest.ref.slot] = true;
   guests_.objects++;
   guests_.bytes += extent_bytes(guest);
+  plain_guest_bytes_ += plain_bytes_of(guest);
 }
 
 void PoolHost::on_role_changed(const Placement& placement) {
@@ -84,6 +107,7 @@ void PoolHost::on_gone(const Placement& placement, Departure /*why*/) {
   is_guest_[placement.ref.slot] = false;
   guests_.objects--;
   guests_.bytes -= extent_bytes(placement);
+  plain_guest_bytes_ -= plain_bytes_of(placement);
 }
 
 }  // namespace obj

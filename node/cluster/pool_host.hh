@@ -34,6 +34,14 @@ class PoolHost : private StoreListener {
   [[nodiscard]] std::optional<Placement> take(const Placement& copy,
                                               const replication::Guest& guest);
 
+  // For replicas and drains. Plain guests give way to those, since they are here only for as long
+  // as the memory is spare.
+  [[nodiscard]] uint64_t room_for_copies() const {
+    return parts_.node.store.room_for_copies() + plain_guest_bytes_;
+  }
+  // Drops the coldest plain guests until the store has this much room for copies.
+  void give_way(uint64_t bytes);
+
   // Counts a primary as a guest.
   void add_guest(const Placement& guest);
   [[nodiscard]] bool is_guest(uint32_t slot) const {
@@ -53,6 +61,7 @@ class PoolHost : private StoreListener {
   bool takes_guests_;
   std::vector<bool> is_guest_;  // by slot
   Holding guests_;
+  uint64_t plain_guest_bytes_ = 0;
   Holding taken_;
 };
 

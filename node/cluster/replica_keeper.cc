@@ -39,7 +39,7 @@ ReplicaKeeper::ReplicaKeeper(const ClusterParts& parts, PullDriver& driver, Reco
       now_ns_(now_ns),
       check_timer_(parts.timers, [this](uint64_t /*now_ns*/) { check_pulls(); }) {}
 
-void ReplicaKeeper::on_order(const replication::Order& order) {
+void ReplicaKeeper::on_order(const replication::Order& order, PoolHost& host) {
   stop_pull(order.id);
   if (order.action == Action::kRelease) {
     const auto sight = parts_.store.look_up(order.id);
@@ -50,7 +50,7 @@ void ReplicaKeeper::on_order(const replication::Order& order) {
     }
     reply(order, outcome);
   } else if (order.action != Action::kCancel) {
-    keep(order);
+    keep(order, host);
   }
 }
 
@@ -82,7 +82,7 @@ void ReplicaKeeper::take_guest(const Fetch& fetch) {
   reply(order, primary ? Reply::kDone : Reply::kNoRoom);
 }
 
-void ReplicaKeeper::keep(const replication::Order& order) {
+void ReplicaKeeper::keep(const replication::Order& order, PoolHost& host) {
   if (is_draining_) return reply(order, Reply::kNotNow);
   if (order.terms.must_store && parts_.storage == nullptr) return reply(order, Reply::kFailed);
   if (order.replacing != 0 && order.action != Action::kConfirm) {
@@ -92,6 +92,13 @@ void ReplicaKeeper::keep(const replication::Order& order) {
     return check_put(order, false);
   }
   if (!parts_.admission.budget().takes_objects()) return reply(order, Reply::kNoRoom);
+  if (host.guests().objects > 0) {
+    uint64_t needed_bytes = order.bytes;
+    for (const auto& [id, fetch] : pulls_) {
+      if (!parts_.store.look_up(id)) needed_bytes += fetch.order.bytes;
+    }
+    host.give_way(needed_bytes);
+  }
   start_pull({order, now_ns_, now_ns_});
 }
 

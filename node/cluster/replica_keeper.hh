@@ -40,7 +40,7 @@ class ReplicaKeeper {
   using Released = std::function<void(const ObjectId& id, uint64_t bytes)>;
   void set_on_released(Released on_released) { on_released_ = std::move(on_released); }
 
-  void on_order(const replication::Order& order);
+  void on_order(const replication::Order& order, PoolHost& host);
   // `host` must outlive the order.
   void on_order(const replication::GuestOrder& order, PoolHost& host);
   bool is_fetching() const { return !pulls_.empty(); }
@@ -64,7 +64,7 @@ class ReplicaKeeper {
     bool is_pulled = false;
   };
 
-  void keep(const replication::Order& order);
+  void keep(const replication::Order& order, PoolHost& host);
   void start_pull(const Fetch& fetch);
   void take_guest(const Fetch& fetch);
   void check_put(const replication::Order& order, bool is_fetched);

@@ -156,13 +156,14 @@ void Replication::end_listings() {
 replication::NodeState Replication::state() const {
   const Ledger& ledger = parts_.store.ledger();
   const bool has_storage = parts_.storage != nullptr;
-  const uint64_t fixed_bytes =
-      ledger.secondary.bytes + ledger.owner_pinned.bytes + ledger.kept_in_place.bytes;
+  const uint64_t fixed_bytes = ledger.secondary.bytes + ledger.owner_pinned.bytes +
+                               ledger.kept_in_place.bytes + host_.room_for_copies() -
+                               parts_.store.room_for_copies();
   const uint64_t droppable_bytes = ledger.sealed.bytes - std::min(ledger.sealed.bytes, fixed_bytes);
   replication::NodeState state{.domain = failure_domain_,
                                .is_draining = is_draining_,
                                .capacity_bytes = ledger.capacity_bytes,
-                               .free_bytes = parts_.store.room_for_copies(),
+                               .free_bytes = host_.room_for_copies(),
                                .droppable_bytes = has_storage ? 0 : droppable_bytes,
                                .storage_bytes = has_storage ? parts_.storage->room_bytes() : 0,
                                .stamp_ns = told_.stamp_ns,
@@ -183,7 +184,7 @@ bool Replication::is_state_due() {
     return state() != told_ || has_vacancy() != told_vacancy_;
   }
   if (!parts_.admission.budget().takes_objects()) return false;
-  const uint64_t free_bytes = parts_.store.room_for_copies();
+  const uint64_t free_bytes = host_.room_for_copies();
   const auto [less, more] = std::minmax(free_bytes, told_.free_bytes);
   return more - less > told_.capacity_bytes / kLargeShare;
 }

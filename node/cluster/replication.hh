@@ -90,7 +90,7 @@ class Replication : public Replicator, private directory::TopicListener, private
   bool is_connected() const override { return membership_.is_admitted(); }
   bool has_pool() const override;
 
-  void take(const replication::Order& order) { keeper_.on_order(order); }
+  void take(const replication::Order& order) { keeper_.on_order(order, host_); }
   void take(const replication::GuestOrder& order) { keeper_.on_order(order, host_); }
   void take(const replication::Declined& declined) { giver_.on_declined(declined); }
   void take(const replication::Answer& answer);

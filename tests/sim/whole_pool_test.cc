@@ -142,6 +142,20 @@ class AnyRetention : public testing::TestWithParam<Retention>, protected Site {
 INSTANTIATE_TEST_SUITE_P(Pool, AnyRetention,
                          testing::Values(Retention::kKeep, Retention::kCache, Retention::kDefault));
 
+TEST_F(Pool, plain_guests_give_way_to_a_drain_and_the_heirs_own_objects_do_not) {
+  start({pooled(), pooled(2 * kRoom)});
+  constexpr uint32_t kOwn = 1000;
+  ASSERT_EQ(fill(2, kOwn, 8, kPlain), 8U);
+  ASSERT_EQ(fill(1, 0, 2 * kRoom + 16, kPlain), 2 * kRoom + 16);
+  cluster.run_ms(500);
+  ASSERT_LT(node(2).store.room_for_copies(), kRoom * kBytes / 2);
+  node(1).ask(op::Drain{session::DrainAction::kStart, 0});
+  const uint32_t tag = node(1).ask(op::Drain{session::DrainAction::kWait, -1});
+  ASSERT_EQ(await(1, tag).completion.outcome, Outcome::kOk);
+  EXPECT_TRUE(holders(2 * kRoom + 15).contains(2));
+  EXPECT_EQ(present(kOwn, 8), 8U);
+}
+
 TEST_P(AnyRetention, one_node_fills_the_cluster_and_reads_it_back) {
   start({pooled(), pooled(128), pooled(128)});
   constexpr uint32_t kCount = 200;
