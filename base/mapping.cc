@@ -65,8 +65,8 @@ bool Mapping::replace_by_zeros(Access access) const {
   if (zeros == MAP_FAILED) return false;
   ::madvise(zeros, size_bytes_, MADV_DONTDUMP);
   // Not mremap(): UCX, which MPI programs load, replaces that function and drops the address.
-  const long moved = ::syscall(SYS_mremap, zeros, size_bytes_, size_bytes_,
-                               MREMAP_MAYMOVE | MREMAP_FIXED, start_);
+  const long moved =
+      ::syscall(SYS_mremap, zeros, size_bytes_, size_bytes_, MREMAP_MAYMOVE | MREMAP_FIXED, start_);
   if (moved != -1) return true;
   ::munmap(zeros, size_bytes_);
   return false;

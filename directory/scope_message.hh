@@ -63,7 +63,7 @@ struct ScopeRequest {
 
 struct ScopeAnswer {
   uint64_t number = 0;
-  Version version = 0;  // a life that began later is not the one that the request met
+  Version version = 0;           // a life that began later is not the one that the request met
   UserId refused_for = kNoUser;  // the scope is this user's, and nothing was done
 
   static auto fields(auto& m) { return std::tie(m.number, m.version, m.refused_for); }

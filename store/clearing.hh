@@ -103,7 +103,7 @@ class Clearing {
   std::optional<uint32_t> hemmed_in_slot_;  // the search goes on after it
   uint32_t hemmed_in_ = 0;
   uint64_t vain_steps_ = 0;
-  uint64_t held_seeds_ = 0;  // that next_seed() has passed before it paused
+  uint64_t held_seeds_ = 0;       // that next_seed() has passed before it paused
   uint64_t held_new_copies_ = 0;  // that it has passed since restart()
   std::optional<Ends> ends_;
   Plan long_stretch_;

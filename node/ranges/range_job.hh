@@ -101,8 +101,8 @@ class RangeJob {
     Source source = Source::kOwnRecord;
     bool is_located = false;
     std::optional<ReadVia> via{};  // that brought bytes from another node
-    uint8_t tried = 0;       // a bit for each copy in `located`
-    uint64_t posted_ns = 0;  // of its last post to another node
+    uint8_t tried = 0;             // a bit for each copy in `located`
+    uint64_t posted_ns = 0;        // of its last post to another node
     SpillPlace shared_place{};
     directory::Answer located{};
   };

@@ -14,7 +14,7 @@ namespace obj {
 struct ObjdCommand {
   using What = CommandLine::What;
   What what = What::kRun;
-  int exit_code = 0;  // of kExit: help and version were printed, or an error was
+  int exit_code = 0;    // of kExit: help and version were printed, or an error was
   std::string problem;  // of kExit
   NodeConfig node;
   uint32_t start_wait_s = 0;
