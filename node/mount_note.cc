@@ -84,8 +84,9 @@ std::string check_fstab(const std::string& folder) {
   std::error_code ignored;
   const std::string real = std::filesystem::weakly_canonical(folder, ignored).string() + '/';
   mntent entry{};
-  std::array<char, 4096> line{};
-  while (table && ::getmntent_r(table.get(), &entry, line.data(), line.size()) != nullptr) {
+  constexpr int kLineBytes = 4096;
+  std::array<char, kLineBytes> line{};
+  while (table && ::getmntent_r(table.get(), &entry, line.data(), kLineBytes) != nullptr) {
     // By the text alone: resolving the paths of other entries could hang on a dead server.
     std::string mount = std::filesystem::path(entry.mnt_dir).lexically_normal();
     if (mount.ends_with('/')) mount.pop_back();
