@@ -312,7 +312,6 @@ These options may come before or after the command.
 
 	_NODE_ is an id from *objctl nodes*, or _HOST:PORT_ as in that node's *listen*, or a host. A host means the other
 	node that the directory lists there, or else the port of this node's *listen*. The node need not have joined.
-	Do not name an older objd whose log has no *ucx_settings* line: UCX aborts an objd that connects to one.
 
 *completion* *bash*
 	Print the completion script for bash. If the installed script is not loaded,
