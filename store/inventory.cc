@@ -684,7 +684,7 @@ void Inventory::check_lists() const {
     for (const ObjectEntry& entry : recency_.entries(static_cast<Tier>(tier))) {
       evictable_bytes += entry.size_bytes;
       unread_bytes += entry.is_unread ? entry.size_bytes : 0;
-      unspilled_cache += is_unspilled_cache(entry) ? 1 : 0;
+      unspilled_cache += is_unspilled_cache(entry) ? 1U : 0U;
     }
   }
   OBJ_CHECK(unread_bytes == unread_bytes_);

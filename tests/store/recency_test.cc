@@ -53,7 +53,7 @@ struct Node : TestStore {
   }
   uint64_t count_below(uint64_t end) {
     uint64_t count = 0;
-    for (uint64_t number = 0; number < end; number++) count += has(number) ? 1 : 0;
+    for (uint64_t number = 0; number < end; number++) count += has(number) ? 1U : 0U;
     return count;
   }
   // Makes a copy wanted: it is pulled, evicted and pulled again.
