@@ -437,8 +437,9 @@ TEST_F(Replicas, a_node_refuses_a_release_that_is_stale) {
       parts, node(1).objects.driver(), link, digests, [](const Placement&) {}, now_ns);
   const uint32_t origin = held_origin(parts, whole_id(1)).value();
   const auto survives = [&](uint64_t stamp_ns) {
-    keeper.on_order({whole_id(1), origin, 1, replication::Action::kRelease, false, stamp_ns},
-                    node(1).objects.replication().host());
+    keeper.on_order(
+        replication::Order{whole_id(1), origin, 1, replication::Action::kRelease, false, stamp_ns},
+        node(1).objects.replication().host());
     return !is_nowhere(1);
   };
   EXPECT_TRUE(survives(now_ns - replication::kReleaseValidNs));
