@@ -73,7 +73,8 @@ class Losses(unittest.TestCase):
                           for row in lost], [(name, "lost", 77, 2) for name in "abc"])
         part = rows(witness, "ls", "--cluster", "--lost", "--after", "a", "--limit", "1")
         self.assertEqual(part, [lost[1]])
-        self.assertRegex(witness.run("ls", "--cluster", "--lost").decode(), r"lost +77 +keep +a")
+        self.assertRegex(witness.run("ls", "--cluster", "--lost").decode(),
+                         r"lost +77 +keep,owner=\S+ +a")
         short = rows(witness, "ls", "--cluster", "--under-replicated")
         self.assertEqual([(row["name"], row["copies"]) for row in short], [("thrice", 2)])
         for more in ([], ["--range", "0:1"]):
