@@ -149,7 +149,8 @@ class Node : private HelloHandler, private LineEvents {
   NodeJournal journal_;
   NodeCore core_;
   BufferService buffers_;
-  ScopeUsers scope_users_{journal_, core_.service().scope_members(), sessions_, reactor_};
+  ScopeUsers scope_users_{journal_, core_.service().scope_members(), sessions_, reactor_,
+                          config_.socket_path};
   Auditor auditor_{core_.store(), core_.timers()};
   RequestPump pump_;
   Acceptor acceptor_;

@@ -41,12 +41,12 @@ ObjectId key_of_user(const ByteWriter& record) {
 }  // namespace
 
 ScopeUsers::ScopeUsers(Journal& journal, ScopeMembers& members, SessionSet& sessions,
-                       Reactor& reactor)
+                       Reactor& reactor, const std::string& socket_path)
     : journal_(journal),
       members_(members),
       sessions_(sessions),
       reactor_(reactor),
-      boot_(object_id_from_name(first_line_of("/proc/sys/kernel/random/boot_id"))) {
+      boot_(object_id_from_name(first_line_of("/proc/sys/kernel/random/boot_id") + socket_path)) {
   members_.set_observer([this](SessionId session, ScopeId scope, bool is_member) {
     on_change(session, scope, is_member);
   });

@@ -6,6 +6,7 @@
 #include <cstdint>
 #include <map>
 #include <set>
+#include <string>
 #include <tuple>
 
 #include "base/attributes.hh"
@@ -26,7 +27,7 @@ class ScopeUsers {
  public:
   // One client of one process.
   struct Identity {
-    ObjectId boot{};  // of the machine
+    ObjectId boot{};  // a hash of the machine's boot id and the socket's path
     int32_t pid = 0;
     uint64_t start_ticks = 0;  // of the process; 0: /proc hides it
     uint64_t incarnation = 0;  // these two: session::ClientName
@@ -45,7 +46,9 @@ class ScopeUsers {
     static auto fields(auto& m) { return std::tie(m.user, m.scope); }
   };
 
-  ScopeUsers(Journal& journal, ScopeMembers& members, SessionSet& sessions, Reactor& reactor);
+  // Only the clients of this socket count, since no others can reconnect.
+  ScopeUsers(Journal& journal, ScopeMembers& members, SessionSet& sessions, Reactor& reactor,
+             const std::string& socket_path);
   ~ScopeUsers();
   ScopeUsers(const ScopeUsers&) = delete;
   ScopeUsers& operator=(const ScopeUsers&) = delete;
