@@ -125,7 +125,7 @@ class Losses(unittest.TestCase):
         self.assertIn(b'holder="77"', self.witness.run("metrics"))
         self.assertNotIn(b'holder="', self.witness.run("metrics", "--no-holders"))
 
-        bare = Node(self, OBJD, OBJCTL, first=self.first, has_storage=False)
+        bare = Node(self, OBJD, OBJCTL, "--pool", "off", first=self.first, has_storage=False)
         for name in "xyz":
             bare.put(name, 9 << 20)
             self.witness.put("stored-" + name, 9 << 20)
