@@ -94,6 +94,14 @@ void NodeCore::attach(RemoteObjects& cluster, IoDriver& network) {
   service_.set_forgetter(std::bind_front(&Membership::forget, &cluster.membership()));
   cluster.directory_room().set_listener(
       std::bind_front(&MemoryGovernor::on_notice, &service_.governor()));
+  cluster.driver().set_delete_if_ended([this](const Placement& copy) {
+    constexpr auto kArrival = ScopeTable::Arrival::kInMemory;
+    if (lifetimes_->table().admit_copy(copy.attributes->scope, copy.version, kArrival))
+      return false;
+    service_.cluster_listeners().deletes.delete_up_to(
+        directory::Tombstone::of_put(copy.id, copy.version));
+    return true;
+  });
   ranges_.attach(cluster);
   lifetimes_->attach(cluster.directory(), cluster);
   service_.set_replicator(cluster.replication());

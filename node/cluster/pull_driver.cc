@@ -348,7 +348,9 @@ void PullDriver::handle(const pull_action::Seal& action) {
     return manager_.on_seal_failed(action.id);
   }
   const auto sealed = store_.seal(*copy.ref, kPullSession);
-  if (!sealed) {
+  // A holder that has not heard of a scope's end still serves its copy.
+  const bool has_scope = sealed && sealed->attributes && sealed->attributes->scope != kNoScope;
+  if (!sealed || (has_scope && delete_if_ended_ && delete_if_ended_(*sealed))) {
     admission_.wake();
     return manager_.on_seal_failed(action.id);
   }

@@ -9,10 +9,12 @@
 #include <algorithm>
 #include <cstddef>
 #include <cstdint>
+#include <functional>
 #include <optional>
 #include <set>
 #include <span>
 #include <unordered_set>
+#include <utility>
 #include <variant>
 #include <vector>
 
@@ -47,6 +49,10 @@ class PullDriver : public ReadCompletions, private AdmissionListener, private St
   // completions.
   static constexpr uint64_t kDirectReads = kNoPull - 1;
   void set_direct_reads(ReadCompletions& reads) { direct_reads_ = &reads; }
+  // Is asked about each new copy that has a scope, before any call sees it. True: the scope has
+  // ended, and the copy is deleted.
+  using DeleteIfEnded = std::function<bool(const Placement&)>;
+  void set_delete_if_ended(DeleteIfEnded ask) { delete_if_ended_ = std::move(ask); }
   PeerTable& peers() { return peers_; }
   void count_received(ReadVia via, uint32_t node, uint64_t size_bytes) {
     pulled_bytes_ += size_bytes;
@@ -158,6 +164,7 @@ class PullDriver : public ReadCompletions, private AdmissionListener, private St
   LossWatch& losses_;
   UseNotices& uses_;
   CallListener& calls_;
+  DeleteIfEnded delete_if_ended_;
   ReadCompletions* direct_reads_ = nullptr;
 
   PullManager manager_;
