@@ -122,16 +122,10 @@ def test_a_ttl_frees_the_object_and_leaves_its_views(store):
 def test_scopes_and_ttls_survive_a_kill_of_the_daemon(tmp_path):
     with support.start(spill_directory=tmp_path) as store:
         store.scope("kept", lasting=True, grace=0, quota=MIB).put("lasting", b"x")
+        store.scope("job", grace=0.2).put("orphan", b"x")
         store.put("expiring", b"x", ttl=2)
-        with support.script("""
-                import objd, sys
-                job = objd.connect(sys.argv[1]).scope("job", grace=0.2)
-                job.put("orphan", b"x")
-                print("put")
-                input()""", store.socket) as job:
-            assert job.stdout.readline() == "put\n"
-            objctl(store, "spill", "--all")
-            os.kill(support.status(store)["pid"], signal.SIGKILL)
+        objctl(store, "spill", "--all")
+        os.kill(support.status(store)["pid"], signal.SIGKILL)
     with support.start(spill_directory=tmp_path) as store:
         wait_until(lambda: "orphan" not in store and "expiring" not in store)
         assert store.get("lasting") == b"x"
