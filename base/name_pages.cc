@@ -59,6 +59,7 @@ void add_named(std::span<NameIndex::Walk> indexes, const ListQuery& query, const
     if (builder.room() == 0 || visits == kNameVisitsMax) return;
     std::optional<ListedObject> object = find(name);
     std::string common = object ? common_prefix_of(name, prefix, query.delimiter) : std::string();
+    // NOLINTNEXTLINE(clang-analyzer-cplusplus.NewDeleteLeaks): it misses the reference count
     if (object) builder.add(common.empty() ? std::move(*object) : listed_prefix(common));
     next.position = object || query.delimiter.empty() ? 0 : kWithinPrefix;
     next.after = std::move(common.empty() ? name : common);

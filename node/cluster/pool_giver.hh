@@ -28,7 +28,7 @@ struct GiverCounters {
 // An offer stays open until the leader orders the release or declines it.
 //
 // Lifetime: the constructor's arguments must outlive it.  Threads: the reactor thread.
-class PoolGiver {
+class PoolGiver {  // NOLINT(clang-analyzer-optin.performance.Padding): a node has one
  public:
   // Allocations stop waiting when no object has left for this long, plus 10 ns for each byte that
   // is on its way. They then do not wait for kRestNs, unless an object leaves.

@@ -11,7 +11,9 @@ namespace {
 
 bool has_supplementary_group(int socket, gid_t group) {
   socklen_t size = 0;
-  ::getsockopt(socket, SOL_SOCKET, SO_PEERGROUPS, nullptr, &size);  // fails, and tells the size
+  gid_t none = 0;
+  ::getsockopt(socket, SOL_SOCKET, SO_PEERGROUPS, &none, &size);  // fails, and tells the size
+  if (size == 0) return false;
   std::vector<gid_t> groups(size / sizeof(gid_t));
   return ::getsockopt(socket, SOL_SOCKET, SO_PEERGROUPS, groups.data(), &size) == 0 &&
          std::ranges::find(groups, group) != groups.end();
