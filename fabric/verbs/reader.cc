@@ -141,7 +141,8 @@ void Reader::post_test(Lane& lane, uint32_t bytes_max, TestDone done) {
 }
 
 OperationIndex Reader::read_into_sink(Lane& lane, Kind kind, uint32_t bytes_max) {
-  const MemoryLayout& remote = lane.memory->arena;
+  // A probe reads the table, whose key the short one has proven: only its size can fail it.
+  const MemoryLayout& remote = kind == Kind::kProbe ? lane.memory->table : lane.memory->arena;
   const auto size_bytes = static_cast<uint32_t>(
       std::min<uint64_t>({bytes_max, Cells::kSinkBytes, remote.size_bytes, remote.piece_bytes,
                           parts_.rails[lane.rail].adapter->facts().read_bytes_max}));

@@ -102,7 +102,7 @@ class Reader final : public ReadTransport, LinkListener {
 
   void post(Operation::Kind kind, const ReadOrder& order);
   void probe_full_packets(Lane& lane);
-  // Reads the start of the owner's arena, and keeps nothing of it.
+  // Reads the start of the owner's memory, and keeps nothing of it.
   OperationIndex read_into_sink(Lane& lane, Operation::Kind kind, uint32_t bytes_max);
   void assign(Link& link, OperationIndex index);
   bool is_in_arena(const std::byte* address) const;
