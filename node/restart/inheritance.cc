@@ -47,7 +47,7 @@ std::vector<int> inheritable_descriptors() {
 std::expected<MappedManifest, std::string> MappedManifest::read(int fd) {
   const std::string lead = "the manifest of the old objd cannot be used: ";
   struct stat status{};
-  if (::fstat(fd, &status) != 0 || status.st_size <= 0) {
+  if (fd < 0 || ::fstat(fd, &status) != 0 || status.st_size <= 0) {
     return std::unexpected(lead + "it is missing or empty");
   }
   auto mapping =

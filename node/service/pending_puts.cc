@@ -239,6 +239,7 @@ void PendingPuts::remove_elsewhere(const Name& name, Put& put) {
 }
 
 void PendingPuts::withdraw(const Put& put) {
+  if (context_.replicator == nullptr) return;
   if (put.sealed.attributes->replicas > 1) context_.replicator->withdraw(put.sealed);
 }
 

@@ -61,7 +61,8 @@ def test_objects_move_between_nodes_buffers_and_storage(kernel, same_host, tmp_p
 
 def test_an_attached_job_holds_its_scope_until_it_ends(kernel):
     with support.start(scope_grace_period_s=0) as store:
-        with subprocess.Popen(["objrun", "--attach", "sh", "-c", "echo x | objctl put - --name a; cat"],
+        job = "echo x | objctl put - --name a; cat"
+        with subprocess.Popen(["objrun", "--attach", "sh", "-c", job],
                               env=dict(kernel, OBJD_SOCKET=store.socket), stdin=subprocess.PIPE):
             support.wait_until(lambda: "a" in store)
         support.wait_until(lambda: "a" not in store)
