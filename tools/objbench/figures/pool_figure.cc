@@ -43,10 +43,11 @@ Outcome<double> pull_rate_of_round(const RemoteStage& stage) {
   const std::vector<obj_id> ids = random_ids(kPooledRoundObjects);
   OBJBENCH_DO(store_reported(stage.source, ids, kMiB));
   std::vector<obj_view> views(kAtOnce);
+  std::vector<int> statuses(kAtOnce);
   const uint64_t started_ns = obj::monotonic_ns();
   for (size_t first = 0; first < ids.size(); first += kAtOnce) {
     OBJBENCH_DO(succeeded(obj_get_many(stage.reader.get(), &ids[first], kAtOnce, kPooledWaitMs,
-                                       views.data(), nullptr),
+                                       views.data(), statuses.data()),
                           "obj_get_many"));
     for (obj_view& view : views) obj_release(stage.reader.get(), &view);
   }
