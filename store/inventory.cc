@@ -300,7 +300,7 @@ Placement Inventory::seal(uint32_t slot) {
   }
   table_.seal(slot);
   Placement sealed = placement(slot);
-  for (StoreListener* const listener : listeners_) listener->on_sealed(sealed);
+  for (StoreListener* const listener : seal_listeners_) listener->on_sealed(sealed);
   return sealed;
 }
 
@@ -366,7 +366,7 @@ void Inventory::leave_index(uint32_t slot, ObjectEntry& entry, Departure why) {
   const bool was_known = entry.place != Place::kUnsealed || entry.is_shown;
   if (!was_known) return;
   const Placement gone = placement(slot);
-  for (StoreListener* const listener : listeners_) listener->on_gone(gone, why);
+  for (ChangeListener* const listener : listeners_) listener->on_gone(gone, why);
 }
 
 void Inventory::set_safety(uint32_t slot, Safety safety) {
@@ -403,7 +403,7 @@ void Inventory::set_role(uint32_t slot, CopyRole role, Retention retention) {
   if (entry.safety == Safety::kExpendable) has_had_cache_ = ranks_copies_ = true;
   enter_with_its_age(entry, place == Place::kOwnerPinned ? place : entry.sealed_place());
   if (!is_new_role) return;
-  for (StoreListener* const listener : listeners_) listener->on_role_changed(placement(slot));
+  for (ChangeListener* const listener : listeners_) listener->on_role_changed(placement(slot));
 }
 
 void Inventory::expect_reader(uint32_t slot) {
@@ -512,12 +512,12 @@ void Inventory::release_withheld(uint32_t slot) {
   table_.link(slot);
   table_.cancel_eviction(slot);
   const Placement sealed = placement(slot);
-  for (StoreListener* const listener : listeners_) listener->on_sealed(sealed);
+  for (StoreListener* const listener : seal_listeners_) listener->on_sealed(sealed);
 }
 
 void Inventory::withdraw_withheld(uint32_t slot) {
   const ObjectRef ref{slot, table_.generation(slot)};
-  for (StoreListener* const listener : listeners_) listener->on_withheld_removed(ref);
+  for (ChangeListener* const listener : listeners_) listener->on_withheld_removed(ref);
   withdraw(slot);
 }
 
@@ -537,7 +537,7 @@ void Inventory::give_back(uint32_t slot) {
 void Inventory::announce_move(const Placement& from) {
   if (listeners_.empty() || !entries_[from.ref.slot].is_indexed) return;
   const Placement to = placement(from.ref.slot);
-  for (StoreListener* const listener : listeners_) listener->on_relocated(from, to);
+  for (ChangeListener* const listener : listeners_) listener->on_relocated(from, to);
 }
 
 // Not of the arena's, which merges what comes back together.

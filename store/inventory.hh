@@ -81,8 +81,15 @@ class Inventory {
   SlotNames& names() { return names_; }
   const Ledger& ledger() const { return ledger_; }
   VersionClock& clock() { return clock_; }
-  void add_listener(StoreListener& listener) { listeners_.push_back(&listener); }
-  void remove_listener(StoreListener& listener) { std::erase(listeners_, &listener); }
+  void add_listener(ChangeListener& listener) { listeners_.push_back(&listener); }
+  void add_listener(StoreListener& listener) {
+    listeners_.push_back(&listener);
+    seal_listeners_.push_back(&listener);
+  }
+  void remove_listener(ChangeListener& listener) {
+    std::erase(listeners_, &listener);
+    std::erase(seal_listeners_, &listener);
+  }
 
   // Whether the only copy of an object must stay until it is safe elsewhere.
   bool keeps_only_copies() const { return keeps_only_copies_; }
@@ -341,7 +348,8 @@ class Inventory {
   uint32_t recounted_slots_ = 0;  // 0: recount_slice() is not under way
   Ledger recounted_;              // of these slots
   Holding held_;
-  std::vector<StoreListener*> listeners_;
+  std::vector<ChangeListener*> listeners_;
+  std::vector<StoreListener*> seal_listeners_;  // are among them
   bool keeps_only_copies_ = false;
   bool has_storage_ = false;
   bool has_had_cache_ = false;  // a cache primary, without storage

@@ -878,7 +878,10 @@ bool ObjectStore::is_clearing() const { return parts_->is_clearing; }
 void ObjectStore::add_listener(StoreListener& listener) {
   parts_->inventory.add_listener(listener);
 }
-void ObjectStore::remove_listener(StoreListener& listener) {
+void ObjectStore::add_listener(ChangeListener& listener) {
+  parts_->inventory.add_listener(listener);
+}
+void ObjectStore::remove_listener(ChangeListener& listener) {
   parts_->inventory.remove_listener(listener);
 }
 void ObjectStore::set_fallback(uint64_t capacity_bytes) {

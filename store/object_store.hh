@@ -313,7 +313,8 @@ class ObjectStore {
   // Who is told from now on of what is sealed and what is gone, in the order in which they came.
   // Lifetime: until removed, or the store is gone. REQUIRES: not called by a listener.
   void add_listener(StoreListener& listener);
-  void remove_listener(StoreListener& listener);
+  void add_listener(ChangeListener& listener);
+  void remove_listener(ChangeListener& listener);
 
   // ---- pooled memory: docs/internals/pool.md ----------------------------------------------------
   // While set, a create that is not urgent fails rather than drop a primary, also a cache object.

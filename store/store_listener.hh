@@ -17,12 +17,10 @@ enum class Departure : uint8_t {
 };
 
 // Threads: called on the reactor thread, inside calls of the store. It must not change the store.
-class StoreListener {
+class ChangeListener {
  public:
-  virtual ~StoreListener() = default;
+  virtual ~ChangeListener() = default;
 
-  // It was sealed just now, or is no longer withheld.
-  virtual void on_sealed(const Placement& placement) = 0;
   // A sealed copy became a primary, or a secondary copy.
   virtual void on_role_changed(const Placement& /*placement*/) {}
   // A sealed object, or an unsealed one of which something was shown ready, has left the index:
@@ -34,6 +32,13 @@ class StoreListener {
   // A sealed object has another offset and generation. If `to.is_moving`, a second call follows
   // when its bytes have arrived, unless it is removed first.
   virtual void on_relocated(const Placement& /*from*/, const Placement& /*to*/) {}
+};
+
+// One that also hears of new objects, which costs each put and pull a call.
+class StoreListener : public ChangeListener {
+ public:
+  // It was sealed just now, or is no longer withheld.
+  virtual void on_sealed(const Placement& placement) = 0;
 };
 
 }  // namespace obj

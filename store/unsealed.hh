@@ -49,7 +49,9 @@ class Unsealed {
   const std::unordered_map<SessionId, Creator>& creators() const { return creators_; }
 
  private:
-  Creator& of(SessionId session) { return session == kPullSession ? pulled_ : creators_[session]; }
+  Creator& of(SessionId session) { return session == kPullSession ? pulled_ : look_up(session); }
+  // Not inlined: the map would cost each pull a large stack frame.
+  [[gnu::noinline]] Creator& look_up(SessionId session) { return creators_[session]; }
 
   std::unordered_map<SessionId, Creator> creators_;
   Creator& pulled_ = creators_[kPullSession];

@@ -23,7 +23,7 @@ namespace obj {
 //
 // Lifetime: the parts must outlive it.  Threads: the reactor thread.
 // Limits:   kClaimsMax; further claims only get a lease.
-class ClaimedCopies : private StoreListener {
+class ClaimedCopies : private ChangeListener {
  public:
   static constexpr uint64_t kClaimNs = 1'500'000'000;  // unless it is renewed
   static constexpr uint64_t kYieldNs = 1'000'000'000;
@@ -47,8 +47,7 @@ class ClaimedCopies : private StoreListener {
   };
   using Claims = std::map<std::pair<ObjectId, uint32_t>, Entry>;  // by object and reader
 
-  // StoreListener.
-  void on_sealed(const Placement&) override {}
+  // ChangeListener.
   void on_gone(const Placement& placement, Departure why) override;
 
   void step(uint64_t now_ns);

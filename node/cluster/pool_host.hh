@@ -16,7 +16,7 @@ namespace obj {
 // A guest is a primary copy that came by pooling, for as long as it is in memory.
 //
 // Lifetime: `parts` must outlive it.  Threads: the reactor thread.
-class PoolHost : private StoreListener {
+class PoolHost : private ChangeListener {
  public:
   PoolHost(const PoolParts& parts, bool takes_guests)
       : parts_(parts), takes_guests_(takes_guests) {}
@@ -52,7 +52,6 @@ class PoolHost : private StoreListener {
   [[nodiscard]] const Holding& taken() const { return taken_; }
 
  private:
-  void on_sealed(const Placement& /*placement*/) override {}
   void on_role_changed(const Placement& placement) override;
   void on_gone(const Placement& placement, Departure why) override;
   [[nodiscard]] bool is_within_quota(const replication::Guest& guest, uint64_t bytes) const;

@@ -18,7 +18,7 @@ namespace obj {
 // evict pay for no hash table.
 //
 // Threads: the reactor thread.  Limits: the last kEntriesMax evictions of primary copies.
-class EvictionLog : private StoreListener {
+class EvictionLog : private ChangeListener {
  public:
   static constexpr size_t kEntriesMax = 65'536;
 
@@ -41,7 +41,6 @@ class EvictionLog : private StoreListener {
     uint64_t at_ns;  // kForeverNs: the object was deleted since
   };
 
-  void on_sealed(const Placement&) override {}
   void on_gone(const Placement& placement, Departure why) override;
   Entry* find(const ObjectId& id);
 

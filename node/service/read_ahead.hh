@@ -11,7 +11,7 @@
 namespace obj {
 
 // Threads: the reactor thread.  Lifetime: `store` must outlive it.
-class ReadAhead : private StoreListener {
+class ReadAhead : private ChangeListener {
  public:
   // For so long nobody has read any of it: a program has ended, or skips what it asked for. Long,
   // since a training run may take a minute to warm up.
@@ -40,7 +40,6 @@ class ReadAhead : private StoreListener {
     uint64_t added_bytes;  // of all that were added before it, and its own
   };
 
-  void on_sealed(const Placement&) override {}
   void on_gone(const Placement&, Departure) override {}
   void on_relocated(const Placement& from, const Placement& to) override;
   bool is_passed_by(const Copy& copy) const;

@@ -62,7 +62,7 @@ struct StorageParts {
 };
 
 // Threads: the reactor thread.
-class Storage : public ColdStorage, public SpillCompletions, private StoreListener {
+class Storage : public ColdStorage, public SpillCompletions, private ChangeListener {
  public:
   Storage(const StorageParts& parts, SpillTier& tier, const StorageOptions& options);
   ~Storage() override;
@@ -184,8 +184,7 @@ class Storage : public ColdStorage, public SpillCompletions, private StoreListen
   }
 
  private:
-  // StoreListener.
-  void on_sealed(const Placement&) override {}
+  // ChangeListener.
   void on_gone(const Placement& placement, Departure why) override;
   void on_withheld_removed(ObjectRef ref) override { spiller_.on_removed(ref); }
   void on_relocated(const Placement& from, const Placement& to) override;
