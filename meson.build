@@ -41,7 +41,7 @@ add_project_arguments('-D_GNU_SOURCE', language: ['c', 'cpp'])
 hot_args = []
 hot_link_args = []
 if cpp.get_id() == 'gcc' and get_option('optimization') in ['2', '3'] and not get_option('b_lto')
-  if get_option('b_sanitize') == 'none'
+  if get_option('daemon_lto') and get_option('b_sanitize') == 'none'
     hot_args = ['-flto', '-ffat-lto-objects', '--param=inline-unit-growth=100']
     hot_link_args = ['-fuse-linker-plugin', '-flto=auto', '-Wno-stringop-overflow']
     add_project_link_arguments('-fno-use-linker-plugin', language: ['c', 'cpp'])

@@ -3,6 +3,8 @@
 beside_library = is_wheel ? '' : '$ORIGIN' / '..' / get_option('libdir')
 # Under a sanitizer, optimising CLI11 and JSON code takes far longer than the tests gain from it.
 tool_options = get_option('b_sanitize') == 'none' ? [] : ['optimization=0']
+# objctl waits for the daemon or copies memory, so more than -O1 would only cost build time.
+objctl_options = tool_options == [] and get_option('optimization') in ['2', '3'] ? ['optimization=1'] : tool_options
 subdir('objctl')
 subdir('daemon')
 subdir('objd')

@@ -98,14 +98,14 @@ objctl_lib = static_library('objctl',
              '-DOBJCTL_EXPORTER_DIR="@0@"'.format(exporter_from_bindir),
              # GCC 12 sees an overflow in fmt 9's parser of fill characters, depending on what it inlines.
              cpp.get_id() == 'gcc' ? ['-Wno-stringop-overflow'] : []],
-  override_options: tool_options,
+  override_options: objctl_options,
   dependencies: [obj_dep.partial_dependency(compile_args: true, includes: true), base_dep, listen_address_dep,
                  store_dep, verbs_dep, cli11, json, fmt])
 
 objctl = executable('objctl', 'main.cc',
   include_directories: project_root,
   link_with: objctl_lib,
-  override_options: tool_options,
+  override_options: objctl_options,
   dependencies: [obj_dep, cli11, json, fmt],
   install_rpath: beside_library,
   install: true)
@@ -119,7 +119,7 @@ if httplib.found()
     'exporter/main.cc',
     include_directories: project_root,
     link_with: objctl_lib,
-    override_options: tool_options,
+    override_options: objctl_options,
     dependencies: [obj_dep, cli11, json, fmt, httplib, threads],
     install_rpath: '$ORIGIN' / '..' / '..' / get_option('libdir'),
     install_dir: exporter_dir,
