@@ -168,8 +168,7 @@ logged once.
 
 *UCX_CM_USE_ALL_DEVICES*
 	objd's default is n, unless *ucx_transports* names more than TCP. All nodes and directories must have
-	the same value. An objd or objdir that logs no ucx_settings line uses y, and UCX aborts a node with n that
-	connects to it. So upgrade all of them at once, or start the upgraded ones with UCX_CM_USE_ALL_DEVICES=y.
+	the same value.
 
 # FILES
 
