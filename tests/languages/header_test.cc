@@ -1,6 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 // obj.hh as a user's program sees it, against the daemon of the objrun that runs this program.
 #include <gtest/gtest.h>
+#include <sys/mman.h>
+#include <unistd.h>
 
 #include <array>
 #include <chrono>
@@ -146,6 +148,25 @@ TEST_F(Header, ranges_count_elements) {
   EXPECT_EQ(status_of([&] { store_.read_ranges(ranges); }), OBJ_ERANGE);
   EXPECT_EQ(ranges[1].status, OBJ_OK);
   EXPECT_EQ(pair[1], 1);
+}
+
+TEST_F(Header, a_registered_buffer_takes_ranges_and_ends_with_its_owner) {
+  obj::RegisteredBuffer<int32_t> buffer = store_.alloc<int32_t>(1024);
+  store_.read(id_, 1, buffer.span().subspan(10, 4));
+  EXPECT_EQ(buffer[13], 5);
+  void* const freed = buffer.data();
+  const int fd = ::memfd_create("buffer", 0);
+  ASSERT_EQ(::ftruncate(fd, 65536), 0);
+  auto* const own =
+      static_cast<int32_t*>(::mmap(nullptr, 65536, PROT_READ | PROT_WRITE, MAP_SHARED, fd, 0));
+  buffer = store_.register_buffer(own, 16384, fd);
+  ::close(fd);
+  EXPECT_EQ(obj_free(store_.handle(), freed), OBJ_EINVAL);
+  store_.read(id_, 0, buffer.span().subspan(0, 2));
+  buffer.reset();
+  EXPECT_EQ(obj_unregister(store_.handle(), own), OBJ_EINVAL);
+  EXPECT_EQ(own[1], 2);
+  ::munmap(own, 65536);
 }
 
 }  // namespace header_test

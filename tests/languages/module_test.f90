@@ -22,6 +22,7 @@ program module_test
   call reads_what_other_languages_put()
   call creates_in_place()
   call reads_ranges()
+  call reads_into_a_registered_buffer()
   call reports_failures()
   call obj_close(store)
   if (failures > 0) error stop 1
@@ -173,6 +174,21 @@ contains
     call expect(stat == OBJ_ERANGE, 'a read beyond the end')
     call obj_read(store, 'numbers', 0, part, stat=stat, errmsg=message)
     call expect_failure(OBJ_EINVAL, 'count from 1')
+  end subroutine
+
+  subroutine reads_into_a_registered_buffer()
+    use, intrinsic :: iso_c_binding, only: c_loc
+    integer(int32), pointer :: columns(:, :)
+    type(obj_registered_buffer) :: buffer
+
+    call obj_alloc(store, [4, 1024], columns, buffer)
+    call obj_read(store, 'numbers', 5, columns(:, 1024))
+    call expect(sum(columns) == 26 .and. columns(4, 1024) == 8, 'a read into a registered buffer')
+    call obj_free(buffer)
+    call obj_free(buffer, stat)
+    call expect(stat == OBJ_EINVAL, 'a second free')
+    call obj_register(store, c_loc(numbers), 48_int64, -1, 0_int64, buffer, stat)
+    call expect(stat /= OBJ_OK, 'a registration without a file')
   end subroutine
 
   subroutine reports_failures()

@@ -12,6 +12,7 @@ module obj
 
   public :: obj_open, obj_close, obj_put, obj_create, obj_seal, obj_abort, obj_get, obj_release
   public :: obj_read, obj_contains, obj_version_of, obj_delete
+  public :: obj_alloc, obj_free, obj_register, obj_unregister
 
   ! As in obj.h.
   integer, parameter, public :: OBJ_OK = 0, OBJ_ENOTFOUND = -1, OBJ_ETIMEOUT = -2, &
@@ -91,6 +92,13 @@ module obj
     type(c_bytes) :: bytes
   end type
 
+  ! Memory that remote ranges reach without a copy.
+  type, public :: obj_registered_buffer
+    private
+    type(c_ptr) :: client = c_null_ptr
+    type(c_ptr) :: memory = c_null_ptr
+  end type
+
   ! See struct obj_put_options.
   type, public :: obj_put_options
     integer :: flags = 0
@@ -117,6 +125,10 @@ module obj
   interface obj_get
     module procedure get_int8, get_int32, get_int64, get_real32, get_real64, get_complex32, &
       get_complex64
+  end interface
+  interface obj_alloc
+    module procedure alloc_int8, alloc_int32, alloc_int64, alloc_real32, alloc_real64, &
+      alloc_complex32, alloc_complex64
   end interface
   interface obj_read
     module procedure read_int8, read_int32, read_int64, read_real32, read_real64, read_complex32, &
@@ -204,6 +216,27 @@ module obj
       type(c_presence), intent(inout) :: found
       integer(i64), intent(inout) :: versions
     end function
+    integer(c_int) function c_alloc(client, size_bytes, memory) bind(c, name='obj_alloc')
+      import
+      type(c_ptr), value :: client
+      integer(i64), value :: size_bytes
+      type(c_ptr), intent(inout) :: memory
+    end function
+    integer(c_int) function c_register(client, memory, size_bytes, fd, offset) &
+        bind(c, name='obj_register')
+      import
+      type(c_ptr), value :: client, memory
+      integer(i64), value :: size_bytes, offset
+      integer(c_int), value :: fd
+    end function
+    integer(c_int) function c_free(client, memory) bind(c, name='obj_free')
+      import
+      type(c_ptr), value :: client, memory
+    end function
+    integer(c_int) function c_unregister(client, memory) bind(c, name='obj_unregister')
+      import
+      type(c_ptr), value :: client, memory
+    end function
     integer(c_int) function c_contains(client, id, found) bind(c, name='obj_contains')
       import
       type(c_ptr), value :: client
@@ -266,6 +299,44 @@ contains
     call finish(of_call(c_release(view%client, view%bytes)), 'obj_release', stat, errmsg)
   end subroutine
 
+  ! The memory comes from mmap(), so the caller has its C address.
+  subroutine obj_register(store, memory, size_bytes, fd, offset, buffer, stat, errmsg)
+    type(obj_client), intent(in) :: store
+    type(c_ptr), intent(in) :: memory
+    integer(i64), intent(in) :: size_bytes, offset
+    integer(c_int), intent(in) :: fd
+    type(obj_registered_buffer), intent(out) :: buffer
+    integer, intent(out), optional :: stat
+    character(*), intent(inout), optional :: errmsg
+    type(outcome) :: ended
+
+    ended = of_call(c_register(store%handle, memory, size_bytes, fd, offset))
+    if (ended%status == OBJ_OK) buffer = obj_registered_buffer(store%handle, memory)
+    call finish(ended, 'obj_register', stat, errmsg)
+  end subroutine
+
+  subroutine obj_free(buffer, stat, errmsg)
+    type(obj_registered_buffer), intent(inout) :: buffer
+    integer, intent(out), optional :: stat
+    character(*), intent(inout), optional :: errmsg
+    type(outcome) :: ended
+
+    ended = of_call(c_free(buffer%client, buffer%memory))
+    if (ended%status /= OBJ_EINVAL) buffer%memory = c_null_ptr
+    call finish(ended, 'obj_free', stat, errmsg)
+  end subroutine
+
+  subroutine obj_unregister(buffer, stat, errmsg)
+    type(obj_registered_buffer), intent(inout) :: buffer
+    integer, intent(out), optional :: stat
+    character(*), intent(inout), optional :: errmsg
+    type(outcome) :: ended
+
+    ended = of_call(c_unregister(buffer%client, buffer%memory))
+    if (ended%status /= OBJ_EINVAL) buffer%memory = c_null_ptr
+    call finish(ended, 'obj_unregister', stat, errmsg)
+  end subroutine
+
   logical function obj_contains(store, name, stat, errmsg)
     type(obj_client), intent(in) :: store
     character(*), intent(in) :: name
@@ -310,6 +381,7 @@ contains
 #define TYPED_CREATE create_int8
 #define TYPED_GET get_int8
 #define TYPED_READ read_int8
+#define TYPED_ALLOC alloc_int8
 #define TYPED_POINT point_int8
 #include "obj_arrays.inc"
 
@@ -319,6 +391,7 @@ contains
 #define TYPED_CREATE create_int32
 #define TYPED_GET get_int32
 #define TYPED_READ read_int32
+#define TYPED_ALLOC alloc_int32
 #define TYPED_POINT point_int32
 #include "obj_arrays.inc"
 
@@ -328,6 +401,7 @@ contains
 #define TYPED_CREATE create_int64
 #define TYPED_GET get_int64
 #define TYPED_READ read_int64
+#define TYPED_ALLOC alloc_int64
 #define TYPED_POINT point_int64
 #include "obj_arrays.inc"
 
@@ -337,6 +411,7 @@ contains
 #define TYPED_CREATE create_real32
 #define TYPED_GET get_real32
 #define TYPED_READ read_real32
+#define TYPED_ALLOC alloc_real32
 #define TYPED_POINT point_real32
 #include "obj_arrays.inc"
 
@@ -346,6 +421,7 @@ contains
 #define TYPED_CREATE create_real64
 #define TYPED_GET get_real64
 #define TYPED_READ read_real64
+#define TYPED_ALLOC alloc_real64
 #define TYPED_POINT point_real64
 #include "obj_arrays.inc"
 
@@ -355,6 +431,7 @@ contains
 #define TYPED_CREATE create_complex32
 #define TYPED_GET get_complex32
 #define TYPED_READ read_complex32
+#define TYPED_ALLOC alloc_complex32
 #define TYPED_POINT point_complex32
 #include "obj_arrays.inc"
 
@@ -364,6 +441,7 @@ contains
 #define TYPED_CREATE create_complex64
 #define TYPED_GET get_complex64
 #define TYPED_READ read_complex64
+#define TYPED_ALLOC alloc_complex64
 #define TYPED_POINT point_complex64
 #include "obj_arrays.inc"
 

@@ -247,6 +247,16 @@ class Holder {
   Handle handle_{};
 };
 
+struct Registered {
+  void* data;
+  uint64_t data_bytes;
+  int (*end)(obj_client*, void*);
+};
+
+inline int end_registered(obj_client* client, Registered* buffer) {
+  return buffer->end(client, buffer->data);
+}
+
 }  // namespace detail
 
 class Client;
@@ -291,6 +301,18 @@ class Draft : public detail::Holder<T, obj_buffer, obj_abort> {
       : detail::Holder<T, obj_buffer, obj_abort>(std::move(session), buffer) {}
 };
 
+// Memory that remote ranges reach without a copy. The destructor frees or unregisters it.
+template <class T = std::byte>
+class RegisteredBuffer : public detail::Holder<T, detail::Registered, detail::end_registered> {
+ public:
+  RegisteredBuffer() noexcept = default;
+
+ private:
+  friend class Client;
+  RegisteredBuffer(detail::Session session, const detail::Registered& buffer) noexcept
+      : detail::Holder<T, detail::Registered, detail::end_registered>(std::move(session), buffer) {}
+};
+
 // An entry for Client::read_ranges(): fills `into` with the object's elements from `first` on.
 // Lifetime: `into` must outlive that call.
 template <class Range>
@@ -306,7 +328,7 @@ obj_range range(const Id& id, uint64_t first, Range&& into) {
 }
 
 // A session with this node's objd.
-// Lifetime: copies share the session. It closes with the last copy, view or draft.
+// Lifetime: copies share the session. It closes with the last copy, view, draft or buffer.
 // Threads: all may call one client at once.
 class Client {
  public:
@@ -416,6 +438,24 @@ class Client {
     uint64_t number = 0;
     check(obj_lookup_versions(handle(), &id.raw(), 1, timeout.ms(), &found, &number));
     return number;
+  }
+
+  // obj_alloc() for `count` elements, whose bytes are zero.
+  template <class T = std::byte>
+  [[nodiscard]] RegisteredBuffer<T> alloc(size_t count) const {
+    detail::Registered buffer{nullptr, detail::bytes_of<T>(count), obj_free};
+    check(obj_alloc(handle(), buffer.data_bytes, &buffer.data));
+    return {session_, buffer};
+  }
+
+  // obj_register() of `count` elements, which map the file from `offset_bytes` on.
+  // Lifetime: the mapping must outlive the result.
+  template <class T>
+  [[nodiscard]] RegisteredBuffer<T> register_buffer(T* memory, size_t count, int fd,
+                                                    uint64_t offset_bytes = 0) const {
+    const detail::Registered buffer{memory, detail::bytes_of<T>(count), obj_unregister};
+    check(obj_register(handle(), memory, buffer.data_bytes, fd, offset_bytes));
+    return {session_, buffer};
   }
 
   // obj_prefetch().

@@ -74,6 +74,26 @@
                               address, timeout_ms), 'obj_read ' // name, stat, errmsg)
   end subroutine
 
+  subroutine TYPED_ALLOC(store, shape, array, buffer, stat, errmsg)
+    type(obj_client), intent(in) :: store
+    class(*), intent(in) :: shape(:)
+    ELEMENT, pointer, intent(inout) :: array(..)
+    type(obj_registered_buffer), intent(out) :: buffer
+    integer, intent(out), optional :: stat
+    character(*), intent(inout), optional :: errmsg
+    ELEMENT :: sample
+    type(outcome) :: ended
+
+    buffer%client = store%handle
+    ended = check_shape(extents_of(shape), rank(array))
+    if (ended%status == OBJ_OK) then
+      ended = of_call(c_alloc(store%handle, bytes_of(extents_of(shape), storage_size(sample) / 8), &
+                              buffer%memory))
+    end if
+    if (ended%status == OBJ_OK) call TYPED_POINT(array, buffer%memory, extents_of(shape))
+    call finish(ended, 'obj_alloc', stat, errmsg)
+  end subroutine
+
   ! REQUIRES: check_shape() has accepted the extents for this array.
   subroutine TYPED_POINT(array, address, extents)
     ELEMENT, pointer, intent(inout) :: array(..)
@@ -106,4 +126,5 @@
 #undef TYPED_CREATE
 #undef TYPED_GET
 #undef TYPED_READ
+#undef TYPED_ALLOC
 #undef TYPED_POINT
