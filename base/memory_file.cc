@@ -6,6 +6,7 @@
 #include <sys/mman.h>
 #include <sys/stat.h>
 
+#include <atomic>
 #include <bit>
 #include <cerrno>
 #include <cstdio>
@@ -50,9 +51,14 @@ uint64_t whole_pages(uint64_t size_bytes, PageSize page_size) {
 uint64_t transparent_page_bytes() {
   constexpr uint64_t kUsual = uint64_t{2} << 20;
   if (page_bytes(PageSize::kSystem) == 4096) return kUsual;
-  uint64_t size_bytes = 0;
+  // No guarded static: a fork while another thread holds the guard would hang the child.
+  static std::atomic<uint64_t> known_bytes{0};
+  uint64_t size_bytes = known_bytes.load(std::memory_order_relaxed);
+  if (size_bytes != 0) return size_bytes;
   std::ifstream("/sys/kernel/mm/transparent_hugepage/hpage_pmd_size") >> size_bytes;
-  return std::has_single_bit(size_bytes) ? size_bytes : kUsual;
+  if (!std::has_single_bit(size_bytes)) size_bytes = kUsual;
+  known_bytes.store(size_bytes, std::memory_order_relaxed);
+  return size_bytes;
 }
 
 Result<UniqueFd> create_memory_file(const char* name, uint64_t size_bytes, PageSize page_size) {
