@@ -7,6 +7,7 @@
 #include <optional>
 #include <vector>
 
+#include "spill/block_sums.hh"
 #include "spill/checksum.hh"
 #include "spill/segment_format.hh"
 #include "spill/spill_tier.hh"
@@ -22,6 +23,26 @@ inline bool is_aligned(const RangeOrder& order, uint64_t unit = kPieceBytes) {
   return order.sums != nullptr && size_bytes > 0 && size_bytes < order.payload_bytes &&
          order.offset <= order.payload_bytes - size_bytes && order.offset % unit == 0 &&
          (order.is_last() || size_bytes % unit == 0);
+}
+
+// Whether the read yields the sums of its pieces, for the record's checksum. Otherwise only block
+// sums can verify it.
+inline bool has_pieces(const RangeOrder& order) { return is_aligned(order) && !order.is_exposed; }
+
+// Whether the `size_bytes` from `at` on of the order's destination fit their block sums. `entries`
+// begins with that of the destination's first block. Also sets their pieces in `sums`, if given.
+[[nodiscard]] inline bool has_intact_blocks(const RangeOrder& order, uint64_t at,
+                                            uint64_t size_bytes, const std::byte* entries,
+                                            PieceSums* sums = nullptr) {
+  const BlockSums blocks(order.copy, order.payload_bytes, order.place.segment, order.place.offset);
+  bool is_intact = true;
+  for (const uint64_t end = at + size_bytes; at < end; at += kPieceBytes) {
+    const auto piece = order.destination.subspan(at, std::min(kPieceBytes, end - at));
+    const uint64_t sum =
+        blocks.check(piece, order.offset + at, entries + BlockSums::entry_at(at), is_intact);
+    if (sums != nullptr) sums->set(at / kPieceBytes, sum);
+  }
+  return is_intact;
 }
 
 // Its verdict covers every range that was added, also those that were read twice.

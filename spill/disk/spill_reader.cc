@@ -51,9 +51,6 @@ bool is_possible(const RangeOrder& order) {
          place.size <= kFusedBytesMax;
 }
 
-// Whether the read yields the sums of its pieces, and needs the record's checksum for them.
-bool has_pieces(const RangeOrder& order) { return is_aligned(order) && !order.is_exposed; }
-
 // Block sums are tied to their record, so a range of blocks needs the head only for the tail.
 bool needs_head(const RangeOrder& order) { return has_pieces(order) || order.is_last(); }
 
@@ -437,18 +434,12 @@ Result<void> SpillReader::finish_in_place(Read& read) {
 RangeSums::Blocks SpillReader::check_blocks(Read& read) {
   if (read.table.empty()) return RangeSums::Blocks::kUnchecked;
   const RangeOrder& order = read.jobs[0].order;
-  const BlockSums sums(order.copy, order.payload_bytes, order.place.segment, order.place.offset);
-  bool is_intact = true;
-  const auto check = [&](uint64_t at, uint64_t size_bytes) {
-    const uint64_t entry_at = BlockSums::entry_at(order.offset + at) - read.table_begin;
-    return sums.check(order.destination.subspan(at, size_bytes), order.offset + at,
-                      read.table.data() + entry_at, is_intact);
-  };
+  const std::byte* const entries =
+      read.table.data() + (BlockSums::entry_at(order.offset) - read.table_begin);
   const uint64_t body_bytes = read.body.size();
-  for (uint64_t at = 0; at < body_bytes; at += kPieceBytes) {
-    read.sums.set(at / kPieceBytes, check(at, std::min(kPieceBytes, body_bytes - at)));
-  }
-  check(body_bytes, order.destination.size() - body_bytes);
+  const bool is_intact =
+      has_intact_blocks(order, 0, body_bytes, entries, &read.sums) &&
+      has_intact_blocks(order, body_bytes, order.destination.size() - body_bytes, entries);
   return is_intact ? RangeSums::Blocks::kIntact : RangeSums::Blocks::kDiffer;
 }
 

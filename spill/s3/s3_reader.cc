@@ -24,9 +24,6 @@ bool is_possible(const RangeOrder& order) {
   return is_record_size(order.place.size, order.payload_bytes);
 }
 
-// Whether the read goes into the record's checksum. Otherwise only block sums can verify it.
-bool yields_pieces(const RangeOrder& order) { return is_aligned(order) && !order.is_exposed; }
-
 std::string key_of_alone(const RangeOrder& order) {
   const SpillPlace& place = order.place;
   // Only in format 1 does the record begin the key.
@@ -187,16 +184,9 @@ void S3Reader::sum(Read& read, uint64_t begin) {
       continue;
     }
     const auto part = bytes.first(std::min(kRangeBytes, bytes.size()));
-    if (yields_pieces(order)) read.sums.sum(begin / kPieceBytes, part);
+    if (has_pieces(order)) read.sums.sum(begin / kPieceBytes, part);
     if (read.table.empty()) return;
-    const BlockSums blocks(order.copy, order.payload_bytes, order.place.segment,
-                           order.place.offset);
-    bool is_intact = true;
-    for (uint64_t at = 0; at < part.size(); at += kPieceBytes) {
-      blocks.check(part.subspan(at, std::min(kPieceBytes, part.size() - at)),
-                   order.offset + begin + at, &read.table[BlockSums::entry_at(begin + at)],
-                   is_intact);
-    }
+    const bool is_intact = has_intact_blocks(order, begin, part.size(), read.table.data());
     read.differs[begin / kRangeBytes] = is_intact ? 0 : 1;
   }
 }
@@ -239,7 +229,7 @@ Result<void> S3Reader::check(Read& read, const Record& record) const {
   using enum RangeSums::Blocks;
   const bool is_intact = std::ranges::count(read.differs, 1) == 0;
   const RangeSums::Blocks blocks = read.table.empty() ? kUnchecked : is_intact ? kIntact : kDiffer;
-  if (!yields_pieces(order)) {
+  if (!has_pieces(order)) {
     *order.sums = {.sums = {}, .record_checksum = {}, .blocks = blocks};
     return {};
   }
