@@ -71,6 +71,8 @@ MAY_INCLUDE = {
     "tools/objbench/harness": ["base"],
     "tools/objbench/baselines": OBJBENCH,
     "tools/objbench/load": [*OBJBENCH, "tools/objbench/baselines"],
+    "tools/objbench/accept": [*OBJBENCH, "tools/objbench/baselines", "tools/objbench/figures",
+                              "tools/objbench/load"],
     "tools/objbench/figures": [*OBJBENCH, "tools/objbench/baselines", "directory", "fabric",
                                "spill/checksum.hh"],
     # Sizes the arena by the cgroup limits that objd itself reads.

@@ -3,7 +3,7 @@ objbench(1)
 
 # NAME
 
-objbench - measure the object store on this machine
+objbench - measure the object store, and test a cluster's RDMA cards
 
 # SYNOPSIS
 
@@ -13,6 +13,7 @@ objbench - measure the object store on this machine
 *objbench* *cache* [_FILE_] [_OPTION_...]++
 *objbench* *spill* [_OPTION_...]++
 *objbench* *figures* [_NAME_...] [*--json*|*--markdown*] [*--repeat* _N_] [*--list*] [*--objd* _PATH_] [*--rdma-device* _DEVICE_]++
+*objrun* *objbench* *accept* [_OPTION_...]++
 *objbench* *--help*|*--version*
 
 # DESCRIPTION
@@ -30,8 +31,10 @@ objbench - measure the object store on this machine
 *objbench figures* measures named figures, each beside a baseline of the same run, and says whether each
 reaches its target. Ratios carry over to other machines better than absolute numbers do.
 
-All commands describe the machine, start private daemons in a temporary folder, and clean up afterwards. They
-refuse to report from a debug or sanitizer build; *shuffle* and *cache* run there, and report no times.
+*objbench accept* tests the hosts of one *objrun*(1) and their RDMA cards, and writes one report.
+
+The other commands describe the machine, start private daemons in a temporary folder, and clean up afterwards.
+No command reports times from a debug or sanitizer build; *shuffle*, *cache* and *accept* run there without them.
 
 *--help* after a command shows that command's options.
 
@@ -506,16 +509,70 @@ free. Objects are put without being filled and are viewed in place, so no copy i
 	Getting and releasing an object in memory while another client restores objects: the 99th percentile in us. Target:
 	at most 5.
 
+# ACCEPT
+
+Start it under *objrun*(1) on two or more hosts, with the same options on all. Each arena must have at least 16M, and
+512M for objects of full size. The lowest rank of each host takes part, and its other ranks exit at once. The hosts form a
+ring in which each reads from the one before it, all at the same time. Each host takes these steps:
+
+. *objctl doctor*, and *objctl doctor --peer*, which tests each rail. A *PROBLEM* fails the test.
+. The reuse test. The host reads objects of 4 MiB, as gets and as ranges into a registered buffer, while their owner
+  deletes them and writes others into the same memory. Each read must bring exactly the right bytes or find no object.
+. The rates of a get and of a range read of 64 MiB and of a multi-get of 4 KiB objects, and the latency of a get of 4 KiB
+  by ticket. All bytes are compared.
+. *ib_read_bw* and *ib_read_lat* on each working rail, if perftest is installed. They listen on TCP ports that the
+  system chooses. Their failure is reported and does not fail the test, nor does a low rate.
+. A check that at least 99% of the bytes came by RDMA.
+
+Rank 0 prints a summary. It writes the report after each step, so a killed job leaves a part of it.
+
+*--report* _FILE_
+	The report, on the host of rank 0. Default: objd-accept.json.
+
+*--allow-tcp*
+	Pass also where reads do not use RDMA.
+
+*--rounds* _COUNT_
+	Rounds of the reuse test, and reads of each latency test and of *ib_read_bw*: 16 to 10000. Default: 1000.
+
+*--timeout* _SECONDS_
+	How long a rank waits for another at each step before it counts that one as dead. Default: 120.
+
+The report is one JSON object with version, verdict ("passed", "failed" or "unfinished"), failures and hosts. It holds
+host names, addresses and paths. It does not hold the cluster's secret, the environment, or a password in a URL. Each host
+has those of these members that it reached:
+
+rank, host, source_rank
+	The host, and the rank that it reads from.
+
+machine, os_release, libraries, cards
+	Hardware, kernel, distribution and the daemon's libraries; each card's model, firmware, links and counters.
+
+status, log
+	The daemon's status report, with all settings, and the first and last 100 lines of its log.
+
+doctor, doctor_peer, path
+	The findings of step 1, and the result of *obj_test_peer*().
+
+reuse
+	rounds and object_bytes; verified and gone, the reads that brought an object and that found none; reused, the
+	objects that this host wrote into the memory of the one before; and caught, the range reads in which bytes of
+	another object arrived and objd refused them.
+
+rates, perftest, verbs_share
+	The results of steps 3 to 5. objd uses all rails together, and perftest one at a time.
+
 # EXIT STATUS
 
 *0*
 	The measurement finished, whether or not the targets were met.
 
 *1*
-	The load failed, or standard output is closed or full.
+	The load or a check of *accept* failed, or standard output is closed or full.
 
 *2*
-	The arguments are wrong, or the file of *cache* is.
+	The arguments are wrong, or the file of *cache* is. *accept* has no objrun, has only one host, or cannot
+	write its report.
 
 # EXAMPLES
 
@@ -527,8 +584,9 @@ $ objbench remote --spawn 3 --sources 2 --size 64M --compare
 $ objbench shuffle --nodes 4 --memory 256M --ratio 0.5,2
 $ objbench cache requests.jsonl --nodes 4 --writers 4
 $ objbench spill --directory /mnt/nvme --size 4K,1M --compare
+$ srun -N 2 objrun --set rdma_traffic_class=104 objbench accept
 ```
 
 # SEE ALSO
 
-*objd*(8), *objctl*(1)
+*objd*(8), *objctl*(1), *objrun*(1)

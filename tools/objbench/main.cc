@@ -9,6 +9,7 @@
 #include <string>
 
 #include "tools/argument_values.hh"
+#include "tools/objbench/accept/accept_command.hh"
 #include "tools/objbench/harness/command_output.hh"
 #include "tools/objbench/figures/figures_command.hh"
 #include "tools/objbench/figures/first_put.hh"
@@ -36,9 +37,11 @@ constexpr const char* kExamples =
     "  objbench remote --socket /run/a.sock --socket /run/b.sock --size 4K --in-flight 64\n"
     "  objbench shuffle --nodes 4 --memory 256M --ratio 0.5,2\n"
     "  objbench cache requests.jsonl --nodes 4 --writers 4\n"
-    "  objbench spill --directory /mnt/nvme --size 4K,1M --compare\n";
+    "  objbench spill --directory /mnt/nvme --size 4K,1M --compare\n"
+    "  mpirun --host a,b objrun objbench accept\n";
 
 struct Arguments {
+  AcceptOptions accept;
   CacheOptions cache;
   FiguresOptions figures;
   LocalOptions local;
@@ -275,6 +278,21 @@ void add_spill(CLI::App& app, SpillOptions& options) {
   command->add_flag("--json", options.as_json, "one JSON object a size; the machine on stderr");
 }
 
+CLI::App* add_accept(CLI::App& app, AcceptOptions& options) {
+  CLI::App* const command = app.add_subcommand(
+      "accept", "Under objrun on several hosts: test their RDMA cards, and write one report");
+  command->add_option("--report", options.report, "the file that rank 0 writes")
+      ->capture_default_str();
+  command->add_flag("--allow-tcp", options.allows_tcp, "pass also where reads do not use RDMA");
+  command->add_option("--rounds", options.rounds, "of the reuse test and of the latency test")
+      ->check(CLI::Range(16, 10'000))
+      ->capture_default_str();
+  command->add_option("--timeout", options.timeout_s, "seconds to wait for another rank")
+      ->check(CLI::Range(1, 86400))
+      ->capture_default_str();
+  return command;
+}
+
 // For objbench itself, in a fresh process. See first_put.hh.
 CLI::App* add_first_put(CLI::App& app, Arguments& arguments) {
   CLI::App* const command = app.add_subcommand(kFirstPutCommand)->group("");
@@ -334,6 +352,7 @@ int run(int argc, char** argv) {
   add_shuffle(app, arguments.shuffle);
   add_cache(app, arguments.cache);
   add_spill(app, arguments.spill);
+  const CLI::App* const accept = add_accept(app, arguments.accept);
   const CLI::App* const first_put = add_first_put(app, arguments);
   try {  // CLI11 reports by throwing; that ends here
     app.parse(argc, argv);
@@ -341,6 +360,7 @@ int run(int argc, char** argv) {
     return app.exit(error) == 0 ? 0 : kUsageError;
   }
   if (first_put->parsed()) return run_first_put(arguments);
+  if (accept->parsed()) return run_accept(arguments.accept);
   arguments.local.load.op = op_of(arguments.op);
   if (arguments.is_random) arguments.local.load.pattern = Pattern::kRandom;
   if (local->count("--zipf") > 0) arguments.local.load.pattern = Pattern::kZipf;

@@ -27,6 +27,11 @@ objbench_parts_dep = declare_dependency(link_with: objbench_parts_lib,
 
 # With the daemons' malloc: it takes a node's part towards the directory.
 objbench = executable('objbench',
+  'accept/accept_command.cc',
+  'accept/host_facts.cc',
+  'accept/rates.cc',
+  'accept/reuse.cc',
+  'accept/ring.cc',
   'baselines/bare_get.cc',
   'baselines/copy_speed.cc',
   'baselines/eventfd_ping_pong.cc',

@@ -23,7 +23,18 @@ gtest_programs += {
   },
 }
 
+is_timed = get_option('optimization') in ['2', '3'] and not is_sanitized ? 'true' : 'false'
 test('tools/objbench/command', find_program('python3'),
-  args: [files('command_test.py'), objbench,
-    get_option('optimization') in ['2', '3'] and get_option('b_sanitize') == 'none' ? 'true' : 'false'],
+  args: [files('command_test.py'), objbench, is_timed],
   depends: objd, suite: 'tools', timeout: 300)
+
+accept_args = ['-B', files('accept_test.py'), meson.project_build_root(), is_timed]
+test('verbs/accept', find_program('python3'), args: accept_args + ['OverVerbs'],
+  depends: [objbench, objrun, objd, objctl], suite: 'rxe', timeout: 300)
+# A sanitizer's library must be the first that is loaded.
+if not is_sanitized
+  planted_faults = shared_module('planted_faults', 'planted_faults.c',
+    dependencies: [obj_dep.partial_dependency(includes: true), dependency('dl')])
+  test('tools/objbench/accept', find_program('python3'), args: accept_args + ['OverTcp'],
+    depends: [objbench, objrun, objd, objctl, planted_faults], suite: 'tools', timeout: 400)
+endif

@@ -3,7 +3,6 @@
 
 #include <vector>
 
-#include "tools/objbench/baselines/paired_program.hh"
 #include "tools/objbench/baselines/retried.hh"
 
 namespace objbench {
@@ -27,33 +26,37 @@ std::vector<std::string> arguments_of(const IbReadSpec& spec, uint16_t port) {
   return arguments;
 }
 
-Outcome<std::string> run_ib_program(const char* program, const IbReadSpec& spec,
-                                    const std::vector<std::string>& more) {
+Outcome<std::string> run_ib_program(IbTest test, const IbReadSpec& spec) {
   OBJBENCH_TRY(const uint16_t port, free_port());
-  std::vector<std::string> listener = arguments_of(spec, port);
-  listener.insert(listener.end(), more.begin(), more.end());
-  std::vector<std::string> connector = listener;
-  connector.emplace_back("127.0.0.1");
-  return run_pair({.name = program,
-                   .package = "perftest",
-                   .listener_arguments = std::move(listener),
-                   .connector_arguments = std::move(connector)});
+  return run_pair(ib_program(test, spec, "127.0.0.1", port));
 }
 
 }  // namespace
 
+PairedProgram ib_program(IbTest test, const IbReadSpec& spec, const std::string& host,
+                         uint16_t port) {
+  std::vector<std::string> listener = arguments_of(spec, port);
+  if (test == IbTest::kBandwidth) {
+    listener.insert(listener.end(), {"--report_gbits", "-t", std::to_string(spec.depth)});
+  }
+  std::vector<std::string> connector = listener;
+  connector.push_back(host);
+  return {.name = test == IbTest::kBandwidth ? "ib_read_bw" : "ib_read_lat",
+          .package = "perftest",
+          .listener_arguments = std::move(listener),
+          .connector_arguments = std::move(connector)};
+}
+
 Outcome<std::optional<IbBandwidth>> run_ib_read_bw(const IbReadSpec& spec) {
   return retried([&]() -> Outcome<std::optional<IbBandwidth>> {
-    OBJBENCH_TRY(
-        const std::string text,
-        run_ib_program("ib_read_bw", spec, {"--report_gbits", "-t", std::to_string(spec.depth)}));
+    OBJBENCH_TRY(const std::string text, run_ib_program(IbTest::kBandwidth, spec));
     return ib_bandwidth(text);
   });
 }
 
 Outcome<std::optional<double>> run_ib_read_lat(const IbReadSpec& spec) {
   return retried([&]() -> Outcome<std::optional<double>> {
-    OBJBENCH_TRY(const std::string text, run_ib_program("ib_read_lat", spec, {}));
+    OBJBENCH_TRY(const std::string text, run_ib_program(IbTest::kLatency, spec));
     return ib_latency_us(text);
   });
 }

@@ -8,6 +8,7 @@
 #include <string>
 
 #include "tools/objbench/baselines/ib_perftest_output.hh"
+#include "tools/objbench/baselines/paired_program.hh"
 #include "tools/objbench/harness/outcome.hh"
 #include "tools/objbench/harness/rdma_device.hh"
 
@@ -19,6 +20,12 @@ struct IbReadSpec {
   uint32_t depth = 1;          // reads posted at once
   uint64_t iterations = 1000;
 };
+
+enum class IbTest : uint8_t { kBandwidth, kLatency };
+
+// The two processes of a test whose listener is at this host and TCP port.
+PairedProgram ib_program(IbTest test, const IbReadSpec& spec, const std::string& host,
+                         uint16_t port);
 
 // Both fail, with the package to install, where the program is not there. Nothing: it ran a few
 // times, and never printed a number.

@@ -11,10 +11,10 @@
 #include <array>
 #include <cstdio>
 #include <cstdlib>
+#include <optional>
 
 #include "base/clock.hh"
 #include "base/unique_fd.hh"
-#include "tools/objbench/harness/child_process.hh"
 #include "tools/objbench/harness/cpu_place.hh"
 #include "tools/objbench/baselines/loopback_connection.hh"
 
@@ -33,6 +33,16 @@ std::string file_content(int fd) {
   return text;
 }
 
+Outcome<ChildProcess> start_side(const PairedProgram& program,
+                                 const std::vector<std::string>& arguments, int output) {
+  OBJBENCH_TRY(const std::string path, find_program(program.name, program.package));
+  return ChildProcess::execute({.path = path,
+                                .arguments = arguments,
+                                .environment = program.environment,
+                                .output = output,
+                                .error = output});
+}
+
 }  // namespace
 
 Outcome<std::string> find_program(const std::string& name, const std::string& package) {
@@ -47,23 +57,18 @@ Outcome<std::string> find_program(const std::string& name, const std::string& pa
   return std::unexpected("the yardstick " + name + " is not there: apt-get install " + package);
 }
 
-Outcome<std::string> run_pair(const PairedProgram& program) {
-  OBJBENCH_TRY(const std::string path, find_program(program.name, program.package));
+Outcome<ChildProcess> start_listener(const PairedProgram& program) {
   const obj::UniqueFd nowhere(::open("/dev/null", O_WRONLY | O_CLOEXEC));
-  const auto start = [&](size_t side, const std::vector<std::string>& arguments, int output) {
-    const CpuPlace place(side);
-    return ChildProcess::execute({.path = path,
-                                  .arguments = arguments,
-                                  .environment = program.environment,
-                                  .output = output,
-                                  .error = output});
-  };
-  OBJBENCH_TRY(const ChildProcess listener, start(0, program.listener_arguments, nowhere.get()));
+  return start_side(program, program.listener_arguments, nowhere.get());
+}
+
+Outcome<std::string> run_connector(const PairedProgram& program) {
   const uint64_t deadline_ns = obj::deadline_after_ms(obj::monotonic_ns(), kServerReadyMs);
   while (true) {
     const obj::UniqueFd output(::memfd_create(program.name.c_str(), MFD_CLOEXEC));
     if (output.get() < 0) return system_failure("memfd_create");
-    OBJBENCH_TRY(ChildProcess connector, start(1, program.connector_arguments, output.get()));
+    OBJBENCH_TRY(ChildProcess connector,
+                 start_side(program, program.connector_arguments, output.get()));
     const auto joined = connector.join(kTestMs);
     std::string text = file_content(output.get());
     if (joined) return text;
@@ -72,6 +77,13 @@ Outcome<std::string> run_pair(const PairedProgram& program) {
     }
     ::usleep(kServerPauseUs);
   }
+}
+
+Outcome<std::string> run_pair(const PairedProgram& program) {
+  std::optional<CpuPlace> place(std::in_place, 0);
+  OBJBENCH_TRY(const ChildProcess listener, start_listener(program));
+  place.emplace(1);
+  return run_connector(program);
 }
 
 Outcome<uint16_t> free_port() {

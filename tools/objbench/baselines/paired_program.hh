@@ -7,6 +7,7 @@
 #include <string>
 #include <vector>
 
+#include "tools/objbench/harness/child_process.hh"
 #include "tools/objbench/harness/outcome.hh"
 
 namespace objbench {
@@ -21,6 +22,10 @@ struct PairedProgram {
 
 // What the connecting process printed, once it has exited with status 0.
 Outcome<std::string> run_pair(const PairedProgram& program);
+
+// The two halves of run_pair(), for two hosts.
+Outcome<ChildProcess> start_listener(const PairedProgram& program);
+Outcome<std::string> run_connector(const PairedProgram& program);
 
 // A program's path in $PATH, or which package to install.
 Outcome<std::string> find_program(const std::string& name, const std::string& package);

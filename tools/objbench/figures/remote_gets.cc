@@ -12,9 +12,10 @@ constexpr size_t kSmallGetBytes = 4096;
 constexpr size_t kWarmUpGets = 200;
 constexpr int32_t kRemoteTimeoutMs = 60'000;
 
-// us of one multi-get of all of them. Checks them, untimed.
+}  // namespace
+
 Outcome<double> timed_get_many_us(const Client& reader, std::span<const obj_id> ids,
-                                  size_t size_bytes = kSmallGetBytes) {
+                                  size_t size_bytes) {
   std::vector<obj_view> views(ids.size());
   std::vector<int> statuses(ids.size());
   const uint64_t started_ns = obj::monotonic_ns();
@@ -28,7 +29,6 @@ Outcome<double> timed_get_many_us(const Client& reader, std::span<const obj_id> 
   return elapsed_us;
 }
 
-// The same for one read of ranges into `buffer`.
 Outcome<double> timed_ranges_us(const Client& reader, std::span<const obj_id> ids,
                                 size_t size_bytes, std::byte* buffer) {
   std::vector<obj_range> ranges(ids.size());
@@ -50,8 +50,6 @@ Outcome<double> timed_ranges_us(const Client& reader, std::span<const obj_id> id
   }
   return elapsed_us;
 }
-
-}  // namespace
 
 Outcome<std::vector<double>> pull_speeds(const RemoteStage& stage, uint64_t size_bytes,
                                          uint32_t count) {
@@ -89,7 +87,7 @@ Outcome<std::vector<double>> small_multi_get_rates(const RemoteStage& stage, siz
   while (rates.size() < rounds) {
     const std::vector<obj_id> ids = random_ids(objects);
     OBJBENCH_DO(store_reported(stage.source, ids, kSmallGetBytes));
-    OBJBENCH_TRY(const double elapsed_us, timed_get_many_us(stage.reader, ids));
+    OBJBENCH_TRY(const double elapsed_us, timed_get_many_us(stage.reader, ids, kSmallGetBytes));
     rates.push_back(static_cast<double>(ids.size()) / (elapsed_us / 1e6));
     OBJBENCH_DO(remove_all(stage.source, ids));
   }

@@ -3,12 +3,21 @@
 // need them.
 #pragma once
 
+#include <cstddef>
 #include <cstdint>
+#include <span>
 #include <vector>
 
 #include "tools/objbench/harness/remote_stage.hh"
 
 namespace objbench {
+
+// us of one multi-get of all of them. Checks them, untimed.
+Outcome<double> timed_get_many_us(const Client& reader, std::span<const obj_id> ids,
+                                  size_t size_bytes);
+// The same for one read of ranges into `buffer`.
+Outcome<double> timed_ranges_us(const Client& reader, std::span<const obj_id> ids,
+                                size_t size_bytes, std::byte* buffer);
 
 // bytes/s of a get of each of `count` fresh objects.
 Outcome<std::vector<double>> pull_speeds(const RemoteStage& stage, uint64_t size_bytes,

@@ -58,6 +58,12 @@ Outcome<nlohmann::json> Client::locate(const obj_id& id) const {
   });
 }
 
+Outcome<nlohmann::json> Client::test_peer(const std::string& address) const {
+  return read_json("obj_test_peer", [&](char* text, size_t capacity, size_t* needed_bytes) {
+    return obj_test_peer(client_, address.c_str(), text, capacity, needed_bytes);
+  });
+}
+
 Outcome<std::string> Client::pages() const {
   OBJBENCH_TRY(const nlohmann::json report, status());
   return report.value("/arena/pages"_json_pointer, std::string("unknown"));

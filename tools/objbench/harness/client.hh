@@ -32,6 +32,8 @@ class Client {
   Outcome<nlohmann::json> status(uint32_t topic = 0) const;
   // Where the copies of an object are.
   Outcome<nlohmann::json> locate(const obj_id& id) const;
+  // The daemon's test of its paths to the node at `address`.
+  Outcome<nlohmann::json> test_peer(const std::string& address) const;
   // What the arena is made of, e.g. "hugetlb-2M".
   Outcome<std::string> pages() const;
 
