@@ -23,6 +23,7 @@ program module_test
   call creates_in_place()
   call reads_ranges()
   call reads_into_a_registered_buffer()
+  call registers_a_mapping()
   call reports_failures()
   call obj_close(store)
   if (failures > 0) error stop 1
@@ -189,6 +190,45 @@ contains
     call expect(stat == OBJ_EINVAL, 'a second free')
     call obj_register(store, c_loc(numbers), 48_int64, -1, 0_int64, buffer, stat)
     call expect(stat /= OBJ_OK, 'a registration without a file')
+  end subroutine
+
+  subroutine registers_a_mapping()
+    use, intrinsic :: iso_c_binding
+    interface
+      integer(c_int) function memfd_create(name, flags) bind(c)
+        import
+        character(kind=c_char), intent(in) :: name(*)
+        integer(c_int), value :: flags
+      end function
+      integer(c_int) function ftruncate(fd, size_bytes) bind(c)
+        import
+        integer(c_int), value :: fd
+        integer(c_long), value :: size_bytes
+      end function
+      type(c_ptr) function mmap(at, size_bytes, protection, flags, fd, offset) bind(c)
+        import
+        type(c_ptr), value :: at
+        integer(c_long), value :: size_bytes, offset
+        integer(c_int), value :: protection, flags, fd
+      end function
+    end interface
+    integer(c_int), parameter :: read_write = 3, shared = 1
+    integer(int64), parameter :: page_bytes = 65536
+    integer(int32), pointer :: own(:)
+    type(obj_registered_buffer) :: buffer
+    type(c_ptr) :: memory
+    integer(c_int) :: fd
+
+    fd = memfd_create('buffer' // c_null_char, 0)
+    call expect(ftruncate(fd, 3 * page_bytes) == 0, 'a memory file')
+    memory = mmap(c_null_ptr, 2 * page_bytes, read_write, shared, fd, page_bytes)
+    call c_f_pointer(memory, own, [4])
+    call obj_register(store, memory, 2 * page_bytes, fd, page_bytes, buffer)
+    call obj_read(store, 'numbers', 5, own)
+    call obj_unregister(buffer)
+    call expect(all(own == [5, 6, 7, 8]), 'a read into a registered mapping')
+    call obj_unregister(buffer, stat)
+    call expect(stat == OBJ_EINVAL, 'a second unregister')
   end subroutine
 
   subroutine reports_failures()
