@@ -64,6 +64,8 @@ class Timer {
   // destroy it.
   Timer(TimerQueue& queue, std::function<void(uint64_t now_ns)> on_due)
       : queue_(queue), on_due_(std::move(on_due)), rank_(queue.made_++) {}
+  // An alarm: it only ends the loop's sleep, for a part that runs in every iteration anyway.
+  explicit Timer(TimerQueue& queue) : Timer(queue, [](uint64_t) {}) {}
   Timer(const Timer&) = delete;
   Timer& operator=(const Timer&) = delete;
   ~Timer() {
@@ -74,6 +76,12 @@ class Timer {
   // It fires at that time, or earlier if it is set to an earlier one.
   void fire_by(uint64_t due_ns) {
     if (due_ns < due_ns_) queue_.schedule(*this, due_ns);
+  }
+  // It fires at that time, whatever it was set to. kForeverNs cancels it.
+  void fire_at(uint64_t due_ns) {
+    if (due_ns == due_ns_) return;
+    if (is_set()) queue_.remove(*this);
+    fire_by(due_ns);
   }
   // It fires in this run if it has not yet, or else in the next, for which the loop does not sleep.
   void wake() { fire_by(0); }

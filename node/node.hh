@@ -68,7 +68,7 @@ class Node : private HelloHandler, private LineEvents {
 
   Restart& restart() { return restart_; }
   Reactor& reactor() { return reactor_; }
-  TimerQueue& timers() { return core_.timers(); }
+  TimerQueue& timers() { return timers_; }
   // Why this node is cut off from its cluster, as a sentence. Empty: it is not.
   std::string trouble() const;
   const NodeConfig& config() const { return config_; }
@@ -146,6 +146,7 @@ class Node : private HelloHandler, private LineEvents {
   std::optional<FallbackFile> fallback_;  // nothing: there is none
   std::unique_ptr<WorkerPool> workers_;
   SessionSet sessions_;
+  TimerQueue timers_;
   NodeJournal journal_;
   NodeCore core_;
   BufferService buffers_;

@@ -1,27 +1,16 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "node/node_core.hh"
 
-#include <algorithm>
 #include <functional>
 
 #include "node/cluster/locations.hh"
 
 namespace obj {
-namespace {
-
-// The review may release a withheld copy of an ended scope after the timer of Lifetimes has fired.
-// The copy must go before the next request can read it.
-void run_timers(TimerQueue& timers, Lifetimes& lifetimes, RemoteObjects* cluster, uint64_t now_ns) {
-  const uint64_t withheld = cluster != nullptr ? cluster->membership().review().withheld() : 0;
-  timers.run(now_ns);
-  if (withheld > 0 && lifetimes.index().is_freeing()) timers.run(now_ns);
-}
-
-}  // namespace
 
 NodeCore::NodeCore(const Parts& parts)
     : self_(parts.self),
       arena_(parts.arena),
+      timers_(parts.timers),
       workers_(parts.workers),
       answers_(parts.answers),
       journal_(parts.journal),
@@ -47,7 +36,8 @@ void NodeCore::attach(FallbackFile& file, uint64_t grace_ns) {
   const auto is_stored = [this](const Placement& placement) {
     return storage_ != nullptr && storage_->outlives(placement);
   };
-  fallback_mover_.emplace(file, store_, admission_, spill_pins_, arena_, workers_, is_stored);
+  fallback_mover_.emplace(file, store_, admission_, spill_pins_, arena_, timers_, workers_,
+                          is_stored);
 }
 
 StorageParts NodeCore::storage_parts() {
@@ -59,7 +49,8 @@ StorageParts NodeCore::storage_parts() {
           .workers = workers_,
           .listener = service_.restore_listener(),
           .origin_of = [this](const Placement& placement) { return origin_of(placement); },
-          .fallback = fallback_};
+          .fallback = fallback_,
+          .scopes = &*lifetimes_};
 }
 
 void NodeCore::attach(Storage& storage, IoDriver& disks) {
@@ -83,7 +74,8 @@ ClusterParts NodeCore::cluster_parts() {
           .journal = journal_,
           .tombstones = service_.tombstones(),
           .machine_clock = machine_clock_,
-          .fallback = fallback_};
+          .fallback = fallback_,
+          .scopes = &*lifetimes_};
 }
 
 void NodeCore::attach(RemoteObjects& cluster, IoDriver& network) {
@@ -94,14 +86,6 @@ void NodeCore::attach(RemoteObjects& cluster, IoDriver& network) {
   service_.set_forgetter(std::bind_front(&Membership::forget, &cluster.membership()));
   cluster.directory_room().set_listener(
       std::bind_front(&MemoryGovernor::on_notice, &service_.governor()));
-  cluster.driver().set_delete_if_ended([this](const Placement& copy) {
-    constexpr auto kArrival = ScopeTable::Arrival::kInMemory;
-    if (lifetimes_->table().admit_copy(copy.attributes->scope, copy.version, kArrival))
-      return false;
-    service_.cluster_listeners().deletes.delete_up_to(
-        directory::Tombstone::of_put(copy.id, copy.version));
-    return true;
-  });
   ranges_.attach(cluster);
   lifetimes_->attach(cluster.directory(), cluster);
   service_.set_replicator(cluster.replication());
@@ -121,47 +105,52 @@ void NodeCore::load_returned_journal() {
 }
 
 void NodeCore::step(uint64_t now_ns) {
-  step_journal(now_ns);
-  step_storage(now_ns);
-  step_network(now_ns);
-  if (tick_.take(now_ns)) keep_house(now_ns);
-  run_timers(timers_, *lifetimes_, cluster_, now_ns);
+  run_timers(now_ns);
   service_.advance(now_ns);
-  // The service may have admitted a restore, or left a create waiting for a spill.
-  step_storage(now_ns);
-  if (fallback_mover_) fallback_mover_->step(now_ns);
-  // These two may have freed memory, or completed a multi-get that others wait behind.
-  if (storage_ != nullptr || fallback_mover_) service_.advance(now_ns);
+  if (storage_ != nullptr || fallback_mover_) step_storage(now_ns);
   answers_.flush();
-  if (cluster_ == nullptr) return;
-  cluster_->flush();
-  network_->flush();
-}
-
-void NodeCore::step_storage(uint64_t now_ns) {
-  if (storage_ == nullptr) return;
-  storage_->step(now_ns);
-  disks_->step(now_ns);
+  if (cluster_ != nullptr) {
+    cluster_->flush();
+    network_->flush();
+  }
+  set_alarms();
 }
 
 void NodeCore::step_cluster(uint64_t now_ns) {
-  step_journal(now_ns);
-  step_network(now_ns);
-  if (tick_.take(now_ns)) keep_house(now_ns);
-  run_timers(timers_, *lifetimes_, cluster_, now_ns);
+  run_timers(now_ns);
   if (cluster_ != nullptr) cluster_->flush();
+  set_alarms();
 }
 
-void NodeCore::step_journal(uint64_t now_ns) {
+// The directory client goes first, so that no timer trusts a lease that has ended.
+inline void NodeCore::run_timers(uint64_t now_ns) {
   service_.set_time(now_ns);
   store_.set_time(now_ns);
-  if (journal_ != nullptr) journal_->step(now_ns);
+  if (cluster_ != nullptr) {
+    network_->step(now_ns);
+    cluster_->step(now_ns);
+  }
+  if (tick_.take(now_ns)) keep_house(now_ns);
+  timers_.run(now_ns);
 }
 
-void NodeCore::step_network(uint64_t now_ns) {
-  if (cluster_ == nullptr) return;
-  network_->step(now_ns);
-  cluster_->step(now_ns);
+// The service may have admitted a restore, or left a create waiting for a spill.
+[[gnu::noinline]] void NodeCore::step_storage(uint64_t now_ns) {
+  if (storage_ != nullptr) {
+    storage_->step(now_ns);
+    disks_->step(now_ns);
+  }
+  if (fallback_mover_) fallback_mover_->step(now_ns);
+  // These may have freed memory, or completed a multi-get that others wait behind.
+  service_.advance(now_ns);
+}
+
+// Their deadlines follow from the state of the store and the tier, which any part may change.
+inline void NodeCore::set_alarms() {
+  service_.set_alarm();
+  if (storage_ == nullptr) return;
+  storage_->set_alarm();
+  disks_->flush();
 }
 
 [[gnu::noinline]] void NodeCore::keep_house(uint64_t now_ns) {
@@ -169,18 +158,6 @@ void NodeCore::step_network(uint64_t now_ns) {
   lifetimes_->keep_house();
   service_.governor().keep_house();
   if (cluster_ != nullptr) cluster_->keep_house(now_ns);
-}
-
-uint64_t NodeCore::next_deadline_ns() {
-  uint64_t next_ns = std::min(timers_.next_ns(), service_.next_deadline_ns());
-  if (journal_ != nullptr) next_ns = std::min(next_ns, journal_->next_deadline_ns());
-  if (cluster_ != nullptr) {
-    next_ns = std::min({next_ns, network_->next_deadline_ns(), cluster_->next_step_ns()});
-  }
-  if (storage_ != nullptr) {
-    next_ns = std::min({next_ns, disks_->next_deadline_ns(), storage_->next_step_ns()});
-  }
-  return fallback_mover_ ? std::min(next_ns, fallback_mover_->next_step_ns()) : next_ns;
 }
 
 void NodeCore::send_held_reports() {

@@ -5,6 +5,7 @@
 // no clock, socket or thread: clients, disks and the network are behind seams.
 #pragma once
 
+#include <algorithm>
 #include <cstddef>
 #include <cstdint>
 #include <optional>
@@ -48,6 +49,7 @@ class NodeCore {
     uint64_t reserve_bytes;  // of the arena, kept for restores
     Readers& clients;
     Answers& answers;
+    TimerQueue& timers;
     Workers& workers;
     VersionClock clock{};              // as it starts
     Journal* journal = nullptr;        // null: nothing is stored
@@ -67,7 +69,10 @@ class NodeCore {
 
   // One iteration. Call it after each poll of the event sources, and by next_deadline_ns().
   void step(uint64_t now_ns);
-  uint64_t next_deadline_ns();
+  // The directory client's deadline changes several times in each get, so it has no timer.
+  uint64_t next_deadline_ns() {
+    return std::min(timers_.next_ns(), cluster_ != nullptr ? cluster_->next_step_ns() : kForeverNs);
+  }
   // Only the cluster's part of step() and the timers, for start-up and shutdown, when no client is
   // served.
   void step_cluster(uint64_t now_ns);
@@ -87,14 +92,14 @@ class NodeCore {
   RangeService& ranges() { return ranges_; }
 
  private:
-  void step_journal(uint64_t now_ns);
+  void run_timers(uint64_t now_ns);
   void step_storage(uint64_t now_ns);
-  void step_network(uint64_t now_ns);
+  void set_alarms();
   void keep_house(uint64_t now_ns);
 
   const SourceNode self_;
   const std::span<std::byte> arena_;
-  TimerQueue timers_;
+  TimerQueue& timers_;
   Workers& workers_;
   Answers& answers_;
   Journal* const journal_;

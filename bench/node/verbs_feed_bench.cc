@@ -62,6 +62,7 @@ class Daemon final : IoDriver {
                .reserve_bytes = 0,
                .clients = client_,
                .answers = client_,
+               .timers = timers_,
                .workers = *workers_,
                .clock = {kWallClockNs, kStartNs}}),
         objects_(core_.cluster_parts(), to_directory_, to_nodes_, options_of(self), kStartNs) {
@@ -120,6 +121,7 @@ class Daemon final : IoDriver {
   LocalMessages to_verbs_;
   CountingClient client_;
   std::unique_ptr<WorkerPool> workers_ = WorkerPool::create(0).value();
+  TimerQueue timers_;
   NodeCore core_;
   ReadRouter router_;
   RemoteObjects objects_;

@@ -48,13 +48,9 @@ class Journal {
   virtual void put(JournalTable table, const ObjectId& key, std::span<const std::byte> value) = 0;
   virtual void erase(JournalTable table, const ObjectId& key) = 0;
 
-  // Calls `done` once, from a later step(), when all changes so far are durable or cannot be made
-  // so. A journal that is destroyed calls nobody.
+  // Calls `done` once, never from inside this call, when all changes so far are durable or cannot
+  // be made so. A journal that is destroyed calls nobody.
   virtual void sync(DoneCallback done) = 0;
-
-  // NodeCore calls these two.
-  virtual void step(uint64_t now_ns) = 0;
-  virtual uint64_t next_deadline_ns() const = 0;
 };
 
 }  // namespace obj

@@ -13,6 +13,7 @@
 #include "node/base/cluster_client.hh"
 #include "node/base/cold_storage.hh"
 #include "node/base/daemon_pins.hh"
+#include "node/base/ended_scopes.hh"
 #include "node/base/journal.hh"
 #include "node/base/local_tombstones.hh"
 #include "node/base/read_leases.hh"
@@ -45,6 +46,7 @@ struct ClusterParts {
   LocalTombstones& tombstones;
   const VersionClock& machine_clock;       // as the node started, before it observed anything
   const FallbackFile* fallback = nullptr;  // the same
+  EndedScopes* scopes = nullptr;           // null only without a cluster
   const ForeignRecords* foreign_records = nullptr;  // only for this node's own readers
 
   bool is_foreign(const ObjectId& id) const {

@@ -42,6 +42,7 @@ PullDriver::PullDriver(const ClusterParts& parts, directory::DirectoryClient& di
       losses_(losses),
       uses_(uses),
       calls_(parts.listeners.pulls),
+      scopes_(*parts.scopes),
       manager_(options, calls_.wants(), seed),
       peers_(
           queries, *this, manager_.failed_paths(),
@@ -178,13 +179,15 @@ void PullDriver::work() {
   }
   if (batch_uses_ > 0 && manager_.running_pulls() == 0) end_use_batch();
   due_ns_ = std::min(manager_.next_deadline_ns(), claims_.next_deadline_ns());
-  if (manager_.running_pulls() > 0) due_ns_ = std::min(due_ns_, stalls_due_ns_);
+  if (manager_.running_pulls() > 0 || !refused_.empty())
+    due_ns_ = std::min(due_ns_, stalls_due_ns_);
 }
 
 void PullDriver::run_timers() {
   claims_.step(now_ns_);
-  if (now_ns_ < stalls_due_ns_ || manager_.running_pulls() == 0) return;
+  if (now_ns_ < stalls_due_ns_ || (manager_.running_pulls() == 0 && refused_.empty())) return;
   stalls_due_ns_ = now_ns_ + kStallsEveryNs;
+  for (const ObjectId& id : std::exchange(refused_, {})) manager_.on_seal_failed(id);
   manager_.park_stalled(admission_.waiting() > 0 || calls_.has_waiting_calls(), now_ns_);
 }
 
@@ -347,10 +350,14 @@ void PullDriver::handle(const pull_action::Seal& action) {
     give_up(*copy.ref);
     return manager_.on_seal_failed(action.id);
   }
+  // A holder that has not heard of a scope's end still serves its copy. The next pull comes after
+  // a pause, in which that holder may go, or this node may hear of the scope's next life.
+  if (scopes_.covers(copy.spec, CopyArrival::kInMemory)) {
+    refused_.push_back(action.id);
+    return give_up(*copy.ref);
+  }
   const auto sealed = store_.seal(*copy.ref, kPullSession);
-  // A holder that has not heard of a scope's end still serves its copy.
-  const bool has_scope = sealed && sealed->attributes && sealed->attributes->scope != kNoScope;
-  if (!sealed || (has_scope && delete_if_ended_ && delete_if_ended_(*sealed))) {
+  if (!sealed) {
     admission_.wake();
     return manager_.on_seal_failed(action.id);
   }

@@ -49,10 +49,6 @@ class PullDriver : public ReadCompletions, private AdmissionListener, private St
   // completions.
   static constexpr uint64_t kDirectReads = kNoPull - 1;
   void set_direct_reads(ReadCompletions& reads) { direct_reads_ = &reads; }
-  // Is asked about each new copy that has a scope, before any call sees it. True: the scope has
-  // ended, and the copy is deleted.
-  using DeleteIfEnded = std::function<bool(const Placement&)>;
-  void set_delete_if_ended(DeleteIfEnded ask) { delete_if_ended_ = std::move(ask); }
   PeerTable& peers() { return peers_; }
   void count_received(ReadVia via, uint32_t node, uint64_t size_bytes) {
     pulled_bytes_ += size_bytes;
@@ -164,7 +160,7 @@ class PullDriver : public ReadCompletions, private AdmissionListener, private St
   LossWatch& losses_;
   UseNotices& uses_;
   CallListener& calls_;
-  DeleteIfEnded delete_if_ended_;
+  const EndedScopes& scopes_;
   ReadCompletions* direct_reads_ = nullptr;
 
   PullManager manager_;
@@ -183,8 +179,9 @@ class PullDriver : public ReadCompletions, private AdmissionListener, private St
   uint32_t batch_uses_ = 0;
   uint64_t batch_begun_ns_ = 0;
 
-  std::vector<Copy> copies_;      // by slot_of_pull()
-  std::vector<PullKey> sparing_;  // their tickets wait, and may not drop only copies
+  std::vector<Copy> copies_;       // by slot_of_pull()
+  std::vector<PullKey> sparing_;   // their tickets wait, and may not drop only copies
+  std::vector<ObjectId> refused_;  // not pulled again before stalls_due_ns_
   std::set<ObjectId> displacing_;
   // Given up, but on their way to other nodes still.
   std::unordered_set<uint64_t> lingering_;  // pin words

@@ -265,7 +265,9 @@ void ReturnReview::release(const PutName& put) {
   if (is_pulled) parts_.listeners.deletes.delete_here(put.id, DeleteListener::Scope::kMemoryOnly);
   const auto held = parts_.store.withheld(put.id);
   if (!held || held->version != put.version) return parts_.storage->release_withheld(put.id);
-  if (const auto released = parts_.store.release_withheld(put.id)) {
+  if (parts_.scopes->covers(*held, CopyArrival::kInMemory)) {
+    parts_.scopes->free_ended(put.id, put.version, held->data_bytes + held->metadata_bytes);
+  } else if (const auto released = parts_.store.release_withheld(put.id)) {
     parts_.listeners.pulls.on_pulled(*released);
   } else if (record != nullptr || (sight && !is_pulled)) {
     parts_.store.remove_withheld(put.id);

@@ -37,11 +37,12 @@ DurableJournal::Outcome DurableJournal::Writer::write(uint64_t batch,
   return written;
 }
 
-DurableJournal::DurableJournal(const std::string& path, Workers& workers, uint64_t lock_patience_ns,
-                               const WhyAway& why_away)
+DurableJournal::DurableJournal(const std::string& path, TimerQueue& timers, Workers& workers,
+                               uint64_t lock_patience_ns, const WhyAway& why_away)
     : path_(path),
       writer_(std::make_shared<Writer>(JournalFile(path, why_away))),
-      writes_(workers.open(JobKind::kMayHang, 1)) {
+      writes_(workers.open(JobKind::kMayHang, 1)),
+      timer_(timers, [this](uint64_t now_ns) { step(now_ns); }) {
   JournalFile& file = writer_->file;
   const uint64_t until_ns = monotonic_ns() + lock_patience_ns;
   Result<void> loaded = file.load();
@@ -61,10 +62,11 @@ DurableJournal::DurableJournal(const std::string& path, Workers& workers, uint64
   copy_entries();
 }
 
-DurableJournal::DurableJournal(JournalFile loaded, Workers& workers)
+DurableJournal::DurableJournal(JournalFile loaded, TimerQueue& timers, Workers& workers)
     : path_(loaded.path()),
       writer_(std::make_shared<Writer>(std::move(loaded))),
-      writes_(workers.open(JobKind::kMayHang, 1)) {
+      writes_(workers.open(JobKind::kMayHang, 1)),
+      timer_(timers, [this](uint64_t now_ns) { step(now_ns); }) {
   copy_entries();
 }
 
@@ -93,14 +95,17 @@ void DurableJournal::put(JournalTable table, const ObjectId& key,
   OBJ_CHECK(value.size() <= kValueBytesMax);
   changes_.push_back(
       {{static_cast<uint8_t>(table), key}, std::vector<std::byte>(value.begin(), value.end())});
+  timer_.wake();
 }
 
 void DurableJournal::erase(JournalTable table, const ObjectId& key) {
   changes_.push_back({{static_cast<uint8_t>(table), key}, std::nullopt});
+  timer_.wake();
 }
 
 void DurableJournal::sync(DoneCallback done) {
   waiters_.push_back({.batch = last_batch_ + (changes_.empty() ? 0 : 1), .done = std::move(done)});
+  timer_.wake();
 }
 
 void DurableJournal::step(uint64_t now_ns) {
@@ -108,16 +113,11 @@ void DurableJournal::step(uint64_t now_ns) {
   if (retry_ns_ == 0) retry_ns_ = now_ns + kRetryPauseNs;
   if (!waiters_.empty()) answer_waiters(now_ns);
   if (changes_.empty() ? now_ns >= retry_ns_ : !is_writing()) hand_over();
+  timer_.fire_by(retry_ns_);
+  if (!waiters_.empty()) timer_.fire_by(waiters_.front().deadline_ns);
 }
 
-uint64_t DurableJournal::next_deadline_ns() const {
-  if (!changes_.empty() && !is_writing()) return 0;
-  if (waiters_.empty()) return retry_ns_;
-  if (waiters_.front().batch <= outcome_.batch) return 0;
-  return std::min({retry_ns_, waiters_.front().deadline_ns, waiters_.back().deadline_ns});
-}
-
-[[gnu::noinline]] void DurableJournal::hand_over() {
+void DurableJournal::hand_over() {
   retry_ns_ = kForeverNs;
   const auto written = std::make_shared<Outcome>();
   writes_->post(
@@ -128,10 +128,11 @@ uint64_t DurableJournal::next_deadline_ns() const {
       [this, written] {
         outcome_ = std::move(*written);
         if (!outcome_.result) retry_ns_ = 0;
+        timer_.wake();
       });
 }
 
-[[gnu::noinline]] void DurableJournal::answer_waiters(uint64_t now_ns) {
+void DurableJournal::answer_waiters(uint64_t now_ns) {
   for (auto at = waiters_.rbegin(); at != waiters_.rend() && at->deadline_ns == 0; ++at) {
     at->deadline_ns = now_ns + kTimeoutNs;
   }

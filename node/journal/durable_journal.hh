@@ -11,6 +11,7 @@
 #include <vector>
 
 #include "base/clock.hh"
+#include "base/timer_queue.hh"
 #include "base/workers.hh"
 #include "node/base/journal.hh"
 #include "node/journal/journal_file.hh"
@@ -18,10 +19,10 @@
 
 namespace obj {
 
-// Group commit: step() hands all changes that have gathered to a job, which writes them with one
+// Group commit: its timer hands all changes that have gathered to a job, which writes them with one
 // sync. One job runs at a time. A failed write is repeated every second.
 //
-// Lifetime: the workers must outlive it.
+// Lifetime: the timer queue and the workers must outlive it.
 // Threads:  the reactor thread.
 class DurableJournal : public Journal {
  public:
@@ -30,10 +31,10 @@ class DurableJournal : public Journal {
 
   // Reads the file; blocks. A file that cannot be used is logged, and fails sync(). It waits up to
   // `lock_patience_ns` for another objd, such as the one that is being restarted, to let go of it.
-  DurableJournal(const std::string& path, Workers& workers, uint64_t lock_patience_ns = 0,
-                 const WhyAway& why_away = never_away);
+  DurableJournal(const std::string& path, TimerQueue& timers, Workers& workers,
+                 uint64_t lock_patience_ns = 0, const WhyAway& why_away = never_away);
   // Takes over a file that has been read.
-  DurableJournal(JournalFile loaded, Workers& workers);
+  DurableJournal(JournalFile loaded, TimerQueue& timers, Workers& workers);
   // Waits up to 3 s for the last changes to be written.
   ~DurableJournal() override;
 
@@ -46,8 +47,6 @@ class DurableJournal : public Journal {
   void put(JournalTable table, const ObjectId& key, std::span<const std::byte> value) override;
   void erase(JournalTable table, const ObjectId& key) override;
   void sync(DoneCallback done) override;
-  void step(uint64_t now_ns) override;
-  uint64_t next_deadline_ns() const override;
 
  private:
   struct Writer;
@@ -65,6 +64,7 @@ class DurableJournal : public Journal {
 
   bool is_writing() const { return outcome_.batch < last_batch_; }
   void copy_entries();
+  void step(uint64_t now_ns);
   void hand_over();
   void answer_waiters(uint64_t now_ns);
 
@@ -80,6 +80,7 @@ class DurableJournal : public Journal {
   Outcome outcome_;
   uint64_t retry_ns_ = kForeverNs;  // 0: a write has failed, and no step() has seen it
   std::deque<Waiter> waiters_;
+  Timer timer_;
 };
 
 }  // namespace obj

@@ -18,26 +18,26 @@ FileDecisionStore::FileDecisionStore(std::vector<std::string> places, uint64_t r
       workers_(workers),
       why_away_(std::move(why_away)) {
   try_to_open();
+  if (!store_) alarm_.wake();
 }
 
 void FileDecisionStore::step(uint64_t now_ns) {
   constexpr uint64_t kRetryPauseNs = 1'000'000'000;
-  if (store_) {
-    journal_->step(now_ns);
-    if (!journal_->has_found_entries()) return store_->step(now_ns);
-    // A disk was mounted over the folder. Its decisions are in the file now, and a new epoch loads
-    // them before anybody hears of the last commit.
+  timers_.run(now_ns);
+  // A disk was mounted over the folder. Its decisions are in the file now, and a new epoch loads
+  // them before anybody hears of the last commit.
+  const bool is_outdated = store_ && journal_->has_found_entries();
+  if (is_outdated) {
     store_.reset();
     journal_.reset();
-  } else if (now_ns < retry_ns_) {
-    return;
   }
-  retry_ns_ = now_ns + kRetryPauseNs;
-  try_to_open();
-}
-
-uint64_t FileDecisionStore::next_deadline_ns() const {
-  return store_ ? std::min(journal_->next_deadline_ns(), store_->next_deadline_ns()) : retry_ns_;
+  if (store_) {
+    store_->step(now_ns);
+  } else if (is_outdated || now_ns >= retry_ns_) {
+    retry_ns_ = now_ns + kRetryPauseNs;
+    try_to_open();
+  }
+  alarm_.fire_at(store_ ? store_->next_deadline_ns() : retry_ns_);
 }
 
 void FileDecisionStore::commit(const directory::Epoch& epoch, uint64_t number,
@@ -59,7 +59,7 @@ std::expected<void, std::string> FileDecisionStore::open() {
   if (const auto read = file.load(); !read) return std::unexpected(file.describe(read.error()));
   // A link must never lead to a file that has not been made yet. A failure shows in later writes.
   if (!file.state().empty() || file.write({})) leave_links_to(path);
-  journal_.emplace(std::move(file), workers_);
+  journal_.emplace(std::move(file), timers_, workers_);
   store_.emplace(*journal_, random_);
   log::info("decisions_opened", {{"file", path}});
   return {};

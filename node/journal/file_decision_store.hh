@@ -9,6 +9,7 @@
 #include <string>
 #include <vector>
 
+#include "base/timer_queue.hh"
 #include "base/workers.hh"
 #include "directory/server/decision_store.hh"
 #include "node/journal/durable_journal.hh"
@@ -29,7 +30,7 @@ class FileDecisionStore : public directory::DecisionStore {
                     WhyAway why_away = never_away);
 
   void step(uint64_t now_ns) override;
-  uint64_t next_deadline_ns() const override;
+  uint64_t next_deadline_ns() const override { return timers_.next_ns(); }
   std::optional<directory::Lease> lease() const override {
     return store_ ? store_->lease() : std::nullopt;
   }
@@ -50,6 +51,8 @@ class FileDecisionStore : public directory::DecisionStore {
   const uint64_t random_;
   Workers& workers_;
   const WhyAway why_away_;
+  TimerQueue timers_;
+  Timer alarm_{timers_};
   std::optional<DurableJournal> journal_;
   std::optional<JournalDecisionStore> store_;
   std::string why_closed_;

@@ -33,11 +33,15 @@ JournalState take_state(Journal& journal) {
 
 }  // namespace
 
-NodeJournal::NodeJournal(const JournalPaths& paths, Workers& workers, WhyAway why_away)
-    : why_away_(std::move(why_away)), own_(paths.own, workers, paths.lock_patience_ns, why_away_) {
+NodeJournal::NodeJournal(const JournalPaths& paths, TimerQueue& timers, Workers& workers,
+                         WhyAway why_away)
+    : why_away_(std::move(why_away)),
+      own_(paths.own, timers, workers, paths.lock_patience_ns, why_away_),
+      timer_(timers, [this](uint64_t now_ns) { look_after_others(now_ns); }) {
   if (!why_refused().empty()) return;
-  if (!paths.spare.empty()) spare_.emplace(paths.spare, workers);
+  if (!paths.spare.empty()) spare_.emplace(paths.spare, timers, workers);
   load_at_start(paths.others);
+  timer_.wake();
 }
 
 // Nothing: its directory is away, or the file cannot be read.
@@ -85,6 +89,7 @@ void NodeJournal::load_at_start(const std::vector<std::string>& others) {
 // The file stays, so that the next start merges its other tables too.
 void NodeJournal::look_for_returned() {
   if (away_.empty() || std::exchange(has_looked_, true)) return;
+  timer_.wake();
   const size_t returned = std::erase_if(away_, [this](const std::string& path) {
     const auto state = read(path);
     if (!state) return false;
@@ -120,14 +125,8 @@ void NodeJournal::sync(DoneCallback done) {
   });
 }
 
-void NodeJournal::step(uint64_t now_ns) {
-  if (!merged_.empty() || !away_.empty()) look_after_others(now_ns);
-  own_.step(now_ns);
-  if (spare_) spare_->step(now_ns);
-}
-
-// By the first step, the owners of the tables have written what they merged.
-[[gnu::noinline]] void NodeJournal::look_after_others(uint64_t now_ns) {
+// By the first run of the timers, the owners of the tables have written what they merged.
+void NodeJournal::look_after_others(uint64_t now_ns) {
   for (std::string& path : std::exchange(merged_, {})) {
     own_.sync([path = std::move(path)](const Result<void>& result, const std::string&) {
       std::error_code ignored;
@@ -141,12 +140,7 @@ void NodeJournal::step(uint64_t now_ns) {
     look_for_returned();
   }
   has_looked_ = false;
-}
-
-uint64_t NodeJournal::next_deadline_ns() const {
-  if (!merged_.empty()) return 0;
-  return std::min({own_.next_deadline_ns(), spare_ ? spare_->next_deadline_ns() : kForeverNs,
-                   away_.empty() ? kForeverNs : look_ns_});
+  if (!away_.empty()) timer_.fire_by(look_ns_);
 }
 
 }  // namespace obj

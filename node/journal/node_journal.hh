@@ -11,6 +11,7 @@
 #include <string>
 #include <vector>
 
+#include "base/timer_queue.hh"
 #include "base/workers.hh"
 #include "node/base/journal.hh"
 #include "node/journal/durable_journal.hh"
@@ -22,17 +23,18 @@ namespace obj {
 // Writes to one file. It takes over the entries of the files that earlier starts have written
 // elsewhere, and copies the tables that keep deleted objects away to a spare file.
 //
-// Lifetime: the workers must outlive it.  Threads: the reactor thread.
+// Lifetime: the timer queue and the workers must outlive it.  Threads: the reactor thread.
 class NodeJournal : public Journal {
  public:
   // Reads the files; blocks.
-  NodeJournal(const JournalPaths& paths, Workers& workers, WhyAway why_away = never_away);
+  NodeJournal(const JournalPaths& paths, TimerQueue& timers, Workers& workers,
+              WhyAway why_away = never_away);
 
   // See DurableJournal.
   const std::string& why_refused() const { return own_.why_refused(); }
 
   // Reads the journals of the directories that have returned; blocks. It looks at most once
-  // between two steps, and step() calls it now and then.
+  // between two runs of the timers, and its own timer calls it now and then.
   void look_for_returned();
   // Called after such a journal was read: load() then returns its tombstones and doubts.
   void set_on_returned(std::function<void()> on_returned) { on_returned_ = std::move(on_returned); }
@@ -41,8 +43,6 @@ class NodeJournal : public Journal {
   void put(JournalTable table, const ObjectId& key, std::span<const std::byte> value) override;
   void erase(JournalTable table, const ObjectId& key) override;
   void sync(DoneCallback done) override;
-  void step(uint64_t now_ns) override;
-  uint64_t next_deadline_ns() const override;
 
  private:
   std::optional<JournalState> read(const std::string& path) const;
@@ -58,6 +58,7 @@ class NodeJournal : public Journal {
   std::function<void()> on_returned_;
   uint64_t look_ns_ = 0;
   bool has_looked_ = false;
+  Timer timer_;
 };
 
 }  // namespace obj

@@ -45,7 +45,8 @@ LifetimeIndex::Copies::iterator LifetimeIndex::find_or_add(const Object& object,
     use.copies++;
     use.newest = std::max(use.newest, key.version);
   });
-  if (!table_.admit_copy(key.scope, key.version, arrival)) late_.emplace_back(key, false);
+  table_.on_copy(key.scope);
+  if (table_.has_ended(key.scope, key.version, arrival)) late_.emplace_back(key, false);
   if (!late_.empty()) timer_.wake();
   return entry;
 }

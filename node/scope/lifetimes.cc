@@ -50,7 +50,6 @@ void Lifetimes::step(uint64_t now_ns) {
   if (!lists_.empty()) answer_lists(now_ns);
 
   timer_.fire_by(std::min(index_.next_deadline_ns(), table_.next_deadline_ns()));
-  if (alone_) timer_.fire_by(alone_->next_deadline_ns());
   if (!late_puts_.empty() && removals_ < kRemovalsMax) timer_.fire_by(remove_at_ns_);
   if (!lists_.empty()) timer_.fire_by(lists_.front().deadline_ns);
 }

@@ -13,6 +13,7 @@
 
 #include "base/timer_queue.hh"
 #include "node/base/cluster_client.hh"
+#include "node/base/ended_scopes.hh"
 #include "node/base/spilled_objects.hh"
 #include "node/scope/lifetime_index.hh"
 #include "node/scope/scope_leaders.hh"
@@ -30,7 +31,7 @@ struct LifetimeCounters {
 // Lifetime: the constructor's arguments must outlive it. What is attached must live until the last
 //           call, and be destroyed first.
 // Threads:  the reactor thread.
-class Lifetimes {
+class Lifetimes final : public EndedScopes {
  public:
   // Null: the leader has not answered in time.
   using ListReader = std::function<void(const std::vector<ScopeUses::Use>* totals)>;
@@ -40,7 +41,7 @@ class Lifetimes {
 
   // `journal` may be null.
   Lifetimes(ObjectStore& store, DeleteListener& deleter, Journal* journal, TimerQueue& timers);
-  ~Lifetimes();
+  ~Lifetimes() override;
 
   // Both before the first keep_house(). Without a directory client the node is alone.
   void attach(ColdStorage& storage, const SpilledObjects& found);
@@ -53,6 +54,14 @@ class Lifetimes {
   void list(uint64_t now_ns, ListReader done);
   // Why a request has had no answer, as a sentence.
   std::string why_unanswered() const;
+
+  void free_ended(const ObjectId& id, Version version, uint64_t size_bytes) override {
+    free({.id = id,
+          .version = version,
+          .bytes = size_bytes,
+          .has_expired = false,
+          .is_late_put = false});
+  }
 
   ScopeTable& table() { return table_; }
   const ScopeTable& table() const { return table_; }
@@ -75,6 +84,9 @@ class Lifetimes {
     ListReader done;
   };
 
+  [[nodiscard]] bool has_ended(ScopeId scope, Version version, CopyArrival arrival) const override {
+    return table_.has_ended(scope, version, arrival);
+  }
   void step(uint64_t now_ns);
   void free(const LifetimeIndex::Due& due);
   void remove_late_puts(uint64_t now_ns);

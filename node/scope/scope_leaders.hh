@@ -52,7 +52,10 @@ class ClusterScopeLeader : public ScopeLeader, private directory::TopicListener 
 class OwnScopeLeader : public ScopeLeader, private directory::ScopeNodes {
  public:
   OwnScopeLeader(ScopeTable& table, VersionClock& clock, Journal* journal, Timer& timer)
-      : table_(table), store_(open_store(journal, clock.stamp(), timer)), decisions_(*store_) {
+      : table_(table),
+        timer_(timer),
+        store_(open_store(journal, clock.stamp(), timer)),
+        decisions_(*store_) {
     decisions_.advance(clock.now_ns());
     coordinator_.emplace(static_cast<ScopeNodes&>(*this), decisions_, clock,
                          directory::ScopeCoordinator::Options{.members = {kSelf}});
@@ -64,9 +67,7 @@ class OwnScopeLeader : public ScopeLeader, private directory::ScopeNodes {
     decisions_.advance(now_ns);
     coordinator_->step();
     decisions_.commit();
-  }
-  uint64_t next_deadline_ns() const {
-    return std::min(coordinator_->next_deadline_ns(), decisions_.next_deadline_ns());
+    timer_.fire_by(std::min(coordinator_->next_deadline_ns(), decisions_.next_deadline_ns()));
   }
 
   void send(std::span<const std::byte> batch) final { coordinator_->on_message(kSelf, batch); }
@@ -87,6 +88,7 @@ class OwnScopeLeader : public ScopeLeader, private directory::ScopeNodes {
   bool is_rebuilding() const final { return false; }
 
   ScopeTable& table_;
+  Timer& timer_;
   const std::unique_ptr<directory::DecisionStore> store_;
   directory::Decisions decisions_;
   std::optional<directory::ScopeCoordinator> coordinator_;  // made once the epoch has begun

@@ -79,16 +79,20 @@ bool ScopeTable::is_lasting(ScopeId id) const {
          !needs_sync(id);
 }
 
-bool ScopeTable::admit_copy(ScopeId id, Version version, Arrival arrival) {
+void ScopeTable::on_copy(ScopeId id) {
   const auto life = lives_.find(id);
-  const bool is_live = life != lives_.end();
-  if (is_live && storage_ != nullptr && !life->second.is_in_journal) keep_in_journal(life->second);
+  if (life == lives_.end() || storage_ == nullptr || life->second.is_in_journal) return;
+  keep_in_journal(life->second);
+}
+
+bool ScopeTable::has_ended(ScopeId id, Version version, Arrival arrival) const {
   const auto found = ends_.find(id);
-  if (found == ends_.end()) return true;
+  if (found == ends_.end()) return false;
   const Ended& ended = found->second;
-  if (is_live && life->second.record.overrules(ended.end)) return true;
-  return version > ended.end.version && !ended.has_no_next_life &&
-         (arrival == Arrival::kInMemory || version > ended.late_until);
+  const auto life = lives_.find(id);
+  if (life != lives_.end() && life->second.record.overrules(ended.end)) return false;
+  return version <= ended.end.version || ended.has_no_next_life ||
+         (arrival == Arrival::kFromStorage && version <= ended.late_until);
 }
 
 // Storage may withhold this copy of the next life, and find it again.

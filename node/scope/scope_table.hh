@@ -21,6 +21,7 @@
 #include "directory/scope_message.hh"
 #include "directory/topic_batch.hh"
 #include "node/base/cold_storage.hh"
+#include "node/base/ended_scopes.hh"
 #include "node/base/journal.hh"
 #include "node/scope/scope_uses.hh"
 
@@ -56,7 +57,7 @@ class ScopeTable {
     bool is_of_own_life;
     bool was_heard;  // of that life
   };
-  enum class Arrival : uint8_t { kInMemory, kFromStorage };
+  using Arrival = CopyArrival;
 
   // `journal` may be null. `timer` must call step().
   ScopeTable(VersionClock& clock, ScopeUses& uses, Journal* journal, Timer& timer)
@@ -85,8 +86,10 @@ class ScopeTable {
   // node would take the put for one of that life.
   bool needs_sync(ScopeId id) const { return in_storage_.contains(id); }
 
-  // False: the new copy is of a life that has ended.
-  bool admit_copy(ScopeId id, Version version, Arrival arrival);
+  // The copy is of a life that has ended.
+  bool has_ended(ScopeId id, Version version, Arrival arrival) const;
+  // This node has got a copy of the scope.
+  void on_copy(ScopeId id);
   void on_spilled(ScopeId id, Version version);
 
   // Returns the request's number. The table repeats it to each new leader, until drop().

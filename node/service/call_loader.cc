@@ -212,7 +212,7 @@ void CallLoader::start_claim_timer(Call& call) {
 // A claim costs as much as the read of a small object, so a call of small objects claims none while
 // it makes progress.
 void CallLoader::claim_overdue() {
-  while (next_claim_ns() <= context_.now_ns) {
+  while (next_deadline_ns() <= context_.now_ns) {
     Call& call = *claims_.begin();
     claims_.erase(claims_.begin());
     uint64_t wants = 0;

@@ -39,7 +39,7 @@ class CallLoader final : public WantListener {
   // in docs/internals/several_nodes.md.
   void start_claim_timer(Call& call);
   void claim_overdue();
-  uint64_t next_claim_ns() const {
+  uint64_t next_deadline_ns() const {
     return claims_.empty() ? kForeverNs : claims_.begin()->claim_at_ns;
   }
 

@@ -237,10 +237,9 @@ void CreateService::advance() {
   if (admission.waiting() > 0 && !admission.needs_turn()) handle_no_room();
   update_release_doorbell();
   const bool has_more = admission.needs_turn() || context_.store.moving();  // to evict or to move
-  alarm_.cancel();
   // The workers' report starts a step. Deadlines can wait for it as long as for a scan.
-  if (context_.store.is_copying()) return alarm_.fire_by(now_ns + kRescanNs);
-  alarm_.fire_by(has_more ? now_ns : std::min(admission.next_deadline_ns(), rescan_at_ns_));
+  if (context_.store.is_copying()) return alarm_.fire_at(now_ns + kRescanNs);
+  alarm_.fire_at(has_more ? now_ns : std::min(admission.next_deadline_ns(), rescan_at_ns_));
 }
 
 void CreateService::deliver_outcomes() {

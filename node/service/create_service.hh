@@ -91,7 +91,7 @@ class CreateService : private AdmissionListener {
   Replacer& replacer_;
   Readers& readers_;
   const std::span<std::byte> arena_;
-  Timer alarm_{context_.timers, [](uint64_t) {}};  // it only ends the loop's sleep
+  Timer alarm_{context_.timers};
 
   // Exclusive puts that wait for the directory, by their ticket's tag.
   struct Claim {

@@ -139,8 +139,6 @@ void Dispatcher::advance(uint64_t now_ns) {
   context_.cached_holders.clear();
 }
 
-uint64_t Dispatcher::next_deadline_ns() const { return gets_.next_deadline_ns(); }
-
 void Dispatcher::cancel(SessionId session, const op::Cancel& cancel) {
   const RequestId target{session, cancel.target_tag};
   if (ranges_ != nullptr) ranges_->cancel(target);

@@ -93,7 +93,8 @@ class Dispatcher {
   }
   // Does what a batch of requests or a run of the timers has left to do. Call it after each.
   void advance(uint64_t now_ns);
-  uint64_t next_deadline_ns() const;
+  // Call it before the loop sleeps.
+  void set_alarm() { gets_.set_alarm(); }
 
   const ServiceCounters& counters() const { return context_.counters; }
   uint64_t evicted_primaries() const { return gets_.evicted_primaries(); }

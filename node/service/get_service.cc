@@ -294,14 +294,13 @@ void GetService::advance_calls() {
     call->has_client() ? expire(*call) : discard(*call);
   }
   if (loader_.has_changed() || admission_.needs_plan(context_.now_ns)) admit();
-  if (loader_.next_claim_ns() <= context_.now_ns) loader_.claim_overdue();
+  if (loader_.next_deadline_ns() <= context_.now_ns) loader_.claim_overdue();
 }
 
-uint64_t GetService::next_call_deadline_ns() const {
-  if (loader_.has_changed()) return context_.now_ns;
-  return std::max(context_.now_ns,
-                  std::min({calls_.next_deadline_ns(), admission_.next_deadline_ns(),
-                            loader_.next_claim_ns()}));
+void GetService::set_alarm_for_calls() {
+  if (loader_.has_changed()) return alarm_.wake();
+  alarm_.fire_at(std::min(
+      {calls_.next_deadline_ns(), admission_.next_deadline_ns(), loader_.next_deadline_ns()}));
 }
 
 [[gnu::noinline]] void GetService::admit() {

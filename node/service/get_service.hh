@@ -12,6 +12,7 @@
 #include <utility>
 #include <vector>
 
+#include "base/timer_queue.hh"
 #include "directory/limits.hh"
 #include "node/service/call_admission.hh"
 #include "node/service/call_loader.hh"
@@ -59,7 +60,7 @@ class GetService : public CallListener, public RestoreListener {
 
   // Ends calls at their deadlines, and admits others.
   void advance() { is_idle() ? admission_.on_progress() : advance_calls(); }
-  uint64_t next_deadline_ns() const { return is_idle() ? kForeverNs : next_call_deadline_ns(); }
+  void set_alarm() { is_idle() ? alarm_.cancel() : set_alarm_for_calls(); }
   const CallTable& calls() const { return calls_; }
   using LongGets = std::map<std::pair<SessionId, uint32_t>, Call*>;
   const LongGets& long_gets() const { return long_gets_; }
@@ -116,7 +117,7 @@ class GetService : public CallListener, public RestoreListener {
 
   bool is_idle() const { return calls_.is_empty() && !admission_.is_dirty(); }
   void advance_calls();
-  uint64_t next_call_deadline_ns() const;
+  void set_alarm_for_calls();
   void settle() {
     while (loader_.has_changed()) {
       if (Call* const call = loader_.take_changed()) settle(*call);
@@ -143,6 +144,7 @@ class GetService : public CallListener, public RestoreListener {
   CallTable calls_;
   CallLoader loader_;
   CallAdmission admission_;
+  Timer alarm_{context_.timers};
   Call* arriving_ = nullptr;              // a multi-get whose last request has not come
   LongGets long_gets_;                    // by session and the client's number
   std::map<SessionId, size_t> long_ids_;  // the members of each session's long gets

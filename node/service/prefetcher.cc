@@ -41,7 +41,7 @@ bool Prefetcher::on_push(const ObjectId& id, uint64_t now_ns) {
 void Prefetcher::on_ended(const Placement* copy) {
   progress_at_ns_ = context_.now_ns;
   if (copy != nullptr) unread_.add(copy->ref, context_.now_ns);
-  timer_.fire_by(!queue_.is_empty() && has_room_for_calls() ? 0 : unread_.next_look_ns());
+  timer_.fire_by(!queue_.is_empty() && has_room_for_calls() ? 0 : unread_.next_deadline_ns());
 }
 
 // Restores need no lookup, so few of them queue as calls, and clients keep taking turns.
@@ -58,7 +58,7 @@ void Prefetcher::step(uint64_t now_ns) {
   const uint64_t unread_bytes = context_.store.unread_bytes();
   if (unread_.look(now_ns)) queue_.forget_ended();
   if (context_.store.unread_bytes() < unread_bytes) context_.admission.wake();
-  timer_.fire_by(unread_.next_look_ns());
+  timer_.fire_by(unread_.next_deadline_ns());
   if (queue_.is_empty()) return;
   // A prefetch of an id that never appears holds its subscription. When such calls have used up the
   // limit for a long time, the oldest are cancelled.

@@ -17,7 +17,7 @@ void ReadAhead::add(ObjectRef copy, uint64_t now_ns) {
 }
 
 bool ReadAhead::look(uint64_t now_ns) {
-  if (now_ns < next_look_ns()) return false;
+  if (now_ns < next_deadline_ns()) return false;
   looked_at_ns_ = now_ns;
   store_.learn_uses();
   if (store_.unread_bytes() != unread_bytes_) read_at_ns_ = now_ns;

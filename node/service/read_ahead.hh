@@ -23,10 +23,10 @@ class ReadAhead : private ChangeListener {
   // A copy that is here has a reader who has yet to come. Told already: no effect.
   void add(ObjectRef copy, uint64_t now_ns);
   // Clients read without a word: finds out what they have read. REQUIRES: called at
-  // next_look_ns(); sooner, it has no effect. True: nobody has read any of it for kPatienceNs.
+  // next_deadline_ns(); sooner, it has no effect. True: nobody has read any of it for kPatienceNs.
   bool look(uint64_t now_ns);
   bool is_empty() const { return copies_.empty(); }
-  uint64_t next_look_ns() const {
+  uint64_t next_deadline_ns() const {
     return copies_.empty() ? kForeverNs : looked_at_ns_ + kLookEveryNs;
   }
 

@@ -12,30 +12,37 @@
 namespace obj {
 
 FallbackMover::FallbackMover(FallbackFile& file, ObjectStore& store, const Admission& admission,
-                             DaemonPins& pins, std::span<std::byte> arena, Workers& workers,
-                             IsStored is_stored)
+                             DaemonPins& pins, std::span<std::byte> arena, TimerQueue& timers,
+                             Workers& workers, IsStored is_stored)
     : file_(file),
       store_(store),
       admission_(admission),
       pins_(pins),
       arena_(arena),
       is_stored_(std::move(is_stored)),
-      jobs_(workers.open(JobKind::kBlocking, 2)) {}
+      alarm_(timers),
+      jobs_(workers.open(JobKind::kBlocking, 2)) {
+  alarm_.wake();
+}
 
 void FallbackMover::step(uint64_t now_ns) {
-  next_step_ns_ = std::max(retry_at_ns_, now_ns);
-  if (now_ns < retry_at_ns_) return;
+  const uint64_t next_ns = now_ns < retry_at_ns_ ? now_ns : advance(now_ns);
+  alarm_.fire_at(std::max(next_ns, retry_at_ns_));
+}
+
+// Returns when it has more to do, unless it has set retry_at_ns_.
+uint64_t FallbackMover::advance(uint64_t now_ns) {
   const bool is_used = store_.ledger().fallback.objects > 0;
-  if (is_used && file_.whole_bytes() < file_.size_bytes()) return mend(now_ns);
-  clean(now_ns);
-  if (now_ns < retry_at_ns_) return;
-  if (store_.moving()) {  // one move at a time, and the core may sleep while workers do that one
-    next_step_ns_ = now_ns + kLookEveryNs;
-    return;
+  is_used&& file_.whole_bytes() < file_.size_bytes() ? mend(now_ns) : clean(now_ns);
+  if (now_ns < retry_at_ns_) return now_ns;
+  // One move at a time, and the core may sleep while workers do that one.
+  if (store_.moving()) return now_ns + kLookEveryNs;
+  if (move_ && move_->is_read) {
+    end_move(now_ns);
+    return now_ns;
   }
-  if (move_ && move_->is_read) return end_move(now_ns);
   if (is_used && !move_ && now_ns >= look_at_ns_) begin_move(now_ns);
-  next_step_ns_ = is_used && !move_ ? look_at_ns_ : kForeverNs;
+  return is_used && !move_ ? look_at_ns_ : kForeverNs;
 }
 
 // A client has cut the file short. What lay there is lost: were it still here when somebody writes
@@ -56,7 +63,7 @@ void FallbackMover::mend(uint64_t now_ns) {
   }
   if (const auto mended = file_.make_whole(); !mended) return note_error(mended.error(), now_ns);
   // The walk over all objects is not to be had more often.
-  retry_at_ns_ = next_step_ns_ = now_ns + kRetryNs;
+  retry_at_ns_ = now_ns + kRetryNs;
 }
 
 void FallbackMover::clean(uint64_t now_ns) {
@@ -72,7 +79,7 @@ void FallbackMover::clean(uint64_t now_ns) {
   jobs_->post([&file = file_, &cleaning] { cleaning.zeroed = file.zero(cleaning.range); },
               [this] {
                 cleaning_->is_done = true;
-                next_step_ns_ = 0;
+                alarm_.wake();
               });
 }
 
@@ -94,7 +101,7 @@ void FallbackMover::begin_move(uint64_t now_ns) {
           [&file = file_, &move, offset] { move.read = file.read(offset, move.target); },
           [this] {
             move_->is_read = true;
-            next_step_ns_ = 0;
+            alarm_.wake();
           });
     }
     if (store_.is_clearing()) {
@@ -142,7 +149,7 @@ bool FallbackMover::is_unreadable(ObjectRef ref) const {
 void FallbackMover::note_error(const Error& error, uint64_t now_ns) {
   if (!is_failing_) log::error("fallback_file_fails", {{"error", error}});
   is_failing_ = true;
-  retry_at_ns_ = next_step_ns_ = now_ns + kRetryNs;
+  retry_at_ns_ = now_ns + kRetryNs;
 }
 
 }  // namespace obj

@@ -12,6 +12,7 @@
 #include <unordered_map>
 
 #include "base/clock.hh"
+#include "base/timer_queue.hh"
 #include "base/workers.hh"
 #include "node/base/daemon_pins.hh"
 #include "store/admission.hh"
@@ -34,10 +35,11 @@ class FallbackMover {
   // Whether storage has the object, whose bytes here are lost: Storage::outlives().
   using IsStored = std::function<bool(const Placement&)>;
   FallbackMover(FallbackFile& file, ObjectStore& store, const Admission& admission,
-                DaemonPins& pins, std::span<std::byte> arena, Workers& workers, IsStored is_stored);
+                DaemonPins& pins, std::span<std::byte> arena, TimerQueue& timers, Workers& workers,
+                IsStored is_stored);
 
+  // Call it in each iteration: whatever allocates or deletes may have given it work.
   void step(uint64_t now_ns);
-  uint64_t next_step_ns() const { return next_step_ns_; }
 
   const FallbackCounters& counters() const { return counters_; }
 
@@ -63,6 +65,7 @@ class FallbackMover {
     bool is_done = false;
   };
 
+  uint64_t advance(uint64_t now_ns);
   void mend(uint64_t now_ns);
   void clean(uint64_t now_ns);
   void begin_move(uint64_t now_ns);
@@ -82,7 +85,7 @@ class FallbackMover {
   std::optional<Move> move_;
   std::unordered_map<uint32_t, uint64_t> unreadable_;  // generations by slot
   uint64_t unreadable_until_ns_ = 0;
-  uint64_t next_step_ns_ = 0;
+  Timer alarm_;
   uint64_t look_at_ns_ = 0;
   uint64_t retry_at_ns_ = 0;
   bool is_failing_ = false;

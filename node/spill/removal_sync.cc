@@ -21,7 +21,7 @@ void RemovalSync::step(uint64_t now_ns) {
   }
 }
 
-uint64_t RemovalSync::next_step_ns() const {
+uint64_t RemovalSync::next_deadline_ns() const {
   if (can_advance()) return 0;
   return round_.empty() && next_round_.empty() ? kForeverNs : deadline_ns_;
 }

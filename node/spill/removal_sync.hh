@@ -25,7 +25,7 @@ class RemovalSync {
   void request(const DoneCallback& done) { next_round_.push_back(done); }
   void step(uint64_t now_ns);
   // 0: there is something to do at once.
-  uint64_t next_step_ns() const;
+  uint64_t next_deadline_ns() const;
 
  private:
   enum class Phase : uint8_t { kIdle, kWrites, kTier };

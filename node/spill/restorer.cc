@@ -293,7 +293,7 @@ void Restorer::give_up_late(uint64_t now_ns) {
   }
 }
 
-uint64_t Restorer::next_step_ns() const {
+uint64_t Restorer::next_deadline_ns() const {
   if (!orders_.empty() || arrivals_.is_busy() || !finished_.empty()) return 0;
   for (const auto& [store, source] : sources_) {
     if (source.queue.empty() || source.reading > 0) continue;

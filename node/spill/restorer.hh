@@ -82,7 +82,7 @@ class Restorer : private AdmissionListener {
 
   // Asks for memory, posts reads in the order of their places, gives up what is late.
   void step(uint64_t now_ns);
-  uint64_t next_step_ns() const;
+  uint64_t next_deadline_ns() const;
 
   void on_restored(SpillCookie cookie, const Result<void>& result);
   // The object is deleted: nobody is told of it any more. Its record may go.

@@ -8,7 +8,7 @@
 
 namespace obj {
 
-uint64_t Scrubber::next_step_ns() const {
+uint64_t Scrubber::next_deadline_ns() const {
   const uint64_t all_bytes = spilled_.totals().bytes;
   if (options_.period_ns == 0 || is_reading_ || all_bytes == 0) return kForeverNs;
   const double share = static_cast<double>(last_bytes_) / static_cast<double>(all_bytes);
@@ -18,7 +18,7 @@ uint64_t Scrubber::next_step_ns() const {
 
 void Scrubber::step(uint64_t now_ns) {
   if (last_ns_ == 0) last_ns_ = now_ns;
-  if (now_ns < next_step_ns()) return;
+  if (now_ns < next_deadline_ns()) return;
   last_ns_ = now_ns;
   if (!scrub_) take_next_record(now_ns);
   if (!scrub_) return;

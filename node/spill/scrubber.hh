@@ -30,7 +30,7 @@ class Scrubber {
       : spilled_(spilled), ranges_(ranges), options_(options), on_damage_(std::move(on_damage)) {}
 
   void step(uint64_t now_ns);
-  uint64_t next_step_ns() const;
+  uint64_t next_deadline_ns() const;
   bool is_reading(const ObjectId& id) const { return is_reading_ && scrub_->copy.id == id; }
 
  private:

@@ -46,7 +46,7 @@ void Spiller::step(const CreateSpec* waiting, uint64_t now_ns) {
   for (const Answer& answer : std::exchange(answers_, {})) {
     answer.done(answer.result, answer.result ? "" : last_error_);
   }
-  next_step_ns_ = kForeverNs;
+  next_deadline_ns_ = kForeverNs;
   if (may_write(now_ns)) {
     if (!owed_.empty()) write_owed();
     if (waiting != nullptr) relieve_create(*waiting, now_ns);
@@ -54,10 +54,10 @@ void Spiller::step(const CreateSpec* waiting, uint64_t now_ns) {
     relieve_table(now_ns);
     if (store_.withheld_count() > 0) write_withheld(now_ns);
   } else if (failing_since_ns_ != kForeverNs) {
-    next_step_ns_ = retry_at_ns_;
+    next_deadline_ns_ = retry_at_ns_;
   }
   copy_from_file(now_ns);
-  if (!answers_.empty()) next_step_ns_ = now_ns;
+  if (!answers_.empty()) next_deadline_ns_ = now_ns;
 }
 
 bool Spiller::may_write(uint64_t now_ns) const { return now_ns >= retry_at_ns_; }
@@ -95,7 +95,7 @@ void Spiller::relieve_create(const CreateSpec& waiting, uint64_t now_ns) {
   chosen_.clear();
   if (!store_.choose_unsafe(std::max<uint64_t>(wanted_bytes, 1), UINT64_MAX,
                             options_.batch_objects_max, chosen_, Admission::kEvictionsMax)) {
-    next_step_ns_ = now_ns;  // the search goes on
+    next_deadline_ns_ = now_ns;  // the search goes on
     return;
   }
   begin_chosen(true);
@@ -107,14 +107,14 @@ void Spiller::note_look(uint64_t now_ns, uint64_t& look_at_ns) {
   constexpr uint64_t kMoveNs = 500'000;  // about what another node takes to fetch a batch
   const uint64_t next_ns = now_ns + (has_diverted_ ? kMoveNs : kLookEveryNs);
   if (chosen_.empty()) look_at_ns = next_ns;
-  next_step_ns_ = std::min(next_step_ns_, next_ns);
+  next_deadline_ns_ = std::min(next_deadline_ns_, next_ns);
 }
 
 // Choosing reads everybody's pins: after a look in vain the next one waits a little. Readers do not
 // tell when they let go.
 bool Spiller::may_look(uint64_t now_ns, uint64_t look_at_ns) {
   if (now_ns >= look_at_ns) return true;
-  next_step_ns_ = std::min(next_step_ns_, look_at_ns);
+  next_deadline_ns_ = std::min(next_deadline_ns_, look_at_ns);
   return false;
 }
 
@@ -164,7 +164,7 @@ void Spiller::write_withheld(uint64_t now_ns) {
     if (find_write(placement.ref) == nullptr) begin(placement, false);
   }
   withheld_look_at_ns_ = now_ns + kLookEveryNs;
-  next_step_ns_ = std::min(next_step_ns_, withheld_look_at_ns_);
+  next_deadline_ns_ = std::min(next_deadline_ns_, withheld_look_at_ns_);
 }
 
 std::string Spiller::why_no_room() const { return waits_for_readers_ ? "" : why_stuck(); }
@@ -239,7 +239,7 @@ void Spiller::copy_from_file(uint64_t now_ns) {
     if (payload.error().code == ErrorCode::kNotFound) remove_lost(store_, writes_[cookie].ref);
     on_written(cookie, std::unexpected(payload.error()), now_ns);
   }
-  if (copies_.is_busy()) next_step_ns_ = now_ns;
+  if (copies_.is_busy()) next_deadline_ns_ = now_ns;
   repeat_writes(now_ns);
   post();
 }
@@ -262,14 +262,14 @@ bool Spiller::wait_for_room(SpillCookie cookie, uint64_t now_ns) {
   unclaimed_room_bytes_ -= std::min(unclaimed_room_bytes_, write.bytes);
   if (waiting_for_room_.empty()) repeat_at_ns_ = now_ns + options_.retry_ns;
   waiting_for_room_.push_back(cookie);
-  next_step_ns_ = 0;
+  next_deadline_ns_ = 0;
   return true;
 }
 
 void Spiller::repeat_writes(uint64_t now_ns) {
   if (waiting_for_room_.empty()) return;
   if (now_ns < repeat_at_ns_ && !tier_.are_removals_synced()) {
-    next_step_ns_ = std::min(next_step_ns_, now_ns + kLookEveryNs);
+    next_deadline_ns_ = std::min(next_deadline_ns_, now_ns + kLookEveryNs);
     return;
   }
   unclaimed_room_bytes_ = 0;
@@ -285,7 +285,7 @@ void Spiller::repeat_writes(uint64_t now_ns) {
 
 void Spiller::request(const ObjectId& id, const DoneCallback& done) {
   const auto answer = [&](Result<void> result) { answers_.push_back({done, std::move(result)}); };
-  next_step_ns_ = 0;
+  next_deadline_ns_ = 0;
   if (spilled_.find(id) != nullptr) return answer({});
   const auto sight = store_.look_up(id);
   if (!sight || !sight->sealed) {
@@ -382,7 +382,7 @@ void Spiller::count_out(const Write& write) {
 }
 
 void Spiller::look_again() {
-  next_step_ns_ = 0;
+  next_deadline_ns_ = 0;
   create_look_at_ns_ = 0;
   look_at_ns_ = 0;
 }
@@ -440,7 +440,7 @@ void Spiller::on_removed(ObjectRef ref) {
   pins_.add(ref);
   answer_all(std::exchange(write->callbacks, {}),
              std::unexpected(Error{ErrorCode::kCancelled, 0, "deleted"}));
-  next_step_ns_ = 0;
+  next_deadline_ns_ = 0;
 }
 
 }  // namespace obj

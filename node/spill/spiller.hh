@@ -71,7 +71,7 @@ class Spiller {
   // Chooses and writes what is due. `waiting`: the create that waits for memory, if one does.
   void step(const CreateSpec* waiting, uint64_t now_ns);
   // When step() has something to do though nothing happened.
-  uint64_t next_step_ns() const { return next_step_ns_; }
+  uint64_t next_deadline_ns() const { return next_deadline_ns_; }
 
   // See ColdStorage.
   void set_diversion(std::function<bool(const Placement&)> diverts) {
@@ -85,7 +85,7 @@ class Spiller {
   // A durable primary lacks its record. It is written as soon as storage works.
   void owe(const ObjectId& id) {
     owed_.push_back(id);
-    next_step_ns_ = 0;
+    next_deadline_ns_ = 0;
   }
   // All that could still be lost and is not on its way, for a clean end. How many.
   size_t request_all(Unsafe which);
@@ -197,7 +197,7 @@ class Spiller {
 
   bool is_above_ = false;        // between the watermarks, on the way down
   bool is_table_above_ = false;  // the same for the slots of the object table
-  uint64_t next_step_ns_ = kForeverNs;
+  uint64_t next_deadline_ns_ = kForeverNs;
   // When choosing is worth a try again, for a create and for the watermark: while readers hold what
   // one needs, the other may find something.
   uint64_t create_look_at_ns_ = 0;

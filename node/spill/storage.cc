@@ -23,6 +23,7 @@ Storage::Storage(const StorageParts& parts, SpillTier& tier, const StorageOption
       admission_(parts.admission),
       tier_(tier),
       listener_(parts.listener),
+      scopes_(parts.scopes),
       grace_ns_(options.grace_ns),
       lacks_a_store_(options.lacks_a_store),
       spiller_(parts.store, parts.admission, parts.pins, parts.arena, parts.fallback, parts.workers,
@@ -46,7 +47,9 @@ Storage::Storage(const StorageParts& parts, SpillTier& tier, const StorageOption
                 if (!scrubber_.is_reading(copy.id)) restorer_.count_read(copy);
               }),
       scrubber_(spilled_, ranges_, options.scrub, std::bind_front(&Storage::on_damage_found, this)),
-      removal_sync_(spiller_, tier, options.removal_timeout_ns) {
+      removal_sync_(spiller_, tier, options.removal_timeout_ns),
+      alarm_(parts.timers) {
+  alarm_.wake();
   store_.keep_only_copies(spilled_);
   store_.add_listener(*this);
 }
@@ -107,10 +110,10 @@ void Storage::step(uint64_t now_ns) {
 }
 
 // When the grace is over is for those to see who wait: they ask why_hopeless() every 10 ms.
-uint64_t Storage::next_step_ns() const {
-  if (ranges_.has_work()) return 0;
-  return std::min({spiller_.next_step_ns(), restorer_.next_step_ns(), scrubber_.next_step_ns(),
-                   removal_sync_.next_step_ns()});
+void Storage::set_alarm() {
+  if (ranges_.has_work()) return alarm_.wake();
+  alarm_.fire_at(std::min({spiller_.next_deadline_ns(), restorer_.next_deadline_ns(),
+                           scrubber_.next_deadline_ns(), removal_sync_.next_deadline_ns()}));
 }
 
 void Storage::restore(const ObjectId& id, uint64_t deadline_ns, uint64_t now_ns) {
@@ -369,6 +372,11 @@ void Storage::serve_found(const FoundRecord& record) {
     const bool is_wanted = sight->sealed && spiller_.adopt(sight->placement, record);
     if (!is_wanted) tier_.remove(record.place);
     return;
+  }
+  const SpillCopy& copy = record.copy;
+  if (is_new && scopes_ != nullptr && scopes_->covers(copy, CopyArrival::kFromStorage)) {
+    add_withheld(record);  // where only a delete finds it
+    return scopes_->free_ended(copy.id, copy.version, copy.data_bytes + copy.metadata_bytes);
   }
   found(record);
   if (!is_new) return;

@@ -20,6 +20,7 @@
 #include "base/seeded_id_hash.hh"
 #include "node/base/cold_storage.hh"
 #include "node/base/daemon_pins.hh"
+#include "node/base/ended_scopes.hh"
 #include "node/spill/range_reader.hh"
 #include "node/spill/removal_sync.hh"
 #include "node/spill/restorer.hh"
@@ -59,6 +60,7 @@ struct StorageParts {
   // The put that a primary in memory stems from, as other nodes know it.
   std::function<uint32_t(const Placement&)> origin_of;
   const FallbackFile* fallback = nullptr;  // null: there is none
+  EndedScopes* scopes = nullptr;           // null: there are none
 };
 
 // Threads: the reactor thread.
@@ -75,11 +77,10 @@ class Storage : public ColdStorage, public SpillCompletions, private ChangeListe
   // memory has is removed, unless it is about to be withheld. Before the first step().
   void pair_with_memory(bool will_withhold);
 
-  // Decides and acts. Call it after each progress() of the tier and each batch of requests, and at
-  // next_step_ns() at the latest.
+  // Decides and acts. Call it in each iteration: whatever allocates may have given it work.
   void step(uint64_t now_ns);
-  // 0: there is something to do now.
-  uint64_t next_step_ns() const;
+  // Call it before the loop sleeps.
+  void set_alarm();
 
   // Called before each record that turns up later is screened. It may remove objects.
   void set_before_found(std::function<void()> before_found) {
@@ -205,6 +206,7 @@ class Storage : public ColdStorage, public SpillCompletions, private ChangeListe
   Admission& admission_;
   SpillTier& tier_;
   RestoreListener& listener_;
+  EndedScopes* const scopes_;
   std::vector<RecordListener*> watchers_;
   RecordRecovery* recovery_ = nullptr;
   const uint64_t grace_ns_;
@@ -225,6 +227,7 @@ class Storage : public ColdStorage, public SpillCompletions, private ChangeListe
   RangeReader ranges_;
   Scrubber scrubber_;
   RemovalSync removal_sync_;
+  Timer alarm_;
 };
 
 }  // namespace obj

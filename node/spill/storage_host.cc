@@ -177,7 +177,7 @@ std::expected<std::unique_ptr<StorageHost>, std::string> StorageHost::start(
 
 StorageHost::StorageHost(std::unique_ptr<DrivenTier> tier, const StorageParts& parts,
                          const StorageOptions& options, EventSource& jobs)
-    : jobs_(jobs), tier_(std::move(tier)), storage_(parts, *tier_, options) {
+    : jobs_(jobs), tier_(std::move(tier)), storage_(parts, *tier_, options), alarm_(parts.timers) {
   tier_->set_completions(storage_);
   for (const FoundRecord& record : tier_->take_found()) storage_.found(record);
 }

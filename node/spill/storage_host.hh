@@ -10,6 +10,7 @@
 #include <vector>
 
 #include "base/reactor.hh"
+#include "base/timer_queue.hh"
 #include "node/base/config.hh"
 #include "node/base/io_driver.hh"
 #include "node/spill/storage.hh"
@@ -40,7 +41,7 @@ class StorageHost : public IoDriver {
 
   // IoDriver.
   void step(uint64_t now_ns) override { has_more_ = tier_->step(now_ns); }
-  uint64_t next_deadline_ns() override { return has_more_ ? 0 : tier_->due_ns(); }
+  void flush() override { alarm_.fire_at(has_more_ ? 0 : tier_->due_ns()); }
 
   // For a clean end: writes everything that could be lost, and tries again what fails. Blocks, up
   // to the deadline, or until the disks take nothing any more or may_go_on() says false; it is
@@ -57,6 +58,7 @@ class StorageHost : public IoDriver {
   std::unique_ptr<DrivenTier> tier_;
   std::vector<SpillDirectoryStatus> left_out_;
   Storage storage_;
+  Timer alarm_;
   bool has_more_ = false;
 };
 

@@ -30,6 +30,10 @@ TEST(TimerQueue, fires_what_is_due_by_time_and_then_by_age) {
     for (int change = 0; change < 6; change++) {
       const size_t i = random() % kTimers;
       const uint64_t at_ns = random() % 5 == 0 ? kForeverNs : now_ns + random() % 50;
+      if (random() % 3 == 0) {
+        timers[i].fire_at(due[i] = at_ns);
+        continue;
+      }
       at_ns == kForeverNs ? timers[i].cancel() : timers[i].fire_by(at_ns);
       due[i] = at_ns == kForeverNs ? at_ns : std::min(due[i], at_ns);
     }

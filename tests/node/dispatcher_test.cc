@@ -87,8 +87,9 @@ class DispatcherTest : public ::testing::Test {
     timers_.run(now_ns_);
     service_.advance(now_ns_);
   }
-  uint64_t next_deadline_ns() const {
-    return std::min(timers_.next_ns(), service_.next_deadline_ns());
+  uint64_t next_deadline_ns() {
+    service_.set_alarm();
+    return timers_.next_ns();
   }
   void ask(SessionId session, uint32_t tag, const Operation& operation, bool read_only = false) {
     service_.handle({session, read_only, staging_}, tag, operation, now_ns_);

@@ -10,7 +10,6 @@
 #include <utility>
 #include <vector>
 
-#include "base/clock.hh"
 #include "node/base/journal.hh"
 
 namespace obj {
@@ -39,7 +38,7 @@ class FakeJournal : public Journal {
   }
   void sync(DoneCallback done) override { waiting_.push_back(std::move(done)); }
 
-  void step(uint64_t /*now_ns*/) override {
+  void step() {
     if (is_stalled) return;
     if (!is_failing) write_changes();
     const Result<void> failure = std::unexpected(Error{ErrorCode::kSystem, 0, "journal"});
@@ -47,9 +46,8 @@ class FakeJournal : public Journal {
       done(is_failing ? failure : Result<void>{}, is_failing ? "the journal fails" : "");
     }
   }
-  uint64_t next_deadline_ns() const override {
-    const bool has_work = !waiting_.empty() || (!changes_.empty() && !is_failing);
-    return has_work && !is_stalled ? 0 : kForeverNs;
+  bool has_work() const {
+    return !is_stalled && (!waiting_.empty() || (!changes_.empty() && !is_failing));
   }
 
   bool is_stalled = false;

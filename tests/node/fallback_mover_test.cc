@@ -68,10 +68,11 @@ class FallbackMoverTest : public ::testing::Test {
   Admission admission{memory.store};
   DaemonPins pins{kSpillSession};
   FakeWorkers workers;
+  TimerQueue timers;
   FallbackMover mover{
-      file, memory.store, admission, pins, arena.bytes(), workers, [](const Placement&) {
-        return false;
-      }};
+      file,          memory.store, admission, pins,
+      arena.bytes(), timers,       workers,   [](const Placement&) {
+        return false; }};
   uint64_t now_ns = kSecond;
 };
 

@@ -107,12 +107,13 @@ class HungStorage : public testing::Test {
   TestStore memory_{1024, kArenaBytes};
   Admission admission_{memory_.store};
   DaemonPins pins_{kSpillSession};
-  TimerQueue timers_;
   FakeWorkers workers_;
   FakeDisk* disk_ = nullptr;
   std::unique_ptr<LocalSpill> tier_ = open();
 
  protected:
+  TimerQueue timers_;
+
   Storage storage_{{.store = memory_.store,
                     .admission = admission_,
                     .pins = pins_,
@@ -177,7 +178,8 @@ TEST_F(HungStorage, what_waits_for_it_to_be_read_gives_its_memory_back) {
   go_on(3'000);
   EXPECT_LT(storage_.restorer().reads_in_flight(), before) << "those that the disk has";
   EXPECT_EQ(storage_.restorer().wanted(), small.size());
-  EXPECT_GT(storage_.next_step_ns(), 0U) << "there is nothing to do for them";
+  storage_.set_alarm();
+  EXPECT_GT(timers_.next_ns(), 0U) << "there is nothing to do for them";
   answer();
   go_on(1000);
   for (const ObjectId& id : small) EXPECT_TRUE(news_.ids.contains(id));

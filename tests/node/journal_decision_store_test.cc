@@ -22,7 +22,7 @@ struct Started {
   }
   void run() {
     for (int i = 0; i < 3; i++, now_ns += 1'000'000'000) {
-      journal.step(now_ns);
+      journal.step();
       store.step(now_ns);
     }
   }

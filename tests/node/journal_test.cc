@@ -46,7 +46,7 @@ std::string content_of(const std::string& path) {
 class RunningJournal {
  public:
   explicit RunningJournal(const std::string& path, uint64_t lock_patience_ns = 0)
-      : journal_(path, *workers_, lock_patience_ns) {
+      : journal_(path, timers_, *workers_, lock_patience_ns) {
     EXPECT_TRUE(reactor_.add(*workers_).has_value());
   }
   DurableJournal* operator->() { return &journal_; }
@@ -63,8 +63,8 @@ class RunningJournal {
     });
     EXPECT_FALSE(answer.has_value());
     while (!answer) {
-      reactor_.run_before(journal_.next_deadline_ns());
-      journal_.step(1);  // the time stands still, so a slow disk causes no timeout
+      reactor_.run_before(timers_.next_ns());
+      timers_.run(1);  // the time stands still, so a slow disk causes no timeout
     }
     return *answer;
   }
@@ -79,6 +79,7 @@ class RunningJournal {
  private:
   Reactor reactor_ = Reactor::create().value();
   std::unique_ptr<WorkerPool> workers_ = WorkerPool::create(0).value();
+  TimerQueue timers_;
   DurableJournal journal_;
 };
 

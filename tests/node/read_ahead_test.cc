@@ -42,7 +42,7 @@ TEST_F(ReadAheadTest, gives_it_up_when_nobody_reads_and_the_store_may_evict_it_a
   for (uint64_t number = 0; number < 10; number++) bring(number, 0);
   ahead_.look(kLong);
   EXPECT_EQ(unread_bytes(), 0u);
-  EXPECT_EQ(ahead_.next_look_ns(), kForeverNs);
+  EXPECT_EQ(ahead_.next_deadline_ns(), kForeverNs);
   bring(10, kLong + 1);
   ahead_.look(2 * kLong);
   EXPECT_EQ(unread_bytes(), 1024u) << "what comes later has its own time";

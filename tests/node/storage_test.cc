@@ -127,6 +127,10 @@ struct SpillingStore {
     EXPECT_TRUE(store.seal(made->ref, 1).has_value());
     return std::nullopt;
   }
+  uint64_t next_step_ns() {
+    storage.set_alarm();
+    return timers.next_ns();
+  }
   void step(uint64_t by_ns = 0) {
     now_ns += by_ns;
     storage.step(now_ns);
@@ -317,7 +321,7 @@ TEST(Storage, what_the_disk_could_not_read_once_is_read_again) {
   test.tier.restore_error = Error{ErrorCode::kSystem, EIO, "fake"};
   EXPECT_EQ(test.tier.complete(), 1u);
   test.tier.restore_error.reset();
-  EXPECT_EQ(test.storage.next_step_ns(), 0u);
+  EXPECT_EQ(test.next_step_ns(), 0u);
   test.settle();
   EXPECT_TRUE(test.has_content(1));
   EXPECT_TRUE(test.news.failed.empty());
@@ -355,7 +359,7 @@ TEST(Storage, what_a_client_reads_is_not_chosen_and_is_a_candidate_again_on_rele
   test.settle();
   EXPECT_EQ(test.tier.writes, 0);
   test.readers.clients.release_all(1);
-  EXPECT_LT(test.storage.next_step_ns(), kForeverNs);  // nobody tells: it looks again by itself
+  EXPECT_LT(test.next_step_ns(), kForeverNs);  // nobody tells: it looks again by itself
   test.step(kSecond);
   test.settle();
   EXPECT_GT(test.tier.writes, 0);
@@ -563,7 +567,7 @@ TEST(Storage, a_restore_that_has_ended_leaves_nothing_until_its_deadline) {
   test.restore(1, test.now_ns + 2000 * kSecond);  // somebody else wants it for longer
   test.settle();
   EXPECT_TRUE(test.has_content(1));
-  EXPECT_EQ(test.storage.next_step_ns(), kForeverNs);
+  EXPECT_EQ(test.next_step_ns(), kForeverNs);
 }
 
 TEST(Storage, a_record_that_is_moved_while_its_restore_waits_is_found) {
@@ -851,7 +855,7 @@ TEST(Storage, a_restore_that_waits_for_a_full_disk_keeps_nobody_awake) {
   test.step(3 * kSecond);
   test.settle();
   EXPECT_NE(test.storage.why_hopeless(test.now_ns), "");
-  EXPECT_GT(test.storage.next_step_ns(), test.now_ns);
+  EXPECT_GT(test.next_step_ns(), test.now_ns);
 }
 
 TEST(Storage, what_is_held_in_the_reserve_stays_and_makes_room_when_let_go) {
@@ -995,7 +999,7 @@ TEST(StorageRemovalSync, ends_with_the_next_step_when_nothing_was_removed) {
   SpillingStore node(disk);
   node.storage.sync_removals(node.news.answer(1));
   EXPECT_TRUE(node.news.answers.empty());
-  EXPECT_EQ(node.storage.next_step_ns(), 0U);
+  EXPECT_EQ(node.next_step_ns(), 0U);
   node.step();
   EXPECT_EQ(node.news.answers.at(1), std::nullopt);
 }
@@ -1209,8 +1213,8 @@ class Scrubbing : public testing::Test {
   // Wakes only when storage asks for it.
   void run_for(uint64_t ns) {
     const uint64_t until_ns = node->now_ns + ns;
-    while (node->storage.next_step_ns() <= until_ns) {
-      node->step(std::max(node->storage.next_step_ns(), node->now_ns + 1) - node->now_ns);
+    while (node->next_step_ns() <= until_ns) {
+      node->step(std::max(node->next_step_ns(), node->now_ns + 1) - node->now_ns);
       node->tier.complete();
       for (const auto& done : std::exchange(others.waiting, {})) done(true);
     }

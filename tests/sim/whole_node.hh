@@ -110,6 +110,7 @@ class WholeNode {
                .reserve_bytes = options.reserve_bytes,
                .clients = clients,
                .answers = clients,
+               .timers = timers_,
                .workers = workers,
                .clock = {kWallClockStartNs + now_ns + static_cast<uint64_t>(options.clock_skew_ns),
                          now_ns},
@@ -142,6 +143,8 @@ class WholeNode {
     to_directory_.is_cut_off = to_nodes_.is_cut_off = is_cut_off;
     reads_.set_cut_off(is_cut_off);
   }
+  // It exchanges nothing with the directory, but answers reads.
+  void freeze_directory_link(bool frozen) { to_directory_.frozen = frozen; }
   // It answers no reads, but the directory still hears from it.
   void freeze_reads(bool frozen) { reads_.set_frozen(frozen); }
 
@@ -154,9 +157,10 @@ class WholeNode {
   void step(uint64_t now_ns, bool may_sleep = false) {
     if (frozen_) return;
     now_ns_ = now_ns;
-    bool has_event = !workers.is_idle();
+    bool has_event = !workers.is_idle() || journal.has_work() || reads_.in_flight() > 0;
     if (tier && tier->complete(disk_completions_max) > 0) has_event = true;
     workers.step();
+    journal.step();
     for (bool* const flag :
          {&has_request_, &to_directory_.has_event, &to_nodes_.has_event, &reads_.has_event}) {
       if (std::exchange(*flag, false)) has_event = true;
@@ -218,7 +222,6 @@ class WholeNode {
   struct Network : IoDriver {
     explicit Network(FakeReads& with) : reads(with) {}
     void step(uint64_t now_ns) override { reads.step(now_ns); }
-    uint64_t next_deadline_ns() override { return reads.in_flight() > 0 ? 0 : kForeverNs; }
     FakeReads& reads;
   };
 
@@ -262,6 +265,7 @@ class WholeNode {
   FakeJournal journal;
 
  private:
+  TimerQueue timers_;
   NodeCore core_;
 
  public:

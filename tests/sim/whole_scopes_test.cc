@@ -469,6 +469,50 @@ TEST(WholeScopes, a_put_that_races_with_the_end_goes_from_the_nodes_that_copied_
   EXPECT_TRUE(world.is_empty(1) && world.is_empty(2));
 }
 
+TEST(WholeScopes, a_copy_from_a_holder_that_missed_the_end_is_refused_and_rarely_pulled_again) {
+  World world;
+  ASSERT_EQ(world.put({1}, 1, {"job"}), Outcome::kOk);
+  ASSERT_EQ(world.call({2}, op::OpenScope{"job"}), Outcome::kOk);
+  world.cluster.step_ns = 1'000'000;
+  world.cluster.run_ms(100);
+  world.node(1).freeze_directory_link(true);
+  world.ask({3}, op::EndScope{scope_id_of("job")});
+  ASSERT_TRUE(world.cluster.run_until([&] { return world.record(2, "job") == nullptr; }, 200));
+
+  const uint32_t get = world.ask({2, 2}, op::Get{whole_id(1), 5'000, 0});
+  EXPECT_FALSE(world.cluster.run_until([&] { return world.holds(2, 1); }, 300));
+  ASSERT_TRUE(world.holds(1, 1));
+  EXPECT_EQ(world.answer({2, 2}, get), nullptr);
+  const uint64_t pulls = world.node(2).objects.pulled_bytes() / kBytes;
+  EXPECT_TRUE(pulls >= 1 && pulls <= 3) << pulls;
+
+  // The get goes on waiting, for another put.
+  world.node(1).freeze_directory_link(false);
+  ASSERT_EQ(world.put({3}, 1, {.bytes = 2 * kBytes}), Outcome::kOk);
+  const session::Completion answer = world.await({2, 2}, get).completion;
+  EXPECT_EQ(answer.outcome, Outcome::kOk);
+  EXPECT_EQ(answer.data_bytes, 2 * kBytes);
+}
+
+TEST(WholeScopes, a_record_of_an_ended_scope_is_never_served_after_a_restart) {
+  for (const bool is_disk_late : {false, true}) {
+    World world(2);
+    world.store({2}, 1, "job");
+    world.cluster.kill_node(2);
+    ASSERT_EQ(world.end({1}, "job"), Outcome::kOk);
+    world.disks[2].is_away = is_disk_late;
+    WholeNode& node = world.start(2);
+    const auto is_served = [&] { return node.storage->find(whole_id(1)) != nullptr; };
+    if (is_disk_late) {
+      world.cluster.run_ms(5'000);
+      node.tier->come_back();
+    }
+    EXPECT_FALSE(world.cluster.run_until(is_served, 5'000)) << is_disk_late;
+    EXPECT_TRUE(world.is_empty(2)) << is_disk_late;
+    EXPECT_EQ(node.lifetimes.counters().freed.bytes, kBytes) << is_disk_late;
+  }
+}
+
 TEST(WholeScopes, what_a_member_put_before_it_heard_of_the_end_is_freed_too) {
   World world;
   ASSERT_EQ(world.call({1}, op::OpenScope{.name = "job", .is_lasting = true}), Outcome::kOk);
