@@ -49,7 +49,8 @@ if cpp.get_id() == 'gcc' and get_option('optimization') in ['2', '3'] and not ge
 endif
 
 threads = dependency('threads')
-boost = dependency('boost')
+# Headers only. Meson's search for Boost would pass over those of a conda environment for the system's.
+boost = cpp.has_header('boost/intrusive/list.hpp') ? [] : dependency('boost')
 xxhash = dependency('libxxhash')
 spdlog = dependency('spdlog')
 json = dependency('nlohmann_json')
