@@ -66,6 +66,7 @@ mimalloc = get_option('b_sanitize') == 'none' ? cpp.find_library('mimalloc') : [
 
 project_root = include_directories('.')
 is_wheel = get_option('wheel')
+is_portable = get_option('portable')
 
 subdir('base')
 subdir('store')

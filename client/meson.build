@@ -65,12 +65,14 @@ obj_static_dep = declare_dependency(link_with: client_lib, include_directories: 
   dependencies: table_view_dep)
 
 obj_map = files('libobj.map')
+# A program may have loaded an older libstdc++ before it loads libobj. The map hides this copy.
+own_runtime = is_portable ? ['-static-libstdc++', '-static-libgcc'] : []
 libobj = shared_library('obj',
   link_whole: client_lib,
   dependencies: table_view_dep,
   version: meson.project_version(),
   soversion: '0',
-  link_args: '-Wl,--version-script=' + meson.current_source_dir() / 'libobj.map',
+  link_args: ['-Wl,--version-script=' + meson.current_source_dir() / 'libobj.map', own_runtime],
   link_depends: obj_map,
   install: not is_wheel)
 obj_dep = declare_dependency(link_with: libobj, include_directories: obj_headers)

@@ -12,6 +12,9 @@ if prefix != '/usr'
   library_path = ':'.join('$ORIGIN/../../../..' / get_option('libdir'), prefix / get_option('libdir'))
 endif
 
+# The stable ABI has the buffer protocol from Python 3.11 on. This needs Meson 1.3 and Cython 3.1.
+abi = is_portable ? {'limited_api': '3.11'} : {}
+
 python_package = [package_python.extension_module('_core', python_core_source,
   include_directories: obj_headers,
   link_with: libobj,
@@ -24,7 +27,8 @@ python_package = [package_python.extension_module('_core', python_core_source,
   install_rpath: library_path,
   install_dir: package_dir,
   install_tag: 'python-runtime',
-  install: true)]
+  install: true,
+  kwargs: abi)]
 
 foreach name : ['__init__.py', '_batches.py', '_core.pyi', '_daemon.py', '_draft.py', '_encoding.py',
                 '_errors.py', '_fork.py', '_listing.py', '_ref.py', '_scope.py', '_losses.py', '_rebuild.py',
