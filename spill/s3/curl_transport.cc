@@ -3,6 +3,7 @@
 
 #include <sys/epoll.h>
 #include <sys/timerfd.h>
+#include <unistd.h>
 
 #include <algorithm>
 #include <array>
@@ -47,6 +48,19 @@ Error error_of(CURLcode code) {
     case CURLE_SEND_FAIL_REWIND: return {ErrorCode::kDisconnected, 0, why};
     default: return {ErrorCode::kSystem, 0, why};
   }
+}
+
+// A libcurl that came with objd was built for another system, and does not know where this one
+// keeps its certificates. Empty: libcurl's own choice stands.
+std::string system_ca_file() {
+  const char* const built_in = ::curl_version_info(CURLVERSION_NOW)->cainfo;
+  if (built_in == nullptr || ::access(built_in, F_OK) == 0) return "";
+  // Debian, RHEL and SUSE.
+  for (const char* const path : {"/etc/ssl/certs/ca-certificates.crt",
+                                 "/etc/pki/tls/certs/ca-bundle.crt", "/etc/ssl/ca-bundle.pem"}) {
+    if (::access(path, F_OK) == 0) return path;
+  }
+  return "";
 }
 
 // Copies up to `most` bytes between `memory` and the spans, from `position` in them on. How many.
@@ -188,7 +202,7 @@ CurlTransport::CurlTransport(UniqueFd epoll, UniqueFd timer, std::string ca_file
                              CurlOptions options)
     : epoll_(std::move(epoll)),
       timer_(std::move(timer)),
-      ca_file_(std::move(ca_file)),
+      ca_file_(ca_file.empty() ? system_ca_file() : std::move(ca_file)),
       options_(std::move(options)),
       multi_(::curl_multi_init()) {
   OBJ_CHECK(multi_ != nullptr);
