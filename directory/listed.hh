@@ -16,8 +16,9 @@ namespace obj::directory {
 struct ListRequest {
   uint64_t tag = 0;
   ListQuery query{};
+  bool wants_flush = false;  // the page is to show the puts that have returned on any node
 
-  static auto fields(auto& m) { return std::tie(m.tag, m.query); }
+  static auto fields(auto& m) { return std::tie(m.tag, m.query, m.wants_flush); }
 };
 
 struct ListAnswer {
@@ -25,9 +26,10 @@ struct ListAnswer {
   bool is_rebuilding = false;
   ListPage page{};                // empty while the directory rebuilds
   bool knows_delimiters = false;  // an older directory ignores ListQuery::delimiter
+  bool has_flushed = false;       // or has waited long enough for a member
 
   static auto fields(auto& m) {
-    return std::tie(m.tag, m.is_rebuilding, m.page, m.knows_delimiters);
+    return std::tie(m.tag, m.is_rebuilding, m.page, m.knows_delimiters, m.has_flushed);
   }
 };
 

@@ -79,7 +79,8 @@ DirectoryServer::DirectoryServer(MessageTransport& transport, const DirectoryOpt
   add_service<ProgressService>(Topic::kProgress);
   if (options.memory_limit != nullptr) add_service<RoomService>(Topic::kRoom);
   const auto& replicas = add_service<ReplicationService>(Topic::kReplicas, seed);
-  add_service<NameService>(Topic::kNames, started, losses_->missing(), replicas.reconciler());
+  add_service<NameService>(Topic::kNames, started, losses_->missing(), replicas.reconciler(),
+                           members);
   begin_epoch();
 }
 

@@ -9,13 +9,18 @@
 
 #include "base/fields.hh"
 #include "base/name_pages.hh"
-#include "directory/listed.hh"
 
 namespace obj::directory {
 
 NameService::NameService(DirectoryState& state, NodeChannel& nodes, uint64_t epoch,
-                         MissingObjects& missing, const replication::Reconciler& reconciler)
-    : state_(state), nodes_(nodes), epoch_(epoch), missing_(missing), reconciler_(reconciler) {
+                         MissingObjects& missing, const replication::Reconciler& reconciler,
+                         MemberService& members)
+    : state_(state),
+      nodes_(nodes),
+      epoch_(epoch),
+      missing_(missing),
+      reconciler_(reconciler),
+      members_(members) {
   state_.add_observer(*this);
 }
 
@@ -29,7 +34,26 @@ void NameService::on_copy_changed(const LocationChange& change, ChangeCause /*ca
   }
 }
 
-void NameService::step(uint64_t /*now_ns*/) {
+void NameService::on_disconnected(NodeId node) {
+  std::erase_if(waiting_, [node](const Waiting& each) { return each.node == node; });
+}
+
+uint64_t NameService::next_answer_ns() const {
+  if (waiting_.empty()) return kForeverNs;
+  const Waiting& first = waiting_.front();
+  return members_.is_flushed(first.round) ? 0 : first.deadline_ns;
+}
+
+uint64_t NameService::next_deadline_ns() const {
+  return doubtful_.empty() ? next_answer_ns() : state_.now_ns();
+}
+
+void NameService::step(uint64_t now_ns) {
+  if (next_answer_ns() <= now_ns) {
+    const Waiting first = std::move(waiting_.front());
+    waiting_.pop_front();
+    answer(first.node, first.request, true);
+  }
   for (uint32_t visits = 0; visits < kVisitsMax && !doubtful_.empty(); visits++) {
     const AttributesRef gone = std::move(doubtful_.front());
     doubtful_.pop_front();
@@ -39,13 +63,29 @@ void NameService::step(uint64_t /*now_ns*/) {
 }
 
 bool NameService::on_message(NodeId from, std::span<const std::byte> message) {
-  const auto request = decode_record<ListRequest>(message);
+  auto request = decode_record<ListRequest>(message);
   if (!request) return false;
-  ListAnswer answer{
-      .tag = request->tag, .is_rebuilding = state_.rebuilding(), .knows_delimiters = true};
-  if (!answer.is_rebuilding) answer.page = page_of(request->query);
-  nodes_.send(from, Topic::kNames, encode_record(answer).bytes());
+  const uint64_t round = request->wants_flush && can_flush_for(from) ? members_.flush() : 0;
+  if (round == 0) {
+    answer(from, *request, false);
+  } else {
+    waiting_.push_back({from, std::move(*request), round, state_.now_ns() + kFlushPatienceNs});
+  }
   return true;
+}
+
+bool NameService::can_flush_for(NodeId node) const {
+  return state_.is_leading() && state_.members().is_present(node) && !state_.rebuilding() &&
+         waiting_.size() < kWaitingMax;
+}
+
+void NameService::answer(NodeId node, const ListRequest& request, bool has_flushed) {
+  ListAnswer reply{.tag = request.tag,
+                   .is_rebuilding = state_.rebuilding(),
+                   .knows_delimiters = true,
+                   .has_flushed = has_flushed};
+  if (!reply.is_rebuilding) reply.page = page_of(request.query);
+  nodes_.send(node, Topic::kNames, encode_record(reply).bytes());
 }
 
 ListPage NameService::page_of(const ListQuery& query) {

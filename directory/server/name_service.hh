@@ -9,16 +9,18 @@
 
 #include "base/listing.hh"
 #include "base/name_index.hh"
+#include "directory/listed.hh"
 #include "directory/server/directory_service.hh"
 #include "directory/server/directory_state.hh"
+#include "directory/server/member_service.hh"
 #include "directory/server/missing_objects.hh"
 #include "directory/server/object_observer.hh"
 #include "directory/server/reconciler.hh"
 
 namespace obj::directory {
 
-// Keeps the names in order, and asks the table for everything else. It remembers nothing of a
-// listing: the cursor comes with each query.
+// Keeps the names in order, and asks the table for everything else. It remembers nothing between
+// two pages: the cursor comes with each query. A first page waits for a flush.
 //
 // Threads: the directory's reactor thread.
 // Limits:  16 bytes for each name. A step, and each part of a page, visits at most kVisitsMax
@@ -26,17 +28,32 @@ namespace obj::directory {
 class NameService : public DirectoryService, private ObjectObserver {
  public:
   static constexpr uint32_t kVisitsMax = 2048;
+  // A member that has stopped delays a listing by so much, until it is absent.
+  static constexpr uint64_t kFlushPatienceNs = 250'000'000;
 
   NameService(DirectoryState& state, NodeChannel& nodes, uint64_t epoch, MissingObjects& missing,
-              const replication::Reconciler& reconciler);
+              const replication::Reconciler& reconciler, MemberService& members);
 
   bool on_message(NodeId from, std::span<const std::byte> message) override;
+  void on_connected(const NodeRef& node) override { on_disconnected(node.node); }
+  void on_disconnected(NodeId node) override;
+  void on_epoch() override { waiting_.clear(); }
   void step(uint64_t now_ns) override;
-  uint64_t next_deadline_ns() const override {
-    return doubtful_.empty() ? kForeverNs : state_.now_ns();
-  }
+  uint64_t next_deadline_ns() const override;
 
  private:
+  static constexpr size_t kWaitingMax = 4096;
+
+  struct Waiting {
+    NodeId node;
+    ListRequest request;
+    uint64_t round;
+    uint64_t deadline_ns;
+  };
+
+  [[nodiscard]] bool can_flush_for(NodeId node) const;
+  [[nodiscard]] uint64_t next_answer_ns() const;
+  void answer(NodeId node, const ListRequest& request, bool has_flushed);
   void on_copy_changed(const LocationChange& change, ChangeCause cause) override;
   ListPage page_of(const ListQuery& query);
   bool is_selected(const ListQuery& query, const ObjectId& id) const;
@@ -49,6 +66,8 @@ class NameService : public DirectoryService, private ObjectObserver {
   const uint64_t epoch_;
   MissingObjects& missing_;
   const replication::Reconciler& reconciler_;
+  MemberService& members_;
+  std::deque<Waiting> waiting_;  // by round and by deadline
   // Every name that the table shows, and those in doubtful_. They share the table's memory.
   NameIndex names_;
   std::deque<AttributesRef> doubtful_;  // a copy has gone, and it may have been the last

@@ -19,8 +19,7 @@ void ClusterListing::list(const ListQuery& query, uint64_t now_ns, Done done) {
     return done({.error = "too many listings wait for the directory: try again"});
   }
   const bool is_new = query.from.epoch == 0;
-  pending_.add({query, std::move(done), is_new ? now_ns + kOwnReportsNs : 0}, now_ns + kTimeoutNs,
-               is_new ? now_ns + kReportsNs : 0);
+  pending_.add({query, std::move(done), 0, is_new}, now_ns + kTimeoutNs, 0);
 }
 
 void ClusterListing::on_due(uint64_t tag, bool is_late) {
@@ -37,7 +36,8 @@ uint64_t ClusterListing::send(uint64_t tag) {
   const Pending& pending = pending_.at(tag);
   const uint64_t now_ns = pending_.now_ns();
   if (now_ns < pending.patient_until_ns && !directory_.caught_up()) return now_ns + kReportsNs;
-  const ByteWriter out = encode_record(directory::ListRequest{tag, pending.query});
+  const ByteWriter out =
+      encode_record(directory::ListRequest{tag, pending.query, pending.wants_flush});
   const bool is_sent = directory_.send_to_queried(directory::Topic::kNames, out.bytes());
   return is_sent ? kForeverNs : now_ns + kRetryNs;
 }
@@ -45,13 +45,18 @@ uint64_t ClusterListing::send(uint64_t tag) {
 bool ClusterListing::on_topic_message(size_t /*directory*/, std::span<const std::byte> message) {
   auto answer = decode_record<directory::ListAnswer>(message);
   if (!answer) return false;
-  auto& [tag, is_rebuilding, page, knows_delimiters] = *answer;
+  auto& [tag, is_rebuilding, page, knows_delimiters, has_flushed] = *answer;
   Pending* const found = pending_.find(tag);
   if (found == nullptr) return true;  // it timed out, or was sent twice
   if (page.objects.size() > found->query.count_max) return false;
   if (is_rebuilding) {
     found->saw_rebuilding = true;
     pending_.set_due(tag, pending_.now_ns() + kRetryNs);
+    return true;
+  }
+  if (!has_flushed && std::exchange(found->wants_flush, false)) {
+    found->patient_until_ns = pending_.now_ns() + kOwnReportsNs;
+    pending_.set_due(tag, pending_.now_ns() + kReportsNs);
     return true;
   }
   if (!knows_delimiters && !found->query.delimiter.empty()) {

@@ -31,8 +31,8 @@ class ClusterListing : private directory::TopicListener {
 
  private:
   static constexpr size_t kPendingMax = 1024;
-  // Nodes collect their reports for a moment. A new listing waits this long, so that it has the
-  // puts that returned before it began.
+  // Nodes collect their reports for a moment. If the directory cannot flush them, because it is old
+  // or does not lead, a new listing waits this long.
   static constexpr uint64_t kReportsNs = 20'000'000;
   // It waits up to this long for the directory to confirm this node's own reports.
   static constexpr uint64_t kOwnReportsNs = 250'000'000;
@@ -42,6 +42,7 @@ class ClusterListing : private directory::TopicListener {
     ListQuery query;
     Done done;
     uint64_t patient_until_ns;  // for this node's reports
+    bool wants_flush;
     bool saw_rebuilding = false;
   };
 

@@ -8,6 +8,7 @@
 #include <string_view>
 
 #include "directory/delete_messages.hh"
+#include "directory/listed.hh"
 #include "directory/wire/claim_message.hh"
 #include "directory/wire/messages.hh"
 #include "tests/directory/wire_samples.hh"
@@ -217,6 +218,20 @@ TEST(Wire, skips_the_extensions_of_every_message_unless_one_is_required) {
     EXPECT_EQ(refusal(with(plain, "05 0000  86 0000")), ErrorCode::kVersion);
     EXPECT_EQ(refusal(with(plain, "05 0200 ab")), ErrorCode::kInvalid);
   }
+}
+
+TEST(Wire, golden_bytes_of_a_listing_that_flushes) {
+  const std::string query =
+      "0100000000000000 1900 00 0f00 00 00000000 0000000000000000 0000 01000000 00 0000";
+  const ListRequest request{.tag = 1, .wants_flush = true};
+  EXPECT_EQ(to_hex(encode_record(request).bytes()), to_hex(from_hex("2400" + query + "01")));
+  EXPECT_FALSE(decode_record<ListRequest>(from_hex("2300" + query)).value().wants_flush);
+  const std::string page =
+      "0100000000000000 00 1600 0000"
+      " 0f00 00 00000000 0000000000000000 0000 00 0000 01";
+  const ListAnswer answer{.tag = 1, .knows_delimiters = true, .has_flushed = true};
+  EXPECT_EQ(to_hex(encode_record(answer).bytes()), to_hex(from_hex("2300" + page + "01")));
+  EXPECT_FALSE(decode_record<ListAnswer>(from_hex("2200" + page)).value().has_flushed);
 }
 
 TEST(Wire, golden_bytes_of_a_replace) {

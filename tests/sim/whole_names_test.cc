@@ -25,7 +25,7 @@ using Names = std::vector<std::string>;
 
 class WholeNames : public testing::Test {
  protected:
-  WholeNames() {
+  explicit WholeNames(bool is_elected = false) : cluster_(1, 1, is_elected) {
     cluster_.step_ns = 1'000'000;
     for (uint32_t number = 1; number <= 3; number++) {
       cluster_.start_node(number, {.arena_bytes = 1 << 20, .slots = 2048});
@@ -90,6 +90,41 @@ TEST_F(WholeNames, pages_agree_with_a_model_while_objects_come_and_go) {
     });
     ASSERT_EQ(list(query), expected) << "round " << round;
   }
+}
+
+TEST_F(WholeNames, a_listing_waits_for_no_timer) {
+  cluster_.step_ns = 10'000;
+  put(2, "new");
+  const uint64_t began_ns = cluster_.now_ns();
+  EXPECT_EQ(list({.is_cluster = true, .prefix = "", .count_max = 9}), Names{"new"});
+  EXPECT_LT(cluster_.now_ns() - began_ns, 5'000'000U);
+}
+
+TEST_F(WholeNames, a_listing_has_the_put_of_a_slow_node_and_does_not_wait_for_a_stopped_one) {
+  const ListQuery query{.is_cluster = true, .prefix = "", .count_max = 9};
+  cluster_.node(2).freeze(true);
+  put(2, "slow");
+  cluster_.after_step = [this, thaws_ns = cluster_.now_ns() + 100'000'000] {
+    if (cluster_.now_ns() == thaws_ns) cluster_.node(2).freeze(false);
+  };
+  EXPECT_EQ(list(query), Names{"slow"});
+  cluster_.node(3).freeze(true);
+  const uint64_t began_ns = cluster_.now_ns();
+  EXPECT_EQ(list(query), Names{"slow"});
+  EXPECT_LT(cluster_.now_ns() - began_ns, directory::NameService::kFlushPatienceNs + 20'000'000);
+}
+
+class WholeElectedNames : public WholeNames {
+ protected:
+  WholeElectedNames() : WholeNames(true) {}
+};
+
+TEST_F(WholeElectedNames, a_listing_does_without_a_flush_if_no_directory_leads) {
+  cluster_.decisions().is_away = true;
+  cluster_.run_ms(10'000);
+  ASSERT_FALSE(cluster_.directory_state().is_leading());
+  put(2, "new");
+  EXPECT_EQ(list({.is_cluster = true}), Names{"new"});
 }
 
 TEST_F(WholeNames, long_names_take_several_messages_and_unnamed_objects_follow) {
