@@ -200,10 +200,12 @@ void RangeBatch::take_failure(Entry& entry, session::RangeFailure failure) {
     entry.failure = failure;
     return conclude(entry, status_of(verdict, is_final), is_final);
   }
+  const bool was_kept = verdict == RangeVerdict::kMissing || verdict == RangeVerdict::kLost;
+  const int status = was_kept && (flags_ & OBJ_RANGE_TELL_LOSS) != 0 ? OBJ_ELOST : OBJ_ENOTFOUND;
   // All of them, so that a caller who repeats only the missing ranges does not mix two puts.
   for (Entry& each : entries_of(object)) {
     each.failure = failure;
-    conclude(each, OBJ_ENOTFOUND, true);
+    conclude(each, status, true);
   }
 }
 

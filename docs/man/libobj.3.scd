@@ -291,7 +291,8 @@ or compressed object is read whole. So is one in a bucket or of release 0.1, for
 minute cost the pieces of 1 MiB that they touch.
 
 _options_ is NULL, or starts from *OBJ_RANGE_OPTIONS_INIT*. With *OBJ_RANGE_NO_WAIT* in _flags_, an object that no node has
-is OBJ_ENOTFOUND at once, in all its ranges. If _is_cancelled_ is set, the calling thread runs it with _context_ about every
+is OBJ_ENOTFOUND at once, in all its ranges. With *OBJ_RANGE_TELL_LOSS* as well, it is OBJ_ELOST if it was kept and its last
+copy is gone. If _is_cancelled_ is set, the calling thread runs it with _context_ about every
 50 ms; a result other than 0 ends the open ranges with OBJ_ECANCELLED.
 
 With *OBJ_RANGE_FROM_END*, an _offset_ that is negative as an _int64_t_ counts from the end of the object. With

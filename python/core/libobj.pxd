@@ -31,6 +31,7 @@ cdef extern from "obj/obj.h" nogil:
         OBJ_RANGE_NO_WAIT
         OBJ_RANGE_FROM_END
         OBJ_RANGE_CLIP
+        OBJ_RANGE_TELL_LOSS
         OBJ_OK
         OBJ_ENOTFOUND
         OBJ_ETIMEOUT

@@ -58,7 +58,7 @@ cdef class RangeCall(Call):
         self.kind = OTHER_CALL
         self.count = len(ranges)
         self.timeout_ms = to_ms(timeout)
-        self.flags = ((0 if waits else OBJ_RANGE_NO_WAIT)
+        self.flags = ((0 if waits else OBJ_RANGE_NO_WAIT | OBJ_RANGE_TELL_LOSS)
                       | (OBJ_RANGE_FROM_END | OBJ_RANGE_CLIP if clip else 0))
         self.array = bytearray(self.count * sizeof(obj_range))
         cdef obj_range* entries = <obj_range*><char*>self.array

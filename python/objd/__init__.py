@@ -13,7 +13,7 @@ from objd._draft import Draft
 from objd._errors import (
     ClosedError, DamagedError, DisconnectedError, Error, ExistsError, LimitError, LostError,
     NotFoundError, NotFoundInTimeError, NotOwnerError, ReadOnlyError, RefusedError,
-    ScopeEndedError, StartError,
+    NotFoundAndLostError, ScopeEndedError, StartError,
     RangeError, StoreFullError, SystemCallError, TimedOutError, TooLargeError, UnavailableError)
 from objd._listing import Entry
 from objd._lookup import Presence
@@ -30,9 +30,10 @@ __all__ = [
     "Key", "LimitError", "NotFoundError", "NotFoundInTimeError", "ReadOnlyError", "RefusedError",
     "StartError", "Store", "StoreFullError", "SystemCallError", "TimedOutError", "TooLargeError",
     "UnavailableError", "Entry", "Ref", "Scope", "ScopeEndedError", "NotOwnerError",
-    "Loss", "Losses", "LostError", "Presence", "RangeError", "Ticket", "connect", "start"]
+    "Loss", "Losses", "LostError", "Presence", "RangeError", "Ticket", "connect", "start",
+    "NotFoundAndLostError"]
 
 # Tracebacks and pickles then show the public names.
 for _exported in (AsyncStore, Draft, Entry, Ref, Scope, Store, Error, *Error.__subclasses__(),
-                  NotFoundInTimeError, Presence, TooLargeError):
+                  NotFoundAndLostError, NotFoundInTimeError, Presence, TooLargeError):
     _exported.__module__ = __name__

@@ -6,6 +6,7 @@ from typing import Any
 OK = 0
 NOT_FOUND = -1
 TIMEOUT = -2
+LOST = -17
 
 
 class Error(Exception):
@@ -86,6 +87,10 @@ class LostError(Error, OSError):
     """The last copy of a kept object is gone. The message names its node."""
 
 
+class NotFoundAndLostError(LostError, NotFoundError):
+    """A range read that waits for no put has met a lost object."""
+
+
 class RangeError(Error, IndexError):
     """A byte range goes beyond the end of its object, which has `object_size` bytes."""
 
@@ -115,7 +120,7 @@ _BY_STATUS: dict[int, type[Error]] = {
     -14: ScopeEndedError,
     -15: UnavailableError,
     -16: DamagedError,
-    -17: LostError,
+    LOST: LostError,
     -18: RangeError,
 }
 

@@ -168,9 +168,9 @@ class Read:
                 outcomes.append(_Got(*got))
                 continue
             # libobj describes only the first failure.
-            error = _errors.from_status(status, message or f"the range at {offset} was not read",
-                                        key, waited)
-            message = ""
+            text, message = message or f"the range at {offset} was not read", ""
+            error = (_errors.NotFoundAndLostError(text, key) if status == _errors.LOST and not waits
+                     else _errors.from_status(status, text, key, waited))
             if isinstance(error, _errors.RangeError):
                 error.object_size = got[0]
             outcomes.append(error)

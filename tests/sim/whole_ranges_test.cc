@@ -715,6 +715,9 @@ TEST_F(KeptRanges, a_range_of_a_lost_object_fails_when_a_get_does_and_names_the_
     EXPECT_LE(cluster.now_ns(), killed_ns + (kLossMs + 600) * kMs);
   }
   EXPECT_EQ(status_of({1, 0, 10}, 5000, false), OBJ_ENOTFOUND);
+  flags = OBJ_RANGE_TELL_LOSS;
+  EXPECT_EQ(status_of({1, 0, 10}, 5000, false), OBJ_ELOST);
+  EXPECT_EQ(status_of({99, 0, 10}, 5000, false), OBJ_ENOTFOUND);
   in_ms(20, [this] { put(kThird, 1, 500, 1); });
   expect_read({{1, 0, 500}});
   await(reader(), reader().ask(op::Delete{whole_id(2)}));

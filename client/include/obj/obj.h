@@ -319,6 +319,8 @@ struct obj_range {
 /* A range is cut to its object instead of being OBJ_ERANGE: it begins within the object, and stops
  * at its end. obj_range_bytes() tells how much was read. */
 #define OBJ_RANGE_CLIP 4u
+/* With OBJ_RANGE_NO_WAIT: a kept object whose last copy is gone is OBJ_ELOST, and not OBJ_ENOTFOUND. */
+#define OBJ_RANGE_TELL_LOSS 8u
 
 struct obj_range_options {
 	uint32_t struct_bytes;
