@@ -2,7 +2,8 @@
 """Puts lost objects again, with the functions that put(rebuild=...) was given in this process.
 
 One thread subscribes to losses at every daemon that the process has an open store for. It has
-connections of its own, so it outlives any one daemon, and reconnects to one that restarts.
+connections of its own, so it outlives any one daemon, and reconnects to one that restarts. It
+ends before a fork, since Python warns of a fork beside a thread; its subscriptions stay open.
 """
 import contextlib
 import dataclasses
@@ -29,6 +30,8 @@ _THREADS_MAX = 64
 _REPEAT_SECONDS = 1.0
 _PUT_SECONDS = 60.0
 _NODES_SECONDS = 2.0  # readers wait meanwhile, so a rebuild waits only briefly for missing nodes
+_FORK_SECONDS = 1.0
+_FORK_PAUSE_SECONDS = 0.0005
 
 _log = logging.getLogger("objd")
 
@@ -48,6 +51,8 @@ class _Rebuilder:
         self.stores: "weakref.WeakSet[Store]" = weakref.WeakSet()
         self._recipes: dict[Id, Recipe] = {}
         self._thread: threading.Thread | None = None
+        self._is_paused = False
+        self._wakeup = (-1, -1)  # a pipe, while there is a thread
         self._threads_left = threading.Semaphore(_THREADS_MAX)
         self._scopes: set[str] = set()
         # Only the thread changes these two. The keys are socket paths, with a scope for the second.
@@ -61,22 +66,63 @@ class _Rebuilder:
                 recipe.quiet_until = time.monotonic() + _REPEAT_SECONDS
             self._recipes[key] = recipe
             self._scopes.add(recipe.scope)
-            if self._thread is None:
-                self._thread = threading.Thread(target=self._run, name="objd-losses", daemon=True)
-                self._thread.start()
+            self._start()
 
     def remove(self, key: str | Id) -> None:
         if self._recipes:
             self._recipes.pop(Id.from_name(key), None)
 
+    def pause(self) -> None:
+        """Waits until the kernel has ended the thread."""
+        with self.lock:
+            self._is_paused = True
+            if self._thread is None:
+                return
+            task = f"/proc/self/task/{self._thread.native_id}"
+            os.write(self._wakeup[1], b"+")
+        end = time.monotonic() + _FORK_SECONDS
+        while os.path.exists(task) and time.monotonic() < end:
+            time.sleep(_FORK_PAUSE_SECONDS)
+
+    def resume(self) -> None:
+        with self.lock:
+            self._is_paused = False
+            if self._recipes or self._connections:
+                self._start()
+
+    def abandon(self) -> None:
+        """Closes a forked child's copies of the subscriptions."""
+        for subscription in self._subscriptions.values():
+            subscription.close()
+        self.stores.difference_update(self._connections.values())
+
+    def _start(self) -> None:
+        if self._thread is None:
+            thread = threading.Thread(target=self._run, name="objd-losses", daemon=True)
+            self._wakeup = os.pipe()
+            thread.start()
+            self._thread = thread
+
+    def _end_thread(self) -> None:
+        for descriptor in self._wakeup:
+            os.close(descriptor)
+        self._thread = None
+
     def _run(self) -> None:
+        """Reads the events at least once, so that many forks do not starve the rebuilds."""
         while self._update_subscriptions():
             by_descriptor = {each.fileno(): place for place, each in self._subscriptions.items()}
             poll = select.poll()
-            for descriptor in by_descriptor:
+            for descriptor in (*by_descriptor, self._wakeup[0]):
                 poll.register(descriptor, select.POLLIN)
             for descriptor, _ in poll.poll(_RECONNECT_SECONDS * 1000):
-                self._read_events(by_descriptor[descriptor])
+                if descriptor == self._wakeup[0]:
+                    os.read(descriptor, 1)
+                else:
+                    self._read_events(by_descriptor[descriptor])
+            with self.lock:
+                if self._is_paused:
+                    return self._end_thread()
 
     def _update_subscriptions(self) -> bool:
         """Returns False when the thread has nothing left to do."""
@@ -90,7 +136,7 @@ class _Rebuilder:
             for path in self._connections.keys() - stores.keys():
                 self._disconnect(path)
             if not stores:
-                self._thread = None
+                self._end_thread()
                 return False
             scopes = self._scopes.copy()
         for path, kind in stores.items():
@@ -160,11 +206,13 @@ _rebuilder = _Rebuilder()
 def _start_afresh() -> None:
     """A forked child rebuilds nothing of its parent's."""
     global _rebuilder
+    _rebuilder.abandon()
     stores, _rebuilder = _rebuilder.stores, _Rebuilder()
     _rebuilder.stores = stores
 
 
-os.register_at_fork(after_in_child=_start_afresh)
+os.register_at_fork(before=lambda: _rebuilder.pause(), after_in_parent=lambda: _rebuilder.resume(),
+                    after_in_child=_start_afresh)
 
 
 def register(store: "Store") -> None:

@@ -71,6 +71,9 @@ def test_a_lost_object_fails_gets_unless_its_scope_has_a_subscriber(cluster):
 
         with pytest.raises(objd.LostError, match="node 77"):
             head.get("loss/alone", DEADLINE)
+        read = head.read_ranges([("loss/never", 0, 0), ("loss/alone", 0, 0)], if_exists=True,
+                                return_exceptions=True)
+        assert [type(each) for each in read] == [objd.NotFoundError, objd.NotFoundAndLostError]
         assert select.select([losses], [], [], DEADLINE)[0]
 
         async def two_events():
@@ -100,6 +103,27 @@ def test_rebuild_needs_a_kept_object_and_a_function(store):
     with pytest.raises(TypeError, match="function"):
         store.put("a", 1, rebuild=1)
     assert "a" not in store
+
+
+def test_a_fork_finds_no_thread_of_the_rebuilds_and_they_go_on(cluster):
+    """It counts as Python 3.12 does for its warning. The hook runs after those of objd."""
+    source = """
+        import os, sys
+        os.register_at_fork(before=lambda: print(len(os.listdir("/proc/self/task"))))
+        import objd
+        doomed, head = objd.connect(sys.argv[1]), objd.connect(sys.argv[2])
+        doomed.put("forks/a", "first", rebuild=lambda: "again")
+        for _ in range(20):
+            if os.fork() == 0:
+                os._exit(0)
+            os.wait()
+        input()
+    """
+    head, start = cluster
+    with start() as doomed, support.script(source, doomed.socket, head.socket) as process:
+        assert [process.stdout.readline() for _ in range(20)] == ["1\n"] * 20
+        kill_when_known(head, doomed, "forks/", 1)
+        assert head.get("forks/a", DEADLINE) == "again"
 
 
 def test_the_example_loses_a_node_and_finishes():
