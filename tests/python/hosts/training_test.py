@@ -113,6 +113,9 @@ def test_the_example_resumes_after_the_loss_of_a_node():
         torchrun(example, "--steps=3", "--replicas=2", lost.socket, other.socket)
         os.kill(support.status(lost)["pid"], signal.SIGKILL)
         resumed = torchrun(example, "--replicas=2", head.socket, other.socket)
+    # Some versions of Gloo print lines of their own, in any order.
+    [resumed], [undisturbed] = (re.findall(r"began at step \d+; weights \w{16}", each)
+                                for each in (resumed, undisturbed))
     assert resumed == undisturbed.replace("step 0", "step 3") != undisturbed
 
 
