@@ -3,8 +3,9 @@
 
 A small file is the object of its name. A large one is a scope of its own, with unnamed parts and a
 manifest under the file's name. The scope becomes lasting just before the manifest is put, so objd
-itself frees the parts of a writer that dies. Each put of a name is a compare-and-set, so exactly
-one process replaces a manifest, and that process ends its scope.
+itself frees the parts of a writer that dies earlier. Each put of a name is a compare-and-set, so
+exactly one process replaces a manifest, and that process ends its scope. _orphans.py covers a
+process that dies between these steps.
 """
 import contextlib
 import dataclasses
@@ -17,12 +18,15 @@ import os
 import struct
 import time
 import uuid
+from collections.abc import Iterator
 from typing import Any
 
 from objd._batches import Deadline
 from objd._core import Id
-from objd._errors import Error, ExistsError, LostError, NotFoundError, ScopeEndedError
+from objd._errors import (
+    Error, ExistsError, LostError, NotFoundAndLostError, NotFoundError, ScopeEndedError)
 from objd._listing import Entry
+from objd._orphans import SCOPE_PREFIX, Intent, Orphans
 from objd._scope import Scope
 from objd._store import Store
 
@@ -30,7 +34,6 @@ PART_BYTES = 8 << 20
 MAGIC = b"\x93objdfs\0"
 # The magic number, the size of the file and of a part, and the state.
 MANIFEST = struct.Struct("<8sQQQ")
-_SCOPE_PREFIX = "objd-file-"
 _RETRY_SECONDS = 0.001
 
 
@@ -48,14 +51,17 @@ def stale(name: str) -> OSError:
     return OSError(errno.ESTALE, "the file was replaced or removed while it was open", name)
 
 
-def raise_if_lost(error: NotFoundError) -> None:
-    """A read that waits for no put calls a lost object absent, and only its message differs."""
-    if "its last copy was on" in error.args[0]:
+@contextlib.contextmanager
+def plain_losses() -> Iterator[None]:
+    """fsspec's and Zarr's callers take any KeyError for a file that was never written."""
+    try:
+        yield
+    except NotFoundAndLostError as error:
         raise LostError(error.args[0], error.key) from None
 
 
 def has_parts(entry: Entry) -> bool:
-    return (entry.scope or "").startswith(_SCOPE_PREFIX)
+    return (entry.scope or "").startswith(SCOPE_PREFIX)
 
 
 def _bytes_of(data: Any) -> memoryview:
@@ -103,19 +109,25 @@ class Files:
         return {"scope": scope, "replicas": self.replicas, "durable": self.durable,
                 "timeout": self.timeout}
 
+    @property
+    def orphans(self) -> Orphans:
+        return Orphans(self.store, self.grace, self.put_options, self._owns)
+
     def find(self, name: str) -> Version | None:
         found = self._current(name)
-        return None if found is None or found.state == State.REMOVED else found
+        if found is None or found.state != State.REMOVED:
+            return found
+        with contextlib.suppress(Error):  # the process that removes it may have died
+            self.store._end_scope(found.scope)
+        return None
 
     def need(self, name: str) -> Version:
         """Raises LostError for a lost file, which Zarr must not take for an unwritten chunk."""
         if (found := self.find(name)) is not None:
             return found
         if name:
-            try:
+            with contextlib.suppress(NotFoundError), plain_losses():
                 self.store.read_range(name, 0, 0, self.timeout, if_exists=True)
-            except NotFoundError as error:
-                raise_if_lost(error)
         raise os_error(errno.ENOENT, name)
 
     def read_into(self, file: Version, offset: int, buffer: memoryview) -> None:
@@ -170,14 +182,13 @@ class Files:
             if if_version not in (None, 0 if old and old.state == State.REMOVED else number):
                 raise os_error(errno.EEXIST, name) if if_version == 0 else stale(name)
             try:
-                self.store.put(name, data, if_version=number, **self.put_options(scope))
-                break
+                with self._ending(old, scope):
+                    self.store.put(name, data, if_version=number, **self.put_options(scope))
+                return
             except ExistsError:
                 if deadline.left() == 0:
                     raise
                 time.sleep(_RETRY_SECONDS)  # the other put may be unsealed
-        if old is not None and old.scope not in ("", scope) and old.state != State.LEAVING:
-            self._end(old.scope)
 
     def remove(self, name: str) -> bool:
         """Returns False if there is no such file."""
@@ -199,35 +210,53 @@ class Files:
 
     def move(self, source: str, target: str) -> None:
         """The source first gives up its parts, so that two names never own them."""
+        self._describe(target)  # it refuses a bad name
         while (file := self.need(source)).scope and file.state == State.WHOLE:
-            if self._mark(file, State.LEAVING):
-                self._move_manifest(file, target)
-                return
+            with self.orphans.intend(file.scope, source, target) as intent:
+                if self._mark(file, State.LEAVING) and self._move_manifest(file, target, intent):
+                    return
         self.copy(file, target)
         self._unlink(file, with_parts=False)
 
     def new_scope(self) -> Scope:
-        return self.store.scope(_SCOPE_PREFIX + uuid.uuid4().hex, grace=self.grace)
+        return self.store.scope(SCOPE_PREFIX + uuid.uuid4().hex, grace=self.grace)
 
-    def is_in(self, name: str, scope: str) -> bool:
-        return (entry := self._describe(name)) is not None and entry.scope == scope
+    @contextlib.contextmanager
+    def _ending(self, old: Version | None, new_scope: str) -> Iterator[None]:
+        """Frees the parts of `old` after a block that has replaced it."""
+        if old is None or old.scope in ("", new_scope) or old.state == State.LEAVING:
+            yield
+            return
+        with self.orphans.intend(old.scope, old.name, ends_scope=True):
+            yield
+            self.store._end_scope(old.scope)
 
-    def _move_manifest(self, file: Version, target: str) -> None:
+    def _owns(self, name: str, scope: str) -> bool | None:
+        with contextlib.suppress(FileNotFoundError):
+            if (file := self.need(name)).scope == scope:
+                return file.state == State.WHOLE or None
+        return False
+
+    def _move_manifest(self, file: Version, target: str, intent: Intent) -> bool:
+        """Returns False if the source was replaced, and its parts are being freed."""
         with self.store.scope(file.scope):
             try:
+                if not self.orphans.leave_trail(intent):
+                    return False
                 self.publish(target, file.manifest(), file.scope)
             except BaseException:
                 with contextlib.suppress(Error):
-                    if not self.is_in(target, file.scope):
-                        self._give_back(file)
+                    if self._owns(target, file.scope) is False and (left := self._left(file)):
+                        self._mark(left, State.WHOLE)
                 raise
-        if (left := self.find(file.name)) is not None and left.scope == file.scope:
+        if left := self._left(file):
             self._unlink(left, with_parts=False)
+        return True
 
-    def _give_back(self, file: Version) -> None:
+    def _left(self, file: Version) -> Version | None:
+        """What a rename has left of its source."""
         left = self.find(file.name)
-        if left is None or left.scope != file.scope or not self._mark(left, State.WHOLE):
-            self._end(file.scope)
+        return left if left is not None and left.scope == file.scope else None
 
     def _unlink(self, file: Version, with_parts: bool) -> bool:
         """Returns False if the file has changed. Unlike a delete, it spares a later put."""
@@ -245,9 +274,6 @@ class Files:
                            **self.put_options(file.scope))
             return True
         return False
-
-    def _end(self, scope: str) -> None:
-        self.store._end_scope(scope)
 
     def _current(self, name: str) -> Version | None:
         while (entry := self._describe(name)) is not None:
@@ -316,22 +342,21 @@ class Upload:
             return
         files, scope = self._files, self._scope.name
         self._put_part(self._tail)
-        files.store.scope(scope, lasting=True).close()
-        if not all(files.store.lookup(_part(scope, number) for number in range(self._parts))):
-            raise LostError("a part is gone, so the file was not written", self._name)
-        manifest = Version(self._name, 0, self._size, scope, files.part_size).manifest()
-        files.publish(self._name, manifest, scope, self._if_version)
-        self._scope.close()
-        self._scope = None
+        files.find(self._name)  # it refuses a bad name
+        with files.orphans.intend(scope, self._name), self._scope:
+            self._scope = None
+            files.store.scope(scope, lasting=True).close()
+            if not all(files.store.lookup(_part(scope, number) for number in range(self._parts))):
+                raise LostError("a part is gone, so the file was not written", self._name)
+            manifest = Version(self._name, 0, self._size, scope, files.part_size).manifest()
+            files.publish(self._name, manifest, scope, self._if_version)
 
     def discard(self) -> None:
-        """Frees the parts, unless a commit that failed has taken effect all the same."""
         self._buffer = None
         scope, self._scope = self._scope, None
         if scope is not None:
             with contextlib.closing(scope), contextlib.suppress(Error):
-                if not self._files.is_in(self._name, scope.name):
-                    scope.end()
+                scope.end()
 
     def __enter__(self) -> "Upload":
         return self
@@ -350,6 +375,7 @@ class Upload:
     def _put_part(self, rest: memoryview) -> None:
         files = self._files
         if self._scope is None:
+            files.orphans.sweep()
             self._scope = files.new_scope()
         files.store.put_buffers({_part(self._scope.name, self._parts): [self._pending(), rest]},
                                 visible=True, **files.put_options(self._scope.name))

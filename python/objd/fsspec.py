@@ -10,6 +10,7 @@ from fsspec.spec import AbstractBufferedFile, AbstractFileSystem
 
 from objd._files import PART_BYTES, Files, Upload, Version, has_parts, os_error, stale
 from objd._listing import Entry
+from objd._orphans import INTENTS
 from objd._store import Store
 
 __all__ = ["FileSystem"]
@@ -69,7 +70,7 @@ class FileSystem(AbstractFileSystem):
         entries = self._files.store.list(prefix, cluster=True, delimiter="/")
         found = [self.info(path)] if path and not entries else []
         for entry in entries:
-            if (name := str(entry.name)).rstrip("/") == path:
+            if (name := str(entry.name)).rstrip("/") == path or name == INTENTS:
                 continue
             if entry.is_prefix:
                 found.append(_directory_info(name.removesuffix("/")))
@@ -86,6 +87,8 @@ class FileSystem(AbstractFileSystem):
         found = {}
         for entry in self._files.store.iter(path and path + "/", cluster=True):
             parent, _, last = str(entry.name).rpartition("/")
+            if parent + "/" == INTENTS:
+                continue
             if last and (file := self._file_of(entry)) is not None:
                 found[file.name] = _file_info(file)
             while withdirs and parent and len(parent) >= len(path) and parent not in found:

@@ -32,7 +32,7 @@ python_package = [package_python.extension_module('_core', python_core_source,
 
 foreach name : ['__init__.py', '_batches.py', '_core.pyi', '_daemon.py', '_draft.py', '_encoding.py',
                 '_errors.py', '_fork.py', '_listing.py', '_ref.py', '_scope.py', '_losses.py', '_rebuild.py',
-                '_async_store.py', '_awaiting.py', '_ranges.py', '_writes.py', '_lookup.py',
+                '_async_store.py', '_awaiting.py', '_ranges.py', '_writes.py', '_lookup.py', '_orphans.py',
                 '_checkpoint.py', '_dataset.py', 'torch.py',
                 '_kv_link.py', '_kv_lmcache.py', '_kv_sglang.py', '_prefix_cache.py', 'kv.py', 'ray.py',
                 '_arrow.py', '_buffers.py', '_filling.py', '_registered.py', '_tensors.py',

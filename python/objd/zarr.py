@@ -12,7 +12,7 @@ from zarr.core.buffer import default_buffer_prototype
 
 from objd import _store
 from objd._errors import ExistsError, NotFoundError
-from objd._files import MAGIC, MANIFEST, Files, raise_if_lost
+from objd._files import MAGIC, MANIFEST, Files, plain_losses
 
 __all__ = ["Store"]
 
@@ -68,16 +68,18 @@ class Store(zarr.abc.store.Store):
     async def get(self, key: str, prototype: Any = None, byte_range: Any = None) -> Any:
         name, aio, timeout = self._root + key, self._files.store.aio, self._files.timeout
         await self._ensure_open()
-        try:
-            if byte_range is None:
+        head = data = None
+        if byte_range is None:
+            with contextlib.suppress(NotFoundError):
                 head = data = await aio.get_buffer(name, timeout, if_exists=True)
-            else:
-                head, data = await aio.read_ranges(
-                    [(name, 0, len(MAGIC)), (name, *_span(byte_range))], timeout, if_exists=True,
-                    clip=True)
-        except NotFoundError as error:
-            raise_if_lost(error)
-            return None
+        if head is None:  # only a range read tells a lost object from a missing one
+            try:
+                with plain_losses():
+                    head, data = await aio.read_ranges(
+                        [(name, 0, len(MAGIC)), (name, *_span(byte_range))], timeout,
+                        if_exists=True, clip=True)
+            except NotFoundError:
+                return None
         if head[:len(MAGIC)] == MAGIC:
             return await asyncio.to_thread(self.get_sync, key, prototype=prototype,
                                            byte_range=byte_range)

@@ -4,6 +4,7 @@ import contextlib
 import json
 import socket
 
+import objd
 import support
 
 
@@ -25,4 +26,5 @@ def scopes(store):
 
 
 def parts(store):
-    return {entry.id for entry in store.list(cluster=True) if entry.name is None}
+    return {entry.id for entry in store.list(cluster=True)
+            if entry.name is None and entry.id != objd.Id.from_name(f"{entry.scope}/trail")}

@@ -1,5 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 """objd:// under fsspec's own suite, the races that it misses, parts, and the hosts by URL."""
+import contextlib
 import errno
 import itertools
 import os
@@ -161,7 +162,8 @@ def test_a_rename_moves_only_the_manifest(store):
     assert store.list() == []
 
 
-@pytest.mark.parametrize("size, step", [(PART, 1), (PART, 2), *((3 * PART, n) for n in (1, 2, 3))])
+@pytest.mark.parametrize("size, step",
+                         [(PART, 1), (PART, 2), *((3 * PART, n) for n in range(1, 5))])
 def test_a_rename_beside_an_overwrite_of_its_source_loses_neither(nodes, monkeypatch, size, step):
     near, far = map(files_of, nodes)
     old, new = b"a" * size, b"b" * size
@@ -180,7 +182,7 @@ def test_a_rename_beside_an_overwrite_of_its_source_loses_neither(nodes, monkeyp
     assert not parts(nodes[0])
 
 
-@pytest.mark.parametrize("step", [1, 2, 3])
+@pytest.mark.parametrize("step", [1, 2, 3, 4])
 def test_a_killed_rename_leaves_a_whole_target_also_without_its_source(store, step):
     source = """
         import itertools, os, sys, objd.fsspec
@@ -196,10 +198,97 @@ def test_a_killed_rename_leaves_a_whole_target_also_without_its_source(store, st
     fs.pipe({"source": new, "target": old})
     with support.script(source, store.socket, str(step)) as process:
         assert process.wait(DEADLINE) == 7
-    if step < 3:
+    if step < 4:
         assert fs.cat("source") == new
         fs.rm("source")
-    assert fs.cat("*") == {"target": old if step == 1 else new}
+    assert fs.cat("*") == {"target": old if step < 3 else new}
+
+
+CHANGES = {
+    "create": lambda fs: fs.pipe_file("c", b"n" * 2 * PART),
+    "overwrite": lambda fs: fs.pipe_file("a", b"n" * 2 * PART),
+    "shrink": lambda fs: fs.pipe_file("a", b"n"),
+    "rename": lambda fs: fs.mv("a", "b"),
+    "remove": lambda fs: fs.rm_file("a")}
+
+
+def interrupt_at(step, action):
+    """Returns what to patch so that `action` precedes that call of those that change the store."""
+    calls = itertools.count(1)
+
+    def wrap(call):
+        def wrapped(*arguments, **options):
+            if next(calls) == step:
+                action()
+            return call(*arguments, **options)
+        return wrapped
+
+    return {name: wrap(getattr(objd.Store, name))
+            for name in ("put", "put_buffers", "delete", "_open_scope", "_end_scope")}
+
+
+def assert_only_files_have_parts(fs, store):
+    """It renames them first, which a stale intent must survive."""
+    found = fs.cat(names) if (names := fs.find("")) else {}
+    assert all(data in (b"n", *(each * 2 * PART for each in (b"a", b"b", b"n", b"w")))
+               for data in found.values())
+    for name in found:
+        fs.mv(name, name + ".moved")
+
+    def is_swept():
+        fs.pipe_file("next", bytes(2 * PART))
+        fs.rm_file("next")
+        return not store.list(".objd", cluster=True)
+
+    wait_until(is_swept)
+    for name, data in found.items():
+        assert fs.cat(name + ".moved") == data
+        fs.rm_file(name + ".moved")
+    wait_until(lambda: store.list(cluster=True) == [])
+
+
+@pytest.mark.parametrize("change", CHANGES)
+def test_a_process_that_dies_at_any_step_leaves_no_parts(store, change):
+    fs = files_of(store, grace=0)
+    for step in itertools.count(1):
+        fs.pipe({"a": b"a" * 2 * PART, "b": b"b" * 2 * PART})
+        if (child := os.fork()) == 0:
+            try:
+                for name, call in interrupt_at(step, lambda: os._exit(7)).items():
+                    setattr(objd.Store, name, call)
+                CHANGES[change](fs)
+                os._exit(0)
+            finally:
+                os._exit(1)
+        code = os.waitstatus_to_exitcode(os.waitpid(child, 0)[1])
+        assert_only_files_have_parts(fs, store)
+        if code != 7:
+            break
+    assert code == 0 and step > 3
+
+
+@pytest.mark.parametrize("change", CHANGES)
+@pytest.mark.parametrize("rival", ["overwrite", "rename"])
+def test_a_rival_at_any_step_leaves_whole_files_and_no_other_parts(nodes, change, rival):
+    near, far = map(files_of, nodes)
+
+    def compete():
+        steps.append(step)
+        far.pipe_file("a" if rival == "overwrite" else "w", b"w" * 2 * PART)
+        if rival == "rename" and far.exists("a"):
+            far.mv("a", "w")
+
+    steps = []
+    for step in itertools.count(1):
+        near.pipe({"a": b"a" * 2 * PART, "b": b"b" * 2 * PART})
+        with pytest.MonkeyPatch.context() as patch, contextlib.suppress(FileNotFoundError):
+            for name, call in interrupt_at(step, compete).items():
+                patch.setattr(objd.Store, name, call)
+            CHANGES[change](near)
+        assert_only_files_have_parts(near, nodes[0])
+        if step not in steps:
+            break
+    assert step > 3
 
 
 def test_a_failed_write_leaves_the_old_file_and_no_parts(store):
