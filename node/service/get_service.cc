@@ -14,13 +14,14 @@ bool is_absent(const CallMember& member) {
 }
 
 // Unlike find_sealed(), this does not count as a second use of the object.
-std::optional<Placement> peek_sealed(const ObjectStore& store, const ObjectId& id) {
+[[gnu::noinline]] std::optional<Placement> peek_sealed(const ObjectStore& store,
+                                                       const ObjectId& id) {
   const auto object = store.look_up(id);
   return object && object->sealed ? std::optional(object->placement) : std::nullopt;
 }
 
 // The same for a member. Its reference saves the search by id.
-std::optional<Placement> peek_sealed(const ObjectStore& store, const CallMember& member) {
+inline std::optional<Placement> peek_sealed(const ObjectStore& store, const CallMember& member) {
   const bool has_ref = member.state == CallMember::State::kInMemory;
   std::optional<Placement> found = has_ref ? store.sealed(member.ref) : std::nullopt;
   if (!found) found = peek_sealed(store, member.id);

@@ -21,11 +21,8 @@ class HeldAnswers : public Answers {
 
   void complete(SessionId session, const session::Completion& completion,
                 const std::string& detail) override {
-    if (completion.outcome == session::Outcome::kOk && is_moving(completion)) {
-      held_.push_back({session, completion});
-    } else {
-      answers_.complete(session, completion, detail);
-    }
+    if (store_.moving()) return complete_or_hold(session, completion, detail);
+    answers_.complete(session, completion, detail);
   }
 
   // Sends the completions whose object has arrived.
@@ -54,6 +51,15 @@ class HeldAnswers : public Answers {
     session::Completion completion;
   };
 
+  // Out of line, so that an ordinary answer passes without a stack frame.
+  [[gnu::noinline]] void complete_or_hold(SessionId session, const session::Completion& completion,
+                                          const std::string& detail) {
+    if (completion.outcome == session::Outcome::kOk && is_moving(completion)) {
+      held_.push_back({session, completion});
+    } else {
+      answers_.complete(session, completion, detail);
+    }
+  }
   bool is_moving(const session::Completion& completion) const {
     return store_.moving() == ObjectRef{completion.slot, completion.generation};
   }
