@@ -27,6 +27,7 @@ class Job:
 @dataclasses.dataclass(eq=False)
 class Call:
     kind: str  # put, delete, end (of the job's scope), get, or audit: a get after a recovery
+    # A step is a compare-and-set of a counter. Its options have the count that it wrote.
     node: int
     name: str = ""
     job: Job | None = None
@@ -81,7 +82,7 @@ class History:
             if call.name != name and call.kind != "end":
                 continue
             answer = call.kind, call.read, call.error
-            if call.kind == "put" or last.get(call.node) != answer:
+            if call.kind in {"put", "step"} or last.get(call.node) != answer:
                 lines.append((call.begin, f"    {call}"))
             last[call.node] = answer
         return "\n".join(f"{time % 1000:.3f} {line}" for time, line in sorted(lines))
@@ -93,6 +94,7 @@ BYTES = "reads give the bytes of a put"
 KEPT = "nothing is freed without a request"
 DELETED = "nothing deleted is read again"
 ONE_WINNER = "one exclusive put wins"
+NO_LOST_STEP = "a counter loses no step"
 
 
 class Promises:
@@ -123,9 +125,17 @@ class Promises:
             elif call.kind in {"get", "audit"} and call.end != NEVER:
                 found += self.check_bytes(call) or [*self.check_kept(call),
                                                     *self.check_not_deleted(call)]
-        return found
+        return found + [*self.check_steps()]
 
     # ---- the promises
+
+    def check_steps(self):
+        steps = {}
+        for step in self.history.calls:
+            if step.kind == "step" and step.is_ok and step.options:
+                other = steps.setdefault(step.options["count"], step)
+                if other is not step:
+                    yield Violation(NO_LOST_STEP, step.name, f"{step}\n    after {other}")
 
     def check_bytes(self, get):
         put = self.by_number.get(get.read)

@@ -21,6 +21,7 @@ class Site(contextlib.ExitStack):
 
     def __init__(self, nodes, directories, has_etcd, has_storage):
         super().__init__()
+        self.is_pooled = False
         self.nodes, self.hosts = range(nodes), range(nodes + directories)
         self.directories = self.hosts[nodes:]
         self.has_etcd, self.has_storage = has_etcd, has_storage
@@ -40,17 +41,20 @@ class Site(contextlib.ExitStack):
         return self.folder / f"{node}.sock"
 
     def command(self, host):
-        disk = self.folder / f"disk{host}"
+        disk = self.folder / (f"pooled{host}" if self.is_pooled and host in self.nodes
+                              else f"disk{host}")
         disk.mkdir(exist_ok=True)
         if host in self.directories:
             store = ["--etcd", self.etcd.setting] if self.etcd else ["--state-directory", disk]
             return ["objdir", "--listen", f"{Hosts.address(host)}:7462", *store,
                     "--node-loss-timeout-s", str(LOSS_S)]
         directories = ",".join(f"{Hosts.address(each)}:7462" for each in self.directories)
+        is_giver = self.is_pooled and host == 0
         return ["objd", "--socket", self.socket(host), "--node-id", str(host + 1),
                 "--listen", f"{Hosts.address(host)}:7461", "--directory", directories,
                 "--spill-directory" if self.has_storage else "--state-directory", disk,
-                "--object-store-memory", "64M", "--objects-max", "16384", "--huge-pages", "off",
+                "--object-store-memory", "4M" if is_giver else "64M",
+                "--objects-max", "16384", "--huge-pages", "off",
                 "--same-host", "off", "--transport", "ucx"]
 
     def start(self, *hosts):
@@ -59,6 +63,12 @@ class Site(contextlib.ExitStack):
                 self.processes[host] = subprocess.Popen(
                     [*Hosts.on(host), *self.command(host), "--config", "/dev/null"],
                     stdout=log, stderr=log)
+
+    def start_pooled(self):
+        """Starts all nodes again, empty and without storage. Node 0 is then small."""
+        self.kill(*self.nodes)
+        self.is_pooled, self.has_storage = True, False
+        self.start(*self.nodes)
 
     def kill(self, *hosts):
         for host in hosts:

@@ -4,7 +4,8 @@
 
 Clients on all nodes write the same names, and chaos_promises.py judges their calls. Before that,
 planted faults must make each check fire. OBJ_SEED fixes the faults and the clients' choices, but
-not the timing. objd and objdir must be on PATH.
+not the timing. Afterwards one node fills up, and faults hit its moves. objd and objdir must be on
+PATH.
 """
 import argparse
 import collections
@@ -28,6 +29,7 @@ PATIENCE_S = 60  # for what must happen; only a failing test waits that long
 SERVICE = "service returns"
 NO_CRASH = "no daemon crashes"
 HEAD = struct.Struct("<I")
+COUNTER = "counter"
 
 # What the writers of a name do. Without deletes, nothing excuses a loss.
 Habit = collections.namedtuple("Habit", "exclusive scoped deletes")
@@ -99,6 +101,16 @@ class Client:
             number, = HEAD.unpack_from(data.ljust(HEAD.size))
             call.read = number if data == value_of(number) else -1
         return self.call(Call(kind, self.node, name), action)
+
+    def count(self, name=COUNTER):
+        """A counter that was lost begins anew, and the number of that call tells it apart."""
+        def action(store, call):
+            version = store.lookup([name], timeout=2)[0].version or 0
+            first, count = store.get(name, 2, if_exists=True) if version else (call.number, 0)
+            call.options = {"count": (first, count + 1), "version": version}
+            store.put(name, (first, count + 1), timeout=2, replicas=2,
+                      durable=self.site.has_storage, if_version=version)
+        return self.call(Call("step", self.node, name), action)
 
     def audit(self, name):
         """A get that tries until it has the object, or is told that there is none."""
@@ -180,6 +192,10 @@ class Run(contextlib.ExitStack):
         name = self.any_name(dice)
         client.get(name, self.tickets.get(name) if dice.random() < 0.4 else None)
 
+    def count(self, client, dice):
+        self.stop.wait(0.05 * dice.random())
+        client.count()
+
     def work(self, step, client, dice):
         try:
             while not self.stop.wait(0.01):
@@ -250,7 +266,8 @@ class Run(contextlib.ExitStack):
         threads = [threading.Thread(target=self.work, daemon=True, args=(
             step, self.client(node), random.Random(f"{self.seed} {node} {number}")))
             for node in self.site.nodes
-            for number, step in enumerate((self.write, self.replicate, self.replicate, self.read))]
+            for number, step in enumerate(
+                (self.write, self.replicate, self.replicate, self.read, self.count))]
         if not self.recover():
             return
         for thread in threads:
@@ -277,6 +294,79 @@ class Run(contextlib.ExitStack):
             self.found.append(Violation(SERVICE, None, "a call has no answer"))
         elif is_serving and self.recover():
             self.audit()
+
+
+class PoolRun(Run):
+    """Node 0 puts five times its memory in each round, and a fault hits in mid-move."""
+    OBJECTS = 160
+    VALUE_BYTES = 128 << 10
+    VOID_S = 1.5  # by then all releases have been obeyed, or are void
+
+    def __init__(self, site, seed):
+        super().__init__(site, seed)
+        self.moved = 0
+
+    def value(self, name):
+        return hashlib.sha256(name.encode()).digest() * (self.VALUE_BYTES // 32)
+
+    def fill(self, client, stored):
+        while len(stored) < self.OBJECTS and not self.stop.is_set():
+            name = f"pooled{next(Client.numbers)}"
+            if client.call(Call("fill", 0, name), lambda store, call: store.put(
+                    call.name, self.value(call.name), timeout=2)).is_ok:
+                stored.append(name)
+
+    def kill_in_mid_move(self, victim, stored):
+        """Returns the names that only the victim can have. It is frozen first, so that the other
+        nodes can be asked what they have at its death."""
+        self.note(f"kill [{victim}]")
+        self.site.pause(victim)
+        time.sleep(self.VOID_S)
+        stores = [each.connected() for each in self.auditors if each.node != victim]
+        only = {name for name in list(stored) if not any(name in store for store in stores)}
+        self.site.kill(victim)
+        self.auditors[victim].close()
+        self.site.heal()
+        return only
+
+    def check(self, names):
+        store = self.auditors[-1].connected()
+        for name in names:
+            try:
+                if store.get_buffer(name, PATIENCE_S, if_exists=True) != self.value(name):
+                    self.found.append(Violation(chaos_promises.BYTES, name, "other bytes"))
+            except objd.Error as error:
+                self.found.append(Violation(chaos_promises.KEPT, name, str(error)))
+
+    def round(self, kind, victim):
+        stored, lost = [], set()
+        self.stop.clear()
+        with contextlib.closing(Client(self.site, self.history, 0)) as client:
+            writer = threading.Thread(target=self.fill, args=(client, stored), daemon=True)
+            writer.start()
+            enough = self.random.randrange(self.OBJECTS // 3, self.OBJECTS // 2)
+            deadline = time.monotonic() + PATIENCE_S
+            while len(stored) < enough and time.monotonic() < deadline:
+                time.sleep(0.001)
+            self.stop.set()  # its last put goes on, and waits for a move
+            if kind == "kill":
+                lost = self.kill_in_mid_move(victim, stored)
+            else:
+                self.disturb([kind], self.random.choice((0.3, 1.5)))
+            writer.join(PATIENCE_S)
+        if not self.recover():
+            return
+        survivors = [name for name in stored if name not in lost]
+        self.moved += sum(name not in self.auditors[0].connected() for name in survivors)
+        self.check(survivors)
+        self.auditors[-1].connected().delete_prefix("pooled")
+
+    def run(self, seconds):
+        deadline = time.monotonic() + seconds
+        rounds = [("kill", 0), ("kill", 1), ("pause", None), ("isolate", None)]
+        while self.recover() and not self.found and (rounds or time.monotonic() < deadline):
+            kind = self.random.choice(["kill", "kill", "pause", "isolate", "mute", "deafen"])
+            self.round(*rounds.pop() if rounds else (kind, self.random.choice(self.site.nodes)))
 
 
 # ---- planted faults: each does something else than what its history says
@@ -308,6 +398,12 @@ def plant_two_winners(run, name):
                          lambda store, call: store.put(name, value_of(call.number)))
 
 
+def plant_lost_step(run, name):
+    if (step := run.auditors[0].count(name)).is_ok:
+        run.auditors[1].call(Call("step", 1, name, options=step.options), lambda store, _: (
+            store.put(name, step.options["count"], replace=True)))
+
+
 def plant_crash(run, _):
     run.site.processes[0].kill()
     run.site.processes[0].wait()
@@ -321,6 +417,7 @@ def test_the_checks(site):
     plants = {chaos_promises.BYTES: plant_wrong_bytes, chaos_promises.KEPT: plant_loss,
               chaos_promises.DELETED: plant_idle_delete,
               chaos_promises.ONE_WINNER: plant_two_winners,
+              chaos_promises.NO_LOST_STEP: plant_lost_step,
               NO_CRASH: plant_crash, SERVICE: plant_outage}
     with Run(site, 0) as run:
         if not run.recover():
@@ -337,10 +434,9 @@ def test_the_checks(site):
     site.heal()
 
 
-def test_the_daemons(site, seed, seconds):
-    with Run(site, seed) as run:
-        run.run(seconds)
-        violations = run.violations()
+def judge(run):
+    """Ends the test at a violation. Returns the numbers of calls."""
+    violations = run.violations()
     calls = collections.Counter(call.kind + ("" if call.is_ok else " failed")
                                 for call in run.history.calls)
     print(dict(calls))
@@ -348,11 +444,31 @@ def test_the_daemons(site, seed, seconds):
         print(f"broken: {violation.promise}: {violation.what}")
     if violations:
         print(f"The history of the first:\n{run.history.text(violations[0].name)}")
-        for host in site.hosts:
-            print(f"The end of host {host}'s log:\n{site.log(host)[-3000:]}")
-        sys.exit(f"{len(violations)} violations with OBJ_SEED={seed}")
-    if min(calls[kind] for kind in ("put", "put failed", "delete", "get", "audit")) < 20:
+        for host in run.site.hosts:
+            print(f"The end of host {host}'s log:\n{run.site.log(host)[-3000:]}")
+        sys.exit(f"{len(violations)} violations with OBJ_SEED={run.seed}")
+    return calls
+
+
+def test_the_daemons(site, seed, seconds):
+    with Run(site, seed) as run:
+        run.run(seconds)
+        calls = judge(run)
+    if min(calls[kind] for kind in ("put", "put failed", "delete", "get", "audit", "step")) < 20:
         sys.exit("the clients made too few calls to show anything")
+
+
+def test_the_pool(site, seed, seconds):
+    site.start_pooled()
+    with PoolRun(site, seed) as run:
+        run.run(seconds)
+        judge(run)
+        run.check(["never put"])
+        if not run.found:
+            sys.exit(f"a planted fault was not found in the pool: {chaos_promises.KEPT}")
+    print(f"{run.moved} objects have moved")
+    if run.moved < 20:
+        sys.exit("too few objects have moved to show anything")
 
 
 def main():
@@ -372,6 +488,7 @@ def main():
         site.open()
         test_the_checks(site)
         test_the_daemons(site, seed, arguments.seconds)
+        test_the_pool(site, seed, arguments.seconds / 3)
 
 
 if __name__ == "__main__":
