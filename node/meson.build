@@ -30,8 +30,13 @@ directory_host_lib = static_library('directory_host',
 directory_host_dep = declare_dependency(link_with: directory_host_lib,
   dependencies: [base_dep, log_dep, directory_dep, listen_address_dep, ucx_dep, journal_dep, etcd_dep])
 
+process_memory_lib = static_library('process_memory',
+  'process_memory.cc',
+  dependencies: [base_dep, store_dep])
+process_memory_dep = declare_dependency(link_with: process_memory_lib, dependencies: store_dep)
+
 node_parts = [base_dep, log_dep, store_dep, pull_dep, directory_dep, spill_dep, spill_s3_dep, ucx_dep,
-              verbs_dep, shm_dep, read_router_dep, directory_host_dep]
+              verbs_dep, shm_dep, read_router_dep, directory_host_dep, process_memory_dep]
 node_lib = static_library('node',
   'cluster/claim_sender.cc',
   'cluster/claimed_copies.cc',
@@ -81,7 +86,6 @@ node_lib = static_library('node',
   'node_core.cc',
   'node_id.cc',
   'node_id_files.cc',
-  'process_memory.cc',
   'restart/adopting.cc',
   'restart/bequest.cc',
   'restart/fixed_settings.cc',

@@ -25,6 +25,21 @@ constexpr uint64_t kProgramBytes = uint64_t{16} << 20;
 // Page tables take 8 bytes for each page of 4 KiB.
 constexpr uint64_t kPageTableShare = 512;
 
+std::string limit_text(uint64_t limit_bytes, bool is_set) {
+  return "memory_limit is " + size_text(limit_bytes) +
+         (is_set ? "" : " (that of the control group or the machine)");
+}
+
+std::expected<std::unique_ptr<ProcessMemory>, std::string> open_gauge(uint64_t limit_bytes,
+                                                                      uint64_t fixed_bytes) {
+  UniqueFd statm(::open("/proc/self/statm", O_RDONLY | O_CLOEXEC));
+  if (statm.get() < 0) {
+    return std::unexpected(std::string("memory_limit needs /proc/self/statm: ") +
+                           std::strerror(errno) + "; mount /proc");
+  }
+  return std::make_unique<ProcessMemory>(std::move(statm), limit_bytes, fixed_bytes);
+}
+
 // Nothing of it grows with the objects.
 std::expected<uint64_t, std::string> fixed_bytes_of(const NodeConfig& config, uint64_t limit_bytes,
                                                     uint64_t arena_bytes) {
@@ -32,9 +47,7 @@ std::expected<uint64_t, std::string> fixed_bytes_of(const NodeConfig& config, ui
   const uint64_t own_bytes = kProgramBytes + arena_bytes / kPageTableShare;
   const uint64_t fixed_bytes = arena_bytes + table_bytes + own_bytes;
   if (fixed_bytes + MemoryLimit::kRoomBytesMin <= limit_bytes) return fixed_bytes;
-  const bool is_set = config.memory_limit_bytes > 0;
-  return std::unexpected("memory_limit is " + size_text(limit_bytes) +
-                         (is_set ? "" : " (that of the control group or the machine)") +
+  return std::unexpected(limit_text(limit_bytes, config.memory_limit_bytes > 0) +
                          ", but the arena needs " + size_text(arena_bytes) + ", the object table " +
                          size_text(table_bytes) + " and objd itself at least " +
                          size_text(own_bytes + MemoryLimit::kRoomBytesMin) +
@@ -59,12 +72,16 @@ std::expected<std::unique_ptr<ProcessMemory>, std::string> ProcessMemory::open(
   const bool is_counted = is_set || arena.page_size() == PageSize::kSystem;
   const auto fixed = fixed_bytes_of(config, limit_bytes, is_counted ? arena.bytes().size() : 0);
   if (!fixed) return std::unexpected(fixed.error());
-  UniqueFd statm(::open("/proc/self/statm", O_RDONLY | O_CLOEXEC));
-  if (statm.get() < 0) {
-    return std::unexpected(std::string("memory_limit needs /proc/self/statm: ") +
-                           std::strerror(errno) + "; mount /proc");
-  }
-  return std::make_unique<ProcessMemory>(std::move(statm), limit_bytes, *fixed);
+  return open_gauge(limit_bytes, *fixed);
+}
+
+std::expected<std::unique_ptr<ProcessMemory>, std::string> ProcessMemory::open_for_directory(
+    uint64_t limit_bytes) {
+  constexpr uint64_t kLeastBytes = kProgramBytes + MemoryLimit::kRoomBytesMin;
+  const uint64_t bytes = limit_bytes > 0 ? limit_bytes : usable_memory_bytes();
+  if (bytes >= kLeastBytes) return open_gauge(bytes, kProgramBytes);
+  return std::unexpected(limit_text(bytes, limit_bytes > 0) + ", but objdir needs at least " +
+                         size_text(kLeastBytes) + ": raise the limit");
 }
 
 // The file begins with three numbers of pages: mapped, resident, and resident with a file.

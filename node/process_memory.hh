@@ -23,6 +23,9 @@ class ProcessMemory : private MemoryGauge {
   // On failure: a sentence with cause and mend.
   static std::expected<std::unique_ptr<ProcessMemory>, std::string> open(const NodeConfig& config,
                                                                          const Arena& arena);
+  // For objdir. `limit_bytes`: 0 for that of the control group or the machine.
+  static std::expected<std::unique_ptr<ProcessMemory>, std::string> open_for_directory(
+      uint64_t limit_bytes);
 
   ProcessMemory(UniqueFd statm, uint64_t limit_bytes, uint64_t fixed_bytes)
       : statm_(std::move(statm)), limit_(*this, limit_bytes, fixed_bytes) {}

@@ -198,6 +198,7 @@ std::optional<size_t> RangeCall::next(const Room&, Order& order) {
   flight.lane = *lane;
   flight.is_copied = flight.is_back = false;
   order.data_bytes = batch_.fill(lanes[*lane], flight.pieces);
+  lanes.expect_data(*lane, order.data_bytes);
   order.kind = Order::Kind::kReadRanges;
   order.deadline_ns = deadline_ns();
   order.lane = *lane;

@@ -10,6 +10,7 @@
 #include <span>
 #include <vector>
 
+#include "client/session/first_touch.hh"
 #include "client/session/range_lane.hh"
 
 namespace obj::client {
@@ -26,7 +27,8 @@ class RangeLanes {
     std::list<const Claim*>::iterator place_ = node_.begin();
   };
 
-  explicit RangeLanes(std::span<session::RangeLane> lanes) : lanes_(lanes) {
+  explicit RangeLanes(std::span<session::RangeLane> lanes)
+      : lanes_(lanes), touched_bytes_(lanes.size()) {
     for (auto number = static_cast<uint32_t>(lanes.size()); number-- > 0;) free_.push_back(number);
   }
 
@@ -43,6 +45,12 @@ class RangeLanes {
     const uint32_t number = free_.back();
     free_.pop_back();
     return number;
+  }
+  // Call it before objd writes so many bytes of data to the lane.
+  void expect_data(uint32_t number, uint64_t bytes) {
+    if (bytes <= touched_bytes_[number]) return;
+    touched_bytes_[number] = bytes;
+    session::touch_first(std::span(lanes_[number].data).first(bytes));
   }
   void leave(Claim& claim) {
     if (claim.node_.empty()) claim.node_.splice(claim.node_.end(), queue_, claim.place_);
@@ -63,6 +71,7 @@ class RangeLanes {
   }
 
   const std::span<session::RangeLane> lanes_;
+  std::vector<uint64_t> touched_bytes_;
   std::vector<uint32_t> free_;
   std::list<const Claim*> queue_;
 };

@@ -12,6 +12,7 @@
 #include <utility>
 
 #include "base/memory_file.hh"
+#include "client/session/first_touch.hh"
 
 namespace obj::client {
 namespace {
@@ -110,6 +111,11 @@ OrStatus<SessionLink> SessionLink::establish(Greeting greeting, bool read_only) 
     return cannot_map("session segment",
                       Error{ErrorCode::kSystem, errno, "madvise(MADV_DONTFORK)"});
   }
+
+  session::touch_first(segment->bytes().subspan(
+      layout->completions_offset, layout->staging_offset - layout->completions_offset));
+  session::touch_first(segment->bytes().subspan(layout->touches_offset,
+                                                layout->pins_offset - layout->touches_offset));
 
   auto table = TableView::over(control->bytes());
   if (!table) {

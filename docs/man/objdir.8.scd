@@ -101,6 +101,10 @@ the file, and the file overrides the default.
 *--objects-max* _N_
 	The maximum number of objects. Reports of further objects are refused.
 
+*--memory-limit* auto | _SIZE_
+	All memory that objdir may use, at least 32M. Near the limit, the nodes evict objects that they may drop, and then refuse
+	puts. The default, auto, is the limit of the control group, or the machine's memory.
+
 *--subscriptions-per-peer-max* _N_
 	The maximum number of objects that one node may wait for. Default 131072.
 

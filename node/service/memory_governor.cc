@@ -85,8 +85,8 @@ bool MemoryGovernor::admits(const ObjectId& id) {
 std::string MemoryGovernor::why_refused() const {
   const uint64_t count = objects();
   if (headroom_.pressure(count) != Pressure::kFull) {
-    return "the node that runs the directory is at its memory_limit, and this node has no object "
-           "that it may drop";
+    return "the directory is at its memory_limit (that of objdir, or of the node that runs it), "
+           "and this node has no object that it may drop";
   }
   return "objd is at its memory_limit of " + size_text(limit_->limit_bytes()) +
          " with the names and records of " + std::to_string(count) +

@@ -2,6 +2,7 @@
 """Real daemons at memory_limit, objects_max and spill_capacity, judged by the kernel's counts."""
 import itertools
 import json
+import re
 import subprocess
 
 import pytest
@@ -26,8 +27,12 @@ def on_disk(folder):
 
 
 def anonymous_and_shared_mib(store):
+    return resident_mib(support.status(store)["pid"])
+
+
+def resident_mib(pid):
     """The program's code is left out: its size depends on the build, and the kernel can drop it."""
-    with open(f"/proc/{support.status(store)['pid']}/status") as lines:
+    with open(f"/proc/{pid}/status") as lines:
         return sum(int(line.split()[1]) for line in lines
                    if line.startswith(("RssAnon", "RssShmem"))) >> 10
 
@@ -83,6 +88,42 @@ def test_a_node_refuses_puts_that_the_directory_of_another_has_no_room_for():
             assert "directory is at its memory_limit" in str(error)
             assert bytes(host.get_buffer(name(stored[-1]), timeout=support.DEADLINE)) == b"x"
             assert anonymous_and_shared_mib(host) <= 112
+
+
+def test_objdir_keeps_its_limit_and_its_nodes_say_so(tmp_path):
+    log = tmp_path / "log"
+    log.touch()
+    command = ["objdir", "--config", "/dev/null", "--listen", "127.0.0.1:0", "--log-file", log]
+    refused = subprocess.run([*command, "--memory-limit", "8M"], capture_output=True, text=True,
+                             timeout=support.DEADLINE)
+    assert refused.returncode == 1 and "memory_limit is 8" in refused.stderr
+    with subprocess.Popen([*command, "--memory-limit", "64M"]) as objdir:
+        try:
+            support.wait_until(lambda: "listen=" in log.read_text())
+            address = re.search(r"listen=(\S+)", log.read_text())[1]
+            with objd.start("16M", objects_max=250_000, huge_pages="off", listen="127.0.0.1:0",
+                            directory=address) as writer:
+                writer.put("joined", 1, visible=True)
+                stored, error = fill_with_kept(writer)
+                assert "directory is at its memory_limit" in str(error) and len(stored) > 5000
+                assert resident_mib(objdir.pid) <= 48
+        finally:
+            objdir.kill()
+
+
+def test_a_client_touches_the_pages_of_its_session_before_objd_writes_them():
+    """The kernel charges them to the control group of the first."""
+    def own_segment_kib():
+        with open("/proc/self/smaps") as maps:
+            return sum(map(int, re.findall(r"objd-session.*?\nRss: +(\d+)", maps.read(), re.S)))
+
+    before = own_segment_kib()
+    with limited() as store:
+        opened = own_segment_kib()
+        assert opened - before >= 256
+        with pytest.raises(objd.NotFoundError):
+            store.read_range("absent", 0, MIB, if_exists=True)
+        assert own_segment_kib() - opened >= 1024
 
 
 def test_a_restart_that_would_pass_the_limit_is_refused():

@@ -7,6 +7,7 @@
 #include "base/log.hh"
 #include "node/directory_host.hh"
 #include "node/late_parts.hh"
+#include "node/process_memory.hh"
 #include "tools/daemon/daemon_signals.hh"
 #include "tools/daemon/log_settings.hh"
 #include "tools/daemon/manager_notice.hh"
@@ -44,7 +45,10 @@ int run(const ObjdirCommand& command, int argc, char** argv) {
   block_daemon_signals();    // UCX starts a thread
   const auto why_not = [&] { return why_too_early(command.host); };
   if (const auto end = wait_until_ready("objdir", command.start_wait_s, why_not)) return *end;
-  auto host = DirectoryHost::start(command.host);
+  const auto memory = ProcessMemory::open_for_directory(command.memory_limit_bytes);
+  DirectoryHostOptions options = command.host;
+  if (memory) options.directory.memory_limit = &(*memory)->limit();
+  auto host = memory ? DirectoryHost::start(options) : std::unexpected(memory.error());
   // Without etcd, a store that gives no lease at once cannot read its file.
   if (host && !(*host)->store().is_elected() && !(*host)->store().lease()) {
     host = std::unexpected((*host)->store().trouble());

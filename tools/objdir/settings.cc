@@ -39,6 +39,19 @@ Setting state_directory_setting(DirectoryHostOptions& host) {
           variable != nullptr ? "environment STATE_DIRECTORY" : "default"};
 }
 
+Setting memory_limit_setting(uint64_t& bytes) {
+  return {"memory_limit", "all memory of objdir: 8G, or auto (the control group's)", "auto",
+          [&bytes](const std::string& value) -> Problem {
+            bytes = 0;
+            if (trimmed(value) == "auto") return {};
+            const auto size = parse_size(value);
+            if (!size) return size.error() + "; or write auto";
+            if (*size == 0) return "must be auto, or a size above 0";
+            bytes = *size;
+            return {};
+          }};
+}
+
 std::vector<Setting> settings_of(ObjdirCommand& command) {
   UcxFabricOptions& fabric = command.host.fabric;
   directory::DirectoryOptions& directory = command.host.directory;
@@ -83,6 +96,7 @@ std::vector<Setting> settings_of(ObjdirCommand& command) {
              1u << 24, directory.subscriptions_per_peer_max),
       number("poll_us", "how long to poll after the last message before sleeping", "200", 0,
              1'000'000, command.host.poll_us),
+      memory_limit_setting(command.memory_limit_bytes),
       state_directory_setting(command.host),
   };
   std::ranges::move(etcd_settings_of(command.host.etcd), std::back_inserter(all));

@@ -14,6 +14,7 @@ namespace obj {
 struct ObjdirCommand {
   CommandLine line;
   DirectoryHostOptions host;
+  uint64_t memory_limit_bytes = 0;  // 0: the control group's, or the machine's memory
   uint32_t start_wait_s = 0;
   log::Level log_level = log::Level::kInfo;
   std::string log_file;
