@@ -27,6 +27,9 @@ struct Tombstone {
   Version from = 0;
 
   static Tombstone of_put(const ObjectId& id, Version put) { return {id, put, 0, put}; }
+  // Of a replacing put that has failed. A node that has set an older put aside restores it.
+  static Tombstone of_undone(const ObjectId& id, Version put) { return {id, put, put - 1, put}; }
+  bool is_undone() const { return names_put() && spared != 0; }
   bool names_put() const { return from != 0; }
   bool covers(Version put) const {
     return from <= put && put <= version && (spared == 0 || put != spared);

@@ -89,6 +89,15 @@ std::optional<uint64_t> Eviction::evict_coldest(Worth worth, const Coldest& want
   return 0;
 }
 
+void Eviction::evict_chosen(std::span<const ObjectRef> victims) {
+  victims_.clear();
+  victim_bytes_ = 0;
+  for (const ObjectRef& each : victims) {
+    if (inventory_.table().moving_slot() != each.slot) take_in_hand(inventory_.entry(each.slot));
+  }
+  evict_victims();
+}
+
 // Fills victims_. A walk that pauses goes on for the next batch, also if this one has victims.
 Room Eviction::choose_coldest(Worth worth, const Coldest& wanted, WorkBudget& budget) {
   victims_.clear();

@@ -4,6 +4,7 @@
 
 #include <cstdint>
 #include <optional>
+#include <span>
 #include <vector>
 
 #include "store/clearing.hh"
@@ -49,6 +50,9 @@ class Eviction {
   // Evicts one batch of the coldest objects of this worth, and returns their bytes with padding.
   // 0: no such object can go. Nothing: the search goes on in the next call.
   std::optional<uint64_t> evict_coldest(Worth worth, const Coldest& wanted, WorkBudget& budget);
+
+  // Evicts those that nobody reads, and that are not moving. REQUIRES: they are evictable.
+  void evict_chosen(std::span<const ObjectRef> victims);
 
   // The next calls begin their searches anew.
   void stop_searches();

@@ -583,6 +583,8 @@ void ObjectStore::visit_coldest(Shelf shelf, uint64_t count_max, const ColdVisit
   visit_shelf(parts_->inventory, parts_->pins, shelf, count_max, visit);
 }
 
+void ObjectStore::evict(std::span<const ObjectRef> victims) { parts_->room.evict_chosen(victims); }
+
 SpareRoom ObjectStore::spare_room() {
   learn_uses();
   return count_spare(parts_->inventory);

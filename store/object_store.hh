@@ -322,6 +322,8 @@ class ObjectStore {
   // These two learn the uses first. See store/cold_objects.hh.
   void visit_coldest(Shelf shelf, uint64_t count_max, const ColdVisitor& visit);
   SpareRoom spare_room();
+  // Evicts those that nobody reads. REQUIRES: visit_coldest() has just shown them as evictable.
+  void evict(std::span<const ObjectRef> victims);
   Holding free_room(uint64_t size_bytes) const;
   // Whether it has had a cache object that storage would not take.
   bool has_had_cache() const;

@@ -4,6 +4,7 @@
 
 #include <cstdint>
 #include <optional>
+#include <span>
 
 #include "store/arena_mover.hh"
 #include "store/compaction.hh"
@@ -41,6 +42,11 @@ class RoomMaker {
 
   // Evicts one batch of this worth, for the sake of no new object. Returns how many.
   uint64_t evict_coldest(Worth worth, WorkBudget& budget);
+  // See Eviction::evict_chosen().
+  void evict_chosen(std::span<const ObjectRef> victims) {
+    stop_searches();
+    eviction_.evict_chosen(victims);
+  }
 
   // The next call begins its searches anew.
   void stop_searches();

@@ -54,6 +54,7 @@ ClaimMessage ClaimService::decide(NodeId claimant, const ObjectId& id) {
   }
   if (!located.copies.empty()) return {.kind = kRetry, .node = located.copies.front().node.node};
   if (const NodeId silent = silent_holder(id)) return {.kind = kRetry, .node = silent};
+  if (const NodeId rival = missing_.undoing_node(id)) return {.kind = kRetry, .node = rival};
   if (state_.rebuilding() || !state_.members().is_present(claimant)) return {.kind = kRetry};
   const MissingObjects::Entry* const missing = missing_.find(id);
   if (missing != nullptr && missing->loss_number == 0)
@@ -133,6 +134,7 @@ bool ClaimService::has_all_reports(Queued& queued) {
 // The node whose claim must end first. One that has lost its connection may have sealed its put, so
 // a comparison waits until it has reported again. Any other replace supersedes that put.
 NodeId ClaimService::rival_of(const Queued& queued) {
+  if (const NodeId undoing = missing_.undoing_node(queued.request.id)) return undoing;
   const auto found = claims_.find(queued.request.id);
   if (found == claims_.end()) return kNoNode;
   const Claim& claim = found->second;

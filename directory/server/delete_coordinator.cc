@@ -83,6 +83,7 @@ bool DeleteCoordinator::take(NodeId from, const deletes::ReplaceEnded& ended) {
   Delete& open = open_.at(last_number_);
   open.verdict = ended.verdict;
   open.reaches_all = ended.has_replicas;
+  if (open.restores()) missing_->begin_undo(open.request.id, from);
   return true;
 }
 
@@ -161,10 +162,10 @@ void DeleteCoordinator::on_unlinked(NodeId node, const std::deque<OrderQueues::I
   }
   if (open_of_.erase(node) == 0) return;
   for (auto each = open_.begin(); each != open_.end();) {
-    Delete& open = each->second;
-    const bool is_dropped = open.asker == node && !open.is_ordered;
-    if (open.asker == node) open.asker = kNoNode;
-    each = is_dropped ? open_.erase(each) : std::next(each);
+    Delete& open = each++->second;
+    if (open.asker != node) continue;
+    open.asker = kNoNode;
+    if (!open.is_ordered) forget(open);
   }
 }
 
@@ -304,8 +305,12 @@ void DeleteCoordinator::reach_irregular_members(Delete& open) {
   const std::set<NodeId> irregular = members.irregular();        // a write-off changes it
   for (const NodeId node : irregular) {
     const std::optional<Version> put = members.take_held(node, id);
-    if (put.value_or(0) == 0) continue;
-    if (open.spares(*put)) {
+    if (!put) continue;
+    if (*put == 0 && open.all.version != 0) {
+      open.may_hold.push_back(node);
+      continue;
+    }
+    if (*put == 0 || open.spares(*put)) {
       members.note_held(node, id, *put);
       continue;
     }
@@ -361,7 +366,9 @@ void DeleteCoordinator::give_order(Delete& open, NodeId node, const FreeOrder& o
 void DeleteCoordinator::queue_order(Delete& open, NodeId node, const FreeOrder& order) {
   const Members::Entry* const entry = state_.members().find(node);
   if (entry == nullptr || !entry->is_linked()) return;
-  queues_.add(node, {order, entry->is_awaited() ? open.number : 0, open.verdict});
+  FreeOrder given = order;
+  given.tombstone = open.for_member(order.tombstone);
+  queues_.add(node, {given, entry->is_awaited() ? open.number : 0, open.verdict});
   if (entry->is_awaited()) open.awaited++;
 }
 
@@ -372,12 +379,17 @@ void DeleteCoordinator::owe(Delete& open, NodeId node) {
   const auto store = [&](const Tombstone& tombstone) {
     // The asker gets no order for it, so nothing would settle it.
     if (node == open.asker && has_removed(open.request.own, tombstone)) return;
-    open.change = std::max(open.change, members_.owe(node, tombstone));
+    open.change = std::max(open.change, members_.owe(node, open.for_member(tombstone)));
   };
   for (const Holding& each : open.holdings) {
     if (each.node == node) store(Tombstone::of_put(open.request.id, each.put));
   }
-  if (entry->are_copies_known && !open.reaches_all) return;
+  // A later delete must reach the put that the member restores.
+  if (open.restores() && !entry->is_linked() && !entry->held.contains(open.request.id)) {
+    state_.members().note_held(node, open.request.id, 0);
+  }
+  if (entry->are_copies_known && !open.reaches_all && std::ranges::count(open.may_hold, node) == 0)
+    return;
   Tombstone all = open.all;
   if (node == open.asker) all.version = std::min(all.version, open.request.called);
   store(all.version != 0 ? all : Tombstone::of_put(open.request.id, open.request.own.put));
@@ -404,6 +416,10 @@ void DeleteCoordinator::repeat(Delete& open) {
 // False: not yet.
 bool DeleteCoordinator::end(Delete& open) {
   if (open_.contains(open.earlier)) return false;
+  if (open.restores()) {  // the reports of the restored copies come first
+    if (open.round == 0) open.round = members_.flush();
+    if (open.round == 0 || !members_.is_flushed(open.round)) return false;
+  }
   const Decisions& decisions = state_.decisions();
   if (!decisions.is_stored_or_failing(std::max(open.change, members_.absence_change())))
     return false;
@@ -419,6 +435,11 @@ void DeleteCoordinator::answer(Delete& open, DeleteOutcome outcome) {
                    {open.request.cookie, outcome, state_.clock().now(), open.refused_for});
     open_of_.at(open.asker)--;
   }
+  forget(open);
+}
+
+void DeleteCoordinator::forget(Delete& open) {
+  if (open.restores()) missing_->end_undo(open.request.id);
   const ObjectId id = open.request.id;
   const auto latest = latest_.find(id);
   if (latest != latest_.end() && latest->second == open.number) extract(latest_, id);

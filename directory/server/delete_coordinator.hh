@@ -39,8 +39,6 @@ class DeleteCoordinator : public DirectoryService {
 
   // Call it before the first message.
   void set_missing(MissingObjects& missing) { missing_ = &missing; }
-  // The owner of a put of the id that `access` may not change, also if its holder is silent or
-  // lost. kNoUser: there is none.
 
   // The table wants the node to carry out this order.
   void on_order(NodeId node, const FreeOrder& order);
@@ -80,6 +78,13 @@ class DeleteCoordinator : public DirectoryService {
       if (all.version == 0) return put != request.own.put;
       return verdict.put.version != 0 ? put > all.version : put == all.spared;
     }
+    // Other nodes may have set an older put aside, which must return.
+    [[nodiscard]] bool restores() const { return verdict.is_undone && reaches_all; }
+    // As a member must get or owe it.
+    [[nodiscard]] Tombstone for_member(const Tombstone& tombstone) const {
+      const bool is_undone = restores() && tombstone.from == verdict.put.version;
+      return is_undone ? Tombstone::of_undone(tombstone.id, tombstone.from) : tombstone;
+    }
 
     uint64_t number = 0;
     NodeId asker = kNoNode;  // kNoNode: it has disconnected
@@ -92,6 +97,7 @@ class DeleteCoordinator : public DirectoryService {
     std::vector<Version> puts{};
     std::vector<Holding> holdings{};  // to be stored for a holder that does not confirm
     std::vector<Holding> readers{};   // by ticket
+    std::vector<NodeId> may_hold{};   // absent members that may have a put of unknown version
     std::vector<std::pair<NodeId, FreeOrder>> orders{};  // that have been given
     std::vector<std::pair<NodeId, Holding>> namings{};   // of ticket readers, by their source
     Tombstone all{};     // for members whose copies are not all known; version 0: there is none
@@ -121,6 +127,7 @@ class DeleteCoordinator : public DirectoryService {
   void repeat(Delete& open);
   bool end(Delete& open);
   void answer(Delete& open, deletes::Answer::Outcome outcome);
+  void forget(Delete& open);
 
   DirectoryState& state_;
   MemberService& members_;

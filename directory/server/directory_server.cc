@@ -55,18 +55,18 @@ DirectoryServer::DirectoryServer(MessageTransport& transport, const DirectoryOpt
       answers_(wire::kLookupIdsMax) {
   state_.clock() = VersionClock(started, now_ns);
   auto& members = add_service<MemberService>(
-      Topic::kMembers, MemberService::Events{.on_unlinked =
-                                                 [this](NodeId node, const auto& orders) {
-                                                   deletes_->on_unlinked(node, orders);
-                                                 },
-                                             .on_removed =
-                                                 [this](NodeId node) {
-                                                   each_service([node](DirectoryService& service) {
-                                                     service.on_member_removed(node);
-                                                   });
-                                                   features_.erase(node);
-                                                   announce_features();
-                                                 }});
+      Topic::kMembers,
+      MemberService::Events{
+          .on_unlinked = [this](NodeId node,
+                                const auto& orders) { deletes_->on_unlinked(node, orders); },
+          .on_removed =
+              [this](NodeId node) {
+                each_service(
+                    [node](DirectoryService& service) { service.on_member_removed(node); });
+                features_.erase(node);
+                announce_features();
+              },
+          .features_of = [this](NodeId node) { return features_[node]; }});
   auto deletes = std::make_unique<DeleteCoordinator>(state_, members);
   deletes_ = deletes.get();
   services_.at(static_cast<size_t>(Topic::kDeletes)) = std::move(deletes);
@@ -165,13 +165,14 @@ void DirectoryServer::tell_disconnected(NodeId node) {
 }
 
 // An absent member counts, because it may return with its release. One that has not registered in
-// this epoch counts as having no features.
+// this epoch has the features of its record.
 void DirectoryServer::announce_features() {
-  const auto is_unknown = [this](const auto& member) { return !features_.contains(member.first); };
   uint64_t all = features_.empty() ? 0 : UINT64_MAX;
   for (auto each = features_.begin(); each != features_.end() && all != 0; ++each)
     all &= each->second;
-  if (all != 0 && std::ranges::any_of(state_.members().all(), is_unknown)) all = 0;
+  for (const auto& [node, member] : state_.members().all()) {
+    if (!features_.contains(node)) all &= member.record.features;
+  }
   if (std::exchange(cluster_features_, all) == all) return;
   for (auto& [id, peer] : peers_) {
     if (peer.is_node()) reply(peer, wire::encode_cluster_features(topic_writer_, all));

@@ -116,6 +116,7 @@ void MemberService::take(NodeId from, const membership::Hello& hello) {
   const bool was_removed = is_new && hello.store == state_.decisions().epoch()->store;
   const uint64_t change = update(from, [&](Members::Entry& entry) {
     entry.stage = MemberStage::kOwing;
+    entry.record.features = events_.features_of(from);
     if (was_removed) entry.record.is_absent = entry.record.is_written_off = true;
   });
   queues_.open(from);
@@ -198,7 +199,7 @@ void MemberService::admit(NodeId node, Link& link) {
   if (members_.is_absent(node)) log::info("member_present", {{"node", node}});
   update(node, [](Members::Entry& entry) {
     entry.stage = MemberStage::kPresent;
-    entry.record = {.node = entry.record.node, .owes_inherited = entry.record.owes_inherited};
+    entry.record.is_absent = entry.record.is_lost = entry.record.is_written_off = false;
   });
   link.may_have_missed = false;
   link.heard_of = removals_.last_number();

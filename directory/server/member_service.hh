@@ -29,6 +29,8 @@ class MemberService : public DirectoryService {
     // The member's connection has ended with these orders unacknowledged.
     std::function<void(NodeId, const std::deque<OrderQueues::Item>&)> on_unlinked;
     std::function<void(NodeId)> on_removed;
+    // Those of a node that has registered.
+    std::function<uint64_t(NodeId)> features_of;
   };
 
   MemberService(DirectoryState& state, NodeChannel& channel, Events events)

@@ -29,10 +29,11 @@ struct MemberRecord {
   bool is_lost = false;         // while more than half were heard, so it no longer counts
   bool is_written_off = false;  // no removals are stored for it
   bool owes_inherited = false;  // the removals that journals of release 0.1 kept
+  uint64_t features = 0;        // of kDirectoryProtocol, when it last joined
 
   bool is_valid() const { return node != kNoNode; }
   static auto fields(auto& m) {
-    return std::tie(m.node, m.is_absent, m.is_lost, m.is_written_off, m.owes_inherited);
+    return std::tie(m.node, m.is_absent, m.is_lost, m.is_written_off, m.owes_inherited, m.features);
   }
   friend bool operator==(const MemberRecord&, const MemberRecord&) = default;
 };

@@ -111,6 +111,16 @@ const MissingObjects::Entry* MissingObjects::find(const ObjectId& id) {
   return nullptr;
 }
 
+void MissingObjects::begin_undo(const ObjectId& id, NodeId node) {
+  undoing_.emplace(id, node);
+  on_missing_(id);
+}
+
+void MissingObjects::end_undo(const ObjectId& id) {
+  undoing_.erase(undoing_.find(id));
+  changed_.push_back(id);
+}
+
 // ---- time passes --------------------------------------------------------------------------------
 
 void MissingObjects::step(std::vector<ObjectId>& changed) {
@@ -263,6 +273,7 @@ void MissingObjects::store(const ObjectId& id, Entry& entry) {
 // Between two epochs the lost objects stay lost.
 void MissingObjects::on_epoch() {
   last_change_ = 0;
+  while (!undoing_.empty()) end_undo(ObjectId(undoing_.begin()->first));
   if (!state_.decisions().epoch()) return;
   stored_bytes_ = 0;
   for (const auto& [number, id] : std::exchange(losses_in_order_, {})) {

@@ -114,7 +114,10 @@ void Reconciler::on_node_down(NodeId node) {
     if (found == jobs_.end()) continue;
     Job& job = found->second;
     std::erase_if(job.waiters, [&](const Waiter& waiter) { return waiter.node == node; });
-    drop_orders(job, [&](const SentOrder& order) { return order.node == node; });
+    // A release may rest on the word of that node.
+    drop_orders(job, [&](const SentOrder& order) {
+      return order.node == node || (order.action == Action::kRelease && !order.is_done());
+    });
   }
 }
 

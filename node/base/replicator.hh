@@ -50,6 +50,12 @@ class Replicator {
 
   // Why other nodes make no room for a put, as a clause. Empty: they are not the cause.
   virtual std::string why_no_help() const { return ""; }
+  // Whether this node has handed a put of the id to another node, and a leader can say what has
+  // become of it.
+  virtual bool has_given(const ObjectId& id) const = 0;
+  virtual bool has_given_any() const = 0;
+  // No node has that put any more.
+  virtual void forget_given(const ObjectId& id) = 0;
 
   // A drain that runs goes on, and may evict from now on if that is asked for. A drained node
   // checks all its objects again.

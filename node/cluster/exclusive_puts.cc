@@ -75,6 +75,14 @@ void ExclusivePuts::decide(uint64_t cookie, bool is_late) {
     return finish(cookie, std::unexpected(Error{ErrorCode::kVersion, 0, "replace"}),
                   "the leading directory is of a release that cannot replace objects: upgrade it");
   }
+  // A leader that has just started may not know the features of all members yet.
+  if (pending.put.is_replacing && directory_.has_leader() &&
+      (directory_.cluster_features() & directory::wire::kFeatureReplace) == 0) {
+    if (!is_late) return pending_.set_due(cookie, pending_.now_ns() + kRetryLastNs);
+    return finish(cookie, std::unexpected(Error{ErrorCode::kVersion, 0, "replace"}),
+                  "a replace needs the feature \"replace\" on all nodes, and a member lacks it: "
+                  "upgrade that node, or remove it with `objctl forget` if it is gone for good");
+  }
   if (!is_late) return ask(pending_.retag(cookie));
   finish(cookie, std::unexpected(Error{ErrorCode::kTimeout, 0, "exclusive put"}),
          why_undecided(pending.put, answer, directory_));

@@ -78,6 +78,7 @@ PoolGiver::~PoolGiver() {
 void PoolGiver::on_released(const ObjectId& id, uint64_t bytes) {
   const auto found = open_.find(id);
   if (found == open_.end()) return;
+  if (bytes > 0 && !found->second.is_cache) given_ids_.add(id);
   close(found);
   if (bytes == 0) return;
   counters_.given.objects++;
@@ -361,7 +362,7 @@ PoolGiver::Fate PoolGiver::offer(const Placement& object, const replication::Gue
   if (!has_window(guest.bytes)) return Fate::kLater;
   if (open_.empty()) progress_ns_ = parts_.now_ns;
   const uint32_t origin = shape_of(object, parts_.node.self).origin;
-  open_.emplace(object.id, OpenOffer{origin, guest.bytes, guest.is_kept});
+  open_.emplace(object.id, OpenOffer{origin, guest.bytes, guest.is_kept, guest.is_cache});
   leaving_ = leaving_ + Space{guest.bytes, 1};
   if (guest.is_kept) leaving_kept_ = leaving_kept_ + Space{guest.bytes, 1};
   link_.send(replication::Offer{object.id, origin, guest});

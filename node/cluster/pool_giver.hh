@@ -12,6 +12,7 @@
 
 #include "base/timer_queue.hh"
 #include "directory/replication_messages.hh"
+#include "node/cluster/given_ids.hh"
 #include "node/cluster/pool_host.hh"
 #include "node/cluster/pool_parts.hh"
 #include "node/cluster/reconciler_link.hh"
@@ -62,12 +63,16 @@ class PoolGiver {  // NOLINT(clang-analyzer-optin.performance.Padding): a node h
   // Why other nodes make no room for a put, as a clause. Empty: they are not the cause.
   [[nodiscard]] std::string why_no_help() const;
   [[nodiscard]] const GiverCounters& counters() const { return counters_; }
+  // Without cache objects: a put of one must expect that the last one has gone.
+  [[nodiscard]] const GivenIds& given_ids() const { return given_ids_; }
+  void forget_given(const ObjectId& id) { given_ids_.erase(id); }
 
  private:
   struct OpenOffer {
     uint32_t origin;
     uint64_t bytes;
     bool is_kept;
+    bool is_cache;
   };
   // What has become of an object that should leave.
   enum class Fate : uint8_t { kLeaving, kLater, kUnwanted };
@@ -137,6 +142,7 @@ class PoolGiver {  // NOLINT(clang-analyzer-optin.performance.Padding): a node h
   uint64_t viewed_until_ns_ = 0;  // the last count of views is believed until then
 
   std::optional<Rescue> rescue_;
+  GivenIds given_ids_;
   GiverCounters counters_;
 };
 

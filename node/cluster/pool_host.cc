@@ -76,16 +76,15 @@ void PoolHost::give_way(uint64_t bytes) {
   ObjectStore& store = parts_.node.store;
   uint64_t room_bytes = store.room_for_copies();
   if (room_bytes >= bytes || plain_guest_bytes_ == 0 || parts_.node.storage != nullptr) return;
-  std::vector<ObjectId> victims;
+  std::vector<ObjectRef> victims;
   store.visit_coldest(Shelf::kEvictable, kGuestLooksMax, [&](const ColdObject& cold) {
     const Placement& each = cold.placement;
     if (cold.is_pinned || !is_guest(each.ref.slot) || plain_bytes_of(each) == 0) return true;
-    victims.push_back(each.id);
+    victims.push_back(each.ref);
     room_bytes += plain_bytes_of(each);
     return room_bytes < bytes;
   });
-  for (const ObjectId& id : victims) store.withdraw(id);
-  store.reap_withdrawn();
+  store.evict(victims);
 }
 
 void PoolHost::add_guest(const Placement& guest) {

@@ -39,7 +39,8 @@ class PoolHost : private ChangeListener {
   [[nodiscard]] uint64_t room_for_copies() const {
     return parts_.node.store.room_for_copies() + plain_guest_bytes_;
   }
-  // Drops the coldest plain guests until the store has this much room for copies.
+  [[nodiscard]] uint64_t plain_guest_bytes() const { return plain_guest_bytes_; }
+  // Evicts the coldest plain guests until the store has this much room for copies.
   void give_way(uint64_t bytes);
 
   // Counts a primary as a guest.

@@ -7,6 +7,15 @@
 #include "base/fields.hh"
 
 namespace obj {
+namespace {
+
+// Null: the message is no order with this action.
+const replication::Order* order_in(const replication::ToNode& message, replication::Action action) {
+  const auto* const order = std::get_if<replication::Order>(&message);
+  return order != nullptr && order->action == action ? order : nullptr;
+}
+
+}  // namespace
 
 Replication::Replication(const Parts& parts, std::string failure_domain, PoolMode pool,
                          uint64_t seed)
@@ -33,10 +42,19 @@ Replication::Replication(const Parts& parts, std::string failure_domain, PoolMod
   directory_.listen(directory::Topic::kReplicas, *this);
 }
 
+// A node that was paused may find a release together with its cancellation.
 bool Replication::on_topic_message(size_t directory, std::span<const std::byte> message) {
   const auto batch = decode_batch<replication::ToNode>(message);
   if (batch && directory == directory_.queried()) {
-    inbox_.insert(inbox_.end(), batch->begin(), batch->end());
+    for (const replication::ToNode& each : *batch) {
+      if (const auto* const cancel = order_in(each, replication::Action::kCancel)) {
+        std::erase_if(inbox_, [&](const replication::ToNode& earlier) {
+          const auto* const release = order_in(earlier, replication::Action::kRelease);
+          return release != nullptr && release->id == cancel->id;
+        });
+      }
+      inbox_.push_back(each);
+    }
     timer_.wake();
   }
   return batch.has_value();
@@ -157,8 +175,7 @@ replication::NodeState Replication::state() const {
   const Ledger& ledger = parts_.store.ledger();
   const bool has_storage = parts_.storage != nullptr;
   const uint64_t fixed_bytes = ledger.secondary.bytes + ledger.owner_pinned.bytes +
-                               ledger.kept_in_place.bytes + host_.room_for_copies() -
-                               parts_.store.room_for_copies();
+                               ledger.kept_in_place.bytes + host_.plain_guest_bytes();
   const uint64_t droppable_bytes = ledger.sealed.bytes - std::min(ledger.sealed.bytes, fixed_bytes);
   replication::NodeState state{.domain = failure_domain_,
                                .is_draining = is_draining_,

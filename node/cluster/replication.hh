@@ -56,6 +56,11 @@ class Replication : public Replicator, private directory::TopicListener, private
   void withdraw(const Placement& object) override { puts_.withdraw(object); }
   std::string why_no_leader() const override;
   std::string why_no_help() const override { return giver_.why_no_help(); }
+  bool has_given(const ObjectId& id) const override {
+    return giver_.given_ids().contains(id) && is_connected();
+  }
+  bool has_given_any() const override { return !giver_.given_ids().empty(); }
+  void forget_given(const ObjectId& id) override { giver_.forget_given(id); }
   void start_drain(bool may_evict, uint64_t now_ns) override;
   void cancel_drain() override;
   const DrainStatus& drain_status() const override { return drainer_.status(); }

@@ -147,27 +147,43 @@ void CreateService::commit(const FilledPut& put) {
     const auto staged = context_.store.staged(put.ref, put.request.session);
     if (staged) return replacer_.add(put, staged->id);
   }
-  const bool needs_claim =
+  const bool is_exclusive =
       context_.cluster != nullptr && context_.store.is_exclusive(put.ref, put.request.session);
-  if (!needs_claim) {
-    publish(put);
-    return;
-  }
+  if (is_exclusive || is_given_away(put)) return claim(put, is_exclusive);
+  publish(put);
+}
+
+// This node has handed an earlier put of the id to another node, so the put may have to fail as it
+// would if that were still here.
+bool CreateService::is_given_away(const FilledPut& put) const {
+  if (context_.replicator == nullptr || !context_.replicator->has_given_any()) return false;
+  const auto sight = context_.store.look(put.ref);
+  return sight && sight->creator == put.request.session && sight->placement.attributes &&
+         context_.replicator->has_given(sight->placement.id);
+}
+
+void CreateService::claim(const FilledPut& put, bool is_exclusive) {
   const uint64_t number = ++last_claim_;
+  const ObjectId id = context_.store.look(put.ref).value().placement.id;
   claiming_[ticket_of(put.request).tag] = {number, put.ref};
-  context_.cluster->claim(
-      {.id = context_.store.look(put.ref)->placement.id}, put.deadline_ns, context_.now_ns,
-      [this, put, number](const Result<void>& claim, const std::string& why) -> Version {
-        const auto found = claiming_.find(ticket_of(put.request).tag);
-        if (found == claiming_.end() || found->second.number != number) return 0;
-        claiming_.erase(found);
-        context_.admission.wake();
-        if (claim) return publish(put);
-        (void)context_.store.abort(put.ref, put.request.session);
-        const bool exists = claim.error().code == ErrorCode::kExists;
-        context_.answer(put.request, exists ? Outcome::kExists : Outcome::kUnavailable, why);
-        return 0;
-      });
+  const auto on_decided = [=, this](const Result<void>& grant, const std::string& why) -> Version {
+    const auto found = claiming_.find(ticket_of(put.request).tag);
+    if (found == claiming_.end() || found->second.number != number) return 0;
+    claiming_.erase(found);
+    context_.admission.wake();
+    if (grant && is_exclusive) return publish(put);
+    const bool exists = !grant && grant.error().code == ErrorCode::kExists;
+    if (exists || is_exclusive) {
+      (void)context_.store.abort(put.ref, put.request.session);
+      context_.answer(put.request, exists ? Outcome::kExists : Outcome::kUnavailable, why);
+      return 0;
+    }
+    if (grant) context_.replicator->forget_given(id);
+    publish(put);
+    return 0;  // a plain put supersedes nothing
+  };
+  context_.cluster->claim({.id = id}, is_exclusive ? put.deadline_ns : context_.now_ns,
+                          context_.now_ns, on_decided);
 }
 
 Version CreateService::publish(const FilledPut& put) {

@@ -73,6 +73,9 @@ class CreateService : private AdmissionListener {
   // Ends every put and seal: seals the object and answers. The client of an object with attributes
   // also accepts a later answer, or a failure with a message, and may cancel meanwhile.
   void commit(const FilledPut& put);
+  bool is_given_away(const FilledPut& put) const;
+  // Asks the leader whether another node has the id. Only an exclusive put fails without an answer.
+  void claim(const FilledPut& put, bool is_exclusive);
   // Returns the object's version, or 0 if the seal failed.
   Version publish(const FilledPut& put);
   // True: this node cannot take such a put, and the request is answered.
@@ -93,7 +96,7 @@ class CreateService : private AdmissionListener {
   const std::span<std::byte> arena_;
   Timer alarm_{context_.timers};
 
-  // Exclusive puts that wait for the directory, by their ticket's tag.
+  // Puts that wait for the directory, by their ticket's tag.
   struct Claim {
     uint64_t number;
     ObjectRef ref;

@@ -6,6 +6,9 @@ namespace obj {
 void ObjectDeleter::delete_here(const ObjectId& id, Scope scope) { remove_copy(id, scope, false); }
 
 void ObjectDeleter::delete_up_to(const directory::Tombstone& tombstone) {
+  if (tombstone.is_undone()) {
+    return end_replace({.put = {tombstone.id, tombstone.version}, .is_undone = true});
+  }
   remove_up_to(tombstone, false);
 }
 

@@ -101,6 +101,14 @@ class FakeNetwork {
     });
   }
 
+  // The same, and the dialler has got all that was sent to it.
+  bool has_heard_all(const std::string& from, const std::string& to) const {
+    return std::ranges::any_of(connections_, [&](const auto& each) {
+      return !each->cut && each->sides[0].up_told && each->sides[0].inbox.empty() &&
+             each->route.first == from && each->route.second == to;
+    });
+  }
+
   // Called for each message that the network accepts, with the sender's address.
   std::function<void(const std::string&, std::span<const std::byte>)> on_send;
 

@@ -88,6 +88,12 @@ struct Absence {
   bool has_cause = false;  // a fault stood between the two, or the node was dead
 };
 
+// A node was killed.
+struct Death {
+  // By node: when it had got all that the leader sent until that knew of the death.
+  std::map<uint32_t, Time> heard_at{};
+};
+
 // Sessions that have opened one scope.
 struct Job {
   std::string scope;
@@ -100,6 +106,7 @@ struct History {
   bool is_pooled = false;
   std::deque<Call> calls;
   std::vector<Job> jobs;
+  std::map<Time, Death> deaths;  // by the time of the Holders that they have made
   std::map<uint32_t, std::vector<Absence>> absences;  // by node
   std::map<uint32_t, std::vector<Time>> starts;       // by node
   std::vector<Time> wipes;                            // of the sole directory's disk

@@ -8,6 +8,7 @@
 #include <algorithm>
 #include <bit>
 #include <cstdint>
+#include <iterator>
 #include <map>
 #include <optional>
 #include <string>
@@ -19,6 +20,8 @@ namespace obj::sim::history {
 
 // A node is silent for up to a heartbeat timeout and a lease before its Absence begins.
 inline constexpr Time kDetection = 1'200 * kMs;
+// A giver that hears nothing more obeys a release for a second, and the observer needs 50 ms.
+inline constexpr Time kReleaseTime = 1'050 * kMs;
 
 struct Violation {
   std::string promise;
@@ -223,15 +226,28 @@ class Promises {
     });
   }
 
-  // Faults have destroyed all of its copies by then. A copy that is being moved is released on the
-  // word of its host, which holds for a second.
+  // Faults have destroyed all of its copies by then.
   bool is_killed(const Call& put, Time time) const {
-    constexpr Time kRelease = 1'100 * kMs;
-    return std::ranges::any_of(put.holders, [&](const Holders& each) {
-      if (each.since > time || each.nodes != 0) return false;
-      return each.is_by_kill ||
-             (history_.is_pooled && kills(put, each.since - kRelease, each.since) > 0);
-    });
+    for (size_t at = 1; at < put.holders.size() && put.holders[at].since <= time; at++) {
+      const Holders& now = put.holders[at];
+      if (now.nodes == 0 && (now.is_by_kill || had_moved(put.holders[at - 1], now))) return true;
+    }
+    return false;
+  }
+  // The host of a move was killed after it had confirmed its copy, and the giver released its own
+  // before word of that could reach it. No giver can tell this from a death after its release:
+  // see "The last message" in docs/internals/pool.md.
+  bool had_moved(const Holders& after_death, const Holders& after_release) const {
+    if (!history_.is_pooled || !after_death.is_by_kill || after_death.nodes == 0) return false;
+    const auto next = history_.deaths.upper_bound(after_death.since);
+    if (next == history_.deaths.begin()) return false;
+    const Time died_at = std::prev(next)->first;
+    const Death& death = std::prev(next)->second;
+    return after_release.since <= died_at + kReleaseTime &&
+           std::ranges::all_of(nodes_in(after_death.nodes), [&](uint32_t giver) {
+             const auto heard = death.heard_at.find(giver);
+             return heard == death.heard_at.end() || after_release.since < heard->second;
+           });
   }
   static int kills(const Call& put, Time from, Time to) {
     return static_cast<int>(std::ranges::count_if(put.holders, [&](const Holders& each) {

@@ -97,6 +97,7 @@ class RecordedCluster {
 
   void step() {
     cluster.step();
+    observe_news();
     std::vector<uint32_t> answered;
     std::erase_if(open_, [&](OpenCall& each) {
       if (!advance(each)) return false;
@@ -210,6 +211,12 @@ class RecordedCluster {
     Time quiet_since = 0;  // it has joined, and nothing delays its messages
     Time silent_for = 0;   // while the leader heard more than half of the members
   };
+  // Of a death, on its way through the leader to the other nodes.
+  struct News {
+    Time at;
+    uint32_t node;
+    uint32_t leader;
+  };
 
   static SessionId session_of(size_t job) { return static_cast<SessionId>(100 + job); }
   size_t directory_of(uint32_t host) const { return host - shape_.nodes - 1; }
@@ -296,8 +303,11 @@ class RecordedCluster {
   }
   void kill(uint32_t host) {
     if (!is_node(host)) return cluster.kill_directory(directory_of(host));
+    const std::optional<uint32_t> leading = leader();
     cluster.kill_node(host);
     observe_copies(true);
+    history.deaths[last_] = {};
+    if (leading && shape_.is_pooled) news_.push_back({last_, host, *leading});
     std::erase_if(open_, [&](const OpenCall& each) {
       Call& call = history.calls[each.number];
       if (call.node == host) call.end = now();
@@ -344,6 +354,26 @@ class RecordedCluster {
     observe_copies(false);
     observe_silence(now() - observed_at_);
     observed_at_ = last_;
+  }
+
+  void observe_news() {
+    std::erase_if(news_, [this](const News& news) {
+      return leader() != news.leader || (faults_.dead & only(news.leader)) != 0 ||
+             cluster.now_ns() > news.at + kReleaseTime;
+    });
+    for (const News& news : news_) {
+      if (cluster.directory_state(directory_of(news.leader)).peer_of(news.node)) continue;
+      std::map<uint32_t, Time>& heard_at = history.deaths.at(news.at).heard_at;
+      for (const auto& [number, node] : nodes_) {
+        if (heard_at.contains(number) || !takes_calls(number) ||
+            !cluster.network.has_heard_all(address_of(number) + "/directory",
+                                           host_name(news.leader))) {
+          continue;
+        }
+        observe_copies(false);
+        heard_at[number] = now();
+      }
+    }
   }
 
   bool is_connected(uint32_t node, std::optional<uint32_t> to) const {
@@ -445,6 +475,7 @@ class RecordedCluster {
   const std::function<int64_t()> skew_ns_;
   Faults faults_;
   std::vector<OpenCall> open_;
+  std::vector<News> news_;
   Time last_ = 0;
   Time observed_at_ = 0;
 };

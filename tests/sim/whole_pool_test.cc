@@ -120,6 +120,12 @@ class Site {
     for (uint32_t id = first; id < first + count; id++) found += holders(id).empty() ? 0U : 1U;
     return found;
   }
+  // Of the ids below `count`.
+  uint32_t on_node(uint32_t number, uint32_t count) {
+    uint32_t found = 0;
+    for (uint32_t id = 0; id < count; id++) found += holders(id).contains(number) ? 1U : 0U;
+    return found;
+  }
   uint64_t ms_for(const std::function<void()>& action) const {
     const uint64_t began_ns = cluster.now_ns();
     action();
@@ -154,6 +160,51 @@ TEST_F(Pool, plain_guests_give_way_to_a_drain_and_the_heirs_own_objects_do_not) 
   ASSERT_EQ(await(1, tag).completion.outcome, Outcome::kOk);
   EXPECT_TRUE(holders(2 * kRoom + 15).contains(2));
   EXPECT_EQ(present(kOwn, 8), 8U);
+  const uint64_t dropped = 2 * kRoom + 16 - on_node(2, 2 * kRoom + 16);
+  EXPECT_GT(dropped, 0U);
+  EXPECT_EQ(node(2).service.evicted_primaries(), dropped);
+  node(2).store.check_invariants();
+}
+
+TEST_F(Pool, a_second_put_of_an_id_that_has_moved_fails_until_the_first_is_deleted) {
+  start({pooled(1), pooled()});
+  ASSERT_EQ(fill(1, 0, 2, kKept), 2U);
+  ASSERT_EQ(holders(0), Nodes{2});
+  EXPECT_EQ(put(1, 0, kKept, kBytes / 2).completion.outcome, Outcome::kExists);
+  EXPECT_EQ(holders(0), Nodes{2});
+  EXPECT_EQ(node(1).store.ledger().unsealed.objects, 0U);
+  ASSERT_EQ(await(2, node(2).ask(op::Delete{whole_id(0)})).completion.outcome, Outcome::kOk);
+  EXPECT_EQ(put(1, 0, kKept).completion.outcome, Outcome::kOk);
+  EXPECT_EQ(holders(0), Nodes{1});
+}
+
+TEST_F(Pool, a_second_put_succeeds_while_the_host_is_away_and_leaves_it_the_first) {
+  start({pooled(1), pooled(), pooled(kRoom, PoolMode::kOff)});
+  ASSERT_EQ(fill(1, 0, 2, kKept), 2U);
+  await(1, node(1).ask(op::Delete{whole_id(1)}));
+  node(2).cut_off(true);
+  cluster.run_ms(1500);
+  EXPECT_EQ(put(1, 0, kKept).completion.outcome, Outcome::kOk);
+  node(2).cut_off(false);
+  cluster.run_ms(3000);
+  EXPECT_EQ(holders(0), (Nodes{1, 2}));
+}
+
+TEST_F(Pool, a_new_leader_pools_although_a_member_is_dead) {
+  start({pooled(), pooled(), pooled()});
+  cluster.kill_node(3);
+  cluster.start_directory(0, {.rebuild_grace_ms = 500});
+  cluster.run_ms(3000);
+  EXPECT_EQ(fill(1, 0, kRoom + 4, kKept), kRoom + 4);
+}
+
+TEST_F(Pool, nothing_moves_while_a_member_lacks_the_feature) {
+  WholeNodeOptions old = pooled();
+  old.withheld_features = directory::wire::kFeaturePool;
+  start({pooled(), pooled(), old});
+  timeout_ms = 500;
+  EXPECT_EQ(fill(1, 0, kRoom + 1, kKept), kRoom);
+  EXPECT_PRED_FORMAT2(IsSubstring, "until all run this release", put(1, 100, kKept).detail);
 }
 
 TEST_P(AnyRetention, one_node_fills_the_cluster_and_reads_it_back) {
@@ -458,7 +509,22 @@ TEST(Faults, a_giver_that_was_paused_keeps_the_object_if_its_host_has_died) {
     site.node(1).freeze(true);
     site.cluster.run_ms(100);
     site.cluster.kill_node(2);
+    site.cluster.network.burst_max = 1;  // it reads the release before its cancellation
     site.cluster.run_ms(1500);
+    site.node(1).freeze(false);
+    site.cluster.run_ms(3000);
+    EXPECT_TRUE(site.reads(3, 0));
+  });
+}
+
+TEST(Faults, a_giver_keeps_the_object_if_it_hears_of_the_death_with_the_release) {
+  at_each_step([](Site& site) {
+    if (!site.holders(0).contains(1)) return;
+    site.node(1).freeze(true);
+    site.cluster.run_ms(100);
+    site.cluster.kill_node(2);
+    site.cluster.run_ms(100);
+    site.cluster.network.burst_max = 1'000'000;  // it reads all that waits
     site.node(1).freeze(false);
     site.cluster.run_ms(3000);
     EXPECT_TRUE(site.reads(3, 0));

@@ -248,6 +248,89 @@ TEST_F(Replace, one_whose_replica_cannot_be_stored_leaves_the_old_value_on_that_
   expect_everywhere(1);
 }
 
+// Node 2 alone has the old put, and sets it aside for a replica that it does not get to store.
+class Undone : public Replace {
+ protected:
+  void SetUp() override {
+    start_and_settle({1, 2, 3});
+    ASSERT_EQ(put(2, 1, replacing(1, true)), Outcome::kOk);
+    old_ = version(3);
+    node(2).disk_completions_max = 0;
+    tag_ = start_put(node(1), 1, 2, replacing(3, true));
+    ASSERT_TRUE(cluster.run_until([&] { return has_set_aside(); }));
+    cluster.run_ms(100);
+  }
+  bool has_set_aside() {
+    return node(2).service.cluster_listeners().deletes.has_set_aside(whole_id(1));
+  }
+  void fail_without_the_holder() {
+    cut_off(2, true);
+    cluster.run_ms(100);
+    node(1).ask(op::Cancel{tag_});
+    ASSERT_EQ(await(1, tag_), Outcome::kCancelled);
+    node(2).disk_completions_max = SIZE_MAX;
+  }
+  void let_the_holder_return() {
+    cut_off(2, false);
+    ASSERT_TRUE(cluster.settle());
+    cluster.run_ms(1000);
+  }
+
+  Version old_ = 0;
+  uint32_t tag_ = 0;
+};
+
+TEST_F(Undone, readers_wait_until_the_old_value_is_back) {
+  node(2).freeze(true);
+  node(1).ask(op::Cancel{tag_});
+  cluster.run_ms(100);
+  const uint32_t get = node(3).ask(get_if_exists(1));
+  const uint32_t lookup = node(1).ask(op::Lookup{{whole_id(1)}, kTimeoutMs, 0, true});
+  const uint32_t first_put = start_put(node(3), 1, 3, replacing(), only_version(0));
+  cluster.run_ms(200);
+  node(2).disk_completions_max = SIZE_MAX;
+  node(2).freeze(false);
+  ASSERT_EQ(await(3, get), Outcome::kOk) << why;
+  EXPECT_EQ(number_in(node(3).bytes(*node(3).answer(get))), 1U);
+  node(3).release(0);
+  ASSERT_EQ(await(1, lookup), Outcome::kOk);
+  EXPECT_EQ(found_by(node(1), lookup).version, old_);
+  EXPECT_EQ(await(3, first_put), Outcome::kExists);
+  EXPECT_EQ(await(1, tag_), Outcome::kCancelled);
+  expect_everywhere(1);
+}
+
+TEST_F(Undone, a_holder_that_has_missed_the_verdict_restores_the_old_value) {
+  fail_without_the_holder();
+  let_the_holder_return();
+  expect_everywhere(1);
+}
+
+TEST_F(Undone, a_delete_reaches_the_old_value_on_such_a_holder) {
+  fail_without_the_holder();
+  ASSERT_EQ(await(3, node(3).ask(op::Delete{whole_id(1)})), Outcome::kOk);
+  let_the_holder_return();
+  expect_everywhere(0);
+}
+
+TEST_F(Replace, it_needs_the_feature_on_all_members_and_a_new_leader_knows_the_absent_ones) {
+  options[3].withheld_features = directory::wire::kFeatureReplace;
+  start_and_settle({1, 2, 3});
+  const auto lose_node_and_leader = [&] {
+    cluster.kill_node(3);
+    cluster.start_directory();
+    cluster.run_ms(5000);
+  };
+  EXPECT_EQ(put(1, 1), Outcome::kUnavailable);
+  EXPECT_NE(why.find("a member lacks it"), std::string::npos) << why;
+  lose_node_and_leader();
+  EXPECT_EQ(put(1, 1), Outcome::kUnavailable);
+  options[3].withheld_features = 0;
+  start_and_settle({3});
+  lose_node_and_leader();
+  EXPECT_EQ(put(1, 1), Outcome::kOk) << why;
+}
+
 TEST_F(Replace, a_crash_before_a_durable_replace_is_stored_leaves_the_old_value) {
   start_and_settle({1});
   ASSERT_EQ(put(1, 1, replacing(1, true)), Outcome::kOk);
